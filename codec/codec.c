@@ -13,7 +13,7 @@
 #include "codec/stats.h"
 #include "codec/stripe.h"
 #include "codec/xor3p.h"
-#include "config/err.h"
+#include "config/base/err.h"
 
 #define LIMITS_MAX 2
 

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "codec/codec.h"
-#include "codec/xor_blocks.h"
-#include "codec/xor_kernel.h"
+#include "codec/xor/blocks.h"
+#include "codec/xor/kernel.h"
 
 /* ISA-L makes up to six outputs in one pass over the inputs: the call is passed on as it is. More
  * need further passes, which should find the inputs in the cache: k blocks of this size fit a

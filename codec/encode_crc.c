@@ -1,9 +1,9 @@
 /* encode_crc.c: parity and checksums of a stripe, in two orders with one result (codec.h). */
 #include "codec/codec.h"
 #include "codec/coder.h"
-#include "codec/crc32c.h"
 #include "codec/plan.h"
 #include "codec/stats.h"
+#include "codec/sum/crc32c.h"
 
 /* All units' blocks together: half of a second-level cache, and the other half is left to the
  * reader of the next block. */

@@ -12,7 +12,7 @@
 #include <stdatomic.h>
 
 #include "codec/codec.h"
-#include "codec/crc32c_kernel.h"
+#include "codec/sum/crc32c_kernel.h"
 
 static _Atomic bool gf_forbidden;
 

@@ -4,7 +4,7 @@
 #include <isa-l/erasure_code.h>
 
 #include "codec/xor3p.h"
-#include "config/err.h"
+#include "config/base/err.h"
 
 void matrix_fill(const struct profile *p, uint8_t rows[MATRIX_BYTES_MAX]) {
   unsigned k = p->k, n = profile_n(p);

@@ -5,7 +5,7 @@
  * single lost data chunk is an XOR whenever it can be. */
 #include "codec/plan.h"
 #include "codec/xor3p.h"
-#include "config/err.h"
+#include "config/base/err.h"
 
 bool codec_gives(const struct codec *c, uint32_t have, uint32_t want) {
   have &= codec_all(c);

@@ -13,9 +13,9 @@
 #include <stdlib.h>
 
 #include "codec/stats.h"
+#include "codec/xor/blocks.h"
 #include "codec/xor3p.h"
-#include "codec/xor_blocks.h"
-#include "config/err.h"
+#include "config/base/err.h"
 
 struct codec_plan {
   struct list link;        /* in plan_cache.lru; unlinked where only callers hold it */

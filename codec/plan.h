@@ -6,7 +6,7 @@
 
 #include "codec/codec.h"
 #include "codec/coder.h"
-#include "config/list.h"
+#include "config/base/list.h"
 
 /* Plans of a codec. An outage shows a handful of erasure patterns; all that 10+4 has are 1,470, of
  * about a kilobyte each. */

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "codec/codec.h"
-#include "codec/crc32c.h"
 #include "codec/stripe.h"
-#include "config/err.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
 
 #define SELF_TEST_LEN 1111 /* odd: heads and tails of every loop run */
 #define SELF_TEST_UNIT_ALLOWED STRIPE_ALIGN

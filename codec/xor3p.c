@@ -4,7 +4,7 @@
  * chunks it sums), a set of chunks is six bits, what a set spans is eight. */
 #include "codec/xor3p.h"
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 #define GROUP_N (2 * XOR3P_GROUP)
 

@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/err.h"
 #include "config/cluster_spread.h"
-#include "config/err.h"
 
 #define SYSTEM_POOL_NAME "system"
 #define SYSTEM_POOL_UNIT_BYTES (64u << 10)
@@ -112,7 +112,7 @@ static int add_drives(struct map_owned *o, const struct settings_host *h, uint16
   for (unsigned i = 0; i < h->drive_count; i++) {
     unsigned at = map->drive_count;
     /* A drive without a name of its own is named by its path, which brings its own slash. Given
-     * names have none (settings.c), so the two never meet. */
+     * names have none (config.c), so the two never meet. */
     const char *name = sorted[i]->name, *slash = name[0] == '/' ? "" : "/";
     if (asprintf(&o->drive_names[at], "%s%s%s", h->id, slash, name) < 0) {
       o->drive_names[at] = NULL;

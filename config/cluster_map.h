@@ -7,7 +7,7 @@
 #ifndef KOFN_CONFIG_CLUSTER_MAP_H
 #define KOFN_CONFIG_CLUSTER_MAP_H
 
-#include "config/settings.h"
+#include "config/config.h"
 
 #define MAP_DRIVES_MAX SETTINGS_DRIVES_MAX
 #define MAP_HOSTS_MAX SETTINGS_HOSTS_MAX

@@ -1,7 +1,7 @@
 /* key_policy.c: see key_policy.h. */
 #include "config/key_policy.h"
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 static bool bucket_name_ok(struct slice name) {
   if (name.len == 0 || name.len > KEY_POLICY_BUCKET_BYTES_MAX) return false;

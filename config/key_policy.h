@@ -1,10 +1,10 @@
 /* key_policy.h: what an access key may do, in words: "readwrite", "readonly", the buckets that it
  * is for with what it may do there ("photos=readwrite,logs=readonly"), or a policy in JSON, which
- * begins with '{' and is read elsewhere (server/policy.h). Pure. */
+ * begins with '{' and is read elsewhere (server/access/policy.h). Pure. */
 #ifndef KOFN_CONFIG_KEY_POLICY_H
 #define KOFN_CONFIG_KEY_POLICY_H
 
-#include "config/base.h"
+#include "config/base/base.h"
 
 #define KEY_POLICY_BUCKETS_MAX 16
 #define KEY_POLICY_BYTES_MAX 4096

@@ -1,69 +1,72 @@
-# Unit tests: tests/unit/<layer>/<module>_test.c is one Criterion program and one CTest test; other .c files there are the
-# layer's test bed. Files named *_main_test.c have a main of their own (they also run under TSan, where Criterion does not start).
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 pkg_check_modules(CRITERION IMPORTED_TARGET criterion)
 
 set(SANITIZER_WORDS "ERROR: AddressSanitizer|ERROR: LeakSanitizer|runtime error:|WARNING: ThreadSanitizer")
 
-foreach(layer config codec object drive net server)
-  file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${layer}/*_test.c)
-  file(GLOB bed CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/${layer}/*.c)
-  list(FILTER bed EXCLUDE REGEX "_test\\.c$")
-  if(NOT TARGET kofn_${layer})
+# tests/unit mirrors the rooms. The file unit/storage/drive/keys_test.c is the Criterion program storage.drive.keys_test
+# and the test unit.storage.drive.keys_test. A file named *_main_test.c has a main of its own, so that it also runs
+# under TSan, where Criterion does not start. The other C files of a folder are its test bed, and a test is linked with
+# the beds whose headers it includes.
+function(kofn_link_unit target source)
+  string(REGEX MATCH "^[a-z]+" top ${source})
+  file(STRINGS unit/${source} includes REGEX "^#include \"tests/unit/")
+  foreach(include ${includes})
+    string(REGEX REPLACE ".*tests/unit/(.*)/.*" "bed/\\1" bed ${include})
+    string(REPLACE "/" "." bed ${bed})
+    if(NOT bed STREQUAL target)
+      target_link_libraries(${target} PUBLIC ${bed})
+    endif()
+  endforeach()
+  target_link_libraries(${target} PUBLIC kofn_${top})
+endfunction()
+
+file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/unit unit/*.[ch])
+foreach(source ${unit_sources})
+  string(REPLACE "/" "." name ${source})
+  string(REGEX REPLACE "\\.[ch]$" "" name ${name})
+  if(NOT name MATCHES "_test$")
+    string(REGEX REPLACE "(.*)\\..*" "bed.\\1" bed ${name})
+    if(NOT TARGET ${bed})
+      add_library(${bed} STATIC EXCLUDE_FROM_ALL)
+    endif()
+    target_sources(${bed} PRIVATE unit/${source})
+    kofn_link_unit(${bed} ${source})
+    continue()
+  elseif(name MATCHES "_main_test$")
+    add_executable(${name} unit/${source})
+    add_test(NAME unit.${name} COMMAND ${name})
+  elseif(TARGET PkgConfig::CRITERION AND NOT KOFN_SANITIZE STREQUAL "thread")
+    add_executable(${name} unit/${source})
+    target_link_libraries(${name} PRIVATE PkgConfig::CRITERION)
+    add_test(NAME unit.${name} COMMAND ${name} -j2)
+  else()
     continue()
   endif()
-  if(bed)
-    add_library(bed_${layer} STATIC EXCLUDE_FROM_ALL ${bed})
-    target_link_libraries(bed_${layer} PUBLIC kofn_${layer})
-  endif()
-  foreach(test ${tests})
-    get_filename_component(name ${test} NAME_WE)
-    if(name MATCHES "_main_test$")
-      set(own_main ON)
-    else()
-      set(own_main OFF)
-      if(KOFN_SANITIZE STREQUAL "thread" OR NOT TARGET PkgConfig::CRITERION)
-        continue()
-      endif()
-    endif()
-    add_executable(${name} ${test})
-    if(bed)
-      target_link_libraries(${name} PRIVATE bed_${layer})
-    endif()
-    target_link_libraries(${name} PRIVATE kofn_${layer})
-    if(NOT own_main)
-      target_link_libraries(${name} PRIVATE PkgConfig::CRITERION)
-    endif()
-    target_compile_options(${name} PRIVATE -Wno-missing-prototypes -Wno-shadow)
-    if(own_main)
-      add_test(NAME unit.${layer}.${name} COMMAND ${name})
-    else()
-      add_test(NAME unit.${layer}.${name} COMMAND ${name} -j2)
-    endif()
-    set_tests_properties(unit.${layer}.${name} PROPERTIES
-      LABELS unit TIMEOUT 300 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
-      ENVIRONMENT "KOFN_SOURCE_DIR=${CMAKE_SOURCE_DIR};ASAN_OPTIONS=detect_leaks=1;TSAN_OPTIONS=halt_on_error=0")
-  endforeach()
+  kofn_link_unit(${name} ${source})
+  target_compile_options(${name} PRIVATE -Wno-missing-prototypes -Wno-shadow)
+  set_tests_properties(unit.${name} PROPERTIES
+    LABELS unit TIMEOUT 300 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
+    ENVIRONMENT "KOFN_SOURCE_DIR=${CMAKE_SOURCE_DIR};ASAN_OPTIONS=detect_leaks=1;TSAN_OPTIONS=halt_on_error=0")
 endforeach()
 
 # Fuzz targets over their committed corpora.
 add_subdirectory(fuzz)
 
 # Foreign encoders to compare with, each where its package is installed; without them the test reports that it was skipped.
-if(TARGET foreign_main_test)
+if(TARGET codec.foreign_main_test)
   find_path(ERASURECODE_INCLUDE liberasurecode/erasurecode.h)
   find_library(ERASURECODE_LIBRARY NAMES erasurecode liberasurecode.so)
   find_path(JERASURE_INCLUDE jerasure/reed_sol.h)
   find_library(JERASURE_LIBRARY Jerasure)
   if(ERASURECODE_INCLUDE AND ERASURECODE_LIBRARY)
-    target_include_directories(foreign_main_test SYSTEM PRIVATE ${ERASURECODE_INCLUDE} ${ERASURECODE_INCLUDE}/liberasurecode)
-    target_link_libraries(foreign_main_test PRIVATE ${ERASURECODE_LIBRARY})
-    target_compile_definitions(foreign_main_test PRIVATE KOFN_HAVE_LIBERASURECODE)
+    target_include_directories(codec.foreign_main_test SYSTEM PRIVATE ${ERASURECODE_INCLUDE} ${ERASURECODE_INCLUDE}/liberasurecode)
+    target_link_libraries(codec.foreign_main_test PRIVATE ${ERASURECODE_LIBRARY})
+    target_compile_definitions(codec.foreign_main_test PRIVATE KOFN_HAVE_LIBERASURECODE)
   endif()
   if(JERASURE_INCLUDE AND JERASURE_LIBRARY)
-    target_include_directories(foreign_main_test SYSTEM PRIVATE ${JERASURE_INCLUDE} ${JERASURE_INCLUDE}/jerasure)
-    target_link_libraries(foreign_main_test PRIVATE ${JERASURE_LIBRARY})
-    target_compile_definitions(foreign_main_test PRIVATE KOFN_HAVE_JERASURE)
+    target_include_directories(codec.foreign_main_test SYSTEM PRIVATE ${JERASURE_INCLUDE} ${JERASURE_INCLUDE}/jerasure)
+    target_link_libraries(codec.foreign_main_test PRIVATE ${JERASURE_LIBRARY})
+    target_compile_definitions(codec.foreign_main_test PRIVATE KOFN_HAVE_JERASURE)
   endif()
   set_tests_properties(unit.codec.foreign_main_test PROPERTIES SKIP_RETURN_CODE 77)
 endif()
@@ -80,8 +83,8 @@ foreach(test ${cluster_tests})
 endforeach()
 
 # The simulator: the object layer and the node rules compiled once more, with the mutants in and assertions on.
-file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.c ${CMAKE_SOURCE_DIR}/storage/object/*.c
-  ${CMAKE_SOURCE_DIR}/storage/drive/*.c)
+file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.c ${CMAKE_SOURCE_DIR}/storage/object/*.c
+  ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c)
 list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|lanes|sigbus|store_files|store_lmdb)\\.c$")
 add_executable(kofn-sim EXCLUDE_FROM_ALL ${sim_sources})
 target_compile_definitions(kofn-sim PRIVATE KOFN_SIM_MUTANTS)
@@ -100,8 +103,8 @@ set_tests_properties(sim.short sim.races sim.twice sim.mutant PROPERTIES LABELS 
 # Most tests want the machine for themselves. These wait more than they work, for deadlines, or a second for every change that
 # all hosts have to believe: they run side by side where ctest is given -j2.
 set(PATIENT cluster.lifecycle cluster.object_lock cluster.older_versions cluster.s3_acls cluster.s3_settings cluster.users
-  cluster.versions unit.net.chunk_server_main_test unit.net.cluster_main_test unit.net.peer_tcp_faults_main_test
-  unit.net.peer_tcp_main_test unit.server.http_life_main_test)
+  cluster.versions unit.storage.net.chunk_server_main_test unit.storage.cluster.cluster_main_test unit.storage.net.peer_tcp_faults_main_test
+  unit.storage.net.peer_tcp_main_test unit.server.http.life_main_test)
 get_directory_property(every_test TESTS)
 list(REMOVE_ITEM every_test ${PATIENT})
 set_tests_properties(${every_test} PROPERTIES RUN_SERIAL ON)

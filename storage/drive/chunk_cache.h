@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-#include "config/list.h"
+#include "config/base/list.h"
 #include "storage/drive/chunk_file.h"
 
 #define CHUNK_CACHE_FILES_MAX 256

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "codec/crc32c.h"
-#include "config/err.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
 
 static const uint8_t header_magic[8] = "kofnchnk";
 static const uint8_t trailer_magic[8] = "kofntrlr";

@@ -9,10 +9,10 @@
 #ifndef KOFN_STORAGE_DRIVE_CHUNK_FILE_H
 #define KOFN_STORAGE_DRIVE_CHUNK_FILE_H
 
-#include "codec/bytes.h"
+#include "config/base/bytes.h"
 #include "config/cluster_map.h"
 #include "storage/drive/store.h"
-#include "storage/object/row.h"
+#include "storage/protocol/row.h"
 
 #define CHUNK_HEADER_BYTES 4096
 #define CHUNK_FORMAT 1

@@ -6,8 +6,8 @@
 #include <errno.h>
 #include <stdio.h>
 
-#include "config/err.h"
-#include "storage/drive/drive_internal.h"
+#include "config/base/err.h"
+#include "storage/drive/internal.h"
 
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
 #define RESERVE_PART 100      /* the default reserve: 1 % of the file system, */

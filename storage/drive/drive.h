@@ -8,8 +8,8 @@
 #ifndef KOFN_STORAGE_DRIVE_DRIVE_H
 #define KOFN_STORAGE_DRIVE_DRIVE_H
 
-#include "codec/digest.h"
-#include "storage/object/peer.h"
+#include "codec/sum/digest.h"
+#include "storage/protocol/peer.h"
 
 #define DRIVE_BATCH_OPS_MAX 256
 

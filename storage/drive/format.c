@@ -19,9 +19,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "codec/crc32c.h"
-#include "config/err.h"
-#include "storage/drive/drive_internal.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
+#include "storage/drive/internal.h"
 #include "storage/drive/store_files.h"
 
 #define ID_FILE "drive.id"

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 static const char next_ctx_name[] = "next";
 

@@ -12,7 +12,7 @@
 #define KOFN_STORAGE_DRIVE_KEYS_H
 
 #include "storage/drive/store.h"
-#include "storage/object/row.h"
+#include "storage/protocol/row.h"
 
 #define KEYS_CTX_BYTES 8
 #define KEYS_TAIL_BYTES_MAX 480

@@ -20,8 +20,8 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#include "config/err.h"
-#include "config/log.h"
+#include "config/base/err.h"
+#include "config/base/log.h"
 
 #define LANES_READERS_MAX 64
 #define LANES_HOUSEKEEP_ITEMS 256

@@ -9,7 +9,7 @@
 #ifndef KOFN_STORAGE_DRIVE_LANES_H
 #define KOFN_STORAGE_DRIVE_LANES_H
 
-#include "config/list.h"
+#include "config/base/list.h"
 #include "storage/drive/drive.h"
 
 #define LANES_COMMIT_DELAY_MS 100

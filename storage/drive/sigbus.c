@@ -7,7 +7,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 /* base 0: free. len is written before base is published. */
 static struct sigbus_map {

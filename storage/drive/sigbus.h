@@ -7,7 +7,7 @@
 #ifndef KOFN_STORAGE_DRIVE_SIGBUS_H
 #define KOFN_STORAGE_DRIVE_SIGBUS_H
 
-#include "config/base.h"
+#include "config/base/base.h"
 
 #define SIGBUS_MAPS_MAX 512
 

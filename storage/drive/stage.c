@@ -5,10 +5,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "codec/crc32c.h"
-#include "codec/digest.h"
-#include "config/err.h"
-#include "storage/drive/drive_internal.h"
+#include "codec/sum/crc32c.h"
+#include "codec/sum/digest.h"
+#include "config/base/err.h"
+#include "storage/drive/internal.h"
 
 #define STAGE_CRCS_FIRST 64
 

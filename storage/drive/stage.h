@@ -9,7 +9,7 @@
 
 #include <pthread.h>
 
-#include "config/list.h"
+#include "config/base/list.h"
 #include "storage/drive/chunk_file.h"
 
 #define STAGES_MAX 1024 /* open at once, a drive: each holds a file descriptor */

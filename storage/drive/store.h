@@ -13,7 +13,7 @@
 
 #include <sys/uio.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 enum store_table {
   STORE_SYS,       /* name -> record: identity, counters, membership */

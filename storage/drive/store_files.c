@@ -19,9 +19,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "codec/digest.h"
-#include "config/err.h"
-#include "config/settings.h"
+#include "codec/sum/digest.h"
+#include "config/base/err.h"
+#include "config/config.h"
 
 #define CHUNK_NAME_BYTES_MAX 64
 

@@ -17,8 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "config/list.h"
-#include "config/settings.h"
+#include "config/base/list.h"
+#include "config/config.h"
 #include "storage/drive/sigbus.h"
 #include "storage/drive/store_files.h"
 

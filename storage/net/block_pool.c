@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 void block_pool_open(struct block_pool *p, size_t max) {
   assert(max >= BLOCK_BYTES_MAX);

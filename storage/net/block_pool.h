@@ -6,7 +6,7 @@
 #ifndef KOFN_STORAGE_NET_BLOCK_POOL_H
 #define KOFN_STORAGE_NET_BLOCK_POOL_H
 
-#include "config/list.h"
+#include "config/base/list.h"
 
 #define BLOCK_BYTES_MIN 4096
 #define BLOCK_CLASSES 13 /* 4 KiB .. 16 MiB */

@@ -11,8 +11,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "config/err.h"
-#include "storage/net/log_limit.h"
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
 
 static const char *conn_host(const struct chunk_conn *c) {
   const struct handshake *hs = &c->stream->hs;

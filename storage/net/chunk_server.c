@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+#include "storage/loop/listen.h"
 #include "storage/net/chunk_conn.h"
-#include "storage/net/listen.h"
-#include "storage/net/log_limit.h"
 
 /* ---- waking connections ---- */
 

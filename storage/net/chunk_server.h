@@ -8,9 +8,9 @@
 #ifndef KOFN_STORAGE_NET_CHUNK_SERVER_H
 #define KOFN_STORAGE_NET_CHUNK_SERVER_H
 
-#include "storage/net/env_uv.h"
+#include "storage/loop/env_uv.h"
 #include "storage/net/hello.h"
-#include "storage/object/peer.h"
+#include "storage/protocol/peer.h"
 
 #define CHUNK_SERVER_CONNECTIONS_MAX 1024
 #define CHUNK_SERVER_BUFFER_BYTES (16u << 20)

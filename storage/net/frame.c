@@ -5,10 +5,10 @@
 
 #include <errno.h>
 
-#include "codec/crc32c.h"
-#include "config/err.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
 #include "storage/net/hello.h"
-#include "storage/object/placement.h"
+#include "storage/protocol/placement.h"
 
 #define FRAME_BYE_META_BYTES_MAX 2048
 #define FRAME_ERRNO_MAX 4095 /* the kernel's own bound of -errno */

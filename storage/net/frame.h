@@ -14,8 +14,8 @@
 #ifndef KOFN_STORAGE_NET_FRAME_H
 #define KOFN_STORAGE_NET_FRAME_H
 
-#include "codec/bytes.h"
-#include "storage/object/peer.h"
+#include "config/base/bytes.h"
+#include "storage/protocol/peer.h"
 
 #define FRAME_MAGIC 0x6b666e31u /* "kfn1" */
 #define FRAME_HEADER_BYTES 28

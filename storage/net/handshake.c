@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 int handshake_open(struct handshake *hs, struct hello_policy *policy, const struct cluster_map *map,
                    enum hello_role role, int expect_host,

@@ -3,7 +3,7 @@
 
 #include <errno.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 #define HELLO_LABEL "kofn hello"
 #define HELLO_FLAG_USABLE 1u

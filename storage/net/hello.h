@@ -8,8 +8,8 @@
 #ifndef KOFN_STORAGE_NET_HELLO_H
 #define KOFN_STORAGE_NET_HELLO_H
 
-#include "codec/bytes.h"
-#include "codec/digest.h"
+#include "codec/sum/digest.h"
+#include "config/base/bytes.h"
 #include "config/cluster_map.h"
 
 #define HELLO_BYTES_MAX (256u << 10)

@@ -11,7 +11,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 #define SUSPECT_AFTER_MS 1000
 #define LOCAL_OPS_KEPT_MAX 64

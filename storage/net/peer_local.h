@@ -3,7 +3,7 @@
 #define KOFN_STORAGE_NET_PEER_LOCAL_H
 
 #include "storage/drive/lanes.h"
-#include "storage/net/env_uv.h"
+#include "storage/loop/env_uv.h"
 
 /* lanes == NULL: a drive that is not in service; every call ends with ERR_DRIVE_FAILED. Deadlines
  * (timeout_ms) are kept: a call that times out while a lane still uses its buffers is *not*

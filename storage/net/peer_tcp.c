@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 #include "storage/net/peer_tcp_impl.h"
 
 #define SLOT_NONE UINT32_MAX

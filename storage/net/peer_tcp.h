@@ -10,9 +10,9 @@
 #ifndef KOFN_STORAGE_NET_PEER_TCP_H
 #define KOFN_STORAGE_NET_PEER_TCP_H
 
-#include "storage/net/env_uv.h"
+#include "storage/loop/env_uv.h"
 #include "storage/net/hello.h"
-#include "storage/object/peer.h"
+#include "storage/protocol/peer.h"
 
 struct peer_host;
 

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "config/err.h"
-#include "storage/net/log_limit.h"
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
 #include "storage/net/peer_tcp_impl.h"
 
 #define ADDRESS_HOST_BYTES 256

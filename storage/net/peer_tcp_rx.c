@@ -6,9 +6,9 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
+#include "storage/loop/wall_clock.h"
 #include "storage/net/peer_tcp_impl.h"
-#include "storage/net/wall_clock.h"
 
 static struct peer_host *host_of(struct stream *s) {
   return s->owner;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 struct entry {
   struct entry *next;

@@ -13,7 +13,7 @@
 #include <netdb.h>
 #include <sys/socket.h>
 
-#include "config/base.h"
+#include "config/base/base.h"
 
 #define RESOLVER_ADDRESSES_MAX 16 /* of one name; more are not looked at */
 #define RESOLVER_POLL_MS_MIN 2

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 #include "storage/net/stream_rx.h"
 
 #define FLUSH_IOVECS_MAX 64 /* of one system call */

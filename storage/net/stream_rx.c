@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "codec/crc32c.h"
-#include "config/err.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
 
 static size_t staged(const struct stream *s) {
   return s->staged_end - s->staged_at;

@@ -5,7 +5,7 @@
 #ifndef KOFN_STORAGE_OBJECT_BODY_H
 #define KOFN_STORAGE_OBJECT_BODY_H
 
-#include "config/base.h"
+#include "config/base/base.h"
 
 #define BODY_LENGTH_UNKNOWN UINT64_MAX
 

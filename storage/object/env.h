@@ -6,7 +6,7 @@
 #ifndef KOFN_STORAGE_OBJECT_ENV_H
 #define KOFN_STORAGE_OBJECT_ENV_H
 
-#include "config/list.h"
+#include "config/base/list.h"
 
 struct env;
 

@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <errno.h>
 
-#include "config/err.h"
+#include "config/base/err.h"
 
 static void body_fire(struct env_timer *t) {
   struct memory_body *m = container_of(t, struct memory_body, later);

@@ -2,7 +2,7 @@
 #ifndef KOFN_STORAGE_OBJECT_MEMORY_IO_H
 #define KOFN_STORAGE_OBJECT_MEMORY_IO_H
 
-#include "codec/bytes.h"
+#include "config/base/bytes.h"
 #include "storage/object/body.h"
 #include "storage/object/env.h"
 

@@ -4,14 +4,14 @@
  * caller calls the operation's _release, after which the memory may be reused. _cancel may be
  * called any time before the callback. Callbacks record; one *_advance() decides; an operation has
  * nothing pending when its callback runs, except where said. Semantics: PROTOCOL.md 5, 6 and 8.
- * Errors by name from config/err.h. */
+ * Errors by name from config/base/err.h. */
 #ifndef KOFN_STORAGE_OBJECT_OBJECT_H
 #define KOFN_STORAGE_OBJECT_OBJECT_H
 
-#include "codec/checksum.h"
-#include "codec/cipher.h"
+#include "codec/sum/checksum.h"
+#include "codec/sum/cipher.h"
 #include "storage/object/body.h"
-#include "storage/object/objects.h"
+#include "storage/object/layer.h"
 
 enum bucket_versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
@@ -24,7 +24,7 @@ struct bucket_info {
   enum bucket_versioning versioning;
   uint64_t created_ms;
   char owner[SETTINGS_CANONICAL_ID_LEN + 1];  /* canonical id; before there were any, a name */
-  struct id128 config;                        /* of its document (bucket_config.h); zero: none */
+  struct id128 config;                        /* of its document (bucket/settings.h); zero: none */
   char location[SETTINGS_NAME_BYTES_MAX + 1]; /* as it was asked for; empty: it was not */
 };
 

@@ -2,6 +2,7 @@
 # check.sh: what has no processor here: the layers below the network are compiled for arm64 with warnings as errors, and its XOR
 # kernels run under emulation. Exit status 77: the cross compiler or the emulator cannot be had.
 set -euo pipefail
+shopt -s globstar
 cd "$(dirname "$0")/../.."
 packages=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static)
 for p in "${packages[@]}"; do
@@ -19,10 +20,10 @@ cp -r /usr/include/"$(gcc -dumpmachine)"/openssl/. "$dir/include/openssl/"
 flags=(-std=gnu11 -D_GNU_SOURCE -DKOFN_VERSION='""' -I. -isystem "$dir/include" -O2 -Wall -Wextra -Werror -Wno-unused-parameter
   -Wno-missing-field-initializers)
 count=0
-for f in config/*.c codec/*.c storage/object/*.c; do
+for f in {config,codec,storage/protocol,storage/object}/**/*.c; do
   aarch64-linux-gnu-gcc "${flags[@]}" -fsyntax-only "$f"
   count=$((count + 1))
 done
-aarch64-linux-gnu-gcc "${flags[@]}" -static tests/arm64/xor_neon.c codec/xor_neon.c codec/xor_portable.c -o "$dir/xor_neon"
+aarch64-linux-gnu-gcc "${flags[@]}" -static tests/arm64/xor_neon.c codec/xor/neon.c codec/xor/portable.c -o "$dir/xor_neon"
 qemu-aarch64-static "$dir/xor_neon"
 echo "$count files compile for arm64; its XOR kernels are right"

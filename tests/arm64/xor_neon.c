@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "codec/xor_kernel.h"
+#include "codec/xor/kernel.h"
 
 #define SOURCES_MAX 23
 #define LEN_MAX 69999

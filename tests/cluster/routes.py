@@ -1,4 +1,4 @@
-"""routes.py: the server's own table of S3 operations (server/s3_routes.c), so that a test leaves none out."""
+"""routes.py: the server's own table of S3 operations (server/s3/routes.c), so that a test leaves none out."""
 import os
 import pathlib
 import re
@@ -20,7 +20,7 @@ class Route:
 
 
 def routes():
-    text = (SOURCE / "server" / "s3_routes.c").read_text()
+    text = (SOURCE / "server" / "s3" / "routes.c").read_text()
     found = [Route(*row) for row in ROW.findall(text)]
     rows = re.findall(r"^ +\{[A-Z]+, (?:SERVICE|BUCKET|OBJECT),", text, re.M)
     assert len(found) == len(rows) > 80, (len(found), len(rows))

@@ -33,9 +33,9 @@ def kofn(*args, env=None):
 
 def schema():
     """{(section, field): (type, required, min, max)} as the C table has it."""
-    text = (SOURCE / "config" / "settings_schema.c").read_text()
+    text = (SOURCE / "config" / "schema.c").read_text()
     numbers = dict(re.findall(r"#define (\w+) (\d+)\n", text))
-    for header in ("settings.h", "cluster_map.h", "key_policy.h"):
+    for header in ("config.h", "cluster_map.h", "key_policy.h"):
         numbers |= dict(re.findall(r"#define (\w+) \(?(\d+)\)?", (SOURCE / "config" / header).read_text()))
     for alias, name in re.findall(r"#define (\w+_MAX_) (\w+)\n", text):
         numbers[alias] = numbers[name]

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "codec/bytes.h"
+#include "config/base/bytes.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 

@@ -3,8 +3,8 @@
  * The first byte says which kind, the next two how long it is to be. In any pieces and into any
  * room it gives the same bytes, marks, trailers and end; never more than was announced; decoded
  * where it stands it gives the same; what came out, framed again, comes out again. */
-#include "config/err.h"
-#include "server/aws_chunked.h"
+#include "config/base/err.h"
+#include "server/access/aws_chunked.h"
 #include "tests/fuzz/fuzz.h"
 
 struct decoded {

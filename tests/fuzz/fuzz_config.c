@@ -9,9 +9,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "config/base/err.h"
 #include "config/cluster_map.h"
-#include "config/err.h"
-#include "config/settings_schema.h"
+#include "config/schema.h"
 #include "tests/fuzz/fuzz.h"
 
 #define ENVIRONMENT_MAX 16

@@ -3,11 +3,11 @@
  *
  * The first byte says which. What is taken is written again: the same bytes, or (where a newer host
  * may say more than we know) bytes that mean the same. Results stay untouched by a refusal. */
-#include "codec/crc32c.h"
-#include "config/err.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
 #include "storage/net/frame.h"
 #include "storage/net/hello.h"
-#include "storage/object/placement.h"
+#include "storage/protocol/placement.h"
 #include "tests/fuzz/fuzz.h"
 
 /* A header whose magic and CRC are made right if the first byte says so, or no input passes. */

@@ -3,9 +3,9 @@
  * In any pieces and into any room it gives the same bytes, the same end and the same refusal; a
  * second reading of the grammar, over the whole text and made from RFC 9112 7.1 alone, agrees about
  * where the body ends; what came out, sent as one chunk, comes out again. */
-#include "config/err.h"
-#include "server/http_chunked.h"
-#include "server/http_token.h"
+#include "config/base/err.h"
+#include "server/http/chunked.h"
+#include "server/http/token.h"
 #include "tests/fuzz/fuzz.h"
 
 struct decoded {

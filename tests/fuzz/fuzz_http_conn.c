@@ -5,7 +5,7 @@
  * whole or in part, must show the handler the same requests with the same bodies, for a difference
  * would be a way to smuggle a request. Every request is answered exactly once, and nothing is left
  * when the connection is gone (AddressSanitizer looks). */
-#include "codec/crc32c.h"
+#include "codec/sum/crc32c.h"
 #include "tests/fuzz/http_bed.h"
 
 #define PENDING_MAX 4

@@ -2,8 +2,8 @@
  *
  * Cut in any places it means the same; what is taken keeps to the named limits and to the grammar;
  * written again from what was understood it is understood the same. */
-#include "server/http_conn.h"
-#include "server/http_token.h"
+#include "server/http/conn.h"
+#include "server/http/token.h"
 #include "tests/fuzz/fuzz.h"
 
 struct head {

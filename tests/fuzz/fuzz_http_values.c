@@ -3,8 +3,8 @@
  *
  * The first byte says which; each is checked by a property of its own: what was decoded encodes
  * again to the same, what is a range lies within the object, what is printed parses again. */
-#include "config/settings_schema.h"
-#include "server/s3_op.h"
+#include "config/schema.h"
+#include "server/s3/request/op.h"
 #include "tests/fuzz/fuzz.h"
 
 /* ---- percent-encoding ---- */

@@ -3,8 +3,8 @@
  * A table is large (1,024 partitions of every pool), so the input is a list of changes to a valid
  * one: "offset u24, byte" each, or a cut. What is taken names existing drives, each once in a
  * partition; encoded again it is taken again and says the same. */
-#include "config/err.h"
-#include "storage/object/placement.h"
+#include "config/base/err.h"
+#include "storage/protocol/placement.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct cluster_map map;

@@ -1,8 +1,8 @@
 /* fuzz_policy.c: access policies: whatever is taken can be asked anything and answers the same
  * twice; what was refused says why; a policy that is public lets everybody in or has a condition.
  */
-#include "config/err.h"
-#include "server/policy.h"
+#include "config/base/err.h"
+#include "server/access/policy.h"
 #include "tests/fuzz/fuzz.h"
 
 /* The policy ends at the first 0xff; the rest is asked of it. */

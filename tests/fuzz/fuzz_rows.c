@@ -3,9 +3,9 @@
  * The first byte says which, and whether CRCs are to be made right in front of the decoder, for
  * without that hardly any input gets behind them. Decoded and encoded again, everything is the same
  * byte for byte; what is decoded lies within its limits; results borrow from the input alone. */
-#include "codec/crc32c.h"
-#include "config/err.h"
-#include "storage/object/bucket_row.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
+#include "storage/object/bucket/row.h"
 #include "tests/fuzz/fuzz.h"
 
 static const struct id128 bucket = {{1, 2, 3}};

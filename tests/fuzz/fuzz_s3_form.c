@@ -2,10 +2,10 @@
  * documents that stand in it.
  *
  * The first byte says which; a form's second and third are the sizes of pieces and of room. */
-#include "config/err.h"
-#include "server/s3_error.h"
-#include "server/s3_form.h"
-#include "server/s3_form_policy.h"
+#include "config/base/err.h"
+#include "server/s3/format/error.h"
+#include "server/s3/format/form.h"
+#include "server/s3/format/form_policy.h"
 #include "tests/fuzz/fuzz.h"
 
 #define TYPE SLICE_LIT("multipart/form-data; boundary=b")

@@ -8,8 +8,8 @@
  */
 #include <expat.h>
 
-#include "codec/digest.h"
-#include "server/s3_op.h"
+#include "codec/sum/digest.h"
+#include "server/s3/request/op.h"
 #include "tests/fuzz/http_bed.h"
 #include "tests/fuzz/s3_objects.h"
 
@@ -122,7 +122,8 @@ static bool take_answer(struct slice *in, bool is_head, unsigned *ret_status) {
   if (status == 100) return true;
   struct slice length = header_of(head, "\r\nContent-Length: ");
   struct slice type = header_of(head, "\r\nContent-Type: ");
-  if (header_of(head, "\r\nTransfer-Encoding: chunked").data) return false; /* s3_slow.h */
+  if (header_of(head, "\r\nTransfer-Encoding: chunked").data)
+    return false; /* request/slow_answer.h */
   uint64_t n = 0;
   for (size_t i = 0; i < length.len; i++) n = n * 10 + (uint64_t)(length.data[i] - '0');
   FUZZ_CHECK(length.data || status == 204 || status == 304);

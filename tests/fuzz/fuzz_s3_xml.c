@@ -1,7 +1,7 @@
 /* fuzz_s3_xml.c: a client's XML: whatever comes, the tree is bounded and consistent, and lies in
  * its own memory. */
-#include "config/err.h"
-#include "server/s3_xml_read.h"
+#include "config/base/err.h"
+#include "server/xml/read.h"
 #include "tests/fuzz/fuzz.h"
 
 #define ELEMENTS_MAX 200

@@ -5,10 +5,10 @@
  * struct's own text and is within its limits; a request whose claim is understood can be signed,
  * the signature is taken, and one bit of it changed is not; what is explained is what was signed.
  */
-#include "config/err.h"
-#include "server/http_token.h"
-#include "server/sigv2.h"
-#include "server/sigv4.h"
+#include "config/base/err.h"
+#include "server/access/sigv2.h"
+#include "server/access/sigv4.h"
+#include "server/http/token.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SECRET "a secret"

@@ -2,7 +2,7 @@
  *
  * state_dir.c is compiled in, for what parses is private there; no file is touched. What is taken
  * lies within its limits and, written and read again, says the same. */
-#include "storage/net/state_dir.c"
+#include "storage/cluster/state_dir.c"
 #include "tests/fuzz/fuzz.h"
 
 static bool parse(struct slice text, struct state *ret_state) {

@@ -5,8 +5,8 @@
  * a loose form, out of which bytes with right magics and CRCs (and right proofs) are made unless a
  * flag asks for wrong ones, for no fuzzer guesses those. The same bytes, fed whole and in pieces,
  * must give the owner the same frames and the same bulk, and end the same way. */
-#include "codec/crc32c.h"
-#include "config/err.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
 #include "storage/net/stream.h"
 #include "tests/fuzz/fake_uv.h"
 

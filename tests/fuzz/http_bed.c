@@ -1,7 +1,7 @@
 /* http_bed.c: see http_bed.h. Stands in for the little of storage/net that the server asks for. */
 #include "tests/fuzz/http_bed.h"
 
-#include "storage/net/listen.h"
+#include "storage/loop/listen.h"
 
 #define BED_LIMIT_MS 10000
 #define BED_IDLE_TURNS_MAX 8

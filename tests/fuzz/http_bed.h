@@ -2,7 +2,7 @@
 #ifndef KOFN_TESTS_FUZZ_HTTP_BED_H
 #define KOFN_TESTS_FUZZ_HTTP_BED_H
 
-#include "server/http_conn.h"
+#include "server/http/conn.h"
 #include "tests/fuzz/fake_uv.h"
 
 /* How the client ends: half close, reset, or silence until every deadline has passed. */

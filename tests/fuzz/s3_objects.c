@@ -6,8 +6,8 @@
 
 #include <errno.h>
 
-#include "config/err.h"
-#include "storage/object/bucket_config.h"
+#include "config/base/err.h"
+#include "storage/object/bucket/settings.h"
 
 #define TASKS_MAX 8
 #define READ_BYTES 3000

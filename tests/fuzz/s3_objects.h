@@ -3,7 +3,7 @@
 #ifndef KOFN_TESTS_FUZZ_S3_OBJECTS_H
 #define KOFN_TESTS_FUZZ_S3_OBJECTS_H
 
-#include "server/s3.h"
+#include "server/s3/request/front.h"
 #include "tests/fuzz/fuzz.h"
 
 /* `log` gets a line for every operation, as the object layer was asked. */

@@ -3,8 +3,8 @@
  * Every upload exists but those whose id begins with a zero byte. Its parts are 1, 2 and 4. */
 #include <errno.h>
 
-#include "config/err.h"
-#include "storage/object/upload.h"
+#include "config/base/err.h"
+#include "storage/object/upload/upload.h"
 #include "tests/fuzz/s3_objects.h"
 
 #define PART_BYTES (5u << 20)

@@ -19,11 +19,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "config/err.h"
-#include "config/list.h"
-#include "config/sim_mutant.h"
-#include "storage/drive/drive_internal.h"
-#include "storage/object/upload.h"
+#include "config/base/err.h"
+#include "config/base/list.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/internal.h"
+#include "storage/object/upload/upload.h"
 
 #define SIM_HOSTS_MAX 6
 #define SIM_DRIVES_MAX 6

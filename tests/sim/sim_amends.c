@@ -1,4 +1,4 @@
-/* sim_amends.c: versions get other attributes (object_amend.c), and what a read may say of them.
+/* sim_amends.c: versions get other attributes (quorum/amend.c), and what a read may say of them.
  * See sim.h.
  *
  * Each amendment gives a version one attribute, its own number. Whoever reads the version after one

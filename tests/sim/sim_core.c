@@ -1,5 +1,5 @@
 /* sim_core.c: the event queue, random numbers, the trace. See sim.h. */
-#include "codec/crc32c.h"
+#include "codec/sum/crc32c.h"
 #include "tests/sim/sim.h"
 
 struct sim *sim_current;

@@ -405,7 +405,7 @@ void net_break(struct sim_conn *c) {
   session_end(c);
 }
 
-/* What cluster_policy.c checks in a hello: a boot counter that goes back, or counts the same boot
+/* What cluster/policy.c checks in a hello: a boot counter that goes back, or counts the same boot
  * twice. What happens then is an operator's doing: the drive is taken out. (Were the host only
  * started again and again, its counter would catch up: see MUTANTS.md, gaps.) */
 static bool hello_ok(struct sim_host *at, struct sim_host *of) {

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "codec/matrix.h"
-#include "codec/xor_blocks.h"
-#include "config/err.h"
+#include "codec/xor/blocks.h"
+#include "config/base/err.h"
 
 #define UNIT_ALLOWED 64
 

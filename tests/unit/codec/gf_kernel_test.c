@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "codec/codec.h"
-#include "codec/crc32c_kernel.h"
+#include "codec/sum/crc32c_kernel.h"
 
 #define INPUTS_MAX 20
 #define UNITS_MAX (INPUTS_MAX + GF_KERNEL_ROWS_MAX)

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "codec/codec.h"
-#include "codec/crc32c.h"
-#include "codec/digest.h"
 #include "codec/stripe.h"
+#include "codec/sum/crc32c.h"
+#include "codec/sum/digest.h"
 
 #define BODY_MAX 2048
 #define LINE_MAX_ 8192

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "codec/stripe.h"
-#include "config/err.h"
+#include "config/base/err.h"
 #include "tests/unit/codec/codec_bed.h"
 
 #define ALIGNMENT STRIPE_ALIGN

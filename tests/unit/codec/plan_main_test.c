@@ -7,7 +7,7 @@
 
 #include "codec/codec.h"
 #include "codec/plan.h"
-#include "codec/xor_blocks.h"
+#include "codec/xor/blocks.h"
 
 #define THREADS 4
 #define ROUNDS 3000

@@ -3,9 +3,9 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
-#include "codec/crc32c.h"
 #include "codec/stripe.h"
-#include "config/err.h"
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
 #include "tests/unit/codec/codec_bed.h"
 
 #define N_MAX 16

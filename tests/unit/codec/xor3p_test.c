@@ -4,7 +4,7 @@
 #include <criterion/criterion.h>
 
 #include "codec/matrix.h"
-#include "config/err.h"
+#include "config/base/err.h"
 #include "tests/unit/codec/codec_bed.h"
 
 /* By rank over GF(2), which shares nothing with xor3p.c: does this set determine the data? */

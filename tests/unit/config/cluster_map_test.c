@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/err.h"
 #include "config/cluster_spread.h"
-#include "config/err.h"
 
 #define DRIVES_PER_HOST_MAX 16
 

@@ -1,0 +1,244 @@
+/* check.c: what one field alone cannot tell: duplicates, references, secrets, listeners.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/cluster_map.h"
+#include "config/schema.h"
+
+/* Where a field of a list's item was written. */
+static struct place item_place(const struct raw *raw, enum section section, unsigned index,
+                               const char *field) {
+  const struct raw_item *item = &raw->lists[section].items[index];
+  const struct raw_value *v = &item->values[schema_field_find(section, field, strlen(field))];
+  return (struct place){section, (int)index, -1, field, v->text && v->line ? v->line : item->line,
+                        v->env};
+}
+
+static struct place single_place(const struct raw *raw, enum section section, const char *field) {
+  const struct raw_item *item = &raw->singles[section];
+  const struct raw_value *v = &item->values[schema_field_find(section, field, strlen(field))];
+  return (struct place){section, -1, -1, field, v->text && v->line ? v->line : item->line, v->env};
+}
+
+static int refuse_taken(struct raw *raw, enum section section, unsigned index, unsigned first,
+                        const char *field, const char *value) {
+  struct place p = item_place(raw, section, index, field);
+  struct place before = item_place(raw, section, first, field), item = before;
+  char path[SCHEMA_PATH_BYTES_MAX];
+  item.field = NULL;
+  place_path(&item, path);
+  return schema_refuse(raw, &p, "\"%s\" is taken by %s (line %d)", value, path, before.line);
+}
+
+static int check_drives(struct raw *raw, const struct settings_host *h, unsigned host) {
+  for (unsigned i = 0; i < h->drive_count; i++) {
+    const struct raw_item *item = &raw->lists[SECTION_HOSTS].items[host].sub.items[i];
+    struct place p = {SECTION_HOST_DRIVES, (int)host, (int)i, "path", item->line, NULL};
+    for (unsigned j = 0; j < i; j++) {
+      const struct settings_drive *a = &h->drives[i], *b = &h->drives[j];
+      bool same_path = strcmp(a->path, b->path) == 0;
+      if (!same_path && strcmp(a->name, b->name) != 0) continue;
+      if (!same_path) p.field = "name";
+      return schema_refuse(raw, &p, "\"%s\" is listed twice (first in line %d)",
+                           same_path ? a->path : a->name,
+                           raw->lists[SECTION_HOSTS].items[host].sub.items[j].line);
+    }
+  }
+  return 0;
+}
+
+static int check_hosts(struct raw *raw, const struct settings *s) {
+  unsigned drives = 0;
+  for (unsigned i = 0; i < s->host_count; i++) {
+    const struct settings_host *h = &s->hosts[i];
+    for (unsigned j = 0; j < i; j++) {
+      if (strcmp(h->id, s->hosts[j].id) == 0) {
+        return refuse_taken(raw, SECTION_HOSTS, i, j, "id", h->id);
+      }
+      if (strcmp(h->address, s->hosts[j].address) == 0) {
+        return refuse_taken(raw, SECTION_HOSTS, i, j, "address", h->address);
+      }
+    }
+    int err = check_drives(raw, h, i);
+    if (err < 0) return err;
+    drives += h->drive_count;
+    if (drives > SETTINGS_DRIVES_MAX) {
+      struct place p = item_place(raw, SECTION_HOSTS, i, "drives");
+      return schema_refuse(raw, &p, "%u drives so far are out of range (1 to %d in all)", drives,
+                           SETTINGS_DRIVES_MAX);
+    }
+  }
+  return 0;
+}
+
+/* What needs no codec: its proven limits are checked by codec_check. */
+static int check_shape(struct raw *raw, const struct settings_pool *pool, unsigned index) {
+  int technique = technique_find(pool->technique);
+  if (pool->k + pool->m > MAP_SLOTS_MAX) {
+    struct place p = item_place(raw, SECTION_POOLS, index, "k");
+    return schema_refuse(raw, &p, "k + m = %u is out of range (1 to %d)", pool->k + pool->m,
+                         MAP_SLOTS_MAX);
+  }
+  struct place p = item_place(raw, SECTION_POOLS, index, "technique");
+  if (technique == TECHNIQUE_XOR && pool->m != 1) {
+    return schema_refuse(raw, &p, "xor makes one parity chunk, and m is %u (1 to 1)", pool->m);
+  }
+  if (technique == TECHNIQUE_NONE && pool->m != 0) {
+    return schema_refuse(raw, &p, "none makes no parity chunk, and m is %u (0 to 0)", pool->m);
+  }
+  if (technique != TECHNIQUE_NONE && pool->m == 0) {
+    return schema_refuse(raw, &p, "m = 0 has no parity chunk, so the technique is none");
+  }
+  return 0;
+}
+
+static int check_pools(struct raw *raw, const struct settings *s) {
+  for (unsigned i = 0; i < s->pool_count; i++) {
+    for (unsigned j = 0; j < i; j++) {
+      if (strcmp(s->pools[i].name, s->pools[j].name) == 0) {
+        return refuse_taken(raw, SECTION_POOLS, i, j, "name", s->pools[i].name);
+      }
+    }
+    int err = check_shape(raw, &s->pools[i], i);
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+static int fill_default_pool(struct raw *raw, struct settings *s) {
+  struct place p = single_place(raw, SECTION_TOP, "default_pool");
+  const char *wanted = s->default_pool      ? s->default_pool
+                       : s->pool_count == 1 ? s->pools[0].name
+                                            : "default";
+  for (unsigned i = 0; i < s->pool_count; i++) {
+    if (strcmp(s->pools[i].name, wanted) != 0) continue;
+    if (!s->default_pool && !(s->default_pool = strdup(wanted))) return schema_no_memory(raw);
+    return 0;
+  }
+  if (!s->default_pool) {
+    return schema_refuse(raw, &p, "is missing: there are %u pools, none named default",
+                         s->pool_count);
+  }
+  return schema_refuse(raw, &p, "\"%s\" is none of the pools", wanted);
+}
+
+static const char *user_key(const struct settings_user *u, unsigned i) {
+  return i == 0 ? u->access_key : u->keys[i - 1].access_key;
+}
+
+/* Where the i-th key of a user was written. */
+static struct place key_place(const struct raw *raw, unsigned user, unsigned i) {
+  struct place p = item_place(raw, SECTION_USERS, user, "access_key");
+  if (i == 0) return p;
+  const struct raw_item *item = &raw->lists[SECTION_USERS].items[user].sub.items[i - 1];
+  return (struct place){SECTION_USER_KEYS, (int)user, (int)i - 1, "access_key", item->line, NULL};
+}
+
+/* Each of a user's keys against those before it. */
+static int check_keys(struct raw *raw, const struct settings *s, unsigned user) {
+  for (unsigned i = 0; i <= s->users[user].key_count; i++) {
+    const char *key = user_key(&s->users[user], i);
+    for (unsigned u = 0; u <= user; u++) {
+      unsigned end = u == user ? i : s->users[u].key_count + 1;
+      for (unsigned j = 0; j < end; j++) {
+        if (strcmp(key, user_key(&s->users[u], j)) != 0) continue;
+        struct place p = key_place(raw, user, i), before = key_place(raw, u, j);
+        return schema_refuse(raw, &p, "\"%s\" is taken by users[%u] (line %d)", key, u,
+                             before.line);
+      }
+    }
+  }
+  return 0;
+}
+
+static int check_users(struct raw *raw, const struct settings *s) {
+  for (unsigned i = 0; i < s->user_count; i++) {
+    int err = check_keys(raw, s, i);
+    if (err < 0) return err;
+    for (unsigned j = 0; j < i; j++) {
+      const struct settings_user *a = &s->users[i], *b = &s->users[j];
+      if (strcmp(a->name, b->name) == 0)
+        return refuse_taken(raw, SECTION_USERS, i, j, "name", a->name);
+      if (a->canonical_id && b->canonical_id && strcmp(a->canonical_id, b->canonical_id) == 0)
+        return refuse_taken(raw, SECTION_USERS, i, j, "canonical_id", a->canonical_id);
+    }
+  }
+  return 0;
+}
+
+static int check_cipher_keys(struct raw *raw, const struct settings *s) {
+  for (unsigned i = 0; i < s->encryption.key_count; i++) {
+    const struct settings_cipher_key *k = &s->encryption.keys[i];
+    for (unsigned j = 0; j < i; j++) {
+      const struct settings_cipher_key *before = &s->encryption.keys[j];
+      struct place p = item_place(raw, SECTION_CIPHER_KEYS, i, "file");
+      if (strcmp(k->name, before->name) == 0)
+        return refuse_taken(raw, SECTION_CIPHER_KEYS, i, j, "name", k->name);
+      if (memcmp(k->key, before->key, sizeof k->key) == 0)
+        return schema_refuse(raw, &p, "%s: the same key as \"%s\" (line %d)", k->file, before->name,
+                             before->line);
+    }
+  }
+  return 0;
+}
+
+static int fill_self(struct raw *raw, struct settings *s) {
+  struct place p = single_place(raw, SECTION_SERVER, "host");
+  if (!s->server.host && s->host_count == 1) {
+    s->server.host = strdup(s->hosts[0].id);
+    return s->server.host ? 0 : schema_no_memory(raw);
+  }
+  char known[512] = "";
+  size_t len = 0;
+  for (unsigned i = 0; i < s->host_count; i++) {
+    if (s->server.host && strcmp(s->server.host, s->hosts[i].id) == 0) return 0;
+    if (len < sizeof known) {
+      len +=
+          (size_t)snprintf(known + len, sizeof known - len, "%s%s", i ? ", " : "", s->hosts[i].id);
+    }
+  }
+  if (!s->server.host) {
+    return schema_refuse(raw, &p, "is missing (one of %s; or KOFN_SERVER_HOST)", known);
+  }
+  return schema_refuse(raw, &p, "\"%s\" is none of the hosts (%s)", s->server.host, known);
+}
+
+/* The port that peers connect to, on every address unless they are all on this machine. */
+static int fill_peer_listen(struct raw *raw, struct settings *s) {
+  char host[256];
+  uint16_t port;
+  if (s->server.peer_listen) return 0;
+  int err = settings_parse_address(settings_self(s)->address, host, &port);
+  if (err < 0) return err; /* fill_text has parsed it before */
+  const char *on =
+      value_is_loopback(host) ? (strchr(host, ':') ? "[::1]" : "127.0.0.1") : "0.0.0.0";
+  if (asprintf(&s->server.peer_listen, "%s:%u", on, (unsigned)port) < 0) {
+    s->server.peer_listen = NULL;
+    return schema_no_memory(raw);
+  }
+  return 0;
+}
+
+static int check_secret(struct raw *raw, const struct settings *s) {
+  if (s->host_count == 1 || s->cluster.secret_len > 0) return 0;
+  struct place p = single_place(raw, SECTION_CLUSTER, "secret");
+  return schema_refuse(raw, &p,
+                       "is missing: %u hosts share one (%d to %d printable characters; or "
+                       "secret_file, or KOFN_CLUSTER_SECRET)",
+                       s->host_count, 16, SETTINGS_SECRET_BYTES_MAX);
+}
+
+int raw_check(struct raw *raw, struct settings *s) {
+  int err = check_hosts(raw, s);
+  if (err == 0) err = check_pools(raw, s);
+  if (err == 0) err = fill_default_pool(raw, s);
+  if (err == 0) err = check_users(raw, s);
+  if (err == 0) err = check_cipher_keys(raw, s);
+  if (err == 0) err = fill_self(raw, s);
+  if (err == 0) err = fill_peer_listen(raw, s);
+  if (err == 0) err = check_secret(raw, s);
+  return err;
+}

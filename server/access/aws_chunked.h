@@ -1,0 +1,100 @@
+/* aws_chunked.h: the framing that S3 clients put inside a body (Content-Encoding aws-chunked, known
+ * by an x-amz-content-sha256 that begins with STREAMING-), and the chain of its signatures. Pure.
+ *
+ *   400;chunk-signature=<64 hex>CRLF <1024 bytes> CRLF ... 0;chunk-signature=...CRLF CRLF   signed
+ *   400CRLF <1024 bytes> CRLF ... 0CRLF x-amz-checksum-crc32:<base64>CRLF CRLF      with trailers
+ *
+ * The decoder ends exactly at the announced length; it gives the bytes and, for a signed body,
+ * where each chunk ends and what its signature should be. Checking costs a SHA-256 of every byte
+ * and is a step of its own (aws_chain_*), for a CPU lane. Chunks end their lines with CRLF;
+ * trailers also with LF alone, and with an empty line in front of their signature, as some clients
+ * write them.
+ *
+ * Source: Amazon S3 API reference, "Signature Calculations for the Authorization Header:
+ * Transferring Payload in Multiple Chunks" and "... Including Trailing Headers". */
+#ifndef KOFN_SERVER_ACCESS_AWS_CHUNKED_H
+#define KOFN_SERVER_ACCESS_AWS_CHUNKED_H
+
+#include "codec/sum/digest.h"
+
+#define AWS_CHUNK_LINE_BYTES_MAX 128u
+#define AWS_CHUNK_TRAILER_BYTES_MAX 2048u
+#define AWS_CHUNK_TRAILERS_MAX 8u
+#define AWS_CHUNK_MARKS_MAX 64u
+
+enum aws_chunked_kind { AWS_CHUNKED_SIGNED, AWS_CHUNKED_SIGNED_TRAILER, AWS_CHUNKED_TRAILER };
+
+enum aws_chunked_state {
+  AWS_CHUNK_LINE, /* of a size */
+  AWS_CHUNK_DATA,
+  AWS_CHUNK_DATA_END, /* the CRLF behind it */
+  AWS_CHUNK_END,      /* the CRLF behind the last chunk, where there are no trailers */
+  AWS_CHUNK_TRAILERS, /* to the end of the body */
+  AWS_CHUNK_DONE
+};
+
+/* A signed chunk ends, `at` bytes behind where mark_base counts from. */
+struct aws_chunk_mark {
+  size_t at;
+  uint8_t signature[SHA256_LEN];
+};
+
+struct aws_trailer {
+  struct slice name, value; /* in the decoder; the name is lower case */
+};
+
+struct aws_chunked {
+  enum aws_chunked_kind kind;
+  enum aws_chunked_state state;
+  uint64_t length;  /* announced */
+  uint64_t decoded; /* so far, the chunk that goes on counted whole */
+  uint64_t left;    /* of this chunk */
+  uint8_t signature[SHA256_LEN];
+  uint8_t line[AWS_CHUNK_LINE_BYTES_MAX];
+  size_t line_len;
+  uint8_t trailer[AWS_CHUNK_TRAILER_BYTES_MAX];
+  size_t trailer_len;
+  struct aws_trailer trailers[AWS_CHUNK_TRAILERS_MAX];
+  unsigned trailer_count;
+  uint8_t trailer_signature[SHA256_LEN]; /* of AWS_CHUNKED_SIGNED_TRAILER, at the end */
+  /* Filled by decoding, emptied by the caller; mark_base: what the caller has before this call. */
+  size_t mark_base;
+  unsigned mark_count;
+  struct aws_chunk_mark marks[AWS_CHUNK_MARKS_MAX];
+};
+
+void aws_chunked_init(struct aws_chunked *c, enum aws_chunked_kind kind, uint64_t length);
+/* Takes bytes from the front of *in and puts decoded ones into dst, at most cap; `in` may lie in
+ * dst's own buffer, at or behind dst. Stops where `in` is empty, where data is next and dst is
+ * full, or where no mark is free. ERR_BODY_INVALID for bytes that are not allowed. */
+_must_check_ int aws_chunked_decode(struct aws_chunked *c, struct slice *in, uint8_t *dst,
+                                    size_t cap, size_t *ret_len);
+/* The body underneath is over. 0: this one is whole, and its trailers are known. ERR_BODY_SHORT,
+ * ERR_BODY_INVALID. */
+_must_check_ int aws_chunked_end(struct aws_chunked *c);
+/* Value of a trailer (lower-case name) after aws_chunked_end; data == NULL: none. */
+struct slice aws_chunked_trailer(const struct aws_chunked *c, const char *name);
+
+/* ---- signatures ---- */
+
+struct aws_chain {
+  uint8_t signing_key[SHA256_LEN];
+  const char *timestamp; /* of the request; outlives the chain */
+  struct slice scope;
+  char previous[2 * SHA256_LEN + 1];
+  struct digest sha; /* of the chunk that goes on */
+  bool hashing;
+};
+
+/* Starts from the request's own signature. */
+void aws_chain_init(struct aws_chain *chain, const uint8_t signing_key[SHA256_LEN],
+                    const char *timestamp, struct slice scope, const uint8_t seed[SHA256_LEN]);
+_must_check_ int aws_chain_data(struct aws_chain *chain, const void *data, size_t len);
+/* The chunk is over: ERR_BAD_DIGEST where its signature is another. */
+_must_check_ int aws_chain_chunk(struct aws_chain *chain, const uint8_t signature[SHA256_LEN]);
+/* After aws_chunked_end of a body with signed trailers. */
+_must_check_ int aws_chain_trailer(struct aws_chain *chain, const struct aws_chunked *c);
+/* Safe on a zeroed one. */
+void aws_chain_close(struct aws_chain *chain);
+
+#endif

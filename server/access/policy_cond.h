@@ -1,0 +1,23 @@
+/* policy_cond.h: the conditions of a policy's statement; part of policy.c's work. */
+#ifndef KOFN_SERVER_ACCESS_POLICY_COND_H
+#define KOFN_SERVER_ACCESS_POLICY_COND_H
+
+#include <jansson.h>
+
+#include "server/access/policy.h"
+
+/* Words for what is wrong, or NULL. */
+const char *policy_cond_check(const json_t *conditions);
+/* `variables`: whose values ${...} stands for; NULL where it is text. */
+bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
+                       const struct policy_request *variables);
+bool policy_cond_wants_tags(const json_t *conditions);
+/* Some condition ties the request to addresses or users. */
+bool policy_cond_ties(const json_t *conditions);
+
+/* policy_like with ${variables} of a request; NULL: they are text. A variable that has no value and
+ * no default fits nothing. */
+bool policy_fits(struct slice pattern, struct slice text, const struct policy_request *variables,
+                 bool any_case);
+
+#endif

@@ -1,0 +1,252 @@
+/* sigv2.c: see sigv2.h. */
+#include "server/access/sigv2.h"
+
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "server/http/token.h"
+
+/* Query parameters that belong to the signed resource, in byte order. Every one that selects
+ * another resource than the bucket or object itself is here, also those that are younger than
+ * version 2: a URL for the bucket must not be good for its `?publicAccessBlock`. */
+static const char *const resources[] = {"abac",
+                                        "accelerate",
+                                        "acl",
+                                        "analytics",
+                                        "annotation",
+                                        "attributes",
+                                        "cors",
+                                        "default-storage-class",
+                                        "defaultObjectAcl",
+                                        "delete",
+                                        "encryption",
+                                        "intelligent-tiering",
+                                        "inventory",
+                                        "legal-hold",
+                                        "lifecycle",
+                                        "location",
+                                        "logging",
+                                        "metadataAnnotationTable",
+                                        "metadataConfiguration",
+                                        "metadataInventoryTable",
+                                        "metadataJournalTable",
+                                        "metadataTable",
+                                        "metrics",
+                                        "notification",
+                                        "object-lock",
+                                        "ownershipControls",
+                                        "part",
+                                        "partNumber",
+                                        "policy",
+                                        "policyStatus",
+                                        "publicAccessBlock",
+                                        "renameObject",
+                                        "replication",
+                                        "requestPayment",
+                                        "response-cache-control",
+                                        "response-content-disposition",
+                                        "response-content-encoding",
+                                        "response-content-language",
+                                        "response-content-type",
+                                        "response-expires",
+                                        "restore",
+                                        "retention",
+                                        "select",
+                                        "select-type",
+                                        "session",
+                                        "storageClass",
+                                        "tagging",
+                                        "torrent",
+                                        "uploadId",
+                                        "uploads",
+                                        "versionId",
+                                        "versioning",
+                                        "versions",
+                                        "website"};
+
+static enum sigv4_fault fault(struct sigv2 *a, enum sigv4_fault what, const char *words) {
+  a->words = words;
+  return what;
+}
+
+static struct slice header_find(const struct sigv4_request *r, const char *name) {
+  for (unsigned i = 0; i < r->header_count; i++)
+    if (slice_eq(r->headers[i].name, slice_str(name))) return r->headers[i].value;
+  return (struct slice){NULL, 0};
+}
+
+enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r, struct slice credentials,
+                                    struct sigv2 *a) {
+  a->presigned = false;
+  a->words = NULL;
+  size_t colon = credentials.len;
+  while (colon > 0 && credentials.data[colon - 1] != ':') colon--;
+  if (colon < 2)
+    return fault(a, SIGV4_MALFORMED, "The header must be of the form AWS KEY:SIGNATURE.");
+  a->access_key = slice_of(credentials.data, colon - 1);
+  struct slice text = slice_of(credentials.data + colon, credentials.len - colon);
+  if (base64_decode(text, a->signature, SHA1_LEN) != SHA1_LEN)
+    return fault(a, SIGV4_MALFORMED, "The signature is not the base64 of 20 bytes.");
+  struct slice amz_date = header_find(r, "x-amz-date"), date = header_find(r, "date");
+  struct slice used = amz_date.data ? amz_date : date;
+  a->date = amz_date.data ? SLICE_LIT("") : date;
+  if (!used.data ||
+      (http_date_parse(used, &a->wall_ms) < 0 && sigv4_timestamp_parse(used, &a->wall_ms) < 0) ||
+      a->wall_ms == 0)
+    return fault(a, SIGV4_NO_DATE, "A valid Date or x-amz-date header is required.");
+  return SIGV4_OK;
+}
+
+/* Decodes the one value of a query parameter into a->text; data == NULL: not exactly one. */
+static struct slice query_field(const struct sigv4_request *r, struct sigv2 *a, size_t *used,
+                                const char *name) {
+  unsigned count;
+  struct slice raw = sigv4_pair_find(r->query, name, &count);
+  if (count != 1 || !raw.data) return (struct slice){NULL, 0};
+  int len = http_percent_decode(raw, a->text + *used, sizeof a->text - *used);
+  if (len < 0) return (struct slice){NULL, 0};
+  struct slice value = slice_of(a->text + *used, (size_t)len);
+  *used += (size_t)len;
+  return value;
+}
+
+enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r, struct sigv2 *a) {
+  size_t used = 0;
+  uint64_t seconds = 0;
+  a->presigned = true;
+  a->words = NULL;
+  a->access_key = query_field(r, a, &used, "AWSAccessKeyId");
+  a->date = query_field(r, a, &used, "Expires");
+  struct slice signature = query_field(r, a, &used, "Signature");
+  if (!a->access_key.data || !a->date.data || !signature.data)
+    return fault(a, SIGV4_MALFORMED,
+                 "Query-string authentication requires the Signature, Expires and AWSAccessKeyId "
+                 "parameters");
+  /* A plus that the client left bare means itself: base64 has it, a blank it has not. */
+  if (base64_decode(signature, a->signature, SHA1_LEN) != SHA1_LEN)
+    return fault(a, SIGV4_MALFORMED, "The signature is not the base64 of 20 bytes.");
+  for (size_t i = 0; i < a->date.len; i++) {
+    if (!http_is_digit(a->date.data[i]) || a->date.len > 15)
+      return fault(a, SIGV4_MALFORMED, "Expires is not a number of seconds since 1970.");
+    seconds = seconds * 10 + (a->date.data[i] - '0');
+  }
+  if (a->date.len == 0)
+    return fault(a, SIGV4_MALFORMED, "Expires is not a number of seconds since 1970.");
+  a->wall_ms = seconds * 1000;
+  return SIGV4_OK;
+}
+
+enum sigv4_fault sigv2_time(struct sigv2 *a, uint64_t now) {
+  if (a->presigned) {
+    if (a->wall_ms <= now) return fault(a, SIGV4_EXPIRED, "Request has expired");
+    return SIGV4_OK;
+  }
+  uint64_t apart = a->wall_ms > now ? a->wall_ms - now : now - a->wall_ms;
+  if (apart > SIGV4_SKEW_MS)
+    return fault(a, SIGV4_SKEWED,
+                 "The difference between the request time and the server's time is too large.");
+  return SIGV4_OK;
+}
+
+static int header_cmp(const void *a, const void *b) {
+  const struct http_header *x = *(const struct http_header *const *)a;
+  const struct http_header *y = *(const struct http_header *const *)b;
+  int c = slice_cmp(x->name, y->name);
+  return c != 0 ? c : (x > y) - (x < y); /* repeated ones in the order in which they came */
+}
+
+static void put_amz_headers(struct byte_writer *w, const struct sigv4_request *r) {
+  const struct http_header *found[HTTP_HEADERS_MAX];
+  unsigned count = 0;
+  for (unsigned i = 0; i < r->header_count && count < HTTP_HEADERS_MAX; i++)
+    if (slice_starts_with(r->headers[i].name, SLICE_LIT("x-amz-"))) found[count++] = &r->headers[i];
+  if (count > 1) qsort(found, count, sizeof *found, header_cmp);
+  for (unsigned i = 0; i < count; i++) {
+    bool again = i > 0 && slice_eq(found[i]->name, found[i - 1]->name);
+    if (again) {
+      w->len--; /* the line goes on */
+      put_u8(w, ',');
+    } else {
+      put_bytes(w, found[i]->name);
+      put_u8(w, ':');
+    }
+    put_bytes(w, found[i]->value);
+    put_u8(w, '\n');
+    if (w->failed) return;
+  }
+}
+
+/* "?a&b=decoded", only what belongs to the resource. */
+static bool put_resources(struct byte_writer *w, const struct sigv4_request *r) {
+  bool first = true;
+  for (size_t i = 0; i < ARRAY_LEN(resources); i++) {
+    unsigned count;
+    struct slice raw = sigv4_pair_find(r->query, resources[i], &count);
+    if (count == 0) continue;
+    if (count > 1) return false;
+    put_u8(w, first ? '?' : '&');
+    put_bytes(w, slice_str(resources[i]));
+    first = false;
+    if (!raw.data || raw.len == 0) continue;
+    uint8_t *decoded = malloc(raw.len);
+    int len = decoded ? http_percent_decode(raw, decoded, raw.len) : ERR_TOO_LARGE;
+    if (len >= 0) {
+      put_u8(w, '=');
+      put_bytes(w, slice_of(decoded, (size_t)len));
+    }
+    free(decoded);
+    if (len < 0) return false;
+  }
+  return true;
+}
+
+bool sigv2_string_to_sign(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,
+                          struct byte_writer *w) {
+  put_bytes(w, r->method);
+  put_u8(w, '\n');
+  put_bytes(w, header_find(r, "content-md5"));
+  put_u8(w, '\n');
+  put_bytes(w, header_find(r, "content-type"));
+  put_u8(w, '\n');
+  put_bytes(w, a->date);
+  put_u8(w, '\n');
+  put_amz_headers(w, r);
+  if (bucket.data) {
+    put_u8(w, '/');
+    put_bytes(w, bucket);
+  }
+  put_bytes(w, r->path);
+  return put_resources(w, r) && !w->failed;
+}
+
+static bool signed_as(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,
+                      struct slice secret) {
+  struct byte_writer w = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  uint8_t made[SHA1_LEN] = {0};
+  bool ok = sigv2_string_to_sign(r, a, bucket, &w);
+  if (ok) hmac_sha1(secret, slice_of(w.data, w.len), made);
+  byte_writer_free(&w);
+  return digest_equal(made, a->signature, SHA1_LEN) && ok;
+}
+
+bool sigv2_verify(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,
+                  struct slice secret) {
+  if (signed_as(r, a, bucket, secret)) return true;
+  /* botocore signs "/bucket/" for a bucket in the path and then asks for "/bucket"; and that of
+   * 2022 "/bucket?cors" as the path where the operation is a sub-resource. */
+  uint8_t path[SIGV2_BUCKET_PATH_BYTES_MAX];
+  size_t len = r->path.len;
+  if (bucket.data || len < 2 || len + 1 + r->query.len > sizeof path ||
+      memchr(r->path.data + 1, '/', len - 1))
+    return false;
+  memcpy(path, r->path.data, len);
+  path[len] = '/';
+  struct sigv4_request again = *r;
+  again.path = slice_of(path, len + 1);
+  if (signed_as(&again, a, bucket, secret)) return true;
+  if (r->query.len == 0) return false;
+  path[len] = '?';
+  memcpy(path + len + 1, r->query.data, r->query.len);
+  again.path = slice_of(path, len + 1 + r->query.len);
+  return signed_as(&again, a, bucket, secret);
+}

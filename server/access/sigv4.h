@@ -1,0 +1,123 @@
+/* sigv4.h: AWS signature version 4 as S3 uses it: in the Authorization header, in the query of a
+ * presigned URL, and over the policy of a POST form. Pure: no clock, no table of users.
+ *
+ *   sigv4_parse_*   what a request claims: who, when, which headers; no secret is needed
+ *   sigv4_time      whether it is now
+ *   sigv4_verify    whether the secret made the signature
+ *
+ * The canonical request is made from the request as it was received. Where the client's own
+ * spelling of path or query differs from the canonical one, that spelling is tried as well: curl
+ * signs the query as typed, s3fs a path and query with bare slashes. All spellings that are tried
+ * decode to the same request, so nothing is signed that was not meant.
+ *
+ * Source: Amazon S3 API reference, "Authenticating Requests (AWS Signature Version 4)". */
+#ifndef KOFN_SERVER_ACCESS_SIGV4_H
+#define KOFN_SERVER_ACCESS_SIGV4_H
+
+#include "codec/sum/digest.h"
+#include "config/base/bytes.h"
+#include "server/http/http.h"
+
+#define SIGV4_EXPIRES_MAX_S 604800u
+#define SIGV4_SKEW_MS (15u * 60 * 1000)
+#define SIGV4_TEXT_BYTES_MAX 2048u /* credential, date and list of headers of a query, decoded */
+#define SIGV4_SIGNED_MAX HTTP_HEADERS_MAX
+#define SIGV4_PAIRS_MAX 64u /* of a query */
+#define SIGV4_CANONICAL_BYTES_MAX (8u * HTTP_HEAD_BYTES_MAX)
+#define SIGV4_TIMESTAMP_LEN 16 /* 20130524T000000Z */
+
+#define SIGV4_EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+#define SIGV4_UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
+
+/* Why a request is refused; `words` in struct sigv4 say it to a person. */
+enum sigv4_fault {
+  SIGV4_OK = 0,
+  SIGV4_MALFORMED,       /* the credentials cannot be understood */
+  SIGV4_NO_DATE,         /* there is no usable date */
+  SIGV4_SKEWED,          /* the date is not now */
+  SIGV4_EXPIRED,         /* a presigned URL's time is over, or beyond what may be asked for */
+  SIGV4_HEADER_UNSIGNED, /* an x-amz-* header (or host) is not signed */
+  SIGV4_BAD_PAYLOAD_HASH,
+  SIGV4_TOKEN, /* a session token: there are no sessions here */
+  SIGV4_MISMATCH
+};
+
+struct sigv4_request {
+  struct slice method, path, query; /* raw */
+  const struct http_header *headers;
+  unsigned header_count;
+};
+
+struct sigv4_request sigv4_request_of(const struct http_request *req);
+
+/* What a request claims. Slices borrow from the request or from `text`: do not copy the struct. */
+struct sigv4 {
+  bool presigned;
+  struct slice access_key;
+  struct slice date, region;   /* of the scope */
+  struct slice scope;          /* date/region/s3/aws4_request */
+  struct slice signed_headers; /* "host;x-amz-date" */
+  uint8_t signature[SHA256_LEN];
+  char timestamp[SIGV4_TIMESTAMP_LEN + 1];
+  uint64_t wall_ms;
+  uint64_t expires_s;   /* presigned only */
+  struct slice payload; /* x-amz-content-sha256 as sent, or what stands for it; NULL: none sent */
+  const char *words;
+  uint8_t text[SIGV4_TEXT_BYTES_MAX];
+};
+
+/* `credentials` is the Authorization header behind the scheme. */
+_must_check_ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r,
+                                                 struct slice credentials, struct sigv4 *ret);
+/* The query has X-Amz-Algorithm. */
+_must_check_ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *ret);
+_must_check_ enum sigv4_fault sigv4_time(struct sigv4 *a, uint64_t now_wall_ms);
+
+void sigv4_signing_key(struct slice secret, struct slice date, struct slice region,
+                       uint8_t ret_key[SHA256_LEN]);
+/* Keys that were derived, for one loop: deriving one costs four HMACs, more than the rest of a
+ * check. Found by a hash of all that they depend on, the secret with them, so nothing has to be
+ * dropped when a secret changes. Zero-initialise. */
+#define SIGV4_KEYS 64
+struct sigv4_keys {
+  struct {
+    uint8_t of[SHA256_LEN], key[SHA256_LEN];
+  } slots[SIGV4_KEYS];
+};
+void sigv4_keys_get(struct sigv4_keys *keys, struct slice secret, struct slice date,
+                    struct slice region, uint8_t ret_key[SHA256_LEN]);
+/* `payload` is what stands for the body in the canonical request. Same work for every wrong
+ * signature. */
+bool sigv4_verify(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
+                  const uint8_t signing_key[SHA256_LEN]);
+/* What was signed here, for the answer to a mismatch. */
+void sigv4_explain(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
+                   struct byte_writer *canonical, struct byte_writer *string_to_sign);
+
+/* "20130524T000000Z", or ERR_INVALID. */
+_must_check_ int sigv4_timestamp_parse(struct slice text, uint64_t *ret_wall_ms);
+void sigv4_timestamp_format(uint64_t wall_ms, char out[SIGV4_TIMESTAMP_LEN + 1]);
+
+/* ---- POST forms ---- */
+
+/* The fields of a form that carry its signature, as sent; data == NULL: not sent. */
+struct sigv4_policy {
+  struct slice policy;                                 /* base64, as sent */
+  struct slice algorithm, credential, date, signature; /* version 4 */
+  struct slice access_key_id, signature_v2;            /* version 2: AWSAccessKeyId, signature */
+};
+/* Whose signature it is, without a secret. SIGV4_MALFORMED where fields lack or contradict. */
+_must_check_ enum sigv4_fault sigv4_policy_key(const struct sigv4_policy *p,
+                                               struct slice *ret_access_key);
+/* SIGV4_OK, SIGV4_MALFORMED or SIGV4_MISMATCH. The policy's own expiration is the caller's. */
+_must_check_ enum sigv4_fault sigv4_policy_check(const struct sigv4_policy *p, struct slice secret);
+
+/* ---- shared with sigv2.c and the payload ---- */
+
+/* Walks the pairs of a raw query; empty ones are skipped. *ret_value.data == NULL: no '='. */
+bool sigv4_pair_next(struct slice *left, struct slice *ret_name, struct slice *ret_value);
+/* The raw value of the first pair with that (decoded) name; data == NULL: none. *ret_count: how
+ * many there are. */
+struct slice sigv4_pair_find(struct slice query, const char *name, unsigned *ret_count);
+
+#endif

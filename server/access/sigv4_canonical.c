@@ -1,0 +1,199 @@
+/* sigv4_canonical.c: the canonical request and the string to sign; see sigv4_canonical.h.
+ *
+ *   METHOD \n path \n query \n (name:value\n for each signed header) \n names \n payload
+ *
+ * Source: Amazon S3 API reference, "Signature Calculations for the Authorization Header". */
+#include "server/access/sigv4_canonical.h"
+
+#include <stdlib.h>
+
+#include "server/http/token.h"
+
+#define DECODED_BYTES_MAX HTTP_TARGET_BYTES_MAX
+
+struct pair {
+  struct slice name, value; /* encoded */
+};
+
+bool sigv4_pair_next(struct slice *left, struct slice *ret_name, struct slice *ret_value) {
+  while (left->data && left->len > 0) {
+    const uint8_t *amp = memchr(left->data, '&', left->len);
+    struct slice one = slice_of(left->data, amp ? (size_t)(amp - left->data) : left->len);
+    *left = amp ? slice_of(amp + 1, left->len - one.len - 1) : (struct slice){NULL, 0};
+    if (one.len == 0) continue;
+    const uint8_t *eq = memchr(one.data, '=', one.len);
+    *ret_name = slice_of(one.data, eq ? (size_t)(eq - one.data) : one.len);
+    *ret_value = eq ? slice_of(eq + 1, one.len - ret_name->len - 1) : (struct slice){NULL, 0};
+    return true;
+  }
+  return false;
+}
+
+struct slice sigv4_pair_find(struct slice query, const char *wanted, unsigned *ret_count) {
+  struct slice name, value, found = {NULL, 0};
+  uint8_t decoded[64];
+  *ret_count = 0;
+  while (sigv4_pair_next(&query, &name, &value)) {
+    int len = http_percent_decode(name, decoded, sizeof decoded);
+    if (len < 0 || !slice_eq(slice_of(decoded, (size_t)len), slice_str(wanted))) continue;
+    if ((*ret_count)++ == 0) found = value;
+  }
+  return found;
+}
+
+static void put_encoded(struct byte_writer *w, struct slice text, bool keep_slash) {
+  static const char digit[] = "0123456789ABCDEF";
+  for (size_t i = 0; i < text.len; i++) {
+    uint8_t c = text.data[i];
+    bool letter = (http_lower(c) >= 'a' && http_lower(c) <= 'z') || http_is_digit(c);
+    if (letter || c == '-' || c == '.' || c == '_' || c == '~' || (keep_slash && c == '/')) {
+      put_u8(w, c);
+    } else {
+      put_u8(w, '%');
+      put_u8(w, (uint8_t)digit[c >> 4]);
+      put_u8(w, (uint8_t)digit[c & 15]);
+    }
+  }
+}
+
+/* Decodes and encodes again; false for a bad escape. In a query a plus is a blank. */
+static bool put_recoded(struct byte_writer *w, struct slice raw, bool is_path) {
+  uint8_t decoded[DECODED_BYTES_MAX];
+  size_t n = 0;
+  for (size_t i = 0; i < raw.len;) {
+    size_t step = raw.data[i] == '%' ? 3 : 1;
+    if (step > raw.len - i || n == sizeof decoded) return false;
+    int len = http_percent_decode(slice_of(raw.data + i, step), decoded + n, 1);
+    if (len != 1) return false;
+    if (!is_path && step == 1 && decoded[n] == '+') decoded[n] = ' ';
+    n++;
+    i += step;
+  }
+  put_encoded(w, slice_of(decoded, n), is_path);
+  return true;
+}
+
+static int pair_cmp(const void *a, const void *b) {
+  const struct pair *x = a, *y = b;
+  int c = slice_cmp(x->name, y->name);
+  return c != 0 ? c : slice_cmp(x->value, y->value);
+}
+
+/* Offsets while the buffer may still move, slices afterwards. */
+static bool put_query(struct byte_writer *w, const struct sigv4 *a, struct slice query) {
+  struct byte_writer texts = {.max = 4 * HTTP_TARGET_BYTES_MAX};
+  struct pair pairs[SIGV4_PAIRS_MAX];
+  struct {
+    size_t at, name_len, value_len;
+  } spans[SIGV4_PAIRS_MAX];
+  unsigned count = 0;
+  struct slice name, value;
+  bool ok = true;
+  while (ok && sigv4_pair_next(&query, &name, &value)) {
+    size_t at = texts.len;
+    if (count == SIGV4_PAIRS_MAX || !put_recoded(&texts, name, false)) {
+      ok = false;
+      break;
+    }
+    size_t name_len = texts.len - at;
+    ok = !value.data || put_recoded(&texts, value, false);
+    if (a->presigned && !texts.failed &&
+        slice_eq(slice_of(texts.data + at, name_len), SLICE_LIT("X-Amz-Signature")))
+      continue;
+    spans[count].at = at;
+    spans[count].name_len = name_len;
+    spans[count++].value_len = texts.len - at - name_len;
+  }
+  ok = ok && !texts.failed;
+  for (unsigned i = 0; ok && i < count; i++)
+    pairs[i] =
+        (struct pair){slice_of(texts.data + spans[i].at, spans[i].name_len),
+                      slice_of(texts.data + spans[i].at + spans[i].name_len, spans[i].value_len)};
+  if (ok && count > 1) qsort(pairs, count, sizeof *pairs, pair_cmp);
+  for (unsigned i = 0; ok && i < count; i++) {
+    if (i > 0) put_u8(w, '&');
+    put_bytes(w, pairs[i].name);
+    put_u8(w, '=');
+    put_bytes(w, pairs[i].value);
+  }
+  byte_writer_free(&texts);
+  return ok;
+}
+
+/* The values of one header, trimmed, runs of blanks as one, repeated ones joined by commas. */
+static void put_header(struct byte_writer *w, const struct sigv4_request *r, struct slice name) {
+  bool first = true;
+  put_bytes(w, name);
+  put_u8(w, ':');
+  for (unsigned i = 0; i < r->header_count; i++) {
+    if (!slice_eq(r->headers[i].name, name)) continue;
+    if (!first) put_u8(w, ',');
+    first = false;
+    struct slice value = r->headers[i].value;
+    for (size_t k = 0; k < value.len; k++)
+      if (value.data[k] != ' ' || value.data[k - 1] != ' ') /* trimmed: the first is no blank */
+        put_u8(w, value.data[k]);
+  }
+  put_u8(w, '\n');
+}
+
+static void put_headers(struct byte_writer *w, const struct sigv4_request *r,
+                        const struct sigv4 *a) {
+  struct slice list = a->signed_headers;
+  while (list.len > 0) {
+    const uint8_t *semi = memchr(list.data, ';', list.len);
+    size_t n = semi ? (size_t)(semi - list.data) : list.len;
+    put_header(w, r, slice_of(list.data, n));
+    n = MIN(n + 1, list.len);
+    list = slice_of(list.data + n, list.len - n);
+  }
+  put_u8(w, '\n');
+  put_bytes(w, a->signed_headers);
+}
+
+bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
+                     unsigned spelling, struct byte_writer *w) {
+  put_bytes(w, r->method);
+  put_u8(w, '\n');
+  if (spelling & SIGV4_RAW_PATH) {
+    struct byte_writer usual = {.max = SIGV4_CANONICAL_BYTES_MAX};
+    bool same =
+        put_recoded(&usual, r->path, true) && slice_eq(slice_of(usual.data, usual.len), r->path);
+    byte_writer_free(&usual);
+    if (same) return false;
+    put_bytes(w, r->path);
+  } else if (!put_recoded(w, r->path, true)) {
+    return false;
+  }
+  put_u8(w, '\n');
+  if (spelling & SIGV4_RAW_QUERY) {
+    /* A presigned query holds its own signature, so nobody signs it as it stands. */
+    if (a->presigned || !r->query.data) return false;
+    struct byte_writer usual = {.max = SIGV4_CANONICAL_BYTES_MAX};
+    bool same =
+        put_query(&usual, a, r->query) && slice_eq(slice_of(usual.data, usual.len), r->query);
+    byte_writer_free(&usual);
+    if (same) return false;
+    put_bytes(w, r->query);
+  } else if (!put_query(w, a, r->query)) {
+    return false;
+  }
+  put_u8(w, '\n');
+  put_headers(w, r, a);
+  put_u8(w, '\n');
+  put_bytes(w, payload);
+  return true;
+}
+
+void sigv4_string_to_sign(const struct sigv4 *a, struct slice canonical, struct byte_writer *w) {
+  uint8_t hash[SHA256_LEN];
+  char hex[2 * SHA256_LEN + 1];
+  sha256(canonical.data, canonical.len, hash);
+  hex_encode(hash, sizeof hash, hex);
+  put_bytes(w, SLICE_LIT("AWS4-HMAC-SHA256\n"));
+  put_bytes(w, slice_str(a->timestamp));
+  put_u8(w, '\n');
+  put_bytes(w, a->scope);
+  put_u8(w, '\n');
+  put_bytes(w, slice_str(hex));
+}

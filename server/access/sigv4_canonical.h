@@ -1,0 +1,18 @@
+/* sigv4_canonical.h: the text that a version 4 signature is made over; internal to sigv4*.c. */
+#ifndef KOFN_SERVER_ACCESS_SIGV4_CANONICAL_H
+#define KOFN_SERVER_ACCESS_SIGV4_CANONICAL_H
+
+#include "server/access/sigv4.h"
+
+/* A spelling: which parts stand as they were received instead of decoded and encoded again. */
+#define SIGV4_RAW_PATH 1u
+#define SIGV4_RAW_QUERY 2u
+#define SIGV4_SPELLINGS 4u
+
+/* False, with nothing useful written, where this spelling cannot be made or is none of its own (the
+ * raw one equals the canonical one). */
+bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
+                     unsigned spelling, struct byte_writer *w);
+void sigv4_string_to_sign(const struct sigv4 *a, struct slice canonical, struct byte_writer *w);
+
+#endif

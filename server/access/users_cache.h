@@ -1,0 +1,36 @@
+/* users_cache.h: what this loop last read of access keys: bounded tables of those that exist and of
+ * those that do not, with their age; and a limit on reads for keys that nobody has seen. Pure; the
+ * clock is the caller's.
+ *
+ * A flood of made-up keys fills the second table and uses up the second's reads; keys that are in
+ * use stay in the first and are read again without asking the limit. */
+#ifndef KOFN_SERVER_ACCESS_USERS_CACHE_H
+#define KOFN_SERVER_ACCESS_USERS_CACHE_H
+
+#include "server/access/identity.h"
+
+#define USERS_CACHE_SETS 128
+#define USERS_CACHE_WAYS 4
+#define USERS_ABSENT_SETS 256
+#define USERS_CACHE_FRESH_MS 1000
+#define USERS_CACHE_STALE_MS 60000 /* for reads, while no quorum answers */
+#define USERS_UNSEEN_PER_S 100     /* reads for keys that are in no table, in one loop */
+
+struct users_cache;
+
+_must_check_ int users_cache_new(struct users_cache **ret_cache);
+void users_cache_free(struct users_cache *cache);
+
+/* Borrowed until the next store or drop; NULL where there is none of at most that age. */
+struct s3_identity *users_cache_find(struct users_cache *cache, struct slice access_key,
+                                     uint64_t now_ms, uint64_t age_max_ms);
+/* The key was read at most USERS_CACHE_FRESH_MS ago, and there was none. */
+bool users_cache_absent(const struct users_cache *cache, struct slice access_key, uint64_t now_ms);
+/* `read_ms`: when the read began. The identity gets a reference. */
+void users_cache_store(struct users_cache *cache, struct s3_identity *identity, uint64_t read_ms);
+/* There is no such key (any more). */
+void users_cache_store_absent(struct users_cache *cache, struct slice access_key, uint64_t read_ms);
+/* True while the limit of reads for unseen keys is not used up; counts one. */
+bool users_cache_may_read(struct users_cache *cache, uint64_t now_ms);
+
+#endif

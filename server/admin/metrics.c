@@ -1,0 +1,135 @@
+/* metrics.c: the page of counters and gauges. Every figure is counted, none is assumed. */
+#include <stdio.h>
+
+#include "codec/xor/blocks.h"
+#include "server/admin/op.h"
+#include "server/admin/prometheus.h"
+
+static void metric(struct byte_writer *out, const char *name, const char *type, const char *help,
+                   uint64_t value) {
+  metric_head(out, name, type, help);
+  metric_sample(out, name, NULL, NULL, value);
+}
+
+static void metrics_process(struct worker *w, struct byte_writer *out) {
+  struct objects_stats o;
+  struct http_stats h;
+  struct s3_stats s;
+  struct env_uv_stats e;
+  host_stats_sum(w->host, &o, &h, &s, &e);
+  const struct {
+    const char *name, *type, *help;
+    uint64_t value;
+  } rows[] = {
+      {"kofn_puts_total", "counter", "Objects written", o.puts},
+      {"kofn_gets_total", "counter", "Objects read", o.gets},
+      {"kofn_heads_total", "counter", "Objects looked up without their data", o.heads},
+      {"kofn_deletes_total", "counter", "Objects deleted", o.deletes},
+      {"kofn_lists_total", "counter", "List pages", o.lists},
+      {"kofn_degraded_writes_total", "counter", "Writes acknowledged with fewer than k+m chunks",
+       o.degraded_writes},
+      {"kofn_decoded_stripes_total", "counter", "Stripes rebuilt by the codec while reading",
+       o.decoded_stripes},
+      {"kofn_unit_crc_failures_total", "counter", "Units that failed their checksum at the gateway",
+       o.crc_failures},
+      {"kofn_roll_forwards_total", "counter", "Versions made chosen by a reader", o.roll_forwards},
+      {"kofn_resolves_total", "counter", "Promise rounds that decided a key", o.resolves},
+      {"kofn_unavailable_total", "counter", "Requests refused for lack of drives", o.unavailable},
+      {"kofn_hedges_total", "counter", "Reads sent to another drive because one was slow",
+       o.hedges},
+      {"kofn_object_bytes_in_total", "counter", "Object bytes received", o.bytes_in},
+      {"kofn_object_bytes_out_total", "counter", "Object bytes sent", o.bytes_out},
+      {"kofn_http_connections_open", "gauge", "Open S3 connections", h.connections_open},
+      {"kofn_http_requests_total", "counter", "S3 requests with a valid head", h.requests},
+      {"kofn_http_bad_requests_total", "counter", "Requests refused by the HTTP layer",
+       h.bad_requests},
+      {"kofn_s3_errors_4xx_total", "counter", "S3 answers 400 to 499", s.errors_4xx},
+      {"kofn_s3_errors_5xx_total", "counter", "S3 answers 500 to 599", s.errors_5xx},
+      {"kofn_s3_unauthorized_total", "counter", "Requests refused by the authenticator",
+       s.unauthorized},
+      {"kofn_buffer_bytes", "gauge", "Stripe buffers in memory", e.buffer_bytes},
+      {"kofn_buffer_bytes_max", "gauge", "Limit of the stripe buffers", e.buffer_bytes_max},
+      {"kofn_buffer_bytes_peak", "gauge", "Most memory that stripe buffers had since the start",
+       e.buffer_bytes_peak},
+      {"kofn_buffer_waits_total", "counter", "Waits for a stripe buffer", e.buffer_waits},
+      {"kofn_buffer_timeouts_total", "counter", "Waits for a stripe buffer that ended in SlowDown",
+       e.buffer_timeouts},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    metric(out, rows[i].name, rows[i].type, rows[i].help, rows[i].value);
+}
+
+static void metrics_drives(struct worker *w, struct byte_writer *out) {
+  const struct cluster_map *map = w->objects.map;
+  metric_head(out, "kofn_drive_up", "gauge", "1 while the drive answers this host");
+  for (unsigned d = 0; d < map->drive_count; d++)
+    metric_sample(out, "kofn_drive_up", "drive", map->drives[d].name, admin_drive_up(w, d));
+  static const struct {
+    const char *name, *type, *help;
+    size_t offset; /* in struct drive_stats */
+  } rows[] = {
+      {"kofn_drive_rows", "gauge", "Rows in the index of a drive of this host",
+       offsetof(struct drive_stats, rows)},
+      {"kofn_drive_undecided_rows", "gauge", "Rows that are not known to be chosen",
+       offsetof(struct drive_stats, undecided)},
+      {"kofn_drive_heal_entries", "gauge", "Keys whose last write missed a drive",
+       offsetof(struct drive_stats, heal_entries)},
+      {"kofn_drive_free_bytes", "gauge", "Free space of the drive's file system",
+       offsetof(struct drive_stats, free_bytes)},
+      {"kofn_drive_batches_total", "counter", "Transactions of the drive's index",
+       offsetof(struct drive_stats, batches)},
+      {"kofn_drive_batch_ops_total", "counter", "Changes in these transactions",
+       offsetof(struct drive_stats, batch_ops)},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    metric_head(out, rows[i].name, rows[i].type, rows[i].help);
+    for (unsigned d = 0; d < map->drive_count; d++) {
+      struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
+      if (!lanes) continue;
+      struct drive_stats s;
+      drive_stats_get(lanes_drive(lanes), &s);
+      uint64_t value = *(const uint64_t *)(const void *)((const char *)&s + rows[i].offset);
+      metric_sample(out, rows[i].name, "drive", map->drives[d].name, value);
+    }
+  }
+}
+
+static void metrics_pools(struct worker *w, struct byte_writer *out) {
+  const struct cluster_map *map = w->objects.map;
+  metric_head(out, "kofn_pool_drives_in_sight", "gauge",
+              "Drives of the pool's worst partition that answer this host");
+  for (unsigned i = 0; i < map->pool_count; i++)
+    metric_sample(out, "kofn_pool_drives_in_sight", "pool", map->pools[i].name,
+                  admin_pool_up(w, i));
+  metric_head(out, "kofn_xor_kernel", "gauge", "1 for the XOR kernel in use");
+  for (unsigned i = 0; xor_kernel_at(i); i++)
+    metric_sample(out, "kofn_xor_kernel", "kernel", xor_kernel_at(i),
+                  strcmp(xor_kernel_at(i), xor_kernel_name()) == 0);
+}
+
+static void metrics_codec(struct byte_writer *out) {
+  struct codec_stats s;
+  codec_stats(&s);
+  metric_head(out, "kofn_codec_encodes_total", "counter", "Stripes encoded, by XOR or in general");
+  metric_sample(out, "kofn_codec_encodes_total", "path", "xor", s.encode_xor);
+  metric_sample(out, "kofn_codec_encodes_total", "path", "general", s.encode_general);
+  metric_head(out, "kofn_codec_decodes_total", "counter", "Stripes decoded, by XOR or in general");
+  metric_sample(out, "kofn_codec_decodes_total", "path", "xor", s.decode_xor);
+  metric_sample(out, "kofn_codec_decodes_total", "path", "general", s.decode_general);
+  metric_head(out, "kofn_codec_plans_total", "counter",
+              "Decode plans found in the cache, or built");
+  metric_sample(out, "kofn_codec_plans_total", "cache", "hit", s.plan_hits);
+  metric_sample(out, "kofn_codec_plans_total", "cache", "miss", s.plan_misses);
+}
+
+void admin_metrics(struct worker *w, struct http_request *req) {
+  struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
+  metrics_process(w, &out);
+  metrics_drives(w, &out);
+  metrics_pools(w, &out);
+  metrics_codec(&out);
+  http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
+  http_respond(req, out.failed ? 503 : 200,
+               out.failed ? (struct slice){NULL, 0} : slice_of(out.data, out.len));
+  byte_writer_free(&out);
+}

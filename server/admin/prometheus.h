@@ -1,0 +1,19 @@
+/* prometheus.h: writes Prometheus' text format, version 0.0.4.
+ *
+ * All text goes through here, so that no name of a drive or a pool can end a line or a label. */
+#ifndef KOFN_SERVER_ADMIN_PROMETHEUS_H
+#define KOFN_SERVER_ADMIN_PROMETHEUS_H
+
+#include "config/base/bytes.h"
+
+/* What stands before the samples of a metric, once. `type` is "counter" or "gauge". */
+void metric_head(struct byte_writer *out, const char *name, const char *type, const char *help);
+/* `label` NULL: the metric has none, and `text` is not looked at. */
+void metric_sample(struct byte_writer *out, const char *name, const char *label, const char *text,
+                   uint64_t value);
+
+/* Appends `text` as UTF-8: bytes that are none become \xNN, as the log writes them. A drive's name
+ * may be its path, and a path is any bytes. */
+void put_text_utf8(struct byte_writer *out, const char *text);
+
+#endif

@@ -1,0 +1,73 @@
+/* status.c: what this host knows of the cluster, as JSON. Every figure is
+ * counted, none is assumed: a drive is `up` when its host's connection stands and it answers. */
+#include <stdio.h>
+#include <time.h>
+
+#include "codec/xor/blocks.h"
+#include "server/admin/op.h"
+
+static json_t *status_drive(struct worker *w, unsigned d) {
+  const struct cluster_map *map = w->objects.map;
+  const struct peer *peer = w->objects.peers[d];
+  struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
+  json_t *out = json_pack("{s:o, s:b, s:b, s:b}", "name", admin_text(map->drives[d].name), "up",
+                          (int)admin_drive_up(w, d), "suspect", (int)peer->suspect, "local",
+                          (int)peer->local);
+  if (!out || map->drives[d].host != map->self) return out;
+  json_object_set_new(out, "path", admin_text(map->drives[d].path));
+  const char *trouble = lanes ? drive_failure(lanes_drive(lanes))
+                              : cluster_drive_trouble(w->host->cluster, (uint16_t)d);
+  json_object_set_new(out, "trouble", admin_text(trouble));
+  if (!lanes) return out;
+  struct drive_stats s;
+  drive_stats_get(lanes_drive(lanes), &s);
+  json_object_set_new(out, "rows", json_integer((json_int_t)s.rows));
+  json_object_set_new(out, "undecided", json_integer((json_int_t)s.undecided));
+  json_object_set_new(out, "heal_entries", json_integer((json_int_t)s.heal_entries));
+  json_object_set_new(out, "free_bytes", json_integer((json_int_t)s.free_bytes));
+  json_object_set_new(out, "total_bytes", json_integer((json_int_t)s.total_bytes));
+  json_object_set_new(out, "full", json_boolean(s.full));
+  return out;
+}
+
+static json_t *status_host(struct worker *w, unsigned h) {
+  const struct cluster_map *map = w->objects.map;
+  const struct map_host *host = &map->hosts[h];
+  bool self = h == map->self;
+  json_t *drives = json_array();
+  for (unsigned d = host->drive_first; d < host->drive_first + host->drive_count; d++)
+    json_array_append_new(drives, status_drive(w, d));
+  return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
+                   host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])),
+                   "trouble", admin_text(self ? "" : peer_host_trouble(w->peer_hosts[h])), "drives",
+                   drives);
+}
+
+static json_t *status_pool(struct worker *w, unsigned i) {
+  const struct map_pool *p = &w->objects.map->pools[i];
+  char words[512];
+  int up = (int)admin_pool_up(w, i), reads = (int)MAX(p->d, p->r);
+  cluster_map_survival(w->objects.map, i, words, sizeof words);
+  return json_pack("{s:s, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:s, s:b}", "name", p->name,
+                   "technique", technique_name(p->profile.technique), "k", p->profile.k, "m",
+                   p->profile.m, "stripe_unit", (int)p->profile.unit_bytes, "write_quorum",
+                   (int)p->w, "read_quorum", (int)p->r, "drives_in_sight_worst", up,
+                   "more_losses_reads", up - reads, "more_losses_writes", up - (int)p->w,
+                   "whole_layout", words, "system", (int)(i == MAP_POOL_SYSTEM));
+}
+
+void admin_status(struct worker *w, struct http_request *req) {
+  const struct cluster_map *map = w->objects.map;
+  char id[ID128_HEX_LEN + 1];
+  id128_hex(cluster_id(w->host->cluster), id);
+  json_t *hosts = json_array(), *pools = json_array();
+  for (unsigned h = 0; h < map->host_count; h++) json_array_append_new(hosts, status_host(w, h));
+  for (unsigned i = 0; i < map->pool_count; i++) json_array_append_new(pools, status_pool(w, i));
+  json_t *doc =
+      json_pack("{s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:b, s:o, s:o}", "version", KOFN_VERSION,
+                "cluster", map->name, "cluster_id", id, "host", map->hosts[map->self].id, "epoch",
+                (int)w->objects.placement->epoch, "xor_kernel", xor_kernel_name(),
+                "xor_kernel_large", xor_kernel_large_name(), "drives_share_disk",
+                (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
+  admin_answer_json(req, 200, doc);
+}

@@ -1,0 +1,295 @@
+/* users.c: `kofn user ...` and `kofn key ...`: users and access keys by way of a host's admin
+ * port, which listens to this machine's processes of its own user, or root's, only. */
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "server/cmd/cmd.h"
+
+#define PATH_BYTES_MAX 1024
+#define SECRET_LINE_BYTES_MAX 300
+
+const char cmd_user_help[] =
+    "usage: kofn user add NAME [--display-name TEXT] [--email TEXT] [--canonical-id HEX] [ADMIN]\n"
+    "       kofn user list [ADMIN]\n"
+    "       kofn user disable|enable|rm NAME [ADMIN]\n\n"
+    "Users own buckets; `root` may do everything. A disabled user's keys stop within about a "
+    "second, at\n"
+    "every host. rm removes the user's keys too; its buckets stay, and are root's to deal with.\n"
+    "ADMIN is a host's admin address (127.0.0.1:9002 unless given), which must be on this machine; "
+    "run it as\n"
+    "the user that kofn runs as, or as root. --json prints JSON.\n";
+
+const char cmd_key_help[] =
+    "usage: kofn key create USER [--policy POLICY] [--access-key KEY --secret-file FILE] [ADMIN]\n"
+    "       kofn key list [--user USER] [ADMIN]\n"
+    "       kofn key disable|enable|rm ACCESS-KEY [ADMIN]\n\n"
+    "create prints the secret, this once. POLICY is readwrite (whatever the user may; the "
+    "default), "
+    "readonly,\n"
+    "or buckets: photos=readwrite,logs=readonly makes a key for these alone, whosever they are.\n"
+    "An IAM policy in JSON, as \"$(cat FILE)\", takes away whatever it does not allow.\n"
+    "A key that is disabled or removed stops within about a second, at every host. ADMIN and "
+    "--json "
+    "are as for\n"
+    "`kofn user`.\n";
+
+struct args {
+  bool json;
+  const char *display_name, *email, *canonical_id, *policy, *access_key, *secret_file, *user;
+  const char *words[4];
+  int count;
+};
+
+static const struct {
+  const char *name;
+  size_t offset;
+} options[] = {
+    {"--display-name", offsetof(struct args, display_name)},
+    {"--email", offsetof(struct args, email)},
+    {"--canonical-id", offsetof(struct args, canonical_id)},
+    {"--policy", offsetof(struct args, policy)},
+    {"--access-key", offsetof(struct args, access_key)},
+    {"--secret-file", offsetof(struct args, secret_file)},
+    {"--user", offsetof(struct args, user)},
+};
+
+/* False with the complaint printed. */
+static bool args_parse(const char *command, int argc, char **argv, struct args *a) {
+  for (int i = 1; i < argc; i++) {
+    const char **to = NULL;
+    if (strcmp(argv[i], "--json") == 0) {
+      a->json = true;
+      continue;
+    }
+    for (size_t o = 0; o < ARRAY_LEN(options); o++)
+      if (strcmp(argv[i], options[o].name) == 0)
+        to = (const char **)(void *)((char *)a + options[o].offset);
+    if (to && i + 1 < argc) {
+      *to = argv[++i];
+    } else if (to || argv[i][0] == '-') {
+      cmd_misused(command, to ? "`%s` wants a value" : "there is no option `%s`", argv[i]);
+      return false;
+    } else if (a->count == (int)ARRAY_LEN(a->words)) {
+      cmd_misused(command, "`%s` is one word too many", argv[i]);
+      return false;
+    } else {
+      a->words[a->count++] = argv[i];
+    }
+  }
+  return true;
+}
+
+/* The answer's document, the caller's; NULL with the error printed. `body` is taken. */
+static json_t *ask(const char *address, const char *method, const char *path, json_t *body) {
+  char *text, *answer, *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
+  json_decref(body);
+  int status = cmd_ask(address, method, path, sent, &text, &answer);
+  if (sent) explicit_bzero(sent, strlen(sent));
+  free(sent);
+  if (status < 0) return NULL;
+  json_t *doc = json_loads(answer, 0, NULL);
+  if (!doc || status != 200) {
+    const char *words = json_string_value(json_object_get(doc, "error"));
+    fprintf(stderr, "kofn: %s\n", words ? words : "the answer is not understood");
+    json_decref(doc);
+    doc = NULL;
+  }
+  explicit_bzero(text, strlen(text));
+  free(text);
+  return doc;
+}
+
+static const char *text_of(const json_t *o, const char *name) {
+  const char *s = json_string_value(json_object_get(o, name));
+  return s ? s : "";
+}
+
+static void print_json(const json_t *doc) {
+  json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_SORT_KEYS);
+  putchar('\n');
+}
+
+/* Prints a document as JSON, or a line of words; frees it. */
+static int finish(const struct args *a, json_t *doc, const char *what, const char *name) {
+  if (!doc) return CMD_FAILED;
+  if (a->json)
+    print_json(doc);
+  else
+    printf("%s %s: %s\n", what, name, text_of(doc, "status"));
+  json_decref(doc);
+  return CMD_OK;
+}
+
+/* PUT and DELETE, of a user or of a key. */
+static int change(const struct args *a, const char *address, bool key, const char *verb,
+                  const char *name) {
+  char path[PATH_BYTES_MAX];
+  snprintf(path, sizeof path, "/admin/v1/%s", key ? "keys?access_key=" : "users?name=");
+  if (!cmd_path_append(path, sizeof path, name)) {
+    fprintf(stderr, "kofn: the name is too long\n");
+    return CMD_REFUSED;
+  }
+  bool remove = strcmp(verb, "rm") == 0;
+  json_t *body = remove ? NULL : json_pack("{s:b}", "enabled", strcmp(verb, "enable") == 0);
+  return finish(a, ask(address, remove ? "DELETE" : "PUT", path, body), key ? "key" : "user", name);
+}
+
+/* The keys of a user that is gone. */
+static int remove_keys(const char *address, const char *user) {
+  char path[PATH_BYTES_MAX] = "/admin/v1/keys?user=";
+  const json_t *key;
+  size_t i;
+  int result = CMD_OK;
+  if (!cmd_path_append(path, sizeof path, user)) return CMD_REFUSED;
+  json_t *doc = ask(address, "GET", path, NULL);
+  if (!doc) return CMD_FAILED;
+  json_array_foreach(json_object_get(doc, "keys"), i, key) {
+    char one[PATH_BYTES_MAX] = "/admin/v1/keys?access_key=";
+    if (!cmd_path_append(one, sizeof one, text_of(key, "access_key"))) continue;
+    json_t *gone = ask(address, "DELETE", one, NULL);
+    if (!gone) result = CMD_FAILED;
+    json_decref(gone);
+  }
+  json_decref(doc);
+  return result;
+}
+
+static int user_add(const struct args *a, const char *address, const char *name) {
+  json_t *body = json_pack("{s:s}", "name", name);
+  if (a->display_name) json_object_set_new(body, "display_name", json_string(a->display_name));
+  if (a->email) json_object_set_new(body, "email", json_string(a->email));
+  if (a->canonical_id) json_object_set_new(body, "canonical_id", json_string(a->canonical_id));
+  json_t *doc = ask(address, "POST", "/admin/v1/users", body);
+  if (!doc) return CMD_FAILED;
+  if (a->json)
+    print_json(doc);
+  else
+    printf("user %s: canonical id %s\n`kofn key create %s` makes a key for it.\n", name,
+           text_of(doc, "canonical_id"), name);
+  json_decref(doc);
+  return CMD_OK;
+}
+
+static int user_list(const struct args *a, const char *address) {
+  size_t i;
+  const json_t *u;
+  json_t *doc = ask(address, "GET", "/admin/v1/users", NULL);
+  if (!doc) return CMD_FAILED;
+  if (a->json) print_json(doc);
+  json_array_foreach(json_object_get(doc, "users"), i, u) {
+    if (a->json) break;
+    printf("%-20s %-8s %s  %s%s%s (%s)\n", text_of(u, "name"),
+           json_is_true(json_object_get(u, "enabled")) ? "enabled" : "DISABLED",
+           text_of(u, "canonical_id"), text_of(u, "display_name"),
+           text_of(u, "email")[0] ? " " : "", text_of(u, "email"), text_of(u, "source"));
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+/* NULL with the complaint printed; the caller wipes and frees. */
+static char *secret_read(const char *path) {
+  char *line = calloc(1, SECRET_LINE_BYTES_MAX);
+  FILE *f = line ? fopen(path, "re") : NULL;
+  bool read = f && fgets(line, SECRET_LINE_BYTES_MAX, f);
+  if (f) fclose(f);
+  if (read) {
+    line[strcspn(line, "\r\n")] = 0;
+    return line;
+  }
+  fprintf(stderr, "kofn: cannot read %s\n", path);
+  free(line);
+  return NULL;
+}
+
+static int key_create(const struct args *a, const char *address, const char *user) {
+  if (!a->access_key != !a->secret_file)
+    return cmd_misused("key", "--access-key and --secret-file go together");
+  json_t *body = json_pack("{s:s}", "user", user);
+  if (a->policy) json_object_set_new(body, "policy", json_string(a->policy));
+  if (a->access_key) {
+    char *secret = secret_read(a->secret_file);
+    if (!secret) {
+      json_decref(body);
+      return CMD_REFUSED;
+    }
+    json_object_set_new(body, "access_key", json_string(a->access_key));
+    json_object_set_new(body, "secret_key", json_string(secret));
+    explicit_bzero(secret, strlen(secret));
+    free(secret);
+  }
+  json_t *doc = ask(address, "POST", "/admin/v1/keys", body);
+  if (!doc) return CMD_FAILED;
+  if (a->json)
+    print_json(doc);
+  else
+    printf("access key: %s\nsecret key: %s\n(of user %s, %s; the secret is shown this once)\n",
+           text_of(doc, "access_key"), text_of(doc, "secret_key"), user, text_of(doc, "policy"));
+  json_decref(doc);
+  return CMD_OK;
+}
+
+static int key_list(const struct args *a, const char *address) {
+  char path[PATH_BYTES_MAX] = "/admin/v1/keys";
+  size_t i;
+  const json_t *k;
+  if (a->user) {
+    memcpy(path + strlen(path), "?user=", sizeof "?user=");
+    if (!cmd_path_append(path, sizeof path, a->user))
+      return cmd_misused("key", "the name is too long");
+  }
+  json_t *doc = ask(address, "GET", path, NULL);
+  if (!doc) return CMD_FAILED;
+  if (a->json) print_json(doc);
+  json_array_foreach(json_object_get(doc, "keys"), i, k) {
+    if (a->json) break;
+    printf("%-24s %-20s %-8s %s (%s)\n", text_of(k, "access_key"), text_of(k, "user"),
+           json_is_true(json_object_get(k, "enabled")) ? "enabled" : "DISABLED",
+           text_of(k, "policy"), text_of(k, "source"));
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+/* VERB [NAME] [ADMIN]. `ret_address` is checked. */
+static int words_check(const char *command, const struct args *a, const char **ret_address) {
+  const char *create = strcmp(command, "key") == 0 ? "create" : "add";
+  const char *const named[] = {create, "disable", "enable", "rm"};
+  const char *verb = a->count > 0 ? a->words[0] : "";
+  int names = -1;
+  if (strcmp(verb, "list") == 0) names = 0;
+  for (size_t i = 0; i < ARRAY_LEN(named); i++)
+    if (strcmp(verb, named[i]) == 0) names = 1;
+  if (names < 0) return cmd_misused(command, "wants one of %s, list, disable, enable, rm", create);
+  if (a->count < 1 + names || a->count > 2 + names)
+    return cmd_misused(command, "%s wants %s, and one admin address at most", verb,
+                       names ? "one name" : "no name");
+  *ret_address = a->count == 2 + names ? a->words[1 + names] : CMD_ADMIN_DEFAULT;
+  return cmd_address_ok(command, *ret_address) ? CMD_OK : CMD_REFUSED;
+}
+
+int cmd_user(int argc, char **argv) {
+  struct args a = {.json = false};
+  const char *address;
+  if (!args_parse("user", argc, argv, &a)) return CMD_REFUSED;
+  int refused = words_check("user", &a, &address);
+  if (refused != CMD_OK) return refused;
+  if (strcmp(a.words[0], "list") == 0) return user_list(&a, address);
+  if (strcmp(a.words[0], "add") == 0) return user_add(&a, address, a.words[1]);
+  int result = change(&a, address, false, a.words[0], a.words[1]);
+  if (result == CMD_OK && strcmp(a.words[0], "rm") == 0) result = remove_keys(address, a.words[1]);
+  return result;
+}
+
+int cmd_key(int argc, char **argv) {
+  struct args a = {.json = false};
+  const char *address;
+  if (!args_parse("key", argc, argv, &a)) return CMD_REFUSED;
+  int refused = words_check("key", &a, &address);
+  if (refused != CMD_OK) return refused;
+  if (strcmp(a.words[0], "list") == 0) return key_list(&a, address);
+  if (strcmp(a.words[0], "create") == 0) return key_create(&a, address, a.words[1]);
+  return change(&a, address, true, a.words[0], a.words[1]);
+}

@@ -1,0 +1,70 @@
+/* capacity.c: see capacity.h. */
+#include "server/host/capacity.h"
+
+#include <stdio.h>
+
+#include "server/s3/object/copy.h"
+#include "storage/net/chunk_server.h"
+
+#define BUFFER_BYTES_AUTO (96ull << 20)
+#define BUFFER_MEMORY_PART 4                /* a quarter of the memory at most, unless told */
+#define LOOP_BUFFER_BYTES_GOOD (4ull << 20) /* windows of several requests */
+
+/* Below this a loop cannot copy an object of some pool at all. */
+static uint64_t loop_least(const struct cluster_map *map) {
+  return s3_copy_bytes(map);
+}
+
+/* As many as there are CPUs, buffers for, and memory for what each takes beside them. */
+static unsigned workers_for(const struct cluster_map *map, const struct machine *machine,
+                            uint64_t buffer_bytes) {
+  uint64_t loop = MAX(loop_least(map), LOOP_BUFFER_BYTES_GOOD);
+  uint64_t taken = loop + (map->host_count > 1 ? CHUNK_SERVER_BUFFER_BYTES : 0);
+  uint64_t count = MIN(machine_cpus(machine), buffer_bytes / loop);
+  return (unsigned)MAX(MIN(count, machine->memory_bytes / 2 / taken), 1u);
+}
+
+void capacity_plan(const struct settings *s, const struct cluster_map *map,
+                   const struct machine *machine, struct capacity *ret) {
+  uint64_t all = s->server.buffer_bytes;
+  if (all == UINT64_MAX) {
+    all = MIN(BUFFER_BYTES_AUTO, machine->memory_bytes / BUFFER_MEMORY_PART);
+    all = MAX(all, loop_least(map));
+  }
+  ret->buffer_bytes = all;
+  ret->workers = s->server.workers ? s->server.workers : workers_for(map, machine, all);
+  ret->cpu_threads = s->server.cpu_threads ? s->server.cpu_threads : machine_cpus(machine);
+  ret->loop_buffer_bytes = MAX(all / ret->workers, loop_least(map));
+}
+
+static double mib(uint64_t bytes) {
+  return (double)bytes / (1 << 20);
+}
+
+void capacity_words(const struct capacity *c, const struct machine *machine,
+                    char out[CAPACITY_WORDS_BYTES_MAX]) {
+  char found[MACHINE_WORDS_BYTES_MAX];
+  machine_words(machine, found);
+  snprintf(out, CAPACITY_WORDS_BYTES_MAX,
+           "this process may use %s: %u worker%s with %.1f MiB of stripe buffers each", found,
+           c->workers, c->workers == 1 ? "" : "s", mib(c->loop_buffer_bytes));
+}
+
+bool capacity_warning(const struct capacity *c, const struct machine *machine,
+                      char out[CAPACITY_WORDS_BYTES_MAX]) {
+  uint64_t held = c->workers * c->loop_buffer_bytes;
+  if (held > c->buffer_bytes) {
+    snprintf(out, CAPACITY_WORDS_BYTES_MAX,
+             "stripe buffers take %.1f MiB (%u worker%s, and the largest stripe), more than "
+             "server.buffer_bytes allows (%.1f MiB): raise it%s",
+             mib(held), c->workers, c->workers == 1 ? "" : "s", mib(c->buffer_bytes),
+             c->workers == 1 ? "" : ", or lower server.workers");
+    return true;
+  }
+  if (c->buffer_bytes <= machine->memory_bytes / 2) return false;
+  snprintf(out, CAPACITY_WORDS_BYTES_MAX,
+           "server.buffer_bytes (%.1f MiB) is more than half of the memory that this process may "
+           "use (%.1f MiB)",
+           mib(c->buffer_bytes), mib(machine->memory_bytes));
+  return true;
+}

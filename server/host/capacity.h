@@ -1,0 +1,30 @@
+/* capacity.h: how many threads a host has, and how much memory for stripes each of its loops.
+ *
+ *   settings + machine -> workers, CPU threads, stripe buffers
+ *
+ * server.buffer_bytes is what all loops together may hold. Where it is not enough for as many loops
+ * as there are CPUs, there are fewer loops. */
+#ifndef KOFN_SERVER_HOST_CAPACITY_H
+#define KOFN_SERVER_HOST_CAPACITY_H
+
+#include "config/cluster_map.h"
+#include "server/host/machine.h"
+
+#define CAPACITY_WORDS_BYTES_MAX 512
+
+struct capacity {
+  unsigned workers, cpu_threads;
+  uint64_t buffer_bytes;      /* of all loops: as configured, or by the machine's memory */
+  uint64_t loop_buffer_bytes; /* of each */
+};
+
+void capacity_plan(const struct settings *s, const struct cluster_map *map,
+                   const struct machine *machine, struct capacity *ret);
+/* What was found, and what came of it, in one sentence. */
+void capacity_words(const struct capacity *c, const struct machine *machine,
+                    char out[CAPACITY_WORDS_BYTES_MAX]);
+/* Where the configuration asks for more than it allows, or than the machine has: true, and what. */
+bool capacity_warning(const struct capacity *c, const struct machine *machine,
+                      char out[CAPACITY_WORDS_BYTES_MAX]);
+
+#endif

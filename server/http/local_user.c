@@ -1,0 +1,72 @@
+/* local_user.c: see local_user.h. Source: proc_net_tcp in the Linux kernel's documentation. */
+#include "server/http/local_user.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+#include "server/http/conn.h"
+
+#define PEER_LINE_BYTES_MAX 512
+
+/* An end of a connection over IPv4 as the table prints it: hex of the address in memory order. */
+static bool end_text(const struct sockaddr_storage *a, char out[16]) {
+  struct in_addr addr;
+  unsigned port;
+  if (a->ss_family == AF_INET) {
+    const struct sockaddr_in *in = (const struct sockaddr_in *)a;
+    addr = in->sin_addr;
+    port = ntohs(in->sin_port);
+  } else {
+    const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)a;
+    if (a->ss_family != AF_INET6 || !IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr)) return false;
+    memcpy(&addr, &in6->sin6_addr.s6_addr[12], sizeof addr);
+    port = ntohs(in6->sin6_port);
+  }
+  snprintf(out, 16, "%08X:%04X", addr.s_addr, port);
+  return true;
+}
+
+static bool end6_text(const struct sockaddr_storage *a, char out[40]) {
+  const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)a;
+  uint32_t word[4];
+  if (a->ss_family != AF_INET6) return false;
+  memcpy(word, &in6->sin6_addr, sizeof word);
+  snprintf(out, 40, "%08X%08X%08X%08X:%04X", word[0], word[1], word[2], word[3],
+           ntohs(in6->sin6_port));
+  return true;
+}
+
+/* The owner of the socket whose local end is `local` and whose other end is `remote`. */
+static int table_uid(const char *path, const char *local, const char *remote) {
+  char line[PEER_LINE_BYTES_MAX], l[48], r[48], state[3];
+  int uid = ERR_NOT_FOUND, found;
+  unsigned long inode;
+  FILE *f = fopen(path, "re");
+  if (!f) return ERR_NOT_FOUND;
+  while (uid < 0 && fgets(line, sizeof line, f)) {
+    if (sscanf(line, " %*[0-9]: %47s %47s %2s %*s %*s %*s %d %*s %lu", l, r, state, &found,
+               &inode) != 5)
+      continue;
+    /* A socket that was closed is listed with uid 0: only an open one says whose it is. */
+    bool open = strcmp(state, "01") == 0 && inode != 0;
+    if (open && strcmp(l, local) == 0 && strcmp(r, remote) == 0) uid = found;
+  }
+  fclose(f);
+  return uid;
+}
+
+int http_peer_uid(const struct http_request *req) {
+  struct sockaddr_storage peer = {0}, self = {0};
+  int peer_len = sizeof peer, self_len = sizeof self;
+  char local[40], remote[40];
+  const uv_tcp_t *tcp = &req->conn->tcp;
+  if (!req->peer_is_loopback) return ERR_REFUSED;
+  if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &peer_len) < 0 ||
+      uv_tcp_getsockname(tcp, (struct sockaddr *)&self, &self_len) < 0)
+    return ERR_NOT_FOUND;
+  if (end_text(&peer, local) && end_text(&self, remote))
+    return table_uid("/proc/net/tcp", local, remote);
+  if (end6_text(&peer, local) && end6_text(&self, remote))
+    return table_uid("/proc/net/tcp6", local, remote);
+  return ERR_NOT_FOUND;
+}

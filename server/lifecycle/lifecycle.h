@@ -1,0 +1,23 @@
+/* lifecycle.h: the background task that does what the lifecycle rules of buckets say.
+ *
+ * One loop of a host runs it. A bucket is looked after by the host of the first drive in reach of
+ * its register's partition, so hosts agree without talking; where two disagree for a while, both do
+ * the same: every deletion is conditional on the object being the one that was judged. */
+#ifndef KOFN_SERVER_LIFECYCLE_LIFECYCLE_H
+#define KOFN_SERVER_LIFECYCLE_LIFECYCLE_H
+
+#include "server/s3/request/front.h"
+
+#define LIFECYCLE_PERIOD_MS_MIN 1000
+#define LIFECYCLE_PERIOD_MS_MAX 3600000
+
+struct lifecycle_stats {
+  uint64_t rounds, buckets, looked_at, expired, failed;
+};
+
+struct lifecycle;
+_must_check_ int lifecycle_start(struct s3 *s3, struct lifecycle **ret_lifecycle);
+/* cb when nothing is pending; the task is gone then. */
+void lifecycle_stop(struct lifecycle *l, void (*cb)(void *arg), void *arg);
+
+#endif

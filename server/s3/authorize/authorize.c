@@ -1,0 +1,529 @@
+/* authorize.c: see authorize.h. */
+#include "server/s3/authorize/authorize.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/access/policy.h"
+#include "server/s3/format/cors.h"
+#include "server/s3/format/tags.h"
+#include "server/s3/meta/acl.h"
+#include "server/s3/meta/register.h"
+#include "server/s3/meta/versions.h"
+
+#define MAY_VALUES_MAX 96
+#define MAY_TEXT_BYTES_MAX 16384 /* keys and values that are made up for a decision */
+#define ARN_S3 "arn:aws:s3:::"
+#define MAY_ARN_BYTES_MAX (sizeof ARN_S3 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
+
+struct s3_may {
+  struct s3_op *op;
+  struct bucket_info bucket;
+  struct slice key;
+  struct object_version version;
+  bool named; /* one version is asked for */
+  const char *action;
+  void (*cb)(void *arg, int err);
+  void *arg;
+  struct s3_config *config;
+  struct policy_value values[MAY_VALUES_MAX];
+  unsigned value_count;
+  struct byte_writer text; /* never grows: values point into it */
+  /* What the object itself says, once it was read. */
+  int missing;        /* the error that says so */
+  bool foreign, mine; /* another's than the bucket owner's; the asker's */
+  unsigned object_grants;
+};
+
+/* ---- who asks ---- */
+
+static bool asks_anonymous(const struct s3_op *op) {
+  return !op->identity;
+}
+
+static bool asks_as_owner(const struct s3_op *op, const struct bucket_info *bucket) {
+  return s3_identity_owns(op->identity, bucket);
+}
+
+static struct policy_principal principal_of(const struct s3_op *op) {
+  const struct s3_identity *i = op->identity;
+  if (!i) return (struct policy_principal){.anonymous = true};
+  return (struct policy_principal){.name = slice_str(i->name),
+                                   .canonical_id = slice_str(i->canonical_id),
+                                   .access_key = slice_str(i->access_key)};
+}
+
+/* ---- what conditions see ---- */
+
+static void value_add(struct s3_may *m, struct slice key, struct slice value) {
+  if (!value.data || m->value_count == MAY_VALUES_MAX) return;
+  m->values[m->value_count++] = (struct policy_value){key, value};
+}
+
+static struct slice text_keep(struct s3_may *m, struct slice a, struct slice b) {
+  uint8_t *room = put_space(&m->text, a.len + b.len);
+  if (!room) return (struct slice){NULL, 0};
+  if (a.len) memcpy(room, a.data, a.len);
+  if (b.len) memcpy(room + a.len, b.data, b.len);
+  return slice_of(room, a.len + b.len);
+}
+
+static void tags_add(struct s3_may *m, const char *prefix, const struct s3_tags *tags) {
+  for (unsigned i = 0; i < tags->count; i++) {
+    struct slice key = text_keep(m, slice_str(prefix), tags->tags[i].key);
+    struct slice value = text_keep(m, tags->tags[i].value, (struct slice){NULL, 0});
+    if (key.data && value.data) value_add(m, key, value);
+  }
+}
+
+/* A header; of a form the field in its place, for headers mean nothing to what it stores. */
+static struct slice header_or_field(const struct s3_op *op, const char *name) {
+  if (!op->fields) return http_header_find(op->req, name);
+  const char *field = name;
+  if (strcmp(name, "x-amz-acl") == 0) field = "acl";
+  if (strcmp(name, "x-amz-tagging") == 0) field = "tagging";
+  for (unsigned i = 0; i < op->field_count; i++)
+    if (slice_eq(op->fields[i].name, slice_str(field))) return op->fields[i].value;
+  return (struct slice){NULL, 0};
+}
+
+static void values_of_headers(struct s3_may *m) {
+  static const char *const names[] = {"x-amz-acl",
+                                      "x-amz-content-sha256",
+                                      "x-amz-copy-source",
+                                      "x-amz-grant-full-control",
+                                      "x-amz-grant-read",
+                                      "x-amz-grant-read-acp",
+                                      "x-amz-grant-write",
+                                      "x-amz-grant-write-acp",
+                                      "x-amz-metadata-directive",
+                                      "x-amz-server-side-encryption",
+                                      "x-amz-server-side-encryption-aws-kms-key-id",
+                                      "x-amz-server-side-encryption-customer-algorithm",
+                                      "x-amz-storage-class",
+                                      "x-amz-website-redirect-location"};
+  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+    struct slice value = header_or_field(m->op, names[i]);
+    if (value.data) value_add(m, text_keep(m, SLICE_LIT("s3:"), slice_str(names[i])), value);
+  }
+  struct slice tagging = header_or_field(m->op, "x-amz-tagging");
+  struct s3_tags *tags = tagging.data ? calloc(1, sizeof *tags) : NULL;
+  if (!tags) return;
+  tags->max = S3_OBJECT_TAGS_MAX;
+  int err = m->op->fields ? s3_tags_from_xml(tags, tagging) : s3_tags_from_query(tags, tagging);
+  if (err == 0) {
+    tags_add(m, "s3:requestobjecttag/", tags);
+    for (unsigned i = 0; i < tags->count; i++)
+      value_add(m, SLICE_LIT("s3:requestobjecttagkeys"),
+                text_keep(m, tags->tags[i].key, (struct slice){NULL, 0}));
+  }
+  free(tags);
+}
+
+static void values_of_time(struct s3_may *m) {
+  char text[32];
+  uint64_t now = env_wall_ms(m->op->s3->objects->env);
+  int len = snprintf(text, sizeof text, "%llu", (unsigned long long)(now / 1000));
+  struct slice kept = text_keep(m, slice_of(text, (size_t)len), (struct slice){NULL, 0});
+  value_add(m, SLICE_LIT("aws:epochtime"), kept);
+  value_add(m, SLICE_LIT("aws:currenttime"), kept); /* dates are read in either form */
+}
+
+static void values_of_request(struct s3_may *m) {
+  const struct s3_op *op = m->op;
+  static const struct {
+    const char *key, *param;
+  } params[] = {{"s3:prefix", "prefix"},
+                {"s3:delimiter", "delimiter"},
+                {"s3:max-keys", "max-keys"},
+                {"s3:versionid", "versionId"}};
+  m->text.max = MAY_TEXT_BYTES_MAX;
+  byte_writer_reserve(&m->text, MAY_TEXT_BYTES_MAX);
+  value_add(m, SLICE_LIT("aws:sourceip"), slice_str(op->req->peer));
+  value_add(m, SLICE_LIT("aws:securetransport"), SLICE_LIT("false"));
+  value_add(m, SLICE_LIT("aws:useragent"), http_header_find(op->req, "user-agent"));
+  value_add(m, SLICE_LIT("aws:referer"), http_header_find(op->req, "referer"));
+  value_add(m, SLICE_LIT("aws:principaltype"),
+            slice_str(asks_anonymous(op) ? "Anonymous" : "User"));
+  struct policy_principal who = principal_of(op);
+  if (who.name.len) value_add(m, SLICE_LIT("aws:username"), who.name);
+  if (who.canonical_id.len) value_add(m, SLICE_LIT("aws:userid"), who.canonical_id);
+  bool in_query = op->auth.access_key.data && !http_header_find(op->req, "authorization").data;
+  if (!asks_anonymous(op))
+    value_add(m, SLICE_LIT("s3:authtype"),
+              slice_str(in_query ? "REST-QUERY-STRING" : "REST-HEADER"));
+  if (op->auth.scheme == S3_SCHEME_V4)
+    value_add(m, SLICE_LIT("s3:signatureversion"), SLICE_LIT("AWS4-HMAC-SHA256"));
+  if (op->auth.scheme == S3_SCHEME_V2)
+    value_add(m, SLICE_LIT("s3:signatureversion"), SLICE_LIT("AWS"));
+  for (size_t i = 0; i < ARRAY_LEN(params); i++)
+    value_add(m, slice_str(params[i].key), s3_param(op, params[i].param));
+  values_of_time(m);
+  values_of_headers(m);
+}
+
+/* ---- deciding ---- */
+
+/* What policies are asked; the resource stands in `arn`. */
+static struct policy_request may_request(const struct s3_may *m, const char *action,
+                                         struct slice key, uint8_t arn[MAY_ARN_BYTES_MAX]) {
+  struct slice name = slice_str(m->bucket.name);
+  size_t len = strlen(ARN_S3);
+  memcpy(arn, ARN_S3, len);
+  if (name.len > 0) memcpy(arn + len, name.data, name.len);
+  len += name.len;
+  if (key.len > 0) {
+    arn[len++] = '/';
+    memcpy(arn + len, key.data, key.len);
+    len += key.len;
+  }
+  return (struct policy_request){.principal = principal_of(m->op),
+                                 .action = slice_str(action),
+                                 .resource = slice_of(arn, len),
+                                 .values = m->values,
+                                 .value_count = m->value_count};
+}
+
+static enum s3_verdict key_verdict(const struct s3_may *m, const char *action, struct slice key) {
+  uint8_t arn[MAY_ARN_BYTES_MAX];
+  const struct s3_identity *i = m->op->identity;
+  if (!i) return S3_VERDICT_NONE;
+  if (!i->json) return s3_identity_verdict(i, action, m->bucket.name);
+  struct policy_request r = may_request(m, action, key, arn);
+  return s3_identity_json_verdict(i, &r);
+}
+
+static enum policy_verdict may_policy(struct s3_may *m, const char *action, struct slice key) {
+  uint8_t arn[MAY_ARN_BYTES_MAX];
+  const struct s3_config *c = m->config;
+  if (!c->policy) return POLICY_NOTHING;
+  struct policy_request r = may_request(m, action, key, arn);
+  enum policy_verdict verdict = policy_eval(c->policy, &r);
+  /* RestrictPublicBuckets: a public policy lets in nobody but the owner. */
+  if (verdict == POLICY_ALLOW && c->restrict_public && policy_is_public(c->policy) &&
+      !asks_as_owner(m->op, &m->bucket))
+    return POLICY_NOTHING;
+  return verdict;
+}
+
+/* The owner can always mend a policy that locks everybody out. */
+static bool mends_policy(const char *action) {
+  return strcmp(action, "s3:GetBucketPolicy") == 0 || strcmp(action, "s3:PutBucketPolicy") == 0 ||
+         strcmp(action, "s3:DeleteBucketPolicy") == 0;
+}
+
+/* ---- ACLs ---- */
+
+/* Actions that a grant allows; the other ones are for owners and policies. */
+static const struct {
+  const char *action;
+  bool of_object; /* the object's ACL decides, not the bucket's */
+  unsigned permission;
+} grants[] = {{"s3:GetObject", true, S3_GRANT_READ},
+              {"s3:GetObjectVersion", true, S3_GRANT_READ},
+              {"s3:GetObjectAcl", true, S3_GRANT_READ_ACP},
+              {"s3:GetObjectVersionAcl", true, S3_GRANT_READ_ACP},
+              {"s3:PutObjectAcl", true, S3_GRANT_WRITE_ACP},
+              {"s3:PutObjectVersionAcl", true, S3_GRANT_WRITE_ACP},
+              {"s3:ListBucket", false, S3_GRANT_READ},
+              {"s3:ListBucketVersions", false, S3_GRANT_READ},
+              {"s3:ListBucketMultipartUploads", false, S3_GRANT_READ},
+              {"s3:PutObject", false, S3_GRANT_WRITE},
+              {"s3:DeleteObject", false, S3_GRANT_WRITE},
+              {"s3:AbortMultipartUpload", false, S3_GRANT_WRITE},
+              {"s3:ListMultipartUploadParts", false, S3_GRANT_WRITE},
+              {"s3:GetBucketAcl", false, S3_GRANT_READ_ACP},
+              {"s3:PutBucketAcl", false, S3_GRANT_WRITE_ACP}};
+
+/* The object's row counts: who may read it, its tags or its ACL is up to whose it is. */
+static bool is_of_object(const char *action) {
+  size_t len = strlen(action);
+  return strncmp(action, "s3:GetObject", strlen("s3:GetObject")) == 0 ||
+         (strstr(action, "Object") && len > 7 &&
+          (strcmp(action + len - 3, "Acl") == 0 || strcmp(action + len - 7, "Tagging") == 0));
+}
+
+static enum s3_acls may_acls(const struct s3_may *m) {
+  return s3_acls_in(m->op->s3, m->config->text[S3_SECTION_OWNERSHIP]);
+}
+
+static unsigned acl_grants(const struct s3_may *m, struct slice acl, bool owner) {
+  const struct s3_identity *i = m->op->identity;
+  struct s3_grants_asker asker = {.canonical_id = i ? i->canonical_id : NULL,
+                                  .owner = owner,
+                                  .bucket_owner = asks_as_owner(m->op, &m->bucket),
+                                  .no_public = m->config->ignore_acls};
+  return may_acls(m) == S3_ACLS_NONE ? 0 : s3_grants_of(acl, &asker);
+}
+
+static bool acl_allows(const struct s3_may *m, const char *action) {
+  for (size_t i = 0; i < ARRAY_LEN(grants); i++) {
+    if (strcmp(action, grants[i].action) != 0) continue;
+    struct slice acl = m->config->text[S3_SECTION_ACL];
+    bool owner = asks_as_owner(m->op, &m->bucket);
+    unsigned granted = grants[i].of_object ? m->object_grants : acl_grants(m, acl, owner);
+    return granted & grants[i].permission;
+  }
+  return false;
+}
+
+static bool may_action(struct s3_may *m, const char *action, struct slice key) {
+  bool owner = asks_as_owner(m->op, &m->bucket);
+  if (m->foreign && is_of_object(action))
+    owner = m->mine || (m->op->identity && m->op->identity->is_root);
+  enum s3_verdict key_says = key_verdict(m, action, key);
+  if (key_says == S3_VERDICT_DENY) return false;
+  if (owner && mends_policy(action)) return true;
+  enum policy_verdict verdict = may_policy(m, action, key);
+  if (verdict == POLICY_DENY) return false;
+  bool allowed = verdict == POLICY_ALLOW || key_says == S3_VERDICT_ALLOW;
+  return allowed || owner || acl_allows(m, action);
+}
+
+/* Who may list a key may know that it is not there. */
+static bool may_know(struct s3_may *m, struct slice key) {
+  struct slice whole = {NULL, 0};
+  value_add(m, SLICE_LIT("s3:prefix"), key);
+  return may_action(m, "s3:ListBucket", whole);
+}
+
+static void may_report(struct s3_may *m, int err) {
+  if (err == 0 && !may_action(m, m->action, m->key)) {
+    bool told = m->missing < 0 && may_know(m, m->key);
+    err = told ? m->missing : ERR_REFUSED;
+  }
+  m->cb(m->arg, err);
+  s3_config_unref(m->config);
+  byte_writer_free(&m->text);
+  free(m);
+}
+
+/* What the object itself says: its tags, its ACL, its owner. One that is not there says nothing. */
+static void may_known(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_may *m = arg;
+  if (err == 0) {
+    struct s3_tags *tags = calloc(1, sizeof *tags);
+    struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
+    const struct s3_identity *i = m->op->identity;
+    m->foreign = owner.data && may_acls(m) == S3_ACLS_ALL;
+    m->mine = m->foreign ? i && slice_eq(owner, slice_str(i->canonical_id))
+                         : asks_as_owner(m->op, &m->bucket);
+    m->object_grants = acl_grants(m, row_attr_find(row, S3_ACL_ATTR), m->mine);
+    if (tags) tags->max = S3_OBJECT_TAGS_MAX;
+    if (!tags || s3_tags_decode(tags, row_attr_find(row, S3_TAGS_ATTR)) < 0)
+      err = ERR_CORRUPT;
+    else
+      tags_add(m, "s3:existingobjecttag/", tags);
+    free(tags);
+    object_get_close(get);
+  }
+  if (err == ERR_NO_SUCH_KEY || err == ERR_NO_SUCH_VERSION || err == ERR_DELETE_MARKER)
+    m->missing = err;
+  may_report(m, m->missing < 0 ? 0 : err);
+}
+
+static void may_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_may *m = arg;
+  s3_version_now(m->op->s3, &m->bucket, m->key, get, err, row, may_known, m);
+}
+
+static void may_done(void *arg, int err, bool sent_any) {}
+
+static const struct object_get_ops may_get_ops = {may_found, may_done};
+
+static bool may_wants_tags(const struct s3_may *m) {
+  const struct s3_identity *i = m->op->identity;
+  return (m->config->policy && policy_wants_tags(m->config->policy)) ||
+         (i && i->json && policy_wants_tags(i->json));
+}
+
+/* Only where it can change the verdict. */
+static bool may_wants_object(struct s3_may *m) {
+  if (m->key.len == 0) return false;
+  if (may_wants_tags(m)) return true;
+  return is_of_object(m->action) &&
+         (may_acls(m) == S3_ACLS_ALL || !may_action(m, m->action, m->key));
+}
+
+static void may_configured(void *arg, int err, struct s3_config *config) {
+  struct s3_may *m = arg;
+  struct object_get *get;
+  m->config = config;
+  if (err < 0) {
+    may_report(m, err);
+    return;
+  }
+  values_of_request(m);
+  if (!may_wants_object(m))
+    may_report(m, m->text.failed ? ERR_SLOW_DOWN : 0);
+  else if (object_get_version_start(m->op->s3->objects, &m->bucket, m->key,
+                                    m->named ? &m->version : NULL, false, &may_get_ops, m,
+                                    &get) < 0)
+    may_report(m, ERR_SLOW_DOWN);
+}
+
+void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
+            const struct object_version *version, const char *action,
+            void (*cb)(void *arg, int err), void *arg) {
+  struct s3_may *m = calloc(1, sizeof *m);
+  if (!m) {
+    cb(arg, ERR_SLOW_DOWN);
+    return;
+  }
+  m->op = op;
+  m->bucket = *bucket;
+  m->key = key;
+  m->named = version != NULL;
+  if (version) m->version = *version;
+  m->action = action;
+  m->cb = cb;
+  m->arg = arg;
+  s3_config_get(op->s3, bucket, may_configured, m);
+}
+
+static bool authorize_may_know(struct s3_op *op) {
+  struct s3_may m = {.op = op, .bucket = op->bucket, .config = op->config};
+  values_of_request(&m);
+  bool may = !m.text.failed && may_know(&m, op->key);
+  byte_writer_free(&m.text);
+  return may;
+}
+
+/* ---- the request itself ---- */
+
+static const char *action_of(const struct s3_op *op) {
+  static const struct {
+    const char *plain, *version;
+  } versions[] = {{"s3:GetObject", "s3:GetObjectVersion"},
+                  {"s3:DeleteObject", "s3:DeleteObjectVersion"},
+                  {"s3:GetObjectTagging", "s3:GetObjectVersionTagging"},
+                  {"s3:PutObjectTagging", "s3:PutObjectVersionTagging"},
+                  {"s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"},
+                  {"s3:GetObjectAcl", "s3:GetObjectVersionAcl"},
+                  {"s3:PutObjectAcl", "s3:PutObjectVersionAcl"}};
+  const char *action = op->route->action;
+  struct slice id = s3_param(op, "versionId");
+  if (!action || !id.data || op->key.len == 0) return action;
+  for (size_t i = 0; i < ARRAY_LEN(versions); i++)
+    if (strcmp(action, versions[i].plain) == 0) return versions[i].version;
+  return action;
+}
+
+/* Who writes an object with a lock must be one who may lock it. */
+static const char *next_lock_action(struct s3_op *op) {
+  static const char *const locks[][2] = {{"x-amz-object-lock-mode", "s3:PutObjectRetention"},
+                                         {"x-amz-object-lock-legal-hold", "s3:PutObjectLegalHold"}};
+  while (op->lock_asked < ARRAY_LEN(locks)) {
+    const char *const *lock = locks[op->lock_asked++];
+    if (op->key.len > 0 && http_header_find(op->req, lock[0]).data) return lock[1];
+  }
+  return NULL;
+}
+
+static void authorize_done(void *arg, int err) {
+  struct s3_op *op = arg;
+  if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
+  const char *more = err == 0 ? next_lock_action(op) : NULL;
+  if (more) {
+    s3_may(op, &op->bucket, op->key, NULL, more, authorize_done, op);
+    return;
+  }
+  if (err == ERR_REFUSED) {
+    STAT_ADD(op->s3->stats.unauthorized, 1);
+    s3_answer_error(op, S3E_ACCESS_DENIED);
+    return;
+  }
+  if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, true));
+    return;
+  }
+  op->hide_missing = op->key.len > 0 && op->route->lookup && !authorize_may_know(op);
+  op->after_authorize(op);
+}
+
+/* The client names the owner that it expects, lest it writes to a stranger's bucket. */
+static bool is_expected_owner(const struct s3_op *op) {
+  struct slice expected = http_header_find(op->req, "x-amz-expected-bucket-owner");
+  char id[SETTINGS_CANONICAL_ID_LEN + 1];
+  if (!expected.data) return true;
+  s3_owner_id(op, op->bucket.owner, id);
+  return slice_eq(expected, slice_str(id));
+}
+
+static void authorize_configured(struct s3_op *op) {
+  const char *action = action_of(op);
+  struct object_version version;
+  bool named = false;
+  /* The handler refuses what is no version id. */
+  if (s3_version_asked(op, &version, &named) > 0) named = false;
+  op->refusal = NULL;
+  if (op->config->cors) (void)s3_cors_answer(op->config->cors, op->req, false);
+  if (!is_expected_owner(op))
+    authorize_done(op, ERR_REFUSED);
+  else if (action)
+    s3_may(op, &op->bucket, op->key, named ? &version : NULL, action, authorize_done, op);
+  else
+    authorize_done(op, asks_anonymous(op) && !op->config->policy ? ERR_REFUSED : 0);
+}
+
+bool s3_authorize_bare(struct s3_op *op) {
+  if (asks_anonymous(op)) return false;
+  struct slice whole = {NULL, 0};
+  struct s3_may m = {.op = op};
+  memcpy(m.bucket.name, op->bucket_name, sizeof m.bucket.name);
+  values_of_request(&m);
+  bool may = !m.text.failed && key_verdict(&m, op->route->action, whole) != S3_VERDICT_DENY;
+  byte_writer_free(&m.text);
+  return may;
+}
+
+void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  op->after_authorize = next;
+  if (op->route->lookup)
+    s3_config_need(op, authorize_configured);
+  else if (s3_authorize_bare(op)) /* without a bucket nothing says that everybody may */
+    next(op);
+  else
+    authorize_done(op, ERR_REFUSED);
+}
+
+/* ---- OPTIONS: nobody signs it ---- */
+
+static void preflight_configured(struct s3_op *op) {
+  struct slice none = {NULL, 0};
+  if (!op->config->cors)
+    s3_answer_error_words(op, S3E_ACCESS_FORBIDDEN,
+                          "CORSResponse: CORS is not enabled for this bucket.");
+  else if (!s3_cors_answer(op->config->cors, op->req, true))
+    s3_answer_error_words(
+        op, S3E_ACCESS_FORBIDDEN,
+        "CORSResponse: This CORS request is not allowed. This is usually because the evaluation of "
+        "Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers "
+        "are not whitelisted by the resource's CORS spec.");
+  else
+    s3_answer(op, 200, none);
+}
+
+static void preflight_found_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
+  if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, true));
+    return;
+  }
+  op->bucket = *info;
+  s3_config_need(op, preflight_configured);
+}
+
+void s3_preflight(struct s3_op *op) {
+  struct slice method = http_header_find(op->req, "access-control-request-method");
+  if (!http_header_find(op->req, "origin").data)
+    s3_answer_error_words(op, S3E_BAD_REQUEST,
+                          "Insufficient information. Origin request header needed.");
+  else if (!method.data)
+    s3_answer_error_words(op, S3E_BAD_REQUEST, "Invalid Access-Control-Request-Method: null");
+  else if (!op->bucket_name[0])
+    s3_answer_error(op, S3E_ACCESS_FORBIDDEN);
+  else
+    bucket_lookup(op->s3->objects, slice_str(op->bucket_name), false, preflight_found_bucket, op);
+}

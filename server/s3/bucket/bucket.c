@@ -1,0 +1,279 @@
+/* bucket.c: CreateBucket, HeadBucket, DeleteBucket, GetBucketLocation. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "server/http/token.h"
+#include "server/s3/bucket/region.h"
+#include "server/s3/format/tags.h"
+#include "server/s3/meta/acl.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/xml/read.h"
+#include "storage/object/bucket/settings.h"
+
+#define BUCKET_PUT_ELEMENTS_MAX (4 * S3_BUCKET_TAGS_MAX + 16)
+#define BUCKET_LOCKED                                                           \
+  "<ObjectLockConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">" \
+  "<ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
+
+/* ---- PUT /bucket ---- */
+
+static void bucket_put_answer(struct s3_op *op) {
+  char location[S3_BUCKET_NAME_MAX + 2] = "/";
+  memcpy(location + 1, op->bucket_name, strlen(op->bucket_name) + 1);
+  http_header_add(op->req, "Location", location);
+  s3_answer(op, 200, (struct slice){NULL, 0});
+}
+
+/* All at once: an ACL may need the ownership to be what it asks for. */
+static int bucket_put_edit(void *arg, struct slice document, struct byte_writer *ret) {
+  const struct s3_op *op = arg;
+  const struct slice none = {NULL, 0};
+  const struct {
+    enum s3_section section;
+    struct slice text;
+  } told[] = {{S3_SECTION_ACL, op->put_acl.len > 0 ? op->put_acl : none},
+              {S3_SECTION_OBJECT_LOCK, op->put_lock ? SLICE_LIT(BUCKET_LOCKED) : none},
+              {S3_SECTION_TAGGING, op->put_tags},
+              {S3_SECTION_OWNERSHIP, op->put_ownership}};
+  struct byte_writer steps[ARRAY_LEN(told)] = {{0}};
+  int err = 0;
+  for (size_t i = 0; i < ARRAY_LEN(told) && err == 0; i++) {
+    struct byte_writer *to = i + 1 < ARRAY_LEN(told) ? &steps[i] : ret;
+    if (to != ret) to->max = S3_ANSWER_BYTES_MAX;
+    err = s3_config_edit(document, told[i].section, told[i].text, to);
+    if (err == 0 && to->failed) err = -ENOMEM;
+    document = slice_of(to->data, to->len);
+  }
+  for (size_t i = 0; i < ARRAY_LEN(told); i++) byte_writer_free(&steps[i]);
+  return err;
+}
+
+static void bucket_put_changed(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  bool suspended = err == 0 && op->put_lock && info->versioning != VERSIONING_ENABLED;
+  if (suspended) err = ERR_CONFLICT; /* by somebody who did not wait for this answer */
+  if (err < 0)
+    s3_answer_error(op, s3_error_of(err, true));
+  else
+    bucket_put_answer(op);
+}
+
+/* As in S3's first region, a bucket that its owner makes again is there; elsewhere that is an
+ * error. It stays what it is: who wants it with another ACL must hear that. */
+static void bucket_put_again(struct s3_op *op) {
+  struct slice is = op->config->text[S3_SECTION_ACL];
+  bool other_acl = op->put_acl.data && !slice_eq(op->put_acl, is);
+  bool elsewhere = op->put_elsewhere || !s3_region_first(op) ||
+                   s3_region_elsewhere(op, slice_str(op->bucket.location));
+  if (elsewhere)
+    s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
+  else if (other_acl || (op->put_lock && !op->config->lock.on))
+    s3_answer_error(op, S3E_BUCKET_EXISTS);
+  else if (op->put_tags.data)
+    s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
+  else
+    bucket_put_answer(op);
+}
+
+static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *info) {
+  return strcmp(info->owner, op->identity->canonical_id) == 0 ||
+         strcmp(info->owner, op->identity->name) == 0;
+}
+
+/* Versions first: a bucket that is left here half made can still be given object lock. */
+static void bucket_put_versioned(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (err < 0)
+    s3_answer_error(op, s3_error_of(err, true));
+  else
+    bucket_config_change(op->s3->objects, info, bucket_put_edit, bucket_put_changed, op);
+}
+
+static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (info) op->bucket = *info;
+  if (err == ERR_BUCKET_EXISTS && info && bucket_is_callers(op, info))
+    s3_config_need(op, bucket_put_again);
+  else if (err < 0)
+    s3_answer_error(op, s3_error_of(err, true));
+  else if (op->put_lock)
+    bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
+                          bucket_put_versioned, op);
+  else if (op->put_acl.len > 0 || op->put_ownership.data || op->put_tags.data)
+    bucket_config_change(op->s3->objects, &op->bucket, bucket_put_edit, bucket_put_changed, op);
+  else
+    bucket_put_answer(op);
+}
+
+/* ---- what S3 can be asked for and kofn cannot: directory buckets, namespaces, what is to come
+ * ---- */
+
+static void bucket_put_not_offered(struct s3_op *op, struct slice name) {
+  char words[128];
+  snprintf(words, sizeof words, "CreateBucket with %.*s is not offered by this server.",
+           (int)MIN(name.len, (size_t)64), (const char *)name.data);
+  s3_answer_error_words(op, S3E_NOT_IMPLEMENTED, words);
+}
+
+/* The name of the first header about the bucket that asks for more than there is; data == NULL:
+ * none does. All buckets share the global namespace. */
+static struct slice bucket_put_strange_header(const struct http_request *req) {
+  for (unsigned i = 0; i < req->header_count; i++) {
+    const struct http_header *h = &req->headers[i];
+    bool global = slice_eq(h->name, SLICE_LIT("x-amz-bucket-namespace")) &&
+                  slice_eq(h->value, SLICE_LIT("global"));
+    bool known = global || slice_eq(h->name, SLICE_LIT("x-amz-bucket-object-lock-enabled"));
+    if (slice_starts_with(h->name, SLICE_LIT("x-amz-bucket-")) && !known) return h->name;
+  }
+  return (struct slice){NULL, 0};
+}
+
+/* The same of the elements of the body. */
+static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
+  const struct xml_node *n = doc->root ? xml_child(doc->root, NULL) : NULL;
+  while (n && (xml_is(n, "LocationConstraint") || xml_is(n, "Tags"))) n = xml_next(n, NULL);
+  return n ? n->name : (struct slice){NULL, 0};
+}
+
+/* ---- what CreateBucket takes ---- */
+
+/* What the bucket shall be besides its place: 0, or an S3 error + 1. */
+static int bucket_put_headers(struct s3_op *op) {
+  static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
+                                      "ObjectWriter"};
+  const struct http_request *req = op->req;
+  struct slice locked = http_header_find(req, "x-amz-bucket-object-lock-enabled");
+  if (locked.data && !http_slice_is(locked, "true") && !http_slice_is(locked, "false"))
+    return S3E_INVALID_ARGUMENT + 1;
+  op->put_lock = http_slice_is(locked, "true");
+  op->put_ownership = http_header_find(req, "x-amz-object-ownership");
+  bool enforced = slice_eq(op->put_ownership, slice_str(kinds[0]));
+  enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, op->put_ownership);
+  int refused = s3_acl_headers(op, acls, req->headers, req->header_count, &op->put_acl);
+  bool known = !op->put_ownership.data;
+  for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+    known |= slice_eq(op->put_ownership, slice_str(kinds[i]));
+  if (refused == 0 && !known) refused = S3E_INVALID_ARGUMENT + 1;
+  if (refused == 0 && enforced && op->put_acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP + 1;
+  return refused;
+}
+
+/* The pool that LocationConstraint names, the default one for a region, or a negative number. */
+static int bucket_put_pool(struct s3_op *op, struct slice location) {
+  const struct cluster_map *map = op->s3->objects->map;
+  int pool = cluster_map_find_pool(map, location);
+  if (pool > MAP_POOL_SYSTEM) return pool;
+  bool here = location.len == 0 || s3_region_allowed(op, location);
+  return here ? (int)map->pool_default : ERR_INVALID;
+}
+
+/* 0 with the text of <LocationConstraint>, in `doc`. */
+static int bucket_put_location(struct slice body, struct xml_doc *doc, struct slice *ret) {
+  if (body.len == 0) return 0;
+  int err = xml_read(body, BUCKET_PUT_ELEMENTS_MAX, doc);
+  if (err < 0) return err;
+  if (!xml_is(doc->root, "CreateBucketConfiguration")) return ERR_INVALID;
+  *ret = xml_child_text(doc->root, "LocationConstraint");
+  return 0;
+}
+
+/* <Tags> of the body, as GetBucketTagging will show them. 0, or an S3 error + 1. */
+static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
+  const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : NULL;
+  struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  if (!set) return 0;
+  int err = s3_tags_from_set(&tags, set);
+  op->refusal = tags.words;
+  if (err < 0) return (tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML) + 1;
+  if (tags.count == 0) return 0;
+  s3_tags_xml(&tags, &w);
+  if (!w.failed) op->put_tags = s3_attrs_keep(op, slice_of(w.data, w.len));
+  byte_writer_free(&w);
+  return op->put_tags.data ? 0 : S3E_SLOW_DOWN + 1;
+}
+
+/* x-kofn-pool, else a LocationConstraint that is exactly a pool's name, else the default. */
+static void bucket_put_body(struct s3_op *op, struct slice body) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  struct slice location = {NULL, 0}, asked = http_header_find(op->req, "x-kofn-pool");
+  int err = bucket_put_location(body, &doc, &location);
+  if (err < 0) {
+    s3_answer_error(op, err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN);
+    return;
+  }
+  struct slice strange = bucket_put_strange_element(&doc);
+  if (strange.data) {
+    bucket_put_not_offered(op, strange);
+    return;
+  }
+  int refused = bucket_put_tags(op, &doc);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  int pool = bucket_put_pool(op, location);
+  if (pool < 0) {
+    s3_answer_error(op, s3_region_first(op) ? S3E_INVALID_LOCATION : S3E_ILLEGAL_LOCATION);
+    return;
+  }
+  if (asked.data) {
+    int named = cluster_map_find_pool(op->s3->objects->map, location);
+    pool = cluster_map_find_pool(op->s3->objects->map, asked);
+    if (named > MAP_POOL_SYSTEM && named != pool) location.len = 0; /* it is not there */
+  }
+  if (pool <= MAP_POOL_SYSTEM) {
+    s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
+                          "x-kofn-pool does not name a pool of this cluster.");
+    return;
+  }
+  op->put_elsewhere = s3_region_elsewhere(op, location);
+  bucket_create(op->s3->objects, slice_str(op->bucket_name), (unsigned)pool,
+                slice_str(op->identity->canonical_id), location, bucket_put_done, op);
+}
+
+void s3_bucket_put(struct s3_op *op) {
+  struct slice strange = bucket_put_strange_header(op->req);
+  if (strange.data) {
+    bucket_put_not_offered(op, strange);
+    return;
+  }
+  int refused = bucket_put_headers(op);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  s3_body_read(op, S3_XML_BODY_BYTES_MAX, bucket_put_body);
+}
+
+/* ---- HEAD, DELETE, ?location ---- */
+
+void s3_bucket_head(struct s3_op *op) {
+  http_header_add_slice(op->req, SLICE_LIT("x-amz-bucket-region"), s3_region_of(op, &op->bucket));
+  http_header_add(op->req, "x-kofn-pool", op->s3->objects->map->pools[op->bucket.pool].name);
+  s3_answer(op, 200, (struct slice){NULL, 0});
+}
+
+static void bucket_delete_done(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (err < 0)
+    s3_answer_error(op, s3_error_of(err, true));
+  else
+    s3_answer(op, 204, (struct slice){NULL, 0});
+}
+
+void s3_bucket_delete(struct s3_op *op) {
+  bucket_delete(op->s3->objects, slice_str(op->bucket_name), bucket_delete_done, op);
+}
+
+/* What its creation asked for, else the region: us-east-1 goes without a name. */
+void s3_bucket_location(struct s3_op *op) {
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  struct slice place = slice_str(op->bucket.location);
+  if (place.len == 0) place = slice_str(op->s3->settings->server.region);
+  xml_prolog(&w);
+  xml_open(&w, "LocationConstraint", XML_S3_NAMESPACE);
+  if (!slice_eq(place, SLICE_LIT(S3_REGION_FIRST))) xml_escaped(&w, place);
+  xml_close(&w, "LocationConstraint");
+  s3_answer_xml(op, &w);
+}

@@ -1,0 +1,21 @@
+/* list.h: what the three list operations of a bucket share (list.c, meta/versions.c). */
+#ifndef KOFN_SERVER_S3_BUCKET_LIST_H
+#define KOFN_SERVER_S3_BUCKET_LIST_H
+
+#include "server/s3/request/op.h"
+
+/* max-keys: absent or empty means S3_LIST_KEYS_MAX, and more is cut to that. ERR_INVALID for what
+ * is no number from 0 to 2147483647. */
+_must_check_ int s3_list_max_keys(struct slice text, unsigned *ret_max);
+/* encoding-type: absent, empty or "url". */
+_must_check_ int s3_list_encoding(struct slice text, bool *ret_url);
+/* Where a list goes on behind a marker: of a common prefix that holds the marker nothing is shown
+ * again. (start-after of version 2 is a place in the keys and shows the rest as that prefix.) */
+struct slice s3_list_marker(struct slice marker, struct slice prefix, struct slice delimiter);
+/* A key, prefix or delimiter, percent-encoded where the client asked for that. */
+void s3_list_text(struct byte_writer *w, bool url, const char *name, struct slice text);
+/* <StorageClass>, which is always there. */
+void s3_list_class(struct byte_writer *w, struct slice class);
+void s3_list_owner(struct byte_writer *w, const struct s3_op *op);
+
+#endif

@@ -1,0 +1,144 @@
+/* list_versions.c: ListObjectVersions.
+ *
+ * A bucket that never had versioning holds one version of each key, the "null" version. The marker
+ * that a page ends with names the version by its place, also a "null" one: so the next page goes on
+ * there even where that was deleted meanwhile. Source: S3 API reference, ListObjectVersions. */
+#include <stdlib.h>
+
+#include "server/s3/bucket/list.h"
+#include "server/s3/meta/versions.h"
+
+struct versions_query {
+  bool url;
+  struct slice prefix, delimiter, key_marker, id_marker;
+  struct object_version after;
+  unsigned max_keys;
+};
+
+struct versions_answer {
+  struct s3_op *op;
+  struct versions_query q;
+  struct object_versions *list;
+};
+
+/* 0, or an S3 error + 1 with words. */
+static int versions_query_parse(struct s3_op *op, struct versions_query *q, const char **words) {
+  q->prefix = s3_param(op, "prefix");
+  q->delimiter = s3_param(op, "delimiter");
+  q->key_marker = s3_param(op, "key-marker");
+  q->id_marker = s3_param(op, "version-id-marker");
+  *words = "encoding-type is url, or absent.";
+  if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) return S3E_INVALID_ARGUMENT + 1;
+  *words = "max-keys is a number from 0 to 2147483647.";
+  if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) return S3E_INVALID_ARGUMENT + 1;
+  *words = "prefix, delimiter and key-marker have at most 1024 bytes.";
+  if (q->prefix.len > OBJECT_KEY_BYTES_MAX || q->delimiter.len > OBJECT_KEY_BYTES_MAX ||
+      q->key_marker.len > OBJECT_KEY_BYTES_MAX)
+    return S3E_INVALID_ARGUMENT + 1;
+  if (q->id_marker.len == 0) return 0;
+  *words = "A version-id-marker cannot be specified without a key-marker.";
+  if (q->key_marker.len == 0) return S3E_INVALID_ARGUMENT + 1;
+  *words = "Invalid version id specified.";
+  return s3_version_parse(q->id_marker, &q->after) < 0 ? S3E_INVALID_ARGUMENT + 1 : 0;
+}
+
+static void versions_item(struct byte_writer *w, const struct versions_answer *a,
+                          const struct object_version_item *item) {
+  const char *element = item->marker ? "DeleteMarker" : "Version";
+  char id[S3_VERSION_ID_BYTES];
+  s3_version_id(item->keep, &item->op_id, id);
+  xml_open(w, element, NULL);
+  s3_list_text(w, a->q.url, "Key", item->key);
+  xml_text(w, "VersionId", slice_str(id));
+  xml_bool(w, "IsLatest", item->latest);
+  xml_time(w, "LastModified", item->mtime_ms);
+  if (!item->marker) {
+    xml_etag(w, "ETag", item->etag);
+    xml_u64(w, "Size", item->size);
+    s3_list_class(w, item->class);
+  }
+  s3_list_owner(w, a->op);
+  xml_close(w, element);
+}
+
+static void versions_write(struct byte_writer *w, const struct versions_answer *a,
+                           const struct object_versions_result *r) {
+  const struct versions_query *q = &a->q;
+  xml_prolog(w);
+  xml_open(w, "ListVersionsResult", XML_S3_NAMESPACE);
+  xml_text(w, "Name", slice_str(a->op->bucket_name));
+  s3_list_text(w, q->url, "Prefix", q->prefix);
+  s3_list_text(w, q->url, "KeyMarker", q->key_marker);
+  xml_text(w, "VersionIdMarker", q->id_marker);
+  if (q->delimiter.len > 0) s3_list_text(w, q->url, "Delimiter", q->delimiter);
+  xml_u64(w, "MaxKeys", q->max_keys);
+  if (q->url) xml_text(w, "EncodingType", SLICE_LIT("url"));
+  xml_bool(w, "IsTruncated", r->truncated);
+  if (r->truncated && r->count > 0) {
+    const struct object_version_item *last = &r->items[r->count - 1];
+    s3_list_text(w, q->url, "NextKeyMarker", last->key);
+    char id[S3_VERSION_ID_BYTES];
+    s3_version_id(true, &last->op_id, id);
+    if (!last->is_prefix) xml_text(w, "NextVersionIdMarker", slice_str(id));
+  }
+  for (unsigned i = 0; i < r->count; i++)
+    if (!r->items[i].is_prefix) versions_item(w, a, &r->items[i]);
+  for (unsigned i = 0; i < r->count; i++) {
+    if (!r->items[i].is_prefix) continue;
+    xml_open(w, "CommonPrefixes", NULL);
+    s3_list_text(w, q->url, "Prefix", r->items[i].key);
+    xml_close(w, "CommonPrefixes");
+  }
+  xml_close(w, "ListVersionsResult");
+}
+
+static void versions_done(void *arg, const struct object_versions_result *r) {
+  struct versions_answer *a = arg;
+  struct s3_op *op = a->op;
+  op->cancel = NULL;
+  if (r->err < 0) {
+    s3_answer_error(op, s3_error_of(r->err, true));
+    return;
+  }
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  versions_write(&w, a, r);
+  s3_answer_xml(op, &w);
+}
+
+static void versions_gone(struct s3_op *op) {
+  struct versions_answer *a = op->state;
+  object_versions_cancel(a->list);
+}
+
+void s3_bucket_versions(struct s3_op *op) {
+  struct versions_answer *a = op->state = calloc(1, sizeof *a);
+  const char *words = "";
+  if (!a) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  a->op = op;
+  int refused = versions_query_parse(op, &a->q, &words);
+  if (refused > 0) {
+    s3_answer_error_words(op, (enum s3_error)(refused - 1), words);
+    return;
+  }
+  if (a->q.max_keys == 0) {
+    versions_done(a, &(struct object_versions_result){.err = 0});
+    return;
+  }
+  struct slice marker = s3_list_marker(a->q.key_marker, a->q.prefix, a->q.delimiter);
+  bool inside = a->q.id_marker.len > 0 && marker.len == a->q.key_marker.len;
+  struct object_versions_args args = {.bucket = &op->bucket,
+                                      .prefix = a->q.prefix,
+                                      .delimiter = a->q.delimiter,
+                                      .key_marker = marker,
+                                      .has_id_marker = inside && !a->q.after.is_null,
+                                      .id_marker = a->q.after.op_id,
+                                      .null_marker = inside && a->q.after.is_null,
+                                      .limit = a->q.max_keys};
+  if (object_versions_start(op->s3->objects, &args, versions_done, a, &a->list) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+  else
+    op->cancel = versions_gone;
+}

@@ -1,0 +1,151 @@
+/* dispatch.c: from an HTTP request to its handler (the table is routes.c). */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/s3/format/empty_headers.h"
+#include "server/s3/request/op.h"
+#include "server/s3/request/virtual_host.h"
+
+static int route_key(struct s3_op *op, struct slice raw) {
+  int len = http_percent_decode(raw, op->key_bytes, sizeof op->key_bytes);
+  if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG + 1;
+  if (len < 0) return S3E_INVALID_URI + 1;
+  op->key = slice_of(op->key_bytes, (size_t)len);
+  /* Keys are bytes to us; but a drive's index ends a key with a zero (PROTOCOL.md 3). */
+  return memchr(op->key_bytes, 0, (size_t)len) ? S3E_INVALID_URI + 1 : 0;
+}
+
+/* 0 with bucket_name and key set; S3E_* + 1 otherwise. */
+static int route_path(struct s3_op *op) {
+  struct slice path = op->req->path;
+  if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI + 1;
+  struct slice rest = slice_of(path.data + 1, path.len - 1);
+  if (op->host_bucket.data) {
+    if (!s3_bucket_name_valid(op->host_bucket)) return S3E_INVALID_BUCKET_NAME + 1;
+    memcpy(op->bucket_name, op->host_bucket.data, op->host_bucket.len);
+    return rest.len ? route_key(op, rest) : 0;
+  }
+  const uint8_t *slash = rest.len ? memchr(rest.data, '/', rest.len) : NULL;
+  struct slice bucket = slice_of(rest.data, slash ? (size_t)(slash - rest.data) : rest.len);
+  uint8_t name[S3_BUCKET_NAME_MAX + 1];
+  int len = http_percent_decode(bucket, name, S3_BUCKET_NAME_MAX);
+  if (len == ERR_TOO_LARGE) return S3E_INVALID_BUCKET_NAME + 1;
+  if (len < 0) return S3E_INVALID_URI + 1;
+  if (len > 0 && !s3_bucket_name_valid(slice_of(name, (size_t)len)))
+    return S3E_INVALID_BUCKET_NAME + 1;
+  memcpy(op->bucket_name, name, (size_t)len);
+  op->bucket_name[len] = 0;
+  if (!slash) return 0;
+  struct slice raw = slice_of(slash + 1, rest.len - bucket.len - 1);
+  if (raw.len == 0) return 0;
+  if (len == 0) return S3E_INVALID_BUCKET_NAME + 1;
+  return route_key(op, raw);
+}
+
+static void route_run(struct s3_op *op) {
+  op->route->run(op);
+}
+
+static void route_authorize(struct s3_op *op) {
+  if (op->route->asks_itself)
+    route_run(op);
+  else
+    s3_authorize(op, route_run);
+}
+
+static void route_bucket_found(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (op->gone) {
+    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it: the op and the request end here */
+    return;
+  }
+  if (err == ERR_BUCKET_DELETING && s3_authorize_bare(op) && op->route->run == s3_bucket_delete) {
+    route_run(op); /* what a gateway left half done is finished by whoever asks for it */
+    return;
+  }
+  if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, true));
+    return;
+  }
+  op->bucket = *info;
+  route_authorize(op);
+}
+
+static void s3_gone(struct http_request *req) {
+  struct s3_op *op = req->user;
+  op->gone = true;
+  if (op->put) object_put_cancel(op->put);
+  if (op->get) object_get_cancel(op->get);
+  if (op->list) object_list_cancel(op->list);
+  if (op->cancel) op->cancel(op);
+}
+
+/* Who asks is known. */
+static void route_authenticated(struct s3_op *op) {
+  enum s3_error e = S3E_INVALID_URI;
+  bool parsed = s3_params_parse(op) == 0;
+  op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);
+  int refused = s3_payload_begin(op);
+  if (refused == 0) refused = route_path(op);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  if (parsed) op->route = s3_route_find(op, &e);
+  if (!op->route)
+    s3_answer_error(op, e);
+  else if (!op->route->run)
+    s3_answer_not_offered(op);
+  else if (op->route->run == s3_bucket_head)
+    bucket_lookup_anew(op->s3->objects, slice_str(op->bucket_name), route_bucket_found, op);
+  else if (op->route->lookup)
+    bucket_lookup(op->s3->objects, slice_str(op->bucket_name), op->route->write, route_bucket_found,
+                  op);
+  else
+    route_authorize(op);
+}
+
+static void route_preflight(struct s3_op *op) {
+  int refused = route_path(op);
+  if (refused > 0)
+    s3_answer_error(op, (enum s3_error)(refused - 1));
+  else
+    s3_preflight(op);
+}
+
+static void s3_handle(void *arg, struct http_request *req) {
+  struct s3 *s3 = arg;
+  struct s3_op *op = calloc(1, sizeof *op);
+  STAT_ADD(s3->stats.requests, 1);
+  if (!op) {
+    http_header_add(req, "Retry-After", "1");
+    http_respond(req, 503, (struct slice){NULL, 0});
+    return;
+  }
+  s3->running++;
+  op->s3 = s3;
+  op->req = req;
+  op->body.max = S3_XML_BODY_BYTES_MAX;
+  req->user = op;
+  req->gone = s3_gone;
+  op->source = &req->body;
+  op->host_bucket = s3_host_bucket(http_header_find(req, "host"), s3->settings->server.domain);
+  if (req->method == HTTP_M_OPTIONS)
+    route_preflight(op);
+  else
+    s3_authenticate(op, route_authenticated);
+}
+
+static void s3_describe(void *arg, int status, const char *code, const char *message,
+                        const char *request_id, struct byte_writer *body) {
+  struct slice none = {NULL, 0};
+  s3_error_body(body, code, message, none, request_id, none);
+}
+
+void s3_close(struct s3 *s3) {
+  s3_configs_free(&s3->configs);
+}
+
+struct http_handler s3_handler(struct s3 *s3) {
+  return (struct http_handler){s3_handle, s3_describe, s3};
+}

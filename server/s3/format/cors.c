@@ -1,0 +1,181 @@
+/* cors.c: see cors.h. The rules stay the tree that they were read as. */
+#include "server/s3/format/cors.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "server/access/policy.h"
+#include "server/http/token.h"
+#include "server/xml/read.h"
+
+#define CORS_HEADERS_ASKED_MAX 64
+
+struct s3_cors {
+  struct xml_doc doc;
+};
+
+static const char *const methods[] = {"GET", "PUT", "POST", "DELETE", "HEAD"};
+
+/* At most one '*'. */
+static bool one_star(struct slice s) {
+  const uint8_t *star = s.len ? memchr(s.data, '*', s.len) : NULL;
+  if (!star) return s.len > 0;
+  size_t rest = (size_t)(s.data + s.len - star - 1);
+  return !memchr(star + 1, '*', rest);
+}
+
+static bool header_text(struct slice s) {
+  for (size_t i = 0; i < s.len; i++)
+    if (!http_is_value(s.data[i])) return false;
+  return s.len > 0;
+}
+
+static int rule_check(const struct xml_node *rule) {
+  unsigned origins = 0, verbs = 0;
+  for (const struct xml_node *n = xml_child(rule, NULL); n; n = xml_next(n, NULL)) {
+    struct slice text = xml_trimmed(n);
+    bool fine = false;
+    uint64_t seconds;
+    if (xml_is(n, "AllowedOrigin")) {
+      fine = one_star(text) && header_text(text);
+      origins++;
+    } else if (xml_is(n, "AllowedMethod")) {
+      for (size_t i = 0; i < ARRAY_LEN(methods); i++) fine |= slice_eq(text, slice_str(methods[i]));
+      verbs++;
+    } else if (xml_is(n, "AllowedHeader")) {
+      fine = one_star(text) && header_text(text);
+    } else if (xml_is(n, "ExposeHeader")) {
+      fine = header_text(text) && !memchr(text.data, '*', text.len);
+    } else if (xml_is(n, "MaxAgeSeconds")) {
+      fine = xml_number(text, INT32_MAX, &seconds) == 0;
+    } else {
+      fine = xml_is(n, "ID") && text.len <= 255;
+    }
+    if (!fine) return ERR_INVALID;
+  }
+  return origins && verbs ? 0 : ERR_INVALID;
+}
+
+int s3_cors_parse(struct slice xml, struct s3_cors **ret_cors) {
+  struct s3_cors *cors = calloc(1, sizeof *cors);
+  unsigned count = 0;
+  if (!cors) return -ENOMEM;
+  int err = xml_read(xml, S3_CORS_ELEMENTS_MAX, &cors->doc);
+  if (err == 0 && !xml_is(cors->doc.root, "CORSConfiguration")) err = ERR_INVALID;
+  const struct xml_node *rule = err == 0 ? xml_child(cors->doc.root, NULL) : NULL;
+  for (; rule && err == 0; rule = xml_next(rule, NULL), count++)
+    err = xml_is(rule, "CORSRule") ? rule_check(rule) : ERR_INVALID;
+  if (err == 0 && (count == 0 || count > S3_CORS_RULES_MAX)) err = ERR_INVALID;
+  if (err < 0) {
+    s3_cors_free(cors);
+    return err;
+  }
+  *ret_cors = cors;
+  return 0;
+}
+
+void s3_cors_free(struct s3_cors *cors) {
+  if (!cors) return;
+  xml_doc_free(&cors->doc);
+  free(cors);
+}
+
+void s3_cors_write(const struct s3_cors *cors, struct byte_writer *w) {
+  xml_write_tree(w, cors->doc.root);
+}
+
+/* ---- deciding ---- */
+
+static bool lower_like(struct slice pattern, struct slice text) {
+  uint8_t a[256], b[256];
+  if (pattern.len > sizeof a || text.len > sizeof b) return false;
+  for (size_t i = 0; i < pattern.len; i++) a[i] = http_lower(pattern.data[i]);
+  for (size_t i = 0; i < text.len; i++) b[i] = http_lower(text.data[i]);
+  return policy_like(slice_of(a, pattern.len), slice_of(b, text.len));
+}
+
+static const struct xml_node *allowed(const struct xml_node *rule, const char *name,
+                                      struct slice text, bool any_case) {
+  const struct xml_node *n = xml_child(rule, name);
+  for (; n; n = xml_next(n, name)) {
+    struct slice pattern = xml_trimmed(n);
+    if (any_case ? lower_like(pattern, text) : policy_like(pattern, text)) return n;
+  }
+  return NULL;
+}
+
+static bool headers_allowed(const struct xml_node *rule, struct slice asked) {
+  unsigned count = 0;
+  while (asked.len > 0) {
+    const uint8_t *comma = memchr(asked.data, ',', asked.len);
+    size_t len = comma ? (size_t)(comma - asked.data) : asked.len;
+    struct slice name = http_trim(slice_of(asked.data, len));
+    if (++count > CORS_HEADERS_ASKED_MAX) return false;
+    if (name.len > 0 && !allowed(rule, "AllowedHeader", name, true)) return false;
+    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){NULL, 0};
+  }
+  return true;
+}
+
+static void add_joined(struct http_request *req, const char *header, const struct xml_node *rule,
+                       const char *name) {
+  struct byte_writer w = {.max = S3_CORS_BYTES_MAX};
+  const struct xml_node *n = xml_child(rule, name);
+  for (; n; n = xml_next(n, name)) {
+    if (w.len > 0) put_bytes(&w, SLICE_LIT(", "));
+    put_bytes(&w, xml_trimmed(n));
+  }
+  if (w.len > 0 && !w.failed)
+    http_header_add_slice(req, slice_str(header), slice_of(w.data, w.len));
+  byte_writer_free(&w);
+}
+
+/* The names that were asked for, as S3 writes them: in lower case, with a comma and a space. */
+static void add_asked(struct http_request *req, struct slice asked) {
+  struct byte_writer w = {.max = HTTP_HEAD_BYTES_MAX};
+  while (asked.len > 0) {
+    const uint8_t *comma = memchr(asked.data, ',', asked.len);
+    size_t len = comma ? (size_t)(comma - asked.data) : asked.len;
+    struct slice name = http_trim(slice_of(asked.data, len));
+    if (name.len > 0 && w.len > 0) put_bytes(&w, SLICE_LIT(", "));
+    for (size_t i = 0; i < name.len; i++) put_u8(&w, http_lower(name.data[i]));
+    asked = comma ? slice_of(comma + 1, asked.len - len - 1) : (struct slice){NULL, 0};
+  }
+  if (w.len > 0 && !w.failed)
+    http_header_add_slice(req, SLICE_LIT("Access-Control-Allow-Headers"), slice_of(w.data, w.len));
+  byte_writer_free(&w);
+}
+
+static void cors_headers(const struct xml_node *rule, const struct xml_node *origin,
+                         struct http_request *req, bool preflight) {
+  struct slice asked = http_header_find(req, "access-control-request-headers");
+  bool any = slice_eq(xml_trimmed(origin), SLICE_LIT("*"));
+  http_header_add_slice(req, SLICE_LIT("Access-Control-Allow-Origin"),
+                        any ? SLICE_LIT("*") : http_header_find(req, "origin"));
+  if (!any) http_header_add(req, "Access-Control-Allow-Credentials", "true");
+  add_joined(req, "Access-Control-Allow-Methods", rule, "AllowedMethod");
+  if (preflight) add_asked(req, asked);
+  add_joined(req, "Access-Control-Expose-Headers", rule, "ExposeHeader");
+  struct slice age = xml_child_text(rule, "MaxAgeSeconds");
+  if (age.len > 0) http_header_add_slice(req, SLICE_LIT("Access-Control-Max-Age"), age);
+}
+
+bool s3_cors_answer(const struct s3_cors *cors, struct http_request *req, bool preflight) {
+  struct slice origin = http_header_find(req, "origin");
+  struct slice method = http_header_find(req, "access-control-request-method");
+  if (!origin.data) return false;
+  if (!method.data) method = req->method_name;
+  http_header_add(req, "Vary",
+                  "Origin, Access-Control-Request-Headers, Access-Control-Request-Method");
+  const struct xml_node *rule = xml_child(cors->doc.root, "CORSRule");
+  for (; rule; rule = xml_next(rule, "CORSRule")) {
+    const struct xml_node *by = allowed(rule, "AllowedOrigin", origin, false);
+    struct slice asked = http_header_find(req, "access-control-request-headers");
+    if (!by || !allowed(rule, "AllowedMethod", method, false)) continue;
+    if (preflight && !headers_allowed(rule, asked)) continue;
+    cors_headers(rule, by, req, preflight);
+    return true;
+  }
+  return false;
+}

@@ -1,0 +1,177 @@
+/* form_policy.c: see form_policy.h. */
+#include "server/s3/format/form_policy.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "config/base/err.h"
+#include "server/s3/format/error.h"
+#include "server/xml/read.h"
+
+struct policy_run {
+  const struct form_policy_args *args;
+  struct form_policy *ret;
+  bool covered[HTTP_HEADERS_MAX]; /* by field: some condition names it */
+  bool bucket_covered, key_covered;
+};
+
+static int policy_invalid(struct policy_run *r, const char *words) {
+  snprintf(r->ret->words, sizeof r->ret->words, "Invalid policy: %s.", words);
+  return S3E_INVALID_POLICY_DOCUMENT + 1;
+}
+
+static int policy_denied(struct policy_run *r, const char *op, const char *name) {
+  snprintf(r->ret->words, sizeof r->ret->words,
+           "The policy's condition [\"%.20s\", \"$%.80s\"] fails.", op, name);
+  return S3E_ACCESS_DENIED + 1;
+}
+
+static bool same_name(struct slice field, const char *name) {
+  return field.len == strlen(name) && strncasecmp((const char *)field.data, name, field.len) == 0;
+}
+
+/* The value that a condition speaks of. What is not sent is empty. */
+static struct slice policy_value(struct policy_run *r, const char *name) {
+  const struct form_policy_args *a = r->args;
+  struct slice value = SLICE_LIT("");
+  for (unsigned i = 0; i < a->field_count; i++) {
+    if (!same_name(a->fields[i].name, name)) continue;
+    value = a->fields[i].value;
+    r->covered[i] = true;
+  }
+  if (strcasecmp(name, "bucket") == 0) {
+    r->bucket_covered = true;
+    return a->bucket;
+  }
+  if (strcasecmp(name, "key") == 0) {
+    r->key_covered = true;
+    return a->key;
+  }
+  return value;
+}
+
+static int policy_compare(struct policy_run *r, const char *op, const char *name, json_t *want) {
+  if (!json_is_string(want)) return policy_invalid(r, "a condition's value is a string");
+  struct slice is = policy_value(r, name);
+  struct slice wanted = slice_of(json_string_value(want), json_string_length(want));
+  bool good = strcasecmp(op, "eq") == 0 ? slice_eq(is, wanted) : slice_starts_with(is, wanted);
+  return good ? 0 : policy_denied(r, op, name);
+}
+
+static bool policy_number(json_t *j, uint64_t *ret) {
+  if (json_is_integer(j)) {
+    *ret = (uint64_t)json_integer_value(j);
+    return json_integer_value(j) >= 0;
+  }
+  const char *text = json_string_value(j);
+  uint64_t v = 0;
+  if (!text || !*text) return false;
+  for (; *text; text++) {
+    if (*text < '0' || *text > '9' || __builtin_mul_overflow(v, (uint64_t)10, &v) ||
+        __builtin_add_overflow(v, (uint64_t)(*text - '0'), &v))
+      return false;
+  }
+  *ret = v;
+  return true;
+}
+
+/* ["eq", "$field", "value"], ["starts-with", ...], ["content-length-range", least, most] */
+static int policy_list(struct policy_run *r, json_t *list) {
+  const char *op = json_string_value(json_array_get(list, 0));
+  if (json_array_size(list) != 3 || !op)
+    return policy_invalid(r, "a condition is a list of three or an object");
+  if (strcasecmp(op, "content-length-range") == 0) {
+    uint64_t least, most;
+    if (!policy_number(json_array_get(list, 1), &least) ||
+        !policy_number(json_array_get(list, 2), &most) || least > most)
+      return policy_invalid(r, "content-length-range takes the least and the most bytes");
+    r->ret->min = MAX(r->ret->min, least);
+    r->ret->max = MIN(r->ret->max, most);
+    return 0;
+  }
+  const char *name = json_string_value(json_array_get(list, 1));
+  if (strcasecmp(op, "eq") != 0 && strcasecmp(op, "starts-with") != 0)
+    return policy_invalid(r, "conditions are eq, starts-with and content-length-range");
+  if (!name || name[0] != '$' || !name[1])
+    return policy_invalid(r, "a condition names its field with a dollar sign");
+  return policy_compare(r, op, name + 1, json_array_get(list, 2));
+}
+
+static int policy_condition(struct policy_run *r, json_t *condition) {
+  const char *name;
+  json_t *value;
+  int refused = 0;
+  if (json_is_array(condition)) return policy_list(r, condition);
+  if (!json_is_object(condition) || json_object_size(condition) == 0)
+    return policy_invalid(r, "a condition is a list of three or an object");
+  json_object_foreach(condition, name, value) {
+    refused = policy_compare(r, "eq", name, value);
+    if (refused) return refused;
+  }
+  return 0;
+}
+
+/* Fields that need no condition. */
+static bool policy_exempt(struct slice name) {
+  static const char *const exempt[] = {"policy", "signature", "awsaccesskeyid", "x-amz-signature",
+                                       "bucket"};
+  for (size_t i = 0; i < ARRAY_LEN(exempt); i++)
+    if (slice_eq(name, slice_str(exempt[i]))) return true;
+  return slice_starts_with(name, SLICE_LIT("x-ignore-")) ||
+         slice_starts_with(name, SLICE_LIT("x-amz-checksum-"));
+}
+
+/* Whoever signed the policy has not allowed what it does not name. */
+static int policy_extra(struct policy_run *r) {
+  const struct form_policy_args *a = r->args;
+  if (!r->bucket_covered || !r->key_covered) {
+    snprintf(r->ret->words, sizeof r->ret->words, "The policy has no condition on the %s.",
+             r->bucket_covered ? "key" : "bucket");
+    return S3E_ACCESS_DENIED + 1;
+  }
+  for (unsigned i = 0; i < a->field_count; i++) {
+    struct slice name = a->fields[i].name;
+    if (r->covered[i] || policy_exempt(name)) continue;
+    snprintf(r->ret->words, sizeof r->ret->words, "Extra input fields: %.*s.",
+             (int)MIN(name.len, 100u), (const char *)name.data);
+    return S3E_ACCESS_DENIED + 1;
+  }
+  return 0;
+}
+
+static int policy_run(struct policy_run *r, json_t *doc) {
+  const char *expiration = json_string_value(json_object_get(doc, "expiration"));
+  json_t *conditions = json_object_get(doc, "conditions"), *condition;
+  uint64_t until_ms;
+  size_t i;
+  if (!json_is_object(doc)) return policy_invalid(r, "it is no JSON object");
+  if (!expiration || xml_timestamp(slice_str(expiration), &until_ms) < 0)
+    return policy_invalid(r, "it has no expiration like 2030-12-01T12:00:00Z");
+  if (!json_is_array(conditions)) return policy_invalid(r, "it has no list of conditions");
+  if (json_array_size(conditions) > FORM_POLICY_CONDITIONS_MAX)
+    return policy_invalid(r, "it has more than 200 conditions");
+  if (until_ms <= r->args->now_wall_ms) {
+    snprintf(r->ret->words, sizeof r->ret->words, "The policy has expired.");
+    return S3E_ACCESS_DENIED + 1;
+  }
+  json_array_foreach(conditions, i, condition) {
+    int refused = policy_condition(r, condition);
+    if (refused) return refused;
+  }
+  return policy_extra(r);
+}
+
+int form_policy_check(const struct form_policy_args *args, struct form_policy *ret) {
+  struct policy_run r = {.args = args, .ret = ret};
+  *ret = (struct form_policy){.min = 0, .max = UINT64_MAX};
+  if (args->document.len > FORM_POLICY_BYTES_MAX || args->field_count > ARRAY_LEN(r.covered))
+    return policy_invalid(&r, "it is larger than 20 KiB");
+  json_error_t error;
+  json_t *doc = json_loadb((const char *)args->document.data, args->document.len,
+                           JSON_REJECT_DUPLICATES, &error);
+  if (!doc) return policy_invalid(&r, "it is no JSON");
+  int refused = policy_run(&r, doc);
+  json_decref(doc);
+  return refused;
+}

@@ -1,0 +1,31 @@
+/* form_policy.h: the policy document of a POST form: what its fields may be, and until when.
+ * Pure; the signature over it is sigv4.h's.
+ *
+ * Source: Amazon S3 API reference, "POST Policy". */
+#ifndef KOFN_SERVER_S3_FORMAT_FORM_POLICY_H
+#define KOFN_SERVER_S3_FORMAT_FORM_POLICY_H
+
+#include "server/http/http.h"
+
+#define FORM_POLICY_BYTES_MAX 20480u /* decoded */
+#define FORM_POLICY_CONDITIONS_MAX 200
+
+struct form_policy_args {
+  struct slice document; /* JSON, decoded */
+  /* Names lower case. `key` holds the key as it will be, with the file's name put in. */
+  const struct http_header *fields;
+  unsigned field_count;
+  struct slice bucket, key; /* of the request */
+  uint64_t now_wall_ms;
+};
+
+struct form_policy {
+  uint64_t min, max; /* bytes of the file */
+  char words[200];   /* why not */
+};
+
+/* 0, or an S3 error + 1: InvalidPolicyDocument for what is no policy, AccessDenied for a form that
+ * the policy does not allow. */
+_must_check_ int form_policy_check(const struct form_policy_args *args, struct form_policy *ret);
+
+#endif

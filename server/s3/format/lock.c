@@ -1,0 +1,195 @@
+/* lock.c: see lock.h. */
+#include "server/s3/format/lock.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "config/base/err.h"
+#include "server/s3/format/error.h"
+#include "server/xml/read.h"
+#include "server/xml/write.h"
+
+#define LOCK_ELEMENTS_MAX 16
+#define DAYS_OF_A_YEAR 365
+#define DAY_MS 86400000ull
+
+static const char *const modes[] = {
+    [S3_LOCK_NONE] = "-", [S3_LOCK_GOVERNANCE] = "GOVERNANCE", [S3_LOCK_COMPLIANCE] = "COMPLIANCE"};
+static const char *const holds[] = {
+    [S3_HOLD_UNSET] = "-", [S3_HOLD_OFF] = "OFF", [S3_HOLD_ON] = "ON"};
+
+/* ---- names ---- */
+
+const char *s3_lock_mode_name(enum s3_lock_mode mode) {
+  return modes[mode];
+}
+
+int s3_lock_mode_parse(struct slice name, enum s3_lock_mode *ret) {
+  for (unsigned i = S3_LOCK_GOVERNANCE; i < ARRAY_LEN(modes); i++) {
+    if (!slice_eq(name, slice_str(modes[i]))) continue;
+    *ret = (enum s3_lock_mode)i;
+    return 0;
+  }
+  return ERR_INVALID;
+}
+
+int s3_lock_hold_parse(struct slice name, enum s3_lock_hold *ret) {
+  for (unsigned i = S3_HOLD_OFF; i < ARRAY_LEN(holds); i++) {
+    if (!slice_eq(name, slice_str(holds[i]))) continue;
+    *ret = (enum s3_lock_hold)i;
+    return 0;
+  }
+  return ERR_INVALID;
+}
+
+void s3_lock_date(uint64_t wall_ms, char out[S3_LOCK_DATE_BYTES]) {
+  time_t seconds = (time_t)(wall_ms / 1000);
+  struct tm tm;
+  gmtime_r(&seconds, &tm);
+  size_t len = strftime(out, S3_LOCK_DATE_BYTES - 8, "%Y-%m-%dT%H:%M:%S", &tm);
+  snprintf(out + len, S3_LOCK_DATE_BYTES - len, ".%03uZ", (unsigned)(wall_ms % 1000));
+}
+
+int s3_lock_date_parse(struct slice text, uint64_t *ret_ms) {
+  int err = xml_timestamp(text, ret_ms);
+  const uint8_t *point = err == 0 && text.len > 0 ? memchr(text.data, '.', text.len) : NULL;
+  bool more = false;
+  for (; point && point < text.data + text.len; point++)
+    more = more || (*point >= '1' && *point <= '9');
+  if (more) *ret_ms += 1000;
+  return err;
+}
+
+/* ---- as it is stored ---- */
+
+static struct slice next_word(struct slice *text) {
+  const uint8_t *space = text->len ? memchr(text->data, ' ', text->len) : NULL;
+  struct slice word = slice_of(text->data, space ? (size_t)(space - text->data) : text->len);
+  size_t used = MIN(word.len + 1, text->len);
+  *text = slice_of(text->data + used, text->len - used);
+  return word;
+}
+
+int s3_lock_decode(struct slice text, struct s3_lock *ret) {
+  struct s3_lock lock = {S3_LOCK_NONE};
+  int err = 0;
+  if (text.len > 0) {
+    struct slice mode = next_word(&text), until = next_word(&text), hold = next_word(&text);
+    bool has_mode = !slice_eq(mode, SLICE_LIT("-"));
+    if (has_mode) err = s3_lock_mode_parse(mode, &lock.mode);
+    if (err == 0 && has_mode) err = xml_number(until, UINT64_MAX, &lock.until_ms);
+    if (err == 0 && !slice_eq(hold, SLICE_LIT("-"))) err = s3_lock_hold_parse(hold, &lock.hold);
+    lock.deleted = slice_eq(text, SLICE_LIT("DELETED"));
+    if (text.len > 0 && !lock.deleted) err = ERR_CORRUPT;
+  }
+  *ret = lock;
+  return err < 0 ? ERR_CORRUPT : 0;
+}
+
+struct slice s3_lock_encode(const struct s3_lock *lock, char out[S3_LOCK_TEXT_BYTES]) {
+  char until[24] = "-";
+  if (lock->mode) snprintf(until, sizeof until, "%llu", (unsigned long long)lock->until_ms);
+  snprintf(out, S3_LOCK_TEXT_BYTES, "%s %s %s%s", modes[lock->mode], until, holds[lock->hold],
+           lock->deleted ? " DELETED" : "");
+  return slice_str(out);
+}
+
+/* ---- what holds ---- */
+
+static bool retains(const struct s3_lock *lock, uint64_t now_ms) {
+  return lock->mode != S3_LOCK_NONE && lock->until_ms > now_ms;
+}
+
+bool s3_lock_keeps(const struct s3_lock *lock, uint64_t now_ms, bool bypass) {
+  if (lock->hold == S3_HOLD_ON) return true;
+  return retains(lock, now_ms) && !(lock->mode == S3_LOCK_GOVERNANCE && bypass);
+}
+
+bool s3_lock_may_become(const struct s3_lock *lock, const struct s3_lock *to, uint64_t now_ms,
+                        bool bypass) {
+  if (!retains(lock, now_ms) || (lock->mode == S3_LOCK_GOVERNANCE && bypass)) return true;
+  return to->mode == lock->mode && to->until_ms >= lock->until_ms;
+}
+
+void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint64_t now_ms) {
+  if (!rule->on || rule->mode == S3_LOCK_NONE || lock->mode != S3_LOCK_NONE) return;
+  lock->mode = rule->mode;
+  lock->until_ms = now_ms + rule->days * DAY_MS;
+}
+
+/* ---- documents ---- */
+
+static int read_doc(struct slice xml, const char *root, struct xml_doc *doc) {
+  int err = xml_read(xml, LOCK_ELEMENTS_MAX, doc);
+  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN) + 1;
+  return xml_is(doc->root, root) ? 0 : S3E_MALFORMED_XML + 1;
+}
+
+int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
+                           const char **ret_words) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  int refused = read_doc(xml, "Retention", &doc);
+  if (refused > 0) return refused;
+  struct slice mode = xml_child_text(doc.root, "Mode");
+  struct slice until = xml_child_text(doc.root, "RetainUntilDate");
+  ret->mode = S3_LOCK_NONE;
+  ret->until_ms = 0;
+  if (!mode.data && !until.data) return 0;
+  if (s3_lock_mode_parse(mode, &ret->mode) < 0 || s3_lock_date_parse(until, &ret->until_ms) < 0)
+    return S3E_MALFORMED_XML + 1;
+  if (ret->until_ms > now_ms) return 0;
+  *ret_words = "The retain until date must be in the future!";
+  return S3E_INVALID_ARGUMENT + 1;
+}
+
+void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w) {
+  xml_prolog(w);
+  xml_open(w, "Retention", XML_S3_NAMESPACE);
+  xml_text(w, "Mode", slice_str(modes[lock->mode]));
+  xml_time(w, "RetainUntilDate", lock->until_ms);
+  xml_close(w, "Retention");
+}
+
+int s3_lock_hold_read(struct slice xml, struct s3_lock *ret) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  int refused = read_doc(xml, "LegalHold", &doc);
+  if (refused > 0) return refused;
+  bool known = s3_lock_hold_parse(xml_child_text(doc.root, "Status"), &ret->hold) == 0;
+  return known ? 0 : S3E_MALFORMED_XML + 1;
+}
+
+void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w) {
+  xml_prolog(w);
+  xml_open(w, "LegalHold", XML_S3_NAMESPACE);
+  xml_text(w, "Status", slice_str(holds[lock->hold]));
+  xml_close(w, "LegalHold");
+}
+
+/* A number of days or years, one of them. */
+static int read_period(const struct xml_node *node, struct s3_lock_rule *ret) {
+  struct slice days = xml_child_text(node, "Days"), years = xml_child_text(node, "Years");
+  uint64_t count, max = days.data ? S3_LOCK_DAYS_MAX : S3_LOCK_YEARS_MAX;
+  if (!days.data == !years.data) return S3E_MALFORMED_XML + 1;
+  if (xml_number(days.data ? days : years, max, &count) < 0 || count == 0)
+    return S3E_INVALID_RETENTION_PERIOD + 1;
+  ret->days = (unsigned)count * (days.data ? 1 : DAYS_OF_A_YEAR);
+  return 0;
+}
+
+int s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  int refused = read_doc(xml, "ObjectLockConfiguration", &doc);
+  if (refused > 0) return refused;
+  struct s3_lock_rule rule = {.on = true};
+  const struct xml_node *given = xml_child(doc.root, "Rule");
+  const struct xml_node *node = given ? xml_child(given, "DefaultRetention") : NULL;
+  if (!slice_eq(xml_child_text(doc.root, "ObjectLockEnabled"), SLICE_LIT("Enabled")))
+    return S3E_MALFORMED_XML + 1;
+  if (given && (!node || s3_lock_mode_parse(xml_child_text(node, "Mode"), &rule.mode) < 0))
+    return S3E_MALFORMED_XML + 1;
+  if (node) refused = read_period(node, &rule);
+  if (refused > 0) return refused;
+  *ret = rule;
+  if (w) xml_write_tree(w, doc.root);
+  return 0;
+}

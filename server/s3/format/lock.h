@@ -1,0 +1,69 @@
+/* lock.h: object lock: what is said of a version and of a bucket, what of it may change, and
+ * what keeps a version from being deleted. Pure.
+ *
+ * Stored, it is one attribute or document of words: "MODE UNTIL HOLD", each "-" where nothing was
+ * said, UNTIL in milliseconds since 1970; and "DELETED" behind them where that was begun.
+ *
+ * Source: Amazon S3 user guide, "Locking objects with Object Lock"; API reference. */
+#ifndef KOFN_SERVER_S3_FORMAT_LOCK_H
+#define KOFN_SERVER_S3_FORMAT_LOCK_H
+
+#include "config/base/bytes.h"
+
+#define S3_LOCK_ATTR ":lock" /* what a version was written with */
+#define S3_LOCK_TEXT_BYTES 64
+#define S3_LOCK_KEEPS "Access Denied because object protected by object lock."
+#define S3_LOCK_MISSING "Bucket is missing Object Lock Configuration"
+#define S3_LOCK_DATE_BYTES 32
+#define S3_LOCK_DAYS_MAX 36500
+#define S3_LOCK_YEARS_MAX 100
+
+enum s3_lock_mode { S3_LOCK_NONE, S3_LOCK_GOVERNANCE, S3_LOCK_COMPLIANCE };
+enum s3_lock_hold { S3_HOLD_UNSET, S3_HOLD_OFF, S3_HOLD_ON };
+
+struct s3_lock {
+  enum s3_lock_mode mode;
+  uint64_t until_ms; /* of a mode */
+  enum s3_lock_hold hold;
+  bool deleted; /* somebody has begun to delete the version: nothing can lock it any more */
+};
+
+/* What a bucket says: zeroed where it has no object lock. */
+struct s3_lock_rule {
+  bool on;
+  enum s3_lock_mode mode; /* of what is written without a retention of its own; or none */
+  unsigned days;
+};
+
+/* Without a text: nothing was said. ERR_CORRUPT. */
+_must_check_ int s3_lock_decode(struct slice text, struct s3_lock *ret);
+struct slice s3_lock_encode(const struct s3_lock *lock, char out[S3_LOCK_TEXT_BYTES]);
+
+const char *s3_lock_mode_name(enum s3_lock_mode mode);
+/* Exactly as S3 spells it. ERR_INVALID. */
+_must_check_ int s3_lock_mode_parse(struct slice name, enum s3_lock_mode *ret);
+_must_check_ int s3_lock_hold_parse(struct slice name, enum s3_lock_hold *ret);
+/* 2026-11-30T17:53:49.572Z; parsed, a part of a second counts as a whole one. */
+void s3_lock_date(uint64_t wall_ms, char out[S3_LOCK_DATE_BYTES]);
+_must_check_ int s3_lock_date_parse(struct slice text, uint64_t *ret_ms);
+
+/* The version must not be deleted now. `bypass`: who asks may pass over governance. */
+bool s3_lock_keeps(const struct s3_lock *lock, uint64_t now_ms, bool bypass);
+/* Whether the retention may become that of `to`. */
+bool s3_lock_may_become(const struct s3_lock *lock, const struct s3_lock *to, uint64_t now_ms,
+                        bool bypass);
+/* The bucket's retention, where the version has none of its own. */
+void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint64_t now_ms);
+
+/* ---- documents; each read returns 0 or an S3 error + 1, *ret_words with words or NULL ---- */
+/* <Retention>; an empty one takes it away. */
+int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
+                           const char **ret_words);
+void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w);
+/* <LegalHold> */
+int s3_lock_hold_read(struct slice xml, struct s3_lock *ret);
+void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w);
+/* <ObjectLockConfiguration>; `w` gets what its GET answers. */
+int s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w);
+
+#endif

@@ -1,0 +1,290 @@
+/* sse.c: see sse.h. */
+#include "server/s3/format/sse.h"
+
+#include <stdio.h>
+
+#include "codec/sum/digest.h"
+#include "config/base/err.h"
+#include "server/http/http.h"
+#include "server/s3/format/error.h"
+#include "server/xml/read.h"
+#include "server/xml/write.h"
+
+/* What is hashed with a key to know it again. Objects are encrypted under the hash of 16 bytes of
+ * their own, so these texts have other lengths. */
+#define SERVER_KEY_LABEL "kofn key of the server"
+#define CLIENT_KEY_LABEL "kofn key of a client"
+#define SERVER_KEY_HASH_LEN 8
+#define CLIENT_KEY_HASH_LEN 16
+
+#define RULE_ELEMENTS_MAX 16
+
+_Static_assert(SETTINGS_CIPHER_KEY_LEN == CIPHER_KEY_LEN, "a key of the configuration is a key");
+
+static const char *const kinds[] = {
+    [S3_SSE_SERVER] = "AES256", [S3_SSE_KMS] = "aws:kms", [S3_SSE_CLIENT] = "client"};
+
+static struct slice find(const struct http_header *headers, unsigned count, const char *prefix,
+                         const char *rest) {
+  struct slice begin = slice_str(prefix), end = slice_str(rest);
+  for (unsigned i = 0; i < count; i++) {
+    struct slice name = headers[i].name;
+    if (name.len != begin.len + end.len || !slice_starts_with(name, begin)) continue;
+    if (slice_eq(slice_of(name.data + begin.len, end.len), end)) return headers[i].value;
+  }
+  return (struct slice){NULL, 0};
+}
+
+static int refuse(enum s3_error e, const char *words, const char **ret_words) {
+  *ret_words = words;
+  return (int)e + 1;
+}
+
+/* ---- keys of clients ---- */
+
+static bool client_md5(const uint8_t key[CIPHER_KEY_LEN], char out[S3_SSE_KEY_MD5_BYTES]) {
+  struct digest d;
+  uint8_t md5[MD5_LEN];
+  if (digest_begin(&d, DIGEST_MD5) < 0) return false;
+  digest_update(&d, key, CIPHER_KEY_LEN);
+  digest_end(&d, md5);
+  base64_encode(md5, sizeof md5, out);
+  return true;
+}
+
+int s3_sse_client_read(const struct http_header *headers, unsigned count, const char *prefix,
+                       struct s3_sse *ret, const char **ret_words) {
+  struct slice algorithm = find(headers, count, prefix, "algorithm");
+  struct slice key = find(headers, count, prefix, "key");
+  struct slice md5 = find(headers, count, prefix, "key-md5");
+  *ret = (struct s3_sse){S3_SSE_NONE};
+  if (!algorithm.data && !key.data && !md5.data) return 0;
+  if (!algorithm.data)
+    return refuse(S3E_INVALID_ARGUMENT,
+                  "Requests specifying Server Side Encryption with Customer provided keys must "
+                  "provide a valid encryption algorithm.",
+                  ret_words);
+  if (!slice_eq(algorithm, SLICE_LIT("AES256")))
+    return refuse(S3E_INVALID_ENCRYPTION,
+                  "The encryption request you specified is not valid. Supported value: AES256.",
+                  ret_words);
+  if (!key.data)
+    return refuse(S3E_INVALID_ARGUMENT,
+                  "Requests specifying Server Side Encryption with Customer provided keys must "
+                  "provide an appropriate secret key.",
+                  ret_words);
+  if (!md5.data)
+    return refuse(S3E_INVALID_ARGUMENT,
+                  "Requests specifying Server Side Encryption with Customer provided keys must "
+                  "provide the client calculated MD5 of the secret key.",
+                  ret_words);
+  if (base64_decode(key, ret->key, sizeof ret->key) != CIPHER_KEY_LEN)
+    return refuse(S3E_INVALID_ARGUMENT, "The secret key was invalid for the specified algorithm.",
+                  ret_words);
+  if (!client_md5(ret->key, ret->md5)) return S3E_SLOW_DOWN + 1;
+  if (!slice_eq(md5, slice_str(ret->md5)))
+    return refuse(S3E_INVALID_ARGUMENT,
+                  "The calculated MD5 hash of the key did not match the hash that was provided.",
+                  ret_words);
+  ret->kind = S3_SSE_CLIENT;
+  return 0;
+}
+
+/* ---- keys of the server ---- */
+
+const struct settings_cipher_key *s3_sse_key_find(const struct settings *s, struct slice name) {
+  if (name.len == 0) return s->encryption.key_count ? &s->encryption.keys[0] : NULL;
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    if (slice_eq(name, slice_str(s->encryption.keys[i].name))) return &s->encryption.keys[i];
+  return NULL;
+}
+
+static void server_use(const struct settings_cipher_key *key, enum s3_sse_kind kind,
+                       struct s3_sse *ret) {
+  ret->kind = kind;
+  snprintf(ret->name, sizeof ret->name, "%s", key->name);
+  memcpy(ret->key, key->key, sizeof ret->key);
+}
+
+/* Its name may have been given to another key since: the hash tells. */
+static void server_hash(const uint8_t key[CIPHER_KEY_LEN], char out[2 * SERVER_KEY_HASH_LEN + 1]) {
+  uint8_t hash[SHA256_LEN];
+  hmac_sha256(slice_of(key, CIPHER_KEY_LEN), SLICE_LIT(SERVER_KEY_LABEL), hash);
+  hex_encode(hash, SERVER_KEY_HASH_LEN, out);
+}
+
+static bool server_is(const struct settings_cipher_key *key, struct slice hash) {
+  char is[2 * SERVER_KEY_HASH_LEN + 1];
+  server_hash(key->key, is);
+  return slice_eq(hash, slice_str(is));
+}
+
+static const struct settings_cipher_key *server_key_of(const struct settings *s, struct slice name,
+                                                       struct slice hash) {
+  const struct settings_cipher_key *named = s3_sse_key_find(s, name);
+  if (named && server_is(named, hash)) return named;
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    if (server_is(&s->encryption.keys[i], hash)) return &s->encryption.keys[i];
+  return NULL;
+}
+
+/* ---- what a new object gets ---- */
+
+static int read_rule(const struct settings *s, const struct s3_sse_rule *rule, struct s3_sse *ret) {
+  if (rule->kind == S3_SSE_NONE) return 0;
+  const struct settings_cipher_key *key = s3_sse_key_find(s, slice_str(rule->name));
+  if (key) {
+    server_use(key, rule->kind, ret);
+    return 0;
+  }
+  /* Another host may have it, and nothing may be stored in clear here. */
+  snprintf(ret->name, sizeof ret->name, "%s", rule->name);
+  return S3E_UNAVAILABLE + 1;
+}
+
+static int read_server(const struct settings *s, struct slice kind, struct slice id,
+                       struct s3_sse *ret, const char **ret_words) {
+  bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
+  if (slice_eq(kind, SLICE_LIT("aws:kms:dsse")))
+    return refuse(S3E_NOT_IMPLEMENTED, "aws:kms:dsse is not offered by this server.", ret_words);
+  if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER])))
+    return refuse(S3E_INVALID_ARGUMENT, "The encryption method specified is not supported.",
+                  ret_words);
+  if (!kms && id.data)
+    return refuse(S3E_INVALID_ARGUMENT,
+                  "Server Side Encryption with AWS KMS managed key requires HTTP header "
+                  "x-amz-server-side-encryption : aws:kms",
+                  ret_words);
+  if (s->encryption.key_count == 0) return refuse(S3E_NOT_IMPLEMENTED, S3_SSE_NO_KEYS, ret_words);
+  const struct settings_cipher_key *key = s3_sse_key_find(s, id);
+  if (!key) return S3E_KMS_NOT_FOUND + 1;
+  server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
+  return 0;
+}
+
+int s3_sse_read(const struct settings *s, const struct http_header *headers, unsigned count,
+                const struct s3_sse_rule *rule, struct s3_sse *ret, const char **ret_words) {
+  struct slice kind = find(headers, count, S3_SSE, ""),
+               id = find(headers, count, S3_SSE_KMS_KEY, "");
+  int refused = s3_sse_client_read(headers, count, S3_SSE_CUSTOMER, ret, ret_words);
+  if (refused > 0) return refused;
+  if (ret->kind == S3_SSE_CLIENT && (kind.data || id.data))
+    return refuse(S3E_INVALID_ARGUMENT,
+                  "Server Side Encryption with Customer provided key is incompatible with the "
+                  "encryption method specified",
+                  ret_words);
+  if (ret->kind == S3_SSE_CLIENT) return 0;
+  return kind.data || id.data ? read_server(s, kind, id, ret, ret_words) : read_rule(s, rule, ret);
+}
+
+/* ---- as it is stored: "AES256 HASH NAME", "aws:kms HASH NAME", "client SALT HASH" ---- */
+
+static void client_hash(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
+                        uint8_t out[SHA256_LEN]) {
+  uint8_t text[sizeof CLIENT_KEY_LABEL + S3_SSE_SALT_LEN] = CLIENT_KEY_LABEL;
+  memcpy(text + sizeof CLIENT_KEY_LABEL, salt, S3_SSE_SALT_LEN);
+  hmac_sha256(slice_of(sse->key, sizeof sse->key), slice_of(text, sizeof text), out);
+}
+
+struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
+                           char out[S3_SSE_TEXT_BYTES]) {
+  char first[2 * SERVER_KEY_HASH_LEN + 1], second[2 * CLIENT_KEY_HASH_LEN + 1];
+  uint8_t hash[SHA256_LEN];
+  const char *last = sse->name;
+  _Static_assert(S3_SSE_SALT_LEN <= SERVER_KEY_HASH_LEN, "room for the salt");
+  if (sse->kind == S3_SSE_CLIENT) {
+    client_hash(sse, salt, hash);
+    hex_encode(salt, S3_SSE_SALT_LEN, first);
+    hex_encode(hash, CLIENT_KEY_HASH_LEN, second);
+    last = second;
+  } else {
+    server_hash(sse->key, first);
+  }
+  int len = snprintf(out, S3_SSE_TEXT_BYTES, "%s %s %s", kinds[sse->kind], first, last);
+  return slice_of(out, (size_t)len);
+}
+
+static struct slice next_word(struct slice *text) {
+  if (text->len == 0) return SLICE_LIT("");
+  const uint8_t *space = memchr(text->data, ' ', text->len);
+  struct slice word = slice_of(text->data, space ? (size_t)(space - text->data) : text->len);
+  size_t used = MIN(word.len + 1, text->len);
+  *text = slice_of(text->data + used, text->len - used);
+  return word;
+}
+
+bool s3_sse_is_client(struct slice text) {
+  return slice_eq(next_word(&text), slice_str(kinds[S3_SSE_CLIENT]));
+}
+
+static int open_client(const struct s3_sse *client, struct slice salt_text, struct slice hash_text,
+                       struct s3_sse *ret, const char **ret_words) {
+  uint8_t salt[S3_SSE_SALT_LEN], want[CLIENT_KEY_HASH_LEN], is[SHA256_LEN];
+  if (hex_decode(salt_text, salt, sizeof salt) < 0 || hex_decode(hash_text, want, sizeof want) < 0)
+    return S3E_INTERNAL + 1;
+  if (client->kind != S3_SSE_CLIENT)
+    return refuse(S3E_INVALID_REQUEST,
+                  "The object was stored using a form of Server Side Encryption. The correct "
+                  "parameters must be provided to retrieve the object.",
+                  ret_words);
+  client_hash(client, salt, is);
+  if (!digest_equal(is, want, sizeof want))
+    return refuse(S3E_INVALID_REQUEST,
+                  "The provided encryption parameters did not match the ones used originally.",
+                  ret_words);
+  *ret = *client;
+  return 0;
+}
+
+int s3_sse_open(const struct settings *s, struct slice text, const struct s3_sse *client,
+                struct s3_sse *ret, const char **ret_words) {
+  struct slice kind = next_word(&text), first = next_word(&text);
+  *ret = (struct s3_sse){S3_SSE_NONE};
+  if (slice_eq(kind, slice_str(kinds[S3_SSE_CLIENT])))
+    return open_client(client, first, text, ret, ret_words);
+  if (client->kind == S3_SSE_CLIENT)
+    return refuse(S3E_INVALID_REQUEST,
+                  "The encryption parameters are not applicable to this object.", ret_words);
+  if (kind.len == 0) return 0;
+  bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
+  if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL + 1;
+  const struct settings_cipher_key *key = server_key_of(s, text, first);
+  if (key) server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
+  /* As it was called then, also where the key has another name by now. */
+  snprintf(ret->name, sizeof ret->name, "%.*s", (int)text.len,
+           text.len ? (const char *)text.data : "");
+  return key ? 0 : S3E_UNAVAILABLE + 1;
+}
+
+/* ---- a bucket's rule ---- */
+
+int s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writer *w,
+                     const char **ret_words) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  int err = xml_read(xml, RULE_ELEMENTS_MAX, &doc);
+  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN) + 1;
+  const struct xml_node *rule = xml_child(doc.root, "Rule");
+  if (!xml_is(doc.root, "ServerSideEncryptionConfiguration") || !rule || xml_next(rule, NULL))
+    return S3E_MALFORMED_XML + 1;
+  if (xml_child(rule, "BlockedEncryptionTypes"))
+    return refuse(S3E_NOT_IMPLEMENTED, "BlockedEncryptionTypes is not offered by this server.",
+                  ret_words);
+  const struct xml_node *node = xml_child(rule, "ApplyServerSideEncryptionByDefault");
+  if (!node) return S3E_MALFORMED_XML + 1;
+  struct slice kind = xml_child_text(node, "SSEAlgorithm");
+  struct slice id = xml_child_text(node, "KMSMasterKeyID");
+  *ret = (struct s3_sse_rule){slice_eq(kind, slice_str(kinds[S3_SSE_KMS])) ? S3_SSE_KMS
+                                                                           : S3_SSE_SERVER};
+  if (slice_eq(kind, SLICE_LIT("aws:kms:dsse")))
+    return refuse(S3E_NOT_IMPLEMENTED, "aws:kms:dsse is not offered by this server.", ret_words);
+  if (ret->kind == S3_SSE_SERVER && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER])))
+    return S3E_MALFORMED_XML + 1;
+  if (ret->kind == S3_SSE_SERVER && id.data)
+    return refuse(S3E_INVALID_ARGUMENT,
+                  "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms",
+                  ret_words);
+  if (id.len >= sizeof ret->name) return S3E_KMS_NOT_FOUND + 1;
+  if (id.len > 0) memcpy(ret->name, id.data, id.len);
+  if (w) xml_write_tree(w, doc.root);
+  return 0;
+}

@@ -1,0 +1,74 @@
+/* sse.h: encryption at rest, as requests ask for it and objects remember it. Pure.
+ *
+ *   headers, form fields or the bucket's rule -> struct s3_sse -> attribute of the row
+ *   attribute, and the headers of whoever reads -> struct s3_sse
+ *
+ * Three kinds, by whose key it is: SSE-S3 and SSE-KMS take one of `encryption.keys`, SSE-C one that
+ * the client sends with every request. The attribute names the server's key, or holds a salted and
+ * keyed hash of the client's; no key is ever stored. Refusals are S3's own: an S3 error + 1, with
+ * words (static) where the error's are too few.
+ *
+ * Source: Amazon S3 user guide, "Protecting data with server-side encryption". */
+#ifndef KOFN_SERVER_S3_FORMAT_SSE_H
+#define KOFN_SERVER_S3_FORMAT_SSE_H
+
+#include "codec/sum/cipher.h"
+#include "config/base/bytes.h"
+#include "config/config.h"
+
+#define S3_SSE_ATTR ":sse"      /* what an object was written with; absent: in clear */
+#define S3_SSE_TEXT_BYTES 128   /* of the attribute, with a NUL */
+#define S3_SSE_SALT_LEN 8       /* beside a hash of a client's key */
+#define S3_SSE_KEY_MD5_BYTES 25 /* base64, with a NUL */
+#define S3_SSE "x-amz-server-side-encryption"
+#define S3_SSE_KMS_KEY S3_SSE "-aws-kms-key-id"
+#define S3_SSE_CUSTOMER S3_SSE "-customer-" /* algorithm, key, key-md5 */
+#define S3_SSE_NO_KEYS \
+  "This server has no keys to encrypt with (encryption.keys in its configuration)."
+#define S3_SSE_COPY_CUSTOMER "x-amz-copy-source-server-side-encryption-customer-"
+
+enum s3_sse_kind { S3_SSE_NONE, S3_SSE_SERVER, S3_SSE_KMS, S3_SSE_CLIENT };
+
+struct s3_sse {
+  enum s3_sse_kind kind;
+  char name[SETTINGS_NAME_BYTES_MAX + 1]; /* of the server's key */
+  char md5[S3_SSE_KEY_MD5_BYTES];         /* of the client's */
+  uint8_t key[CIPHER_KEY_LEN];
+};
+
+/* What a bucket says of requests that say nothing. */
+struct s3_sse_rule {
+  enum s3_sse_kind kind;                  /* never S3_SSE_CLIENT */
+  char name[SETTINGS_NAME_BYTES_MAX + 1]; /* "": the first key */
+};
+
+struct http_header;
+
+/* The client's key in the three headers that begin with `prefix`; kind S3_SSE_NONE: none of them is
+ * there. Names of `headers` are lower case. */
+_must_check_ int s3_sse_client_read(const struct http_header *headers, unsigned count,
+                                    const char *prefix, struct s3_sse *ret, const char **ret_words);
+/* How a new object is to be encrypted. */
+_must_check_ int s3_sse_read(const struct settings *s, const struct http_header *headers,
+                             unsigned count, const struct s3_sse_rule *rule, struct s3_sse *ret,
+                             const char **ret_words);
+/* The attribute's text; `salt` is fresh for each object. */
+struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
+                           char out[S3_SSE_TEXT_BYTES]);
+/* Only who has the client's key reads it. */
+bool s3_sse_is_client(struct slice text);
+/* How the data behind an attribute is read. `client`: from s3_sse_client_read. S3E_UNAVAILABLE:
+ * this host lacks the key, whose name is in ret->name. */
+_must_check_ int s3_sse_open(const struct settings *s, struct slice text,
+                             const struct s3_sse *client, struct s3_sse *ret,
+                             const char **ret_words);
+
+/* The key of `encryption.keys` with that name ("": the first), or NULL. */
+const struct settings_cipher_key *s3_sse_key_find(const struct settings *s, struct slice name);
+
+/* <ServerSideEncryptionConfiguration>; `w` (or NULL) gets it as it is kept. Does not look whether
+ * the key is there. */
+_must_check_ int s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writer *w,
+                                  const char **ret_words);
+
+#endif

@@ -1,0 +1,173 @@
+/* tags.c: see tags.h. */
+#include "server/s3/format/tags.h"
+
+#include "config/base/err.h"
+#include "server/http/http.h"
+#include "server/xml/read.h"
+#include "server/xml/write.h"
+
+static int tags_refuse(struct s3_tags *t, const char *words) {
+  t->words = words;
+  return ERR_INVALID;
+}
+
+/* Characters of valid UTF-8 without control characters; SIZE_MAX otherwise. */
+static size_t tag_chars(struct slice s) {
+  size_t chars = 0;
+  for (; s.len > 0; chars++) {
+    unsigned n = utf8_sequence(s);
+    if (n == 0 || s.data[0] < 0x20 || s.data[0] == 0x7f) return SIZE_MAX;
+    s = slice_of(s.data + n, s.len - n);
+  }
+  return chars;
+}
+
+static struct slice tags_keep(struct s3_tags *t, struct slice s) {
+  uint8_t *at = t->bytes + t->used;
+  if (s.len) memcpy(at, s.data, s.len);
+  t->used += s.len;
+  return slice_of(at, s.len);
+}
+
+static int tag_order(struct slice a, struct slice b) {
+  int c = memcmp(a.data, b.data, MIN(a.len, b.len));
+  return c ? c : a.len < b.len ? -1 : a.len > b.len;
+}
+
+int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value) {
+  size_t key_chars = tag_chars(key), value_chars = tag_chars(value);
+  if (t->count == t->max)
+    return tags_refuse(t, t->max == S3_OBJECT_TAGS_MAX ? "An object has at most 10 tags."
+                                                       : "A bucket has at most 50 tags.");
+  if (key_chars == 0 || key_chars > S3_TAG_KEY_CHARS_MAX)
+    return tags_refuse(t, "The key of a tag has 1 to 128 characters of UTF-8.");
+  if (value_chars > S3_TAG_VALUE_CHARS_MAX)
+    return tags_refuse(t, "The value of a tag has at most 256 characters of UTF-8.");
+  if (slice_starts_with(key, SLICE_LIT("aws:")))
+    return tags_refuse(t, "Keys of tags that begin with aws: are S3's own.");
+  if (s3_tags_find(t, key).data) return tags_refuse(t, "Two tags have the same key.");
+  if (key.len + value.len > sizeof t->bytes - t->used)
+    return tags_refuse(t, "All tags together are larger than 8 KiB.");
+  struct s3_tag tag = {.key = tags_keep(t, key)};
+  tag.value = tags_keep(t, value);
+  unsigned at = t->count++; /* in the order of their keys, as they are shown */
+  for (; at > 0 && tag_order(t->tags[at - 1].key, tag.key) > 0; at--) t->tags[at] = t->tags[at - 1];
+  t->tags[at] = tag;
+  return 0;
+}
+
+struct slice s3_tags_find(const struct s3_tags *t, struct slice key) {
+  for (unsigned i = 0; i < t->count; i++)
+    if (slice_eq(t->tags[i].key, key)) return t->tags[i].value;
+  return (struct slice){NULL, 0};
+}
+
+#define TAG_PART_BYTES_MAX (4 * S3_TAG_VALUE_CHARS_MAX) /* decoded */
+
+/* '+' is a space here; "%2B" is not: the two are told apart in the raw text. */
+static int tag_part(struct slice raw, uint8_t out[TAG_PART_BYTES_MAX], struct slice *ret) {
+  int len = http_percent_decode(raw, out, TAG_PART_BYTES_MAX);
+  if (len < 0) return len;
+  size_t at = 0;
+  for (size_t i = 0; i < raw.len; i++, at++) {
+    if (raw.data[i] == '%')
+      i += 2;
+    else if (raw.data[i] == '+')
+      out[at] = ' ';
+  }
+  *ret = slice_of(out, (size_t)len);
+  return 0;
+}
+
+/* S3's letters, of any language, and its few signs. */
+static bool tag_plain(struct slice s) {
+  for (size_t i = 0; i < s.len; i++) {
+    uint8_t c = s.data[i], letter = c | 0x20;
+    bool word = (letter >= 'a' && letter <= 'z') || (c >= '0' && c <= '9') || c >= 0x80;
+    if (!word && (c == 0 || !strchr(" +-=._:/@", c))) return false;
+  }
+  return true;
+}
+
+int s3_tags_take(struct s3_tags *t, struct slice key, struct slice value) {
+  if (!tag_plain(key)) return tags_refuse(t, "The TagKey you have provided is invalid");
+  if (!tag_plain(value)) return tags_refuse(t, "The TagValue you have provided is invalid");
+  return s3_tags_add(t, key, value);
+}
+
+int s3_tags_from_query(struct s3_tags *t, struct slice text) {
+  while (text.len > 0) {
+    uint8_t key_bytes[TAG_PART_BYTES_MAX], value_bytes[TAG_PART_BYTES_MAX];
+    struct slice key, value;
+    const uint8_t *amp = memchr(text.data, '&', text.len);
+    struct slice pair = slice_of(text.data, amp ? (size_t)(amp - text.data) : text.len);
+    text = slice_of(text.data + pair.len + (amp ? 1 : 0), text.len - pair.len - (amp ? 1 : 0));
+    if (pair.len == 0) continue;
+    const uint8_t *eq = memchr(pair.data, '=', pair.len);
+    size_t key_len = eq ? (size_t)(eq - pair.data) : pair.len;
+    struct slice raw = eq ? slice_of(eq + 1, pair.len - key_len - 1) : slice_of(pair.data, 0);
+    if (tag_part(slice_of(pair.data, key_len), key_bytes, &key) < 0 ||
+        tag_part(raw, value_bytes, &value) < 0)
+      return tags_refuse(t, "The tags are not encoded as a URL's query, or one is too long.");
+    int err = s3_tags_take(t, key, value);
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+int s3_tags_from_set(struct s3_tags *t, const struct xml_node *set) {
+  for (const struct xml_node *n = xml_child(set, NULL); n; n = xml_next(n, NULL)) {
+    const struct xml_node *key = xml_child(n, "Key"), *value = xml_child(n, "Value");
+    if (!xml_is(n, "Tag") || !key || !value) return ERR_INVALID;
+    if (xml_next(key, "Key") || xml_next(value, "Value")) return ERR_INVALID;
+    int err = s3_tags_take(t, key->text, value->text);
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+int s3_tags_from_xml(struct s3_tags *t, struct slice xml) {
+  struct xml_doc doc = {0};
+  int err = xml_read(xml, 4 * S3_BUCKET_TAGS_MAX + 16, &doc);
+  const struct xml_node *set = err == 0 ? xml_child(doc.root, "TagSet") : NULL;
+  if (err == 0) err = xml_is(doc.root, "Tagging") && set ? s3_tags_from_set(t, set) : ERR_INVALID;
+  xml_doc_free(&doc);
+  return err;
+}
+
+void s3_tags_encode(const struct s3_tags *t, struct byte_writer *w) {
+  put_u8(w, (uint8_t)t->count);
+  for (unsigned i = 0; i < t->count; i++) {
+    put_str16(w, t->tags[i].key);
+    put_str16(w, t->tags[i].value);
+  }
+}
+
+int s3_tags_decode(struct s3_tags *t, struct slice stored) {
+  if (stored.len == 0) return 0;
+  struct byte_reader r = byte_reader_of(stored);
+  unsigned count = get_u8(&r);
+  for (unsigned i = 0; i < count; i++) {
+    struct slice key = get_str16(&r), value = get_str16(&r);
+    if (r.failed || s3_tags_add(t, key, value) < 0) return ERR_CORRUPT;
+  }
+  return byte_reader_left(&r) == 0 ? 0 : ERR_CORRUPT;
+}
+
+unsigned s3_tags_stored_count(struct slice stored) {
+  return stored.len ? stored.data[0] : 0;
+}
+
+void s3_tags_xml(const struct s3_tags *t, struct byte_writer *w) {
+  xml_prolog(w);
+  xml_open(w, "Tagging", XML_S3_NAMESPACE);
+  xml_open(w, "TagSet", NULL);
+  for (unsigned i = 0; i < t->count; i++) {
+    xml_open(w, "Tag", NULL);
+    xml_text(w, "Key", t->tags[i].key);
+    xml_text(w, "Value", t->tags[i].value);
+    xml_close(w, "Tag");
+  }
+  xml_close(w, "TagSet");
+  xml_close(w, "Tagging");
+}

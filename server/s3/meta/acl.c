@@ -1,0 +1,343 @@
+/* acl.c: see acl.h. */
+#include "server/s3/meta/acl.h"
+
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/request/op.h"
+#include "server/xml/read.h"
+
+#define GROUPS "http://acs.amazonaws.com/groups/"
+#define ALL_USERS GROUPS "global/AllUsers"
+#define SIGNED_USERS GROUPS "global/AuthenticatedUsers"
+#define XSI "http://www.w3.org/2001/XMLSchema-instance"
+#define ACL_TEXT_BYTES_MAX 16384
+
+enum s3_acls s3_acls_in(const struct s3 *s3, struct slice ownership) {
+  if (slice_eq(ownership, SLICE_LIT(S3_OWNER_ENFORCED))) return S3_ACLS_NONE;
+  return ownership.data || s3->settings->server.acls ? S3_ACLS_ALL : S3_ACLS_CANNED;
+}
+
+enum s3_acls s3_acls_of(const struct s3_op *op) {
+  return s3_acls_in(op->s3, op->config->text[S3_SECTION_OWNERSHIP]);
+}
+
+/* ---- canned ---- */
+
+int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
+  static const char *const never[] = {"aws-exec-read", "log-delivery-write"};
+  struct slice acl = s3_grants_canned(name), full = SLICE_LIT("bucket-owner-full-control");
+  bool known = acl.data, bucket_owner = slice_starts_with(name, SLICE_LIT("bucket-owner-"));
+  for (size_t i = 0; i < ARRAY_LEN(never); i++) known |= slice_eq(name, slice_str(never[i]));
+  if (!known) return S3E_INVALID_ARGUMENT + 1;
+  bool fits = acls == S3_ACLS_ALL || acl.len == 0 || slice_eq(name, SLICE_LIT("public-read"));
+  if (acls == S3_ACLS_NONE ? !slice_eq(name, full) : !bucket_owner && !(acl.data && fits))
+    return S3E_ACL_NOT_SUPPORTED + 1;
+  /* Where everything is the bucket owner's, these say what is true anyway. */
+  *ret_acl = bucket_owner && acls != S3_ACLS_ALL ? SLICE_LIT("") : acl;
+  return 0;
+}
+
+/* ---- grants ---- */
+
+enum grantee { GRANTEE_ID, GRANTEE_EMAIL, GRANTEE_GROUP };
+
+static bool is_canonical_id(struct slice id) {
+  uint8_t bytes[SETTINGS_CANONICAL_ID_LEN / 2];
+  return id.len == SETTINGS_CANONICAL_ID_LEN && hex_decode(id, bytes, sizeof bytes) == 0;
+}
+
+/* 0 with the grantee as access/grants.h names it, or an S3 error + 1. Whether a canonical id is
+ * anybody's is not asked: it does no harm where it is nobody's. */
+static int grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
+                        struct slice *ret_to) {
+  const struct s3_identity *who = NULL;
+  if (kind == GRANTEE_EMAIL) {
+    if (op->s3->users) who = users_configured_email(op->s3->users, value);
+    if (!who) return S3E_UNRESOLVABLE_EMAIL + 1;
+    value = slice_str(who->canonical_id);
+  }
+  if (kind == GRANTEE_GROUP) {
+    if (slice_eq(value, SLICE_LIT(GROUPS "s3/LogDelivery"))) return S3E_ACL_NOT_SUPPORTED + 1;
+    bool all = slice_eq(value, SLICE_LIT(ALL_USERS));
+    op->refusal = "Invalid group uri";
+    if (!all && !slice_eq(value, SLICE_LIT(SIGNED_USERS))) return S3E_INVALID_ARGUMENT + 1;
+    value = all ? SLICE_LIT("*") : SLICE_LIT("+");
+  } else if (!is_canonical_id(value)) {
+    op->refusal = "Invalid id";
+    return S3E_INVALID_ARGUMENT + 1;
+  }
+  op->refusal = NULL;
+  *ret_to = value;
+  return 0;
+}
+
+/* Names private and public-read by their names, which take no room. */
+static int grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *ret_acl) {
+  struct slice made = slice_of(w->data, w->len);
+  if (w->len == 0)
+    *ret_acl = SLICE_LIT("-");
+  else if (slice_eq(made, SLICE_LIT("FULL_CONTROL .")))
+    *ret_acl = SLICE_LIT("");
+  else if (slice_eq(made, SLICE_LIT("READ *,FULL_CONTROL .")) ||
+           slice_eq(made, SLICE_LIT("FULL_CONTROL .,READ *")))
+    *ret_acl = SLICE_LIT("public-read");
+  else
+    *ret_acl = s3_attrs_keep(op, made);
+  bool failed = w->failed || !ret_acl->data;
+  byte_writer_free(w);
+  return failed ? S3E_METADATA_TOO_LARGE + 1 : 0;
+}
+
+/* One of a header's grantees, `id="..."`; the rest stays in `left`. 0, or an S3 error + 1. */
+static int header_grantee(struct s3_op *op, struct slice *left, struct slice *ret_to) {
+  static const char *const kinds[] = {
+      [GRANTEE_ID] = "id=", [GRANTEE_EMAIL] = "emailAddress=", [GRANTEE_GROUP] = "uri="};
+  const uint8_t *comma = memchr(left->data, ',', left->len);
+  struct slice one = slice_of(left->data, comma ? (size_t)(comma - left->data) : left->len);
+  size_t used = one.len + (comma ? 1 : 0);
+  *left = slice_of(left->data + used, left->len - used);
+  while (one.len && one.data[0] == ' ') one = slice_of(one.data + 1, one.len - 1);
+  while (one.len && one.data[one.len - 1] == ' ') one.len--;
+  for (unsigned kind = 0; kind < ARRAY_LEN(kinds); kind++) {
+    size_t name = strlen(kinds[kind]);
+    if (!slice_starts_with(one, slice_str(kinds[kind]))) continue;
+    struct slice value = slice_of(one.data + name, one.len - name);
+    if (value.len >= 2 && value.data[0] == '"' && value.data[value.len - 1] == '"')
+      value = slice_of(value.data + 1, value.len - 2);
+    return grantee_find(op, (enum grantee)kind, value, ret_to);
+  }
+  op->refusal = "Argument format not recognized";
+  return S3E_INVALID_ARGUMENT + 1;
+}
+
+/* Adds what x-amz-grant-* headers say. */
+static int header_grants(struct s3_op *op, const struct http_header *headers, unsigned count,
+                         struct byte_writer *w) {
+  static const struct {
+    const char *header;
+    unsigned permission;
+  } kinds[] = {{"x-amz-grant-read", S3_GRANT_READ},
+               {"x-amz-grant-write", S3_GRANT_WRITE},
+               {"x-amz-grant-read-acp", S3_GRANT_READ_ACP},
+               {"x-amz-grant-write-acp", S3_GRANT_WRITE_ACP},
+               {"x-amz-grant-full-control", S3_GRANT_FULL}};
+  unsigned grants = 0;
+  for (size_t k = 0; k < ARRAY_LEN(kinds); k++)
+    for (unsigned i = 0; i < count; i++) {
+      struct slice left = headers[i].value;
+      if (!slice_eq(headers[i].name, slice_str(kinds[k].header))) continue;
+      while (left.len > 0) {
+        struct s3_grant grant = {.permission = kinds[k].permission};
+        int refused = header_grantee(op, &left, &grant.to);
+        if (refused == 0 && ++grants > S3_GRANTS_MAX) refused = S3E_INVALID_ARGUMENT + 1;
+        if (refused > 0) return refused;
+        s3_grants_put(w, &grant);
+      }
+    }
+  return 0;
+}
+
+int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
+                   unsigned count, struct slice *ret_acl) {
+  struct slice acl = {NULL, 0};
+  bool grants = false;
+  *ret_acl = acl;
+  for (unsigned i = 0; i < count; i++) {
+    grants |= slice_starts_with(headers[i].name, SLICE_LIT("x-amz-grant-"));
+    if (slice_eq(headers[i].name, SLICE_LIT("x-amz-acl"))) acl = headers[i].value;
+  }
+  if (grants && acls != S3_ACLS_ALL) return S3E_ACL_NOT_SUPPORTED + 1;
+  if (grants && acl.data) {
+    op->refusal = "Specifying both Canned ACLs and Header Grants is not allowed";
+    return S3E_INVALID_REQUEST + 1;
+  }
+  if (!grants) return acl.data ? s3_acl_canned(acls, acl, ret_acl) : 0;
+  struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
+  int refused = header_grants(op, headers, count, &w);
+  if (refused == 0) return grants_keep(op, &w, ret_acl);
+  byte_writer_free(&w);
+  return refused;
+}
+
+/* ---- documents ---- */
+
+static int document_grant(struct s3_op *op, const struct xml_node *node, struct slice owner,
+                          struct s3_grant *ret) {
+  static const char *const kinds[] = {
+      [GRANTEE_ID] = "ID", [GRANTEE_EMAIL] = "EmailAddress", [GRANTEE_GROUP] = "URI"};
+  const struct xml_node *grantee = xml_child(node, "Grantee");
+  ret->permission = s3_grant_permission(xml_child_text(node, "Permission"));
+  if (!xml_is(node, "Grant") || !grantee || !ret->permission) return S3E_MALFORMED_ACL + 1;
+  for (unsigned kind = 0; kind < ARRAY_LEN(kinds); kind++) {
+    struct slice value = xml_child_text(grantee, kinds[kind]);
+    if (!value.data) continue;
+    ret->to = SLICE_LIT(".");
+    if (kind == GRANTEE_ID && slice_eq(value, owner)) return 0;
+    return grantee_find(op, (enum grantee)kind, value, &ret->to);
+  }
+  return S3E_MALFORMED_ACL + 1;
+}
+
+/* Where there are two ACLs: the owner's FULL_CONTROL, and everybody's READ. */
+static bool grant_is_canned(const struct s3_grant *g) {
+  return (slice_eq(g->to, SLICE_LIT(".")) && g->permission == S3_GRANT_FULL) ||
+         (slice_eq(g->to, SLICE_LIT("*")) && g->permission == S3_GRANT_READ);
+}
+
+static int document_grants(struct s3_op *op, enum s3_acls acls, const struct xml_node *list,
+                           struct slice owner, struct byte_writer *w) {
+  unsigned count = 0;
+  bool canned = acls != S3_ACLS_ALL, public = false;
+  for (const struct xml_node *n = xml_child(list, NULL); n; n = xml_next(n, NULL)) {
+    struct s3_grant grant;
+    int refused = document_grant(op, n, owner, &grant);
+    if (refused == S3E_INVALID_ARGUMENT + 1 && canned) refused = S3E_ACL_NOT_SUPPORTED + 1;
+    if (refused == 0 && canned && !grant_is_canned(&grant)) refused = S3E_ACL_NOT_SUPPORTED + 1;
+    if (refused == 0 && ++count > S3_GRANTS_MAX) refused = S3E_MALFORMED_ACL + 1;
+    if (refused > 0) return refused;
+    public |= slice_eq(grant.to, SLICE_LIT("*"));
+    if (!canned) s3_grants_put(w, &grant);
+  }
+  if (canned) put_bytes(w, slice_str(public ? "READ *,FULL_CONTROL ." : "FULL_CONTROL ."));
+  return 0;
+}
+
+int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struct slice owner,
+                    struct slice *ret_acl) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  if (acls == S3_ACLS_NONE) return S3E_ACL_NOT_SUPPORTED + 1;
+  int err = xml_read(xml, S3_ACL_ELEMENTS_MAX, &doc);
+  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_ACL : S3E_SLOW_DOWN) + 1;
+  const struct xml_node *list = xml_child(doc.root, "AccessControlList");
+  const struct xml_node *said = xml_child(doc.root, "Owner");
+  if (!xml_is(doc.root, "AccessControlPolicy") || !list) return S3E_MALFORMED_ACL + 1;
+  if (said && xml_child(said, "ID") && !slice_eq(xml_child_text(said, "ID"), owner))
+    return S3E_ACCESS_DENIED + 1; /* it cannot be given away */
+  struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
+  int refused = document_grants(op, acls, list, owner, &w);
+  if (refused == 0) return grants_keep(op, &w, ret_acl);
+  byte_writer_free(&w);
+  return refused;
+}
+
+int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct slice *ret_acl) {
+  enum s3_acls acls = s3_acls_of(op);
+  char id[SETTINGS_CANONICAL_ID_LEN + 1];
+  s3_owner_id(op, owner, id);
+  int refused = s3_acl_headers(op, acls, op->req->headers, op->req->header_count, ret_acl);
+  if (refused == 0 && body.len > 0)
+    refused = ret_acl->data ? S3E_UNEXPECTED_CONTENT + 1
+                            : s3_acl_document(op, acls, body, slice_str(id), ret_acl);
+  else if (refused == 0 && !ret_acl->data)
+    refused = S3E_MISSING_SECURITY_HEADER + 1;
+  return refused ? refused : s3_acl_allowed(op->config, *ret_acl);
+}
+
+int s3_acl_allowed(const struct s3_config *config, struct slice acl) {
+  return config->block_acls && s3_grants_public(acl) ? S3E_ACCESS_DENIED + 1 : 0;
+}
+
+/* ---- objects ---- */
+
+bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
+  struct slice ownership = op->config->text[S3_SECTION_OWNERSHIP];
+  bool given = slice_eq(ownership, SLICE_LIT(S3_OWNER_PREFERRED)) &&
+               slice_eq(acl, SLICE_LIT("bucket-owner-full-control"));
+  return op->identity && s3_acls_of(op) == S3_ACLS_ALL &&
+         !s3_identity_owns(op->identity, &op->bucket) && !given;
+}
+
+int s3_acl_attach(struct s3_op *op, struct slice acl) {
+  bool foreign = s3_acl_writer_owns(op, acl);
+  int refused = s3_acl_allowed(op->config, acl);
+  if (!foreign && slice_starts_with(acl, SLICE_LIT("bucket-owner-"))) acl.len = 0;
+  if (refused > 0) return refused;
+  if (op->attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  if (acl.len > 0) op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_ACL_ATTR), acl};
+  if (foreign)
+    op->attrs[op->attr_count++] =
+        (struct attr){SLICE_LIT(S3_OWNER_ATTR), slice_str(op->identity->canonical_id)};
+  return 0;
+}
+
+const char *s3_acl_owner(const struct s3_op *op, const struct row *row,
+                         char room[SETTINGS_CANONICAL_ID_LEN + 1]) {
+  struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
+  if (s3_acls_of(op) != S3_ACLS_ALL || owner.len != SETTINGS_CANONICAL_ID_LEN)
+    return op->bucket.owner;
+  memcpy(room, owner.data, owner.len);
+  room[owner.len] = 0;
+  return room;
+}
+
+/* ---- as XML ---- */
+
+static void grant_write(struct byte_writer *w, const struct s3_op *op, const char *owner,
+                        const struct s3_grant *grant) {
+  char id[SETTINGS_CANONICAL_ID_LEN + 1] = "";
+  bool all = slice_eq(grant->to, SLICE_LIT("*")), some = slice_eq(grant->to, SLICE_LIT("+"));
+  xml_open(w, "Grant", NULL);
+  put_bytes(w, SLICE_LIT("<Grantee xmlns:xsi=\"" XSI "\" xsi:type=\""));
+  if (all || some) {
+    put_bytes(w, SLICE_LIT("Group\">"));
+    xml_text(w, "URI", all ? SLICE_LIT(ALL_USERS) : SLICE_LIT(SIGNED_USERS));
+  } else {
+    const char *to = id;
+    if (slice_eq(grant->to, SLICE_LIT("."))) to = owner;
+    if (slice_eq(grant->to, SLICE_LIT("^"))) to = op->bucket.owner;
+    if (to == id) memcpy(id, grant->to.data, MIN(grant->to.len, sizeof id - 1));
+    put_bytes(w, SLICE_LIT("CanonicalUser\">"));
+    s3_owner_fields(w, op, to);
+  }
+  xml_close(w, "Grantee");
+  xml_text(w, "Permission", s3_grant_permission_name(grant->permission));
+  xml_close(w, "Grant");
+}
+
+void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *owner,
+                  struct slice acl) {
+  struct slice left = s3_grants_begin(acl);
+  struct s3_grant grant;
+  xml_prolog(w);
+  xml_open(w, "AccessControlPolicy", XML_S3_NAMESPACE);
+  s3_owner_write(w, op, "Owner", owner);
+  xml_open(w, "AccessControlList", NULL);
+  while (s3_grants_next(&left, &grant)) grant_write(w, op, owner, &grant);
+  xml_close(w, "AccessControlList");
+  xml_close(w, "AccessControlPolicy");
+}
+
+/* ---- public access block ---- */
+
+static const struct {
+  const char *name;
+  size_t at;
+} block_flags[] = {{"BlockPublicAcls", offsetof(struct s3_config, block_acls)},
+                   {"IgnorePublicAcls", offsetof(struct s3_config, ignore_acls)},
+                   {"BlockPublicPolicy", offsetof(struct s3_config, block_policy)},
+                   {"RestrictPublicBuckets", offsetof(struct s3_config, restrict_public)}};
+
+static bool *block_flag(const struct s3_config *config, size_t i) {
+  return (bool *)((uintptr_t)config + block_flags[i].at);
+}
+
+int s3_public_access_parse(struct slice xml, struct s3_config *config) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  int err = xml_read(xml, ARRAY_LEN(block_flags) + 1, &doc);
+  if (err < 0) return err;
+  if (!xml_is(doc.root, "PublicAccessBlockConfiguration")) return ERR_INVALID;
+  for (const struct xml_node *n = xml_child(doc.root, NULL); n; n = xml_next(n, NULL)) {
+    err = ERR_INVALID;
+    for (size_t i = 0; i < ARRAY_LEN(block_flags); i++)
+      if (xml_is(n, block_flags[i].name)) err = xml_boolean(xml_trimmed(n), block_flag(config, i));
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+void s3_public_access_write(const struct s3_config *config, struct byte_writer *w) {
+  xml_prolog(w);
+  xml_open(w, "PublicAccessBlockConfiguration", XML_S3_NAMESPACE);
+  for (size_t i = 0; i < ARRAY_LEN(block_flags); i++)
+    xml_bool(w, block_flags[i].name, *block_flag(config, i));
+  xml_close(w, "PublicAccessBlockConfiguration");
+}

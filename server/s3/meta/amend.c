@@ -1,0 +1,135 @@
+/* amend.c: see amend.h. */
+#include "server/s3/meta/amend.h"
+
+#include <errno.h>
+
+#include "server/s3/format/lock.h"
+#include "server/s3/meta/register.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+#include "storage/object/bucket/settings.h"
+
+#define AMEND_ROUNDS_MAX 6
+
+static void amend_fail(struct s3_op *op, int err) {
+  if (op->gone) /* nobody reads it */
+    s3_answer_error(op, S3E_INTERNAL);
+  else
+    s3_answer_error(op, s3_error_of(err == -ENOMEM ? ERR_SLOW_DOWN : err, false));
+}
+
+static void amend_answer(struct s3_op *op) {
+  const struct s3_amend *a = op->state;
+  s3_version_header(op, a->keep, &a->op_id);
+  s3_answer(op, a->status, (struct slice){NULL, 0});
+}
+
+/* ---- in the register ---- */
+
+static void amend_register(struct s3_op *op);
+
+static void amend_written(void *arg, int err) {
+  struct s3_op *op = arg;
+  struct s3_amend *a = op->state;
+  if (s3_register_raced(err) && !op->gone && ++a->rounds < AMEND_ROUNDS_MAX)
+    amend_register(op);
+  else if (err < 0)
+    amend_fail(op, s3_register_raced(err) ? ERR_CONFLICT : err);
+  else
+    amend_answer(op);
+}
+
+static void amend_read(void *arg, int err, const struct s3_register *r) {
+  struct s3_op *op = arg;
+  const struct s3_amend *a = op->state;
+  struct s3_lock lock = {S3_LOCK_NONE};
+  if (err == 0) err = s3_lock_decode(s3_register_get(r, S3_LOCK_ATTR), &lock);
+  if (err == 0 && lock.deleted) err = ERR_NO_SUCH_VERSION; /* it is going */
+  if (err == 0)
+    err = s3_register_change(op->s3->objects, &op->bucket, op->key, &a->op_id, r, a->name, a->value,
+                             amend_written, op);
+  if (err < 0) amend_fail(op, err);
+}
+
+static void amend_register(struct s3_op *op) {
+  const struct s3_amend *a = op->state;
+  int err = s3_register_find(op->s3->objects, &op->bucket, op->key, &a->op_id, amend_read, op);
+  if (err < 0) amend_fail(op, err);
+}
+
+/* ---- the bucket's mark ---- */
+
+/* Leaves a mark that is there as it is: then the change only waits until everybody believes it. */
+static int mark_soon(void *arg, struct slice document, struct byte_writer *ret) {
+  struct s3_config *config = NULL;
+  int err = document.len ? s3_config_parse(document, &config) : 0;
+  bool marked = err == 0 && config && config->text[S3_SECTION_REGISTERS].data;
+  s3_config_unref(config);
+  if (err == 0 && !marked)
+    return s3_config_edit(document, S3_SECTION_REGISTERS, SLICE_LIT(S3_REGISTERS_SOON), ret);
+  if (err == 0) put_bytes(ret, document);
+  return err;
+}
+
+static int mark_on(void *arg, struct slice document, struct byte_writer *ret) {
+  return s3_config_edit(document, S3_SECTION_REGISTERS, SLICE_LIT(S3_REGISTERS_ON), ret);
+}
+
+/* Whoever does not see it yet sets it again. */
+static void marked_on(void *arg, int err, const struct bucket_info *info) {}
+
+static void marked_soon(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  if (err < 0 || op->gone) {
+    amend_fail(op, err);
+    return;
+  }
+  bucket_config_change(op->s3->objects, info, mark_on, marked_on, NULL);
+  amend_register(op);
+}
+
+/* ---- in the row ---- */
+
+static void amend_done(void *arg, int err) {
+  struct s3_op *op = arg;
+  struct s3_amend *a = op->state;
+  if (err == 0) {
+    amend_answer(op);
+  } else if (err == ERR_PRECONDITION && !op->gone && ++a->rounds < AMEND_ROUNDS_MAX) {
+    a->older = s3_param(op, "versionId").data; /* or gone: the next look tells */
+    a->again(op);
+  } else {
+    amend_fail(op, err == ERR_PRECONDITION ? ERR_CONFLICT : err);
+  }
+}
+
+static void amend_row(struct s3_op *op, const struct row *row) {
+  const struct s3_amend *a = op->state;
+  op->attr_count = 0; /* of an earlier round */
+  int refused = s3_attrs_copy(op, row, a->keeps);
+  if (refused > 0 || op->attr_count == ATTR_COUNT_MAX) {
+    s3_answer_error(op, S3E_METADATA_TOO_LARGE);
+    return;
+  }
+  if (a->value.len > 0) op->attrs[op->attr_count++] = (struct attr){slice_str(a->name), a->value};
+  struct object_amend_args args = {.bucket = &op->bucket,
+                                   .key = op->key,
+                                   .op_id = a->op_id,
+                                   .attrs = op->attrs,
+                                   .attr_count = op->attr_count};
+  int err = object_amend_start(op->s3->objects, &args, amend_done, op);
+  if (err < 0) amend_fail(op, err);
+}
+
+void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
+  struct s3_amend *a = op->state;
+  a->value = value;
+  a->op_id = row->op_id;
+  a->keep = row->keep;
+  if (slice_eq(op->config->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)))
+    amend_register(op);
+  else if (a->older || op->config->text[S3_SECTION_REGISTERS].data)
+    bucket_config_change(op->s3->objects, &op->bucket, mark_soon, marked_soon, op);
+  else
+    amend_row(op, row);
+}

@@ -1,0 +1,31 @@
+/* encryption.h: encryption in requests: what format/sse.h decides, for the handlers that write and read
+ * data.
+ *
+ *   writing: s3_attrs_collect (calls s3_sse_collect) -> s3_sse_put -> s3_sse_answer
+ *   reading: s3_sse_look -> object_get_cipher -> s3_sse_answer
+ *
+ * The key in use stands in op->sse and is wiped with the op. */
+#ifndef KOFN_SERVER_S3_META_ENCRYPTION_H
+#define KOFN_SERVER_S3_META_ENCRYPTION_H
+
+#include "server/s3/request/op.h"
+
+/* Sets op->sse from the headers (or a form's fields) and the bucket's rule, and adds the attribute.
+ * 0, or an S3 error + 1 with op->refusal. */
+_must_check_ int s3_sse_collect(struct s3_op *op, const struct http_header *headers,
+                                unsigned count);
+/* The cipher key and, where S3 gives no MD5, an ETag. */
+void s3_sse_put(struct s3_op *op, struct object_put_args *args);
+/* NULL: nothing is encrypted. */
+const uint8_t *s3_sse_key(const struct s3_sse *sse);
+/* How what has this attribute (data == NULL: none) is read, with the request's headers that begin
+ * with `prefix`. 0, or an S3 error + 1 with op->refusal. */
+_must_check_ int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix,
+                             struct s3_sse *ret);
+/* The headers of an answer about what op->sse says. */
+void s3_sse_answer(struct s3_op *op);
+
+/* PutBucketEncryption's body: 0 with the section's text in op->body, or an S3 error + 1. */
+_must_check_ int s3_sse_take_rule(struct s3_op *op, struct slice body);
+
+#endif

@@ -1,0 +1,189 @@
+/* lock_state.c: see lock_state.h.
+ *
+ * DELETE of a version:
+ *   the bucket as it is now -> no object lock: object_kill
+ *        -> the version -> its lock -> keeps it: refused
+ *                                   -> "deleted" into its register -> object_kill */
+#include "server/s3/meta/lock_state.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+
+#define KILL_ROUNDS_MAX 6
+
+/* ---- find and change ---- */
+
+struct lock_find {
+  struct s3_lock lock; /* that the version was written with */
+  s3_lock_find_cb cb;
+  void *arg;
+};
+
+static void find_read(void *arg, int err, const struct s3_register *r) {
+  struct lock_find f = *(struct lock_find *)arg;
+  struct s3_lock_state state = {.lock = f.lock, .in = r};
+  free(arg);
+  struct slice text = err == 0 ? s3_register_get(r, S3_LOCK_ATTR) : (struct slice){NULL, 0};
+  if (text.data) err = s3_lock_decode(text, &state.lock);
+  f.cb(f.arg, err, &state);
+}
+
+int s3_lock_find(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                 const struct row *row, s3_lock_find_cb cb, void *arg) {
+  struct lock_find *f = calloc(1, sizeof *f);
+  if (!f) return -ENOMEM;
+  f->cb = cb;
+  f->arg = arg;
+  int err = s3_lock_decode(row_attr_find(row, S3_LOCK_ATTR), &f->lock);
+  if (err == 0) err = s3_register_find(o, bucket, key, &row->op_id, find_read, f);
+  if (err < 0) free(f);
+  return err;
+}
+
+int s3_lock_change(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                   const struct id128 *op_id, const struct s3_lock_state *was,
+                   const struct s3_lock *to, void (*cb)(void *arg, int err), void *arg) {
+  char text[S3_LOCK_TEXT_BYTES];
+  return s3_register_change(o, bucket, key, op_id, was->in, S3_LOCK_ATTR, s3_lock_encode(to, text),
+                            cb, arg);
+}
+
+/* ---- deleting a version ---- */
+
+struct version_kill {
+  struct s3 *s3;
+  struct bucket_info bucket;
+  uint8_t key_bytes[OBJECT_KEY_BYTES_MAX];
+  struct slice key;
+  struct object_version version;
+  bool bypass;
+  unsigned rounds;
+  struct env_timer soon;
+  object_kill_cb cb;
+  void *arg;
+};
+
+static void kill_end(struct version_kill *k, const struct object_kill_result *result) {
+  k->s3->objects->running--;
+  k->cb(k->arg, result);
+  free(k);
+}
+
+static void kill_fail(struct version_kill *k, int err) {
+  struct object_kill_result result = {.err = err == -ENOMEM ? ERR_SLOW_DOWN : err};
+  kill_end(k, &result);
+}
+
+static void kill_done(void *arg, const struct object_kill_result *result) {
+  kill_end(arg, result);
+}
+
+static void kill_now(struct version_kill *k) {
+  int err = object_kill_start(k->s3->objects, &k->bucket, k->key, &k->version, kill_done, k);
+  if (err < 0) kill_fail(k, err);
+}
+
+static void kill_look(struct version_kill *k);
+
+static void kill_announced(void *arg, int err) {
+  struct version_kill *k = arg;
+  if (err == 0)
+    kill_now(k);
+  else if (s3_register_raced(err) && ++k->rounds < KILL_ROUNDS_MAX)
+    kill_look(k);
+  else
+    kill_fail(k, err);
+}
+
+static void kill_judge(void *arg, int err, const struct s3_lock_state *state) {
+  struct version_kill *k = arg;
+  struct objects *o = k->s3->objects;
+  if (err == 0 && state->lock.deleted) { /* begun before, and not finished */
+    kill_now(k);
+    return;
+  }
+  if (err == 0 && s3_lock_keeps(&state->lock, env_wall_ms(o->env), k->bypass)) err = ERR_REFUSED;
+  if (err == 0) {
+    struct s3_lock gone = state->lock;
+    gone.deleted = true;
+    err = s3_lock_change(o, &k->bucket, k->key, &k->version.op_id, state, &gone, kill_announced, k);
+  }
+  if (err < 0) kill_fail(k, err);
+}
+
+static void kill_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct version_kill *k = arg;
+  bool marker = err < 0 && row;
+  if (marker || (err == 0 && !row->keep)) { /* neither can be locked */
+    if (err == 0) object_get_close(get);
+    kill_now(k);
+    return;
+  }
+  if (err == 0) {
+    k->version = (struct object_version){.op_id = row->op_id};
+    err = s3_lock_find(k->s3->objects, &k->bucket, k->key, row, kill_judge, k);
+    object_get_close(get);
+  }
+  if (err < 0) kill_fail(k, err);
+}
+
+static void kill_read(void *arg, int err, bool sent_any) {} /* it is closed, never read */
+
+static void kill_look(struct version_kill *k) {
+  static const struct object_get_ops ops = {kill_found, kill_read};
+  struct object_get *get;
+  int err = object_get_version_start(k->s3->objects, &k->bucket, k->key, &k->version, false, &ops,
+                                     k, &get);
+  if (err < 0) kill_fail(k, err);
+}
+
+static void kill_configured(void *arg, int err, struct s3_config *config) {
+  struct version_kill *k = arg;
+  bool locks = err == 0 && config->lock.on;
+  if (err == 0) s3_config_unref(config);
+  if (err < 0)
+    kill_fail(k, err);
+  else if (locks)
+    kill_look(k);
+  else
+    kill_now(k);
+}
+
+/* As it is now: the caller may have looked long ago, before the bucket had object lock. */
+static void kill_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct version_kill *k = arg;
+  if (err == 0 && !id128_eq(&info->uuid, &k->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
+  if (err < 0) {
+    kill_fail(k, err);
+    return;
+  }
+  k->bucket = *info;
+  s3_config_get(k->s3, &k->bucket, kill_configured, k);
+}
+
+static void kill_begin(struct env_timer *timer) {
+  struct version_kill *k = container_of(timer, struct version_kill, soon);
+  bucket_lookup(k->s3->objects, slice_str(k->bucket.name), true, kill_bucket, k);
+}
+
+int s3_version_kill(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
+                    const struct object_version *version, bool bypass, object_kill_cb cb,
+                    void *arg) {
+  if (key.len == 0 || key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
+  struct version_kill *k = calloc(1, sizeof *k);
+  if (!k) return -ENOMEM;
+  memcpy(k->key_bytes, key.data, key.len);
+  k->key = slice_of(k->key_bytes, key.len);
+  k->s3 = s3;
+  k->bucket = *bucket;
+  k->version = *version;
+  k->bypass = bypass;
+  k->soon.fire = kill_begin;
+  k->cb = cb;
+  k->arg = arg;
+  s3->objects->running++;
+  env_timer_start(s3->objects->env, &k->soon, 0);
+  return 0;
+}

@@ -1,0 +1,219 @@
+/* register.c: see register.h. */
+#include "server/s3/meta/register.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/doc/doc.h"
+#include "storage/protocol/upload_key.h"
+
+#define REGISTER_SPACE 0xf3 /* the last byte of a bucket's uuid that they go by (upload_key.h) */
+
+static struct id128 register_set(const struct bucket_info *bucket) {
+  struct id128 set = bucket->uuid;
+  set.bytes[sizeof set.bytes - 1] = REGISTER_SPACE;
+  return set;
+}
+
+bool s3_register_raced(int err) {
+  return err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
+}
+
+/* ---- attributes ---- */
+
+static void attr_write(struct byte_writer *w, struct slice name, struct slice value) {
+  put_str16(w, name);
+  put_str16(w, value);
+}
+
+int s3_register_parse(struct slice document, struct byte_writer *room, struct slice *ret_attrs) {
+  struct slice attrs = document;
+  /* The first registers were the words of a lock alone: no attribute's name is so long. */
+  if (document.len > 0 && document.data[0] > ATTR_NAME_BYTES_MAX >> 8) {
+    attr_write(room, SLICE_LIT(S3_LOCK_ATTR), document);
+    if (room->failed) return -ENOMEM;
+    attrs = slice_of(room->data, room->len);
+  }
+  const struct row said = {.attrs_raw = attrs};
+  struct attr attr;
+  size_t at = 0;
+  while (row_attr(&said, &at, &attr)) continue;
+  if (at != attrs.len) return ERR_CORRUPT;
+  *ret_attrs = attrs;
+  return 0;
+}
+
+void s3_register_set(struct slice attrs, struct slice name, struct slice value,
+                     struct byte_writer *w) {
+  const struct row said = {.attrs_raw = attrs};
+  struct attr attr;
+  size_t at = 0;
+  while (row_attr(&said, &at, &attr))
+    if (!slice_eq(attr.name, name)) attr_write(w, attr.name, attr.value);
+  attr_write(w, name, value);
+}
+
+unsigned s3_register_overlay(const struct row *row, struct slice attrs, struct byte_writer *w) {
+  const struct row said = {.attrs_raw = attrs};
+  struct attr attr;
+  unsigned count = 0;
+  size_t at = 0;
+  for (; row_attr(&said, &at, &attr); count += attr.value.len > 0)
+    if (attr.value.len > 0) attr_write(w, attr.name, attr.value);
+  for (size_t own = 0; row_attr(row, &own, &attr);) {
+    struct attr newer = {.name = {NULL, 0}};
+    bool replaced = false;
+    for (at = 0; !replaced && row_attr(&said, &at, &newer);)
+      replaced = slice_eq(newer.name, attr.name);
+    if (replaced) continue;
+    attr_write(w, attr.name, attr.value);
+    count++;
+  }
+  return count;
+}
+
+struct slice s3_register_get(const struct s3_register *r, const char *name) {
+  const struct row said = {.attrs_raw = r->attrs};
+  return row_attr_find(&said, name);
+}
+
+/* ---- find and change ---- */
+
+struct register_find {
+  s3_register_cb cb;
+  void *arg;
+};
+
+static void register_read(void *arg, int err, struct slice text, const char *etag) {
+  struct register_find f = *(struct register_find *)arg;
+  struct s3_register r = {.etag = ""};
+  struct byte_writer room = {.max = DOC_BYTES_MAX};
+  free(arg);
+  if (err == 0) {
+    snprintf(r.etag, sizeof r.etag, "%s", etag);
+    err = s3_register_parse(text, &room, &r.attrs);
+  } else if (err == ERR_NO_SUCH_KEY) {
+    err = 0; /* nothing was said */
+  }
+  f.cb(f.arg, err, &r);
+  byte_writer_free(&room);
+}
+
+int s3_register_find(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                     const struct id128 *op_id, s3_register_cb cb, void *arg) {
+  uint8_t name[KEY_BYTES_MAX];
+  struct id128 set = register_set(bucket);
+  size_t len = upload_key(key, op_id, name);
+  struct register_find *f = malloc(sizeof *f);
+  if (!f) return -ENOMEM;
+  *f = (struct register_find){cb, arg};
+  int err = doc_read_start(o, &set, slice_of(name, len), register_read, f);
+  if (err < 0) free(f);
+  return err;
+}
+
+int s3_register_change(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                       const struct id128 *op_id, const struct s3_register *was, const char *name,
+                       struct slice value, void (*cb)(void *arg, int err), void *arg) {
+  uint8_t at[KEY_BYTES_MAX];
+  struct id128 set = register_set(bucket);
+  size_t len = upload_key(key, op_id, at);
+  struct byte_writer w = {.max = DOC_BYTES_MAX};
+  s3_register_set(was->attrs, slice_str(name), value, &w);
+  int err = w.failed ? -ENOMEM
+                     : doc_write_start(o, &set, slice_of(at, len), slice_of(w.data, w.len),
+                                       was->etag[0] ? was->etag : NULL, cb, arg);
+  byte_writer_free(&w);
+  return err;
+}
+
+/* ---- for who has found a version ---- */
+
+struct version_now {
+  struct s3 *s3;
+  struct bucket_info bucket;
+  struct slice key;
+  struct object_get *get;
+  const struct row *row; /* until `get` is read or closed */
+  s3_version_known known;
+  void *arg;
+};
+
+static void now_end(struct version_now *n, int err) {
+  struct version_now v = *n;
+  free(n);
+  if (err < 0) {
+    object_get_close(v.get);
+    v.known(v.arg, NULL, err == -ENOMEM ? ERR_SLOW_DOWN : err, NULL);
+  } else {
+    v.known(v.arg, v.get, 0, v.row);
+  }
+}
+
+static void now_read(void *arg, int err, const struct s3_register *r) {
+  struct version_now *n = arg;
+  struct byte_writer w = {.max = DOC_BYTES_MAX + ROW_BYTES_MAX};
+  if (err == 0 && r->etag[0]) {
+    unsigned count = s3_register_overlay(n->row, r->attrs, &w);
+    err = w.failed ? -ENOMEM : object_get_set_attrs(n->get, slice_of(w.data, w.len), count);
+  }
+  byte_writer_free(&w);
+  now_end(n, err);
+}
+
+static void now_configured(void *arg, int err, struct s3_config *config) {
+  struct version_now *n = arg;
+  bool said = err == 0 && (config->text[S3_SECTION_REGISTERS].data ||
+                           (config->lock.on && n->row->keep)); /* others cannot be locked */
+  if (err == 0) s3_config_unref(config);
+  if (said) err = s3_register_find(n->s3->objects, &n->bucket, n->key, &n->row->op_id, now_read, n);
+  if (err < 0 || !said) now_end(n, err);
+}
+
+static struct version_now *now_new(struct s3 *s3, const struct bucket_info *bucket,
+                                   struct slice key, struct object_get *get, const struct row *row,
+                                   s3_version_known known, void *arg) {
+  struct version_now *n = malloc(sizeof *n);
+  if (n) {
+    *n = (struct version_now){s3, *bucket, key, get, row, known, arg};
+  } else {
+    object_get_close(get);
+    known(arg, NULL, ERR_SLOW_DOWN, NULL);
+  }
+  return n;
+}
+
+void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
+                    struct object_get *get, int err, const struct row *row, s3_version_known known,
+                    void *arg) {
+  if (err < 0 || id128_is_zero(&bucket->config)) {
+    known(arg, get, err, row);
+    return;
+  }
+  struct version_now *n = now_new(s3, bucket, key, get, row, known, arg);
+  if (n) s3_config_get(s3, &n->bucket, now_configured, n);
+}
+
+static void now_found_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct version_now *n = arg;
+  if (err == 0 && !id128_eq(&info->uuid, &n->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
+  if (err < 0) {
+    now_end(n, err);
+    return;
+  }
+  n->bucket = *info;
+  s3_config_get(n->s3, &n->bucket, now_configured, n);
+}
+
+void s3_version_now_anew(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
+                         struct object_get *get, int err, const struct row *row,
+                         s3_version_known known, void *arg) {
+  if (err < 0) {
+    known(arg, get, err, row);
+    return;
+  }
+  struct version_now *n = now_new(s3, bucket, key, get, row, known, arg);
+  if (n) bucket_lookup(s3->objects, slice_str(n->bucket.name), true, now_found_bucket, n);
+}

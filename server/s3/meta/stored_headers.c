@@ -1,0 +1,285 @@
+/* stored_headers.c: see stored_headers.h. */
+#include "server/s3/meta/stored_headers.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#include "codec/sum/checksum.h"
+#include "server/http/encoded_word.h"
+#include "server/s3/format/tags.h"
+#include "server/s3/meta/acl.h"
+#include "server/s3/meta/encryption.h"
+
+/* Everything that is put together, not borrowed: joined, decoded and copied values. */
+#define ATTRS_ROOM_BYTES (2 * HTTP_HEAD_BYTES_MAX)
+
+/* Headers that are stored with an object and come back with it. */
+static const char *const stored_headers[] = {"content-type",        "content-encoding",
+                                             "content-disposition", "content-language",
+                                             "cache-control",       "expires"};
+
+/* Names that S3 knows. All of them are kept in the bucket's own pool: the name is stored and
+ * echoed. */
+static const char *const storage_classes[] = {
+    "STANDARD",   "REDUCED_REDUNDANCY",  "STANDARD_IA", "ONEZONE_IA",
+    "GLACIER_IR", "INTELLIGENT_TIERING", "GLACIER",     "DEEP_ARCHIVE"};
+
+/* Headers whose meaning would be lost if they were ignored. */
+static const char *const refused_headers[] = {S3_SSE "-context", "x-amz-website-redirect-location",
+                                              "x-amz-write-offset-bytes",
+                                              "x-amz-object-lock-event-hold"};
+
+static bool attr_add(struct s3_op *op, struct slice name, struct slice value) {
+  if (op->attr_count == ATTR_COUNT_MAX) return false;
+  op->attrs[op->attr_count++] = (struct attr){name, value};
+  return true;
+}
+
+static struct slice find(const struct http_header *headers, unsigned count, const char *name) {
+  struct slice wanted = slice_str(name);
+  for (unsigned i = 0; i < count; i++)
+    if (slice_eq(headers[i].name, wanted)) return headers[i].value;
+  return (struct slice){NULL, 0};
+}
+
+/* op->body does not move: room for all of it is taken first. */
+static uint8_t *attrs_room(struct s3_op *op, size_t len) {
+  if (op->body.cap == 0) {
+    op->body.max = ATTRS_ROOM_BYTES;
+    (void)put_space(&op->body, ATTRS_ROOM_BYTES);
+    op->body.len = 0;
+  }
+  if (op->body.failed || len > op->body.cap - op->body.len) return NULL;
+  return put_space(&op->body, len);
+}
+
+struct slice s3_attrs_keep(struct s3_op *op, struct slice s) {
+  uint8_t *room = attrs_room(op, MAX(s.len, 1u));
+  if (!room) return (struct slice){NULL, 0};
+  if (s.len) memcpy(room, s.data, s.len);
+  return slice_of(room, s.len);
+}
+
+bool s3_attr_is_header(struct slice name) {
+  return name.len > 0 && name.data[0] != ':';
+}
+
+/* ---- from headers ---- */
+
+/* Content-Encoding without `aws-chunked`, which is no coding of the object but of the request.
+ * False: nothing is left. */
+static bool encoding_strip(struct s3_op *op, struct slice *value) {
+  static const char word[] = "aws-chunked";
+  struct slice left = *value;
+  uint8_t *out = attrs_room(op, left.len + 1);
+  size_t len = 0;
+  if (!out) return true;
+  while (left.len > 0) {
+    const uint8_t *comma = memchr(left.data, ',', left.len);
+    struct slice one = slice_of(left.data, comma ? (size_t)(comma - left.data) : left.len);
+    size_t used = one.len + (comma ? 1 : 0);
+    left = slice_of(left.data + used, left.len - used);
+    while (one.len && one.data[0] == ' ') one = slice_of(one.data + 1, one.len - 1);
+    while (one.len && one.data[one.len - 1] == ' ') one.len--;
+    if (one.len == 0) continue;
+    if (one.len == strlen(word) && strncasecmp((const char *)one.data, word, one.len) == 0)
+      continue;
+    if (len) out[len++] = ',';
+    memcpy(out + len, one.data, one.len);
+    len += one.len;
+  }
+  *value = slice_of(out, len);
+  return len > 0;
+}
+
+static bool holds_chunked(struct slice value) {
+  static const char word[] = "aws-chunked";
+  for (size_t i = 0; i + strlen(word) <= value.len; i++)
+    if (strncasecmp((const char *)value.data + i, word, strlen(word)) == 0) return true;
+  return false;
+}
+
+static int collect_stored(struct s3_op *op, const struct http_header *headers, unsigned count) {
+  for (size_t i = 0; i < ARRAY_LEN(stored_headers); i++) {
+    struct slice value = find(headers, count, stored_headers[i]);
+    if (!value.data && i == 0) value = SLICE_LIT("binary/octet-stream");
+    if (!value.data) continue;
+    if (i == 1 && holds_chunked(value) && !encoding_strip(op, &value)) continue;
+    if (!attr_add(op, slice_str(stored_headers[i]), value)) return S3E_METADATA_TOO_LARGE + 1;
+  }
+  return 0;
+}
+
+/* Repeated x-amz-meta headers are joined by commas (RFC 9110, 5.2). */
+static bool meta_join(struct s3_op *op, struct attr *to, struct slice more) {
+  size_t len = to->value.len + 1 + more.len;
+  uint8_t *room = attrs_room(op, len);
+  if (!room) return false;
+  memcpy(room, to->value.data, to->value.len);
+  room[to->value.len] = ',';
+  memcpy(room + to->value.len + 1, more.data, more.len);
+  to->value = slice_of(room, len);
+  return true;
+}
+
+static int collect_meta(struct s3_op *op, const struct http_header *headers, unsigned count) {
+  size_t total = 0;
+  unsigned first = op->attr_count;
+  for (unsigned i = 0; i < count; i++) {
+    const struct http_header *h = &headers[i];
+    if (!slice_starts_with(h->name, SLICE_LIT("x-amz-meta-"))) continue;
+    total += h->name.len - strlen("x-amz-meta-") + encoded_text_len(h->value);
+    if (total > S3_META_BYTES_MAX || h->name.len > ATTR_NAME_BYTES_MAX)
+      return S3E_METADATA_TOO_LARGE + 1;
+    struct attr *same = NULL;
+    for (unsigned j = first; j < op->attr_count && !same; j++)
+      if (slice_eq(op->attrs[j].name, h->name)) same = &op->attrs[j];
+    if (same ? !meta_join(op, same, h->value) : !attr_add(op, h->name, h->value))
+      return S3E_METADATA_TOO_LARGE + 1;
+  }
+  return 0;
+}
+
+static int collect_tags(struct s3_op *op, const struct http_header *headers, unsigned count) {
+  struct slice text = find(headers, count, "x-amz-tagging");
+  struct s3_tags tags = {.max = S3_OBJECT_TAGS_MAX};
+  struct byte_writer w = {.max = ATTRS_ROOM_BYTES};
+  if (!text.data) return 0;
+  if (s3_tags_from_query(&tags, text) < 0) {
+    op->refusal = tags.words;
+    return S3E_INVALID_TAG + 1;
+  }
+  if (tags.count == 0) return 0;
+  s3_tags_encode(&tags, &w);
+  struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
+  bool added = !w.failed && kept.data && attr_add(op, SLICE_LIT(S3_TAGS_ATTR), kept);
+  byte_writer_free(&w);
+  return added ? 0 : S3E_METADATA_TOO_LARGE + 1;
+}
+
+static int collect_class(struct s3_op *op, const struct http_header *headers, unsigned count) {
+  struct slice class = find(headers, count, "x-amz-storage-class");
+  bool known = !class.data;
+  for (size_t i = 0; i < ARRAY_LEN(storage_classes) && !known; i++)
+    known = slice_eq(class, slice_str(storage_classes[i]));
+  if (!known) return S3E_INVALID_STORAGE_CLASS + 1;
+  /* Clients do not even try to read objects of these two before a RestoreObject. Nothing lies in an
+   * archive here, so what they are told is the class that says so. */
+  if (slice_eq(class, SLICE_LIT("GLACIER")) || slice_eq(class, SLICE_LIT("DEEP_ARCHIVE")))
+    class = SLICE_LIT("GLACIER_IR");
+  if (class.data && !attr_add(op, SLICE_LIT("x-amz-storage-class"), class))
+    return S3E_METADATA_TOO_LARGE + 1;
+  return 0;
+}
+
+static int collect_acl(struct s3_op *op, const struct http_header *headers, unsigned count) {
+  struct slice acl;
+  int refused = s3_acl_headers(op, s3_acls_of(op), headers, count, &acl);
+  return refused ? refused : s3_acl_attach(op, acl);
+}
+
+/* What the three headers say: 0, or an S3 error + 1. */
+static int read_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
+                     unsigned parts, struct s3_lock *lock) {
+  struct slice mode = find(headers, count, "x-amz-object-lock-mode");
+  struct slice until = find(headers, count, "x-amz-object-lock-retain-until-date");
+  struct slice hold = find(headers, count, "x-amz-object-lock-legal-hold");
+  bool any = mode.data || until.data || hold.data;
+  op->refusal = NULL;
+  if (any && !(parts & S3_ATTRS_LOCK)) return S3E_NOT_IMPLEMENTED + 1;
+  if (any && (!op->config->lock.on || op->bucket.versioning != VERSIONING_ENABLED)) {
+    op->refusal = S3_LOCK_MISSING;
+    return S3E_INVALID_REQUEST + 1;
+  }
+  if (!mode.data != !until.data)
+    op->refusal =
+        "x-amz-object-lock-retain-until-date and x-amz-object-lock-mode must both be supplied";
+  else if (mode.data && s3_lock_mode_parse(mode, &lock->mode) < 0)
+    op->refusal = "Unknown wormMode directive.";
+  else if (mode.data && s3_lock_date_parse(until, &lock->until_ms) < 0)
+    op->refusal = "The retain until date must be provided in ISO 8601 format";
+  else if (mode.data && lock->until_ms <= env_wall_ms(op->s3->objects->env))
+    op->refusal = "The retain until date must be in the future!";
+  else if (hold.data && s3_lock_hold_parse(hold, &lock->hold) < 0)
+    op->refusal = "Legal Hold must be either of 'ON' or 'OFF'";
+  return op->refusal ? S3E_INVALID_ARGUMENT + 1 : 0;
+}
+
+static int collect_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
+                        unsigned parts) {
+  struct s3_lock lock = {S3_LOCK_NONE};
+  char text[S3_LOCK_TEXT_BYTES];
+  int refused = read_lock(op, headers, count, parts, &lock);
+  if (refused > 0) return refused;
+  if (parts & S3_ATTRS_RETAIN)
+    s3_lock_default(&lock, &op->config->lock, env_wall_ms(op->s3->objects->env));
+  if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return 0;
+  struct slice kept = s3_attrs_keep(op, s3_lock_encode(&lock, text));
+  bool added = kept.data && attr_add(op, SLICE_LIT(S3_LOCK_ATTR), kept);
+  return added ? 0 : S3E_METADATA_TOO_LARGE + 1;
+}
+
+int s3_attrs_collect(struct s3_op *op, const struct http_header *headers, unsigned count,
+                     unsigned parts) {
+  int refused = 0;
+  for (size_t i = 0; i < ARRAY_LEN(refused_headers); i++)
+    if (find(headers, count, refused_headers[i]).data) return S3E_NOT_IMPLEMENTED + 1;
+  refused = s3_sse_collect(op, headers, count);
+  if (refused == 0 && parts & (S3_ATTRS_LOCK | S3_ATTRS_RETAIN))
+    refused = collect_lock(op, headers, count, parts);
+  if (refused == 0 && parts & S3_ATTRS_META) refused = collect_stored(op, headers, count);
+  if (refused == 0 && parts & S3_ATTRS_CLASS) refused = collect_class(op, headers, count);
+  if (refused == 0 && parts & S3_ATTRS_ACL) refused = collect_acl(op, headers, count);
+  if (refused == 0 && parts & S3_ATTRS_TAGS) refused = collect_tags(op, headers, count);
+  if (refused == 0 && parts & S3_ATTRS_META) refused = collect_meta(op, headers, count);
+  return refused;
+}
+
+/* ---- from another object ---- */
+
+static unsigned part_of(struct slice name) {
+  if (slice_eq(name, SLICE_LIT(S3_TAGS_ATTR))) return S3_ATTRS_TAGS;
+  if (slice_eq(name, SLICE_LIT(S3_ACL_ATTR))) return S3_ATTRS_ACL;
+  if (slice_eq(name, SLICE_LIT(S3_LOCK_ATTR))) return S3_ATTRS_LOCK;
+  if (slice_eq(name, SLICE_LIT(S3_OWNER_ATTR))) return S3_ATTRS_OWNER;
+  if (slice_eq(name, SLICE_LIT("x-amz-storage-class"))) return S3_ATTRS_CLASS;
+  if (slice_starts_with(name, SLICE_LIT("x-amz-checksum-")) || !s3_attr_is_header(name)) return 0;
+  return S3_ATTRS_META;
+}
+
+int s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts) {
+  struct row kept = *row;
+  struct attr attr;
+  size_t at = 0;
+  kept.attrs_raw = s3_attrs_keep(op, row->attrs_raw);
+  if (!kept.attrs_raw.data) return S3E_METADATA_TOO_LARGE + 1;
+  while (row_attr(&kept, &at, &attr)) {
+    unsigned part = part_of(attr.name);
+    bool of_data = part == S3_ATTRS_CLASS || slice_eq(attr.name, SLICE_LIT(S3_SSE_ATTR));
+    if ((part && !(part & parts)) || (of_data && parts & S3_ATTRS_REWRITTEN)) continue;
+    if (!attr_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE + 1;
+  }
+  return 0;
+}
+
+/* ---- checksums as XML ---- */
+
+static struct slice checksum_of(const struct row *row, unsigned kind) {
+  return row_attr_find(row, s3_checksum_header((enum checksum_kind)kind));
+}
+
+bool s3_attrs_have_checksum(const struct row *row) {
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++)
+    if (checksum_of(row, kind).data) return true;
+  return false;
+}
+
+void s3_attrs_checksums_xml(const struct row *row, struct byte_writer *w) {
+  struct slice type = row_attr_find(row, "x-amz-checksum-type");
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    struct slice value = checksum_of(row, kind);
+    if (value.data) xml_text(w, s3_checksum_element((enum checksum_kind)kind), value);
+  }
+  if (!s3_attrs_have_checksum(row)) return;
+  xml_text(w, "ChecksumType", type.data ? type : SLICE_LIT("FULL_OBJECT"));
+}

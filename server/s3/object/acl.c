@@ -1,0 +1,92 @@
+/* acl.c: GetObjectAcl and PutObjectAcl: an attribute of the version, as its tags are. */
+#include "server/s3/meta/acl.h"
+
+#include <stdlib.h>
+
+#include "server/s3/meta/amend.h"
+#include "server/s3/meta/register.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+
+#define ACL_BODY_BYTES_MAX (64u << 10)
+
+struct acl_op {
+  struct s3_amend amend;
+  struct slice body; /* of the PUT */
+};
+
+static void acl_show(struct s3_op *op, const struct row *row) {
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  char owner[SETTINGS_CANONICAL_ID_LEN + 1];
+  s3_acl_write(&w, op, s3_acl_owner(op, row, owner), row_attr_find(row, S3_ACL_ATTR));
+  s3_version_header(op, row->keep, &row->op_id);
+  s3_answer_xml(op, &w);
+}
+
+static void acl_known(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  op->get = NULL;
+  if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, false));
+    return;
+  }
+  acl_show(op, row);
+  object_get_close(get);
+}
+
+static void acl_change(struct s3_op *op, const struct row *row) {
+  const struct acl_op *a = op->state;
+  char owner[SETTINGS_CANONICAL_ID_LEN + 1];
+  struct slice acl;
+  op->body.len = 0; /* of an earlier round */
+  int refused = s3_acl_take(op, a->body, s3_acl_owner(op, row, owner), &acl);
+  if (refused > 0)
+    s3_answer_refusal(op, refused);
+  else
+    s3_amend(op, row, acl);
+}
+
+static void acl_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  if (!op->state || err < 0) {
+    s3_version_now(op->s3, &op->bucket, op->key, get, err, row, acl_known, op);
+    return;
+  }
+  op->get = NULL;
+  if (op->gone)
+    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+  else
+    acl_change(op, row);
+  object_get_close(get);
+}
+
+static void acl_get_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
+
+static void acl_begin(struct s3_op *op) {
+  static const struct object_get_ops ops = {acl_found, acl_get_done};
+  int refused = s3_version_look(op, &ops);
+  if (refused > 0) s3_answer_refusal(op, refused);
+}
+
+static void acl_read(struct s3_op *op, struct slice body) {
+  struct acl_op *a = op->state = calloc(1, sizeof *a);
+  if (!a) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  a->body = body;
+  a->amend = (struct s3_amend){
+      .name = S3_ACL_ATTR,
+      .keeps = S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_TAGS | S3_ATTRS_OWNER | S3_ATTRS_LOCK,
+      .status = 200,
+      .again = acl_begin};
+  acl_begin(op);
+}
+
+void s3_get_object_acl(struct s3_op *op) {
+  acl_begin(op);
+}
+
+void s3_put_object_acl(struct s3_op *op) {
+  s3_body_read(op, ACL_BODY_BYTES_MAX, acl_read);
+}

@@ -1,0 +1,58 @@
+/* copy.h: the bridge that reads one object as the body of another: CopyObject, UploadPartCopy.
+ *
+ *   object_get -> sink -> (memory of the put) <- body <- object_put
+ *
+ * Nothing is kept in between: what the get writes is copied straight into the buffer that the put
+ * reads into, and the get goes on when that is done (a credit of one). Memory: a window of the get
+ * and one of the put; when buffers are short, a stripe each.
+ *
+ * A copy waits for a buffer while it holds another, so many of them could wait for each other for
+ * ever. Therefore only as many run at once as always find both in the quarter of the budget that
+ * whole windows leave free (buf_pool.c); the others wait in order, holding nothing, and no longer
+ * than buffer_wait. */
+#ifndef KOFN_SERVER_S3_OBJECT_COPY_H
+#define KOFN_SERVER_S3_OBJECT_COPY_H
+
+#include "server/s3/request/op.h"
+#include "storage/object/upload/upload.h"
+
+#define S3_COPY_WAITING_MAX 1000 /* of one loop; beyond: SlowDown */
+
+/* The copy is a part of an upload. All of it lives until `done`. */
+struct s3_copy_part {
+  const struct id128 *upload;
+  unsigned number;
+  struct slice note; /* as in upload_part_args; `ended` may still write into it */
+};
+
+struct s3_copy_args {
+  const struct bucket_info *source; /* copied, like the key */
+  struct slice source_key;
+  const struct object_version *version; /* copied; NULL: the newest */
+  const struct s3_copy_part *part;      /* NULL: the copy is an object */
+  /* The source was found. Fills `put` (its body is the copy's own; of a part bucket, key and sums
+   * count) and the range to copy, which is all of it at first. 0, or an S3 error + 1: nothing is
+   * written. `row` goes when this returns; `get` is for object_get_cipher alone. */
+  int (*found)(void *arg, struct object_get *get, const struct row *row,
+               struct object_put_args *put, uint64_t *offset, uint64_t *len);
+  /* As object_put_args.body_ended. May be NULL. */
+  int (*ended)(void *arg, const struct object_put_sums *sums);
+  /* `refused`: an S3 error + 1, from `found` or of the source; else what became of the put. The
+   * copy is gone when this returns. */
+  void (*done)(void *arg, int refused, const struct object_put_result *r);
+  void *arg;
+};
+
+/* What one copy may hold: the largest stripe of any pool, twice, as the pool of buffers rounds it
+ * up.
+ */
+uint64_t s3_copy_bytes(const struct cluster_map *map);
+
+struct s3_copy;
+/* `done` runs exactly once, later. -ENOMEM, ERR_SLOW_DOWN: nothing was started. */
+_must_check_ int s3_copy_start(struct s3 *s3, const struct s3_copy_args *args,
+                               struct s3_copy **ret_copy);
+/* Any time before `done`, which still runs. */
+void s3_copy_cancel(struct s3_copy *copy);
+
+#endif

@@ -1,0 +1,189 @@
+/* copy_object.c: CopyObject: PUT with x-amz-copy-source.
+ *
+ *   source bucket -> source object: conditions, what is stored -> the bridge (copy.h) -> answer
+ *
+ * Source: Amazon S3 API reference, CopyObject. */
+#include <stdlib.h>
+
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+#include "server/s3/object/copy.h"
+#include "server/s3/object/copy_source.h"
+#include "server/s3/request/slow_answer.h"
+
+struct copy_op {
+  struct s3_copy_source source;
+  struct write_conditions conditions;
+  unsigned replaced; /* enum s3_attr_parts: not taken from the source */
+  /* A checksum that is computed: one that was asked for, or in the place of one of parts. */
+  bool sums;
+  enum checksum_kind kind;
+  char sum_text[CHECKSUM_TEXT_MAX + 1];
+  struct s3_copy *copy;
+};
+
+/* True for REPLACE; COPY is what no header means. */
+static int copy_directive(struct s3_op *op, const char *header, unsigned part, unsigned *replaced) {
+  struct slice value = http_header_find(op->req, header);
+  if (!value.data || slice_eq(value, SLICE_LIT("COPY"))) return 0;
+  if (!slice_eq(value, SLICE_LIT("REPLACE"))) {
+    op->refusal = "A directive is COPY or REPLACE.";
+    return S3E_INVALID_ARGUMENT + 1;
+  }
+  *replaced |= part;
+  return 0;
+}
+
+static int copy_itself_check(struct s3_op *op, const struct copy_op *c) {
+  bool itself =
+      id128_eq(&c->source.info.uuid, &op->bucket.uuid) && slice_eq(c->source.key, op->key);
+  bool changes = (c->replaced & ~(unsigned)S3_ATTRS_ACL) ||
+                 http_header_find(op->req, "x-amz-storage-class").data ||
+                 http_header_find(op->req, S3_SSE).data ||
+                 http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
+  if (!itself || changes || c->source.version.data) return 0;
+  op->refusal =
+      "An object can be copied onto itself only with other metadata, tags, another storage class "
+      "or encryption.";
+  return S3E_INVALID_REQUEST + 1;
+}
+
+static int copy_sum_read(struct s3_op *op, struct copy_op *c) {
+  struct slice algorithm = http_header_find(op->req, "x-amz-checksum-algorithm");
+  c->sums = algorithm.data != NULL;
+  if (!c->sums || checksum_kind_of(algorithm, &c->kind) == 0) return 0;
+  op->refusal = "x-amz-checksum-algorithm is one of CRC32, CRC32C, CRC64NVME, SHA1, SHA256.";
+  return S3E_INVALID_REQUEST + 1;
+}
+
+/* The object's checksums: those of the source, for the bytes are the same, or another. */
+static int copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row *row) {
+  bool composite = slice_eq(row_attr_find(row, S3_CHECKSUM_TYPE), SLICE_LIT("COMPOSITE"));
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS && composite && !c->sums; kind++) {
+    c->kind = (enum checksum_kind)kind;
+    c->sums = row_attr_find(row, s3_checksum_header(c->kind)).data != NULL;
+  }
+  if (!c->sums) return 0;
+  unsigned kept = 0;
+  for (unsigned i = 0; i < op->attr_count; i++)
+    if (!slice_starts_with(op->attrs[i].name, SLICE_LIT(S3_CHECKSUM_PREFIX)))
+      op->attrs[kept++] = op->attrs[i];
+  op->attr_count = kept;
+  if (kept == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  op->attrs[op->attr_count++] = (struct attr){slice_str(s3_checksum_header(c->kind)),
+                                              slice_of(c->sum_text, s3_checksum_text_len(c->kind))};
+  return 0;
+}
+
+static int copy_ended(void *arg, const struct object_put_sums *sums) {
+  struct s3_op *op = arg;
+  struct copy_op *c = op->state;
+  if (c->sums) checksum_encode(c->kind, sums->of[c->kind], c->sum_text);
+  return 0;
+}
+
+static int copy_found(void *arg, struct object_get *get, const struct row *row,
+                      struct object_put_args *put, uint64_t *offset, uint64_t *len) {
+  struct s3_op *op = arg;
+  struct copy_op *c = op->state;
+  int refused = s3_copy_source_check(op, &c->source, get, row);
+  if (refused > 0) return refused;
+  if (row->size > OBJECT_BYTES_MAX) {
+    op->refusal = "One copy takes at most 5 GiB; larger objects are copied in parts.";
+    return S3E_INVALID_REQUEST + 1;
+  }
+  refused = copy_itself_check(op, c);
+  op->sse_least = row_attr_find(row, S3_SSE_ATTR).data;
+  if (refused == 0)
+    refused = s3_attrs_collect(op, op->req->headers, op->req->header_count,
+                               c->replaced | S3_ATTRS_CLASS | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
+  if (refused == 0)
+    refused = s3_attrs_copy(op, row, (S3_ATTRS_ALL & ~c->replaced) | S3_ATTRS_REWRITTEN);
+  if (refused == 0) refused = copy_sum_choose(op, c, row);
+  if (refused > 0) return refused;
+  put->bucket = &op->bucket;
+  put->key = op->key;
+  put->attrs = op->attrs;
+  put->attr_count = op->attr_count;
+  put->sums = c->sums ? 1u << c->kind : 0;
+  put->conditions = c->conditions;
+  s3_sse_put(op, put);
+  s3_sse_answer(op);
+  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN + 1;
+}
+
+static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    if (!slice_eq(attr->name, slice_str(s3_checksum_header((enum checksum_kind)kind)))) continue;
+    xml_text(w, s3_checksum_element((enum checksum_kind)kind), attr->value);
+    xml_text(w, "ChecksumType", SLICE_LIT("FULL_OBJECT"));
+  }
+}
+
+static void copy_done(void *arg, int refused, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  struct copy_op *c = op->state;
+  c->copy = NULL;
+  if (refused > 0) {
+    s3_slow_error(op, (enum s3_error)(refused - 1), op->refusal);
+    return;
+  }
+  if (r->err < 0) {
+    s3_slow_error(op, s3_error_of(r->err, false), NULL);
+    return;
+  }
+  s3_version_header(op, r->keep, &r->op_id); /* too late where the answer has begun */
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  xml_prolog(&w);
+  xml_open(&w, "CopyObjectResult", XML_S3_NAMESPACE);
+  xml_time(&w, "LastModified", r->mtime_ms);
+  xml_etag(&w, "ETag", slice_str(r->etag));
+  for (unsigned i = 0; i < op->attr_count; i++) copy_sum_xml(&w, &op->attrs[i]);
+  xml_close(&w, "CopyObjectResult");
+  s3_slow_xml(op, &w);
+}
+
+static void copy_begin(struct s3_op *op) {
+  struct copy_op *c = op->state;
+  struct s3_copy_args args = {.source = &c->source.info,
+                              .source_key = c->source.key,
+                              .version = c->source.named ? &c->source.asked : NULL,
+                              .found = copy_found,
+                              .ended = copy_ended,
+                              .done = copy_done,
+                              .arg = op};
+  if (s3_copy_start(op->s3, &args, &c->copy) < 0) s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+static void copy_cancel(struct s3_op *op) {
+  struct copy_op *c = op->state;
+  if (c->copy) s3_copy_cancel(c->copy);
+}
+
+static int copy_read_headers(struct s3_op *op, struct copy_op *c) {
+  int refused = s3_copy_source_read(op, &c->source);
+  if (refused == 0)
+    refused = copy_directive(op, "x-amz-metadata-directive", S3_ATTRS_META, &c->replaced);
+  if (refused == 0)
+    refused = copy_directive(op, "x-amz-tagging-directive", S3_ATTRS_TAGS, &c->replaced);
+  if (refused == 0) refused = copy_sum_read(op, c);
+  return refused ? refused : s3_write_conditions(op, &c->conditions);
+}
+
+void s3_object_copy(struct s3_op *op) {
+  struct copy_op *c = calloc(1, sizeof *c);
+  if (!c) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  op->state = c;
+  op->cancel = copy_cancel;
+  c->replaced = S3_ATTRS_ACL; /* a copy is private unless the request says otherwise */
+  int refused = copy_read_headers(op, c);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  s3_copy_source_need(op, &c->source, copy_begin);
+}

@@ -1,0 +1,126 @@
+/* copy_source.c: see copy_source.h. */
+#include "server/s3/object/copy_source.h"
+
+#include "server/s3/authorize/authorize.h"
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/versions.h"
+
+int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
+  static const char mark[] = "?versionId=";
+  struct slice s = header;
+  ret->version = (struct slice){NULL, 0};
+  const uint8_t *at = s.len ? memmem(s.data, s.len, mark, strlen(mark)) : NULL;
+  if (at) {
+    size_t before = (size_t)(at - s.data);
+    ret->version = slice_of(at + strlen(mark), s.len - before - strlen(mark));
+    s.len = before;
+  }
+  uint8_t plain[S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX];
+  int len = http_percent_decode(s, plain, sizeof plain);
+  if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG + 1;
+  if (len < 0) return S3E_INVALID_ARGUMENT + 1;
+  struct slice p = slice_of(plain, (size_t)len);
+  if (p.len && p.data[0] == '/') p = slice_of(p.data + 1, p.len - 1);
+  const uint8_t *slash = p.len ? memchr(p.data, '/', p.len) : NULL;
+  if (!slash) return S3E_INVALID_ARGUMENT + 1;
+  struct slice bucket = slice_of(p.data, (size_t)(slash - p.data));
+  struct slice key = slice_of(slash + 1, p.len - bucket.len - 1);
+  if (key.len == 0 || memchr(key.data, 0, key.len)) return S3E_INVALID_ARGUMENT + 1;
+  if (key.len > OBJECT_KEY_BYTES_MAX) return S3E_KEY_TOO_LONG + 1;
+  if (!s3_bucket_name_valid(bucket)) return S3E_INVALID_BUCKET_NAME + 1;
+  memcpy(ret->bucket, bucket.data, bucket.len);
+  ret->bucket[bucket.len] = 0;
+  memcpy(ret->key_bytes, key.data, key.len);
+  ret->key = slice_of(ret->key_bytes, key.len);
+  return 0;
+}
+
+int s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
+                       uint64_t now_ms) {
+  struct slice match = http_header_find(req, "x-amz-copy-source-if-match");
+  struct slice none_match = http_header_find(req, "x-amz-copy-source-if-none-match");
+  struct slice before = http_header_find(req, "x-amz-copy-source-if-unmodified-since");
+  struct slice after = http_header_find(req, "x-amz-copy-source-if-modified-since");
+  uint64_t date_ms;
+  if (match.data) {
+    if (!s3_etag_matches(match, etag)) return 412;
+  } else if (before.data && http_date_parse(before, &date_ms) == 0) {
+    if (mtime_ms / 1000 > date_ms / 1000) return 412;
+  }
+  if (none_match.data) return s3_etag_matches(none_match, etag) ? 412 : 0;
+  if (after.data && http_date_parse(after, &date_ms) == 0 &&
+      s3_unchanged_since(mtime_ms, date_ms, now_ms))
+    return 412;
+  return 0;
+}
+
+/* ---- of a request ---- */
+
+int s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source) {
+  int refused = s3_copy_source_parse(http_header_find(op->req, "x-amz-copy-source"), source);
+  if (refused == S3E_INVALID_ARGUMENT + 1)
+    op->refusal = "x-amz-copy-source names a bucket and a key, URL-encoded: BUCKET/KEY.";
+  if (refused > 0 || !source->version.data) return refused;
+  source->named = true;
+  if (s3_version_parse(source->version, &source->asked) == 0) return 0;
+  op->refusal = "The source's versionId is no version id.";
+  return S3E_INVALID_ARGUMENT + 1;
+}
+
+/* Who may write here need not be somebody who may read there. */
+static void source_authorized(void *arg, int err) {
+  struct s3_copy_source *source = arg;
+  struct s3_op *op = source->op;
+  if (err == 0 && !op->gone) {
+    source->next(op);
+    return;
+  }
+  enum s3_error e = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_error_of(err, true);
+  s3_answer_error(op, op->gone ? S3E_INTERNAL : e);
+}
+
+static void source_bucket_found(void *arg, int err, const struct bucket_info *info) {
+  struct s3_copy_source *source = arg;
+  struct s3_op *op = source->op;
+  if (err < 0 || op->gone) {
+    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_error_of(err, true));
+    return;
+  }
+  struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
+  char owner[SETTINGS_CANONICAL_ID_LEN + 1];
+  s3_owner_id(op, info->owner, owner);
+  if (expected.data && !slice_eq(expected, slice_str(owner))) {
+    s3_answer_error(op, S3E_ACCESS_DENIED);
+    return;
+  }
+  source->info = *info;
+  /* There the "null" version is the object itself. */
+  if (info->versioning == VERSIONING_OFF && source->asked.is_null) source->named = false;
+  const char *action = source->named ? "s3:GetObjectVersion" : "s3:GetObject";
+  s3_may(op, &source->info, source->key, source->named ? &source->asked : NULL, action,
+         source_authorized, source);
+}
+
+void s3_copy_source_need(struct s3_op *op, struct s3_copy_source *source,
+                         void (*next)(struct s3_op *op)) {
+  source->op = op;
+  source->next = next;
+  bucket_lookup(op->s3->objects, slice_str(source->bucket), false, source_bucket_found, source);
+}
+
+int s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
+                         struct object_get *get, const struct row *row) {
+  char id[S3_VERSION_ID_BYTES];
+  struct s3_sse sse;
+  int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_COPY_CUSTOMER, &sse);
+  if (refused == 0 && s3_sse_key(&sse)) object_get_cipher(get, s3_sse_key(&sse));
+  explicit_bzero(&sse, sizeof sse);
+  if (refused > 0) return refused;
+  uint64_t now = env_wall_ms(op->s3->objects->env);
+  if (s3_copy_conditions(op->req, row->etag, row->mtime_ms, now) == 412)
+    return S3E_PRECONDITION + 1;
+  if (source->info.versioning == VERSIONING_OFF) return 0;
+  s3_version_id(row->keep, &row->op_id, id);
+  http_header_add(op->req, "x-amz-copy-source-version-id", id);
+  return 0;
+}

@@ -1,0 +1,208 @@
+/* delete_objects.c: DeleteObjects: POST ?delete.
+ *
+ * Up to DELETE_AT_ONCE keys are deleted at a time; each has its own outcome, and the answer says
+ * them in the order of the request. Source: Amazon S3 API reference, DeleteObjects. */
+#include <stdlib.h>
+
+#include "server/s3/authorize/authorize.h"
+#include "server/s3/meta/lock_state.h"
+#include "server/s3/meta/versions.h"
+#include "server/s3/object/delete_list.h"
+#include "server/s3/request/op.h"
+#include "server/s3/request/slow_answer.h"
+
+#define DELETE_AT_ONCE 16
+
+struct delete_op;
+struct delete_slot {
+  struct delete_op *d;
+  unsigned item;
+  bool busy;
+  bool bypass; /* may pass over governance */
+};
+
+/* What became of a key in a bucket with versions. */
+struct delete_outcome {
+  bool marker; /* one was made, or deleted */
+  char marker_id[S3_VERSION_ID_BYTES];
+};
+
+struct delete_op {
+  struct s3_op *op;
+  struct s3_delete_list list;
+  struct delete_outcome outcomes[S3_DELETE_KEYS_MAX];
+  unsigned next, running;
+  bool starting;
+  struct delete_slot slots[DELETE_AT_ONCE];
+};
+
+static void delete_item_xml(const struct s3_delete_item *item, const struct delete_outcome *outcome,
+                            bool quiet, struct byte_writer *w) {
+  bool failed = item->refused > 0;
+  if (!failed && quiet) return;
+  xml_open(w, failed ? "Error" : "Deleted", NULL);
+  xml_text(w, "Key", item->key);
+  if (item->version.data) xml_text(w, "VersionId", item->version);
+  if (!failed && outcome->marker) {
+    xml_bool(w, "DeleteMarker", true);
+    xml_text(w, "DeleteMarkerVersionId", slice_str(outcome->marker_id));
+  }
+  if (failed) {
+    enum s3_error e = (enum s3_error)(item->refused - 1);
+    xml_text(w, "Code", slice_str(s3_error_code(e)));
+    xml_text(w, "Message", slice_str(s3_error_message(e)));
+  }
+  xml_close(w, failed ? "Error" : "Deleted");
+}
+
+static void delete_answer(struct delete_op *d) {
+  struct s3_op *op = d->op;
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  xml_prolog(&w);
+  xml_open(&w, "DeleteResult", XML_S3_NAMESPACE);
+  for (unsigned i = 0; i < d->list.count; i++)
+    delete_item_xml(&d->list.items[i], &d->outcomes[i], d->list.quiet, &w);
+  xml_close(&w, "DeleteResult");
+  s3_delete_free(&d->list);
+  s3_slow_xml(op, &w);
+}
+
+static void delete_advance(struct delete_op *d);
+
+static void delete_over(struct delete_slot *slot) {
+  struct delete_op *d = slot->d;
+  slot->busy = false;
+  d->running--;
+  delete_advance(d);
+}
+
+static void delete_done(void *arg, const struct object_put_result *r) {
+  struct delete_slot *slot = arg;
+  struct delete_op *d = slot->d;
+  struct s3_delete_item *item = &d->list.items[slot->item];
+  /* A condition on a key that is not there: there is nothing to delete. */
+  if (r->err < 0 && r->err != ERR_NO_SUCH_KEY) item->refused = (int)s3_error_of(r->err, false) + 1;
+  if (r->err == 0 && d->op->bucket.versioning != VERSIONING_OFF) {
+    struct delete_outcome *outcome = &d->outcomes[slot->item];
+    outcome->marker = true;
+    s3_version_id(r->keep, &r->op_id, outcome->marker_id);
+  }
+  delete_over(slot);
+}
+
+static void delete_killed(void *arg, const struct object_kill_result *r) {
+  struct delete_slot *slot = arg;
+  struct s3_delete_item *item = &slot->d->list.items[slot->item];
+  struct delete_outcome *outcome = &slot->d->outcomes[slot->item];
+  if (r->err == ERR_REFUSED)
+    item->refused = S3E_ACCESS_DENIED + 1;
+  else if (r->err < 0 && r->err != ERR_NO_SUCH_VERSION)
+    item->refused = (int)s3_error_of(r->err, false) + 1;
+  outcome->marker = r->err == 0 && r->marker;
+  memcpy(outcome->marker_id, item->version.data,
+         MIN(item->version.len, sizeof outcome->marker_id - 1));
+  delete_over(slot);
+}
+
+/* One version, for good. 0, or an S3 error + 1. */
+static int delete_version(struct delete_op *d, struct delete_slot *slot) {
+  struct s3_op *op = d->op;
+  struct s3_delete_item *item = &d->list.items[slot->item];
+  const struct write_conditions *c = &item->conditions;
+  struct object_version version;
+  if (s3_version_parse(item->version, &version) < 0) return S3E_NO_SUCH_VERSION + 1;
+  if (c->if_match.data || c->has_if_size || c->has_if_mtime) return S3E_NOT_IMPLEMENTED + 1;
+  int err =
+      s3_version_kill(op->s3, &op->bucket, item->key, &version, slot->bypass, delete_killed, slot);
+  return err < 0 ? S3E_SLOW_DOWN + 1 : 0;
+}
+
+static int delete_key(struct delete_slot *slot) {
+  struct s3_op *op = slot->d->op;
+  struct s3_delete_item *item = &slot->d->list.items[slot->item];
+  bool itself =
+      op->bucket.versioning == VERSIONING_OFF && slice_eq(item->version, SLICE_LIT("null"));
+  if (item->version.data && !itself) return delete_version(slot->d, slot);
+  struct object_put_args args = {
+      .bucket = &op->bucket, .key = item->key, .kind = ROW_TOMB, .conditions = item->conditions};
+  struct object_put *put;
+  int err = object_put_start(op->s3->objects, &args, delete_done, slot, &put);
+  return err < 0 ? S3E_SLOW_DOWN + 1 : 0;
+}
+
+static void delete_go(void *arg, int may_bypass) {
+  struct delete_slot *slot = arg;
+  struct s3_delete_item *item = &slot->d->list.items[slot->item];
+  slot->bypass = may_bypass == 0;
+  int refused = delete_key(slot);
+  if (refused == 0) return;
+  item->refused = refused;
+  delete_over(slot);
+}
+
+/* Whether this key may be deleted is known. */
+static void delete_allowed(void *arg, int err) {
+  struct delete_slot *slot = arg;
+  struct s3_op *op = slot->d->op;
+  struct s3_delete_item *item = &slot->d->list.items[slot->item];
+  struct object_version version;
+  if (err < 0) {
+    item->refused = (int)(err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_error_of(err, false)) + 1;
+    delete_over(slot);
+  } else if (item->version.data && s3_version_parse(item->version, &version) == 0) {
+    s3_lock_may_bypass(op, item->key, &version, delete_go, slot);
+  } else {
+    delete_go(slot, ERR_REFUSED);
+  }
+}
+
+static void delete_start(struct delete_op *d, struct delete_slot *slot) {
+  struct s3_delete_item *item = &d->list.items[d->next];
+  slot->item = d->next++;
+  if (item->refused > 0) return;
+  slot->busy = true;
+  d->running++;
+  struct object_version version;
+  bool named = item->version.data && s3_version_parse(item->version, &version) == 0 &&
+               d->op->bucket.versioning != VERSIONING_OFF;
+  const char *action = item->version.data ? "s3:DeleteObjectVersion" : "s3:DeleteObject";
+  s3_may(d->op, &d->op->bucket, item->key, named ? &version : NULL, action, delete_allowed, slot);
+}
+
+/* What is known at once must not call this anew for each key. */
+static void delete_advance(struct delete_op *d) {
+  if (d->starting) return;
+  d->starting = true;
+  if (d->op->gone) d->next = d->list.count; /* what was begun ends; nothing more is begun */
+  for (unsigned i = 0; i < DELETE_AT_ONCE; i++)
+    while (d->next < d->list.count && !d->slots[i].busy) delete_start(d, &d->slots[i]);
+  d->starting = false;
+  if (d->running == 0) delete_answer(d);
+}
+
+static void delete_read(struct s3_op *op, struct slice body) {
+  struct delete_op *d = op->state;
+  int err = s3_delete_read(body, &d->list);
+  if (err < 0) {
+    s3_answer_error(op, err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN);
+    return;
+  }
+  if (!s3_slow_begin(op)) {
+    s3_delete_free(&d->list);
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  delete_advance(d);
+}
+
+void s3_objects_delete(struct s3_op *op) {
+  struct delete_op *d = calloc(1, sizeof *d);
+  if (!d) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  d->op = op;
+  for (unsigned i = 0; i < DELETE_AT_ONCE; i++) d->slots[i].d = d;
+  op->state = d;
+  s3_body_read(op, S3_DELETE_BODY_BYTES_MAX, delete_read);
+}

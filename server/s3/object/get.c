@@ -1,0 +1,304 @@
+/* get.c: GetObject and HeadObject: conditions and ranges on the version that was found, then the
+ * stream. */
+#include <stdlib.h>
+#include <strings.h>
+
+#include "server/http/token.h"
+#include "server/s3/format/lifecycle.h"
+#include "server/s3/format/tags.h"
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/lock_state.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+#include "server/xml/read.h"
+#include "storage/object/upload/upload.h"
+
+/* Attributes are stored in lower case; some scripts match the usual spelling. x-amz-* stay lower,
+ * as S3 sends them. */
+static struct slice get_spelling(struct slice name) {
+  static const char *const usual[] = {"Content-Type",     "Content-Encoding", "Content-Disposition",
+                                      "Content-Language", "Cache-Control",    "Expires"};
+  for (size_t i = 0; i < ARRAY_LEN(usual); i++)
+    if (name.len == strlen(usual[i]) &&
+        strncasecmp((const char *)name.data, usual[i], name.len) == 0)
+      return slice_str(usual[i]);
+  return name;
+}
+
+/* Query parameters that replace what is stored, for this answer. */
+static const struct {
+  const char *param, *header;
+} overrides[] = {{"response-content-type", "Content-Type"},
+                 {"response-content-encoding", "Content-Encoding"},
+                 {"response-content-disposition", "Content-Disposition"},
+                 {"response-content-language", "Content-Language"},
+                 {"response-cache-control", "Cache-Control"},
+                 {"response-expires", "Expires"}};
+
+static bool get_is_overridden(const struct s3_op *op, struct slice header) {
+  for (size_t i = 0; i < ARRAY_LEN(overrides); i++)
+    if (slice_eq(header, slice_str(overrides[i].header)) && s3_param(op, overrides[i].param).data)
+      return true;
+  return false;
+}
+
+/* Who puts a link together must not make a public object a page of HTML: only who signs may. */
+static bool get_overrides_refused(const struct s3_op *op) {
+  for (size_t i = 0; i < ARRAY_LEN(overrides) && !op->identity; i++)
+    if (s3_param(op, overrides[i].param).data) return true;
+  return false;
+}
+
+static void get_overrides(struct s3_op *op) {
+  for (size_t i = 0; i < ARRAY_LEN(overrides); i++) {
+    struct slice value = s3_param(op, overrides[i].param);
+    if (value.data) http_header_add_slice(op->req, slice_str(overrides[i].header), value);
+  }
+}
+
+static void get_attr_header(struct s3_op *op, const struct attr *attr) {
+  if (slice_eq(attr->name, SLICE_LIT(S3_TAGS_ATTR)))
+    http_header_addf(op->req, "x-amz-tagging-count", "%u", s3_tags_stored_count(attr->value));
+  if (!s3_attr_is_header(attr->name)) return;
+  /* STANDARD is what no header says. */
+  if (slice_eq(attr->name, SLICE_LIT("x-amz-storage-class")) &&
+      slice_eq(attr->value, SLICE_LIT("STANDARD")))
+    return;
+  struct slice name = get_spelling(attr->name);
+  if (!get_is_overridden(op, name)) http_header_add_slice(op->req, name, attr->value);
+}
+
+/* The stored headers, and those that every answer about an object carries. */
+static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
+  struct attr attr;
+  size_t at = 0;
+  char date[30];
+  bool sums = whole && http_slice_is(http_header_find(op->req, "x-amz-checksum-mode"), "enabled");
+  bool has_sum = false, has_type = false;
+  while (row_attr(row, &at, &attr)) {
+    bool sum = slice_starts_with(attr.name, SLICE_LIT(S3_CHECKSUM_PREFIX));
+    if (sum && !sums) continue;
+    has_sum |= sum;
+    has_type |= slice_eq(attr.name, SLICE_LIT(S3_CHECKSUM_TYPE));
+    get_attr_header(op, &attr);
+  }
+  if (has_sum && !has_type) http_header_add(op->req, S3_CHECKSUM_TYPE, "FULL_OBJECT");
+  get_overrides(op);
+  http_date_format(row->mtime_ms, date);
+  http_header_add(op->req, "Last-Modified", date);
+  http_header_addf(op->req, "ETag", "\"%.*s\"", (int)row->etag.len, (const char *)row->etag.data);
+  http_header_add(op->req, "Accept-Ranges", "bytes");
+  s3_lifecycle_header(op, row->size, row->mtime_ms, row_attr_find(row, S3_TAGS_ATTR));
+  s3_lock_headers(op, row);
+  s3_sse_answer(op);
+  s3_version_header(op, row->keep, &row->op_id);
+}
+
+static bool get_if_range_holds(const struct s3_op *op, const struct row *row) {
+  struct slice if_range = http_header_find(op->req, "if-range");
+  uint64_t date_ms;
+  if (!if_range.data) return true;
+  if (http_date_parse(if_range, &date_ms) == 0) return row->mtime_ms / 1000 == date_ms / 1000;
+  return s3_etag_matches(if_range, row->etag);
+}
+
+static void get_not_modified(struct s3_op *op, const struct row *row) {
+  char date[30];
+  http_date_format(row->mtime_ms, date);
+  http_header_add(op->req, "Last-Modified", date);
+  http_header_addf(op->req, "ETag", "\"%.*s\"", (int)row->etag.len, (const char *)row->etag.data);
+  s3_answer(op, 304, (struct slice){NULL, 0});
+}
+
+/* Closes the operation, then answers: the row is gone after the close. */
+static void get_refuse(struct s3_op *op, struct object_get *get, enum s3_error e) {
+  op->get = NULL;
+  object_get_close(get);
+  s3_answer_refusal(op, (int)e + 1);
+}
+
+/* The checksum of one part stands in its note; its kind is the object's. */
+static void get_part_sum(struct s3_op *op, const struct row *row, const struct upload_part *part) {
+  struct slice type = row_attr_find(row, S3_CHECKSUM_TYPE);
+  if (!http_slice_is(http_header_find(op->req, "x-amz-checksum-mode"), "enabled")) return;
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    const char *name = s3_checksum_header((enum checksum_kind)kind);
+    if (!part->note[0] || !row_attr_find(row, name).data) continue;
+    http_header_add(op->req, name, part->note);
+    http_header_add_slice(op->req, SLICE_LIT(S3_CHECKSUM_TYPE), type);
+  }
+}
+
+/* `part`: of `parts` ones, or NULL. */
+static void get_send(struct s3_op *op, struct object_get *get, const struct row *row,
+                     const struct s3_range *range, const struct upload_part *part, unsigned parts) {
+  int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
+  if (refused > 0) {
+    get_refuse(op, get, (enum s3_error)(refused - 1));
+    return;
+  }
+  get_headers(op, row, !part && range->len == row->size);
+  if (part) {
+    get_part_sum(op, row, part);
+    http_header_addf(op->req, "x-amz-mp-parts-count", "%u", parts);
+  }
+  if (range->partial)
+    http_header_addf(
+        op->req, "Content-Range", "bytes %llu-%llu/%llu", (unsigned long long)range->offset,
+        (unsigned long long)(range->offset + range->len - 1), (unsigned long long)row->size);
+  http_begin(op->req, range->partial ? 206 : 200, range->len);
+  if (op->req->method == HTTP_M_HEAD || range->len == 0) {
+    op->get = NULL;
+    object_get_close(get);
+    s3_answer_done(op, 0);
+    return;
+  }
+  op->get = get;
+  op->read_len = range->len;
+  if (s3_sse_key(&op->sse)) object_get_cipher(get, s3_sse_key(&op->sse));
+  object_get_read(get, range->offset, range->len, &op->req->sink);
+}
+
+/* ---- ?partNumber ---- */
+
+struct get_part {
+  struct s3_op *op;
+  struct object_get *get;
+  const struct row *row; /* until `get` is read or closed */
+  unsigned number;
+};
+
+/* An object's parts count from 1, whatever numbers they were uploaded under: clients that ask for
+ * one part after the other know only how many there are. */
+static void get_part_found(void *arg, int err, const struct upload_part *parts, unsigned count) {
+  struct get_part p = *(struct get_part *)arg;
+  struct s3_range range = {.partial = false};
+  free(arg);
+  if (err < 0 || p.op->gone) {
+    get_refuse(p.op, p.get, p.op->gone ? S3E_INTERNAL : s3_error_of(err, false));
+    return;
+  }
+  if (p.number > count) {
+    get_refuse(p.op, p.get, S3E_INVALID_PART);
+    return;
+  }
+  for (unsigned i = 0; i + 1 < p.number; i++) range.offset += parts[i].size;
+  range.len = parts[p.number - 1].size;
+  range.partial = range.len > 0;
+  get_send(p.op, p.get, p.row, &range, &parts[p.number - 1], count);
+}
+
+static void get_part(struct s3_op *op, struct object_get *get, const struct row *row) {
+  uint64_t number;
+  if (http_header_find(op->req, "range").data) {
+    get_refuse(op, get, S3E_INVALID_REQUEST);
+    return;
+  }
+  if (xml_number(s3_param(op, "partNumber"), PART_NUMBER_MAX, &number) < 0 || number == 0) {
+    get_refuse(op, get, S3E_INVALID_ARGUMENT);
+    return;
+  }
+  if (row->manifest_len == 0) { /* an object of one PUT is one part */
+    struct s3_range range = {.partial = row->size > 0, .offset = 0, .len = row->size};
+    if (number == 1)
+      get_send(op, get, row, &range, NULL, 0);
+    else
+      get_refuse(op, get, S3E_INVALID_PART);
+    return;
+  }
+  struct get_part *p = malloc(sizeof *p);
+  if (!p) {
+    get_refuse(op, get, S3E_SLOW_DOWN);
+    return;
+  }
+  *p = (struct get_part){op, get, row, (unsigned)number};
+  op->get = NULL; /* nothing to cancel: the parts come soon */
+  object_get_parts(get, get_part_found, p);
+}
+
+static void get_answer(struct s3_op *op, struct object_get *get, const struct row *row) {
+  struct s3_range range = {.partial = false, .offset = 0, .len = row->size};
+  struct slice asked = http_header_find(op->req, "range");
+  uint64_t now = env_wall_ms(op->s3->objects->env);
+  int condition = s3_conditions(op->req, row->etag, row->mtime_ms, now);
+  if (condition == 304) {
+    get_not_modified(op, row);
+    object_get_close(get);
+    return;
+  }
+  if (condition == 412) {
+    get_refuse(op, get, S3E_PRECONDITION);
+    return;
+  }
+  if (s3_param(op, "partNumber").data) {
+    get_part(op, get, row);
+    return;
+  }
+  if (asked.data && get_if_range_holds(op, row) && s3_range_parse(asked, row->size, &range) < 0) {
+    http_header_addf(op->req, "Content-Range", "bytes */%llu", (unsigned long long)row->size);
+    get_refuse(op, get, S3E_INVALID_RANGE);
+    return;
+  }
+  get_send(op, get, row, &range, NULL, 0);
+}
+
+static void get_known(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  if (err < 0) {
+    op->get = NULL;
+    if (row)
+      s3_version_marker_headers(op, err, row);
+    else if (err == ERR_NO_SUCH_KEY)
+      http_header_add(op->req, "x-amz-delete-marker", "false"); /* some clients ask for it */
+    s3_answer_error(op, s3_error_of(err, false));
+    return;
+  }
+  if (op->gone) {
+    op->get = NULL;
+    object_get_close(get);
+    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+    return;
+  }
+  op->get = get;
+  get_answer(op, get, row);
+}
+
+static void get_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  s3_version_now(op->s3, &op->bucket, op->key, get, err, row, get_known, op);
+}
+
+static void get_done(void *arg, int err, bool sent_any) {
+  struct s3_op *op = arg;
+  op->get = NULL;
+  if (err < 0 && !sent_any && !op->gone) {
+    http_begin_undo(op->req);
+    s3_answer_error(op, s3_error_of(err, false));
+    return;
+  }
+  s3_answer_done(op, err);
+}
+
+static const struct object_get_ops get_ops = {get_found, get_done};
+
+void s3_object_get(struct s3_op *op) {
+  /* Where the parts lie is data, too. */
+  bool want_data = op->req->method == HTTP_M_GET || s3_param(op, "partNumber").data, named;
+  struct object_version version;
+  int refused = s3_version_asked(op, &version, &named);
+  if (refused == 0 && http_header_find(op->req, S3_SSE).data) {
+    op->refusal = "x-amz-server-side-encryption header is not supported for this operation.";
+    refused = S3E_INVALID_ARGUMENT + 1;
+  }
+  if (refused == 0 && get_overrides_refused(op)) {
+    op->refusal = "Request specific response headers cannot be used for anonymous GET requests.";
+    refused = S3E_INVALID_REQUEST + 1;
+  }
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
+                               want_data, &get_ops, op, &op->get) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}

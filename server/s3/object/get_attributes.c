@@ -1,0 +1,181 @@
+/* get_attributes.c: GetObjectAttributes: what is known of an object, as asked for in a header.
+ * Source: Amazon S3 API reference, GetObjectAttributes. */
+#include <stdlib.h>
+
+#include "server/s3/bucket/list.h"
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+#include "server/xml/read.h"
+#include "storage/object/upload/upload.h"
+
+enum { ASK_ETAG = 1, ASK_CHECKSUM = 2, ASK_PARTS = 4, ASK_CLASS = 8, ASK_SIZE = 16 };
+
+static const struct {
+  const char *name;
+  unsigned bit;
+} known[] = {{"ETag", ASK_ETAG},
+             {"Checksum", ASK_CHECKSUM},
+             {"ObjectParts", ASK_PARTS},
+             {"StorageClass", ASK_CLASS},
+             {"ObjectSize", ASK_SIZE}};
+
+static unsigned ask_of(struct slice one) {
+  for (size_t i = 0; i < ARRAY_LEN(known); i++)
+    if (slice_eq(one, slice_str(known[i].name))) return known[i].bit;
+  return 0;
+}
+
+/* False: a name that is none. */
+static bool asks_add(struct slice list, unsigned *asked) {
+  while (list.len > 0) {
+    const uint8_t *comma = memchr(list.data, ',', list.len);
+    struct slice one = slice_of(list.data, comma ? (size_t)(comma - list.data) : list.len);
+    size_t used = one.len + (comma ? 1 : 0);
+    list = slice_of(list.data + used, list.len - used);
+    while (one.len && one.data[0] == ' ') one = slice_of(one.data + 1, one.len - 1);
+    while (one.len && one.data[one.len - 1] == ' ') one.len--;
+    unsigned bit = ask_of(one);
+    if (!bit) return false;
+    *asked |= bit;
+  }
+  return true;
+}
+
+/* 0: none; or an error is answered. */
+static unsigned attributes_asked(struct s3_op *op) {
+  unsigned asked = 0;
+  bool good = true;
+  for (unsigned i = 0; i < op->req->header_count && good; i++)
+    if (slice_eq(op->req->headers[i].name, SLICE_LIT("x-amz-object-attributes")))
+      good = asks_add(op->req->headers[i].value, &asked);
+  if (good && asked) return asked;
+  s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
+                        "x-amz-object-attributes lists ETag, Checksum, ObjectParts, StorageClass "
+                        "and ObjectSize.");
+  return 0;
+}
+
+/* A request, from the object that was found to the answer. */
+struct attributes_op {
+  unsigned asked;
+  unsigned max_parts, after; /* of ObjectParts */
+  struct object_get *get;
+  const struct row *row; /* until `get` is closed */
+};
+
+static void parts_xml(struct byte_writer *w, const struct attributes_op *a,
+                      const struct upload_part *parts, unsigned count) {
+  unsigned from = MIN(a->after, count), shown = MIN(count - from, a->max_parts);
+  const char *element = NULL;
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++)
+    if (row_attr_find(a->row, s3_checksum_header((enum checksum_kind)kind)).data)
+      element = s3_checksum_element((enum checksum_kind)kind);
+  xml_open(w, "ObjectParts", NULL);
+  xml_bool(w, "IsTruncated", from + shown < count);
+  xml_u64(w, "MaxParts", a->max_parts);
+  xml_u64(w, "NextPartNumberMarker", from + shown);
+  xml_u64(w, "PartNumberMarker", a->after);
+  for (unsigned i = from; i < from + shown; i++) {
+    xml_open(w, "Part", NULL);
+    xml_u64(w, "PartNumber", i + 1); /* as of GetObject?partNumber */
+    xml_u64(w, "Size", parts[i].size);
+    if (element && parts[i].note[0]) xml_text(w, element, slice_str(parts[i].note));
+    xml_close(w, "Part");
+  }
+  xml_u64(w, "PartsCount", count);
+  xml_close(w, "ObjectParts");
+}
+
+/* `parts` NULL: not asked for, or the object came in one piece. */
+static void attributes_xml(struct byte_writer *w, const struct attributes_op *a,
+                           const struct upload_part *parts, unsigned count) {
+  const struct row *row = a->row;
+  struct slice class = row_attr_find(row, "x-amz-storage-class");
+  xml_prolog(w);
+  xml_open(w, "GetObjectAttributesResponse", XML_S3_NAMESPACE);
+  if (a->asked & ASK_ETAG) xml_text(w, "ETag", row->etag); /* without quotes, here alone */
+  if (a->asked & ASK_CHECKSUM && s3_attrs_have_checksum(row)) {
+    xml_open(w, "Checksum", NULL);
+    s3_attrs_checksums_xml(row, w);
+    xml_close(w, "Checksum");
+  }
+  if (parts) parts_xml(w, a, parts, count);
+  if (a->asked & ASK_CLASS) xml_text(w, "StorageClass", class.data ? class : SLICE_LIT("STANDARD"));
+  if (a->asked & ASK_SIZE) xml_u64(w, "ObjectSize", row->size);
+  xml_close(w, "GetObjectAttributesResponse");
+}
+
+static void attributes_answer(void *arg, int err, const struct upload_part *parts, unsigned count) {
+  struct s3_op *op = arg;
+  const struct attributes_op *a = op->state;
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  char date[30];
+  if (err == 0) {
+    attributes_xml(&w, a, parts, count);
+    s3_version_header(op, a->row->keep, &a->row->op_id);
+    http_date_format(a->row->mtime_ms, date);
+    http_header_add(op->req, "Last-Modified", date);
+  }
+  object_get_close(a->get);
+  if (err < 0)
+    s3_answer_error(op, s3_error_of(err, false));
+  else
+    s3_answer_xml(op, &w);
+}
+
+static void attributes_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  struct attributes_op *a = op->state;
+  op->get = NULL;
+  if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, false));
+    return;
+  }
+  int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
+  if (refused > 0) {
+    object_get_close(get);
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  a->get = get;
+  a->row = row;
+  if (a->asked & ASK_PARTS && row->manifest_len)
+    object_get_parts(get, attributes_answer, op);
+  else
+    attributes_answer(op, 0, NULL, 0);
+}
+
+static void attributes_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
+
+static int attributes_page(struct s3_op *op, struct attributes_op *a) {
+  struct slice after = http_header_find(op->req, "x-amz-part-number-marker");
+  uint64_t marker = 0;
+  op->refusal = "x-amz-max-parts and x-amz-part-number-marker are numbers from 0 to 2147483647.";
+  if (s3_list_max_keys(http_header_find(op->req, "x-amz-max-parts"), &a->max_parts) < 0 ||
+      (after.len > 0 && xml_number(after, INT32_MAX, &marker) < 0))
+    return S3E_INVALID_ARGUMENT + 1;
+  a->after = (unsigned)marker;
+  op->refusal = NULL;
+  return 0;
+}
+
+void s3_object_attributes(struct s3_op *op) {
+  static const struct object_get_ops ops = {attributes_found, attributes_done};
+  struct object_version version;
+  bool named;
+  unsigned asked = attributes_asked(op);
+  if (!asked) return;
+  struct attributes_op *a = op->state = calloc(1, sizeof *a);
+  int refused = a ? attributes_page(op, a) : S3E_SLOW_DOWN + 1;
+  if (refused == 0) refused = s3_version_asked(op, &version, &named);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  a->asked = asked;
+  /* Where the parts lie is data. */
+  if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
+                               asked & ASK_PARTS, &ops, op, &op->get) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}

@@ -1,0 +1,185 @@
+/* lock.c: GetObjectRetention, PutObjectRetention, GetObjectLegalHold, PutObjectLegalHold.
+ *
+ *   body -> (may governance be passed over? ->) the version -> its lock -> may it become this?
+ *        -> its register -> (another was first: again)
+ *
+ * Source: Amazon S3 API reference. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "server/http/token.h"
+#include "server/s3/authorize/authorize.h"
+#include "server/s3/meta/lock_state.h"
+#include "server/s3/meta/versions.h"
+
+#define LOCK_BODY_BYTES_MAX 4096
+#define LOCK_ROUNDS_MAX 6
+
+struct lock_op {
+  bool hold, put; /* else: the retention, a GET */
+  bool bypass;
+  struct s3_lock to; /* what the body says of the one or the other */
+  struct id128 op_id;
+  unsigned rounds;
+};
+
+void s3_lock_may_bypass(struct s3_op *op, struct slice key, const struct object_version *version,
+                        void (*cb)(void *arg, int err), void *arg) {
+  struct slice asked = http_header_find(op->req, "x-amz-bypass-governance-retention");
+  if (http_slice_is(asked, "true"))
+    s3_may(op, &op->bucket, key, version, "s3:BypassGovernanceRetention", cb, arg);
+  else
+    cb(arg, ERR_REFUSED);
+}
+
+void s3_lock_headers(struct s3_op *op, const struct row *row) {
+  char date[S3_LOCK_DATE_BYTES];
+  struct s3_lock lock = {S3_LOCK_NONE};
+  if (s3_lock_decode(row_attr_find(row, S3_LOCK_ATTR), &lock) < 0) return;
+  if (lock.mode != S3_LOCK_NONE) {
+    s3_lock_date(lock.until_ms, date);
+    http_header_add(op->req, "x-amz-object-lock-mode", s3_lock_mode_name(lock.mode));
+    http_header_add(op->req, "x-amz-object-lock-retain-until-date", date);
+  }
+  if (lock.hold != S3_HOLD_UNSET)
+    http_header_add(op->req, "x-amz-object-lock-legal-hold",
+                    lock.hold == S3_HOLD_ON ? "ON" : "OFF");
+}
+
+static void lock_begin(struct s3_op *op);
+
+static void lock_show(struct s3_op *op, const struct s3_lock *lock) {
+  const struct lock_op *l = op->state;
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  bool said = l->hold ? lock->hold != S3_HOLD_UNSET : lock->mode != S3_LOCK_NONE;
+  if (!said) {
+    s3_answer_error(op, S3E_NO_OBJECT_LOCK);
+    return;
+  }
+  if (l->hold)
+    s3_lock_hold_write(lock, &w);
+  else
+    s3_lock_retention_write(lock, &w);
+  s3_answer_xml(op, &w);
+}
+
+static void lock_changed(void *arg, int err) {
+  struct s3_op *op = arg;
+  struct lock_op *l = op->state;
+  if (s3_register_raced(err) && !op->gone && ++l->rounds < LOCK_ROUNDS_MAX)
+    lock_begin(op);
+  else if (err < 0)
+    s3_answer_error(op, s3_register_raced(err) ? S3E_OPERATION_ABORTED : s3_error_of(err, false));
+  else
+    s3_answer(op, 200, (struct slice){NULL, 0});
+}
+
+static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
+  const struct lock_op *l = op->state;
+  struct s3_lock to = state->lock;
+  struct objects *o = op->s3->objects;
+  if (l->hold) {
+    to.hold = l->to.hold;
+  } else {
+    to.mode = l->to.mode;
+    to.until_ms = l->to.until_ms;
+  }
+  if (state->lock.deleted)
+    s3_answer_error_words(op, S3E_OPERATION_ABORTED, "This version is being deleted.");
+  else if (!l->hold && !s3_lock_may_become(&state->lock, &to, env_wall_ms(o->env), l->bypass))
+    s3_answer_error_words(op, S3E_ACCESS_DENIED, S3_LOCK_KEEPS);
+  else if (s3_lock_change(o, &op->bucket, op->key, &l->op_id, state, &to, lock_changed, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+static void lock_is(void *arg, int err, const struct s3_lock_state *state) {
+  struct s3_op *op = arg;
+  const struct lock_op *l = op->state;
+  if (err < 0 || op->gone)
+    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_error_of(err, false));
+  else if (l->put)
+    lock_judge(op, state);
+  else
+    lock_show(op, &state->lock);
+}
+
+static void lock_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  struct lock_op *l = op->state;
+  enum s3_error refused = err < 0 ? s3_error_of(err, false) : S3E_SLOW_DOWN;
+  op->get = NULL;
+  if (err == 0) {
+    bool plain = !row->keep; /* a later write may replace it */
+    l->op_id = row->op_id;
+    if (plain) refused = l->put ? S3E_NOT_IMPLEMENTED : S3E_NO_OBJECT_LOCK;
+    err =
+        plain ? ERR_INVALID : s3_lock_find(op->s3->objects, &op->bucket, op->key, row, lock_is, op);
+    object_get_close(get);
+  }
+  if (err == 0) return;
+  if (refused == S3E_NOT_IMPLEMENTED)
+    s3_answer_error_words(op, refused, "The null version cannot be locked here; a copy of it can.");
+  else
+    s3_answer_error(op, refused);
+}
+
+static void lock_get_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
+
+static void lock_begin(struct s3_op *op) {
+  static const struct object_get_ops ops = {lock_found, lock_get_done};
+  int refused = s3_version_look(op, &ops);
+  if (refused > 0) s3_answer_refusal(op, refused);
+}
+
+static void lock_may_bypass(void *arg, int err) {
+  struct s3_op *op = arg;
+  struct lock_op *l = op->state;
+  l->bypass = err == 0;
+  if (op->gone)
+    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+  else
+    lock_begin(op);
+}
+
+static void lock_read(struct s3_op *op, struct slice body) {
+  struct lock_op *l = op->state;
+  struct object_version version;
+  bool named;
+  uint64_t now_ms = env_wall_ms(op->s3->objects->env);
+  int refused = l->hold ? s3_lock_hold_read(body, &l->to)
+                        : s3_lock_retention_read(body, now_ms, &l->to, &op->refusal);
+  if (refused == 0) refused = s3_version_asked(op, &version, &named);
+  if (refused > 0)
+    s3_answer_refusal(op, refused);
+  else
+    s3_lock_may_bypass(op, op->key, named ? &version : NULL, lock_may_bypass, op);
+}
+
+static void lock_start(struct s3_op *op, bool hold, bool put) {
+  struct lock_op *l = op->state = calloc(1, sizeof *l);
+  if (!l) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  l->hold = hold;
+  l->put = put;
+  if (!op->config->lock.on)
+    s3_answer_error_words(op, S3E_INVALID_REQUEST, S3_LOCK_MISSING);
+  else if (put)
+    s3_body_read(op, LOCK_BODY_BYTES_MAX, lock_read);
+  else
+    lock_begin(op);
+}
+
+void s3_object_retention_get(struct s3_op *op) {
+  lock_start(op, false, false);
+}
+void s3_object_retention_put(struct s3_op *op) {
+  lock_start(op, false, true);
+}
+void s3_object_hold_get(struct s3_op *op) {
+  lock_start(op, true, false);
+}
+void s3_object_hold_put(struct s3_op *op) {
+  lock_start(op, true, true);
+}

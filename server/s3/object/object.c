@@ -1,0 +1,129 @@
+/* object.c: PutObject and DeleteObject. */
+#include <stdlib.h>
+
+#include "server/s3/format/lifecycle.h"
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/lock_state.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+
+static int put_collect(struct s3_op *op) {
+  const struct http_request *req = op->req;
+  struct attr sum;
+  int refused = s3_attrs_collect(op, req->headers, req->header_count,
+                                 S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
+  if (refused > 0 || !s3_payload_attr(op, &sum)) return refused;
+  if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  op->attrs[op->attr_count++] = sum;
+  return 0;
+}
+
+static void put_want_body(void *arg) {
+  struct s3_op *op = arg;
+  http_continue(op->req);
+}
+
+static void put_done(void *arg, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  op->put = NULL;
+  if (r->err < 0) {
+    s3_payload_refuse(op, r->err);
+    return;
+  }
+  http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
+  s3_sse_answer(op);
+  s3_payload_answer(op);
+  struct slice tags = {NULL, 0};
+  for (unsigned i = 0; i < op->attr_count; i++)
+    if (slice_eq(op->attrs[i].name, SLICE_LIT(S3_TAGS_ATTR))) tags = op->attrs[i].value;
+  s3_lifecycle_header(op, r->size, r->mtime_ms, tags);
+  s3_version_written(op, r->keep, &r->op_id);
+  s3_answer(op, 200, (struct slice){NULL, 0});
+}
+
+void s3_object_put(struct s3_op *op) {
+  const struct http_request *req = op->req;
+  struct write_conditions conditions;
+  int refused = put_collect(op);
+  if (refused == 0) refused = s3_write_conditions(op, &conditions);
+  if (refused == 0 && !req->has_length && !req->chunked) refused = S3E_MISSING_LENGTH + 1;
+  if (refused == 0 && op->source->length != BODY_LENGTH_UNKNOWN &&
+      op->source->length > OBJECT_BYTES_MAX)
+    refused = S3E_ENTITY_TOO_LARGE + 1;
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  struct object_put_args args = {.bucket = &op->bucket,
+                                 .key = op->key,
+                                 .kind = ROW_PUT,
+                                 .attrs = op->attrs,
+                                 .attr_count = op->attr_count,
+                                 .conditions = conditions,
+                                 .want_body = put_want_body};
+  s3_payload_put(op, &args);
+  s3_sse_put(op, &args);
+  if (object_put_start(op->s3->objects, &args, put_done, op, &op->put) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+static void delete_done(void *arg, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  op->put = NULL;
+  /* A condition on a key that is not there: there is nothing to delete. */
+  if (r->err < 0 && r->err != ERR_NO_SUCH_KEY) {
+    s3_answer_error(op, s3_error_of(r->err, false));
+    return;
+  }
+  if (r->err == 0) s3_version_header(op, r->keep, &r->op_id);
+  if (r->err == 0 && op->bucket.versioning != VERSIONING_OFF)
+    http_header_add(op->req, "x-amz-delete-marker", "true");
+  s3_answer(op, 204, (struct slice){NULL, 0});
+}
+
+static void delete_killed(void *arg, const struct object_kill_result *r) {
+  struct s3_op *op = arg;
+  if (r->err == ERR_REFUSED) {
+    s3_answer_error_words(op, S3E_ACCESS_DENIED, S3_LOCK_KEEPS);
+    return;
+  }
+  if (r->err < 0 && r->err != ERR_NO_SUCH_VERSION) {
+    s3_answer_error(op, s3_error_of(r->err, false));
+    return;
+  }
+  http_header_add_slice(op->req, SLICE_LIT("x-amz-version-id"), s3_param(op, "versionId"));
+  if (r->marker) http_header_add(op->req, "x-amz-delete-marker", "true");
+  s3_answer(op, 204, (struct slice){NULL, 0});
+}
+
+static void delete_version(void *arg, int err) {
+  struct s3_op *op = arg;
+  struct object_version version;
+  bool named;
+  (void)!s3_version_asked(op, &version, &named); /* as before */
+  if (op->gone ||
+      s3_version_kill(op->s3, &op->bucket, op->key, &version, err == 0, delete_killed, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+void s3_object_delete(struct s3_op *op) {
+  struct write_conditions conditions;
+  int refused = s3_write_conditions(op, &conditions);
+  if (refused == 0 && (conditions.if_none_match_any || conditions.if_none_match.data))
+    refused = S3E_INVALID_REQUEST + 1;
+  struct object_version version;
+  bool named = false;
+  if (refused == 0) refused = s3_version_asked(op, &version, &named);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  if (named) {
+    s3_lock_may_bypass(op, op->key, &version, delete_version, op);
+    return;
+  }
+  struct object_put_args args = {
+      .bucket = &op->bucket, .key = op->key, .kind = ROW_TOMB, .conditions = conditions};
+  if (object_put_start(op->s3->objects, &args, delete_done, op, &op->put) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}

@@ -1,0 +1,452 @@
+/* post.c: PostObject: a browser's form. Reads the fields, then streams the file.
+ *
+ *   fields -> who signed the policy -> what the policy allows -> may they put it -> object_put
+ *
+ * Nothing of the request but its form says who sent it: the form's policy is signed, or the form is
+ * anonymous. The file is the put's body (post_body_ops): its length is unknown until it has ended.
+ * Source: Amazon S3 API reference, "POST Object". */
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "codec/sum/checksum.h"
+#include "server/http/token.h"
+#include "server/s3/format/empty_headers.h"
+#include "server/s3/format/form.h"
+#include "server/s3/format/form_policy.h"
+#include "server/s3/format/tags.h"
+#include "server/s3/meta/acl.h"
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+
+#define POST_PIECE_BYTES 16384u
+
+struct post_op {
+  struct s3_op *op;
+  struct form form;
+  struct form_policy policy;
+  struct sigv4_policy signature;
+  uint8_t document[FORM_POLICY_BYTES_MAX];
+  /* what was read of the request and not fed yet */
+  uint8_t piece[POST_PIECE_BYTES];
+  struct slice left;
+  bool reading, ended;
+  /* the put's read of the file */
+  struct body body;
+  struct env_timer kick;
+  uint8_t *dst;
+  size_t want, got;
+  body_cb cb; /* NULL: no read goes on */
+  void *arg;
+  bool cancelled;
+  uint64_t size;
+  bool too_small, too_large, bad_sum;
+  /* a checksum in a field */
+  bool has_sum;
+  enum checksum_kind sum_kind;
+  uint8_t sum[CHECKSUM_LEN_MAX];
+  char sum_name[32];
+};
+
+static struct env *post_env(const struct post_op *p) {
+  return p->op->s3->objects->env;
+}
+
+static void post_refuse(struct s3_op *op, enum s3_error e, const char *words) {
+  http_close_after(op->req); /* the rest of the form is not read */
+  s3_answer_error_words(op, e, words ? words : s3_error_message(e));
+}
+
+/* ---- the file as a body ---- */
+
+static void post_pump(struct post_op *p);
+
+static void post_file_read(void *arg, int err, size_t n) {
+  struct post_op *p = arg;
+  p->reading = false;
+  if (err == 0) {
+    p->left = slice_of(p->piece, n);
+    p->ended = n < sizeof p->piece;
+  }
+  if (err < 0 && p->cb) {
+    body_cb cb = TAKE(p->cb);
+    cb(p->arg, err, 0);
+    return;
+  }
+  post_pump(p);
+}
+
+static void post_file_done(struct post_op *p, int err) {
+  body_cb cb = TAKE(p->cb);
+  if (err == 0) p->size += p->got;
+  if (err == 0 && p->size > p->policy.max) {
+    p->too_large = true;
+    err = ERR_BODY_LONG;
+  }
+  if (err == 0 && p->got < p->want && p->size < p->policy.min) {
+    p->too_small = true;
+    err = ERR_BODY_INVALID;
+  }
+  cb(p->arg, err, err < 0 ? 0 : p->got);
+}
+
+/* Gives the put what is there; reads more where that is not enough. */
+static void post_pump(struct post_op *p) {
+  struct form *f = &p->form;
+  if (!p->cb || p->reading) return;
+  if (p->cancelled) {
+    post_file_done(p, ERR_CANCELLED);
+    return;
+  }
+  size_t n;
+  int err = form_feed(f, &p->left, p->dst + p->got, p->want - p->got, &n);
+  p->got += n;
+  if (err < 0) {
+    post_file_done(p, ERR_BODY_INVALID);
+  } else if (p->got == p->want || f->state == FORM_DONE) {
+    post_file_done(p, 0);
+  } else if (p->ended) {
+    post_file_done(p, ERR_BODY_SHORT);
+  } else {
+    p->reading = true;
+    struct body *from = p->op->source;
+    from->ops->read(from, p->piece, sizeof p->piece, post_file_read, p);
+  }
+}
+
+static void post_kicked(struct env_timer *t) {
+  post_pump(container_of(t, struct post_op, kick));
+}
+
+static void post_body_read(struct body *b, uint8_t *dst, size_t len, body_cb cb, void *arg) {
+  struct post_op *p = container_of(b, struct post_op, body);
+  p->dst = dst;
+  p->want = len;
+  p->got = 0;
+  p->cb = cb;
+  p->arg = arg;
+  env_timer_start(post_env(p), &p->kick, 0);
+}
+
+static void post_body_cancel(struct body *b) {
+  struct post_op *p = container_of(b, struct post_op, body);
+  p->cancelled = true;
+  if (p->reading)
+    p->op->source->ops->cancel(p->op->source);
+  else if (p->cb)
+    env_timer_start(post_env(p), &p->kick, 0);
+}
+
+static const struct body_ops post_body_ops = {.read = post_body_read, .cancel = post_body_cancel};
+
+/* ---- the answer ---- */
+
+static bool post_redirects(struct slice url) {
+  return slice_starts_with(url, SLICE_LIT("http://")) ||
+         slice_starts_with(url, SLICE_LIT("https://"));
+}
+
+static void post_answer(struct post_op *p, const struct object_put_result *r) {
+  struct s3_op *op = p->op;
+  struct byte_writer location = {.max = 4 * HTTP_HEAD_BYTES_MAX};
+  struct slice url = form_field(&p->form, "success_action_redirect");
+  struct slice status = form_field(&p->form, "success_action_status");
+  if (!url.data) url = form_field(&p->form, "redirect");
+  http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
+  s3_sse_answer(op);
+  s3_version_written(op, r->keep, &r->op_id);
+  if (url.data && post_redirects(url)) {
+    put_bytes(&location, url);
+    put_u8(&location, memchr(url.data, '?', url.len) ? '&' : '?');
+    put_bytes(&location, SLICE_LIT("bucket="));
+    put_url(&location, slice_str(op->bucket_name), false);
+    put_bytes(&location, SLICE_LIT("&key="));
+    put_url(&location, op->key, false);
+    put_bytes(&location, SLICE_LIT("&etag=%22"));
+    put_url(&location, slice_str(r->etag), false);
+    put_bytes(&location, SLICE_LIT("%22"));
+  } else {
+    s3_location(op, &location);
+    url.data = NULL;
+  }
+  struct slice where =
+      location.failed ? (struct slice){NULL, 0} : slice_of(location.data, location.len);
+  if (where.data) http_header_add_slice(op->req, SLICE_LIT("Location"), where);
+  if (p->has_sum) {
+    http_header_add_slice(op->req, slice_str(p->sum_name), form_field(&p->form, p->sum_name));
+    http_header_add(op->req, S3_CHECKSUM_TYPE, "FULL_OBJECT");
+  }
+  if (url.data) {
+    s3_answer(op, 303, (struct slice){NULL, 0});
+  } else if (slice_eq(status, SLICE_LIT("201"))) {
+    struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+    xml_prolog(&w);
+    xml_open(&w, "PostResponse", NULL);
+    xml_text(&w, "Location", where);
+    xml_text(&w, "Bucket", slice_str(op->bucket_name));
+    xml_text(&w, "Key", op->key);
+    xml_etag(&w, "ETag", slice_str(r->etag));
+    xml_close(&w, "PostResponse");
+    http_header_add(op->req, "Content-Type", "application/xml");
+    s3_answer(op, 201, slice_of(w.data, w.failed ? 0 : w.len));
+    byte_writer_free(&w);
+  } else {
+    s3_answer(op, slice_eq(status, SLICE_LIT("200")) ? 200 : 204, (struct slice){NULL, 0});
+  }
+  byte_writer_free(&location);
+}
+
+static void post_done(void *arg, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  struct post_op *p = op->state;
+  op->put = NULL;
+  env_timer_stop(post_env(p), &p->kick);
+  if (r->err == 0) {
+    post_answer(p, r);
+    return;
+  }
+  enum s3_error e = s3_error_of(r->err, false);
+  if (p->too_small) e = S3E_ENTITY_TOO_SMALL;
+  if (r->err == ERR_BODY_INVALID && !p->too_small) e = S3E_MALFORMED_POST;
+  if (r->err == ERR_BODY_SHORT) e = S3E_MALFORMED_POST;
+  if (p->bad_sum) e = S3E_CHECKSUM_MISMATCH;
+  post_refuse(op, e, p->too_large ? "The file is larger than the policy allows." : NULL);
+}
+
+static int post_ended(void *arg, const struct object_put_sums *sums) {
+  struct post_op *p = ((struct s3_op *)arg)->state;
+  p->bad_sum =
+      p->has_sum && !digest_equal(sums->of[p->sum_kind], p->sum, checksum_len(p->sum_kind));
+  return p->bad_sum ? ERR_BAD_DIGEST : 0;
+}
+
+/* ---- what is stored ---- */
+
+static int post_tags(struct post_op *p) {
+  struct s3_op *op = p->op;
+  struct slice xml = form_field(&p->form, "tagging");
+  if (!xml.data) return 0;
+  struct s3_tags *tags = calloc(1, sizeof *tags);
+  struct byte_writer w = {.max = 4 * S3_TAGS_BYTES_MAX};
+  int refused = S3E_SLOW_DOWN + 1;
+  if (tags) {
+    tags->max = S3_OBJECT_TAGS_MAX;
+    int err = s3_tags_from_xml(tags, xml);
+    op->refusal = tags->words;
+    refused = err == 0 ? 0 : tags->words ? S3E_INVALID_TAG + 1 : S3E_MALFORMED_XML + 1;
+    if (err == 0) s3_tags_encode(tags, &w);
+  }
+  if (refused == 0 && tags->count > 0) {
+    struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
+    if (w.failed || !kept.data || op->attr_count == ATTR_COUNT_MAX)
+      refused = S3E_METADATA_TOO_LARGE + 1;
+    else
+      op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_TAGS_ATTR), kept};
+  }
+  byte_writer_free(&w);
+  free(tags);
+  return refused;
+}
+
+static int post_checksum(struct post_op *p) {
+  struct s3_op *op = p->op;
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    char name[32];
+    snprintf(name, sizeof name, "x-amz-checksum-%s", checksum_name((enum checksum_kind)kind));
+    struct slice text = form_field(&p->form, name);
+    if (!text.data) continue;
+    op->refusal = "One checksum, in base64, may be sent.";
+    if (p->has_sum || checksum_decode((enum checksum_kind)kind, text, p->sum) < 0)
+      return S3E_INVALID_REQUEST + 1;
+    op->refusal = NULL;
+    p->has_sum = true;
+    p->sum_kind = (enum checksum_kind)kind;
+    memcpy(p->sum_name, name, sizeof name);
+    if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+    op->attrs[op->attr_count++] = (struct attr){slice_str(p->sum_name), text};
+  }
+  return 0;
+}
+
+/* A name becomes that of a header. */
+static bool post_names_ok(const struct form *f) {
+  for (unsigned i = 0; i < f->field_count; i++) {
+    struct slice name = f->fields[i].name;
+    if (name.len == 0) return false;
+    for (size_t j = 0; j < name.len; j++)
+      if (!http_is_token(name.data[j])) return false;
+  }
+  return true;
+}
+
+static int post_collect(struct post_op *p) {
+  struct s3_op *op = p->op;
+  struct slice field = form_field(&p->form, "acl"), acl = {NULL, 0};
+  if (!post_names_ok(&p->form)) {
+    op->refusal = "The name of a field is no name of a header.";
+    return S3E_INVALID_ARGUMENT + 1;
+  }
+  int refused = field.data ? s3_acl_canned(s3_acls_of(op), field, &acl) : 0;
+  if (refused == 0)
+    refused = s3_attrs_collect(op, p->form.fields, p->form.field_count,
+                               S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_RETAIN);
+  if (refused == 0) refused = s3_acl_attach(op, acl);
+  if (refused == 0) refused = post_tags(p);
+  return refused ? refused : post_checksum(p);
+}
+
+static void post_put(struct s3_op *op) {
+  struct post_op *p = op->state;
+  int refused = post_collect(p);
+  if (refused > 0) {
+    post_refuse(op, (enum s3_error)(refused - 1), op->refusal);
+    return;
+  }
+  p->body = (struct body){.ops = &post_body_ops, .length = BODY_LENGTH_UNKNOWN};
+  p->kick.fire = post_kicked;
+  struct object_put_args args = {.bucket = &op->bucket,
+                                 .key = op->key,
+                                 .kind = ROW_PUT,
+                                 .body = &p->body,
+                                 .attrs = op->attrs,
+                                 .attr_count = op->attr_count,
+                                 .sums = p->has_sum ? 1u << p->sum_kind : 0,
+                                 .body_ended = post_ended};
+  s3_sse_put(op, &args);
+  if (object_put_start(op->s3->objects, &args, post_done, op, &op->put) < 0)
+    post_refuse(op, S3E_SLOW_DOWN, NULL);
+}
+
+/* ---- who, and whether the policy allows it ---- */
+
+/* The policy was held against the fields as they were sent. */
+static void post_authorize(struct s3_op *op) {
+  struct post_op *p = op->state;
+  p->form.field_count = s3_empty_drop(p->form.fields, p->form.field_count);
+  op->fields = p->form.fields;
+  op->field_count = p->form.field_count;
+  s3_authorize(op, post_put);
+}
+
+static void post_signed(struct s3_op *op) {
+  struct post_op *p = op->state;
+  int len = base64_decode(p->signature.policy, p->document, sizeof p->document);
+  struct form_policy_args args = {.document = slice_of(p->document, (size_t)MAX(len, 0)),
+                                  .fields = p->form.fields,
+                                  .field_count = p->form.field_count,
+                                  .bucket = slice_str(op->bucket_name),
+                                  .key = op->key,
+                                  .now_wall_ms = env_wall_ms(post_env(p))};
+  int refused = form_policy_check(&args, &p->policy);
+  if (refused > 0)
+    post_refuse(op, (enum s3_error)(refused - 1), p->policy.words);
+  else
+    post_authorize(op);
+}
+
+/* The key, with the file's name in it. 0, or an S3 error + 1. */
+static int post_key(struct post_op *p) {
+  static const char mark[] = "${filename}";
+  struct s3_op *op = p->op;
+  struct slice text = form_field(&p->form, "key"), file = p->form.file_name;
+  size_t len = 0;
+  if (!text.data || text.len == 0) {
+    op->refusal = "The form has no field named 'key'.";
+    return S3E_INVALID_ARGUMENT + 1;
+  }
+  while (text.len > 0) {
+    bool here = slice_starts_with(text, slice_str(mark));
+    struct slice part = here ? file : slice_of(text.data, 1);
+    size_t used = here ? strlen(mark) : 1;
+    if (part.len > sizeof op->key_bytes - len) return S3E_KEY_TOO_LONG + 1;
+    if (part.len) memcpy(op->key_bytes + len, part.data, part.len);
+    len += part.len;
+    text = slice_of(text.data + used, text.len - used);
+  }
+  op->key = slice_of(op->key_bytes, len);
+  if (len > 0 && !memchr(op->key_bytes, 0, len)) return 0;
+  op->refusal = "The key is empty, or has a zero in it.";
+  return S3E_INVALID_ARGUMENT + 1;
+}
+
+static void post_fields_complete(struct post_op *p) {
+  struct s3_op *op = p->op;
+  const struct form *f = &p->form;
+  int refused = post_key(p);
+  if (refused > 0) {
+    post_refuse(op, (enum s3_error)(refused - 1), op->refusal);
+    return;
+  }
+  p->signature = (struct sigv4_policy){.policy = form_field(f, "policy"),
+                                       .algorithm = form_field(f, "x-amz-algorithm"),
+                                       .credential = form_field(f, "x-amz-credential"),
+                                       .date = form_field(f, "x-amz-date"),
+                                       .signature = form_field(f, "x-amz-signature"),
+                                       .access_key_id = form_field(f, "awsaccesskeyid"),
+                                       .signature_v2 = form_field(f, "signature")};
+  const struct sigv4_policy *s = &p->signature;
+  bool claims = s->policy.data || s->algorithm.data || s->credential.data || s->signature.data ||
+                s->access_key_id.data || s->signature_v2.data;
+  p->policy = (struct form_policy){.max = UINT64_MAX};
+  if (claims)
+    s3_auth_policy(op, s, post_signed);
+  else
+    post_authorize(op); /* as nobody */
+}
+
+/* ---- the fields ---- */
+
+static void post_read(struct post_op *p);
+
+static void post_was_read(void *arg, int err, size_t n) {
+  struct s3_op *op = arg;
+  struct post_op *p = op->state;
+  size_t none;
+  if (err < 0 || op->gone) {
+    post_refuse(op, op->gone ? S3E_INTERNAL : s3_error_of(err, false), NULL);
+    return;
+  }
+  p->left = slice_of(p->piece, n);
+  p->ended = n < sizeof p->piece;
+  err = form_feed(&p->form, &p->left, NULL, 0, &none);
+  if (err == 0 && p->form.state == FORM_FILE)
+    post_fields_complete(p);
+  else if (err == ERR_NOT_FOUND)
+    post_refuse(op, S3E_INVALID_ARGUMENT,
+                "A form brings exactly one file, in a field named 'file'.");
+  else if (err == ERR_TOO_LARGE)
+    post_refuse(op, S3E_MAX_POST_FIELDS, NULL);
+  else if (err < 0 || p->ended)
+    post_refuse(op, S3E_MALFORMED_POST, NULL);
+  else
+    post_read(p);
+}
+
+static void post_read(struct post_op *p) {
+  struct body *from = p->op->source;
+  from->ops->read(from, p->piece, sizeof p->piece, post_was_read, p->op);
+}
+
+bool s3_is_form(const struct http_request *req) {
+  static const char type[] = "multipart/form-data";
+  struct slice is = http_header_find(req, "content-type");
+  return req->method == HTTP_M_POST && is.len >= strlen(type) &&
+         strncasecmp((const char *)is.data, type, strlen(type)) == 0;
+}
+
+void s3_object_post(struct s3_op *op) {
+  struct post_op *p = calloc(1, sizeof *p);
+  if (!p) {
+    post_refuse(op, S3E_SLOW_DOWN, NULL);
+    return;
+  }
+  p->op = op;
+  op->state = p;
+  if (!s3_is_form(op->req) || form_begin(&p->form, http_header_find(op->req, "content-type")) < 0)
+    post_refuse(op, S3E_PRECONDITION, "POST of an object is multipart/form-data with a boundary.");
+  else if (!op->req->has_body)
+    post_refuse(op, S3E_MALFORMED_POST, NULL);
+  else
+    post_read(p);
+}

@@ -1,0 +1,120 @@
+/* tags.c: GetObjectTagging, PutObjectTagging, DeleteObjectTagging.
+ *
+ *   body -> the version that is there -> s3_amend
+ *
+ * Tags are an attribute of the version: a HEAD tells their number. */
+#include "server/s3/format/tags.h"
+
+#include <stdlib.h>
+
+#include "server/s3/meta/amend.h"
+#include "server/s3/meta/register.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+
+#define TAGS_BODY_BYTES_MAX (64u << 10)
+#define TAGS_STORED_BYTES_MAX (S3_TAGS_BYTES_MAX + 4 * S3_OBJECT_TAGS_MAX + 1)
+
+struct tags_op {
+  struct s3_amend amend;
+  struct s3_tags tags;
+  uint8_t stored[TAGS_STORED_BYTES_MAX];
+  size_t stored_len;
+};
+
+static void tags_show(struct s3_op *op, const struct row *row) {
+  struct s3_tags *tags = calloc(1, sizeof *tags);
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  if (tags) tags->max = S3_OBJECT_TAGS_MAX;
+  if (!tags || s3_tags_decode(tags, row_attr_find(row, S3_TAGS_ATTR)) < 0)
+    w.failed = true;
+  else
+    s3_tags_xml(tags, &w);
+  free(tags);
+  s3_answer_xml(op, &w);
+}
+
+static void tags_known(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  op->get = NULL;
+  if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, false));
+    return;
+  }
+  s3_version_header(op, row->keep, &row->op_id);
+  tags_show(op, row);
+  object_get_close(get);
+}
+
+static void tags_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  const struct tags_op *t = op->state;
+  if (!t || err < 0) {
+    s3_version_now(op->s3, &op->bucket, op->key, get, err, row, tags_known, op);
+    return;
+  }
+  op->get = NULL;
+  if (op->gone) {
+    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+  } else {
+    op->body.len = 0; /* of an earlier round */
+    s3_amend(op, row, slice_of(t->stored, t->stored_len));
+  }
+  object_get_close(get);
+}
+
+static void tags_get_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
+
+static void tags_begin(struct s3_op *op) {
+  static const struct object_get_ops ops = {tags_found, tags_get_done};
+  int refused = s3_version_look(op, &ops);
+  if (refused > 0) s3_answer_refusal(op, refused);
+}
+
+static void tags_read(struct s3_op *op, struct slice body) {
+  struct tags_op *t = op->state;
+  struct byte_writer w = {.max = TAGS_STORED_BYTES_MAX};
+  int err = s3_tags_from_xml(&t->tags, body);
+  if (err < 0) {
+    enum s3_error e = t->tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
+    op->refusal = t->tags.words;
+    s3_answer_refusal(op, (err == ERR_INVALID ? e : S3E_SLOW_DOWN) + 1);
+    return;
+  }
+  if (t->tags.count > 0) s3_tags_encode(&t->tags, &w);
+  if (w.len > 0) memcpy(t->stored, w.data, w.len);
+  t->stored_len = w.len;
+  bool failed = w.failed;
+  byte_writer_free(&w);
+  if (failed)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+  else
+    tags_begin(op);
+}
+
+void s3_object_tagging_get(struct s3_op *op) {
+  tags_begin(op);
+}
+
+static bool tags_state(struct s3_op *op, int status) {
+  struct tags_op *t = op->state = calloc(1, sizeof *t);
+  if (!t) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return false;
+  }
+  t->tags.max = S3_OBJECT_TAGS_MAX;
+  t->amend = (struct s3_amend){
+      .name = S3_TAGS_ATTR,
+      .keeps = S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_ACL | S3_ATTRS_OWNER | S3_ATTRS_LOCK,
+      .status = status,
+      .again = tags_begin};
+  return true;
+}
+
+void s3_object_tagging_put(struct s3_op *op) {
+  if (tags_state(op, 200)) s3_body_read(op, TAGS_BODY_BYTES_MAX, tags_read);
+}
+
+void s3_object_tagging_delete(struct s3_op *op) {
+  if (tags_state(op, 204)) tags_begin(op);
+}

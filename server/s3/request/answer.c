@@ -1,0 +1,105 @@
+/* answer.c: how a request ends: the answer or the error document, and the op is freed. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/s3/request/op.h"
+
+static void op_free(struct s3_op *op) {
+  op->s3->running--;
+  s3_config_unref(op->config);
+  byte_writer_free(&op->body);
+  op->s3->body_bytes -= op->read_buf_len;
+  free(op->read_buf);
+  s3_payload_free(op);
+  s3_identity_unref(op->identity);
+  free(op->hoisted);
+  explicit_bzero(&op->auth, sizeof op->auth); /* a password, or a key made of one */
+  explicit_bzero(&op->sse, sizeof op->sse);
+  free(op->unnamed_bytes);
+  free(op->state);
+  free(op);
+}
+
+static void op_count(struct s3_op *op, int status) {
+  if (status >= 500)
+    STAT_ADD(op->s3->stats.errors_5xx, 1);
+  else if (status >= 400)
+    STAT_ADD(op->s3->stats.errors_4xx, 1);
+}
+
+void s3_answer(struct s3_op *op, int status, struct slice body) {
+  struct http_request *req = op->req;
+  op_count(op, status);
+  req->gone = NULL;
+  req->user = NULL;
+  http_respond(req, status, body);
+  op_free(op);
+}
+
+void s3_answer_xml(struct s3_op *op, struct byte_writer *w) {
+  if (w->failed) {
+    byte_writer_free(w);
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  http_header_add(op->req, "Content-Type", "application/xml");
+  s3_answer(op, 200, slice_of(w->data, w->len));
+  byte_writer_free(w);
+}
+
+/* The elements that S3 has beside the common ones, and which some programs read. */
+static void error_details(const struct s3_op *op, enum s3_error e, struct byte_writer *w) {
+  bool copies = http_header_find(op->req, "x-amz-copy-source").data; /* the source's key, maybe */
+  if (e == S3E_NO_SUCH_KEY && op->key.len > 0 && !copies) xml_text(w, "Key", op->key);
+  if (e == S3E_NO_SUCH_BUCKET) xml_text(w, "BucketName", slice_str(op->bucket_name));
+}
+
+void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
+  if (e == S3E_NO_SUCH_KEY && op->hide_missing) {
+    e = S3E_ACCESS_DENIED;
+    words = s3_error_message(e);
+  }
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX}, details = {.max = S3_ANSWER_BYTES_MAX};
+  int status = s3_error_status(e);
+  if (more.len > 0)
+    put_bytes(&details, more);
+  else
+    error_details(op, e, &details);
+  s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id,
+                slice_of(details.data, details.failed ? 0 : details.len));
+  byte_writer_free(&details);
+  if (status != 304) http_header_add(op->req, "Content-Type", "application/xml");
+  if (status == 503) http_header_add(op->req, "Retry-After", "1");
+  s3_answer(op, status, w.failed ? (struct slice){NULL, 0} : slice_of(w.data, w.len));
+  byte_writer_free(&w);
+}
+
+void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words) {
+  s3_answer_error_more(op, e, words, (struct slice){NULL, 0});
+}
+
+void s3_answer_error(struct s3_op *op, enum s3_error e) {
+  s3_answer_error_words(op, e, s3_error_message(e));
+}
+
+void s3_answer_refusal(struct s3_op *op, int refused) {
+  enum s3_error e = (enum s3_error)(refused - 1);
+  s3_answer_error_words(op, e, op->refusal ? op->refusal : s3_error_message(e));
+}
+
+void s3_answer_done(struct s3_op *op, int err) {
+  struct http_request *req = op->req;
+  req->gone = NULL;
+  req->user = NULL;
+  if (err < 0)
+    http_reset(req);
+  else
+    http_end(req);
+  op_free(op);
+}
+
+void s3_answer_not_offered(struct s3_op *op) {
+  char words[128];
+  snprintf(words, sizeof words, "The operation %s is not offered by this server.", op->route->name);
+  s3_answer_error_words(op, S3E_NOT_IMPLEMENTED, words);
+}

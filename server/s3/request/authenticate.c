@@ -1,0 +1,459 @@
+/* authenticate.c: the one authenticator, before routing.
+ *
+ * Signature version 4 in the header and in the query, version 2 in the query (and in the header
+ * where the configuration allows it), and HTTP Basic (RFC 7617) with the access key and its secret,
+ * as `curl -u` sends it; nobody at all where the configuration says `anonymous: true`. */
+#include "server/s3/request/authenticate.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/http/token.h"
+#include "server/s3/request/op.h"
+
+static int auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
+  op->refusal = words;
+  return (int)e + 1;
+}
+
+static int auth_fault(struct s3_op *op, enum sigv4_fault f, const char *words, bool in_query) {
+  switch (f) {
+    case SIGV4_OK:
+      return 0;
+    case SIGV4_MALFORMED:
+      if (op->auth.scheme == S3_SCHEME_V2)
+        return auth_refuse(op, in_query ? S3E_ACCESS_DENIED : S3E_INVALID_ARGUMENT, words);
+      return auth_refuse(op, in_query ? S3E_AUTH_QUERY_PARAMETERS : S3E_AUTH_HEADER_MALFORMED,
+                         words);
+    case SIGV4_SKEWED:
+      return auth_refuse(op, S3E_TIME_TOO_SKEWED, words);
+    case SIGV4_BAD_PAYLOAD_HASH:
+      return auth_refuse(op, S3E_INVALID_ARGUMENT, words);
+    case SIGV4_TOKEN:
+      return auth_refuse(op, S3E_INVALID_TOKEN, words);
+    case SIGV4_MISMATCH:
+      return auth_refuse(op, S3E_SIGNATURE_MISMATCH, words);
+    case SIGV4_NO_DATE:
+    case SIGV4_EXPIRED:
+    case SIGV4_HEADER_UNSIGNED:
+      break;
+  }
+  return auth_refuse(op, S3E_ACCESS_DENIED, words);
+}
+
+static uint64_t auth_now(const struct s3_op *op) {
+  return env_wall_ms(op->s3->objects->env);
+}
+
+/* ---- schemes of the Authorization header ---- */
+
+static int auth_basic(struct s3_op *op, struct slice credentials) {
+  struct s3_auth *a = &op->auth;
+  a->scheme = S3_SCHEME_BASIC;
+  if (!op->req->peer_is_loopback && !op->s3->settings->server.allow_plain_basic)
+    return auth_refuse(op, S3E_ACCESS_DENIED,
+                       "HTTP Basic is taken only over TLS or from loopback, unless "
+                       "server.allow_plain_basic is set.");
+  int len = base64_decode(credentials, a->basic.bytes, sizeof a->basic.bytes);
+  const uint8_t *colon = len > 0 ? memchr(a->basic.bytes, ':', (size_t)len) : NULL;
+  if (!colon) return auth_refuse(op, S3E_ACCESS_DENIED, NULL);
+  size_t key_len = (size_t)(colon - a->basic.bytes);
+  a->access_key = slice_of(a->basic.bytes, key_len);
+  a->basic.secret = slice_of(colon + 1, (size_t)len - key_len - 1);
+  return 0;
+}
+
+static int auth_v4_header(struct s3_op *op, struct slice credentials) {
+  struct sigv4_request r = sigv4_request_of(op->req);
+  struct sigv4 *a = &op->auth.v4;
+  op->auth.scheme = S3_SCHEME_V4;
+  enum sigv4_fault f = sigv4_parse_header(&r, credentials, a);
+  if (f == SIGV4_OK) f = sigv4_time(a, auth_now(op));
+  op->auth.access_key = a->access_key;
+  return auth_fault(op, f, a->words, false);
+}
+
+static int auth_v2_header(struct s3_op *op, struct slice credentials) {
+  struct sigv4_request r = sigv4_request_of(op->req);
+  struct sigv2 *a = &op->auth.v2;
+  op->auth.scheme = S3_SCHEME_V2;
+  if (!op->s3->settings->server.sigv2_header)
+    return auth_refuse(op, S3E_INVALID_REQUEST,
+                       "The authorization mechanism you have provided is not supported. Please use "
+                       "AWS4-HMAC-SHA256.");
+  enum sigv4_fault f = sigv2_parse_header(&r, credentials, a);
+  if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
+  op->auth.access_key = a->access_key;
+  return auth_fault(op, f, a->words, false);
+}
+
+static const struct {
+  const char *prefix; /* lower case */
+  int (*parse)(struct s3_op *op, struct slice credentials);
+} schemes[] = {
+    {"aws4-hmac-sha256 ", auth_v4_header},
+    {"aws ", auth_v2_header},
+    {"basic ", auth_basic},
+};
+
+static bool prefix_is(struct slice value, const char *prefix) {
+  size_t n = strlen(prefix);
+  return value.len >= n && http_slice_is(slice_of(value.data, n), prefix);
+}
+
+static int auth_header(struct s3_op *op, struct slice value) {
+  for (size_t i = 0; i < ARRAY_LEN(schemes); i++) {
+    if (!prefix_is(value, schemes[i].prefix)) continue;
+    size_t skip = strlen(schemes[i].prefix);
+    while (skip < value.len && value.data[skip] == ' ') skip++;
+    return schemes[i].parse(op, slice_of(value.data + skip, value.len - skip));
+  }
+  /* An empty header is how some clients say that they sign nothing. */
+  return auth_refuse(op, value.len == 0 ? S3E_ACCESS_DENIED : S3E_AUTH_UNSUPPORTED, NULL);
+}
+
+/* ---- schemes of the query ---- */
+
+static bool query_has(const struct s3_op *op, const char *name) {
+  unsigned count;
+  (void)sigv4_pair_find(op->req->query, name, &count);
+  return count > 0;
+}
+
+static int auth_v4_query(struct s3_op *op) {
+  struct sigv4_request r = sigv4_request_of(op->req);
+  struct sigv4 *a = &op->auth.v4;
+  op->auth.scheme = S3_SCHEME_V4;
+  enum sigv4_fault f = sigv4_parse_query(&r, a);
+  if (f == SIGV4_OK) f = sigv4_time(a, auth_now(op));
+  op->auth.access_key = a->access_key;
+  return auth_fault(op, f, a->words, true);
+}
+
+static int auth_v2_query(struct s3_op *op) {
+  struct sigv4_request r = sigv4_request_of(op->req);
+  struct sigv2 *a = &op->auth.v2;
+  op->auth.scheme = S3_SCHEME_V2;
+  if (!op->s3->settings->server.sigv2_query)
+    return auth_refuse(op, S3E_INVALID_REQUEST,
+                       "URLs signed with version 2 are not taken here (server.sigv2_query); sign "
+                       "with AWS4-HMAC-SHA256.");
+  enum sigv4_fault f = sigv2_parse_query(&r, a);
+  if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
+  op->auth.access_key = a->access_key;
+  return auth_fault(op, f, a->words, true);
+}
+
+int s3_auth_parse(struct s3_op *op) {
+  unsigned headers = http_header_count(op->req, "authorization");
+  bool v4 = query_has(op, "X-Amz-Algorithm") || query_has(op, "X-Amz-Signature") ||
+            query_has(op, "X-Amz-Credential");
+  bool v2 = query_has(op, "AWSAccessKeyId") || query_has(op, "Signature");
+  op->auth.scheme = S3_SCHEME_NONE;
+  op->auth.access_key = (struct slice){NULL, 0};
+  if (headers > 1)
+    return auth_refuse(op, S3E_INVALID_REQUEST, "There is more than one Authorization header.");
+  if (headers + v4 + v2 > 1)
+    return auth_refuse(op, S3E_INVALID_ARGUMENT,
+                       "Only one auth mechanism allowed; only the X-Amz-Algorithm query parameter, "
+                       "Signature query string parameter or the Authorization header should be "
+                       "specified");
+  if (v4) return auth_v4_query(op);
+  if (v2) return auth_v2_query(op);
+  if (headers) return auth_header(op, http_header_find(op->req, "authorization"));
+  return 0;
+}
+
+/* ---- with the secret ---- */
+
+static void auth_answer(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
+  STAT_ADD(op->s3->stats.unauthorized, 1);
+  s3_answer_error_more(op, e, words ? words : s3_error_message(e), more);
+}
+
+static void put_hex_bytes(struct byte_writer *w, const char *name, struct slice text) {
+  static const char digit[] = "0123456789abcdef";
+  xml_open(w, name, NULL);
+  for (size_t i = 0; i < text.len; i++) {
+    if (i > 0) put_u8(w, ' ');
+    put_u8(w, (uint8_t)digit[text.data[i] >> 4]);
+    put_u8(w, (uint8_t)digit[text.data[i] & 15]);
+  }
+  xml_close(w, name);
+}
+
+/* What was signed here, so that the writer of a client can compare. */
+static void auth_mismatch(struct s3_op *op, struct slice payload, const char *words) {
+  struct s3_auth *a = &op->auth;
+  struct sigv4_request r = sigv4_request_of(op->req);
+  struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  struct byte_writer to_sign = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
+  xml_text(&more, "AWSAccessKeyId", a->access_key);
+  if (a->scheme == S3_SCHEME_V4) {
+    char sent[2 * SHA256_LEN + 1];
+    hex_encode(a->v4.signature, SHA256_LEN, sent);
+    sigv4_explain(&r, &a->v4, payload, &canonical, &to_sign);
+    xml_text(&more, "SignatureProvided", slice_str(sent));
+    xml_text(&more, "CanonicalRequest", slice_of(canonical.data, canonical.len));
+    put_hex_bytes(&more, "CanonicalRequestBytes", slice_of(canonical.data, canonical.len));
+  } else {
+    (void)sigv2_string_to_sign(&r, &a->v2, op->host_bucket, &to_sign);
+  }
+  xml_text(&more, "StringToSign", slice_of(to_sign.data, to_sign.len));
+  put_hex_bytes(&more, "StringToSignBytes", slice_of(to_sign.data, to_sign.len));
+  bool whole = !more.failed && !canonical.failed && !to_sign.failed;
+  auth_answer(op, S3E_SIGNATURE_MISMATCH, words, slice_of(more.data, whole ? more.len : 0));
+  byte_writer_free(&canonical);
+  byte_writer_free(&to_sign);
+  byte_writer_free(&more);
+}
+
+static void unnamed_read(void *arg, int err, size_t n) {
+  struct s3_op *op = arg;
+  struct sigv4_request r = sigv4_request_of(op->req);
+  uint8_t hash[SHA256_LEN];
+  char hex[2 * SHA256_LEN + 1];
+  op->s3->unnamed_bodies--;
+  if (err == 0 && n < op->req->body.length) err = ERR_BODY_SHORT;
+  if (err < 0) {
+    http_close_after(op->req);
+    s3_answer_error(op, s3_error_of(err, false));
+    return;
+  }
+  sha256(op->unnamed_bytes, n, hash);
+  hex_encode(hash, sizeof hash, hex);
+  if (!sigv4_verify(&r, &op->auth.v4, slice_str(hex), op->auth.signing_key)) {
+    auth_mismatch(op, slice_str(hex), NULL);
+    return;
+  }
+  memory_body_init(&op->unnamed, op->s3->objects->env, slice_of(op->unnamed_bytes, n));
+  op->source = &op->unnamed.body;
+  op->after_auth(op);
+}
+
+/* There is no x-amz-content-sha256: curl. What stands for the body is the hash of nothing where it
+ * uploads a file (then the body is not covered), else the body's own. */
+static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  struct sigv4_request r = sigv4_request_of(op->req);
+  struct slice empty = slice_str(SIGV4_EMPTY_SHA256);
+  if (sigv4_verify(&r, &op->auth.v4, empty, op->auth.signing_key)) {
+    next(op);
+    return;
+  }
+  if (!op->req->has_body || !op->req->has_length ||
+      op->req->body.length > S3_UNNAMED_BODY_BYTES_MAX) {
+    auth_mismatch(op, empty,
+                  op->req->has_body
+                      ? "The request signature we calculated does not match the signature you "
+                        "provided. A body that is signed and longer than 1 MiB must be named in "
+                        "x-amz-content-sha256."
+                      : NULL);
+    return;
+  }
+  if (op->s3->unnamed_bodies >= S3_UNNAMED_BODIES_MAX ||
+      !(op->unnamed_bytes = malloc((size_t)op->req->body.length))) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  op->s3->unnamed_bodies++;
+  op->after_auth = next;
+  op->req->body.ops->read(&op->req->body, op->unnamed_bytes, (size_t)op->req->body.length,
+                          unnamed_read, op);
+}
+
+/* ---- headers in the query ---- */
+
+/* What the query carries on its own account. Checksums there are of no body: JS presigns that of an
+ * empty one. Conditions count, or a URL that may only create would overwrite. */
+static bool hoist_skips(struct slice name, bool v2) {
+  if (v2) { /* what version 2 signs of the headers */
+    if (slice_eq(name, SLICE_LIT("content-type")) || slice_eq(name, SLICE_LIT("content-md5")))
+      return false;
+  } else if (slice_eq(name, SLICE_LIT("if-match")) || slice_eq(name, SLICE_LIT("if-none-match"))) {
+    return false;
+  }
+  static const char *const own[] = {"x-amz-algorithm",     "x-amz-credential",    "x-amz-date",
+                                    "x-amz-expires",       "x-amz-signedheaders", "x-amz-signature",
+                                    "x-amz-content-sha256"};
+  for (size_t i = 0; i < ARRAY_LEN(own); i++)
+    if (slice_eq(name, slice_str(own[i]))) return true;
+  return !slice_starts_with(name, SLICE_LIT("x-amz-")) ||
+         slice_starts_with(name, SLICE_LIT("x-amz-checksum-")) ||
+         slice_starts_with(name, SLICE_LIT("x-amz-sdk-"));
+}
+
+/* One pair of a presigned query, decoded to `at`, as a header of the request. */
+static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, uint8_t **at) {
+  struct http_request *req = op->req;
+  size_t room = name.len + value.len;
+  int len = http_percent_decode(name, *at, room);
+  if (len < 0) return false;
+  struct slice decoded = slice_of(*at, (size_t)len);
+  for (int i = 0; i < len; i++) (*at)[i] = http_lower((*at)[i]);
+  int value_len = http_percent_decode(value, *at + len, room - (size_t)len);
+  if (value_len < 0) return false;
+  struct slice text = slice_of(*at + len, (size_t)value_len);
+  if (hoist_skips(decoded, op->auth.scheme == S3_SCHEME_V2)) return true;
+  for (size_t i = 0; i < decoded.len; i++)
+    if (!http_is_token(decoded.data[i])) return false;
+  for (size_t i = 0; i < text.len; i++)
+    if (!http_is_value(text.data[i])) return false;
+  char terminated[64];
+  snprintf(terminated, sizeof terminated, "%.*s", len, (const char *)decoded.data);
+  if ((size_t)len < sizeof terminated && http_header_find(req, terminated).data) return true;
+  if (req->header_count == HTTP_HEADERS_MAX) return false;
+  req->headers[req->header_count++] = (struct http_header){decoded, http_trim(text)};
+  *at += room;
+  return true;
+}
+
+/* SDKs put x-amz-* headers and conditions of a presigned request into its query, where they are
+ * signed as well; they mean the same there. */
+static int auth_hoist(struct s3_op *op) {
+  struct slice left = op->req->query, name, value;
+  op->hoisted = malloc(MAX(left.len, 1u));
+  if (!op->hoisted) return S3E_SLOW_DOWN + 1;
+  uint8_t *at = op->hoisted;
+  while (sigv4_pair_next(&left, &name, &value))
+    if (!hoist_pair(op, name, value.data ? value : slice_of(name.data, 0), &at))
+      return auth_refuse(op, S3E_AUTH_QUERY_PARAMETERS,
+                         "An x-amz- parameter of the query is no header.");
+  return 0;
+}
+
+static void auth_v4_done(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  int refused = op->auth.v4.presigned ? auth_hoist(op) : 0;
+  if (refused > 0)
+    s3_answer_refusal(op, refused);
+  else
+    next(op);
+}
+
+/* Version 2 signs those headers as such, wherever they stand. */
+static void auth_v2(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op)) {
+  int refused = op->auth.v2.presigned ? auth_hoist(op) : 0;
+  struct sigv4_request r = sigv4_request_of(op->req);
+  if (refused > 0)
+    s3_answer_refusal(op, refused);
+  else if (sigv2_verify(&r, &op->auth.v2, op->host_bucket, secret))
+    next(op);
+  else
+    auth_mismatch(op, (struct slice){NULL, 0}, NULL);
+}
+
+static bool auth_verify_basic(const struct s3_op *op, struct slice secret) {
+  uint8_t got[SHA256_LEN], want[SHA256_LEN];
+  sha256(op->auth.basic.secret.data, op->auth.basic.secret.len, got);
+  sha256(secret.data, secret.len, want);
+  return digest_equal(got, want, SHA256_LEN);
+}
+
+void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op)) {
+  struct s3_auth *a = &op->auth;
+  struct sigv4_request r = sigv4_request_of(op->req);
+  switch (a->scheme) {
+    case S3_SCHEME_NONE:
+      break;
+    case S3_SCHEME_BASIC:
+      if (!auth_verify_basic(op, secret)) break;
+      next(op);
+      return;
+    case S3_SCHEME_V2:
+      auth_v2(op, secret, next);
+      return;
+    case S3_SCHEME_V4:
+      sigv4_keys_get(&op->s3->keys, secret, a->v4.date, a->v4.region, a->signing_key);
+      if (!a->v4.payload.data)
+        auth_unnamed(op, next);
+      else if (sigv4_verify(&r, &a->v4, a->v4.payload, a->signing_key))
+        auth_v4_done(op, next);
+      else
+        auth_mismatch(op, a->v4.payload, NULL);
+      return;
+  }
+  auth_answer(op, S3E_ACCESS_DENIED, NULL, (struct slice){NULL, 0});
+}
+
+/* ---- who it is ---- */
+
+static void auth_unknown(struct s3_op *op) {
+  struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
+  xml_text(&more, "AWSAccessKeyId", op->auth.access_key);
+  auth_answer(op, S3E_INVALID_ACCESS_KEY, NULL, slice_of(more.data, more.failed ? 0 : more.len));
+  byte_writer_free(&more);
+}
+
+static void auth_found(struct users_wait *w, int err, struct s3_identity *identity) {
+  struct s3_op *op = container_of(w, struct s3_op, wait);
+  op->identity = identity;
+  if (op->gone)
+    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it: the op and the request end here */
+  else if (err == ERR_NOT_FOUND)
+    auth_unknown(op);
+  else if (err < 0)
+    s3_answer_error(op, s3_error_of(err, false));
+  else
+    s3_auth_verify(op, slice_str(identity->secret_key), op->after_auth);
+}
+
+void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  static const struct slice none = {NULL, 0};
+  if (op->s3->settings->server.anonymous) {
+    op->identity = s3_identity_everybody();
+    if (op->identity)
+      next(op);
+    else
+      s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  int refused = s3_auth_parse(op);
+  if (refused > 0) {
+    auth_answer(op, (enum s3_error)(refused - 1), op->refusal, none);
+    return;
+  }
+  if (!op->auth.access_key.data) {
+    next(op);
+    return;
+  }
+  op->after_auth = next;
+  op->wait.found = auth_found;
+  op->wait.stale_ok = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
+  users_find(op->s3->users, op->auth.access_key, &op->wait);
+}
+
+/* The rest of the form is not read. */
+static void policy_answer(struct s3_op *op, enum s3_error e, const char *words) {
+  http_close_after(op->req);
+  auth_answer(op, e, words, (struct slice){NULL, 0});
+}
+
+static void policy_found(struct users_wait *w, int err, struct s3_identity *identity) {
+  struct s3_op *op = container_of(w, struct s3_op, wait);
+  s3_identity_unref(op->identity); /* of an Authorization header beside the form */
+  op->identity = identity;
+  if (op->gone)
+    policy_answer(op, S3E_INTERNAL, NULL);
+  else if (err == ERR_NOT_FOUND)
+    policy_answer(op, S3E_INVALID_ACCESS_KEY, NULL);
+  else if (err < 0)
+    policy_answer(op, s3_error_of(err, false), NULL);
+  else if (sigv4_policy_check(op->auth.policy, slice_str(identity->secret_key)) != SIGV4_OK)
+    policy_answer(op, S3E_SIGNATURE_MISMATCH, NULL);
+  else
+    op->after_auth(op);
+}
+
+void s3_auth_policy(struct s3_op *op, const struct sigv4_policy *p,
+                    void (*next)(struct s3_op *op)) {
+  if (sigv4_policy_key(p, &op->auth.access_key) != SIGV4_OK) {
+    policy_answer(op, S3E_INVALID_ARGUMENT,
+                  "The fields of the form's signature are incomplete, or of two versions.");
+    return;
+  }
+  op->auth.policy = p;
+  op->after_auth = next;
+  op->wait.found = policy_found;
+  op->wait.stale_ok = false;
+  users_find(op->s3->users, op->auth.access_key, &op->wait);
+}

@@ -1,0 +1,54 @@
+/* authenticate.h: who is asking, before routing: what a request's credentials claim, and whether the
+ * secret behind the access key made them.
+ *
+ *   s3_auth_parse   scheme and access key; needs no secret
+ *   (look-up)       access key -> secret, by whoever keeps users
+ *   s3_auth_verify  with the secret
+ *
+ * Part of struct s3_op (op.h). */
+#ifndef KOFN_SERVER_S3_REQUEST_AUTHENTICATE_H
+#define KOFN_SERVER_S3_REQUEST_AUTHENTICATE_H
+
+#include "server/access/sigv2.h"
+#include "server/access/sigv4.h"
+
+#define S3_BASIC_BYTES_MAX 512
+
+/* A body whose hash is signed but not named in a header (curl --aws-sigv4 with --data) is read and
+ * hashed before anything else happens: bounded in size and number. */
+#define S3_UNNAMED_BODY_BYTES_MAX (1u << 20)
+#define S3_UNNAMED_BODIES_MAX 16 /* at once, in one loop */
+
+enum s3_scheme { S3_SCHEME_NONE, S3_SCHEME_BASIC, S3_SCHEME_V4, S3_SCHEME_V2 };
+
+struct s3_auth {
+  enum s3_scheme scheme;
+  struct slice access_key; /* data == NULL: the request names nobody */
+  union {
+    struct sigv4 v4;
+    struct sigv2 v2;
+    struct {
+      uint8_t bytes[S3_BASIC_BYTES_MAX];
+      struct slice secret;
+    } basic;
+  };
+  const struct sigv4_policy *policy; /* of a form, while its signer is looked up */
+  uint8_t signing_key[SHA256_LEN];   /* v4, once the secret is known: chunks are signed with it */
+};
+
+struct s3_op;
+
+/* 0, or the S3 error to answer as a positive number + 1, with words in op->refusal. */
+_must_check_ int s3_auth_parse(struct s3_op *op);
+/* Calls `next`, or answers with an error: now, or later where the body must be read first. `secret`
+ * need not live longer than this call. */
+void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op));
+/* All of it: `next` runs, now or later, with op->identity set; for a request without credentials it
+ * is NULL. */
+void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op));
+
+/* Who signed the policy of a form: `next` runs with that known, or an error is answered. `p` lives
+ * until then. */
+void s3_auth_policy(struct s3_op *op, const struct sigv4_policy *p, void (*next)(struct s3_op *op));
+
+#endif

@@ -1,0 +1,42 @@
+/* front.h: the S3 API over one loop's objects: routes, authenticates, answers.
+ *
+ *   http_request -> s3_auth (one authenticator, before routing) -> s3_route (a table) -> bucket or
+ * object handler
+ *
+ * Source: Amazon S3 API reference, path style and virtual-host style. */
+#ifndef KOFN_SERVER_S3_REQUEST_FRONT_H
+#define KOFN_SERVER_S3_REQUEST_FRONT_H
+
+#include "server/access/sigv4.h"
+#include "server/http/http.h"
+#include "server/s3/request/settings.h"
+#include "storage/object/object.h"
+
+struct s3_stats {
+  uint64_t requests, errors_4xx, errors_5xx, unauthorized;
+};
+
+struct s3 {
+  struct objects *objects;
+  const struct settings *settings;
+  struct users *users; /* NULL: where server.anonymous is set, and then none are needed */
+  struct s3_stats stats;
+  uint64_t buffer_bytes; /* stripe buffers of this loop */
+  unsigned running;      /* requests being answered */
+  struct sigv4_keys keys;
+  unsigned unnamed_bodies; /* S3_UNNAMED_BODIES_MAX */
+  /* object/copy.c's */
+  struct list copies_waiting;
+  unsigned copies_running, copies_queued;
+  struct s3_configs configs; /* what buckets are configured to do, as far as it was asked for */
+  size_t body_bytes;         /* held by s3_body_read */
+  uint64_t key_lacked_ms;    /* when the log last said that an encryption key is missing */
+};
+
+/* Frees what the loop has kept. */
+void s3_close(struct s3 *s3);
+
+/* The handler for http_server_start; `s3` outlives the server. */
+struct http_handler s3_handler(struct s3 *s3);
+
+#endif

@@ -1,0 +1,66 @@
+/* params.c: what a request's query says, and which names a bucket may have. */
+#include "server/s3/request/op.h"
+
+struct slice s3_param(const struct s3_op *op, const char *name) {
+  for (unsigned i = 0; i < op->param_count; i++)
+    if (slice_eq(op->params[i].name, slice_str(name))) return op->params[i].value;
+  return (struct slice){NULL, 0};
+}
+
+/* Decodes one name or value of the query ('+' is a space there) into op->param_bytes. */
+static int params_decode(struct s3_op *op, struct slice raw, size_t *used, struct slice *ret) {
+  uint8_t *out = op->param_bytes + *used;
+  int len = http_percent_decode(raw, out, sizeof op->param_bytes - *used);
+  if (len < 0) return len;
+  size_t plus = 0; /* a decoded "%2B" must stay: count along the raw text */
+  for (size_t i = 0; i < raw.len; i++, plus++) {
+    if (raw.data[i] == '%')
+      i += 2;
+    else if (raw.data[i] == '+')
+      out[plus] = ' ';
+  }
+  *used += (size_t)len;
+  *ret = slice_of(out, (size_t)len);
+  return 0;
+}
+
+int s3_params_parse(struct s3_op *op) {
+  struct slice left = op->req->query;
+  size_t used = 0;
+  while (left.data && left.len > 0) {
+    const uint8_t *amp = memchr(left.data, '&', left.len);
+    struct slice one = slice_of(left.data, amp ? (size_t)(amp - left.data) : left.len);
+    left = amp ? slice_of(amp + 1, left.len - one.len - 1) : (struct slice){NULL, 0};
+    if (one.len == 0) continue;
+    if (op->param_count == S3_PARAMS_MAX) return ERR_TOO_LARGE;
+    const uint8_t *eq = memchr(one.data, '=', one.len);
+    size_t name_len = eq ? (size_t)(eq - one.data) : one.len;
+    struct s3_param *p = &op->params[op->param_count++];
+    int err = params_decode(op, slice_of(one.data, name_len), &used, &p->name);
+    if (err < 0) return err;
+    struct slice value = eq ? slice_of(eq + 1, one.len - name_len - 1) : slice_of(one.data, 0);
+    err = params_decode(op, value, &used, &p->value);
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+/* S3's rules for general purpose buckets. */
+bool s3_bucket_name_valid(struct slice name) {
+  if (name.len < 3 || name.len > S3_BUCKET_NAME_MAX) return false;
+  unsigned dots = 0, letters = 0;
+  for (size_t i = 0; i < name.len; i++) {
+    uint8_t c = name.data[i], before = i ? name.data[i - 1] : '.';
+    bool letter = c >= 'a' && c <= 'z', digit = c >= '0' && c <= '9';
+    bool edge = i == 0 || i == name.len - 1;
+    if (!letter && !digit && (edge || (c != '.' && c != '-'))) return false;
+    if (c == '.' && i > 0 && (before == '.' || before == '-')) return false;
+    if (c == '-' && before == '.') return false;
+    dots += c == '.';
+    letters += letter || c == '-';
+  }
+  if (dots == 3 && letters == 0) return false; /* looks like an IPv4 address */
+  if (slice_starts_with(name, SLICE_LIT("xn--"))) return false;
+  struct slice tail = slice_of(name.data + name.len - MIN(name.len, 8), MIN(name.len, 8));
+  return !slice_eq(tail, SLICE_LIT("-s3alias"));
+}

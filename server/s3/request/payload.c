@@ -1,0 +1,321 @@
+/* payload.c: see payload.h. */
+#include "server/s3/request/payload.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "server/http/token.h"
+#include "server/s3/request/op.h"
+
+static int payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {
+  op->refusal = words;
+  return (int)e + 1;
+}
+
+/* ---- what is said ---- */
+
+/* x-amz-content-sha256 as it was signed, or as it was sent where nothing is signed. */
+static struct slice payload_claim(const struct s3_op *op) {
+  if (op->auth.scheme == S3_SCHEME_V4) return op->auth.v4.payload;
+  return http_header_find(op->req, "x-amz-content-sha256");
+}
+
+static int payload_length(struct s3_op *op, uint64_t *ret_length) {
+  struct slice text = http_header_find(op->req, "x-amz-decoded-content-length");
+  uint64_t value = 0;
+  if (!text.data)
+    return payload_refuse(op, S3E_MISSING_LENGTH,
+                          "You must provide the x-amz-decoded-content-length HTTP header.");
+  if (text.len == 0 || text.len > 18)
+    return payload_refuse(op, S3E_INVALID_ARGUMENT, "x-amz-decoded-content-length is no length.");
+  for (size_t i = 0; i < text.len; i++) {
+    if (!http_is_digit(text.data[i]))
+      return payload_refuse(op, S3E_INVALID_ARGUMENT, "x-amz-decoded-content-length is no length.");
+    value = value * 10 + (text.data[i] - '0');
+  }
+  if (value > OBJECT_BYTES_MAX) return payload_refuse(op, S3E_ENTITY_TOO_LARGE, NULL);
+  *ret_length = value;
+  return 0;
+}
+
+static int payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
+  struct s3_payload *p = &op->payload;
+  bool is_signed = kind != AWS_CHUNKED_TRAILER;
+  bool can_check = op->auth.scheme == S3_SCHEME_V4;
+  uint64_t length;
+  if (is_signed && !can_check && !op->s3->settings->server.anonymous)
+    return payload_refuse(op, S3E_INVALID_REQUEST,
+                          "Signed chunks belong to a request that is signed with version 4.");
+  int refused = payload_length(op, &length);
+  if (refused > 0) return refused;
+  p->chunked = malloc(sizeof *p->chunked);
+  if (!p->chunked) return S3E_SLOW_DOWN + 1;
+  aws_body_init(p->chunked, op->s3->objects->env, op->source, kind, length);
+  if (is_signed && can_check)
+    aws_chain_init(&p->chunked->chain, op->auth.signing_key, op->auth.v4.timestamp,
+                   op->auth.v4.scope, op->auth.v4.signature);
+  else
+    p->chunked->is_signed = false; /* `anonymous: true`: nobody's signature is looked at */
+  op->source = &p->chunked->body;
+  return 0;
+}
+
+static const struct {
+  const char *name;
+  enum aws_chunked_kind kind;
+} chunked_kinds[] = {
+    {"STREAMING-AWS4-HMAC-SHA256-PAYLOAD", AWS_CHUNKED_SIGNED},
+    {"STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER", AWS_CHUNKED_SIGNED_TRAILER},
+    {"STREAMING-UNSIGNED-PAYLOAD-TRAILER", AWS_CHUNKED_TRAILER},
+};
+
+static int payload_sha256(struct s3_op *op) {
+  struct s3_payload *p = &op->payload;
+  struct slice claim = payload_claim(op);
+  if (!claim.data || slice_eq(claim, slice_str(SIGV4_UNSIGNED_PAYLOAD))) return 0;
+  if (claim.len == 2 * SHA256_LEN && hex_decode(claim, p->sha256, SHA256_LEN) == 0) {
+    p->has_sha256 = true;
+    return 0;
+  }
+  for (size_t i = 0; i < ARRAY_LEN(chunked_kinds); i++)
+    if (slice_eq(claim, slice_str(chunked_kinds[i].name)))
+      return payload_chunked(op, chunked_kinds[i].kind);
+  if (!slice_starts_with(claim, SLICE_LIT("STREAMING-")))
+    return payload_refuse(op, S3E_INVALID_ARGUMENT,
+                          "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, "
+                          "STREAMING-AWS4-HMAC-SHA256-PAYLOAD, or a valid sha256 value.");
+  snprintf(p->words, sizeof p->words, "The payload mode %.*s is not offered by this server.",
+           (int)MIN(claim.len, (size_t)80), (const char *)claim.data);
+  return payload_refuse(op, S3E_NOT_IMPLEMENTED, p->words);
+}
+
+/* The kind behind x-amz-checksum-, of a header or of what x-amz-trailer announces. */
+static bool payload_kind(struct slice name, enum checksum_kind *ret_kind) {
+  size_t skip = strlen(S3_CHECKSUM_PREFIX);
+  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), S3_CHECKSUM_PREFIX))
+    return false;
+  return checksum_kind_of(slice_of(name.data + skip, name.len - skip), ret_kind) == 0;
+}
+
+static int payload_sum_value(struct s3_op *op, struct slice text) {
+  struct s3_payload *p = &op->payload;
+  if (checksum_decode(p->sum_kind, text, p->sum) == 0) return 0;
+  snprintf(p->words, sizeof p->words, "Value for " S3_CHECKSUM_PREFIX "%s is invalid.",
+           checksum_name(p->sum_kind));
+  return payload_refuse(op, S3E_BAD_DIGEST, p->words);
+}
+
+/* A checksum of a kind that kofn does not know: what nobody verifies must not look verified. */
+static bool payload_sum_unknown(struct slice name) {
+  static const char *const others[] = {"algorithm", "type", "mode"};
+  size_t skip = strlen(S3_CHECKSUM_PREFIX);
+  enum checksum_kind kind;
+  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), S3_CHECKSUM_PREFIX))
+    return false;
+  for (size_t i = 0; i < ARRAY_LEN(others); i++)
+    if (http_slice_is(slice_of(name.data + skip, name.len - skip), others[i])) return false;
+  return !payload_kind(name, &kind);
+}
+
+static int payload_sum(struct s3_op *op) {
+  struct s3_payload *p = &op->payload;
+  unsigned count = 0;
+  struct slice value = {NULL, 0};
+  for (unsigned i = 0; i < op->req->header_count; i++) {
+    const struct http_header *h = &op->req->headers[i];
+    enum checksum_kind kind;
+    bool trailer = p->chunked && p->chunked->chunked.kind != AWS_CHUNKED_SIGNED &&
+                   slice_eq(h->name, SLICE_LIT("x-amz-trailer"));
+    if (payload_sum_unknown(trailer ? h->value : h->name))
+      return payload_refuse(op, S3E_INVALID_REQUEST,
+                            "Checksum algorithm provided is unsupported. Please try again with any "
+                            "of the valid types: [CRC32, CRC32C, CRC64NVME, SHA1, SHA256]");
+    if (!payload_kind(trailer ? h->value : h->name, &kind)) continue;
+    p->has_sum = true;
+    p->sum_in_trailer = trailer;
+    p->sum_kind = kind;
+    value = h->value;
+    count++;
+  }
+  if (count > 1)
+    return payload_refuse(op, S3E_INVALID_REQUEST,
+                          "Expecting a single x-amz-checksum- header. Multiple checksum Types are "
+                          "not allowed.");
+  return p->has_sum && !p->sum_in_trailer ? payload_sum_value(op, value) : 0;
+}
+
+/* A text as long as the value will be, so that the attribute's length is known from the start. */
+static void payload_sum_fill(struct s3_payload *p) {
+  checksum_encode(p->sum_kind, p->sum, p->sum_text);
+}
+
+/* In a CompleteMultipartUpload x-amz-checksum-* is the object's, not that of the list. */
+static bool payload_sum_is_ours(const struct s3_op *op) {
+  return op->req->method != HTTP_M_POST || !s3_param(op, "uploadId").data;
+}
+
+int s3_payload_begin(struct s3_op *op) {
+  struct s3_payload *p = &op->payload;
+  if (op->req->method != HTTP_M_PUT && op->req->method != HTTP_M_POST && !op->req->has_body)
+    return 0;
+  struct slice md5 = http_header_find(op->req, "content-md5");
+  if (md5.data && base64_decode(md5, p->md5, MD5_LEN) != MD5_LEN)
+    return payload_refuse(op, S3E_INVALID_DIGEST, NULL);
+  p->has_md5 = md5.data != NULL;
+  int refused = payload_sha256(op);
+  if (refused == 0 && payload_sum_is_ours(op)) refused = payload_sum(op);
+  if (refused == 0 && p->has_sum) payload_sum_fill(p);
+  return refused;
+}
+
+void s3_payload_free(struct s3_op *op) {
+  if (!op->payload.chunked) return;
+  aws_body_close(op->payload.chunked);
+  free(TAKE(op->payload.chunked));
+}
+
+bool s3_payload_has_body(const struct s3_op *op) {
+  return op->payload.chunked || op->req->has_body;
+}
+
+/* ---- whether it is so ---- */
+
+static int payload_wrong(struct s3_op *op, enum s3_error e, const char *words) {
+  struct s3_payload *p = &op->payload;
+  p->refused = true;
+  p->error = e;
+  if (words != p->words) snprintf(p->words, sizeof p->words, "%s", words);
+  return ERR_BAD_DIGEST;
+}
+
+/* The checksum behind the body: what x-amz-trailer announced must be there, and nothing else may.
+ */
+static int payload_trailer(struct s3_op *op) {
+  struct s3_payload *p = &op->payload;
+  static const char *const words =
+      "The request contained trailing data that was not well-formed or did not conform to our "
+      "published schema.";
+  struct slice value = {NULL, 0};
+  for (unsigned i = 0; i < p->chunked->chunked.trailer_count; i++) {
+    const struct aws_trailer *t = &p->chunked->chunked.trailers[i];
+    enum checksum_kind kind;
+    if (!payload_kind(t->name, &kind)) continue;
+    if (!p->sum_in_trailer || kind != p->sum_kind)
+      return payload_wrong(op, S3E_MALFORMED_TRAILER, words);
+    value = t->value;
+  }
+  if (!p->sum_in_trailer) return 0;
+  if (!value.data) return payload_wrong(op, S3E_MALFORMED_TRAILER, words);
+  if (payload_sum_value(op, value) > 0) return payload_wrong(op, S3E_BAD_DIGEST, p->words);
+  payload_sum_fill(p);
+  return 0;
+}
+
+static unsigned payload_sums(const struct s3_payload *p) {
+  unsigned sums = p->has_sha256 ? 1u << CHECKSUM_SHA256 : 0;
+  return p->has_sum ? sums | 1u << p->sum_kind : sums;
+}
+
+int s3_payload_ended(void *arg, const struct object_put_sums *sums) {
+  struct s3_op *op = arg;
+  struct s3_payload *p = &op->payload;
+  int err = p->chunked ? payload_trailer(op) : 0;
+  if (err < 0) return err;
+  if (p->has_sha256 && !digest_equal(p->sha256, sums->of[CHECKSUM_SHA256], SHA256_LEN))
+    return payload_wrong(op, S3E_CONTENT_SHA256_MISMATCH,
+                         s3_error_message(S3E_CONTENT_SHA256_MISMATCH));
+  if (p->has_sum && !digest_equal(p->sum, sums->of[p->sum_kind], checksum_len(p->sum_kind))) {
+    snprintf(p->words, sizeof p->words,
+             "The %s you specified did not match the calculated checksum.",
+             checksum_name(p->sum_kind));
+    return payload_wrong(op, S3E_BAD_DIGEST, p->words);
+  }
+  return 0;
+}
+
+int s3_payload_check(struct s3_op *op, struct slice whole) {
+  struct s3_payload *p = &op->payload;
+  struct object_put_sums sums = {.size = whole.len};
+  unsigned kinds = payload_sums(p);
+  if (p->has_md5) {
+    struct digest d;
+    uint8_t md5[MD5_LEN];
+    if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN + 1;
+    digest_update(&d, whole.data, whole.len);
+    digest_end(&d, md5);
+    if (!digest_equal(md5, p->md5, MD5_LEN)) return payload_refuse(op, S3E_BAD_DIGEST, NULL);
+  }
+  for (int kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    struct checksum c;
+    if (!(kinds >> kind & 1)) continue;
+    if (checksum_begin(&c, (enum checksum_kind)kind) < 0) return S3E_SLOW_DOWN + 1;
+    checksum_update(&c, whole.data, whole.len);
+    checksum_end(&c, sums.of[kind]);
+  }
+  int err = s3_payload_ended(op, &sums);
+  return err < 0 ? s3_payload_error(op, err) : 0;
+}
+
+void s3_payload_put(struct s3_op *op, struct object_put_args *args) {
+  struct s3_payload *p = &op->payload;
+  args->body = s3_payload_has_body(op) ? op->source : NULL;
+  args->content_md5 = p->has_md5 ? p->md5 : NULL;
+  args->sums = payload_sums(p);
+  args->body_ended = s3_payload_ended;
+}
+
+const char *s3_checksum_header(enum checksum_kind kind) {
+  static const char *const names[CHECKSUM_KINDS] = {
+      [CHECKSUM_CRC32] = S3_CHECKSUM_PREFIX "crc32",
+      [CHECKSUM_CRC32C] = S3_CHECKSUM_PREFIX "crc32c",
+      [CHECKSUM_CRC64NVME] = S3_CHECKSUM_PREFIX "crc64nvme",
+      [CHECKSUM_SHA1] = S3_CHECKSUM_PREFIX "sha1",
+      [CHECKSUM_SHA256] = S3_CHECKSUM_PREFIX "sha256",
+  };
+  return names[kind];
+}
+
+const char *s3_checksum_element(enum checksum_kind kind) {
+  static const char *const names[CHECKSUM_KINDS] = {
+      [CHECKSUM_CRC32] = "ChecksumCRC32",         [CHECKSUM_CRC32C] = "ChecksumCRC32C",
+      [CHECKSUM_CRC64NVME] = "ChecksumCRC64NVME", [CHECKSUM_SHA1] = "ChecksumSHA1",
+      [CHECKSUM_SHA256] = "ChecksumSHA256",
+  };
+  return names[kind];
+}
+
+size_t s3_checksum_text_len(enum checksum_kind kind) {
+  return (checksum_len(kind) + 2) / 3 * 4;
+}
+
+bool s3_payload_attr(struct s3_op *op, struct attr *ret_attr) {
+  struct s3_payload *p = &op->payload;
+  if (!p->has_sum) return false;
+  *ret_attr = (struct attr){slice_str(s3_checksum_header(p->sum_kind)), slice_str(p->sum_text)};
+  return true;
+}
+
+void s3_payload_answer(struct s3_op *op) {
+  struct attr attr;
+  if (!s3_payload_attr(op, &attr)) return;
+  http_header_add_slice(op->req, attr.name, attr.value);
+  http_header_add(op->req, S3_CHECKSUM_TYPE, "FULL_OBJECT");
+}
+
+int s3_payload_error(struct s3_op *op, int err) {
+  struct s3_payload *p = &op->payload;
+  if (p->refused) return payload_refuse(op, p->error, p->words);
+  if (err == ERR_BAD_DIGEST && p->chunked && p->chunked->err == ERR_BAD_DIGEST)
+    return payload_refuse(op, S3E_SIGNATURE_MISMATCH,
+                          "The signature of a chunk of the body does not match.");
+  return (int)s3_error_of(err, false) + 1;
+}
+
+void s3_payload_refuse(struct s3_op *op, int err) {
+  /* After a broken body the connection's framing is not to be trusted. */
+  if (err == ERR_BODY_SHORT || err == ERR_BODY_INVALID || err == ERR_TIMEOUT)
+    http_close_after(op->req);
+  s3_answer_refusal(op, s3_payload_error(op, err));
+}

@@ -1,0 +1,62 @@
+/* payload.h: what a request says of its body, and whether that is so: x-amz-content-sha256,
+ * Content-MD5, x-amz-checksum-* as header or trailer, aws-chunked framing.
+ *
+ * Handlers read op->source, never op->req->body: the bytes that come from there are the decoded
+ * ones. A checksum that was sent is verified and stored; none is ever demanded; those that stand
+ * only in the query are ignored (JS presigns that of an empty body). Part of struct s3_op
+ * (op.h). */
+#ifndef KOFN_SERVER_S3_REQUEST_PAYLOAD_H
+#define KOFN_SERVER_S3_REQUEST_PAYLOAD_H
+
+#include "codec/sum/checksum.h"
+#include "server/access/aws_body.h"
+#include "server/s3/format/error.h"
+#include "storage/object/object.h"
+
+#define S3_CHECKSUM_PREFIX "x-amz-checksum-" /* of the attribute, with the kind behind it */
+#define S3_CHECKSUM_TYPE "x-amz-checksum-type"
+
+/* "x-amz-checksum-crc32", and "ChecksumCRC32" as XML has it. */
+const char *s3_checksum_header(enum checksum_kind kind);
+const char *s3_checksum_element(enum checksum_kind kind);
+/* So many characters has its base64. */
+size_t s3_checksum_text_len(enum checksum_kind kind);
+
+struct s3_payload {
+  struct aws_body *chunked; /* owned; NULL: not framed */
+  bool has_sha256, has_md5, has_sum;
+  bool sum_in_trailer; /* its value comes at the end of the body */
+  enum checksum_kind sum_kind;
+  uint8_t sha256[SHA256_LEN], md5[MD5_LEN], sum[CHECKSUM_LEN_MAX];
+  char sum_text[CHECKSUM_TEXT_MAX + 1]; /* base64: what is stored and answered */
+  bool refused;                         /* the body is not what was said: */
+  enum s3_error error;
+  char words[192]; /* of a refusal */
+};
+
+struct s3_op;
+
+/* After authentication, before routing: 0 with op->source set, or an S3 error + 1. */
+_must_check_ int s3_payload_begin(struct s3_op *op);
+void s3_payload_free(struct s3_op *op);
+/* There is a body to read, be it empty once its framing is gone. */
+bool s3_payload_has_body(const struct s3_op *op);
+
+/* Sets body, content_md5, sums and body_ended of a put whose arg is the op. */
+void s3_payload_put(struct s3_op *op, struct object_put_args *args);
+/* As object_put_args.body_ended, where arg is another. */
+int s3_payload_ended(void *op, const struct object_put_sums *sums);
+/* The same of a body that was read whole into memory: 0, or an S3 error + 1. */
+_must_check_ int s3_payload_check(struct s3_op *op, struct slice whole);
+/* The attribute to store with the bytes; false: no checksum was sent. Its value is known when the
+ * body has ended, and stands until the op is freed. */
+bool s3_payload_attr(struct s3_op *op, struct attr *ret_attr);
+/* The headers of an answer to a write. */
+void s3_payload_answer(struct s3_op *op);
+/* What to answer when reading op->source or a put of it failed with `err`: an S3 error + 1, words
+ * in op->refusal where there are any. */
+int s3_payload_error(struct s3_op *op, int err);
+/* Answers so. */
+void s3_payload_refuse(struct s3_op *op, int err);
+
+#endif

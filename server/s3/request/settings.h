@@ -1,0 +1,76 @@
+/* settings.h: what a bucket is configured to do: the sections of its document, as text for those
+ * who ask and parsed for those who obey.
+ *
+ * The document (storage/object/bucket/settings.h) is JSON: {"cors": "<CORSConfiguration ...", ...}.
+ * Each section is the text that its GET answers. A parsed document never changes; each loop keeps
+ * some, by the document's id. */
+#ifndef KOFN_SERVER_S3_REQUEST_SETTINGS_H
+#define KOFN_SERVER_S3_REQUEST_SETTINGS_H
+
+#include "config/base/bytes.h"
+#include "server/s3/format/lock.h"
+#include "server/s3/format/sse.h"
+
+#define S3_CONFIG_KEPT 64 /* parsed documents that one loop keeps */
+
+enum s3_section {
+  S3_SECTION_ACL,
+  S3_SECTION_CORS,
+  S3_SECTION_ENCRYPTION,
+  S3_SECTION_LIFECYCLE,
+  S3_SECTION_OBJECT_LOCK,
+  S3_SECTION_OWNERSHIP,
+  S3_SECTION_POLICY,
+  S3_SECTION_PUBLIC_ACCESS,
+  S3_SECTION_REGISTERS, /* no sub-resource: see meta/register.h */
+  S3_SECTION_TAGGING,
+  S3_SECTIONS
+};
+
+struct policy;
+struct s3_cors;
+struct s3_lifecycle;
+
+struct s3_config {
+  unsigned refs;
+  struct id128 id;
+  struct slice text[S3_SECTIONS]; /* data == NULL: not set; owned */
+  struct policy *policy;          /* NULL: none */
+  struct s3_cors *cors;
+  struct s3_lifecycle *lifecycle;
+  struct s3_lock_rule lock;
+  struct s3_sse_rule sse;
+  bool block_acls, ignore_acls, block_policy, restrict_public;
+};
+
+/* Kept by a loop: part of struct s3. */
+struct s3_configs {
+  struct s3_config none; /* of a bucket without a document */
+  struct s3_config *kept[S3_CONFIG_KEPT];
+  unsigned next;
+};
+
+/* ERR_CORRUPT where a section is not what its PUT lets through. */
+_must_check_ int s3_config_parse(struct slice json, struct s3_config **ret_config);
+/* The document with one section replaced (data == NULL: removed); nothing where none is left. */
+_must_check_ int s3_config_edit(struct slice json, enum s3_section section, struct slice text,
+                                struct byte_writer *ret);
+void s3_config_unref(struct s3_config *config); /* NULL is allowed */
+/* A reference, or NULL. */
+struct s3_config *s3_configs_find(struct s3_configs *c, const struct id128 *id);
+void s3_configs_keep(struct s3_configs *c, struct s3_config *config);
+void s3_configs_free(struct s3_configs *c);
+
+struct s3;
+struct s3_op;
+struct bucket_info;
+/* err 0: `config` is a reference of the callee's. Runs once, now or later. */
+typedef void (*s3_config_cb)(void *arg, int err, struct s3_config *config);
+void s3_config_get(struct s3 *s3, const struct bucket_info *bucket, s3_config_cb cb, void *arg);
+/* Calls `next` with op->config set (never NULL), now or later; or answers. */
+void s3_config_need(struct s3_op *op, void (*next)(struct s3_op *op));
+/* Replaces one section of the bucket's document and answers 200 or 204; or the error. `text` lives
+ * as long as the op. */
+void s3_config_set(struct s3_op *op, enum s3_section section, struct slice text, int status);
+
+#endif

@@ -1,0 +1,55 @@
+/* virtual_host.c: see virtual_host.h. */
+#include "server/s3/request/virtual_host.h"
+
+#include "server/http/token.h"
+#include "server/s3/request/op.h"
+
+static struct slice host_name(struct slice host) {
+  for (size_t i = host.len; i > 0 && host.data[0] != '['; i--) {
+    if (host.data[i - 1] == ':') return slice_of(host.data, i - 1);
+    if (!http_is_digit(host.data[i - 1])) break;
+  }
+  return host;
+}
+
+static bool same_name(struct slice a, struct slice b) {
+  for (size_t i = 0; i < a.len && a.len == b.len; i++)
+    if (http_lower(a.data[i]) != http_lower(b.data[i])) return false;
+  return a.len == b.len;
+}
+
+struct slice s3_host_bucket(struct slice host, const char *domains) {
+  struct slice name = host_name(host), left = slice_str(domains), found = {NULL, 0};
+  size_t longest = 0;
+  while (left.len > 0) {
+    const uint8_t *comma = memchr(left.data, ',', left.len);
+    struct slice domain = slice_of(left.data, comma ? (size_t)(comma - left.data) : left.len);
+    left = slice_of(left.data + MIN(domain.len + 1, left.len),
+                    left.len - MIN(domain.len + 1, left.len));
+    domain = http_trim(domain);
+    /* A domain that is the host itself beats a shorter one that it ends with. */
+    if (domain.len > longest && same_name(name, domain)) {
+      found = (struct slice){NULL, 0};
+      longest = domain.len;
+      continue;
+    }
+    if (domain.len <= longest || name.len < domain.len + 2) continue;
+    size_t at = name.len - domain.len;
+    if (name.data[at - 1] != '.' || !same_name(slice_of(name.data + at, domain.len), domain))
+      continue;
+    found = slice_of(name.data, at - 1);
+    longest = domain.len;
+  }
+  return found;
+}
+
+void s3_location(const struct s3_op *op, struct byte_writer *w) {
+  put_bytes(w, SLICE_LIT("http://"));
+  put_bytes(w, http_header_find(op->req, "host"));
+  put_u8(w, '/');
+  if (!op->host_bucket.data) {
+    put_bytes(w, slice_str(op->bucket_name));
+    put_u8(w, '/');
+  }
+  put_url(w, op->key, true);
+}

@@ -1,0 +1,205 @@
+/* complete.c: CompleteMultipartUpload.
+ *
+ *   the list -> (the object layer finds the parts ->) what is chosen of them -> the object
+ *
+ * It may take long: see request/slow_answer.h. Completed once more, an upload is answered as it was, with what
+ * the object says of itself. Source: Amazon S3 API reference. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/stored_headers.h"
+#include "server/s3/meta/versions.h"
+#include "server/s3/request/slow_answer.h"
+#include "server/s3/upload/upload.h"
+
+struct complete_op {
+  struct id128 id;
+  struct s3_parts list;
+  struct s3_parts_claim claim;
+  struct write_conditions conditions;
+  struct upload_complete_result result;
+  int refused; /* what the choice was refused with: an S3 error + 1 */
+  bool chosen;
+  char words[200];
+  char sum_text[CHECKSUM_TEXT_MAX + 8];
+  const char *sum_element, *sum_type; /* NULL: no checksum */
+};
+
+static void complete_refuse(struct s3_op *op, enum s3_error e, const char *words) {
+  struct complete_op *c = op->state;
+  s3_parts_free(&c->list);
+  s3_slow_error(op, e, words && words[0] ? words : NULL);
+}
+
+static void complete_answer(struct s3_op *op) {
+  struct complete_op *c = op->state;
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX}, location = {.max = 4 * HTTP_HEAD_BYTES_MAX};
+  s3_parts_free(&c->list);
+  s3_version_written(op, c->result.keep, &c->result.op_id); /* too late where it has begun */
+  s3_sse_answer(op);
+  s3_location(op, &location);
+  xml_prolog(&w);
+  xml_open(&w, "CompleteMultipartUploadResult", XML_S3_NAMESPACE);
+  xml_text(&w, "Location", slice_of(location.data, location.failed ? 0 : location.len));
+  xml_text(&w, "Bucket", slice_str(op->bucket_name));
+  xml_text(&w, "Key", op->key);
+  xml_etag(&w, "ETag", slice_str(c->result.etag));
+  if (c->sum_element) {
+    xml_text(&w, c->sum_element, slice_str(c->sum_text));
+    xml_text(&w, "ChecksumType", slice_str(c->sum_type));
+  }
+  xml_close(&w, "CompleteMultipartUploadResult");
+  byte_writer_free(&location);
+  s3_slow_xml(op, &w);
+}
+
+/* ---- what is chosen ---- */
+
+static void complete_keep_sum(struct complete_op *c, const struct s3_upload_sum *sum,
+                              struct slice text) {
+  if (!text.data) return;
+  c->sum_element = s3_checksum_element(sum->kind);
+  c->sum_type = s3_upload_sum_type(sum);
+  snprintf(c->sum_text, sizeof c->sum_text, "%.*s", (int)text.len, (const char *)text.data);
+}
+
+/* The bucket's retention begins when there is something to retain. */
+static int complete_retain(const struct s3_op *op, const struct row *row,
+                           struct upload_choice *choice) {
+  struct s3_lock lock;
+  char *text = choice->room + sizeof choice->room - S3_LOCK_TEXT_BYTES;
+  int err = s3_lock_decode(row_attr_find(row, S3_LOCK_ATTR), &lock);
+  if (err < 0 || lock.mode != S3_LOCK_NONE) return err;
+  s3_lock_default(&lock, &op->config->lock, env_wall_ms(op->s3->objects->env));
+  if (lock.mode == S3_LOCK_NONE) return 0;
+  choice->attrs[choice->attr_count++] =
+      (struct attr){SLICE_LIT(S3_LOCK_ATTR), s3_lock_encode(&lock, text)};
+  return 0;
+}
+
+/* Parts keep their data: no key is needed, and older clients never send it. One that is sent must
+ * be right. */
+static int complete_sse(struct s3_op *op, const struct row *row) {
+  struct slice attr = row_attr_find(row, S3_SSE_ATTR);
+  bool sent = http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
+  if (s3_sse_is_client(attr) && !sent) return 0;
+  return s3_sse_look(op, attr, S3_SSE_CUSTOMER, &op->sse);
+}
+
+static int complete_choose(void *arg, const struct row *row, const struct upload_part *parts,
+                           unsigned count, struct upload_choice *choice) {
+  struct s3_op *op = arg;
+  struct complete_op *c = op->state;
+  struct s3_upload upload;
+  s3_upload_of_row(row, &upload);
+  c->refused = complete_sse(op, row);
+  if (c->refused > 0) {
+    snprintf(c->words, sizeof c->words, "%s", op->refusal ? op->refusal : "");
+    return ERR_INVALID;
+  }
+  c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, parts, count, choice, c->words);
+  if (c->refused > 0) return ERR_INVALID;
+  int err = complete_retain(op, row, choice);
+  if (err < 0) return err;
+  c->chosen = true;
+  if (upload.sum.on) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
+  return 0;
+}
+
+/* ---- one that was completed before: its checksum stands with the object ---- */
+
+static void complete_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct s3_op *op = arg;
+  struct complete_op *c = op->state;
+  bool same = err == 0 && id128_eq(&row->op_id, &c->result.op_id);
+  if (same) {
+    struct s3_upload_sum sum = {
+        .full = !slice_eq(row_attr_find(row, S3_CHECKSUM_TYPE), SLICE_LIT("COMPOSITE"))};
+    for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
+      sum.kind = (enum checksum_kind)kind;
+      complete_keep_sum(c, &sum, row_attr_find(row, s3_checksum_header(sum.kind)));
+    }
+    (void)!complete_sse(op, row); /* for the answer's headers */
+  }
+  if (err == 0) object_get_close(get);
+  complete_answer(op); /* which is right without it, too */
+}
+
+static void complete_read(void *arg, int err, bool sent_any) {} /* it is closed, never read */
+
+static void complete_recall(struct s3_op *op) {
+  static const struct object_get_ops ops = {complete_found, complete_read};
+  const struct complete_op *c = op->state;
+  struct object_version version = {.op_id = c->result.op_id};
+  struct object_get *get;
+  if (object_get_version_start(op->s3->objects, &op->bucket, op->key,
+                               c->result.keep ? &version : NULL, false, &ops, op, &get) < 0)
+    complete_answer(op);
+}
+
+/* ---- the end ---- */
+
+static void complete_done(void *arg, const struct upload_complete_result *result) {
+  struct s3_op *op = arg;
+  struct complete_op *c = op->state;
+  c->result = *result;
+  if (c->refused > 0)
+    complete_refuse(op, (enum s3_error)(c->refused - 1), c->words);
+  else if (result->err < 0)
+    complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(result->err), NULL);
+  else if (c->chosen)
+    complete_answer(op);
+  else
+    complete_recall(op);
+}
+
+static void complete_listed(struct s3_op *op, struct slice body) {
+  struct complete_op *c = op->state;
+  int refused = s3_parts_read(body, &c->list);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  struct upload_complete_args args = {.bucket = &op->bucket,
+                                      .key = op->key,
+                                      .upload = &c->id,
+                                      .conditions = c->conditions,
+                                      .choose = complete_choose};
+  if (!s3_slow_begin(op) || upload_complete_start(op->s3->objects, &args, complete_done, op) < 0)
+    complete_refuse(op, S3E_SLOW_DOWN, NULL);
+}
+
+/* x-amz-checksum-* of this request is the object's, not that of its own body. */
+static int complete_claim(struct s3_op *op, struct s3_parts_claim *claim) {
+  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    struct slice value = http_header_find(op->req, s3_checksum_header((enum checksum_kind)kind));
+    if (!value.data) continue;
+    if (claim->value.data) {
+      op->refusal =
+          "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.";
+      return S3E_INVALID_REQUEST + 1;
+    }
+    claim->value = value;
+    claim->kind = (enum checksum_kind)kind;
+  }
+  claim->type = http_header_find(op->req, S3_CHECKSUM_TYPE);
+  claim->size = http_header_find(op->req, "x-amz-mp-object-size");
+  return 0;
+}
+
+void s3_upload_complete(struct s3_op *op) {
+  struct complete_op *c = op->state = calloc(1, sizeof *c);
+  if (!c) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  int refused = complete_claim(op, &c->claim);
+  if (refused == 0) refused = s3_write_conditions(op, &c->conditions);
+  if (refused == 0 && s3_upload_id_parse(s3_param(op, "uploadId"), &c->id) < 0)
+    refused = S3E_NO_SUCH_UPLOAD + 1;
+  if (refused > 0)
+    s3_answer_refusal(op, refused);
+  else
+    s3_body_read(op, S3_PARTS_BYTES_MAX, complete_listed);
+}

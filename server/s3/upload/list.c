@@ -1,0 +1,277 @@
+/* list.c: ListParts and ListMultipartUploads. Source: Amazon S3 API reference. */
+#include "server/s3/bucket/list.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/s3/upload/upload.h"
+
+/* ---- ListParts ---- */
+
+struct parts_op {
+  struct s3_upload upload;
+  bool url;
+  unsigned after, max;
+};
+
+static void parts_write(struct byte_writer *w, const struct s3_op *op,
+                        const struct upload_part *parts, unsigned count, bool truncated) {
+  const struct parts_op *p = op->state;
+  const struct s3_upload_sum *sum = &p->upload.sum;
+  xml_prolog(w);
+  xml_open(w, "ListPartsResult", XML_S3_NAMESPACE);
+  xml_text(w, "Bucket", slice_str(op->bucket_name));
+  s3_list_text(w, p->url, "Key", op->key);
+  xml_text(w, "UploadId", s3_param(op, "uploadId"));
+  xml_u64(w, "PartNumberMarker", p->after);
+  xml_u64(w, "NextPartNumberMarker", count ? parts[count - 1].number : 0);
+  xml_u64(w, "MaxParts", p->max);
+  if (p->url) xml_text(w, "EncodingType", SLICE_LIT("url"));
+  xml_bool(w, "IsTruncated", truncated);
+  s3_upload_sum_xml(w, sum);
+  for (unsigned i = 0; i < count; i++) {
+    const struct upload_part *part = &parts[i];
+    xml_open(w, "Part", NULL);
+    xml_u64(w, "PartNumber", part->number);
+    xml_time(w, "LastModified", part->mtime_ms);
+    xml_etag(w, "ETag", slice_str(part->md5));
+    xml_u64(w, "Size", part->size);
+    if (sum->on) xml_text(w, s3_checksum_element(sum->kind), slice_str(part->note));
+    xml_close(w, "Part");
+  }
+  s3_upload_people(w, op, &p->upload);
+  xml_text(w, "StorageClass", slice_str(p->upload.storage_class));
+  xml_close(w, "ListPartsResult");
+}
+
+static void parts_listed(void *arg, int err, const struct upload_part *parts, unsigned count,
+                         bool truncated) {
+  struct s3_op *op = arg;
+  if (err < 0) {
+    s3_answer_error(op, s3_upload_error(err));
+    return;
+  }
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  parts_write(&w, op, parts, count, truncated);
+  s3_answer_xml(op, &w);
+}
+
+static void parts_list(struct s3_op *op) {
+  const struct parts_op *p = op->state;
+  if (p->max == 0 || p->after >= PART_NUMBER_MAX)
+    parts_listed(op, 0, NULL, 0, false);
+  else if (upload_parts_start(op->s3->objects, &op->bucket, op->key, &p->upload.id, p->after,
+                              p->max, parts_listed, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+void s3_upload_parts(struct s3_op *op) {
+  struct parts_op *p = op->state = calloc(1, sizeof *p);
+  struct slice after = s3_param(op, "part-number-marker");
+  uint64_t marker = 0;
+  if (!p)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+  else if (s3_list_max_keys(s3_param(op, "max-parts"), &p->max) < 0)
+    s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "max-parts is a number from 0 to 2147483647.");
+  else if (after.len > 0 && xml_number(after, INT32_MAX, &marker) < 0)
+    s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
+                          "part-number-marker is a number from 0 to 2147483647.");
+  else if (s3_list_encoding(s3_param(op, "encoding-type"), &p->url) < 0)
+    s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "encoding-type is url, or absent.");
+  else {
+    p->after = (unsigned)marker;
+    s3_upload_need(op, &p->upload, parts_list);
+  }
+}
+
+/* ---- ListMultipartUploads: a page, then the register of each, some at a time ---- */
+
+#define UPLOADS_AT_ONCE 16
+
+struct upload_shown {
+  struct uploads_op *list;
+  struct slice key;
+  bool is_prefix, over;
+  struct s3_upload upload;
+  uint64_t begun_ms;
+};
+
+struct uploads_op {
+  struct s3_op *op;
+  struct slice prefix, delimiter, key_marker, id_marker;
+  struct id128 after;
+  unsigned max;
+  bool url, truncated;
+  struct upload_shown *items;
+  uint8_t *keys; /* what the items' keys point into */
+  unsigned count, next, running;
+  int err;
+};
+
+static void uploads_free(struct uploads_op *l) {
+  free(TAKE(l->items));
+  free(TAKE(l->keys));
+}
+
+static void uploads_markers(struct byte_writer *w, const struct uploads_op *l) {
+  const struct upload_shown *last = &l->items[l->count - 1];
+  char id[ID128_HEX_LEN + 1];
+  id128_hex(&last->upload.id, id);
+  s3_list_text(w, l->url, "NextKeyMarker", last->key);
+  xml_text(w, "NextUploadIdMarker", slice_str(last->is_prefix ? "" : id));
+}
+
+static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
+                         const struct upload_shown *item) {
+  char id[ID128_HEX_LEN + 1];
+  id128_hex(&item->upload.id, id);
+  xml_open(w, "Upload", NULL);
+  s3_list_text(w, l->url, "Key", item->key);
+  xml_text(w, "UploadId", slice_str(id));
+  s3_upload_people(w, l->op, &item->upload);
+  xml_text(w, "StorageClass", slice_str(item->upload.storage_class));
+  xml_time(w, "Initiated", item->begun_ms);
+  s3_upload_sum_xml(w, &item->upload.sum);
+  xml_close(w, "Upload");
+}
+
+static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
+  xml_prolog(w);
+  xml_open(w, "ListMultipartUploadsResult", XML_S3_NAMESPACE);
+  xml_text(w, "Bucket", slice_str(l->op->bucket_name));
+  s3_list_text(w, l->url, "KeyMarker", l->key_marker);
+  xml_text(w, "UploadIdMarker", l->id_marker);
+  if (l->truncated && l->count > 0) uploads_markers(w, l);
+  s3_list_text(w, l->url, "Prefix", l->prefix);
+  if (l->delimiter.len > 0) s3_list_text(w, l->url, "Delimiter", l->delimiter);
+  xml_u64(w, "MaxUploads", l->max);
+  if (l->url) xml_text(w, "EncodingType", SLICE_LIT("url"));
+  xml_bool(w, "IsTruncated", l->truncated);
+  for (unsigned i = 0; i < l->count; i++)
+    if (!l->items[i].is_prefix && !l->items[i].over) uploads_item(w, l, &l->items[i]);
+  for (unsigned i = 0; i < l->count; i++) {
+    if (!l->items[i].is_prefix) continue;
+    xml_open(w, "CommonPrefixes", NULL);
+    s3_list_text(w, l->url, "Prefix", l->items[i].key);
+    xml_close(w, "CommonPrefixes");
+  }
+  xml_close(w, "ListMultipartUploadsResult");
+}
+
+static void uploads_end(struct uploads_op *l) {
+  struct s3_op *op = l->op;
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  int err = op->gone ? ERR_CLIENT_GONE : l->err;
+  if (err == 0) uploads_write(&w, l);
+  uploads_free(l);
+  if (err < 0)
+    s3_answer_error(op, s3_error_of(err, true));
+  else
+    s3_answer_xml(op, &w);
+}
+
+static void uploads_advance(struct uploads_op *l);
+
+static void uploads_found(void *arg, int err, const struct row *row) {
+  struct upload_shown *item = arg;
+  struct uploads_op *l = item->list;
+  l->running--;
+  item->over = err == ERR_NO_SUCH_KEY;
+  if (err == 0)
+    s3_upload_of_row(row, &item->upload);
+  else if (!item->over)
+    l->err = err;
+  uploads_advance(l);
+}
+
+static void uploads_advance(struct uploads_op *l) {
+  while (l->err == 0 && l->next < l->count && l->running < UPLOADS_AT_ONCE) {
+    struct upload_shown *item = &l->items[l->next++];
+    if (item->is_prefix) continue;
+    l->err = upload_find_start(l->op->s3->objects, &l->op->bucket, item->key, &item->upload.id,
+                               uploads_found, item);
+    if (l->err == 0) l->running++;
+  }
+  if (l->running == 0) uploads_end(l);
+}
+
+/* The list goes when this returns: its keys are copied. */
+static int uploads_keep(struct uploads_op *l, const struct upload_item *items, unsigned count) {
+  size_t room = 1, used = 0;
+  for (unsigned i = 0; i < count; i++) room += items[i].key.len;
+  l->items = calloc(count + 1, sizeof *l->items);
+  l->keys = malloc(room);
+  if (!l->items || !l->keys) return ERR_SLOW_DOWN;
+  for (unsigned i = 0; i < count; i++) {
+    struct slice key = items[i].key;
+    memcpy(l->keys + used, key.data, key.len);
+    l->items[i] = (struct upload_shown){.list = l,
+                                        .key = slice_of(l->keys + used, key.len),
+                                        .is_prefix = items[i].is_prefix,
+                                        .upload.id = items[i].upload,
+                                        .begun_ms = items[i].begun_ms};
+    used += key.len;
+  }
+  l->count = count;
+  return 0;
+}
+
+static void uploads_listed(void *arg, int err, const struct upload_item *items, unsigned count,
+                           bool truncated) {
+  struct uploads_op *l = arg;
+  l->truncated = truncated;
+  l->err = err < 0 ? err : uploads_keep(l, items, count);
+  uploads_advance(l);
+}
+
+/* 0, or an S3 error + 1 with op->refusal. */
+static int uploads_query(struct uploads_op *l) {
+  struct s3_op *op = l->op;
+  l->prefix = s3_param(op, "prefix");
+  l->delimiter = s3_param(op, "delimiter");
+  l->key_marker = s3_param(op, "key-marker");
+  l->id_marker = s3_param(op, "upload-id-marker");
+  op->refusal = "encoding-type is url, or absent.";
+  if (s3_list_encoding(s3_param(op, "encoding-type"), &l->url) < 0) return S3E_INVALID_ARGUMENT + 1;
+  op->refusal = "max-uploads is a number from 0 to 2147483647.";
+  if (s3_list_max_keys(s3_param(op, "max-uploads"), &l->max) < 0) return S3E_INVALID_ARGUMENT + 1;
+  op->refusal = "prefix, delimiter and key-marker have at most 1024 bytes.";
+  if (l->prefix.len > OBJECT_KEY_BYTES_MAX || l->delimiter.len > OBJECT_KEY_BYTES_MAX ||
+      l->key_marker.len > OBJECT_KEY_BYTES_MAX)
+    return S3E_INVALID_ARGUMENT + 1;
+  op->refusal = "Invalid uploadId marker";
+  /* Without a key it says nothing, and is passed over. */
+  if (l->key_marker.len > 0 && l->id_marker.len > 0 &&
+      s3_upload_id_parse(l->id_marker, &l->after) < 0)
+    return S3E_INVALID_ARGUMENT + 1;
+  op->refusal = NULL;
+  return 0;
+}
+
+void s3_bucket_uploads(struct s3_op *op) {
+  struct uploads_op *l = op->state = calloc(1, sizeof *l);
+  if (!l) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  l->op = op;
+  int refused = uploads_query(l);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  if (l->max == 0) {
+    uploads_end(l);
+    return;
+  }
+  struct slice marker = s3_list_marker(l->key_marker, l->prefix, l->delimiter);
+  bool inside = marker.len > 0 && marker.len == l->key_marker.len && l->id_marker.len > 0;
+  struct upload_list_args args = {.bucket = &op->bucket,
+                                  .prefix = l->prefix,
+                                  .delimiter = l->delimiter,
+                                  .key_marker = marker,
+                                  .upload_marker = inside ? &l->after : NULL,
+                                  .limit = l->max};
+  if (upload_list_start(op->s3->objects, &args, uploads_listed, l) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}

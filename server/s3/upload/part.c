@@ -1,0 +1,248 @@
+/* part.c: UploadPart and UploadPartCopy.
+ *
+ *   register -> (source of the copy ->) the part's row, with its checksum as note
+ *
+ * Where the upload was begun with a checksum algorithm, each part has a checksum: what the client
+ * sent, verified, or what was computed here. Source: Amazon S3 API reference. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/s3/meta/encryption.h"
+#include "server/s3/object/copy.h"
+#include "server/s3/object/copy_source.h"
+#include "server/s3/request/slow_answer.h"
+#include "server/s3/upload/upload.h"
+
+struct part_op {
+  struct s3_upload upload;
+  unsigned number;
+  char note[CHECKSUM_TEXT_MAX + 1]; /* the part's checksum, once the body has ended */
+  char words[160];
+  /* of a copy */
+  struct s3_copy_source source;
+  struct s3_copy_part part;
+  struct s3_copy *copy;
+};
+
+static struct part_op *part_begin(struct s3_op *op) {
+  struct part_op *p = op->state = calloc(1, sizeof *p);
+  uint64_t number;
+  if (!p) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return NULL;
+  }
+  if (xml_number(s3_param(op, "partNumber"), PART_NUMBER_MAX, &number) == 0 && number > 0) {
+    p->number = (unsigned)number;
+    return p;
+  }
+  s3_answer_error_words(op, S3E_INVALID_ARGUMENT,
+                        "Part number must be an integer between 1 and 10000, inclusive");
+  return NULL;
+}
+
+/* As long as the text will be. */
+static struct slice part_note(const struct part_op *p) {
+  const struct s3_upload_sum *sum = &p->upload.sum;
+  return slice_of(p->note, sum->on ? s3_checksum_text_len(sum->kind) : 0);
+}
+
+static unsigned part_sums(const struct part_op *p) {
+  return p->upload.sum.on ? 1u << p->upload.sum.kind : 0;
+}
+
+static void part_note_fill(struct part_op *p, const struct object_put_sums *sums) {
+  const struct s3_upload_sum *sum = &p->upload.sum;
+  if (sum->on) checksum_encode(sum->kind, sums->of[sum->kind], p->note);
+}
+
+/* ---- of a body ---- */
+
+static int part_ended(void *arg, const struct object_put_sums *sums) {
+  struct s3_op *op = arg;
+  int err = s3_payload_ended(op, sums);
+  if (err == 0) part_note_fill(op->state, sums);
+  return err;
+}
+
+static void part_want_body(void *arg) {
+  struct s3_op *op = arg;
+  http_continue(op->req);
+}
+
+static void part_done(void *arg, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  const struct part_op *p = op->state;
+  struct attr sum;
+  op->put = NULL;
+  if (r->err < 0) {
+    s3_payload_refuse(op, r->err);
+    return;
+  }
+  http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
+  if (p->upload.sum.on)
+    http_header_add(op->req, s3_checksum_header(p->upload.sum.kind), p->note);
+  else if (s3_payload_attr(op, &sum))
+    http_header_add_slice(op->req, sum.name, sum.value);
+  s3_sse_answer(op);
+  s3_answer(op, 200, (struct slice){NULL, 0});
+}
+
+/* Parts of an upload are checked in one way. */
+static int part_sum_check(struct s3_op *op, struct part_op *p) {
+  const struct s3_upload_sum *sum = &p->upload.sum;
+  if (!sum->on || !op->payload.has_sum || op->payload.sum_kind == sum->kind) return 0;
+  snprintf(p->words, sizeof p->words,
+           "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
+           checksum_name(sum->kind), checksum_name(op->payload.sum_kind));
+  op->refusal = p->words;
+  return S3E_INVALID_REQUEST + 1;
+}
+
+/* A part is encrypted like the upload, whose key a client must send again. */
+static int part_sse(struct s3_op *op, const struct part_op *p) {
+  return s3_sse_look(op, slice_str(p->upload.sse), S3_SSE_CUSTOMER, &op->sse);
+}
+
+static void part_put(struct s3_op *op) {
+  struct part_op *p = op->state;
+  struct object_put_args put = {.body = NULL};
+  int refused = part_sum_check(op, p);
+  if (refused == 0) refused = part_sse(op, p);
+  if (refused > 0) {
+    s3_answer_refusal(op, refused);
+    return;
+  }
+  s3_payload_put(op, &put);
+  struct upload_part_args args = {.bucket = &op->bucket,
+                                  .key = op->key,
+                                  .upload = &p->upload.id,
+                                  .number = p->number,
+                                  .body = put.body,
+                                  .content_md5 = put.content_md5,
+                                  .want_body = part_want_body,
+                                  .sums = put.sums | part_sums(p),
+                                  .body_ended = part_ended,
+                                  .note = part_note(p),
+                                  .cipher_key = s3_sse_key(&op->sse)};
+  if (upload_part_start(op->s3->objects, &args, part_done, op, &op->put) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+void s3_upload_part(struct s3_op *op) {
+  struct part_op *p = part_begin(op);
+  if (!p) return;
+  if (!op->req->has_length && !op->req->chunked)
+    s3_answer_error(op, S3E_MISSING_LENGTH);
+  else if (op->source->length != BODY_LENGTH_UNKNOWN && op->source->length > OBJECT_BYTES_MAX)
+    s3_answer_error(op, S3E_ENTITY_TOO_LARGE);
+  else
+    s3_upload_need(op, &p->upload, part_put);
+}
+
+/* ---- of another object ---- */
+
+/* "bytes=FIRST-LAST", both there and within the object. */
+static int part_range(struct s3_op *op, uint64_t size, uint64_t *offset, uint64_t *len) {
+  struct slice text = http_header_find(op->req, "x-amz-copy-source-range");
+  uint64_t first, last;
+  if (!text.data) return 0;
+  op->refusal =
+      "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last "
+      "are the zero-based offsets of the first and last bytes to copy";
+  if (!slice_starts_with(text, SLICE_LIT("bytes="))) return S3E_INVALID_ARGUMENT + 1;
+  text = slice_of(text.data + 6, text.len - 6);
+  const uint8_t *dash = text.len ? memchr(text.data, '-', text.len) : NULL;
+  if (!dash) return S3E_INVALID_ARGUMENT + 1;
+  size_t at = (size_t)(dash - text.data);
+  if (xml_number(slice_of(text.data, at), UINT64_MAX, &first) < 0 ||
+      xml_number(slice_of(dash + 1, text.len - at - 1), UINT64_MAX, &last) < 0 || last < first)
+    return S3E_INVALID_ARGUMENT + 1;
+  op->refusal = NULL;
+  if (last >= size) return S3E_INVALID_RANGE + 1;
+  *offset = first;
+  *len = last - first + 1;
+  return 0;
+}
+
+static int part_copy_found(void *arg, struct object_get *get, const struct row *row,
+                           struct object_put_args *put, uint64_t *offset, uint64_t *len) {
+  struct s3_op *op = arg;
+  const struct part_op *p = op->state;
+  int refused = s3_copy_source_check(op, &p->source, get, row);
+  if (refused == 0) refused = part_sse(op, p);
+  if (refused == 0) refused = part_range(op, row->size, offset, len);
+  if (refused > 0) return refused;
+  if (*len > OBJECT_BYTES_MAX) {
+    op->refusal =
+        "The specified copy source is larger than the maximum allowable size for a copy source: "
+        "5368709120";
+    return S3E_INVALID_REQUEST + 1;
+  }
+  put->bucket = &op->bucket;
+  put->key = op->key;
+  put->sums = part_sums(p);
+  put->cipher_key = s3_sse_key(&op->sse);
+  s3_sse_answer(op);
+  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN + 1;
+}
+
+static int part_copy_ended(void *arg, const struct object_put_sums *sums) {
+  struct s3_op *op = arg;
+  part_note_fill(op->state, sums);
+  return 0;
+}
+
+static void part_copy_done(void *arg, int refused, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  struct part_op *p = op->state;
+  p->copy = NULL;
+  if (refused == 0 && r->err < 0) refused = (int)s3_upload_error(r->err) + 1;
+  if (refused > 0) {
+    s3_slow_error(op, (enum s3_error)(refused - 1), op->refusal);
+    return;
+  }
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  xml_prolog(&w);
+  xml_open(&w, "CopyPartResult", XML_S3_NAMESPACE);
+  xml_time(&w, "LastModified", r->mtime_ms);
+  xml_etag(&w, "ETag", slice_str(r->etag));
+  if (p->upload.sum.on) xml_text(&w, s3_checksum_element(p->upload.sum.kind), slice_str(p->note));
+  xml_close(&w, "CopyPartResult");
+  s3_slow_xml(op, &w);
+}
+
+static void part_copy_begin(struct s3_op *op) {
+  struct part_op *p = op->state;
+  p->part =
+      (struct s3_copy_part){.upload = &p->upload.id, .number = p->number, .note = part_note(p)};
+  struct s3_copy_args args = {.source = &p->source.info,
+                              .source_key = p->source.key,
+                              .version = p->source.named ? &p->source.asked : NULL,
+                              .part = &p->part,
+                              .found = part_copy_found,
+                              .ended = part_copy_ended,
+                              .done = part_copy_done,
+                              .arg = op};
+  if (s3_copy_start(op->s3, &args, &p->copy) < 0) s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+static void part_copy_source(struct s3_op *op) {
+  struct part_op *p = op->state;
+  s3_copy_source_need(op, &p->source, part_copy_begin);
+}
+
+static void part_copy_cancel(struct s3_op *op) {
+  struct part_op *p = op->state;
+  if (p->copy) s3_copy_cancel(p->copy);
+}
+
+void s3_upload_part_copy(struct s3_op *op) {
+  struct part_op *p = part_begin(op);
+  if (!p) return;
+  op->cancel = part_copy_cancel;
+  int refused = s3_copy_source_read(op, &p->source);
+  if (refused > 0)
+    s3_answer_refusal(op, refused);
+  else
+    s3_upload_need(op, &p->upload, part_copy_source);
+}

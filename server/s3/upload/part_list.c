@@ -1,0 +1,249 @@
+/* part_list.c: see part_list.h. */
+#include "server/s3/upload/part_list.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "server/s3/request/op.h"
+
+#define PART_ELEMENTS_MAX 8 /* <Part>, number, ETag, and a checksum of every kind */
+#define PARTS_ELEMENTS_MAX (1 + PART_ELEMENTS_MAX * (PART_NUMBER_MAX + 1))
+#define WORDS_BYTES 200
+
+/* ---- how the parts are checked ---- */
+
+const char *s3_upload_sum_type(const struct s3_upload_sum *sum) {
+  return sum->full ? "FULL_OBJECT" : "COMPOSITE";
+}
+
+int s3_upload_sum_parse(struct slice algorithm, struct slice type, struct s3_upload_sum *ret,
+                        const char **ret_words) {
+  struct s3_upload_sum sum = {.on = algorithm.data != NULL};
+  *ret_words =
+      "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.";
+  if (!sum.on && type.data) return ERR_INVALID;
+  *ret_words =
+      "Checksum algorithm provided is unsupported. Please try again with any of the valid types: "
+      "[CRC32, CRC32C, CRC64NVME, SHA1, SHA256]";
+  if (sum.on && checksum_kind_of(algorithm, &sum.kind) < 0) return ERR_INVALID;
+  sum.full = type.data ? slice_eq(type, SLICE_LIT("FULL_OBJECT"))
+                       : sum.on && sum.kind == CHECKSUM_CRC64NVME;
+  *ret_words = "Value for x-amz-checksum-type header is invalid.";
+  if (type.data && !sum.full && !slice_eq(type, SLICE_LIT("COMPOSITE"))) return ERR_INVALID;
+  *ret_words =
+      "The FULL_OBJECT checksum type cannot be used with the sha1 and sha256 checksum algorithms.";
+  if (sum.full && !checksum_combines(sum.kind)) return ERR_INVALID;
+  *ret_words = "The COMPOSITE checksum type cannot be used with the crc64nvme checksum algorithm.";
+  if (sum.on && !sum.full && sum.kind == CHECKSUM_CRC64NVME) return ERR_INVALID;
+  *ret = sum;
+  return 0;
+}
+
+/* ---- the list ---- */
+
+void s3_parts_free(struct s3_parts *parts) {
+  xml_doc_free(&parts->doc);
+  free(parts->listed);
+  *parts = (struct s3_parts){.count = 0};
+}
+
+static int list_part(struct s3_parts *p, const struct xml_node *n) {
+  uint64_t number;
+  if (!xml_is(n, "Part")) return S3E_MALFORMED_XML + 1;
+  if (!xml_child(n, "ETag") || xml_number(xml_child_text(n, "PartNumber"), INT32_MAX, &number) < 0)
+    return S3E_MALFORMED_XML + 1;
+  if (number == 0 || number > PART_NUMBER_MAX) return S3E_INVALID_ARGUMENT + 1;
+  if (p->count > 0 && number < p->listed[p->count - 1].number) return S3E_INVALID_PART_ORDER + 1;
+  if (p->count > 0 && number == p->listed[p->count - 1].number) p->count--;
+  p->listed[p->count++] = (struct s3_part_listed){(unsigned)number, n};
+  return 0;
+}
+
+int s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
+  struct s3_parts p = {.count = 0};
+  unsigned elements = 0;
+  int err = xml_read(xml, PARTS_ELEMENTS_MAX, &p.doc);
+  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN) + 1;
+  for (const struct xml_node *n = xml_child(p.doc.root, NULL); n; n = xml_next(n, NULL)) elements++;
+  int refused = 0;
+  if (!xml_is(p.doc.root, "CompleteMultipartUpload") || elements == 0 || elements > PART_NUMBER_MAX)
+    refused = S3E_MALFORMED_XML + 1;
+  else if (!(p.listed = calloc(elements, sizeof *p.listed)))
+    refused = S3E_SLOW_DOWN + 1;
+  for (const struct xml_node *n = xml_child(p.doc.root, NULL); n && refused == 0;
+       n = xml_next(n, NULL))
+    refused = list_part(&p, n);
+  if (refused > 0)
+    s3_parts_free(&p);
+  else
+    *ret_parts = p;
+  return refused;
+}
+
+/* ---- the choice ---- */
+
+/* Whether the list says the same of the part as was uploaded. */
+static int part_check(const struct s3_part_listed *listed, const struct upload_part *part,
+                      const struct s3_upload_sum *sum, char *words) {
+  if (!slice_eq(s3_etag_bare(xml_child_text(listed->node, "ETag")), slice_str(part->md5))) {
+    snprintf(words, WORDS_BYTES, "The ETag of part %u is not that of the part that was uploaded.",
+             listed->number);
+    return S3E_INVALID_PART + 1;
+  }
+  for (unsigned kind = 0; sum->on && kind < CHECKSUM_KINDS; kind++) {
+    struct slice said = xml_child_text(listed->node, s3_checksum_element((enum checksum_kind)kind));
+    if (!said.data || (kind == sum->kind && slice_eq(said, slice_str(part->note)))) continue;
+    if (kind == sum->kind) {
+      snprintf(words, WORDS_BYTES, "The checksum of part %u is not that of the uploaded part.",
+               listed->number);
+      return S3E_INVALID_PART + 1;
+    }
+    snprintf(words, WORDS_BYTES,
+             "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: "
+             "%s",
+             checksum_name(sum->kind), checksum_name((enum checksum_kind)kind));
+    return S3E_INVALID_REQUEST + 1;
+  }
+  return 0;
+}
+
+static int parts_pick(const struct s3_parts *list, const struct s3_upload_sum *sum,
+                      const struct upload_part *parts, unsigned count, uint32_t *chosen,
+                      char *words) {
+  unsigned at = 0;
+  for (unsigned i = 0; i < list->count; i++) {
+    const struct s3_part_listed *listed = &list->listed[i];
+    while (at < count && parts[at].number < listed->number) at++;
+    if (at == count || parts[at].number != listed->number) {
+      snprintf(words, WORDS_BYTES, "Part %u was not uploaded.", listed->number);
+      return S3E_INVALID_PART + 1;
+    }
+    int refused = part_check(listed, &parts[at], sum, words);
+    if (refused > 0) return refused;
+    chosen[i] = at;
+  }
+  for (unsigned i = 0; i + 1 < list->count; i++) {
+    const struct upload_part *part = &parts[chosen[i]];
+    if (part->size >= S3_PART_BYTES_MIN) continue;
+    snprintf(words, WORDS_BYTES,
+             "Part %u has %llu bytes; every part but the last must have %u or more.", part->number,
+             (unsigned long long)part->size, S3_PART_BYTES_MIN);
+    return S3E_ENTITY_TOO_SMALL + 1;
+  }
+  return 0;
+}
+
+static int etag_compose(const struct upload_part *parts, struct upload_choice *choice) {
+  struct digest d;
+  uint8_t md5[MD5_LEN];
+  char hex[2 * MD5_LEN + 1];
+  if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN + 1;
+  for (unsigned i = 0; i < choice->count; i++) {
+    if (hex_decode(slice_str(parts[choice->chosen[i]].md5), md5, sizeof md5) < 0) {
+      digest_abort(&d);
+      return S3E_INTERNAL + 1;
+    }
+    digest_update(&d, md5, sizeof md5);
+  }
+  digest_end(&d, md5);
+  hex_encode(md5, sizeof md5, hex);
+  snprintf(choice->etag, sizeof choice->etag, "%s-%u", hex, choice->count);
+  return 0;
+}
+
+/* Base64 of the object's checksum, without a number behind it. */
+static int sum_compose(const struct upload_part *parts, const struct upload_choice *choice,
+                       const struct s3_upload_sum *sum, char text[CHECKSUM_TEXT_MAX + 1]) {
+  uint8_t whole[CHECKSUM_LEN_MAX] = {0}, one[CHECKSUM_LEN_MAX];
+  struct checksum c;
+  int refused = 0;
+  if (!sum->full && checksum_begin(&c, sum->kind) < 0) return S3E_SLOW_DOWN + 1;
+  for (unsigned i = 0; i < choice->count && refused == 0; i++) {
+    const struct upload_part *part = &parts[choice->chosen[i]];
+    if (checksum_decode(sum->kind, slice_str(part->note), one) < 0)
+      refused = S3E_INTERNAL + 1;
+    else if (sum->full)
+      checksum_combine(sum->kind, whole, one, part->size);
+    else
+      checksum_update(&c, one, checksum_len(sum->kind));
+  }
+  if (!sum->full) checksum_end(&c, whole);
+  checksum_encode(sum->kind, whole, text);
+  return refused;
+}
+
+static void choice_attr(struct upload_choice *choice, const char *name, struct slice value) {
+  choice->attrs[choice->attr_count++] = (struct attr){slice_str(name), value};
+}
+
+/* The object's checksum, as it is stored: "BASE64", or "BASE64-N" of a composite one. */
+static int sum_choose(const struct upload_part *parts, const struct s3_parts_claim *claim,
+                      const struct s3_upload_sum *sum, struct upload_choice *choice, char *words) {
+  char text[CHECKSUM_TEXT_MAX + 1];
+  int refused = sum_compose(parts, choice, sum, text);
+  if (refused > 0) return refused;
+  int len = sum->full ? snprintf(choice->room, sizeof choice->room, "%s", text)
+                      : snprintf(choice->room, sizeof choice->room, "%s-%u", text, choice->count);
+  struct slice value = slice_of(choice->room, (size_t)len);
+  if (claim->value.data && !slice_eq(claim->value, value) &&
+      !slice_eq(claim->value, slice_str(text))) {
+    snprintf(words, WORDS_BYTES, "The %s you specified did not match the calculated checksum.",
+             checksum_name(sum->kind));
+    return S3E_BAD_DIGEST + 1;
+  }
+  choice_attr(choice, s3_checksum_header(sum->kind), value);
+  choice_attr(choice, S3_CHECKSUM_TYPE, slice_str(s3_upload_sum_type(sum)));
+  return 0;
+}
+
+static int claim_check(const struct s3_parts_claim *claim, const struct s3_upload_sum *sum,
+                       char *words) {
+  if (claim->value.data && (!sum->on || sum->kind != claim->kind)) {
+    snprintf(words, WORDS_BYTES,
+             "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: "
+             "%s",
+             sum->on ? checksum_name(sum->kind) : "null", checksum_name(claim->kind));
+    return S3E_INVALID_REQUEST + 1;
+  }
+  if (claim->type.data && sum->on && !slice_eq(claim->type, slice_str(s3_upload_sum_type(sum)))) {
+    snprintf(words, WORDS_BYTES, "The upload was begun with the checksum type %s.",
+             s3_upload_sum_type(sum));
+    return S3E_BAD_DIGEST + 1;
+  }
+  return 0;
+}
+
+static int size_check(const struct upload_part *parts, const struct upload_choice *choice,
+                      const struct s3_parts_claim *claim, char *words) {
+  uint64_t size = 0, said;
+  for (unsigned i = 0; i < choice->count; i++) size += parts[choice->chosen[i]].size;
+  if (size > S3_OBJECT_BYTES_MAX) {
+    snprintf(words, WORDS_BYTES, "An object has at most 5 TiB.");
+    return S3E_ENTITY_TOO_LARGE + 1;
+  }
+  if (!claim->size.data) return 0;
+  if (xml_number(claim->size, UINT64_MAX, &said) == 0 && said == size) return 0;
+  snprintf(words, WORDS_BYTES,
+           "The provided 'x-amz-mp-object-size' header does not match what was computed: %llu.",
+           (unsigned long long)size);
+  return S3E_INVALID_REQUEST + 1;
+}
+
+int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
+                    const struct s3_upload_sum *sum, const struct upload_part *parts,
+                    unsigned count, struct upload_choice *choice, char words[WORDS_BYTES]) {
+  words[0] = 0;
+  int refused = claim_check(claim, sum, words);
+  if (refused > 0) return refused;
+  choice->chosen = calloc(list->count, sizeof *choice->chosen);
+  if (!choice->chosen) return S3E_SLOW_DOWN + 1;
+  choice->count = list->count;
+  choice->attr_count = 0;
+  refused = parts_pick(list, sum, parts, count, choice->chosen, words);
+  if (refused == 0) refused = size_check(parts, choice, claim, words);
+  if (refused == 0) refused = etag_compose(parts, choice);
+  if (refused == 0 && sum->on) refused = sum_choose(parts, claim, sum, choice, words);
+  if (refused > 0) free(TAKE(choice->chosen));
+  return refused;
+}

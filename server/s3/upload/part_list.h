@@ -1,0 +1,60 @@
+/* part_list.h: the list of parts that completes an upload, held against what was uploaded. Pure.
+ *
+ *   <CompleteMultipartUpload> -> s3_parts_read -> s3_parts_choose -> what the object is made of
+ *
+ * Any subset of the parts will do, in ascending order; every one but the last has 5 MiB or more.
+ * The object's ETag is the MD5 of the parts' MD5s with their number behind it, and so is its
+ * COMPOSITE checksum; a FULL_OBJECT checksum is that of all bytes, combined from the parts'.
+ * Source: Amazon S3 API reference, CompleteMultipartUpload; user guide, "Checking object
+ * integrity". */
+#ifndef KOFN_SERVER_S3_UPLOAD_PART_LIST_H
+#define KOFN_SERVER_S3_UPLOAD_PART_LIST_H
+
+#include "codec/sum/checksum.h"
+#include "server/xml/read.h"
+#include "storage/object/upload/upload.h"
+
+#define S3_PARTS_BYTES_MAX (5u << 20) /* of the document */
+#define S3_PART_BYTES_MIN (5u << 20)
+#define S3_OBJECT_BYTES_MAX (5ull << 40)
+
+/* What an upload was begun with. */
+struct s3_upload_sum {
+  bool on;   /* its parts have checksums, all of one kind */
+  bool full; /* FULL_OBJECT, else COMPOSITE */
+  enum checksum_kind kind;
+};
+/* x-amz-checksum-algorithm and -type, either with data == NULL where it was not sent. ERR_INVALID
+ * with words (static). */
+_must_check_ int s3_upload_sum_parse(struct slice algorithm, struct slice type,
+                                     struct s3_upload_sum *ret, const char **ret_words);
+const char *s3_upload_sum_type(const struct s3_upload_sum *sum);
+
+struct s3_part_listed {
+  unsigned number;
+  const struct xml_node *node;
+};
+/* Zeroed is empty. */
+struct s3_parts {
+  struct xml_doc doc;
+  struct s3_part_listed *listed;
+  unsigned count;
+};
+/* A client that sent a part again may list it again: of entries with one number the last counts. 0,
+ * or an S3 error + 1. */
+_must_check_ int s3_parts_read(struct slice xml, struct s3_parts *ret_parts);
+void s3_parts_free(struct s3_parts *parts);
+
+/* What a request says of the whole object; slices with data == NULL where it does not. */
+struct s3_parts_claim {
+  enum checksum_kind kind; /* of `value` */
+  struct slice value, type, size;
+};
+
+/* 0 with `choice` filled (its `chosen` is the receiver's to free), or an S3 error + 1 with `words`.
+ */
+_must_check_ int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
+                                 const struct s3_upload_sum *sum, const struct upload_part *parts,
+                                 unsigned count, struct upload_choice *choice, char words[200]);
+
+#endif

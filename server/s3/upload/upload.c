@@ -1,0 +1,171 @@
+/* upload.c: CreateMultipartUpload and AbortMultipartUpload; see upload.h.
+ * Source: Amazon S3 API reference. */
+#include "server/s3/upload/upload.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/s3/format/lifecycle.h"
+#include "server/s3/meta/acl.h"
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/stored_headers.h"
+
+#define UPLOAD_ALGORITHM "upload-checksum-algorithm"
+#define UPLOAD_TYPE "upload-checksum-type"
+#define UPLOAD_INITIATOR "upload-initiator"
+
+int s3_upload_id_parse(struct slice text, struct id128 *ret_id) {
+  if (text.len != UPLOAD_ID_TEXT_LEN) return ERR_INVALID;
+  return hex_decode(text, ret_id->bytes, sizeof ret_id->bytes);
+}
+
+static void text_copy(char *to, size_t room, struct slice s) {
+  snprintf(to, room, "%.*s", (int)s.len, s.data ? (const char *)s.data : "");
+}
+
+void s3_upload_of_row(const struct row *row, struct s3_upload *ret) {
+  const char *words;
+  struct slice storage_class = row_attr_find(row, "x-amz-storage-class");
+  ret->sum = (struct s3_upload_sum){.on = false};
+  /* What cannot be read is of a later version: the parts are then taken without a checksum. */
+  (void)!s3_upload_sum_parse(row_attr_find(row, UPLOAD_ALGORITHM), row_attr_find(row, UPLOAD_TYPE),
+                             &ret->sum, &words);
+  text_copy(ret->storage_class, sizeof ret->storage_class,
+            storage_class.data ? storage_class : SLICE_LIT("STANDARD"));
+  text_copy(ret->initiator, sizeof ret->initiator, row_attr_find(row, UPLOAD_INITIATOR));
+  text_copy(ret->owner, sizeof ret->owner, row_attr_find(row, S3_OWNER_ATTR));
+  text_copy(ret->sse, sizeof ret->sse, row_attr_find(row, S3_SSE_ATTR));
+}
+
+enum s3_error s3_upload_error(int err) {
+  return err == ERR_NO_SUCH_KEY ? S3E_NO_SUCH_UPLOAD : s3_error_of(err, false);
+}
+
+void s3_upload_people(struct byte_writer *w, const struct s3_op *op,
+                      const struct s3_upload *upload) {
+  bool writers = upload->owner[0] && s3_acls_of(op) == S3_ACLS_ALL;
+  const char *owner = writers ? upload->owner : op->bucket.owner;
+  s3_owner_write(w, op, "Initiator", upload->initiator[0] ? upload->initiator : owner);
+  s3_owner_write(w, op, "Owner", owner);
+}
+
+void s3_upload_sum_xml(struct byte_writer *w, const struct s3_upload_sum *sum) {
+  if (!sum->on) return;
+  /* "ChecksumCRC32" without its first word. */
+  xml_text(w, "ChecksumAlgorithm", slice_str(s3_checksum_element(sum->kind) + strlen("Checksum")));
+  xml_text(w, "ChecksumType", slice_str(s3_upload_sum_type(sum)));
+}
+
+/* ---- looking one up ---- */
+
+struct upload_look {
+  struct s3_op *op;
+  struct s3_upload *upload;
+  void (*next)(struct s3_op *op);
+};
+
+static void upload_found(void *arg, int err, const struct row *row) {
+  struct upload_look look = *(struct upload_look *)arg;
+  free(arg);
+  if (err == 0 && !look.op->gone) {
+    s3_upload_of_row(row, look.upload);
+    look.next(look.op);
+    return;
+  }
+  s3_answer_error(look.op, look.op->gone ? S3E_INTERNAL : s3_upload_error(err));
+}
+
+void s3_upload_need(struct s3_op *op, struct s3_upload *upload, void (*next)(struct s3_op *op)) {
+  if (s3_upload_id_parse(s3_param(op, "uploadId"), &upload->id) < 0) {
+    s3_answer_error(op, S3E_NO_SUCH_UPLOAD);
+    return;
+  }
+  struct upload_look *look = malloc(sizeof *look);
+  if (look) *look = (struct upload_look){op, upload, next};
+  if (look && upload_find_start(op->s3->objects, &op->bucket, op->key, &upload->id, upload_found,
+                                look) == 0)
+    return;
+  free(look);
+  s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+/* ---- create ---- */
+
+static void create_done(void *arg, int err, const struct id128 *upload) {
+  struct s3_op *op = arg;
+  const struct s3_upload *u = op->state;
+  char id[ID128_HEX_LEN + 1];
+  if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, false));
+    return;
+  }
+  if (u->sum.on) {
+    http_header_add(op->req, "x-amz-checksum-algorithm",
+                    s3_checksum_element(u->sum.kind) + strlen("Checksum"));
+    http_header_add(op->req, S3_CHECKSUM_TYPE, s3_upload_sum_type(&u->sum));
+  }
+  s3_sse_answer(op);
+  s3_lifecycle_abort_header(op, env_wall_ms(op->s3->objects->env));
+  id128_hex(upload, id);
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  xml_prolog(&w);
+  xml_open(&w, "InitiateMultipartUploadResult", XML_S3_NAMESPACE);
+  xml_text(&w, "Bucket", slice_str(op->bucket_name));
+  xml_text(&w, "Key", op->key);
+  xml_text(&w, "UploadId", slice_str(id));
+  xml_close(&w, "InitiateMultipartUploadResult");
+  s3_answer_xml(op, &w);
+}
+
+/* Beside what the object will have. */
+static int create_note(struct s3_op *op, const struct s3_upload *u) {
+  const struct attr notes[] = {
+      {SLICE_LIT(UPLOAD_ALGORITHM), slice_str(checksum_name(u->sum.kind))},
+      {SLICE_LIT(UPLOAD_TYPE), slice_str(s3_upload_sum_type(&u->sum))},
+      {SLICE_LIT(UPLOAD_INITIATOR), slice_str(op->identity ? op->identity->canonical_id : "")}};
+  if (op->attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  for (size_t i = u->sum.on ? 0 : 2; i < ARRAY_LEN(notes); i++)
+    op->attrs[op->attr_count++] = notes[i];
+  return 0;
+}
+
+void s3_upload_create(struct s3_op *op) {
+  const struct http_request *req = op->req;
+  const char *words;
+  struct s3_upload *u = op->state = calloc(1, sizeof *u);
+  if (!u) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  int refused = s3_attrs_collect(op, req->headers, req->header_count, S3_ATTRS_ALL | S3_ATTRS_LOCK);
+  if (refused == 0 &&
+      s3_upload_sum_parse(http_header_find(req, "x-amz-checksum-algorithm"),
+                          http_header_find(req, S3_CHECKSUM_TYPE), &u->sum, &words) < 0) {
+    op->refusal = words;
+    refused = S3E_INVALID_REQUEST + 1;
+  }
+  if (refused == 0) refused = create_note(op, u);
+  if (refused > 0)
+    s3_answer_refusal(op, refused);
+  else if (upload_create_start(op->s3->objects, &op->bucket, op->key, op->attrs, op->attr_count,
+                               create_done, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}
+
+/* ---- abort ---- */
+
+static void abort_done(void *arg, int err) {
+  struct s3_op *op = arg;
+  if (err < 0)
+    s3_answer_error(op, s3_upload_error(err));
+  else
+    s3_answer(op, 204, (struct slice){NULL, 0});
+}
+
+void s3_upload_abort(struct s3_op *op) {
+  struct id128 id;
+  if (s3_upload_id_parse(s3_param(op, "uploadId"), &id) < 0)
+    s3_answer_error(op, S3E_NO_SUCH_UPLOAD);
+  else if (upload_abort_start(op->s3->objects, &op->bucket, op->key, &id, abort_done, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+}

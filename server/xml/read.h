@@ -1,0 +1,54 @@
+/* read.h: XML that a client sent, as a bounded tree: the one reader of all requests.
+ *
+ * Taken: UTF-8, elements in any order, with or without a namespace or prefix (both are dropped),
+ * the five entities of XML itself and character references. Refused: a DTD, and so every other
+ * entity; more elements or depth than the limits; text beside elements is dropped, attributes are
+ * not looked at. Source: XML 1.0; expat. */
+#ifndef KOFN_SERVER_XML_READ_H
+#define KOFN_SERVER_XML_READ_H
+
+#include "config/base/base.h"
+
+#define XML_READ_DEPTH_MAX 12
+
+struct xml_node {
+  struct slice name; /* without prefix */
+  struct slice text; /* of a leaf, as sent; of others empty */
+  struct xml_node *parent, *child, *last, *next;
+};
+
+/* Owned by the caller; zeroed is empty. */
+struct xml_doc {
+  struct xml_node *root; /* never NULL after xml_read */
+  struct xml_node *nodes;
+  uint8_t *text;
+  unsigned count;
+};
+
+/* ERR_INVALID: not well-formed, a DTD, or beyond a limit. -ENOMEM. `xml` may go afterwards. */
+_must_check_ int xml_read(struct slice xml, unsigned elements_max, struct xml_doc *ret_doc);
+void xml_doc_free(struct xml_doc *doc);
+
+bool xml_is(const struct xml_node *node, const char *name);
+/* First child with that name; `name` NULL: of any name. NULL where there is none. */
+const struct xml_node *xml_child(const struct xml_node *node, const char *name);
+/* Next sibling with that name; `name` NULL: of any name. */
+const struct xml_node *xml_next(const struct xml_node *node, const char *name);
+/* Text of the first child with that name, without white space around it; data == NULL: no such
+ * child. */
+struct slice xml_child_text(const struct xml_node *node, const char *name);
+/* Without white space around it; data is never NULL. */
+struct slice xml_trimmed(const struct xml_node *node);
+/* Digits alone, no sign. ERR_INVALID, also beyond `max`. */
+_must_check_ int xml_number(struct slice text, uint64_t max, uint64_t *ret);
+/* "true" or "false". ERR_INVALID. */
+_must_check_ int xml_boolean(struct slice text, bool *ret);
+/* 2026-11-30T17:53:49Z, with or without milliseconds, with "+08:00" in the place of Z, or a date
+ * alone. ERR_INVALID. */
+_must_check_ int xml_timestamp(struct slice text, uint64_t *ret_wall_ms);
+
+struct byte_writer;
+/* The tree as XML with S3's namespace and nothing but elements and text. */
+void xml_write_tree(struct byte_writer *w, const struct xml_node *root);
+
+#endif

@@ -1,0 +1,341 @@
+/* parts.c: the parts of a multipart upload, and when they go (PROTOCOL.md 6).
+ *
+ *   the tombstone of its register is chosen (aborted), or
+ *   the object's row goes, superseded or killed -> it is over: no part is taken any more
+ *   ... and no row of the object names it       -> STORE_DROP -> its parts go, so many at a time
+ *
+ * The parts stand on the same drives as the register and the object, and each drive lets go of its
+ * own. That an upload is over is the highest promise there can be, under what the keys of its parts
+ * begin with, where no row ever stands: so a part that was on its way cannot lie there for ever,
+ * and no object can be chosen whose parts went before it. */
+#include "codec/sum/digest.h"
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/internal.h"
+#include "storage/protocol/upload_key.h"
+
+#define DROP_PARTS_MAX 64 /* rows dropped in one go */
+
+static const struct version ver_over = {UINT64_MAX, UINT64_MAX}, ver_held = {UINT64_MAX, 0};
+
+/* Whether the upload whose parts begin with `key` is over here. */
+static int parts_over(struct store_txn *txn, const struct id128 *bucket, struct slice key) {
+  struct index_key prefix;
+  struct version promised;
+  int err = keys_find(txn, bucket, key, &prefix);
+  if (err == 0) err = promised_get(txn, &prefix, &promised);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  return version_cmp(&promised, &ver_over) == 0 ? ERR_UPLOAD_OVER : 0;
+}
+
+int parts_check(struct store_txn *txn, const struct id128 *bucket, struct slice key) {
+  if (space_of(bucket) != SPACE_PARTS || key.len < PARTS_PREFIX_LEN) return 0;
+  if (MUTANT(PARTS_LATE)) return 0;
+  return parts_over(txn, bucket, slice_of(key.data, PARTS_PREFIX_LEN));
+}
+
+int parts_check_object(struct store_txn *txn, const struct peer_request *req,
+                       const struct row *row) {
+  if (!row->manifest_len) return 0;
+  struct id128 bucket = space_uuid(&req->bucket, SPACE_PARTS);
+  uint8_t key[PARTS_PREFIX_LEN];
+  struct id128 upload = upload_of_data(&row->data_id);
+  parts_prefix(req->partition, &upload, key);
+  return parts_over(txn, &bucket, slice_of(key, sizeof key));
+}
+
+static bool row_names_upload(const struct row *row, const struct id128 *upload) {
+  struct id128 its = upload_of_data(&row->data_id);
+  return row->manifest_len && id128_eq(&its, upload);
+}
+
+int parts_named(struct store_txn *txn, const struct index_key *prefix, const struct key_record *rec,
+                const struct id128 *upload, bool *ret_named) {
+  return key_rows_name(txn, prefix, rec, NULL, row_names_upload, upload, ret_named);
+}
+
+/* No part of it is taken from now on; with `drop` those that are here are queued. */
+static int parts_end(struct drive *d, const struct key_record *parts, bool drop) {
+  uint8_t value[16], buf[KEY_RECORD_BYTES_MAX];
+  struct index_key prefix;
+  int err = keys_make(d->batch.txn, &parts->bucket, parts->key, &prefix);
+  if (err < 0) return batch_break(d, err);
+  store_be64(value, ver_over.hlc);
+  store_be64(value + 8, ver_over.nonce);
+  err = batch_put(d, STORE_PROMISED, index_key_slice(&prefix), slice_of(value, sizeof value));
+  if (err < 0 || !drop) return err;
+  return batch_put(d, STORE_DROP, index_key_slice(&prefix), key_record_encode(parts, buf));
+}
+
+/* `key` has room for what the keys of the parts begin with. */
+static struct key_record parts_record(const struct key_record *rec, const struct id128 *upload,
+                                      uint8_t key[PARTS_PREFIX_LEN]) {
+  struct key_record parts = {.pool = rec->pool, .partition = rec->partition};
+  parts.bucket = space_uuid(&rec->bucket, SPACE_PARTS);
+  parts.key = slice_of(key, PARTS_PREFIX_LEN);
+  parts_prefix(rec->partition, upload, key);
+  return parts;
+}
+
+/* The name of an upload's version, as its register has it. */
+static bool row_name(const struct row *reg, struct version *ret_name) {
+  struct slice text = row_attr_find(reg, UPLOAD_FIRST_ATTR);
+  struct id128 id;
+  if (!text.data || hex_decode(text, id.bytes, sizeof id.bytes) < 0) return false;
+  *ret_name = version_of_id(&id);
+  return true;
+}
+
+/* Whether the version of a completed upload is gone for good, where no row of it is here: killed,
+ * or, in a bucket that never kept versions, overwritten. */
+static int version_is_gone(struct store_txn *txn, const struct index_key *prefix,
+                           const struct row *tomb, bool *ret_gone) {
+  bool kept = !slice_eq(row_attr_find(tomb, UPLOAD_DONE_ATTR), SLICE_LIT(UPLOAD_DONE_PLAIN));
+  struct version first;
+  struct key_rows it;
+  struct key_row at;
+  if (!row_name(tomb, &first)) return 0;
+  int err = key_rows_open(txn, prefix, &it);
+  while (err == 0 && !*ret_gone && (err = key_rows_next(&it, &at)) > 0) {
+    struct row_peek peek;
+    int c = version_cmp(&at.ver, &first);
+    err = 0;
+    if (c < 0) break;
+    if (row_peek(at.value, &peek) < 0 || !at.chosen) continue;
+    *ret_gone = c == 0 ? peek.kind == ROW_KILLED : !kept && peek.kind != ROW_KILLED;
+  }
+  key_rows_close(&it);
+  return MIN(err, 0);
+}
+
+/* The same by the register, if that says here that the upload was completed. */
+static int upload_is_gone(struct store_txn *txn, const struct index_key *prefix,
+                          const struct key_record *rec, const struct id128 *upload,
+                          bool *ret_gone) {
+  struct id128 bucket = space_uuid(&rec->bucket, SPACE_UPLOADS);
+  uint8_t bytes[KEY_BYTES_MAX];
+  struct slice key = slice_of(bytes, upload_key(rec->key, upload, bytes));
+  struct index_key reg_prefix;
+  struct key_rows it;
+  struct key_row at;
+  struct row reg;
+  int err = keys_find(txn, &bucket, key, &reg_prefix);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  err = key_rows_open(txn, &reg_prefix, &it);
+  if (err == 0) err = key_rows_next(&it, &at);
+  bool done = err > 0 && at.chosen && row_decode(at.value, &bucket, key, &reg) == 0 &&
+              reg.kind == ROW_TOMB && row_attr_find(&reg, UPLOAD_DONE_ATTR).data;
+  if (done) err = version_is_gone(txn, prefix, &reg, ret_gone);
+  key_rows_close(&it);
+  return MIN(err, 0);
+}
+
+/* A row of the object went, or was acknowledged without being stored, and whether it was chosen is
+ * not known here. Who wants to begin the upload again has to know that (upload/trace.c). */
+static int parts_hold(struct drive *d, const struct key_record *parts) {
+  uint8_t value[16];
+  struct index_key prefix;
+  int err = keys_make(d->batch.txn, &parts->bucket, parts->key, &prefix);
+  if (err < 0) return batch_break(d, err);
+  store_be64(value, ver_held.hlc);
+  store_be64(value + 8, ver_held.nonce);
+  return batch_put(d, STORE_PROMISED, index_key_slice(&prefix), slice_of(value, sizeof value));
+}
+
+/* A mark that was only accepted may be lost with this drive, and the version live on: its parts go
+ * when the mark is chosen. Until then the upload stands under the mark's own key among the
+ * promises, where no other is. */
+static int parts_await_mark(struct drive *d, const struct index_key *prefix, const struct row *row,
+                            const struct key_record *parts, const struct id128 *upload) {
+  struct version named = version_of_id(&row->op_id);
+  struct index_key mark, flag;
+  struct slice v;
+  keys_row(prefix, &named, &mark);
+  keys_flag(&mark, &flag);
+  int err = store_get(d->batch.txn, STORE_ROWS, index_key_slice(&flag), &v);
+  if (err == 0) return parts_end(d, parts, true);
+  if (err != ERR_NOT_FOUND) return batch_break(d, err);
+  err = parts_hold(d, parts);
+  if (err < 0) return err;
+  return batch_put(d, STORE_PROMISED, index_key_slice(&mark),
+                   slice_of(upload->bytes, sizeof upload->bytes));
+}
+
+int drive_parts_killed(struct drive *d, const struct index_key *prefix,
+                       const struct key_record *rec, const struct index_key *mark_key) {
+  uint8_t key[PARTS_PREFIX_LEN];
+  struct id128 upload;
+  struct slice v;
+  bool named = false;
+  int err = store_get(d->batch.txn, STORE_PROMISED, index_key_slice(mark_key), &v);
+  if (err == ERR_NOT_FOUND) return 0;
+  if (err < 0 || v.len != sizeof upload.bytes) return batch_break(d, err < 0 ? err : ERR_CORRUPT);
+  memcpy(upload.bytes, v.data, sizeof upload.bytes);
+  struct key_record parts = parts_record(rec, &upload, key);
+  err = parts_named(d->batch.txn, prefix, rec, &upload, &named);
+  if (err < 0) return batch_break(d, err);
+  err = batch_del(d, STORE_PROMISED, index_key_slice(mark_key));
+  return err < 0 ? err : parts_end(d, &parts, !named);
+}
+
+int drive_parts_unnamed(struct drive *d, const struct index_key *prefix,
+                        const struct key_record *rec, const struct row *row, enum parts_fate fate) {
+  struct store_txn *txn = d->batch.txn;
+  uint8_t key[PARTS_PREFIX_LEN];
+  struct id128 upload = upload_of_data(&row->data_id);
+  struct key_record parts = parts_record(rec, &upload, key);
+  bool named = false, gone = false;
+  int err = parts_named(txn, prefix, rec, &upload, &named);
+  if (err == 0 && named) return 0;
+  if (err == 0) err = parts_over(txn, &parts.bucket, parts.key);
+  if (MUTANT(PARTS_WITH_DEAD)) fate = PARTS_OVER;
+  if (err == ERR_UPLOAD_OVER || (err == 0 && fate == PARTS_OVER)) return parts_end(d, &parts, true);
+  if (err == 0 && fate == PARTS_KILLED) return parts_await_mark(d, prefix, row, &parts, &upload);
+  if (err == 0 && fate == PARTS_UNSURE) err = upload_is_gone(txn, prefix, rec, &upload, &gone);
+  if (err < 0) return batch_break(d, err);
+  if (fate == PARTS_DEAD) return 0;
+  return gone ? parts_end(d, &parts, true) : parts_hold(d, &parts);
+}
+
+int drive_register_chosen(struct drive *d, const struct key_record *rec,
+                          const struct index_key *row_key) {
+  struct store_txn *txn = d->batch.txn;
+  struct key_record object = *rec;
+  struct index_key prefix;
+  struct id128 upload;
+  uint8_t key[PARTS_PREFIX_LEN];
+  struct slice v;
+  struct row row;
+  bool named = false;
+  if (space_of(&rec->bucket) != SPACE_UPLOADS) return 0;
+  int err = store_get(txn, STORE_ROWS, index_key_slice(row_key), &v);
+  if (err == 0) err = row_decode(v, &rec->bucket, rec->key, &row);
+  if (err < 0) return err;
+  if (row.kind != ROW_TOMB || upload_key_parse(rec->key, &object.key, &upload) < 0) return 0;
+  bool over = !row_attr_find(&row, UPLOAD_DONE_ATTR).data;
+  object.bucket = space_uuid(&rec->bucket, SPACE_OBJECTS);
+  err = keys_find(txn, &object.bucket, object.key, &prefix);
+  if (err == 0) err = parts_named(txn, &prefix, &object, &upload, &named);
+  if (err == 0 && !over && !named) err = version_is_gone(txn, &prefix, &row, &over);
+  if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
+  struct key_record parts = parts_record(rec, &upload, key);
+  return over ? parts_end(d, &parts, !named) : 0;
+}
+
+int drive_parts_told(struct drive *d, const struct peer_request *req) {
+  struct key_record parts = {0, req->pool, req->partition, req->bucket, req->key};
+  struct id128 upload;
+  unsigned partition, number;
+  if (space_of(&req->bucket) != SPACE_PARTS ||
+      part_key_parse(req->key, &partition, &upload, &number) < 0 || partition != req->partition)
+    return ERR_INVALID;
+  parts.key.len = PARTS_PREFIX_LEN;
+  return parts_end(d, &parts, true); /* again, where it was known: something is left of it */
+}
+
+/* ---- who reads ---- */
+
+#define READ_TICK_SHIFT 8 /* of milliseconds: 32 bits last for 34,000 years */
+
+/* An id begins with the time, and its random bits stand behind that. */
+static uint32_t read_tag(const struct id128 *upload) {
+  return load_be32(upload->bytes + 6);
+}
+
+static _Atomic uint64_t *read_place(struct drive *d, const struct id128 *upload) {
+  return &d->part_reads[load_be16(upload->bytes + 10) % DRIVE_PART_READS];
+}
+
+/* One that shares its place with another is noted again with its next FETCH. */
+void parts_note_read(struct drive *d, struct slice upload) {
+  struct id128 id;
+  if (upload.len != sizeof id.bytes) return;
+  memcpy(id.bytes, upload.data, sizeof id.bytes);
+  uint64_t note = (uint64_t)read_tag(&id) << 32 | (uint32_t)(d->wall_ms() >> READ_TICK_SHIFT);
+  atomic_store_explicit(read_place(d, &id), note, memory_order_relaxed);
+}
+
+bool parts_are_read(struct drive *d, const struct key_record *rec) {
+  struct id128 upload;
+  unsigned partition, number;
+  if (space_of(&rec->bucket) != SPACE_PARTS ||
+      part_key_parse(rec->key, &partition, &upload, &number) < 0)
+    return false;
+  uint64_t note = atomic_load_explicit(read_place(d, &upload), memory_order_relaxed);
+  uint32_t ticks = (uint32_t)(d->wall_ms() >> READ_TICK_SHIFT) - (uint32_t)note;
+  return note && note >> 32 == read_tag(&upload) && ticks < d->trash_delay_ms >> READ_TICK_SHIFT;
+}
+
+/* ---- the queue's work ---- */
+
+struct parts_page {
+  unsigned count;
+  bool more;
+  struct {
+    uint8_t key[PART_KEY_LEN];
+    struct version ver;
+  } rows[DROP_PARTS_MAX];
+};
+
+/* The next rows of parts from number rec->number on. */
+static int parts_page_fill(struct store_txn *txn, const struct key_record *rec,
+                           const struct id128 *upload, struct parts_page *page) {
+  uint8_t from[PART_KEY_LEN];
+  struct key_walk walk;
+  struct key_row at;
+  part_key(rec->partition, upload, (unsigned)rec->number, from);
+  int err = key_walk_open(txn, &rec->bucket, &walk);
+  if (err == 0) err = key_walk_seek(&walk, slice_of(from, sizeof from), false);
+  while (err == 0 && !page->more && (err = key_walk_next(&walk, &at)) > 0) {
+    err = 0;
+    if (!slice_starts_with(walk.key, rec->key)) break;
+    if (walk.key.len != PART_KEY_LEN) continue;
+    page->more = page->count == DROP_PARTS_MAX;
+    if (page->more) break;
+    memcpy(page->rows[page->count].key, walk.key.data, PART_KEY_LEN);
+    page->rows[page->count++].ver = at.ver;
+  }
+  key_walk_close(&walk);
+  return MIN(err, 0);
+}
+
+/* Rows that cannot be read stay for the scrub to find: *ret_dropped does not count them. */
+static int parts_page_drop(struct drive *d, const struct key_record *rec,
+                           const struct parts_page *page, unsigned *ret_dropped) {
+  unsigned dropped = 0;
+  for (unsigned i = 0; i < page->count; i++) {
+    struct key_record part = *rec;
+    struct index_key prefix;
+    part.key = slice_of(page->rows[i].key, PART_KEY_LEN);
+    int err = keys_find(d->batch.txn, &part.bucket, part.key, &prefix);
+    if (err < 0) return batch_break(d, err);
+    err = drive_drop_row(d, &prefix, &part, &page->rows[i].ver, DROP_KILLED);
+    if (err < 0 && (err != ERR_CORRUPT || d->batch.err < 0)) return err;
+    dropped += err == 0;
+  }
+  *ret_dropped = dropped;
+  return 0;
+}
+
+int drive_drop_parts(struct drive *d, const struct index_key *queued,
+                     const struct key_record *rec) {
+  struct parts_page page = {0};
+  struct id128 upload;
+  unsigned partition, number, dropped = 0;
+  uint8_t buf[KEY_RECORD_BYTES_MAX];
+  bool valid = part_key_parse(rec->key, &partition, &upload, &number) == 0 &&
+               partition == rec->partition && rec->number <= PART_NUMBER_MAX;
+  int err = valid ? parts_page_fill(d->batch.txn, rec, &upload, &page) : 0;
+  if (err < 0) return err;
+  err = parts_page_drop(d, rec, &page, &dropped);
+  if (err < 0) return err;
+  struct key_record rest = *rec;
+  if (page.more) {
+    struct slice last = slice_of(page.rows[page.count - 1].key, PART_KEY_LEN);
+    err = part_key_parse(last, &partition, &upload, &number);
+    rest.number = number + (dropped == 0); /* a page that cannot be read must not come again */
+  }
+  if (err < 0 || !page.more || rest.number > PART_NUMBER_MAX)
+    return batch_del(d, STORE_DROP, index_key_slice(queued));
+  return batch_put(d, STORE_DROP, index_key_slice(queued), key_record_encode(&rest, buf));
+}

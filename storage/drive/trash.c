@@ -1,0 +1,359 @@
+/* trash.c: what goes, and when.
+ *
+ *   C flag durable -> STORE_DROP -> older rows dropped -> STORE_TRASH -> deadline -> record, file
+ *
+ * A chosen row that was not written to be kept drops older ones of its kind; one that was proposed
+ * again, its own older places but the one that names it: lists go by those places, so a row stands
+ * there too, and is as chosen as the higher one. A row is dropped only in a transaction after the
+ * one that made the higher row's flag durable. A chunk whose last row went waits in the trash, for
+ * GETs that read the row just before, and again as long as one of them still reads the file; at its
+ * deadline the rows of its key are asked again, since a new ACCEPT may have named it meanwhile. The
+ * record goes before the file: a crash in between leaves an orphan, which the next open sweeps. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/internal.h"
+#include "storage/protocol/upload_key.h"
+
+#define DROP_ROWS_MAX 64 /* rows of one key dropped in one go; what is left comes next time */
+#define DROP_MOVED_MAX 8 /* of more, the older places stay: they are listed once all the same */
+#define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
+#define TRASH_BUDGET_MAX 256
+#define HOUSEKEEP_RETRY_MS 1000 /* after an error that may pass: no memory, a full index */
+
+/* ---- rows ---- */
+
+static bool row_names_data(const struct row *row, const struct id128 *data_id) {
+  return row_has_data(row) && id128_eq(&row->data_id, data_id);
+}
+
+static int trash_put(struct drive *d, const struct key_record *rec, struct slice blob_key,
+                     uint64_t gen) {
+  uint8_t key[TRASH_KEY_BYTES], buf[KEY_RECORD_BYTES_MAX];
+  uint64_t deadline = d->wall_ms() + d->trash_delay_ms;
+  store_be64(key, deadline);
+  memcpy(key + 8, blob_key.data, BLOB_KEY_BYTES);
+  store_be64(key + 8 + BLOB_KEY_BYTES, gen);
+  d->trash_due_ms = MIN(d->trash_due_ms, deadline);
+  return batch_put(d, STORE_TRASH, slice_of(key, sizeof key), key_record_encode(rec, buf));
+}
+
+/* This drive's chunks of the data, from one of the two tables, into the trash. */
+static int trash_chunks(struct drive *d, enum store_table table, const struct key_record *rec,
+                        const struct id128 *data_id) {
+  struct store_cursor *c = NULL;
+  struct slice k, v, id = slice_of(data_id->bytes, 16);
+  struct blob_key found[MAP_SLOTS_MAX];
+  uint64_t gens[MAP_SLOTS_MAX];
+  unsigned count = 0;
+  int err = store_cursor_open(d->batch.txn, table, &c);
+  if (err == 0) err = store_cursor_seek(c, id, &k, &v);
+  while (err == 0 && count < MAP_SLOTS_MAX && slice_starts_with(k, id) && k.len == BLOB_KEY_BYTES) {
+    memcpy(found[count].bytes, k.data, BLOB_KEY_BYTES);
+    gens[count++] = table == STORE_BLOB && v.len == 16 ? load_be64(v.data) : 0;
+    err = store_cursor_next(c, &k, &v);
+  }
+  store_cursor_close(c);
+  if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
+  err = 0;
+  for (unsigned i = 0; i < count && err == 0; i++)
+    err = trash_put(d, rec, blob_key_slice(&found[i]), gens[i]);
+  return err;
+}
+
+int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct key_record *rec,
+                   const struct version *ver, enum drop_reason reason) {
+  struct store_txn *txn = d->batch.txn;
+  struct index_key row_key, flag;
+  struct slice v;
+  struct row row;
+  bool named = false;
+  keys_row(prefix, ver, &row_key);
+  keys_flag(&row_key, &flag);
+  int err = store_get(txn, STORE_ROWS, index_key_slice(&row_key), &v);
+  if (err < 0) return batch_break(d, err);
+  err = row_decode(v, &rec->bucket, rec->key, &row);
+  if (err < 0) return err; /* it stays: which chunk is its own cannot be told */
+  struct id128 data_id = row.data_id;
+  bool has_data = row_has_data(&row);
+  if (has_data && !MUTANT(TRASH_NAMED))
+    err = key_rows_name(txn, prefix, rec, ver, row_names_data, &data_id, &named);
+  if (err < 0) return batch_break(d, err);
+  enum parts_fate fate = reason == DROP_KILLED ? PARTS_KILLED : PARTS_OVER;
+  if (reason == DROP_DEAD) fate = PARTS_DEAD;
+  if (reason == DROP_SUPERSEDED && store_get(txn, STORE_ROWS, index_key_slice(&flag), &v) < 0)
+    fate = PARTS_UNSURE;
+
+  err = batch_del(d, STORE_ROWS, index_key_slice(&row_key));
+  if (err == 0) err = batch_del(d, STORE_ROWS, index_key_slice(&flag));
+  if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(&row_key));
+  if (err == 0) err = batch_del(d, STORE_HEAL, index_key_slice(&row_key));
+  if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_BLOB, rec, &data_id);
+  if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_INLINE, rec, &data_id);
+  if (err == 0 && row.manifest_len) err = drive_parts_unnamed(d, prefix, rec, &row, fate);
+  if (d->batch.counters.rows > 0) d->batch.counters.rows--;
+  d->batch.counters_changed = true;
+  return err;
+}
+
+/* A version that was proposed again, and chosen there. */
+struct moved {
+  struct version at;
+  struct id128 op_id;
+  bool keep, placed; /* placed: a chosen row stands at the place that names it */
+};
+
+/* What the chosen rows above say of those below. */
+struct superseded_by {
+  bool null_chosen; /* one that was not written to be kept: as are all that it drops */
+  struct moved moved[DROP_MOVED_MAX];
+  unsigned moved_count;
+};
+
+static bool is_placed(const struct row_peek *peek) {
+  struct version named = version_of_id(&peek->op_id);
+  return version_cmp(&named, &peek->ver) == 0;
+}
+
+static bool superseded_is(struct superseded_by *s, const struct row_peek *peek, bool chosen) {
+  if (MUTANT(KEEP_DROPPED) && s->null_chosen) return peek->kind != ROW_KILLED;
+  if (!peek->keep && s->null_chosen) return true;
+  if (peek->kind == ROW_KILLED) return false;
+  for (unsigned i = 0; i < s->moved_count; i++) {
+    struct moved *m = &s->moved[i];
+    if (!id128_eq(&m->op_id, &peek->op_id)) continue;
+    m->placed = m->placed || (chosen && is_placed(peek));
+    return !peek->keep || !is_placed(peek);
+  }
+  return false;
+}
+
+static void superseded_note(struct superseded_by *s, const struct row_peek *peek) {
+  if (!peek->keep || MUTANT(KEEP_DROPPED)) s->null_chosen = true;
+  if (is_placed(peek) || s->moved_count == DROP_MOVED_MAX) return;
+  for (unsigned i = 0; i < s->moved_count; i++)
+    if (id128_eq(&s->moved[i].op_id, &peek->op_id)) return;
+  s->moved[s->moved_count++] =
+      (struct moved){.at = peek->ver, .op_id = peek->op_id, .keep = peek->keep};
+}
+
+/* Rows that a chosen one above them makes needless, in table order; *ret_more: there were more than
+ * fit. A row that cannot be read stays. */
+static int superseded_rows(struct store_txn *txn, const struct index_key *prefix,
+                           const struct key_record *rec, struct version vers[DROP_ROWS_MAX],
+                           unsigned *ret_count, bool *ret_more, struct superseded_by *by) {
+  struct key_rows it;
+  struct key_row at;
+  struct row_peek peek;
+  unsigned count = 0;
+  *ret_more = false;
+  int err = key_rows_open(txn, prefix, &it);
+  while (err == 0 && (err = key_rows_next(&it, &at)) > 0) {
+    err = 0;
+    if (row_peek_sound(at.value, &rec->bucket, rec->key, &peek) < 0) continue;
+    bool goes = superseded_is(by, &peek, at.chosen);
+    if (goes && count == DROP_ROWS_MAX) {
+      *ret_more = true;
+      break;
+    }
+    if (goes) vers[count++] = at.ver;
+    if (at.chosen || MUTANT(DROP_ACCEPTED)) superseded_note(by, &peek);
+  }
+  key_rows_close(&it);
+  *ret_count = count;
+  return MIN(err, 0);
+}
+
+/* A chosen row at the place that names the version: the one that stands there, or a copy of the
+ * later proposal. */
+static int place_moved(struct drive *d, const struct index_key *prefix,
+                       const struct key_record *rec, const struct moved *m) {
+  struct version named = version_of_id(&m->op_id);
+  struct index_key to, from;
+  struct slice v;
+  struct row row;
+  uint8_t *bytes = NULL;
+  size_t len = 0;
+  keys_row(prefix, &named, &to);
+  keys_row(prefix, &m->at, &from);
+  int err = store_get(d->batch.txn, STORE_ROWS, index_key_slice(&to), &v);
+  if (err == 0) return drive_choose(d, prefix, rec, &named, 0);
+  if (err == ERR_NOT_FOUND) err = store_get(d->batch.txn, STORE_ROWS, index_key_slice(&from), &v);
+  if (err < 0) return batch_break(d, err);
+  err = row_decode(v, &rec->bucket, rec->key, &row);
+  if (err < 0) return err;
+  row.ver = named;
+  err = row_encode(&row, NULL, 0, &rec->bucket, rec->key, &bytes, &len);
+  if (err < 0) return err;
+  err = batch_put(d, STORE_ROWS, index_key_slice(&to), slice_of(bytes, len));
+  free(bytes);
+  if (err < 0) return err;
+  d->batch.counters.rows++;
+  d->batch.counters_changed = true;
+  return drive_choose(d, prefix, rec, &named, 0);
+}
+
+/* One entry of STORE_DROP. */
+static int drop_key(struct drive *d, const struct index_key *prefix, const struct key_record *rec) {
+  struct version vers[DROP_ROWS_MAX];
+  struct superseded_by by = {0};
+  unsigned count;
+  bool more;
+  if (rec->key.len == 0) return batch_del(d, STORE_DROP, index_key_slice(prefix));
+  if (space_of(&rec->bucket) == SPACE_PARTS && rec->key.len == PARTS_PREFIX_LEN)
+    return drive_drop_parts(d, prefix, rec);
+  int err = superseded_rows(d->batch.txn, prefix, rec, vers, &count, &more, &by);
+  if (err < 0) return err;
+  for (unsigned i = 0; i < count && err == 0; i++) {
+    err = drive_drop_row(d, prefix, rec, &vers[i], DROP_SUPERSEDED);
+    if (err == ERR_CORRUPT && d->batch.err == 0) err = 0; /* left for the scrub to find */
+  }
+  for (unsigned i = 0; i < by.moved_count && err == 0 && !more; i++) {
+    if (by.moved[i].keep && !by.moved[i].placed) err = place_moved(d, prefix, rec, &by.moved[i]);
+    if (err == ERR_CORRUPT && d->batch.err == 0) err = 0;
+  }
+  if (err == 0 && !more) err = batch_del(d, STORE_DROP, index_key_slice(prefix));
+  return err;
+}
+
+/* The first entry of a queue at or behind *at, copied, for working on it changes the table. A
+ * record that cannot be read comes with an empty key: it is to be deleted, or the queue would stand
+ * still. */
+static int queue_next(struct drive *d, enum store_table table, struct index_key *at,
+                      struct key_record *ret_rec, uint8_t key[KEY_BYTES_MAX]) {
+  struct store_cursor *c = NULL;
+  struct slice k, v;
+  int err = store_cursor_open(d->batch.txn, table, &c);
+  if (err == 0) err = store_cursor_seek(c, index_key_slice(at), &k, &v);
+  if (err == 0 && k.len > sizeof at->bytes) err = ERR_CORRUPT;
+  if (err == 0) {
+    memcpy(at->bytes, k.data, k.len);
+    at->len = (uint16_t)k.len;
+    if (key_record_decode(v, ret_rec) < 0) ret_rec->key = (struct slice){0};
+    if (ret_rec->key.len) memcpy(key, ret_rec->key.data, ret_rec->key.len);
+    ret_rec->key.data = key;
+  }
+  store_cursor_close(c);
+  return err;
+}
+
+int drive_drop_superseded(struct drive *d, unsigned budget) {
+  struct index_key at = {0};
+  struct key_record rec;
+  uint8_t key[KEY_BYTES_MAX];
+  unsigned done = 0;
+  for (; done < budget; done++) {
+    int err = queue_next(d, STORE_DROP, &at, &rec, key);
+    if (err == ERR_NOT_FOUND) break;
+    if (err == 0) err = drop_key(d, &at, &rec);
+    if (err < 0) return err;
+    at.bytes[at.len++] = 0; /* behind it: it is gone, or has more rows than fit into one go */
+  }
+  return (int)done;
+}
+
+/* ---- trash ---- */
+
+struct trash_run {
+  struct drive *d;
+  unsigned budget, count;
+  bool full; /* below the reserve nothing waits */
+  unsigned unlink_count;
+  struct chunk_name unlink[TRASH_BUDGET_MAX]; /* after the commit */
+  uint64_t next_due_ms;
+};
+
+/* A GET that began before the chunk was superseded still reads it: the client may be slow. */
+static bool trash_is_read(struct drive *d, const struct chunk_name *name) {
+  uint64_t now = d->wall_ms();
+  return chunk_cache_used(&d->cache, &name->data_id, name->index,
+                          now - MIN(now, d->trash_delay_ms));
+}
+
+/* Takes one due entry out of the trash, and with it the chunk unless it is named again. */
+static int trash_entry(struct trash_run *t, struct slice k, const struct key_record *rec) {
+  struct drive *d = t->d;
+  if (k.len != TRASH_KEY_BYTES || rec->key.len == 0) return batch_del(d, STORE_TRASH, k);
+  struct chunk_name name = {.index = k.data[8 + 16], .gen = load_be64(k.data + 8 + BLOB_KEY_BYTES)};
+  struct slice blob_key = slice_of(k.data + 8, BLOB_KEY_BYTES);
+  struct index_key prefix;
+  bool named = false;
+  memcpy(name.data_id.bytes, k.data + 8, 16);
+  int err = keys_find(d->batch.txn, &rec->bucket, rec->key, &prefix);
+  if (err == 0 && !MUTANT(TRASH_NAMED))
+    err = key_rows_name(d->batch.txn, &prefix, rec, NULL, row_names_data, &name.data_id, &named);
+  if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
+  err = batch_del(d, STORE_TRASH, k);
+  if (err < 0 || named) return err;
+  if (!t->full && parts_are_read(d, rec)) return trash_put(d, rec, blob_key, name.gen);
+  if (name.gen == 0) return batch_del(d, STORE_INLINE, blob_key);
+  struct blob blob;
+  err = blob_get(d->batch.txn, &name.data_id, name.index, &blob);
+  if (err == 0 && blob.gen == name.gen) {
+    if (!t->full && trash_is_read(d, &name)) return trash_put(d, rec, blob_key, name.gen);
+    t->unlink[t->unlink_count++] = name;
+    return batch_del(d, STORE_BLOB, blob_key);
+  }
+  return err == ERR_NOT_FOUND ? 0 : MIN(err, 0);
+}
+
+static void trash_run(void *arg) {
+  struct trash_run *t = arg;
+  struct drive *d = t->d;
+  uint8_t key[KEY_BYTES_MAX];
+  struct key_record rec;
+  t->full = drive_below_reserve(d);
+  t->next_due_ms = UINT64_MAX;
+  while (d->batch.err == 0) {
+    struct index_key at = {0};
+    int err = queue_next(d, STORE_TRASH, &at, &rec, key);
+    if (err == ERR_NOT_FOUND) break;
+    if (err < 0) {
+      batch_break(d, err);
+      break;
+    }
+    uint64_t deadline = at.len == TRASH_KEY_BYTES ? load_be64(at.bytes) : 0;
+    if ((deadline > d->wall_ms() && !t->full) || t->count == t->budget) {
+      t->next_due_ms = deadline;
+      break;
+    }
+    err = trash_entry(t, index_key_slice(&at), &rec);
+    if (err < 0) batch_break(d, err);
+    t->count++;
+  }
+}
+
+static void trash_unlink(struct trash_run *t) {
+  struct drive *d = t->d;
+  for (unsigned i = 0; i < t->unlink_count; i++) {
+    int err = d->store->ops->file_unlink(d->store, &t->unlink[i]);
+    chunk_cache_forget(&d->cache, &t->unlink[i].data_id, t->unlink[i].index);
+    if (err < 0 && err != -ENOENT) (void)drive_store_err(d, "removing a chunk file", err);
+  }
+}
+
+static uint64_t housekeep_delay(struct drive *d) {
+  if (d->drops_waiting) return 0;
+  if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
+  if (drive_below_reserve(d)) return 0;
+  uint64_t now = d->wall_ms();
+  return d->trash_due_ms > now ? d->trash_due_ms - now : 0;
+}
+
+uint64_t drive_housekeep(struct drive *d, unsigned budget) {
+  if (drive_failed(d)) return UINT64_MAX;
+  uint64_t delay = housekeep_delay(d);
+  if (delay > 0) return delay;
+  struct trash_run t = {.d = d, .budget = MIN(MAX(budget, 1u), TRASH_BUDGET_MAX)};
+  int err = drive_batch_begin(d); /* drops what is superseded, on its way */
+  if (err == 0) {
+    (void)drive_guarded(d, trash_run, &t);
+    err = drive_batch_commit(d);
+  }
+  if (err < 0) return drive_failed(d) ? UINT64_MAX : HOUSEKEEP_RETRY_MS;
+  d->trash_due_ms = t.next_due_ms;
+  trash_unlink(&t);
+  return housekeep_delay(d);
+}

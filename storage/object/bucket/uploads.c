@@ -1,0 +1,123 @@
+/* uploads.c: see uploads.h.
+ *
+ *   streams of all drives -> smallest register -> open as far as any of them knows -> tombstone
+ *
+ * Nothing has to be decided first, as for a list of objects: in a bucket that goes an upload can
+ * only be aborted, and the drives take tombstones for it. One that is deleted twice is deleted. */
+#include "storage/object/bucket/uploads.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/list/merge.h"
+#include "storage/protocol/upload_key.h"
+
+#define UPLOADS_AT_ONCE 16
+
+struct bucket_uploads {
+  struct list_merge merge;
+  struct objects *o;
+  struct bucket_info uploads; /* the space of the registers as a bucket */
+  unsigned running;           /* tombstones on their way */
+  struct env_timer soon;
+  bool listed, finished;
+  int err;
+  bucket_uploads_cb cb;
+  void *arg;
+};
+
+static void uploads_idle(struct list_merge *m) {
+  struct bucket_uploads *u = container_of(m, struct bucket_uploads, merge);
+  list_merge_close(m);
+  u->o->running--;
+  free(u);
+}
+
+static void uploads_finish(struct bucket_uploads *u) {
+  u->finished = true;
+  env_timer_stop(u->o->env, &u->soon);
+  list_merge_stop(&u->merge);
+  u->cb(u->arg, u->err);
+  list_merge_drop(&u->merge);
+}
+
+static void uploads_advance(struct bucket_uploads *u);
+
+static void uploads_deleted(void *arg, const struct object_put_result *result) {
+  struct bucket_uploads *u = arg;
+  if (result->err < 0) u->err = ERR_UNAVAILABLE;
+  u->running--;
+  uploads_advance(u);
+}
+
+/* Only a drive that knows of a chosen tombstone has let go of the parts. */
+static bool uploads_is_open(const struct bucket_uploads *u, struct slice key) {
+  for (unsigned i = 0; i < u->merge.stream_count; i++) {
+    const struct list_stream *s = &u->merge.streams[i];
+    if (!list_is_at_key(s, key)) continue;
+    const struct peer_list_row *newest = &s->entry.rows[0];
+    if (s->entry.row_count == 0 || newest->kind != ROW_TOMB || !newest->chosen) return true;
+  }
+  return false;
+}
+
+/* Deletes the smallest register, and goes behind it. */
+static void uploads_delete(struct bucket_uploads *u) {
+  struct slice key = list_merge_key(&u->merge);
+  struct object_put_args args = {.bucket = &u->uploads, .key = key, .kind = ROW_TOMB};
+  struct object_put *put;
+  if (uploads_is_open(u, key)) {
+    int err = object_put_start(u->o, &args, uploads_deleted, u, &put);
+    u->running += err == 0;
+    if (err < 0) u->err = ERR_UNAVAILABLE;
+  }
+  for (unsigned i = 0; i < u->merge.stream_count; i++)
+    if (list_is_at_key(&u->merge.streams[i], key)) list_stream_next(&u->merge.streams[i]);
+}
+
+static void uploads_advance(struct bucket_uploads *u) {
+  while (!u->finished && !u->listed && u->err == 0 && u->running < UPLOADS_AT_ONCE) {
+    if (!list_merge_covered(&u->merge))
+      u->err = ERR_UNAVAILABLE;
+    else if (list_merge_waits(&u->merge))
+      return;
+    else if (list_merge_smallest(&u->merge))
+      uploads_delete(u);
+    else
+      u->listed = true;
+  }
+  if (!u->finished && u->running == 0 && (u->listed || u->err < 0)) uploads_finish(u);
+}
+
+static void uploads_soon(struct env_timer *timer) {
+  uploads_advance(container_of(timer, struct bucket_uploads, soon));
+}
+
+static void uploads_changed(struct list_merge *m) {
+  uploads_advance(container_of(m, struct bucket_uploads, merge));
+}
+
+int bucket_uploads_end(struct objects *o, const struct bucket_info *bucket, bucket_uploads_cb cb,
+                       void *arg) {
+  struct bucket_uploads *u = calloc(1, sizeof *u);
+  if (!u) return -ENOMEM;
+  u->o = o;
+  u->uploads = *bucket;
+  u->uploads.uuid = space_uuid(&bucket->uuid, SPACE_UPLOADS);
+  u->uploads.versioning = VERSIONING_OFF;
+  u->cb = cb;
+  u->arg = arg;
+  u->soon.fire = uploads_soon;
+  u->merge.changed = uploads_changed;
+  u->merge.idle = uploads_idle;
+  o->running++;
+  struct list_merge_args merge = {.bucket = &u->uploads, .limit = LIST_LIMIT_MAX};
+  int err = list_merge_open(&u->merge, o, &merge);
+  if (err < 0) {
+    uploads_idle(&u->merge);
+    return err;
+  }
+  env_timer_start(o->env, &u->soon, 0);
+  return 0;
+}

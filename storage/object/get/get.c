@@ -1,0 +1,564 @@
+/* get.c: the newest chosen version of a key, and its bytes (object.h, PROTOCOL.md 6).
+ *
+ *   READ -> classify -> chosen: found -> read | close
+ *     ^        | undetermined: wait a little, read again, roll forward, resolve
+ *     +--------+
+ *
+ * An older version is never served in place of one that may have been acknowledged, and too few
+ * answers are never "no such key". `holds` counts what may still call back after the end: a settle
+ * or a resolve that goes on. */
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/get/parts.h"
+#include "storage/object/object.h"
+#include "storage/object/quorum/gather.h"
+#include "storage/object/quorum/settle.h"
+#include "storage/protocol/slots.h"
+
+#define GET_ROUNDS 3        /* settles and resolves of one key that others keep writing */
+#define GET_REREAD_MS 10    /* between two looks at a version that may be on its way */
+#define GET_GIVE_UP_MS 1000 /* beyond the peers' own deadline, which a stuck lane does not keep */
+#define GET_HEDGE_MS_MAX 200
+#define GET_HEDGE_LATENCY_TIMES 3
+
+enum get_state {
+  GET_READING,
+  GET_PAUSING, /* before reading again */
+  GET_SETTLING,
+  GET_RESOLVING,
+  GET_FOUND,   /* `found` was called; read or close comes */
+  GET_LISTING, /* the parts, for who asked for them; then FOUND again */
+  GET_STREAMING,
+  GET_ENDING, /* end_err is delivered by the timer */
+  GET_ENDED,
+};
+
+struct object_get {
+  struct objects *o;
+  struct key_place place;
+  uint8_t *key;
+  size_t key_len;
+  bool want_data, cancelled, was_found;
+  bool by_op; /* one version; op_id zero: the "null" version */
+  struct id128 op_id;
+  struct id128 doubt; /* the version that could not be decided */
+  bool spread; /* what the key holds was proposed again: its chunks are looked for by op_id */
+  const struct object_get_ops *ops;
+  void *arg;
+  enum get_state state;
+  unsigned rounds, holds;
+  uint64_t read_ms;      /* when the last round of READ began */
+  uint64_t patience_ms;  /* an undetermined version is waited for until then; 0: none seen */
+  struct gather *gather; /* kept until the end where it holds inline chunks */
+  struct env_timer timer;
+  struct env_timer give_up; /* of a round of READ */
+  int end_err;
+  uint8_t *row_bytes, *attr_bytes; /* attr_bytes: object_get_set_attrs */
+  struct row row;
+  uint32_t acked, healthy;
+  struct get_stream *stream;
+  /* of an object that came in parts */
+  struct parts_stream *parts_stream;
+  struct upload_part *parts; /* once they are known */
+  unsigned part_count;
+  object_parts_cb parts_cb;
+  void *parts_arg;
+  uint64_t offset, len; /* to be read when they are */
+  bool ciphered;
+  uint8_t cipher_key[CIPHER_KEY_LEN];
+  struct sink *sink;
+};
+
+static struct slice get_key(const struct object_get *get) {
+  return slice_of(get->key, get->key_len);
+}
+
+static void get_drop(struct object_get *get) {
+  assert(get->holds > 0);
+  if (--get->holds > 0) return;
+  get->o->running--;
+  explicit_bzero(get->cipher_key, sizeof get->cipher_key);
+  free(get->parts);
+  free(get->row_bytes);
+  free(get->attr_bytes);
+  free(get->key);
+  free(get);
+}
+
+static void get_timers_stop(struct object_get *get) {
+  env_timer_stop(get->o->env, &get->timer);
+  env_timer_stop(get->o->env, &get->give_up);
+}
+
+/* The last callback; the caller must not touch `get` behind it. */
+static void get_end(struct object_get *get, int err, bool sent_any) {
+  get->state = GET_ENDED;
+  gather_close(TAKE(get->gather));
+  get_timers_stop(get);
+  if (err == ERR_UNAVAILABLE) STAT_ADD(get->o->stats.unavailable, 1);
+  if (get->was_found)
+    get->ops->done(get->arg, err, sent_any);
+  else
+    get->ops->found(get->arg, get, err, NULL);
+  get_drop(get);
+}
+
+/* The same, for what was found to be a marker: the row is the replies', which go afterwards. */
+static void get_end_marker(struct object_get *get, const struct row *row) {
+  struct gather *g = TAKE(get->gather);
+  bool listed = row->marker;
+  int err = get->by_op ? ERR_DELETE_MARKER : ERR_NO_SUCH_KEY;
+  if (get->by_op && !listed) err = ERR_NO_SUCH_VERSION;
+  get->state = GET_ENDED;
+  get_timers_stop(get);
+  get->ops->found(get->arg, get, err, listed ? row : NULL);
+  gather_close(g);
+  get_drop(get);
+}
+
+static void get_end_later(struct object_get *get, int err) {
+  gather_close(TAKE(get->gather));
+  get->state = GET_ENDING;
+  get->end_err = err;
+  env_timer_start(get->o->env, &get->timer, 0);
+}
+
+/* True where this heal was not asked for a moment ago: a hot object that misses a chunk must not
+ * cost a write for every GET. */
+static bool heal_is_new(struct objects *o, const struct version *ver, uint32_t missing) {
+  for (unsigned i = 0; i < OBJECTS_HEALED_MAX; i++) {
+    if (version_cmp(&o->healed[i].ver, ver) != 0) continue;
+    bool is_new = missing & ~o->healed[i].missing;
+    o->healed[i].missing |= missing;
+    return is_new;
+  }
+  unsigned at = o->healed_next++ % OBJECTS_HEALED_MAX;
+  o->healed[at].ver = *ver;
+  o->healed[at].missing = missing;
+  return true;
+}
+
+static void get_heal(struct object_get *get, uint32_t missing) {
+  if (missing == 0 || !heal_is_new(get->o, &get->row.ver, missing)) return;
+  commit_send(get->o, &get->place, get_key(get), &get->row.ver, missing, get->acked);
+}
+
+/* ---- finding ---- */
+
+static void get_step(void *arg, struct gather *g);
+
+static uint32_t get_hedge_ms(const struct object_get *get, uint32_t ask) {
+  uint32_t us = 0;
+  uint32_t quick = ask & ~get->place.slow; /* a slow one is not waited for longer */
+  slots_foreach(i, quick ? quick : ask) us = MAX(us, get->place.peers[i]->latency_us);
+  uint64_t ms = (uint64_t)us * GET_HEDGE_LATENCY_TIMES / 1000;
+  return (uint32_t)MAX(GATHER_HEDGE_MS, MIN(ms, GET_HEDGE_MS_MAX));
+}
+
+/* One round of READ at `ask`, hedged to the rest. */
+static int get_read(struct object_get *get, uint32_t ask) {
+  struct gather_args args = {.place = &get->place,
+                             .key = get_key(get),
+                             .verb = PEER_READ,
+                             .ask = ask,
+                             .spare = slots_all(get->place.n) & ~ask,
+                             .hedge_ms = get_hedge_ms(get, ask),
+                             .want_inline = get->want_data ? slots_all(get->place.n) : 0,
+                             .by_op = get->by_op || get->spread,
+                             .op_id = get->op_id,
+                             .step = get_step,
+                             .arg = get};
+  gather_close(TAKE(get->gather));
+  env_timer_start(get->o->env, &get->give_up, get->o->peer_timeout_ms + GET_GIVE_UP_MS);
+  get->state = GET_READING;
+  get->read_ms = env_now_ms(get->o->env);
+  return gather_start(get->o, &args, &get->gather);
+}
+
+static void get_read_again(struct object_get *get) {
+  if (get_read(get, slots_all(get->place.n)) < 0) get_end(get, ERR_UNAVAILABLE, false);
+}
+
+static void get_resolved(void *arg, int err) {
+  struct object_get *get = arg;
+  if (get->state == GET_RESOLVING) {
+    if (err < 0)
+      get_end(get, ERR_UNAVAILABLE, false);
+    else
+      get_read_again(get);
+  }
+  get_drop(get);
+}
+
+static void get_resolve(struct object_get *get) {
+  get->patience_ms = 0;
+  gather_close(TAKE(get->gather));
+  if (get->rounds++ >= GET_ROUNDS ||
+      object_resolve_version_start(get->o, get->place.pool, &get->place.bucket, get_key(get),
+                                   get->by_op ? &get->doubt : NULL, get_resolved, get) < 0) {
+    get_end(get, ERR_UNAVAILABLE, false);
+    return;
+  }
+  get->state = GET_RESOLVING;
+  get->holds++;
+}
+
+static void get_settled(void *arg, int err) {
+  struct object_get *get = arg;
+  if (get->state == GET_SETTLING) {
+    if (err < 0)
+      get_resolve(get);
+    else
+      get_read_again(get);
+  }
+  get_drop(get);
+}
+
+/* Rolls the version forward: it may have been acknowledged. */
+static void get_settle(struct object_get *get, const struct classification *c) {
+  get->patience_ms = 0;
+  int err = ERR_UNAVAILABLE;
+  if (get->rounds++ < GET_ROUNDS)
+    err = settle_start(get->o, &get->place, get_key(get), &c->row, &c->row.ver, c->acked,
+                       c->healthy, get_settled, get);
+  if (err < 0) {
+    get_end(get, ERR_UNAVAILABLE, false);
+    return;
+  }
+  gather_close(TAKE(get->gather));
+  get->state = GET_SETTLING;
+  get->holds++;
+}
+
+static void get_undetermined(struct object_get *get, const struct classification *c) {
+  struct env *env = get->o->env;
+  uint64_t now = env_now_ms(env);
+  get->doubt = c->row.op_id;
+  gather_ask_more(get->gather, slots_all(get->place.n));
+  if (get->patience_ms == 0) get->patience_ms = now + OBJECT_UNDETERMINED_MS;
+  if (gather_done(get->gather) && now + GET_REREAD_MS < get->patience_ms) {
+    get->state = GET_PAUSING;
+    env_timer_start(env, &get->timer, GET_REREAD_MS);
+    return;
+  }
+  /* A look that was begun late gets its time too: a settle must know who holds what. */
+  uint64_t until = MAX(get->patience_ms, get->read_ms + GATHER_HEDGE_MS);
+  if (gather_done(get->gather) || now >= until)
+    get_settle(get, c);
+  else
+    env_timer_start(env, &get->timer, until - now);
+}
+
+/* Copies the row: the replies go before it does. */
+static int get_keep_row(struct object_get *get, const struct classification *c) {
+  uint8_t *bytes = malloc(c->bytes.len);
+  if (!bytes) return -ENOMEM;
+  memcpy(bytes, c->bytes.data, c->bytes.len);
+  int err = row_decode(slice_of(bytes, c->bytes.len), &get->place.bucket, get_key(get), &get->row);
+  if (err < 0) {
+    free(bytes);
+    return err;
+  }
+  get->row_bytes = bytes;
+  get->acked = c->acked;
+  get->healthy = c->healthy;
+  return 0;
+}
+
+/* A drive that missed the last proposal of this version, or that one above it was killed, may have
+ * its chunk below what its reply ended with. */
+static bool get_look_below(struct object_get *get, const struct classification *c) {
+  struct version named = version_of_id(&c->row.op_id);
+  bool elsewhere = c->buried > 0 || version_cmp(&named, &c->row.ver) != 0;
+  if (get->by_op || get->spread || !elsewhere) return false;
+  get->spread = true;
+  get->op_id = c->row.op_id;
+  get_read_again(get);
+  return true;
+}
+
+static void get_chosen(struct object_get *get, const struct classification *c) {
+  bool has_data = row_has_data(&c->row);
+  if (get->want_data && has_data && !codec_decodable(get->o->codecs[get->place.pool], c->healthy)) {
+    if (gather_done(get->gather)) {
+      if (!get_look_below(get, c)) get_end(get, ERR_UNAVAILABLE, false); /* never older data */
+    } else if (get->gather->pending == 0)
+      gather_ask_more(get->gather, slots_all(get->place.n));
+    return;
+  }
+  if (c->acked & ~c->flagged)
+    commit_send(get->o, &get->place, get_key(get), &c->row.ver, 0, c->acked & ~c->flagged);
+  if (get->by_op && !id128_is_zero(&get->op_id) && !c->row.keep) {
+    get_end(get, ERR_NO_SUCH_VERSION, false); /* its name is "null" */
+    return;
+  }
+  if (c->row.kind != ROW_PUT) {
+    get_end_marker(get, &c->row);
+    return;
+  }
+  if (get_keep_row(get, c) < 0) {
+    get_end(get, ERR_UNAVAILABLE, false);
+    return;
+  }
+  if (has_data) get_heal(get, c->acked & ~c->healthy);
+  get_timers_stop(get);
+  get->state = GET_FOUND;
+  get->was_found = true;
+  get->ops->found(get->arg, get, 0, &get->row);
+}
+
+static void get_decide(struct object_get *get) {
+  struct gather *g = get->gather;
+  struct classification c;
+  classify(&get->place, g->replies, &c);
+  switch (c.verdict) {
+    case VERDICT_ABSENT:
+      if (get->spread) /* it was deleted meanwhile */
+        get_end(get, ERR_UNAVAILABLE, false);
+      else
+        get_end(get, get->by_op ? ERR_NO_SUCH_VERSION : ERR_NO_SUCH_KEY, false);
+      return;
+    case VERDICT_CHOSEN:
+      get_chosen(get, &c);
+      return;
+    case VERDICT_UNDETERMINED:
+      get_undetermined(get, &c);
+      return;
+    case VERDICT_TOO_FEW:
+      break;
+  }
+  bool cut = c.replies >= get->place.r; /* a reply ended before the answer did */
+  if (!gather_done(g)) {
+    if (cut) gather_ask_more(g, slots_all(get->place.n));
+  } else if (cut) {
+    get_resolve(get);
+  } else {
+    get_end(get, ERR_UNAVAILABLE, false);
+  }
+}
+
+static void get_step(void *arg, struct gather *g) {
+  struct object_get *get = arg;
+  if (get->state == GET_READING) get_decide(get);
+}
+
+static void get_parts_tell(struct object_get *get, int err) {
+  get->state = GET_FOUND;
+  get->parts_cb(get->parts_arg, err, get->parts, get->part_count);
+}
+
+static void get_timer(struct env_timer *t) {
+  struct object_get *get = container_of(t, struct object_get, timer);
+  if (get->state == GET_ENDING)
+    get_end(get, get->end_err, false);
+  else if (get->state == GET_PAUSING)
+    get_read_again(get);
+  else if (get->state == GET_LISTING)
+    get_parts_tell(get, get->parts ? 0 : ERR_UNAVAILABLE);
+  else if (get->state == GET_READING)
+    get_decide(get); /* patience is over */
+}
+
+static void get_give_up(struct env_timer *t) {
+  struct object_get *get = container_of(t, struct object_get, give_up);
+  if (get->state == GET_READING) get_end(get, ERR_UNAVAILABLE, false);
+}
+
+int object_get_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                     bool want_data, const struct object_get_ops *ops, void *arg,
+                     struct object_get **ret_get) {
+  return object_get_version_start(o, bucket, key, NULL, want_data, ops, arg, ret_get);
+}
+
+int object_get_version_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                             const struct object_version *version, bool want_data,
+                             const struct object_get_ops *ops, void *arg,
+                             struct object_get **ret_get) {
+  assert(key.len > 0 && key.len <= KEY_BYTES_MAX);
+  struct object_get *get = calloc(1, sizeof *get);
+  if (!get) return -ENOMEM;
+  get->key = malloc(key.len);
+  if (!get->key) {
+    free(get);
+    return -ENOMEM;
+  }
+  memcpy(get->key, key.data, key.len);
+  get->key_len = key.len;
+  get->o = o;
+  get->place = objects_place(o, bucket->pool, &bucket->uuid, get_key(get));
+  get->want_data = want_data;
+  get->by_op = version != NULL;
+  if (version && !version->is_null) get->op_id = version->op_id;
+  get->ops = ops;
+  get->arg = arg;
+  get->holds = 1;
+  get->timer.fire = get_timer;
+  get->give_up.fire = get_give_up;
+  unsigned first = want_data ? MAX(get->place.d, get->place.r) : get->place.r;
+  int err = get_read(get, gather_pick(&get->place, first, slots_all(get->place.n)));
+  if (err < 0) {
+    get_timers_stop(get);
+    free(get->key);
+    free(get);
+    return err;
+  }
+  o->running++;
+  if (want_data)
+    STAT_ADD(o->stats.gets, 1);
+  else
+    STAT_ADD(o->stats.heads, 1);
+  *ret_get = get;
+  return 0;
+}
+
+/* ---- reading ---- */
+
+static void get_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
+  struct object_get *get = arg;
+  get->stream = NULL;
+  get->parts_stream = NULL;
+  get_heal(get, bad);
+  get_end(get, err, sent_any);
+}
+
+/* The chunks that came with the replies: a small object needs no second round trip. */
+static bool get_inline_chunks(const struct object_get *get, struct stripe_reader_inline *chunks) {
+  bool any = false;
+  uint64_t stripes = row_geometry(&get->row).stripe_count;
+  if (!get->gather) return false;
+  slots_foreach(i, get->gather->replied) {
+    const struct peer_rows *rows = &get->gather->replies->rows[i];
+    if (rows->count == 0 || !rows->inline_chunk.data || rows->inline_unit_count != stripes ||
+        !id128_eq(&rows->rows[0].row.data_id, &get->row.data_id))
+      continue;
+    chunks->bytes[i] = rows->inline_chunk;
+    chunks->crcs[i] = rows->inline_crcs;
+    any = true;
+  }
+  return any;
+}
+
+static struct get_stream_args get_stream_args_of(struct object_get *get) {
+  return (struct get_stream_args){.place = &get->place,
+                                  .row = &get->row,
+                                  .healthy = get->healthy,
+                                  .offset = get->offset,
+                                  .len = get->len,
+                                  .cipher_key = get->ciphered ? get->cipher_key : NULL,
+                                  .sink = get->sink,
+                                  .cb = get_streamed,
+                                  .arg = get};
+}
+
+/* The replies go, unless what was started reads from them. */
+static void get_gather_done(struct object_get *get, bool any_inline) {
+  if (any_inline)
+    gather_stop(get->gather);
+  else
+    gather_close(TAKE(get->gather));
+}
+
+static void get_parts_read(void *arg, int err, struct upload_part *parts, unsigned count,
+                           uint32_t bad) {
+  struct object_get *get = arg;
+  get_heal(get, bad);
+  gather_close(TAKE(get->gather));
+  get->parts = parts;
+  get->part_count = count;
+  if (err == 0 && get->cancelled) err = ERR_CANCELLED;
+  if (get->state == GET_LISTING) {
+    get_parts_tell(get, err);
+    return;
+  }
+  struct get_stream_args args = get_stream_args_of(get);
+  if (err == 0) err = parts_stream_start(get->o, &args, parts, count, &get->parts_stream);
+  if (err < 0) get_end(get, err == -ENOMEM ? ERR_SLOW_DOWN : err, false);
+}
+
+static int get_read_start(struct object_get *get) {
+  struct get_stream_args args = get_stream_args_of(get);
+  struct stripe_reader_inline chunks = {0};
+  int err;
+  if (get->parts)
+    return parts_stream_start(get->o, &args, get->parts, get->part_count, &get->parts_stream);
+  bool any_inline = get_inline_chunks(get, &chunks);
+  args.inline_chunks = &chunks;
+  if (get->row.manifest_len)
+    err = manifest_read_start(get->o, &args, get_parts_read, get);
+  else
+    err = get_stream_start(get->o, &args, &get->stream);
+  if (err == 0) get_gather_done(get, any_inline);
+  return err;
+}
+
+void object_get_read(struct object_get *get, uint64_t offset, uint64_t len, struct sink *sink) {
+  assert(get->state == GET_FOUND && get->want_data);
+  assert(len > 0 && offset < get->row.size && len <= get->row.size - offset);
+  if (get->cancelled) {
+    get_end_later(get, ERR_CANCELLED);
+    return;
+  }
+  get->offset = offset;
+  get->len = len;
+  get->sink = sink;
+  int err = get_read_start(get);
+  if (err < 0)
+    get_end_later(get, err == -ENOMEM ? ERR_SLOW_DOWN : ERR_UNAVAILABLE);
+  else
+    get->state = GET_STREAMING;
+}
+
+void object_get_cipher(struct object_get *get, const uint8_t key[CIPHER_KEY_LEN]) {
+  assert(get->state == GET_FOUND);
+  memcpy(get->cipher_key, key, CIPHER_KEY_LEN);
+  get->ciphered = true;
+}
+
+void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg) {
+  assert(get->state == GET_FOUND && get->row.manifest_len);
+  struct get_stream_args args = get_stream_args_of(get);
+  struct stripe_reader_inline chunks = {0};
+  get->parts_cb = cb;
+  get->parts_arg = arg;
+  get->state = GET_LISTING;
+  bool any_inline = get_inline_chunks(get, &chunks);
+  args.inline_chunks = &chunks;
+  if (!get->parts && manifest_read_start(get->o, &args, get_parts_read, get) == 0) {
+    get_gather_done(get, any_inline);
+    return;
+  }
+  env_timer_start(get->o->env, &get->timer, 0); /* known already, or no memory */
+}
+
+int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned count) {
+  assert(get->state == GET_FOUND);
+  uint8_t *bytes = malloc(MAX(attrs.len, 1u));
+  if (!bytes) return -ENOMEM;
+  if (attrs.len) memcpy(bytes, attrs.data, attrs.len);
+  free(get->attr_bytes);
+  get->attr_bytes = bytes;
+  get->row.attrs_raw = slice_of(bytes, attrs.len);
+  get->row.attr_count = count;
+  return 0;
+}
+
+void object_get_close(struct object_get *get) {
+  assert(get->state == GET_FOUND);
+  get->state = GET_ENDED;
+  gather_close(TAKE(get->gather));
+  get_drop(get);
+}
+
+void object_get_cancel(struct object_get *get) {
+  if (get->cancelled || get->state == GET_ENDING || get->state == GET_ENDED) return;
+  get->cancelled = true;
+  if (get->state == GET_STREAMING) {
+    if (get->stream) get_stream_cancel(get->stream);
+    if (get->parts_stream) parts_stream_cancel(get->parts_stream);
+  } else if (get->state != GET_FOUND && get->state != GET_LISTING) {
+    get_end_later(get, ERR_CANCELLED); /* else read or close is still to come */
+  }
+}

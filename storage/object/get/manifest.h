@@ -1,0 +1,18 @@
+/* manifest.h: the parts of an object that came in parts, as bytes under its data_id.
+ *
+ *   format u8 | count u32 | part: number u16, size u64, data_id 16, op_id 16, md5 16, note str8 ...
+ *
+ * The row's CRC tables and digests cover it like any other data. Numbers ascend. */
+#ifndef KOFN_STORAGE_OBJECT_GET_MANIFEST_H
+#define KOFN_STORAGE_OBJECT_GET_MANIFEST_H
+
+#include "storage/object/object.h"
+
+/* `chosen`: indexes into `parts`. The caller frees *ret_bytes. ERR_TOO_LARGE, -ENOMEM. */
+_must_check_ int manifest_encode(const struct upload_part *parts, const uint32_t *chosen,
+                                 unsigned count, uint8_t **ret_bytes, size_t *ret_len);
+/* size: of the object; ERR_CORRUPT unless the parts make it. Allocated; the caller frees. */
+_must_check_ int manifest_decode(struct slice bytes, uint64_t size, struct upload_part **ret_parts,
+                                 unsigned *ret_count);
+
+#endif

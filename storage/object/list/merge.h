@@ -1,0 +1,71 @@
+/* merge.h: the streams of all drives of a pool, merged by key; what lists of keys
+ * (keys.c) and of versions (versions.c) share.
+ *
+ * A drive that fails or breaks its order is no replier from then on; with fewer than R repliers in
+ * any partition nothing may be said of its keys. */
+#ifndef KOFN_STORAGE_OBJECT_LIST_MERGE_H
+#define KOFN_STORAGE_OBJECT_LIST_MERGE_H
+
+#include "storage/object/list/stream.h"
+#include "storage/object/object.h"
+#include "storage/object/quorum/classify.h"
+
+#define LIST_LIMIT_MAX 1000
+#define LIST_PATIENCE_MS OBJECT_SUSPECT_MS
+
+struct list_merge {
+  struct objects *o;
+  unsigned pool, r;
+  struct list_query query;
+  uint8_t prefix[KEY_BYTES_MAX], delimiter[KEY_BYTES_MAX];
+  struct list_stream *streams; /* one for each drive of the pool */
+  unsigned stream_count, failed_count;
+  int stream_of[MAP_DRIVES_MAX]; /* by drive */
+  struct key_replies *replies;
+  uint8_t key[KEY_BYTES_MAX]; /* the smallest key */
+  size_t key_len;
+  struct env_timer patience;
+  unsigned holds; /* running peer calls, and 1 until the owner drops its own */
+  bool is_frozen;
+  bool frozen[MAP_DRIVES_MAX];           /* by drive: the only ones that are asked */
+  void (*changed)(struct list_merge *m); /* look again */
+  void (*idle)(struct list_merge *m);    /* holds is 0: free it */
+};
+
+struct list_merge_args {
+  const struct bucket_info *bucket;
+  struct slice prefix, delimiter, from;
+  struct version below; /* of the key `from`: go on there; zero: strictly behind it */
+  bool at_from;         /* or with it */
+  unsigned limit;
+  bool versions;
+  const bool *frozen; /* by drive; NULL: all are asked */
+};
+
+/* ERR_INVALID, -ENOMEM (then list_merge_close). A page may be empty from the start: no streams. */
+_must_check_ int list_merge_open(struct list_merge *m, struct objects *o,
+                                 const struct list_merge_args *args);
+void list_merge_close(struct list_merge *m);
+/* No answer is waited for any more; running calls still report. */
+void list_merge_stop(struct list_merge *m);
+void list_merge_drop(struct list_merge *m);
+
+/* False: too few repliers in some partition. */
+bool list_merge_covered(struct list_merge *m);
+/* Asks where a page ran out; true while an answer is awaited. */
+bool list_merge_waits(struct list_merge *m);
+/* Finds the smallest key; false: nothing is left. */
+bool list_merge_smallest(struct list_merge *m);
+static inline struct slice list_merge_key(const struct list_merge *m) {
+  return slice_of(m->key, m->key_len);
+}
+static inline bool list_is_at_key(const struct list_stream *s, struct slice key) {
+  return s->state == LIST_STREAM_ENTRY && slice_eq(s->entry.key, key);
+}
+/* One row of a list as if the key had been read. */
+void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows);
+/* An empty reply, and whether the drive says anything of the key. */
+bool list_reply_begin(const struct list_stream *s, struct slice key, struct peer_rows *rows);
+void list_reply_end(struct peer_rows *rows);
+
+#endif

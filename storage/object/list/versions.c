@@ -1,0 +1,484 @@
+/* versions.c: one page of a list of versions (PROTOCOL.md 6, 12).
+ *
+ *   streams of all drives -> smallest key, newest row -> CLASSIFY there -> version | none | read it
+ *
+ * The rows of a key come from the newest down, and each version is listed at the place that names
+ * it, where its mark stands too once it is killed; so nothing moves in a list while somebody pages
+ * through it. A version that was proposed again stands higher as well: it is read by itself there,
+ * to know of its mark, and held until its own place comes, whether or not a row is left there. A
+ * page that begins inside a key reads first what the key holds, and its "null" version, of which a
+ * drive may have no row below the one that was proposed last. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/list/merge.h"
+#include "storage/object/quorum/key_read.h"
+
+/* They are of writers that raced, and whose coordinators died. */
+#define VERSIONS_HELD_MAX 8
+#define VERSION_ITEM_BYTES_MAX (KEY_BYTES_MAX + ETAG_BYTES_MAX + ATTR_CLASS_BYTES_MAX)
+
+/* Offsets, for the text moves while it grows. */
+struct version_item {
+  size_t key_at, key_len, etag_at, etag_len, class_len; /* the class stands behind the ETag */
+  struct object_version_item item;
+};
+
+/* A version that was met above its place. */
+struct versions_held {
+  struct row row;
+  uint8_t etag[ETAG_BYTES_MAX], attrs[ROW_LISTED_BYTES_MAX];
+};
+
+enum versions_wait {
+  VERSIONS_NOTHING,
+  VERSIONS_MARKER,
+  VERSIONS_NEWEST,
+  VERSIONS_NULL,
+  VERSIONS_ONE
+};
+
+struct object_versions {
+  struct list_merge merge;
+  struct objects *o;
+  object_versions_cb cb;
+  void *arg;
+  unsigned limit;
+  struct version_item *items;
+  unsigned item_count;
+  struct byte_writer text;
+  struct key_read *read; /* of `wait` */
+  enum versions_wait wait;
+  struct env_timer soon;
+  bool truncated, finished;
+  int cancel_err;
+  /* the key that is being listed */
+  uint8_t key[KEY_BYTES_MAX];
+  size_t key_len;
+  bool inside; /* the page began in it, below: */
+  struct version below;
+  bool has_newest;     /* what it holds is known: */
+  struct id128 newest; /* the version that is the latest; zero: none */
+  bool null_known;     /* inside: it was read */
+  bool null_gone;      /* the "null" version was passed */
+  bool null_unsure;    /* or may have been: a version was killed while it was looked at */
+  struct versions_held held[VERSIONS_HELD_MAX];
+  unsigned held_count;
+  struct version at;     /* the place that is looked at */
+  struct id128 at_op_id; /* and the version there */
+};
+
+static void versions_idle(struct list_merge *m) {
+  struct object_versions *l = container_of(m, struct object_versions, merge);
+  list_merge_close(m);
+  l->o->running--;
+  byte_writer_free(&l->text);
+  free(l->items);
+  free(l);
+}
+
+/* Reports, and calls off what still runs; the last report frees. */
+static void versions_finish(struct object_versions *l, int err) {
+  struct object_version_item *items = NULL;
+  l->finished = true;
+  env_timer_stop(l->o->env, &l->soon);
+  key_read_close(TAKE(l->read));
+  list_merge_stop(&l->merge);
+  if (err == 0 && l->text.failed) err = -ENOMEM;
+  if (err == 0) {
+    items = calloc(l->item_count + 1, sizeof *items);
+    if (!items) err = -ENOMEM;
+  }
+  for (unsigned i = 0; err == 0 && i < l->item_count; i++) {
+    const struct version_item *from = &l->items[i];
+    items[i] = from->item;
+    items[i].key = slice_of(l->text.data + from->key_at, from->key_len);
+    items[i].etag = slice_of(l->text.data + from->etag_at, from->etag_len);
+    items[i].class = slice_of(l->text.data + from->etag_at + from->etag_len, from->class_len);
+  }
+  if (err == ERR_UNAVAILABLE) STAT_ADD(l->o->stats.unavailable, 1);
+  struct object_versions_result result = {.err = err,
+                                          .truncated = err == 0 && l->truncated,
+                                          .count = err == 0 ? l->item_count : 0,
+                                          .items = items};
+  l->cb(l->arg, &result);
+  free(items);
+  list_merge_drop(&l->merge);
+}
+
+/* ---- the place that is looked at ---- */
+
+/* The first row of the key at or behind the merge's place; zero: none. */
+static void versions_find(struct object_versions *l, struct slice key) {
+  l->at = (struct version){0};
+  for (unsigned i = 0; i < l->merge.stream_count; i++) {
+    const struct list_stream *s = &l->merge.streams[i];
+    if (!list_is_at_key(s, key) || s->row >= s->entry.row_count) continue;
+    const struct peer_list_row *row = &s->entry.rows[s->row];
+    if (version_cmp(&row->ver, &l->at) <= 0) continue;
+    l->at = row->ver;
+    l->at_op_id = row->op_id;
+  }
+}
+
+/* The place to look at: of the smallest key, which may be a new one. */
+static void versions_place(struct object_versions *l) {
+  struct slice key = list_merge_key(&l->merge);
+  if (!slice_eq(key, slice_of(l->key, l->key_len))) {
+    memcpy(l->key, key.data, key.len);
+    l->key_len = key.len;
+    l->inside = false;
+    l->has_newest = l->null_gone = l->null_unsure = false;
+  }
+  versions_find(l, key);
+}
+
+static bool versions_is_at(const struct object_versions *l, const struct list_stream *s) {
+  return list_is_at_key(s, list_merge_key(&l->merge)) && s->row < s->entry.row_count &&
+         version_cmp(&s->entry.rows[s->row].ver, &l->at) == 0;
+}
+
+static void versions_classify(struct object_versions *l, struct classification *c) {
+  struct list_merge *m = &l->merge;
+  struct slice key = list_merge_key(m);
+  struct key_place place = objects_place(l->o, m->pool, &m->query.bucket, key);
+  for (unsigned s = 0; s < place.n; s++) {
+    const struct list_stream *stream = &m->streams[m->stream_of[place.peers[s]->drive]];
+    struct peer_rows *rows = &m->replies->rows[s];
+    m->replies->replied[s] = list_reply_begin(stream, key, rows);
+    if (versions_is_at(l, stream)) list_reply_row(&stream->entry.rows[stream->row], rows);
+    list_reply_end(rows);
+  }
+  classify(&place, m->replies, c);
+}
+
+static void versions_emit(struct object_versions *l, struct slice key, const struct row *row) {
+  struct version_item *item = &l->items[l->item_count++];
+  *item = (struct version_item){.key_at = l->text.len, .key_len = key.len};
+  put_bytes(&l->text, key);
+  item->item.is_prefix = !row;
+  if (!row) return;
+  item->item.keep = row->keep;
+  item->item.op_id = row->op_id;
+  item->item.marker = row->kind == ROW_TOMB;
+  item->item.latest = l->has_newest && id128_eq(&l->newest, &row->op_id);
+  item->item.size = row->size;
+  item->item.mtime_ms = row->mtime_ms;
+  item->etag_at = l->text.len;
+  item->etag_len = row->etag.len;
+  put_bytes(&l->text, row->etag);
+  struct slice class = row_attr_find(row, ATTR_CLASS);
+  item->class_len = class.len <= ATTR_CLASS_BYTES_MAX ? class.len : 0;
+  put_bytes(&l->text, slice_of(class.data, item->class_len));
+}
+
+/* ---- versions above their places ---- */
+
+static void versions_hold(struct object_versions *l, const struct row *row) {
+  struct versions_held *h = &l->held[l->held_count++];
+  h->row = *row;
+  h->row.attrs_raw = row_listed_attrs(row);
+  if (row->etag.len) memcpy(h->etag, row->etag.data, row->etag.len);
+  if (h->row.attrs_raw.len) memcpy(h->attrs, h->row.attrs_raw.data, h->row.attrs_raw.len);
+}
+
+static bool versions_holds(const struct object_versions *l, const struct id128 *op_id) {
+  for (unsigned i = 0; i < l->held_count; i++)
+    if (id128_eq(&l->held[i].row.op_id, op_id)) return true;
+  return false;
+}
+
+/* Lists the one whose place comes first: false where the page is full. */
+static bool versions_let_go(struct object_versions *l) {
+  if (l->item_count == l->limit) {
+    l->truncated = true;
+    return false;
+  }
+  unsigned first = 0;
+  for (unsigned i = 1; i < l->held_count; i++) {
+    struct version a = version_of_id(&l->held[i].row.op_id);
+    struct version b = version_of_id(&l->held[first].row.op_id);
+    if (version_cmp(&a, &b) > 0) first = i;
+  }
+  struct row *row = &l->held[first].row;
+  row->etag.data = l->held[first].etag; /* they may have moved */
+  row->attrs_raw.data = l->held[first].attrs;
+  versions_emit(l, slice_of(l->key, l->key_len), row);
+  l->held[first] = l->held[--l->held_count];
+  return true;
+}
+
+/* Whether the walk has passed the place of one that is held: then no row is left there. */
+static bool versions_is_due(struct object_versions *l, bool more) {
+  struct slice key = slice_of(l->key, l->key_len);
+  if (l->held_count == 0) return false;
+  if (!more || !slice_eq(list_merge_key(&l->merge), key)) return true;
+  versions_find(l, key);
+  for (unsigned i = 0; i < l->held_count; i++) {
+    struct version named = version_of_id(&l->held[i].row.op_id);
+    if (version_cmp(&l->at, &named) < 0) return true;
+  }
+  return false;
+}
+
+/* The place is decided: `row` is a version (or a tombstone that lists do not show), NULL: none. */
+static void versions_settle(struct object_versions *l, const struct row *row) {
+  struct slice key = list_merge_key(&l->merge);
+  struct slice common = key_common_prefix(key, l->merge.query.prefix, l->merge.query.delimiter);
+  if (row && !row->keep && l->null_gone) row = NULL;
+  bool listed = row && (row->kind == ROW_PUT || row->marker);
+  if (row && !l->has_newest) {
+    l->has_newest = true;
+    l->newest = row->op_id;
+  }
+  struct version named = row ? version_of_id(&row->op_id) : l->at;
+  bool above = listed && !common.len && version_cmp(&named, &l->at) < 0;
+  if (above && l->held_count == VERSIONS_HELD_MAX && !versions_let_go(l)) return;
+  if (listed && !above && l->item_count == l->limit) {
+    l->truncated = true;
+    return;
+  }
+  if (row && !row->keep) l->null_gone = true;
+  if (above) versions_hold(l, row);
+  listed = listed && !above;
+  if (listed) versions_emit(l, common.len ? common : key, common.len ? NULL : row);
+  for (unsigned i = 0; i < l->merge.stream_count; i++) {
+    struct list_stream *s = &l->merge.streams[i];
+    if (listed && common.len)
+      list_stream_skip(s, common);
+    else if (versions_is_at(l, s) && s->entry.skipped)
+      list_stream_rewind(s);
+    else if (versions_is_at(l, s))
+      list_stream_next_row(s);
+  }
+}
+
+/* A key that some drive cannot read, and of which no other has a row here. */
+static void versions_pass_unreadable(struct object_versions *l) {
+  for (unsigned i = 0; i < l->merge.stream_count; i++) {
+    struct list_stream *s = &l->merge.streams[i];
+    if (!list_is_at_key(s, list_merge_key(&l->merge)) || s->row < s->entry.row_count) continue;
+    list_stream_next(s);
+  }
+}
+
+/* ---- reading by itself ---- */
+
+static void versions_advance(struct object_versions *l);
+
+/* The page begins in the middle of a key, below a version. */
+static void versions_begin_below(struct object_versions *l, struct slice key,
+                                 const struct id128 *op_id) {
+  struct version ver = version_of_id(op_id);
+  memcpy(l->key, key.data, key.len);
+  l->key_len = key.len;
+  l->inside = true;
+  l->below = ver;
+  for (unsigned i = 0; i < l->merge.stream_count; i++) {
+    struct list_stream *s = &l->merge.streams[i];
+    if (slice_eq(slice_of(s->from, s->from_len), key)) s->from_ver = ver;
+  }
+}
+
+/* Of a "null" version that was replaced while the list was made the later one is listed, where it
+ * still comes in order: else a key that was there all the time would seem to be gone. */
+static bool versions_replaces(const struct object_versions *l, const struct row *row) {
+  struct version named = version_of_id(&row->op_id);
+  if (row->keep || version_cmp(&named, &l->at) < 0) return false;
+  if (l->item_count == 0) return true;
+  const struct version_item *last = &l->items[l->item_count - 1];
+  struct slice key = slice_of(l->text.data + last->key_at, last->key_len);
+  struct version above = version_of_id(&last->item.op_id);
+  return !slice_eq(key, slice_of(l->key, l->key_len)) || version_cmp(&named, &above) < 0;
+}
+
+static void versions_read_done(void *arg, int err, const struct row *row) {
+  struct object_versions *l = arg;
+  enum versions_wait wait = l->wait;
+  l->read = NULL;
+  l->wait = VERSIONS_NOTHING;
+  bool none = err == ERR_NO_SUCH_VERSION || err == ERR_NO_SUCH_KEY;
+  if (err < 0 && !none) {
+    versions_finish(l, ERR_UNAVAILABLE);
+    return;
+  }
+  if (wait == VERSIONS_NEWEST) {
+    l->has_newest = true;
+    l->newest = none ? (struct id128){{0}} : row->op_id;
+  } else if (wait == VERSIONS_MARKER) {
+    /* Where it is gone meanwhile the key is listed again, from its front. */
+    if (!none) versions_begin_below(l, slice_of(l->key, l->key_len), &row->op_id);
+    l->null_known = l->null_gone = !none;
+  } else if (wait == VERSIONS_NULL) {
+    struct version named = none ? l->below : version_of_id(&row->op_id);
+    bool shown = !none && (row->kind == ROW_PUT || row->marker);
+    if (shown && version_cmp(&named, &l->below) < 0) versions_hold(l, row);
+    l->null_known = l->null_gone = true;
+  } else {
+    bool same = !none && id128_eq(&row->op_id, &l->at_op_id);
+    l->null_unsure = l->null_unsure || !same;
+    versions_settle(l, same || (!none && versions_replaces(l, row)) ? row : NULL);
+  }
+  versions_advance(l);
+}
+
+static int versions_read(struct object_versions *l, enum versions_wait wait, struct slice key,
+                         const struct object_version *version) {
+  const struct list_merge *m = &l->merge;
+  l->wait = wait;
+  if (!version)
+    return key_read_newest_start(l->o, m->pool, &m->query.bucket, key, versions_read_done, l,
+                                 &l->read);
+  return key_read_version_start(l->o, m->pool, &m->query.bucket, key, version, versions_read_done,
+                                l, &l->read);
+}
+
+/* Of a killed "null" version older ones are no successors. */
+static void versions_note_killed(struct object_versions *l) {
+  const struct key_replies *replies = l->merge.replies;
+  for (unsigned s = 0; s < l->o->map->pools[l->merge.pool].n; s++)
+    if (replies->replied[s] && replies->rows[s].killed_count &&
+        !peer_killed_at(&replies->rows[s], 0).keep)
+      l->null_gone = true;
+}
+
+/* Decides the place now (0), later (1), or not at all. */
+static int versions_decide(struct object_versions *l) {
+  struct classification c;
+  struct slice key = list_merge_key(&l->merge);
+  versions_place(l);
+  struct version named = version_of_id(&l->at_op_id);
+  bool moved = version_cmp(&named, &l->at) != 0;
+  if (versions_holds(l, &l->at_op_id)) {
+    if (moved || versions_let_go(l)) versions_settle(l, NULL);
+    return 0;
+  }
+  versions_classify(l, &c);
+  /* Some drives cannot read this key: a version may stand on them alone of those that were asked.
+   */
+  if (c.replies < l->merge.r) return ERR_UNAVAILABLE;
+  if (version_is_zero(&l->at)) {
+    if (c.verdict != VERDICT_ABSENT) return ERR_UNAVAILABLE;
+    versions_pass_unreadable(l);
+    return 0;
+  }
+  if (c.buried) versions_note_killed(l);
+  bool is_row = c.verdict == VERDICT_CHOSEN ||
+                (c.verdict == VERDICT_UNDETERMINED && c.row.kind != ROW_KILLED);
+  bool chosen = c.verdict == VERDICT_CHOSEN;
+  bool passed_null = is_row && !c.row.keep && l->null_gone;
+  bool null = (chosen || c.verdict == VERDICT_UNDETERMINED) && !c.row.keep;
+  bool passed = c.verdict == VERDICT_ABSENT && (!l->inside || c.dead_count == 0);
+  bool clear = chosen && !(null && l->null_unsure) && (!moved || l->merge.is_frozen);
+  if (passed || passed_null || clear) {
+    versions_settle(l, chosen && !passed_null ? &c.row : NULL);
+    return 0;
+  }
+  if (l->merge.is_frozen) return ERR_UNAVAILABLE; /* others would have to be asked */
+  /* By its own name a "null" version would still stand on a drive that missed what replaced it. */
+  struct object_version one = {.is_null = null, .op_id = l->at_op_id};
+  int err = versions_read(l, VERSIONS_ONE, key, &one);
+  return err < 0 ? err : 1;
+}
+
+/* What a page that begins inside a key must know of what stands above. */
+static int versions_look_above(struct object_versions *l) {
+  static const struct object_version null = {.is_null = true};
+  struct slice key = slice_of(l->key, l->key_len);
+  if (!l->has_newest) return versions_read(l, VERSIONS_NEWEST, key, NULL);
+  return versions_read(l, VERSIONS_NULL, key, &null);
+}
+
+static void versions_advance(struct object_versions *l) {
+  while (!l->finished && !l->read) {
+    int err = l->cancel_err;
+    if (err == 0 && !list_merge_covered(&l->merge)) err = ERR_UNAVAILABLE;
+    if (err < 0 || l->truncated) {
+      versions_finish(l, err);
+      return;
+    }
+    if (l->inside && !(l->has_newest && l->null_known)) {
+      err = versions_look_above(l);
+      if (err < 0) versions_finish(l, err);
+      continue;
+    }
+    if (list_merge_waits(&l->merge)) return;
+    bool more = list_merge_smallest(&l->merge);
+    if (versions_is_due(l, more)) {
+      versions_let_go(l);
+      continue;
+    }
+    if (!more) {
+      versions_finish(l, 0);
+      return;
+    }
+    err = versions_decide(l);
+    if (err < 0) versions_finish(l, err);
+  }
+}
+
+static void versions_changed(struct list_merge *m) {
+  struct object_versions *l = container_of(m, struct object_versions, merge);
+  if (!l->finished) versions_advance(l);
+}
+
+static void versions_soon(struct env_timer *timer) {
+  struct object_versions *l = container_of(timer, struct object_versions, soon);
+  if (l->cancel_err) key_read_close(TAKE(l->read));
+  versions_advance(l);
+}
+
+/* Where the list goes on. */
+static int versions_begin(struct object_versions *l, const struct object_versions_args *args) {
+  struct object_version null = {.is_null = true};
+  if (args->null_marker) {
+    memcpy(l->key, args->key_marker.data, args->key_marker.len);
+    l->key_len = args->key_marker.len;
+    return versions_read(l, VERSIONS_MARKER, args->key_marker, &null);
+  }
+  if (args->has_id_marker) versions_begin_below(l, args->key_marker, &args->id_marker);
+  return 0;
+}
+
+int object_versions_start(struct objects *o, const struct object_versions_args *args,
+                          object_versions_cb cb, void *arg, struct object_versions **ret_list) {
+  bool inside = args->has_id_marker || args->null_marker;
+  if (inside && args->key_marker.len == 0) return ERR_INVALID;
+  struct object_versions *l = calloc(1, sizeof *l);
+  if (!l) return -ENOMEM;
+  struct list_merge_args merge = {.bucket = args->bucket,
+                                  .prefix = args->prefix,
+                                  .delimiter = args->delimiter,
+                                  .from = args->key_marker,
+                                  .at_from = inside,
+                                  .limit = args->limit,
+                                  .versions = true,
+                                  .frozen = args->frozen};
+  l->o = o;
+  l->cb = cb;
+  l->arg = arg;
+  l->limit = args->limit;
+  l->text.max = (size_t)args->limit * VERSION_ITEM_BYTES_MAX;
+  l->soon.fire = versions_soon;
+  l->merge.changed = versions_changed;
+  l->merge.idle = versions_idle;
+  o->running++;
+  int err = list_merge_open(&l->merge, o, &merge);
+  if (err == 0) l->items = calloc(args->limit, sizeof *l->items);
+  if (err == 0 && !l->items) err = -ENOMEM;
+  if (err == 0) err = versions_begin(l, args);
+  if (err < 0) {
+    versions_idle(&l->merge);
+    return err;
+  }
+  STAT_ADD(o->stats.lists, 1);
+  env_timer_start(o->env, &l->soon, 0);
+  *ret_list = l;
+  return 0;
+}
+
+void object_versions_cancel(struct object_versions *l) {
+  l->cancel_err = ERR_CANCELLED;
+  env_timer_start(l->o->env, &l->soon, 0);
+}

@@ -1,0 +1,308 @@
+/* put.h: the parts of put.c (internal). PROTOCOL.md 2, 6 and 7 are what they do.
+ *
+ *   put.c     start, cancel, put_advance, the end of an operation
+ *   body.c       the body -> windows: buffers, reading
+ *   code.c       a window -> units: MD5, encode, CRCs, chunk digests (CPU work)
+ *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
+ *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
+ *   condition.c  READ, the queue of conditional writers, promise, settle; recovery of a lost
+ *                    race
+ *   upload.c     what is different for parts, and for objects that came in parts
+ *   accept.c     the row, ACCEPT, COMMIT, the answer
+ *
+ *   CHECK -> BODY -> [TURN -> RECHECK -> PROMISE -> SETTLE] -> ACCEPT -> [RECOVER] -> DONE
+ *     (conditional only)                                        FAIL from anywhere before DONE
+ *
+ * Callbacks record in struct object_put; put_advance alone decides. Two windows at most: one is
+ * read while the other is staged. The operation is reference counted (`refs` = callbacks that are
+ * still to come); it is freed when it has answered and refs is 0. */
+#ifndef KOFN_STORAGE_OBJECT_PUT_PUT_H
+#define KOFN_STORAGE_OBJECT_PUT_PUT_H
+
+#include "codec/sum/cipher.h"
+#include "codec/sum/digest.h"
+#include "storage/object/quorum/accept.h"
+#include "storage/object/quorum/gather.h"
+#include "storage/object/quorum/key_read.h"
+#include "storage/object/quorum/promise.h"
+#include "storage/protocol/slots.h"
+
+#define PUT_WINDOW_DATA_BYTES (1u << 20)
+#define PUT_WINDOWS 2
+#define PUT_ACCEPT_ROUNDS 3 /* with nothing accepted anywhere */
+#define PUT_RECOVER_ROUNDS 3
+#define PUT_FULL_BELIEVED_MS 1000 /* then a PUT tries a full drive again */
+#define PUT_PROMISE_ROUNDS 4      /* conditional: lost with nothing accepted, or while settling */
+
+enum put_state {
+  PUT_START,
+  PUT_CHECK,   /* conditional: is the condition false on a chosen base already? */
+  PUT_BODY,    /* read, encode, stage; unconditional: READ runs beside it */
+  PUT_TURN,    /* waits for earlier conditional writers of the key at this gateway */
+  PUT_RECHECK, /* after a wait: as CHECK */
+  PUT_PROMISE,
+  PUT_SETTLE, /* the condition is false on a base that is not yet chosen */
+  /* Of an object in parts alone: */
+  PUT_LOOK, /* versioned: does its version stand below the base? */
+  PUT_NAME, /* its version is being written down */
+  PUT_ACCEPT,
+  PUT_RECOVER, /* partly accepted, refused elsewhere: did it become chosen all the same? */
+  PUT_FAIL,    /* stops everything, drops every stage, then answers */
+  PUT_DONE,    /* answered, or `silent`; stragglers go on */
+};
+
+enum put_window_state {
+  WINDOW_FREE,
+  WINDOW_READING,
+  WINDOW_READ,
+  WINDOW_CODING,
+  WINDOW_CODED,
+  WINDOW_STAGING
+};
+
+struct put_window {
+  enum put_window_state state;
+  struct env_buf buf;
+  size_t len; /* bytes of the body in it */
+  uint64_t stripe_first;
+  unsigned stripe_count;
+  struct peer_unit units[MAP_SLOTS_MAX][PEER_UNITS_MAX]; /* by slot and stripe, once coded */
+};
+
+/* The body is a part of an upload, or the manifest of an object that came in parts. Of the latter
+ * there is one version, whoever completes the upload and however often (PROTOCOL.md 6): `first` is
+ * its name, which stands in the upload's register before the first ACCEPT. */
+struct put_upload {
+  bool is_part;
+  struct slice note; /* of a part: stands in its ETag; borrowed until the body has ended */
+  /* The rest: of an object. */
+  struct id128 data_id; /* of the manifest */
+  uint64_t size;
+  struct version first; /* zero: `name` is asked to keep the one that is given */
+  bool look_only;       /* with `first`: not proposed where it is not there: ERR_PRECONDITION */
+  /* Called once, with the conditions true and the body whole; object_put_named goes on. */
+  void (*name)(void *arg, struct object_put *put, const struct version *first);
+};
+/* An error ends the PUT: nothing happened. Later than `name`, or inside it. */
+void object_put_named(struct object_put *put, int err);
+
+struct put_wait {
+  uint64_t began_ms, w_ms; /* sent; W had acked */
+  bool w_acked;
+};
+
+struct put_slot {
+  struct peer_call call; /* STAGE */
+  struct object_put *put;
+};
+
+struct object_put {
+  struct objects *o;
+  struct env *env;
+  unsigned refs;
+  enum put_state state;
+  bool cancelled, answered;
+  bool silent; /* KOFN_TEST_SWITCHES: stops dead */
+
+  /* what was asked for */
+  struct bucket_info bucket;
+  struct key_place place;
+  struct slice key; /* owned */
+  uint8_t kind;
+  struct body *body;
+  const struct attr *attrs;
+  unsigned attr_count;
+  struct write_conditions conditions;
+  bool conditional;
+  uint8_t md5_wanted[MD5_LEN];
+  bool has_md5_wanted;
+  char etag[ETAG_BYTES_MAX + 1];
+  bool has_etag;
+  void (*want_body)(void *arg);
+  unsigned sum_kinds;
+  int (*body_ended_cb)(void *arg, const struct object_put_sums *sums);
+  struct put_upload upload;
+  bool in_parts;     /* the object of `upload` */
+  bool named, again; /* its version has its name; had it before this PUT */
+  struct version name;
+  bool name_done;
+  int name_err;
+  object_put_cb cb;
+  void *arg;
+  struct object_put_result result;
+
+  /* identity */
+  struct id128 op_id, data_id;
+  struct profile profile;
+  struct codec *codec;
+  struct version seen;
+
+  /* body */
+  uint64_t length; /* or BODY_LENGTH_UNKNOWN */
+  uint64_t size;   /* read so far */
+  bool body_ended, reading, probing;
+  uint8_t probe;
+  size_t read_len; /* asked for by the read that goes on */
+  bool is_inline, shape_decided;
+  unsigned stripes;                       /* of a window */
+  uint32_t stride;                        /* of a unit in a window */
+  uint64_t read_seq, code_seq, stage_seq; /* windows started so far; window seq is seq % 2 */
+  struct put_window windows[PUT_WINDOWS];
+  struct env_buf_wait buf_wait;
+  bool buf_waiting;
+  int body_err;
+
+  /* coding */
+  struct env_work work;
+  bool working;
+  bool hashing;
+  struct digest md5;
+  struct checksum sums[CHECKSUM_KINDS]; /* those of sum_kinds */
+  bool ciphered;
+  uint8_t cipher_key[CIPHER_KEY_LEN];
+  struct cipher cipher;
+  struct chunk_digest chunk_digests[MAP_SLOTS_MAX];
+  struct id128 digests[MAP_SLOTS_MAX];
+  bool digested;
+
+  /* staging */
+  uint32_t live;                       /* slots that are in this PUT */
+  uint32_t staged;                     /* may hold a stage of ours */
+  uint32_t stage_pending, stage_acked; /* of the window that is being staged */
+  uint32_t no_space;                   /* of those not live: because the drive is full */
+  struct put_wait wait; /* for the drives beyond W; of a window, then of the ACCEPTs */
+  uint32_t lagging;     /* slots counted in their peer's lag_ops */
+  size_t lag_bytes;     /* what each of them counts in lag_bytes */
+
+  /* READ and promise */
+  struct gather *query;
+  bool query_done;
+  int query_err;
+  struct list turn; /* in objects.put_turns */
+  bool turn_waited, turn_given;
+  struct promise promise;
+  unsigned promise_rounds;
+  int promise_err;
+  bool promise_done;
+  struct key_read *look;
+  bool settling;
+  int settle_err, settle_result; /* what to answer once settled */
+
+  /* accept */
+  struct accept accept;
+  unsigned accept_rounds;
+  bool accept_waited; /* OBJECT_SUSPECT_MS have passed since W acks cannot come together */
+  uint64_t mtime_ms;
+  bool maybe; /* some drive accepted, or may have: "nothing happened" is no answer any more */
+  unsigned recover_rounds;
+  int recover_err; /* 0: ours is to be chosen; else what to answer once the base is chosen again */
+  bool recover_settled; /* a settle was started */
+  bool recover_waited;  /* OBJECT_SUSPECT_MS for late answers to the ACCEPT have passed */
+
+  /* end */
+  int fail_err;
+  bool drops_sent, fail_waited;
+  unsigned dropping;       /* groups of DROPs without an answer yet */
+  struct env_timer timer;  /* staging, accept, fail: never two at once */
+  struct env_timer kick;   /* runs put_advance from the loop */
+  struct put_slot slots[]; /* place.n */
+};
+
+/* put.c */
+void put_advance(struct object_put *put);
+void put_ref(struct object_put *put);
+void put_unref_advance(struct object_put *put); /* one callback less, then put_advance */
+void put_fail(struct object_put *put, int err);
+void put_answer(struct object_put *put, int err);
+
+/* body.c */
+void put_body_shape(struct object_put *put);
+/* Starts what can be started; true when the body is read, coded and (unless inline) staged. */
+bool put_body_step(struct object_put *put);
+void put_body_stop(struct object_put *put);
+void put_window_release(struct object_put *put, struct put_window *w);
+static inline struct put_window *put_window_of(struct object_put *put, uint64_t seq) {
+  return &put->windows[seq % PUT_WINDOWS];
+}
+
+/* code.c */
+_must_check_ int put_code_begin(struct object_put *put);
+void put_code_start(struct object_put *put, struct put_window *w);
+/* Fills digests, md5 and etag, and asks body_ended. ERR_BAD_DIGEST, or what that says. */
+_must_check_ int put_code_end(struct object_put *put);
+void put_code_abort(struct object_put *put);
+
+/* lag.c */
+/* Leaves out drives that lag, as far as W and a spare chunk allow. */
+void put_lag_leave_out(struct object_put *put);
+/* Keeps the peers' counts of what they lag behind with. */
+void put_lag_update(struct object_put *put);
+void put_wait_begin(struct object_put *put);
+/* W have acked; the first call counts. */
+void put_wait_w(struct object_put *put);
+/* How long the drives beyond W are waited for, since put_wait_w, by what does not need them. */
+uint64_t put_wait_patience(const struct object_put *put);
+/* Whether `longest_ms` since put_wait_w are not over; arms the timer for their end. */
+bool put_wait_goes_on(struct object_put *put, uint64_t longest_ms);
+/* Slots whose last window is still being staged while the rest goes on. */
+static inline uint32_t put_trailing(const struct object_put *put) {
+  return put->state >= PUT_TURN ? put->stage_pending & put->live : 0;
+}
+
+/* stage.c */
+void put_stage_start(struct object_put *put, struct put_window *w);
+/* Leaves out who is too slow; true when the window is staged at every live slot. */
+bool put_stage_step(struct object_put *put);
+void put_stage_stop(struct object_put *put);
+/* Fewer than W live slots: which error. */
+int put_stage_shortage(const struct object_put *put);
+/* This drive has no room for data. */
+void put_no_space(struct object_put *put, unsigned slot);
+/* These drives took data: whatever they said a moment ago holds no more. */
+void put_has_space(struct object_put *put, uint32_t slots);
+/* Too few drives had room a moment ago: known without a byte of the body. */
+bool put_room_is_gone(const struct object_put *put);
+/* DROP to those of `slots` that may hold a stage; returns how many were sent, and put_advance runs
+ * when they have answered. */
+unsigned put_stage_drop(struct object_put *put, uint32_t slots);
+
+/* condition.c */
+void put_query_start(struct object_put *put);
+bool put_check_step(struct object_put *put);
+bool put_turn_step(struct object_put *put);
+bool put_promise_step(struct object_put *put);
+bool put_settle_step(struct object_put *put);
+void put_recover_begin(struct object_put *put, int err);
+bool put_recover_step(struct object_put *put);
+void put_promise_begin(struct object_put *put, enum put_state state);
+void put_turn_leave(struct object_put *put);
+
+/* upload.c */
+void put_upload_begin(struct object_put *put);
+/* The ETag of a part says where its data is, so that a list of parts is enough to make an object of
+ * them. */
+void put_upload_etag(struct object_put *put);
+/* 0: the version may be proposed on this base, as far as it goes; ERR_DONE: it stands there;
+ * ERR_OVERTAKEN: whether it ever stood there makes no difference any more. */
+_must_check_ int put_upload_condition(const struct object_put *put, const struct classification *c);
+/* True where the base leaves open whether it stands below: the state is PUT_LOOK then. */
+bool put_upload_look(struct object_put *put, const struct classification *base);
+/* True where others may propose the version again, although this PUT does not: the base has to
+ * stand above it before anybody is told. */
+bool put_upload_gives_up(const struct object_put *put, int err);
+/* True where the version has no name yet: the state is PUT_NAME then. */
+bool put_upload_name(struct object_put *put, const struct version *ver);
+bool put_name_step(struct object_put *put);
+
+/* accept.c */
+/* The chunk of a trailing slot is whole: its ACCEPT, if it is still wanted. */
+void put_accept_late(struct object_put *put, unsigned slot);
+/* Encodes the row as it would be, with `ver`; the caller frees. */
+_must_check_ int put_row_encode(struct object_put *put, const struct version *ver,
+                                uint8_t **ret_bytes, size_t *ret_len);
+void put_accept_start(struct object_put *put, const struct version *ver);
+bool put_accept_step(struct object_put *put);
+/* After the answer: COMMIT to late ackers; buffers and stages of those that are through. */
+void put_accept_trail(struct object_put *put);
+
+#endif

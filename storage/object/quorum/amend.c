@@ -1,0 +1,136 @@
+/* amend.c: other attributes for a version that is there (object.h).
+ *
+ *   promise round -> the base is the version that is meant -> ACCEPT of its row with the new
+ *                    attributes, at the promised version, as a re-proposal (settle.c)
+ *
+ * The row keeps op_id, data_id and time: it is the same S3 version. Drives know rows that share
+ * their data from settling, and keep a chunk while any row names it. No write is lost: one that was
+ * or may be chosen below the promise is the base, and another version there ends the amendment; one
+ * above it stays the newer one. A drive without a chunk gets it rebuilt, so that a key which can be
+ * read can be amended. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/object.h"
+#include "storage/object/quorum/promise.h"
+#include "storage/object/quorum/settle.h"
+#include "storage/protocol/attr_set.h"
+
+struct object_amend {
+  struct objects *o;
+  struct key_place place;
+  uint8_t key_bytes[KEY_BYTES_MAX];
+  size_t key_len;
+  struct id128 op_id;
+  struct attr_set attrs;
+  struct promise promise;
+  unsigned rounds;
+  bool maybe; /* a drive may have accepted */
+  object_amend_cb cb;
+  void *arg;
+};
+
+static struct slice amend_key(const struct object_amend *a) {
+  return slice_of(a->key_bytes, a->key_len);
+}
+
+static void amend_end(struct object_amend *a, int err) {
+  object_amend_cb cb = a->cb;
+  void *arg = a->arg;
+  if (a->maybe && err < 0 && err != ERR_PRECONDITION) err = ERR_UNKNOWN_OUTCOME;
+  if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(a->o->stats.unavailable, 1);
+  promise_close(&a->promise);
+  a->o->running--;
+  attr_set_free(&a->attrs);
+  free(a);
+  cb(arg, err);
+}
+
+static void amend_settled(void *arg, int err) {
+  struct object_amend *a = arg;
+  if (err == ERR_PROMISED && a->rounds < OBJECT_RESOLVE_TRIES)
+    promise_start(&a->promise, a->rounds++);
+  else
+    amend_end(a, err == ERR_PROMISED ? ERR_CONFLICT : err);
+}
+
+static void amend_killed(void *arg, int err) {
+  struct object_amend *a = arg;
+  if (err < 0)
+    amend_end(a, err);
+  else
+    promise_start(&a->promise, a->rounds++);
+}
+
+static int amend_propose(struct object_amend *a) {
+  const struct classification *base = &a->promise.base;
+  struct id128 bucket = a->place.bucket;
+  struct row row;
+  uint8_t *bytes;
+  size_t len;
+  int err =
+      row_encode(&base->row, a->attrs.attrs, a->attrs.count, &bucket, amend_key(a), &bytes, &len);
+  if (err < 0) return err;
+  err = row_decode(slice_of(bytes, len), &bucket, amend_key(a), &row);
+  if (err == 0)
+    err = settle_start(a->o, &a->place, amend_key(a), &row, &a->promise.ver, 0, base->healthy,
+                       amend_settled, a);
+  free(bytes);
+  if (err == 0) a->maybe = true;
+  return err;
+}
+
+/* A newer version is being deleted: what the key holds is known once that is finished. */
+static int amend_finish_kill(struct object_amend *a) {
+  const struct classification *base = &a->promise.base;
+  if (a->rounds >= OBJECT_RESOLVE_TRIES) return ERR_CONFLICT;
+  return settle_start(a->o, &a->place, amend_key(a), &base->row, &base->row.ver, 0, 0, amend_killed,
+                      a);
+}
+
+static void amend_promised(struct promise *p, int err) {
+  struct object_amend *a = container_of(p, struct object_amend, promise);
+  const struct classification *base = &p->base;
+  if (err == 0 && base->verdict == VERDICT_UNDETERMINED && base->row.kind == ROW_KILLED) {
+    err = amend_finish_kill(a);
+    if (err < 0)
+      amend_end(a, err);
+    else
+      promise_close(p);
+    return;
+  }
+  if (err == 0 && (base->verdict == VERDICT_ABSENT || base->row.kind != ROW_PUT ||
+                   !id128_eq(&base->row.op_id, &a->op_id)))
+    err = ERR_PRECONDITION;
+  if (err == 0) err = amend_propose(a);
+  if (err < 0) {
+    amend_end(a, err);
+    return;
+  }
+  promise_close(p);
+}
+
+int object_amend_start(struct objects *o, const struct object_amend_args *args, object_amend_cb cb,
+                       void *arg) {
+  if (args->key.len == 0 || args->key.len > KEY_BYTES_MAX) return ERR_INVALID;
+  struct object_amend *a = calloc(1, sizeof *a);
+  if (!a) return -ENOMEM;
+  int err = attr_set_copy(&a->attrs, args->attrs, args->attr_count);
+  if (err < 0) {
+    free(a);
+    return err;
+  }
+  memcpy(a->key_bytes, args->key.data, args->key.len);
+  a->key_len = args->key.len;
+  a->o = o;
+  a->place = objects_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
+  a->op_id = args->op_id;
+  a->promise = (struct promise){
+      .o = o, .place = &a->place, .key = amend_key(a), .done = amend_promised, .thorough = true};
+  a->cb = cb;
+  a->arg = arg;
+  o->running++;
+  promise_start(&a->promise, a->rounds++);
+  return 0;
+}

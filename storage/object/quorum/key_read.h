@@ -1,0 +1,33 @@
+/* key_read.h: the newest chosen row of a key, decided one way or the other, without its data.
+ *
+ * Asks R drives and hedges to the rest; a version that might be chosen is waited for a little, then
+ * resolved (object_resolve_start), then read again. Used by lists and buckets. */
+#ifndef KOFN_STORAGE_OBJECT_QUORUM_KEY_READ_H
+#define KOFN_STORAGE_OBJECT_QUORUM_KEY_READ_H
+
+#include "storage/object/object.h"
+
+#define KEY_READ_ROUNDS 4 /* reads of a key that others keep writing */
+
+struct key_read;
+/* err 0: `row` is chosen and no tombstone; valid until the callback returns. ERR_NO_SUCH_KEY;
+ * ERR_UNAVAILABLE. `read` is gone when this returns. */
+typedef void (*key_read_cb)(void *arg, int err, const struct row *row);
+
+/* `key` is copied. cb runs later, exactly once, unless key_read_close comes first. */
+_must_check_ int key_read_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+                                struct slice key, key_read_cb cb, void *arg,
+                                struct key_read **ret_read);
+/* One version of the key: `row` may be a delete marker. ERR_NO_SUCH_VERSION where there is none. */
+_must_check_ int key_read_version_start(struct objects *o, unsigned pool,
+                                        const struct id128 *bucket, struct slice key,
+                                        const struct object_version *version, key_read_cb cb,
+                                        void *arg, struct key_read **ret_read);
+/* The newest chosen row, whatever it is: a delete marker or a tombstone too. */
+_must_check_ int key_read_newest_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+                                       struct slice key, key_read_cb cb, void *arg,
+                                       struct key_read **ret_read);
+/* No callback any more. NULL is allowed. */
+void key_read_close(struct key_read *read);
+
+#endif

@@ -1,0 +1,124 @@
+/* kill.c: DELETE of one version of a key (PROTOCOL.md 6, versions).
+ *
+ *   READ the version -> its mark to W drives -> COMMIT of the mark: the answer is known
+ *                    -> is it on top of what the key holds? RESOLVE lifts that above it -> answer
+ *
+ * The mark takes away and never brings back, so it needs no promise, and two who kill the same
+ * version do the same thing. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/quorum/gather.h"
+#include "storage/object/quorum/key_read.h"
+#include "storage/object/quorum/settle.h"
+
+#define KILL_LIFT_MIN 6 /* killed versions above what the key holds: RESOLVE lifts that */
+
+struct object_kill {
+  struct objects *o;
+  struct key_place place;
+  uint8_t key[KEY_BYTES_MAX];
+  size_t key_len;
+  struct key_read *read;
+  struct gather *look;
+  struct object_version version;
+  struct object_kill_result result;
+  object_kill_cb cb;
+  void *arg;
+};
+
+static struct slice kill_key(const struct object_kill *k) {
+  return slice_of(k->key, k->key_len);
+}
+
+static void kill_end(struct object_kill *k) {
+  gather_close(TAKE(k->look));
+  if (k->result.err == 0) STAT_ADD(k->o->stats.deletes, 1);
+  if (k->result.err == ERR_UNAVAILABLE || k->result.err == ERR_UNKNOWN_OUTCOME)
+    STAT_ADD(k->o->stats.unavailable, 1);
+  k->o->running--;
+  k->cb(k->arg, &k->result);
+  free(k);
+}
+
+/* Whatever came of it: the version is deleted, and the next who has to will lift what is below. */
+static void kill_lifted(void *arg, int err) {
+  (void)err;
+  kill_end(arg);
+}
+
+static void kill_look_step(void *arg, struct gather *g) {
+  struct object_kill *k = arg;
+  struct classification c;
+  classify(&k->place, g->replies, &c);
+  if (c.verdict == VERDICT_TOO_FEW && !gather_done(g)) {
+    if (c.replies >= k->place.r) gather_ask_more(g, g->spare);
+    return;
+  }
+  bool on_top = c.buried >= KILL_LIFT_MIN || c.verdict == VERDICT_TOO_FEW;
+  gather_close(TAKE(k->look));
+  if (!on_top ||
+      object_resolve_start(k->o, k->place.pool, &k->place.bucket, kill_key(k), kill_lifted, k) < 0)
+    kill_end(k);
+}
+
+static void kill_look(struct object_kill *k) {
+  struct gather_args args = {.place = &k->place,
+                             .key = kill_key(k),
+                             .verb = PEER_READ,
+                             .ask = gather_pick(&k->place, k->place.r, gather_all(&k->place)),
+                             .spare = gather_all(&k->place),
+                             .hedge_ms = GATHER_HEDGE_MS,
+                             .step = kill_look_step,
+                             .arg = k};
+  if (gather_start(k->o, &args, &k->look) < 0) kill_end(k);
+}
+
+static void kill_marked(void *arg, int err) {
+  struct object_kill *k = arg;
+  k->result.err = err < 0 ? ERR_UNKNOWN_OUTCOME : 0;
+  if (err < 0)
+    kill_end(k);
+  else
+    kill_look(k);
+}
+
+static void kill_read(void *arg, int err, const struct row *row) {
+  struct object_kill *k = arg;
+  k->read = NULL;
+  const struct object_version *v = &k->version;
+  bool other = err == 0 && v->is_null && !id128_is_zero(&v->op_id) &&
+               !id128_eq(&v->op_id, &row->op_id); /* written meanwhile */
+  if (err == 0 && (row->keep == v->is_null || other)) err = ERR_NO_SUCH_VERSION;
+  if (err == 0) {
+    struct row mark = row_killed(&row->op_id, row->keep, env_wall_ms(k->o->env));
+    k->result.marker = row->kind == ROW_TOMB;
+    err = settle_start(k->o, &k->place, kill_key(k), &mark, &mark.ver, 0, 0, kill_marked, k);
+    if (err == 0) return;
+    err = ERR_UNAVAILABLE;
+  }
+  k->result.err = err;
+  kill_end(k);
+}
+
+int object_kill_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                      const struct object_version *version, object_kill_cb cb, void *arg) {
+  struct object_kill *k = calloc(1, sizeof *k);
+  if (!k) return -ENOMEM;
+  k->o = o;
+  k->version = *version;
+  k->cb = cb;
+  k->arg = arg;
+  int err =
+      key_read_version_start(o, bucket->pool, &bucket->uuid, key, version, kill_read, k, &k->read);
+  if (err < 0) {
+    free(k);
+    return err;
+  }
+  memcpy(k->key, key.data, key.len);
+  k->key_len = key.len;
+  k->place = objects_place(o, bucket->pool, &bucket->uuid, kill_key(k));
+  o->running++;
+  return 0;
+}

@@ -1,0 +1,392 @@
+/* resolve.c: RESOLVE(key) of PROTOCOL.md 6, for the sweep and for lists.
+ *
+ *   promise round -> CLASSIFY -> undetermined: settle at the promised version; the mark of a killed
+ *                                version goes to its own place, and the round begins again
+ *                             -> chosen: flag the rows that lack the C flag; discard the dead ones,
+ *                                and the older ones where the chosen one is missing
+ *                             -> absent: discard the dead ones
+ *
+ * Where several killed versions stand above what the key holds, that is proposed again above them:
+ * so a key never has more of them there than a reply can name.
+ *
+ * A version below (object_resolve_version_start) is decided afterwards: what may be chosen is made
+ * so in its own place, for a higher row is chosen by then and keeps the key's answer.
+ *
+ * Possibly chosen goes forward; provably not chosen goes back, under a promise. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/object.h"
+#include "storage/object/quorum/oneway.h"
+#include "storage/object/quorum/promise.h"
+#include "storage/object/quorum/settle.h"
+#include "storage/protocol/slots.h"
+
+#define RESOLVE_BURIED_MAX 6 /* a list's entry of a key has room for few more */
+
+struct object_resolve {
+  struct objects *o;
+  struct key_place place;
+  uint8_t *key;
+  size_t key_len;
+  struct promise promise;
+  unsigned rounds;
+  unsigned discarding;
+  bool again;            /* once the dead rows are gone */
+  bool raising, pushing; /* what the settle that goes on is for */
+  bool told;             /* drives that missed a kill: once */
+  struct version chosen; /* what the key holds; zero: nothing */
+  /* the version below */
+  bool by_op;
+  struct id128 op_id;
+  struct gather *look;
+  struct env_timer patience;
+  bool waited;
+  object_resolve_cb cb;
+  void *arg;
+};
+
+static struct slice resolve_key(const struct object_resolve *r) {
+  return slice_of(r->key, r->key_len);
+}
+
+static void resolve_end(struct object_resolve *r, int err) {
+  object_resolve_cb cb = r->cb;
+  void *arg = r->arg;
+  promise_close(&r->promise);
+  if (err == ERR_UNAVAILABLE) STAT_ADD(r->o->stats.unavailable, 1);
+  r->o->running--;
+  free(r->key);
+  free(r);
+  cb(arg, err);
+}
+
+static void resolve_finish(struct object_resolve *r);
+
+static void resolve_settled(void *arg, int err) {
+  struct object_resolve *r = arg;
+  bool killed = err == ERR_CONFLICT || (err == 0 && r->pushing);
+  bool again = err == ERR_PROMISED || killed;
+  bool raising = r->raising;
+  r->raising = r->pushing = false;
+  if (raising && err < 0) { /* what the key holds is decided all the same */
+    resolve_finish(r);
+  } else if (again && ++r->rounds < OBJECT_RESOLVE_TRIES) {
+    promise_start(&r->promise, r->rounds);
+  } else if (err < 0 || killed) {
+    resolve_end(r, again ? ERR_CONFLICT : err);
+  } else {
+    resolve_finish(r);
+  }
+}
+
+static void resolve_discarded(void *arg) {
+  struct object_resolve *r = arg;
+  if (--r->discarding > 0) return;
+  if (!r->again) {
+    resolve_finish(r);
+    return;
+  }
+  r->again = false;
+  promise_close(&r->promise);
+  promise_start(&r->promise, r->rounds);
+}
+
+/* W drives promised, but some of them hold more rows of the key than a reply does, and those that
+ * are in sight are all dead: they go, and the next look sees further. */
+static bool resolve_is_cut(const struct object_resolve *r, int err) {
+  const struct classification *c = &r->promise.base;
+  return err == ERR_UNAVAILABLE && c->verdict == VERDICT_TOO_FEW && c->dead_count > 0;
+}
+
+/* Slots that lack the chosen row or its chunk. Where no C flag was in sight, its coordinator died
+ * before it could say which drives it missed, and a drive that does not answer counts as missing
+ * until heal has looked; where a flag was in sight, the coordinator has named them itself. */
+static uint32_t resolve_missing(const struct object_resolve *r) {
+  const struct classification *c = &r->promise.base;
+  uint32_t looked = c->flagged ? r->promise.gather->replied : slots_all(r->place.n);
+  return looked & ~(c->acked & c->healthy);
+}
+
+/* Rows that nobody flagged below the chosen version, on drives that missed it: until heal brings it
+ * there, nothing else would decide them, and every sweep would promise for them again. Every reader
+ * meets the chosen one, so what became of them has no meaning any more. */
+static void resolve_discard_older(struct object_resolve *r) {
+  const struct classification *c = &r->promise.base;
+  slots_foreach(i, r->promise.gather->replied & ~c->acked) {
+    const struct peer_rows *rows = &r->promise.gather->replies->rows[i];
+    for (unsigned j = 0; j < rows->count; j++) {
+      const struct version *ver = &rows->rows[j].row.ver;
+      if (rows->rows[j].chosen || version_cmp(ver, &c->row.ver) >= 0) continue;
+      if (rows->rows[j].row.keep || c->row.keep) continue; /* a version of its own */
+      struct oneway discard = {.verb = PEER_DISCARD, .ver = *ver, .promised = r->promise.ver};
+      STAT_ADD(r->o->stats.discards, 1);
+      if (oneway_send(r->o, &r->place, resolve_key(r), &discard, 1u << i, resolve_discarded, r))
+        r->discarding++;
+    }
+  }
+}
+
+static void resolve_decided(struct object_resolve *r) {
+  struct classification *c = &r->promise.base;
+  uint32_t silent = gather_all(&r->place) & ~r->promise.gather->replied;
+  if (c->verdict == VERDICT_CHOSEN) /* ignored where the row is not */
+    commit_send(r->o, &r->place, resolve_key(r), &c->row.ver, resolve_missing(r),
+                (c->acked & ~c->flagged) | silent);
+  r->discarding = 1; /* held until all are sent */
+  for (unsigned i = 0; i < c->dead_count; i++) {
+    struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
+    STAT_ADD(r->o->stats.discards, 1);
+    /* Dead everywhere; a drive that has not promised ignores it. Only the repliers are waited for.
+     */
+    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, silent, NULL, NULL);
+    if (oneway_send(r->o, &r->place, resolve_key(r), &discard, r->promise.gather->replied,
+                    resolve_discarded, r))
+      r->discarding++;
+  }
+  if (c->verdict == VERDICT_CHOSEN) resolve_discard_older(r);
+  resolve_discarded(r);
+}
+
+/* What the key holds goes above the killed versions; where it holds nothing, a tombstone. */
+static int resolve_raise(struct object_resolve *r) {
+  const struct classification *c = &r->promise.base;
+  const struct version ver = r->promise.ver;
+  struct row gone = {.kind = ROW_TOMB,
+                     .op_id = version_as_id(&ver),
+                     .profile = r->o->map->pools[r->place.pool].profile,
+                     .mtime_ms = env_wall_ms(r->o->env)};
+  bool holds = c->verdict == VERDICT_CHOSEN;
+  r->raising = true;
+  int err = settle_start(r->o, &r->place, resolve_key(r), holds ? &c->row : &gone, &ver, 0,
+                         holds ? c->healthy : 0, resolve_settled, r);
+  if (err < 0) r->raising = false;
+  return err;
+}
+
+/* A drive that missed what ended the upload still has parts of it: what is over is so for good, and
+ * nothing else would decide them. */
+static void resolve_over(struct object_resolve *r) {
+  struct oneway over = {.verb = PEER_DISCARD, .flags = PEER_OVER};
+  STAT_ADD(r->o->stats.discards, 1);
+  (void)oneway_send(r->o, &r->place, resolve_key(r), &over, gather_all(&r->place), NULL, NULL);
+  resolve_end(r, 0);
+}
+
+/* Drives that hold an older "null" version than one that was killed hear of it. */
+static int resolve_tell(struct object_resolve *r) {
+  struct row mark = row_killed(&r->promise.base.untold_of, false, env_wall_ms(r->o->env));
+  r->told = r->pushing = true;
+  return settle_start(r->o, &r->place, resolve_key(r), &mark, &mark.ver, 0, 0, resolve_settled, r);
+}
+
+static void resolve_promised(struct promise *p, int err) {
+  struct object_resolve *r = container_of(p, struct object_resolve, promise);
+  if (err == ERR_UPLOAD_OVER) {
+    resolve_over(r);
+    return;
+  }
+  if (resolve_is_cut(r, err) && ++r->rounds < OBJECT_RESOLVE_TRIES) {
+    r->again = true;
+    resolve_decided(r);
+    return;
+  }
+  if (err < 0) {
+    resolve_end(r, err);
+    return;
+  }
+  const struct classification *c = &p->base;
+  bool undetermined = c->verdict == VERDICT_UNDETERMINED;
+  r->chosen = c->verdict == VERDICT_CHOSEN ? c->row.ver : undetermined ? p->ver : r->chosen;
+  if (!undetermined && c->untold && !r->told) {
+    err = resolve_tell(r);
+    promise_close(p);
+    if (err < 0) resolve_end(r, err);
+    return;
+  }
+  if (!undetermined && c->buried >= RESOLVE_BURIED_MAX && resolve_raise(r) == 0) {
+    promise_close(p);
+    return;
+  }
+  if (!undetermined) {
+    resolve_decided(r);
+    return;
+  }
+  r->pushing = c->row.kind == ROW_KILLED;
+  if (r->pushing) r->chosen = (struct version){0};
+  err = settle_start(r->o, &r->place, resolve_key(r), &c->row, &p->ver, 0, c->healthy,
+                     resolve_settled, r);
+  promise_close(p);
+  if (err < 0) resolve_end(r, err);
+}
+
+/* ---- the version below ---- */
+
+static void version_end(struct object_resolve *r, int err) {
+  env_timer_stop(r->o->env, &r->patience);
+  gather_close(TAKE(r->look));
+  resolve_end(r, err);
+}
+
+static void version_settled(void *arg, int err) {
+  version_end(arg, err == ERR_PROMISED ? ERR_CONFLICT : err);
+}
+
+/* Provably not chosen, with a promise of W drives above: nobody accepts it any more. */
+static void version_discard(struct object_resolve *r, const struct classification *c) {
+  for (unsigned i = 0; i < c->dead_count; i++) {
+    struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
+    STAT_ADD(r->o->stats.discards, 1);
+    (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, gather_all(&r->place), NULL, NULL);
+  }
+}
+
+/* It is chosen; but a drive has only an earlier proposal of it, which was never chosen: it gets the
+ * later one, as every chosen row may be stored anywhere. False: none has. */
+static bool version_catch_up(struct object_resolve *r, const struct classification *c) {
+  bool stray = false;
+  slots_foreach(i, r->look->replied & ~c->acked) {
+    const struct peer_rows *rows = &r->look->replies->rows[i];
+    for (unsigned j = 0; j < rows->count; j++) stray = stray || !rows->rows[j].chosen;
+  }
+  if (!stray || settle_start_below(r->o, &r->place, resolve_key(r), &c->row, &r->promise.ver,
+                                   c->healthy, version_settled, r) < 0)
+    return false;
+  gather_close(TAKE(r->look));
+  env_timer_stop(r->o->env, &r->patience);
+  return true;
+}
+
+/* The version is killed: drives that missed that are told, and those that do not know that W have
+ * the mark. False: none is left to be told. */
+static bool version_tell(struct object_resolve *r) {
+  bool keep = false;
+  uint32_t aware = 0, unsure = 0;
+  slots_foreach(i, r->look->replied) {
+    const struct peer_rows *rows = &r->look->replies->rows[i];
+    if (rows->killed_count == 0) continue;
+    struct peer_killed killed = peer_killed_at(rows, 0);
+    aware |= 1u << i;
+    if (!killed.chosen) unsure |= 1u << i;
+    keep = killed.keep;
+  }
+  struct version named = version_of_id(&r->op_id);
+  commit_send_mark(r->o, &r->place, resolve_key(r), &named, unsure);
+  if (!(r->look->replied & ~aware)) return false;
+  struct row mark = row_killed(&r->op_id, keep, env_wall_ms(r->o->env));
+  if (settle_start(r->o, &r->place, resolve_key(r), &mark, &mark.ver, aware, aware, version_settled,
+                   r) < 0)
+    return false;
+  gather_close(TAKE(r->look));
+  env_timer_stop(r->o->env, &r->patience);
+  return true;
+}
+
+static int version_settle(struct object_resolve *r, const struct classification *c) {
+  if (c->row.kind == ROW_KILLED)
+    return settle_start(r->o, &r->place, resolve_key(r), &c->row, &c->row.ver, c->acked, c->healthy,
+                        version_settled, r);
+  return settle_start_below(r->o, &r->place, resolve_key(r), &c->row, &r->promise.ver, c->healthy,
+                            version_settled, r);
+}
+
+static void version_decide(struct object_resolve *r) {
+  struct gather *g = r->look;
+  struct classification c;
+  classify(&r->place, g->replies, &c);
+  bool over = gather_done(g) || r->waited;
+  if (c.verdict == VERDICT_CHOSEN && over) {
+    commit_send(r->o, &r->place, resolve_key(r), &c.row.ver, 0, c.acked & ~c.flagged);
+    version_discard(r, &c);
+    if (!version_catch_up(r, &c)) version_end(r, 0);
+  } else if (!over) {
+    return;
+  } else if (c.verdict == VERDICT_ABSENT && c.buried && version_tell(r)) {
+    return;
+  } else if (c.verdict == VERDICT_ABSENT) {
+    version_discard(r, &c);
+    version_end(r, 0);
+  } else if (c.verdict == VERDICT_TOO_FEW) {
+    version_discard(r, &c); /* more places than a reply holds: the next look sees further */
+    version_end(r, ERR_UNAVAILABLE);
+  } else if (c.row.kind != ROW_KILLED && version_cmp(&r->chosen, &c.row.ver) <= 0) {
+    version_end(r, ERR_UNAVAILABLE); /* by fewer replies than the promise round had */
+  } else {
+    int err = version_settle(r, &c);
+    gather_close(TAKE(r->look));
+    env_timer_stop(r->o->env, &r->patience);
+    if (err < 0) version_end(r, err);
+  }
+}
+
+static void version_step(void *arg, struct gather *g) {
+  (void)g;
+  version_decide(arg);
+}
+
+static void version_impatient(struct env_timer *timer) {
+  struct object_resolve *r = container_of(timer, struct object_resolve, patience);
+  r->waited = true;
+  version_decide(r);
+}
+
+/* The key is decided. */
+static void resolve_finish(struct object_resolve *r) {
+  promise_close(&r->promise);
+  if (!r->by_op) {
+    resolve_end(r, 0);
+    return;
+  }
+  struct gather_args args = {.place = &r->place,
+                             .key = resolve_key(r),
+                             .verb = PEER_READ,
+                             .ask = gather_all(&r->place),
+                             .by_op = true,
+                             .op_id = r->op_id,
+                             .step = version_step,
+                             .arg = r};
+  int err = gather_start(r->o, &args, &r->look);
+  if (err < 0) {
+    resolve_end(r, err);
+    return;
+  }
+  r->look->replies->under = r->promise.ver;
+  r->patience.fire = version_impatient;
+  env_timer_start(r->o->env, &r->patience, OBJECT_SUSPECT_MS);
+}
+
+int object_resolve_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+                         struct slice key, object_resolve_cb cb, void *arg) {
+  return object_resolve_version_start(o, pool, bucket, key, NULL, cb, arg);
+}
+
+int object_resolve_version_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+                                 struct slice key, const struct id128 *op_id, object_resolve_cb cb,
+                                 void *arg) {
+  struct object_resolve *r = calloc(1, sizeof *r);
+  uint8_t *copy = malloc(key.len + 1);
+  if (!r || !copy) {
+    free(r);
+    free(copy);
+    return -ENOMEM;
+  }
+  memcpy(copy, key.data, key.len);
+  r->o = o;
+  r->key = copy;
+  r->key_len = key.len;
+  r->place = objects_place(o, pool, bucket, resolve_key(r));
+  r->promise = (struct promise){.o = o,
+                                .place = &r->place,
+                                .key = resolve_key(r),
+                                .done = resolve_promised,
+                                .thorough = true};
+  r->by_op = op_id != NULL;
+  if (op_id) r->op_id = *op_id;
+  r->cb = cb;
+  r->arg = arg;
+  o->running++;
+  STAT_ADD(o->stats.resolves, 1);
+  promise_start(&r->promise, 0);
+  return 0;
+}

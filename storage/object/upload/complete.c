@@ -1,0 +1,485 @@
+/* complete.c: the object that an upload becomes; see upload.h and put/upload.c.
+ *
+ *   register open -> parts -> choose -> PUT of the manifest ... its conditions are true, it has a
+ *     version -> register completing (compare-and-swap: one wins) -> ACCEPT -> register gone
+ *   register completing -> what it says is proposed again, unless it stands or was overtaken
+ *   no register -> is it what the key holds?
+ *
+ * Where the version is not there and never will be, the register is opened again. Parts that were
+ * not chosen go one by one behind the answer; what a crash leaves of them goes with the object. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/memory_io.h"
+#include "storage/object/put/put.h"
+#include "storage/object/upload/ops.h"
+#include "storage/object/upload/trace.h"
+
+#define COMPLETE_ROUNDS 4 /* lost to others, who then were not done after all */
+#define OLD_KILLED_MAX 1000
+
+struct upload_complete {
+  struct objects *o;
+  struct bucket_info bucket, uploads;
+  uint8_t key_bytes[OBJECT_KEY_BYTES_MAX], register_bytes[KEY_BYTES_MAX];
+  struct slice key, register_key;
+  struct id128 upload;
+  struct upload_complete_args args; /* its slices are not used */
+  struct upload_complete_result result;
+  upload_complete_cb cb;
+  void *arg;
+  unsigned rounds;
+
+  struct object_get *get; /* of the register: its row stays as long */
+  const struct row *row;
+  struct attr_set open_attrs, attrs, object_attrs; /* open, completing; the object's */
+  struct upload_all all;
+  struct upload_choice choice;
+  struct version first; /* zero: the register is open */
+  uint64_t size;
+  char first_text[ID128_HEX_LEN + 1], size_text[24];
+  struct memory_sink sink; /* reads the manifest, */
+  uint8_t *manifest;       /* or it was made */
+  size_t manifest_len;
+  struct memory_body body, register_body;
+  struct object_put *put;
+  bool named, lost;
+  bool others;          /* the register's choice is not ours */
+  bool conditional;     /* as the register says */
+  struct attr marks[2]; /* of the register's tombstone */
+  unsigned old_at;
+};
+
+static void complete_begin(struct upload_complete *c);
+
+/* What a round has gathered. */
+static void complete_forget(struct upload_complete *c) {
+  if (c->get) object_get_close(TAKE(c->get));
+  attr_set_free(&c->open_attrs);
+  attr_set_free(&c->attrs);
+  attr_set_free(&c->object_attrs);
+  free(c->all.parts);
+  free(c->all.old);
+  free(c->choice.chosen);
+  free(TAKE(c->manifest));
+  byte_writer_free(&c->sink.bytes);
+  c->all = (struct upload_all){0};
+  c->choice = (struct upload_choice){0};
+  c->named = c->lost = c->others = false;
+  c->first = (struct version){0};
+}
+
+static void complete_free(struct upload_complete *c) {
+  complete_forget(c);
+  c->o->running--;
+  free(c);
+}
+
+/* ---- behind the answer ---- */
+
+static void old_killed(void *arg, const struct object_kill_result *result);
+
+/* Versions of parts that no object names: the next one, or the end. */
+static void old_next(struct upload_complete *c) {
+  struct bucket_info parts = upload_space(&c->bucket, SPACE_PARTS);
+  uint8_t key[PART_KEY_LEN];
+  if (c->old_at < MIN(c->all.old_count, (unsigned)OLD_KILLED_MAX)) {
+    const struct upload_old *old = &c->all.old[c->old_at++];
+    struct object_version version = {.op_id = old->op_id};
+    part_key(placement_partition(&c->bucket.uuid, c->key), &c->upload, old->number, key);
+    if (object_kill_start(c->o, &parts, slice_of(key, sizeof key), &version, old_killed, c) == 0)
+      return;
+  }
+  complete_free(c);
+}
+
+static void old_killed(void *arg, const struct object_kill_result *result) {
+  (void)result;
+  old_next(arg);
+}
+
+/* Parts that are there and were not chosen are as old as those that came again. */
+static void old_collect(struct upload_complete *c) {
+  unsigned next = 0, room = c->all.old_count + c->all.count - MIN(c->choice.count, c->all.count);
+  if (!c->choice.chosen || room == c->all.old_count) return;
+  struct upload_old *old = realloc(c->all.old, room * sizeof *old);
+  if (!old) return;
+  c->all.old = old;
+  for (unsigned i = 0; i < c->all.count && c->all.old_count < room; i++) {
+    if (next < c->choice.count && c->choice.chosen[next] == i)
+      next++;
+    else
+      old[c->all.old_count++] = (struct upload_old){c->all.parts[i].number, c->all.parts[i].op_id};
+  }
+}
+
+static void complete_answer(struct upload_complete *c, int err) {
+  c->result.err = err;
+  if (c->get) object_get_close(TAKE(c->get));
+  c->cb(c->arg, &c->result);
+  if (err == 0)
+    old_collect(c);
+  else
+    c->all.old_count = 0;
+  old_next(c);
+}
+
+/* ---- the register afterwards ---- */
+
+static void register_ended(void *arg, const struct object_put_result *result) {
+  struct upload_complete *c = arg;
+  bool changed = result->err == ERR_PRECONDITION || result->err == ERR_NO_SUCH_KEY;
+  if (c->result.err < 0 && changed)
+    complete_begin(c); /* it names another version by now */
+  else
+    complete_answer(c, c->result.err); /* one that stays is ended by the next who looks */
+}
+
+/* Gone: with `done` the parts stay, for the object has them. After a failure only if it still names
+ * the version that came to nothing: meanwhile another may have begun again. */
+static void register_end(struct upload_complete *c, bool done) {
+  bool plain = c->bucket.versioning == VERSIONING_OFF;
+  c->marks[0] = (struct attr){SLICE_LIT(UPLOAD_DONE),
+                              slice_str(plain ? UPLOAD_DONE_PLAIN : UPLOAD_DONE_KEPT)};
+  c->marks[1] = (struct attr){SLICE_LIT(UPLOAD_FIRST), slice_str(c->first_text)};
+  struct object_put *put;
+  struct object_put_args args = {.bucket = &c->uploads,
+                                 .key = c->register_key,
+                                 .kind = ROW_TOMB,
+                                 .attrs = done ? c->marks : NULL,
+                                 .attr_count = done ? ARRAY_LEN(c->marks) : 0};
+  if (c->result.err < 0) args.conditions.if_match = slice_str(c->first_text);
+  if (object_put_start(c->o, &args, register_ended, c, &put) < 0) complete_answer(c, c->result.err);
+}
+
+static void register_reopened(void *arg, const struct object_put_result *result) {
+  struct upload_complete *c = arg;
+  int why = c->result.err, err = result->err;
+  bool changed = err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
+  if (why != ERR_OVERTAKEN)
+    complete_answer(c, why); /* whatever the register says: nothing will come of that version */
+  else if (err == 0 || changed)
+    complete_begin(c);
+  else
+    complete_answer(c, ERR_UNAVAILABLE);
+}
+
+/* Open again, as it was: the version that it names is not there, and never will be. */
+static void register_reopen(struct upload_complete *c) {
+  struct object_put *put;
+  struct object_put_args args = {.bucket = &c->uploads,
+                                 .key = c->register_key,
+                                 .kind = ROW_PUT,
+                                 .attrs = c->open_attrs.attrs,
+                                 .attr_count = c->open_attrs.count,
+                                 .etag = SLICE_LIT(UPLOAD_OPEN),
+                                 .conditions.if_match = slice_str(c->first_text)};
+  if (object_put_start(c->o, &args, register_reopened, c, &put) < 0)
+    complete_answer(c, c->result.err == ERR_OVERTAKEN ? ERR_UNAVAILABLE : c->result.err);
+}
+
+/* ---- the object ---- */
+
+static void complete_traced(void *arg, int err, bool maybe) {
+  struct upload_complete *c = arg;
+  if (err < 0) {
+    complete_answer(c, ERR_UNKNOWN_OUTCOME);
+  } else if (maybe) {
+    /* It was the object once, or never: nobody can tell now. Where versions are kept it may still
+     * turn out to be one below, which needs its parts. */
+    c->result.err = ERR_NO_SUCH_KEY;
+    register_end(c, c->size > 0 && c->bucket.versioning != VERSIONING_OFF);
+  } else {
+    register_reopen(c);
+  }
+}
+
+/* A later write stands above the version, which is not there. It begins again under another name,
+ * unless it may have been there: that would be a second write. */
+static void complete_overtaken(struct upload_complete *c) {
+  struct id128 name = version_as_id(&c->first);
+  c->result.err = ERR_OVERTAKEN;
+  if (c->size == 0) /* no drive keeps a trace of an object without data */
+    complete_traced(c, 0, true);
+  else if (upload_trace_start(c->o, &c->bucket, c->key, &c->upload, &name, complete_traced, c) < 0)
+    complete_answer(c, ERR_UNKNOWN_OUTCOME);
+}
+
+static bool complete_has_conditions(const struct upload_complete *c) {
+  const struct write_conditions *w = &c->args.conditions;
+  return w->if_none_match_any || w->if_match.data || w->if_none_match.data || w->has_if_size ||
+         w->has_if_mtime;
+}
+
+/* An abort only looks, for the version can be given up where it is not there; where versions are
+ * kept it cannot, and the complete is brought to its end, unless that had conditions. */
+static bool complete_only_looks(const struct upload_complete *c) {
+  bool kept = c->bucket.versioning != VERSIONING_OFF;
+  return c->others || (!c->args.choose && (!kept || c->conditional));
+}
+
+static void complete_put(void *arg, const struct object_put_result *result) {
+  struct upload_complete *c = arg;
+  int err = result->err;
+  c->put = NULL;
+  /* Lost: another has named a version. Named, and refused: others are at the key; from now on the
+   * register says what is proposed. Over: the upload has ended. */
+  if (c->lost || (c->named && err == ERR_CONFLICT) || err == ERR_UPLOAD_OVER) {
+    complete_begin(c);
+    return;
+  }
+  c->result.keep = result->keep;
+  c->result.op_id = result->op_id;
+  c->result.size = c->size;
+  c->result.no_object = err == ERR_NO_SUCH_KEY;
+  snprintf(c->result.etag, sizeof c->result.etag, "%s", c->choice.etag);
+  bool recalled = !version_is_zero(&c->first), kept = c->bucket.versioning != VERSIONING_OFF;
+  if (err == 0 || err == ERR_DONE) {
+    /* Below a later version it may have come to be only because somebody looked for it: too late to
+     * say that it did, for whoever wrote the later one may have been told that there was none. */
+    c->result.err = result->below ? ERR_NO_SUCH_KEY : 0;
+    register_end(c, c->size > 0);
+  } else if (err == ERR_OVERTAKEN) {
+    complete_overtaken(c);
+  } else if (recalled && kept && complete_only_looks(c)) {
+    complete_answer(c, ERR_CONFLICT); /* no version can be given up where they are kept */
+  } else if (recalled && !kept && (err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY)) {
+    c->result.err = c->others ? ERR_OVERTAKEN : err;
+    register_reopen(c);
+  } else {
+    complete_answer(c, err);
+  }
+}
+
+static void complete_named(void *arg, const struct object_put_result *result) {
+  struct upload_complete *c = arg;
+  int err = result->err;
+  c->named = err == 0;
+  c->lost = err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
+  object_put_named(c->put, err);
+}
+
+/* The conditions are true, and the version is known: from here on it is what the upload becomes. */
+static void complete_name(void *arg, struct object_put *put, const struct version *first) {
+  struct upload_complete *c = arg;
+  struct id128 id = version_as_id(first);
+  struct object_put *unused;
+  c->put = put;
+  id128_hex(&id, c->first_text);
+  snprintf(c->size_text, sizeof c->size_text, "%llu", (unsigned long long)c->size);
+  memory_body_init(&c->register_body, c->o->env, slice_of(c->manifest, c->manifest_len));
+  int err = attr_set_add(&c->attrs, UPLOAD_FIRST, slice_str(c->first_text));
+  if (err == 0) err = attr_set_add(&c->attrs, UPLOAD_SIZE, slice_str(c->size_text));
+  if (err == 0) err = attr_set_add(&c->attrs, UPLOAD_ETAG, slice_str(c->choice.etag));
+  if (err == 0 && complete_has_conditions(c))
+    err = attr_set_add(&c->attrs, UPLOAD_IF, SLICE_LIT("1"));
+  struct object_put_args args = {.bucket = &c->uploads,
+                                 .key = c->register_key,
+                                 .kind = ROW_PUT,
+                                 .body = &c->register_body.body,
+                                 .attrs = c->attrs.attrs,
+                                 .attr_count = c->attrs.count,
+                                 .etag = slice_str(c->first_text),
+                                 .conditions.if_match = SLICE_LIT(UPLOAD_OPEN)};
+  if (err == 0) err = object_put_start(c->o, &args, complete_named, c, &unused);
+  if (err < 0) object_put_named(put, err);
+}
+
+static void complete_propose(struct upload_complete *c) {
+  struct slice manifest = slice_of(c->manifest, c->manifest_len);
+  struct put_upload upload = {.data_id = manifest_data_id(&c->upload, manifest),
+                              .size = c->size,
+                              .first = c->first,
+                              .look_only = complete_only_looks(c),
+                              .name = complete_name};
+  memory_body_init(&c->body, c->o->env, manifest);
+  struct object_put_args args = {.bucket = &c->bucket,
+                                 .key = c->key,
+                                 .kind = ROW_PUT,
+                                 .body = c->size > 0 ? &c->body.body : NULL,
+                                 .attrs = c->object_attrs.attrs,
+                                 .attr_count = c->object_attrs.count,
+                                 .conditions = c->args.conditions,
+                                 .etag = slice_str(c->choice.etag),
+                                 .upload = &upload};
+  int err = object_put_start(c->o, &args, complete_put, c, &c->put);
+  if (err < 0) complete_answer(c, err);
+}
+
+/* ---- an open register ---- */
+
+/* What the register had before it was being completed, but for the attributes of the choice. */
+static int complete_open_attrs(struct upload_complete *c) {
+  int err = attr_set_of_row(&c->open_attrs, c->row, "");
+  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_FIRST));
+  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_SIZE));
+  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_ETAG));
+  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_IF));
+  return err;
+}
+
+static int complete_attrs(struct upload_complete *c) {
+  const struct upload_choice *choice = &c->choice;
+  int err = complete_open_attrs(c);
+  if (err == 0) err = attr_set_of_row(&c->attrs, c->row, UPLOAD_FIRST);
+  if (err == 0) err = attr_set_of_row(&c->object_attrs, c->row, UPLOAD_ATTRS);
+  for (unsigned i = 0; err == 0 && i < choice->attr_count; i++) {
+    const struct attr *attr = &choice->attrs[i];
+    attr_set_drop(&c->attrs, attr->name); /* of another's choice, which came to nothing */
+    attr_set_drop(&c->object_attrs, attr->name);
+    if (c->attrs.count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
+    c->attrs.attrs[c->attrs.count++] = *attr;
+    c->object_attrs.attrs[c->object_attrs.count++] = *attr;
+  }
+  return err;
+}
+
+static void complete_listed(void *arg, int err, const struct upload_all *all) {
+  struct upload_complete *c = arg;
+  struct upload_choice *choice = &c->choice;
+  c->all = *all;
+  if (err == 0) err = c->args.choose(c->arg, c->row, c->all.parts, c->all.count, choice);
+  if (err == 0) err = complete_attrs(c);
+  if (err == 0)
+    err = manifest_encode(c->all.parts, choice->chosen, choice->count, &c->manifest,
+                          &c->manifest_len);
+  if (err < 0) {
+    complete_answer(c, err);
+    return;
+  }
+  c->size = 0;
+  for (unsigned i = 0; i < choice->count; i++) c->size += c->all.parts[choice->chosen[i]].size;
+  complete_propose(c);
+}
+
+/* ---- one that somebody was completing ---- */
+
+static int complete_recall(struct upload_complete *c) {
+  struct slice first = row_attr_find(c->row, UPLOAD_FIRST),
+               etag = row_attr_find(c->row, UPLOAD_ETAG);
+  struct slice size = row_attr_find(c->row, UPLOAD_SIZE);
+  struct id128 id;
+  if (hex_decode(first, id.bytes, sizeof id.bytes) < 0 || etag.len > ETAG_BYTES_MAX || !size.data ||
+      size.len >= sizeof c->size_text)
+    return ERR_CORRUPT;
+  c->first = version_of_id(&id);
+  c->conditional = row_attr_find(c->row, UPLOAD_IF).data;
+  id128_hex(&id, c->first_text);
+  memcpy(c->choice.etag, etag.data, etag.len);
+  memcpy(c->size_text, size.data, size.len);
+  c->size_text[size.len] = 0;
+  c->size = strtoull(c->size_text, NULL, 10);
+  int err = complete_open_attrs(c);
+  return err < 0 ? err : attr_set_of_row(&c->object_attrs, c->row, UPLOAD_ATTRS);
+}
+
+/* ---- none ---- */
+
+static void complete_looked(void *arg, int err, const struct row *row) {
+  struct upload_complete *c = arg;
+  struct id128 upload = err == 0 ? upload_of_data(&row->data_id) : c->upload;
+  bool ours = err == 0 && row->manifest_len && id128_eq(&upload, &c->upload);
+  if (err == 0 && !ours) err = ERR_NO_SUCH_KEY;
+  if (err == 0) {
+    c->result.keep = row->keep;
+    c->result.op_id = row->op_id;
+    c->result.size = row->size;
+    memcpy(c->result.etag, row->etag.data, row->etag.len);
+  }
+  complete_answer(c, err);
+}
+
+/* ---- the register ---- */
+
+static void complete_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct upload_complete *c = arg;
+  struct key_read *read;
+  if (err < 0) {
+    if (err == ERR_NO_SUCH_KEY)
+      err =
+          key_read_start(c->o, c->bucket.pool, &c->bucket.uuid, c->key, complete_looked, c, &read);
+    if (err < 0) complete_answer(c, err);
+    return;
+  }
+  c->get = get;
+  c->row = row;
+  if (slice_eq(row->etag, SLICE_LIT(UPLOAD_OPEN))) {
+    err = c->args.choose ? 0 : ERR_CONFLICT; /* an abort looks again */
+    if (err == 0)
+      err = upload_all_start(c->o, &c->bucket, c->key, &c->upload, 0, PART_NUMBER_MAX,
+                             complete_listed, c);
+  } else {
+    err = complete_recall(c);
+    if (err == 0) {
+      memory_sink_init(&c->sink, c->o->env, MANIFEST_BYTES_MAX);
+      object_get_read(TAKE(c->get), 0, row->size, &c->sink.sink);
+      return;
+    }
+  }
+  if (err < 0) complete_answer(c, err);
+}
+
+/* Whether the same would be chosen now: who completes with other parts must not get those. */
+static bool complete_is_ours(struct upload_complete *c) {
+  struct upload_choice choice = {0};
+  struct upload_part *parts = NULL;
+  unsigned count = 0;
+  int err = manifest_decode(slice_of(c->manifest, c->manifest_len), c->size, &parts, &count);
+  if (err == 0) err = c->args.choose(c->arg, c->row, parts, count, &choice);
+  bool ours = err == 0 && choice.count == count && strcmp(choice.etag, c->choice.etag) == 0;
+  free(choice.chosen);
+  free(parts);
+  return ours;
+}
+
+static void complete_read(void *arg, int err, bool sent_any) {
+  struct upload_complete *c = arg;
+  (void)sent_any;
+  if (err < 0) {
+    complete_answer(c, err);
+    return;
+  }
+  c->manifest = TAKE(c->sink.bytes.data);
+  c->manifest_len = c->sink.bytes.len;
+  c->sink.bytes = (struct byte_writer){0};
+  c->others = c->args.choose && !complete_is_ours(c);
+  complete_propose(c);
+}
+
+static const struct object_get_ops complete_get_ops = {complete_found, complete_read};
+
+static void complete_begin(struct upload_complete *c) {
+  struct object_get *get;
+  complete_forget(c);
+  int err = c->rounds++ < COMPLETE_ROUNDS ? 0 : ERR_UNKNOWN_OUTCOME;
+  if (err == 0)
+    err = object_get_start(c->o, &c->uploads, c->register_key, true, &complete_get_ops, c, &get);
+  if (err < 0) complete_answer(c, err);
+}
+
+int upload_complete_start(struct objects *o, const struct upload_complete_args *args,
+                          upload_complete_cb cb, void *arg) {
+  struct object_get *get;
+  if (args->key.len == 0 || args->key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
+  struct upload_complete *c = calloc(1, sizeof *c);
+  if (!c) return -ENOMEM;
+  c->o = o;
+  c->args = *args;
+  c->bucket = *args->bucket;
+  c->uploads = upload_space(args->bucket, SPACE_UPLOADS);
+  c->upload = *args->upload;
+  memcpy(c->key_bytes, args->key.data, args->key.len);
+  c->key = slice_of(c->key_bytes, args->key.len);
+  c->register_key = slice_of(c->register_bytes, upload_key(c->key, &c->upload, c->register_bytes));
+  c->cb = cb;
+  c->arg = arg;
+  int err = object_get_start(o, &c->uploads, c->register_key, true, &complete_get_ops, c, &get);
+  if (err < 0) {
+    free(c);
+    return err;
+  }
+  o->running++;
+  return 0;
+}

@@ -1,0 +1,102 @@
+/* trace.c: see trace.h.
+ *
+ *   READ the version by its name -> READ what the drives keep of it where its row has gone -> count
+ *
+ * A drive that drops an object's row, or acknowledges one without storing it, and does not know
+ * whether it had been chosen, leaves a trace under what the keys of the upload's parts begin with
+ * (drive/parts.c). In this order nothing is missed: the row goes and the trace comes at once.
+ *
+ * It is not enough that fewer than W drives had it. A conditional write takes for its base what may
+ * have been chosen as far as W replies tell, that is what 2W - N drives have, and from then on it
+ * did happen. */
+#include "storage/object/upload/trace.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/quorum/gather.h"
+#include "storage/protocol/slots.h"
+
+struct upload_trace {
+  struct objects *o;
+  struct key_place place, parts;
+  struct id128 upload, name;
+  struct gather *gather;
+  uint32_t replied, seen;
+  bool second;
+  upload_trace_cb cb;
+  void *arg;
+  size_t key_len;
+  uint8_t key[OBJECT_KEY_BYTES_MAX];
+};
+
+static void trace_end(struct upload_trace *t, int err) {
+  unsigned silent = t->place.n - slots_count(t->replied);
+  unsigned enough = 2 * t->place.w - t->place.n;
+  gather_close(t->gather);
+  t->o->running--;
+  t->cb(t->arg, err, slots_count(t->seen) + silent >= enough);
+  free(t);
+}
+
+static void trace_step(void *arg, struct gather *g);
+
+static int trace_ask(struct upload_trace *t) {
+  uint8_t prefix[PARTS_PREFIX_LEN];
+  parts_prefix(t->place.partition, &t->upload, prefix);
+  struct gather_args args = {
+      .place = t->second ? &t->parts : &t->place,
+      .key = t->second ? slice_of(prefix, sizeof prefix) : slice_of(t->key, t->key_len),
+      .verb = PEER_READ,
+      .ask = gather_all(&t->place),
+      .by_op = !t->second,
+      .op_id = t->name,
+      .step = trace_step,
+      .arg = t};
+  return gather_start(t->o, &args, &t->gather);
+}
+
+static void trace_step(void *arg, struct gather *g) {
+  struct upload_trace *t = arg;
+  if (!gather_done(g)) return;
+  slots_foreach(i, g->replied) {
+    const struct peer_rows *rows = &g->replies->rows[i];
+    bool here = rows->count > 0 || rows->killed_count > 0;
+    if (t->second) here = rows->promised.hlc == UINT64_MAX;
+    t->seen |= (uint32_t)here << i;
+  }
+  t->replied &= g->replied;
+  if (t->second) {
+    trace_end(t, 0);
+    return;
+  }
+  gather_close(TAKE(t->gather));
+  t->second = true;
+  if (trace_ask(t) < 0) trace_end(t, ERR_UNAVAILABLE);
+}
+
+int upload_trace_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+                       const struct id128 *upload, const struct id128 *name, upload_trace_cb cb,
+                       void *arg) {
+  struct id128 parts = space_uuid(&bucket->uuid, SPACE_PARTS);
+  struct upload_trace *t = calloc(1, sizeof *t);
+  if (!t) return -ENOMEM;
+  t->o = o;
+  t->place = t->parts = objects_place(o, bucket->pool, &bucket->uuid, key);
+  t->parts.bucket = parts;
+  t->upload = *upload;
+  t->name = *name;
+  t->replied = gather_all(&t->place);
+  t->cb = cb;
+  t->arg = arg;
+  memcpy(t->key, key.data, key.len);
+  t->key_len = key.len;
+  int err = trace_ask(t);
+  if (err < 0) {
+    free(t);
+    return err;
+  }
+  o->running++;
+  return 0;
+}

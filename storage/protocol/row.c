@@ -1,0 +1,251 @@
+/* row.c: the bytes of a row.
+ *
+ *   format u8 | kind u8 | ver 16 | op_id 16 | data_id 16 | technique, k, m u8 | unit u32
+ *   size u64 | manifest length u32 (only with its bit) | mtime u64 | etag str16
+ *   N digests of 16 (only of a row with data)
+ *   attribute count u16 | attributes str16 (name str16, value str16 each) | crc32c u32
+ *
+ * The kind's upper bits: 0x80 keep, 0x40 delete marker, 0x20 an object in parts.
+ *
+ * The CRC covers bucket uuid and key too: a row that was misplaced by a disk or an index fails.
+ * Encoder and decoder refuse the same things, so that whatever was written can be read. */
+#include "storage/protocol/row.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
+
+#define ROW_FORMAT 1
+#define ROW_CRC_BYTES 4
+#define ROW_KEEP_BIT 0x80
+#define ROW_MARKER_BIT 0x40
+#define ROW_PARTS_BIT 0x20
+#define ROW_KIND_BITS 0x1f
+#define ROW_PEEK_BYTES 34
+#define ROW_FIXED_BYTES 83 /* all but ETag, digests and attributes; with the CRC */
+
+static uint32_t row_crc(const struct id128 *bucket, struct slice key, const uint8_t *bytes,
+                        size_t len) {
+  uint32_t crc = crc32c(0, bucket->bytes, sizeof bucket->bytes);
+  if (key.len) crc = crc32c(crc, key.data, key.len);
+  return crc32c(crc, bytes, len);
+}
+
+/* A tombstone encodes nothing, so it may come without a profile. */
+static bool row_profile_ok(const struct row *row) {
+  const struct profile *p = &row->profile;
+  if (p->technique >= TECHNIQUE_COUNT || profile_n(p) > MAP_SLOTS_MAX) return false;
+  if (p->k == 0) return row->kind != ROW_PUT && p->m == 0;
+  return p->unit_bytes > 0;
+}
+
+static bool row_fields_ok(const struct row *row) {
+  if (row->kind < ROW_PUT || row->kind > ROW_KILLED) return false;
+  if (version_is_zero(&row->ver) || !row_profile_ok(row)) return false;
+  if (row->kind != ROW_PUT && row->size != 0) return false;
+  if (row->marker && row->kind != ROW_TOMB) return false;
+  if (row->manifest_len && (row->size == 0 || row->manifest_len > MANIFEST_BYTES_MAX)) return false;
+  if (row->kind == ROW_KILLED) {
+    struct version named = version_of_id(&row->op_id);
+    if (version_cmp(&named, &row->ver) != 0) return false;
+  }
+  if (row_has_data(row) == id128_is_zero(&row->data_id)) return false;
+  return row->etag.len <= ETAG_BYTES_MAX;
+}
+
+static bool row_attr_ok(const struct attr *attr) {
+  return attr->name.len > 0 && attr->name.len <= ATTR_NAME_BYTES_MAX;
+}
+
+static void row_put_fields(struct byte_writer *w, const struct row *row) {
+  put_u8(w, ROW_FORMAT);
+  put_u8(w,
+         (uint8_t)(row->kind | (row->keep ? ROW_KEEP_BIT : 0) | (row->marker ? ROW_MARKER_BIT : 0) |
+                   (row->manifest_len ? ROW_PARTS_BIT : 0)));
+  put_u64(w, row->ver.hlc);
+  put_u64(w, row->ver.nonce);
+  put_id(w, &row->op_id);
+  put_id(w, &row->data_id);
+  put_u8(w, row->profile.technique);
+  put_u8(w, row->profile.k);
+  put_u8(w, row->profile.m);
+  put_u32(w, row->profile.unit_bytes);
+  put_u64(w, row->size);
+  if (row->manifest_len) put_u32(w, row->manifest_len);
+  put_u64(w, row->mtime_ms);
+  put_str16(w, row->etag);
+  unsigned digest_count = row_has_data(row) ? profile_n(&row->profile) : 0;
+  for (unsigned i = 0; i < digest_count; i++) put_id(w, &row->digests[i]);
+}
+
+static void row_put_attrs(struct byte_writer *w, const struct row *row, const struct attr *attrs,
+                          unsigned attr_count) {
+  if (!attrs) {
+    put_u16(w, (uint16_t)row->attr_count);
+    put_str16(w, row->attrs_raw);
+    return;
+  }
+  put_u16(w, (uint16_t)attr_count);
+  size_t length_at = w->len;
+  put_u16(w, 0);
+  for (unsigned i = 0; i < attr_count; i++) {
+    put_str16(w, attrs[i].name);
+    put_str16(w, attrs[i].value);
+  }
+  if (w->failed) return;
+  store_be16(w->data + length_at, (uint16_t)(w->len - length_at - 2)); /* <= ROW_BYTES_MAX */
+}
+
+/* Whether it must fail for its size, so that a failed writer afterwards means no memory. */
+static bool row_too_large(const struct row *row, const struct attr *attrs, unsigned attr_count) {
+  size_t total = ROW_FIXED_BYTES + row->etag.len + (row->manifest_len ? 4 : 0);
+  total += row_has_data(row) ? sizeof(struct id128) * profile_n(&row->profile) : 0;
+  if (!attrs) return row->attrs_raw.len > ROW_BYTES_MAX - total;
+  if (attr_count > ATTR_COUNT_MAX) return true;
+  for (unsigned i = 0; i < attr_count; i++) {
+    if (attrs[i].value.len > ROW_BYTES_MAX) return true;
+    total += attrs[i].name.len + attrs[i].value.len + 4;
+  }
+  return total > ROW_BYTES_MAX;
+}
+
+int row_encode(const struct row *row, const struct attr *attrs, unsigned attr_count,
+               const struct id128 *bucket, struct slice key, uint8_t **ret_bytes, size_t *ret_len) {
+  if (!row_fields_ok(row) || key.len > KEY_BYTES_MAX) return ERR_INVALID;
+  for (unsigned i = 0; attrs && i < attr_count; i++)
+    if (!row_attr_ok(&attrs[i])) return ERR_INVALID;
+  if (row_too_large(row, attrs, attr_count)) return ERR_TOO_LARGE;
+
+  struct byte_writer w = {.max = ROW_BYTES_MAX};
+  row_put_fields(&w, row);
+  row_put_attrs(&w, row, attrs, attr_count);
+  if (!w.failed) put_u32(&w, row_crc(bucket, key, w.data, w.len));
+  if (w.failed) {
+    byte_writer_free(&w);
+    return -ENOMEM;
+  }
+  *ret_bytes = w.data;
+  *ret_len = w.len;
+  return 0;
+}
+
+static bool row_attrs_ok(const struct row *row) {
+  struct byte_reader r = byte_reader_of(row->attrs_raw);
+  for (unsigned i = 0; i < row->attr_count; i++) {
+    struct attr attr = {.name = get_str16(&r)};
+    attr.value = get_str16(&r);
+    if (r.failed || !row_attr_ok(&attr)) return false;
+  }
+  return byte_reader_left(&r) == 0;
+}
+
+static void row_get_fields(struct byte_reader *r, struct row *row) {
+  uint8_t kind = get_u8(r);
+  row->keep = kind & ROW_KEEP_BIT;
+  row->marker = kind & ROW_MARKER_BIT;
+  row->kind = kind & ROW_KIND_BITS;
+  row->ver.hlc = get_u64(r);
+  row->ver.nonce = get_u64(r);
+  row->op_id = get_id(r);
+  row->data_id = get_id(r);
+  row->profile.technique = get_u8(r);
+  row->profile.k = get_u8(r);
+  row->profile.m = get_u8(r);
+  row->profile.unit_bytes = get_u32(r);
+  row->size = get_u64(r);
+  if (kind & ROW_PARTS_BIT) {
+    row->manifest_len = get_u32(r);
+    if (row->manifest_len == 0) r->failed = true; /* one row, one encoding */
+  }
+  row->mtime_ms = get_u64(r);
+  row->etag = get_str16(r);
+}
+
+static bool row_is_sound(struct slice bytes, const struct id128 *bucket, struct slice key) {
+  if (bytes.len <= ROW_CRC_BYTES || bytes.len > ROW_BYTES_MAX || key.len > KEY_BYTES_MAX)
+    return false;
+  size_t body_len = bytes.len - ROW_CRC_BYTES;
+  return load_be32(bytes.data + body_len) == row_crc(bucket, key, bytes.data, body_len);
+}
+
+int row_decode(struct slice bytes, const struct id128 *bucket, struct slice key,
+               struct row *ret_row) {
+  if (!row_is_sound(bytes, bucket, key)) return ERR_CORRUPT;
+  struct byte_reader r = byte_reader_of(slice_of(bytes.data, bytes.len - ROW_CRC_BYTES));
+  if (get_u8(&r) != ROW_FORMAT) return ERR_CORRUPT;
+  struct row row = {0};
+  row_get_fields(&r, &row);
+  if (r.failed || !row_fields_ok(&row)) return ERR_CORRUPT;
+  unsigned digest_count = row_has_data(&row) ? profile_n(&row.profile) : 0;
+  for (unsigned i = 0; i < digest_count; i++) row.digests[i] = get_id(&r);
+  row.attr_count = get_u16(&r);
+  row.attrs_raw = get_str16(&r);
+  if (r.failed || byte_reader_left(&r) != 0) return ERR_CORRUPT;
+  if (row.attr_count > ATTR_COUNT_MAX || !row_attrs_ok(&row)) return ERR_CORRUPT;
+  *ret_row = row;
+  return 0;
+}
+
+int row_peek(struct slice bytes, struct row_peek *ret_peek) {
+  if (bytes.len < ROW_FIXED_BYTES || bytes.data[0] != ROW_FORMAT) return ERR_CORRUPT;
+  struct byte_reader r = byte_reader_of(slice_of(bytes.data + 1, ROW_PEEK_BYTES - 1));
+  uint8_t kind = get_u8(&r);
+  struct row_peek peek = {
+      .kind = kind & ROW_KIND_BITS, .keep = kind & ROW_KEEP_BIT, .marker = kind & ROW_MARKER_BIT};
+  peek.ver.hlc = get_u64(&r);
+  peek.ver.nonce = get_u64(&r);
+  peek.op_id = get_id(&r);
+  if (peek.kind < ROW_PUT || peek.kind > ROW_KILLED) return ERR_CORRUPT;
+  *ret_peek = peek;
+  return 0;
+}
+
+int row_peek_sound(struct slice bytes, const struct id128 *bucket, struct slice key,
+                   struct row_peek *ret_peek) {
+  return row_is_sound(bytes, bucket, key) ? row_peek(bytes, ret_peek) : ERR_CORRUPT;
+}
+
+struct row row_killed(const struct id128 *op_id, bool keep, uint64_t mtime_ms) {
+  return (struct row){.ver = version_of_id(op_id),
+                      .kind = ROW_KILLED,
+                      .keep = keep,
+                      .op_id = *op_id,
+                      .mtime_ms = mtime_ms};
+}
+
+bool row_attr(const struct row *row, size_t *at, struct attr *ret_attr) {
+  if (*at >= row->attrs_raw.len) return false;
+  struct byte_reader r =
+      byte_reader_of(slice_of(row->attrs_raw.data + *at, row->attrs_raw.len - *at));
+  struct attr attr = {.name = get_str16(&r)};
+  attr.value = get_str16(&r);
+  if (r.failed) return false;
+  *at = row->attrs_raw.len - byte_reader_left(&r);
+  *ret_attr = attr;
+  return true;
+}
+
+struct slice row_attr_find(const struct row *row, const char *name) {
+  struct attr attr;
+  size_t at = 0;
+  while (row_attr(row, &at, &attr))
+    if (slice_eq(attr.name, slice_str(name))) return attr.value;
+  return (struct slice){0};
+}
+
+struct slice row_listed_attrs(const struct row *row) {
+  struct attr attr;
+  size_t at = 0;
+  for (size_t before = 0; row_attr(row, &at, &attr); before = at)
+    if (slice_eq(attr.name, SLICE_LIT(ATTR_CLASS)) && attr.value.len <= ATTR_CLASS_BYTES_MAX)
+      return slice_of(row->attrs_raw.data + before, at - before);
+  return (struct slice){0};
+}
+
+struct stripe_geometry row_geometry(const struct row *row) {
+  assert(row->kind == ROW_PUT);
+  return stripe_geometry_of(&row->profile, row_blob_len(row));
+}

@@ -1,0 +1,40 @@
+/* version.h: the order of the writes of a key (PROTOCOL.md 2). */
+#ifndef KOFN_STORAGE_PROTOCOL_VERSION_H
+#define KOFN_STORAGE_PROTOCOL_VERSION_H
+
+#include "config/base/base.h"
+
+/* hlc = max(local_ms << 16, highest seen + 1); nonce is random per proposal, so no two proposals
+ * are equal. */
+struct version {
+  uint64_t hlc, nonce;
+};
+
+#define VERSION_HLC_SHIFT 16
+/* A node refuses versions further than this above every clock it knows (PROTOCOL.md 2). */
+#define VERSION_FUTURE_MS_MAX 60000
+
+static inline int version_cmp(const struct version *a, const struct version *b) {
+  if (a->hlc != b->hlc) return a->hlc < b->hlc ? -1 : 1;
+  if (a->nonce != b->nonce) return a->nonce < b->nonce ? -1 : 1;
+  return 0;
+}
+static inline bool version_is_zero(const struct version *v) {
+  return v->hlc == 0 && v->nonce == 0;
+}
+static inline void version_raise(struct version *to, const struct version *by) {
+  if (version_cmp(to, by) < 0) *to = *by;
+}
+
+/* An operation is named by the version of its first proposal: 16 bytes that keep the order. */
+static inline struct id128 version_as_id(const struct version *v) {
+  struct id128 id;
+  store_be64(id.bytes, v->hlc);
+  store_be64(id.bytes + 8, v->nonce);
+  return id;
+}
+static inline struct version version_of_id(const struct id128 *id) {
+  return (struct version){load_be64(id->bytes), load_be64(id->bytes + 8)};
+}
+
+#endif
