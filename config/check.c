@@ -33,12 +33,12 @@ static int refuse_taken(struct raw *raw, enum section section, unsigned index, u
   return schema_refuse(raw, &p, "\"%s\" is taken by %s (line %d)", value, path, before.line);
 }
 
-static int check_drives(struct raw *raw, const struct settings_host *h, unsigned host) {
+static int check_drives(struct raw *raw, const struct config_host *h, unsigned host) {
   for (unsigned i = 0; i < h->drive_count; i++) {
     const struct raw_item *item = &raw->lists[SECTION_HOSTS].items[host].sub.items[i];
     struct place p = {SECTION_HOST_DRIVES, (int)host, (int)i, "path", item->line, NULL};
     for (unsigned j = 0; j < i; j++) {
-      const struct settings_drive *a = &h->drives[i], *b = &h->drives[j];
+      const struct config_drive *a = &h->drives[i], *b = &h->drives[j];
       bool same_path = strcmp(a->path, b->path) == 0;
       if (!same_path && strcmp(a->name, b->name) != 0) continue;
       if (!same_path) p.field = "name";
@@ -50,10 +50,10 @@ static int check_drives(struct raw *raw, const struct settings_host *h, unsigned
   return 0;
 }
 
-static int check_hosts(struct raw *raw, const struct settings *s) {
+static int check_hosts(struct raw *raw, const struct config *s) {
   unsigned drives = 0;
   for (unsigned i = 0; i < s->host_count; i++) {
-    const struct settings_host *h = &s->hosts[i];
+    const struct config_host *h = &s->hosts[i];
     for (unsigned j = 0; j < i; j++) {
       if (strcmp(h->id, s->hosts[j].id) == 0) {
         return refuse_taken(raw, SECTION_HOSTS, i, j, "id", h->id);
@@ -65,17 +65,17 @@ static int check_hosts(struct raw *raw, const struct settings *s) {
     int err = check_drives(raw, h, i);
     if (err < 0) return err;
     drives += h->drive_count;
-    if (drives > SETTINGS_DRIVES_MAX) {
+    if (drives > CONFIG_DRIVES_MAX) {
       struct place p = item_place(raw, SECTION_HOSTS, i, "drives");
       return schema_refuse(raw, &p, "%u drives so far are out of range (1 to %d in all)", drives,
-                           SETTINGS_DRIVES_MAX);
+                           CONFIG_DRIVES_MAX);
     }
   }
   return 0;
 }
 
 /* What needs no codec: its proven limits are checked by codec_check. */
-static int check_shape(struct raw *raw, const struct settings_pool *pool, unsigned index) {
+static int check_shape(struct raw *raw, const struct config_pool *pool, unsigned index) {
   int technique = technique_find(pool->technique);
   if (pool->k + pool->m > MAP_SLOTS_MAX) {
     struct place p = item_place(raw, SECTION_POOLS, index, "k");
@@ -95,7 +95,7 @@ static int check_shape(struct raw *raw, const struct settings_pool *pool, unsign
   return 0;
 }
 
-static int check_pools(struct raw *raw, const struct settings *s) {
+static int check_pools(struct raw *raw, const struct config *s) {
   for (unsigned i = 0; i < s->pool_count; i++) {
     for (unsigned j = 0; j < i; j++) {
       if (strcmp(s->pools[i].name, s->pools[j].name) == 0) {
@@ -108,7 +108,7 @@ static int check_pools(struct raw *raw, const struct settings *s) {
   return 0;
 }
 
-static int fill_default_pool(struct raw *raw, struct settings *s) {
+static int fill_default_pool(struct raw *raw, struct config *s) {
   struct place p = single_place(raw, SECTION_TOP, "default_pool");
   const char *wanted = s->default_pool      ? s->default_pool
                        : s->pool_count == 1 ? s->pools[0].name
@@ -125,7 +125,7 @@ static int fill_default_pool(struct raw *raw, struct settings *s) {
   return schema_refuse(raw, &p, "\"%s\" is none of the pools", wanted);
 }
 
-static const char *user_key(const struct settings_user *u, unsigned i) {
+static const char *user_key(const struct config_user *u, unsigned i) {
   return i == 0 ? u->access_key : u->keys[i - 1].access_key;
 }
 
@@ -138,7 +138,7 @@ static struct place key_place(const struct raw *raw, unsigned user, unsigned i) 
 }
 
 /* Each of a user's keys against those before it. */
-static int check_keys(struct raw *raw, const struct settings *s, unsigned user) {
+static int check_keys(struct raw *raw, const struct config *s, unsigned user) {
   for (unsigned i = 0; i <= s->users[user].key_count; i++) {
     const char *key = user_key(&s->users[user], i);
     for (unsigned u = 0; u <= user; u++) {
@@ -154,12 +154,12 @@ static int check_keys(struct raw *raw, const struct settings *s, unsigned user) 
   return 0;
 }
 
-static int check_users(struct raw *raw, const struct settings *s) {
+static int check_users(struct raw *raw, const struct config *s) {
   for (unsigned i = 0; i < s->user_count; i++) {
     int err = check_keys(raw, s, i);
     if (err < 0) return err;
     for (unsigned j = 0; j < i; j++) {
-      const struct settings_user *a = &s->users[i], *b = &s->users[j];
+      const struct config_user *a = &s->users[i], *b = &s->users[j];
       if (strcmp(a->name, b->name) == 0)
         return refuse_taken(raw, SECTION_USERS, i, j, "name", a->name);
       if (a->canonical_id && b->canonical_id && strcmp(a->canonical_id, b->canonical_id) == 0)
@@ -169,11 +169,11 @@ static int check_users(struct raw *raw, const struct settings *s) {
   return 0;
 }
 
-static int check_cipher_keys(struct raw *raw, const struct settings *s) {
+static int check_cipher_keys(struct raw *raw, const struct config *s) {
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
-    const struct settings_cipher_key *k = &s->encryption.keys[i];
+    const struct config_cipher_key *k = &s->encryption.keys[i];
     for (unsigned j = 0; j < i; j++) {
-      const struct settings_cipher_key *before = &s->encryption.keys[j];
+      const struct config_cipher_key *before = &s->encryption.keys[j];
       struct place p = item_place(raw, SECTION_CIPHER_KEYS, i, "file");
       if (strcmp(k->name, before->name) == 0)
         return refuse_taken(raw, SECTION_CIPHER_KEYS, i, j, "name", k->name);
@@ -185,7 +185,7 @@ static int check_cipher_keys(struct raw *raw, const struct settings *s) {
   return 0;
 }
 
-static int fill_self(struct raw *raw, struct settings *s) {
+static int fill_self(struct raw *raw, struct config *s) {
   struct place p = single_place(raw, SECTION_SERVER, "host");
   if (!s->server.host && s->host_count == 1) {
     s->server.host = strdup(s->hosts[0].id);
@@ -207,11 +207,11 @@ static int fill_self(struct raw *raw, struct settings *s) {
 }
 
 /* The port that peers connect to, on every address unless they are all on this machine. */
-static int fill_peer_listen(struct raw *raw, struct settings *s) {
+static int fill_peer_listen(struct raw *raw, struct config *s) {
   char host[256];
   uint16_t port;
   if (s->server.peer_listen) return 0;
-  int err = settings_parse_address(settings_self(s)->address, host, &port);
+  int err = config_parse_address(config_self(s)->address, host, &port);
   if (err < 0) return err; /* fill_text has parsed it before */
   const char *on =
       value_is_loopback(host) ? (strchr(host, ':') ? "[::1]" : "127.0.0.1") : "0.0.0.0";
@@ -222,16 +222,16 @@ static int fill_peer_listen(struct raw *raw, struct settings *s) {
   return 0;
 }
 
-static int check_secret(struct raw *raw, const struct settings *s) {
+static int check_secret(struct raw *raw, const struct config *s) {
   if (s->host_count == 1 || s->cluster.secret_len > 0) return 0;
   struct place p = single_place(raw, SECTION_CLUSTER, "secret");
   return schema_refuse(raw, &p,
                        "is missing: %u hosts share one (%d to %d printable characters; or "
                        "secret_file, or KOFN_CLUSTER_SECRET)",
-                       s->host_count, 16, SETTINGS_SECRET_BYTES_MAX);
+                       s->host_count, 16, CONFIG_SECRET_BYTES_MAX);
 }
 
-int raw_check(struct raw *raw, struct settings *s) {
+int raw_check(struct raw *raw, struct config *s) {
   int err = check_hosts(raw, s);
   if (err == 0) err = check_pools(raw, s);
   if (err == 0) err = fill_default_pool(raw, s);

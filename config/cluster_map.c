@@ -59,11 +59,10 @@ int quorum_of(const struct profile *p, unsigned write_quorum, unsigned *ret_d, u
 }
 
 /* Fills ret_error with "FILE:LINE: words" and returns ERR_CONFIG. */
-static int refuse(struct settings_error *e, const struct settings *s, int line, const char *fmt,
-                  ...) _printf_(4, 5);
+static int refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...)
+    _printf_(4, 5);
 
-static int refuse(struct settings_error *e, const struct settings *s, int line, const char *fmt,
-                  ...) {
+static int refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...) {
   int at = 0;
   if (s->file && line > 0) {
     at = snprintf(e->text, sizeof e->text, "%s:%d: ", s->file, line);
@@ -79,22 +78,22 @@ static int refuse(struct settings_error *e, const struct settings *s, int line, 
   return ERR_CONFIG;
 }
 
-static const char *host_zone(const struct settings_host *h) {
+static const char *host_zone(const struct config_host *h) {
   return h->zone ? h->zone : h->id;
 }
 
 static int host_order(const void *a, const void *b) {
-  const struct settings_host *const *x = a, *const *y = b;
+  const struct config_host *const *x = a, *const *y = b;
   return strcmp((*x)->id, (*y)->id);
 }
 
 static int drive_order(const void *a, const void *b) {
-  const struct settings_drive *const *x = a, *const *y = b;
+  const struct config_drive *const *x = a, *const *y = b;
   return strcmp((*x)->name, (*y)->name);
 }
 
 static int pool_order(const void *a, const void *b) {
-  const struct settings_pool *const *x = a, *const *y = b;
+  const struct config_pool *const *x = a, *const *y = b;
   return strcmp((*x)->name, (*y)->name);
 }
 
@@ -104,9 +103,9 @@ static int text_order(const void *a, const void *b) {
 }
 
 /* Appends the drives of one host, sorted by name. */
-static int add_drives(struct map_owned *o, const struct settings_host *h, uint16_t host) {
+static int add_drives(struct map_owned *o, const struct config_host *h, uint16_t host) {
   struct cluster_map *map = &o->map;
-  const struct settings_drive *sorted[MAP_DRIVES_MAX];
+  const struct config_drive *sorted[MAP_DRIVES_MAX];
   for (unsigned i = 0; i < h->drive_count; i++) sorted[i] = &h->drives[i];
   qsort(sorted, h->drive_count, sizeof *sorted, drive_order);
   for (unsigned i = 0; i < h->drive_count; i++) {
@@ -124,9 +123,9 @@ static int add_drives(struct map_owned *o, const struct settings_host *h, uint16
   return 0;
 }
 
-static int add_hosts(struct map_owned *o, const struct settings *s, struct settings_error *e) {
+static int add_hosts(struct map_owned *o, const struct config *s, struct config_error *e) {
   struct cluster_map *map = &o->map;
-  const struct settings_host *sorted[MAP_HOSTS_MAX];
+  const struct config_host *sorted[MAP_HOSTS_MAX];
   const char *zones[MAP_HOSTS_MAX];
   if (s->host_count == 0) return refuse(e, s, 0, "hosts: no host is given");
   if (s->host_count > MAP_HOSTS_MAX) {
@@ -136,7 +135,7 @@ static int add_hosts(struct map_owned *o, const struct settings *s, struct setti
   qsort(sorted, s->host_count, sizeof *sorted, host_order);
 
   for (unsigned i = 0; i < s->host_count; i++) {
-    const struct settings_host *h = sorted[i];
+    const struct config_host *h = sorted[i];
     if (map->drive_count + h->drive_count > MAP_DRIVES_MAX) {
       return refuse(e, s, h->line, "hosts[%s].drives: more than %d drives altogether", h->id,
                     MAP_DRIVES_MAX);
@@ -177,9 +176,8 @@ static int find_drive(const struct cluster_map *map, const char *name) {
   return ERR_NOT_FOUND;
 }
 
-static int pool_drives(const struct cluster_map *map, const struct settings *s,
-                       const struct settings_pool *sp, struct map_pool *p,
-                       struct settings_error *e) {
+static int pool_drives(const struct cluster_map *map, const struct config *s,
+                       const struct config_pool *sp, struct map_pool *p, struct config_error *e) {
   if (!sp->drives) {
     for (unsigned i = 0; i < map->drive_count; i++) p->drives[i] = (uint16_t)i;
     p->drive_count = map->drive_count;
@@ -206,9 +204,9 @@ static int pool_drives(const struct cluster_map *map, const struct settings *s,
 }
 
 /* ARCHITECTURE.md: a layout in which the loss of one host loses data is refused. */
-static int pool_check_layout(const struct cluster_map *map, const struct settings *s,
-                             const struct settings_pool *sp, const struct map_pool *p,
-                             struct settings_error *e) {
+static int pool_check_layout(const struct cluster_map *map, const struct config *s,
+                             const struct config_pool *sp, const struct map_pool *p,
+                             struct config_error *e) {
   if (p->drive_count < p->n) {
     return refuse(e, s, sp->line, "pools[%s]: k + m = %u needs as many drives, and there are %u",
                   p->name, p->n, p->drive_count);
@@ -222,8 +220,8 @@ static int pool_check_layout(const struct cluster_map *map, const struct setting
                 survived == p->profile.m ? "m = " : "the losses it survives, ", survived);
 }
 
-static int add_pool(struct cluster_map *map, const struct settings *s,
-                    const struct settings_pool *sp, struct settings_error *e) {
+static int add_pool(struct cluster_map *map, const struct config *s, const struct config_pool *sp,
+                    struct config_error *e) {
   if (strcmp(sp->name, SYSTEM_POOL_NAME) == 0) {
     return refuse(e, s, sp->line,
                   "pools: the name \"" SYSTEM_POOL_NAME "\" is taken by kofn's own pool");
@@ -272,11 +270,11 @@ static void set_system_pool(struct cluster_map *map, unsigned m_max) {
   p->drive_count = map->drive_count;
 }
 
-static int add_pools(struct cluster_map *map, const struct settings *s, struct settings_error *e) {
-  const struct settings_pool *sorted[SETTINGS_POOLS_MAX];
+static int add_pools(struct cluster_map *map, const struct config *s, struct config_error *e) {
+  const struct config_pool *sorted[CONFIG_POOLS_MAX];
   if (s->pool_count == 0) return refuse(e, s, 0, "pools: no pool is given");
-  if (s->pool_count > SETTINGS_POOLS_MAX) {
-    return refuse(e, s, 0, "pools: %u pools are more than %d", s->pool_count, SETTINGS_POOLS_MAX);
+  if (s->pool_count > CONFIG_POOLS_MAX) {
+    return refuse(e, s, 0, "pools: %u pools are more than %d", s->pool_count, CONFIG_POOLS_MAX);
   }
   for (unsigned i = 0; i < s->pool_count; i++) sorted[i] = &s->pools[i];
   qsort(sorted, s->pool_count, sizeof *sorted, pool_order);
@@ -303,8 +301,8 @@ static int add_pools(struct cluster_map *map, const struct settings *s, struct s
   return 0;
 }
 
-int cluster_map_build(const struct settings *s, struct cluster_map **ret_map,
-                      struct settings_error *ret_error) {
+int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
+                      struct config_error *ret_error) {
   struct map_owned *o = calloc(1, sizeof *o);
   if (!o) {
     refuse(ret_error, s, 0, "out of memory");

@@ -9,9 +9,9 @@
 
 #include "config/config.h"
 
-#define MAP_DRIVES_MAX SETTINGS_DRIVES_MAX
-#define MAP_HOSTS_MAX SETTINGS_HOSTS_MAX
-#define MAP_POOLS_MAX (SETTINGS_POOLS_MAX + 1)
+#define MAP_DRIVES_MAX CONFIG_DRIVES_MAX
+#define MAP_HOSTS_MAX CONFIG_HOSTS_MAX
+#define MAP_POOLS_MAX (CONFIG_POOLS_MAX + 1)
 #define MAP_SLOTS_MAX 32 /* k + m */
 #define MAP_POOL_SYSTEM 0
 
@@ -77,8 +77,8 @@ struct cluster_map {
 /* The map borrows strings from `s`, which must outlive it. ERR_CONFIG with words where the layout
  * is refused: fewer drives than k+m, unknown drive, W out of range, one host with more than m
  * chunks (unless allow_unsafe_layout; never for a single-host map). */
-_must_check_ int cluster_map_build(const struct settings *s, struct cluster_map **ret_map,
-                                   struct settings_error *ret_error);
+_must_check_ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
+                                   struct config_error *ret_error);
 void cluster_map_free(struct cluster_map *map);
 
 /* W and R of a profile; `write_quorum` 0 means the rule, else ERR_INVALID when out of

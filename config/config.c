@@ -19,34 +19,33 @@
 #define LOCAL_POOL "default"
 
 /* raw, complete but for the environment, into checked settings. */
-static int settings_from_raw(struct raw *raw, struct settings **ret_settings) {
-  struct settings *s = calloc(1, sizeof *s);
+static int config_from_raw(struct raw *raw, struct config **ret_config) {
+  struct config *s = calloc(1, sizeof *s);
   if (!s) return schema_no_memory(raw);
   if (raw->file && !(s->file = strdup(raw->file))) {
-    settings_free(s);
+    config_free(s);
     return schema_no_memory(raw);
   }
   int err = raw_read_env(raw, environ);
   if (err == 0) err = raw_fill(raw, s);
   if (err == 0) err = raw_check(raw, s);
   if (err < 0) {
-    settings_free(s);
+    config_free(s);
     return err;
   }
-  *ret_settings = s;
+  *ret_config = s;
   return 0;
 }
 
-static int refuse_file(struct settings_error *e, const char *path, const char *words) {
+static int refuse_file(struct config_error *e, const char *path, const char *words) {
   snprintf(e->text, sizeof e->text, "%s: %s", path, words);
   return ERR_CONFIG;
 }
 
-int settings_load(const char *path, struct settings **ret_settings,
-                  struct settings_error *ret_error) {
+int config_load(const char *path, struct config **ret_config, struct config_error *ret_error) {
   char *text;
   size_t len;
-  int err = value_read_file(path, SETTINGS_FILE_BYTES_MAX, &text, &len);
+  int err = value_read_file(path, CONFIG_FILE_BYTES_MAX, &text, &len);
   if (err == ERR_TOO_LARGE) return refuse_file(ret_error, path, "larger than 1 MiB");
   if (err < 0) return refuse_file(ret_error, path, err_words(err));
   struct raw *raw = calloc(1, sizeof *raw);
@@ -54,7 +53,7 @@ int settings_load(const char *path, struct settings **ret_settings,
     raw->file = path;
     raw->error = ret_error;
     err = raw_read_yaml(raw, text, len);
-    if (err == 0) err = settings_from_raw(raw, ret_settings);
+    if (err == 0) err = config_from_raw(raw, ret_config);
     raw_free(raw);
     free(raw);
   }
@@ -112,11 +111,11 @@ static int local_pool(struct raw *raw, unsigned dir_count) {
   return err;
 }
 
-int settings_for_dirs(char *const *dirs, unsigned dir_count, struct settings **ret_settings,
-                      struct settings_error *ret_error) {
-  if (dir_count < 1 || dir_count > SETTINGS_DRIVES_MAX) {
+int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_config,
+                    struct config_error *ret_error) {
+  if (dir_count < 1 || dir_count > CONFIG_DRIVES_MAX) {
     snprintf(ret_error->text, sizeof ret_error->text, "%u directories are out of range (1 to %d)",
-             dir_count, SETTINGS_DRIVES_MAX);
+             dir_count, CONFIG_DRIVES_MAX);
     return ERR_CONFIG;
   }
   struct raw *raw = calloc(1, sizeof *raw);
@@ -132,20 +131,20 @@ int settings_for_dirs(char *const *dirs, unsigned dir_count, struct settings **r
     err = raw_put(server, SECTION_SERVER, "s3_listen", LOCAL_S3_LISTEN);
   }
   if (err == -ENOMEM) schema_no_memory(raw);
-  if (err == 0) err = settings_from_raw(raw, ret_settings);
+  if (err == 0) err = config_from_raw(raw, ret_config);
   raw_free(raw);
   free(raw);
   return err < 0 ? ERR_CONFIG : 0;
 }
 
-int settings_add_user(struct settings *s, const char *name, const char *access_key,
-                      const char *secret_key) {
-  if (s->user_count >= SETTINGS_USERS_MAX) return ERR_TOO_LARGE;
-  struct settings_user u = {.name = strdup(name),
-                            .access_key = strdup(access_key),
-                            .secret_key = strdup(secret_key),
-                            .policy = strdup("readwrite")};
-  struct settings_user *users = reallocarray(s->users, s->user_count + 1, sizeof *users);
+int config_add_user(struct config *s, const char *name, const char *access_key,
+                    const char *secret_key) {
+  if (s->user_count >= CONFIG_USERS_MAX) return ERR_TOO_LARGE;
+  struct config_user u = {.name = strdup(name),
+                          .access_key = strdup(access_key),
+                          .secret_key = strdup(secret_key),
+                          .policy = strdup("readwrite")};
+  struct config_user *users = reallocarray(s->users, s->user_count + 1, sizeof *users);
   if (users) s->users = users;
   if (!users || !u.name || !u.access_key || !u.secret_key || !u.policy) {
     free(u.name);
@@ -158,7 +157,7 @@ int settings_add_user(struct settings *s, const char *name, const char *access_k
   return 0;
 }
 
-const struct settings_host *settings_self(const struct settings *s) {
+const struct config_host *config_self(const struct config *s) {
   for (unsigned i = 0; i < s->host_count; i++) {
     if (s->server.host && strcmp(s->hosts[i].id, s->server.host) == 0) return &s->hosts[i];
   }
@@ -197,10 +196,10 @@ static void fields_free(enum section section, void *base) {
   }
 }
 
-void settings_free(struct settings *s) {
+void config_free(struct config *s) {
   if (!s) return;
   for (unsigned i = 0; i < s->host_count; i++) {
-    struct settings_host *h = &s->hosts[i];
+    struct config_host *h = &s->hosts[i];
     for (unsigned j = 0; j < h->drive_count; j++) fields_free(SECTION_HOST_DRIVES, &h->drives[j]);
     free(h->drives);
     fields_free(SECTION_HOSTS, h);
@@ -211,14 +210,14 @@ void settings_free(struct settings *s) {
     fields_free(SECTION_POOLS, &s->pools[i]);
   }
   for (unsigned i = 0; i < s->user_count; i++) {
-    struct settings_user *u = &s->users[i];
+    struct config_user *u = &s->users[i];
     for (unsigned j = 0; j < u->key_count; j++) fields_free(SECTION_USER_KEYS, &u->keys[j]);
     free(u->keys);
     fields_free(SECTION_USERS, u);
   }
   for (unsigned i = 0; i < s->encryption.key_count; i++) {
     fields_free(SECTION_CIPHER_KEYS, &s->encryption.keys[i]);
-    explicit_bzero(s->encryption.keys[i].key, SETTINGS_CIPHER_KEY_LEN);
+    explicit_bzero(s->encryption.keys[i].key, CONFIG_CIPHER_KEY_LEN);
   }
   free(s->encryption.keys);
   free(s->hosts);

@@ -12,37 +12,37 @@
 #include "config/base/base.h"
 #include "config/base/log.h"
 
-#define SETTINGS_HOSTS_MAX 64
-#define SETTINGS_DRIVES_MAX 256 /* of all hosts together */
-#define SETTINGS_POOLS_MAX 15   /* the system pool is the 16th */
-#define SETTINGS_USERS_MAX 64
-#define SETTINGS_USER_KEYS_MAX 16 /* beside the first */
-#define SETTINGS_NAME_BYTES_MAX 63
-#define SETTINGS_PATH_BYTES_MAX 1023
-#define SETTINGS_FILE_BYTES_MAX (1u << 20)
-#define SETTINGS_SECRET_BYTES_MAX 256
-#define SETTINGS_ACCESS_KEY_BYTES_MAX 128
-#define SETTINGS_DISPLAY_BYTES_MAX 128
-#define SETTINGS_EMAIL_BYTES_MAX 254
-#define SETTINGS_CANONICAL_ID_LEN 64
-#define SETTINGS_CIPHER_KEYS_MAX 64
-#define SETTINGS_CIPHER_KEY_LEN 32
+#define CONFIG_HOSTS_MAX 64
+#define CONFIG_DRIVES_MAX 256 /* of all hosts together */
+#define CONFIG_POOLS_MAX 15   /* the system pool is the 16th */
+#define CONFIG_USERS_MAX 64
+#define CONFIG_USER_KEYS_MAX 16 /* beside the first */
+#define CONFIG_NAME_BYTES_MAX 63
+#define CONFIG_PATH_BYTES_MAX 1023
+#define CONFIG_FILE_BYTES_MAX (1u << 20)
+#define CONFIG_SECRET_BYTES_MAX 256
+#define CONFIG_ACCESS_KEY_BYTES_MAX 128
+#define CONFIG_DISPLAY_BYTES_MAX 128
+#define CONFIG_EMAIL_BYTES_MAX 254
+#define CONFIG_CANONICAL_ID_LEN 64
+#define CONFIG_CIPHER_KEYS_MAX 64
+#define CONFIG_CIPHER_KEY_LEN 32
 
-struct settings_drive {
+struct config_drive {
   char *name; /* unique within the host; the path unless given */
   char *path;
 };
 
-struct settings_host {
+struct config_host {
   char *id;
   char *address; /* host:port that peers connect to */
   char *zone;    /* the id unless given */
-  struct settings_drive *drives;
+  struct config_drive *drives;
   unsigned drive_count;
   int line;
 };
 
-struct settings_pool {
+struct config_pool {
   char *name;
   char *technique; /* "reed_sol_van", "cauchy", "xor", "xor3p", "none" (m = 0) */
   unsigned k, m;
@@ -53,14 +53,14 @@ struct settings_pool {
   int line;
 };
 
-struct settings_key {
+struct config_key {
   char *access_key;
   char *secret_key;
   char *policy; /* key_policy.h */
   int line;
 };
 
-struct settings_user {
+struct config_user {
   char *name;
   char *canonical_id; /* NULL: made from the name */
   char *display_name; /* NULL: the name */
@@ -68,33 +68,33 @@ struct settings_user {
   char *access_key;
   char *secret_key;
   char *policy; /* of that pair */
-  struct settings_key *keys;
+  struct config_key *keys;
   unsigned key_count;
   int line;
 };
 
 /* A key that objects are encrypted with. */
-struct settings_cipher_key {
+struct config_cipher_key {
   char *name;
   char *file;
-  uint8_t key[SETTINGS_CIPHER_KEY_LEN]; /* what the file holds */
+  uint8_t key[CONFIG_CIPHER_KEY_LEN]; /* what the file holds */
   int line;
 };
 
-struct settings {
+struct config {
   char *file; /* NULL: no file (kofn server DIR...) */
   struct {
     char *name;
-    uint8_t secret[SETTINGS_SECRET_BYTES_MAX];
+    uint8_t secret[CONFIG_SECRET_BYTES_MAX];
     size_t secret_len;
     bool allow_unsafe_layout;
   } cluster;
-  struct settings_host *hosts;
+  struct config_host *hosts;
   unsigned host_count;
-  struct settings_pool *pools;
+  struct config_pool *pools;
   unsigned pool_count;
   char *default_pool;
-  struct settings_user *users;
+  struct config_user *users;
   unsigned user_count;
   struct {
     char *host; /* which of `hosts` this process is */
@@ -126,7 +126,7 @@ struct settings {
     unsigned reader_threads; /* per drive */
   } drive;
   struct {
-    struct settings_cipher_key *keys; /* new objects get the first */
+    struct config_cipher_key *keys; /* new objects get the first */
     unsigned key_count;
   } encryption;
   struct {
@@ -135,41 +135,40 @@ struct settings {
   } codec;
 };
 
-struct settings_error {
+struct config_error {
   char text[1024]; /* "kofn.yaml:12: pools[0].k: 40 is out of range (1 to 32)" */
 };
 
 /* Reads and checks `path`. On error (ERR_CONFIG) ret_error holds the line to print, and nothing is
- * left behind. On success *ret_settings is the caller's: settings_free. Environment overrides are
+ * left behind. On success *ret_config is the caller's: config_free. Environment overrides are
  * applied; secrets are read from their files. */
-_must_check_ int settings_load(const char *path, struct settings **ret_settings,
-                               struct settings_error *ret_error);
+_must_check_ int config_load(const char *path, struct config **ret_config,
+                             struct config_error *ret_error);
 
 /* The settings of `kofn server DIR...`: one host "local", one pool by the number of directories (1:
  * k=1 m=0, 2: 1+1, 3: 2+1, 4: 2+2, 5: 3+2, 6 and more: 4+2), listening on loopback. No users: the
- * caller adds the generated pair with settings_add_user. Paths are made absolute; duplicates are
+ * caller adds the generated pair with config_add_user. Paths are made absolute; duplicates are
  * ERR_CONFIG. */
-_must_check_ int settings_for_dirs(char *const *dirs, unsigned dir_count,
-                                   struct settings **ret_settings,
-                                   struct settings_error *ret_error);
+_must_check_ int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_config,
+                                 struct config_error *ret_error);
 
 /* Copies its arguments. */
-_must_check_ int settings_add_user(struct settings *s, const char *name, const char *access_key,
-                                   const char *secret_key);
+_must_check_ int config_add_user(struct config *s, const char *name, const char *access_key,
+                                 const char *secret_key);
 
 /* Prints the whole configuration as YAML with defaults filled in; secrets are shown as "(set)". */
-void settings_print(const struct settings *s, void *stdio_file);
+void config_print(const struct config *s, void *stdio_file);
 
 /* NULL is allowed. Secrets are wiped. */
-void settings_free(struct settings *s);
+void config_free(struct config *s);
 
-const struct settings_host *settings_self(const struct settings *s);
+const struct config_host *config_self(const struct config *s);
 
 /* Parses "64KiB", "1GiB", "512", "2MB" (decimal units too): whole text or ERR_INVALID. */
-_must_check_ int settings_parse_size(const char *text, uint64_t *ret_bytes);
+_must_check_ int config_parse_size(const char *text, uint64_t *ret_bytes);
 /* Parses "30s", "500ms", "2m", "1h", "7d"; a bare number is refused. */
-_must_check_ int settings_parse_time(const char *text, uint64_t *ret_ms);
+_must_check_ int config_parse_time(const char *text, uint64_t *ret_ms);
 /* Parses "host:port", "[::1]:port", ":port" (all addresses). host gets at most 255 bytes. */
-_must_check_ int settings_parse_address(const char *text, char host[256], uint16_t *ret_port);
+_must_check_ int config_parse_address(const char *text, char host[256], uint16_t *ret_port);
 
 #endif

@@ -96,7 +96,7 @@ static int env_root(struct raw *raw, const struct place *p, const char *field, c
     if (user_is_root(&users->items[i])) root = &users->items[i];
   }
   if (!root) {
-    if (users->count == SETTINGS_USERS_MAX) return schema_refuse(raw, p, "too many users");
+    if (users->count == CONFIG_USERS_MAX) return schema_refuse(raw, p, "too many users");
     root = raw_list_add(users, 0);
     int name = schema_field_find(SECTION_USERS, "name", 4);
     if (!root || raw_set(&root->values[name], ROOT_USER, strlen(ROOT_USER), 0, NULL) < 0) {
@@ -147,8 +147,7 @@ static int env_add_users(struct raw *raw, char *const *environment) {
     const char *field;
     unsigned index;
     if (!env_name(*it, name) || env_section(name, &field) != SECTION_USERS) continue;
-    if (env_index(field, &index, &field) && index < SETTINGS_USERS_MAX)
-      count = MAX(count, index + 1);
+    if (env_index(field, &index, &field) && index < CONFIG_USERS_MAX) count = MAX(count, index + 1);
   }
   while (users->count < count) {
     if (!raw_list_add(users, 0)) return schema_no_memory(raw);

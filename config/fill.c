@@ -11,7 +11,7 @@
 
 struct fill {
   struct raw *raw;
-  struct settings *settings;
+  struct config *config;
 };
 
 /* Words of a refusal: the value in quotes, cut, and never a secret. */
@@ -61,10 +61,10 @@ static int fill_number(struct fill *fl, const struct field *f, const struct plac
     err = value_parse_uint(text, &value);
     what = "is not a whole number";
   } else if (f->type == FIELD_TIME) {
-    err = settings_parse_time(text, &value);
+    err = config_parse_time(text, &value);
     what = "is not a time such as 500ms, 30s, 2m, 1h or 7d";
   } else {
-    err = settings_parse_size(text, &value);
+    err = config_parse_size(text, &value);
     what = "is not a size such as 512, 64KiB, 1GiB or 2MB";
   }
   if (f->type == FIELD_SIZE_AUTO && strcmp(text, "auto") == 0) {
@@ -116,7 +116,7 @@ static const char *text_fault(const struct field *f, const char *text) {
                  : "is not a drive";
     case FIELD_ADDRESS:
     case FIELD_LISTEN:
-      if (settings_parse_address(text, host, &port) < 0) return "is not an address";
+      if (config_parse_address(text, host, &port) < 0) return "is not an address";
       if (port < f->min) return "has a port that is out of range";
       return f->type == FIELD_ADDRESS && !host[0] ? "names no host" : NULL;
     case FIELD_TECHNIQUE:
@@ -130,7 +130,7 @@ static const char *text_fault(const struct field *f, const char *text) {
 
 static int fill_text(struct fill *fl, const struct field *f, const struct place *p,
                      const char *text, void *at) {
-  char path[SETTINGS_PATH_BYTES_MAX + 1];
+  char path[CONFIG_PATH_BYTES_MAX + 1];
   if (f->type == FIELD_PATH) {
     if (value_clean_path(text, path) < 0) return refuse_value(fl, f, p, text, "is not such a path");
     text = path;
@@ -175,8 +175,8 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
  * gets the bytes and a NUL; the length is returned, 0 where none is given. */
 static int fill_secret(struct fill *fl, const struct field *f, struct place p,
                        const struct raw_value *given, const struct raw_value *in_file,
-                       uint8_t out[SETTINGS_SECRET_BYTES_MAX + 1]) {
-  char path[SETTINGS_PATH_BYTES_MAX + 1];
+                       uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]) {
+  char path[CONFIG_PATH_BYTES_MAX + 1];
   p.field = f->name;
   p.line = given->text ? given->line : in_file->line;
   p.env = given->text ? given->env : in_file->env;
@@ -204,7 +204,7 @@ static int fill_secret(struct fill *fl, const struct field *f, struct place p,
   if (len < 0 || strlen((char *)out) != (size_t)len || !is_secret(f, (char *)out)) {
     char range[SCHEMA_RANGE_BYTES_MAX];
     schema_range(f, range);
-    explicit_bzero(out, SETTINGS_SECRET_BYTES_MAX + 1);
+    explicit_bzero(out, CONFIG_SECRET_BYTES_MAX + 1);
     return schema_refuse(fl->raw, &p, "%s: the secret's length or characters are not allowed (%s)",
                          path, range);
   }
@@ -213,13 +213,13 @@ static int fill_secret(struct fill *fl, const struct field *f, struct place p,
 
 static int fill_section_secret(struct fill *fl, const struct field *f, struct place p,
                                const struct raw_item *item, unsigned at, void *base) {
-  uint8_t secret[SETTINGS_SECRET_BYTES_MAX + 1];
+  uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
   int len = fill_secret(fl, f, p, &item->values[at], &item->values[at + 1], secret);
   if (len < 0) return len;
   int err = 0;
   if (f->section == SECTION_CLUSTER) {
-    memcpy(fl->settings->cluster.secret, secret, (size_t)len);
-    fl->settings->cluster.secret_len = (size_t)len;
+    memcpy(fl->config->cluster.secret, secret, (size_t)len);
+    fl->config->cluster.secret_len = (size_t)len;
   } else if (len > 0) {
     char *copy = strdup((char *)secret);
     if (copy) *(char **)(void *)((char *)base + f->offset) = copy;
@@ -268,7 +268,7 @@ static int list_missing(struct fill *fl, struct place p, const struct raw_list *
 }
 
 static int fill_host(struct fill *fl, unsigned index, const struct raw_item *item) {
-  struct settings_host *h = &fl->settings->hosts[index];
+  struct config_host *h = &fl->config->hosts[index];
   struct place p = {SECTION_HOSTS, (int)index, -1, NULL, item->line, NULL};
   h->line = item->line;
   int err = fill_item(fl, p, item, h);
@@ -283,7 +283,7 @@ static int fill_host(struct fill *fl, unsigned index, const struct raw_item *ite
     p.line = item->sub.items[i].line;
     err = fill_item(fl, p, &item->sub.items[i], &h->drives[i]);
     if (err < 0) return err;
-    struct settings_drive *d = &h->drives[i];
+    struct config_drive *d = &h->drives[i];
     if (!d->name && !(d->name = strdup(d->path))) return schema_no_memory(fl->raw);
   }
   if (!h->zone && !(h->zone = strdup(h->id))) return schema_no_memory(fl->raw);
@@ -291,7 +291,7 @@ static int fill_host(struct fill *fl, unsigned index, const struct raw_item *ite
 }
 
 static int fill_pool(struct fill *fl, unsigned index, const struct raw_item *item) {
-  struct settings_pool *pool = &fl->settings->pools[index];
+  struct config_pool *pool = &fl->config->pools[index];
   struct place p = {SECTION_POOLS, (int)index, -1, NULL, item->line, NULL};
   pool->line = item->line;
   int err = fill_item(fl, p, item, pool);
@@ -318,7 +318,7 @@ static int fill_pool(struct fill *fl, unsigned index, const struct raw_item *ite
   return 0;
 }
 
-static int fill_user_keys(struct fill *fl, struct settings_user *u, unsigned index,
+static int fill_user_keys(struct fill *fl, struct config_user *u, unsigned index,
                           const struct raw_list *keys) {
   struct place p = {SECTION_USER_KEYS, (int)index, -1, NULL, 0, NULL};
   p.line = keys->line;
@@ -337,7 +337,7 @@ static int fill_user_keys(struct fill *fl, struct settings_user *u, unsigned ind
 }
 
 static int fill_user(struct fill *fl, unsigned index, const struct raw_item *item) {
-  struct settings_user *u = &fl->settings->users[index];
+  struct config_user *u = &fl->config->users[index];
   struct place p = {SECTION_USERS, (int)index, -1, NULL, item->line, NULL};
   u->line = item->line;
   int err = fill_item(fl, p, item, u);
@@ -346,7 +346,7 @@ static int fill_user(struct fill *fl, unsigned index, const struct raw_item *ite
   if (u->name) return 0;
   /* A user's name stands in the rows of its buckets and is printed as one: not every key will do.
    */
-  if (!value_is_name(u->access_key, SETTINGS_NAME_BYTES_MAX)) {
+  if (!value_is_name(u->access_key, CONFIG_NAME_BYTES_MAX)) {
     char range[SCHEMA_RANGE_BYTES_MAX];
     p.field = "name";
     schema_range(
@@ -358,7 +358,7 @@ static int fill_user(struct fill *fl, unsigned index, const struct raw_item *ite
   return u->name ? 0 : schema_no_memory(fl->raw);
 }
 
-static int fill_cipher_key(struct fill *fl, struct settings_cipher_key *k, unsigned index,
+static int fill_cipher_key(struct fill *fl, struct config_cipher_key *k, unsigned index,
                            const struct raw_item *item) {
   struct place p = {SECTION_CIPHER_KEYS, (int)index, -1, NULL, item->line, NULL};
   k->line = item->line;
@@ -378,7 +378,7 @@ static int fill_cipher_key(struct fill *fl, struct settings_cipher_key *k, unsig
 static int fill_cipher_keys(struct fill *fl) {
   const struct raw_list *keys = &fl->raw->lists[SECTION_CIPHER_KEYS];
   struct place p = {SECTION_CIPHER_KEYS, -1, -1, NULL, keys->line, NULL};
-  struct settings *s = fl->settings;
+  struct config *s = fl->config;
   if (keys->line > 0 && keys->count == 0) return list_missing(fl, p, keys);
   s->encryption.keys = calloc(keys->count + 1, sizeof *s->encryption.keys); /* never of size 0 */
   if (!s->encryption.keys) return schema_no_memory(fl->raw);
@@ -390,7 +390,7 @@ static int fill_cipher_keys(struct fill *fl) {
 }
 
 static int fill_lists(struct fill *fl) {
-  struct settings *s = fl->settings;
+  struct config *s = fl->config;
   struct raw *raw = fl->raw;
   const int root_line = raw->singles[SECTION_TOP].line;
   for (unsigned section = SECTION_TOP + 1; section < SECTION_COUNT; section++) {
@@ -417,7 +417,7 @@ static int fill_lists(struct fill *fl) {
   return err < 0 ? err : fill_cipher_keys(fl);
 }
 
-int raw_fill(struct raw *raw, struct settings *s) {
+int raw_fill(struct raw *raw, struct config *s) {
   struct fill fl = {raw, s};
   const int root_line = raw->singles[SECTION_TOP].line;
   for (unsigned section = 0; section < SECTION_COUNT; section++) {

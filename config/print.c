@@ -56,7 +56,7 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
   }
 }
 
-static bool is_secret_set(const struct settings *s, const struct field *fd, const void *base) {
+static bool is_secret_set(const struct config *s, const struct field *fd, const void *base) {
   if (fd->section == SECTION_CLUSTER) return s->cluster.secret_len > 0;
   return *(char *const *)(const void *)((const char *)base + fd->offset) != NULL;
 }
@@ -68,7 +68,7 @@ static bool is_optional_text(const struct field *fd, const void *base) {
 }
 
 /* The fields of one mapping, `first` before the first and `indent` before the others. */
-static void print_fields(FILE *f, const struct settings *s, enum section section, const void *base,
+static void print_fields(FILE *f, const struct config *s, enum section section, const void *base,
                          const char *first, const char *indent) {
   const struct field *fd;
   for (unsigned i = 0; (fd = schema_field_at(section, i)) != NULL; i++) {
@@ -86,14 +86,14 @@ static void print_fields(FILE *f, const struct settings *s, enum section section
   }
 }
 
-static void print_hosts(FILE *f, const struct settings *s) {
+static void print_hosts(FILE *f, const struct config *s) {
   fputs("hosts:\n", f);
   for (unsigned i = 0; i < s->host_count; i++) {
-    const struct settings_host *h = &s->hosts[i];
+    const struct config_host *h = &s->hosts[i];
     print_fields(f, s, SECTION_HOSTS, h, "  - ", "    ");
     fputs("    drives:\n", f);
     for (unsigned j = 0; j < h->drive_count; j++) {
-      const struct settings_drive *d = &h->drives[j];
+      const struct config_drive *d = &h->drives[j];
       fputs("      - ", f);
       if (strcmp(d->name, d->path) == 0) {
         print_quoted(f, d->path);
@@ -109,10 +109,10 @@ static void print_hosts(FILE *f, const struct settings *s) {
   }
 }
 
-static void print_pools(FILE *f, const struct settings *s) {
+static void print_pools(FILE *f, const struct config *s) {
   fputs("pools:\n", f);
   for (unsigned i = 0; i < s->pool_count; i++) {
-    const struct settings_pool *p = &s->pools[i];
+    const struct config_pool *p = &s->pools[i];
     print_fields(f, s, SECTION_POOLS, p, "  - ", "    ");
     if (p->drive_count > 0) fputs("    drives:\n", f);
     for (unsigned j = 0; j < p->drive_count; j++) {
@@ -123,7 +123,7 @@ static void print_pools(FILE *f, const struct settings *s) {
   }
 }
 
-void settings_print(const struct settings *s, void *stdio_file) {
+void config_print(const struct config *s, void *stdio_file) {
   FILE *f = stdio_file;
   fputs("cluster:\n", f);
   print_fields(f, s, SECTION_CLUSTER, s, "  ", "  ");

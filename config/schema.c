@@ -23,49 +23,48 @@
 #define SECRET_KEY_BYTES_MIN 8
 #define ACCESS_KEY_BYTES_MIN 3
 #define ACCESS_KEY_BYTES_MAX 128
-_Static_assert(ACCESS_KEY_BYTES_MAX == SETTINGS_ACCESS_KEY_BYTES_MAX, "the longest access key");
+_Static_assert(ACCESS_KEY_BYTES_MAX == CONFIG_ACCESS_KEY_BYTES_MAX, "the longest access key");
 #define ADDRESS_BYTES_MAX 262 /* 255, brackets, colon, port */
 #define THREADS_MAX 256
 
 const struct section_row schema_sections[SECTION_COUNT] = {
     [SECTION_TOP] = {"", false, false, 0, SECTION_TOP, NULL},
     [SECTION_CLUSTER] = {"cluster", false, false, 0, SECTION_TOP, NULL},
-    [SECTION_HOSTS] = {"hosts", true, true, SETTINGS_HOSTS_MAX, SECTION_TOP, NULL},
-    [SECTION_HOST_DRIVES] = {"drives", true, true, SETTINGS_DRIVES_MAX, SECTION_HOSTS, "path"},
-    [SECTION_POOLS] = {"pools", true, true, SETTINGS_POOLS_MAX, SECTION_TOP, NULL},
-    [SECTION_POOL_DRIVES] = {"drives", true, false, SETTINGS_DRIVES_MAX, SECTION_POOLS, "drive"},
-    [SECTION_USERS] = {"users", true, false, SETTINGS_USERS_MAX, SECTION_TOP, NULL},
-    [SECTION_USER_KEYS] = {"keys", true, false, SETTINGS_USER_KEYS_MAX, SECTION_USERS, NULL},
+    [SECTION_HOSTS] = {"hosts", true, true, CONFIG_HOSTS_MAX, SECTION_TOP, NULL},
+    [SECTION_HOST_DRIVES] = {"drives", true, true, CONFIG_DRIVES_MAX, SECTION_HOSTS, "path"},
+    [SECTION_POOLS] = {"pools", true, true, CONFIG_POOLS_MAX, SECTION_TOP, NULL},
+    [SECTION_POOL_DRIVES] = {"drives", true, false, CONFIG_DRIVES_MAX, SECTION_POOLS, "drive"},
+    [SECTION_USERS] = {"users", true, false, CONFIG_USERS_MAX, SECTION_TOP, NULL},
+    [SECTION_USER_KEYS] = {"keys", true, false, CONFIG_USER_KEYS_MAX, SECTION_USERS, NULL},
     [SECTION_SERVER] = {"server", false, false, 0, SECTION_TOP, NULL},
     [SECTION_DRIVE] = {"drive", false, false, 0, SECTION_TOP, NULL},
     [SECTION_CODEC] = {"codec", false, false, 0, SECTION_TOP, NULL},
     [SECTION_ENCRYPTION] = {"encryption", false, false, 0, SECTION_TOP, NULL},
-    [SECTION_CIPHER_KEYS] = {"keys", true, false, SETTINGS_CIPHER_KEYS_MAX, SECTION_ENCRYPTION,
-                             NULL},
+    [SECTION_CIPHER_KEYS] = {"keys", true, false, CONFIG_CIPHER_KEYS_MAX, SECTION_ENCRYPTION, NULL},
 };
 
-#define IN_SETTINGS(member) offsetof(struct settings, member)
-#define IN_HOST(member) offsetof(struct settings_host, member)
-#define IN_DRIVE(member) offsetof(struct settings_drive, member)
-#define IN_POOL(member) offsetof(struct settings_pool, member)
-#define IN_USER(member) offsetof(struct settings_user, member)
-#define IN_KEY(member) offsetof(struct settings_key, member)
-#define IN_CIPHER_KEY(member) offsetof(struct settings_cipher_key, member)
-#define NAME_MAX_ SETTINGS_NAME_BYTES_MAX
-#define PATH_MAX_ SETTINGS_PATH_BYTES_MAX
-#define SECRET_MAX_ SETTINGS_SECRET_BYTES_MAX
+#define IN_CONFIG(member) offsetof(struct config, member)
+#define IN_HOST(member) offsetof(struct config_host, member)
+#define IN_DRIVE(member) offsetof(struct config_drive, member)
+#define IN_POOL(member) offsetof(struct config_pool, member)
+#define IN_USER(member) offsetof(struct config_user, member)
+#define IN_KEY(member) offsetof(struct config_key, member)
+#define IN_CIPHER_KEY(member) offsetof(struct config_cipher_key, member)
+#define NAME_MAX_ CONFIG_NAME_BYTES_MAX
+#define PATH_MAX_ CONFIG_PATH_BYTES_MAX
+#define SECRET_MAX_ CONFIG_SECRET_BYTES_MAX
 
 const struct field schema_fields[] = {
-    {SECTION_TOP, "default_pool", FIELD_NAME, IN_SETTINGS(default_pool), false, 1, NAME_MAX_, NULL,
-     0, "pool of buckets that name none; the one named default, or the only one"},
+    {SECTION_TOP, "default_pool", FIELD_NAME, IN_CONFIG(default_pool), false, 1, NAME_MAX_, NULL, 0,
+     "pool of buckets that name none; the one named default, or the only one"},
 
-    {SECTION_CLUSTER, "name", FIELD_NAME, IN_SETTINGS(cluster.name), false, 1, NAME_MAX_, "kofn", 0,
+    {SECTION_CLUSTER, "name", FIELD_NAME, IN_CONFIG(cluster.name), false, 1, NAME_MAX_, "kofn", 0,
      "part of the cluster's identity"},
     {SECTION_CLUSTER, "secret", FIELD_SECRET, 0, false, SECRET_BYTES_MIN, SECRET_MAX_, NULL, 0,
      "shared by all hosts; needed where there are several"},
     {SECTION_CLUSTER, "secret_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, NULL, 0,
      "file that holds the secret"},
-    {SECTION_CLUSTER, "allow_unsafe_layout", FIELD_BOOL, IN_SETTINGS(cluster.allow_unsafe_layout),
+    {SECTION_CLUSTER, "allow_unsafe_layout", FIELD_BOOL, IN_CONFIG(cluster.allow_unsafe_layout),
      false, 0, 1, "false", 0, "accept that the loss of one host may lose data"},
 
     {SECTION_HOSTS, "id", FIELD_NAME, IN_HOST(id), true, 1, NAME_MAX_, NULL, 0,
@@ -74,8 +73,8 @@ const struct field schema_fields[] = {
      "where peers connect to"},
     {SECTION_HOSTS, "zone", FIELD_NAME, IN_HOST(zone), false, 1, NAME_MAX_, NULL, 0,
      "rack or room that fails together; the id unless given"},
-    {SECTION_HOSTS, "drives", FIELD_LIST, 0, true, 1, SETTINGS_DRIVES_MAX, NULL,
-     SECTION_HOST_DRIVES, "paths, or {name, path}"},
+    {SECTION_HOSTS, "drives", FIELD_LIST, 0, true, 1, CONFIG_DRIVES_MAX, NULL, SECTION_HOST_DRIVES,
+     "paths, or {name, path}"},
 
     {SECTION_HOST_DRIVES, "name", FIELD_NAME, IN_DRIVE(name), false, 1, NAME_MAX_, NULL, 0,
      "name of the drive, for ever; the path unless given"},
@@ -93,20 +92,20 @@ const struct field schema_fields[] = {
      "64KiB", 0, "bytes of a chunk in one stripe"},
     {SECTION_POOLS, "write_quorum", FIELD_UINT, IN_POOL(write_quorum), false, 0, MAP_SLOTS_MAX, "0",
      0, "drives that must have a write before it is acknowledged; 0: by rule"},
-    {SECTION_POOLS, "drives", FIELD_LIST, 0, false, 1, SETTINGS_DRIVES_MAX, NULL,
-     SECTION_POOL_DRIVES, "\"host id/drive name\" of each; all unless given"},
+    {SECTION_POOLS, "drives", FIELD_LIST, 0, false, 1, CONFIG_DRIVES_MAX, NULL, SECTION_POOL_DRIVES,
+     "\"host id/drive name\" of each; all unless given"},
     {SECTION_POOL_DRIVES, "drive", FIELD_DRIVE_REF, 0, true, 3, PATH_MAX_, NULL, 0,
      "host id/drive name"},
 
     {SECTION_USERS, "name", FIELD_NAME, IN_USER(name), false, 1, NAME_MAX_, NULL, 0,
      "the access key unless given"},
     {SECTION_USERS, "canonical_id", FIELD_CANONICAL_ID, IN_USER(canonical_id), false,
-     SETTINGS_CANONICAL_ID_LEN, SETTINGS_CANONICAL_ID_LEN, NULL, 0,
+     CONFIG_CANONICAL_ID_LEN, CONFIG_CANONICAL_ID_LEN, NULL, 0,
      "what owns the user's buckets; made from the name unless given"},
     {SECTION_USERS, "display_name", FIELD_TEXT, IN_USER(display_name), false, 1,
-     SETTINGS_DISPLAY_BYTES_MAX, NULL, 0, "as owners are shown; the name unless given"},
-    {SECTION_USERS, "email", FIELD_TEXT, IN_USER(email), false, 3, SETTINGS_EMAIL_BYTES_MAX, NULL,
-     0, "the user's e-mail address"},
+     CONFIG_DISPLAY_BYTES_MAX, NULL, 0, "as owners are shown; the name unless given"},
+    {SECTION_USERS, "email", FIELD_TEXT, IN_USER(email), false, 3, CONFIG_EMAIL_BYTES_MAX, NULL, 0,
+     "the user's e-mail address"},
     {SECTION_USERS, "access_key", FIELD_ACCESS_KEY, IN_USER(access_key), true, ACCESS_KEY_BYTES_MIN,
      ACCESS_KEY_BYTES_MAX, NULL, 0, "what requests name"},
     {SECTION_USERS, "secret_key", FIELD_SECRET, IN_USER(secret_key), true, SECRET_KEY_BYTES_MIN,
@@ -115,8 +114,8 @@ const struct field schema_fields[] = {
      "file that holds the secret key"},
     {SECTION_USERS, "policy", FIELD_KEY_POLICY, IN_USER(policy), false, 1, KEY_POLICY_BYTES_MAX,
      "readwrite", 0, "what the pair may do"},
-    {SECTION_USERS, "keys", FIELD_LIST, 0, false, 1, SETTINGS_USER_KEYS_MAX, NULL,
-     SECTION_USER_KEYS, "more pairs of the user"},
+    {SECTION_USERS, "keys", FIELD_LIST, 0, false, 1, CONFIG_USER_KEYS_MAX, NULL, SECTION_USER_KEYS,
+     "more pairs of the user"},
 
     {SECTION_USER_KEYS, "access_key", FIELD_ACCESS_KEY, IN_KEY(access_key), true,
      ACCESS_KEY_BYTES_MIN, ACCESS_KEY_BYTES_MAX, NULL, 0, "what requests name"},
@@ -127,71 +126,71 @@ const struct field schema_fields[] = {
     {SECTION_USER_KEYS, "policy", FIELD_KEY_POLICY, IN_KEY(policy), false, 1, KEY_POLICY_BYTES_MAX,
      "readwrite", 0, "what the pair may do"},
 
-    {SECTION_SERVER, "host", FIELD_NAME, IN_SETTINGS(server.host), false, 1, NAME_MAX_, NULL, 0,
+    {SECTION_SERVER, "host", FIELD_NAME, IN_CONFIG(server.host), false, 1, NAME_MAX_, NULL, 0,
      "which of the hosts this is; the only one unless given"},
-    {SECTION_SERVER, "s3_listen", FIELD_LISTEN, IN_SETTINGS(server.s3_listen), false, 1, 65535,
+    {SECTION_SERVER, "s3_listen", FIELD_LISTEN, IN_CONFIG(server.s3_listen), false, 1, 65535,
      "0.0.0.0:9000", 0, "S3 and plain HTTP"},
-    {SECTION_SERVER, "admin_listen", FIELD_LISTEN, IN_SETTINGS(server.admin_listen), false, 1,
-     65535, "127.0.0.1:9002", 0, "health, metrics, admin"},
-    {SECTION_SERVER, "peer_listen", FIELD_LISTEN, IN_SETTINGS(server.peer_listen), false, 1, 65535,
+    {SECTION_SERVER, "admin_listen", FIELD_LISTEN, IN_CONFIG(server.admin_listen), false, 1, 65535,
+     "127.0.0.1:9002", 0, "health, metrics, admin"},
+    {SECTION_SERVER, "peer_listen", FIELD_LISTEN, IN_CONFIG(server.peer_listen), false, 1, 65535,
      NULL, 0, "other hosts; the port of this host's address unless given"},
-    {SECTION_SERVER, "state_dir", FIELD_PATH, IN_SETTINGS(server.state_dir), false, 1, PATH_MAX_,
+    {SECTION_SERVER, "state_dir", FIELD_PATH, IN_CONFIG(server.state_dir), false, 1, PATH_MAX_,
      "/var/lib/kofn", 0, "what this host remembers of its drives, apart from them"},
-    {SECTION_SERVER, "region", FIELD_NAME, IN_SETTINGS(server.region), false, 1, NAME_MAX_,
+    {SECTION_SERVER, "region", FIELD_NAME, IN_CONFIG(server.region), false, 1, NAME_MAX_,
      "us-east-1", 0, "S3 region"},
-    {SECTION_SERVER, "domain", FIELD_DOMAINS, IN_SETTINGS(server.domain), false, 1, PATH_MAX_,
+    {SECTION_SERVER, "domain", FIELD_DOMAINS, IN_CONFIG(server.domain), false, 1, PATH_MAX_,
      "localhost", 0, "a request to BUCKET.domain names its bucket so; several with commas"},
-    {SECTION_SERVER, "log_level", FIELD_LEVEL, IN_SETTINGS(server.log_level), false, 0, 0, "info",
-     0, "least important lines that are logged"},
-    {SECTION_SERVER, "workers", FIELD_UINT, IN_SETTINGS(server.workers), false, 0, THREADS_MAX, "0",
+    {SECTION_SERVER, "log_level", FIELD_LEVEL, IN_CONFIG(server.log_level), false, 0, 0, "info", 0,
+     "least important lines that are logged"},
+    {SECTION_SERVER, "workers", FIELD_UINT, IN_CONFIG(server.workers), false, 0, THREADS_MAX, "0",
      0, "event loops; 0: one per CPU that may be used, as far as buffer_bytes goes"},
-    {SECTION_SERVER, "cpu_threads", FIELD_UINT, IN_SETTINGS(server.cpu_threads), false, 0,
+    {SECTION_SERVER, "cpu_threads", FIELD_UINT, IN_CONFIG(server.cpu_threads), false, 0,
      THREADS_MAX, "0", 0, "threads that hash and encode; 0: one per CPU that may be used"},
-    {SECTION_SERVER, "buffer_bytes", FIELD_SIZE_AUTO, IN_SETTINGS(server.buffer_bytes), false, MIB,
+    {SECTION_SERVER, "buffer_bytes", FIELD_SIZE_AUTO, IN_CONFIG(server.buffer_bytes), false, MIB,
      TIB, "auto", 0,
      "stripe buffers of all workers together; auto: 96MiB, or a quarter of the memory"},
-    {SECTION_SERVER, "shutdown_grace", FIELD_TIME, IN_SETTINGS(server.shutdown_grace_ms), false, 0,
+    {SECTION_SERVER, "shutdown_grace", FIELD_TIME, IN_CONFIG(server.shutdown_grace_ms), false, 0,
      HOUR, "30s", 0, "time for running requests after SIGTERM"},
-    {SECTION_SERVER, "peer_timeout", FIELD_TIME, IN_SETTINGS(server.peer_timeout_ms), false, 10,
-     HOUR, "5s", 0, "longest wait for one answer of a drive"},
-    {SECTION_SERVER, "buffer_wait", FIELD_TIME, IN_SETTINGS(server.buffer_wait_ms), false, 0, HOUR,
+    {SECTION_SERVER, "peer_timeout", FIELD_TIME, IN_CONFIG(server.peer_timeout_ms), false, 10, HOUR,
+     "5s", 0, "longest wait for one answer of a drive"},
+    {SECTION_SERVER, "buffer_wait", FIELD_TIME, IN_CONFIG(server.buffer_wait_ms), false, 0, HOUR,
      "10s", 0, "longest wait for a stripe buffer before 503 SlowDown"},
-    {SECTION_SERVER, "header_timeout", FIELD_TIME, IN_SETTINGS(server.header_timeout_ms), false, 10,
+    {SECTION_SERVER, "header_timeout", FIELD_TIME, IN_CONFIG(server.header_timeout_ms), false, 10,
      HOUR, "30s", 0, "longest time for a request's head"},
-    {SECTION_SERVER, "idle_timeout", FIELD_TIME, IN_SETTINGS(server.idle_timeout_ms), false, 10,
-     DAY, "60s", 0, "longest idle time of a connection between requests"},
-    {SECTION_SERVER, "body_timeout", FIELD_TIME, IN_SETTINGS(server.body_timeout_ms), false, 10,
-     DAY, "60s", 0, "longest time without a byte of a body in either direction"},
-    {SECTION_SERVER, "connections_max", FIELD_UINT, IN_SETTINGS(server.connections_max), false, 1,
+    {SECTION_SERVER, "idle_timeout", FIELD_TIME, IN_CONFIG(server.idle_timeout_ms), false, 10, DAY,
+     "60s", 0, "longest idle time of a connection between requests"},
+    {SECTION_SERVER, "body_timeout", FIELD_TIME, IN_CONFIG(server.body_timeout_ms), false, 10, DAY,
+     "60s", 0, "longest time without a byte of a body in either direction"},
+    {SECTION_SERVER, "connections_max", FIELD_UINT, IN_CONFIG(server.connections_max), false, 1,
      1000000, "4096", 0, "client connections of this host"},
-    {SECTION_SERVER, "anonymous", FIELD_BOOL, IN_SETTINGS(server.anonymous), false, 0, 1, "false",
-     0, "no authentication at all"},
-    {SECTION_SERVER, "allow_plain_basic", FIELD_BOOL, IN_SETTINGS(server.allow_plain_basic), false,
-     0, 1, "false", 0, "HTTP Basic from beyond loopback without TLS"},
-    {SECTION_SERVER, "lifecycle_day", FIELD_TIME, IN_SETTINGS(server.lifecycle_day_ms), false, 1000,
+    {SECTION_SERVER, "anonymous", FIELD_BOOL, IN_CONFIG(server.anonymous), false, 0, 1, "false", 0,
+     "no authentication at all"},
+    {SECTION_SERVER, "allow_plain_basic", FIELD_BOOL, IN_CONFIG(server.allow_plain_basic), false, 0,
+     1, "false", 0, "HTTP Basic from beyond loopback without TLS"},
+    {SECTION_SERVER, "lifecycle_day", FIELD_TIME, IN_CONFIG(server.lifecycle_day_ms), false, 1000,
      DAY, "24h", 0, "how long a day of a lifecycle rule is; shorter for tests"},
-    {SECTION_SERVER, "sigv2_query", FIELD_BOOL, IN_SETTINGS(server.sigv2_query), false, 0, 1,
-     "true", 0, "URLs presigned with signature version 2, as boto3 and s3cmd make them"},
-    {SECTION_SERVER, "sigv2_header", FIELD_BOOL, IN_SETTINGS(server.sigv2_header), false, 0, 1,
+    {SECTION_SERVER, "sigv2_query", FIELD_BOOL, IN_CONFIG(server.sigv2_query), false, 0, 1, "true",
+     0, "URLs presigned with signature version 2, as boto3 and s3cmd make them"},
+    {SECTION_SERVER, "sigv2_header", FIELD_BOOL, IN_CONFIG(server.sigv2_header), false, 0, 1,
      "false", 0, "Authorization headers of signature version 2"},
-    {SECTION_SERVER, "acls", FIELD_BOOL, IN_SETTINGS(server.acls), false, 0, 1, "false", 0,
+    {SECTION_SERVER, "acls", FIELD_BOOL, IN_CONFIG(server.acls), false, 0, 1, "false", 0,
      "buckets without ownership controls take every ACL, not two alone"},
 
-    {SECTION_DRIVE, "inline_max", FIELD_SIZE, IN_SETTINGS(drive.inline_max_bytes), false, 0, MIB,
+    {SECTION_DRIVE, "inline_max", FIELD_SIZE, IN_CONFIG(drive.inline_max_bytes), false, 0, MIB,
      "16KiB", 0, "largest chunk that stands in the index"},
-    {SECTION_DRIVE, "reserve_bytes", FIELD_SIZE_AUTO, IN_SETTINGS(drive.reserve_bytes), false, 0,
+    {SECTION_DRIVE, "reserve_bytes", FIELD_SIZE_AUTO, IN_CONFIG(drive.reserve_bytes), false, 0,
      1024 * TIB, "auto", 0, "free space below which new data is refused; auto: max(1 %, 1 GiB)"},
-    {SECTION_DRIVE, "index_map_bytes", FIELD_SIZE, IN_SETTINGS(drive.index_map_bytes), false,
+    {SECTION_DRIVE, "index_map_bytes", FIELD_SIZE, IN_CONFIG(drive.index_map_bytes), false,
      16 * MIB, 16 * TIB, "64GiB", 0, "largest size of a drive's index"},
-    {SECTION_DRIVE, "trash_delay", FIELD_TIME, IN_SETTINGS(drive.trash_delay_ms), false, 0,
-     30 * DAY, "60s", 0, "time for which replaced chunks are kept"},
-    {SECTION_DRIVE, "reader_threads", FIELD_UINT, IN_SETTINGS(drive.reader_threads), false, 1, 64,
+    {SECTION_DRIVE, "trash_delay", FIELD_TIME, IN_CONFIG(drive.trash_delay_ms), false, 0, 30 * DAY,
+     "60s", 0, "time for which replaced chunks are kept"},
+    {SECTION_DRIVE, "reader_threads", FIELD_UINT, IN_CONFIG(drive.reader_threads), false, 1, 64,
      "2", 0, "threads that read, for each drive"},
 
-    {SECTION_CODEC, "xor_kernel", FIELD_NAME, IN_SETTINGS(codec.xor_kernel), false, 1, NAME_MAX_,
+    {SECTION_CODEC, "xor_kernel", FIELD_NAME, IN_CONFIG(codec.xor_kernel), false, 1, NAME_MAX_,
      "auto", 0, "the XOR loop; auto: the fastest as measured at start"},
 
-    {SECTION_ENCRYPTION, "keys", FIELD_LIST, 0, false, 1, SETTINGS_CIPHER_KEYS_MAX, NULL,
+    {SECTION_ENCRYPTION, "keys", FIELD_LIST, 0, false, 1, CONFIG_CIPHER_KEYS_MAX, NULL,
      SECTION_CIPHER_KEYS,
      "keys of the server; new objects get the first, the others open old ones"},
     {SECTION_CIPHER_KEYS, "name", FIELD_NAME, IN_CIPHER_KEY(name), true, 1, NAME_MAX_, NULL, 0,

@@ -1,7 +1,7 @@
 /* schema.h: the schema table, and a file's values before they are typed. Internal to
  * config/ and its tests.
  *
- *   YAML file --settings_yaml--> struct raw --settings_env--> struct raw --settings_fill-->
+ *   YAML file --config_yaml--> struct raw --config_env--> struct raw --config_fill-->
  * settings
  *
  * Everything that has to know a field's name, type, range or default asks this table: the reader,
@@ -70,7 +70,7 @@ struct field {
   enum section section;
   const char *name;
   enum field_type type;
-  size_t offset; /* in the section's struct (struct settings for those that are no lists) */
+  size_t offset; /* in the section's struct (struct config for those that are no lists) */
   bool required;
   uint64_t min, max;
   const char *def; /* as it would stand in the file; NULL: none, or computed */
@@ -113,7 +113,7 @@ struct raw {
   const char *file;                       /* as the caller named it; NULL: no file */
   struct raw_item singles[SECTION_COUNT]; /* by section, for those that are no lists */
   struct raw_list lists[SECTION_COUNT];
-  struct settings_error *error;
+  struct config_error *error;
 };
 
 void raw_free(struct raw *raw);
@@ -144,25 +144,25 @@ _must_check_ int raw_read_yaml(struct raw *raw, const char *text, size_t len);
 /* env.c: KOFN_* of `environment` (as in environ) over raw. */
 _must_check_ int raw_read_env(struct raw *raw, char *const *environment);
 /* fill.c: raw into typed settings, with every check that needs no other field. */
-_must_check_ int raw_fill(struct raw *raw, struct settings *s);
+_must_check_ int raw_fill(struct raw *raw, struct config *s);
 /* check.c: what takes more than one field: duplicates, references, secrets. */
-_must_check_ int raw_check(struct raw *raw, struct settings *s);
+_must_check_ int raw_check(struct raw *raw, struct config *s);
 
 /* values.c. Whole text or ERR_INVALID. */
 _must_check_ int value_parse_uint(const char *text, uint64_t *ret_value);
 bool value_is_name(const char *text, size_t len_max);
 /* Copies an absolute path without doubled slashes, "." and a slash at its end. ERR_INVALID where it
  * is not absolute, has "..", a control character or is too long. */
-_must_check_ int value_clean_path(const char *text, char out[SETTINGS_PATH_BYTES_MAX + 1]);
+_must_check_ int value_clean_path(const char *text, char out[CONFIG_PATH_BYTES_MAX + 1]);
 void value_print_size(uint64_t bytes, char out[32]);
 void value_print_time(uint64_t ms, char out[32]);
 bool value_is_loopback(const char *host);
 /* The content of a secret's file without the newline at its end. -errno, or ERR_TOO_LARGE. The
  * length is returned. */
-_must_check_ int value_read_secret(const char *path, uint8_t out[SETTINGS_SECRET_BYTES_MAX + 1]);
+_must_check_ int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]);
 /* A key's file: 32 bytes as 64 hex digits or as base64, a newline behind them or not. -errno,
  * ERR_REFUSED where others than the file's owner may read it, ERR_INVALID. */
-_must_check_ int value_read_cipher_key(const char *path, uint8_t out[SETTINGS_CIPHER_KEY_LEN]);
+_must_check_ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]);
 /* A whole file of at most `max` bytes, with a NUL after it; the caller frees. -errno,
  * ERR_TOO_LARGE. */
 _must_check_ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_len);

@@ -64,11 +64,11 @@ int value_parse_uint(const char *text, uint64_t *ret_value) {
   return parse_with_units(text, size_units, 1, ret_value); /* the first unit is none */
 }
 
-int settings_parse_size(const char *text, uint64_t *ret_bytes) {
+int config_parse_size(const char *text, uint64_t *ret_bytes) {
   return parse_with_units(text, size_units, ARRAY_LEN(size_units), ret_bytes);
 }
 
-int settings_parse_time(const char *text, uint64_t *ret_ms) {
+int config_parse_time(const char *text, uint64_t *ret_ms) {
   return parse_with_units(text, time_units, ARRAY_LEN(time_units), ret_ms);
 }
 
@@ -94,7 +94,7 @@ static bool is_host_char(char c, bool bracketed) {
   return bracketed && (c == ':' || c == '%');
 }
 
-int settings_parse_address(const char *text, char host[256], uint16_t *ret_port) {
+int config_parse_address(const char *text, char host[256], uint16_t *ret_port) {
   const char *name = text, *end, *colon;
   bool bracketed = text[0] == '[';
   if (bracketed) {
@@ -139,9 +139,9 @@ bool value_is_name(const char *text, size_t len_max) {
   return true;
 }
 
-int value_clean_path(const char *text, char out[SETTINGS_PATH_BYTES_MAX + 1]) {
+int value_clean_path(const char *text, char out[CONFIG_PATH_BYTES_MAX + 1]) {
   size_t len = strlen(text), at = 0;
-  if (text[0] != '/' || len > SETTINGS_PATH_BYTES_MAX) return ERR_INVALID;
+  if (text[0] != '/' || len > CONFIG_PATH_BYTES_MAX) return ERR_INVALID;
   for (size_t i = 0; i < len; i++) {
     if ((unsigned char)text[i] < 0x20 || text[i] == 0x7f) return ERR_INVALID;
   }
@@ -202,7 +202,7 @@ static int hex_digit(char c) {
 
 /* `len` digits of `bits` bits each into exactly the key's bytes. */
 static int key_decode(const char *text, size_t len, unsigned bits, int (*digit)(char c),
-                      uint8_t out[SETTINGS_CIPHER_KEY_LEN]) {
+                      uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
   uint32_t held = 0;
   unsigned have = 0, at = 0;
   for (size_t i = 0; i < len; i++) {
@@ -215,18 +215,18 @@ static int key_decode(const char *text, size_t len, unsigned bits, int (*digit)(
     out[at++] = (uint8_t)(held >> have);
     held &= (1u << have) - 1;
   }
-  return held == 0 && at == SETTINGS_CIPHER_KEY_LEN ? 0 : ERR_INVALID;
+  return held == 0 && at == CONFIG_CIPHER_KEY_LEN ? 0 : ERR_INVALID;
 }
 
-int value_read_cipher_key(const char *path, uint8_t out[SETTINGS_CIPHER_KEY_LEN]) {
-  uint8_t secret[SETTINGS_SECRET_BYTES_MAX + 1];
+int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
+  uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
   struct stat st;
   if (stat(path, &st) < 0) return -errno;
   if (!S_ISREG(st.st_mode)) return ERR_INVALID;
   if (st.st_mode & (S_IRGRP | S_IROTH)) return ERR_REFUSED;
   int len = value_read_secret(path, secret), err = len < 0 && len != ERR_TOO_LARGE ? len : 0;
   const char *text = (const char *)secret;
-  if (err == 0 && len == 2 * SETTINGS_CIPHER_KEY_LEN)
+  if (err == 0 && len == 2 * CONFIG_CIPHER_KEY_LEN)
     err = key_decode(text, (size_t)len, 4, hex_digit, out);
   else if (err == 0) /* 43 digits and a '=' */
     err = len == 44 && text[43] == '=' ? key_decode(text, 43, 6, base64_digit, out) : ERR_INVALID;
@@ -234,14 +234,14 @@ int value_read_cipher_key(const char *path, uint8_t out[SETTINGS_CIPHER_KEY_LEN]
   return err;
 }
 
-int value_read_secret(const char *path, uint8_t out[SETTINGS_SECRET_BYTES_MAX + 1]) {
+int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]) {
   char *text;
   size_t len;
   int err = value_read_file(path, SECRET_FILE_BYTES_MAX, &text, &len);
   if (err < 0) return err;
   size_t whole = len;
   while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r')) len--;
-  err = len > SETTINGS_SECRET_BYTES_MAX ? ERR_TOO_LARGE : (int)len;
+  err = len > CONFIG_SECRET_BYTES_MAX ? ERR_TOO_LARGE : (int)len;
   if (err >= 0) {
     memcpy(out, text, len);
     out[len] = 0;

@@ -15,12 +15,12 @@ struct policy_request;
 
 struct s3_identity {
   unsigned refs;
-  char name[SETTINGS_NAME_BYTES_MAX + 1];
-  char canonical_id[SETTINGS_CANONICAL_ID_LEN + 1]; /* the owner of what is made */
-  char display_name[SETTINGS_DISPLAY_BYTES_MAX + 1];
-  char email[SETTINGS_EMAIL_BYTES_MAX + 1]; /* "": none */
-  char access_key[SETTINGS_ACCESS_KEY_BYTES_MAX + 1];
-  char secret_key[SETTINGS_SECRET_BYTES_MAX + 1];
+  char name[CONFIG_NAME_BYTES_MAX + 1];
+  char canonical_id[CONFIG_CANONICAL_ID_LEN + 1]; /* the owner of what is made */
+  char display_name[CONFIG_DISPLAY_BYTES_MAX + 1];
+  char email[CONFIG_EMAIL_BYTES_MAX + 1]; /* "": none */
+  char access_key[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
+  char secret_key[CONFIG_SECRET_BYTES_MAX + 1];
   bool is_root; /* every bucket is as its own */
   struct key_policy policy;
   struct policy *json; /* of KEY_POLICY_JSON */
@@ -38,7 +38,7 @@ _must_check_ int s3_identity_set_policy(struct s3_identity *i, const char *text,
                                         const char **ret_why);
 
 /* The canonical id of a user that was given none: the same on every host. */
-void s3_canonical_id_of(const char *name, char out[SETTINGS_CANONICAL_ID_LEN + 1]);
+void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1]);
 /* Who everybody is where server.anonymous is set: may do everything. One reference. */
 struct s3_identity *s3_identity_everybody(void);
 

@@ -11,7 +11,7 @@
 #include "storage/object/doc/doc.h"
 
 struct users {
-  struct objects *o;
+  struct object_layer *o;
   struct users_cache *cache;
   struct s3_identity **configured; /* one for each key of the configuration */
   unsigned configured_count;
@@ -29,7 +29,7 @@ struct users_read {
 
 /* ---- the users of the configuration ---- */
 
-static struct s3_identity *configured_new(const struct settings_user *from, const char *access_key,
+static struct s3_identity *configured_new(const struct config_user *from, const char *access_key,
                                           const char *secret_key, const char *policy) {
   struct s3_identity *i = s3_identity_new();
   if (!i) return NULL;
@@ -51,16 +51,16 @@ static struct s3_identity *configured_new(const struct settings_user *from, cons
   return NULL;
 }
 
-static int configured_fill(struct users *u, const struct settings *s) {
+static int configured_fill(struct users *u, const struct config *s) {
   unsigned count = 0;
   for (unsigned i = 0; i < s->user_count; i++) count += 1 + s->users[i].key_count;
   u->configured = calloc(count + 1, sizeof(struct s3_identity *)); /* never of size 0 */
   if (!u->configured) return -ENOMEM;
   for (unsigned i = 0; i < s->user_count; i++) {
-    const struct settings_user *from = &s->users[i];
+    const struct config_user *from = &s->users[i];
     for (unsigned k = 0; k <= from->key_count; k++) {
-      const struct settings_key first = {from->access_key, from->secret_key, from->policy};
-      const struct settings_key *key = k == 0 ? &first : &from->keys[k - 1];
+      const struct config_key first = {from->access_key, from->secret_key, from->policy};
+      const struct config_key *key = k == 0 ? &first : &from->keys[k - 1];
       struct s3_identity *one = configured_new(from, key->access_key, key->secret_key, key->policy);
       if (!one) return -ENOMEM;
       u->configured[u->configured_count++] = one;
@@ -69,8 +69,8 @@ static int configured_fill(struct users *u, const struct settings *s) {
   return 0;
 }
 
-static int policy_check(const char *policy, int line, const char *field, const struct settings *s,
-                        struct settings_error *err) {
+static int policy_check(const char *policy, int line, const char *field, const struct config *s,
+                        struct config_error *err) {
   const char *why;
   struct s3_identity *tried = policy ? s3_identity_new() : NULL;
   int ret = tried ? s3_identity_set_policy(tried, policy, &why) : 0;
@@ -81,11 +81,11 @@ static int policy_check(const char *policy, int line, const char *field, const s
   return ERR_CONFIG;
 }
 
-int users_check_settings(const struct settings *s, struct settings_error *err) {
+int users_check_config(const struct config *s, struct config_error *err) {
   char field[64];
   int ret = 0;
   for (unsigned i = 0; i < s->user_count && ret == 0; i++) {
-    const struct settings_user *u = &s->users[i];
+    const struct config_user *u = &s->users[i];
     snprintf(field, sizeof field, "users[%u]", i);
     ret = policy_check(u->policy, u->line, field, s, err);
     for (unsigned k = 0; k < u->key_count && ret == 0; k++) {
@@ -116,7 +116,7 @@ bool users_configured_key(const struct users *u, struct slice access_key) {
   return false;
 }
 
-int users_new(struct objects *o, const struct settings *s, struct users **ret_users) {
+int users_new(struct object_layer *o, const struct config *s, struct users **ret_users) {
   struct users *u = calloc(1, sizeof *u);
   if (!u) return -ENOMEM;
   u->o = o;

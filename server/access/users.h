@@ -23,10 +23,11 @@ struct users_wait {
 };
 
 /* The policies in JSON, which config/ cannot read. ERR_CONFIG with the line to print. */
-_must_check_ int users_check_settings(const struct settings *s, struct settings_error *err);
+_must_check_ int users_check_config(const struct config *s, struct config_error *err);
 
 /* `o` NULL: nobody but the users of the configuration. */
-_must_check_ int users_new(struct objects *o, const struct settings *s, struct users **ret_users);
+_must_check_ int users_new(struct object_layer *o, const struct config *s,
+                           struct users **ret_users);
 /* No wait may be pending. NULL is allowed. */
 void users_free(struct users *u);
 

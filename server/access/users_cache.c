@@ -11,7 +11,7 @@ struct present {
 
 struct absent {
   uint8_t len; /* 0: free */
-  uint8_t key[SETTINGS_ACCESS_KEY_BYTES_MAX];
+  uint8_t key[CONFIG_ACCESS_KEY_BYTES_MAX];
   uint64_t read_ms;
 };
 

@@ -12,7 +12,7 @@ const struct id128 users_set = {
 
 bool user_name_valid(const char *name) {
   size_t len = strlen(name);
-  if (len == 0 || len > SETTINGS_NAME_BYTES_MAX) return false;
+  if (len == 0 || len > CONFIG_NAME_BYTES_MAX) return false;
   for (const char *c = name; *c; c++) {
     bool letter = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z');
     if (!letter && (*c < '0' || *c > '9') && !strchr("._-", *c)) return false;
@@ -21,7 +21,7 @@ bool user_name_valid(const char *name) {
 }
 
 bool access_key_valid(struct slice key) {
-  if (key.len < 3 || key.len > SETTINGS_ACCESS_KEY_BYTES_MAX) return false;
+  if (key.len < 3 || key.len > CONFIG_ACCESS_KEY_BYTES_MAX) return false;
   for (size_t i = 0; i < key.len; i++) {
     uint8_t c = key.data[i];
     if (c <= 0x20 || c >= 0x7f || strchr(":/,=", c)) return false;
@@ -30,8 +30,8 @@ bool access_key_valid(struct slice key) {
 }
 
 bool canonical_id_valid(const char *id) {
-  return strlen(id) == SETTINGS_CANONICAL_ID_LEN &&
-         strspn(id, "0123456789abcdef") == SETTINGS_CANONICAL_ID_LEN;
+  return strlen(id) == CONFIG_CANONICAL_ID_LEN &&
+         strspn(id, "0123456789abcdef") == CONFIG_CANONICAL_ID_LEN;
 }
 
 bool display_text_valid(const char *text, size_t max) {

@@ -21,20 +21,20 @@
 extern const struct id128 users_set; /* of documents (doc.h) */
 
 struct user_record {
-  char name[SETTINGS_NAME_BYTES_MAX + 1];
-  char canonical_id[SETTINGS_CANONICAL_ID_LEN + 1];
-  char display_name[SETTINGS_DISPLAY_BYTES_MAX + 1];
-  char email[SETTINGS_EMAIL_BYTES_MAX + 1];
+  char name[CONFIG_NAME_BYTES_MAX + 1];
+  char canonical_id[CONFIG_CANONICAL_ID_LEN + 1];
+  char display_name[CONFIG_DISPLAY_BYTES_MAX + 1];
+  char email[CONFIG_EMAIL_BYTES_MAX + 1];
   bool enabled;
   uint64_t created_ms;
 };
 
 struct key_record {
-  char access_key[SETTINGS_ACCESS_KEY_BYTES_MAX + 1];
-  char secret_key[SETTINGS_SECRET_BYTES_MAX + 1];
-  char user[SETTINGS_NAME_BYTES_MAX + 1];
-  char canonical_id[SETTINGS_CANONICAL_ID_LEN + 1]; /* of that user */
-  char policy[KEY_POLICY_BYTES_MAX + 1];            /* key_policy.h */
+  char access_key[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
+  char secret_key[CONFIG_SECRET_BYTES_MAX + 1];
+  char user[CONFIG_NAME_BYTES_MAX + 1];
+  char canonical_id[CONFIG_CANONICAL_ID_LEN + 1]; /* of that user */
+  char policy[KEY_POLICY_BYTES_MAX + 1];          /* key_policy.h */
   bool enabled;
   uint64_t created_ms;
 };

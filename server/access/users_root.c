@@ -15,7 +15,7 @@
 #define SECRET_KEY_LEN 40
 
 struct users_root {
-  struct objects *o;
+  struct object_layer *o;
   struct env_timer soon;
   struct object_list *list;
   struct user_record user;
@@ -163,7 +163,7 @@ static void root_soon(struct env_timer *t) {
   if (err < 0) root_again(r, err);
 }
 
-int users_root_start(struct objects *o, struct users_root **ret_root) {
+int users_root_start(struct object_layer *o, struct users_root **ret_root) {
   struct users_root *r = calloc(1, sizeof *r);
   if (!r) return -ENOMEM;
   r->o = o;

@@ -15,7 +15,7 @@
 struct users_root;
 
 /* Goes on until it is decided; tries again while no quorum answers. */
-_must_check_ int users_root_start(struct objects *o, struct users_root **ret_root);
+_must_check_ int users_root_start(struct object_layer *o, struct users_root **ret_root);
 /* No step is begun any more; those that run end before objects.running is 0. NULL is allowed. */
 void users_root_stop(struct users_root *root);
 /* After that. */

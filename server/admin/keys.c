@@ -64,7 +64,7 @@ static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, 
 
 static json_t *heal_entry_new(const struct heal_op *op, const struct peer_key_entry *e,
                               const char *uuid, const char *hex, const char *ver) {
-  const struct objects *o = &op->worker->objects;
+  const struct object_layer *o = &op->worker->objects;
   bool system = id128_eq(&e->bucket, &bucket_system_uuid);
   json_t *key = json_stringn((const char *)e->key.data, e->key.len);
   if (!key) key = json_string("");
@@ -75,7 +75,7 @@ static json_t *heal_entry_new(const struct heal_op *op, const struct peer_key_en
 
 static void heal_entry_slots(const struct heal_op *op, const struct peer_key_entry *e,
                              json_t *slots) {
-  const struct objects *o = &op->worker->objects;
+  const struct object_layer *o = &op->worker->objects;
   const uint16_t *drives = placement_slots(o->placement, e->pool, e->partition);
   for (unsigned i = 0; i < o->map->pools[e->pool].n; i++) {
     bool known = false;
@@ -94,7 +94,7 @@ static void heal_entry_slots(const struct heal_op *op, const struct peer_key_ent
 static void heal_entry(struct heal_op *op, const struct peer_key_entry *e) {
   char uuid[ID128_HEX_LEN + 1], id[ID128_HEX_LEN + 2 * KEY_BYTES_MAX + 2],
       hex[2 * KEY_BYTES_MAX + 1], ver[40];
-  const struct objects *o = &op->worker->objects;
+  const struct object_layer *o = &op->worker->objects;
   if (e->key.len > KEY_BYTES_MAX || e->pool >= o->map->pool_count ||
       e->partition >= PARTITION_COUNT)
     return;
@@ -139,7 +139,7 @@ static void heal_page(struct peer_call *call) {
 }
 
 static void heal_advance(struct heal_op *op) {
-  struct objects *o = &op->worker->objects;
+  struct object_layer *o = &op->worker->objects;
   if (op->drive == o->map->drive_count) {
     bucket_list(o, (struct slice){NULL, 0}, (struct slice){NULL, 0}, 1000, heal_buckets, op);
     return;
@@ -183,7 +183,7 @@ static json_t *where_slot(const struct where_op *op, unsigned i) {
   static const char *const chunk_words[] = {
       [CHUNK_NONE] = "none", [CHUNK_WHOLE] = "whole", [CHUNK_MISSING] = "missing"};
   static const char *const kind_words[] = {[ROW_PUT] = "object", [ROW_TOMB] = "delete marker"};
-  const struct objects *o = &op->worker->objects;
+  const struct object_layer *o = &op->worker->objects;
   const struct peer_call *call = &op->calls[i];
   const char *name = o->map->drives[call->peer->drive].name;
   struct peer_rows rows;
@@ -231,16 +231,16 @@ static void where_done(struct peer_call *call) {
 
 static void where_bucket(void *arg, int err, const struct bucket_info *info) {
   struct where_op *op = arg;
-  struct objects *o = &op->worker->objects;
+  struct object_layer *o = &op->worker->objects;
   if (err < 0) {
     admin_answer_words(op->req, err == ERR_NO_SUCH_BUCKET ? 404 : 503, err_words(err));
     free(op);
     return;
   }
-  op->place = objects_place(o, info->pool, &info->uuid, op->key);
+  op->place = object_layer_place(o, info->pool, &info->uuid, op->key);
   op->pending = op->place.n;
   for (unsigned i = 0; i < op->place.n; i++) {
-    objects_request(o, &op->place, i, op->key, PEER_READ, &op->calls[i]);
+    object_layer_request(o, &op->place, i, op->key, PEER_READ, &op->calls[i]);
     op->calls[i].done = where_done;
     op->calls[i].peer = op->place.peers[i];
     peer_send(op->place.peers[i], &op->calls[i]);
@@ -248,7 +248,7 @@ static void where_bucket(void *arg, int err, const struct bucket_info *info) {
 }
 
 void admin_where(struct worker *w, struct http_request *req) {
-  uint8_t bucket[SETTINGS_NAME_BYTES_MAX + 1];
+  uint8_t bucket[CONFIG_NAME_BYTES_MAX + 1];
   size_t bucket_len, key_len;
   struct where_op *op = calloc(1, sizeof *op);
   if (!op || admin_param(req, "bucket", bucket, sizeof bucket, &bucket_len) < 0 ||

@@ -12,7 +12,7 @@ static void metric(struct byte_writer *out, const char *name, const char *type, 
 }
 
 static void metrics_process(struct worker *w, struct byte_writer *out) {
-  struct objects_stats o;
+  struct object_layer_stats o;
   struct http_stats h;
   struct s3_stats s;
   struct env_uv_stats e;

@@ -31,7 +31,7 @@ struct account_op {
   struct http_request *req;
   bool is_key;
   enum change change;
-  char name[SETTINGS_ACCESS_KEY_BYTES_MAX + 1]; /* of the user, or the access key */
+  char name[CONFIG_ACCESS_KEY_BYTES_MAX + 1]; /* of the user, or the access key */
   char doc_key[USERS_KEY_BYTES_MAX];
   uint8_t body[ADMIN_BODY_BYTES_MAX + 1];
   json_t *in;
@@ -167,12 +167,12 @@ static void user_create(struct account_op *op) {
     return;
   }
   if (!in_text(op, "display_name", u->display_name, sizeof u->display_name) ||
-      (u->display_name[0] && !display_text_valid(u->display_name, SETTINGS_DISPLAY_BYTES_MAX))) {
+      (u->display_name[0] && !display_text_valid(u->display_name, CONFIG_DISPLAY_BYTES_MAX))) {
     account_words(op, 400, "display_name: up to 128 bytes without control characters");
     return;
   }
   if (!in_text(op, "email", u->email, sizeof u->email) ||
-      (u->email[0] && !display_text_valid(u->email, SETTINGS_EMAIL_BYTES_MAX))) {
+      (u->email[0] && !display_text_valid(u->email, CONFIG_EMAIL_BYTES_MAX))) {
     account_words(op, 400, "email: up to 254 bytes without control characters");
     return;
   }
@@ -250,7 +250,7 @@ static void key_create(struct account_op *op) {
   if (!texts || !k->access_key[0] != !k->secret_key[0] ||
       (k->access_key[0] &&
        (!access_key_valid(slice_str(k->access_key)) || strlen(k->secret_key) < 8 ||
-        !display_text_valid(k->secret_key, SETTINGS_SECRET_BYTES_MAX)))) {
+        !display_text_valid(k->secret_key, CONFIG_SECRET_BYTES_MAX)))) {
     account_words(op, 400,
                   "access_key and secret_key: both or none; 3 to 128 printable characters without "
                   "space : / , = and 8 to 256 printable characters");

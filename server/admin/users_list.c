@@ -15,7 +15,7 @@ struct accounts_op {
   struct worker *worker;
   struct http_request *req;
   bool keys;
-  char user[SETTINGS_NAME_BYTES_MAX + 1]; /* only this one's keys; "": all */
+  char user[CONFIG_NAME_BYTES_MAX + 1]; /* only this one's keys; "": all */
   json_t *list;
   char (*page)[USERS_KEY_BYTES_MAX];
   unsigned count, next;
@@ -124,9 +124,9 @@ static void accounts_advance(struct accounts_op *op) {
 }
 
 static void accounts_configured(struct accounts_op *op) {
-  const struct settings *s = op->worker->host->settings;
+  const struct config *s = op->worker->host->config;
   for (unsigned i = 0; i < s->user_count; i++) {
-    const struct settings_user *u = &s->users[i];
+    const struct config_user *u = &s->users[i];
     const struct s3_identity *who = users_configured(op->worker->users, u->name);
     if (!who) continue;
     if (!op->keys) {

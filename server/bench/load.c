@@ -32,7 +32,7 @@ int bench_address_parse(const char *text, struct bench_address *ret_address) {
   struct bench_address a = {.len = 0};
   if (len >= sizeof a.text) return ERR_INVALID;
   memcpy(a.text, text, len);
-  if (settings_parse_address(a.text, host, &port) < 0 || port == 0) return ERR_INVALID;
+  if (config_parse_address(a.text, host, &port) < 0 || port == 0) return ERR_INVALID;
   snprintf(service, sizeof service, "%u", port);
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
   if (getaddrinfo(host[0] ? host : "127.0.0.1", service, &hints, &list) != 0) return -EHOSTUNREACH;

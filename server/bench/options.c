@@ -32,7 +32,7 @@ static int option_number(const struct bench_option *o, const char *text, uint64_
                          char *why) {
   uint64_t value = 0;
   bool size = o->kind == BENCH_SIZES || o->kind == BENCH_SIZE;
-  int err = size ? settings_parse_size(text, &value) : parse_number(text, &value);
+  int err = size ? config_parse_size(text, &value) : parse_number(text, &value);
   if (err == 0 && value >= o->min && value <= o->max) {
     *ret_value = value;
     return 0;

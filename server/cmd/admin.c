@@ -21,7 +21,7 @@
 bool cmd_address_ok(const char *command, const char *address) {
   char host[256];
   uint16_t port;
-  if (settings_parse_address(address, host, &port) == 0 && port != 0) return true;
+  if (config_parse_address(address, host, &port) == 0 && port != 0) return true;
   cmd_misused(command, "`%s` is not an admin address such as " ADMIN_DEFAULT, address);
   return false;
 }
@@ -29,7 +29,7 @@ bool cmd_address_ok(const char *command, const char *address) {
 static int admin_connect(const char *address) {
   char host[256], service[8];
   uint16_t port;
-  if (settings_parse_address(address, host, &port) < 0) return ERR_INVALID;
+  if (config_parse_address(address, host, &port) < 0) return ERR_INVALID;
   snprintf(service, sizeof service, "%u", port);
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
   if (getaddrinfo(host[0] ? host : "127.0.0.1", service, &hints, &list) != 0) return -EHOSTUNREACH;

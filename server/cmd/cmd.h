@@ -43,7 +43,7 @@ bool cmd_path_append(char *path, size_t cap, const char *text);
 int cmd_misused(const char *name, const char *fmt, ...) _printf_(2, 3);
 
 /* What the layers below config cannot know: every pool's technique is proven for its k and m, and
- * the XOR kernel is one of this CPU's. Fills `err` like settings_load. */
-_must_check_ int cmd_check_pools(const struct settings *s, struct settings_error *err);
+ * the XOR kernel is one of this CPU's. Fills `err` like config_load. */
+_must_check_ int cmd_check_pools(const struct config *s, struct config_error *err);
 
 #endif

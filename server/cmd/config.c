@@ -9,7 +9,7 @@
 #include "server/host/capacity.h"
 
 /* Which XOR loops there are is known to the codec, and whether they run here to the CPU. */
-static int check_xor_kernel(const struct settings *s, struct settings_error *err) {
+static int check_xor_kernel(const struct config *s, struct config_error *err) {
   char known[256] = "auto", place[128] = "environment: KOFN_CODEC_XOR_KERNEL";
   const char *name = s->codec.xor_kernel;
   if (strcmp(name, "auto") == 0) return 0;
@@ -26,9 +26,9 @@ static int check_xor_kernel(const struct settings *s, struct settings_error *err
   return ERR_CONFIG;
 }
 
-int cmd_check_pools(const struct settings *s, struct settings_error *err) {
+int cmd_check_pools(const struct config *s, struct config_error *err) {
   for (unsigned i = 0; i < s->pool_count; i++) {
-    const struct settings_pool *p = &s->pools[i];
+    const struct config_pool *p = &s->pools[i];
     int technique = technique_find(p->technique);
     struct profile profile = {.technique = (uint8_t)(technique < 0 ? 0 : technique),
                               .k = (uint8_t)p->k,
@@ -44,7 +44,7 @@ int cmd_check_pools(const struct settings *s, struct settings_error *err) {
   return check_xor_kernel(s, err);
 }
 
-static void config_describe(const struct settings *s, const struct cluster_map *map) {
+static void config_describe(const struct config *s, const struct cluster_map *map) {
   printf("%s: cluster `%s`: %u hosts, %u drives, this host is `%s`\n", s->file, map->name,
          map->host_count, map->drive_count, map->hosts[map->self].id);
   for (unsigned i = 0; i < map->pool_count; i++) {
@@ -57,11 +57,11 @@ static void config_describe(const struct settings *s, const struct cluster_map *
 }
 
 /* Behind the configuration, as comments: what a start here would make of it. */
-static void config_print(const struct settings *s, const struct cluster_map *map) {
+static void print_all(const struct config *s, const struct cluster_map *map) {
   struct machine machine;
   struct capacity capacity;
   char words[CAPACITY_WORDS_BYTES_MAX];
-  settings_print(s, stdout);
+  config_print(s, stdout);
   machine_now(&machine);
   capacity_plan(s, map, &machine, &capacity);
   capacity_words(&capacity, &machine, words);
@@ -74,21 +74,21 @@ int cmd_config(int argc, char **argv) {
   bool check = strcmp(argv[1], "check") == 0;
   if (!check && strcmp(argv[1], "print") != 0)
     return cmd_misused("config", "there is no `%s`", argv[1]);
-  struct settings *s = NULL;
+  struct config *s = NULL;
   struct cluster_map *map = NULL;
-  struct settings_error err = {""};
+  struct config_error err = {""};
   int result = CMD_REFUSED;
-  if (settings_load(argv[2], &s, &err) < 0) goto out;
+  if (config_load(argv[2], &s, &err) < 0) goto out;
   if (cluster_map_build(s, &map, &err) < 0) goto out;
-  if (cmd_check_pools(s, &err) < 0 || users_check_settings(s, &err) < 0) goto out;
+  if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;
   if (check)
     config_describe(s, map);
   else
-    config_print(s, map);
+    print_all(s, map);
   result = CMD_OK;
 out:
   if (result != CMD_OK) fprintf(stderr, "%s\n", err.text);
   cluster_map_free(map);
-  settings_free(s);
+  config_free(s);
   return result;
 }

@@ -59,11 +59,11 @@ static void server_raise_files(void) {
 
 /* Without a file, the state stands under the user's own state directory, one for each set of
  * directories. */
-static int server_dirs_state(struct settings *s, struct settings_error *err) {
+static int server_dirs_state(struct config *s, struct config_error *err) {
   if (getenv("KOFN_SERVER_STATE_DIR")) return 0;
   uint8_t hash[SHA256_LEN];
-  char hex[2 * SHA256_LEN + 1], path[SETTINGS_PATH_BYTES_MAX + 1];
-  const struct settings_host *self = settings_self(s);
+  char hex[2 * SHA256_LEN + 1], path[CONFIG_PATH_BYTES_MAX + 1];
+  const struct config_host *self = config_self(s);
   struct digest d;
   if (digest_begin(&d, DIGEST_SHA256) < 0) return -ENOMEM;
   for (unsigned i = 0; i < self->drive_count; i++)
@@ -86,7 +86,7 @@ static int server_dirs_state(struct settings *s, struct settings_error *err) {
   }
   if (len < 0 || (size_t)len >= sizeof path) {
     snprintf(err->text, sizeof err->text, "the state directory's path is longer than %d bytes",
-             SETTINGS_PATH_BYTES_MAX);
+             CONFIG_PATH_BYTES_MAX);
     return ERR_CONFIG;
   }
   char *copy = strdup(path);
@@ -126,9 +126,9 @@ static int keys_store(const char *dir, const char *path, const char *access_key,
 
 /* The key pair of a single host that was given none: made at the first start, printed once, read
  * back later. */
-static int server_local_keys(struct settings *s) {
+static int server_local_keys(struct config *s) {
   if (s->user_count > 0 || s->server.anonymous) return 0;
-  char path[SETTINGS_PATH_BYTES_MAX + 16], line[KEYS_FILE_BYTES_MAX];
+  char path[CONFIG_PATH_BYTES_MAX + 16], line[KEYS_FILE_BYTES_MAX];
   char access_key[ACCESS_KEY_LEN + 1], secret_key[SECRET_KEY_LEN + 1];
   snprintf(path, sizeof path, "%s/keys", s->server.state_dir);
   FILE *f = fopen(path, "re");
@@ -140,7 +140,7 @@ static int server_local_keys(struct settings *s) {
       return ERR_CONFIG;
     }
     log_info("server", "access key %s (its secret is in %s)", access_key, path);
-    return settings_add_user(s, "root", access_key, secret_key);
+    return config_add_user(s, "root", access_key, secret_key);
   }
   static const char upper[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
   static const char any[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
@@ -154,11 +154,11 @@ static int server_local_keys(struct settings *s) {
   printf("access key: %s\nsecret key: %s\n(shown this once; kept in %s)\n", access_key, secret_key,
          path);
   fflush(stdout);
-  return settings_add_user(s, "root", access_key, secret_key);
+  return config_add_user(s, "root", access_key, secret_key);
 }
 
 /* One named error for a taken port, before anything is opened: SO_REUSEPORT would hide it. */
-static int server_probe_ports(const struct settings *s, bool peers) {
+static int server_probe_ports(const struct config *s, bool peers) {
   const struct {
     const char *name, *address;
   } ports[] = {{"server.s3_listen", s->server.s3_listen},
@@ -195,7 +195,7 @@ static void server_say_layout(const struct cluster_map *map, const struct cluste
              map->host_count == 1 ? "; this host survives no disk loss" : "");
 }
 
-static int server_run(struct settings *s, const struct cluster_map *map,
+static int server_run(struct config *s, const struct cluster_map *map,
                       const struct capacity *capacity) {
   struct cluster *cluster = NULL;
   struct cpu_lanes *cpu = NULL;
@@ -230,7 +230,7 @@ out:
 
 /* The kernel that the file names, or those that are fastest here, on the default pool's own units
  * with every worker at it. */
-static void server_xor_kernel(const struct settings *s, const struct cluster_map *map,
+static void server_xor_kernel(const struct config *s, const struct cluster_map *map,
                               unsigned workers) {
   struct xor_rates rates;
   xor_kernel_calibrate(map->pools[map->pool_default].profile.unit_bytes, workers, &rates);
@@ -244,7 +244,7 @@ static void server_xor_kernel(const struct settings *s, const struct cluster_map
 }
 
 /* What this process may use, and what it makes of it. */
-static void server_capacity(const struct settings *s, const struct cluster_map *map,
+static void server_capacity(const struct config *s, const struct cluster_map *map,
                             struct capacity *ret) {
   struct machine machine;
   char words[CAPACITY_WORDS_BYTES_MAX];
@@ -256,24 +256,24 @@ static void server_capacity(const struct settings *s, const struct cluster_map *
 }
 
 int cmd_server(int argc, char **argv) {
-  struct settings *s = NULL;
+  struct config *s = NULL;
   struct cluster_map *map = NULL;
-  struct settings_error err = {""};
+  struct config_error err = {""};
   struct capacity capacity;
   int result = CMD_REFUSED, ret;
   if (argc < 2) return cmd_misused("server", "wants --config FILE, or directories");
   if (strcmp(argv[1], "--config") == 0) {
     if (argc != 3) return cmd_misused("server", "--config wants one file and nothing else");
-    ret = settings_load(argv[2], &s, &err);
+    ret = config_load(argv[2], &s, &err);
   } else {
     for (int i = 1; i < argc; i++)
       if (argv[i][0] == '-') return cmd_misused("server", "there is no option `%s`", argv[i]);
-    ret = settings_for_dirs(argv + 1, (unsigned)argc - 1, &s, &err);
+    ret = config_for_dirs(argv + 1, (unsigned)argc - 1, &s, &err);
     if (ret == 0) ret = server_dirs_state(s, &err);
   }
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) ret = cmd_check_pools(s, &err);
-  if (ret == 0) ret = users_check_settings(s, &err);
+  if (ret == 0) ret = users_check_config(s, &err);
   if (ret < 0) {
     fprintf(stderr, "%s\n", err.text[0] ? err.text : err_words(ret));
     goto out;
@@ -292,6 +292,6 @@ int cmd_server(int argc, char **argv) {
   result = server_run(s, map, &capacity);
 out:
   cluster_map_free(map);
-  settings_free(s);
+  config_free(s);
   return result;
 }

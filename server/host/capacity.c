@@ -24,7 +24,7 @@ static unsigned workers_for(const struct cluster_map *map, const struct machine 
   return (unsigned)MAX(MIN(count, machine->memory_bytes / 2 / taken), 1u);
 }
 
-void capacity_plan(const struct settings *s, const struct cluster_map *map,
+void capacity_plan(const struct config *s, const struct cluster_map *map,
                    const struct machine *machine, struct capacity *ret) {
   uint64_t all = s->server.buffer_bytes;
   if (all == UINT64_MAX) {

@@ -18,7 +18,7 @@ struct capacity {
   uint64_t loop_buffer_bytes; /* of each */
 };
 
-void capacity_plan(const struct settings *s, const struct cluster_map *map,
+void capacity_plan(const struct config *s, const struct cluster_map *map,
                    const struct machine *machine, struct capacity *ret);
 /* What was found, and what came of it, in one sentence. */
 void capacity_words(const struct capacity *c, const struct machine *machine,

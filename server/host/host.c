@@ -13,8 +13,8 @@
 #include "config/base/err.h"
 #include "server/host/worker_run.h"
 
-static void sum_objects(struct objects_stats *to, const struct objects_stats *from) {
-  _Static_assert(sizeof(struct objects_stats) % sizeof(uint64_t) == 0, "counters only");
+static void sum_objects(struct object_layer_stats *to, const struct object_layer_stats *from) {
+  _Static_assert(sizeof(struct object_layer_stats) % sizeof(uint64_t) == 0, "counters only");
   uint64_t *t = (uint64_t *)to;
   const uint64_t *f = (const uint64_t *)from;
   for (size_t i = 0; i < sizeof *to / sizeof *t; i++)
@@ -45,7 +45,7 @@ static void host_set_serving(struct host *h, bool serving) {
   pthread_mutex_unlock(&h->look);
 }
 
-void host_stats_sum(struct host *h, struct objects_stats *objects, struct http_stats *http,
+void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct http_stats *http,
                     struct s3_stats *s3, struct env_uv_stats *env) {
   memset(objects, 0, sizeof *objects);
   memset(http, 0, sizeof *http);
@@ -95,9 +95,9 @@ static void host_wait_signal(void) {
   log_info("server", "%s: stopping", got == SIGINT ? "SIGINT" : "SIGTERM");
 }
 
-int host_run(const struct settings *s, const struct cluster_map *map, struct cluster *cluster,
+int host_run(const struct config *s, const struct cluster_map *map, struct cluster *cluster,
              struct cpu_lanes *cpu, const struct capacity *capacity) {
-  struct host host = {.settings = s, .map = map, .cluster = cluster, .cpu = cpu};
+  struct host host = {.config = s, .map = map, .cluster = cluster, .cpu = cpu};
   pthread_mutex_init(&host.look, NULL);
   host.worker_count = capacity->workers;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;

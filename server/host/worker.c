@@ -23,7 +23,7 @@ enum worker_stage {
 
 static void worker_advance(struct worker_run *run);
 
-static struct http_limits worker_limits(const struct settings *s, unsigned workers) {
+static struct http_limits worker_limits(const struct config *s, unsigned workers) {
   return (struct http_limits){.header_timeout_ms = s->server.header_timeout_ms,
                               .idle_timeout_ms = s->server.idle_timeout_ms,
                               .body_timeout_ms = s->server.body_timeout_ms,
@@ -31,7 +31,7 @@ static struct http_limits worker_limits(const struct settings *s, unsigned worke
 }
 
 #ifdef KOFN_TEST_SWITCHES
-static void worker_switches(struct objects *o) {
+static void worker_switches(struct object_layer *o) {
   const char *stop = getenv("KOFN_TEST_STOP_AFTER_ACCEPTS");
   if (stop) o->test_stop_after_accepts = (unsigned)strtoul(stop, NULL, 10);
   o->test_skip_promise = getenv("KOFN_TEST_SKIP_PROMISE") != NULL;
@@ -61,11 +61,11 @@ static int worker_open_peers(struct worker *w) {
 }
 
 static int worker_open_servers(struct worker *w) {
-  const struct settings *s = w->host->settings;
+  const struct config *s = w->host->config;
   const struct cluster_map *map = w->host->map;
   struct http_limits limits = worker_limits(s, w->host->worker_count);
   w->s3 = (struct s3){.objects = &w->objects,
-                      .settings = s,
+                      .config = s,
                       .users = w->users,
                       .buffer_bytes = w->host->loop_buffer_bytes};
   if (map->host_count > 1) {
@@ -100,10 +100,10 @@ static int worker_open_servers(struct worker *w) {
 }
 
 static int worker_open(struct worker *w) {
-  const struct settings *s = w->host->settings;
+  const struct config *s = w->host->config;
   int err = env_uv_open(&w->loop, w->host->cpu, w->host->loop_buffer_bytes, &w->env);
   if (err < 0) return err;
-  struct objects *o = &w->objects;
+  struct object_layer *o = &w->objects;
   o->env = env_uv_env(w->env);
   o->map = w->host->map;
   o->placement = cluster_placement(w->host->cluster);
@@ -115,7 +115,7 @@ static int worker_open(struct worker *w) {
   worker_switches(o);
 #endif
   err = worker_open_peers(w);
-  if (err == 0) err = objects_open(o);
+  if (err == 0) err = object_layer_open(o);
   if (err == 0) err = users_new(o, s, &w->users);
   if (err == 0) err = worker_open_servers(w);
   return err;
@@ -216,7 +216,7 @@ static void worker_free(struct worker *w) {
   users_root_free(TAKE(w->users_root));
   users_free(TAKE(w->users));
   s3_close(&w->s3);
-  if (w->objects.map) objects_close(&w->objects);
+  if (w->objects.map) object_layer_close(&w->objects);
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) peer_local_free(TAKE(w->local[d]));
   if (w->env) env_uv_close(w->env);
   uv_run(&w->loop, UV_RUN_DEFAULT);

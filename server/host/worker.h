@@ -22,7 +22,7 @@ struct worker {
   struct env_uv *env;
   struct peer_host *peer_hosts[MAP_HOSTS_MAX]; /* NULL for this host */
   struct peer *local[MAP_DRIVES_MAX];          /* this host's drives; owned */
-  struct objects objects;
+  struct object_layer objects;
   struct s3 s3;
   struct users *users;
   struct users_root *users_root; /* worker 0 of a cluster without users */
@@ -33,7 +33,7 @@ struct worker {
 };
 
 struct host {
-  const struct settings *settings;
+  const struct config *config;
   const struct cluster_map *map;
   struct cluster *cluster;
   struct cpu_lanes *cpu;
@@ -51,12 +51,12 @@ _must_check_ bool host_look_begin(struct host *h);
 void host_look_end(struct host *h);
 
 /* Counters of all workers, summed by address (relaxed reads): for metrics and status. */
-void host_stats_sum(struct host *h, struct objects_stats *objects, struct http_stats *http,
+void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct http_stats *http,
                     struct s3_stats *s3, struct env_uv_stats *env);
 
 /* Runs the host until SIGINT or SIGTERM, which the caller has blocked in all threads, then drains
  * within shutdown_grace. 0 or an error that was logged. */
-_must_check_ int host_run(const struct settings *s, const struct cluster_map *map,
+_must_check_ int host_run(const struct config *s, const struct cluster_map *map,
                           struct cluster *cluster, struct cpu_lanes *cpu,
                           const struct capacity *capacity);
 

@@ -41,7 +41,7 @@ enum stage {
 
 struct lifecycle {
   struct s3 *s3;
-  struct objects *o;
+  struct object_layer *o;
   uint64_t day_ms;
   enum stage stage;
   bool pending; /* a callback is owed */
@@ -49,7 +49,7 @@ struct lifecycle {
   struct bucket_info buckets[LIFECYCLE_BUCKETS];
   unsigned bucket_count, bucket_next;
   bool more_buckets;
-  struct s3_config *config; /* of buckets[bucket_next - 1] */
+  struct s3_settings *settings; /* of buckets[bucket_next - 1] */
   struct object_list *list;
   struct judged page[LIFECYCLE_OBJECTS]; /* those that may have to go */
   unsigned judged_count, judged_next;
@@ -79,7 +79,7 @@ static void page_forget(struct lifecycle *l) {
 
 static void bucket_forget(struct lifecycle *l) {
   page_forget(l);
-  s3_config_unref(TAKE(l->config));
+  s3_settings_unref(TAKE(l->settings));
   l->from_len = 0;
 }
 
@@ -115,17 +115,17 @@ static void buckets_list(struct lifecycle *l, bool first) {
 
 static bool bucket_is_ours(const struct lifecycle *l, const struct bucket_info *bucket) {
   struct key_place place =
-      objects_place(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(bucket->name));
+      object_layer_place(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(bucket->name));
   for (unsigned i = 0; i < place.n; i++)
     if (place.peers[i]->up && !place.peers[i]->suspect) return place.peers[i]->local;
   return false;
 }
 
-static void bucket_configured(void *arg, int err, struct s3_config *config) {
+static void bucket_configured(void *arg, int err, struct s3_settings *settings) {
   struct lifecycle *l = arg;
   l->pending = false;
-  l->config = config;
-  bool rules = err == 0 && config->lifecycle;
+  l->settings = settings;
+  bool rules = err == 0 && settings->lifecycle;
   if (rules) STAT_ADD(l->stats.buckets, 1);
   if (!rules) bucket_forget(l);
   lifecycle_soon(l, rules ? LIST_OBJECTS : NEXT_BUCKET, 0);
@@ -135,9 +135,9 @@ static void bucket_next(struct lifecycle *l) {
   bucket_forget(l);
   while (l->bucket_next < l->bucket_count) {
     const struct bucket_info *bucket = &l->buckets[l->bucket_next++];
-    if (id128_is_zero(&bucket->config) || !bucket_is_ours(l, bucket)) continue;
+    if (id128_is_zero(&bucket->settings) || !bucket_is_ours(l, bucket)) continue;
     l->pending = true;
-    s3_config_get(l->s3, bucket, bucket_configured, l);
+    s3_settings_get(l->s3, bucket, bucket_configured, l);
     return;
   }
   if (l->more_buckets) {
@@ -154,7 +154,7 @@ static void bucket_next(struct lifecycle *l) {
 /* Some rule fits but for tags, which the list does not show. */
 static bool may_have_to_go(const struct lifecycle *l, const struct s3_lifecycle_object *o) {
   const struct s3_lifecycle_rule *rule;
-  return s3_lifecycle_expires_ms(l->config->lifecycle, o, l->day_ms, &rule) <= lifecycle_now(l);
+  return s3_lifecycle_expires_ms(l->settings->lifecycle, o, l->day_ms, &rule) <= lifecycle_now(l);
 }
 
 static void objects_note(struct lifecycle *l, const struct object_list_item *item) {
@@ -187,7 +187,7 @@ static void objects_listed(void *arg, const struct object_list_result *r) {
 }
 
 static void objects_list(struct lifecycle *l) {
-  if (!(s3_lifecycle_is_about(l->config->lifecycle) & S3_LIFECYCLE_OBJECTS)) {
+  if (!(s3_lifecycle_is_about(l->settings->lifecycle) & S3_LIFECYCLE_OBJECTS)) {
     lifecycle_soon(l, WALK_VERSIONS, 0);
     return;
   }
@@ -226,7 +226,7 @@ static void object_decide(struct lifecycle *l, const struct judged *j, const str
   const struct s3_lifecycle_rule *rule;
   struct s3_lifecycle_object o = {
       .key = slice_of(j->key, j->key_len), .size = j->size, .mtime_ms = j->mtime_ms, .tags = tags};
-  uint64_t at = s3_lifecycle_expires_ms(l->config->lifecycle, &o, l->day_ms, &rule);
+  uint64_t at = s3_lifecycle_expires_ms(l->settings->lifecycle, &o, l->day_ms, &rule);
   if (at <= lifecycle_now(l))
     object_expire(l, j);
   else
@@ -265,7 +265,7 @@ static void object_next(struct lifecycle *l) {
     return;
   }
   const struct judged *j = &l->page[l->judged_next++];
-  if (!s3_lifecycle_wants_tags(l->config->lifecycle)) {
+  if (!s3_lifecycle_wants_tags(l->settings->lifecycle)) {
     object_decide(l, j, NULL);
     return;
   }
@@ -284,13 +284,13 @@ static void walk_done(void *arg) {
 
 static void walk_begin(struct lifecycle *l) {
   bool versions = l->stage == WALK_VERSIONS;
-  bool wanted = s3_lifecycle_is_about(l->config->lifecycle) &
+  bool wanted = s3_lifecycle_is_about(l->settings->lifecycle) &
                 (versions ? S3_LIFECYCLE_VERSIONS : S3_LIFECYCLE_UPLOADS);
   if (versions && bucket_at(l)->versioning == VERSIONING_OFF) wanted = false;
   l->walk = (struct lifecycle_walk){.s3 = l->s3,
                                     .objects = l->o,
                                     .bucket = bucket_at(l),
-                                    .rules = l->config->lifecycle,
+                                    .rules = l->settings->lifecycle,
                                     .day_ms = l->day_ms,
                                     .stopping = &l->stopping,
                                     .stats = &l->stats,
@@ -350,7 +350,7 @@ int lifecycle_start(struct s3 *s3, struct lifecycle **ret_lifecycle) {
   if (!l) return -ENOMEM;
   l->s3 = s3;
   l->o = s3->objects;
-  l->day_ms = s3->settings->server.lifecycle_day_ms;
+  l->day_ms = s3->config->server.lifecycle_day_ms;
   l->timer.fire = lifecycle_timer;
   l->o->running++;
   lifecycle_soon(l, REST, MIN(LIFECYCLE_FIRST_MS, l->day_ms));

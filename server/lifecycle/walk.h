@@ -12,7 +12,7 @@ struct s3_lifecycle;
 /* All of it lives until `done`. */
 struct lifecycle_walk {
   struct s3 *s3;
-  struct objects *objects;
+  struct object_layer *objects;
   const struct bucket_info *bucket;
   const struct s3_lifecycle *rules;
   uint64_t day_ms;

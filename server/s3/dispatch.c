@@ -129,7 +129,7 @@ static void s3_handle(void *arg, struct http_request *req) {
   req->user = op;
   req->gone = s3_gone;
   op->source = &req->body;
-  op->host_bucket = s3_host_bucket(http_header_find(req, "host"), s3->settings->server.domain);
+  op->host_bucket = s3_host_bucket(http_header_find(req, "host"), s3->config->server.domain);
   if (req->method == HTTP_M_OPTIONS)
     route_preflight(op);
   else
@@ -143,7 +143,7 @@ static void s3_describe(void *arg, int status, const char *code, const char *mes
 }
 
 void s3_close(struct s3 *s3) {
-  s3_configs_free(&s3->configs);
+  s3_settings_cache_free(&s3->settings_cache);
 }
 
 struct http_handler s3_handler(struct s3 *s3) {

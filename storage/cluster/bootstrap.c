@@ -246,7 +246,7 @@ static void boot_tick(uv_timer_t *timer) {
 
 static int boot_start(struct boot *b) {
   const struct cluster_map *map = b->c->map;
-  const char *listen = b->c->settings->server.peer_listen;
+  const char *listen = b->c->config->server.peer_listen;
   int err = chunk_server_start(b->env, map, b->no_peers, &b->c->policy, listen, &b->server);
   if (err < 0)
     return error_words(

@@ -68,7 +68,7 @@ static int membership_differs(struct cluster *c, const char *stored, const char 
 
 static int check_state(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
-  const char *host = c->map->hosts[c->map->self].id, *path = c->settings->server.state_dir;
+  const char *host = c->map->hosts[c->map->self].id, *path = c->config->server.state_dir;
   int err = 0;
   if (id128_is_zero(&s->cluster_id) && id128_is_zero(&s->init_id)) {
     /* remembers nothing */
@@ -208,7 +208,7 @@ static int check_drives(struct cluster *c, const struct tally *t, const struct s
     return check_empty((struct own_drive *)t->first_empty,
                        "this host remembers that its drives are formatted", e);
   if (t->empty > 0 && t->formatted > 0 && !begun) {
-    char why[SETTINGS_PATH_BYTES_MAX + 64];
+    char why[CONFIG_PATH_BYTES_MAX + 64];
     snprintf(why, sizeof why, "drive directory %s is formatted", own_path(t->first_formatted));
     return check_empty((struct own_drive *)t->first_empty, why, e);
   }

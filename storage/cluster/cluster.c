@@ -33,7 +33,7 @@ int cluster_record_init(struct cluster *c, const struct id128 *id, struct drive_
   if (err == 0) err = state_save(c->dir);
   if (err < 0)
     return error_words(e, err, "cannot record the first start in state directory %s: %s",
-                       c->settings->server.state_dir, err_words(err));
+                       c->config->server.state_dir, err_words(err));
   return 0;
 }
 
@@ -48,7 +48,7 @@ static int format_drive(struct own_drive *o, const struct id128 *cluster_id, str
   snprintf(id.drive_name, sizeof id.drive_name, "%s", own_name(o));
   memcpy(id.map_digest, c->map_digest, SHA256_LEN);
   placement_digest(table, id.table_digest);
-  err = drive_format(own_path(o), &id, c->canonical, table, c->settings->drive.index_map_bytes, e);
+  err = drive_format(own_path(o), &id, c->canonical, table, c->config->drive.index_map_bytes, e);
   if (err < 0) {
     if (!e->text[0])
       error_words(e, err, "cannot format drive directory %s: %s", own_path(o), err_words(err));
@@ -90,7 +90,7 @@ int cluster_format_own(struct cluster *c, struct drive_error *e) {
   err = state_save(c->dir);
   if (err < 0)
     return error_words(e, err, "cannot record the first start in state directory %s: %s",
-                       c->settings->server.state_dir, err_words(err));
+                       c->config->server.state_dir, err_words(err));
   char hex[ID128_HEX_LEN + 1];
   id128_hex(&id, hex);
   log_info("cluster", "cluster %s is initialised on this host, id %s", c->map->name, hex);
@@ -139,10 +139,10 @@ static int open_drive(struct own_drive *o, struct drive_error *e) {
   struct open_check check = {o, e, 0};
   struct drive_options opt = {
       .path = own_path(o),
-      .index_map_bytes = c->settings->drive.index_map_bytes,
-      .reserve_bytes = c->settings->drive.reserve_bytes,
-      .inline_max_bytes = c->settings->drive.inline_max_bytes,
-      .trash_delay_ms = c->settings->drive.trash_delay_ms,
+      .index_map_bytes = c->config->drive.index_map_bytes,
+      .reserve_bytes = c->config->drive.reserve_bytes,
+      .inline_max_bytes = c->config->drive.inline_max_bytes,
+      .trash_delay_ms = c->config->drive.trash_delay_ms,
       .wall_ms = wall_clock_ms,
       .check = open_check,
       .check_arg = &check,
@@ -196,7 +196,7 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   if (err == 0) err = state_save(c->dir);
   if (err < 0)
     return error_words(e, err, "cannot record the boot counters in state directory %s: %s",
-                       c->settings->server.state_dir, err_words(err));
+                       c->config->server.state_dir, err_words(err));
   return 0;
 }
 
@@ -212,7 +212,7 @@ static int start_lanes(struct cluster *c, struct drive_error *e) {
     struct own_drive *o = &c->own[i];
     if (!o->open) continue;
     int err =
-        lanes_start(o->open, MAX(c->settings->drive.reader_threads, 1u), drive_went, o, &o->lanes);
+        lanes_start(o->open, MAX(c->config->drive.reader_threads, 1u), drive_went, o, &o->lanes);
     if (err < 0)
       return error_words(e, err, "cannot start the threads of drive %s: %s", own_name(o),
                          err_words(err));
@@ -275,12 +275,12 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
 
 /* ---- open and close ---- */
 
-static int cluster_new(const struct settings *s, const struct cluster_map *map,
+static int cluster_new(const struct config *s, const struct cluster_map *map,
                        struct cluster **ret_cluster, struct drive_error *e) {
   const struct map_host *self = &map->hosts[map->self];
   struct cluster *c = calloc(1, sizeof *c);
   if (c) {
-    c->settings = s;
+    c->config = s;
     c->map = map;
     c->own_count = self->drive_count;
     c->canonical = cluster_map_canonical(map);
@@ -300,7 +300,7 @@ static int cluster_new(const struct settings *s, const struct cluster_map *map,
   return 0;
 }
 
-int cluster_open(const struct settings *s, const struct cluster_map *map,
+int cluster_open(const struct config *s, const struct cluster_map *map,
                  struct cluster **ret_cluster, struct drive_error *ret_error) {
   struct cluster *c = NULL;
   bool first_start = false;

@@ -16,7 +16,7 @@ struct cluster;
 /* Locks the state directory (made if absent), probes and opens the drives of this host.
  * ERR_CONFIG/ERR_BUSY with words. After success cluster_ready tells whether drives are open
  * (FORMATTED) or the first start is still to be done. */
-_must_check_ int cluster_open(const struct settings *s, const struct cluster_map *map,
+_must_check_ int cluster_open(const struct config *s, const struct cluster_map *map,
                               struct cluster **ret_cluster, struct drive_error *ret_error);
 bool cluster_ready(const struct cluster *c);
 

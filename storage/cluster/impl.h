@@ -30,7 +30,7 @@ struct own_drive {
 };
 
 struct cluster {
-  const struct settings *settings;
+  const struct config *config;
   const struct cluster_map *map;
   char *canonical;
   uint8_t map_digest[SHA256_LEN];

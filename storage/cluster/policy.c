@@ -68,7 +68,7 @@ static int check_membership(struct cluster *c, const struct hello *remote, struc
     return refuse(r, "cluster name differs: host %s has %s, host %s has %s", remote->host_id,
                   remote->cluster_name, c->map->hosts[c->map->self].id, c->map->name);
   if (memcmp(remote->map_digest, c->map_digest, SHA256_LEN) == 0) return 0;
-  char words[DIFFERENCE_BYTES_MAX], theirs[SETTINGS_NAME_BYTES_MAX + 8];
+  char words[DIFFERENCE_BYTES_MAX], theirs[CONFIG_NAME_BYTES_MAX + 8];
   snprintf(theirs, sizeof theirs, "%s has", remote->host_id);
   canonical_difference(remote->canonical ? remote->canonical : "", c->canonical, theirs, 1, words,
                        sizeof words);
@@ -252,6 +252,6 @@ void cluster_policy_init(struct cluster *c) {
       .fill = policy_fill,
       .check = policy_check,
       .control = policy_control,
-      .secret = slice_of(c->settings->cluster.secret, c->settings->cluster.secret_len),
+      .secret = slice_of(c->config->cluster.secret, c->config->cluster.secret_len),
   };
 }

@@ -26,7 +26,7 @@
 #define HEX_PREFIX "hex:"
 
 struct state_dir {
-  char path[SETTINGS_PATH_BYTES_MAX + 1];
+  char path[CONFIG_PATH_BYTES_MAX + 1];
   int dir_fd, lock_fd;
   pthread_mutex_t lock;       /* guards all below */
   pthread_mutex_t write_lock; /* one writer; taken before `lock` */
@@ -144,9 +144,9 @@ static char *state_to_json(const struct state *s) {
   return text;
 }
 
-static bool name_get(const json_t *j, char out[SETTINGS_NAME_BYTES_MAX + 1]) {
+static bool name_get(const json_t *j, char out[CONFIG_NAME_BYTES_MAX + 1]) {
   char *text = json_text_get(j);
-  bool ok = text && strlen(text) <= SETTINGS_NAME_BYTES_MAX;
+  bool ok = text && strlen(text) <= CONFIG_NAME_BYTES_MAX;
   if (ok) memcpy(out, text, strlen(text) + 1);
   free(text);
   return ok;
@@ -309,7 +309,7 @@ static void *writer_main(void *arg) {
 
 /* The directory and those above it, as mkdir -p does. */
 static int make_dirs(const char *path) {
-  char part[SETTINGS_PATH_BYTES_MAX + 1];
+  char part[CONFIG_PATH_BYTES_MAX + 1];
   size_t len = strlen(path);
   for (size_t i = 1; i <= len; i++) {
     if (i < len && path[i] != '/') continue;
@@ -384,7 +384,7 @@ static int open_dir(struct state_dir *dir, struct drive_error *e) {
 
 int state_dir_open(const char *path, struct state_dir **ret_dir, struct drive_error *ret_error) {
   struct state_dir *dir = calloc(1, sizeof *dir);
-  if (!dir || strlen(path) > SETTINGS_PATH_BYTES_MAX) {
+  if (!dir || strlen(path) > CONFIG_PATH_BYTES_MAX) {
     int err = dir ? -ENAMETOOLONG : -ENOMEM;
     error_words(ret_error, err, "state directory: %s", err_words(err));
     free(dir);

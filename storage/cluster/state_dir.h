@@ -28,7 +28,7 @@ struct state {
   struct id128 init_id;
   /* This host's drives are formatted, but other hosts' may still be empty. */
   bool initialising;
-  char cluster_name[SETTINGS_NAME_BYTES_MAX + 1], host_id[SETTINGS_NAME_BYTES_MAX + 1];
+  char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];
   char *canonical; /* membership text; NULL: none */
   unsigned drive_count;
   struct state_drive drives[MAP_DRIVES_MAX];

@@ -22,9 +22,9 @@ enum drive_state {
 /* What drive.id and the sys table say. Strings are inside. */
 struct drive_identity {
   struct id128 drive_id, cluster_id;
-  char cluster_name[SETTINGS_NAME_BYTES_MAX + 1];
-  char host_id[SETTINGS_NAME_BYTES_MAX + 1];
-  char drive_name[SETTINGS_PATH_BYTES_MAX + 1]; /* stable name "host/drive" */
+  char cluster_name[CONFIG_NAME_BYTES_MAX + 1];
+  char host_id[CONFIG_NAME_BYTES_MAX + 1];
+  char drive_name[CONFIG_PATH_BYTES_MAX + 1]; /* stable name "host/drive" */
   uint32_t epoch;
   uint8_t map_digest[SHA256_LEN];
   uint8_t table_digest[SHA256_LEN];

@@ -141,8 +141,8 @@ static int dir_explain(const char *path, int err, struct drive_error *e) {
 
 /* A descriptor of a directory that may be read and written. */
 static int dir_open(const char *path, struct drive_error *e) {
-  if (strlen(path) > SETTINGS_PATH_BYTES_MAX)
-    return say(e, ERR_CONFIG, "%.64s...: longer than %d bytes", path, SETTINGS_PATH_BYTES_MAX);
+  if (strlen(path) > CONFIG_PATH_BYTES_MAX)
+    return say(e, ERR_CONFIG, "%.64s...: longer than %d bytes", path, CONFIG_PATH_BYTES_MAX);
   int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return dir_explain(path, -errno, e);
   if (faccessat(AT_FDCWD, path, R_OK | W_OK | X_OK, AT_EACCESS) != 0) {

@@ -66,7 +66,7 @@ static void dir_name(unsigned dir, char out[8]) {
 }
 
 int store_files_make_dirs(const char *path) {
-  char data[SETTINGS_PATH_BYTES_MAX + 16];
+  char data[CONFIG_PATH_BYTES_MAX + 16];
   snprintf(data, sizeof data, "%s/data", path);
   if (mkdir(data, 0700) != 0 && errno != EEXIST) return -errno;
   int fd = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -83,7 +83,7 @@ int store_files_make_dirs(const char *path) {
 }
 
 int store_files_open(struct store_files *f, const char *path) {
-  char data[SETTINGS_PATH_BYTES_MAX + 16];
+  char data[CONFIG_PATH_BYTES_MAX + 16];
   f->data_fd = -1;
   for (unsigned i = 0; i < STORE_CHUNK_DIRS; i++) f->dir_fds[i] = -1;
   snprintf(data, sizeof data, "%s/data", path);

@@ -416,7 +416,7 @@ static int lmdb_open_tables(struct store_lmdb *s, bool create) {
 }
 
 static int lmdb_open_env(struct store_lmdb *s, const char *path, uint64_t map_bytes, bool create) {
-  char index[SETTINGS_PATH_BYTES_MAX + 16];
+  char index[CONFIG_PATH_BYTES_MAX + 16];
   snprintf(index, sizeof index, "%s/index", path);
   if (create && mkdir(index, 0700) != 0 && errno != EEXIST) return -errno;
   int rc = mdb_env_create(&s->env);

@@ -44,7 +44,7 @@ static int bind_one(const struct addrinfo *ai, bool reuse_port) {
 static int bind_address(const char *address, bool reuse_port) {
   char host[LISTEN_HOST_BYTES], service[8];
   uint16_t port;
-  int err = settings_parse_address(address, host, &port);
+  int err = config_parse_address(address, host, &port);
   if (err < 0) return err;
   snprintf(service, sizeof service, "%u", port);
   struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};

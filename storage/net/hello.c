@@ -81,9 +81,9 @@ int hello_get_versions(struct slice bytes, uint16_t *ret_min, uint16_t *ret_max)
 }
 
 /* A name that fits, is not empty and holds no NUL. */
-static bool get_name(struct byte_reader *r, char out[SETTINGS_NAME_BYTES_MAX + 1]) {
+static bool get_name(struct byte_reader *r, char out[CONFIG_NAME_BYTES_MAX + 1]) {
   struct slice name = get_str16(r);
-  if (r->failed || name.len == 0 || name.len > SETTINGS_NAME_BYTES_MAX) return false;
+  if (r->failed || name.len == 0 || name.len > CONFIG_NAME_BYTES_MAX) return false;
   if (memchr(name.data, 0, name.len)) return false;
   memcpy(out, name.data, name.len);
   out[name.len] = 0;

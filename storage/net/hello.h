@@ -30,8 +30,8 @@ struct hello_drive {
 
 struct hello {
   uint16_t protocol_min, protocol_max;
-  char cluster_name[SETTINGS_NAME_BYTES_MAX + 1];
-  char host_id[SETTINGS_NAME_BYTES_MAX + 1];
+  char cluster_name[CONFIG_NAME_BYTES_MAX + 1];
+  char host_id[CONFIG_NAME_BYTES_MAX + 1];
   uint8_t boot; /* enum boot_state */
   struct id128 cluster_id;
   uint32_t epoch;

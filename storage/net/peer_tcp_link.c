@@ -41,7 +41,7 @@ static void retry_later(struct peer_host *h) {
 
 /* There is no connection, and this is why. One line when it begins; a refusal once a minute. */
 static void link_away(struct peer_host *h, enum stream_end end, int err, const char *why) {
-  char key[SETTINGS_NAME_BYTES_MAX + 16];
+  char key[CONFIG_NAME_BYTES_MAX + 16];
   snprintf(key, sizeof key, "away %s", host_id(h));
   if (end == STREAM_REFUSED_US && err != ERR_SHUTDOWN) {
     snprintf(h->trouble, sizeof h->trouble, "host %s refused us: %s", host_id(h), why);
@@ -136,7 +136,7 @@ static void link_ready(struct stream *s) {
     h->drives[i].peer.suspect = false;
     h->drives[i].answered_ms = h->active_ms;
   }
-  char key[SETTINGS_NAME_BYTES_MAX + 16];
+  char key[CONFIG_NAME_BYTES_MAX + 16];
   snprintf(key, sizeof key, "here %s", host_id(h));
   log_limited(LOG_INFO, LOG_LIMIT_EVENT_MS, key, "peer", "host %s (%s) is connected", host_id(h),
               host_address(h));
@@ -194,7 +194,7 @@ void link_connect(struct peer_host *h) {
   char host[ADDRESS_HOST_BYTES];
   uint16_t port;
   struct sockaddr_storage address;
-  int err = settings_parse_address(host_address(h), host, &port);
+  int err = config_parse_address(host_address(h), host, &port);
   if (err < 0) {
     link_away(h, STREAM_GONE, err, "its address is not host:port");
     return;

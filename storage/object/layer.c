@@ -6,23 +6,23 @@
 #include "config/base/sim_mutant.h"
 #include "storage/object/bucket_cache.h"
 
-int objects_open(struct objects *o) {
+int object_layer_open(struct object_layer *o) {
   assert(o->env && o->map && o->placement && o->placement->pool_count == o->map->pool_count);
   for (unsigned i = 0; i < o->map->pool_count; i++) {
     int err = codec_new(&o->map->pools[i].profile, &o->codecs[i]);
     if (err < 0) {
-      objects_close(o);
+      object_layer_close(o);
       return err;
     }
     /* The quorums were made with what the configuration says of the code. */
     assert(codec_d(o->codecs[i]) == o->map->pools[i].d);
   }
   int err = bucket_cache_new(o->bucket_changes, &o->buckets);
-  if (err < 0) objects_close(o);
+  if (err < 0) object_layer_close(o);
   return err;
 }
 
-void objects_close(struct objects *o) {
+void object_layer_close(struct object_layer *o) {
   assert(o->running == 0);
   for (unsigned i = 0; i < MAP_POOLS_MAX; i++) codec_free(TAKE(o->codecs[i]));
   bucket_cache_free(TAKE(o->buckets));
@@ -41,22 +41,22 @@ static uint64_t hlc_after(uint64_t hlc) {
 /* Drives with a clock like ours refuse such a stamp (ERR_CLOCK). It concerns the key that it was
  * seen on, whose writers go above it: taken for every key, one host whose clock runs ahead would
  * stop all writes at every gateway that has met a row of its. */
-static bool is_far_ahead(struct objects *o, uint64_t hlc) {
+static bool is_far_ahead(struct object_layer *o, uint64_t hlc) {
   return hlc >> VERSION_HLC_SHIFT > env_wall_ms(o->env) + VERSION_FUTURE_MS_MAX;
 }
 
-struct version objects_mint(struct objects *o, const struct version *seen) {
+struct version object_layer_mint(struct object_layer *o, const struct version *seen) {
   struct version v = {.hlc = env_wall_ms(o->env) << VERSION_HLC_SHIFT};
   if (!is_far_ahead(o, o->hlc_last.hlc)) v.hlc = MAX(v.hlc, hlc_after(o->hlc_last.hlc));
   if (seen) v.hlc = MAX(v.hlc, hlc_after(seen->hlc));
   if (MUTANT(WALL_CLOCK)) v.hlc = env_wall_ms(o->env) << VERSION_HLC_SHIFT;
   env_random(o->env, &v.nonce, sizeof v.nonce);
   if (MUTANT(SAME_VERSION)) v.nonce = 0;
-  objects_saw(o, &v);
+  object_layer_saw(o, &v);
   return v;
 }
 
-void objects_saw(struct objects *o, const struct version *seen) {
+void object_layer_saw(struct object_layer *o, const struct version *seen) {
   if (is_far_ahead(o, o->hlc_last.hlc)) o->hlc_last = (struct version){0}; /* our clock went back */
   if (!is_far_ahead(o, seen->hlc)) version_raise(&o->hlc_last, seen);
 }
@@ -74,8 +74,8 @@ static uint32_t place_slow(const struct key_place *place, uint64_t now_ms) {
   return slow;
 }
 
-struct key_place objects_place(struct objects *o, unsigned pool, const struct id128 *bucket,
-                               struct slice key) {
+struct key_place object_layer_place(struct object_layer *o, unsigned pool,
+                                    const struct id128 *bucket, struct slice key) {
   assert(pool < o->map->pool_count);
   const struct map_pool *p = &o->map->pools[pool];
   struct key_place place = {.pool = pool, .n = p->n, .d = p->d, .w = p->w, .r = p->r};
@@ -88,8 +88,8 @@ struct key_place objects_place(struct objects *o, unsigned pool, const struct id
   return place;
 }
 
-void objects_request(struct objects *o, const struct key_place *place, unsigned slot,
-                     struct slice key, enum peer_verb verb, struct peer_call *call) {
+void object_layer_request(struct object_layer *o, const struct key_place *place, unsigned slot,
+                          struct slice key, enum peer_verb verb, struct peer_call *call) {
   assert(slot < place->n);
   struct peer_request *req = &call->req;
   req->verb = (uint8_t)verb;

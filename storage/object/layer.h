@@ -16,12 +16,12 @@
 #define OBJECT_LAG_BYTES_MAX (8u << 20)
 #define OBJECT_UNDETERMINED_MS 50 /* PROTOCOL.md 6: how long a read waits for a PUT in flight */
 #define OBJECT_RESOLVE_TRIES 6
-#define OBJECTS_HEALED_MAX 64
+#define OBJECT_HEALED_MAX 64
 
 /* Counters of one loop, which alone writes them; the metrics page of another reads them. */
 #define STAT_ADD(counter, by) \
   __atomic_store_n(&(counter), (counter) + (uint64_t)(by), __ATOMIC_RELAXED)
-struct objects_stats {
+struct object_layer_stats {
   uint64_t puts, gets, heads, deletes, lists;
   uint64_t degraded_writes; /* acked with fewer than N chunks */
   uint64_t decoded_stripes; /* rebuilt by the codec in a GET */
@@ -34,7 +34,7 @@ struct objects_stats {
 
 struct bucket_cache; /* bucket.c */
 
-struct objects {
+struct object_layer {
   struct env *env;
   const struct cluster_map *map;
   const struct placement *placement;
@@ -47,13 +47,13 @@ struct objects {
   uint32_t *bucket_changes; /* shared by the loops of a host (bucket_cache.h), or NULL */
   struct bucket_cache *buckets;
   struct list put_turns; /* conditional PUTs that queue by key; zero until used */
-  struct objects_stats stats;
+  struct object_layer_stats stats;
   unsigned running; /* operations not yet freed */
   /* Versions whose heal reads have asked for lately, a ring: asked once, not at every GET. */
   struct {
     struct version ver;
     uint32_t missing;
-  } healed[OBJECTS_HEALED_MAX];
+  } healed[OBJECT_HEALED_MAX];
   unsigned healed_next;
   /* Only kofn-switches sets and reads these two. A PUT stops dead after this many ACCEPT acks (0:
    * never), and a conditional PUT skips its promise round. */
@@ -62,14 +62,14 @@ struct objects {
 };
 
 /* Fills codecs and the bucket cache; env, map, placement, peers and limits are set by the caller
- * before. objects_close frees what objects_open made; no operation may be running. */
-_must_check_ int objects_open(struct objects *o);
-void objects_close(struct objects *o);
+ * before. object_layer_close frees what object_layer_open made; no operation may be running. */
+_must_check_ int object_layer_open(struct object_layer *o);
+void object_layer_close(struct object_layer *o);
 
 /* A new version above `seen`, which the caller has read of the key, and above what this loop has
  * seen of any key, unless that is so far in the future that drives would refuse it. */
-struct version objects_mint(struct objects *o, const struct version *seen);
-void objects_saw(struct objects *o, const struct version *seen);
+struct version object_layer_mint(struct object_layer *o, const struct version *seen);
+void object_layer_saw(struct object_layer *o, const struct version *seen);
 
 /* Where a key lives. */
 struct key_place {
@@ -80,12 +80,12 @@ struct key_place {
   struct id128 reading; /* the upload whose parts are read one after the other; zero: none */
   struct peer *peers[MAP_SLOTS_MAX]; /* by slot */
 };
-struct key_place objects_place(struct objects *o, unsigned pool, const struct id128 *bucket,
-                               struct slice key);
+struct key_place object_layer_place(struct object_layer *o, unsigned pool,
+                                    const struct id128 *bucket, struct slice key);
 
 /* Fills the fields of `req` that every request for this key carries (pool, partition, epoch, slot,
  * bucket, key, timeout). `key` stays the caller's and must outlive the call. */
-void objects_request(struct objects *o, const struct key_place *place, unsigned slot,
-                     struct slice key, enum peer_verb verb, struct peer_call *call);
+void object_layer_request(struct object_layer *o, const struct key_place *place, unsigned slot,
+                          struct slice key, enum peer_verb verb, struct peer_call *call);
 
 #endif

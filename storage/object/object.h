@@ -23,9 +23,9 @@ struct bucket_info {
   enum bucket_state state;
   enum bucket_versioning versioning;
   uint64_t created_ms;
-  char owner[SETTINGS_CANONICAL_ID_LEN + 1];  /* canonical id; before there were any, a name */
-  struct id128 config;                        /* of its document (bucket/settings.h); zero: none */
-  char location[SETTINGS_NAME_BYTES_MAX + 1]; /* as it was asked for; empty: it was not */
+  char owner[CONFIG_CANONICAL_ID_LEN + 1];  /* canonical id; before there were any, a name */
+  struct id128 settings;                    /* of its document (bucket/settings.h); zero: none */
+  char location[CONFIG_NAME_BYTES_MAX + 1]; /* as it was asked for; empty: it was not */
 };
 
 /* Conditions of a write. All slices borrowed until the callback. */
@@ -89,7 +89,7 @@ typedef void (*object_put_cb)(void *arg, const struct object_put_result *result)
 /* Stragglers (peer calls beyond W) may go on after cb; the operation is reference counted inside,
  * so the caller only keeps a pointer: it is valid until cb has returned. -ENOMEM: nothing started.
  */
-_must_check_ int object_put_start(struct objects *o, const struct object_put_args *args,
+_must_check_ int object_put_start(struct object_layer *o, const struct object_put_args *args,
                                   object_put_cb cb, void *arg, struct object_put **ret_put);
 void object_put_cancel(struct object_put *put);
 
@@ -108,7 +108,7 @@ struct object_get_ops {
   void (*done)(void *arg, int err, bool sent_any);
 };
 /* key is copied. `want_data` false for HEAD: chunks need not be in reach. */
-_must_check_ int object_get_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int object_get_start(struct object_layer *o, const struct bucket_info *bucket,
                                   struct slice key, bool want_data,
                                   const struct object_get_ops *ops, void *arg,
                                   struct object_get **ret_get);
@@ -117,7 +117,7 @@ struct object_version {
   bool is_null; /* what was written while versioning was not enabled */
   struct id128 op_id;
 };
-_must_check_ int object_get_version_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int object_get_version_start(struct object_layer *o, const struct bucket_info *bucket,
                                           struct slice key, const struct object_version *version,
                                           bool want_data, const struct object_get_ops *ops,
                                           void *arg, struct object_get **ret_get);
@@ -158,7 +158,7 @@ struct object_kill_result {
 typedef void (*object_kill_cb)(void *arg, const struct object_kill_result *result);
 /* key is copied. Cannot be called off: cb runs exactly once, later. Of a "null" version with an
  * op_id it is that one or none. */
-_must_check_ int object_kill_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int object_kill_start(struct object_layer *o, const struct bucket_info *bucket,
                                    struct slice key, const struct object_version *version,
                                    object_kill_cb cb, void *arg);
 
@@ -174,17 +174,18 @@ struct object_amend_args {
  * ERR_UNAVAILABLE, ERR_UNKNOWN_OUTCOME. */
 typedef void (*object_amend_cb)(void *arg, int err);
 /* -ENOMEM: nothing was started. Cannot be cancelled: it is short. */
-_must_check_ int object_amend_start(struct objects *o, const struct object_amend_args *args,
+_must_check_ int object_amend_start(struct object_layer *o, const struct object_amend_args *args,
                                     object_amend_cb cb, void *arg);
 
 /* ---- RESOLVE: background, and for the list's undetermined keys ---- */
 struct object_resolve;
 /* err 0: the key is decided (chosen, absent, dead rows discarded). */
 typedef void (*object_resolve_cb)(void *arg, int err);
-_must_check_ int object_resolve_start(struct objects *o, unsigned pool, const struct id128 *bucket,
-                                      struct slice key, object_resolve_cb cb, void *arg);
+_must_check_ int object_resolve_start(struct object_layer *o, unsigned pool,
+                                      const struct id128 *bucket, struct slice key,
+                                      object_resolve_cb cb, void *arg);
 /* The same, and then of one version, wherever it stands below what the key holds. */
-_must_check_ int object_resolve_version_start(struct objects *o, unsigned pool,
+_must_check_ int object_resolve_version_start(struct object_layer *o, unsigned pool,
                                               const struct id128 *bucket, struct slice key,
                                               const struct id128 *op_id, object_resolve_cb cb,
                                               void *arg);
@@ -215,7 +216,7 @@ struct object_list_result {
 };
 struct object_list;
 typedef void (*object_list_cb)(void *arg, const struct object_list_result *result);
-_must_check_ int object_list_start(struct objects *o, const struct object_list_args *args,
+_must_check_ int object_list_start(struct object_layer *o, const struct object_list_args *args,
                                    object_list_cb cb, void *arg, struct object_list **ret_list);
 void object_list_cancel(struct object_list *list);
 
@@ -247,7 +248,8 @@ struct object_versions_result {
 };
 struct object_versions;
 typedef void (*object_versions_cb)(void *arg, const struct object_versions_result *result);
-_must_check_ int object_versions_start(struct objects *o, const struct object_versions_args *args,
+_must_check_ int object_versions_start(struct object_layer *o,
+                                       const struct object_versions_args *args,
                                        object_versions_cb cb, void *arg,
                                        struct object_versions **ret_list);
 void object_versions_cancel(struct object_versions *list);
@@ -256,24 +258,26 @@ void object_versions_cancel(struct object_versions *list);
 typedef void (*bucket_cb)(void *arg, int err, const struct bucket_info *info);
 /* info->state ACTIVE, or ERR_NO_SUCH_BUCKET, ERR_BUCKET_DELETING, ERR_UNAVAILABLE. Cached for a
  * second; for_write forbids the 60 s fallback. The name need not be valid. */
-void bucket_lookup(struct objects *o, struct slice name, bool for_write, bucket_cb cb, void *arg);
+void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bucket_cb cb,
+                   void *arg);
 /* The same for a read, but asked for now: whether the bucket is there is the question itself. */
-void bucket_lookup_anew(struct objects *o, struct slice name, bucket_cb cb, void *arg);
+void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
 /* 0, ERR_BUCKET_EXISTS (info says whose), ERR_UNAVAILABLE, ERR_CONFLICT, ERR_UNKNOWN_OUTCOME. */
-void bucket_create(struct objects *o, struct slice name, unsigned pool, struct slice owner,
+void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, bucket_cb cb, void *arg);
 /* 0, ERR_NO_SUCH_BUCKET, ERR_BUCKET_NOT_EMPTY, ERR_UNAVAILABLE, ERR_CONFLICT. */
-void bucket_delete(struct objects *o, struct slice name, bucket_cb cb, void *arg);
+void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
 /* Acknowledged when no gateway believes the old state any more. 0, ERR_NO_SUCH_BUCKET,
  * ERR_BUCKET_DELETING, ERR_UNAVAILABLE, ERR_CONFLICT, ERR_UNKNOWN_OUTCOME. `config` not NULL: the
  * caller went by this document (bucket_info.config), and ERR_CONFLICT says that there is another.
  */
-void bucket_set_versioning(struct objects *o, struct slice name, enum bucket_versioning versioning,
-                           const struct id128 *config, bucket_cb cb, void *arg);
+void bucket_set_versioning(struct object_layer *o, struct slice name,
+                           enum bucket_versioning versioning, const struct id128 *settings,
+                           bucket_cb cb, void *arg);
 typedef void (*bucket_list_cb)(void *arg, int err, const struct bucket_info *buckets,
                                unsigned count, bool truncated);
 /* Name order, strictly after `from`, with `prefix`, at most `limit` (1..1000). */
-void bucket_list(struct objects *o, struct slice from, struct slice prefix, unsigned limit,
+void bucket_list(struct object_layer *o, struct slice from, struct slice prefix, unsigned limit,
                  bucket_list_cb cb, void *arg);
 /* The uuid of the system "bucket" whose keys are bucket names. */
 extern const struct id128 bucket_system_uuid;
@@ -283,7 +287,7 @@ extern const struct id128 bucket_system_uuid;
  * them, a few at a time, for ever. One loop of a host runs it. object_sweep_stop: cb when nothing
  * is pending. */
 struct object_sweep;
-_must_check_ int object_sweep_start(struct objects *o, struct object_sweep **ret_sweep);
+_must_check_ int object_sweep_start(struct object_layer *o, struct object_sweep **ret_sweep);
 void object_sweep_stop(struct object_sweep *sweep, void (*cb)(void *arg), void *arg);
 
 #endif

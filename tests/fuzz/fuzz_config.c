@@ -3,7 +3,7 @@
  *
  * The input is YAML, then (behind a byte FF) lines of the environment, then (behind another) what
  * every secret_file holds. No file is opened: --wrap=open gives these texts instead. What is taken
- * is printed by settings_print, and that text, loaded again, prints itself; numbers lie within the
+ * is printed by config_print, and that text, loaded again, prints itself; numbers lie within the
  * schema's ranges; the map keeps to its limits and does not depend on the order of the hosts. */
 #include <errno.h>
 #include <sys/mman.h>
@@ -34,12 +34,12 @@ int __wrap_open(const char *path, int flags, ...) {
 }
 
 /* The text with every "(set)" made a secret again. */
-static char *printed(const struct settings *s, size_t *ret_len) {
+static char *printed(const struct config *s, size_t *ret_len) {
   char *text = NULL, *out = NULL;
   size_t len, out_len = 0;
   FILE *f = open_memstream(&text, &len), *g = open_memstream(&out, &out_len);
   FUZZ_CHECK(f && g);
-  settings_print(s, f);
+  config_print(s, f);
   fclose(f);
   for (const char *at = text; *at;) {
     const char *mark = strstr(at, ": (set)\n");
@@ -74,11 +74,11 @@ static void check_numbers(enum section section, const void *base) {
   }
 }
 
-static void check_settings(const struct settings *s) {
-  FUZZ_CHECK(s->host_count >= 1 && s->host_count <= SETTINGS_HOSTS_MAX);
-  FUZZ_CHECK(s->pool_count >= 1 && s->pool_count <= SETTINGS_POOLS_MAX);
-  FUZZ_CHECK(s->user_count <= SETTINGS_USERS_MAX && settings_self(s) && s->default_pool);
-  FUZZ_CHECK(s->cluster.secret_len <= SETTINGS_SECRET_BYTES_MAX);
+static void check_config(const struct config *s) {
+  FUZZ_CHECK(s->host_count >= 1 && s->host_count <= CONFIG_HOSTS_MAX);
+  FUZZ_CHECK(s->pool_count >= 1 && s->pool_count <= CONFIG_POOLS_MAX);
+  FUZZ_CHECK(s->user_count <= CONFIG_USERS_MAX && config_self(s) && s->default_pool);
+  FUZZ_CHECK(s->cluster.secret_len <= CONFIG_SECRET_BYTES_MAX);
   for (unsigned i = 0; i < s->pool_count; i++) check_numbers(SECTION_POOLS, &s->pools[i]);
   check_numbers(SECTION_SERVER, s);
   check_numbers(SECTION_DRIVE, s);
@@ -108,16 +108,16 @@ static void check_map(const struct cluster_map *map) {
 }
 
 /* The same from hosts and pools in reverse order. */
-static void check_order(struct settings *s, const struct cluster_map *map) {
-  struct settings_error error;
+static void check_order(struct config *s, const struct cluster_map *map) {
+  struct config_error error;
   struct cluster_map *other;
   for (unsigned i = 0; i < s->host_count / 2; i++) {
-    struct settings_host h = s->hosts[i];
+    struct config_host h = s->hosts[i];
     s->hosts[i] = s->hosts[s->host_count - 1 - i];
     s->hosts[s->host_count - 1 - i] = h;
   }
   for (unsigned i = 0; i < s->pool_count / 2; i++) {
-    struct settings_pool p = s->pools[i];
+    struct config_pool p = s->pools[i];
     s->pools[i] = s->pools[s->pool_count - 1 - i];
     s->pools[s->pool_count - 1 - i] = p;
   }
@@ -129,25 +129,25 @@ static void check_order(struct settings *s, const struct cluster_map *map) {
   cluster_map_free(other);
 }
 
-static void check_error(int err, const struct settings_error *e) {
+static void check_error(int err, const struct config_error *e) {
   FUZZ_CHECK(err == ERR_CONFIG && e->text[0] && memchr(e->text, 0, sizeof e->text));
 }
 
-static void check_taken(struct settings *s) {
-  struct settings_error error = {""};
-  struct settings *again;
+static void check_taken(struct config *s) {
+  struct config_error error = {""};
+  struct config *again;
   struct cluster_map *map;
   size_t len, again_len;
-  check_settings(s);
+  check_config(s);
   char *text = printed(s, &len);
   yaml = slice_of(text, len);
-  int err = settings_load(CONFIG_NAME, &again, &error);
+  int err = config_load(CONFIG_NAME, &again, &error);
   if (err < 0) fprintf(stderr, "%s\n%s", error.text, text);
   FUZZ_CHECK(err == 0);
   char *second = printed(again, &again_len);
   if (strcmp(text, second) != 0) fprintf(stderr, "%s\n----\n%s", text, second);
   FUZZ_CHECK(strcmp(text, second) == 0);
-  settings_free(again);
+  config_free(again);
   free(text);
   free(second);
   err = cluster_map_build(s, &map, &error);
@@ -163,8 +163,8 @@ static void check_taken(struct settings *s) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   static char *nothing[] = {NULL};
   char *variables[ENVIRONMENT_MAX + 1] = {NULL}, **before = environ;
-  struct settings_error error = {""};
-  struct settings *s = NULL;
+  struct config_error error = {""};
+  struct config *s = NULL;
   struct slice in = slice_of(data, len);
   unsigned count = 0;
   yaml = fuzz_until(&in, 0xff);
@@ -174,14 +174,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   while (lines.len > 0 && count < ENVIRONMENT_MAX)
     variables[count++] = fuzz_text(fuzz_until(&lines, '\n'));
   environ = variables;
-  int err = settings_load(CONFIG_NAME, &s, &error);
+  int err = config_load(CONFIG_NAME, &s, &error);
   environ = nothing; /* what is printed holds it already */
   if (err == 0)
     check_taken(s);
   else
     check_error(err, &error);
   environ = before;
-  settings_free(s);
+  config_free(s);
   for (unsigned i = 0; i < count; i++) free(variables[i]);
   return 0;
 }

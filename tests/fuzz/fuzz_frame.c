@@ -101,8 +101,8 @@ static void hello(struct slice in) {
   int err = hello_get(slice_of(bytes, in.len), h, challenge);
   if (err == 0) {
     FUZZ_CHECK(h->drive_count <= MAP_DRIVES_MAX && h->boot <= BOOT_FORMATTED);
-    FUZZ_CHECK(h->cluster_name[0] && strlen(h->cluster_name) <= SETTINGS_NAME_BYTES_MAX);
-    FUZZ_CHECK(h->host_id[0] && strlen(h->host_id) <= SETTINGS_NAME_BYTES_MAX);
+    FUZZ_CHECK(h->cluster_name[0] && strlen(h->cluster_name) <= CONFIG_NAME_BYTES_MAX);
+    FUZZ_CHECK(h->host_id[0] && strlen(h->host_id) <= CONFIG_NAME_BYTES_MAX);
     FUZZ_CHECK(strlen(h->canonical) < in.len);
     for (unsigned i = 0; i < h->drive_count; i++) FUZZ_CHECK(h->drives[i].drive < MAP_DRIVES_MAX);
     struct byte_writer w = {.max = in.len};

@@ -170,19 +170,19 @@ static void encodings(struct slice in) {
 /* ---- values of a configuration ---- */
 
 static void config_values(struct slice in) {
-  char *text = fuzz_text(in), host[256], out[SETTINGS_PATH_BYTES_MAX + 1], number[32];
-  char path[SETTINGS_PATH_BYTES_MAX + 1];
+  char *text = fuzz_text(in), host[256], out[CONFIG_PATH_BYTES_MAX + 1], number[32];
+  char path[CONFIG_PATH_BYTES_MAX + 1];
   uint64_t v = 1, again = 2;
   uint16_t port;
-  if (settings_parse_size(text, &v) == 0) {
+  if (config_parse_size(text, &v) == 0) {
     value_print_size(v, number);
-    FUZZ_CHECK(settings_parse_size(number, &again) == 0 && again == v);
+    FUZZ_CHECK(config_parse_size(number, &again) == 0 && again == v);
   }
-  if (settings_parse_time(text, &v) == 0) {
+  if (config_parse_time(text, &v) == 0) {
     value_print_time(v, number);
-    FUZZ_CHECK(settings_parse_time(number, &again) == 0 && again == v);
+    FUZZ_CHECK(config_parse_time(number, &again) == 0 && again == v);
   }
-  if (settings_parse_address(text, host, &port) == 0) {
+  if (config_parse_address(text, host, &port) == 0) {
     FUZZ_CHECK(strlen(host) < sizeof host && strlen(host) < strlen(text));
     FUZZ_CHECK(strpbrk(host, "/[] \t\"'\\") == NULL);
   }

@@ -20,7 +20,7 @@ static void fix_row(uint8_t *bytes, size_t len, struct slice key) {
 static void check_bucket_row(const struct row *row) {
   static char names[2][16] = {"system", "default"};
   static struct cluster_map map;
-  static struct objects o;
+  static struct object_layer o;
   struct bucket_row b;
   map.pool_count = 2;
   map.pools[0].name = names[0];

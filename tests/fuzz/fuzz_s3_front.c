@@ -17,30 +17,30 @@
 #define MARK "@TOKEN@"
 #define MARK_KEY "k/1"
 
-static struct settings settings;
+static struct config config;
 static struct cluster_map map;
-static struct objects objects;
+static struct object_layer objects;
 static char token[2 * (16 + sizeof MARK_KEY) + 1];
 
 static void prepare(void) {
   static char user[] = "anna", secret[] = "anna's secret", region[] = "eu-1";
-  static struct settings_user users[] = {{.name = user, .access_key = user, .secret_key = secret}};
+  static struct config_user users[] = {{.name = user, .access_key = user, .secret_key = secret}};
   static char key_names[2][4] = {"k1", "k2"};
-  static struct settings_cipher_key keys[] = {{.name = key_names[0], .key = {1}},
-                                              {.name = key_names[1], .key = {2}}};
+  static struct config_cipher_key keys[] = {{.name = key_names[0], .key = {1}},
+                                            {.name = key_names[1], .key = {2}}};
   static char names[2][8] = {"system", "fast"};
   if (map.pool_count) return;
   map.pool_count = 2;
   map.pool_default = 1;
   map.pools[0].name = names[0];
   map.pools[1].name = names[1];
-  settings.server.region = region;
-  settings.users = users;
-  settings.user_count = 1;
-  settings.encryption.keys = keys;
-  settings.encryption.key_count = ARRAY_LEN(keys);
-  memcpy(settings.cluster.secret, "a secret", 8);
-  settings.cluster.secret_len = 8;
+  config.server.region = region;
+  config.users = users;
+  config.user_count = 1;
+  config.encryption.keys = keys;
+  config.encryption.key_count = ARRAY_LEN(keys);
+  memcpy(config.cluster.secret, "a secret", 8);
+  config.cluster.secret_len = 8;
   objects.map = &map;
   objects.env = fake_uv_env();
   uint8_t text[16 + sizeof MARK_KEY - 1] = {0}, mac[SHA256_LEN], plain[16 + sizeof MARK_KEY - 1];
@@ -147,8 +147,8 @@ static void run(struct slice in, struct fuzz_rand *cuts, uint64_t seed, struct b
   struct byte_writer sent = {.max = 64u << 20};
   FUZZ_CHECK(w);
   w->s3.objects = &objects;
-  w->s3.settings = &settings;
-  FUZZ_CHECK(users_new(NULL, &settings, &w->s3.users) == 0);
+  w->s3.config = &config;
+  FUZZ_CHECK(users_new(NULL, &config, &w->s3.users) == 0);
   w->log = log;
   w->handler = s3_handler(&w->s3);
   struct bed_run bed = {.in = in,
@@ -174,7 +174,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   struct byte_writer whole = {.max = 64u << 20}, cut = {.max = 64u << 20};
   struct fuzz_rand cuts = fuzz_rand_of(in, 0);
   prepare();
-  settings.server.anonymous = fuzz_u8(&in) & 1;
+  config.server.anonymous = fuzz_u8(&in) & 1;
   expand(in, &text);
   if (text.failed) goto out;
   struct slice all = slice_of(text.data, text.len);

@@ -131,7 +131,8 @@ static struct bucket_task *bucket_start(struct slice name, void *arg) {
   return t;
 }
 
-void bucket_lookup(struct objects *o, struct slice name, bool for_write, bucket_cb cb, void *arg) {
+void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bucket_cb cb,
+                   void *arg) {
   s3_objects_note("lookup", name, (struct slice){0}, for_write);
   if (world.bucket) { /* one at a time here: of many deletes of versions the others are refused */
     cb(arg, -ENOMEM, NULL);
@@ -140,13 +141,13 @@ void bucket_lookup(struct objects *o, struct slice name, bool for_write, bucket_
   bucket_start(name, arg)->cb = cb;
 }
 
-void bucket_lookup_anew(struct objects *o, struct slice name, bucket_cb cb, void *arg) {
+void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb, void *arg) {
   bucket_lookup(o, name, false, cb, arg);
 }
 
-void bucket_create(struct objects *o, struct slice name, unsigned pool, struct slice owner,
+void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, bucket_cb cb, void *arg) {
-  FUZZ_CHECK(location.len <= SETTINGS_NAME_BYTES_MAX);
+  FUZZ_CHECK(location.len <= CONFIG_NAME_BYTES_MAX);
   FUZZ_CHECK(pool > MAP_POOL_SYSTEM && pool < o->map->pool_count);
   s3_objects_note("create", name, owner, pool);
   struct bucket_task *t = bucket_start(name, arg);
@@ -154,12 +155,12 @@ void bucket_create(struct objects *o, struct slice name, unsigned pool, struct s
   if (t->err == ERR_NO_SUCH_BUCKET) t->err = ERR_BUCKET_EXISTS;
 }
 
-void bucket_delete(struct objects *o, struct slice name, bucket_cb cb, void *arg) {
+void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg) {
   s3_objects_note("delete bucket", name, (struct slice){0}, 0);
   bucket_start(name, arg)->cb = cb;
 }
 
-void bucket_list(struct objects *o, struct slice from, struct slice prefix, unsigned limit,
+void bucket_list(struct object_layer *o, struct slice from, struct slice prefix, unsigned limit,
                  bucket_list_cb cb, void *arg) {
   FUZZ_CHECK(limit >= 1 && limit <= 1000);
   s3_objects_note("buckets", from, prefix, limit);
@@ -168,24 +169,25 @@ void bucket_list(struct objects *o, struct slice from, struct slice prefix, unsi
   t->limit = limit;
 }
 
-void bucket_set_versioning(struct objects *o, struct slice name, enum bucket_versioning versioning,
-                           const struct id128 *config, bucket_cb cb, void *arg) {
+void bucket_set_versioning(struct object_layer *o, struct slice name,
+                           enum bucket_versioning versioning, const struct id128 *settings,
+                           bucket_cb cb, void *arg) {
   FUZZ_CHECK(versioning == VERSIONING_ENABLED || versioning == VERSIONING_SUSPENDED);
   s3_objects_note("versioning", name, (struct slice){0}, versioning);
   bucket_start(name, arg)->cb = cb;
 }
 
 /* No bucket has a document: none is ever read, and what is written is forgotten. */
-void bucket_config_read(struct objects *o, const struct id128 *config, bucket_config_cb cb,
-                        void *arg) {
+void bucket_settings_read(struct object_layer *o, const struct id128 *settings,
+                          bucket_settings_cb cb, void *arg) {
   FUZZ_CHECK(false);
 }
 
-void bucket_config_forget(struct objects *o, const struct id128 *config) {}
+void bucket_settings_forget(struct object_layer *o, const struct id128 *settings) {}
 
-void bucket_config_change(struct objects *o, const struct bucket_info *bucket,
-                          bucket_config_edit edit, bucket_cb cb, void *arg) {
-  struct byte_writer document = {.max = BUCKET_CONFIG_BYTES_MAX};
+void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
+                            bucket_settings_edit edit, bucket_cb cb, void *arg) {
+  struct byte_writer document = {.max = BUCKET_SETTINGS_BYTES_MAX};
   int err = edit(arg, (struct slice){NULL, 0}, &document);
   s3_objects_note("configure", slice_str(bucket->name), (struct slice){0}, document.len);
   byte_writer_free(&document);
@@ -206,7 +208,7 @@ static void bucket_turn(void) {
 
 /* ---- PUT and DELETE ---- */
 
-int object_put_start(struct objects *o, const struct object_put_args *args, object_put_cb cb,
+int object_put_start(struct object_layer *o, const struct object_put_args *args, object_put_cb cb,
                      void *arg, struct object_put **ret_put) {
   FUZZ_CHECK(args->key.len > 0 && args->key.len <= KEY_BYTES_MAX);
   if (world.put) return -ENOMEM; /* one at a time here: of many deletes the others are refused */
@@ -263,14 +265,14 @@ static void put_turn(struct object_put *p) {
 
 /* ---- GET ---- */
 
-int object_get_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int object_get_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                      bool want_data, const struct object_get_ops *ops, void *arg,
                      struct object_get **ret_get) {
   return object_get_version_start(o, bucket, key, NULL, want_data, ops, arg, ret_get);
 }
 
-int object_get_version_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
-                             const struct object_version *version, bool want_data,
+int object_get_version_start(struct object_layer *o, const struct bucket_info *bucket,
+                             struct slice key, const struct object_version *version, bool want_data,
                              const struct object_get_ops *ops, void *arg,
                              struct object_get **ret_get) {
   static const struct id128 uuid = {{1}};
@@ -378,8 +380,8 @@ static void get_turn(struct object_get *g) {
 
 /* ---- AMEND ---- */
 
-int object_amend_start(struct objects *o, const struct object_amend_args *args, object_amend_cb cb,
-                       void *arg) {
+int object_amend_start(struct object_layer *o, const struct object_amend_args *args,
+                       object_amend_cb cb, void *arg) {
   FUZZ_CHECK(!world.amend.cb && args->key.len > 0 && args->attr_count <= ATTR_COUNT_MAX);
   s3_objects_note("amend", slice_str(args->bucket->name), args->key, args->attr_count);
   s3_objects_note_attrs(args->attrs, args->attr_count);
@@ -396,8 +398,8 @@ static void amend_turn(void) {
 
 /* ---- LIST ---- */
 
-int object_list_start(struct objects *o, const struct object_list_args *args, object_list_cb cb,
-                      void *arg, struct object_list **ret_list) {
+int object_list_start(struct object_layer *o, const struct object_list_args *args,
+                      object_list_cb cb, void *arg, struct object_list **ret_list) {
   FUZZ_CHECK(!world.list && args->limit >= 1 && args->limit <= 1000);
   FUZZ_CHECK(args->prefix.len <= KEY_BYTES_MAX && args->delimiter.len <= KEY_BYTES_MAX);
   FUZZ_CHECK(args->from.len <= KEY_BYTES_MAX);
@@ -439,7 +441,7 @@ static void list_turn(struct object_list *l) {
 
 /* ---- versions ---- */
 
-int object_versions_start(struct objects *o, const struct object_versions_args *args,
+int object_versions_start(struct object_layer *o, const struct object_versions_args *args,
                           object_versions_cb cb, void *arg, struct object_versions **ret_list) {
   FUZZ_CHECK(!world.versions && args->limit >= 1 && args->limit <= 1000);
   FUZZ_CHECK(args->prefix.len <= KEY_BYTES_MAX && args->delimiter.len <= KEY_BYTES_MAX);
@@ -475,7 +477,7 @@ static void versions_turn(struct object_versions *l) {
   free(l);
 }
 
-int object_kill_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int object_kill_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                       const struct object_version *version, object_kill_cb cb, void *arg) {
   FUZZ_CHECK(key.len > 0 && key.len <= KEY_BYTES_MAX);
   if (world.kill) return -ENOMEM;

@@ -51,7 +51,7 @@ static void upload_note(const char *what, struct slice key, const struct id128 *
   s3_objects_note(what, key, slice_of(upload->bytes, sizeof upload->bytes), 0);
 }
 
-int upload_create_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_create_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                         const struct attr *attrs, unsigned attr_count, upload_create_cb cb,
                         void *arg) {
   key_check(key);
@@ -61,7 +61,7 @@ int upload_create_start(struct objects *o, const struct bucket_info *bucket, str
   return 0;
 }
 
-int upload_find_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_find_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                       const struct id128 *upload, upload_find_cb cb, void *arg) {
   upload_note("find", key, upload);
   task_new(FIND, upload, arg)->cb.find = cb;
@@ -69,7 +69,7 @@ int upload_find_start(struct objects *o, const struct bucket_info *bucket, struc
 }
 
 /* A part is put like an object. */
-int upload_part_start(struct objects *o, const struct upload_part_args *args, object_put_cb cb,
+int upload_part_start(struct object_layer *o, const struct upload_part_args *args, object_put_cb cb,
                       void *arg, struct object_put **ret_put) {
   FUZZ_CHECK(args->number >= 1 && args->number <= PART_NUMBER_MAX);
   FUZZ_CHECK(args->note.len <= CHECKSUM_TEXT_MAX);
@@ -83,7 +83,7 @@ int upload_part_start(struct objects *o, const struct upload_part_args *args, ob
   return object_put_start(o, &put, cb, arg, ret_put);
 }
 
-int upload_parts_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_parts_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                        const struct id128 *upload, unsigned after, unsigned limit,
                        upload_parts_cb cb, void *arg) {
   FUZZ_CHECK(limit >= 1 && limit <= PART_NUMBER_MAX && after < PART_NUMBER_MAX);
@@ -96,7 +96,7 @@ int upload_parts_start(struct objects *o, const struct bucket_info *bucket, stru
   return 0;
 }
 
-int upload_complete_start(struct objects *o, const struct upload_complete_args *args,
+int upload_complete_start(struct object_layer *o, const struct upload_complete_args *args,
                           upload_complete_cb cb, void *arg) {
   key_check(args->key);
   s3_objects_note("complete", args->key, args->conditions.if_match,
@@ -107,15 +107,15 @@ int upload_complete_start(struct objects *o, const struct upload_complete_args *
   return 0;
 }
 
-int upload_abort_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_abort_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                        const struct id128 *upload, upload_abort_cb cb, void *arg) {
   upload_note("abort", key, upload);
   task_new(ABORT, upload, arg)->cb.abort = cb;
   return 0;
 }
 
-int upload_list_start(struct objects *o, const struct upload_list_args *args, upload_list_cb cb,
-                      void *arg) {
+int upload_list_start(struct object_layer *o, const struct upload_list_args *args,
+                      upload_list_cb cb, void *arg) {
   FUZZ_CHECK(args->limit >= 1 && args->limit <= 1000);
   FUZZ_CHECK(args->prefix.len <= OBJECT_KEY_BYTES_MAX);
   FUZZ_CHECK(args->delimiter.len <= OBJECT_KEY_BYTES_MAX);

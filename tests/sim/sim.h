@@ -184,7 +184,7 @@ struct sim_gateway {
   struct sim_host *host;
   unsigned id;
   bool dead; /* its process is gone; what is left runs into a dead network */
-  struct objects o;
+  struct object_layer o;
   struct sim_env env;
   struct sim_peer peers[SIM_DRIVES_MAX];
   struct sim_conn conns[SIM_HOSTS_MAX];
@@ -333,7 +333,7 @@ struct sim_layout {
   const char *name;
   unsigned hosts, drives_per_host, k, m;
   const char *technique;
-  struct settings *settings;
+  struct config *config;
   struct cluster_map *map;
   struct placement *placement;
   struct codec *codecs[MAP_POOLS_MAX];

@@ -351,12 +351,12 @@ struct sim_gateway *gateway_new(struct sim_host *h) {
   gw->id = s->gateway_count++;
   list_push_back(&s->gateways, &gw->link);
   sim_env_open(&gw->env, gw);
-  gw->o = (struct objects){.env = &gw->env.env,
-                           .map = s->layout->map,
-                           .placement = s->layout->placement,
-                           .inline_max_bytes = s->inline_max,
-                           .peer_timeout_ms = 3000,
-                           .buffer_wait_ms = 1000};
+  gw->o = (struct object_layer){.env = &gw->env.env,
+                                .map = s->layout->map,
+                                .placement = s->layout->placement,
+                                .inline_max_bytes = s->inline_max,
+                                .peer_timeout_ms = 3000,
+                                .buffer_wait_ms = 1000};
   memcpy(gw->o.codecs, s->layout->codecs, sizeof gw->o.codecs);
   SIM_CHECK(bucket_cache_new(NULL, &gw->o.buckets) == 0);
   net_gateway_open(gw);

@@ -40,16 +40,16 @@ static char *text(const char *format, unsigned a) {
 }
 
 static void layout_build(struct sim_layout *l) {
-  struct settings_error error = {{0}};
-  struct settings *s = calloc(1, sizeof *s);
+  struct config_error error = {{0}};
+  struct config *s = calloc(1, sizeof *s);
   SIM_CHECK(s);
-  l->settings = s; /* the map borrows from it */
+  l->config = s; /* the map borrows from it */
   s->cluster.name = text("sim", 0);
   s->cluster.allow_unsafe_layout = true;
   s->host_count = l->hosts;
   s->hosts = calloc(l->hosts, sizeof *s->hosts);
   for (unsigned h = 0; h < l->hosts; h++) {
-    struct settings_host *host = &s->hosts[h];
+    struct config_host *host = &s->hosts[h];
     host->id = text("n%02u", h);
     host->address = text("n%02u:9001", h);
     host->zone = text("n%02u", h);
@@ -62,11 +62,11 @@ static void layout_build(struct sim_layout *l) {
   }
   s->pool_count = 1;
   s->pools = calloc(1, sizeof *s->pools);
-  s->pools[0] = (struct settings_pool){.name = text("default", 0),
-                                       .technique = strdup(l->technique),
-                                       .k = l->k,
-                                       .m = l->m,
-                                       .stripe_unit_bytes = UNIT_BYTES};
+  s->pools[0] = (struct config_pool){.name = text("default", 0),
+                                     .technique = strdup(l->technique),
+                                     .k = l->k,
+                                     .m = l->m,
+                                     .stripe_unit_bytes = UNIT_BYTES};
   s->default_pool = text("default", 0);
   s->server.host = text("n%02u", 0);
   if (cluster_map_build(s, &l->map, &error) < 0) fprintf(stderr, "%s\n", error.text);

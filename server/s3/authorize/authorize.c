@@ -25,7 +25,7 @@ struct s3_may {
   const char *action;
   void (*cb)(void *arg, int err);
   void *arg;
-  struct s3_config *config;
+  struct s3_settings *settings;
   struct policy_value values[MAY_VALUES_MAX];
   unsigned value_count;
   struct byte_writer text; /* never grows: values point into it */
@@ -195,7 +195,7 @@ static enum s3_verdict key_verdict(const struct s3_may *m, const char *action, s
 
 static enum policy_verdict may_policy(struct s3_may *m, const char *action, struct slice key) {
   uint8_t arn[MAY_ARN_BYTES_MAX];
-  const struct s3_config *c = m->config;
+  const struct s3_settings *c = m->settings;
   if (!c->policy) return POLICY_NOTHING;
   struct policy_request r = may_request(m, action, key, arn);
   enum policy_verdict verdict = policy_eval(c->policy, &r);
@@ -244,7 +244,7 @@ static bool is_of_object(const char *action) {
 }
 
 static enum s3_acls may_acls(const struct s3_may *m) {
-  return s3_acls_in(m->op->s3, m->config->text[S3_SECTION_OWNERSHIP]);
+  return s3_acls_in(m->op->s3, m->settings->text[S3_SECTION_OWNERSHIP]);
 }
 
 static unsigned acl_grants(const struct s3_may *m, struct slice acl, bool owner) {
@@ -252,14 +252,14 @@ static unsigned acl_grants(const struct s3_may *m, struct slice acl, bool owner)
   struct s3_grants_asker asker = {.canonical_id = i ? i->canonical_id : NULL,
                                   .owner = owner,
                                   .bucket_owner = asks_as_owner(m->op, &m->bucket),
-                                  .no_public = m->config->ignore_acls};
+                                  .no_public = m->settings->ignore_acls};
   return may_acls(m) == S3_ACLS_NONE ? 0 : s3_grants_of(acl, &asker);
 }
 
 static bool acl_allows(const struct s3_may *m, const char *action) {
   for (size_t i = 0; i < ARRAY_LEN(grants); i++) {
     if (strcmp(action, grants[i].action) != 0) continue;
-    struct slice acl = m->config->text[S3_SECTION_ACL];
+    struct slice acl = m->settings->text[S3_SECTION_ACL];
     bool owner = asks_as_owner(m->op, &m->bucket);
     unsigned granted = grants[i].of_object ? m->object_grants : acl_grants(m, acl, owner);
     return granted & grants[i].permission;
@@ -293,7 +293,7 @@ static void may_report(struct s3_may *m, int err) {
     err = told ? m->missing : ERR_REFUSED;
   }
   m->cb(m->arg, err);
-  s3_config_unref(m->config);
+  s3_settings_unref(m->settings);
   byte_writer_free(&m->text);
   free(m);
 }
@@ -333,7 +333,7 @@ static const struct object_get_ops may_get_ops = {may_found, may_done};
 
 static bool may_wants_tags(const struct s3_may *m) {
   const struct s3_identity *i = m->op->identity;
-  return (m->config->policy && policy_wants_tags(m->config->policy)) ||
+  return (m->settings->policy && policy_wants_tags(m->settings->policy)) ||
          (i && i->json && policy_wants_tags(i->json));
 }
 
@@ -345,10 +345,10 @@ static bool may_wants_object(struct s3_may *m) {
          (may_acls(m) == S3_ACLS_ALL || !may_action(m, m->action, m->key));
 }
 
-static void may_configured(void *arg, int err, struct s3_config *config) {
+static void may_configured(void *arg, int err, struct s3_settings *settings) {
   struct s3_may *m = arg;
   struct object_get *get;
-  m->config = config;
+  m->settings = settings;
   if (err < 0) {
     may_report(m, err);
     return;
@@ -378,11 +378,11 @@ void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key
   m->action = action;
   m->cb = cb;
   m->arg = arg;
-  s3_config_get(op->s3, bucket, may_configured, m);
+  s3_settings_get(op->s3, bucket, may_configured, m);
 }
 
 static bool authorize_may_know(struct s3_op *op) {
-  struct s3_may m = {.op = op, .bucket = op->bucket, .config = op->config};
+  struct s3_may m = {.op = op, .bucket = op->bucket, .settings = op->settings};
   values_of_request(&m);
   bool may = !m.text.failed && may_know(&m, op->key);
   byte_writer_free(&m.text);
@@ -444,7 +444,7 @@ static void authorize_done(void *arg, int err) {
 /* The client names the owner that it expects, lest it writes to a stranger's bucket. */
 static bool is_expected_owner(const struct s3_op *op) {
   struct slice expected = http_header_find(op->req, "x-amz-expected-bucket-owner");
-  char id[SETTINGS_CANONICAL_ID_LEN + 1];
+  char id[CONFIG_CANONICAL_ID_LEN + 1];
   if (!expected.data) return true;
   s3_owner_id(op, op->bucket.owner, id);
   return slice_eq(expected, slice_str(id));
@@ -457,13 +457,13 @@ static void authorize_configured(struct s3_op *op) {
   /* The handler refuses what is no version id. */
   if (s3_version_asked(op, &version, &named) > 0) named = false;
   op->refusal = NULL;
-  if (op->config->cors) (void)s3_cors_answer(op->config->cors, op->req, false);
+  if (op->settings->cors) (void)s3_cors_answer(op->settings->cors, op->req, false);
   if (!is_expected_owner(op))
     authorize_done(op, ERR_REFUSED);
   else if (action)
     s3_may(op, &op->bucket, op->key, named ? &version : NULL, action, authorize_done, op);
   else
-    authorize_done(op, asks_anonymous(op) && !op->config->policy ? ERR_REFUSED : 0);
+    authorize_done(op, asks_anonymous(op) && !op->settings->policy ? ERR_REFUSED : 0);
 }
 
 bool s3_authorize_bare(struct s3_op *op) {
@@ -480,7 +480,7 @@ bool s3_authorize_bare(struct s3_op *op) {
 void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
   op->after_authorize = next;
   if (op->route->lookup)
-    s3_config_need(op, authorize_configured);
+    s3_settings_need(op, authorize_configured);
   else if (s3_authorize_bare(op)) /* without a bucket nothing says that everybody may */
     next(op);
   else
@@ -491,10 +491,10 @@ void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
 
 static void preflight_configured(struct s3_op *op) {
   struct slice none = {NULL, 0};
-  if (!op->config->cors)
+  if (!op->settings->cors)
     s3_answer_error_words(op, S3E_ACCESS_FORBIDDEN,
                           "CORSResponse: CORS is not enabled for this bucket.");
-  else if (!s3_cors_answer(op->config->cors, op->req, true))
+  else if (!s3_cors_answer(op->settings->cors, op->req, true))
     s3_answer_error_words(
         op, S3E_ACCESS_FORBIDDEN,
         "CORSResponse: This CORS request is not allowed. This is usually because the evaluation of "
@@ -512,7 +512,7 @@ static void preflight_found_bucket(void *arg, int err, const struct bucket_info 
     return;
   }
   op->bucket = *info;
-  s3_config_need(op, preflight_configured);
+  s3_settings_need(op, preflight_configured);
 }
 
 void s3_preflight(struct s3_op *op) {

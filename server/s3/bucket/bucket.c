@@ -40,7 +40,7 @@ static int bucket_put_edit(void *arg, struct slice document, struct byte_writer 
   for (size_t i = 0; i < ARRAY_LEN(told) && err == 0; i++) {
     struct byte_writer *to = i + 1 < ARRAY_LEN(told) ? &steps[i] : ret;
     if (to != ret) to->max = S3_ANSWER_BYTES_MAX;
-    err = s3_config_edit(document, told[i].section, told[i].text, to);
+    err = s3_settings_edit(document, told[i].section, told[i].text, to);
     if (err == 0 && to->failed) err = -ENOMEM;
     document = slice_of(to->data, to->len);
   }
@@ -61,13 +61,13 @@ static void bucket_put_changed(void *arg, int err, const struct bucket_info *inf
 /* As in S3's first region, a bucket that its owner makes again is there; elsewhere that is an
  * error. It stays what it is: who wants it with another ACL must hear that. */
 static void bucket_put_again(struct s3_op *op) {
-  struct slice is = op->config->text[S3_SECTION_ACL];
+  struct slice is = op->settings->text[S3_SECTION_ACL];
   bool other_acl = op->put_acl.data && !slice_eq(op->put_acl, is);
   bool elsewhere = op->put_elsewhere || !s3_region_first(op) ||
                    s3_region_elsewhere(op, slice_str(op->bucket.location));
   if (elsewhere)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
-  else if (other_acl || (op->put_lock && !op->config->lock.on))
+  else if (other_acl || (op->put_lock && !op->settings->lock.on))
     s3_answer_error(op, S3E_BUCKET_EXISTS);
   else if (op->put_tags.data)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
@@ -86,21 +86,21 @@ static void bucket_put_versioned(void *arg, int err, const struct bucket_info *i
   if (err < 0)
     s3_answer_error(op, s3_error_of(err, true));
   else
-    bucket_config_change(op->s3->objects, info, bucket_put_edit, bucket_put_changed, op);
+    bucket_settings_change(op->s3->objects, info, bucket_put_edit, bucket_put_changed, op);
 }
 
 static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (info) op->bucket = *info;
   if (err == ERR_BUCKET_EXISTS && info && bucket_is_callers(op, info))
-    s3_config_need(op, bucket_put_again);
+    s3_settings_need(op, bucket_put_again);
   else if (err < 0)
     s3_answer_error(op, s3_error_of(err, true));
   else if (op->put_lock)
     bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
                           bucket_put_versioned, op);
   else if (op->put_acl.len > 0 || op->put_ownership.data || op->put_tags.data)
-    bucket_config_change(op->s3->objects, &op->bucket, bucket_put_edit, bucket_put_changed, op);
+    bucket_settings_change(op->s3->objects, &op->bucket, bucket_put_edit, bucket_put_changed, op);
   else
     bucket_put_answer(op);
 }
@@ -270,7 +270,7 @@ void s3_bucket_delete(struct s3_op *op) {
 void s3_bucket_location(struct s3_op *op) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   struct slice place = slice_str(op->bucket.location);
-  if (place.len == 0) place = slice_str(op->s3->settings->server.region);
+  if (place.len == 0) place = slice_str(op->s3->config->server.region);
   xml_prolog(&w);
   xml_open(&w, "LocationConstraint", XML_S3_NAMESPACE);
   if (!slice_eq(place, SLICE_LIT(S3_REGION_FIRST))) xml_escaped(&w, place);

@@ -25,7 +25,7 @@ struct list_answer {
 };
 
 static void token_mac(const struct s3_op *op, struct slice key, uint8_t mac[SHA256_LEN]) {
-  const struct settings *s = op->s3->settings;
+  const struct config *s = op->s3->config;
   uint8_t text[sizeof op->bucket.uuid.bytes + OBJECT_KEY_BYTES_MAX];
   memcpy(text, op->bucket.uuid.bytes, sizeof op->bucket.uuid.bytes);
   memcpy(text + sizeof op->bucket.uuid.bytes, key.data, key.len);

@@ -3,7 +3,7 @@
 
 static struct slice region_asked(const struct s3_op *op) {
   return op->auth.scheme == S3_SCHEME_V4 ? op->auth.v4.region
-                                         : slice_str(op->s3->settings->server.region);
+                                         : slice_str(op->s3->config->server.region);
 }
 
 /* eu-west-3, us-gov-east-1: what AWS calls its regions, those to come included. */
@@ -36,14 +36,14 @@ bool s3_region_elsewhere(const struct s3_op *op, struct slice location) {
 
 struct slice s3_region_of(const struct s3_op *op, const struct bucket_info *bucket) {
   struct slice region = region_meant(op, slice_str(bucket->location));
-  return region.data ? region : slice_str(op->s3->settings->server.region);
+  return region.data ? region : slice_str(op->s3->config->server.region);
 }
 
 bool s3_region_allowed(const struct s3_op *op, struct slice location) {
   struct slice region = region_meant(op, location);
-  if (location.len > SETTINGS_NAME_BYTES_MAX) return false;
+  if (location.len > CONFIG_NAME_BYTES_MAX) return false;
   return slice_eq(region, SLICE_LIT(S3_REGION_FIRST)) || slice_eq(region, region_asked(op)) ||
          slice_eq(location, region_asked(op)) ||
-         slice_eq(location, slice_str(op->s3->settings->server.region)) ||
+         slice_eq(location, slice_str(op->s3->config->server.region)) ||
          (s3_region_first(op) && looks_like_region(region));
 }

@@ -47,7 +47,7 @@ static int take_policy(struct s3_op *op, struct slice body) {
   op->refusal = within ? NULL : "Policy has invalid resource";
   if (others) op->refusal = "Allow with NotPrincipal is not supported";
   if (!within || others) return S3E_MALFORMED_POLICY + 1;
-  if (public && op->config->block_policy) return S3E_ACCESS_DENIED + 1;
+  if (public && op->settings->block_policy) return S3E_ACCESS_DENIED + 1;
   put_bytes(&op->body, body);
   return 0;
 }
@@ -75,17 +75,17 @@ static int take_ownership(struct s3_op *op, struct slice body) {
   bool known = false;
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++) known |= slice_eq(kind, slice_str(kinds[i]));
   if (!known) return S3E_MALFORMED_XML + 1;
-  if (slice_eq(kind, slice_str(kinds[0])) && op->config->text[S3_SECTION_ACL].len > 0)
+  if (slice_eq(kind, slice_str(kinds[0])) && op->settings->text[S3_SECTION_ACL].len > 0)
     return S3E_INVALID_ACL_OWNERSHIP + 1;
   put_bytes(&op->body, kind);
   return 0;
 }
 
 static int take_public_access(struct s3_op *op, struct slice body) {
-  struct s3_config config = {0};
-  int err = s3_public_access_parse(body, &config);
+  struct s3_settings settings = {0};
+  int err = s3_public_access_parse(body, &settings);
   if (err < 0) return refuse_parse(err, S3E_MALFORMED_XML);
-  s3_public_access_write(&config, &op->body);
+  s3_public_access_write(&settings, &op->body);
   return 0;
 }
 
@@ -131,8 +131,8 @@ static void settings_take_body(struct s3_op *op, enum s3_section section, settin
   else if (op->body.failed)
     s3_answer_error(op, S3E_SLOW_DOWN);
   else
-    s3_config_set(op, section, slice_of(op->body.len ? op->body.data : NULL, op->body.len),
-                  section == S3_SECTION_POLICY ? 204 : 200);
+    s3_settings_set(op, section, slice_of(op->body.len ? op->body.data : NULL, op->body.len),
+                    section == S3_SECTION_POLICY ? 204 : 200);
 }
 
 /* Each PUT is a pair: read the body, then take it. */
@@ -153,14 +153,14 @@ SETTINGS_PUT(encryption, S3_SECTION_ENCRYPTION, S3_XML_BODY_BYTES_MAX)
 SETTINGS_PUT(object_lock, S3_SECTION_OBJECT_LOCK, S3_XML_BODY_BYTES_MAX)
 
 static void acl_body(struct s3_op *op, struct slice body) {
-  struct slice acl, none = {NULL, 0}, is = op->config->text[S3_SECTION_ACL];
+  struct slice acl, none = {NULL, 0}, is = op->settings->text[S3_SECTION_ACL];
   int refused = s3_acl_take(op, body, op->bucket.owner, &acl);
   if (refused > 0)
     s3_answer_refusal(op, refused);
   else if (slice_eq(acl, is))
     s3_answer(op, 200, none);
   else
-    s3_config_set(op, S3_SECTION_ACL, acl.len > 0 ? acl : none, 200);
+    s3_settings_set(op, S3_SECTION_ACL, acl.len > 0 ? acl : none, 200);
 }
 
 void s3_put_bucket_acl(struct s3_op *op) {
@@ -181,7 +181,7 @@ static void settings_answer(struct s3_op *op, struct slice text, enum s3_error a
 
 static void settings_get(struct s3_op *op, enum s3_section section, enum s3_error absent,
                          const char *type) {
-  settings_answer(op, op->config->text[section], absent, type);
+  settings_answer(op, op->settings->text[section], absent, type);
 }
 
 void s3_get_tagging(struct s3_op *op) {
@@ -203,13 +203,13 @@ void s3_get_encryption(struct s3_op *op) {
   settings_get(op, S3_SECTION_ENCRYPTION, S3E_ENCRYPTION_NOT_FOUND, "application/xml");
 }
 void s3_get_lifecycle(struct s3_op *op) {
-  struct slice text = op->config->text[S3_SECTION_LIFECYCLE];
+  struct slice text = op->settings->text[S3_SECTION_LIFECYCLE];
   if (text.data) text = s3_lifecycle_minimum_header(op, text);
   settings_answer(op, text, S3E_LIFECYCLE_NOT_FOUND, "application/xml");
 }
 
 void s3_get_ownership(struct s3_op *op) {
-  struct slice kind = op->config->text[S3_SECTION_OWNERSHIP];
+  struct slice kind = op->settings->text[S3_SECTION_OWNERSHIP];
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   if (!kind.data) {
     s3_answer_error(op, S3E_OWNERSHIP_NOT_FOUND);
@@ -226,12 +226,12 @@ void s3_get_ownership(struct s3_op *op) {
 
 void s3_get_bucket_acl(struct s3_op *op) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  s3_acl_write(&w, op, op->bucket.owner, op->config->text[S3_SECTION_ACL]);
+  s3_acl_write(&w, op, op->bucket.owner, op->settings->text[S3_SECTION_ACL]);
   s3_answer_xml(op, &w);
 }
 
 void s3_get_policy_status(struct s3_op *op) {
-  const struct s3_config *c = op->config;
+  const struct s3_settings *c = op->settings;
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   bool acl = s3_grants_public(c->text[S3_SECTION_ACL]) && !c->ignore_acls;
   xml_prolog(&w);
@@ -243,13 +243,13 @@ void s3_get_policy_status(struct s3_op *op) {
 
 /* ---- DELETE ---- */
 
-#define SETTINGS_DELETE(what, section)       \
-  void s3_delete_##what(struct s3_op *op) {  \
-    struct slice none = {NULL, 0};           \
-    if (op->config->text[section].data)      \
-      s3_config_set(op, section, none, 204); \
-    else                                     \
-      s3_answer(op, 204, none);              \
+#define SETTINGS_DELETE(what, section)         \
+  void s3_delete_##what(struct s3_op *op) {    \
+    struct slice none = {NULL, 0};             \
+    if (op->settings->text[section].data)      \
+      s3_settings_set(op, section, none, 204); \
+    else                                       \
+      s3_answer(op, 204, none);                \
   }
 SETTINGS_DELETE(tagging, S3_SECTION_TAGGING)
 SETTINGS_DELETE(policy, S3_SECTION_POLICY)

@@ -19,7 +19,7 @@
 
 #define RULE_ELEMENTS_MAX 16
 
-_Static_assert(SETTINGS_CIPHER_KEY_LEN == CIPHER_KEY_LEN, "a key of the configuration is a key");
+_Static_assert(CONFIG_CIPHER_KEY_LEN == CIPHER_KEY_LEN, "a key of the configuration is a key");
 
 static const char *const kinds[] = {
     [S3_SSE_SERVER] = "AES256", [S3_SSE_KMS] = "aws:kms", [S3_SSE_CLIENT] = "client"};
@@ -92,14 +92,14 @@ int s3_sse_client_read(const struct http_header *headers, unsigned count, const 
 
 /* ---- keys of the server ---- */
 
-const struct settings_cipher_key *s3_sse_key_find(const struct settings *s, struct slice name) {
+const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice name) {
   if (name.len == 0) return s->encryption.key_count ? &s->encryption.keys[0] : NULL;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (slice_eq(name, slice_str(s->encryption.keys[i].name))) return &s->encryption.keys[i];
   return NULL;
 }
 
-static void server_use(const struct settings_cipher_key *key, enum s3_sse_kind kind,
+static void server_use(const struct config_cipher_key *key, enum s3_sse_kind kind,
                        struct s3_sse *ret) {
   ret->kind = kind;
   snprintf(ret->name, sizeof ret->name, "%s", key->name);
@@ -113,15 +113,15 @@ static void server_hash(const uint8_t key[CIPHER_KEY_LEN], char out[2 * SERVER_K
   hex_encode(hash, SERVER_KEY_HASH_LEN, out);
 }
 
-static bool server_is(const struct settings_cipher_key *key, struct slice hash) {
+static bool server_is(const struct config_cipher_key *key, struct slice hash) {
   char is[2 * SERVER_KEY_HASH_LEN + 1];
   server_hash(key->key, is);
   return slice_eq(hash, slice_str(is));
 }
 
-static const struct settings_cipher_key *server_key_of(const struct settings *s, struct slice name,
-                                                       struct slice hash) {
-  const struct settings_cipher_key *named = s3_sse_key_find(s, name);
+static const struct config_cipher_key *server_key_of(const struct config *s, struct slice name,
+                                                     struct slice hash) {
+  const struct config_cipher_key *named = s3_sse_key_find(s, name);
   if (named && server_is(named, hash)) return named;
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     if (server_is(&s->encryption.keys[i], hash)) return &s->encryption.keys[i];
@@ -130,9 +130,9 @@ static const struct settings_cipher_key *server_key_of(const struct settings *s,
 
 /* ---- what a new object gets ---- */
 
-static int read_rule(const struct settings *s, const struct s3_sse_rule *rule, struct s3_sse *ret) {
+static int read_rule(const struct config *s, const struct s3_sse_rule *rule, struct s3_sse *ret) {
   if (rule->kind == S3_SSE_NONE) return 0;
-  const struct settings_cipher_key *key = s3_sse_key_find(s, slice_str(rule->name));
+  const struct config_cipher_key *key = s3_sse_key_find(s, slice_str(rule->name));
   if (key) {
     server_use(key, rule->kind, ret);
     return 0;
@@ -142,7 +142,7 @@ static int read_rule(const struct settings *s, const struct s3_sse_rule *rule, s
   return S3E_UNAVAILABLE + 1;
 }
 
-static int read_server(const struct settings *s, struct slice kind, struct slice id,
+static int read_server(const struct config *s, struct slice kind, struct slice id,
                        struct s3_sse *ret, const char **ret_words) {
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   if (slice_eq(kind, SLICE_LIT("aws:kms:dsse")))
@@ -156,13 +156,13 @@ static int read_server(const struct settings *s, struct slice kind, struct slice
                   "x-amz-server-side-encryption : aws:kms",
                   ret_words);
   if (s->encryption.key_count == 0) return refuse(S3E_NOT_IMPLEMENTED, S3_SSE_NO_KEYS, ret_words);
-  const struct settings_cipher_key *key = s3_sse_key_find(s, id);
+  const struct config_cipher_key *key = s3_sse_key_find(s, id);
   if (!key) return S3E_KMS_NOT_FOUND + 1;
   server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
   return 0;
 }
 
-int s3_sse_read(const struct settings *s, const struct http_header *headers, unsigned count,
+int s3_sse_read(const struct config *s, const struct http_header *headers, unsigned count,
                 const struct s3_sse_rule *rule, struct s3_sse *ret, const char **ret_words) {
   struct slice kind = find(headers, count, S3_SSE, ""),
                id = find(headers, count, S3_SSE_KMS_KEY, "");
@@ -236,7 +236,7 @@ static int open_client(const struct s3_sse *client, struct slice salt_text, stru
   return 0;
 }
 
-int s3_sse_open(const struct settings *s, struct slice text, const struct s3_sse *client,
+int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
                 struct s3_sse *ret, const char **ret_words) {
   struct slice kind = next_word(&text), first = next_word(&text);
   *ret = (struct s3_sse){S3_SSE_NONE};
@@ -248,7 +248,7 @@ int s3_sse_open(const struct settings *s, struct slice text, const struct s3_sse
   if (kind.len == 0) return 0;
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL + 1;
-  const struct settings_cipher_key *key = server_key_of(s, text, first);
+  const struct config_cipher_key *key = server_key_of(s, text, first);
   if (key) server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
   /* As it was called then, also where the key has another name by now. */
   snprintf(ret->name, sizeof ret->name, "%.*s", (int)text.len,

@@ -31,15 +31,15 @@ enum s3_sse_kind { S3_SSE_NONE, S3_SSE_SERVER, S3_SSE_KMS, S3_SSE_CLIENT };
 
 struct s3_sse {
   enum s3_sse_kind kind;
-  char name[SETTINGS_NAME_BYTES_MAX + 1]; /* of the server's key */
-  char md5[S3_SSE_KEY_MD5_BYTES];         /* of the client's */
+  char name[CONFIG_NAME_BYTES_MAX + 1]; /* of the server's key */
+  char md5[S3_SSE_KEY_MD5_BYTES];       /* of the client's */
   uint8_t key[CIPHER_KEY_LEN];
 };
 
 /* What a bucket says of requests that say nothing. */
 struct s3_sse_rule {
-  enum s3_sse_kind kind;                  /* never S3_SSE_CLIENT */
-  char name[SETTINGS_NAME_BYTES_MAX + 1]; /* "": the first key */
+  enum s3_sse_kind kind;                /* never S3_SSE_CLIENT */
+  char name[CONFIG_NAME_BYTES_MAX + 1]; /* "": the first key */
 };
 
 struct http_header;
@@ -49,7 +49,7 @@ struct http_header;
 _must_check_ int s3_sse_client_read(const struct http_header *headers, unsigned count,
                                     const char *prefix, struct s3_sse *ret, const char **ret_words);
 /* How a new object is to be encrypted. */
-_must_check_ int s3_sse_read(const struct settings *s, const struct http_header *headers,
+_must_check_ int s3_sse_read(const struct config *s, const struct http_header *headers,
                              unsigned count, const struct s3_sse_rule *rule, struct s3_sse *ret,
                              const char **ret_words);
 /* The attribute's text; `salt` is fresh for each object. */
@@ -59,12 +59,11 @@ struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_S
 bool s3_sse_is_client(struct slice text);
 /* How the data behind an attribute is read. `client`: from s3_sse_client_read. S3E_UNAVAILABLE:
  * this host lacks the key, whose name is in ret->name. */
-_must_check_ int s3_sse_open(const struct settings *s, struct slice text,
-                             const struct s3_sse *client, struct s3_sse *ret,
-                             const char **ret_words);
+_must_check_ int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
+                             struct s3_sse *ret, const char **ret_words);
 
 /* The key of `encryption.keys` with that name ("": the first), or NULL. */
-const struct settings_cipher_key *s3_sse_key_find(const struct settings *s, struct slice name);
+const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice name);
 
 /* <ServerSideEncryptionConfiguration>; `w` (or NULL) gets it as it is kept. Does not look whether
  * the key is there. */

@@ -13,11 +13,11 @@
 
 enum s3_acls s3_acls_in(const struct s3 *s3, struct slice ownership) {
   if (slice_eq(ownership, SLICE_LIT(S3_OWNER_ENFORCED))) return S3_ACLS_NONE;
-  return ownership.data || s3->settings->server.acls ? S3_ACLS_ALL : S3_ACLS_CANNED;
+  return ownership.data || s3->config->server.acls ? S3_ACLS_ALL : S3_ACLS_CANNED;
 }
 
 enum s3_acls s3_acls_of(const struct s3_op *op) {
-  return s3_acls_in(op->s3, op->config->text[S3_SECTION_OWNERSHIP]);
+  return s3_acls_in(op->s3, op->settings->text[S3_SECTION_OWNERSHIP]);
 }
 
 /* ---- canned ---- */
@@ -41,8 +41,8 @@ int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
 enum grantee { GRANTEE_ID, GRANTEE_EMAIL, GRANTEE_GROUP };
 
 static bool is_canonical_id(struct slice id) {
-  uint8_t bytes[SETTINGS_CANONICAL_ID_LEN / 2];
-  return id.len == SETTINGS_CANONICAL_ID_LEN && hex_decode(id, bytes, sizeof bytes) == 0;
+  uint8_t bytes[CONFIG_CANONICAL_ID_LEN / 2];
+  return id.len == CONFIG_CANONICAL_ID_LEN && hex_decode(id, bytes, sizeof bytes) == 0;
 }
 
 /* 0 with the grantee as access/grants.h names it, or an S3 error + 1. Whether a canonical id is
@@ -221,7 +221,7 @@ int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struc
 
 int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct slice *ret_acl) {
   enum s3_acls acls = s3_acls_of(op);
-  char id[SETTINGS_CANONICAL_ID_LEN + 1];
+  char id[CONFIG_CANONICAL_ID_LEN + 1];
   s3_owner_id(op, owner, id);
   int refused = s3_acl_headers(op, acls, op->req->headers, op->req->header_count, ret_acl);
   if (refused == 0 && body.len > 0)
@@ -229,17 +229,17 @@ int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct s
                             : s3_acl_document(op, acls, body, slice_str(id), ret_acl);
   else if (refused == 0 && !ret_acl->data)
     refused = S3E_MISSING_SECURITY_HEADER + 1;
-  return refused ? refused : s3_acl_allowed(op->config, *ret_acl);
+  return refused ? refused : s3_acl_allowed(op->settings, *ret_acl);
 }
 
-int s3_acl_allowed(const struct s3_config *config, struct slice acl) {
-  return config->block_acls && s3_grants_public(acl) ? S3E_ACCESS_DENIED + 1 : 0;
+int s3_acl_allowed(const struct s3_settings *settings, struct slice acl) {
+  return settings->block_acls && s3_grants_public(acl) ? S3E_ACCESS_DENIED + 1 : 0;
 }
 
 /* ---- objects ---- */
 
 bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
-  struct slice ownership = op->config->text[S3_SECTION_OWNERSHIP];
+  struct slice ownership = op->settings->text[S3_SECTION_OWNERSHIP];
   bool given = slice_eq(ownership, SLICE_LIT(S3_OWNER_PREFERRED)) &&
                slice_eq(acl, SLICE_LIT("bucket-owner-full-control"));
   return op->identity && s3_acls_of(op) == S3_ACLS_ALL &&
@@ -248,7 +248,7 @@ bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
 
 int s3_acl_attach(struct s3_op *op, struct slice acl) {
   bool foreign = s3_acl_writer_owns(op, acl);
-  int refused = s3_acl_allowed(op->config, acl);
+  int refused = s3_acl_allowed(op->settings, acl);
   if (!foreign && slice_starts_with(acl, SLICE_LIT("bucket-owner-"))) acl.len = 0;
   if (refused > 0) return refused;
   if (op->attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
@@ -260,9 +260,9 @@ int s3_acl_attach(struct s3_op *op, struct slice acl) {
 }
 
 const char *s3_acl_owner(const struct s3_op *op, const struct row *row,
-                         char room[SETTINGS_CANONICAL_ID_LEN + 1]) {
+                         char room[CONFIG_CANONICAL_ID_LEN + 1]) {
   struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
-  if (s3_acls_of(op) != S3_ACLS_ALL || owner.len != SETTINGS_CANONICAL_ID_LEN)
+  if (s3_acls_of(op) != S3_ACLS_ALL || owner.len != CONFIG_CANONICAL_ID_LEN)
     return op->bucket.owner;
   memcpy(room, owner.data, owner.len);
   room[owner.len] = 0;
@@ -273,7 +273,7 @@ const char *s3_acl_owner(const struct s3_op *op, const struct row *row,
 
 static void grant_write(struct byte_writer *w, const struct s3_op *op, const char *owner,
                         const struct s3_grant *grant) {
-  char id[SETTINGS_CANONICAL_ID_LEN + 1] = "";
+  char id[CONFIG_CANONICAL_ID_LEN + 1] = "";
   bool all = slice_eq(grant->to, SLICE_LIT("*")), some = slice_eq(grant->to, SLICE_LIT("+"));
   xml_open(w, "Grant", NULL);
   put_bytes(w, SLICE_LIT("<Grantee xmlns:xsi=\"" XSI "\" xsi:type=\""));
@@ -311,16 +311,16 @@ void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *own
 static const struct {
   const char *name;
   size_t at;
-} block_flags[] = {{"BlockPublicAcls", offsetof(struct s3_config, block_acls)},
-                   {"IgnorePublicAcls", offsetof(struct s3_config, ignore_acls)},
-                   {"BlockPublicPolicy", offsetof(struct s3_config, block_policy)},
-                   {"RestrictPublicBuckets", offsetof(struct s3_config, restrict_public)}};
+} block_flags[] = {{"BlockPublicAcls", offsetof(struct s3_settings, block_acls)},
+                   {"IgnorePublicAcls", offsetof(struct s3_settings, ignore_acls)},
+                   {"BlockPublicPolicy", offsetof(struct s3_settings, block_policy)},
+                   {"RestrictPublicBuckets", offsetof(struct s3_settings, restrict_public)}};
 
-static bool *block_flag(const struct s3_config *config, size_t i) {
-  return (bool *)((uintptr_t)config + block_flags[i].at);
+static bool *block_flag(const struct s3_settings *settings, size_t i) {
+  return (bool *)((uintptr_t)settings + block_flags[i].at);
 }
 
-int s3_public_access_parse(struct slice xml, struct s3_config *config) {
+int s3_public_access_parse(struct slice xml, struct s3_settings *settings) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   int err = xml_read(xml, ARRAY_LEN(block_flags) + 1, &doc);
   if (err < 0) return err;
@@ -328,16 +328,17 @@ int s3_public_access_parse(struct slice xml, struct s3_config *config) {
   for (const struct xml_node *n = xml_child(doc.root, NULL); n; n = xml_next(n, NULL)) {
     err = ERR_INVALID;
     for (size_t i = 0; i < ARRAY_LEN(block_flags); i++)
-      if (xml_is(n, block_flags[i].name)) err = xml_boolean(xml_trimmed(n), block_flag(config, i));
+      if (xml_is(n, block_flags[i].name))
+        err = xml_boolean(xml_trimmed(n), block_flag(settings, i));
     if (err < 0) return err;
   }
   return 0;
 }
 
-void s3_public_access_write(const struct s3_config *config, struct byte_writer *w) {
+void s3_public_access_write(const struct s3_settings *settings, struct byte_writer *w) {
   xml_prolog(w);
   xml_open(w, "PublicAccessBlockConfiguration", XML_S3_NAMESPACE);
   for (size_t i = 0; i < ARRAY_LEN(block_flags); i++)
-    xml_bool(w, block_flags[i].name, *block_flag(config, i));
+    xml_bool(w, block_flags[i].name, *block_flag(settings, i));
   xml_close(w, "PublicAccessBlockConfiguration");
 }

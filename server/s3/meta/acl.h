@@ -37,7 +37,7 @@ int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struc
 /* What a PUT of ?acl asks for, by header or document, and may; `owner` as in bucket_info. */
 int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct slice *ret_acl);
 /* Does the public access block let this ACL be set? */
-int s3_acl_allowed(const struct s3_config *config, struct slice acl);
+int s3_acl_allowed(const struct s3_settings *settings, struct slice acl);
 
 /* What the op writes with this ACL belongs to the writer, not to the bucket's owner. */
 bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl);
@@ -45,12 +45,12 @@ bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl);
 int s3_acl_attach(struct s3_op *op, struct slice acl);
 /* Whose an object is, as in bucket_info; `room` may hold it. */
 const char *s3_acl_owner(const struct s3_op *op, const struct row *row,
-                         char room[SETTINGS_CANONICAL_ID_LEN + 1]);
+                         char room[CONFIG_CANONICAL_ID_LEN + 1]);
 void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *owner,
                   struct slice acl);
 
 /* Reads <PublicAccessBlockConfiguration> into the flags. ERR_INVALID, -ENOMEM. */
-_must_check_ int s3_public_access_parse(struct slice xml, struct s3_config *config);
-void s3_public_access_write(const struct s3_config *config, struct byte_writer *w);
+_must_check_ int s3_public_access_parse(struct slice xml, struct s3_settings *settings);
+void s3_public_access_write(const struct s3_settings *settings, struct byte_writer *w);
 
 #endif

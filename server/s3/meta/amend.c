@@ -61,18 +61,18 @@ static void amend_register(struct s3_op *op) {
 
 /* Leaves a mark that is there as it is: then the change only waits until everybody believes it. */
 static int mark_soon(void *arg, struct slice document, struct byte_writer *ret) {
-  struct s3_config *config = NULL;
-  int err = document.len ? s3_config_parse(document, &config) : 0;
-  bool marked = err == 0 && config && config->text[S3_SECTION_REGISTERS].data;
-  s3_config_unref(config);
+  struct s3_settings *settings = NULL;
+  int err = document.len ? s3_settings_parse(document, &settings) : 0;
+  bool marked = err == 0 && settings && settings->text[S3_SECTION_REGISTERS].data;
+  s3_settings_unref(settings);
   if (err == 0 && !marked)
-    return s3_config_edit(document, S3_SECTION_REGISTERS, SLICE_LIT(S3_REGISTERS_SOON), ret);
+    return s3_settings_edit(document, S3_SECTION_REGISTERS, SLICE_LIT(S3_REGISTERS_SOON), ret);
   if (err == 0) put_bytes(ret, document);
   return err;
 }
 
 static int mark_on(void *arg, struct slice document, struct byte_writer *ret) {
-  return s3_config_edit(document, S3_SECTION_REGISTERS, SLICE_LIT(S3_REGISTERS_ON), ret);
+  return s3_settings_edit(document, S3_SECTION_REGISTERS, SLICE_LIT(S3_REGISTERS_ON), ret);
 }
 
 /* Whoever does not see it yet sets it again. */
@@ -84,7 +84,7 @@ static void marked_soon(void *arg, int err, const struct bucket_info *info) {
     amend_fail(op, err);
     return;
   }
-  bucket_config_change(op->s3->objects, info, mark_on, marked_on, NULL);
+  bucket_settings_change(op->s3->objects, info, mark_on, marked_on, NULL);
   amend_register(op);
 }
 
@@ -126,10 +126,10 @@ void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
   a->value = value;
   a->op_id = row->op_id;
   a->keep = row->keep;
-  if (slice_eq(op->config->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)))
+  if (slice_eq(op->settings->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)))
     amend_register(op);
-  else if (a->older || op->config->text[S3_SECTION_REGISTERS].data)
-    bucket_config_change(op->s3->objects, &op->bucket, mark_soon, marked_soon, op);
+  else if (a->older || op->settings->text[S3_SECTION_REGISTERS].data)
+    bucket_settings_change(op->s3->objects, &op->bucket, mark_soon, marked_soon, op);
   else
     amend_row(op, row);
 }

@@ -19,10 +19,10 @@ int s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned
   const char *words = NULL;
   uint8_t salt[S3_SSE_SALT_LEN];
   char text[S3_SSE_TEXT_BYTES];
-  struct s3_sse_rule rule = op->config->sse;
-  if (rule.kind == S3_SSE_NONE && op->sse_least && op->s3->settings->encryption.key_count > 0)
+  struct s3_sse_rule rule = op->settings->sse;
+  if (rule.kind == S3_SSE_NONE && op->sse_least && op->s3->config->encryption.key_count > 0)
     rule.kind = S3_SSE_SERVER;
-  int refused = s3_sse_read(op->s3->settings, headers, count, &rule, &op->sse, &words);
+  int refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
   op->refusal = words;
   if (refused == S3E_UNAVAILABLE + 1) sse_lacks(op, op->sse.name);
   if (refused > 0 || op->sse.kind == S3_SSE_NONE) return refused;
@@ -51,7 +51,7 @@ int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix, struct 
   struct s3_sse client;
   int refused =
       s3_sse_client_read(op->req->headers, op->req->header_count, prefix, &client, &words);
-  if (refused == 0) refused = s3_sse_open(op->s3->settings, attr, &client, ret, &words);
+  if (refused == 0) refused = s3_sse_open(op->s3->config, attr, &client, ret, &words);
   explicit_bzero(&client, sizeof client);
   op->refusal = words;
   if (refused == S3E_UNAVAILABLE + 1) sse_lacks(op, ret->name);
@@ -83,8 +83,8 @@ int s3_sse_take_rule(struct s3_op *op, struct slice body) {
   int refused = s3_sse_rule_read(body, &rule, &op->body, &words);
   op->refusal = words;
   if (refused > 0) return refused;
-  if (s3_sse_key_find(op->s3->settings, slice_str(rule.name))) return 0;
-  if (op->s3->settings->encryption.key_count > 0) return S3E_KMS_NOT_FOUND + 1;
+  if (s3_sse_key_find(op->s3->config, slice_str(rule.name))) return 0;
+  if (op->s3->config->encryption.key_count > 0) return S3E_KMS_NOT_FOUND + 1;
   op->refusal = S3_SSE_NO_KEYS;
   return S3E_NOT_IMPLEMENTED + 1;
 }

@@ -30,7 +30,7 @@ static void find_read(void *arg, int err, const struct s3_register *r) {
   f.cb(f.arg, err, &state);
 }
 
-int s3_lock_find(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int s3_lock_find(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                  const struct row *row, s3_lock_find_cb cb, void *arg) {
   struct lock_find *f = calloc(1, sizeof *f);
   if (!f) return -ENOMEM;
@@ -42,7 +42,7 @@ int s3_lock_find(struct objects *o, const struct bucket_info *bucket, struct sli
   return err;
 }
 
-int s3_lock_change(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int s3_lock_change(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                    const struct id128 *op_id, const struct s3_lock_state *was,
                    const struct s3_lock *to, void (*cb)(void *arg, int err), void *arg) {
   char text[S3_LOCK_TEXT_BYTES];
@@ -99,7 +99,7 @@ static void kill_announced(void *arg, int err) {
 
 static void kill_judge(void *arg, int err, const struct s3_lock_state *state) {
   struct version_kill *k = arg;
-  struct objects *o = k->s3->objects;
+  struct object_layer *o = k->s3->objects;
   if (err == 0 && state->lock.deleted) { /* begun before, and not finished */
     kill_now(k);
     return;
@@ -139,10 +139,10 @@ static void kill_look(struct version_kill *k) {
   if (err < 0) kill_fail(k, err);
 }
 
-static void kill_configured(void *arg, int err, struct s3_config *config) {
+static void kill_configured(void *arg, int err, struct s3_settings *settings) {
   struct version_kill *k = arg;
-  bool locks = err == 0 && config->lock.on;
-  if (err == 0) s3_config_unref(config);
+  bool locks = err == 0 && settings->lock.on;
+  if (err == 0) s3_settings_unref(settings);
   if (err < 0)
     kill_fail(k, err);
   else if (locks)
@@ -160,7 +160,7 @@ static void kill_bucket(void *arg, int err, const struct bucket_info *info) {
     return;
   }
   k->bucket = *info;
-  s3_config_get(k->s3, &k->bucket, kill_configured, k);
+  s3_settings_get(k->s3, &k->bucket, kill_configured, k);
 }
 
 static void kill_begin(struct env_timer *timer) {

@@ -20,11 +20,12 @@ struct s3_lock_state {
 typedef void (*s3_lock_find_cb)(void *arg, int err, const struct s3_lock_state *state);
 /* Of the version that `row` is. -ENOMEM, ERR_CORRUPT, or 0 and cb runs once, later: 0,
  * ERR_UNAVAILABLE, ... `key` and `row` are not needed any more when this returns. */
-_must_check_ int s3_lock_find(struct objects *o, const struct bucket_info *bucket, struct slice key,
-                              const struct row *row, s3_lock_find_cb cb, void *arg);
+_must_check_ int s3_lock_find(struct object_layer *o, const struct bucket_info *bucket,
+                              struct slice key, const struct row *row, s3_lock_find_cb cb,
+                              void *arg);
 
 /* Replaces what was found, within that callback. cb as of s3_register_change. */
-_must_check_ int s3_lock_change(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int s3_lock_change(struct object_layer *o, const struct bucket_info *bucket,
                                 struct slice key, const struct id128 *op_id,
                                 const struct s3_lock_state *was, const struct s3_lock *to,
                                 void (*cb)(void *arg, int err), void *arg);

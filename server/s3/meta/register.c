@@ -101,7 +101,7 @@ static void register_read(void *arg, int err, struct slice text, const char *eta
   byte_writer_free(&room);
 }
 
-int s3_register_find(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int s3_register_find(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                      const struct id128 *op_id, s3_register_cb cb, void *arg) {
   uint8_t name[KEY_BYTES_MAX];
   struct id128 set = register_set(bucket);
@@ -114,7 +114,7 @@ int s3_register_find(struct objects *o, const struct bucket_info *bucket, struct
   return err;
 }
 
-int s3_register_change(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int s3_register_change(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                        const struct id128 *op_id, const struct s3_register *was, const char *name,
                        struct slice value, void (*cb)(void *arg, int err), void *arg) {
   uint8_t at[KEY_BYTES_MAX];
@@ -163,11 +163,11 @@ static void now_read(void *arg, int err, const struct s3_register *r) {
   now_end(n, err);
 }
 
-static void now_configured(void *arg, int err, struct s3_config *config) {
+static void now_configured(void *arg, int err, struct s3_settings *settings) {
   struct version_now *n = arg;
-  bool said = err == 0 && (config->text[S3_SECTION_REGISTERS].data ||
-                           (config->lock.on && n->row->keep)); /* others cannot be locked */
-  if (err == 0) s3_config_unref(config);
+  bool said = err == 0 && (settings->text[S3_SECTION_REGISTERS].data ||
+                           (settings->lock.on && n->row->keep)); /* others cannot be locked */
+  if (err == 0) s3_settings_unref(settings);
   if (said) err = s3_register_find(n->s3->objects, &n->bucket, n->key, &n->row->op_id, now_read, n);
   if (err < 0 || !said) now_end(n, err);
 }
@@ -188,12 +188,12 @@ static struct version_now *now_new(struct s3 *s3, const struct bucket_info *buck
 void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                     struct object_get *get, int err, const struct row *row, s3_version_known known,
                     void *arg) {
-  if (err < 0 || id128_is_zero(&bucket->config)) {
+  if (err < 0 || id128_is_zero(&bucket->settings)) {
     known(arg, get, err, row);
     return;
   }
   struct version_now *n = now_new(s3, bucket, key, get, row, known, arg);
-  if (n) s3_config_get(s3, &n->bucket, now_configured, n);
+  if (n) s3_settings_get(s3, &n->bucket, now_configured, n);
 }
 
 static void now_found_bucket(void *arg, int err, const struct bucket_info *info) {
@@ -204,7 +204,7 @@ static void now_found_bucket(void *arg, int err, const struct bucket_info *info)
     return;
   }
   n->bucket = *info;
-  s3_config_get(n->s3, &n->bucket, now_configured, n);
+  s3_settings_get(n->s3, &n->bucket, now_configured, n);
 }
 
 void s3_version_now_anew(struct s3 *s3, const struct bucket_info *bucket, struct slice key,

@@ -37,12 +37,12 @@ struct slice s3_register_get(const struct s3_register *r, const char *name);
 /* `r` is valid until the callback ends. 0, ERR_UNAVAILABLE, ... */
 typedef void (*s3_register_cb)(void *arg, int err, const struct s3_register *r);
 /* If this returns 0, cb runs once, later. `key` is copied. */
-_must_check_ int s3_register_find(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int s3_register_find(struct object_layer *o, const struct bucket_info *bucket,
                                   struct slice key, const struct id128 *op_id, s3_register_cb cb,
                                   void *arg);
 /* Replaces one attribute of what was found. cb as of doc_write_start: where s3_register_raced() of
  * its error, it has to be found and judged again. */
-_must_check_ int s3_register_change(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int s3_register_change(struct object_layer *o, const struct bucket_info *bucket,
                                     struct slice key, const struct id128 *op_id,
                                     const struct s3_register *was, const char *name,
                                     struct slice value, void (*cb)(void *arg, int err), void *arg);

@@ -187,7 +187,7 @@ static int read_lock(struct s3_op *op, const struct http_header *headers, unsign
   bool any = mode.data || until.data || hold.data;
   op->refusal = NULL;
   if (any && !(parts & S3_ATTRS_LOCK)) return S3E_NOT_IMPLEMENTED + 1;
-  if (any && (!op->config->lock.on || op->bucket.versioning != VERSIONING_ENABLED)) {
+  if (any && (!op->settings->lock.on || op->bucket.versioning != VERSIONING_ENABLED)) {
     op->refusal = S3_LOCK_MISSING;
     return S3E_INVALID_REQUEST + 1;
   }
@@ -212,7 +212,7 @@ static int collect_lock(struct s3_op *op, const struct http_header *headers, uns
   int refused = read_lock(op, headers, count, parts, &lock);
   if (refused > 0) return refused;
   if (parts & S3_ATTRS_RETAIN)
-    s3_lock_default(&lock, &op->config->lock, env_wall_ms(op->s3->objects->env));
+    s3_lock_default(&lock, &op->settings->lock, env_wall_ms(op->s3->objects->env));
   if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return 0;
   struct slice kept = s3_attrs_keep(op, s3_lock_encode(&lock, text));
   bool added = kept.data && attr_add(op, SLICE_LIT(S3_LOCK_ATTR), kept);

@@ -101,8 +101,8 @@ static void versioning_anew(void *arg, int err, const struct bucket_info *info) 
     return;
   }
   op->bucket = *info;
-  s3_config_unref(TAKE(op->config));
-  s3_config_need(op, versioning_set);
+  s3_settings_unref(TAKE(op->settings));
+  s3_settings_need(op, versioning_set);
 }
 
 /* A conflict: the bucket has another document by now, which may be about something else. */
@@ -120,14 +120,14 @@ static void versioning_done(void *arg, int err, const struct bucket_info *info) 
 
 static void versioning_set(struct s3_op *op) {
   const struct versioning_op *v = op->state;
-  if (v->to != VERSIONING_ENABLED && op->config->lock.on) {
+  if (v->to != VERSIONING_ENABLED && op->settings->lock.on) {
     s3_answer_error_words(op, S3E_INVALID_BUCKET_STATE,
                           "An Object Lock configuration is present on this bucket, so the "
                           "versioning state cannot be changed.");
     return;
   }
   bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), v->to,
-                        v->to == VERSIONING_ENABLED ? NULL : &op->bucket.config, versioning_done,
+                        v->to == VERSIONING_ENABLED ? NULL : &op->bucket.settings, versioning_done,
                         op);
 }
 

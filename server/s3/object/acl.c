@@ -17,7 +17,7 @@ struct acl_op {
 
 static void acl_show(struct s3_op *op, const struct row *row) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  char owner[SETTINGS_CANONICAL_ID_LEN + 1];
+  char owner[CONFIG_CANONICAL_ID_LEN + 1];
   s3_acl_write(&w, op, s3_acl_owner(op, row, owner), row_attr_find(row, S3_ACL_ATTR));
   s3_version_header(op, row->keep, &row->op_id);
   s3_answer_xml(op, &w);
@@ -36,7 +36,7 @@ static void acl_known(void *arg, struct object_get *get, int err, const struct r
 
 static void acl_change(struct s3_op *op, const struct row *row) {
   const struct acl_op *a = op->state;
-  char owner[SETTINGS_CANONICAL_ID_LEN + 1];
+  char owner[CONFIG_CANONICAL_ID_LEN + 1];
   struct slice acl;
   op->body.len = 0; /* of an earlier round */
   int refused = s3_acl_take(op, a->body, s3_acl_owner(op, row, owner), &acl);

@@ -87,7 +87,7 @@ static void source_bucket_found(void *arg, int err, const struct bucket_info *in
     return;
   }
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
-  char owner[SETTINGS_CANONICAL_ID_LEN + 1];
+  char owner[CONFIG_CANONICAL_ID_LEN + 1];
   s3_owner_id(op, info->owner, owner);
   if (expected.data && !slice_eq(expected, slice_str(owner))) {
     s3_answer_error(op, S3E_ACCESS_DENIED);

@@ -77,7 +77,7 @@ static void lock_changed(void *arg, int err) {
 static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
   const struct lock_op *l = op->state;
   struct s3_lock to = state->lock;
-  struct objects *o = op->s3->objects;
+  struct object_layer *o = op->s3->objects;
   if (l->hold) {
     to.hold = l->to.hold;
   } else {
@@ -163,7 +163,7 @@ static void lock_start(struct s3_op *op, bool hold, bool put) {
   }
   l->hold = hold;
   l->put = put;
-  if (!op->config->lock.on)
+  if (!op->settings->lock.on)
     s3_answer_error_words(op, S3E_INVALID_REQUEST, S3_LOCK_MISSING);
   else if (put)
     s3_body_read(op, LOCK_BODY_BYTES_MAX, lock_read);

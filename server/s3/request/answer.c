@@ -6,7 +6,7 @@
 
 static void op_free(struct s3_op *op) {
   op->s3->running--;
-  s3_config_unref(op->config);
+  s3_settings_unref(op->settings);
   byte_writer_free(&op->body);
   op->s3->body_bytes -= op->read_buf_len;
   free(op->read_buf);

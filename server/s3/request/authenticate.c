@@ -50,7 +50,7 @@ static uint64_t auth_now(const struct s3_op *op) {
 static int auth_basic(struct s3_op *op, struct slice credentials) {
   struct s3_auth *a = &op->auth;
   a->scheme = S3_SCHEME_BASIC;
-  if (!op->req->peer_is_loopback && !op->s3->settings->server.allow_plain_basic)
+  if (!op->req->peer_is_loopback && !op->s3->config->server.allow_plain_basic)
     return auth_refuse(op, S3E_ACCESS_DENIED,
                        "HTTP Basic is taken only over TLS or from loopback, unless "
                        "server.allow_plain_basic is set.");
@@ -77,7 +77,7 @@ static int auth_v2_header(struct s3_op *op, struct slice credentials) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv2 *a = &op->auth.v2;
   op->auth.scheme = S3_SCHEME_V2;
-  if (!op->s3->settings->server.sigv2_header)
+  if (!op->s3->config->server.sigv2_header)
     return auth_refuse(op, S3E_INVALID_REQUEST,
                        "The authorization mechanism you have provided is not supported. Please use "
                        "AWS4-HMAC-SHA256.");
@@ -134,7 +134,7 @@ static int auth_v2_query(struct s3_op *op) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv2 *a = &op->auth.v2;
   op->auth.scheme = S3_SCHEME_V2;
-  if (!op->s3->settings->server.sigv2_query)
+  if (!op->s3->config->server.sigv2_query)
     return auth_refuse(op, S3E_INVALID_REQUEST,
                        "URLs signed with version 2 are not taken here (server.sigv2_query); sign "
                        "with AWS4-HMAC-SHA256.");
@@ -399,7 +399,7 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
 
 void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
   static const struct slice none = {NULL, 0};
-  if (op->s3->settings->server.anonymous) {
+  if (op->s3->config->server.anonymous) {
     op->identity = s3_identity_everybody();
     if (op->identity)
       next(op);

@@ -17,8 +17,8 @@ struct s3_stats {
 };
 
 struct s3 {
-  struct objects *objects;
-  const struct settings *settings;
+  struct object_layer *objects;
+  const struct config *config;
   struct users *users; /* NULL: where server.anonymous is set, and then none are needed */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */
@@ -28,9 +28,10 @@ struct s3 {
   /* object/copy.c's */
   struct list copies_waiting;
   unsigned copies_running, copies_queued;
-  struct s3_configs configs; /* what buckets are configured to do, as far as it was asked for */
-  size_t body_bytes;         /* held by s3_body_read */
-  uint64_t key_lacked_ms;    /* when the log last said that an encryption key is missing */
+  struct s3_settings_cache
+      settings_cache;     /* what buckets are configured to do, as far as it was asked for */
+  size_t body_bytes;      /* held by s3_body_read */
+  uint64_t key_lacked_ms; /* when the log last said that an encryption key is missing */
 };
 
 /* Frees what the loop has kept. */

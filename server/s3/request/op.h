@@ -56,15 +56,15 @@ struct s3_op {
   uint8_t *read_buf;       /* s3_body_read */
   size_t read_buf_len;
   void (*body_read)(struct s3_op *op, struct slice body);
-  struct s3_config *config; /* of the bucket, once it was looked up; never NULL in a handler */
-  void (*after_config)(struct s3_op *op);
+  struct s3_settings *settings; /* of the bucket, once it was looked up; never NULL in a handler */
+  void (*after_settings)(struct s3_op *op);
   void (*after_authorize)(struct s3_op *op);
   unsigned lock_asked; /* s3_authorize's: of what a write with a lock needs */
   bool hide_missing;   /* who may not list is not told what there is: AccessDenied for NoSuchKey */
   struct slice put_acl, put_ownership, put_tags; /* CreateBucket's */
   bool put_lock;
   bool put_elsewhere;      /* its LocationConstraint names a region that is not S3's first one */
-  enum s3_section section; /* s3_config_set's */
+  enum s3_section section; /* s3_settings_set's */
   struct slice section_text;
   int section_status;
   /* object operations, while they run */
@@ -124,7 +124,7 @@ void s3_owner_write(struct byte_writer *w, const struct s3_op *op, const char *e
                     const char *owner);
 void s3_owner_fields(struct byte_writer *w, const struct s3_op *op, const char *owner);
 /* The canonical id alone. */
-void s3_owner_id(const struct s3_op *op, const char *owner, char id[SETTINGS_CANONICAL_ID_LEN + 1]);
+void s3_owner_id(const struct s3_op *op, const char *owner, char id[CONFIG_CANONICAL_ID_LEN + 1]);
 
 /* ---- whole request bodies ---- */
 /* Reads the body, at most `max_bytes`, holds Content-MD5, x-amz-content-sha256 and checksums

@@ -8,18 +8,17 @@ static const struct s3_identity *owner_known(const struct s3_op *op, const char 
   return op->s3->users ? users_configured(op->s3->users, owner) : NULL;
 }
 
-void s3_owner_id(const struct s3_op *op, const char *owner,
-                 char id[SETTINGS_CANONICAL_ID_LEN + 1]) {
+void s3_owner_id(const struct s3_op *op, const char *owner, char id[CONFIG_CANONICAL_ID_LEN + 1]) {
   const struct s3_identity *who = owner_known(op, owner);
-  if (who || strlen(owner) == SETTINGS_CANONICAL_ID_LEN)
-    memcpy(id, who ? who->canonical_id : owner, SETTINGS_CANONICAL_ID_LEN + 1);
+  if (who || strlen(owner) == CONFIG_CANONICAL_ID_LEN)
+    memcpy(id, who ? who->canonical_id : owner, CONFIG_CANONICAL_ID_LEN + 1);
   else
     s3_canonical_id_of(owner, id);
 }
 
 void s3_owner_fields(struct byte_writer *w, const struct s3_op *op, const char *owner) {
   const struct s3_identity *who = owner_known(op, owner);
-  char id[SETTINGS_CANONICAL_ID_LEN + 1];
+  char id[CONFIG_CANONICAL_ID_LEN + 1];
   s3_owner_id(op, owner, id);
   xml_text(w, "ID", slice_str(id));
   xml_text(w, "DisplayName", slice_str(who ? who->display_name : owner));

@@ -45,7 +45,7 @@ static int payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
   bool is_signed = kind != AWS_CHUNKED_TRAILER;
   bool can_check = op->auth.scheme == S3_SCHEME_V4;
   uint64_t length;
-  if (is_signed && !can_check && !op->s3->settings->server.anonymous)
+  if (is_signed && !can_check && !op->s3->config->server.anonymous)
     return payload_refuse(op, S3E_INVALID_REQUEST,
                           "Signed chunks belong to a request that is signed with version 4.");
   int refused = payload_length(op, &length);

@@ -27,7 +27,7 @@ static const char *const section_names[S3_SECTIONS] = {
 
 /* ---- documents ---- */
 
-static void config_free(struct s3_config *c) {
+static void settings_free(struct s3_settings *c) {
   for (unsigned i = 0; i < S3_SECTIONS; i++) free((void *)(uintptr_t)c->text[i].data);
   policy_free(c->policy);
   s3_cors_free(c->cors);
@@ -35,19 +35,19 @@ static void config_free(struct s3_config *c) {
   free(c);
 }
 
-static void config_freep(struct s3_config **c) {
-  if (*c) config_free(*c);
+static void settings_freep(struct s3_settings **c) {
+  if (*c) settings_free(*c);
 }
 
 static void json_freep(json_t **json) {
   json_decref(*json);
 }
 
-void s3_config_unref(struct s3_config *c) {
-  if (c && --c->refs == 0) config_free(c);
+void s3_settings_unref(struct s3_settings *c) {
+  if (c && --c->refs == 0) settings_free(c);
 }
 
-static int config_obey(struct s3_config *c) {
+static int settings_obey(struct s3_settings *c) {
   const char *why = NULL;
   int err = 0;
   const struct slice *text = c->text;
@@ -64,7 +64,7 @@ static int config_obey(struct s3_config *c) {
   return err < 0 && err != -ENOMEM ? ERR_CORRUPT : err;
 }
 
-static int config_text(struct s3_config *c, unsigned section, json_t *value) {
+static int settings_text(struct s3_settings *c, unsigned section, json_t *value) {
   size_t len = json_string_length(value);
   uint8_t *copy = malloc(len + 1);
   if (!copy) return -ENOMEM;
@@ -73,8 +73,8 @@ static int config_text(struct s3_config *c, unsigned section, json_t *value) {
   return 0;
 }
 
-int s3_config_parse(struct slice text, struct s3_config **ret_config) {
-  _cleanup_(config_freep) struct s3_config *c = calloc(1, sizeof *c);
+int s3_settings_parse(struct slice text, struct s3_settings **ret_settings) {
+  _cleanup_(settings_freep) struct s3_settings *c = calloc(1, sizeof *c);
   if (!c) return -ENOMEM;
   _cleanup_(json_freep) json_t *json =
       json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
@@ -83,17 +83,17 @@ int s3_config_parse(struct slice text, struct s3_config **ret_config) {
   for (unsigned i = 0; i < S3_SECTIONS; i++) {
     json_t *value = json_object_get(json, section_names[i]);
     if (!value) continue;
-    int err = json_is_string(value) ? config_text(c, i, value) : ERR_CORRUPT;
+    int err = json_is_string(value) ? settings_text(c, i, value) : ERR_CORRUPT;
     if (err < 0) return err;
   }
-  int err = config_obey(c);
+  int err = settings_obey(c);
   if (err < 0) return err;
-  *ret_config = TAKE(c);
+  *ret_settings = TAKE(c);
   return 0;
 }
 
-int s3_config_edit(struct slice text, enum s3_section section, struct slice value,
-                   struct byte_writer *ret) {
+int s3_settings_edit(struct slice text, enum s3_section section, struct slice value,
+                     struct byte_writer *ret) {
   _cleanup_(json_freep) json_t *json =
       text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_object();
   if (!json_is_object(json)) return ERR_CORRUPT;
@@ -114,8 +114,8 @@ int s3_config_edit(struct slice text, enum s3_section section, struct slice valu
 
 /* ---- kept by a loop ---- */
 
-struct s3_config *s3_configs_find(struct s3_configs *c, const struct id128 *id) {
-  for (unsigned i = 0; i < S3_CONFIG_KEPT; i++) {
+struct s3_settings *s3_settings_cache_find(struct s3_settings_cache *c, const struct id128 *id) {
+  for (unsigned i = 0; i < S3_SETTINGS_KEPT; i++) {
     if (!c->kept[i] || !id128_eq(&c->kept[i]->id, id)) continue;
     c->kept[i]->refs++;
     return c->kept[i];
@@ -123,118 +123,120 @@ struct s3_config *s3_configs_find(struct s3_configs *c, const struct id128 *id) 
   return NULL;
 }
 
-void s3_configs_keep(struct s3_configs *c, struct s3_config *config) {
-  s3_config_unref(c->kept[c->next]);
-  config->refs++;
-  c->kept[c->next] = config;
-  c->next = (c->next + 1) % S3_CONFIG_KEPT;
+void s3_settings_cache_keep(struct s3_settings_cache *c, struct s3_settings *settings) {
+  s3_settings_unref(c->kept[c->next]);
+  settings->refs++;
+  c->kept[c->next] = settings;
+  c->next = (c->next + 1) % S3_SETTINGS_KEPT;
 }
 
-void s3_configs_free(struct s3_configs *c) {
-  for (unsigned i = 0; i < S3_CONFIG_KEPT; i++) s3_config_unref(TAKE(c->kept[i]));
+void s3_settings_cache_free(struct s3_settings_cache *c) {
+  for (unsigned i = 0; i < S3_SETTINGS_KEPT; i++) s3_settings_unref(TAKE(c->kept[i]));
 }
 
 /* ---- for a request ---- */
 
-struct config_get {
+struct settings_get {
   struct s3 *s3;
   struct bucket_info bucket;
-  s3_config_cb cb;
+  s3_settings_cb cb;
   void *arg;
   bool again;
 };
 
-static void config_get_report(struct config_get *g, int err, struct s3_config *config) {
-  g->cb(g->arg, err, config);
+static void settings_get_report(struct settings_get *g, int err, struct s3_settings *settings) {
+  g->cb(g->arg, err, settings);
   free(g);
 }
 
-static void config_get_look(struct config_get *g);
+static void settings_get_look(struct settings_get *g);
 
-static void config_found_bucket(void *arg, int err, const struct bucket_info *info) {
-  struct config_get *g = arg;
+static void settings_found_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct settings_get *g = arg;
   if (err < 0) {
-    config_get_report(g, err, NULL);
+    settings_get_report(g, err, NULL);
     return;
   }
   g->bucket = *info;
-  config_get_look(g);
+  settings_get_look(g);
 }
 
-static void config_was_read(void *arg, int err, struct slice document) {
-  struct config_get *g = arg;
-  struct s3_config *config = NULL;
+static void settings_was_read(void *arg, int err, struct slice document) {
+  struct settings_get *g = arg;
+  struct s3_settings *settings = NULL;
   if (err == ERR_NO_SUCH_KEY && !g->again) { /* replaced since the bucket was looked up */
     g->again = true;
     bucket_cache_drop(g->s3->objects->buckets, slice_str(g->bucket.name));
-    bucket_lookup(g->s3->objects, slice_str(g->bucket.name), true, config_found_bucket, g);
+    bucket_lookup(g->s3->objects, slice_str(g->bucket.name), true, settings_found_bucket, g);
     return;
   }
-  if (err == 0) err = s3_config_parse(document, &config);
+  if (err == 0) err = s3_settings_parse(document, &settings);
   if (err == 0) {
-    config->id = g->bucket.config;
-    s3_configs_keep(&g->s3->configs, config);
+    settings->id = g->bucket.settings;
+    s3_settings_cache_keep(&g->s3->settings_cache, settings);
   }
-  config_get_report(g, err == ERR_NO_SUCH_KEY ? ERR_UNAVAILABLE : err, config);
+  settings_get_report(g, err == ERR_NO_SUCH_KEY ? ERR_UNAVAILABLE : err, settings);
 }
 
 /* The document, where it is at hand. */
-static struct s3_config *config_at_hand(struct s3 *s3, const struct bucket_info *bucket) {
-  struct s3_config *none = &s3->configs.none;
-  if (!id128_is_zero(&bucket->config)) return s3_configs_find(&s3->configs, &bucket->config);
+static struct s3_settings *settings_at_hand(struct s3 *s3, const struct bucket_info *bucket) {
+  struct s3_settings *none = &s3->settings_cache.none;
+  if (!id128_is_zero(&bucket->settings))
+    return s3_settings_cache_find(&s3->settings_cache, &bucket->settings);
   none->refs += none->refs ? 1 : 2; /* one is the loop's own: it is never freed */
   return none;
 }
 
-static void config_get_look(struct config_get *g) {
-  struct s3_config *config = config_at_hand(g->s3, &g->bucket);
-  if (config)
-    config_get_report(g, 0, config);
+static void settings_get_look(struct settings_get *g) {
+  struct s3_settings *settings = settings_at_hand(g->s3, &g->bucket);
+  if (settings)
+    settings_get_report(g, 0, settings);
   else
-    bucket_config_read(g->s3->objects, &g->bucket.config, config_was_read, g);
+    bucket_settings_read(g->s3->objects, &g->bucket.settings, settings_was_read, g);
 }
 
-void s3_config_get(struct s3 *s3, const struct bucket_info *bucket, s3_config_cb cb, void *arg) {
-  struct s3_config *config = config_at_hand(s3, bucket);
-  if (config) {
-    cb(arg, 0, config);
+void s3_settings_get(struct s3 *s3, const struct bucket_info *bucket, s3_settings_cb cb,
+                     void *arg) {
+  struct s3_settings *settings = settings_at_hand(s3, bucket);
+  if (settings) {
+    cb(arg, 0, settings);
     return;
   }
-  struct config_get *g = calloc(1, sizeof *g);
+  struct settings_get *g = calloc(1, sizeof *g);
   if (!g) {
     cb(arg, -ENOMEM, NULL);
     return;
   }
-  *g = (struct config_get){.s3 = s3, .bucket = *bucket, .cb = cb, .arg = arg};
-  config_get_look(g);
+  *g = (struct settings_get){.s3 = s3, .bucket = *bucket, .cb = cb, .arg = arg};
+  settings_get_look(g);
 }
 
-static void config_needed(void *arg, int err, struct s3_config *config) {
+static void settings_needed(void *arg, int err, struct s3_settings *settings) {
   struct s3_op *op = arg;
-  op->config = config;
+  op->settings = settings;
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
   if (err < 0) /* what the owner has forbidden is not known: nothing is allowed */
     s3_answer_error(op, s3_error_of(err, true));
   else
-    op->after_config(op);
+    op->after_settings(op);
 }
 
-void s3_config_need(struct s3_op *op, void (*next)(struct s3_op *op)) {
-  op->after_config = next;
-  s3_config_get(op->s3, &op->bucket, config_needed, op);
+void s3_settings_need(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  op->after_settings = next;
+  s3_settings_get(op->s3, &op->bucket, settings_needed, op);
 }
 
-static int config_edit(void *arg, struct slice document, struct byte_writer *ret) {
+static int settings_edit(void *arg, struct slice document, struct byte_writer *ret) {
   struct s3_op *op = arg;
-  return s3_config_edit(document, op->section, op->section_text, ret);
+  return s3_settings_edit(document, op->section, op->section_text, ret);
 }
 
-static void config_changed(void *arg, int err, const struct bucket_info *info) {
+static void settings_changed(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   bool locks = err == 0 && op->section == S3_SECTION_OBJECT_LOCK;
   if (locks && info->versioning != VERSIONING_ENABLED) { /* suspended while we wrote that */
     bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
-                          config_changed, op);
+                          settings_changed, op);
     return;
   }
   if (err == ERR_TOO_LARGE) {
@@ -248,9 +250,9 @@ static void config_changed(void *arg, int err, const struct bucket_info *info) {
   }
 }
 
-void s3_config_set(struct s3_op *op, enum s3_section section, struct slice text, int status) {
+void s3_settings_set(struct s3_op *op, enum s3_section section, struct slice text, int status) {
   op->section = section;
   op->section_text = text;
   op->section_status = status;
-  bucket_config_change(op->s3->objects, &op->bucket, config_edit, config_changed, op);
+  bucket_settings_change(op->s3->objects, &op->bucket, settings_edit, settings_changed, op);
 }

@@ -14,10 +14,10 @@
 struct s3_upload {
   struct id128 id;
   struct s3_upload_sum sum;
-  char storage_class[32];                        /* "STANDARD" where none was given */
-  char initiator[SETTINGS_CANONICAL_ID_LEN + 1]; /* "" for somebody without a name */
-  char owner[SETTINGS_CANONICAL_ID_LEN + 1];     /* of the object to be; "": the bucket's */
-  char sse[S3_SSE_TEXT_BYTES];                   /* how its parts are encrypted */
+  char storage_class[32];                      /* "STANDARD" where none was given */
+  char initiator[CONFIG_CANONICAL_ID_LEN + 1]; /* "" for somebody without a name */
+  char owner[CONFIG_CANONICAL_ID_LEN + 1];     /* of the object to be; "": the bucket's */
+  char sse[S3_SSE_TEXT_BYTES];                 /* how its parts are encrypted */
 };
 
 /* An upload id as text, or ERR_INVALID. */

@@ -20,7 +20,7 @@
 /* ---- lookup ---- */
 
 struct bucket_lookup {
-  struct objects *o;
+  struct object_layer *o;
   char name[BUCKET_NAME_BYTES_MAX + 1];
   bool for_write;
   bucket_cb cb;
@@ -64,7 +64,7 @@ static void lookup_read(void *arg, int err, const struct row *row) {
   lookup_report(l, known ? 0 : err, known ? &l->info : NULL);
 }
 
-static void lookup_start(struct objects *o, struct slice name, bool for_write, bool anew,
+static void lookup_start(struct object_layer *o, struct slice name, bool for_write, bool anew,
                          bucket_cb cb, void *arg) {
   struct bucket_lookup *l = calloc(1, sizeof *l);
   if (!l) {
@@ -93,18 +93,19 @@ static void lookup_start(struct objects *o, struct slice name, bool for_write, b
   if (now) env_timer_start(o->env, &l->soon, 0);
 }
 
-void bucket_lookup(struct objects *o, struct slice name, bool for_write, bucket_cb cb, void *arg) {
+void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bucket_cb cb,
+                   void *arg) {
   lookup_start(o, name, for_write, false, cb, arg);
 }
 
-void bucket_lookup_anew(struct objects *o, struct slice name, bucket_cb cb, void *arg) {
+void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb, void *arg) {
   lookup_start(o, name, false, true, cb, arg);
 }
 
 /* ---- create ---- */
 
 struct bucket_create {
-  struct objects *o;
+  struct object_layer *o;
   bucket_cb cb;
   void *arg;
   unsigned tries;
@@ -211,7 +212,7 @@ static void create_look(struct bucket_create *c) {
   env_timer_start(c->o->env, &c->soon, delay_ms % BUCKET_BACKOFF_MS);
 }
 
-void bucket_create(struct objects *o, struct slice name, unsigned pool, struct slice owner,
+void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, bucket_cb cb, void *arg) {
   struct bucket_create *c = calloc(1, sizeof *c);
   if (!c) {

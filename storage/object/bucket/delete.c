@@ -31,7 +31,7 @@
 #define BUCKET_BACKOFF_MS 40
 
 struct bucket_delete {
-  struct objects *o;
+  struct object_layer *o;
   char name[BUCKET_NAME_BYTES_MAX + 1];
   bucket_cb cb;
   void *arg;
@@ -103,7 +103,7 @@ static void delete_removed(void *arg, const struct object_put_result *result) {
     delete_lost(d, result->err);
     return;
   }
-  bucket_config_forget(d->o, &d->row.info.config);
+  bucket_settings_forget(d->o, &d->row.info.settings);
   delete_report(d, 0);
 }
 
@@ -243,7 +243,7 @@ static void delete_look(struct bucket_delete *d) {
   env_timer_start(d->o->env, &d->soon, delay_ms % BUCKET_BACKOFF_MS);
 }
 
-static void delete_start(struct objects *o, struct slice name, bool resume_only, bucket_cb cb,
+static void delete_start(struct object_layer *o, struct slice name, bool resume_only, bucket_cb cb,
                          void *arg) {
   struct bucket_delete *d = calloc(1, sizeof *d);
   if (!d) {
@@ -261,10 +261,10 @@ static void delete_start(struct objects *o, struct slice name, bool resume_only,
   delete_look(d);
 }
 
-void bucket_delete(struct objects *o, struct slice name, bucket_cb cb, void *arg) {
+void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg) {
   delete_start(o, name, false, cb, arg);
 }
 
-void bucket_delete_resume(struct objects *o, struct slice name, bucket_cb cb, void *arg) {
+void bucket_delete_resume(struct object_layer *o, struct slice name, bucket_cb cb, void *arg) {
   delete_start(o, name, true, cb, arg);
 }

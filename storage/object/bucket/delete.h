@@ -5,6 +5,6 @@
 #include "storage/object/object.h"
 
 /* As bucket_delete, but never touches a bucket that is ACTIVE: ERR_CONFLICT. */
-void bucket_delete_resume(struct objects *o, struct slice name, bucket_cb cb, void *arg);
+void bucket_delete_resume(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
 
 #endif

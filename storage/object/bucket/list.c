@@ -23,7 +23,7 @@ struct listed {
 };
 
 struct bucket_list {
-  struct objects *o;
+  struct object_layer *o;
   bucket_list_cb cb;
   void *arg;
   uint8_t from[KEY_BYTES_MAX], prefix[KEY_BYTES_MAX];
@@ -124,7 +124,7 @@ static void blist_soon(struct env_timer *timer) {
   if (l->err < 0) blist_report(l);
 }
 
-void bucket_list(struct objects *o, struct slice from, struct slice prefix, unsigned limit,
+void bucket_list(struct object_layer *o, struct slice from, struct slice prefix, unsigned limit,
                  bucket_list_cb cb, void *arg) {
   struct bucket_list *l = calloc(1, sizeof *l);
   if (!l) {

@@ -14,7 +14,7 @@ struct push_call {
 };
 
 struct bucket_push {
-  struct objects *o;
+  struct object_layer *o;
   struct bucket_row row;
   unsigned need;
   bucket_push_cb cb;
@@ -58,7 +58,7 @@ static void push_done(struct peer_call *call) {
   free(p);
 }
 
-int bucket_push_start(struct objects *o, const struct bucket_row *row, unsigned need,
+int bucket_push_start(struct object_layer *o, const struct bucket_row *row, unsigned need,
                       bucket_push_cb cb, void *arg) {
   const struct map_pool *pool = &o->map->pools[row->info.pool];
   struct bucket_push *p = calloc(1, sizeof *p);
@@ -94,7 +94,7 @@ int bucket_push_start(struct objects *o, const struct bucket_row *row, unsigned 
 }
 
 struct revive {
-  struct objects *o;
+  struct object_layer *o;
   struct bucket_write write;
   struct bucket_row row;
 };
@@ -118,7 +118,7 @@ static void revive_pushed(void *arg, int err, const bool *have) {
   if (err < 0) revive_free(r);
 }
 
-void bucket_revive(struct objects *o, const struct bucket_row *row) {
+void bucket_revive(struct object_layer *o, const struct bucket_row *row) {
   if (!bucket_cache_revive_begin(o->buckets)) return;
   struct revive *r = calloc(1, sizeof *r);
   if (!r) {

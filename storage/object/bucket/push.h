@@ -14,11 +14,11 @@
 typedef void (*bucket_push_cb)(void *arg, int err, const bool *have);
 /* need: at most the pool's N. cb runs later, once: when all have answered, or OBJECT_SUSPECT_MS
  * after `need` did; drives that are still silent are told all the same. */
-_must_check_ int bucket_push_start(struct objects *o, const struct bucket_row *row, unsigned need,
-                                   bucket_push_cb cb, void *arg);
+_must_check_ int bucket_push_start(struct object_layer *o, const struct bucket_row *row,
+                                   unsigned need, bucket_push_cb cb, void *arg);
 
 /* Fire and forget: tells all drives that a revived bucket is ACTIVE, then takes the mark away. A
  * few at a time; whoever reads the bucket next tries again. */
-void bucket_revive(struct objects *o, const struct bucket_row *row);
+void bucket_revive(struct object_layer *o, const struct bucket_row *row);
 
 #endif

@@ -61,7 +61,7 @@ static bool parse_decimal(struct slice text, uint64_t *ret_value) {
   return true;
 }
 
-int bucket_row_parse(const struct objects *o, struct slice name, const struct row *row,
+int bucket_row_parse(const struct object_layer *o, struct slice name, const struct row *row,
                      struct bucket_row *ret_bucket) {
   struct bucket_row b = {.ver = row->ver};
   if (row->kind != ROW_PUT || !bucket_name_fits(name)) return ERR_CORRUPT;
@@ -80,15 +80,16 @@ int bucket_row_parse(const struct objects *o, struct slice name, const struct ro
   struct slice location = row_attr_find(row, "location");
   if (location.len >= sizeof b.info.location) return ERR_CORRUPT;
   if (location.len) memcpy(b.info.location, location.data, location.len);
-  struct slice config = row_attr_find(row, "config");
-  if (config.data && hex_decode(config, b.info.config.bytes, sizeof b.info.config.bytes) < 0)
+  struct slice settings = row_attr_find(row, "config");
+  if (settings.data &&
+      hex_decode(settings, b.info.settings.bytes, sizeof b.info.settings.bytes) < 0)
     return ERR_CORRUPT;
   b.revived = row_attr_find(row, "revived").data != NULL;
   *ret_bucket = b;
   return 0;
 }
 
-int bucket_write_start(struct objects *o, struct bucket_write *w, uint8_t kind,
+int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t kind,
                        const char *if_match, object_put_cb cb, void *arg) {
   struct bucket_info system = bucket_system();
   const struct bucket_info *info = &w->row.info;
@@ -108,9 +109,9 @@ int bucket_write_start(struct objects *o, struct bucket_write *w, uint8_t kind,
   if (info->versioning != VERSIONING_OFF)
     w->attrs[count++] =
         (struct attr){SLICE_LIT("versioning"), slice_str(versioning_names[info->versioning])};
-  if (!id128_is_zero(&info->config)) {
-    id128_hex(&info->config, w->config);
-    w->attrs[count++] = (struct attr){SLICE_LIT("config"), slice_str(w->config)};
+  if (!id128_is_zero(&info->settings)) {
+    id128_hex(&info->settings, w->settings);
+    w->attrs[count++] = (struct attr){SLICE_LIT("config"), slice_str(w->settings)};
   }
   if (w->row.revived) w->attrs[count++] = (struct attr){SLICE_LIT("revived"), SLICE_LIT("1")};
   struct object_put_args args = {.bucket = &system,

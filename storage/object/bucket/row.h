@@ -20,20 +20,20 @@ struct bucket_row {
 };
 
 /* ERR_CORRUPT where a field is missing or means nothing here (a pool that is not in the map). */
-_must_check_ int bucket_row_parse(const struct objects *o, struct slice name, const struct row *row,
-                                  struct bucket_row *ret_bucket);
+_must_check_ int bucket_row_parse(const struct object_layer *o, struct slice name,
+                                  const struct row *row, struct bucket_row *ret_bucket);
 
 /* One write. Lives until its callback, for object_put borrows the strings. */
 struct bucket_write {
   struct bucket_row row; /* what is being written; ver is filled by the caller from the result */
-  char uuid[ID128_HEX_LEN + 1], config[ID128_HEX_LEN + 1], created[24],
+  char uuid[ID128_HEX_LEN + 1], settings[ID128_HEX_LEN + 1], created[24],
       if_match[ETAG_BYTES_MAX + 1];
   struct attr attrs[BUCKET_ATTRS];
 };
 
 /* Writes w->row.info and w->row.revived under a new ETag (w->row.etag), or with ROW_TOMB removes
  * the bucket. if_match: the ETag of the row to replace; NULL: there must be none. */
-_must_check_ int bucket_write_start(struct objects *o, struct bucket_write *w, uint8_t kind,
+_must_check_ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t kind,
                                     const char *if_match, object_put_cb cb, void *arg);
 
 /* The system pool as a bucket. */

@@ -15,108 +15,108 @@
 #include "storage/object/memory_io.h"
 #include "storage/object/quorum/key_read.h"
 
-#define CONFIG_CHANGE_TRIES 6
-#define CONFIG_BACKOFF_MS 40
+#define SETTINGS_CHANGE_TRIES 6
+#define SETTINGS_BACKOFF_MS 40
 
-static const struct id128 config_uuid = {
+static const struct id128 settings_uuid = {
     {'k', 'o', 'f', 'n', ' ', 'b', 'u', 'c', 'k', 'e', 't', ' ', 'c', 'o', 'n', 'f'}};
 
-static struct bucket_info config_bucket(void) {
+static struct bucket_info settings_bucket(void) {
   struct bucket_info info = bucket_system();
-  info.uuid = config_uuid;
+  info.uuid = settings_uuid;
   return info;
 }
 
 /* ---- reading ---- */
 
-struct config_read {
-  struct objects *o;
-  bucket_config_cb cb;
+struct settings_read {
+  struct object_layer *o;
+  bucket_settings_cb cb;
   void *arg;
-  struct id128 config;
+  struct id128 settings;
   struct object_get *get;
   struct memory_sink sink;
   struct env_timer soon;
 };
 
-static void config_read_report(struct config_read *r, int err) {
+static void settings_read_report(struct settings_read *r, int err) {
   r->o->running--;
   r->cb(r->arg, err, slice_of(r->sink.bytes.data, err == 0 ? r->sink.bytes.len : 0));
   byte_writer_free(&r->sink.bytes);
   free(r);
 }
 
-static void config_read_found(void *arg, struct object_get *get, int err, const struct row *row) {
-  struct config_read *r = arg;
+static void settings_read_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct settings_read *r = arg;
   if (err < 0) {
-    config_read_report(r, err);
+    settings_read_report(r, err);
     return;
   }
-  if (row->size == 0 || row->size > BUCKET_CONFIG_BYTES_MAX) {
+  if (row->size == 0 || row->size > BUCKET_SETTINGS_BYTES_MAX) {
     object_get_close(get);
-    config_read_report(r, ERR_CORRUPT);
+    settings_read_report(r, ERR_CORRUPT);
     return;
   }
   object_get_read(get, 0, row->size, &r->sink.sink);
 }
 
-static void config_read_done(void *arg, int err, bool sent_any) {
-  config_read_report(arg, err);
+static void settings_read_done(void *arg, int err, bool sent_any) {
+  settings_read_report(arg, err);
 }
 
-static const struct object_get_ops config_get_ops = {config_read_found, config_read_done};
+static const struct object_get_ops settings_get_ops = {settings_read_found, settings_read_done};
 
-static void config_read_begin(struct env_timer *timer) {
-  struct config_read *r = container_of(timer, struct config_read, soon);
-  struct bucket_info bucket = config_bucket();
+static void settings_read_begin(struct env_timer *timer) {
+  struct settings_read *r = container_of(timer, struct settings_read, soon);
+  struct bucket_info bucket = settings_bucket();
   char key[ID128_HEX_LEN + 1];
-  id128_hex(&r->config, key);
-  int err = object_get_start(r->o, &bucket, slice_str(key), true, &config_get_ops, r, &r->get);
-  if (err < 0) config_read_report(r, ERR_SLOW_DOWN);
+  id128_hex(&r->settings, key);
+  int err = object_get_start(r->o, &bucket, slice_str(key), true, &settings_get_ops, r, &r->get);
+  if (err < 0) settings_read_report(r, ERR_SLOW_DOWN);
 }
 
-void bucket_config_read(struct objects *o, const struct id128 *config, bucket_config_cb cb,
-                        void *arg) {
-  struct config_read *r = calloc(1, sizeof *r);
+void bucket_settings_read(struct object_layer *o, const struct id128 *settings,
+                          bucket_settings_cb cb, void *arg) {
+  struct settings_read *r = calloc(1, sizeof *r);
   if (!r) {
     cb(arg, -ENOMEM, (struct slice){NULL, 0}); /* the one answer that cannot wait */
     return;
   }
   r->o = o;
-  r->config = *config;
+  r->settings = *settings;
   r->cb = cb;
   r->arg = arg;
-  memory_sink_init(&r->sink, o->env, BUCKET_CONFIG_BYTES_MAX);
-  r->soon.fire = config_read_begin;
+  memory_sink_init(&r->sink, o->env, BUCKET_SETTINGS_BYTES_MAX);
+  r->soon.fire = settings_read_begin;
   o->running++;
   env_timer_start(o->env, &r->soon, 0);
 }
 
 /* ---- removing ---- */
 
-static void config_forgotten(void *arg, const struct object_put_result *result) {}
+static void settings_forgotten(void *arg, const struct object_put_result *result) {}
 
-void bucket_config_forget(struct objects *o, const struct id128 *config) {
-  struct bucket_info bucket = config_bucket();
+void bucket_settings_forget(struct object_layer *o, const struct id128 *settings) {
+  struct bucket_info bucket = settings_bucket();
   struct object_put *put;
   char key[ID128_HEX_LEN + 1];
-  if (id128_is_zero(config)) return;
-  id128_hex(config, key);
+  if (id128_is_zero(settings)) return;
+  id128_hex(settings, key);
   struct object_put_args args = {.bucket = &bucket, .key = slice_str(key), .kind = ROW_TOMB};
   /* What stays behind is read by nobody. */
-  (void)!object_put_start(o, &args, config_forgotten, o, &put);
+  (void)!object_put_start(o, &args, settings_forgotten, o, &put);
 }
 
 /* ---- changing ---- */
 
-struct config_change {
-  struct objects *o;
-  bucket_config_edit edit;
+struct settings_change {
+  struct object_layer *o;
+  bucket_settings_edit edit;
   bucket_cb cb;
   void *arg;
   struct bucket_info bucket; /* as it was asked for */
   struct bucket_row old;     /* the register as it is */
-  struct id128 config;       /* what we have written; zero: nothing */
+  struct id128 settings;     /* what we have written; zero: nothing */
   struct bucket_write write;
   struct key_read *read;
   struct byte_writer bytes; /* the new document */
@@ -127,18 +127,18 @@ struct config_change {
   int err;      /* what `soon` reports */
 };
 
-static void change_free(struct config_change *c) {
+static void change_free(struct settings_change *c) {
   byte_writer_free(&c->bytes);
   free(c);
 }
 
 /* A swap whose outcome is unknown may still make our document the bucket's: then it stays. */
-static void change_drop(struct config_change *c) {
-  if (!c->unknown) bucket_config_forget(c->o, &c->config);
-  c->config = (struct id128){{0}};
+static void change_drop(struct settings_change *c) {
+  if (!c->unknown) bucket_settings_forget(c->o, &c->settings);
+  c->settings = (struct id128){{0}};
 }
 
-static void change_report(struct config_change *c, int err) {
+static void change_report(struct settings_change *c, int err) {
   bucket_cache_changed(c->o->buckets, slice_str(c->bucket.name));
   if (err < 0 && c->unknown) err = ERR_UNKNOWN_OUTCOME;
   if (err < 0) change_drop(c);
@@ -147,22 +147,22 @@ static void change_report(struct config_change *c, int err) {
   change_free(c);
 }
 
-static void change_look(struct config_change *c);
+static void change_look(struct settings_change *c);
 
 static void change_rested(struct env_timer *timer) {
-  struct config_change *c = container_of(timer, struct config_change, soon);
-  bucket_config_forget(c->o, &c->old.info.config);
+  struct settings_change *c = container_of(timer, struct settings_change, soon);
+  bucket_settings_forget(c->o, &c->old.info.settings);
   change_report(c, 0);
 }
 
-static void change_made(struct config_change *c) {
+static void change_made(struct settings_change *c) {
   bucket_cache_changed(c->o->buckets, slice_str(c->bucket.name));
   c->soon.fire = change_rested;
   env_timer_start(c->o->env, &c->soon, BUCKET_CACHE_FRESH_MS);
 }
 
 static void change_swapped(void *arg, const struct object_put_result *result) {
-  struct config_change *c = arg;
+  struct settings_change *c = arg;
   c->unknown = c->unknown || result->err == ERR_UNKNOWN_OUTCOME;
   if (result->err == 0)
     change_made(c);
@@ -173,27 +173,27 @@ static void change_swapped(void *arg, const struct object_put_result *result) {
     change_report(c, result->err);
 }
 
-static void change_swap(struct config_change *c) {
+static void change_swap(struct settings_change *c) {
   c->write.row = c->old;
-  c->write.row.info.config = c->config;
+  c->write.row.info.settings = c->settings;
   int err = bucket_write_start(c->o, &c->write, ROW_PUT, c->old.etag, change_swapped, c);
   if (err < 0) change_report(c, ERR_SLOW_DOWN);
 }
 
 static void change_stored(void *arg, const struct object_put_result *result) {
-  struct config_change *c = arg;
+  struct settings_change *c = arg;
   if (result->err < 0)
     change_report(c, result->err == ERR_UNKNOWN_OUTCOME ? ERR_UNAVAILABLE : result->err);
   else
     change_swap(c);
 }
 
-static void change_store(struct config_change *c) {
-  struct bucket_info bucket = config_bucket();
+static void change_store(struct settings_change *c) {
+  struct bucket_info bucket = settings_bucket();
   struct object_put *put;
   char key[ID128_HEX_LEN + 1];
-  env_random(c->o->env, c->config.bytes, sizeof c->config.bytes);
-  id128_hex(&c->config, key);
+  env_random(c->o->env, c->settings.bytes, sizeof c->settings.bytes);
+  id128_hex(&c->settings, key);
   memory_body_init(&c->body, c->o->env, slice_of(c->bytes.data, c->bytes.len));
   struct object_put_args args = {
       .bucket = &bucket, .key = slice_str(key), .kind = ROW_PUT, .body = &c->body.body};
@@ -201,22 +201,22 @@ static void change_store(struct config_change *c) {
 }
 
 /* There was no document, and there shall be none. */
-static void change_unchanged(struct config_change *c) {
+static void change_unchanged(struct settings_change *c) {
   c->write.row = c->old;
   change_report(c, 0);
 }
 
 /* It says so already: many who ask for the same at once are one change. It may be a moment old, so
  * the answer waits like that of who made it. */
-static void change_is_made(struct config_change *c) {
+static void change_is_made(struct settings_change *c) {
   c->write.row = c->old;
-  c->old.info.config = (struct id128){{0}}; /* it stays */
+  c->old.info.settings = (struct id128){{0}}; /* it stays */
   change_made(c);
 }
 
-static void change_edit(struct config_change *c, struct slice document) {
+static void change_edit(struct settings_change *c, struct slice document) {
   byte_writer_free(&c->bytes);
-  c->bytes = (struct byte_writer){.max = BUCKET_CONFIG_BYTES_MAX};
+  c->bytes = (struct byte_writer){.max = BUCKET_SETTINGS_BYTES_MAX};
   int err = c->edit(c->arg, document, &c->bytes);
   if (err == 0 && c->bytes.failed) err = ERR_TOO_LARGE;
   if (err < 0)
@@ -225,14 +225,14 @@ static void change_edit(struct config_change *c, struct slice document) {
     change_is_made(c);
   else if (c->bytes.len > 0)
     change_store(c);
-  else if (id128_is_zero(&c->old.info.config))
+  else if (id128_is_zero(&c->old.info.settings))
     change_unchanged(c);
   else
     change_swap(c);
 }
 
 static void change_document(void *arg, int err, struct slice document) {
-  struct config_change *c = arg;
+  struct settings_change *c = arg;
   if (err == ERR_NO_SUCH_KEY)
     change_look(c); /* replaced between the two reads */
   else if (err < 0)
@@ -242,7 +242,7 @@ static void change_document(void *arg, int err, struct slice document) {
 }
 
 static void change_read(void *arg, int err, const struct row *row) {
-  struct config_change *c = arg;
+  struct settings_change *c = arg;
   c->read = NULL;
   if (err == 0) err = bucket_row_parse(c->o, slice_str(c->bucket.name), row, &c->old);
   if (err == 0 && !id128_eq(&c->old.info.uuid, &c->bucket.uuid)) err = ERR_NO_SUCH_KEY;
@@ -251,19 +251,19 @@ static void change_read(void *arg, int err, const struct row *row) {
     change_report(c, err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : err);
     return;
   }
-  if (c->unknown && id128_eq(&c->old.info.config, &c->config) && !id128_is_zero(&c->config)) {
+  if (c->unknown && id128_eq(&c->old.info.settings, &c->settings) && !id128_is_zero(&c->settings)) {
     change_is_made(c); /* the swap whose answer was lost has taken effect */
     return;
   }
   change_drop(c);
-  if (id128_is_zero(&c->old.info.config))
+  if (id128_is_zero(&c->old.info.settings))
     change_edit(c, (struct slice){NULL, 0});
   else
-    bucket_config_read(c->o, &c->old.info.config, change_document, c);
+    bucket_settings_read(c->o, &c->old.info.settings, change_document, c);
 }
 
 static void change_soon(struct env_timer *timer) {
-  struct config_change *c = container_of(timer, struct config_change, soon);
+  struct settings_change *c = container_of(timer, struct settings_change, soon);
   int err = c->err;
   if (err == 0)
     err = key_read_start(c->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(c->bucket.name),
@@ -272,17 +272,17 @@ static void change_soon(struct env_timer *timer) {
 }
 
 /* Later, and a little apart from whoever we raced with. */
-static void change_look(struct config_change *c) {
+static void change_look(struct settings_change *c) {
   uint64_t delay_ms = 0;
   if (c->tries > 0) env_random(c->o->env, &delay_ms, sizeof delay_ms);
-  if (c->tries++ == CONFIG_CHANGE_TRIES) c->err = ERR_CONFLICT;
+  if (c->tries++ == SETTINGS_CHANGE_TRIES) c->err = ERR_CONFLICT;
   c->soon.fire = change_soon;
-  env_timer_start(c->o->env, &c->soon, delay_ms % CONFIG_BACKOFF_MS);
+  env_timer_start(c->o->env, &c->soon, delay_ms % SETTINGS_BACKOFF_MS);
 }
 
-void bucket_config_change(struct objects *o, const struct bucket_info *bucket,
-                          bucket_config_edit edit, bucket_cb cb, void *arg) {
-  struct config_change *c = calloc(1, sizeof *c);
+void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
+                            bucket_settings_edit edit, bucket_cb cb, void *arg) {
+  struct settings_change *c = calloc(1, sizeof *c);
   if (!c) {
     cb(arg, -ENOMEM, NULL);
     return;

@@ -17,7 +17,7 @@
 
 struct bucket_uploads {
   struct list_merge merge;
-  struct objects *o;
+  struct object_layer *o;
   struct bucket_info uploads; /* the space of the registers as a bucket */
   unsigned running;           /* tombstones on their way */
   struct env_timer soon;
@@ -98,8 +98,8 @@ static void uploads_changed(struct list_merge *m) {
   uploads_advance(container_of(m, struct bucket_uploads, merge));
 }
 
-int bucket_uploads_end(struct objects *o, const struct bucket_info *bucket, bucket_uploads_cb cb,
-                       void *arg) {
+int bucket_uploads_end(struct object_layer *o, const struct bucket_info *bucket,
+                       bucket_uploads_cb cb, void *arg) {
   struct bucket_uploads *u = calloc(1, sizeof *u);
   if (!u) return -ENOMEM;
   u->o = o;

@@ -8,7 +8,7 @@
 /* 0: no upload is open any more, and the drives let go of their parts. ERR_UNAVAILABLE. */
 typedef void (*bucket_uploads_cb)(void *arg, int err);
 /* Enough drives refuse new uploads, parts and objects of the bucket by now. cb runs once, later. */
-_must_check_ int bucket_uploads_end(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int bucket_uploads_end(struct object_layer *o, const struct bucket_info *bucket,
                                     bucket_uploads_cb cb, void *arg);
 
 #endif

@@ -17,11 +17,11 @@
 #define VERSIONING_BACKOFF_MS 40
 
 struct versioning_change {
-  struct objects *o;
+  struct object_layer *o;
   char name[BUCKET_NAME_BYTES_MAX + 1];
   enum bucket_versioning to;
-  bool has_config;
-  struct id128 config; /* the document that allows it */
+  bool has_settings;
+  struct id128 settings; /* the document that allows it */
   bucket_cb cb;
   void *arg;
   unsigned tries;
@@ -69,7 +69,8 @@ static void change_read(void *arg, int err, const struct row *row) {
   struct bucket_row found;
   if (err == 0) err = bucket_row_parse(c->o, slice_str(c->name), row, &found);
   if (err == 0 && found.info.state != BUCKET_ACTIVE) err = ERR_BUCKET_DELETING;
-  if (err == 0 && c->has_config && !id128_eq(&found.info.config, &c->config)) err = ERR_CONFLICT;
+  if (err == 0 && c->has_settings && !id128_eq(&found.info.settings, &c->settings))
+    err = ERR_CONFLICT;
   if (err < 0) {
     change_report(c, err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : err);
     return;
@@ -102,8 +103,9 @@ static void change_look(struct versioning_change *c) {
   env_timer_start(c->o->env, &c->soon, delay_ms % VERSIONING_BACKOFF_MS);
 }
 
-void bucket_set_versioning(struct objects *o, struct slice name, enum bucket_versioning versioning,
-                           const struct id128 *config, bucket_cb cb, void *arg) {
+void bucket_set_versioning(struct object_layer *o, struct slice name,
+                           enum bucket_versioning versioning, const struct id128 *settings,
+                           bucket_cb cb, void *arg) {
   struct versioning_change *c = calloc(1, sizeof *c);
   if (!c) {
     cb(arg, -ENOMEM, NULL); /* the one answer that cannot wait */
@@ -111,8 +113,8 @@ void bucket_set_versioning(struct objects *o, struct slice name, enum bucket_ver
   }
   c->o = o;
   c->to = versioning;
-  c->has_config = config != NULL;
-  if (config) c->config = *config;
+  c->has_settings = settings != NULL;
+  if (settings) c->settings = *settings;
   c->cb = cb;
   c->arg = arg;
   c->soon.fire = change_soon;

@@ -16,7 +16,7 @@ static struct bucket_info doc_set(const struct id128 *set) {
 /* ---- reading ---- */
 
 struct doc_read {
-  struct objects *o;
+  struct object_layer *o;
   doc_read_cb cb;
   void *arg;
   struct memory_sink sink;
@@ -61,8 +61,8 @@ static void read_done(void *arg, int err, bool sent_any) {
 
 static const struct object_get_ops read_ops = {read_found, read_done};
 
-int doc_read_start(struct objects *o, const struct id128 *set, struct slice key, doc_read_cb cb,
-                   void *arg) {
+int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice key,
+                   doc_read_cb cb, void *arg) {
   struct bucket_info bucket = doc_set(set);
   struct object_get *get;
   struct doc_read *r = calloc(1, sizeof *r);
@@ -81,7 +81,7 @@ int doc_read_start(struct objects *o, const struct id128 *set, struct slice key,
 /* ---- writing ---- */
 
 struct doc_write {
-  struct objects *o;
+  struct object_layer *o;
   doc_write_cb cb;
   void *arg;
   struct memory_body body;
@@ -103,8 +103,8 @@ static void write_done(void *arg, const struct object_put_result *result) {
   write_free(w);
 }
 
-int doc_write_start(struct objects *o, const struct id128 *set, struct slice key, struct slice text,
-                    const char *if_match, doc_write_cb cb, void *arg) {
+int doc_write_start(struct object_layer *o, const struct id128 *set, struct slice key,
+                    struct slice text, const char *if_match, doc_write_cb cb, void *arg) {
   struct bucket_info bucket = doc_set(set);
   struct object_put *put;
   struct id128 unique;
@@ -140,7 +140,7 @@ int doc_write_start(struct objects *o, const struct id128 *set, struct slice key
   return err;
 }
 
-int doc_list_start(struct objects *o, const struct id128 *set, struct slice prefix,
+int doc_list_start(struct object_layer *o, const struct id128 *set, struct slice prefix,
                    struct slice from, unsigned limit, object_list_cb cb, void *arg,
                    struct object_list **ret_list) {
   struct bucket_info bucket = doc_set(set);

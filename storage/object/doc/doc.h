@@ -15,7 +15,7 @@
  * ERR_UNAVAILABLE, ERR_TOO_LARGE, ERR_SLOW_DOWN. */
 typedef void (*doc_read_cb)(void *arg, int err, struct slice text, const char *etag);
 /* `key` is copied. If this returns 0, cb runs exactly once, later. */
-_must_check_ int doc_read_start(struct objects *o, const struct id128 *set, struct slice key,
+_must_check_ int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice key,
                                 doc_read_cb cb, void *arg);
 
 /* 0; ERR_PRECONDITION, ERR_NO_SUCH_KEY or ERR_CONFLICT: another one was first; ERR_UNAVAILABLE;
@@ -23,13 +23,13 @@ _must_check_ int doc_read_start(struct objects *o, const struct id128 *set, stru
 typedef void (*doc_write_cb)(void *arg, int err);
 /* All is copied. `if_match`: the ETag of what is replaced; NULL: there must be none. `text` with
  * data == NULL removes the document. */
-_must_check_ int doc_write_start(struct objects *o, const struct id128 *set, struct slice key,
+_must_check_ int doc_write_start(struct object_layer *o, const struct id128 *set, struct slice key,
                                  struct slice text, const char *if_match, doc_write_cb cb,
                                  void *arg);
 
 /* As object_list_start, of a set. `list` may be cancelled. */
-_must_check_ int doc_list_start(struct objects *o, const struct id128 *set, struct slice prefix,
-                                struct slice from, unsigned limit, object_list_cb cb, void *arg,
-                                struct object_list **ret_list);
+_must_check_ int doc_list_start(struct object_layer *o, const struct id128 *set,
+                                struct slice prefix, struct slice from, unsigned limit,
+                                object_list_cb cb, void *arg, struct object_list **ret_list);
 
 #endif

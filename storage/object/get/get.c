@@ -37,7 +37,7 @@ enum get_state {
 };
 
 struct object_get {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   uint8_t *key;
   size_t key_len;
@@ -128,14 +128,14 @@ static void get_end_later(struct object_get *get, int err) {
 
 /* True where this heal was not asked for a moment ago: a hot object that misses a chunk must not
  * cost a write for every GET. */
-static bool heal_is_new(struct objects *o, const struct version *ver, uint32_t missing) {
-  for (unsigned i = 0; i < OBJECTS_HEALED_MAX; i++) {
+static bool heal_is_new(struct object_layer *o, const struct version *ver, uint32_t missing) {
+  for (unsigned i = 0; i < OBJECT_HEALED_MAX; i++) {
     if (version_cmp(&o->healed[i].ver, ver) != 0) continue;
     bool is_new = missing & ~o->healed[i].missing;
     o->healed[i].missing |= missing;
     return is_new;
   }
-  unsigned at = o->healed_next++ % OBJECTS_HEALED_MAX;
+  unsigned at = o->healed_next++ % OBJECT_HEALED_MAX;
   o->healed[at].ver = *ver;
   o->healed[at].missing = missing;
   return true;
@@ -367,14 +367,14 @@ static void get_give_up(struct env_timer *t) {
   if (get->state == GET_READING) get_end(get, ERR_UNAVAILABLE, false);
 }
 
-int object_get_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int object_get_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                      bool want_data, const struct object_get_ops *ops, void *arg,
                      struct object_get **ret_get) {
   return object_get_version_start(o, bucket, key, NULL, want_data, ops, arg, ret_get);
 }
 
-int object_get_version_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
-                             const struct object_version *version, bool want_data,
+int object_get_version_start(struct object_layer *o, const struct bucket_info *bucket,
+                             struct slice key, const struct object_version *version, bool want_data,
                              const struct object_get_ops *ops, void *arg,
                              struct object_get **ret_get) {
   assert(key.len > 0 && key.len <= KEY_BYTES_MAX);
@@ -388,7 +388,7 @@ int object_get_version_start(struct objects *o, const struct bucket_info *bucket
   memcpy(get->key, key.data, key.len);
   get->key_len = key.len;
   get->o = o;
-  get->place = objects_place(o, bucket->pool, &bucket->uuid, get_key(get));
+  get->place = object_layer_place(o, bucket->pool, &bucket->uuid, get_key(get));
   get->want_data = want_data;
   get->by_op = version != NULL;
   if (version && !version->is_null) get->op_id = version->op_id;

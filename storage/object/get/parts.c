@@ -14,7 +14,7 @@
 /* ---- the manifest ---- */
 
 struct manifest_read {
-  struct objects *o;
+  struct object_layer *o;
   struct memory_sink sink;
   uint64_t size; /* of the object */
   manifest_read_cb cb;
@@ -34,8 +34,8 @@ static void manifest_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   free(m);
 }
 
-int manifest_read_start(struct objects *o, const struct get_stream_args *args, manifest_read_cb cb,
-                        void *arg) {
+int manifest_read_start(struct object_layer *o, const struct get_stream_args *args,
+                        manifest_read_cb cb, void *arg) {
   struct get_stream *stream;
   struct manifest_read *m = calloc(1, sizeof *m);
   if (!m) return -ENOMEM;
@@ -63,7 +63,7 @@ int manifest_read_start(struct objects *o, const struct get_stream_args *args, m
 /* ---- the parts ---- */
 
 struct parts_stream {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   struct profile profile;
   struct id128 upload;
@@ -141,7 +141,7 @@ static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   parts_end(s, err == -ENOMEM ? ERR_SLOW_DOWN : err);
 }
 
-int parts_stream_start(struct objects *o, const struct get_stream_args *args,
+int parts_stream_start(struct object_layer *o, const struct get_stream_args *args,
                        const struct upload_part *parts, unsigned count,
                        struct parts_stream **ret_stream) {
   struct parts_stream *s = calloc(1, sizeof *s);

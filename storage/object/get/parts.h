@@ -14,13 +14,13 @@ typedef void (*manifest_read_cb)(void *arg, int err, struct upload_part *parts, 
                                  uint32_t bad);
 /* args: place, row, healthy and inline_chunks count. Cannot be cancelled: it is short, and every
  * step of it has a deadline. */
-_must_check_ int manifest_read_start(struct objects *o, const struct get_stream_args *args,
+_must_check_ int manifest_read_start(struct object_layer *o, const struct get_stream_args *args,
                                      manifest_read_cb cb, void *arg);
 
 struct parts_stream;
 /* args: as of get_stream_start, but cb's `bad` is always 0: chunks of parts that are missing are
  * reported to the heal queue under the part's own key. `parts` stays the caller's until cb. */
-_must_check_ int parts_stream_start(struct objects *o, const struct get_stream_args *args,
+_must_check_ int parts_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                     const struct upload_part *parts, unsigned count,
                                     struct parts_stream **ret_stream);
 void parts_stream_cancel(struct parts_stream *s);

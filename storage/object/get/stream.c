@@ -12,7 +12,7 @@
 #define CIPHER_COST_PART 4 /* AES is that much quicker than the hashes that env_work counts in */
 
 struct get_stream {
-  struct objects *o;
+  struct object_layer *o;
   struct stripe_geometry geometry;
   struct stripe_reader *reader;
   struct sink *sink;
@@ -192,7 +192,7 @@ static uint32_t chunks_wanted(const struct stripe_geometry *g, uint64_t offset, 
   return slots_all(to + 1) & ~slots_all(from);
 }
 
-int get_stream_start(struct objects *o, const struct get_stream_args *args,
+int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                      struct get_stream **ret_stream) {
   struct stripe_geometry g = row_geometry(args->row);
   assert(args->len > 0 && args->offset < g.size && args->len <= g.size - args->offset);

@@ -31,7 +31,7 @@ struct get_stream_args {
 
 /* Copies what it needs. cb runs later. -ENOMEM, ERR_INVALID (a row of another profile): nothing was
  * started. */
-_must_check_ int get_stream_start(struct objects *o, const struct get_stream_args *args,
+_must_check_ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                   struct get_stream **ret_stream);
 /* cb runs with ERR_CANCELLED, once a write that goes on has ended. */
 void get_stream_cancel(struct get_stream *s);

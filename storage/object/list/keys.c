@@ -27,7 +27,7 @@ struct list_item {
 
 struct object_list {
   struct list_merge merge;
-  struct objects *o;
+  struct object_layer *o;
   object_list_cb cb;
   void *arg;
   unsigned limit;
@@ -96,7 +96,7 @@ static void list_reply(const struct list_stream *s, struct slice key, bool *ret_
 
 static void list_classify(struct object_list *l, struct slice key, struct classification *c) {
   struct list_merge *m = &l->merge;
-  struct key_place place = objects_place(l->o, m->pool, &m->query.bucket, key);
+  struct key_place place = object_layer_place(l->o, m->pool, &m->query.bucket, key);
   for (unsigned s = 0; s < place.n; s++) {
     const struct list_stream *stream = &m->streams[m->stream_of[place.peers[s]->drive]];
     list_reply(stream, key, &m->replies->replied[s], &m->replies->rows[s]);
@@ -197,8 +197,8 @@ static void list_changed(struct list_merge *m) {
   if (!l->finished) list_advance(l);
 }
 
-int object_list_start(struct objects *o, const struct object_list_args *args, object_list_cb cb,
-                      void *arg, struct object_list **ret_list) {
+int object_list_start(struct object_layer *o, const struct object_list_args *args,
+                      object_list_cb cb, void *arg, struct object_list **ret_list) {
   struct object_list *l = calloc(1, sizeof *l);
   if (!l) return -ENOMEM;
   struct list_merge_args merge = {.bucket = args->bucket,

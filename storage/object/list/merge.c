@@ -171,7 +171,8 @@ static struct slice list_copy(uint8_t *to, struct slice from) {
   return slice_of(to, from.len);
 }
 
-int list_merge_open(struct list_merge *m, struct objects *o, const struct list_merge_args *args) {
+int list_merge_open(struct list_merge *m, struct object_layer *o,
+                    const struct list_merge_args *args) {
   if (args->limit == 0 || args->limit > LIST_LIMIT_MAX || args->prefix.len > KEY_BYTES_MAX ||
       args->delimiter.len > KEY_BYTES_MAX || args->from.len > KEY_BYTES_MAX)
     return ERR_INVALID;

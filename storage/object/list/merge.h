@@ -14,7 +14,7 @@
 #define LIST_PATIENCE_MS OBJECT_SUSPECT_MS
 
 struct list_merge {
-  struct objects *o;
+  struct object_layer *o;
   unsigned pool, r;
   struct list_query query;
   uint8_t prefix[KEY_BYTES_MAX], delimiter[KEY_BYTES_MAX];
@@ -43,7 +43,7 @@ struct list_merge_args {
 };
 
 /* ERR_INVALID, -ENOMEM (then list_merge_close). A page may be empty from the start: no streams. */
-_must_check_ int list_merge_open(struct list_merge *m, struct objects *o,
+_must_check_ int list_merge_open(struct list_merge *m, struct object_layer *o,
                                  const struct list_merge_args *args);
 void list_merge_close(struct list_merge *m);
 /* No answer is waited for any more; running calls still report. */

@@ -89,7 +89,7 @@ static void stream_page(struct peer_call *call) {
   s->changed(s);
 }
 
-void list_stream_init(struct list_stream *s, struct objects *o, struct peer *peer,
+void list_stream_init(struct list_stream *s, struct object_layer *o, struct peer *peer,
                       const struct list_query *query, struct slice from, bool after,
                       void (*changed)(struct list_stream *s)) {
   s->o = o;

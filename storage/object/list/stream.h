@@ -28,7 +28,7 @@ struct list_query {
 };
 
 struct list_stream {
-  struct objects *o;
+  struct object_layer *o;
   void *owner; /* the caller's */
   struct peer *peer;
   const struct list_query *query;
@@ -48,7 +48,7 @@ struct list_stream {
 };
 
 /* The first page will start at `from`, or strictly after it. Nothing is sent yet. */
-void list_stream_init(struct list_stream *s, struct objects *o, struct peer *peer,
+void list_stream_init(struct list_stream *s, struct object_layer *o, struct peer *peer,
                       const struct list_query *query, struct slice from, bool after,
                       void (*changed)(struct list_stream *s));
 /* Of an EMPTY stream: asks for the next page; `changed` runs later. */

@@ -41,7 +41,7 @@ enum versions_wait {
 
 struct object_versions {
   struct list_merge merge;
-  struct objects *o;
+  struct object_layer *o;
   object_versions_cb cb;
   void *arg;
   unsigned limit;
@@ -142,7 +142,7 @@ static bool versions_is_at(const struct object_versions *l, const struct list_st
 static void versions_classify(struct object_versions *l, struct classification *c) {
   struct list_merge *m = &l->merge;
   struct slice key = list_merge_key(m);
-  struct key_place place = objects_place(l->o, m->pool, &m->query.bucket, key);
+  struct key_place place = object_layer_place(l->o, m->pool, &m->query.bucket, key);
   for (unsigned s = 0; s < place.n; s++) {
     const struct list_stream *stream = &m->streams[m->stream_of[place.peers[s]->drive]];
     struct peer_rows *rows = &m->replies->rows[s];
@@ -441,7 +441,7 @@ static int versions_begin(struct object_versions *l, const struct object_version
   return 0;
 }
 
-int object_versions_start(struct objects *o, const struct object_versions_args *args,
+int object_versions_start(struct object_layer *o, const struct object_versions_args *args,
                           object_versions_cb cb, void *arg, struct object_versions **ret_list) {
   bool inside = args->has_id_marker || args->null_marker;
   if (inside && args->key_marker.len == 0) return ERR_INVALID;

@@ -139,7 +139,7 @@ static void put_accept_refused(struct object_put *put) {
   } else if (a->promised && by_promise && put->promise_rounds < PUT_PROMISE_ROUNDS) {
     put_promise_begin(put, PUT_PROMISE);
   } else if (a->promised && !by_promise && put->accept_rounds < PUT_ACCEPT_ROUNDS) {
-    struct version ver = objects_mint(put->o, &a->nack);
+    struct version ver = object_layer_mint(put->o, &a->nack);
     put_accept_start(put, &ver);
   } else {
     put_fail(put, put_accept_refusal(put));

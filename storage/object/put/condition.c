@@ -1,6 +1,6 @@
 /* condition.c: what a PUT must learn of the key before it may ACCEPT; see put.h.
  *
- * Unconditional: READ from R drives, only for the highest version in sight (objects_mint goes above
+ * Unconditional: READ from R drives, only for the highest version in sight (object_layer_mint goes above
  * it). Conditional: READ, which may answer false at once;
  * then, with the body staged, one writer at a time per gateway, the promise round, whose base
  * decides.

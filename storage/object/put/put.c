@@ -9,7 +9,7 @@
 #include "config/base/sim_mutant.h"
 
 static void put_free(struct object_put *put) {
-  struct objects *o = put->o;
+  struct object_layer *o = put->o;
   put_turn_leave(put);
   key_read_close(put->look);
   gather_close(put->query);
@@ -27,7 +27,7 @@ static void put_free(struct object_put *put) {
 }
 
 void put_answer(struct object_put *put, int err) {
-  struct objects_stats *stats = &put->o->stats;
+  struct object_layer_stats *stats = &put->o->stats;
   if (MUTANT(UNKNOWN_IS_NOTHING) && err == ERR_UNKNOWN_OUTCOME) err = ERR_UNAVAILABLE;
   put->state = PUT_DONE;
   put->answered = true;
@@ -184,7 +184,7 @@ static bool put_body_then(struct object_put *put) {
   } else if (put_takes_promise(put)) {
     put->state = PUT_TURN;
   } else {
-    struct version ver = objects_mint(put->o, &put->seen);
+    struct version ver = object_layer_mint(put->o, &put->seen);
     put_accept_start(put, &ver);
   }
   return true;
@@ -258,7 +258,7 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   memcpy(key, args->key.data, args->key.len);
   put->key = slice_of(key, args->key.len);
   put->bucket = *args->bucket;
-  put->place = objects_place(put->o, put->bucket.pool, &put->bucket.uuid, put->key);
+  put->place = object_layer_place(put->o, put->bucket.pool, &put->bucket.uuid, put->key);
   put->kind = args->kind;
   put->body = args->body;
   put->attrs = args->attrs;
@@ -285,7 +285,7 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   return 0;
 }
 
-int object_put_start(struct objects *o, const struct object_put_args *args, object_put_cb cb,
+int object_put_start(struct object_layer *o, const struct object_put_args *args, object_put_cb cb,
                      void *arg, struct object_put **ret_put) {
   unsigned n = o->map->pools[args->bucket->pool].n;
   struct object_put *put = calloc(1, sizeof *put + n * sizeof *put->slots);

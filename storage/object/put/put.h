@@ -97,7 +97,7 @@ struct put_slot {
 };
 
 struct object_put {
-  struct objects *o;
+  struct object_layer *o;
   struct env *env;
   unsigned refs;
   enum put_state state;

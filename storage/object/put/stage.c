@@ -57,7 +57,7 @@ static void put_stage_send(struct object_put *put, struct put_window *w, unsigne
   }
   struct peer_call *call = &put->slots[slot].call;
   *call = (struct peer_call){.done = put_stage_done};
-  objects_request(put->o, &put->place, slot, put->key, PEER_STAGE, call);
+  object_layer_request(put->o, &put->place, slot, put->key, PEER_STAGE, call);
   call->req.data_id = put->data_id;
   call->req.profile = put->profile;
   call->req.unit_first = w->stripe_first;

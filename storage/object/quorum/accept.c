@@ -9,7 +9,7 @@
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
-int accept_open(struct accept *a, struct objects *o, const struct key_place *place,
+int accept_open(struct accept *a, struct object_layer *o, const struct key_place *place,
                 struct slice key, uint8_t *bytes, size_t len, void (*changed)(void *arg),
                 void *arg) {
   *a = (struct accept){.o = o, .place = place, .key = key, .changed = changed, .arg = arg};
@@ -68,7 +68,7 @@ static void accept_done(struct peer_call *call) {
     a->refused |= bit;
     if (s->err == ERR_PROMISED || s->err == ERR_FLOOR) a->promised = true;
     version_raise(&a->nack, &call->reply.ver);
-    objects_saw(a->o, &a->nack);
+    object_layer_saw(a->o, &a->nack);
   } else {
     a->failed |= bit;
   }
@@ -88,7 +88,7 @@ void accept_send(struct accept *a, unsigned slot, const struct peer_unit *units,
     return;
   }
   s->call = (struct peer_call){.done = accept_done};
-  objects_request(a->o, a->place, slot, a->key, PEER_ACCEPT, &s->call);
+  object_layer_request(a->o, a->place, slot, a->key, PEER_ACCEPT, &s->call);
   struct peer_request *req = &s->call.req;
   req->flags = a->flags;
   if (a->flags & PEER_BELOW) req->from = slice_of(a->below, sizeof a->below);

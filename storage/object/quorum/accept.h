@@ -18,7 +18,7 @@ struct accept_slot {
 };
 
 struct accept {
-  struct objects *o;
+  struct object_layer *o;
   const struct key_place *place; /* the owner's, like key; they outlive the pending calls */
   struct slice key;
   struct row row; /* decoded from bytes; ver included */
@@ -41,9 +41,9 @@ struct accept {
 };
 
 /* Takes over `bytes` (malloc'ed) on success. */
-_must_check_ int accept_open(struct accept *a, struct objects *o, const struct key_place *place,
-                             struct slice key, uint8_t *bytes, size_t len,
-                             void (*changed)(void *arg), void *arg);
+_must_check_ int accept_open(struct accept *a, struct object_layer *o,
+                             const struct key_place *place, struct slice key, uint8_t *bytes,
+                             size_t len, void (*changed)(void *arg), void *arg);
 /* Only when nothing is pending. Safe on a zeroed struct. */
 void accept_close(struct accept *a);
 /* units == NULL: no inline chunk. A drive known to be down refuses at once (nothing was sent). */

@@ -18,7 +18,7 @@
 #include "storage/protocol/attr_set.h"
 
 struct object_amend {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   uint8_t key_bytes[KEY_BYTES_MAX];
   size_t key_len;
@@ -111,8 +111,8 @@ static void amend_promised(struct promise *p, int err) {
   promise_close(p);
 }
 
-int object_amend_start(struct objects *o, const struct object_amend_args *args, object_amend_cb cb,
-                       void *arg) {
+int object_amend_start(struct object_layer *o, const struct object_amend_args *args,
+                       object_amend_cb cb, void *arg) {
   if (args->key.len == 0 || args->key.len > KEY_BYTES_MAX) return ERR_INVALID;
   struct object_amend *a = calloc(1, sizeof *a);
   if (!a) return -ENOMEM;
@@ -124,7 +124,7 @@ int object_amend_start(struct objects *o, const struct object_amend_args *args, 
   memcpy(a->key_bytes, args->key.data, args->key.len);
   a->key_len = args->key.len;
   a->o = o;
-  a->place = objects_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
+  a->place = object_layer_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
   a->op_id = args->op_id;
   a->promise = (struct promise){
       .o = o, .place = &a->place, .key = amend_key(a), .done = amend_promised, .thorough = true};

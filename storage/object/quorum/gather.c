@@ -44,15 +44,15 @@ static void gather_note_rows(struct gather *g, unsigned slot) {
   if (err == 0) {
     g->replied |= 1u << slot;
     g->replies->replied[slot] = true;
-    objects_saw(g->o, &rows->promised);
-    objects_saw(g->o, &rows->floor);
-    if (rows->count > 0) objects_saw(g->o, &rows->rows[0].row.ver);
+    object_layer_saw(g->o, &rows->promised);
+    object_layer_saw(g->o, &rows->floor);
+    if (rows->count > 0) object_layer_saw(g->o, &rows->rows[0].row.ver);
     return;
   }
   if (err == ERR_PROMISED || err == ERR_FLOOR || err == ERR_CLOCK) {
     g->nacked |= 1u << slot;
     version_raise(&g->nack_ver, &reply->ver);
-    objects_saw(g->o, &reply->ver);
+    object_layer_saw(g->o, &reply->ver);
     return;
   }
   g->failed |= 1u << slot;
@@ -85,7 +85,7 @@ static void gather_ask(struct gather *g, unsigned slot) {
   struct gather_call *gc = &g->calls[slot];
   gc->gather = g;
   gc->call.done = gather_reply;
-  objects_request(g->o, &g->place, slot, g->key, g->args.verb, &gc->call);
+  object_layer_request(g->o, &g->place, slot, g->key, g->args.verb, &gc->call);
   gc->call.req.ver = g->args.ver;
   if (g->args.want_inline >> slot & 1) gc->call.req.flags |= PEER_WANT_INLINE;
   if (g->args.by_op) {
@@ -105,7 +105,8 @@ void gather_ask_more(struct gather *g, uint32_t slots) {
     if (slots >> i & 1) gather_ask(g, i);
 }
 
-int gather_start(struct objects *o, const struct gather_args *args, struct gather **ret_gather) {
+int gather_start(struct object_layer *o, const struct gather_args *args,
+                 struct gather **ret_gather) {
   assert((args->verb == PEER_READ || args->verb == PEER_PROMISE) && args->step);
   assert((args->ask & gather_all(args->place)) != 0 && args->key.len > 0);
   struct gather *g = calloc(1, sizeof *g);

@@ -33,7 +33,7 @@ struct gather_args {
 
 /* Read only for the caller. Masks are of slots; asked = pending | replied | nacked | failed. */
 struct gather {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   struct slice key;
   uint32_t asked, pending, replied;
@@ -52,7 +52,7 @@ struct gather {
 };
 
 /* step runs later, at least once, until gather_close. -ENOMEM: nothing started. */
-_must_check_ int gather_start(struct objects *o, const struct gather_args *args,
+_must_check_ int gather_start(struct object_layer *o, const struct gather_args *args,
                               struct gather **ret_gather);
 /* Asks those slots of `slots` that were not asked yet; the rest is ignored. */
 void gather_ask_more(struct gather *g, uint32_t slots);

@@ -11,7 +11,7 @@
 #include "storage/object/quorum/gather.h"
 
 struct key_read {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   uint8_t key[KEY_BYTES_MAX];
   size_t key_len;
@@ -134,19 +134,19 @@ static void key_read_waited(struct env_timer *timer) {
   key_read_advance(read);
 }
 
-int key_read_start(struct objects *o, unsigned pool, const struct id128 *bucket, struct slice key,
-                   key_read_cb cb, void *arg, struct key_read **ret_read) {
+int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
+                   struct slice key, key_read_cb cb, void *arg, struct key_read **ret_read) {
   return key_read_version_start(o, pool, bucket, key, NULL, cb, arg, ret_read);
 }
 
-int key_read_version_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+int key_read_version_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                            struct slice key, const struct object_version *version, key_read_cb cb,
                            void *arg, struct key_read **ret_read) {
   if (key.len == 0 || key.len > KEY_BYTES_MAX) return ERR_INVALID;
   struct key_read *read = calloc(1, sizeof *read);
   if (!read) return -ENOMEM;
   read->o = o;
-  read->place = objects_place(o, pool, bucket, key);
+  read->place = object_layer_place(o, pool, bucket, key);
   memcpy(read->key, key.data, key.len);
   read->key_len = key.len;
   read->by_op = version != NULL;
@@ -164,7 +164,7 @@ int key_read_version_start(struct objects *o, unsigned pool, const struct id128 
   return 0;
 }
 
-int key_read_newest_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+int key_read_newest_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                           struct slice key, key_read_cb cb, void *arg, struct key_read **ret_read) {
   int err = key_read_start(o, pool, bucket, key, cb, arg, ret_read);
   if (err == 0) (*ret_read)->any_kind = true;

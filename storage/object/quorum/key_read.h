@@ -15,18 +15,18 @@ struct key_read;
 typedef void (*key_read_cb)(void *arg, int err, const struct row *row);
 
 /* `key` is copied. cb runs later, exactly once, unless key_read_close comes first. */
-_must_check_ int key_read_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+_must_check_ int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                                 struct slice key, key_read_cb cb, void *arg,
                                 struct key_read **ret_read);
 /* One version of the key: `row` may be a delete marker. ERR_NO_SUCH_VERSION where there is none. */
-_must_check_ int key_read_version_start(struct objects *o, unsigned pool,
+_must_check_ int key_read_version_start(struct object_layer *o, unsigned pool,
                                         const struct id128 *bucket, struct slice key,
                                         const struct object_version *version, key_read_cb cb,
                                         void *arg, struct key_read **ret_read);
 /* The newest chosen row, whatever it is: a delete marker or a tombstone too. */
-_must_check_ int key_read_newest_start(struct objects *o, unsigned pool, const struct id128 *bucket,
-                                       struct slice key, key_read_cb cb, void *arg,
-                                       struct key_read **ret_read);
+_must_check_ int key_read_newest_start(struct object_layer *o, unsigned pool,
+                                       const struct id128 *bucket, struct slice key, key_read_cb cb,
+                                       void *arg, struct key_read **ret_read);
 /* No callback any more. NULL is allowed. */
 void key_read_close(struct key_read *read);
 

@@ -16,7 +16,7 @@
 #define KILL_LIFT_MIN 6 /* killed versions above what the key holds: RESOLVE lifts that */
 
 struct object_kill {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   uint8_t key[KEY_BYTES_MAX];
   size_t key_len;
@@ -102,7 +102,7 @@ static void kill_read(void *arg, int err, const struct row *row) {
   kill_end(k);
 }
 
-int object_kill_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int object_kill_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                       const struct object_version *version, object_kill_cb cb, void *arg) {
   struct object_kill *k = calloc(1, sizeof *k);
   if (!k) return -ENOMEM;
@@ -118,7 +118,7 @@ int object_kill_start(struct objects *o, const struct bucket_info *bucket, struc
   }
   memcpy(k->key, key.data, key.len);
   k->key_len = key.len;
-  k->place = objects_place(o, bucket->pool, &bucket->uuid, kill_key(k));
+  k->place = object_layer_place(o, bucket->pool, &bucket->uuid, kill_key(k));
   o->running++;
   return 0;
 }

@@ -12,7 +12,7 @@ struct oneway_slot {
   struct oneway_op *op;
 };
 struct oneway_op {
-  struct objects *o;
+  struct object_layer *o;
   uint8_t *key;
   struct id128 promised;
   unsigned pending;
@@ -31,7 +31,7 @@ static void oneway_done(struct peer_call *call) {
   free(op);
 }
 
-unsigned oneway_send(struct objects *o, const struct key_place *place, struct slice key,
+unsigned oneway_send(struct object_layer *o, const struct key_place *place, struct slice key,
                      const struct oneway *what, uint32_t to, void (*done)(void *arg), void *arg) {
   uint32_t up = 0;
   slots_foreach(i, to & slots_all(place->n)) if (place->peers[i]->up) up |= 1u << i;
@@ -51,7 +51,7 @@ unsigned oneway_send(struct objects *o, const struct key_place *place, struct sl
   struct oneway_slot *s = op->slots;
   slots_foreach(i, up) {
     s->op = op;
-    objects_request(o, place, i, slice_of(copy, key.len), what->verb, &s->call);
+    object_layer_request(o, place, i, slice_of(copy, key.len), what->verb, &s->call);
     s->call.req.flags = what->flags;
     s->call.req.ver = what->ver;
     s->call.req.missing = what->missing;
@@ -65,13 +65,13 @@ unsigned oneway_send(struct objects *o, const struct key_place *place, struct sl
   return count;
 }
 
-void commit_send(struct objects *o, const struct key_place *place, struct slice key,
+void commit_send(struct object_layer *o, const struct key_place *place, struct slice key,
                  const struct version *ver, uint32_t missing, uint32_t to) {
   struct oneway commit = {.verb = PEER_COMMIT, .ver = *ver, .missing = missing};
   (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
 }
 
-void commit_send_mark(struct objects *o, const struct key_place *place, struct slice key,
+void commit_send_mark(struct object_layer *o, const struct key_place *place, struct slice key,
                       const struct version *ver, uint32_t to) {
   struct oneway commit = {.verb = PEER_COMMIT, .flags = PEER_MARK, .ver = *ver};
   (void)oneway_send(o, place, key, &commit, to, NULL, NULL);

@@ -19,7 +19,7 @@ struct oneway {
 /* Sends to those of the slots `to` whose drive is up; key is copied. Returns how many were sent.
  * `done` (may be NULL) runs once all have answered, whatever they said; never when 0 is returned.
  */
-unsigned oneway_send(struct objects *o, const struct key_place *place, struct slice key,
+unsigned oneway_send(struct object_layer *o, const struct key_place *place, struct slice key,
                      const struct oneway *what, uint32_t to, void (*done)(void *arg), void *arg);
 
 #endif

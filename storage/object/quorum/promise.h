@@ -17,7 +17,7 @@
 enum promise_state { PROMISE_IDLE, PROMISE_BACKOFF, PROMISE_ASKING, PROMISE_WAITING, PROMISE_DONE };
 
 struct promise {
-  struct objects *o;
+  struct object_layer *o;
   const struct key_place *place;
   struct slice key;
   /* 0: >= W drives promised `ver`, and `base` says what they hold (never VERDICT_TOO_FEW); it

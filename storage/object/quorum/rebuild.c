@@ -27,7 +27,7 @@ struct rebuild_slot {
 enum rebuild_state { REBUILD_READING, REBUILD_WORKING, REBUILD_STAGING, REBUILD_DONE };
 
 struct rebuild {
-  struct objects *o;
+  struct object_layer *o;
   const struct key_place *place;
   struct slice key;
   const struct row *row;
@@ -46,7 +46,7 @@ struct rebuild {
   struct rebuild_slot slots[]; /* place->n */
 };
 
-bool object_is_inline(const struct objects *o, const struct stripe_geometry *g) {
+bool object_is_inline(const struct object_layer *o, const struct stripe_geometry *g) {
   uint64_t max = MIN(o->inline_max_bytes, (uint64_t)PEER_INLINE_BYTES_MAX);
   return g->stripe_count <= PEER_UNITS_MAX && stripe_chunk_len_max(g) <= max;
 }
@@ -136,7 +136,7 @@ static void rebuild_stage_done(struct peer_call *call) {
 static void rebuild_stage(struct rebuild *rb, unsigned slot) {
   struct rebuild_slot *s = &rb->slots[slot];
   s->call = (struct peer_call){.done = rebuild_stage_done};
-  objects_request(rb->o, rb->place, slot, rb->key, PEER_STAGE, &s->call);
+  object_layer_request(rb->o, rb->place, slot, rb->key, PEER_STAGE, &s->call);
   struct peer_request *req = &s->call.req;
   req->data_id = rb->row->data_id;
   req->profile = rb->row->profile;
@@ -201,7 +201,7 @@ static int rebuild_slot_open(struct rebuild *rb, unsigned slot) {
   return chunk_digest_begin(&s->digest, &rb->row->data_id, slot);
 }
 
-int rebuild_start(struct objects *o, const struct key_place *place, struct slice key,
+int rebuild_start(struct object_layer *o, const struct key_place *place, struct slice key,
                   const struct row *row, uint32_t healthy, uint32_t want, rebuild_cb cb, void *arg,
                   struct rebuild **ret_rebuild) {
   struct rebuild *rb = calloc(1, sizeof *rb + place->n * sizeof *rb->slots);

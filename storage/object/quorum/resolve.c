@@ -26,7 +26,7 @@
 #define RESOLVE_BURIED_MAX 6 /* a list's entry of a key has room for few more */
 
 struct object_resolve {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   uint8_t *key;
   size_t key_len;
@@ -356,12 +356,12 @@ static void resolve_finish(struct object_resolve *r) {
   env_timer_start(r->o->env, &r->patience, OBJECT_SUSPECT_MS);
 }
 
-int object_resolve_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+int object_resolve_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                          struct slice key, object_resolve_cb cb, void *arg) {
   return object_resolve_version_start(o, pool, bucket, key, NULL, cb, arg);
 }
 
-int object_resolve_version_start(struct objects *o, unsigned pool, const struct id128 *bucket,
+int object_resolve_version_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                                  struct slice key, const struct id128 *op_id, object_resolve_cb cb,
                                  void *arg) {
   struct object_resolve *r = calloc(1, sizeof *r);
@@ -375,7 +375,7 @@ int object_resolve_version_start(struct objects *o, unsigned pool, const struct 
   r->o = o;
   r->key = copy;
   r->key_len = key.len;
-  r->place = objects_place(o, pool, bucket, resolve_key(r));
+  r->place = object_layer_place(o, pool, bucket, resolve_key(r));
   r->promise = (struct promise){.o = o,
                                 .place = &r->place,
                                 .key = resolve_key(r),

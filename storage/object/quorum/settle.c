@@ -18,7 +18,7 @@
 #include "storage/protocol/slots.h"
 
 struct settle {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   uint8_t *key;
   size_t key_len;
@@ -151,7 +151,7 @@ static void settle_timer(struct env_timer *t) {
   settle_advance(s);
 }
 
-static int settle_begin(struct objects *o, const struct key_place *place, struct slice key,
+static int settle_begin(struct object_layer *o, const struct key_place *place, struct slice key,
                         const struct row *row, const struct version *ver, uint32_t acked,
                         uint32_t healthy, const struct version *below, settle_cb cb, void *arg) {
   if (row->kind == ROW_KILLED) ver = &row->ver;
@@ -190,7 +190,7 @@ static int settle_begin(struct objects *o, const struct key_place *place, struct
   return 0;
 }
 
-int settle_start(struct objects *o, const struct key_place *place, struct slice key,
+int settle_start(struct object_layer *o, const struct key_place *place, struct slice key,
                  const struct row *row, const struct version *ver, uint32_t acked, uint32_t healthy,
                  settle_cb cb, void *arg) {
   return settle_begin(o, place, key, row, ver, acked, healthy, NULL, cb, arg);
@@ -198,7 +198,7 @@ int settle_start(struct objects *o, const struct key_place *place, struct slice 
 
 /* Drives that have the row are asked too: it counts only where nothing higher is promised by now.
  */
-int settle_start_below(struct objects *o, const struct key_place *place, struct slice key,
+int settle_start_below(struct object_layer *o, const struct key_place *place, struct slice key,
                        const struct row *row, const struct version *promised, uint32_t healthy,
                        settle_cb cb, void *arg) {
   return settle_begin(o, place, key, row, &row->ver, 0, healthy, promised, cb, arg);

@@ -21,22 +21,22 @@ typedef void (*settle_cb)(void *arg, int err);
  * `row` is the version to settle (decoded; copied), `ver` the version to write it at (row->ver, or
  * the promised one). acked: slots known to hold exactly this ver (0 when ver is new); healthy:
  * slots with a whole chunk of its data. */
-_must_check_ int settle_start(struct objects *o, const struct key_place *place, struct slice key,
-                              const struct row *row, const struct version *ver, uint32_t acked,
-                              uint32_t healthy, settle_cb cb, void *arg);
+_must_check_ int settle_start(struct object_layer *o, const struct key_place *place,
+                              struct slice key, const struct row *row, const struct version *ver,
+                              uint32_t acked, uint32_t healthy, settle_cb cb, void *arg);
 
-_must_check_ int settle_start_below(struct objects *o, const struct key_place *place,
+_must_check_ int settle_start_below(struct object_layer *o, const struct key_place *place,
                                     struct slice key, const struct row *row,
                                     const struct version *promised, uint32_t healthy, settle_cb cb,
                                     void *arg);
 
 /* Sends COMMIT(ver, missing) to the slots in `to`; fire and forget (memory is its own). */
-void commit_send(struct objects *o, const struct key_place *place, struct slice key,
+void commit_send(struct object_layer *o, const struct key_place *place, struct slice key,
                  const struct version *ver, uint32_t missing, uint32_t to);
 
 /* The same for the mark of a killed version, which stands where a row of it may have stood: the
  * late COMMIT of that row must not be taken for it. */
-void commit_send_mark(struct objects *o, const struct key_place *place, struct slice key,
+void commit_send_mark(struct object_layer *o, const struct key_place *place, struct slice key,
                       const struct version *ver, uint32_t to);
 
 /* READ at the slots in `ask`, collecting into replies until `enough` says so or all answered. See

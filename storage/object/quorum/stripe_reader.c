@@ -34,7 +34,7 @@ enum reader_state {
 };
 
 struct stripe_reader {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place;
   struct stripe_geometry geometry;
   struct id128 data_id;
@@ -274,7 +274,7 @@ static void fetch_start(struct stripe_load *l, unsigned slot) {
   f->call.done = fetch_done;
   struct slice reading = slice_of(r->place.reading.bytes, sizeof r->place.reading.bytes);
   if (id128_is_zero(&r->place.reading)) reading.len = 0;
-  objects_request(r->o, &r->place, slot, reading, PEER_FETCH, &f->call);
+  object_layer_request(r->o, &r->place, slot, reading, PEER_FETCH, &f->call);
   req->data_id = l->data_id;
   req->profile = l->geometry.profile;
   req->unit_first = l->window.first;
@@ -457,7 +457,7 @@ static bool same_code(const struct profile *a, const struct profile *b) {
   return a->technique == b->technique && a->k == b->k && a->m == b->m;
 }
 
-int stripe_reader_open(struct objects *o, const struct key_place *place, const struct row *row,
+int stripe_reader_open(struct object_layer *o, const struct key_place *place, const struct row *row,
                        uint32_t healthy, uint32_t want, const struct stripe_reader_inline *chunks,
                        stripe_reader_cb cb, void *arg, struct stripe_reader **ret_reader) {
   struct codec *codec = o->codecs[place->pool];

@@ -34,7 +34,7 @@ struct stripe_reader_inline {
   struct slice bytes[MAP_SLOTS_MAX];
   const uint32_t *crcs[MAP_SLOTS_MAX]; /* one per stripe */
 };
-_must_check_ int stripe_reader_open(struct objects *o, const struct key_place *place,
+_must_check_ int stripe_reader_open(struct object_layer *o, const struct key_place *place,
                                     const struct row *row, uint32_t healthy, uint32_t want,
                                     const struct stripe_reader_inline *inline_chunks,
                                     stripe_reader_cb cb, void *arg,

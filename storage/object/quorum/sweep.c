@@ -28,7 +28,7 @@ struct sweep_key {
 };
 
 struct object_sweep {
-  struct objects *o;
+  struct object_layer *o;
   struct peer_call call;
   bool asking;
   bool sweeping;   /* a round goes on; else the timer waits for the next */
@@ -64,7 +64,7 @@ static bool sweep_is_ours(const struct object_sweep *w, const struct peer_key_en
   /* The first round takes what an earlier run of this host left, not PUTs that go on now. */
   if (w->first_round) return minted_ms < w->started_wall_ms;
   if (minted_ms + SWEEP_ANYBODY_MS < env_wall_ms(w->o->env)) return true;
-  struct key_place place = objects_place(w->o, e->pool, &e->bucket, e->key);
+  struct key_place place = object_layer_place(w->o, e->pool, &e->bucket, e->key);
   for (unsigned i = 0; i < place.n; i++)
     if (place.peers[i]->up && !place.peers[i]->suspect) return place.peers[i]->local;
   return true;
@@ -184,7 +184,7 @@ static void sweep_timer(struct env_timer *t) {
   sweep_advance(w);
 }
 
-int object_sweep_start(struct objects *o, struct object_sweep **ret_sweep) {
+int object_sweep_start(struct object_layer *o, struct object_sweep **ret_sweep) {
   struct object_sweep *w = calloc(1, sizeof *w);
   if (!w) return -ENOMEM;
   w->o = o;

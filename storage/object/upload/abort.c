@@ -15,7 +15,7 @@
 #define ABORT_ROUNDS 4
 
 struct upload_abort {
-  struct objects *o;
+  struct object_layer *o;
   struct bucket_info bucket, uploads;
   uint8_t key_bytes[OBJECT_KEY_BYTES_MAX], register_bytes[KEY_BYTES_MAX];
   struct slice key, register_key;
@@ -76,7 +76,7 @@ static void abort_look(struct upload_abort *a) {
   if (err < 0) abort_end(a, err);
 }
 
-int upload_abort_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_abort_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                        const struct id128 *upload, upload_abort_cb cb, void *arg) {
   struct key_read *read;
   if (key.len == 0 || key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;

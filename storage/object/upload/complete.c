@@ -21,7 +21,7 @@
 #define OLD_KILLED_MAX 1000
 
 struct upload_complete {
-  struct objects *o;
+  struct object_layer *o;
   struct bucket_info bucket, uploads;
   uint8_t key_bytes[OBJECT_KEY_BYTES_MAX], register_bytes[KEY_BYTES_MAX];
   struct slice key, register_key;
@@ -459,7 +459,7 @@ static void complete_begin(struct upload_complete *c) {
   if (err < 0) complete_answer(c, err);
 }
 
-int upload_complete_start(struct objects *o, const struct upload_complete_args *args,
+int upload_complete_start(struct object_layer *o, const struct upload_complete_args *args,
                           upload_complete_cb cb, void *arg) {
   struct object_get *get;
   if (args->key.len == 0 || args->key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;

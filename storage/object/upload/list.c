@@ -18,7 +18,7 @@ struct upload_at {
 };
 
 struct upload_listing {
-  struct objects *o;
+  struct object_layer *o;
   struct bucket_info uploads;
   uint8_t prefix_bytes[OBJECT_KEY_BYTES_MAX], delimiter_bytes[OBJECT_KEY_BYTES_MAX];
   struct slice prefix, delimiter;
@@ -117,8 +117,8 @@ static struct slice keep(uint8_t *room, struct slice s) {
   return slice_of(room, s.len);
 }
 
-int upload_list_start(struct objects *o, const struct upload_list_args *args, upload_list_cb cb,
-                      void *arg) {
+int upload_list_start(struct object_layer *o, const struct upload_list_args *args,
+                      upload_list_cb cb, void *arg) {
   struct slice marker = args->key_marker;
   if (args->limit == 0 || args->limit > LIST_LIMIT_MAX || args->prefix.len > OBJECT_KEY_BYTES_MAX ||
       args->delimiter.len > OBJECT_KEY_BYTES_MAX || marker.len > OBJECT_KEY_BYTES_MAX)

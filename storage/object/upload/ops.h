@@ -35,7 +35,7 @@ struct upload_all {
 };
 typedef void (*upload_all_cb)(void *arg, int err, const struct upload_all *all);
 /* As upload_parts_start, with the versions behind the last ones. */
-_must_check_ int upload_all_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int upload_all_start(struct object_layer *o, const struct bucket_info *bucket,
                                   struct slice key, const struct id128 *upload, unsigned after,
                                   unsigned limit, upload_all_cb cb, void *arg);
 

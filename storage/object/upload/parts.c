@@ -11,7 +11,7 @@
 #define OLD_MAX (4 * PART_NUMBER_MAX) /* more are left to the end of the object */
 
 struct parts_read {
-  struct objects *o;
+  struct object_layer *o;
   struct bucket_info parts;
   uint8_t prefix[PARTS_PREFIX_LEN], marker[PART_KEY_LEN];
   struct id128 id_marker;
@@ -108,7 +108,7 @@ static int parts_page(struct parts_read *r) {
   return object_versions_start(r->o, &args, parts_listed, r, &list);
 }
 
-int upload_all_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_all_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                      const struct id128 *upload, unsigned after, unsigned limit, upload_all_cb cb,
                      void *arg) {
   if (limit == 0 || limit > PART_NUMBER_MAX || after > PART_NUMBER_MAX) return ERR_INVALID;
@@ -146,7 +146,7 @@ static void parts_told(void *arg, int err, const struct upload_all *all) {
   free(t);
 }
 
-int upload_parts_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_parts_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                        const struct id128 *upload, unsigned after, unsigned limit,
                        upload_parts_cb cb, void *arg) {
   struct parts_tell *t = calloc(1, sizeof *t);

@@ -19,7 +19,7 @@
 #include "storage/protocol/slots.h"
 
 struct upload_trace {
-  struct objects *o;
+  struct object_layer *o;
   struct key_place place, parts;
   struct id128 upload, name;
   struct gather *gather;
@@ -76,14 +76,14 @@ static void trace_step(void *arg, struct gather *g) {
   if (trace_ask(t) < 0) trace_end(t, ERR_UNAVAILABLE);
 }
 
-int upload_trace_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_trace_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                        const struct id128 *upload, const struct id128 *name, upload_trace_cb cb,
                        void *arg) {
   struct id128 parts = space_uuid(&bucket->uuid, SPACE_PARTS);
   struct upload_trace *t = calloc(1, sizeof *t);
   if (!t) return -ENOMEM;
   t->o = o;
-  t->place = t->parts = objects_place(o, bucket->pool, &bucket->uuid, key);
+  t->place = t->parts = object_layer_place(o, bucket->pool, &bucket->uuid, key);
   t->parts.bucket = parts;
   t->upload = *upload;
   t->name = *name;

@@ -8,7 +8,7 @@
 typedef void (*upload_trace_cb)(void *arg, int err, bool maybe);
 /* `name`: of the version (version_as_id of its first proposal). Nobody proposes it any more, and W
  * drives would refuse what is still on its way: they have promised, or a later row is chosen. */
-_must_check_ int upload_trace_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int upload_trace_start(struct object_layer *o, const struct bucket_info *bucket,
                                     struct slice key, const struct id128 *upload,
                                     const struct id128 *name, upload_trace_cb cb, void *arg);
 

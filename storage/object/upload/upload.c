@@ -20,7 +20,7 @@ struct bucket_info upload_space(const struct bucket_info *bucket, enum key_space
 /* ---- create ---- */
 
 struct upload_create {
-  struct objects *o;
+  struct object_layer *o;
   struct id128 upload;
   struct attr_set attrs;
   upload_create_cb cb;
@@ -40,7 +40,7 @@ static void create_put(void *arg, const struct object_put_result *result) {
 }
 
 /* Time first: the uploads of a key are listed in the order in which they were begun. */
-static struct id128 upload_id_new(struct objects *o) {
+static struct id128 upload_id_new(struct object_layer *o) {
   struct id128 id;
   env_random(o->env, id.bytes, sizeof id.bytes);
   uint64_t ms = env_wall_ms(o->env);
@@ -48,7 +48,7 @@ static struct id128 upload_id_new(struct objects *o) {
   return upload_of_data(&id);
 }
 
-int upload_create_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_create_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                         const struct attr *attrs, unsigned attr_count, upload_create_cb cb,
                         void *arg) {
   struct bucket_info uploads = upload_space(bucket, SPACE_UPLOADS);
@@ -76,7 +76,7 @@ int upload_create_start(struct objects *o, const struct bucket_info *bucket, str
 
 /* ---- look up ---- */
 
-int upload_find_start(struct objects *o, const struct bucket_info *bucket, struct slice key,
+int upload_find_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                       const struct id128 *upload, upload_find_cb cb, void *arg) {
   struct bucket_info uploads = upload_space(bucket, SPACE_UPLOADS);
   uint8_t text[KEY_BYTES_MAX];
@@ -88,7 +88,7 @@ int upload_find_start(struct objects *o, const struct bucket_info *bucket, struc
 
 /* ---- a part ---- */
 
-int upload_part_start(struct objects *o, const struct upload_part_args *args, object_put_cb cb,
+int upload_part_start(struct object_layer *o, const struct upload_part_args *args, object_put_cb cb,
                       void *arg, struct object_put **ret_put) {
   struct bucket_info parts = upload_space(args->bucket, SPACE_PARTS);
   struct put_upload part = {.is_part = true, .note = args->note};

@@ -19,7 +19,7 @@
 typedef void (*upload_create_cb)(void *arg, int err, const struct id128 *upload);
 /* attrs: what the object will have, and whatever else the caller wants to find again (names that
  * begin with "upload-" are the register's alone and do not become the object's). */
-_must_check_ int upload_create_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int upload_create_start(struct object_layer *o, const struct bucket_info *bucket,
                                      struct slice key, const struct attr *attrs,
                                      unsigned attr_count, upload_create_cb cb, void *arg);
 
@@ -27,7 +27,7 @@ _must_check_ int upload_create_start(struct objects *o, const struct bucket_info
 /* err 0: the upload is not over; row: its register, for row_attr*, valid until this returns.
  * ERR_NO_SUCH_KEY: there is none, or it is over; ERR_UNAVAILABLE. */
 typedef void (*upload_find_cb)(void *arg, int err, const struct row *row);
-_must_check_ int upload_find_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int upload_find_start(struct object_layer *o, const struct bucket_info *bucket,
                                    struct slice key, const struct id128 *upload, upload_find_cb cb,
                                    void *arg);
 
@@ -49,7 +49,7 @@ struct upload_part_args {
 };
 /* The caller has found the upload (upload_find_start) before. Result and cancel as of
  * object_put_start; result.etag: the hex MD5 alone; ERR_UPLOAD_OVER: the upload was aborted. */
-_must_check_ int upload_part_start(struct objects *o, const struct upload_part_args *args,
+_must_check_ int upload_part_start(struct object_layer *o, const struct upload_part_args *args,
                                    object_put_cb cb, void *arg, struct object_put **ret_put);
 
 /* ---- parts ---- */
@@ -58,7 +58,7 @@ typedef void (*upload_parts_cb)(void *arg, int err, const struct upload_part *pa
                                 bool truncated);
 /* At most `limit` (1..PART_NUMBER_MAX) parts with numbers above `after`. Does not look whether the
  * upload exists. */
-_must_check_ int upload_parts_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int upload_parts_start(struct object_layer *o, const struct bucket_info *bucket,
                                     struct slice key, const struct id128 *upload, unsigned after,
                                     unsigned limit, upload_parts_cb cb, void *arg);
 
@@ -97,7 +97,8 @@ struct upload_complete_result {
 typedef void (*upload_complete_cb)(void *arg, const struct upload_complete_result *result);
 /* Idempotent: of an upload that has become the object which the key holds: 0 again, with `choose`
  * not asked. */
-_must_check_ int upload_complete_start(struct objects *o, const struct upload_complete_args *args,
+_must_check_ int upload_complete_start(struct object_layer *o,
+                                       const struct upload_complete_args *args,
                                        upload_complete_cb cb, void *arg);
 
 /* ---- abort ---- */
@@ -105,7 +106,7 @@ _must_check_ int upload_complete_start(struct objects *o, const struct upload_co
  * completed (a complete that had got far enough is finished by this). ERR_UNAVAILABLE,
  * ERR_CONFLICT, ERR_UNKNOWN_OUTCOME. */
 typedef void (*upload_abort_cb)(void *arg, int err);
-_must_check_ int upload_abort_start(struct objects *o, const struct bucket_info *bucket,
+_must_check_ int upload_abort_start(struct object_layer *o, const struct bucket_info *bucket,
                                     struct slice key, const struct id128 *upload,
                                     upload_abort_cb cb, void *arg);
 
@@ -126,7 +127,7 @@ struct upload_list_args {
   const struct id128 *upload_marker; /* ... or, not NULL, behind this upload of it */
   unsigned limit;                    /* uploads + common prefixes; 1..1000 */
 };
-_must_check_ int upload_list_start(struct objects *o, const struct upload_list_args *args,
+_must_check_ int upload_list_start(struct object_layer *o, const struct upload_list_args *args,
                                    upload_list_cb cb, void *arg);
 
 #endif

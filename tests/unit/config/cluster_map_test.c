@@ -12,10 +12,10 @@
 
 /* Settings on the stack: hosts h0.. with `drives` each, one pool "p". */
 struct bed {
-  struct settings s;
-  struct settings_host hosts[MAP_HOSTS_MAX];
-  struct settings_drive drives[MAP_HOSTS_MAX][DRIVES_PER_HOST_MAX];
-  struct settings_pool pools[3];
+  struct config s;
+  struct config_host hosts[MAP_HOSTS_MAX];
+  struct config_drive drives[MAP_HOSTS_MAX][DRIVES_PER_HOST_MAX];
+  struct config_pool pools[3];
   char ids[MAP_HOSTS_MAX][16], zones[MAP_HOSTS_MAX][16];
   char names[DRIVES_PER_HOST_MAX][16];
 };
@@ -28,11 +28,11 @@ static struct bed *bed_new(unsigned hosts, unsigned drives, unsigned k, unsigned
     snprintf(b->ids[h], 16, "h%u", h);
     snprintf(b->zones[h], 16, "h%u", h);
     b->hosts[h] =
-        (struct settings_host){b->ids[h], b->ids[h], b->zones[h], b->drives[h], drives, (int)h + 1};
+        (struct config_host){b->ids[h], b->ids[h], b->zones[h], b->drives[h], drives, (int)h + 1};
     for (unsigned d = 0; d < drives; d++)
-      b->drives[h][d] = (struct settings_drive){b->names[d], b->names[d]};
+      b->drives[h][d] = (struct config_drive){b->names[d], b->names[d]};
   }
-  b->pools[0] = (struct settings_pool){
+  b->pools[0] = (struct config_pool){
       .name = (char *)"p", .k = k, .m = m, .stripe_unit_bytes = 65536, .line = 9};
   b->s.file = (char *)"f";
   b->s.hosts = b->hosts;
@@ -44,14 +44,14 @@ static struct bed *bed_new(unsigned hosts, unsigned drives, unsigned k, unsigned
 }
 
 static struct cluster_map *build(struct bed *b) {
-  struct settings_error e = {""};
+  struct config_error e = {""};
   struct cluster_map *map = NULL;
   cr_assert_eq(cluster_map_build(&b->s, &map, &e), 0, "%s", e.text);
   return map;
 }
 
 static const char *refusal(struct bed *b) {
-  static struct settings_error e;
+  static struct config_error e;
   struct cluster_map *map = NULL;
   e.text[0] = 0;
   cr_assert_eq(cluster_map_build(&b->s, &map, &e), ERR_CONFIG);
@@ -99,7 +99,7 @@ Test(quorum, every_allowed_quorum_meets_every_other) {
 
 Test(cluster_map, does_not_depend_on_the_order_of_the_file) {
   struct bed *a = bed_new(4, 2, 2, 2), *b = bed_new(4, 2, 2, 2);
-  struct settings_host swap = b->hosts[0];
+  struct config_host swap = b->hosts[0];
   b->hosts[0] = b->hosts[3];
   b->hosts[3] = swap;
   b->drives[1][0].name = b->drives[1][0].path = a->names[1];
@@ -157,12 +157,12 @@ Test(cluster_map, the_system_pool_is_wider_than_any_other) {
                {4, 1, 2, 2, 4, 3}, {12, 1, 8, 4, 9, 5}, {1, 32, 16, 16, 32, 17}};
   for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
     struct bed *b = bed_new(cases[i].hosts, MIN(cases[i].drives, 16u), cases[i].k, cases[i].m);
-    struct settings_drive many[32];
+    struct config_drive many[32];
     char names[32][16];
     if (cases[i].drives == 32) {
       for (unsigned d = 0; d < 32; d++) {
         snprintf(names[d], 16, "/m%u", d);
-        many[d] = (struct settings_drive){names[d], names[d]};
+        many[d] = (struct config_drive){names[d], names[d]};
       }
       b->hosts[0].drives = many;
       b->hosts[0].drive_count = 32;
@@ -252,7 +252,7 @@ Test(cluster_map, survival_is_what_the_spread_gives) {
   b = bed_new(6, 1, 4, 2);
   b->hosts[0].drive_count = 8; /* a big host gets no more than its share */
   for (unsigned d = 0; d < 8; d++)
-    b->drives[0][d] = (struct settings_drive){b->names[d], b->names[d]};
+    b->drives[0][d] = (struct config_drive){b->names[d], b->names[d]};
   expect_survival(b, (struct survival){2, 1, 2, 1});
 }
 

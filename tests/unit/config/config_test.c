@@ -12,9 +12,9 @@
 
 #define SECRET "0123456789abcdef"
 
-TestSuite(settings, .init = settings_bed_setup, .fini = settings_bed_teardown);
+TestSuite(config, .init = config_bed_setup, .fini = config_bed_teardown);
 
-Test(settings, no_yaml_and_no_document) {
+Test(config, no_yaml_and_no_document) {
   cr_assert_str_eq(refusal(""), "kofn.yaml:1: the file is empty");
   cr_assert_str_eq(refusal("# a comment\n\n"), "kofn.yaml:1: the file is empty");
   cr_assert_str_eq(refusal("- a\n"), "kofn.yaml:1: must be a mapping of sections, not a list");
@@ -33,7 +33,7 @@ Test(settings, no_yaml_and_no_document) {
 }
 
 /* libyaml needs minutes for such a file: it is refused before. */
-Test(settings, deep_nesting_and_many_anchors_are_refused) {
+Test(config, deep_nesting_and_many_anchors_are_refused) {
   static char text[1 << 19];
   memset(text, '[', sizeof text - 1);
   memcpy(text, "a: ", 3);
@@ -44,15 +44,15 @@ Test(settings, deep_nesting_and_many_anchors_are_refused) {
   cr_assert_str_eq(refusal(text), "kofn.yaml:1: more than 64 anchors");
 }
 
-Test(settings, files_that_cannot_be_read) {
-  struct settings_error e;
-  struct settings *s = NULL;
-  cr_assert_eq(settings_load("/nonexistent/kofn.yaml", &s, &e), ERR_CONFIG);
+Test(config, files_that_cannot_be_read) {
+  struct config_error e;
+  struct config *s = NULL;
+  cr_assert_eq(config_load("/nonexistent/kofn.yaml", &s, &e), ERR_CONFIG);
   cr_assert_str_eq(e.text, "/nonexistent/kofn.yaml: No such file or directory");
-  cr_assert_eq(settings_load(settings_dir, &s, &e), ERR_CONFIG);
+  cr_assert_eq(config_load(config_dir, &s, &e), ERR_CONFIG);
   const char *big = write_file("big", "");
-  cr_assert_eq(truncate(big, SETTINGS_FILE_BYTES_MAX + 1), 0);
-  cr_assert_eq(settings_load(big, &s, &e), ERR_CONFIG);
+  cr_assert_eq(truncate(big, CONFIG_FILE_BYTES_MAX + 1), 0);
+  cr_assert_eq(config_load(big, &s, &e), ERR_CONFIG);
   cr_assert_not_null(strstr(e.text, "larger than 1 MiB"));
   cr_assert_null(s);
 }
@@ -66,8 +66,8 @@ Test(settings, files_that_cannot_be_read) {
 #define CLUSTER "cluster: {name: demo, secret: " SECRET "}\n"
 #define SERVER "server: {host: n2}\n"
 
-Test(settings, what_is_not_given_gets_its_default) {
-  struct settings *s = accept_settings(CLUSTER HOSTS POOLS USERS SERVER);
+Test(config, what_is_not_given_gets_its_default) {
+  struct config *s = accept_settings(CLUSTER HOSTS POOLS USERS SERVER);
   cr_assert_str_eq(s->server.s3_listen, "0.0.0.0:9000");
   cr_assert_str_eq(s->server.admin_listen, "127.0.0.1:9002");
   cr_assert_str_eq(s->server.peer_listen, "0.0.0.0:9001");
@@ -97,11 +97,11 @@ Test(settings, what_is_not_given_gets_its_default) {
   cr_assert_str_eq(s->users[0].name, "rootkey");
   cr_assert_eq(s->cluster.secret_len, strlen(SECRET));
   cr_assert_eq(memcmp(s->cluster.secret, SECRET, strlen(SECRET)), 0);
-  cr_assert_str_eq(settings_self(s)->id, "n2");
-  settings_free(s);
+  cr_assert_str_eq(config_self(s)->id, "n2");
+  config_free(s);
 }
 
-Test(settings, what_is_listed_twice_is_refused) {
+Test(config, what_is_listed_twice_is_refused) {
   cr_assert_str_eq(refusal(CLUSTER "hosts:\n" HOST1 HOST2 HOST1 POOLS USERS SERVER),
                    "kofn.yaml:5: hosts[2].id: \"n1\" is taken by hosts[0] (line 3)");
   cr_assert_str_eq(
@@ -129,7 +129,7 @@ Test(settings, what_is_listed_twice_is_refused) {
 }
 
 /* The name that a user has for want of one becomes the owner of buckets. */
-Test(settings, an_access_key_that_is_no_name_needs_one) {
+Test(config, an_access_key_that_is_no_name_needs_one) {
 #define KEY64 "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk"
   cr_assert_str_eq(refusal(CLUSTER HOSTS POOLS "users: [{access_key: " KEY64
                                                ", secret_key: rootsecret}]\n" SERVER),
@@ -138,14 +138,14 @@ Test(settings, an_access_key_that_is_no_name_needs_one) {
   cr_assert_not_null(strstr(
       refusal(CLUSTER HOSTS POOLS "users: [{access_key: 'a\"c', secret_key: rootsecret}]\n" SERVER),
       "users[0].name: is missing"));
-  struct settings *s = accept_settings(CLUSTER HOSTS POOLS "users: [{name: u, access_key: " KEY64
-                                                           ", secret_key: rootsecret}]\n" SERVER);
+  struct config *s = accept_settings(CLUSTER HOSTS POOLS "users: [{name: u, access_key: " KEY64
+                                                         ", secret_key: rootsecret}]\n" SERVER);
   cr_assert_str_eq(s->users[0].name, "u");
-  settings_free(s);
+  config_free(s);
 #undef KEY64
 }
 
-Test(settings, pools_that_cannot_be) {
+Test(config, pools_that_cannot_be) {
 #define POOL(text) refusal(CLUSTER HOSTS "pools:\n  - {name: a, " text "}\n" USERS SERVER)
   cr_assert_str_eq(POOL("k: 31, m: 2"),
                    "kofn.yaml:7: pools[0].k: k + m = 33 is out of range (1 to 32)");
@@ -171,7 +171,7 @@ Test(settings, pools_that_cannot_be) {
       "kofn.yaml:1: default_pool: is missing: there are 2 pools, none named default");
 }
 
-Test(settings, authentication_is_asked_for) {
+Test(config, authentication_is_asked_for) {
   cr_assert_str_eq(refusal(HOSTS POOLS USERS SERVER),
                    "kofn.yaml:1: cluster.secret: is missing: 3 hosts share one (16 to 256 "
                    "printable characters; or "
@@ -180,29 +180,28 @@ Test(settings, authentication_is_asked_for) {
       refusal("cluster: {secret: short}\n" HOSTS POOLS USERS SERVER),
       "kofn.yaml:1: cluster.secret: the secret's length or characters are not allowed (16 to 256 "
       "printable characters)");
-  settings_free(
-      accept_settings(CLUSTER HOSTS POOLS SERVER)); /* a root is made at the first start */
-  settings_free(accept_settings(CLUSTER HOSTS POOLS "server: {host: n1, anonymous: true}\n"));
+  config_free(accept_settings(CLUSTER HOSTS POOLS SERVER)); /* a root is made at the first start */
+  config_free(accept_settings(CLUSTER HOSTS POOLS "server: {host: n1, anonymous: true}\n"));
 #define ONE \
   "hosts: [{id: a, address: \"127.0.0.1:9001\", drives: [/d]}]\npools: [{name: x, k: 1, m: 0}]\n"
-  settings_free(accept_settings(ONE "server: {s3_listen: \"0.0.0.0:9000\"}\n"));
-  settings_free(accept_settings(ONE "server: {s3_listen: \"127.0.0.1:9000\"}\n"));
-  settings_free(accept_settings(ONE "server: {s3_listen: \"[::1]:9000\"}\n"));
-  settings_free(accept_settings(ONE "server: {anonymous: true}\n"));
-  settings_free(accept_settings(ONE USERS));
+  config_free(accept_settings(ONE "server: {s3_listen: \"0.0.0.0:9000\"}\n"));
+  config_free(accept_settings(ONE "server: {s3_listen: \"127.0.0.1:9000\"}\n"));
+  config_free(accept_settings(ONE "server: {s3_listen: \"[::1]:9000\"}\n"));
+  config_free(accept_settings(ONE "server: {anonymous: true}\n"));
+  config_free(accept_settings(ONE USERS));
 }
 
 #define ANNA "users:\n  - {name: anna, access_key: key-1, secret_key: secretsecret"
 
-Test(settings, users_have_keys_and_keys_have_policies) {
-  struct settings *s = accept_settings(
+Test(config, users_have_keys_and_keys_have_policies) {
+  struct config *s = accept_settings(
       CLUSTER HOSTS POOLS ANNA
       ", display_name: \"Anna \xc3\x84\", email: a@example.com,\n"
       "     canonical_id: 00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff,\n"
       "     keys: [{access_key: key-2, secret_key: secretsecret, policy: readonly},\n"
       "            {access_key: key-3, secret_key: secretsecret, policy: "
       "\"a-b=readonly,c=readwrite\"}]}\n" SERVER);
-  const struct settings_user *u = &s->users[0];
+  const struct config_user *u = &s->users[0];
   cr_assert_str_eq(u->display_name, "Anna \xc3\x84");
   cr_assert_str_eq(u->email, "a@example.com");
   cr_assert_eq(strlen(u->canonical_id), 64u);
@@ -210,7 +209,7 @@ Test(settings, users_have_keys_and_keys_have_policies) {
   cr_assert_eq(u->key_count, 2u);
   cr_assert_str_eq(u->keys[0].policy, "readonly");
   cr_assert_str_eq(u->keys[1].access_key, "key-3");
-  settings_free(s);
+  config_free(s);
   cr_assert_not_null(strstr(refusal(CLUSTER HOSTS POOLS ANNA ", policy: all}\n" SERVER),
                             "kofn.yaml:8: users[0].policy: \"all\" is not a policy (readwrite, "));
   cr_assert_not_null(strstr(refusal(CLUSTER HOSTS POOLS ANNA ", canonical_id: 00ff}\n" SERVER),
@@ -226,29 +225,29 @@ Test(settings, users_have_keys_and_keys_have_policies) {
              "users[0].keys[0].secret_key: is missing"));
 }
 
-Test(settings, this_host_must_be_one_of_the_hosts) {
+Test(config, this_host_must_be_one_of_the_hosts) {
   cr_assert_str_eq(refusal(CLUSTER HOSTS POOLS USERS "server: {host: n9}\n"),
                    "kofn.yaml:8: server.host: \"n9\" is none of the hosts (n1, n2, n3)");
   cr_assert_not_null(strstr(refusal(CLUSTER HOSTS POOLS USERS),
                             "server.host: is missing (one of n1, n2, n3; or KOFN_SERVER_HOST)"));
-  struct settings *s = accept_settings(ONE USERS);
+  struct config *s = accept_settings(ONE USERS);
   cr_assert_str_eq(s->server.host, "a");
   cr_assert_str_eq(s->server.peer_listen, "127.0.0.1:9001");
-  settings_free(s);
+  config_free(s);
 }
 
-Test(settings, secrets_come_from_files) {
+Test(config, secrets_come_from_files) {
   char text[512];
   write_file("secret", "0123456789abcdefXYZ\r\n");
   snprintf(text, sizeof text,
            "cluster: {secret_file: %s/secret}\n" HOSTS POOLS
            "users:\n"
            "  - {access_key: rootkey, secret_key_file: %s/secret}\n" SERVER,
-           settings_dir, settings_dir);
-  struct settings *s = accept_settings(text);
+           config_dir, config_dir);
+  struct config *s = accept_settings(text);
   cr_assert_eq(s->cluster.secret_len, 19u);
   cr_assert_str_eq(s->users[0].secret_key, "0123456789abcdefXYZ");
-  settings_free(s);
+  config_free(s);
 
   write_file("secret", "short\n");
   const char *got = refusal(text);
@@ -265,7 +264,7 @@ Test(settings, secrets_come_from_files) {
 #define KEY_HEX "000102030405060708090a0b0c0d0e0f101112131415161718191A1B1C1D1E1F"
 #define KEY_BASE64 "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
 
-Test(settings, keys_of_encryption_come_from_files_of_their_owner) {
+Test(config, keys_of_encryption_come_from_files_of_their_owner) {
   static const char *const good[] = {KEY_HEX, KEY_HEX "\n", KEY_BASE64, KEY_BASE64 "\r\n"};
   static const char *const bad[] = {
       "",
@@ -279,15 +278,15 @@ Test(settings, keys_of_encryption_come_from_files_of_their_owner) {
       "x00102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"};
   char text[1024], want[256];
   snprintf(text, sizeof text, ONE USERS "encryption:\n  keys:\n    - {name: k1, file: %s/key}\n",
-           settings_dir);
+           config_dir);
   for (unsigned i = 0; i < ARRAY_LEN(good); i++) {
     write_key("key", good[i]);
-    struct settings *s = accept_settings(text);
+    struct config *s = accept_settings(text);
     cr_assert_eq(s->encryption.key_count, 1u);
     cr_assert_str_eq(s->encryption.keys[0].name, "k1");
-    for (unsigned b = 0; b < SETTINGS_CIPHER_KEY_LEN; b++)
+    for (unsigned b = 0; b < CONFIG_CIPHER_KEY_LEN; b++)
       cr_assert_eq(s->encryption.keys[0].key[b], b, "%s", good[i]);
-    settings_free(s);
+    config_free(s);
   }
   for (unsigned i = 0; i < ARRAY_LEN(bad); i++) {
     write_key("key", bad[i]);
@@ -296,7 +295,7 @@ Test(settings, keys_of_encryption_come_from_files_of_their_owner) {
     cr_assert_not_null(strstr(got, "/key: holds no key (32 bytes"), "%s", got);
   }
   write_key("key", KEY_HEX);
-  snprintf(want, sizeof want, "%s/key", settings_dir);
+  snprintf(want, sizeof want, "%s/key", config_dir);
   for (unsigned mode = 0640; mode; mode = mode == 0640 ? 0604 : 0) {
     cr_assert_eq(chmod(want, mode), 0);
     cr_assert_not_null(strstr(refusal(text), "others than its owner may read it"));
@@ -305,22 +304,22 @@ Test(settings, keys_of_encryption_come_from_files_of_their_owner) {
   cr_assert_not_null(strstr(refusal(text), "/key: No such file"));
 }
 
-Test(settings, a_key_of_encryption_is_there_once) {
+Test(config, a_key_of_encryption_is_there_once) {
   char text[1024];
   static const char form[] = ONE USERS
       "encryption:\n  keys:\n    - {name: k1, file: %s/key}\n    - {name: %s, file: %s/key2}\n";
   write_key("key", KEY_HEX);
   write_key("key2", KEY_BASE64);
-  snprintf(text, sizeof text, form, settings_dir, "k1", settings_dir);
+  snprintf(text, sizeof text, form, config_dir, "k1", config_dir);
   cr_assert_not_null(strstr(
       refusal(text), "encryption.keys[1].name: \"k1\" is taken by encryption.keys[0] (line"));
-  snprintf(text, sizeof text, form, settings_dir, "k2", settings_dir);
+  snprintf(text, sizeof text, form, config_dir, "k2", config_dir);
   cr_assert_not_null(strstr(refusal(text), "key2: the same key as \"k1\" (line"));
   cr_assert_not_null(strstr(refusal(ONE USERS "encryption: {keys: []}\n"),
                             "encryption.keys: is empty (a list of 1 to 64)"));
 }
 
-Test(settings, the_environment_overrides) {
+Test(config, the_environment_overrides) {
   setenv("KOFN_SERVER_HOST", "n3", 1);
   setenv("KOFN_CLUSTER_SECRET", "fedcba9876543210", 1);
   setenv("KOFN_USERS_0_SECRET_KEY", "environment", 1);
@@ -332,7 +331,7 @@ Test(settings, the_environment_overrides) {
   setenv("KOFN_BIN", "x", 1);
   setenv("KOFN_SERVICE_HOST", "10.0.0.1", 1); /* what Kubernetes sets for a service "kofn" */
   /* The file's secret_file would not open: the environment's secret takes its place. */
-  struct settings *s =
+  struct config *s =
       accept_settings("cluster: {secret_file: /nonexistent}\n" HOSTS POOLS USERS SERVER);
   cr_assert_str_eq(s->server.host, "n3");
   cr_assert_eq(memcmp(s->cluster.secret, "fedcba9876543210", 16), 0);
@@ -342,19 +341,19 @@ Test(settings, the_environment_overrides) {
   cr_assert_str_eq(s->users[1].access_key, "rootaccess");
   cr_assert_eq(s->pools[0].stripe_unit_bytes, 128u << 10);
   cr_assert_eq(s->drive.reserve_bytes, 0u);
-  settings_free(s);
+  config_free(s);
 }
 
-Test(settings, users_may_come_from_the_environment_alone) {
+Test(config, users_may_come_from_the_environment_alone) {
   setenv("KOFN_USERS_1_ACCESS_KEY", "second", 1);
   setenv("KOFN_USERS_1_SECRET_KEY", "secondsecret", 1);
   setenv("KOFN_USERS_0_ACCESS_KEY", "first", 1);
   setenv("KOFN_USERS_0_SECRET_KEY", "firstsecret", 1);
-  struct settings *s = accept_settings(CLUSTER HOSTS POOLS SERVER);
+  struct config *s = accept_settings(CLUSTER HOSTS POOLS SERVER);
   cr_assert_eq(s->user_count, 2u);
   cr_assert_str_eq(s->users[0].access_key, "first");
   cr_assert_str_eq(s->users[1].secret_key, "secondsecret");
-  settings_free(s);
+  config_free(s);
   unsetenv("KOFN_USERS_0_ACCESS_KEY");
   cr_assert_not_null(
       strstr(refusal(CLUSTER HOSTS POOLS SERVER), "users[0].access_key: is missing (3 to 128"));
@@ -367,7 +366,7 @@ static const char *env_refusal(const char *name, const char *value) {
   return got;
 }
 
-Test(settings, a_wrong_environment_is_named) {
+Test(config, a_wrong_environment_is_named) {
   cr_assert_str_eq(env_refusal("KOFN_SERVER_HOTS", "n1"),
                    "environment: KOFN_SERVER_HOTS: there is no such field");
   cr_assert_str_eq(env_refusal("KOFN_SERVER_WORKERS", "999"),
@@ -391,7 +390,7 @@ Test(settings, a_wrong_environment_is_named) {
   cr_assert_null(strstr(got, "tooshort"));
 }
 
-Test(settings, what_is_printed_is_read_back_and_shows_no_secret) {
+Test(config, what_is_printed_is_read_back_and_shows_no_secret) {
   char *first = NULL, *second = NULL;
   size_t first_len, second_len;
   char text[1024];
@@ -401,11 +400,11 @@ Test(settings, what_is_printed_is_read_back_and_shows_no_secret) {
            "users: [{name: u, access_key: rootkey, secret_key: rootsecret}]\n" SERVER
            "encryption: {keys: [{name: k1, file: %s}]}\n",
            write_key("key", KEY_HEX));
-  struct settings *s = accept_settings(text);
+  struct config *s = accept_settings(text);
   FILE *f = open_memstream(&first, &first_len);
-  settings_print(s, f);
+  config_print(s, f);
   fclose(f);
-  settings_free(s);
+  config_free(s);
   cr_assert_null(strstr(first, SECRET));
   cr_assert_null(strstr(first, "rootsecret"));
   cr_assert_not_null(strstr(first, "secret: (set)"));
@@ -415,26 +414,26 @@ Test(settings, what_is_printed_is_read_back_and_shows_no_secret) {
   setenv("KOFN_USERS_0_SECRET_KEY", "rootsecret", 1);
   s = accept_settings(first);
   f = open_memstream(&second, &second_len);
-  settings_print(s, f);
+  config_print(s, f);
   fclose(f);
   cr_assert_str_eq(first, second);
-  settings_free(s);
+  config_free(s);
   free(first);
   free(second);
 }
 
-Test(settings, directories_make_a_host) {
+Test(config, directories_make_a_host) {
   static const unsigned shapes[][2] = {{1, 0}, {1, 1}, {2, 1}, {2, 2},
                                        {3, 2}, {4, 2}, {4, 2}, {4, 2}};
   char names[8][96], *dirs[8];
   for (unsigned i = 0; i < 8; i++) {
-    snprintf(names[i], sizeof names[i], "%s/d%u", settings_dir, i);
+    snprintf(names[i], sizeof names[i], "%s/d%u", config_dir, i);
     dirs[i] = names[i];
   }
-  struct settings_error e = {""};
-  struct settings *s;
+  struct config_error e = {""};
+  struct config *s;
   for (unsigned count = 1; count <= 8; count++) {
-    cr_assert_eq(settings_for_dirs(dirs, count, &s, &e), 0, "%s", e.text);
+    cr_assert_eq(config_for_dirs(dirs, count, &s, &e), 0, "%s", e.text);
     cr_assert_eq(s->pools[0].k, shapes[count - 1][0]);
     cr_assert_eq(s->pools[0].m, shapes[count - 1][1]);
     cr_assert_eq(s->hosts[0].drive_count, count);
@@ -443,53 +442,52 @@ Test(settings, directories_make_a_host) {
     cr_assert_str_eq(s->server.peer_listen, "127.0.0.1:9001");
     cr_assert_eq(s->user_count, 0u);
     cr_assert_null(s->file);
-    cr_assert_eq(settings_add_user(s, "root", "access", "secretsecret"), 0);
+    cr_assert_eq(config_add_user(s, "root", "access", "secretsecret"), 0);
     cr_assert_eq(s->user_count, 1u);
     cr_assert_str_eq(s->users[0].secret_key, "secretsecret");
-    settings_free(s);
+    config_free(s);
   }
-  char *twice[] = {settings_dir, settings_dir};
-  cr_assert_eq(settings_for_dirs(twice, 2, &s, &e), ERR_CONFIG);
+  char *twice[] = {config_dir, config_dir};
+  cr_assert_eq(config_for_dirs(twice, 2, &s, &e), ERR_CONFIG);
   cr_assert_not_null(strstr(e.text, "is listed twice"), "%s", e.text);
-  cr_assert_eq(settings_for_dirs(twice, 0, &s, &e), ERR_CONFIG);
-  cr_assert_eq(chdir(settings_dir), 0);
+  cr_assert_eq(config_for_dirs(twice, 0, &s, &e), ERR_CONFIG);
+  cr_assert_eq(chdir(config_dir), 0);
   char *relative[] = {(char *)"x"};
   char want[128];
-  snprintf(want, sizeof want, "%s/x", settings_dir);
-  cr_assert_eq(settings_for_dirs(relative, 1, &s, &e), 0);
+  snprintf(want, sizeof want, "%s/x", config_dir);
+  cr_assert_eq(config_for_dirs(relative, 1, &s, &e), 0);
   cr_assert_str_eq(s->hosts[0].drives[0].path, want);
-  settings_free(s);
+  config_free(s);
 }
 
-Test(settings, sizes_times_and_addresses) {
+Test(config, sizes_times_and_addresses) {
   uint64_t v = 7;
-  cr_assert_eq(settings_parse_size("64KiB", &v), 0);
+  cr_assert_eq(config_parse_size("64KiB", &v), 0);
   cr_assert_eq(v, 65536u);
-  cr_assert_eq(settings_parse_size("2MB", &v), 0);
+  cr_assert_eq(config_parse_size("2MB", &v), 0);
   cr_assert_eq(v, 2000000u);
-  cr_assert_eq(settings_parse_size("512", &v), 0);
+  cr_assert_eq(config_parse_size("512", &v), 0);
   cr_assert_eq(v, 512u);
   static const char *const sizes[] = {"", "KiB", "-5", "64KiBx", "64 KiB", "1.5GiB", "16777216TiB"};
   for (unsigned i = 0; i < ARRAY_LEN(sizes); i++)
-    cr_assert_eq(settings_parse_size(sizes[i], &v), ERR_INVALID);
+    cr_assert_eq(config_parse_size(sizes[i], &v), ERR_INVALID);
   cr_assert_eq(v, 512u, "untouched");
-  cr_assert_eq(settings_parse_time("7d", &v), 0);
+  cr_assert_eq(config_parse_time("7d", &v), 0);
   cr_assert_eq(v, 7u * 86400000u);
-  cr_assert_eq(settings_parse_time("500ms", &v), 0);
+  cr_assert_eq(config_parse_time("500ms", &v), 0);
   cr_assert_eq(v, 500u);
-  cr_assert_eq(settings_parse_time("30", &v), ERR_INVALID);
+  cr_assert_eq(config_parse_time("30", &v), ERR_INVALID);
   char host[256];
   uint16_t port = 0;
-  cr_assert_eq(settings_parse_address("[::1]:9000", host, &port), 0);
+  cr_assert_eq(config_parse_address("[::1]:9000", host, &port), 0);
   cr_assert_str_eq(host, "::1");
   cr_assert_eq(port, 9000);
-  cr_assert_eq(settings_parse_address(":80", host, &port), 0);
+  cr_assert_eq(config_parse_address(":80", host, &port), 0);
   cr_assert_str_eq(host, "");
   static const char *const addresses[] = {
       "",     "host",   "host:",   "host:x",  "host:65536", "::1:9000",   "[::1]9000",
       "[]:1", "[::1:1", "ho st:1", "host:1 ", "host:-1",    "host:000001"};
   for (unsigned i = 0; i < ARRAY_LEN(addresses); i++) {
-    cr_assert_eq(settings_parse_address(addresses[i], host, &port), ERR_INVALID, "%s",
-                 addresses[i]);
+    cr_assert_eq(config_parse_address(addresses[i], host, &port), ERR_INVALID, "%s", addresses[i]);
   }
 }

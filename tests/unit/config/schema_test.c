@@ -11,7 +11,7 @@
 #include "config/base/err.h"
 #include "tests/unit/config/config_bed.h"
 
-TestSuite(settings_schema, .init = settings_bed_setup, .fini = settings_bed_teardown);
+TestSuite(config_schema, .init = config_bed_setup, .fini = config_bed_teardown);
 
 #define KEY_HEX "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 
@@ -151,15 +151,15 @@ static void expect_refusal(struct document *d, int line, const char *value) {
   }
 }
 
-Test(settings_schema, the_smallest_document_is_accepted) {
+Test(config_schema, the_smallest_document_is_accepted) {
   struct document d = {0};
   build(&d);
-  struct settings *s = accept_settings(d.text);
+  struct config *s = accept_settings(d.text);
   cr_assert_eq(s->host_count, 1u);
-  settings_free(s);
+  config_free(s);
 }
 
-Test(settings_schema, every_required_field_is_missed_by_name) {
+Test(config_schema, every_required_field_is_missed_by_name) {
   unsigned tested = 0;
   for (unsigned i = 0; i < schema_field_count; i++) {
     struct document d = {.broken = &schema_fields[i]};
@@ -177,7 +177,7 @@ Test(settings_schema, every_required_field_is_missed_by_name) {
   cr_assert_gt(tested, 7u);
 }
 
-Test(settings_schema, every_field_refuses_the_wrong_type) {
+Test(config_schema, every_field_refuses_the_wrong_type) {
   for (unsigned i = 0; i < schema_field_count; i++) {
     struct document d = {.broken = &schema_fields[i]};
     expect_refusal(&d, 0, "{a: b}");
@@ -202,7 +202,7 @@ static const char *number_text(const struct field *f, uint64_t value, const char
   return text;
 }
 
-Test(settings_schema, every_number_keeps_its_range) {
+Test(config_schema, every_number_keeps_its_range) {
   unsigned below = 0;
   for (unsigned i = 0; i < schema_field_count; i++) {
     struct document d = {.broken = &schema_fields[i]};
@@ -234,7 +234,7 @@ Test(settings_schema, every_number_keeps_its_range) {
   cr_assert_gt(below, 5u);
 }
 
-Test(settings_schema, every_number_takes_its_ends_and_its_default) {
+Test(config_schema, every_number_takes_its_ends_and_its_default) {
   for (unsigned i = 0; i < schema_field_count; i++) {
     struct document d = {.broken = &schema_fields[i]};
     const struct field *f = d.broken;
@@ -244,23 +244,23 @@ Test(settings_schema, every_number_takes_its_ends_and_its_default) {
     for (unsigned e = 0; e < 2; e++) {
       d.value = number_text(f, ends[e], "");
       build(&d);
-      struct settings *s = accept_settings(d.text);
+      struct config *s = accept_settings(d.text);
       const void *base = f->section == SECTION_POOLS ? (void *)&s->pools[0] : (void *)s;
       const void *at = (const char *)base + f->offset;
       uint64_t got = f->type == FIELD_UINT     ? *(const unsigned *)at
                      : f->type == FIELD_SIZE32 ? *(const uint32_t *)at
                                                : *(const uint64_t *)at;
       cr_assert_eq(got, ends[e], "%s", f->name);
-      settings_free(s);
+      config_free(s);
     }
     cr_assert_not_null(f->def, "%s needs a default", f->name);
     d.value = f->def;
     build(&d);
-    settings_free(accept_settings(d.text));
+    config_free(accept_settings(d.text));
   }
 }
 
-Test(settings_schema, every_text_keeps_its_length) {
+Test(config_schema, every_text_keeps_its_length) {
   char quoted[2100];
   for (unsigned i = 0; i < schema_field_count; i++) {
     struct document d = {.broken = &schema_fields[i]};
@@ -281,7 +281,7 @@ Test(settings_schema, every_text_keeps_its_length) {
   }
 }
 
-Test(settings_schema, every_field_is_refused_twice_and_unknown_ones_are) {
+Test(config_schema, every_field_is_refused_twice_and_unknown_ones_are) {
   for (unsigned i = 0; i < schema_field_count; i++) {
     const struct field *f = &schema_fields[i];
     if (f->section != SECTION_SERVER && f->section != SECTION_DRIVE) continue;

@@ -307,16 +307,16 @@ static void find(struct users *u, const char *access_key) {
 Test(users, of_the_configuration) {
   static char anna[] = "anna", root[] = "root", key1[] = "KEY1", key2[] = "KEY2", key3[] = "KEY3";
   static char secret[] = "secretsecret", readonly[] = "readonly", id[] = ID64, shown[] = "Anna A.";
-  struct settings_key more = {key2, secret, readonly};
-  struct settings_user all[] = {{.name = anna,
-                                 .canonical_id = id,
-                                 .display_name = shown,
-                                 .access_key = key1,
-                                 .secret_key = secret,
-                                 .keys = &more,
-                                 .key_count = 1},
-                                {.name = root, .access_key = key3, .secret_key = secret}};
-  struct settings s = {.users = all, .user_count = 2};
+  struct config_key more = {key2, secret, readonly};
+  struct config_user all[] = {{.name = anna,
+                               .canonical_id = id,
+                               .display_name = shown,
+                               .access_key = key1,
+                               .secret_key = secret,
+                               .keys = &more,
+                               .key_count = 1},
+                              {.name = root, .access_key = key3, .secret_key = secret}};
+  struct config s = {.users = all, .user_count = 2};
   struct users *u;
   cr_assert_eq(users_new(NULL, &s, &u), 0);
   find(u, "KEY2");

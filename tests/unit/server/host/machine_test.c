@@ -176,7 +176,7 @@ static const struct map_pool large = {.profile = {.k = 12, .m = 4, .unit_bytes =
 static struct capacity plan(const struct map_pool *pool, unsigned hosts, unsigned workers,
                             uint64_t buffer_bytes, const struct machine *m, bool warns) {
   static struct cluster_map map;
-  struct settings s = {.server = {.workers = workers, .buffer_bytes = buffer_bytes}};
+  struct config s = {.server = {.workers = workers, .buffer_bytes = buffer_bytes}};
   struct capacity c;
   char words[CAPACITY_WORDS_BYTES_MAX];
   map.pool_count = 1;

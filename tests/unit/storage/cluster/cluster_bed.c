@@ -76,12 +76,12 @@ static void write_yaml(const struct cluster_bed *b, unsigned host, const char *p
 
 void node_load(const struct cluster_bed *b, unsigned host, struct node *ret_node) {
   char path[128];
-  struct settings_error e = {""};
+  struct config_error e = {""};
   *ret_node = (struct node){0};
   snprintf(path, sizeof path, "%s/n%u-%d.yaml", b->root, host, (int)getpid());
   write_yaml(b, host, path);
-  if (settings_load(path, &ret_node->settings, &e) < 0) bed_fail(__FILE__, __LINE__, e.text);
-  if (cluster_map_build(ret_node->settings, &ret_node->map, &e) < 0)
+  if (config_load(path, &ret_node->config, &e) < 0) bed_fail(__FILE__, __LINE__, e.text);
+  if (cluster_map_build(ret_node->config, &ret_node->map, &e) < 0)
     bed_fail(__FILE__, __LINE__, e.text);
   unlink(path);
 }
@@ -89,7 +89,7 @@ void node_load(const struct cluster_bed *b, unsigned host, struct node *ret_node
 int node_open(const struct cluster_bed *b, unsigned host, struct node *ret_node,
               struct drive_error *e) {
   node_load(b, host, ret_node);
-  int err = cluster_open(ret_node->settings, ret_node->map, &ret_node->cluster, e);
+  int err = cluster_open(ret_node->config, ret_node->map, &ret_node->cluster, e);
   CHECK((err < 0) == (ret_node->cluster == NULL));
   CHECK((err < 0) == (e->text[0] != 0)); /* a refusal has words */
   return err;
@@ -108,7 +108,7 @@ int node_start(const struct cluster_bed *b, unsigned host, struct node *ret_node
 void node_close(struct node *n) {
   cluster_close(n->cluster);
   cluster_map_free(n->map);
-  settings_free(n->settings);
+  config_free(n->config);
   *n = (struct node){0};
 }
 

@@ -20,7 +20,7 @@ struct cluster_bed {
 };
 
 struct node {
-  struct settings *settings;
+  struct config *config;
   struct cluster_map *map;
   struct cluster *cluster;
 };

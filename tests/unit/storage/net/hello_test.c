@@ -66,7 +66,7 @@ Test(hello, flipped_bytes_never_read_beyond_the_end) {
       if (hello_get(slice_of(bytes, w.len), back, challenge) == 0) {
         cr_assert_leq(back->drive_count, MAP_DRIVES_MAX);
         cr_assert_lt(strlen(back->canonical), w.len);
-        cr_assert_leq(strlen(back->host_id), SETTINGS_NAME_BYTES_MAX);
+        cr_assert_leq(strlen(back->host_id), CONFIG_NAME_BYTES_MAX);
       }
     }
     bytes[i] = w.data[i];

@@ -14,15 +14,15 @@ static char *text(const char *format, unsigned a) {
   return s;
 }
 
-static void settings_make(struct settings *s, unsigned hosts, unsigned drives_per_host, unsigned k,
-                          unsigned m, const char *technique, uint32_t unit) {
+static void config_make(struct config *s, unsigned hosts, unsigned drives_per_host, unsigned k,
+                        unsigned m, const char *technique, uint32_t unit) {
   s->cluster.name = strdup("bed");
   s->cluster.allow_unsafe_layout = true; /* a test may put everything on one host */
   s->hosts = calloc(hosts, sizeof *s->hosts);
   FAKE_CHECK(s->hosts && s->cluster.name);
   s->host_count = hosts;
   for (unsigned h = 0; h < hosts; h++) {
-    struct settings_host *host = &s->hosts[h];
+    struct config_host *host = &s->hosts[h];
     host->id = text("n%02u", h);
     host->address = text("n%02u:9001", h);
     host->zone = text("n%02u", h);
@@ -37,16 +37,16 @@ static void settings_make(struct settings *s, unsigned hosts, unsigned drives_pe
   s->pools = calloc(1, sizeof *s->pools);
   FAKE_CHECK(s->pools);
   s->pool_count = 1;
-  s->pools[0] = (struct settings_pool){.name = strdup("default"),
-                                       .technique = strdup(technique),
-                                       .k = k,
-                                       .m = m,
-                                       .stripe_unit_bytes = unit};
+  s->pools[0] = (struct config_pool){.name = strdup("default"),
+                                     .technique = strdup(technique),
+                                     .k = k,
+                                     .m = m,
+                                     .stripe_unit_bytes = unit};
   s->default_pool = strdup("default");
   s->server.host = strdup("n00");
 }
 
-static void settings_unmake(struct settings *s) {
+static void config_unmake(struct config *s) {
   for (unsigned h = 0; h < s->host_count; h++) {
     for (unsigned d = 0; d < s->hosts[h].drive_count; d++) {
       free(s->hosts[h].drives[d].name);
@@ -66,7 +66,7 @@ static void settings_unmake(struct settings *s) {
   free(s->server.host);
 }
 
-static void gateway_open(struct fake_cluster *c, struct objects *o) {
+static void gateway_open(struct fake_cluster *c, struct object_layer *o) {
   memset(o, 0, sizeof *o);
   o->env = &c->bed->env;
   o->map = c->map;
@@ -75,21 +75,21 @@ static void gateway_open(struct fake_cluster *c, struct objects *o) {
   o->inline_max_bytes = 16384;
   o->peer_timeout_ms = 5000;
   o->buffer_wait_ms = 2000;
-  FAKE_CHECK(objects_open(o) == 0);
+  FAKE_CHECK(object_layer_open(o) == 0);
 }
 
 struct fake_cluster *fake_cluster_open(struct fake_bed *bed, unsigned hosts,
                                        unsigned drives_per_host, unsigned k, unsigned m,
                                        const char *technique, uint32_t unit) {
   struct fake_cluster *c = calloc(1, sizeof *c);
-  struct settings_error error = {{0}};
+  struct config_error error = {{0}};
   FAKE_CHECK(c);
   c->bed = bed;
   c->host_count = hosts;
   c->trace = calloc(FAKE_TRACE_MAX, sizeof *c->trace);
   FAKE_CHECK(c->trace);
-  settings_make(&c->settings, hosts, drives_per_host, k, m, technique, unit);
-  if (cluster_map_build(&c->settings, &c->map, &error) < 0) {
+  config_make(&c->config, hosts, drives_per_host, k, m, technique, unit);
+  if (cluster_map_build(&c->config, &c->map, &error) < 0) {
     fprintf(stderr, "%s\n", error.text);
     FAKE_CHECK(!"the layout is allowed");
   }
@@ -115,9 +115,9 @@ struct fake_cluster *fake_cluster_open(struct fake_bed *bed, unsigned hosts,
   return c;
 }
 
-struct objects *fake_cluster_gateway(struct fake_cluster *c) {
+struct object_layer *fake_cluster_gateway(struct fake_cluster *c) {
   FAKE_CHECK(c->more_count < FAKE_GATEWAYS_MAX);
-  struct objects *o = &c->more[c->more_count++];
+  struct object_layer *o = &c->more[c->more_count++];
   gateway_open(c, o);
   return o;
 }
@@ -126,21 +126,21 @@ void fake_cluster_close(struct fake_cluster *c) {
   fake_run(c->bed);
   FAKE_CHECK(fake_calls_in_flight(c) == 0);
   FAKE_CHECK(c->objects.running == 0);
-  objects_close(&c->objects);
+  object_layer_close(&c->objects);
   for (unsigned i = 0; i < c->more_count; i++) {
     FAKE_CHECK(c->more[i].running == 0);
-    objects_close(&c->more[i]);
+    object_layer_close(&c->more[i]);
   }
   for (unsigned i = 0; i < c->drive_count; i++) fake_drive_close(&c->drives[i].drive);
   placement_free(c->placement);
   cluster_map_free(c->map);
-  settings_unmake(&c->settings);
+  config_unmake(&c->config);
   free(c->trace);
   free(c);
 }
 
 struct key_place fake_place(struct fake_cluster *c, struct slice key) {
-  return objects_place(&c->objects, c->pool, &c->bucket.uuid, key);
+  return object_layer_place(&c->objects, c->pool, &c->bucket.uuid, key);
 }
 
 struct fake_peer *fake_slot(struct fake_cluster *c, struct slice key, unsigned slot) {
@@ -252,7 +252,7 @@ static void slot_store(struct fake_cluster *c, struct slice key, unsigned slot,
   struct fake_drive *d = &fake_slot(c, key, slot)->drive;
   struct peer_call *call = calloc(1, sizeof *call);
   FAKE_CHECK(call);
-  objects_request(&c->objects, &place, slot, key, PEER_STAGE, call);
+  object_layer_request(&c->objects, &place, slot, key, PEER_STAGE, call);
   call->req.data_id = row->data_id;
   call->req.profile = row->profile;
   bool is_inline = e && stripe_chunk_len_max(&e->g) <= c->objects.inline_max_bytes &&
@@ -283,7 +283,7 @@ static struct fake_object store(struct fake_cluster *c, struct slice key, struct
                                 const struct encoded *e, uint32_t rows, uint32_t chosen) {
   uint8_t *bytes = NULL;
   size_t bytes_len = 0;
-  row->ver = objects_mint(&c->objects, &row->ver);
+  row->ver = object_layer_mint(&c->objects, &row->ver);
   row->mtime_ms = env_wall_ms(&c->bed->env);
   row->op_id = version_as_id(&row->ver);
   FAKE_CHECK(row_encode(row, NULL, 0, &c->bucket.uuid, key, &bytes, &bytes_len) == 0);

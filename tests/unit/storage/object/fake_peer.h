@@ -59,14 +59,14 @@ struct fake_peer {
 
 struct fake_cluster {
   struct fake_bed *bed;
-  struct settings settings;
+  struct config config;
   struct cluster_map *map;
   struct placement *placement;
   struct fake_peer drives[MAP_DRIVES_MAX];
   unsigned drive_count, host_count;
-  unsigned pool;          /* the configured pool's index in the map */
-  struct objects objects; /* gateway 0 */
-  struct objects more[FAKE_GATEWAYS_MAX];
+  unsigned pool;               /* the configured pool's index in the map */
+  struct object_layer objects; /* gateway 0 */
+  struct object_layer more[FAKE_GATEWAYS_MAX];
   unsigned more_count;
   struct bucket_info bucket; /* an ACTIVE bucket in `pool`; its register is not stored */
   /* Called when a request reaches its drive, before it is executed. */
@@ -84,7 +84,7 @@ struct fake_cluster *fake_cluster_open(struct fake_bed *bed, unsigned hosts,
                                        const char *technique, uint32_t unit);
 void fake_cluster_close(struct fake_cluster *c);
 /* Another gateway on the same drives, with its own HLC and caches. */
-struct objects *fake_cluster_gateway(struct fake_cluster *c);
+struct object_layer *fake_cluster_gateway(struct fake_cluster *c);
 
 /* The drive at a slot of a key of c->bucket. */
 struct fake_peer *fake_slot(struct fake_cluster *c, struct slice key, unsigned slot);

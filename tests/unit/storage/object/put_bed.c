@@ -78,7 +78,7 @@ struct bed_look *bed_look(struct fake_cluster *c, const char *key, uint32_t slot
   for (unsigned i = 0; i < l->place.n; i++) {
     if (!(slots >> i & 1)) continue;
     struct peer_call call = {0};
-    objects_request(&c->objects, &l->place, i, slice_str(key), PEER_READ, &call);
+    object_layer_request(&c->objects, &l->place, i, slice_str(key), PEER_READ, &call);
     fake_drive_serve(&bed_slot(c, key, i)->drive, &call.req, &call.reply);
     FAKE_CHECK(call.reply.err == 0);
     l->bodies[i] = call.reply.body;

@@ -9,7 +9,7 @@
 /* One PUT or DELETE, from start to callback. */
 struct put_run {
   struct fake_cluster *c;
-  struct objects *o; /* the gateway */
+  struct object_layer *o; /* the gateway */
   struct fake_body body;
   struct object_put_args args; /* may be changed before put_run_start */
   struct object_put *put;

@@ -6,16 +6,16 @@
 
 static struct cluster_map map = {
     .pools = {{.name = "system"}, {.name = "fast"}, {.name = "eu-north-1"}}, .pool_count = 3};
-static struct objects objects = {.map = &map};
-static struct settings settings;
-static struct s3 s3 = {.objects = &objects, .settings = &settings};
+static struct object_layer objects = {.map = &map};
+static struct config config;
+static struct s3 s3 = {.objects = &objects, .config = &config};
 
 /* signed_for NULL: by a signature that names no region. */
 static struct s3_op *op_for(const char *server, const char *signed_for) {
   static struct s3_op op;
   static char name[64];
   snprintf(name, sizeof name, "%s", server);
-  settings.server.region = name;
+  config.server.region = name;
   op = (struct s3_op){.s3 = &s3, .auth = {.scheme = S3_SCHEME_V2}};
   if (signed_for) {
     op.auth.scheme = S3_SCHEME_V4;

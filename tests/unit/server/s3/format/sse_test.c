@@ -19,10 +19,10 @@
 #define MD5 S3_SSE_CUSTOMER "key-md5"
 #define CUSTOMER(key, md5) ALGORITHM, "AES256", KEY, key, MD5, md5
 
-static struct settings_cipher_key keys[] = {{.name = (char *)"first", .key = {1}},
-                                            {.name = (char *)"second", .key = {2}}};
-static const struct settings two = {.encryption = {.keys = keys, .key_count = 2}};
-static const struct settings none;
+static struct config_cipher_key keys[] = {{.name = (char *)"first", .key = {1}},
+                                          {.name = (char *)"second", .key = {2}}};
+static const struct config two = {.encryption = {.keys = keys, .key_count = 2}};
+static const struct config none;
 static const struct s3_sse_rule no_rule;
 static const uint8_t salt[S3_SSE_SALT_LEN] = {7, 7};
 static const char *words;
@@ -42,7 +42,7 @@ static void ask(const char *name, ...) {
 
 static struct s3_sse sse;
 
-static int take(const struct settings *s) {
+static int take(const struct config *s) {
   return s3_sse_read(s, headers, count, &no_rule, &sse, &words);
 }
 
@@ -109,7 +109,7 @@ Test(s3_sse, keys_of_clients) {
   REFUSES(&two, S3E_INVALID_ARGUMENT, CUSTOMER(KEY_A, MD5_A), S3_SSE_KMS_KEY, "first");
 }
 
-static int reopen(const struct settings *s, const char *text, const struct s3_sse *from) {
+static int reopen(const struct config *s, const char *text, const struct s3_sse *from) {
   words = NULL;
   return s3_sse_open(s, slice_str(text), from, &sse, &words);
 }
@@ -129,9 +129,9 @@ Test(s3_sse, objects_of_the_server) {
   cr_assert_eq(reopen(&two, text, &somebody), S3E_INVALID_REQUEST + 1);
 
   /* The key has another name, and another key has its name. */
-  struct settings_cipher_key moved[] = {{.name = (char *)"second", .key = {3}},
-                                        {.name = (char *)"old", .key = {2}}};
-  struct settings s = {.encryption = {.keys = moved, .key_count = 2}};
+  struct config_cipher_key moved[] = {{.name = (char *)"second", .key = {3}},
+                                      {.name = (char *)"old", .key = {2}}};
+  struct config s = {.encryption = {.keys = moved, .key_count = 2}};
   cr_assert_eq(reopen(&s, text, &nobody), 0);
   cr_assert_eq(sse.key[0], 2);
   s.encryption.key_count = 1;

@@ -64,39 +64,39 @@ static struct answer wait_for(struct answer *a) {
   return *a;
 }
 
-static struct answer create(struct objects *o, const char *name) {
+static struct answer create(struct object_layer *o, const char *name) {
   struct answer a = {0};
   bucket_create(o, slice_str(name), cluster->pool, SLICE_LIT("root"), (struct slice){NULL, 0},
                 answered, &a);
   return wait_for(&a);
 }
 
-static struct answer lookup(struct objects *o, const char *name, bool for_write) {
+static struct answer lookup(struct object_layer *o, const char *name, bool for_write) {
   struct answer a = {0};
   bucket_lookup(o, slice_str(name), for_write, answered, &a);
   return wait_for(&a);
 }
 
-static int delete (struct objects *o, const char *name) {
+static int delete (struct object_layer *o, const char *name) {
   struct answer a = {0};
   bucket_delete(o, slice_str(name), answered, &a);
   return wait_for(&a).err;
 }
 
-static int put_start(struct objects *o, const struct bucket_info *bucket, const char *key,
+static int put_start(struct object_layer *o, const struct bucket_info *bucket, const char *key,
                      struct answer *a) {
   struct object_put_args args = {.bucket = bucket, .key = slice_str(key), .kind = ROW_PUT};
   struct object_put *put;
   return object_put_start(o, &args, put_answered, a, &put);
 }
 
-static int put(struct objects *o, const struct bucket_info *bucket, const char *key) {
+static int put(struct object_layer *o, const struct bucket_info *bucket, const char *key) {
   struct answer a = {0};
   cr_assert_eq(put_start(o, bucket, key, &a), 0);
   return wait_for(&a).err;
 }
 
-static int remove_key(struct objects *o, const struct bucket_info *bucket, const char *key) {
+static int remove_key(struct object_layer *o, const struct bucket_info *bucket, const char *key) {
   struct answer a = {0};
   struct object_put_args args = {.bucket = bucket, .key = slice_str(key), .kind = ROW_TOMB};
   struct object_put *op;
@@ -133,7 +133,7 @@ static struct bucket_row stored(const char *name) {
 /* ---- create, lookup ---- */
 
 Test(bucket, create_lookup_and_a_second_create, .init = setup, .fini = teardown) {
-  struct objects *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
+  struct object_layer *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
   cr_assert_eq(lookup(o, "photos", false).err, ERR_NO_SUCH_BUCKET);
   struct answer made = create(o, "photos");
   cr_assert_eq(made.err, 0);
@@ -163,7 +163,7 @@ Test(bucket, names_that_fit_no_bucket_are_answered_later_too, .init = setup, .fi
 
 Test(bucket, a_lookup_is_believed_for_a_second_and_an_absence_never, .init = setup,
      .fini = teardown) {
-  struct objects *o = fake_cluster_gateway(cluster);
+  struct object_layer *o = fake_cluster_gateway(cluster);
   cr_assert_eq(lookup(o, "b", false).err, ERR_NO_SUCH_BUCKET);
   cr_assert_eq(create(&cluster->objects, "b").err, 0);
   cr_assert_eq(lookup(o, "b", false).err, 0, "the absence was not kept");
@@ -177,7 +177,7 @@ Test(bucket, a_lookup_is_believed_for_a_second_and_an_absence_never, .init = set
 
 Test(bucket, without_a_quorum_reads_go_on_for_a_minute_and_writes_do_not, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   cr_assert_eq(create(o, "b").err, 0);
   cr_assert_eq(lookup(o, "b", false).err, 0);
   fake_run(&bed);
@@ -218,7 +218,7 @@ Test(bucket, of_racing_creates_exactly_one_prevails) {
     struct answer a[5] = {{0}};
     unsigned won = 0;
     for (unsigned i = 0; i < 5; i++) {
-      struct objects *o = i ? fake_cluster_gateway(cluster) : &cluster->objects;
+      struct object_layer *o = i ? fake_cluster_gateway(cluster) : &cluster->objects;
       bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"), (struct slice){NULL, 0},
                     answered, &a[i]);
     }
@@ -242,7 +242,7 @@ Test(bucket, of_racing_creates_exactly_one_prevails) {
 
 Test(bucket, a_deleted_bucket_is_gone_and_its_successor_is_another, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
+  struct object_layer *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
   struct answer first = create(o, "b");
   cr_assert_eq(put(o, &first.info, "k"), 0);
   cr_assert_eq(remove_key(o, &first.info, "k"), 0);
@@ -260,7 +260,7 @@ Test(bucket, a_deleted_bucket_is_gone_and_its_successor_is_another, .init = setu
  * one any more, or an object that was acknowledged in it would not be found. */
 Test(bucket, nobody_means_the_predecessor_of_an_acknowledged_bucket, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
+  struct object_layer *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
   struct answer first = create(o, "b");
   cr_assert_eq(delete (o, "b"), 0);
   cr_assert_eq(lookup(other, "b", true).err, ERR_NO_SUCH_BUCKET);
@@ -284,7 +284,7 @@ Test(bucket, nobody_means_the_predecessor_of_an_acknowledged_bucket, .init = set
 
 Test(bucket, a_bucket_with_an_object_is_not_deleted_nor_disturbed, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   struct answer made = create(o, "b");
   cr_assert_eq(put(o, &made.info, "k"), 0);
   struct version before = stored("b").ver;
@@ -297,7 +297,7 @@ Test(bucket, a_bucket_with_an_object_is_not_deleted_nor_disturbed, .init = setup
 
 Test(bucket, emptiness_is_not_claimed_without_r_drives_everywhere, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   cr_assert_eq(create(o, "b").err, 0);
   for (unsigned i = 0; i < 6; i++)
     fake_peer_fail(&cluster->drives[i], PEER_LIST, 0, ERR_DRIVE_FAILED);
@@ -309,7 +309,7 @@ Test(bucket, emptiness_is_not_claimed_without_r_drives_everywhere, .init = setup
 
 /* R = 2 for 4+2: one drive that refuses new objects stops no quorum of 5. */
 Test(bucket, a_push_needs_r_holders_in_every_partition, .init = setup, .fini = teardown) {
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   struct answer made = create(o, "b");
   for (unsigned i = 0; i < 5; i++)
     fake_peer_fail(&cluster->drives[i], PEER_BUCKET, 0, ERR_DRIVE_FAILED);
@@ -341,7 +341,7 @@ static void half_put(struct fake_cluster *c, struct fake_peer *p, const struct p
 Test(bucket, what_may_still_be_accepted_elsewhere_keeps_the_bucket) {
   fake_bed_open(&bed, 12);
   cluster = fake_cluster_open(&bed, 2, 1, 1, 1, "reed_sol_van", 4096);
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   struct answer made = create(o, "b");
   cr_assert_eq(made.err, 0);
   sneaky_bucket = made.info;
@@ -382,7 +382,7 @@ static void expect_all_active(const struct id128 *uuid) {
 
 Test(bucket, an_object_written_before_the_push_brings_the_bucket_back, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   struct answer made = create(o, "b");
   sneaky_bucket = made.info;
   sneaked = false;
@@ -399,7 +399,7 @@ Test(bucket, an_object_written_before_the_push_brings_the_bucket_back, .init = s
 
 Test(bucket, a_drive_that_missed_the_revival_is_told_when_it_is_back, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   struct answer made = create(o, "b");
   sneaky_bucket = made.info;
   sneaked = false;
@@ -433,7 +433,7 @@ static void leave_deleting(const char *name) {
 }
 
 Test(bucket, a_later_delete_finishes_what_a_dead_gateway_left, .init = setup, .fini = teardown) {
-  struct objects *o = fake_cluster_gateway(cluster);
+  struct object_layer *o = fake_cluster_gateway(cluster);
   cr_assert_eq(create(o, "b").err, 0);
   leave_deleting("b");
   fake_run_for(&bed, 2000);
@@ -444,7 +444,7 @@ Test(bucket, a_later_delete_finishes_what_a_dead_gateway_left, .init = setup, .f
 
 Test(bucket, a_create_finishes_the_delete_of_an_empty_predecessor, .init = setup,
      .fini = teardown) {
-  struct objects *o = fake_cluster_gateway(cluster);
+  struct object_layer *o = fake_cluster_gateway(cluster);
   struct answer first = create(o, "b");
   leave_deleting("b");
   struct answer second = create(o, "b");
@@ -454,7 +454,7 @@ Test(bucket, a_create_finishes_the_delete_of_an_empty_predecessor, .init = setup
 
 Test(bucket, a_create_does_not_swallow_a_predecessor_with_objects, .init = setup,
      .fini = teardown) {
-  struct objects *o = fake_cluster_gateway(cluster);
+  struct object_layer *o = fake_cluster_gateway(cluster);
   struct answer first = create(o, "b");
   leave_deleting("b");
   struct bucket_info own = cluster->bucket;
@@ -473,7 +473,7 @@ Test(bucket, a_put_and_a_delete_of_its_bucket_never_both_succeed) {
   unsigned put_won = 0, delete_won = 0;
   for (uint64_t seed = 1; seed <= 150; seed++) {
     open_seed(seed);
-    struct objects *deleter = fake_cluster_gateway(cluster);
+    struct object_layer *deleter = fake_cluster_gateway(cluster);
     struct answer made = create(&cluster->objects, "b"), p = {0}, d = {0};
     for (unsigned i = 0; i < 6; i++) cluster->drives[i].jitter_ms = 12;
     if (seed % 3 == 0) fake_peer_down(&cluster->drives[seed % 6]);
@@ -534,7 +534,7 @@ Test(bucket, racing_creates_and_deletes_end_decided) {
     cr_assert_eq(create(&cluster->objects, "b").err, 0);
     for (unsigned i = 0; i < 6; i++) cluster->drives[i].jitter_ms = 9;
     for (unsigned i = 0; i < 6; i++) {
-      struct objects *o = fake_cluster_gateway(cluster);
+      struct object_layer *o = fake_cluster_gateway(cluster);
       if (i % 2)
         bucket_create(o, SLICE_LIT("b"), cluster->pool, SLICE_LIT("root"), (struct slice){NULL, 0},
                       answered, &a[i]);

@@ -28,9 +28,9 @@ static int write_document(void *arg, struct slice document, struct byte_writer *
   return 0;
 }
 
-static struct answer set(enum bucket_versioning to, const struct id128 *config) {
+static struct answer set(enum bucket_versioning to, const struct id128 *settings) {
   struct answer a = {0};
-  bucket_set_versioning(&cluster->objects, SLICE_LIT("photos"), to, config, answered, &a);
+  bucket_set_versioning(&cluster->objects, SLICE_LIT("photos"), to, settings, answered, &a);
   cr_assert(fake_run_while_not(&bed, &a.done));
   return a;
 }
@@ -42,14 +42,14 @@ Test(bucket_versioning, does_not_go_by_a_document_that_was_replaced) {
   bucket_create(&cluster->objects, SLICE_LIT("photos"), cluster->pool, SLICE_LIT("root"),
                 (struct slice){NULL, 0}, answered, &made);
   cr_assert(fake_run_while_not(&bed, &made.done) && made.err == 0);
-  cr_assert_eq(set(VERSIONING_ENABLED, &made.info.config).err, 0);
-  bucket_config_change(&cluster->objects, &made.info, write_document, answered, &changed);
+  cr_assert_eq(set(VERSIONING_ENABLED, &made.info.settings).err, 0);
+  bucket_settings_change(&cluster->objects, &made.info, write_document, answered, &changed);
   cr_assert(fake_run_while_not(&bed, &changed.done) && changed.err == 0);
 
-  cr_assert_eq(set(VERSIONING_SUSPENDED, &made.info.config).err, ERR_CONFLICT);
+  cr_assert_eq(set(VERSIONING_SUSPENDED, &made.info.settings).err, ERR_CONFLICT);
   struct answer is = set(VERSIONING_ENABLED, NULL);
   cr_assert(is.err == 0 && is.info.versioning == VERSIONING_ENABLED);
-  is = set(VERSIONING_SUSPENDED, &changed.info.config);
+  is = set(VERSIONING_SUSPENDED, &changed.info.settings);
   cr_assert(is.err == 0 && is.info.versioning == VERSIONING_SUSPENDED);
   fake_cluster_close(cluster);
   fake_bed_close(&bed);

@@ -49,7 +49,7 @@ static void was_written(void *arg, int err) {
   a->err = err;
 }
 
-static struct answer *doc_get(struct objects *o, const char *key) {
+static struct answer *doc_get(struct object_layer *o, const char *key) {
   static struct answer a;
   memset(&a, 0, sizeof a);
   cr_assert_eq(doc_read_start(o, &set, slice_str(key), was_read, &a), 0);
@@ -58,7 +58,8 @@ static struct answer *doc_get(struct objects *o, const char *key) {
   return &a;
 }
 
-static int doc_put(struct objects *o, const char *key, struct slice text, const char *if_match) {
+static int doc_put(struct object_layer *o, const char *key, struct slice text,
+                   const char *if_match) {
   static struct answer a;
   a.done = false;
   cr_assert_eq(doc_write_start(o, &set, slice_str(key), text, if_match, was_written, &a), 0);
@@ -69,7 +70,7 @@ static int doc_put(struct objects *o, const char *key, struct slice text, const 
 
 Test(doc, comes_back_as_it_was_in_every_size, .init = setup, .fini = teardown) {
   static const size_t sizes[] = {1, 2, 100, 4095, 4096, 4097, 16384, 16385, DOC_BYTES_MAX};
-  struct objects *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
+  struct object_layer *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
   uint8_t *text = malloc(DOC_BYTES_MAX + 1);
   for (size_t i = 0; i <= DOC_BYTES_MAX; i++) text[i] = (uint8_t)(i * 31 + i / 251);
   for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
@@ -89,7 +90,7 @@ Test(doc, comes_back_as_it_was_in_every_size, .init = setup, .fini = teardown) {
 }
 
 Test(doc, is_swapped_only_where_it_is_what_was_read, .init = setup, .fini = teardown) {
-  struct objects *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
+  struct object_layer *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
   char first[ETAG_BYTES_MAX + 1];
   cr_assert_eq(doc_put(o, "k", SLICE_LIT("one"), NULL), 0);
   cr_assert_eq(doc_put(other, "k", SLICE_LIT("two"), NULL), ERR_PRECONDITION, "there is one");
@@ -110,7 +111,7 @@ Test(doc, is_swapped_only_where_it_is_what_was_read, .init = setup, .fini = tear
 }
 
 Test(doc, of_two_that_create_it_at_once_one_does, .init = setup, .fini = teardown) {
-  struct objects *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
+  struct object_layer *o = &cluster->objects, *other = fake_cluster_gateway(cluster);
   static struct answer a, b;
   for (unsigned i = 0; i < 20; i++) {
     char key[32];
@@ -130,7 +131,7 @@ Test(doc, of_two_that_create_it_at_once_one_does, .init = setup, .fini = teardow
 }
 
 Test(doc, survives_drives_and_says_when_too_few_answer, .init = setup, .fini = teardown) {
-  struct objects *o = &cluster->objects;
+  struct object_layer *o = &cluster->objects;
   cr_assert_eq(doc_put(o, "k", SLICE_LIT("text"), NULL), 0);
   fake_peer_down(&cluster->drives[0]);
   fake_peer_down(&cluster->drives[1]);

@@ -278,8 +278,8 @@ Test(object_get, a_promise_in_the_way_leads_to_resolve) {
   /* Another proposer's promise stands at slot 4, which lacks the row. */
   struct key_place place = fake_place(b.c, KEY);
   struct peer_call *call = calloc(1, sizeof *call);
-  objects_request(&b.c->objects, &place, 4, KEY, PEER_PROMISE, call);
-  call->req.ver = objects_mint(&b.c->objects, &b.object.ver);
+  object_layer_request(&b.c->objects, &place, 4, KEY, PEER_PROMISE, call);
+  call->req.ver = object_layer_mint(&b.c->objects, &b.object.ver);
   fake_drive_serve(&get_bed_slot(&b, 4)->drive, &call->req, &call->reply);
   cr_assert_eq(call->reply.err, 0);
   peer_call_release(call);

@@ -178,7 +178,7 @@ Test(put_condition, nack_then_higher) {
   struct key_place place = fake_place(c, slice_str(KEY));
   for (unsigned i = 0; i < 6; i++) {
     struct peer_call call = {0};
-    objects_request(&c->objects, &place, i, slice_str(KEY), PEER_PROMISE, &call);
+    object_layer_request(&c->objects, &place, i, slice_str(KEY), PEER_PROMISE, &call);
     call.req.ver.hlc = (FAKE_WALL_START_MS + 30000) << VERSION_HLC_SHIFT;
     fake_drive_serve(&bed_slot(c, KEY, i)->drive, &call.req, &call.reply);
     cr_assert_eq(call.reply.err, 0);
@@ -274,7 +274,7 @@ static unsigned race(uint64_t seed, unsigned k, unsigned m, bool faults) {
   struct fake_cluster *c = open_cluster_of(k, m, seed);
   static struct put_run runs[RACERS];
   static char bodies[RACERS][16];
-  struct objects *gateways[4] = {&c->objects};
+  struct object_layer *gateways[4] = {&c->objects};
   for (unsigned g = 1; g < 4; g++) gateways[g] = fake_cluster_gateway(c);
   for (unsigned i = 0; i < c->drive_count; i++) {
     c->drives[i].delay_ms = 1 + fake_random_below(&bed, 4);

@@ -268,7 +268,7 @@ static void promise_everywhere(struct fake_cluster *c, uint32_t slots, uint64_t 
   *ret_ver = (struct version){(FAKE_WALL_START_MS + bed.now_ms + ahead_ms) << VERSION_HLC_SHIFT, 1};
   slots_foreach(i, slots) {
     struct peer_call call = {0};
-    objects_request(&c->objects, &place, i, slice_str(KEY), PEER_PROMISE, &call);
+    object_layer_request(&c->objects, &place, i, slice_str(KEY), PEER_PROMISE, &call);
     call.req.ver = *ret_ver;
     fake_drive_serve(&bed_slot(c, KEY, i)->drive, &call.req, &call.reply);
     cr_assert_eq(call.reply.err, 0);

@@ -222,7 +222,7 @@ Test(object_put, overwrite_and_delete) {
 /* A gateway whose clock is an hour behind goes above what it sees all the same. */
 Test(object_put, a_slow_clock_loses_no_write) {
   struct fake_cluster *c = open_cluster(4, 2);
-  struct objects *other = fake_cluster_gateway(c);
+  struct object_layer *other = fake_cluster_gateway(c);
   struct put_run r;
   put_run_open(&r, c, KEY, "first", 5);
   cr_assert_eq(put_run_all(&r), 0);

@@ -33,7 +33,7 @@ static void amended(void *arg, int err) {
   r->err = err;
 }
 
-static void amend_start(struct fake_cluster *c, struct objects *o, const struct id128 *op_id,
+static void amend_start(struct fake_cluster *c, struct object_layer *o, const struct id128 *op_id,
                         const char *value, struct amend_run *r) {
   struct attr attrs[2] = {{SLICE_LIT("x-amz-meta-kept"), SLICE_LIT("kept")},
                           {SLICE_LIT(":tags"), slice_str(value)}};
@@ -122,7 +122,7 @@ Test(object_amend, another_version_is_not_touched) {
 Test(object_amend, a_put_beside_it_is_never_lost) {
   for (unsigned lead = 0; lead < 24; lead++) {
     struct fake_cluster *c = open_cluster();
-    struct objects *other = fake_cluster_gateway(c);
+    struct object_layer *other = fake_cluster_gateway(c);
     uint8_t *data = bed_bytes(20000, 1), *next = bed_bytes(20000, 2);
     struct id128 id = put(c, data, 20000);
     struct put_run r;

@@ -167,33 +167,34 @@ Test(gather, a_slow_drive_is_asked_behind_the_others, .init = setup, .fini = tea
 /* PROTOCOL.md 2: above the clock, above everything seen, and never equal. */
 Test(gather, minted_versions_rise_while_the_clock_is_set_back_a_little, .init = setup,
      .fini = teardown) {
-  struct objects *o = &cluster->objects;
-  struct version last = objects_mint(o, NULL), seen = {last.hlc + 1000, 3};
+  struct object_layer *o = &cluster->objects;
+  struct version last = object_layer_mint(o, NULL), seen = {last.hlc + 1000, 3};
   for (unsigned i = 0; i < 50; i++) {
     bed.wall_skew_ms = i % 2 ? -VERSION_FUTURE_MS_MAX / 2 : 0;
-    struct version v = objects_mint(o, i == 10 ? &seen : NULL);
+    struct version v = object_layer_mint(o, i == 10 ? &seen : NULL);
     cr_assert_gt(v.hlc, last.hlc);
     cr_assert_geq(v.hlc >> VERSION_HLC_SHIFT, (uint64_t)FAKE_WALL_START_MS);
     if (i == 10) cr_assert_gt(v.hlc, seen.hlc);
     last = v;
   }
   seen.hlc = UINT64_MAX;
-  cr_assert_eq(objects_mint(o, &seen).hlc, UINT64_MAX, "does not wrap to the oldest");
+  cr_assert_eq(object_layer_mint(o, &seen).hlc, UINT64_MAX, "does not wrap to the oldest");
 }
 
 /* A host whose clock is an hour ahead left a row: its key's writers go above it, no other key's do.
  */
 Test(gather, a_stamp_from_the_far_future_concerns_its_key_only, .init = setup, .fini = teardown) {
-  struct objects *o = &cluster->objects;
-  struct version far = objects_mint(o, NULL);
+  struct object_layer *o = &cluster->objects;
+  struct version far = object_layer_mint(o, NULL);
   far.hlc += (uint64_t)3600000 << VERSION_HLC_SHIFT;
-  objects_saw(o, &far);
-  cr_assert_lt(objects_mint(o, NULL).hlc, far.hlc);
-  cr_assert_gt(objects_mint(o, &far).hlc, far.hlc);
-  cr_assert_lt(objects_mint(o, NULL).hlc, far.hlc, "what was minted for that key is no measure");
+  object_layer_saw(o, &far);
+  cr_assert_lt(object_layer_mint(o, NULL).hlc, far.hlc);
+  cr_assert_gt(object_layer_mint(o, &far).hlc, far.hlc);
+  cr_assert_lt(object_layer_mint(o, NULL).hlc, far.hlc,
+               "what was minted for that key is no measure");
   /* Our own clock was wrong, and is right again. */
   bed.wall_skew_ms = 3600000;
-  struct version wrong = objects_mint(o, NULL);
+  struct version wrong = object_layer_mint(o, NULL);
   bed.wall_skew_ms = 0;
-  cr_assert_lt(objects_mint(o, NULL).hlc, wrong.hlc);
+  cr_assert_lt(object_layer_mint(o, NULL).hlc, wrong.hlc);
 }

@@ -247,7 +247,8 @@ Test(object_resolve, against_others) {
   uint8_t *data = bed_bytes(100000, 3);
   fake_object_store(c, slice_str(KEY), data, 100000, 0x0f, 0);
   fake_peer_down(bed_slot(c, KEY, 5));
-  struct objects *gateways[3] = {&c->objects, fake_cluster_gateway(c), fake_cluster_gateway(c)};
+  struct object_layer *gateways[3] = {&c->objects, fake_cluster_gateway(c),
+                                      fake_cluster_gateway(c)};
   struct run runs[9] = {{0}};
   for (unsigned i = 0; i < 6; i++) bed_slot(c, KEY, i)->jitter_ms = 7;
   for (unsigned i = 0; i < 9; i++) {

@@ -40,7 +40,7 @@ static int settle(struct fake_cluster *c, uint32_t slots, bool at_own, struct ve
   struct bed_look *l = bed_look(c, KEY, slots);
   struct run r = {0};
   FAKE_CHECK(l->c.verdict == VERDICT_UNDETERMINED || l->c.verdict == VERDICT_CHOSEN);
-  *ret_ver = at_own ? l->c.row.ver : objects_mint(&c->objects, &l->c.seen);
+  *ret_ver = at_own ? l->c.row.ver : object_layer_mint(&c->objects, &l->c.seen);
   cr_assert_eq(settle_start(&c->objects, &l->place, slice_str(KEY), &l->c.row, ret_ver,
                             at_own ? l->c.acked : 0, l->c.healthy, settled, &r),
                0);
@@ -117,7 +117,7 @@ Test(settle, promised) {
   struct key_place place = fake_place(c, slice_str(KEY));
   for (unsigned i = 3; i < 6; i++) {
     struct peer_call call = {0};
-    objects_request(&c->objects, &place, i, slice_str(KEY), PEER_PROMISE, &call);
+    object_layer_request(&c->objects, &place, i, slice_str(KEY), PEER_PROMISE, &call);
     call.req.ver.hlc = (FAKE_WALL_START_MS + 30000) << VERSION_HLC_SHIFT;
     fake_drive_serve(&bed_slot(c, KEY, i)->drive, &call.req, &call.reply);
     peer_call_release(&call);

@@ -68,7 +68,7 @@ Test(object_sweep, after_five_seconds_by_the_first_holder) {
   struct fake_cluster *c = open_cluster();
   struct key_place place = fake_place(c, slice_str("key"));
   struct object_sweep *sweep[2];
-  struct objects *hosts[2] = {&c->objects, fake_cluster_gateway(c)};
+  struct object_layer *hosts[2] = {&c->objects, fake_cluster_gateway(c)};
   /* Two hosts, but one struct peer per drive here: `local` is what each has when it asks. So the
    * first has the first slot, the other is only asked for what is not its turn. */
   place.peers[0]->local = true;
