@@ -8,20 +8,20 @@
 
 static int route_key(struct s3_op *op, struct slice raw) {
   int len = http_percent_decode(raw, op->key_bytes, sizeof op->key_bytes);
-  if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG + 1;
-  if (len < 0) return S3E_INVALID_URI + 1;
+  if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG;
+  if (len < 0) return S3E_INVALID_URI;
   op->key = slice_of(op->key_bytes, (size_t)len);
   /* Keys are bytes to us; but a drive's index ends a key with a zero (PROTOCOL.md 3). */
-  return memchr(op->key_bytes, 0, (size_t)len) ? S3E_INVALID_URI + 1 : 0;
+  return memchr(op->key_bytes, 0, (size_t)len) ? S3E_INVALID_URI : 0;
 }
 
-/* 0 with bucket_name and key set; S3E_* + 1 otherwise. */
+/* 0 with bucket_name and key set; an S3 error otherwise. */
 static int route_path(struct s3_op *op) {
   struct slice path = op->req->path;
-  if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI + 1;
+  if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI;
   struct slice rest = slice_of(path.data + 1, path.len - 1);
   if (op->host_bucket.data) {
-    if (!s3_bucket_name_valid(op->host_bucket)) return S3E_INVALID_BUCKET_NAME + 1;
+    if (!s3_bucket_name_valid(op->host_bucket)) return S3E_INVALID_BUCKET_NAME;
     memcpy(op->bucket_name, op->host_bucket.data, op->host_bucket.len);
     return rest.len ? route_key(op, rest) : 0;
   }
@@ -29,16 +29,15 @@ static int route_path(struct s3_op *op) {
   struct slice bucket = slice_of(rest.data, slash ? (size_t)(slash - rest.data) : rest.len);
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
   int len = http_percent_decode(bucket, name, S3_BUCKET_NAME_MAX);
-  if (len == ERR_TOO_LARGE) return S3E_INVALID_BUCKET_NAME + 1;
-  if (len < 0) return S3E_INVALID_URI + 1;
-  if (len > 0 && !s3_bucket_name_valid(slice_of(name, (size_t)len)))
-    return S3E_INVALID_BUCKET_NAME + 1;
+  if (len == ERR_TOO_LARGE) return S3E_INVALID_BUCKET_NAME;
+  if (len < 0) return S3E_INVALID_URI;
+  if (len > 0 && !s3_bucket_name_valid(slice_of(name, (size_t)len))) return S3E_INVALID_BUCKET_NAME;
   memcpy(op->bucket_name, name, (size_t)len);
   op->bucket_name[len] = 0;
   if (!slash) return 0;
   struct slice raw = slice_of(slash + 1, rest.len - bucket.len - 1);
   if (raw.len == 0) return 0;
-  if (len == 0) return S3E_INVALID_BUCKET_NAME + 1;
+  if (len == 0) return S3E_INVALID_BUCKET_NAME;
   return route_key(op, raw);
 }
 
@@ -108,7 +107,7 @@ static void route_authenticated(struct s3_op *op) {
 static void route_preflight(struct s3_op *op) {
   int refused = route_path(op);
   if (refused > 0)
-    s3_answer_error(op, (enum s3_error)(refused - 1));
+    s3_answer_error(op, refused);
   else
     s3_preflight(op);
 }

@@ -80,7 +80,7 @@ static void policy(struct slice in) {
     FUZZ_CHECK(memmem(text, in.len, "xpiration", 9) && memmem(text, in.len, "onditions", 9));
     FUZZ_CHECK(got.min <= got.max || got.max != UINT64_MAX);
   } else {
-    FUZZ_CHECK(refused == S3E_ACCESS_DENIED + 1 || refused == S3E_INVALID_POLICY_DOCUMENT + 1);
+    FUZZ_CHECK(refused == S3E_ACCESS_DENIED || refused == S3E_INVALID_POLICY_DOCUMENT);
     FUZZ_CHECK(got.words[0] && memchr(got.words, 0, sizeof got.words));
   }
   free(text);

@@ -137,14 +137,14 @@ static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
 
 /* ---- what CreateBucket takes ---- */
 
-/* What the bucket shall be besides its place: 0, or an S3 error + 1. */
+/* What the bucket shall be besides its place: 0, or an S3 error. */
 static int bucket_put_headers(struct s3_op *op) {
   static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
                                       "ObjectWriter"};
   const struct http_request *req = op->req;
   struct slice locked = http_header_find(req, "x-amz-bucket-object-lock-enabled");
   if (locked.data && !http_slice_is(locked, "true") && !http_slice_is(locked, "false"))
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   op->put_lock = http_slice_is(locked, "true");
   op->put_ownership = http_header_find(req, "x-amz-object-ownership");
   bool enforced = slice_eq(op->put_ownership, slice_str(kinds[0]));
@@ -153,8 +153,8 @@ static int bucket_put_headers(struct s3_op *op) {
   bool known = !op->put_ownership.data;
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
     known |= slice_eq(op->put_ownership, slice_str(kinds[i]));
-  if (refused == 0 && !known) refused = S3E_INVALID_ARGUMENT + 1;
-  if (refused == 0 && enforced && op->put_acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP + 1;
+  if (refused == 0 && !known) refused = S3E_INVALID_ARGUMENT;
+  if (refused == 0 && enforced && op->put_acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP;
   return refused;
 }
 
@@ -177,7 +177,7 @@ static int bucket_put_location(struct slice body, struct xml_doc *doc, struct sl
   return 0;
 }
 
-/* <Tags> of the body, as GetBucketTagging will show them. 0, or an S3 error + 1. */
+/* <Tags> of the body, as GetBucketTagging will show them. 0, or an S3 error. */
 static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : NULL;
   struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
@@ -185,12 +185,12 @@ static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   if (!set) return 0;
   int err = s3_tags_from_set(&tags, set);
   op->refusal = tags.words;
-  if (err < 0) return (tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML) + 1;
+  if (err < 0) return tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
   if (tags.count == 0) return 0;
   s3_tags_xml(&tags, &w);
   if (!w.failed) op->put_tags = s3_attrs_keep(op, slice_of(w.data, w.len));
   byte_writer_free(&w);
-  return op->put_tags.data ? 0 : S3E_SLOW_DOWN + 1;
+  return op->put_tags.data ? 0 : S3E_SLOW_DOWN;
 }
 
 /* x-kofn-pool, else a LocationConstraint that is exactly a pool's name, else the default. */

@@ -85,18 +85,18 @@ struct slice s3_list_marker(struct slice marker, struct slice prefix, struct sli
   return at ? slice_of(marker.data, (size_t)(at - marker.data) + delimiter.len) : marker;
 }
 
-/* 0, or an S3 error + 1 with words. */
+/* 0, or an S3 error with words. */
 static int list_query_parse(struct list_answer *a, const char **words) {
   struct s3_op *op = a->op;
   struct list_query *q = &a->q;
   struct slice type = s3_param(op, "list-type");
   if (type.data && !slice_eq(type, SLICE_LIT("2"))) {
     *words = "list-type is 2, or absent for version 1.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) {
     *words = "encoding-type is url, or absent.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   q->v2 = type.data != NULL;
   q->fetch_owner = slice_eq(s3_param(op, "fetch-owner"), SLICE_LIT("true"));
@@ -106,17 +106,17 @@ static int list_query_parse(struct list_answer *a, const char **words) {
   q->token = q->v2 ? s3_param(op, "continuation-token") : (struct slice){NULL, 0};
   if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) {
     *words = "max-keys is a number from 0 to 2147483647.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   if (q->prefix.len > OBJECT_KEY_BYTES_MAX || q->delimiter.len > OBJECT_KEY_BYTES_MAX ||
       q->start.len > OBJECT_KEY_BYTES_MAX) {
     *words = "prefix, delimiter, marker and start-after have at most 1024 bytes.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   if (q->token.len > 0) { /* an empty one is echoed, and begins at the front */
     if (token_read(op, q->token, a->from, &a->from_len) < 0) {
       *words = "The continuation token is not one that this bucket gave.";
-      return S3E_INVALID_ARGUMENT + 1;
+      return S3E_INVALID_ARGUMENT;
     }
   } else if (q->start.len > 0) {
     struct slice from = q->v2 ? q->start : s3_list_marker(q->start, q->prefix, q->delimiter);
@@ -222,7 +222,7 @@ void s3_bucket_list(struct s3_op *op) {
   int refused = list_query_parse(a, &words);
   if (refused > 0) {
     free(a);
-    s3_answer_error_words(op, (enum s3_error)(refused - 1), words);
+    s3_answer_error_words(op, refused, words);
     return;
   }
   if (a->q.max_keys == 0) {

@@ -21,25 +21,25 @@ struct versions_answer {
   struct object_versions *list;
 };
 
-/* 0, or an S3 error + 1 with words. */
+/* 0, or an S3 error with words. */
 static int versions_query_parse(struct s3_op *op, struct versions_query *q, const char **words) {
   q->prefix = s3_param(op, "prefix");
   q->delimiter = s3_param(op, "delimiter");
   q->key_marker = s3_param(op, "key-marker");
   q->id_marker = s3_param(op, "version-id-marker");
   *words = "encoding-type is url, or absent.";
-  if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) return S3E_INVALID_ARGUMENT + 1;
+  if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) return S3E_INVALID_ARGUMENT;
   *words = "max-keys is a number from 0 to 2147483647.";
-  if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) return S3E_INVALID_ARGUMENT + 1;
+  if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) return S3E_INVALID_ARGUMENT;
   *words = "prefix, delimiter and key-marker have at most 1024 bytes.";
   if (q->prefix.len > OBJECT_KEY_BYTES_MAX || q->delimiter.len > OBJECT_KEY_BYTES_MAX ||
       q->key_marker.len > OBJECT_KEY_BYTES_MAX)
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   if (q->id_marker.len == 0) return 0;
   *words = "A version-id-marker cannot be specified without a key-marker.";
-  if (q->key_marker.len == 0) return S3E_INVALID_ARGUMENT + 1;
+  if (q->key_marker.len == 0) return S3E_INVALID_ARGUMENT;
   *words = "Invalid version id specified.";
-  return s3_version_parse(q->id_marker, &q->after) < 0 ? S3E_INVALID_ARGUMENT + 1 : 0;
+  return s3_version_parse(q->id_marker, &q->after) < 0 ? S3E_INVALID_ARGUMENT : 0;
 }
 
 static void versions_item(struct byte_writer *w, const struct versions_answer *a,
@@ -120,7 +120,7 @@ void s3_bucket_versions(struct s3_op *op) {
   a->op = op;
   int refused = versions_query_parse(op, &a->q, &words);
   if (refused > 0) {
-    s3_answer_error_words(op, (enum s3_error)(refused - 1), words);
+    s3_answer_error_words(op, refused, words);
     return;
   }
   if (a->q.max_keys == 0) {

@@ -18,11 +18,11 @@
 
 /* ---- PUT: the body becomes the section's text, in op->body ---- */
 
-/* 0, or an S3 error + 1 with words in op->refusal. */
+/* 0, or an S3 error with words in op->refusal. */
 typedef int (*settings_take)(struct s3_op *op, struct slice body);
 
 static int refuse_parse(int err, enum s3_error e) {
-  return err == 0 ? 0 : (int)(err == -ENOMEM ? S3E_SLOW_DOWN : e) + 1;
+  return err == 0 ? 0 : err == -ENOMEM ? S3E_SLOW_DOWN : e;
 }
 
 /* A bucket without tags has no tag set. */
@@ -46,8 +46,8 @@ static int take_policy(struct s3_op *op, struct slice body) {
   policy_free(policy);
   op->refusal = within ? NULL : "Policy has invalid resource";
   if (others) op->refusal = "Allow with NotPrincipal is not supported";
-  if (!within || others) return S3E_MALFORMED_POLICY + 1;
-  if (public && op->settings->block_policy) return S3E_ACCESS_DENIED + 1;
+  if (!within || others) return S3E_MALFORMED_POLICY;
+  if (public && op->settings->block_policy) return S3E_ACCESS_DENIED;
   put_bytes(&op->body, body);
   return 0;
 }
@@ -70,13 +70,13 @@ static int take_ownership(struct s3_op *op, struct slice body) {
   const struct xml_node *rule = xml_child(doc.root, NULL);
   if (!xml_is(doc.root, "OwnershipControls") || !rule || !xml_is(rule, "Rule") ||
       xml_next(rule, NULL))
-    return S3E_MALFORMED_XML + 1;
+    return S3E_MALFORMED_XML;
   struct slice kind = xml_child_text(rule, "ObjectOwnership");
   bool known = false;
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++) known |= slice_eq(kind, slice_str(kinds[i]));
-  if (!known) return S3E_MALFORMED_XML + 1;
+  if (!known) return S3E_MALFORMED_XML;
   if (slice_eq(kind, slice_str(kinds[0])) && op->settings->text[S3_SECTION_ACL].len > 0)
-    return S3E_INVALID_ACL_OWNERSHIP + 1;
+    return S3E_INVALID_ACL_OWNERSHIP;
   put_bytes(&op->body, kind);
   return 0;
 }
@@ -96,11 +96,11 @@ static int take_lifecycle(struct s3_op *op, struct slice body) {
   uint64_t seed;
   if (s3_lifecycle_minimum_read(http_header_find(op->req, S3_LIFECYCLE_MINIMUM), &minimum) < 0) {
     op->refusal = S3_LIFECYCLE_MINIMUM " is varies_by_storage_class or all_storage_classes_128K";
-    return S3E_INVALID_REQUEST + 1;
+    return S3E_INVALID_REQUEST;
   }
   int err = s3_lifecycle_parse(body, &l, &why);
   op->refusal = why;
-  if (err == -ENOTSUP) return S3E_NOT_IMPLEMENTED + 1;
+  if (err == -ENOTSUP) return S3E_NOT_IMPLEMENTED;
   if (err < 0) return refuse_parse(err, why ? S3E_INVALID_ARGUMENT : S3E_MALFORMED_XML);
   env_random(op->s3->objects->env, &seed, sizeof seed);
   s3_lifecycle_write(l, seed, &op->body);
@@ -115,7 +115,7 @@ static int take_object_lock(struct s3_op *op, struct slice body) {
   int refused = s3_lock_rule_read(body, &rule, &op->body);
   if (refused > 0 || op->bucket.versioning == VERSIONING_ENABLED) return refused;
   op->refusal = "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration";
-  return S3E_INVALID_BUCKET_STATE + 1;
+  return S3E_INVALID_BUCKET_STATE;
 }
 
 static int take_encryption(struct s3_op *op, struct slice body) {

@@ -6,6 +6,7 @@
 #include "config/base/bytes.h"
 
 enum s3_error {
+  S3E_NONE, /* The request goes on. This value has no row in the table. */
   S3E_ACCESS_DENIED,
   S3E_ACCESS_FORBIDDEN,
   S3E_ACL_NOT_SUPPORTED,

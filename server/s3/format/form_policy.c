@@ -18,13 +18,13 @@ struct policy_run {
 
 static int policy_invalid(struct policy_run *r, const char *words) {
   snprintf(r->ret->words, sizeof r->ret->words, "Invalid policy: %s.", words);
-  return S3E_INVALID_POLICY_DOCUMENT + 1;
+  return S3E_INVALID_POLICY_DOCUMENT;
 }
 
 static int policy_denied(struct policy_run *r, const char *op, const char *name) {
   snprintf(r->ret->words, sizeof r->ret->words,
            "The policy's condition [\"%.20s\", \"$%.80s\"] fails.", op, name);
-  return S3E_ACCESS_DENIED + 1;
+  return S3E_ACCESS_DENIED;
 }
 
 static bool same_name(struct slice field, const char *name) {
@@ -128,14 +128,14 @@ static int policy_extra(struct policy_run *r) {
   if (!r->bucket_covered || !r->key_covered) {
     snprintf(r->ret->words, sizeof r->ret->words, "The policy has no condition on the %s.",
              r->bucket_covered ? "key" : "bucket");
-    return S3E_ACCESS_DENIED + 1;
+    return S3E_ACCESS_DENIED;
   }
   for (unsigned i = 0; i < a->field_count; i++) {
     struct slice name = a->fields[i].name;
     if (r->covered[i] || policy_exempt(name)) continue;
     snprintf(r->ret->words, sizeof r->ret->words, "Extra input fields: %.*s.",
              (int)MIN(name.len, 100u), (const char *)name.data);
-    return S3E_ACCESS_DENIED + 1;
+    return S3E_ACCESS_DENIED;
   }
   return 0;
 }
@@ -153,7 +153,7 @@ static int policy_run(struct policy_run *r, json_t *doc) {
     return policy_invalid(r, "it has more than 200 conditions");
   if (until_ms <= r->args->now_wall_ms) {
     snprintf(r->ret->words, sizeof r->ret->words, "The policy has expired.");
-    return S3E_ACCESS_DENIED + 1;
+    return S3E_ACCESS_DENIED;
   }
   json_array_foreach(conditions, i, condition) {
     int refused = policy_condition(r, condition);

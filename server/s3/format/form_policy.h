@@ -24,7 +24,7 @@ struct form_policy {
   char words[200];   /* why not */
 };
 
-/* 0, or an S3 error + 1: InvalidPolicyDocument for what is no policy, AccessDenied for a form that
+/* 0, or an S3 error: InvalidPolicyDocument for what is no policy, AccessDenied for a form that
  * the policy does not allow. */
 _must_check_ int form_policy_check(const struct form_policy_args *args, struct form_policy *ret);
 

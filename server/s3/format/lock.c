@@ -121,8 +121,8 @@ void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint
 
 static int read_doc(struct slice xml, const char *root, struct xml_doc *doc) {
   int err = xml_read(xml, LOCK_ELEMENTS_MAX, doc);
-  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN) + 1;
-  return xml_is(doc->root, root) ? 0 : S3E_MALFORMED_XML + 1;
+  if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
+  return xml_is(doc->root, root) ? 0 : S3E_MALFORMED_XML;
 }
 
 int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
@@ -136,10 +136,10 @@ int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *re
   ret->until_ms = 0;
   if (!mode.data && !until.data) return 0;
   if (s3_lock_mode_parse(mode, &ret->mode) < 0 || s3_lock_date_parse(until, &ret->until_ms) < 0)
-    return S3E_MALFORMED_XML + 1;
+    return S3E_MALFORMED_XML;
   if (ret->until_ms > now_ms) return 0;
   *ret_words = "The retain until date must be in the future!";
-  return S3E_INVALID_ARGUMENT + 1;
+  return S3E_INVALID_ARGUMENT;
 }
 
 void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w) {
@@ -155,7 +155,7 @@ int s3_lock_hold_read(struct slice xml, struct s3_lock *ret) {
   int refused = read_doc(xml, "LegalHold", &doc);
   if (refused > 0) return refused;
   bool known = s3_lock_hold_parse(xml_child_text(doc.root, "Status"), &ret->hold) == 0;
-  return known ? 0 : S3E_MALFORMED_XML + 1;
+  return known ? 0 : S3E_MALFORMED_XML;
 }
 
 void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w) {
@@ -169,9 +169,9 @@ void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w) {
 static int read_period(const struct xml_node *node, struct s3_lock_rule *ret) {
   struct slice days = xml_child_text(node, "Days"), years = xml_child_text(node, "Years");
   uint64_t count, max = days.data ? S3_LOCK_DAYS_MAX : S3_LOCK_YEARS_MAX;
-  if (!days.data == !years.data) return S3E_MALFORMED_XML + 1;
+  if (!days.data == !years.data) return S3E_MALFORMED_XML;
   if (xml_number(days.data ? days : years, max, &count) < 0 || count == 0)
-    return S3E_INVALID_RETENTION_PERIOD + 1;
+    return S3E_INVALID_RETENTION_PERIOD;
   ret->days = (unsigned)count * (days.data ? 1 : DAYS_OF_A_YEAR);
   return 0;
 }
@@ -184,9 +184,9 @@ int s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_wr
   const struct xml_node *given = xml_child(doc.root, "Rule");
   const struct xml_node *node = given ? xml_child(given, "DefaultRetention") : NULL;
   if (!slice_eq(xml_child_text(doc.root, "ObjectLockEnabled"), SLICE_LIT("Enabled")))
-    return S3E_MALFORMED_XML + 1;
+    return S3E_MALFORMED_XML;
   if (given && (!node || s3_lock_mode_parse(xml_child_text(node, "Mode"), &rule.mode) < 0))
-    return S3E_MALFORMED_XML + 1;
+    return S3E_MALFORMED_XML;
   if (node) refused = read_period(node, &rule);
   if (refused > 0) return refused;
   *ret = rule;

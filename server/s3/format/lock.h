@@ -55,7 +55,7 @@ bool s3_lock_may_become(const struct s3_lock *lock, const struct s3_lock *to, ui
 /* The bucket's retention, where the version has none of its own. */
 void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint64_t now_ms);
 
-/* ---- documents; each read returns 0 or an S3 error + 1, *ret_words with words or NULL ---- */
+/* ---- documents; each read returns 0 or an S3 error, *ret_words with words or NULL ---- */
 /* <Retention>; an empty one takes it away. */
 int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
                            const char **ret_words);

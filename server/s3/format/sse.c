@@ -37,7 +37,7 @@ static struct slice find(const struct http_header *headers, unsigned count, cons
 
 static int refuse(enum s3_error e, const char *words, const char **ret_words) {
   *ret_words = words;
-  return (int)e + 1;
+  return e;
 }
 
 /* ---- keys of clients ---- */
@@ -81,7 +81,7 @@ int s3_sse_client_read(const struct http_header *headers, unsigned count, const 
   if (base64_decode(key, ret->key, sizeof ret->key) != CIPHER_KEY_LEN)
     return refuse(S3E_INVALID_ARGUMENT, "The secret key was invalid for the specified algorithm.",
                   ret_words);
-  if (!client_md5(ret->key, ret->md5)) return S3E_SLOW_DOWN + 1;
+  if (!client_md5(ret->key, ret->md5)) return S3E_SLOW_DOWN;
   if (!slice_eq(md5, slice_str(ret->md5)))
     return refuse(S3E_INVALID_ARGUMENT,
                   "The calculated MD5 hash of the key did not match the hash that was provided.",
@@ -139,7 +139,7 @@ static int read_rule(const struct config *s, const struct s3_sse_rule *rule, str
   }
   /* Another host may have it, and nothing may be stored in clear here. */
   snprintf(ret->name, sizeof ret->name, "%s", rule->name);
-  return S3E_UNAVAILABLE + 1;
+  return S3E_UNAVAILABLE;
 }
 
 static int read_server(const struct config *s, struct slice kind, struct slice id,
@@ -157,7 +157,7 @@ static int read_server(const struct config *s, struct slice kind, struct slice i
                   ret_words);
   if (s->encryption.key_count == 0) return refuse(S3E_NOT_IMPLEMENTED, S3_SSE_NO_KEYS, ret_words);
   const struct config_cipher_key *key = s3_sse_key_find(s, id);
-  if (!key) return S3E_KMS_NOT_FOUND + 1;
+  if (!key) return S3E_KMS_NOT_FOUND;
   server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
   return 0;
 }
@@ -221,7 +221,7 @@ static int open_client(const struct s3_sse *client, struct slice salt_text, stru
                        struct s3_sse *ret, const char **ret_words) {
   uint8_t salt[S3_SSE_SALT_LEN], want[CLIENT_KEY_HASH_LEN], is[SHA256_LEN];
   if (hex_decode(salt_text, salt, sizeof salt) < 0 || hex_decode(hash_text, want, sizeof want) < 0)
-    return S3E_INTERNAL + 1;
+    return S3E_INTERNAL;
   if (client->kind != S3_SSE_CLIENT)
     return refuse(S3E_INVALID_REQUEST,
                   "The object was stored using a form of Server Side Encryption. The correct "
@@ -247,13 +247,13 @@ int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *
                   "The encryption parameters are not applicable to this object.", ret_words);
   if (kind.len == 0) return 0;
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
-  if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL + 1;
+  if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL;
   const struct config_cipher_key *key = server_key_of(s, text, first);
   if (key) server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
   /* As it was called then, also where the key has another name by now. */
   snprintf(ret->name, sizeof ret->name, "%.*s", (int)text.len,
            text.len ? (const char *)text.data : "");
-  return key ? 0 : S3E_UNAVAILABLE + 1;
+  return key ? 0 : S3E_UNAVAILABLE;
 }
 
 /* ---- a bucket's rule ---- */
@@ -262,15 +262,15 @@ int s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writ
                      const char **ret_words) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   int err = xml_read(xml, RULE_ELEMENTS_MAX, &doc);
-  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN) + 1;
+  if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
   const struct xml_node *rule = xml_child(doc.root, "Rule");
   if (!xml_is(doc.root, "ServerSideEncryptionConfiguration") || !rule || xml_next(rule, NULL))
-    return S3E_MALFORMED_XML + 1;
+    return S3E_MALFORMED_XML;
   if (xml_child(rule, "BlockedEncryptionTypes"))
     return refuse(S3E_NOT_IMPLEMENTED, "BlockedEncryptionTypes is not offered by this server.",
                   ret_words);
   const struct xml_node *node = xml_child(rule, "ApplyServerSideEncryptionByDefault");
-  if (!node) return S3E_MALFORMED_XML + 1;
+  if (!node) return S3E_MALFORMED_XML;
   struct slice kind = xml_child_text(node, "SSEAlgorithm");
   struct slice id = xml_child_text(node, "KMSMasterKeyID");
   *ret = (struct s3_sse_rule){slice_eq(kind, slice_str(kinds[S3_SSE_KMS])) ? S3_SSE_KMS
@@ -278,12 +278,12 @@ int s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writ
   if (slice_eq(kind, SLICE_LIT("aws:kms:dsse")))
     return refuse(S3E_NOT_IMPLEMENTED, "aws:kms:dsse is not offered by this server.", ret_words);
   if (ret->kind == S3_SSE_SERVER && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER])))
-    return S3E_MALFORMED_XML + 1;
+    return S3E_MALFORMED_XML;
   if (ret->kind == S3_SSE_SERVER && id.data)
     return refuse(S3E_INVALID_ARGUMENT,
                   "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms",
                   ret_words);
-  if (id.len >= sizeof ret->name) return S3E_KMS_NOT_FOUND + 1;
+  if (id.len >= sizeof ret->name) return S3E_KMS_NOT_FOUND;
   if (id.len > 0) memcpy(ret->name, id.data, id.len);
   if (w) xml_write_tree(w, doc.root);
   return 0;

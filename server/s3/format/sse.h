@@ -5,7 +5,7 @@
  *
  * Three kinds, by whose key it is: SSE-S3 and SSE-KMS take one of `encryption.keys`, SSE-C one that
  * the client sends with every request. The attribute names the server's key, or holds a salted and
- * keyed hash of the client's; no key is ever stored. Refusals are S3's own: an S3 error + 1, with
+ * keyed hash of the client's; no key is ever stored. Refusals are S3's own: an S3 error, with
  * words (static) where the error's are too few.
  *
  * Source: Amazon S3 user guide, "Protecting data with server-side encryption". */

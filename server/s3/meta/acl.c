@@ -27,10 +27,10 @@ int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
   struct slice acl = s3_grants_canned(name), full = SLICE_LIT("bucket-owner-full-control");
   bool known = acl.data, bucket_owner = slice_starts_with(name, SLICE_LIT("bucket-owner-"));
   for (size_t i = 0; i < ARRAY_LEN(never); i++) known |= slice_eq(name, slice_str(never[i]));
-  if (!known) return S3E_INVALID_ARGUMENT + 1;
+  if (!known) return S3E_INVALID_ARGUMENT;
   bool fits = acls == S3_ACLS_ALL || acl.len == 0 || slice_eq(name, SLICE_LIT("public-read"));
   if (acls == S3_ACLS_NONE ? !slice_eq(name, full) : !bucket_owner && !(acl.data && fits))
-    return S3E_ACL_NOT_SUPPORTED + 1;
+    return S3E_ACL_NOT_SUPPORTED;
   /* Where everything is the bucket owner's, these say what is true anyway. */
   *ret_acl = bucket_owner && acls != S3_ACLS_ALL ? SLICE_LIT("") : acl;
   return 0;
@@ -45,25 +45,25 @@ static bool is_canonical_id(struct slice id) {
   return id.len == CONFIG_CANONICAL_ID_LEN && hex_decode(id, bytes, sizeof bytes) == 0;
 }
 
-/* 0 with the grantee as access/grants.h names it, or an S3 error + 1. Whether a canonical id is
+/* 0 with the grantee as access/grants.h names it, or an S3 error. Whether a canonical id is
  * anybody's is not asked: it does no harm where it is nobody's. */
 static int grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
                         struct slice *ret_to) {
   const struct s3_identity *who = NULL;
   if (kind == GRANTEE_EMAIL) {
     if (op->s3->users) who = users_configured_email(op->s3->users, value);
-    if (!who) return S3E_UNRESOLVABLE_EMAIL + 1;
+    if (!who) return S3E_UNRESOLVABLE_EMAIL;
     value = slice_str(who->canonical_id);
   }
   if (kind == GRANTEE_GROUP) {
-    if (slice_eq(value, SLICE_LIT(GROUPS "s3/LogDelivery"))) return S3E_ACL_NOT_SUPPORTED + 1;
+    if (slice_eq(value, SLICE_LIT(GROUPS "s3/LogDelivery"))) return S3E_ACL_NOT_SUPPORTED;
     bool all = slice_eq(value, SLICE_LIT(ALL_USERS));
     op->refusal = "Invalid group uri";
-    if (!all && !slice_eq(value, SLICE_LIT(SIGNED_USERS))) return S3E_INVALID_ARGUMENT + 1;
+    if (!all && !slice_eq(value, SLICE_LIT(SIGNED_USERS))) return S3E_INVALID_ARGUMENT;
     value = all ? SLICE_LIT("*") : SLICE_LIT("+");
   } else if (!is_canonical_id(value)) {
     op->refusal = "Invalid id";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   op->refusal = NULL;
   *ret_to = value;
@@ -84,10 +84,10 @@ static int grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *re
     *ret_acl = s3_attrs_keep(op, made);
   bool failed = w->failed || !ret_acl->data;
   byte_writer_free(w);
-  return failed ? S3E_METADATA_TOO_LARGE + 1 : 0;
+  return failed ? S3E_METADATA_TOO_LARGE : 0;
 }
 
-/* One of a header's grantees, `id="..."`; the rest stays in `left`. 0, or an S3 error + 1. */
+/* One of a header's grantees, `id="..."`; the rest stays in `left`. 0, or an S3 error. */
 static int header_grantee(struct s3_op *op, struct slice *left, struct slice *ret_to) {
   static const char *const kinds[] = {
       [GRANTEE_ID] = "id=", [GRANTEE_EMAIL] = "emailAddress=", [GRANTEE_GROUP] = "uri="};
@@ -106,7 +106,7 @@ static int header_grantee(struct s3_op *op, struct slice *left, struct slice *re
     return grantee_find(op, (enum grantee)kind, value, ret_to);
   }
   op->refusal = "Argument format not recognized";
-  return S3E_INVALID_ARGUMENT + 1;
+  return S3E_INVALID_ARGUMENT;
 }
 
 /* Adds what x-amz-grant-* headers say. */
@@ -128,7 +128,7 @@ static int header_grants(struct s3_op *op, const struct http_header *headers, un
       while (left.len > 0) {
         struct s3_grant grant = {.permission = kinds[k].permission};
         int refused = header_grantee(op, &left, &grant.to);
-        if (refused == 0 && ++grants > S3_GRANTS_MAX) refused = S3E_INVALID_ARGUMENT + 1;
+        if (refused == 0 && ++grants > S3_GRANTS_MAX) refused = S3E_INVALID_ARGUMENT;
         if (refused > 0) return refused;
         s3_grants_put(w, &grant);
       }
@@ -145,10 +145,10 @@ int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header
     grants |= slice_starts_with(headers[i].name, SLICE_LIT("x-amz-grant-"));
     if (slice_eq(headers[i].name, SLICE_LIT("x-amz-acl"))) acl = headers[i].value;
   }
-  if (grants && acls != S3_ACLS_ALL) return S3E_ACL_NOT_SUPPORTED + 1;
+  if (grants && acls != S3_ACLS_ALL) return S3E_ACL_NOT_SUPPORTED;
   if (grants && acl.data) {
     op->refusal = "Specifying both Canned ACLs and Header Grants is not allowed";
-    return S3E_INVALID_REQUEST + 1;
+    return S3E_INVALID_REQUEST;
   }
   if (!grants) return acl.data ? s3_acl_canned(acls, acl, ret_acl) : 0;
   struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
@@ -166,7 +166,7 @@ static int document_grant(struct s3_op *op, const struct xml_node *node, struct 
       [GRANTEE_ID] = "ID", [GRANTEE_EMAIL] = "EmailAddress", [GRANTEE_GROUP] = "URI"};
   const struct xml_node *grantee = xml_child(node, "Grantee");
   ret->permission = s3_grant_permission(xml_child_text(node, "Permission"));
-  if (!xml_is(node, "Grant") || !grantee || !ret->permission) return S3E_MALFORMED_ACL + 1;
+  if (!xml_is(node, "Grant") || !grantee || !ret->permission) return S3E_MALFORMED_ACL;
   for (unsigned kind = 0; kind < ARRAY_LEN(kinds); kind++) {
     struct slice value = xml_child_text(grantee, kinds[kind]);
     if (!value.data) continue;
@@ -174,7 +174,7 @@ static int document_grant(struct s3_op *op, const struct xml_node *node, struct 
     if (kind == GRANTEE_ID && slice_eq(value, owner)) return 0;
     return grantee_find(op, (enum grantee)kind, value, &ret->to);
   }
-  return S3E_MALFORMED_ACL + 1;
+  return S3E_MALFORMED_ACL;
 }
 
 /* Where there are two ACLs: the owner's FULL_CONTROL, and everybody's READ. */
@@ -190,9 +190,9 @@ static int document_grants(struct s3_op *op, enum s3_acls acls, const struct xml
   for (const struct xml_node *n = xml_child(list, NULL); n; n = xml_next(n, NULL)) {
     struct s3_grant grant;
     int refused = document_grant(op, n, owner, &grant);
-    if (refused == S3E_INVALID_ARGUMENT + 1 && canned) refused = S3E_ACL_NOT_SUPPORTED + 1;
-    if (refused == 0 && canned && !grant_is_canned(&grant)) refused = S3E_ACL_NOT_SUPPORTED + 1;
-    if (refused == 0 && ++count > S3_GRANTS_MAX) refused = S3E_MALFORMED_ACL + 1;
+    if (refused == S3E_INVALID_ARGUMENT && canned) refused = S3E_ACL_NOT_SUPPORTED;
+    if (refused == 0 && canned && !grant_is_canned(&grant)) refused = S3E_ACL_NOT_SUPPORTED;
+    if (refused == 0 && ++count > S3_GRANTS_MAX) refused = S3E_MALFORMED_ACL;
     if (refused > 0) return refused;
     public |= slice_eq(grant.to, SLICE_LIT("*"));
     if (!canned) s3_grants_put(w, &grant);
@@ -204,14 +204,14 @@ static int document_grants(struct s3_op *op, enum s3_acls acls, const struct xml
 int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struct slice owner,
                     struct slice *ret_acl) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
-  if (acls == S3_ACLS_NONE) return S3E_ACL_NOT_SUPPORTED + 1;
+  if (acls == S3_ACLS_NONE) return S3E_ACL_NOT_SUPPORTED;
   int err = xml_read(xml, S3_ACL_ELEMENTS_MAX, &doc);
-  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_ACL : S3E_SLOW_DOWN) + 1;
+  if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_ACL : S3E_SLOW_DOWN;
   const struct xml_node *list = xml_child(doc.root, "AccessControlList");
   const struct xml_node *said = xml_child(doc.root, "Owner");
-  if (!xml_is(doc.root, "AccessControlPolicy") || !list) return S3E_MALFORMED_ACL + 1;
+  if (!xml_is(doc.root, "AccessControlPolicy") || !list) return S3E_MALFORMED_ACL;
   if (said && xml_child(said, "ID") && !slice_eq(xml_child_text(said, "ID"), owner))
-    return S3E_ACCESS_DENIED + 1; /* it cannot be given away */
+    return S3E_ACCESS_DENIED; /* it cannot be given away */
   struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
   int refused = document_grants(op, acls, list, owner, &w);
   if (refused == 0) return grants_keep(op, &w, ret_acl);
@@ -225,15 +225,15 @@ int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct s
   s3_owner_id(op, owner, id);
   int refused = s3_acl_headers(op, acls, op->req->headers, op->req->header_count, ret_acl);
   if (refused == 0 && body.len > 0)
-    refused = ret_acl->data ? S3E_UNEXPECTED_CONTENT + 1
+    refused = ret_acl->data ? S3E_UNEXPECTED_CONTENT
                             : s3_acl_document(op, acls, body, slice_str(id), ret_acl);
   else if (refused == 0 && !ret_acl->data)
-    refused = S3E_MISSING_SECURITY_HEADER + 1;
+    refused = S3E_MISSING_SECURITY_HEADER;
   return refused ? refused : s3_acl_allowed(op->settings, *ret_acl);
 }
 
 int s3_acl_allowed(const struct s3_settings *settings, struct slice acl) {
-  return settings->block_acls && s3_grants_public(acl) ? S3E_ACCESS_DENIED + 1 : 0;
+  return settings->block_acls && s3_grants_public(acl) ? S3E_ACCESS_DENIED : 0;
 }
 
 /* ---- objects ---- */
@@ -251,7 +251,7 @@ int s3_acl_attach(struct s3_op *op, struct slice acl) {
   int refused = s3_acl_allowed(op->settings, acl);
   if (!foreign && slice_starts_with(acl, SLICE_LIT("bucket-owner-"))) acl.len = 0;
   if (refused > 0) return refused;
-  if (op->attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  if (op->attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   if (acl.len > 0) op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_ACL_ATTR), acl};
   if (foreign)
     op->attrs[op->attr_count++] =

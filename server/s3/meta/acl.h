@@ -26,7 +26,7 @@ enum s3_acls s3_acls_in(const struct s3 *s3, struct slice ownership);
 enum s3_acls s3_acls_of(const struct s3_op *op);
 
 /* An ACL is the text of access/grants.h: empty for `private`, data == NULL where none is asked for. It
- * lives as long as the op. Each returns 0, or an S3 error + 1 with words in op->refusal. */
+ * lives as long as the op. Each returns 0, or an S3 error with words in op->refusal. */
 int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl);
 /* What a request asks for in its headers (x-amz-acl, x-amz-grant-*). */
 int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,

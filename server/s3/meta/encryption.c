@@ -24,11 +24,11 @@ int s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned
     rule.kind = S3_SSE_SERVER;
   int refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
   op->refusal = words;
-  if (refused == S3E_UNAVAILABLE + 1) sse_lacks(op, op->sse.name);
+  if (refused == S3E_UNAVAILABLE) sse_lacks(op, op->sse.name);
   if (refused > 0 || op->sse.kind == S3_SSE_NONE) return refused;
   env_random(op->s3->objects->env, salt, sizeof salt);
   struct slice kept = s3_attrs_keep(op, s3_sse_encode(&op->sse, salt, text));
-  if (!kept.data || op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  if (!kept.data || op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), kept};
   return 0;
 }
@@ -54,7 +54,7 @@ int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix, struct 
   if (refused == 0) refused = s3_sse_open(op->s3->config, attr, &client, ret, &words);
   explicit_bzero(&client, sizeof client);
   op->refusal = words;
-  if (refused == S3E_UNAVAILABLE + 1) sse_lacks(op, ret->name);
+  if (refused == S3E_UNAVAILABLE) sse_lacks(op, ret->name);
   return refused;
 }
 
@@ -84,7 +84,7 @@ int s3_sse_take_rule(struct s3_op *op, struct slice body) {
   op->refusal = words;
   if (refused > 0) return refused;
   if (s3_sse_key_find(op->s3->config, slice_str(rule.name))) return 0;
-  if (op->s3->config->encryption.key_count > 0) return S3E_KMS_NOT_FOUND + 1;
+  if (op->s3->config->encryption.key_count > 0) return S3E_KMS_NOT_FOUND;
   op->refusal = S3_SSE_NO_KEYS;
-  return S3E_NOT_IMPLEMENTED + 1;
+  return S3E_NOT_IMPLEMENTED;
 }

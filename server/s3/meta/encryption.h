@@ -11,7 +11,7 @@
 #include "server/s3/request/op.h"
 
 /* Sets op->sse from the headers (or a form's fields) and the bucket's rule, and adds the attribute.
- * 0, or an S3 error + 1 with op->refusal. */
+ * 0, or an S3 error with op->refusal. */
 _must_check_ int s3_sse_collect(struct s3_op *op, const struct http_header *headers,
                                 unsigned count);
 /* The cipher key and, where S3 gives no MD5, an ETag. */
@@ -19,13 +19,13 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args);
 /* NULL: nothing is encrypted. */
 const uint8_t *s3_sse_key(const struct s3_sse *sse);
 /* How what has this attribute (data == NULL: none) is read, with the request's headers that begin
- * with `prefix`. 0, or an S3 error + 1 with op->refusal. */
+ * with `prefix`. 0, or an S3 error with op->refusal. */
 _must_check_ int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix,
                              struct s3_sse *ret);
 /* The headers of an answer about what op->sse says. */
 void s3_sse_answer(struct s3_op *op);
 
-/* PutBucketEncryption's body: 0 with the section's text in op->body, or an S3 error + 1. */
+/* PutBucketEncryption's body: 0 with the section's text in op->body, or an S3 error. */
 _must_check_ int s3_sse_take_rule(struct s3_op *op, struct slice body);
 
 #endif

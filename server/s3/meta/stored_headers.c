@@ -105,7 +105,7 @@ static int collect_stored(struct s3_op *op, const struct http_header *headers, u
     if (!value.data && i == 0) value = SLICE_LIT("binary/octet-stream");
     if (!value.data) continue;
     if (i == 1 && holds_chunked(value) && !encoding_strip(op, &value)) continue;
-    if (!attr_add(op, slice_str(stored_headers[i]), value)) return S3E_METADATA_TOO_LARGE + 1;
+    if (!attr_add(op, slice_str(stored_headers[i]), value)) return S3E_METADATA_TOO_LARGE;
   }
   return 0;
 }
@@ -130,12 +130,12 @@ static int collect_meta(struct s3_op *op, const struct http_header *headers, uns
     if (!slice_starts_with(h->name, SLICE_LIT("x-amz-meta-"))) continue;
     total += h->name.len - strlen("x-amz-meta-") + encoded_text_len(h->value);
     if (total > S3_META_BYTES_MAX || h->name.len > ATTR_NAME_BYTES_MAX)
-      return S3E_METADATA_TOO_LARGE + 1;
+      return S3E_METADATA_TOO_LARGE;
     struct attr *same = NULL;
     for (unsigned j = first; j < op->attr_count && !same; j++)
       if (slice_eq(op->attrs[j].name, h->name)) same = &op->attrs[j];
     if (same ? !meta_join(op, same, h->value) : !attr_add(op, h->name, h->value))
-      return S3E_METADATA_TOO_LARGE + 1;
+      return S3E_METADATA_TOO_LARGE;
   }
   return 0;
 }
@@ -147,14 +147,14 @@ static int collect_tags(struct s3_op *op, const struct http_header *headers, uns
   if (!text.data) return 0;
   if (s3_tags_from_query(&tags, text) < 0) {
     op->refusal = tags.words;
-    return S3E_INVALID_TAG + 1;
+    return S3E_INVALID_TAG;
   }
   if (tags.count == 0) return 0;
   s3_tags_encode(&tags, &w);
   struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
   bool added = !w.failed && kept.data && attr_add(op, SLICE_LIT(S3_TAGS_ATTR), kept);
   byte_writer_free(&w);
-  return added ? 0 : S3E_METADATA_TOO_LARGE + 1;
+  return added ? 0 : S3E_METADATA_TOO_LARGE;
 }
 
 static int collect_class(struct s3_op *op, const struct http_header *headers, unsigned count) {
@@ -162,13 +162,13 @@ static int collect_class(struct s3_op *op, const struct http_header *headers, un
   bool known = !class.data;
   for (size_t i = 0; i < ARRAY_LEN(storage_classes) && !known; i++)
     known = slice_eq(class, slice_str(storage_classes[i]));
-  if (!known) return S3E_INVALID_STORAGE_CLASS + 1;
+  if (!known) return S3E_INVALID_STORAGE_CLASS;
   /* Clients do not even try to read objects of these two before a RestoreObject. Nothing lies in an
    * archive here, so what they are told is the class that says so. */
   if (slice_eq(class, SLICE_LIT("GLACIER")) || slice_eq(class, SLICE_LIT("DEEP_ARCHIVE")))
     class = SLICE_LIT("GLACIER_IR");
   if (class.data && !attr_add(op, SLICE_LIT("x-amz-storage-class"), class))
-    return S3E_METADATA_TOO_LARGE + 1;
+    return S3E_METADATA_TOO_LARGE;
   return 0;
 }
 
@@ -178,7 +178,7 @@ static int collect_acl(struct s3_op *op, const struct http_header *headers, unsi
   return refused ? refused : s3_acl_attach(op, acl);
 }
 
-/* What the three headers say: 0, or an S3 error + 1. */
+/* What the three headers say: 0, or an S3 error. */
 static int read_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
                      unsigned parts, struct s3_lock *lock) {
   struct slice mode = find(headers, count, "x-amz-object-lock-mode");
@@ -186,10 +186,10 @@ static int read_lock(struct s3_op *op, const struct http_header *headers, unsign
   struct slice hold = find(headers, count, "x-amz-object-lock-legal-hold");
   bool any = mode.data || until.data || hold.data;
   op->refusal = NULL;
-  if (any && !(parts & S3_ATTRS_LOCK)) return S3E_NOT_IMPLEMENTED + 1;
+  if (any && !(parts & S3_ATTRS_LOCK)) return S3E_NOT_IMPLEMENTED;
   if (any && (!op->settings->lock.on || op->bucket.versioning != VERSIONING_ENABLED)) {
     op->refusal = S3_LOCK_MISSING;
-    return S3E_INVALID_REQUEST + 1;
+    return S3E_INVALID_REQUEST;
   }
   if (!mode.data != !until.data)
     op->refusal =
@@ -202,7 +202,7 @@ static int read_lock(struct s3_op *op, const struct http_header *headers, unsign
     op->refusal = "The retain until date must be in the future!";
   else if (hold.data && s3_lock_hold_parse(hold, &lock->hold) < 0)
     op->refusal = "Legal Hold must be either of 'ON' or 'OFF'";
-  return op->refusal ? S3E_INVALID_ARGUMENT + 1 : 0;
+  return op->refusal ? S3E_INVALID_ARGUMENT : 0;
 }
 
 static int collect_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
@@ -216,14 +216,14 @@ static int collect_lock(struct s3_op *op, const struct http_header *headers, uns
   if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return 0;
   struct slice kept = s3_attrs_keep(op, s3_lock_encode(&lock, text));
   bool added = kept.data && attr_add(op, SLICE_LIT(S3_LOCK_ATTR), kept);
-  return added ? 0 : S3E_METADATA_TOO_LARGE + 1;
+  return added ? 0 : S3E_METADATA_TOO_LARGE;
 }
 
 int s3_attrs_collect(struct s3_op *op, const struct http_header *headers, unsigned count,
                      unsigned parts) {
   int refused = 0;
   for (size_t i = 0; i < ARRAY_LEN(refused_headers); i++)
-    if (find(headers, count, refused_headers[i]).data) return S3E_NOT_IMPLEMENTED + 1;
+    if (find(headers, count, refused_headers[i]).data) return S3E_NOT_IMPLEMENTED;
   refused = s3_sse_collect(op, headers, count);
   if (refused == 0 && parts & (S3_ATTRS_LOCK | S3_ATTRS_RETAIN))
     refused = collect_lock(op, headers, count, parts);
@@ -252,12 +252,12 @@ int s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts) {
   struct attr attr;
   size_t at = 0;
   kept.attrs_raw = s3_attrs_keep(op, row->attrs_raw);
-  if (!kept.attrs_raw.data) return S3E_METADATA_TOO_LARGE + 1;
+  if (!kept.attrs_raw.data) return S3E_METADATA_TOO_LARGE;
   while (row_attr(&kept, &at, &attr)) {
     unsigned part = part_of(attr.name);
     bool of_data = part == S3_ATTRS_CLASS || slice_eq(attr.name, SLICE_LIT(S3_SSE_ATTR));
     if ((part && !(part & parts)) || (of_data && parts & S3_ATTRS_REWRITTEN)) continue;
-    if (!attr_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE + 1;
+    if (!attr_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE;
   }
   return 0;
 }

@@ -20,7 +20,7 @@ enum s3_attr_parts {
 };
 
 /* Adds to op->attrs, always with how the data is encrypted (encryption.h). Names of `headers` are
- * lower case; they and their values outlive the write. 0, or an S3 error + 1, op->refusal with its
+ * lower case; they and their values outlive the write. 0, or an S3 error, op->refusal with its
  * words. */
 _must_check_ int s3_attrs_collect(struct s3_op *op, const struct http_header *headers,
                                   unsigned count, unsigned parts);

@@ -28,7 +28,7 @@ int s3_version_asked(struct s3_op *op, struct object_version *ret_version, bool 
   if (!id.data) return 0;
   if (s3_version_parse(id, ret_version) < 0) {
     op->refusal = id.len ? "Invalid version id specified." : "A version id cannot be empty.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   *ret_named = !ret_version->is_null || op->bucket.versioning != VERSIONING_OFF;
   return 0;
@@ -41,7 +41,7 @@ int s3_version_look(struct s3_op *op, const struct object_get_ops *ops) {
   if (refused > 0) return refused;
   int err = object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
                                      false, ops, op, &op->get);
-  return err < 0 ? S3E_SLOW_DOWN + 1 : 0;
+  return err < 0 ? S3E_SLOW_DOWN : 0;
 }
 
 void s3_version_id(bool keep, const struct id128 *op_id, char id[S3_VERSION_ID_BYTES]) {
@@ -131,31 +131,31 @@ static void versioning_set(struct s3_op *op) {
                         op);
 }
 
-/* 0, or an S3 error + 1. */
+/* 0, or an S3 error. */
 static int versioning_parse(struct slice xml, enum bucket_versioning *ret_to) {
   struct xml_doc doc = {0};
   int err = xml_read(xml, VERSIONING_ELEMENTS_MAX, &doc);
-  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN) + 1;
+  if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
   struct slice status = xml_child_text(doc.root, "Status");
   struct slice mfa = xml_child_text(doc.root, "MfaDelete");
   int refused = 0;
   if (!xml_is(doc.root, "VersioningConfiguration"))
-    refused = S3E_MALFORMED_XML + 1;
+    refused = S3E_MALFORMED_XML;
   else if (mfa.data && !slice_eq(mfa, SLICE_LIT("Disabled")))
-    refused = S3E_NOT_IMPLEMENTED + 1;
+    refused = S3E_NOT_IMPLEMENTED;
   else if (slice_eq(status, SLICE_LIT("Enabled")))
     *ret_to = VERSIONING_ENABLED;
   else if (slice_eq(status, SLICE_LIT("Suspended")))
     *ret_to = VERSIONING_SUSPENDED;
   else
-    refused = S3E_ILLEGAL_VERSIONING + 1;
+    refused = S3E_ILLEGAL_VERSIONING;
   xml_doc_free(&doc);
   return refused;
 }
 
 static void versioning_read(struct s3_op *op, struct slice body) {
   struct versioning_op *v = op->state = calloc(1, sizeof *v);
-  int refused = v ? versioning_parse(body, &v->to) : S3E_SLOW_DOWN + 1;
+  int refused = v ? versioning_parse(body, &v->to) : S3E_SLOW_DOWN;
   if (refused > 0)
     s3_answer_refusal(op, refused);
   else

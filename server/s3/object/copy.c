@@ -235,20 +235,20 @@ static void copy_known(void *arg, struct object_get *get, int err, const struct 
   struct s3_copy *c = arg;
   if (err < 0) {
     c->get = NULL;
-    copy_refuse(c, (int)s3_error_of(err, false) + 1);
+    copy_refuse(c, s3_error_of(err, false));
     return;
   }
   c->get = get;
   struct object_put_args put = {.kind = ROW_PUT};
   c->len = row->size;
-  int refused = c->cancelled ? S3E_INTERNAL + 1
-                             : c->args.found(c->args.arg, get, row, &put, &c->offset, &c->len);
+  int refused =
+      c->cancelled ? S3E_INTERNAL : c->args.found(c->args.arg, get, row, &put, &c->offset, &c->len);
   if (refused == 0 && c->len == 0) object_get_close(TAKE(c->get));
   if (refused == 0) {
     c->body = (struct body){.ops = &copy_body_ops, .length = c->len};
     c->put_started = true;
     if (copy_put_start(c, &put) == 0) return;
-    refused = S3E_SLOW_DOWN + 1;
+    refused = S3E_SLOW_DOWN;
   }
   copy_get_close(c);
   copy_refuse(c, refused);
@@ -279,7 +279,7 @@ static void copy_begin(struct s3_copy *c) {
                                      c->args.version ? &c->version : NULL, true, &copy_get_ops, c,
                                      &c->get);
   if (err == 0) return;
-  c->refused = S3E_SLOW_DOWN + 1;
+  c->refused = S3E_SLOW_DOWN;
   copy_kick(c);
 }
 
@@ -287,7 +287,7 @@ static void copy_impatient(struct env_timer *t) {
   struct s3_copy *c = container_of(t, struct s3_copy, patience);
   list_remove(&c->link);
   c->s3->copies_queued--;
-  copy_refuse(c, S3E_SLOW_DOWN + 1);
+  copy_refuse(c, S3E_SLOW_DOWN);
 }
 
 int s3_copy_start(struct s3 *s3, const struct s3_copy_args *args, struct s3_copy **ret_copy) {

@@ -31,13 +31,13 @@ struct s3_copy_args {
   const struct object_version *version; /* copied; NULL: the newest */
   const struct s3_copy_part *part;      /* NULL: the copy is an object */
   /* The source was found. Fills `put` (its body is the copy's own; of a part bucket, key and sums
-   * count) and the range to copy, which is all of it at first. 0, or an S3 error + 1: nothing is
+   * count) and the range to copy, which is all of it at first. 0, or an S3 error: nothing is
    * written. `row` goes when this returns; `get` is for object_get_cipher alone. */
   int (*found)(void *arg, struct object_get *get, const struct row *row,
                struct object_put_args *put, uint64_t *offset, uint64_t *len);
   /* As object_put_args.body_ended. May be NULL. */
   int (*ended)(void *arg, const struct object_put_sums *sums);
-  /* `refused`: an S3 error + 1, from `found` or of the source; else what became of the put. The
+  /* `refused`: an S3 error, from `found` or of the source; else what became of the put. The
    * copy is gone when this returns. */
   void (*done)(void *arg, int refused, const struct object_put_result *r);
   void *arg;

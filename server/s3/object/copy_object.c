@@ -29,7 +29,7 @@ static int copy_directive(struct s3_op *op, const char *header, unsigned part, u
   if (!value.data || slice_eq(value, SLICE_LIT("COPY"))) return 0;
   if (!slice_eq(value, SLICE_LIT("REPLACE"))) {
     op->refusal = "A directive is COPY or REPLACE.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   *replaced |= part;
   return 0;
@@ -46,7 +46,7 @@ static int copy_itself_check(struct s3_op *op, const struct copy_op *c) {
   op->refusal =
       "An object can be copied onto itself only with other metadata, tags, another storage class "
       "or encryption.";
-  return S3E_INVALID_REQUEST + 1;
+  return S3E_INVALID_REQUEST;
 }
 
 static int copy_sum_read(struct s3_op *op, struct copy_op *c) {
@@ -54,7 +54,7 @@ static int copy_sum_read(struct s3_op *op, struct copy_op *c) {
   c->sums = algorithm.data != NULL;
   if (!c->sums || checksum_kind_of(algorithm, &c->kind) == 0) return 0;
   op->refusal = "x-amz-checksum-algorithm is one of CRC32, CRC32C, CRC64NVME, SHA1, SHA256.";
-  return S3E_INVALID_REQUEST + 1;
+  return S3E_INVALID_REQUEST;
 }
 
 /* The object's checksums: those of the source, for the bytes are the same, or another. */
@@ -70,7 +70,7 @@ static int copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row
     if (!slice_starts_with(op->attrs[i].name, SLICE_LIT(S3_CHECKSUM_PREFIX)))
       op->attrs[kept++] = op->attrs[i];
   op->attr_count = kept;
-  if (kept == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  if (kept == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->attrs[op->attr_count++] = (struct attr){slice_str(s3_checksum_header(c->kind)),
                                               slice_of(c->sum_text, s3_checksum_text_len(c->kind))};
   return 0;
@@ -91,7 +91,7 @@ static int copy_found(void *arg, struct object_get *get, const struct row *row,
   if (refused > 0) return refused;
   if (row->size > OBJECT_BYTES_MAX) {
     op->refusal = "One copy takes at most 5 GiB; larger objects are copied in parts.";
-    return S3E_INVALID_REQUEST + 1;
+    return S3E_INVALID_REQUEST;
   }
   refused = copy_itself_check(op, c);
   op->sse_least = row_attr_find(row, S3_SSE_ATTR).data;
@@ -110,7 +110,7 @@ static int copy_found(void *arg, struct object_get *get, const struct row *row,
   put->conditions = c->conditions;
   s3_sse_put(op, put);
   s3_sse_answer(op);
-  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN + 1;
+  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN;
 }
 
 static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
@@ -126,7 +126,7 @@ static void copy_done(void *arg, int refused, const struct object_put_result *r)
   struct copy_op *c = op->state;
   c->copy = NULL;
   if (refused > 0) {
-    s3_slow_error(op, (enum s3_error)(refused - 1), op->refusal);
+    s3_slow_error(op, refused, op->refusal);
     return;
   }
   if (r->err < 0) {

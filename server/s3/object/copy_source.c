@@ -17,17 +17,17 @@ int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
   }
   uint8_t plain[S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX];
   int len = http_percent_decode(s, plain, sizeof plain);
-  if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG + 1;
-  if (len < 0) return S3E_INVALID_ARGUMENT + 1;
+  if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG;
+  if (len < 0) return S3E_INVALID_ARGUMENT;
   struct slice p = slice_of(plain, (size_t)len);
   if (p.len && p.data[0] == '/') p = slice_of(p.data + 1, p.len - 1);
   const uint8_t *slash = p.len ? memchr(p.data, '/', p.len) : NULL;
-  if (!slash) return S3E_INVALID_ARGUMENT + 1;
+  if (!slash) return S3E_INVALID_ARGUMENT;
   struct slice bucket = slice_of(p.data, (size_t)(slash - p.data));
   struct slice key = slice_of(slash + 1, p.len - bucket.len - 1);
-  if (key.len == 0 || memchr(key.data, 0, key.len)) return S3E_INVALID_ARGUMENT + 1;
-  if (key.len > OBJECT_KEY_BYTES_MAX) return S3E_KEY_TOO_LONG + 1;
-  if (!s3_bucket_name_valid(bucket)) return S3E_INVALID_BUCKET_NAME + 1;
+  if (key.len == 0 || memchr(key.data, 0, key.len)) return S3E_INVALID_ARGUMENT;
+  if (key.len > OBJECT_KEY_BYTES_MAX) return S3E_KEY_TOO_LONG;
+  if (!s3_bucket_name_valid(bucket)) return S3E_INVALID_BUCKET_NAME;
   memcpy(ret->bucket, bucket.data, bucket.len);
   ret->bucket[bucket.len] = 0;
   memcpy(ret->key_bytes, key.data, key.len);
@@ -58,13 +58,13 @@ int s3_copy_conditions(const struct http_request *req, struct slice etag, uint64
 
 int s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source) {
   int refused = s3_copy_source_parse(http_header_find(op->req, "x-amz-copy-source"), source);
-  if (refused == S3E_INVALID_ARGUMENT + 1)
+  if (refused == S3E_INVALID_ARGUMENT)
     op->refusal = "x-amz-copy-source names a bucket and a key, URL-encoded: BUCKET/KEY.";
   if (refused > 0 || !source->version.data) return refused;
   source->named = true;
   if (s3_version_parse(source->version, &source->asked) == 0) return 0;
   op->refusal = "The source's versionId is no version id.";
-  return S3E_INVALID_ARGUMENT + 1;
+  return S3E_INVALID_ARGUMENT;
 }
 
 /* Who may write here need not be somebody who may read there. */
@@ -117,8 +117,7 @@ int s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
   explicit_bzero(&sse, sizeof sse);
   if (refused > 0) return refused;
   uint64_t now = env_wall_ms(op->s3->objects->env);
-  if (s3_copy_conditions(op->req, row->etag, row->mtime_ms, now) == 412)
-    return S3E_PRECONDITION + 1;
+  if (s3_copy_conditions(op->req, row->etag, row->mtime_ms, now) == 412) return S3E_PRECONDITION;
   if (source->info.versioning == VERSIONING_OFF) return 0;
   s3_version_id(row->keep, &row->op_id, id);
   http_header_add(op->req, "x-amz-copy-source-version-id", id);

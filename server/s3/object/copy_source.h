@@ -20,20 +20,20 @@ struct s3_copy_source {
   struct s3_op *op;
 };
 
-/* Pure: 0, or an S3 error + 1. */
+/* Pure: 0, or an S3 error. */
 _must_check_ int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret);
 /* The four x-amz-copy-source-if-* on the source: 0 or 412. Precedence as in RFC 9110, 13.2.2. */
 int s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
                        uint64_t now_ms);
 
-/* The request's header: 0, or an S3 error + 1 with op->refusal. */
+/* The request's header: 0, or an S3 error with op->refusal. */
 _must_check_ int s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source);
 /* Looks the bucket up and whether the source may be read: calls `next`, later, or answers. */
 void s3_copy_source_need(struct s3_op *op, struct s3_copy_source *source,
                          void (*next)(struct s3_op *op));
 /* Of the source that was found: its conditions hold, `get` can read it, and the answer's headers
  * say which it is.
- * 0, or an S3 error + 1. */
+ * 0, or an S3 error. */
 _must_check_ int s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
                                       struct object_get *get, const struct row *row);
 

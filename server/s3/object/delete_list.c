@@ -105,7 +105,7 @@ static bool read_object(struct delete_reader *r, const struct xml_node *node) {
   struct slice size = xml_child_text(node, "Size");
   struct slice time = xml_child_text(node, "LastModifiedTime");
   struct write_conditions *c = &item.conditions;
-  if (item.key.len > OBJECT_KEY_BYTES_MAX) item.refused = S3E_KEY_TOO_LONG + 1;
+  if (item.key.len > OBJECT_KEY_BYTES_MAX) item.refused = S3E_KEY_TOO_LONG;
   if (memchr(item.key.data, 0, item.key.len)) return false;
   if (version.data && version.len > 0) item.version = keep(r, version);
   if (etag.data && etag.len > 0) c->if_match = s3_etag_bare(keep(r, etag));

@@ -15,7 +15,7 @@ struct s3_delete_item {
   struct slice key;
   struct slice version; /* data == NULL: none */
   struct write_conditions conditions;
-  int refused; /* an S3 error + 1: this key alone */
+  int refused; /* an S3 error: this key alone */
 };
 
 /* Zeroed is empty. */

@@ -48,7 +48,7 @@ static void delete_item_xml(const struct s3_delete_item *item, const struct dele
     xml_text(w, "DeleteMarkerVersionId", slice_str(outcome->marker_id));
   }
   if (failed) {
-    enum s3_error e = (enum s3_error)(item->refused - 1);
+    enum s3_error e = item->refused;
     xml_text(w, "Code", slice_str(s3_error_code(e)));
     xml_text(w, "Message", slice_str(s3_error_message(e)));
   }
@@ -81,7 +81,7 @@ static void delete_done(void *arg, const struct object_put_result *r) {
   struct delete_op *d = slot->d;
   struct s3_delete_item *item = &d->list.items[slot->item];
   /* A condition on a key that is not there: there is nothing to delete. */
-  if (r->err < 0 && r->err != ERR_NO_SUCH_KEY) item->refused = (int)s3_error_of(r->err, false) + 1;
+  if (r->err < 0 && r->err != ERR_NO_SUCH_KEY) item->refused = s3_error_of(r->err, false);
   if (r->err == 0 && d->op->bucket.versioning != VERSIONING_OFF) {
     struct delete_outcome *outcome = &d->outcomes[slot->item];
     outcome->marker = true;
@@ -95,26 +95,26 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   struct delete_outcome *outcome = &slot->d->outcomes[slot->item];
   if (r->err == ERR_REFUSED)
-    item->refused = S3E_ACCESS_DENIED + 1;
+    item->refused = S3E_ACCESS_DENIED;
   else if (r->err < 0 && r->err != ERR_NO_SUCH_VERSION)
-    item->refused = (int)s3_error_of(r->err, false) + 1;
+    item->refused = s3_error_of(r->err, false);
   outcome->marker = r->err == 0 && r->marker;
   memcpy(outcome->marker_id, item->version.data,
          MIN(item->version.len, sizeof outcome->marker_id - 1));
   delete_over(slot);
 }
 
-/* One version, for good. 0, or an S3 error + 1. */
+/* One version, for good. 0, or an S3 error. */
 static int delete_version(struct delete_op *d, struct delete_slot *slot) {
   struct s3_op *op = d->op;
   struct s3_delete_item *item = &d->list.items[slot->item];
   const struct write_conditions *c = &item->conditions;
   struct object_version version;
-  if (s3_version_parse(item->version, &version) < 0) return S3E_NO_SUCH_VERSION + 1;
-  if (c->if_match.data || c->has_if_size || c->has_if_mtime) return S3E_NOT_IMPLEMENTED + 1;
+  if (s3_version_parse(item->version, &version) < 0) return S3E_NO_SUCH_VERSION;
+  if (c->if_match.data || c->has_if_size || c->has_if_mtime) return S3E_NOT_IMPLEMENTED;
   int err =
       s3_version_kill(op->s3, &op->bucket, item->key, &version, slot->bypass, delete_killed, slot);
-  return err < 0 ? S3E_SLOW_DOWN + 1 : 0;
+  return err < 0 ? S3E_SLOW_DOWN : 0;
 }
 
 static int delete_key(struct delete_slot *slot) {
@@ -127,7 +127,7 @@ static int delete_key(struct delete_slot *slot) {
       .bucket = &op->bucket, .key = item->key, .kind = ROW_TOMB, .conditions = item->conditions};
   struct object_put *put;
   int err = object_put_start(op->s3->objects, &args, delete_done, slot, &put);
-  return err < 0 ? S3E_SLOW_DOWN + 1 : 0;
+  return err < 0 ? S3E_SLOW_DOWN : 0;
 }
 
 static void delete_go(void *arg, int may_bypass) {
@@ -147,7 +147,7 @@ static void delete_allowed(void *arg, int err) {
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   struct object_version version;
   if (err < 0) {
-    item->refused = (int)(err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_error_of(err, false)) + 1;
+    item->refused = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_error_of(err, false);
     delete_over(slot);
   } else if (item->version.data && s3_version_parse(item->version, &version) == 0) {
     s3_lock_may_bypass(op, item->key, &version, delete_go, slot);

@@ -114,7 +114,7 @@ static void get_not_modified(struct s3_op *op, const struct row *row) {
 static void get_refuse(struct s3_op *op, struct object_get *get, enum s3_error e) {
   op->get = NULL;
   object_get_close(get);
-  s3_answer_refusal(op, (int)e + 1);
+  s3_answer_refusal(op, e);
 }
 
 /* The checksum of one part stands in its note; its kind is the object's. */
@@ -134,7 +134,7 @@ static void get_send(struct s3_op *op, struct object_get *get, const struct row 
                      const struct s3_range *range, const struct upload_part *part, unsigned parts) {
   int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
   if (refused > 0) {
-    get_refuse(op, get, (enum s3_error)(refused - 1));
+    get_refuse(op, get, refused);
     return;
   }
   get_headers(op, row, !part && range->len == row->size);
@@ -288,11 +288,11 @@ void s3_object_get(struct s3_op *op) {
   int refused = s3_version_asked(op, &version, &named);
   if (refused == 0 && http_header_find(op->req, S3_SSE).data) {
     op->refusal = "x-amz-server-side-encryption header is not supported for this operation.";
-    refused = S3E_INVALID_ARGUMENT + 1;
+    refused = S3E_INVALID_ARGUMENT;
   }
   if (refused == 0 && get_overrides_refused(op)) {
     op->refusal = "Request specific response headers cannot be used for anonymous GET requests.";
-    refused = S3E_INVALID_REQUEST + 1;
+    refused = S3E_INVALID_REQUEST;
   }
   if (refused > 0) {
     s3_answer_refusal(op, refused);

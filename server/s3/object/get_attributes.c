@@ -154,7 +154,7 @@ static int attributes_page(struct s3_op *op, struct attributes_op *a) {
   op->refusal = "x-amz-max-parts and x-amz-part-number-marker are numbers from 0 to 2147483647.";
   if (s3_list_max_keys(http_header_find(op->req, "x-amz-max-parts"), &a->max_parts) < 0 ||
       (after.len > 0 && xml_number(after, INT32_MAX, &marker) < 0))
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   a->after = (unsigned)marker;
   op->refusal = NULL;
   return 0;
@@ -167,7 +167,7 @@ void s3_object_attributes(struct s3_op *op) {
   unsigned asked = attributes_asked(op);
   if (!asked) return;
   struct attributes_op *a = op->state = calloc(1, sizeof *a);
-  int refused = a ? attributes_page(op, a) : S3E_SLOW_DOWN + 1;
+  int refused = a ? attributes_page(op, a) : S3E_SLOW_DOWN;
   if (refused == 0) refused = s3_version_asked(op, &version, &named);
   if (refused > 0) {
     s3_answer_refusal(op, refused);

@@ -13,7 +13,7 @@ static int put_collect(struct s3_op *op) {
   int refused = s3_attrs_collect(op, req->headers, req->header_count,
                                  S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
   if (refused > 0 || !s3_payload_attr(op, &sum)) return refused;
-  if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->attrs[op->attr_count++] = sum;
   return 0;
 }
@@ -46,10 +46,10 @@ void s3_object_put(struct s3_op *op) {
   struct write_conditions conditions;
   int refused = put_collect(op);
   if (refused == 0) refused = s3_write_conditions(op, &conditions);
-  if (refused == 0 && !req->has_length && !req->chunked) refused = S3E_MISSING_LENGTH + 1;
+  if (refused == 0 && !req->has_length && !req->chunked) refused = S3E_MISSING_LENGTH;
   if (refused == 0 && op->source->length != BODY_LENGTH_UNKNOWN &&
       op->source->length > OBJECT_BYTES_MAX)
-    refused = S3E_ENTITY_TOO_LARGE + 1;
+    refused = S3E_ENTITY_TOO_LARGE;
   if (refused > 0) {
     s3_answer_refusal(op, refused);
     return;
@@ -110,7 +110,7 @@ void s3_object_delete(struct s3_op *op) {
   struct write_conditions conditions;
   int refused = s3_write_conditions(op, &conditions);
   if (refused == 0 && (conditions.if_none_match_any || conditions.if_none_match.data))
-    refused = S3E_INVALID_REQUEST + 1;
+    refused = S3E_INVALID_REQUEST;
   struct object_version version;
   bool named = false;
   if (refused == 0) refused = s3_version_asked(op, &version, &named);

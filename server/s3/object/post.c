@@ -229,18 +229,18 @@ static int post_tags(struct post_op *p) {
   if (!xml.data) return 0;
   struct s3_tags *tags = calloc(1, sizeof *tags);
   struct byte_writer w = {.max = 4 * S3_TAGS_BYTES_MAX};
-  int refused = S3E_SLOW_DOWN + 1;
+  int refused = S3E_SLOW_DOWN;
   if (tags) {
     tags->max = S3_OBJECT_TAGS_MAX;
     int err = s3_tags_from_xml(tags, xml);
     op->refusal = tags->words;
-    refused = err == 0 ? 0 : tags->words ? S3E_INVALID_TAG + 1 : S3E_MALFORMED_XML + 1;
+    refused = err == 0 ? 0 : tags->words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
     if (err == 0) s3_tags_encode(tags, &w);
   }
   if (refused == 0 && tags->count > 0) {
     struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
     if (w.failed || !kept.data || op->attr_count == ATTR_COUNT_MAX)
-      refused = S3E_METADATA_TOO_LARGE + 1;
+      refused = S3E_METADATA_TOO_LARGE;
     else
       op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_TAGS_ATTR), kept};
   }
@@ -258,12 +258,12 @@ static int post_checksum(struct post_op *p) {
     if (!text.data) continue;
     op->refusal = "One checksum, in base64, may be sent.";
     if (p->has_sum || checksum_decode((enum checksum_kind)kind, text, p->sum) < 0)
-      return S3E_INVALID_REQUEST + 1;
+      return S3E_INVALID_REQUEST;
     op->refusal = NULL;
     p->has_sum = true;
     p->sum_kind = (enum checksum_kind)kind;
     memcpy(p->sum_name, name, sizeof name);
-    if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+    if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
     op->attrs[op->attr_count++] = (struct attr){slice_str(p->sum_name), text};
   }
   return 0;
@@ -285,7 +285,7 @@ static int post_collect(struct post_op *p) {
   struct slice field = form_field(&p->form, "acl"), acl = {NULL, 0};
   if (!post_names_ok(&p->form)) {
     op->refusal = "The name of a field is no name of a header.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   int refused = field.data ? s3_acl_canned(s3_acls_of(op), field, &acl) : 0;
   if (refused == 0)
@@ -300,7 +300,7 @@ static void post_put(struct s3_op *op) {
   struct post_op *p = op->state;
   int refused = post_collect(p);
   if (refused > 0) {
-    post_refuse(op, (enum s3_error)(refused - 1), op->refusal);
+    post_refuse(op, refused, op->refusal);
     return;
   }
   p->body = (struct body){.ops = &post_body_ops, .length = BODY_LENGTH_UNKNOWN};
@@ -340,12 +340,12 @@ static void post_signed(struct s3_op *op) {
                                   .now_wall_ms = env_wall_ms(post_env(p))};
   int refused = form_policy_check(&args, &p->policy);
   if (refused > 0)
-    post_refuse(op, (enum s3_error)(refused - 1), p->policy.words);
+    post_refuse(op, refused, p->policy.words);
   else
     post_authorize(op);
 }
 
-/* The key, with the file's name in it. 0, or an S3 error + 1. */
+/* The key, with the file's name in it. 0, or an S3 error. */
 static int post_key(struct post_op *p) {
   static const char mark[] = "${filename}";
   struct s3_op *op = p->op;
@@ -353,13 +353,13 @@ static int post_key(struct post_op *p) {
   size_t len = 0;
   if (!text.data || text.len == 0) {
     op->refusal = "The form has no field named 'key'.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   while (text.len > 0) {
     bool here = slice_starts_with(text, slice_str(mark));
     struct slice part = here ? file : slice_of(text.data, 1);
     size_t used = here ? strlen(mark) : 1;
-    if (part.len > sizeof op->key_bytes - len) return S3E_KEY_TOO_LONG + 1;
+    if (part.len > sizeof op->key_bytes - len) return S3E_KEY_TOO_LONG;
     if (part.len) memcpy(op->key_bytes + len, part.data, part.len);
     len += part.len;
     text = slice_of(text.data + used, text.len - used);
@@ -367,7 +367,7 @@ static int post_key(struct post_op *p) {
   op->key = slice_of(op->key_bytes, len);
   if (len > 0 && !memchr(op->key_bytes, 0, len)) return 0;
   op->refusal = "The key is empty, or has a zero in it.";
-  return S3E_INVALID_ARGUMENT + 1;
+  return S3E_INVALID_ARGUMENT;
 }
 
 static void post_fields_complete(struct post_op *p) {
@@ -375,7 +375,7 @@ static void post_fields_complete(struct post_op *p) {
   const struct form *f = &p->form;
   int refused = post_key(p);
   if (refused > 0) {
-    post_refuse(op, (enum s3_error)(refused - 1), op->refusal);
+    post_refuse(op, refused, op->refusal);
     return;
   }
   p->signature = (struct sigv4_policy){.policy = form_field(f, "policy"),

@@ -78,7 +78,7 @@ static void tags_read(struct s3_op *op, struct slice body) {
   if (err < 0) {
     enum s3_error e = t->tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
     op->refusal = t->tags.words;
-    s3_answer_refusal(op, (err == ERR_INVALID ? e : S3E_SLOW_DOWN) + 1);
+    s3_answer_refusal(op, err == ERR_INVALID ? e : S3E_SLOW_DOWN);
     return;
   }
   if (t->tags.count > 0) s3_tags_encode(&t->tags, &w);

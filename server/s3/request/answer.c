@@ -83,7 +83,7 @@ void s3_answer_error(struct s3_op *op, enum s3_error e) {
 }
 
 void s3_answer_refusal(struct s3_op *op, int refused) {
-  enum s3_error e = (enum s3_error)(refused - 1);
+  enum s3_error e = refused;
   s3_answer_error_words(op, e, op->refusal ? op->refusal : s3_error_message(e));
 }
 

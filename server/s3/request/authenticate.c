@@ -13,7 +13,7 @@
 
 static int auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
-  return (int)e + 1;
+  return e;
 }
 
 static int auth_fault(struct s3_op *op, enum sigv4_fault f, const char *words, bool in_query) {
@@ -313,7 +313,7 @@ static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, 
 static int auth_hoist(struct s3_op *op) {
   struct slice left = op->req->query, name, value;
   op->hoisted = malloc(MAX(left.len, 1u));
-  if (!op->hoisted) return S3E_SLOW_DOWN + 1;
+  if (!op->hoisted) return S3E_SLOW_DOWN;
   uint8_t *at = op->hoisted;
   while (sigv4_pair_next(&left, &name, &value))
     if (!hoist_pair(op, name, value.data ? value : slice_of(name.data, 0), &at))
@@ -409,7 +409,7 @@ void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
   }
   int refused = s3_auth_parse(op);
   if (refused > 0) {
-    auth_answer(op, (enum s3_error)(refused - 1), op->refusal, none);
+    auth_answer(op, refused, op->refusal, none);
     return;
   }
   if (!op->auth.access_key.data) {

@@ -38,7 +38,7 @@ struct s3_auth {
 
 struct s3_op;
 
-/* 0, or the S3 error to answer as a positive number + 1, with words in op->refusal. */
+/* 0, or the S3 error to answer, with words in op->refusal. */
 _must_check_ int s3_auth_parse(struct s3_op *op);
 /* Calls `next`, or answers with an error: now, or later where the body must be read first. `secret`
  * need not live longer than this call. */

@@ -17,8 +17,8 @@ static void body_done(void *arg, int err, size_t n) {
   if (err == 0 && n >= op->read_buf_len) err = ERR_BODY_LONG;
   if (err < 0) {
     http_close_after(op->req);
-    s3_answer_refusal(
-        op, err == ERR_BODY_LONG ? S3E_MAX_MESSAGE_LENGTH + 1 : s3_payload_error(op, err));
+    s3_answer_refusal(op,
+                      err == ERR_BODY_LONG ? S3E_MAX_MESSAGE_LENGTH : s3_payload_error(op, err));
     return;
   }
   body_whole(op, slice_of(op->read_buf, n));

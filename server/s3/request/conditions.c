@@ -87,7 +87,7 @@ int s3_write_conditions(struct s3_op *op, struct write_conditions *ret) {
   struct slice size = http_header_find(req, "x-amz-if-match-size");
   struct slice time = http_header_find(req, "x-amz-if-match-last-modified-time");
   *ret = (struct write_conditions){.if_none_match_any = false};
-  if (none_match.data && match.data) return S3E_INVALID_REQUEST + 1;
+  if (none_match.data && match.data) return S3E_INVALID_REQUEST;
   if (none_match.data) {
     struct slice etag = s3_etag_bare(none_match);
     ret->if_none_match_any = slice_eq(etag, SLICE_LIT("*"));
@@ -98,11 +98,11 @@ int s3_write_conditions(struct s3_op *op, struct write_conditions *ret) {
   ret->has_if_mtime = time.data;
   if (size.data && !parse_position(size, &ret->if_size)) {
     op->refusal = "x-amz-if-match-size is a number of bytes.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   if (time.data && http_date_parse(time, &ret->if_mtime_ms) < 0) {
     op->refusal = "x-amz-if-match-last-modified-time is a date as in Last-Modified.";
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   }
   return 0;
 }

@@ -139,7 +139,7 @@ void s3_answer(struct s3_op *op, int status, struct slice body);
 void s3_answer_xml(struct s3_op *op, struct byte_writer *w);
 void s3_answer_error(struct s3_op *op, enum s3_error e);
 void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words);
-/* `refused` is an S3 error + 1; the words are op->refusal, else the table's. */
+/* `refused` is an S3 error; the words are op->refusal, else the table's. */
 void s3_answer_refusal(struct s3_op *op, int refused);
 /* 501 with the name of the operation. */
 void s3_answer_not_offered(struct s3_op *op);
@@ -169,7 +169,7 @@ bool s3_unchanged_since(uint64_t mtime_ms, uint64_t date_ms, uint64_t now_ms);
 /* 0: go on; 304 or 412. RFC 9110, 13.2.2. */
 int s3_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
                   uint64_t now_ms);
-/* The conditions of a write or delete. 0, or an S3 error + 1. */
+/* The conditions of a write or delete. 0, or an S3 error. */
 int s3_write_conditions(struct s3_op *op, struct write_conditions *ret);
 /* 0; or -1: unsatisfiable (416). A malformed or multiple range means the whole object. */
 int s3_range_parse(struct slice header, uint64_t size, struct s3_range *ret);

@@ -11,7 +11,7 @@
 
 static int payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
-  return (int)e + 1;
+  return e;
 }
 
 /* ---- what is said ---- */
@@ -51,7 +51,7 @@ static int payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
   int refused = payload_length(op, &length);
   if (refused > 0) return refused;
   p->chunked = malloc(sizeof *p->chunked);
-  if (!p->chunked) return S3E_SLOW_DOWN + 1;
+  if (!p->chunked) return S3E_SLOW_DOWN;
   aws_body_init(p->chunked, op->s3->objects->env, op->source, kind, length);
   if (is_signed && can_check)
     aws_chain_init(&p->chunked->chain, op->auth.signing_key, op->auth.v4.timestamp,
@@ -242,7 +242,7 @@ int s3_payload_check(struct s3_op *op, struct slice whole) {
   if (p->has_md5) {
     struct digest d;
     uint8_t md5[MD5_LEN];
-    if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN + 1;
+    if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN;
     digest_update(&d, whole.data, whole.len);
     digest_end(&d, md5);
     if (!digest_equal(md5, p->md5, MD5_LEN)) return payload_refuse(op, S3E_BAD_DIGEST, NULL);
@@ -250,7 +250,7 @@ int s3_payload_check(struct s3_op *op, struct slice whole) {
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) {
     struct checksum c;
     if (!(kinds >> kind & 1)) continue;
-    if (checksum_begin(&c, (enum checksum_kind)kind) < 0) return S3E_SLOW_DOWN + 1;
+    if (checksum_begin(&c, (enum checksum_kind)kind) < 0) return S3E_SLOW_DOWN;
     checksum_update(&c, whole.data, whole.len);
     checksum_end(&c, sums.of[kind]);
   }
@@ -310,7 +310,7 @@ int s3_payload_error(struct s3_op *op, int err) {
   if (err == ERR_BAD_DIGEST && p->chunked && p->chunked->err == ERR_BAD_DIGEST)
     return payload_refuse(op, S3E_SIGNATURE_MISMATCH,
                           "The signature of a chunk of the body does not match.");
-  return (int)s3_error_of(err, false) + 1;
+  return s3_error_of(err, false);
 }
 
 void s3_payload_refuse(struct s3_op *op, int err) {

@@ -36,7 +36,7 @@ struct s3_payload {
 
 struct s3_op;
 
-/* After authentication, before routing: 0 with op->source set, or an S3 error + 1. */
+/* After authentication, before routing: 0 with op->source set, or an S3 error. */
 _must_check_ int s3_payload_begin(struct s3_op *op);
 void s3_payload_free(struct s3_op *op);
 /* There is a body to read, be it empty once its framing is gone. */
@@ -46,14 +46,14 @@ bool s3_payload_has_body(const struct s3_op *op);
 void s3_payload_put(struct s3_op *op, struct object_put_args *args);
 /* As object_put_args.body_ended, where arg is another. */
 int s3_payload_ended(void *op, const struct object_put_sums *sums);
-/* The same of a body that was read whole into memory: 0, or an S3 error + 1. */
+/* The same of a body that was read whole into memory: 0, or an S3 error. */
 _must_check_ int s3_payload_check(struct s3_op *op, struct slice whole);
 /* The attribute to store with the bytes; false: no checksum was sent. Its value is known when the
  * body has ended, and stands until the op is freed. */
 bool s3_payload_attr(struct s3_op *op, struct attr *ret_attr);
 /* The headers of an answer to a write. */
 void s3_payload_answer(struct s3_op *op);
-/* What to answer when reading op->source or a put of it failed with `err`: an S3 error + 1, words
+/* What to answer when reading op->source or a put of it failed with `err`: an S3 error, words
  * in op->refusal where there are any. */
 int s3_payload_error(struct s3_op *op, int err);
 /* Answers so. */

@@ -19,7 +19,7 @@ struct complete_op {
   struct s3_parts_claim claim;
   struct write_conditions conditions;
   struct upload_complete_result result;
-  int refused; /* what the choice was refused with: an S3 error + 1 */
+  int refused; /* what the choice was refused with: an S3 error */
   bool chosen;
   char words[200];
   char sum_text[CHECKSUM_TEXT_MAX + 8];
@@ -145,7 +145,7 @@ static void complete_done(void *arg, const struct upload_complete_result *result
   struct complete_op *c = op->state;
   c->result = *result;
   if (c->refused > 0)
-    complete_refuse(op, (enum s3_error)(c->refused - 1), c->words);
+    complete_refuse(op, c->refused, c->words);
   else if (result->err < 0)
     complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(result->err), NULL);
   else if (c->chosen)
@@ -178,7 +178,7 @@ static int complete_claim(struct s3_op *op, struct s3_parts_claim *claim) {
     if (claim->value.data) {
       op->refusal =
           "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.";
-      return S3E_INVALID_REQUEST + 1;
+      return S3E_INVALID_REQUEST;
     }
     claim->value = value;
     claim->kind = (enum checksum_kind)kind;
@@ -197,7 +197,7 @@ void s3_upload_complete(struct s3_op *op) {
   int refused = complete_claim(op, &c->claim);
   if (refused == 0) refused = s3_write_conditions(op, &c->conditions);
   if (refused == 0 && s3_upload_id_parse(s3_param(op, "uploadId"), &c->id) < 0)
-    refused = S3E_NO_SUCH_UPLOAD + 1;
+    refused = S3E_NO_SUCH_UPLOAD;
   if (refused > 0)
     s3_answer_refusal(op, refused);
   else

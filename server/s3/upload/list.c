@@ -224,7 +224,7 @@ static void uploads_listed(void *arg, int err, const struct upload_item *items, 
   uploads_advance(l);
 }
 
-/* 0, or an S3 error + 1 with op->refusal. */
+/* 0, or an S3 error with op->refusal. */
 static int uploads_query(struct uploads_op *l) {
   struct s3_op *op = l->op;
   l->prefix = s3_param(op, "prefix");
@@ -232,18 +232,18 @@ static int uploads_query(struct uploads_op *l) {
   l->key_marker = s3_param(op, "key-marker");
   l->id_marker = s3_param(op, "upload-id-marker");
   op->refusal = "encoding-type is url, or absent.";
-  if (s3_list_encoding(s3_param(op, "encoding-type"), &l->url) < 0) return S3E_INVALID_ARGUMENT + 1;
+  if (s3_list_encoding(s3_param(op, "encoding-type"), &l->url) < 0) return S3E_INVALID_ARGUMENT;
   op->refusal = "max-uploads is a number from 0 to 2147483647.";
-  if (s3_list_max_keys(s3_param(op, "max-uploads"), &l->max) < 0) return S3E_INVALID_ARGUMENT + 1;
+  if (s3_list_max_keys(s3_param(op, "max-uploads"), &l->max) < 0) return S3E_INVALID_ARGUMENT;
   op->refusal = "prefix, delimiter and key-marker have at most 1024 bytes.";
   if (l->prefix.len > OBJECT_KEY_BYTES_MAX || l->delimiter.len > OBJECT_KEY_BYTES_MAX ||
       l->key_marker.len > OBJECT_KEY_BYTES_MAX)
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   op->refusal = "Invalid uploadId marker";
   /* Without a key it says nothing, and is passed over. */
   if (l->key_marker.len > 0 && l->id_marker.len > 0 &&
       s3_upload_id_parse(l->id_marker, &l->after) < 0)
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   op->refusal = NULL;
   return 0;
 }

@@ -95,7 +95,7 @@ static int part_sum_check(struct s3_op *op, struct part_op *p) {
            "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
            checksum_name(sum->kind), checksum_name(op->payload.sum_kind));
   op->refusal = p->words;
-  return S3E_INVALID_REQUEST + 1;
+  return S3E_INVALID_REQUEST;
 }
 
 /* A part is encrypted like the upload, whose key a client must send again. */
@@ -149,16 +149,16 @@ static int part_range(struct s3_op *op, uint64_t size, uint64_t *offset, uint64_
   op->refusal =
       "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last "
       "are the zero-based offsets of the first and last bytes to copy";
-  if (!slice_starts_with(text, SLICE_LIT("bytes="))) return S3E_INVALID_ARGUMENT + 1;
+  if (!slice_starts_with(text, SLICE_LIT("bytes="))) return S3E_INVALID_ARGUMENT;
   text = slice_of(text.data + 6, text.len - 6);
   const uint8_t *dash = text.len ? memchr(text.data, '-', text.len) : NULL;
-  if (!dash) return S3E_INVALID_ARGUMENT + 1;
+  if (!dash) return S3E_INVALID_ARGUMENT;
   size_t at = (size_t)(dash - text.data);
   if (xml_number(slice_of(text.data, at), UINT64_MAX, &first) < 0 ||
       xml_number(slice_of(dash + 1, text.len - at - 1), UINT64_MAX, &last) < 0 || last < first)
-    return S3E_INVALID_ARGUMENT + 1;
+    return S3E_INVALID_ARGUMENT;
   op->refusal = NULL;
-  if (last >= size) return S3E_INVALID_RANGE + 1;
+  if (last >= size) return S3E_INVALID_RANGE;
   *offset = first;
   *len = last - first + 1;
   return 0;
@@ -176,14 +176,14 @@ static int part_copy_found(void *arg, struct object_get *get, const struct row *
     op->refusal =
         "The specified copy source is larger than the maximum allowable size for a copy source: "
         "5368709120";
-    return S3E_INVALID_REQUEST + 1;
+    return S3E_INVALID_REQUEST;
   }
   put->bucket = &op->bucket;
   put->key = op->key;
   put->sums = part_sums(p);
   put->cipher_key = s3_sse_key(&op->sse);
   s3_sse_answer(op);
-  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN + 1;
+  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN;
 }
 
 static int part_copy_ended(void *arg, const struct object_put_sums *sums) {
@@ -196,9 +196,9 @@ static void part_copy_done(void *arg, int refused, const struct object_put_resul
   struct s3_op *op = arg;
   struct part_op *p = op->state;
   p->copy = NULL;
-  if (refused == 0 && r->err < 0) refused = (int)s3_upload_error(r->err) + 1;
+  if (refused == 0 && r->err < 0) refused = s3_upload_error(r->err);
   if (refused > 0) {
-    s3_slow_error(op, (enum s3_error)(refused - 1), op->refusal);
+    s3_slow_error(op, refused, op->refusal);
     return;
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};

@@ -50,11 +50,11 @@ void s3_parts_free(struct s3_parts *parts) {
 
 static int list_part(struct s3_parts *p, const struct xml_node *n) {
   uint64_t number;
-  if (!xml_is(n, "Part")) return S3E_MALFORMED_XML + 1;
+  if (!xml_is(n, "Part")) return S3E_MALFORMED_XML;
   if (!xml_child(n, "ETag") || xml_number(xml_child_text(n, "PartNumber"), INT32_MAX, &number) < 0)
-    return S3E_MALFORMED_XML + 1;
-  if (number == 0 || number > PART_NUMBER_MAX) return S3E_INVALID_ARGUMENT + 1;
-  if (p->count > 0 && number < p->listed[p->count - 1].number) return S3E_INVALID_PART_ORDER + 1;
+    return S3E_MALFORMED_XML;
+  if (number == 0 || number > PART_NUMBER_MAX) return S3E_INVALID_ARGUMENT;
+  if (p->count > 0 && number < p->listed[p->count - 1].number) return S3E_INVALID_PART_ORDER;
   if (p->count > 0 && number == p->listed[p->count - 1].number) p->count--;
   p->listed[p->count++] = (struct s3_part_listed){(unsigned)number, n};
   return 0;
@@ -64,13 +64,13 @@ int s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
   struct s3_parts p = {.count = 0};
   unsigned elements = 0;
   int err = xml_read(xml, PARTS_ELEMENTS_MAX, &p.doc);
-  if (err < 0) return (err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN) + 1;
+  if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
   for (const struct xml_node *n = xml_child(p.doc.root, NULL); n; n = xml_next(n, NULL)) elements++;
   int refused = 0;
   if (!xml_is(p.doc.root, "CompleteMultipartUpload") || elements == 0 || elements > PART_NUMBER_MAX)
-    refused = S3E_MALFORMED_XML + 1;
+    refused = S3E_MALFORMED_XML;
   else if (!(p.listed = calloc(elements, sizeof *p.listed)))
-    refused = S3E_SLOW_DOWN + 1;
+    refused = S3E_SLOW_DOWN;
   for (const struct xml_node *n = xml_child(p.doc.root, NULL); n && refused == 0;
        n = xml_next(n, NULL))
     refused = list_part(&p, n);
@@ -89,7 +89,7 @@ static int part_check(const struct s3_part_listed *listed, const struct upload_p
   if (!slice_eq(s3_etag_bare(xml_child_text(listed->node, "ETag")), slice_str(part->md5))) {
     snprintf(words, WORDS_BYTES, "The ETag of part %u is not that of the part that was uploaded.",
              listed->number);
-    return S3E_INVALID_PART + 1;
+    return S3E_INVALID_PART;
   }
   for (unsigned kind = 0; sum->on && kind < CHECKSUM_KINDS; kind++) {
     struct slice said = xml_child_text(listed->node, s3_checksum_element((enum checksum_kind)kind));
@@ -97,13 +97,13 @@ static int part_check(const struct s3_part_listed *listed, const struct upload_p
     if (kind == sum->kind) {
       snprintf(words, WORDS_BYTES, "The checksum of part %u is not that of the uploaded part.",
                listed->number);
-      return S3E_INVALID_PART + 1;
+      return S3E_INVALID_PART;
     }
     snprintf(words, WORDS_BYTES,
              "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: "
              "%s",
              checksum_name(sum->kind), checksum_name((enum checksum_kind)kind));
-    return S3E_INVALID_REQUEST + 1;
+    return S3E_INVALID_REQUEST;
   }
   return 0;
 }
@@ -117,7 +117,7 @@ static int parts_pick(const struct s3_parts *list, const struct s3_upload_sum *s
     while (at < count && parts[at].number < listed->number) at++;
     if (at == count || parts[at].number != listed->number) {
       snprintf(words, WORDS_BYTES, "Part %u was not uploaded.", listed->number);
-      return S3E_INVALID_PART + 1;
+      return S3E_INVALID_PART;
     }
     int refused = part_check(listed, &parts[at], sum, words);
     if (refused > 0) return refused;
@@ -129,7 +129,7 @@ static int parts_pick(const struct s3_parts *list, const struct s3_upload_sum *s
     snprintf(words, WORDS_BYTES,
              "Part %u has %llu bytes; every part but the last must have %u or more.", part->number,
              (unsigned long long)part->size, S3_PART_BYTES_MIN);
-    return S3E_ENTITY_TOO_SMALL + 1;
+    return S3E_ENTITY_TOO_SMALL;
   }
   return 0;
 }
@@ -138,11 +138,11 @@ static int etag_compose(const struct upload_part *parts, struct upload_choice *c
   struct digest d;
   uint8_t md5[MD5_LEN];
   char hex[2 * MD5_LEN + 1];
-  if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN + 1;
+  if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN;
   for (unsigned i = 0; i < choice->count; i++) {
     if (hex_decode(slice_str(parts[choice->chosen[i]].md5), md5, sizeof md5) < 0) {
       digest_abort(&d);
-      return S3E_INTERNAL + 1;
+      return S3E_INTERNAL;
     }
     digest_update(&d, md5, sizeof md5);
   }
@@ -158,11 +158,11 @@ static int sum_compose(const struct upload_part *parts, const struct upload_choi
   uint8_t whole[CHECKSUM_LEN_MAX] = {0}, one[CHECKSUM_LEN_MAX];
   struct checksum c;
   int refused = 0;
-  if (!sum->full && checksum_begin(&c, sum->kind) < 0) return S3E_SLOW_DOWN + 1;
+  if (!sum->full && checksum_begin(&c, sum->kind) < 0) return S3E_SLOW_DOWN;
   for (unsigned i = 0; i < choice->count && refused == 0; i++) {
     const struct upload_part *part = &parts[choice->chosen[i]];
     if (checksum_decode(sum->kind, slice_str(part->note), one) < 0)
-      refused = S3E_INTERNAL + 1;
+      refused = S3E_INTERNAL;
     else if (sum->full)
       checksum_combine(sum->kind, whole, one, part->size);
     else
@@ -190,7 +190,7 @@ static int sum_choose(const struct upload_part *parts, const struct s3_parts_cla
       !slice_eq(claim->value, slice_str(text))) {
     snprintf(words, WORDS_BYTES, "The %s you specified did not match the calculated checksum.",
              checksum_name(sum->kind));
-    return S3E_BAD_DIGEST + 1;
+    return S3E_BAD_DIGEST;
   }
   choice_attr(choice, s3_checksum_header(sum->kind), value);
   choice_attr(choice, S3_CHECKSUM_TYPE, slice_str(s3_upload_sum_type(sum)));
@@ -204,12 +204,12 @@ static int claim_check(const struct s3_parts_claim *claim, const struct s3_uploa
              "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: "
              "%s",
              sum->on ? checksum_name(sum->kind) : "null", checksum_name(claim->kind));
-    return S3E_INVALID_REQUEST + 1;
+    return S3E_INVALID_REQUEST;
   }
   if (claim->type.data && sum->on && !slice_eq(claim->type, slice_str(s3_upload_sum_type(sum)))) {
     snprintf(words, WORDS_BYTES, "The upload was begun with the checksum type %s.",
              s3_upload_sum_type(sum));
-    return S3E_BAD_DIGEST + 1;
+    return S3E_BAD_DIGEST;
   }
   return 0;
 }
@@ -220,14 +220,14 @@ static int size_check(const struct upload_part *parts, const struct upload_choic
   for (unsigned i = 0; i < choice->count; i++) size += parts[choice->chosen[i]].size;
   if (size > S3_OBJECT_BYTES_MAX) {
     snprintf(words, WORDS_BYTES, "An object has at most 5 TiB.");
-    return S3E_ENTITY_TOO_LARGE + 1;
+    return S3E_ENTITY_TOO_LARGE;
   }
   if (!claim->size.data) return 0;
   if (xml_number(claim->size, UINT64_MAX, &said) == 0 && said == size) return 0;
   snprintf(words, WORDS_BYTES,
            "The provided 'x-amz-mp-object-size' header does not match what was computed: %llu.",
            (unsigned long long)size);
-  return S3E_INVALID_REQUEST + 1;
+  return S3E_INVALID_REQUEST;
 }
 
 int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
@@ -237,7 +237,7 @@ int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *cl
   int refused = claim_check(claim, sum, words);
   if (refused > 0) return refused;
   choice->chosen = calloc(list->count, sizeof *choice->chosen);
-  if (!choice->chosen) return S3E_SLOW_DOWN + 1;
+  if (!choice->chosen) return S3E_SLOW_DOWN;
   choice->count = list->count;
   choice->attr_count = 0;
   refused = parts_pick(list, sum, parts, count, choice->chosen, words);

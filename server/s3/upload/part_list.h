@@ -41,7 +41,7 @@ struct s3_parts {
   unsigned count;
 };
 /* A client that sent a part again may list it again: of entries with one number the last counts. 0,
- * or an S3 error + 1. */
+ * or an S3 error. */
 _must_check_ int s3_parts_read(struct slice xml, struct s3_parts *ret_parts);
 void s3_parts_free(struct s3_parts *parts);
 
@@ -51,7 +51,7 @@ struct s3_parts_claim {
   struct slice value, type, size;
 };
 
-/* 0 with `choice` filled (its `chosen` is the receiver's to free), or an S3 error + 1 with `words`.
+/* 0 with `choice` filled (its `chosen` is the receiver's to free), or an S3 error with `words`.
  */
 _must_check_ int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
                                  const struct s3_upload_sum *sum, const struct upload_part *parts,

@@ -123,7 +123,7 @@ static int create_note(struct s3_op *op, const struct s3_upload *u) {
       {SLICE_LIT(UPLOAD_ALGORITHM), slice_str(checksum_name(u->sum.kind))},
       {SLICE_LIT(UPLOAD_TYPE), slice_str(s3_upload_sum_type(&u->sum))},
       {SLICE_LIT(UPLOAD_INITIATOR), slice_str(op->identity ? op->identity->canonical_id : "")}};
-  if (op->attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE + 1;
+  if (op->attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   for (size_t i = u->sum.on ? 0 : 2; i < ARRAY_LEN(notes); i++)
     op->attrs[op->attr_count++] = notes[i];
   return 0;
@@ -142,7 +142,7 @@ void s3_upload_create(struct s3_op *op) {
       s3_upload_sum_parse(http_header_find(req, "x-amz-checksum-algorithm"),
                           http_header_find(req, S3_CHECKSUM_TYPE), &u->sum, &words) < 0) {
     op->refusal = words;
-    refused = S3E_INVALID_REQUEST + 1;
+    refused = S3E_INVALID_REQUEST;
   }
   if (refused == 0) refused = create_note(op, u);
   if (refused > 0)

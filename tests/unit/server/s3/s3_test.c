@@ -246,7 +246,7 @@ Test(s3_empty, what_has_no_value_was_not_sent) {
 }
 
 Test(s3_error, every_error_has_a_code_a_status_and_words) {
-  for (int e = 0; e < S3E_COUNT; e++) {
+  for (int e = S3E_NONE + 1; e < S3E_COUNT; e++) {
     cr_assert_not_null(s3_error_code((enum s3_error)e), "%d", e);
     cr_assert_geq(s3_error_status((enum s3_error)e), 400);
     cr_assert_gt(strlen(s3_error_message((enum s3_error)e)), 5);

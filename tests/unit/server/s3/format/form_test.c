@@ -182,7 +182,7 @@ Test(s3_form_policy, allows) {
 }
 
 Test(s3_form_policy, denies) {
-  int denied = S3E_ACCESS_DENIED + 1;
+  int denied = S3E_ACCESS_DENIED;
   cr_assert_eq(check(WHOLE, "acl", "private"), denied); /* not named */
   cr_assert_not_null(strstr(policy.words, "acl"));
   cr_assert_eq(check("[\"starts-with\",\"$key\",\"up/\"]", NULL, NULL), denied);
@@ -231,8 +231,8 @@ Test(s3_form_policy, is_no_policy) {
                                            "[\"content-length-range\",6,5]",
                                            "[\"content-length-range\",\"a\",5]"};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-    cr_assert_eq(check_with(bad[i], NULL, NULL), S3E_INVALID_POLICY_DOCUMENT + 1, "%s", bad[i]);
+    cr_assert_eq(check_with(bad[i], NULL, NULL), S3E_INVALID_POLICY_DOCUMENT, "%s", bad[i]);
   for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
-    cr_assert_eq(check(conditions[i], NULL, NULL), S3E_INVALID_POLICY_DOCUMENT + 1, "%s",
+    cr_assert_eq(check(conditions[i], NULL, NULL), S3E_INVALID_POLICY_DOCUMENT, "%s",
                  conditions[i]);
 }

@@ -103,6 +103,5 @@ Test(s3_lock, rules_of_a_bucket) {
              {"<ObjectLockConfiguration/>", S3E_MALFORMED_XML},
              {"<Retention/>", S3E_MALFORMED_XML}};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-    cr_assert_eq(s3_lock_rule_read(slice_str(bad[i].xml), &rule, NULL), (int)bad[i].e + 1, "%s",
-                 bad[i].xml);
+    cr_assert_eq(s3_lock_rule_read(slice_str(bad[i].xml), &rule, NULL), bad[i].e, "%s", bad[i].xml);
 }

@@ -52,12 +52,12 @@ static struct s3_sse client(const char *prefix) {
   return c;
 }
 
-#define REFUSES(s, error, ...)                                                              \
-  do {                                                                                      \
-    ask(__VA_ARGS__, NULL);                                                                 \
-    int refused_ = take(s);                                                                 \
-    cr_assert_eq(refused_, (error) + 1, "%s: %s", #__VA_ARGS__,                             \
-                 refused_ > 0 ? s3_error_code((enum s3_error)(refused_ - 1)) : "accepted"); \
+#define REFUSES(s, error, ...)                                         \
+  do {                                                                 \
+    ask(__VA_ARGS__, NULL);                                            \
+    int refused_ = take(s);                                            \
+    cr_assert_eq(refused_, (error), "%s: %s", #__VA_ARGS__,            \
+                 refused_ > 0 ? s3_error_code(refused_) : "accepted"); \
   } while (0)
 
 Test(s3_sse, keys_of_the_server) {
@@ -126,7 +126,7 @@ Test(s3_sse, objects_of_the_server) {
   cr_assert_str_eq(sse.name, "second");
   ask(CUSTOMER(KEY_A, MD5_A), NULL);
   somebody = client(S3_SSE_CUSTOMER);
-  cr_assert_eq(reopen(&two, text, &somebody), S3E_INVALID_REQUEST + 1);
+  cr_assert_eq(reopen(&two, text, &somebody), S3E_INVALID_REQUEST);
 
   /* The key has another name, and another key has its name. */
   struct config_cipher_key moved[] = {{.name = (char *)"second", .key = {3}},
@@ -135,10 +135,10 @@ Test(s3_sse, objects_of_the_server) {
   cr_assert_eq(reopen(&s, text, &nobody), 0);
   cr_assert_eq(sse.key[0], 2);
   s.encryption.key_count = 1;
-  cr_assert_eq(reopen(&s, text, &nobody), S3E_UNAVAILABLE + 1);
+  cr_assert_eq(reopen(&s, text, &nobody), S3E_UNAVAILABLE);
   cr_assert_str_eq(sse.name, "second");
   cr_assert_eq(sse.kind, S3_SSE_NONE);
-  cr_assert_eq(reopen(&none, text, &nobody), S3E_UNAVAILABLE + 1);
+  cr_assert_eq(reopen(&none, text, &nobody), S3E_UNAVAILABLE);
 }
 
 Test(s3_sse, objects_of_clients) {
@@ -157,17 +157,17 @@ Test(s3_sse, objects_of_clients) {
   cr_assert_null(strstr(text, "AAAA"));
   cr_assert_eq(reopen(&none, text, &a), 0);
   cr_assert(sse.kind == S3_SSE_CLIENT && sse.key[0] == 'A');
-  cr_assert_eq(reopen(&none, text, &b), S3E_INVALID_REQUEST + 1);
-  cr_assert_eq(reopen(&none, text, &nobody), S3E_INVALID_REQUEST + 1);
+  cr_assert_eq(reopen(&none, text, &b), S3E_INVALID_REQUEST);
+  cr_assert_eq(reopen(&none, text, &nobody), S3E_INVALID_REQUEST);
   cr_assert_eq(sse.kind, S3_SSE_NONE);
   /* What is in clear needs no key, and takes none. */
   cr_assert_eq(reopen(&two, "", &nobody), 0);
   cr_assert_eq(sse.kind, S3_SSE_NONE);
-  cr_assert_eq(reopen(&two, "", &a), S3E_INVALID_REQUEST + 1);
+  cr_assert_eq(reopen(&two, "", &a), S3E_INVALID_REQUEST);
   /* A later version's, or a broken one: never read as if it were in clear. */
-  cr_assert_eq(reopen(&two, "aws:dsse 00 first", &nobody), S3E_INTERNAL + 1);
-  cr_assert_eq(reopen(&two, "client 00 00", &a), S3E_INTERNAL + 1);
-  cr_assert_eq(reopen(&two, "client", &a), S3E_INTERNAL + 1);
+  cr_assert_eq(reopen(&two, "aws:dsse 00 first", &nobody), S3E_INTERNAL);
+  cr_assert_eq(reopen(&two, "client 00 00", &a), S3E_INTERNAL);
+  cr_assert_eq(reopen(&two, "client", &a), S3E_INTERNAL);
 }
 
 Test(s3_sse, keys_of_the_source_of_a_copy) {
@@ -214,7 +214,7 @@ Test(s3_sse, rules_of_buckets) {
   cr_assert_eq(s3_sse_read(&two, headers, count, &rule, &sse, &words), 0);
   cr_assert(sse.kind == S3_SSE_SERVER && sse.key[0] == 1);
   /* A host without the key stores nothing in clear. */
-  cr_assert_eq(s3_sse_read(&none, headers, 0, &rule, &sse, &words), S3E_UNAVAILABLE + 1);
+  cr_assert_eq(s3_sse_read(&none, headers, 0, &rule, &sse, &words), S3E_UNAVAILABLE);
   cr_assert_str_eq(sse.name, "second");
 }
 
@@ -228,16 +228,16 @@ Test(s3_sse, wrong_rules_of_buckets) {
       BY_DEFAULT("<SSEAlgorithm>aes256</SSEAlgorithm>"),
       "<ServerSideEncryptionConfiguration><Rule/><Rule/></ServerSideEncryptionConfiguration>"};
   for (size_t i = 0; i < ARRAY_LEN(malformed); i++)
-    cr_assert_eq(rule_of(malformed[i]), S3E_MALFORMED_XML + 1, "%s", malformed[i]);
+    cr_assert_eq(rule_of(malformed[i]), S3E_MALFORMED_XML, "%s", malformed[i]);
   cr_assert_eq(rule_of(BY_DEFAULT("<SSEAlgorithm>AES256</SSEAlgorithm><KMSMasterKeyID>second"
                                   "</KMSMasterKeyID>")),
-               S3E_INVALID_ARGUMENT + 1);
+               S3E_INVALID_ARGUMENT);
   cr_assert_eq(rule_of(BY_DEFAULT("<SSEAlgorithm>aws:kms:dsse</SSEAlgorithm>")),
-               S3E_NOT_IMPLEMENTED + 1);
-  cr_assert_eq(rule_of(RULE("<BlockedEncryptionTypes/>")), S3E_NOT_IMPLEMENTED + 1);
+               S3E_NOT_IMPLEMENTED);
+  cr_assert_eq(rule_of(RULE("<BlockedEncryptionTypes/>")), S3E_NOT_IMPLEMENTED);
   char text[512];
   snprintf(text, sizeof text,
            BY_DEFAULT("<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>%064d</KMSMasterKeyID>"),
            0);
-  cr_assert_eq(rule_of(text), S3E_KMS_NOT_FOUND + 1);
+  cr_assert_eq(rule_of(text), S3E_KMS_NOT_FOUND);
 }

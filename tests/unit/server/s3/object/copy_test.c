@@ -37,15 +37,15 @@ Test(s3_copy_source, refusals) {
   static const char *const bad[] = {"",       "/",        "buck",     "buck/",       "/buck/",
                                     "buck/%", "buck/%00", "buck/%g0", "?versionId=1"};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-    cr_assert_eq(parse(bad[i]), S3E_INVALID_ARGUMENT + 1, "%s", bad[i]);
-  cr_assert_eq(parse("BU/key"), S3E_INVALID_BUCKET_NAME + 1);
-  cr_assert_eq(parse("//key"), S3E_INVALID_BUCKET_NAME + 1);
+    cr_assert_eq(parse(bad[i]), S3E_INVALID_ARGUMENT, "%s", bad[i]);
+  cr_assert_eq(parse("BU/key"), S3E_INVALID_BUCKET_NAME);
+  cr_assert_eq(parse("//key"), S3E_INVALID_BUCKET_NAME);
   char text[1200] = "buck/";
   memset(text + 5, 'k', 1024);
   cr_assert_eq(parse(text), 0);
   cr_assert_eq(src.key.len, 1024);
   text[5 + 1024] = 'k';
-  cr_assert_eq(parse(text), S3E_KEY_TOO_LONG + 1);
+  cr_assert_eq(parse(text), S3E_KEY_TOO_LONG);
 }
 
 #define MTIME_MS 1764521629572ull

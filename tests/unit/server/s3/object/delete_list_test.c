@@ -99,6 +99,6 @@ Test(s3_delete, a_thousand_keys_and_one) {
   memset(key, 'k', sizeof key);
   key[1025] = 0;
   cr_assert_eq(read_key(key), 0);
-  cr_assert_eq(list.items[0].refused, S3E_KEY_TOO_LONG + 1); /* the others are deleted */
+  cr_assert_eq(list.items[0].refused, S3E_KEY_TOO_LONG); /* the others are deleted */
   s3_delete_free(&list);
 }

@@ -77,7 +77,7 @@ Test(s3_parts_read, refusals) {
       {LIST(PART("2", "a") PART("2", "a") PART("1", "a")), S3E_INVALID_PART_ORDER},
   };
   for (size_t i = 0; i < ARRAY_LEN(bad); i++)
-    cr_assert_eq(reading(bad[i].xml), (int)bad[i].e + 1, "%s", bad[i].xml);
+    cr_assert_eq(reading(bad[i].xml), bad[i].e, "%s", bad[i].xml);
 }
 
 Test(s3_parts_read, of_one_number_the_last_entry_counts) {
@@ -108,7 +108,7 @@ Test(s3_parts_read, ten_thousand_and_no_more) {
   cr_assert_eq(list.count, 10000);
   cr_assert_eq(list.listed[9999].number, 10000);
   s3_parts_free(&list);
-  cr_assert_eq(read_many(10001), S3E_MALFORMED_XML + 1);
+  cr_assert_eq(read_many(10001), S3E_MALFORMED_XML);
 }
 
 /* ---- choosing ---- */
@@ -154,7 +154,7 @@ Test(s3_parts_choose, parts_that_are_not_there_or_differ) {
                                     LIST(PART("1", B)),      LIST(PART("1", "")),
                                     LIST(PART("1", A "-1")), LIST(PART("1", A) PART("2", B))};
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
-    cr_assert_eq(choosing(bad[i], &no_sum, &no_claim), S3E_INVALID_PART + 1, "%s", bad[i]);
+    cr_assert_eq(choosing(bad[i], &no_sum, &no_claim), S3E_INVALID_PART, "%s", bad[i]);
     cr_assert_null(choice.chosen);
   }
 }
@@ -164,7 +164,7 @@ Test(s3_parts_choose, only_the_last_may_be_small) {
   parts[2].size = 1;
   cr_assert_eq(choosing(ALL, &no_sum, &no_claim), 0);
   parts[1].size = 5 * MIB - 1;
-  cr_assert_eq(choosing(ALL, &no_sum, &no_claim), S3E_ENTITY_TOO_SMALL + 1);
+  cr_assert_eq(choosing(ALL, &no_sum, &no_claim), S3E_ENTITY_TOO_SMALL);
   cr_assert_eq(choosing(LIST(PART("1", A) PART("3", B)), &no_sum, &no_claim), 0);
 }
 
@@ -179,12 +179,12 @@ static void sum_is(enum checksum_kind kind, bool full, const char *want) {
   cr_assert(slice_eq(choice.attrs[1].name, SLICE_LIT("x-amz-checksum-type")));
   cr_assert(slice_eq(choice.attrs[1].value, slice_str(full ? "FULL_OBJECT" : "COMPOSITE")));
   claim.value = SLICE_LIT("bad");
-  cr_assert_eq(choosing(ALL, &sum, &claim), S3E_BAD_DIGEST + 1);
+  cr_assert_eq(choosing(ALL, &sum, &claim), S3E_BAD_DIGEST);
   claim.value = slice_str(want);
   claim.type = slice_str(full ? "COMPOSITE" : "FULL_OBJECT");
-  cr_assert_eq(choosing(ALL, &sum, &claim), S3E_BAD_DIGEST + 1);
+  cr_assert_eq(choosing(ALL, &sum, &claim), S3E_BAD_DIGEST);
   claim.kind = kind == CHECKSUM_SHA1 ? CHECKSUM_SHA256 : CHECKSUM_SHA1;
-  cr_assert_eq(choosing(ALL, &sum, &claim), S3E_INVALID_REQUEST + 1);
+  cr_assert_eq(choosing(ALL, &sum, &claim), S3E_INVALID_REQUEST);
 }
 
 Test(s3_parts_choose, checksums_of_the_object) {
@@ -210,10 +210,8 @@ Test(s3_parts_choose, checksums_in_the_list) {
   LIST("<Part><PartNumber>1</PartNumber><ETag>" A "</ETag><" element ">" value "</" element \
        "></Part>")
   cr_assert_eq(choosing(SUMMED("ChecksumCRC32", "JRTCyQ=="), &sum, &no_claim), 0);
-  cr_assert_eq(choosing(SUMMED("ChecksumCRC32", "QoZTGg=="), &sum, &no_claim),
-               S3E_INVALID_PART + 1);
-  cr_assert_eq(choosing(SUMMED("ChecksumSHA1", "QoZTGg=="), &sum, &no_claim),
-               S3E_INVALID_REQUEST + 1);
+  cr_assert_eq(choosing(SUMMED("ChecksumCRC32", "QoZTGg=="), &sum, &no_claim), S3E_INVALID_PART);
+  cr_assert_eq(choosing(SUMMED("ChecksumSHA1", "QoZTGg=="), &sum, &no_claim), S3E_INVALID_REQUEST);
   /* An upload without an algorithm has checked its parts when they came, and kept nothing. */
   cr_assert_eq(choosing(SUMMED("ChecksumCRC32", "QoZTGg=="), &no_sum, &no_claim), 0);
 }
@@ -223,11 +221,11 @@ Test(s3_parts_choose, the_size_that_was_said) {
   parts_are("", "", "");
   cr_assert_eq(choosing(ALL, &no_sum, &claim), 0);
   claim.size = SLICE_LIT("15728641");
-  cr_assert_eq(choosing(ALL, &no_sum, &claim), S3E_INVALID_REQUEST + 1);
+  cr_assert_eq(choosing(ALL, &no_sum, &claim), S3E_INVALID_REQUEST);
   claim.size = SLICE_LIT("many");
-  cr_assert_eq(choosing(ALL, &no_sum, &claim), S3E_INVALID_REQUEST + 1);
+  cr_assert_eq(choosing(ALL, &no_sum, &claim), S3E_INVALID_REQUEST);
   parts[0].size = S3_OBJECT_BYTES_MAX;
-  cr_assert_eq(choosing(ALL, &no_sum, &no_claim), S3E_ENTITY_TOO_LARGE + 1);
+  cr_assert_eq(choosing(ALL, &no_sum, &no_claim), S3E_ENTITY_TOO_LARGE);
 }
 
 /* ---- what an upload is begun with ---- */
