@@ -1,0 +1,10 @@
+# These tests hold today's build against the released commit, which released.build makes from the repository's history.
+set(environment KOFN_BIN=$<TARGET_FILE:kofn> KOFN_RELEASED_DIR=${CMAKE_BINARY_DIR}/released
+  PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/cluster PYTHONDONTWRITEBYTECODE=1)
+add_test(NAME released.build COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/release.py)
+add_test(NAME released.interface COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_interface.py)
+add_test(NAME released.upgrade COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_upgrade.py)
+set_tests_properties(released.build released.interface released.upgrade PROPERTIES
+  LABELS released TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
+set_tests_properties(released.build PROPERTIES FIXTURES_SETUP released)
+set_tests_properties(released.interface released.upgrade PROPERTIES FIXTURES_REQUIRED released)

@@ -1,0 +1,46 @@
+"""release.py: builds the released commit from the repository's own history, for the tests beside this file.
+
+The build lies in $KOFN_RELEASED_DIR and is made once. It is not optimised, which saves half of the time.
+"""
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+
+COMMIT = "f969d0a"
+SKIPPED = 77
+TODAY_SOURCE = pathlib.Path(__file__).resolve().parents[2]
+TODAY = pathlib.Path(os.environ["KOFN_BIN"])
+SOURCE = pathlib.Path(os.environ["KOFN_RELEASED_DIR"]) / COMMIT
+BINARY = SOURCE / "build" / "kofn"
+
+
+def build():
+    """Builds BINARY unless it is there. Ends the test as skipped where the checkout lacks the commit."""
+    if BINARY.exists():
+        return
+    archive = shutil.which("git") and subprocess.run(
+        ["git", "-C", TODAY_SOURCE, "archive", COMMIT], capture_output=True, check=False)
+    if not archive or archive.returncode != 0:
+        why = archive.stderr.decode().strip() if archive else "git is not installed"
+        print(f"skipped: this test needs a clone whose history has the commit {COMMIT} ({why})")
+        sys.exit(SKIPPED)
+    shutil.rmtree(SOURCE, ignore_errors=True)
+    SOURCE.mkdir(parents=True)
+    subprocess.run(["tar", "-x", "-C", SOURCE], input=archive.stdout, check=True)
+    subprocess.run(["cmake", "-S", SOURCE, "-B", BINARY.parent, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=None",
+                    "-DKOFN_TESTS=OFF"], check=True)
+    subprocess.run(["cmake", "--build", BINARY.parent, "-j2"], check=True)
+
+
+def source(path):
+    return (SOURCE / path).read_text()
+
+
+def kofn(binary, *args):
+    return subprocess.run([binary, *args], capture_output=True, text=True, timeout=120, check=False)
+
+
+if __name__ == "__main__":
+    build()

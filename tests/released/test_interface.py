@@ -1,0 +1,176 @@
+"""test_interface.py: today's build offers everything that the release offered.
+
+The lists of flags, fields and routes are read from the released sources, so that none can be forgotten here. The same
+commands then run against a released host and against one of today. Today's results may only add to the released ones.
+"""
+import json
+import re
+import runpy
+import shlex
+import subprocess
+import unittest.mock
+
+import release
+import routes
+from wire import expect, running
+
+# Each line runs as it stands, with the admin address behind it. {secret} is a file that holds a secret.
+ADMIN_COMMANDS = f"""status
+status --json
+ready read
+ready write
+heal list
+heal list --json
+where bucket key
+where --json bucket key
+user add anna --display-name Anna --email anna@example.org --canonical-id {"a" * 64} --json
+key create anna --policy readonly --access-key ANNAKEY --secret-file {{secret}} --json
+key create anna --json
+user list
+user list --json
+key list --user anna --json
+key disable ANNAKEY
+key enable ANNAKEY
+key rm ANNAKEY
+user disable anna
+user enable anna
+user rm anna""".splitlines()
+LOCAL_COMMANDS = ["version", "--version", "help", "--help", "-h", "help server", "server --help",
+                  "config check {config}", "config print {config}", "bench codec -k 2 -m 1 -s 4096 -i 1"]
+MISUSED_COMMANDS = ["", "nonsense", "server", "ready", "config check /nonexistent", "server --config /nonexistent"]
+
+# The fields that `kofn config print` leaves out unless they are given.
+CONFIG = """cluster: {{secret: a-secret-of-sixteen-bytes}}
+hosts: [{{id: n1, address: "n1:9001", zone: z, drives: [/d1, {{name: d2, path: /d2}}]}}]
+pools: [{{name: p, k: 1, m: 1, drives: ["n1//d1", {{drive: n1/d2}}]}}]
+encryption: {{keys: [{{name: k, file: {cipher}}}]}}
+users:
+  - {{name: a, access_key: AAA, secret_key: 12345678, email: a@example.org, display_name: A, canonical_id: {id},
+     keys: [{{access_key: BBB, secret_key: 12345678, policy: readonly}},
+            {{access_key: CCC, secret_key_file: {secret}}}]}}
+"""
+
+
+def listed(pattern, text, least):
+    """Returns the matches. `least` guards against a pattern that misses the table."""
+    found = re.findall(pattern, text, re.M)
+    assert len(found) >= least, (pattern, found)
+    return found
+
+
+def shape(value, path):
+    """Returns the path and type of every value in a JSON document."""
+    if isinstance(value, dict):
+        return {fact for name, inner in value.items() for fact in shape(inner, f"{path}.{name}")}
+    if isinstance(value, list):
+        return {f"{path}: list"} | {fact for inner in value for fact in shape(inner, path + "[]")}
+    return {f"{path}: {type(value).__name__}"}
+
+
+def commands(c):
+    host, found = c.hosts[0], set()
+    for line in ADMIN_COMMANDS + LOCAL_COMMANDS + MISUSED_COMMANDS:
+        args = shlex.split(line.format(secret=c.dir / "secret_key", config=host.config))
+        done = release.kofn(c.binary, *args, *[host.admin[7:]] * (line in ADMIN_COMMANDS))
+        assert done.returncode == (2 if line in MISUSED_COMMANDS else 0), (c.binary, line, done)
+        found |= shape(json.loads(done.stdout), line) if "--json" in args else {line}
+    return found
+
+
+def all_commands_are_tried():
+    tried = set(" ".join(ADMIN_COMMANDS + LOCAL_COMMANDS + MISUSED_COMMANDS).split())
+    offered = set(listed(r'^ +\{"(\w+)", "', release.source("server/main.c"), 11))
+    for name in ("admin", "server", "users"):
+        offered |= set(listed(r'"(--[a-z-]+)"', release.source(f"server/cmd_{name}.c"), 1))
+    assert offered <= tried, offered - tried
+
+
+def bench_flags(binary):
+    """A flag is known where the parser gets past it and complains about the unknown one behind it."""
+    found = set()
+    for what in ("codec", "system"):
+        table = release.source(f"server/bench_{what}_options.c")
+        for name, letter, kind in listed(r"""^ +\{"([\w-]+)", (?:0|'(\w)'), BENCH_(\w+)""", table, 20):
+            value = [] if kind == "FLAG" else ["4096" if "SIZE" in kind else "1"]
+            for flag in [f"--{name}"] + [f"-{letter}"] * bool(letter):
+                done = release.kofn(binary, "bench", what, flag, *value, "--no-such-flag")
+                assert done.returncode == 2 and "--no-such-flag" in done.stderr, (binary, what, flag, done)
+                found.add(f"bench {what} {flag}")
+    return found
+
+
+def admin_routes(c):
+    """Without a body, the routes that change something answer 400; a route that is gone answers 404 or 405."""
+    found = set()
+    for method, path in listed(r'\{HTTP_M_(\w+), "([^"]+)"', release.source("server/admin.c"), 15):
+        status, body = c.hosts[0].request_admin(method, path + "?for=read&bucket=bucket&key=key")
+        assert status == (200 if method == "GET" else 400), (c.binary, method, path, status, body)
+        found |= shape(json.loads(body), f"{method} {path}") if body.startswith(b"{") else {f"{method} {path}"}
+    return found
+
+
+def metrics(c):
+    page = c.hosts[0].request_admin("GET", "/metrics")[1].decode()
+    samples = listed(r"^(kofn_\S*(?:\{.*\})?) \S+$", page, 20)
+    return {re.sub(r'kernel="[^"]*"', "kernel", s) for s in samples} | set(listed(r"^# TYPE .*", page, 20))
+
+
+def fields(c):
+    """The release prints a configuration with every field. Today's build reads it and prints the same values."""
+    def printed(binary, text):
+        (c.dir / "all.yaml").write_text(text)
+        done = release.kofn(binary, "config", "print", c.dir / "all.yaml")
+        assert done.returncode == 0, (binary, done.stderr)
+        return re.sub(r" +#.*", "", done.stdout).replace("(set)", "a-secret-of-sixteen-bytes")
+
+    given = CONFIG.format(id="a" * 64, cipher=c.cipher_key("k"), secret=c.dir / "secret_key")
+    whole = printed(release.BINARY, given)
+    for name in listed(r'^ +\{SECTION_\w+, "(\w+)", FIELD_', release.source("config/settings_schema.c"), 60):
+        assert re.search(rf"\b{name}:", whole + given + c.hosts[0].config.read_text()), f"no file here has {name}"
+    released = set(whole.splitlines())
+    lost = released - set(printed(release.TODAY, whole).splitlines())
+    assert not lost, lost
+    # The default `auto` is the released 96MiB, unless the process may use less than four times as much.
+    defaults = printed(release.TODAY, given).replace("buffer_bytes: auto", "buffer_bytes: 96MiB")
+    assert released <= set(defaults.splitlines()), released - set(defaults.splitlines())
+
+
+def s3_routes(table):
+    return {f"S3 {r.method} {r.path} {r.query} {r.name}" for r in table if r.offered}
+
+
+def run_commands(root):
+    """The commands of ./run, and the flags of the programs behind them."""
+    found = set()
+    for name in listed(r"^  ([a-z][\w-]*)", subprocess.check_output([root / "run", "help"], text=True), 11):
+        assert re.search(rf"^  {name}\)", (root / "run").read_text(), re.M), name
+        found.add(f"./run {name}")
+    for script in ("cluster/cluster", "cluster/demo", "bench/bench", "proof/proof", "fuzz/fuzz", "s3/suite",
+                   "s3/clients"):
+        text = (root / "tests" / f"{script}.py").read_text()
+        found |= {f"{script} {flag}" for flag in listed(r'add_argument\(\s*"(-[\w-]+)"', text, 1)}
+    return found
+
+
+def offered_by(binary, root, table):
+    with running(hosts=1, drives_per_host=3, binary=binary) as c:
+        expect(c.request("PUT", "/bucket"), 200)
+        c.put_whole("bucket", "key", b"x")
+        if binary == release.TODAY:
+            fields(c)
+        return commands(c) | bench_flags(binary) | admin_routes(c) | metrics(c) | s3_routes(table) | run_commands(root)
+
+
+def main():
+    release.build()
+    all_commands_are_tried()
+    with unittest.mock.patch.dict("os.environ", KOFN_SOURCE_DIR=str(release.SOURCE)):
+        released_table = runpy.run_path(release.SOURCE / "tests/cluster/routes.py")["routes"]()
+    released = offered_by(release.BINARY, release.SOURCE, released_table)
+    lost = released - offered_by(release.TODAY, release.TODAY_SOURCE, routes.routes())
+    assert not lost, "today's build lacks:\n" + "\n".join(sorted(lost))
+    print(f"today's build keeps all {len(released)} names of {release.COMMIT}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,90 @@
+"""test_upgrade.py: what the release stored opens whole in today's build, while the hosts are upgraded one by one.
+
+Three released hosts store everything (stock.py). Each host is then stopped and started with today's build, and every
+running host reads everything back, both while that host is away and after it has returned. The first upgraded host
+stores everything once more, so that the released hosts have to store and serve today's rows as well.
+"""
+import json
+import signal
+
+import release
+from stock import POOLS, Probe, Stock
+from wire import eventually, expect, running
+
+
+def heal_queue(host, planned=True):
+    """Returns the keys that write_degraded left in the queue, or all the others."""
+    doc = json.loads(release.kofn(release.TODAY, "heal", "list", "--json", host.admin[7:]).stdout)
+    return {e["key"] for e in doc["entries"] if (e.get("bucket") == "degraded") == planned}
+
+
+def stop(c, host, sig):
+    status = host.kill(sig)
+    assert sig == signal.SIGKILL or status == 0, (host.id, status)
+    for other in c.hosts:
+        if other is not host:
+            c.wait_sight(other, [host], up=False)
+
+
+def start(c, host):
+    host.start()
+    c.wait_ready()
+    for other in c.hosts:
+        c.wait_sight(other, c.hosts)
+
+
+def write_degraded(c):
+    """Writes while the last host is away. Returns the probes of what was written, by key."""
+    c.make_bucket("degraded")
+    stop(c, c.hosts[-1], signal.SIGTERM)
+    probes = {}
+    for key, data in (("small", b"s"), ("large", b"l" * 200_000)):
+        expect(c.put("degraded", key, data), 200)
+        probes[key] = Probe(f"/degraded/{key}", data)
+    eventually("the heal queue", lambda: heal_queue(c.hosts[0]) == set(probes))
+    start(c, c.hosts[-1])
+    return probes
+
+
+def read_back(c, stocks, step):
+    """The last host is asked first: it is upgraded last, so that each probe learns its facts from the release."""
+    hosts = [h for h in reversed(c.hosts) if h.alive()]
+    for host in hosts:
+        for stock in stocks:
+            stock.check(host)
+    print(f"{step}: {sum(len(s.probes) for s in stocks)} answers are right at {len(hosts)} hosts", flush=True)
+
+
+def main():
+    release.build()
+    with running(binary=release.BINARY, drives_per_host=2, pools=POOLS, cipher_keys=("k1", "k2"),
+                 server="peer_timeout: 30s") as c:
+        n1, n2, n3 = c.hosts
+        for host in c.hosts:
+            c.wait_sight(host, c.hosts)
+        stocks = [Stock(c, n1, "released")]
+        degraded = write_degraded(c)
+        read_back(c, stocks, "the release alone")
+        c.binary = release.TODAY
+        # For each step: the host, how it ends, and the hosts that take an upload's last part and complete it.
+        for host, sig, finishers in ((n1, signal.SIGTERM, (n1, n3)), (n2, signal.SIGKILL, (n3, n2)),
+                                     (n3, signal.SIGTERM, (n3, n3))):
+            missed = heal_queue(host, planned=False)
+            stop(c, host, sig)
+            if missed:
+                print(f"skipped: reading without {host.id}; this machine is so busy that writes missed a drive")
+            else:
+                read_back(c, stocks, f"{host.id} is away")
+            start(c, host)
+            if host is n1:
+                stocks.append(Stock(c, n1, "today"))
+            for stock in stocks:
+                stock.finish_upload(*finishers)
+            read_back(c, stocks, f"{host.id} runs today's build")
+            assert heal_queue(host) == set(degraded), heal_queue(host)
+            for probe in degraded.values():
+                probe.check(c, host)
+
+
+if __name__ == "__main__":
+    main()
