@@ -1,39 +1,27 @@
 #!/usr/bin/env python3
-"""layers.py: no include points up, and each layer reaches only for what it may.
+"""layers.py: every include and every call follows the arrows of rooms.py, and the arrows form no circle.
 
-  server -> storage (net -> drive -> object) -> codec -> config
+  layers.py SOURCE_DIR [BUILD_DIR]   checks the rules on a tree of violations first, then on SOURCE_DIR
+  layers.py --self-test              the first half only
 
-  layers.py SOURCE_DIR     checks the rules on a tree of violations first, then on SOURCE_DIR
-  layers.py --self-test    the first half only
+Calls are read from the object files in BUILD_DIR, because a low header may declare what a higher room defines.
 """
+import collections
+import glob
 import os
 import re
 import subprocess
 import sys
 import tempfile
 
-# Lowest first. A file may include headers of its own layer and of those below it.
-LAYERS = ["config", "codec", "storage/object", "storage/drive", "storage/net", "storage/repair", "server"]
+import rooms
 
-TOP_FOLDERS = {"config", "codec", "storage", "server", "tests", "docker", ".ci", ".git"}
-TOP_FILES = {
-    "README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", "CMakeLists.txt",
-    "run", ".clang-format", ".clang-tidy", ".gitignore", ".dockerignore", ".editorconfig", ".gitattributes",
-}
+PRODUCT = ("config", "codec", "storage", "server")
+TOP_FOLDERS = {*PRODUCT, "tests", "docker", "docs"}
+TOP_FILES = {"README.md", "CHANGELOG.md", "LICENSE", "CMakeLists.txt", "run"}
 # What .gitignore leaves out, for a tree that is no git checkout.
 TOP_IGNORED = re.compile(r"^(build.*|\.cache|__pycache__)$")
 
-# Which layers may include a library's headers.
-LIBRARIES = {
-    r"uv(\.h$|/)": {"storage/net", "server"},
-    r"lmdb\.h$": {"storage/drive"},
-    r"yaml\.h$": {"config"},
-    r"isa-l(\.h$|/)": {"codec"},
-    r"llhttp\.h$": {"server"},
-    r"expat\.h$": {"server"},
-    r"jansson\.h$": {"storage/net", "storage/repair", "server"},
-    r"openssl/": {"codec", "storage/net", "server"},
-}
 # The object layer is driven by struct env and struct peer alone, so that it can be simulated; the
 # codec works on memory alone.
 IMPURE = re.compile(
@@ -42,16 +30,21 @@ IMPURE = re.compile(
 IMPURE_CALLS = re.compile(
     r"\b(clock_gettime|gettimeofday|time|clock|rand|rand_r|random|drand48|getrandom|getentropy|arc4random"
     r"|open|openat|socket|pthread_create|usleep|nanosleep|sleep)\s*\(")
-PURE_LAYERS = {"codec": re.compile(IMPURE.pattern.replace("|pthread", "")), "storage/object": IMPURE}
-# A rate cannot be measured without a clock; the tests of a layer's calls are for storage/object.
-PURE_EXCEPTIONS = {"codec/xor_calibrate.c"}
+SIMULATED = ("storage/object", "storage/protocol")
+PURE = {("codec",): re.compile(IMPURE.pattern.replace("|pthread", "")), SIMULATED: IMPURE}
+PURE_EXCEPTIONS = {"codec/xor/calibrate.c"}  # It needs a clock to measure the kernels.
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]')
-INTERNAL = re.compile(r"Internal to ([a-z/]+[a-z])/")
+INTERNAL = re.compile(r"[Ii]nternal to ([a-z/]+[a-z])/")
 
 
-def layer_of(path):
-    return max((l for l in LAYERS if path.startswith(l + "/")), key=len, default=None)
+def inside(path, folders):
+    return any(path.startswith(folder + "/") for folder in folders)
+
+
+def may_use(path, target):
+    room, other = os.path.dirname(path), os.path.dirname(target)
+    return other == room or other in rooms.below(room)
 
 
 def code_only(text):
@@ -61,7 +54,7 @@ def code_only(text):
 
 
 def sources(root):
-    for top in ("config", "codec", "storage", "server"):
+    for top in PRODUCT:
         for folder, _, names in os.walk(os.path.join(root, top)):
             for name in sorted(names):
                 if name.endswith((".c", ".h")):
@@ -76,58 +69,76 @@ def top_entries(root):
     return sorted(name for name in os.listdir(root) if not TOP_IGNORED.match(name))
 
 
-def check_include(root, path, number, quote, name, faults):
-    layer = layer_of(path)
-    rank = LAYERS.index(layer)
-    where = "%s:%d: " % (path, number)
+def include_fault(root, path, quote, name):
+    """Returns what is wrong with one include, or None."""
     if quote == '"':
         if not os.path.exists(os.path.join(root, name)):
-            faults.append(where + 'includes "%s", which is no path from the root' % name)
-            return
-        target = layer_of(name)
-        if target is None:
-            faults.append(where + 'includes "%s", which is in no layer' % name)
-        elif LAYERS.index(target) > rank:
-            faults.append(where + '%s includes "%s" of %s: that points up' % (layer, name, target))
-        else:
-            with open(os.path.join(root, name), encoding="utf-8") as f:
-                internal = INTERNAL.search(f.read(4000))
-            if internal and not path.startswith(internal.group(1) + "/"):
-                faults.append(where + 'includes "%s", which is internal to %s/' % (name, internal.group(1)))
-        return
-    for pattern, allowed in LIBRARIES.items():
-        if re.match(pattern, name) and layer not in allowed:
-            faults.append(where + "%s includes <%s>: only %s may" % (layer, name, ", ".join(sorted(allowed))))
-    if layer in PURE_LAYERS and path not in PURE_EXCEPTIONS and PURE_LAYERS[layer].match(name):
-        faults.append(where + "%s includes <%s>: it is pure of sockets, files, clocks and threads" % (layer, name))
+            return f'includes "{name}", which is no path from the root'
+        if not may_use(path, name):
+            return f'includes "{name}" against the arrows'
+        with open(os.path.join(root, name), encoding="utf-8") as f:
+            internal = INTERNAL.search(re.sub(r"\n \*", "", f.read(4000)))
+        if internal and not inside(path, [internal.group(1)]):
+            return f'includes "{name}", which is internal to {internal.group(1)}/'
+        return None
+    if inside(name, PRODUCT):
+        return f"includes <{name}>: our own headers stand in quotes"
+    for pattern, allowed in rooms.LIBRARIES.items():
+        if re.match(pattern, name) and not inside(path, allowed):
+            return f"includes <{name}>: only {', '.join(allowed)} may"
+    for folders, pattern in PURE.items():
+        if inside(path, folders) and path not in PURE_EXCEPTIONS and pattern.match(name):
+            return f"includes <{name}>: its room is pure of sockets, files, clocks and threads"
+    return None
+
+
+def file_faults(root, path):
+    with open(os.path.join(root, path), encoding="utf-8") as f:
+        text = f.read()
+    for number, line in enumerate(text.split("\n"), 1):
+        found = INCLUDE.match(line)
+        fault = found and include_fault(root, path, found.group(1), found.group(2))
+        if fault:
+            yield f"{path}:{number}: {fault}"
+    if inside(path, SIMULATED):
+        for number, line in enumerate(code_only(text).split("\n"), 1):
+            found = IMPURE_CALLS.search(line)
+            # A member of that spelling is not the call.
+            if found and not re.search(r"[.>]\s*$", line[:found.start()]):
+                yield f"{path}:{number}: calls {found.group(1)}, but may use only struct env and struct peer"
 
 
 def check(root):
-    """The faults of a tree, as lines; and how many files were read."""
-    faults, count = [], 0
+    """Returns the faults of a tree as lines, and how many files were read."""
+    faults = [f"{room}: is in a circle of arrows" for room in rooms.in_circles()]
     for entry in top_entries(root):
         folder = os.path.isdir(os.path.join(root, entry))
-        if entry not in (TOP_FOLDERS if folder else TOP_FILES):
-            faults.append("%s: is none of the top-level entries that layers.py knows" % entry)
+        if entry not in (TOP_FOLDERS if folder else TOP_FILES) and not entry.startswith("."):
+            faults.append(f"{entry}: is none of the top-level entries that layers.py knows")
+    sizes = collections.Counter()
     for path in sources(root):
-        count += 1
-        if layer_of(path) is None:
-            faults.append("%s: is in no layer" % path)
-            continue
-        with open(os.path.join(root, path), encoding="utf-8") as f:
-            text = f.read()
-        for number, line in enumerate(text.split("\n"), 1):
-            found = INCLUDE.match(line)
-            if found:
-                check_include(root, path, number, found.group(1), found.group(2), faults)
-        if layer_of(path) == "storage/object":
-            for number, line in enumerate(code_only(text).split("\n"), 1):
-                found = IMPURE_CALLS.search(line)
-                # A member or a longer name of that spelling is not the call.
-                if found and not re.search(r"[.>]\s*$", line[:found.start()]):
-                    faults.append("%s:%d: storage/object calls %s: only struct env and struct peer" %
-                                  (path, number, found.group(1)))
-    return faults, count
+        room = os.path.dirname(path)
+        sizes[room] += 1
+        faults += file_faults(root, path) if room in rooms.USES else [f"{path}: is in no room of rooms.py"]
+    faults += [f"{room}: has {n} files, more than {rooms.FILES_MAX}" for room, n in sizes.items() if n > rooms.FILES_MAX]
+    for path in glob.glob("**/*.c", root_dir=os.path.join(root, "tests/unit"), recursive=True):
+        if os.path.dirname(path) not in rooms.USES:
+            faults.append(f"tests/unit/{path}: its folder mirrors no room")
+    return faults, sizes.total()
+
+
+def symbols(root, build):
+    """Returns (source file, symbol, whether the file defines it) for the external symbols of kofn's libraries."""
+    objects = {f"CMakeFiles/kofn_{path.split('/')[0]}.dir/{path}.o": path for path in sources(root)
+               if path.endswith(".c") and path != "server/cmd/main.c" and os.path.dirname(path) in rooms.USES}
+    table = subprocess.check_output(["nm", "-APg", "--quiet", *objects], cwd=build, text=True)
+    return [(objects[words[0][:-1]], words[1], words[2] not in "Uwv") for words in map(str.split, table.splitlines())]
+
+
+def call_faults(table):
+    homes = {symbol: path for path, symbol, defines in table if defines}
+    return [f"{path}: uses {symbol} of {homes[symbol]} against the arrows" for path, symbol, defines in table
+            if not defines and symbol in homes and not may_use(path, homes[symbol])]
 
 
 def self_test():
@@ -135,24 +146,24 @@ def self_test():
     clean = {
         "config/base.h": "/* base.h */\n", "config/secret.h": "/* secret.h: Internal to config/. */\n",
         "config/settings.c": '#include "config/secret.h"\n#include <yaml.h>\n#include <unistd.h>\n',
-        "codec/codec.h": '#include "config/base.h"\n', "codec/xor_calibrate.c": "#include <time.h>\n",
-        "storage/object/peer.h": '#include "codec/codec.h"\n/* time() and "rand()" in words are fine */\n',
-        "storage/object/get.c": '#include "storage/object/peer.h"\nint x = env->time(env) + hedge_time(1);\n',
-        "storage/drive/drive.c": '#include "storage/object/peer.h"\n#include <lmdb.h>\n',
-        "storage/net/peer.h": '#include "storage/object/peer.h"\n#include <uv.h>\n',
-        "server/main.c": '#include "storage/net/peer.h"\n#include <llhttp.h>\n', "CMakeLists.txt": "", "run": "",
-        "tests/x.c": "",
+        "codec/codec.h": '#include "config/base.h"\n', "codec/xor/calibrate.c": "#include <time.h>\n",
+        "storage/protocol/peer.h": '#include "codec/codec.h"\n/* time() and "rand()" in words are fine */\n',
+        "storage/object/get.c": '#include "storage/protocol/peer.h"\nint x = env->time(env) + hedge_time(1);\n',
+        "storage/drive/drive.c": '#include "storage/protocol/peer.h"\n#include <lmdb.h>\n',
+        "storage/net/peer.h": '#include "storage/protocol/peer.h"\n#include <uv.h>\n',
+        "server/cmd/main.c": '#include "storage/net/peer.h"\n', "CMakeLists.txt": "", "run": "",
+        "tests/x.c": "", **{f"server/xml/{i}.c": "" for i in range(rooms.FILES_MAX)},
     }
     violations = [
-        ("config/a.c", '#include "codec/codec.h"\n', "points up"),
-        ("codec/a.c", '#include "storage/object/peer.h"\n', "points up"),
-        ("storage/object/a.c", '#include "storage/net/peer.h"\n', "points up"),
-        ("storage/drive/a.c", '#include "storage/net/peer.h"\n', "points up"),
-        ("storage/net/a.c", '  #  include "server/main.c"\n', "points up"),
+        ("config/a.c", '#include "codec/codec.h"\n', "against the arrows"),
+        ("codec/a.c", '#include "storage/protocol/peer.h"\n', "against the arrows"),
+        ("storage/object/a.c", '#include "storage/net/peer.h"\n', "against the arrows"),
+        ("storage/drive/a.c", '#include "storage/net/peer.h"\n', "against the arrows"),
+        ("storage/net/a.c", '  #  include "server/cmd/main.c"\n', "against the arrows"),
         ("codec/a.c", '#include "config/secret.h"\n', "internal to config/"),
         ("codec/a.c", '#include "codec.h"\n', "no path from the root"),
-        ("codec/a.c", '#include "tests/x.c"\n', "in no layer"),
-        ("storage/object/a.c", "#include <uv.h>\n", "only server, storage/net may"),
+        ("codec/a.c", '#include "tests/x.c"\n', "against the arrows"),
+        ("storage/object/a.c", "#include <uv.h>\n", "only storage/loop,"),
         ("storage/object/a.c", "#include <time.h>\n", "is pure of"),
         ("storage/object/a.c", "#include <sys/socket.h>\n", "is pure of"),
         ("storage/object/a.c", "#include <fcntl.h>\n", "is pure of"),
@@ -160,9 +171,15 @@ def self_test():
         ("storage/object/a.c", "clock_gettime(0, &t);\n", "calls clock_gettime"),
         ("codec/a.c", "#include <unistd.h>\n", "is pure of"),
         ("codec/a.c", "#include <time.h>\n", "is pure of"),
-        ("server/a.c", "#include <lmdb.h>\n", "only storage/drive may"),
+        ("server/cmd/a.c", "#include <lmdb.h>\n", "only storage/drive may"),
         ("storage/net/a.c", "#include <yaml.h>\n", "only config may"),
-        ("storage/a.c", "", "is in no layer"),
+        ("storage/a.c", "", "is in no room"),
+        ("storage/drive/a.c", '#include "storage/object/get.c"\n', "against the arrows"),
+        ("server/s3/a.c", '#include "storage/net/peer.h"\n', "against the arrows"),
+        ("config/base/a.c", '#include "config/settings.c"\n', "against the arrows"),
+        ("config/a.c", "#include <codec/codec.h>\n", "stand in quotes"),
+        ("server/xml/a.c", "", "files, more than"),
+        ("tests/unit/misc/a_test.c", "", "mirrors no room"),
         ("utils/a.c", "", "none of the top-level entries"),
         ("notes.txt", "", "none of the top-level entries"),
     ]
@@ -181,18 +198,23 @@ def self_test():
                 path.split("/")[0] in fault for fault in faults) and any(want in fault for fault in faults)
             if not good:
                 sys.exit("self-test: %s with %r: wanted %r, got %r" % (path, text, want, faults))
+    assert rooms.in_circles({"a": ["b"], "b": ["c"], "c": ["a"], "d": ["a"]}) == ["a", "b", "c"]
+    assert not call_faults([("config/a.c", "f", True), ("codec/a.c", "f", False)])
+    assert call_faults([("config/a.c", "f", False), ("codec/a.c", "f", True)])
     print("self-test: %d violations found, the clean tree passes" % len(violations))
 
 
 def main():
-    if len(sys.argv) != 2:
-        sys.exit("usage: layers.py SOURCE_DIR | --self-test")
+    if len(sys.argv) not in (2, 3):
+        sys.exit("usage: layers.py SOURCE_DIR [BUILD_DIR] | --self-test")
     self_test()
     if sys.argv[1] == "--self-test":
         return
     faults, count = check(sys.argv[1])
     if count == 0:
         sys.exit("no source file under %s" % sys.argv[1])
+    if len(sys.argv) == 3:
+        faults += call_faults(symbols(sys.argv[1], sys.argv[2]))
     for fault in faults:
         print(fault)
     print("%d files, %d faults" % (count, len(faults)))

@@ -1,0 +1,72 @@
+"""rooms.py: the rooms of the source tree and the arrows between them.
+
+A room is a folder, without its subfolders. It may include and call the rooms that its row names, and the rooms that
+those may use in turn. A new folder needs a row here and a line in docs/architecture.md.
+"""
+
+FILES_MAX = 32  # in one room
+
+USES = {
+    "config/base": [],
+    "config": ["config/base"],
+    "codec/sum": ["config/base"],
+    "codec/xor": ["codec/sum", "config"],
+    "codec": ["codec/xor"],
+    "storage/protocol": ["codec"],
+    "storage/drive": ["storage/protocol"],
+    "storage/object": ["storage/protocol"],
+    "storage/object/quorum": ["storage/object"],
+    "storage/object/put": ["storage/object/quorum"],
+    "storage/object/get": ["storage/object/quorum"],
+    "storage/object/list": ["storage/object/quorum"],
+    "storage/object/upload": ["storage/object/put", "storage/object/get", "storage/object/list"],
+    "storage/object/bucket": ["storage/object/put", "storage/object/get", "storage/object/list"],
+    "storage/object/doc": ["storage/object/put", "storage/object/get", "storage/object/list"],
+    "storage/loop": ["storage/object"],
+    "storage/net": ["storage/loop", "storage/drive"],
+    "storage/cluster": ["storage/net"],
+    "server/xml": ["config/base"],
+    "server/http": ["storage/loop"],
+    "server/access": ["server/http", "server/xml", "storage/object/doc"],
+    "server/s3/format": ["server/access"],
+    "server/s3/request": ["server/s3/format", "storage/object/bucket", "storage/object/upload"],
+    "server/s3/meta": ["server/s3/request"],
+    "server/s3/authorize": ["server/s3/meta"],
+    "server/s3/bucket": ["server/s3/authorize"],
+    "server/s3/object": ["server/s3/authorize"],
+    "server/s3/upload": ["server/s3/object"],
+    "server/s3": ["server/s3/bucket", "server/s3/upload"],
+    "server/lifecycle": ["server/s3/meta"],
+    "server/host": ["server/s3", "server/lifecycle", "storage/cluster"],
+    "server/admin": ["server/host"],
+    "server/bench": ["server/host"],
+    "server/cmd": ["server/admin", "server/bench"],
+}
+
+# The folders, with their subfolders, that may include a library's headers.
+LIBRARIES = {
+    r"uv(\.h$|/)": ("storage/loop", "storage/net", "storage/cluster", "server"),
+    r"lmdb\.h$": ("storage/drive",),
+    r"yaml\.h$": ("config",),
+    r"isa-l(\.h$|/)": ("codec",),
+    r"xxh\w*\.h$": ("codec/sum",),
+    r"llhttp\.h$": ("server/http",),
+    r"expat\.h$": ("server/xml",),
+    r"jansson\.h$": ("storage/cluster", "server"),
+    r"openssl/": ("codec", "storage/net", "storage/cluster", "server"),
+}
+
+
+def below(room, uses=USES):
+    """Returns all rooms that `room` may use. It is among them only where the arrows form a circle."""
+    found, todo = set(), list(uses[room])
+    while todo:
+        other = todo.pop()
+        if other not in found:
+            found.add(other)
+            todo += uses[other]
+    return found
+
+
+def in_circles(uses=USES):
+    return [room for room in uses if room in below(room, uses)]
