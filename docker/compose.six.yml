@@ -1,7 +1,7 @@
 # Six hosts and a 4+2 pool: any two hosts may be lost for reads, any one for writes.
 #
 # Needs the image (docker build -t kofn -f docker/Dockerfile .) and, in the environment, the three variables below;
-# the README's "A cluster in five minutes" makes them. For docker-compose 1.27 and newer and for docker compose.
+# docs/docker.md makes them. For docker-compose 1.27 and newer and for docker compose.
 x-environment: &environment
   KOFN_CLUSTER_SECRET: ${KOFN_CLUSTER_SECRET:?set KOFN_CLUSTER_SECRET to what the hosts know each other by (at least 16 characters)}
   KOFN_ROOT_ACCESS_KEY: ${KOFN_ROOT_ACCESS_KEY:?set KOFN_ROOT_ACCESS_KEY to the user name of S3 requests (at least 3 characters)}

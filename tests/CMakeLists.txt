@@ -109,12 +109,14 @@ get_directory_property(every_test TESTS)
 list(REMOVE_ITEM every_test ${PATIENT})
 set_tests_properties(${every_test} PROPERTIES RUN_SERIAL ON)
 
-# The tree itself: layers and tidiness.
-foreach(check layers tidy)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${check}/${check}.py)
-    add_test(NAME tree.${check} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${check}/${check}.py ${CMAKE_SOURCE_DIR})
-    set_tests_properties(tree.${check} PROPERTIES LABELS tree)
-  endif()
-endforeach()
+# The tree itself: its rooms, its tidiness and its manual.
+add_executable(kofn-fields manual/fields.c)
+target_link_libraries(kofn-fields PRIVATE kofn_config)
+add_test(NAME tree.layers COMMAND ${Python3_EXECUTABLE} layers/layers.py ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
+add_test(NAME tree.tidy COMMAND ${Python3_EXECUTABLE} tidy/tidy.py ${CMAKE_SOURCE_DIR})
+add_test(NAME tree.manual COMMAND ${Python3_EXECUTABLE} manual/manual.py $<TARGET_FILE:kofn-fields>)
+set_tests_properties(tree.layers tree.tidy tree.manual PROPERTIES LABELS tree
+  WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1")
 
+add_subdirectory(released)
 add_subdirectory(proof)

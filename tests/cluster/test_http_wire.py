@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 
-from routes import SOURCE, routes
+from routes import routes
 from wire import Closed, Wire, ask, auth_line, expect, head, run_on_both
 
 BUCKET = "wire"
@@ -136,15 +136,12 @@ def unsupported(c):
 
 
 def refused_by_name(c):
-    """What S3 has and kofn has not: 501 with the operation's name, and the README's table has them all"""
+    """What S3 has and kofn has not: 501 with the operation's name"""
     missing = {r.name: r for r in routes() if not r.offered}
     for r in missing.values():
         target = r.path.format(b=BUCKET, k="object") + "?" + "&".join(n for n, _ in r.query)
         a = expect(ask(c, r.method, target, body=b"<x/>" if r.method in ("PUT", "POST") else b""), 501, "NotImplemented")
         assert f"The operation {r.name} is not offered".encode() in a.body, a.body
-    table = (SOURCE / "README.md").read_text().partition("refused by name (501)")[2].partition("\n\n")[2].partition("\n\n")[0]
-    named = set(re.findall(r"`(\w+)`", table))
-    assert named == set(missing), f"the README lacks {set(missing) - named}, and has {named - set(missing)} too many"
 
 
 def lengths(c):

@@ -18,7 +18,7 @@ MIRROR = "http://deb.debian.org/debian"
 PULL_TIMEOUT_S = 120
 ENGINE_START_TIMEOUT_S = 60
 ENGINE_TRACES = ("/run/docker", "/run/containerd")  # folders that dockerd makes wherever it is told to work
-PROJECTS = ("kofn", "kofn-six")  # what the README calls its clusters
+PROJECTS = ("kofn", "kofn-six")  # what the manual calls its clusters
 
 
 class Skip(Exception):
@@ -61,7 +61,7 @@ def install(*packages):
 
 
 def need_clients(shims):
-    """docker and docker-compose in PATH; Compose v2 alone gets the older one's name, which the README uses."""
+    """docker and docker-compose in PATH; Compose v2 alone gets the older one's name, which the manual uses."""
     if not shutil.which("docker"):
         install("docker.io")
         if not shutil.which("docker"):
@@ -103,7 +103,7 @@ class Engine:
 
     @staticmethod
     def refuse_namesakes():
-        """The README's own cluster may run on this engine: its volumes are nothing to play with."""
+        """The manual's own cluster may run on this engine: its volumes are nothing to play with."""
         for project in PROJECTS:
             label = f"label=com.docker.compose.project={project}"
             if docker("ps", "-aq", "--filter", label) or docker("volume", "ls", "-q", "--filter", label):

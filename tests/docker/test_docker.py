@@ -1,4 +1,4 @@
-"""test_docker.py: the image and both compose files, on a real engine, by the commands of the README.
+"""test_docker.py: the image and both compose files, on a real engine, by the commands of the manual.
 
 Everything between the backticks of "A cluster in five minutes" is run as it stands there, in a copy of the tree, with
 checks in between. Exit status 0 passed, 77 skipped (with the reason), anything else failed.
@@ -29,10 +29,10 @@ PORTS = (9000, 9010, 9020, 9030, 9040, 9050)
 SIZES = {"empty": 0, "one": 1, "inline": 9_000, "files": 5_000_017}  # in the index, and as chunk files
 
 
-def readme_blocks():
+def manual_blocks():
     """The section's code blocks by their first line."""
-    text = (SOURCE / "README.md").read_text()
-    assert SECTION in text, f"the README has no section {SECTION!r}"
+    text = (SOURCE / "docs" / "docker.md").read_text()
+    assert SECTION in text, f"the manual has no section {SECTION!r}"
     section = text[text.index(SECTION) + len(SECTION):].split("\n## ")[0]
     return re.findall(r"^```\n(.*?)^```$", section, re.M | re.S)
 
@@ -48,12 +48,12 @@ def wait(what, check, seconds=WAIT_S):
 
 
 class Tree:
-    """A copy of the tree, where the README's commands run."""
+    """A copy of the tree, where the manual's commands run."""
 
     def __init__(self, work):
         self.dir = work / "kofn"
         self.dir.mkdir()
-        self.blocks = readme_blocks()
+        self.blocks = manual_blocks()
         for name in COPIED:
             source = SOURCE / name
             copy = shutil.copytree if source.is_dir() else shutil.copy2
@@ -75,9 +75,9 @@ class Tree:
         out = []
         for beginning in beginnings:
             block = self.blocks.pop(0)
-            assert block.startswith(beginning), f"the README goes on with {block!r}, the test expects {beginning!r}"
+            assert block.startswith(beginning), f"the manual goes on with {block!r}, the test expects {beginning!r}"
             out.append(self.shell(block).stdout)
-            say(f"README: {' | '.join(block.strip().splitlines())[:150]}")
+            say(f"manual: {' | '.join(block.strip().splitlines())[:150]}")
         return "\n".join(out)
 
     def compose(self, *args, check=True):
@@ -341,7 +341,7 @@ def main():
             check_refusals(tree)
             three(tree)
             six(tree)
-            assert not tree.blocks, f"the README has more blocks than the test runs: {tree.blocks}"
+            assert not tree.blocks, f"the manual has more blocks than the test runs: {tree.blocks}"
         say(f"docker: all of it held ({time.monotonic() - started:.0f} s)")
         return 0
     except Skip as why:

@@ -8,7 +8,7 @@ earlier campaigns found (build-fuzz/found), and fails on any crash, leak, timeou
 then in build-fuzz/failed.
   --coverage  builds once more with coverage and says which lines of the parsers no input reached
   --grow      times inputs of one shape at 1x, 2x, 4x and 8x the size and fails where time grows faster than size
-  --write     writes RESULTS.md (with --coverage and --grow)
+  --write     writes the results into docs/evidence.md (with --coverage and --grow)
   --seconds 0 runs no campaign: with --write the figures are those of the last one in the build directory
   --minimise  renews corpus/ from seeds.py, the committed corpus and what was found: the fewest inputs for all edges
 A failure becomes a regression test by its copy as corpus/<target>/r-<words>, which --minimise keeps.
@@ -27,6 +27,9 @@ import subprocess
 import sys
 import tempfile
 import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "manual"))
+import blocks
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.dirname(os.path.dirname(HERE))
@@ -354,16 +357,11 @@ def ranges(lines):
 
 
 def write_results(c):
-    reasons = {}
-    with open(os.path.join(HERE, "UNREACHED.md"), encoding="utf-8") as f:
-        for path, words in re.findall(r"^- `([^`]+)`: (.*)$", f.read(), re.M):
-            reasons[path] = words
-    out = ["# Fuzzing: the last campaign", "",
-           "Campaign: `tests/fuzz/fuzz.py --seconds %d`, seed %d, at commit %s; clang, AddressSanitizer and UndefinedBehaviorSanitizer, two" %
-           (c.args.seconds, c.args.seed, c.commit),
-           "targets at a time on a shared machine. Lines and times: at commit %s, %s. Lines are those of the parsers named in fuzz.py," %
-           (commit(), time.strftime("%Y-%m-%d", time.gmtime())),
-           "by the committed corpus, all seeds and what campaigns found on this machine.", "", "| target | executions | per second | slowest input | corpus | lines |", "| --- | --- | --- | --- | --- | --- |"]
+    out = [blocks.wrap(f"`./run fuzz --seconds {c.args.seconds} --seed {c.args.seed}` ran these targets at commit "
+                       f"{c.commit}, two at a time on {os.cpu_count()} cores, without a failure. Lines are those of "
+                       f"the parsers that fuzz.py names, counted at commit {commit()}."),
+           "", "| target | executions | per second | slowest input | corpus | lines |",
+           "| --- | --- | --- | --- | --- | --- |"]
     for t in c.targets:
         parts = c.coverage.get(t, {}).values()
         seen, total = sum(p[0] for p in parts), sum(p[1] for p in parts)
@@ -373,18 +371,11 @@ def write_results(c):
                     "< 1 s" if not r.get("slowest") else "%d s" % r["slowest"], r.get("corpus", 0), 100.0 * seen / max(total, 1), total))
     if c.coverage:
         seen, total = sum(u[0] for u in c.union.values()), sum(u[1] for u in c.union.values())
-        out += ["", "All parsers: %.1f %% of %d lines." % (100.0 * seen / max(total, 1), total), "",
-                "## Lines that no input reached", "", "| file | lines reached | not reached | why |", "| --- | --- | --- | --- |"]
-        for path, (seen, total, missing) in sorted(c.union.items()):
-            if missing:
-                out.append("| %s | %.1f %% of %d | %s | %s |" % (path, 100.0 * seen / max(total, 1), total, ranges(missing), reasons.get(path, "")))
+        out += ["", "All parsers: %.1f %% of %d lines." % (100.0 * seen / max(total, 1), total)]
     if c.growth:
-        out += ["", "## Time against size", "", "Each shape at 1x and 8x its size, CPU time of one run; below %g s nothing is judged." % GROWTH_SECONDS_MIN,
-                "", "| target | shape | bytes at 8x | seconds | times 1x |", "| --- | --- | --- | --- | --- |"]
-        for target, family, size, seconds, ratio, _ in c.growth:
-            out.append("| %s | %s | %d | %.4f | %.1f |" % (target, family, size, seconds, ratio))
-    with open(os.path.join(HERE, "RESULTS.md"), "w", encoding="utf-8") as f:
-        f.write("\n".join(out) + "\n")
+        out += ["", f"The slowest of {len(c.growth)} shapes of input, grown to eight times its size, takes "
+                    f"{max(g[3] for g in c.growth):.2f} CPU seconds."]
+    blocks.write("evidence.md", "fuzz", "\n".join(out))
 
 
 def main():

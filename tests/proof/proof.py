@@ -7,7 +7,7 @@ KOFN_SOURCE_DIR, KOFN_TOOLS_DIR), takes `--short` (the form that CI runs) and `-
     exit 77, the last line on stdout being the reason:                                               skipped
     anything else:                                                                                   failed
 
-`--write` puts the results into tests/proof/RESULTS.md; suites that did not run now keep their row there.
+`--write` puts the results into docs/evidence.md; suites that did not run now keep their section there.
 """
 import argparse
 import datetime
@@ -21,9 +21,11 @@ import sys
 import threading
 import time
 
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "manual"))
+import blocks
+
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-RESULTS = HERE / "RESULTS.md"
 SUITES = ("kills", "power_cuts", "io_errors", "full_drive", "black_box", "storms")
 SKIPPED = 77
 LIMIT_S = {True: 300, False: 7200}  # short, whole: a suite that takes longer hangs
@@ -129,43 +131,21 @@ def version():
     return words[-1] if words else "unknown"
 
 
-def cell(value):
-    return str(value).replace("|", "\\|").replace("\n", " ")
-
-
-def old_rows():
-    """{suite: its row} of the results that are there."""
-    rows = {}
-    if RESULTS.exists():
-        for line in RESULTS.read_text().splitlines():
-            name = line.strip("| ").split(" ", 1)[0].strip("`")
-            if line.startswith("| `") and name in SUITES:
-                rows[name] = line
-    return rows
-
-
 def write_results(outcomes, short):
-    rows, now, at = old_rows(), datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%d %H:%M"), commit()
-    form = "short" if short else "whole"
+    sections = {s.split()[0]: "### " + s.strip() for s in blocks.read("evidence.md", "proof").split("### ")[1:]}
+    where = (f"{datetime.datetime.now(datetime.timezone.utc):%Y-%m-%d}, kofn {version()} at commit {commit()}; "
+             f"{machine()}, {file_system(os.environ.get('TMPDIR', '/tmp'))}")
     for o in outcomes:
         if o.state == "passed":
-            r = o.result
-            cells = [f"`{o.suite}`", form, r["done"], r["found"], f"{float(r['seconds']):.0f}", r["figures"], now, at]
-        elif o.state == "skipped" and o.suite in rows:
+            items = [f"Done: {o.result['done']}", f"Violations: {o.result['found']}", f"Figures: {o.result['figures']}"]
+        elif o.state == "skipped" and o.suite in sections:
             continue
         else:
-            cells = [f"`{o.suite}`", form, f"{o.state}: {o.words}", "-", f"{o.seconds:.0f}", "-", now, at]
-        rows[o.suite] = "| " + " | ".join(cell(c) for c in cells) + " |"
-    lines = ["# The last results of `./run proof`", "",
-             "Written by `./run proof --write`. Each suite's header comment (tests/proof/*.py) says what it does, what "
-             "it would call a violation, and how it was shown that it can fail.", "",
-             f"Machine: {machine()}. Temporary files on {file_system(os.environ.get('TMPDIR', '/tmp'))}. "
-             f"kofn {version()}.", "",
-             "| suite | form | what was done | violations | seconds | figures | UTC | commit |",
-             "|---|---|---|---|---|---|---|---|"]
-    lines += [rows[s] for s in SUITES if s in rows]
-    RESULTS.write_text("\n".join(lines) + "\n")
-    print(f"{RESULTS.relative_to(ROOT)} is written")
+            items = [f"{o.state}: {o.words}"]
+        items.append(f"Run: the {'short' if short else 'whole'} form, {o.seconds:.0f} s, {where}")
+        sections[o.suite] = "\n".join([f"### {o.suite}", "", *(blocks.wrap(f"- {item}.") for item in items)])
+    blocks.write("evidence.md", "proof", "\n\n".join(sections[s] for s in SUITES if s in sections))
+    print("docs/evidence.md is written")
 
 
 def print_table(outcomes):
@@ -180,7 +160,7 @@ def main():
     parser.add_argument("--short", action="store_true", help="the form that CI runs")
     parser.add_argument("--only", metavar="NAME,...", help=f"of {', '.join(SUITES)}")
     parser.add_argument("--seed", help="repeats a run's random choices")
-    parser.add_argument("--write", action="store_true", help="writes tests/proof/RESULTS.md")
+    parser.add_argument("--write", action="store_true", help="writes the results into docs/evidence.md")
     arguments = parser.parse_args()
     names = arguments.only.split(",") if arguments.only else list(SUITES)
     for name in names:
