@@ -81,7 +81,7 @@ static void service_list_page(void *arg, int err, const struct bucket_info *buck
 static int parse_limit(struct slice text, unsigned *ret) {
   uint64_t v = 0;
   *ret = SERVICE_BUCKETS_MAX;
-  if (text.len == 0) return 0;
+  if (!text.data) return 0;
   if (text.len > 10) return ERR_INVALID;
   for (size_t i = 0; i < text.len; i++) {
     if (text.data[i] < '0' || text.data[i] > '9') return ERR_INVALID;
