@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <uv.h>
+#include <time.h>
 
 #define LOG_LIMIT_LINES 64
 #define LOG_LIMIT_TEXT_BYTES 1536
@@ -21,7 +21,9 @@ static uint64_t text_hash(const char *text) {
 
 /* True where the line of this key may be said now; notes that it is. */
 static bool may_say(const char *key, uint64_t window_ms) {
-  uint64_t hash = text_hash(key), now = uv_hrtime() / 1000000;
+  struct timespec t;
+  clock_gettime(CLOCK_MONOTONIC, &t);
+  uint64_t hash = text_hash(key), now = (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
   bool say = true;
   pthread_mutex_lock(&lines_lock);
   struct said *place = &lines[0];
