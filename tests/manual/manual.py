@@ -23,7 +23,8 @@ def fields():
         section, _, name = path.partition(".") if "." in path else ("The top level", "", path)
         head = f"| `{name}` | {default} |"
         # A meaning that is too long for the line goes on in a row of its own.
-        first, *more = blocks.wrap(meaning + f" ({bounds})" * bool(bounds), blocks.COLUMNS_MAX - len(head) - 3).split("\n")
+        meaning += f" ({bounds})" if bounds else ""
+        first, *more = blocks.wrap(meaning, blocks.COLUMNS_MAX - len(head) - 3).split("\n")
         sections[section] += [f"{head} {first} |", *(f"| | | {rest} |" for rest in more)]
     return "\n\n".join("\n".join([f"### {section}", "", "| field | default | meaning |", "| --- | --- | --- |", *rows])
                        for section, rows in sections.items())
