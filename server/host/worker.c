@@ -8,6 +8,7 @@
 #include "server/admin/admin.h"
 #include "server/host/worker_run.h"
 #include "server/lifecycle/lifecycle.h"
+#include "server/s3/dispatch.h"
 
 #define WORKER_POLL_MS 10
 

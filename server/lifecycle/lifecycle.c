@@ -15,6 +15,7 @@
 #include "server/lifecycle/walk.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/register.h"
+#include "server/s3/meta/settings_document.h"
 #include "storage/object/bucket/settings.h"
 
 #define LIFECYCLE_FIRST_MS 3000 /* the peers' connections come up first */

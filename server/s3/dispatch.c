@@ -1,10 +1,16 @@
 /* dispatch.c: from an HTTP request to its handler (the table is routes.c). */
+#include "server/s3/dispatch.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/authorize/authorize.h"
+#include "server/s3/bucket/handlers.h"
 #include "server/s3/format/empty_headers.h"
+#include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 #include "server/s3/request/virtual_host.h"
+#include "server/s3/routes.h"
 
 static int route_key(struct s3_op *op, struct slice raw) {
   int len = http_percent_decode(raw, op->key_bytes, sizeof op->key_bytes);
@@ -73,10 +79,10 @@ static void route_bucket_found(void *arg, int err, const struct bucket_info *inf
 static void s3_gone(struct http_request *req) {
   struct s3_op *op = req->user;
   op->gone = true;
-  if (op->put) object_put_cancel(op->put);
-  if (op->get) object_get_cancel(op->get);
-  if (op->list) object_list_cancel(op->list);
-  if (op->cancel) op->cancel(op);
+  if (op->running.put) object_put_cancel(op->running.put);
+  if (op->running.get) object_get_cancel(op->running.get);
+  if (op->running.list) object_list_cancel(op->running.list);
+  if (op->running.cancel) op->running.cancel(op);
 }
 
 /* Who asks is known. */

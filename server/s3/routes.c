@@ -5,9 +5,14 @@
  * that fit, the first counts, so those with more conditions stand first. Source: Amazon S3 API
  * reference; service authorization reference, "Actions, resources, and condition keys for Amazon
  * S3". */
+#include "server/s3/routes.h"
+
 #include <strings.h>
 
+#include "server/s3/bucket/handlers.h"
+#include "server/s3/object/handlers.h"
 #include "server/s3/request/op.h"
+#include "server/s3/upload/handlers.h"
 
 /* Query parameters that select another resource than the object or bucket itself: never treat
  * `?acl` as the object. Where a request has two, the first of this list counts. */
@@ -273,12 +278,12 @@ static const char *route_sub_resource(const struct s3_op *op) {
  * be overwritten or deleted in its stead. Readers may put there what they like (`?v2`). */
 static bool route_unheard_of(const struct s3_op *op) {
   if (op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD) return false;
-  for (unsigned i = 0; i < op->param_count; i++) {
-    struct slice name = op->params[i].name;
+  for (unsigned i = 0; i < op->params.count; i++) {
+    struct slice name = op->params.items[i].name;
     bool header = name.len > 8 && (strncasecmp((const char *)name.data, "x-amz-", 6) == 0 ||
                                    strncasecmp((const char *)name.data, "content-", 8) == 0);
     if (slice_eq(name, SLICE_LIT("versionId"))) continue; /* its own error */
-    if (op->params[i].value.len == 0 && !header) return true;
+    if (op->params.items[i].value.len == 0 && !header) return true;
   }
   return false;
 }

@@ -4,6 +4,7 @@
  * The first byte says which; each is checked by a property of its own: what was decoded encodes
  * again to the same, what is a range lies within the object, what is printed parses again. */
 #include "config/schema.h"
+#include "server/s3/request/conditions.h"
 #include "server/s3/request/op.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -9,7 +9,10 @@
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/register.h"
+#include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/owner.h"
 
 #define MAY_VALUES_MAX 96
 #define MAY_TEXT_BYTES_MAX 16384 /* keys and values that are made up for a decision */
@@ -78,12 +81,13 @@ static void tags_add(struct s3_may *m, const char *prefix, const struct s3_tags 
 
 /* A header; of a form the field in its place, for headers mean nothing to what it stores. */
 static struct slice header_or_field(const struct s3_op *op, const char *name) {
-  if (!op->fields) return http_header_find(op->req, name);
+  if (!op->authorize.fields) return http_header_find(op->req, name);
   const char *field = name;
   if (strcmp(name, "x-amz-acl") == 0) field = "acl";
   if (strcmp(name, "x-amz-tagging") == 0) field = "tagging";
-  for (unsigned i = 0; i < op->field_count; i++)
-    if (slice_eq(op->fields[i].name, slice_str(field))) return op->fields[i].value;
+  for (unsigned i = 0; i < op->authorize.field_count; i++)
+    if (slice_eq(op->authorize.fields[i].name, slice_str(field)))
+      return op->authorize.fields[i].value;
   return (struct slice){NULL, 0};
 }
 
@@ -110,7 +114,8 @@ static void values_of_headers(struct s3_may *m) {
   struct s3_tags *tags = tagging.data ? calloc(1, sizeof *tags) : NULL;
   if (!tags) return;
   tags->max = S3_OBJECT_TAGS_MAX;
-  int err = m->op->fields ? s3_tags_from_xml(tags, tagging) : s3_tags_from_query(tags, tagging);
+  int err =
+      m->op->authorize.fields ? s3_tags_from_xml(tags, tagging) : s3_tags_from_query(tags, tagging);
   if (err == 0) {
     tags_add(m, "s3:requestobjecttag/", tags);
     for (unsigned i = 0; i < tags->count; i++)
@@ -413,8 +418,8 @@ static const char *action_of(const struct s3_op *op) {
 static const char *next_lock_action(struct s3_op *op) {
   static const char *const locks[][2] = {{"x-amz-object-lock-mode", "s3:PutObjectRetention"},
                                          {"x-amz-object-lock-legal-hold", "s3:PutObjectLegalHold"}};
-  while (op->lock_asked < ARRAY_LEN(locks)) {
-    const char *const *lock = locks[op->lock_asked++];
+  while (op->authorize.lock_asked < ARRAY_LEN(locks)) {
+    const char *const *lock = locks[op->authorize.lock_asked++];
     if (op->key.len > 0 && http_header_find(op->req, lock[0]).data) return lock[1];
   }
   return NULL;
@@ -437,8 +442,8 @@ static void authorize_done(void *arg, int err) {
     s3_answer_error(op, s3_error_of(err, true));
     return;
   }
-  op->hide_missing = op->key.len > 0 && op->route->lookup && !authorize_may_know(op);
-  op->after_authorize(op);
+  op->authorize.hide_missing = op->key.len > 0 && op->route->lookup && !authorize_may_know(op);
+  op->authorize.next(op);
 }
 
 /* The client names the owner that it expects, lest it writes to a stranger's bucket. */
@@ -478,7 +483,7 @@ bool s3_authorize_bare(struct s3_op *op) {
 }
 
 void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
-  op->after_authorize = next;
+  op->authorize.next = next;
   if (op->route->lookup)
     s3_settings_need(op, authorize_configured);
   else if (s3_authorize_bare(op)) /* without a bucket nothing says that everybody may */

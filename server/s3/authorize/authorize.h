@@ -17,4 +17,12 @@ void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg);
 
+/* Authorizes the request for its route's action, after the bucket was looked up. Calls `next`, now
+ * or later, or answers with the error. */
+void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op));
+/* Decides without a bucket: returns whether the client's access key permits the action. */
+bool s3_authorize_bare(struct s3_op *op);
+/* Answers a CORS preflight (OPTIONS), which clients do not sign. */
+void s3_preflight(struct s3_op *op);
+
 #endif

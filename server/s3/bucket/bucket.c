@@ -1,12 +1,16 @@
 /* bucket.c: CreateBucket, HeadBucket, DeleteBucket, GetBucketLocation. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "server/http/token.h"
+#include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/region.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
+#include "server/s3/request/answer.h"
 #include "server/xml/read.h"
 #include "storage/object/bucket/settings.h"
 
@@ -14,6 +18,13 @@
 #define BUCKET_LOCKED                                                           \
   "<ObjectLockConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">" \
   "<ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
+
+/* What a CreateBucket request asks for. */
+struct bucket_put {
+  struct slice acl, ownership, tags;
+  bool lock;
+  bool elsewhere; /* its LocationConstraint names another region than us-east-1 */
+};
 
 /* ---- PUT /bucket ---- */
 
@@ -27,14 +38,15 @@ static void bucket_put_answer(struct s3_op *op) {
 /* All at once: an ACL may need the ownership to be what it asks for. */
 static int bucket_put_edit(void *arg, struct slice document, struct byte_writer *ret) {
   const struct s3_op *op = arg;
+  const struct bucket_put *put = op->state;
   const struct slice none = {NULL, 0};
   const struct {
     enum s3_section section;
     struct slice text;
-  } told[] = {{S3_SECTION_ACL, op->put_acl.len > 0 ? op->put_acl : none},
-              {S3_SECTION_OBJECT_LOCK, op->put_lock ? SLICE_LIT(BUCKET_LOCKED) : none},
-              {S3_SECTION_TAGGING, op->put_tags},
-              {S3_SECTION_OWNERSHIP, op->put_ownership}};
+  } told[] = {{S3_SECTION_ACL, put->acl.len > 0 ? put->acl : none},
+              {S3_SECTION_OBJECT_LOCK, put->lock ? SLICE_LIT(BUCKET_LOCKED) : none},
+              {S3_SECTION_TAGGING, put->tags},
+              {S3_SECTION_OWNERSHIP, put->ownership}};
   struct byte_writer steps[ARRAY_LEN(told)] = {{0}};
   int err = 0;
   for (size_t i = 0; i < ARRAY_LEN(told) && err == 0; i++) {
@@ -50,7 +62,8 @@ static int bucket_put_edit(void *arg, struct slice document, struct byte_writer 
 
 static void bucket_put_changed(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  bool suspended = err == 0 && op->put_lock && info->versioning != VERSIONING_ENABLED;
+  const struct bucket_put *put = op->state;
+  bool suspended = err == 0 && put->lock && info->versioning != VERSIONING_ENABLED;
   if (suspended) err = ERR_CONFLICT; /* by somebody who did not wait for this answer */
   if (err < 0)
     s3_answer_error(op, s3_error_of(err, true));
@@ -61,15 +74,16 @@ static void bucket_put_changed(void *arg, int err, const struct bucket_info *inf
 /* As in S3's first region, a bucket that its owner makes again is there; elsewhere that is an
  * error. It stays what it is: who wants it with another ACL must hear that. */
 static void bucket_put_again(struct s3_op *op) {
+  const struct bucket_put *put = op->state;
   struct slice is = op->settings->text[S3_SECTION_ACL];
-  bool other_acl = op->put_acl.data && !slice_eq(op->put_acl, is);
-  bool elsewhere = op->put_elsewhere || !s3_region_first(op) ||
+  bool other_acl = put->acl.data && !slice_eq(put->acl, is);
+  bool elsewhere = put->elsewhere || !s3_region_first(op) ||
                    s3_region_elsewhere(op, slice_str(op->bucket.location));
   if (elsewhere)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
-  else if (other_acl || (op->put_lock && !op->settings->lock.on))
+  else if (other_acl || (put->lock && !op->settings->lock.on))
     s3_answer_error(op, S3E_BUCKET_EXISTS);
-  else if (op->put_tags.data)
+  else if (put->tags.data)
     s3_answer_error(op, S3E_BUCKET_OWNED_BY_YOU);
   else
     bucket_put_answer(op);
@@ -91,15 +105,16 @@ static void bucket_put_versioned(void *arg, int err, const struct bucket_info *i
 
 static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
+  const struct bucket_put *put = op->state;
   if (info) op->bucket = *info;
   if (err == ERR_BUCKET_EXISTS && info && bucket_is_callers(op, info))
     s3_settings_need(op, bucket_put_again);
   else if (err < 0)
     s3_answer_error(op, s3_error_of(err, true));
-  else if (op->put_lock)
+  else if (put->lock)
     bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
                           bucket_put_versioned, op);
-  else if (op->put_acl.len > 0 || op->put_ownership.data || op->put_tags.data)
+  else if (put->acl.len > 0 || put->ownership.data || put->tags.data)
     bucket_settings_change(op->s3->objects, &op->bucket, bucket_put_edit, bucket_put_changed, op);
   else
     bucket_put_answer(op);
@@ -139,22 +154,23 @@ static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
 
 /* What the bucket shall be besides its place: 0, or an S3 error. */
 static int bucket_put_headers(struct s3_op *op) {
+  struct bucket_put *put = op->state;
   static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
                                       "ObjectWriter"};
   const struct http_request *req = op->req;
   struct slice locked = http_header_find(req, "x-amz-bucket-object-lock-enabled");
   if (locked.data && !http_slice_is(locked, "true") && !http_slice_is(locked, "false"))
     return S3E_INVALID_ARGUMENT;
-  op->put_lock = http_slice_is(locked, "true");
-  op->put_ownership = http_header_find(req, "x-amz-object-ownership");
-  bool enforced = slice_eq(op->put_ownership, slice_str(kinds[0]));
-  enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, op->put_ownership);
-  int refused = s3_acl_headers(op, acls, req->headers, req->header_count, &op->put_acl);
-  bool known = !op->put_ownership.data;
+  put->lock = http_slice_is(locked, "true");
+  put->ownership = http_header_find(req, "x-amz-object-ownership");
+  bool enforced = slice_eq(put->ownership, slice_str(kinds[0]));
+  enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, put->ownership);
+  int refused = s3_acl_headers(op, acls, req->headers, req->header_count, &put->acl);
+  bool known = !put->ownership.data;
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-    known |= slice_eq(op->put_ownership, slice_str(kinds[i]));
+    known |= slice_eq(put->ownership, slice_str(kinds[i]));
   if (refused == 0 && !known) refused = S3E_INVALID_ARGUMENT;
-  if (refused == 0 && enforced && op->put_acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP;
+  if (refused == 0 && enforced && put->acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP;
   return refused;
 }
 
@@ -179,6 +195,7 @@ static int bucket_put_location(struct slice body, struct xml_doc *doc, struct sl
 
 /* <Tags> of the body, as GetBucketTagging will show them. 0, or an S3 error. */
 static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
+  struct bucket_put *put = op->state;
   const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : NULL;
   struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
@@ -188,13 +205,14 @@ static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   if (err < 0) return tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
   if (tags.count == 0) return 0;
   s3_tags_xml(&tags, &w);
-  if (!w.failed) op->put_tags = s3_attrs_keep(op, slice_of(w.data, w.len));
+  if (!w.failed) put->tags = s3_attrs_keep(op, slice_of(w.data, w.len));
   byte_writer_free(&w);
-  return op->put_tags.data ? 0 : S3E_SLOW_DOWN;
+  return put->tags.data ? 0 : S3E_SLOW_DOWN;
 }
 
 /* x-kofn-pool, else a LocationConstraint that is exactly a pool's name, else the default. */
 static void bucket_put_body(struct s3_op *op, struct slice body) {
+  struct bucket_put *put = op->state;
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   struct slice location = {NULL, 0}, asked = http_header_find(op->req, "x-kofn-pool");
   int err = bucket_put_location(body, &doc, &location);
@@ -227,7 +245,7 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
                           "x-kofn-pool does not name a pool of this cluster.");
     return;
   }
-  op->put_elsewhere = s3_region_elsewhere(op, location);
+  put->elsewhere = s3_region_elsewhere(op, location);
   bucket_create(op->s3->objects, slice_str(op->bucket_name), (unsigned)pool,
                 slice_str(op->identity->canonical_id), location, bucket_put_done, op);
 }
@@ -238,7 +256,8 @@ void s3_bucket_put(struct s3_op *op) {
     bucket_put_not_offered(op, strange);
     return;
   }
-  int refused = bucket_put_headers(op);
+  op->state = calloc(1, sizeof(struct bucket_put));
+  int refused = op->state ? bucket_put_headers(op) : S3E_SLOW_DOWN;
   if (refused > 0) {
     s3_answer_refusal(op, refused);
     return;

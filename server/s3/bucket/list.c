@@ -3,9 +3,12 @@
  * A continuation token is hex(HMAC-SHA256(cluster secret, bucket uuid, key) cut to 16 bytes, key):
  * any host can check it, and nobody can make one up. Source: S3 API reference, ListObjectsV2 and
  * ListObjects. */
-#include "server/s3/bucket/list.h"
+#include "server/s3/request/list.h"
 
 #include <stdlib.h>
+
+#include "server/s3/bucket/handlers.h"
+#include "server/s3/request/answer.h"
 
 #define TOKEN_MAC_LEN 16
 #define TOKEN_BYTES_MAX (TOKEN_MAC_LEN + OBJECT_KEY_BYTES_MAX)
@@ -58,33 +61,6 @@ static int token_read(const struct s3_op *op, struct slice token, uint8_t *key, 
   return 0;
 }
 
-int s3_list_max_keys(struct slice text, unsigned *ret_max) {
-  uint64_t v = 0;
-  *ret_max = S3_LIST_KEYS_MAX;
-  if (!text.data || text.len == 0) return 0;
-  if (text.len > 10) return ERR_INVALID;
-  for (size_t i = 0; i < text.len; i++) {
-    if (text.data[i] < '0' || text.data[i] > '9') return ERR_INVALID;
-    v = v * 10 + (uint64_t)(text.data[i] - '0');
-  }
-  if (v > INT32_MAX) return ERR_INVALID;
-  *ret_max = (unsigned)MIN(v, (uint64_t)S3_LIST_KEYS_MAX);
-  return 0;
-}
-
-int s3_list_encoding(struct slice text, bool *ret_url) {
-  *ret_url = text.len > 0;
-  return text.len == 0 || slice_eq(text, SLICE_LIT("url")) ? 0 : ERR_INVALID;
-}
-
-struct slice s3_list_marker(struct slice marker, struct slice prefix, struct slice delimiter) {
-  if (delimiter.len == 0 || marker.len <= prefix.len || !slice_starts_with(marker, prefix))
-    return marker;
-  const uint8_t *rest = marker.data + prefix.len;
-  const uint8_t *at = memmem(rest, marker.len - prefix.len, delimiter.data, delimiter.len);
-  return at ? slice_of(marker.data, (size_t)(at - marker.data) + delimiter.len) : marker;
-}
-
 /* 0, or an S3 error with words. */
 static int list_query_parse(struct list_answer *a, const char **words) {
   struct s3_op *op = a->op;
@@ -124,21 +100,6 @@ static int list_query_parse(struct list_answer *a, const char **words) {
     a->from_len = from.len;
   }
   return 0;
-}
-
-void s3_list_text(struct byte_writer *w, bool url, const char *name, struct slice text) {
-  if (url)
-    xml_text_url(w, name, text);
-  else
-    xml_text(w, name, text);
-}
-
-void s3_list_class(struct byte_writer *w, struct slice class) {
-  xml_text(w, "StorageClass", class.len ? class : SLICE_LIT("STANDARD"));
-}
-
-void s3_list_owner(struct byte_writer *w, const struct s3_op *op) {
-  s3_owner_write(w, op, "Owner", op->bucket.owner);
 }
 
 static void list_items(struct byte_writer *w, const struct list_answer *a,
@@ -199,7 +160,7 @@ static void list_write(struct byte_writer *w, const struct list_answer *a,
 static void list_done(void *arg, const struct object_list_result *r) {
   struct list_answer *a = arg;
   struct s3_op *op = a->op;
-  op->list = NULL;
+  op->running.list = NULL;
   if (r->err < 0) {
     free(a);
     s3_answer_error(op, s3_error_of(r->err, true));
@@ -234,7 +195,7 @@ void s3_bucket_list(struct s3_op *op) {
                                   .delimiter = a->q.delimiter,
                                   .from = slice_of(a->from, a->from_len),
                                   .limit = a->q.max_keys};
-  if (object_list_start(op->s3->objects, &args, list_done, a, &op->list) < 0) {
+  if (object_list_start(op->s3->objects, &args, list_done, a, &op->running.list) < 0) {
     free(a);
     s3_answer_error(op, S3E_SLOW_DOWN);
   }

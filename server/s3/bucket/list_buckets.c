@@ -1,7 +1,11 @@
 /* list_buckets.c: ListBuckets. */
 #include <stdlib.h>
 
+#include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/region.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/list.h"
+#include "server/s3/request/owner.h"
 
 #define SERVICE_BUCKETS_MAX 10000 /* of one answer, as in S3 */
 

@@ -5,8 +5,10 @@
  * there even where that was deleted meanwhile. Source: S3 API reference, ListObjectVersions. */
 #include <stdlib.h>
 
-#include "server/s3/bucket/list.h"
+#include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/list.h"
 
 struct versions_query {
   bool url;
@@ -95,7 +97,7 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
 static void versions_done(void *arg, const struct object_versions_result *r) {
   struct versions_answer *a = arg;
   struct s3_op *op = a->op;
-  op->cancel = NULL;
+  op->running.cancel = NULL;
   if (r->err < 0) {
     s3_answer_error(op, s3_error_of(r->err, true));
     return;
@@ -140,5 +142,5 @@ void s3_bucket_versions(struct s3_op *op) {
   if (object_versions_start(op->s3->objects, &args, versions_done, a, &a->list) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
   else
-    op->cancel = versions_gone;
+    op->running.cancel = versions_gone;
 }

@@ -1,20 +1,70 @@
 /* settings.c: the sub-resources of a bucket that are one section of its document: GET, PUT and
  * DELETE of tagging, policy, CORS, ownership controls, public access block, lifecycle, encryption
  * and ACL; and S3's answers where there is nothing to set. */
+#include "storage/object/bucket/settings.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
 #include "server/access/policy.h"
-#include "server/s3/bucket/list.h"
+#include "server/s3/bucket/handlers.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/lifecycle_header.h"
+#include "server/s3/meta/settings_document.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/list.h"
 #include "server/xml/read.h"
 
 #define OWNERSHIP_ELEMENTS_MAX 16
 #define SETTINGS_OFF_ELEMENTS_MAX 512
+
+struct settings_change {
+  enum s3_section section;
+  struct slice text;
+  int status;
+};
+
+static int settings_edit(void *arg, struct slice document, struct byte_writer *ret) {
+  struct s3_op *op = arg;
+  const struct settings_change *change = op->state;
+  return s3_settings_edit(document, change->section, change->text, ret);
+}
+
+static void settings_changed(void *arg, int err, const struct bucket_info *info) {
+  struct s3_op *op = arg;
+  const struct settings_change *change = op->state;
+  bool locks = err == 0 && change->section == S3_SECTION_OBJECT_LOCK;
+  if (locks && info->versioning != VERSIONING_ENABLED) { /* suspended while we wrote that */
+    bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
+                          settings_changed, op);
+    return;
+  }
+  if (err == ERR_TOO_LARGE) {
+    s3_answer_error(op, S3E_MAX_MESSAGE_LENGTH);
+  } else if (err < 0) {
+    s3_answer_error(op, s3_error_of(err, true));
+  } else {
+    if (change->section == S3_SECTION_LIFECYCLE && change->text.data)
+      s3_lifecycle_minimum_header(op, change->text);
+    s3_answer(op, change->status, (struct slice){NULL, 0});
+  }
+}
+
+static void settings_set(struct s3_op *op, enum s3_section section, struct slice text, int status) {
+  struct settings_change *change = op->state = malloc(sizeof *change);
+  if (!change) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  change->section = section;
+  change->text = text;
+  change->status = status;
+  bucket_settings_change(op->s3->objects, &op->bucket, settings_edit, settings_changed, op);
+}
 
 /* ---- PUT: the body becomes the section's text, in op->body ---- */
 
@@ -131,8 +181,8 @@ static void settings_take_body(struct s3_op *op, enum s3_section section, settin
   else if (op->body.failed)
     s3_answer_error(op, S3E_SLOW_DOWN);
   else
-    s3_settings_set(op, section, slice_of(op->body.len ? op->body.data : NULL, op->body.len),
-                    section == S3_SECTION_POLICY ? 204 : 200);
+    settings_set(op, section, slice_of(op->body.len ? op->body.data : NULL, op->body.len),
+                 section == S3_SECTION_POLICY ? 204 : 200);
 }
 
 /* Each PUT is a pair: read the body, then take it. */
@@ -160,7 +210,7 @@ static void acl_body(struct s3_op *op, struct slice body) {
   else if (slice_eq(acl, is))
     s3_answer(op, 200, none);
   else
-    s3_settings_set(op, S3_SECTION_ACL, acl.len > 0 ? acl : none, 200);
+    settings_set(op, S3_SECTION_ACL, acl.len > 0 ? acl : none, 200);
 }
 
 void s3_put_bucket_acl(struct s3_op *op) {
@@ -243,13 +293,13 @@ void s3_get_policy_status(struct s3_op *op) {
 
 /* ---- DELETE ---- */
 
-#define SETTINGS_DELETE(what, section)         \
-  void s3_delete_##what(struct s3_op *op) {    \
-    struct slice none = {NULL, 0};             \
-    if (op->settings->text[section].data)      \
-      s3_settings_set(op, section, none, 204); \
-    else                                       \
-      s3_answer(op, 204, none);                \
+#define SETTINGS_DELETE(what, section)      \
+  void s3_delete_##what(struct s3_op *op) { \
+    struct slice none = {NULL, 0};          \
+    if (op->settings->text[section].data)   \
+      settings_set(op, section, none, 204); \
+    else                                    \
+      s3_answer(op, 204, none);             \
   }
 SETTINGS_DELETE(tagging, S3_SECTION_TAGGING)
 SETTINGS_DELETE(policy, S3_SECTION_POLICY)

@@ -93,13 +93,4 @@ uint64_t s3_lifecycle_marker_ms(const struct s3_lifecycle *l, const struct s3_li
 uint64_t s3_lifecycle_upload_ms(const struct s3_lifecycle *l, struct slice key, uint64_t begun_ms,
                                 uint64_t day_ms, const struct s3_lifecycle_rule **ret_rule);
 
-struct s3_op;
-struct row;
-/* S3_LIFECYCLE_MINIMUM of a stored document; returns the document alone. */
-struct slice s3_lifecycle_minimum_header(struct s3_op *op, struct slice stored);
-/* x-amz-expiration, where the bucket's rules say when this object goes. `tags` as stored. */
-void s3_lifecycle_header(struct s3_op *op, uint64_t size, uint64_t mtime_ms, struct slice tags);
-/* x-amz-abort-date and -rule-id, where they say when an upload of this key goes. */
-void s3_lifecycle_abort_header(struct s3_op *op, uint64_t begun_ms);
-
 #endif

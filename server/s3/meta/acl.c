@@ -3,6 +3,7 @@
 
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/request/op.h"
+#include "server/s3/request/owner.h"
 #include "server/xml/read.h"
 
 #define GROUPS "http://acs.amazonaws.com/groups/"
@@ -251,10 +252,11 @@ int s3_acl_attach(struct s3_op *op, struct slice acl) {
   int refused = s3_acl_allowed(op->settings, acl);
   if (!foreign && slice_starts_with(acl, SLICE_LIT("bucket-owner-"))) acl.len = 0;
   if (refused > 0) return refused;
-  if (op->attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  if (acl.len > 0) op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_ACL_ATTR), acl};
+  if (op->write.attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  if (acl.len > 0)
+    op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_ACL_ATTR), acl};
   if (foreign)
-    op->attrs[op->attr_count++] =
+    op->write.attrs[op->write.attr_count++] =
         (struct attr){SLICE_LIT(S3_OWNER_ATTR), slice_str(op->identity->canonical_id)};
   return 0;
 }

@@ -41,7 +41,7 @@ int s3_acl_allowed(const struct s3_settings *settings, struct slice acl);
 
 /* What the op writes with this ACL belongs to the writer, not to the bucket's owner. */
 bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl);
-/* Adds the ACL, and the writer where it is the owner, to op->attrs. */
+/* Adds the ACL, and the writer where it is the owner, to op->write.attrs. */
 int s3_acl_attach(struct s3_op *op, struct slice acl);
 /* Whose an object is, as in bucket_info; `room` may hold it. */
 const char *s3_acl_owner(const struct s3_op *op, const struct row *row,

@@ -5,8 +5,10 @@
 
 #include "server/s3/format/lock.h"
 #include "server/s3/meta/register.h"
+#include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/request/answer.h"
 #include "storage/object/bucket/settings.h"
 
 #define AMEND_ROUNDS_MAX 6
@@ -105,18 +107,19 @@ static void amend_done(void *arg, int err) {
 
 static void amend_row(struct s3_op *op, const struct row *row) {
   const struct s3_amend *a = op->state;
-  op->attr_count = 0; /* of an earlier round */
+  op->write.attr_count = 0; /* of an earlier round */
   int refused = s3_attrs_copy(op, row, a->keeps);
-  if (refused > 0 || op->attr_count == ATTR_COUNT_MAX) {
+  if (refused > 0 || op->write.attr_count == ATTR_COUNT_MAX) {
     s3_answer_error(op, S3E_METADATA_TOO_LARGE);
     return;
   }
-  if (a->value.len > 0) op->attrs[op->attr_count++] = (struct attr){slice_str(a->name), a->value};
+  if (a->value.len > 0)
+    op->write.attrs[op->write.attr_count++] = (struct attr){slice_str(a->name), a->value};
   struct object_amend_args args = {.bucket = &op->bucket,
                                    .key = op->key,
                                    .op_id = a->op_id,
-                                   .attrs = op->attrs,
-                                   .attr_count = op->attr_count};
+                                   .attrs = op->write.attrs,
+                                   .attr_count = op->write.attr_count};
   int err = object_amend_start(op->s3->objects, &args, amend_done, op);
   if (err < 0) amend_fail(op, err);
 }

@@ -20,7 +20,7 @@ int s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned
   uint8_t salt[S3_SSE_SALT_LEN];
   char text[S3_SSE_TEXT_BYTES];
   struct s3_sse_rule rule = op->settings->sse;
-  if (rule.kind == S3_SSE_NONE && op->sse_least && op->s3->config->encryption.key_count > 0)
+  if (rule.kind == S3_SSE_NONE && op->write.sse_least && op->s3->config->encryption.key_count > 0)
     rule.kind = S3_SSE_SERVER;
   int refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
   op->refusal = words;
@@ -28,8 +28,8 @@ int s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned
   if (refused > 0 || op->sse.kind == S3_SSE_NONE) return refused;
   env_random(op->s3->objects->env, salt, sizeof salt);
   struct slice kept = s3_attrs_keep(op, s3_sse_encode(&op->sse, salt, text));
-  if (!kept.data || op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), kept};
+  if (!kept.data || op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), kept};
   return 0;
 }
 
@@ -42,8 +42,8 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
   args->cipher_key = s3_sse_key(&op->sse);
   if (op->sse.kind != S3_SSE_KMS && op->sse.kind != S3_SSE_CLIENT) return;
   env_random(op->s3->objects->env, &random, sizeof random);
-  id128_hex(&random, op->sse_etag);
-  args->etag = slice_str(op->sse_etag);
+  id128_hex(&random, op->write.sse_etag);
+  args->etag = slice_str(op->write.sse_etag);
 }
 
 int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix, struct s3_sse *ret) {

@@ -1,5 +1,6 @@
-/* lifecycle_header.c: x-amz-expiration and x-amz-abort-date: when the rules end what an answer
- * is about; and the header that goes with the rules themselves. */
+/* lifecycle_header.c: see lifecycle_header.h. */
+#include "server/s3/meta/lifecycle_header.h"
+
 #include <stdlib.h>
 
 #include "server/s3/format/lifecycle.h"

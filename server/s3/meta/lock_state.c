@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/s3/meta/settings_document.h"
 
 #define KILL_ROUNDS_MAX 6
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
 #include "storage/protocol/upload_key.h"
 

@@ -30,8 +30,8 @@ static const char *const refused_headers[] = {S3_SSE "-context", "x-amz-website-
                                               "x-amz-object-lock-event-hold"};
 
 static bool attr_add(struct s3_op *op, struct slice name, struct slice value) {
-  if (op->attr_count == ATTR_COUNT_MAX) return false;
-  op->attrs[op->attr_count++] = (struct attr){name, value};
+  if (op->write.attr_count == ATTR_COUNT_MAX) return false;
+  op->write.attrs[op->write.attr_count++] = (struct attr){name, value};
   return true;
 }
 
@@ -124,7 +124,7 @@ static bool meta_join(struct s3_op *op, struct attr *to, struct slice more) {
 
 static int collect_meta(struct s3_op *op, const struct http_header *headers, unsigned count) {
   size_t total = 0;
-  unsigned first = op->attr_count;
+  unsigned first = op->write.attr_count;
   for (unsigned i = 0; i < count; i++) {
     const struct http_header *h = &headers[i];
     if (!slice_starts_with(h->name, SLICE_LIT("x-amz-meta-"))) continue;
@@ -132,8 +132,8 @@ static int collect_meta(struct s3_op *op, const struct http_header *headers, uns
     if (total > S3_META_BYTES_MAX || h->name.len > ATTR_NAME_BYTES_MAX)
       return S3E_METADATA_TOO_LARGE;
     struct attr *same = NULL;
-    for (unsigned j = first; j < op->attr_count && !same; j++)
-      if (slice_eq(op->attrs[j].name, h->name)) same = &op->attrs[j];
+    for (unsigned j = first; j < op->write.attr_count && !same; j++)
+      if (slice_eq(op->write.attrs[j].name, h->name)) same = &op->write.attrs[j];
     if (same ? !meta_join(op, same, h->value) : !attr_add(op, h->name, h->value))
       return S3E_METADATA_TOO_LARGE;
   }

@@ -19,7 +19,7 @@ enum s3_attr_parts {
   S3_ATTRS_REWRITTEN = 128,
 };
 
-/* Adds to op->attrs, always with how the data is encrypted (encryption.h). Names of `headers` are
+/* Adds to op->write.attrs, always with how the data is encrypted (encryption.h). Names of `headers` are
  * lower case; they and their values outlive the write. 0, or an S3 error, op->refusal with its
  * words. */
 _must_check_ int s3_attrs_collect(struct s3_op *op, const struct http_header *headers,

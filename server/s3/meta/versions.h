@@ -14,7 +14,7 @@
 _must_check_ int s3_version_asked(struct s3_op *op, struct object_version *ret_version,
                                   bool *ret_named);
 /* Starts a HEAD of the version that the request names, or of what the key holds; `arg` is op, and
- * op->get the operation. 0, or an S3 error and op->refusal: nothing was started. */
+ * op->running.get the operation. 0, or an S3 error and op->refusal: nothing was started. */
 _must_check_ int s3_version_look(struct s3_op *op, const struct object_get_ops *ops);
 /* ERR_INVALID for what is no version id. */
 _must_check_ int s3_version_parse(struct slice id, struct object_version *ret_version);

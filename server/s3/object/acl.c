@@ -7,6 +7,8 @@
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
 
 #define ACL_BODY_BYTES_MAX (64u << 10)
 
@@ -25,7 +27,7 @@ static void acl_show(struct s3_op *op, const struct row *row) {
 
 static void acl_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
-  op->get = NULL;
+  op->running.get = NULL;
   if (err < 0) {
     s3_answer_error(op, s3_error_of(err, false));
     return;
@@ -52,7 +54,7 @@ static void acl_found(void *arg, struct object_get *get, int err, const struct r
     s3_version_now(op->s3, &op->bucket, op->key, get, err, row, acl_known, op);
     return;
   }
-  op->get = NULL;
+  op->running.get = NULL;
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
   else

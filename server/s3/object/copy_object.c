@@ -10,6 +10,9 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/copy.h"
 #include "server/s3/object/copy_source.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/conditions.h"
 #include "server/s3/request/slow_answer.h"
 
 struct copy_op {
@@ -66,13 +69,13 @@ static int copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row
   }
   if (!c->sums) return 0;
   unsigned kept = 0;
-  for (unsigned i = 0; i < op->attr_count; i++)
-    if (!slice_starts_with(op->attrs[i].name, SLICE_LIT(S3_CHECKSUM_PREFIX)))
-      op->attrs[kept++] = op->attrs[i];
-  op->attr_count = kept;
+  for (unsigned i = 0; i < op->write.attr_count; i++)
+    if (!slice_starts_with(op->write.attrs[i].name, SLICE_LIT(S3_CHECKSUM_PREFIX)))
+      op->write.attrs[kept++] = op->write.attrs[i];
+  op->write.attr_count = kept;
   if (kept == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->attrs[op->attr_count++] = (struct attr){slice_str(s3_checksum_header(c->kind)),
-                                              slice_of(c->sum_text, s3_checksum_text_len(c->kind))};
+  op->write.attrs[op->write.attr_count++] = (struct attr){
+      slice_str(s3_checksum_header(c->kind)), slice_of(c->sum_text, s3_checksum_text_len(c->kind))};
   return 0;
 }
 
@@ -94,7 +97,7 @@ static int copy_found(void *arg, struct object_get *get, const struct row *row,
     return S3E_INVALID_REQUEST;
   }
   refused = copy_itself_check(op, c);
-  op->sse_least = row_attr_find(row, S3_SSE_ATTR).data;
+  op->write.sse_least = row_attr_find(row, S3_SSE_ATTR).data;
   if (refused == 0)
     refused = s3_attrs_collect(op, op->req->headers, op->req->header_count,
                                c->replaced | S3_ATTRS_CLASS | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
@@ -104,8 +107,8 @@ static int copy_found(void *arg, struct object_get *get, const struct row *row,
   if (refused > 0) return refused;
   put->bucket = &op->bucket;
   put->key = op->key;
-  put->attrs = op->attrs;
-  put->attr_count = op->attr_count;
+  put->attrs = op->write.attrs;
+  put->attr_count = op->write.attr_count;
   put->sums = c->sums ? 1u << c->kind : 0;
   put->conditions = c->conditions;
   s3_sse_put(op, put);
@@ -139,7 +142,7 @@ static void copy_done(void *arg, int refused, const struct object_put_result *r)
   xml_open(&w, "CopyObjectResult", XML_S3_NAMESPACE);
   xml_time(&w, "LastModified", r->mtime_ms);
   xml_etag(&w, "ETag", slice_str(r->etag));
-  for (unsigned i = 0; i < op->attr_count; i++) copy_sum_xml(&w, &op->attrs[i]);
+  for (unsigned i = 0; i < op->write.attr_count; i++) copy_sum_xml(&w, &op->write.attrs[i]);
   xml_close(&w, "CopyObjectResult");
   s3_slow_xml(op, &w);
 }
@@ -178,7 +181,7 @@ void s3_object_copy(struct s3_op *op) {
     return;
   }
   op->state = c;
-  op->cancel = copy_cancel;
+  op->running.cancel = copy_cancel;
   c->replaced = S3_ATTRS_ACL; /* a copy is private unless the request says otherwise */
   int refused = copy_read_headers(op, c);
   if (refused > 0) {

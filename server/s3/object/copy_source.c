@@ -4,6 +4,9 @@
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/conditions.h"
+#include "server/s3/request/owner.h"
 
 int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
   static const char mark[] = "?versionId=";

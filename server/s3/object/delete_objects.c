@@ -8,6 +8,8 @@
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/delete_list.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 #include "server/s3/request/slow_answer.h"
 

@@ -7,9 +7,13 @@
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/conditions.h"
 #include "server/xml/read.h"
 #include "storage/object/upload/upload.h"
 
@@ -112,7 +116,7 @@ static void get_not_modified(struct s3_op *op, const struct row *row) {
 
 /* Closes the operation, then answers: the row is gone after the close. */
 static void get_refuse(struct s3_op *op, struct object_get *get, enum s3_error e) {
-  op->get = NULL;
+  op->running.get = NULL;
   object_get_close(get);
   s3_answer_refusal(op, e);
 }
@@ -148,13 +152,12 @@ static void get_send(struct s3_op *op, struct object_get *get, const struct row 
         (unsigned long long)(range->offset + range->len - 1), (unsigned long long)row->size);
   http_begin(op->req, range->partial ? 206 : 200, range->len);
   if (op->req->method == HTTP_M_HEAD || range->len == 0) {
-    op->get = NULL;
+    op->running.get = NULL;
     object_get_close(get);
     s3_answer_done(op, 0);
     return;
   }
-  op->get = get;
-  op->read_len = range->len;
+  op->running.get = get;
   if (s3_sse_key(&op->sse)) object_get_cipher(get, s3_sse_key(&op->sse));
   object_get_read(get, range->offset, range->len, &op->req->sink);
 }
@@ -212,7 +215,7 @@ static void get_part(struct s3_op *op, struct object_get *get, const struct row 
     return;
   }
   *p = (struct get_part){op, get, row, (unsigned)number};
-  op->get = NULL; /* nothing to cancel: the parts come soon */
+  op->running.get = NULL; /* nothing to cancel: the parts come soon */
   object_get_parts(get, get_part_found, p);
 }
 
@@ -245,7 +248,7 @@ static void get_answer(struct s3_op *op, struct object_get *get, const struct ro
 static void get_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   if (err < 0) {
-    op->get = NULL;
+    op->running.get = NULL;
     if (row)
       s3_version_marker_headers(op, err, row);
     else if (err == ERR_NO_SUCH_KEY)
@@ -254,12 +257,12 @@ static void get_known(void *arg, struct object_get *get, int err, const struct r
     return;
   }
   if (op->gone) {
-    op->get = NULL;
+    op->running.get = NULL;
     object_get_close(get);
     s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
     return;
   }
-  op->get = get;
+  op->running.get = get;
   get_answer(op, get, row);
 }
 
@@ -270,7 +273,7 @@ static void get_found(void *arg, struct object_get *get, int err, const struct r
 
 static void get_done(void *arg, int err, bool sent_any) {
   struct s3_op *op = arg;
-  op->get = NULL;
+  op->running.get = NULL;
   if (err < 0 && !sent_any && !op->gone) {
     http_begin_undo(op->req);
     s3_answer_error(op, s3_error_of(err, false));
@@ -299,6 +302,6 @@ void s3_object_get(struct s3_op *op) {
     return;
   }
   if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
-                               want_data, &get_ops, op, &op->get) < 0)
+                               want_data, &get_ops, op, &op->running.get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

@@ -2,10 +2,12 @@
  * Source: Amazon S3 API reference, GetObjectAttributes. */
 #include <stdlib.h>
 
-#include "server/s3/bucket/list.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/list.h"
 #include "server/xml/read.h"
 #include "storage/object/upload/upload.h"
 
@@ -127,7 +129,7 @@ static void attributes_answer(void *arg, int err, const struct upload_part *part
 static void attributes_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   struct attributes_op *a = op->state;
-  op->get = NULL;
+  op->running.get = NULL;
   if (err < 0) {
     s3_answer_error(op, s3_error_of(err, false));
     return;
@@ -176,6 +178,6 @@ void s3_object_attributes(struct s3_op *op) {
   a->asked = asked;
   /* Where the parts lie is data. */
   if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
-                               asked & ASK_PARTS, &ops, op, &op->get) < 0)
+                               asked & ASK_PARTS, &ops, op, &op->running.get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

@@ -11,6 +11,8 @@
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
 
 #define LOCK_BODY_BYTES_MAX 4096
 #define LOCK_ROUNDS_MAX 6
@@ -107,7 +109,7 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
   struct s3_op *op = arg;
   struct lock_op *l = op->state;
   enum s3_error refused = err < 0 ? s3_error_of(err, false) : S3E_SLOW_DOWN;
-  op->get = NULL;
+  op->running.get = NULL;
   if (err == 0) {
     bool plain = !row->keep; /* a later write may replace it */
     l->op_id = row->op_id;

@@ -3,9 +3,13 @@
 
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/conditions.h"
 
 static int put_collect(struct s3_op *op) {
   const struct http_request *req = op->req;
@@ -13,8 +17,8 @@ static int put_collect(struct s3_op *op) {
   int refused = s3_attrs_collect(op, req->headers, req->header_count,
                                  S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
   if (refused > 0 || !s3_payload_attr(op, &sum)) return refused;
-  if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->attrs[op->attr_count++] = sum;
+  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  op->write.attrs[op->write.attr_count++] = sum;
   return 0;
 }
 
@@ -25,7 +29,7 @@ static void put_want_body(void *arg) {
 
 static void put_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  op->put = NULL;
+  op->running.put = NULL;
   if (r->err < 0) {
     s3_payload_refuse(op, r->err);
     return;
@@ -34,8 +38,8 @@ static void put_done(void *arg, const struct object_put_result *r) {
   s3_sse_answer(op);
   s3_payload_answer(op);
   struct slice tags = {NULL, 0};
-  for (unsigned i = 0; i < op->attr_count; i++)
-    if (slice_eq(op->attrs[i].name, SLICE_LIT(S3_TAGS_ATTR))) tags = op->attrs[i].value;
+  for (unsigned i = 0; i < op->write.attr_count; i++)
+    if (slice_eq(op->write.attrs[i].name, SLICE_LIT(S3_TAGS_ATTR))) tags = op->write.attrs[i].value;
   s3_lifecycle_header(op, r->size, r->mtime_ms, tags);
   s3_version_written(op, r->keep, &r->op_id);
   s3_answer(op, 200, (struct slice){NULL, 0});
@@ -57,19 +61,19 @@ void s3_object_put(struct s3_op *op) {
   struct object_put_args args = {.bucket = &op->bucket,
                                  .key = op->key,
                                  .kind = ROW_PUT,
-                                 .attrs = op->attrs,
-                                 .attr_count = op->attr_count,
+                                 .attrs = op->write.attrs,
+                                 .attr_count = op->write.attr_count,
                                  .conditions = conditions,
                                  .want_body = put_want_body};
   s3_payload_put(op, &args);
   s3_sse_put(op, &args);
-  if (object_put_start(op->s3->objects, &args, put_done, op, &op->put) < 0)
+  if (object_put_start(op->s3->objects, &args, put_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
 static void delete_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  op->put = NULL;
+  op->running.put = NULL;
   /* A condition on a key that is not there: there is nothing to delete. */
   if (r->err < 0 && r->err != ERR_NO_SUCH_KEY) {
     s3_answer_error(op, s3_error_of(r->err, false));
@@ -124,6 +128,6 @@ void s3_object_delete(struct s3_op *op) {
   }
   struct object_put_args args = {
       .bucket = &op->bucket, .key = op->key, .kind = ROW_TOMB, .conditions = conditions};
-  if (object_put_start(op->s3->objects, &args, delete_done, op, &op->put) < 0)
+  if (object_put_start(op->s3->objects, &args, delete_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

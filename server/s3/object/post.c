@@ -11,6 +11,7 @@
 
 #include "codec/sum/checksum.h"
 #include "server/http/token.h"
+#include "server/s3/authorize/authorize.h"
 #include "server/s3/format/empty_headers.h"
 #include "server/s3/format/form.h"
 #include "server/s3/format/form_policy.h"
@@ -19,6 +20,9 @@
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/virtual_host.h"
 
 #define POST_PIECE_BYTES 16384u
 
@@ -200,7 +204,7 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
 static void post_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   struct post_op *p = op->state;
-  op->put = NULL;
+  op->running.put = NULL;
   env_timer_stop(post_env(p), &p->kick);
   if (r->err == 0) {
     post_answer(p, r);
@@ -239,10 +243,10 @@ static int post_tags(struct post_op *p) {
   }
   if (refused == 0 && tags->count > 0) {
     struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
-    if (w.failed || !kept.data || op->attr_count == ATTR_COUNT_MAX)
+    if (w.failed || !kept.data || op->write.attr_count == ATTR_COUNT_MAX)
       refused = S3E_METADATA_TOO_LARGE;
     else
-      op->attrs[op->attr_count++] = (struct attr){SLICE_LIT(S3_TAGS_ATTR), kept};
+      op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_TAGS_ATTR), kept};
   }
   byte_writer_free(&w);
   free(tags);
@@ -263,8 +267,8 @@ static int post_checksum(struct post_op *p) {
     p->has_sum = true;
     p->sum_kind = (enum checksum_kind)kind;
     memcpy(p->sum_name, name, sizeof name);
-    if (op->attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-    op->attrs[op->attr_count++] = (struct attr){slice_str(p->sum_name), text};
+    if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+    op->write.attrs[op->write.attr_count++] = (struct attr){slice_str(p->sum_name), text};
   }
   return 0;
 }
@@ -309,12 +313,12 @@ static void post_put(struct s3_op *op) {
                                  .key = op->key,
                                  .kind = ROW_PUT,
                                  .body = &p->body,
-                                 .attrs = op->attrs,
-                                 .attr_count = op->attr_count,
+                                 .attrs = op->write.attrs,
+                                 .attr_count = op->write.attr_count,
                                  .sums = p->has_sum ? 1u << p->sum_kind : 0,
                                  .body_ended = post_ended};
   s3_sse_put(op, &args);
-  if (object_put_start(op->s3->objects, &args, post_done, op, &op->put) < 0)
+  if (object_put_start(op->s3->objects, &args, post_done, op, &op->running.put) < 0)
     post_refuse(op, S3E_SLOW_DOWN, NULL);
 }
 
@@ -324,8 +328,8 @@ static void post_put(struct s3_op *op) {
 static void post_authorize(struct s3_op *op) {
   struct post_op *p = op->state;
   p->form.field_count = s3_empty_drop(p->form.fields, p->form.field_count);
-  op->fields = p->form.fields;
-  op->field_count = p->form.field_count;
+  op->authorize.fields = p->form.fields;
+  op->authorize.field_count = p->form.field_count;
   s3_authorize(op, post_put);
 }
 
@@ -428,7 +432,7 @@ static void post_read(struct post_op *p) {
   from->ops->read(from, p->piece, sizeof p->piece, post_was_read, p->op);
 }
 
-bool s3_is_form(const struct http_request *req) {
+static bool post_is_form(const struct http_request *req) {
   static const char type[] = "multipart/form-data";
   struct slice is = http_header_find(req, "content-type");
   return req->method == HTTP_M_POST && is.len >= strlen(type) &&
@@ -443,7 +447,7 @@ void s3_object_post(struct s3_op *op) {
   }
   p->op = op;
   op->state = p;
-  if (!s3_is_form(op->req) || form_begin(&p->form, http_header_find(op->req, "content-type")) < 0)
+  if (!post_is_form(op->req) || form_begin(&p->form, http_header_find(op->req, "content-type")) < 0)
     post_refuse(op, S3E_PRECONDITION, "POST of an object is multipart/form-data with a boundary.");
   else if (!op->req->has_body)
     post_refuse(op, S3E_MALFORMED_POST, NULL);

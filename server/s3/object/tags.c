@@ -11,6 +11,8 @@
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/object/handlers.h"
+#include "server/s3/request/answer.h"
 
 #define TAGS_BODY_BYTES_MAX (64u << 10)
 #define TAGS_STORED_BYTES_MAX (S3_TAGS_BYTES_MAX + 4 * S3_OBJECT_TAGS_MAX + 1)
@@ -36,7 +38,7 @@ static void tags_show(struct s3_op *op, const struct row *row) {
 
 static void tags_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
-  op->get = NULL;
+  op->running.get = NULL;
   if (err < 0) {
     s3_answer_error(op, s3_error_of(err, false));
     return;
@@ -53,7 +55,7 @@ static void tags_found(void *arg, struct object_get *get, int err, const struct 
     s3_version_now(op->s3, &op->bucket, op->key, get, err, row, tags_known, op);
     return;
   }
-  op->get = NULL;
+  op->running.get = NULL;
   if (op->gone) {
     s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
   } else {

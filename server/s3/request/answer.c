@@ -1,4 +1,6 @@
 /* answer.c: how a request ends: the answer or the error document, and the op is freed. */
+#include "server/s3/request/answer.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -8,14 +10,14 @@ static void op_free(struct s3_op *op) {
   op->s3->running--;
   s3_settings_unref(op->settings);
   byte_writer_free(&op->body);
-  op->s3->body_bytes -= op->read_buf_len;
-  free(op->read_buf);
+  op->s3->body_bytes -= op->whole_body.buf_len;
+  free(op->whole_body.buf);
   s3_payload_free(op);
   s3_identity_unref(op->identity);
-  free(op->hoisted);
+  free(op->auth.hoisted);
+  free(op->auth.unnamed_bytes);
   explicit_bzero(&op->auth, sizeof op->auth); /* a password, or a key made of one */
   explicit_bzero(&op->sse, sizeof op->sse);
-  free(op->unnamed_bytes);
   free(op->state);
   free(op);
 }
@@ -55,7 +57,7 @@ static void error_details(const struct s3_op *op, enum s3_error e, struct byte_w
 }
 
 void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
-  if (e == S3E_NO_SUCH_KEY && op->hide_missing) {
+  if (e == S3E_NO_SUCH_KEY && op->authorize.hide_missing) {
     e = S3E_ACCESS_DENIED;
     words = s3_error_message(e);
   }

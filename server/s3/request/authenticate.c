@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "server/http/token.h"
+#include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 
 static int auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
@@ -221,15 +222,15 @@ static void unnamed_read(void *arg, int err, size_t n) {
     s3_answer_error(op, s3_error_of(err, false));
     return;
   }
-  sha256(op->unnamed_bytes, n, hash);
+  sha256(op->auth.unnamed_bytes, n, hash);
   hex_encode(hash, sizeof hash, hex);
   if (!sigv4_verify(&r, &op->auth.v4, slice_str(hex), op->auth.signing_key)) {
     auth_mismatch(op, slice_str(hex), NULL);
     return;
   }
-  memory_body_init(&op->unnamed, op->s3->objects->env, slice_of(op->unnamed_bytes, n));
-  op->source = &op->unnamed.body;
-  op->after_auth(op);
+  memory_body_init(&op->auth.unnamed, op->s3->objects->env, slice_of(op->auth.unnamed_bytes, n));
+  op->source = &op->auth.unnamed.body;
+  op->auth.next(op);
 }
 
 /* There is no x-amz-content-sha256: curl. What stands for the body is the hash of nothing where it
@@ -252,13 +253,13 @@ static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
     return;
   }
   if (op->s3->unnamed_bodies >= S3_UNNAMED_BODIES_MAX ||
-      !(op->unnamed_bytes = malloc((size_t)op->req->body.length))) {
+      !(op->auth.unnamed_bytes = malloc((size_t)op->req->body.length))) {
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
   op->s3->unnamed_bodies++;
-  op->after_auth = next;
-  op->req->body.ops->read(&op->req->body, op->unnamed_bytes, (size_t)op->req->body.length,
+  op->auth.next = next;
+  op->req->body.ops->read(&op->req->body, op->auth.unnamed_bytes, (size_t)op->req->body.length,
                           unnamed_read, op);
 }
 
@@ -312,9 +313,9 @@ static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, 
  * signed as well; they mean the same there. */
 static int auth_hoist(struct s3_op *op) {
   struct slice left = op->req->query, name, value;
-  op->hoisted = malloc(MAX(left.len, 1u));
-  if (!op->hoisted) return S3E_SLOW_DOWN;
-  uint8_t *at = op->hoisted;
+  op->auth.hoisted = malloc(MAX(left.len, 1u));
+  if (!op->auth.hoisted) return S3E_SLOW_DOWN;
+  uint8_t *at = op->auth.hoisted;
   while (sigv4_pair_next(&left, &name, &value))
     if (!hoist_pair(op, name, value.data ? value : slice_of(name.data, 0), &at))
       return auth_refuse(op, S3E_AUTH_QUERY_PARAMETERS,
@@ -385,7 +386,7 @@ static void auth_unknown(struct s3_op *op) {
 }
 
 static void auth_found(struct users_wait *w, int err, struct s3_identity *identity) {
-  struct s3_op *op = container_of(w, struct s3_op, wait);
+  struct s3_op *op = container_of(w, struct s3_op, auth.wait);
   op->identity = identity;
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL); /* nobody reads it: the op and the request end here */
@@ -394,7 +395,7 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
   else if (err < 0)
     s3_answer_error(op, s3_error_of(err, false));
   else
-    s3_auth_verify(op, slice_str(identity->secret_key), op->after_auth);
+    s3_auth_verify(op, slice_str(identity->secret_key), op->auth.next);
 }
 
 void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
@@ -416,10 +417,10 @@ void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
     next(op);
     return;
   }
-  op->after_auth = next;
-  op->wait.found = auth_found;
-  op->wait.stale_ok = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
-  users_find(op->s3->users, op->auth.access_key, &op->wait);
+  op->auth.next = next;
+  op->auth.wait.found = auth_found;
+  op->auth.wait.stale_ok = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
+  users_find(op->s3->users, op->auth.access_key, &op->auth.wait);
 }
 
 /* The rest of the form is not read. */
@@ -429,7 +430,7 @@ static void policy_answer(struct s3_op *op, enum s3_error e, const char *words) 
 }
 
 static void policy_found(struct users_wait *w, int err, struct s3_identity *identity) {
-  struct s3_op *op = container_of(w, struct s3_op, wait);
+  struct s3_op *op = container_of(w, struct s3_op, auth.wait);
   s3_identity_unref(op->identity); /* of an Authorization header beside the form */
   op->identity = identity;
   if (op->gone)
@@ -441,7 +442,7 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
   else if (sigv4_policy_check(op->auth.policy, slice_str(identity->secret_key)) != SIGV4_OK)
     policy_answer(op, S3E_SIGNATURE_MISMATCH, NULL);
   else
-    op->after_auth(op);
+    op->auth.next(op);
 }
 
 void s3_auth_policy(struct s3_op *op, const struct sigv4_policy *p,
@@ -452,8 +453,8 @@ void s3_auth_policy(struct s3_op *op, const struct sigv4_policy *p,
     return;
   }
   op->auth.policy = p;
-  op->after_auth = next;
-  op->wait.found = policy_found;
-  op->wait.stale_ok = false;
-  users_find(op->s3->users, op->auth.access_key, &op->wait);
+  op->auth.next = next;
+  op->auth.wait.found = policy_found;
+  op->auth.wait.stale_ok = false;
+  users_find(op->s3->users, op->auth.access_key, &op->auth.wait);
 }

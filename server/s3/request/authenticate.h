@@ -11,6 +11,9 @@
 
 #include "server/access/sigv2.h"
 #include "server/access/sigv4.h"
+#include "server/access/users.h"
+#include "server/s3/format/error.h"
+#include "storage/object/memory_io.h"
 
 #define S3_BASIC_BYTES_MAX 512
 
@@ -18,6 +21,8 @@
  * hashed before anything else happens: bounded in size and number. */
 #define S3_UNNAMED_BODY_BYTES_MAX (1u << 20)
 #define S3_UNNAMED_BODIES_MAX 16 /* at once, in one loop */
+
+struct s3_op;
 
 enum s3_scheme { S3_SCHEME_NONE, S3_SCHEME_BASIC, S3_SCHEME_V4, S3_SCHEME_V2 };
 
@@ -34,9 +39,12 @@ struct s3_auth {
   };
   const struct sigv4_policy *policy; /* of a form, while its signer is looked up */
   uint8_t signing_key[SHA256_LEN];   /* v4, once the secret is known: chunks are signed with it */
+  struct users_wait wait;            /* the look-up of the access key */
+  void (*next)(struct s3_op *op);
+  struct memory_body unnamed; /* replays a body that was read to be hashed */
+  uint8_t *unnamed_bytes;     /* that body; owned */
+  uint8_t *hoisted;           /* the bytes of headers taken from a presigned query; owned */
 };
-
-struct s3_op;
 
 /* 0, or the S3 error to answer, with words in op->refusal. */
 _must_check_ int s3_auth_parse(struct s3_op *op);

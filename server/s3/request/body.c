@@ -1,7 +1,10 @@
 /* body.c: a small request body read whole (XML, JSON), with what was said about it held against
  * it (payload.h). */
+#include "server/s3/request/body.h"
+
 #include <stdlib.h>
 
+#include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 
 static void body_whole(struct s3_op *op, struct slice body) {
@@ -9,25 +12,25 @@ static void body_whole(struct s3_op *op, struct slice body) {
   if (refused > 0)
     s3_answer_refusal(op, refused);
   else
-    op->body_read(op, body);
+    op->whole_body.next(op, body);
 }
 
 static void body_done(void *arg, int err, size_t n) {
   struct s3_op *op = arg;
-  if (err == 0 && n >= op->read_buf_len) err = ERR_BODY_LONG;
+  if (err == 0 && n >= op->whole_body.buf_len) err = ERR_BODY_LONG;
   if (err < 0) {
     http_close_after(op->req);
     s3_answer_refusal(op,
                       err == ERR_BODY_LONG ? S3E_MAX_MESSAGE_LENGTH : s3_payload_error(op, err));
     return;
   }
-  body_whole(op, slice_of(op->read_buf, n));
+  body_whole(op, slice_of(op->whole_body.buf, n));
 }
 
 void s3_body_read(struct s3_op *op, size_t max_bytes,
                   void (*cb)(struct s3_op *op, struct slice body)) {
   struct body *from = op->source;
-  op->body_read = cb;
+  op->whole_body.next = cb;
   if (!s3_payload_has_body(op)) {
     body_whole(op, slice_of("", 0));
     return;
@@ -38,11 +41,11 @@ void s3_body_read(struct s3_op *op, size_t max_bytes,
   }
   /* One byte more than is allowed tells that there is more. */
   size_t len = 1 + (from->length == BODY_LENGTH_UNKNOWN ? max_bytes : (size_t)from->length);
-  if (op->s3->body_bytes + len > S3_BODIES_BYTES_MAX || !(op->read_buf = malloc(len))) {
+  if (op->s3->body_bytes + len > S3_BODIES_BYTES_MAX || !(op->whole_body.buf = malloc(len))) {
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
-  op->read_buf_len = len;
+  op->whole_body.buf_len = len;
   op->s3->body_bytes += len;
-  from->ops->read(from, op->read_buf, len, body_done, op);
+  from->ops->read(from, op->whole_body.buf, len, body_done, op);
 }

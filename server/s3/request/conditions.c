@@ -1,5 +1,7 @@
 /* conditions.c: entity tags, conditions and ranges. Pure.
  * Source: RFC 9110, 13 and 14; S3 GetObject. */
+#include "server/s3/request/conditions.h"
+
 #include "server/s3/request/op.h"
 
 static struct slice trim(struct slice s) {

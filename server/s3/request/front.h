@@ -34,10 +34,4 @@ struct s3 {
   uint64_t key_lacked_ms; /* when the log last said that an encryption key is missing */
 };
 
-/* Frees what the loop has kept. */
-void s3_close(struct s3 *s3);
-
-/* The handler for http_server_start; `s3` outlives the server. */
-struct http_handler s3_handler(struct s3 *s3);
-
 #endif

@@ -1,4 +1,6 @@
 /* owner.c: whom a bucket or an object belongs to, as XML. */
+#include "server/s3/request/owner.h"
+
 #include "server/s3/request/op.h"
 
 /* Old buckets name their owner; newer ones have a canonical id. */

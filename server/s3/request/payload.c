@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "server/http/token.h"
+#include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 
 static int payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {

@@ -50,27 +50,10 @@ struct s3_settings_cache {
   unsigned next;
 };
 
-/* ERR_CORRUPT where a section is not what its PUT lets through. */
-_must_check_ int s3_settings_parse(struct slice json, struct s3_settings **ret_settings);
-/* The document with one section replaced (data == NULL: removed); nothing where none is left. */
-_must_check_ int s3_settings_edit(struct slice json, enum s3_section section, struct slice text,
-                                  struct byte_writer *ret);
 void s3_settings_unref(struct s3_settings *settings); /* NULL is allowed */
 /* A reference, or NULL. */
 struct s3_settings *s3_settings_cache_find(struct s3_settings_cache *c, const struct id128 *id);
 void s3_settings_cache_keep(struct s3_settings_cache *c, struct s3_settings *settings);
 void s3_settings_cache_free(struct s3_settings_cache *c);
-
-struct s3;
-struct s3_op;
-struct bucket_info;
-/* err 0: `config` is a reference of the callee's. Runs once, now or later. */
-typedef void (*s3_settings_cb)(void *arg, int err, struct s3_settings *settings);
-void s3_settings_get(struct s3 *s3, const struct bucket_info *bucket, s3_settings_cb cb, void *arg);
-/* Calls `next` with op->config set (never NULL), now or later; or answers. */
-void s3_settings_need(struct s3_op *op, void (*next)(struct s3_op *op));
-/* Replaces one section of the bucket's document and answers 200 or 204; or the error. `text` lives
- * as long as the op. */
-void s3_settings_set(struct s3_op *op, enum s3_section section, struct slice text, int status);
 
 #endif

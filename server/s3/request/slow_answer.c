@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "server/s3/request/answer.h"
+
 struct s3_slow {
   struct s3_op *op;
   struct env_timer timer;

@@ -10,7 +10,11 @@
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/conditions.h"
 #include "server/s3/request/slow_answer.h"
+#include "server/s3/request/virtual_host.h"
+#include "server/s3/upload/handlers.h"
 #include "server/s3/upload/upload.h"
 
 struct complete_op {

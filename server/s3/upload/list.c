@@ -1,9 +1,11 @@
 /* list.c: ListParts and ListMultipartUploads. Source: Amazon S3 API reference. */
-#include "server/s3/bucket/list.h"
+#include "server/s3/request/list.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/request/answer.h"
+#include "server/s3/upload/handlers.h"
 #include "server/s3/upload/upload.h"
 
 /* ---- ListParts ---- */

@@ -10,7 +10,9 @@
 #include "server/s3/meta/encryption.h"
 #include "server/s3/object/copy.h"
 #include "server/s3/object/copy_source.h"
+#include "server/s3/request/answer.h"
 #include "server/s3/request/slow_answer.h"
+#include "server/s3/upload/handlers.h"
 #include "server/s3/upload/upload.h"
 
 struct part_op {
@@ -73,7 +75,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   const struct part_op *p = op->state;
   struct attr sum;
-  op->put = NULL;
+  op->running.put = NULL;
   if (r->err < 0) {
     s3_payload_refuse(op, r->err);
     return;
@@ -124,7 +126,7 @@ static void part_put(struct s3_op *op) {
                                   .body_ended = part_ended,
                                   .note = part_note(p),
                                   .cipher_key = s3_sse_key(&op->sse)};
-  if (upload_part_start(op->s3->objects, &args, part_done, op, &op->put) < 0)
+  if (upload_part_start(op->s3->objects, &args, part_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
@@ -239,7 +241,7 @@ static void part_copy_cancel(struct s3_op *op) {
 void s3_upload_part_copy(struct s3_op *op) {
   struct part_op *p = part_begin(op);
   if (!p) return;
-  op->cancel = part_copy_cancel;
+  op->running.cancel = part_copy_cancel;
   int refused = s3_copy_source_read(op, &p->source);
   if (refused > 0)
     s3_answer_refusal(op, refused);

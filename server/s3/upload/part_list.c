@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/s3/request/conditions.h"
 #include "server/s3/request/op.h"
 
 #define PART_ELEMENTS_MAX 8 /* <Part>, number, ETag, and a checksum of every kind */

@@ -8,7 +8,11 @@
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/stored_headers.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/owner.h"
+#include "server/s3/upload/handlers.h"
 
 #define UPLOAD_ALGORITHM "upload-checksum-algorithm"
 #define UPLOAD_TYPE "upload-checksum-type"
@@ -123,9 +127,9 @@ static int create_note(struct s3_op *op, const struct s3_upload *u) {
       {SLICE_LIT(UPLOAD_ALGORITHM), slice_str(checksum_name(u->sum.kind))},
       {SLICE_LIT(UPLOAD_TYPE), slice_str(s3_upload_sum_type(&u->sum))},
       {SLICE_LIT(UPLOAD_INITIATOR), slice_str(op->identity ? op->identity->canonical_id : "")}};
-  if (op->attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  if (op->write.attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   for (size_t i = u->sum.on ? 0 : 2; i < ARRAY_LEN(notes); i++)
-    op->attrs[op->attr_count++] = notes[i];
+    op->write.attrs[op->write.attr_count++] = notes[i];
   return 0;
 }
 
@@ -147,8 +151,8 @@ void s3_upload_create(struct s3_op *op) {
   if (refused == 0) refused = create_note(op, u);
   if (refused > 0)
     s3_answer_refusal(op, refused);
-  else if (upload_create_start(op->s3->objects, &op->bucket, op->key, op->attrs, op->attr_count,
-                               create_done, op) < 0)
+  else if (upload_create_start(op->s3->objects, &op->bucket, op->key, op->write.attrs,
+                               op->write.attr_count, create_done, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "server/s3/format/empty_headers.h"
+#include "server/s3/request/conditions.h"
 #include "server/s3/request/op.h"
 
 #define MTIME_MS 1764521629572ull /* Sun, 30 Nov 2025 16:53:49.572 GMT */

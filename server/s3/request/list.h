@@ -1,8 +1,10 @@
-/* list.h: what the three list operations of a bucket share (list.c, meta/versions.c). */
-#ifndef KOFN_SERVER_S3_BUCKET_LIST_H
-#define KOFN_SERVER_S3_BUCKET_LIST_H
+/* list.h: parameters and elements that the lists of objects, versions, uploads and parts share. */
+#ifndef KOFN_SERVER_S3_REQUEST_LIST_H
+#define KOFN_SERVER_S3_REQUEST_LIST_H
 
 #include "server/s3/request/op.h"
+
+#define S3_LIST_KEYS_MAX 1000
 
 /* max-keys: absent or empty means S3_LIST_KEYS_MAX, and more is cut to that. ERR_INVALID for what
  * is no number from 0 to 2147483647. */

@@ -1,0 +1,16 @@
+/* dispatch.h: the entry to the S3 API: takes an HTTP request to the handler of its operation.
+ *
+ *   authenticate -> parse path and query -> route -> look the bucket up -> authorize -> handler
+ *
+ * Source: Amazon S3 API reference, path style and virtual-host style. */
+#ifndef KOFN_SERVER_S3_DISPATCH_H
+#define KOFN_SERVER_S3_DISPATCH_H
+
+#include "server/s3/request/front.h"
+
+/* Returns the handler for http_server_start. `s3` must outlive the server. */
+struct http_handler s3_handler(struct s3 *s3);
+/* Frees what `s3` has cached. */
+void s3_close(struct s3 *s3);
+
+#endif

@@ -1,0 +1,194 @@
+/* settings_document.c: see settings_document.h. */
+#include "server/s3/meta/settings_document.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <stdlib.h>
+
+#include "server/access/policy.h"
+#include "server/s3/format/cors.h"
+#include "server/s3/format/lifecycle.h"
+#include "server/s3/meta/acl.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/op.h"
+#include "storage/object/bucket/settings.h"
+#include "storage/object/bucket_cache.h"
+
+static const char *const section_names[S3_SECTIONS] = {
+    [S3_SECTION_ACL] = "acl",
+    [S3_SECTION_CORS] = "cors",
+    [S3_SECTION_ENCRYPTION] = "encryption",
+    [S3_SECTION_LIFECYCLE] = "lifecycle",
+    [S3_SECTION_OBJECT_LOCK] = "objectLock",
+    [S3_SECTION_OWNERSHIP] = "ownershipControls",
+    [S3_SECTION_POLICY] = "policy",
+    [S3_SECTION_PUBLIC_ACCESS] = "publicAccessBlock",
+    [S3_SECTION_REGISTERS] = "versionRegisters",
+    [S3_SECTION_TAGGING] = "tagging"};
+
+/* ---- documents ---- */
+
+static void settings_freep(struct s3_settings **c) {
+  s3_settings_unref(*c);
+}
+
+static void json_freep(json_t **json) {
+  json_decref(*json);
+}
+
+static int settings_obey(struct s3_settings *c) {
+  const char *why = NULL;
+  int err = 0;
+  const struct slice *text = c->text;
+  if (text[S3_SECTION_POLICY].data) err = policy_parse(text[S3_SECTION_POLICY], &c->policy, &why);
+  if (err == 0 && text[S3_SECTION_CORS].data) err = s3_cors_parse(text[S3_SECTION_CORS], &c->cors);
+  if (err == 0 && text[S3_SECTION_LIFECYCLE].data)
+    err = s3_lifecycle_parse(text[S3_SECTION_LIFECYCLE], &c->lifecycle, &why);
+  if (err == 0 && text[S3_SECTION_OBJECT_LOCK].data)
+    err = s3_lock_rule_read(text[S3_SECTION_OBJECT_LOCK], &c->lock, NULL) ? ERR_CORRUPT : 0;
+  if (err == 0 && text[S3_SECTION_ENCRYPTION].data)
+    err = s3_sse_rule_read(text[S3_SECTION_ENCRYPTION], &c->sse, NULL, &why) ? ERR_CORRUPT : 0;
+  if (err == 0 && text[S3_SECTION_PUBLIC_ACCESS].data)
+    err = s3_public_access_parse(text[S3_SECTION_PUBLIC_ACCESS], c);
+  return err < 0 && err != -ENOMEM ? ERR_CORRUPT : err;
+}
+
+static int settings_text(struct s3_settings *c, unsigned section, json_t *value) {
+  size_t len = json_string_length(value);
+  uint8_t *copy = malloc(len + 1);
+  if (!copy) return -ENOMEM;
+  memcpy(copy, json_string_value(value), len);
+  c->text[section] = slice_of(copy, len);
+  return 0;
+}
+
+int s3_settings_parse(struct slice text, struct s3_settings **ret_settings) {
+  _cleanup_(settings_freep) struct s3_settings *c = calloc(1, sizeof *c);
+  if (!c) return -ENOMEM;
+  c->refs = 1;
+  _cleanup_(json_freep) json_t *json =
+      json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  if (!json_is_object(json)) return ERR_CORRUPT;
+  for (unsigned i = 0; i < S3_SECTIONS; i++) {
+    json_t *value = json_object_get(json, section_names[i]);
+    if (!value) continue;
+    int err = json_is_string(value) ? settings_text(c, i, value) : ERR_CORRUPT;
+    if (err < 0) return err;
+  }
+  int err = settings_obey(c);
+  if (err < 0) return err;
+  *ret_settings = TAKE(c);
+  return 0;
+}
+
+int s3_settings_edit(struct slice text, enum s3_section section, struct slice value,
+                     struct byte_writer *ret) {
+  _cleanup_(json_freep) json_t *json =
+      text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_object();
+  if (!json_is_object(json)) return ERR_CORRUPT;
+  if (!value.data) {
+    json_object_del(json, section_names[section]);
+  } else {
+    json_t *string = json_stringn((const char *)value.data, value.len);
+    if (!string || json_object_set_new(json, section_names[section], string) < 0)
+      return ERR_INVALID; /* no UTF-8 */
+  }
+  if (json_object_size(json) == 0) return 0;
+  char *dump = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+  if (!dump) return -ENOMEM;
+  put_bytes(ret, slice_str(dump));
+  free(dump);
+  return 0;
+}
+
+/* ---- for a request ---- */
+
+struct settings_get {
+  struct s3 *s3;
+  struct bucket_info bucket;
+  s3_settings_cb cb;
+  void *arg;
+  bool again;
+};
+
+static void settings_get_report(struct settings_get *g, int err, struct s3_settings *settings) {
+  g->cb(g->arg, err, settings);
+  free(g);
+}
+
+static void settings_get_look(struct settings_get *g);
+
+static void settings_found_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct settings_get *g = arg;
+  if (err < 0) {
+    settings_get_report(g, err, NULL);
+    return;
+  }
+  g->bucket = *info;
+  settings_get_look(g);
+}
+
+static void settings_was_read(void *arg, int err, struct slice document) {
+  struct settings_get *g = arg;
+  struct s3_settings *settings = NULL;
+  if (err == ERR_NO_SUCH_KEY && !g->again) { /* replaced since the bucket was looked up */
+    g->again = true;
+    bucket_cache_drop(g->s3->objects->buckets, slice_str(g->bucket.name));
+    bucket_lookup(g->s3->objects, slice_str(g->bucket.name), true, settings_found_bucket, g);
+    return;
+  }
+  if (err == 0) err = s3_settings_parse(document, &settings);
+  if (err == 0) {
+    settings->id = g->bucket.settings;
+    s3_settings_cache_keep(&g->s3->settings_cache, settings);
+  }
+  settings_get_report(g, err == ERR_NO_SUCH_KEY ? ERR_UNAVAILABLE : err, settings);
+}
+
+/* The document, where it is at hand. */
+static struct s3_settings *settings_at_hand(struct s3 *s3, const struct bucket_info *bucket) {
+  struct s3_settings *none = &s3->settings_cache.none;
+  if (!id128_is_zero(&bucket->settings))
+    return s3_settings_cache_find(&s3->settings_cache, &bucket->settings);
+  none->refs += none->refs ? 1 : 2; /* one is the loop's own: it is never freed */
+  return none;
+}
+
+static void settings_get_look(struct settings_get *g) {
+  struct s3_settings *settings = settings_at_hand(g->s3, &g->bucket);
+  if (settings)
+    settings_get_report(g, 0, settings);
+  else
+    bucket_settings_read(g->s3->objects, &g->bucket.settings, settings_was_read, g);
+}
+
+void s3_settings_get(struct s3 *s3, const struct bucket_info *bucket, s3_settings_cb cb,
+                     void *arg) {
+  struct s3_settings *settings = settings_at_hand(s3, bucket);
+  if (settings) {
+    cb(arg, 0, settings);
+    return;
+  }
+  struct settings_get *g = calloc(1, sizeof *g);
+  if (!g) {
+    cb(arg, -ENOMEM, NULL);
+    return;
+  }
+  *g = (struct settings_get){.s3 = s3, .bucket = *bucket, .cb = cb, .arg = arg};
+  settings_get_look(g);
+}
+
+static void settings_needed(void *arg, int err, struct s3_settings *settings) {
+  struct s3_op *op = arg;
+  op->settings = settings;
+  if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
+  if (err < 0) /* what the owner has forbidden is not known: nothing is allowed */
+    s3_answer_error(op, s3_error_of(err, true));
+  else
+    op->after_settings(op);
+}
+
+void s3_settings_need(struct s3_op *op, void (*next)(struct s3_op *op)) {
+  op->after_settings = next;
+  s3_settings_get(op->s3, &op->bucket, settings_needed, op);
+}

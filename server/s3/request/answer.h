@@ -1,0 +1,22 @@
+/* answer.h: the ways to end an S3 request. Each function here answers and frees the op, so the
+ * caller must not touch the op afterwards. */
+#ifndef KOFN_SERVER_S3_REQUEST_ANSWER_H
+#define KOFN_SERVER_S3_REQUEST_ANSWER_H
+
+#include "server/s3/request/op.h"
+
+void s3_answer(struct s3_op *op, int status, struct slice body);
+/* XML body in `w`, which is freed. */
+void s3_answer_xml(struct s3_op *op, struct byte_writer *w);
+void s3_answer_error(struct s3_op *op, enum s3_error e);
+void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words);
+/* `refused` is an S3 error; the words are op->refusal, else the table's. */
+void s3_answer_refusal(struct s3_op *op, int refused);
+/* 501 with the name of the operation. */
+void s3_answer_not_offered(struct s3_op *op);
+/* With more elements in the document, as XML. */
+void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more);
+/* After http_begin: ends the answer, or resets the connection where err < 0. */
+void s3_answer_done(struct s3_op *op, int err);
+
+#endif

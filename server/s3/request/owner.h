@@ -1,0 +1,17 @@
+/* owner.h: writes the owner of a bucket or object into an answer.
+ *
+ * `owner` is a canonical id or a user name, as in bucket_info.owner. */
+#ifndef KOFN_SERVER_S3_REQUEST_OWNER_H
+#define KOFN_SERVER_S3_REQUEST_OWNER_H
+
+#include "server/s3/request/op.h"
+
+/* Writes `element`, such as "Owner", with <ID> and <DisplayName> inside. */
+void s3_owner_write(struct byte_writer *w, const struct s3_op *op, const char *element,
+                    const char *owner);
+/* Writes <ID> and <DisplayName> alone. */
+void s3_owner_fields(struct byte_writer *w, const struct s3_op *op, const char *owner);
+/* Copies the owner's canonical id to `id`. */
+void s3_owner_id(const struct s3_op *op, const char *owner, char id[CONFIG_CANONICAL_ID_LEN + 1]);
+
+#endif
