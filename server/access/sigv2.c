@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/http/query.h"
 #include "server/http/token.h"
 
 /* Query parameters that belong to the signed resource, in byte order. Every one that selects
@@ -101,7 +102,7 @@ enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r, struct slice 
 static struct slice query_field(const struct sigv4_request *r, struct sigv2 *a, size_t *used,
                                 const char *name) {
   unsigned count;
-  struct slice raw = sigv4_pair_find(r->query, name, &count);
+  struct slice raw = http_query_find(r->query, name, &count);
   if (count != 1 || !raw.data) return (struct slice){NULL, 0};
   int len = http_percent_decode(raw, a->text + *used, sizeof a->text - *used);
   if (len < 0) return (struct slice){NULL, 0};
@@ -181,7 +182,7 @@ static bool put_resources(struct byte_writer *w, const struct sigv4_request *r) 
   bool first = true;
   for (size_t i = 0; i < ARRAY_LEN(resources); i++) {
     unsigned count;
-    struct slice raw = sigv4_pair_find(r->query, resources[i], &count);
+    struct slice raw = http_query_find(r->query, resources[i], &count);
     if (count == 0) continue;
     if (count > 1) return false;
     put_u8(w, first ? '?' : '&');

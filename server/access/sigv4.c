@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "server/access/sigv4_canonical.h"
+#include "server/http/query.h"
 #include "server/http/token.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
@@ -224,7 +225,7 @@ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r, struct slice 
 static struct slice query_field(const struct sigv4_request *r, struct sigv4 *a, size_t *used,
                                 const char *name) {
   unsigned count;
-  struct slice raw = sigv4_pair_find(r->query, name, &count);
+  struct slice raw = http_query_find(r->query, name, &count);
   if (count != 1 || !raw.data) return (struct slice){NULL, 0};
   int len = http_percent_decode(raw, a->text + *used, sizeof a->text - *used);
   if (len < 0) return (struct slice){NULL, 0};
@@ -270,11 +271,11 @@ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *
     return fault(a, SIGV4_MALFORMED, "X-Amz-Date must be in the form yyyyMMddTHHmmssZ.");
   enum sigv4_fault f = take_date(a, date, (struct slice){NULL, 0});
   if (f == SIGV4_OK) f = check_headers(r, a);
-  struct slice token = sigv4_pair_find(r->query, "X-Amz-Security-Token", &tokens);
+  struct slice token = http_query_find(r->query, "X-Amz-Security-Token", &tokens);
   if (f == SIGV4_OK && (token.len > 0 || tokens > 1))
     return fault(a, SIGV4_TOKEN, "The provided token is malformed or otherwise invalid.");
   struct slice hash = query_field(r, a, &used, "X-Amz-Content-Sha256");
-  (void)sigv4_pair_find(r->query, "X-Amz-Content-Sha256", &hashes);
+  (void)http_query_find(r->query, "X-Amz-Content-Sha256", &hashes);
   if (f == SIGV4_OK && hashes > 0 && !hash.data)
     return fault(a, SIGV4_BAD_PAYLOAD_HASH, "X-Amz-Content-Sha256 is malformed.");
   if (hash.data) a->payload = hash;

@@ -112,12 +112,4 @@ _must_check_ enum sigv4_fault sigv4_policy_key(const struct sigv4_policy *p,
 /* SIGV4_OK, SIGV4_MALFORMED or SIGV4_MISMATCH. The policy's own expiration is the caller's. */
 _must_check_ enum sigv4_fault sigv4_policy_check(const struct sigv4_policy *p, struct slice secret);
 
-/* ---- shared with sigv2.c and the payload ---- */
-
-/* Walks the pairs of a raw query; empty ones are skipped. *ret_value.data == NULL: no '='. */
-bool sigv4_pair_next(struct slice *left, struct slice *ret_name, struct slice *ret_value);
-/* The raw value of the first pair with that (decoded) name; data == NULL: none. *ret_count: how
- * many there are. */
-struct slice sigv4_pair_find(struct slice query, const char *name, unsigned *ret_count);
-
 #endif

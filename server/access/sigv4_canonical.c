@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "server/http/query.h"
 #include "server/http/token.h"
 
 #define DECODED_BYTES_MAX HTTP_TARGET_BYTES_MAX
@@ -14,32 +15,6 @@
 struct pair {
   struct slice name, value; /* encoded */
 };
-
-bool sigv4_pair_next(struct slice *left, struct slice *ret_name, struct slice *ret_value) {
-  while (left->data && left->len > 0) {
-    const uint8_t *amp = memchr(left->data, '&', left->len);
-    struct slice one = slice_of(left->data, amp ? (size_t)(amp - left->data) : left->len);
-    *left = amp ? slice_of(amp + 1, left->len - one.len - 1) : (struct slice){NULL, 0};
-    if (one.len == 0) continue;
-    const uint8_t *eq = memchr(one.data, '=', one.len);
-    *ret_name = slice_of(one.data, eq ? (size_t)(eq - one.data) : one.len);
-    *ret_value = eq ? slice_of(eq + 1, one.len - ret_name->len - 1) : (struct slice){NULL, 0};
-    return true;
-  }
-  return false;
-}
-
-struct slice sigv4_pair_find(struct slice query, const char *wanted, unsigned *ret_count) {
-  struct slice name, value, found = {NULL, 0};
-  uint8_t decoded[64];
-  *ret_count = 0;
-  while (sigv4_pair_next(&query, &name, &value)) {
-    int len = http_percent_decode(name, decoded, sizeof decoded);
-    if (len < 0 || !slice_eq(slice_of(decoded, (size_t)len), slice_str(wanted))) continue;
-    if ((*ret_count)++ == 0) found = value;
-  }
-  return found;
-}
 
 static void put_encoded(struct byte_writer *w, struct slice text, bool keep_slash) {
   static const char digit[] = "0123456789ABCDEF";
@@ -59,17 +34,10 @@ static void put_encoded(struct byte_writer *w, struct slice text, bool keep_slas
 /* Decodes and encodes again; false for a bad escape. In a query a plus is a blank. */
 static bool put_recoded(struct byte_writer *w, struct slice raw, bool is_path) {
   uint8_t decoded[DECODED_BYTES_MAX];
-  size_t n = 0;
-  for (size_t i = 0; i < raw.len;) {
-    size_t step = raw.data[i] == '%' ? 3 : 1;
-    if (step > raw.len - i || n == sizeof decoded) return false;
-    int len = http_percent_decode(slice_of(raw.data + i, step), decoded + n, 1);
-    if (len != 1) return false;
-    if (!is_path && step == 1 && decoded[n] == '+') decoded[n] = ' ';
-    n++;
-    i += step;
-  }
-  put_encoded(w, slice_of(decoded, n), is_path);
+  int len = is_path ? http_percent_decode(raw, decoded, sizeof decoded)
+                    : http_query_decode(raw, decoded, sizeof decoded);
+  if (len < 0) return false;
+  put_encoded(w, slice_of(decoded, (size_t)len), is_path);
   return true;
 }
 
@@ -89,7 +57,7 @@ static bool put_query(struct byte_writer *w, const struct sigv4 *a, struct slice
   unsigned count = 0;
   struct slice name, value;
   bool ok = true;
-  while (ok && sigv4_pair_next(&query, &name, &value)) {
+  while (ok && http_query_next(&query, &name, &value)) {
     size_t at = texts.len;
     if (count == SIGV4_PAIRS_MAX || !put_recoded(&texts, name, false)) {
       ok = false;

@@ -8,6 +8,7 @@
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
 #include "server/admin/users.h"
+#include "server/http/query.h"
 
 void admin_answer_json(struct http_request *req, int status, json_t *doc) {
   char *text = doc ? json_dumps(doc, JSON_INDENT(1) | JSON_SORT_KEYS) : NULL;
@@ -35,16 +36,10 @@ json_t *admin_text(const char *text) {
 
 int admin_param(const struct http_request *req, const char *name, uint8_t *out, size_t cap,
                 size_t *ret_len) {
-  struct slice left = req->query;
-  size_t name_len = strlen(name);
-  while (left.data && left.len > 0) {
-    const uint8_t *amp = memchr(left.data, '&', left.len);
-    struct slice one = slice_of(left.data, amp ? (size_t)(amp - left.data) : left.len);
-    left = amp ? slice_of(amp + 1, left.len - one.len - 1) : (struct slice){NULL, 0};
-    if (one.len <= name_len || memcmp(one.data, name, name_len) != 0 || one.data[name_len] != '=')
-      continue;
-    int len = http_percent_decode(slice_of(one.data + name_len + 1, one.len - name_len - 1), out,
-                                  cap - 1);
+  struct slice left = req->query, found, value;
+  while (http_query_next(&left, &found, &value)) {
+    if (!value.data || !slice_eq(found, slice_str(name))) continue;
+    int len = http_percent_decode(value, out, cap - 1);
     if (len < 0) return len;
     out[len] = 0;
     *ret_len = (size_t)len;

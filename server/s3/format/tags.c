@@ -3,6 +3,7 @@
 
 #include "config/base/err.h"
 #include "server/http/http.h"
+#include "server/http/query.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
@@ -64,17 +65,9 @@ struct slice s3_tags_find(const struct s3_tags *t, struct slice key) {
 
 #define TAG_PART_BYTES_MAX (4 * S3_TAG_VALUE_CHARS_MAX) /* decoded */
 
-/* '+' is a space here; "%2B" is not: the two are told apart in the raw text. */
 static int tag_part(struct slice raw, uint8_t out[TAG_PART_BYTES_MAX], struct slice *ret) {
-  int len = http_percent_decode(raw, out, TAG_PART_BYTES_MAX);
+  int len = http_query_decode(raw, out, TAG_PART_BYTES_MAX);
   if (len < 0) return len;
-  size_t at = 0;
-  for (size_t i = 0; i < raw.len; i++, at++) {
-    if (raw.data[i] == '%')
-      i += 2;
-    else if (raw.data[i] == '+')
-      out[at] = ' ';
-  }
   *ret = slice_of(out, (size_t)len);
   return 0;
 }
@@ -96,18 +89,11 @@ int s3_tags_take(struct s3_tags *t, struct slice key, struct slice value) {
 }
 
 int s3_tags_from_query(struct s3_tags *t, struct slice text) {
-  while (text.len > 0) {
+  struct slice raw_key, raw_value;
+  while (http_query_next(&text, &raw_key, &raw_value)) {
     uint8_t key_bytes[TAG_PART_BYTES_MAX], value_bytes[TAG_PART_BYTES_MAX];
     struct slice key, value;
-    const uint8_t *amp = memchr(text.data, '&', text.len);
-    struct slice pair = slice_of(text.data, amp ? (size_t)(amp - text.data) : text.len);
-    text = slice_of(text.data + pair.len + (amp ? 1 : 0), text.len - pair.len - (amp ? 1 : 0));
-    if (pair.len == 0) continue;
-    const uint8_t *eq = memchr(pair.data, '=', pair.len);
-    size_t key_len = eq ? (size_t)(eq - pair.data) : pair.len;
-    struct slice raw = eq ? slice_of(eq + 1, pair.len - key_len - 1) : slice_of(pair.data, 0);
-    if (tag_part(slice_of(pair.data, key_len), key_bytes, &key) < 0 ||
-        tag_part(raw, value_bytes, &value) < 0)
+    if (tag_part(raw_key, key_bytes, &key) < 0 || tag_part(raw_value, value_bytes, &value) < 0)
       return tags_refuse(t, "The tags are not encoded as a URL's query, or one is too long.");
     int err = s3_tags_take(t, key, value);
     if (err < 0) return err;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
@@ -117,7 +118,7 @@ static int auth_header(struct s3_op *op, struct slice value) {
 
 static bool query_has(const struct s3_op *op, const char *name) {
   unsigned count;
-  (void)sigv4_pair_find(op->req->query, name, &count);
+  (void)http_query_find(op->req->query, name, &count);
   return count > 0;
 }
 
@@ -316,7 +317,7 @@ static int auth_hoist(struct s3_op *op) {
   op->auth.hoisted = malloc(MAX(left.len, 1u));
   if (!op->auth.hoisted) return S3E_SLOW_DOWN;
   uint8_t *at = op->auth.hoisted;
-  while (sigv4_pair_next(&left, &name, &value))
+  while (http_query_next(&left, &name, &value))
     if (!hoist_pair(op, name, value.data ? value : slice_of(name.data, 0), &at))
       return auth_refuse(op, S3E_AUTH_QUERY_PARAMETERS,
                          "An x-amz- parameter of the query is no header.");

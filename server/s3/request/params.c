@@ -1,6 +1,7 @@
 /* params.c: what a request's query says, and which names a bucket may have. */
 #include "server/s3/request/params.h"
 
+#include "server/http/query.h"
 #include "server/s3/request/op.h"
 
 struct slice s3_param(const struct s3_op *op, const char *name) {
@@ -12,36 +13,21 @@ struct slice s3_param(const struct s3_op *op, const char *name) {
 /* Decodes one name or value of the query ('+' is a space there) into op->params.bytes. */
 static int params_decode(struct s3_op *op, struct slice raw, size_t *used, struct slice *ret) {
   uint8_t *out = op->params.bytes + *used;
-  int len = http_percent_decode(raw, out, sizeof op->params.bytes - *used);
+  int len = http_query_decode(raw, out, sizeof op->params.bytes - *used);
   if (len < 0) return len;
-  size_t plus = 0; /* a decoded "%2B" must stay: count along the raw text */
-  for (size_t i = 0; i < raw.len; i++, plus++) {
-    if (raw.data[i] == '%')
-      i += 2;
-    else if (raw.data[i] == '+')
-      out[plus] = ' ';
-  }
   *used += (size_t)len;
   *ret = slice_of(out, (size_t)len);
   return 0;
 }
 
 int s3_params_parse(struct s3_op *op) {
-  struct slice left = op->req->query;
+  struct slice left = op->req->query, name, value;
   size_t used = 0;
-  while (left.data && left.len > 0) {
-    const uint8_t *amp = memchr(left.data, '&', left.len);
-    struct slice one = slice_of(left.data, amp ? (size_t)(amp - left.data) : left.len);
-    left = amp ? slice_of(amp + 1, left.len - one.len - 1) : (struct slice){NULL, 0};
-    if (one.len == 0) continue;
+  while (http_query_next(&left, &name, &value)) {
     if (op->params.count == S3_PARAMS_MAX) return ERR_TOO_LARGE;
-    const uint8_t *eq = memchr(one.data, '=', one.len);
-    size_t name_len = eq ? (size_t)(eq - one.data) : one.len;
     struct s3_param *p = &op->params.items[op->params.count++];
-    int err = params_decode(op, slice_of(one.data, name_len), &used, &p->name);
-    if (err < 0) return err;
-    struct slice value = eq ? slice_of(eq + 1, one.len - name_len - 1) : slice_of(one.data, 0);
-    err = params_decode(op, value, &used, &p->value);
+    int err = params_decode(op, name, &used, &p->name);
+    if (err == 0) err = params_decode(op, value, &used, &p->value);
     if (err < 0) return err;
   }
   return 0;
