@@ -12,34 +12,36 @@
 
 int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **ret_bytes,
                    size_t *ret_len) {
-  struct row row = {.ver = *ver,
-                    .kind = put->kind,
-                    .keep = put->bucket.versioning == VERSIONING_ENABLED,
-                    .marker = put->kind == ROW_TOMB && put->bucket.versioning != VERSIONING_OFF,
-                    .op_id = put->op_id,
-                    .data_id = put->data_id,
-                    .profile = put->profile,
-                    .size = put->size,
-                    .mtime_ms = put->mtime_ms,
-                    .etag = slice_str(put->etag)};
+  struct row row = {
+      .ver = *ver,
+      .kind = put->args.kind,
+      .keep = put->args.bucket.versioning == VERSIONING_ENABLED,
+      .marker = put->args.kind == ROW_TOMB && put->args.bucket.versioning != VERSIONING_OFF,
+      .op_id = put->op_id,
+      .data_id = put->data_id,
+      .profile = put->profile,
+      .size = put->body.size,
+      .mtime_ms = put->accept.mtime_ms,
+      .etag = slice_str(put->etag)};
   char longest[2 * MD5_LEN];
   memset(longest, '0', sizeof longest);
   if (put->state ==
       PUT_START) { /* a trial, to know before the body comes whether it is too large */
     row.ver.hlc = MAX(row.ver.hlc, 1u);
-    row.size = put->length; /* an unknown length has data as far as this goes */
-    if (put->length == 0) row.data_id = (struct id128){{0}};
-    if (!put->has_etag) row.etag = slice_of(longest, sizeof longest);
+    row.size = put->body.length; /* an unknown length has data as far as this goes */
+    if (put->body.length == 0) row.data_id = (struct id128){{0}};
+    if (!put->args.has_etag) row.etag = slice_of(longest, sizeof longest);
   }
   if (put->in_parts && row.size) {
     row.manifest_len = (uint32_t)row.size;
-    row.size = put->upload.size;
+    row.size = put->args.upload.size;
   }
-  if (put->kind == ROW_TOMB) row.etag = (struct slice){0};
-  if (put->digested) memcpy(row.digests, put->digests, sizeof row.digests);
+  if (put->args.kind == ROW_TOMB) row.etag = (struct slice){0};
+  if (put->code.digested) memcpy(row.digests, put->code.digests, sizeof row.digests);
   static const struct attr none;
-  return row_encode(&row, put->attrs ? put->attrs : &none, put->attrs ? put->attr_count : 0,
-                    &put->place.bucket, put->key, ret_bytes, ret_len);
+  return row_encode(&row, put->args.attrs ? put->args.attrs : &none,
+                    put->args.attrs ? put->args.attr_count : 0, &put->place.bucket, put->args.key,
+                    ret_bytes, ret_len);
 }
 
 static void put_accept_changed(void *arg) {
@@ -47,15 +49,15 @@ static void put_accept_changed(void *arg) {
 }
 
 static void put_accept_send(struct object_put *put) {
-  struct accept *a = &put->accept;
+  struct accept *a = &put->accept.round;
   const struct put_window *w = &put->windows[0];
   unsigned sent = 0;
   slots_foreach(i, put->live) {
 #ifdef KOFN_TEST_SWITCHES
     if (put->o->test_stop_after_accepts && sent == put->o->test_stop_after_accepts) break;
 #endif
-    if (put->stage_pending >> i & 1) continue;
-    if (put->is_inline && put->size > 0)
+    if (put->stage.pending >> i & 1) continue;
+    if (put->shape.is_inline && put->body.size > 0)
       accept_send(a, i, w->units[i], w->stripe_count);
     else
       accept_send(a, i, NULL, 0);
@@ -66,7 +68,7 @@ static void put_accept_send(struct object_put *put) {
 }
 
 void put_accept_late(struct object_put *put, unsigned slot) {
-  struct accept *a = &put->accept;
+  struct accept *a = &put->accept.round;
   if (put->state == PUT_RECOVER || put->state == PUT_FAIL || put->silent || !a->slots) return;
   if (put->state == PUT_DONE && !accept_chosen(a)) {
     (void)put_stage_drop(put, 1u << slot);
@@ -78,7 +80,7 @@ void put_accept_late(struct object_put *put, unsigned slot) {
 
 /* Before the first ACCEPT of this round. */
 static void put_accept_cannot(struct object_put *put, int err) {
-  if (put->maybe)
+  if (put->accept.maybe)
     put_answer(put, ERR_UNKNOWN_OUTCOME);
   else
     put_fail(put, err);
@@ -91,15 +93,16 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     put_accept_cannot(put, put_stage_shortage(put));
     return;
   }
-  if (!put->mtime_ms) put->mtime_ms = env_wall_ms(put->env);
-  if (!put->maybe && !put->in_parts) put->op_id = version_as_id(ver); /* nobody has seen another */
+  if (!put->accept.mtime_ms) put->accept.mtime_ms = env_wall_ms(put->env);
+  if (!put->accept.maybe && !put->in_parts)
+    put->op_id = version_as_id(ver); /* nobody has seen another */
   uint8_t *bytes = NULL;
   size_t len = 0;
   int err = put_row_encode(put, ver, &bytes, &len);
   if (err == 0) {
-    accept_close(&put->accept);
-    err = accept_open(&put->accept, put->o, &put->place, put->key, bytes, len, put_accept_changed,
-                      put);
+    accept_close(&put->accept.round);
+    err = accept_open(&put->accept.round, put->o, &put->place, put->args.key, bytes, len,
+                      put_accept_changed, put);
   }
   if (err < 0) {
     free(bytes);
@@ -107,21 +110,22 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     return;
   }
   put->state = PUT_ACCEPT;
-  put->accept_waited = false;
+  put->accept.waited = false;
   env_timer_stop(put->env, &put->timer);
   put->result.ver = *ver;
-  put->accept_rounds++;
+  put->accept.rounds++;
   put_wait_begin(put);
   put_accept_send(put);
 }
 
 static uint32_t put_accept_missing(const struct object_put *put) {
-  return slots_all(put->place.n) & ~put->accept.acked & ~put->accept.pending & ~put_trailing(put);
+  return slots_all(put->place.n) & ~put->accept.round.acked & ~put->accept.round.pending &
+         ~put_trailing(put);
 }
 
 /* Every drive that was asked refused, or a promise round has proven that nothing was chosen. */
 static int put_accept_refusal(struct object_put *put) {
-  const struct accept *a = &put->accept;
+  const struct accept *a = &put->accept.round;
   slots_foreach(i, a->refused) {
     int err = a->slots[i].err;
     if (err == ERR_BUCKET_DELETING || err == ERR_UPLOAD_OVER) return err;
@@ -132,13 +136,13 @@ static int put_accept_refusal(struct object_put *put) {
 }
 
 static void put_accept_refused(struct object_put *put) {
-  const struct accept *a = &put->accept;
+  const struct accept *a = &put->accept.round;
   bool by_promise = put->conditional || put->in_parts;
-  if (a->promised && put->in_parts && !put->again) {
+  if (a->promised && put->in_parts && !put->name.again) {
     put_fail(put, ERR_CONFLICT); /* its name can be taken back, and there will be another */
-  } else if (a->promised && by_promise && put->promise_rounds < PUT_PROMISE_ROUNDS) {
+  } else if (a->promised && by_promise && put->promise.rounds < PUT_PROMISE_ROUNDS) {
     put_promise_begin(put, PUT_PROMISE);
-  } else if (a->promised && !by_promise && put->accept_rounds < PUT_ACCEPT_ROUNDS) {
+  } else if (a->promised && !by_promise && put->accept.rounds < PUT_ACCEPT_ROUNDS) {
     struct version ver = object_layer_mint(put->o, &a->nack);
     put_accept_start(put, &ver);
   } else {
@@ -148,23 +152,23 @@ static void put_accept_refused(struct object_put *put) {
 
 /* W acks cannot come together any more. */
 static bool put_accept_lost(struct object_put *put) {
-  const struct accept *a = &put->accept;
-  if (MUTANT(RETRY_AFTER_NACK) && a->promised && put->accept_rounds < PUT_ACCEPT_ROUNDS) {
+  const struct accept *a = &put->accept.round;
+  if (MUTANT(RETRY_AFTER_NACK) && a->promised && put->accept.rounds < PUT_ACCEPT_ROUNDS) {
     if (!a->pending) put_accept_refused(put);
     return !a->pending;
   }
-  if (!put->maybe && !a->acked && !a->failed) {
+  if (!put->accept.maybe && !a->acked && !a->failed) {
     if (a->pending) return false; /* whether they all refuse decides */
     put_accept_refused(put);
     return true;
   }
-  put->maybe = true;
-  bool may_recover = put->recover_rounds < PUT_RECOVER_ROUNDS;
+  put->accept.maybe = true;
+  bool may_recover = put->recover.rounds < PUT_RECOVER_ROUNDS;
   if (a->promised && may_recover) {
     put_recover_begin(put, 0);
     return true;
   }
-  if (!a->failed && a->pending && !put->accept_waited) {
+  if (!a->failed && a->pending && !put->accept.waited) {
     if (!put->timer.armed) env_timer_start(put->env, &put->timer, OBJECT_SUSPECT_MS);
     return false;
   }
@@ -178,7 +182,7 @@ static bool put_accept_lost(struct object_put *put) {
 
 /* Whether the answer waits for drives beyond W. */
 static bool put_accept_waits(struct object_put *put) {
-  uint32_t waited_for = put->accept.pending | put_trailing(put);
+  uint32_t waited_for = put->accept.round.pending | put_trailing(put);
   put_wait_w(put);
   slots_foreach(i, waited_for) {
     if (put->place.peers[i]->suspect) waited_for &= ~(1u << i);
@@ -190,7 +194,7 @@ static bool put_accept_waits(struct object_put *put) {
 /* As if the process had died here: no COMMIT, no answer. Cancelling it frees the memory. */
 static bool put_accept_stops(struct object_put *put) {
   if (!put->o->test_stop_after_accepts) return false;
-  if (put->accept.pending) return true;
+  if (put->accept.round.pending) return true;
   put->silent = true;
   put->state = PUT_DONE;
   put_turn_leave(put);
@@ -199,14 +203,14 @@ static bool put_accept_stops(struct object_put *put) {
 #endif
 
 bool put_accept_step(struct object_put *put) {
-  struct accept *a = &put->accept;
+  struct accept *a = &put->accept.round;
 #ifdef KOFN_TEST_SWITCHES
   if (put_accept_stops(put)) return false;
 #endif
   if (MUTANT(EARLY_COMMIT)) accept_commit(a, 0);
   if (accept_chosen(a)) {
     put_turn_leave(put);
-    if (put->is_inline && put->size > 0) put_has_space(put, a->acked);
+    if (put->shape.is_inline && put->body.size > 0) put_has_space(put, a->acked);
     accept_commit(a, put_accept_missing(put));
     if (put_accept_waits(put)) return false;
     put->result.missing = slots_all(put->place.n) & ~a->acked;
@@ -218,16 +222,16 @@ bool put_accept_step(struct object_put *put) {
 }
 
 void put_accept_trail(struct object_put *put) {
-  struct accept *a = &put->accept;
+  struct accept *a = &put->accept.round;
   if (put->silent) return;
-  if (put->answered && put->fail_err < 0 && !put->stage_pending && !put->drops_sent) {
-    put->drops_sent = true; /* the answer did not wait for these */
-    (void)put_stage_drop(put, put->staged);
+  if (put->answered && put->fail.err < 0 && !put->stage.pending && !put->fail.drops_sent) {
+    put->fail.drops_sent = true; /* the answer did not wait for these */
+    (void)put_stage_drop(put, put->stage.held);
   }
   if (!a->slots) return;
   accept_commit(a, put_accept_missing(put));
   if (a->pending || put_trailing(put)) return;
   (void)put_stage_drop(put, ~a->acked); /* refused, or not asked any more */
   for (unsigned i = 0; i < PUT_WINDOWS; i++)
-    if (!put->stage_pending) put_window_release(put, &put->windows[i]);
+    if (!put->stage.pending) put_window_release(put, &put->windows[i]);
 }

@@ -8,23 +8,24 @@
 #include "storage/object/put/put.h"
 
 int put_code_begin(struct object_put *put) {
-  put->hashing = put->kind == ROW_PUT && (!put->has_etag || put->has_md5_wanted);
-  if (put->hashing) {
-    int err = digest_begin(&put->md5, DIGEST_MD5);
+  put->code.hashing =
+      put->args.kind == ROW_PUT && (!put->args.has_etag || put->args.has_md5_wanted);
+  if (put->code.hashing) {
+    int err = digest_begin(&put->code.md5, DIGEST_MD5);
     if (err < 0) return err;
   }
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) {
-    if (!(put->sum_kinds >> kind & 1)) continue;
-    int err = checksum_begin(&put->sums[kind], (enum checksum_kind)kind);
+    if (!(put->code.sum_kinds >> kind & 1)) continue;
+    int err = checksum_begin(&put->code.sums[kind], (enum checksum_kind)kind);
     if (err < 0) return err;
   }
-  if (put->length == 0) return 0;
-  if (put->ciphered) {
-    int err = cipher_begin(&put->cipher, put->cipher_key, &put->data_id);
+  if (put->body.length == 0) return 0;
+  if (put->code.ciphered) {
+    int err = cipher_begin(&put->code.cipher, put->code.cipher_key, &put->data_id);
     if (err < 0) return err;
   }
   for (unsigned i = 0; i < put->place.n; i++) {
-    int err = chunk_digest_begin(&put->chunk_digests[i], &put->data_id, i);
+    int err = chunk_digest_begin(&put->code.chunk_digests[i], &put->data_id, i);
     if (err < 0) return err;
   }
   return 0;
@@ -47,8 +48,9 @@ static struct put_stripe put_stripe_of(const struct object_put *put, const struc
   if (s.r < full) s.coded = stripe_tail_unit_len(p, s.r);
   uint8_t *base = w->buf.data + at * full;
   for (unsigned i = 0; i < p->k; i++) s.data[i] = base + (size_t)i * s.coded;
-  uint8_t *parity = w->buf.data + (size_t)put->stripes * p->k * put->stride;
-  for (unsigned j = 0; j < p->m; j++) s.parity[j] = parity + ((size_t)at * p->m + j) * put->stride;
+  uint8_t *parity = w->buf.data + (size_t)put->shape.stripes * p->k * put->shape.stride;
+  for (unsigned j = 0; j < p->m; j++)
+    s.parity[j] = parity + ((size_t)at * p->m + j) * put->shape.stride;
   return s;
 }
 
@@ -57,78 +59,81 @@ static void put_code_stripe(struct object_put *put, struct put_window *w, unsign
   struct put_stripe s = put_stripe_of(put, w, at);
   uint64_t stripe = w->stripe_first + at;
   uint32_t len[MAP_SLOTS_MAX], crcs[MAP_SLOTS_MAX];
-  if (put->hashing) digest_update(&put->md5, s.data[0], s.r);
+  if (put->code.hashing) digest_update(&put->code.md5, s.data[0], s.r);
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++)
-    if (put->sum_kinds >> kind & 1) checksum_update(&put->sums[kind], s.data[0], s.r);
-  if (put->ciphered) cipher_apply(&put->cipher, stripe * stripe_data_bytes(p), s.data[0], s.r);
+    if (put->code.sum_kinds >> kind & 1) checksum_update(&put->code.sums[kind], s.data[0], s.r);
+  if (put->code.ciphered)
+    cipher_apply(&put->code.cipher, stripe * stripe_data_bytes(p), s.data[0], s.r);
   memset(s.data[0] + s.r, 0, (size_t)p->k * s.coded - s.r);
   for (unsigned i = 0; i < put->place.n; i++) {
     size_t start = (size_t)i * s.coded;
     len[i] = i >= p->k ? s.coded : s.r > start ? (uint32_t)MIN(s.r - start, s.coded) : 0;
     crcs[i] = unit_crc_seed(&put->data_id, i, stripe);
   }
-  codec_encode_crc(put->codec, (const uint8_t *const *)s.data, s.parity, s.coded, len, crcs);
+  codec_encode_crc(put->code.codec, (const uint8_t *const *)s.data, s.parity, s.coded, len, crcs);
   for (unsigned i = 0; i < put->place.n; i++) {
     uint8_t *data = i < p->k ? s.data[i] : s.parity[i - p->k];
     w->units[i][at] = (struct peer_unit){.data = data, .len = len[i], .crc = crcs[i]};
-    chunk_digest_unit(&put->chunk_digests[i], crcs[i], len[i]);
+    chunk_digest_unit(&put->code.chunk_digests[i], crcs[i], len[i]);
   }
 }
 
 static void put_code_run(struct env_work *work) {
-  struct object_put *put = container_of(work, struct object_put, work);
-  struct put_window *w = put_window_of(put, put->code_seq - 1);
+  struct object_put *put = container_of(work, struct object_put, code.work);
+  struct put_window *w = put_window_of(put, put->code.seq - 1);
   for (unsigned at = 0; at < w->stripe_count; at++) put_code_stripe(put, w, at);
 }
 
 static void put_code_done(struct env_work *work) {
-  struct object_put *put = container_of(work, struct object_put, work);
-  put_window_of(put, put->code_seq - 1)->state = WINDOW_CODED;
-  put->working = false;
+  struct object_put *put = container_of(work, struct object_put, code.work);
+  put_window_of(put, put->code.seq - 1)->state = WINDOW_CODED;
+  put->code.working = false;
   put_unref_advance(put);
 }
 
 void put_code_start(struct object_put *put, struct put_window *w) {
   w->state = WINDOW_CODING;
-  put->working = true;
-  put->work = (struct env_work){.run = put_code_run, .done = put_code_done, .cost_bytes = w->len};
+  put->code.working = true;
+  put->code.work =
+      (struct env_work){.run = put_code_run, .done = put_code_done, .cost_bytes = w->len};
   put_ref(put);
-  env_work(put->env, &put->work);
+  env_work(put->env, &put->code.work);
 }
 
 static int put_body_verdict(struct object_put *put) {
-  struct object_put_sums sums = {.size = put->size};
+  struct object_put_sums sums = {.size = put->body.size};
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++)
-    if (put->sum_kinds >> kind & 1) checksum_end(&put->sums[kind], sums.of[kind]);
-  put->sum_kinds = 0;
-  return put->body_ended_cb ? put->body_ended_cb(put->arg, &sums) : 0;
+    if (put->code.sum_kinds >> kind & 1) checksum_end(&put->code.sums[kind], sums.of[kind]);
+  put->code.sum_kinds = 0;
+  return put->args.body_ended ? put->args.body_ended(put->args.arg, &sums) : 0;
 }
 
 int put_code_end(struct object_put *put) {
   uint8_t md5[MD5_LEN];
-  if (put->hashing) {
-    digest_end(&put->md5, md5);
-    put->hashing = false;
-    if (put->has_md5_wanted && !digest_equal(md5, put->md5_wanted, MD5_LEN)) return ERR_BAD_DIGEST;
-    if (!put->has_etag) hex_encode(md5, sizeof md5, put->etag);
+  if (put->code.hashing) {
+    digest_end(&put->code.md5, md5);
+    put->code.hashing = false;
+    if (put->args.has_md5_wanted && !digest_equal(md5, put->args.md5_wanted, MD5_LEN))
+      return ERR_BAD_DIGEST;
+    if (!put->args.has_etag) hex_encode(md5, sizeof md5, put->etag);
   }
   int refused = put_body_verdict(put);
   if (refused < 0) return refused;
-  if (put->upload.is_part) put_upload_etag(put);
-  if (put->size == 0) { /* no blob, no chunks */
+  if (put->args.upload.is_part) put_upload_etag(put);
+  if (put->body.size == 0) { /* no blob, no chunks */
     put->data_id = (struct id128){{0}};
-    put->is_inline = true;
+    put->shape.is_inline = true;
     return 0;
   }
   for (unsigned i = 0; i < put->place.n; i++)
-    chunk_digest_end(&put->chunk_digests[i], &put->digests[i]);
-  put->digested = true;
+    chunk_digest_end(&put->code.chunk_digests[i], &put->code.digests[i]);
+  put->code.digested = true;
   return 0;
 }
 
 void put_code_abort(struct object_put *put) {
-  cipher_end(&put->cipher);
-  digest_abort(&put->md5);
-  for (int kind = 0; kind < CHECKSUM_KINDS; kind++) checksum_abort(&put->sums[kind]);
-  for (unsigned i = 0; i < put->place.n; i++) chunk_digest_abort(&put->chunk_digests[i]);
+  cipher_end(&put->code.cipher);
+  digest_abort(&put->code.md5);
+  for (int kind = 0; kind < CHECKSUM_KINDS; kind++) checksum_abort(&put->code.sums[kind]);
+  for (unsigned i = 0; i < put->place.n; i++) chunk_digest_abort(&put->code.chunk_digests[i]);
 }

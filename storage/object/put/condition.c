@@ -16,9 +16,9 @@
 
 /* 0: true. `c` is CHOSEN, ABSENT or UNDETERMINED: the base is its row, or nothing. */
 static int put_condition(const struct object_put *put, const struct classification *c) {
-  const struct write_conditions *want = &put->conditions;
+  const struct write_conditions *want = &put->args.conditions;
   bool exists = c->verdict != VERDICT_ABSENT && c->row.kind == ROW_PUT;
-  int done = put->named ? put_upload_condition(put, c) : 0;
+  int done = put->name.given ? put_upload_condition(put, c) : 0;
   if (done < 0) return done;
   if ((want->if_match.data || want->has_if_size || want->has_if_mtime) && !exists)
     return ERR_NO_SUCH_KEY;
@@ -40,8 +40,8 @@ static int put_query_look(struct object_put *put, struct gather *g) {
   if (slots_count(g->replied) < put->place.r) return 0;
   struct classification c;
   classify(&put->place, g->replies, &c);
-  version_raise(&put->seen, &c.seen);
-  if (!put->conditional || put->again) return 1; /* again: it may stand there, or below */
+  version_raise(&put->query.seen, &c.seen);
+  if (!put->conditional || put->name.again) return 1; /* again: it may stand there, or below */
   /* Only what is certain is answered here; the promise round decides the rest. */
   if (c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_ABSENT) {
     int err = put_condition(put, &c);
@@ -54,44 +54,44 @@ static void put_query_step(void *arg, struct gather *g) {
   struct object_put *put = arg;
   int look = put_query_look(put, g);
   if (look == 0) return;
-  put->query_err = MIN(look, 0);
-  put->query_done = true;
-  gather_close(TAKE(put->query));
+  put->query.err = MIN(look, 0);
+  put->query.done = true;
+  gather_close(TAKE(put->query.gather));
   put_advance(put);
 }
 
 void put_query_start(struct object_put *put) {
   const struct key_place *place = &put->place;
   struct gather_args args = {.place = place,
-                             .key = put->key,
+                             .key = put->args.key,
                              .verb = PEER_READ,
                              .ask = gather_pick(place, place->r, gather_all(place)),
                              .spare = gather_all(place),
                              .hedge_ms = GATHER_HEDGE_MS,
                              .step = put_query_step,
                              .arg = put};
-  put->query_done = false;
-  int err = gather_start(put->o, &args, &put->query);
+  put->query.done = false;
+  int err = gather_start(put->o, &args, &put->query.gather);
   if (err == 0) return;
-  put->query_err = err;
-  put->query_done = true;
+  put->query.err = err;
+  put->query.done = true;
 }
 
 bool put_check_step(struct object_put *put) {
-  if (!put->query_done) return false;
-  if (put->query_err < 0) put_fail(put, put->query_err);
+  if (!put->query.done) return false;
+  if (put->query.err < 0) put_fail(put, put->query.err);
   return true;
 }
 
 /* ---- the queue of conditional writers of one key at this gateway ---- */
 
 static bool put_same_key(const struct object_put *a, const struct object_put *b) {
-  return id128_eq(&a->bucket.uuid, &b->bucket.uuid) && slice_eq(a->key, b->key);
+  return id128_eq(&a->place.bucket, &b->place.bucket) && slice_eq(a->args.key, b->args.key);
 }
 
 static struct object_put *put_turn_first(struct object_put *put) {
   list_foreach(it, &put->o->put_turns) {
-    struct object_put *other = container_of(it, struct object_put, turn);
+    struct object_put *other = container_of(it, struct object_put, turn.link);
     if (put_same_key(other, put)) return other;
   }
   return NULL;
@@ -100,13 +100,13 @@ static struct object_put *put_turn_first(struct object_put *put) {
 bool put_turn_step(struct object_put *put) {
   struct list *turns = &put->o->put_turns;
   if (!turns->next) list_init(turns);
-  if (!list_linked(&put->turn)) {
-    put->turn_given = !put_turn_first(put);
-    put->turn_waited = !put->turn_given;
-    list_push_back(turns, &put->turn);
+  if (!list_linked(&put->turn.link)) {
+    put->turn.given = !put_turn_first(put);
+    put->turn.waited = !put->turn.given;
+    list_push_back(turns, &put->turn.link);
   }
-  if (!put->turn_given) return false;
-  if (put->turn_waited) { /* most of those who waited have lost: a READ is enough to tell them */
+  if (!put->turn.given) return false;
+  if (put->turn.waited) { /* most of those who waited have lost: a READ is enough to tell them */
     put->state = PUT_RECHECK;
     put_query_start(put);
   } else {
@@ -116,62 +116,63 @@ bool put_turn_step(struct object_put *put) {
 }
 
 void put_turn_leave(struct object_put *put) {
-  if (!list_linked(&put->turn)) return;
-  list_remove(&put->turn);
-  struct object_put *next = put->turn_given ? put_turn_first(put) : NULL;
+  if (!list_linked(&put->turn.link)) return;
+  list_remove(&put->turn.link);
+  struct object_put *next = put->turn.given ? put_turn_first(put) : NULL;
   if (!next) return;
-  next->turn_given = true;
+  next->turn.given = true;
   env_timer_start(next->env, &next->kick, 0);
 }
 
 /* ---- the promise round ---- */
 
 static void put_promised(struct promise *p, int err) {
-  struct object_put *put = container_of(p, struct object_put, promise);
-  put->promise_done = true;
-  put->promise_err = err;
+  struct object_put *put = container_of(p, struct object_put, promise.round);
+  put->promise.done = true;
+  put->promise.err = err;
   put_advance(put);
 }
 
 void put_promise_begin(struct object_put *put, enum put_state state) {
-  promise_close(&put->promise);
+  promise_close(&put->promise.round);
   put->state = state;
-  put->promise_done = false;
-  put->promise =
-      (struct promise){.o = put->o, .place = &put->place, .key = put->key, .done = put_promised};
+  put->promise.done = false;
+  put->promise.round = (struct promise){
+      .o = put->o, .place = &put->place, .key = put->args.key, .done = put_promised};
   /* A clock that was put right since would stamp the promise below our row, of which it then says
    * nothing: and what is proposed again must stand above the place that names it. */
-  if (state == PUT_RECOVER && !MUTANT(RECOVER_BELOW)) put->promise.seen = put->accept.row.ver;
-  if (put->named) version_raise(&put->promise.seen, &put->name);
-  promise_start(&put->promise, put->promise_rounds++);
+  if (state == PUT_RECOVER && !MUTANT(RECOVER_BELOW))
+    put->promise.round.seen = put->accept.round.row.ver;
+  if (put->name.given) version_raise(&put->promise.round.seen, &put->name.ver);
+  promise_start(&put->promise.round, put->promise.rounds++);
 }
 
 static void put_settled(void *arg, int err) {
   struct object_put *put = arg;
-  put->settling = false;
-  put->settle_err = err;
+  put->settle.running = false;
+  put->settle.err = err;
   put_unref_advance(put);
 }
 
 /* At the promised version; the promise is not needed any more. */
 static void put_settle_begin(struct object_put *put, const struct row *row) {
-  const struct promise *p = &put->promise;
-  put->settling = true;
+  const struct promise *p = &put->promise.round;
+  put->settle.running = true;
   put_ref(put);
-  int err = settle_start(put->o, &put->place, put->key, row, &p->ver, 0, p->base.healthy,
+  int err = settle_start(put->o, &put->place, put->args.key, row, &p->ver, 0, p->base.healthy,
                          put_settled, put);
   if (err < 0) {
-    put->settling = false;
-    put->settle_err = err;
+    put->settle.running = false;
+    put->settle.err = err;
     put->refs--;
   }
-  promise_close(&put->promise);
+  promise_close(&put->promise.round);
 }
 
 /* What the key holds, or that it holds nothing, above the versions that are not to come any more.
  */
 static void put_settle_base(struct object_put *put) {
-  const struct promise *p = &put->promise;
+  const struct promise *p = &put->promise.round;
   struct row marker = {.kind = ROW_TOMB,
                        .op_id = version_as_id(&p->ver),
                        .profile = put->profile,
@@ -180,30 +181,30 @@ static void put_settle_base(struct object_put *put) {
 }
 
 bool put_promise_step(struct object_put *put) {
-  if (!put->promise_done) return false;
-  if (put->promise_err < 0) {
-    put_fail(put, put->promise_err);
+  if (!put->promise.done) return false;
+  if (put->promise.err < 0) {
+    put_fail(put, put->promise.err);
     return true;
   }
-  const struct classification *base = &put->promise.base;
+  const struct classification *base = &put->promise.round.base;
   if (base->verdict == VERDICT_UNDETERMINED && base->row.kind == ROW_KILLED) {
     /* A version that is being deleted is neither there nor gone until that is finished. */
-    put->settle_result = 0;
+    put->settle.result = 0;
     put->state = PUT_SETTLE;
     put_settle_begin(put, &base->row);
     return true;
   }
-  if (put->named && put_upload_look(put, base)) return true;
+  if (put->name.given && put_upload_look(put, base)) return true;
   int err = put_condition(put, base);
   if (err == 0) {
-    struct version ver = put->promise.ver;
+    struct version ver = put->promise.round.ver;
     put->result.over_marker = base->verdict != VERDICT_ABSENT && base->row.kind == ROW_TOMB;
-    promise_close(&put->promise);
+    promise_close(&put->promise.round);
     put_accept_start(put, &ver);
   } else if ((base->verdict == VERDICT_UNDETERMINED && !MUTANT(UNSETTLED_412)) ||
              put_upload_gives_up(put, err)) {
     /* "False" would be a lie if the base were rolled back later: it is made chosen first. */
-    put->settle_result = err;
+    put->settle.result = err;
     put->state = PUT_SETTLE;
     put_settle_base(put);
   } else {
@@ -213,13 +214,13 @@ bool put_promise_step(struct object_put *put) {
 }
 
 bool put_settle_step(struct object_put *put) {
-  if (put->settling) return false;
-  if (put->settle_err == 0 && put->settle_result < 0)
-    put_fail(put, put->settle_result);
-  else if (put->settle_err < 0 && put->settle_err != ERR_PROMISED &&
-           put->settle_err != ERR_CONFLICT)
+  if (put->settle.running) return false;
+  if (put->settle.err == 0 && put->settle.result < 0)
+    put_fail(put, put->settle.result);
+  else if (put->settle.err < 0 && put->settle.err != ERR_PROMISED &&
+           put->settle.err != ERR_CONFLICT)
     put_fail(put, ERR_UNAVAILABLE);
-  else if (put->promise_rounds >= PUT_PROMISE_ROUNDS)
+  else if (put->promise.rounds >= PUT_PROMISE_ROUNDS)
     put_fail(put, ERR_CONFLICT);
   else
     put_promise_begin(put, PUT_PROMISE);
@@ -229,20 +230,20 @@ bool put_settle_step(struct object_put *put) {
 /* ---- recovery ---- */
 
 static void put_recover_chosen(struct object_put *put) {
-  const struct classification *c = &put->promise.base;
-  uint32_t missing = put->promise.gather->replied & ~(c->acked & c->healthy);
+  const struct classification *c = &put->promise.round.base;
+  uint32_t missing = put->promise.round.gather->replied & ~(c->acked & c->healthy);
   put->result.ver = c->row.ver;
   put->result.missing = missing;
-  commit_send(put->o, &put->place, put->key, &c->row.ver, missing, c->acked & ~c->flagged);
+  commit_send(put->o, &put->place, put->args.key, &c->row.ver, missing, c->acked & ~c->flagged);
   put_answer(put, 0);
 }
 
 /* The floor of some drive is at or above our version: it may have been chosen, deleted and purged.
  */
 static bool put_recover_purged(const struct object_put *put) {
-  const struct gather *g = put->promise.gather;
+  const struct gather *g = put->promise.round.gather;
   slots_foreach(i, g->replied) {
-    if (version_cmp(&g->replies->rows[i].floor, &put->accept.row.ver) >= 0) return true;
+    if (version_cmp(&g->replies->rows[i].floor, &put->accept.round.row.ver) >= 0) return true;
   }
   return false;
 }
@@ -253,55 +254,55 @@ static bool put_recover_purged(const struct object_put *put) {
  * promised version ends that: our own, which is the success; or, where the drives have no room for
  * ours, the base again (a marker where there is none). */
 static void put_recover_dead(struct object_put *put) {
-  const struct promise *p = &put->promise;
+  const struct promise *p = &put->promise.round;
   /* A row of a versioned bucket below the base may still be taken for one that was acknowledged. */
-  bool versioned = put->bucket.versioning != VERSIONING_OFF;
+  bool versioned = put->args.bucket.versioning != VERSIONING_OFF;
   bool killing = p->base.verdict == VERDICT_UNDETERMINED && p->base.row.kind == ROW_KILLED;
-  if ((put->recover_err < 0 && versioned) || (put->conditional && killing)) {
+  if ((put->recover.err < 0 && versioned) || (put->conditional && killing)) {
     put_answer(put, ERR_UNKNOWN_OUTCOME);
   } else if (put_recover_purged(put) ||
              ((put->conditional || put->in_parts) && put_condition(put, &p->base) < 0)) {
     put_answer(put, ERR_UNKNOWN_OUTCOME);
-  } else if (put->recover_err == 0) {
+  } else if (put->recover.err == 0) {
     struct version ver = p->ver;
-    promise_close(&put->promise);
+    promise_close(&put->promise.round);
     put_accept_start(put, &ver);
   } else {
-    put->recover_settled = true;
+    put->recover.settled = true;
     put_settle_base(put);
   }
 }
 
 static void put_recover_settled(struct object_put *put) {
-  put->recover_settled = false;
-  if (put->settle_err == 0 && put->recover_err < 0)
-    put_fail(put, put->recover_err); /* the base stands; ours never was */
-  else if (put->settle_err == 0)
+  put->recover.settled = false;
+  if (put->settle.err == 0 && put->recover.err < 0)
+    put_fail(put, put->recover.err); /* the base stands; ours never was */
+  else if (put->settle.err == 0)
     put_answer(put, 0);
-  else if (put->settle_err == ERR_PROMISED && put->recover_rounds < PUT_RECOVER_ROUNDS)
-    put_recover_begin(put, put->recover_err);
+  else if (put->settle.err == ERR_PROMISED && put->recover.rounds < PUT_RECOVER_ROUNDS)
+    put_recover_begin(put, put->recover.err);
   else
     put_answer(put, ERR_UNKNOWN_OUTCOME);
 }
 
 void put_recover_begin(struct object_put *put, int err) {
-  put->recover_rounds++;
-  put->recover_err = err;
+  put->recover.rounds++;
+  put->recover.err = err;
   put_promise_begin(put, PUT_RECOVER);
 }
 
 bool put_recover_step(struct object_put *put) {
-  const struct classification *c = &put->promise.base;
-  if (!put->promise_done || put->settling) return false;
-  if (put->recover_settled) {
+  const struct classification *c = &put->promise.round.base;
+  if (!put->promise.done || put->settle.running) return false;
+  if (put->recover.settled) {
     put_recover_settled(put);
     return true;
   }
-  if (put->promise_err < 0) {
+  if (put->promise.err < 0) {
     put_answer(put, ERR_UNKNOWN_OUTCOME);
     return true;
   }
-  if (put->accept.pending && !put->recover_waited) { /* the accept round is used again */
+  if (put->accept.round.pending && !put->recover.waited) { /* the accept round is used again */
     if (!put->timer.armed) env_timer_start(put->env, &put->timer, OBJECT_SUSPECT_MS);
     return false;
   }
@@ -309,16 +310,16 @@ bool put_recover_step(struct object_put *put) {
   if (!absent && c->row.kind == ROW_KILLED && id128_eq(&c->row.op_id, &put->op_id)) {
     put_answer(put, 0); /* it was chosen, for somebody saw it and has deleted it */
   } else if (!absent && id128_eq(&c->row.op_id, &put->op_id)) {
-    put->recover_err = 0;
+    put->recover.err = 0;
     if (c->verdict == VERDICT_CHOSEN) {
       put_recover_chosen(put);
     } else {
-      put->recover_settled = true;
-      put->result.ver = put->promise.ver;
+      put->recover.settled = true;
+      put->result.ver = put->promise.round.ver;
       put_settle_begin(put, &c->row);
     }
-  } else if (!put->accept.pending &&
-             (absent || version_cmp(&c->row.ver, &put->accept.row.ver) < 0)) {
+  } else if (!put->accept.round.pending &&
+             (absent || version_cmp(&c->row.ver, &put->accept.round.row.ver) < 0)) {
     put_recover_dead(put);
   } else {
     put_answer(put, ERR_UNKNOWN_OUTCOME);

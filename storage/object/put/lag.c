@@ -10,7 +10,7 @@
 
 /* W chunks and not one to spare: the object is worth the wait. A marker has no chunks. */
 static bool put_has_spare(const struct object_put *put) {
-  return put->kind == ROW_TOMB || put->place.w > put->place.d;
+  return put->args.kind == ROW_TOMB || put->place.w > put->place.d;
 }
 
 void put_lag_leave_out(struct object_put *put) {
@@ -27,28 +27,28 @@ void put_lag_leave_out(struct object_put *put) {
 }
 
 static uint32_t put_lags(const struct object_put *put) {
-  if (put->state == PUT_DONE) return put_trailing(put) | put->accept.pending;
+  if (put->state == PUT_DONE) return put_trailing(put) | put->accept.round.pending;
   return put->state == PUT_FAIL ? 0 : put_trailing(put);
 }
 
 void put_lag_update(struct object_put *put) {
   uint32_t lags = put_lags(put);
-  uint32_t changed = lags ^ put->lagging;
-  if (!put->lagging) {
-    put->lag_bytes = 0;
-    for (unsigned i = 0; i < PUT_WINDOWS; i++) put->lag_bytes += put->windows[i].buf.size;
+  uint32_t changed = lags ^ put->lag.slots;
+  if (!put->lag.slots) {
+    put->lag.bytes = 0;
+    for (unsigned i = 0; i < PUT_WINDOWS; i++) put->lag.bytes += put->windows[i].buf.size;
   }
   slots_foreach(i, changed) {
     struct peer *peer = put->place.peers[i];
     if (lags >> i & 1) {
       peer->lag_ops++;
-      peer->lag_bytes += put->lag_bytes;
+      peer->lag_bytes += put->lag.bytes;
     } else {
       peer->lag_ops--;
-      peer->lag_bytes -= put->lag_bytes;
+      peer->lag_bytes -= put->lag.bytes;
     }
   }
-  put->lagging = lags;
+  put->lag.slots = lags;
 }
 
 void put_wait_begin(struct object_put *put) {

@@ -11,17 +11,17 @@
 static void put_free(struct object_put *put) {
   struct object_layer *o = put->o;
   put_turn_leave(put);
-  key_read_close(put->look);
-  gather_close(put->query);
-  promise_close(&put->promise);
+  key_read_close(put->name.look);
+  gather_close(put->query.gather);
+  promise_close(&put->promise.round);
   env_timer_stop(put->env, &put->timer);
   env_timer_stop(put->env, &put->kick);
   for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
   put_code_abort(put);
-  accept_close(&put->accept);
+  accept_close(&put->accept.round);
   for (unsigned i = 0; i < put->place.n; i++) peer_call_release(&put->slots[i].call);
-  explicit_bzero(put->cipher_key, sizeof put->cipher_key);
-  free((void *)(uintptr_t)put->key.data);
+  explicit_bzero(put->code.cipher_key, sizeof put->code.cipher_key);
+  free((void *)(uintptr_t)put->args.key.data);
   free(put);
   o->running--;
 }
@@ -36,36 +36,36 @@ void put_answer(struct object_put *put, int err) {
   struct object_put_result *r = &put->result;
   r->err = err;
   r->op_id = put->op_id;
-  r->keep = put->bucket.versioning == VERSIONING_ENABLED;
-  r->size = put->in_parts ? put->upload.size : put->size;
-  r->mtime_ms = put->mtime_ms;
+  r->keep = put->args.bucket.versioning == VERSIONING_ENABLED;
+  r->size = put->in_parts ? put->args.upload.size : put->body.size;
+  r->mtime_ms = put->accept.mtime_ms;
   memcpy(r->etag, put->etag, sizeof r->etag);
-  if (put->upload.is_part) r->etag[2 * MD5_LEN] = 0; /* the rest is for who lists the parts */
-  STAT_ADD(stats->bytes_in, put->size);
+  if (put->args.upload.is_part) r->etag[2 * MD5_LEN] = 0; /* the rest is for who lists the parts */
+  STAT_ADD(stats->bytes_in, put->body.size);
   if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(stats->unavailable, 1);
   if (err == 0) {
-    if (put->kind == ROW_TOMB)
+    if (put->args.kind == ROW_TOMB)
       STAT_ADD(stats->deletes, 1);
     else
       STAT_ADD(stats->puts, 1);
     if (r->missing) STAT_ADD(stats->degraded_writes, 1);
   }
-  put->body = NULL; /* the caller's again, like the attributes */
-  put->attrs = NULL;
-  put->cb(put->arg, r);
+  put->args.body = NULL; /* the caller's again, like the attributes */
+  put->args.attrs = NULL;
+  put->args.cb(put->args.arg, r);
 }
 
 static void put_timer(struct env_timer *t) {
   struct object_put *put = container_of(t, struct object_put, timer);
   switch (put->state) {
     case PUT_ACCEPT:
-      put->accept_waited = true;
+      put->accept.waited = true;
       break;
     case PUT_RECOVER:
-      put->recover_waited = true;
+      put->recover.waited = true;
       break;
     case PUT_FAIL:
-      put->fail_waited = true;
+      put->fail.waited = true;
       break;
     default:
       break;
@@ -89,11 +89,11 @@ void put_unref_advance(struct object_put *put) {
 void put_fail(struct object_put *put, int err) {
   if (put->state >= PUT_FAIL) return;
   put->state = PUT_FAIL;
-  put->fail_err = err;
+  put->fail.err = err;
   put_turn_leave(put);
-  key_read_close(TAKE(put->look));
-  gather_close(TAKE(put->query));
-  promise_close(&put->promise);
+  key_read_close(TAKE(put->name.look));
+  gather_close(TAKE(put->query.gather));
+  promise_close(&put->promise.round);
   put_body_stop(put);
   put_stage_stop(put);
   /* Waits this long for the drives to say that they have dropped their stages. */
@@ -102,15 +102,15 @@ void put_fail(struct object_put *put, int err) {
 
 /* Nothing of this PUT may be left on a drive, and the body must be the caller's again. */
 static bool put_fail_step(struct object_put *put) {
-  if (put->stage_pending == 0 && !put->drops_sent) {
-    put->drops_sent = true;
-    (void)put_stage_drop(put, put->staged);
+  if (put->stage.pending == 0 && !put->fail.drops_sent) {
+    put->fail.drops_sent = true;
+    (void)put_stage_drop(put, put->stage.held);
   }
-  if (put->reading || put->working || put->buf_waiting) return false;
-  if (put->stage_pending == 0)
+  if (put->body.reading || put->code.working || put->body.buf_waiting) return false;
+  if (put->stage.pending == 0)
     for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
-  if (!put->fail_waited && (put->stage_pending || put->dropping)) return false;
-  put_answer(put, put->fail_err);
+  if (!put->fail.waited && (put->stage.pending || put->stage.dropping)) return false;
+  put_answer(put, put->fail.err);
   return true;
 }
 
@@ -119,11 +119,12 @@ static int put_check_args(struct object_put *put) {
   unsigned up = 0;
   uint8_t *bytes;
   size_t len;
-  if (put->length != BODY_LENGTH_UNKNOWN && put->length > OBJECT_BYTES_MAX) return ERR_BODY_LONG;
-  int err = put_row_encode(put, &put->seen, &bytes, &len);
+  if (put->body.length != BODY_LENGTH_UNKNOWN && put->body.length > OBJECT_BYTES_MAX)
+    return ERR_BODY_LONG;
+  int err = put_row_encode(put, &put->query.seen, &bytes, &len);
   if (err < 0) return err;
   free(bytes);
-  if (put->body && put->length > 0 && put_room_is_gone(put)) return ERR_NO_SPACE;
+  if (put->args.body && put->body.length > 0 && put_room_is_gone(put)) return ERR_NO_SPACE;
   for (unsigned i = 0; i < put->place.n; i++) up += put->place.peers[i]->up;
   return up >= put->place.w ? 0 : ERR_UNAVAILABLE;
 }
@@ -137,7 +138,7 @@ static void put_body_begin(struct object_put *put) {
   }
   put_body_shape(put);
   put_lag_leave_out(put);
-  if (put->body && put->want_body) put->want_body(put->arg);
+  if (put->args.body && put->args.want_body) put->args.want_body(put->args.arg);
 }
 
 static bool put_start_step(struct object_put *put) {
@@ -170,13 +171,13 @@ static bool put_takes_promise(const struct object_put *put) {
 }
 
 static bool put_body_then(struct object_put *put) {
-  if (!put->conditional && put->query_done && put->query_err < 0) {
-    put_fail(put, put->query_err);
+  if (!put->conditional && put->query.done && put->query.err < 0) {
+    put_fail(put, put->query.err);
     return true;
   }
   bool whole = put_body_step(put);
   if (put->state != PUT_BODY) return true;
-  if (!whole || (!put->conditional && !put->query_done)) return false;
+  if (!whole || (!put->conditional && !put->query.done)) return false;
   env_timer_stop(put->env, &put->timer);
   int err = put_code_end(put);
   if (err < 0) {
@@ -184,7 +185,7 @@ static bool put_body_then(struct object_put *put) {
   } else if (put_takes_promise(put)) {
     put->state = PUT_TURN;
   } else {
-    struct version ver = object_layer_mint(put->o, &put->seen);
+    struct version ver = object_layer_mint(put->o, &put->query.seen);
     put_accept_start(put, &ver);
   }
   return true;
@@ -195,7 +196,7 @@ static void put_give_up(struct object_put *put) {
     put_answer(put, ERR_CANCELLED);
   } else if (put->state == PUT_ACCEPT || put->state == PUT_RECOVER) {
     /* Rows may stand on drives already: it cannot be taken back. It goes on behind the answer. */
-    put_answer(put, accept_chosen(&put->accept) ? 0 : ERR_UNKNOWN_OUTCOME);
+    put_answer(put, accept_chosen(&put->accept.round) ? 0 : ERR_UNKNOWN_OUTCOME);
   } else if (put->state < PUT_FAIL) {
     put_fail(put, ERR_CANCELLED);
   }
@@ -256,32 +257,33 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   uint8_t *key = malloc(args->key.len);
   if (!key) return -ENOMEM;
   memcpy(key, args->key.data, args->key.len);
-  put->key = slice_of(key, args->key.len);
-  put->bucket = *args->bucket;
-  put->place = object_layer_place(put->o, put->bucket.pool, &put->bucket.uuid, put->key);
-  put->kind = args->kind;
-  put->body = args->body;
-  put->attrs = args->attrs;
-  put->attr_count = args->attr_count;
-  put->conditions = *c;
+  put->args.key = slice_of(key, args->key.len);
+  put->args.bucket = *args->bucket;
+  put->place =
+      object_layer_place(put->o, put->args.bucket.pool, &put->args.bucket.uuid, put->args.key);
+  put->args.kind = args->kind;
+  put->args.body = args->body;
+  put->args.attrs = args->attrs;
+  put->args.attr_count = args->attr_count;
+  put->args.conditions = *c;
   put->conditional = c->if_none_match_any || c->if_match.data || c->if_none_match.data ||
                      c->has_if_size || c->has_if_mtime;
-  put->want_body = args->want_body;
-  put->sum_kinds = args->sums;
-  put->body_ended_cb = args->body_ended;
+  put->args.want_body = args->want_body;
+  put->code.sum_kinds = args->sums;
+  put->args.body_ended = args->body_ended;
   if (args->cipher_key) {
-    memcpy(put->cipher_key, args->cipher_key, CIPHER_KEY_LEN);
-    put->ciphered = true;
+    memcpy(put->code.cipher_key, args->cipher_key, CIPHER_KEY_LEN);
+    put->code.ciphered = true;
   }
   if (args->content_md5) {
-    memcpy(put->md5_wanted, args->content_md5, MD5_LEN);
-    put->has_md5_wanted = true;
+    memcpy(put->args.md5_wanted, args->content_md5, MD5_LEN);
+    put->args.has_md5_wanted = true;
   }
   if (args->etag.data) {
     memcpy(put->etag, args->etag.data, args->etag.len);
-    put->has_etag = true;
+    put->args.has_etag = true;
   }
-  put->length = args->body ? args->body->length : 0;
+  put->body.length = args->body ? args->body->length : 0;
   return 0;
 }
 
@@ -297,16 +299,16 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
     free(put);
     return err;
   }
-  put->cb = cb;
-  put->arg = arg;
+  put->args.cb = cb;
+  put->args.arg = arg;
   put->profile = o->map->pools[put->place.pool].profile;
-  put->codec = o->codecs[put->place.pool];
+  put->code.codec = o->codecs[put->place.pool];
   put->live = slots_all(n);
   for (unsigned i = 0; i < n; i++) put->slots[i].put = put;
   env_random(o->env, put->op_id.bytes, sizeof put->op_id.bytes);
   env_random(o->env, put->data_id.bytes, sizeof put->data_id.bytes);
   if (args->upload) {
-    put->upload = *args->upload;
+    put->args.upload = *args->upload;
     put_upload_begin(put);
   }
   put->timer.fire = put_timer;

@@ -96,115 +96,177 @@ struct put_slot {
   struct object_put *put;
 };
 
-struct object_put {
-  struct object_layer *o;
-  struct env *env;
-  unsigned refs;
-  enum put_state state;
-  bool cancelled, answered;
-  bool silent; /* KOFN_TEST_SWITCHES: stops dead */
-
-  /* what was asked for */
+/* What the caller asked for; struct object_put_args explains the members. */
+struct put_args {
   struct bucket_info bucket;
-  struct key_place place;
   struct slice key; /* owned */
   uint8_t kind;
   struct body *body;
   const struct attr *attrs;
   unsigned attr_count;
   struct write_conditions conditions;
-  bool conditional;
   uint8_t md5_wanted[MD5_LEN];
-  bool has_md5_wanted;
-  char etag[ETAG_BYTES_MAX + 1];
-  bool has_etag;
-  void (*want_body)(void *arg);
-  unsigned sum_kinds;
-  int (*body_ended_cb)(void *arg, const struct object_put_sums *sums);
+  bool has_md5_wanted, has_etag;
   struct put_upload upload;
-  bool in_parts;     /* the object of `upload` */
-  bool named, again; /* its version has its name; had it before this PUT */
-  struct version name;
-  bool name_done;
-  int name_err;
+  void (*want_body)(void *arg);
+  int (*body_ended)(void *arg, const struct object_put_sums *sums);
   object_put_cb cb;
   void *arg;
-  struct object_put_result result;
+};
 
-  /* identity */
-  struct id128 op_id, data_id;
-  struct profile profile;
-  struct codec *codec;
-  struct version seen;
+/* The READ of the key: in PUT_CHECK and PUT_RECHECK, or beside PUT_BODY without a condition. */
+struct put_query {
+  struct gather *gather;
+  bool done;
+  int err;
+  struct version seen; /* the highest version in the replies */
+};
 
-  /* body */
-  uint64_t length; /* or BODY_LENGTH_UNKNOWN */
-  uint64_t size;   /* read so far */
-  bool body_ended, reading, probing;
+/* The layout that all windows of one PUT share. */
+struct put_shape {
+  bool decided;     /* `is_inline` is known */
+  bool is_inline;   /* the units travel inside the ACCEPTs, without a STAGE */
+  unsigned stripes; /* per window */
+  uint32_t stride;  /* bytes from one unit to the next */
+};
+
+/* PUT_BODY, first step: reading into a window. */
+struct put_body {
+  uint64_t seq;    /* windows read so far */
+  uint64_t length; /* as declared, or BODY_LENGTH_UNKNOWN */
+  uint64_t size;   /* bytes read so far */
+  bool ended, reading;
+  bool probing; /* the running read asks for one byte beyond `length`, into `probe` */
   uint8_t probe;
-  size_t read_len; /* asked for by the read that goes on */
-  bool is_inline, shape_decided;
-  unsigned stripes;                       /* of a window */
-  uint32_t stride;                        /* of a unit in a window */
-  uint64_t read_seq, code_seq, stage_seq; /* windows started so far; window seq is seq % 2 */
-  struct put_window windows[PUT_WINDOWS];
+  size_t read_len; /* bytes that the running read asks for */
   struct env_buf_wait buf_wait;
   bool buf_waiting;
-  int body_err;
+  int err;
+};
 
-  /* coding */
+/* PUT_BODY, second step: hashing, encrypting and encoding a window. */
+struct put_code {
+  uint64_t seq; /* windows whose coding has started */
+  struct codec *codec;
   struct env_work work;
   bool working;
-  bool hashing;
+  bool hashing; /* `md5` is in use */
   struct digest md5;
-  struct checksum sums[CHECKSUM_KINDS]; /* those of sum_kinds */
+  unsigned sum_kinds; /* one bit for each of `sums` that is in use */
+  struct checksum sums[CHECKSUM_KINDS];
   bool ciphered;
   uint8_t cipher_key[CIPHER_KEY_LEN];
   struct cipher cipher;
   struct chunk_digest chunk_digests[MAP_SLOTS_MAX];
-  struct id128 digests[MAP_SLOTS_MAX];
+  struct id128 digests[MAP_SLOTS_MAX]; /* their results, once `digested` */
   bool digested;
+};
 
-  /* staging */
-  uint32_t live;                       /* slots that are in this PUT */
-  uint32_t staged;                     /* may hold a stage of ours */
-  uint32_t stage_pending, stage_acked; /* of the window that is being staged */
-  uint32_t no_space;                   /* of those not live: because the drive is full */
-  struct put_wait wait; /* for the drives beyond W; of a window, then of the ACCEPTs */
-  uint32_t lagging;     /* slots counted in their peer's lag_ops */
-  size_t lag_bytes;     /* what each of them counts in lag_bytes */
+/* PUT_BODY, third step: sending a window to the drives. */
+struct put_stage {
+  uint64_t seq;            /* windows staged so far */
+  uint32_t held;           /* slots that may hold a stage of this PUT */
+  uint32_t pending, acked; /* slots, for the window that is being staged */
+  unsigned dropping;       /* groups of DROPs that still await their replies */
+};
 
-  /* READ and promise */
-  struct gather *query;
-  bool query_done;
-  int query_err;
-  struct list turn; /* in objects.put_turns */
-  bool turn_waited, turn_given;
-  struct promise promise;
-  unsigned promise_rounds;
-  int promise_err;
-  bool promise_done;
+/* This PUT's share of the peers' lag_ops and lag_bytes. */
+struct put_lag {
+  uint32_t slots;
+  size_t bytes; /* counted at each of them */
+};
+
+struct put_turn {
+  struct list link; /* in object_layer.put_turns */
+  bool waited;      /* another writer of the key was ahead */
+  bool given;
+};
+
+/* PUT_PROMISE; PUT_RECOVER uses it too. */
+struct put_promise {
+  struct promise round;
+  unsigned rounds;
+  bool done;
+  int err;
+};
+
+/* PUT_SETTLE; PUT_RECOVER uses it too. */
+struct put_settle {
+  bool running;
+  int err;
+  int result; /* the error to answer with once the base is chosen; 0: promise again */
+};
+
+/* PUT_LOOK and PUT_NAME: the name of a multipart object's version. */
+struct put_name {
+  struct version ver;
+  bool given; /* the upload's register holds `ver` */
+  bool again; /* it did so before this PUT began */
+  bool done;  /* object_put_named has reported `err` */
+  int err;
   struct key_read *look;
-  bool settling;
-  int settle_err, settle_result; /* what to answer once settled */
+};
 
-  /* accept */
-  struct accept accept;
-  unsigned accept_rounds;
-  bool accept_waited; /* OBJECT_SUSPECT_MS have passed since W acks cannot come together */
+struct put_accept {
+  struct accept round;
+  unsigned rounds;
   uint64_t mtime_ms;
-  bool maybe; /* some drive accepted, or may have: "nothing happened" is no answer any more */
-  unsigned recover_rounds;
-  int recover_err; /* 0: ours is to be chosen; else what to answer once the base is chosen again */
-  bool recover_settled; /* a settle was started */
-  bool recover_waited;  /* OBJECT_SUSPECT_MS for late answers to the ACCEPT have passed */
+  bool waited; /* OBJECT_SUSPECT_MS have passed since W acks became impossible */
+  bool maybe;  /* a drive may have accepted, so the PUT cannot claim that nothing happened */
+};
 
-  /* end */
-  int fail_err;
-  bool drops_sent, fail_waited;
-  unsigned dropping;       /* groups of DROPs without an answer yet */
-  struct env_timer timer;  /* staging, accept, fail: never two at once */
-  struct env_timer kick;   /* runs put_advance from the loop */
+struct put_recover {
+  unsigned rounds;
+  int err;      /* 0: get this PUT's row chosen; else the answer once the base is chosen again */
+  bool settled; /* a settle was started */
+  bool waited;  /* late replies to the ACCEPT have had OBJECT_SUSPECT_MS */
+};
+
+struct put_fail {
+  int err;
+  bool drops_sent;
+  bool waited; /* the drives have had OBJECT_SUSPECT_MS to drop their stages */
+};
+
+struct object_put {
+  struct object_layer *o;
+  struct env *env;
+  unsigned refs;
+  enum put_state state;
+  bool cancelled, answered;
+  bool silent;            /* KOFN_TEST_SWITCHES: acts as if the process had died */
+  struct env_timer timer; /* the deadline of the current phase */
+  struct env_timer kick;  /* runs put_advance from the loop */
+
+  /* What is written, and where. */
+  struct put_args args;
+  bool conditional;
+  bool in_parts; /* the body is the manifest of a multipart object */
+  struct id128 op_id, data_id;
+  char etag[ETAG_BYTES_MAX + 1];
+  struct profile profile;
+  struct key_place place;
+  uint32_t live;     /* slots that still take part */
+  uint32_t no_space; /* slots whose drive said that it is full */
+  struct put_shape shape;
+  struct put_window windows[PUT_WINDOWS];
+  struct put_wait wait; /* for the drives beyond W: after each window, then after the ACCEPTs */
+  struct put_lag lag;
+
+  /* The phases, in their order. */
+  struct put_query query;
+  struct put_body body;
+  struct put_code code;
+  struct put_stage stage;
+  struct put_turn turn;
+  struct put_promise promise;
+  struct put_settle settle;
+  struct put_name name;
+  struct put_accept accept;
+  struct put_recover recover;
+  struct put_fail fail;
+
+  struct object_put_result result;
   struct put_slot slots[]; /* place.n */
 };
 
@@ -246,7 +308,7 @@ uint64_t put_wait_patience(const struct object_put *put);
 bool put_wait_goes_on(struct object_put *put, uint64_t longest_ms);
 /* Slots whose last window is still being staged while the rest goes on. */
 static inline uint32_t put_trailing(const struct object_put *put) {
-  return put->state >= PUT_TURN ? put->stage_pending & put->live : 0;
+  return put->state >= PUT_TURN ? put->stage.pending & put->live : 0;
 }
 
 /* stage.c */

@@ -32,9 +32,9 @@ static void put_stage_done(struct peer_call *call) {
   struct object_put *put = s->put;
   uint32_t bit = 1u << (s - put->slots);
   int err = call->reply.err;
-  put->stage_pending &= ~bit;
+  put->stage.pending &= ~bit;
   if (err == 0) {
-    put->stage_acked |= bit;
+    put->stage.acked |= bit;
     put_has_space(put, bit);
   } else if (put->live & bit) {
     put->live &= ~bit;
@@ -57,20 +57,20 @@ static void put_stage_send(struct object_put *put, struct put_window *w, unsigne
   }
   struct peer_call *call = &put->slots[slot].call;
   *call = (struct peer_call){.done = put_stage_done};
-  object_layer_request(put->o, &put->place, slot, put->key, PEER_STAGE, call);
+  object_layer_request(put->o, &put->place, slot, put->args.key, PEER_STAGE, call);
   call->req.data_id = put->data_id;
   call->req.profile = put->profile;
   call->req.unit_first = w->stripe_first;
   call->req.unit_count = w->stripe_count;
   memcpy(call->req.units, w->units[slot], w->stripe_count * sizeof w->units[slot][0]);
-  put->staged |= bit;
-  put->stage_pending |= bit;
+  put->stage.held |= bit;
+  put->stage.pending |= bit;
   put_ref(put);
   peer_send(peer, call);
 }
 
 void put_stage_start(struct object_put *put, struct put_window *w) {
-  put->stage_acked = 0;
+  put->stage.acked = 0;
   put_wait_begin(put);
   slots_foreach(i, put->live) put_stage_send(put, w, i);
 }
@@ -82,7 +82,7 @@ static void put_stage_cut(struct object_put *put, unsigned slot) {
 
 /* Whether the window is as good as staged although `late` slots have not acked it. */
 static bool put_stage_without(struct object_put *put, uint32_t late) {
-  bool last = put->body_ended && put->stage_seq + 1 == put->read_seq;
+  bool last = put->body.ended && put->stage.seq + 1 == put->body.seq;
   put_wait_w(put);
   slots_foreach(i, late) {
     if (put->place.peers[i]->suspect) put_stage_cut(put, i);
@@ -100,15 +100,15 @@ bool put_stage_step(struct object_put *put) {
     put_fail(put, put_stage_shortage(put));
     return false;
   }
-  uint32_t late = put->stage_pending & put->live;
-  bool enough = slots_count(put->stage_acked & put->live) >= put->place.w;
-  if (put->stage_pending && !(late && enough && put_stage_without(put, late))) return false;
+  uint32_t late = put->stage.pending & put->live;
+  bool enough = slots_count(put->stage.acked & put->live) >= put->place.w;
+  if (put->stage.pending && !(late && enough && put_stage_without(put, late))) return false;
   env_timer_stop(put->env, &put->timer);
   return true;
 }
 
 void put_stage_stop(struct object_put *put) {
-  slots_foreach(i, put->stage_pending) peer_cancel(&put->slots[i].call);
+  slots_foreach(i, put->stage.pending) peer_cancel(&put->slots[i].call);
 }
 
 int put_stage_shortage(const struct object_put *put) {
@@ -119,19 +119,21 @@ int put_stage_shortage(const struct object_put *put) {
 
 static void put_stage_dropped(void *arg) {
   struct object_put *put = arg;
-  put->dropping--;
+  put->stage.dropping--;
   put_unref_advance(put);
 }
 
 unsigned put_stage_drop(struct object_put *put, uint32_t slots) {
   /* Where an ACCEPT is under way, or ended without an answer, the stage may be turning into the
    * row's chunk: it is not ours to take away. */
-  slots &= put->staged & ~put->stage_pending & ~(put->accept.pending | put->accept.failed);
-  put->staged &= ~slots;
+  slots &= put->stage.held & ~put->stage.pending &
+           ~(put->accept.round.pending | put->accept.round.failed);
+  put->stage.held &= ~slots;
   struct oneway drop = {.verb = PEER_DROP, .data_id = put->data_id, .profile = put->profile};
-  unsigned sent = oneway_send(put->o, &put->place, put->key, &drop, slots, put_stage_dropped, put);
+  unsigned sent =
+      oneway_send(put->o, &put->place, put->args.key, &drop, slots, put_stage_dropped, put);
   if (sent) {
-    put->dropping++;
+    put->stage.dropping++;
     put_ref(put);
   }
   return sent;

@@ -18,23 +18,23 @@
 #include "storage/object/put/put.h"
 
 static void put_upload_take_name(struct object_put *put, const struct version *ver) {
-  put->named = true;
-  put->name = *ver;
+  put->name.given = true;
+  put->name.ver = *ver;
   put->op_id = version_as_id(ver);
 }
 
 void put_upload_begin(struct object_put *put) {
-  const struct put_upload *u = &put->upload;
+  const struct put_upload *u = &put->args.upload;
   if (u->is_part) return;
   put->in_parts = true;
   put->data_id = u->data_id;
-  put->again = !version_is_zero(&u->first);
-  put->conditional = put->conditional || put->again;
-  if (put->again) put_upload_take_name(put, &u->first);
+  put->name.again = !version_is_zero(&u->first);
+  put->conditional = put->conditional || put->name.again;
+  if (put->name.again) put_upload_take_name(put, &u->first);
 }
 
 void put_upload_etag(struct object_put *put) {
-  struct slice note = put->upload.note;
+  struct slice note = put->args.upload.note;
   size_t len = strlen(put->etag);
   id128_hex(&put->data_id, put->etag + len);
   len += ID128_HEX_LEN;
@@ -44,24 +44,24 @@ void put_upload_etag(struct object_put *put) {
 /* ---- the name ---- */
 
 bool put_upload_name(struct object_put *put, const struct version *ver) {
-  if (put->named) return false;
+  if (put->name.given) return false;
   put->state = PUT_NAME;
-  put->name = *ver;
-  put->upload.name(put->arg, put, ver);
+  put->name.ver = *ver;
+  put->args.upload.name(put->args.arg, put, ver);
   return true;
 }
 
 void object_put_named(struct object_put *put, int err) {
-  put->name_done = true;
-  put->name_err = err;
+  put->name.done = true;
+  put->name.err = err;
   env_timer_start(put->env, &put->kick, 0);
 }
 
 bool put_name_step(struct object_put *put) {
-  if (!put->name_done) return false;
-  struct version ver = put->name;
-  if (put->name_err < 0) {
-    put_fail(put, put->name_err);
+  if (!put->name.done) return false;
+  struct version ver = put->name.ver;
+  if (put->name.err < 0) {
+    put_fail(put, put->name.err);
     return true;
   }
   put_upload_take_name(put, &ver);
@@ -72,23 +72,23 @@ bool put_name_step(struct object_put *put) {
 /* ---- what became of it ---- */
 
 static bool put_upload_above(const struct object_put *put, const struct classification *c) {
-  return c->verdict != VERDICT_ABSENT && version_cmp(&c->row.ver, &put->name) > 0;
+  return c->verdict != VERDICT_ABSENT && version_cmp(&c->row.ver, &put->name.ver) > 0;
 }
 
 int put_upload_condition(const struct object_put *put, const struct classification *c) {
   if (c->verdict != VERDICT_ABSENT && id128_eq(&c->row.op_id, &put->op_id)) return ERR_DONE;
   if (put_upload_above(put, c) && !MUTANT(COMPLETE_TWICE)) return ERR_OVERTAKEN;
-  return put->upload.look_only ? ERR_PRECONDITION : 0;
+  return put->args.upload.look_only ? ERR_PRECONDITION : 0;
 }
 
 bool put_upload_gives_up(const struct object_put *put, int err) {
-  return put->again && put->bucket.versioning == VERSIONING_OFF &&
+  return put->name.again && put->args.bucket.versioning == VERSIONING_OFF &&
          (err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY);
 }
 
 static void put_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
-  put->look = NULL;
+  put->name.look = NULL;
   put->result.below = true;
   if (err == 0 && id128_eq(&row->op_id, &put->op_id))
     put_fail(put, ERR_DONE);
@@ -98,12 +98,12 @@ static void put_looked(void *arg, int err, const struct row *row) {
 }
 
 bool put_upload_look(struct object_put *put, const struct classification *base) {
-  if (put->bucket.versioning == VERSIONING_OFF || !put_upload_above(put, base)) return false;
+  if (put->args.bucket.versioning == VERSIONING_OFF || !put_upload_above(put, base)) return false;
   if (id128_eq(&base->row.op_id, &put->op_id)) return false;
-  struct object_version version = {.is_null = put->bucket.versioning == VERSIONING_SUSPENDED,
+  struct object_version version = {.is_null = put->args.bucket.versioning == VERSIONING_SUSPENDED,
                                    .op_id = put->op_id};
-  int err = key_read_version_start(put->o, put->place.pool, &put->place.bucket, put->key, &version,
-                                   put_looked, put, &put->look);
+  int err = key_read_version_start(put->o, put->place.pool, &put->place.bucket, put->args.key,
+                                   &version, put_looked, put, &put->name.look);
   if (err < 0)
     put_fail(put, ERR_UNAVAILABLE);
   else
