@@ -4,8 +4,8 @@
   -> with drives gone -> slow clients, a stopped and a slowed host -> pages of large listings -> JSON, page, table
 
 Rounds are interleaved, so that what else the machine does meanwhile hits all subjects alike, and ratios are taken
-within a round. A step moves at most STEP_BYTES_MAX and takes at most STEP_SECONDS_MAX (answers under way are waited for).
-nginx syncs nothing and checks nothing; kofn's writes are durable on W drives before they are answered.
+within a round. A step moves at most STEP_BYTES_MAX and takes at most STEP_SECONDS_MAX (answers under way are waited
+for). nginx syncs nothing and checks nothing; kofn's writes are durable on W drives before they are answered.
 """
 import argparse
 import datetime
@@ -47,7 +47,8 @@ def load_keys(size, connections, method):
 class Load:
     """One run of kofn-load."""
 
-    def __init__(self, tool, subject, method, size, connections, seconds, prefix, keys, rate=None, once=False, urls=None):
+    def __init__(self, tool, subject, method, size, connections, seconds, prefix, keys, rate=None, once=False,
+                 urls=None):
         self.command = [str(tool), "--method", method, "--size", str(size), "--connections", str(connections),
                         "--seconds", str(seconds), "--keys", str(keys), "--bytes", str(STEP_BYTES_MAX)]
         for url in urls or subject.urls():
@@ -162,11 +163,13 @@ class Bench:
 
     def degraded(self, layouts):
         """GET with m drives gone, PUT with as many gone as writes survive; each beside the same layout, whole."""
-        self.seconds = self.result["degraded_step_seconds"] = max(1, self.seconds // 2)  # twice as many cells, only ratios
+        # twice as many cells, only ratios
+        self.seconds = self.result["degraded_step_seconds"] = max(1, self.seconds // 2)
         for layout in layouts:
             reads, writes = subjects.losses(subjects.LAYOUTS[layout][3])
             whole = self.start(subjects.kofn(self.dir, self.binary, layout, "whole"))
-            for lost, methods in ([(reads, ("GET", "PUT"))] if reads == writes else [(reads, ("GET",)), (writes, ("PUT",))]):
+            for lost, methods in ([(reads, ("GET", "PUT"))] if reads == writes
+                                  else [(reads, ("GET",)), (writes, ("PUT",))]):
                 if lost == 0:
                     continue
                 short = self.start(subjects.kofn(self.dir, self.binary, layout, f"{lost}-gone"))
@@ -201,7 +204,8 @@ class Bench:
         Load(self.tool, subject, "DELETE", 64 * MIB, 8, 60, f"slow-{64 * MIB}-", SLOW_STREAMS, once=True).run()
 
     def slow_hosts(self, subject):
-        """Others' p99 while the last host is stopped, and while it runs a tenth of the time; each round beside a whole one."""
+        """Others' p99 while the last host is stopped, and while it runs a tenth of the time; each round beside a whole
+        one."""
         pid = subject.cluster.hosts[-1].pid
         urls = subject.urls()[:-1]
         for size in (4 * KIB, MIB):
@@ -348,11 +352,14 @@ def main():
     parser = argparse.ArgumentParser(prog="./run bench", description=__doc__.splitlines()[0])
     parser.add_argument("--quick", action="store_true", help="two rounds of few cells")
     parser.add_argument("--rounds", type=int, help="5 unless given, with --quick 2")
-    parser.add_argument("--seconds", type=int, help=f"of a step, at most {STEP_SECONDS_MAX}; 5 unless given, with --quick 2; half of it with drives gone")
+    parser.add_argument("--seconds", type=int,
+                        help=f"of a step, at most {STEP_SECONDS_MAX}; 5 unless given, with --quick 2; half of it with "
+                        f"drives gone")
     parser.add_argument("--sizes", type=int, nargs="*", help="only these sizes, in bytes")
     parser.add_argument("--layouts", nargs="*", choices=list(subjects.LAYOUTS), help="only these layouts")
     parser.add_argument("--parts", nargs="*", default=PARTS, choices=PARTS)
-    parser.add_argument("--list-keys", type=int, help="of the large bucket; 1,000,000 unless given, with --quick 100,000")
+    parser.add_argument("--list-keys", type=int,
+                        help="of the large bucket; 1,000,000 unless given, with --quick 100,000")
     parser.add_argument("--dir", help="where the drives and nginx's files lie; a new directory below it is used")
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--json", metavar="FILE")

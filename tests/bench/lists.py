@@ -2,8 +2,8 @@
 
   fill two buckets with small objects -> 1,000 keys from many places of each in turn -> medians and their ratio
 
-A page costs what it shows, not what lies around it: RATIO_MAX is held. The drives stand in memory where there is room, since
-filling is the long part.
+A page costs what it shows, not what lies around it: RATIO_MAX is held. The drives stand in memory where there is room,
+since filling is the long part.
 """
 import http.client
 import pathlib
@@ -65,7 +65,8 @@ def starts(subject, bucket, keys, rand):
 def measure(put, directory, binary, keys):
     """`put(subject, keys, prefix, url)` runs the load generator once: one object for each key."""
     where = place(directory, keys)
-    subject = subjects.Kofn(where, binary, "lists", "one host, three drives, 2+1", 1, 3, "2+1", f"index_map_bytes: {INDEX_BYTES}")
+    subject = subjects.Kofn(where, binary, "lists", "one host, three drives, 2+1", 1, 3, "2+1",
+                            f"index_map_bytes: {INDEX_BYTES}")
     rand = random.Random(1)
     try:
         subject.cluster.start()
@@ -74,7 +75,8 @@ def measure(put, directory, binary, keys):
         for name, count in sizes.items():
             fill(put, subject, name, count)
         places = {name: starts(subject, name, count, rand) for name, count in sizes.items()}
-        connection = http.client.HTTPConnection(subject.cluster.hosts[0].address, subject.cluster.hosts[0].s3_port, timeout=60)
+        connection = http.client.HTTPConnection(subject.cluster.hosts[0].address, subject.cluster.hosts[0].s3_port,
+                                                timeout=60)
         for _ in range(ROUNDS):
             for name in sizes:
                 took[name].append(page_ms(connection, subject, name, next(places[name])))

@@ -36,8 +36,10 @@ def line(cell):
 
 def machine_words(result):
     m = result["machine"]
-    return (f"{m['cores']} cores ({m['cpu']}), {m['memory_gib']} GiB of memory, {m['file_system']}, Debian {m['debian']}, "
-            f"Linux {m['kernel']}; {result['rounds']} interleaved rounds of {result['step_seconds']} s, {result['begun']}")
+    return (f"{m['cores']} cores ({m['cpu']}), {m['memory_gib']} GiB of memory, {m['file_system']}, Debian "
+            f"{m['debian']}, "
+            f"Linux {m['kernel']}; {result['rounds']} interleaved rounds of {result['step_seconds']} s, "
+            f"{result['begun']}")
 
 
 HEADS = ["", "connections", "subject", "requests/s", "throughput", "min to max", "p50 ms", "p99 ms", "CPU-s/GB",
@@ -72,7 +74,8 @@ def extra_tables(result):
     if result["slow_clients"]:
         found.append(("64 streams each way through one host, the largest process",
                       ["subject", "objects", "clients", "seconds", "own MB", "RSS MB", "errors"],
-                      [[e["subject"], size_words(e["size"]), f"{e['rate'] >> 10} KiB/s each" if e["rate"] else "full speed", str(e["seconds"]),
+                      [[e["subject"], size_words(e["size"]), f"{e['rate'] >> 10} KiB/s each" if e["rate"]
+                        else "full speed", str(e["seconds"]),
                         f"{e['memory_own'] / 1e6:.0f}", f"{e['memory_rss'] / 1e6:.0f}", str(e["errors"])]
                        for e in result["slow_clients"]]))
     if result["slow_hosts"]:
@@ -80,12 +83,14 @@ def extra_tables(result):
                 + [f"{number(e[s]['p99_ms'])}" + (f" ({number(e[s]['p99_ratio']['median'])}x)" if s != "whole" else "")
                    + (f" {e[s]['errors']} errors" if e[s]["errors"] else "") for s in ("whole", "stopped", "slowed")]
                 for e in result["slow_hosts"]]
-        found.append(("p99 in ms of the others, 16 connections: all hosts whole, one stopped, one at a tenth of its speed",
-                      ["", "subject", "whole", "one stopped", "one slowed"], rows))
+        found.append(
+            ("p99 in ms of the others, 16 connections: all hosts whole, one stopped, one at a tenth of its speed",
+             ["", "subject", "whole", "one stopped", "one slowed"], rows))
     if result["lists"]:
-        found.append(("A page of 1,000 keys, from anywhere in a bucket of so many", ["keys", "ms", "keys", "ms", "ratio", "allowed"],
-                      [[f"{e['small_keys']:,}", number(e["small_ms"]), f"{e['large_keys']:,}", number(e["large_ms"]), number(e["ratio"]),
-                        f"less than {e['ratio_max']}"] for e in result["lists"]]))
+        found.append(("A page of 1,000 keys, from anywhere in a bucket of so many",
+                      ["keys", "ms", "keys", "ms", "ratio", "allowed"],
+                      [[f"{e['small_keys']:,}", number(e["small_ms"]), f"{e['large_keys']:,}", number(e["large_ms"]),
+                        number(e["ratio"]), f"less than {e['ratio_max']}"] for e in result["lists"]]))
     return found
 
 
@@ -182,14 +187,17 @@ def bars(title, cells, figure, words, scale=1.0):
             middle = x + width_bar / 2
             shapes.append(f'<rect x="{x}" y="{top + height - h:.1f}" width="{width_bar}" height="{h:.1f}" '
                           f'fill="{colour(c["subject"])}" fill-opacity="{0.55 if "gone" in c["subject"] else 1}">'
-                          f'<title>{escape.escape(c["subject"])}: {number(value)} ({number(low)} to {number(high)})</title></rect>'
+                          f'<title>{escape.escape(c["subject"])}: {number(value)} ({number(low)} to '
+                          f'{number(high)})</title></rect>'
                           f'<line x1="{middle}" x2="{middle}" y1="{top + height - height * low / highest:.1f}" '
                           f'y2="{top + height - height * high / highest:.1f}" stroke="#000"/>')
             x += width_bar + 2
-        shapes.append(f'<text x="{(begin + x) / 2}" y="{top + height + 16}" text-anchor="middle">{size_words(size)}</text>'
+        shapes.append(f'<text x="{(begin + x) / 2}" y="{top + height + 16}" '
+                      f'text-anchor="middle">{size_words(size)}</text>'
                       f'<text x="{(begin + x) / 2}" y="{top + height + 30}" text-anchor="middle">x{connections}</text>')
         x += gap
-    return (f'<figure><svg xmlns="http://www.w3.org/2000/svg" width="{x + 10}" height="{top + height + 40}" font-size="11" '
+    return (f'<figure><svg xmlns="http://www.w3.org/2000/svg" width="{x + 10}" height="{top + height + 40}" '
+            f'font-size="11" '
             f'font-family="sans-serif"><text x="{left}" y="14" font-size="13">{escape.escape(title)}, {words}</text>'
             + "".join(shapes) + "</svg></figure>")
 
@@ -205,7 +213,8 @@ def html(result):
              "<h1>kofn beside nginx</h1>", f"<p>{escape.escape(machine_words(result))}.</p><ul>"]
     for name, s in result["subjects"].items():
         parts.append(f'<li><b style="color:{colour(name)}">{escape.escape(name)}</b>: {escape.escape(s["words"])}</li>')
-    parts.append("</ul><p>Bars are medians, whiskers the least and the most of all rounds. nginx syncs nothing; kofn answers a "
+    parts.append("</ul><p>Bars are medians, whiskers the least and the most of all rounds. nginx syncs nothing; kofn "
+                 "answers a "
                  "PUT when it is durable on a write quorum of drives.</p>")
     for title, cells in groups(result):
         parts.append(f"<h2>{escape.escape(title)}</h2>")
@@ -214,7 +223,8 @@ def html(result):
             small = [c for c in those if c["size"] < MIB // 2]
             large = [c for c in those if c["size"] >= MIB // 2]
             for some, figure, words, scale in ((small, "requests_s", "requests/s", 1), (large, "bytes_s", "MB/s", 1e6),
-                                               (those, "ratio", "ratio by pairs", 1), (large, "cpu_s_per_gb", "CPU-s/GB", 1),
+                                               (those, "ratio", "ratio by pairs", 1),
+                                               (large, "cpu_s_per_gb", "CPU-s/GB", 1),
                                                (small, "p99_ms", "p99 in ms", 1), (large, "p99_ms", "p99 in ms", 1)):
                 if some:
                     parts.append(bars(method, some, figure, words, scale))

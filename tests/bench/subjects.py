@@ -9,7 +9,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
-import cluster as clusters  # noqa: E402
+import cluster as clusters
 
 BUCKET = "bench"
 TICKS = os.sysconf("SC_CLK_TCK")

@@ -20,7 +20,8 @@ import sys
 import time
 import urllib.parse
 
-SANITIZER_WORDS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer", "Assertion `")
+SANITIZER_WORDS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer",
+                   "Assertion `")
 START_TIMEOUT_S = 60
 STOP_TIMEOUT_S = 40
 
@@ -100,8 +101,8 @@ class Host:
         env.setdefault("TSAN_OPTIONS", f"suppressions={pathlib.Path(__file__).with_name('tsan.supp')}")
         env.update(extra_env or {})
         with open(self.log, "ab") as log:
-            self.process = subprocess.Popen([*self.prefix, *self.command], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            env=env, start_new_session=True)
+            self.process = subprocess.Popen([*self.prefix, *self.command], stdin=subprocess.DEVNULL, stdout=log,
+                                            stderr=log, env=env, start_new_session=True)
         return self
 
     def alive(self):
@@ -156,9 +157,10 @@ class Answer:
 class Cluster:
     def __init__(self, directory, hosts=3, drives_per_host=1, pool="2+1", binary=None, settings="", pools=None,
                  server="", zones=None, addresses=None, prefixes=None, users=(), cipher_keys=()):
-        """`addresses` and `prefixes`, one per host: where it listens, and the command that runs it (it must exec, so that
-        the process stays our child): hosts in network namespaces of their own. `users`: names of more users, each with
-        the key pair that key_of(name) says. `cipher_keys`: names of keys for encryption.keys, in files of these names."""
+        """`addresses` and `prefixes`, one per host: where it listens, and the command that runs it (it must exec, so
+        that the process stays our child): hosts in network namespaces of their own. `users`: names of more users, each
+        with the key pair that key_of(name) says. `cipher_keys`: names of keys for encryption.keys, in files of these
+        names."""
         self.dir = pathlib.Path(directory).resolve()
         self.drives_per_host = drives_per_host
         self.pool = pool
@@ -197,7 +199,8 @@ class Cluster:
             access_key, secret_key = self.key_of(name)
             (self.dir / f"secret_key_{name}").write_text(secret_key)
             os.chmod(self.dir / f"secret_key_{name}", 0o600)
-            lines.append(f"  - {{name: {name}, access_key: {access_key}, secret_key_file: {self.dir}/secret_key_{name}}}")
+            lines.append(
+                f"  - {{name: {name}, access_key: {access_key}, secret_key_file: {self.dir}/secret_key_{name}}}")
         lines.append("server:")
         for field, value in [("host", host.id), ("s3_listen", f'"{host.address}:{host.s3_port}"'),
                              ("admin_listen", f'"{host.address}:{host.admin_port}"'),
@@ -359,8 +362,8 @@ class Cluster:
         return self.request("DELETE", self.path(bucket, key), **kw)
 
     def put_whole(self, bucket, key, body, **kw):
-        """PUTs until all drives of the key have it, and returns its slots: a PUT that has its quorum does not wait for a
-        drive that is slower than a second, and a test that counts on every chunk would fail on a slow machine."""
+        """PUTs until all drives of the key have it, and returns its slots: a PUT that has its quorum does not wait for
+        a drive that is slower than a second, and a test that counts on every chunk would fail on a slow machine."""
         query = urllib.parse.urlencode({"bucket": bucket, "key": key})
         end = time.monotonic() + START_TIMEOUT_S
         while True:

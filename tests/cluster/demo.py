@@ -80,7 +80,8 @@ def get_all(cluster, host, objects, out):
         status, _ = curl(cluster, url(host, key), out=out)
         expect(f"GET {key}", status, 200)
         expect(f"SHA-256 of {key}", file_sha256(out), digest)
-    say(f"   {len(objects)} objects read through {host.id}, every SHA-256 is right ({time.monotonic() - started:.1f} s)")
+    say(f"   {len(objects)} objects read through {host.id}, every SHA-256 is right "
+        f"({time.monotonic() - started:.1f} s)")
 
 
 def kofn(cluster, *args):

@@ -116,9 +116,9 @@ def race(cluster, bucket, clients, keys, seed=1, stop_at_first=False, progress=N
 # ---- If-Match ----
 
 class Counting(threading.Thread):
-    """Appends its steps to lists that all share, each step once; what it was told is in `told`. A step has a name of its
-    own, so that an unknown outcome is known as soon as the list can be read: it is in it, or its ETag is still the one
-    that the step was for (then the same step again is no second one), or it can never be."""
+    """Appends its steps to lists that all share, each step once; what it was told is in `told`. A step has a name of
+    its own, so that an unknown outcome is known as soon as the list can be read: it is in it, or its ETag is still the
+    one that the step was for (then the same step again is no second one), or it can never be."""
 
     def __init__(self, cluster, bucket, index, keys, steps, wait_s=WAIT_S):
         super().__init__(daemon=True)
@@ -177,7 +177,8 @@ class Counting(threading.Thread):
 
 
 def check_counters(cluster, bucket, keys, told):
-    """`told`: (key, step) of every step that was made: each is in its list, once, at every host, and nothing else is."""
+    """`told`: (key, step) of every step that was made: each is in its list, once, at every host, and nothing else
+    is."""
     for key in keys:
         want = sorted(token for told_key, token in told if told_key == key)
         for host in cluster.hosts:

@@ -1,7 +1,7 @@
 """remains.py: what lies on a cluster's drives: chunk files, and every row of the index, read from the file itself.
 
-The reader of LMDB's format knows only what is needed: it walks the trees from the newer of the two meta pages, and starts
-again when the writer moved on meanwhile. So a test sees what is durable, not what the program says about it.
+The reader of LMDB's format knows only what is needed: it walks the trees from the newer of the two meta pages, and
+starts again when the writer moved on meanwhile. So a test sees what is durable, not what the program says about it.
 Source: LMDB 0.9's mdb.c (MDB_meta, MDB_page, MDB_node), 64 bit, little-endian.
 """
 import os
@@ -143,7 +143,8 @@ def difference(before, after):
 
 def settled(cluster, timeout=150, without=()):
     """The state once it stands still: no row undecided, nothing waiting to be dropped or in the trash, no change for a
-    second. (The trash empties after drive.trash_delay, a minute by default: what put_whole wrote twice is there so long.)"""
+    second. (The trash empties after drive.trash_delay, a minute by default: what put_whole wrote twice is there so
+    long.)"""
     end = time.monotonic() + timeout
     last, since = of_cluster(cluster, without), time.monotonic()
     while True:

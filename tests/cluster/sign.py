@@ -10,7 +10,8 @@ import urllib.parse
 
 EMPTY = hashlib.sha256(b"").hexdigest()
 UNSIGNED = "UNSIGNED-PAYLOAD"
-PLAIN_PARAMETERS = ("list-type", "prefix", "delimiter", "marker", "max-keys", "start-after", "encoding-type")  # outside a signature of version 2
+# outside a signature of version 2
+PLAIN_PARAMETERS = ("list-type", "prefix", "delimiter", "marker", "max-keys", "start-after", "encoding-type")
 
 
 def hmac256(key, text):
@@ -52,8 +53,10 @@ class Signed:
 
     def _signature(self, query, names, payload):
         canonical = "\n".join([self.method, quote(urllib.parse.unquote(self.path), "/"), self.canonical_query(query),
-                               *(f"{n}:{' '.join(str(self.headers[n]).split())}" for n in names), "", ";".join(names), payload])
-        text = "\n".join(["AWS4-HMAC-SHA256", self.timestamp, self.scope, hashlib.sha256(canonical.encode()).hexdigest()])
+                               *(f"{n}:{' '.join(str(self.headers[n]).split())}" for n in names), "", ";".join(names),
+                               payload])
+        text = "\n".join(["AWS4-HMAC-SHA256", self.timestamp, self.scope,
+                          hashlib.sha256(canonical.encode()).hexdigest()])
         return hmac.new(self.key(), text.encode(), hashlib.sha256).hexdigest()
 
     def sign(self, payload=None):
@@ -69,7 +72,8 @@ class Signed:
     def presign(self, expires=600):
         names = sorted(self.headers)
         self.query += [("X-Amz-Algorithm", "AWS4-HMAC-SHA256"), ("X-Amz-Credential", f"{self.access}/{self.scope}"),
-                       ("X-Amz-Date", self.timestamp), ("X-Amz-Expires", str(expires)), ("X-Amz-SignedHeaders", ";".join(names))]
+                       ("X-Amz-Date", self.timestamp), ("X-Amz-Expires", str(expires)),
+                       ("X-Amz-SignedHeaders", ";".join(names))]
         self.signature = self._signature(self.query, names, UNSIGNED)
         self.query.append(("X-Amz-Signature", self.signature))
         return self
@@ -77,11 +81,13 @@ class Signed:
     def sign_v2(self, expires=None):
         """In the header, or with `expires` (seconds from now) in the query."""
         resources = [(n, v) for n, v in self.query if n not in PLAIN_PARAMETERS]
-        text = self.path + "?" * bool(resources) + "&".join(n if v is None else f"{n}={v}" for n, v in sorted(resources))
+        text = (self.path + "?" * bool(resources) + "&".join(n if v is None else f"{n}={v}"
+                                                             for n, v in sorted(resources)))
         amz = "".join(f"{n}:{self.headers[n]}\n" for n in sorted(self.headers) if n.startswith("x-amz-"))
-        when = str(int(self.now.timestamp()) + expires) if expires is not None else self.now.strftime("%a, %d %b %Y %H:%M:%S GMT")
-        to_sign = "\n".join([self.method, self.headers.get("content-md5", ""), self.headers.get("content-type", ""), when,
-                             amz + text])
+        when = (str(int(self.now.timestamp()) + expires) if expires is not None
+                else self.now.strftime("%a, %d %b %Y %H:%M:%S GMT"))
+        to_sign = "\n".join([self.method, self.headers.get("content-md5", ""), self.headers.get("content-type", ""),
+                             when, amz + text])
         signature = base64.b64encode(hmac.new(self.secret.encode(), to_sign.encode(), hashlib.sha1).digest()).decode()
         if expires is None:
             self.headers.update({"date": when, "authorization": f"AWS {self.access}:{signature}"})
@@ -102,7 +108,8 @@ class Signed:
         if trailer is not None:
             out += trailer.encode() + b"\r\n"
             if signed:
-                previous = self._link("AWS4-HMAC-SHA256-TRAILER", previous, hashlib.sha256(trailer.encode() + b"\n").hexdigest())
+                previous = self._link("AWS4-HMAC-SHA256-TRAILER", previous,
+                                      hashlib.sha256(trailer.encode() + b"\n").hexdigest())
                 out += b"x-amz-trailer-signature:" + previous.encode() + b"\r\n"
         return out + b"\r\n"
 

@@ -1,5 +1,5 @@
-"""test_bench_cmd.py: `kofn bench codec` and `kofn bench system` in tiny form: rows, JSON, pages, exit statuses, and that
-nothing is left behind, also after SIGINT."""
+"""test_bench_cmd.py: `kofn bench codec` and `kofn bench system` in tiny form: rows, JSON, pages, exit statuses, and
+that nothing is left behind, also after SIGINT."""
 import json
 import os
 import pathlib
@@ -52,7 +52,8 @@ def check_rows():
     got, head = rows(bench("codec", "-w", "decode", "-e", "2", "-E", "exhaustive", "-s", "4096", "-i", "3", "--verify",
                            "-P", "technique=cauchy", "-P", "k=6", "-P", "m=3").stdout)
     assert head == HEAD + ["Erasures"] and got[0]["Erasures"] == "2" and got[0]["k"] == "6", got
-    got, _ = rows(bench("codec", "-w", "decode", "--erased", "0", "--erased", "5", "--technique", "reed_sol_van,cauchy").stdout)
+    got, _ = rows(bench("codec", "-w", "decode", "--erased", "0", "--erased", "5", "--technique",
+                        "reed_sol_van,cauchy").stdout)
     assert [r["Technique"] for r in got] == ["reed_sol_van", "cauchy"] and got[0]["Erasures"] == "2", got
     for technique, k, m in (("xor", 4, 1), ("xor3p", 3, 3)):
         got, _ = rows(bench("codec", "--technique", technique, "-w", "decode", "-t", "2", "--cold", "--verify",
@@ -70,7 +71,8 @@ def check_refusals(directory):
                         (["codec", "--technique", "xor", "-k", "4", "-m", "1", "--plugin", "jerasure"], "jerasure"),
                         (["codec", "--technique", "xor3p", "-w", "decode", "--erased", "0,1,3,4"], "erasures are"),
                         (["system", "--pool", "xor:4+2"], "--pool"),
-                        (["system", "--url", "http://127.0.0.1:1", "--admin", "127.0.0.1:1"], "--user wants KEY:SECRET"),
+                        (["system", "--url", "http://127.0.0.1:1", "--admin", "127.0.0.1:1"],
+                         "--user wants KEY:SECRET"),
                         (["system", "--workload", "list"], "none of put, get, degraded"),
                         (["disk"], "wants `codec` or `system`"), ([], "wants `codec` or `system`")):
         r = subprocess.run([KOFN, "bench", *args], capture_output=True, text=True, timeout=60)
@@ -98,8 +100,8 @@ def check_grid(directory):
     assert [r["bytes"] for r in doc["crc32c"]][0] == 64 and doc["crc32c"][-1]["bytes"] == 4096
     assert {"isal", "encode", "passes", "blocks", "codec_encode_crc"} == set(doc["encode_crc"][0]["ns"])
     assert all({"isal", "chosen", "memcpy"} <= set(r["gb_s"]) for r in doc["xor"])
-    r = bench("codec", "--grid", "--quick", "--seconds", "200", "--only", "table", "--size", "4096", "-k", "4", "-m", "2",
-              "--plugin", "isa,isal-direct", "--html", str(page), "--against", str(out))
+    r = bench("codec", "--grid", "--quick", "--seconds", "200", "--only", "table", "--size", "4096", "-k", "4", "-m",
+              "2", "--plugin", "isa,isal-direct", "--html", str(page), "--against", str(out))
     assert "\n" + "\t".join(HEAD) + "\tErasures" in r.stdout, r.stdout
     assert "Encode reed_sol_van, 4 KiB objects, 1 thread, warm" in r.stdout and "CRC32C" not in r.stdout
     text = page_is_self_contained(page)
@@ -142,7 +144,8 @@ def check_own_cluster(directory, tmp):
 def check_interrupt(tmp):
     """In the middle of the rounds: all hosts end and the directory goes."""
     process = subprocess.Popen([KOFN, "bench", "system", "--rounds", "90", "--objects", "50", "--drives", "1"],
-                               env=dict(os.environ, TMPDIR=str(tmp)), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+                               env=dict(os.environ, TMPDIR=str(tmp)), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                               text=True)
     end = time.monotonic() + 60
     while not list(tmp.glob("kofn-bench-*/n1/log")) and time.monotonic() < end:
         time.sleep(0.05)
@@ -154,7 +157,8 @@ def check_interrupt(tmp):
 
 
 def kernels_in_use(cluster):
-    return [[h.admin_json("/admin/v1/status")[name] for name in ("xor_kernel", "xor_kernel_large")] for h in cluster.hosts]
+    return [[h.admin_json("/admin/v1/status")[name] for name in ("xor_kernel", "xor_kernel_large")]
+            for h in cluster.hosts]
 
 
 def check_running_cluster(directory):

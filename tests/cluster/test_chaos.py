@@ -1,4 +1,5 @@
-"""test_chaos.py: clients on all hosts write, read, delete, list and hang up while hosts are killed, stopped and restarted.
+"""test_chaos.py: clients on all hosts write, read, delete, list and hang up while hosts are killed, stopped and
+restarted.
 
 Every answer goes into its key's history (workload.py); in the end each history must be linearizable, all that was
 acknowledged must read back byte for byte at every host, the list must say the same, and nothing may be left behind: no

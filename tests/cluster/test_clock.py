@@ -1,8 +1,8 @@
 """test_clock.py: a host whose wall clock is an hour off serves like any other, and leaves no key behind that is stuck.
 
-Three hosts, 2+1; one of them (then another) is an hour ahead, or behind, from its start on. Everything goes through that
-host too. It was broken once: its PUTs carried stamps that the other drives refuse (PROTOCOL.md 2), the row that its own
-drive had taken could not be decided, and lists answered 503 until the clocks had come there, an hour later.
+Three hosts, 2+1; one of them (then another) is an hour ahead, or behind, from its start on. Everything goes through
+that host too. It was broken once: its PUTs carried stamps that the other drives refuse (PROTOCOL.md 2), the row that
+its own drive had taken could not be decided, and lists answered 503 until the clocks had come there, an hour later.
 """
 import os
 import pathlib
@@ -54,13 +54,15 @@ def main():
                 c.wait_ready()
                 c.make_bucket(BUCKET)
                 through_all(c, f"n2 {words}")
-                for host in c.hosts[1:]:  # the clock of n2 is set right, that of n3 goes wrong: while drives hold stamps of both
+                # the clock of n2 is set right, that of n3 goes wrong: while drives hold stamps of both
+                for host in c.hosts[1:]:
                     host.kill()
                 c.hosts[1].start()
                 c.hosts[2].start({"KOFN_TEST_CLOCK_OFFSET_MS": str(-offset)})
                 c.wait_ready()
                 through_all(c, f"n2 right again, n3 {'behind' if offset > 0 else 'ahead'}")
-            print(f"ok: {words}: writes, conditions, lists, reads and deletes through every host; nothing is left behind")
+            print(f"ok: {words}: writes, conditions, lists, reads and deletes through every host; nothing is left "
+                  f"behind")
     finally:
         shutil.rmtree(base, ignore_errors=True)
     return 0

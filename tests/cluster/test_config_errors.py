@@ -1,4 +1,5 @@
-"""test_config_errors.py: the program and wrong configurations: one line with file, line, field and allowed range, exit 2.
+"""test_config_errors.py: the program and wrong configurations: one line with file, line, field and allowed range, exit
+2.
 
 The cases are made from the schema table's own source and from what `kofn config print` writes: every field stands on a
 line of its own there, so that a test knows the line of whatever it broke.
@@ -15,7 +16,8 @@ from cluster import free_ports
 
 BIN = os.environ.get("KOFN_BIN", "kofn")
 SOURCE = pathlib.Path(os.environ.get("KOFN_SOURCE_DIR", pathlib.Path(__file__).resolve().parents[2]))
-UNITS = {"KIB": 1 << 10, "MIB": 1 << 20, "GIB": 1 << 30, "TIB": 1 << 40, "SECOND": 1000, "HOUR": 3600_000, "DAY": 86400_000}
+UNITS = {"KIB": 1 << 10, "MIB": 1 << 20, "GIB": 1 << 30, "TIB": 1 << 40, "SECOND": 1000, "HOUR": 3600_000,
+         "DAY": 86400_000}
 SECRETS = {"cluster": "a-secret-of-this-test", "users": "another-secret"}
 
 
@@ -45,7 +47,8 @@ def schema():
 
     out = {}
     table = text[text.index("schema_fields[] = {"):text.index("schema_field_count")]
-    row = r'\{SECTION_(\w+),\s*"(\w+)",\s*FIELD_(\w+),\s*(?:IN_\w+\([\w.]+\)|0),\s*(true|false),\s*([\w *-]+),\s*([\w *-]+),'
+    row = (r'\{SECTION_(\w+),\s*"(\w+)",\s*FIELD_(\w+),\s*(?:IN_\w+\([\w.]+\)|0),\s*(true|false),\s*([\w *-]+),\s*([\w '
+           r'*-]+),')
     for section, name, kind, required, low, high in re.findall(row, table):
         out[section, name] = (kind, required == "true", value(low), value(high))
     assert len(out) == table.count("{SECTION_") > 45, (len(out), table.count("{SECTION_"))
@@ -71,7 +74,8 @@ def wrong_values(kind, low, high):
     plain = ["[]", "[1]", "{}", "{a: b}"]
     if kind == "UINT":
         words = f"{low} to {high}"
-        bad = plain + ["x", '""', "-5", "1.5", "0x10", "1e3", "99999999999999999999", str(high + 1), "64KiB", "5 5", "+5"]
+        bad = (plain + ["x", '""', "-5", "1.5", "0x10", "1e3", "99999999999999999999", str(high + 1), "64KiB", "5 5",
+                        "+5"])
         return [(v, words) for v in bad + ([str(low - 1)] if low else [])]
     if kind.startswith("SIZE"):
         words = f"{size_words(low)} to {size_words(high)}"
@@ -82,7 +86,8 @@ def wrong_values(kind, low, high):
         return [(v, words) for v in bad + ([str(low - 1)] if low else [])]
     if kind == "TIME":
         words = f"{time_words(low)} to {time_words(high)}"
-        bad = plain + ["30", "30sx", "-5s", '""', "s", "1.5s", "30 s", "30S", "99999999999999999999s", f"{high + 1}ms", "64KiB"]
+        bad = (plain + ["30", "30sx", "-5s", '""', "s", "1.5s", "30 s", "30S", "99999999999999999999s", f"{high + 1}ms",
+                        "64KiB"])
         return [(v, words) for v in bad + ([f"{low - 1}ms"] if low else [])]
     if kind == "BOOL":
         return [(v, "true or false") for v in plain + ["yes", "1", '""', "True", "on", "truex"]]
@@ -91,24 +96,32 @@ def wrong_values(kind, low, high):
     if kind == "TECHNIQUE":
         return [(v, "none, reed_sol_van, cauchy, xor or xor3p") for v in plain + ["raid6", '""', "XOR"]]
     if kind == "NAME":
-        return [(v, f"{low} to {high} of A-Z a-z 0-9") for v in plain + ['""', '"a b"', '"a/b"', '"-a"', "x" * (high + 1)]]
+        return [(v, f"{low} to {high} of A-Z a-z 0-9")
+                for v in plain + ['""', '"a b"', '"a/b"', '"-a"', "x" * (high + 1)]]
     if kind == "PATH":
         return [(v, "a path from /") for v in plain + ['""', "relative/path", "/a/../b", "/" + "x" * high, '"/a\\nb"']]
     if kind in ("ADDRESS", "LISTEN"):
-        bad = plain + ['""', "host", '"host:"', "host:x", "host:65536", "host:99999999999", '"[::1"', '"a b:1"', "1:2:3"]
+        bad = (plain + ['""', "host", '"host:"', "host:x", "host:65536", "host:99999999999", '"[::1"', '"a b:1"',
+                        "1:2:3"])
         return [(v, f"the port {low} to {high}") for v in bad + ["host:0"]]
     if kind == "SECRET":
-        return [(v, f"{low} to {high} printable") for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a\\tbcdefghijklmnopq"']]
+        return [(v, f"{low} to {high} printable")
+                for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a\\tbcdefghijklmnopq"']]
     if kind == "ACCESS_KEY":
-        return [(v, f"{low} to {high} printable") for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a bc"', '"a:bc"']]
+        return [(v, f"{low} to {high} printable")
+                for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a bc"', '"a:bc"']]
     if kind == "TEXT":
-        return [(v, f"{low} to {high} bytes") for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a\\tb"', '"a\\x7fb"']]
+        return [(v, f"{low} to {high} bytes")
+                for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a\\tb"', '"a\\x7fb"']]
     if kind == "CANONICAL_ID":
-        return [(v, f"{high} lower-case hex digits") for v in plain + ['""', '"' + "a" * 63 + '"', '"' + "a" * 65 + '"', "A" * 64, "g" * 64]]
+        return [(v, f"{high} lower-case hex digits")
+                for v in plain + ['""', '"' + "a" * 63 + '"', '"' + "a" * 65 + '"', "A" * 64, "g" * 64]]
     if kind == "KEY_POLICY":
-        return [(v, "readwrite, readonly, BUCKET=") for v in plain + ['""', "all", "photos", "photos=write", "READONLY", '"a=readonly,"']]
+        return [(v, "readwrite, readonly, BUCKET=")
+                for v in plain + ['""', "all", "photos", "photos=write", "READONLY", '"a=readonly,"']]
     if kind == "DOMAINS":
-        return [(v, "host names with commas") for v in plain + ['""', "a_b.example", "a/b", "host:80", '"a\\tb"', "x" * (high + 1)]]
+        return [(v, "host names with commas")
+                for v in plain + ['""', "a_b.example", "a/b", "host:80", '"a\\tb"', "x" * (high + 1)]]
     if kind == "LIST":
         return [(v, f"of {low} to") for v in ("x", "{a: b}", "[]")]
     raise AssertionError(f"no wrong values for {kind}")
@@ -246,11 +259,13 @@ def every_field(cfg, text, table):
     tries += [(f, v, w) for f in good for v, w in wrong_values(*[table["USER_KEYS", f][i] for i in (0, 2, 3)])]
     for field, value, words in tries:
         broken = text.splitlines()
-        broken.insert(at - 1, "    keys: [{" + ", ".join(f"{f}: {v}" for f, v in ({**good, field: value}).items()) + "}]")
+        broken.insert(at - 1, "    keys: [{" + ", ".join(f"{f}: {v}" for f, v in ({**good, field: value}).items())
+                      + "}]")
         cfg.write("\n".join(broken)).refused(at, "users[0].keys[0].", words)
         count += 1
     allow = '{"Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}'
-    for policy in (allow.replace("Allow", "Perhaps"), allow.replace("s3:*", ""), allow[:-1], "{}", allow.replace('"Effect"', '"Principal": "*", "Effect"'),
+    for policy in (allow.replace("Allow", "Perhaps"), allow.replace("s3:*", ""), allow[:-1], "{}",
+                   allow.replace('"Effect"', '"Principal": "*", "Effect"'),
                    allow.replace("}]", ', "Condition": {"StringSometimes": {"s3:prefix": "a"}}}]')):
         key = ", ".join(f"{f}: {v}" for f, v in {**good, "policy": f"'{policy}'"}.items())
         broken = text.splitlines()
@@ -278,13 +293,16 @@ def every_field(cfg, text, table):
     good = {"name": "k1", "file": key}
     lines = text.splitlines()
     at = len(lines) + 2
-    tries = [(f, v, f"encryption.keys[0].{f}: ", w) for f in good for v, w in wrong_values(*[table["CIPHER_KEYS", f][i] for i in (0, 2, 3)])]
-    tries += [("file", cfg.path, "encryption.keys[0].file: ", "may read it"), ("file", "/no/such/key", "encryption.keys[0].file: ", "No such")]
+    tries = [(f, v, f"encryption.keys[0].{f}: ", w) for f in good
+             for v, w in wrong_values(*[table["CIPHER_KEYS", f][i] for i in (0, 2, 3)])]
+    tries += [("file", cfg.path, "encryption.keys[0].file: ", "may read it"),
+              ("file", "/no/such/key", "encryption.keys[0].file: ", "No such")]
     for field, value, path, words in tries:
         keys = "[{" + ", ".join(f"{f}: {v}" for f, v in ({**good, field: value}).items()) + "}]"
         cfg.write("\n".join([*lines, "encryption:", f"  keys: {keys}"])).refused(at, path, words)
         count += 1
-    for value, words in [*wrong_values(*[table["ENCRYPTION", "keys"][i] for i in (0, 2, 3)]), ("[{name: k1}]", "keys[0].file: is missing")]:
+    for value, words in [*wrong_values(*[table["ENCRYPTION", "keys"][i] for i in (0, 2, 3)]),
+                         ("[{name: k1}]", "keys[0].file: is missing")]:
         cfg.write("\n".join([*lines, "encryption:", f"  keys: {value}"])).refused(at, "encryption.keys", words)
         count += 1
     seen |= {("ENCRYPTION", "keys")} | {("CIPHER_KEYS", f) for f in good}
@@ -298,10 +316,13 @@ def shapes(cfg, text):
     end = len(text.splitlines())
     for content, line, *words in [
         ("", 1, "empty"), ("\n\n# nothing\n", 1, "empty"), (text + "\n---\n" + text, end + 1, "second YAML document"),
-        ("just words", 1), ("[1, 2]", 1), ("a: [", None, "not YAML"), ("a: b: c", 1, "not YAML"), ("\ta: b", 1, "not YAML"),
-        (text + "\nextra: 1", end + 1, "extra", "unknown field"), (text + "\n  bogus: 1", end + 1, "codec.bogus", "unknown field"),
+        ("just words", 1), ("[1, 2]", 1), ("a: [", None, "not YAML"), ("a: b: c", 1, "not YAML"),
+        ("\ta: b", 1, "not YAML"),
+        (text + "\nextra: 1", end + 1, "extra", "unknown field"),
+        (text + "\n  bogus: 1", end + 1, "codec.bogus", "unknown field"),
         (text + "\nserver: {}", end + 1, "server"), (text + "\n  xor_kernel: isal", end + 1, "codec.xor_kernel"),
-        (text.replace("    k: 2", "    kk: 2"), None, "pools[0].kk"), (text.replace("    k: 2", "    k: 2\n    k: 2"), None, "pools[0].k"),
+        (text.replace("    k: 2", "    kk: 2"), None, "pools[0].kk"),
+        (text.replace("    k: 2", "    k: 2\n    k: 2"), None, "pools[0].k"),
         (text.replace("server:\n", "server: &a\n").replace("drive:\n", "drive: *a\n", 1), None),
         (text.replace("hosts:", "hosts: {}\nhostz:"), None), (text.replace("pools:", "poolz:"), None, "pool"),
         ("x" * 2_000_000, None), ("a: " + "[" * 10000, None), (text.replace("test", "te\x00st"), None),
@@ -331,21 +352,26 @@ def meanings(cfg, text):
     first, technique = line_of('name: "default"'), line_of("technique:")
     for content, line, *words in [
         (text.replace('id: "n2"', 'id: "n1"'), line_of('id: "n2"'), "hosts[1].id", "n1", "hosts[0]"),
-        (text.replace("127.0.0.1:9002\"\n    zone", "127.0.0.1:9001\"\n    zone"), line_of("127.0.0.1:9002", 1), "hosts[1].address"),
+        (text.replace("127.0.0.1:9002\"\n    zone", "127.0.0.1:9001\"\n    zone"), line_of("127.0.0.1:9002", 1),
+         "hosts[1].address"),
         (text.replace("/data/n1/d2", "/data/n1/d1"), line_of("/data/n1/d2"), "hosts[0].drives[1]", "listed twice"),
         (text.replace("/data/n1/d2", "/data//n1/./d1/"), line_of("/data/n1/d2"), "hosts[0].drives[1]", "listed twice"),
-        (text.replace('"d2", path: "/data/n1', '"d1", path: "/data/n1'), line_of("/data/n1/d2"), "hosts[0].drives[1].name"),
+        (text.replace('"d2", path: "/data/n1', '"d1", path: "/data/n1'), line_of("/data/n1/d2"),
+         "hosts[0].drives[1].name"),
         (pool("    k: 6\n    m: 3"), first, "pools", "9", "6"),  # fewer drives than k+m
         (pool("    k: 30\n    m: 3"), None, "33", "1 to 32"),
         (pool("    k: 2\n    m: 2\n    technique: xor"), technique, "xor", "m is 2"),
         (pool("    k: 2\n    m: 0\n    technique: cauchy"), technique, "m = 0"),
         (pool("    k: 2\n    m: 1\n    technique: none"), technique, "none"),
-        (pool("    k: 4\n    m: 1"), first, "one host would hold 2 of the 5 chunks, more than m = 1", "allow_unsafe_layout"),
+        (pool("    k: 4\n    m: 1"), first, "one host would hold 2 of the 5 chunks, more than m = 1",
+         "allow_unsafe_layout"),
         (pool("    k: 2\n    m: 2").replace("write_quorum: 0", "write_quorum: 1"), None, "write_quorum", "3 to 4"),
         (pool("    k: 2\n    m: 2").replace("write_quorum: 0", "write_quorum: 5"), None, "write_quorum", "3 to 4"),
-        (text.replace('xor_kernel: "auto"', "xor_kernel: avx9"), line_of("xor_kernel"), "codec.xor_kernel", "avx9", "auto, isal, portable64"),
+        (text.replace('xor_kernel: "auto"', "xor_kernel: avx9"), line_of("xor_kernel"), "codec.xor_kernel", "avx9",
+         "auto, isal, portable64"),
         (text.replace("default_pool: \"default\"", "default_pool: none"), line_of("default_pool"), "none of the pools"),
-        (text.replace("    host: \"n1\"", "").replace('  host: "n1"', '  host: "n7"'), line_of('  host: "n1"'), "n7", "n1, n2, n3"),
+        (text.replace("    host: \"n1\"", "").replace('  host: "n1"', '  host: "n7"'), line_of('  host: "n1"'), "n7",
+         "n1, n2, n3"),
         (text.replace('  host: "n1"\n', ""), None, "server.host", "is missing", "KOFN_SERVER_HOST"),
         (re.sub(r"  secret: .*\n", "", text), None, "cluster.secret", "is missing", "KOFN_CLUSTER_SECRET"),
     ]:
@@ -355,11 +381,14 @@ def meanings(cfg, text):
         f'  - {{id: x{i}, address: "10.0.0.1:{i + 1}", drives: [/x{i}/{{}}]}}\n'.replace("{}", "d") for i in range(64)))
     cfg.write(huge).refused(None, "hosts", "64")
     # Techniques within their proven limits: on one host with enough drives.
-    many = "hosts:\n  - {id: n1, address: \"127.0.0.1:9001\", drives: [" + ", ".join(f"/d{i}" for i in range(32)) + "]}\n" \
+    many = "hosts:\n  - {id: n1, address: \"127.0.0.1:9001\", drives: [" + ", ".join(f"/d{i}"
+                                                                                     for i in range(32)) + "]}\n" \
         "server: {s3_listen: \"127.0.0.1:9000\"}\npools:\n  - {name: default, k: %d, m: %d, technique: %s}"
-    for k, m, technique in ((22, 4, "reed_sol_van"), (27, 5, "reed_sol_van"), (2, 5, "reed_sol_van"), (4, 4, "xor3p"), (6, 3, "xor3p"), (3, 2, "xor3p")):
+    for k, m, technique in ((22, 4, "reed_sol_van"), (27, 5, "reed_sol_van"), (2, 5, "reed_sol_van"), (4, 4, "xor3p"),
+                            (6, 3, "xor3p"), (3, 2, "xor3p")):
         cfg.write(many % (k, m, technique)).refused(5, "pools[0].technique", technique)
-    for k, m, technique in ((21, 4, "reed_sol_van"), (29, 3, "reed_sol_van"), (27, 5, "cauchy"), (22, 4, "cauchy"), (31, 1, "xor"), (3, 3, "xor3p"), (15, 15, "xor3p")):
+    for k, m, technique in ((21, 4, "reed_sol_van"), (29, 3, "reed_sol_van"), (27, 5, "cauchy"), (22, 4, "cauchy"),
+                            (31, 1, "xor"), (3, 3, "xor3p"), (15, 15, "xor3p")):
         assert technique in cfg.write(many % (k, m, technique)).accepted()
     # The same line, whichever command reads the file.
     cfg.write(text.replace("64KiB", "64KiBx"))
@@ -375,11 +404,15 @@ def round_trip(cfg, text):
     assert printed(cfg) == text
     other = text
     for old, new in [("technique: \"xor\"", "technique: \"cauchy\""), ("stripe_unit: 64KiB", "stripe_unit: 128KiB"),
-                     ("log_level: info", "log_level: debug"), ("workers: 0", "workers: 3"), ("anonymous: false", "anonymous: true"),
-                     ("buffer_bytes: auto", "buffer_bytes: 100000000"), ("shutdown_grace: 30s", "shutdown_grace: 1500ms"),
+                     ("log_level: info", "log_level: debug"), ("workers: 0", "workers: 3"),
+                     ("anonymous: false", "anonymous: true"),
+                     ("buffer_bytes: auto", "buffer_bytes: 100000000"),
+                     ("shutdown_grace: 30s", "shutdown_grace: 1500ms"),
                      ("reserve_bytes: auto", "reserve_bytes: 5000000001"), ("trash_delay: 1m", "trash_delay: 0s"),
-                     ("name: \"root\"", "name: \"other\""), ("write_quorum: 0", "write_quorum: 3"), ("/data/n1/d1", "/a \\\"b\\\\c"),
-                     ("allow_plain_basic: false", "allow_plain_basic: true"), ("region: \"us-east-1\"", "region: \"eu\"")]:
+                     ("name: \"root\"", "name: \"other\""), ("write_quorum: 0", "write_quorum: 3"),
+                     ("/data/n1/d1", "/a \\\"b\\\\c"),
+                     ("allow_plain_basic: false", "allow_plain_basic: true"),
+                     ("region: \"us-east-1\"", "region: \"eu\"")]:
         assert old in other, old
         other = other.replace(old, new)
     cfg.write(other).accepted()
@@ -391,23 +424,28 @@ def round_trip(cfg, text):
 def environment(cfg, text):
     """KOFN_SECTION_FIELD overrides the file; what names no field, or holds no value of it, is refused."""
     cfg.write(text)
-    shown = printed(cfg, {"KOFN_SERVER_S3_LISTEN": "127.0.0.1:1234", "KOFN_DRIVE_TRASH_DELAY": "5s", "KOFN_SERVER_HOST": "n2",
-                          "KOFN_POOLS_0_STRIPE_UNIT": "128KiB", "KOFN_USERS_0_NAME": "somebody", "KOFN_DEFAULT_POOL": "default",
+    shown = printed(cfg, {"KOFN_SERVER_S3_LISTEN": "127.0.0.1:1234", "KOFN_DRIVE_TRASH_DELAY": "5s",
+                          "KOFN_SERVER_HOST": "n2",
+                          "KOFN_POOLS_0_STRIPE_UNIT": "128KiB", "KOFN_USERS_0_NAME": "somebody",
+                          "KOFN_DEFAULT_POOL": "default",
                           "KOFN_HOSTS_1_ADDRESS": "elsewhere:9", "KOFN_SERVICE_HOST": "left alone", "KOFN_TEST_X": "1"})
-    for words in ('s3_listen: "127.0.0.1:1234"', "trash_delay: 5s", '  host: "n2"', "stripe_unit: 128KiB", 'name: "somebody"',
-                  'address: "elsewhere:9"'):
+    for words in ('s3_listen: "127.0.0.1:1234"', "trash_delay: 5s", '  host: "n2"', "stripe_unit: 128KiB",
+                  'name: "somebody"', 'address: "elsewhere:9"'):
         assert words in shown, f"{words} not in\n{shown}"
     cfg.write(re.sub(r"  secret: .*\n", "", re.sub(r"users:\n(  .*\n)+", "users: []\n", text)))
-    cfg.accepted({"KOFN_CLUSTER_SECRET": "0123456789abcdef", "KOFN_ROOT_ACCESS_KEY": "root-key", "KOFN_ROOT_SECRET_KEY": "12345678"})
+    cfg.accepted({"KOFN_CLUSTER_SECRET": "0123456789abcdef", "KOFN_ROOT_ACCESS_KEY": "root-key",
+                  "KOFN_ROOT_SECRET_KEY": "12345678"})
     secret = cfg.dir / "secret"
     secret.write_text("0123456789abcdef\n")
     cfg.accepted({"KOFN_CLUSTER_SECRET_FILE": str(secret), "KOFN_SERVER_ANONYMOUS": "true"})
     cfg.write(text)
-    for name, value, *words in [("KOFN_SERVER_S3LISTEN", "127.0.0.1:1", "no such field"), ("KOFN_DRIVE_", "x", "no such field"),
+    for name, value, *words in [("KOFN_SERVER_S3LISTEN", "127.0.0.1:1", "no such field"),
+                                ("KOFN_DRIVE_", "x", "no such field"),
                                 ("KOFN_SERVER_WORKERS", "many", "0 to 256"), ("KOFN_SERVER_WORKERS", "257", "0 to 256"),
                                 ("KOFN_SERVER_WORKERS", "", "0 to 256"), ("KOFN_DRIVE_TRASH_DELAY", "5", "0ms to 30d"),
                                 ("KOFN_POOLS_K", "2", "no such field"), ("KOFN_POOLS_7_K", "2", "out of range"),
-                                ("KOFN_HOSTS_0_DRIVES", "/x", "in the file only"), ("KOFN_SERVER_HOST", "n9", "none of the hosts")]:
+                                ("KOFN_HOSTS_0_DRIVES", "/x", "in the file only"),
+                                ("KOFN_SERVER_HOST", "n9", "none of the hosts")]:
         r = kofn("config", "check", cfg.path, env={name: value})
         assert r.returncode == 2 and r.stderr.count("\n") == 1, (name, r)
         assert name in r.stderr and all(w in r.stderr for w in words), f"{name}={value}: {r.stderr}, expected {words}"
@@ -417,8 +455,10 @@ def environment(cfg, text):
 def command_line(cfg, text):
     """Misuse: exit status 2 and where help is; help of every command: exit status 0."""
     cfg.write(text)
-    for args in ([], ["frobnicate"], ["server"], ["server", "--config"], ["server", "--config", cfg.path, "more"], ["server", "--conf", "x"],
-                 ["config"], ["config", "check"], ["config", "frob", cfg.path], ["config", "check", cfg.path, "more"], ["help", "frob"],
+    for args in ([], ["frobnicate"], ["server"], ["server", "--config"], ["server", "--config", cfg.path, "more"],
+                 ["server", "--conf", "x"],
+                 ["config"], ["config", "check"], ["config", "frob", cfg.path], ["config", "check", cfg.path, "more"],
+                 ["help", "frob"],
                  ["where"], ["where", "b"], ["heal"], ["heal", "frob"], ["status", "--frob"], ["status", "a", "b"]):
         r = kofn(*args)
         assert r.returncode == 2, f"{args}: {r}"
@@ -440,8 +480,9 @@ def command_line(cfg, text):
     d.mkdir()
     ports = free_ports(2)
     for args in (["server", d, d], ["server", d, f"{d}/."], ["server", cfg.dir / "missing"]):
-        r = kofn(*args, env={"KOFN_SERVER_STATE_DIR": str(cfg.dir / "state"), "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{ports[0]}",
-                             "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{ports[1]}"})
+        r = kofn(*args,
+                 env={"KOFN_SERVER_STATE_DIR": str(cfg.dir / "state"), "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{ports[0]}",
+                      "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{ports[1]}"})
         assert r.returncode == 2 and str(args[1]) in r.stderr, f"{args}: {r}"
     assert not list(d.iterdir())
     r = kofn("status", "127.0.0.1:1")

@@ -1,18 +1,18 @@
 """A gateway that dies after exactly n drives have accepted: rows C1 to C4 of PROTOCOL.md 8.
 
-Seven hosts with one drive each, so that a key's six drives can all lie on other hosts than its gateway. The gateway runs
-with KOFN_TEST_STOP_AFTER_ACCEPTS=n, is killed once n drives hold the row, and nobody ever answers its client. What the
-key holds then is decided by counting: s drives in sight with the row, r drives in sight, W.
+Seven hosts with one drive each, so that a key's six drives can all lie on other hosts than its gateway. The gateway
+runs with KOFN_TEST_STOP_AFTER_ACCEPTS=n, is killed once n drives hold the row, and nobody ever answers its client. What
+the key holds then is decided by counting: s drives in sight with the row, r drives in sight, W.
 
     s >= W                  chosen: the new value
     s + (N - r) >= W        may be chosen: rolled forward, the new value
     else                    cannot be chosen: the old value, or none
 
-The first to ask is a GET, a HEAD, a list or a conditional PUT, each on keys of its own, with all six drives up, with one
-down that has no row, and with one down that has it. Afterwards every other gateway must say the same, with the drive
-back and once the undecided rows are gone too. The new value never goes away again. One thing may differ on a slow
-machine: a drive that does not answer in time counts as down, and a row that k drives hold can then still be rolled forward
-after a GET said old, until it is discarded. Nobody was told of that PUT, so this is right; it is counted.
+The first to ask is a GET, a HEAD, a list or a conditional PUT, each on keys of its own, with all six drives up, with
+one down that has no row, and with one down that has it. Afterwards every other gateway must say the same, with the
+drive back and once the undecided rows are gone too. The new value never goes away again. One thing may differ on a slow
+machine: a drive that does not answer in time counts as down, and a row that k drives hold can then still be rolled
+forward after a GET said old, until it is discarded. Nobody was told of that PUT, so this is right; it is counted.
 """
 import hashlib
 import os
@@ -32,7 +32,8 @@ N = 6
 WAIT_S = 60
 ATTEMPTS = 3
 SMALL, LARGE = 700, 200_000  # chunks in the index, chunks in files
-FIRST = (("GET", SMALL), ("GET", LARGE), ("HEAD", LARGE), ("LIST", SMALL), ("IF-MATCH", LARGE), ("IF-NONE-MATCH", SMALL))
+FIRST = (("GET", SMALL), ("GET", LARGE), ("HEAD", LARGE), ("LIST", SMALL), ("IF-MATCH", LARGE),
+         ("IF-NONE-MATCH", SMALL))
 UP, NO_ROW, ROW = "all six up", "one down without the row", "one down with the row"
 
 
@@ -264,7 +265,8 @@ def one_pool(base, pool, k, w):
         for i, key in enumerate(keys):
             crash.agree([c.hosts[i % 7]], key, "once everything is decided")
             key.open = False
-        assert crash.surfaced < opened, f"all {opened} rows that could not be chosen came to light later: none goes back"
+        assert crash.surfaced < opened, \
+            f"all {opened} rows that could not be chosen came to light later: none goes back"
         for host in crash.readers[:N - w]:  # as many as a reader can do without, and writes are refused
             host.kill()
         for key in keys:

@@ -1,9 +1,9 @@
 """Every pattern of lost hosts that a pool survives, for five pools; and what is said beyond that.
 
-Objects of the sizes at which something changes (nothing, one byte, around the rounding of small units, around a unit and
-a whole stripe, several MiB) are read through hosts that are left, whole and in ranges, for every set of up to m hosts
-that are dead. Writes go on with N - W down and get 503 with Retry-After beyond, with the old version still there; fewer
-than k left is 503 for what exists and for what does not, never 404. Everything is right again when all are back.
+Objects of the sizes at which something changes (nothing, one byte, around the rounding of small units, around a unit
+and a whole stripe, several MiB) are read through hosts that are left, whole and in ranges, for every set of up to m
+hosts that are dead. Writes go on with N - W down and get 503 with Retry-After beyond, with the old version still there;
+fewer than k left is 503 for what exists and for what does not, never 404. Everything is right again when all are back.
 """
 import itertools
 import pathlib
@@ -21,8 +21,10 @@ MIB = 1 << 20
 WAIT_S = 60
 PAIRS_OF_SIX = 8  # of the 15 ways to lose two of six hosts
 # k, m, W, and how many hosts may be lost whichever they are: of xor3p any two (and many of three)
-POOLS = [("2+1:xor", 2, 1, 2, 1), ("2+2", 2, 2, 3, 2), ("3+2:cauchy", 3, 2, 4, 2), ("4+2", 4, 2, 5, 2), ("3+3:xor3p", 3, 3, 5, 2)]
-XOR3P_GONE = [(0, 1, 2), (0, 3, 4), (3, 4, 5), (1, 3, 5), (0, 2, 5)]  # three hosts; which chunks they hold differs by partition
+POOLS = [("2+1:xor", 2, 1, 2, 1), ("2+2", 2, 2, 3, 2), ("3+2:cauchy", 3, 2, 4, 2), ("4+2", 4, 2, 5, 2),
+         ("3+3:xor3p", 3, 3, 5, 2)]
+# three hosts; which chunks they hold differs by partition
+XOR3P_GONE = [(0, 1, 2), (0, 3, 4), (3, 4, 5), (1, 3, 5), (0, 2, 5)]
 
 
 def sizes(k):
@@ -118,7 +120,8 @@ class Degraded:
             self.set_down(down)
             self.check_all(f"{self.names(down)} down")
             done += 1
-        print(f"{self.c.pool}: {done} patterns of up to {self.survives} hosts down, {len(self.objects)} sizes: every byte is right")
+        print(f"{self.c.pool}: {done} patterns of up to {self.survives} hosts down, {len(self.objects)} sizes: every "
+              f"byte is right")
 
     def maybe_reads(self):
         """xor3p with three hosts gone: right bytes, or 503 where this object's three chunks do not decode; some do."""
@@ -156,7 +159,8 @@ class Degraded:
             print(f"{self.c.pool}: what was written with {len(down)} down is there with another host down")
 
     def refused_writes(self):
-        """One more than N - W down: 503 with Retry-After, and the old version stays; also for conditional PUTs and DELETE."""
+        """One more than N - W down: 503 with Retry-After, and the old version stays; also for conditional PUTs and
+        DELETE."""
         down = self.c.hosts[:self.n - self.w + 1]
         self.set_down(down)
         for key in list(self.objects)[::3]:

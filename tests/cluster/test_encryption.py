@@ -1,5 +1,5 @@
-"""test_encryption.py: encryption at rest on three hosts: no plain byte of what was asked to be encrypted stands on a drive, the
-right key reads it from any host and with one killed, and every other way to ask is refused."""
+"""test_encryption.py: encryption at rest on three hosts: no plain byte of what was asked to be encrypted stands on a
+drive, the right key reads it from any host and with one killed, and every other way to ask is refused."""
 import base64
 import hashlib
 import random
@@ -7,7 +7,7 @@ import sys
 
 from test_multipart import Upload, code_of
 from test_s3_form import multipart, post
-from wire import expect, running, xml_of
+from wire import expect, running
 
 MARK = b"<-- a secret that is on no drive -->"
 CLEAR = b"<-- in clear: the search finds it -->"
@@ -102,9 +102,11 @@ def reads(c, objects, hosts=(0, 1, 2)):
 
 
 def nothing_in_clear(c):
-    """Inline, large, in parts, of a form, copied, by the bucket's rule: no plain byte on any drive; a killed host changes nothing"""
+    """Inline, large, in parts, of a form, copied, by the bucket's rule: no plain byte on any drive; a killed host
+    changes nothing"""
     c.make_bucket(B)
-    expect(c.request("PUT", f"/{B}?policy", '{"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", '
+    expect(c.request("PUT", f"/{B}?policy",
+                     '{"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", '
                      f'"Resource": "arn:aws:s3:::{B}/form"}}]}}'), 204)
     objects = stored(c)
     open_upload = Upload(c, B, "open", S3)
@@ -116,7 +118,8 @@ def nothing_in_clear(c):
     # What was encrypted stays so where a copy says nothing, and where somebody changes its tags.
     says(expect(c.request("PUT", f"/{B}/copy", headers={"x-amz-copy-source": f"{B}/kms/4000"}), 200), S3)
     objects["copy"] = of(4000), {}
-    expect(c.request("PUT", f"/{B}/copy?tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"), 200)
+    expect(c.request("PUT", f"/{B}/copy?tagging",
+                     "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"), 200)
     expect(c.request("PUT", f"/{B}?encryption", AES), 200)
     says(expect(c.put(B, "by rule", of(4000)), 200), S3)
     objects["by rule"] = of(4000), {}
@@ -143,11 +146,14 @@ def wrong_ways(c):
         expect(c.get(B, "mine", headers=headers), 400, code)
         assert c.head(B, "mine", headers=headers).status == 400
     expect(c.get(B, "s3/4000", headers=a), 400, "InvalidRequest")
-    expect(c.request("GET", f"/{B}/mine?attributes", headers={"x-amz-object-attributes": "ETag"}), 400, "InvalidRequest")
+    expect(c.request("GET", f"/{B}/mine?attributes", headers={"x-amz-object-attributes": "ETag"}), 400,
+           "InvalidRequest")
     expect(c.request("GET", f"/{B}/mine?attributes", headers={"x-amz-object-attributes": "ETag", **a}), 200)
     half = dict(list(a.items())[:2])
-    for headers, code in ((half, "InvalidArgument"), ({**a, **S3}, "InvalidArgument"), ({**KMS, "x-amz-server-side-encryption-aws-kms-key-id": "k3"}, "KMS.NotFoundException"),
-                          ({**a, list(b)[2]: list(b.values())[2]}, "InvalidArgument"), ({**a, list(a)[0]: "AES128"}, "InvalidEncryptionAlgorithmError")):
+    for headers, code in ((half, "InvalidArgument"), ({**a, **S3}, "InvalidArgument"),
+                          ({**KMS, "x-amz-server-side-encryption-aws-kms-key-id": "k3"}, "KMS.NotFoundException"),
+                          ({**a, list(b)[2]: list(b.values())[2]}, "InvalidArgument"),
+                          ({**a, list(a)[0]: "AES128"}, "InvalidEncryptionAlgorithmError")):
         refused = expect(c.put(B, "refused", b"x", headers=headers), 400)
         assert f"<Code>{code}</Code>".encode() in refused.body, refused.body
     expect(c.get(B, "refused"), 404, "NoSuchKey")
@@ -165,21 +171,26 @@ def wrong_ways(c):
     expect(c.get(B, "refused", headers=a), 404, "NoSuchKey")
     assert code_of(up.complete()) is None  # parts keep their data: older clients send no key here
     assert expect(c.get(B, "refused", headers=a), 200).body == b"x"
-    for body, code in (("<x/>", "MalformedXML"), (RULE.format("<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>k3</KMSMasterKeyID>"), "KMS.NotFoundException")):
+    for body, code in (("<x/>", "MalformedXML"),
+                       (RULE.format("<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>k3</KMSMasterKeyID>"),
+                        "KMS.NotFoundException")):
         assert f"<Code>{code}</Code>".encode() in expect(c.request("PUT", f"/{B}?encryption", body), 400).body
     expect(c.request("GET", f"/{B}?encryption"), 404, "ServerSideEncryptionConfigurationNotFoundError")
 
 
 def versions(c):
     """Each version has its own key and its own tags beside it"""
-    expect(c.request("PUT", f"/{B}?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
+    expect(c.request("PUT", f"/{B}?versioning",
+                     "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
     kinds = (("first", KMS, {}), ("second", client_key("a"), client_key("a")), ("third", {}, {}))
-    ids = [expect(c.put(B, "v", of(300 * KIB, text.encode()), headers=h), 200).headers["x-amz-version-id"] for text, h, _ in kinds]
+    ids = [expect(c.put(B, "v", of(300 * KIB, text.encode()), headers=h), 200).headers["x-amz-version-id"]
+           for text, h, _ in kinds]
     tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
     for version, (text, _, read) in zip(ids, kinds):
         expect(c.request("PUT", f"/{B}/v?tagging&versionId={version}", tags), 200)
         got = expect(c.request("GET", f"/{B}/v?versionId={version}", headers=read, host=1), 200)
-        assert got.body == of(300 * KIB, text.encode()) and got.headers["x-amz-tagging-count"] == "1", (text, got.headers)
+        assert got.body == of(300 * KIB, text.encode()) and got.headers["x-amz-tagging-count"] == "1", \
+            (text, got.headers)
 
 
 def policies(c):
@@ -205,7 +216,8 @@ def policies(c):
 
 
 def keys_change(c):
-    """A new first key: old objects are read, new ones get it, a copy onto itself moves to it; a host that lacks a key says so"""
+    """A new first key: old objects are read, new ones get it, a copy onto itself moves to it; a host that lacks a key
+    says so"""
     for h in c.hosts:
         h.kill(15)
     c.cipher_keys = ("k3", "k2", "k1")

@@ -52,7 +52,8 @@ def build_preload(directory):
     source, library = directory / "failing.c", directory / "failing.so"
     source.write_text(PRELOAD)
     try:
-        subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"], check=True)
+        subprocess.run([os.environ.get("CC", "cc"), "-shared", "-fPIC", "-O1", "-o", library, source, "-ldl"],
+                       check=True)
     except (OSError, subprocess.CalledProcessError) as e:
         print(f"SKIPPED: no C compiler for the failing disk: {e}")
         sys.exit(SKIP)
@@ -126,7 +127,8 @@ def run(directory):
         trouble = drive_of(host, "n1/d1")["trouble"]
         assert "EIO" in trouble or "Input/output" in trouble or "I/O" in trouble, trouble
         assert host.alive() and drive_of(host, "n1/d2")["up"], host.log_text()[-3000:]
-        print(f"ok: n1/d1 is out of service ({trouble}), its host and n1/d2 serve; {refused} PUTs were refused meanwhile")
+        print(f"ok: n1/d1 is out of service ({trouble}), its host and n1/d2 serve; {refused} PUTs were refused "
+              f"meanwhile")
         for i in range(6):
             assert objects.put(c.hosts[i % 3]) == 200, "4+2 has five drives left, and needs five"
         print(f"ok: {objects.check()} acknowledged objects read back at every host with the drive away")

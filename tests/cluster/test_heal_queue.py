@@ -52,7 +52,8 @@ class Queue:
 
     def listed(self, host):
         """(entries as {key: [slot]}, whole answer); a key that is there twice has the slots of both, and `twice`."""
-        r = subprocess.run([os.environ["KOFN_BIN"], "heal", "list", "--json", host.admin[7:]], capture_output=True, text=True)
+        r = subprocess.run([os.environ["KOFN_BIN"], "heal", "list", "--json", host.admin[7:]], capture_output=True,
+                           text=True)
         assert r.returncode == 0, (r.stdout, r.stderr)
         doc = json.loads(r.stdout)
         found = {}
@@ -65,8 +66,8 @@ class Queue:
         return found, doc
 
     def settle(self, hosts, when, silent=()):
-        """Every host lists exactly what is wanted. The flags and the queue ride the next transaction: a moment is given,
-        and afterwards it must stay so."""
+        """Every host lists exactly what is wanted. The flags and the queue ride the next transaction: a moment is
+        given, and afterwards it must stay so."""
         end = time.monotonic() + WAIT_S
         for host in hosts:
             while (found := self.listed(host))[0] != self.want:
@@ -76,7 +77,8 @@ class Queue:
         print(f"{when}: {len(self.want)} keys to be healed, the same at {len(hosts)} hosts")
 
     def difference(self, found):
-        wrong = {k: (found.get(k), self.want.get(k)) for k in found.keys() | self.want.keys() if found.get(k) != self.want.get(k)}
+        wrong = {k: (found.get(k), self.want.get(k)) for k in found.keys() | self.want.keys()
+                 if found.get(k) != self.want.get(k)}
         return f"listed and wanted slots differ: {dict(sorted(wrong.items())[:10])} ({len(wrong)} keys)"
 
 
@@ -141,7 +143,8 @@ def run(c):
         for key in healthy[:5] + degraded[10:15]:
             q.delete(gateway, key, second)
     with_dead(c, second, write_again)
-    q.settle(alive(second), "another host dead: 20 PUTs, 10 of them over degraded keys, and 10 DELETEs", silent=[second])
+    q.settle(alive(second), "another host dead: 20 PUTs, 10 of them over degraded keys, and 10 DELETEs",
+             silent=[second])
     back(c, [second])
     q.settle(c.hosts, "that host is back")
     for key in degraded[5:25] + [f"two/{i:02}" for i in range(5)]:

@@ -85,7 +85,8 @@ def bucket_pools(c):
     place = '<CreateBucketConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/">' \
             "<LocationConstraint>%s</LocationConstraint></CreateBucketConfiguration>"
     make(place % "mars", 400, "InvalidLocationConstraint")
-    more = "<CreateBucketConfiguration><%s/><LocationConstraint>default</LocationConstraint></CreateBucketConfiguration>"
+    more = ("<CreateBucketConfiguration><%s/><LocationConstraint>default</LocationConstraint>"
+            "</CreateBucketConfiguration>")
     for name in ("Location", "Bucket", "ToCome"):  # directory buckets, and what S3 may have one day
         make(more % name, 501, "NotImplemented")
         assert f"with {name} ".encode() in c.request("PUT", "/pooled", more % name).body
@@ -107,7 +108,8 @@ def bucket_pools(c):
         told = "default" if body == place % "default" else None
         assert xml_of(expect(c.request("GET", "/pooled?location"), 200)).text == told, body
         if told:  # it outlives what else is said of the bucket
-            expect(c.request("PUT", "/pooled?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
+            expect(c.request("PUT", "/pooled?versioning",
+                             "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
             expect(c.request("PUT", "/pooled?tagging", "<Tagging><TagSet/></Tagging>"), 200)
             assert xml_of(expect(c.request("GET", "/pooled?location", host=len(c.hosts) - 1), 200)).text == told
         expect(c.request("DELETE", "/pooled"), 204)
@@ -234,7 +236,8 @@ def list_fields(c):
     assert seen == [k for k in KEYS if k.startswith("many/")], seen
     root = xml_of(c.request("GET", f"/{BUCKET}?delimiter=/&max-keys=1&marker=a"))
     assert root.find("NextMarker").text == root.find("CommonPrefixes").find("Prefix").text == "a/"
-    for kind, marker in (("", "marker"), ("versions&", "key-marker")):  # from within a common prefix: it is not shown again
+    # from within a common prefix: it is not shown again
+    for kind, marker in (("", "marker"), ("versions&", "key-marker")):
         root = xml_of(c.request("GET", f"/{BUCKET}?{kind}delimiter=/&max-keys=1&{marker}=c/d/e/f"))
         assert root.find("CommonPrefixes").find("Prefix").text == "e/", kind
 
@@ -252,7 +255,8 @@ def beside_writes(c):
             while not done.is_set():
                 key = f"s/{turns.randrange(300):04}{turns.choice(('', '+', '/a'))}"
                 gone = key not in steady and turns.random() < 0.5
-                a = c.delete("busy", key, host=seed) if gone else c.put("busy", key, b"y" * turns.randrange(9), host=seed)
+                a = (c.delete("busy", key, host=seed) if gone
+                     else c.put("busy", key, b"y" * turns.randrange(9), host=seed))
                 assert a.status in (200, 204, 503), a
                 count += a.status < 300
             return count
@@ -265,7 +269,8 @@ def beside_writes(c):
                 query = {"list-type": "2", "max-keys": "61"}
                 seen = []
                 while True:
-                    root = xml_of(expect(c.request("GET", f"/busy?{urllib.parse.urlencode(query)}", host=turn % len(c.hosts)), 200))
+                    root = xml_of(expect(c.request("GET", f"/busy?{urllib.parse.urlencode(query)}",
+                                                   host=turn % len(c.hosts)), 200))
                     seen += [e.find("Key").text for e in root.findall("Contents")]
                     if root.find("IsTruncated").text == "false":
                         break
@@ -330,7 +335,8 @@ def many_buckets(c):
     def listed(query):
         root = xml_of(expect(c.request("GET", f"/?{query}", host=len(c.hosts) - 1), 200))
         more = root.find("ContinuationToken")
-        return [(b.find("Name").text, b.findtext("BucketRegion")) for b in root.find("Buckets")], None if more is None else more.text
+        return [(b.find("Name").text, b.findtext("BucketRegion"))
+                for b in root.find("Buckets")], None if more is None else more.text
 
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
         list(pool.map(make, range(len(names))))
@@ -349,12 +355,14 @@ def many_buckets(c):
             seen += page
         assert seen == [(n, region) for n in sorted(there) if n.startswith("many-1")], (region, len(seen))
     assert listed("bucket-region=eu-west-2") == ([], None)
-    for bad in ("max-buckets=0", "max-buckets=x", "max-buckets=-1", "prefix=" + "p" * 1025, "continuation-token=" + "p" * 1025):
+    for bad in ("max-buckets=0", "max-buckets=x", "max-buckets=-1", "prefix=" + "p" * 1025,
+                "continuation-token=" + "p" * 1025):
         expect(c.request("GET", f"/?{bad}"), 400, "InvalidArgument")
 
 
 def main():
-    run_on_both([buckets, bucket_names, bucket_pools, recreated, gone_at_once, beside_writes, lists, list_fields, list_refused, many_buckets])
+    run_on_both([buckets, bucket_names, bucket_pools, recreated, gone_at_once, beside_writes, lists, list_fields,
+                 list_refused, many_buckets])
     return 0
 
 

@@ -165,8 +165,8 @@ def read_conditions(c):
         ({"If-None-Match": f"W/{etag}"}, 304), ({"If-None-Match": f'"x",{etag} ,"y"'}, 304),
         ({"If-Unmodified-Since": at}, 200), ({"If-Unmodified-Since": older}, 412),
         ({"If-Unmodified-Since": newer}, 200), ({"If-Unmodified-Since": "yesterday"}, 200),
-        ({"If-Modified-Since": at}, 304), ({"If-Modified-Since": older}, 200), ({"If-Modified-Since": http_date(changed + 1000)}, 200),
-        ({"If-Modified-Since": "yesterday"}, 200),
+        ({"If-Modified-Since": at}, 304), ({"If-Modified-Since": older}, 200),
+        ({"If-Modified-Since": http_date(changed + 1000)}, 200), ({"If-Modified-Since": "yesterday"}, 200),
         # A tag is asked before, and instead of, a date.
         ({"If-Match": etag, "If-Unmodified-Since": older}, 200),
         ({"If-Match": '"other"', "If-Unmodified-Since": newer}, 412),

@@ -1,10 +1,9 @@
-"""test_http_wire.py: HTTP/1.1 itself: limits, 100-continue, chunks, keep-alive, pipelining, credentials; with raw sockets
-and with curl, on one host and on three. What is malformed stands in smuggling_cases.py."""
+"""test_http_wire.py: HTTP/1.1 itself: limits, 100-continue, chunks, keep-alive, pipelining, credentials; with raw
+sockets and with curl, on one host and on three. What is malformed stands in smuggling_cases.py."""
 import base64
 import hashlib
 import pathlib
 import random
-import re
 import socket
 import subprocess
 import sys
@@ -75,15 +74,18 @@ def credentials(c):
              ([f"Authorization: AWS {key}:c2lnbmF0dXJl"], 400, "InvalidRequest"),
              ([auth_line(c), auth_line(c)], 400, "InvalidRequest")]
     for lines, status, code in table:
-        for method, target in (("GET", f"/{BUCKET}/object"), ("PUT", f"/{BUCKET}/intruder"), ("DELETE", f"/{BUCKET}/object"),
-                               ("GET", "/"), ("GET", f"/{BUCKET}"), ("PUT", "/intruders"), ("GET", "/no-such-bucket/x")):
+        for method, target in (("GET", f"/{BUCKET}/object"), ("PUT", f"/{BUCKET}/intruder"),
+                               ("DELETE", f"/{BUCKET}/object"),
+                               ("GET", "/"), ("GET", f"/{BUCKET}"), ("PUT", "/intruders"),
+                               ("GET", "/no-such-bucket/x")):
             with Wire(c.hosts[0].s3_port) as w:
                 w.send(head(method, target, *lines, "Content-Length: 3") + b"abc")
                 a = w.answer()
                 if not lines and target.startswith("/no-such"):  # nobody's question about nothing: as S3 answers it
                     assert (a.status, a.code()) == (404, "NoSuchBucket"), a
                     continue
-                assert (a.status, a.code()) == (status, code), f"{method} {target} {lines}: {a}, expected {status} {code}"
+                assert (a.status, a.code()) == (status, code), \
+                    f"{method} {target} {lines}: {a}, expected {status} {code}"
                 if lines == [bearer]:
                     assert b"not supported" in a.body and b"AWS4-HMAC-SHA256" in a.body, a.body
                 w.send(head("GET", f"/{BUCKET}/object", auth_line(c).replace("Basic", "bASIC")))
@@ -96,19 +98,23 @@ def credentials(c):
 
 NOT_OFFERED = ["torrent", "restore", "select&select-type=2", "inventory", "metrics", "analytics", "intelligent-tiering",
                "metadataTable", "session"]
-OTHERS = ["acl", "policy", "cors", "lifecycle", "tagging", "uploads", "uploadId=x", "website", "logging", "notification", "encryption", "replication",
-          "object-lock", "versionId=abc", "partNumber=1&uploadId=x", "publicAccessBlock", "accelerate", "requestPayment", "attributes", "ownershipControls",
+OTHERS = ["acl", "policy", "cors", "lifecycle", "tagging", "uploads", "uploadId=x", "website", "logging",
+          "notification", "encryption", "replication",
+          "object-lock", "versionId=abc", "partNumber=1&uploadId=x", "publicAccessBlock", "accelerate",
+          "requestPayment", "attributes", "ownershipControls",
           "retention", "legal-hold", "delete", "policyStatus", "versioning", "location"]
 
 
 def unsupported(c):
-    """Sub-resources, methods and headers that are not offered: 501 or 405, never taken for the plain object or bucket"""
+    """Sub-resources, methods and headers that are not offered: 501 or 405, never taken for the plain object or
+    bucket"""
     for sub in NOT_OFFERED:
         for target in (f"/{BUCKET}", f"/{BUCKET}/object"):
             for method in ("GET", "PUT", "DELETE", "POST"):
                 body = b"<x/>" if method in ("PUT", "POST") else b""
                 refused = ask(c, method, f"{target}?{sub}", body=body)
-                assert (refused.status, refused.code()) in ((501, "NotImplemented"), (405, "MethodNotAllowed")), (method, target, sub)
+                assert (refused.status, refused.code()) in ((501, "NotImplemented"), (405, "MethodNotAllowed")), \
+                    (method, target, sub)
             assert ask(c, "HEAD", f"{target}?{sub}").status in (405, 501)
     for sub in OTHERS:
         for method in ("GET", "PUT", "DELETE", "POST"):
@@ -118,7 +124,8 @@ def unsupported(c):
         assert expect(c.get(BUCKET, "object"), 200).body == b"the object", sub
     for method in ("PUT", "POST", "DELETE"):  # of an S3 to come
         for sub in ("future", "future=", "x-id=PutFuture&future"):
-            expect(ask(c, method, f"/{BUCKET}/object?{sub}", body=b"" if method == "DELETE" else b"<x/>"), 501, "NotImplemented")
+            expect(ask(c, method, f"/{BUCKET}/object?{sub}", body=b"" if method == "DELETE" else b"<x/>"), 501,
+                   "NotImplemented")
     assert expect(ask(c, "GET", f"/{BUCKET}/object?v2"), 200).body == b"the object"
     named = expect(ask(c, "PUT", f"/{BUCKET}?website", body=b"<x/>"), 501, "NotImplemented")
     assert b"PutBucketWebsite" in named.body
@@ -127,7 +134,8 @@ def unsupported(c):
                  "x-amz-server-side-encryption-context: e30=", "x-amz-website-redirect-location: /x",
                  "x-amz-write-offset-bytes: 10", "x-amz-object-lock-event-hold: ON"):
         expect(ask(c, "PUT", f"/{BUCKET}/object", name, body=b"x"), 501, "NotImplemented")
-    expect(ask(c, "PUT", f"/{BUCKET}/object", "x-amz-object-lock-legal-hold: ON", body=b"x"), 400, "InvalidRequest")  # a bucket without object lock
+    # a bucket without object lock
+    expect(ask(c, "PUT", f"/{BUCKET}/object", "x-amz-object-lock-legal-hold: ON", body=b"x"), 400, "InvalidRequest")
     expect(ask(c, "GET", f"/{BUCKET}/object?versionId=null"), 200)
     expect(ask(c, "POST", f"/{BUCKET}/object"), 405, "MethodNotAllowed")
     expect(ask(c, "OPTIONS", f"/{BUCKET}/object"), 400, "BadRequest")
@@ -140,7 +148,8 @@ def refused_by_name(c):
     missing = {r.name: r for r in routes() if not r.offered}
     for r in missing.values():
         target = r.path.format(b=BUCKET, k="object") + "?" + "&".join(n for n, _ in r.query)
-        a = expect(ask(c, r.method, target, body=b"<x/>" if r.method in ("PUT", "POST") else b""), 501, "NotImplemented")
+        a = expect(ask(c, r.method, target, body=b"<x/>" if r.method in ("PUT", "POST") else b""), 501,
+                   "NotImplemented")
         assert f"The operation {r.name} is not offered".encode() in a.body, a.body
 
 
@@ -170,7 +179,8 @@ def expect_continue(c):
                 w.send(data)
                 expect(w.answer(), 200)
                 assert expect(c.get(BUCKET, key), 200).body == data
-            w.send(head("PUT", f"/{BUCKET}/expect-1", auth_line(c), "Transfer-Encoding: chunked", "Expect: 100-continue"))
+            w.send(head("PUT", f"/{BUCKET}/expect-1", auth_line(c), "Transfer-Encoding: chunked",
+                        "Expect: 100-continue"))
             expect(w.answer(), 100)
             w.send(b"2\r\nhi\r\n0\r\n\r\n")
             expect(w.answer(), 200)
@@ -180,7 +190,8 @@ def expect_continue(c):
             w.send(head("GET", f"/{BUCKET}/object", auth_line(c), "Expect: 100-continue"))
             expect(w.answer(), 200)
             # A client that does not wait gets its answer as well, behind a 100.
-            w.send(head("PUT", f"/{BUCKET}/expect-1", auth_line(c), "Content-Length: 5", "Expect: 100-continue") + b"hello")
+            w.send(head("PUT", f"/{BUCKET}/expect-1", auth_line(c), "Content-Length: 5", "Expect: 100-continue")
+                   + b"hello")
             a = w.answer()
             expect(w.answer() if a.status == 100 else a, 200)
     etag = '"' + hashlib.md5(b"other").hexdigest() + '"'
@@ -190,7 +201,8 @@ def expect_continue(c):
         (f"/{BUCKET}/object", ["If-None-Match: *"], 412, "PreconditionFailed"),
         (f"/{BUCKET}/object", [f"If-Match: {etag}"], 412, "PreconditionFailed"),
         (f"/{BUCKET}/refused", [f"If-Match: {etag}"], 404, "NoSuchKey"),
-        (f"/{BUCKET}/refused?renameObject", [], 501, "NotImplemented"), (f"/{BUCKET}/" + "k" * 1025, [], 400, "KeyTooLongError"),
+        (f"/{BUCKET}/refused?renameObject", [], 501, "NotImplemented"),
+        (f"/{BUCKET}/" + "k" * 1025, [], 400, "KeyTooLongError"),
         (f"/{BUCKET}/refused", ["x-amz-meta-a: " + "v" * 3000], 400, "MetadataTooLarge"),
         (f"/{BUCKET}/refused", ["x-amz-storage-class: NONE"], 400, "InvalidStorageClass"),
     ]:
@@ -299,8 +311,10 @@ def curl(c):
         (d / "in").write_bytes(data)
 
         def run(*args, stdin=None):
-            r = subprocess.run(["curl", "-sS", "-u", f"{c.access_key}:{c.secret_key}", "-o", d / "out", "-w", "%{http_code}",
-                                "--path-as-is", "--max-time", "60", *args], input=stdin, capture_output=True, check=False)
+            r = subprocess.run(["curl", "-sS", "-u", f"{c.access_key}:{c.secret_key}", "-o", d / "out", "-w",
+                                "%{http_code}",
+                                "--path-as-is", "--max-time", "60", *args], input=stdin, capture_output=True,
+                               check=False)
             assert r.returncode == 0, (args, r.stderr)
             return int(r.stdout), (d / "out").read_bytes() if (d / "out").exists() else b""
 
@@ -322,7 +336,8 @@ def curl(c):
 
 
 def main():
-    run_on_both([setup, limits, credentials, unsupported, refused_by_name, lengths, expect_continue, chunks, keep_alive, curl])
+    run_on_both([setup, limits, credentials, unsupported, refused_by_name, lengths, expect_continue, chunks, keep_alive,
+                 curl])
     return 0
 
 

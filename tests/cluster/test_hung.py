@@ -45,7 +45,8 @@ class Hung:
             a = until(f"{when}: HEAD {key}", lambda: self.c.head(BUCKET, key, host=host), 200)
             assert a.headers["ETag"] == f'"{hashlib.md5(body).hexdigest()}"', f"{when}: HEAD of {key}: {a.headers}"
         for host in hosts:
-            a = until(f"{when}: list at {host.id}", lambda: self.c.request("GET", f"/{BUCKET}?list-type=2", host=host), 200)
+            a = until(f"{when}: list at {host.id}", lambda: self.c.request("GET", f"/{BUCKET}?list-type=2", host=host),
+                      200)
             assert a.body.count(b"<Key>") == len(self.objects), f"{when}: {a}"
 
     def stop(self, hosts):
@@ -93,7 +94,8 @@ class Hung:
         print("they go on: each such key has one of its two values, the same from every host")
 
     def settle(self, new):
-        """A row that some drives accepted is decided within seconds; until then the old value may still give way once."""
+        """A row that some drives accepted is decided within seconds; until then the old value may still give way
+        once."""
         end = time.monotonic() + WAIT_S
         while sum(d.get("undecided", 0) for h in self.c.hosts
                   for x in h.admin_json("/admin/v1/status")["hosts"] for d in x["drives"]):

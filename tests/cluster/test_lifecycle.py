@@ -1,5 +1,5 @@
-"""test_lifecycle.py: objects, versions, delete markers and uploads end as the rules of their bucket say, on three hosts whose day is two seconds; with a host killed, and
-nothing goes that was written again meanwhile or that no rule fits."""
+"""test_lifecycle.py: objects, versions, delete markers and uploads end as the rules of their bucket say, on three hosts
+whose day is two seconds; with a host killed, and nothing goes that was written again meanwhile or that no rule fits."""
 import sys
 import time
 
@@ -21,13 +21,16 @@ def expires(c):
     """By days, prefix, tag and size; what no enabled rule fits stays"""
     c.make_bucket("rules")
     for key in ("old/1", "old/2", "kept/1", "tagged", "untagged", "off/1", "late/1"):
-        expect(c.put("rules", key, b"x", headers={"x-amz-tagging": "go=yes"} if key == "tagged" else {"x-amz-tagging": "go=no"}), 200)
+        expect(c.put("rules", key, b"x", headers={"x-amz-tagging": "go=yes"} if key == "tagged"
+                     else {"x-amz-tagging": "go=no"}), 200)
     expect(c.put("rules", "big/1", b"x" * 2000), 200)
     expect(c.put("rules", "big/2", b"x" * 10), 200)
     c.make_bucket("ruleless")
     expect(c.put("ruleless", "old/1", b"x"), 200)
-    set_rules(c, "rules", rule("a", "<Prefix>old/</Prefix>"), rule("b", "<Tag><Key>go</Key><Value>yes</Value></Tag>"), rule("c", "<Prefix>off/</Prefix>", status="Disabled"),
-              rule("d", "<And><Prefix>big/</Prefix><ObjectSizeGreaterThan>1000</ObjectSizeGreaterThan></And>"), rule("e", "<Prefix>late/</Prefix>", "<Days>1000</Days>"))
+    set_rules(c, "rules", rule("a", "<Prefix>old/</Prefix>"), rule("b", "<Tag><Key>go</Key><Value>yes</Value></Tag>"),
+              rule("c", "<Prefix>off/</Prefix>", status="Disabled"),
+              rule("d", "<And><Prefix>big/</Prefix><ObjectSizeGreaterThan>1000</ObjectSizeGreaterThan></And>"),
+              rule("e", "<Prefix>late/</Prefix>", "<Days>1000</Days>"))
     eventually("the old objects go", lambda: c.list_keys("rules") == ["big/2", "kept/1", "late/1", "off/1", "untagged"])
     time.sleep(5)
     assert c.list_keys("rules") == ["big/2", "kept/1", "late/1", "off/1", "untagged"]
@@ -40,7 +43,8 @@ def header(c):
     """x-amz-expiration says when and by which rule"""
     for method in ("PUT", "GET", "HEAD"):
         a = expect(c.request(method, "/rules/late/2", b"x" if method == "PUT" else None), 200)
-        assert a.headers["x-amz-expiration"].startswith('expiry-date="') and a.headers["x-amz-expiration"].endswith('GMT", rule-id="e"'), a.headers
+        assert (a.headers["x-amz-expiration"].startswith('expiry-date="')
+                and a.headers["x-amz-expiration"].endswith('GMT", rule-id="e"')), a.headers
     assert "x-amz-expiration" not in expect(c.get("rules", "kept/1"), 200).headers
 
 
@@ -49,7 +53,8 @@ def by_date(c):
     c.make_bucket("dates")
     for key in ("past", "future"):
         expect(c.put("dates", key, b"x"), 200)
-    set_rules(c, "dates", rule("a", "<Prefix>past</Prefix>", "<Date>2020-01-01T00:00:00Z</Date>"), rule("b", "<Prefix>future</Prefix>", "<Date>2999-01-01T00:00:00Z</Date>"))
+    set_rules(c, "dates", rule("a", "<Prefix>past</Prefix>", "<Date>2020-01-01T00:00:00Z</Date>"),
+              rule("b", "<Prefix>future</Prefix>", "<Date>2999-01-01T00:00:00Z</Date>"))
     eventually("what is over goes", lambda: c.list_keys("dates") == ["future"])
 
 
@@ -77,25 +82,28 @@ def noncurrent(c):
     c.make_bucket("versions")
     days = "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays>{}</NoncurrentVersionExpiration></Rule>"
     expect(c.put("versions", "null", b"before"), 200)
-    expect(c.request("PUT", "/versions?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
+    expect(c.request("PUT", "/versions?versioning",
+                     "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
     ids = {}
     for key in ("gone", "few", "tagged", "kept", "null", "spared"):
         for i in range(5):
             headers = {"x-amz-tagging": "go=yes"} if key == "tagged" and i < 2 or key == "spared" else {}
-            ids.setdefault(key, []).append(expect(c.put("versions", key, b"%d" % i, headers=headers), 200).headers["x-amz-version-id"])
+            ids.setdefault(key, []).append(expect(c.put("versions", key, b"%d" % i, headers=headers),
+                                                  200).headers["x-amz-version-id"])
 
     def rule_of(name, filter, more=""):
         return f"<Rule><ID>{name}</ID><Filter>{filter}</Filter><Status>Enabled</Status>" + days.format(more)
 
     assert sum(v[1] == "Version" for v in versions_of(c, "versions")) == 31
-    for key, i, go in (("tagged", 2, "yes"), *(("spared", i, "no") for i in range(3))):  # what counts is what they are tagged with now
+    # what counts is what they are tagged with now
+    for key, i, go in (("tagged", 2, "yes"), *(("spared", i, "no") for i in range(3))):
         body = f"<Tagging><TagSet><Tag><Key>go</Key><Value>{go}</Value></Tag></TagSet></Tagging>"
         expect(c.request("PUT", f"/versions/{key}?tagging&versionId={ids[key][i]}", body), 200)
     set_rules(c, "versions", rule_of("a", "<Prefix>gone</Prefix>"), rule_of("b", "<Prefix>null</Prefix>"),
               rule_of("c", "<Prefix>few</Prefix>", "<NewerNoncurrentVersions>2</NewerNoncurrentVersions>"),
               rule_of("d", "<Tag><Key>go</Key><Value>yes</Value></Tag>"))
-    want = {"gone": ids["gone"][4:], "few": ids["few"][2:], "tagged": ids["tagged"][3:], "kept": ids["kept"], "null": ids["null"][4:],
-            "spared": ids["spared"][:3] + ids["spared"][4:]}
+    want = {"gone": ids["gone"][4:], "few": ids["few"][2:], "tagged": ids["tagged"][3:], "kept": ids["kept"],
+            "null": ids["null"][4:], "spared": ids["spared"][:3] + ids["spared"][4:]}
     want = sorted((key, i) for key, some in want.items() for i in some)
     eventually("old versions go", lambda: sorted((v[0], v[2]) for v in versions_of(c, "versions")) == want)
     time.sleep(5)
@@ -107,12 +115,14 @@ def noncurrent(c):
 def markers(c):
     """Delete markers go once they hide nothing; one that hides a version stays"""
     c.make_bucket("markers")
-    expect(c.request("PUT", "/markers?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
+    expect(c.request("PUT", "/markers?versioning",
+                     "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"), 200)
     for key in ("alone/1", "alone/2", "hides", "other/1"):
         if key == "hides":
             expect(c.put("markers", key, b"x"), 200)
         expect(c.delete("markers", key), 204)
-    set_rules(c, "markers", rule("a", "<Prefix>alone/</Prefix>", "<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>"),
+    set_rules(c, "markers",
+              rule("a", "<Prefix>alone/</Prefix>", "<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>"),
               rule("b", "<Prefix>hides</Prefix>", "<ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>"))
     want = [("hides", "DeleteMarker"), ("hides", "Version"), ("other/1", "DeleteMarker")]
     eventually("markers go", lambda: sorted(v[:2] for v in versions_of(c, "markers")) == want)

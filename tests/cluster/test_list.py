@@ -21,8 +21,8 @@ from cluster import Cluster
 BUCKET = "list"
 WAIT_S = 60
 QUERIES_EACH = 5
-ODD = ["a", "a/", "a//b", "a/b", "a/b/c", "a/b/d", "a b", "a+b", "a%41", "b&<>\"'", "gr\u00fcn/\u4e2d\u6587/\U0001f600", "gr\u00fcn/x",
-       "z" * 1024, "y" * 600 + "/1", "y" * 600 + "/2", "~"]
+ODD = ["a", "a/", "a//b", "a/b", "a/b/c", "a/b/d", "a b", "a+b", "a%41", "b&<>\"'", "gr\u00fcn/\u4e2d\u6587/\U0001f600",
+       "gr\u00fcn/x", "z" * 1024, "y" * 600 + "/1", "y" * 600 + "/2", "~"]
 PREFIXES = ["", "a", "a/", "a/b", "dir/", "dir/1", "gr\u00fcn/", "y" * 600, "nothing/", "even"]
 DELIMITERS = ["", "/", "b", "//"]
 
@@ -36,7 +36,8 @@ def all_keys():
 # ---- the model: key -> body ----
 
 def entries_after(model, prefix, delimiter, after, v2):
-    """(is a prefix, name) in byte order, behind `after`; a marker of version 1 is behind all of the common prefix that holds it."""
+    """(is a prefix, name) in byte order, behind `after`; a marker of version 1 is behind all of the common prefix that
+    holds it."""
     out = []
     for key in sorted(model, key=str.encode):
         if not key.startswith(prefix) or key.encode() <= after.encode():
@@ -56,8 +57,10 @@ class Page:
             e.tag = e.tag.rpartition("}")[2]
         def word(e):
             return urllib.parse.unquote(e or "") if url_encoded else (e or "")
-        self.keys = {word(c.findtext("Key")): (c.findtext("ETag"), c.findtext("Size")) for c in root.findall("Contents")}
-        names = [(False, k) for k in self.keys] + [(True, word(p.findtext("Prefix"))) for p in root.findall("CommonPrefixes")]
+        self.keys = {word(c.findtext("Key")): (c.findtext("ETag"), c.findtext("Size"))
+                     for c in root.findall("Contents")}
+        names = ([(False, k) for k in self.keys] + [(True, word(p.findtext("Prefix")))
+                                                    for p in root.findall("CommonPrefixes")])
         self.entries = sorted(names, key=lambda e: e[1].encode())
         self.truncated = root.findtext("IsTruncated") == "true"
         self.token, self.next_marker = root.findtext("NextContinuationToken"), word(root.findtext("NextMarker"))
@@ -96,7 +99,8 @@ class Lists:
             assert page.echo == prefix and (not v2 or int(page.count) == len(page.entries)), words
             for key, (etag, size) in page.keys.items():
                 body = self.model[key]
-                assert (etag, size) == (f'"{hashlib.md5(body).hexdigest()}"', str(len(body))), f"{words}: an old {key:.50}"
+                assert (etag, size) == (f'"{hashlib.md5(body).hexdigest()}"', str(len(body))), \
+                    f"{words}: an old {key:.50}"
             if not page.truncated:
                 return
             after = page.entries[-1][1]
@@ -117,8 +121,8 @@ class Lists:
         keys = sorted(self.model)
         for _ in range(QUERIES_EACH):
             after = numbers.choice(["", "", numbers.choice(keys), "a/", "dir/3/", "even020x"])
-            self.check(hosts, numbers.choice(PREFIXES), numbers.choice(DELIMITERS), after, numbers.choice([1000, 5, 2, 1]),
-                       numbers.random() < 0.6, numbers.random() < 0.5)
+            self.check(hosts, numbers.choice(PREFIXES), numbers.choice(DELIMITERS), after,
+                       numbers.choice([1000, 5, 2, 1]), numbers.random() < 0.6, numbers.random() < 0.5)
 
 
 # ---- how the drives came to differ ----
@@ -163,7 +167,8 @@ def diverge(cluster, model, numbers):
         remove(cluster, model, gateway, gone)
         write(cluster, model, gateway, gone[::4], numbers)
     while_dead(cluster, cluster.hosts[1], deletes)
-    print(f"n1 missed {len(missed) + 15} PUTs, n2 missed {len(gone)} DELETEs and {len(gone[::4])} PUTs; {len(model)} keys are left")
+    print(f"n1 missed {len(missed) + 15} PUTs, n2 missed {len(gone)} DELETEs and {len(gone[::4])} PUTs; {len(model)} "
+          f"keys are left")
 
 
 def set_down(cluster, down):
@@ -234,7 +239,8 @@ def main():
             few_left(c, lists)
             set_down(c, [])
             lists.check(c.hosts, max_keys=9)
-            print(f"all back: right ({lists.asked} pages in all; 503 came {lists.refusals} times for want of a quorum in sight)")
+            print(f"all back: right ({lists.asked} pages in all; 503 came {lists.refusals} times for want of a quorum "
+                  f"in sight)")
     finally:
         shutil.rmtree(base, ignore_errors=True)
     return 0

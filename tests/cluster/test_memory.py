@@ -122,8 +122,10 @@ def slow_streams(c):
     limit = BUFFERS + ABOVE
     assert max(most) <= limit, f"own memory of the hosts in MiB: {mib(most)}, allowed {limit // MIB}"
     remains.same_again(c, before, "64 PUTs that were broken off", timeout=60)
-    ok(f"{STREAMS} PUTs (median {sent[len(sent) // 2] // MIB} MiB) and {STREAMS} GETs (median {got[len(got) // 2] // MIB} MiB) "
-       f"in {SECONDS} s: at most {mib(most)} MiB of memory, idle {mib(idle)} MiB, allowed {limit // MIB}; no stage is left")
+    ok(f"{STREAMS} PUTs (median {sent[len(sent) // 2] // MIB} MiB) and {STREAMS} GETs (median "
+       f"{got[len(got) // 2] // MIB} MiB) "
+       f"in {SECONDS} s: at most {mib(most)} MiB of memory, idle {mib(idle)} MiB, allowed {limit // MIB}; no stage is "
+       f"left")
 
 
 def given_back(c):

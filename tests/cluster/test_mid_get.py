@@ -1,8 +1,8 @@
 """Hosts die while a GET streams.
 
-The client reads slowly, with a small receive buffer, so that the gateway is never far ahead. The hosts of data chunks are
-killed, or stopped, between 5 and 50 per cent received: with m of them gone every byte still comes, and is right. With m + 1
-gone the connection is reset: what came before is right, and the answer never ends as if it were whole.
+The client reads slowly, with a small receive buffer, so that the gateway is never far ahead. The hosts of data chunks
+are killed, or stopped, between 5 and 50 per cent received: with m of them gone every byte still comes, and is right.
+With m + 1 gone the connection is reset: what came before is right, and the answer never ends as if it were whole.
 KOFN_TEST_MID_GET_MIB sets the size of the object.
 """
 import os
@@ -97,7 +97,8 @@ class Stage:
         try:
             count = get_slowly(self.c, self.gateway, self.body, events)
         except (Reset, CleanEnd) as e:
-            raise AssertionError(f"{self.c.pool}, {what}: {type(e).__name__} after {e} of {len(self.body)} bytes") from e
+            raise AssertionError(f"{self.c.pool}, {what}: {type(e).__name__} after {e} of {len(self.body)} "
+                                 f"bytes") from e
         words = ", ".join(f"{h.id} at {share:.0%}" for h, share in zip(hosts, shares)) or "nobody away"
         print(f"{self.c.pool}, {what} ({words}): all {count} bytes are right")
 

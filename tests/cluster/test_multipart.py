@@ -1,10 +1,10 @@
-"""test_multipart.py: multipart uploads on three hosts: parts in any order and again, copied parts, what completes an upload and
-what does not, lists, checksums, conditions, versions, races, killed hosts; and nothing left on the drives of what is gone."""
+"""test_multipart.py: multipart uploads on three hosts: parts in any order and again, copied parts, what completes an
+upload and what does not, lists, checksums, conditions, versions, races, killed hosts; and nothing left on the drives of
+what is gone."""
 import base64
 import concurrent.futures
 import hashlib
 import random
-import re
 import signal
 import sys
 import time
@@ -43,7 +43,8 @@ class Upload:
         return a
 
     def copy(self, number, source, span=None, headers=None, **kw):
-        headers = {"x-amz-copy-source": source, **(headers or {}), **({"x-amz-copy-source-range": span} if span else {})}
+        headers = {"x-amz-copy-source": source, **(headers or {}),
+                   **({"x-amz-copy-source-range": span} if span else {})}
         a = self.ask("PUT", f"partNumber={number}", b"", headers, **kw)
         if a.status == 200 and b"<CopyPartResult" in a.body:
             self.parts[number] = xml_of(a).findtext("ETag")
@@ -52,7 +53,8 @@ class Upload:
     def listing(self, numbers=None, more=""):
         parts = [(n, self.parts[n]) for n in (sorted(self.parts) if numbers is None else numbers)]
         return "<CompleteMultipartUpload>" + "".join(
-            f"<Part><PartNumber>{n}</PartNumber><ETag>{etag}</ETag>{more}</Part>" for n, etag in parts) + "</CompleteMultipartUpload>"
+            f"<Part><PartNumber>{n}</PartNumber><ETag>{etag}</ETag>{more}</Part>"
+            for n, etag in parts) + "</CompleteMultipartUpload>"
 
     def complete(self, numbers=None, headers=None, body=None, **kw):
         return self.ask("POST", "", self.listing(numbers) if body is None else body, headers, timeout=120, **kw)
@@ -91,7 +93,8 @@ def whole(c):
         assert got.body == data and got.headers["ETag"] == etag, got.headers
         assert got.headers["Content-Type"] == "text/x" and got.headers["x-amz-meta-a"] == "b", got.headers
         assert got.headers["Cache-Control"] == "no-cache" and got.headers["x-amz-tagging-count"] == "1", got.headers
-        assert got.headers["x-amz-storage-class"] == "STANDARD_IA" and "upload" not in str(got.headers).lower(), got.headers
+        assert got.headers["x-amz-storage-class"] == "STANDARD_IA" and "upload" not in str(got.headers).lower(), \
+            got.headers
     again = expect(up.complete(), 200)
     assert xml_of(again).findtext("ETag") == etag, again.body
     up = Upload(c, "one", "subset")
@@ -110,7 +113,8 @@ def reads(c):
     """Ranges across the borders of parts, single parts, attributes, a copy of all of it"""
     data, key = BIG[0] + BIG[1] + BIG[2] + SMALL, "a b/whole"
     random.seed(1)
-    spans = [(PART - 1, PART), (0, 0), (2 * PART - 100, 3 * PART + 3), (3 * PART, 3 * PART), (3 * PART - 1, len(data) - 1)]
+    spans = [(PART - 1, PART), (0, 0), (2 * PART - 100, 3 * PART + 3), (3 * PART, 3 * PART),
+             (3 * PART - 1, len(data) - 1)]
     spans += [tuple(sorted((random.randrange(len(data)), random.randrange(len(data))))) for _ in range(12)]
     for first, last in spans:
         got = expect(c.get("one", key, headers={"Range": f"bytes={first}-{last}"}, host=first % 3), 206)
@@ -119,24 +123,29 @@ def reads(c):
     for n, part in enumerate([*BIG, SMALL], 1):
         for method in ("GET", "HEAD"):
             a = expect(c.request(method, c.path("one", key) + f"?partNumber={n}"), 206)
-            assert a.headers["x-amz-mp-parts-count"] == "4" and a.headers["ETag"] == f'"{etag_of(*BIG, SMALL)}"', a.headers
+            assert a.headers["x-amz-mp-parts-count"] == "4" and a.headers["ETag"] == f'"{etag_of(*BIG, SMALL)}"', \
+                a.headers
             assert int(a.headers["Content-Length"]) == len(part) and a.body == (part if method == "GET" else b"")
     path = c.path("one", key)
     expect(c.request("GET", path + "?partNumber=5"), 400, "InvalidPart")
     expect(c.request("GET", path + "?partNumber=0"), 400, "InvalidArgument")
     expect(c.request("GET", path + "?partNumber=1", headers={"Range": "bytes=0-1"}), 400, "InvalidRequest")
-    asked = {"x-amz-object-attributes": "ETag,ObjectParts,ObjectSize", "x-amz-max-parts": "2", "x-amz-part-number-marker": "1"}
+    asked = {"x-amz-object-attributes": "ETag,ObjectParts,ObjectSize", "x-amz-max-parts": "2",
+             "x-amz-part-number-marker": "1"}
     doc = xml_of(expect(c.request("GET", path + "?attributes", headers=asked), 200))
     assert doc.findtext("ObjectSize") == str(len(data)) and doc.findtext("ObjectParts/PartsCount") == "4"
     assert [p.findtext("PartNumber") for p in doc.findall("ObjectParts/Part")] == ["2", "3"]
     assert doc.findtext("ObjectParts/IsTruncated") == "true" and doc.findtext("ObjectParts/NextPartNumberMarker") == "3"
-    expect(c.request("PUT", c.path("two", "copied"), b"", headers={"x-amz-copy-source": "one/a%20b/whole"}, timeout=120), 200)
+    expect(c.request("PUT", c.path("two", "copied"), b"", headers={"x-amz-copy-source": "one/a%20b/whole"},
+                     timeout=120), 200)
     got = expect(c.get("two", "copied"), 200)
-    assert got.body == data and got.headers["ETag"] == f'"{hashlib.md5(data).hexdigest()}"' and got.headers["x-amz-meta-a"] == "b"
+    assert (got.body == data and got.headers["ETag"] == f'"{hashlib.md5(data).hexdigest()}"'
+            and got.headers["x-amz-meta-a"] == "b")
 
 
 def refused(c):
-    """What completes no upload: bad lists, other ETags, parts that are small or not there; then it still can be completed"""
+    """What completes no upload: bad lists, other ETags, parts that are small or not there; then it still can be
+    completed"""
     up = Upload(c, "one", "refused")
     up.put(1, BIG[0])
     up.put(2, b"small")
@@ -148,8 +157,10 @@ def refused(c):
         return "<CompleteMultipartUpload>" + "".join(part.format(n, e) for n, e in parts) + "</CompleteMultipartUpload>"
 
     for body, code in ((b"", "MalformedXML"), (b"<CompleteMultipartUpload/>", "MalformedXML"), (b"<a>", "MalformedXML"),
-                       (b"\xff\xfe", "MalformedXML"), ("<!DOCTYPE a [<!ENTITY b 'c'>]>" + of((1, "&b;")), "MalformedXML"),
-                       (of(*((n, other) for n in range(1, 10002))), "MalformedXML"), (of((0, other)), "InvalidArgument"),
+                       (b"\xff\xfe", "MalformedXML"),
+                       ("<!DOCTYPE a [<!ENTITY b 'c'>]>" + of((1, "&b;")), "MalformedXML"),
+                       (of(*((n, other) for n in range(1, 10002))), "MalformedXML"),
+                       (of((0, other)), "InvalidArgument"),
                        (of((2, up.parts[2]), (1, up.parts[1])), "InvalidPartOrder"), (of((1, other)), "InvalidPart"),
                        (of((1, up.parts[1]), (1, other)), "InvalidPart"), (of((4, up.parts[3])), "InvalidPart"),
                        (of((1, up.parts[1]), (2, up.parts[2]), (3, up.parts[3])), "EntityTooSmall")):
@@ -181,11 +192,13 @@ def unknown(c):
         if upload != done.id:
             expect(up.complete(), 404, "NoSuchUpload")
         with Wire(c.hosts[0].s3_port) as w:
-            w.send(head("PUT", up.path(f"partNumber=1&uploadId={upload}"), auth_line(c), "Expect: 100-continue", "Content-Length: 5"))
+            w.send(head("PUT", up.path(f"partNumber=1&uploadId={upload}"), auth_line(c), "Expect: 100-continue",
+                        "Content-Length: 5"))
             expect(w.answer("PUT"), 404, "NoSuchUpload")
     live = Upload(c, "one", "live")
     with Wire(c.hosts[0].s3_port) as w:
-        w.send(head("PUT", live.path(f"partNumber=1&uploadId={live.id}"), auth_line(c), "Expect: 100-continue", "Content-Length: 5"))
+        w.send(head("PUT", live.path(f"partNumber=1&uploadId={live.id}"), auth_line(c), "Expect: 100-continue",
+                    "Content-Length: 5"))
         expect(w.answer("PUT"), 100)
         w.send(b"12345")
         expect(w.answer("PUT"), 200)
@@ -201,8 +214,10 @@ def lists(c):
     seen, marker = [], 0
     while True:
         doc = xml_of(expect(up.ask("GET", f"max-parts=3&part-number-marker={marker}"), 200))
-        assert doc.tag == "ListPartsResult" and doc.findtext("UploadId") == up.id and doc.findtext("StorageClass") == "STANDARD"
-        seen += [(int(p.findtext("PartNumber")), p.findtext("ETag"), int(p.findtext("Size"))) for p in doc.findall("Part")]
+        assert (doc.tag == "ListPartsResult" and doc.findtext("UploadId") == up.id
+                and doc.findtext("StorageClass") == "STANDARD")
+        seen += [(int(p.findtext("PartNumber")), p.findtext("ETag"), int(p.findtext("Size")))
+                 for p in doc.findall("Part")]
         marker = doc.findtext("NextPartNumberMarker")
         if doc.findtext("IsTruncated") == "false":
             break
@@ -228,7 +243,8 @@ def lists(c):
             if doc.findtext("IsTruncated") == "false":
                 break
             assert len(some) == size
-            query = "&key-marker=" + urllib.parse.quote(doc.findtext("NextKeyMarker")) + "&upload-id-marker=" + doc.findtext("NextUploadIdMarker")
+            query = ("&key-marker=" + urllib.parse.quote(doc.findtext("NextKeyMarker")) + "&upload-id-marker="
+                     + doc.findtext("NextUploadIdMarker"))
         assert got == want, (size, got)
     assert page("prefix=a/")[1] == want[:3] and page("key-marker=a/2")[1] == want[3:]
     doc, some, prefixes = page("delimiter=/")
@@ -277,16 +293,20 @@ def checksums(c):
     """COMPOSITE and FULL_OBJECT, sent or computed here; wrong ones are refused"""
     crc = [b64(zlib.crc32(d).to_bytes(4, "big")) for d in (BIG[0], SMALL)]
     name, data = "x-amz-checksum-crc32", BIG[0] + SMALL
-    for kind, want in (("COMPOSITE", b64(zlib.crc32(b"".join(base64.b64decode(x) for x in crc)).to_bytes(4, "big")) + "-2"),
+    for kind, want in (("COMPOSITE", b64(zlib.crc32(b"".join(base64.b64decode(x) for x in crc)).to_bytes(4, "big"))
+                        + "-2"),
                        ("FULL_OBJECT", b64(zlib.crc32(data).to_bytes(4, "big")))):
         up = Upload(c, "one", kind, {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": kind})
-        assert up.began.headers["x-amz-checksum-type"] == kind and up.began.headers["x-amz-checksum-algorithm"] == "CRC32"
+        assert (up.began.headers["x-amz-checksum-type"] == kind and up.began.headers["x-amz-checksum-algorithm"]
+                == "CRC32")
         assert up.put(1, BIG[0], {name: crc[0]}).headers[name] == crc[0]
         assert up.put(2, SMALL).headers[name] == crc[1]
         expect(up.ask("PUT", "partNumber=3", SMALL, {name: crc[0]}), 400, "BadDigest")
-        expect(up.ask("PUT", "partNumber=3", SMALL, {"x-amz-checksum-sha256": b64(hashlib.sha256(SMALL).digest())}), 400, "InvalidRequest")
+        expect(up.ask("PUT", "partNumber=3", SMALL, {"x-amz-checksum-sha256": b64(hashlib.sha256(SMALL).digest())}),
+               400, "InvalidRequest")
         doc = xml_of(expect(up.ask("GET"), 200))
-        assert [p.findtext("ChecksumCRC32") for p in doc.findall("Part")] == crc and doc.findtext("ChecksumType") == kind
+        assert ([p.findtext("ChecksumCRC32") for p in doc.findall("Part")] == crc
+                and doc.findtext("ChecksumType") == kind)
         expect(up.complete(headers={name: "bad"}), 400, "BadDigest")
         expect(up.complete(headers={"x-amz-checksum-sha1": "bad"}), 400, "InvalidRequest")
         expect(up.complete([1], body=up.listing([1], f"<ChecksumCRC32>{crc[1]}</ChecksumCRC32>")), 400, "InvalidPart")
@@ -295,17 +315,21 @@ def checksums(c):
             assert doc.findtext("ChecksumCRC32") == want and doc.findtext("ChecksumType") == kind
         on = {"x-amz-checksum-mode": "ENABLED"}
         got = expect(c.head("one", kind, headers=on), 200).headers
-        assert got[name] == want and got["x-amz-checksum-type"] == kind and name not in expect(c.head("one", kind), 200).headers
+        assert (got[name] == want and got["x-amz-checksum-type"] == kind
+                and name not in expect(c.head("one", kind), 200).headers)
         assert expect(c.request("HEAD", c.path("one", kind) + "?partNumber=2", headers=on), 206).headers[name] == crc[1]
-        said = xml_of(expect(c.request("GET", c.path("one", kind) + "?attributes", headers={"x-amz-object-attributes": "Checksum"}), 200))
+        said = xml_of(expect(c.request("GET", c.path("one", kind) + "?attributes",
+                                       headers={"x-amz-object-attributes": "Checksum"}), 200))
         assert said.findtext("Checksum/ChecksumCRC32") == want and said.findtext("Checksum/ChecksumType") == kind
         assert name not in expect(c.get("one", kind, headers={**on, "Range": "bytes=0-9"}), 206).headers
         expect(c.request("PUT", "/two/" + kind, b"", headers={"x-amz-copy-source": "one/" + kind}), 200)
         got = expect(c.head("two", kind, headers=on), 200).headers
-        assert got[name] == b64(zlib.crc32(data).to_bytes(4, "big")) and got["x-amz-checksum-type"] == "FULL_OBJECT", got
+        assert got[name] == b64(zlib.crc32(data).to_bytes(4, "big")) and got["x-amz-checksum-type"] == "FULL_OBJECT", \
+            got
     asked = {"x-amz-copy-source": "one/COMPOSITE", "x-amz-checksum-algorithm": "SHA256"}
     doc = xml_of(expect(c.request("PUT", "/two/asked", b"", headers=asked), 200))
-    assert doc.findtext("ChecksumSHA256") == b64(hashlib.sha256(data).digest()) and doc.findtext("ChecksumCRC32") is None
+    assert (doc.findtext("ChecksumSHA256") == b64(hashlib.sha256(data).digest())
+            and doc.findtext("ChecksumCRC32") is None)
     got = expect(c.head("two", "asked", headers=on), 200).headers
     assert got["x-amz-checksum-sha256"] == b64(hashlib.sha256(data).digest()) and name not in got, got
     for headers in ({"x-amz-checksum-algorithm": "MD5"}, {"x-amz-checksum-type": "COMPOSITE"},
@@ -371,12 +395,14 @@ def races(c):
 
 
 def late(c):
-    """A part whose body is still on its way when its upload is aborted is refused; one behind a completion changes nothing"""
+    """A part whose body is still on its way when its upload is aborted is refused; one behind a completion changes
+    nothing"""
     for key, end in (("late/abort", lambda up: up.abort()), ("late/complete", lambda up: up.complete())):
         up = Upload(c, "one", key)
         up.put(1, b"first")
         with Wire(c.hosts[1].s3_port) as w:
-            w.send(head("PUT", up.path(f"partNumber=2&uploadId={up.id}"), auth_line(c), f"Content-Length: {MIB}") + BIG[0][:MIB // 2])
+            w.send(head("PUT", up.path(f"partNumber=2&uploadId={up.id}"), auth_line(c), f"Content-Length: {MIB}")
+                   + BIG[0][:MIB // 2])
             time.sleep(0.3)
             assert end(up).status in (200, 204)
             time.sleep(1)  # by now all drives know
@@ -390,7 +416,8 @@ def late(c):
 def users(c):
     """Who may: by the actions of each operation; the source of a copied part must be readable"""
     def may(*actions, principal="*"):
-        statements = ",".join(f'{{"Effect": "Allow", "Principal": "{principal}", "Action": "s3:{a}", "Resource": ["arn:aws:s3:::one", "arn:aws:s3:::one/*"]}}' for a in actions)
+        statements = ",".join(
+            f'{{"Effect": "Allow", "Principal": "{principal}", "Action": "s3:{a}", "Resource": ["arn:aws:s3:::one", "arn:aws:s3:::one/*"]}}' for a in actions)
         expect(c.request("PUT", "/one?policy", f'{{"Version": "2012-10-17", "Statement": [{statements}]}}'), 204)
 
     expect(c.request("POST", "/one/theirs?uploads", b"", user="anna"), 403, "AccessDenied")
@@ -400,8 +427,10 @@ def users(c):
     doc = xml_of(expect(up.ask("GET", user=None), 200))
     assert doc.findtext("Initiator/DisplayName") == "anna" and doc.findtext("Owner/DisplayName") == "root"
     listed = xml_of(expect(c.request("GET", "/one?uploads&prefix=theirs"), 200))
-    assert listed.findtext("Upload/Initiator/DisplayName") == "anna" and listed.findtext("Upload/Owner/DisplayName") == "root"
-    for answer in (up.ask("GET"), up.abort(), c.request("GET", "/one?uploads", user="anna"), up.copy(2, "one/tiny"), up.copy(2, "two/source")):
+    assert (listed.findtext("Upload/Initiator/DisplayName") == "anna" and listed.findtext("Upload/Owner/DisplayName")
+            == "root")
+    for answer in (up.ask("GET"), up.abort(), c.request("GET", "/one?uploads", user="anna"), up.copy(2, "one/tiny"),
+                   up.copy(2, "two/source")):
         expect(answer, 403, "AccessDenied")
     may("PutObject", "ListMultipartUploadParts", "ListBucketMultipartUploads", "AbortMultipartUpload", "GetObject")
     expect(up.ask("GET"), 200)
@@ -424,13 +453,15 @@ def slow(c):
         finally:
             c.hosts[2].kill(signal.SIGCONT)
         assert code_of(a) == code and a.body.startswith(b"<?xml"), a
-        print(f"   {time.monotonic() - began:.1f} s, {'blanks were sent' if 'Content-Length' not in a.headers else 'too quick for blanks'}", flush=True)
+        print(f"   {time.monotonic() - began:.1f} s, "
+              f"{'blanks were sent' if 'Content-Length' not in a.headers else 'too quick for blanks'}", flush=True)
         c.wait_sight(c.hosts[0], c.hosts)
     assert expect(c.get("one", "slow"), 200).body == BIG[0] + SMALL
 
 
 def killed(c):
-    """A host is killed between parts and during the completion: what was answered holds, and it can be completed after"""
+    """A host is killed between parts and during the completion: what was answered holds, and it can be completed
+    after"""
     up = Upload(c, "one", "killed")
     up.put(1, BIG[0], host=2)
     c.hosts[2].kill(signal.SIGKILL)
@@ -493,7 +524,8 @@ def main():
     with running("3 hosts", users=["anna"], settings="trash_delay: 2s") as c:
         for bucket in ("one", "two"):
             c.make_bucket(bucket)
-        for check in (whole, reads, refused, unknown, lists, copies, checksums, conditions, versions, races, late, users, slow, killed, space):
+        for check in (whole, reads, refused, unknown, lists, copies, checksums, conditions, versions, races, late,
+                      users, slow, killed, space):
             began = time.monotonic()
             check(c)
             print(f"ok {check.__doc__.strip().splitlines()[0]} ({time.monotonic() - began:.1f} s)", flush=True)

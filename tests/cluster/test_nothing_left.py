@@ -53,7 +53,8 @@ def refusals():
                     ("PUT", target, ["x-amz-storage-class: NONE"], body, 400),
                     ("PUT", target, ["x-amz-meta-a: " + "v" * 3000], body, 400),
                     ("PUT", f"{target}?tagging", [], body, 400), ("POST", f"{target}?restore", [], b"", 501),
-                    ("POST", target, [], body, 405), ("PUT", target, None, body, 403), ("DELETE", target, None, b"", 403)]
+                    ("POST", target, [], body, 405), ("PUT", target, None, body, 403),
+                    ("DELETE", target, None, b"", 403)]
             if key != "new":
                 out += [("PUT", target, ["If-None-Match: *"], body, 412),
                         ("DELETE", target, [f"If-Match: {OTHER_ETAG}"], b"", 412)]
@@ -62,7 +63,8 @@ def refusals():
                 ("PUT", f"/{BUCKET}/\xe9", [], body, 400), ("PUT", "/no-such-bucket/key", [], body, 404),
                 ("PUT", "/BAD/key", [], body, 400)]
     out += [("PUT", "/AB", [], b"", 400), ("PUT", "/new-bucket", ["x-kofn-pool: none"], b"", 400),
-            ("PUT", "/new-bucket", None, b"", 403), ("PUT", "/new-bucket", [], b"<broken", 400), ("PUT", "/new-bucket?acl", [], b"", 404),
+            ("PUT", "/new-bucket", None, b"", 403), ("PUT", "/new-bucket", [], b"<broken", 400),
+            ("PUT", "/new-bucket?acl", [], b"", 404),
             ("DELETE", "/no-such-bucket", [], b"", 404), ("DELETE", f"/{BUCKET}", None, b"", 403),
             ("GET", f"/{BUCKET}/none", [], b"", 404), ("HEAD", f"/{BUCKET}/none", [], b"", 404),
             ("GET", f"/{BUCKET}/big", ["Range: bytes=99999999-"], b"", 416),
@@ -263,7 +265,8 @@ def full_drives():
             early = 0
             for _ in range(20):  # each of a host's loops learns it from a PUT of its own, and believes it for a second
                 with Wire(c.hosts[0].s3_port) as w:
-                    w.send(head("PUT", f"/{BUCKET}/new", auth_line(c), f"Content-Length: {len(BIG_BODY)}", "Expect: 100-continue"))
+                    w.send(head("PUT", f"/{BUCKET}/new", auth_line(c), f"Content-Length: {len(BIG_BODY)}",
+                                "Expect: 100-continue"))
                     a = w.answer("PUT")
                     early += a.status == 507
                     if a.status == 100:

@@ -1,4 +1,5 @@
-"""test_object_lock.py: what is locked stays: for root, for DeleteObjects and for lifecycle rules, whichever version of its key it is; on one host and on three."""
+"""test_object_lock.py: what is locked stays: for root, for DeleteObjects and for lifecycle rules, whichever version of
+its key it is; on one host and on three."""
 import re
 import sys
 import threading
@@ -24,11 +25,13 @@ def sub(c, method, target, body=None, status=200, code=None, **kw):
 
 
 def put(c, key, body=b"x", bucket=BUCKET, **headers):
-    return expect(c.put(bucket, key, body, headers={f"x-amz-object-lock-{k.replace('_', '-')}": v for k, v in headers.items()}), 200).headers["x-amz-version-id"]
+    return expect(c.put(bucket, key, body, headers={f"x-amz-object-lock-{k.replace('_', '-')}": v
+                                                    for k, v in headers.items()}), 200).headers["x-amz-version-id"]
 
 
 def delete(c, key, version, status=204, bucket=BUCKET, **kw):
-    return sub(c, "DELETE", f"/{bucket}/{key}?versionId={version}", status=status, code="AccessDenied" if status == 403 else None, **kw)
+    return sub(c, "DELETE", f"/{bucket}/{key}?versionId={version}", status=status, code="AccessDenied" if status == 403
+               else None, **kw)
 
 
 def bucket_born(c):
@@ -49,11 +52,13 @@ def older_versions(c):
     for version in (old, new):
         delete(c, "deep", version, 403)
         delete(c, "deep", version, 403, headers=BYPASS)
-    sub(c, "PUT", f"/{BUCKET}/deep?retention&versionId={old}", retention("COMPLIANCE", "2099-01-01T00:00:00Z"), 403, "AccessDenied", headers=BYPASS)
+    sub(c, "PUT", f"/{BUCKET}/deep?retention&versionId={old}", retention("COMPLIANCE", "2099-01-01T00:00:00Z"), 403,
+        "AccessDenied", headers=BYPASS)
     sub(c, "PUT", f"/{BUCKET}/deep?retention&versionId={old}", b"<Retention/>", 403, "AccessDenied", headers=BYPASS)
     sub(c, "PUT", f"/{BUCKET}/deep?retention&versionId={old}", retention("COMPLIANCE", FARTHER))
     a = sub(c, "GET", f"/{BUCKET}/deep?versionId={old}")
-    assert (a.body, a.headers["x-amz-object-lock-mode"], a.headers["x-amz-object-lock-retain-until-date"]) == (b"old", "COMPLIANCE", "2100-01-02T00:00:00.000Z")
+    assert ((a.body, a.headers["x-amz-object-lock-mode"], a.headers["x-amz-object-lock-retain-until-date"])
+            == (b"old", "COMPLIANCE", "2100-01-02T00:00:00.000Z"))
     sub(c, "PUT", f"/{BUCKET}/deep?legal-hold&versionId={new}", hold("OFF"))
     delete(c, "deep", new)
     sub(c, "GET", f"/{BUCKET}/deep?versionId={new}", status=404, code="NoSuchVersion")
@@ -64,11 +69,13 @@ def older_versions(c):
 def written_locked(c):
     """A lock that comes with a PUT, outlives new tags, and does not go along with a copy"""
     version = put(c, "born", mode="GOVERNANCE", retain_until_date=FAR, legal_hold="ON")
-    sub(c, "PUT", f"/{BUCKET}/born?tagging", b"<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>")
+    sub(c, "PUT", f"/{BUCKET}/born?tagging",
+        b"<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>")
     delete(c, "born", version, 403, headers=BYPASS)
     sub(c, "PUT", f"/{BUCKET}/born?legal-hold", hold("OFF"))
     delete(c, "born", version, 403)
-    copy = sub(c, "PUT", f"/{BUCKET}/copy", b"", headers={"x-amz-copy-source": f"{BUCKET}/born"}).headers["x-amz-version-id"]
+    copy = sub(c, "PUT", f"/{BUCKET}/copy", b"",
+               headers={"x-amz-copy-source": f"{BUCKET}/born"}).headers["x-amz-version-id"]
     assert "x-amz-object-lock-mode" not in sub(c, "HEAD", f"/{BUCKET}/copy").headers
     delete(c, "copy", copy)
     body = f"<Delete><Object><Key>born</Key><VersionId>{version}</VersionId></Object></Delete>".encode()
@@ -79,7 +86,8 @@ def written_locked(c):
 
 def default_retention(c):
     """The bucket's retention is that of all that is written, in parts too"""
-    rule = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>"
+    rule = ("<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+            "<Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
     c.make_bucket("later")
     sub(c, "PUT", "/later?object-lock", rule.encode(), 409, "InvalidBucketState")
     early = expect(c.put("later", "early", b"x"), 200)
@@ -90,17 +98,21 @@ def default_retention(c):
     upload = re.search(b"<UploadId>(.*?)<", sub(c, "POST", "/later/parts?uploads").body).group(1).decode()
     etag = sub(c, "PUT", f"/later/parts?partNumber=1&uploadId={upload}", b"part").headers["etag"]
     done = sub(c, "POST", f"/later/parts?uploadId={upload}",
-               f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>".encode())
+               f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+               f"</CompleteMultipartUpload>".encode())
     delete(c, "parts", done.headers["x-amz-version-id"], 403, bucket="later")
-    sub(c, "PUT", "/later/early?legal-hold", hold("ON"), 501, "NotImplemented")  # a null version: refused, not half done
+    # a null version: refused, not half done
+    sub(c, "PUT", "/later/early?legal-hold", hold("ON"), 501, "NotImplemented")
 
 
 def lifecycle(c):
     """Rules take what is not locked, and leave what is"""
     kept, gone = put(c, "lc", b"kept", mode="GOVERNANCE", retain_until_date=FAR), put(c, "lc", b"gone")
     put(c, "lc", b"newest")
-    sub(c, "PUT", f"/{BUCKET}?lifecycle", b"<LifecycleConfiguration><Rule><ID>a</ID><Filter><Prefix>lc</Prefix></Filter><Status>Enabled</Status>"
-        b"<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>")
+    sub(c, "PUT", f"/{BUCKET}?lifecycle",
+        b"<LifecycleConfiguration><Rule><ID>a</ID><Filter><Prefix>lc</Prefix></Filter><Status>Enabled</Status>"
+        b"<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule>"
+        b"</LifecycleConfiguration>")
     end = time.monotonic() + 60
     while c.request("GET", f"/{BUCKET}/lc?versionId={gone}").status != 404:
         assert time.monotonic() < end, "the version that is not locked stays"

@@ -1,5 +1,6 @@
-"""test_older_versions.py: tags and ACLs of any version can change, and everybody sees it: whoever reads, policies, copies and lifecycle rules; also when
-that version is the newest again, and while a bucket begins with it; on three hosts."""
+"""test_older_versions.py: tags and ACLs of any version can change, and everybody sees it: whoever reads, policies,
+copies and lifecycle rules; also when that version is the newest again, and while a bucket begins with it; on three
+hosts."""
 import itertools
 import re
 import sys
@@ -24,7 +25,8 @@ def tagging(**tags):
 
 def tags(c, path):
     """Of GetObjectTagging; a HEAD on another host must count the same"""
-    found = dict(re.findall(b"<Key>(.*?)</Key><Value>(.*?)</Value>", ask(c, "GET", path.replace("?", "?tagging&") if "?" in path else path + "?tagging").body))
+    found = dict(re.findall(b"<Key>(.*?)</Key><Value>(.*?)</Value>",
+                            ask(c, "GET", path.replace("?", "?tagging&") if "?" in path else path + "?tagging").body))
     headers = ask(c, "HEAD", path).headers
     assert int(headers.get("x-amz-tagging-count", 0)) == len(found), (found, headers)
     return {k.decode(): v.decode() for k, v in found.items()}
@@ -51,7 +53,8 @@ def tagged(c):
     old = f"{b}/k?versionId={ids[0]}"
     answer = ask(c, "PUT", f"{old}&tagging", tagging(a=1, b=2))
     assert answer.headers["x-amz-version-id"] == ids[0], answer.headers
-    assert tags(c, old) == {"a": "1", "b": "2"} and tags(c, f"{b}/k") == {"i": "2"} == tags(c, f"{b}/k?versionId={ids[2]}")
+    assert (tags(c, old) == {"a": "1", "b": "2"} and tags(c, f"{b}/k") == {"i": "2"}
+            == tags(c, f"{b}/k?versionId={ids[2]}"))
     assert ask(c, "GET", f"{b}/k").body == b"2" and ask(c, "GET", old).body == b"0" and listed(c, b, "k") == ids[::-1]
     ask(c, "PUT", f"{old}&tagging", tagging(**{f"key{i}": "v" * 256 for i in range(10)}))
     assert len(tags(c, old)) == 10
@@ -142,7 +145,8 @@ def refused(c):
     old, new = put(c, f"{b}/no", headers={"x-amz-tagging": "a=1"}), put(c, f"{b}/no")
     marker = ask(c, "DELETE", f"{b}/no", status=204).headers["x-amz-version-id"]
     other = old[:-1] + ("0" if old[-1] != "0" else "1")
-    for version, status, code in ((other, 404, "NoSuchVersion"), (marker, 405, "MethodNotAllowed"), ("x", 400, "InvalidArgument")):
+    for version, status, code in ((other, 404, "NoSuchVersion"), (marker, 405, "MethodNotAllowed"),
+                                  ("x", 400, "InvalidArgument")):
         ask(c, "PUT", f"{b}/no?tagging&versionId={version}", tagging(b=2), status, code)
         ask(c, "DELETE", f"{b}/no?tagging&versionId={version}", None, status, code)
         ask(c, "PUT", f"{b}/no?acl&versionId={version}", None, status, code, headers={"x-amz-acl": "public-read"})
@@ -208,10 +212,12 @@ def raced(c):
 
     def change(method, what, body, headers=None):
         for _ in range(5):
-            eventually("it is done", lambda: c.request(method, f"{path}&{what}", body, headers=headers, host=next(turn) % len(c.hosts)).status == 200)
+            eventually("it is done", lambda: c.request(method, f"{path}&{what}", body, headers=headers,
+                                                       host=next(turn) % len(c.hosts)).status == 200)
 
     some = [threading.Thread(target=change, args=args) for args in (
-        ("PUT", "tagging", tagging(a=1)), ("PUT", "acl", None, {"x-amz-acl": "public-read"}), ("PUT", "legal-hold", "<LegalHold><Status>ON</Status></LegalHold>"))]
+        ("PUT", "tagging", tagging(a=1)), ("PUT", "acl", None, {"x-amz-acl": "public-read"}),
+        ("PUT", "legal-hold", "<LegalHold><Status>ON</Status></LegalHold>"))]
     for t in some:
         t.start()
     for t in some:
@@ -253,7 +259,8 @@ def one_down(c):
 
 def main():
     with running("3 hosts", users=("bob",)) as c:
-        for check in (tagged, newest_again, opened, judged, copied, null_version, refused, locked, beginning, suspended, raced, costs_nothing, one_down):
+        for check in (tagged, newest_again, opened, judged, copied, null_version, refused, locked, beginning, suspended,
+                      raced, costs_nothing, one_down):
             check(c)
             print(f"ok: {check.__doc__}", flush=True)
     return 0

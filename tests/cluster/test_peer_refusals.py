@@ -1,5 +1,5 @@
-"""test_peer_refusals.py: hosts that are not of this cluster, or not any more: refused, with a line in the log of both ends
-that says how they differ; garbage on the peer port ends its own connection and nothing else."""
+"""test_peer_refusals.py: hosts that are not of this cluster, or not any more: refused, with a line in the log of both
+ends that says how they differ; garbage on the peer port ends its own connection and nothing else."""
 import os
 import random
 import shutil
@@ -264,7 +264,8 @@ def garbage(c, n3):
     bad_meta = bytearray(frame(HELLO, struct.pack(">HH", 1, 1) + b"x" * 100))
     bad_meta[-1] ^= 1
     cases = [b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + bytes(100),
-             bytes(1000), b"\xff" * 100000, bytes(bad_crc), bytes(bad_meta), frame(HELLO, b"x", magic=0x12345678), frame(99, b"x"),
+             bytes(1000), b"\xff" * 100000, bytes(bad_crc), bytes(bad_meta), frame(HELLO, b"x", magic=0x12345678),
+             frame(99, b"x"),
              frame(0), frame(HELLO, b""), frame(HELLO, b"\0"), frame(HELLO, struct.pack(">HH", 2, 1) + b"x"),
              frame(HELLO, b"", meta_len=0xFFFFFFFF), frame(HELLO, b"", bulk_len=1000), frame(PROOF, bytes(32)),
              frame(REQUEST, bytes(200), stream=1), frame(PING), frame(BYE, b"\0"),
@@ -314,7 +315,8 @@ def garbage(c, n3):
     for _, tables in after.values():  # the delete markers of what was put meanwhile
         tables["row"] = {k: v for k, v in tables["row"].items() if b"between-" not in k}
     assert remains.difference(before, after) == ""
-    ok(f"{len(cases)} kinds of garbage and {len(silent)} silent strangers on the peer port: only their connections ended")
+    ok(f"{len(cases)} kinds of garbage and {len(silent)} silent strangers on the peer port: only their connections "
+       f"ended")
 
 
 def main():

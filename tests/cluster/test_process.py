@@ -60,8 +60,9 @@ SAMPLE = re.compile(rf'({NAME})(?:\{{((?:{NAME}="(?:[^"\\\n]|\\[\\"n])*",?)*)\}}
 LABEL = re.compile(rf'({NAME})="((?:[^"\\\n]|\\[\\"n])*)"')
 # What `promtool check metrics` finds fault with.
 ABBREVIATED = re.compile(r"_(s|ms|us|ns|sec|b|kb|mb|gb|tb|pb|m|h|d)(_|$)")
-NO_BASE_UNIT = re.compile(r"_((nano|micro|milli|kilo|kibi|mega|mibi|giga|gibi|tera|tebi)(seconds|bytes)|minutes|hours|days|weeks|"
-                          r"bits)(_|$)")
+NO_BASE_UNIT = re.compile(
+    r"_((nano|micro|milli|kilo|kibi|mega|mibi|giga|gibi|tera|tebi)(seconds|bytes)|minutes|hours|days|weeks|"
+    r"bits)(_|$)")
 
 
 def unescape(text):
@@ -88,7 +89,8 @@ def checked_page(page):
         if order[-1:] != [name]:
             assert name not in order, f"{name} stands in two places"
             order.append(name)
-        assert not {k for k, _ in labels} & {"le", "quantile"} and not any(re.search("[a-z][A-Z]", k) for k, _ in labels), line
+        assert (not {k for k, _ in labels} & {"le", "quantile"}
+                and not any(re.search("[a-z][A-Z]", k) for k, _ in labels)), line
     assert helps.keys() == types.keys()
     for name, kind in types.items():
         assert kind in ("counter", "gauge") and (kind == "counter") == name.endswith("_total"), f"{name} is a {kind}"
@@ -104,7 +106,8 @@ def check_with_client(page, samples):
     except ImportError:
         print("SKIPPED: no python3-prometheus-client", flush=True)
         return
-    theirs = {(s.name, tuple(s.labels.items())): s.value for f in text_string_to_metric_families(page) for s in f.samples}
+    theirs = {(s.name, tuple(s.labels.items())): s.value for f in text_string_to_metric_families(page)
+              for s in f.samples}
     assert theirs == {(name, labels): v for name, values in samples.items() for labels, v in values.items()}
     ok(f"prometheus_client reads the same {len(theirs)} samples")
 
@@ -119,7 +122,8 @@ def test_metrics(directory):
         page = host.metrics()
         samples = checked_page(page)
         check_with_client(page, samples)
-        shown = {"local" + re.sub(r"[\udc80-\udcff]", lambda m: f"\\x{ord(m.group()) - 0xdc00:02x}", str(d)) for d in drives}
+        shown = {"local" + re.sub(r"[\udc80-\udcff]", lambda m: f"\\x{ord(m.group()) - 0xdc00:02x}", str(d))
+                 for d in drives}
         for name in ("kofn_drive_up", "kofn_drive_rows"):
             assert {dict(labels)["drive"] for labels in samples[name]} == shown, samples[name]
         status = host.admin_json("/admin/v1/status")
@@ -131,7 +135,8 @@ def test_metrics(directory):
 # ---- what the process may use ----
 
 def test_affinity(directory):
-    """One worker for each CPU that the process may run on, and no more buffers than configured, whatever the machine has."""
+    """One worker for each CPU that the process may run on, and no more buffers than configured, whatever the machine
+    has."""
     drive = pathlib.Path(directory) / "drive"
     drive.mkdir()
     cpu = min(os.sched_getaffinity(0))
@@ -139,8 +144,8 @@ def test_affinity(directory):
             (["taskset", "-c", str(cpu)], {}, 1, "this process may use 1 CPU"),
             ([], {"KOFN_SERVER_BUFFER_BYTES": "4MiB"}, 1, "1 worker with 4.0 MiB"),
             ([], {"KOFN_SERVER_WORKERS": "5", "KOFN_SERVER_BUFFER_BYTES": "20MiB"}, 5, "5 workers with 4.0 MiB"),
-            ([], {"KOFN_SERVER_WORKERS": "5", "KOFN_SERVER_BUFFER_BYTES": "1MiB", "KOFN_POOLS_0_STRIPE_UNIT": "1MiB"}, 5,
-             "more than server.buffer_bytes allows")):
+            ([], {"KOFN_SERVER_WORKERS": "5", "KOFN_SERVER_BUFFER_BYTES": "1MiB", "KOFN_POOLS_0_STRIPE_UNIT": "1MiB"},
+             5, "more than server.buffer_bytes allows")):
         host = Single(directory, [drive], env, front)
         shutil.rmtree(drive)  # a pool's stripe unit is for ever
         shutil.rmtree(host.dir / "state", ignore_errors=True)

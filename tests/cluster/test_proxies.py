@@ -5,8 +5,8 @@
    /smuggle/marker*: a request for one of them that kofn executes was smuggled past its proxy. After each case a second
    client's GET and PUT must get their own answers, and no answer's id is seen twice.
 
-Skips (77) where the proxies are not there and cannot be installed. It fails when kofn does not skip a body that it has not
-read before it takes the next request, or ends a connection behind an early answer without saying so in it.
+Skips (77) where the proxies are not there and cannot be installed. It fails when kofn does not skip a body that it has
+not read before it takes the next request, or ends a connection behind an early answer without saying so in it.
 """
 import contextlib
 import hashlib
@@ -128,7 +128,8 @@ def proxy(name, directory, kofn_port):
         assert process.poll() is None, f"{name} ended: {(d / 'output').read_text()[-2000:]}"
     except BaseException:
         for log in (d / "output", d / "error.log"):
-            print(f"--- {log.name} of {name}\n{log.read_text(errors='replace')[-3000:] if log.exists() else ''}", file=sys.stderr)
+            print(f"--- {log.name} of {name}\n{log.read_text(errors='replace')[-3000:] if log.exists() else ''}",
+                  file=sys.stderr)
         raise
     finally:
         process.terminate()
@@ -207,8 +208,9 @@ def chunks_of(data, turns):
 
 
 def exchange(p, what, data, status, method="GET", body=None, later=b"", ends=False):
-    """One request of a client of its own, then the second client's. `later` is sent behind a 100, if one comes. `ends`: the
-    proxy may end the client's connection behind the answer without saying so, as nginx does with a body half read."""
+    """One request of a client of its own, then the second client's. `later` is sent behind a 100, if one comes. `ends`:
+    the proxy may end the client's connection behind the answer without saying so, as nginx does with a body half
+    read."""
     with p.client() as w:
         w.send(data)
         a = w.answer(method)
@@ -232,7 +234,8 @@ def puts_and_gets(p):
         data = p.turns.randbytes(size)
         etag = f'"{hashlib.md5(data).hexdigest()}"'
         for words, extra, sent in ((f"PUT of {size}", f"Content-Length: {size}", data),
-                                   (f"PUT in chunks of {size}", "Transfer-Encoding: chunked", chunks_of(data, p.turns))):
+                                   (f"PUT in chunks of {size}", "Transfer-Encoding: chunked",
+                                    chunks_of(data, p.turns))):
             a = exchange(p, words, p.head("PUT", "data", extra) + sent, 200)
             assert a.headers["etag"] == etag, words
             exchange(p, f"GET behind {words}", p.head("GET", "data"), 200, body=data)
@@ -256,15 +259,18 @@ def early_answers(p):
     """Answers in front of bodies that nobody reads: short ones are skipped, long ones end the connection."""
     for size in (10, 100000, MIB, 4 * MIB):
         data = b"GET / HTTP/1.1\r\n\r\n" * (size // 18 + 1)
-        for extra, sent in ((f"Content-Length: {len(data)}", data), ("Transfer-Encoding: chunked", chunks_of(data, p.turns))):
+        for extra, sent in ((f"Content-Length: {len(data)}", data),
+                            ("Transfer-Encoding: chunked", chunks_of(data, p.turns))):
             for what, start, status in (("no credentials", head("PUT", f"/{BUCKET}/x", extra), 403),
                                         ("no bucket", head("PUT", "/no-such-bucket/x", p.auth, extra), 404),
-                                        ("a sub-resource", head("PUT", f"/{BUCKET}/x?renameObject", p.auth, extra), 501),
+                                        ("a sub-resource", head("PUT", f"/{BUCKET}/x?renameObject", p.auth, extra),
+                                         501),
                                         ("a condition", p.head("PUT", "id-0", "If-None-Match: *", extra), 412),
                                         ("GET", p.head("GET", "id-1", extra), 200)):
                 words = f"{what}, {size}, {extra}"
                 exchange(p, words, start + sent, status, ends=True)
-                exchange(p, words + ", Expect", start.replace(b"\r\n\r\n", b"\r\nExpect: 100-continue\r\n\r\n"), status, later=sent)
+                exchange(p, words + ", Expect", start.replace(b"\r\n\r\n", b"\r\nExpect: 100-continue\r\n\r\n"), status,
+                         later=sent)
 
 
 def leavers(p):
@@ -301,7 +307,8 @@ def crowd(p):
                     for i in asked:
                         assert expect(w.answer(), 200).body == b"id %d" % i
                     body = turns.randbytes(turns.choice((3, 3000, 100000)))
-                    w.send(p.head("PUT", f"crowd-{n}", "Transfer-Encoding: chunked") + chunks_of(body, turns) + p.head("GET", f"crowd-{n}"))
+                    w.send(p.head("PUT", f"crowd-{n}", "Transfer-Encoding: chunked") + chunks_of(body, turns)
+                           + p.head("GET", f"crowd-{n}"))
                     expect(w.answer(), 200)
                     assert expect(w.answer(), 200).body == body
         except (AssertionError, OSError, Closed) as e:
@@ -385,7 +392,8 @@ def main():
                         check(p)
                         print(f"ok {p.name}: {check.__name__.replace('_', ' ')}, in step", flush=True)
                     passed, bad, same = smuggle(p, faults)
-                    print(f"{p.name}: {len(CASES)} cases; {passed} requests of theirs were taken by kofn and {bad} refused; {same} "
+                    print(f"{p.name}: {len(CASES)} cases; {passed} requests of theirs were taken by kofn and {bad} "
+                          f"refused; {same} "
                           "times all stayed on one connection to kofn", flush=True)
                     assert same >= 40, f"{p.name} does not keep its connections: {same}"
         assert not faults, f"{len(faults)} faults:\n" + "\n".join(faults)

@@ -1,5 +1,6 @@
-"""test_s3_acls.py: every ACL, in buckets whose ownership controls allow them: canned ones, grants by header and document, objects
-that belong to who wrote them; and `server.acls`, which allows them where there are no such controls."""
+"""test_s3_acls.py: every ACL, in buckets whose ownership controls allow them: canned ones, grants by header and
+document, objects that belong to who wrote them; and `server.acls`, which allows them where there are no such
+controls."""
 import concurrent.futures
 import itertools
 import re
@@ -9,7 +10,8 @@ import xml.etree.ElementTree as ET
 from wire import expect, running
 
 USERS = "http://acs.amazonaws.com/groups/global/"
-GRANTS = """<AccessControlPolicy><Owner><ID>{owner}</ID></Owner><AccessControlList>{grants}</AccessControlList></AccessControlPolicy>"""
+GRANTS = (
+    """<AccessControlPolicy><Owner><ID>{owner}</ID></Owner><AccessControlList>{grants}</AccessControlList></AccessControlPolicy>""")
 GRANT = "<Grant><Grantee>{to}</Grantee><Permission>{permission}</Permission></Grant>"
 turn = itertools.count()
 
@@ -18,7 +20,8 @@ def ask(c, method, path, body=None, status=200, code=None, user="ann", acl=None,
     """One request by ann, or somebody else; each goes to another host than the one before."""
     headers = (headers or {}) | ({"x-amz-acl": acl} if acl else {})
     who = {"auth": False} if user is None else {"user": user}
-    return expect(c.request(method, path, body, host=next(turn) % len(c.hosts), headers=headers, **who, **kw), status, code)
+    return expect(c.request(method, path, body, host=next(turn) % len(c.hosts), headers=headers, **who, **kw), status,
+                  code)
 
 
 def grants(answer):
@@ -52,7 +55,8 @@ def canned(c):
     """What each canned ACL of a bucket and of an object allows another user, and nobody"""
     b = made(c, "canned", acl="public-read-write")
     who = ids(c)
-    assert grants(ask(c, "GET", f"{b}?acl")) == [("READ", "AllUsers"), ("WRITE", "AllUsers"), ("FULL_CONTROL", who["ann"])]
+    assert (grants(ask(c, "GET", f"{b}?acl"))
+            == [("READ", "AllUsers"), ("WRITE", "AllUsers"), ("FULL_CONTROL", who["ann"])])
     ask(c, "PUT", f"{b}/free", b"x", user=None)
     ask(c, "GET", b, user=None)
     ask(c, "PUT", f"{b}?acl", acl="authenticated-read")
@@ -91,15 +95,19 @@ def granted(c):
     ask(c, "GET", b, user="bob", status=403)
     ask(c, "PUT", f"{b}/bobs", b"y", user="bob")
     ask(c, "DELETE", f"{b}/key", user="bob", status=204)
-    for to, code in (("<ID>x</ID>", "InvalidArgument"), (f"<URI>{USERS}Some</URI>", "InvalidArgument"), ("<URI/>", "InvalidArgument"),
-                     ("<EmailAddress>no@body</EmailAddress>", "UnresolvableGrantByEmailAddress"), ("<Name/>", "MalformedACLError")):
+    for to, code in (("<ID>x</ID>", "InvalidArgument"), (f"<URI>{USERS}Some</URI>", "InvalidArgument"),
+                     ("<URI/>", "InvalidArgument"),
+                     ("<EmailAddress>no@body</EmailAddress>", "UnresolvableGrantByEmailAddress"),
+                     ("<Name/>", "MalformedACLError")):
         put(b, "READ", to, status=400, code=code)
     put(b, "OWN", status=400, code="MalformedACLError")
     ask(c, "PUT", f"{b}?acl", GRANTS.format(owner=who["bob"], grants=mine), status=403, code="AccessDenied")
     ask(c, "PUT", f"{b}?acl", GRANTS.format(owner=who["ann"], grants=""))
     assert grants(ask(c, "GET", f"{b}?acl")) == []
-    ask(c, "PUT", f"{b}/key", b"x", acl="private", headers={"x-amz-grant-read": f"id={who['bob']}"}, status=400, code="InvalidRequest")
-    ask(c, "PUT", f"{b}?publicAccessBlock", "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></PublicAccessBlockConfiguration>")
+    ask(c, "PUT", f"{b}/key", b"x", acl="private", headers={"x-amz-grant-read": f"id={who['bob']}"}, status=400,
+        code="InvalidRequest")
+    ask(c, "PUT", f"{b}?publicAccessBlock",
+        "<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></PublicAccessBlockConfiguration>")
     put(b, "READ", f"<URI>{USERS}AuthenticatedUsers</URI>", status=403, code="AccessDenied")
     put(b, "READ")
 
@@ -120,12 +128,14 @@ def writers(c):
     ask(c, "GET", f"{b}/key")  # neither tags nor an ACL change whose it is, or what was granted
     ask(c, "PUT", f"{b}/key?acl", user="bob", acl="private")
     ask(c, "PUT", f"{b}/copy", headers={"x-amz-copy-source": f"{b}/key"}, status=403, code="AccessDenied")
-    ask(c, "PUT", f"{b}?ownershipControls", "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerPreferred</ObjectOwnership></Rule></OwnershipControls>")
+    ask(c, "PUT", f"{b}?ownershipControls",
+        "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerPreferred</ObjectOwnership></Rule></OwnershipControls>")
     ask(c, "PUT", f"{b}/given", b"x", user="bob", acl="bucket-owner-full-control")
     assert owner(ask(c, "GET", f"{b}/given?acl")) == who["ann"]
     ask(c, "GET", f"{b}/key", status=403)
     ask(c, "PUT", f"{b}?acl", acl="private")
-    ask(c, "PUT", f"{b}?ownershipControls", "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>")
+    ask(c, "PUT", f"{b}?ownershipControls",
+        "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>")
     assert ask(c, "GET", f"{b}/key").body == b"x"  # now everything is the bucket owner's
     ask(c, "GET", f"{b}/key", user="bob", status=403)
     ask(c, "PUT", f"{b}/key", b"x", acl="private", status=400, code="AccessControlListNotSupported")
@@ -135,10 +145,12 @@ def writers(c):
 def uploads(c):
     """The parts of another user's upload are that user's, and so is the object; many may set one ACL at once"""
     b, who = made(c, "uploads", acl="public-read-write"), ids(c)
-    upload = re.search(b"<UploadId>(.*?)</UploadId>", ask(c, "POST", f"{b}/key?uploads", user="bob").body).group(1).decode()
+    upload = re.search(b"<UploadId>(.*?)</UploadId>",
+                       ask(c, "POST", f"{b}/key?uploads", user="bob").body).group(1).decode()
     assert owner(ask(c, "GET", f"{b}/key?uploadId={upload}", user="bob")) == who["bob"]
     tag = ask(c, "PUT", f"{b}/key?partNumber=1&uploadId={upload}", b"x", user="bob").headers["ETag"]
-    parts = f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{tag}</ETag></Part></CompleteMultipartUpload>"
+    parts = (f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{tag}</ETag></Part>"
+             f"</CompleteMultipartUpload>")
     ask(c, "POST", f"{b}/key?uploadId={upload}", parts, user="bob")
     assert owner(ask(c, "GET", f"{b}/key?acl", user="bob")) == who["bob"]
     ask(c, "GET", f"{b}/key", status=403, code="AccessDenied")
@@ -175,7 +187,8 @@ def again(c):
     ask(c, "PUT", f"{b}/key", b"x")
     source = {"x-amz-copy-source": f"{b}/key", "x-amz-source-expected-bucket-owner": who["ann"]}
     ask(c, "PUT", f"{b}/copy", headers=source)
-    ask(c, "PUT", f"{b}/copy", headers=source | {"x-amz-source-expected-bucket-owner": who["bob"]}, status=403, code="AccessDenied")
+    ask(c, "PUT", f"{b}/copy", headers=source | {"x-amz-source-expected-bucket-owner": who["bob"]}, status=403,
+        code="AccessDenied")
 
 
 def by_default(c):

@@ -1,5 +1,5 @@
-"""test_s3_auth.py: who is asking: signatures in the header and in the query, bodies and what is said of them, and everything
-that must not pass."""
+"""test_s3_auth.py: who is asking: signatures in the header and in the query, bodies and what is said of them, and
+everything that must not pass."""
 import base64
 import copy
 import datetime
@@ -16,7 +16,7 @@ import zlib
 
 from routes import routes
 from sign import EMPTY, UNSIGNED, Signed
-from wire import Wire, ask, expect, head, running
+from wire import Wire, expect, head, running
 
 BUCKET = "signed"
 DATA = random.Random(1).randbytes(300007)
@@ -75,7 +75,8 @@ def header_and_query(c):
         expect(once(c, Signed(c, "PUT", key_path(key + "2"), body=b"up").presign()), 200)
         expect(once(c, Signed(c, "PUT", key_path(key + "3"), body=b"up").sign_v2(600)), 200)
         get_is(c, key + "2", b"up")
-    a = expect(once(c, Signed(c, "GET", f"/{BUCKET}", [("prefix", "a b+c=&"), ("list-type", "2"), ("delimiter", "")]).sign()), 200)
+    a = expect(once(c, Signed(c, "GET", f"/{BUCKET}",
+                              [("prefix", "a b+c=&"), ("list-type", "2"), ("delimiter", "")]).sign()), 200)
     assert b"<KeyCount>3</KeyCount>" in a.body, a
     expect(once(c, Signed(c, "GET", f"/{BUCKET}", [("location", None)]).sign()), 200)
     expect(once(c, Signed(c, "GET", "/").sign()), 200)
@@ -90,8 +91,8 @@ def times(c):
 
     for seconds, status in ((-880, 200), (880, 200), (-920, 403), (920, 403), (-86400 * 365, 403)):
         expect(once(c, shifted("GET", seconds).sign()), status, "RequestTimeTooSkewed" if status == 403 else None)
-    for seconds, expires, status in ((-100, 200, 200), (-200, 100, 403), (920, 1000, 403), (0, 0, 403), (0, 604801, 403),
-                                     (-86400, 604800, 200)):
+    for seconds, expires, status in ((-100, 200, 200), (-200, 100, 403), (920, 1000, 403), (0, 0, 403),
+                                     (0, 604801, 403), (-86400, 604800, 200)):
         expect(once(c, shifted("GET", seconds).presign(expires)), status, "AccessDenied" if status == 403 else None)
     for expires in (0, -5):
         expect(once(c, Signed(c, "GET", key_path("plain")).sign_v2(expires)), 403, "AccessDenied")
@@ -102,7 +103,8 @@ def answers(c):
     r = Signed(c, "GET", key_path("plain"))
     r.secret += "x"
     a = expect(once(c, r.sign()), 403, "SignatureDoesNotMatch")
-    for element in (b"<StringToSign>AWS4-HMAC-SHA256", b"<CanonicalRequest>GET", b"<SignatureProvided>", b"<AWSAccessKeyId>"):
+    for element in (b"<StringToSign>AWS4-HMAC-SHA256", b"<CanonicalRequest>GET", b"<SignatureProvided>",
+                    b"<AWSAccessKeyId>"):
         assert element in a.body, (element, a.body)
     assert r.secret.encode()[:-1] not in a.body
     r = Signed(c, "GET", key_path("plain"))
@@ -147,10 +149,12 @@ def header_mutations(rand):
     add("signature long", authorization(lambda a: a + "0"))
     add("signature empty", authorization(lambda a: a[:-64]))
     add("signature zero", authorization(lambda a: a[:-64] + "0" * 64))
-    for field, other in (("us-east-1", "us-west-2"), ("/s3/", "/sts/"), ("aws4_request", "aws4_requests"), ("SignedHeaders=", "Signed="),
+    for field, other in (("us-east-1", "us-west-2"), ("/s3/", "/sts/"), ("aws4_request", "aws4_requests"),
+                         ("SignedHeaders=", "Signed="),
                          ("Credential=", "Credentials="), ("AWS4-HMAC-SHA256", "AWS4-HMAC-SHA512"), ("host;", ""),
                          ("x-amz-date", "x-amz-dats"), (";x-amz-content-sha256", ""), ("Signature=", "Signatur="),
-                         ("AWS4-HMAC-SHA256 ", "AWS "), ("AWS4-HMAC-SHA256 ", "Basic "), ("AWS4-HMAC-SHA256 ", "Bearer ")):
+                         ("AWS4-HMAC-SHA256 ", "AWS "), ("AWS4-HMAC-SHA256 ", "Basic "),
+                         ("AWS4-HMAC-SHA256 ", "Bearer ")):
         add(f"{field} -> {other}", authorization(lambda a, f=field, o=other: a.replace(f, o, 1)))
     add("twice", authorization(lambda a: a + ", " + a.split(" ", 1)[1]))
     add("none", lambda r: r.headers.pop("authorization"))
@@ -244,7 +248,8 @@ def query_is_refused(c):
             if value is not None:  # "?location" and "?location=" are the same
                 yield f"{name} empty", lambda q, i=i: q.query.__setitem__(i, (q.query[i][0], ""))
             for at in range(0, len(value or ""), 3):
-                yield f"{name} {at}", lambda q, i=i, at=at: q.query.__setitem__(i, (q.query[i][0], flip(q.query[i][1], at)))
+                yield f"{name} {at}", lambda q, i=i, at=at: q.query.__setitem__(
+                    i, (q.query[i][0], flip(q.query[i][1], at)))
             if name == "X-Amz-Expires":
                 yield "longer", lambda q, i=i: q.query.__setitem__(i, (q.query[i][0], "601"))
 
@@ -262,7 +267,8 @@ def query_is_refused(c):
                     v2 = any(n == "Signature" for n, _ in good.query)
                     if v2 and name in ("host", "extra"):  # version 2 does not cover them
                         continue
-                    if v2 and any(name.startswith(n) or name == f"{n} twice" for n in ("list-type", "without list-type")):
+                    if (v2 and any(name.startswith(n) or name == f"{n} twice"
+                                   for n in ("list-type", "without list-type"))):
                         continue
                     a = r.send(w)
                     tried += 1
@@ -278,7 +284,8 @@ def put_ways(c, data):
     n = str(len(data))
     ways = [("hash and MD5", {"content-md5": md5(data)}, None, None),
             ("unsigned", {}, UNSIGNED, None),
-            ("hash and checksum", {"x-amz-checksum-crc32": crc32(data), "x-amz-sdk-checksum-algorithm": "CRC32"}, None, None),
+            ("hash and checksum", {"x-amz-checksum-crc32": crc32(data), "x-amz-sdk-checksum-algorithm": "CRC32"}, None,
+             None),
             ("sha256 as checksum", {"x-amz-checksum-sha256": sha256(data)}, UNSIGNED, None),
             ("signed chunks", {"x-amz-decoded-content-length": n}, "STREAMING-AWS4-HMAC-SHA256-PAYLOAD",
              lambda r: r.chunks(data)),
@@ -330,7 +337,8 @@ def dialects(c):
 
 def checksums(c):
     """Checksums: only when asked for, only of the whole, one at a time; those of the query are ignored"""
-    expect(once(c, Signed(c, "PUT", key_path("sum"), headers={"x-amz-checksum-crc32": crc32(DATA)}, body=DATA).sign()), 200)
+    expect(once(c, Signed(c, "PUT", key_path("sum"), headers={"x-amz-checksum-crc32": crc32(DATA)}, body=DATA).sign()),
+           200)
     assert "x-amz-checksum-crc32" not in get_is(c, "sum", DATA).headers
     ranged = Signed(c, "GET", key_path("sum"), headers={"range": "bytes=0-9", "x-amz-checksum-mode": "ENABLED"})
     a = expect(once(c, ranged.sign()), 206)
@@ -339,7 +347,8 @@ def checksums(c):
     assert a.headers["x-amz-checksum-crc32"] == crc32(DATA)
     two = {"x-amz-checksum-crc32": crc32(DATA), "x-amz-checksum-sha256": sha256(DATA)}
     expect(once(c, Signed(c, "PUT", key_path("sum2"), headers=two, body=DATA).sign()), 400, "InvalidRequest")
-    r = Signed(c, "PUT", key_path("sum3"), [("x-amz-checksum-crc32", "AAAAAA=="), ("x-amz-sdk-checksum-algorithm", "CRC32")], body=DATA)
+    r = Signed(c, "PUT", key_path("sum3"),
+               [("x-amz-checksum-crc32", "AAAAAA=="), ("x-amz-sdk-checksum-algorithm", "CRC32")], body=DATA)
     expect(once(c, r.presign()), 200)
     get_is(c, "sum3", DATA)
 
@@ -362,16 +371,20 @@ def wrong_bodies(c):
     signed, signed_trailer = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
     trailer, announced = "STREAMING-UNSIGNED-PAYLOAD-TRAILER", {**n, "x-amz-trailer": "x-amz-checksum-crc32"}
     sums = "x-amz-checksum-crc32:"
-    cases += [(n, signed, lambda r: r.chunks(DATA)[:-100] + b"x" * 100, "IncompleteBody InvalidRequest SignatureDoesNotMatch"),
+    cases += [(n, signed, lambda r: r.chunks(DATA)[:-100] + b"x" * 100,
+               "IncompleteBody InvalidRequest SignatureDoesNotMatch"),
               (n, signed, lambda r: r.chunks(DATA).replace(DATA[:50], other[:50]), "SignatureDoesNotMatch"),
               (n, signed, lambda r: r.chunks(DATA, signed=False), "InvalidRequest"),
               ({}, signed, lambda r: r.chunks(DATA), "MissingContentLength"),
-              ({"x-amz-decoded-content-length": str(len(DATA) - 1)}, signed, lambda r: r.chunks(DATA), "InvalidRequest"),
-              ({"x-amz-decoded-content-length": str(len(DATA) + 1)}, signed, lambda r: r.chunks(DATA), "IncompleteBody"),
+              ({"x-amz-decoded-content-length": str(len(DATA) - 1)}, signed, lambda r: r.chunks(DATA),
+               "InvalidRequest"),
+              ({"x-amz-decoded-content-length": str(len(DATA) + 1)}, signed, lambda r: r.chunks(DATA),
+               "IncompleteBody"),
               ({"x-amz-decoded-content-length": "-1"}, signed, lambda r: r.chunks(DATA), "InvalidArgument"),
               ({"x-amz-decoded-content-length": str(6 << 30)}, signed, lambda r: r.chunks(DATA), "EntityTooLarge"),
               (announced, signed_trailer, lambda r: r.chunks(DATA, trailer=sums + crc32(other)), "BadDigest"),
-              (announced, signed_trailer, lambda r: r.chunks(DATA, trailer=sums + crc32(DATA)).replace(b"signature:", b"signature:0", 1),
+              (announced, signed_trailer,
+               lambda r: r.chunks(DATA, trailer=sums + crc32(DATA)).replace(b"signature:", b"signature:0", 1),
                "InvalidRequest SignatureDoesNotMatch"),
               (announced, signed_trailer, lambda r: r.chunks(DATA), "IncompleteBody"),
               (announced, trailer, lambda r: r.chunks(DATA, trailer=sums + crc32(other), signed=False), "BadDigest"),
@@ -387,7 +400,8 @@ def wrong_bodies(c):
         a = once(c, r)
         assert a.status // 100 in (4, 5) and a.code() in codes.split(), f"{headers} {payload}: {a}, expected {codes}"
         absent(c, "wrong")
-    assert b"ECDSA" in once(c, Signed(c, "PUT", key_path("wrong"), body=b"x").sign("STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD")).body
+    assert (b"ECDSA" in once(c, Signed(c, "PUT", key_path("wrong"),
+                                       body=b"x").sign("STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD")).body)
 
 
 def cut_everywhere(c):
@@ -415,7 +429,8 @@ def cut_everywhere(c):
 def before_the_body(c):
     """Expect: 100-continue: who may not write is told so before the body is sent"""
     r = Signed(c, "PUT", key_path("later"), headers={"expect": "100-continue", "content-length": "1000000"})
-    for change, status in ((lambda r: setattr(r, "secret", "wrong"), 403), (lambda r: setattr(r, "access", "NOBODY"), 403)):
+    for change, status in ((lambda r: setattr(r, "secret", "wrong"), 403),
+                           (lambda r: setattr(r, "access", "NOBODY"), 403)):
         bad = copy.copy(r)
         bad.headers = dict(r.headers)
         change(bad)
@@ -434,26 +449,31 @@ def before_the_body(c):
 
 
 def headers_in_the_query(c):
-    """x-amz-* headers that an SDK moved into a presigned query mean what they say; of checksums there nothing is believed"""
-    query = [("x-amz-meta-Colour", "dark blue+"), ("x-amz-storage-class", "STANDARD_IA"), ("x-amz-checksum-crc32", "AAAAAA=="),
-             ("x-amz-sdk-checksum-algorithm", "CRC32"), ("x-id", "PutObject")]
+    """x-amz-* headers that an SDK moved into a presigned query mean what they say; of checksums there nothing is
+    believed"""
+    query = [("x-amz-meta-Colour", "dark blue+"), ("x-amz-storage-class", "STANDARD_IA"),
+             ("x-amz-checksum-crc32", "AAAAAA=="), ("x-amz-sdk-checksum-algorithm", "CRC32"), ("x-id", "PutObject")]
     expect(once(c, Signed(c, "PUT", key_path("hoisted"), query, body=DATA).presign()), 200)
     a = get_is(c, "hoisted", DATA)
-    assert a.headers["x-amz-meta-colour"] == "dark blue+" and a.headers["x-amz-storage-class"] == "STANDARD_IA", a.headers
-    expect(once(c, Signed(c, "PUT", key_path("hoisted"), [("x-amz-storage-class", "FASTER")]).presign()), 400, "InvalidStorageClass")
+    assert a.headers["x-amz-meta-colour"] == "dark blue+" and a.headers["x-amz-storage-class"] == "STANDARD_IA", \
+        a.headers
+    expect(once(c, Signed(c, "PUT", key_path("hoisted"), [("x-amz-storage-class", "FASTER")]).presign()), 400,
+           "InvalidStorageClass")
     expect(once(c, Signed(c, "PUT", key_path("hoisted"), [("x-amz-meta-a", "b\r\nc: d")]).presign()), 400)
     late = Signed(c, "PUT", key_path("hoisted2"), body=b"x").presign()
     late.query.append(("x-amz-meta-a", "b"))
     expect(once(c, late), 403, "SignatureDoesNotMatch")
     for name, value in (("If-None-Match", "*"), ("if-none-match", "*"), ("If-Match", '"00"')):
-        expect(once(c, Signed(c, "PUT", key_path("hoisted"), [(name, value)], body=b"x").presign()), 412, "PreconditionFailed")
+        expect(once(c, Signed(c, "PUT", key_path("hoisted"), [(name, value)], body=b"x").presign()), 412,
+               "PreconditionFailed")
     get_is(c, "hoisted", DATA)
     expect(once(c, Signed(c, "PUT", key_path("created"), [("If-None-Match", "*")], body=DATA).presign()), 200)
     get_is(c, "created", DATA)
 
 
 def any_region(c):
-    """The region that a request is signed for: it is here, and says what a LocationConstraint may name and whether one's own bucket may be made again"""
+    """The region that a request is signed for: it is here, and says what a LocationConstraint may name and whether
+    one's own bucket may be made again"""
     body = b"<CreateBucketConfiguration><LocationConstraint>%s</LocationConstraint></CreateBucketConfiguration>"
     owned = 409, "BucketAlreadyOwnedByYou"
 
@@ -467,7 +487,8 @@ def any_region(c):
     for region, place in (("eu-central-1", "eu-west-3"), ("eu-central-1", "mars"), ("eu-central-1", "EU")):
         expect(made(region, place), 400, "IllegalLocationConstraintException")
     expect(made("us-east-1", "mars"), 400, "InvalidLocationConstraint")
-    for region, place in (("eu-central-1", "eu-central-1"), ("garage", "garage"), ("eu-west-1", "EU"), ("us-east-1", "eu-west-3"), ("us-east-1", "EU")):
+    for region, place in (("eu-central-1", "eu-central-1"), ("garage", "garage"), ("eu-west-1", "EU"),
+                          ("us-east-1", "eu-west-3"), ("us-east-1", "EU")):
         expect(made(region, place), 200)
         assert f">{place}</LocationConstraint>".encode() in told("GET", ("location", None)).body
         assert told("HEAD").headers["x-amz-bucket-region"] == {"EU": "eu-west-1"}.get(place, place)
@@ -559,17 +580,20 @@ def curl(c):
             f.write(f'user = "{c.access_key}:{c.secret_key}"\naws-sigv4 = "aws:amz:us-east-1:s3"\n')
 
         def run(*args):
-            p = subprocess.run(["curl", "-sS", "-K", config, "-w", "\n%{http_code}", *args], capture_output=True, timeout=60, check=True)
+            p = subprocess.run(["curl", "-sS", "-K", config, "-w", "\n%{http_code}", *args], capture_output=True,
+                               timeout=60, check=True)
             body, _, status = p.stdout.rpartition(b"\n")
             return int(status), body
 
-        for args in (["-T", path, f"{base}/{BUCKET}/curl"], ["-X", "PUT", "--data-binary", "@" + path, f"{base}/{BUCKET}/curl"],
+        for args in (["-T", path, f"{base}/{BUCKET}/curl"],
+                     ["-X", "PUT", "--data-binary", "@" + path, f"{base}/{BUCKET}/curl"],
                      ["-T", path, "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", f"{base}/{BUCKET}/curl"],
                      ["-T", path, f"{base}/{BUCKET}/curl"]):
             assert run(*args) == (200, b""), args
             assert run(f"{base}/{BUCKET}/curl") == (200, DATA), args
             expect(c.delete(BUCKET, "curl"), 204)
-        status, body = run("-X", "PUT", "--data-binary", "@" + path, "-H", "x-amz-meta-a: b", f"{base}/{BUCKET}/x%20y=z")
+        status, body = run("-X", "PUT", "--data-binary", "@" + path, "-H", "x-amz-meta-a: b",
+                           f"{base}/{BUCKET}/x%20y=z")
         assert status == 200, body
         status, body = run(f"{base}/{BUCKET}?prefix=x%20&list-type=2")
         assert status == 200 and b"<KeyCount>1<" in body, body
@@ -611,11 +635,13 @@ print("ok")
 
 def boto3(c):
     """boto3: put, get, list, checksums, presigned in both versions"""
-    args = {"url": c.hosts[0].s3, "key": c.access_key, "secret": c.secret_key, "bucket": BUCKET, "name": AWKWARD.replace("/../", "/")}
+    args = {"url": c.hosts[0].s3, "key": c.access_key, "secret": c.secret_key, "bucket": BUCKET,
+            "name": AWKWARD.replace("/../", "/")}
     probe = subprocess.run(["/usr/bin/python3", "-c", "import boto3"], capture_output=True, check=False)
     if probe.returncode:
         return "SKIPPED: no python3-boto3"
-    p = subprocess.run(["/usr/bin/python3", "-c", BOTO, json.dumps(args)], capture_output=True, timeout=120, check=False, text=True)
+    p = subprocess.run(["/usr/bin/python3", "-c", BOTO, json.dumps(args)], capture_output=True, timeout=120,
+                       check=False, text=True)
     assert p.stdout == "ok\n", p.stderr[-2000:]
     return None
 
@@ -627,8 +653,10 @@ def version2_header(c):
     expect(once(c, Signed(c, "PUT", key_path("v2"), headers=meta, body=DATA).sign_v2()), 200)
     assert expect(once(c, Signed(c, "GET", key_path("v2")).sign_v2()), 200).body == DATA
     for change in (lambda r: setattr(r, "method", "DELETE"), lambda r: setattr(r, "path", r.path + "x"),
-                   lambda r: r.headers.update({"x-amz-meta-c": "3"}), lambda r: r.headers.update({"content-type": "text/html"}),
-                   lambda r: r.query.append(("acl", None)), lambda r: r.headers.update({"date": "Tue, 07 Jul 2009 21:53:04 GMT"})):
+                   lambda r: r.headers.update({"x-amz-meta-c": "3"}),
+                   lambda r: r.headers.update({"content-type": "text/html"}),
+                   lambda r: r.query.append(("acl", None)),
+                   lambda r: r.headers.update({"date": "Tue, 07 Jul 2009 21:53:04 GMT"})):
         r = Signed(c, "GET", key_path("v2")).sign_v2()
         change(r)
         expect(once(c, r), 403)
@@ -644,8 +672,10 @@ def ask_bare(c, *lines):
 
 def main():
     with running("3 hosts", server="domain: s3.example.com, localhost\n") as c:
-        for check in (header_and_query, times, answers, header_is_refused, query_is_refused, dialects, checksums, wrong_bodies,
-                      cut_everywhere, before_the_body, headers_in_the_query, any_region, hash_beside_a_url, headers_in_a_query_of_version_2, virtual_host, curl, boto3):
+        for check in (header_and_query, times, answers, header_is_refused, query_is_refused, dialects, checksums,
+                      wrong_bodies,
+                      cut_everywhere, before_the_body, headers_in_the_query, any_region, hash_beside_a_url,
+                      headers_in_a_query_of_version_2, virtual_host, curl, boto3):
             said = check(c)
             print(f"ok {check.__doc__.strip()}" + (f" ({said})" if said else ""), flush=True)
     with running("1 host", server="sigv2_header: true\nsigv2_query: false\n") as c:

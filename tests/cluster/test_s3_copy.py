@@ -1,5 +1,5 @@
-"""test_s3_copy.py: CopyObject: what comes along, conditions, onto itself, between pools, many at once on little memory, with a
-host killed half-way."""
+"""test_s3_copy.py: CopyObject: what comes along, conditions, onto itself, between pools, many at once on little memory,
+with a host killed half-way."""
 import concurrent.futures
 import hashlib
 import random
@@ -79,17 +79,18 @@ def directives(c):
     assert h["x-amz-tagging-count"] == "2" and "x-amz-meta-new" not in h and "x-amz-storage-class" not in h, h
     h = copied({"x-amz-metadata-directive": "REPLACE", "x-amz-meta-new": "2", "x-amz-storage-class": "ONEZONE_IA"})
     assert h["Content-Type"] == "binary/octet-stream" and "Cache-Control" not in h and "x-amz-meta-old" not in h, h
-    assert h["x-amz-meta-new"] == "2" and h["x-amz-tagging-count"] == "2" and h["x-amz-storage-class"] == "ONEZONE_IA", h
+    assert (h["x-amz-meta-new"] == "2" and h["x-amz-tagging-count"] == "2"
+            and h["x-amz-storage-class"] == "ONEZONE_IA"), h
     h = copied({"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "only=one"})
     assert h["x-amz-tagging-count"] == "1" and h["x-amz-meta-old"] == "1", h
     h = copied({"x-amz-tagging-directive": "REPLACE"})
     assert "x-amz-tagging-count" not in h, h
     for header in ("x-amz-metadata-directive", "x-amz-tagging-directive"):
         expect(copy(c, "one/full", "one", "refused", {header: "MOVE"}), 400, "InvalidArgument")
-    expect(copy(c, "one/full", "one", "refused", {"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "a=1&a=2"}), 400,
-           "InvalidTag")
-    expect(copy(c, "one/full", "one", "refused", {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "v" * 2100}), 400,
-           "MetadataTooLarge")
+    expect(copy(c, "one/full", "one", "refused", {"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "a=1&a=2"}),
+           400, "InvalidTag")
+    expect(copy(c, "one/full", "one", "refused", {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "v" * 2100}),
+           400, "MetadataTooLarge")
     expect(c.get("one", "refused"), 404, "NoSuchKey")
 
 
@@ -110,13 +111,15 @@ def conditions(c):
     a = expect(c.put("one", "cond", b"cond"), 200)
     etag, when = a.headers["ETag"], expect(c.head("one", "cond"), 200).headers["Last-Modified"]
     old, pre = "Sun, 30 Nov 2025 16:53:49 GMT", "x-amz-copy-source-if-"
-    for headers, status in (({pre + "match": etag}, 200), ({pre + "match": "no"}, 412), ({pre + "none-match": etag}, 412),
+    for headers, status in (({pre + "match": etag}, 200), ({pre + "match": "no"}, 412),
+                            ({pre + "none-match": etag}, 412),
                             ({pre + "none-match": "no"}, 200), ({pre + "unmodified-since": when}, 200),
                             ({pre + "unmodified-since": old}, 412), ({pre + "modified-since": old}, 200),
                             ({pre + "modified-since": when}, 412),
                             ({pre + "match": etag, pre + "unmodified-since": old}, 200),
                             ({pre + "none-match": "no", pre + "modified-since": when}, 200)):
-        expect(copy(c, "one/cond", "one", "cond-copy", headers), status, "PreconditionFailed" if status == 412 else None)
+        expect(copy(c, "one/cond", "one", "cond-copy", headers), status, "PreconditionFailed" if status == 412
+               else None)
         expect(c.get("one", "cond-copy"), 200 if status == 200 else 404)
         expect(c.delete("one", "cond-copy"), 204)
     expect(c.put("one", "there", b"there"), 200)
@@ -148,7 +151,8 @@ def many(c):
     watcher.start()
     began = time.monotonic()
     with concurrent.futures.ThreadPoolExecutor(100) as pool:
-        answers = list(pool.map(lambda i: copy(c, "one/big", ("two", "wide")[i % 2], f"many/{i}", timeout=120), range(100)))
+        answers = list(pool.map(lambda i: copy(c, "one/big", ("two", "wide")[i % 2], f"many/{i}", timeout=120),
+                                range(100)))
     took = time.monotonic() - began
     stop.set()
     watcher.join()

@@ -1,5 +1,5 @@
-"""test_s3_form.py: browser forms (POST of an object): signed with both versions, what the policy allows, answers, bad forms that
-store nothing."""
+"""test_s3_form.py: browser forms (POST of an object): signed with both versions, what the policy allows, answers, bad
+forms that store nothing."""
 import base64
 import datetime
 import hashlib
@@ -21,7 +21,8 @@ def bucket_once(c):
 
 
 def until(seconds=600):
-    return (datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=seconds)).strftime("%Y-%m-%dT%H:%M:%S.000Z")
+    return (datetime.datetime.now(datetime.timezone.utc)
+            + datetime.timedelta(seconds=seconds)).strftime("%Y-%m-%dT%H:%M:%S.000Z")
 
 
 def multipart(fields, file=b"bar", name="foo.txt", boundary="XyZ", end=True):
@@ -53,7 +54,8 @@ def sign_v2(c, policy, secret=None):
 
 def v4_fields(c):
     now = datetime.datetime.now(datetime.timezone.utc)
-    return [("x-amz-algorithm", "AWS4-HMAC-SHA256"), ("x-amz-credential", f"{c.access_key}/{now:%Y%m%d}/us-east-1/s3/aws4_request"),
+    return [("x-amz-algorithm", "AWS4-HMAC-SHA256"),
+            ("x-amz-credential", f"{c.access_key}/{now:%Y%m%d}/us-east-1/s3/aws4_request"),
             ("x-amz-date", f"{now:%Y%m%dT%H%M%SZ}")]
 
 
@@ -61,14 +63,16 @@ def sign_v4(c, policy, fields):
     key = ("AWS4" + c.secret_key).encode()
     for part in (dict(fields)["x-amz-credential"].split("/")[1], "us-east-1", "s3", "aws4_request"):
         key = hmac.new(key, part.encode(), hashlib.sha256).digest()
-    return fields + [("policy", policy), ("x-amz-signature", hmac.new(key, policy.encode(), hashlib.sha256).hexdigest())]
+    return (fields
+            + [("policy", policy), ("x-amz-signature", hmac.new(key, policy.encode(), hashlib.sha256).hexdigest())])
 
 
 WHOLE = [{"bucket": BUCKET}, ["starts-with", "$key", ""]]
 
 
 def signed(c, fields, conditions=None, expiration=None, **kw):
-    policy = policy_of(WHOLE + [["eq", f"${k}", v] for k, v in fields if k != "key"] if conditions is None else conditions, expiration)
+    policy = policy_of(WHOLE + [["eq", f"${k}", v] for k, v in fields if k != "key"] if conditions is None
+                       else conditions, expiration)
     return post(c, multipart(fields + sign_v2(c, policy), **kw))
 
 
@@ -84,7 +88,8 @@ def both_versions(c):
         assert a.body == b"bar" and a.headers["Content-Type"] == "binary/octet-stream", a.headers
     expect(post(c, multipart([("key", "no")])), 403, "AccessDenied")
     expect(post(c, multipart([("key", "no")] + sign_v2(c, policy, secret="other"))), 403, "SignatureDoesNotMatch")
-    expect(post(c, multipart([("key", "no"), ("AWSAccessKeyId", "NOBODY")] + sign_v2(c, policy)[1:])), 403, "InvalidAccessKeyId")
+    expect(post(c, multipart([("key", "no"), ("AWSAccessKeyId", "NOBODY")] + sign_v2(c, policy)[1:])), 403,
+           "InvalidAccessKeyId")
     expect(post(c, multipart([("key", "no")] + sign_v2(c, policy)[:2])), 400)
     expect(post(c, multipart([("key", "no")] + sign_v2(c, policy)[1:])), 400)
     bad = sign_v4(c, policy4, fields)
@@ -102,18 +107,21 @@ def both_versions(c):
 def what_is_stored(c):
     """Metadata, Content-Type, tags, the file's name in the key, odd keys, checksums"""
     fields = [("key", "up/${filename}"), ("Content-Type", "text/plain"), ("x-amz-meta-A", "b"), ("acl", "private"),
-              ("tagging", "<Tagging><TagSet><Tag><Key>t</Key><Value>1</Value></Tag></TagSet></Tagging>"), ("x-ignore-me", "x")]
+              ("tagging", "<Tagging><TagSet><Tag><Key>t</Key><Value>1</Value></Tag></TagSet></Tagging>"),
+              ("x-ignore-me", "x")]
     policy = policy_of([{"bUcKeT": BUCKET}, ["starts-with", "$KEY", "up/"], ["starts-with", "$Content-Type", "text/"],
                         {"x-amz-meta-a": "b"}, {"acl": "private"}, ["starts-with", "$tagging", ""]])
     expect(post(c, multipart(fields + sign_v2(c, policy), name="C:\\\\dir\\\\a b.txt")), 204)
     a = expect(c.get(BUCKET, "up/a b.txt"), 200)
-    assert a.body == b"bar" and a.headers["Content-Type"] == "text/plain" and a.headers["x-amz-meta-a"] == "b", a.headers
+    assert a.body == b"bar" and a.headers["Content-Type"] == "text/plain" and a.headers["x-amz-meta-a"] == "b", \
+        a.headers
     assert a.headers["x-amz-tagging-count"] == "1", a.headers
     for key in ("\\$foo.txt", "gr\u00fcn/\u4e2d", "a//b", "x" * 1024):
         expect(signed(c, [("key", key)]), 204)
         expect(c.get(BUCKET, key), 200)
     expect(signed(c, [("key", "x" * 1025)]), 400, "KeyTooLongError")
-    empty = [(name, "") for name in ("acl", "tagging", "x-amz-storage-class", "x-amz-server-side-encryption", "x-amz-meta-none")]
+    empty = [(name, "")
+             for name in ("acl", "tagging", "x-amz-storage-class", "x-amz-server-side-encryption", "x-amz-meta-none")]
     expect(signed(c, [("key", "empty")] + empty), 204)
     assert expect(c.get(BUCKET, "empty"), 200).headers["x-amz-meta-none"] == ""
     good = base64.b64encode(zlib.crc32(b"bar").to_bytes(4, "big")).decode()
@@ -133,7 +141,8 @@ def files_of_all_sizes(c):
     data = b"\r\n--Xy\r\n--XyZ-\r\r\n--" * 3000
     boundary = "XyZ0"
     policy = policy_of(WHOLE)
-    expect(post(c, multipart([("key", "near")] + sign_v2(c, policy), file=data, boundary=boundary), boundary=boundary), 204)
+    expect(post(c, multipart([("key", "near")] + sign_v2(c, policy), file=data, boundary=boundary), boundary=boundary),
+           204)
     assert expect(c.get(BUCKET, "near"), 200).body == data
 
 
@@ -189,7 +198,8 @@ def bad_forms(c):
     expect(signed(c, [("key", "refused"), ("acl", "public-read-write")]), 400, "AccessControlListNotSupported")
     expect(signed(c, [("key", "refused"), ("tagging", "<x/>")]), 400, "MalformedXML")
     expect(signed(c, [("key", "refused"), ("x-amz-meta-a", "v" * 2100)]), 400, "MetadataTooLarge")
-    expect(c.request("POST", f"/{BUCKET}", whole, headers={"Content-Type": "multipart/form-data"}), 412, "PreconditionFailed")
+    expect(c.request("POST", f"/{BUCKET}", whole, headers={"Content-Type": "multipart/form-data"}), 412,
+           "PreconditionFailed")
     expect(c.get(BUCKET, "refused"), 404, "NoSuchKey")
 
 

@@ -56,7 +56,8 @@ def delete_odd_keys(c):
 def delete_refusals(c):
     """What is no such document, and what does not match its digests, deletes nothing"""
     expect(c.put(BUCKET, "kept", b"x"), 200)
-    bad = [b"", b"x", b"<Delete/>", b"<Delete><Object><Key>kept</Key></Object>", b"<Delete><Object><Key></Key></Object></Delete>",
+    bad = [b"", b"x", b"<Delete/>", b"<Delete><Object><Key>kept</Key></Object>",
+           b"<Delete><Object><Key></Key></Object></Delete>",
            b"<!DOCTYPE d [<!ENTITY e 'kept'>]><Delete><Object><Key>&e;</Key></Object></Delete>",
            b"<Delete>" + b"<Object><Key>kept</Key></Object>" * 1001 + b"</Delete>"]
     for body in bad:
@@ -65,7 +66,8 @@ def delete_refusals(c):
     expect(delete(c, ["kept"], headers={"Content-MD5": wrong}), 400, "BadDigest")
     expect(delete(c, ["kept"], headers={"Content-MD5": "x"}), 400, "InvalidDigest")
     expect(delete(c, ["kept"], headers={"x-amz-checksum-crc32": "AAAAAA=="}), 400)
-    expect(c.request("POST", "/no-such-bucket?delete", b"<Delete><Object><Key>a</Key></Object></Delete>"), 404, "NoSuchBucket")
+    expect(c.request("POST", "/no-such-bucket?delete", b"<Delete><Object><Key>a</Key></Object></Delete>"), 404,
+           "NoSuchBucket")
     a = expect(delete(c, ["kept"], more="<ETag>other</ETag>"), 200)
     assert b"<Code>PreconditionFailed</Code>" in a.body, a.body
     a = expect(delete(c, ["kept"], more="<Size>2</Size>"), 200)
@@ -117,8 +119,8 @@ def object_tags(c):
 def tag_refusals(c):
     """Limits of tags, and documents that are none"""
     expect(c.put(BUCKET, "t", b"x", headers={"x-amz-tagging": "a=1"}), 200)
-    for tags in ([(f"k{i}", "") for i in range(11)], [("a", "1"), ("a", "2")], [("", "1")], [("k" * 129, "1")], [("k", "v" * 257)],
-                 [("aws:x", "1")], [("a\tb", "1")]):
+    for tags in ([(f"k{i}", "") for i in range(11)], [("a", "1"), ("a", "2")], [("", "1")], [("k" * 129, "1")],
+                 [("k", "v" * 257)], [("aws:x", "1")], [("a\tb", "1")]):
         expect(tagging(c, "PUT", "t", tags_body(tags)), 400, "InvalidTag")
     for body in (b"", b"x", b"<Tagging/>", b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>",
                  b"<Tags><TagSet/></Tags>", b"<Tagging><TagSet><Tog/></TagSet></Tagging>"):
@@ -162,23 +164,26 @@ def attributes(c):
     expect(c.put(BUCKET, "attr", data, headers={"x-amz-storage-class": "STANDARD_IA"}), 200)
 
     def ask(what, status=200, code=None):
-        return expect(c.request("GET", f"/{BUCKET}/attr?attributes", headers={"x-amz-object-attributes": what}), status, code)
+        return expect(c.request("GET", f"/{BUCKET}/attr?attributes", headers={"x-amz-object-attributes": what}), status,
+                      code)
 
     a = ask("ETag,ObjectSize, StorageClass,ObjectParts,Checksum")
     text = a.body.decode()
-    assert f"<GetObjectAttributesResponse {NS}>" in text and f"<ETag>{hashlib.md5(data).hexdigest()}</ETag>" in text, text
+    assert f"<GetObjectAttributesResponse {NS}>" in text and f"<ETag>{hashlib.md5(data).hexdigest()}</ETag>" in text, \
+        text
     assert "<ObjectSize>5</ObjectSize>" in text and "<StorageClass>STANDARD_IA</StorageClass>" in text, text
     assert "Last-Modified" in a.headers
     assert "ETag" not in ask("ObjectSize").body.decode()
     ask("Etag", 400, "InvalidArgument")
     ask("", 400, "InvalidArgument")
     expect(c.request("GET", f"/{BUCKET}/attr?attributes"), 400, "InvalidArgument")
-    expect(c.request("GET", f"/{BUCKET}/none?attributes", headers={"x-amz-object-attributes": "ETag"}), 404, "NoSuchKey")
+    expect(c.request("GET", f"/{BUCKET}/none?attributes", headers={"x-amz-object-attributes": "ETag"}), 404,
+           "NoSuchKey")
 
 
 def main():
-    run_on_both([bucket_once, delete_objects, delete_odd_keys, delete_refusals, object_tags, tag_refusals, tags_beside_puts,
-                 attributes])
+    run_on_both([bucket_once, delete_objects, delete_odd_keys, delete_refusals, object_tags, tag_refusals,
+                 tags_beside_puts, attributes])
     return 0
 
 

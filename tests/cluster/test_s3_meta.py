@@ -1,5 +1,5 @@
-"""test_s3_meta.py: what stands beside an object's bytes: tags, overridden headers, parts, conditions of DELETE, keys that are
-no text; on one host and on three."""
+"""test_s3_meta.py: what stands beside an object's bytes: tags, overridden headers, parts, conditions of DELETE, keys
+that are no text; on one host and on three."""
 import email.header
 import sys
 import urllib.parse
@@ -57,7 +57,8 @@ def tagging_header(c):
         assert a.headers["x-amz-tagging-count"] == "2", a.headers
         assert not [name for name in a.headers if name.startswith(":")], a.headers
     expect(c.put(BUCKET, "bad", b"x", headers={"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
-    expect(c.put(BUCKET, "bad", b"x", headers={"x-amz-tagging": "&".join(f"k{i}=v" for i in range(11))}), 400, "InvalidTag")
+    expect(c.put(BUCKET, "bad", b"x", headers={"x-amz-tagging": "&".join(f"k{i}=v" for i in range(11))}), 400,
+           "InvalidTag")
     expect(c.get(BUCKET, "bad"), 404, "NoSuchKey")
     expect(c.put(BUCKET, "tagged", b"x"), 200)
     assert "x-amz-tagging-count" not in expect(c.head(BUCKET, "tagged"), 200).headers
@@ -127,33 +128,44 @@ def signed(c, method, path, status, code=None, headers=None, **kw):
 
 
 def empty_headers(c):
-    """An x-amz-* header without a value was not sent, and its signature holds; but where S3 refuses it, or it is a guard"""
-    names = ("acl", "grant-read", "grant-full-control", "tagging", "storage-class", "server-side-encryption", "website-redirect-location",
-             "server-side-encryption-aws-kms-key-id", "server-side-encryption-customer-algorithm", "server-side-encryption-context",
-             "object-lock-mode", "object-lock-retain-until-date", "object-lock-legal-hold", "checksum-algorithm", "sdk-checksum-algorithm",
+    """An x-amz-* header without a value was not sent, and its signature holds; but where S3 refuses it, or it is a
+    guard"""
+    names = ("acl", "grant-read", "grant-full-control", "tagging", "storage-class", "server-side-encryption",
+             "website-redirect-location",
+             "server-side-encryption-aws-kms-key-id", "server-side-encryption-customer-algorithm",
+             "server-side-encryption-context",
+             "object-lock-mode", "object-lock-retain-until-date", "object-lock-legal-hold", "checksum-algorithm",
+             "sdk-checksum-algorithm",
              "trailer", "metadata-directive", "tagging-directive", "security-token", "bypass-governance-retention")
     empty = {f"x-amz-{name}": "" for name in names}
     source = {"x-amz-copy-source": f"/{BUCKET}/empty"}
     signed(c, "PUT", f"/{BUCKET}/empty", 200, headers=empty | {"x-amz-meta-none": ""}, body=b"x")
     a = expect(c.get(BUCKET, "empty"), 200)
-    assert a.body == b"x" and a.headers["x-amz-meta-none"] == "" and a.headers["x-amz-storage-class"] in (None, "STANDARD"), a.headers
+    assert (a.body == b"x" and a.headers["x-amz-meta-none"] == ""
+            and a.headers["x-amz-storage-class"] in (None, "STANDARD")), a.headers
     signed(c, "PUT", f"/{BUCKET}/empty-copy", 200, headers=empty | source)
     assert expect(c.get(BUCKET, "empty-copy"), 200).headers["x-amz-meta-none"] == ""
     a = signed(c, "POST", f"/{BUCKET}/empty-parts", 200, headers=empty, query=[("uploads", None)])
     upload = a.body.partition(b"<UploadId>")[2].partition(b"<")[0].decode()
     signed(c, "DELETE", f"/{BUCKET}/empty-parts", 204, headers=empty, query=[("uploadId", upload)])
-    signed(c, "PUT", "/empty-headers", 200, headers=empty | {"x-amz-object-ownership": "", "x-amz-bucket-object-lock-enabled": ""})
+    signed(c, "PUT", "/empty-headers", 200,
+           headers=empty | {"x-amz-object-ownership": "", "x-amz-bucket-object-lock-enabled": ""})
     private = expect(c.request("GET", f"/{BUCKET}/empty?acl"), 200).body
     for path in ("/empty-headers", f"/{BUCKET}/empty"):
         signed(c, "PUT", path, 400, "MissingSecurityHeader", headers={"x-amz-acl": ""}, query=[("acl", None)])
-        signed(c, "PUT", path, 200, headers={"x-amz-acl": "", "x-amz-grant-read": ""}, query=[("acl", None)], body=private)
-    presigned = Signed(c, "PUT", f"/{BUCKET}/empty", [("x-amz-acl", ""), ("X-Amz-Security-Token", "")], body=b"y").presign()
+        signed(c, "PUT", path, 200, headers={"x-amz-acl": "", "x-amz-grant-read": ""}, query=[("acl", None)],
+               body=private)
+    presigned = Signed(c, "PUT", f"/{BUCKET}/empty", [("x-amz-acl", ""), ("X-Amz-Security-Token", "")],
+                       body=b"y").presign()
     with Wire(presigned.port) as w:
         expect(presigned.send(w), 200)
-    for headers, status in (({"x-amz-copy-source": ""}, 400), ({"x-amz-checksum-crc32": ""}, 400), ({"x-amz-write-offset-bytes": ""}, 501),
-                            ({"x-amz-expected-bucket-owner": ""}, 403), (source | {"x-amz-source-expected-bucket-owner": ""}, 403),
+    for headers, status in (({"x-amz-copy-source": ""}, 400), ({"x-amz-checksum-crc32": ""}, 400),
+                            ({"x-amz-write-offset-bytes": ""}, 501),
+                            ({"x-amz-expected-bucket-owner": ""}, 403),
+                            (source | {"x-amz-source-expected-bucket-owner": ""}, 403),
                             (source | {"x-amz-copy-source-if-match": ""}, 412)):
-        signed(c, "PUT", f"/{BUCKET}/empty", status, headers=headers, body=b"" if source.items() <= headers.items() else b"z")
+        signed(c, "PUT", f"/{BUCKET}/empty", status, headers=headers, body=b"" if source.items() <= headers.items()
+               else b"z")
     signed(c, "DELETE", f"/{BUCKET}/empty", 400, "InvalidArgument", headers={"x-amz-if-match-size": ""})
     assert expect(c.get(BUCKET, "empty"), 200).body == b"y"
 
@@ -161,13 +173,17 @@ def empty_headers(c):
 def error_documents(c):
     """Errors are S3's to the letter: elements, message, request id; HEAD has the status alone"""
     table = [("GET", f"/{BUCKET}/a%20b", {}, 404, "NoSuchKey", "The specified key does not exist.", {"Key": "a b"}),
-             ("GET", "/no-such-bucket/a", {}, 404, "NoSuchBucket", "The specified bucket does not exist", {"BucketName": "no-such-bucket"}),
-             ("DELETE", "/", {}, 405, "MethodNotAllowed", "The specified method is not allowed against this resource.", {}),
-             ("GET", f"/{BUCKET}/there", {"Range": "bytes=9-"}, 416, "InvalidRange", "The requested range is not satisfiable", {}),
+             ("GET", "/no-such-bucket/a", {}, 404, "NoSuchBucket", "The specified bucket does not exist",
+              {"BucketName": "no-such-bucket"}),
+             ("DELETE", "/", {}, 405, "MethodNotAllowed", "The specified method is not allowed against this resource.",
+              {}),
+             ("GET", f"/{BUCKET}/there", {"Range": "bytes=9-"}, 416, "InvalidRange",
+              "The requested range is not satisfiable", {}),
              ("GET", f"/{BUCKET}/there", {"If-Match": "x"}, 412, "PreconditionFailed",
               "At least one of the pre-conditions you specified did not hold", {}),
              ("GET", f"/{BUCKET}?policy", {}, 404, "NoSuchBucketPolicy", "The bucket policy does not exist", {}),
-             ("PUT", f"/{BUCKET}/there", {"Content-MD5": "x"}, 400, "InvalidDigest", "The Content-MD5 you specified was invalid.", {}),
+             ("PUT", f"/{BUCKET}/there", {"Content-MD5": "x"}, 400, "InvalidDigest",
+              "The Content-MD5 you specified was invalid.", {}),
              ("PUT", f"/{BUCKET}/there?renameObject", {}, 501, "NotImplemented",
               "The operation RenameObject is not offered by this server.", {})]
     expect(c.put(BUCKET, "there", b"there"), 200)
@@ -175,7 +191,8 @@ def error_documents(c):
         a = expect(c.request(method, path, headers=headers), status, code)
         assert a.body.startswith(b'<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>'), a.body
         found = {e.tag: e.text for e in xml.etree.ElementTree.fromstring(a.body)}
-        assert found == {"Code": code, "Message": message, "Resource": path.partition("?")[0], "RequestId": a.headers["x-amz-request-id"],
+        assert found == {"Code": code, "Message": message, "Resource": path.partition("?")[0],
+                         "RequestId": a.headers["x-amz-request-id"],
                          "HostId": a.headers["x-amz-id-2"], **details}, found
         assert a.headers["Content-Type"] == "application/xml", a.headers
         if method == "GET" and "?" not in path:
@@ -201,8 +218,8 @@ def keys_are_bytes(c):
 
 
 def main():
-    run_on_both([bucket_once, overrides, part_number, tagging_header, content_encoding, conditional_delete, put_unless_same,
-                 metadata_that_is_no_ascii, empty_headers, error_documents, keys_are_bytes])
+    run_on_both([bucket_once, overrides, part_number, tagging_header, content_encoding, conditional_delete,
+                 put_unless_same, metadata_that_is_no_ascii, empty_headers, error_documents, keys_are_bytes])
     return 0
 
 

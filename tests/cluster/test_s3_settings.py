@@ -1,6 +1,6 @@
 """test_s3_settings.py: what a bucket can be told: tags, CORS, policies, ACLs, public access block, ownership, lifecycle
-documents; who may do what by them, with another user and with nobody; and what is refused. On three hosts, each request to
-another one."""
+documents; who may do what by them, with another user and with nobody; and what is refused. On three hosts, each request
+to another one."""
 import base64
 import hashlib
 import itertools
@@ -8,7 +8,7 @@ import json
 import sys
 import xml.etree.ElementTree as ET
 
-from wire import ask, expect, running
+from wire import expect, running
 
 NS = 'xmlns="http://s3.amazonaws.com/doc/2006-03-01/"'
 turn = itertools.count()
@@ -35,7 +35,8 @@ def bucket(c, name, user=None):
     return f"/{name}"
 
 
-TAGGING = f"<Tagging {NS}><TagSet><Tag><Key>a</Key><Value>1</Value></Tag><Tag><Key>b c</Key><Value/></Tag></TagSet></Tagging>"
+TAGGING = (f"<Tagging {NS}><TagSet><Tag><Key>a</Key><Value>1</Value></Tag><Tag><Key>b c</Key><Value/></Tag></TagSet>"
+           f"</Tagging>")
 CORS = """<CORSConfiguration><CORSRule><AllowedOrigin>http://*.example.com</AllowedOrigin><AllowedMethod>GET</AllowedMethod>
 <AllowedMethod>PUT</AllowedMethod><AllowedHeader>x-amz-*</AllowedHeader><ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>30</MaxAgeSeconds>
 </CORSRule><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>HEAD</AllowedMethod></CORSRule></CORSConfiguration>"""
@@ -55,9 +56,11 @@ def round_trips(c):
     for name, body, absent, put in (
             ("tagging", TAGGING, "NoSuchTagSet", 200), ("cors", CORS, "NoSuchCORSConfiguration", 200),
             ("policy", policy("trips", "*"), "NoSuchBucketPolicy", 204),
-            ("publicAccessBlock", BLOCK.format("<BlockPublicAcls>true</BlockPublicAcls>"), "NoSuchPublicAccessBlockConfiguration", 200),
+            ("publicAccessBlock", BLOCK.format("<BlockPublicAcls>true</BlockPublicAcls>"),
+             "NoSuchPublicAccessBlockConfiguration", 200),
             ("ownershipControls", OWNERSHIP.format("BucketOwnerEnforced"), "OwnershipControlsNotFoundError", 200),
-            ("lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=DAYS)), "NoSuchLifecycleConfiguration", 200)):
+            ("lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=DAYS)), "NoSuchLifecycleConfiguration",
+             200)):
         sub(c, "GET", f"{b}?{name}", status=404, code=absent)
         sub(c, "DELETE", f"{b}?{name}", status=204)
         sub(c, "PUT", f"{b}?{name}", body, status=put)
@@ -66,7 +69,8 @@ def round_trips(c):
             if name == "policy":
                 assert json.loads(a.body) == json.loads(body)
             else:
-                assert tree(a).tag == ET.fromstring(body).tag.rpartition("}")[2] and b'xmlns="http://s3.amazonaws.com' in a.body, a.body
+                assert (tree(a).tag == ET.fromstring(body).tag.rpartition("}")[2]
+                        and b'xmlns="http://s3.amazonaws.com' in a.body), a.body
     assert texts(sub(c, "GET", f"{b}?tagging"), "TagSet/Tag/Key") == ["a", "b c"]
     assert texts(sub(c, "GET", f"{b}?cors"), "CORSRule/AllowedMethod") == ["GET", "PUT", "HEAD"]
     assert texts(sub(c, "GET", f"{b}?publicAccessBlock"), "*") == ["true", "false", "false", "false"]
@@ -86,19 +90,27 @@ def empty_answers(c):
     """What kofn never has is answered as S3 answers for a bucket where it was never set"""
     b = bucket(c, "empty")
     for name, root in (("accelerate", "AccelerateConfiguration"), ("logging", "BucketLoggingStatus"),
-                       ("notification", "NotificationConfiguration"), ("requestPayment", "RequestPaymentConfiguration")):
+                       ("notification", "NotificationConfiguration"),
+                       ("requestPayment", "RequestPaymentConfiguration")):
         assert tree(sub(c, "GET", f"{b}?{name}")).tag == root
-    for name, code in (("encryption", "ServerSideEncryptionConfigurationNotFoundError"), ("website", "NoSuchWebsiteConfiguration"),
-                       ("replication", "ReplicationConfigurationNotFoundError"), ("object-lock", "ObjectLockConfigurationNotFoundError")):
+    for name, code in (("encryption", "ServerSideEncryptionConfigurationNotFoundError"),
+                       ("website", "NoSuchWebsiteConfiguration"),
+                       ("replication", "ReplicationConfigurationNotFoundError"),
+                       ("object-lock", "ObjectLockConfigurationNotFoundError")):
         sub(c, "GET", f"{b}?{name}", status=404, code=code)
     for name in ("website", "replication", "accelerate", "logging", "notification"):
         sub(c, "PUT", f"{b}?{name}", "<x/>", status=501, code="NotImplemented")
-    for name, root, off, on in (("accelerate", "AccelerateConfiguration", "<Status>Suspended</Status>", "<Status>Enabled</Status>"),
-                                ("logging", "BucketLoggingStatus", "", "<LoggingEnabled><TargetBucket>empty</TargetBucket></LoggingEnabled>"),
-                                ("notification", "NotificationConfiguration", "", "<TopicConfiguration><Topic>x</Topic></TopicConfiguration>"),
-                                ("requestPayment", "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>", "<Payer>Requester</Payer>")):
+    for name, root, off, on in (("accelerate", "AccelerateConfiguration", "<Status>Suspended</Status>",
+                                 "<Status>Enabled</Status>"),
+                                ("logging", "BucketLoggingStatus", "",
+                                 "<LoggingEnabled><TargetBucket>empty</TargetBucket></LoggingEnabled>"),
+                                ("notification", "NotificationConfiguration", "",
+                                 "<TopicConfiguration><Topic>x</Topic></TopicConfiguration>"),
+                                ("requestPayment", "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>",
+                                 "<Payer>Requester</Payer>")):
         sub(c, "PUT", f"{b}?{name}", f"<{root}>{off}</{root}>")  # what is off can be switched off
-        assert b"The operation PutBucket" in sub(c, "PUT", f"{b}?{name}", f"<{root}>{on}</{root}>", status=501, code="NotImplemented").body
+        assert (b"The operation PutBucket" in sub(c, "PUT", f"{b}?{name}", f"<{root}>{on}</{root}>", status=501,
+                                                  code="NotImplemented").body)
         sub(c, "PUT", f"{b}?{name}", "not xml", status=400, code="MalformedXML")
     sub(c, "GET", "/not-there?policy", status=404, code="NoSuchBucket")
 
@@ -109,15 +121,18 @@ def bad_bodies(c):
     dtd = '<!DOCTYPE t [<!ENTITY e "x">]>'
     for name, good, absent in (("tagging", TAGGING, "NoSuchTagSet"), ("cors", CORS, "NoSuchCORSConfiguration"),
                                ("publicAccessBlock", BLOCK.format(""), "NoSuchPublicAccessBlockConfiguration"),
-                               ("ownershipControls", OWNERSHIP.format("ObjectWriter"), "OwnershipControlsNotFoundError"),
-                               ("lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=DAYS)), "NoSuchLifecycleConfiguration")):
+                               ("ownershipControls", OWNERSHIP.format("ObjectWriter"),
+                                "OwnershipControlsNotFoundError"),
+                               ("lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=DAYS)),
+                                "NoSuchLifecycleConfiguration")):
         for body in ("", "not xml", "<Other/>", dtd + good, good + "<x/>", good[:-3]):
             sub(c, "PUT", f"{b}?{name}", body, status=400, code="MalformedXML")
         sub(c, "PUT", f"{b}?{name}", good + " " * (600 << 10), status=400, code="MaxMessageLengthExceeded")
         wrong = base64.b64encode(hashlib.md5(b"other").digest()).decode()
         sub(c, "PUT", f"{b}?{name}", good, status=400, code="BadDigest", headers={"Content-MD5": wrong})
         sub(c, "PUT", f"{b}?{name}", good, status=400, code="InvalidDigest", headers={"Content-MD5": "x"})
-        sub(c, "PUT", f"{b}?{name}", good, status=400, code="XAmzContentSHA256Mismatch", headers={"x-amz-content-sha256": "0" * 64})
+        sub(c, "PUT", f"{b}?{name}", good, status=400, code="XAmzContentSHA256Mismatch",
+            headers={"x-amz-content-sha256": "0" * 64})
         sub(c, "PUT", f"{b}?{name}", good, status=400, code="BadDigest", headers={"x-amz-checksum-crc32": "AAAAAA=="})
         sub(c, "GET", f"{b}?{name}", status=404, code=absent)
     tag = "<Tag><Key>{}</Key><Value>v</Value></Tag>"
@@ -125,18 +140,26 @@ def bad_bodies(c):
                        (tag.format("k" * 129), "InvalidTag"), ("<Tag><Key>a</Key></Tag>", "MalformedXML")):
         sub(c, "PUT", f"{b}?tagging", f"<Tagging><TagSet>{tags}</TagSet></Tagging>", status=400, code=code)
     for rule in ("<AllowedMethod>GET</AllowedMethod>", "<AllowedOrigin>*</AllowedOrigin>",
-                 "<AllowedOrigin>*</AllowedOrigin><AllowedMethod>PATCH</AllowedMethod>", "<AllowedOrigin>a*b*c</AllowedOrigin><AllowedMethod>GET</AllowedMethod>"):
-        sub(c, "PUT", f"{b}?cors", f"<CORSConfiguration><CORSRule>{rule}</CORSRule></CORSConfiguration>", status=400, code="MalformedXML")
+                 "<AllowedOrigin>*</AllowedOrigin><AllowedMethod>PATCH</AllowedMethod>",
+                 "<AllowedOrigin>a*b*c</AllowedOrigin><AllowedMethod>GET</AllowedMethod>"):
+        sub(c, "PUT", f"{b}?cors", f"<CORSConfiguration><CORSRule>{rule}</CORSRule></CORSConfiguration>", status=400,
+            code="MalformedXML")
     for body in ("", "{}", "[]", "no", '{"Statement": []}', policy("bad", "*", effect="Maybe"), policy("other", "*"),
-                 policy("bad", "*", condition={"StringEquals": {"aws:Nonsense": "x"}}), policy("bad", "*", condition={"Odd": {"s3:prefix": "x"}})):
+                 policy("bad", "*", condition={"StringEquals": {"aws:Nonsense": "x"}}),
+                 policy("bad", "*", condition={"Odd": {"s3:prefix": "x"}})):
         sub(c, "PUT", f"{b}?policy", body, status=400, code="MalformedPolicy")
     sub(c, "PUT", f"{b}?policy", policy("bad", "*", sid="x" * 21000), status=400, code="MalformedPolicy")
-    for action, code in (("<Expiration><Days>0</Days></Expiration>", "InvalidArgument"), ("<Expiration><Days>-1</Days></Expiration>", "InvalidArgument"),
-                         ("<Expiration><Date>2026-11-30T01:00:00Z</Date></Expiration>", "InvalidArgument"), ("<Expiration><Date>tomorrow</Date></Expiration>", "MalformedXML"),
+    for action, code in (("<Expiration><Days>0</Days></Expiration>", "InvalidArgument"),
+                         ("<Expiration><Days>-1</Days></Expiration>", "InvalidArgument"),
+                         ("<Expiration><Date>2026-11-30T01:00:00Z</Date></Expiration>", "InvalidArgument"),
+                         ("<Expiration><Date>tomorrow</Date></Expiration>", "MalformedXML"),
                          ("<Expiration/>", "MalformedXML"), ("", "InvalidArgument")):
-        sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=action)), status=400, code=code)
-    sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=DAYS) * 2), status=400, code="InvalidArgument")
-    sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x" * 256, prefix="p", action=DAYS)), status=400, code="InvalidArgument")
+        sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=action)), status=400,
+            code=code)
+    sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=DAYS) * 2), status=400,
+        code="InvalidArgument")
+    sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x" * 256, prefix="p", action=DAYS)), status=400,
+        code="InvalidArgument")
     many = [RULE.format(id=i, prefix="p", action=DAYS) for i in range(1001)]
     sub(c, "PUT", f"{b}?lifecycle", lifecycle(*many), status=400, code="MalformedXML")
     sub(c, "GET", f"{b}?policy", status=404)
@@ -145,7 +168,8 @@ def bad_bodies(c):
 
 
 def minimum_of_transitions(c):
-    """Lifecycle rules come back with the least size of what changes its class, though nothing does; rules of such changes are refused by name"""
+    """Lifecycle rules come back with the least size of what changes its class, though nothing does; rules of such
+    changes are refused by name"""
     b, name = bucket(c, "classes"), "x-amz-transition-default-minimum-object-size"
     rules, default = lifecycle(RULE.format(id="x", prefix="p", action=DAYS)), "all_storage_classes_128K"
     for value in ("varies_by_storage_class", None, "varies_by_storage_class", default, "varies_by_storage_class", ""):
@@ -157,7 +181,8 @@ def minimum_of_transitions(c):
     sub(c, "PUT", f"{b}?lifecycle", rules, status=400, code="InvalidRequest", headers={name: "none"})
     for element in ("Transition", "NoncurrentVersionTransition"):
         action = f"{DAYS}<{element}><Days>1</Days><StorageClass>GLACIER</StorageClass></{element}>"
-        a = sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=action)), status=501, code="NotImplemented")
+        a = sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=action)), status=501,
+                code="NotImplemented")
         assert f"<Message>{element} is not offered".encode() in a.body, a.body
     sub(c, "DELETE", f"{b}?lifecycle", status=204)
     assert name not in sub(c, "GET", f"{b}?lifecycle", status=404).headers
@@ -173,12 +198,15 @@ def cors(c):
     sub(c, "PUT", f"{b}?cors", CORS)
     sub(c, "OPTIONS", f"{b}/key", status=400, auth=False)
     sub(c, "OPTIONS", f"{b}/key", status=400, auth=False, headers={"Origin": "http://a.example.com"})
-    a = sub(c, "OPTIONS", f"{b}/key", auth=False, headers=asked | {"Access-Control-Request-Headers": "X-Amz-Date, x-amz-acl"})
-    for name, value in (("Allow-Origin", "http://a.example.com"), ("Allow-Methods", "GET, PUT"), ("Allow-Headers", "x-amz-date, x-amz-acl"),
+    a = sub(c, "OPTIONS", f"{b}/key", auth=False,
+            headers=asked | {"Access-Control-Request-Headers": "X-Amz-Date, x-amz-acl"})
+    for name, value in (("Allow-Origin", "http://a.example.com"), ("Allow-Methods", "GET, PUT"),
+                        ("Allow-Headers", "x-amz-date, x-amz-acl"),
                         ("Expose-Headers", "ETag"), ("Max-Age", "30"), ("Allow-Credentials", "true")):
         assert a.headers["Access-Control-" + name] == value, (name, a.headers)
     assert "Origin" in a.headers["Vary"]
-    for change in ({"Origin": "http://a.example.org"}, {"Access-Control-Request-Method": "DELETE"}, {"Access-Control-Request-Headers": "content-type"}):
+    for change in ({"Origin": "http://a.example.org"}, {"Access-Control-Request-Method": "DELETE"},
+                   {"Access-Control-Request-Headers": "content-type"}):
         sub(c, "OPTIONS", f"{b}/key", status=403, code="AccessForbidden", auth=False, headers=asked | change)
     a = sub(c, "GET", f"{b}/key", headers={"Origin": "http://a.example.com"})
     assert a.headers["Access-Control-Allow-Origin"] == "http://a.example.com" and "Origin" in a.headers["Vary"]
@@ -205,8 +233,10 @@ def strangers(c):
     """Another user, and nobody: refused, unless the bucket's policy lets them in"""
     b = bucket(c, "mine", user="ann")
     sub(c, "PUT", f"{b}/key", b"x", user="ann")
-    everything = (("GET", "/key"), ("HEAD", "/key"), ("GET", "/none"), ("PUT", "/key"), ("DELETE", "/key"), ("GET", ""), ("HEAD", ""), ("GET", "?location"),
-                  ("GET", "?policy"), ("PUT", "?policy"), ("DELETE", "?policy"), ("GET", "?acl"), ("PUT", "?tagging"), ("GET", "?versions"), ("DELETE", ""), ("GET", "/key?tagging"),
+    everything = (("GET", "/key"), ("HEAD", "/key"), ("GET", "/none"), ("PUT", "/key"), ("DELETE", "/key"), ("GET", ""),
+                  ("HEAD", ""), ("GET", "?location"),
+                  ("GET", "?policy"), ("PUT", "?policy"), ("DELETE", "?policy"), ("GET", "?acl"), ("PUT", "?tagging"),
+                  ("GET", "?versions"), ("DELETE", ""), ("GET", "/key?tagging"),
                   ("PUT", "/key?tagging"), ("DELETE", "/key?tagging"), ("GET", "/key?attributes"))
     for who in ({"user": "bob"}, {"auth": False}):
         for method, path in everything:
@@ -215,7 +245,8 @@ def strangers(c):
     sub(c, "GET", "/", status=403, code="AccessDenied", auth=False)
     sub(c, "PUT", "/new-one", status=403, code="AccessDenied", auth=False)
     assert sub(c, "GET", f"{b}/key", user="ann").body == b"x"
-    sub(c, "PUT", f"{b}?policy", policy("mine", {"AWS": "arn:aws:iam::0:user/bob"}, action="s3:GetObject"), status=204, user="ann")
+    sub(c, "PUT", f"{b}?policy", policy("mine", {"AWS": "arn:aws:iam::0:user/bob"}, action="s3:GetObject"), status=204,
+        user="ann")
     assert sub(c, "GET", f"{b}/key", user="bob").body == b"x"
     sub(c, "GET", f"{b}/none", status=403, code="AccessDenied", user="bob")  # who may not list is not told
     sub(c, "GET", f"{b}/none", status=404, code="NoSuchKey", user="ann")
@@ -224,11 +255,14 @@ def strangers(c):
     o = bucket(c, "bobs", user="bob")
     sub(c, "PUT", f"{o}/copy", status=200, user="bob", headers={"x-amz-copy-source": "/mine/key"})
     sub(c, "PUT", f"{b}/secret", b"x", user="ann")
-    sub(c, "PUT", f"{b}?policy", policy("mine", {"AWS": "bob"}, action="s3:*Object", resource="arn:aws:s3:::mine/key"), status=204, user="ann")
-    sub(c, "PUT", f"{o}/copy2", status=403, code="AccessDenied", user="bob", headers={"x-amz-copy-source": "/mine/secret"})
+    sub(c, "PUT", f"{b}?policy", policy("mine", {"AWS": "bob"}, action="s3:*Object", resource="arn:aws:s3:::mine/key"),
+        status=204, user="ann")
+    sub(c, "PUT", f"{o}/copy2", status=403, code="AccessDenied", user="bob",
+        headers={"x-amz-copy-source": "/mine/secret"})
     both = "<Delete><Object><Key>secret</Key></Object><Object><Key>key</Key></Object></Delete>"
     a = sub(c, "POST", f"{b}?delete", both, user="bob")
-    assert texts(a, "Error/Key") == ["secret"] and texts(a, "Error/Code") == ["AccessDenied"] and texts(a, "Deleted/Key") == ["key"], a
+    assert (texts(a, "Error/Key") == ["secret"] and texts(a, "Error/Code") == ["AccessDenied"]
+            and texts(a, "Deleted/Key") == ["key"]), a
     sub(c, "POST", f"{b}?delete", both, status=200, user="bob")
     assert sub(c, "GET", f"{b}/secret", user="ann").body == b"x"
     sub(c, "PUT", f"{b}/key", b"x", user="ann")
@@ -262,7 +296,8 @@ def conditions(c):
     sub(c, "GET", b, status=403, auth=False)
     set_policy(c, "cond", "*", condition={"Bool": {"aws:SecureTransport": "true"}})
     sub(c, "GET", f"{b}/open", status=403, auth=False)
-    set_policy(c, "cond", "*", effect="Deny", action="s3:PutObject", condition={"StringNotEquals": {"s3:x-amz-storage-class": "STANDARD_IA"}})
+    set_policy(c, "cond", "*", effect="Deny", action="s3:PutObject",
+               condition={"StringNotEquals": {"s3:x-amz-storage-class": "STANDARD_IA"}})
     sub(c, "PUT", f"{b}/new", b"x", status=403)
     sub(c, "PUT", f"{b}/new", b"x", headers={"x-amz-storage-class": "STANDARD_IA"})
     assert texts(sub(c, "GET", f"{b}?policyStatus"), "IsPublic") == ["false"]
@@ -304,10 +339,12 @@ def acls(c):
     sub(c, "PUT", f"{b}?acl", status=400, code="InvalidArgument", headers={"x-amz-acl": "odd"})
     sub(c, "PUT", f"{b}?acl", status=400, code="AccessControlListNotSupported", headers={"x-amz-grant-read": "id=x"})
     sub(c, "PUT", f"{b}?acl", "<AccessControlPolicy/>", status=400, code="MalformedACLError")
-    sub(c, "PUT", f"{b}?ownershipControls", OWNERSHIP.format("BucketOwnerEnforced"), status=400, code="InvalidBucketAclWithObjectOwnership")
+    sub(c, "PUT", f"{b}?ownershipControls", OWNERSHIP.format("BucketOwnerEnforced"), status=400,
+        code="InvalidBucketAclWithObjectOwnership")
     sub(c, "PUT", f"{b}?publicAccessBlock", BLOCK.format("<IgnorePublicAcls>true</IgnorePublicAcls>"))
     sub(c, "GET", b, status=403, auth=False)
-    sub(c, "PUT", f"{b}?publicAccessBlock", BLOCK.format("<BlockPublicAcls>true</BlockPublicAcls><BlockPublicPolicy>true</BlockPublicPolicy>"))
+    sub(c, "PUT", f"{b}?publicAccessBlock",
+        BLOCK.format("<BlockPublicAcls>true</BlockPublicAcls><BlockPublicPolicy>true</BlockPublicPolicy>"))
     sub(c, "PUT", f"{b}?acl", status=403, code="AccessDenied", headers={"x-amz-acl": "public-read"})
     sub(c, "PUT", f"{b}?policy", policy("acls", "*"), status=403, code="AccessDenied")
     sub(c, "PUT", f"{b}?policy", policy("acls", {"AWS": "bob"}), status=204)
@@ -329,8 +366,10 @@ def object_acls(c):
     sub(c, "PUT", "/born-open", headers={"x-amz-acl": "public-read"})
     sub(c, "GET", "/born-open", auth=False)
     sub(c, "PUT", "/born-shut", headers={"x-amz-object-ownership": "BucketOwnerEnforced"})
-    sub(c, "PUT", "/born-shut?acl", status=400, code="AccessControlListNotSupported", headers={"x-amz-acl": "public-read"})
-    sub(c, "PUT", "/unborn", status=400, code="InvalidArgument", headers={"x-amz-bucket-object-lock-enabled": "perhaps"})
+    sub(c, "PUT", "/born-shut?acl", status=400, code="AccessControlListNotSupported",
+        headers={"x-amz-acl": "public-read"})
+    sub(c, "PUT", "/unborn", status=400, code="InvalidArgument",
+        headers={"x-amz-bucket-object-lock-enabled": "perhaps"})
     sub(c, "PUT", "/unborn", status=400, code="InvalidBucketAclWithObjectOwnership",
         headers={"x-amz-acl": "public-read", "x-amz-object-ownership": "BucketOwnerEnforced"})
     sub(c, "HEAD", "/unborn", status=404)
@@ -355,8 +394,10 @@ def object_acls(c):
     sub(c, "GET", f"{b}/shut", auth=False)
     sub(c, "PUT", f"{b}/copy", headers={"x-amz-copy-source": f"{b}/shut"})
     sub(c, "GET", f"{b}/copy", status=403, auth=False)  # an ACL is not copied
-    sub(c, "PUT", f"{b}/bad", b"x", status=400, code="AccessControlListNotSupported", headers={"x-amz-acl": "public-read-write"})
-    sub(c, "PUT", f"{b}/bad", b"x", status=400, code="AccessControlListNotSupported", headers={"x-amz-grant-read": "id=x"})
+    sub(c, "PUT", f"{b}/bad", b"x", status=400, code="AccessControlListNotSupported",
+        headers={"x-amz-acl": "public-read-write"})
+    sub(c, "PUT", f"{b}/bad", b"x", status=400, code="AccessControlListNotSupported",
+        headers={"x-amz-grant-read": "id=x"})
     sub(c, "GET", f"{b}/bad", status=404)
     sub(c, "GET", f"{b}/none?acl", status=404, code="NoSuchKey")
 
@@ -373,7 +414,8 @@ def remade(c):
 
 def born_tagged(c):
     """CreateBucket with tags; an empty set is none"""
-    made = "<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>{}</Value></Tag></Tags></CreateBucketConfiguration>"
+    made = ("<CreateBucketConfiguration><Tags><Tag><Key>a</Key><Value>{}</Value></Tag></Tags>"
+            "</CreateBucketConfiguration>")
     sub(c, "PUT", "/tagged", made.format("1,2"), status=400, code="InvalidTag")
     sub(c, "PUT", "/tagged", made.format("1"), headers={"x-amz-object-ownership": "ObjectWriter"})
     assert texts(sub(c, "GET", "/tagged?tagging"), "TagSet/Tag/Value") == ["1"]
@@ -387,7 +429,8 @@ def born_tagged(c):
 
 def main():
     with running("3 hosts", users=("ann", "bob")) as c:
-        for check in (round_trips, empty_answers, bad_bodies, minimum_of_transitions, cors, strangers, conditions, variables, acls, object_acls, remade, born_tagged):
+        for check in (round_trips, empty_answers, bad_bodies, minimum_of_transitions, cors, strangers, conditions,
+                      variables, acls, object_acls, remade, born_tagged):
             check(c)
             print(f"ok: {check.__doc__.strip().splitlines()[0]}", flush=True)
 

@@ -1,4 +1,5 @@
-"""test_s3_version_ops.py: copies, DeleteObjects, tags and attributes in buckets with versions; on one host and on three."""
+"""test_s3_version_ops.py: copies, DeleteObjects, tags and attributes in buckets with versions; on one host and on
+three."""
 import base64
 import hashlib
 import re
@@ -48,7 +49,8 @@ def delete(c, objects):
 def delete_versions(c):
     """DeleteObjects makes markers, deletes versions for good, and brings back what a marker hid"""
     one, two = put(c, "d", b"one"), put(c, "d", b"two")
-    marker = re.search("<DeleteMarker>true</DeleteMarker><DeleteMarkerVersionId>(\\w+)<", delete(c, [("d", None)])).group(1)
+    marker = re.search("<DeleteMarker>true</DeleteMarker><DeleteMarkerVersionId>(\\w+)<",
+                       delete(c, [("d", None)])).group(1)
     expect(c.get(BUCKET, "d"), 404, "NoSuchKey")
     text = delete(c, [("d", marker)])
     assert f"<VersionId>{marker}</VersionId><DeleteMarker>true</DeleteMarker>" in text, text
@@ -89,20 +91,24 @@ def amended(c):
     c.make_bucket("plain")
     for i in range(8):
         expect(c.put("plain", f"k{i}", b"x"), 200)
-        expect(c.request("PUT", f"/plain/k{i}?tagging", b"<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>"), 200)
+        expect(c.request("PUT", f"/plain/k{i}?tagging",
+                         b"<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>"), 200)
         listed = expect(c.request("GET", f"/plain?versions&prefix=k{i}"), 200).body.decode()
         assert re.findall("<VersionId>(.*?)</VersionId>", listed) == ["null"], listed
 
 
 def kept(c):
-    """New tags and another ACL leave all else as it was: metadata, storage class, and what it takes to read an encrypted object"""
+    """New tags and another ACL leave all else as it was: metadata, storage class, and what it takes to read an
+    encrypted object"""
     key = b"k" * 32
-    secret = {"x-amz-server-side-encryption-customer-algorithm": "AES256", "x-amz-server-side-encryption-customer-key": base64.b64encode(key).decode(),
+    secret = {"x-amz-server-side-encryption-customer-algorithm": "AES256",
+              "x-amz-server-side-encryption-customer-key": base64.b64encode(key).decode(),
               "x-amz-server-side-encryption-customer-key-MD5": base64.b64encode(hashlib.md5(key).digest()).decode()}
     stored = {"x-amz-storage-class": "STANDARD_IA", "x-amz-meta-a": "1", "Content-Type": "text/plain"}
     for bucket, more in ((BUCKET, {}), ("plain", {}), (BUCKET, secret)):
         expect(c.put(bucket, "stays", b"bytes", headers={**stored, **more}), 200)
-        expect(c.request("PUT", f"/{bucket}/stays?tagging", b"<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>"), 200)
+        expect(c.request("PUT", f"/{bucket}/stays?tagging",
+                         b"<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>"), 200)
         expect(c.request("PUT", f"/{bucket}/stays?acl", headers={"x-amz-acl": "public-read"}), 200)
         got = expect(c.get(bucket, "stays", headers=more), 200)
         assert got.body == b"bytes" and got.headers["x-amz-tagging-count"] == "1", got.headers

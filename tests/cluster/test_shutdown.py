@@ -1,5 +1,5 @@
-"""test_shutdown.py: SIGTERM lets running requests finish, within server.shutdown_grace, and exits 0; SIGKILL of all hosts
-at once, ten times under load, loses nothing that was acknowledged."""
+"""test_shutdown.py: SIGTERM lets running requests finish, within server.shutdown_grace, and exits 0; SIGKILL of all
+hosts at once, ten times under load, loses nothing that was acknowledged."""
 import random
 import signal
 import socket

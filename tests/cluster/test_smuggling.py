@@ -1,8 +1,8 @@
-"""test_smuggling.py: no request is executed that another parser may not have seen: every case of smuggling_cases.py straight
-at a host, whole, in pieces, and with the smuggled requests behind the answer.
+"""test_smuggling.py: no request is executed that another parser may not have seen: every case of smuggling_cases.py
+straight at a host, whole, in pieces, and with the smuggled requests behind the answer.
 
-What is refused ends the connection and changes nothing; what is taken is one request with its exact meaning, and the next
-request on the connection gets its own answer. It fails, for example, when kofn lets a second
+What is refused ends the connection and changes nothing; what is taken is one request with its exact meaning, and the
+next request on the connection gets its own answer. It fails, for example, when kofn lets a second
 Transfer-Encoding pass, takes LF for the end of a chunk's size, skips no body that it has not read, does not hear
 "Connection: close", or goes on behind a refusal.
 """
@@ -119,7 +119,8 @@ def modes(case):
     yield "whole"
     if len(case.text) <= PIECES_BYTES_MAX:
         yield "pieces"
-    if case.closes and not case.end and case.stored is None and case.text.count("@S") == 1 and case.text.endswith("\r\n\r\n@S"):
+    if (case.closes and not case.end and case.stored is None and case.text.count("@S") == 1
+        and case.text.endswith("\r\n\r\n@S")):
         yield "behind"
 
 
@@ -153,7 +154,8 @@ def main():
                     seen.restore()
         assert not faults, f"{len(faults)} of {runs}:\n" + "\n".join(faults)
     refused = sum(c.closes for c in CASES)
-    print(f"ok {len(CASES)} cases, sent in {runs} ways: {refused} end the connection, {len(CASES) - refused} are one request each")
+    print(f"ok {len(CASES)} cases, sent in {runs} ways: {refused} end the connection, {len(CASES) - refused} are one "
+          f"request each")
     return 0
 
 

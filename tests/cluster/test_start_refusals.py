@@ -90,15 +90,16 @@ def test_running_twice(c):
     # Another host's configuration with ports of a running one: the port is named, before a drive is looked at.
     b.kill(signal.SIGTERM)
     for field, port in (("s3_listen", a.s3_port), ("admin_listen", a.admin_port), ("peer_listen", a.peer_port)):
-        refused(c, f"the port of server.{field} taken by another host", [f"server.{field}", f"127.0.0.1:{port}", "in use"],
+        refused(c, f"the port of server.{field} taken by another host",
+                [f"server.{field}", f"127.0.0.1:{port}", "in use"],
                 host=b, env={f"KOFN_SERVER_{field.upper()}": f"127.0.0.1:{port}"})
     with socket.socket() as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
         s.bind(("127.0.0.1", 0))
         s.listen()
         port = s.getsockname()[1]
-        refused(c, "a port that a stranger shares with SO_REUSEPORT", ["server.s3_listen", f":{port}", "in use"], host=b,
-                env={"KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{port}"})
+        refused(c, "a port that a stranger shares with SO_REUSEPORT", ["server.s3_listen", f":{port}", "in use"],
+                host=b, env={"KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{port}"})
     b.start()
     c.wait_ready()
     reads(c)
@@ -157,7 +158,8 @@ def test_wrong_directories(c):
 
 
 def refused_or_without(c, host, drive, words):
-    """One of a host's two drives is missing: the host starts without it, and says so loudly, in the log and in status."""
+    """One of a host's two drives is missing: the host starts without it, and says so loudly, in the log and in
+    status."""
     mark = len(host.log_text())
     host.start()
     eventually(f"{host.id} serves", lambda: "serving S3" in host.log_text()[mark:] or not host.alive())
@@ -185,8 +187,8 @@ def test_other_membership(c):
         ("a host fewer", [(third + "\n", ""), ("name: test,", "name: test, allow_unsafe_layout: true,")], ["n3"]),
         ("a drive more", [(drive2, drive2 + f", {{name: d3, path: {a.dir}/d3}}")], ["n1/d3"]),
         ("a drive fewer", [(", " + drive2, "")], ["n1/d2"]),
-        ("a drive with another name", [("{name: d2, path: " + str(a.drives[1]), "{name: dx, path: " + str(a.drives[1]))],
-         ["n1/dx"]),
+        ("a drive with another name",
+         [("{name: d2, path: " + str(a.drives[1]), "{name: dx, path: " + str(a.drives[1]))], ["n1/dx"]),
         ("a pool more", [("pools:\n", "pools:\n  - {name: second, k: 1, m: 1}\n")], ["second"]),
         ("a pool of another profile", [("k: 2, m: 1", "k: 2, m: 1, stripe_unit: 128KiB")], ["default"]),
         ("another zone", [("id: n2, ", "id: n2, zone: far, ")], ["far"]),
@@ -256,7 +258,8 @@ def test_snapshots(c):
             shutil.copytree(old, drive)
         else:  # newer chunk files stand beside the older index: they must not be swept
             shutil.copyfile(old / "index/data.mdb", drive / "index/data.mdb")
-        refused(c, f"a restored snapshot ({what})", [str(drive), "restored snapshot", "drive replace"], state_may_change=True)
+        refused(c, f"a restored snapshot ({what})", [str(drive), "restored snapshot", "drive replace"],
+                state_may_change=True)
         # From here on the host knows: it starts without that drive.
         refused_or_without(c, a, drive, "restored snapshot")
         if what == "index":
@@ -343,8 +346,8 @@ def main():
     with running("3 hosts", drives_per_host=2) as c:
         fill(c)
         remains.settled(c)
-        for test in (test_running_twice, test_wrong_directories, test_other_membership, test_other_cluster, test_snapshots,
-                     test_no_drive):
+        for test in (test_running_twice, test_wrong_directories, test_other_membership, test_other_cluster,
+                     test_snapshots, test_no_drive):
             test(c)
         c.start().wait_ready()
         reads(c)

@@ -1,7 +1,7 @@
 """SIGTERM at any moment of a start ends the host: it is never lost.
 
-A host on formatted drives is told to stop after 0, 1, 2... ms. It ends by itself each time: with exit status 0, or by the
-signal where it came before the program could take it. A start that goes on afterwards, serving, was asked in vain.
+A host on formatted drives is told to stop after 0, 1, 2... ms. It ends by itself each time: with exit status 0, or by
+the signal where it came before the program could take it. A start that goes on afterwards, serving, was asked in vain.
 """
 import os
 import pathlib
@@ -12,7 +12,7 @@ import sys
 import tempfile
 import time
 
-from cluster import free_ports, STOP_TIMEOUT_S
+from cluster import STOP_TIMEOUT_S, free_ports
 
 DRIVES = 3
 ROUNDS = 120
@@ -57,7 +57,8 @@ def main():
             assert status in (0, -signal.SIGTERM), f"{delay:.4f} s: {status}\n{(work / 'log').read_text()}"
             statuses[status] = statuses.get(status, 0) + 1
         assert statuses.get(0, 0) > ROUNDS // 10, f"the program hardly ever took the signal: {statuses}"
-        print(f"{ROUNDS} starts were told to stop within {took * 1500:.0f} ms: {statuses.get(0, 0)} ended with status 0, "
+        print(f"{ROUNDS} starts were told to stop within {took * 1500:.0f} ms: {statuses.get(0, 0)} ended with status "
+              f"0, "
               f"{statuses.get(-signal.SIGTERM, 0)} by the signal")
     finally:
         shutil.rmtree(work, ignore_errors=True)

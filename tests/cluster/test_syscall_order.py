@@ -2,8 +2,8 @@
 
 On every drive: the chunk file is written and synced, then its directory is synced, then the transaction that holds the
 row is committed (pages written, index synced, meta page written through the descriptor that syncs by itself). Only when
-that is done on W drives does the 200 leave for the client. The checker is then shown that it would notice: the recording
-with any one of these calls taken out, failed or moved to where it would be too late is refused.
+that is done on W drives does the 200 leave for the client. The checker is then shown that it would notice: the
+recording with any one of these calls taken out, failed or moved to where it would be too late is refused.
 """
 import copy
 import hashlib
@@ -21,7 +21,7 @@ import tempfile
 import time
 
 import strace
-from cluster import free_ports, START_TIMEOUT_S, STOP_TIMEOUT_S
+from cluster import START_TIMEOUT_S, STOP_TIMEOUT_S, free_ports
 
 SKIPPED = 77
 PAGE_HEADER_BYTES = 16

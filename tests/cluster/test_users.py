@@ -1,5 +1,5 @@
-"""test_users.py: users and keys at run time: made on one host, used through others, disabled, gone; what keys may do; whose
-buckets are whose; and that secrets stand nowhere but in the drives' own files."""
+"""test_users.py: users and keys at run time: made on one host, used through others, disabled, gone; what keys may do;
+whose buckets are whose; and that secrets stand nowhere but in the drives' own files."""
 import base64
 import functools
 import json
@@ -73,7 +73,8 @@ def settles(key, path, status, code=None, host=0):
 
 
 def life(c):
-    """Made on one host, used through the others; disabled, enabled and removed: each holds everywhere within two seconds"""
+    """Made on one host, used through the others; disabled, enabled and removed: each holds everywhere within two
+    seconds"""
     anna = kofn_json(c, "user", "add", "anna", "--display-name", "Anna A.", "--email", "anna@example.com")
     assert re.fullmatch(r"[0-9a-f]{64}", anna["canonical_id"])
     assert "already" in kofn(c, "user", "add", "anna", host=1, status=1)
@@ -126,8 +127,10 @@ def policies(c):
         expect(bob.ask("PUT", f"/{name}/k", b"x"), 200)
     expect(carl.ask("PUT", "/carls"), 200)
     expect(carl.ask("PUT", "/bobs-one"), 409, "BucketAlreadyExists")
-    for method, path in (("GET", "/bobs-one"), ("GET", "/bobs-one/k"), ("PUT", "/bobs-one/k"), ("DELETE", "/bobs-one/k"),
-                         ("DELETE", "/bobs-one"), ("GET", "/bobs-one?location"), ("HEAD", "/bobs-one"), ("HEAD", "/bobs-one/k")):
+    for method, path in (("GET", "/bobs-one"), ("GET", "/bobs-one/k"), ("PUT", "/bobs-one/k"),
+                         ("DELETE", "/bobs-one/k"),
+                         ("DELETE", "/bobs-one"), ("GET", "/bobs-one?location"), ("HEAD", "/bobs-one"),
+                         ("HEAD", "/bobs-one/k")):
         a = carl.ask(method, path, b"y" if method == "PUT" else None, host=1)
         assert a.status == 403 and (method == "HEAD" or a.code() == "AccessDenied"), (method, path, a)
     for source in ("bobs-one/k", "/bobs-one/none"):  # a copy needs leave to read its source
@@ -149,13 +152,15 @@ def policies(c):
     for bad in ("0", "-1", "x", "", "99999999999"):
         expect(bob.ask("GET", f"/?max-buckets={bad}"), 400, "InvalidArgument")
     assert {"bobs-one", "bobs-two", "carls"} <= set(buckets_of(c.request("GET", "/"))[0])  # root: all
-    for method, path, status in (("GET", "/bobs-one/k", 200), ("GET", "/bobs-one", 200), ("GET", "/", 200), ("PUT", "/bobs-one/k", 403),
-                                 ("DELETE", "/bobs-one/k", 403), ("PUT", "/bobs-new", 403), ("DELETE", "/bobs-one", 403),
-                                 ("GET", "/carls", 403)):
+    for method, path, status in (("GET", "/bobs-one/k", 200), ("GET", "/bobs-one", 200), ("GET", "/", 200),
+                                 ("PUT", "/bobs-one/k", 403),
+                                 ("DELETE", "/bobs-one/k", 403), ("PUT", "/bobs-new", 403),
+                                 ("DELETE", "/bobs-one", 403), ("GET", "/carls", 403)):
         assert reader.ask(method, path, b"y" if method == "PUT" else None).status == status, (method, path)
     some = Key(c, "carl", "bobs-one=readonly,bobs-two=readwrite")
     for method, path, status in (("GET", "/bobs-one/k", 200), ("PUT", "/bobs-one/k", 403), ("PUT", "/bobs-two/k", 200),
-                                 ("DELETE", "/bobs-one/k", 403), ("GET", "/carls", 403), ("PUT", "/carls/k", 403), ("PUT", "/carls-new", 403)):
+                                 ("DELETE", "/bobs-one/k", 403), ("GET", "/carls", 403), ("PUT", "/carls/k", 403),
+                                 ("PUT", "/carls-new", 403)):
         assert some.ask(method, path, b"y" if method == "PUT" else None, host=2).status == status, (method, path)
     assert buckets_of(some.ask("GET", "/"))[0] == ["bobs-one", "bobs-two"]
     expect(c.request("GET", "/bobs-one/k", auth=False), 403, "AccessDenied")
@@ -171,30 +176,39 @@ def in_json(c, carl):
 
     one, everything = ["arn:aws:s3:::carls", "arn:aws:s3:::carls/*"], ("Allow", "s3:*", "*", None)
     kofn_fails = functools.partial(kofn, c, "key", "create", "carl", status=1)
-    reads = Key(c, "carl", policy(("Allow", ["s3:GetObject", "s3:ListBucket"], one, None), ("Allow", "s3:PutObject", one[1][:-1] + "in/*", None)))
+    reads = Key(c, "carl", policy(("Allow", ["s3:GetObject", "s3:ListBucket"], one, None),
+                                  ("Allow", "s3:PutObject", one[1][:-1] + "in/*", None)))
     not_here = Key(c, "carl", policy(everything, ("Deny", "s3:*", "*", {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}})))
     not_there = Key(c, "carl", policy(everything, ("Deny", "s3:*", "*", {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}})))
-    tagged = Key(c, "carl", policy(("Allow", "s3:GetObject", one[1], {"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
+    tagged = Key(c, "carl",
+                 policy(("Allow", "s3:GetObject", one[1], {"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
     his = [Key(c, "carl", policy(("Allow", "s3:GetObject", "arn:aws:s3:::${aws:username}s/*", None), version=version))
            for version in ("2012-10-17", "2008-10-17")]
     expect(carl.ask("PUT", "/carls/k", b"x"), 200)
-    expect(c.request("PUT", "/carls/open", b"y", {**basic(carl.key, carl.secret), "x-amz-tagging": "open=yes"}, auth=False), 200)
+    expect(c.request("PUT", "/carls/open", b"y", {**basic(carl.key, carl.secret), "x-amz-tagging": "open=yes"},
+                     auth=False), 200)
     delete = b"<Delete><Object><Key>k</Key></Object></Delete>"
     for key, asked in (
-        (reads, (("GET", "/carls/k", 200), ("GET", "/carls", 200), ("PUT", "/carls/in/x", 200), ("PUT", "/carls/x", 403), ("DELETE", "/carls/k", 403),
-                 ("GET", "/", 403), ("PUT", "/carls-other", 403), ("GET", "/bobs-one/k", 403), ("GET", "/carls?location", 403))),
-        (not_here, (("GET", "/carls/k", 403), ("GET", "/", 403), ("PUT", "/carls-other", 403), ("DELETE", "/carls", 403))),
-        (not_there, (("GET", "/carls/k", 200), ("GET", "/", 200), ("PUT", "/carls/x", 200), ("DELETE", "/carls/x", 204), ("GET", "/bobs-one/k", 403),
-                     ("PUT", "/bobs-one/k", 403))),
+        (reads, (("GET", "/carls/k", 200), ("GET", "/carls", 200), ("PUT", "/carls/in/x", 200),
+                 ("PUT", "/carls/x", 403), ("DELETE", "/carls/k", 403),
+                 ("GET", "/", 403), ("PUT", "/carls-other", 403), ("GET", "/bobs-one/k", 403),
+                 ("GET", "/carls?location", 403))),
+        (not_here,
+         (("GET", "/carls/k", 403), ("GET", "/", 403), ("PUT", "/carls-other", 403), ("DELETE", "/carls", 403))),
+        (not_there, (("GET", "/carls/k", 200), ("GET", "/", 200), ("PUT", "/carls/x", 200), ("DELETE", "/carls/x", 204),
+                     ("GET", "/bobs-one/k", 403), ("PUT", "/bobs-one/k", 403))),
         (his[0], (("GET", "/carls/k", 200),)), (his[1], (("GET", "/carls/k", 403),)),
-        (tagged, (("GET", "/carls/open", 200), ("GET", "/carls/k", 403), ("PUT", "/carls/open", 403), ("GET", "/carls", 403)))):
+        (tagged,
+         (("GET", "/carls/open", 200), ("GET", "/carls/k", 403), ("PUT", "/carls/open", 403), ("GET", "/carls", 403)))):
         for method, path, status in asked:
-            assert key.ask(method, path, b"y" if method == "PUT" and path.count("/") > 1 else None, host=1).status == status, (method, path, status)
+            assert (key.ask(method, path, b"y" if method == "PUT" and path.count("/") > 1 else None, host=1).status
+                    == status), (method, path, status)
     answer = expect(reads.ask("POST", "/carls?delete", delete), 200)
     assert xml_of(answer).find("Error").find("Code").text == "AccessDenied", answer.body
     expect(carl.ask("GET", "/carls/k"), 200)
     assert buckets_of(not_there.ask("GET", "/"))[0] == ["carls"]
-    for bad in ("{}", "{", policy(), policy(("Perhaps", "s3:*", "*", None)), policy(("Allow", "s3:*", "*", {"StringSometimes": {"a": "b"}})), "{" * 5000):
+    for bad in ("{}", "{", policy(), policy(("Perhaps", "s3:*", "*", None)),
+                policy(("Allow", "s3:*", "*", {"StringSometimes": {"a": "b"}})), "{" * 5000):
         assert "policy" in kofn_fails("--policy", bad), bad[:40]
 
 
@@ -256,7 +270,8 @@ def flood(c, bob):
 
 
 def secrets(c, bob):
-    """Secrets are in no answer, no list and no log; drive files are the service's alone; strangers are not listened to"""
+    """Secrets are in no answer, no list and no log; drive files are the service's alone; strangers are not listened
+    to"""
     listed = kofn(c, "key", "list") + kofn(c, "key", "list", "--json") + kofn(c, "user", "list", "--json")
     assert bob.key in listed and bob.secret not in listed and c.secret_key not in listed
     for h in c.hosts:
@@ -281,7 +296,8 @@ def secrets(c, bob):
         print("    SKIPPED: the part that needs root, to become another user")
         return
     for verb in (["user", "list"], ["key", "create", "bob"]):
-        r = subprocess.run(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", str(c.binary), *verb, c.hosts[0].admin[7:]],
+        r = subprocess.run(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", str(c.binary), *verb,
+                            c.hosts[0].admin[7:]],
                            capture_output=True, text=True, timeout=60)
         if "ermission denied" in r.stderr or r.returncode == 127:
             print("    SKIPPED: another user cannot run the program here")

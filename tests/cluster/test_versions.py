@@ -1,9 +1,9 @@
 """Versions of objects.
 
-A bucket that never had versioning: ListObjectVersions shows each key once, as the "null" version, with prefixes, delimiters
-and pages, which is what clients need to empty a bucket. With versioning: every acknowledged PUT is a version, a DELETE puts a
-marker above them, a version that is deleted by its id is gone for good, suspended buckets write the "null" version; and all
-of that holds while a host is dead, and when it is back with what it missed.
+A bucket that never had versioning: ListObjectVersions shows each key once, as the "null" version, with prefixes,
+delimiters and pages, which is what clients need to empty a bucket. With versioning: every acknowledged PUT is a
+version, a DELETE puts a marker above them, a version that is deleted by its id is gone for good, suspended buckets
+write the "null" version; and all of that holds while a host is dead, and when it is back with what it missed.
 """
 import random
 import sys
@@ -79,7 +79,8 @@ def header(answer, name):
 
 
 def set_versioning(c, bucket, status):
-    body = f'<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>{status}</Status></VersioningConfiguration>'
+    body = (f'<VersioningConfiguration xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><Status>{status}</Status>'
+            f'</VersioningConfiguration>')
     expect(c.request("PUT", f"/{bucket}?versioning", body.encode()), 200)
 
 
@@ -116,12 +117,15 @@ def settings(c):
     for status in ("Suspended", "Enabled", "Enabled", "Suspended", "Enabled"):
         set_versioning(c, "settings", status)
         assert [get_status(c, "settings", i) for i in range(len(c.hosts))] == [status] * len(c.hosts)
-    for body, code in ((b"", "MalformedXML"), (b"<VersioningConfiguration/>", "IllegalVersioningConfigurationException"),
-                       (b"<VersioningConfiguration><Status>On</Status></VersioningConfiguration>", "IllegalVersioningConfigurationException"),
+    for body, code in ((b"", "MalformedXML"),
+                       (b"<VersioningConfiguration/>", "IllegalVersioningConfigurationException"),
+                       (b"<VersioningConfiguration><Status>On</Status></VersioningConfiguration>",
+                        "IllegalVersioningConfigurationException"),
                        (b"<Other><Status>Suspended</Status></Other>", "MalformedXML")):
         expect(c.request("PUT", "/settings?versioning", body), 400, code)
     assert get_status(c, "settings") == "Enabled"
-    expect(c.request("PUT", "/not-there?versioning", b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"),
+    expect(c.request("PUT", "/not-there?versioning",
+                     b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"),
            404, "NoSuchBucket")
     expect(c.request("DELETE", "/settings"), 204)
 
@@ -278,7 +282,8 @@ def host_away(c):
             assert names == want, (i, names, want)
             if i in new and not chunks:
                 continue  # the one drive that missed it has no chunk of it
-            assert expect(c.get("away", f"k{i}", host=host), 200).body == (b"new%d" % i if i in new else b"old%d" % i if i < 4 else b"other%d" % i)
+            assert (expect(c.get("away", f"k{i}", host=host), 200).body
+                    == (b"new%d" % i if i in new else b"old%d" % i if i < 4 else b"other%d" % i))
             expect(get(c, "away", f"k{i}", other[i] if i < 4 else old[i], host=host), 404, "NoSuchVersion")
     for host in c.hosts[:2]:
         check(host)

@@ -1,7 +1,7 @@
 """wire.py: HTTP by hand, for tests that must decide about every byte; and what those tests share.
 
-Wire is one connection: it sends what it is given and reads answers strictly, so that a wrong length, a missing header or
-a byte too many is noticed by the test and not healed by a client library.
+Wire is one connection: it sends what it is given and reads answers strictly, so that a wrong length, a missing header
+or a byte too many is noticed by the test and not healed by a client library.
 """
 import contextlib
 import re

@@ -1,4 +1,5 @@
-"""workload.py: clients that write, read, delete, list, swap and hang up at all hosts, remember every answer, and judge it.
+"""workload.py: clients that write, read, delete, list, swap and hang up at all hosts, remember every answer, and judge
+it.
 
     w = Workload(cluster, bucket, seed); w.start(processes, threads); ...faults...; w.stop(); w.judge_all()
 
@@ -61,7 +62,8 @@ class Shared:
         self.ops = fork.Array("i", slots)          # operations begun on each slot
         self.busy = fork.Array("i", hosts)         # requests in flight at each host
         self.disturbed = fork.Array("d", hosts)    # when something was last done to each host
-        self.away = fork.Array("i", hosts)         # 1: killed or stopped now; most clients keep off, as behind a balancer
+        # 1: killed or stopped now; most clients keep off, as behind a balancer
+        self.away = fork.Array("i", hosts)
         self.acknowledged = fork.Value("i", 0)     # writes
         self.faults = fork.Value("i", 0)
         self.stop = fork.Event()
@@ -247,7 +249,8 @@ class Workload:
         self.c, self.bucket, self.seed, self.slots, self.ops_per_key = cluster, bucket, seed, slots, ops_per_key
         self.sizes, self.mix, self.name = sizes, mix or MIX, name
         self.shared = Shared(slots, len(cluster.hosts))
-        self.processes, self.histories, self.count, self.faults = [], collections.defaultdict(list), collections.Counter(), []
+        self.processes, self.histories, self.count, self.faults = [], collections.defaultdict(
+            list), collections.Counter(), []
         self.slowest, self.hard = 0.0, 0
         self.others = []  # keys that the test itself wrote
 
@@ -366,8 +369,8 @@ class Workload:
             assert listed == present, f"{host.id} lists only: {listed - present}; reads only: {present - listed}"
 
     def judge_all(self, say=print, without=()):
-        """Everything that must hold once all faults have stopped, in the order in which it can be seen. `without`: hosts
-        whose drives are out of service."""
+        """Everything that must hold once all faults have stopped, in the order in which it can be seen. `without`:
+        hosts whose drives are out of service."""
         found = self.final_reads()
         present = {key for key, value in found.items() if value is not None}
         self.check_lists(present)
@@ -384,8 +387,8 @@ class Workload:
         return found
 
     def delete_all(self, say=print, without=()):
-        """With the last object the last trace must go (but for tombstones). All keys that there ever were are deleted, for
-        a host may have missed the delete of one that is gone (healing it is for a later version)."""
+        """With the last object the last trace must go (but for tombstones). All keys that there ever were are deleted,
+        for a host may have missed the delete of one that is gone (healing it is for a later version)."""
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             answers = list(pool.map(lambda key: self.c.delete(self.bucket, key), [*self.histories, *self.others]))
         assert all(a.status == 204 for a in answers), [a for a in answers if a.status != 204][:3]
@@ -440,7 +443,8 @@ def nothing_left(c, without=(), timeout=90):
             rows = b"".join(tables["row"].values())
             for t in ("und", "drop", "trash", "blob", "inline"):
                 unnamed = [k[:16].hex() for k in tables[t] if t in ("blob", "inline") and k[:16] not in rows]
-                left += [f"{drive}: {len(tables[t])} in {t}, {len(unnamed)} that no row names: {unnamed[:3]}"] if tables[t] else []
+                left += ([f"{drive}: {len(tables[t])} in {t}, {len(unnamed)} that no row names: {unnamed[:3]}"]
+                         if tables[t] else [])
         if not left:
             return
         assert time.monotonic() < end, f"left {timeout} s after everything was deleted: {left}"

@@ -1,4 +1,5 @@
-"""engine.py: a Docker engine for the tests: the one that runs, or one of their own; and a base image where none can be pulled.
+"""engine.py: a Docker engine for the tests: the one that runs, or one of their own; and a base image where none can be
+pulled.
 
 An engine that was started here has its own directory, socket and nothing else: no iptables rules, no docker0, no
 forwarding. Containers reach each other over the bridge of their network, the host reaches them by published ports.
@@ -32,7 +33,8 @@ def say(text):
 def run(*args, timeout=600, check=True, **kw):
     r = subprocess.run([str(a) for a in args], capture_output=True, text=True, timeout=timeout, **kw)
     if check and r.returncode != 0:
-        raise AssertionError(f"{' '.join(map(str, args))}: exit status {r.returncode}\n{r.stdout[-2000:]}{r.stderr[-4000:]}")
+        raise AssertionError(f"{' '.join(map(str, args))}: exit status {r.returncode}\n"
+                             f"{r.stdout[-2000:]}{r.stderr[-4000:]}")
     return r
 
 

@@ -64,8 +64,8 @@ class Tree:
 
     def shell(self, commands, check=True, env=None):
         prelude = "set -eo pipefail; if [ -e kofn.env ]; then set -a; . ./kofn.env; set +a; fi\n"
-        r = subprocess.run(["timeout", "900", "bash", "-c", prelude + commands], cwd=self.dir, capture_output=True, text=True,
-                           env=env)
+        r = subprocess.run(["timeout", "900", "bash", "-c", prelude + commands], cwd=self.dir, capture_output=True,
+                           text=True, env=env)
         if check and r.returncode != 0:
             raise AssertionError(f"{commands}\nexit status {r.returncode}\n{r.stdout[-3000:]}{r.stderr[-3000:]}")
         return r
@@ -203,7 +203,8 @@ def check_containers(hosts):
         ports = state["NetworkSettings"]["Ports"]
         published = [b["HostIp"] for bindings in ports.values() for b in bindings or ()]
         assert published == ["127.0.0.1"], ports
-        r = run("docker", "exec", hosts.id(name), "sh", "-c", "id -u; stat -c %U /data/d1 /var/lib/kofn; touch /x", check=False)
+        r = run("docker", "exec", hosts.id(name), "sh", "-c", "id -u; stat -c %U /data/d1 /var/lib/kofn; touch /x",
+                check=False)
         assert r.stdout.split() == ["10001", "kofn", "kofn"] and r.returncode != 0, r
         mounts = sorted((m["Type"], m["Name"].split("_")[-1]) for m in state["Mounts"])
         assert mounts == [("volume", f"{name}-d1"), ("volume", f"{name}-state")], state["Mounts"]
@@ -315,7 +316,8 @@ def cleaned_up(tree, engine):
             with contextlib.suppress(OSError):
                 (tree.dir / "kofn.env").unlink()
             if failed:
-                print(tree.shell("docker-compose logs --no-color --tail 60", check=False, env=env).stdout, file=sys.stderr)
+                print(tree.shell("docker-compose logs --no-color --tail 60", check=False, env=env).stdout,
+                      file=sys.stderr)
             tree.shell("docker-compose kill; docker-compose down --volumes --remove-orphans", check=False, env=env)
         if not engine.own:
             docker("rmi", "kofn", *([BASE_IMAGE] if made[0] else []), check=False)

@@ -3,9 +3,9 @@
 
   fuzz.py [--seconds N] [--coverage] [--write] [--grow] [--minimise] [--only A,B] [--seed S] [--build DIR]
 
-Builds with clang into build-fuzz, runs every target for N seconds (60), two at a time, from its committed corpus and what
-earlier campaigns found (build-fuzz/found), and fails on any crash, leak, timeout (20 s) or slow input (5 s); the input is
-then in build-fuzz/failed.
+Builds with clang into build-fuzz, runs every target for N seconds (60), two at a time, from its committed corpus and
+what earlier campaigns found (build-fuzz/found), and fails on any crash, leak, timeout (20 s) or slow input (5 s); the
+input is then in build-fuzz/failed.
   --coverage  builds once more with coverage and says which lines of the parsers no input reached
   --grow      times inputs of one shape at 1x, 2x, 4x and 8x the size and fails where time grows faster than size
   --write     writes the results into docs/evidence.md (with --coverage and --grow)
@@ -47,29 +47,42 @@ KEYS_PLACE = ["decode_names", "decode_slots", "decode_pools", "placement_decode"
 TARGETS = {
     "http_head": (40000, {"server/http/msg.c": None, "server/http/token.h": None}),
     "http_chunked": (20000, {"server/http/chunked.c": None}),
-    "http_values": (4096, {"server/http/util.c": ["hex_digit", "http_percent_decode", "date_imf", "date_rfc850", "date_asctime", "date_name",
-                                                  "date_number", "date_literal", "date_time", "http_date_parse", "http_date_format",
-                                                  "days_of", "month_days", "is_leap", "http_header_find", "http_header_count"],
-                           "server/s3/request/conditions.c": None, "config/values.c": ["parse_with_units", "config_parse_size",
-                           "config_parse_time", "config_parse_address", "value_clean_path", "value_is_name", "is_host_char",
-                           "value_print_size", "value_print_time"], "codec/sum/digest.c": ["hex_encode", "hex_value", "hex_decode", "base64_encode",
-                                                                   "base64_value", "base64_decode"]}),
+    "http_values": (4096,
+                    {"server/http/util.c": ["hex_digit", "http_percent_decode", "date_imf", "date_rfc850",
+                                            "date_asctime", "date_name",
+                                            "date_number", "date_literal", "date_time", "http_date_parse",
+                                            "http_date_format",
+                                            "days_of", "month_days", "is_leap", "http_header_find",
+                                            "http_header_count"],
+                     "server/s3/request/conditions.c": None,
+                     "config/values.c": ["parse_with_units", "config_parse_size",
+                     "config_parse_time", "config_parse_address", "value_clean_path", "value_is_name", "is_host_char",
+                     "value_print_size", "value_print_time"],
+                     "codec/sum/digest.c": ["hex_encode", "hex_value", "hex_decode", "base64_encode",
+                                                             "base64_value", "base64_decode"]}),
     "s3_form": (40000, {"server/s3/format/form.c": None, "server/s3/format/form_policy.c": None}),
-    "sigv4": (8192, {"server/access/sigv4.c": None, "server/access/sigv4_canonical.c": None, "server/access/sigv2.c": None}),
+    "sigv4": (8192,
+              {"server/access/sigv4.c": None, "server/access/sigv4_canonical.c": None, "server/access/sigv2.c": None}),
     "aws_chunked": (20000, {"server/access/aws_chunked.c": None}),
     "http_conn": (80000, {"server/http/conn.c": None, "server/http/body.c": None, "server/http/out.c": None}),
-    "s3_front": (80000, {"server/s3/dispatch.c": None, "server/s3/request/answer.c": None, "server/s3/request/params.c": None, "server/s3/request/body.c": None, "server/s3/request/authenticate.c": None, "server/s3/bucket/list.c": None, "server/s3/bucket/bucket.c": None,
-                         "server/s3/bucket/region.c": None, "server/s3/bucket/list_buckets.c": None,
-                         "server/s3/object/object.c": None, "server/s3/object/get.c": None, "server/xml/write.c": None}),
+    "s3_front": (80000,
+                 {"server/s3/dispatch.c": None, "server/s3/request/answer.c": None, "server/s3/request/params.c": None,
+                  "server/s3/request/body.c": None, "server/s3/request/authenticate.c": None,
+                  "server/s3/bucket/list.c": None, "server/s3/bucket/bucket.c": None,
+                  "server/s3/bucket/region.c": None, "server/s3/bucket/list_buckets.c": None,
+                  "server/s3/object/object.c": None, "server/s3/object/get.c": None, "server/xml/write.c": None}),
     "policy": (20000, {"server/access/policy.c": None, "server/access/policy_cond.c": None}),
     "s3_xml": (20000, {"server/xml/read.c": None}),
     "frame": (40000, {"storage/net/frame.c": None, "storage/net/hello.c": None}),
     "stream": (4096, {"storage/net/stream_rx.c": None, "storage/net/handshake.c": None}),
-    "rows": (20000, {"storage/protocol/row.c": None, "storage/protocol/peer.c": ["put_version", "get_version", "rows_put_inline",
+    "rows": (20000, {"storage/protocol/row.c": None,
+                     "storage/protocol/peer.c": ["put_version", "get_version", "rows_put_inline",
                      "peer_rows_encode", "rows_get_inline", "rows_get_row", "peer_rows_decode", "peer_list_put_header",
-                     "peer_list_patch_header", "peer_list_put_entry", "peer_list_open", "list_get_row", "peer_list_next",
+                     "peer_list_patch_header", "peer_list_put_entry", "peer_list_open", "list_get_row",
+                                                 "peer_list_next",
                      "peer_keys_put", "peer_keys_put_end", "peer_keys_next", "peer_keys_cursor"],
-                     "storage/object/bucket/row.c": ["parse_state", "parse_decimal", "bucket_row_parse", "bucket_name_fits"],
+                     "storage/object/bucket/row.c": ["parse_state", "parse_decimal", "bucket_row_parse",
+                                                     "bucket_name_fits"],
                      "config/base/bytes.c": None}),
     "placement": (512, {"storage/protocol/placement.c": KEYS_PLACE}),
     "keys": (2048, {"storage/drive/keys.c": None}),
@@ -146,7 +159,8 @@ class Campaign:
         os.makedirs(found, exist_ok=True)
         os.makedirs(self.failed, exist_ok=True)
         before = set(files_in(self.failed))
-        command = ["nice", self.program(target), found] + self.inputs_of(target) + ["-max_total_time=%d" % self.args.seconds,
+        command = ["nice", self.program(target),
+                   found] + self.inputs_of(target) + ["-max_total_time=%d" % self.args.seconds,
                    "-timeout=%d" % TIMEOUT_SECONDS, "-report_slow_units=%d" % SLOW_SECONDS, "-rss_limit_mb=2048",
                    "-max_len=%d" % TARGETS[target][0], "-artifact_prefix=" + prefix, "-print_final_stats=1",
                    "-seed=%d" % self.args.seed]
@@ -162,13 +176,15 @@ class Campaign:
         stats = dict(re.findall(r"stat::(\w+):\s+(\d+)", text))
         new = sorted(set(files_in(self.failed)) - before)
         result = {"executions": int(stats.get("number_of_executed_units", 0)),
-                  "per_second": int(stats.get("average_exec_per_sec", 0)), "slowest": int(stats.get("slowest_unit_time_sec", 0)),
+                  "per_second": int(stats.get("average_exec_per_sec", 0)),
+                  "slowest": int(stats.get("slowest_unit_time_sec", 0)),
                   "new": int(stats.get("new_units_added", 0)), "corpus": len(files_in(corpus_of(target)))}
         if code or new:
             print("".join(line + "\n" for line in text.split("\n")[-60:] if not line.startswith("#")))
             self.faults.append("%s: exit %d, %s (log %s)" % (target, code, ", ".join(new) or "no input kept", log))
         print("%-12s %10d executions, %6d/s, %d new inputs%s" %
-              (target, result["executions"], result["per_second"], result["new"], "  FAILED" if code or new else ""), flush=True)
+              (target, result["executions"], result["per_second"], result["new"], "  FAILED" if code or new else ""),
+              flush=True)
         self.results[target] = result
 
     def make(self):
@@ -179,7 +195,8 @@ class Campaign:
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
             list(pool.map(self.run_target, self.targets))
         with open(os.path.join(self.build, "results.json"), "w", encoding="utf-8") as f:
-            json.dump({"seconds": self.args.seconds, "seed": self.args.seed, "results": self.results, "commit": commit()}, f)
+            json.dump({"seconds": self.args.seconds, "seed": self.args.seed, "results": self.results,
+                       "commit": commit()}, f)
 
     def recall(self):
         """The figures of the last campaign in this build directory."""
@@ -197,12 +214,14 @@ class Campaign:
         hits = {}  # file -> line -> count, of all targets together
         for target in self.targets:
             program = os.path.join(self.cov_build, "tests", "fuzz", "fuzz_corpus_" + target)
-            raw, data = os.path.join(self.cov_build, target + ".profraw"), os.path.join(self.cov_build, target + ".profdata")
+            raw, data = os.path.join(self.cov_build,
+                                     target + ".profraw"), os.path.join(self.cov_build, target + ".profdata")
             inputs = self.inputs_of(target) + [d for d in [os.path.join(self.found, target)] if files_in(d)]
-            subprocess.run([program] + inputs, env=dict(os.environ, LLVM_PROFILE_FILE=raw), stdout=subprocess.DEVNULL, check=True)
+            subprocess.run([program] + inputs, env=dict(os.environ, LLVM_PROFILE_FILE=raw), stdout=subprocess.DEVNULL,
+                           check=True)
             subprocess.run(["llvm-profdata", "merge", "-sparse", raw, "-o", data], check=True)
-            done = subprocess.run(["llvm-cov", "export", "--format=lcov", program, "-instr-profile=" + data], capture_output=True,
-                                  text=True, check=True)
+            done = subprocess.run(["llvm-cov", "export", "--format=lcov", program, "-instr-profile=" + data],
+                                  capture_output=True, text=True, check=True)
             own = {}
             for block in done.stdout.split("end_of_record"):
                 name = re.search(r"^SF:(.*)$", block, re.M)
@@ -214,7 +233,8 @@ class Campaign:
                         lines = table.setdefault(path, {})
                         lines[int(line)] = lines.get(int(line), 0) + int(count)
             self.coverage[target] = {p: self.measure(own.get(p, {}), p, only) for p, only in TARGETS[target][1].items()}
-        self.union = {p: self.measure(hits.get(p, {}), p, only) for t in self.targets for p, only in TARGETS[t][1].items()}
+        self.union = {p: self.measure(hits.get(p, {}), p, only) for t in self.targets
+                      for p, only in TARGETS[t][1].items()}
         for target in self.targets:
             parts = self.coverage[target]
             seen, total = sum(c for c, _, _ in parts.values()), sum(n for _, n, _ in parts.values())
@@ -238,7 +258,8 @@ class Campaign:
             subprocess.run([sys.executable, os.path.join(HERE, "seeds.py"), "--grow", temp], check=True)
             for target in self.targets:
                 program = os.path.join(self.cov_build, "tests", "fuzz", "fuzz_corpus_" + target)
-                for family in sorted(os.listdir(os.path.join(temp, target))) if os.path.isdir(os.path.join(temp, target)) else []:
+                for family in sorted(os.listdir(os.path.join(temp, target))) if os.path.isdir(
+                    os.path.join(temp, target)) else []:
                     self.time_family(program, target, os.path.join(temp, target, family))
 
     def time_family(self, program, target, directory):
@@ -277,7 +298,8 @@ class Campaign:
         os.makedirs(out, exist_ok=True)
         done = subprocess.run([self.program(target), "-set_cover_merge=1", "-use_counters=0", "-max_len=1000000",
                                "-merge_control_file=" + control, out] + [d for d in sources if files_in(d)],
-                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=True, text=True, errors="replace")
+                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=True, text=True,
+                              errors="replace")
         # Behind the edges stand features of other kinds (depth of the stack), which would keep hundreds of inputs.
         edge_end = 8 * int(re.search(r"\((\d+) inline 8-bit counters", done.stderr).group(1))
         with open(control, encoding="utf-8") as f:
@@ -310,7 +332,8 @@ def limit_cpu():
 
 
 def commit():
-    done = subprocess.run(["git", "-C", SOURCE, "log", "-1", "--format=%h"], capture_output=True, text=True, check=False)
+    done = subprocess.run(["git", "-C", SOURCE, "log", "-1", "--format=%h"], capture_output=True, text=True,
+                          check=False)
     return done.stdout.strip() or "unknown"
 
 
@@ -326,7 +349,8 @@ def greedy(edges):
 
 
 def function_lines(path, names):
-    """The lines of the named functions, by the repository's formatting: the head in the first column, then `}` alone."""
+    """The lines of the named functions, by the repository's formatting: the head in the first column, then `}`
+    alone."""
     with open(path, encoding="utf-8") as f:
         text = f.read().split("\n")
     wanted = set()
@@ -336,7 +360,8 @@ def function_lines(path, names):
         found = False
         for start in starts:
             end = start
-            while end < len(text) and text[end] != "}" and not text[end].endswith(";") or end < len(text) and text[end].startswith("  "):
+            while (end < len(text) and text[end] != "}" and not text[end].endswith(";") or end < len(text)
+                   and text[end].startswith("  ")):
                 end += 1
             if end < len(text) and text[end] == "}":
                 wanted.update(range(start + 1, end + 2))
@@ -368,7 +393,8 @@ def write_results(c):
         r = c.results.get(t, {})
         out.append("| %s | %s | %s | %s | %d | %.1f %% of %d |" %
                    (t, format(r.get("executions", 0), ","), format(r.get("per_second", 0), ","),
-                    "< 1 s" if not r.get("slowest") else "%d s" % r["slowest"], r.get("corpus", 0), 100.0 * seen / max(total, 1), total))
+                    "< 1 s" if not r.get("slowest") else "%d s" % r["slowest"], r.get("corpus", 0),
+                    100.0 * seen / max(total, 1), total))
     if c.coverage:
         seen, total = sum(u[0] for u in c.union.values()), sum(u[1] for u in c.union.values())
         out += ["", "All parsers: %.1f %% of %d lines." % (100.0 * seen / max(total, 1), total)]
@@ -389,7 +415,8 @@ def main():
     args = parser.parse_args()
     begin = time.time()
     if not has_libfuzzer():
-        print("SKIPPED: clang with libFuzzer (Debian: clang and libclang-rt-VERSION-dev) is not here: nothing was fuzzed")
+        print("SKIPPED: clang with libFuzzer (Debian: clang and libclang-rt-VERSION-dev) is not here: nothing was "
+              "fuzzed")
         return 77
     c = Campaign(args)
     if args.seconds > 0 or args.minimise:
@@ -409,9 +436,11 @@ def main():
     for fault in c.faults:
         print("FAILED: " + fault)
     print("RESULT " + json.dumps({
-        "suite": "fuzz", "done": "%d targets, %d executions" % (len(c.targets), sum(r["executions"] for r in c.results.values())),
+        "suite": "fuzz",
+        "done": "%d targets, %d executions" % (len(c.targets), sum(r["executions"] for r in c.results.values())),
         "found": "none" if not c.faults else "; ".join(c.faults), "seconds": int(time.time() - begin), "figures":
-        "%.1f %% of the parsers' lines" % (100.0 * sum(u[0] for u in c.union.values()) / max(1, sum(u[1] for u in c.union.values())))
+        "%.1f %% of the parsers' lines"
+        % (100.0 * sum(u[0] for u in c.union.values()) / max(1, sum(u[1] for u in c.union.values())))
         if c.coverage else ""}))
     return 1 if c.faults else 0
 

@@ -125,7 +125,8 @@ def selftest():
                             ("xor3p", 6, 6)]:
         data = body(k * 1111)
         out = parities(technique, k, m, [data[i * 1111:(i + 1) * 1111] for i in range(k)])
-        print("    {{TECHNIQUE_%s, %d, %d, SELF_TEST_UNIT_ALLOWED}, 0x%08x}," % (technique.upper(), k, m, crc32c(0, b"".join(out))))
+        print("    {{TECHNIQUE_%s, %d, %d, SELF_TEST_UNIT_ALLOWED}, 0x%08x},"
+              % (technique.upper(), k, m, crc32c(0, b"".join(out))))
 
 
 if __name__ == "__main__":

@@ -1,12 +1,13 @@
-"""black_box.py: six real hosts, each in a network namespace of its own, under every nemesis alone and all of them mixed.
+"""black_box.py: six real hosts, each in a network namespace of its own, under every nemesis alone and all of them
+mixed.
 
 24 clients over 64 keys PUT, GET, DELETE, list, hang up, create (`If-None-Match: *`) and swap (`If-Match`) at all hosts,
-while for a minute each: hosts are killed; stopped (also for longer than every timeout); cut off from each other, both ways
-and one way; lose a part of their packets; have wall clocks that are off and jump, up to an hour either way; have a disk
-that answers EIO; and all of these at once. Then the faults stop. A violation would be: a history of a key, with its
-unknown outcomes, that is not linearizable; wrong bytes; a request that hangs; after the faults, hosts that do not serve
-within a minute, an acknowledged object that does not read back at every host, lists that disagree, an outcome that
-changes after it was seen, rows that stay undecided, anything left on a drive once all is deleted.
+while for a minute each: hosts are killed; stopped (also for longer than every timeout); cut off from each other, both
+ways and one way; lose a part of their packets; have wall clocks that are off and jump, up to an hour either way; have a
+disk that answers EIO; and all of these at once. Then the faults stop. A violation would be: a history of a key, with
+its unknown outcomes, that is not linearizable; wrong bytes; a request that hangs; after the faults, hosts that do not
+serve within a minute, an acknowledged object that does not read back at every host, lists that disagree, an outcome
+that changes after it was seen, rows that stay undecided, anything left on a drive once all is deleted.
 
 Each host has an address of its own; clients stand on the bridge (netns.py). Where namespaces cannot be made the hosts
 share loopback, and what needs a network is left out, and named. Delay by `tc netem` is not used (few kernels of virtual
@@ -25,9 +26,8 @@ import clock_fault
 import io_fault
 import netns
 import suite
-from suite import say, share
-
 from cluster import Cluster
+from suite import say, share
 from workload import Workload
 
 HOSTS, SLOTS, PROCESSES, THREADS = 6, 64, 3, 8
@@ -48,7 +48,8 @@ class Bed:
         self.c = Cluster(directory, hosts=HOSTS, pool="4+2", binary=binary, settings="trash_delay: 1s",
                          server="peer_timeout: 5s\nworkers: 2\nshutdown_grace: 10s\nallow_plain_basic: true",
                          addresses=net.addresses if net else None, prefixes=net.prefixes if net else None)
-        self.clocks = [clock_fault.ClockFault(directory / f"clock{i}") for i in range(HOSTS)] if clock_fault.preload_path() else []
+        self.clocks = ([clock_fault.ClockFault(directory / f"clock{i}") for i in range(HOSTS)]
+                       if clock_fault.preload_path() else [])
         self.sick = self.rng.choice(self.c.hosts)  # the one whose disk fails
         self.disk = io_fault.IoFault(directory / "disk", self.sick.drives[0]) if io_fault.preload_path() else None
         self.count, self.w, self.armed = {}, None, False
@@ -196,7 +197,8 @@ def settle(bed, w):
     for h in bed.c.hosts:
         w.others.append(f"after/{h.id}")
         while (a := bed.c.put(w.bucket, f"after/{h.id}", b"served", host=h)).status != 200:
-            assert time.monotonic() < began + SERVE_AGAIN_S, f"{h.id} does not write {SERVE_AGAIN_S} s after the faults: {a}"
+            assert time.monotonic() < began + SERVE_AGAIN_S, \
+                f"{h.id} does not write {SERVE_AGAIN_S} s after the faults: {a}"
             time.sleep(0.1)
         assert bed.c.delete(w.bucket, f"after/{h.id}", host=h).status == 204
     return time.monotonic() - began
@@ -230,7 +232,8 @@ def phase(name, chosen, directory, net, arguments, binary, seconds):
         assert statuses == [0] * HOSTS, f"exit statuses after SIGTERM: {statuses}"
     n, ok, writes = w.count["requests"], w.count["answered"], w.shared.acknowledged.value
     assert writes > WRITES_A_SECOND * seconds, f"{writes} acknowledged writes prove nothing"
-    say(f"ok: {name}: {sum(v for k, v in bed.count.items())} faults, {n} requests, {share(ok, n)} answered, {writes} writes "
+    say(f"ok: {name}: {sum(v for k, v in bed.count.items())} faults, {n} requests, {share(ok, n)} answered, {writes} "
+        f"writes "
         f"acknowledged, {len(found)} keys, serving again after {again:.1f} s, slowest request {w.slowest:.1f} s")
     return {"name": name, "requests": n, "answered": ok, "faults": sum(bed.count.values()), "keys": len(found),
             "hard": w.hard, "again": again, "slowest": w.slowest, "writes": writes}
@@ -263,7 +266,8 @@ def run(arguments, directory):
     answered = ", ".join(f"{r['name']} {share(r['answered'], r['requests'])}" for r in results)
     out = f"; left out: {', '.join(cannot)}" if cannot else ""
     total = {k: sum(r[k] for r in results) for k in ("requests", "writes", "keys", "hard", "faults")}
-    return (f"six hosts in {where}, {PROCESSES * THREADS} clients over {SLOTS} keys at a time, {len(results)} x {seconds} s: "
+    return (f"six hosts in {where}, {PROCESSES * THREADS} clients over {SLOTS} keys at a time, {len(results)} x "
+            f"{seconds} s: "
             f"{', '.join(r['name'] for r in results)}{out}; {total['faults']} faults",
             f"{total['requests']:,} requests, {total['writes']:,} writes acknowledged, {total['keys']:,} keys judged "
             f"({total['hard']} too hard); answered: {answered}; all serve again at most "

@@ -1,4 +1,5 @@
-"""clock_fault.py: the test's side of libkofn_clock_fault.so (clock_fault.c): by how much a process's wall clock is off."""
+"""clock_fault.py: the test's side of libkofn_clock_fault.so (clock_fault.c): by how much a process's wall clock is
+off."""
 import mmap
 import os
 import pathlib

@@ -1,8 +1,9 @@
 """full_drive.py: drives that are full, again and again (PROTOCOL.md 7, ENOSPC).
 
-One host of six drives (4+2), each an ext4 of its own in a loop file, with a ballast file. A cycle: clients put until they
-get 507 InsufficientStorage; while it is full GET, HEAD, LIST, DELETE and a restart work and a PUT gets 507 again; then
-space returns, and with it PUT, without a restart. The cycles take turns in how a drive becomes full and well again:
+One host of six drives (4+2), each an ext4 of its own in a loop file, with a ballast file. A cycle: clients put until
+they get 507 InsufficientStorage; while it is full GET, HEAD, LIST, DELETE and a restart work and a PUT gets 507 again;
+then space returns, and with it PUT, without a restart. The cycles take turns in how a drive becomes full and well
+again:
 
   delete    filled by objects, emptied by DELETE
   ballast   filled by objects, space returns by removing the ballast file
@@ -137,7 +138,8 @@ class Full:
         if a is not None and a.status == 503 and UNKNOWN in a.body:
             self.unknown += 1
             if self.unknown > 2 + self.refused // UNKNOWN_IN:
-                raise Violation(f"{where}: {self.unknown} answers of unknown outcome beside {self.refused} clear refusals")
+                raise Violation(f"{where}: {self.unknown} answers of unknown outcome beside {self.refused} clear "
+                                f"refusals")
             return False
         if a is None or a.status not in (200, FULL) or (a.status == FULL and a.code() != "InsufficientStorage"):
             raise Violation(f"{where}: PUT {key} of {size} bytes: {a}\n{self.host.log_text()[-2000:]}")
@@ -188,8 +190,8 @@ class Full:
                 raise Violation(f"{where}: DELETE {key}: {a}\n{self.host.log_text()[-2000:]}")
 
     def returns(self, where):
-        """PUT works again, of every size, without a restart. (The drives' figures are a second old, and what was deleted
-        goes a moment later: near the reserve one PUT may be refused behind another that was not.)"""
+        """PUT works again, of every size, without a restart. (The drives' figures are a second old, and what was
+        deleted goes a moment later: near the reserve one PUT may be refused behind another that was not.)"""
         began = time.monotonic()
         for size in self.sizes:
             wait_for(lambda s=size: self.put("again", s, where), f"{where}: a PUT of {size} bytes after space returned",
@@ -339,8 +341,10 @@ def main():
         "suite": "full_drive", "done": f"{sum(sum(p.cycles.values()) for p in parts)} cycles: {', '.join(done)}; "
                                        f"{sum(p.restarts for p in parts)} restarts while full",
         "found": "none", "seconds": round(time.monotonic() - started),
-        "figures": f"{sum(p.objects.acked for p in parts)} writes acknowledged, {sum(p.refused for p in parts)} PUTs with "
-                   f"507, {sum(p.unknown for p in parts)} with 503 (outcome unknown), PUT of every size back within {max(p.slowest for p in parts):.1f} s"}))
+        "figures": f"{sum(p.objects.acked for p in parts)} writes acknowledged, {sum(p.refused for p in parts)} PUTs "
+        f"with "
+                   f"507, {sum(p.unknown for p in parts)} with 503 (outcome unknown), PUT of every size back within "
+                   f"{max(p.slowest for p in parts):.1f} s"}))
     return 0
 
 

@@ -413,7 +413,8 @@ class Suite:
             wait_for(lambda: not host.alive() or host.ready("read"), f"{where}: neither serves nor ends")
             reached, last, log = fault.done > 0, " ".join(fault.last()), host.log_text()
             if not host.alive() and (not reached or str(host.drives[0]) not in log):
-                raise Violation(f"{where} ({last}): ended with {host.process.returncode} and no word of the drive:\n{log}")
+                raise Violation(f"{where} ({last}): ended with {host.process.returncode} and no word of the drive:\n"
+                                f"{log}")
             fault.disarm()
             host.kill(15)
             host.start()

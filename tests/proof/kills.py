@@ -2,14 +2,14 @@
 
 Mostly one host at a time, sometimes two, the one with the most requests in flight, or all six at the same moment; some
 stay away while the next one dies. Clients PUT, GET, DELETE, list, hang up and write under conditions meanwhile, from 0
-bytes to several windows. A violation would be: an acknowledged object that is lost or not what was written, a deleted one
-that is back, an outcome that is neither old nor new as a whole or changes after it was seen, a key whose history is not
-linearizable, lists that disagree, hosts that do not come back, a request that hangs, or anything left on a drive when
-all objects are deleted.
+bytes to several windows. A violation would be: an acknowledged object that is lost or not what was written, a deleted
+one that is back, an outcome that is neither old nor new as a whole or changes after it was seen, a key whose history is
+not linearizable, lists that disagree, hosts that do not come back, a request that hangs, or anything left on a drive
+when all objects are deleted.
 
 That it can fail: with `--break-promises` (the test build skips the promise round, and racing conditional writes both
-win) it reports histories that are not linearizable. `--break-drives` empties the index of a killed host's drive before it
-starts, which kofn must refuse: the host does not come back, and the suite says so.
+win) it reports histories that are not linearizable. `--break-drives` empties the index of a killed host's drive before
+it starts, which kofn must refuse: the host does not come back, and the suite says so.
 """
 import os
 import random
@@ -19,9 +19,8 @@ import sys
 import time
 
 import suite
-from suite import say
-
 from cluster import Cluster
+from suite import say
 from workload import Workload
 
 BUCKET = "kills"

@@ -92,7 +92,8 @@ class Net:
         if not shutil.which("iptables"):
             return
         nobody = ("-s", f"{PREFIX}.250")
-        for name, words in (("iptables", ()), ("loss", ("-m", "statistic", "--mode", "random", "--probability", "0.5"))):
+        for name, words in (("iptables", ()),
+                            ("loss", ("-m", "statistic", "--mode", "random", "--probability", "0.5"))):
             try:
                 self.undo([self._drop(0, *nobody, *words)])
                 setattr(self, name, True)

@@ -1,4 +1,5 @@
-"""object_load.py: clients whose objects are known: what each key may hold after every answer, and the check that it does.
+"""object_load.py: clients whose objects are known: what each key may hold after every answer, and the check that it
+does.
 
 A refused or broken write leaves either content possible, until the first read settles it: from then on every host must
 say the same. Keys belong to one client at a time, so that the model needs no order between clients.
@@ -115,7 +116,8 @@ class Objects:
     def check_list(self, host):
         found, token = [], ""
         while True:
-            query = f"/{self.bucket}?list-type=2" + (f"&continuation-token={urllib.parse.quote(token)}" if token else "")
+            query = (f"/{self.bucket}?list-type=2"
+                     + (f"&continuation-token={urllib.parse.quote(token)}" if token else ""))
             a = self.c.request("GET", query, host=host)
             if a.status != 200:
                 raise Violation(f"the list at {host.id}: {a}")

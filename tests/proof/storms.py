@@ -1,15 +1,15 @@
 """storms.py: many clients at once for one key, through all gateways of six 4+2 hosts.
 
-One object: 64 clients PUT each of 1,000 new keys with `If-None-Match: *` at the same moment, and try again after 409 and
-503. A violation would be: two clients with 200, a client with 200 whose bytes are not what every gateway then returns, a
-412 for a key that then has no object, no winner at all.
+One object: 64 clients PUT each of 1,000 new keys with `If-None-Match: *` at the same moment, and try again after 409
+and 503. A violation would be: two clients with 200, a client with 200 whose bytes are not what every gateway then
+returns, a 412 for a key that then has no object, no winner at all.
 
-Counting: 32 clients make 200 steps each on one key, by GET and PUT with `If-Match`, while hosts are killed (`kill -9`) and
-start again. A violation would be: a step that was acknowledged and is not in the final value, one that is in it twice, or
-one that nobody made. Steps have names, so that an answer that never came is resolved exactly (races.py).
+Counting: 32 clients make 200 steps each on one key, by GET and PUT with `If-Match`, while hosts are killed (`kill -9`)
+and start again. A violation would be: a step that was acknowledged and is not in the final value, one that is in it
+twice, or one that nobody made. Steps have names, so that an answer that never came is resolved exactly (races.py).
 
-That it can fail: with `--break-promises` (the test build skips the promise round) the first storm finds several winners;
-with `--break-counting` clients write without their If-Match, and acknowledged steps are lost.
+That it can fail: with `--break-promises` (the test build skips the promise round) the first storm finds several
+winners; with `--break-counting` clients write without their If-Match, and acknowledged steps are lost.
 """
 import os
 import random
@@ -17,11 +17,10 @@ import signal
 import sys
 import time
 
-import suite
-from suite import say
-
 import races
+import suite
 from cluster import Cluster
+from suite import say
 
 BUCKET = "storms"
 RACERS, KEYS, KEYS_SHORT = 64, 1000, 60
@@ -89,7 +88,8 @@ def counting(c, steps, seed):
     races.check_counters(c, BUCKET, ["counter"], told)
     assert kills > 2, f"{kills} kills prove nothing"
     tries, unknown = sum(t.tries for t in clients), sum(t.unknown for t in clients)
-    say(f"ok: {len(told)} steps under {kills} kills, {tries} tries, {unknown} unknown outcomes: each step is there once")
+    say(f"ok: {len(told)} steps under {kills} kills, {tries} tries, {unknown} unknown outcomes: each step is there "
+        f"once")
     return tries, unknown, kills
 
 
@@ -110,9 +110,11 @@ def run(arguments, directory):
         tries, unknown, kills = counting(c, steps, arguments.seed)
         counted = time.monotonic() - began
     answers = ", ".join(f"{n:,} x {status}" for status, n in race.answers.items() if n)
-    return (f"{RACERS} racers for each of {keys:,} keys with If-None-Match over six gateways; {COUNTERS} clients x {steps} steps "
+    return (f"{RACERS} racers for each of {keys:,} keys with If-None-Match over six gateways; {COUNTERS} clients x "
+            f"{steps} steps "
             f"on one key with If-Match under {kills} x `kill -9`",
-            f"race: {answers}, {race.without} winners told 503, {raced:.0f} s; final value exactly {COUNTERS * steps:,}, "
+            f"race: {answers}, {race.without} winners told 503, {raced:.0f} s; final value exactly "
+            f"{COUNTERS * steps:,}, "
             f"{tries:,} tries, {unknown} unknown outcomes, {counted:.0f} s")
 
 

@@ -45,7 +45,8 @@ def main(name, doc, run, more=None):
         done, figures = run(arguments, directory)
     except Exception as e:
         why = " ".join(f"{type(e).__name__}: {e}".split())[:200]
-        print(f"FAILED; seed {arguments.seed}; {why}" + (f"; {directory} is kept" if arguments.keep else ""), flush=True)
+        print(f"FAILED; seed {arguments.seed}; {why}" + (f"; {directory} is kept" if arguments.keep else ""),
+              flush=True)
         if arguments.keep:
             directory = None
         raise

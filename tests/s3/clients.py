@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""clients.py: programs that people use, against a cluster of three hosts: once healthy, once with a host killed in the midst.
+"""clients.py: programs that people use, against a cluster of three hosts: once healthy, once with a host killed in the
+midst.
 
   clients.py [--only NAME,...] [--mode healthy|killed] [--list] [--dir DIR]
 
@@ -56,7 +57,8 @@ def run_step(client, mode, step, report, verbose):
         report.say("skip", client.name, mode, step, time.monotonic() - started, str(e))
         return True
     except Exception as e:  # pylint: disable=broad-except
-        report.say("FAILED", client.name, mode, step, time.monotonic() - started, " ".join(str(e).split())[-900:] or repr(e))
+        report.say("FAILED", client.name, mode, step, time.monotonic() - started, " ".join(str(e).split())[-900:]
+                   or repr(e))
         if verbose:
             traceback.print_exc()
         return False
@@ -65,7 +67,8 @@ def run_step(client, mode, step, report, verbose):
 def run_client(kind, cluster, mode, directory, report, verbose):
     kind.name = kind.name or kind.__module__
     killing = cluster.hosts[-1] if mode == "killed" else None
-    kit = Kit(cluster, USERS[0], directory / f"{kind.name}-{mode}", f"{kind.name.replace('_', '-')}-{secrets.token_hex(4)}", killing)
+    kit = Kit(cluster, USERS[0], directory / f"{kind.name}-{mode}",
+              f"{kind.name.replace('_', '-')}-{secrets.token_hex(4)}", killing)
     client = kind(kit)
     try:
         for step in client.steps:
@@ -116,7 +119,8 @@ def main():
             faults = cluster.faults()
     finally:
         shutil.rmtree(directory, ignore_errors=True)
-    print(f"\n{report.passed} steps passed, {len(report.skipped)} skipped, {len(report.failed)} failed, {time.monotonic() - started:.0f} s")
+    print(f"\n{report.passed} steps passed, {len(report.skipped)} skipped, {len(report.failed)} failed, "
+          f"{time.monotonic() - started:.0f} s")
     for words in [f"{n}: {w}" for n, w in lacking.items() if w]:
         print(f"skipped: {words}")
     for words in report.failed + faults:

@@ -1,7 +1,7 @@
 """kit.py: what the clients' tests share: running a program, files with awkward names, comparing trees, a signed URL.
 
-A client is a class with the steps of STEPS as methods. A step that the client cannot do stands in `cannot` with the reason;
-a step may raise Skip too. Anything else that is raised is a failure.
+A client is a class with the steps of STEPS as methods. A step that the client cannot do stands in `cannot` with the
+reason; a step may raise Skip too. Anything else that is raised is a failure.
 """
 import datetime
 import hashlib
@@ -26,7 +26,8 @@ KILL_BEHIND_BYTES = 16 << 20  # of what the step in whose midst a host is killed
 AWKWARD = [
     "plain.txt", "with space.txt", "plus+plus.txt", "percent%20name.txt", "percent%zz.txt", "question?mark&amp=1.txt",
     "hash#tag.txt", "quote's.txt", 'double"quote.txt', "semi;colon,comma.txt", "colon:name.txt", "at@sign!$().txt",
-    "brackets[1]{2}.txt", "star*.txt", "tilde~name.txt", "less<more>.txt", "pipe|name.txt", "caret^name`.txt", "equals=name.txt",
+    "brackets[1]{2}.txt", "star*.txt", "tilde~name.txt", "less<more>.txt", "pipe|name.txt", "caret^name`.txt",
+    "equals=name.txt",
     "umläut-ñ-ß.txt", "日本語/キー.txt", "emoji-\U0001F600.txt", "e\u0301-combining.txt", "empty.txt", "dir.with.dots/file",
     "deep/a/b/c/d/e/f/g/h.txt", "UPPER/lower.TXT", "UPPER/LOWER.txt", "..two-dots.txt", "-dash.txt", ".hidden/file",
     "name with  two spaces/ leading.txt", "very-" + "long-" * 45 + "name.txt",
@@ -41,7 +42,8 @@ class Kit:
     """What a client's steps work with. `killing` is the host that goes in the midst, or None."""
 
     def __init__(self, cluster, user, directory, bucket, killing=None):
-        self.cluster, self.user, self.dir, self.bucket, self.killing = cluster, user, pathlib.Path(directory), bucket, killing
+        self.cluster, self.user, self.dir, self.bucket, self.killing = cluster, user, pathlib.Path(
+            directory), bucket, killing
         self.killer, self.over = None, threading.Event()
         self.dir.mkdir(parents=True, exist_ok=True)
         self.home = self.dir / "home"
@@ -54,20 +56,24 @@ class Kit:
         keep = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "RCLONE_", "RESTIC_", "KOFN_"))}
         keep.pop("http_proxy", None), keep.pop("https_proxy", None)
         return {**keep, "HOME": str(self.home), "AWS_ACCESS_KEY_ID": self.user.access_key,
-                "AWS_SECRET_ACCESS_KEY": self.user.secret_key, "AWS_DEFAULT_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true",
-                "PYTHONWARNINGS": "ignore", "NODE_NO_WARNINGS": "1", "LC_ALL": "C.UTF-8", **{k: str(v) for k, v in more.items()}}
+                "AWS_SECRET_ACCESS_KEY": self.user.secret_key, "AWS_DEFAULT_REGION": "us-east-1",
+                "AWS_EC2_METADATA_DISABLED": "true",
+                "PYTHONWARNINGS": "ignore", "NODE_NO_WARNINGS": "1", "LC_ALL": "C.UTF-8",
+                **{k: str(v) for k, v in more.items()}}
 
     def run(self, *command, good=(0,), data=None, env=None, cwd=None, limit_s=COMMAND_LIMIT_S):
         """Runs a program to its end; its output as text (data: as bytes to its input)."""
         command = [str(c) for c in command]
         try:
-            done = subprocess.run(command, input=data, capture_output=True, env=env or self.env(), cwd=cwd or self.dir, timeout=limit_s)
+            done = subprocess.run(command, input=data, capture_output=True, env=env or self.env(), cwd=cwd or self.dir,
+                                  timeout=limit_s)
         except subprocess.TimeoutExpired as e:
             said = ((e.stdout or b"") + (e.stderr or b"")).decode(errors="replace")[-800:]
             raise AssertionError(f"{' '.join(command[:8])}: no end after {limit_s} s: {said}") from None
         done.out, done.err = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
         if good is not None and done.returncode not in good:
-            raise AssertionError(f"{' '.join(command[:8])}: exit status {done.returncode}: {done.out[-400:]} {done.err[-1200:]}")
+            raise AssertionError(f"{' '.join(command[:8])}: exit status {done.returncode}: {done.out[-400:]} "
+                                 f"{done.err[-1200:]}")
         return done
 
     def file(self, name, size):
@@ -126,7 +132,8 @@ class Kit:
 
     def must_have_killed(self):
         """Behind that step: a host that is still there was not lost in its midst."""
-        assert not self.killing or not self.killing.alive(), f"{self.killing.id} was to be killed in the midst, and lives"
+        assert not self.killing or not self.killing.alive(), \
+            f"{self.killing.id} was to be killed in the midst, and lives"
 
 
 def same(a, b, what="contents"):
@@ -145,7 +152,8 @@ def files_of(root):
 
 def same_trees(a, b):
     left, right = files_of(a), files_of(b)
-    assert left == right, f"only in {a}: {sorted(set(left) - set(right))[:5]}; only in {b}: {sorted(set(right) - set(left))[:5]}; " \
+    assert (left
+            == right), f"only in {a}: {sorted(set(left) - set(right))[:5]}; only in {b}: {sorted(set(right) - set(left))[:5]}; " \
                           f"different: {sorted(k for k in left if k in right and left[k] != right[k])[:5]}"
 
 
@@ -162,8 +170,8 @@ def fetch(url, method="GET", data=None, headers=None):
 
 
 def presign(kit, method, key, seconds=300, region="us-east-1"):
-    """A URL signed by Signature Version 4, made with nothing but hmac (Amazon S3 API Reference, "Authenticating requests: using
-    query parameters")."""
+    """A URL signed by Signature Version 4, made with nothing but hmac (Amazon S3 API Reference, "Authenticating
+    requests: using query parameters")."""
     now = datetime.datetime.utcnow().strftime("%Y%m%dT%H%M%SZ")
     scope = f"{now[:8]}/{region}/s3/aws4_request"
     path = urllib.parse.quote(f"/{kit.bucket}/{key}", safe="/~")
@@ -205,8 +213,8 @@ class ScriptClient(Client):
     def step(self, name):
         path = pathlib.Path(__file__).resolve().parent / "clients" / self.script
         kit = self.kit
-        env = kit.env(S3_ENDPOINT=kit.endpoint, S3_BUCKET=kit.bucket, S3_LARGE=kit.large(), S3_TREE=kit.tree(), S3_DIR=kit.dir,
-                      **self.more_env())
+        env = kit.env(S3_ENDPOINT=kit.endpoint, S3_BUCKET=kit.bucket, S3_LARGE=kit.large(), S3_TREE=kit.tree(),
+                      S3_DIR=kit.dir, **self.more_env())
         done = kit.run(self.interpreter, path, name, env=env, good=(0, 77))
         if done.returncode == 77:
             raise Skip((done.out.strip().splitlines() or ["no reason given"])[-1])

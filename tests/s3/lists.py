@@ -1,7 +1,8 @@
 """lists.py: the three committed lists of ceph/s3-tests' names, and what a run is compared with.
 
   pass.txt             must pass
-  not_implemented.txt  fails for want of an operation or of a detail of one; a line `# reason` stands before the names it is for
+  not_implemented.txt  fails for want of an operation or of a detail of one; a line `# reason` stands before the names
+                       it is for
   not_applicable.txt   fails for what is another server's own, or is skipped by the suite itself; reasons likewise
 
 A name is `file::test[parameters]`, as pytest says it. Every collected test stands in exactly one of them.
@@ -13,7 +14,8 @@ HERE = pathlib.Path(__file__).resolve().parent / "lists"
 KINDS = ("pass", "not_implemented", "not_applicable")
 HEADS = {
     "pass": "Tests of ceph/s3-tests that pass and must go on passing. Written by `suite.py --write`.",
-    "not_implemented": "Tests of ceph/s3-tests that fail for want of something. Written by `suite.py --write`; reasons may be changed by hand.",
+    "not_implemented": "Tests of ceph/s3-tests that fail for want of something. Written by `suite.py --write`; reasons "
+    "may be changed by hand.",
     "not_applicable": "Tests of ceph/s3-tests that are not about S3 as clients use it. Written by `suite.py --write`.",
 }
 UNEXPLAINED = "not explained yet"
@@ -27,17 +29,23 @@ FOREIGN_MARKERS = (
 )
 # What no server can pass here, or only Ceph's, by name.
 FOREIGN = (
-    (r"cksum_helper|crc64nvme|if_(none_)?match|contentlength_negative|buckets_paginated", "needs a newer boto3 than Debian 12 has"),
-    (r"_bad_(authorization|date_none|contentlength)_?", "botocore puts the header back that the test takes away or changes"),
+    (r"cksum_helper|crc64nvme|if_(none_)?match|contentlength_negative|buckets_paginated",
+     "needs a newer boto3 than Debian 12 has"),
+    (r"_bad_(authorization|date_none|contentlength)_?",
+     "botocore puts the header back that the test takes away or changes"),
     (r"tenant", "Ceph's tenants in the names of buckets"),
-    (r"end_with_IfExists|request_obj_tag", "the test expects that an Allow denies its owner, or sets a header on the wrong client"),
-    (r"unreadable|unicode_metadata", "botocore decodes or encodes on its own: Prefix with encoding-type=url, UTF-8 in headers"),
+    (r"end_with_IfExists|request_obj_tag",
+     "the test expects that an Allow denies its owner, or sets a header on the wrong client"),
+    (r"unreadable|unicode_metadata",
+     "botocore decodes or encodes on its own: Prefix with encoding-type=url, UTF-8 in headers"),
     (r"copy_part_enc\[.*-sse-c-|sse_kms_no_key", "Ceph's gateway demands a key where S3 lets clients leave it out"),
-    (r"recreate_overwrite_acl", "CreateBucket without an ACL is no wish for `private`: clients make their bucket again before each upload"),
+    (r"recreate_overwrite_acl",
+     "CreateBucket without an ACL is no wish for `private`: clients make their bucket again before each upload"),
 )
 # Pass at times.
 UNSTEADY = {
-    "test_s3.py::test_lifecycle_expiration_date": "what a rule's date has passed may be gone before the test looks for the first time",
+    "test_s3.py::test_lifecycle_expiration_date": "what a rule's date has passed may be gone before the test looks for "
+    "the first time",
 }
 # What kofn lacks, by name; the first that matches counts.
 LACKING = (

@@ -1,5 +1,6 @@
-"""record.py: a pytest plugin: writes what became of each test as JSON lines, one per phase, and, with --collect-only, the
-markers of each. Loaded by suite.py with `-p record`; the workers of xdist report through the process that started them."""
+"""record.py: a pytest plugin: writes what became of each test as JSON lines, one per phase, and, with --collect-only,
+the markers of each. Loaded by suite.py with `-p record`; the workers of xdist report through the process that started
+them."""
 import json
 
 import pytest

@@ -1,7 +1,7 @@
 """s3_cluster.py: three hosts of kofn with users of fixed ids and keys, for the clients and for ceph/s3-tests.
 
-`watch` notices a host that ends by itself, keeps what it said and starts it again, so that one crash costs one test and is
-still told at the end.
+`watch` notices a host that ends by itself, keeps what it said and starts it again, so that one crash costs one test and
+is still told at the end.
 """
 import os
 import pathlib
@@ -54,8 +54,9 @@ class S3Cluster(Cluster):
             path = self.dir / f"secret_{u.name}"
             path.touch(mode=0o600)
             path.write_text(u.secret_key)
-            lines.append(f"  - {{name: {u.name}, access_key: {u.access_key}, secret_key_file: {path}, email: {u.email}, "
-                         f"display_name: {u.display_name}, canonical_id: \"{u.user_id}\"}}")
+            lines.append(
+                f"  - {{name: {u.name}, access_key: {u.access_key}, secret_key_file: {path}, email: {u.email}, "
+                f"display_name: {u.display_name}, canonical_id: \"{u.user_id}\"}}")
         text = host.config.read_text()
         host.config.write_text(text.replace("\nserver:\n", "\n" + "\n".join(lines) + "\nserver:\n", 1))
 

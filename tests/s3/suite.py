@@ -3,9 +3,9 @@
 
   suite.py [--source DIR | --at-hand] [-k EXPRESSION | --listed] [--workers N] [--write] [--report FILE] [--dir DIR]
 
-The suite itself is never part of this repository: it is taken from --source, from $KOFN_S3_TESTS, or cloned at the commit
-below. Exit status 0: every test of the pass list passes; 1: one does not, or a host ended by itself; 77: cannot run here.
-A test that fails runs once more by itself: a machine that other work slows down must not decide.
+The suite itself is never part of this repository: it is taken from --source, from $KOFN_S3_TESTS, or cloned at the
+commit below. Exit status 0: every test of the pass list passes; 1: one does not, or a host ended by itself; 77: cannot
+run here. A test that fails runs once more by itself: a machine that other work slows down must not decide.
 """
 import argparse
 import collections
@@ -52,7 +52,8 @@ def find_source(given, at_hand):
     if (cache / FILES[0]).exists():
         return cache
     if at_hand:
-        skip(f"no copy of ceph/s3-tests at {COMMIT} in {cache} or named by KOFN_S3_TESTS; `./run s3-test suite` clones one")
+        skip(f"no copy of ceph/s3-tests at {COMMIT} in {cache} or named by KOFN_S3_TESTS; `./run s3-test suite` clones "
+             f"one")
     cache.parent.mkdir(parents=True, exist_ok=True)
     fresh = tempfile.mkdtemp(dir=cache.parent)
     for command in (["git", "clone", "-q", ORIGIN, fresh], ["git", "-C", fresh, "checkout", "-q", COMMIT]):
@@ -74,7 +75,8 @@ def check_python():
     code = f"import {', '.join(MODULES)}; print(boto3.__version__, pytest.__version__)"
     done = subprocess.run([PYTHON, "-c", code], capture_output=True, text=True)
     if done.returncode != 0:
-        skip(f"{PYTHON} lacks a module: {(done.stderr.strip().splitlines() or ['?'])[-1]} (`./run s3-test` installs them)")
+        skip(f"{PYTHON} lacks a module: {(done.stderr.strip().splitlines() or ['?'])[-1]} (`./run s3-test` installs "
+             f"them)")
     return done.stdout.split()
 
 
@@ -85,8 +87,8 @@ def section(name, user, *more):
 
 def write_config(path, host, day_s):
     main, alt, tenant, iam = USERS[:4]
-    lines = ["[DEFAULT]", f"host = {host.address}", f"port = {host.s3_port}", "is_secure = False", "ssl_verify = False", "",
-             "[fixtures]", "bucket prefix = kofn-{random}-", ""]
+    lines = ["[DEFAULT]", f"host = {host.address}", f"port = {host.s3_port}", "is_secure = False", "ssl_verify = False",
+             "", "[fixtures]", "bucket prefix = kofn-{random}-", ""]
     lines += section("s3 main", main, f"lc_debug_interval = {day_s}", f"kms_keyid = {CIPHER_KEYS[0]}",
                      f"kms_keyid2 = {CIPHER_KEYS[1]}",
                      "api_name = default")  # a LocationConstraint that is no other region: a pool's name
@@ -102,8 +104,10 @@ def pytest(source, conf, record, arguments, limit_s=RUN_LIMIT_S):
     env = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "PYTEST", "S3TEST"))}
     env.update(S3TEST_CONF=str(conf), AWS_DEFAULT_REGION="us-east-1", PYTHONPATH=str(HERE), PYTHONDONTWRITEBYTECODE="1",
                BOTO_DISABLE_CRT="true")  # the signatures in C that come with awscli refuse an empty region
-    command = [PYTHON, "-m", "pytest", "-p", "record", "-p", "no:cacheprovider", f"--record={record}", "-q", "--no-header",
-               "--tb=native", *arguments]  # other forms parse the suite's 18,000 lines anew for each line of a traceback
+    command = [PYTHON, "-m", "pytest", "-p", "record", "-p", "no:cacheprovider", f"--record={record}", "-q",
+               "--no-header",
+               # other forms parse the suite's 18,000 lines anew for each line of a traceback
+               "--tb=native", *arguments]
     log = pathlib.Path(str(record) + ".log")
     with open(log, "wb") as out:
         try:
@@ -129,7 +133,8 @@ class Result:
     def add(self, line):
         self.seconds += line["seconds"]
         if line["outcome"] == "failed":
-            self.outcome, self.words, self.phase, self.text = "failed", self.words or line["words"], line["phase"], line["text"]
+            self.outcome, self.words, self.phase, self.text = "failed", self.words or line["words"], line[
+                "phase"], line["text"]
         elif line["outcome"] == "skipped" and self.outcome is None:
             self.outcome, self.words = "skipped", line["words"]
         elif line["outcome"] == "passed" and line["phase"] == "call" and self.outcome is None:
@@ -161,7 +166,8 @@ def run_suite(source, conf, directory, args):
     if failed and len(failed) <= AGAIN_MAX:
         print(f"once more, one at a time: {len(failed)} that failed", flush=True)
         ids = [f"s3tests/functional/{n}" for n in failed]
-        for name, r in results_of(pytest(source, conf, directory / "again.jsonl", [f"--timeout={AGAIN_LIMIT_S}", *ids])).items():
+        for name, r in results_of(pytest(source, conf, directory / "again.jsonl",
+                                         [f"--timeout={AGAIN_LIMIT_S}", *ids])).items():
             if r.outcome == "passed":
                 again.append(name)
                 results[name] = r
@@ -175,7 +181,8 @@ def count(title, chosen, results):
 
 def judge(collected, results, again, args):
     known = lists.load_all()
-    sorted_out = {n: lists.sort_out(n, m, results[n].outcome if n in results else "failed", known) for n, m in collected.items()}
+    sorted_out = {n: lists.sort_out(n, m, results[n].outcome if n in results else "failed", known)
+                  for n, m in collected.items()}
     count("test_s3.py", [n for n in collected if n.startswith("test_s3.py")], results)
     count("test_headers.py", [n for n in collected if n.startswith("test_headers.py")], results)
     count("portable", [n for n, m in collected.items() if lists.portable(m)], results)
@@ -211,7 +218,8 @@ def write_report(path, collected, results, source):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="suite.py", description="Runs ceph/s3-tests against a cluster of three hosts.")
+    parser = argparse.ArgumentParser(prog="suite.py",
+                                     description="Runs ceph/s3-tests against a cluster of three hosts.")
     parser.add_argument("--source", help=f"a copy of {ORIGIN} at {COMMIT}")
     parser.add_argument("--at-hand", action="store_true", help="clones nothing: skips where there is no copy")
     parser.add_argument("--listed", action="store_true", help="only the tests that must pass")

@@ -30,9 +30,11 @@ class AwsCli(Client):
 
     def objects(self):
         small, back = self.kit.file("small", 70_000), self.kit.dir / "back"
-        self.api("put-object", "--key", "small", "--body", small, "--content-type", "text/x-kofn", "--metadata", "color=green")
+        self.api("put-object", "--key", "small", "--body", small, "--content-type", "text/x-kofn", "--metadata",
+                 "color=green")
         head = self.api("head-object", "--key", "small")
-        same(head["ContentLength"], 70_000), same(head["ContentType"], "text/x-kofn"), same(head["Metadata"], {"color": "green"})
+        same(head["ContentLength"], 70_000), same(head["ContentType"],
+                                                  "text/x-kofn"), same(head["Metadata"], {"color": "green"})
         self.api("get-object", "--key", "small", back)
         same_files(small, back)
         self.api("get-object", "--key", "small", "--range", "bytes=100-199", back)
@@ -48,13 +50,16 @@ class AwsCli(Client):
         self.s3("cp", large, f"{self.url}/large", "--no-progress")
         self.s3("cp", f"{self.url}/large", back, "--no-progress")
         same_files(large, back)
-        self.kit.run("sh", "-c", f"'{self.tool}' --endpoint-url {self.kit.endpoint} s3 cp - {self.url}/piped <'{large}'")
+        self.kit.run("sh", "-c",
+                     f"'{self.tool}' --endpoint-url {self.kit.endpoint} s3 cp - {self.url}/piped <'{large}'")
         same(self.api("head-object", "--key", "piped")["ContentLength"], large.stat().st_size)
 
     def encrypted(self):
         key, back = self.kit.file("client.key", 32), self.kit.dir / "back"
         client = ("--sse-c", "AES256", "--sse-c-key", f"fileb://{key}")
-        for write, read in ((("--sse", "AES256"), ()), (("--sse", "aws:kms", "--sse-kms-key-id", self.kit.cluster.cipher_keys[-1]), ()), (client, client)):
+        for write, read in ((("--sse", "AES256"), ()),
+                            (("--sse", "aws:kms", "--sse-kms-key-id", self.kit.cluster.cipher_keys[-1]), ()),
+                            (client, client)):
             for path in self.kit.two_sizes():
                 self.s3("cp", path, f"{self.url}/secret", "--no-progress", *write)
                 self.s3("cp", f"{self.url}/secret", back, "--no-progress", *read)
@@ -88,11 +93,11 @@ class AwsCli(Client):
         back = self.kit.dir / "back"
         etag = self.api("put-object", "--key", "cond", "--body", self.kit.file("small", 70_000))["ETag"]
         self.api("get-object", "--key", "cond", "--if-match", etag, back)
-        done = self.kit.run(self.tool, "--endpoint-url", self.kit.endpoint, "s3api", "get-object", "--bucket", self.kit.bucket, "--key", "cond",
-                            "--if-match", '"0"', back, good=(254, 255))
+        done = self.kit.run(self.tool, "--endpoint-url", self.kit.endpoint, "s3api", "get-object", "--bucket",
+                            self.kit.bucket, "--key", "cond", "--if-match", '"0"', back, good=(254, 255))
         assert "PreconditionFailed" in done.err, done.err
-        done = self.kit.run(self.tool, "--endpoint-url", self.kit.endpoint, "s3api", "get-object", "--bucket", self.kit.bucket, "--key", "cond",
-                            "--if-none-match", etag, back, good=(254, 255))
+        done = self.kit.run(self.tool, "--endpoint-url", self.kit.endpoint, "s3api", "get-object", "--bucket",
+                            self.kit.bucket, "--key", "cond", "--if-none-match", etag, back, good=(254, 255))
         assert "304" in done.err, done.err
 
     def copy(self):

@@ -1,4 +1,5 @@
-"""boto_steps.py STEP: one step of kit.STEPS by boto3, against $S3_ENDPOINT. Run by boto.py with an interpreter of its own."""
+"""boto_steps.py STEP: one step of kit.STEPS by boto3, against $S3_ENDPOINT. Run by boto.py with an interpreter of its
+own."""
 import hashlib
 import http.client
 import os
@@ -52,7 +53,8 @@ def objects():
     s3.put_object(Bucket=BUCKET, Key="small", Body=SMALL, ContentType="text/x-kofn", Metadata={"color": "green"},
                   CacheControl="no-store")
     answer = s3.get_object(Bucket=BUCKET, Key="small")
-    assert answer["Body"].read() == SMALL and answer["ContentType"] == "text/x-kofn" and answer["Metadata"] == {"color": "green"}
+    assert (answer["Body"].read() == SMALL and answer["ContentType"] == "text/x-kofn"
+            and answer["Metadata"] == {"color": "green"})
     assert answer["ETag"] == f'"{md5_of(SMALL)}"' and answer["CacheControl"] == "no-store"
     assert s3.head_object(Bucket=BUCKET, Key="small")["ContentLength"] == len(SMALL)
     assert s3.get_object(Bucket=BUCKET, Key="small", Range="bytes=-10")["Body"].read() == SMALL[-10:]
@@ -123,21 +125,25 @@ def presign():
     for client in (s3, v4):  # the first signs URLs by Version 2 for the names of AWS's regions
         name = {"Bucket": BUCKET, "Key": "signed +%ü.txt"}
         assert open_url(client.generate_presigned_url("get_object", Params=name)) == SMALL
-        open_url(client.generate_presigned_url("put_object", Params={"Bucket": BUCKET, "Key": "put by url"}), b"abc", "PUT")
+        open_url(client.generate_presigned_url("put_object", Params={"Bucket": BUCKET, "Key": "put by url"}), b"abc",
+                 "PUT")
         assert s3.get_object(Bucket=BUCKET, Key="put by url")["Body"].read() == b"abc"
 
 
 def conditional():
     etag = s3.put_object(Bucket=BUCKET, Key="cond", Body=b"1")["ETag"]
-    refused("PreconditionFailed", s3.get_object, Bucket=BUCKET, Key="cond", IfMatch='"00000000000000000000000000000000"')
+    refused("PreconditionFailed", s3.get_object, Bucket=BUCKET, Key="cond",
+            IfMatch='"00000000000000000000000000000000"')
     refused("304", s3.get_object, Bucket=BUCKET, Key="cond", IfNoneMatch=etag)
 
     def add(**headers):  # boto3 1.26 has no parameter for conditions of a PUT
         def into(params, **_):
             params["headers"].update(headers["add"])
         return into
-    for name, headers, code in (("new", {"If-None-Match": "*"}, None), ("new", {"If-None-Match": "*"}, "PreconditionFailed"),
-                                ("cond", {"If-Match": etag}, None), ("cond", {"If-Match": '"0"'}, "PreconditionFailed")):
+    for name, headers, code in (("new", {"If-None-Match": "*"}, None),
+                                ("new", {"If-None-Match": "*"}, "PreconditionFailed"),
+                                ("cond", {"If-Match": etag}, None),
+                                ("cond", {"If-Match": '"0"'}, "PreconditionFailed")):
         handler = add(add=headers)
         s3.meta.events.register("before-call.s3.PutObject", handler)
         if code:
@@ -153,7 +159,8 @@ def copy():
     assert answer["CopyObjectResult"]["ETag"] == f'"{md5_of(SMALL)}"'
     head = s3.head_object(Bucket=BUCKET, Key="copied")
     assert head["ContentType"] == "text/x-kofn" and head["Metadata"] == {"a": "1"}
-    s3.copy_object(Bucket=BUCKET, Key="copied", CopySource=f"{BUCKET}/copied", MetadataDirective="REPLACE", Metadata={"b": "2"})
+    s3.copy_object(Bucket=BUCKET, Key="copied", CopySource=f"{BUCKET}/copied", MetadataDirective="REPLACE",
+                   Metadata={"b": "2"})
     assert s3.head_object(Bucket=BUCKET, Key="copied")["Metadata"] == {"b": "2"}
     s3.copy({"Bucket": BUCKET, "Key": "large"}, BUCKET, "large.copy")
     assert s3.head_object(Bucket=BUCKET, Key="large.copy")["ContentLength"] == os.path.getsize(LARGE)

@@ -19,8 +19,8 @@ class Curl(Client):
         payload = [] if basic else ["-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD"]
         verb = ["-I"] if method == "HEAD" else ["-X", method]
         url = f"{kit.endpoint}/{kit.bucket}{path}" + (f"?{query}" if query else "")
-        kit.run(self.tool, "-sSg", *verb, *signing, *payload, "-u", f"{kit.user.access_key}:{kit.user.secret_key}", "-D", head,
-                "-o", body, *more, url, **kw)
+        kit.run(self.tool, "-sSg", *verb, *signing, *payload, "-u", f"{kit.user.access_key}:{kit.user.secret_key}",
+                "-D", head, "-o", body, *more, url, **kw)
         text = head.read_bytes().decode("latin-1").strip().split("\r\n\r\n")[-1]  # behind a 100
         status = int(text.split()[1])
         headers = dict(line.lower().split(": ", 1) for line in text.splitlines()[1:] if ": " in line)
@@ -39,7 +39,8 @@ class Curl(Client):
     def objects(self):
         small = self.kit.file("small", 70_000)
         for basic in (False, True):
-            self.curl("PUT", "/small", "-T", small, "-H", "Content-Type: text/x-kofn", "-H", "x-amz-meta-color: green", basic=basic)
+            self.curl("PUT", "/small", "-T", small, "-H", "Content-Type: text/x-kofn", "-H", "x-amz-meta-color: green",
+                      basic=basic)
             _, headers, body = self.curl("GET", "/small", basic=basic)
             same(body, small.read_bytes())
             same(headers["content-type"], "text/x-kofn")
@@ -52,8 +53,8 @@ class Curl(Client):
             self.curl("GET", "/small", basic=basic, good=(404,))
         # As typed, without a header about the payload: curl 7.88 signs the hash of nothing here.
         kit = self.kit
-        kit.run(self.tool, "-fsS", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{kit.user.access_key}:{kit.user.secret_key}",
-                "-T", small, f"{kit.endpoint}/{kit.bucket}/typed")
+        kit.run(self.tool, "-fsS", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u",
+                f"{kit.user.access_key}:{kit.user.secret_key}", "-T", small, f"{kit.endpoint}/{kit.bucket}/typed")
         same(self.curl("GET", "/typed")[2], small.read_bytes())
 
     def multipart(self):

@@ -24,7 +24,8 @@ def packages():
     root.mkdir(parents=True, exist_ok=True)
     (root / "package.json").write_text(json.dumps({"name": "kofn-s3-clients", "version": "1.0.0", "private": True}))
     try:
-        done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent", *(f"{p}@latest" for p in PACKAGES)],
+        done = subprocess.run(["npm", "install", "--no-audit", "--no-fund", "--silent",
+                               *(f"{p}@latest" for p in PACKAGES)],
                               cwd=root, capture_output=True, text=True, timeout=300)
     except subprocess.TimeoutExpired:
         return root, "npm install takes longer than 300 s"

@@ -11,8 +11,10 @@ class Rclone(Client):
 
     def rclone(self, *arguments, **kw):
         user = self.kit.user
-        env = self.kit.env(RCLONE_CONFIG_K_TYPE="s3", RCLONE_CONFIG_K_PROVIDER="Other", RCLONE_CONFIG_K_ENDPOINT=self.kit.endpoint,
-                           RCLONE_CONFIG_K_ACCESS_KEY_ID=user.access_key, RCLONE_CONFIG_K_SECRET_ACCESS_KEY=user.secret_key,
+        env = self.kit.env(RCLONE_CONFIG_K_TYPE="s3", RCLONE_CONFIG_K_PROVIDER="Other",
+                           RCLONE_CONFIG_K_ENDPOINT=self.kit.endpoint,
+                           RCLONE_CONFIG_K_ACCESS_KEY_ID=user.access_key,
+                           RCLONE_CONFIG_K_SECRET_ACCESS_KEY=user.secret_key,
                            RCLONE_CONFIG_K_REGION="us-east-1", RCLONE_CONFIG=self.kit.dir / "rclone.conf",
                            RCLONE_S3_UPLOAD_CUTOFF="8M", RCLONE_S3_CHUNK_SIZE="5M")
         return self.kit.run(self.tool, *arguments, env=env, **kw)
@@ -30,7 +32,8 @@ class Rclone(Client):
         self.rclone("copyto", small, f"{self.url}/small")
         self.rclone("copyto", f"{self.url}/small", self.kit.dir / "back")
         same_files(small, self.kit.dir / "back")
-        same(self.rclone("cat", "--offset", "100", "--count", "100", f"{self.url}/small").stdout, small.read_bytes()[100:200])
+        same(self.rclone("cat", "--offset", "100", "--count", "100", f"{self.url}/small").stdout,
+             small.read_bytes()[100:200])
         listed = json.loads(self.rclone("lsjson", "--hash", self.url).out)
         same([(o["Path"], o["Size"]) for o in listed], [("small", 70_000)])
         self.rclone("deletefile", f"{self.url}/small")
@@ -47,7 +50,8 @@ class Rclone(Client):
     def encrypted(self):
         back = self.kit.dir / "back"
         for options in (("--s3-server-side-encryption", "AES256"),  # keys of clients it sends by TLS alone
-                        ("--s3-server-side-encryption", "aws:kms", "--s3-sse-kms-key-id", self.kit.cluster.cipher_keys[-1])):
+                        ("--s3-server-side-encryption", "aws:kms", "--s3-sse-kms-key-id",
+                         self.kit.cluster.cipher_keys[-1])):
             for path in self.kit.two_sizes():
                 self.rclone("copyto", *options, path, f"{self.url}/secret")
                 self.rclone("copyto", *options, f"{self.url}/secret", back)
@@ -77,8 +81,10 @@ class Rclone(Client):
         self.rclone("moveto", f"{self.url}/copied", f"{self.url}/moved")
         self.rclone("copyto", f"{self.url}/moved", self.kit.dir / "back")
         same_files(self.kit.file("small", 70_000), self.kit.dir / "back")
-        self.rclone("copyto", "--s3-copy-cutoff", "10M", f"{self.url}/large", f"{self.url}/large.copy")  # by UploadPartCopy
-        same(json.loads(self.rclone("lsjson", "--stat", f"{self.url}/large.copy").out)["Size"], self.kit.large().stat().st_size)
+        # by UploadPartCopy
+        self.rclone("copyto", "--s3-copy-cutoff", "10M", f"{self.url}/large", f"{self.url}/large.copy")
+        same(json.loads(self.rclone("lsjson", "--stat", f"{self.url}/large.copy").out)["Size"],
+             self.kit.large().stat().st_size)
 
     def delete_many(self):
         self.rclone("delete", self.url)

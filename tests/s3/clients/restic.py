@@ -10,8 +10,8 @@ class Restic(Client):
     half = "backup"
 
     def restic(self, *arguments, **kw):
-        env = self.kit.env(RESTIC_REPOSITORY=f"s3:{self.kit.endpoint}/{self.kit.bucket}/a/repository", RESTIC_PASSWORD="test",
-                           RESTIC_CACHE_DIR=self.kit.dir / "cache")
+        env = self.kit.env(RESTIC_REPOSITORY=f"s3:{self.kit.endpoint}/{self.kit.bucket}/a/repository",
+                           RESTIC_PASSWORD="test", RESTIC_CACHE_DIR=self.kit.dir / "cache")
         return self.kit.run(self.tool, *arguments, env=env, **kw).out
 
     def version(self):
@@ -21,7 +21,8 @@ class Restic(Client):
         self.restic("init")
 
     def backup_now(self):
-        lines = [json.loads(x) for x in self.restic("backup", "--json", "tree", "large.bin").splitlines() if x.startswith("{")]
+        lines = [json.loads(x) for x in self.restic("backup", "--json", "tree", "large.bin").splitlines()
+                 if x.startswith("{")]
         return next(x for x in lines if x["message_type"] == "summary")
 
     def backup(self):

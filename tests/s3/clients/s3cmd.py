@@ -11,8 +11,10 @@ class S3cmd(Client):
         config = self.kit.dir / "s3cfg"
         if not config.exists():
             user, address = self.kit.user, self.kit.address
-            lines = ["[default]", f"access_key = {user.access_key}", f"secret_key = {user.secret_key}", f"host_base = {address}",
-                     f"host_bucket = {address}", "use_https = False", "bucket_location = us-east-1", "multipart_chunk_size_mb = 15",
+            lines = ["[default]", f"access_key = {user.access_key}", f"secret_key = {user.secret_key}",
+                     f"host_base = {address}",
+                     f"host_bucket = {address}", "use_https = False", "bucket_location = us-east-1",
+                     "multipart_chunk_size_mb = 15",
                      "progress_meter = False", "encoding = UTF-8", "check_ssl_certificate = False"]
             config.write_text("\n".join(lines) + "\n")
         return self.kit.run(self.tool, "-c", config, *arguments, **kw).out
@@ -51,7 +53,8 @@ class S3cmd(Client):
 
     def encrypted(self):
         back = self.kit.dir / "back"
-        for option in ("--server-side-encryption", f"--server-side-encryption-kms-id={self.kit.cluster.cipher_keys[-1]}"):
+        for option in ("--server-side-encryption",
+                       f"--server-side-encryption-kms-id={self.kit.cluster.cipher_keys[-1]}"):
             for path in self.kit.two_sizes():
                 done = self.kit.run(self.tool, "-c", self.kit.dir / "s3cfg", "put", option, path, f"{self.url}/secret")
                 assert "don't match" not in done.err, done.err  # it compares ETags with MD5s where they are some

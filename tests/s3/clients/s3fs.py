@@ -31,7 +31,8 @@ class S3fs(Client):
         secret.touch(mode=0o600)
         secret.write_text(f"{self.kit.user.access_key}:{self.kit.user.secret_key}")
         self.root.mkdir(exist_ok=True)
-        done = self.kit.run(self.tool, self.kit.bucket, self.root, "-o", f"passwd_file={secret}", "-o", f"url={self.kit.endpoint}",
+        done = self.kit.run(self.tool, self.kit.bucket, self.root, "-o", f"passwd_file={secret}", "-o",
+                            f"url={self.kit.endpoint}",
                             "-o", "use_path_request_style", "-o", "multipart_size=10", "-o", "retries=5",
                             good=None)
         end = time.monotonic() + 10
