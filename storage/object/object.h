@@ -37,6 +37,35 @@ struct write_conditions {
   uint64_t if_size, if_mtime_ms; /* size, and Last-Modified to the second */
 };
 
+enum write_condition {
+  CONDITION_NONE,
+  CONDITION_MATCH,
+  CONDITION_SIZE,
+  CONDITION_MTIME,
+  CONDITION_NONE_MATCH,
+};
+
+/* Returns the first condition that is false for `row`, or CONDITION_NONE. A delete marker has no
+ * ETag, size or time that a condition could match. */
+static inline enum write_condition write_conditions_unmet(const struct write_conditions *want,
+                                                          const struct row *row) {
+  bool object = row->kind == ROW_PUT;
+  if (want->if_match.data && !(object && (slice_eq(want->if_match, SLICE_LIT("*")) ||
+                                          slice_eq(want->if_match, row->etag))))
+    return CONDITION_MATCH;
+  if (want->has_if_size && !(object && want->if_size == row->size)) return CONDITION_SIZE;
+  if (want->has_if_mtime && !(object && want->if_mtime_ms / 1000 == row->mtime_ms / 1000))
+    return CONDITION_MTIME;
+  bool excluded = want->if_none_match_any ||
+                  (want->if_none_match.data && slice_eq(want->if_none_match, row->etag));
+  return object && excluded ? CONDITION_NONE_MATCH : CONDITION_NONE;
+}
+
+/* Returns whether the conditions can hold only for an object that exists. */
+static inline bool write_conditions_need_object(const struct write_conditions *want) {
+  return want->if_match.data || want->has_if_size || want->has_if_mtime;
+}
+
 /* ---- PUT and DELETE ---- */
 /* Of a whole body; only those that were asked for. */
 struct object_put_sums {
@@ -82,6 +111,9 @@ struct object_put_result {
   uint32_t missing; /* slots without a chunk */
   bool over_marker; /* conditional: the base was a delete marker */
   bool below;       /* of an upload that had been completed: a later version stands above it */
+  enum write_condition unmet; /* the false condition, with ERR_PRECONDITION */
+  bool wrong_md5;             /* the body does not match content_md5 */
+  uint8_t md5[MD5_LEN];       /* of the body, with wrong_md5 */
 };
 
 struct object_put;
@@ -153,7 +185,8 @@ void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg);
  * ERR_UNKNOWN_OUTCOME. */
 struct object_kill_result {
   int err;
-  bool marker; /* it was a delete marker */
+  bool marker;                /* it was a delete marker */
+  enum write_condition unmet; /* set by callers that check conditions before the kill */
 };
 typedef void (*object_kill_cb)(void *arg, const struct object_kill_result *result);
 /* key is copied. Cannot be called off: cb runs exactly once, later. Of a "null" version with an

@@ -113,8 +113,11 @@ int put_code_end(struct object_put *put) {
   if (put->code.hashing) {
     digest_end(&put->code.md5, md5);
     put->code.hashing = false;
-    if (put->args.has_md5_wanted && !digest_equal(md5, put->args.md5_wanted, MD5_LEN))
+    if (put->args.has_md5_wanted && !digest_equal(md5, put->args.md5_wanted, MD5_LEN)) {
+      put->result.wrong_md5 = true;
+      memcpy(put->result.md5, md5, MD5_LEN);
       return ERR_BAD_DIGEST;
+    }
     if (!put->args.has_etag) hex_encode(md5, sizeof md5, put->etag);
   }
   int refused = put_body_verdict(put);

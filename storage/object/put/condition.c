@@ -15,23 +15,14 @@
 #include "storage/object/quorum/settle.h"
 
 /* 0: true. `c` is CHOSEN, ABSENT or UNDETERMINED: the base is its row, or nothing. */
-static int put_condition(const struct object_put *put, const struct classification *c) {
+static int put_condition(struct object_put *put, const struct classification *c) {
   const struct write_conditions *want = &put->args.conditions;
   bool exists = c->verdict != VERDICT_ABSENT && c->row.kind == ROW_PUT;
   int done = put->name.given ? put_upload_condition(put, c) : 0;
   if (done < 0) return done;
-  if ((want->if_match.data || want->has_if_size || want->has_if_mtime) && !exists)
-    return ERR_NO_SUCH_KEY;
-  if (!exists) return 0;
-  if (want->if_match.data && !slice_eq(want->if_match, SLICE_LIT("*")) &&
-      !slice_eq(want->if_match, c->row.etag))
-    return ERR_PRECONDITION;
-  if (want->has_if_size && want->if_size != c->row.size) return ERR_PRECONDITION;
-  if (want->has_if_mtime && want->if_mtime_ms / 1000 != c->row.mtime_ms / 1000)
-    return ERR_PRECONDITION;
-  if (want->if_none_match.data && slice_eq(want->if_none_match, c->row.etag))
-    return ERR_PRECONDITION;
-  return want->if_none_match_any ? ERR_PRECONDITION : 0;
+  if (!exists) return write_conditions_need_object(want) ? ERR_NO_SUCH_KEY : 0;
+  put->result.unmet = write_conditions_unmet(want, &c->row);
+  return put->result.unmet == CONDITION_NONE ? 0 : ERR_PRECONDITION;
 }
 
 /* 1: enough is known, 0: wait, or an error. */

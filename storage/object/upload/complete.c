@@ -234,6 +234,7 @@ static void complete_put(void *arg, const struct object_put_result *result) {
   c->result.op_id = result->op_id;
   c->result.size = c->size;
   c->result.no_object = err == ERR_NO_SUCH_KEY;
+  c->result.unmet = result->unmet;
   snprintf(c->result.etag, sizeof c->result.etag, "%s", c->choice.etag);
   bool recalled = !version_is_zero(&c->first), kept = c->bucket.versioning != VERSIONING_OFF;
   if (err == 0 || err == ERR_DONE) {

@@ -89,6 +89,7 @@ struct upload_complete_result {
             * no_object); what `choose` returned; ERR_PRECONDITION, ERR_CONFLICT, ERR_UNAVAILABLE,
             * ERR_UNKNOWN_OUTCOME (complete again), ERR_NO_SPACE, ERR_BUCKET_DELETING */
   bool no_object;
+  enum write_condition unmet; /* the false condition, with ERR_PRECONDITION */
   char etag[ETAG_BYTES_MAX + 1];
   struct id128 op_id; /* names the version, where `keep` */
   bool keep;
