@@ -158,6 +158,21 @@ static enum sigv4_fault check_signed_headers(struct sigv4 *a) {
   return SIGV4_OK;
 }
 
+static bool lacks_signature(const struct sigv4 *a, struct slice name) {
+  if (a->presigned && slice_eq(name, SLICE_LIT("x-amz-content-sha256"))) return false;
+  bool needs = slice_starts_with(name, SLICE_LIT("x-amz-")) || slice_eq(name, SLICE_LIT("host"));
+  return needs && !is_signed(a->signed_headers, name);
+}
+
+void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a,
+                            struct byte_writer *w) {
+  for (unsigned i = 0; i < r->header_count; i++) {
+    if (!lacks_signature(a, r->headers[i].name)) continue;
+    if (w->len > 0) put_bytes(w, SLICE_LIT(", "));
+    put_bytes(w, r->headers[i].name);
+  }
+}
+
 static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv4 *a) {
   static const struct slice hash = SLICE_LIT("x-amz-content-sha256");
   /* Beside a presigned URL some clients send it as always. It says nothing there, as in S3. */
@@ -166,9 +181,7 @@ static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv
   enum sigv4_fault f = check_signed_headers(a);
   if (f != SIGV4_OK) return f;
   for (unsigned i = 0; i < r->header_count; i++) {
-    struct slice name = r->headers[i].name;
-    if (hash_ignored && slice_eq(name, hash)) continue;
-    if (slice_starts_with(name, SLICE_LIT("x-amz-")) && !is_signed(a->signed_headers, name))
+    if (lacks_signature(a, r->headers[i].name))
       return fault(a, SIGV4_HEADER_UNSIGNED,
                    "There were headers present in the request which were not signed");
   }

@@ -72,6 +72,9 @@ _must_check_ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r,
 /* The query has X-Amz-Algorithm. */
 _must_check_ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *ret);
 _must_check_ enum sigv4_fault sigv4_time(struct sigv4 *a, uint64_t now_wall_ms);
+/* After SIGV4_HEADER_UNSIGNED, lists the headers that lack a signature in the empty writer `w`. */
+void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a,
+                            struct byte_writer *w);
 
 void sigv4_signing_key(struct slice secret, struct slice date, struct slice region,
                        uint8_t ret_key[SHA256_LEN]);

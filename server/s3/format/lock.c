@@ -53,11 +53,11 @@ void s3_lock_date(uint64_t wall_ms, char out[S3_LOCK_DATE_BYTES]) {
 int s3_lock_date_parse(struct slice text, uint64_t *ret_ms) {
   int err = xml_timestamp(text, ret_ms);
   const uint8_t *point = err == 0 && text.len > 0 ? memchr(text.data, '.', text.len) : NULL;
-  bool more = false;
-  for (; point && point < text.data + text.len; point++)
-    more = more || (*point >= '1' && *point <= '9');
-  if (more) *ret_ms += 1000;
-  return err;
+  if (!point) return err;
+  const uint8_t *digit = point + 1, *end = text.data + text.len;
+  for (uint64_t ms = 100; ms > 0 && digit < end && *digit >= '0' && *digit <= '9'; ms /= 10)
+    *ret_ms += ms * (uint64_t)(*digit++ - '0');
+  return 0;
 }
 
 /* ---- as it is stored ---- */

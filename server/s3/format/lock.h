@@ -43,7 +43,7 @@ const char *s3_lock_mode_name(enum s3_lock_mode mode);
 /* Exactly as S3 spells it. ERR_INVALID. */
 _must_check_ int s3_lock_mode_parse(struct slice name, enum s3_lock_mode *ret);
 _must_check_ int s3_lock_hold_parse(struct slice name, enum s3_lock_hold *ret);
-/* 2026-11-30T17:53:49.572Z; parsed, a part of a second counts as a whole one. */
+/* Dates look like 2026-11-30T17:53:49.572Z. The parser drops digits beyond the millisecond. */
 void s3_lock_date(uint64_t wall_ms, char out[S3_LOCK_DATE_BYTES]);
 _must_check_ int s3_lock_date_parse(struct slice text, uint64_t *ret_ms);
 

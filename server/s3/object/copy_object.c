@@ -13,6 +13,7 @@
 #include "server/s3/object/handlers.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/slow_answer.h"
 
 struct copy_op {
@@ -133,6 +134,7 @@ static void copy_done(void *arg, int refused, const struct object_put_result *r)
     return;
   }
   if (r->err < 0) {
+    s3_detail_put(op, r);
     s3_slow_error(op, s3_error_of(r->err, false), NULL);
     return;
   }

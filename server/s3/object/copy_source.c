@@ -6,6 +6,7 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/owner.h"
 
 int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
@@ -38,23 +39,24 @@ int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
   return 0;
 }
 
-int s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
-                       uint64_t now_ms) {
+const char *s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
+                               uint64_t now_ms) {
   struct slice match = http_header_find(req, "x-amz-copy-source-if-match");
   struct slice none_match = http_header_find(req, "x-amz-copy-source-if-none-match");
   struct slice before = http_header_find(req, "x-amz-copy-source-if-unmodified-since");
   struct slice after = http_header_find(req, "x-amz-copy-source-if-modified-since");
   uint64_t date_ms;
   if (match.data) {
-    if (!s3_etag_matches(match, etag)) return 412;
+    if (!s3_etag_matches(match, etag)) return "x-amz-copy-source-If-Match";
   } else if (before.data && http_date_parse(before, &date_ms) == 0) {
-    if (mtime_ms / 1000 > date_ms / 1000) return 412;
+    if (mtime_ms / 1000 > date_ms / 1000) return "x-amz-copy-source-If-Unmodified-Since";
   }
-  if (none_match.data) return s3_etag_matches(none_match, etag) ? 412 : 0;
+  if (none_match.data)
+    return s3_etag_matches(none_match, etag) ? "x-amz-copy-source-If-None-Match" : NULL;
   if (after.data && http_date_parse(after, &date_ms) == 0 &&
       s3_unchanged_since(mtime_ms, date_ms, now_ms))
-    return 412;
-  return 0;
+    return "x-amz-copy-source-If-Modified-Since";
+  return NULL;
 }
 
 /* ---- of a request ---- */
@@ -120,7 +122,11 @@ int s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
   explicit_bzero(&sse, sizeof sse);
   if (refused > 0) return refused;
   uint64_t now = env_wall_ms(op->s3->objects->env);
-  if (s3_copy_conditions(op->req, row->etag, row->mtime_ms, now) == 412) return S3E_PRECONDITION;
+  const char *unmet = s3_copy_conditions(op->req, row->etag, row->mtime_ms, now);
+  if (unmet) {
+    s3_detail(op, "Condition", slice_str(unmet));
+    return S3E_PRECONDITION;
+  }
   if (source->info.versioning == VERSIONING_OFF) return 0;
   s3_version_id(row->keep, &row->op_id, id);
   http_header_add(op->req, "x-amz-copy-source-version-id", id);

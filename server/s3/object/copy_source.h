@@ -22,9 +22,10 @@ struct s3_copy_source {
 
 /* Pure: 0, or an S3 error. */
 _must_check_ int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret);
-/* The four x-amz-copy-source-if-* on the source: 0 or 412. Precedence as in RFC 9110, 13.2.2. */
-int s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
-                       uint64_t now_ms);
+/* Returns the name of the x-amz-copy-source-if-* header that is false for the source, or NULL.
+ * Their precedence is that of RFC 9110, 13.2.2. */
+const char *s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
+                               uint64_t now_ms);
 
 /* The request's header: 0, or an S3 error with op->refusal. */
 _must_check_ int s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source);

@@ -14,6 +14,7 @@
 #include "server/s3/object/handlers.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
+#include "server/s3/request/error_details.h"
 #include "server/xml/read.h"
 #include "storage/object/upload/upload.h"
 
@@ -171,6 +172,13 @@ struct get_part {
   unsigned number;
 };
 
+static void get_part_missing(struct s3_op *op, struct object_get *get, uint64_t number,
+                             unsigned count) {
+  s3_detail_number(op, "PartNumberRequested", number);
+  s3_detail_number(op, "ActualPartCount", count);
+  get_refuse(op, get, S3E_INVALID_PART_NUMBER);
+}
+
 /* An object's parts count from 1, whatever numbers they were uploaded under: clients that ask for
  * one part after the other know only how many there are. */
 static void get_part_found(void *arg, int err, const struct upload_part *parts, unsigned count) {
@@ -182,7 +190,7 @@ static void get_part_found(void *arg, int err, const struct upload_part *parts, 
     return;
   }
   if (p.number > count) {
-    get_refuse(p.op, p.get, S3E_INVALID_PART);
+    get_part_missing(p.op, p.get, p.number, count);
     return;
   }
   for (unsigned i = 0; i + 1 < p.number; i++) range.offset += parts[i].size;
@@ -206,7 +214,7 @@ static void get_part(struct s3_op *op, struct object_get *get, const struct row 
     if (number == 1)
       get_send(op, get, row, &range, NULL, 0);
     else
-      get_refuse(op, get, S3E_INVALID_PART);
+      get_part_missing(op, get, number, 1);
     return;
   }
   struct get_part *p = malloc(sizeof *p);
@@ -230,6 +238,8 @@ static void get_answer(struct s3_op *op, struct object_get *get, const struct ro
     return;
   }
   if (condition == 412) {
+    bool by_etag = http_header_find(op->req, "if-match").data; /* It overrides the date. */
+    s3_detail(op, "Condition", slice_str(by_etag ? "If-Match" : "If-Unmodified-Since"));
     get_refuse(op, get, S3E_PRECONDITION);
     return;
   }
@@ -239,6 +249,7 @@ static void get_answer(struct s3_op *op, struct object_get *get, const struct ro
   }
   if (asked.data && get_if_range_holds(op, row) && s3_range_parse(asked, row->size, &range) < 0) {
     http_header_addf(op->req, "Content-Range", "bytes */%llu", (unsigned long long)row->size);
+    s3_detail_range(op, asked, row->size);
     get_refuse(op, get, S3E_INVALID_RANGE);
     return;
   }

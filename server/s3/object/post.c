@@ -22,6 +22,7 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/handlers.h"
 #include "server/s3/request/answer.h"
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/virtual_host.h"
 
 #define POST_PIECE_BYTES 16384u
@@ -447,10 +448,13 @@ void s3_object_post(struct s3_op *op) {
   }
   p->op = op;
   op->state = p;
-  if (!post_is_form(op->req) || form_begin(&p->form, http_header_find(op->req, "content-type")) < 0)
+  if (!post_is_form(op->req) ||
+      form_begin(&p->form, http_header_find(op->req, "content-type")) < 0) {
+    s3_detail(op, "Condition", SLICE_LIT("Content-Type"));
     post_refuse(op, S3E_PRECONDITION, "POST of an object is multipart/form-data with a boundary.");
-  else if (!op->req->has_body)
+  } else if (!op->req->has_body) {
     post_refuse(op, S3E_MALFORMED_POST, NULL);
-  else
+  } else {
     post_read(p);
+  }
 }

@@ -4,12 +4,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
 
 static void op_free(struct s3_op *op) {
   op->s3->running--;
   s3_settings_unref(op->settings);
   byte_writer_free(&op->body);
+  byte_writer_free(&op->details);
   op->s3->body_bytes -= op->whole_body.buf_len;
   free(op->whole_body.buf);
   s3_payload_free(op);
@@ -49,27 +51,15 @@ void s3_answer_xml(struct s3_op *op, struct byte_writer *w) {
   byte_writer_free(w);
 }
 
-/* The elements that S3 has beside the common ones, and which some programs read. */
-static void error_details(const struct s3_op *op, enum s3_error e, struct byte_writer *w) {
-  bool copies = http_header_find(op->req, "x-amz-copy-source").data; /* the source's key, maybe */
-  if (e == S3E_NO_SUCH_KEY && op->key.len > 0 && !copies) xml_text(w, "Key", op->key);
-  if (e == S3E_NO_SUCH_BUCKET) xml_text(w, "BucketName", slice_str(op->bucket_name));
-}
-
 void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
   if (e == S3E_NO_SUCH_KEY && op->authorize.hide_missing) {
     e = S3E_ACCESS_DENIED;
     words = s3_error_message(e);
   }
-  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX}, details = {.max = S3_ANSWER_BYTES_MAX};
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   int status = s3_error_status(e);
-  if (more.len > 0)
-    put_bytes(&details, more);
-  else
-    error_details(op, e, &details);
-  s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id,
-                slice_of(details.data, details.failed ? 0 : details.len));
-  byte_writer_free(&details);
+  if (more.len == 0) more = s3_details_finish(op, e);
+  s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, more);
   if (status != 304) http_header_add(op->req, "Content-Type", "application/xml");
   if (status == 503) http_header_add(op->req, "Retry-After", "1");
   s3_answer(op, status, w.failed ? (struct slice){NULL, 0} : slice_of(w.data, w.len));

@@ -11,11 +11,20 @@
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
 
 static int auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
   return e;
+}
+
+static void auth_detail_unsigned(struct s3_op *op) {
+  struct sigv4_request r = sigv4_request_of(op->req);
+  struct byte_writer names = {.max = HTTP_HEAD_BYTES_MAX};
+  sigv4_unsigned_headers(&r, &op->auth.v4, &names);
+  if (!names.failed) s3_detail(op, "HeadersNotSigned", slice_of(names.data, names.len));
+  byte_writer_free(&names);
 }
 
 static int auth_fault(struct s3_op *op, enum sigv4_fault f, const char *words, bool in_query) {
@@ -37,7 +46,9 @@ static int auth_fault(struct s3_op *op, enum sigv4_fault f, const char *words, b
       return auth_refuse(op, S3E_SIGNATURE_MISMATCH, words);
     case SIGV4_NO_DATE:
     case SIGV4_EXPIRED:
+      break;
     case SIGV4_HEADER_UNSIGNED:
+      auth_detail_unsigned(op);
       break;
   }
   return auth_refuse(op, S3E_ACCESS_DENIED, words);

@@ -54,6 +54,7 @@ struct s3_op {
   struct http_request *req;
   bool gone;           /* the client has gone away */
   const char *refusal; /* the message for s3_answer_refusal; NULL: the error's standard one */
+  struct byte_writer details; /* of an error; see error_details.h */
 
   /* Authentication. */
   struct s3_auth auth;

@@ -8,6 +8,7 @@
 
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
 
 static int payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {
@@ -224,9 +225,12 @@ int s3_payload_ended(void *arg, const struct object_put_sums *sums) {
   struct s3_payload *p = &op->payload;
   int err = p->chunked ? payload_trailer(op) : 0;
   if (err < 0) return err;
-  if (p->has_sha256 && !digest_equal(p->sha256, sums->of[CHECKSUM_SHA256], SHA256_LEN))
+  if (p->has_sha256 && !digest_equal(p->sha256, sums->of[CHECKSUM_SHA256], SHA256_LEN)) {
+    s3_detail_hex(op, "ClientComputedContentSHA256", p->sha256, SHA256_LEN);
+    s3_detail_hex(op, "S3ComputedContentSHA256", sums->of[CHECKSUM_SHA256], SHA256_LEN);
     return payload_wrong(op, S3E_CONTENT_SHA256_MISMATCH,
                          s3_error_message(S3E_CONTENT_SHA256_MISMATCH));
+  }
   if (p->has_sum && !digest_equal(p->sum, sums->of[p->sum_kind], checksum_len(p->sum_kind))) {
     snprintf(p->words, sizeof p->words,
              "The %s you specified did not match the calculated checksum.",
@@ -246,7 +250,10 @@ int s3_payload_check(struct s3_op *op, struct slice whole) {
     if (digest_begin(&d, DIGEST_MD5) < 0) return S3E_SLOW_DOWN;
     digest_update(&d, whole.data, whole.len);
     digest_end(&d, md5);
-    if (!digest_equal(md5, p->md5, MD5_LEN)) return payload_refuse(op, S3E_BAD_DIGEST, NULL);
+    if (!digest_equal(md5, p->md5, MD5_LEN)) {
+      s3_detail_md5(op, md5);
+      return payload_refuse(op, S3E_BAD_DIGEST, NULL);
+    }
   }
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) {
     struct checksum c;

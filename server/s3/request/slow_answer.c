@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "server/s3/request/answer.h"
+#include "server/s3/request/error_details.h"
 
 struct s3_slow {
   struct s3_op *op;
@@ -115,6 +116,6 @@ void s3_slow_error(struct s3_op *op, enum s3_error e, const char *words) {
     return;
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, (struct slice){NULL, 0});
+  s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, s3_details_finish(op, e));
   s3_slow_xml(op, &w);
 }

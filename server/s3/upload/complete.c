@@ -12,6 +12,7 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/slow_answer.h"
 #include "server/s3/request/virtual_host.h"
 #include "server/s3/upload/handlers.h"
@@ -148,6 +149,7 @@ static void complete_done(void *arg, const struct upload_complete_result *result
   struct s3_op *op = arg;
   struct complete_op *c = op->state;
   c->result = *result;
+  s3_detail_condition(op, result->err, result->unmet);
   if (c->refused > 0)
     complete_refuse(op, c->refused, c->words);
   else if (result->err < 0)

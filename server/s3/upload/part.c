@@ -11,6 +11,7 @@
 #include "server/s3/object/copy.h"
 #include "server/s3/object/copy_source.h"
 #include "server/s3/request/answer.h"
+#include "server/s3/request/error_details.h"
 #include "server/s3/request/slow_answer.h"
 #include "server/s3/upload/handlers.h"
 #include "server/s3/upload/upload.h"
@@ -77,6 +78,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
   struct attr sum;
   op->running.put = NULL;
   if (r->err < 0) {
+    s3_detail_put(op, r);
     s3_payload_refuse(op, r->err);
     return;
   }
@@ -160,7 +162,10 @@ static int part_range(struct s3_op *op, uint64_t size, uint64_t *offset, uint64_
       xml_number(slice_of(dash + 1, text.len - at - 1), UINT64_MAX, &last) < 0 || last < first)
     return S3E_INVALID_ARGUMENT;
   op->refusal = NULL;
-  if (last >= size) return S3E_INVALID_RANGE;
+  if (last >= size) {
+    s3_detail_range(op, http_header_find(op->req, "x-amz-copy-source-range"), size);
+    return S3E_INVALID_RANGE;
+  }
   *offset = first;
   *len = last - first + 1;
   return 0;

@@ -58,7 +58,7 @@ static int conditions(const char *name1, const char *value1, const char *name2,
   req.header_count = name2 ? 2 : 1;
   req.headers[0] = (struct http_header){slice_str(name1), slice_str(value1)};
   if (name2) req.headers[1] = (struct http_header){slice_str(name2), slice_str(value2)};
-  return s3_copy_conditions(&req, SLICE_LIT("tag"), MTIME_MS, MTIME_MS);
+  return s3_copy_conditions(&req, SLICE_LIT("tag"), MTIME_MS, MTIME_MS) ? 412 : 0;
 }
 
 #define MATCH "x-amz-copy-source-if-match"
