@@ -120,8 +120,8 @@ static void version_killed(void *arg, const struct object_kill_result *r) {
 
 static void version_kill(struct versions_walk *v, const struct doomed *d) {
   struct object_version version = {.is_null = !d->keep, .op_id = d->op_id};
-  if (s3_version_kill(v->w->s3, v->w->bucket, doomed_key(d), &version, false, version_killed, v) <
-      0)
+  if (s3_version_kill(v->w->s3, v->w->bucket, doomed_key(d), &version, NULL, false, version_killed,
+                      v) < 0)
     versions_advance(v);
 }
 

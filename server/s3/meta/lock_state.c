@@ -1,9 +1,12 @@
 /* lock_state.c: see lock_state.h.
  *
  * DELETE of a version:
- *   the bucket as it is now -> no object lock: object_kill
- *        -> the version -> its lock -> keeps it: refused
- *                                   -> "deleted" into its register -> object_kill */
+ *   look up the bucket -> neither object lock nor conditions: object_kill
+ *        -> read the version -> a condition is false, or its lock keeps it: refuse
+ *                            -> write "deleted" into its register -> object_kill
+ *
+ * A version's ETag, size and time never change, so a condition that was true stays true as long as
+ * the kill names that same version by its op_id. */
 #include "server/s3/meta/lock_state.h"
 
 #include <errno.h>
@@ -59,6 +62,9 @@ struct version_kill {
   uint8_t key_bytes[OBJECT_KEY_BYTES_MAX];
   struct slice key;
   struct object_version version;
+  struct write_conditions conditions;
+  bool conditional;
+  bool claimed; /* this delete wrote "deleted" into the register */
   bool bypass;
   unsigned rounds;
   struct env_timer soon;
@@ -78,7 +84,12 @@ static void kill_fail(struct version_kill *k, int err) {
 }
 
 static void kill_done(void *arg, const struct object_kill_result *result) {
-  kill_end(arg, result);
+  struct version_kill *k = arg;
+  struct object_kill_result outcome = *result;
+  /* Every racer completes the kill, in any order. The register decides which one has won. */
+  if (k->conditional && (result->err == 0 || result->err == ERR_NO_SUCH_VERSION))
+    outcome.err = k->claimed ? 0 : ERR_NO_SUCH_VERSION;
+  kill_end(k, &outcome);
 }
 
 static void kill_now(struct version_kill *k) {
@@ -90,12 +101,13 @@ static void kill_look(struct version_kill *k);
 
 static void kill_announced(void *arg, int err) {
   struct version_kill *k = arg;
+  k->claimed = err == 0;
   if (err == 0)
     kill_now(k);
   else if (s3_register_raced(err) && ++k->rounds < KILL_ROUNDS_MAX)
     kill_look(k);
   else
-    kill_fail(k, err);
+    kill_fail(k, s3_register_raced(err) ? ERR_CONFLICT : err);
 }
 
 static void kill_judge(void *arg, int err, const struct s3_lock_state *state) {
@@ -117,13 +129,19 @@ static void kill_judge(void *arg, int err, const struct s3_lock_state *state) {
 static void kill_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct version_kill *k = arg;
   bool marker = err < 0 && row;
-  if (marker || (err == 0 && !row->keep)) { /* neither can be locked */
+  enum write_condition unmet = row ? write_conditions_unmet(&k->conditions, row) : CONDITION_NONE;
+  if (unmet != CONDITION_NONE) {
+    if (err == 0) object_get_close(get);
+    kill_end(k, &(struct object_kill_result){.err = ERR_PRECONDITION, .unmet = unmet});
+    return;
+  }
+  if (!k->conditional && (marker || (err == 0 && !row->keep))) { /* neither can be locked */
     if (err == 0) object_get_close(get);
     kill_now(k);
     return;
   }
   if (err == 0) {
-    k->version = (struct object_version){.op_id = row->op_id};
+    k->version.op_id = row->op_id; /* This spares a "null" version that is written meanwhile. */
     err = s3_lock_find(k->s3->objects, &k->bucket, k->key, row, kill_judge, k);
     object_get_close(get);
   }
@@ -146,7 +164,7 @@ static void kill_configured(void *arg, int err, struct s3_settings *settings) {
   if (err == 0) s3_settings_unref(settings);
   if (err < 0)
     kill_fail(k, err);
-  else if (locks)
+  else if (locks || k->conditional)
     kill_look(k);
   else
     kill_now(k);
@@ -170,8 +188,8 @@ static void kill_begin(struct env_timer *timer) {
 }
 
 int s3_version_kill(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
-                    const struct object_version *version, bool bypass, object_kill_cb cb,
-                    void *arg) {
+                    const struct object_version *version, const struct write_conditions *conditions,
+                    bool bypass, object_kill_cb cb, void *arg) {
   if (key.len == 0 || key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
   struct version_kill *k = calloc(1, sizeof *k);
   if (!k) return -ENOMEM;
@@ -180,6 +198,8 @@ int s3_version_kill(struct s3 *s3, const struct bucket_info *bucket, struct slic
   k->s3 = s3;
   k->bucket = *bucket;
   k->version = *version;
+  if (conditions) k->conditions = *conditions;
+  k->conditional = write_conditions_need_object(&k->conditions);
   k->bypass = bypass;
   k->soon.fire = kill_begin;
   k->cb = cb;

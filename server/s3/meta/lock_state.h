@@ -30,10 +30,16 @@ _must_check_ int s3_lock_change(struct object_layer *o, const struct bucket_info
                                 const struct s3_lock_state *was, const struct s3_lock *to,
                                 void (*cb)(void *arg, int err), void *arg);
 
-/* As object_kill_start, for everybody who deletes versions: ERR_REFUSED where a lock keeps it.
- * `bypass`: may pass over governance. */
+/* Deletes a version like object_kill_start, but obeys locks and conditions. All code in the server
+ * deletes versions through this call. The result is ERR_REFUSED if a lock keeps the version;
+ * `bypass` overrides governance retention.
+ *
+ * `conditions` may be NULL; its slices must live until cb. If one is false for the version, the
+ * result is ERR_PRECONDITION. Conditional deletes claim the version's register in every bucket, so
+ * at most one of them succeeds and the others get ERR_NO_SUCH_VERSION. */
 _must_check_ int s3_version_kill(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
-                                 const struct object_version *version, bool bypass,
+                                 const struct object_version *version,
+                                 const struct write_conditions *conditions, bool bypass,
                                  object_kill_cb cb, void *arg);
 
 struct s3_op;

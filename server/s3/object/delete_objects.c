@@ -82,8 +82,7 @@ static void delete_done(void *arg, const struct object_put_result *r) {
   struct delete_slot *slot = arg;
   struct delete_op *d = slot->d;
   struct s3_delete_item *item = &d->list.items[slot->item];
-  /* A condition on a key that is not there: there is nothing to delete. */
-  if (r->err < 0 && r->err != ERR_NO_SUCH_KEY) item->refused = s3_error_of(r->err, false);
+  if (r->err < 0) item->refused = s3_error_of(r->err, false);
   if (r->err == 0 && d->op->bucket.versioning != VERSIONING_OFF) {
     struct delete_outcome *outcome = &d->outcomes[slot->item];
     outcome->marker = true;
@@ -98,7 +97,8 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
   struct delete_outcome *outcome = &slot->d->outcomes[slot->item];
   if (r->err == ERR_REFUSED)
     item->refused = S3E_ACCESS_DENIED;
-  else if (r->err < 0 && r->err != ERR_NO_SUCH_VERSION)
+  else if (r->err < 0 &&
+           (r->err != ERR_NO_SUCH_VERSION || write_conditions_need_object(&item->conditions)))
     item->refused = s3_error_of(r->err, false);
   outcome->marker = r->err == 0 && r->marker;
   memcpy(outcome->marker_id, item->version.data,
@@ -110,12 +110,10 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
 static int delete_version(struct delete_op *d, struct delete_slot *slot) {
   struct s3_op *op = d->op;
   struct s3_delete_item *item = &d->list.items[slot->item];
-  const struct write_conditions *c = &item->conditions;
   struct object_version version;
   if (s3_version_parse(item->version, &version) < 0) return S3E_NO_SUCH_VERSION;
-  if (c->if_match.data || c->has_if_size || c->has_if_mtime) return S3E_NOT_IMPLEMENTED;
-  int err =
-      s3_version_kill(op->s3, &op->bucket, item->key, &version, slot->bypass, delete_killed, slot);
+  int err = s3_version_kill(op->s3, &op->bucket, item->key, &version, &item->conditions,
+                            slot->bypass, delete_killed, slot);
   return err < 0 ? S3E_SLOW_DOWN : 0;
 }
 

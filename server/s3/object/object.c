@@ -10,6 +10,7 @@
 #include "server/s3/object/handlers.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
+#include "server/s3/request/error_details.h"
 
 static int put_collect(struct s3_op *op) {
   const struct http_request *req = op->req;
@@ -31,6 +32,7 @@ static void put_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   op->running.put = NULL;
   if (r->err < 0) {
+    s3_detail_put(op, r);
     s3_payload_refuse(op, r->err);
     return;
   }
@@ -74,24 +76,33 @@ void s3_object_put(struct s3_op *op) {
 static void delete_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   op->running.put = NULL;
-  /* A condition on a key that is not there: there is nothing to delete. */
-  if (r->err < 0 && r->err != ERR_NO_SUCH_KEY) {
+  if (r->err < 0) {
+    s3_detail_put(op, r);
     s3_answer_error(op, s3_error_of(r->err, false));
     return;
   }
-  if (r->err == 0) s3_version_header(op, r->keep, &r->op_id);
-  if (r->err == 0 && op->bucket.versioning != VERSIONING_OFF)
+  s3_version_header(op, r->keep, &r->op_id);
+  if (op->bucket.versioning != VERSIONING_OFF)
     http_header_add(op->req, "x-amz-delete-marker", "true");
   s3_answer(op, 204, (struct slice){NULL, 0});
 }
 
+/* The state of a DELETE with a version id. */
+struct version_delete {
+  struct object_version version;
+  struct write_conditions conditions;
+};
+
 static void delete_killed(void *arg, const struct object_kill_result *r) {
   struct s3_op *op = arg;
+  const struct version_delete *d = op->state;
   if (r->err == ERR_REFUSED) {
     s3_answer_error_words(op, S3E_ACCESS_DENIED, S3_LOCK_KEEPS);
     return;
   }
-  if (r->err < 0 && r->err != ERR_NO_SUCH_VERSION) {
+  if (r->err < 0 &&
+      (r->err != ERR_NO_SUCH_VERSION || write_conditions_need_object(&d->conditions))) {
+    s3_detail_condition(op, r->err, r->unmet);
     s3_answer_error(op, s3_error_of(r->err, false));
     return;
   }
@@ -102,11 +113,9 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
 
 static void delete_version(void *arg, int err) {
   struct s3_op *op = arg;
-  struct object_version version;
-  bool named;
-  (void)!s3_version_asked(op, &version, &named); /* as before */
-  if (op->gone ||
-      s3_version_kill(op->s3, &op->bucket, op->key, &version, err == 0, delete_killed, op) < 0)
+  const struct version_delete *d = op->state;
+  if (op->gone || s3_version_kill(op->s3, &op->bucket, op->key, &d->version, &d->conditions,
+                                  err == 0, delete_killed, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
@@ -123,6 +132,12 @@ void s3_object_delete(struct s3_op *op) {
     return;
   }
   if (named) {
+    struct version_delete *d = op->state = malloc(sizeof *d);
+    if (!d) {
+      s3_answer_error(op, S3E_SLOW_DOWN);
+      return;
+    }
+    *d = (struct version_delete){version, conditions};
     s3_lock_may_bypass(op, op->key, &version, delete_version, op);
     return;
   }
