@@ -87,7 +87,7 @@ if(KOFN_TESTS)
   # kofn-switches is kofn with the test switches. Only the files that have a switch are compiled again, and the linker
   # takes them in the place of the libraries' own. A switch must therefore never change a header.
   add_executable(kofn-switches server/cmd/main.c server/host/worker.c storage/loop/wall_clock.c
-    storage/object/put/put.c storage/object/put/accept.c)
+    storage/object/put/put.c storage/object/put/stage.c storage/object/put/accept.c)
   target_compile_definitions(kofn-switches PRIVATE KOFN_TEST_SWITCHES)
   target_link_libraries(kofn-switches PRIVATE kofn_server)
   enable_testing()

@@ -19,6 +19,7 @@ import os
 import pathlib
 import random
 import shutil
+import signal
 import socket
 import sys
 import tempfile
@@ -31,6 +32,7 @@ BUCKET = "crash"
 N = 6
 WAIT_S = 60
 ATTEMPTS = 3
+LATE_S = 0.3
 SMALL, LARGE = 700, 200_000  # chunks in the index, chunks in files
 FIRST = (("GET", SMALL), ("GET", LARGE), ("HEAD", LARGE), ("LIST", SMALL), ("IF-MATCH", LARGE),
          ("IF-NONE-MATCH", SMALL))
@@ -171,21 +173,26 @@ class Crash:
         keys = [self.key(first, size, fits) for first, size in FIRST]
         for key in keys:
             if key.old is not None:
-                a = self.c.put(BUCKET, key.name, key.old, host=self.readers[0])
-                assert a.status == 200, a
+                self.c.put_whole(BUCKET, key.name, key.old, host=self.readers[0])
         self.gateway.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": str(n)})
         self.c.wait_ready([self.gateway])
         self.c.wait_sight(self.gateway, self.c.hosts[:6])
         if down == NO_ROW:
             self.victim.kill()
             self.c.wait_sight(self.gateway, [self.victim], up=False)
+        if down == ROW:  # A drive that stages its chunk late must still be among the n that get the row.
+            self.victim.kill(signal.SIGSTOP)
         clients = [self.put_unfinished(key) for key in keys]
+        if down == ROW:
+            time.sleep(LATE_S)
+            self.victim.kill(signal.SIGCONT)
         for key in keys:
-            until(f"{n} drives with the row of {key.name}", lambda: len(self.rows_of(key)) >= n)
+            until(f"{n} drives with the row of {key.name}", lambda key=key: len(self.rows_of(key)) >= n)
         self.gateway.kill()
         for key, client in zip(keys, clients):
             rows = self.rows_of(key)
-            assert len(rows) == n, f"{key.name}: rows on slots {rows}, not on {n}"
+            first = [i for i, host in enumerate(key.slots) if down != NO_ROW or host != self.victim.id][:n]
+            assert rows == first, f"{key.name}: rows on slots {rows}, not on {first}"
             try:
                 answer = client.recv(1000)
             except ConnectionResetError:

@@ -82,6 +82,11 @@ static void put_stage_cut(struct object_put *put, unsigned slot) {
 
 /* Whether the window is as good as staged although `late` slots have not acked it. */
 static bool put_stage_without(struct object_put *put, uint32_t late) {
+#ifdef KOFN_TEST_SWITCHES
+  /* The switch promises rows on exactly the first n live slots. A slot that trailed would be passed
+   * over, and put_accept_late would then send it one ACCEPT too many. */
+  if (put->o->test_stop_after_accepts) return false;
+#endif
   bool last = put->body.ended && put->stage.seq + 1 == put->body.seq;
   put_wait_w(put);
   slots_foreach(i, late) {
