@@ -3,6 +3,9 @@ pkg_check_modules(CRITERION IMPORTED_TARGET criterion)
 
 set(SANITIZER_WORDS "ERROR: AddressSanitizer|ERROR: LeakSanitizer|runtime error:|WARNING: ThreadSanitizer")
 
+# Optimising test code takes far longer than running it. The libraries under test keep the flags of the build type.
+add_compile_options(-O0)
+
 # tests/unit mirrors the rooms. The file unit/storage/drive/keys_test.c is the Criterion program storage.drive.keys_test
 # and the test unit.storage.drive.keys_test. A file named *_main_test.c has a main of its own, so that it also runs
 # under TSan, where Criterion does not start. The other C files of a folder are its test bed, and a test is linked with
@@ -44,15 +47,17 @@ foreach(source ${unit_sources})
   endif()
   kofn_link_unit(${name} ${source})
   target_compile_options(${name} PRIVATE -Wno-missing-prototypes -Wno-shadow)
+  if(name MATCHES "^codec")
+    target_compile_options(${name} PRIVATE -O1) # These compute reference results byte by byte.
+  endif()
   set_tests_properties(unit.${name} PROPERTIES
     LABELS unit TIMEOUT 300 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
     ENVIRONMENT "KOFN_SOURCE_DIR=${CMAKE_SOURCE_DIR};ASAN_OPTIONS=detect_leaks=1;TSAN_OPTIONS=halt_on_error=0")
 endforeach()
 
-# Fuzz targets over their committed corpora.
 add_subdirectory(fuzz)
 
-# Foreign encoders to compare with, each where its package is installed; without them the test reports that it was skipped.
+# The codec is compared with other encoders where their packages are installed. Without them the test is skipped.
 if(TARGET codec.foreign_main_test)
   find_path(ERASURECODE_INCLUDE liberasurecode/erasurecode.h)
   find_library(ERASURECODE_LIBRARY NAMES erasurecode liberasurecode.so)
@@ -71,7 +76,7 @@ if(TARGET codec.foreign_main_test)
   set_tests_properties(unit.codec.foreign_main_test PROPERTIES SKIP_RETURN_CODE 77)
 endif()
 
-# Whole-program tests: real processes, sockets and clients.
+# The cluster tests run whole programs, with real processes, sockets and clients.
 file(GLOB cluster_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cluster/test_*.py)
 foreach(test ${cluster_tests})
   get_filename_component(name ${test} NAME_WE)
@@ -82,32 +87,24 @@ foreach(test ${cluster_tests})
     ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;KOFN_SWITCHES_BIN=$<TARGET_FILE:kofn-switches>;KOFN_SOURCE_DIR=${CMAKE_SOURCE_DIR};PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
-# The simulator: the object layer and the node rules compiled once more, with the mutants in and assertions on.
+# The simulator compiles the object layer and the drives' rules once more, with the mutants and with assertions.
+# It is built by a test, so that the build overlaps with the tests that wait.
 file(GLOB_RECURSE sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/sim/*.c ${CMAKE_SOURCE_DIR}/storage/object/*.c
   ${CMAKE_SOURCE_DIR}/storage/drive/*.c ${CMAKE_SOURCE_DIR}/storage/protocol/*.c)
 list(FILTER sim_sources EXCLUDE REGEX "/storage/drive/(format|lanes|sigbus|store_files|store_lmdb)\\.c$")
 add_executable(kofn-sim EXCLUDE_FROM_ALL ${sim_sources})
 target_compile_definitions(kofn-sim PRIVATE KOFN_SIM_MUTANTS)
-target_compile_options(kofn-sim PRIVATE -UNDEBUG)
+target_compile_options(kofn-sim PRIVATE -UNDEBUG $<$<CONFIG:RelWithDebInfo,Release>:-O1>)
 target_link_libraries(kofn-sim PRIVATE kofn_codec)
 add_test(NAME sim.build COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --target kofn-sim)
 set_tests_properties(sim.build PROPERTIES LABELS sim FIXTURES_SETUP sim TIMEOUT 600)
 add_test(NAME sim.short COMMAND $<TARGET_FILE:kofn-sim> --seeds 6000)
 add_test(NAME sim.races COMMAND $<TARGET_FILE:kofn-sim> --seeds 3000 --bias "race clock")
 add_test(NAME sim.twice COMMAND $<TARGET_FILE:kofn-sim> --seed 4711 --twice)
-# A check that cannot fail is none: a mutant must be caught.
+# A mutant that is caught shows that the checks of the simulator can fail.
 add_test(NAME sim.mutant COMMAND $<TARGET_FILE:kofn-sim> --mutants --mutant accept_below_promise)
 set_tests_properties(sim.short sim.races sim.twice sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
-
-# Most tests want the machine for themselves. These wait more than they work, for deadlines, or a second for every change that
-# all hosts have to believe: they run side by side where ctest is given -j2.
-set(PATIENT cluster.lifecycle cluster.object_lock cluster.older_versions cluster.s3_acls cluster.s3_settings cluster.users
-  cluster.versions unit.storage.net.chunk_server_main_test unit.storage.cluster.cluster_main_test unit.storage.net.peer_tcp_faults_main_test
-  unit.storage.net.peer_tcp_main_test unit.server.http.life_main_test)
-get_directory_property(every_test TESTS)
-list(REMOVE_ITEM every_test ${PATIENT})
-set_tests_properties(${every_test} PROPERTIES RUN_SERIAL ON)
 
 # The tree itself: its rooms, its tidiness and its manual.
 add_executable(kofn-fields manual/fields.c)
@@ -120,3 +117,17 @@ set_tests_properties(tree.layers tree.tidy tree.manual PROPERTIES LABELS tree
 
 add_subdirectory(released)
 add_subdirectory(proof)
+
+# These tests have a long form, which KOFN_TEST_LONG=1 selects.
+set_property(TEST cluster.chaos cluster.memory cluster.mid_get cluster.race APPEND PROPERTY LABELS long)
+
+# Most tests wait more than they compute, so `./run test` gives CTest four slots for each core. A test that keeps a
+# core busy takes two slots. The slow tests start first (COST), so that the run does not end with one of them alone.
+set_tests_properties(cluster.bench_cmd cluster.chaos cluster.crash_points cluster.http_lists cluster.memory
+  cluster.mid_get cluster.race cluster.s3_copy sim.build sim.races sim.short PROPERTIES PROCESSORS 2 COST 30)
+set_tests_properties(cluster.degraded cluster.lifecycle cluster.proxies cluster.s3_settings sim.build
+  PROPERTIES COST 60)
+set_tests_properties(cluster.hung cluster.multipart cluster.object_lock cluster.older_versions cluster.s3_acls
+  cluster.s3_auth cluster.shutdown PROPERTIES COST 30)
+set_tests_properties(cluster.encryption cluster.list cluster.nothing_left cluster.peer_refusals cluster.versions
+  unit.server.http.life_main_test unit.storage.net.chunk_server_main_test PROPERTIES COST 15)

@@ -24,6 +24,7 @@ SANITIZER_WORDS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime e
                    "Assertion `")
 START_TIMEOUT_S = 60
 STOP_TIMEOUT_S = 40
+LONG = os.environ.get("KOFN_TEST_LONG") == "1"  # selects the long form of the tests that have one
 
 
 PORTS = range(10240, 32000)  # below the range that outgoing connections take their ports from
@@ -369,13 +370,13 @@ class Cluster:
         while True:
             a = self.put(bucket, key, body, **kw)
             assert a.status in (200, 503), a
-            for _ in range(30):
+            for _ in range(100):
                 slots = self.hosts[0].admin_json(f"/admin/v1/where?{query}")["slots"]
                 rows = [s["rows"][0] for s in slots if s.get("rows")]
                 if len(rows) == len(slots) and len({r["version"] for r in rows}) == 1 and \
                         all(r["chosen"] and r["chunk"] != "missing" for r in rows):
                     return slots
-                time.sleep(0.1)
+                time.sleep(0.03)
             assert time.monotonic() < end, f"no PUT of {key} reaches all its drives: {slots}"
 
     def make_bucket(self, bucket, **kw):

@@ -31,7 +31,7 @@ class Event:
 
     def __init__(self, begin, thread, call, text):
         self.begin, self.end, self.thread, self.call, self.text = begin, begin, thread, call, text
-        self.result = None
+        self.result = self._data = None
 
     def fd(self):
         """(number, what it stands for) of the first argument."""
@@ -51,8 +51,10 @@ class Event:
 
     def data(self):
         """The bytes that were written, as far as they were recorded."""
-        strings = re.findall(r'"((?:[^"\\]|\\.)*)"', self.text)
-        return b"".join(codecs.escape_decode(s.encode("latin-1"))[0] for s in strings)
+        if self._data is None:
+            strings = re.findall(r'"((?:[^"\\]++|\\.)*+)"', self.text)
+            self._data = b"".join(codecs.escape_decode(s.encode("latin-1"))[0] for s in strings)
+        return self._data
 
     def __repr__(self):
         return f"{self.begin}-{self.end} [{self.thread}] {self.call}({self.text[:120]}) = {self.result}"

@@ -17,10 +17,11 @@ import tempfile
 import threading
 import time
 
-from cluster import Cluster
+from cluster import LONG, Cluster
 from workload import ANSWER_S, Workload
 
-SECONDS = float(os.environ.get("KOFN_CHAOS_SECONDS", "30"))
+SECONDS = float(os.environ.get("KOFN_CHAOS_SECONDS", "30" if LONG else "10"))
+DISTURBANCES_MIN = 5
 PROCESSES, THREADS = 2, 3
 BUCKET = "chaos"
 
@@ -66,7 +67,7 @@ def run(c, w, seed):
     watcher.start()
     try:
         end = time.monotonic() + SECONDS
-        while time.monotonic() < end:
+        while time.monotonic() < end or count < DISTURBANCES_MIN:
             time.sleep(rng.uniform(0.2, 1.5))
             # Mostly one host at a time (2+1 goes on), sometimes two (it must refuse, and lose nothing).
             for host in rng.sample(c.hosts, 2 if rng.random() < 0.15 else 1):

@@ -1,4 +1,4 @@
-"""test_memory.py: memory stays where it was put: 64 slow PUTs and 64 slow GETs of 1 GiB each, hundreds of idle
+"""test_memory.py: memory stays where it was put: 64 slow PUTs and 64 slow GETs of large objects, hundreds of idle
 connections, and connections_max.
 
 What counts is RssAnon + RssShmem of each host: memory of its own. Pages of the index that the kernel maps come and go.
@@ -11,6 +11,7 @@ import sys
 import time
 
 import remains
+from cluster import LONG
 from wire import Closed, Wire, auth_line, eventually, expect, head, running
 
 BUCKET = "memory"
@@ -19,7 +20,8 @@ BUFFERS = 96 * MIB
 ABOVE = 64 * MIB
 STREAMS = 64
 RATE = MIB  # bytes a second of each stream
-SECONDS = 25
+SECONDS = 25 if LONG else 8
+OBJECT_BYTES = GIB if LONG else 192 * MIB  # more than a host may use
 PIECE = random.Random(3).randbytes(MIB // 4)
 
 
@@ -48,7 +50,7 @@ class Stream:
         self.sock = socket.create_connection(("127.0.0.1", host.s3_port), timeout=60)
         if not put:
             self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
-        lines = [f"Content-Length: {GIB}"] if put else []
+        lines = [f"Content-Length: {OBJECT_BYTES}"] if put else []
         self.sock.sendall(head("PUT" if put else "GET", f"/{BUCKET}/{key}", auth_line(cluster), *lines))
         self.sock.setblocking(False)
 
@@ -79,7 +81,8 @@ def run_streams(cluster, streams, most):
         if s.put:  # an answer in mid-body would be a refusal
             wake.register(s.sock, selectors.EVENT_READ, s)
     started = last = time.monotonic()
-    while (now := time.monotonic()) - started < SECONDS:
+    while (now := time.monotonic()) - started < SECONDS or not all(s.moved for s in streams):
+        assert now - started < SECONDS + 60, "a stream is never served"
         moved = sum(s.turn(int((now - started) * RATE) + 1) for s in streams)
         for key, _ in wake.select(0 if moved else 0.02):
             raise AssertionError(f"an answer to half a PUT: {key.fileobj.recv(500)!r}")
@@ -92,10 +95,10 @@ def run_streams(cluster, streams, most):
 
 
 def make_source(c):
-    """One object of 1 GiB."""
+    """Writes the object that the GETs read."""
     with Wire(c.hosts[0].s3_port, timeout=300) as w:
-        w.send(head("PUT", f"/{BUCKET}/source", auth_line(c), f"Content-Length: {GIB}"))
-        for _ in range(GIB // len(PIECE)):
+        w.send(head("PUT", f"/{BUCKET}/source", auth_line(c), f"Content-Length: {OBJECT_BYTES}"))
+        for _ in range(OBJECT_BYTES // len(PIECE)):
             w.send(PIECE)
         expect(w.answer(), 200)
 

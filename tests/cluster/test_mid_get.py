@@ -15,11 +15,11 @@ import sys
 import tempfile
 import time
 
-from cluster import Cluster
+from cluster import LONG, Cluster
 
 BUCKET, KEY = "stream", "large"
 MIB = 1 << 20
-SIZE = int(os.environ.get("KOFN_TEST_MID_GET_MIB", "256")) * MIB
+SIZE = int(os.environ.get("KOFN_TEST_MID_GET_MIB", "256" if LONG else "96")) * MIB
 RATE = 64 * MIB  # bytes a second that the client takes
 RECEIVE_BUFFER = 256 * 1024
 TIMEOUT_S = 120
@@ -56,9 +56,9 @@ def get_slowly(cluster, host, body, events):
 
 
 def receive(s, body, got, events):
-    at, started, view = 0, time.monotonic(), memoryview(body)
+    at, started = 0, time.monotonic()
     while True:
-        assert got == view[at:at + len(got)], f"wrong bytes between {at} and {at + len(got)} of {len(body)}"
+        assert body.startswith(got, at), f"wrong bytes between {at} and {at + len(got)} of {len(body)}"
         at += len(got)
         if at == len(body):
             assert not events, f"all bytes came before {events}"
@@ -152,7 +152,7 @@ def main():
     base = pathlib.Path(tempfile.mkdtemp(prefix="kofn-midget."))
     try:
         run(base, "4+2", 4, 2, SIZE)
-        run(base, "2+1:xor", 2, 1, SIZE // 4)
+        run(base, "2+1:xor", 2, 1, max(SIZE // 4, 64 * MIB))
     finally:
         shutil.rmtree(base, ignore_errors=True)
     return 0

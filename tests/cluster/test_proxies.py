@@ -183,17 +183,13 @@ def metric(cluster, name):
     return int(re.search(rf"^{name} (\d+)", text, re.M).group(1))
 
 
-OURS = set()  # ports of our own connections to kofn
-
-
-def upstream(port):
-    """The proxy's connections to kofn, by their ports."""
+def sockets(host):
+    """The sockets that a host has open, by inode. (/proc/net/tcp takes the kernel far longer to write.)"""
     found = set()
-    for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]:
-        _, local, remote, state, *_ = line.split()
-        if state == "01" and int(remote.split(":")[1], 16) == port:
-            found.add(int(local.split(":")[1], 16))
-    return found - OURS
+    for entry in os.scandir(f"/proc/{host.pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):
+            found.add(os.readlink(entry))
+    return {name for name in found if name.startswith("socket:")}
 
 
 # ---- ordinary traffic ----
@@ -355,16 +351,17 @@ def check_kept(p, direct, what, number):
 def smuggle(p, faults):
     """Every case, and the second client behind each."""
     cluster, counters = p.cluster, ("kofn_http_requests_total", "kofn_http_bad_requests_total")
-    kofn, same = cluster.hosts[0].s3_port, 0
-    with Wire(kofn, timeout=TIMEOUT_S) as direct:
-        OURS.add(direct.sock.getsockname()[1])
+    host, same = cluster.hosts[0], 0
+    with Wire(host.s3_port, timeout=TIMEOUT_S) as direct:
+        check_kept(p, direct, "before the first case", 0)
+        older = sockets(host)  # every later socket is a connection of the proxy
         before, seen = [metric(cluster, c) for c in counters], 0
         for number, case in enumerate(CASES):
             try:
-                ports = set() if case.closes else upstream(kofn)
+                upstream = set() if case.closes else sockets(host) - older
                 say_case(p, case, number)
                 p.in_step(case.name)
-                same += len(ports) > 0 and ports == upstream(kofn)
+                same += len(upstream) > 0 and upstream == sockets(host) - older
                 check_kept(p, direct, case.name, number)
                 seen += 4
             except AssertionError as e:

@@ -1,9 +1,10 @@
 """Conditional PUTs race through different gateways.
 
-64 clients on six hosts PUT the same 200 keys with `If-None-Match: *`, all 64 at once: one gets 200, the others 412 (or
-409 or 503 first, and try again). The same race with the promise round switched off in a test build must break this, or
-the race would prove nothing. Then 16 clients count through If-Match: every value that was acknowledged is in the final
-one, once. (races.py; the same for 1,000 keys, and counted under kills: tests/proof/storms.py.)
+64 clients on six hosts PUT the same 60 keys (200 in the long form) with `If-None-Match: *`, all 64 at once: one gets
+200, the others 412 (or 409 or 503 first, and try again). The same race with the promise round switched off in a test
+build must break this, or the race would prove nothing. Then 16 clients count through If-Match: every value that was
+acknowledged is in the final one, once. (races.py; the same for 1,000 keys, and counted under kills:
+tests/proof/storms.py.)
 """
 import os
 import pathlib
@@ -12,7 +13,7 @@ import sys
 import tempfile
 import time
 
-from cluster import Cluster
+from cluster import LONG, Cluster
 from races import WAIT_S, Counting, check_counters, race
 
 BUCKET = "race"
@@ -24,12 +25,13 @@ def one_winner(base):
     with Cluster(base / "race", hosts=6, pool="4+2") as c:
         c.start()
         c.make_bucket(BUCKET)
+        keys = KEYS if LONG else KEYS[:60]
         started = time.monotonic()
-        wrong, r = race(c, BUCKET, CLIENTS, KEYS)
-        assert not wrong, f"{len(wrong)} of {len(KEYS)} keys: {wrong[:5]}"
-        print(f"{CLIENTS} clients on 6 hosts, {len(KEYS)} keys: one 200 each ({time.monotonic() - started:.0f} s; of "
+        wrong, r = race(c, BUCKET, CLIENTS, keys)
+        assert not wrong, f"{len(wrong)} of {len(keys)} keys: {wrong[:5]}"
+        print(f"{CLIENTS} clients on 6 hosts, {len(keys)} keys: one 200 each ({time.monotonic() - started:.0f} s; of "
               f"{r.without} keys the winner had got 503)")
-        assert r.without <= len(KEYS) // 10, f"{r.without} of {len(KEYS)} keys without a 200"
+        assert r.without <= len(keys) // 10, f"{r.without} of {len(keys)} keys without a 200"
         counters(c)
 
 

@@ -1,12 +1,13 @@
-# Fuzz targets (fuzz.py runs campaigns). Every build runs their committed corpora as unit tests; with clang and
-# -DKOFN_FUZZ=ON (and -DKOFN_SANITIZE=address) there is also fuzz_<target> with libFuzzer; with -DKOFN_FUZZ_COVERAGE=ON the corpus
-# programs count lines.
+# Every build runs the committed corpora of the fuzz targets as unit tests; fuzz.py runs campaigns.
+# With clang, -DKOFN_FUZZ=ON -DKOFN_SANITIZE=address adds the libFuzzer programs fuzz_<target>, and
+# -DKOFN_FUZZ_COVERAGE=ON makes the corpus programs count lines.
 option(KOFN_FUZZ "build the fuzz targets with libFuzzer (clang)" OFF)
 option(KOFN_FUZZ_COVERAGE "count lines in the corpus programs (clang)" OFF)
 if((KOFN_FUZZ OR KOFN_FUZZ_COVERAGE) AND NOT CMAKE_C_COMPILER_ID MATCHES "Clang")
   message(FATAL_ERROR "KOFN_FUZZ and KOFN_FUZZ_COVERAGE need clang: -DCMAKE_C_COMPILER=clang")
 endif()
 if(KOFN_FUZZ)
+  add_compile_options(-O2)
   target_compile_options(kofn_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 if(KOFN_FUZZ_COVERAGE)
@@ -14,7 +15,7 @@ if(KOFN_FUZZ_COVERAGE)
   target_link_options(kofn_options INTERFACE -fprofile-instr-generate -fcoverage-mapping)
 endif()
 
-# kofn_fuzz(NAME LAYER FILES...): the target fuzz_NAME.c over one layer's library, with more files where it needs a bed.
+# kofn_fuzz(NAME LAYER FILE...) links fuzz_NAME.c and the FILEs of its test bed with the library kofn_LAYER.
 function(kofn_fuzz name layer)
   set(programs fuzz_corpus_${name})
   add_executable(fuzz_corpus_${name} fuzz_${name}.c ${ARGN} corpus_main.c)
@@ -52,7 +53,7 @@ kofn_fuzz(drive_files storage)
 kofn_fuzz(state_json storage)
 kofn_fuzz(config config)
 
-# What is opened comes from the input: fuzz_config.c has the open that config/ calls.
+# fuzz_config.c replaces open(), so that the files which a configuration names come from the input.
 foreach(program fuzz_corpus_config fuzz_config)
   if(TARGET ${program})
     target_link_options(${program} PRIVATE -Wl,--wrap=open)
