@@ -7,63 +7,20 @@
 #include "server/http/query.h"
 #include "server/http/token.h"
 
-/* Query parameters that belong to the signed resource, in byte order. Every one that selects
- * another resource than the bucket or object itself is here, also those that are younger than
- * version 2: a URL for the bucket must not be good for its `?publicAccessBlock`. */
-static const char *const resources[] = {"abac",
-                                        "accelerate",
-                                        "acl",
-                                        "analytics",
-                                        "annotation",
-                                        "attributes",
-                                        "cors",
-                                        "default-storage-class",
-                                        "defaultObjectAcl",
-                                        "delete",
-                                        "encryption",
-                                        "intelligent-tiering",
-                                        "inventory",
-                                        "legal-hold",
-                                        "lifecycle",
-                                        "location",
-                                        "logging",
-                                        "metadataAnnotationTable",
-                                        "metadataConfiguration",
-                                        "metadataInventoryTable",
-                                        "metadataJournalTable",
-                                        "metadataTable",
-                                        "metrics",
-                                        "notification",
-                                        "object-lock",
-                                        "ownershipControls",
-                                        "part",
+#define SIGNED_NAMES_MAX 128 /* different signed parameters in one query */
+
+/* The query parameters that are signed although they select no route. */
+static const char *const modifiers[] = {"defaultObjectAcl",
                                         "partNumber",
-                                        "policy",
-                                        "policyStatus",
-                                        "publicAccessBlock",
-                                        "renameObject",
-                                        "replication",
-                                        "requestPayment",
                                         "response-cache-control",
                                         "response-content-disposition",
                                         "response-content-encoding",
                                         "response-content-language",
                                         "response-content-type",
                                         "response-expires",
-                                        "restore",
-                                        "retention",
-                                        "select",
                                         "select-type",
-                                        "session",
                                         "storageClass",
-                                        "tagging",
-                                        "torrent",
-                                        "uploadId",
-                                        "uploads",
-                                        "versionId",
-                                        "versioning",
-                                        "versions",
-                                        "website"};
+                                        "versionId"};
 
 static enum sigv4_fault fault(struct sigv2 *a, enum sigv4_fault what, const char *words) {
   a->words = words;
@@ -77,9 +34,10 @@ static struct slice header_find(const struct sigv4_request *r, const char *name)
 }
 
 enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r, struct slice credentials,
-                                    struct sigv2 *a) {
+                                    sigv2_sub_resource_fn sub_resource, struct sigv2 *a) {
   a->presigned = false;
   a->words = NULL;
+  a->sub_resource = sub_resource;
   size_t colon = credentials.len;
   while (colon > 0 && credentials.data[colon - 1] != ':') colon--;
   if (colon < 2)
@@ -111,11 +69,13 @@ static struct slice query_field(const struct sigv4_request *r, struct sigv2 *a, 
   return value;
 }
 
-enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r, struct sigv2 *a) {
+enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r,
+                                   sigv2_sub_resource_fn sub_resource, struct sigv2 *a) {
   size_t used = 0;
   uint64_t seconds = 0;
   a->presigned = true;
   a->words = NULL;
+  a->sub_resource = sub_resource;
   a->access_key = query_field(r, a, &used, "AWSAccessKeyId");
   a->date = query_field(r, a, &used, "Expires");
   struct slice signature = query_field(r, a, &used, "Signature");
@@ -177,17 +137,47 @@ static void put_amz_headers(struct byte_writer *w, const struct sigv4_request *r
   }
 }
 
+/* Returns the decoded name as a static string if the signature covers it, else NULL. */
+static const char *signed_name(const struct sigv2 *a, struct slice raw) {
+  uint8_t decoded[HTTP_QUERY_NAME_BYTES_MAX];
+  int len = http_query_decode(raw, decoded, sizeof decoded);
+  if (len < 0) return NULL;
+  struct slice name = slice_of(decoded, (size_t)len);
+  for (size_t i = 0; i < ARRAY_LEN(modifiers); i++)
+    if (slice_eq(name, slice_str(modifiers[i]))) return modifiers[i];
+  return a->sub_resource(name);
+}
+
+/* Collects the signed names of a query in byte order, each once. Returns their number. */
+static int signed_names(const struct sigv2 *a, struct slice query,
+                        const char *names[SIGNED_NAMES_MAX]) {
+  struct slice raw, value;
+  int count = 0;
+  while (http_query_next(&query, &raw, &value)) {
+    const char *name = signed_name(a, raw);
+    if (!name) continue;
+    int at = 0;
+    while (at < count && strcmp(names[at], name) < 0) at++;
+    if (at < count && strcmp(names[at], name) == 0) continue;
+    if (count == SIGNED_NAMES_MAX) return ERR_TOO_LARGE;
+    for (int i = count++; i > at; i--) names[i] = names[i - 1];
+    names[at] = name;
+  }
+  return count;
+}
+
 /* "?a&b=decoded", only what belongs to the resource. */
-static bool put_resources(struct byte_writer *w, const struct sigv4_request *r) {
-  bool first = true;
-  for (size_t i = 0; i < ARRAY_LEN(resources); i++) {
+static bool put_resources(struct byte_writer *w, const struct sigv4_request *r,
+                          const struct sigv2 *a) {
+  const char *names[SIGNED_NAMES_MAX];
+  int name_count = signed_names(a, r->query, names);
+  if (name_count < 0) return false;
+  for (int i = 0; i < name_count; i++) {
     unsigned count;
-    struct slice raw = http_query_find(r->query, resources[i], &count);
-    if (count == 0) continue;
+    struct slice raw = http_query_find(r->query, names[i], &count);
     if (count > 1) return false;
-    put_u8(w, first ? '?' : '&');
-    put_bytes(w, slice_str(resources[i]));
-    first = false;
+    put_u8(w, i == 0 ? '?' : '&');
+    put_bytes(w, slice_str(names[i]));
     if (!raw.data || raw.len == 0) continue;
     uint8_t *decoded = malloc(raw.len);
     int len = decoded ? http_percent_decode(raw, decoded, raw.len) : ERR_TOO_LARGE;
@@ -217,7 +207,7 @@ bool sigv2_string_to_sign(const struct sigv4_request *r, const struct sigv2 *a, 
     put_bytes(w, bucket);
   }
   put_bytes(w, r->path);
-  return put_resources(w, r) && !w->failed;
+  return put_resources(w, r, a) && !w->failed;
 }
 
 static bool signed_as(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,

@@ -12,7 +12,13 @@
 #define SIGV2_TEXT_BYTES_MAX 512u
 #define SIGV2_BUCKET_PATH_BYTES_MAX 256u /* "/bucket/", with escapes */
 
+/* Returns `name` as a static string if that query parameter selects a sub-resource, else NULL. The
+ * signature covers every sub-resource, even those that S3 added after version 2: a URL signed for
+ * a bucket must not be valid for its `?publicAccessBlock`. */
+typedef const char *(*sigv2_sub_resource_fn)(struct slice name);
+
 struct sigv2 {
+  sigv2_sub_resource_fn sub_resource;
   bool presigned;
   struct slice access_key; /* borrows from the request or from `text` */
   uint8_t signature[SHA1_LEN];
@@ -24,9 +30,13 @@ struct sigv2 {
 
 /* `credentials` is the Authorization header behind "AWS ". SIGV4_MALFORMED, SIGV4_NO_DATE. */
 _must_check_ enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r,
-                                                 struct slice credentials, struct sigv2 *ret);
+                                                 struct slice credentials,
+                                                 sigv2_sub_resource_fn sub_resource,
+                                                 struct sigv2 *ret);
 /* The query has AWSAccessKeyId or Signature. */
-_must_check_ enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r, struct sigv2 *ret);
+_must_check_ enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r,
+                                                sigv2_sub_resource_fn sub_resource,
+                                                struct sigv2 *ret);
 _must_check_ enum sigv4_fault sigv2_time(struct sigv2 *a, uint64_t now_wall_ms);
 /* `bucket`: of the Host header; data == NULL where the path names it. */
 bool sigv2_verify(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,

@@ -87,7 +87,6 @@ static void s3_gone(struct http_request *req) {
 
 /* Who asks is known. */
 static void route_authenticated(struct s3_op *op) {
-  enum s3_error e = S3E_INVALID_URI;
   bool parsed = s3_params_parse(op) == 0;
   op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);
   int refused = s3_payload_begin(op);
@@ -96,8 +95,8 @@ static void route_authenticated(struct s3_op *op) {
     s3_answer_refusal(op, refused);
     return;
   }
-  if (parsed) op->route = s3_route_find(op, &e);
-  if (!op->route)
+  enum s3_error e = parsed ? s3_route_find(op) : S3E_INVALID_URI;
+  if (e)
     s3_answer_error(op, e);
   else if (!op->route->run)
     s3_answer_not_offered(op);
@@ -152,5 +151,6 @@ void s3_close(struct s3 *s3) {
 }
 
 struct http_handler s3_handler(struct s3 *s3) {
+  s3->sub_resource = s3_route_sub_resource;
   return (struct http_handler){s3_handle, s3_describe, s3};
 }

@@ -1,66 +1,19 @@
-/* routes.c: the routing table: every operation of S3 by method, resource and sub-resource, with
- * its name and the IAM action that it needs.
+/* routes.c: the routing table: S3's operations by method, resource and sub-resource, each with its
+ * name and the IAM action that it needs. The routes of bucket settings are made from
+ * meta/settings_table.c. tests/cluster/routes.py reads both tables.
  *
- * A row without a handler is an operation that S3 has and kofn has not: 501 with its name. Of rows
- * that fit, the first counts, so those with more conditions stand first. Source: Amazon S3 API
- * reference; service authorization reference, "Actions, resources, and condition keys for Amazon
- * S3". */
+ * A row without a handler is an operation that kofn lacks; it is refused by name with 501. The first
+ * matching row wins, so rows with more conditions come first. Source: Amazon S3 API reference;
+ * service authorization reference, "Actions, resources, and condition keys for Amazon S3". */
 #include "server/s3/routes.h"
 
 #include <strings.h>
 
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/meta/settings_table.h"
 #include "server/s3/object/handlers.h"
 #include "server/s3/request/op.h"
 #include "server/s3/upload/handlers.h"
-
-/* Query parameters that select another resource than the object or bucket itself: never treat
- * `?acl` as the object. Where a request has two, the first of this list counts. */
-static const char *const sub_resources[] = {"uploads",
-                                            "part",
-                                            "uploadId",
-                                            "abac",
-                                            "accelerate",
-                                            "acl",
-                                            "analytics",
-                                            "annotation",
-                                            "attributes",
-                                            "cors",
-                                            "default-storage-class",
-                                            "delete",
-                                            "encryption",
-                                            "intelligent-tiering",
-                                            "inventory",
-                                            "legal-hold",
-                                            "lifecycle",
-                                            "location",
-                                            "logging",
-                                            "metadataAnnotationTable",
-                                            "metadataConfiguration",
-                                            "metadataInventoryTable",
-                                            "metadataJournalTable",
-                                            "metadataTable",
-                                            "metrics",
-                                            "notification",
-                                            "object-lock",
-                                            "ownershipControls",
-                                            "policy",
-                                            "policyStatus",
-                                            "publicAccessBlock",
-                                            "renameObject",
-                                            "replication",
-                                            "requestPayment",
-                                            "restore",
-                                            "retention",
-                                            "select",
-                                            "session",
-                                            "tagging",
-                                            "torrent",
-                                            "versioning",
-                                            "versions",
-                                            "website",
-                                            "partNumber",
-                                            "versionId"};
 
 #define SERVICE S3_ON_SERVICE
 #define BUCKET S3_ON_BUCKET
@@ -99,31 +52,16 @@ static const struct s3_route routes[] = {
 
     {GET, BUCKET, "abac", "GetBucketAbac", "s3:GetBucketAbac", NOT_BUILT},
     {PUT, BUCKET, "abac", "PutBucketAbac", "s3:PutBucketAbac", NOT_BUILT},
-    {GET, BUCKET, "accelerate", "GetBucketAccelerateConfiguration", "s3:GetAccelerateConfiguration",
-     FIND, s3_get_accelerate},
-    {PUT, BUCKET, "accelerate", "PutBucketAccelerateConfiguration", "s3:PutAccelerateConfiguration",
-     FRESH, s3_put_off},
-    {GET, BUCKET, "acl", "GetBucketAcl", "s3:GetBucketAcl", FIND, s3_get_bucket_acl},
-    {PUT, BUCKET, "acl", "PutBucketAcl", "s3:PutBucketAcl", FRESH, s3_put_bucket_acl},
     {GET, BUCKET, "analytics", "GetBucketAnalyticsConfiguration", "s3:GetAnalyticsConfiguration",
      NOT_BUILT},
     {PUT, BUCKET, "analytics", "PutBucketAnalyticsConfiguration", "s3:PutAnalyticsConfiguration",
      NOT_BUILT},
     {DELETE, BUCKET, "analytics", "DeleteBucketAnalyticsConfiguration",
      "s3:PutAnalyticsConfiguration", NOT_BUILT},
-    {GET, BUCKET, "cors", "GetBucketCors", "s3:GetBucketCORS", FIND, s3_get_cors},
-    {PUT, BUCKET, "cors", "PutBucketCors", "s3:PutBucketCORS", FRESH, s3_put_cors},
-    {DELETE, BUCKET, "cors", "DeleteBucketCors", "s3:PutBucketCORS", FRESH, s3_delete_cors},
     {GET, BUCKET, "default-storage-class", "GetBucketDefaultStorageClass",
      "s3:GetBucketDefaultStorageClass", NOT_BUILT},
     {PUT, BUCKET, "default-storage-class", "PutBucketDefaultStorageClass",
      "s3:PutBucketDefaultStorageClass", NOT_BUILT},
-    {GET, BUCKET, "encryption", "GetBucketEncryption", "s3:GetEncryptionConfiguration", FIND,
-     s3_get_encryption},
-    {PUT, BUCKET, "encryption", "PutBucketEncryption", "s3:PutEncryptionConfiguration", FRESH,
-     s3_put_encryption},
-    {DELETE, BUCKET, "encryption", "DeleteBucketEncryption", "s3:PutEncryptionConfiguration", FRESH,
-     s3_delete_encryption},
     {GET, BUCKET, "intelligent-tiering", "GetBucketIntelligentTieringConfiguration",
      "s3:GetIntelligentTieringConfiguration", NOT_BUILT},
     {PUT, BUCKET, "intelligent-tiering", "PutBucketIntelligentTieringConfiguration",
@@ -136,14 +74,6 @@ static const struct s3_route routes[] = {
      NOT_BUILT},
     {DELETE, BUCKET, "inventory", "DeleteBucketInventoryConfiguration",
      "s3:PutInventoryConfiguration", NOT_BUILT},
-    {GET, BUCKET, "lifecycle", "GetBucketLifecycleConfiguration", "s3:GetLifecycleConfiguration",
-     FIND, s3_get_lifecycle},
-    {PUT, BUCKET, "lifecycle", "PutBucketLifecycleConfiguration", "s3:PutLifecycleConfiguration",
-     FRESH, s3_put_lifecycle},
-    {DELETE, BUCKET, "lifecycle", "DeleteBucketLifecycle", "s3:PutLifecycleConfiguration", FRESH,
-     s3_delete_lifecycle},
-    {GET, BUCKET, "logging", "GetBucketLogging", "s3:GetBucketLogging", FIND, s3_get_logging},
-    {PUT, BUCKET, "logging", "PutBucketLogging", "s3:PutBucketLogging", FRESH, s3_put_off},
     {PUT, BUCKET, "metadataAnnotationTable", "UpdateBucketMetadataAnnotationTableConfiguration",
      "s3:UpdateBucketMetadataAnnotationTableConfiguration", NOT_BUILT},
     {GET, BUCKET, "metadataConfiguration", "GetBucketMetadataConfiguration",
@@ -168,51 +98,7 @@ static const struct s3_route routes[] = {
      NOT_BUILT},
     {DELETE, BUCKET, "metrics", "DeleteBucketMetricsConfiguration", "s3:PutMetricsConfiguration",
      NOT_BUILT},
-    {GET, BUCKET, "notification", "GetBucketNotificationConfiguration", "s3:GetBucketNotification",
-     FIND, s3_get_notification},
-    {PUT, BUCKET, "notification", "PutBucketNotificationConfiguration", "s3:PutBucketNotification",
-     FRESH, s3_put_off},
-    {GET, BUCKET, "object-lock", "GetObjectLockConfiguration",
-     "s3:GetBucketObjectLockConfiguration", FIND, s3_get_object_lock},
-    {PUT, BUCKET, "object-lock", "PutObjectLockConfiguration",
-     "s3:PutBucketObjectLockConfiguration", FRESH, s3_put_object_lock},
-    {GET, BUCKET, "ownershipControls", "GetBucketOwnershipControls",
-     "s3:GetBucketOwnershipControls", FIND, s3_get_ownership},
-    {PUT, BUCKET, "ownershipControls", "PutBucketOwnershipControls",
-     "s3:PutBucketOwnershipControls", FRESH, s3_put_ownership},
-    {DELETE, BUCKET, "ownershipControls", "DeleteBucketOwnershipControls",
-     "s3:PutBucketOwnershipControls", FRESH, s3_delete_ownership},
-    {GET, BUCKET, "policy", "GetBucketPolicy", "s3:GetBucketPolicy", FIND, s3_get_policy},
-    {PUT, BUCKET, "policy", "PutBucketPolicy", "s3:PutBucketPolicy", FRESH, s3_put_policy},
-    {DELETE, BUCKET, "policy", "DeleteBucketPolicy", "s3:DeleteBucketPolicy", FRESH,
-     s3_delete_policy},
-    {GET, BUCKET, "policyStatus", "GetBucketPolicyStatus", "s3:GetBucketPolicyStatus", FIND,
-     s3_get_policy_status},
-    {GET, BUCKET, "publicAccessBlock", "GetPublicAccessBlock", "s3:GetBucketPublicAccessBlock",
-     FIND, s3_get_public_access},
-    {PUT, BUCKET, "publicAccessBlock", "PutPublicAccessBlock", "s3:PutBucketPublicAccessBlock",
-     FRESH, s3_put_public_access},
-    {DELETE, BUCKET, "publicAccessBlock", "DeletePublicAccessBlock",
-     "s3:PutBucketPublicAccessBlock", FRESH, s3_delete_public_access},
-    {GET, BUCKET, "replication", "GetBucketReplication", "s3:GetReplicationConfiguration", FIND,
-     s3_get_replication},
-    {PUT, BUCKET, "replication", "PutBucketReplication", "s3:PutReplicationConfiguration",
-     NOT_BUILT},
-    {DELETE, BUCKET, "replication", "DeleteBucketReplication", "s3:PutReplicationConfiguration",
-     FRESH, s3_delete_nothing},
-    {GET, BUCKET, "requestPayment", "GetBucketRequestPayment", "s3:GetBucketRequestPayment", FIND,
-     s3_get_request_payment},
-    {PUT, BUCKET, "requestPayment", "PutBucketRequestPayment", "s3:PutBucketRequestPayment", FRESH,
-     s3_put_off},
     {GET, BUCKET, "session", "CreateSession", "s3:CreateSession", NOT_BUILT},
-    {GET, BUCKET, "tagging", "GetBucketTagging", "s3:GetBucketTagging", FIND, s3_get_tagging},
-    {PUT, BUCKET, "tagging", "PutBucketTagging", "s3:PutBucketTagging", FRESH, s3_put_tagging},
-    {DELETE, BUCKET, "tagging", "DeleteBucketTagging", "s3:PutBucketTagging", FRESH,
-     s3_delete_tagging},
-    {GET, BUCKET, "website", "GetBucketWebsite", "s3:GetBucketWebsite", FIND, s3_get_website},
-    {PUT, BUCKET, "website", "PutBucketWebsite", "s3:PutBucketWebsite", NOT_BUILT},
-    {DELETE, BUCKET, "website", "DeleteBucketWebsite", "s3:DeleteBucketWebsite", FRESH,
-     s3_delete_nothing},
 
     {PUT, OBJECT, "uploadId", "UploadPartCopy", "s3:PutObject", FRESH, s3_upload_part_copy,
      "x-amz-copy-source"},
@@ -259,19 +145,50 @@ static const struct s3_route routes[] = {
     {GET, OBJECT, "torrent", "GetObjectTorrent", "s3:GetObjectTorrent", NOT_BUILT},
 };
 
-static const char *route_sub_resource(const struct s3_op *op) {
-  for (size_t i = 0; i < ARRAY_LEN(sub_resources); i++) {
-    struct slice value = s3_param(op, sub_resources[i]);
-    if (!value.data) continue;
-    /* A version of the object, or a part of it, is read like the object. */
-    bool reads = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
-    bool deletes = op->req->method == HTTP_M_DELETE;
-    if (strcmp(sub_resources[i], "versionId") == 0 && op->key.len > 0 && (reads || deletes))
-      continue;
-    if (strcmp(sub_resources[i], "partNumber") == 0 && reads) continue;
-    return sub_resources[i];
-  }
+const char *s3_route_sub_resource(struct slice name) {
+  const struct s3_setting *setting = s3_setting_find(name);
+  if (setting) return setting->sub_resource;
+  for (size_t i = 0; i < ARRAY_LEN(routes); i++)
+    if (routes[i].param && slice_eq(name, slice_str(routes[i].param))) return routes[i].param;
   return NULL;
+}
+
+/* Returns the sub-resource that the request selects, or NULL. If it names several, those of
+ * multipart uploads win, and otherwise the first in byte order. */
+static const char *route_selected(const struct s3_op *op) {
+  static const char *const multipart[] = {"uploads", "part", "uploadId"};
+  for (size_t i = 0; i < ARRAY_LEN(multipart); i++)
+    if (s3_param(op, multipart[i]).data) return multipart[i];
+  const char *first = NULL;
+  for (unsigned i = 0; i < op->params.count; i++) {
+    const char *sub = s3_route_sub_resource(op->params.items[i].name);
+    if (sub && (!first || strcmp(sub, first) < 0)) first = sub;
+  }
+  if (first) return first;
+  /* A part is read, and a version is read or deleted, through the object's own routes. Any other
+   * use of these two matches no row, so that it cannot change the whole object by mistake. */
+  bool reads = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
+  bool takes_version = op->key.len > 0 && (reads || op->req->method == HTTP_M_DELETE);
+  if (!reads && s3_param(op, "partNumber").data) return "partNumber";
+  if (!takes_version && s3_param(op, "versionId").data) return "versionId";
+  return NULL;
+}
+
+static enum s3_error route_setting(struct s3_op *op, const struct s3_setting *s) {
+  const char *sub = s->sub_resource;
+  const struct s3_route made[] = {
+      {GET, BUCKET, sub, s->get.name, s->get.action, FIND, s3_bucket_setting_get},
+      {PUT, BUCKET, sub, s->put.name, s->put.action, FRESH,
+       s->parse ? s3_bucket_setting_put : NULL},
+      {DELETE, BUCKET, sub, s->remove.name, s->remove.action, FRESH, s3_bucket_setting_delete}};
+  for (size_t i = 0; i < ARRAY_LEN(made); i++) {
+    if (made[i].method != op->req->method || !made[i].name) continue;
+    op->setting_route = made[i];
+    op->setting_route.setting = s;
+    op->route = &op->setting_route;
+    return S3E_NONE;
+  }
+  return S3E_METHOD_NOT_ALLOWED;
 }
 
 /* `?name` in a write that no row knows: a sub-resource of an S3 to come. The object itself must not
@@ -288,14 +205,14 @@ static bool route_unheard_of(const struct s3_op *op) {
   return false;
 }
 
-const struct s3_route *s3_route_find(const struct s3_op *op, enum s3_error *ret_error) {
+enum s3_error s3_route_find(struct s3_op *op) {
   int on = op->key.len > 0 ? S3_ON_OBJECT : op->bucket_name[0] ? S3_ON_BUCKET : S3_ON_SERVICE;
-  const char *sub = route_sub_resource(op);
+  const char *sub = route_selected(op);
   bool other_method = false;
-  if (!sub && route_unheard_of(op)) {
-    *ret_error = S3E_NOT_IMPLEMENTED;
-    return NULL;
-  }
+  if (!sub && route_unheard_of(op)) return S3E_NOT_IMPLEMENTED;
+  const struct s3_setting *setting =
+      sub && on == S3_ON_BUCKET ? s3_setting_find(slice_str(sub)) : NULL;
+  if (setting) return route_setting(op, setting);
   for (size_t i = 0; i < ARRAY_LEN(routes); i++) {
     const struct s3_route *r = &routes[i];
     bool same_sub = sub ? r->param && strcmp(r->param, sub) == 0 : !r->param;
@@ -303,8 +220,8 @@ const struct s3_route *s3_route_find(const struct s3_op *op, enum s3_error *ret_
     other_method = true;
     if (r->method != op->req->method) continue;
     if (r->header && !http_header_find(op->req, r->header).data) continue;
-    return r;
+    op->route = r;
+    return S3E_NONE;
   }
-  *ret_error = other_method || !sub ? S3E_METHOD_NOT_ALLOWED : S3E_NOT_IMPLEMENTED;
-  return NULL;
+  return other_method || !sub ? S3E_METHOD_NOT_ALLOWED : S3E_NOT_IMPLEMENTED;
 }

@@ -4,7 +4,10 @@
 
 #include "server/s3/request/op.h"
 
-/* Returns the route, or NULL with the error to answer in *ret_error. */
-const struct s3_route *s3_route_find(const struct s3_op *op, enum s3_error *ret_error);
+/* Sets op->route from the method, the path and op->params, or returns the error to answer. */
+_must_check_ enum s3_error s3_route_find(struct s3_op *op);
+/* If a query parameter of this name selects a route, as "acl" does, returns the name as a static
+ * string. Otherwise returns NULL. */
+const char *s3_route_sub_resource(struct slice name);
 
 #endif

@@ -1,4 +1,4 @@
-"""routes.py: the server's own table of S3 operations (server/s3/routes.c), so that a test leaves none out."""
+"""routes.py: reads the server's own tables of S3 operations and bucket settings, so that a test leaves none out."""
 import os
 import pathlib
 import re
@@ -19,9 +19,28 @@ class Route:
         self.headers = {h: "/signed/plain" for h in re.findall(r'"(x-amz-[\w-]+)"', rest)}
 
 
+def table(path, name):
+    return (SOURCE / "server" / "s3" / path).read_text().split(f" {name}[] = {{")[1].split("\n};")[0]
+
+
+def setting_routes():
+    text = table("meta/settings_table.c", "s3_settings_table")
+    methods = {"get": "GET", "put": "PUT", "remove": "DELETE"}
+    found = []
+    for row in text.split(".sub_resource =")[1:]:
+        for member, name in re.findall(r'\.(get|put|remove) =\s+\{"(\w+)"', row):
+            rest = "NOT_BUILT" if member == "put" and ".parse =" not in row else ""
+            found.append(Route(methods[member], "BUCKET", row.split('"')[1], name, rest))
+    assert len(found) == text.count('"s3:') > 30, len(found)
+    return found
+
+
 def routes():
-    text = (SOURCE / "server" / "s3" / "routes.c").read_text()
+    text = table("routes.c", "routes")
     found = [Route(*row) for row in ROW.findall(text)]
     rows = re.findall(r"^ +\{[A-Z]+, (?:SERVICE|BUCKET|OBJECT),", text, re.M)
-    assert len(found) == len(rows) > 80, (len(found), len(rows))
-    return found
+    assert len(found) == len(rows) > 50, (len(found), len(rows))
+    settings = setting_routes()
+    hidden = [r.name for r in found if any((r.path, r.query) == (s.path, s.query) for s in settings)]
+    assert not hidden, f"a bucket setting hides these rows of routes.c: {hidden}"
+    return found + settings

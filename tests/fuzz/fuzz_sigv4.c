@@ -9,6 +9,7 @@
 #include "server/access/sigv2.h"
 #include "server/access/sigv4.h"
 #include "server/http/token.h"
+#include "server/s3/routes.h"
 #include "tests/fuzz/fuzz.h"
 
 #define SECRET "a secret"
@@ -101,8 +102,9 @@ static void version2(const struct input *q) {
   struct byte_writer w = {.max = SIGV4_CANONICAL_BYTES_MAX};
   FUZZ_CHECK(a);
   struct slice bucket = q->r.header_count % 2 ? SLICE_LIT("bucket") : (struct slice){NULL, 0};
-  enum sigv4_fault f = q->authorization.data ? sigv2_parse_header(&q->r, q->authorization, a)
-                                             : sigv2_parse_query(&q->r, a);
+  enum sigv4_fault f = q->authorization.data
+                           ? sigv2_parse_header(&q->r, q->authorization, s3_route_sub_resource, a)
+                           : sigv2_parse_query(&q->r, s3_route_sub_resource, a);
   FUZZ_CHECK(f == SIGV4_OK || a->words);
   if (f == SIGV4_OK) {
     FUZZ_CHECK(!sigv2_verify(&q->r, a, bucket, SLICE_LIT(SECRET)));

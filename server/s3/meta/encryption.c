@@ -77,10 +77,10 @@ void s3_sse_answer(struct s3_op *op) {
   }
 }
 
-int s3_sse_take_rule(struct s3_op *op, struct slice body) {
+enum s3_error s3_sse_take_rule(struct s3_op *op, struct slice body, struct byte_writer *w) {
   const char *words = NULL;
   struct s3_sse_rule rule;
-  int refused = s3_sse_rule_read(body, &rule, &op->body, &words);
+  int refused = s3_sse_rule_read(body, &rule, w, &words);
   op->refusal = words;
   if (refused > 0) return refused;
   if (s3_sse_key_find(op->s3->config, slice_str(rule.name))) return 0;

@@ -25,7 +25,8 @@ _must_check_ int s3_sse_look(struct s3_op *op, struct slice attr, const char *pr
 /* The headers of an answer about what op->sse says. */
 void s3_sse_answer(struct s3_op *op);
 
-/* PutBucketEncryption's body: 0 with the section's text in op->body, or an S3 error. */
-_must_check_ int s3_sse_take_rule(struct s3_op *op, struct slice body);
+/* PutBucketEncryption's body: 0 with the section's text in `w`, or an S3 error. */
+_must_check_ enum s3_error s3_sse_take_rule(struct s3_op *op, struct slice body,
+                                            struct byte_writer *w);
 
 #endif

@@ -5,26 +5,11 @@
 #include <jansson.h>
 #include <stdlib.h>
 
-#include "server/access/policy.h"
-#include "server/s3/format/cors.h"
-#include "server/s3/format/lifecycle.h"
-#include "server/s3/meta/acl.h"
+#include "server/s3/meta/settings_table.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 #include "storage/object/bucket/settings.h"
 #include "storage/object/bucket_cache.h"
-
-static const char *const section_names[S3_SECTIONS] = {
-    [S3_SECTION_ACL] = "acl",
-    [S3_SECTION_CORS] = "cors",
-    [S3_SECTION_ENCRYPTION] = "encryption",
-    [S3_SECTION_LIFECYCLE] = "lifecycle",
-    [S3_SECTION_OBJECT_LOCK] = "objectLock",
-    [S3_SECTION_OWNERSHIP] = "ownershipControls",
-    [S3_SECTION_POLICY] = "policy",
-    [S3_SECTION_PUBLIC_ACCESS] = "publicAccessBlock",
-    [S3_SECTION_REGISTERS] = "versionRegisters",
-    [S3_SECTION_TAGGING] = "tagging"};
 
 /* ---- documents ---- */
 
@@ -36,30 +21,15 @@ static void json_freep(json_t **json) {
   json_decref(*json);
 }
 
-static int settings_obey(struct s3_settings *c) {
-  const char *why = NULL;
-  int err = 0;
-  const struct slice *text = c->text;
-  if (text[S3_SECTION_POLICY].data) err = policy_parse(text[S3_SECTION_POLICY], &c->policy, &why);
-  if (err == 0 && text[S3_SECTION_CORS].data) err = s3_cors_parse(text[S3_SECTION_CORS], &c->cors);
-  if (err == 0 && text[S3_SECTION_LIFECYCLE].data)
-    err = s3_lifecycle_parse(text[S3_SECTION_LIFECYCLE], &c->lifecycle, &why);
-  if (err == 0 && text[S3_SECTION_OBJECT_LOCK].data)
-    err = s3_lock_rule_read(text[S3_SECTION_OBJECT_LOCK], &c->lock, NULL) ? ERR_CORRUPT : 0;
-  if (err == 0 && text[S3_SECTION_ENCRYPTION].data)
-    err = s3_sse_rule_read(text[S3_SECTION_ENCRYPTION], &c->sse, NULL, &why) ? ERR_CORRUPT : 0;
-  if (err == 0 && text[S3_SECTION_PUBLIC_ACCESS].data)
-    err = s3_public_access_parse(text[S3_SECTION_PUBLIC_ACCESS], c);
-  return err < 0 && err != -ENOMEM ? ERR_CORRUPT : err;
-}
-
-static int settings_text(struct s3_settings *c, unsigned section, json_t *value) {
+static int settings_load(struct s3_settings *c, unsigned section, json_t *value) {
   size_t len = json_string_length(value);
   uint8_t *copy = malloc(len + 1);
   if (!copy) return -ENOMEM;
   memcpy(copy, json_string_value(value), len);
   c->text[section] = slice_of(copy, len);
-  return 0;
+  const struct s3_setting *setting = &s3_settings_table[section];
+  int err = setting->load ? setting->load(c, c->text[section]) : 0;
+  return err < 0 && err != -ENOMEM ? ERR_CORRUPT : err;
 }
 
 int s3_settings_parse(struct slice text, struct s3_settings **ret_settings) {
@@ -69,14 +39,13 @@ int s3_settings_parse(struct slice text, struct s3_settings **ret_settings) {
   _cleanup_(json_freep) json_t *json =
       json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
   if (!json_is_object(json)) return ERR_CORRUPT;
-  for (unsigned i = 0; i < S3_SECTIONS; i++) {
-    json_t *value = json_object_get(json, section_names[i]);
+  for (unsigned i = 0; i < s3_settings_table_count; i++) {
+    const char *name = s3_settings_table[i].section;
+    json_t *value = name ? json_object_get(json, name) : NULL;
     if (!value) continue;
-    int err = json_is_string(value) ? settings_text(c, i, value) : ERR_CORRUPT;
+    int err = json_is_string(value) ? settings_load(c, i, value) : ERR_CORRUPT;
     if (err < 0) return err;
   }
-  int err = settings_obey(c);
-  if (err < 0) return err;
   *ret_settings = TAKE(c);
   return 0;
 }
@@ -87,10 +56,10 @@ int s3_settings_edit(struct slice text, enum s3_section section, struct slice va
       text.len ? json_loadb((const char *)text.data, text.len, 0, NULL) : json_object();
   if (!json_is_object(json)) return ERR_CORRUPT;
   if (!value.data) {
-    json_object_del(json, section_names[section]);
+    json_object_del(json, s3_settings_table[section].section);
   } else {
     json_t *string = json_stringn((const char *)value.data, value.len);
-    if (!string || json_object_set_new(json, section_names[section], string) < 0)
+    if (!string || json_object_set_new(json, s3_settings_table[section].section, string) < 0)
       return ERR_INVALID; /* no UTF-8 */
   }
   if (json_object_size(json) == 0) return 0;

@@ -94,7 +94,7 @@ static int auth_v2_header(struct s3_op *op, struct slice credentials) {
     return auth_refuse(op, S3E_INVALID_REQUEST,
                        "The authorization mechanism you have provided is not supported. Please use "
                        "AWS4-HMAC-SHA256.");
-  enum sigv4_fault f = sigv2_parse_header(&r, credentials, a);
+  enum sigv4_fault f = sigv2_parse_header(&r, credentials, op->s3->sub_resource, a);
   if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
   return auth_fault(op, f, a->words, false);
@@ -151,7 +151,7 @@ static int auth_v2_query(struct s3_op *op) {
     return auth_refuse(op, S3E_INVALID_REQUEST,
                        "URLs signed with version 2 are not taken here (server.sigv2_query); sign "
                        "with AWS4-HMAC-SHA256.");
-  enum sigv4_fault f = sigv2_parse_query(&r, a);
+  enum sigv4_fault f = sigv2_parse_query(&r, op->s3->sub_resource, a);
   if (f == SIGV4_OK) f = sigv2_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
   return auth_fault(op, f, a->words, true);

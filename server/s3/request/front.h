@@ -7,6 +7,7 @@
 #ifndef KOFN_SERVER_S3_REQUEST_FRONT_H
 #define KOFN_SERVER_S3_REQUEST_FRONT_H
 
+#include "server/access/sigv2.h"
 #include "server/access/sigv4.h"
 #include "server/http/http.h"
 #include "server/s3/request/settings.h"
@@ -24,7 +25,8 @@ struct s3 {
   uint64_t buffer_bytes; /* stripe buffers of this loop */
   unsigned running;      /* requests being answered */
   struct sigv4_keys keys;
-  unsigned unnamed_bodies; /* S3_UNNAMED_BODIES_MAX */
+  sigv2_sub_resource_fn sub_resource; /* set by s3_handler */
+  unsigned unnamed_bodies;            /* S3_UNNAMED_BODIES_MAX */
   /* object/copy.c's */
   struct list copies_waiting;
   unsigned copies_running, copies_queued;

@@ -67,6 +67,7 @@ struct s3_op {
   struct slice key; /* decoded; len 0: none */
   struct s3_params params;
   const struct s3_route *route;
+  struct s3_route setting_route; /* `route` points here if it was made from a bucket setting */
 
   /* The look-up of the bucket, and authorization. */
   struct bucket_info bucket;

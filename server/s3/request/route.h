@@ -7,6 +7,7 @@
 #include "server/http/http.h"
 
 struct s3_op;
+struct s3_setting;
 
 struct s3_route {
   enum http_method method;
@@ -19,8 +20,9 @@ struct s3_route {
   /* The handler gets an authorized op and must answer it (answer.h), now or later. An operation
    * without a handler is not offered: the answer is 501. */
   void (*run)(struct s3_op *op);
-  const char *header; /* a header that the request must have; may be NULL */
-  bool asks_itself;   /* `run` authenticates and authorizes the request itself */
+  const char *header;               /* a header that the request must have; may be NULL */
+  bool asks_itself;                 /* `run` authenticates and authorizes the request itself */
+  const struct s3_setting *setting; /* the bucket setting that it reads or changes, or NULL */
 };
 
 #endif

@@ -8,7 +8,7 @@
 #include "server/s3/format/lifecycle.h"
 
 static void settings_free(struct s3_settings *c) {
-  for (unsigned i = 0; i < S3_SECTIONS; i++) free((void *)(uintptr_t)c->text[i].data);
+  for (unsigned i = 0; i < S3_SECTIONS_MAX; i++) free((void *)(uintptr_t)c->text[i].data);
   policy_free(c->policy);
   s3_cors_free(c->cors);
   s3_lifecycle_free(c->lifecycle);

@@ -12,7 +12,9 @@
 #include "server/s3/format/sse.h"
 
 #define S3_SETTINGS_KEPT 64 /* parsed documents that one loop keeps */
+#define S3_SECTIONS_MAX 32  /* rows of meta/settings_table.h */
 
+/* Names for rows of that table. A row needs one only if other code reads or writes its text. */
 enum s3_section {
   S3_SECTION_ACL,
   S3_SECTION_CORS,
@@ -24,7 +26,6 @@ enum s3_section {
   S3_SECTION_PUBLIC_ACCESS,
   S3_SECTION_REGISTERS, /* no sub-resource: see meta/register.h */
   S3_SECTION_TAGGING,
-  S3_SECTIONS
 };
 
 struct policy;
@@ -34,8 +35,8 @@ struct s3_lifecycle;
 struct s3_settings {
   unsigned refs;
   struct id128 id;
-  struct slice text[S3_SECTIONS]; /* data == NULL: not set; owned */
-  struct policy *policy;          /* NULL: none */
+  struct slice text[S3_SECTIONS_MAX]; /* data == NULL: not set; owned */
+  struct policy *policy;              /* NULL: none */
   struct s3_cors *cors;
   struct s3_lifecycle *lifecycle;
   struct s3_lock_rule lock;

@@ -3,6 +3,8 @@
 
 #include <criterion/criterion.h>
 
+#include "server/s3/routes.h"
+
 /* The key pair of AWS's examples of version 2. */
 #define KEY "AKIAIOSFODNN7EXAMPLE"
 #define SECRET "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"
@@ -23,8 +25,9 @@ static enum sigv4_fault check(const struct asked *q, uint64_t now) {
   for (unsigned i = 0; i < 12 && q->headers[2 * i]; i++)
     headers[r.header_count++] =
         (struct http_header){slice_str(q->headers[2 * i]), slice_str(q->headers[2 * i + 1])};
-  enum sigv4_fault f = q->credentials ? sigv2_parse_header(&r, slice_str(q->credentials), &a)
-                                      : sigv2_parse_query(&r, &a);
+  enum sigv4_fault f =
+      q->credentials ? sigv2_parse_header(&r, slice_str(q->credentials), s3_route_sub_resource, &a)
+                     : sigv2_parse_query(&r, s3_route_sub_resource, &a);
   if (f == SIGV4_OK) f = sigv2_time(&a, now);
   if (f != SIGV4_OK) {
     cr_assert(a.words);
@@ -89,7 +92,8 @@ Test(sigv2, aws_headers) {
     for (unsigned k = 0; k < 12 && q.headers[2 * k]; k++)
       headers[r.header_count++] =
           (struct http_header){slice_str(q.headers[2 * k]), slice_str(q.headers[2 * k + 1])};
-    cr_assert_eq(sigv2_parse_header(&r, slice_str(q.credentials), &a), SIGV4_OK);
+    cr_assert_eq(sigv2_parse_header(&r, slice_str(q.credentials), s3_route_sub_resource, &a),
+                 SIGV4_OK);
     cr_assert(sigv2_verify(&r, &a, slice_str(q.bucket), SLICE_LIT(SECRET)), "example %zu", i);
     cr_assert_not(sigv2_verify(&r, &a, slice_str(q.bucket), SLICE_LIT(SECRET "x")));
     r.path = SLICE_LIT("/other");
