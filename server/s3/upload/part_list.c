@@ -220,7 +220,7 @@ static int size_check(const struct upload_part *parts, const struct upload_choic
   uint64_t size = 0, said;
   for (unsigned i = 0; i < choice->count; i++) size += parts[choice->chosen[i]].size;
   if (size > S3_OBJECT_BYTES_MAX) {
-    snprintf(words, WORDS_BYTES, "An object has at most 5 TiB.");
+    snprintf(words, WORDS_BYTES, "An object has at most 48.8 TiB.");
     return S3E_ENTITY_TOO_LARGE;
   }
   if (!claim->size.data) return 0;

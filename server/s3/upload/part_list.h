@@ -13,10 +13,11 @@
 #include "codec/sum/checksum.h"
 #include "server/xml/read.h"
 #include "storage/object/upload/upload.h"
+#include "storage/protocol/upload_key.h"
 
 #define S3_PARTS_BYTES_MAX (5u << 20) /* of the document */
 #define S3_PART_BYTES_MIN (5u << 20)
-#define S3_OBJECT_BYTES_MAX (5ull << 40)
+#define S3_OBJECT_BYTES_MAX (PART_NUMBER_MAX * OBJECT_BYTES_MAX) /* 48.8 TiB */
 
 /* What an upload was begun with. */
 struct s3_upload_sum {

@@ -20,6 +20,14 @@ static void range_is(const char *text, uint64_t size, int err, bool partial, uin
   cr_assert_eq(r.len, len, "%s: len %zu", text, (size_t)r.len);
 }
 
+Test(s3_range_parse, the_end_of_the_largest_object) {
+  const uint64_t size = 10000 * (5ull << 30);
+  struct s3_range r;
+  cr_assert_eq(s3_range_parse(SLICE_LIT("bytes=53687091199990-"), size, &r), 0);
+  cr_assert(r.partial && r.offset == size - 10 && r.len == 10);
+  cr_assert_eq(s3_range_parse(SLICE_LIT("bytes=53687091200000-"), size, &r), -1);
+}
+
 Test(s3_range, single_ranges) {
   range_is("bytes=0-0", 10, 0, true, 0, 1);
   range_is("bytes=0-9", 10, 0, true, 0, 10);

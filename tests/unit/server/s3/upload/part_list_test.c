@@ -224,7 +224,10 @@ Test(s3_parts_choose, the_size_that_was_said) {
   cr_assert_eq(choosing(ALL, &no_sum, &claim), S3E_INVALID_REQUEST);
   claim.size = SLICE_LIT("many");
   cr_assert_eq(choosing(ALL, &no_sum, &claim), S3E_INVALID_REQUEST);
-  parts[0].size = S3_OBJECT_BYTES_MAX;
+  parts[0].size = 10000 * (5ull << 30) - parts[1].size - parts[2].size;
+  claim.size = SLICE_LIT("53687091200000");
+  cr_assert_eq(choosing(ALL, &no_sum, &claim), 0);
+  parts[0].size++;
   cr_assert_eq(choosing(ALL, &no_sum, &no_claim), S3E_ENTITY_TOO_LARGE);
 }
 
