@@ -15,7 +15,8 @@
 #include "storage/loop/env_uv.h"
 #include "storage/object/body.h"
 
-#define HTTP_HEAD_BYTES_MAX 32768 /* request line and headers together */
+/* The request line and headers together. The longest x-amz-tagging header takes 45 KiB. */
+#define HTTP_HEAD_BYTES_MAX 65536
 #define HTTP_TARGET_BYTES_MAX 8192
 #define HTTP_HEADERS_MAX 100
 #define HTTP_DRAIN_BYTES_MAX (256u << 10) /* unread body that is skipped to keep a connection */

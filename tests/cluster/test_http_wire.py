@@ -44,9 +44,9 @@ def limits(c):
     expect(lone(c, head("GET", get, auth_line(c), "Connection: close", *many(101))), 431)
     expect(lone(c, head("GET", get, auth_line(c), *many(5000))), 431)
     expect(ask(c, "GET", get, "x-long: " + "v" * 32000), 200)
-    expect(lone(c, head("GET", get, "x-long: " + "v" * 33000)), 431, "RequestHeaderSectionTooLarge")
+    expect(lone(c, head("GET", get, "x-long: " + "v" * 66000)), 431, "RequestHeaderSectionTooLarge")
     with Wire(c.hosts[0].s3_port) as w:  # a head without an end is not waited for
-        w.send(b"GET / HTTP/1.1\r\nx: " + b"v" * 40000)
+        w.send(b"GET / HTTP/1.1\r\nx: " + b"v" * 70000)
         expect(w.answer(), 431)
     padding = "x=" + "y" * (8192 - len(get) - 3)
     expect(ask(c, "GET", f"{get}?{padding[:4000]}"), 200)

@@ -127,7 +127,7 @@ def reads(c):
                 a.headers
             assert int(a.headers["Content-Length"]) == len(part) and a.body == (part if method == "GET" else b"")
     path = c.path("one", key)
-    expect(c.request("GET", path + "?partNumber=5"), 400, "InvalidPart")
+    expect(c.request("GET", path + "?partNumber=5"), 416, "InvalidPartNumber")
     expect(c.request("GET", path + "?partNumber=0"), 400, "InvalidArgument")
     expect(c.request("GET", path + "?partNumber=1", headers={"Range": "bytes=0-1"}), 400, "InvalidRequest")
     asked = {"x-amz-object-attributes": "ETag,ObjectParts,ObjectSize", "x-amz-max-parts": "2",

@@ -192,7 +192,7 @@ def bad_forms(c):
     for cut in (0, 1, 10, 60, 200, len(whole) - 8, len(whole) - 2):
         expect(post(c, whole[:cut]), 400, "MalformedPOSTRequest")
     expect(post(c, b"x" * 10000), 400)
-    expect(post(c, multipart([("a", "x" * 40000)] + good)), 400, "MaxPostPreDataLengthExceeded")
+    expect(post(c, multipart([("a", "x" * 70000)] + good)), 400, "MaxPostPreDataLengthExceeded")
     expect(post(c, multipart([("x-amz-meta-a:b", "x")] + good)), 403)
     expect(post(c, multipart([("acl", "public-read-write")] + good)), 403)
     expect(signed(c, [("key", "refused"), ("acl", "public-read-write")]), 400, "AccessControlListNotSupported")

@@ -121,7 +121,7 @@ def tag_refusals(c):
     expect(c.put(BUCKET, "t", b"x", headers={"x-amz-tagging": "a=1"}), 200)
     for tags in ([(f"k{i}", "") for i in range(11)], [("a", "1"), ("a", "2")], [("", "1")], [("k" * 129, "1")],
                  [("k", "v" * 257)], [("aws:x", "1")], [("a\tb", "1")]):
-        expect(tagging(c, "PUT", "t", tags_body(tags)), 400, "InvalidTag")
+        expect(tagging(c, "PUT", "t", tags_body(tags)), 400, "BadRequest" if len(tags) > 10 else "InvalidTag")
     for body in (b"", b"x", b"<Tagging/>", b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>",
                  b"<Tags><TagSet/></Tags>", b"<Tagging><TagSet><Tog/></TagSet></Tagging>"):
         expect(tagging(c, "PUT", "t", body), 400, "MalformedXML")

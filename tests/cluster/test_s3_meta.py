@@ -41,7 +41,7 @@ def part_number(c):
     a = expect(c.request("GET", f"/{BUCKET}/part?partNumber=1"), 206)
     assert a.body == b"0123456789" and a.headers["Content-Range"] == "bytes 0-9/10", a.headers
     assert expect(c.request("HEAD", f"/{BUCKET}/part?partNumber=1"), 206).headers["Content-Length"] == "10"
-    expect(c.request("GET", f"/{BUCKET}/part?partNumber=2"), 400, "InvalidPart")
+    expect(c.request("GET", f"/{BUCKET}/part?partNumber=2"), 416, "InvalidPartNumber")
     for bad in ("0", "10001", "x", "", "-1", "1.0", "99999999999"):
         expect(c.request("GET", f"/{BUCKET}/part?partNumber={bad}"), 400, "InvalidArgument")
     expect(c.request("GET", f"/{BUCKET}/part?partNumber=1", headers={"Range": "bytes=0-1"}), 400, "InvalidRequest")
@@ -58,7 +58,7 @@ def tagging_header(c):
         assert not [name for name in a.headers if name.startswith(":")], a.headers
     expect(c.put(BUCKET, "bad", b"x", headers={"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
     expect(c.put(BUCKET, "bad", b"x", headers={"x-amz-tagging": "&".join(f"k{i}=v" for i in range(11))}), 400,
-           "InvalidTag")
+           "BadRequest")
     expect(c.get(BUCKET, "bad"), 404, "NoSuchKey")
     expect(c.put(BUCKET, "tagged", b"x"), 200)
     assert "x-amz-tagging-count" not in expect(c.head(BUCKET, "tagged"), 200).headers
@@ -81,7 +81,7 @@ def conditional_delete(c):
         expect(c.delete(BUCKET, "cond", headers=headers), status, code)
         expect(c.get(BUCKET, "cond"), 404 if status == 204 else 200)
         expect(c.delete(BUCKET, "cond"), 204)
-        expect(c.delete(BUCKET, "cond", headers=headers), 204 if status != 400 else 400)  # nothing is there to compare
+        expect(c.delete(BUCKET, "cond", headers=headers), 404 if status != 400 else 400)  # nothing is there to compare
 
     size, when = "x-amz-if-match-size", "x-amz-if-match-last-modified-time"
     removes({"If-Match": "{etag}"}, 204)

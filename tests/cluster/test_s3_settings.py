@@ -136,7 +136,7 @@ def bad_bodies(c):
         sub(c, "PUT", f"{b}?{name}", good, status=400, code="BadDigest", headers={"x-amz-checksum-crc32": "AAAAAA=="})
         sub(c, "GET", f"{b}?{name}", status=404, code=absent)
     tag = "<Tag><Key>{}</Key><Value>v</Value></Tag>"
-    for tags, code in ((tag.format("a") * 2, "InvalidTag"), ("".join(tag.format(i) for i in range(51)), "InvalidTag"),
+    for tags, code in ((tag.format("a") * 2, "InvalidTag"), ("".join(tag.format(i) for i in range(51)), "BadRequest"),
                        (tag.format("k" * 129), "InvalidTag"), ("<Tag><Key>a</Key></Tag>", "MalformedXML")):
         sub(c, "PUT", f"{b}?tagging", f"<Tagging><TagSet>{tags}</TagSet></Tagging>", status=400, code=code)
     for rule in ("<AllowedMethod>GET</AllowedMethod>", "<AllowedOrigin>*</AllowedOrigin>",

@@ -15,7 +15,8 @@
 #include "server/s3/request/owner.h"
 
 #define MAY_VALUES_MAX 96
-#define MAY_TEXT_BYTES_MAX 16384 /* keys and values that are made up for a decision */
+/* The keys and values of one decision, with the largest tags of both request and object. */
+#define MAY_TEXT_BYTES_MAX (48u << 10)
 #define ARN_S3 "arn:aws:s3:::"
 #define MAY_ARN_BYTES_MAX (sizeof ARN_S3 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
 
@@ -307,14 +308,14 @@ static void may_report(struct s3_may *m, int err) {
 static void may_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_may *m = arg;
   if (err == 0) {
-    struct s3_tags *tags = calloc(1, sizeof *tags);
+    struct s3_tags *tags = malloc(sizeof *tags);
     struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
     const struct s3_identity *i = m->op->identity;
     m->foreign = owner.data && may_acls(m) == S3_ACLS_ALL;
     m->mine = m->foreign ? i && slice_eq(owner, slice_str(i->canonical_id))
                          : asks_as_owner(m->op, &m->bucket);
     m->object_grants = acl_grants(m, row_attr_find(row, S3_ACL_ATTR), m->mine);
-    if (tags) tags->max = S3_OBJECT_TAGS_MAX;
+    if (tags) s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
     if (!tags || s3_tags_decode(tags, row_attr_find(row, S3_TAGS_ATTR)) < 0)
       err = ERR_CORRUPT;
     else

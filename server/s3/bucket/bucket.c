@@ -202,7 +202,7 @@ static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   if (!set) return 0;
   int err = s3_tags_from_set(&tags, set);
   op->refusal = tags.words;
-  if (err < 0) return tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
+  if (err < 0) return s3_tags_error(&tags);
   if (tags.count == 0) return 0;
   s3_tags_xml(&tags, &w);
   if (!w.failed) put->tags = s3_attrs_keep(op, slice_of(w.data, w.len));
@@ -262,7 +262,7 @@ void s3_bucket_put(struct s3_op *op) {
     s3_answer_refusal(op, refused);
     return;
   }
-  s3_body_read(op, S3_XML_BODY_BYTES_MAX, bucket_put_body);
+  s3_body_read(op, S3_TAGS_XML_BYTES_MAX, bucket_put_body);
 }
 
 /* ---- HEAD, DELETE, ?location ---- */

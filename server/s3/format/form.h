@@ -13,7 +13,7 @@
 #include "server/http/http.h"
 
 #define FORM_FIELDS_MAX 100
-#define FORM_BYTES_MAX 32768u /* names and values of all fields */
+#define FORM_BYTES_MAX 65536u /* names and values of all fields */
 #define FORM_PART_HEAD_BYTES_MAX 4096u
 #define FORM_BOUNDARY_BYTES_MAX 70 /* RFC 2046, 5.1.1 */
 #define FORM_PREAMBLE_BYTES_MAX 4096u

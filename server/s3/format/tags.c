@@ -1,11 +1,15 @@
 /* tags.c: see tags.h. */
 #include "server/s3/format/tags.h"
 
+#include <assert.h>
+
 #include "config/base/err.h"
 #include "server/http/http.h"
 #include "server/http/query.h"
 #include "server/xml/read.h"
 #include "server/xml/write.h"
+
+#define TAGS_ELEMENTS_MAX 1024 /* generous, so that too many tags are not taken for bad XML */
 
 static int tags_refuse(struct s3_tags *t, const char *words) {
   t->words = words;
@@ -37,7 +41,8 @@ static int tag_order(struct slice a, struct slice b) {
 
 int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value) {
   size_t key_chars = tag_chars(key), value_chars = tag_chars(value);
-  if (t->count == t->max)
+  t->too_many = t->count == t->max;
+  if (t->too_many)
     return tags_refuse(t, t->max == S3_OBJECT_TAGS_MAX ? "An object has at most 10 tags."
                                                        : "A bucket has at most 50 tags.");
   if (key_chars == 0 || key_chars > S3_TAG_KEY_CHARS_MAX)
@@ -47,8 +52,7 @@ int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value) {
   if (slice_starts_with(key, SLICE_LIT("aws:")))
     return tags_refuse(t, "Keys of tags that begin with aws: are S3's own.");
   if (s3_tags_find(t, key).data) return tags_refuse(t, "Two tags have the same key.");
-  if (key.len + value.len > sizeof t->bytes - t->used)
-    return tags_refuse(t, "All tags together are larger than 8 KiB.");
+  assert(key.len + value.len <= sizeof t->bytes - t->used);
   struct s3_tag tag = {.key = tags_keep(t, key)};
   tag.value = tags_keep(t, value);
   unsigned at = t->count++; /* in the order of their keys, as they are shown */
@@ -114,18 +118,55 @@ int s3_tags_from_set(struct s3_tags *t, const struct xml_node *set) {
 
 int s3_tags_from_xml(struct s3_tags *t, struct slice xml) {
   struct xml_doc doc = {0};
-  int err = xml_read(xml, 4 * S3_BUCKET_TAGS_MAX + 16, &doc);
+  int err = xml_read(xml, TAGS_ELEMENTS_MAX, &doc);
   const struct xml_node *set = err == 0 ? xml_child(doc.root, "TagSet") : NULL;
   if (err == 0) err = xml_is(doc.root, "Tagging") && set ? s3_tags_from_set(t, set) : ERR_INVALID;
   xml_doc_free(&doc);
   return err;
 }
 
+enum s3_error s3_tags_error(const struct s3_tags *t) {
+  if (t->too_many) return S3E_BAD_REQUEST;
+  return t->words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
+}
+
+/* `text` is valid UTF-8, which s3_tags_add has checked. */
+static void put_packed(struct byte_writer *w, struct slice text) {
+  put_u16(w, (uint16_t)(3 * tag_chars(text)));
+  while (text.len > 0) {
+    unsigned len = utf8_sequence(text);
+    uint32_t code = len == 1 ? text.data[0] : text.data[0] & (0x7fu >> len);
+    for (unsigned i = 1; i < len; i++) code = code << 6 | (text.data[i] & 0x3fu);
+    put_u8(w, (uint8_t)(code >> 16));
+    put_u16(w, (uint16_t)code);
+    text = slice_of(text.data + len, text.len - len);
+  }
+}
+
+/* Reads a packed key or value into `out` as UTF-8. */
+static struct slice get_packed(struct byte_reader *r, uint8_t out[TAG_PART_BYTES_MAX]) {
+  static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+  struct slice packed = get_str16(r);
+  size_t len = 0;
+  if (packed.len % 3 != 0 || packed.len / 3 > S3_TAG_VALUE_CHARS_MAX) r->failed = true;
+  for (size_t at = 0; at < packed.len && !r->failed; at += 3) {
+    uint32_t code = (uint32_t)packed.data[at] << 16 | load_be16(packed.data + at + 1);
+    int tail = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
+    r->failed = code > 0x10ffff;
+    out[len++] = (uint8_t)(leads[tail] | code >> (6 * tail));
+    while (tail-- > 0) out[len++] = (uint8_t)(0x80 | (code >> (6 * tail) & 0x3f));
+  }
+  return slice_of(out, len);
+}
+
 void s3_tags_encode(const struct s3_tags *t, struct byte_writer *w) {
+  bool packed = t->used > S3_TAGS_TEXT_BYTES_MAX;
+  void (*put)(struct byte_writer *, struct slice) = packed ? put_packed : put_str16;
   put_u8(w, (uint8_t)t->count);
+  if (packed) put_u16(w, 0); /* No key is empty, so the plain form never starts like this. */
   for (unsigned i = 0; i < t->count; i++) {
-    put_str16(w, t->tags[i].key);
-    put_str16(w, t->tags[i].value);
+    put(w, t->tags[i].key);
+    put(w, t->tags[i].value);
   }
 }
 
@@ -133,8 +174,12 @@ int s3_tags_decode(struct s3_tags *t, struct slice stored) {
   if (stored.len == 0) return 0;
   struct byte_reader r = byte_reader_of(stored);
   unsigned count = get_u8(&r);
+  bool packed = stored.len > 3 && load_be16(stored.data + 1) == 0;
+  if (packed) (void)get_u16(&r);
   for (unsigned i = 0; i < count; i++) {
-    struct slice key = get_str16(&r), value = get_str16(&r);
+    uint8_t key_bytes[TAG_PART_BYTES_MAX], value_bytes[TAG_PART_BYTES_MAX];
+    struct slice key = packed ? get_packed(&r, key_bytes) : get_str16(&r);
+    struct slice value = packed ? get_packed(&r, value_bytes) : get_str16(&r);
     if (r.failed || s3_tags_add(t, key, value) < 0) return ERR_CORRUPT;
   }
   return byte_reader_left(&r) == 0 ? 0 : ERR_CORRUPT;

@@ -11,9 +11,9 @@ void s3_lifecycle_header(struct s3_op *op, uint64_t size, uint64_t mtime_ms, str
   const struct s3_lifecycle_rule *rule;
   struct s3_lifecycle_object o = {.key = op->key, .size = size, .mtime_ms = mtime_ms};
   if (!rules) return;
-  struct s3_tags *tags = calloc(1, sizeof *tags);
+  struct s3_tags *tags = malloc(sizeof *tags);
   if (!tags) return;
-  tags->max = S3_OBJECT_TAGS_MAX;
+  s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
   if (s3_tags_decode(tags, stored) == 0) o.tags = tags;
   uint64_t at = s3_lifecycle_expires_ms(rules, &o, DAY_MS, &rule);
   if (at != UINT64_MAX) {

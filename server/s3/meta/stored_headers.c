@@ -11,7 +11,7 @@
 #include "server/s3/meta/encryption.h"
 
 /* Everything that is put together, not borrowed: joined, decoded and copied values. */
-#define ATTRS_ROOM_BYTES (2 * HTTP_HEAD_BYTES_MAX)
+#define ATTRS_ROOM_BYTES (64u << 10)
 
 /* Headers that are stored with an object and come back with it. */
 static const char *const stored_headers[] = {"content-type",        "content-encoding",
@@ -45,8 +45,9 @@ static struct slice find(const struct http_header *headers, unsigned count, cons
 /* op->body does not move: room for all of it is taken first. */
 static uint8_t *attrs_room(struct s3_op *op, size_t len) {
   if (op->body.cap == 0) {
-    op->body.max = ATTRS_ROOM_BYTES;
-    (void)put_space(&op->body, ATTRS_ROOM_BYTES);
+    /* CreateBucket keeps the bucket's tags here too. */
+    op->body.max = ATTRS_ROOM_BYTES + (op->key.len > 0 ? 0 : S3_TAGS_BYTES_MAX);
+    (void)put_space(&op->body, op->body.max);
     op->body.len = 0;
   }
   if (op->body.failed || len > op->body.cap - op->body.len) return NULL;
@@ -142,12 +143,13 @@ static int collect_meta(struct s3_op *op, const struct http_header *headers, uns
 
 static int collect_tags(struct s3_op *op, const struct http_header *headers, unsigned count) {
   struct slice text = find(headers, count, "x-amz-tagging");
-  struct s3_tags tags = {.max = S3_OBJECT_TAGS_MAX};
-  struct byte_writer w = {.max = ATTRS_ROOM_BYTES};
+  struct s3_tags tags;
+  struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
   if (!text.data) return 0;
+  s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
   if (s3_tags_from_query(&tags, text) < 0) {
     op->refusal = tags.words;
-    return S3E_INVALID_TAG;
+    return s3_tags_error(&tags);
   }
   if (tags.count == 0) return 0;
   s3_tags_encode(&tags, &w);

@@ -233,13 +233,13 @@ static int post_tags(struct post_op *p) {
   struct slice xml = form_field(&p->form, "tagging");
   if (!xml.data) return 0;
   struct s3_tags *tags = calloc(1, sizeof *tags);
-  struct byte_writer w = {.max = 4 * S3_TAGS_BYTES_MAX};
+  struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
   int refused = S3E_SLOW_DOWN;
   if (tags) {
     tags->max = S3_OBJECT_TAGS_MAX;
     int err = s3_tags_from_xml(tags, xml);
     op->refusal = tags->words;
-    refused = err == 0 ? 0 : tags->words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
+    refused = err == 0 ? S3E_NONE : s3_tags_error(tags);
     if (err == 0) s3_tags_encode(tags, &w);
   }
   if (refused == 0 && tags->count > 0) {

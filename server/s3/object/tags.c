@@ -15,12 +15,11 @@
 #include "server/s3/request/answer.h"
 
 #define TAGS_BODY_BYTES_MAX (64u << 10)
-#define TAGS_STORED_BYTES_MAX (S3_TAGS_BYTES_MAX + 4 * S3_OBJECT_TAGS_MAX + 1)
 
 struct tags_op {
   struct s3_amend amend;
   struct s3_tags tags;
-  uint8_t stored[TAGS_STORED_BYTES_MAX];
+  uint8_t stored[S3_TAGS_STORED_BYTES_MAX];
   size_t stored_len;
 };
 
@@ -75,10 +74,10 @@ static void tags_begin(struct s3_op *op) {
 
 static void tags_read(struct s3_op *op, struct slice body) {
   struct tags_op *t = op->state;
-  struct byte_writer w = {.max = TAGS_STORED_BYTES_MAX};
+  struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
   int err = s3_tags_from_xml(&t->tags, body);
   if (err < 0) {
-    enum s3_error e = t->tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML;
+    enum s3_error e = s3_tags_error(&t->tags);
     op->refusal = t->tags.words;
     s3_answer_refusal(op, err == ERR_INVALID ? e : S3E_SLOW_DOWN);
     return;

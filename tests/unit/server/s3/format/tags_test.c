@@ -19,6 +19,34 @@ static bool has(const char *key, const char *value) {
   return got.data && slice_eq(got, slice_str(value));
 }
 
+Test(s3_tags, the_largest_set_is_packed_and_damage_is_noticed) {
+  static struct s3_tags largest, read;
+  struct byte_writer text = {.max = 4 * S3_TAG_VALUE_CHARS_MAX},
+                     w = {.max = S3_TAGS_STORED_BYTES_MAX};
+  put_bytes(&text, SLICE_LIT("0\u044f\u8a9e"));
+  for (unsigned i = 3; i < S3_TAG_VALUE_CHARS_MAX; i++) put_bytes(&text, SLICE_LIT("\U00020bb7"));
+  struct slice key = slice_of(text.data, 6 + 4 * (S3_TAG_KEY_CHARS_MAX - 3)),
+               value = slice_of(text.data, text.len);
+  s3_tags_init(&largest, S3_OBJECT_TAGS_MAX);
+  for (; text.data[0] <= '9'; text.data[0]++) cr_assert_eq(s3_tags_add(&largest, key, value), 0);
+  s3_tags_encode(&largest, &w);
+  cr_assert(!w.failed && w.len == S3_TAGS_STORED_BYTES_MAX);
+  s3_tags_init(&read, S3_OBJECT_TAGS_MAX);
+  cr_assert_eq(s3_tags_decode(&read, slice_of(w.data, w.len)), 0);
+  cr_assert(slice_eq(slice_of(read.bytes, read.used), slice_of(largest.bytes, largest.used)));
+  /* Damage the first key: too long, not whole characters, beyond Unicode, a surrogate. */
+  static const uint8_t damage[][2] = {{3, 0x04}, {4, 0x7f}, {5, 0x42}, {6, 0xd8}};
+  for (size_t i = 0; i < ARRAY_LEN(damage); i++) {
+    uint8_t was = w.data[damage[i][0]];
+    w.data[damage[i][0]] = damage[i][1];
+    s3_tags_init(&read, S3_OBJECT_TAGS_MAX);
+    cr_assert_eq(s3_tags_decode(&read, slice_of(w.data, w.len)), ERR_CORRUPT, "%zu", i);
+    w.data[damage[i][0]] = was;
+  }
+  byte_writer_free(&text);
+  byte_writer_free(&w);
+}
+
 Test(s3_tags, query_forms) {
   cr_assert_eq(from(""), 0);
   cr_assert_eq(t.count, 0);
