@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/hex.h"
 #include "config/schema.h"
 
 /* Room for "18446744073709551615" and a unit: longer texts are no numbers. */
@@ -188,25 +189,19 @@ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_l
 
 /* ---- keys ---- */
 
-static int base64_digit(char c) {
+static int base64_digit(uint8_t c) {
   static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   const char *at = c ? strchr(digits, c) : NULL;
   return at ? (int)(at - digits) : -1;
 }
 
-static int hex_digit(char c) {
-  static const char digits[] = "0123456789abcdef";
-  const char *at = c ? strchr(digits, tolower((unsigned char)c)) : NULL;
-  return at ? (int)(at - digits) : -1;
-}
-
 /* `len` digits of `bits` bits each into exactly the key's bytes. */
-static int key_decode(const char *text, size_t len, unsigned bits, int (*digit)(char c),
+static int key_decode(const char *text, size_t len, unsigned bits, int (*digit)(uint8_t c),
                       uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
   uint32_t held = 0;
   unsigned have = 0, at = 0;
   for (size_t i = 0; i < len; i++) {
-    int d = digit(text[i]);
+    int d = digit((uint8_t)text[i]);
     if (d < 0) return ERR_INVALID;
     held = held << bits | (uint32_t)d;
     have += bits;
@@ -227,7 +222,7 @@ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) 
   int len = value_read_secret(path, secret), err = len < 0 && len != ERR_TOO_LARGE ? len : 0;
   const char *text = (const char *)secret;
   if (err == 0 && len == 2 * CONFIG_CIPHER_KEY_LEN)
-    err = key_decode(text, (size_t)len, 4, hex_digit, out);
+    err = key_decode(text, (size_t)len, 4, hex_value, out);
   else if (err == 0) /* 43 digits and a '=' */
     err = len == 44 && text[43] == '=' ? key_decode(text, 43, 6, base64_digit, out) : ERR_INVALID;
   explicit_bzero(secret, sizeof secret);

@@ -77,34 +77,6 @@ bool digest_equal(const void *a, const void *b, size_t len) {
   return CRYPTO_memcmp(a, b, len) == 0;
 }
 
-void hex_encode(const void *data, size_t len, char *out) {
-  static const char digit[] = "0123456789abcdef";
-  const uint8_t *at = data;
-  for (size_t i = 0; i < len; i++) {
-    *out++ = digit[at[i] >> 4];
-    *out++ = digit[at[i] & 15];
-  }
-  *out = 0;
-}
-
-static int hex_value(uint8_t c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-int hex_decode(struct slice text, uint8_t *out, size_t len) {
-  if (len > SIZE_MAX / 2 || text.len != 2 * len) return ERR_INVALID;
-  for (size_t i = 0; i < text.len; i++) {
-    if (hex_value(text.data[i]) < 0) return ERR_INVALID;
-  }
-  for (size_t i = 0; i < len; i++) {
-    out[i] = (uint8_t)(hex_value(text.data[2 * i]) << 4 | hex_value(text.data[2 * i + 1]));
-  }
-  return 0;
-}
-
 void base64_encode(const void *data, size_t len, char *out) {
   static const char digit[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   const uint8_t *at = data;

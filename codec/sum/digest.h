@@ -1,9 +1,9 @@
-/* digest.h: MD5, SHA-1, SHA-256, HMACs (OpenSSL 3 EVP), hex and base64, and the digest of a chunk.
- */
+/* digest.h: MD5, SHA-1, SHA-256, HMACs (OpenSSL 3 EVP), base64, and the digest of a chunk. */
 #ifndef KOFN_CODEC_SUM_DIGEST_H
 #define KOFN_CODEC_SUM_DIGEST_H
 
 #include "config/base/base.h"
+#include "config/base/hex.h"
 
 #define MD5_LEN 16
 #define SHA1_LEN 20
@@ -29,9 +29,6 @@ void hmac_sha256(struct slice key, struct slice data, uint8_t out[SHA256_LEN]);
 /* Constant time. */
 bool digest_equal(const void *a, const void *b, size_t len);
 
-void hex_encode(const void *data, size_t len, char *out); /* 2*len + NUL */
-_must_check_ int hex_decode(struct slice text, uint8_t *out,
-                            size_t len);                     /* ERR_INVALID unless 2*len digits */
 void base64_encode(const void *data, size_t len, char *out); /* 4*ceil(len/3) + NUL */
 /* Strict RFC 4648 with padding. Writes at most cap bytes; returns the length or ERR_INVALID. */
 _must_check_ int base64_decode(struct slice text, uint8_t *out, size_t cap);

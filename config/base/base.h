@@ -74,15 +74,8 @@ static inline bool id128_is_zero(const struct id128 *a) {
   return memcmp(a->bytes, zero, sizeof zero) == 0;
 }
 
-/* out gets 32 lower-case hex digits and a NUL. */
-static inline void id128_hex(const struct id128 *id, char out[ID128_HEX_LEN + 1]) {
-  static const char digit[] = "0123456789abcdef";
-  for (int i = 0; i < 16; i++) {
-    out[2 * i] = digit[id->bytes[i] >> 4];
-    out[2 * i + 1] = digit[id->bytes[i] & 15];
-  }
-  out[ID128_HEX_LEN] = 0;
-}
+/* Writes 32 lower-case hex digits and a NUL (hex.c). */
+void id128_hex(const struct id128 *id, char out[ID128_HEX_LEN + 1]);
 
 static inline uint16_t load_be16(const void *p) {
   const uint8_t *b = (const uint8_t *)p;

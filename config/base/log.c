@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/hex.h"
 
 #define LOG_HOST_BYTES_MAX 64
 
@@ -36,7 +37,6 @@ int log_level_parse(const char *name, enum log_level *ret_level) {
 
 /* Copies `text` with everything but printable ASCII as \xNN; stops before `end`. */
 static char *log_escape(char *at, const char *end, const char *text) {
-  static const char digit[] = "0123456789abcdef";
   for (; *text; text++) {
     unsigned char c = (unsigned char)*text;
     bool plain = c >= 0x20 && c < 0x7f;
@@ -46,8 +46,8 @@ static char *log_escape(char *at, const char *end, const char *text) {
     } else {
       *at++ = '\\';
       *at++ = 'x';
-      *at++ = digit[c >> 4];
-      *at++ = digit[c & 15];
+      hex_byte(c, HEX_LOWER, at);
+      at += 2;
     }
   }
   return at;

@@ -3,6 +3,7 @@
 
 #include "config/base/bytes.h"
 #include "config/base/err.h"
+#include "config/base/hex.h"
 #include "server/access/sigv4.h"
 #include "server/http/token.h"
 
@@ -17,12 +18,6 @@ void aws_chunked_init(struct aws_chunked *c, enum aws_chunked_kind kind, uint64_
 }
 
 /* ---- lines ---- */
-
-static int hex_value(uint8_t b) {
-  if (http_is_digit(b)) return b - '0';
-  b = http_lower(b);
-  return b >= 'a' && b <= 'f' ? b - 'a' + 10 : -1;
-}
 
 /* "size" or "size;chunk-signature=hex", without its CRLF. */
 static int chunk_begin(struct aws_chunked *c) {

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "config/base/hex.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
 
@@ -17,7 +18,6 @@ struct pair {
 };
 
 static void put_encoded(struct byte_writer *w, struct slice text, bool keep_slash) {
-  static const char digit[] = "0123456789ABCDEF";
   for (size_t i = 0; i < text.len; i++) {
     uint8_t c = text.data[i];
     bool letter = (http_lower(c) >= 'a' && http_lower(c) <= 'z') || http_is_digit(c);
@@ -25,8 +25,7 @@ static void put_encoded(struct byte_writer *w, struct slice text, bool keep_slas
       put_u8(w, c);
     } else {
       put_u8(w, '%');
-      put_u8(w, (uint8_t)digit[c >> 4]);
-      put_u8(w, (uint8_t)digit[c & 15]);
+      put_hex_byte(w, c, HEX_UPPER);
     }
   }
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/hex.h"
 #include "server/cmd/cmd.h"
 
 #define ADMIN_DEFAULT CMD_ADMIN_DEFAULT
@@ -261,13 +262,12 @@ int cmd_heal(int argc, char **argv) {
 }
 
 bool cmd_path_append(char *path, size_t cap, const char *text) {
-  static const char digit[] = "0123456789ABCDEF";
   size_t at = strlen(path);
   for (const uint8_t *c = (const uint8_t *)text; *c; c++) {
     if (at + 4 > cap) return false;
     path[at++] = '%';
-    path[at++] = digit[*c >> 4];
-    path[at++] = digit[*c & 15];
+    hex_byte(*c, HEX_UPPER, path + at);
+    at += 2;
   }
   path[at] = 0;
   return true;

@@ -3,23 +3,19 @@
 #include "server/http/chunked.h"
 
 #include "config/base/err.h"
+#include "config/base/hex.h"
 #include "server/http/token.h"
 
 static int chunk_size_byte(struct http_chunked *c, uint8_t b) {
-  unsigned digit;
-  if (http_is_digit(b)) {
-    digit = (unsigned)(b - '0');
-  } else if (http_lower(b) >= 'a' && http_lower(b) <= 'f') {
-    digit = (unsigned)(http_lower(b) - 'a') + 10;
-  } else if (c->state == HTTP_CHUNK_SIZE && (b == ';' || b == '\r')) {
+  if (c->state == HTTP_CHUNK_SIZE && (b == ';' || b == '\r')) {
     c->state = b == ';' ? HTTP_CHUNK_NAME_FIRST : HTTP_CHUNK_SIZE_LF;
     return 0;
-  } else {
-    return ERR_BODY_INVALID;
   }
+  int digit = hex_value(b);
+  if (digit < 0) return ERR_BODY_INVALID;
   /* Sixteen digits hold every size that is allowed; zeros in front of it are bounded as well. */
   if (++c->digits > 16) return ERR_BODY_INVALID;
-  c->left = c->left << 4 | digit;
+  c->left = c->left << 4 | (unsigned)digit;
   if (c->left > HTTP_CHUNK_BYTES_MAX) return ERR_BODY_INVALID;
   c->state = HTTP_CHUNK_SIZE;
   return 0;

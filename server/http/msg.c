@@ -10,6 +10,7 @@
 #include <llhttp.h>
 #include <stdlib.h>
 
+#include "config/base/hex.h"
 #include "server/http/conn.h"
 #include "server/http/token.h"
 
@@ -217,10 +218,6 @@ static int read_method(struct http_exchange *ex, struct http_refusal *ret_why) {
   return 0;
 }
 
-static bool is_hex(uint8_t c) {
-  return http_is_digit(c) || (http_lower(c) >= 'a' && http_lower(c) <= 'f');
-}
-
 /* A byte of a host's name that stands for itself: RFC 3986, 2.3 and 2.2, sub-delims. */
 static bool is_host_byte(uint8_t c) {
   if (c >= 0x7f || c <= 0x20) return false;
@@ -236,8 +233,8 @@ static size_t host_end(struct slice text) {
     return i > 1 && i < text.len && text.data[i] == ']' ? i + 1 : text.len + 1;
   }
   while (i < text.len && text.data[i] != ':') {
-    bool escape = text.data[i] == '%' && text.len - i >= 3 && is_hex(text.data[i + 1]) &&
-                  is_hex(text.data[i + 2]);
+    bool escape = text.data[i] == '%' && text.len - i >= 3 && hex_value(text.data[i + 1]) >= 0 &&
+                  hex_value(text.data[i + 2]) >= 0;
     if (!escape && !is_host_byte(text.data[i])) return text.len + 1;
     i += escape ? 3 : 1;
   }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/base/hex.h"
 #include "server/http/http.h"
 
 struct status_words {
@@ -57,20 +58,13 @@ const char *http_status_words(int status) {
   return "Unknown";
 }
 
-static int hex_digit(uint8_t c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
 int http_percent_decode(struct slice in, uint8_t *out, size_t cap) {
   size_t n = 0;
   for (size_t i = 0; i < in.len; i++) {
     uint8_t c = in.data[i];
     if (c == '%') {
       if (in.len - i < 3) return ERR_INVALID;
-      int high = hex_digit(in.data[i + 1]), low = hex_digit(in.data[i + 2]);
+      int high = hex_value(in.data[i + 1]), low = hex_value(in.data[i + 2]);
       if (high < 0 || low < 0) return ERR_INVALID;
       c = (uint8_t)(high << 4 | low);
       i += 2;

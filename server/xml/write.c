@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "config/base/hex.h"
+
 static void xml_raw(struct byte_writer *w, const char *s) {
   put_bytes(w, slice_str(s));
 }
@@ -108,7 +110,6 @@ void xml_text(struct byte_writer *w, const char *name, struct slice text) {
 }
 
 void put_url(struct byte_writer *w, struct slice text, bool bare_slash) {
-  static const char digit[] = "0123456789ABCDEF";
   for (size_t i = 0; i < text.len; i++) {
     uint8_t c = text.data[i];
     bool bare = (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
@@ -117,8 +118,7 @@ void put_url(struct byte_writer *w, struct slice text, bool bare_slash) {
       put_u8(w, c);
     } else {
       put_u8(w, '%');
-      put_u8(w, (uint8_t)digit[c >> 4]);
-      put_u8(w, (uint8_t)digit[c & 15]);
+      put_hex_byte(w, c, HEX_UPPER);
     }
   }
 }

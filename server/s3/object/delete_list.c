@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/hex.h"
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/op.h"
 #include "server/xml/read.h"
@@ -32,12 +33,9 @@ static size_t control_reference(const uint8_t *at, size_t left, unsigned *ret) {
   for (size_t first = i; i < left && i < first + 6; i++) {
     uint8_t d = at[i];
     if (d == ';') break;
-    unsigned v = 16;
-    if (d >= '0' && d <= '9') v = d - '0';
-    if (d >= 'a' && d <= 'f') v = d - 'a' + 10u;
-    if (d >= 'A' && d <= 'F') v = d - 'A' + 10u;
-    if (v >= (hex ? 16u : 10u)) return 0;
-    c = c * (hex ? 16 : 10) + v;
+    int v = hex_value(d);
+    if (v < 0 || v >= (hex ? 16 : 10)) return 0;
+    c = c * (hex ? 16 : 10) + (unsigned)v;
   }
   if (i >= left || at[i] != ';' || !is_control(c)) return 0;
   *ret = c;

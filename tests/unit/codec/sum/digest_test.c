@@ -6,6 +6,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
+#include "config/base/hex.h"
 
 Test(crc32c, the_vectors_of_rfc_3720) {
   uint8_t bytes[32];
@@ -73,19 +74,6 @@ Test(digest, hmac_of_rfc_4231) {
   expect_hex(out, SHA256_LEN, "b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad");
   cr_assert(digest_equal("abc", "abc", 3));
   cr_assert_not(digest_equal("abc", "abd", 3));
-}
-
-Test(digest, hex_is_whole_or_refused) {
-  uint8_t out[4] = {9, 9, 9, 9};
-  cr_assert_eq(hex_decode(SLICE_LIT("00fFA1b2"), out, 4), 0);
-  cr_assert_eq(memcmp(out, "\x00\xff\xa1\xb2", 4), 0);
-  static const char *const wrong[] = {"",         "00ffa1b",  "00ffa1b2c", "00ffa1b2c3",
-                                      "00ffa1g2", " 0ffa1b2", "0x00ffa1"};
-  memset(out, 9, 4);
-  for (unsigned i = 0; i < ARRAY_LEN(wrong); i++) {
-    cr_assert_eq(hex_decode(slice_str(wrong[i]), out, 4), ERR_INVALID, "%s", wrong[i]);
-    cr_assert_eq(out[0], 9, "untouched");
-  }
 }
 
 Test(digest, base64_of_rfc_4648) {
