@@ -2,8 +2,8 @@
  * name and the IAM action that it needs. The routes of bucket settings are made from
  * meta/settings_table.c. tests/cluster/routes.py reads both tables.
  *
- * A row without a handler is an operation that kofn lacks; it is refused by name with 501. The first
- * matching row wins, so rows with more conditions come first. Source: Amazon S3 API reference;
+ * A row without a handler is an operation that kofn lacks; it is refused by name with 501. The
+ * first match wins, so rows with more conditions come first. Source: Amazon S3 API reference;
  * service authorization reference, "Actions, resources, and condition keys for Amazon S3". */
 #include "server/s3/routes.h"
 

@@ -25,7 +25,7 @@ struct s3_setting {
    * an error's message into op->refusal. Without this function the PUT is not offered. */
   enum s3_error (*parse)(struct s3_op *op, struct slice body, struct byte_writer *w);
   size_t body_bytes_max;
-  /* Optional: fills the members of `settings` from the stored text. Returns 0 or a negative error. */
+  /* Optional: fills in `settings` from the stored text. Returns 0 or a negative error. */
   int (*load)(struct s3_settings *settings, struct slice text);
   /* Optional: writes the XML that GET answers with. By default GET answers with the stored text. */
   void (*write)(const struct s3_op *op, struct slice text, struct byte_writer *w);

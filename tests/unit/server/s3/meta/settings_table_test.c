@@ -1,4 +1,4 @@
-/* settings_table_test.c: every row of the table of bucket settings is complete, routed and signed. */
+/* settings_table_test.c: the row of each bucket setting is complete, routed and signed. */
 #include "server/s3/meta/settings_table.h"
 
 #include <criterion/criterion.h>
