@@ -12,18 +12,10 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/object/list/merge.h"
-#include "storage/object/quorum/key_read.h"
+#include "storage/object/list/page.h"
 
 /* They are of writers that raced, and whose coordinators died. */
 #define VERSIONS_HELD_MAX 8
-#define VERSION_ITEM_BYTES_MAX (KEY_BYTES_MAX + ETAG_BYTES_MAX + ATTR_CLASS_BYTES_MAX)
-
-/* Offsets, for the text moves while it grows. */
-struct version_item {
-  size_t key_at, key_len, etag_at, etag_len, class_len; /* the class stands behind the ETag */
-  struct object_version_item item;
-};
 
 /* A version that was met above its place. */
 struct versions_held {
@@ -40,19 +32,10 @@ enum versions_wait {
 };
 
 struct object_versions {
-  struct list_merge merge;
-  struct object_layer *o;
+  struct list_page page;
   object_versions_cb cb;
   void *arg;
-  unsigned limit;
-  struct version_item *items;
-  unsigned item_count;
-  struct byte_writer text;
-  struct key_read *read; /* of `wait` */
-  enum versions_wait wait;
-  struct env_timer soon;
-  bool truncated, finished;
-  int cancel_err;
+  enum versions_wait wait; /* what page.read asks for */
   /* the key that is being listed */
   uint8_t key[KEY_BYTES_MAX];
   size_t key_len;
@@ -68,43 +51,11 @@ struct object_versions {
   struct version at;     /* the place that is looked at */
   struct id128 at_op_id; /* and the version there */
 };
+_Static_assert(offsetof(struct object_versions, page) == 0, "the page frees its owner");
 
-static void versions_idle(struct list_merge *m) {
-  struct object_versions *l = container_of(m, struct object_versions, merge);
-  list_merge_close(m);
-  l->o->running--;
-  byte_writer_free(&l->text);
-  free(l->items);
-  free(l);
-}
-
-/* Reports, and calls off what still runs; the last report frees. */
-static void versions_finish(struct object_versions *l, int err) {
-  struct object_version_item *items = NULL;
-  l->finished = true;
-  env_timer_stop(l->o->env, &l->soon);
-  key_read_close(TAKE(l->read));
-  list_merge_stop(&l->merge);
-  if (err == 0 && l->text.failed) err = -ENOMEM;
-  if (err == 0) {
-    items = calloc(l->item_count + 1, sizeof *items);
-    if (!items) err = -ENOMEM;
-  }
-  for (unsigned i = 0; err == 0 && i < l->item_count; i++) {
-    const struct version_item *from = &l->items[i];
-    items[i] = from->item;
-    items[i].key = slice_of(l->text.data + from->key_at, from->key_len);
-    items[i].etag = slice_of(l->text.data + from->etag_at, from->etag_len);
-    items[i].class = slice_of(l->text.data + from->etag_at + from->etag_len, from->class_len);
-  }
-  if (err == ERR_UNAVAILABLE) STAT_ADD(l->o->stats.unavailable, 1);
-  struct object_versions_result result = {.err = err,
-                                          .truncated = err == 0 && l->truncated,
-                                          .count = err == 0 ? l->item_count : 0,
-                                          .items = items};
-  l->cb(l->arg, &result);
-  free(items);
-  list_merge_drop(&l->merge);
+static void versions_report(struct list_page *page, const struct object_versions_result *result) {
+  struct object_versions *l = container_of(page, struct object_versions, page);
+  l->cb(l->arg, result);
 }
 
 /* ---- the place that is looked at ---- */
@@ -112,8 +63,8 @@ static void versions_finish(struct object_versions *l, int err) {
 /* The first row of the key at or behind the merge's place; zero: none. */
 static void versions_find(struct object_versions *l, struct slice key) {
   l->at = (struct version){0};
-  for (unsigned i = 0; i < l->merge.stream_count; i++) {
-    const struct list_stream *s = &l->merge.streams[i];
+  for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
+    const struct list_stream *s = &l->page.merge.streams[i];
     if (!list_is_at_key(s, key) || s->row >= s->entry.row_count) continue;
     const struct peer_list_row *row = &s->entry.rows[s->row];
     if (version_cmp(&row->ver, &l->at) <= 0) continue;
@@ -124,7 +75,7 @@ static void versions_find(struct object_versions *l, struct slice key) {
 
 /* The place to look at: of the smallest key, which may be a new one. */
 static void versions_place(struct object_versions *l) {
-  struct slice key = list_merge_key(&l->merge);
+  struct slice key = list_merge_key(&l->page.merge);
   if (!slice_eq(key, slice_of(l->key, l->key_len))) {
     memcpy(l->key, key.data, key.len);
     l->key_len = key.len;
@@ -135,42 +86,20 @@ static void versions_place(struct object_versions *l) {
 }
 
 static bool versions_is_at(const struct object_versions *l, const struct list_stream *s) {
-  return list_is_at_key(s, list_merge_key(&l->merge)) && s->row < s->entry.row_count &&
+  return list_is_at_key(s, list_merge_key(&l->page.merge)) && s->row < s->entry.row_count &&
          version_cmp(&s->entry.rows[s->row].ver, &l->at) == 0;
 }
 
-static void versions_classify(struct object_versions *l, struct classification *c) {
-  struct list_merge *m = &l->merge;
-  struct slice key = list_merge_key(m);
-  struct key_place place = object_layer_place(l->o, m->pool, &m->query.bucket, key);
-  for (unsigned s = 0; s < place.n; s++) {
-    const struct list_stream *stream = &m->streams[m->stream_of[place.peers[s]->drive]];
-    struct peer_rows *rows = &m->replies->rows[s];
-    m->replies->replied[s] = list_reply_begin(stream, key, rows);
-    if (versions_is_at(l, stream)) list_reply_row(&stream->entry.rows[stream->row], rows);
-    list_reply_end(rows);
-  }
-  classify(&place, m->replies, c);
+/* Only the row at the current place counts. */
+static void versions_reply(struct list_page *page, const struct list_stream *s,
+                           struct peer_rows *rows) {
+  struct object_versions *l = container_of(page, struct object_versions, page);
+  if (versions_is_at(l, s)) list_reply_row(&s->entry.rows[s->row], rows);
 }
 
 static void versions_emit(struct object_versions *l, struct slice key, const struct row *row) {
-  struct version_item *item = &l->items[l->item_count++];
-  *item = (struct version_item){.key_at = l->text.len, .key_len = key.len};
-  put_bytes(&l->text, key);
-  item->item.is_prefix = !row;
-  if (!row) return;
-  item->item.keep = row->keep;
-  item->item.op_id = row->op_id;
-  item->item.marker = row->kind == ROW_TOMB;
-  item->item.latest = l->has_newest && id128_eq(&l->newest, &row->op_id);
-  item->item.size = row->size;
-  item->item.mtime_ms = row->mtime_ms;
-  item->etag_at = l->text.len;
-  item->etag_len = row->etag.len;
-  put_bytes(&l->text, row->etag);
-  struct slice class = row_attr_find(row, ATTR_CLASS);
-  item->class_len = class.len <= ATTR_CLASS_BYTES_MAX ? class.len : 0;
-  put_bytes(&l->text, slice_of(class.data, item->class_len));
+  struct object_version_item *item = list_page_add(&l->page, key, row);
+  item->latest = row && l->has_newest && id128_eq(&l->newest, &row->op_id);
 }
 
 /* ---- versions above their places ---- */
@@ -191,10 +120,7 @@ static bool versions_holds(const struct object_versions *l, const struct id128 *
 
 /* Lists the one whose place comes first: false where the page is full. */
 static bool versions_let_go(struct object_versions *l) {
-  if (l->item_count == l->limit) {
-    l->truncated = true;
-    return false;
-  }
+  if (list_page_overflows(&l->page)) return false;
   unsigned first = 0;
   for (unsigned i = 1; i < l->held_count; i++) {
     struct version a = version_of_id(&l->held[i].row.op_id);
@@ -213,7 +139,7 @@ static bool versions_let_go(struct object_versions *l) {
 static bool versions_is_due(struct object_versions *l, bool more) {
   struct slice key = slice_of(l->key, l->key_len);
   if (l->held_count == 0) return false;
-  if (!more || !slice_eq(list_merge_key(&l->merge), key)) return true;
+  if (!more || !slice_eq(list_merge_key(&l->page.merge), key)) return true;
   versions_find(l, key);
   for (unsigned i = 0; i < l->held_count; i++) {
     struct version named = version_of_id(&l->held[i].row.op_id);
@@ -224,8 +150,9 @@ static bool versions_is_due(struct object_versions *l, bool more) {
 
 /* The place is decided: `row` is a version (or a tombstone that lists do not show), NULL: none. */
 static void versions_settle(struct object_versions *l, const struct row *row) {
-  struct slice key = list_merge_key(&l->merge);
-  struct slice common = key_common_prefix(key, l->merge.query.prefix, l->merge.query.delimiter);
+  struct slice key = list_merge_key(&l->page.merge);
+  struct slice common =
+      key_common_prefix(key, l->page.merge.query.prefix, l->page.merge.query.delimiter);
   if (row && !row->keep && l->null_gone) row = NULL;
   bool listed = row && (row->kind == ROW_PUT || row->marker);
   if (row && !l->has_newest) {
@@ -235,16 +162,13 @@ static void versions_settle(struct object_versions *l, const struct row *row) {
   struct version named = row ? version_of_id(&row->op_id) : l->at;
   bool above = listed && !common.len && version_cmp(&named, &l->at) < 0;
   if (above && l->held_count == VERSIONS_HELD_MAX && !versions_let_go(l)) return;
-  if (listed && !above && l->item_count == l->limit) {
-    l->truncated = true;
-    return;
-  }
+  if (listed && !above && list_page_overflows(&l->page)) return;
   if (row && !row->keep) l->null_gone = true;
   if (above) versions_hold(l, row);
   listed = listed && !above;
   if (listed) versions_emit(l, common.len ? common : key, common.len ? NULL : row);
-  for (unsigned i = 0; i < l->merge.stream_count; i++) {
-    struct list_stream *s = &l->merge.streams[i];
+  for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
+    struct list_stream *s = &l->page.merge.streams[i];
     if (listed && common.len)
       list_stream_skip(s, common);
     else if (versions_is_at(l, s) && s->entry.skipped)
@@ -256,16 +180,14 @@ static void versions_settle(struct object_versions *l, const struct row *row) {
 
 /* A key that some drive cannot read, and of which no other has a row here. */
 static void versions_pass_unreadable(struct object_versions *l) {
-  for (unsigned i = 0; i < l->merge.stream_count; i++) {
-    struct list_stream *s = &l->merge.streams[i];
-    if (!list_is_at_key(s, list_merge_key(&l->merge)) || s->row < s->entry.row_count) continue;
+  for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
+    struct list_stream *s = &l->page.merge.streams[i];
+    if (!list_is_at_key(s, list_merge_key(&l->page.merge)) || s->row < s->entry.row_count) continue;
     list_stream_next(s);
   }
 }
 
 /* ---- reading by itself ---- */
-
-static void versions_advance(struct object_versions *l);
 
 /* The page begins in the middle of a key, below a version. */
 static void versions_begin_below(struct object_versions *l, struct slice key,
@@ -275,8 +197,8 @@ static void versions_begin_below(struct object_versions *l, struct slice key,
   l->key_len = key.len;
   l->inside = true;
   l->below = ver;
-  for (unsigned i = 0; i < l->merge.stream_count; i++) {
-    struct list_stream *s = &l->merge.streams[i];
+  for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
+    struct list_stream *s = &l->page.merge.streams[i];
     if (slice_eq(slice_of(s->from, s->from_len), key)) s->from_ver = ver;
   }
 }
@@ -286,21 +208,21 @@ static void versions_begin_below(struct object_versions *l, struct slice key,
 static bool versions_replaces(const struct object_versions *l, const struct row *row) {
   struct version named = version_of_id(&row->op_id);
   if (row->keep || version_cmp(&named, &l->at) < 0) return false;
-  if (l->item_count == 0) return true;
-  const struct version_item *last = &l->items[l->item_count - 1];
-  struct slice key = slice_of(l->text.data + last->key_at, last->key_len);
-  struct version above = version_of_id(&last->item.op_id);
-  return !slice_eq(key, slice_of(l->key, l->key_len)) || version_cmp(&named, &above) < 0;
+  const struct object_version_item *last =
+      list_page_last_of(&l->page, slice_of(l->key, l->key_len));
+  if (!last) return true;
+  struct version above = version_of_id(&last->op_id);
+  return version_cmp(&named, &above) < 0;
 }
 
 static void versions_read_done(void *arg, int err, const struct row *row) {
   struct object_versions *l = arg;
   enum versions_wait wait = l->wait;
-  l->read = NULL;
+  l->page.read = NULL;
   l->wait = VERSIONS_NOTHING;
   bool none = err == ERR_NO_SUCH_VERSION || err == ERR_NO_SUCH_KEY;
   if (err < 0 && !none) {
-    versions_finish(l, ERR_UNAVAILABLE);
+    list_page_finish(&l->page, ERR_UNAVAILABLE);
     return;
   }
   if (wait == VERSIONS_NEWEST) {
@@ -320,33 +242,33 @@ static void versions_read_done(void *arg, int err, const struct row *row) {
     l->null_unsure = l->null_unsure || !same;
     versions_settle(l, same || (!none && versions_replaces(l, row)) ? row : NULL);
   }
-  versions_advance(l);
+  list_page_advance(&l->page);
 }
 
 static int versions_read(struct object_versions *l, enum versions_wait wait, struct slice key,
                          const struct object_version *version) {
-  const struct list_merge *m = &l->merge;
+  const struct list_merge *m = &l->page.merge;
   l->wait = wait;
   if (!version)
-    return key_read_newest_start(l->o, m->pool, &m->query.bucket, key, versions_read_done, l,
-                                 &l->read);
-  return key_read_version_start(l->o, m->pool, &m->query.bucket, key, version, versions_read_done,
-                                l, &l->read);
+    return key_read_newest_start(l->page.o, m->pool, &m->query.bucket, key, versions_read_done, l,
+                                 &l->page.read);
+  return key_read_version_start(l->page.o, m->pool, &m->query.bucket, key, version,
+                                versions_read_done, l, &l->page.read);
 }
 
 /* Of a killed "null" version older ones are no successors. */
 static void versions_note_killed(struct object_versions *l) {
-  const struct key_replies *replies = l->merge.replies;
-  for (unsigned s = 0; s < l->o->map->pools[l->merge.pool].n; s++)
+  const struct key_replies *replies = l->page.merge.replies;
+  for (unsigned s = 0; s < l->page.o->map->pools[l->page.merge.pool].n; s++)
     if (replies->replied[s] && replies->rows[s].killed_count &&
         !peer_killed_at(&replies->rows[s], 0).keep)
       l->null_gone = true;
 }
 
-/* Decides the place now (0), later (1), or not at all. */
+/* Decides the place now, or starts the read that will decide it. */
 static int versions_decide(struct object_versions *l) {
   struct classification c;
-  struct slice key = list_merge_key(&l->merge);
+  struct slice key = list_merge_key(&l->page.merge);
   versions_place(l);
   struct version named = version_of_id(&l->at_op_id);
   bool moved = version_cmp(&named, &l->at) != 0;
@@ -354,10 +276,10 @@ static int versions_decide(struct object_versions *l) {
     if (moved || versions_let_go(l)) versions_settle(l, NULL);
     return 0;
   }
-  versions_classify(l, &c);
+  list_page_classify(&l->page, &c);
   /* Some drives cannot read this key: a version may stand on them alone of those that were asked.
    */
-  if (c.replies < l->merge.r) return ERR_UNAVAILABLE;
+  if (c.replies < l->page.merge.r) return ERR_UNAVAILABLE;
   if (version_is_zero(&l->at)) {
     if (c.verdict != VERDICT_ABSENT) return ERR_UNAVAILABLE;
     versions_pass_unreadable(l);
@@ -370,16 +292,15 @@ static int versions_decide(struct object_versions *l) {
   bool passed_null = is_row && !c.row.keep && l->null_gone;
   bool null = (chosen || c.verdict == VERDICT_UNDETERMINED) && !c.row.keep;
   bool passed = c.verdict == VERDICT_ABSENT && (!l->inside || c.dead_count == 0);
-  bool clear = chosen && !(null && l->null_unsure) && (!moved || l->merge.is_frozen);
+  bool clear = chosen && !(null && l->null_unsure) && (!moved || l->page.merge.is_frozen);
   if (passed || passed_null || clear) {
     versions_settle(l, chosen && !passed_null ? &c.row : NULL);
     return 0;
   }
-  if (l->merge.is_frozen) return ERR_UNAVAILABLE; /* others would have to be asked */
+  if (l->page.merge.is_frozen) return ERR_UNAVAILABLE; /* others would have to be asked */
   /* By its own name a "null" version would still stand on a drive that missed what replaced it. */
   struct object_version one = {.is_null = null, .op_id = l->at_op_id};
-  int err = versions_read(l, VERSIONS_ONE, key, &one);
-  return err < 0 ? err : 1;
+  return versions_read(l, VERSIONS_ONE, key, &one);
 }
 
 /* What a page that begins inside a key must know of what stands above. */
@@ -390,43 +311,21 @@ static int versions_look_above(struct object_versions *l) {
   return versions_read(l, VERSIONS_NULL, key, &null);
 }
 
-static void versions_advance(struct object_versions *l) {
-  while (!l->finished && !l->read) {
-    int err = l->cancel_err;
-    if (err == 0 && !list_merge_covered(&l->merge)) err = ERR_UNAVAILABLE;
-    if (err < 0 || l->truncated) {
-      versions_finish(l, err);
-      return;
-    }
-    if (l->inside && !(l->has_newest && l->null_known)) {
-      err = versions_look_above(l);
-      if (err < 0) versions_finish(l, err);
-      continue;
-    }
-    if (list_merge_waits(&l->merge)) return;
-    bool more = list_merge_smallest(&l->merge);
-    if (versions_is_due(l, more)) {
-      versions_let_go(l);
-      continue;
-    }
-    if (!more) {
-      versions_finish(l, 0);
-      return;
-    }
-    err = versions_decide(l);
-    if (err < 0) versions_finish(l, err);
+static int versions_step(struct list_page *page) {
+  struct object_versions *l = container_of(page, struct object_versions, page);
+  if (l->inside && !(l->has_newest && l->null_known)) {
+    int err = versions_look_above(l);
+    return err < 0 ? err : LIST_STEP_WAIT;
   }
-}
-
-static void versions_changed(struct list_merge *m) {
-  struct object_versions *l = container_of(m, struct object_versions, merge);
-  if (!l->finished) versions_advance(l);
-}
-
-static void versions_soon(struct env_timer *timer) {
-  struct object_versions *l = container_of(timer, struct object_versions, soon);
-  if (l->cancel_err) key_read_close(TAKE(l->read));
-  versions_advance(l);
+  if (list_merge_waits(&page->merge)) return LIST_STEP_WAIT;
+  bool more = list_merge_smallest(&page->merge);
+  if (versions_is_due(l, more)) {
+    versions_let_go(l);
+    return LIST_STEP_AGAIN;
+  }
+  if (!more) return LIST_STEP_END;
+  int err = versions_decide(l);
+  return err < 0 ? err : LIST_STEP_AGAIN;
 }
 
 /* Where the list goes on. */
@@ -440,6 +339,8 @@ static int versions_begin(struct object_versions *l, const struct object_version
   if (args->has_id_marker) versions_begin_below(l, args->key_marker, &args->id_marker);
   return 0;
 }
+
+static const struct list_page_ops versions_ops = {versions_step, versions_reply, versions_report};
 
 int object_versions_start(struct object_layer *o, const struct object_versions_args *args,
                           object_versions_cb cb, void *arg, struct object_versions **ret_list) {
@@ -455,30 +356,19 @@ int object_versions_start(struct object_layer *o, const struct object_versions_a
                                   .limit = args->limit,
                                   .versions = true,
                                   .frozen = args->frozen};
-  l->o = o;
   l->cb = cb;
   l->arg = arg;
-  l->limit = args->limit;
-  l->text.max = (size_t)args->limit * VERSION_ITEM_BYTES_MAX;
-  l->soon.fire = versions_soon;
-  l->merge.changed = versions_changed;
-  l->merge.idle = versions_idle;
-  o->running++;
-  int err = list_merge_open(&l->merge, o, &merge);
-  if (err == 0) l->items = calloc(args->limit, sizeof *l->items);
-  if (err == 0 && !l->items) err = -ENOMEM;
+  int err = list_page_open(&l->page, o, &merge, &versions_ops);
   if (err == 0) err = versions_begin(l, args);
   if (err < 0) {
-    versions_idle(&l->merge);
+    list_page_free(&l->page);
     return err;
   }
-  STAT_ADD(o->stats.lists, 1);
-  env_timer_start(o->env, &l->soon, 0);
+  list_page_start(&l->page);
   *ret_list = l;
   return 0;
 }
 
-void object_versions_cancel(struct object_versions *l) {
-  l->cancel_err = ERR_CANCELLED;
-  env_timer_start(l->o->env, &l->soon, 0);
+void object_versions_cancel(struct object_versions *list) {
+  list_page_cancel(&list->page);
 }
