@@ -10,7 +10,6 @@
 #include "server/access/identity.h"
 
 #define USERS_CACHE_SETS 128
-#define USERS_CACHE_WAYS 4
 #define USERS_ABSENT_SETS 256
 #define USERS_CACHE_FRESH_MS 1000
 #define USERS_CACHE_STALE_MS 60000 /* for reads, while no quorum answers */

@@ -1,4 +1,4 @@
-/* bucket_cache.c: a set-associative table: fixed memory, no list to keep. */
+/* bucket_cache.c: a cache of buckets that notices changes made by the host's other loops. */
 #include "storage/object/bucket_cache.h"
 
 #include <assert.h>
@@ -7,13 +7,11 @@
 
 struct bucket_cache_entry {
   struct bucket_info info;
-  uint64_t read_ms;
   uint32_t changes; /* when it was stored */
-  bool used;
 };
 
 struct bucket_cache {
-  struct bucket_cache_entry sets[BUCKET_CACHE_SETS][BUCKET_CACHE_WAYS];
+  struct cache *entries;
   unsigned reviving;
   uint32_t *changes; /* the host's, or `own` */
   uint32_t own;
@@ -22,64 +20,47 @@ struct bucket_cache {
 int bucket_cache_new(uint32_t *changes, struct bucket_cache **ret_cache) {
   struct bucket_cache *cache = calloc(1, sizeof *cache);
   if (!cache) return -ENOMEM;
+  struct cache_args args = {.sets = BUCKET_CACHE_SETS,
+                            .name_bytes_max = sizeof((struct bucket_info *)0)->name,
+                            .value_bytes = sizeof(struct bucket_cache_entry)};
+  int err = cache_new(&args, &cache->entries);
+  if (err < 0) {
+    free(cache);
+    return err;
+  }
   cache->changes = changes ? changes : &cache->own;
   *ret_cache = cache;
   return 0;
 }
 
 void bucket_cache_free(struct bucket_cache *cache) {
+  if (!cache) return;
+  cache_free(cache->entries);
   free(cache);
-}
-
-/* FNV-1a: names are short, and an attacker gains nothing but misses. */
-static unsigned set_of(struct slice name) {
-  uint32_t hash = 2166136261u;
-  for (size_t i = 0; i < name.len; i++) hash = (hash ^ name.data[i]) * 16777619u;
-  return (hash ^ hash >> 16) % BUCKET_CACHE_SETS;
 }
 
 static uint32_t changes_now(const struct bucket_cache *cache) {
   return __atomic_load_n(cache->changes, __ATOMIC_ACQUIRE);
 }
 
-static bool entry_is(const struct bucket_cache_entry *e, struct slice name) {
-  return e->used && slice_eq(slice_str(e->info.name), name);
-}
-
 bool bucket_cache_find(const struct bucket_cache *cache, struct slice name, uint64_t now_ms,
                        uint64_t age_max_ms, struct bucket_info *ret_info) {
-  const struct bucket_cache_entry *set = cache->sets[set_of(name)];
-  for (unsigned i = 0; i < BUCKET_CACHE_WAYS; i++) {
-    if (!entry_is(&set[i], name)) continue;
-    bool changed = set[i].changes != changes_now(cache);
-    if (now_ms - set[i].read_ms > age_max_ms) return false;
-    if (changed && age_max_ms <= BUCKET_CACHE_FRESH_MS) return false; /* some bucket was */
-    *ret_info = set[i].info;
-    return true;
-  }
-  return false;
+  const struct bucket_cache_entry *e = cache_find(cache->entries, name, now_ms, age_max_ms);
+  if (!e) return false;
+  /* Once this host has changed any bucket, older entries serve only as the stale fallback. */
+  if (e->changes != changes_now(cache) && age_max_ms <= BUCKET_CACHE_FRESH_MS) return false;
+  *ret_info = e->info;
+  return true;
 }
 
 void bucket_cache_store(struct bucket_cache *cache, const struct bucket_info *info,
                         uint64_t read_ms) {
-  struct bucket_cache_entry *set = cache->sets[set_of(slice_str(info->name))], *to = &set[0];
-  for (unsigned i = 0; i < BUCKET_CACHE_WAYS; i++) {
-    if (entry_is(&set[i], slice_str(info->name))) {
-      to = &set[i];
-      break;
-    }
-    if (to->used && (!set[i].used || set[i].read_ms < to->read_ms)) to = &set[i];
-  }
-  /* A slow read must not replace what a later one found. */
-  if (entry_is(to, slice_str(info->name)) && to->read_ms > read_ms) return;
-  *to = (struct bucket_cache_entry){
-      .info = *info, .read_ms = read_ms, .changes = changes_now(cache), .used = true};
+  struct bucket_cache_entry *e = cache_store(cache->entries, slice_str(info->name), read_ms);
+  if (e) *e = (struct bucket_cache_entry){.info = *info, .changes = changes_now(cache)};
 }
 
 void bucket_cache_drop(struct bucket_cache *cache, struct slice name) {
-  struct bucket_cache_entry *set = cache->sets[set_of(name)];
-  for (unsigned i = 0; i < BUCKET_CACHE_WAYS; i++)
-    if (entry_is(&set[i], name)) set[i].used = false;
+  cache_drop(cache->entries, name);
 }
 
 void bucket_cache_changed(struct bucket_cache *cache, struct slice name) {
