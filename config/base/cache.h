@@ -30,8 +30,8 @@ const void *cache_find(const struct cache *cache, struct slice name, uint64_t no
  * Returns NULL and changes nothing if the name is empty or too long, or if the cache holds it from
  * a read that began later: a slow read must not replace a newer result. */
 void *cache_store(struct cache *cache, struct slice name, uint64_t read_ms);
-/* Removes `name` because a read that began at `read_ms` did not find it. Returns false and keeps the
- * entry if that comes from a read that began later. */
+/* Removes `name` because a read that began at `read_ms` did not find it. Returns false and keeps
+ * the entry if that comes from a read that began later. */
 bool cache_drop_as_of(struct cache *cache, struct slice name, uint64_t read_ms);
 /* Removes `name`, whatever its age. */
 void cache_drop(struct cache *cache, struct slice name);

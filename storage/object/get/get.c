@@ -36,40 +36,62 @@ enum get_state {
   GET_ENDED,
 };
 
+/* The search for the version: GET_READING to GET_RESOLVING. */
+struct get_search {
+  bool by_op;         /* the caller wants one version */
+  struct id128 op_id; /* that version; zero: the "null" version */
+  struct id128 doubt; /* the version that could not be decided */
+  bool spread;        /* some chunks may lie below where the replies ended, so READ asks by op_id */
+  unsigned rounds;
+  uint64_t read_ms;         /* when the last round of READ began */
+  uint64_t patience_ms;     /* end of the wait for an undetermined version; 0: none seen */
+  struct env_timer give_up; /* the deadline of a round of READ */
+};
+
+/* The version that the search found. */
+struct get_found {
+  struct row row;
+  uint8_t *row_bytes;  /* `row` borrows from these */
+  uint8_t *attr_bytes; /* and, after object_get_set_attrs, from these */
+  uint32_t acked, healthy;
+};
+
+/* The manifest of a multipart object. */
+struct get_manifest {
+  struct upload_part *parts; /* NULL until it has been read */
+  unsigned count;
+  object_parts_cb cb; /* GET_LISTING */
+  void *arg;
+};
+
+/* GET_STREAMING: the range that goes to the sink. */
+struct get_range {
+  uint64_t offset, len;
+  bool ciphered;
+  uint8_t cipher_key[CIPHER_KEY_LEN];
+  struct sink *sink;
+  struct get_stream *stream;
+  struct parts_stream *parts_stream; /* instead of `stream`, for a multipart object */
+};
+
 struct object_get {
   struct object_layer *o;
   struct key_place place;
   uint8_t *key;
   size_t key_len;
   bool want_data, cancelled, was_found;
-  bool by_op; /* one version; op_id zero: the "null" version */
-  struct id128 op_id;
-  struct id128 doubt; /* the version that could not be decided */
-  bool spread; /* what the key holds was proposed again: its chunks are looked for by op_id */
   const struct object_get_ops *ops;
   void *arg;
   enum get_state state;
-  unsigned rounds, holds;
-  uint64_t read_ms;      /* when the last round of READ began */
-  uint64_t patience_ms;  /* an undetermined version is waited for until then; 0: none seen */
+  unsigned holds;
   struct gather *gather; /* kept until the end where it holds inline chunks */
   struct env_timer timer;
-  struct env_timer give_up; /* of a round of READ */
   int end_err;
-  uint8_t *row_bytes, *attr_bytes; /* attr_bytes: object_get_set_attrs */
-  struct row row;
-  uint32_t acked, healthy;
-  struct get_stream *stream;
-  /* of an object that came in parts */
-  struct parts_stream *parts_stream;
-  struct upload_part *parts; /* once they are known */
-  unsigned part_count;
-  object_parts_cb parts_cb;
-  void *parts_arg;
-  uint64_t offset, len; /* to be read when they are */
-  bool ciphered;
-  uint8_t cipher_key[CIPHER_KEY_LEN];
-  struct sink *sink;
+
+  struct get_search search;
+  struct get_found found;
+  struct get_manifest manifest;
+  struct get_range range;
 };
 
 static struct slice get_key(const struct object_get *get) {
@@ -80,17 +102,17 @@ static void get_drop(struct object_get *get) {
   assert(get->holds > 0);
   if (--get->holds > 0) return;
   get->o->running--;
-  explicit_bzero(get->cipher_key, sizeof get->cipher_key);
-  free(get->parts);
-  free(get->row_bytes);
-  free(get->attr_bytes);
+  explicit_bzero(get->range.cipher_key, sizeof get->range.cipher_key);
+  free(get->manifest.parts);
+  free(get->found.row_bytes);
+  free(get->found.attr_bytes);
   free(get->key);
   free(get);
 }
 
 static void get_timers_stop(struct object_get *get) {
   env_timer_stop(get->o->env, &get->timer);
-  env_timer_stop(get->o->env, &get->give_up);
+  env_timer_stop(get->o->env, &get->search.give_up);
 }
 
 /* The last callback; the caller must not touch `get` behind it. */
@@ -110,8 +132,8 @@ static void get_end(struct object_get *get, int err, bool sent_any) {
 static void get_end_marker(struct object_get *get, const struct row *row) {
   struct gather *g = TAKE(get->gather);
   bool listed = row->marker;
-  int err = get->by_op ? ERR_DELETE_MARKER : ERR_NO_SUCH_KEY;
-  if (get->by_op && !listed) err = ERR_NO_SUCH_VERSION;
+  int err = get->search.by_op ? ERR_DELETE_MARKER : ERR_NO_SUCH_KEY;
+  if (get->search.by_op && !listed) err = ERR_NO_SUCH_VERSION;
   get->state = GET_ENDED;
   get_timers_stop(get);
   get->ops->found(get->arg, get, err, listed ? row : NULL);
@@ -142,8 +164,8 @@ static bool heal_is_new(struct object_layer *o, const struct version *ver, uint3
 }
 
 static void get_heal(struct object_get *get, uint32_t missing) {
-  if (missing == 0 || !heal_is_new(get->o, &get->row.ver, missing)) return;
-  commit_send(get->o, &get->place, get_key(get), &get->row.ver, missing, get->acked);
+  if (missing == 0 || !heal_is_new(get->o, &get->found.row.ver, missing)) return;
+  commit_send(get->o, &get->place, get_key(get), &get->found.row.ver, missing, get->found.acked);
 }
 
 /* ---- finding ---- */
@@ -167,14 +189,14 @@ static int get_read(struct object_get *get, uint32_t ask) {
                              .spare = slots_all(get->place.n) & ~ask,
                              .hedge_ms = get_hedge_ms(get, ask),
                              .want_inline = get->want_data ? slots_all(get->place.n) : 0,
-                             .by_op = get->by_op || get->spread,
-                             .op_id = get->op_id,
+                             .by_op = get->search.by_op || get->search.spread,
+                             .op_id = get->search.op_id,
                              .step = get_step,
                              .arg = get};
   gather_close(TAKE(get->gather));
-  env_timer_start(get->o->env, &get->give_up, get->o->peer_timeout_ms + GET_GIVE_UP_MS);
+  env_timer_start(get->o->env, &get->search.give_up, get->o->peer_timeout_ms + GET_GIVE_UP_MS);
   get->state = GET_READING;
-  get->read_ms = env_now_ms(get->o->env);
+  get->search.read_ms = env_now_ms(get->o->env);
   return gather_start(get->o, &args, &get->gather);
 }
 
@@ -194,11 +216,12 @@ static void get_resolved(void *arg, int err) {
 }
 
 static void get_resolve(struct object_get *get) {
-  get->patience_ms = 0;
+  get->search.patience_ms = 0;
   gather_close(TAKE(get->gather));
-  if (get->rounds++ >= GET_ROUNDS ||
+  if (get->search.rounds++ >= GET_ROUNDS ||
       object_resolve_version_start(get->o, get->place.pool, &get->place.bucket, get_key(get),
-                                   get->by_op ? &get->doubt : NULL, get_resolved, get) < 0) {
+                                   get->search.by_op ? &get->search.doubt : NULL, get_resolved,
+                                   get) < 0) {
     get_end(get, ERR_UNAVAILABLE, false);
     return;
   }
@@ -219,9 +242,9 @@ static void get_settled(void *arg, int err) {
 
 /* Rolls the version forward: it may have been acknowledged. */
 static void get_settle(struct object_get *get, const struct classification *c) {
-  get->patience_ms = 0;
+  get->search.patience_ms = 0;
   int err = ERR_UNAVAILABLE;
-  if (get->rounds++ < GET_ROUNDS)
+  if (get->search.rounds++ < GET_ROUNDS)
     err = settle_start(get->o, &get->place, get_key(get), &c->row, &c->row.ver, c->acked,
                        c->healthy, get_settled, get);
   if (err < 0) {
@@ -236,16 +259,16 @@ static void get_settle(struct object_get *get, const struct classification *c) {
 static void get_undetermined(struct object_get *get, const struct classification *c) {
   struct env *env = get->o->env;
   uint64_t now = env_now_ms(env);
-  get->doubt = c->row.op_id;
+  get->search.doubt = c->row.op_id;
   gather_ask_more(get->gather, slots_all(get->place.n));
-  if (get->patience_ms == 0) get->patience_ms = now + OBJECT_UNDETERMINED_MS;
-  if (gather_done(get->gather) && now + GET_REREAD_MS < get->patience_ms) {
+  if (get->search.patience_ms == 0) get->search.patience_ms = now + OBJECT_UNDETERMINED_MS;
+  if (gather_done(get->gather) && now + GET_REREAD_MS < get->search.patience_ms) {
     get->state = GET_PAUSING;
     env_timer_start(env, &get->timer, GET_REREAD_MS);
     return;
   }
   /* A look that was begun late gets its time too: a settle must know who holds what. */
-  uint64_t until = MAX(get->patience_ms, get->read_ms + GATHER_HEDGE_MS);
+  uint64_t until = MAX(get->search.patience_ms, get->search.read_ms + GATHER_HEDGE_MS);
   if (gather_done(get->gather) || now >= until)
     get_settle(get, c);
   else
@@ -257,14 +280,15 @@ static int get_keep_row(struct object_get *get, const struct classification *c) 
   uint8_t *bytes = malloc(c->bytes.len);
   if (!bytes) return -ENOMEM;
   memcpy(bytes, c->bytes.data, c->bytes.len);
-  int err = row_decode(slice_of(bytes, c->bytes.len), &get->place.bucket, get_key(get), &get->row);
+  int err =
+      row_decode(slice_of(bytes, c->bytes.len), &get->place.bucket, get_key(get), &get->found.row);
   if (err < 0) {
     free(bytes);
     return err;
   }
-  get->row_bytes = bytes;
-  get->acked = c->acked;
-  get->healthy = c->healthy;
+  get->found.row_bytes = bytes;
+  get->found.acked = c->acked;
+  get->found.healthy = c->healthy;
   return 0;
 }
 
@@ -273,9 +297,9 @@ static int get_keep_row(struct object_get *get, const struct classification *c) 
 static bool get_look_below(struct object_get *get, const struct classification *c) {
   struct version named = version_of_id(&c->row.op_id);
   bool elsewhere = c->buried > 0 || version_cmp(&named, &c->row.ver) != 0;
-  if (get->by_op || get->spread || !elsewhere) return false;
-  get->spread = true;
-  get->op_id = c->row.op_id;
+  if (get->search.by_op || get->search.spread || !elsewhere) return false;
+  get->search.spread = true;
+  get->search.op_id = c->row.op_id;
   get_read_again(get);
   return true;
 }
@@ -291,7 +315,7 @@ static void get_chosen(struct object_get *get, const struct classification *c) {
   }
   if (c->acked & ~c->flagged)
     commit_send(get->o, &get->place, get_key(get), &c->row.ver, 0, c->acked & ~c->flagged);
-  if (get->by_op && !id128_is_zero(&get->op_id) && !c->row.keep) {
+  if (get->search.by_op && !id128_is_zero(&get->search.op_id) && !c->row.keep) {
     get_end(get, ERR_NO_SUCH_VERSION, false); /* its name is "null" */
     return;
   }
@@ -307,7 +331,7 @@ static void get_chosen(struct object_get *get, const struct classification *c) {
   get_timers_stop(get);
   get->state = GET_FOUND;
   get->was_found = true;
-  get->ops->found(get->arg, get, 0, &get->row);
+  get->ops->found(get->arg, get, 0, &get->found.row);
 }
 
 static void get_decide(struct object_get *get) {
@@ -316,10 +340,10 @@ static void get_decide(struct object_get *get) {
   classify(&get->place, g->replies, &c);
   switch (c.verdict) {
     case VERDICT_ABSENT:
-      if (get->spread) /* it was deleted meanwhile */
+      if (get->search.spread) /* it was deleted meanwhile */
         get_end(get, ERR_UNAVAILABLE, false);
       else
-        get_end(get, get->by_op ? ERR_NO_SUCH_VERSION : ERR_NO_SUCH_KEY, false);
+        get_end(get, get->search.by_op ? ERR_NO_SUCH_VERSION : ERR_NO_SUCH_KEY, false);
       return;
     case VERDICT_CHOSEN:
       get_chosen(get, &c);
@@ -347,7 +371,7 @@ static void get_step(void *arg, struct gather *g) {
 
 static void get_parts_tell(struct object_get *get, int err) {
   get->state = GET_FOUND;
-  get->parts_cb(get->parts_arg, err, get->parts, get->part_count);
+  get->manifest.cb(get->manifest.arg, err, get->manifest.parts, get->manifest.count);
 }
 
 static void get_timer(struct env_timer *t) {
@@ -357,13 +381,13 @@ static void get_timer(struct env_timer *t) {
   else if (get->state == GET_PAUSING)
     get_read_again(get);
   else if (get->state == GET_LISTING)
-    get_parts_tell(get, get->parts ? 0 : ERR_UNAVAILABLE);
+    get_parts_tell(get, get->manifest.parts ? 0 : ERR_UNAVAILABLE);
   else if (get->state == GET_READING)
     get_decide(get); /* patience is over */
 }
 
 static void get_give_up(struct env_timer *t) {
-  struct object_get *get = container_of(t, struct object_get, give_up);
+  struct object_get *get = container_of(t, struct object_get, search.give_up);
   if (get->state == GET_READING) get_end(get, ERR_UNAVAILABLE, false);
 }
 
@@ -390,13 +414,13 @@ int object_get_version_start(struct object_layer *o, const struct bucket_info *b
   get->o = o;
   get->place = object_layer_place(o, bucket->pool, &bucket->uuid, get_key(get));
   get->want_data = want_data;
-  get->by_op = version != NULL;
-  if (version && !version->is_null) get->op_id = version->op_id;
+  get->search.by_op = version != NULL;
+  if (version && !version->is_null) get->search.op_id = version->op_id;
   get->ops = ops;
   get->arg = arg;
   get->holds = 1;
   get->timer.fire = get_timer;
-  get->give_up.fire = get_give_up;
+  get->search.give_up.fire = get_give_up;
   unsigned first = want_data ? MAX(get->place.d, get->place.r) : get->place.r;
   int err = get_read(get, gather_pick(&get->place, first, slots_all(get->place.n)));
   if (err < 0) {
@@ -418,8 +442,8 @@ int object_get_version_start(struct object_layer *o, const struct bucket_info *b
 
 static void get_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   struct object_get *get = arg;
-  get->stream = NULL;
-  get->parts_stream = NULL;
+  get->range.stream = NULL;
+  get->range.parts_stream = NULL;
   get_heal(get, bad);
   get_end(get, err, sent_any);
 }
@@ -427,12 +451,12 @@ static void get_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
 /* The chunks that came with the replies: a small object needs no second round trip. */
 static bool get_inline_chunks(const struct object_get *get, struct stripe_reader_inline *chunks) {
   bool any = false;
-  uint64_t stripes = row_geometry(&get->row).stripe_count;
+  uint64_t stripes = row_geometry(&get->found.row).stripe_count;
   if (!get->gather) return false;
   slots_foreach(i, get->gather->replied) {
     const struct peer_rows *rows = &get->gather->replies->rows[i];
     if (rows->count == 0 || !rows->inline_chunk.data || rows->inline_unit_count != stripes ||
-        !id128_eq(&rows->rows[0].row.data_id, &get->row.data_id))
+        !id128_eq(&rows->rows[0].row.data_id, &get->found.row.data_id))
       continue;
     chunks->bytes[i] = rows->inline_chunk;
     chunks->crcs[i] = rows->inline_crcs;
@@ -443,12 +467,12 @@ static bool get_inline_chunks(const struct object_get *get, struct stripe_reader
 
 static struct get_stream_args get_stream_args_of(struct object_get *get) {
   return (struct get_stream_args){.place = &get->place,
-                                  .row = &get->row,
-                                  .healthy = get->healthy,
-                                  .offset = get->offset,
-                                  .len = get->len,
-                                  .cipher_key = get->ciphered ? get->cipher_key : NULL,
-                                  .sink = get->sink,
+                                  .row = &get->found.row,
+                                  .healthy = get->found.healthy,
+                                  .offset = get->range.offset,
+                                  .len = get->range.len,
+                                  .cipher_key = get->range.ciphered ? get->range.cipher_key : NULL,
+                                  .sink = get->range.sink,
                                   .cb = get_streamed,
                                   .arg = get};
 }
@@ -466,15 +490,15 @@ static void get_parts_read(void *arg, int err, struct upload_part *parts, unsign
   struct object_get *get = arg;
   get_heal(get, bad);
   gather_close(TAKE(get->gather));
-  get->parts = parts;
-  get->part_count = count;
+  get->manifest.parts = parts;
+  get->manifest.count = count;
   if (err == 0 && get->cancelled) err = ERR_CANCELLED;
   if (get->state == GET_LISTING) {
     get_parts_tell(get, err);
     return;
   }
   struct get_stream_args args = get_stream_args_of(get);
-  if (err == 0) err = parts_stream_start(get->o, &args, parts, count, &get->parts_stream);
+  if (err == 0) err = parts_stream_start(get->o, &args, parts, count, &get->range.parts_stream);
   if (err < 0) get_end(get, err == -ENOMEM ? ERR_SLOW_DOWN : err, false);
 }
 
@@ -482,28 +506,29 @@ static int get_read_start(struct object_get *get) {
   struct get_stream_args args = get_stream_args_of(get);
   struct stripe_reader_inline chunks = {0};
   int err;
-  if (get->parts)
-    return parts_stream_start(get->o, &args, get->parts, get->part_count, &get->parts_stream);
+  if (get->manifest.parts)
+    return parts_stream_start(get->o, &args, get->manifest.parts, get->manifest.count,
+                              &get->range.parts_stream);
   bool any_inline = get_inline_chunks(get, &chunks);
   args.inline_chunks = &chunks;
-  if (get->row.manifest_len)
+  if (get->found.row.manifest_len)
     err = manifest_read_start(get->o, &args, get_parts_read, get);
   else
-    err = get_stream_start(get->o, &args, &get->stream);
+    err = get_stream_start(get->o, &args, &get->range.stream);
   if (err == 0) get_gather_done(get, any_inline);
   return err;
 }
 
 void object_get_read(struct object_get *get, uint64_t offset, uint64_t len, struct sink *sink) {
   assert(get->state == GET_FOUND && get->want_data);
-  assert(len > 0 && offset < get->row.size && len <= get->row.size - offset);
+  assert(len > 0 && offset < get->found.row.size && len <= get->found.row.size - offset);
   if (get->cancelled) {
     get_end_later(get, ERR_CANCELLED);
     return;
   }
-  get->offset = offset;
-  get->len = len;
-  get->sink = sink;
+  get->range.offset = offset;
+  get->range.len = len;
+  get->range.sink = sink;
   int err = get_read_start(get);
   if (err < 0)
     get_end_later(get, err == -ENOMEM ? ERR_SLOW_DOWN : ERR_UNAVAILABLE);
@@ -513,20 +538,20 @@ void object_get_read(struct object_get *get, uint64_t offset, uint64_t len, stru
 
 void object_get_cipher(struct object_get *get, const uint8_t key[CIPHER_KEY_LEN]) {
   assert(get->state == GET_FOUND);
-  memcpy(get->cipher_key, key, CIPHER_KEY_LEN);
-  get->ciphered = true;
+  memcpy(get->range.cipher_key, key, CIPHER_KEY_LEN);
+  get->range.ciphered = true;
 }
 
 void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg) {
-  assert(get->state == GET_FOUND && get->row.manifest_len);
+  assert(get->state == GET_FOUND && get->found.row.manifest_len);
   struct get_stream_args args = get_stream_args_of(get);
   struct stripe_reader_inline chunks = {0};
-  get->parts_cb = cb;
-  get->parts_arg = arg;
+  get->manifest.cb = cb;
+  get->manifest.arg = arg;
   get->state = GET_LISTING;
   bool any_inline = get_inline_chunks(get, &chunks);
   args.inline_chunks = &chunks;
-  if (!get->parts && manifest_read_start(get->o, &args, get_parts_read, get) == 0) {
+  if (!get->manifest.parts && manifest_read_start(get->o, &args, get_parts_read, get) == 0) {
     get_gather_done(get, any_inline);
     return;
   }
@@ -538,10 +563,10 @@ int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned co
   uint8_t *bytes = malloc(MAX(attrs.len, 1u));
   if (!bytes) return -ENOMEM;
   if (attrs.len) memcpy(bytes, attrs.data, attrs.len);
-  free(get->attr_bytes);
-  get->attr_bytes = bytes;
-  get->row.attrs_raw = slice_of(bytes, attrs.len);
-  get->row.attr_count = count;
+  free(get->found.attr_bytes);
+  get->found.attr_bytes = bytes;
+  get->found.row.attrs_raw = slice_of(bytes, attrs.len);
+  get->found.row.attr_count = count;
   return 0;
 }
 
@@ -556,8 +581,8 @@ void object_get_cancel(struct object_get *get) {
   if (get->cancelled || get->state == GET_ENDING || get->state == GET_ENDED) return;
   get->cancelled = true;
   if (get->state == GET_STREAMING) {
-    if (get->stream) get_stream_cancel(get->stream);
-    if (get->parts_stream) parts_stream_cancel(get->parts_stream);
+    if (get->range.stream) get_stream_cancel(get->range.stream);
+    if (get->range.parts_stream) parts_stream_cancel(get->range.parts_stream);
   } else if (get->state != GET_FOUND && get->state != GET_LISTING) {
     get_end_later(get, ERR_CANCELLED); /* else read or close is still to come */
   }

@@ -20,6 +20,35 @@
 #define COMPLETE_ROUNDS 4 /* lost to others, who then were not done after all */
 #define OLD_KILLED_MAX 1000
 
+/* What a round finds in the upload's register. */
+struct complete_register {
+  struct object_get *get;
+  const struct row *row;      /* borrowed from `get` */
+  struct attr_set open_attrs; /* its attributes while it is open */
+  struct version first;       /* the version that it names; zero: it is open */
+  struct memory_sink sink;    /* receives its manifest */
+  bool others;                /* it names other parts than the caller chooses */
+  bool conditional;           /* the complete that named the version had conditions */
+};
+
+/* The PUT of the object. */
+struct complete_object {
+  struct attr_set attrs;
+  uint64_t size;
+  uint8_t *manifest; /* made from the choice, or read from the register */
+  size_t manifest_len;
+  struct memory_body body;
+  struct object_put *put;
+};
+
+/* The compare-and-swap that writes the version's name into the register. */
+struct complete_name {
+  char text[ID128_HEX_LEN + 1], size_text[24];
+  struct attr_set attrs; /* the register's attributes while it is completing */
+  struct memory_body body;
+  bool won, lost;
+};
+
 struct upload_complete {
   struct object_layer *o;
   struct bucket_info bucket, uploads;
@@ -32,22 +61,11 @@ struct upload_complete {
   void *arg;
   unsigned rounds;
 
-  struct object_get *get; /* of the register: its row stays as long */
-  const struct row *row;
-  struct attr_set open_attrs, attrs, object_attrs; /* open, completing; the object's */
+  struct complete_register reg;
   struct upload_all all;
   struct upload_choice choice;
-  struct version first; /* zero: the register is open */
-  uint64_t size;
-  char first_text[ID128_HEX_LEN + 1], size_text[24];
-  struct memory_sink sink; /* reads the manifest, */
-  uint8_t *manifest;       /* or it was made */
-  size_t manifest_len;
-  struct memory_body body, register_body;
-  struct object_put *put;
-  bool named, lost;
-  bool others;          /* the register's choice is not ours */
-  bool conditional;     /* as the register says */
+  struct complete_object object;
+  struct complete_name name;
   struct attr marks[2]; /* of the register's tombstone */
   unsigned old_at;
 };
@@ -56,19 +74,19 @@ static void complete_begin(struct upload_complete *c);
 
 /* What a round has gathered. */
 static void complete_forget(struct upload_complete *c) {
-  if (c->get) object_get_close(TAKE(c->get));
-  attr_set_free(&c->open_attrs);
-  attr_set_free(&c->attrs);
-  attr_set_free(&c->object_attrs);
+  if (c->reg.get) object_get_close(TAKE(c->reg.get));
+  attr_set_free(&c->reg.open_attrs);
+  attr_set_free(&c->name.attrs);
+  attr_set_free(&c->object.attrs);
   free(c->all.parts);
   free(c->all.old);
   free(c->choice.chosen);
-  free(TAKE(c->manifest));
-  byte_writer_free(&c->sink.bytes);
+  free(TAKE(c->object.manifest));
+  byte_writer_free(&c->reg.sink.bytes);
   c->all = (struct upload_all){0};
   c->choice = (struct upload_choice){0};
-  c->named = c->lost = c->others = false;
-  c->first = (struct version){0};
+  c->name.won = c->name.lost = c->reg.others = false;
+  c->reg.first = (struct version){0};
 }
 
 static void complete_free(struct upload_complete *c) {
@@ -117,7 +135,7 @@ static void old_collect(struct upload_complete *c) {
 
 static void complete_answer(struct upload_complete *c, int err) {
   c->result.err = err;
-  if (c->get) object_get_close(TAKE(c->get));
+  if (c->reg.get) object_get_close(TAKE(c->reg.get));
   c->cb(c->arg, &c->result);
   if (err == 0)
     old_collect(c);
@@ -143,14 +161,14 @@ static void register_end(struct upload_complete *c, bool done) {
   bool plain = c->bucket.versioning == VERSIONING_OFF;
   c->marks[0] = (struct attr){SLICE_LIT(UPLOAD_DONE),
                               slice_str(plain ? UPLOAD_DONE_PLAIN : UPLOAD_DONE_KEPT)};
-  c->marks[1] = (struct attr){SLICE_LIT(UPLOAD_FIRST), slice_str(c->first_text)};
+  c->marks[1] = (struct attr){SLICE_LIT(UPLOAD_FIRST), slice_str(c->name.text)};
   struct object_put *put;
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
                                  .kind = ROW_TOMB,
                                  .attrs = done ? c->marks : NULL,
                                  .attr_count = done ? ARRAY_LEN(c->marks) : 0};
-  if (c->result.err < 0) args.conditions.if_match = slice_str(c->first_text);
+  if (c->result.err < 0) args.conditions.if_match = slice_str(c->name.text);
   if (object_put_start(c->o, &args, register_ended, c, &put) < 0) complete_answer(c, c->result.err);
 }
 
@@ -172,10 +190,10 @@ static void register_reopen(struct upload_complete *c) {
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
                                  .kind = ROW_PUT,
-                                 .attrs = c->open_attrs.attrs,
-                                 .attr_count = c->open_attrs.count,
+                                 .attrs = c->reg.open_attrs.attrs,
+                                 .attr_count = c->reg.open_attrs.count,
                                  .etag = SLICE_LIT(UPLOAD_OPEN),
-                                 .conditions.if_match = slice_str(c->first_text)};
+                                 .conditions.if_match = slice_str(c->name.text)};
   if (object_put_start(c->o, &args, register_reopened, c, &put) < 0)
     complete_answer(c, c->result.err == ERR_OVERTAKEN ? ERR_UNAVAILABLE : c->result.err);
 }
@@ -190,7 +208,7 @@ static void complete_traced(void *arg, int err, bool maybe) {
     /* It was the object once, or never: nobody can tell now. Where versions are kept it may still
      * turn out to be one below, which needs its parts. */
     c->result.err = ERR_NO_SUCH_KEY;
-    register_end(c, c->size > 0 && c->bucket.versioning != VERSIONING_OFF);
+    register_end(c, c->object.size > 0 && c->bucket.versioning != VERSIONING_OFF);
   } else {
     register_reopen(c);
   }
@@ -199,9 +217,9 @@ static void complete_traced(void *arg, int err, bool maybe) {
 /* A later write stands above the version, which is not there. It begins again under another name,
  * unless it may have been there: that would be a second write. */
 static void complete_overtaken(struct upload_complete *c) {
-  struct id128 name = version_as_id(&c->first);
+  struct id128 name = version_as_id(&c->reg.first);
   c->result.err = ERR_OVERTAKEN;
-  if (c->size == 0) /* no drive keeps a trace of an object without data */
+  if (c->object.size == 0) /* no drive keeps a trace of an object without data */
     complete_traced(c, 0, true);
   else if (upload_trace_start(c->o, &c->bucket, c->key, &c->upload, &name, complete_traced, c) < 0)
     complete_answer(c, ERR_UNKNOWN_OUTCOME);
@@ -217,37 +235,37 @@ static bool complete_has_conditions(const struct upload_complete *c) {
  * kept it cannot, and the complete is brought to its end, unless that had conditions. */
 static bool complete_only_looks(const struct upload_complete *c) {
   bool kept = c->bucket.versioning != VERSIONING_OFF;
-  return c->others || (!c->args.choose && (!kept || c->conditional));
+  return c->reg.others || (!c->args.choose && (!kept || c->reg.conditional));
 }
 
 static void complete_put(void *arg, const struct object_put_result *result) {
   struct upload_complete *c = arg;
   int err = result->err;
-  c->put = NULL;
+  c->object.put = NULL;
   /* Lost: another has named a version. Named, and refused: others are at the key; from now on the
    * register says what is proposed. Over: the upload has ended. */
-  if (c->lost || (c->named && err == ERR_CONFLICT) || err == ERR_UPLOAD_OVER) {
+  if (c->name.lost || (c->name.won && err == ERR_CONFLICT) || err == ERR_UPLOAD_OVER) {
     complete_begin(c);
     return;
   }
   c->result.keep = result->keep;
   c->result.op_id = result->op_id;
-  c->result.size = c->size;
+  c->result.size = c->object.size;
   c->result.no_object = err == ERR_NO_SUCH_KEY;
   c->result.unmet = result->unmet;
   snprintf(c->result.etag, sizeof c->result.etag, "%s", c->choice.etag);
-  bool recalled = !version_is_zero(&c->first), kept = c->bucket.versioning != VERSIONING_OFF;
+  bool recalled = !version_is_zero(&c->reg.first), kept = c->bucket.versioning != VERSIONING_OFF;
   if (err == 0 || err == ERR_DONE) {
     /* Below a later version it may have come to be only because somebody looked for it: too late to
      * say that it did, for whoever wrote the later one may have been told that there was none. */
     c->result.err = result->below ? ERR_NO_SUCH_KEY : 0;
-    register_end(c, c->size > 0);
+    register_end(c, c->object.size > 0);
   } else if (err == ERR_OVERTAKEN) {
     complete_overtaken(c);
   } else if (recalled && kept && complete_only_looks(c)) {
     complete_answer(c, ERR_CONFLICT); /* no version can be given up where they are kept */
   } else if (recalled && !kept && (err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY)) {
-    c->result.err = c->others ? ERR_OVERTAKEN : err;
+    c->result.err = c->reg.others ? ERR_OVERTAKEN : err;
     register_reopen(c);
   } else {
     complete_answer(c, err);
@@ -257,9 +275,9 @@ static void complete_put(void *arg, const struct object_put_result *result) {
 static void complete_named(void *arg, const struct object_put_result *result) {
   struct upload_complete *c = arg;
   int err = result->err;
-  c->named = err == 0;
-  c->lost = err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
-  object_put_named(c->put, err);
+  c->name.won = err == 0;
+  c->name.lost = err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
+  object_put_named(c->object.put, err);
 }
 
 /* The conditions are true, and the version is known: from here on it is what the upload becomes. */
@@ -267,45 +285,45 @@ static void complete_name(void *arg, struct object_put *put, const struct versio
   struct upload_complete *c = arg;
   struct id128 id = version_as_id(first);
   struct object_put *unused;
-  c->put = put;
-  id128_hex(&id, c->first_text);
-  snprintf(c->size_text, sizeof c->size_text, "%llu", (unsigned long long)c->size);
-  memory_body_init(&c->register_body, c->o->env, slice_of(c->manifest, c->manifest_len));
-  int err = attr_set_add(&c->attrs, UPLOAD_FIRST, slice_str(c->first_text));
-  if (err == 0) err = attr_set_add(&c->attrs, UPLOAD_SIZE, slice_str(c->size_text));
-  if (err == 0) err = attr_set_add(&c->attrs, UPLOAD_ETAG, slice_str(c->choice.etag));
+  c->object.put = put;
+  id128_hex(&id, c->name.text);
+  snprintf(c->name.size_text, sizeof c->name.size_text, "%llu", (unsigned long long)c->object.size);
+  memory_body_init(&c->name.body, c->o->env, slice_of(c->object.manifest, c->object.manifest_len));
+  int err = attr_set_add(&c->name.attrs, UPLOAD_FIRST, slice_str(c->name.text));
+  if (err == 0) err = attr_set_add(&c->name.attrs, UPLOAD_SIZE, slice_str(c->name.size_text));
+  if (err == 0) err = attr_set_add(&c->name.attrs, UPLOAD_ETAG, slice_str(c->choice.etag));
   if (err == 0 && complete_has_conditions(c))
-    err = attr_set_add(&c->attrs, UPLOAD_IF, SLICE_LIT("1"));
+    err = attr_set_add(&c->name.attrs, UPLOAD_IF, SLICE_LIT("1"));
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
                                  .kind = ROW_PUT,
-                                 .body = &c->register_body.body,
-                                 .attrs = c->attrs.attrs,
-                                 .attr_count = c->attrs.count,
-                                 .etag = slice_str(c->first_text),
+                                 .body = &c->name.body.body,
+                                 .attrs = c->name.attrs.attrs,
+                                 .attr_count = c->name.attrs.count,
+                                 .etag = slice_str(c->name.text),
                                  .conditions.if_match = SLICE_LIT(UPLOAD_OPEN)};
   if (err == 0) err = object_put_start(c->o, &args, complete_named, c, &unused);
   if (err < 0) object_put_named(put, err);
 }
 
 static void complete_propose(struct upload_complete *c) {
-  struct slice manifest = slice_of(c->manifest, c->manifest_len);
+  struct slice manifest = slice_of(c->object.manifest, c->object.manifest_len);
   struct put_upload upload = {.data_id = manifest_data_id(&c->upload, manifest),
-                              .size = c->size,
-                              .first = c->first,
+                              .size = c->object.size,
+                              .first = c->reg.first,
                               .look_only = complete_only_looks(c),
                               .name = complete_name};
-  memory_body_init(&c->body, c->o->env, manifest);
+  memory_body_init(&c->object.body, c->o->env, manifest);
   struct object_put_args args = {.bucket = &c->bucket,
                                  .key = c->key,
                                  .kind = ROW_PUT,
-                                 .body = c->size > 0 ? &c->body.body : NULL,
-                                 .attrs = c->object_attrs.attrs,
-                                 .attr_count = c->object_attrs.count,
+                                 .body = c->object.size > 0 ? &c->object.body.body : NULL,
+                                 .attrs = c->object.attrs.attrs,
+                                 .attr_count = c->object.attrs.count,
                                  .conditions = c->args.conditions,
                                  .etag = slice_str(c->choice.etag),
                                  .upload = &upload};
-  int err = object_put_start(c->o, &args, complete_put, c, &c->put);
+  int err = object_put_start(c->o, &args, complete_put, c, &c->object.put);
   if (err < 0) complete_answer(c, err);
 }
 
@@ -313,26 +331,26 @@ static void complete_propose(struct upload_complete *c) {
 
 /* What the register had before it was being completed, but for the attributes of the choice. */
 static int complete_open_attrs(struct upload_complete *c) {
-  int err = attr_set_of_row(&c->open_attrs, c->row, "");
-  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_FIRST));
-  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_SIZE));
-  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_ETAG));
-  attr_set_drop(&c->open_attrs, SLICE_LIT(UPLOAD_IF));
+  int err = attr_set_of_row(&c->reg.open_attrs, c->reg.row, "");
+  attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_FIRST));
+  attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_SIZE));
+  attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_ETAG));
+  attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_IF));
   return err;
 }
 
 static int complete_attrs(struct upload_complete *c) {
   const struct upload_choice *choice = &c->choice;
   int err = complete_open_attrs(c);
-  if (err == 0) err = attr_set_of_row(&c->attrs, c->row, UPLOAD_FIRST);
-  if (err == 0) err = attr_set_of_row(&c->object_attrs, c->row, UPLOAD_ATTRS);
+  if (err == 0) err = attr_set_of_row(&c->name.attrs, c->reg.row, UPLOAD_FIRST);
+  if (err == 0) err = attr_set_of_row(&c->object.attrs, c->reg.row, UPLOAD_ATTRS);
   for (unsigned i = 0; err == 0 && i < choice->attr_count; i++) {
     const struct attr *attr = &choice->attrs[i];
-    attr_set_drop(&c->attrs, attr->name); /* of another's choice, which came to nothing */
-    attr_set_drop(&c->object_attrs, attr->name);
-    if (c->attrs.count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
-    c->attrs.attrs[c->attrs.count++] = *attr;
-    c->object_attrs.attrs[c->object_attrs.count++] = *attr;
+    attr_set_drop(&c->name.attrs, attr->name); /* of another's choice, which came to nothing */
+    attr_set_drop(&c->object.attrs, attr->name);
+    if (c->name.attrs.count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
+    c->name.attrs.attrs[c->name.attrs.count++] = *attr;
+    c->object.attrs.attrs[c->object.attrs.count++] = *attr;
   }
   return err;
 }
@@ -341,39 +359,40 @@ static void complete_listed(void *arg, int err, const struct upload_all *all) {
   struct upload_complete *c = arg;
   struct upload_choice *choice = &c->choice;
   c->all = *all;
-  if (err == 0) err = c->args.choose(c->arg, c->row, c->all.parts, c->all.count, choice);
+  if (err == 0) err = c->args.choose(c->arg, c->reg.row, c->all.parts, c->all.count, choice);
   if (err == 0) err = complete_attrs(c);
   if (err == 0)
-    err = manifest_encode(c->all.parts, choice->chosen, choice->count, &c->manifest,
-                          &c->manifest_len);
+    err = manifest_encode(c->all.parts, choice->chosen, choice->count, &c->object.manifest,
+                          &c->object.manifest_len);
   if (err < 0) {
     complete_answer(c, err);
     return;
   }
-  c->size = 0;
-  for (unsigned i = 0; i < choice->count; i++) c->size += c->all.parts[choice->chosen[i]].size;
+  c->object.size = 0;
+  for (unsigned i = 0; i < choice->count; i++)
+    c->object.size += c->all.parts[choice->chosen[i]].size;
   complete_propose(c);
 }
 
 /* ---- one that somebody was completing ---- */
 
 static int complete_recall(struct upload_complete *c) {
-  struct slice first = row_attr_find(c->row, UPLOAD_FIRST),
-               etag = row_attr_find(c->row, UPLOAD_ETAG);
-  struct slice size = row_attr_find(c->row, UPLOAD_SIZE);
+  struct slice first = row_attr_find(c->reg.row, UPLOAD_FIRST),
+               etag = row_attr_find(c->reg.row, UPLOAD_ETAG);
+  struct slice size = row_attr_find(c->reg.row, UPLOAD_SIZE);
   struct id128 id;
   if (hex_decode(first, id.bytes, sizeof id.bytes) < 0 || etag.len > ETAG_BYTES_MAX || !size.data ||
-      size.len >= sizeof c->size_text)
+      size.len >= sizeof c->name.size_text)
     return ERR_CORRUPT;
-  c->first = version_of_id(&id);
-  c->conditional = row_attr_find(c->row, UPLOAD_IF).data;
-  id128_hex(&id, c->first_text);
+  c->reg.first = version_of_id(&id);
+  c->reg.conditional = row_attr_find(c->reg.row, UPLOAD_IF).data;
+  id128_hex(&id, c->name.text);
   memcpy(c->choice.etag, etag.data, etag.len);
-  memcpy(c->size_text, size.data, size.len);
-  c->size_text[size.len] = 0;
-  c->size = strtoull(c->size_text, NULL, 10);
+  memcpy(c->name.size_text, size.data, size.len);
+  c->name.size_text[size.len] = 0;
+  c->object.size = strtoull(c->name.size_text, NULL, 10);
   int err = complete_open_attrs(c);
-  return err < 0 ? err : attr_set_of_row(&c->object_attrs, c->row, UPLOAD_ATTRS);
+  return err < 0 ? err : attr_set_of_row(&c->object.attrs, c->reg.row, UPLOAD_ATTRS);
 }
 
 /* ---- none ---- */
@@ -404,8 +423,8 @@ static void complete_found(void *arg, struct object_get *get, int err, const str
     if (err < 0) complete_answer(c, err);
     return;
   }
-  c->get = get;
-  c->row = row;
+  c->reg.get = get;
+  c->reg.row = row;
   if (slice_eq(row->etag, SLICE_LIT(UPLOAD_OPEN))) {
     err = c->args.choose ? 0 : ERR_CONFLICT; /* an abort looks again */
     if (err == 0)
@@ -414,8 +433,8 @@ static void complete_found(void *arg, struct object_get *get, int err, const str
   } else {
     err = complete_recall(c);
     if (err == 0) {
-      memory_sink_init(&c->sink, c->o->env, MANIFEST_BYTES_MAX);
-      object_get_read(TAKE(c->get), 0, row->size, &c->sink.sink);
+      memory_sink_init(&c->reg.sink, c->o->env, MANIFEST_BYTES_MAX);
+      object_get_read(TAKE(c->reg.get), 0, row->size, &c->reg.sink.sink);
       return;
     }
   }
@@ -427,8 +446,9 @@ static bool complete_is_ours(struct upload_complete *c) {
   struct upload_choice choice = {0};
   struct upload_part *parts = NULL;
   unsigned count = 0;
-  int err = manifest_decode(slice_of(c->manifest, c->manifest_len), c->size, &parts, &count);
-  if (err == 0) err = c->args.choose(c->arg, c->row, parts, count, &choice);
+  int err = manifest_decode(slice_of(c->object.manifest, c->object.manifest_len), c->object.size,
+                            &parts, &count);
+  if (err == 0) err = c->args.choose(c->arg, c->reg.row, parts, count, &choice);
   bool ours = err == 0 && choice.count == count && strcmp(choice.etag, c->choice.etag) == 0;
   free(choice.chosen);
   free(parts);
@@ -442,10 +462,10 @@ static void complete_read(void *arg, int err, bool sent_any) {
     complete_answer(c, err);
     return;
   }
-  c->manifest = TAKE(c->sink.bytes.data);
-  c->manifest_len = c->sink.bytes.len;
-  c->sink.bytes = (struct byte_writer){0};
-  c->others = c->args.choose && !complete_is_ours(c);
+  c->object.manifest = TAKE(c->reg.sink.bytes.data);
+  c->object.manifest_len = c->reg.sink.bytes.len;
+  c->reg.sink.bytes = (struct byte_writer){0};
+  c->reg.others = c->args.choose && !complete_is_ours(c);
   complete_propose(c);
 }
 
