@@ -21,10 +21,16 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Sequence
+from typing import Any, Self, TypeVar
 
 import lists
 import page
 import subjects
+from page import Figures
+from subjects import Subject
+
+Started = TypeVar("Started", bound=Subject)
 
 HERE = pathlib.Path(__file__).resolve().parent
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
@@ -38,7 +44,7 @@ SLOW_STREAMS = 64
 SLOW_RATE = 512 * KIB
 
 
-def load_keys(size, connections, method):
+def load_keys(size: int, connections: int, method: str) -> int:
     """How many keys a cell uses: enough that writers do not meet, few enough that readers find the page cache."""
     want = max(4, min(1024, 256 * MIB // size))
     return max(want, connections) if method == "PUT" else want
@@ -47,8 +53,9 @@ def load_keys(size, connections, method):
 class Load:
     """One run of kofn-load."""
 
-    def __init__(self, tool, subject, method, size, connections, seconds, prefix, keys, rate=None, once=False,
-                 urls=None):
+    def __init__(self, tool: pathlib.Path, subject: Subject, method: str, size: int, connections: int, seconds: int,
+                 prefix: str, keys: int, rate: int | None = None, once: bool = False,
+                 urls: list[str] | None = None) -> None:
         self.command = [str(tool), "--method", method, "--size", str(size), "--connections", str(connections),
                         "--seconds", str(seconds), "--keys", str(keys), "--bytes", str(STEP_BYTES_MAX)]
         for url in urls or subject.urls():
@@ -60,48 +67,49 @@ class Load:
         if once:
             self.command.append("--once")
 
-    def start(self):
+    def start(self) -> Self:
         self.process = subprocess.Popen(self.command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         return self
 
-    def result(self):
+    def result(self) -> Figures:
         out, err = self.process.communicate()
         if not out:
             raise RuntimeError(f"{' '.join(self.command)}: {err.strip()}")
-        return json.loads(out)
+        return dict(json.loads(out))
 
-    def run(self):
+    def run(self) -> Figures:
         return self.start().result()
 
 
 class Bench:
-    def __init__(self, args, directory):
+    def __init__(self, args: argparse.Namespace, directory: pathlib.Path) -> None:
         self.args, self.dir = args, directory
         self.tool = directory / "kofn-load"
         self.binary = pathlib.Path(args.kofn).resolve()
         self.rounds = args.rounds or (2 if args.quick else 5)
         self.seconds = min(args.seconds or (2 if args.quick else 5), STEP_SECONDS_MAX)
-        self.result = {"machine": machine(directory), "begun": datetime.datetime.now().isoformat(timespec="seconds"),
-                       "rounds": self.rounds, "step_seconds": self.seconds, "subjects": {}, "cells": [],
-                       "idle": {}, "slow_clients": [], "slow_hosts": [], "lists": []}
-        self.filled = set()
-        self.running = []
+        self.result: Figures = {
+            "machine": machine(directory), "begun": datetime.datetime.now().isoformat(timespec="seconds"),
+            "rounds": self.rounds, "step_seconds": self.seconds, "subjects": {}, "cells": [],
+            "idle": {}, "slow_clients": [], "slow_hosts": [], "lists": []}
+        self.filled: set[tuple[str, int]] = set()
+        self.running: list[Subject] = []
 
-    def say(self, text):
+    def say(self, text: str) -> None:
         print(text, file=sys.stderr, flush=True)
 
-    def start(self, subject):
+    def start(self, subject: Started) -> Started:
         self.running.append(subject)
         subject.start()
         self.result["subjects"][subject.name] = {"words": subject.words, "pool": getattr(subject, "pool", None)}
         return subject
 
-    def stop_all(self):
+    def stop_all(self) -> None:
         for subject in self.running:
             subject.stop()
         self.running = []
 
-    def fill(self, subject, size):
+    def fill(self, subject: Subject, size: int) -> None:
         """The objects that GETs of this size read."""
         if (subject.name, size) in self.filled:
             return
@@ -111,7 +119,7 @@ class Bench:
             raise RuntimeError(f"{subject.name}: filling with {size} bytes: {got}")
         self.filled.add((subject.name, size))
 
-    def step(self, subject, method, size, connections, **kw):
+    def step(self, subject: Subject, method: str, size: int, connections: int, **kw: Any) -> Figures:
         keys = load_keys(size, connections, method)
         prefix = f"{method.lower()}-{size}-"
         load = Load(self.tool, subject, method, size, connections, self.seconds, prefix, keys, **kw)
@@ -123,8 +131,9 @@ class Bench:
         got["memory_own"], got["memory_rss"] = peak.own, peak.rss
         return finish(got)
 
-    def cell(self, those, method, size, connections, base, state="healthy"):
-        rounds = {s.name: [] for s in those}
+    def cell(self, those: Sequence[Subject], method: str, size: int, connections: int, base: str,
+             state: str = "healthy") -> None:
+        rounds: dict[str, list[Figures]] = {s.name: [] for s in those}
         for n in range(self.rounds):
             for s in those if n % 2 == 0 else reversed(those):  # nobody always comes first
                 rounds[s.name].append(self.step(s, method, size, connections))
@@ -138,12 +147,12 @@ class Bench:
                 keys = load_keys(size, connections, method)
                 Load(self.tool, s, "DELETE", size, 8, 60, f"put-{size}-", keys, once=True).run()
 
-    def cells(self):
+    def cells(self) -> list[tuple[int, int]]:
         every = QUICK if self.args.quick else [(s, c) for s in SIZES for c in CONNECTIONS]
         return [(s, c) for s, c in every if not self.args.sizes or s in self.args.sizes]
 
     # ---- the parts ----
-    def idle(self, those):
+    def idle(self, those: Sequence[Subject]) -> None:
         time.sleep(3)
         for s in those:
             seen = [subjects.memory(p) for p in s.pids()]
@@ -153,7 +162,7 @@ class Bench:
                                            "processes": len(seen), "cpu": (subjects.cpu_s(s.pids()) - before) / 2}
             self.say(f"idle {s.name}: {self.result['idle'][s.name]}")
 
-    def healthy(self, those):
+    def healthy(self, those: Sequence[Subject]) -> None:
         for size, connections in self.cells():
             for method in ("PUT", "GET"):
                 if method == "GET":
@@ -161,7 +170,7 @@ class Bench:
                         self.fill(s, size)
                 self.cell(those, method, size, connections, those[0].name)
 
-    def degraded(self, layouts):
+    def degraded(self, layouts: list[str]) -> None:
         """GET with m drives gone, PUT with as many gone as writes survive; each beside the same layout, whole."""
         # twice as many cells, only ratios
         self.seconds = self.result["degraded_step_seconds"] = max(1, self.seconds // 2)
@@ -185,7 +194,7 @@ class Bench:
             whole.stop()
             shutil.rmtree(whole.cluster.dir, ignore_errors=True)
 
-    def slow_clients(self, subject):
+    def slow_clients(self, subject: Subject) -> None:
         """64 streams each way, of several sizes at full speed; then with clients that read and send slowly."""
         full, slow = (5, 15) if self.args.quick else (20, 60)
         for size, rate, seconds in ((64 * KIB, None, full), (MIB, None, full), (64 * MIB, None, full),
@@ -203,15 +212,16 @@ class Bench:
             self.say(f"streams: {entry}")
         Load(self.tool, subject, "DELETE", 64 * MIB, 8, 60, f"slow-{64 * MIB}-", SLOW_STREAMS, once=True).run()
 
-    def slow_hosts(self, subject):
+    def slow_hosts(self, subject: subjects.Kofn) -> None:
         """Others' p99 while the last host is stopped, and while it runs a tenth of the time; each round beside a whole
         one."""
         pid = subject.cluster.hosts[-1].pid
+        assert pid
         urls = subject.urls()[:-1]
         for size in (4 * KIB, MIB):
             self.fill(subject, size)
             for method in ("GET", "PUT"):
-                rounds = {"whole": [], "stopped": [], "slowed": []}
+                rounds: dict[str, list[Figures]] = {"whole": [], "stopped": [], "slowed": []}
                 for _ in range(self.rounds):
                     rounds["whole"].append(self.step(subject, method, size, 16, urls=urls))
                     with Paused(pid):
@@ -221,18 +231,19 @@ class Bench:
                     with Slowed(pid):
                         rounds["slowed"].append(self.step(subject, method, size, 16, urls=urls))
                     subject.cluster.wait_ready()
-                entry = {"subject": subject.name, "method": method, "size": size}
+                entry: Figures = {"subject": subject.name, "method": method, "size": size}
                 for name, got in rounds.items():
                     entry[name] = {k: statistics.median(r[k] for r in got) for k in ("p50_ms", "p99_ms", "requests_s")}
                     entry[name]["errors"] = sum(r["errors"] for r in got)
                     entry[name]["error"] = next((r["error"] for r in got if r["error"]), "")
-                    entry[name]["p99_ratio"] = spread([r["p99_ms"] / w["p99_ms"] for r, w in zip(got, rounds["whole"])])
+                    entry[name]["p99_ratio"] = spread([r["p99_ms"] / w["p99_ms"]
+                                                       for r, w in zip(got, rounds["whole"], strict=True)])
                 self.result["slow_hosts"].append(entry)
                 self.say(f"slow host: {entry}")
 
-    def lists(self):
+    def lists(self) -> None:
         """1,000 keys out of a large bucket beside 1,000 out of a small one."""
-        def put(subject, keys, prefix, url):
+        def put(subject: Subject, keys: int, prefix: str, url: str) -> Figures:
             return Load(self.tool, subject, "PUT", 1, SLOW_STREAMS, 120, prefix, keys, once=True, urls=[url]).run()
 
         keys = self.args.list_keys or (100_000 if self.args.quick else 1_000_000)
@@ -240,14 +251,14 @@ class Bench:
         self.result["lists"].append(entry)
         self.say(f"lists: {entry}")
 
-    def run(self):
+    def run(self) -> Figures:
         compile_tool(self.tool)
         if "lists" in self.args.parts:
             self.lists()
         if self.args.parts == ["lists"]:
             return self.result
         layouts = [name for name in subjects.LAYOUTS if not self.args.layouts or name in self.args.layouts]
-        those = [self.start(subjects.Nginx(self.dir))]
+        those: list[Subject] = [self.start(subjects.Nginx(self.dir))]
         those += [self.start(subjects.kofn(self.dir, self.binary, name)) for name in layouts]
         parts = self.args.parts
         if "idle" in parts:
@@ -257,7 +268,7 @@ class Bench:
         for s in those[1:]:
             if "streams" in parts and s.name in ("one", "six"):
                 self.slow_clients(s)
-            if "slow" in parts and s.name == "six":
+            if "slow" in parts and isinstance(s, subjects.Kofn) and s.name == "six":
                 self.slow_hosts(s)
         self.stop_all()
         for s in those:
@@ -268,40 +279,40 @@ class Bench:
 
 
 class Paused:
-    def __init__(self, pid):
+    def __init__(self, pid: int) -> None:
         self.pid = pid
 
-    def __enter__(self):
+    def __enter__(self) -> None:
         os.kill(self.pid, signal.SIGSTOP)
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         os.kill(self.pid, signal.SIGCONT)
 
 
 class Slowed:
     """A process that runs 10 ms of every 100."""
 
-    def __init__(self, pid):
+    def __init__(self, pid: int) -> None:
         self.pid, self.stop = pid, threading.Event()
         self.thread = threading.Thread(target=self.pulse, daemon=True)
 
-    def pulse(self):
+    def pulse(self) -> None:
         while not self.stop.is_set():
             os.kill(self.pid, signal.SIGSTOP)
             self.stop.wait(0.09)
             os.kill(self.pid, signal.SIGCONT)
             time.sleep(0.01)
 
-    def __enter__(self):
+    def __enter__(self) -> None:
         self.thread.start()
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.stop.set()
         self.thread.join()
         os.kill(self.pid, signal.SIGCONT)
 
 
-def finish(got):
+def finish(got: Figures) -> Figures:
     seconds = max(got["seconds"], 1e-6)
     got["requests_s"] = got["requests"] / seconds
     got["bytes_s"] = got["bytes"] / seconds
@@ -313,17 +324,18 @@ def finish(got):
 FIGURES = ("requests_s", "bytes_s", "p50_ms", "p99_ms", "cpu_s_per_gb", "cpu_us_per_request")
 
 
-def spread(values):
-    values = [v for v in values if v is not None]
-    if not values:
+def spread(values: Sequence[float | None]) -> dict[str, float] | None:
+    known = [v for v in values if v is not None]
+    if not known:
         return None
-    return {"median": statistics.median(values), "min": min(values), "max": max(values)}
+    return {"median": statistics.median(known), "min": min(known), "max": max(known)}
 
 
-def summary(rounds, base_rounds):
+def summary(rounds: list[Figures], base_rounds: list[Figures]) -> Figures:
     """Median, least and most of each figure; the ratio to the base, round by round."""
-    cell = {name: spread([r[name] for r in rounds]) for name in FIGURES}
-    cell["ratio"] = spread([r["requests_s"] / b["requests_s"] for r, b in zip(rounds, base_rounds) if b["requests_s"]])
+    cell: Figures = {name: spread([r[name] for r in rounds]) for name in FIGURES}
+    cell["ratio"] = spread([r["requests_s"] / b["requests_s"] for r, b in zip(rounds, base_rounds, strict=True)
+                            if b["requests_s"]])
     cell["memory_own"] = max(r["memory_own"] for r in rounds)
     cell["memory_rss"] = max(r["memory_rss"] for r in rounds)
     cell["errors"] = sum(r["errors"] for r in rounds)
@@ -332,7 +344,7 @@ def summary(rounds, base_rounds):
     return cell
 
 
-def machine(directory):
+def machine(directory: pathlib.Path) -> Figures:
     """In general terms."""
     cpu = next((line.partition(":")[2].strip() for line in open("/proc/cpuinfo") if line.startswith("model name")),
                platform.machine())
@@ -343,12 +355,12 @@ def machine(directory):
             "file_system": kind, "debian": debian.read_text().strip() if debian.exists() else platform.platform()}
 
 
-def compile_tool(path):
+def compile_tool(path: pathlib.Path) -> None:
     subprocess.run(["cc", "-O2", "-std=gnu11", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-pthread", "-o", str(path),
                     str(HERE / "kofn-load.c")], check=True)
 
 
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(prog="./run bench", description=__doc__.splitlines()[0])
     parser.add_argument("--quick", action="store_true", help="two rounds of few cells")
     parser.add_argument("--rounds", type=int, help="5 unless given, with --quick 2")

@@ -12,8 +12,12 @@ import shutil
 import statistics
 import tempfile
 import time
+from collections.abc import Callable, Iterator
 
 import subjects
+from page import Figures
+
+Put = Callable[[subjects.Kofn, int, str, str], Figures]
 
 PAGE_KEYS = 1000
 SMALL_KEYS = 10_000
@@ -24,13 +28,13 @@ BYTES_PER_KEY = 5000  # on three drives, generously
 INDEX_BYTES = 16 << 30
 
 
-def place(directory, keys):
+def place(directory: pathlib.Path, keys: int) -> pathlib.Path:
     memory = pathlib.Path("/dev/shm")
     roomy = memory.is_dir() and shutil.disk_usage(memory).free > 2 * keys * BYTES_PER_KEY
     return pathlib.Path(tempfile.mkdtemp(prefix="kofn-bench-", dir=memory if roomy else directory))
 
 
-def fill(put, subject, bucket, keys):
+def fill(put: Put, subject: subjects.Kofn, bucket: str, keys: int) -> None:
     """Objects of one byte."""
     subject.cluster.make_bucket(bucket)
     for first in range(0, keys, FILL_KEYS):
@@ -41,7 +45,7 @@ def fill(put, subject, bucket, keys):
             raise RuntimeError(f"filling {bucket}: {got}")
 
 
-def page_ms(connection, subject, bucket, after):
+def page_ms(connection: http.client.HTTPConnection, subject: subjects.Kofn, bucket: str, after: str) -> float:
     """How long a page takes; it must be a whole one."""
     started = time.perf_counter()
     connection.request("GET", f"/{bucket}?list-type=2&start-after={after}", headers=subject.cluster.auth())
@@ -53,7 +57,7 @@ def page_ms(connection, subject, bucket, after):
     return took
 
 
-def starts(subject, bucket, keys, rand):
+def starts(subject: subjects.Kofn, bucket: str, keys: int, rand: random.Random) -> Iterator[str]:
     """Keys all over the bucket that have a whole page behind them."""
     while True:
         run = rand.randrange(-(-keys // FILL_KEYS))
@@ -62,7 +66,7 @@ def starts(subject, bucket, keys, rand):
             yield f"k{run}-{number}"
 
 
-def measure(put, directory, binary, keys):
+def measure(put: Put, directory: pathlib.Path, binary: pathlib.Path, keys: int) -> Figures:
     """`put(subject, keys, prefix, url)` runs the load generator once: one object for each key."""
     where = place(directory, keys)
     subject = subjects.Kofn(where, binary, "lists", "one host, three drives, 2+1", 1, 3, "2+1",
@@ -71,7 +75,7 @@ def measure(put, directory, binary, keys):
     try:
         subject.cluster.start()
         sizes = {"small": SMALL_KEYS, "large": keys}
-        took = {name: [] for name in sizes}
+        took: dict[str, list[float]] = {name: [] for name in sizes}
         for name, count in sizes.items():
             fill(put, subject, name, count)
         places = {name: starts(subject, name, count, rand) for name, count in sizes.items()}

@@ -1,18 +1,22 @@
 """page.py: the figures of a run as lines, as a table in Markdown, and as one self-contained page with plots."""
 import html as escape
+from collections.abc import Iterator
+from typing import Any
+
+Figures = dict[str, Any]  # an object of the JSON that `./run bench --json` writes
 
 COLOURS = {"nginx": "#7a7a7a", "one": "#1f6fb4", "three": "#2a9d5c", "six": "#c2571a"}
 MIB = 1 << 20
 
 
-def size_words(size):
+def size_words(size: int) -> str:
     for unit, name in ((1 << 30, "GiB"), (MIB, "MiB"), (1 << 10, "KiB")):
         if size >= unit:
             return f"{size / unit:g} {name}"
     return f"{size} B"
 
 
-def number(value):
+def number(value: float | None) -> str:
     if value is None:
         return "-"
     if value >= 100:
@@ -20,11 +24,11 @@ def number(value):
     return f"{value:.3g}"
 
 
-def rate_words(bytes_s):
+def rate_words(bytes_s: float) -> str:
     return f"{bytes_s / 1e9:.2f} GB/s" if bytes_s >= 1e9 else f"{bytes_s / 1e6:.3g} MB/s"
 
 
-def line(cell):
+def line(cell: Figures) -> str:
     ratio = cell["ratio"]
     return (f"{cell['method']} {size_words(cell['size']):>7} x{cell['connections']:<3} {cell['subject']:<14} "
             f"{number(cell['requests_s']['median']):>8}/s {rate_words(cell['bytes_s']['median']):>10} "
@@ -34,7 +38,7 @@ def line(cell):
             + (f", {cell['errors']} ERRORS ({cell['error']})" if cell["errors"] else ""))
 
 
-def machine_words(result):
+def machine_words(result: Figures) -> str:
     m = result["machine"]
     return (f"{m['cores']} cores ({m['cpu']}), {m['memory_gib']} GiB of memory, {m['file_system']}, Debian "
             f"{m['debian']}, "
@@ -46,7 +50,7 @@ HEADS = ["", "connections", "subject", "requests/s", "throughput", "min to max",
          "ratio", "min to max", "peak MB (with index map)"]
 
 
-def row(cell):
+def row(cell: Figures) -> list[str]:
     unit = 1e6
     ratio = cell["ratio"]
     return [f"{cell['method']} {size_words(cell['size'])}", str(cell["connections"]), cell["subject"],
@@ -59,12 +63,12 @@ def row(cell):
             f"{cell['memory_own'] / unit:.0f} ({cell['memory_rss'] / unit:.0f})"]
 
 
-def table(heads, rows):
+def table(heads: list[str], rows: list[list[str]]) -> str:
     return "\n".join(["| " + " | ".join(heads) + " |", "|" + " --- |" * len(heads)]
                      + ["| " + " | ".join(r) + " |" for r in rows])
 
 
-def extra_tables(result):
+def extra_tables(result: Figures) -> list[tuple[str, list[str], list[list[str]]]]:
     """(title, heads, rows) of what is no cell."""
     found = []
     if result["idle"]:
@@ -94,7 +98,7 @@ def extra_tables(result):
     return found
 
 
-def groups(result):
+def groups(result: Figures) -> Iterator[tuple[str, list[Figures]]]:
     """The cells by state, in the order they were measured."""
     order = []
     for cell in result["cells"]:
@@ -106,7 +110,7 @@ def groups(result):
         yield title, [c for c in result["cells"] if (c["state"], c["base"]) == (state, base)]
 
 
-def short(cell):
+def short(cell: Figures | None) -> str:
     """One cell of the compact table: the rate in its natural unit, the ratio, the CPU."""
     if cell is None:
         return "-"
@@ -118,7 +122,7 @@ def short(cell):
     return rate + ratio
 
 
-def compact(cells):
+def compact(cells: list[Figures]) -> str:
     """One row for each load, one column for each subject."""
     names, loads = [], []
     for c in cells:
@@ -135,7 +139,7 @@ def compact(cells):
     return table(["load"] + names + ["CPU-s/GB of each"], rows)
 
 
-def markdown(result):
+def markdown(result: Figures) -> str:
     parts = [f"Machine: {machine_words(result)}.", ""]
     for name, s in result["subjects"].items():
         parts.append(f"- `{name}`: {s['words']}")
@@ -152,19 +156,20 @@ def markdown(result):
 # ---- the page ----
 
 STYLE = """body{font:14px/1.45 system-ui,sans-serif;margin:2em auto;max-width:76em;padding:0 1em;color:#222}
-table{border-collapse:collapse;margin:.6em 0 2em;font-size:13px}td,th{border:1px solid #ccc;padding:.25em .6em;text-align:right}
+table{border-collapse:collapse;margin:.6em 0 2em;font-size:13px}
+td,th{border:1px solid #ccc;padding:.25em .6em;text-align:right}
 td:first-child,th:first-child,td:nth-child(3){text-align:left}h2{margin-top:2em}svg{margin:.5em 1em .5em 0}
 figure{display:inline-block;margin:0}"""
 
 
-def colour(subject):
+def colour(subject: str) -> str:
     base = subject.partition("-")[0]
     return COLOURS.get(base, "#555")
 
 
-def bars(title, cells, figure, words, scale=1.0):
+def bars(title: str, cells: list[Figures], figure: str, words: str, scale: float = 1.0) -> str:
     """Grouped bars: one group for each (size, connections), a whisker from least to most."""
-    sets = []
+    sets: list[tuple[tuple[int, int], list[Figures]]] = []
     for c in cells:
         key = (c["size"], c["connections"])
         if key not in [k for k, _ in sets]:
@@ -202,13 +207,13 @@ def bars(title, cells, figure, words, scale=1.0):
             + "".join(shapes) + "</svg></figure>")
 
 
-def html_table(heads, rows):
+def html_table(heads: list[str], rows: list[list[str]]) -> str:
     cells = "".join(f"<th>{escape.escape(h)}</th>" for h in heads)
     body = "".join("<tr>" + "".join(f"<td>{escape.escape(v)}</td>" for v in r) + "</tr>" for r in rows)
     return f"<table><tr>{cells}</tr>{body}</table>"
 
 
-def html(result):
+def html(result: Figures) -> str:
     parts = [f"<!doctype html><html lang=en><meta charset=utf-8><title>kofn bench</title><style>{STYLE}</style>",
              "<h1>kofn beside nginx</h1>", f"<p>{escape.escape(machine_words(result))}.</p><ul>"]
     for name, s in result["subjects"].items():

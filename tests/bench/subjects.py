@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 import time
+from typing import Self
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 import cluster as clusters
@@ -35,7 +36,7 @@ http {{
 """
 
 
-def cpu_s(pids):
+def cpu_s(pids: list[int]) -> float:
     """CPU seconds that these processes have used, all threads, user and system."""
     ticks = 0
     for pid in pids:
@@ -47,7 +48,7 @@ def cpu_s(pids):
     return ticks / TICKS
 
 
-def memory(pid):
+def memory(pid: int) -> tuple[int, int]:
     """(RssAnon + RssShmem, VmRSS) in bytes; the index is mapped, so the second is the page cache's too."""
     own = rss = 0
     try:
@@ -65,26 +66,26 @@ def memory(pid):
 class MemoryPeak:
     """The largest memory of any one of some processes while the block runs."""
 
-    def __init__(self, pids):
+    def __init__(self, pids: list[int]) -> None:
         self.pids, self.own, self.rss = pids, 0, 0
         self.stop = threading.Event()
         self.thread = threading.Thread(target=self.watch, daemon=True)
 
-    def look(self):
+    def look(self) -> None:
         for pid in self.pids:
             own, rss = memory(pid)
             self.own, self.rss = max(self.own, own), max(self.rss, rss)
 
-    def watch(self):
+    def watch(self) -> None:
         while not self.stop.wait(0.1):
             self.look()
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         self.look()
         self.thread.start()
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.stop.set()
         self.thread.join()
         self.look()
@@ -93,12 +94,12 @@ class MemoryPeak:
 class Nginx:
     name, words, user = "nginx", "nginx: static files, WebDAV PUT; nothing is synced", None
 
-    def __init__(self, directory):
+    def __init__(self, directory: pathlib.Path) -> None:
         self.dir = pathlib.Path(directory) / "nginx"
         self.port = clusters.free_ports(1)[0]
-        self.process = None
+        self.process: subprocess.Popen[bytes] | None = None
 
-    def start(self):
+    def start(self) -> Self:
         (self.dir / "files" / BUCKET).mkdir(parents=True)
         user = "user root;" if os.geteuid() == 0 else ""
         conf = self.dir / "nginx.conf"
@@ -111,14 +112,15 @@ class Nginx:
             raise RuntimeError("nginx: " + (self.dir / "error.log").read_text()[-1000:])
         return self
 
-    def pids(self):
+    def pids(self) -> list[int]:
+        assert self.process
         children = pathlib.Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text()
         return [self.process.pid] + [int(p) for p in children.split()]
 
-    def urls(self):
+    def urls(self) -> list[str]:
         return [f"http://127.0.0.1:{self.port}/{BUCKET}/"]
 
-    def stop(self):
+    def stop(self) -> None:
         if self.process and self.process.poll() is None:
             self.process.send_signal(signal.SIGTERM)
             self.process.wait(20)
@@ -127,29 +129,30 @@ class Nginx:
 class Kofn:
     """A cluster. `gone` drives are taken away by lose(): those of a single host by moving them, else whole hosts."""
 
-    def __init__(self, directory, binary, name, words, hosts, drives, pool, settings=""):
+    def __init__(self, directory: pathlib.Path, binary: pathlib.Path, name: str, words: str, hosts: int, drives: int,
+                 pool: str, settings: str = "") -> None:
         self.name, self.words, self.pool = name, words, pool
         # Drives of this machine share one disk: a short trash delay keeps overwritten objects from filling it.
         self.cluster = clusters.Cluster(pathlib.Path(directory) / name, hosts, drives, pool, binary=binary,
                                         settings=f"trash_delay: 1s\n{settings}")
         self.user = f"{self.cluster.access_key}:{self.cluster.secret_key}"
-        self.lost = set()
+        self.lost: set[str] = set()
 
-    def start(self):
+    def start(self) -> Self:
         self.cluster.start()
         self.cluster.make_bucket(BUCKET)
         return self
 
-    def alive(self):
+    def alive(self) -> list[clusters.Host]:
         return [h for h in self.cluster.hosts if h.alive() and h.id not in self.lost]
 
-    def pids(self):
-        return [h.pid for h in self.cluster.hosts if h.alive()]
+    def pids(self) -> list[int]:
+        return [h.pid for h in self.cluster.hosts if h.pid and h.alive()]
 
-    def urls(self):
+    def urls(self) -> list[str]:
         return [f"{h.s3}/{BUCKET}/" for h in self.alive()]
 
-    def lose(self, count):
+    def lose(self, count: int) -> None:
         hosts = self.cluster.hosts
         if len(hosts) == 1:
             host = hosts[0]
@@ -165,9 +168,11 @@ class Kofn:
         for host in self.alive():
             self.cluster.wait_sight(host, hosts[-count:], up=False)
 
-    def stop(self):
+    def stop(self) -> None:
         self.cluster.stop()
 
+
+Subject = Nginx | Kofn
 
 LAYOUTS = {
     "one": ("one host, six drives, 4+2", 1, 6, "4+2"),
@@ -176,13 +181,13 @@ LAYOUTS = {
 }
 
 
-def kofn(directory, binary, layout, suffix=""):
+def kofn(directory: pathlib.Path, binary: pathlib.Path, layout: str, suffix: str = "") -> Kofn:
     words, hosts, drives, pool = LAYOUTS[layout]
     name = layout + (f"-{suffix}" if suffix else "")
     return Kofn(directory, binary, name, words + (f", {suffix}" if suffix else ""), hosts, drives, pool)
 
 
-def losses(pool):
+def losses(pool: str) -> tuple[int, int]:
     """Drives that a pool can lose for reads, and for writes: m, and n - W."""
     k, m, _ = clusters.parse_pool(pool)
     n = k + m

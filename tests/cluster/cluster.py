@@ -19,6 +19,8 @@ import subprocess
 import sys
 import time
 import urllib.parse
+from collections.abc import Sequence
+from typing import Any, Self
 
 SANITIZER_WORDS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer",
                    "Assertion `")
@@ -28,10 +30,10 @@ LONG = os.environ.get("KOFN_TEST_LONG") == "1"  # selects the long form of the t
 
 
 PORTS = range(10240, 32000)  # below the range that outgoing connections take their ports from
-_given = {}  # port -> what keeps it ours
+_given: dict[int, socket.socket] = {}  # port -> what keeps it ours
 
 
-def _claim(port):
+def _claim(port: int) -> socket.socket | None:
     """Keeps other tests from a port while the host that has it is down: a name that lives as long as this process."""
     claim = socket.socket(socket.AF_UNIX)
     try:
@@ -42,9 +44,9 @@ def _claim(port):
         return None
 
 
-def free_ports(count):
+def free_ports(count: int) -> list[int]:
     """Ports that nobody listens on, and that no client of ours can be given while a host is down."""
-    found = []
+    found: list[int] = []
     while len(found) < count:
         port = secrets.choice(PORTS)
         claim = None if port in _given else _claim(port)
@@ -61,7 +63,7 @@ def free_ports(count):
     return found
 
 
-def parse_pool(text):
+def parse_pool(text: str) -> tuple[int, int, str | None]:
     m = re.fullmatch(r"(\d+)\+(\d+)(?::(\w+))?", text)
     if not m:
         raise ValueError(f"pool `{text}` is not K+M or K+M:technique")
@@ -69,7 +71,7 @@ def parse_pool(text):
 
 
 class Host:
-    def __init__(self, cluster, index):
+    def __init__(self, cluster: "Cluster", index: int) -> None:
         self.cluster, self.index = cluster, index
         self.id = f"n{index + 1}"
         self.address = cluster.addresses[index] if cluster.addresses else "127.0.0.1"
@@ -79,25 +81,25 @@ class Host:
         self.drives = [self.dir / f"d{i + 1}" for i in range(cluster.drives_per_host)]
         self.config = self.dir / "kofn.yaml"
         self.log = self.dir / "log"
-        self.process = None
+        self.process: subprocess.Popen[bytes] | None = None
 
     @property
-    def s3(self):
+    def s3(self) -> str:
         return f"http://{self.address}:{self.s3_port}"
 
     @property
-    def admin(self):
+    def admin(self) -> str:
         return f"http://{self.address}:{self.admin_port}"
 
     @property
-    def command(self):
+    def command(self) -> list[str]:
         return [str(self.cluster.binary), "server", "--config", str(self.config)]
 
     @property
-    def pid(self):
+    def pid(self) -> int | None:
         return self.process.pid if self.process else None
 
-    def start(self, extra_env=None):
+    def start(self, extra_env: dict[str, str] | None = None) -> Self:
         env = {k: v for k, v in os.environ.items() if not k.startswith("KOFN_") or k.startswith("KOFN_TEST_")}
         env.setdefault("TSAN_OPTIONS", f"suppressions={pathlib.Path(__file__).with_name('tsan.supp')}")
         env.update(extra_env or {})
@@ -106,19 +108,20 @@ class Host:
                                             stderr=log, env=env, start_new_session=True)
         return self
 
-    def alive(self):
+    def alive(self) -> bool:
         return self.process is not None and self.process.poll() is None
 
-    def kill(self, sig=signal.SIGKILL):
+    def kill(self, sig: int = signal.SIGKILL) -> int | None:
         """Sends a signal; after one that ends the process, waits for it and returns its exit status."""
-        if not self.alive():
+        if not self.process or not self.alive():
             return self.process.returncode if self.process else None
         self.process.send_signal(sig)
         if sig in (signal.SIGSTOP, signal.SIGCONT):
             return None
         return self.process.wait(STOP_TIMEOUT_S)
 
-    def request_admin(self, method, path, body=None, timeout=30):
+    def request_admin(self, method: str, path: str, body: bytes | str | None = None,
+                      timeout: float = 30) -> tuple[int, bytes]:
         c = http.client.HTTPConnection(self.address, self.admin_port, timeout=timeout)
         try:
             c.request(method, path, body)
@@ -127,37 +130,41 @@ class Host:
         finally:
             c.close()
 
-    def admin_json(self, path):
+    def admin_json(self, path: str) -> Any:
         status, body = self.request_admin("GET", path)
         if status != 200:
             raise AssertionError(f"{self.id} {path}: {status} {body[:300]!r}")
         return json.loads(body)
 
-    def ready(self, what="write"):
+    def ready(self, what: str = "write") -> bool:
         try:
             return self.request_admin("GET", f"/health/ready?for={what}", timeout=5)[0] == 200
         except OSError:
             return False
 
-    def log_text(self):
+    def log_text(self) -> str:
         return self.log.read_text(errors="replace") if self.log.exists() else ""
 
 
 class Answer:
-    def __init__(self, status, headers, body):
+    def __init__(self, status: int, headers: Any, body: bytes) -> None:
         self.status, self.headers, self.body = status, headers, body
 
-    def code(self):
+    def code(self) -> str | None:
         m = re.search(rb"<Code>(\w+)</Code>", self.body)
         return m.group(1).decode() if m else None
 
-    def __repr__(self):
+    def __repr__(self) -> str:
         return f"<{self.status} {self.code() or ''} {self.body[:200]!r}>"
 
 
 class Cluster:
-    def __init__(self, directory, hosts=3, drives_per_host=1, pool="2+1", binary=None, settings="", pools=None,
-                 server="", zones=None, addresses=None, prefixes=None, users=(), cipher_keys=()):
+    def __init__(self, directory: str | pathlib.Path, hosts: int = 3, drives_per_host: int = 1, pool: str = "2+1",
+                 binary: str | pathlib.Path | None = None, settings: str = "",
+                 pools: Sequence[tuple[str, str, str]] | None = None, server: str = "",
+                 zones: Sequence[str] | None = None, addresses: Sequence[str] | None = None,
+                 prefixes: Sequence[list[str]] | None = None, users: Sequence[str] = (),
+                 cipher_keys: Sequence[str] = ()) -> None:
         """`addresses` and `prefixes`, one per host: where it listens, and the command that runs it (it must exec, so
         that the process stays our child): hosts in network namespaces of their own. `users`: names of more users, each
         with the key pair that key_of(name) says. `cipher_keys`: names of keys for encryption.keys, in files of these
@@ -183,7 +190,7 @@ class Cluster:
                 d.mkdir(parents=True, exist_ok=True)
             self.write_config(h)
 
-    def write_config(self, host):
+    def write_config(self, host: Host) -> None:
         lines = [f"cluster: {{name: test, secret_file: {self.dir}/secret}}", "hosts:"]
         for i, h in enumerate(self.hosts):
             drives = ", ".join(f"{{name: {d.name}, path: {d}}}" for d in h.drives)
@@ -217,7 +224,7 @@ class Cluster:
         lines += [f"  {line}" for line in self.settings.splitlines() if line.strip()]
         host.config.write_text("\n".join(lines) + "\n")
 
-    def cipher_key(self, name):
+    def cipher_key(self, name: str) -> pathlib.Path:
         path = self.dir / f"cipher_{name}"
         if not path.exists():  # a host may be reading it
             path.touch(mode=0o600)
@@ -225,20 +232,22 @@ class Cluster:
         return path
 
     # ---- life ----
-    def start(self, wait="write"):
+    def start(self, wait: str | None = "write") -> Self:
         for h in self.hosts:
             h.start()
         if wait:
             self.wait_ready(what=wait)
         return self
 
-    def wait_ready(self, hosts=None, what="write", timeout=START_TIMEOUT_S):
+    def wait_ready(self, hosts: Sequence[Host] | None = None, what: str = "write",
+                   timeout: float = START_TIMEOUT_S) -> None:
         end = time.monotonic() + timeout
         waiting = list(hosts or self.hosts)
         while waiting:
             for h in waiting:
                 if not h.alive():
-                    raise AssertionError(f"{h.id} ended with {h.process.returncode}:\n{h.log_text()[-3000:]}")
+                    raise AssertionError(f"{h.id} ended with {h.process and h.process.returncode}:\n"
+                                         f"{h.log_text()[-3000:]}")
             waiting = [h for h in waiting if not h.ready(what)]
             if waiting and time.monotonic() > end:
                 logs = "\n".join(f"--- {h.id}\n{h.log_text()[-2000:]}" for h in waiting)
@@ -246,7 +255,7 @@ class Cluster:
             if waiting:
                 time.sleep(0.05)
 
-    def wait_sight(self, host, others, up=True, timeout=START_TIMEOUT_S):
+    def wait_sight(self, host: Host, others: Sequence[Host], up: bool = True, timeout: float = START_TIMEOUT_S) -> None:
         """Until `host` sees the drives of `others` up (or down)."""
         ids = {h.id for h in others}
         end = time.monotonic() + timeout
@@ -258,10 +267,10 @@ class Cluster:
                 raise AssertionError(f"{host.id} does not see {ids} {'up' if up else 'down'}: {seen}")
             time.sleep(0.05)
 
-    def stop(self, sig=signal.SIGTERM):
+    def stop(self, sig: int = signal.SIGTERM) -> list[int]:
         """Ends all hosts, also those that somebody started again by hand. Returns exit statuses."""
         for h in self.hosts:
-            if h.alive():
+            if h.process and h.alive():
                 h.process.send_signal(signal.SIGCONT)
                 h.process.send_signal(sig)
         statuses = []
@@ -282,7 +291,7 @@ class Cluster:
             os.kill(pid, signal.SIGKILL)
         return statuses
 
-    def strangers(self):
+    def strangers(self) -> list[int]:
         """Pids of hosts of this directory that are not our children."""
         ours = {h.pid for h in self.hosts if h.alive()}
         configs = {str(h.config) for h in self.hosts}
@@ -299,10 +308,10 @@ class Cluster:
                 found.append(int(entry.name))
         return found
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind, value, trace):
+    def __exit__(self, kind: object, value: object, trace: object) -> None:
         if kind is not None:
             self.say_state()
         self.stop()
@@ -314,7 +323,7 @@ class Cluster:
             said = [line for line in h.log_text().splitlines() if any(w in line for w in SANITIZER_WORDS)]
             assert not said, f"{h.id} says: {said[:3]}\n{h.log_text()[-4000:]}"
 
-    def say_state(self):
+    def say_state(self) -> None:
         """What each host says of itself, for somebody who reads why a test failed."""
         for h in self.hosts:
             for path in ("/admin/v1/status", "/metrics"):
@@ -325,15 +334,17 @@ class Cluster:
                     print(f"--- {h.id} {path}: {e}", file=sys.stderr)
 
     # ---- a small S3 client ----
-    def key_of(self, name):
+    def key_of(self, name: str) -> tuple[str, str]:
         return f"KEYOF{name.upper()}", f"secret-of-{name}-0123456789"
 
-    def auth(self, user=None):
+    def auth(self, user: str | None = None) -> dict[str, str]:
         access_key, secret_key = self.key_of(user) if user else (self.access_key, self.secret_key)
         pair = base64.b64encode(f"{access_key}:{secret_key}".encode()).decode()
         return {"Authorization": "Basic " + pair}
 
-    def request(self, method, path, body=None, headers=None, host=None, timeout=60, auth=True, user=None):
+    def request(self, method: str, path: str, body: bytes | str | None = None, headers: dict[str, str] | None = None,
+                host: Host | int | None = None, timeout: float = 60, auth: bool = True,
+                user: str | None = None) -> Answer:
         """`path` is sent as it is (percent-encoded by the caller). `user`: another than root."""
         h = self.hosts[0] if host is None else host if isinstance(host, Host) else self.hosts[host]
         all_headers = dict(self.auth(user) if auth else {})
@@ -347,22 +358,22 @@ class Cluster:
             c.close()
 
     @staticmethod
-    def path(bucket, key):
+    def path(bucket: str, key: str) -> str:
         return f"/{bucket}/" + urllib.parse.quote(key, safe="/~")
 
-    def put(self, bucket, key, body, **kw):
+    def put(self, bucket: str, key: str, body: bytes | str, **kw: Any) -> Answer:
         return self.request("PUT", self.path(bucket, key), body, **kw)
 
-    def get(self, bucket, key, **kw):
+    def get(self, bucket: str, key: str, **kw: Any) -> Answer:
         return self.request("GET", self.path(bucket, key), **kw)
 
-    def head(self, bucket, key, **kw):
+    def head(self, bucket: str, key: str, **kw: Any) -> Answer:
         return self.request("HEAD", self.path(bucket, key), **kw)
 
-    def delete(self, bucket, key, **kw):
+    def delete(self, bucket: str, key: str, **kw: Any) -> Answer:
         return self.request("DELETE", self.path(bucket, key), **kw)
 
-    def put_whole(self, bucket, key, body, **kw):
+    def put_whole(self, bucket: str, key: str, body: bytes | str, **kw: Any) -> Any:
         """PUTs until all drives of the key have it, and returns its slots: a PUT that has its quorum does not wait for
         a drive that is slower than a second, and a test that counts on every chunk would fail on a slow machine."""
         query = urllib.parse.urlencode({"bucket": bucket, "key": key})
@@ -379,12 +390,12 @@ class Cluster:
                 time.sleep(0.03)
             assert time.monotonic() < end, f"no PUT of {key} reaches all its drives: {slots}"
 
-    def make_bucket(self, bucket, **kw):
+    def make_bucket(self, bucket: str, **kw: Any) -> Answer:
         a = self.request("PUT", f"/{bucket}", **kw)
         assert a.status == 200, a
         return a
 
-    def list_keys(self, bucket, query="", host=None):
+    def list_keys(self, bucket: str, query: str = "", host: Host | int | None = None) -> list[str]:
         """All keys, page by page."""
         keys, token = [], None
         while True:
@@ -398,14 +409,14 @@ class Cluster:
                 return keys
             token = m.group(1)
 
-    def describe(self):
+    def describe(self) -> dict[str, Any]:
         return {
             "hosts": [{"id": h.id, "pid": h.pid, "s3": h.s3, "admin": h.admin, "drives": [str(d) for d in h.drives],
                        "config": str(h.config), "log": str(h.log), "command": shlex.join(h.command)}
                       for h in self.hosts],
             "access_key": self.access_key, "secret_key": self.secret_key, "pool": self.pool}
 
-    def write_json(self):
+    def write_json(self) -> pathlib.Path:
         path = self.dir / "cluster.json"
         tmp = path.with_suffix(".tmp")
         tmp.touch(mode=0o600)
@@ -414,11 +425,11 @@ class Cluster:
         return path
 
 
-def sha256(data):
+def sha256(data: bytes) -> str:
     return hashlib.sha256(data).hexdigest()
 
 
-def tree(directory):
+def tree(directory: str | pathlib.Path) -> dict[str, int]:
     """Every file below a directory with its size: what a refused request must not change."""
     out = {}
     for root, _, files in os.walk(directory):
@@ -431,7 +442,7 @@ def tree(directory):
     return out
 
 
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(prog="./run cluster", description="Keeps a cluster in the foreground.")
     parser.add_argument("--hosts", type=int, default=3)
     parser.add_argument("--drives-per-host", type=int, default=1)
@@ -447,7 +458,7 @@ def main():
     directory = pathlib.Path(args.dir)
     if directory.exists() and any(directory.iterdir()):
         parser.error(f"{directory} is not empty")
-    stopping = []
+    stopping: list[int] = []
     for sig in (signal.SIGINT, signal.SIGTERM):
         signal.signal(sig, lambda *_: stopping.append(1))
     cluster = Cluster(directory, args.hosts, args.drives_per_host, args.pool)

@@ -15,17 +15,17 @@ import tempfile
 import time
 import urllib.parse
 
-from cluster import Cluster
+from cluster import Cluster, Host
 
 MIB = 1 << 20
 BUCKET = "demo"
 
 
-def say(text=""):
+def say(text: str = "") -> None:
     print(text, flush=True)
 
 
-def file_sha256(path):
+def file_sha256(path: pathlib.Path) -> str:
     h = hashlib.sha256()
     with open(path, "rb") as f:
         while chunk := f.read(4 * MIB):
@@ -33,7 +33,7 @@ def file_sha256(path):
     return h.hexdigest()
 
 
-def make_file(path, size, seed):
+def make_file(path: pathlib.Path, size: int, seed: str) -> None:
     """Pseudo-random bytes, the same at every run: a megabyte from SHA-256 in counter mode, then moved along."""
     block = b"".join(hashlib.sha256(f"{seed}/{i}".encode()).digest() for i in range(MIB // 32))
     with open(path, "wb") as f:
@@ -46,7 +46,7 @@ def make_file(path, size, seed):
             turn += 4099
 
 
-def curl(cluster, *args, out="/dev/null"):
+def curl(cluster: Cluster, *args: str | pathlib.Path, out: str | pathlib.Path = "/dev/null") -> tuple[int, str]:
     """Runs curl as a user would; returns (status, headers and messages)."""
     base = ["curl", "-sS", "-u", f"{cluster.access_key}:{cluster.secret_key}", "-o", str(out), "-w", "%{http_code}",
             "-D", str(cluster.dir / "head"), "--path-as-is", "--max-time", "300"]
@@ -58,23 +58,23 @@ def curl(cluster, *args, out="/dev/null"):
     return status, head
 
 
-def url(host, key):
+def url(host: Host, key: str) -> str:
     return f"{host.s3}/{BUCKET}/" + urllib.parse.quote(key, safe="/~")
 
 
-def expect(what, got, want):
+def expect(what: str, got: object, want: object) -> None:
     if got != want:
         raise SystemExit(f"demo: {what}: {got}, expected {want}")
 
 
-def put(cluster, host, key, path):
+def put(cluster: Cluster, host: Host, key: str, path: pathlib.Path) -> float:
     started = time.monotonic()
     status, _ = curl(cluster, "-T", path, url(host, key))
     expect(f"PUT {key}", status, 200)
     return time.monotonic() - started
 
 
-def get_all(cluster, host, objects, out):
+def get_all(cluster: Cluster, host: Host, objects: dict[str, str], out: pathlib.Path) -> None:
     started = time.monotonic()
     for key, digest in objects.items():
         status, _ = curl(cluster, url(host, key), out=out)
@@ -84,14 +84,14 @@ def get_all(cluster, host, objects, out):
         f"({time.monotonic() - started:.1f} s)")
 
 
-def kofn(cluster, *args):
+def kofn(cluster: Cluster, *args: str) -> str:
     r = subprocess.run([str(cluster.binary), *args], capture_output=True, text=True)
     if r.returncode != 0:
         raise SystemExit(f"demo: kofn {' '.join(args)}: {r.stderr}")
     return r.stdout
 
 
-def heal_list(cluster, host):
+def heal_list(cluster: Cluster, host: Host) -> str:
     """The queue is written with the drives' next transaction, at most 100 ms after the answer."""
     end = time.monotonic() + 10
     while True:
@@ -101,7 +101,7 @@ def heal_list(cluster, host):
         time.sleep(0.05)
 
 
-def make_whole(cluster, host, files):
+def make_whole(cluster: Cluster, host: Host, files: dict[str, pathlib.Path]) -> None:
     """A PUT does not wait for a drive that is silent for a second (a busy machine): such an object is written again, so
     that what follows may take two hosts away from all of them."""
     for _ in range(10):
@@ -116,7 +116,7 @@ def make_whole(cluster, host, files):
     raise SystemExit("demo: this machine is too slow to write an object to six drives within a second each")
 
 
-def run(cluster, work):
+def run(cluster: Cluster, work: pathlib.Path) -> None:
     hosts = cluster.hosts
     say("1. Six hosts, one drive each, pool 4+2: four data chunks, two parity chunks, W = 5")
     cluster.start()
@@ -177,7 +177,7 @@ def run(cluster, work):
     say("   and the PUT that was refused left nothing behind (404)")
 
 
-def main():
+def main() -> int:
     parser = argparse.ArgumentParser(prog="./run demo")
     parser.add_argument("--keep", action="store_true", help="leave the cluster running and its directory in place")
     parser.add_argument("--dir", help="where to put it (default: a temporary directory)")

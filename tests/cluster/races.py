@@ -122,7 +122,8 @@ class Counting(threading.Thread):
 
     def __init__(self, cluster, bucket, index, keys, steps, wait_s=WAIT_S):
         super().__init__(daemon=True)
-        self.cluster, self.bucket, self.index, self.keys, self.steps, self.wait_s = cluster, bucket, index, keys, steps, wait_s
+        self.cluster, self.bucket, self.index = cluster, bucket, index
+        self.keys, self.steps, self.wait_s = keys, steps, wait_s
         self.client = Client(cluster, bucket, index)
         self.told, self.tries, self.unknown, self.error = [], 0, 0, None
 

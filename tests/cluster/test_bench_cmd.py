@@ -29,7 +29,7 @@ def bench(*args, status=0, tmp=None):
 def rows(text):
     """The rows of one table, by column."""
     lines = [line.split("\t") for line in text.splitlines()]
-    return [dict(zip(lines[0], line)) for line in lines[1:]], lines[0]
+    return [dict(zip(lines[0], line, strict=True)) for line in lines[1:]], lines[0]
 
 
 def page_is_self_contained(path):

@@ -166,8 +166,8 @@ hosts:
     text += f"""pools:
   - {{name: default, k: 2, m: 1}}
 users:
-  - {{name: root, access_key: the-access-key, secret_key: {SECRETS["users"]}, display_name: "R. O.", email: r@example.com,
-     canonical_id: "{"0a" * 32}"}}
+  - {{name: root, access_key: the-access-key, secret_key: {SECRETS["users"]}, display_name: "R. O.",
+     email: r@example.com, canonical_id: "{"0a" * 32}"}}
 server: {{host: n1, s3_listen: "127.0.0.1:9000"}}
 """
     cfg.write(text).accepted()

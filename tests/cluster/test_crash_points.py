@@ -189,7 +189,7 @@ class Crash:
         for key in keys:
             until(f"{n} drives with the row of {key.name}", lambda key=key: len(self.rows_of(key)) >= n)
         self.gateway.kill()
-        for key, client in zip(keys, clients):
+        for key, client in zip(keys, clients, strict=True):
             rows = self.rows_of(key)
             first = [i for i, host in enumerate(key.slots) if down != NO_ROW or host != self.victim.id][:n]
             assert rows == first, f"{key.name}: rows on slots {rows}, not on {first}"

@@ -15,7 +15,8 @@ KIB, MIB = 1 << 10, 1 << 20
 B = "vault"
 S3 = {"x-amz-server-side-encryption": "AES256"}
 KMS = {"x-amz-server-side-encryption": "aws:kms", "x-amz-server-side-encryption-aws-kms-key-id": "k2"}
-RULE = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>{}</ApplyServerSideEncryptionByDefault>" \
+RULE = "<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>{}" \
+       "</ApplyServerSideEncryptionByDefault>" \
        "</Rule></ServerSideEncryptionConfiguration>"
 AES = RULE.format("<SSEAlgorithm>AES256</SSEAlgorithm>")
 
@@ -186,7 +187,7 @@ def versions(c):
     ids = [expect(c.put(B, "v", of(300 * KIB, text.encode()), headers=h), 200).headers["x-amz-version-id"]
            for text, h, _ in kinds]
     tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
-    for version, (text, _, read) in zip(ids, kinds):
+    for version, (text, _, read) in zip(ids, kinds, strict=True):
         expect(c.request("PUT", f"/{B}/v?tagging&versionId={version}", tags), 200)
         got = expect(c.request("GET", f"/{B}/v?versionId={version}", headers=read, host=1), 200)
         assert got.body == of(300 * KIB, text.encode()) and got.headers["x-amz-tagging-count"] == "1", \
@@ -195,16 +196,20 @@ def versions(c):
 
 def policies(c):
     """A policy that forbids a kind of encryption sees it in the fields of a form, too"""
-    deny = '{"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::%s/*", ' \
+    deny = '{"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", ' \
+           '"Resource": "arn:aws:s3:::%s/*", ' \
            '"Condition": {"Null": {"s3:x-amz-server-side-encryption-customer-algorithm": "false"}}}, ' \
-           '{"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::%s/*"}]}' % (B, B)
+           '{"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", ' \
+           '"Resource": "arn:aws:s3:::%s/*"}]}' % (B, B)
     expect(c.request("PUT", f"/{B}?policy", deny), 204)
     expect(c.put(B, "p", b"x", headers=client_key("a")), 403, "AccessDenied")
     expect(post(c, multipart([("key", "p"), *client_key("a").items()]), bucket=B), 403, "AccessDenied")
     expect(post(c, multipart([("key", "p")]), bucket=B), 204)
     # What counts is what is obeyed: a form's fields, whatever its headers claim.
-    must = '{"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::%s/*", "Condition": ' \
-           '{"StringEquals": {"s3:x-amz-server-side-encryption": "AES256", "s3:x-amz-acl": "private", "s3:RequestObjectTag/a": "b"}}}]}' % B
+    must = '{"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", ' \
+           '"Resource": "arn:aws:s3:::%s/*", "Condition": ' \
+           '{"StringEquals": {"s3:x-amz-server-side-encryption": "AES256", "s3:x-amz-acl": "private", ' \
+           '"s3:RequestObjectTag/a": "b"}}}]}' % B
     expect(c.request("PUT", f"/{B}?policy", must), 204)
     claims = {**S3, "x-amz-acl": "private", "x-amz-tagging": "a=b"}
     fields = [("key", "p"), *S3.items(), ("acl", "private"),

@@ -110,7 +110,10 @@ def restart_all(cluster, but=()):
 
 def run(c):
     q = Queue(c)
-    alive = lambda dead: [h for h in c.hosts if h is not dead]
+
+    def alive(dead):
+        return [h for h in c.hosts if h is not dead]
+
     first, second = c.hosts[0], c.hosts[1]
     healthy = [f"healthy{i:02}" for i in range(15)]
     for key in healthy:

@@ -256,7 +256,7 @@ def keys(c):
 def bad_keys(c):
     """1025 bytes, NUL, bad escapes and raw bytes >= 0x80 in the target"""
     for method in ("GET", "PUT", "DELETE"):
-        def refused(target, status, code):
+        def refused(target, status, code, method=method):
             expect(ask(c, method, f"/{BUCKET}/{target}"), status, code)
 
         refused("k" * 1025, 400, "KeyTooLongError")

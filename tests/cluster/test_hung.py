@@ -12,6 +12,7 @@ import signal
 import sys
 import tempfile
 import time
+from functools import partial
 
 from cluster import Cluster
 
@@ -34,18 +35,18 @@ class Hung:
 
     def put(self, key, size, host):
         body = self.numbers.randbytes(size)
-        until(f"PUT {key}", lambda: self.c.put(BUCKET, key, body, host=host), 200)
+        until(f"PUT {key}", partial(self.c.put, BUCKET, key, body, host=host), 200)
         self.objects[key] = body
 
     def check(self, hosts, when):
         for i, (key, body) in enumerate(self.objects.items()):
             host = hosts[i % len(hosts)]
-            a = until(f"{when}: GET {key} at {host.id}", lambda: self.c.get(BUCKET, key, host=host), 200)
+            a = until(f"{when}: GET {key} at {host.id}", partial(self.c.get, BUCKET, key, host=host), 200)
             assert a.body == body, f"{when}: {key} at {host.id} is wrong, {len(a.body)} bytes of {len(body)}"
-            a = until(f"{when}: HEAD {key}", lambda: self.c.head(BUCKET, key, host=host), 200)
+            a = until(f"{when}: HEAD {key}", partial(self.c.head, BUCKET, key, host=host), 200)
             assert a.headers["ETag"] == f'"{hashlib.md5(body).hexdigest()}"', f"{when}: HEAD of {key}: {a.headers}"
         for host in hosts:
-            a = until(f"{when}: list at {host.id}", lambda: self.c.request("GET", f"/{BUCKET}?list-type=2", host=host),
+            a = until(f"{when}: list at {host.id}", partial(self.c.request, "GET", f"/{BUCKET}?list-type=2", host=host),
                       200)
             assert a.body.count(b"<Key>") == len(self.objects), f"{when}: {a}"
 
@@ -87,7 +88,7 @@ class Hung:
         print(f"two of six hang: everything is read, {len(new)} PUTs get 503 with Retry-After")
         self.go_on(hung)
         for key, body in new.items():
-            a = until(f"GET {key}", lambda: self.c.get(BUCKET, key), 200)
+            a = until(f"GET {key}", partial(self.c.get, BUCKET, key), 200)
             assert a.body in (self.objects[key], body), f"{key}: {len(a.body)} bytes that nobody wrote"
         self.settle(new)
         self.check(self.c.hosts, "all go on")
@@ -102,7 +103,7 @@ class Hung:
             assert time.monotonic() < end, "rows stay undecided"
             time.sleep(0.1)
         for key, body in new.items():
-            a = until(f"GET {key}", lambda: self.c.get(BUCKET, key), 200)
+            a = until(f"GET {key}", partial(self.c.get, BUCKET, key), 200)
             assert a.body in (self.objects[key], body), f"{key}: {len(a.body)} bytes that nobody wrote"
             self.objects[key] = a.body
 

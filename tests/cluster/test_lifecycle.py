@@ -135,7 +135,8 @@ def markers(c):
 def uploads(c):
     """Uploads that nobody completes are aborted, by prefix"""
     c.make_bucket("uploads")
-    abort = "<Rule><ID>u</ID><Filter><Prefix>old/</Prefix></Filter><Status>Enabled</Status><AbortIncompleteMultipartUpload>" \
+    abort = "<Rule><ID>u</ID><Filter><Prefix>old/</Prefix></Filter><Status>Enabled</Status>" \
+            "<AbortIncompleteMultipartUpload>" \
             "<DaysAfterInitiation>2</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>"
     set_rules(c, "uploads", abort)
 
@@ -167,7 +168,7 @@ def a_host_less(c):
         set_rules(c, name, rule("a"))
     c.hosts[2].kill()
     for name in names:
-        eventually(f"{name} is emptied", lambda: c.list_keys(name) == [])
+        eventually(f"{name} is emptied", lambda name=name: c.list_keys(name) == [])
     c.hosts[2].start()
     c.wait_ready()
     expect(c.request("DELETE", "/many-1?lifecycle"), 204)

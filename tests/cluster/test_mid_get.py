@@ -93,13 +93,13 @@ class Stage:
 
     def gone(self, what, hosts, shares, sig):
         """One GET during which `hosts` get `sig`, each at its share of the bytes."""
-        events = [(share, lambda h=h: h.kill(sig)) for h, share in zip(hosts, shares)]
+        events = [(share, lambda h=h: h.kill(sig)) for h, share in zip(hosts, shares, strict=True)]
         try:
             count = get_slowly(self.c, self.gateway, self.body, events)
         except (Reset, CleanEnd) as e:
             raise AssertionError(f"{self.c.pool}, {what}: {type(e).__name__} after {e} of {len(self.body)} "
                                  f"bytes") from e
-        words = ", ".join(f"{h.id} at {share:.0%}" for h, share in zip(hosts, shares)) or "nobody away"
+        words = ", ".join(f"{h.id} at {share:.0%}" for h, share in zip(hosts, shares, strict=True)) or "nobody away"
         print(f"{self.c.pool}, {what} ({words}): all {count} bytes are right")
 
     def back(self, hosts):
@@ -114,7 +114,7 @@ class Stage:
     def too_many(self):
         hosts = self.others[:self.m + 1]
         shares = [0.1 + 0.1 * i for i in range(len(hosts))]
-        events = [(share, h.kill) for h, share in zip(hosts, shares)]
+        events = [(share, h.kill) for h, share in zip(hosts, shares, strict=True)]
         try:
             count = get_slowly(self.c, self.gateway, self.body, events)
         except Reset as e:

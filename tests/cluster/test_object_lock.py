@@ -2,8 +2,8 @@
 its key it is; on one host and on three."""
 import re
 import sys
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from wire import CLUSTERS, expect, running
 
@@ -124,19 +124,11 @@ def lifecycle(c):
 def races(c):
     """Of a lock and a deletion at the same time one wins"""
     for i in range(12):
-        version, outcome = put(c, f"race{i}"), {}
-
-        def lock():
-            outcome["lock"] = c.request("PUT", f"/{BUCKET}/race{i}?legal-hold&versionId={version}", hold("ON")).status
-
-        def kill():
-            outcome["kill"] = c.request("DELETE", f"/{BUCKET}/race{i}?versionId={version}").status
-
-        threads = [threading.Thread(target=f) for f in (lock, kill)]
-        for t in threads:
-            t.start()
-        for t in threads:
-            t.join()
+        version = put(c, f"race{i}")
+        with ThreadPoolExecutor() as pool:
+            lock = pool.submit(c.request, "PUT", f"/{BUCKET}/race{i}?legal-hold&versionId={version}", hold("ON"))
+            kill = pool.submit(c.request, "DELETE", f"/{BUCKET}/race{i}?versionId={version}")
+        outcome = {"lock": lock.result().status, "kill": kill.result().status}
         there = c.request("GET", f"/{BUCKET}/race{i}?versionId={version}").status == 200
         assert there == (outcome["lock"] == 200) == (outcome["kill"] == 403), (outcome, there)
 

@@ -105,8 +105,9 @@ def judged(c):
     """A policy about tags sees those that a version has now"""
     b = made(c, "judged")
     old, _ = put(c, f"{b}/k", headers={"x-amz-tagging": "open=yes"}), put(c, f"{b}/k")
-    ask(c, "PUT", f"{b}?policy", """{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject", "s3:GetObjectVersion"],
-        "Resource": "arn:aws:s3:::judged/*", "Condition": {"StringEquals": {"s3:ExistingObjectTag/open": "yes"}}}]}""", status=204)
+    ask(c, "PUT", f"{b}?policy", """{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": "*",
+        "Action": ["s3:GetObject", "s3:GetObjectVersion"], "Resource": "arn:aws:s3:::judged/*",
+        "Condition": {"StringEquals": {"s3:ExistingObjectTag/open": "yes"}}}]}""", status=204)
     ask(c, "GET", f"{b}/k?versionId={old}", auth=False)
     ask(c, "PUT", f"{b}/k?tagging&versionId={old}", tagging(open="no"))
     for _ in c.hosts:

@@ -107,7 +107,7 @@ def proxy(name, directory, kofn_port):
     """Yields {settings' name: port}."""
     d = pathlib.Path(directory) / name
     d.mkdir()
-    ports = dict(zip(("strict", "lenient"), free_ports(2)))
+    ports = dict(zip(("strict", "lenient"), free_ports(2), strict=True))
     text = {"nginx": NGINX, "haproxy": HAPROXY}[name]
     conf = d / "conf"
     user = "user root;" if os.geteuid() == 0 else ""
@@ -366,7 +366,7 @@ def smuggle(p, faults):
                 seen += 4
             except AssertionError as e:
                 faults.append(str(e))
-        requests, bad = (metric(cluster, c) - n for c, n in zip(counters, before))
+        requests, bad = (metric(cluster, c) - n for c, n in zip(counters, before, strict=True))
         return requests - seen, bad, same
 
 

@@ -84,8 +84,8 @@ def header_and_query(c):
 
 def times(c):
     """A clock beyond 15 minutes, an expired URL, and seconds that may not be asked for"""
-    def shifted(method, seconds, path=key_path("plain")):
-        r = Signed(c, method, path)
+    def shifted(method, seconds, path=None):
+        r = Signed(c, method, path or key_path("plain"))
         r.now += datetime.timedelta(seconds=seconds)
         return r
 
@@ -321,7 +321,7 @@ def dialects(c):
     """Every way of sending a body, of every size, with a length and chunked"""
     for size in (0, 1, 5, 4096, 65536, 65537, 300007, 2500001):
         data = random.Random(size).randbytes(size)
-        for name, chunked, headers, make in put_ways(c, data):
+        for name, _, headers, make in put_ways(c, data):
             a = expect(once(c, make("dialect")), 200)
             assert a.headers["ETag"].strip('"') == hashlib.md5(data).hexdigest(), (name, size)
             got = get_is(c, "dialect", data, headers={"x-amz-checksum-mode": "ENABLED"})
@@ -612,7 +612,8 @@ BOTO = """
 import json, sys, urllib.request, boto3, botocore.config
 a = json.loads(sys.argv[1])
 def client(**kw):
-    return boto3.client("s3", endpoint_url=a["url"], region_name="us-east-1", aws_access_key_id=a["key"], aws_secret_access_key=a["secret"],
+    return boto3.client("s3", endpoint_url=a["url"], region_name="us-east-1",
+                        aws_access_key_id=a["key"], aws_secret_access_key=a["secret"],
                         config=botocore.config.Config(retries={"max_attempts": 0}, **kw))
 c, key = client(), a["name"]
 c.put_object(Bucket=a["bucket"], Key=key, Body=b"x" * 100000, Metadata={"a": "b  c"})
@@ -624,10 +625,13 @@ for algorithm in ("CRC32", "SHA1", "SHA256"):
     assert got["Checksum" + algorithm] == r["Checksum" + algorithm] and got["Body"].read() == b"y" * 100000
 for version in ("s3", "s3v4"):
     signer = client(signature_version=version)
-    url = signer.generate_presigned_url("get_object", Params={"Bucket": a["bucket"], "Key": key, "ResponseContentType": "text/x y"})
+    url = signer.generate_presigned_url("get_object",
+                                        Params={"Bucket": a["bucket"], "Key": key, "ResponseContentType": "text/x y"})
     assert urllib.request.urlopen(url).read() == b"y" * 100000
-    url = signer.generate_presigned_url("put_object", Params={"Bucket": a["bucket"], "Key": key + "2", "ContentType": "text/plain"})
-    urllib.request.urlopen(urllib.request.Request(url, data=b"hello", method="PUT", headers={"content-type": "text/plain"}))
+    url = signer.generate_presigned_url("put_object",
+                                        Params={"Bucket": a["bucket"], "Key": key + "2", "ContentType": "text/plain"})
+    urllib.request.urlopen(urllib.request.Request(url, data=b"hello", method="PUT",
+                                                  headers={"content-type": "text/plain"}))
     assert c.get_object(Bucket=a["bucket"], Key=key + "2")["ContentType"] == "text/plain"
 print("ok")
 """

@@ -156,7 +156,7 @@ def many(c):
     took = time.monotonic() - began
     stop.set()
     watcher.join()
-    for i, a in enumerate(answers):
+    for a in answers:
         expect(a, 200)
         assert b"<Error>" not in a.body, a.body
     for i in range(0, 100, 7):

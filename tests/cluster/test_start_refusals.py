@@ -59,7 +59,7 @@ def refused(c, what, words, host=None, env=None, command=None, state_may_change=
     lines = [line for line in said.splitlines() if all(w in line for w in words)]
     assert lines, f"{what}: no line has {words}:\n{said[-2000:]}"
     after = disk(c)
-    for part, (old, new) in enumerate(zip(before, after)):
+    for part, (old, new) in enumerate(zip(before, after, strict=True)):
         if part == 1 and state_may_change:
             continue
         names = sorted(k for k in old.keys() | new.keys() if old.get(k) != new.get(k))

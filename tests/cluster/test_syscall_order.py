@@ -148,9 +148,9 @@ class Put:
     def calls(self, drive, with_chunk=True):
         """The calls that make one drive's ack true, in order; raises Broken where the order is not kept."""
         if not with_chunk:
-            return dict(zip(COMMIT_STEPS, self.row_commit(drive)))
+            return dict(zip(COMMIT_STEPS, self.row_commit(drive), strict=True))
         chunk, directory = self.chunk_durable(drive)
-        commit = zip(COMMIT_STEPS, self.row_commit(drive, directory))
+        commit = zip(COMMIT_STEPS, self.row_commit(drive, directory), strict=True)
         return {"chunk sync": chunk, "directory sync": directory, **dict(commit)}
 
     def check(self, w, with_chunk=True):

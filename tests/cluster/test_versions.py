@@ -139,7 +139,7 @@ def one_key(c):
     want = [(n, "Version", n == names[3]) for n in reversed(names)]
     assert ids(versions(c, "one").entries) == want
     for host in c.hosts:
-        for name, body in zip(names, bodies):
+        for name, body in zip(names, bodies, strict=True):
             a = expect(get(c, "one", "k", name, host=host), 200)
             assert a.body == body and header(a, "x-amz-version-id") == name
     assert header(expect(c.get("one", "k"), 200), "x-amz-version-id") == names[3]

@@ -79,7 +79,7 @@ class Client(threading.Thread):
         self.faults, self.serial, self.slowest = [], 0, 0.0
 
     def run(self):
-        names, weights = zip(*self.w.mix.items())
+        names, weights = zip(*self.w.mix.items(), strict=True)
         parent = os.getppid()
         while not self.shared.stop.is_set() and os.getppid() == parent:
             slot = self.rng.randrange(self.w.slots)
@@ -211,7 +211,8 @@ class Client(threading.Thread):
         body = body_of(key, value)
         create = "If-None-Match: *\r\n" if key.startswith("once") else ""
         method = rng.choice(["PUT", "PUT", "GET", "RUBBISH"])
-        head = f"{method} {self.c.path(self.w.bucket, key)} HTTP/1.1\r\nHost: x\r\n{create if method == 'PUT' else ''}" \
+        head = f"{method} {self.c.path(self.w.bucket, key)} HTTP/1.1\r\nHost: x\r\n" \
+               f"{create if method == 'PUT' else ''}" \
                f"Authorization: {self.c.auth()['Authorization']}\r\n"
         head += f"Content-Length: {len(body)}\r\n\r\n" if method == "PUT" else "\r\n"
         data = head.encode() + (body if method == "PUT" else b"")
@@ -344,7 +345,7 @@ class Workload:
         hosts, found = hosts or self.c.hosts, {}
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             for key, (client, seen) in zip(sorted(self.histories), pool.map(
-                    lambda k: self._read_everywhere(k, hosts, tries), sorted(self.histories))):
+                    lambda k: self._read_everywhere(k, hosts, tries), sorted(self.histories)), strict=True):
                 self._take(client.ops, collections.Counter(), client.faults, 0)
                 found[key] = next(iter(seen), None)
         return found

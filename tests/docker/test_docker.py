@@ -310,7 +310,7 @@ def cleaned_up(tree, engine):
         yield made
     finally:
         failed = sys.exc_info()[0] not in (None, Skip)
-        for project, file in zip(PROJECTS, ("docker/compose.yml", "docker/compose.six.yml")):
+        for project, file in zip(PROJECTS, ("docker/compose.yml", "docker/compose.six.yml"), strict=True):
             env = dict(os.environ, COMPOSE_PROJECT_NAME=project, COMPOSE_FILE=file)
             env |= {name: "0123456789abcdef" for name in SECRETS}
             with contextlib.suppress(OSError):

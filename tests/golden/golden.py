@@ -63,7 +63,7 @@ def parities(technique, k, m, units):
     out = []
     for row in coefficients(technique, k, m):
         unit = bytearray(len(units[0]))
-        for c, data in zip(row, units):
+        for c, data in zip(row, units, strict=True):
             for i, b in enumerate(data):
                 unit[i] ^= mul(c, b)
         out.append(bytes(unit))

@@ -20,6 +20,7 @@ Without root or loop devices only the index's part runs. It can fail: with `driv
 good, `--only ballast` ends with refusals of another class, and drives out of service.
 """
 import argparse
+import functools
 import json
 import os
 import pathlib
@@ -162,7 +163,7 @@ class Full:
                 i += 1
                 if i > 100_000:
                     raise Violation(f"{where}: nothing becomes full")
-        together([lambda n=n, r=random.Random(self.rng.random()): client(n, r) for n in range(CLIENTS)])
+        together([functools.partial(client, n, random.Random(self.rng.random())) for n in range(CLIENTS)])
 
     def filled(self):
         return [k for k in self.objects.present() if k.startswith("fill/")]

@@ -111,7 +111,7 @@ def run(arguments, directory):
         os.environ["KOFN_TEST_SKIP_PROMISE"] = "1"
         binary = os.environ["KOFN_SWITCHES_BIN"]
     until = arguments.kills or (KILLS_SHORT if arguments.short else KILLS)
-    sizes = [s for s, n in zip(SIZES, SIZE_WEIGHTS) for _ in range(n)]
+    sizes = [s for s, n in zip(SIZES, SIZE_WEIGHTS, strict=True) for _ in range(n)]
     with Cluster(directory, hosts=6, pool="4+2", binary=binary, settings="trash_delay: 1s",
                  server="peer_timeout: 5s\nworkers: 2\nshutdown_grace: 10s") as c:
         c.start()

@@ -142,7 +142,7 @@ def together(tasks):
     def run(task):
         try:
             task()
-        except BaseException as e:  # noqa: B902: it is raised below
+        except BaseException as e:  # it is raised below
             faults.append(e)
 
     threads = [threading.Thread(target=run, args=(t,)) for t in tasks]

@@ -116,8 +116,8 @@ def machine():
     for line in pathlib.Path("/etc/os-release").read_text().splitlines():
         if line.startswith("PRETTY_NAME="):
             system = line.partition("=")[2].strip('"')
-    return f"{os.cpu_count()} x {names[0] if names else platform.machine()}, {int(memory) / 1048576:.0f} GiB, {system}, " \
-           f"Linux {platform.release()}"
+    return f"{os.cpu_count()} x {names[0] if names else platform.machine()}, {int(memory) / 1048576:.0f} GiB, " \
+           f"{system}, Linux {platform.release()}"
 
 
 def commit():

@@ -28,7 +28,8 @@ AWKWARD = [
     "hash#tag.txt", "quote's.txt", 'double"quote.txt', "semi;colon,comma.txt", "colon:name.txt", "at@sign!$().txt",
     "brackets[1]{2}.txt", "star*.txt", "tilde~name.txt", "less<more>.txt", "pipe|name.txt", "caret^name`.txt",
     "equals=name.txt",
-    "umläut-ñ-ß.txt", "日本語/キー.txt", "emoji-\U0001F600.txt", "e\u0301-combining.txt", "empty.txt", "dir.with.dots/file",
+    "umläut-ñ-ß.txt", "日本語/キー.txt", "emoji-\U0001F600.txt", "e\u0301-combining.txt", "empty.txt",
+    "dir.with.dots/file",
     "deep/a/b/c/d/e/f/g/h.txt", "UPPER/lower.TXT", "UPPER/LOWER.txt", "..two-dots.txt", "-dash.txt", ".hidden/file",
     "name with  two spaces/ leading.txt", "very-" + "long-" * 45 + "name.txt",
 ]
@@ -152,8 +153,8 @@ def files_of(root):
 
 def same_trees(a, b):
     left, right = files_of(a), files_of(b)
-    assert (left
-            == right), f"only in {a}: {sorted(set(left) - set(right))[:5]}; only in {b}: {sorted(set(right) - set(left))[:5]}; " \
+    assert left == right, f"only in {a}: {sorted(set(left) - set(right))[:5]}; " \
+                          f"only in {b}: {sorted(set(right) - set(left))[:5]}; " \
                           f"different: {sorted(k for k in left if k in right and left[k] != right[k])[:5]}"
 
 
