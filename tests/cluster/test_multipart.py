@@ -184,7 +184,8 @@ def unknown(c):
     ids = ["", "abc1234def", "0" * 32, gone.id, done.id, gone.id.upper() + "0"]
     for upload in ids:
         up = Upload.__new__(Upload)
-        up.c, up.bucket, up.key, up.kw, up.id, up.parts = c, "one", "done" if upload == done.id else "gone", {}, upload, {1: '"1"'}
+        up.c, up.bucket, up.key = c, "one", "done" if upload == done.id else "gone"
+        up.kw, up.id, up.parts = {}, upload, {1: '"1"'}
         expect(up.ask("PUT", "partNumber=1", b"x"), 404, "NoSuchUpload")
         expect(up.ask("GET"), 404, "NoSuchUpload")
         expect(up.abort(), 404, "NoSuchUpload")
@@ -365,7 +366,7 @@ def versions(c):
         up.put(1, data)
         ids.append(expect(up.complete(), 200).headers["x-amz-version-id"])
         assert expect(up.complete(), 200).headers["x-amz-version-id"] == ids[-1]
-    for i, data in zip(ids, (b"one", b"two")):
+    for i, data in zip(ids, (b"one", b"two"), strict=True):
         assert expect(c.request("GET", f"/kept/k?versionId={i}"), 200).body == data
     expect(c.request("DELETE", f"/kept/k?versionId={ids[1]}"), 204)
     assert expect(c.get("kept", "k"), 200).body == b"one"
@@ -417,7 +418,8 @@ def users(c):
     """Who may: by the actions of each operation; the source of a copied part must be readable"""
     def may(*actions, principal="*"):
         statements = ",".join(
-            f'{{"Effect": "Allow", "Principal": "{principal}", "Action": "s3:{a}", "Resource": ["arn:aws:s3:::one", "arn:aws:s3:::one/*"]}}' for a in actions)
+            f'{{"Effect": "Allow", "Principal": "{principal}", "Action": "s3:{a}", '
+            f'"Resource": ["arn:aws:s3:::one", "arn:aws:s3:::one/*"]}}' for a in actions)
         expect(c.request("PUT", "/one?policy", f'{{"Version": "2012-10-17", "Statement": [{statements}]}}'), 204)
 
     expect(c.request("POST", "/one/theirs?uploads", b"", user="anna"), 403, "AccessDenied")
@@ -486,7 +488,7 @@ def killed(c):
                 done = False
         if done:
             assert expect(c.get("one", f"killed/{i}"), 200).body == b"".join(BIG)
-        eventually("it can be completed", lambda: code_of(up.complete(host=i % 2)) is None, timeout=30)
+        eventually("it can be completed", lambda up=up, i=i: code_of(up.complete(host=i % 2)) is None, timeout=30)
         assert expect(c.get("one", f"killed/{i}"), 200).body == b"".join(BIG)
         c.hosts[2].start()
         c.wait_ready()

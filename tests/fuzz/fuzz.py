@@ -10,6 +10,7 @@ input is then in build-fuzz/failed.
   --grow      times inputs of one shape at 1x, 2x, 4x and 8x the size and fails where time grows faster than size
   --write     writes the results into docs/evidence.md (with --coverage and --grow)
   --seconds 0 runs no campaign: with --write the figures are those of the last one in the build directory
+  --build-only builds the targets and runs nothing
   --minimise  renews corpus/ from seeds.py, the committed corpus and what was found: the fewest inputs for all edges
 A failure becomes a regression test by its copy as corpus/<target>/r-<words>, which --minimise keeps.
 Exit: 0 passed, 77 where clang has no libFuzzer, else failed.
@@ -410,7 +411,7 @@ def main():
     parser.add_argument("--only")
     parser.add_argument("--seed", type=int, default=int(time.time()) & 0x7fffffff)
     parser.add_argument("--build", default=os.path.join(SOURCE, "build-fuzz"))
-    for flag in ("--coverage", "--write", "--grow", "--minimise"):
+    for flag in ("--coverage", "--write", "--grow", "--minimise", "--build-only"):
         parser.add_argument(flag, action="store_true")
     args = parser.parse_args()
     begin = time.time()
@@ -421,6 +422,8 @@ def main():
     c = Campaign(args)
     if args.seconds > 0 or args.minimise:
         c.make()
+    if args.build_only:
+        return 0
     if args.seconds > 0:
         c.run()
     if args.minimise:

@@ -10,10 +10,11 @@ import sys
 
 import blocks
 
-ROOT = blocks.DOCS.parent
-sys.path += [str(ROOT / "tests" / "cluster"), str(ROOT / "tests" / "layers")]
+sys.path.extend(str(blocks.DOCS.parent / "tests" / folder) for folder in ("cluster", "layers"))
 import rooms
 import routes
+
+ROOT = blocks.DOCS.parent
 
 
 def fields():

@@ -47,8 +47,12 @@ static int bound_socket(char address[32]) {
   return fd;
 }
 
+/* A port that is merely free now may go to another test before the caller listens on it. This
+ * socket therefore stays bound until the process ends, and the kernel assigns the port to no other.
+ * It does not listen: connections are refused, and a listener with SO_REUSEADDR can still bind. */
 void bed_free_address(char out[32]) {
-  close(bound_socket(out));
+  int fd = bound_socket(out), on = 1;
+  CHECK(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0);
 }
 
 /* ---- policy ---- */

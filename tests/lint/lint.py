@@ -1,0 +1,149 @@
+"""lint.py: `./run lint`: clang-format and clang-tidy on C, ruff and mypy on Python, shellcheck on shell scripts.
+
+clang-tidy is the only slow one. It checks the files that changed since they last passed, the newest change first,
+stops after TIDY_BUDGET_S and names the files that it left out. A change to a header counts for every file that
+includes it. With --all it checks every file and has no budget.
+
+A tool that cannot be installed is named in a line that begins with "skipped: ". Any finding gives exit status 1.
+"""
+import argparse
+import functools
+import hashlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+CACHE = ROOT / ".cache"
+FOLDERS = ("config", "codec", "storage", "server", "tests", "docker", ".ci")
+TIDY_BUDGET_S = 160
+# Findings differ between versions, so Debian's program is used only where it has the version that the settings are for.
+DEBIAN = {"clang-format": "clang-format-14", "clang-tidy": "clang-tidy-14", "shellcheck": "shellcheck"}
+PYPI = {"clang-format": "14.0.6", "clang-tidy": "14.0.6", "ruff": "0.17.8", "mypy": "2.5.0"}
+
+
+class Missing(Exception):
+    """A tool is not there and cannot be installed."""
+
+
+def run(*command):
+    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace")
+
+
+def program(tool):
+    """Returns the path of a tool, which it installs from PyPI first if Debian's is not there."""
+    if tool in DEBIAN and (path := shutil.which(DEBIAN[tool])):
+        return path
+    if tool not in PYPI:
+        raise Missing("it is not installed")
+    venv = CACHE / "venv"
+    steps = [] if (venv / "bin/pip").exists() else [[sys.executable, "-m", "venv", venv]]
+    for step in [*steps, [venv / "bin/pip", "install", "--only-binary=:all:", f"{tool}=={PYPI[tool]}"]]:
+        done = run(*step)
+        if done.returncode:
+            raise Missing("it cannot be installed: " + " ".join(done.stdout.split())[-400:])
+    return venv / "bin" / tool
+
+
+def files(pattern):
+    return sorted(str(path) for folder in FOLDERS for path in pathlib.Path(folder).rglob(pattern))
+
+
+def passes(*command):
+    done = run(*command)
+    if done.returncode:
+        print(done.stdout, end="", flush=True)
+    return done.returncode == 0
+
+
+@functools.cache
+def text_of(path):
+    return pathlib.Path(path).read_text()
+
+
+def inputs_of(source):
+    """Returns a C file and all the headers of the project that it includes, directly or not."""
+    found = [source]
+    for path in found:
+        for name in re.findall(r'^#include "(.*)"', text_of(path), re.M):
+            for header in (name, os.path.normpath(os.path.join(path, "..", name))):
+                if header not in found and os.path.exists(header):
+                    found.append(header)
+    return found
+
+
+def newest_first(sources):
+    """Orders files by their last change. Uncommitted changes come first, also those to a header."""
+    if not shutil.which("git"):
+        return sources
+    dirty = set(run("git", "diff", "--name-only", "HEAD").stdout.split())
+    age = {}
+    for path in run("git", "log", "--format=", "--name-only").stdout.split():
+        age.setdefault(path, len(age) + 1)
+    return sorted(sources, key=lambda s: 0 if dirty.intersection(inputs_of(s)) else age.get(s, 0))
+
+
+def clang_tidy(tool, everything):
+    passed = CACHE / "clang-tidy"
+    passed.mkdir(parents=True, exist_ok=True)
+    # clang-tidy checks a file once for each program that compiles it. The first entry is the product's own.
+    commands = {entry["file"]: entry for entry in reversed(json.loads(text_of("build/compile_commands.json")))}
+    (passed / "compile_commands.json").write_text(json.dumps(list(commands.values())))
+    end, left_out = time.monotonic() + TIDY_BUDGET_S, []
+
+    def check(source):
+        inputs = repr([(path, text_of(path)) for path in (".clang-tidy", *inputs_of(source))])
+        stamp = passed / hashlib.sha256(inputs.encode()).hexdigest()
+        if not everything and stamp.exists():
+            return True
+        if not everything and time.monotonic() > end:
+            left_out.append(source)
+            return True
+        if not passes(tool, "--quiet", "-p", passed, source):
+            return False
+        stamp.touch()
+        return True
+
+    sources = newest_first(files("*.c"))
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        results = list(pool.map(check, sources))
+    if left_out:
+        print("clang-tidy left out:", *sorted(left_out))
+        print(f"skipped: clang-tidy on the {len(left_out)} of {len(sources)} files that changed longest ago; "
+              "`./run lint --all` checks them")
+    return all(results)
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="./run lint", description=__doc__.partition("\n")[0])
+    parser.add_argument("--all", action="store_true", help="run clang-tidy on every file, however long it takes")
+    args = parser.parse_args()
+    os.chdir(ROOT)
+    checks = {
+        "clang-format": lambda tool: passes(tool, "--dry-run", "--Werror", *files("*.[ch]")),
+        "ruff": lambda tool: passes(tool, "check", *files("*.py")),
+        "mypy": passes,
+        "shellcheck": lambda tool: passes(tool, "run", ".ci/run", *files("*.sh")),
+        "clang-tidy": lambda tool: clang_tidy(tool, args.all),
+    }
+    failed = []
+    for name, check in checks.items():
+        try:
+            if not check(program(name)):
+                failed.append(name)
+            print(f"{name}: {'FAILED' if name in failed else 'ok'}", flush=True)
+        except Missing as why:
+            print(f"skipped: {name}: {why}", flush=True)
+    if failed:
+        print("failed:", *failed)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
