@@ -167,7 +167,7 @@ static enum s3_error tagging_parse(struct s3_op *op, struct slice body, struct b
   struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
   int err = s3_tags_from_xml(&tags, body);
   op->refusal = tags.words;
-  if (err < 0) return refuse_parse(err, tags.words ? S3E_INVALID_TAG : S3E_MALFORMED_XML);
+  if (err < 0) return refuse_parse(err, s3_tags_error(&tags));
   if (tags.count > 0) s3_tags_xml(&tags, w);
   return S3E_NONE;
 }
@@ -310,7 +310,7 @@ const struct s3_setting s3_settings_table[] = {
                             .put = {"PutBucketTagging", "s3:PutBucketTagging"},
                             .remove = {"DeleteBucketTagging", "s3:PutBucketTagging"},
                             .parse = tagging_parse,
-                            .body_bytes_max = S3_XML_BODY_BYTES_MAX,
+                            .body_bytes_max = S3_TAGS_XML_BYTES_MAX,
                             .absent = S3E_NO_SUCH_TAG_SET},
     {.sub_resource = "policyStatus",
      .get = {"GetBucketPolicyStatus", "s3:GetBucketPolicyStatus"},
