@@ -7,7 +7,7 @@ FROM debian:trixie-slim AS build
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libisal-dev libllhttp-dev liblmdb-dev \
-      libssl-dev libyaml-dev libjansson-dev libexpat1-dev \
+      libssl-dev libyaml-dev libjansson-dev libexpat1-dev libxxhash-dev \
  && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY CMakeLists.txt ./
@@ -25,7 +25,7 @@ RUN chmod 755 /out/etc/kofn && chmod 644 /out/etc/kofn/*.yml
 FROM debian:trixie-slim
 RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      libuv1t64 libisal2 libllhttp9.2 liblmdb0 libssl3t64 libyaml-0-2 libjansson4 libexpat1 \
+      libuv1t64 libisal2 libllhttp9.2 liblmdb0 libssl3t64 libyaml-0-2 libjansson4 libexpat1 libxxhash0 \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt \
  # A new named volume takes the owner of the directory that it covers: these are the user's.
  && groupadd --system --gid 10001 kofn \

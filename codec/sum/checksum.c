@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "codec/sum/crc32c.h"
+#include "codec/sum/crc64.h"
 #include "config/base/err.h"
 
 #define CRC_CALL_BYTES_MAX ((size_t)1 << 30)
@@ -13,7 +14,6 @@
 /* Reflected, as the sums are. */
 #define CRC32_POLYNOMIAL 0xedb88320u
 #define CRC32C_POLYNOMIAL 0x82f63b78u
-#define CRC64NVME_POLYNOMIAL 0x9a6c9329ac4bc9b5u
 
 static const struct {
   const char *name;
@@ -39,41 +39,6 @@ uint32_t crc32_gzip(uint32_t crc, const void *data, size_t len) {
     len -= part;
   }
   return crc;
-}
-
-/* Eight tables of 256 words ("slicing by 8"). ISA-L has this polynomial from 2.31 on
- * (crc64_rocksoft_refl); Debian 12 has 2.30. */
-#define SLICES 8
-static uint64_t slices[SLICES][256];
-static pthread_once_t slices_once = PTHREAD_ONCE_INIT;
-
-static void slices_make(void) {
-  for (unsigned i = 0; i < 256; i++) {
-    uint64_t sum = i;
-    for (unsigned bit = 0; bit < 8; bit++)
-      sum = sum & 1 ? sum >> 1 ^ CRC64NVME_POLYNOMIAL : sum >> 1;
-    slices[0][i] = sum;
-  }
-  for (unsigned s = 1; s < SLICES; s++)
-    for (unsigned i = 0; i < 256; i++)
-      slices[s][i] = slices[s - 1][i] >> 8 ^ slices[0][slices[s - 1][i] & 0xff];
-}
-
-uint64_t crc64_nvme(uint64_t crc, const void *data, size_t len) {
-  const uint8_t *at = data;
-  uint64_t state = ~crc;
-  pthread_once(&slices_once, slices_make);
-  for (; len >= SLICES; at += SLICES, len -= SLICES) {
-    uint64_t word = (uint64_t)at[0] | (uint64_t)at[1] << 8 | (uint64_t)at[2] << 16 |
-                    (uint64_t)at[3] << 24 | (uint64_t)at[4] << 32 | (uint64_t)at[5] << 40 |
-                    (uint64_t)at[6] << 48 | (uint64_t)at[7] << 56;
-    word ^= state;
-    state = slices[7][word & 0xff] ^ slices[6][word >> 8 & 0xff] ^ slices[5][word >> 16 & 0xff] ^
-            slices[4][word >> 24 & 0xff] ^ slices[3][word >> 32 & 0xff] ^
-            slices[2][word >> 40 & 0xff] ^ slices[1][word >> 48 & 0xff] ^ slices[0][word >> 56];
-  }
-  for (; len > 0; at++, len--) state = state >> 8 ^ slices[0][(state ^ *at) & 0xff];
-  return ~state;
 }
 
 /* ---- combination: a sum followed by n zero bytes is the sum times x^(8n) ---- */

@@ -53,9 +53,7 @@ _must_check_ int checksum_decode(enum checksum_kind kind, struct slice text, uin
 /* Writes base64 and a NUL; out has CHECKSUM_TEXT_MAX + 1 bytes. */
 void checksum_encode(enum checksum_kind kind, const uint8_t *value, char *out);
 
-/* The standard sums: crc("123456789") is 0xcbf43926 and 0xae8b14860a799888. Chain by passing the
- * last value. */
+/* Continues the CRC32 `crc`, which is 0 at the start. */
 uint32_t crc32_gzip(uint32_t crc, const void *data, size_t len);
-uint64_t crc64_nvme(uint64_t crc, const void *data, size_t len);
 
 #endif

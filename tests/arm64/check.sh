@@ -15,7 +15,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 # Headers that are the same everywhere, without those of this machine's C library.
 mkdir "$dir/include"
-cp -r /usr/include/isa-l* /usr/include/yaml.h /usr/include/openssl "$dir/include/"
+cp -r /usr/include/isa-l* /usr/include/{yaml,xxhash}.h /usr/include/openssl "$dir/include/"
 cp -r /usr/include/"$(gcc -dumpmachine)"/openssl/. "$dir/include/openssl/"
 flags=(-std=gnu11 -D_GNU_SOURCE -DKOFN_VERSION='""' -I. -isystem "$dir/include" -O2 -Wall -Wextra -Werror -Wno-unused-parameter
   -Wno-missing-field-initializers)
@@ -26,4 +26,6 @@ for f in {config,codec,storage/protocol,storage/object}/**/*.c; do
 done
 aarch64-linux-gnu-gcc "${flags[@]}" -static tests/arm64/xor_neon.c codec/xor/neon.c codec/xor/portable.c -o "$dir/xor_neon"
 qemu-aarch64-static "$dir/xor_neon"
-echo "$count files compile for arm64; its XOR kernels are right"
+aarch64-linux-gnu-gcc "${flags[@]}" -static tests/arm64/crc64_pmull.c codec/sum/crc64.c -o "$dir/crc64_pmull"
+qemu-aarch64-static "$dir/crc64_pmull"
+echo "$count files compile for arm64; its XOR and CRC64 kernels are right"

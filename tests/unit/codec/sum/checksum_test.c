@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 
+#include "codec/sum/crc64.h"
 #include "config/base/err.h"
 
 #define LEN_MAX 2000
@@ -64,7 +65,7 @@ Test(checksum, the_cases_of_nvm_express) {
 
 Test(checksum, crc64_by_definition_at_any_length_and_address) {
   bytes_fill();
-  for (size_t len = 0; len < 300; len++) {
+  for (size_t len = 0; len + 13 < LEN_MAX; len++) {
     const uint8_t *at = bytes + len % 13;
     uint64_t seed = len * 0x9e3779b97f4a7c15ull, sum = ~seed;
     for (size_t i = 0; i < len; i++) {
@@ -72,7 +73,8 @@ Test(checksum, crc64_by_definition_at_any_length_and_address) {
       for (unsigned bit = 0; bit < 8; bit++)
         sum = sum & 1 ? sum >> 1 ^ 0x9a6c9329ac4bc9b5ull : sum >> 1;
     }
-    cr_assert_eq(crc64_nvme(seed, at, len), ~sum, "%zu", len);
+    for (unsigned kernel = 0; kernel < crc64_kernel_count(); kernel++)
+      cr_assert_eq(crc64_nvme_with(kernel, seed, at, len), ~sum, "kernel %u, %zu", kernel, len);
   }
 }
 
