@@ -1,7 +1,7 @@
-/* body.h: the bytes of a request, pulled; and the bytes of an answer, pushed with a credit of one.
+/* body.h: the interfaces through which the object layer reads a request's body and writes an
+ * answer.
  *
- * Defined here, implemented by the HTTP side and by tests. Callbacks run later, never inside the
- * call. */
+ * The HTTP server and the tests implement them. A callback runs later, never inside the call. */
 #ifndef KOFN_STORAGE_OBJECT_BODY_H
 #define KOFN_STORAGE_OBJECT_BODY_H
 
@@ -10,8 +10,9 @@
 #define BODY_LENGTH_UNKNOWN UINT64_MAX
 
 struct body;
-/* err 0: n bytes are in dst; n < len only at the end of the body. Else ERR_BODY_SHORT,
- * ERR_BODY_INVALID, ERR_CLIENT_GONE, ERR_TIMEOUT, ERR_BAD_DIGEST, ERR_CANCELLED. */
+/* On success `n` bytes are in dst, and n < len only at the end of the body. The errors are
+ * ERR_BODY_SHORT, ERR_BODY_INVALID, ERR_CLIENT_GONE, ERR_TIMEOUT, ERR_BAD_DIGEST and
+ * ERR_CANCELLED. */
 typedef void (*body_cb)(void *arg, int err, size_t n);
 
 struct body_ops {

@@ -10,7 +10,7 @@
 
 struct env;
 
-/* One-shot. Zero-initialise; `priv` belongs to the env. */
+/* A timer fires once. The caller zeroes it first, and `priv` belongs to the env. */
 struct env_timer {
   void (*fire)(struct env_timer *t);
   uint64_t due_ms;
@@ -36,8 +36,8 @@ struct env_buf {
   size_t size;
 };
 
-/* A wait for a buffer. `ready` runs exactly once: err = 0 with *buf filled, ERR_SLOW_DOWN when the
- * wait ended (wait_ms), ERR_CANCELLED after env_buf_cancel. Waiters are served in order. */
+/* A request for a buffer. `ready` runs exactly once: with 0 and `buf` filled, with ERR_SLOW_DOWN
+ * after wait_ms, or with ERR_CANCELLED after env_buf_cancel. The env serves requests in order. */
 struct env_buf_wait {
   void (*ready)(struct env_buf_wait *w, int err);
   struct env_buf buf;
@@ -56,14 +56,14 @@ struct env_ops {
                       uint64_t delay_ms);                   /* re-arms an armed one */
   void (*timer_stop)(struct env *env, struct env_timer *t); /* safe when not armed */
   void (*work)(struct env *env, struct env_work *w);
-  /* True and w->buf filled at once where one is free and nobody waits (`ready` then never runs);
-   * else false: the wait is queued. */
+  /* If a buffer is free and the queue is empty, fills w->buf and returns true; `ready` then never
+   * runs. Otherwise queues the request and returns false. */
   bool (*buf_get)(struct env *env, struct env_buf_wait *w);
-  /* A buffer only if there is plenty and nobody waits, for a whole window where one stripe would
-   * do, and for read-ahead; false otherwise. */
+  /* Takes a buffer only if there are plenty and the queue is empty. Callers use it for what they
+   * can do without: read-ahead, or a whole window where one stripe would do. */
   bool (*buf_try)(struct env *env, size_t size, struct env_buf *ret_buf);
-  void (*buf_cancel)(struct env *env,
-                     struct env_buf_wait *w); /* `ready` runs with ERR_CANCELLED; safe when idle */
+  /* Makes `ready` run with ERR_CANCELLED. Does nothing to an idle request. */
+  void (*buf_cancel)(struct env *env, struct env_buf_wait *w);
   void (*buf_put)(struct env *env, struct env_buf *buf); /* zeroes *buf */
 };
 

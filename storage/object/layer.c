@@ -14,7 +14,7 @@ int object_layer_open(struct object_layer *o) {
       object_layer_close(o);
       return err;
     }
-    /* The quorums were made with what the configuration says of the code. */
+    /* The configuration computed the quorums from its own d, which must be the codec's. */
     assert(codec_d(o->codecs[i]) == o->map->pools[i].d);
   }
   int err = bucket_cache_new(o->bucket_changes, &o->buckets);
@@ -28,19 +28,19 @@ void object_layer_close(struct object_layer *o) {
   bucket_cache_free(TAKE(o->buckets));
 }
 
-/* Saturates: a poisoned stamp must not wrap round to the oldest. Drives refuse it (ERR_CLOCK). */
 /* A drive is slow where its reads take so many times those of the fastest, and not less than this.
  */
 #define SLOW_LATENCY_TIMES 4
 #define SLOW_LATENCY_US_MIN 10000
 
+/* This saturates, so that a poisoned stamp cannot wrap round to the oldest. */
 static uint64_t hlc_after(uint64_t hlc) {
   return hlc == UINT64_MAX ? hlc : hlc + 1;
 }
 
-/* Drives with a clock like ours refuse such a stamp (ERR_CLOCK). It concerns the key that it was
- * seen on, whose writers go above it: taken for every key, one host whose clock runs ahead would
- * stop all writes at every gateway that has met a row of its. */
+/* Drives with a clock like ours refuse such a stamp (ERR_CLOCK). Only writers of the key that has
+ * it go above it. If it applied to all keys, one host whose clock runs ahead would stop all writes
+ * at every gateway that met one of its rows. */
 static bool is_far_ahead(struct object_layer *o, uint64_t hlc) {
   return hlc >> VERSION_HLC_SHIFT > env_wall_ms(o->env) + VERSION_FUTURE_MS_MAX;
 }

@@ -1,4 +1,4 @@
-/* layer.h: what every operation on keys needs, one per event loop. */
+/* layer.h: the state that all object operations of one event loop share. */
 #ifndef KOFN_STORAGE_OBJECT_LAYER_H
 #define KOFN_STORAGE_OBJECT_LAYER_H
 
@@ -7,18 +7,19 @@
 #include "storage/protocol/peer.h"
 #include "storage/protocol/placement.h"
 
-/* PROTOCOL.md 1: how long an answer waits for the drives beyond W. */
+/* An answer waits at most this long for the drives beyond W (docs/protocol.md 1). */
 #define OBJECT_SUSPECT_MS 1000
-#define OBJECT_PATIENCE_MS_MIN \
-  20 /* where W acks leave a spare chunk: as long as W took, at least */
-/* What one loop lets stand at a drive that others no longer wait for. */
+/* If W acks leave a spare chunk, it waits as long again as W took, but at least this long. */
+#define OBJECT_PATIENCE_MS_MIN 20
+/* One loop leaves at most this much work pending at a drive that PUTs no longer wait for. */
 #define OBJECT_LAG_OPS_MAX 64
 #define OBJECT_LAG_BYTES_MAX (8u << 20)
-#define OBJECT_UNDETERMINED_MS 50 /* PROTOCOL.md 6: how long a read waits for a PUT in flight */
+/* A read waits this long for a PUT in flight (docs/protocol.md 6). */
+#define OBJECT_UNDETERMINED_MS 50
 #define OBJECT_RESOLVE_TRIES 6
 #define OBJECT_HEALED_MAX 64
 
-/* Counters of one loop, which alone writes them; the metrics page of another reads them. */
+/* Only its own loop writes a counter, but the metrics page reads it from another. */
 #define STAT_ADD(counter, by) \
   __atomic_store_n(&(counter), (counter) + (uint64_t)(by), __ATOMIC_RELAXED)
 struct object_layer_stats {
@@ -32,7 +33,7 @@ struct object_layer_stats {
   uint64_t bytes_in, bytes_out;
 };
 
-struct bucket_cache; /* bucket.c */
+struct bucket_cache;
 
 struct object_layer {
   struct env *env;
@@ -49,7 +50,8 @@ struct object_layer {
   struct list put_turns; /* conditional PUTs that queue by key; zero until used */
   struct object_layer_stats stats;
   unsigned running; /* operations not yet freed */
-  /* Versions whose heal reads have asked for lately, a ring: asked once, not at every GET. */
+  /* This ring has the versions that reads have lately reported for heal, so that not every GET
+   * reports them again. */
   struct {
     struct version ver;
     uint32_t missing;
@@ -66,12 +68,13 @@ struct object_layer {
 _must_check_ int object_layer_open(struct object_layer *o);
 void object_layer_close(struct object_layer *o);
 
-/* A new version above `seen`, which the caller has read of the key, and above what this loop has
- * seen of any key, unless that is so far in the future that drives would refuse it. */
+/* Returns a new version above `seen`, which the caller has read from the key. It is also above what
+ * this loop has seen of any key, unless that is so far in the future that drives would refuse
+ * it. */
 struct version object_layer_mint(struct object_layer *o, const struct version *seen);
 void object_layer_saw(struct object_layer *o, const struct version *seen);
 
-/* Where a key lives. */
+/* The drives and quorums of one key. */
 struct key_place {
   unsigned pool, partition;
   unsigned n, d, w, r;

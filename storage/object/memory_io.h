@@ -8,7 +8,7 @@
 
 struct memory_body {
   struct body body;
-  /* its own */
+  /* The rest is private. */
   struct env *env;
   struct env_timer later; /* answers a read */
   struct slice bytes;
@@ -23,7 +23,7 @@ void memory_body_init(struct memory_body *m, struct env *env, struct slice bytes
 struct memory_sink {
   struct sink sink;
   struct byte_writer bytes; /* what was written; the owner's to free */
-  /* its own */
+  /* The rest is private. */
   struct env *env;
   struct env_timer later; /* answers a write */
   sink_cb cb;

@@ -1,9 +1,9 @@
-/* bucket.c: looking a bucket up, and making one.
+/* bucket.c: looks up and creates buckets.
  *
- * A bucket is a row of the system pool under its name; whatever decides about it is a conditional
- * write of that row. A lookup believes its own loop's last answer for a second, never an absence.
- * So a bucket whose name was another's just now is acknowledged a second later: until then a
- * gateway may mean the other, and would not find an object that was written to this one. */
+ * A bucket is a row of the system pool under its name, and only conditional writes change that row.
+ * Each loop caches a bucket for a second, but never its absence. If a name belonged to another
+ * bucket a moment ago, the creation is therefore acknowledged a second later. Until then a gateway
+ * may still mean the old bucket, and would not find an object that was written to the new one. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -115,7 +115,7 @@ struct bucket_create {
   int err;
   struct key_read *read;
   struct bucket_write write;
-  struct bucket_info other; /* who has the name; at the end: what was made */
+  struct bucket_info other; /* the bucket that has the name; in the end the new one */
 };
 
 static void create_report(struct bucket_create *c, int err, const struct bucket_info *info) {
@@ -149,7 +149,7 @@ static void create_written(void *arg, const struct object_put_result *result) {
   c->unknown = c->unknown || err == ERR_UNKNOWN_OUTCOME;
   c->successor = c->successor || result->over_marker;
   if (err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_UNKNOWN_OUTCOME) {
-    create_look(c); /* the register tells who has the name */
+    create_look(c); /* The register tells which bucket has the name. */
     return;
   }
   if (err == 0)
@@ -158,7 +158,7 @@ static void create_written(void *arg, const struct object_put_result *result) {
     create_report(c, err, NULL);
 }
 
-/* The rest of a delete that a gateway left behind. */
+/* Continues after finishing a deletion that another gateway abandoned. */
 static void create_cleared(void *arg, int err, const struct bucket_info *info) {
   struct bucket_create *c = arg;
   if (err == ERR_BUCKET_NOT_EMPTY)
@@ -204,7 +204,8 @@ static void create_soon(struct env_timer *timer) {
   if (err < 0) create_report(c, err, NULL);
 }
 
-/* Later, for this may run inside the start; and a little apart from whoever we raced with. */
+/* Reads the register after a random delay, which separates racing gateways and keeps the callback
+ * out of the starting call. */
 static void create_look(struct bucket_create *c) {
   uint64_t delay_ms = 0;
   if (c->tries > 0) env_random(c->o->env, &delay_ms, sizeof delay_ms);

@@ -1,20 +1,21 @@
-/* delete.c: ACTIVE -> DELETING -> gone, or back (PROTOCOL.md 12).
+/* delete.c: deletes a bucket, or brings it back if it is not empty (docs/protocol.md 12).
  *
  *   read -> [ACTIVE: look if empty -> CAS to DELETING] -> push DELETING to R of every partition
  *        -> look again -> empty: abort open uploads -> CAS to a tombstone
  *                      -> else:  CAS to ACTIVE, marked revived -> push ACTIVE
  *
- * The first look spares a bucket with objects in it, and settles keys in doubt while that is still
- * possible: once R drives refuse ACCEPT and PROMISE nothing of the bucket can be settled. The
- * second look counts: after the push no W drives can accept a new object. It asks those drives
- * alone that refuse by now: another that has no row of a key may accept one right after it was
- * asked, and complete a write that the refusing ones had accepted before. The register is changed
- * before the drives are told, and always by compare-and-swap, so of two gateways that finish one
- * delete in different ways only one prevails; the other reads again.
+ * The first look spares a bucket that has objects. It also settles undetermined keys, which is
+ * impossible once R drives refuse ACCEPT and PROMISE. The second look decides, because after the
+ * push no W drives can accept a new object. It asks only the drives that refuse: another drive
+ * could accept a row right after it was asked, and so complete a write that the refusing drives had
+ * accepted before.
  *
- * Uploads keep no bucket (S3), and once it has proven empty none can become an object any more.
- * Where they cannot all be ended the bucket stays DELETING, for the next who deletes or creates it:
- * some of them may be gone. */
+ * The gateway changes the register by compare-and-swap before it tells the drives. If two gateways
+ * finish one deletion in different ways, one prevails and the other reads again.
+ *
+ * As in S3, open uploads do not keep a bucket alive, and none can complete once it has proven
+ * empty. If the gateway cannot abort them all, some may be gone already. The bucket then stays
+ * DELETING until the next request deletes or creates it. */
 #include "storage/object/bucket/delete.h"
 
 #include <errno.h>
@@ -37,9 +38,9 @@ struct bucket_delete {
   void *arg;
   bool resume_only;
   bool marked;   /* `row` is DELETING */
-  bool was_ours; /* we saw row.info.uuid in DELETING: its absence is our success */
+  bool was_ours; /* We saw this uuid in DELETING, so its absence is our success. */
   unsigned tries;
-  int verdict; /* what is reported after the way back */
+  int verdict; /* the error to report once the bucket is ACTIVE again */
   int err;
   struct bucket_row row;
   struct bucket_write write;
@@ -58,8 +59,8 @@ static void delete_report(struct bucket_delete *d, int err) {
 
 static void delete_look(struct bucket_delete *d);
 
-/* Another gateway was quicker, or nobody knows whether our write took effect: the register tells.
- */
+/* Reads the register again, because another gateway was quicker or our write has an unknown
+ * outcome. */
 static void delete_lost(struct bucket_delete *d, int err) {
   if (err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT ||
       err == ERR_UNKNOWN_OUTCOME)
@@ -184,7 +185,7 @@ static void delete_versions_listed(void *arg, const struct object_versions_resul
   delete_looked(d, r->err < 0 ? ERR_UNAVAILABLE : r->count > 0 ? ERR_BUCKET_NOT_EMPTY : 0);
 }
 
-/* A version or a delete marker is something inside too. */
+/* Checks whether the bucket is empty. Versions and delete markers count as contents. */
 static void delete_look_inside(struct bucket_delete *d, const bool *refuse) {
   if (d->row.info.versioning != VERSIONING_OFF) {
     struct object_versions_args versions = {.bucket = &d->row.info, .limit = 1, .frozen = refuse};
@@ -235,7 +236,8 @@ static void delete_soon(struct env_timer *timer) {
   if (err < 0) delete_report(d, err);
 }
 
-/* Later, for this may run inside the start; and a little apart from whoever we raced with. */
+/* Reads the register after a random delay, which separates racing gateways and keeps the callback
+ * out of the starting call. */
 static void delete_look(struct bucket_delete *d) {
   uint64_t delay_ms = 0;
   if (d->tries > 0) env_random(d->o->env, &delay_ms, sizeof delay_ms);

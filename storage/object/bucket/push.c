@@ -106,7 +106,7 @@ static void revive_free(struct revive *r) {
 }
 
 static void revive_written(void *arg, const struct object_put_result *result) {
-  revive_free(arg); /* whatever it was: who reads the mark again tries again */
+  revive_free(arg); /* After a failure the next look-up tries again. */
 }
 
 static void revive_pushed(void *arg, int err, const bool *have) {

@@ -39,7 +39,7 @@ static bool parse_state(struct slice text, enum bucket_state *ret_state) {
   return false;
 }
 
-/* Buckets that never had it have no such attribute. */
+/* A bucket whose versioning was never set lacks this attribute. */
 static bool parse_versioning(struct slice text, enum bucket_versioning *ret_versioning) {
   for (unsigned i = VERSIONING_ENABLED; text.data && i < ARRAY_LEN(versioning_names); i++) {
     if (!slice_eq(text, slice_str(versioning_names[i]))) continue;

@@ -19,11 +19,12 @@ struct bucket_row {
   struct version ver;
 };
 
-/* ERR_CORRUPT where a field is missing or means nothing here (a pool that is not in the map). */
+/* Parses a bucket's row. Returns ERR_CORRUPT if a field is missing or invalid, such as a pool that
+ * is not in the map. */
 _must_check_ int bucket_row_parse(const struct object_layer *o, struct slice name,
                                   const struct row *row, struct bucket_row *ret_bucket);
 
-/* One write. Lives until its callback, for object_put borrows the strings. */
+/* This struct must live until the write's callback, because object_put borrows its strings. */
 struct bucket_write {
   struct bucket_row row; /* what is being written; ver is filled by the caller from the result */
   char uuid[ID128_HEX_LEN + 1], settings[ID128_HEX_LEN + 1], created[24],
@@ -31,14 +32,14 @@ struct bucket_write {
   struct attr attrs[BUCKET_ATTRS];
 };
 
-/* Writes w->row.info and w->row.revived under a new ETag (w->row.etag), or with ROW_TOMB removes
- * the bucket. if_match: the ETag of the row to replace; NULL: there must be none. */
+/* Writes w->row.info and w->row.revived under a new ETag (w->row.etag), or removes the bucket with
+ * ROW_TOMB. `if_match` is the ETag of the row to replace; NULL demands that there is no row. */
 _must_check_ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t kind,
                                     const char *if_match, object_put_cb cb, void *arg);
 
-/* The system pool as a bucket. */
+/* Returns the system pool in the form of a bucket. */
 struct bucket_info bucket_system(void);
-/* False for what can be no bucket's name here. */
+/* Returns false for a name that no bucket can have. */
 bool bucket_name_fits(struct slice name);
 void bucket_name_copy(char to[BUCKET_NAME_BYTES_MAX + 1], struct slice name);
 

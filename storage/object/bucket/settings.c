@@ -103,7 +103,7 @@ void bucket_settings_forget(struct object_layer *o, const struct id128 *settings
   if (id128_is_zero(settings)) return;
   id128_hex(settings, key);
   struct object_put_args args = {.bucket = &bucket, .key = slice_str(key), .kind = ROW_TOMB};
-  /* What stays behind is read by nobody. */
+  /* A failure is harmless, because no register names the document. */
   (void)!object_put_start(o, &args, settings_forgotten, o, &put);
 }
 
@@ -132,7 +132,7 @@ static void change_free(struct settings_change *c) {
   free(c);
 }
 
-/* A swap whose outcome is unknown may still make our document the bucket's: then it stays. */
+/* Removes our document, unless a swap with an unknown outcome may still make it the bucket's. */
 static void change_drop(struct settings_change *c) {
   if (!c->unknown) bucket_settings_forget(c->o, &c->settings);
   c->settings = (struct id128){{0}};
@@ -200,14 +200,14 @@ static void change_store(struct settings_change *c) {
   if (object_put_start(c->o, &args, change_stored, c, &put) < 0) change_report(c, ERR_SLOW_DOWN);
 }
 
-/* There was no document, and there shall be none. */
+/* Ends a change from no document to no document. */
 static void change_unchanged(struct settings_change *c) {
   c->write.row = c->old;
   change_report(c, 0);
 }
 
-/* It says so already: many who ask for the same at once are one change. It may be a moment old, so
- * the answer waits like that of who made it. */
+/* Ends a change whose result is already stored. Another request may have stored it a moment ago, so
+ * this answer waits for the caches too. */
 static void change_is_made(struct settings_change *c) {
   c->write.row = c->old;
   c->old.info.settings = (struct id128){{0}}; /* it stays */
@@ -271,7 +271,7 @@ static void change_soon(struct env_timer *timer) {
   if (err < 0) change_report(c, err);
 }
 
-/* Later, and a little apart from whoever we raced with. */
+/* Reads the register after a random delay, which separates racing gateways. */
 static void change_look(struct settings_change *c) {
   uint64_t delay_ms = 0;
   if (c->tries > 0) env_random(c->o->env, &delay_ms, sizeof delay_ms);

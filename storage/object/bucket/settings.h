@@ -1,9 +1,9 @@
-/* settings.h: one document per bucket: opaque bytes that are changed as a whole.
+/* settings.h: stores one settings document for each bucket, as opaque bytes that change as a whole.
  *
- * A document is an object of the system pool under an id that is never used again; the bucket's
- * register names the id (struct bucket_info.config; zero: none), and a change is a compare-and-swap
- * of the register. So a gateway that knows a bucket knows which document holds, and may keep it for
- * as long as the register names it. A document that was replaced is removed. */
+ * A document is an object of the system pool under an id that is never used again. The bucket's
+ * register names that id (bucket_info.settings), and a change is a compare-and-swap of the
+ * register. A gateway may therefore keep a document for as long as the register names it, and a
+ * bucket without one costs no read. The gateway that replaces a document removes the old one. */
 #ifndef KOFN_STORAGE_OBJECT_BUCKET_SETTINGS_H
 #define KOFN_STORAGE_OBJECT_BUCKET_SETTINGS_H
 
@@ -12,20 +12,22 @@
 #define BUCKET_SETTINGS_BYTES_MAX (1u << 20)
 
 typedef void (*bucket_settings_cb)(void *arg, int err, struct slice document);
-/* cb runs later, exactly once: 0 and the bytes, which it may use until it returns; ERR_NO_SUCH_KEY
- * where it was replaced meanwhile; ERR_UNAVAILABLE, ERR_CORRUPT. */
+/* Reads a document. cb runs once, later, and may use the bytes until it returns. The errors are
+ * ERR_NO_SUCH_KEY if the document was replaced meanwhile, ERR_UNAVAILABLE and ERR_CORRUPT. */
 void bucket_settings_read(struct object_layer *o, const struct id128 *settings,
                           bucket_settings_cb cb, void *arg);
 
-/* Writes what follows `document` (empty: there is none) into `ret`; nothing written: there shall be
- * none any more. A negative error ends the change and is reported. May run more than once. */
+/* Writes the new document into `ret`, given the old one. An empty document means none, in both
+ * directions. A negative result ends the change with that error. The function may run more than
+ * once. */
 typedef int (*bucket_settings_edit)(void *arg, struct slice document, struct byte_writer *ret);
-/* Changes the document of the bucket with this name and uuid. Reported once every gateway goes by
- * it: a second later. 0, ERR_NO_SUCH_BUCKET, ERR_CONFLICT, ERR_UNAVAILABLE, ERR_UNKNOWN_OUTCOME,
- * ERR_TOO_LARGE, or what `edit` returned. `edit` and `cb` run later; `info` as changed. */
+/* Changes the document of the bucket with this name and uuid. `edit` and `cb` run later. cb gets
+ * the changed `info` a second after the change, when every gateway obeys it. The errors are
+ * ERR_NO_SUCH_BUCKET, ERR_CONFLICT, ERR_UNAVAILABLE, ERR_UNKNOWN_OUTCOME, ERR_TOO_LARGE and those
+ * of `edit`. */
 void bucket_settings_change(struct object_layer *o, const struct bucket_info *bucket,
                             bucket_settings_edit edit, bucket_cb cb, void *arg);
-/* Removes a document whose bucket is gone. Nobody waits for it. */
+/* Removes a document whose bucket is gone. The caller does not wait for it. */
 void bucket_settings_forget(struct object_layer *o, const struct id128 *settings);
 
 #endif

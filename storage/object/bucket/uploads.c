@@ -2,8 +2,8 @@
  *
  *   streams of all drives -> smallest register -> open as far as any of them knows -> tombstone
  *
- * Nothing has to be decided first, as for a list of objects: in a bucket that goes an upload can
- * only be aborted, and the drives take tombstones for it. One that is deleted twice is deleted. */
+ * Unlike a list of objects, this walk need not decide a key first. In a DELETING bucket an upload
+ * can only be aborted, the drives still take tombstones, and a second tombstone does no harm. */
 #include "storage/object/bucket/uploads.h"
 
 #include <errno.h>
@@ -62,7 +62,7 @@ static bool uploads_is_open(const struct bucket_uploads *u, struct slice key) {
   return false;
 }
 
-/* Deletes the smallest register, and goes behind it. */
+/* Deletes the smallest register and advances the streams past it. */
 static void uploads_delete(struct bucket_uploads *u) {
   struct slice key = list_merge_key(&u->merge);
   struct object_put_args args = {.bucket = &u->uploads, .key = key, .kind = ROW_TOMB};

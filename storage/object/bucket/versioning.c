@@ -78,7 +78,7 @@ static void change_read(void *arg, int err, const struct row *row) {
   bool is_so = found.info.versioning == c->to;
   c->write.row = found;
   c->write.row.info.versioning = c->to;
-  if (is_so) { /* perhaps since a moment ago, by another gateway or by our own lost write */
+  if (is_so) { /* Another gateway or our own lost write may have set it a moment ago. */
     change_rest(c);
     return;
   }
@@ -95,7 +95,8 @@ static void change_soon(struct env_timer *timer) {
   if (err < 0) change_report(c, err);
 }
 
-/* Later, for this may run inside the start; and a little apart from whoever we raced with. */
+/* Reads the register after a random delay, which separates racing gateways and keeps the callback
+ * out of the starting call. */
 static void change_look(struct versioning_change *c) {
   uint64_t delay_ms = 0;
   if (c->tries > 0) env_random(c->o->env, &delay_ms, sizeof delay_ms);

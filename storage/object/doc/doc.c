@@ -46,7 +46,8 @@ static void read_found(void *arg, struct object_get *get, int err, const struct 
     read_report(r, ERR_TOO_LARGE);
     return;
   }
-  /* In one piece: what outgrew its memory would be left there in copies. */
+  /* The buffer is allocated in one piece, because growing it would leave copies of secrets in freed
+   * memory. */
   memory_sink_init(&r->sink, r->o->env, (size_t)row->size);
   byte_writer_reserve(&r->sink.bytes, (size_t)row->size);
   if (row->etag.len) memcpy(r->etag, row->etag.data, row->etag.len);

@@ -50,7 +50,8 @@ static void list_reply(struct list_page *page, const struct list_stream *s,
   for (unsigned i = 0; i < s->entry.row_count; i++) list_reply_row(&s->entry.rows[i], rows);
 }
 
-/* The smallest key is live (`row`), or dead (NULL). Puts all streams behind what it settles. */
+/* Records that the smallest key is live (`row`) or dead (NULL), and advances all streams past what
+ * that settles. */
 static void list_settle_key(struct object_list *l, const struct row *row) {
   struct slice key = list_merge_key(&l->page.merge);
   struct slice common =

@@ -121,7 +121,7 @@ static void list_stream_changed(struct list_stream *s) {
   list_merge_drop(m);
 }
 
-/* A drive that is known to be silent would cost everybody LIST_PATIENCE_MS. */
+/* Leaves out drives that are known to be silent, which would cost every list LIST_PATIENCE_MS. */
 static void list_leave_out(struct list_merge *m) {
   bool have[MAP_DRIVES_MAX] = {0};
   for (unsigned i = 0; i < m->stream_count; i++) {
@@ -135,7 +135,7 @@ static void list_leave_out(struct list_merge *m) {
     if (!have[m->streams[i].peer->drive]) list_stream_fail(&m->streams[i], ERR_PEER_DOWN);
 }
 
-/* Where the page begins. False: nothing can follow. */
+/* Finds where the page begins. Returns false if no key can follow. */
 static bool list_begin(struct list_merge *m, const struct list_merge_args *args) {
   uint8_t at[KEY_BYTES_MAX];
   struct slice start = args->from;

@@ -42,19 +42,20 @@ struct list_merge_args {
   const bool *frozen; /* by drive; NULL: all are asked */
 };
 
-/* ERR_INVALID, -ENOMEM (then list_merge_close). A page may be empty from the start: no streams. */
+/* Opens the streams; an empty page may need none. The caller closes the merge also after
+ * ERR_INVALID and -ENOMEM. */
 _must_check_ int list_merge_open(struct list_merge *m, struct object_layer *o,
                                  const struct list_merge_args *args);
 void list_merge_close(struct list_merge *m);
-/* No answer is waited for any more; running calls still report. */
+/* Stops waiting for answers. Pending calls still report. */
 void list_merge_stop(struct list_merge *m);
 void list_merge_drop(struct list_merge *m);
 
-/* False: too few repliers in some partition. */
+/* Returns false if some partition has too few repliers. */
 bool list_merge_covered(struct list_merge *m);
-/* Asks where a page ran out; true while an answer is awaited. */
+/* Asks the drives whose page has run out. Returns true while an answer is pending. */
 bool list_merge_waits(struct list_merge *m);
-/* Finds the smallest key; false: nothing is left. */
+/* Finds the smallest key. Returns false if none is left. */
 bool list_merge_smallest(struct list_merge *m);
 static inline struct slice list_merge_key(const struct list_merge *m) {
   return slice_of(m->key, m->key_len);
@@ -62,9 +63,9 @@ static inline struct slice list_merge_key(const struct list_merge *m) {
 static inline bool list_is_at_key(const struct list_stream *s, struct slice key) {
   return s->state == LIST_STREAM_ENTRY && slice_eq(s->entry.key, key);
 }
-/* One row of a list as if the key had been read. */
+/* Adds a listed row to a reply, as if the key had been read. */
 void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows);
-/* An empty reply, and whether the drive says anything of the key. */
+/* Empties a reply, and returns whether the drive says anything of the key. */
 bool list_reply_begin(const struct list_stream *s, struct slice key, struct peer_rows *rows);
 void list_reply_end(struct peer_rows *rows);
 

@@ -37,7 +37,8 @@ static void stream_position(struct list_stream *s, struct slice from, bool after
   s->from_ver = (struct version){0};
 }
 
-/* Behind row number `row` of the current entry. A key that cannot be read is passed whole. */
+/* Sets the position after row number `row` of the current entry, or after the whole key if it is
+ * unreadable. */
 static void stream_position_row(struct list_stream *s, unsigned row) {
   bool inside = s->query->versions && row < s->entry.row_count;
   stream_position(s, s->entry.key, !inside);

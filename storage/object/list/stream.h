@@ -38,7 +38,7 @@ struct list_stream {
   bool pending; /* the call has not reported; also after list_stream_fail */
   struct peer_list_entry entry;
   unsigned row; /* versions: the current one of the entry's rows */
-  /* stream.c's own */
+  /* The rest is private to stream.c. */
   struct peer_call call;
   struct peer_list page;
   uint8_t from[KEY_BYTES_MAX];
@@ -51,26 +51,26 @@ struct list_stream {
 void list_stream_init(struct list_stream *s, struct object_layer *o, struct peer *peer,
                       const struct list_query *query, struct slice from, bool after,
                       void (*changed)(struct list_stream *s));
-/* Of an EMPTY stream: asks for the next page; `changed` runs later. */
+/* Asks an EMPTY stream's drive for the next page. `changed` runs later. */
 void list_stream_ask(struct list_stream *s);
-/* Goes behind the current entry: ENTRY, EMPTY, END or FAILED afterwards. */
+/* Advances past the current entry. The stream is then ENTRY, EMPTY, END or FAILED. */
 void list_stream_next(struct list_stream *s);
-/* Of versions: behind the current row. */
+/* Advances past the current row, in a list of versions. */
 void list_stream_next_row(struct list_stream *s);
-/* Goes behind all keys with this prefix. */
+/* Advances past all keys with this prefix. */
 void list_stream_skip(struct list_stream *s, struct slice prefix);
-/* Behind the current entry (of versions: its current row), which the drive took for proof of its
- * common prefix: the keys that it skipped are read. EMPTY afterwards. */
+/* Continues right after the current entry (or row, for versions), so that the keys of its common
+ * prefix, which the drive skipped, are read after all. The stream is then EMPTY. */
 void list_stream_rewind(struct list_stream *s);
-/* Given up: FAILED; a running call is cancelled and still reports to `changed`. */
+/* Makes the stream FAILED. A pending call is cancelled and still reports to `changed`. */
 void list_stream_fail(struct list_stream *s, int err);
-/* After the last report. */
+/* Frees the stream's memory. Call it after the last report. */
 void list_stream_release(struct list_stream *s);
 
-/* The smallest string above all that start with `prefix`; false where there is none. out has room
- * for prefix.len bytes. */
+/* Writes the smallest string above all that start with `prefix`, or returns false if there is none.
+ * `out` has room for prefix.len bytes. */
 bool key_after_prefix(struct slice prefix, uint8_t *out, size_t *ret_len);
-/* Up to and with the first delimiter behind `prefix`; empty where there is none. */
+/* Returns the key up to and including the first delimiter after `prefix`, or an empty slice. */
 struct slice key_common_prefix(struct slice key, struct slice prefix, struct slice delimiter);
 
 #endif

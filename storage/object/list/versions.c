@@ -1,20 +1,22 @@
-/* versions.c: one page of a list of versions (PROTOCOL.md 6, 12).
+/* versions.c: makes one page of a list of versions (docs/protocol.md 6, 12).
  *
  *   streams of all drives -> smallest key, newest row -> CLASSIFY there -> version | none | read it
  *
- * The rows of a key come from the newest down, and each version is listed at the place that names
- * it, where its mark stands too once it is killed; so nothing moves in a list while somebody pages
- * through it. A version that was proposed again stands higher as well: it is read by itself there,
- * to know of its mark, and held until its own place comes, whether or not a row is left there. A
- * page that begins inside a key reads first what the key holds, and its "null" version, of which a
- * drive may have no row below the one that was proposed last. */
+ * The rows of a key come from the newest down. Each version is listed at the place that its op_id
+ * names, where its mark also stands once it is killed, so nothing moves while a client pages. A
+ * version that was proposed again also has a higher row. There the list reads the version by
+ * itself, to learn of its mark, and holds it back until its own place comes, whether or not a row
+ * is left at that place.
+ *
+ * A page that begins inside a key first reads what the key holds. It also reads the "null" version,
+ * of which a drive may have no row below the last proposal. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "storage/object/list/page.h"
 
-/* They are of writers that raced, and whose coordinators died. */
+/* Versions are held back only after writers raced and their gateways died, so there are few. */
 #define VERSIONS_HELD_MAX 8
 
 /* A version that was met above its place. */
@@ -60,7 +62,7 @@ static void versions_report(struct list_page *page, const struct object_versions
 
 /* ---- the place that is looked at ---- */
 
-/* The first row of the key at or behind the merge's place; zero: none. */
+/* Finds the key's first row at or after the merge's place, or zero. */
 static void versions_find(struct object_versions *l, struct slice key) {
   l->at = (struct version){0};
   for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
@@ -73,7 +75,7 @@ static void versions_find(struct object_versions *l, struct slice key) {
   }
 }
 
-/* The place to look at: of the smallest key, which may be a new one. */
+/* Chooses the next place to look at, in the smallest key, which may be a new one. */
 static void versions_place(struct object_versions *l) {
   struct slice key = list_merge_key(&l->page.merge);
   if (!slice_eq(key, slice_of(l->key, l->key_len))) {
@@ -118,7 +120,7 @@ static bool versions_holds(const struct object_versions *l, const struct id128 *
   return false;
 }
 
-/* Lists the one whose place comes first: false where the page is full. */
+/* Lists the held version whose place comes first. Returns false if the page is full. */
 static bool versions_let_go(struct object_versions *l) {
   if (list_page_overflows(&l->page)) return false;
   unsigned first = 0;
@@ -135,7 +137,7 @@ static bool versions_let_go(struct object_versions *l) {
   return true;
 }
 
-/* Whether the walk has passed the place of one that is held: then no row is left there. */
+/* Returns whether the walk has passed the place of a held version, which then has no row there. */
 static bool versions_is_due(struct object_versions *l, bool more) {
   struct slice key = slice_of(l->key, l->key_len);
   if (l->held_count == 0) return false;
@@ -148,7 +150,8 @@ static bool versions_is_due(struct object_versions *l, bool more) {
   return false;
 }
 
-/* The place is decided: `row` is a version (or a tombstone that lists do not show), NULL: none. */
+/* Records what stands at this place: a version, a tombstone that lists do not show, or nothing
+ * (NULL). */
 static void versions_settle(struct object_versions *l, const struct row *row) {
   struct slice key = list_merge_key(&l->page.merge);
   struct slice common =
@@ -178,7 +181,7 @@ static void versions_settle(struct object_versions *l, const struct row *row) {
   }
 }
 
-/* A key that some drive cannot read, and of which no other has a row here. */
+/* Skips a key that some drive cannot read and of which no other drive has a row here. */
 static void versions_pass_unreadable(struct object_versions *l) {
   for (unsigned i = 0; i < l->page.merge.stream_count; i++) {
     struct list_stream *s = &l->page.merge.streams[i];
@@ -203,8 +206,8 @@ static void versions_begin_below(struct object_versions *l, struct slice key,
   }
 }
 
-/* Of a "null" version that was replaced while the list was made the later one is listed, where it
- * still comes in order: else a key that was there all the time would seem to be gone. */
+/* If a "null" version was replaced during the list, its successor is listed where the order allows.
+ * Otherwise a key that existed all the time would seem to be gone. */
 static bool versions_replaces(const struct object_versions *l, const struct row *row) {
   struct version named = version_of_id(&row->op_id);
   if (row->keep || version_cmp(&named, &l->at) < 0) return false;
@@ -229,7 +232,7 @@ static void versions_read_done(void *arg, int err, const struct row *row) {
     l->has_newest = true;
     l->newest = none ? (struct id128){{0}} : row->op_id;
   } else if (wait == VERSIONS_MARKER) {
-    /* Where it is gone meanwhile the key is listed again, from its front. */
+    /* If that version is gone meanwhile, the key is listed again from its front. */
     if (!none) versions_begin_below(l, slice_of(l->key, l->key_len), &row->op_id);
     l->null_known = l->null_gone = !none;
   } else if (wait == VERSIONS_NULL) {
@@ -256,7 +259,7 @@ static int versions_read(struct object_versions *l, enum versions_wait wait, str
                                 versions_read_done, l, &l->page.read);
 }
 
-/* Of a killed "null" version older ones are no successors. */
+/* An older "null" version does not take the place of a killed one. */
 static void versions_note_killed(struct object_versions *l) {
   const struct key_replies *replies = l->page.merge.replies;
   for (unsigned s = 0; s < l->page.o->map->pools[l->page.merge.pool].n; s++)
@@ -277,8 +280,7 @@ static int versions_decide(struct object_versions *l) {
     return 0;
   }
   list_page_classify(&l->page, &c);
-  /* Some drives cannot read this key: a version may stand on them alone of those that were asked.
-   */
+  /* Too many drives cannot read this key, and a version may stand on them alone. */
   if (c.replies < l->page.merge.r) return ERR_UNAVAILABLE;
   if (version_is_zero(&l->at)) {
     if (c.verdict != VERDICT_ABSENT) return ERR_UNAVAILABLE;
@@ -298,12 +300,13 @@ static int versions_decide(struct object_versions *l) {
     return 0;
   }
   if (l->page.merge.is_frozen) return ERR_UNAVAILABLE; /* others would have to be asked */
-  /* By its own name a "null" version would still stand on a drive that missed what replaced it. */
+  /* Asked for by its op_id, a "null" version would still show on a drive that missed its
+   * replacement. */
   struct object_version one = {.is_null = null, .op_id = l->at_op_id};
   return versions_read(l, VERSIONS_ONE, key, &one);
 }
 
-/* What a page that begins inside a key must know of what stands above. */
+/* Reads what stands above the marker, for a page that begins inside a key. */
 static int versions_look_above(struct object_versions *l) {
   static const struct object_version null = {.is_null = true};
   struct slice key = slice_of(l->key, l->key_len);
@@ -328,7 +331,7 @@ static int versions_step(struct list_page *page) {
   return err < 0 ? err : LIST_STEP_AGAIN;
 }
 
-/* Where the list goes on. */
+/* Finds where the list continues. */
 static int versions_begin(struct object_versions *l, const struct object_versions_args *args) {
   struct object_version null = {.is_null = true};
   if (args->null_marker) {

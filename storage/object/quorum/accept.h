@@ -44,14 +44,15 @@ struct accept {
 _must_check_ int accept_open(struct accept *a, struct object_layer *o,
                              const struct key_place *place, struct slice key, uint8_t *bytes,
                              size_t len, void (*changed)(void *arg), void *arg);
-/* Only when nothing is pending. Safe on a zeroed struct. */
+/* Frees the round once nothing is pending. It is safe on a zeroed struct. */
 void accept_close(struct accept *a);
-/* units == NULL: no inline chunk. A drive known to be down refuses at once (nothing was sent). */
+/* Sends the ACCEPT to one slot, with an inline chunk unless `units` is NULL. A drive that is known
+ * to be down counts as refusing at once. */
 void accept_send(struct accept *a, unsigned slot, const struct peer_unit *units,
                  unsigned unit_count);
 bool accept_chosen(const struct accept *a);
-/* Tells the ackers, where it is chosen. `missing`: slots that are known to lack a chunk or the row.
- */
+/* Sends COMMIT to the drives that acked, if the row is chosen. `missing` has the slots known to
+ * lack the row or its chunk. */
 void accept_commit(struct accept *a, uint32_t missing);
 
 #endif

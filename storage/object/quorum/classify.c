@@ -45,7 +45,7 @@ static bool walk_mark(const struct walk *w, unsigned s, struct version *ret_ver)
   return true;
 }
 
-/* What stands there is remembered, and passed. */
+/* Records what slot `s` has at the current place, and advances past it. */
 static void walk_take(struct walk *w, unsigned s) {
   const struct peer_rows *rows = &w->replies->rows[s];
   struct version ver;
@@ -76,7 +76,8 @@ static bool walk_next(struct walk *w) {
   return true;
 }
 
-/* Who holds the mark of a killed version, and whether one of them knows that W do. */
+/* Returns the slots that hold a killed version's mark, and tells whether one of them has its C
+ * flag. */
 static uint32_t find_marks(const struct key_place *place, const struct key_replies *replies,
                            const struct id128 *op_id, bool *ret_sure) {
   uint32_t slots = 0;
@@ -184,8 +185,8 @@ static unsigned silent_below(const struct walk *w) {
   return count;
 }
 
-/* The verdict is that the mark has to stand on W drives, or to be told to those who missed it,
- * before anything is said of what is below. */
+/* Gives the verdict that the mark must first reach W drives, or those that missed it, before the
+ * walk may go below it. */
 static bool tell_first(const struct walk *w, const struct id128 *killed, bool keep,
                        struct classification *c) {
   bool sure;
@@ -197,8 +198,8 @@ static bool tell_first(const struct walk *w, const struct id128 *killed, bool ke
   return true;
 }
 
-/* The walk may pass a version that is gone once R repliers have spoken of what is below: they meet
- * every version that was chosen there, and every mark. True: there is a verdict. */
+/* The walk may pass a killed version once R repliers have reported what is below it, because they
+ * meet every chosen version and every mark there. Returns true if there is a verdict. */
 static bool judge_killed(struct walk *w, const struct id128 *killed, struct classification *c) {
   bool sure;
   unsigned before = w->silent;
@@ -235,7 +236,7 @@ static unsigned may_accept(const struct walk *w, uint32_t acked) {
   return count;
 }
 
-/* True: there is a verdict. */
+/* Judges the current place. Returns true if there is a verdict. */
 static bool judge(const struct key_place *place, const struct walk *w, struct classification *c) {
   count_votes(place, w->replies, &w->ver, c);
   unsigned votes = slots_count(MUTANT(CHUNKS_VOTE) ? c->healthy : c->acked);

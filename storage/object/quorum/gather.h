@@ -31,7 +31,8 @@ struct gather_args {
   void *arg;
 };
 
-/* Read only for the caller. Masks are of slots; asked = pending | replied | nacked | failed. */
+/* The caller may only read this struct. Its masks are of slots, and asked = pending | replied |
+ * nacked | failed. */
 struct gather {
   struct object_layer *o;
   struct key_place place;
@@ -43,7 +44,7 @@ struct gather {
   struct version nack_ver;
   int err[MAP_SLOTS_MAX]; /* 0, or why the slot is no replier */
   struct key_replies *replies;
-  /* gather.c's own */
+  /* The rest is private to gather.c. */
   struct gather_args args;
   struct env_timer hedge;
   unsigned holds;
@@ -51,7 +52,8 @@ struct gather {
   struct gather_call *calls; /* by slot */
 };
 
-/* step runs later, at least once, until gather_close. -ENOMEM: nothing started. */
+/* Starts a round. `step` runs later, at least once, until gather_close. After -ENOMEM nothing has
+ * started. */
 _must_check_ int gather_start(struct object_layer *o, const struct gather_args *args,
                               struct gather **ret_gather);
 /* Asks those slots of `slots` that were not asked yet; the rest is ignored. */
@@ -60,14 +62,14 @@ void gather_ask_more(struct gather *g, uint32_t slots);
 static inline bool gather_done(const struct gather *g) {
   return g->pending == 0 && g->spare == 0;
 }
-/* No step after this, nothing more is asked; but the replies stay until the close. */
+/* Stops asking and calling `step`. The replies stay until the close. */
 void gather_stop(struct gather *g);
-/* No step after this; pending calls are cancelled (a PROMISE may still take effect). `replies`, and
- * all that was borrowed from them, are gone. NULL is allowed; may be called inside step. */
+/* Frees the replies and cancels pending calls, though a PROMISE may still take effect. It may be
+ * called inside `step`, and with NULL. */
 void gather_close(struct gather *g);
 
-/* `count` slots out of `among`, those that answer first: up, then slow, then suspect, then down;
- * in slot order. */
+/* Picks the `count` slots of `among` that should answer first: those that are up, then slow,
+ * suspect and down ones, each in slot order. */
 uint32_t gather_pick(const struct key_place *place, unsigned count, uint32_t among);
 static inline uint32_t gather_all(const struct key_place *place) {
   return place->n >= 32 ? UINT32_MAX : (1u << place->n) - 1;

@@ -121,7 +121,8 @@ static void key_read_advance(struct key_read *read) {
     key_read_finish(read, ERR_UNAVAILABLE, NULL);
     return;
   }
-  /* Usually a PUT in flight: a RESOLVE would break it, so it gets a moment and another look. */
+  /* This is usually a PUT in flight, which a RESOLVE would break, so we wait a moment and read
+   * again. */
   if (read->rounds > 1)
     key_read_resolve(read);
   else if (read->waited)

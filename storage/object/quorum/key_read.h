@@ -10,24 +10,24 @@
 #define KEY_READ_ROUNDS 4 /* reads of a key that others keep writing */
 
 struct key_read;
-/* err 0: `row` is chosen and no tombstone; valid until the callback returns. ERR_NO_SUCH_KEY;
- * ERR_UNAVAILABLE. `read` is gone when this returns. */
+/* On success `row` is chosen, is not a tombstone, and is valid until the callback returns. The
+ * errors are ERR_NO_SUCH_KEY and ERR_UNAVAILABLE. `read` is freed when this returns. */
 typedef void (*key_read_cb)(void *arg, int err, const struct row *row);
 
 /* `key` is copied. cb runs later, exactly once, unless key_read_close comes first. */
 _must_check_ int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
                                 struct slice key, key_read_cb cb, void *arg,
                                 struct key_read **ret_read);
-/* One version of the key: `row` may be a delete marker. ERR_NO_SUCH_VERSION where there is none. */
+/* Reads one version, which may be a delete marker. Reports ERR_NO_SUCH_VERSION if there is none. */
 _must_check_ int key_read_version_start(struct object_layer *o, unsigned pool,
                                         const struct id128 *bucket, struct slice key,
                                         const struct object_version *version, key_read_cb cb,
                                         void *arg, struct key_read **ret_read);
-/* The newest chosen row, whatever it is: a delete marker or a tombstone too. */
+/* Reads the newest chosen row, even if it is a delete marker or a tombstone. */
 _must_check_ int key_read_newest_start(struct object_layer *o, unsigned pool,
                                        const struct id128 *bucket, struct slice key, key_read_cb cb,
                                        void *arg, struct key_read **ret_read);
-/* No callback any more. NULL is allowed. */
+/* Ends the read without a callback. NULL is allowed. */
 void key_read_close(struct key_read *read);
 
 #endif

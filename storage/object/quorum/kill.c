@@ -1,10 +1,10 @@
-/* kill.c: DELETE of one version of a key (PROTOCOL.md 6, versions).
+/* kill.c: deletes one version of a key (docs/protocol.md 6, versioned buckets).
  *
  *   READ the version -> its mark to W drives -> COMMIT of the mark: the answer is known
  *                    -> is it on top of what the key holds? RESOLVE lifts that above it -> answer
  *
- * The mark takes away and never brings back, so it needs no promise, and two who kill the same
- * version do the same thing. */
+ * A mark only takes away, so it needs no promise, and two gateways that kill the same version write
+ * the same mark. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -42,7 +42,7 @@ static void kill_end(struct object_kill *k) {
   free(k);
 }
 
-/* Whatever came of it: the version is deleted, and the next who has to will lift what is below. */
+/* The version is deleted even if the lift failed. A later RESOLVE will lift the key. */
 static void kill_lifted(void *arg, int err) {
   (void)err;
   kill_end(arg);

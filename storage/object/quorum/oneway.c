@@ -39,7 +39,7 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
   if (!count) return 0;
   struct oneway_op *op = calloc(1, sizeof *op + count * sizeof *op->slots);
   uint8_t *copy = malloc(key.len + 1);
-  if (!op || !copy) { /* all three are accelerators or tidying: safe to lose */
+  if (!op || !copy) { /* Losing any of these messages is safe. */
     free(op);
     free(copy);
     return 0;

@@ -1,6 +1,6 @@
-/* oneway.h: COMMIT, DISCARD and DROP: messages that nobody needs to wait for (internal).
+/* oneway.h: sends COMMIT, DISCARD and DROP, whose replies the sender need not wait for.
  *
- * The memory is the message's own, so that the operation that sent it may end first. */
+ * A message owns its memory, so the operation that sent it may end first. */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_ONEWAY_H
 #define KOFN_STORAGE_OBJECT_QUORUM_ONEWAY_H
 

@@ -18,7 +18,7 @@ static void promise_backoff(struct promise *p, unsigned doublings) {
   env_timer_start(p->o->env, &p->timer, 1 + jitter % span);
 }
 
-/* W cannot be reached by this round any more. */
+/* Handles a try that can no longer reach W. */
 static void promise_lost(struct promise *p, const struct gather *g) {
   bool in_the_way = false, deleting = false;
   for (unsigned i = 0; i < p->place->n; i++) {
@@ -42,8 +42,8 @@ static void promise_lost(struct promise *p, const struct gather *g) {
   }
 }
 
-/* How long the drives beyond W are waited for: not at all where the verdict is final; a little
- * where one more reply may decide it; longer where without it the base cannot even be decoded. */
+/* Returns how long to wait for the drives beyond W: not at all if the verdict is final, a little if
+ * one more reply may decide it, and longer if the base cannot be decoded without them. */
 static uint64_t promise_patience_ms(const struct promise *p) {
   const struct classification *c = &p->base;
   if (c->verdict == VERDICT_TOO_FEW) return OBJECT_SUSPECT_MS;
@@ -59,7 +59,7 @@ static uint64_t promise_patience_ms(const struct promise *p) {
 }
 
 #ifdef KOFN_SIM_MUTANTS
-/* STALE_ROUND: what drives said in the first try counts as if they had said it in this one. */
+/* The mutant STALE_ROUND counts the replies of the first try as replies of this one. */
 static const struct key_replies *promise_mixed(const struct promise *p, const struct gather *g,
                                                unsigned *granted) {
   static struct key_replies mixed;
@@ -74,7 +74,8 @@ static const struct key_replies *promise_mixed(const struct promise *p, const st
 }
 #endif
 
-/* One drive is enough: it is so for good, and the others have only missed it. */
+/* One drive's word that the upload is over is enough. That is final, and the others have only
+ * missed it. */
 static bool promise_is_over(const struct gather *g) {
   slots_foreach(i, g->failed) if (g->err[i] == ERR_UPLOAD_OVER) return true;
   return false;

@@ -20,11 +20,13 @@ struct promise {
   struct object_layer *o;
   const struct key_place *place;
   struct slice key;
-  /* 0: >= W drives promised `ver`, and `base` says what they hold (never VERDICT_TOO_FEW); it
-   * borrows from the promise until promise_close. ERR_CONFLICT: others kept promising higher;
-   * ERR_BUCKET_DELETING; ERR_UPLOAD_OVER; ERR_UNAVAILABLE (base.dead_count: more rows than replies
-   * hold; those are provably not chosen, under this promise); -ENOMEM. Runs later, once; may call
-   * promise_close. */
+  /* Runs once, later, and may call promise_close. Success means that at least W drives promised
+   * `ver`. `base` then says what they hold (never VERDICT_TOO_FEW) and is valid until
+   * promise_close.
+   *
+   * ERR_CONFLICT means that other gateways kept promising higher. With ERR_UNAVAILABLE,
+   * base.dead_count may name rows that fill the replies and are provably not chosen. The other
+   * errors are ERR_BUCKET_DELETING, ERR_UPLOAD_OVER and -ENOMEM. */
   void (*done)(struct promise *p, int err);
   bool thorough;       /* hears all drives that answer within OBJECT_SUSPECT_MS, not only W */
   struct version seen; /* the promise goes above it; raised by every refusal */
@@ -32,7 +34,7 @@ struct promise {
   struct version ver;
   struct classification base;
   struct gather *gather;
-  /* promise.c's own */
+  /* The rest is private to promise.c. */
   struct env_timer timer;
   unsigned tries;
   enum promise_state state;
@@ -42,9 +44,10 @@ struct promise {
 #endif
 };
 
-/* `rounds` of earlier, lost attempts lengthen the first backoff; 0: ask at once. */
+/* Starts the round. `rounds` counts the attempts lost so far and lengthens the first backoff; with
+ * 0 it asks at once. */
 void promise_start(struct promise *p, unsigned rounds);
-/* No done after this. Safe in any state, also on a zeroed struct. */
+/* Ends the round without calling `done`. It is safe in any state, also on a zeroed struct. */
 void promise_close(struct promise *p);
 
 #endif

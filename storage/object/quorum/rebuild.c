@@ -62,7 +62,7 @@ static void rebuild_drop(struct rebuild *rb, uint32_t slots) {
   rb->staged &= ~slots;
 }
 
-/* All windows are through: only chunks whose digest is the row's are ready. */
+/* Returns the slots whose finished chunk matches the row's digest. */
 static uint32_t rebuild_verify(struct rebuild *rb) {
   uint32_t ready = 0;
   slots_foreach(i, rb->alive) {

@@ -93,25 +93,25 @@ static void resolve_discarded(void *arg) {
   promise_start(&r->promise, r->rounds);
 }
 
-/* W drives promised, but some of them hold more rows of the key than a reply does, and those that
- * are in sight are all dead: they go, and the next look sees further. */
+/* W drives promised, but some hold more rows than fit a reply, and all rows in sight are dead. Once
+ * those are discarded, the next round sees further. */
 static bool resolve_is_cut(const struct object_resolve *r, int err) {
   const struct classification *c = &r->promise.base;
   return err == ERR_UNAVAILABLE && c->verdict == VERDICT_TOO_FEW && c->dead_count > 0;
 }
 
-/* Slots that lack the chosen row or its chunk. Where no C flag was in sight, its coordinator died
- * before it could say which drives it missed, and a drive that does not answer counts as missing
- * until heal has looked; where a flag was in sight, the coordinator has named them itself. */
+/* Returns the slots that lack the chosen row or its chunk. If no C flag is in sight, the writing
+ * gateway died before it named the drives that it missed, so a silent drive counts as missing. If a
+ * flag is in sight, that gateway has named them. */
 static uint32_t resolve_missing(const struct object_resolve *r) {
   const struct classification *c = &r->promise.base;
   uint32_t looked = c->flagged ? r->promise.gather->replied : slots_all(r->place.n);
   return looked & ~(c->acked & c->healthy);
 }
 
-/* Rows that nobody flagged below the chosen version, on drives that missed it: until heal brings it
- * there, nothing else would decide them, and every sweep would promise for them again. Every reader
- * meets the chosen one, so what became of them has no meaning any more. */
+/* Discards unflagged rows below the chosen version on drives that missed it. Nothing else would
+ * decide them, and every sweep would take promises for them again. They no longer matter, because
+ * every reader meets the chosen version. */
 static void resolve_discard_older(struct object_resolve *r) {
   const struct classification *c = &r->promise.base;
   slots_foreach(i, r->promise.gather->replied & ~c->acked) {
@@ -138,8 +138,8 @@ static void resolve_decided(struct object_resolve *r) {
   for (unsigned i = 0; i < c->dead_count; i++) {
     struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
     STAT_ADD(r->o->stats.discards, 1);
-    /* Dead everywhere; a drive that has not promised ignores it. Only the repliers are waited for.
-     */
+    /* All drives get the DISCARD, and one that has not promised ignores it. We wait only for the
+     * repliers. */
     (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, silent, NULL, NULL);
     if (oneway_send(r->o, &r->place, resolve_key(r), &discard, r->promise.gather->replied,
                     resolve_discarded, r))
@@ -149,7 +149,7 @@ static void resolve_decided(struct object_resolve *r) {
   resolve_discarded(r);
 }
 
-/* What the key holds goes above the killed versions; where it holds nothing, a tombstone. */
+/* Proposes what the key holds, or a tombstone, above the killed versions. */
 static int resolve_raise(struct object_resolve *r) {
   const struct classification *c = &r->promise.base;
   const struct version ver = r->promise.ver;
@@ -165,8 +165,8 @@ static int resolve_raise(struct object_resolve *r) {
   return err;
 }
 
-/* A drive that missed what ended the upload still has parts of it: what is over is so for good, and
- * nothing else would decide them. */
+/* Tells the drives that missed the end of an upload. The end is final, and nothing else would
+ * decide their parts. */
 static void resolve_over(struct object_resolve *r) {
   struct oneway over = {.verb = PEER_DISCARD, .flags = PEER_OVER};
   STAT_ADD(r->o->stats.discards, 1);
@@ -174,7 +174,7 @@ static void resolve_over(struct object_resolve *r) {
   resolve_end(r, 0);
 }
 
-/* Drives that hold an older "null" version than one that was killed hear of it. */
+/* Sends the mark of a killed "null" version to the drives that hold an older one. */
 static int resolve_tell(struct object_resolve *r) {
   struct row mark = row_killed(&r->promise.base.untold_of, false, env_wall_ms(r->o->env));
   r->told = r->pushing = true;
@@ -233,7 +233,8 @@ static void version_settled(void *arg, int err) {
   version_end(arg, err == ERR_PROMISED ? ERR_CONFLICT : err);
 }
 
-/* Provably not chosen, with a promise of W drives above: nobody accepts it any more. */
+/* Discards a version that is provably not chosen. W drives have promised above it and will refuse
+ * it. */
 static void version_discard(struct object_resolve *r, const struct classification *c) {
   for (unsigned i = 0; i < c->dead_count; i++) {
     struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
@@ -242,8 +243,8 @@ static void version_discard(struct object_resolve *r, const struct classificatio
   }
 }
 
-/* It is chosen; but a drive has only an earlier proposal of it, which was never chosen: it gets the
- * later one, as every chosen row may be stored anywhere. False: none has. */
+/* Sends the chosen row to drives that have only an earlier, unchosen proposal of the version. Any
+ * drive may store a chosen row. Returns false if no drive needs it. */
 static bool version_catch_up(struct object_resolve *r, const struct classification *c) {
   bool stray = false;
   slots_foreach(i, r->look->replied & ~c->acked) {
@@ -258,8 +259,8 @@ static bool version_catch_up(struct object_resolve *r, const struct classificati
   return true;
 }
 
-/* The version is killed: drives that missed that are told, and those that do not know that W have
- * the mark. False: none is left to be told. */
+/* Sends a killed version's mark, or its flag, to the drives that lack it. Returns false if none
+ * does. */
 static bool version_tell(struct object_resolve *r) {
   bool keep = false;
   uint32_t aware = 0, unsure = 0;
@@ -331,7 +332,7 @@ static void version_impatient(struct env_timer *timer) {
   version_decide(r);
 }
 
-/* The key is decided. */
+/* Continues once the key is decided. */
 static void resolve_finish(struct object_resolve *r) {
   promise_close(&r->promise);
   if (!r->by_op) {

@@ -73,7 +73,8 @@ static void settle_answer(struct settle *s, int err) {
 
 static void settle_rebuilt(void *arg, int err, uint32_t ready);
 
-/* One rebuild at a time, of all slots that said so within OBJECT_UNDETERMINED_MS of each other. */
+/* Runs one rebuild at a time, for all slots that reported a missing chunk within
+ * OBJECT_UNDETERMINED_MS of each other. */
 static void settle_rebuild(struct settle *s) {
   struct accept *a = &s->accept;
   if (!row_has_data(&a->row)) return; /* a drive that cannot read its rows: nothing to rebuild */
@@ -130,7 +131,7 @@ static void settle_rebuilt(void *arg, int err, uint32_t ready) {
   struct settle *s = arg;
   s->rebuild_running = false;
   s->rebuilding = err == 0 ? ready : 0;
-  /* Also after the callback: a row that was made chosen gets all its chunks. */
+  /* This goes on after the callback, so that a row that was made chosen gets all its chunks. */
   slots_foreach(i, s->rebuilding) {
     unsigned count;
     const struct peer_unit *units = rebuild_units(s->rebuild, i, &count);
@@ -196,8 +197,8 @@ int settle_start(struct object_layer *o, const struct key_place *place, struct s
   return settle_begin(o, place, key, row, ver, acked, healthy, NULL, cb, arg);
 }
 
-/* Drives that have the row are asked too: it counts only where nothing higher is promised by now.
- */
+/* Drives that have the row are asked too, because it counts only where nothing higher has been
+ * promised since. */
 int settle_start_below(struct object_layer *o, const struct key_place *place, struct slice key,
                        const struct row *row, const struct version *promised, uint32_t healthy,
                        settle_cb cb, void *arg) {

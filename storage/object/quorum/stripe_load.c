@@ -26,7 +26,7 @@ unsigned stripe_load_unit_count(const struct stripe_load *l, unsigned slot) {
   return unit_len(l, count - 1, slot) == 0 ? count - 1 : count;
 }
 
-/* Slots whose unit of this stripe has no bytes: known without asking anybody. */
+/* Returns the slots whose unit of this stripe is empty and need not be fetched. */
 static uint32_t empty_units(const struct stripe_load *l, unsigned s) {
   uint32_t empty = 0;
   if (l->window.first + s + 1 < l->geometry.stripe_count) return 0;
@@ -80,7 +80,7 @@ static bool stripe_verify(struct stripe_load *l, unsigned s, uint32_t slots) {
   return gives_wanted(l, l->good[s]);
 }
 
-/* The coder works on units of one length: zeros behind the stored bytes. */
+/* Pads a unit with zeros, because the coder works on units of one length. */
 static void unit_pad(struct stripe_load *l, unsigned s, unsigned slot, uint32_t coded) {
   uint32_t len = unit_len(l, s, slot);
   if (len < coded) memset(stripe_load_unit(l, s, slot) + len, 0, coded - len);
@@ -103,7 +103,7 @@ static int stripe_decode(struct stripe_load *l, unsigned s, uint32_t coded) {
   return 0;
 }
 
-/* 1: the wanted units of stripe s stand in the buffer; 0: more sources are needed. */
+/* Returns 1 if the wanted units of stripe s are in the buffer, or 0 if it needs more sources. */
 static int stripe_finish(struct stripe_load *l, unsigned s) {
   uint32_t coded = stripe_unit_coded_len(&l->geometry, l->window.first + s);
   l->good[s] |= empty_units(l, s);
@@ -131,8 +131,8 @@ void stripe_load_run(struct env_work *w) {
   }
 }
 
-/* In bytes as the env counts them, which thinks of hashes: CRCs alone run ten times as fast, and
- * those of a small object are done sooner than a lane wakes. */
+/* Returns the cost in the env's unit, which is bytes hashed. CRCs alone run ten times as fast, and
+ * those of a small object are done before a lane would wake. */
 size_t stripe_load_cost(const struct stripe_load *l) {
   unsigned units = (unsigned)__builtin_popcount(l->got) * l->window.count;
   size_t bytes = (size_t)units * l->window.stride;

@@ -1,8 +1,8 @@
-/* stripe_load.h: one window of stripes on its way into a buffer. Used by stripe_reader.c only.
+/* stripe_load.h: loads one window of stripes into a buffer, for stripe_reader.c.
  *
  * A load owns its buffer, the FETCH calls that write into it, and the work that verifies and
- * decodes it. It outlives its reader's interest: an orphan waits for its calls and its work, then
- * puts the buffer back. Here stands what is pure of peers: geometry, readiness, CRC and decode. */
+ * decodes it. If its reader gives it up, it waits for its calls and its work and then returns the
+ * buffer. This file has the parts that need no peer: geometry, readiness, CRCs and decoding. */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_STRIPE_LOAD_H
 #define KOFN_STORAGE_OBJECT_QUORUM_STRIPE_LOAD_H
 
@@ -49,21 +49,20 @@ static inline uint8_t *stripe_load_unit(const struct stripe_load *l, unsigned s,
 unsigned stripe_load_stripes_max(const struct profile *p);
 size_t stripe_load_bytes(const struct stripe_geometry *g, uint64_t first, unsigned count);
 
-/* Units of this chunk in the window that are not empty: only the object's last one can be. */
+/* Counts the chunk's units in this window that are not empty. Only the object's last unit can be
+ * empty. */
 unsigned stripe_load_unit_count(const struct stripe_load *l, unsigned slot);
 
-/* True where the units of the slots in `have`, those known to be bad left out, give the wanted ones
- * in every stripe. */
+/* Returns whether the good units of the slots in `have` give the wanted ones in every stripe. */
 bool stripe_load_ready(const struct stripe_load *l, uint32_t have);
 
-/* Which of the slots in `have` to read for the first stripe that is not ready out of those in
- * `got`: the fewest, then the cheapest (codec_minimum_with_cost; what is in `got` is free). 0 where
- * `have` is not enough. */
+/* Chooses among `have` the slots to read for the first stripe that `got` does not complete: the
+ * fewest, then the cheapest. Returns 0 if `have` is not enough. */
 uint32_t stripe_load_sources(const struct stripe_load *l, uint32_t got, uint32_t have,
                              const uint32_t cost[MAP_SLOTS_MAX]);
 
-/* The work's run: checks the CRCs that are needed, decodes what is wanted, pads. Sets `complete`,
- * or the bad units that stand in the way. Runs on any thread; touches only the load. */
+/* Checks the needed CRCs, decodes the wanted units and pads them. It sets `complete`, or marks the
+ * bad units. It may run on any thread and touches only the load. */
 void stripe_load_run(struct env_work *w);
 size_t stripe_load_cost(const struct stripe_load *l);
 

@@ -44,8 +44,8 @@ struct stripe_reader {
   uint32_t gone; /* has no chunk: never used */
   uint32_t lost; /* could not be reached the last time */
   uint32_t slow; /* lost against a hedge */
-  /* Of the window that is read: slots whose cancelled call did not come back. They are the very
-   * last to be asked again, or a silent one would be hedged to and waited for without end. */
+  /* These slots did not return a cancelled call in this window. They are asked last, or the reader
+   * would hedge to a silent drive and wait for it without end. */
   uint32_t stuck;
   uint64_t window_ms; /* its first load began; WINDOW_NOT_BEGUN */
   unsigned windows;
@@ -128,7 +128,7 @@ static void reader_deliver(struct stripe_reader *r) {
   reader_drop(r);
 }
 
-/* The smaller, the better a source; -1 where it is none. */
+/* Ranks a slot as a source: smaller is better, and -1 means unusable. */
 static int slot_rank(const struct stripe_reader *r, const struct stripe_load *l, unsigned slot) {
   const struct peer *peer = r->place.peers[slot];
   uint32_t bit = 1u << slot;
@@ -147,8 +147,8 @@ static int slot_rank(const struct stripe_reader *r, const struct stripe_load *l,
 
 #define SLOT_RANK_MAX 64 /* all of the above together */
 
-/* A price for codec_minimum: rank before all, then wanted ones, then fast ones. Times that differ
- * by less than a factor of two are alike: there an XOR is worth more. */
+/* Prices a slot for codec_minimum: first by rank, then by whether it is wanted, then by speed.
+ * Times within a factor of two count as equal, because decoding by XOR is worth more. */
 static uint32_t slot_price(const struct stripe_reader *r, const struct stripe_load *l,
                            unsigned slot, unsigned rank) {
   if (l->want >> slot & 1) return (rank + 1) << 8;
@@ -156,8 +156,8 @@ static uint32_t slot_price(const struct stripe_reader *r, const struct stripe_lo
   return (rank + 1) << 8 | (1 + (us ? 32 - (unsigned)__builtin_clz(us) : 0));
 }
 
-/* The next sources: as few as give the window, out of slots no worse than they need be. 0: there
- * are none. `got` is at hand already. */
+/* Chooses the fewest and best slots that complete the window, given those in `got`. Returns 0 if
+ * there are none. */
 static uint32_t slots_next(const struct stripe_reader *r, const struct stripe_load *l,
                            uint32_t got) {
   uint32_t cost[MAP_SLOTS_MAX] = {0}, by_rank[SLOT_RANK_MAX + 1] = {0}, have = 0;
@@ -181,7 +181,7 @@ static uint64_t hedge_after_ms(const struct peer *peer) {
   return MIN(MAX(HEDGE_MS_MIN, ms), HEDGE_MS_MAX);
 }
 
-/* When the window is given up, whatever is still pending. */
+/* Returns the time at which the window fails, whatever is still pending. */
 static uint64_t give_up_ms(const struct stripe_load *l) {
   return l->started_ms + l->reader->o->peer_timeout_ms + GIVE_UP_MS;
 }
@@ -288,8 +288,8 @@ static void fetch_start(struct stripe_load *l, unsigned slot) {
   peer_send(r->place.peers[slot], &f->call);
 }
 
-/* All wanted chunks themselves, where they are good sources: nothing to decode, and nothing but
- * them to read. */
+/* Asks for the wanted chunks themselves if all are good sources, so that nothing has to be
+ * decoded. */
 static bool ask_wanted(struct stripe_load *l) {
   uint32_t lack = l->want & ~l->got & ~(l->pending & ~l->overdue);
   uint32_t ask = 0;
@@ -305,7 +305,7 @@ static bool ask_wanted(struct stripe_load *l) {
   return true;
 }
 
-/* Starts as many sources as the window still needs. False: there are not enough. */
+/* Starts as many sources as the window still needs. Returns false if there are not enough. */
 static bool ask_enough(struct stripe_reader *r, struct stripe_load *l) {
   while (!stripe_load_ready(l, l->got | (l->pending & ~l->overdue))) {
     if (ask_wanted(l)) {
@@ -356,7 +356,7 @@ static void stuck_fire(struct env_timer *t) {
   buffer_start(r);
 }
 
-/* Enough is in the buffer. The rest is cancelled, once, and waited for. */
+/* Cancels the remaining calls once the buffer holds enough, and waits for them. */
 static void load_settle(struct stripe_load *l) {
   struct env *env = l->reader->o->env;
   env_timer_stop(env, &l->hedge);
@@ -386,7 +386,7 @@ static void reader_advance(struct stripe_reader *r) {
     hedge_arm(l);
 }
 
-/* A buffer for `stripes` stripes is there. */
+/* Starts a load in a buffer that holds `stripes` stripes. */
 static void load_start(struct stripe_reader *r, struct env_buf *buf, unsigned stripes) {
   unsigned n = r->place.n;
   struct stripe_load *l = calloc(1, sizeof *l + n * sizeof l->fetch[0]);
@@ -440,7 +440,7 @@ static bool buffer_try(struct stripe_reader *r) {
   return true;
 }
 
-/* A whole window if it is free now, else one stripe and a place in the queue. */
+/* Takes a whole window if one is free now, or else queues for one stripe. */
 static void buffer_start(struct stripe_reader *r) {
   r->state = READER_BUFFER;
   if (buffer_try(r)) return;

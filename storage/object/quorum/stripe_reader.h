@@ -23,13 +23,13 @@ struct stripe_window {
 };
 
 struct stripe_reader;
-/* err 0: *window is the receiver's. ERR_UNAVAILABLE: fewer than k chunks are left; ERR_SLOW_DOWN;
- * ERR_CANCELLED. */
+/* On success the receiver owns *window. ERR_UNAVAILABLE means that fewer than k chunks are left;
+ * the other errors are ERR_SLOW_DOWN and ERR_CANCELLED. */
 typedef void (*stripe_reader_cb)(void *arg, int err, struct stripe_window *window);
 
-/* Copies what it needs from `row`. `healthy`: slots believed to hold a whole chunk; `want`: chunks
- * to produce. `inline_chunks[i]` (or NULL): slots whose whole chunk and CRCs are at hand already
- * (from a READ): what they point to stays the caller's, and there until the close. */
+/* Opening a reader copies what it needs from `row`. `healthy` has the slots believed to hold a
+ * whole chunk, and `want` the chunks to produce. `inline_chunks` is NULL or has the chunks and CRCs
+ * that a READ already brought; their bytes must live until the close. */
 struct stripe_reader_inline {
   struct slice bytes[MAP_SLOTS_MAX];
   const uint32_t *crcs[MAP_SLOTS_MAX]; /* one per stripe */
@@ -42,15 +42,15 @@ _must_check_ int stripe_reader_open(struct object_layer *o, const struct key_pla
 /* Reads up to `count` stripes from `first` on; the window may hold fewer, at least one. One read at
  * a time. */
 void stripe_reader_read(struct stripe_reader *r, uint64_t first, uint64_t count);
-/* The same, but only where a buffer is free at once: false and nothing started otherwise. A reader
- * that holds a window must not wait for another: it would keep from others what they wait for. */
+/* Works like stripe_reader_read if a buffer is free at once, and returns false otherwise. A reader
+ * that holds a window must not wait for another, or readers could wait for each other. */
 _must_check_ bool stripe_reader_read_ahead(struct stripe_reader *r, uint64_t first, uint64_t count);
 /* A pending read's cb runs with ERR_CANCELLED. */
 void stripe_reader_cancel(struct stripe_reader *r);
 /* Slots found bad (CRC failure or no chunk) so far: for the heal queue. */
 uint32_t stripe_reader_bad(const struct stripe_reader *r);
-/* Frees when nothing is pending any more. No callback after this. Other reads' late peer replies
- * are absorbed inside. */
+/* Ends the reader without further callbacks. It absorbs late replies and frees itself when nothing
+ * is pending. */
 void stripe_reader_close(struct stripe_reader *r);
 
 #endif

@@ -1,11 +1,11 @@
-/* sweep.c: finds rows that nobody decided, and has them resolved (PROTOCOL.md 6).
+/* sweep.c: finds undecided rows and has them resolved (docs/protocol.md 6).
  *
  *   every SWEEP_PERIOD_MS (and jitter), for each local drive, a page at a time:
  *     UNDECIDED -> keys -> object_resolve, SWEEP_RESOLVES_MAX at a time -> next page, next drive
  *
- * A key stands on N drives and all of their hosts find it: the host of the first slot whose drive
- * is up acts at once, the others when it stays undecided for SWEEP_ANYBODY_MS. A key that cannot be
- * decided now is passed by and found again a round later. */
+ * The hosts of all N drives find such a key. The host of the first slot whose drive is up acts at
+ * once, and the others act if the key stays undecided for SWEEP_ANYBODY_MS. A key that cannot be
+ * decided now is found again in the next round. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -57,8 +57,8 @@ static void sweep_forget_cursor(struct object_sweep *w) {
   w->cursor_len = 0;
 }
 
-/* Whether this host should resolve it now. The stamp of a version is its coordinator's clock at the
- * time, near enough to tell 5 s from 15 s; safety does not hang on it. */
+/* Returns whether this host should resolve the key now. A version's stamp is its gateway's clock,
+ * which is near enough to tell 5 s from 15 s. Safety does not depend on it. */
 static bool sweep_is_ours(const struct object_sweep *w, const struct peer_key_entry *e) {
   uint64_t minted_ms = e->ver.hlc >> VERSION_HLC_SHIFT;
   /* The first round takes what an earlier run of this host left, not PUTs that go on now. */
