@@ -1,5 +1,5 @@
-/* check.c: what one field alone cannot tell: duplicates, references, secrets, listeners.
- */
+/* check.c: checks the rules that span several fields: duplicates, references, secrets and
+ * listeners. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #include "config/cluster_map.h"
 #include "config/schema.h"
 
-/* Where a field of a list's item was written. */
+/* Returns the source position of a field in a list item. */
 static struct place item_place(const struct raw *raw, enum section section, unsigned index,
                                const char *field) {
   const struct raw_item *item = &raw->lists[section].items[index];
@@ -74,7 +74,7 @@ static int check_hosts(struct raw *raw, const struct config *s) {
   return 0;
 }
 
-/* What needs no codec: its proven limits are checked by codec_check. */
+/* Checks the limits that do not depend on the codec. codec_check enforces the others. */
 static int check_shape(struct raw *raw, const struct config_pool *pool, unsigned index) {
   int technique = technique_find(pool->technique);
   if (pool->k + pool->m > MAP_SLOTS_MAX) {
@@ -129,7 +129,7 @@ static const char *user_key(const struct config_user *u, unsigned i) {
   return i == 0 ? u->access_key : u->keys[i - 1].access_key;
 }
 
-/* Where the i-th key of a user was written. */
+/* Returns the source position of a user's i-th key. */
 static struct place key_place(const struct raw *raw, unsigned user, unsigned i) {
   struct place p = item_place(raw, SECTION_USERS, user, "access_key");
   if (i == 0) return p;
@@ -137,7 +137,7 @@ static struct place key_place(const struct raw *raw, unsigned user, unsigned i) 
   return (struct place){SECTION_USER_KEYS, (int)user, (int)i - 1, "access_key", item->line, NULL};
 }
 
-/* Each of a user's keys against those before it. */
+/* Compares each of a user's keys with the keys that precede it. */
 static int check_keys(struct raw *raw, const struct config *s, unsigned user) {
   for (unsigned i = 0; i <= s->users[user].key_count; i++) {
     const char *key = user_key(&s->users[user], i);
@@ -206,7 +206,8 @@ static int fill_self(struct raw *raw, struct config *s) {
   return schema_refuse(raw, &p, "\"%s\" is none of the hosts (%s)", s->server.host, known);
 }
 
-/* The port that peers connect to, on every address unless they are all on this machine. */
+/* By default a host listens for peers on the port of its own address. It binds every interface
+ * unless all hosts are on this machine. */
 static int fill_peer_listen(struct raw *raw, struct config *s) {
   char host[256];
   uint16_t port;

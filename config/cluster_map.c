@@ -1,4 +1,4 @@
-/* cluster_map.c: settings in, numbers out.
+/* cluster_map.c: numbers the hosts, drives and pools of a configuration.
  *
  *   hosts and drives sorted by name -> pools over them -> the system pool's shape
  *
@@ -17,7 +17,7 @@
 #define SYSTEM_POOL_NAME "system"
 #define SYSTEM_POOL_UNIT_BYTES (64u << 10)
 
-/* The map as it is allocated: the public part and the strings that the settings do not hold. */
+/* The allocation holds the public map and the strings that are not borrowed from the config. */
 struct map_owned {
   struct cluster_map map;
   char *drive_names[MAP_DRIVES_MAX];
@@ -110,8 +110,8 @@ static int add_drives(struct map_owned *o, const struct config_host *h, uint16_t
   qsort(sorted, h->drive_count, sizeof *sorted, drive_order);
   for (unsigned i = 0; i < h->drive_count; i++) {
     unsigned at = map->drive_count;
-    /* A drive without a name of its own is named by its path, which brings its own slash. Given
-     * names have none (config.c), so the two never meet. */
+    /* A drive without a name uses its path, which starts with a slash. Configured names contain no
+     * slash, so the two kinds cannot collide. */
     const char *name = sorted[i]->name, *slash = name[0] == '/' ? "" : "/";
     if (asprintf(&o->drive_names[at], "%s%s%s", h->id, slash, name) < 0) {
       o->drive_names[at] = NULL;
@@ -161,8 +161,8 @@ static int add_hosts(struct map_owned *o, const struct config *s, struct config_
   return 0;
 }
 
-/* A drive as a pool's list names it: "host/name", where a name that is a path keeps its slash or
- * brings one too many ("n1//data/d1"). */
+/* Finds a drive by its "host/name" in a pool's list. If the name is a path, both "n1/data/d1" and
+ * "n1//data/d1" match. */
 static int find_drive(const struct cluster_map *map, const char *name) {
   const char *slash = strstr(name, "//");
   for (unsigned i = 0; i < map->drive_count; i++) {
@@ -203,7 +203,7 @@ static int pool_drives(const struct cluster_map *map, const struct config *s,
   return 0;
 }
 
-/* ARCHITECTURE.md: a layout in which the loss of one host loses data is refused. */
+/* Refuses a layout in which the loss of one host would lose data. */
 static int pool_check_layout(const struct cluster_map *map, const struct config *s,
                              const struct config_pool *sp, const struct map_pool *p,
                              struct config_error *e) {
@@ -256,7 +256,8 @@ static int add_pool(struct cluster_map *map, const struct config *s, const struc
   return 0;
 }
 
-/* PROTOCOL.md 12: buckets and slots of the map itself are replicated wider than any object. */
+/* The system pool holds the bucket registers and is replicated more widely than any object
+ * (docs/protocol.md 12). */
 static void set_system_pool(struct cluster_map *map, unsigned m_max) {
   struct map_pool *p = &map->pools[MAP_POOL_SYSTEM];
   unsigned n = MIN(MIN(2 * m_max + 1, map->drive_count), (unsigned)MAP_SLOTS_MAX);

@@ -1,9 +1,9 @@
 /* cluster_map.h: hosts, drives and pools as numbers.
  *
- * The map is a pure function of the settings and the same on every host: drives are numbered in the
- * order (host, drive) of the file sorted by host id and drive name, so that the order of the file
- * does not matter. Pool 0 is the system pool (PROTOCOL.md 12: k = 1, N = min(2 * largest m + 1,
- * drives)); the configured pools follow, sorted by name. */
+ * The map is a pure function of the config and is the same on every host. Drives are numbered by
+ * host id and then by drive name, so the order in the file does not matter. Pool 0 is the system
+ * pool, with k = 1 and N = min(2 * largest m + 1, drives); see docs/protocol.md 12. The configured
+ * pools follow, sorted by name. */
 #ifndef KOFN_CONFIG_CLUSTER_MAP_H
 #define KOFN_CONFIG_CLUSTER_MAP_H
 
@@ -20,11 +20,12 @@ enum technique {
   TECHNIQUE_REED_SOL_VAN,
   TECHNIQUE_CAUCHY,
   TECHNIQUE_XOR,
-  TECHNIQUE_XOR3P, /* stored: new ones at the end */
+  TECHNIQUE_XOR3P, /* the values are stored on disk: add new ones at the end */
   TECHNIQUE_COUNT
 };
 
-/* Shape of an encoding: fixed for a blob, stored with every row and chunk file. */
+/* A profile describes how a blob is encoded. It never changes for that blob, and is stored with
+ * every row and chunk file. */
 struct profile {
   uint8_t technique; /* enum technique */
   uint8_t k, m;
@@ -35,8 +36,8 @@ static inline unsigned profile_n(const struct profile *p) {
   return (unsigned)p->k + p->m;
 }
 
-/* The smallest count such that any so many chunks decode: k of an MDS technique. codec_d says the
- * same of the code itself, and codec_test.c proves that they agree. */
+/* Returns the smallest d such that any d chunks decode, which is k for an MDS technique. codec_d
+ * derives the same number from the code, and codec_test.c checks that they agree. */
 static inline unsigned profile_d(const struct profile *p) {
   return p->technique == TECHNIQUE_XOR3P && p->m >= 2 ? profile_n(p) - 2 : p->k;
 }
@@ -56,7 +57,7 @@ struct map_drive {
 struct map_pool {
   const char *name;
   struct profile profile;
-  unsigned n, d, w, r; /* PROTOCOL.md 1 */
+  unsigned n, d, w, r; /* docs/protocol.md 1 */
   uint16_t drives[MAP_DRIVES_MAX];
   unsigned drive_count;
 };
@@ -74,26 +75,27 @@ struct cluster_map {
   unsigned self; /* index of this host */
 };
 
-/* The map borrows strings from `s`, which must outlive it. ERR_CONFIG with words where the layout
- * is refused: fewer drives than k+m, unknown drive, W out of range, one host with more than m
- * chunks (unless allow_unsafe_layout; never for a single-host map). */
+/* Builds the map, which borrows strings from `s`; `s` must outlive it. Returns ERR_CONFIG with a
+ * message if a pool has fewer than k+m drives, names an unknown drive, has W out of range, or puts
+ * more than m chunks on one host. The last rule does not apply with allow_unsafe_layout or to a
+ * single host. */
 _must_check_ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
                                    struct config_error *ret_error);
 void cluster_map_free(struct cluster_map *map);
 
-/* W and R of a profile; `write_quorum` 0 means the rule, else ERR_INVALID when out of
- * max(d, floor(N/2)+1)..N. */
+/* Computes W and R for a profile. A `write_quorum` of 0 selects the default. Any other value
+ * outside max(d, floor(N/2)+1)..N returns ERR_INVALID. */
 _must_check_ int quorum_of(const struct profile *p, unsigned write_quorum, unsigned *ret_d,
                            unsigned *ret_w, unsigned *ret_r);
 
-/* The membership as canonical text (no addresses): one line for the cluster, each host, drive,
- * pool. Its SHA-256 is the map digest; the text is stored on every drive so that a difference can
- * be named. malloc'ed; the caller frees. */
+/* Returns the membership as canonical text, which the caller frees. It has one line for the cluster
+ * and for each host, drive and pool, and no addresses. Its SHA-256 is the map digest. Every drive
+ * stores the text so that an error message can name a difference. */
 char *cluster_map_canonical(const struct cluster_map *map);
 
-/* Words such as "reads survive the loss of any 2 hosts, writes of any 1 host" for pool `pool`,
- * assuming a placement that spreads as ARCHITECTURE.md says. Writes at most `cap` bytes, always
- * ends with NUL. */
+/* Describes the fault tolerance of `pool`, such as "reads survive the loss of any 2 hosts, writes
+ * of any 1 host", under the placement rule of cluster_spread.h. Writes at most `cap` bytes, always
+ * with a final NUL. */
 void cluster_map_survival(const struct cluster_map *map, unsigned pool, char *out, size_t cap);
 
 int cluster_map_find_host(const struct cluster_map *map,

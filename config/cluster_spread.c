@@ -1,4 +1,4 @@
-/* cluster_spread.c: see cluster_spread.h. */
+/* cluster_spread.c: computes placement caps and worst-case losses (see cluster_spread.h). */
 #include "config/cluster_spread.h"
 
 #include <stdio.h>
@@ -9,8 +9,8 @@ struct spread {
   unsigned zone_cap, host_cap;
 };
 
-/* Slots that a partition can fill when no zone gives more than zone_cap and no host more than
- * host_cap. */
+/* Returns how many slots a partition can fill with at most zone_cap drives from each zone and
+ * host_cap from each host. */
 static unsigned spread_room(const struct cluster_map *map, const struct spread *sp,
                             unsigned zone_cap, unsigned host_cap) {
   unsigned in_zone[MAP_HOSTS_MAX] = {0}, room = 0;
@@ -24,7 +24,7 @@ static unsigned spread_room(const struct cluster_map *map, const struct spread *
 static struct spread spread_of(const struct cluster_map *map, const struct map_pool *p) {
   struct spread sp = {.zone_cap = 1, .host_cap = 1};
   for (unsigned i = 0; i < p->drive_count; i++) sp.host_drives[map->drives[p->drives[i]].host]++;
-  /* A cap of n binds nothing, so both loops end there at the latest. */
+  /* A cap of n restricts nothing, so both loops end at n at the latest. */
   while (sp.zone_cap < p->n && spread_room(map, &sp, sp.zone_cap, p->n) < p->n) sp.zone_cap++;
   while (sp.host_cap < p->n && spread_room(map, &sp, sp.zone_cap, sp.host_cap) < p->n) {
     sp.host_cap++;
@@ -67,7 +67,7 @@ unsigned spread_lost_max(const struct cluster_map *map, const struct map_pool *p
   return MIN(lost, p->n);
 }
 
-/* Hosts that can be lost while `needed` slots of every partition stay. */
+/* Returns how many hosts can be lost while every partition keeps `needed` slots. */
 static unsigned hosts_spare(const struct cluster_map *map, const struct map_pool *p,
                             unsigned needed) {
   unsigned hosts = 0;

@@ -1,24 +1,25 @@
 /* cluster_spread.h: how many chunks of one partition a host may hold, and what a cluster survives.
  *
- * Follows the rule of placement (ARCHITECTURE.md): no zone, then no host, holds more than its fair
- * share, and that cap is raised only as far as N needs. Internal to config/. */
+ * The caps are those of storage/protocol/placement.c: no zone, and then no host, holds more than
+ * ceil(N / their number) chunks, and a cap is raised only as far as N requires. Only config/ uses
+ * this header. */
 #ifndef KOFN_CONFIG_CLUSTER_SPREAD_H
 #define KOFN_CONFIG_CLUSTER_SPREAD_H
 
 #include "config/cluster_map.h"
 
-/* The most chunks of one partition that any host holds. The pool has at least N drives. */
+/* Returns the most chunks of one partition on any host. The pool must have at least N drives. */
 unsigned spread_host_max(const struct cluster_map *map, const struct map_pool *p);
 
-/* Chunks of one partition that are lost, at worst, when `hosts` hosts are lost. */
+/* Returns the most chunks of one partition that the loss of `hosts` hosts can take. */
 unsigned spread_lost_max(const struct cluster_map *map, const struct map_pool *p, unsigned hosts);
 
 struct survival {
   unsigned hosts_read, hosts_write, drives_read, drives_write;
 };
 
-/* What can be lost at worst while every key of the pool, and the bucket registers in the system
- * pool, can still be read or written. */
+/* Returns the worst-case losses after which every key of the pool, and the bucket registers in the
+ * system pool, can still be read or written. */
 struct survival spread_survival(const struct cluster_map *map, unsigned pool);
 
 #endif

@@ -1,6 +1,6 @@
-/* config.c: where settings come from and where they end; see config.h.
+/* config.c: creates a config from a file or from a list of directories, and frees it.
  *
- * schema.h has the path of a value; the steps in between each have a file. */
+ * schema.h shows the steps that a value passes through. Each step has its own file. */
 #include "config/config.h"
 
 #include <errno.h>
@@ -18,7 +18,7 @@
 #define LOCAL_S3_LISTEN "127.0.0.1:9000"
 #define LOCAL_POOL "default"
 
-/* raw, complete but for the environment, into checked settings. */
+/* Applies the environment to `raw` and converts the result into a checked config. */
 static int config_from_raw(struct raw *raw, struct config **ret_config) {
   struct config *s = calloc(1, sizeof *s);
   if (!s) return schema_no_memory(raw);
@@ -60,7 +60,7 @@ int config_load(const char *path, struct config **ret_config, struct config_erro
   explicit_bzero(text, len);
   free(text);
   if (!raw) return refuse_file(ret_error, path, err_words(-ENOMEM));
-  /* The caller prints the text and leaves, whatever it was. */
+  /* Whatever the error was, the caller prints the message and exits. */
   return err < 0 ? ERR_CONFIG : 0;
 }
 
@@ -70,7 +70,8 @@ static int raw_put(struct raw_item *item, enum section section, const char *fiel
   return at < 0 ? at : raw_set(&item->values[at], text, strlen(text), 0, NULL);
 }
 
-/* Absolute, and resolved where it exists, so that one directory under two names is seen as one. */
+/* Makes the path absolute and resolves it if it exists, so that two names of one directory compare
+ * equal. */
 static int absolute_path(const char *dir, char out[PATH_MAX]) {
   char cwd[PATH_MAX];
   if (realpath(dir, out)) return 0;
@@ -169,7 +170,7 @@ static void secret_free(char *secret) {
   free(secret);
 }
 
-/* The strings of one section's struct, by the table. */
+/* Frees the strings that the schema lists for one section's struct. */
 static void fields_free(enum section section, void *base) {
   const struct field *f;
   for (unsigned i = 0; (f = schema_field_at(section, i)) != NULL; i++) {
@@ -230,6 +231,6 @@ void config_free(struct config *s) {
   fields_free(SECTION_CODEC, s);
   fields_free(SECTION_ENCRYPTION, s);
   free(s->file);
-  explicit_bzero(s, sizeof *s); /* the cluster secret stands in the struct */
+  explicit_bzero(s, sizeof *s); /* the struct contains the cluster secret */
   free(s);
 }

@@ -1,11 +1,11 @@
-/* config.h: what one host was told: the YAML file, overridden by KOFN_SECTION_FIELD in the
- * environment.
+/* config.h: the configuration of one host: a YAML file, overridden by KOFN_SECTION_FIELD variables
+ * in the environment.
  *
- * One schema table (config.c) names every field once: section, type, limits, default, words. The
- * parser, `kofn config print`, the error texts and the tests are generated from that table. Values
- * are parsed whole or refused: "64KiBx", "-5", "" and duplicate or unknown fields are errors with
- * file, line, field and range. Source: libyaml's document API (yaml_parser_load),
- * whose nodes keep their lines. */
+ * The table in schema.c defines each field once, with its section, type, limits, default and
+ * description. It drives the parser, `kofn config print`, the error messages and the tests. A value
+ * must parse completely: "64KiBx", "-5", "" and duplicate or unknown fields are errors that name
+ * the file, line, field and range. Line numbers come from libyaml's document API
+ * (yaml_parser_load). */
 #ifndef KOFN_CONFIG_CONFIG_H
 #define KOFN_CONFIG_CONFIG_H
 
@@ -16,7 +16,7 @@
 #define CONFIG_DRIVES_MAX 256 /* of all hosts together */
 #define CONFIG_POOLS_MAX 15   /* the system pool is the 16th */
 #define CONFIG_USERS_MAX 64
-#define CONFIG_USER_KEYS_MAX 16 /* beside the first */
+#define CONFIG_USER_KEYS_MAX 16 /* in addition to the first */
 #define CONFIG_NAME_BYTES_MAX 63
 #define CONFIG_PATH_BYTES_MAX 1023
 #define CONFIG_FILE_BYTES_MAX (1u << 20)
@@ -35,7 +35,7 @@ struct config_drive {
 
 struct config_host {
   char *id;
-  char *address; /* host:port that peers connect to */
+  char *address; /* hostname:port that peers connect to */
   char *zone;    /* the id unless given */
   struct config_drive *drives;
   unsigned drive_count;
@@ -47,7 +47,7 @@ struct config_pool {
   char *technique; /* "reed_sol_van", "cauchy", "xor", "xor3p", "none" (m = 0) */
   unsigned k, m;
   uint32_t stripe_unit_bytes; /* 4 KiB .. 1 MiB, a multiple of 64 */
-  unsigned write_quorum;      /* 0: PROTOCOL.md 1 */
+  unsigned write_quorum;      /* 0: the default of docs/protocol.md 1 */
   char **drives;              /* "host/drive name"; NULL: all drives of the map */
   unsigned drive_count;
   int line;
@@ -101,11 +101,11 @@ struct config {
     char *s3_listen, *admin_listen, *peer_listen;
     char *state_dir;
     char *region;
-    char *domain; /* host names, with commas between them */
+    char *domain; /* comma-separated hostnames */
     enum log_level log_level;
-    unsigned workers;      /* event loops; 0: by the machine */
-    unsigned cpu_threads;  /* 0: by the machine */
-    uint64_t buffer_bytes; /* of all workers together; UINT64_MAX: by the machine */
+    unsigned workers;      /* event loops; 0: automatic */
+    unsigned cpu_threads;  /* 0: automatic */
+    uint64_t buffer_bytes; /* total of all workers; UINT64_MAX: automatic */
     uint64_t shutdown_grace_ms;
     uint64_t peer_timeout_ms;
     uint64_t buffer_wait_ms;
@@ -116,10 +116,10 @@ struct config {
     uint64_t lifecycle_day_ms; /* how long a day of a lifecycle rule is */
     bool sigv2_query;          /* URLs that are signed with version 2 */
     bool sigv2_header;         /* Authorization headers of version 2 */
-    bool acls;                 /* every ACL, in buckets without ownership controls */
+    bool acls;                 /* allow all ACLs in buckets without ownership controls */
   } server;
   struct {
-    uint64_t inline_max_bytes; /* largest chunk that stands in the index */
+    uint64_t inline_max_bytes; /* largest chunk that is stored in the index */
     uint64_t reserve_bytes;    /* UINT64_MAX: max(1 %, 1 GiB) */
     uint64_t index_map_bytes;  /* LMDB map size */
     uint64_t trash_delay_ms;
@@ -130,7 +130,7 @@ struct config {
     unsigned key_count;
   } encryption;
   struct {
-    char *xor_kernel;    /* "auto", or a name that only codec/ knows whether this CPU has */
+    char *xor_kernel;    /* "auto", or a name; codec/ checks that the CPU supports it */
     int xor_kernel_line; /* where it was given; 0: in the environment, or not at all */
   } codec;
 };
@@ -139,20 +139,20 @@ struct config_error {
   char text[1024]; /* "kofn.yaml:12: pools[0].k: 40 is out of range (1 to 32)" */
 };
 
-/* Reads and checks `path`. On error (ERR_CONFIG) ret_error holds the line to print, and nothing is
- * left behind. On success *ret_config is the caller's: config_free. Environment overrides are
- * applied; secrets are read from their files. */
+/* Reads and checks `path`, applies environment overrides and reads secrets from their files. The
+ * caller frees *ret_config with config_free. On ERR_CONFIG, ret_error holds the line to print and
+ * nothing stays allocated. */
 _must_check_ int config_load(const char *path, struct config **ret_config,
                              struct config_error *ret_error);
 
-/* The settings of `kofn server DIR...`: one host "local", one pool by the number of directories (1:
- * k=1 m=0, 2: 1+1, 3: 2+1, 4: 2+2, 5: 3+2, 6 and more: 4+2), listening on loopback. No users: the
- * caller adds the generated pair with config_add_user. Paths are made absolute; duplicates are
- * ERR_CONFIG. */
+/* Creates the config of `kofn server DIR...`: one host "local" that listens on loopback, and one
+ * pool whose k+m follows from the number of directories (1: 1+0, 2: 1+1, 3: 2+1, 4: 2+2, 5: 3+2, 6
+ * or more: 4+2). It has no users; the caller adds the generated key pair with config_add_user.
+ * Paths are made absolute, and duplicates return ERR_CONFIG. */
 _must_check_ int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_config,
                                  struct config_error *ret_error);
 
-/* Copies its arguments. */
+/* Adds a user. The arguments are copied. */
 _must_check_ int config_add_user(struct config *s, const char *name, const char *access_key,
                                  const char *secret_key);
 
@@ -164,11 +164,12 @@ void config_free(struct config *s);
 
 const struct config_host *config_self(const struct config *s);
 
-/* Parses "64KiB", "1GiB", "512", "2MB" (decimal units too): whole text or ERR_INVALID. */
+/* Parses a size such as "64KiB", "1GiB", "512" or "2MB". Any other text returns ERR_INVALID. */
 _must_check_ int config_parse_size(const char *text, uint64_t *ret_bytes);
 /* Parses "30s", "500ms", "2m", "1h", "7d"; a bare number is refused. */
 _must_check_ int config_parse_time(const char *text, uint64_t *ret_ms);
-/* Parses "host:port", "[::1]:port", ":port" (all addresses). host gets at most 255 bytes. */
+/* Parses "hostname:port", "[::1]:port" or ":port" (all addresses). The hostname has at most 255
+ * bytes. */
 _must_check_ int config_parse_address(const char *text, char host[256], uint16_t *ret_port);
 
 #endif

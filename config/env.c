@@ -1,4 +1,4 @@
-/* env.c: KOFN_SECTION_FIELD over what the file said.
+/* env.c: overrides the file's values with KOFN_SECTION_FIELD environment variables.
  *
  *   KOFN_SERVER_HOST=n2   KOFN_POOLS_0_STRIPE_UNIT=128KiB   KOFN_USERS_0_ACCESS_KEY=...
  *   KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY: the user named "root", added where missing
@@ -22,7 +22,7 @@
 
 static const char *const env_ignored[] = {"KOFN_BIN", "KOFN_SOURCE_DIR", "KOFN_SWITCHES_BIN"};
 
-/* Lower-cases the name of a variable; false where it is too long to be one of ours. */
+/* Lower-cases a variable's name. Returns false if it is too long to name a field. */
 static bool env_lower(const char *name, size_t len, char out[ENV_NAME_BYTES_MAX]) {
   if (len >= ENV_NAME_BYTES_MAX) return false;
   for (size_t i = 0; i < len; i++) out[i] = (char)tolower((unsigned char)name[i]);
@@ -30,7 +30,7 @@ static bool env_lower(const char *name, size_t len, char out[ENV_NAME_BYTES_MAX]
   return true;
 }
 
-/* The variable's name without KOFN_, lower-cased; false where it is not for us. */
+/* Writes the variable's name in lower case, without KOFN_. Returns false for other variables. */
 static bool env_name(const char *variable, char out[ENV_NAME_BYTES_MAX]) {
   const char *equals = strchr(variable, '=');
   if (!equals || strncmp(variable, ENV_PREFIX, strlen(ENV_PREFIX)) != 0) return false;
@@ -42,7 +42,7 @@ static bool env_name(const char *variable, char out[ENV_NAME_BYTES_MAX]) {
   return env_lower(variable + strlen(ENV_PREFIX), len - strlen(ENV_PREFIX), out);
 }
 
-/* "0_access_key" -> 0, and the rest. */
+/* Splits "0_access_key" into the index 0 and the rest. */
 static bool env_index(const char *text, unsigned *ret_index, const char **ret_rest) {
   unsigned index = 0, digits = 0;
   for (; text[digits] >= '0' && text[digits] <= '9'; digits++) {
@@ -55,7 +55,7 @@ static bool env_index(const char *text, unsigned *ret_index, const char **ret_re
   return true;
 }
 
-/* The section whose name and "_" begin `name`; the rest follows. */
+/* Splits `name` into a section and the text after the section's "_". */
 static int env_section(const char *name, const char **ret_rest) {
   for (unsigned s = SECTION_TOP + 1; s < SECTION_COUNT; s++) {
     size_t len = strlen(schema_sections[s].name);
@@ -74,7 +74,7 @@ static int env_set(struct raw *raw, enum section section, struct raw_item *item,
   const struct field *f = schema_field_at(section, (unsigned)at);
   if (f->type == FIELD_LIST) return schema_refuse(raw, p, "a list is set in the file only");
   if (raw_set(&item->values[at], text, strlen(text), 0, p->env) < 0) return schema_no_memory(raw);
-  /* A secret from here replaces the file's secret_file, and the other way round. */
+  /* A secret in the environment replaces a secret_file in the file, and vice versa. */
   unsigned other = (unsigned)at + 1;
   if (f->type == FIELD_SECRET_FILE) other = (unsigned)at - 1;
   if (f->type == FIELD_SECRET || f->type == FIELD_SECRET_FILE) {
@@ -138,7 +138,7 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
   return env_set(raw, (enum section)section, &list->items[index], &p, field, text);
 }
 
-/* Users may be given by the environment alone: makes room for those that it names. */
+/* Adds list items for users that only the environment defines. */
 static int env_add_users(struct raw *raw, char *const *environment) {
   struct raw_list *users = &raw->lists[SECTION_USERS];
   unsigned count = users->count;

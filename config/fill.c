@@ -1,4 +1,4 @@
-/* fill.c: raw values into typed fields, each checked against its row of the schema. */
+/* fill.c: converts raw values into typed fields and checks each against its schema row. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,7 +14,7 @@ struct fill {
   struct config *config;
 };
 
-/* Words of a refusal: the value in quotes, cut, and never a secret. */
+/* Writes the error message. It quotes the value, truncated, unless the value is a secret. */
 static int refuse_value(struct fill *fl, const struct field *f, const struct place *p,
                         const char *text, const char *what) {
   char range[SCHEMA_RANGE_BYTES_MAX];
@@ -86,7 +86,7 @@ static int fill_number(struct fill *fl, const struct field *f, const struct plac
   return 0;
 }
 
-/* NULL where the text is allowed, else what is wrong with it. */
+/* Checks the length and the characters of a comma-separated list of hostnames. */
 static bool is_domains(const struct field *f, const char *text) {
   static const char allowed[] =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-, ";
@@ -148,7 +148,7 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
   switch (f->type) {
     case FIELD_LIST:
     case FIELD_SECRET_FILE:
-      return 0; /* its caller knows them */
+      return 0; /* the callers handle these types */
     case FIELD_BOOL:
       if (strcmp(text, "true") != 0 && strcmp(text, "false") != 0) {
         return refuse_value(fl, f, p, text, "is neither");
@@ -171,8 +171,8 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
   }
 }
 
-/* Secrets: from the field itself or from the file that the field after it names, never both. `out`
- * gets the bytes and a NUL; the length is returned, 0 where none is given. */
+/* Reads a secret from the field itself or from the file that the next field names; giving both is
+ * an error. Writes the bytes and a NUL to `out` and returns the length, or 0 if neither is set. */
 static int fill_secret(struct fill *fl, const struct field *f, struct place p,
                        const struct raw_value *given, const struct raw_value *in_file,
                        uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]) {
@@ -234,7 +234,7 @@ static int fill_section_secret(struct fill *fl, const struct field *f, struct pl
   return err;
 }
 
-/* All fields of one mapping into the struct at `base`. */
+/* Stores all fields of one mapping in the struct at `base`. */
 static int fill_item(struct fill *fl, struct place p, const struct raw_item *item, void *base) {
   char range[SCHEMA_RANGE_BYTES_MAX];
   const struct field *f;
@@ -344,8 +344,8 @@ static int fill_user(struct fill *fl, unsigned index, const struct raw_item *ite
   if (err == 0) err = fill_user_keys(fl, u, index, &item->sub);
   if (err < 0) return err;
   if (u->name) return 0;
-  /* A user's name stands in the rows of its buckets and is printed as one: not every key will do.
-   */
+  /* A user's name is stored in bucket rows and printed, so an access key can serve as the default
+   * name only if it is a valid name. */
   if (!value_is_name(u->access_key, CONFIG_NAME_BYTES_MAX)) {
     char range[SCHEMA_RANGE_BYTES_MAX];
     p.field = "name";

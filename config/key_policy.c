@@ -1,4 +1,4 @@
-/* key_policy.c: see key_policy.h. */
+/* key_policy.c: parses the policy of an access key (see key_policy.h). */
 #include "config/key_policy.h"
 
 #include "config/base/err.h"

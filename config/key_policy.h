@@ -1,6 +1,8 @@
-/* key_policy.h: what an access key may do, in words: "readwrite", "readonly", the buckets that it
- * is for with what it may do there ("photos=readwrite,logs=readonly"), or a policy in JSON, which
- * begins with '{' and is read elsewhere (server/access/policy.h). Pure. */
+/* key_policy.h: parses the text that says what an access key may do. It does no I/O.
+ *
+ * The text is "readwrite", "readonly", a list of buckets with their rights
+ * ("photos=readwrite,logs=readonly"), or a JSON policy. A JSON policy starts with '{' and is parsed
+ * by server/access/policy.h. */
 #ifndef KOFN_CONFIG_KEY_POLICY_H
 #define KOFN_CONFIG_KEY_POLICY_H
 
@@ -26,7 +28,8 @@ struct key_policy {
   } buckets[KEY_POLICY_BUCKETS_MAX];
 };
 
-/* ERR_INVALID: other words, no bucket, a bucket twice; ERR_TOO_LARGE. */
+/* Returns ERR_INVALID for an unknown right or a missing or repeated bucket, and ERR_TOO_LARGE if
+ * the policy exceeds a limit. */
 _must_check_ int key_policy_parse(const char *text, struct key_policy *ret_policy);
 
 #endif

@@ -1,5 +1,4 @@
-/* print.c: settings as the YAML that would make them, by the schema; secrets are hidden.
- */
+/* print.c: prints a config as YAML, in the order of the schema, with secrets hidden. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -20,7 +19,7 @@ static void print_size(FILE *f, uint64_t bytes) {
   fputs(text, f);
 }
 
-/* False where there is nothing to print. */
+/* Returns false if there is nothing to print. */
 static bool print_value(FILE *f, const struct field *fd, const void *base) {
   static const char *const levels[] = {"debug", "info", "warn", "error"};
   const void *at = (const char *)base + fd->offset;
@@ -61,13 +60,13 @@ static bool is_secret_set(const struct config *s, const struct field *fd, const 
   return *(char *const *)(const void *)((const char *)base + fd->offset) != NULL;
 }
 
-/* An empty text would not be taken back. */
+/* An unset text is omitted, because the parser would refuse an empty one. */
 static bool is_optional_text(const struct field *fd, const void *base) {
   return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID) &&
          !*(char *const *)(const void *)((const char *)base + fd->offset);
 }
 
-/* The fields of one mapping, `first` before the first and `indent` before the others. */
+/* Prints one mapping, with `first` before its first field and `indent` before the others. */
 static void print_fields(FILE *f, const struct config *s, enum section section, const void *base,
                          const char *first, const char *indent) {
   const struct field *fd;

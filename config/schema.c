@@ -1,4 +1,4 @@
-/* schema.c: the one table of fields. */
+/* schema.c: defines every configuration field in one table, and formats errors about them. */
 #include "config/schema.h"
 
 #include <errno.h>
@@ -336,7 +336,7 @@ void place_path(const struct place *p, char out[SCHEMA_PATH_BYTES_MAX]) {
   const struct section_row *row = &schema_sections[p->section];
   const size_t cap = SCHEMA_PATH_BYTES_MAX;
   const char *dot = p->field && row->name[0] ? "." : "", *field = p->field ? p->field : "";
-  /* A list in a mapping, not in the items of another list. */
+  /* Handle a list that belongs to a mapping rather than to the items of another list. */
   const struct section_row *parent = &schema_sections[row->parent];
   const bool inner = parent->name[0] && !parent->is_list;
   const char *outer = inner ? parent->name : "", *outer_dot = inner ? "." : "";
@@ -372,7 +372,7 @@ int schema_refuse(struct raw *raw, const struct place *p, const char *fmt, ...) 
   va_start(args, fmt);
   if (at >= 0 && (size_t)at < cap) vsnprintf(out + at, cap - (size_t)at, fmt, args);
   va_end(args);
-  for (char *c = out; *c; c++) /* a value may hold what would make two lines of one */
+  for (char *c = out; *c; c++) /* keep the message on one line */
     if ((unsigned char)*c < 0x20 || *c == 0x7f) *c = '?';
   return ERR_CONFIG;
 }

@@ -1,11 +1,9 @@
-/* schema.h: the schema table, and a file's values before they are typed. Internal to
- * config/ and its tests.
+/* schema.h: the schema table and the untyped values of a file. Only config/ and its tests use it.
  *
- *   YAML file --config_yaml--> struct raw --config_env--> struct raw --config_fill-->
- * settings
+ *   YAML file -> raw_read_yaml -> raw_read_env -> raw_fill -> raw_check -> struct config
  *
- * Everything that has to know a field's name, type, range or default asks this table: the reader,
- * the environment, the printer, the error texts and the tests. Adding a field is a row. */
+ * The reader, the environment overrides, the printer, the error messages and the tests all take a
+ * field's name, type, range and default from this table. To add a field, add a row. */
 #ifndef KOFN_CONFIG_SCHEMA_H
 #define KOFN_CONFIG_SCHEMA_H
 
@@ -52,8 +50,8 @@ enum field_type {
   FIELD_SECRET_FILE,  /* an absolute path; its content is the field before it in the table */
   FIELD_PATH,         /* absolute */
   FIELD_DRIVE_REF,    /* "host id/drive name" */
-  FIELD_ADDRESS,      /* host:port */
-  FIELD_LISTEN,       /* host:port or :port */
+  FIELD_ADDRESS,      /* hostname:port */
+  FIELD_LISTEN,       /* hostname:port or :port */
   FIELD_BOOL,
   FIELD_UINT,      /* unsigned */
   FIELD_SIZE,      /* uint64_t bytes */
@@ -62,18 +60,18 @@ enum field_type {
   FIELD_TIME,      /* uint64_t ms */
   FIELD_LEVEL,     /* enum log_level */
   FIELD_TECHNIQUE,
-  FIELD_DOMAINS, /* host names with commas between them */
-  FIELD_LIST,    /* `items` says of what */
+  FIELD_DOMAINS, /* comma-separated hostnames */
+  FIELD_LIST,    /* `items` names the section of its items */
 };
 
 struct field {
   enum section section;
   const char *name;
   enum field_type type;
-  size_t offset; /* in the section's struct (struct config for those that are no lists) */
+  size_t offset; /* in a list item's struct, or else in struct config */
   bool required;
   uint64_t min, max;
-  const char *def; /* as it would stand in the file; NULL: none, or computed */
+  const char *def; /* the default as YAML text; NULL: none, or computed */
   enum section items;
   const char *words;
 };
@@ -82,11 +80,11 @@ extern const struct section_row schema_sections[SECTION_COUNT];
 extern const struct field schema_fields[];
 extern const unsigned schema_field_count;
 
-/* The i-th field of a section, NULL at the end. */
+/* Returns the i-th field of a section, or NULL past the last. */
 const struct field *schema_field_at(enum section section, unsigned i);
-/* Its number within the section, or ERR_NOT_FOUND. */
+/* Returns the field's index within the section, or ERR_NOT_FOUND. */
 int schema_field_find(enum section section, const char *name, size_t len);
-/* "1 to 32", "4KiB to 1MiB, a multiple of 64", "true or false", ... */
+/* Describes the allowed values: "1 to 32", "4KiB to 1MiB, a multiple of 64", "true or false". */
 void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]);
 
 /* One value as it was written. text is NULL where it was not given. */
@@ -111,20 +109,20 @@ struct raw_item {
 
 struct raw {
   const char *file;                       /* as the caller named it; NULL: no file */
-  struct raw_item singles[SECTION_COUNT]; /* by section, for those that are no lists */
+  struct raw_item singles[SECTION_COUNT]; /* the sections that are not lists */
   struct raw_list lists[SECTION_COUNT];
   struct config_error *error;
 };
 
 void raw_free(struct raw *raw);
-/* Appends an empty item: NULL without memory. */
+/* Appends an empty item. Returns NULL if memory runs out. */
 struct raw_item *raw_list_add(struct raw_list *list, int line);
-/* Copies `text` (NULL: clears). -ENOMEM. */
+/* Copies `text` into the value, or clears it if `text` is NULL. May return -ENOMEM. */
 _must_check_ int raw_set(struct raw_value *v, const char *text, size_t len, int line,
                          const char *env);
 
-/* Where something stands: "pools[0].k", or "hosts[1].drives[0].path". index and sub_index are -1
- * where there is none; field may be NULL. */
+/* A place locates a value, such as "pools[0].k" or "hosts[1].drives[0].path". index and sub_index
+ * are -1 if unused, and field may be NULL. */
 struct place {
   enum section section;
   int index, sub_index;
@@ -136,35 +134,34 @@ struct place {
 void place_path(const struct place *p, char out[SCHEMA_PATH_BYTES_MAX]);
 /* Writes "FILE:LINE: path: words" (or "environment: KOFN_X: words") and returns ERR_CONFIG. */
 int schema_refuse(struct raw *raw, const struct place *p, const char *fmt, ...) _printf_(3, 4);
-/* Says that there is no memory; returns -ENOMEM. */
+/* Writes an out-of-memory message and returns -ENOMEM. */
 int schema_no_memory(struct raw *raw);
 
-/* yaml.c: the text of a file into raw. */
+/* Parses the text of a file into `raw` (yaml.c). */
 _must_check_ int raw_read_yaml(struct raw *raw, const char *text, size_t len);
-/* env.c: KOFN_* of `environment` (as in environ) over raw. */
+/* Applies the KOFN_* variables of `environment`, an array like environ, to `raw` (env.c). */
 _must_check_ int raw_read_env(struct raw *raw, char *const *environment);
-/* fill.c: raw into typed settings, with every check that needs no other field. */
+/* Converts `raw` into a typed config and checks each field by itself (fill.c). */
 _must_check_ int raw_fill(struct raw *raw, struct config *s);
-/* check.c: what takes more than one field: duplicates, references, secrets. */
+/* Checks the rules that span several fields: duplicates, references and secrets (check.c). */
 _must_check_ int raw_check(struct raw *raw, struct config *s);
 
-/* values.c. Whole text or ERR_INVALID. */
+/* The parsers of values.c return ERR_INVALID unless the whole text is valid. */
 _must_check_ int value_parse_uint(const char *text, uint64_t *ret_value);
 bool value_is_name(const char *text, size_t len_max);
-/* Copies an absolute path without doubled slashes, "." and a slash at its end. ERR_INVALID where it
- * is not absolute, has "..", a control character or is too long. */
+/* Copies an absolute path, removing doubled slashes, "." and a trailing slash. Returns ERR_INVALID
+ * if it is relative, too long, or contains ".." or a control character. */
 _must_check_ int value_clean_path(const char *text, char out[CONFIG_PATH_BYTES_MAX + 1]);
 void value_print_size(uint64_t bytes, char out[32]);
 void value_print_time(uint64_t ms, char out[32]);
 bool value_is_loopback(const char *host);
-/* The content of a secret's file without the newline at its end. -errno, or ERR_TOO_LARGE. The
- * length is returned. */
+/* Reads a secret's file without its final newline. Returns the length, -errno or ERR_TOO_LARGE. */
 _must_check_ int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]);
-/* A key's file: 32 bytes as 64 hex digits or as base64, a newline behind them or not. -errno,
- * ERR_REFUSED where others than the file's owner may read it, ERR_INVALID. */
+/* Reads a key file: 32 bytes as 64 hex digits or base64, with an optional newline. Fails with
+ * -errno, ERR_INVALID, or ERR_REFUSED if users other than the owner can read the file. */
 _must_check_ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]);
-/* A whole file of at most `max` bytes, with a NUL after it; the caller frees. -errno,
- * ERR_TOO_LARGE. */
+/* Reads a file of at most `max` bytes and appends a NUL. The caller frees the text. Fails with
+ * -errno or ERR_TOO_LARGE. */
 _must_check_ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_len);
 
 #endif

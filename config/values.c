@@ -1,4 +1,4 @@
-/* values.c: texts into numbers, addresses and paths: the whole text or nothing. */
+/* values.c: parses numbers, addresses, paths and keys. A text must be valid as a whole. */
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 #include "config/base/hex.h"
 #include "config/schema.h"
 
-/* Room for "18446744073709551615" and a unit: longer texts are no numbers. */
+/* This fits "18446744073709551615" and a unit. Longer texts are refused. */
 #define NUMBER_BYTES_MAX 32
 #define PORT_DIGITS_MAX 5
 #define SECRET_FILE_BYTES_MAX 4096
@@ -40,7 +40,7 @@ static const struct unit time_units[] = {
     {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000},
 };
 
-/* Digits, then one of the units. */
+/* Parses digits followed by one of the units. */
 static int parse_with_units(const char *text, const struct unit *units, unsigned count,
                             uint64_t *ret_value) {
   uint64_t value = 0;
@@ -130,7 +130,8 @@ bool value_is_loopback(const char *host) {
 
 bool value_is_name(const char *text, size_t len_max) {
   size_t len = strlen(text);
-  /* A letter or digit first: no name looks like an option, a hidden file or a path. */
+  /* A name starts with a letter or digit so that it cannot look like an option, a hidden file or a
+   * path. */
   if (len < 1 || len > len_max || !is_host_char(text[0], false) || strchr("._-", text[0])) {
     return false;
   }
@@ -168,7 +169,7 @@ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_l
   char *text = malloc(max + 2);
   int err = text ? 0 : -ENOMEM;
   size_t len = 0;
-  while (err == 0 && len <= max) { /* one byte more than allowed tells that it is too long */
+  while (err == 0 && len <= max) { /* read one extra byte to detect a file that is too long */
     ssize_t got = read(fd, text + len, max + 1 - len);
     if (got < 0 && errno != EINTR) err = -errno;
     if (got == 0) break;
@@ -195,7 +196,7 @@ static int base64_digit(uint8_t c) {
   return at ? (int)(at - digits) : -1;
 }
 
-/* `len` digits of `bits` bits each into exactly the key's bytes. */
+/* Decodes `len` digits of `bits` bits each, which must fill the key exactly. */
 static int key_decode(const char *text, size_t len, unsigned bits, int (*digit)(uint8_t c),
                       uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
   uint32_t held = 0;

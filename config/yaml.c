@@ -1,6 +1,6 @@
-/* yaml.c: a YAML document into raw values, by the schema's names.
+/* yaml.c: reads a YAML document into the raw values that the schema names.
  *
- * libyaml's document API: yaml_parser_load makes a tree whose nodes keep their lines. The tree is
+ * libyaml's yaml_parser_load makes a tree whose nodes keep their lines. The tree is
  * walked along the schema, at most four levels deep, so an alias that contains itself ends as a
  * value of the wrong type. */
 #include <errno.h>
@@ -10,7 +10,7 @@
 #include "config/base/err.h"
 #include "config/schema.h"
 
-#define YAML_DEPTH_MAX 16 /* a file of ours has five levels */
+#define YAML_DEPTH_MAX 16 /* a valid file has at most five levels */
 #define YAML_ANCHORS_MAX 64
 
 static const char *node_kind(const yaml_node_t *n) {
@@ -28,7 +28,7 @@ struct walk {
   yaml_document_t *doc;
 };
 
-/* The known names, for whoever mistyped one. */
+/* Refuses an unknown name and lists the known ones, to help with a typo. */
 static int refuse_unknown(struct walk *w, const struct place *p) {
   char known[512] = "";
   size_t len = 0;
@@ -58,8 +58,8 @@ static int set_scalar(struct walk *w, const struct field *f, struct place p,
   return raw_set(value, text, len, p.line, NULL) < 0 ? schema_no_memory(w->raw) : 0;
 }
 
-/* Fields of one mapping. A list field's node is left in *ret_list for the caller. `seen` holds the
- * lines of the fields that were there. */
+/* Reads the fields of one mapping. The node of a list field goes to *ret_list for the caller to
+ * read. `seen` holds the line of each field found. */
 static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
                         struct raw_item *item, const yaml_node_t **ret_list) {
   int seen[SCHEMA_SECTION_FIELDS_MAX] = {0};
@@ -92,7 +92,7 @@ static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
   return 0;
 }
 
-/* One item of a list: a mapping, or the scalar that stands for one of its fields. */
+/* Reads one list item: a mapping, or a scalar as shorthand for one of its fields. */
 static int read_item(struct walk *w, struct place p, const yaml_node_t *node, struct raw_item *item,
                      const yaml_node_t **ret_list) {
   const char *shorthand = schema_sections[p.section].shorthand;
@@ -118,7 +118,7 @@ static int list_check(struct walk *w, const struct place *p, const yaml_node_t *
   return 0;
 }
 
-/* A host's or pool's drives, a user's keys. */
+/* Reads a nested list: the drives of a host or pool, or the keys of a user. */
 static int read_sub_list(struct walk *w, struct place p, const yaml_node_t *node,
                          struct raw_list *list) {
   p.line = list->line = node_line(node);
@@ -247,7 +247,7 @@ static int read_documents(struct raw *raw, yaml_parser_t *parser) {
   return err;
 }
 
-/* The anchor of a node's first event, which also counts its depth; NULL where it has none. */
+/* Updates the nesting depth and returns the event's anchor, or NULL if it has none. */
 static const yaml_char_t *event_anchor(const yaml_event_t *event, unsigned *depth) {
   switch (event->type) {
     case YAML_SCALAR_EVENT:
@@ -267,8 +267,8 @@ static const yaml_char_t *event_anchor(const yaml_event_t *event, unsigned *dept
   }
 }
 
-/* A first pass, for libyaml 0.2.5 takes time in the square of open brackets and of anchors: minutes
- * for a file of 1 MiB. What is no YAML is left to the second pass, which says why. */
+/* Limits nesting and anchors in a first pass, because libyaml 0.2.5 takes quadratic time in both:
+ * minutes for a 1 MiB file. Syntax errors are left for the second pass to report. */
 static int check_shape(struct raw *raw, const char *text, size_t len) {
   yaml_parser_t parser;
   yaml_event_t event;
