@@ -26,7 +26,7 @@
     take_;                     \
   })
 
-/* Borrowed bytes; the owner is said where the slice stands. */
+/* A slice borrows its bytes. Each declaration that uses one says who owns them. */
 struct slice {
   const uint8_t *data;
   size_t len;
@@ -46,7 +46,7 @@ static inline bool slice_eq(struct slice a, struct slice b) {
   return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
 }
 
-/* Byte order, shorter first: the order of S3 listings. */
+/* Compares bytewise, a prefix before any longer string. This is the order of S3 listings. */
 static inline int slice_cmp(struct slice a, struct slice b) {
   size_t n = MIN(a.len, b.len);
   int c = n ? memcmp(a.data, b.data, n) : 0;

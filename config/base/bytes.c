@@ -1,11 +1,12 @@
-/* bytes.c: see bytes.h. Integers are big-endian on disk and on the wire. */
+/* bytes.c: implements the checked reader and writer of bytes.h. Integers are big-endian on disk and
+ * on the wire. */
 #include "config/base/bytes.h"
 
 #include <stdlib.h>
 
 #define WRITER_CAP_FIRST 128
 
-/* The next `len` bytes, or NULL for ever after the first short read. */
+/* Returns the next `len` bytes. After the first short read it always returns NULL. */
 static const uint8_t *reader_take(struct byte_reader *r, size_t len) {
   if (r->failed || len > byte_reader_left(r)) {
     r->failed = true;
@@ -89,8 +90,7 @@ uint8_t *put_space(struct byte_writer *w, size_t len) {
     w->failed = true;
     return NULL;
   }
-  /* A writer with room for nothing still gives an address, so that NULL means failed and only that.
-   */
+  /* Allocate even for zero bytes, so that NULL always means failure. */
   if ((need > w->cap || !w->data) && !writer_grow(w, MAX(need, (size_t)1))) {
     w->failed = true;
     return NULL;

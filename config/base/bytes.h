@@ -23,14 +23,14 @@ uint16_t get_u16(struct byte_reader *r);
 uint32_t get_u32(struct byte_reader *r);
 uint64_t get_u64(struct byte_reader *r);
 struct id128 get_id(struct byte_reader *r);
-/* `len` bytes, borrowed from the input. */
+/* Returns the next `len` bytes, borrowed from the input. */
 struct slice get_bytes(struct byte_reader *r, size_t len);
-/* A length (u16 or u32) and that many bytes. */
+/* These read a length (u16 or u32) and then that many bytes. */
 struct slice get_str16(struct byte_reader *r);
 struct slice get_str32(struct byte_reader *r);
 
-/* Grows by doubling up to `max` bytes; beyond it, or without memory, `failed` is set and nothing
- * more is written. Zero-initialise with `max` set. */
+/* A writer doubles its buffer up to `max` bytes. At that limit, or when memory runs out, it sets
+ * `failed` and writes nothing more. The caller zero-initialises it and sets `max`. */
 struct byte_writer {
   uint8_t *data;
   size_t len, cap, max;
@@ -46,9 +46,9 @@ void put_id(struct byte_writer *w, const struct id128 *id);
 void put_bytes(struct byte_writer *w, struct slice s);
 void put_str16(struct byte_writer *w, struct slice s); /* fails beyond 65535 bytes */
 void put_str32(struct byte_writer *w, struct slice s);
-/* Room for `len` bytes to be filled by the caller; NULL when failed. */
+/* Appends `len` bytes for the caller to fill. Returns NULL if the writer has failed. */
 uint8_t *put_space(struct byte_writer *w, size_t len);
-/* Room for `len` bytes more in one go, where the length is known; no promise. */
+/* Tries to allocate room for `len` more bytes in one step. This is only a hint. */
 void byte_writer_reserve(struct byte_writer *w, size_t len);
 
 #endif

@@ -1,10 +1,10 @@
-/* err.c: the table of err.h as names and words. */
+/* err.c: maps the errors of err.h to their names and messages. */
 #include "config/base/err.h"
 
 #include <errno.h>
 #include <string.h>
 
-/* libuv's own numbers, which are no errno: end of stream and the resolver's range (uv/errno.h).
+/* These libuv errors have no errno: end of stream and the resolver's range (uv/errno.h).
  * This layer does not include libuv, and the numbers are part of its ABI. */
 #define UV_EOF_NUMBER (-4095)
 #define UV_EAI_LOWEST (-3014)

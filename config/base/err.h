@@ -10,7 +10,7 @@
 
 #define ERR_BASE (-10000)
 
-/* name, words for a log line */
+/* Each row gives an error's name and its message for the log. */
 #define ERR_TABLE(X)                                                                          \
   X(ERR_CORRUPT, "stored bytes fail their checksum")                                          \
   X(ERR_NOT_FOUND, "no such entry")                                                           \
@@ -61,11 +61,11 @@ enum err {
       ERR_END_
 };
 
-/* The constant's name ("ERR_TIMEOUT", "EIO"); never NULL. Static storage. */
+/* Returns the constant's name ("ERR_TIMEOUT", "EIO") in static storage, never NULL. */
 const char *err_name(int err);
-/* A few words for a person; never NULL. Static storage. */
+/* Returns a short readable message in static storage, never NULL. */
 const char *err_words(int err);
-/* The error with this value exists in the table: true for what a peer may send us. */
+/* Returns true if the table has this error. Callers use it to check an error sent by a peer. */
 bool err_known(int err);
 
 #endif

@@ -1,6 +1,6 @@
-/* list.h: a circular doubly linked list whose links stand in the items.
+/* list.h: a circular doubly linked list whose links are embedded in the items.
  *
- * A link that is in no list points at itself or is zero; list_linked() tells. */
+ * A link that is in no list points at itself or is zero. Use list_linked() to test for that. */
 #ifndef KOFN_CONFIG_BASE_LIST_H
 #define KOFN_CONFIG_BASE_LIST_H
 
@@ -31,7 +31,7 @@ static inline void list_push_front(struct list *head, struct list *item) {
   list_push_back(head->next, item);
 }
 
-/* Safe on an item that is in no list. */
+/* The call is safe on an item that is in no list. */
 static inline void list_remove(struct list *item) {
   if (item->next) {
     item->prev->next = item->next;
@@ -40,7 +40,7 @@ static inline void list_remove(struct list *item) {
   list_init(item);
 }
 
-/* NULL where the list is empty. */
+/* Returns NULL if the list is empty. */
 static inline struct list *list_pop_front(struct list *head) {
   if (list_empty(head)) return NULL;
   struct list *item = head->next;

@@ -1,7 +1,7 @@
 /* log.c: formats a line, escapes it, and hands it to the kernel in one write.
  *
- * No lock: a line is built on the stack, and write(2) of one line to a pipe or an append-only file
- * does not mix with another's. */
+ * No lock is needed: a line is built on the stack, and write(2) of one line to a pipe or an
+ * append-only file does not mix with another's. */
 #include "config/base/log.h"
 
 #include <stdarg.h>
@@ -81,7 +81,7 @@ void log_line(enum log_level level, const char *what, const char *fmt, ...) {
   at = log_escape(at, end, " ");
   at = log_escape(at, end, message);
   *at++ = '\n';
-  /* A log that cannot be written has nowhere to say so. */
+  /* There is no other place to report a failed write to the log. */
   ssize_t written = write(STDERR_FILENO, line, (size_t)(at - line));
   (void)written;
 }

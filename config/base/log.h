@@ -4,7 +4,7 @@
  *
  * Library code returns errors; the edge (server, lanes, membership) logs them, once. Thread-safe: a
  * line is one write(2). Control characters and bytes >= 0x7f in arguments are escaped, so that a
- * name from outside can forge no line. */
+ * name from outside cannot forge a line. */
 #ifndef KOFN_CONFIG_BASE_LOG_H
 #define KOFN_CONFIG_BASE_LOG_H
 
@@ -14,10 +14,10 @@
 
 enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
 
-/* Lines below `level` are dropped. Default LOG_INFO. `host` (may be NULL; copied) stands in every
- * line. */
+/* Drops lines below `level` (LOG_INFO by default) from now on. `host` is copied and appears in
+ * every line; it may be NULL. */
 void log_setup(enum log_level level, const char *host);
-/* 0, or ERR_INVALID where `name` is not debug, info, warn or error. */
+/* Returns ERR_INVALID unless `name` is debug, info, warn or error. */
 _must_check_ int log_level_parse(const char *name, enum log_level *ret_level);
 
 /* `what` is the component: "http", "peer", "drive", ... */

@@ -1,5 +1,5 @@
-/* log_limit.c: the last lines and when they were said. A small table: a new line takes the place of
- * the oldest, so a line may be repeated too early, never lost. */
+/* log_limit.c: remembers the most recent log lines and their times in a small table. A new line
+ * evicts the oldest, so a line may be repeated too early but is never lost. */
 #include "config/base/log_limit.h"
 
 #include <pthread.h>
@@ -19,7 +19,7 @@ static uint64_t text_hash(const char *text) {
   return h ? h : 1;
 }
 
-/* True where the line of this key may be said now; notes that it is. */
+/* Returns true, and records the time, if the line with this key may be logged now. */
 static bool may_say(const char *key, uint64_t window_ms) {
   struct timespec t;
   clock_gettime(CLOCK_MONOTONIC, &t);

@@ -25,7 +25,7 @@ enum sim_mutant {
   MUTANT_PROMISE_BELOW_PROMISE,  /* a drive promises below its promise */
   MUTANT_UNKNOWN_IS_NOTHING,     /* "nothing happened" after some drive accepted */
   MUTANT_NO_FILE_SYNC,           /* the chunk file is not synced before its row */
-  MUTANT_NO_DIR_SYNC,            /* nor its name */
+  MUTANT_NO_DIR_SYNC,            /* the file's directory is not synced before its row */
   MUTANT_DROP_ACCEPTED,          /* an accepted row, not chosen, drops the older ones */
   MUTANT_SUPERSEDED_BY_ACCEPTED, /* "superseded" by a row that is only accepted */
   MUTANT_CORRUPT_IS_ABSENT,      /* a row that cannot be read is no row */
@@ -35,24 +35,24 @@ enum sim_mutant {
   MUTANT_PROMISE_FORGOTTEN,      /* the promise is not stored */
   MUTANT_BUCKET_UNCHECKED,       /* a drive accepts rows of a bucket that is being deleted */
   MUTANT_KILLED_COMES_BACK,      /* a drive accepts rows of a version that was killed there */
-  MUTANT_KILL_LEAVES_ROWS,       /* it keeps those that it has */
+  MUTANT_KILL_LEAVES_ROWS,       /* a drive keeps the rows of a killed version */
   MUTANT_KILL_UNTOLD,            /* a reader believes a mark that W drives may not have */
   MUTANT_RECOVER_BELOW,          /* a PUT asks what became of it under a promise below its row */
   MUTANT_KILL_ENDS_REPLY,        /* a reply that ended with a killed version counts below it */
-  MUTANT_DEAD_UNPROMISED,        /* dead, though drives without the promise may accept it yet */
+  MUTANT_DEAD_UNPROMISED,        /* a row counts as dead while a drive can still accept it */
   MUTANT_KEEP_DROPPED,           /* a later write drops versions that were to be kept */
   MUTANT_PARTS_WITH_DEAD,        /* an object's row that was never chosen takes its parts along */
   MUTANT_PARTS_LATE,             /* a drive takes parts of an upload that is over */
   MUTANT_COMPLETE_TWICE,         /* an overtaken complete is proposed again above the later write */
-  MUTANT_ABORT_BLIND,            /* an abort does not look whether somebody completes the upload */
-  /* of the simulated machines, not of the code */
+  MUTANT_ABORT_BLIND,            /* an abort ignores a concurrent completion */
+  /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */
   MUTANT_OLD_SNAPSHOT, /* a restored snapshot votes */
   MUTANT_COUNT
 };
 
-/* In a request's flags. */
+/* This bit travels in a request's flags. */
 #define MUTANT_FLAG_BLIND 0x80
 
 #ifdef KOFN_SIM_MUTANTS
