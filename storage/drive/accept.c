@@ -1,5 +1,5 @@
-/* accept.c: ACCEPT and PROMISE (PROTOCOL.md 4), and what a chunk must be to stand under a
- * row. */
+/* accept.c: applies ACCEPT and PROMISE (docs/protocol.md 4), and checks that a chunk matches the
+ * row that names it. */
 #include <errno.h>
 
 #include "codec/sum/crc32c.h"
@@ -7,20 +7,20 @@
 #include "config/base/sim_mutant.h"
 #include "storage/drive/internal.h"
 
-/* What the rules need to know of a key. */
+/* The state of a key that ACCEPT and PROMISE depend on. */
 struct key_state {
   struct index_key prefix;
   bool known; /* the prefix exists */
   struct version promised, floor;
   struct version newest;     /* of all rows; zero: none */
   bool superseded;           /* a chosen row above `ver` */
-  bool stored;               /* a row at `ver`, which is */
-  struct slice stored_bytes; /* (valid until the next put) */
-  bool killed;               /* the version of the row to be accepted is */
+  bool stored;               /* a row exists at `ver` */
+  struct slice stored_bytes; /* that row; valid until the next put */
+  bool killed;               /* the version of the incoming row has been killed */
 };
 
-/* Whether a chosen row above makes this one needless: the same version at another place, or, where
- * neither was written to be kept, any later one. */
+/* Returns true if the chosen row `above` supersedes this one: either it is a later proposal of the
+ * same version, or neither row has the KEEP flag. */
 static bool row_supersedes(const struct peer_request *req, const struct key_row *above,
                            const struct row *row) {
   struct row_peek peek;
@@ -49,7 +49,7 @@ static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
   return MIN(err, 0);
 }
 
-/* The mark of a killed version stands where its name says. */
+/* Looks for the kill mark, which is stored at the stamp that the version's op_id encodes. */
 static int key_state_killed(struct store_txn *txn, const struct peer_request *req,
                             const struct row *row, struct key_state *ks) {
   struct version named = version_of_id(&row->op_id);
@@ -65,7 +65,7 @@ static int key_state_killed(struct store_txn *txn, const struct peer_request *re
   return 0;
 }
 
-/* `row` is to be accepted at `ver`; NULL: nothing is. */
+/* Loads the key's state for accepting `row` at `ver`. `row` is NULL if there is none to accept. */
 static int key_state_get(struct store_txn *txn, const struct peer_request *req,
                          const struct version *ver, const struct row *row, struct key_state *ks) {
   *ks = (struct key_state){0};
@@ -99,7 +99,7 @@ static void note_version(struct drive *d, const struct version *ver) {
 
 /* ---- the chunk ---- */
 
-/* The units of the request are exactly the row's chunk: order, lengths, CRCs, digest. */
+/* Checks that the request's units are exactly the row's chunk: order, lengths, CRCs and digest. */
 static int inline_check(const struct peer_request *req, const struct row *row) {
   struct stripe_geometry g = row_geometry(row);
   struct chunk_digest digest;
@@ -120,7 +120,7 @@ static int inline_check(const struct peer_request *req, const struct row *row) {
   return id128_eq(&got, &row->digests[slot]) ? 0 : ERR_CORRUPT;
 }
 
-/* Written where it will stand: the units are copied once, into the index's page. */
+/* Builds the value in place, so the units are copied only once, into the index page. */
 static int inline_store(struct drive *d, const struct peer_request *req, const struct row *row) {
   struct blob_key k = blob_key_of(&row->data_id, req->slot);
   size_t len = 1 + (size_t)req->unit_count * 8, data_len = 0;
@@ -141,7 +141,7 @@ static int inline_store(struct drive *d, const struct peer_request *req, const s
   return 0;
 }
 
-/* A stage of this chunk that nobody needs: its file goes after the commit. */
+/* Marks this chunk's stage as unneeded. Its file is unlinked after the commit. */
 static void stage_spend(struct drive *d, const struct id128 *data_id, unsigned slot) {
   struct stage *stage = stage_hold(&d->stages, data_id, slot);
   if (stage) list_push_back(&d->batch.spent, &stage->batch_link);
@@ -163,7 +163,7 @@ static int stage_take(struct drive *d, const struct peer_request *req, const str
   return batch_put(d, STORE_BLOB, blob_key_slice(&k), slice_of(value, sizeof value));
 }
 
-/* Makes sure that this drive's chunk of the row is, or will be with this batch, durable here. */
+/* Ensures that this drive's chunk of the row is durable, or will be when the batch commits. */
 static int accept_chunk(struct drive *d, const struct peer_request *req, const struct row *row) {
   if (!row_has_data(row)) return 0;
   if (req->slot >= profile_n(&row->profile)) return ERR_INVALID;
@@ -187,7 +187,7 @@ static int accept_chunk(struct drive *d, const struct peer_request *req, const s
 
 /* ---- ACCEPT ---- */
 
-/* The same version is the same operation on the same data, or a fault of its sender. */
+/* A repeated version must name the same operation and data. Anything else is a gateway's error. */
 static int accept_same(const struct peer_request *req, const struct row *row,
                        const struct key_state *ks) {
   struct row stored;
@@ -201,7 +201,7 @@ static int accept_refusal(struct drive *d, const struct peer_request *req, const
                           const struct key_state *ks) {
   bool blind = MUTANT(ACCEPT_BELOW_PROMISE) ||
                (MUTANT(ROLL_FORWARD_BLIND) && (req->flags & MUTANT_FLAG_BLIND));
-  if (req->flags & PEER_BELOW) blind = true; /* accept_below has asked */
+  if (req->flags & PEER_BELOW) blind = true; /* accept_below has checked the promise */
   if (version_cmp(&row->ver, &ks->promised) < 0 && !blind) return ERR_PROMISED;
   if (version_cmp(&row->ver, &ks->floor) <= 0) return ERR_FLOOR;
   if (row->kind == ROW_PUT || row->marker) {
@@ -212,7 +212,8 @@ static int accept_refusal(struct drive *d, const struct peer_request *req, const
   return err < 0 ? err : drive_clock_check(d, &row->ver);
 }
 
-/* A row that needs not be stored, now or later: nor does its chunk, nor the parts that it names. */
+/* Handles a row that the drive will never need to store: releases its staged chunk and the parts
+ * that it names. */
 static int accept_needless(struct drive *d, const struct peer_request *req, const struct row *row,
                            const struct key_state *ks) {
   struct key_record rec = {0, req->pool, req->partition, req->bucket, req->key};
@@ -247,9 +248,9 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   return batch_put(d, STORE_UNDECIDED, index_key_slice(&row_key), key_record_encode(&rec, buf));
 }
 
-/* ---- a version is killed: its rows go, its mark stays ---- */
+/* ---- killing a version: the drive drops its rows and keeps a mark ---- */
 
-#define KILL_ROWS_MAX 64 /* places of one version: one, and one more for each proposal */
+#define KILL_ROWS_MAX 64 /* a version has one row, plus one for each re-proposal */
 
 static int kill_rows(struct drive *d, const struct key_record *rec, const struct row *mark,
                      const struct index_key *prefix) {
@@ -274,23 +275,23 @@ static int kill_rows(struct drive *d, const struct key_record *rec, const struct
   return 0;
 }
 
-/* No promise stands in its way: the mark only ever takes away, and whoever sees it goes on telling
- * (PROTOCOL.md 6). */
+/* Accepts a kill mark regardless of promises. A mark only removes data, and every gateway that sees
+ * it passes it on (docs/protocol.md 6). */
 static int accept_mark(struct drive *d, const struct peer_request *req, const struct row *row,
                        struct key_state *ks) {
   struct key_record rec = {0, req->pool, req->partition, req->bucket, req->key};
   if (ks->killed) return 0;
   int err = parts_check(d->batch.txn, &req->bucket, req->key);
-  if (err == ERR_UPLOAD_OVER) return 0; /* nothing of it will come back */
+  if (err == ERR_UPLOAD_OVER) return 0; /* the upload's parts cannot return */
   if (err == 0) err = drive_clock_check(d, &row->ver);
   if (err == 0 && ks->known && !MUTANT(KILL_LEAVES_ROWS))
     err = kill_rows(d, &rec, row, &ks->prefix);
   return err < 0 ? err : accept_store(d, req, row, ks);
 }
 
-/* Below a chosen row nothing that is accepted changes what a key holds, so the row may stand below
- * the sender's promise; but not where a later one was given, under which it may have been counted
- * and discarded. That promise holds here too from now on. */
+/* A row below a chosen row cannot change the key's value, so the drive may accept it below the
+ * sender's promise. It refuses if it has given a later promise, whose holder may have counted and
+ * discarded the row. Otherwise it records the sender's promise. */
 static int accept_below(struct drive *d, const struct peer_request *req, struct key_state *ks) {
   struct id128 id;
   if (req->from.len != sizeof id.bytes) return ERR_INVALID;
@@ -325,15 +326,15 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
     return accept_needless(d, req, &row, &ks);
   }
   if (req->flags & PEER_BELOW) {
-    if (ks.stored) err = accept_same(req, &row, &ks); /* the put below ends the view of it */
+    if (ks.stored) err = accept_same(req, &row, &ks); /* the next put invalidates stored_bytes */
     if (err == 0) err = accept_below(d, req, &ks);
     if (err == ERR_PROMISED) reply->ver = key_state_highest(&ks);
     if (err < 0) return err;
     if (ks.stored) return accept_chunk(d, req, &row);
   }
   if (ks.stored) {
-    /* Acked before, whatever was promised since: saying so again changes nothing. A chunk that has
-     * gone meanwhile may come with it. */
+    /* The drive has already acknowledged this row, so it may do so again despite later promises.
+     * The request may restore a chunk that has been lost since. */
     err = accept_same(req, &row, &ks);
     return err < 0 ? err : accept_chunk(d, req, &row);
   }
@@ -375,7 +376,7 @@ static int promise(struct drive *d, const struct peer_request *req, struct peer_
     reply->ver = highest;
     return err;
   }
-  /* The reply first: a drive that cannot read its rows of a key promises nothing for it. */
+  /* Build the reply first: a drive that cannot read a key's rows must not promise. */
   err = rows_reply(txn, req, reply);
   if (err < 0) return err;
   if (!ks.known) {

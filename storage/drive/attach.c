@@ -1,7 +1,7 @@
-/* attach.c: a drive over a formatted store: who it is, what was swept, what it counts.
+/* attach.c: opens a drive on a formatted store and loads its identity and counters.
  *
- * Opening counts the boot durably before anything else may be asked of the drive, and removes the
- * chunk files that no blob record names: nothing was ever acknowledged for them. */
+ * Before the drive serves any request, it increments its boot counter durably and removes the chunk
+ * files that no blob record names. No acknowledged write depends on those files. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,7 +83,7 @@ int drive_format_sys(struct store *store, const struct drive_identity *identity,
   return err;
 }
 
-/* A copy with a NUL behind it. */
+/* Copies a sys record and appends a NUL. */
 static int sys_copy(struct store_txn *txn, const char *name, uint8_t **ret_data, size_t *ret_len) {
   struct slice v;
   int err = store_get(txn, STORE_SYS, slice_str(name), &v);
@@ -126,7 +126,8 @@ struct sweep {
   int err;
 };
 
-/* A file that no blob record names was never acknowledged, or is trash whose record went first. */
+/* A file that no blob record names was never acknowledged, or is trash whose record is already
+ * deleted. */
 static void sweep_file(void *arg, const struct chunk_name *name) {
   struct sweep *s = arg;
   struct blob blob;
@@ -146,7 +147,7 @@ struct attach_call {
   int err;
 };
 
-/* Only looks: what stands here may not be the drive that it should be. */
+/* Only reads, because the caller has not yet confirmed that this is the expected drive. */
 static void attach_load(void *arg) {
   struct attach_call *c = arg;
   struct store_txn *txn;
@@ -156,7 +157,7 @@ static void attach_load(void *arg) {
   store_abort(txn);
 }
 
-/* Sweeps, and counts the boot in one durable transaction. */
+/* Removes orphaned files and increments the boot counter in one durable transaction. */
 static void attach_run(void *arg) {
   struct attach_call *c = arg;
   struct drive *d = c->d;
@@ -242,7 +243,7 @@ static void clean_run(void *arg) {
   struct store_txn *txn;
   if (store_begin(d->store, true, &txn) < 0) return;
   if (sys_put_u64(txn, SYS_CLEAN, 1) < 0) {
-    store_abort(txn); /* only a mark: its absence says "not clean" */
+    store_abort(txn); /* a missing mark only means an unclean shutdown */
     return;
   }
   int err = store_commit(txn);

@@ -1,4 +1,4 @@
-/* chunk_cache.c: see chunk_cache.h. */
+/* chunk_cache.c: keeps open chunk files in a hash table with an LRU list (see chunk_cache.h). */
 #include "storage/drive/chunk_cache.h"
 
 #include <stdlib.h>
@@ -38,7 +38,7 @@ static void cache_use(struct chunk_cache *c, struct cached_chunk *chunk, uint64_
   list_push_back(&c->lru, &chunk->lru_link);
 }
 
-/* Unlinks; the one to be freed, or NULL while it is in use. */
+/* Removes the entry from the cache. Returns it for freeing, or NULL if it is still in use. */
 static struct cached_chunk *cache_evict(struct chunk_cache *c, struct cached_chunk *chunk) {
   list_remove(&chunk->bucket_link);
   list_remove(&chunk->lru_link);

@@ -1,4 +1,4 @@
-/* chunk_cache.h: open chunk files with their CRC tables, least recently used go first. Thread-safe.
+/* chunk_cache.h: a thread-safe LRU cache of open chunk files and their CRC tables.
  *
  * An entry that is in use outlives its eviction, and the unlinking of its file: a running GET
  * finishes on the file that it began with. */
@@ -25,25 +25,25 @@ struct cached_chunk {
 struct chunk_cache {
   pthread_mutex_t mutex;
   struct list buckets[CHUNK_CACHE_BUCKETS];
-  struct list lru; /* the next to go first */
+  struct list lru; /* least recently used first */
   unsigned count;
   uint64_t crc_bytes;
 };
 
 void chunk_cache_init(struct chunk_cache *c);
-void chunk_cache_close(struct chunk_cache *c); /* nothing is in use */
-/* NULL: not open. */
+void chunk_cache_close(struct chunk_cache *c); /* no entry may be in use */
+/* Returns NULL if the chunk is not in the cache. */
 struct cached_chunk *chunk_cache_get(struct chunk_cache *c, const struct id128 *data_id,
                                      unsigned index, uint64_t now_ms);
-/* Somebody reads it, or did after `since_ms`. */
+/* Returns true if a request is reading the chunk or has read it after `since_ms`. */
 bool chunk_cache_used(struct chunk_cache *c, const struct id128 *data_id, unsigned index,
                       uint64_t since_ms);
-/* Takes file and info.crcs, also on failure. Where another thread was faster, its entry is
- * returned. NULL: no memory. */
+/* Takes ownership of `file` and info.crcs, even on failure. If another thread added the chunk
+ * first, returns that entry. Returns NULL if memory runs out. */
 struct cached_chunk *chunk_cache_add(struct chunk_cache *c, struct store_file *file,
                                      const struct chunk_info *info, uint64_t now_ms);
 void chunk_cache_put(struct chunk_cache *c, struct cached_chunk *chunk);
-/* The file is about to go. */
+/* Evicts a chunk whose file is about to be unlinked. */
 void chunk_cache_forget(struct chunk_cache *c, const struct id128 *data_id, unsigned index);
 
 #endif

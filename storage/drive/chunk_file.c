@@ -1,4 +1,4 @@
-/* chunk_file.c: see chunk_file.h. */
+/* chunk_file.c: encodes and decodes the header and trailer of a chunk file (see chunk_file.h). */
 #include "storage/drive/chunk_file.h"
 
 #include <assert.h>
@@ -12,7 +12,7 @@ static const uint8_t header_magic[8] = "kofnchnk";
 static const uint8_t trailer_magic[8] = "kofntrlr";
 static const uint8_t end_magic[8] = "kofnends";
 
-#define HEADER_FIELD_BYTES 60         /* what stands before the header's CRC */
+#define HEADER_FIELD_BYTES 60         /* the bytes before the header's CRC */
 #define TRAILER_END_BYTES (4 + 4 + 8) /* length of the whole trailer, CRC, magic */
 /* One read of this much gets the whole trailer of all but large chunks. */
 #define TRAILER_GUESS_BYTES 4096

@@ -1,7 +1,8 @@
-/* drive.c: one drive over a store: dispatch, the batch, and going out of service.
+/* drive.c: dispatches a drive's requests, runs its write batch, and takes it out of service.
  *
- * An error that only a broken disk brings fails the drive: from then on every operation answers
- * ERR_DRIVE_FAILED, and nothing is retried (after a failed sync nobody knows what is on disk). */
+ * An error that indicates a broken disk fails the drive, and every later operation returns
+ * ERR_DRIVE_FAILED. The drive retries nothing, because the state of the disk is unknown after a
+ * failed sync. */
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
@@ -177,7 +178,7 @@ int drive_batch_begin(struct drive *d) {
   if (drive_failed(d)) return ERR_DRIVE_FAILED;
   int err = drive_guarded(d, batch_begin_run, d);
   if (err < 0) return err;
-  if (d->batch.txn) return 0; /* what broke it already comes out of the commit */
+  if (d->batch.txn) return 0; /* the commit reports any earlier error */
   return drive_store_err(d, "beginning a transaction", d->batch.err);
 }
 
@@ -210,7 +211,8 @@ static void apply_run(void *arg) {
   }
 }
 
-/* An error that no rule names is the index's: the batch must not be committed half done. */
+/* An error that is not a protocol refusal comes from the index. It breaks the batch, which must not
+ * be committed half done. */
 static int apply_err(struct drive *d, int err) {
   switch (err) {
     case 0:
@@ -273,7 +275,7 @@ void batch_note_counts(struct drive *d) {
   if (store_count(txn, STORE_DROP) > 0) d->drops_waiting = true;
 }
 
-/* Names first, then the transaction that relies on them. */
+/* Syncs the directories first, then commits the transaction that relies on their entries. */
 static void batch_commit_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
@@ -299,8 +301,9 @@ static void batch_commit_run(void *arg) {
     b->err = drive_fail(d, "committing to the index", err);
 }
 
-/* Committed: the files that rows name stay, those that nothing needs go. Not committed: the stages
- * wait for another ACCEPT. Failed: nobody knows; all files stay for the check of the drive. */
+/* After a commit, the drive keeps the files that rows name and unlinks the unneeded ones. After an
+ * abort, the stages wait for another ACCEPT. After a failure the outcome is unknown, so all files
+ * stay until the drive is checked. */
 enum batch_end { BATCH_COMMITTED, BATCH_ABORTED, BATCH_FAILED };
 
 static void batch_let_go(struct drive *d, enum batch_end end) {
@@ -331,13 +334,13 @@ int drive_batch_commit(struct drive *d) {
   }
   if (drive_failed(d)) {
     struct store_txn *txn = TAKE(b->txn);
-    if (!atomic_load(&d->faulted)) store_abort(txn); /* else in the middle of anything */
+    if (!atomic_load(&d->faulted)) store_abort(txn); /* a fault leaves txn undefined */
     batch_let_go(d, BATCH_FAILED);
     return ERR_DRIVE_FAILED;
   }
   batch_let_go(d, b->err == 0 ? BATCH_COMMITTED : BATCH_ABORTED);
   if (b->err < 0) {
-    d->drops_waiting = true; /* what it had dropped is back */
+    d->drops_waiting = true; /* the abort has undone the batch's drops */
     return drive_store_err(d, "writing to the index", b->err);
   }
   if (b->counters_changed) d->counters = b->counters;

@@ -1,5 +1,5 @@
-/* fetch.c: FETCH, units of a chunk with the CRCs that were stored with them. The gateway
- * verifies: the drive reads straight into the caller's buffers and looks at nothing. */
+/* fetch.c: serves FETCH, which returns units of a chunk with their stored CRCs. The drive reads
+ * straight into the caller's buffers and leaves verification to the gateway. */
 #include <errno.h>
 
 #include "config/base/err.h"
@@ -12,7 +12,7 @@ static int fetch_check(const struct peer_request *req, uint64_t unit_count) {
   return 0;
 }
 
-/* The units stand side by side in the file: one read for all of them. */
+/* The units are contiguous in the file, so one read gets them all. */
 static int fetch_file(struct drive *d, struct cached_chunk *chunk, struct peer_request *req) {
   const struct chunk_info *info = &chunk->info;
   struct iovec iov[PEER_UNITS_MAX];
@@ -56,7 +56,7 @@ static int fetch_inline(struct drive *d, const struct inline_chunk *chunk,
   return 0;
 }
 
-/* Looks the chunk up: 1 = served from the index, 0 = *ret_name is its file. */
+/* Returns 1 if it served the chunk from the index, or 0 with the chunk's file in *ret_name. */
 static int fetch_lookup(struct drive *d, struct peer_request *req, struct chunk_name *ret_name) {
   struct store_txn *txn;
   struct inline_chunk chunk;

@@ -1,12 +1,12 @@
-/* format.c: a directory becomes a drive, is recognised as one, and is locked and opened.
+/* format.c: formats, recognises, locks and opens a drive's directory.
  *
- *   drive.id       who it is: lines of text with a CRC; written last, by rename
- *   drive.id.new   a format that has not ended
+ *   drive.id       the identity: lines of text with a CRC; written last, by rename
+ *   drive.id.new   marks an unfinished format
  *   lock           flock'ed by the process that has it open; holds its pid
  *   index/         LMDB
  *   data/00..1f/   chunk files
  *
- * drive.id.new is made first, so an interrupted format is told from a drive that lost its drive.id:
+ * drive.id.new is created first. It distinguishes an interrupted format from a lost drive.id;
  * only the former may be formatted over. */
 #include <dirent.h>
 #include <errno.h>
@@ -63,7 +63,7 @@ static int id_print(const struct drive_identity *id, char out[ID_FILE_BYTES_MAX]
   return 0;
 }
 
-/* The rest of the next line, which must start with `name` and a space. */
+/* Reads the rest of the next line, which must start with `name` and a space. */
 static bool id_line(struct slice *at, const char *name, struct slice *ret_value) {
   const uint8_t *end = at->len ? memchr(at->data, '\n', at->len) : NULL;
   size_t name_len = strlen(name);
@@ -139,7 +139,7 @@ static int dir_explain(const char *path, int err, struct drive_error *e) {
   return say(e, err, "%s: %s", path, err_words(err));
 }
 
-/* A descriptor of a directory that may be read and written. */
+/* Opens a directory, which must be readable and writable, and returns its descriptor. */
 static int dir_open(const char *path, struct drive_error *e) {
   if (strlen(path) > CONFIG_PATH_BYTES_MAX)
     return say(e, ERR_CONFIG, "%.64s...: longer than %d bytes", path, CONFIG_PATH_BYTES_MAX);
@@ -158,7 +158,7 @@ static bool exists_at(int dir_fd, const char *name) {
   return fstatat(dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-/* Nothing stands in it but what a file system's root brings. */
+/* A directory counts as empty if it holds only what the root of a new file system holds. */
 static int dir_is_empty(int dir_fd, bool *ret_empty) {
   int fd = openat(dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0) return -errno;
@@ -197,7 +197,7 @@ static int probe_at(int fd, const char *path, enum drive_state *ret_state,
     err = dir_is_empty(fd, &empty);
     if (err < 0) return dir_explain(path, err, e);
   } else {
-    empty = true; /* a format that did not end */
+    empty = true; /* an interrupted format */
   }
   *ret_state = empty ? DRIVE_EMPTY : DRIVE_FOREIGN;
   return 0;
@@ -214,7 +214,7 @@ int drive_probe(const char *path, enum drive_state *ret_state, struct drive_iden
 
 /* ---- the lock ---- */
 
-/* The descriptor that holds it. */
+/* Takes the lock and returns the descriptor that holds it. */
 static int lock_take(int dir_fd, const char *path, struct drive_error *e) {
   int fd = openat(dir_fd, LOCK_FILE, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
   if (fd < 0) return dir_explain(path, -errno, e);
@@ -234,7 +234,7 @@ static int lock_take(int dir_fd, const char *path, struct drive_error *e) {
                digits ? ", pid " : "", pid);
   }
   int n = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
-  /* The pid is for the error message of whoever comes second; the lock holds without it. */
+  /* The pid only serves the error message of a second process. The lock works without it. */
   if (ftruncate(fd, 0) != 0 || pwrite(fd, pid, (size_t)n, 0) != n) return fd;
   return fd;
 }
@@ -247,7 +247,7 @@ static int write_whole(int fd, const char *text, size_t len) {
   return (size_t)n == len ? 0 : -EIO;
 }
 
-/* An index of an interrupted format is begun anew. */
+/* Creates the index, replacing any that an interrupted format left. */
 static int format_index(const char *path, int fd, uint64_t map_bytes, struct store **ret_store) {
   int err = store_files_make_dirs(path);
   if (err < 0) return err;
@@ -285,8 +285,8 @@ static int format_run(const char *path, int fd, const struct drive_identity *ide
   if (err == 0 && renameat(fd, ID_FILE_NEW, fd, ID_FILE) != 0) err = -errno;
   if (err == 0 && fsync(fd) != 0) {
     err = -errno;
-    /* Nobody knows which of the names a power cut would leave: as long as nothing is stored here,
-     * the drive is to be formatted anew. */
+    /* A power cut could leave either name. The drive holds no data yet, so undo the rename and let
+     * the next start format it again. */
     (void)renameat(fd, ID_FILE, fd, ID_FILE_NEW);
   }
   close(id_fd);
@@ -308,7 +308,8 @@ int drive_format(const char *path, const struct drive_identity *identity, const 
     close(fd);
     return err;
   }
-  /* First of all, so that the lock file in it makes nobody call the directory foreign. */
+  /* Create the marker first, so that a probe does not take a directory with only a lock file for a
+   * foreign one. */
   int mark = openat(fd, ID_FILE_NEW, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
   if (mark >= 0) close(mark);
   int lock_fd = mark < 0 ? dir_explain(path, -errno, ret_error) : lock_take(fd, path, ret_error);
@@ -316,7 +317,7 @@ int drive_format(const char *path, const struct drive_identity *identity, const 
     close(fd);
     return lock_fd;
   }
-  if (exists_at(fd, ID_FILE)) /* somebody was faster */
+  if (exists_at(fd, ID_FILE)) /* another process formatted it first */
     err = say(ret_error, ERR_REFUSED, "%s: is a drive already", path);
   if (err == 0) {
     err = format_run(path, fd, identity, canonical, table, index_map_bytes);
@@ -335,7 +336,8 @@ struct open_check {
   struct drive_error *e;
 };
 
-/* Before anything is swept: to another drive's index all our chunks are garbage. */
+/* This check must precede the sweep: with another drive's index, every chunk would look
+ * orphaned. */
 static int open_check(void *arg, const struct drive *d) {
   const struct open_check *c = arg;
   if (!id128_eq(&d->identity.drive_id, &c->id->drive_id))
@@ -370,7 +372,8 @@ int drive_open(const struct drive_options *opt, struct drive **ret_drive,
     lock_fd = lock_take(fd, opt->path, ret_error);
     err = MIN(lock_fd, 0);
   }
-  /* Left by two formats at once: a drive that has it and loses its drive.id would look empty. */
+  /* Two concurrent formats can leave the marker behind. Remove it, or the drive would look empty if
+   * it lost its drive.id. */
   if (err == 0 && unlinkat(fd, ID_FILE_NEW, 0) == 0 && fsync(fd) != 0)
     err = say(ret_error, ERR_DRIVE_FAILED, "%s: syncing the directory: %s", opt->path,
               err_words(-errno));
@@ -385,5 +388,5 @@ void drive_close(struct drive *d) {
   if (!d) return;
   int lock_fd = d->lock_fd;
   drive_detach(d);
-  if (lock_fd >= 0) close(lock_fd); /* last: until here nobody else may look */
+  if (lock_fd >= 0) close(lock_fd); /* unlock last, to keep other processes out */
 }

@@ -1,9 +1,11 @@
-/* internal.h: what the files of the drive's rules share. Nothing outside this folder (and its
- * tests) includes it.
+/* internal.h: declarations shared by the files of a drive. Only this folder and its tests include
+ * it.
  *
- * Who calls what: drive.c dispatches and keeps the batch; accept.c, rules.c the
- * mutations; rows.c, list.c the reads; trash.c what goes when, parts.c the
- * parts of uploads; stage.c and chunk_cache.c the chunk files. */
+ *   drive.c                  dispatches requests and runs the batch
+ *   accept.c, rules.c        apply mutations
+ *   rows.c, list.c, fetch.c  serve reads
+ *   trash.c, parts.c         delete superseded rows, chunks and the parts of uploads
+ *   stage.c, chunk_cache.c   manage chunk files */
 #ifndef KOFN_STORAGE_DRIVE_INTERNAL_H
 #define KOFN_STORAGE_DRIVE_INTERNAL_H
 
@@ -21,7 +23,7 @@
   (256u << 10)                    /* a LIST, HEAL_LIST or UNDECIDED page ends about here \
                                    */
 #define DRIVE_PAGE_SCAN_MAX 16384 /* index entries that one page may look at */
-#define DRIVE_DROPS_PER_BATCH 64  /* keys whose superseded rows go along with a batch */
+#define DRIVE_DROPS_PER_BATCH 64  /* keys whose superseded rows one batch drops */
 #define DRIVE_EARLY_COMMITS 256   /* COMMITs remembered that overtook their ACCEPT */
 #define DRIVE_FAILURE_BYTES_MAX 256
 #define DRIVE_PART_READS 1024
@@ -34,14 +36,15 @@
 #define SYS_CLEAN "clean"
 #define SYS_COUNTERS "counters"
 
-/* Rewritten with every batch that changes them. */
+/* Every batch that changes these counters rewrites them. */
 struct drive_counters {
-  struct version highest; /* of all rows and promises ever stored: the guard against clocks */
+  struct version highest; /* of all rows and promises ever stored; see drive_clock_check */
   uint64_t rows;
 };
 
-/* The value of STORE_UNDECIDED (number: when accepted), STORE_HEAL (missing slots), STORE_DROP and
- * STORE_TRASH: an index key does not give back bucket and S3 key. */
+/* A key record is the value in STORE_UNDECIDED (number: time of acceptance), STORE_HEAL (number:
+ * missing slots), STORE_DROP and STORE_TRASH. It carries the bucket and the S3 key, which cannot be
+ * recovered from an index key. */
 #define KEY_RECORD_BYTES_MAX (8 + 1 + 2 + 16 + KEY_BYTES_MAX)
 struct key_record {
   uint64_t number;
@@ -52,15 +55,16 @@ struct key_record {
 };
 struct slice key_record_encode(const struct key_record *rec, uint8_t buf[KEY_RECORD_BYTES_MAX]);
 _must_check_ int key_record_decode(struct slice value, struct key_record *ret_rec);
-/* Whether a row of the key other than `except` (or NULL) names something. One that cannot be read
- * might. */
+/* Sets *ret_named if `names` is true of any row of the key other than `except`, which may be NULL.
+ * An unreadable row counts as a match. */
 _must_check_ int key_rows_name(struct store_txn *txn, const struct index_key *prefix,
                                const struct key_record *rec, const struct version *except,
                                bool (*names)(const struct row *row, const struct id128 *id),
                                const struct id128 *id, bool *ret_named);
 
-/* A COMMIT whose row was not there yet: the ACCEPT may still be syncing its chunk. What is chosen
- * stays chosen, so the flag may be set as soon as the row comes. In memory: an accelerator. */
+/* A COMMIT can arrive while its ACCEPT is still syncing the chunk. A chosen row stays chosen, so
+ * the drive may set the flag as soon as the row arrives. This is only an optimisation, and is kept
+ * in memory. */
 struct early_commit {
   struct version ver; /* zero: free */
   struct id128 bucket;
@@ -90,7 +94,7 @@ struct drive {
   uint64_t reserve_bytes, inline_max_bytes, trash_delay_ms;
   uint64_t (*wall_ms)(void);
 
-  bool finished;               /* drive_finish was here */
+  bool finished;               /* drive_finish has run */
   atomic_bool failed, faulted; /* `failure` is complete when `failed` is set */
   pthread_mutex_t failure_mutex;
   char failure[DRIVE_FAILURE_BYTES_MAX];
@@ -98,11 +102,11 @@ struct drive {
   struct stage_table stages;
   struct chunk_cache cache;
 
-  /* the writer's */
+  /* State of the writer lane. */
   struct drive_batch batch;
   struct drive_counters counters;
   struct early_commit early[DRIVE_EARLY_COMMITS];
-  /* Uploads whose parts somebody reads: some bits of the id, and when (parts.c). */
+  /* For each upload whose parts are being read: some bits of its id and the time (parts.c). */
   _Atomic uint64_t part_reads[DRIVE_PART_READS];
   bool drops_waiting;    /* STORE_DROP holds entries of finished transactions */
   uint64_t trash_due_ms; /* a lower bound of the first deadline; UINT64_MAX: no trash */
@@ -113,7 +117,7 @@ struct drive {
   } stats;
 };
 
-/* The rules over any store, already formatted. Takes the store (closes it also on failure). */
+/* Opens a drive on any formatted store. Takes ownership of the store, and closes it on failure. */
 _must_check_ int drive_attach(const struct drive_options *opt, struct store *store,
                               struct drive **ret_drive, struct drive_error *ret_error);
 void drive_detach(struct drive *d);
@@ -121,23 +125,25 @@ void drive_detach(struct drive *d);
 _must_check_ int drive_format_sys(struct store *store, const struct drive_identity *identity,
                                   const char *canonical, struct slice table);
 
-/* Out of service for good; the first call's words stay. Returns ERR_DRIVE_FAILED. */
+/* Takes the drive out of service permanently and returns ERR_DRIVE_FAILED. The drive keeps the
+ * message of the first call. */
 int drive_fail(struct drive *d, const char *what, int err);
-/* Everything that reads borrowed slices runs inside: 0, or the drive failed by a read error. */
+/* Runs `fn`; all code that reads borrowed slices must run this way. Returns 0 unless a read error
+ * has failed the drive. */
 int drive_guarded(struct drive *d, void (*fn)(void *arg), void *arg);
-/* Passes on what a caller may be told; what only a broken disk brings fails the drive. */
+/* Returns a store error that the caller can handle. A disk failure fails the drive instead. */
 int drive_store_err(struct drive *d, const char *what, int err);
 bool drive_below_reserve(struct drive *d);
-/* No room in the index for rows that bring new data. */
+/* Returns true if the index has no room for rows that bring new data. */
 bool drive_index_full(struct drive *d);
 uint64_t drive_reserve(const struct drive *d, uint64_t total_bytes);
 
-/* Changes of the open batch: an error breaks the batch and is returned. */
+/* These change the open batch. An error breaks the batch and is returned. */
 _must_check_ int batch_put(struct drive *d, enum store_table table, struct slice key,
                            struct slice value);
 _must_check_ int batch_del(struct drive *d, enum store_table table, struct slice key);
 int batch_break(struct drive *d, int err);
-/* Counters from the transaction that is about to be committed. */
+/* Takes the counts from the transaction that is about to be committed. */
 void batch_note_counts(struct drive *d);
 
 /* ---- reading (any transaction) ---- */
@@ -169,18 +175,18 @@ static inline uint32_t inline_unit_crc(const struct inline_chunk *c, unsigned i)
 }
 _must_check_ int inline_get(struct store_txn *txn, const struct id128 *data_id, unsigned index,
                             struct inline_chunk *ret_chunk);
-/* ERR_NOT_FOUND: neither a file nor inline. */
+/* Returns ERR_NOT_FOUND if the chunk is neither a file nor inline. */
 _must_check_ int chunk_present(struct store_txn *txn, const struct id128 *data_id, unsigned index);
 
 _must_check_ int promised_get(struct store_txn *txn, const struct index_key *prefix,
                               struct version *ret_ver);
 _must_check_ int floor_get(struct store_txn *txn, unsigned pool, unsigned partition,
                            struct version *ret_ver);
-/* The bucket whose state counts: uploads and their parts obey that of their objects. */
+/* Returns the bucket whose state applies. Uploads and parts follow the bucket of their object. */
 struct id128 bucket_home(const struct id128 *bucket);
-/* ERR_BUCKET_DELETING, or 0. */
+/* Returns ERR_BUCKET_DELETING if the bucket takes no new objects. */
 _must_check_ int bucket_check(struct store_txn *txn, const struct id128 *bucket);
-/* The reply of READ and of a granted PROMISE. */
+/* Builds the reply to a READ or a granted PROMISE. */
 _must_check_ int rows_reply(struct store_txn *txn, const struct peer_request *req,
                             struct peer_reply *reply);
 
@@ -197,13 +203,13 @@ void drive_promise(struct drive *d, const struct peer_request *req, struct peer_
 void drive_commit_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
 void drive_discard(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
 void drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
-/* ERR_CLOCK when `ver` is too far above every clock this drive knows. */
+/* Returns ERR_CLOCK if `ver` is too far ahead of every clock that this drive knows. */
 _must_check_ int drive_clock_check(struct drive *d, const struct version *ver);
-/* Sets C on a stored row, with all that follows from it. */
+/* Sets the C (chosen) flag on a stored row and updates the queues that depend on it. */
 _must_check_ int drive_choose(struct drive *d, const struct index_key *prefix,
                               const struct key_record *rec, const struct version *ver,
                               uint32_t missing);
-/* A COMMIT of this row that came before it: its `missing`; false where none did. */
+/* Returns true, with the COMMIT's `missing` mask, if a COMMIT arrived before this row. */
 bool drive_early_take(struct drive *d, const struct peer_request *req, const struct version *ver,
                       uint32_t *ret_missing);
 
@@ -212,49 +218,52 @@ enum drop_reason {
   DROP_KILLED,
   DROP_DEAD, /* never chosen: the same data may be proposed again */
 };
-/* Drops one row of a key with its flag and queue entries; its chunk goes to the trash unless
- * another row of the key names it, and so do the parts that it is made of where they are over. */
+/* Drops one row with its flag and queue entries. Its chunk moves to the trash unless another row of
+ * the key names it. Its parts are dropped too if their upload is over. */
 _must_check_ int drive_drop_row(struct drive *d, const struct index_key *prefix,
                                 const struct key_record *rec, const struct version *ver,
                                 enum drop_reason reason);
-/* Drops what durable C flags superseded, at most `budget` keys; the number done, or an error. */
+/* Drops the rows that durable C flags supersede, for at most `budget` keys. Returns the number of
+ * keys handled, or an error. */
 _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);
 
 /* ---- the parts of uploads (parts.c) ---- */
-/* ERR_UPLOAD_OVER where `key` is a part's, or `row` an object's in parts, and the upload is
- * over here; 0 for everything else. */
+/* These return ERR_UPLOAD_OVER if `key` names a part, or `row` a multipart object, whose upload is
+ * over on this drive. */
 _must_check_ int parts_check(struct store_txn *txn, const struct id128 *bucket, struct slice key);
 _must_check_ int parts_check_object(struct store_txn *txn, const struct peer_request *req,
                                     const struct row *row);
-/* A row becomes chosen: where it is the tombstone of a register that was aborted, or of one whose
- * object is gone, the upload is over, and its parts go unless an object's row names them. */
+/* Handles a newly chosen row. If it is the tombstone of an upload's register, and the upload was
+ * aborted or its object is gone, the upload is over. The drive then drops the parts unless an
+ * object's row names them. */
 _must_check_ int drive_register_chosen(struct drive *d, const struct key_record *rec,
                                        const struct index_key *row_key);
 enum parts_fate {
   PARTS_OVER,   /* the object was chosen, and is gone for good */
-  PARTS_KILLED, /* or will be, once the mark of its version is chosen */
-  PARTS_UNSURE, /* a later one stands above it; whether it had been chosen is not known */
-  PARTS_DEAD,   /* it was not */
+  PARTS_KILLED, /* the object will be gone once its kill mark is chosen */
+  PARTS_UNSURE, /* a later row supersedes it; it may or may not have been chosen */
+  PARTS_DEAD,   /* the object's row was never chosen */
 };
-/* A row of the object `rec` that named this data went, or came too late to be stored. Where no
- * other names the upload, and it is over, its parts go. */
+/* Handles a multipart row of the object `rec` that was dropped or arrived too late to be stored.
+ * Drops the parts if the upload is over and no other row names it. */
 _must_check_ int drive_parts_unnamed(struct drive *d, const struct index_key *prefix,
                                      const struct key_record *rec, const struct row *row,
                                      enum parts_fate fate);
-/* The mark of a killed version becomes chosen. */
+/* Ends the upload of a killed version when its kill mark becomes chosen. */
 _must_check_ int drive_parts_killed(struct drive *d, const struct index_key *prefix,
                                     const struct key_record *rec, const struct index_key *mark_key);
-/* Whether an object's row names the upload. One that cannot be read might. */
+/* Sets *ret_named if a row of the object names the upload. An unreadable row counts as a match. */
 _must_check_ int parts_named(struct store_txn *txn, const struct index_key *prefix,
                              const struct key_record *rec, const struct id128 *upload,
                              bool *ret_named);
-/* A FETCH that names the upload (16 bytes) whose parts it goes through; and whether one came within
- * trash_delay for the part that `rec` is of: then it waits, like a file that is read. */
+/* parts_note_read records that a FETCH named this upload (16 bytes). parts_are_read returns true if
+ * that happened within trash_delay for the part `rec`. The part then stays in the trash, like a
+ * file that is being read. */
 void parts_note_read(struct drive *d, struct slice upload);
 bool parts_are_read(struct drive *d, const struct key_record *rec);
-/* Another drive has said so of the upload whose part req->key is. */
+/* Ends the upload of the part req->key, because another drive has reported it as over. */
 _must_check_ int drive_parts_told(struct drive *d, const struct peer_request *req);
-/* Works on one such entry of STORE_DROP. */
+/* Processes one STORE_DROP entry that names the parts of an upload. */
 _must_check_ int drive_drop_parts(struct drive *d, const struct index_key *queued,
                                   const struct key_record *rec);
 

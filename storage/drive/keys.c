@@ -1,4 +1,4 @@
-/* keys.c: see keys.h. */
+/* keys.c: builds index keys and iterates over the rows of a key or a bucket (see keys.h). */
 #include "storage/drive/keys.h"
 
 #include <assert.h>
@@ -20,7 +20,7 @@ struct version keys_get_version(const uint8_t in[KEYS_VERSION_BYTES]) {
   return (struct version){~load_be64(in), ~load_be64(in + 8)};
 }
 
-/* ctx, then at most 480 bytes of `key`, then `end`. */
+/* Concatenates ctx, at most 480 bytes of `key`, and `end`. */
 static void keys_build(uint64_t ctx, struct slice key, uint8_t end, struct index_key *out) {
   size_t len = MIN(key.len, (size_t)KEYS_TAIL_BYTES_MAX);
   store_be64(out->bytes, ctx);
@@ -49,7 +49,7 @@ static int ctx_put(struct store_txn *txn, enum store_table table, struct slice k
   return store_put(txn, table, key, slice_of(value, sizeof value));
 }
 
-/* The ctx that stands under `key`, or a new one. */
+/* Finds the ctx stored under `key`, or allocates a new one. */
 static int ctx_make(struct store_txn *txn, enum store_table table, struct slice key,
                     uint64_t *ret_ctx) {
   int err = ctx_get(txn, table, key, ret_ctx);
@@ -107,13 +107,13 @@ void keys_flag(const struct index_key *row_key, struct index_key *ret_key) {
   ret_key->len = (uint16_t)(row_key->len + 1);
 }
 
-/* Moves a cursor's look-ahead; `have` tells whether there is an entry. */
+/* Interprets the result of a cursor move: *have says whether the cursor is at an entry. */
 static int look(int err, bool *have) {
   *have = err == 0;
   return err == ERR_NOT_FOUND ? 0 : err;
 }
 
-/* What stands behind the row at `row_key`: its flag, which is passed over, or something else. */
+/* Advances past the row at `row_key`, and past its flag if it has one. */
 static int pass_row(struct store_cursor *c, struct slice row_key, struct slice *k, struct slice *v,
                     bool *have, bool *ret_chosen) {
   int err = look(store_cursor_next(c, k, v), have);
@@ -191,7 +191,7 @@ static int walk_enter(struct key_walk *w) {
   return 0;
 }
 
-/* Goes on in the parent, behind the child entry. */
+/* Continues in the parent ctx, after the child entry. */
 static int walk_leave(struct key_walk *w) {
   w->depth--;
   struct slice piece =
@@ -201,16 +201,16 @@ static int walk_leave(struct key_walk *w) {
   return walk_to(w, &behind);
 }
 
-/* As key_walk_seek; with `below` and a key that may exist: within it, behind that row. */
+/* Works like key_walk_seek. With `below` and a valid key, it seeks past that row within the key. */
 static int walk_seek(struct key_walk *w, struct slice key, bool after,
                      const struct version *below) {
   w->depth = 0;
-  if (key.len > KEY_BYTES_MAX) { /* no key equals it; those below it end with its first bytes */
+  if (key.len > KEY_BYTES_MAX) { /* no stored key is this long: seek past its first bytes */
     key.len = KEY_BYTES_MAX;
     after = true;
   }
-  /* No key holds U+0000 either, and 00 means another thing in the index: what is above such a key
-   * is what is above its bytes in front of it. */
+  /* No stored key contains U+0000, and 00 is the terminator in the index. Seeking to such a key
+   * therefore means seeking past the bytes before its first NUL. */
   const uint8_t *nul = key.len ? memchr(key.data, 0, key.len) : NULL;
   if (nul) {
     key.len = (size_t)(nul - key.data);
@@ -222,17 +222,17 @@ static int walk_seek(struct key_walk *w, struct slice key, bool after,
     keys_build(w->ctx[w->depth], key, KEYS_CHILD, &at);
     int err = walk_to(w, &at);
     if (err < 0) return err;
-    if (!w->have || !slice_eq(w->k, index_key_slice(&at))) return 0; /* already behind `key` */
+    if (!w->have || !slice_eq(w->k, index_key_slice(&at))) return 0; /* already past `key` */
     err = walk_enter(w);
     if (err < 0) return err;
     key = keys_rest(key);
   }
-  /* 00 ends the rows of exactly `key`; whatever goes on behind it has 01 or more there. */
+  /* The rows of exactly `key` have 00 at this position. Every longer key has 01 or more. */
   keys_build(w->ctx[w->depth], key, after ? KEYS_END + 1 : KEYS_END, &at);
   if (below) {
     struct index_key prefix = at;
     keys_row(&prefix, below, &at);
-    at.bytes[at.len++] = KEYS_CHOSEN + 1; /* behind the row and its flag */
+    at.bytes[at.len++] = KEYS_CHOSEN + 1; /* past the row and its flag */
   }
   return walk_to(w, &at);
 }
@@ -245,7 +245,7 @@ int key_walk_seek_below(struct key_walk *w, struct slice key, const struct versi
   return walk_seek(w, key, false, ver);
 }
 
-/* Into and out of child contexts until the cursor looks at a row: 1, or 0 at the end. */
+/* Enters and leaves child contexts until the cursor is at a row. Returns 1, or 0 at the end. */
 static int walk_to_row(struct key_walk *w) {
   for (;;) {
     bool inside = w->have && w->k.len > KEYS_CTX_BYTES && load_be64(w->k.data) == w->ctx[w->depth];

@@ -1,13 +1,15 @@
-/* keys.h: S3 keys of up to 1024 bytes as index keys of at most 511, in exact byte order
- * (PROTOCOL.md 3).
+/* keys.h: maps S3 keys of up to 1024 bytes to index keys of at most 511 (LMDB's limit), preserving
+ * byte order (docs/protocol.md 3).
  *
  *   ctx(8) tail(<= 480) 00 ~ver(16)      a row
- *   ctx(8) tail(<= 480) 00 ~ver(16) c1   its C flag, right behind it: on the same page
- *   ctx(8) first 480 bytes 01            -> the child ctx in which a longer key goes on
+ *   ctx(8) tail(<= 480) 00 ~ver(16) c1   its C (chosen) flag
+ *   ctx(8) first 480 bytes 01            -> the child ctx in which a longer key continues
  *
- * Every bucket uuid has a root ctx (STORE_CTX). S3 keys hold no U+0000, so the 00 that ends a tail
- * sorts before whatever else may follow it there, and no key's entries stand between another's.
- * A ctx is never given back: what a long key leaves behind is one entry of 505 bytes. */
+ * The flag directly follows its row, so COMMIT dirties the same leaf page and never rewrites a row.
+ *
+ * Every bucket uuid has a root context, or ctx (STORE_CTX). S3 keys contain no U+0000, so the 00
+ * that ends a tail sorts before any continuation, and the entries of two keys never interleave. A
+ * ctx is never freed: a deleted long key leaves one entry of 505 bytes. */
 #ifndef KOFN_STORAGE_DRIVE_KEYS_H
 #define KOFN_STORAGE_DRIVE_KEYS_H
 
@@ -33,11 +35,12 @@ static inline struct slice index_key_slice(const struct index_key *k) {
   return (struct slice){k->bytes, k->len};
 }
 
-/* 1 to 1024 bytes without U+0000. */
+/* A valid key has 1 to 1024 bytes and no U+0000. */
 bool keys_valid(struct slice key);
 
-/* ctx, tail and the ending 00 of a key. keys_find: ERR_NOT_FOUND where the bucket or the long key
- * never stood here; keys_make creates what is missing (write transactions). */
+/* These build a key's prefix: ctx, tail and the final 00. keys_find returns ERR_NOT_FOUND if the
+ * drive never stored the bucket or the long key. keys_make creates missing contexts, so it needs a
+ * write transaction. */
 _must_check_ int keys_find(struct store_txn *txn, const struct id128 *bucket, struct slice key,
                            struct index_key *ret_prefix);
 _must_check_ int keys_make(struct store_txn *txn, const struct id128 *bucket, struct slice key,
@@ -54,7 +57,8 @@ struct key_row {
   struct slice value;
 };
 
-/* Rows of one key, newest first. next: 1 = a row, 0 = the end, or an error. Close in any case. */
+/* Iterates over the rows of one key, newest first. key_rows_next returns 1 for a row, 0 at the end,
+ * or an error. The caller closes the iterator even after an error. */
 struct key_rows {
   struct store_cursor *cursor;
   struct index_key prefix;
@@ -63,29 +67,29 @@ struct key_rows {
 };
 _must_check_ int key_rows_open(struct store_txn *txn, const struct index_key *prefix,
                                struct key_rows *ret_rows);
-/* The same, from the newest that is not above `ver`. */
+/* Opens the iterator at the newest row that is not above `ver`. */
 _must_check_ int key_rows_from(struct store_txn *txn, const struct index_key *prefix,
                                const struct version *ver, struct key_rows *ret_rows);
 _must_check_ int key_rows_next(struct key_rows *rows, struct key_row *ret_row);
 void key_rows_close(struct key_rows *rows);
 
-/* All rows of a bucket in the order of their S3 keys, each key's newest first. After key_walk_open
- * seek, then next: 1 = a row whose S3 key is walk.key, 0 = the end. */
+/* Iterates over a bucket's rows in S3 key order, newest first within a key. Open it, seek, then
+ * call key_walk_next, which returns 1 for a row (its S3 key is walk.key) or 0 at the end. */
 struct key_walk {
   struct store_cursor *cursor;
   uint64_t ctx[KEYS_DEPTH_MAX + 1];
   unsigned depth;
   uint8_t path[KEY_BYTES_MAX + KEYS_TAIL_BYTES_MAX]; /* pieces of 480 bytes above this depth */
-  struct slice key;                                  /* of the row that next gave: in `path` */
+  struct slice key;                                  /* of the current row; points into `path` */
   struct slice k, v;
   bool have;
 };
-/* ERR_NOT_FOUND: the bucket has no key here. */
+/* Returns ERR_NOT_FOUND if the drive has no key of this bucket. */
 _must_check_ int key_walk_open(struct store_txn *txn, const struct id128 *bucket,
                                struct key_walk *ret_walk);
-/* To the first key >= `key`, or > `key` with `after`. `key` may be longer than any key. */
+/* Seeks to the first key >= `key`, or > `key` with `after`. `key` may have any length. */
 _must_check_ int key_walk_seek(struct key_walk *w, struct slice key, bool after);
-/* To the newest row of `key` below `ver`, or behind the key. */
+/* Seeks to the newest row of `key` below `ver`, or past the key if there is none. */
 _must_check_ int key_walk_seek_below(struct key_walk *w, struct slice key,
                                      const struct version *ver);
 _must_check_ int key_walk_next(struct key_walk *w, struct key_row *ret_row);

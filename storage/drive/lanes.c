@@ -1,4 +1,4 @@
-/* lanes.c: see lanes.h.
+/* lanes.c: queues a drive's jobs and runs them on its threads (see lanes.h).
  *
  *   submit -> shared queue ----------------------> any reader -> done
  *          -> queue of one reader (by data_id) -> that reader -> done, or (ACCEPT, sealed) ->
@@ -7,7 +7,7 @@
  *
  * One mutex guards all queues: it is held for a few list operations only. Stages of a chunk, its
  * DROP and its seal go to the same reader, so that they keep their order. A COMMIT waits for
- * company, and goes behind the ACCEPTs of its batch: it may concern one of them. */
+ * other writes, and runs after the ACCEPTs of its batch because it may refer to one of them. */
 #include "storage/drive/lanes.h"
 
 #include <assert.h>
@@ -25,9 +25,9 @@
 
 #define LANES_READERS_MAX 64
 #define LANES_HOUSEKEEP_ITEMS 256
-#define LANES_HOUSEKEEP_BUSY_MS 1000 /* under load it waits this long for a pause */
-/* Between two runs: each is a transaction with its own syncs, so what falls due meanwhile shares
- * one. */
+#define LANES_HOUSEKEEP_BUSY_MS 1000 /* longest wait for an idle moment under load */
+/* Each housekeeping run is a transaction with its own syncs. A pause between runs lets more work
+ * share one. */
 #define LANES_HOUSEKEEP_PAUSE_MS 100
 #define LANES_NEVER UINT64_MAX
 
@@ -52,11 +52,11 @@ struct drive_lanes {
   struct list lazy;
   uint64_t lazy_due_ms; /* of the oldest; LANES_NEVER: none waits */
   pthread_cond_t writer_wake;
-  bool stopping;     /* no more submits: readers end when their queues are empty */
+  bool stopping;     /* no more submits: readers exit when their queues are empty */
   bool readers_gone; /* the writer ends when its queues are empty */
 
   pthread_t writer;
-  uint64_t housekeep_ms; /* when it wants to be called; the writer's own */
+  uint64_t housekeep_ms; /* when housekeeping is due; writer only */
   unsigned reader_count;
   struct lane_reader readers[];
 };
@@ -117,7 +117,7 @@ static void reader_run(struct drive_lanes *l, struct drive_job *job) {
   lanes_end_job(job, 0);
 }
 
-/* Own and shared queue in turn, so that neither reads nor stages starve. */
+/* Alternates between the reader's own queue and the shared one, so that neither starves. */
 static struct list *reader_take(struct drive_lanes *l, struct lane_reader *r) {
   r->turn = !r->turn;
   struct list *item = list_pop_front(r->turn ? &l->shared : &r->queue);
@@ -166,7 +166,7 @@ static void writer_housekeep(struct drive_lanes *l) {
   lanes_check_failed(l);
 }
 
-/* What waits, up to a batch; COMMITs last. */
+/* Takes at most one batch of waiting jobs, with the COMMITs last. */
 static void writer_take(struct drive_lanes *l, struct list *jobs) {
   struct list *item;
   unsigned count = 0;
@@ -174,7 +174,7 @@ static void writer_take(struct drive_lanes *l, struct list *jobs) {
     list_push_back(jobs, item);
     count++;
   }
-  if (!list_empty(&l->writes)) return; /* one of them may be what a COMMIT is about */
+  if (!list_empty(&l->writes)) return; /* a COMMIT may refer to a write that still waits */
   while (count < DRIVE_BATCH_OPS_MAX && (item = list_pop_front(&l->lazy))) {
     list_push_back(jobs, item);
     count++;
@@ -213,7 +213,7 @@ static void *writer_main(void *arg) {
     pthread_mutex_unlock(&l->mutex);
     if (!list_empty(&jobs)) {
       writer_run(l, &jobs);
-      /* A batch may have left something to drop or throw away: it is asked again, soon. */
+      /* The batch may have left rows to drop or trash to unlink, so run housekeeping soon. */
       l->housekeep_ms = MIN(l->housekeep_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
     }
     if (housekeep) writer_housekeep(l);
@@ -225,7 +225,7 @@ static void *writer_main(void *arg) {
 
 /* ---- submitting ---- */
 
-/* Whether a staged file must be finished before the row can be committed. */
+/* Returns true if a staged file must be finished before the row can be committed. */
 static bool accept_needs_seal(const struct peer_request *req, struct id128 *ret_data_id) {
   struct row row;
   if (req->unit_count > 0) return false;
@@ -272,7 +272,7 @@ static void submit_shared(struct drive_lanes *l, struct drive_job *job) {
   }
 }
 
-/* Under the mutex. */
+/* The caller holds the mutex. */
 static void submit(struct drive_lanes *l, struct drive_job *job) {
   switch (job->lane) {
     case LANE_WRITES:
@@ -312,7 +312,7 @@ void lanes_submit(struct drive_lanes *l, struct drive_job *job) {
 
 /* ---- without a lane ---- */
 
-/* How often this thread has waited for a page of some file. */
+/* Returns the number of major page faults of this thread. */
 static long faults_of_thread(void) {
   struct rusage usage;
   return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_majflt : 0;
@@ -320,7 +320,7 @@ static long faults_of_thread(void) {
 
 bool lanes_read_here(struct drive_lanes *l, struct peer_request *req, struct peer_reply *reply) {
   assert(req->verb == PEER_READ);
-  static _Thread_local long faults_seen = -1; /* what it waited for before is not the index's */
+  static _Thread_local long faults_seen = -1; /* earlier faults did not come from the index */
   uint64_t now = lanes_now_ms();
   if (now < atomic_load_explicit(&l->cold_until_ms, memory_order_relaxed)) return false;
   drive_read(l->drive, req, reply);
@@ -349,8 +349,8 @@ static void lanes_free(struct drive_lanes *l) {
   free(l);
 }
 
-/* A signal that asks the process to stop is the main thread's: a lane that took it would lose it.
- * What a thread brings on itself stays with it, SIGBUS of the index's map above all. */
+/* Only the main thread handles stop signals, so lanes block them. Synchronous signals stay
+ * unblocked, above all a SIGBUS from the index map. */
 static void lanes_block_signals(sigset_t *ret_old) {
   static const int own[] = {SIGBUS, SIGSEGV, SIGFPE, SIGILL, SIGABRT};
   sigset_t set;

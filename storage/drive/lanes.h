@@ -1,11 +1,14 @@
-/* lanes.h: the threads of one drive: a writer (group commit), and readers (READ, FETCH, LIST,
- * STAGE, seal). A thread's wake-up costs several times what a READ does whose pages are in memory:
- * those can be had without a lane.
+/* lanes.h: the threads of one drive: one writer, which commits in groups, and several readers. Each
+ * drive has its own lanes, so a stuck disk does not block the others.
  *
- * A job goes to the right lane by its verb: reads and stages to the readers; ACCEPT is sealed on a
- * reader, then committed by the writer; PROMISE, DISCARD, BUCKET to the writer; COMMIT to the
- * writer lazily (with the next batch, at most 100 ms later). Stages of one chunk keep their order.
- * `done` runs on a lane thread, exactly once per job, and must be quick. */
+ * A job's verb selects its lane. Reads and stages go to the readers, and the stages of one chunk
+ * keep their order. A reader seals an ACCEPT's chunk, and the writer then commits it. PROMISE,
+ * DISCARD and BUCKET go to the writer. COMMIT joins the writer's next batch, at most 100 ms later.
+ * `done` runs on a lane thread, exactly once per job, and must be quick.
+ *
+ * Waking a thread costs several times as much as a READ of cached pages, so lanes_read_here runs
+ * such a READ on the caller's thread. The price is that a disk that starts to hang can block an
+ * event loop on a cold page. The other hosts then see this host as stopped and read elsewhere. */
 #ifndef KOFN_STORAGE_DRIVE_LANES_H
 #define KOFN_STORAGE_DRIVE_LANES_H
 
@@ -15,28 +18,28 @@
 #define LANES_COMMIT_DELAY_MS 100
 
 struct drive_job {
-  struct peer_request *req; /* the submitter's, alive until done */
+  struct peer_request *req; /* owned by the submitter; must live until done */
   struct peer_reply *reply;
   void (*done)(struct drive_job *job);
   struct list link;
-  uint8_t lane; /* lanes.c's */
+  uint8_t lane; /* private to lanes.c */
 };
 
 struct drive_lanes;
 
-/* `failed` runs once, on a lane thread, when the drive leaves service. Takes the drive: lanes_stop
- * closes it. */
+/* Starts the threads and takes ownership of the drive, which lanes_stop closes. `failed` runs once,
+ * on a lane thread, if the drive leaves service. */
 _must_check_ int lanes_start(struct drive *d, unsigned readers,
                              void (*failed)(void *arg, struct drive *d), void *arg,
                              struct drive_lanes **ret_lanes);
-/* Any thread. A failed drive answers ERR_DRIVE_FAILED. */
+/* Any thread may submit a job. A failed drive answers ERR_DRIVE_FAILED. */
 void lanes_submit(struct drive_lanes *lanes, struct drive_job *job);
-/* All jobs of a list (by `link`), which is empty afterwards: each thread is woken once at most. */
+/* Submits all jobs of a list (linked by `link`) and empties it. Wakes each thread at most once. */
 void lanes_submit_all(struct drive_lanes *lanes, struct list *jobs);
-/* Any thread: a READ at once, on the caller's own, in place of a job: the reply as `done` would
- * find it. False, and nothing done, while the index is cold: a READ that had to wait for the disk
- * sends those of the next LANES_COLD_MS to the readers. A drive that hangs may hold the caller at
- * most once: it asks here only while the lanes answer. */
+/* lanes_read_here runs a READ on the calling thread and fills the reply as a lane would. After a
+ * READ has waited for the disk (a major page fault), the call does nothing and returns false for
+ * LANES_COLD_MS. Call it only while the lanes respond, so that a hung drive blocks the caller at
+ * most once. */
 #define LANES_COLD_MS 1000
 _must_check_ bool lanes_read_here(struct drive_lanes *lanes, struct peer_request *req,
                                   struct peer_reply *reply);

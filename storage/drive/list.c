@@ -1,15 +1,15 @@
-/* list.c: one page of LIST.
+/* list.c: builds one page of a LIST reply.
  *
- * Keys in byte order with their newest rows and flags, markers included: what is chosen is the
- * gateway's to find out, by comparing drives. With a delimiter, one key per common prefix is enough
- * once this drive knows that key to be there (its newest row is chosen and no tombstone): the drive
- * then goes on behind the prefix. A page of keys under one prefix costs one seek. */
+ * A page holds keys in byte order with their newest rows and flags, markers included. The gateway
+ * compares drives to decide which rows are chosen. With a delimiter, the drive skips the rest of a
+ * common prefix once it has listed a key that it knows to exist (the newest row is chosen and is
+ * not a tombstone). A page of keys under one prefix costs one seek. */
 #include <errno.h>
 
 #include "config/base/err.h"
 #include "storage/drive/internal.h"
 
-/* The common prefix of `key`: up to and with the first delimiter behind `prefix`; or empty. */
+/* Returns `key` up to and including the first delimiter after `prefix`, or an empty slice. */
 static struct slice list_common(struct slice key, struct slice prefix, struct slice delimiter) {
   if (delimiter.len == 0 || key.len < prefix.len) return (struct slice){0};
   const uint8_t *from = key.data + prefix.len;
@@ -18,7 +18,8 @@ static struct slice list_common(struct slice key, struct slice prefix, struct sl
   return slice_of(key.data, (size_t)(at - key.data) + delimiter.len);
 }
 
-/* The smallest string above all that start with `prefix`, in `buf`; false where there is none. */
+/* Builds in `buf` the smallest string above all that start with `prefix`. Returns false if there is
+ * none. */
 static bool list_behind(struct slice prefix, uint8_t buf[KEY_BYTES_MAX], struct slice *ret_behind) {
   size_t len = prefix.len;
   while (len > 0 && prefix.data[len - 1] == 0xff) len--;
@@ -29,7 +30,7 @@ static bool list_behind(struct slice prefix, uint8_t buf[KEY_BYTES_MAX], struct 
   return true;
 }
 
-/* Adds a row; a row that fails its CRC makes the drive no replier for the key. */
+/* Adds a row. If the row fails its CRC, this drive's reply does not count for the key. */
 static void list_add_row(struct peer_list_entry *e, const struct id128 *bucket,
                          const struct key_row *at) {
   struct row row;
@@ -51,8 +52,8 @@ static void list_add_row(struct peer_list_entry *e, const struct id128 *bucket,
                                                    .attrs = row_listed_attrs(&row)};
 }
 
-/* The newest chosen row of a key is what it holds, unless that version was killed, or it is an
- * older "null" version than one that was. */
+/* The newest chosen row is the key's value and ends the entry, unless its version was killed or it
+ * is a "null" version older than a killed one. */
 static bool list_is_last(const struct peer_list_entry *e, const struct key_row *at) {
   if (e->row_count == 0 || !at->chosen) return false;
   const struct peer_list_row *last = &e->rows[e->row_count - 1];
@@ -63,7 +64,8 @@ static bool list_is_last(const struct peer_list_entry *e, const struct key_row *
 }
 
 /* Collects as many rows of one key as fit, in the order of versions. *at holds the first on entry
- * and the next row, of this key or another, on return. 1 = there is one, 0 = the end. */
+ * and the next row, of this key or another, on return. Returns 1 if there is a next row, or 0 at
+ * the end. */
 static int list_entry_versions(struct key_walk *w, const struct id128 *bucket, struct key_row *at,
                                uint8_t key[KEY_BYTES_MAX], struct peer_list_entry *e) {
   memcpy(key, w->key.data, w->key.len);
@@ -73,7 +75,7 @@ static int list_entry_versions(struct key_walk *w, const struct id128 *bucket, s
     list_add_row(e, bucket, at);
     more = key_walk_next(w, at);
   }
-  if (more > 0 && e->corrupt && slice_eq(w->key, e->key)) { /* no replier for this key */
+  if (more > 0 && e->corrupt && slice_eq(w->key, e->key)) { /* skip the corrupt key */
     int err = key_walk_seek(w, e->key, true);
     return err < 0 ? err : key_walk_next(w, at);
   }
@@ -81,8 +83,8 @@ static int list_entry_versions(struct key_walk *w, const struct id128 *bucket, s
   return more;
 }
 
-/* Collects one key's rows. *at holds its newest on entry and the next key's on return. 1 = there is
- * a next key, 0 = the end. */
+/* Collects one key's rows. *at holds its newest on entry and the next key's on return. Returns 1 if
+ * there is a next key, or 0 at the end. */
 static int list_entry(struct key_walk *w, const struct id128 *bucket, struct key_row *at,
                       uint8_t key[KEY_BYTES_MAX], struct peer_list_entry *e) {
   memcpy(key, w->key.data, w->key.len);
@@ -124,7 +126,7 @@ static int list_start(struct list_page *p, struct key_row *at) {
   return err < 0 ? err : key_walk_next(&p->walk, at);
 }
 
-/* One key under a common prefix is enough where this drive knows it to be listed. */
+/* Returns true if the drive knows that this key is listed, which proves its common prefix. */
 static bool list_proves(const struct peer_request *req, const struct peer_list_entry *e) {
   const struct peer_list_row *row = &e->rows[0];
   if (e->row_count == 0 || !row->chosen) return false;
@@ -165,7 +167,7 @@ void drive_list(struct drive *d, struct store_txn *txn, const struct peer_reques
   if (err == 0)
     err = list_fill(&page);
   else if (err == ERR_NOT_FOUND)
-    page.end = true, err = 0; /* no key of this bucket ever stood here */
+    page.end = true, err = 0; /* the drive never stored a key of this bucket */
   key_walk_close(&page.walk);
   peer_list_patch_header(&page.body, page.end, page.count);
   if (err == 0 && page.body.failed) err = -ENOMEM;

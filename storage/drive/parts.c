@@ -1,13 +1,13 @@
-/* parts.c: the parts of a multipart upload, and when they go (PROTOCOL.md 6).
+/* parts.c: decides when a drive drops the parts of a multipart upload (docs/protocol.md 6).
  *
- *   the tombstone of its register is chosen (aborted), or
- *   the object's row goes, superseded or killed -> it is over: no part is taken any more
- *   ... and no row of the object names it       -> STORE_DROP -> its parts go, so many at a time
+ * An upload is over when an abort's tombstone is chosen in its register, or when its object is
+ * superseded or killed. The drive then accepts no more parts. Once no row of the object names the
+ * upload, the drive queues the parts in STORE_DROP and drops them in batches.
  *
- * The parts stand on the same drives as the register and the object, and each drive lets go of its
- * own. That an upload is over is the highest promise there can be, under what the keys of its parts
- * begin with, where no row ever stands: so a part that was on its way cannot lie there for ever,
- * and no object can be chosen whose parts went before it. */
+ * Parts are stored on the same drives as the register and the object, and each drive drops its own.
+ * It records "over" permanently as the highest possible promise on the common prefix of the parts'
+ * keys, where no row is ever stored. A late part therefore cannot leak, and an object cannot be
+ * chosen after its parts were dropped. */
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
@@ -18,7 +18,7 @@
 
 static const struct version ver_over = {UINT64_MAX, UINT64_MAX}, ver_held = {UINT64_MAX, 0};
 
-/* Whether the upload whose parts begin with `key` is over here. */
+/* Returns ERR_UPLOAD_OVER if the upload whose part keys start with `key` is over on this drive. */
 static int parts_over(struct store_txn *txn, const struct id128 *bucket, struct slice key) {
   struct index_key prefix;
   struct version promised;
@@ -54,7 +54,7 @@ int parts_named(struct store_txn *txn, const struct index_key *prefix, const str
   return key_rows_name(txn, prefix, rec, NULL, row_names_upload, upload, ret_named);
 }
 
-/* No part of it is taken from now on; with `drop` those that are here are queued. */
+/* Marks the upload as over. With `drop`, also queues its stored parts for deletion. */
 static int parts_end(struct drive *d, const struct key_record *parts, bool drop) {
   uint8_t value[16], buf[KEY_RECORD_BYTES_MAX];
   struct index_key prefix;
@@ -67,7 +67,7 @@ static int parts_end(struct drive *d, const struct key_record *parts, bool drop)
   return batch_put(d, STORE_DROP, index_key_slice(&prefix), key_record_encode(parts, buf));
 }
 
-/* `key` has room for what the keys of the parts begin with. */
+/* Builds the record of an upload's parts. It borrows `key`, which receives their key prefix. */
 static struct key_record parts_record(const struct key_record *rec, const struct id128 *upload,
                                       uint8_t key[PARTS_PREFIX_LEN]) {
   struct key_record parts = {.pool = rec->pool, .partition = rec->partition};
@@ -77,7 +77,7 @@ static struct key_record parts_record(const struct key_record *rec, const struct
   return parts;
 }
 
-/* The name of an upload's version, as its register has it. */
+/* Reads from an upload's register the stamp that identifies its object's version. */
 static bool row_name(const struct row *reg, struct version *ret_name) {
   struct slice text = row_attr_find(reg, UPLOAD_FIRST_ATTR);
   struct id128 id;
@@ -86,8 +86,8 @@ static bool row_name(const struct row *reg, struct version *ret_name) {
   return true;
 }
 
-/* Whether the version of a completed upload is gone for good, where no row of it is here: killed,
- * or, in a bucket that never kept versions, overwritten. */
+/* For a completed upload with no row on this drive, sets *ret_gone if its version was killed or, in
+ * a bucket that never kept versions, overwritten. */
 static int version_is_gone(struct store_txn *txn, const struct index_key *prefix,
                            const struct row *tomb, bool *ret_gone) {
   bool kept = !slice_eq(row_attr_find(tomb, UPLOAD_DONE_ATTR), SLICE_LIT(UPLOAD_DONE_PLAIN));
@@ -108,7 +108,7 @@ static int version_is_gone(struct store_txn *txn, const struct index_key *prefix
   return MIN(err, 0);
 }
 
-/* The same by the register, if that says here that the upload was completed. */
+/* Calls version_is_gone if this drive's copy of the register shows a completed upload. */
 static int upload_is_gone(struct store_txn *txn, const struct index_key *prefix,
                           const struct key_record *rec, const struct id128 *upload,
                           bool *ret_gone) {
@@ -130,8 +130,9 @@ static int upload_is_gone(struct store_txn *txn, const struct index_key *prefix,
   return MIN(err, 0);
 }
 
-/* A row of the object went, or was acknowledged without being stored, and whether it was chosen is
- * not known here. Who wants to begin the upload again has to know that (upload/trace.c). */
+/* Records that the drive dropped a row of the object, or acknowledged it without storing it, and
+ * does not know whether it was chosen. A gateway needs this fact before it reopens the upload
+ * (storage/object/upload/trace.c). */
 static int parts_hold(struct drive *d, const struct key_record *parts) {
   uint8_t value[16];
   struct index_key prefix;
@@ -142,9 +143,9 @@ static int parts_hold(struct drive *d, const struct key_record *parts) {
   return batch_put(d, STORE_PROMISED, index_key_slice(&prefix), slice_of(value, sizeof value));
 }
 
-/* A mark that was only accepted may be lost with this drive, and the version live on: its parts go
- * when the mark is chosen. Until then the upload stands under the mark's own key among the
- * promises, where no other is. */
+/* A kill mark that is only accepted may be lost with this drive, and the version would survive. The
+ * parts therefore stay until the mark is chosen. Meanwhile STORE_PROMISED holds the upload id under
+ * the mark's row key, which no promise uses. */
 static int parts_await_mark(struct drive *d, const struct index_key *prefix, const struct row *row,
                             const struct key_record *parts, const struct id128 *upload) {
   struct version named = version_of_id(&row->op_id);
@@ -230,14 +231,14 @@ int drive_parts_told(struct drive *d, const struct peer_request *req) {
       part_key_parse(req->key, &partition, &upload, &number) < 0 || partition != req->partition)
     return ERR_INVALID;
   parts.key.len = PARTS_PREFIX_LEN;
-  return parts_end(d, &parts, true); /* again, where it was known: something is left of it */
+  return parts_end(d, &parts, true); /* even if already over, because a part remains */
 }
 
-/* ---- who reads ---- */
+/* ---- tracking readers ---- */
 
 #define READ_TICK_SHIFT 8 /* of milliseconds: 32 bits last for 34,000 years */
 
-/* An id begins with the time, and its random bits stand behind that. */
+/* An upload id starts with a timestamp, so the tag uses the random bits after it. */
 static uint32_t read_tag(const struct id128 *upload) {
   return load_be32(upload->bytes + 6);
 }
@@ -246,7 +247,7 @@ static _Atomic uint64_t *read_place(struct drive *d, const struct id128 *upload)
   return &d->part_reads[load_be16(upload->bytes + 10) % DRIVE_PART_READS];
 }
 
-/* One that shares its place with another is noted again with its next FETCH. */
+/* If two uploads share an entry, each writes it again with its next FETCH. */
 void parts_note_read(struct drive *d, struct slice upload) {
   struct id128 id;
   if (upload.len != sizeof id.bytes) return;
@@ -266,7 +267,7 @@ bool parts_are_read(struct drive *d, const struct key_record *rec) {
   return note && note >> 32 == read_tag(&upload) && ticks < d->trash_delay_ms >> READ_TICK_SHIFT;
 }
 
-/* ---- the queue's work ---- */
+/* ---- dropping queued parts ---- */
 
 struct parts_page {
   unsigned count;
@@ -277,7 +278,7 @@ struct parts_page {
   } rows[DROP_PARTS_MAX];
 };
 
-/* The next rows of parts from number rec->number on. */
+/* Collects the next part rows, starting at part number rec->number. */
 static int parts_page_fill(struct store_txn *txn, const struct key_record *rec,
                            const struct id128 *upload, struct parts_page *page) {
   uint8_t from[PART_KEY_LEN];
@@ -333,7 +334,7 @@ int drive_drop_parts(struct drive *d, const struct index_key *queued,
   if (page.more) {
     struct slice last = slice_of(page.rows[page.count - 1].key, PART_KEY_LEN);
     err = part_key_parse(last, &partition, &upload, &number);
-    rest.number = number + (dropped == 0); /* a page that cannot be read must not come again */
+    rest.number = number + (dropped == 0); /* do not retry an unreadable page */
   }
   if (err < 0 || !page.more || rest.number > PART_NUMBER_MAX)
     return batch_del(d, STORE_DROP, index_key_slice(queued));

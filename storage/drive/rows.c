@@ -1,4 +1,4 @@
-/* rows.c: what stands in the index under a key, for READ, PROMISE and the rules; and the
+/* rows.c: reads a key's index entries for READ, PROMISE and the mutation rules, and builds the
  * pages of the heal queue and of undecided keys. */
 #include <assert.h>
 #include <errno.h>
@@ -163,7 +163,7 @@ struct rows_run {
   const struct peer_request *req;
   struct peer_rows *rows;
   struct byte_writer killed;
-  bool null_killed; /* so that older rows without KEEP end nothing */
+  bool null_killed; /* older rows without KEEP do not end the reply */
   bool done;        /* nothing below this row matters */
 };
 
@@ -185,12 +185,13 @@ static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, b
   run->rows->killed_count++;
 }
 
-/* The marks of killed versions never end a reply: what they killed may stand on other drives. */
+/* A kill mark never ends a reply, because other drives may still hold the rows that it killed. */
 static int rows_add(struct rows_run *run, const struct key_row *at) {
   struct peer_rows *rows = run->rows;
   struct row_peek peek;
   int err = row_peek(at->value, &peek);
-  /* One that cannot be read may be the one that is wanted. The others are decoded below. */
+  /* An unreadable row may be the requested one, so it is not skipped. Rows that pass are decoded
+   * below. */
   if (err == 0 && (peek.kind == ROW_KILLED || !rows_wanted(run->req, &peek)))
     err = row_peek_sound(at->value, &run->req->bucket, run->req->key, &peek);
   if (err < 0) return MUTANT(CORRUPT_IS_ABSENT) ? 0 : err;
@@ -217,8 +218,8 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
   return err;
 }
 
-/* The mark of a killed version stands where its name says, and no row of it stands elsewhere. 1: it
- * was found. */
+/* Looks for the kill mark at the stamp that the op_id encodes, and returns 1 if it is there. A
+ * killed version has no other rows. */
 static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
   struct version named = version_of_id(&run->req->data_id);
   struct key_rows it;
@@ -255,7 +256,7 @@ static int rows_collect(struct rows_run *run) {
   while (err == 0 && !run->done && (err = key_rows_next(&it, &at)) > 0) {
     if (by_op && version_cmp(&at.ver, &named) < 0) break;
     err = rows_add(run, &at);
-    if (by_op && !rows->more) run->done = false; /* all its places */
+    if (by_op && !rows->more) run->done = false; /* collect every row of the version */
   }
   key_rows_close(&it);
   return MIN(err, 0);
@@ -292,14 +293,15 @@ int rows_reply(struct store_txn *txn, const struct peer_request *req, struct pee
 
 /* ---- HEAL_LIST and UNDECIDED ---- */
 
-/* A row that was accepted `since` is older than `age`; so is one from the future of a clock that
- * was set back. */
+/* Returns true if a row accepted at `since` is older than `age`. A time in the future also counts
+ * as old, because the clock was set back. */
 static bool is_older(uint64_t now, uint64_t since, uint64_t age) {
   if (since > now) return since - now > VERSION_FUTURE_MS_MAX;
   return now - since >= age;
 }
 
-/* One entry of the page; false: passed over, as is what cannot be read: the queue must go on. */
+/* Appends one entry, or returns false if it skips it. Unreadable entries are skipped so that they
+ * do not block the queue. */
 static bool page_entry(struct store_txn *txn, struct byte_writer *w, const struct peer_request *req,
                        uint64_t now, struct slice k, struct slice v) {
   struct row_peek peek = {0};
@@ -320,8 +322,8 @@ static bool page_entry(struct store_txn *txn, struct byte_writer *w, const struc
   return true;
 }
 
-/* The cursor is the index key of the next entry to look at. The newest row of an undecided key
- * speaks for the key: its older rows are passed over. */
+/* The page's cursor is the index key of the next entry. For an undecided key, the page lists only
+ * the newest row. */
 static int page_fill(struct drive *d, struct store_txn *txn, struct store_cursor *c,
                      const struct peer_request *req, struct byte_writer *w) {
   unsigned limit = req->limit ? MIN(req->limit, PEER_LIST_ENTRIES_MAX) : PEER_LIST_ENTRIES_MAX;

@@ -1,4 +1,4 @@
-/* rules.c: COMMIT, DISCARD and BUCKET (PROTOCOL.md 4, 12). */
+/* rules.c: applies COMMIT, DISCARD and BUCKET (docs/protocol.md 4 and 12). */
 #include <errno.h>
 
 #include "codec/sum/crc32c.h"
@@ -7,9 +7,9 @@
 
 /* ---- COMMIT ---- */
 
-/* Whether there is something to do behind this row once its flag is durable: older ones may go that
- * were not written to be kept; a version that was proposed again also needs a row at its own place
- * (a first look: drive_drop_superseded decides). */
+/* Estimates whether this row leaves work once its flag is durable; drive_drop_superseded decides.
+ * Older rows without KEEP may be dropped, and a re-proposed version needs a row at its original
+ * stamp. */
 static int has_older(struct store_txn *txn, const struct index_key *prefix,
                      const struct version *ver, bool *ret_older, bool *ret_mark) {
   struct key_rows it;
@@ -84,7 +84,7 @@ static bool early_is(const struct early_commit *e, const struct peer_request *re
          e->key_crc == crc32c(0, req->key.data, req->key.len);
 }
 
-/* The COMMIT may have overtaken its ACCEPT, which is still on its way through the data lane. */
+/* The COMMIT may have overtaken its ACCEPT, which is still being sealed on a reader lane. */
 static void early_note(struct drive *d, const struct peer_request *req) {
   struct early_commit *e = early_at(d, &req->ver);
   uint32_t before = early_is(e, req, &req->ver) ? e->missing : 0;
@@ -120,7 +120,7 @@ static int commit_row(struct drive *d, const struct peer_request *req) {
     return 0;
   }
   if (err < 0) return batch_break(d, err);
-  /* A row and the mark of its version stand at the same place: the flag of one is none of the
+  /* A row and its version's kill mark share an index key. A COMMIT for one must not flag the
    * other. */
   struct row_peek peek;
   if (row_peek(v, &peek) < 0 || (peek.kind == ROW_KILLED) != mark) return 0;
@@ -134,8 +134,8 @@ void drive_commit_row(struct drive *d, const struct peer_request *req, struct pe
 
 /* ---- DISCARD ---- */
 
-/* Nothing but a row that is accepted, not chosen, and below a promise may be discarded here: the
- * sender counted, but its message may be old. */
+/* Discards a row only if it is accepted, not chosen, and below a promise. The gateway has proved
+ * the row dead, but its message may be stale. */
 static int discard(struct drive *d, const struct peer_request *req) {
   struct store_txn *txn = d->batch.txn;
   struct index_key prefix, row_key, flag;
@@ -148,7 +148,7 @@ static int discard(struct drive *d, const struct peer_request *req) {
   err = promised_get(txn, &prefix, &promised);
   if (err < 0) return batch_break(d, err);
   if (version_cmp(&promised, &req->ver) <= 0) return 0;
-  /* Whoever has promises above that one may have counted this row since. */
+  /* A gateway with a later promise may have counted this row in the meantime. */
   struct id128 now = version_as_id(&promised);
   if (req->from.len && !slice_eq(req->from, slice_of(now.bytes, sizeof now.bytes))) return 0;
   keys_row(&prefix, &req->ver, &row_key);
@@ -180,7 +180,7 @@ static int bucket_state(struct drive *d, const struct peer_request *req, struct 
     struct version stored = {load_be64(v.data + 1), load_be64(v.data + 9)};
     int c = version_cmp(&req->ver, &stored);
     if (c == 0) return v.data[0] == req->bucket_state ? 0 : ERR_VER_REUSED;
-    if (c < 0) { /* an ack would be counted as this state, which is past */
+    if (c < 0) { /* the request is stale, and an ack would count for its state */
       reply->ver = stored;
       return ERR_PROMISED;
     }

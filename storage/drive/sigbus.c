@@ -1,4 +1,4 @@
-/* sigbus.c: see sigbus.h. */
+/* sigbus.c: the SIGBUS handler and its table of memory maps (see sigbus.h). */
 #include "storage/drive/sigbus.h"
 
 #include <errno.h>
@@ -9,7 +9,7 @@
 
 #include "config/base/err.h"
 
-/* base 0: free. len is written before base is published. */
+/* An entry is free if base is 0. len is written before base is published. */
 static struct sigbus_map {
   _Atomic uintptr_t base;
   _Atomic size_t len;

@@ -2,8 +2,9 @@
  *
  * The kernel reports it as SIGBUS on the thread that touched the page. One process-wide handler
  * jumps back to the guard of that thread, but only when the address lies in a registered map; every
- * other SIGBUS goes where it went before. What the interrupted function held (memory, transactions)
- * stays behind: the caller takes the drive out of service and never uses its index again. */
+ * other SIGBUS goes to the previous handler. What the interrupted function held (memory,
+ * transactions) is leaked: the caller takes the drive out of service and never uses its index
+ * again. */
 #ifndef KOFN_STORAGE_DRIVE_SIGBUS_H
 #define KOFN_STORAGE_DRIVE_SIGBUS_H
 
@@ -11,11 +12,11 @@
 
 #define SIGBUS_MAPS_MAX 512
 
-/* A slot number, or ERR_TOO_LARGE. The first call installs the handler. */
+/* Registers a map and returns its slot, or ERR_TOO_LARGE. The first call installs the handler. */
 _must_check_ int sigbus_map_add(const void *base, size_t len);
 void sigbus_map_remove(int slot);
-/* Runs fn(arg): 0, or -EIO when a registered map faulted inside. Guards do not nest: an inner call
- * is part of the outer guard. */
+/* Runs fn(arg) and returns 0, or -EIO when a registered map faulted inside. Guards do not nest: an
+ * inner call is part of the outer guard. */
 int sigbus_guarded(void (*fn)(void *arg), void *arg);
 
 #endif

@@ -1,4 +1,4 @@
-/* stage.c: STAGE, DROP and the seal. See stage.h. */
+/* stage.c: serves STAGE and DROP, and seals staged chunk files (see stage.h). */
 #include "storage/drive/stage.h"
 
 #include <assert.h>
@@ -43,7 +43,7 @@ void stage_table_close(struct stage_table *t, struct store *s) {
     list_foreach_safe(it, &t->buckets[i]) {
       struct stage *stage = container_of(it, struct stage, link);
       assert(!stage->busy);
-      (void)s->ops->file_unlink(s, &stage->name); /* what stays is swept by the next open */
+      (void)s->ops->file_unlink(s, &stage->name); /* on failure, the next open sweeps it */
       stage_free(stage);
     }
   }
@@ -85,7 +85,7 @@ unsigned stage_count(struct stage_table *t) {
 
 /* ---- STAGE ---- */
 
-/* A new, held stage with its file. */
+/* Creates a stage and its file. The caller holds the new stage. */
 static int stage_new(struct drive *d, const struct peer_request *req, struct stage **ret_stage) {
   struct stage *stage = calloc(1, sizeof *stage);
   if (!stage) return -ENOMEM;
@@ -130,8 +130,7 @@ static int stage_grow(struct stage *stage, unsigned more) {
   return 0;
 }
 
-/* Units come in order, each whole but the chunk's last, and with the CRC they had at the encoder.
- */
+/* Units must arrive in order and match the encoder's CRCs. Only a chunk's last may be short. */
 static int stage_check_units(const struct stage *stage, const struct peer_request *req,
                              uint64_t *ret_len) {
   const struct chunk_info *info = &stage->info;
@@ -201,7 +200,7 @@ static int stage_units(struct drive *d, const struct peer_request *req) {
     if (err < 0) return err;
   }
   int err = stage_append(d, stage, req);
-  /* Nothing more can be added behind a write that failed, and an empty file is of no use. */
+  /* A stage cannot continue after a failed write, and an empty file is useless. */
   if (err == ERR_NO_SPACE || err == ERR_DRIVE_FAILED || stage->info.unit_count == 0)
     stage_end(&d->stages, d->store, stage, true);
   else
@@ -240,7 +239,8 @@ static bool profile_eq(const struct profile *a, const struct profile *b) {
          a->unit_bytes == b->unit_bytes;
 }
 
-/* The staged units are exactly the row's chunk. A last unit of no bytes need not have been sent. */
+/* Checks that the staged units are exactly the row's chunk. A last unit of no bytes need not have
+ * been sent. */
 static int stage_complete(struct stage *stage, const struct row *row) {
   struct chunk_info *info = &stage->info;
   struct stripe_geometry g = row_geometry(row);
@@ -292,7 +292,7 @@ int drive_seal(struct drive *d, const struct peer_request *req) {
   if (err < 0) return err;
   if (!row_has_data(&row)) return 0;
   struct stage *stage = stage_hold(&d->stages, &row.data_id, req->slot);
-  if (!stage) return 0; /* the batch looks whether the chunk stands here already */
+  if (!stage) return 0; /* the batch checks whether the chunk is already stored */
   if (stage->state != STAGE_SEALED) err = stage_seal(d, stage, req, &row);
   if (err < 0 && err != ERR_NO_CHUNK && err != -ENOMEM)
     stage_end(&d->stages, d->store, stage, true);

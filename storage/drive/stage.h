@@ -1,9 +1,9 @@
-/* stage.h: chunk files that are being written: not durable, named by no row.
+/* stage.h: a stage is a chunk file that is being written. It is not durable, and no row names it.
  *
  *   STAGE... -> open -> drive_seal: trailer, fdatasync -> sealed -> taken by an ACCEPT's batch
  *
- * A table of the drive, keyed by (data_id, index); thread-safe. Whoever works on a stage holds it
- * (`busy`); a DROP that comes meanwhile is carried out when it is let go. */
+ * Each drive keeps its stages in a thread-safe table keyed by (data_id, index). A thread holds a
+ * stage (`busy`) while it works on it. A DROP that arrives meanwhile takes effect on release. */
 #ifndef KOFN_STORAGE_DRIVE_STAGE_H
 #define KOFN_STORAGE_DRIVE_STAGE_H
 
@@ -12,7 +12,7 @@
 #include "config/base/list.h"
 #include "storage/drive/chunk_file.h"
 
-#define STAGES_MAX 1024 /* open at once, a drive: each holds a file descriptor */
+#define STAGES_MAX 1024 /* per drive; each holds a file descriptor */
 #define STAGE_BUCKETS 1024
 /* Write-back starts after this much, so that the sync at the end finds little left to do. */
 #define STAGE_FLUSH_BYTES (1u << 20)
@@ -20,7 +20,7 @@
 enum stage_state { STAGE_OPEN, STAGE_SEALED };
 
 struct stage {
-  struct list link;       /* in its bucket */
+  struct list link;       /* in its hash bucket */
   struct list batch_link; /* in the writer's batch */
   struct chunk_name name;
   struct chunk_info info; /* crcs has room for crc_cap */
@@ -38,12 +38,12 @@ struct stage_table {
 };
 
 void stage_table_init(struct stage_table *t);
-/* Closes and unlinks what is left. Nothing is busy. */
+/* Closes and unlinks the remaining stages. None may be busy. */
 void stage_table_close(struct stage_table *t, struct store *s);
 
-/* NULL: no such stage, or somebody holds it. */
+/* Returns NULL if the stage does not exist or another thread holds it. */
 struct stage *stage_hold(struct stage_table *t, const struct id128 *data_id, unsigned index);
-/* Lets go; carries out a DROP that came meanwhile. */
+/* Releases the stage and carries out any DROP that arrived while it was held. */
 void stage_release(struct stage_table *t, struct store *s, struct stage *stage);
 /* Forgets a held stage; its file is unlinked unless a row names it now. */
 void stage_end(struct stage_table *t, struct store *s, struct stage *stage, bool unlink);

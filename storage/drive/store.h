@@ -1,13 +1,13 @@
-/* store.h: what stands under a drive's rules: a transactional index and chunk files.
+/* store.h: the storage interface of a drive: a transactional index and chunk files.
  *
- * The rules (drive*.c, keys.c) know only this interface. store_lmdb.c is the real one (LMDB and
- * files); a simulator brings another. All functions return 0 or an error. An error that is none of
+ * The rules of the drive use only this interface. store_lmdb.c is the real one (LMDB and
+ * files); the simulator has another. All functions return 0 or an error. An error that is none of
  * ERR_NOT_FOUND, ERR_NO_SPACE, ERR_CORRUPT, -EEXIST, -ENOENT, -EMFILE, -ENFILE and -ENOMEM means
  * that the disk failed.
  *
- * Index: one write transaction at a time, any number of read transactions on any threads; a
- * transaction is used by one thread at a time. Slices that get and cursors hand out are borrowed:
- * valid until the next put or del of the same transaction, or its end. */
+ * The index allows one write transaction at a time and any number of read transactions on any
+ * threads; a transaction is used by one thread at a time. Slices that get and cursors hand out are
+ * borrowed: valid until the next put or del of the same transaction, or its end. */
 #ifndef KOFN_STORAGE_DRIVE_STORE_H
 #define KOFN_STORAGE_DRIVE_STORE_H
 
@@ -26,7 +26,7 @@ enum store_table {
   STORE_BLOB,      /* data_id, index -> generation and length of a chunk file */
   STORE_INLINE,    /* data_id, index -> a small chunk */
   STORE_HEAL,      /* row key -> slots without a chunk */
-  STORE_DROP,      /* key prefix -> key whose superseded rows may go */
+  STORE_DROP,      /* key prefix -> key with superseded rows to drop */
   STORE_TRASH,     /* deadline, data_id, index, generation -> key that named it */
   STORE_TABLE_COUNT
 };
@@ -56,15 +56,15 @@ struct store_file;
 
 struct store_ops {
   int (*begin)(struct store *s, bool write, struct store_txn **ret_txn);
-  /* Ends the transaction either way. A write is durable when this returns 0. ERR_NO_SPACE and
-   * -ENOMEM: nothing was written (the index is full); any other error of a write means that the
-   * disk failed. */
+  /* Ends the transaction, even on failure. A write is durable when this returns 0. After
+   * ERR_NO_SPACE (the index is full) or -ENOMEM nothing was written. Any other error of a write
+   * means that the disk failed. */
   int (*commit)(struct store_txn *txn);
   void (*abort)(struct store_txn *txn);
   int (*get)(struct store_txn *txn, enum store_table table, struct slice key,
              struct slice *ret_value);
   int (*put)(struct store_txn *txn, enum store_table table, struct slice key, struct slice value);
-  /* As put; the caller fills the value at once, before any other call. */
+  /* Works like put, but the caller fills in the value, before any other call. */
   int (*reserve)(struct store_txn *txn, enum store_table table, struct slice key, size_t len,
                  uint8_t **ret_value);
   int (*del)(struct store_txn *txn, enum store_table table, struct slice key);
@@ -72,13 +72,13 @@ struct store_ops {
   int (*cursor_open)(struct store_txn *txn, enum store_table table,
                      struct store_cursor **ret_cursor);
   void (*cursor_close)(struct store_cursor *c); /* before the end of the transaction */
-  /* First entry at or behind `key`; ERR_NOT_FOUND at the end. */
+  /* Seeks to the first entry at or after `key`. Returns ERR_NOT_FOUND at the end. */
   int (*cursor_seek)(struct store_cursor *c, struct slice key, struct slice *ret_key,
                      struct slice *ret_value);
   int (*cursor_next)(struct store_cursor *c, struct slice *ret_key, struct slice *ret_value);
 
-  /* Chunk files. create: -EEXIST where the name is taken. Reads and writes are whole or an error
-   * (a read past the end: ERR_CORRUPT). */
+  /* file_create returns -EEXIST if the name is taken. Reads and writes transfer every byte or fail;
+   * a read past the end returns ERR_CORRUPT. */
   int (*file_create)(struct store *s, const struct chunk_name *name, struct store_file **ret_file);
   int (*file_open)(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
                    uint64_t *ret_size);
@@ -89,14 +89,14 @@ struct store_ops {
   void (*file_close)(struct store_file *f);
   int (*file_unlink)(struct store *s, const struct chunk_name *name);
   int (*dir_sync)(struct store *s, unsigned dir); /* names of chunk_name_dir() == dir are durable */
-  /* Calls `each` for every chunk file; what is no chunk's name is passed over. */
+  /* Calls `each` for every chunk file and skips files with other names. */
   int (*file_list)(struct store *s, void (*each)(void *arg, const struct chunk_name *name),
                    void *arg);
 
   int (*space)(struct store *s, struct store_space *ret_space); /* at most a second old */
   uint64_t (*random)(struct store *s);
-  /* Runs fn(arg); -EIO when a read error of the mapped index cut it short. Every use of a borrowed
-   * slice stands inside one; no lock may be held while such a slice is read. */
+  /* Runs fn(arg), and returns -EIO if a read error in the mapped index interrupts it. Borrowed
+   * slices may be read only inside such a call, and with no lock held. */
   int (*guarded)(struct store *s, void (*fn)(void *arg), void *arg);
   void (*close)(struct store *s);
 };
@@ -139,7 +139,7 @@ static inline int store_reserve(struct store_txn *t, enum store_table table, str
 static inline int store_del(struct store_txn *t, enum store_table table, struct slice key) {
   return t->store->ops->del(t, table, key);
 }
-/* As store_del, but what is absent is fine. */
+/* Works like store_del, but a missing key is not an error. */
 static inline int store_forget(struct store_txn *t, enum store_table table, struct slice key) {
   int err = t->store->ops->del(t, table, key);
   return err == ERR_NOT_FOUND ? 0 : err;
@@ -166,8 +166,9 @@ static inline void store_file_close(struct store_file *f) {
   if (f) f->store->ops->file_close(f);
 }
 
-/* store_lmdb.c: index in `path`/index, chunk files in `path`/data. With `create` the index may be
- * new (drive_format); chunk directories exist already. The caller holds the drive's lock. */
+/* Opens the real store, with its index in `path`/index and its chunk files in `path`/data. With
+ * `create` the index may be new (drive_format). The chunk directories must exist, and the caller
+ * holds the drive's lock. */
 _must_check_ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
                                  struct store **ret_store);
 

@@ -1,4 +1,4 @@
-/* store_files.h: the files half of the real store; store_lmdb.c embeds it. Internal. */
+/* store_files.h: the chunk-file half of the real store. Only store_lmdb.c embeds it. */
 #ifndef KOFN_STORAGE_DRIVE_STORE_FILES_H
 #define KOFN_STORAGE_DRIVE_STORE_FILES_H
 
@@ -15,7 +15,7 @@ struct store_files {
   pthread_mutex_t space_mutex;
   struct store_space space;
   uint64_t space_at_ms; /* 0: never asked */
-  /* Written since the figures are from: they may be a second old, the disk fills faster. */
+  /* Bytes written since the free space was sampled. A disk can fill between two samples. */
   _Atomic uint64_t written_since;
 };
 
@@ -37,7 +37,7 @@ int store_files_unlink(struct store *s, const struct chunk_name *name);
 int store_files_dir_sync(struct store *s, unsigned dir);
 int store_files_list(struct store *s, void (*each)(void *arg, const struct chunk_name *name),
                      void *arg);
-/* Fills free_bytes and total_bytes; 1 when they were asked anew, 0 when they are still fresh. */
+/* Fills free_bytes and total_bytes. Returns 1 for a new sample and 0 for a cached one. */
 int store_files_space(struct store_files *f, struct store_space *space);
 uint64_t store_files_random(struct store *s);
 

@@ -1,10 +1,9 @@
-/* store_lmdb.c: the real store: LMDB for the index, files for the chunks.
+/* store_lmdb.c: the real store, with LMDB for the index and files for the chunks.
  *
- * LMDB is used with its durable defaults: no NOSYNC, NOMETASYNC, WRITEMAP or MAPASYNC, so that a
- * commit is two syncs and nothing else is needed. MDB_NOTLS, for read transactions move between
- * threads: finished ones are kept and renewed, which costs no lock and no malloc. The map never
- * grows. LMDB does not notice a second opener in the same process, and only advises against others:
- * the drive's lock file (format.c) sees to that. */
+ * LMDB runs with its durable defaults (no NOSYNC, NOMETASYNC, WRITEMAP or MAPASYNC), so a commit is
+ * two syncs and needs nothing else. MDB_NOTLS lets read transactions move between threads. The
+ * store keeps finished ones and renews them, which costs LMDB no lock and no malloc. The map never
+ * grows. LMDB does not keep out a second opener; the drive's lock file does (format.c). */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -26,9 +25,9 @@
 #define INDEX_READERS_KEPT 64
 /* Blocks allocated ahead of the index's end, so that a full disk does not stop deletes. */
 #define INDEX_AHEAD_BYTES (64ull << 20)
-#define INDEX_AHEAD_RETRY 64  /* commits after which a full disk is asked again for them */
-#define INDEX_PAGE_BYTES 4096 /* for the account of what was written since the last look */
-#define INDEX_ENTRY_BYTES 16  /* ... and what an entry needs beside key and value */
+#define INDEX_AHEAD_RETRY 64  /* commits before allocation is retried on a full disk */
+#define INDEX_PAGE_BYTES 4096 /* for estimating the growth since the last sample */
+#define INDEX_ENTRY_BYTES 16  /* estimated overhead of an entry */
 
 static const char *const table_names[STORE_TABLE_COUNT] = {
     [STORE_SYS] = "sys",       [STORE_CTX] = "ctx",       [STORE_ROWS] = "row",
@@ -41,8 +40,8 @@ struct lmdb_txn {
   struct store_txn txn;
   MDB_txn *mdb;
   bool write;
-  struct list live;      /* among all of the store */
-  struct lmdb_txn *next; /* among the kept ones */
+  struct list live;      /* in the store's list of all transactions */
+  struct lmdb_txn *next; /* in the list of reusable transactions */
 };
 
 struct lmdb_cursor {
@@ -57,7 +56,7 @@ struct store_lmdb {
   int sigbus_slot;
   atomic_bool faulted; /* the map cannot be read: the env is never touched again, not even closed */
   pthread_mutex_t txn_mutex;
-  struct list live; /* after a fault, what nobody can end is still known here */
+  struct list live; /* all transactions, including those that a fault interrupted */
   struct lmdb_txn *kept;
   unsigned kept_count;
   uint64_t ahead_bytes, allocated_bytes; /* writer only */
@@ -91,7 +90,7 @@ static int lmdb_err(int rc) {
       return ERR_NO_SPACE;
     case ENOMEM:
       return -ENOMEM;
-    default: /* LMDB's own numbers are negative: nothing that a disk in order would bring */
+    default: /* LMDB's own errors are negative; a healthy disk causes none of the others */
       return rc > 0 ? -rc : -EIO;
   }
 }
@@ -166,8 +165,8 @@ static void lmdb_abort(struct store_txn *txn) {
   txn_free(s, t);
 }
 
-/* Keeps blocks allocated ahead of what the index uses. A file system that cannot, or is full, is no
- * error here: the reserve is what stops new data in time. */
+/* Keeps blocks allocated beyond the end of the index. It is not an error if the file system is full
+ * or cannot preallocate, because the reserve stops new data in time. */
 static void lmdb_allocate_ahead(struct store_lmdb *s) {
   MDB_envinfo info;
   MDB_stat stat;
@@ -182,7 +181,7 @@ static void lmdb_allocate_ahead(struct store_lmdb *s) {
       (errno == ENOSPC || errno == EDQUOT))
     s->ahead_wait = INDEX_AHEAD_RETRY; /* half of them are left, and space may return */
   else
-    s->allocated_bytes = want; /* also where the file system cannot */
+    s->allocated_bytes = want; /* even if the file system cannot preallocate */
 }
 
 static int lmdb_commit(struct store_txn *txn) {
@@ -194,8 +193,8 @@ static int lmdb_commit(struct store_txn *txn) {
   }
   int rc = mdb_txn_commit(t->mdb);
   txn_free(s, t);
-  /* What it frees has to be written down as well: a full map shows here too, before any page of
-   * the transaction is written. ENOSPC does not: nothing is known of what is on disk. */
+  /* A commit also records the pages that it frees, so it can find the map full. That happens before
+   * it writes any page. After ENOSPC, in contrast, the state of the disk is unknown. */
   if (rc == MDB_MAP_FULL || rc == MDB_TXN_FULL) return ERR_NO_SPACE;
   if (rc != 0) return rc > 0 ? -rc : -EIO;
   lmdb_allocate_ahead(s);
@@ -213,8 +212,8 @@ static int lmdb_get(struct store_txn *txn, enum store_table table, struct slice 
   return 0;
 }
 
-/* Between two looks at the free pages, what came in is counted, in whole pages where it has pages
- * of its own. */
+/* Estimates the growth of the index between two samples. A value with its own pages counts in whole
+ * pages. */
 static void lmdb_note_written(struct store_lmdb *s, size_t key_len, size_t value_len) {
   uint64_t bytes = key_len + value_len + INDEX_ENTRY_BYTES;
   if (value_len > INDEX_PAGE_BYTES / 2)
@@ -293,7 +292,7 @@ static int lmdb_cursor_next(struct store_cursor *cursor, struct slice *ret_key,
 
 /* ---- space ---- */
 
-/* Pages in the free list: each record of table 0 starts with how many it names. */
+/* Counts the free pages. Each record of table 0 starts with the number of pages that it lists. */
 static uint64_t lmdb_free_pages(MDB_txn *txn) {
   MDB_cursor *cursor;
   MDB_val k, v;
@@ -316,7 +315,7 @@ static void lmdb_index_space(void *arg) {
   if (mdb_env_info(s->env, &info) != 0 || mdb_env_stat(s->env, &stat) != 0) return;
   uint64_t total = info.me_mapsize, used = ((uint64_t)info.me_last_pgno + 1) * stat.ms_psize;
   uint64_t left = total - MIN(used, total);
-  /* The list of free pages is long in an index that shrank: it is read where it matters. */
+  /* The free list of an index that has shrunk is long, so read it only when space is low. */
   if (left < total / 4 && lmdb_begin(&s->files.store, false, &txn) == 0) {
     left += lmdb_free_pages(txn_of(txn)->mdb) * stat.ms_psize;
     lmdb_abort(txn);
@@ -347,14 +346,14 @@ static int lmdb_space(struct store *store, struct store_space *ret_space) {
 
 /* ---- opening and closing ---- */
 
-/* Environments that a fault left behind: kept, so that their maps stay where readers may be. */
+/* A faulted environment is never closed, because readers may still use its map. */
 static pthread_mutex_t buried_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct store_lmdb *buried;
 
 static void lmdb_close(struct store *store) {
   struct store_lmdb *s = lmdb_of(store);
   store_files_close(&s->files);
-  if (atomic_load(&s->faulted)) { /* transactions are open that nobody can end */
+  if (atomic_load(&s->faulted)) { /* interrupted transactions cannot be ended */
     pthread_mutex_lock(&buried_mutex);
     s->next_buried = buried;
     buried = s;
@@ -431,7 +430,7 @@ static int lmdb_open_env(struct store_lmdb *s, const char *path, uint64_t map_by
   return 0;
 }
 
-/* LMDB does not tell where its map is: the kernel does, for the path of its file. */
+/* LMDB does not expose the address of its map, so ask the kernel where the file is mapped. */
 static int lmdb_watch_map(struct store_lmdb *s) {
   char link[64], path[PATH_MAX], line[PATH_MAX + 256];
   int fd;
@@ -464,7 +463,7 @@ struct open_call {
   int err;
 };
 
-/* The first reads of the map. */
+/* Makes the first reads of the map, which may fault. */
 static void lmdb_open_run(void *arg) {
   struct open_call *c = arg;
   c->err = lmdb_open_tables(c->s, c->create);

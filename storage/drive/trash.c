@@ -1,14 +1,16 @@
-/* trash.c: what goes, and when.
+/* trash.c: drops superseded rows and deletes their chunks after a delay.
  *
  *   C flag durable -> STORE_DROP -> older rows dropped -> STORE_TRASH -> deadline -> record, file
  *
- * A chosen row that was not written to be kept drops older ones of its kind; one that was proposed
- * again, its own older places but the one that names it: lists go by those places, so a row stands
- * there too, and is as chosen as the higher one. A row is dropped only in a transaction after the
- * one that made the higher row's flag durable. A chunk whose last row went waits in the trash, for
- * GETs that read the row just before, and again as long as one of them still reads the file; at its
- * deadline the rows of its key are asked again, since a new ACCEPT may have named it meanwhile. The
- * record goes before the file: a crash in between leaves an orphan, which the next open sweeps. */
+ * A chosen row without KEEP supersedes older rows without KEEP. A chosen re-proposal supersedes the
+ * older rows of its own version, except at the original stamp: listings sort by that stamp, so the
+ * drive keeps a chosen row there too. A row is dropped only in a transaction after the one that
+ * made the higher row's flag durable.
+ *
+ * When a chunk's last row is dropped, the chunk waits in the trash for GETs that have just read the
+ * row. If it was fetched within trash_delay, it waits for another period. At the deadline the drive
+ * checks the key's rows again, because a new ACCEPT may have named the chunk. It deletes the record
+ * before the file, so a crash in between leaves an orphan that the next open removes. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -18,10 +20,10 @@
 #include "storage/protocol/upload_key.h"
 
 #define DROP_ROWS_MAX 64 /* rows of one key dropped in one go; what is left comes next time */
-#define DROP_MOVED_MAX 8 /* of more, the older places stay: they are listed once all the same */
+#define DROP_MOVED_MAX 8 /* further re-proposals keep their old rows, but are listed once */
 #define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
 #define TRASH_BUDGET_MAX 256
-#define HOUSEKEEP_RETRY_MS 1000 /* after an error that may pass: no memory, a full index */
+#define HOUSEKEEP_RETRY_MS 1000 /* after a transient error: no memory, a full index */
 
 /* ---- rows ---- */
 
@@ -40,7 +42,7 @@ static int trash_put(struct drive *d, const struct key_record *rec, struct slice
   return batch_put(d, STORE_TRASH, slice_of(key, sizeof key), key_record_encode(rec, buf));
 }
 
-/* This drive's chunks of the data, from one of the two tables, into the trash. */
+/* Moves this drive's chunks of the data, from STORE_BLOB or STORE_INLINE, to the trash. */
 static int trash_chunks(struct drive *d, enum store_table table, const struct key_record *rec,
                         const struct id128 *data_id) {
   struct store_cursor *c = NULL;
@@ -75,7 +77,7 @@ int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct
   int err = store_get(txn, STORE_ROWS, index_key_slice(&row_key), &v);
   if (err < 0) return batch_break(d, err);
   err = row_decode(v, &rec->bucket, rec->key, &row);
-  if (err < 0) return err; /* it stays: which chunk is its own cannot be told */
+  if (err < 0) return err; /* keep an unreadable row: its chunk is unknown */
   struct id128 data_id = row.data_id;
   bool has_data = row_has_data(&row);
   if (has_data && !MUTANT(TRASH_NAMED))
@@ -98,16 +100,16 @@ int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct
   return err;
 }
 
-/* A version that was proposed again, and chosen there. */
+/* A version that was proposed again and chosen at the higher stamp. */
 struct moved {
   struct version at;
   struct id128 op_id;
-  bool keep, placed; /* placed: a chosen row stands at the place that names it */
+  bool keep, placed; /* placed: a chosen row exists at the original stamp */
 };
 
-/* What the chosen rows above say of those below. */
+/* A summary of the chosen rows seen so far, which decides whether a lower row is superseded. */
 struct superseded_by {
-  bool null_chosen; /* one that was not written to be kept: as are all that it drops */
+  bool null_chosen; /* a row without KEEP is chosen; it supersedes only such rows */
   struct moved moved[DROP_MOVED_MAX];
   unsigned moved_count;
 };
@@ -139,8 +141,8 @@ static void superseded_note(struct superseded_by *s, const struct row_peek *peek
       (struct moved){.at = peek->ver, .op_id = peek->op_id, .keep = peek->keep};
 }
 
-/* Rows that a chosen one above them makes needless, in table order; *ret_more: there were more than
- * fit. A row that cannot be read stays. */
+/* Collects superseded rows in table order, and sets *ret_more if some did not fit. Unreadable rows
+ * are kept. */
 static int superseded_rows(struct store_txn *txn, const struct index_key *prefix,
                            const struct key_record *rec, struct version vers[DROP_ROWS_MAX],
                            unsigned *ret_count, bool *ret_more, struct superseded_by *by) {
@@ -166,8 +168,8 @@ static int superseded_rows(struct store_txn *txn, const struct index_key *prefix
   return MIN(err, 0);
 }
 
-/* A chosen row at the place that names the version: the one that stands there, or a copy of the
- * later proposal. */
+/* Ensures a chosen row at the version's original stamp: the existing row, or a copy of the later
+ * proposal. */
 static int place_moved(struct drive *d, const struct index_key *prefix,
                        const struct key_record *rec, const struct moved *m) {
   struct version named = version_of_id(&m->op_id);
@@ -195,7 +197,7 @@ static int place_moved(struct drive *d, const struct index_key *prefix,
   return drive_choose(d, prefix, rec, &named, 0);
 }
 
-/* One entry of STORE_DROP. */
+/* Processes one entry of STORE_DROP. */
 static int drop_key(struct drive *d, const struct index_key *prefix, const struct key_record *rec) {
   struct version vers[DROP_ROWS_MAX];
   struct superseded_by by = {0};
@@ -218,9 +220,8 @@ static int drop_key(struct drive *d, const struct index_key *prefix, const struc
   return err;
 }
 
-/* The first entry of a queue at or behind *at, copied, for working on it changes the table. A
- * record that cannot be read comes with an empty key: it is to be deleted, or the queue would stand
- * still. */
+/* Copies the first queue entry at or after *at, because processing it changes the table. An
+ * unreadable record has an empty key; the caller must delete it, or it would block the queue. */
 static int queue_next(struct drive *d, enum store_table table, struct index_key *at,
                       struct key_record *ret_rec, uint8_t key[KEY_BYTES_MAX]) {
   struct store_cursor *c = NULL;
@@ -249,7 +250,7 @@ int drive_drop_superseded(struct drive *d, unsigned budget) {
     if (err == ERR_NOT_FOUND) break;
     if (err == 0) err = drop_key(d, &at, &rec);
     if (err < 0) return err;
-    at.bytes[at.len++] = 0; /* behind it: it is gone, or has more rows than fit into one go */
+    at.bytes[at.len++] = 0; /* move on, even if the key has rows left to drop */
   }
   return (int)done;
 }
@@ -259,13 +260,13 @@ int drive_drop_superseded(struct drive *d, unsigned budget) {
 struct trash_run {
   struct drive *d;
   unsigned budget, count;
-  bool full; /* below the reserve nothing waits */
+  bool full; /* free space is below the reserve: ignore deadlines */
   unsigned unlink_count;
   struct chunk_name unlink[TRASH_BUDGET_MAX]; /* after the commit */
   uint64_t next_due_ms;
 };
 
-/* A GET that began before the chunk was superseded still reads it: the client may be slow. */
+/* Returns true if a GET, perhaps of a slow client, is still reading the superseded chunk. */
 static bool trash_is_read(struct drive *d, const struct chunk_name *name) {
   uint64_t now = d->wall_ms();
   return chunk_cache_used(&d->cache, &name->data_id, name->index,
@@ -347,7 +348,7 @@ uint64_t drive_housekeep(struct drive *d, unsigned budget) {
   uint64_t delay = housekeep_delay(d);
   if (delay > 0) return delay;
   struct trash_run t = {.d = d, .budget = MIN(MAX(budget, 1u), TRASH_BUDGET_MAX)};
-  int err = drive_batch_begin(d); /* drops what is superseded, on its way */
+  int err = drive_batch_begin(d); /* also drops superseded rows */
   if (err == 0) {
     (void)drive_guarded(d, trash_run, &t);
     err = drive_batch_commit(d);
