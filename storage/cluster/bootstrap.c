@@ -1,11 +1,12 @@
-/* bootstrap.c: the first start of several hosts (ARCHITECTURE.md), on a loop of its own.
+/* bootstrap.c: runs the first start of several hosts on a private loop (docs/protocol.md 10).
  *
- *   all hosts connected and empty -> coordinator records the new cluster id durably
- *   -> INIT to each -> a host records it, formats its drives, answers -> the coordinator formats
- *   its own, last
+ * The first host of the map coordinates. When all hosts are connected and empty, it records a new
+ * cluster id durably and sends INIT to the others. Each records the id, formats its drives and
+ * answers. The coordinator formats its own drives last, so a formatted coordinator means that all
+ * hosts are formatted.
  *
- * So a formatted coordinator means that all are formatted, and every step can be repeated: a host
- * that is already formatted with the recorded id counts as done. */
+ * Every step can be repeated after an interruption. A host that is already formatted with the
+ * recorded id counts as done. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -67,7 +68,7 @@ static void boot_ids(struct boot *b, struct id128 *ret_cluster, struct id128 *re
   state_unlock(b->c->dir);
 }
 
-/* ---- the end ---- */
+/* ---- closing ---- */
 
 static void boot_part_closed(void *arg) {
   struct boot *b = arg;
@@ -88,10 +89,10 @@ static void boot_finish(struct boot *b, int result) {
   uv_close((uv_handle_t *)&b->tick, boot_timer_closed);
 }
 
-/* ---- looking at the others ---- */
+/* ---- checking the other hosts ---- */
 
-/* A host that was initialised before refuses us, or carries another id: this host's drives are
- * those of a lost member, or the coordinator's memory is lost. */
+/* Returns true if an initialised host refuses this one or has another cluster id. Either this host
+ * replaces a lost member, or the coordinator has lost its state. */
 static bool boot_refused(struct boot *b, const struct id128 *init_id) {
   for (unsigned i = 0; i < b->c->map->host_count; i++) {
     struct boot_host *h = &b->hosts[i];
@@ -122,7 +123,7 @@ static bool boot_refused(struct boot *b, const struct id128 *init_id) {
   return false;
 }
 
-/* Says once a while whom we wait for. */
+/* Logs periodically which hosts are still missing. */
 static void boot_say(struct boot *b) {
   uint64_t now = uv_now(&b->loop);
   if (now < b->say_ms) return;
@@ -190,7 +191,7 @@ static void init_send(struct boot_host *h, const struct id128 *id) {
   byte_writer_free(&w);
 }
 
-/* All others are connected and empty: the one moment in which a cluster may be made. */
+/* The coordinator may create a cluster only when all other hosts are connected and empty. */
 static bool all_are_empty(const struct boot *b) {
   for (unsigned i = 0; i < b->c->map->host_count; i++) {
     const struct boot_host *h = &b->hosts[i];
@@ -293,7 +294,8 @@ int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e) {
   state_unlock(c->dir);
   for (unsigned i = 0; i < c->own_count; i++)
     if (c->own[i].state == DRIVE_FORMATTED) any_formatted = true;
-  /* INIT had come; or, on the coordinator, every other host had answered. */
+  /* Resume formatting if INIT has arrived or, on the coordinator, if all other hosts have
+   * answered. */
   if (begun && (any_formatted || c->map->self != COORDINATOR_HOST)) return cluster_format_own(c, e);
   struct boot *b = calloc(1, sizeof *b);
   if (!b) return error_words(e, -ENOMEM, "out of memory");

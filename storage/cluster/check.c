@@ -1,8 +1,8 @@
-/* check.c: may these directories be the drives of this host? (PROTOCOL.md 10)
+/* check.c: checks that the configured directories are this host's drives (docs/protocol.md 10).
  *
- * Two kinds of findings. Trouble: a drive is missing or cannot be used; the host starts without it.
- * Conflict: a directory is not the drive that it should be; somebody made a mistake that must not
- * be half accepted, so the whole start is refused, naming what differs and what to do. */
+ * A finding is either trouble or a conflict. Trouble means that a drive is missing or unusable, and
+ * the host starts without it. A conflict means that a directory is not the expected drive. That is
+ * an operator's mistake, so the host refuses to start and says what differs and what to do. */
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -71,7 +71,7 @@ static int check_state(struct cluster *c, struct drive_error *e) {
   const char *host = c->map->hosts[c->map->self].id, *path = c->config->server.state_dir;
   int err = 0;
   if (id128_is_zero(&s->cluster_id) && id128_is_zero(&s->init_id)) {
-    /* remembers nothing */
+    /* The state is empty, so there is nothing to compare. */
   } else if (strcmp(s->cluster_name, c->map->name) != 0) {
     err = error_words(e, ERR_CONFIG, "state directory %s belongs to cluster %s, this is cluster %s",
                       path, s->cluster_name, c->map->name);
@@ -87,7 +87,7 @@ static int check_state(struct cluster *c, struct drive_error *e) {
 
 /* ---- drives ---- */
 
-/* A directory that was formatted, for whom? */
+/* Checks that a formatted directory was formatted as this drive of this cluster. */
 static int check_formatted(struct own_drive *o, struct drive_error *e) {
   const struct drive_identity *id = &o->identity;
   const struct cluster_map *map = o->cluster->map;
@@ -108,7 +108,7 @@ static int check_formatted(struct own_drive *o, struct drive_error *e) {
   return 0;
 }
 
-/* `id` is the cluster's, `s` the locked state. */
+/* `id` is the cluster id. The caller holds the lock on `s`. */
 static int check_id(struct own_drive *o, const struct state *s, const struct id128 *id,
                     struct drive_error *e) {
   char theirs[ID128_HEX_LEN + 1], ours[ID128_HEX_LEN + 1];
@@ -181,7 +181,7 @@ static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *
   return 0;
 }
 
-/* Drives of this host on one file system. */
+/* Returns true if two drives of this host share a file system. */
 static bool drives_share_disk(const struct cluster *c) {
   struct stat a, b;
   for (unsigned i = 0; i < c->own_count; i++) {
@@ -267,8 +267,8 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
   return 0;
 }
 
-/* A counter that went back: the drive's past has been put back in place of its present. The finding
- * is kept, so that the host can start without it. */
+/* A boot counter that went backwards means that the drive was restored from an older copy. The host
+ * records the finding so that it can later start without the drive. */
 static int check_boot_counter(struct own_drive *o, const struct drive *d, struct drive_error *e) {
   struct cluster *c = o->cluster;
   const struct drive_identity *id = drive_identity_of(d);
@@ -283,7 +283,7 @@ static int check_boot_counter(struct own_drive *o, const struct drive *d, struct
              (unsigned long long)id->boot_counter - 1, (unsigned long long)remembered);
   state_unlock(c->dir);
   if (!back) return 0;
-  int err = state_save(c->dir); /* has logged; the refusal stands either way */
+  int err = state_save(c->dir); /* logs its error; the refusal holds either way */
   (void)err;
   return error_words(
       e, ERR_CONFIG,

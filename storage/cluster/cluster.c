@@ -1,4 +1,4 @@
-/* cluster.c: see cluster.h. Opening, formatting and closing this host's drives. */
+/* cluster.c: opens, formats and closes this host's drives (see cluster.h). */
 #include "storage/cluster/cluster.h"
 
 #include <errno.h>
@@ -84,7 +84,7 @@ int cluster_format_own(struct cluster *c, struct drive_error *e) {
   s = state_lock(c->dir);
   s->cluster_id = id;
   s->init_id = (struct id128){{0}};
-  /* The coordinator formats last: then no host's drives are empty any more. */
+  /* The coordinator formats last, so it knows that no host is still empty. */
   s->initialising = c->map->self != COORDINATOR_HOST;
   state_unlock(c->dir);
   err = state_save(c->dir);
@@ -118,14 +118,14 @@ static void say_failed(struct own_drive *o, const char *why) {
               own_path(o), own_name(o), why, own_name(o), own_name(o));
 }
 
-/* The mark that outlives this process. */
+/* Records a drive's failure in the state directory, so that it survives a restart. */
 static void record_failed(struct own_drive *o, const char *why) {
   struct cluster *c = o->cluster;
   struct state *s = state_lock(c->dir);
   struct state_drive *known = state_drive(s, own_name(o), true);
   if (known) snprintf(known->failed, sizeof known->failed, "%s", why[0] ? why : "an I/O error");
   state_unlock(c->dir);
-  int err = state_save(c->dir); /* has logged; the drive stays out of service either way */
+  int err = state_save(c->dir); /* logs its error; the drive stays out either way */
   (void)err;
 }
 
@@ -157,7 +157,7 @@ static int open_drive(struct own_drive *o, struct drive_error *e) {
     return err;
   }
   if (err == ERR_DRIVE_FAILED) {
-    size_t path_len = strlen(own_path(o)); /* the sentence names it anyway */
+    size_t path_len = strlen(own_path(o)); /* the log line already names the path */
     bool prefixed = strncmp(why.text, own_path(o), path_len) == 0 && why.text[path_len] == ':';
     const char *reason = prefixed ? why.text + path_len + 2 : why.text;
     record_failed(o, reason);
@@ -168,11 +168,12 @@ static int open_drive(struct own_drive *o, struct drive_error *e) {
   return 0;
 }
 
-/* Durable before the first hello: what peers will remember, we must not forget. */
+/* Saves the drive ids and boot counters before the first HELLO, because peers will remember
+ * them. */
 static int remember_drives(struct cluster *c, struct drive_error *e) {
   int err = 0;
   struct state *s = state_lock(c->dir);
-  /* Formatted, but stopped before that was recorded. */
+  /* The process may have stopped after formatting and before recording it. */
   if (!id128_is_zero(&s->init_id)) s->initialising = c->map->self != COORDINATOR_HOST;
   s->cluster_id = c->id;
   s->init_id = (struct id128){{0}};
@@ -200,7 +201,7 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   return 0;
 }
 
-/* On a lane thread, once. */
+/* Runs once, on a lane thread, when the drive fails. */
 static void drive_went(void *arg, struct drive *d) {
   struct own_drive *o = arg;
   log_error("drive", "%s (%s) is out of service: %s", own_name(o), own_path(o), drive_failure(d));
@@ -336,7 +337,7 @@ void cluster_close(struct cluster *c) {
   free(c);
 }
 
-/* ---- what others ask ---- */
+/* ---- queries ---- */
 
 bool cluster_ready(const struct cluster *c) {
   return c->boot == BOOT_FORMATTED;

@@ -1,9 +1,10 @@
-/* cluster.h: this process as a member: its state directory, its drives, the first start, and what
- * it tells in a hello.
+/* cluster.h: this process as a cluster member: its state directory, its drives, the first start and
+ * the contents of its HELLO.
  *
- * cluster_open looks at everything before it changes anything; a refusal names what differs and
- * leaves all as it was. Rules: ARCHITECTURE.md (first start), PROTOCOL.md 10 (membership, boot
- * counters). */
+ * cluster_open compares the drives, the state directory and the config before it changes anything.
+ * A refusal names the difference and leaves everything as it was. The slot table is computed once,
+ * at the first start, and stored on every drive with its digest and epoch 1; only the stored table
+ * counts. See docs/protocol.md 10 for membership and boot counters. */
 #ifndef KOFN_STORAGE_CLUSTER_CLUSTER_H
 #define KOFN_STORAGE_CLUSTER_CLUSTER_H
 
@@ -13,29 +14,28 @@
 
 struct cluster;
 
-/* Locks the state directory (made if absent), probes and opens the drives of this host.
- * ERR_CONFIG/ERR_BUSY with words. After success cluster_ready tells whether drives are open
- * (FORMATTED) or the first start is still to be done. */
+/* Locks the state directory, creating it if needed, then probes and opens this host's drives. Fails
+ * with ERR_CONFIG or ERR_BUSY and a message. After success, cluster_ready says whether the drives
+ * are open or the first start is still to be done. */
 _must_check_ int cluster_open(const struct config *s, const struct cluster_map *map,
                               struct cluster **ret_cluster, struct drive_error *ret_error);
 bool cluster_ready(const struct cluster *c);
 
-/* The first start. Blocks in a loop of its own: listens on the peer port, finds all hosts, and
- * formats, when every drive of the map is empty (the host with the lowest index coordinates: it
- * records the new cluster id durably before the first INIT, so that an interrupted start is
- * resumed). Logs once a while whom it waits for. *stop (atomic, set by a signal handler) ends it
- * with ERR_SHUTDOWN. Single-host maps do not listen. Returns 0 when this host's drives are open. */
+/* Runs the first start (bootstrap.c) and blocks until this host's drives are open, then returns 0.
+ * It listens on the peer port unless the map has a single host, waits for all hosts, and formats
+ * when every drive of the map is empty. It logs the missing hosts periodically. A signal handler
+ * may set *stop atomically to end the wait with ERR_SHUTDOWN. */
 _must_check_ int cluster_first_start(struct cluster *c, const int *stop,
                                      struct drive_error *ret_error);
 
 const struct placement *cluster_placement(const struct cluster *c);
 struct hello_policy *cluster_policy(struct cluster *c);
-/* Lanes of a map drive; NULL where it is another host's or not in service. */
+/* Returns a drive's lanes, or NULL if it belongs to another host or is out of service. */
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive);
-/* Why a drive of this host is not in service; "" otherwise. */
+/* Returns why a drive of this host is out of service, or "". */
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
 const struct id128 *cluster_id(const struct cluster *c);
-/* True where drives of this host share a file system: said at start and in status. */
+/* Returns true if drives of this host share a file system. The log and the status report this. */
 bool cluster_drives_share_disk(const struct cluster *c);
 /* Stops the lanes, marks a clean shutdown, unlocks. */
 void cluster_close(struct cluster *c);

@@ -1,7 +1,6 @@
-/* impl.h: what cluster.c, check.c, policy.c and bootstrap.c share; not for
- * others.
+/* impl.h: private declarations shared by cluster.c, check.c, policy.c and bootstrap.c.
  *
- *   cluster_open:  cluster_check (looks only) -> first start? -> cluster_serve
+ *   cluster_open:  cluster_check (read-only) -> first start? -> cluster_serve
  *   first start:   bootstrap (one host: cluster_format_own; several: INIT by the coordinator)
  *   cluster_serve: opens, compares, remembers durably, starts the lanes */
 #ifndef KOFN_STORAGE_CLUSTER_IMPL_H
@@ -12,11 +11,11 @@
 
 /* The host that coordinates a first start and formats its own drives last. */
 #define COORDINATOR_HOST 0
-/* Stands in every refusal of an empty host by one that was initialised before. */
+/* An initialised host includes this text whenever it refuses an empty one. */
 #define INITIALISED_WORDS "was initialised before"
 
-/* CONTROL frames: u8 op, then for INIT the cluster id and the map digest. The answer: u8 accepted,
- * str16 words where it is not. */
+/* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
+ * a u8 "accepted" and, on refusal, a str16 message. */
 #define CONTROL_INIT 1
 
 struct own_drive {
@@ -26,7 +25,7 @@ struct own_drive {
   struct drive_identity identity; /* FORMATTED */
   struct drive *open;             /* until its lanes own it */
   struct drive_lanes *lanes;
-  struct drive_error trouble; /* set before it serves; "" where it serves */
+  struct drive_error trouble; /* set before the host serves; "" for a working drive */
 };
 
 struct cluster {
@@ -39,7 +38,7 @@ struct cluster {
   unsigned own_count;
   bool share_disk;
   struct hello_policy policy;
-  /* Changed under the state's lock only, while hellos may look. */
+  /* Handshakes read these concurrently, so change them only under the state's lock. */
   enum boot_state boot;
   struct id128 id;
   uint32_t epoch;
@@ -56,22 +55,23 @@ static inline const char *own_name(const struct own_drive *o) {
 
 /* check.c */
 
-/* Probes this host's drives and compares them with each other, the settings and the state. Changes
- * nothing. *ret_first_start: all are empty, or some are and their first start was interrupted. */
+/* Probes this host's drives and compares them with each other, the config and the state, without
+ * changing anything. Sets *ret_first_start if all are empty, or if some are empty because the first
+ * start was interrupted. */
 _must_check_ int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *e);
-/* The same for a drive that is being opened: membership, table, epoch, boot counter. */
+/* Checks the membership, table, epoch and boot counter of a drive that is being opened. */
 _must_check_ int cluster_check_open(struct own_drive *o, const struct drive *d,
                                     struct drive_error *e);
-/* The lines that only one of two membership texts has, at most `lines_max`. */
+/* Writes at most `lines_max` lines that occur in only one of two membership texts. */
 void canonical_difference(const char *theirs, const char *ours, const char *their_words,
                           unsigned lines_max, char *out, size_t cap);
 
 /* cluster.c */
 
-/* Formats every own drive that is still empty for the state's init_id, and remembers the cluster.
- * May be called again after an interruption. */
+/* Formats this host's empty drives with the state's init_id and records the cluster. The call can
+ * be repeated after an interruption. */
 _must_check_ int cluster_format_own(struct cluster *c, struct drive_error *e);
-/* Records durably that `id` is being initialised: before the first drive is formatted for it. */
+/* Records durably that cluster `id` is being initialised. Call it before formatting any drive. */
 _must_check_ int cluster_record_init(struct cluster *c, const struct id128 *id,
                                      struct drive_error *e);
 /* Opens the drives, remembers their boot counters durably, starts their lanes. */
@@ -80,7 +80,7 @@ _must_check_ int cluster_serve(struct cluster *c, struct drive_error *e);
 /* policy.c */
 void cluster_policy_init(struct cluster *c);
 
-/* bootstrap.c: several hosts. Returns when this host's drives are formatted. */
+/* Runs the first start of several hosts, and returns when this host's drives are formatted. */
 _must_check_ int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e);
 
 #endif

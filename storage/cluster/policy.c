@@ -1,6 +1,7 @@
-/* policy.c: what this host says in a hello, and whom it believes (PROTOCOL.md 10, N11).
+/* policy.c: fills this host's HELLO and decides which peers to accept (docs/protocol.md 10).
  *
- * Called from every loop: all under the state's lock, no I/O but in the first start. */
+ * Every loop calls these functions. They work under the state's lock and do no I/O except during
+ * the first start. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -62,7 +63,7 @@ static int refuse(struct refusal r, const char *fmt, ...) {
   return ERR_REFUSED;
 }
 
-/* Which membership do they mean? Needs no lock. */
+/* Compares the peer's membership with this host's. It needs no lock. */
 static int check_membership(struct cluster *c, const struct hello *remote, struct refusal r) {
   if (strcmp(remote->cluster_name, c->map->name) != 0)
     return refuse(r, "cluster name differs: host %s has %s, host %s has %s", remote->host_id,
@@ -75,7 +76,7 @@ static int check_membership(struct cluster *c, const struct hello *remote, struc
   return refuse(r, "membership differs: %s (we are %s)", words, c->map->hosts[c->map->self].id);
 }
 
-/* An id or counter that goes back is a drive that has forgotten what it acknowledged. */
+/* A changed id or a lower boot counter means that the drive has lost acknowledged writes. */
 static int check_drive(struct cluster *c, struct state *s, int host, const struct hello_drive *d,
                        struct refusal r) {
   const struct map_host *mh = &c->map->hosts[host];
@@ -124,7 +125,7 @@ static void remember_hello(struct cluster *c, struct state *s, const struct hell
   }
 }
 
-/* Both are formatted. */
+/* Checks a peer when both hosts are formatted. */
 static int check_formatted(struct cluster *c, struct state *s, int host, const struct hello *remote,
                            struct refusal r) {
   char theirs[ID128_HEX_LEN + 1], ours[ID128_HEX_LEN + 1];
@@ -146,13 +147,13 @@ static int check_formatted(struct cluster *c, struct state *s, int host, const s
   }
   remember_hello(c, s, remote);
   if (host == COORDINATOR_HOST && s->initialising) {
-    s->initialising = false; /* it formats last: no host is empty any more */
+    s->initialising = false; /* the coordinator formats last */
     state_touch(c->dir);
   }
   return 0;
 }
 
-/* We have met this host with drives in it. */
+/* Returns true if the state records a drive of this host. */
 static bool met_with_drives(const struct cluster *c, struct state *s, int host) {
   const struct map_host *mh = &c->map->hosts[host];
   for (unsigned d = mh->drive_first; d < mh->drive_first + mh->drive_count; d++) {
@@ -164,10 +165,11 @@ static bool met_with_drives(const struct cluster *c, struct state *s, int host) 
 
 static int check_locked(struct cluster *c, struct state *s, int host, const struct hello *remote,
                         struct refusal r) {
-  /* An empty host may talk to anybody of its membership: it has no drive to offer yet. */
+  /* An empty host serves no drive yet, so it may talk to any host with the same membership. */
   if (c->boot == BOOT_EMPTY) return 0;
   if (remote->boot == BOOT_FORMATTED) return check_formatted(c, s, host, remote, r);
-  /* At a first start a host may be formatted and not serve yet; it says so when it does. */
+  /* During the first start a host may be formatted before it serves. It announces its drives
+   * later. */
   if (s->initialising || !met_with_drives(c, s, host)) return 0;
   char id[ID128_HEX_LEN + 1];
   id128_hex(&c->id, id);
@@ -210,8 +212,8 @@ static int control_accept(struct byte_writer *reply) {
   return 0;
 }
 
-/* Formats this host's drives: only ever on the loop of the first start, which has nothing else to
- * do. */
+/* Formats this host's drives. Blocking is harmless, because this runs only on the private loop of
+ * the first start. */
 static int control_init(struct cluster *c, const struct id128 *id, struct byte_writer *reply) {
   struct drive_error e = {""};
   struct state *s = state_lock(c->dir);

@@ -1,8 +1,9 @@
-/* state_dir.h: what a host remembers apart from its drives: state.json in server.state_dir.
+/* state_dir.h: the state that a host keeps outside its drives, in server.state_dir/state.json.
  *
- * Which cluster its drives belong to, an interrupted first start, which drives are out of service,
- * and the ids and boot counters of all drives as last seen (PROTOCOL.md 10, N11). One process at a
- * time (flock). The file is replaced whole: written aside, synced, renamed, directory synced. */
+ * The state records the host's cluster, an interrupted first start, the drives that are out of
+ * service, and the last known ids and boot counters of all drives (docs/protocol.md 10). An flock
+ * admits one process at a time. To replace the file, the host writes a temporary file, syncs it,
+ * renames it and syncs the directory. */
 #ifndef KOFN_STORAGE_CLUSTER_STATE_DIR_H
 #define KOFN_STORAGE_CLUSTER_STATE_DIR_H
 
@@ -34,26 +35,27 @@ struct state {
   struct state_drive drives[MAP_DRIVES_MAX];
 };
 
-/* Sets the sentence; what does not fit is cut. Returns `err`. */
+/* Formats the error message, truncating it to fit, and returns `err`. */
 int error_words(struct drive_error *e, int err, const char *fmt, ...) _printf_(3, 4);
 
 struct state_dir;
 
-/* Makes the directory where it is absent (0700), locks it, reads it. ERR_BUSY or ERR_CONFIG with a
- * sentence, -errno with one too. Starts the thread that writes. */
+/* Creates the directory (0700) if needed, locks and reads it, and starts the writer thread. Fails
+ * with ERR_BUSY, ERR_CONFIG or -errno, each with a message. */
 _must_check_ int state_dir_open(const char *path, struct state_dir **ret_dir,
                                 struct drive_error *ret_error);
-/* Writes what was touched, stops the thread, unlocks. NULL is allowed. */
+/* Writes pending changes, stops the thread and unlocks. NULL is allowed. */
 void state_dir_close(struct state_dir *dir);
 
-/* The state is read and changed between these two only. */
+/* Callers may read or change the state only between state_lock and state_unlock. */
 struct state *state_lock(struct state_dir *dir);
 void state_unlock(struct state_dir *dir);
-/* Within the lock: to be written soon. */
+/* Schedules a write. The caller holds the lock. */
 void state_touch(struct state_dir *dir);
-/* Outside of the lock: durable when it returns 0. */
+/* Writes the state, which is durable when this returns 0. The caller must not hold the lock. */
 _must_check_ int state_save(struct state_dir *dir);
-/* Finds or (with `add`) adds; NULL: absent, or no room. */
+/* Finds a drive's entry or, with `add`, creates it. Returns NULL if it is absent or does not
+ * fit. */
 struct state_drive *state_drive(struct state *s, const char *name, bool add);
 _must_check_ int state_set_canonical(struct state *s, const char *canonical);
 
