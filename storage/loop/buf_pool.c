@@ -1,7 +1,7 @@
-/* buf_pool.c: see buf_pool.h.
+/* buf_pool.c: allocates and caches stripe buffers (see buf_pool.h).
  *
  * A wait is idle (priv[0] NULL), waiting (priv[0] the pool, priv[1] WAIT_PENDING) or ready (priv[1]
- * the error to report). A cached buffer's bookkeeping stands in its own first bytes. */
+ * the error to report). A cached buffer's bookkeeping is stored in its own first bytes. */
 #include "storage/loop/buf_pool.h"
 
 #include <assert.h>
@@ -35,8 +35,8 @@ static unsigned class_of(uint64_t bytes) {
   return class;
 }
 
-/* What a buffer of `size` costs: its class; or, where the class alone is beyond the budget, its own
- * pages (then it is not cached). */
+/* Returns what a buffer of `size` costs: the size of its class or, if that alone exceeds the
+ * budget, just its own pages. A buffer of the second kind is not cached. */
 static uint64_t charge_of(const struct buf_pool *p, size_t size, unsigned *ret_class) {
   unsigned class = class_of(size);
   *ret_class = class;
@@ -101,7 +101,7 @@ void buf_pool_clear(struct buf_pool *p) {
   env_timer_stop(p->env, &p->idle_timer);
 }
 
-/* 0, ERR_SLOW_DOWN where it is never to be had, ERR_UNAVAILABLE where it is not free now. */
+/* Returns ERR_SLOW_DOWN if the size can never be served, and ERR_UNAVAILABLE if it cannot now. */
 static int pool_take(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
   if (size == 0 || size > p->budget) return ERR_SLOW_DOWN;
   unsigned class;
@@ -172,8 +172,8 @@ bool buf_pool_get(struct buf_pool *p, struct env_buf_wait *w) {
   return false;
 }
 
-/* Whole windows and reading ahead leave a quarter of the budget: were they to take it all, whoever
- * comes then would wait for slow clients to be done with theirs, longer than a wait may take. */
+/* Full windows and read-ahead leave a quarter of the budget free. Otherwise new requests would time
+ * out while slow clients hold all the buffers. */
 bool buf_pool_try(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
   uint64_t limit = p->budget - p->budget / 4;
   if (!list_empty(&p->waiting) || size > limit - MIN(p->out, limit)) return false;

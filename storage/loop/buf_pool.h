@@ -1,9 +1,11 @@
-/* buf_pool.h: one loop's stripe buffers under a fixed budget (ARCHITECTURE.md, rule 3).
+/* buf_pool.h: one loop's stripe buffers under a fixed budget (docs/architecture.md).
  *
  * The budget counts buffers that are handed out and buffers that are cached. Sizes are rounded up
  * to classes (4 KiB, then powers of two and one and a half times them); a buffer that comes back is
  * kept warm in its class, and given back to the kernel after BUF_IDLE_MS, or earlier where another
- * class needs the room. Waiters are served strictly in order. All calls on the loop's thread. */
+ * class needs the room. Waiters are served strictly in order. All calls must run on the loop's
+ * thread. A request that waits for a buffer does not read its socket, so TCP slows the client
+ * down. */
 #ifndef KOFN_STORAGE_LOOP_BUF_POOL_H
 #define KOFN_STORAGE_LOOP_BUF_POOL_H
 
@@ -16,7 +18,7 @@
 struct buf_pool {
   struct env *env;                  /* timers and the clock; not its buffers */
   void (*kick)(struct buf_pool *p); /* asks for buf_pool_deliver, later, outside this call */
-  uint64_t budget, held, out;       /* bytes: allowed; mapped; of these handed out */
+  uint64_t budget, held, out;       /* bytes: the limit; mapped; mapped and handed out */
   uint64_t held_max, waits, timeouts;
   struct list free[BUF_CLASS_COUNT]; /* of a class, warmest first */
   struct list lru;                   /* all cached buffers, longest idle first */
@@ -27,10 +29,10 @@ struct buf_pool {
 
 void buf_pool_init(struct buf_pool *p, struct env *env, uint64_t budget,
                    void (*kick)(struct buf_pool *p));
-/* Nobody waits and nothing is out. */
+/* Frees the cache. No request may be waiting and no buffer may be in use. */
 void buf_pool_clear(struct buf_pool *p);
 bool buf_pool_get(struct buf_pool *p, struct env_buf_wait *w);
-/* Never beyond three quarters of the budget. */
+/* Takes a buffer without waiting, if that keeps usage within three quarters of the budget. */
 bool buf_pool_try(struct buf_pool *p, size_t size, struct env_buf *ret_buf);
 void buf_pool_cancel(struct buf_pool *p, struct env_buf_wait *w);
 void buf_pool_put(struct buf_pool *p, struct env_buf *buf);

@@ -1,5 +1,4 @@
-/* cpu_lanes.c: the CPU threads of the process: one queue, first come first served, for all loops.
- */
+/* cpu_lanes.c: the CPU threads of the process. They serve all loops from one FIFO queue. */
 #include "storage/loop/cpu_lanes.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* cpu_lanes.h: what env_uv and the CPU threads say to each other; not for others. */
+/* cpu_lanes.h: the private interface between env_uv and the CPU threads. */
 #ifndef KOFN_STORAGE_LOOP_CPU_LANES_H
 #define KOFN_STORAGE_LOOP_CPU_LANES_H
 
@@ -6,9 +6,9 @@
 
 #define CPU_LANES_THREADS_MAX 256
 
-/* Any thread. Runs w->run on a lane, then env_uv_work_ran on the same lane. */
+/* Runs w->run on a lane, then env_uv_work_ran on the same lane. Any thread may call this. */
 void cpu_lanes_submit(struct cpu_lanes *lanes, struct env_work *w);
-/* env_uv.c: brings a work that has run back to its loop. Any thread. */
+/* Returns finished work to its loop (env_uv.c). Any thread may call this. */
 void env_uv_work_ran(struct env_work *w);
 
 /* Blocks every signal in the threads that the caller starts next, so that SIGTERM and friends reach

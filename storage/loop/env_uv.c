@@ -1,9 +1,9 @@
-/* env_uv.c: struct env over one libuv loop.
+/* env_uv.c: implements struct env on one libuv loop.
  *
- *   timers    one uv_timer over a heap; those due at once by the check handle
+ *   timers    one uv_timer over a heap; the check handle fires those that are already due
  *   work      small: `soon`, run by the check handle after this turn's I/O (an idle handle keeps
  *             the poll from blocking while something waits); large: CPU lane -> `ran` -> mailbox
- *   turn end  by the check handle, behind all that
+ *   turn end  run by the check handle after timers and work
  *   buffers   buf_pool; its callbacks are delivered from the check handle too */
 #include "storage/loop/env_uv.h"
 
@@ -19,7 +19,7 @@
 #include "storage/loop/timer_heap.h"
 
 #define ENV_RANDOM_BATCH_BYTES 1024
-/* Deferred work that defers more work is served in the same turn, but only this often. */
+/* Deferred work may defer more work. One turn of the loop runs at most this many rounds. */
 #define ENV_SOON_ROUNDS_MAX 8
 
 struct env_uv {
@@ -36,7 +36,7 @@ struct env_uv {
   struct list turns; /* env_uv_turn */
   bool timers_due;   /* the first timer is due: the check handle fires it */
   bool deferred;     /* the idle handle runs */
-  unsigned handles;  /* of ours, open */
+  unsigned handles;  /* libuv handles still open */
   struct buf_pool pool;
   uint64_t works_lane, works_loop;
   pthread_mutex_t ran_lock;
@@ -70,7 +70,7 @@ static void random_fill(void *dst, size_t len) {
   while (len > 0) {
     ssize_t n = getrandom(at, len, 0);
     if (n < 0 && errno == EINTR) continue;
-    if (n <= 0) abort(); /* without randomness no id is unique: nothing can go on */
+    if (n <= 0) abort(); /* ids cannot be unique without randomness */
     at += n;
     len -= (size_t)n;
   }
@@ -95,7 +95,7 @@ static void idle_turn(uv_idle_t *idle) {
   (void)idle;
 }
 
-/* Something waits for the check handle. */
+/* Keeps the poll from blocking, because work is waiting for the check handle. */
 static void defer(struct env_uv *e) {
   if (e->deferred) return;
   e->deferred = true;
@@ -104,8 +104,8 @@ static void defer(struct env_uv *e) {
 
 static void timers_arm(struct env_uv *e);
 
-/* Fires what was armed before and is due. A timer that re-arms itself at 0 comes in the next turn.
- */
+/* Fires the due timers that were armed before this call. A timer that re-arms itself with delay 0
+ * fires in the next turn. */
 static void timers_fire(struct env_uv *e) {
   uint64_t now = env_uv_now_ms(&e->env), sequence_end = e->timers.sequence;
   e->timer_due_ms = 0; /* callbacks need not arm: it is done below */
@@ -123,11 +123,11 @@ static void timer_expired(uv_timer_t *handle) {
   timers_fire(container_of(handle, struct env_uv, timer));
 }
 
-/* What is due at once goes by the check handle: libuv runs a timer that is re-armed at 0 again in
- * the same turn, for ever. */
+/* The check handle fires timers that are already due, because libuv would run a timer that is
+ * re-armed with delay 0 again and again in the same turn. */
 static void timers_arm(struct env_uv *e) {
   struct env_timer *first = timer_heap_first(&e->timers);
-  if (!first || first->due_ms >= e->timer_due_ms) return; /* a turn too many is cheap */
+  if (!first || first->due_ms >= e->timer_due_ms) return; /* an early wake-up is cheap */
   uint64_t now = env_uv_now_ms(&e->env);
   e->timer_due_ms = first->due_ms;
   if (first->due_ms <= now) {
@@ -207,7 +207,7 @@ static void env_uv_work(struct env *env, struct env_work *w) {
   }
 }
 
-/* The post is inside the lock: the loop that finishes this work may close the env right after. */
+/* Post while holding the lock, because the loop may close the env as soon as this work ends. */
 void env_uv_work_ran(struct env_work *w) {
   struct env_uv *e = env_of(w->env);
   pthread_mutex_lock(&e->ran_lock);

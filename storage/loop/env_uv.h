@@ -1,4 +1,4 @@
-/* env_uv.h: struct env over one libuv loop, shared CPU lanes, and the loop's buffer pool. */
+/* env_uv.h: implements struct env with one libuv loop, its buffer pool and the shared CPU lanes. */
 #ifndef KOFN_STORAGE_LOOP_ENV_UV_H
 #define KOFN_STORAGE_LOOP_ENV_UV_H
 
@@ -7,8 +7,8 @@
 #include "storage/loop/wall_clock.h"
 #include "storage/object/env.h"
 
-/* Work up to this many bytes runs on the loop itself (deferred, never inside the call): a thread's
- * wake-up costs more. */
+/* Work of up to this many bytes costs less than waking a thread, so it runs on the loop. It is
+ * deferred and never runs inside the submitting call. */
 #define ENV_INLINE_WORK_BYTES (32u << 10)
 
 /* CPU threads, shared by all loops of the process. */
@@ -16,42 +16,42 @@ struct cpu_lanes;
 _must_check_ int cpu_lanes_start(unsigned threads, struct cpu_lanes **ret_lanes);
 void cpu_lanes_stop(struct cpu_lanes *lanes);
 
-/* A mailbox brings items from any thread to one loop, in order: one uv_async for all. */
+/* A mailbox carries items from any thread to one loop, in order, through a single uv_async. */
 struct mailbox;
 _must_check_ int mailbox_open(uv_loop_t *loop, struct mailbox **ret_box);
-/* Any thread. `deliver` runs on the loop. The item is embedded and must not be in the box already.
- */
+/* Any thread may post mail, and `deliver` runs on the loop. The caller embeds the item, which must
+ * not be in the mailbox already. */
 struct mail {
   void (*deliver)(struct mail *m);
   struct list link;
 };
 void mailbox_post(struct mailbox *box, struct mail *m);
-/* On the loop: closes the async handle (freed by the loop's next turn). Nothing may be posted
- * afterwards. */
+/* Closes the mailbox, which the loop frees in its next turn. Call this on the loop, and post
+ * nothing afterwards. */
 void mailbox_close(struct mailbox *box);
 
 struct env_uv;
-/* `buffer_bytes`: the most stripe-buffer memory this loop ever holds. Buffers are mmap'ed, touched
- * when first used, kept warm in size classes, and given back to the kernel (MADV_DONTNEED or
- * munmap) when idle for 10 s. */
+/* `buffer_bytes` is the most stripe-buffer memory this loop ever holds. Buffers are mmap'ed,
+ * touched when first used, kept warm in size classes, and given back to the kernel (MADV_DONTNEED
+ * or munmap) when idle for 10 s. */
 _must_check_ int env_uv_open(uv_loop_t *loop, struct cpu_lanes *lanes, uint64_t buffer_bytes,
                              struct env_uv **ret_env);
 struct env *env_uv_env(struct env_uv *e);
 struct mailbox *env_uv_mailbox(struct env_uv *e);
 uv_loop_t *env_uv_loop(struct env_uv *e);
-/* `run` is called once, on the loop, at the end of this turn, before the loop waits for events. To
- * be embedded; zero-initialised with `run` set; asking again before it ran changes nothing. */
+/* The loop calls `run` once at the end of this turn, before it waits for events. The caller embeds
+ * the struct, zeroed except for `run`. Scheduling it again before it runs has no effect. */
 struct env_uv_turn {
   void (*run)(struct env_uv_turn *t);
   struct list link;
 };
 void env_uv_turn_end(struct env_uv *e, struct env_uv_turn *t);
-/* No work, timer or buffer may be outstanding. Closes its handles; run the loop once more after it.
- */
+/* Closes the env's handles; run the loop once more afterwards. No work, timer or buffer may be
+ * outstanding. */
 void env_uv_close(struct env_uv *e);
 
-/* Readable from any thread. buffer_bytes: mapped now (out and cached); _max: the limit; _peak: the
- * most there ever were. */
+/* Any thread may read these figures. buffer_bytes is the memory mapped now (in use or cached), _max
+ * is its limit, and _peak is its highest value. */
 struct env_uv_stats {
   uint64_t buffer_bytes, buffer_bytes_max, buffer_bytes_peak;
   uint64_t buffer_waits, buffer_timeouts, works_lane, works_loop;

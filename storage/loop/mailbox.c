@@ -1,4 +1,4 @@
-/* mailbox.c: items from any thread to one loop, in order: a list under a mutex and one uv_async.
+/* mailbox.c: carries items from any thread to one loop, with a locked list and one uv_async.
  *
  * uv_async_send is called under the mutex, and mailbox_close takes it: a poster that has queued the
  * last item may still be inside mailbox_post when the loop delivers that item and closes. */
@@ -7,7 +7,7 @@
 
 #include "storage/loop/env_uv.h"
 
-/* Deliveries that post again are served in the same turn, but only this often: the loop's sockets
+/* A delivery may post again. One turn runs at most this many rounds, because the loop's sockets
  * wait meanwhile. */
 #define MAILBOX_ROUNDS_MAX 8
 

@@ -1,4 +1,4 @@
-/* timer_heap.c: see timer_heap.h.
+/* timer_heap.c: the pairing heap of timer_heap.h.
  *
  * A node's link.next is its next sibling; link.prev its previous sibling, or its parent where it is
  * the first child; both NULL at the root. */
@@ -17,7 +17,7 @@ static bool before(const struct env_timer *a, const struct env_timer *b) {
   return timer_heap_sequence(a) < timer_heap_sequence(b);
 }
 
-/* Both are roots, either may be NULL; the result is a root without siblings. */
+/* Melds two roots, either of which may be NULL, into a root without siblings. */
 static struct env_timer *meld(struct env_timer *a, struct env_timer *b) {
   if (!a) return b;
   if (!b) return a;

@@ -1,8 +1,8 @@
-/* timer_heap.h: armed env_timers in order of due_ms, then of arming: an intrusive pairing heap.
+/* timer_heap.h: a pairing heap of armed env_timers, ordered by due_ms and then by time of arming.
  *
- * Intrusive, so that arming a timer cannot fail; O(1) to arm, O(log n) amortised to fire or stop.
- * Uses the timer's link (siblings), priv[0] (first child) and priv[1] (sequence number).
- * Source: Fredman, Sedgewick, Sleator, Tarjan 1986. */
+ * The heap is intrusive, so arming a timer cannot fail. Arming is O(1); firing or stopping is
+ * amortised O(log n). It uses the timer's link (siblings), priv[0] (first child) and priv[1]
+ * (sequence number). Source: Fredman, Sedgewick, Sleator, Tarjan 1986. */
 #ifndef KOFN_STORAGE_LOOP_TIMER_HEAP_H
 #define KOFN_STORAGE_LOOP_TIMER_HEAP_H
 
@@ -13,9 +13,9 @@ struct timer_heap {
   uint64_t sequence;      /* of the next timer */
 };
 
-/* t->due_ms is set; t is in no heap. */
+/* The caller sets t->due_ms first. `t` must not be in a heap. */
 void timer_heap_add(struct timer_heap *h, struct env_timer *t);
-/* t is in the heap. */
+/* `t` must be in the heap. */
 void timer_heap_remove(struct timer_heap *h, struct env_timer *t);
 static inline struct env_timer *timer_heap_first(const struct timer_heap *h) {
   return h->root;

@@ -1,4 +1,4 @@
-/* wall_clock.c: see wall_clock.h. */
+/* wall_clock.c: tracks the peers' clocks and bounds this host's by them (see wall_clock.h). */
 #include "storage/loop/wall_clock.h"
 
 #include <assert.h>
@@ -10,8 +10,8 @@
 
 static pthread_mutex_t wall_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct wall_clock_peers wall_peers; /* under wall_lock */
-/* Read without the lock. A reader may see one old and one new bound: both are clocks that peers
- * have shown. */
+/* These are read without the lock. A reader may see one old and one new bound: both are clocks that
+ * peers have shown. */
 static int64_t wall_low = INT64_MIN, wall_high = INT64_MAX;
 
 static uint64_t clock_ms(clockid_t id) {
@@ -38,8 +38,8 @@ void wall_clock_bounds(const struct wall_clock_peers *peers, int64_t *ret_low, i
     for (; at > 0 && sorted[at - 1] > peers->off_ms[i]; at--) sorted[at] = sorted[at - 1];
     sorted[at] = peers->off_ms[i];
   }
-  /* With ours there are count + 1, of which number count / 2 from below is the median: ours, or
-   * the neighbour on the side where ours is not. */
+  /* Including this host there are count + 1 clocks, and the median has index count / 2. It is
+   * either this host's clock or one of the two peer clocks around that index. */
   unsigned middle = count / 2;
   *ret_low = middle > 0 ? sorted[middle - 1] : INT64_MIN;
   *ret_high = middle < count ? sorted[middle] : INT64_MAX;
