@@ -1,4 +1,4 @@
-/* block_pool.c: see block_pool.h. */
+/* block_pool.c: maps, caches and unmaps the chunk server's blocks (see block_pool.h). */
 #include "storage/net/block_pool.h"
 
 #include <assert.h>
@@ -31,7 +31,7 @@ void block_pool_close(struct block_pool *p) {
   block_pool_trim(p);
 }
 
-/* Gives kept blocks of other sizes back until `size` bytes more may be used. */
+/* Unmaps cached blocks of other sizes until `size` more bytes fit the limit. */
 static void make_room(struct block_pool *p, size_t size) {
   for (unsigned i = BLOCK_CLASSES; i-- > 0;) {
     while (p->used + p->kept + size > p->max) {
@@ -74,6 +74,6 @@ void block_pool_put(struct block_pool *p, struct block *b) {
   assert(p->used >= b->size);
   p->used -= b->size;
   p->kept += b->size;
-  /* The one used last is the one whose bytes are warm. */
+  /* Reuse the most recent block first, because it is likely to be in the CPU cache. */
   list_push_front(&p->free[b->class_index], &b->link);
 }

@@ -1,8 +1,8 @@
-/* block_pool.h: the chunk server's own memory: blocks for the units that travel through it.
+/* block_pool.h: the memory in which the chunk server holds units in transit.
  *
- * A block holds all units of one request, so that a request waits for one thing only and two that
- * hold half of what they need can never wait for each other. Blocks come in powers of two, are
- * mapped when first needed, kept for the next request, and given back by block_pool_trim. */
+ * One block holds all units of a request, so two requests cannot deadlock with half of their memory
+ * each. Block sizes are powers of two. The pool maps a block on first use and keeps it for later
+ * requests until block_pool_trim. */
 #ifndef KOFN_STORAGE_NET_BLOCK_POOL_H
 #define KOFN_STORAGE_NET_BLOCK_POOL_H
 
@@ -28,7 +28,8 @@ struct block_pool {
 void block_pool_open(struct block_pool *p, size_t max);
 /* No block may be in use. */
 void block_pool_close(struct block_pool *p);
-/* 0; ERR_SLOW_DOWN: wait until one is put back; -ENOMEM. bytes <= BLOCK_BYTES_MAX. */
+/* Returns 0, -ENOMEM, or ERR_SLOW_DOWN if the caller must wait for a block to be returned. `bytes`
+ * must not exceed BLOCK_BYTES_MAX. */
 _must_check_ int block_pool_get(struct block_pool *p, size_t bytes, struct block **ret_block);
 void block_pool_put(struct block_pool *p, struct block *b); /* NULL is allowed */
 /* Gives every kept block back to the kernel. */

@@ -1,5 +1,5 @@
-/* chunk_server.h: serves this process's drives to peers over TCP. One per loop; listens with
- * SO_REUSEPORT.
+/* chunk_server.h: serves this process's drives to peers over TCP. Each loop has its own server,
+ * which listens with SO_REUSEPORT.
  *
  * Each frame becomes a peer_call on the local peer of its drive; replies go back in any order.
  * STAGE payloads are read into buffers of a small pool of the server's own (not the gateways'
@@ -17,13 +17,13 @@
 
 struct chunk_server;
 
-/* local[i] = the loop's peer for map drive i, or NULL where the drive is another host's. `local`
- * and `map` are borrowed. -EADDRINUSE etc. come back as they are. In bootstrap `local` holds no
- * peer at all: only CONTROL frames are served. */
+/* Starts the server, which borrows `local` and `map`. local[i] is this loop's peer for drive i of
+ * the map, or NULL for a drive of another host. During the first start all are NULL, and the server
+ * handles only CONTROL frames. Socket errors such as -EADDRINUSE are returned unchanged. */
 _must_check_ int chunk_server_start(struct env_uv *env, const struct cluster_map *map,
                                     struct peer *const *local, struct hello_policy *policy,
                                     const char *listen, struct chunk_server **ret_server);
-/* Stops accepting, closes connections after the calls on them ended, then cb. */
+/* Stops accepting, closes each connection when its calls have ended, then calls `stopped`. */
 void chunk_server_stop(struct chunk_server *s, void (*stopped)(void *arg), void *arg);
 
 #endif

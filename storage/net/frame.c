@@ -1,6 +1,7 @@
-/* frame.c: see frame.h. One table of types, one of verbs; the encoding of a request is flat: every
- * field of struct peer_request stands in every request, whatever the verb, so that a field which a
- * verb begins to use needs no new layout (a hundred bytes beside a unit of 64 KiB). */
+/* frame.c: encodes and decodes frames, driven by one table of types and one of verbs.
+ *
+ * Every request carries every field of struct peer_request, whatever its verb, so a verb can start
+ * to use a field without a new layout. That costs about 100 bytes next to a unit of 64 KiB. */
 #include "storage/net/frame.h"
 
 #include <errno.h>
@@ -143,7 +144,7 @@ static void put_units(struct byte_writer *w, const struct peer_unit *units, unsi
   }
 }
 
-/* The number of units; the reader fails where it is beyond the limit or a unit is too long. */
+/* Returns the number of units. Fails the reader if there are too many or one is too long. */
 static unsigned get_units(struct byte_reader *r, struct peer_unit units[PEER_UNITS_MAX]) {
   unsigned count = get_u8(r);
   if (count > PEER_UNITS_MAX) {
@@ -229,7 +230,8 @@ int frame_get_request(struct slice meta, uint16_t *ret_drive, struct peer_reques
   return 0;
 }
 
-/* Lengths and ranges that hold for every verb. NULL, or what is wrong. */
+/* Checks the lengths and ranges common to all verbs. Returns a description of the fault, or
+ * NULL. */
 static const char *check_ranges(const struct peer_request *req) {
   if (req->pool >= MAP_POOLS_MAX) return "a pool that cannot exist";
   if (req->slot >= MAP_SLOTS_MAX) return "a slot that cannot exist";

@@ -1,11 +1,11 @@
-/* frame.h: what travels on a connection between two hosts, as bytes. Pure functions on memory.
+/* frame.h: the wire format between two hosts. Its functions do no I/O.
  *
  *   header (28 bytes) | meta | bulk
  *
  * header: magic u32, type u8, flags u8, zero u16, stream u32, meta length u32, bulk length u32,
  *         CRC32C of meta u32, CRC32C of the 24 bytes before u32; all big-endian.
  * meta:   the encoded request, reply, hello...; at most what the type table allows.
- * bulk:   the units' bytes back to back; their lengths and CRCs stand in meta, and unit_crc() is
+ * bulk:   the units' bytes back to back; their lengths and CRCs are in meta, and unit_crc() is
  *         the check of the bytes themselves.
  *
  * Every decoder returns ERR_PROTOCOL for bytes that it does not understand, reads nothing beyond
@@ -30,7 +30,7 @@
 enum frame_type {
   FRAME_HELLO = 1,
   FRAME_PROOF,
-  FRAME_BYE, /* a refusal or a farewell, in words; the connection ends */
+  FRAME_BYE, /* ends the connection, with a message that says why */
   FRAME_REQUEST,
   FRAME_REPLY,
   FRAME_CANCEL, /* the sender no longer wants the reply of this stream */
@@ -51,7 +51,7 @@ struct frame_type_info {
   uint8_t senders; /* enum frame_sender */
 };
 
-/* NULL for a type that does not exist. */
+/* Returns NULL for an unknown type. */
 const struct frame_type_info *frame_type_info(uint8_t type);
 
 struct frame_header {
@@ -60,16 +60,16 @@ struct frame_header {
   uint32_t meta_len, bulk_len, meta_crc;
 };
 
-/* Checks magic, CRC, type, and both lengths against the type. *ret_why (static words) is set only
- * on failure. */
+/* Checks magic, CRC, type, and both lengths against the type. *ret_why (a static string) is set
+ * only on failure. */
 _must_check_ int frame_header_decode(const uint8_t bytes[FRAME_HEADER_BYTES],
                                      struct frame_header *ret_header, const char **ret_why);
 void frame_header_encode(const struct frame_header *h, uint8_t bytes[FRAME_HEADER_BYTES]);
 
-/* A frame in a writer: frame_begin leaves room for the header, the caller appends meta, frame_end
- * fills the header in. Only one frame a writer. */
+/* To build a frame, call frame_begin, which reserves the header, append the meta, and call
+ * frame_end, which fills in the header. A writer holds only one frame. */
 void frame_begin(struct byte_writer *w, uint8_t type);
-/* 0, or ERR_TOO_LARGE (-ENOMEM without memory). */
+/* Returns 0, ERR_TOO_LARGE or -ENOMEM. */
 _must_check_ int frame_end(struct byte_writer *w, uint8_t type, uint32_t stream, uint32_t bulk_len);
 
 void frame_put_request(struct byte_writer *w, uint16_t drive, const struct peer_request *req);
@@ -77,14 +77,14 @@ void frame_put_request(struct byte_writer *w, uint16_t drive, const struct peer_
  * frame_request_check looks at the values. */
 _must_check_ int frame_get_request(struct slice meta, uint16_t *ret_drive,
                                    struct peer_request *ret_req);
-/* What must hold before a request may reach a drive: verb, slot, lengths, profile... 0, or
- * ERR_PROTOCOL with static words. */
+/* Checks the verb, slot, lengths, profile and other values before a request may reach a drive.
+ * Returns 0, or ERR_PROTOCOL with a static string in *ret_why. */
 _must_check_ int frame_request_check(const struct peer_request *req, const char **ret_why);
-/* Bytes of bulk that follow a request with these units (0 for FETCH, whose units are room). */
+/* Returns the length of the request's bulk. It is 0 for FETCH, whose units are receive buffers. */
 uint32_t frame_request_bulk(const struct peer_request *req);
 const char *frame_verb_name(uint8_t verb);
 
-/* A reply as it stands on the wire. */
+/* A reply in its wire form. */
 struct frame_reply {
   int err;
   uint8_t flags;
@@ -95,7 +95,7 @@ struct frame_reply {
 };
 void frame_put_reply(struct byte_writer *w, const struct frame_reply *reply);
 _must_check_ int frame_get_reply(struct slice meta, struct frame_reply *ret_reply);
-/* Sum of the units' lengths; at most FRAME_BULK_BYTES_MAX for checked units. */
+/* Sums the units' lengths. For checked units the sum is at most FRAME_BULK_BYTES_MAX. */
 uint64_t frame_units_bytes(const struct peer_unit *units, unsigned count);
 
 #endif

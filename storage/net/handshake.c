@@ -1,4 +1,4 @@
-/* handshake.c: see handshake.h. */
+/* handshake.c: the steps by which two hosts authenticate each other (see handshake.h). */
 #include "storage/net/handshake.h"
 
 #include <assert.h>
@@ -59,7 +59,7 @@ int handshake_hello(struct handshake *hs, struct slice bytes) {
   hs->theirs_len = bytes.len;
   if (hello_get(slice_of(hs->theirs, hs->theirs_len), hs->remote, hs->their_challenge) < 0)
     return refuse(hs, ERR_PROTOCOL, "a malformed HELLO");
-  /* Our own challenge come back: a mirror, or ourselves without a secret worth the name. */
+  /* Refuse a HELLO that reflects this host's own challenge. */
   if (digest_equal(hs->our_challenge, hs->their_challenge, HELLO_CHALLENGE_BYTES))
     return refuse(hs, ERR_REFUSED, "they send back our own challenge");
   hs->step = HANDSHAKE_WAITS_PROOF;
@@ -85,7 +85,7 @@ int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]) {
   return proof_of(hs, hs->role, ret_proof);
 }
 
-/* Their hello is genuine: is it whom we want? */
+/* Checks that an authenticated HELLO comes from the expected host. */
 static int handshake_identity(struct handshake *hs) {
   int host = cluster_map_find_host(hs->map, hs->remote->host_id);
   if (host >= 0 && (unsigned)host == hs->map->self) {

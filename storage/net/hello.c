@@ -1,4 +1,4 @@
-/* hello.c: the bytes of HELLO, PROOF and BYE, and what a proof is made over. See hello.h. */
+/* hello.c: encodes and decodes HELLO, PONG and BYE, and computes proofs (see hello.h). */
 #include "storage/net/hello.h"
 
 #include <errno.h>
@@ -66,7 +66,7 @@ void hello_put(struct byte_writer *w, const struct hello *h,
   put_bytes(w, slice_of(h->table_digest, SHA256_LEN));
   put_u64(w, h->wall_ms);
   hello_put_drives(w, h);
-  /* With its NUL, so that the receiver can borrow it as a string. */
+  /* Send the NUL too, so that the receiver can borrow the text as a string. */
   const char *canonical = h->canonical ? h->canonical : "";
   put_str32(w, slice_of(canonical, strlen(canonical) + 1));
 }
@@ -80,7 +80,7 @@ int hello_get_versions(struct slice bytes, uint16_t *ret_min, uint16_t *ret_max)
   return 0;
 }
 
-/* A name that fits, is not empty and holds no NUL. */
+/* Reads a name, which must fit, be non-empty and contain no NUL. */
 static bool get_name(struct byte_reader *r, char out[CONFIG_NAME_BYTES_MAX + 1]) {
   struct slice name = get_str16(r);
   if (r->failed || name.len == 0 || name.len > CONFIG_NAME_BYTES_MAX) return false;
@@ -136,7 +136,7 @@ int hello_proof(struct slice secret, enum hello_role role, const struct hello_tr
   put_u8(&w, (uint8_t)role);
   put_bytes(&w, slice_of(t->connector_challenge, HELLO_CHALLENGE_BYTES));
   put_bytes(&w, slice_of(t->listener_challenge, HELLO_CHALLENGE_BYTES));
-  /* With their lengths, so that no byte can move from one hello to the other. */
+  /* Include the lengths, so that bytes cannot be moved from one HELLO to the other. */
   put_str32(&w, t->connector_hello);
   put_str32(&w, t->listener_hello);
   int err = w.failed ? -ENOMEM : 0;

@@ -1,10 +1,10 @@
-/* hello.h: what two hosts prove and tell each other before any other frame (ARCHITECTURE.md).
+/* hello.h: what two hosts prove and tell each other before any other frame (docs/protocol.md 10).
  *
  * Both ends send HELLO (protocol versions, cluster name, cluster id, host id, boot state, map
  * digest and canonical text, table digest, epoch, drives with ids and boot counters, a 32-byte
  * random challenge), then PROOF: HMAC-SHA256(cluster secret, "kofn hello" | role | both challenges
- * | both HELLO bytes), compared in constant time. Only then is the other's hello believed and
- * checked by the policy. A refusal is sent as BYE with words, and logged at both ends. */
+ * | both HELLO bytes), compared in constant time. Only then is the peer's HELLO trusted and
+ * checked by the policy. A refusal is sent as BYE with a message, and logged at both ends. */
 #ifndef KOFN_STORAGE_NET_HELLO_H
 #define KOFN_STORAGE_NET_HELLO_H
 
@@ -42,16 +42,17 @@ struct hello {
   const char *canonical; /* membership text; borrowed */
 };
 
-/* What the connection code asks of the process. Thread-safe: called from every loop. */
+/* The connection code calls the process through this table. Every loop uses it, so its functions
+ * must be thread-safe. */
 struct hello_policy {
-  /* Fills everything; `canonical` stays the policy's. */
+  /* Fills every member of `out`. The policy keeps ownership of `canonical`. */
   void (*fill)(struct hello_policy *p, struct hello *out);
-  /* 0, or ERR_REFUSED with words that say how they differ ("membership differs: they have \"...\",
-   * we have ..."). `host` is the index of the remote host in our map, or -1 when unknown (then
-   * refused). */
+  /* Returns 0, or ERR_REFUSED with a message that names the difference. `host` is the map index of
+   * the remote host, or -1 for an unknown host, which is refused. */
   int (*check)(struct hello_policy *p, int host, const struct hello *remote, char *why,
                size_t why_cap);
-  /* A CONTROL frame (bootstrap). Appends the answer. 0 or an error to send back. */
+  /* Handles a CONTROL frame of the first start and appends the answer. Returns 0 or an error to
+   * send back. */
   int (*control)(struct hello_policy *p, int host, struct slice request, struct byte_writer *reply);
   struct slice secret; /* cluster secret */
 };
@@ -59,38 +60,37 @@ struct hello_policy {
 #define HELLO_CHALLENGE_BYTES 32
 #define HELLO_WORDS_BYTES_MAX 1024 /* of a BYE, with its NUL */
 
-/* Who opened the connection is part of the proof, so that a proof cannot be sent back to its maker.
- */
+/* A proof covers the sender's role, so it cannot be replayed to the host that made it. */
 enum hello_role { HELLO_CONNECTOR = 'c', HELLO_LISTENER = 'l' };
 
 /* Appends a HELLO's bytes. */
 void hello_put(struct byte_writer *w, const struct hello *h,
                const uint8_t challenge[HELLO_CHALLENGE_BYTES]);
-/* The versions stand first in every HELLO of every version: 0, or ERR_PROTOCOL. */
+/* Reads the version range, which starts a HELLO in every version. Returns 0 or ERR_PROTOCOL. */
 _must_check_ int hello_get_versions(struct slice bytes, uint16_t *ret_min, uint16_t *ret_max);
-/* Checks form and limits; ERR_PROTOCOL. `canonical` borrows from bytes. Bytes behind the last known
- * field are allowed (a newer host's), and are proved like the rest. */
+/* Decodes a HELLO, or returns ERR_PROTOCOL if its form or limits are wrong. `canonical` borrows
+ * from `bytes`. A newer host may append unknown fields, and the proof covers them too. */
 _must_check_ int hello_get(struct slice bytes, struct hello *ret_hello,
                            uint8_t ret_challenge[HELLO_CHALLENGE_BYTES]);
-/* The drives alone. hello_get_drives fills drives and drive_count. */
+/* These encode and decode only the drives. hello_get_drives fills drives and drive_count. */
 void hello_put_drives(struct byte_writer *w, const struct hello *h);
 _must_check_ int hello_get_drives(struct byte_reader *r, struct hello *ret_hello);
-/* What a PONG brings: drives, and wall_ms (0 from a host that does not tell it). */
+/* A PONG carries the drives and wall_ms, which is 0 if the host does not report it. */
 void hello_put_pong(struct byte_writer *w, const struct hello *h);
 _must_check_ int hello_get_pong(struct byte_reader *r, struct hello *ret_hello);
-/* The highest version that both speak, or ERR_REFUSED. */
+/* Selects the highest version that both hosts speak, or returns ERR_REFUSED. */
 _must_check_ int hello_version_agree(uint16_t their_min, uint16_t their_max, uint16_t *ret_version);
 
-/* What the proofs are made over. */
+/* The bytes that both proofs cover. */
 struct hello_transcript {
   const uint8_t *connector_challenge, *listener_challenge;
   struct slice connector_hello, listener_hello;
 };
-/* The proof of `role`; -ENOMEM. */
+/* Computes the proof that `role` sends. May return -ENOMEM. */
 _must_check_ int hello_proof(struct slice secret, enum hello_role role,
                              const struct hello_transcript *t, uint8_t ret_proof[SHA256_LEN]);
 
-/* BYE: an error and words for a log line. Decoding replaces unprintable bytes. */
+/* A BYE carries an error and a message for the log. Decoding replaces unprintable bytes. */
 void hello_put_bye(struct byte_writer *w, int err, const char *words);
 _must_check_ int hello_get_bye(struct slice meta, int *ret_err, char words[HELLO_WORDS_BYTES_MAX]);
 

@@ -1,11 +1,13 @@
-/* peer_local.c: a peer_call on the loop -> drive_job on a lane -> mail -> done on the loop.
+/* peer_local.c: runs peer calls on a drive of this process.
  *
- * A READ is done here, at the end of the turn, while the drive's index is warm and its lanes
- * answer; so many a millisecond, that the loop has time for the rest.
+ *   peer_call on the loop -> drive_job on a lane -> mail -> done on the loop
  *
- * The job and the mail of a call stand in a local_op, which is kept for the next call. Neither the
- * lanes nor a deadline can take a buffer away from a lane that uses it, so a call ends when the
- * lane is done with it, with the true result; the caller learns from `suspect` that it is late. */
+ * While the drive's index is warm and its lanes respond, the loop runs READs itself at the end of
+ * the turn. A limit per millisecond leaves it time for other work.
+ *
+ * A reusable local_op holds the job and the mail of a call. A deadline cannot take a buffer away
+ * from a lane, so a call ends only when the lane has finished, with its true result. `suspect`
+ * tells the caller that the drive is late. */
 #include "storage/net/peer_local.h"
 
 #include <assert.h>
@@ -26,7 +28,7 @@ struct peer_local {
   struct list outstanding; /* peer_call, longest waiting first */
   struct list jobs;        /* drive_job: of this turn, not yet with the lanes */
   struct env_uv_turn turn;
-  uint64_t reads_here_ms; /* the last of them; how many in that millisecond */
+  uint64_t reads_here_ms; /* time of the last READ that ran on the loop */
   unsigned reads_here;
   struct list refused; /* peer_call that never reached a lane; reply.err is set */
   struct mail refused_mail;
@@ -49,7 +51,7 @@ static uint64_t local_now_ms(const struct peer_local *p) {
   return env_now_ms(env_uv_env(p->env));
 }
 
-/* Since when nothing came although something was asked. */
+/* Returns the time since which the drive has had calls outstanding and answered none. */
 static uint64_t silent_since_ms(const struct peer_local *p) {
   const struct peer_call *oldest = container_of(p->outstanding.next, struct peer_call, link);
   return MAX(oldest->started_ms, p->answered_ms);
@@ -95,7 +97,7 @@ static void latency_note(struct peer_local *p, const struct local_op *op) {
   peer_latency_note(&p->peer, (now - op->started_ns) / 1000, now / 1000000);
 }
 
-/* A read that is late tells of its drive before it is answered. */
+/* A late read raises the drive's latency estimate even before it is answered. */
 static void latency_look(struct peer_local *p, uint64_t now) {
   if (list_empty(&p->outstanding)) return;
   const struct peer_call *oldest = container_of(p->outstanding.next, struct peer_call, link);
@@ -129,7 +131,7 @@ static void op_deliver(struct mail *m) {
   call->done(call);
 }
 
-/* On a lane thread. */
+/* Runs on a lane thread. */
 static void op_done(struct drive_job *job) {
   struct local_op *op = container_of(job, struct local_op, job);
   mailbox_post(env_uv_mailbox(op->local->env), &op->mail);

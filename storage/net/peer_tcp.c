@@ -1,4 +1,4 @@
-/* peer_tcp.c: see peer_tcp.h. Calls, and the life of a peer_host.
+/* peer_tcp.c: sends calls to a remote host, and creates and closes its peer_host.
  *
  *   peer_send -> flight (slot, frame, uv_write) -> answer | deadline | cancel | connection lost
  *             -> flight_end (the result is known) -> flight_finish (the buffers are free) -> done
@@ -21,14 +21,14 @@ struct drive_peer *drive_peer_of(struct peer *peer) {
   return container_of(peer, struct drive_peer, peer);
 }
 
-/* ---- what is over, and telling so ---- */
+/* ---- delivering results ---- */
 
 static void deliver(struct peer_host *h) {
   struct list calls, controls;
   list_init(&calls);
   list_init(&controls);
-  /* What ends while this runs waits for the next turn: a caller that sends again at once to a host
-   * that is down may not keep the loop for itself. */
+  /* Calls that end during delivery wait for the next turn. Otherwise a caller that keeps resending
+   * to a host that is down would monopolise the loop. */
   list_splice_back(&calls, &h->finished);
   list_splice_back(&controls, &h->controls_over);
   for (struct list *l; (l = list_pop_front(&calls));) {
@@ -52,7 +52,7 @@ static void check_turn(uv_check_t *check) {
 }
 
 static void idle_turn(uv_idle_t *idle) {
-  (void)idle; /* its being active is its work */
+  (void)idle; /* an active idle handle keeps the poll from blocking */
 }
 
 static void wake(struct peer_host *h) {
@@ -161,7 +161,7 @@ void flights_end_all(struct peer_host *h, int err) {
   }
 }
 
-/* The caller gives the result up; the other end is told so that it works no further on it. */
+/* Abandons a flight and tells the remote host to stop working on it. */
 static void flight_abandon(struct flight *f, int err) {
   struct peer_host *h = f->host;
   uint32_t stream = f->stream;
@@ -174,7 +174,7 @@ void flight_timeout(struct flight *f) {
   flight_abandon(f, ERR_TIMEOUT);
 }
 
-/* Appends the units to bufs; those that follow each other in memory are one. The number of bufs. */
+/* Appends the units to `bufs`, merging those that are adjacent in memory. Returns the new count. */
 static unsigned add_units(uv_buf_t *bufs, unsigned count, const struct peer_request *req) {
   for (unsigned i = 0; i < req->unit_count; i++) {
     const struct peer_unit *u = &req->units[i];
@@ -188,7 +188,8 @@ static unsigned add_units(uv_buf_t *bufs, unsigned count, const struct peer_requ
   return count;
 }
 
-/* Takes w. A flight in its slot and on its way, or NULL without memory or a free slot. */
+/* Takes ownership of `w`, assigns a slot and sends the frame. Returns NULL if there is no memory or
+ * no free slot. */
 static struct flight *flight_start(struct peer_host *h, struct byte_writer *w, uint8_t type,
                                    struct peer_call *call, uint32_t timeout_ms) {
   uint32_t bulk = call ? frame_request_bulk(&call->req) : 0;
@@ -261,7 +262,8 @@ static void tcp_cancel(struct peer *peer, struct peer_call *call) {
   bool stuck = f->writing && f->on == h->stream && peer->suspect &&
                uv_now(h->loop) - h->stream->last_rx_ms >= PEER_STUCK_MS;
   flight_abandon(f, ERR_CANCELLED);
-  /* The kernel takes nothing more of it: the call's buffers would be in use until the deadline. */
+  /* The kernel accepts no more bytes, so the write would hold the call's buffers until the
+   * deadline. */
   if (stuck && peer_host_connected(h)) link_drop(h, "it takes no bytes");
 }
 
@@ -331,7 +333,7 @@ const struct hello *peer_host_hello(const struct peer_host *h) {
   return h->hello;
 }
 
-/* A control that could not be sent: its end comes later like any other's. */
+/* Fails a CONTROL request that could not be sent. Its callback runs later, as always. */
 static void control_fail(struct peer_host *h, struct flight *f, int err) {
   f->host = h;
   f->err = err;
@@ -353,7 +355,7 @@ void peer_host_control(struct peer_host *h, struct slice request, uint32_t timeo
   }
   bool sent = f != NULL;
   if (!f) f = calloc(1, sizeof *f);
-  if (!f) abort(); /* no memory for the one thing that must be said: the caller waits for ever */
+  if (!f) abort(); /* without a flight the callback could never run */
   f->control_cb = cb;
   f->control_arg = arg;
   if (!sent) control_fail(h, f, err);

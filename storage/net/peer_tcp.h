@@ -1,12 +1,12 @@
-/* peer_tcp.h: struct peer over TCP. One connection per (loop, remote host), shared by that host's
- * drives.
+/* peer_tcp.h: implements struct peer over TCP. Each loop has one connection to each remote host,
+ * shared by that host's drives.
  *
- * Connects at once and for ever, backing off with jitter from 50 ms to 1 s (one log line when it
- * goes and one when it comes back). Calls to a host that is not connected end at once with
- * ERR_PEER_DOWN. A call past its deadline ends with ERR_TIMEOUT; when a peer has been silent for
- * its timeout while bytes are unsent or replies due, the connection is reset and everything on it
- * ends with ERR_PEER_DOWN. Unit payloads are written from and read into the caller's buffers, with
- * no copy. */
+ * A peer_host connects at once and reconnects indefinitely, with a jittered backoff from 50 ms to 1
+ * s. It logs one line when the host is lost and one when it returns. Calls to a disconnected host
+ * end at once with ERR_PEER_DOWN, and a call past its deadline ends with ERR_TIMEOUT. If the host
+ * stays silent for its timeout while bytes are unsent or replies are due, the connection is reset
+ * and all its calls end with ERR_PEER_DOWN. Units are written from and read into the caller's
+ * buffers without a copy. */
 #ifndef KOFN_STORAGE_NET_PEER_TCP_H
 #define KOFN_STORAGE_NET_PEER_TCP_H
 
@@ -16,23 +16,23 @@
 
 struct peer_host;
 
-/* `address` is "host:port", resolved again at every attempt. */
+/* `address` is "hostname:port" and is resolved again for every connection attempt. */
 _must_check_ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
                                struct hello_policy *policy, struct peer_host **ret_host);
-/* The peer of one of that host's drives (index in the map). Owned by the host. */
+/* Returns the peer for one of the host's drives, by map index. The peer_host owns it. */
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive);
 bool peer_host_connected(const struct peer_host *h);
-/* Why not, in words ("" when connected): for status. */
+/* Returns why the host is not connected, or "", for the status page. */
 const char *peer_host_trouble(const struct peer_host *h);
-/* Sends a CONTROL frame; cb exactly once. The reply slice is borrowed. ERR_PEER_DOWN when not
- * connected. */
+/* Sends a CONTROL frame. The callback runs exactly once, with a borrowed reply, or with
+ * ERR_PEER_DOWN if the host is not connected. */
 typedef void (*peer_control_cb)(void *arg, int err, struct slice reply);
 void peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
                        peer_control_cb cb, void *arg);
-/* The last hello of that host (NULL before one). */
+/* Returns the host's last HELLO, or NULL if none has arrived. */
 const struct hello *peer_host_hello(const struct peer_host *h);
-/* Ends all calls (ERR_PEER_DOWN), closes, frees itself when the loop has closed its handles; cb may
- * be NULL. */
+/* Ends all calls with ERR_PEER_DOWN and closes the connection. The peer_host is freed once the loop
+ * has closed its handles. `closed` may be NULL. */
 void peer_host_close(struct peer_host *h, void (*closed)(void *arg), void *arg);
 
 #endif

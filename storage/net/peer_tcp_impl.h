@@ -1,5 +1,5 @@
-/* peer_tcp_impl.h: between peer_tcp.c (calls), peer_tcp_rx.c (answers) and peer_tcp_link.c (the
- * connection). */
+/* peer_tcp_impl.h: private declarations shared by peer_tcp.c (calls), peer_tcp_rx.c (answers) and
+ * peer_tcp_link.c (the connection). */
 #ifndef KOFN_STORAGE_NET_PEER_TCP_IMPL_H
 #define KOFN_STORAGE_NET_PEER_TCP_IMPL_H
 
@@ -10,12 +10,12 @@
 #define PEER_TICK_BUSY_MS 25
 #define PEER_TICK_IDLE_MS 1000
 #define PEER_SUSPECT_MS 1000
-#define PEER_STUCK_MS 750 /* no byte came: a write given up takes the connection along */
+#define PEER_STUCK_MS 750 /* after this silence, cancelling a write drops the connection */
 #define PEER_SILENCE_MS_MIN \
   1000                        /* no connection is reset for less, however short the deadlines \
                                */
-#define PEER_PING_MS 2000     /* an idle connection is asked so often whether it lives */
-#define PEER_PING_BUSY_MS 250 /* ... one with calls, after so much silence */
+#define PEER_PING_MS 2000     /* PING interval of an idle connection */
+#define PEER_PING_BUSY_MS 250 /* silence before a PING while calls are in flight */
 #define PEER_PING_SILENCE_MS 10000
 #define PEER_BACKOFF_MS_MIN 50
 #define PEER_BACKOFF_MS_MAX 1000      /* a host that is back is used within about a second */
@@ -29,13 +29,13 @@ enum call_state { CALL_IDLE, CALL_FLYING, CALL_FINISHED };
 struct drive_peer {
   struct peer peer;
   struct peer_host *host;
-  bool usable;          /* as the remote host told last */
+  bool usable;          /* as the remote host last reported */
   uint64_t answered_ms; /* the last sign of life of this drive */
-  bool suspect_by_ping; /* suspect with nothing asked of it: its host is silent */
+  bool suspect_by_ping; /* suspect only because its host does not answer PING */
 };
 
-/* A call or a control between its send and its end. It ends when the result is known *and* libuv
- * has let go of the buffers that it writes from. */
+/* A flight is a call or CONTROL request in progress. It ends when its result is known and libuv has
+ * released its write buffers. */
 struct flight {
   struct stream_tx tx;
   struct peer_host *host;
@@ -56,7 +56,7 @@ struct flight {
 
 struct flight_slot {
   struct flight *flight;
-  uint16_t generation; /* upper half of the stream id: a late answer finds nobody */
+  uint16_t generation; /* upper half of the stream id, so a late answer matches no flight */
   uint32_t free_next;
 };
 
@@ -76,7 +76,7 @@ struct peer_host {
   char trouble[PEER_TROUBLE_BYTES];
   bool away_logged;
   uint32_t backoff_ms;
-  uv_timer_t retry; /* the next attempt, or the next look at what the resolver has */
+  uv_timer_t retry; /* the next attempt, or the next poll of the resolver */
   struct resolver_question name;
 
   struct list flights;
@@ -89,7 +89,7 @@ struct peer_host {
   struct list finished;      /* peer_call.link: `done` is due */
   struct list controls_over; /* flight.link */
   uv_check_t check;          /* after the poll: serves finished */
-  uv_idle_t idle;            /* keeps the poll from blocking while there are some */
+  uv_idle_t idle;            /* keeps the poll from blocking while results wait */
   uv_timer_t tick;
   bool tick_busy;
   uint64_t tick_ms;                  /* when it fired last */
@@ -106,14 +106,14 @@ struct peer_host {
 
 /* peer_tcp.c */
 struct drive_peer *drive_peer_of(struct peer *peer);
-/* The result of a flight is known. */
+/* Records the result of a flight. */
 void flight_end(struct flight *f, int err);
 void flight_timeout(struct flight *f);
 struct flight *flight_find(struct peer_host *h, uint32_t stream);
-/* Every flight that has no result gets this one. */
+/* Ends every unfinished flight with `err`. */
 void flights_end_all(struct peer_host *h, int err);
 void host_update_up(struct peer_host *h);
-/* While closing: goes on where the last thing that was waited for is over. */
+/* Continues closing the peer_host if nothing is outstanding any more. */
 void host_close_advance(struct peer_host *h);
 
 /* peer_tcp_rx.c */
@@ -122,11 +122,11 @@ int peer_rx_bulk_done(struct stream *s);
 
 /* peer_tcp_link.c */
 void link_connect(struct peer_host *h);
-/* Gives the present connection up with a reset, in these words, and connects again. */
+/* Resets the current connection, records `why`, and reconnects. */
 void link_drop(struct peer_host *h, const char *why);
 void link_take_drives(struct peer_host *h, const struct hello *from);
 void tick_fired(uv_timer_t *timer);
-/* A call has started: deadlines are looked at more often. */
+/* Shortens the tick after a call starts, so that deadlines are checked more often. */
 void tick_hurry(struct peer_host *h);
 
 #endif

@@ -3,7 +3,7 @@
  *
  *   link_connect -> resolve -> stream_connect -> ready ............ ended
  *        ^                                                            |
- *        +------------- retry timer (50 ms .. 3 s, jitter) -----------+ */
+ *        +------------- retry timer (50 ms .. 1 s, jitter) -----------+ */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 
 #define ADDRESS_HOST_BYTES 256
 #define RESOLVE_WORDS_BYTES 160
-/* Beyond this between two ticks it was we who stood still, not the others. */
+/* A longer gap between two ticks means that this process stalled, not the peer. */
 #define TICK_LATE_MS 1000
 
 static const char *host_id(const struct peer_host *h) {
@@ -33,13 +33,14 @@ static void retry_later(struct peer_host *h) {
   if (h->closing) return;
   uint32_t random;
   env_random(env_uv_env(h->env), &random, sizeof random);
-  /* Half fixed, half random: hosts that lost one peer together do not come back together. */
+  /* Half of the delay is random, so that hosts that lost the same peer do not reconnect
+   * together. */
   uint32_t delay = h->backoff_ms / 2 + random % (h->backoff_ms / 2 + 1);
   h->backoff_ms = MIN(h->backoff_ms * 2, (uint32_t)PEER_BACKOFF_MS_MAX);
   uv_timer_start(&h->retry, retry_fired, delay, 0);
 }
 
-/* There is no connection, and this is why. One line when it begins; a refusal once a minute. */
+/* Records why there is no connection. Logs the start of an outage, and a refusal once a minute. */
 static void link_away(struct peer_host *h, enum stream_end end, int err, const char *why) {
   char key[CONFIG_NAME_BYTES_MAX + 16];
   snprintf(key, sizeof key, "away %s", host_id(h));
@@ -57,7 +58,7 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
                 "host %s (%s) sent %s; the connection is closed", host_id(h), host_address(h), why);
   } else {
     snprintf(h->trouble, sizeof h->trouble, "%s", why);
-    /* One that says goodbye is not lost; it is looked for all the same. */
+    /* A host that shut down cleanly is not reported as lost, but reconnection continues. */
     if (!h->away_logged)
       log_limited(err == ERR_SHUTDOWN ? LOG_INFO : LOG_WARN, LOG_LIMIT_EVENT_MS, key, "peer",
                   "host %s (%s) is away: %s", host_id(h), host_address(h), why);
@@ -88,7 +89,7 @@ static struct hello_drive *hello_drive_find(struct hello *h, unsigned drive) {
   return NULL;
 }
 
-/* Another id or boot counter than the policy has looked at. */
+/* Returns true if a drive's id or boot counter differs from what the policy has checked. */
 static bool drives_differ(struct hello *checked, struct hello *now) {
   for (unsigned i = 0; i < now->drive_count; i++) {
     const struct hello_drive *n = &now->drives[i];
@@ -114,8 +115,8 @@ void link_take_drives(struct peer_host *h, const struct hello *from) {
     note_usable(h, now);
     return;
   }
-  /* A drive that was not in the hello is believed after a new one only; what is under way is not
-   * cut off for that: the next PONG asks again. */
+  /* A drive that was not in the HELLO needs a new handshake. Calls in flight are not interrupted
+   * for that; the next PONG repeats this check. */
   if (list_empty(&h->flights)) link_drop(h, "its drives have changed");
 }
 
@@ -199,7 +200,7 @@ void link_connect(struct peer_host *h) {
     link_away(h, STREAM_GONE, err, "its address is not host:port");
     return;
   }
-  /* Numbers need no resolver. */
+  /* A numeric address needs no resolver. */
   if (uv_ip4_addr(host, port, (struct sockaddr_in *)&address) == 0 ||
       uv_ip6_addr(host, port, (struct sockaddr_in6 *)&address) == 0)
     link_open(h, (struct sockaddr *)&address);
@@ -209,8 +210,8 @@ void link_connect(struct peer_host *h) {
 
 /* ---- deadlines, silence, PING ---- */
 
-/* Notes when bytes last moved: in, or out of a backlog. (Bytes that went straight into the kernel
- * prove nothing: it takes a few for a host that is dead.) */
+/* Records when bytes last arrived or left a backlog. Bytes that the kernel took at once prove
+ * nothing, because it buffers some even for a dead host. */
 static void tick_activity(struct peer_host *h, uint64_t now) {
   const struct stream *s = h->stream;
   uint64_t unsent = stream_unsent_bytes(s);
@@ -222,7 +223,7 @@ static void tick_activity(struct peer_host *h, uint64_t now) {
   if (h->rx) drive_peer_of(h->rx->call->peer)->answered_ms = s->last_rx_ms;
 }
 
-/* A read that is late tells of its drive before it is answered. */
+/* A late read raises the drive's latency estimate even before it is answered. */
 static void tick_latency(const struct flight *f, uint64_t now) {
   uint8_t verb = f->call->req.verb;
   if (f->ended || (verb != PEER_READ && verb != PEER_FETCH)) return;
@@ -230,8 +231,8 @@ static void tick_latency(const struct flight *f, uint64_t now) {
   peer_latency_waits(f->call->peer, (now - f->started_ms) * 1000, now);
 }
 
-/* A host that does not answer a PING is silent for all its drives: nobody need find that out with a
- * call of his own. */
+/* If a host does not answer a PING, all its drives become suspect, so that no request has to
+ * discover the silence by waiting. */
 static void tick_silence(struct peer_host *h, uint64_t now) {
   if (!h->ping_out || now - MAX(h->active_ms, h->ping_ms) < PEER_SUSPECT_MS) return;
   for (unsigned i = 0; i < h->drive_count; i++) {
@@ -241,8 +242,8 @@ static void tick_silence(struct peer_host *h, uint64_t now) {
   }
 }
 
-/* Ends calls that are late, marks drives that are silent. True where the whole host has been silent
- * for the time that a call may take. */
+/* Ends late calls and marks silent drives. Returns true if the whole host has been silent for as
+ * long as a call may take. */
 static bool tick_flights(struct peer_host *h, uint64_t now) {
   bool silent = false;
   list_foreach_safe(l, &h->flights) {

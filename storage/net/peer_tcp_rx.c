@@ -1,8 +1,8 @@
-/* peer_tcp_rx.c: what a remote host answers.
+/* peer_tcp_rx.c: handles the answers of a remote host.
  *
- * An answer is checked against its request: a unit longer than its room, a unit that was not asked
- * for, or bulk behind anything but a FETCH is nonsense and costs the connection. An answer whose
- * call is gone (cancelled, timed out) is read and dropped. */
+ * Each answer is checked against its request. A unit that exceeds its buffer or was not requested,
+ * or bulk in reply to anything but FETCH, is a protocol error and closes the connection. The answer
+ * to a cancelled or timed-out call is read and discarded. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -21,7 +21,7 @@ static void note_answer(struct flight *f) {
   d->suspect_by_ping = false;
 }
 
-/* Body and plain fields into the call. */
+/* Copies the reply's body and plain fields into the call. */
 static int take_reply(struct flight *f, const struct frame_reply *r) {
   struct peer_reply *reply = &f->call->reply;
   if (r->body.len) {
@@ -35,7 +35,7 @@ static int take_reply(struct flight *f, const struct frame_reply *r) {
   return 0;
 }
 
-/* The units that follow fit the room that the call gave. */
+/* Returns true if the announced units fit the call's buffers. */
 static bool units_fit(const struct peer_request *req, const struct frame_reply *r) {
   if (r->unit_count == 0) return r->err < 0 || req->verb != PEER_FETCH;
   if (req->verb != PEER_FETCH || r->unit_count != req->unit_count) return false;
@@ -44,7 +44,7 @@ static bool units_fit(const struct peer_request *req, const struct frame_reply *
   return true;
 }
 
-/* All bytes are here: the call's own units say so. */
+/* Updates the call's units once all their bytes have arrived. */
 static void fetch_complete(struct peer_host *h, struct flight *f) {
   struct peer_request *req = &f->call->req;
   for (unsigned i = 0; i < h->rx_unit_count; i++) {
@@ -77,7 +77,7 @@ static int rx_reply(struct stream *s, const struct frame_header *head, struct sl
   if (frame_units_bytes(r.units, r.unit_count) != head->bulk_len)
     return stream_complain(s, "a reply whose units and bulk differ in length");
   struct flight *f = flight_find(h, head->stream);
-  if (!f) return 0; /* nobody waits for it any more; its bulk is dropped */
+  if (!f) return 0; /* the call has ended, so its bulk is discarded */
   if (!f->call) return stream_complain(s, "a reply to a control");
   if (!units_fit(&f->call->req, &r)) return stream_complain(s, "a reply with units not asked for");
   note_answer(f);
@@ -112,11 +112,11 @@ static int rx_control_reply(struct stream *s, const struct frame_header *head, s
 static int rx_pong(struct stream *s, struct slice meta) {
   struct peer_host *h = host_of(s);
   struct hello *now = calloc(1, sizeof *now);
-  if (!now) return 0; /* the next one will do */
+  if (!now) return 0; /* wait for the next PONG */
   struct byte_reader r = byte_reader_of(meta);
   int err = hello_get_pong(&r, now);
   h->ping_out = false;
-  for (unsigned i = 0; i < h->drive_count; i++) { /* only the host's silence spoke against these */
+  for (unsigned i = 0; i < h->drive_count; i++) { /* clear suspicion caused by PING alone */
     struct drive_peer *d = &h->drives[i];
     if (d->suspect_by_ping) d->peer.suspect = d->suspect_by_ping = false;
   }

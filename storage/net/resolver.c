@@ -1,5 +1,5 @@
-/* resolver.c: see resolver.h. One entry for each name that was ever asked for (the cluster's hosts:
- * few), never freed, as a thread may come back to it at any time. */
+/* resolver.c: keeps one entry for each hostname ever looked up. Entries are few (one per host) and
+ * are never freed, because a lookup thread may write to one at any time. */
 #include "storage/net/resolver.h"
 
 #include <errno.h>
@@ -28,7 +28,7 @@ void resolver_use(resolver_lookup_fn *lookup) {
   lookup_fn = lookup;
 }
 
-/* With the lock held. */
+/* The caller holds the lock. */
 static struct entry *entry_of(const char *host) {
   for (struct entry *e = entries; e; e = e->next)
     if (strcmp(e->host, host) == 0) return e;
@@ -65,8 +65,8 @@ static void *lookup_run(void *arg) {
   return NULL;
 }
 
-/* Detached: nobody waits for it, not even the end of the process. It takes no signals, which are
- * the main thread's. */
+/* The thread is detached, so it does not delay the exit of the process. It blocks signals, which
+ * the main thread handles. */
 static int lookup_start(struct entry *e) {
   pthread_attr_t attr;
   pthread_t thread;
@@ -80,7 +80,7 @@ static int lookup_start(struct entry *e) {
   pthread_sigmask(SIG_SETMASK, &old, NULL);
   pthread_attr_destroy(&attr);
   if (err == 0) e->begun++;
-  return err == EAGAIN ? -ENOMEM : -err; /* -EAGAIN would mean that it goes on */
+  return err == EAGAIN ? -ENOMEM : -err; /* -EAGAIN would mean "still running" */
 }
 
 static int question_begin(struct resolver_question *q, struct entry *e, const char **ret_why) {

@@ -1,12 +1,12 @@
-/* resolver.h: names into addresses, without holding up a loop, its end, or other names.
+/* resolver.h: resolves hostnames without blocking a loop, its shutdown or other lookups.
  *
- * getaddrinfo cannot be cancelled and takes up to 20 s where no name server answers. On libuv's
- * pool of four threads a few dead names would keep every live one waiting, and a loop could not
- * close before. So a name has a thread of its own while it is looked up, shared by all loops of the
- * process, and those who wait look in from time to time: nothing is owed to them, and they may go.
+ * getaddrinfo cannot be cancelled and takes up to 20 s if no name server answers. On libuv's pool
+ * of four threads, a few dead names would delay all others and keep a loop from closing. Each name
+ * therefore gets its own thread during a lookup, shared by all loops. Callers poll for the result
+ * and may stop polling at any time.
  *
- * Nothing is cached: a question is answered by a lookup that was under way when it was first asked,
- * or began then. */
+ * Nothing is cached. The answer comes from the lookup that was running, or was started, when the
+ * caller first asked. */
 #ifndef KOFN_STORAGE_NET_RESOLVER_H
 #define KOFN_STORAGE_NET_RESOLVER_H
 
@@ -19,21 +19,21 @@
 #define RESOLVER_POLL_MS_MIN 2
 #define RESOLVER_POLL_MS_MAX 250
 
-/* The caller's, zeroed before the first question. */
+/* The caller owns this struct and zeroes it before its first use. */
 struct resolver_question {
   uint64_t lookup;  /* which lookup answers it; 0: not asked yet */
   uint32_t poll_ms; /* when to ask again after -EAGAIN */
-  uint32_t answers; /* so far: a name with several addresses gives another one each time */
+  uint32_t answers; /* answers so far; rotates through a name's addresses */
 };
 
-/* 0 with an address of `host`, with this port, which ends the question; -EAGAIN: ask again after
- * q->poll_ms; another error, with words: it has no address, which ends the question too.
- * Any thread. */
+/* Returns 0 with an address for the hostname and port, or -EAGAIN if the caller should ask again
+ * after q->poll_ms. Any other error comes with a message and, like success, ends the question. Any
+ * thread may call this. */
 _must_check_ int resolver_ask(struct resolver_question *q, const char *host, uint16_t port,
                               struct sockaddr_storage *ret_address, const char **ret_why);
 
-/* Tests put their own in place of getaddrinfo, before any question; its result is freed with
- * freeaddrinfo. */
+/* Tests may replace getaddrinfo before the first question. The resolver frees the replacement's
+ * result with freeaddrinfo. */
 typedef int resolver_lookup_fn(const char *host, const char *service, const struct addrinfo *hints,
                                struct addrinfo **ret_all);
 void resolver_use(resolver_lookup_fn *lookup);

@@ -1,10 +1,9 @@
-/* stream_rx.c: the reading half of a stream: staging, frames, the steps of the handshake.
+/* stream_rx.c: the reading half of a stream. It parses frames and drives the handshake.
  *
- *   header (staging) -> meta (staging, or a buffer of its own) -> bulk (the owner's units) ->
- * header
+ *   header (inbox) -> meta (inbox, or its own buffer) -> bulk (the owner's units) -> next header
  *
- * Where bulk begins in staging, its first bytes are copied (at most STREAM_STAGING_BYTES); the rest
- * is read by the kernel into its place. */
+ * Bulk that has already arrived in the inbox is copied (at most STREAM_INBOX_BYTES). The kernel
+ * reads the rest directly into the units. */
 #include "storage/net/stream_rx.h"
 
 #include <assert.h>
@@ -23,7 +22,7 @@ static bool bulk_finished(const struct stream *s) {
   return s->bulk_left == 0;
 }
 
-/* The next contiguous room for bulk: units that follow each other in memory are one. */
+/* Returns the next contiguous buffer for bulk, merging units that are adjacent in memory. */
 static uv_buf_t bulk_room(struct stream *s) {
   while (s->bulk_off == s->bulk[s->bulk_unit].len) {
     s->bulk_unit++;
@@ -63,7 +62,7 @@ void stream_bulk_drop(struct stream *s) {
   s->bulk = NULL;
 }
 
-/* Takes staged bytes into the bulk's place. */
+/* Copies bulk from the inbox into the owner's units. */
 static void take_bulk(struct stream *s) {
   while (staged(s) > 0 && s->bulk_left > 0) {
     size_t n = MIN(staged(s), (size_t)s->bulk_left);
@@ -94,7 +93,7 @@ static void send_proof(struct stream *s) {
   stream_post(s, &w);
 }
 
-/* A step was refused by handshake.c: tell the other end, then our owner. */
+/* Reports a failed handshake step to the peer and then to the owner. */
 static void shake_failed(struct stream *s, int err) {
   snprintf(s->why, sizeof s->why, "%s", s->hs.why);
   stream_refuse(s, err == ERR_PROTOCOL ? STREAM_NONSENSE : STREAM_WE_REFUSED, err);
@@ -192,7 +191,7 @@ static void take_meta(struct stream *s) {
   s->meta_have = 0;
 }
 
-/* One step with what is here; false where more bytes are needed. */
+/* Takes one parsing step. Returns false if it needs more bytes. */
 static bool step(struct stream *s) {
   switch (s->rx) {
     case STREAM_RX_HEADER:
@@ -229,7 +228,7 @@ static void process(struct stream *s) {
 static void rx_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf) {
   (void)suggested;
   struct stream *s = handle->data;
-  if (s->state == STREAM_ENDED) { /* draining behind a BYE */
+  if (s->state == STREAM_ENDED) { /* draining after a BYE */
     *buf = uv_buf_init((char *)s->staging, sizeof s->staging);
     return;
   }
@@ -287,7 +286,7 @@ void stream_pause(struct stream *s) {
 void stream_resume(struct stream *s) {
   if (!s->paused || s->state == STREAM_ENDED) return;
   s->paused = false;
-  s->last_rx_ms = uv_now(s->loop); /* the silence was ours */
+  s->last_rx_ms = uv_now(s->loop); /* the pause does not count as the peer's silence */
   process(s);
   if (s->paused || s->state == STREAM_ENDED) return;
   int err = stream_rx_start(s);

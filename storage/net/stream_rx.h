@@ -1,16 +1,16 @@
-/* stream_rx.h: between stream.c and stream_rx.c. */
+/* stream_rx.h: the private interface between stream.c and stream_rx.c. */
 #ifndef KOFN_STORAGE_NET_STREAM_RX_H
 #define KOFN_STORAGE_NET_STREAM_RX_H
 
 #include "storage/net/stream.h"
 
 _must_check_ int stream_rx_start(struct stream *s);
-/* From now on whatever arrives is dropped; the other's EOF closes. */
+/* Discards all further input, and closes the stream at the peer's EOF. */
 void stream_rx_drain(struct stream *s);
 
-/* The stream found its end. On one that has ended already it only closes. */
+/* Ends the stream and notifies the owner. If the stream has already ended, this only closes it. */
 void stream_fail(struct stream *s, enum stream_end end, int err, const char *why);
-/* The same with a BYE; s->why holds the words. */
+/* Works like stream_fail, but sends a BYE with the message in s->why. */
 void stream_refuse(struct stream *s, enum stream_end end, int err);
 
 #endif
