@@ -10,7 +10,7 @@
 #ifndef KOFN_SERVER_ADMIN_ADMIN_H
 #define KOFN_SERVER_ADMIN_ADMIN_H
 
-#include "server/host/worker.h"
+#include "server/host/host.h"
 #include "server/http/http.h"
 
 /* `worker` outlives the server. */

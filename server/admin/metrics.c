@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "codec/xor/blocks.h"
+#include "config/base/fd_limit.h"
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
 
@@ -54,6 +55,10 @@ static void metrics_process(struct worker *w, struct byte_writer *out) {
       {"kofn_buffer_waits_total", "counter", "Waits for a stripe buffer", e.buffer_waits},
       {"kofn_buffer_timeouts_total", "counter", "Waits for a stripe buffer that ended in SlowDown",
        e.buffer_timeouts},
+      {"kofn_file_descriptors_max", "gauge", "Limit of open files and sockets", fd_limit()},
+      {"kofn_file_descriptor_shortages_total", "counter",
+       "Attempts to open a file or a connection that found no free descriptor",
+       fd_limit_failures()},
   };
   for (size_t i = 0; i < ARRAY_LEN(rows); i++)
     metric(out, rows[i].name, rows[i].type, rows[i].help, rows[i].value);

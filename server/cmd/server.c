@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -13,15 +12,16 @@
 #include "codec/sum/digest.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
+#include "config/base/fd_limit.h"
 #include "server/access/users.h"
+#include "server/admin/admin.h"
 #include "server/cmd/cmd.h"
-#include "server/host/worker.h"
+#include "server/host/host.h"
 #include "storage/loop/listen.h"
 
 #define KEYS_FILE_BYTES_MAX 256
 #define ACCESS_KEY_LEN 20
 #define SECRET_KEY_LEN 40
-#define FILES_WANTED 65536
 
 /* Set by SIGINT and SIGTERM until server_hold_signals. */
 static int server_stop;
@@ -48,13 +48,12 @@ static void server_hold_signals(void) {
   pthread_sigmask(SIG_BLOCK, &set, NULL);
 }
 
-/* Connections and open chunk files want more than the usual 1,024 descriptors. */
+/* Connections and open chunk files need more than the usual 1,024 descriptors. */
 static void server_raise_files(void) {
-  struct rlimit lim;
-  if (getrlimit(RLIMIT_NOFILE, &lim) < 0 || lim.rlim_cur >= FILES_WANTED) return;
-  lim.rlim_cur =
-      lim.rlim_max == RLIM_INFINITY ? FILES_WANTED : MIN((rlim_t)FILES_WANTED, lim.rlim_max);
-  setrlimit(RLIMIT_NOFILE, &lim);
+  int err = fd_limit_raise();
+  if (err < 0)
+    log_warn("server", "cannot raise the limit of %llu file descriptors: %s",
+             (unsigned long long)fd_limit(), err_words(err));
 }
 
 /* Without a file, the state stands under the user's own state directory, one for each set of
@@ -220,7 +219,7 @@ static int server_run(struct config *s, const struct cluster_map *map,
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
-      host_run(s, map, cluster, cpu, capacity) == 0)
+      host_run(s, map, cluster, cpu, capacity, admin_handler) == 0)
     result = CMD_OK;
 out:
   if (cpu) cpu_lanes_stop(cpu);

@@ -4,6 +4,8 @@
  * close peers -> free
  *
  * The main thread only waits; each worker's own thread does all that touches its loop. */
+#include "server/host/host.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
@@ -96,8 +98,8 @@ static void host_wait_signal(void) {
 }
 
 int host_run(const struct config *s, const struct cluster_map *map, struct cluster *cluster,
-             struct cpu_lanes *cpu, const struct capacity *capacity) {
-  struct host host = {.config = s, .map = map, .cluster = cluster, .cpu = cpu};
+             struct cpu_lanes *cpu, const struct capacity *capacity, host_admin_fn admin) {
+  struct host host = {.config = s, .map = map, .cluster = cluster, .cpu = cpu, .admin = admin};
   pthread_mutex_init(&host.look, NULL);
   host.worker_count = capacity->workers;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;

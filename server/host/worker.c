@@ -5,21 +5,21 @@
 #include "config/base/err.h"
 #include "server/access/users.h"
 #include "server/access/users_root.h"
-#include "server/admin/admin.h"
+#include "server/host/host.h"
 #include "server/host/worker_run.h"
 #include "server/lifecycle/lifecycle.h"
 #include "server/s3/dispatch.h"
 
 #define WORKER_POLL_MS 10
 
-enum worker_stage {
-  STAGE_SERVING,
-  STAGE_DRAIN_HTTP,   /* S3 and admin connections finish */
-  STAGE_STOP_SWEEP,   /* background work ends */
-  STAGE_WAIT_OBJECTS, /* stragglers of answered operations */
-  STAGE_STOP_CHUNKS,  /* peers' calls on our drives end */
-  STAGE_CLOSE_PEERS,  /* connections to other hosts */
-  STAGE_DONE,
+enum worker_phase {
+  PHASE_SERVING,
+  PHASE_DRAIN_HTTP,   /* S3 and admin connections finish */
+  PHASE_STOP_SWEEP,   /* background work ends */
+  PHASE_WAIT_OBJECTS, /* stragglers of answered operations */
+  PHASE_STOP_CHUNKS,  /* peers' calls on our drives end */
+  PHASE_CLOSE_PEERS,  /* connections to other hosts */
+  PHASE_DONE,
 };
 
 static void worker_advance(struct worker_run *run);
@@ -79,14 +79,16 @@ static int worker_open_servers(struct worker *w) {
     }
   }
   struct http_handler s3 = s3_handler(&w->s3);
-  int err = http_server_start(w->env, s->server.s3_listen, &s3, &limits, &w->s3_server);
+  int err =
+      http_server_start(w->env, s->server.s3_listen, &transport_tcp, &s3, &limits, &w->s3_server);
   if (err < 0) {
     log_error("server", "cannot listen on %s for S3: %s", s->server.s3_listen, err_words(err));
     return err;
   }
   if (w->index != 0) return 0;
-  struct http_handler admin = admin_handler(w);
-  err = http_server_start(w->env, s->server.admin_listen, &admin, &limits, &w->admin_server);
+  struct http_handler admin = w->host->admin(w);
+  err = http_server_start(w->env, s->server.admin_listen, &transport_tcp, &admin, &limits,
+                          &w->admin_server);
   if (err < 0) {
     log_error("server", "cannot listen on %s for admin: %s", s->server.admin_listen,
               err_words(err));
@@ -140,7 +142,7 @@ static void worker_one_closed(void *arg) {
 
 static void worker_grace_over(struct env_timer *t) {
   struct worker_run *run = container_of(t, struct worker_run, grace);
-  if (run->stage != STAGE_DRAIN_HTTP) return;
+  if (run->phase != PHASE_DRAIN_HTTP) return;
   log_warn("server", "shutdown_grace is over: closing the connections that are left");
   if (run->worker->s3_server) http_server_abort(run->worker->s3_server);
   if (run->worker->admin_server) http_server_abort(run->worker->admin_server);
@@ -168,19 +170,19 @@ static void worker_close_peers(struct worker_run *run) {
   }
 }
 
-/* The only place where the next stage starts. */
+/* The only place where the next phase starts. */
 static void worker_advance(struct worker_run *run) {
   struct worker *w = run->worker;
-  while (run->closing == 0 && run->stage < STAGE_DONE) {
-    if (run->stage == STAGE_WAIT_OBJECTS && (w->objects.running > 0 || w->s3.running > 0)) {
+  while (run->closing == 0 && run->phase < PHASE_DONE) {
+    if (run->phase == PHASE_WAIT_OBJECTS && (w->objects.running > 0 || w->s3.running > 0)) {
       worker_wait(run);
       return;
     }
-    switch (++run->stage) {
-      case STAGE_DRAIN_HTTP:
+    switch (++run->phase) {
+      case PHASE_DRAIN_HTTP:
         worker_drain_http(run);
         break;
-      case STAGE_STOP_SWEEP:
+      case PHASE_STOP_SWEEP:
         env_timer_stop(w->objects.env, &run->grace);
         users_root_stop(w->users_root);
         if (w->lifecycle) {
@@ -191,12 +193,12 @@ static void worker_advance(struct worker_run *run) {
         run->closing++;
         object_sweep_stop(TAKE(w->sweep), worker_one_closed, run);
         break;
-      case STAGE_STOP_CHUNKS:
+      case PHASE_STOP_CHUNKS:
         if (!w->chunk_server) break;
         run->closing++;
         chunk_server_stop(TAKE(w->chunk_server), worker_one_closed, run);
         break;
-      case STAGE_CLOSE_PEERS:
+      case PHASE_CLOSE_PEERS:
         worker_close_peers(run);
         break;
       default:
@@ -243,7 +245,7 @@ static void *worker_thread(void *arg) {
   err = worker_open(w);
   worker_tell(run, err);
   if (err < 0 && w->env) worker_advance(run); /* takes down what was set up */
-  while (w->env && run->stage < STAGE_DONE) uv_run(&w->loop, UV_RUN_ONCE);
+  while (w->env && run->phase < PHASE_DONE) uv_run(&w->loop, UV_RUN_ONCE);
   worker_free(w);
   return NULL;
 }

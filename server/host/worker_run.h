@@ -18,7 +18,7 @@ struct worker_run {
   uint64_t grace_ms;
   /* the loop's own */
   struct env_timer grace, poll;
-  unsigned stage;
+  unsigned phase;
   unsigned closing; /* handles groups not yet closed */
 };
 

@@ -3,8 +3,8 @@
  *   IDLE -> HEAD -> REQUEST -> (SKIP) -> IDLE ... -> LINGER -> closed
  *
  * Reading is on from the start and is stopped only where bytes arrive that nobody wants yet: the
- * allocation callback then offers nothing, libuv reports UV_ENOBUFS without reading, and TCP
- * pushes back. A body that is pulled as fast as it comes therefore costs no uv_read_stop at all.
+ * connection then offers no buffer, the transport reports UV_ENOBUFS without reading, and TCP
+ * pushes back. A body that is pulled as fast as it comes therefore costs no read_stop at all.
  * While a handler works on a request whose body is over, up to HTTP_AHEAD_BYTES_MAX are read
  * ahead, so that a client that goes away is noticed. An end of file behind a whole request is a
  * half close: the answer is still sent. */
@@ -86,8 +86,8 @@ static size_t input_room(const struct http_conn *conn) {
   return conn->in_len < HTTP_READ_BYTES ? HTTP_READ_BYTES - conn->in_len : 0;
 }
 
-static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf) {
-  struct http_conn *conn = container_of(handle, struct http_conn, tcp);
+static uv_buf_t on_buffer(struct transport *t) {
+  struct http_conn *conn = container_of(t, struct http_conn, transport);
   uint8_t *at = NULL;
   size_t room = 0;
   conn->into = HTTP_INTO_BODY;
@@ -104,17 +104,17 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf) {
       at = conn->server->scratch;
     }
   }
-  *buf = uv_buf_init((char *)at, (unsigned)MIN(room, (size_t)INT32_MAX));
+  return uv_buf_init((char *)at, (unsigned)MIN(room, (size_t)INT32_MAX));
 }
 
 static void read_stop(struct http_conn *conn) {
-  uv_read_stop((uv_stream_t *)&conn->tcp);
+  conn->transport.ops->read_stop(&conn->transport);
   conn->reading = false;
 }
 
-static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf) {
-  struct http_conn *conn = container_of(stream, struct http_conn, tcp);
-  if (n == 0 || conn->dead) return;
+static void on_received(struct transport *t, ssize_t n) {
+  struct http_conn *conn = container_of(t, struct http_conn, transport);
+  if (conn->dead) return;
   if (n == UV_ENOBUFS) {
     read_stop(conn);
     return;
@@ -152,14 +152,14 @@ void http_conn_read_update(struct http_conn *conn) {
   if (!wanted && conn->phase == HTTP_PHASE_REQUEST) wanted = http_body_direct(conn->ex, &at) > 0;
   if (!wanted) return;
   conn->reading = true;
-  if (uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read) < 0)
+  if (conn->transport.ops->read_start(&conn->transport) < 0)
     http_conn_kill(conn, ERR_CLIENT_GONE, false);
 }
 
 /* ---- closing ---- */
 
-static void on_closed(uv_handle_t *handle) {
-  struct http_conn *conn = container_of(handle, struct http_conn, tcp);
+static void on_closed(struct transport *t) {
+  struct http_conn *conn = container_of(t, struct http_conn, transport);
   conn->handle_closed = true;
   http_conn_turn(conn);
 }
@@ -172,16 +172,20 @@ void http_conn_kill(struct http_conn *conn, int err, bool reset) {
     http_body_fail(conn->ex, err);
     http_out_fail(conn->ex, err);
   }
-  /* A reset is not possible behind a shutdown: then a plain close has to do. */
-  if (!reset || uv_tcp_close_reset(&conn->tcp, on_closed) < 0)
-    uv_close((uv_handle_t *)&conn->tcp, on_closed);
+  conn->transport.ops->close(&conn->transport, reset);
   http_conn_wake(conn);
 }
 
-static void on_shutdown(uv_shutdown_t *req, int status) {
-  struct http_conn *conn = container_of(req, struct http_conn, shutdown);
-  if (status < 0 && !conn->dead) http_conn_kill(conn, ERR_CLIENT_GONE, false);
+static void on_shutdown_failed(struct transport *t) {
+  http_conn_kill(container_of(t, struct http_conn, transport), ERR_CLIENT_GONE, false);
 }
+
+const struct transport_events http_conn_events = {
+    .buffer = on_buffer,
+    .received = on_received,
+    .shutdown_failed = on_shutdown_failed,
+    .closed = on_closed,
+};
 
 /* The last answer is out. Closing with bytes unread would reset the connection, and the client
  * might lose the answer: so our side is shut down, and the client's bytes are dropped for a
@@ -191,7 +195,7 @@ static void linger(struct http_conn *conn) {
   input_drop(conn);
   conn->phase = HTTP_PHASE_LINGER;
   conn->since_ms = http_server_now(conn->server);
-  if (conn->eof || uv_shutdown(&conn->shutdown, (uv_stream_t *)&conn->tcp, on_shutdown) < 0)
+  if (conn->eof || conn->transport.ops->shutdown(&conn->transport) < 0)
     http_conn_kill(conn, ERR_CLIENT_GONE, false);
 }
 
@@ -396,7 +400,7 @@ static void check_request(struct http_conn *conn, uint64_t now) {
   struct http_exchange *ex = conn->ex;
   uint64_t limit = conn->server->limits.body_timeout_ms;
   if (ex->writing) {
-    size_t unsent = http_out_unsent(conn);
+    size_t unsent = conn->transport.ops->unsent(&conn->transport);
     if (unsent < ex->seen_unsent) conn->moved_ms = now;
     ex->seen_unsent = unsent;
     if (now - conn->moved_ms < limit) return;

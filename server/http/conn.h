@@ -20,6 +20,7 @@
 #include "config/base/list.h"
 #include "server/http/chunked.h"
 #include "server/http/http.h"
+#include "storage/loop/listener.h"
 
 #define HTTP_AHEAD_BYTES_MAX 16384u  /* read ahead of a request that is being answered */
 #define HTTP_INPUT_SMALL_BYTES 4096u /* first size of a connection's own input buffer */
@@ -34,7 +35,6 @@
 #define HTTP_SPARE_EXCHANGES_MAX 32u
 #define HTTP_SPARE_BYTES_MAX 16384u /* a buffer that a spare exchange may keep */
 #define HTTP_OVERFLOW_MAX 64u       /* connections beyond connections_max that are told so */
-#define HTTP_BACKLOG 1024
 
 enum http_framing { HTTP_FRAMING_NONE, HTTP_FRAMING_LENGTH, HTTP_FRAMING_CHUNKED };
 
@@ -77,9 +77,8 @@ struct http_exchange {
   bool continue_empty; /* 100-continue was asked for without a body: see read_expect */
   uint64_t length_out, sent_out;
   char chunk_line[24];
-  uv_write_t write, continue_write;
-  bool writing, continuing; /* uv_write under way */
-  size_t write_left;
+  struct transport_write write, continue_write;
+  bool writing, continuing; /* the transport has queued that write */
   size_t seen_unsent; /* bytes not yet at the client at the last look: progress of an answer */
   sink_cb sink_cb;
   void *sink_arg;
@@ -104,8 +103,7 @@ struct http_scan {
 enum http_read_into { HTTP_INTO_SCRATCH, HTTP_INTO_INPUT, HTTP_INTO_BODY };
 
 struct http_conn {
-  uv_tcp_t tcp;
-  uv_shutdown_t shutdown;
+  struct transport transport;
   struct http_server *server;
   struct list link;      /* server->conns, or server->spare_conns */
   struct list wake_link; /* server->awake */
@@ -133,14 +131,15 @@ struct http_server {
   struct env *env;
   struct http_handler handler;
   struct http_limits limits;
-  uv_tcp_t listener;
+  const struct transport_ops *transport;
+  struct listener listener;
   uv_idle_t waker; /* active while `awake` has entries */
   unsigned handles_open;
   struct list conns, awake, spare_conns, spare_exchanges;
   unsigned conns_open, spare_conn_count, spare_exchange_count;
   struct env_timer sweep;
   uint64_t sweep_ms;
-  bool draining, drained_told, accept_owed;
+  bool draining, drained_told;
   void (*drained)(void *arg);
   void *drained_arg;
   uint64_t id_state;
@@ -174,7 +173,8 @@ const char *http_server_date(struct http_server *s);
 void http_server_wake(struct http_server *s, struct http_conn *conn);
 
 /* ---- conn.c ---- */
-/* The connection was accepted (conn->tcp is open). */
+extern const struct transport_events http_conn_events;
+/* Starts to serve a connection whose transport is open. */
 void http_conn_start(struct http_conn *conn);
 void http_conn_turn(struct http_conn *conn);
 /* Something was recorded: a turn follows, unless one is running. */
@@ -215,8 +215,6 @@ void http_body_fail(struct http_exchange *ex, int err);
 
 /* ---- out.c ---- */
 extern const struct sink_ops http_sink_ops;
-/* Bytes of the answer that the client's kernel has not taken yet. */
-size_t http_out_unsent(struct http_conn *conn);
 void http_out_fail(struct http_exchange *ex, int err);
 
 #endif

@@ -12,6 +12,7 @@
 #define KOFN_SERVER_HTTP_HTTP_H
 
 #include "config/base/bytes.h"
+#include "server/http/transport.h"
 #include "storage/loop/env_uv.h"
 #include "storage/object/body.h"
 
@@ -53,6 +54,7 @@ struct http_request {
   bool has_length;  /* a Content-Length header was there */
   bool chunked;
   bool expect_continue; /* still owed; sent at the first body read or by http_continue */
+  bool secure;          /* the transport is encrypted */
   bool peer_is_loopback;
   const char *peer; /* the address, without port; "" where it is not known */
   char id[17];      /* request id, upper-case hex: x-amz-request-id */
@@ -84,6 +86,7 @@ struct http_server;
 
 /* Listens with SO_REUSEPORT on `address` ("host:port"). */
 _must_check_ int http_server_start(struct env_uv *env, const char *address,
+                                   const struct transport_ops *transport,
                                    const struct http_handler *handler,
                                    const struct http_limits *limits,
                                    struct http_server **ret_server);

@@ -2,8 +2,10 @@
 #include "server/http/local_user.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <stdio.h>
 
+#include "config/base/fd_limit.h"
 #include "server/http/conn.h"
 
 #define PEER_LINE_BYTES_MAX 512
@@ -42,7 +44,7 @@ static int table_uid(const char *path, const char *local, const char *remote) {
   int uid = ERR_NOT_FOUND, found;
   unsigned long inode;
   FILE *f = fopen(path, "re");
-  if (!f) return ERR_NOT_FOUND;
+  if (!f) return fd_limit_note(-errno, "look up the user of a local connection");
   while (uid < 0 && fgets(line, sizeof line, f)) {
     if (sscanf(line, " %*[0-9]: %47s %47s %2s %*s %*s %*s %d %*s %lu", l, r, state, &found,
                &inode) != 5)
@@ -59,7 +61,7 @@ int http_peer_uid(const struct http_request *req) {
   struct sockaddr_storage peer = {0}, self = {0};
   int peer_len = sizeof peer, self_len = sizeof self;
   char local[40], remote[40];
-  const uv_tcp_t *tcp = &req->conn->tcp;
+  const uv_tcp_t *tcp = &req->conn->transport.tcp;
   if (!req->peer_is_loopback) return ERR_REFUSED;
   if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &peer_len) < 0 ||
       uv_tcp_getsockname(tcp, (struct sockaddr *)&self, &self_len) < 0)

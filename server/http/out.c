@@ -1,14 +1,12 @@
 /* out.c: answers.
  *
  * Every write is tried at once (head and first bytes together); only what the kernel does not take
- * goes through uv_write. Nothing is copied but the body of http_respond. A write that the client
+ * waits in the transport. Nothing is copied but the body of http_respond. A write that the client
  * does not read for body_timeout_ms ends the connection: http_conn_check. */
 #include <assert.h>
-#include <linux/sockios.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 
 #include "config/base/log.h"
 #include "server/http/conn.h"
@@ -117,14 +115,14 @@ void http_out_fail(struct http_exchange *ex, int err) {
   ex->sink_done = true;
 }
 
-static void on_written(uv_write_t *write, int status) {
+static void on_written(struct transport_write *write, int status) {
   struct http_exchange *ex = container_of(write, struct http_exchange, write);
   struct http_conn *conn = ex->req.conn;
   ex->writing = false;
   if (status < 0)
     http_conn_kill(conn, ERR_CLIENT_GONE, false);
   else
-    HTTP_COUNT(conn->server->stats.bytes_out, ex->write_left);
+    HTTP_COUNT(conn->server->stats.bytes_out, write->queued_bytes);
   if (ex->sink_active && !ex->sink_done) {
     ex->sink_err = conn->dead;
     ex->sink_done = true;
@@ -132,7 +130,7 @@ static void on_written(uv_write_t *write, int status) {
   http_conn_turn(conn);
 }
 
-static void on_continue_written(uv_write_t *write, int status) {
+static void on_continue_written(struct transport_write *write, int status) {
   struct http_exchange *ex = container_of(write, struct http_exchange, continue_write);
   struct http_conn *conn = ex->req.conn;
   ex->continuing = false;
@@ -146,44 +144,27 @@ static size_t bufs_bytes(const uv_buf_t *bufs, unsigned count) {
   return n;
 }
 
-/* Sends what the kernel takes now; the rest, if any, follows by `req`. True when all is out.
- * The connection is dead afterwards where that fails. */
-static bool out_send(struct http_conn *conn, uv_write_t *req, uv_write_cb cb, uv_buf_t *bufs,
+/* Returns true if a part of the bytes was queued, so that w->done will run. A write that fails
+ * kills the connection. */
+static bool out_send(struct http_conn *conn, struct transport_write *w, uv_buf_t *bufs,
                      unsigned count) {
-  uv_stream_t *stream = (uv_stream_t *)&conn->tcp;
   size_t total = bufs_bytes(bufs, count);
-  if (total == 0) return true;
-  int sent = uv_try_write(stream, bufs, count);
-  if (sent == UV_EAGAIN) sent = 0;
-  if (sent < 0) {
+  if (total == 0) return false;
+  if (conn->transport.ops->write(&conn->transport, w, bufs, count) < 0) {
     http_conn_kill(conn, ERR_CLIENT_GONE, false);
-    return true;
+    return false;
   }
-  HTTP_COUNT(conn->server->stats.bytes_out, sent);
+  HTTP_COUNT(conn->server->stats.bytes_out, total - w->queued_bytes);
   conn->moved_ms = http_server_now(conn->server);
-  if ((size_t)sent == total) return true;
-  size_t skip = (size_t)sent;
-  while (skip >= bufs->len) {
-    skip -= bufs->len;
-    bufs++;
-    count--;
-  }
-  bufs->base += skip;
-  bufs->len -= skip;
-  if (uv_write(req, stream, bufs, count, cb) == 0) return false;
-  http_conn_kill(conn, ERR_CLIENT_GONE, false);
-  return true;
+  return w->queued_bytes > 0;
 }
 
 static void out_write(struct http_exchange *ex, uv_buf_t *bufs, unsigned count) {
   struct http_conn *conn = ex->req.conn;
   assert(!ex->writing);
   if (conn->dead) return;
-  size_t total = bufs_bytes(bufs, count);
-  size_t before = uv_stream_get_write_queue_size((uv_stream_t *)&conn->tcp);
-  if (out_send(conn, &ex->write, on_written, bufs, count)) return;
-  ex->writing = true;
-  ex->write_left = MIN(total, uv_stream_get_write_queue_size((uv_stream_t *)&conn->tcp) - before);
+  ex->write.done = on_written;
+  ex->writing = out_send(conn, &ex->write, bufs, count);
   ex->seen_unsent = SIZE_MAX;
 }
 
@@ -198,17 +179,6 @@ static unsigned out_head_buf(struct http_exchange *ex, uv_buf_t *bufs) {
   ex->head_sent = true;
   bufs[0] = buf_of(ex->head_out.data, ex->head_out.len);
   return 1;
-}
-
-size_t http_out_unsent(struct http_conn *conn) {
-  size_t n = uv_stream_get_write_queue_size((uv_stream_t *)&conn->tcp);
-  uv_os_fd_t fd;
-  int queued = 0;
-  /* What the kernel took may wait there for a slow client: its acknowledgements are progress. */
-  if (uv_fileno((uv_handle_t *)&conn->tcp, &fd) == 0 && ioctl(fd, SIOCOUTQ, &queued) == 0 &&
-      queued > 0)
-    n += (size_t)queued;
-  return n;
 }
 
 /* ---- the sink ---- */
@@ -344,7 +314,8 @@ void http_continue(struct http_request *req) {
   req->expect_continue = false;
   HTTP_COUNT(conn->server->stats.by_status[1], 1);
   uv_buf_t buf = buf_of(HTTP_CONTINUE, sizeof HTTP_CONTINUE - 1);
-  ex->continuing = !out_send(conn, &ex->continue_write, on_continue_written, &buf, 1);
+  ex->continue_write.done = on_continue_written;
+  ex->continuing = out_send(conn, &ex->continue_write, &buf, 1);
 }
 
 void http_close_after(struct http_request *req) {

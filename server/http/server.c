@@ -7,11 +7,8 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdlib.h>
-#include <unistd.h>
 
-#include "config/base/log.h"
 #include "server/http/conn.h"
-#include "storage/loop/listen.h"
 
 #define SWEEP_MS_MIN 10u
 #define SWEEP_MS_MAX 1000u
@@ -75,6 +72,7 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
   ex->head_cap = head_cap;
   ex->req.conn = conn;
   ex->req.body.ops = &http_body_ops;
+  ex->req.secure = conn->transport.ops->is_secure(&conn->transport);
   ex->req.peer_is_loopback = conn->peer_is_loopback;
   ex->req.peer = conn->peer;
   ex->req.started_ms = http_server_now(s);
@@ -107,6 +105,8 @@ static struct http_conn *conn_new(struct http_server *s) {
     if (!conn) return NULL;
   }
   conn->server = s;
+  conn->transport.ops = s->transport;
+  conn->transport.events = &http_conn_events;
   list_push_back(&s->conns, &conn->link);
   s->conns_open++;
   HTTP_COUNT(s->stats.connections, 1);
@@ -149,33 +149,21 @@ static void peer_name(uv_tcp_t *tcp, char *out, size_t cap) {
     out[0] = 0;
 }
 
-static void on_connection(uv_stream_t *listener, int status) {
-  struct http_server *s = container_of(listener, struct http_server, listener);
-  if (status < 0) {
-    log_warn("http", "accept failed: %s", err_name(status));
-    return;
-  }
+static int on_connection(struct listener *l, int fd) {
+  struct http_server *s = container_of(l, struct http_server, listener);
   struct http_conn *conn = conn_new(s);
-  if (!conn) { /* libuv keeps the connection; the sweep tries again */
-    s->accept_owed = true;
-    return;
-  }
-  if (uv_tcp_init(env_uv_loop(s->env_uv), &conn->tcp) < 0) {
-    s->accept_owed = true;
-    http_conn_release(conn);
-    return;
-  }
-  if (uv_accept(listener, (uv_stream_t *)&conn->tcp) < 0 || s->draining ||
+  if (!conn) return -ENOMEM;
+  if (s->transport->open(&conn->transport, env_uv_loop(s->env_uv), fd) < 0 ||
       s->conns_open > s->limits.connections_max + HTTP_OVERFLOW_MAX) {
     http_conn_kill(conn, ERR_CLIENT_GONE, true);
-    return;
+    return 0;
   }
-  uv_tcp_nodelay(&conn->tcp, 1);
-  conn->peer_is_loopback = is_loopback(&conn->tcp);
-  peer_name(&conn->tcp, conn->peer, sizeof conn->peer);
+  conn->peer_is_loopback = is_loopback(&conn->transport.tcp);
+  peer_name(&conn->transport.tcp, conn->peer, sizeof conn->peer);
   conn->overflow = s->conns_open > s->limits.connections_max;
   if (!s->sweep.armed) env_timer_start(s->env, &s->sweep, s->sweep_ms);
   http_conn_start(conn);
+  return 0;
 }
 
 static void on_sweep(struct env_timer *timer) {
@@ -183,11 +171,7 @@ static void on_sweep(struct env_timer *timer) {
   uint64_t now = http_server_now(s);
   /* A connection is freed only in its own turn, so the list stands still here. */
   list_foreach(it, &s->conns) http_conn_check(container_of(it, struct http_conn, link), now);
-  if (s->accept_owed && !s->draining) {
-    s->accept_owed = false;
-    on_connection((uv_stream_t *)&s->listener, 0);
-  }
-  if (s->conns_open || s->accept_owed) env_timer_start(s->env, &s->sweep, s->sweep_ms);
+  if (s->conns_open) env_timer_start(s->env, &s->sweep, s->sweep_ms);
 }
 
 /* ---- the loop's next turn ---- */
@@ -224,8 +208,8 @@ static void server_destroy(struct http_server *s) {
   free(s);
 }
 
-static void on_listener_closed(uv_handle_t *handle) {
-  struct http_server *s = container_of(handle, struct http_server, listener);
+static void on_listener_closed(struct listener *l) {
+  struct http_server *s = container_of(l, struct http_server, listener);
   if (--s->handles_open == 0) server_destroy(s);
 }
 
@@ -234,29 +218,14 @@ static void on_waker_closed(uv_handle_t *handle) {
   if (--s->handles_open == 0) server_destroy(s);
 }
 
-static void stop_listening(struct http_server *s) {
-  if (!uv_is_closing((uv_handle_t *)&s->listener))
-    uv_close((uv_handle_t *)&s->listener, on_listener_closed);
-}
-
 static uint64_t sweep_interval(const struct http_limits *limits) {
   uint64_t least = MIN(limits->header_timeout_ms, limits->idle_timeout_ms);
   least = MIN(least, limits->body_timeout_ms);
   return MAX((uint64_t)SWEEP_MS_MIN, MIN((uint64_t)SWEEP_MS_MAX, least / 4));
 }
 
-static int server_listen(struct http_server *s, const char *address) {
-  int fd = listen_open(address);
-  if (fd < 0) return fd;
-  int err = uv_tcp_open(&s->listener, fd);
-  if (err < 0) {
-    close(fd);
-    return err;
-  }
-  return uv_listen((uv_stream_t *)&s->listener, HTTP_BACKLOG, on_connection);
-}
-
-int http_server_start(struct env_uv *env, const char *address, const struct http_handler *handler,
+int http_server_start(struct env_uv *env, const char *address,
+                      const struct transport_ops *transport, const struct http_handler *handler,
                       const struct http_limits *limits, struct http_server **ret_server) {
   struct http_server *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
@@ -271,18 +240,15 @@ int http_server_start(struct env_uv *env, const char *address, const struct http
   list_init(&s->spare_conns);
   list_init(&s->spare_exchanges);
   env_random(s->env, &s->id_state, sizeof s->id_state);
-  int err = uv_tcp_init(env_uv_loop(env), &s->listener);
+  s->transport = transport;
+  s->listener = (struct listener){.accepted = on_connection, .closed = on_listener_closed};
+  int err = listener_start(&s->listener, env, address);
   if (err < 0) {
     free(s);
     return err;
   }
   uv_idle_init(env_uv_loop(env), &s->waker); /* cannot fail */
   s->handles_open = 2;
-  err = server_listen(s, address);
-  if (err < 0) {
-    http_server_free(s);
-    return err;
-  }
   *ret_server = s;
   return 0;
 }
@@ -291,7 +257,7 @@ void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *
   s->drained = drained;
   s->drained_arg = arg;
   s->draining = true;
-  stop_listening(s);
+  listener_close(&s->listener);
   list_foreach(it, &s->conns) {
     struct http_conn *conn = container_of(it, struct http_conn, link);
     if (conn->phase == HTTP_PHASE_IDLE) http_conn_kill(conn, ERR_SHUTDOWN, false);
@@ -308,17 +274,12 @@ void http_server_free(struct http_server *s) {
   if (!s) return;
   assert(s->conns_open == 0);
   env_timer_stop(s->env, &s->sweep);
-  stop_listening(s);
+  listener_close(&s->listener);
   uv_close((uv_handle_t *)&s->waker, on_waker_closed);
 }
 
 int http_server_port(const struct http_server *s) {
-  struct sockaddr_storage own;
-  int len = sizeof own;
-  int err = uv_tcp_getsockname(&s->listener, (struct sockaddr *)&own, &len);
-  if (err < 0) return err;
-  if (own.ss_family == AF_INET6) return ntohs(((struct sockaddr_in6 *)&own)->sin6_port);
-  return ntohs(((struct sockaddr_in *)&own)->sin_port);
+  return listener_port(&s->listener);
 }
 
 void http_stats_get(const struct http_server *s, struct http_stats *ret) {

@@ -21,6 +21,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/base/fd_limit.h"
 #include "config/config.h"
 
 #define CHUNK_NAME_BYTES_MAX 64
@@ -127,7 +128,7 @@ int store_files_create(struct store *s, const struct chunk_name *name,
   chunk_name_print(name, text);
   int fd = openat(files_of(s)->dir_fds[chunk_name_dir(name)], text,
                   O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
-  if (fd < 0) return -errno;
+  if (fd < 0) return fd_limit_note(-errno, "create a chunk file");
   return posix_file_new(s, fd, ret_file);
 }
 
@@ -138,7 +139,7 @@ int store_files_open_file(struct store *s, const struct chunk_name *name,
   chunk_name_print(name, text);
   int fd =
       openat(files_of(s)->dir_fds[chunk_name_dir(name)], text, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-  if (fd < 0) return -errno;
+  if (fd < 0) return fd_limit_note(-errno, "open a chunk file");
   if (fstat(fd, &st) != 0) {
     int err = -errno;
     close(fd);
@@ -224,7 +225,7 @@ int store_files_list(struct store *s, void (*each)(void *arg, const struct chunk
     char sub[8];
     dir_name(i, sub);
     int fd = openat(files_of(s)->data_fd, sub, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return -errno;
+    if (fd < 0) return fd_limit_note(-errno, "list chunk files");
     DIR *dir = fdopendir(fd);
     if (!dir) {
       close(fd);

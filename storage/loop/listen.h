@@ -4,7 +4,7 @@
 
 #include "config/base/base.h"
 
-#define LISTEN_BACKLOG 512
+#define LISTEN_BACKLOG 1024
 
 /* Binds without SO_REUSEPORT and closes again: 0, or -EADDRINUSE ("which port" is the caller's to
  * say). */

@@ -10,6 +10,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
@@ -498,42 +499,27 @@ static const struct stream_ops conn_ops = {
     .closed = conn_closed,
 };
 
-static void refused_closed(uv_handle_t *handle) {
-  free(handle);
-}
-
-/* One too many: taken and closed, for a connection that is not taken blocks the listener. */
-static void refuse_connection(struct chunk_server *s, const char *why) {
+/* Resets a connection that exceeds a limit, so that the other host does not wait for it. */
+static int refuse_connection(int fd, const char *why) {
   log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "a connection was closed at once: %s",
               why);
-  uv_tcp_t *tcp = malloc(sizeof *tcp);
-  if (!tcp) return;
-  if (uv_tcp_init(s->loop, tcp) < 0) {
-    free(tcp);
-    return;
-  }
-  if (uv_accept((uv_stream_t *)&s->listener, (uv_stream_t *)tcp) == 0 &&
-      uv_tcp_close_reset(tcp, refused_closed) == 0)
-    return;
-  uv_close((uv_handle_t *)tcp, refused_closed);
+  struct linger reset = {.l_onoff = 1};
+  setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+  close(fd);
+  return 0;
 }
 
-void chunk_conn_accept(struct chunk_server *s) {
-  if (s->conn_count >= CHUNK_SERVER_CONNECTIONS_MAX) {
-    refuse_connection(s, "too many connections");
-    return;
-  }
-  if (s->handshakes >= CHUNK_SERVER_HANDSHAKES_MAX) {
-    refuse_connection(s, "too many unfinished handshakes");
-    return;
-  }
+int chunk_conn_accept(struct chunk_server *s, int fd) {
+  if (s->conn_count >= CHUNK_SERVER_CONNECTIONS_MAX)
+    return refuse_connection(fd, "too many connections");
+  if (s->handshakes >= CHUNK_SERVER_HANDSHAKES_MAX)
+    return refuse_connection(fd, "too many unfinished handshakes");
   struct chunk_conn *c = calloc(1, sizeof *c);
   int err = c ? stream_new(s->loop, &conn_ops, c, s->policy, s->map, HELLO_LISTENER, -1, &c->stream)
               : -ENOMEM;
   if (err < 0) {
     free(c);
-    refuse_connection(s, err_words(err));
-    return;
+    return err;
   }
   c->server = s;
   c->write_ms = uv_now(s->loop);
@@ -542,10 +528,11 @@ void chunk_conn_accept(struct chunk_server *s) {
   list_push_back(&s->conns, &c->link);
   s->conn_count++;
   s->handshakes++;
-  if (stream_accept(c->stream, (uv_stream_t *)&s->listener) < 0) {
+  if (stream_accept(c->stream, fd) < 0) {
     stream_reset(c->stream);
     conn_gone(c);
   }
+  return 0;
 }
 
 static void conn_give_up(struct chunk_conn *c, const char *why) {

@@ -3,6 +3,7 @@
 #ifndef KOFN_STORAGE_NET_CHUNK_CONN_H
 #define KOFN_STORAGE_NET_CHUNK_CONN_H
 
+#include "storage/loop/listener.h"
 #include "storage/net/block_pool.h"
 #include "storage/net/chunk_server.h"
 #include "storage/net/stream.h"
@@ -26,7 +27,7 @@ struct chunk_server {
   const struct cluster_map *map;
   struct peer *const *local;
   struct hello_policy *policy;
-  uv_tcp_t listener;
+  struct listener listener;
   uv_timer_t tick;
   uv_idle_t wake; /* serves `waiting` and `resumable` outside of everybody's callbacks */
   unsigned handles;
@@ -95,8 +96,8 @@ struct chunk_conn {
 };
 
 /* chunk_conn.c */
-/* Takes the connection that waits at the listener. */
-void chunk_conn_accept(struct chunk_server *s);
+/* Takes ownership of the accepted socket `fd`, unless it returns an error (memory is short). */
+_must_check_ int chunk_conn_accept(struct chunk_server *s, int fd);
 /* Silence, stalled writes, memory that a stuck drive holds. */
 void chunk_conn_tick(struct chunk_conn *c, uint64_t now);
 /* Stops reading; says goodbye once its calls are over. */

@@ -5,11 +5,8 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "config/base/err.h"
-#include "config/base/log_limit.h"
-#include "storage/loop/listen.h"
 #include "storage/net/chunk_conn.h"
 
 /* ---- waking connections ---- */
@@ -60,19 +57,11 @@ static void tick_fired(uv_timer_t *timer) {
 
 /* ---- start and stop ---- */
 
-static void on_connection(uv_stream_t *listener, int status) {
-  struct chunk_server *s = listener->data;
-  if (s->stopping) return;
-  if (status < 0) {
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "a connection was not accepted: %s",
-                err_words(status));
-    return;
-  }
-  chunk_conn_accept(s);
+static int on_connection(struct listener *l, int fd) {
+  return chunk_conn_accept(container_of(l, struct chunk_server, listener), fd);
 }
 
-static void handle_closed(uv_handle_t *handle) {
-  struct chunk_server *s = handle->data;
+static void part_closed(struct chunk_server *s) {
   if (--s->handles > 0) return;
   void (*stopped)(void *) = s->stopped;
   void *arg = s->stopped_arg;
@@ -81,10 +70,16 @@ static void handle_closed(uv_handle_t *handle) {
   if (stopped) stopped(arg);
 }
 
+static void handle_closed(uv_handle_t *handle) {
+  part_closed(handle->data);
+}
+
+static void listener_closed(struct listener *l) {
+  part_closed(container_of(l, struct chunk_server, listener));
+}
+
 static void close_handles(struct chunk_server *s) {
   s->handles_closing = true;
-  if (!uv_is_closing((uv_handle_t *)&s->listener))
-    uv_close((uv_handle_t *)&s->listener, handle_closed);
   uv_close((uv_handle_t *)&s->tick, handle_closed);
   uv_close((uv_handle_t *)&s->wake, handle_closed);
 }
@@ -92,12 +87,13 @@ static void close_handles(struct chunk_server *s) {
 int chunk_server_start(struct env_uv *env, const struct cluster_map *map, struct peer *const *local,
                        struct hello_policy *policy, const char *listen,
                        struct chunk_server **ret_server) {
-  int fd = listen_open(listen);
-  if (fd < 0) return fd;
   struct chunk_server *s = calloc(1, sizeof *s);
-  if (!s) {
-    close(fd);
-    return -ENOMEM;
+  if (!s) return -ENOMEM;
+  s->listener = (struct listener){.accepted = on_connection, .closed = listener_closed};
+  int err = listener_start(&s->listener, env, listen);
+  if (err < 0) {
+    free(s);
+    return err;
   }
   s->env = env;
   s->loop = env_uv_loop(env);
@@ -110,18 +106,8 @@ int chunk_server_start(struct env_uv *env, const struct cluster_map *map, struct
   block_pool_open(&s->pool, CHUNK_SERVER_BUFFER_BYTES);
   uv_timer_init(s->loop, &s->tick);
   uv_idle_init(s->loop, &s->wake);
-  uv_tcp_init(s->loop, &s->listener);
   s->handles = 3;
-  s->listener.data = s->tick.data = s->wake.data = s;
-  int err = uv_tcp_open(&s->listener, fd);
-  if (err < 0)
-    close(fd);
-  else
-    err = uv_listen((uv_stream_t *)&s->listener, LISTEN_BACKLOG, on_connection);
-  if (err < 0) {
-    close_handles(s); /* frees itself in the loop's next turn */
-    return err;
-  }
+  s->tick.data = s->wake.data = s;
   uv_timer_start(&s->tick, tick_fired, CHUNK_SERVER_TICK_MS, CHUNK_SERVER_TICK_MS);
   *ret_server = s;
   return 0;
@@ -136,7 +122,7 @@ void chunk_server_stop(struct chunk_server *s, void (*stopped)(void *arg), void 
   s->stopping = true;
   s->stopped = stopped;
   s->stopped_arg = arg;
-  uv_close((uv_handle_t *)&s->listener, handle_closed);
+  listener_close(&s->listener);
   list_foreach_safe(l, &s->conns) chunk_conn_stop(container_of(l, struct chunk_conn, link));
   chunk_server_stop_advance(s);
 }

@@ -6,8 +6,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/fd_limit.h"
 #include "storage/net/stream_rx.h"
 
 #define FLUSH_IOVECS_MAX 64 /* of one system call */
@@ -157,13 +159,14 @@ static void fail_soon(struct stream *s, int err) {
 
 void stream_connect(struct stream *s, const struct sockaddr *address) {
   int err = uv_tcp_connect(&s->connect, &s->tcp, address, connected);
-  if (err < 0) fail_soon(s, err);
+  if (err < 0) fail_soon(s, fd_limit_note(err, "connect to another host"));
 }
 
-int stream_accept(struct stream *s, uv_stream_t *listener) {
-  int err = uv_accept(listener, (uv_stream_t *)&s->tcp);
-  if (err < 0) return err;
-  return stream_start(s);
+int stream_accept(struct stream *s, int fd) {
+  int err = uv_tcp_open(&s->tcp, fd);
+  if (err == 0) return stream_start(s);
+  close(fd);
+  return err;
 }
 
 static void write_done(uv_write_t *req, int status) {

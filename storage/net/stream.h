@@ -106,9 +106,9 @@ _must_check_ int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void 
                             enum hello_role role, int expect_host, struct stream **ret_stream);
 /* Connects and shakes hands; failures come through `ended`, later. */
 void stream_connect(struct stream *s, const struct sockaddr *address);
-/* Takes the connection that waits at `listener`. On failure the caller ends the stream with
+/* Takes ownership of the accepted socket `fd`. On failure the caller ends the stream with
  * stream_reset. */
-_must_check_ int stream_accept(struct stream *s, uv_stream_t *listener);
+_must_check_ int stream_accept(struct stream *s, int fd);
 
 /* Where the bulk that follows goes: units[i].len bytes to units[i].data. The array and the bytes
  * live until bulk_done, the end, or stream_bulk_drop. */

@@ -21,7 +21,6 @@ struct handle {
   uv_timer_cb timer;
   uv_prepare_cb prepare;
   uv_idle_cb idle;
-  uv_connection_cb connection;
   uv_shutdown_cb shutdown;
   uv_shutdown_t *shutdown_req;
   uint64_t due;
@@ -133,12 +132,6 @@ bool fake_uv_reads(const void *handle) {
 struct slice fake_uv_sent(const uv_stream_t *stream) {
   FUZZ_CHECK(!uv.sent.failed);
   return stream == uv.sent_by ? slice_of(uv.sent.data, uv.sent.len) : (struct slice){NULL, 0};
-}
-
-void fake_uv_connect(uv_stream_t *listener) {
-  struct handle *h = get(listener);
-  FUZZ_CHECK(h->connection);
-  h->connection(listener, 0);
 }
 
 void fake_uv_advance(uint64_t ms) {
@@ -286,16 +279,6 @@ int uv_tcp_open(uv_tcp_t *tcp, uv_os_sock_t sock) {
 }
 
 int uv_tcp_nodelay(uv_tcp_t *tcp, int enable) {
-  return 0;
-}
-
-int uv_listen(uv_stream_t *stream, int backlog, uv_connection_cb cb) {
-  get(stream)->connection = cb;
-  return 0;
-}
-
-int uv_accept(uv_stream_t *server, uv_stream_t *client) {
-  (void)get(client);
   return 0;
 }
 

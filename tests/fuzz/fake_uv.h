@@ -34,7 +34,5 @@ bool fake_uv_turn(void);
 void fake_uv_advance(uint64_t ms);
 /* All bytes that were written to the handle. */
 struct slice fake_uv_sent(const uv_stream_t *stream);
-/* The callback that uv_listen got. */
-void fake_uv_connect(uv_stream_t *listener);
 
 #endif

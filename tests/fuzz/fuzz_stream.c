@@ -258,7 +258,7 @@ static void run(const struct wire *w, bool open, struct fuzz_rand *cuts, uint64_
   fake_uv_begin(seed);
   int err = stream_new(fake_uv_loop(), &ops, &o, &policy, &map, w->role, -1, &o.stream);
   FUZZ_CHECK(err == 0);
-  FUZZ_CHECK(stream_accept(o.stream, NULL) == 0);
+  FUZZ_CHECK(stream_accept(o.stream, -1) == 0);
   if (open) { /* as if the handshake were behind us: its deadline with it */
     uv_timer_stop(&o.stream->timer);
     o.stream->state = STREAM_OPEN;

@@ -1,7 +1,7 @@
 /* http_bed.c: see http_bed.h. Stands in for the little of storage/net that the server asks for. */
 #include "tests/fuzz/http_bed.h"
 
-#include "storage/loop/listen.h"
+#include "storage/loop/listener.h"
 
 #define BED_LIMIT_MS 10000
 #define BED_IDLE_TURNS_MAX 8
@@ -14,8 +14,16 @@ uv_loop_t *env_uv_loop(struct env_uv *e) {
   return fake_uv_loop();
 }
 
-int listen_open(const char *address) {
-  return 0; /* uv_tcp_open does not look at it */
+int listener_start(struct listener *l, struct env_uv *env, const char *address) {
+  return 0;
+}
+
+void listener_close(struct listener *l) {
+  l->closed(l); /* The server outlives this call, because its waker is still open. */
+}
+
+int listener_port(const struct listener *l) {
+  return 0;
 }
 
 static bool bed_turn(const struct bed_run *run) {
@@ -71,12 +79,13 @@ void bed_serve(const struct bed_run *run, struct byte_writer *ret_sent) {
   static const struct http_limits limits = {BED_LIMIT_MS, BED_LIMIT_MS, BED_LIMIT_MS, 4};
   struct http_server *s;
   fake_uv_begin(run->seed);
-  int err = http_server_start((struct env_uv *)(void *)&limits, "", &run->handler, &limits, &s);
+  int err = http_server_start((struct env_uv *)(void *)&limits, "", &transport_tcp, &run->handler,
+                              &limits, &s);
   FUZZ_CHECK(err == 0);
-  fake_uv_connect((uv_stream_t *)&s->listener);
+  FUZZ_CHECK(s->listener.accepted(&s->listener, -1) == 0);
   FUZZ_CHECK(s->conns_open == 1);
   struct http_conn *conn = container_of(s->conns.next, struct http_conn, link);
-  bed_feed(run, s, (uv_stream_t *)&conn->tcp, ret_sent);
+  bed_feed(run, s, (uv_stream_t *)&conn->transport.tcp, ret_sent);
   while (bed_turn(run)) {
   }
   FUZZ_CHECK(s->conns_open == 0);

@@ -192,6 +192,7 @@ static void toy_start_answer(struct toy *t) {
 
 static void toy_handle(void *arg, struct http_request *req) {
   struct bed *bed = arg;
+  atomic_store(&bed->secure, req->secure);
   atomic_fetch_add(&bed->handled, 1);
   if (toy_path(req, "/hello")) {
     http_respond(req, 200, SLICE_LIT("hello"));
@@ -278,7 +279,8 @@ static void *bed_run(void *arg) {
   CHECK(env_uv_open(&bed->loop, bed->lanes, 1 << 20, &bed->env) == 0);
   CHECK(uv_async_init(&bed->loop, &bed->poke, bed_poked) == 0);
   bed->poke.data = bed;
-  CHECK(http_server_start(bed->env, "127.0.0.1:0", &handler, &bed->limits, &bed->server) == 0);
+  CHECK(http_server_start(bed->env, "127.0.0.1:0", bed->transport, &handler, &bed->limits,
+                          &bed->server) == 0);
   bed->port = http_server_port(bed->server);
   atomic_store(&bed->started, true);
   uv_run(&bed->loop, UV_RUN_DEFAULT);
@@ -299,7 +301,13 @@ struct http_limits bed_limits(void) {
 }
 
 void bed_start(struct bed *bed, struct http_limits limits) {
+  bed_start_on(bed, limits, &transport_tcp);
+}
+
+void bed_start_on(struct bed *bed, struct http_limits limits,
+                  const struct transport_ops *transport) {
   memset(bed, 0, sizeof *bed);
+  bed->transport = transport;
   bed->limits = limits;
   list_init(&bed->hanging);
   CHECK(cpu_lanes_start(1, &bed->lanes) == 0);

@@ -24,6 +24,8 @@
 struct bed {
   pthread_t thread;
   struct http_limits limits;
+  const struct transport_ops *transport;
+  atomic_bool secure; /* what the last request said of its transport */
   int port;
   struct http_server *server;
   uv_loop_t loop;
@@ -42,6 +44,8 @@ enum bed_want { BED_NOTHING, BED_RELEASE, BED_DRAIN, BED_ABORT };
 /* Limits with which no test waits for a timeout that it does not ask for. */
 struct http_limits bed_limits(void);
 void bed_start(struct bed *bed, struct http_limits limits);
+void bed_start_on(struct bed *bed, struct http_limits limits,
+                  const struct transport_ops *transport);
 /* Drains if that was not asked for, waits for the end, checks that nothing is left. */
 void bed_stop(struct bed *bed);
 void bed_want(struct bed *bed, enum bed_want want);

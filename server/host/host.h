@@ -1,0 +1,43 @@
+/* host.h: one running kofn host: its workers and what they share. */
+#ifndef KOFN_SERVER_HOST_HOST_H
+#define KOFN_SERVER_HOST_HOST_H
+
+#include <pthread.h>
+
+#include "server/host/capacity.h"
+#include "server/host/worker.h"
+
+/* Makes the handler of the admin port for the worker that serves that port. */
+typedef struct http_handler (*host_admin_fn)(struct worker *worker);
+
+struct host {
+  const struct config *config;
+  const struct cluster_map *map;
+  struct cluster *cluster;
+  struct cpu_lanes *cpu;
+  host_admin_fn admin;
+  struct worker *workers;
+  unsigned worker_count;
+  uint64_t loop_buffer_bytes; /* stripe buffers of each worker */
+  uint64_t started_wall_ms;
+  uint32_t bucket_changes; /* by any worker (bucket_cache.h) */
+  pthread_mutex_t look;    /* held while one worker looks at all, so that none is freed meanwhile */
+  bool serving;            /* under `look`: every worker is set up and none is being taken down */
+};
+
+/* A thread may read the state of all workers between these two calls. host_look_begin returns false
+ * while the host starts or stops; the caller then does not call host_look_end. */
+_must_check_ bool host_look_begin(struct host *h);
+void host_look_end(struct host *h);
+
+/* Sums the counters of all workers with relaxed reads, for metrics and status. */
+void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct http_stats *http,
+                    struct s3_stats *s3, struct env_uv_stats *env);
+
+/* Runs the host until SIGINT or SIGTERM, which the caller has blocked in all threads, then drains
+ * within shutdown_grace. Returns 0 or an error that it has logged. */
+_must_check_ int host_run(const struct config *s, const struct cluster_map *map,
+                          struct cluster *cluster, struct cpu_lanes *cpu,
+                          const struct capacity *capacity, host_admin_fn admin);
+
+#endif

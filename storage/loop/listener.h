@@ -1,0 +1,41 @@
+/* listener.h: accepts TCP connections on one loop, also across a shortage of descriptors or memory.
+ *
+ * During a shortage the listener stops polling and tries again every LISTENER_PAUSE_MS, on a timer
+ * of its own. Clients wait in the kernel's backlog meanwhile.
+ *
+ * uv_listen does not serve here. Without a descriptor it closes the waiting connections and does
+ * not tell its caller; and it stops polling when the caller has no memory for a connection. */
+#ifndef KOFN_STORAGE_LOOP_LISTENER_H
+#define KOFN_STORAGE_LOOP_LISTENER_H
+
+#include "storage/loop/env_uv.h"
+
+#define LISTENER_PAUSE_MS 100
+#define LISTENER_ACCEPTS_PER_TURN 32 /* then the loop serves its other sockets */
+#define LISTENER_ACTION_BYTES 320
+
+/* The owner embeds this struct and sets the two callbacks. */
+struct listener {
+  /* Returns 0 after taking ownership of the socket `fd`. After an error the listener keeps the
+   * socket and offers it again later. */
+  int (*accepted)(struct listener *l, int fd);
+  /* Runs once, after listener_close has returned. The owner may then free the listener. */
+  void (*closed)(struct listener *l);
+
+  struct env *env;
+  uv_poll_t poll;
+  struct env_timer pause;
+  bool open;
+  int fd;
+  int offered_fd;                     /* accepted but not yet taken by the owner, or -1 */
+  char action[LISTENER_ACTION_BYTES]; /* for the log */
+};
+
+/* Listens on "hostname:port" with SO_REUSEPORT. After an error there is nothing to close. */
+_must_check_ int listener_start(struct listener *l, struct env_uv *env, const char *address);
+/* Gives up the port at once. Further calls do nothing. */
+void listener_close(struct listener *l);
+/* Returns the port that the listener is bound to, or -errno. */
+int listener_port(const struct listener *l);
+
+#endif
