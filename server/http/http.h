@@ -17,11 +17,13 @@
 #include "storage/object/body.h"
 
 /* The request line and headers together. The longest x-amz-tagging header takes 45 KiB. */
-#define HTTP_HEAD_BYTES_MAX 65536
+#define HTTP_HEAD_BYTES_MAX (60 << 10)
 #define HTTP_TARGET_BYTES_MAX 8192
 #define HTTP_HEADERS_MAX 100
 #define HTTP_DRAIN_BYTES_MAX (256u << 10) /* unread body that is skipped to keep a connection */
 #define HTTP_READ_BYTES (64u << 10)
+_Static_assert(HTTP_HEAD_BYTES_MAX < HTTP_READ_BYTES,
+               "a connection must read beyond the longest head to refuse a longer one");
 
 enum http_method {
   HTTP_M_GET,
