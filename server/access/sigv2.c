@@ -180,7 +180,7 @@ static bool put_resources(struct byte_writer *w, const struct sigv4_request *r,
     put_bytes(w, slice_str(names[i]));
     if (!raw.data || raw.len == 0) continue;
     uint8_t *decoded = malloc(raw.len);
-    int len = decoded ? http_percent_decode(raw, decoded, raw.len) : ERR_TOO_LARGE;
+    int len = decoded ? http_query_decode(raw, decoded, raw.len) : ERR_TOO_LARGE;
     if (len >= 0) {
       put_u8(w, '=');
       put_bytes(w, slice_of(decoded, (size_t)len));

@@ -26,11 +26,7 @@ static int route_path(struct s3_op *op) {
   struct slice path = op->req->path;
   if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI;
   struct slice rest = slice_of(path.data + 1, path.len - 1);
-  if (op->host_bucket.data) {
-    if (!s3_bucket_name_valid(op->host_bucket)) return S3E_INVALID_BUCKET_NAME;
-    memcpy(op->bucket_name, op->host_bucket.data, op->host_bucket.len);
-    return rest.len ? route_key(op, rest) : 0;
-  }
+  if (op->host_bucket.data) return rest.len ? route_key(op, rest) : S3E_NONE;
   const uint8_t *slash = rest.len ? memchr(rest.data, '/', rest.len) : NULL;
   struct slice bucket = slice_of(rest.data, slash ? (size_t)(slash - rest.data) : rest.len);
   uint8_t name[S3_BUCKET_NAME_MAX + 1];
@@ -133,7 +129,8 @@ static void s3_handle(void *arg, struct http_request *req) {
   req->user = op;
   req->gone = s3_gone;
   op->source = &req->body;
-  op->host_bucket = s3_host_bucket(http_header_find(req, "host"), s3->config->server.domain);
+  op->host_bucket =
+      s3_host_bucket(http_header_find(req, "host"), s3->config->server.domain, op->bucket_name);
   if (req->method == HTTP_M_OPTIONS)
     route_preflight(op);
   else

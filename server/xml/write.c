@@ -83,7 +83,8 @@ static const char *xml_escape_of(uint8_t c) {
   }
 }
 
-void xml_escaped(struct byte_writer *w, struct slice s) {
+static void xml_escape(struct byte_writer *w, struct slice s, bool references) {
+  char reference[sizeof "&#xffff;"];
   size_t plain = 0; /* bytes at the front that go out as they are */
   while (plain < s.len) {
     const uint8_t *at = s.data + plain;
@@ -94,6 +95,10 @@ void xml_escaped(struct byte_writer *w, struct slice s) {
       plain += n;
       continue;
     }
+    if (!allowed && references && n > 0 && *at != 0) {
+      snprintf(reference, sizeof reference, "&#x%x;", n == 1 ? *at : 0xfffeu | (at[2] & 1u));
+      instead = reference;
+    }
     put_bytes(w, slice_of(s.data, plain));
     xml_raw(w, instead);
     size_t skip = plain + MAX(n, 1u);
@@ -101,6 +106,16 @@ void xml_escaped(struct byte_writer *w, struct slice s) {
     plain = 0;
   }
   put_bytes(w, s);
+}
+
+void xml_escaped(struct byte_writer *w, struct slice text) {
+  xml_escape(w, text, false);
+}
+
+void xml_text_exact(struct byte_writer *w, const char *name, struct slice text) {
+  xml_open(w, name, NULL);
+  xml_escape(w, text, true);
+  xml_close(w, name);
 }
 
 void xml_text(struct byte_writer *w, const char *name, struct slice text) {

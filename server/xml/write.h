@@ -20,6 +20,9 @@ void xml_escaped(struct byte_writer *w, struct slice text);
 void xml_text_url(struct byte_writer *w, const char *name, struct slice text);
 /* The encoding alone, of URLs too. */
 void put_url(struct byte_writer *w, struct slice text, bool bare_slash);
+/* Like xml_text, but writes the characters that XML 1.0 forbids as references ("&#x1;"), as S3 does
+ * in lists. Strict parsers refuse those. NUL and bytes that are not UTF-8 still become U+FFFD. */
+void xml_text_exact(struct byte_writer *w, const char *name, struct slice text);
 void xml_u64(struct byte_writer *w, const char *name, uint64_t value);
 void xml_bool(struct byte_writer *w, const char *name, bool value);
 /* 2026-11-30T17:53:49.572Z */

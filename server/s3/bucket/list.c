@@ -16,6 +16,7 @@
 struct list_query {
   bool v2, url, fetch_owner;
   struct slice prefix, delimiter, start, token;
+  uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
   unsigned max_keys;
 };
 
@@ -78,7 +79,8 @@ static int list_query_parse(struct list_answer *a, const char **words) {
   q->fetch_owner = slice_eq(s3_param(op, "fetch-owner"), SLICE_LIT("true"));
   q->prefix = s3_param(op, "prefix");
   q->delimiter = s3_param(op, "delimiter");
-  q->start = s3_param(op, q->v2 ? "start-after" : "marker");
+  q->start = q->v2 ? s3_param(op, "start-after")
+                   : s3_list_marker_read(q->url, s3_param(op, "marker"), q->marker_bytes);
   q->token = q->v2 ? s3_param(op, "continuation-token") : (struct slice){NULL, 0};
   if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) {
     *words = "max-keys is a number from 0 to 2147483647.";
@@ -126,9 +128,12 @@ static void list_items(struct byte_writer *w, const struct list_answer *a,
 
 static void list_head_v1(struct byte_writer *w, const struct list_answer *a,
                          const struct object_list_result *r) {
-  s3_list_text(w, a->q.url, "Marker", a->q.start);
-  if (r->truncated && r->count > 0 && a->q.delimiter.len > 0)
-    s3_list_text(w, a->q.url, "NextMarker", r->items[r->count - 1].key);
+  s3_list_marker_write(w, a->q.url, "Marker", a->q.start);
+  if (!r->truncated || r->count == 0) return;
+  /* Without a NextMarker, clients continue from the last key. */
+  struct slice last = r->items[r->count - 1].key;
+  if (a->q.delimiter.len > 0 || s3_list_marker_needs_escape(a->q.url, last))
+    s3_list_marker_write(w, a->q.url, "NextMarker", last);
 }
 
 static void list_head_v2(struct byte_writer *w, const struct list_answer *a,

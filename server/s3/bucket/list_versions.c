@@ -13,6 +13,7 @@
 struct versions_query {
   bool url;
   struct slice prefix, delimiter, key_marker, id_marker;
+  uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
   struct object_version after;
   unsigned max_keys;
 };
@@ -27,10 +28,10 @@ struct versions_answer {
 static int versions_query_parse(struct s3_op *op, struct versions_query *q, const char **words) {
   q->prefix = s3_param(op, "prefix");
   q->delimiter = s3_param(op, "delimiter");
-  q->key_marker = s3_param(op, "key-marker");
   q->id_marker = s3_param(op, "version-id-marker");
   *words = "encoding-type is url, or absent.";
   if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) return S3E_INVALID_ARGUMENT;
+  q->key_marker = s3_list_marker_read(q->url, s3_param(op, "key-marker"), q->marker_bytes);
   *words = "max-keys is a number from 0 to 2147483647.";
   if (s3_list_max_keys(s3_param(op, "max-keys"), &q->max_keys) < 0) return S3E_INVALID_ARGUMENT;
   *words = "prefix, delimiter and key-marker have at most 1024 bytes.";
@@ -70,7 +71,7 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
   xml_open(w, "ListVersionsResult", XML_S3_NAMESPACE);
   xml_text(w, "Name", slice_str(a->op->bucket_name));
   s3_list_text(w, q->url, "Prefix", q->prefix);
-  s3_list_text(w, q->url, "KeyMarker", q->key_marker);
+  s3_list_marker_write(w, q->url, "KeyMarker", q->key_marker);
   xml_text(w, "VersionIdMarker", q->id_marker);
   if (q->delimiter.len > 0) s3_list_text(w, q->url, "Delimiter", q->delimiter);
   xml_u64(w, "MaxKeys", q->max_keys);
@@ -78,7 +79,7 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
   xml_bool(w, "IsTruncated", r->truncated);
   if (r->truncated && r->count > 0) {
     const struct object_version_item *last = &r->items[r->count - 1];
-    s3_list_text(w, q->url, "NextKeyMarker", last->key);
+    s3_list_marker_write(w, q->url, "NextKeyMarker", last->key);
     char id[S3_VERSION_ID_BYTES];
     s3_version_id(true, &last->op_id, id);
     if (!last->is_prefix) xml_text(w, "NextVersionIdMarker", slice_str(id));

@@ -1,6 +1,7 @@
 /* copy_source.c: see copy_source.h. */
 #include "server/s3/object/copy_source.h"
 
+#include "server/http/query.h"
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/versions.h"
@@ -19,8 +20,8 @@ int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
     ret->version = slice_of(at + strlen(mark), s.len - before - strlen(mark));
     s.len = before;
   }
-  uint8_t plain[S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX];
-  int len = http_percent_decode(s, plain, sizeof plain);
+  uint8_t plain[1 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX];
+  int len = http_query_decode(s, plain, sizeof plain); /* Unlike in a path, '+' is a space. */
   if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG;
   if (len < 0) return S3E_INVALID_ARGUMENT;
   struct slice p = slice_of(plain, (size_t)len);

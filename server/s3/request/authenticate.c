@@ -304,7 +304,7 @@ static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, 
   if (len < 0) return false;
   struct slice decoded = slice_of(*at, (size_t)len);
   for (int i = 0; i < len; i++) (*at)[i] = http_lower((*at)[i]);
-  int value_len = http_percent_decode(value, *at + len, room - (size_t)len);
+  int value_len = http_query_decode(value, *at + len, room - (size_t)len);
   if (value_len < 0) return false;
   struct slice text = slice_of(*at + len, (size_t)value_len);
   if (hoist_skips(decoded, op->auth.scheme == S3_SCHEME_V2)) return true;

@@ -1,7 +1,12 @@
 /* list.c: see list.h. */
 #include "server/s3/request/list.h"
 
+#include <assert.h>
+
+#include "config/base/hex.h"
 #include "server/s3/request/owner.h"
+
+#define MARKER_ESCAPE "[kofn-bytes:"
 
 int s3_list_max_keys(struct slice text, unsigned *ret_max) {
   uint64_t v = 0;
@@ -34,7 +39,46 @@ void s3_list_text(struct byte_writer *w, bool url, const char *name, struct slic
   if (url)
     xml_text_url(w, name, text);
   else
-    xml_text(w, name, text);
+    xml_text_exact(w, name, text);
+}
+
+struct slice s3_list_marker_read(bool url, struct slice marker, uint8_t buf[OBJECT_KEY_BYTES_MAX]) {
+  if (url || marker.len == 0 || marker.data[marker.len - 1] != ']') return marker;
+  const uint8_t *open = memrchr(marker.data, '[', marker.len);
+  if (!open) return marker;
+  size_t head = (size_t)(open - marker.data);
+  struct slice escape = slice_of(open, marker.len - head - 1);
+  if (!slice_starts_with(escape, SLICE_LIT(MARKER_ESCAPE))) return marker;
+  struct slice hex = slice_of(open + strlen(MARKER_ESCAPE), escape.len - strlen(MARKER_ESCAPE));
+  size_t rest = hex.len / 2;
+  if (rest == 0 || head + rest > OBJECT_KEY_BYTES_MAX || hex_decode(hex, buf + head, rest) < 0)
+    return marker;
+  memcpy(buf, marker.data, head);
+  return slice_of(buf, head + rest);
+}
+
+bool s3_list_marker_needs_escape(bool url, struct slice key) {
+  uint8_t buf[OBJECT_KEY_BYTES_MAX];
+  return !url && (!utf8_valid(key) || s3_list_marker_read(url, key, buf).data == buf);
+}
+
+void s3_list_marker_write(struct byte_writer *w, bool url, const char *name, struct slice key) {
+  char text[sizeof MARKER_ESCAPE + (size_t)2 * OBJECT_KEY_BYTES_MAX + 1];
+  if (!s3_list_marker_needs_escape(url, key)) {
+    s3_list_text(w, url, name, key);
+    return;
+  }
+  assert(key.len <= OBJECT_KEY_BYTES_MAX);
+  size_t head = 0; /* At least the last byte goes into the escape. */
+  for (unsigned n; (n = utf8_sequence(slice_of(key.data + head, key.len - 1 - head))) > 0;)
+    head += n;
+  memcpy(text, key.data, head);
+  memcpy(text + head, MARKER_ESCAPE, sizeof MARKER_ESCAPE);
+  size_t len = head + strlen(MARKER_ESCAPE);
+  hex_encode(key.data + head, key.len - head, text + len);
+  len += 2 * (key.len - head);
+  text[len++] = ']';
+  xml_text_exact(w, name, slice_of(text, len));
 }
 
 void s3_list_class(struct byte_writer *w, struct slice class) {

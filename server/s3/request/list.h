@@ -20,4 +20,12 @@ void s3_list_text(struct byte_writer *w, bool url, const char *name, struct slic
 void s3_list_class(struct byte_writer *w, struct slice class);
 void s3_list_owner(struct byte_writer *w, const struct s3_op *op);
 
+/* XML cannot hold a key that is not UTF-8, and the next page must start exactly behind that key.
+ * Without encoding-type=url its marker is therefore escaped: the key's valid start, then the rest
+ * as "[kofn-bytes:HEX]". A key that itself ends in this form is escaped too. */
+bool s3_list_marker_needs_escape(bool url, struct slice key);
+void s3_list_marker_write(struct byte_writer *w, bool url, const char *name, struct slice key);
+/* Returns the key that a client's marker stands for: `marker` itself, or a slice of `buf`. */
+struct slice s3_list_marker_read(bool url, struct slice marker, uint8_t buf[OBJECT_KEY_BYTES_MAX]);
+
 #endif

@@ -18,15 +18,22 @@ static bool same_name(struct slice a, struct slice b) {
   return a.len == b.len;
 }
 
-struct slice s3_host_bucket(struct slice host, const char *domains) {
-  struct slice name = host_name(host), left = slice_str(domains), found = {NULL, 0};
+static struct slice without_final_dot(struct slice name) {
+  if (name.len > 0 && name.data[name.len - 1] == '.') name.len--;
+  return name;
+}
+
+/* Returns what precedes the longest of `domains` in the hostname, or an empty slice. */
+static struct slice subdomain(struct slice host, const char *domains) {
+  struct slice name = without_final_dot(host_name(host)), left = slice_str(domains),
+               found = {NULL, 0};
   size_t longest = 0;
   while (left.len > 0) {
     const uint8_t *comma = memchr(left.data, ',', left.len);
     struct slice domain = slice_of(left.data, comma ? (size_t)(comma - left.data) : left.len);
     left = slice_of(left.data + MIN(domain.len + 1, left.len),
                     left.len - MIN(domain.len + 1, left.len));
-    domain = http_trim(domain);
+    domain = without_final_dot(http_trim(domain));
     /* A domain that is the host itself beats a shorter one that it ends with. */
     if (domain.len > longest && same_name(name, domain)) {
       found = (struct slice){NULL, 0};
@@ -41,6 +48,17 @@ struct slice s3_host_bucket(struct slice host, const char *domains) {
     longest = domain.len;
   }
   return found;
+}
+
+struct slice s3_host_bucket(struct slice host, const char *domains,
+                            char ret_name[S3_BUCKET_NAME_MAX + 1]) {
+  struct slice sent = subdomain(host, domains), none = {NULL, 0};
+  uint8_t lower[S3_BUCKET_NAME_MAX + 1] = {0};
+  if (sent.len > S3_BUCKET_NAME_MAX) return none;
+  for (size_t i = 0; i < sent.len; i++) lower[i] = http_lower(sent.data[i]);
+  if (!s3_bucket_name_valid(slice_of(lower, sent.len))) return none;
+  memcpy(ret_name, lower, sizeof lower);
+  return slice_of(ret_name, sent.len);
 }
 
 void s3_location(const struct s3_op *op, struct byte_writer *w) {

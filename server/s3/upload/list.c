@@ -101,6 +101,7 @@ struct upload_shown {
 struct uploads_op {
   struct s3_op *op;
   struct slice prefix, delimiter, key_marker, id_marker;
+  uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
   struct id128 after;
   unsigned max;
   bool url, truncated;
@@ -119,7 +120,7 @@ static void uploads_markers(struct byte_writer *w, const struct uploads_op *l) {
   const struct upload_shown *last = &l->items[l->count - 1];
   char id[ID128_HEX_LEN + 1];
   id128_hex(&last->upload.id, id);
-  s3_list_text(w, l->url, "NextKeyMarker", last->key);
+  s3_list_marker_write(w, l->url, "NextKeyMarker", last->key);
   xml_text(w, "NextUploadIdMarker", slice_str(last->is_prefix ? "" : id));
 }
 
@@ -141,7 +142,7 @@ static void uploads_write(struct byte_writer *w, const struct uploads_op *l) {
   xml_prolog(w);
   xml_open(w, "ListMultipartUploadsResult", XML_S3_NAMESPACE);
   xml_text(w, "Bucket", slice_str(l->op->bucket_name));
-  s3_list_text(w, l->url, "KeyMarker", l->key_marker);
+  s3_list_marker_write(w, l->url, "KeyMarker", l->key_marker);
   xml_text(w, "UploadIdMarker", l->id_marker);
   if (l->truncated && l->count > 0) uploads_markers(w, l);
   s3_list_text(w, l->url, "Prefix", l->prefix);
@@ -231,10 +232,10 @@ static int uploads_query(struct uploads_op *l) {
   struct s3_op *op = l->op;
   l->prefix = s3_param(op, "prefix");
   l->delimiter = s3_param(op, "delimiter");
-  l->key_marker = s3_param(op, "key-marker");
   l->id_marker = s3_param(op, "upload-id-marker");
   op->refusal = "encoding-type is url, or absent.";
   if (s3_list_encoding(s3_param(op, "encoding-type"), &l->url) < 0) return S3E_INVALID_ARGUMENT;
+  l->key_marker = s3_list_marker_read(l->url, s3_param(op, "key-marker"), l->marker_bytes);
   op->refusal = "max-uploads is a number from 0 to 2147483647.";
   if (s3_list_max_keys(s3_param(op, "max-uploads"), &l->max) < 0) return S3E_INVALID_ARGUMENT;
   op->refusal = "prefix, delimiter and key-marker have at most 1024 bytes.";

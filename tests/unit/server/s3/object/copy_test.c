@@ -24,7 +24,7 @@ Test(s3_copy_source, spellings) {
   is("/buck/key", "buck", "key", NULL);
   is("/buck//key", "buck", "/key", NULL);
   is("%2Fbuck%2Fa%2Fb", "buck", "a/b", NULL);
-  is("buck/a+b%20c%2Bd", "buck", "a+b c+d", NULL);
+  is("buck/a+b%20c%2Bd", "buck", "a b c+d", NULL);
   is("buck/%252F", "buck", "%2F", NULL); /* decoded once */
   is("buck/k?versionId=null", "buck", "k", "null");
   is("buck/k%3FversionId=x", "buck", "k?versionId=x", NULL);

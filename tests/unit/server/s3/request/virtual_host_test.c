@@ -4,7 +4,8 @@
 #include <criterion/criterion.h>
 
 static void names(const char *host, const char *domains, const char *bucket) {
-  struct slice got = s3_host_bucket(slice_str(host), domains);
+  char name[S3_BUCKET_NAME_MAX + 1];
+  struct slice got = s3_host_bucket(slice_str(host), domains, name);
   cr_assert_eq(got.data == NULL, bucket == NULL, "%s under %s", host, domains);
   if (bucket) cr_assert(slice_eq(got, slice_str(bucket)), "%s under %s", host, domains);
 }
@@ -12,7 +13,9 @@ static void names(const char *host, const char *domains, const char *bucket) {
 Test(s3_host, buckets) {
   names("photos.s3.example.com", "s3.example.com", "photos");
   names("photos.s3.example.com:9000", "s3.example.com", "photos");
-  names("Photos.S3.Example.COM", "s3.example.com", "Photos");
+  names("Photos.S3.Example.COM", "s3.example.com", "photos");
+  names("photos.s3.example.com.:9000", "s3.example.com", "photos");
+  names("photos.s3.example.com", "s3.example.com.", "photos");
   names("a.b-c.s3.example.com", "s3.example.com", "a.b-c");
   names("photos.localhost:9000", "s3.example.com, localhost", "photos");
   names("photos.s3.example.com", "example.com,s3.example.com", "photos");
@@ -27,6 +30,7 @@ Test(s3_host, path_style) {
                                       "localhost",       "",
                                       ":9000",           "h"};
   for (size_t i = 0; i < ARRAY_LEN(hosts); i++) names(hosts[i], "s3.example.com", NULL);
+  names("s3.localhost", "localhost", NULL);
   names("photos.s3.example.com", "", NULL);
   names("photos.s3.example.com", NULL, NULL);
   names("s3.example.com", "example.com,s3.example.com", NULL);
