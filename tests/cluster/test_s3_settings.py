@@ -184,6 +184,9 @@ def minimum_of_transitions(c):
         a = sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=action)), status=501,
                 code="NotImplemented")
         assert f"<Message>{element} is not offered".encode() in a.body, a.body
+    for hour, status in (("00", 501), ("01", 400)):
+        action = f"<Transition><Date>2030-01-01T{hour}:00:00Z</Date><StorageClass>GLACIER</StorageClass></Transition>"
+        sub(c, "PUT", f"{b}?lifecycle", lifecycle(RULE.format(id="x", prefix="p", action=action)), status=status)
     sub(c, "DELETE", f"{b}?lifecycle", status=204)
     assert name not in sub(c, "GET", f"{b}?lifecycle", status=404).headers
 

@@ -69,6 +69,22 @@ static bool read_filter(struct rule_reader *r, const struct xml_node *filter, bo
   return true;
 }
 
+static bool read_date(struct rule_reader *r, const struct xml_node *n, uint64_t *ret_ms) {
+  if (xml_timestamp(xml_trimmed(n), ret_ms) < 0) return false;
+  if (*ret_ms > 0 && *ret_ms % DAY_MS == 0) return true;
+  r->why = "'Date' must be at midnight GMT";
+  return false;
+}
+
+/* A transition with a date that S3 refuses gets S3's error. Any other is refused by name. */
+static bool refuse_transition(struct rule_reader *r, const struct xml_node *n, const char *why) {
+  const struct xml_node *date = xml_child(n, "Date");
+  uint64_t date_ms;
+  r->not_offered = !date || read_date(r, date, &date_ms);
+  if (r->not_offered) r->why = why;
+  return false;
+}
+
 static bool read_expiration(struct rule_reader *r, const struct xml_node *n) {
   struct s3_lifecycle_rule *rule = r->rule;
   const struct xml_node *what = xml_child(n, NULL);
@@ -80,10 +96,7 @@ static bool read_expiration(struct rule_reader *r, const struct xml_node *n) {
   }
   if (xml_is(what, "ExpiredObjectDeleteMarker"))
     return xml_boolean(xml_trimmed(what), &rule->delete_marker) == 0;
-  if (!xml_is(what, "Date") || xml_timestamp(xml_trimmed(what), &rule->date_ms) < 0) return false;
-  if (rule->date_ms > 0 && rule->date_ms % DAY_MS == 0) return true;
-  r->why = "'Date' must be at midnight GMT";
-  return false;
+  return xml_is(what, "Date") && read_date(r, what, &rule->date_ms);
 }
 
 static bool read_noncurrent(struct rule_reader *r, const struct xml_node *n) {
@@ -127,10 +140,9 @@ static bool read_field(struct rule_reader *r, const struct xml_node *n, bool *st
     r->has_filter = true;
     return read_filter(r, n, false);
   }
-  if (xml_is(n, "Transition")) r->why = NOT_OFFERED("Transition");
-  if (xml_is(n, "NoncurrentVersionTransition")) r->why = NOT_OFFERED("NoncurrentVersionTransition");
-  r->not_offered = r->why != NULL;
-  if (r->not_offered) return false;
+  if (xml_is(n, "Transition")) return refuse_transition(r, n, NOT_OFFERED("Transition"));
+  if (xml_is(n, "NoncurrentVersionTransition"))
+    return refuse_transition(r, n, NOT_OFFERED("NoncurrentVersionTransition"));
   r->has_action = true;
   if (xml_is(n, "Expiration")) return read_expiration(r, n);
   if (xml_is(n, "NoncurrentVersionExpiration")) return read_noncurrent(r, n);
