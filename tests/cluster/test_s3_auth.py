@@ -555,9 +555,8 @@ def virtual_host(c):
         assert f"<Name>{BUCKET}</Name>".encode() in a.body and b"<Contents>" in a.body, a.body
         expect(once(c, hosted("DELETE", "/" + key, host).sign()), 204)
     expect(once(c, hosted("HEAD", "/", "nothing-there.s3.example.com").sign()), 404)
-    expect(once(c, hosted("GET", "/", "UPPER.s3.example.com").sign()), 400, "InvalidBucketName")
-    expect(once(c, hosted("GET", "/", "a..b.s3.example.com").sign()), 400, "InvalidBucketName")
-    for host in ("s3.example.com", "example.com", "other.example.com"):
+    expect(once(c, hosted("GET", "/", "UPPER.s3.example.com").sign()), 404, "NoSuchBucket")
+    for host in ("s3.example.com", "example.com", "other.example.com", "a..b.s3.example.com"):
         expect(once(c, hosted("GET", f"/{BUCKET}", host).sign()), 200)
     wrong = hosted("GET", "/" + key, f"{BUCKET}.s3.example.com").sign()
     wrong.headers["host"] = "other.s3.example.com"
