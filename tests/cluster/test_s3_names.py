@@ -15,7 +15,7 @@ KEYS = sorted([
     b"a", b"a\x01", b"a\x01\x01", b"a\x02", b"a\r", b"a\x1f/x", b"a b", b"a&#x1;", b"a+", b"ab", b"a\x80", b"a\x80/1",
     b"a\x80/2", b"a\x81", b"a\xc3", "aü".encode(), "a\ufffd".encode(), "a\ufffe".encode(), "a\uffff".encode(),
     b"a\xfe", b"a\xff", b"a\xff\xff", b"a\xff\xffz", b"a[kofn-bytes:ff]", b"b", b"\x80" * 1024, b"\xff", b"\xff/x",
-    b"\xff\xff"])
+    b"\xff\xff", b"a\x01z", b"c/" + b"\xff" * 50])
 ENTITIES = {"amp": "&", "lt": "<", "gt": ">", "quot": '"'}
 
 
@@ -61,7 +61,8 @@ def paging(c):
             ("list-type=2&max-keys=1", 1, {"continuation-token": "NextContinuationToken"}),
             ("versions&max-keys=1", 2, {"key-marker": "NextKeyMarker", "version-id-marker": "NextVersionIdMarker"}),
             ("uploads&max-uploads=1", 2, {"key-marker": "NextKeyMarker", "upload-id-marker": "NextUploadIdMarker"})):
-        for prefix, delimiter in ((b"", b""), (b"", b"/"), (b"", b"\xff"), (b"a", b"\x01"), (b"a\xff", b"")):
+        for prefix, delimiter in ((b"", b""), (b"", b"/"), (b"", b"\xff"), (b"a", b"\x01"), (b"a\xff", b""),
+                                  (b"a\x01", b"")):
             rests = [k[len(prefix):] for k in KEYS if k.startswith(prefix)]
             groups = {r: r.partition(delimiter)[0] + delimiter for r in rests if delimiter and delimiter in r}
             entries = sorted([r for r in rests if r not in groups] * copies + list(set(groups.values())))
@@ -69,6 +70,8 @@ def paging(c):
                 whole = f"{query}&prefix={quote(prefix)}&delimiter={quote(delimiter)}"
                 seen = page_through(c, whole, markers, url)
                 assert seen == [shown(prefix + e, url) for e in entries], (whole, url, [k[:20] for k in seen])
+    behind = c.request("GET", "/paged?uploads&key-marker=a&encoding-type=url").body
+    assert texts(behind, "Key", True) == sorted(k for k in KEYS * 2 if k > b"a"), behind
 
 
 def send(request):

@@ -1,7 +1,9 @@
 /* list.c: the uploads of a bucket that are not over; see upload.h.
  *
- * Registers stand in the order of their objects' keys, each key's in the order in which they were
- * begun. Common prefixes are made here: behind a key the drives would see the upload's id. */
+ * The list is ordered by key, then by upload id. The index holds KEY 01 UPLOAD, which has the same
+ * order unless a key contains the byte 01: the uploads of "a" stand among those of "a\x01...". The
+ * gateway therefore filters and sorts by the real key. It also forms the common prefixes, because
+ * the drives would find the delimiter in the upload's id. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -11,12 +13,6 @@
 
 #define BEHIND_BYTES 40 /* of 0xff: behind whatever begins so */
 
-/* Offsets, for the text moves while it grows. */
-struct upload_at {
-  size_t at, len;
-  struct upload_item item;
-};
-
 struct upload_listing {
   struct object_layer *o;
   struct bucket_info uploads;
@@ -25,30 +21,25 @@ struct upload_listing {
   uint8_t from[KEY_BYTES_MAX];
   size_t from_len;
   unsigned limit, count;
-  struct upload_at *items;
-  struct byte_writer text;
+  uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
+  struct upload_item marker; /* the page starts behind this entry */
+  struct upload_item *items; /* sorted */
+  uint8_t *keys;             /* OBJECT_KEY_BYTES_MAX for each item */
   bool truncated;
   upload_list_cb cb;
   void *arg;
 };
 
-static void listing_end(struct upload_listing *l, int err) {
-  struct upload_item *items = NULL;
-  if (err == 0 && l->text.failed) err = -ENOMEM;
-  if (err == 0) {
-    items = calloc(l->count + 1, sizeof *items);
-    if (!items) err = -ENOMEM;
-  }
-  for (unsigned i = 0; err == 0 && i < l->count; i++) {
-    items[i] = l->items[i].item;
-    items[i].key = slice_of(l->text.data + l->items[i].at, l->items[i].len);
-  }
-  l->o->running--;
-  l->cb(l->arg, err, items, err == 0 ? l->count : 0, l->truncated);
-  free(items);
-  byte_writer_free(&l->text);
+static void listing_free(struct upload_listing *l) {
+  free(l->keys);
   free(l->items);
   free(l);
+}
+
+static void listing_end(struct upload_listing *l, int err) {
+  l->o->running--;
+  l->cb(l->arg, err, l->items, err == 0 ? l->count : 0, l->truncated);
+  listing_free(l);
 }
 
 /* To go on strictly behind `key`, or behind all that begins with it. */
@@ -61,32 +52,52 @@ static void listing_from(struct upload_listing *l, struct slice key, bool behind
   l->from_len += more;
 }
 
-static bool is_last(const struct upload_listing *l, struct slice prefix) {
-  if (l->count == 0) return false;
-  const struct upload_at *last = &l->items[l->count - 1];
-  return last->item.is_prefix && slice_eq(slice_of(l->text.data + last->at, last->len), prefix);
+static struct slice keep(uint8_t *room, struct slice s) {
+  if (s.len) memcpy(room, s.data, s.len);
+  return slice_of(room, s.len);
 }
 
-/* 1: the page is full. */
-static int listing_add(struct upload_listing *l, const struct object_list_item *from) {
-  struct upload_at *at = &l->items[l->count];
-  struct slice key;
-  struct id128 upload;
-  int err = upload_key_parse(from->key, &key, &upload);
-  if (err < 0) return err;
-  struct slice common = key_common_prefix(key, l->prefix, l->delimiter);
-  if (common.len && is_last(l, common)) return 0;
+/* An entry with is_prefix equals every entry with the same key. */
+static int item_cmp(const struct upload_item *a, const struct upload_item *b) {
+  int order = slice_cmp(a->key, b->key);
+  if (order != 0 || a->is_prefix || b->is_prefix) return order;
+  return memcmp(a->upload.bytes, b->upload.bytes, sizeof a->upload.bytes);
+}
+
+/* Inserts an entry at its place, which is nearly always the end. A full page drops its last. */
+static void listing_insert(struct upload_listing *l, struct upload_item item) {
+  unsigned at = l->count;
+  while (at > 0 && item_cmp(&l->items[at - 1], &item) > 0) at--;
+  if (at > 0 && item_cmp(&l->items[at - 1], &item) == 0) return;
+  size_t key_offset = (size_t)l->count * OBJECT_KEY_BYTES_MAX;
   if (l->count == l->limit) {
     l->truncated = true;
-    return 1;
+    if (at == l->count) return;
+    key_offset = (size_t)(l->items[--l->count].key.data - l->keys);
   }
-  struct slice shown = common.len ? common : key;
-  *at = (struct upload_at){.at = l->text.len, .len = shown.len};
-  at->item = (struct upload_item){
-      .is_prefix = common.len > 0, .upload = upload, .begun_ms = from->mtime_ms};
-  put_bytes(&l->text, shown);
+  item.key = keep(l->keys + key_offset, item.key);
+  memmove(&l->items[at + 1], &l->items[at], (l->count - at) * sizeof item);
+  l->items[at] = item;
   l->count++;
-  return 0;
+}
+
+/* Returns 1 once the page is full and no later register can belong on it. */
+static int listing_add(struct upload_listing *l, const struct object_list_item *from) {
+  struct upload_item item = {.begun_ms = from->mtime_ms};
+  struct slice key;
+  int err = upload_key_parse(from->key, &key, &item.upload);
+  if (err < 0) return err;
+  if (key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
+  if (!slice_starts_with(key, l->prefix)) return 0;
+  struct slice common = key_common_prefix(key, l->prefix, l->delimiter);
+  item.is_prefix = common.len > 0;
+  item.key = item.is_prefix ? common : key;
+  if (item_cmp(&item, &l->marker) > 0) listing_insert(l, item);
+  if (!l->truncated) return 0;
+  /* No later register has a key below what precedes this key's first 01. */
+  const uint8_t *one = memchr(key.data, 0x01, key.len);
+  struct slice least = slice_of(key.data, one ? (size_t)(one - key.data) : key.len);
+  return slice_cmp(least, l->items[l->count - 1].key) >= 0;
 }
 
 static int listing_page(struct upload_listing *l);
@@ -112,11 +123,6 @@ static int listing_page(struct upload_listing *l) {
   return object_list_start(l->o, &args, listing_listed, l, &list);
 }
 
-static struct slice keep(uint8_t *room, struct slice s) {
-  if (s.len) memcpy(room, s.data, s.len);
-  return slice_of(room, s.len);
-}
-
 int upload_list_start(struct object_layer *o, const struct upload_list_args *args,
                       upload_list_cb cb, void *arg) {
   struct slice marker = args->key_marker;
@@ -131,21 +137,17 @@ int upload_list_start(struct object_layer *o, const struct upload_list_args *arg
   l->prefix = keep(l->prefix_bytes, args->prefix);
   l->delimiter = keep(l->delimiter_bytes, args->delimiter);
   l->limit = args->limit;
-  l->text.max = (size_t)args->limit * OBJECT_KEY_BYTES_MAX;
+  l->keys = malloc((size_t)args->limit * OBJECT_KEY_BYTES_MAX);
   l->cb = cb;
   l->arg = arg;
-  if (marker.len && args->upload_marker)
-    l->from_len = upload_key(marker, args->upload_marker, l->from);
-  else if (marker.len) /* a key, all of whose uploads were seen; or a common prefix */
+  l->marker.key = keep(l->marker_bytes, marker);
+  l->marker.is_prefix = !args->upload_marker; /* The client has seen all uploads of that key. */
+  if (args->upload_marker) l->marker.upload = *args->upload_marker;
+  if (marker.len)
     listing_from(l, marker, key_common_prefix(marker, l->prefix, l->delimiter).len == marker.len);
-  if (marker.len && !args->upload_marker && l->from_len == marker.len) {
-    l->from[l->from_len++] = 0x01; /* what follows a key in its registers */
-    listing_from(l, slice_of(l->from, l->from_len), true);
-  }
-  int err = l->items ? listing_page(l) : -ENOMEM;
+  int err = l->items && l->keys ? listing_page(l) : -ENOMEM;
   if (err < 0) {
-    free(l->items);
-    free(l);
+    listing_free(l);
     return err;
   }
   o->running++;
