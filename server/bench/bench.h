@@ -16,6 +16,11 @@
 #define BENCH_LIST_MAX 64
 #define BENCH_WHY_BYTES 256
 
+/* A benchmark and its steps return one of these. It becomes the program's exit status. */
+#define BENCH_OK 0
+#define BENCH_FAILED 1
+#define BENCH_REFUSED 2
+
 /* ---- options (options.c) ---- */
 
 struct bench_texts {

@@ -227,9 +227,9 @@ int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned ho
   for (unsigned h = 0; h < hosts && err == 0 && env; h++) {
     char text[32];
     snprintf(text, sizeof text, "127.0.0.1:%u", ports[h * PORTS_EACH]);
-    err = bench_address_parse(text, &c->s3[h]);
+    err = http_address_parse(text, &c->s3[h]);
     snprintf(text, sizeof text, "127.0.0.1:%u", ports[h * PORTS_EACH + 2]);
-    if (err == 0) err = bench_address_parse(text, &c->admin[h]);
+    if (err == 0) err = http_address_parse(text, &c->admin[h]);
     if (err < 0) break;
     pid_t pid = fork();
     if (pid == 0) host_exec(c, h, self, env);

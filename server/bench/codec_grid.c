@@ -8,7 +8,6 @@
 
 #include "config/base/err.h"
 #include "server/bench/codec.h"
-#include "server/cmd/cmd.h"
 
 #define GRID_PATTERNS 16
 #define GRID_SAMPLE_NS_MIN 100000u
@@ -87,10 +86,10 @@ static int grid_cell(struct grid *g, struct bench_cell *cell) {
   char why[BENCH_WHY_BYTES] = "", size[32];
   if (g->counting) {
     g->cells++;
-    return CMD_OK;
+    return BENCH_OK;
   }
   uint64_t now = bench_now_ns();
-  if (now >= g->end_ns || bench_stop) return CMD_OK;
+  if (now >= g->end_ns || bench_stop) return BENCH_OK;
   unsigned rounds = (unsigned)g->o->rounds, left = g->cells - g->done;
   /* Finding the number of iterations costs about as much as a round. */
   uint64_t share = (g->end_ns - now) / left, sample = (uint64_t)((double)share / g->slowness) /
@@ -105,19 +104,19 @@ static int grid_cell(struct grid *g, struct bench_cell *cell) {
   g->done++;
   if (cell->decode && bench_patterns(&cell->shape, cell->erasures, false, GRID_PATTERNS,
                                      g->patterns, &cell->pattern_count) < 0)
-    return CMD_OK; /* this technique rebuilds no such loss */
+    return BENCH_OK; /* this technique rebuilds no such loss */
   cell->patterns = g->patterns;
   for (unsigned i = 0; g->o->verify && i < count; i++) {
     int err = bench_cell_verify(&g->bed, cell, plugins[i], why);
     if (err == ERR_CORRUPT) {
       fprintf(stderr, "kofn bench codec: %s\n", why);
-      return CMD_FAILED;
+      return BENCH_FAILED;
     }
   }
   int err =
       bench_cell_run(&g->bed, cell, plugins, count, rounds, 0, sample, g->figures, &used, why);
   if (err < 0) used = 0;
-  if (err == ERR_CORRUPT) return CMD_FAILED;
+  if (err == ERR_CORRUPT) return BENCH_FAILED;
   grid_note_slowness(g, (double)(bench_now_ns() - now) / (double)MAX(share, 1u));
   bench_progress_end();
   const struct bench_figures *isa = NULL;
@@ -127,7 +126,7 @@ static int grid_cell(struct grid *g, struct bench_cell *cell) {
     bench_row(cell, &g->figures[i], isa, true);
     json_array_append_new(g->out, bench_row_json(cell, &g->figures[i], isa));
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* All shapes of one technique, workload, size, number of threads and state of the caches: a table
@@ -154,23 +153,23 @@ static int grid_section(struct grid *g, struct bench_cell *model) {
         headed = true;
       }
       int result = grid_cell(g, &cell);
-      if (result != CMD_OK) return result;
+      if (result != BENCH_OK) return result;
     }
   }
   if (!g->counting) fflush(stdout);
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* Objects larger than the caches are cold in any case: once is enough. */
 static int grid_all(struct grid *g) {
   const struct bench_codec_options *o = g->o;
-  int result = CMD_OK;
+  int result = BENCH_OK;
   for (unsigned s = 0; s < o->sizes.count; s++) {
     for (unsigned h = 0; h < o->threads.count; h++) {
       for (int cold = 0; cold <= 1; cold++) {
         if (!cold && o->sizes.at[s] >= bench_cold_bytes()) continue;
         for (unsigned t = 0; t < o->techniques.count; t++) {
-          for (int decode = 0; decode <= 1 && result == CMD_OK; decode++) {
+          for (int decode = 0; decode <= 1 && result == BENCH_OK; decode++) {
             struct bench_cell model = {
                 .shape = {.technique = o->techniques.at[t], .size = o->sizes.at[s]},
                 .decode = decode,
@@ -202,7 +201,7 @@ int bench_codec_grid(const struct bench_codec_options *o, json_t *doc) {
   struct grid *g = calloc(1, sizeof *g);
   size_t bytes = bench_cold_bytes();
   unsigned threads = 1;
-  int result = CMD_FAILED;
+  int result = BENCH_FAILED;
   if (g) g->figures = calloc(BENCH_PLUGINS_MAX, sizeof *g->figures);
   if (!g || !g->figures) goto out;
   g->o = o;
@@ -217,7 +216,7 @@ int bench_codec_grid(const struct bench_codec_options *o, json_t *doc) {
   json_object_set_new(doc, "cells", g->out);
   grid_say_missing(g);
   g->counting = true;
-  if (grid_all(g) != CMD_OK) goto out;
+  if (grid_all(g) != BENCH_OK) goto out;
   g->counting = false;
   if (bench_bed_open(&g->bed, threads, bytes) < 0) {
     fprintf(stderr, "kofn bench codec: no memory for %u times %zu bytes\n", threads, bytes);
@@ -225,7 +224,7 @@ int bench_codec_grid(const struct bench_codec_options *o, json_t *doc) {
   }
   result = grid_all(g);
   bench_bed_close(&g->bed);
-  if (result == CMD_OK && g->done < g->cells && !bench_stop) {
+  if (result == BENCH_OK && g->done < g->cells && !bench_stop) {
     printf("\nThe time (--seconds %" PRIu64 ") was over after %u of %u cells.\n", o->seconds,
            g->done, g->cells);
     json_object_set_new(doc, "cells_left_out", json_integer(g->cells - g->done));

@@ -10,7 +10,6 @@
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
-#include "server/cmd/cmd.h"
 
 #define VARIANTS_MAX 24
 #define SAMPLE_NS 1000000u
@@ -101,7 +100,7 @@ int bench_codec_crc(const struct bench_codec_options *o, json_t *doc) {
   }
   if (!r) {
     free(b);
-    return CMD_FAILED;
+    return BENCH_FAILED;
   }
   printf("CRC32C, ns a call (warm)\nBytes");
   for (unsigned v = 0; v < r->variants - 1; v++) printf("\t%s", crc32c_at(v));
@@ -122,7 +121,7 @@ int bench_codec_crc(const struct bench_codec_options *o, json_t *doc) {
   }
   free(r);
   free(b);
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* ---- checksums beside encoding ---- */
@@ -233,7 +232,7 @@ int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
   bench_arena_close(&b.arena);
   free(r);
   if (err < 0) fprintf(stderr, "kofn bench codec: %s\n", err_words(err));
-  return err < 0 ? CMD_FAILED : CMD_OK;
+  return err < 0 ? BENCH_FAILED : BENCH_OK;
 }
 
 /* ---- XOR ---- */
@@ -306,7 +305,7 @@ int bench_codec_xor(const struct bench_codec_options *o, json_t *doc) {
   if (err < 0) {
     fprintf(stderr, "kofn bench codec: %s\n", err_words(err));
     free(r);
-    return CMD_FAILED;
+    return BENCH_FAILED;
   }
   printf("\nXOR kernels, GB/s of source bytes (memcpy: of copied bytes)\nsources\tblock\tcache");
   for (unsigned v = 0; v < r->variants; v++) printf("\t%s", xor_name(&b, v));
@@ -326,5 +325,5 @@ int bench_codec_xor(const struct bench_codec_options *o, json_t *doc) {
   bench_progress_end();
   bench_arena_close(&b.arena);
   free(r);
-  return CMD_OK;
+  return BENCH_OK;
 }

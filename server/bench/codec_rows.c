@@ -6,7 +6,6 @@
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
 #include "server/bench/codec.h"
-#include "server/cmd/cmd.h"
 #include "server/host/machine.h"
 
 #define RANDOM_PATTERNS 16 /* they fit the cache of plans */
@@ -90,12 +89,12 @@ static int plain_verify(struct bench_bed *bed, const struct bench_cell *cell,
   int err = bench_cell_verify(bed, cell, plugin, why);
   if (err < 0) {
     fprintf(stderr, "kofn bench codec: %s\n", why);
-    return CMD_FAILED;
+    return BENCH_FAILED;
   }
   if (!quiet)
     fprintf(stderr, "%s %s %u+%u: %u patterns verified\n", plugin->name, cell->shape.technique,
             cell->shape.k, cell->shape.m, cell->pattern_count);
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* One technique, size and number of threads: a row for each plugin. */
@@ -104,10 +103,10 @@ static int plain_cell(const struct bench_codec_options *o, const struct bench_ce
   struct bench_figures *figures = calloc(BENCH_PLUGINS_MAX, sizeof *figures);
   const struct bench_plugin *plugins[BENCH_PLUGINS_MAX];
   unsigned count = 0;
-  int result = figures ? CMD_OK : CMD_FAILED;
+  int result = figures ? BENCH_OK : BENCH_FAILED;
   for (unsigned i = 0; i < o->plugins.count && i < BENCH_PLUGINS_MAX; i++)
     plugins[i] = bench_plugin_find(o->plugins.at[i]);
-  for (unsigned i = 0; i < o->plugins.count && result == CMD_OK; i++) {
+  for (unsigned i = 0; i < o->plugins.count && result == BENCH_OK; i++) {
     char why[BENCH_WHY_BYTES] = "no memory";
     void *self;
     int err = plugins[i]->open(&cell->shape, &self, why);
@@ -117,19 +116,19 @@ static int plain_cell(const struct bench_codec_options *o, const struct bench_ce
       continue;
     }
     fprintf(stderr, "kofn bench codec: %s\n", why);
-    result = err == ERR_INVALID ? CMD_REFUSED : CMD_FAILED;
+    result = err == ERR_INVALID ? BENCH_REFUSED : BENCH_FAILED;
   }
-  if (result == CMD_OK) {
+  if (result == BENCH_OK) {
     char why[BENCH_WHY_BYTES] = "interrupted";
     int err = bench_cell_run(bed, cell, plugins, o->plugins.count, (unsigned)o->rounds,
                              o->iterations, 0, figures, &count, why);
     if (err < 0 || bench_stop) {
       fprintf(stderr, "kofn bench codec: %s\n", bench_stop ? "interrupted" : err_words(err));
-      result = CMD_FAILED;
+      result = BENCH_FAILED;
     }
   }
   const struct bench_figures *isa = figures_isa(figures, count);
-  for (unsigned i = 0; i < count && result == CMD_OK; i++) {
+  for (unsigned i = 0; i < count && result == BENCH_OK; i++) {
     bench_row(cell, &figures[i], isa, false);
     json_array_append_new(cells, bench_row_json(cell, &figures[i], isa));
   }
@@ -142,11 +141,11 @@ static int plain_run(const struct bench_codec_options *o, json_t *doc) {
   json_t *cells = json_array();
   json_object_set_new(doc, "cells", cells);
   bool decode = strcmp(o->workload, "decode") == 0;
-  int result = CMD_OK;
+  int result = BENCH_OK;
   bench_row_head(decode, false);
-  for (unsigned t = 0; t < o->techniques.count && result == CMD_OK; t++) {
-    for (unsigned s = 0; s < o->sizes.count && result == CMD_OK; s++) {
-      for (unsigned h = 0; h < o->threads.count && result == CMD_OK; h++) {
+  for (unsigned t = 0; t < o->techniques.count && result == BENCH_OK; t++) {
+    for (unsigned s = 0; s < o->sizes.count && result == BENCH_OK; s++) {
+      for (unsigned h = 0; h < o->threads.count && result == BENCH_OK; h++) {
         struct bench_cell cell = {
             .shape = {o->techniques.at[t], (unsigned)o->k, (unsigned)o->m, o->sizes.at[s],
                       o->packet_size},
@@ -160,14 +159,14 @@ static int plain_run(const struct bench_codec_options *o, json_t *doc) {
               "kofn bench codec: %s %u+%u rebuilds no loss of %u chunks, or there are more than "
               "%d of them\n",
               cell.shape.technique, cell.shape.k, cell.shape.m, cell.erasures, BENCH_PATTERNS_MAX);
-          return CMD_REFUSED;
+          return BENCH_REFUSED;
         }
         struct bench_bed bed;
         size_t unit = bench_unit_plain(&cell.shape) + 8 * 3100; /* jerasure rounds up to packets */
         size_t bytes = bench_slot_bytes(&cell.shape, unit);
         if (bench_bed_open(&bed, cell.threads, MAX(bytes, o->cold ? bench_cold_bytes() : 0)) < 0) {
           fprintf(stderr, "kofn bench codec: no memory for %zu bytes a thread\n", bytes);
-          return CMD_FAILED;
+          return BENCH_FAILED;
         }
         result = plain_cell(o, &cell, &bed, cells);
         bench_bed_close(&bed);
@@ -182,11 +181,11 @@ static bool wants(const struct bench_codec_options *o, const char *part) {
 }
 
 static int grid_run(const struct bench_codec_options *o, json_t *doc) {
-  int result = CMD_OK;
-  if (result == CMD_OK && wants(o, "crc")) result = bench_codec_crc(o, doc);
-  if (result == CMD_OK && wants(o, "passes")) result = bench_codec_passes(o, doc);
-  if (result == CMD_OK && wants(o, "xor")) result = bench_codec_xor(o, doc);
-  if (result == CMD_OK && wants(o, "table")) result = bench_codec_grid(o, doc);
+  int result = BENCH_OK;
+  if (result == BENCH_OK && wants(o, "crc")) result = bench_codec_crc(o, doc);
+  if (result == BENCH_OK && wants(o, "passes")) result = bench_codec_passes(o, doc);
+  if (result == BENCH_OK && wants(o, "xor")) result = bench_codec_xor(o, doc);
+  if (result == BENCH_OK && wants(o, "table")) result = bench_codec_grid(o, doc);
   return result;
 }
 
@@ -195,7 +194,7 @@ int bench_codec_run(const struct bench_codec_options *o) {
   json_t *against = NULL;
   if (o->against && bench_load_json(o->against, "codec", &against, why) < 0) {
     fprintf(stderr, "kofn bench codec: %s\n", why);
-    return CMD_REFUSED;
+    return BENCH_REFUSED;
   }
   bench_catch_signals();
   struct xor_rates rates = {.count = 0};
@@ -206,11 +205,11 @@ int bench_codec_run(const struct bench_codec_options *o) {
                           xor_kernel_large_name(), "xor_large_bytes", (json_int_t)XOR_LARGE_BYTES);
   int result = o->grid ? grid_run(o, doc) : plain_run(o, doc);
   bench_progress_end();
-  if (bench_stop) result = CMD_FAILED;
+  if (bench_stop) result = BENCH_FAILED;
   fflush(stdout);
-  if (result == CMD_OK && o->json && bench_save_json(o->json, doc) < 0) result = CMD_FAILED;
-  if (result == CMD_OK && o->html && bench_save_page(o->html, doc, against) < 0)
-    result = CMD_FAILED;
+  if (result == BENCH_OK && o->json && bench_save_json(o->json, doc) < 0) result = BENCH_FAILED;
+  if (result == BENCH_OK && o->html && bench_save_page(o->html, doc, against) < 0)
+    result = BENCH_FAILED;
   json_decref(doc);
   json_decref(against);
   return result;

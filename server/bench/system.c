@@ -14,7 +14,6 @@
 #include "codec/sum/digest.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
-#include "server/cmd/cmd.h"
 
 #define KERNELS_MAX 16
 #define VARIANTS_MAX (KERNELS_MAX + BENCH_POOLS_MAX)
@@ -37,7 +36,7 @@ struct variant {
 struct bench {
   const struct bench_system_options *o;
   struct bench_cluster own;
-  struct bench_address s3[BENCH_HOSTS_MAX], admin[BENCH_HOSTS_MAX];
+  struct http_address s3[BENCH_HOSTS_MAX], admin[BENCH_HOSTS_MAX];
   unsigned s3_count, admin_count;
   pid_t pids[BENCH_LIST_MAX];
   unsigned pid_count;
@@ -58,7 +57,7 @@ struct bench {
 static int fail(const char *what, const char *why) {
   bench_progress_end();
   fprintf(stderr, "kofn bench system: %s: %s\n", what, why);
-  return CMD_FAILED;
+  return BENCH_FAILED;
 }
 
 /* ---- what the cluster is ---- */
@@ -88,10 +87,10 @@ static int read_kernels(struct bench *b) {
       found = found || strcmp(b->kernels[k], b->o->kernels.at[i]) == 0;
     if (!found) {
       fail(b->o->kernels.at[i], "this machine has no such XOR kernel");
-      return CMD_REFUSED;
+      return BENCH_REFUSED;
     }
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* Hosts may have chosen differently. Two kernels in use were found by calibration: "auto". */
@@ -107,7 +106,7 @@ static int remember_kernels(struct bench *b) {
     json_decref(doc);
     if (!small) return fail(b->admin[i].text, status < 0 ? err_words(status) : "gives no status");
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 static int read_pools(struct bench *b) {
@@ -131,7 +130,7 @@ static int read_pools(struct bench *b) {
   }
   json_decref(doc);
   if (b->pool_count == 0) return fail("--pool", "the cluster has none of these pools");
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* The pools of a cluster of our own: what was asked for, or each technique where it fits. */
@@ -158,34 +157,34 @@ static int own_pools(struct bench *b, struct bench_pool *pools, unsigned *ret_co
   *ret_count = kept;
   if (kept == 0) {
     fail("--hosts, --drives", "no technique fits so few; name one with --pool");
-    return CMD_REFUSED;
+    return BENCH_REFUSED;
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 static int open_own(struct bench *b) {
   struct bench_pool pools[BENCH_POOLS_MAX];
   unsigned count;
   int result = own_pools(b, pools, &count);
-  if (result != CMD_OK) return result;
+  if (result != BENCH_OK) return result;
   bench_progress("starting %u hosts", (unsigned)b->o->hosts);
   if (bench_cluster_start(&b->own, b->o->dir, (unsigned)b->o->hosts, (unsigned)b->o->drives, pools,
                           count) < 0)
-    return CMD_FAILED;
+    return BENCH_FAILED;
   for (unsigned h = 0; h < b->own.hosts; h++) {
     b->s3[b->s3_count++] = b->own.s3[h];
     b->admin[b->admin_count++] = b->own.admin[h];
     b->pids[b->pid_count++] = b->own.pids[h];
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 static int open_running(struct bench *b) {
   for (unsigned i = 0; i < b->o->urls.count; i++)
-    if (bench_address_parse(b->o->urls.at[i], &b->s3[b->s3_count++]) < 0)
+    if (http_address_parse(b->o->urls.at[i], &b->s3[b->s3_count++]) < 0)
       return fail(b->o->urls.at[i], "not an address");
   for (unsigned i = 0; i < b->o->admins.count; i++)
-    if (bench_address_parse(b->o->admins.at[i], &b->admin[b->admin_count++]) < 0)
+    if (http_address_parse(b->o->admins.at[i], &b->admin[b->admin_count++]) < 0)
       return fail(b->o->admins.at[i], "not an address");
   for (unsigned i = 0; i < b->o->pids.count; i++) {
     double user, system;
@@ -193,7 +192,7 @@ static int open_running(struct bench *b) {
     if (!bench_process_times(b->pids[i], &user, &system))
       return fail("--pid", "there is no such process on this machine");
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* ---- buckets ---- */
@@ -218,7 +217,7 @@ static int make_buckets(struct bench *b) {
     if (status >= 0) fprintf(stderr, "status %d: %.300s\n", status, b->answer);
     return fail(what, status < 0 ? err_words(status) : "refused");
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 static int load(struct bench *b, const char *method, unsigned pool, uint64_t passes, double seconds,
@@ -237,10 +236,10 @@ static int load(struct bench *b, const char *method, unsigned pool, uint64_t pas
                          .seconds = seconds};
   int err = bench_load_run(&l, ret);
   if (err < 0) return fail(method, err_words(err));
-  if (bench_stop) return CMD_FAILED;
+  if (bench_stop) return BENCH_FAILED;
   if (ret->errors) return fail(method, ret->error);
   if (ret->requests == 0) return fail(method, "no request was answered within --seconds");
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 static int fill(struct bench *b) {
@@ -248,9 +247,9 @@ static int fill(struct bench *b) {
   for (unsigned p = 0; p < b->pool_count; p++) {
     bench_progress("filling pool %s", b->pools[p].name);
     int result = load(b, "PUT", p, 1, FILL_SECONDS, &r);
-    if (result != CMD_OK) return result;
+    if (result != BENCH_OK) return result;
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* Also after Ctrl-C; a second one ends this too. */
@@ -263,7 +262,7 @@ static void remove_buckets(struct bench *b) {
     int result = load(b, "DELETE", p, 1, FILL_SECONDS, &r);
     bucket_path(b, p, "", path);
     int status = bench_http(&b->s3[0], "DELETE", path, b->auth, NULL, 0, b->answer, ANSWER_BYTES);
-    if (result != CMD_OK || status != 204)
+    if (result != BENCH_OK || status != 204)
       fprintf(stderr, "kofn bench system: the bucket %s stays behind\n", path + 1);
   }
   bench_stop = stopped ? stopped : bench_stop;
@@ -274,25 +273,25 @@ static void remove_buckets(struct bench *b) {
 static int set_kernel(struct bench *b, unsigned host, const char *name) {
   int status = bench_http(&b->admin[host], "PUT", "/admin/v1/xor-kernel", "", name, strlen(name),
                           b->answer, ANSWER_BYTES);
-  return status == 200 ? CMD_OK : fail(b->admin[host].text, "does not change its XOR kernel");
+  return status == 200 ? BENCH_OK : fail(b->admin[host].text, "does not change its XOR kernel");
 }
 
 static int use_kernel(struct bench *b, const char *name) {
-  int result = CMD_OK;
-  if (strcmp(b->kernel_now, name) == 0) return CMD_OK;
-  for (unsigned i = 0; i < b->admin_count && result == CMD_OK; i++) {
+  int result = BENCH_OK;
+  if (strcmp(b->kernel_now, name) == 0) return BENCH_OK;
+  for (unsigned i = 0; i < b->admin_count && result == BENCH_OK; i++) {
     if (b->own.hosts && b->own.pids[i] == 0) continue; /* stopped for the degraded GETs */
     result = set_kernel(b, i, name);
   }
-  if (result == CMD_OK) snprintf(b->kernel_now, sizeof b->kernel_now, "%s", name);
+  if (result == BENCH_OK) snprintf(b->kernel_now, sizeof b->kernel_now, "%s", name);
   return result;
 }
 
 /* Every host, whatever the others answer. */
 static int restore_kernels(struct bench *b) {
-  int result = CMD_OK;
+  int result = BENCH_OK;
   for (unsigned i = 0; i < b->admin_count; i++)
-    if (set_kernel(b, i, b->kernel_restore[i]) != CMD_OK) result = CMD_FAILED;
+    if (set_kernel(b, i, b->kernel_restore[i]) != BENCH_OK) result = BENCH_FAILED;
   return result;
 }
 
@@ -339,11 +338,11 @@ static int step(struct bench *b, struct variant *v, const char *method, unsigned
   struct bench_load_result r;
   double user, system, user_end, system_end;
   int result = use_kernel(b, v->kernel);
-  if (result != CMD_OK) return result;
+  if (result != BENCH_OK) return result;
   server_times(b, &user, &system);
   result = load(b, method, v->pool, b->o->passes, (double)b->o->seconds, &r);
   server_times(b, &user_end, &system_end);
-  if (result != CMD_OK) return result;
+  if (result != BENCH_OK) return result;
   /* A step that was cut is counted as if the rest had gone on alike. */
   uint64_t wanted = b->o->objects * b->o->passes;
   double whole = (double)wanted / (double)r.requests;
@@ -355,7 +354,7 @@ static int step(struct bench *b, struct variant *v, const char *method, unsigned
   v->mb_s[round] = (double)r.bytes / 1e6 / r.seconds;
   v->p50_ms = r.p50_ms;
   v->p99_ms = r.p99_ms;
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 static void print_spread(const double *values, unsigned n, int digits) {
@@ -443,12 +442,12 @@ static int workload_run(struct bench *b, const char *workload, json_t *rows) {
     for (unsigned turn = 0; turn < b->variant_count; turn++) {
       struct variant *v = &b->variants[(turn + round) % b->variant_count];
       bench_progress("%s, round %u of %u: %s %s", workload, round + 1, rounds, v->kind, v->name);
-      int result = bench_stop ? CMD_FAILED : step(b, v, method, round);
-      if (result != CMD_OK) return result;
+      int result = bench_stop ? BENCH_FAILED : step(b, v, method, round);
+      if (result != BENCH_OK) return result;
     }
   }
   report(b, workload, rounds, rows);
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 /* The last host is stopped; the others serve. */
@@ -469,7 +468,7 @@ static int degrade(struct bench *b) {
     }
     if (status != 200) return fail("degraded", "the others cannot read without the last host");
   }
-  return CMD_OK;
+  return BENCH_OK;
 }
 
 static int measure(struct bench *b, json_t *doc) {
@@ -477,11 +476,11 @@ static int measure(struct bench *b, json_t *doc) {
   json_t *rows = json_array();
   json_object_set_new(doc, "rows", rows);
   int result = make_buckets(b);
-  if (result == CMD_OK) result = fill(b);
-  for (size_t i = 0; i < ARRAY_LEN(order) && result == CMD_OK; i++) {
+  if (result == BENCH_OK) result = fill(b);
+  for (size_t i = 0; i < ARRAY_LEN(order) && result == BENCH_OK; i++) {
     if (!bench_texts_has(&b->o->workloads, order[i])) continue;
     if (strcmp(order[i], "degraded") == 0) result = degrade(b);
-    if (result == CMD_OK) result = workload_run(b, order[i], rows);
+    if (result == BENCH_OK) result = workload_run(b, order[i], rows);
   }
   if (b->cut)
     printf("\nSome steps were ended by --seconds %llu: their times are scaled to the whole work.\n",
@@ -497,17 +496,17 @@ static int open_all(struct bench *b) {
   if (getrandom(raw, sizeof raw, 0) != sizeof raw) return fail("getrandom", err_words(-errno));
   hex_encode(raw, sizeof raw, b->suffix);
   int result = b->o->urls.count ? open_running(b) : open_own(b);
-  if (result != CMD_OK) return result;
+  if (result != BENCH_OK) return result;
   const char *pair = b->o->urls.count ? b->o->user : b->own.user;
   base64_encode(pair, strlen(pair), user);
   snprintf(b->auth, sizeof b->auth, "Authorization: Basic %s\r\n", user);
-  if (result == CMD_OK) result = read_kernels(b);
-  if (result == CMD_OK && b->o->urls.count) result = remember_kernels(b);
-  if (result == CMD_OK && b->o->urls.count) result = read_pools(b);
-  if (result == CMD_OK && !b->o->urls.count) {
+  if (result == BENCH_OK) result = read_kernels(b);
+  if (result == BENCH_OK && b->o->urls.count) result = remember_kernels(b);
+  if (result == BENCH_OK && b->o->urls.count) result = read_pools(b);
+  if (result == BENCH_OK && !b->o->urls.count) {
     result = own_pools(b, b->pools, &b->pool_count);
   }
-  if (result == CMD_OK) make_variants(b);
+  if (result == BENCH_OK) make_variants(b);
   return result;
 }
 
@@ -516,10 +515,10 @@ int bench_system_run(const struct bench_system_options *o) {
   json_t *against = NULL;
   if (o->against && bench_load_json(o->against, "system", &against, why) < 0) {
     fprintf(stderr, "kofn bench system: %s\n", why);
-    return CMD_REFUSED;
+    return BENCH_REFUSED;
   }
   struct bench *b = calloc(1, sizeof *b);
-  if (!b) return CMD_FAILED;
+  if (!b) return BENCH_FAILED;
   b->o = o;
   bench_catch_signals();
   json_t *doc =
@@ -528,19 +527,19 @@ int bench_system_run(const struct bench_system_options *o) {
                 (json_int_t)o->size, "objects", (json_int_t)o->objects, "passes",
                 (json_int_t)o->passes, "connections", (json_int_t)o->connections);
   int result = open_all(b);
-  if (result == CMD_OK) {
+  if (result == BENCH_OK) {
     json_object_set_new(doc, "kernel_at_start", json_string(b->kernel_first));
     result = measure(b, doc);
-    if (o->urls.count && restore_kernels(b) != CMD_OK) result = CMD_FAILED;
+    if (o->urls.count && restore_kernels(b) != BENCH_OK) result = BENCH_FAILED;
     if (o->urls.count) remove_buckets(b);
   }
   bench_progress_end();
   bench_cluster_stop(&b->own);
   if (bench_stop) fprintf(stderr, "kofn bench system: interrupted\n");
-  if (bench_stop) result = CMD_FAILED;
-  if (result == CMD_OK && o->json && bench_save_json(o->json, doc) < 0) result = CMD_FAILED;
-  if (result == CMD_OK && o->html && bench_save_page(o->html, doc, against) < 0)
-    result = CMD_FAILED;
+  if (bench_stop) result = BENCH_FAILED;
+  if (result == BENCH_OK && o->json && bench_save_json(o->json, doc) < 0) result = BENCH_FAILED;
+  if (result == BENCH_OK && o->html && bench_save_page(o->html, doc, against) < 0)
+    result = BENCH_FAILED;
   json_decref(doc);
   json_decref(against);
   free(b);

@@ -12,11 +12,11 @@
 #include <sys/types.h>
 
 #include "server/bench/bench.h"
+#include "server/http/client.h"
 
 #define BENCH_HOSTS_MAX 16
 #define BENCH_CONNECTIONS_MAX 256
 #define BENCH_POOLS_MAX 8
-#define BENCH_ADDRESS_BYTES 300
 #define BENCH_PATH_BYTES 512
 
 struct bench_system_options {
@@ -33,25 +33,15 @@ int bench_system_run(const struct bench_system_options *o);
 
 /* ---- HTTP (load.c) ---- */
 
-struct bench_address {
-  struct sockaddr_storage at;
-  socklen_t len;
-  char text[BENCH_ADDRESS_BYTES]; /* host:port */
-};
-
-/* "http://host:port" or "host:port"; ERR_INVALID for what is none, -EHOSTUNREACH for an unknown
- * name. */
-_must_check_ int bench_address_parse(const char *text, struct bench_address *ret_address);
-
 /* One request on a connection of its own. `head` is whole header lines, may be "". The body of the
  * answer (at most `cap` - 1 bytes, the rest is dropped, NUL-terminated) into `answer`. The status
  * or an error. */
-_must_check_ int bench_http(const struct bench_address *to, const char *method, const char *path,
+_must_check_ int bench_http(const struct http_address *to, const char *method, const char *path,
                             const char *head, const void *body, size_t len, char *answer,
                             size_t cap);
 
 struct bench_load {
-  const struct bench_address *addresses; /* connections take them in turn */
+  const struct http_address *addresses; /* connections take them in turn */
   unsigned address_count;
   const char *method; /* PUT, GET, DELETE */
   const char *path;   /* "/bucket/key-": the object's number follows */
@@ -78,7 +68,7 @@ struct bench_cluster {
   char dir[256];
   unsigned hosts;
   pid_t pids[BENCH_HOSTS_MAX]; /* 0: ended */
-  struct bench_address s3[BENCH_HOSTS_MAX], admin[BENCH_HOSTS_MAX];
+  struct http_address s3[BENCH_HOSTS_MAX], admin[BENCH_HOSTS_MAX];
   char user[128]; /* KEY:SECRET */
 };
 

@@ -53,7 +53,7 @@ int bench_pool_parse(const char *text, struct bench_pool *ret_pool, char why[BEN
 static int options_check(struct bench_system_options *o, char *why) {
   static const char *const workloads[] = {"put", "get", "degraded", NULL};
   const char *stranger = bench_texts_stranger(&o->workloads, workloads);
-  struct bench_address address;
+  struct http_address address;
   struct bench_pool pool;
   if (stranger)
     return bench_refuse(why, "--workload: `%.40s` is none of put, get, degraded", stranger);
@@ -84,7 +84,7 @@ static int options_check(struct bench_system_options *o, char *why) {
                         "alone: stop one, then measure get");
   for (unsigned i = 0; i < o->urls.count + o->admins.count; i++) {
     const char *text = i < o->urls.count ? o->urls.at[i] : o->admins.at[i - o->urls.count];
-    if (bench_address_parse(text, &address) < 0)
+    if (http_address_parse(text, &address) < 0)
       return bench_refuse(why, "`%.100s` is not an address such as http://127.0.0.1:9000", text);
   }
   return 0;

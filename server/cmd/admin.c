@@ -2,20 +2,16 @@
  * and say the answer in words. */
 #include <errno.h>
 #include <jansson.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <sys/time.h>
-#include <unistd.h>
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "server/cmd/cmd.h"
+#include "server/http/client.h"
 
 #define ADMIN_DEFAULT CMD_ADMIN_DEFAULT
 #define ADMIN_REPLY_BYTES_MAX (64u << 20)
-#define ADMIN_TIMEOUT_S 30
 #define ADMIN_PATH_BYTES_MAX 8192
 
 /* An address that cannot be one is the command line's fault, not the network's. */
@@ -27,101 +23,49 @@ bool cmd_address_ok(const char *command, const char *address) {
   return false;
 }
 
-static int admin_connect(const char *address) {
-  char host[256], service[8];
-  uint16_t port;
-  if (config_parse_address(address, host, &port) < 0) return ERR_INVALID;
-  snprintf(service, sizeof service, "%u", port);
-  struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-  if (getaddrinfo(host[0] ? host : "127.0.0.1", service, &hints, &list) != 0) return -EHOSTUNREACH;
-  int fd = -1, err = -EHOSTUNREACH;
-  for (struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
-    fd = socket(a->ai_family, a->ai_socktype | SOCK_CLOEXEC, a->ai_protocol);
-    if (fd < 0) continue;
-    struct timeval limit = {.tv_sec = ADMIN_TIMEOUT_S};
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-    if (connect(fd, a->ai_addr, a->ai_addrlen) == 0) break;
-    err = -errno;
-    close(fd);
-    fd = -1;
-  }
-  freeaddrinfo(list);
-  return fd < 0 ? err : fd;
-}
-
-/* Reads to the end of the connection into a malloc'ed, NUL-terminated buffer. */
-static int admin_read_all(int fd, char **ret_text) {
-  size_t len = 0, cap = 65536;
-  char *text = malloc(cap);
-  while (text) {
-    ssize_t n = read(fd, text + len, cap - len - 1);
-    if (n == 0) break;
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0 || (len += (size_t)n) > ADMIN_REPLY_BYTES_MAX) {
-      int err = n < 0 ? -errno : ERR_TOO_LARGE;
-      free(text);
-      return err;
-    }
-    if (len + 1 < cap) continue;
-    char *more = realloc(text, cap *= 2);
-    if (!more) free(text);
-    text = more;
-  }
-  if (!text) return -ENOMEM;
-  text[len] = 0;
-  *ret_text = text;
-  return 0;
-}
-
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,
-            char **ret_text, char **ret_body) {
-  char head[ADMIN_PATH_BYTES_MAX + 256];
-  int fd = admin_connect(address);
-  if (fd < 0) {
-    fprintf(stderr, "kofn: cannot reach the admin port at %s: %s\n", address, err_words(fd));
-    return fd;
-  }
-  size_t body_len = body ? strlen(body) : 0;
-  int len = snprintf(head, sizeof head, "%s %s HTTP/1.0\r\nHost: kofn\r\n", method, path);
-  if (body)
-    len += snprintf(head + len, sizeof head - (size_t)len,
-                    "Content-Type: application/json\r\nContent-Length: %zu\r\n", body_len);
-  len += snprintf(head + len, sizeof head - (size_t)len, "\r\n");
-  char *text = NULL;
-  bool sent = write(fd, head, (size_t)len) == len &&
-              (!body || write(fd, body, body_len) == (ssize_t)body_len);
-  int err = sent ? admin_read_all(fd, &text) : -EPIPE;
-  close(fd);
+            json_t **ret_doc) {
+  struct http_address to;
+  struct http_client *client = NULL;
+  int err = http_address_parse(address, &to);
+  if (err == 0) client = http_client_new(&to, NULL);
+  if (err == 0) err = client ? http_client_connect(client) : -ENOMEM;
   if (err < 0) {
-    fprintf(stderr, "kofn: no answer from %s: %s\n", address, err_words(err));
+    fprintf(stderr, "kofn: cannot reach the admin port at %s: %s\n", address, err_words(err));
+    http_client_free(client);
     return err;
   }
-  int status = 0;
-  char *answer = strstr(text, "\r\n\r\n");
-  if (sscanf(text, "HTTP/1.%*d %d", &status) != 1 || !answer) {
-    fprintf(stderr, "kofn: %s does not answer as an admin port does\n", address);
-    free(text);
-    return ERR_INVALID;
+  struct byte_writer answer = {.max = ADMIN_REPLY_BYTES_MAX};
+  struct http_call call = {.method = method, .path = path, .headers = "", .answer = &answer};
+  if (body) {
+    call.headers = "Content-Type: application/json\r\n";
+    call.body = slice_str(body);
+    call.length = call.body.len;
   }
-  *ret_text = text;
-  *ret_body = answer + 4;
+  int status = http_client_call(client, &call);
+  if (status == ERR_INVALID)
+    fprintf(stderr, "kofn: %s does not answer as an admin port does\n", address);
+  else if (status < 0)
+    fprintf(stderr, "kofn: no answer from %s: %s\n", address, err_words(status));
+  else
+    *ret_doc = json_loadb((const char *)answer.data, answer.len, 0, NULL);
+  if (answer.data) explicit_bzero(answer.data, answer.len); /* It may hold a secret key. */
+  byte_writer_free(&answer);
+  http_client_free(client);
   return status;
 }
 
 /* GET `path`; the JSON document is the caller's. Prints what went wrong. */
 static json_t *admin_get(const char *address, const char *path) {
-  char *text, *body;
-  int status = cmd_ask(address, "GET", path, NULL, &text, &body);
+  json_t *doc = NULL;
+  int status = cmd_ask(address, "GET", path, NULL, &doc);
   if (status < 0) return NULL;
-  json_t *doc = json_loads(body, 0, NULL);
   if (!doc || status != 200) {
     const char *words = json_string_value(json_object_get(doc, "error"));
     fprintf(stderr, "kofn: %s answers %d: %s\n", address, status, words ? words : "not understood");
     json_decref(doc);
     doc = NULL;
   }
-  free(text);
   return doc;
 }
 
@@ -213,18 +157,17 @@ int cmd_status(int argc, char **argv) {
 }
 
 int cmd_ready(int argc, char **argv) {
-  char path[64], *text, *body;
+  char path[64];
+  json_t *doc = NULL;
   if (argc < 2 || argc > 3 || (strcmp(argv[1], "read") != 0 && strcmp(argv[1], "write") != 0))
     return cmd_misused("ready", "wants read or write, and one admin address at most");
   snprintf(path, sizeof path, "/health/ready?for=%s", argv[1]);
   const char *address = argc == 3 ? argv[2] : ADMIN_DEFAULT;
   if (!cmd_address_ok("ready", address)) return CMD_REFUSED;
-  int status = cmd_ask(address, "GET", path, NULL, &text, &body);
+  int status = cmd_ask(address, "GET", path, NULL, &doc);
   if (status < 0) return CMD_FAILED;
-  json_t *doc = json_loads(body, 0, NULL);
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
   json_decref(doc);
-  free(text);
   return status == 200 ? CMD_OK : CMD_FAILED;
 }
 

@@ -3,6 +3,9 @@
 #include "server/bench/system.h"
 #include "server/cmd/cmd.h"
 
+_Static_assert(BENCH_OK == CMD_OK && BENCH_FAILED == CMD_FAILED && BENCH_REFUSED == CMD_REFUSED,
+               "a benchmark returns the exit status");
+
 const char cmd_bench_help[] =
     "usage: kofn bench codec [OPTION...]\n"
     "       kofn bench system [OPTION...]\n\n"

@@ -3,6 +3,8 @@
 #ifndef KOFN_SERVER_CMD_CMD_H
 #define KOFN_SERVER_CMD_CMD_H
 
+#include <jansson.h>
+
 #include "config/cluster_map.h"
 
 struct cmd {
@@ -32,10 +34,10 @@ extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[];
 
 /* An address that cannot be one is the command line's fault, not the network's: says so. */
 bool cmd_address_ok(const char *command, const char *address);
-/* One request to an admin port; `body` may be NULL. The status, and the whole answer, which is the
- * caller's, with where its body begins. Prints what went wrong. */
+/* Sends one request to an admin port; `body` is JSON or NULL. Returns the status, or an error that
+ * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,
-            char **ret_text, char **ret_body);
+            json_t **ret_doc);
 /* Appends `text` percent-encoded; false where it does not fit. */
 bool cmd_path_append(char *path, size_t cap, const char *text);
 

@@ -83,21 +83,19 @@ static bool args_parse(const char *command, int argc, char **argv, struct args *
 
 /* The answer's document, the caller's; NULL with the error printed. `body` is taken. */
 static json_t *ask(const char *address, const char *method, const char *path, json_t *body) {
-  char *text, *answer, *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
+  json_t *doc = NULL;
+  char *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
   json_decref(body);
-  int status = cmd_ask(address, method, path, sent, &text, &answer);
+  int status = cmd_ask(address, method, path, sent, &doc);
   if (sent) explicit_bzero(sent, strlen(sent));
   free(sent);
   if (status < 0) return NULL;
-  json_t *doc = json_loads(answer, 0, NULL);
   if (!doc || status != 200) {
     const char *words = json_string_value(json_object_get(doc, "error"));
     fprintf(stderr, "kofn: %s\n", words ? words : "the answer is not understood");
     json_decref(doc);
     doc = NULL;
   }
-  explicit_bzero(text, strlen(text));
-  free(text);
   return doc;
 }
 
