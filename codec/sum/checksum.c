@@ -1,9 +1,10 @@
 /* checksum.c: see checksum.h. */
 #include "codec/sum/checksum.h"
 
+#include <errno.h>
 #include <isa-l/crc.h>
-#include <pthread.h>
 #include <strings.h>
+#include <xxhash.h>
 
 #include "codec/sum/crc32c.h"
 #include "codec/sum/crc64.h"
@@ -15,20 +16,15 @@
 #define CRC32_POLYNOMIAL 0xedb88320u
 #define CRC32C_POLYNOMIAL 0x82f63b78u
 
-static const struct {
-  const char *name;
-  size_t len;
-  uint64_t polynomial; /* 0: a hash */
-  enum digest_kind digest;
-} kinds[CHECKSUM_KINDS] = {
-    [CHECKSUM_CRC32] = {"crc32", 4, CRC32_POLYNOMIAL, DIGEST_MD5},
-    [CHECKSUM_CRC32C] = {"crc32c", 4, CRC32C_POLYNOMIAL, DIGEST_MD5},
-    [CHECKSUM_CRC64NVME] = {"crc64nvme", 8, CRC64NVME_POLYNOMIAL, DIGEST_MD5},
-    [CHECKSUM_SHA1] = {"sha1", SHA1_LEN, 0, DIGEST_SHA1},
-    [CHECKSUM_SHA256] = {"sha256", SHA256_LEN, 0, DIGEST_SHA256},
+/* How an algorithm is computed. The CRCs allocate nothing and have no `begin` or `release`. */
+struct engine {
+  int (*begin)(struct checksum *c, enum digest_kind digest);
+  void (*update)(struct checksum *c, const void *data, size_t len);
+  void (*end)(struct checksum *c, uint8_t *out);
+  void (*release)(struct checksum *c);
 };
 
-/* ---- CRC32 and CRC64NVME ---- */
+/* ---- CRCs ---- */
 
 uint32_t crc32_gzip(uint32_t crc, const void *data, size_t len) {
   const uint8_t *at = data;
@@ -40,6 +36,128 @@ uint32_t crc32_gzip(uint32_t crc, const void *data, size_t len) {
   }
   return crc;
 }
+
+static void crc32_add(struct checksum *c, const void *data, size_t len) {
+  c->crc = crc32_gzip((uint32_t)c->crc, data, len);
+}
+
+static void crc32c_add(struct checksum *c, const void *data, size_t len) {
+  c->crc = crc32c((uint32_t)c->crc, data, len);
+}
+
+static void crc64_add(struct checksum *c, const void *data, size_t len) {
+  c->crc = crc64_nvme(c->crc, data, len);
+}
+
+static void crc32_end(struct checksum *c, uint8_t *out) {
+  store_be32(out, (uint32_t)c->crc);
+}
+
+static void crc64_end(struct checksum *c, uint8_t *out) {
+  store_be64(out, c->crc);
+}
+
+/* ---- the hashes of OpenSSL ---- */
+
+static int hash_begin(struct checksum *c, enum digest_kind digest) {
+  return digest_begin(&c->digest, digest);
+}
+
+static void hash_add(struct checksum *c, const void *data, size_t len) {
+  digest_update(&c->digest, data, len);
+}
+
+static void hash_end(struct checksum *c, uint8_t *out) {
+  digest_end(&c->digest, out);
+}
+
+static void hash_release(struct checksum *c) {
+  digest_abort(&c->digest);
+}
+
+/* ---- xxHash with the seed 0; its calls fail only for a state that is NULL ---- */
+
+static int xxh64_begin(struct checksum *c, enum digest_kind digest) {
+  c->xxhash = XXH64_createState();
+  return c->xxhash && XXH64_reset(c->xxhash, 0) == XXH_OK ? 0 : -ENOMEM;
+}
+
+static void xxh64_add(struct checksum *c, const void *data, size_t len) {
+  XXH64_update(c->xxhash, data, len);
+}
+
+static void xxh64_end(struct checksum *c, uint8_t *out) {
+  store_be64(out, XXH64_digest(c->xxhash));
+}
+
+static void xxh64_release(struct checksum *c) {
+  if (c->xxhash) XXH64_freeState(TAKE(c->xxhash));
+}
+
+static int xxh3_begin(struct checksum *c, enum digest_kind digest) {
+  c->xxhash = XXH3_createState();
+  return c->xxhash && XXH3_64bits_reset(c->xxhash) == XXH_OK ? 0 : -ENOMEM;
+}
+
+static void xxh3_add(struct checksum *c, const void *data, size_t len) {
+  XXH3_64bits_update(c->xxhash, data, len);
+}
+
+static void xxh3_end(struct checksum *c, uint8_t *out) {
+  store_be64(out, XXH3_64bits_digest(c->xxhash));
+}
+
+static void xxh3_release(struct checksum *c) {
+  if (c->xxhash) XXH3_freeState(TAKE(c->xxhash));
+}
+
+static int xxh128_begin(struct checksum *c, enum digest_kind digest) {
+  c->xxhash = XXH3_createState();
+  return c->xxhash && XXH3_128bits_reset(c->xxhash) == XXH_OK ? 0 : -ENOMEM;
+}
+
+static void xxh128_add(struct checksum *c, const void *data, size_t len) {
+  XXH3_128bits_update(c->xxhash, data, len);
+}
+
+static void xxh128_end(struct checksum *c, uint8_t *out) {
+  XXH128_hash_t hash = XXH3_128bits_digest(c->xxhash);
+  store_be64(out, hash.high64);
+  store_be64(out + 8, hash.low64);
+}
+
+/* ---- the algorithms ---- */
+
+static const struct engine by_crc32 = {NULL, crc32_add, crc32_end, NULL};
+static const struct engine by_crc32c = {NULL, crc32c_add, crc32_end, NULL};
+static const struct engine by_crc64 = {NULL, crc64_add, crc64_end, NULL};
+static const struct engine by_hash = {hash_begin, hash_add, hash_end, hash_release};
+static const struct engine by_xxh64 = {xxh64_begin, xxh64_add, xxh64_end, xxh64_release};
+static const struct engine by_xxh3 = {xxh3_begin, xxh3_add, xxh3_end, xxh3_release};
+static const struct engine by_xxh128 = {xxh128_begin, xxh128_add, xxh128_end, xxh3_release};
+
+#define KIND(upper, lower, ...) \
+  [CHECKSUM_##upper] = {lower, #upper, CHECKSUM_PREFIX lower, "Checksum" #upper, __VA_ARGS__}
+
+static const struct {
+  const char *name, *algorithm, *header, *element;
+  size_t len;
+  const struct engine *engine;
+  uint64_t polynomial; /* 0 unless it is a CRC */
+  enum digest_kind digest;
+} kinds[] = {
+    KIND(CRC32, "crc32", 4, &by_crc32, .polynomial = CRC32_POLYNOMIAL),
+    KIND(CRC32C, "crc32c", 4, &by_crc32c, .polynomial = CRC32C_POLYNOMIAL),
+    KIND(CRC64NVME, "crc64nvme", 8, &by_crc64, .polynomial = CRC64NVME_POLYNOMIAL),
+    KIND(SHA1, "sha1", SHA1_LEN, &by_hash, .digest = DIGEST_SHA1),
+    KIND(SHA256, "sha256", SHA256_LEN, &by_hash, .digest = DIGEST_SHA256),
+    KIND(SHA512, "sha512", SHA512_LEN, &by_hash, .digest = DIGEST_SHA512),
+    KIND(MD5, "md5", MD5_LEN, &by_hash, .digest = DIGEST_MD5),
+    KIND(XXHASH64, "xxhash64", 8, &by_xxh64),
+    KIND(XXHASH3, "xxhash3", 8, &by_xxh3),
+    KIND(XXHASH128, "xxhash128", 16, &by_xxh128),
+};
+_Static_assert(ARRAY_LEN(kinds) == CHECKSUM_KINDS, "every algorithm has a row");
 
 /* ---- combination: a sum followed by n zero bytes is the sum times x^(8n) ---- */
 
@@ -92,6 +210,18 @@ const char *checksum_name(enum checksum_kind kind) {
   return kinds[kind].name;
 }
 
+const char *checksum_algorithm(enum checksum_kind kind) {
+  return kinds[kind].algorithm;
+}
+
+const char *checksum_header(enum checksum_kind kind) {
+  return kinds[kind].header;
+}
+
+const char *checksum_element(enum checksum_kind kind) {
+  return kinds[kind].element;
+}
+
 int checksum_kind_of(struct slice name, enum checksum_kind *ret_kind) {
   for (int i = 0; i < CHECKSUM_KINDS; i++) {
     if (name.len != strlen(kinds[i].name) ||
@@ -107,41 +237,30 @@ size_t checksum_len(enum checksum_kind kind) {
   return kinds[kind].len;
 }
 
+size_t checksum_text_len(enum checksum_kind kind) {
+  return (kinds[kind].len + 2) / 3 * 4;
+}
+
 int checksum_begin(struct checksum *c, enum checksum_kind kind) {
+  const struct engine *engine = kinds[kind].engine;
   struct checksum begun = {.kind = kind};
-  if (!checksum_combines(kind)) {
-    int err = digest_begin(&begun.digest, kinds[kind].digest);
-    if (err < 0) return err;
-  }
+  int err = engine->begin ? engine->begin(&begun, kinds[kind].digest) : 0;
+  if (err < 0) return err;
   *c = begun;
   return 0;
 }
 
 void checksum_update(struct checksum *c, const void *data, size_t len) {
-  switch (c->kind) {
-    case CHECKSUM_CRC32:
-      c->crc = crc32_gzip((uint32_t)c->crc, data, len);
-      break;
-    case CHECKSUM_CRC32C:
-      c->crc = crc32c((uint32_t)c->crc, data, len);
-      break;
-    case CHECKSUM_CRC64NVME:
-      c->crc = crc64_nvme(c->crc, data, len);
-      break;
-    default:
-      digest_update(&c->digest, data, len);
-  }
+  if (len > 0) kinds[c->kind].engine->update(c, data, len);
 }
 
 void checksum_end(struct checksum *c, uint8_t *out) {
-  if (checksum_combines(c->kind))
-    sum_store(c->kind, out, c->crc);
-  else
-    digest_end(&c->digest, out);
+  kinds[c->kind].engine->end(c, out);
+  checksum_abort(c);
 }
 
 void checksum_abort(struct checksum *c) {
-  digest_abort(&c->digest);
+  if (kinds[c->kind].engine->release) kinds[c->kind].engine->release(c);
 }
 
 int checksum_decode(enum checksum_kind kind, struct slice text, uint8_t *out) {

@@ -1,5 +1,5 @@
-/* checksum.h: the checksums that an S3 client may send with a body, in one shape: CRC32, CRC32C,
- * CRC64NVME, SHA-1, SHA-256.
+/* checksum.h: the checksums that an S3 client may send with a body, behind one interface. A new
+ * algorithm is a member of enum checksum_kind and a row of the table in checksum.c.
  *
  * A value is bytes, most significant first, and base64 in text. The CRCs of two pieces combine to
  * that of the whole without its bytes, which is what a multipart upload's FULL_OBJECT checksum
@@ -10,8 +10,9 @@
 
 #include "codec/sum/digest.h"
 
-#define CHECKSUM_LEN_MAX 32
-#define CHECKSUM_TEXT_MAX 44 /* base64 of the longest, without a NUL */
+#define CHECKSUM_PREFIX "x-amz-checksum-" /* of headers and of stored attributes */
+#define CHECKSUM_LEN_MAX 64
+#define CHECKSUM_TEXT_MAX 88 /* base64 of the longest, without a NUL */
 
 enum checksum_kind {
   CHECKSUM_CRC32,
@@ -19,20 +20,31 @@ enum checksum_kind {
   CHECKSUM_CRC64NVME,
   CHECKSUM_SHA1,
   CHECKSUM_SHA256,
+  CHECKSUM_SHA512,
+  CHECKSUM_MD5,
+  CHECKSUM_XXHASH64,
+  CHECKSUM_XXHASH3,
+  CHECKSUM_XXHASH128,
   CHECKSUM_KINDS
 };
 
-/* "crc32", "crc32c", "crc64nvme", "sha1", "sha256": the end of x-amz-checksum-*. */
-const char *checksum_name(enum checksum_kind kind);
+/* These return the spellings of an algorithm. */
+const char *checksum_name(enum checksum_kind kind);      /* "crc32" */
+const char *checksum_algorithm(enum checksum_kind kind); /* "CRC32" */
+const char *checksum_header(enum checksum_kind kind);    /* "x-amz-checksum-crc32" */
+const char *checksum_element(enum checksum_kind kind);   /* "ChecksumCRC32" */
 /* In any case ("CRC32C" as clients write the algorithm); ERR_INVALID where it is none. */
 _must_check_ int checksum_kind_of(struct slice name, enum checksum_kind *ret_kind);
 size_t checksum_len(enum checksum_kind kind);
+/* Returns the length of a value in base64. */
+size_t checksum_text_len(enum checksum_kind kind);
 
 /* A running checksum: begin, update in order, then end or abort. */
 struct checksum {
   enum checksum_kind kind;
   uint64_t crc;
   struct digest digest;
+  void *xxhash; /* the state of libxxhash */
 };
 _must_check_ int checksum_begin(struct checksum *c, enum checksum_kind kind);
 void checksum_update(struct checksum *c, const void *data, size_t len);

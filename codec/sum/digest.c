@@ -21,6 +21,7 @@ static void digest_fetch(void) {
   fetched[DIGEST_MD5] = EVP_MD_fetch(NULL, "MD5", NULL);
   fetched[DIGEST_SHA1] = EVP_MD_fetch(NULL, "SHA1", NULL);
   fetched[DIGEST_SHA256] = EVP_MD_fetch(NULL, "SHA256", NULL);
+  fetched[DIGEST_SHA512] = EVP_MD_fetch(NULL, "SHA512", NULL);
 }
 
 static const EVP_MD *digest_md(enum digest_kind kind) {

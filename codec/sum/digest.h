@@ -1,4 +1,4 @@
-/* digest.h: MD5, SHA-1, SHA-256, HMACs (OpenSSL 3 EVP), base64, and the digest of a chunk. */
+/* digest.h: MD5, SHA-1, SHA-2, HMACs (OpenSSL 3 EVP), base64, and the digest of a chunk. */
 #ifndef KOFN_CODEC_SUM_DIGEST_H
 #define KOFN_CODEC_SUM_DIGEST_H
 
@@ -8,8 +8,9 @@
 #define MD5_LEN 16
 #define SHA1_LEN 20
 #define SHA256_LEN 32
+#define SHA512_LEN 64
 
-enum digest_kind { DIGEST_MD5, DIGEST_SHA1, DIGEST_SHA256, DIGEST_KINDS };
+enum digest_kind { DIGEST_MD5, DIGEST_SHA1, DIGEST_SHA256, DIGEST_SHA512, DIGEST_KINDS };
 
 /* A running hash. Owned by the caller: digest_begin / digest_end pair, or digest_abort. */
 struct digest {
@@ -18,7 +19,7 @@ struct digest {
 
 _must_check_ int digest_begin(struct digest *d, enum digest_kind kind);
 void digest_update(struct digest *d, const void *data, size_t len);
-/* Writes MD5_LEN, SHA1_LEN or SHA256_LEN bytes and releases the hash. */
+/* Writes MD5_LEN, SHA1_LEN, SHA256_LEN or SHA512_LEN bytes and releases the hash. */
 void digest_end(struct digest *d, uint8_t *out);
 /* Releases without a result; safe on a zeroed or ended digest. */
 void digest_abort(struct digest *d);

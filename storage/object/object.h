@@ -13,6 +13,14 @@
 #include "storage/object/body.h"
 #include "storage/object/layer.h"
 
+/* Released hosts take a longer note in a part's ETag or in a manifest for corruption. The rest of a
+ * longer one (SHA-512) stands in the one attribute that lists carry, which a part's row has no
+ * other use for. A manifest leaves such a note out: 10,000 of them would not fit. */
+#define PART_NOTE_HEAD_BYTES_MAX 44u
+#define PART_NOTE_TAIL_ATTR ATTR_CLASS
+_Static_assert(CHECKSUM_TEXT_MAX <= PART_NOTE_HEAD_BYTES_MAX + ATTR_CLASS_BYTES_MAX,
+               "a list carries the whole note");
+
 enum bucket_versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
 /* A bucket as the object layer needs it. */

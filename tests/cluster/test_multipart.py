@@ -1,7 +1,6 @@
 """test_multipart.py: multipart uploads on three hosts: parts in any order and again, copied parts, what completes an
-upload and what does not, lists, checksums, conditions, versions, races, killed hosts; and nothing left on the drives of
+upload and what does not, lists, conditions, versions, races, killed hosts; and nothing left on the drives of
 what is gone."""
-import base64
 import concurrent.futures
 import hashlib
 import random
@@ -9,7 +8,6 @@ import signal
 import sys
 import time
 import urllib.parse
-import zlib
 
 from remains import chunk_files
 from wire import Wire, auth_line, eventually, expect, head, running, xml_of
@@ -286,58 +284,6 @@ def copies(c):
     assert expect(c.get("one", "renamed"), 200).body == source[:PART] + BIG[2] + SMALL[:4] + source[5:6]
 
 
-def b64(data):
-    return base64.b64encode(data).decode()
-
-
-def checksums(c):
-    """COMPOSITE and FULL_OBJECT, sent or computed here; wrong ones are refused"""
-    crc = [b64(zlib.crc32(d).to_bytes(4, "big")) for d in (BIG[0], SMALL)]
-    name, data = "x-amz-checksum-crc32", BIG[0] + SMALL
-    for kind, want in (("COMPOSITE", b64(zlib.crc32(b"".join(base64.b64decode(x) for x in crc)).to_bytes(4, "big"))
-                        + "-2"),
-                       ("FULL_OBJECT", b64(zlib.crc32(data).to_bytes(4, "big")))):
-        up = Upload(c, "one", kind, {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": kind})
-        assert (up.began.headers["x-amz-checksum-type"] == kind and up.began.headers["x-amz-checksum-algorithm"]
-                == "CRC32")
-        assert up.put(1, BIG[0], {name: crc[0]}).headers[name] == crc[0]
-        assert up.put(2, SMALL).headers[name] == crc[1]
-        expect(up.ask("PUT", "partNumber=3", SMALL, {name: crc[0]}), 400, "BadDigest")
-        expect(up.ask("PUT", "partNumber=3", SMALL, {"x-amz-checksum-sha256": b64(hashlib.sha256(SMALL).digest())}),
-               400, "InvalidRequest")
-        doc = xml_of(expect(up.ask("GET"), 200))
-        assert ([p.findtext("ChecksumCRC32") for p in doc.findall("Part")] == crc
-                and doc.findtext("ChecksumType") == kind)
-        expect(up.complete(headers={name: "bad"}), 400, "BadDigest")
-        expect(up.complete(headers={"x-amz-checksum-sha1": "bad"}), 400, "InvalidRequest")
-        expect(up.complete([1], body=up.listing([1], f"<ChecksumCRC32>{crc[1]}</ChecksumCRC32>")), 400, "InvalidPart")
-        for _ in range(2):
-            doc = xml_of(expect(up.complete(headers={name: want}), 200))
-            assert doc.findtext("ChecksumCRC32") == want and doc.findtext("ChecksumType") == kind
-        on = {"x-amz-checksum-mode": "ENABLED"}
-        got = expect(c.head("one", kind, headers=on), 200).headers
-        assert (got[name] == want and got["x-amz-checksum-type"] == kind
-                and name not in expect(c.head("one", kind), 200).headers)
-        assert expect(c.request("HEAD", c.path("one", kind) + "?partNumber=2", headers=on), 206).headers[name] == crc[1]
-        said = xml_of(expect(c.request("GET", c.path("one", kind) + "?attributes",
-                                       headers={"x-amz-object-attributes": "Checksum"}), 200))
-        assert said.findtext("Checksum/ChecksumCRC32") == want and said.findtext("Checksum/ChecksumType") == kind
-        assert name not in expect(c.get("one", kind, headers={**on, "Range": "bytes=0-9"}), 206).headers
-        expect(c.request("PUT", "/two/" + kind, b"", headers={"x-amz-copy-source": "one/" + kind}), 200)
-        got = expect(c.head("two", kind, headers=on), 200).headers
-        assert got[name] == b64(zlib.crc32(data).to_bytes(4, "big")) and got["x-amz-checksum-type"] == "FULL_OBJECT", \
-            got
-    asked = {"x-amz-copy-source": "one/COMPOSITE", "x-amz-checksum-algorithm": "SHA256"}
-    doc = xml_of(expect(c.request("PUT", "/two/asked", b"", headers=asked), 200))
-    assert (doc.findtext("ChecksumSHA256") == b64(hashlib.sha256(data).digest())
-            and doc.findtext("ChecksumCRC32") is None)
-    got = expect(c.head("two", "asked", headers=on), 200).headers
-    assert got["x-amz-checksum-sha256"] == b64(hashlib.sha256(data).digest()) and name not in got, got
-    for headers in ({"x-amz-checksum-algorithm": "MD5"}, {"x-amz-checksum-type": "COMPOSITE"},
-                    {"x-amz-checksum-algorithm": "SHA1", "x-amz-checksum-type": "FULL_OBJECT"}):
-        expect(c.request("POST", "/one/k?uploads", b"", headers=headers), 400, "InvalidRequest")
-
-
 def conditions(c):
     """If-None-Match and If-Match hold at the completion; after a refusal the upload goes on"""
     def fresh(data=b"new"):
@@ -526,7 +472,7 @@ def main():
     with running("3 hosts", users=["anna"], settings="trash_delay: 2s") as c:
         for bucket in ("one", "two"):
             c.make_bucket(bucket)
-        for check in (whole, reads, refused, unknown, lists, copies, checksums, conditions, versions, races, late,
+        for check in (whole, reads, refused, unknown, lists, copies, conditions, versions, races, late,
                       users, slow, killed, space):
             began = time.monotonic()
             check(c)

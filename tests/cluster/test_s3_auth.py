@@ -364,7 +364,7 @@ def wrong_bodies(c):
              ({}, "STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD", None, "NotImplemented"),
              ({"x-amz-checksum-crc32": crc32(other)}, UNSIGNED, None, "BadDigest"),
              ({"x-amz-checksum-crc32": "bad"}, UNSIGNED, None, "BadDigest"),
-             ({"x-amz-checksum-xxhash64": "AAAAAAAAAAA="}, UNSIGNED, None, "InvalidRequest"),
+             ({"x-amz-checksum-xxhash32": "AAAAAAAAAAA="}, UNSIGNED, None, "InvalidRequest"),
              ({"x-amz-checksum-sha1": sha256(DATA)}, UNSIGNED, None, "BadDigest"),
              ({"x-amz-checksum-crc64nvme": "AAAAAAAAAAA="}, UNSIGNED, None, "BadDigest")]
     n = {"x-amz-decoded-content-length": str(len(DATA))}

@@ -267,7 +267,7 @@ int s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts) {
 /* ---- checksums as XML ---- */
 
 static struct slice checksum_of(const struct row *row, unsigned kind) {
-  return row_attr_find(row, s3_checksum_header((enum checksum_kind)kind));
+  return row_attr_find(row, checksum_header((enum checksum_kind)kind));
 }
 
 bool s3_attrs_have_checksum(const struct row *row) {
@@ -280,7 +280,9 @@ void s3_attrs_checksums_xml(const struct row *row, struct byte_writer *w) {
   struct slice type = row_attr_find(row, "x-amz-checksum-type");
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
     struct slice value = checksum_of(row, kind);
-    if (value.data) xml_text(w, s3_checksum_element((enum checksum_kind)kind), value);
+    const uint8_t *dash = value.len ? memchr(value.data, '-', value.len) : NULL;
+    if (dash) value.len = (size_t)(dash - value.data);
+    if (value.data) xml_text(w, checksum_element((enum checksum_kind)kind), value);
   }
   if (!s3_attrs_have_checksum(row)) return;
   xml_text(w, "ChecksumType", type.data ? type : SLICE_LIT("FULL_OBJECT"));

@@ -30,8 +30,8 @@ _must_check_ int s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned
 /* A copy of `s` that lives as long as the op, and does not move; data == NULL: no room. */
 struct slice s3_attrs_keep(struct s3_op *op, struct slice s);
 bool s3_attrs_have_checksum(const struct row *row);
-/* <ChecksumCRC32> and its like, and <ChecksumType>, of those that are stored. A composite one has
- * its number of parts here too: so ceph/s3-tests wants it, though S3 leaves it out. */
+/* Writes the stored checksum and its type for GetObjectAttributes, which tells a composite
+ * checksum without its number of parts. */
 void s3_attrs_checksums_xml(const struct row *row, struct byte_writer *w);
 /* An attribute that is sent as a header of its own name. */
 bool s3_attr_is_header(struct slice name);

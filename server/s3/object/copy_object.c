@@ -20,7 +20,7 @@ struct copy_op {
   struct s3_copy_source source;
   struct write_conditions conditions;
   unsigned replaced; /* enum s3_attr_parts: not taken from the source */
-  /* A checksum that is computed: one that was asked for, or in the place of one of parts. */
+  /* The copy computes a checksum on request, or if the source has a composite one or none. */
   bool sums;
   enum checksum_kind kind;
   char sum_text[CHECKSUM_TEXT_MAX + 1];
@@ -42,7 +42,7 @@ static int copy_directive(struct s3_op *op, const char *header, unsigned part, u
 static int copy_itself_check(struct s3_op *op, const struct copy_op *c) {
   bool itself =
       id128_eq(&c->source.info.uuid, &op->bucket.uuid) && slice_eq(c->source.key, op->key);
-  bool changes = (c->replaced & ~(unsigned)S3_ATTRS_ACL) ||
+  bool changes = (c->replaced & ~(unsigned)S3_ATTRS_ACL) || c->sums ||
                  http_header_find(op->req, "x-amz-storage-class").data ||
                  http_header_find(op->req, S3_SSE).data ||
                  http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
@@ -57,7 +57,7 @@ static int copy_sum_read(struct s3_op *op, struct copy_op *c) {
   struct slice algorithm = http_header_find(op->req, "x-amz-checksum-algorithm");
   c->sums = algorithm.data != NULL;
   if (!c->sums || checksum_kind_of(algorithm, &c->kind) == 0) return 0;
-  op->refusal = "x-amz-checksum-algorithm is one of CRC32, CRC32C, CRC64NVME, SHA1, SHA256.";
+  op->refusal = S3_CHECKSUM_UNKNOWN;
   return S3E_INVALID_REQUEST;
 }
 
@@ -66,17 +66,21 @@ static int copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row
   bool composite = slice_eq(row_attr_find(row, S3_CHECKSUM_TYPE), SLICE_LIT("COMPOSITE"));
   for (unsigned kind = 0; kind < CHECKSUM_KINDS && composite && !c->sums; kind++) {
     c->kind = (enum checksum_kind)kind;
-    c->sums = row_attr_find(row, s3_checksum_header(c->kind)).data != NULL;
+    c->sums = row_attr_find(row, checksum_header(c->kind)).data != NULL;
+  }
+  if (!c->sums && !s3_attrs_have_checksum(row)) {
+    c->kind = S3_CHECKSUM_DEFAULT;
+    c->sums = s3_checksum_default_fits(op->write.attr_count);
   }
   if (!c->sums) return 0;
   unsigned kept = 0;
   for (unsigned i = 0; i < op->write.attr_count; i++)
-    if (!slice_starts_with(op->write.attrs[i].name, SLICE_LIT(S3_CHECKSUM_PREFIX)))
+    if (!slice_starts_with(op->write.attrs[i].name, SLICE_LIT(CHECKSUM_PREFIX)))
       op->write.attrs[kept++] = op->write.attrs[i];
   op->write.attr_count = kept;
   if (kept == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = (struct attr){
-      slice_str(s3_checksum_header(c->kind)), slice_of(c->sum_text, s3_checksum_text_len(c->kind))};
+      slice_str(checksum_header(c->kind)), slice_of(c->sum_text, checksum_text_len(c->kind))};
   return 0;
 }
 
@@ -119,8 +123,8 @@ static int copy_found(void *arg, struct object_get *get, const struct row *row,
 
 static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
-    if (!slice_eq(attr->name, slice_str(s3_checksum_header((enum checksum_kind)kind)))) continue;
-    xml_text(w, s3_checksum_element((enum checksum_kind)kind), attr->value);
+    if (!slice_eq(attr->name, slice_str(checksum_header((enum checksum_kind)kind)))) continue;
+    xml_text(w, checksum_element((enum checksum_kind)kind), attr->value);
     xml_text(w, "ChecksumType", SLICE_LIT("FULL_OBJECT"));
   }
 }

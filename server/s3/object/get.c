@@ -81,7 +81,7 @@ static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   bool sums = whole && http_slice_is(http_header_find(op->req, "x-amz-checksum-mode"), "enabled");
   bool has_sum = false, has_type = false;
   while (row_attr(row, &at, &attr)) {
-    bool sum = slice_starts_with(attr.name, SLICE_LIT(S3_CHECKSUM_PREFIX));
+    bool sum = slice_starts_with(attr.name, SLICE_LIT(CHECKSUM_PREFIX));
     if (sum && !sums) continue;
     has_sum |= sum;
     has_type |= slice_eq(attr.name, SLICE_LIT(S3_CHECKSUM_TYPE));
@@ -127,7 +127,7 @@ static void get_part_sum(struct s3_op *op, const struct row *row, const struct u
   struct slice type = row_attr_find(row, S3_CHECKSUM_TYPE);
   if (!http_slice_is(http_header_find(op->req, "x-amz-checksum-mode"), "enabled")) return;
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
-    const char *name = s3_checksum_header((enum checksum_kind)kind);
+    const char *name = checksum_header((enum checksum_kind)kind);
     if (!part->note[0] || !row_attr_find(row, name).data) continue;
     http_header_add(op->req, name, part->note);
     http_header_add_slice(op->req, SLICE_LIT(S3_CHECKSUM_TYPE), type);

@@ -71,8 +71,8 @@ static void parts_xml(struct byte_writer *w, const struct attributes_op *a,
   unsigned from = MIN(a->after, count), shown = MIN(count - from, a->max_parts);
   const char *element = NULL;
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++)
-    if (row_attr_find(a->row, s3_checksum_header((enum checksum_kind)kind)).data)
-      element = s3_checksum_element((enum checksum_kind)kind);
+    if (row_attr_find(a->row, checksum_header((enum checksum_kind)kind)).data)
+      element = checksum_element((enum checksum_kind)kind);
   xml_open(w, "ObjectParts", NULL);
   xml_bool(w, "IsTruncated", from + shown < count);
   xml_u64(w, "MaxParts", a->max_parts);

@@ -17,6 +17,7 @@ static int put_collect(struct s3_op *op) {
   struct attr sum;
   int refused = s3_attrs_collect(op, req->headers, req->header_count,
                                  S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
+  s3_payload_default_sum(op);
   if (refused > 0 || !s3_payload_attr(op, &sum)) return refused;
   if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = sum;

@@ -47,11 +47,11 @@ struct post_op {
   bool cancelled;
   uint64_t size;
   bool too_small, too_large, bad_sum;
-  /* a checksum in a field */
-  bool has_sum;
+  /* The checksum of the file. */
+  bool has_sum, sum_sent;
   enum checksum_kind sum_kind;
   uint8_t sum[CHECKSUM_LEN_MAX];
-  char sum_name[32];
+  char sum_text[CHECKSUM_TEXT_MAX + 1]; /* known when the file has ended */
 };
 
 static struct env *post_env(const struct post_op *p) {
@@ -179,7 +179,7 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
       location.failed ? (struct slice){NULL, 0} : slice_of(location.data, location.len);
   if (where.data) http_header_add_slice(op->req, SLICE_LIT("Location"), where);
   if (p->has_sum) {
-    http_header_add_slice(op->req, slice_str(p->sum_name), form_field(&p->form, p->sum_name));
+    http_header_add(op->req, checksum_header(p->sum_kind), p->sum_text);
     http_header_add(op->req, S3_CHECKSUM_TYPE, "FULL_OBJECT");
   }
   if (url.data) {
@@ -222,7 +222,8 @@ static void post_done(void *arg, const struct object_put_result *r) {
 static int post_ended(void *arg, const struct object_put_sums *sums) {
   struct post_op *p = ((struct s3_op *)arg)->state;
   p->bad_sum =
-      p->has_sum && !digest_equal(sums->of[p->sum_kind], p->sum, checksum_len(p->sum_kind));
+      p->sum_sent && !digest_equal(sums->of[p->sum_kind], p->sum, checksum_len(p->sum_kind));
+  if (p->has_sum) checksum_encode(p->sum_kind, sums->of[p->sum_kind], p->sum_text);
   return p->bad_sum ? ERR_BAD_DIGEST : 0;
 }
 
@@ -254,23 +255,36 @@ static int post_tags(struct post_op *p) {
   return refused;
 }
 
+/* Reads the field that carries the file's checksum, if the form has one. */
+static enum s3_error post_checksum_read(struct post_op *p) {
+  for (unsigned i = 0; i < p->form.field_count; i++) {
+    if (!s3_checksum_is_unknown(p->form.fields[i].name)) continue;
+    p->op->refusal = S3_CHECKSUM_UNKNOWN;
+    return S3E_INVALID_REQUEST;
+  }
+  for (enum checksum_kind kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    struct slice text = form_field(&p->form, checksum_header(kind));
+    if (!text.data) continue;
+    if (p->sum_sent || checksum_decode(kind, text, p->sum) < 0) {
+      p->op->refusal = "One checksum, in base64, may be sent.";
+      return S3E_INVALID_REQUEST;
+    }
+    p->sum_sent = true;
+    p->sum_kind = kind;
+  }
+  return S3E_NONE;
+}
+
 static int post_checksum(struct post_op *p) {
   struct s3_op *op = p->op;
-  for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
-    char name[32];
-    snprintf(name, sizeof name, "x-amz-checksum-%s", checksum_name((enum checksum_kind)kind));
-    struct slice text = form_field(&p->form, name);
-    if (!text.data) continue;
-    op->refusal = "One checksum, in base64, may be sent.";
-    if (p->has_sum || checksum_decode((enum checksum_kind)kind, text, p->sum) < 0)
-      return S3E_INVALID_REQUEST;
-    op->refusal = NULL;
-    p->has_sum = true;
-    p->sum_kind = (enum checksum_kind)kind;
-    memcpy(p->sum_name, name, sizeof name);
-    if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-    op->write.attrs[op->write.attr_count++] = (struct attr){slice_str(p->sum_name), text};
-  }
+  p->sum_kind = S3_CHECKSUM_DEFAULT;
+  enum s3_error refused = post_checksum_read(p);
+  p->has_sum = p->sum_sent || s3_checksum_default_fits(op->write.attr_count);
+  if (refused || !p->has_sum) return refused;
+  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  op->write.attrs[op->write.attr_count++] =
+      (struct attr){slice_str(checksum_header(p->sum_kind)),
+                    slice_of(p->sum_text, checksum_text_len(p->sum_kind))};
   return 0;
 }
 

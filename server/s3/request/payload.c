@@ -11,6 +11,9 @@
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
 
+/* A checksum with its type, a lock, and the four marks of an upload that is being completed. */
+#define ATTRS_KEPT_FREE 7u
+
 static int payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
   return e;
@@ -95,27 +98,24 @@ static int payload_sha256(struct s3_op *op) {
 
 /* The kind behind x-amz-checksum-, of a header or of what x-amz-trailer announces. */
 static bool payload_kind(struct slice name, enum checksum_kind *ret_kind) {
-  size_t skip = strlen(S3_CHECKSUM_PREFIX);
-  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), S3_CHECKSUM_PREFIX))
-    return false;
+  size_t skip = strlen(CHECKSUM_PREFIX);
+  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), CHECKSUM_PREFIX)) return false;
   return checksum_kind_of(slice_of(name.data + skip, name.len - skip), ret_kind) == 0;
 }
 
 static int payload_sum_value(struct s3_op *op, struct slice text) {
   struct s3_payload *p = &op->payload;
   if (checksum_decode(p->sum_kind, text, p->sum) == 0) return 0;
-  snprintf(p->words, sizeof p->words, "Value for " S3_CHECKSUM_PREFIX "%s is invalid.",
+  snprintf(p->words, sizeof p->words, "Value for " CHECKSUM_PREFIX "%s is invalid.",
            checksum_name(p->sum_kind));
   return payload_refuse(op, S3E_BAD_DIGEST, p->words);
 }
 
-/* A checksum of a kind that kofn does not know: what nobody verifies must not look verified. */
-static bool payload_sum_unknown(struct slice name) {
+bool s3_checksum_is_unknown(struct slice name) {
   static const char *const others[] = {"algorithm", "type", "mode"};
-  size_t skip = strlen(S3_CHECKSUM_PREFIX);
+  size_t skip = strlen(CHECKSUM_PREFIX);
   enum checksum_kind kind;
-  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), S3_CHECKSUM_PREFIX))
-    return false;
+  if (name.len < skip || !http_slice_is(slice_of(name.data, skip), CHECKSUM_PREFIX)) return false;
   for (size_t i = 0; i < ARRAY_LEN(others); i++)
     if (http_slice_is(slice_of(name.data + skip, name.len - skip), others[i])) return false;
   return !payload_kind(name, &kind);
@@ -130,10 +130,8 @@ static int payload_sum(struct s3_op *op) {
     enum checksum_kind kind;
     bool trailer = p->chunked && p->chunked->chunked.kind != AWS_CHUNKED_SIGNED &&
                    slice_eq(h->name, SLICE_LIT("x-amz-trailer"));
-    if (payload_sum_unknown(trailer ? h->value : h->name))
-      return payload_refuse(op, S3E_INVALID_REQUEST,
-                            "Checksum algorithm provided is unsupported. Please try again with any "
-                            "of the valid types: [CRC32, CRC32C, CRC64NVME, SHA1, SHA256]");
+    if (s3_checksum_is_unknown(trailer ? h->value : h->name))
+      return payload_refuse(op, S3E_INVALID_REQUEST, S3_CHECKSUM_UNKNOWN);
     if (!payload_kind(trailer ? h->value : h->name, &kind)) continue;
     p->has_sum = true;
     p->sum_in_trailer = trailer;
@@ -231,7 +229,10 @@ int s3_payload_ended(void *arg, const struct object_put_sums *sums) {
     return payload_wrong(op, S3E_CONTENT_SHA256_MISMATCH,
                          s3_error_message(S3E_CONTENT_SHA256_MISMATCH));
   }
-  if (p->has_sum && !digest_equal(p->sum, sums->of[p->sum_kind], checksum_len(p->sum_kind))) {
+  if (p->sum_is_default) {
+    checksum_encode(p->sum_kind, sums->of[p->sum_kind], p->sum_text);
+  } else if (p->has_sum &&
+             !digest_equal(p->sum, sums->of[p->sum_kind], checksum_len(p->sum_kind))) {
     snprintf(p->words, sizeof p->words,
              "The %s you specified did not match the calculated checksum.",
              checksum_name(p->sum_kind));
@@ -274,34 +275,22 @@ void s3_payload_put(struct s3_op *op, struct object_put_args *args) {
   args->body_ended = s3_payload_ended;
 }
 
-const char *s3_checksum_header(enum checksum_kind kind) {
-  static const char *const names[CHECKSUM_KINDS] = {
-      [CHECKSUM_CRC32] = S3_CHECKSUM_PREFIX "crc32",
-      [CHECKSUM_CRC32C] = S3_CHECKSUM_PREFIX "crc32c",
-      [CHECKSUM_CRC64NVME] = S3_CHECKSUM_PREFIX "crc64nvme",
-      [CHECKSUM_SHA1] = S3_CHECKSUM_PREFIX "sha1",
-      [CHECKSUM_SHA256] = S3_CHECKSUM_PREFIX "sha256",
-  };
-  return names[kind];
+bool s3_checksum_default_fits(unsigned attr_count) {
+  return attr_count + ATTRS_KEPT_FREE <= ATTR_COUNT_MAX;
 }
 
-const char *s3_checksum_element(enum checksum_kind kind) {
-  static const char *const names[CHECKSUM_KINDS] = {
-      [CHECKSUM_CRC32] = "ChecksumCRC32",         [CHECKSUM_CRC32C] = "ChecksumCRC32C",
-      [CHECKSUM_CRC64NVME] = "ChecksumCRC64NVME", [CHECKSUM_SHA1] = "ChecksumSHA1",
-      [CHECKSUM_SHA256] = "ChecksumSHA256",
-  };
-  return names[kind];
-}
-
-size_t s3_checksum_text_len(enum checksum_kind kind) {
-  return (checksum_len(kind) + 2) / 3 * 4;
+void s3_payload_default_sum(struct s3_op *op) {
+  struct s3_payload *p = &op->payload;
+  if (p->has_sum || !s3_checksum_default_fits(op->write.attr_count)) return;
+  p->has_sum = p->sum_is_default = true;
+  p->sum_kind = S3_CHECKSUM_DEFAULT;
+  payload_sum_fill(p);
 }
 
 bool s3_payload_attr(struct s3_op *op, struct attr *ret_attr) {
   struct s3_payload *p = &op->payload;
   if (!p->has_sum) return false;
-  *ret_attr = (struct attr){slice_str(s3_checksum_header(p->sum_kind)), slice_str(p->sum_text)};
+  *ret_attr = (struct attr){slice_str(checksum_header(p->sum_kind)), slice_str(p->sum_text)};
   return true;
 }
 

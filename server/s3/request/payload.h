@@ -13,19 +13,22 @@
 #include "server/s3/format/error.h"
 #include "storage/object/object.h"
 
-#define S3_CHECKSUM_PREFIX "x-amz-checksum-" /* of the attribute, with the kind behind it */
 #define S3_CHECKSUM_TYPE "x-amz-checksum-type"
+#define S3_CHECKSUM_DEFAULT CHECKSUM_CRC64NVME /* of an object that comes without a checksum */
+#define S3_CHECKSUM_UNKNOWN "Checksum algorithm provided is unsupported."
 
-/* "x-amz-checksum-crc32", and "ChecksumCRC32" as XML has it. */
-const char *s3_checksum_header(enum checksum_kind kind);
-const char *s3_checksum_element(enum checksum_kind kind);
-/* So many characters has its base64. */
-size_t s3_checksum_text_len(enum checksum_kind kind);
+/* Whether the header or form field carries a checksum of an algorithm that kofn does not know. The
+ * caller refuses it, because the client would take the body for verified. */
+bool s3_checksum_is_unknown(struct slice name);
+/* Whether a row with so many attributes gets the default checksum. The default must not take the
+ * places that a client's metadata, a later change of tags or the end of an upload needs. */
+bool s3_checksum_default_fits(unsigned attr_count);
 
 struct s3_payload {
   struct aws_body *chunked; /* owned; NULL: not framed */
   bool has_sha256, has_md5, has_sum;
   bool sum_in_trailer; /* its value comes at the end of the body */
+  bool sum_is_default; /* computed by the gateway, not sent */
   enum checksum_kind sum_kind;
   uint8_t sha256[SHA256_LEN], md5[MD5_LEN], sum[CHECKSUM_LEN_MAX];
   char sum_text[CHECKSUM_TEXT_MAX + 1]; /* base64: what is stored and answered */
@@ -42,13 +45,15 @@ void s3_payload_free(struct s3_op *op);
 /* There is a body to read, be it empty once its framing is gone. */
 bool s3_payload_has_body(const struct s3_op *op);
 
+/* Gives a body that came without a checksum the default one. Call it before the functions below. */
+void s3_payload_default_sum(struct s3_op *op);
 /* Sets body, content_md5, sums and body_ended of a put whose arg is the op. */
 void s3_payload_put(struct s3_op *op, struct object_put_args *args);
 /* As object_put_args.body_ended, where arg is another. */
 int s3_payload_ended(void *op, const struct object_put_sums *sums);
 /* The same of a body that was read whole into memory: 0, or an S3 error. */
 _must_check_ int s3_payload_check(struct s3_op *op, struct slice whole);
-/* The attribute to store with the bytes; false: no checksum was sent. Its value is known when the
+/* The attribute to store with the bytes; false: it has no checksum. Its value is known when the
  * body has ended, and stands until the op is freed. */
 bool s3_payload_attr(struct s3_op *op, struct attr *ret_attr);
 /* The headers of an answer to a write. */

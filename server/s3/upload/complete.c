@@ -25,7 +25,6 @@ struct complete_op {
   struct write_conditions conditions;
   struct upload_complete_result result;
   int refused; /* what the choice was refused with: an S3 error */
-  bool chosen;
   char words[200];
   char sum_text[CHECKSUM_TEXT_MAX + 8];
   const char *sum_element, *sum_type; /* NULL: no checksum */
@@ -64,7 +63,7 @@ static void complete_answer(struct s3_op *op) {
 static void complete_keep_sum(struct complete_op *c, const struct s3_upload_sum *sum,
                               struct slice text) {
   if (!text.data) return;
-  c->sum_element = s3_checksum_element(sum->kind);
+  c->sum_element = checksum_element(sum->kind);
   c->sum_type = s3_upload_sum_type(sum);
   snprintf(c->sum_text, sizeof c->sum_text, "%.*s", (int)text.len, (const char *)text.data);
 }
@@ -105,14 +104,12 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   }
   c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, parts, count, choice, c->words);
   if (c->refused > 0) return ERR_INVALID;
-  int err = complete_retain(op, row, choice);
-  if (err < 0) return err;
-  c->chosen = true;
-  if (upload.sum.on) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
-  return 0;
+  c->sum_element = NULL;
+  if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
+  return complete_retain(op, row, choice);
 }
 
-/* ---- one that was completed before: its checksum stands with the object ---- */
+/* ---- the choice gave no checksum; an earlier request may have stored one with the object ---- */
 
 static void complete_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
@@ -123,7 +120,7 @@ static void complete_found(void *arg, struct object_get *get, int err, const str
         .full = !slice_eq(row_attr_find(row, S3_CHECKSUM_TYPE), SLICE_LIT("COMPOSITE"))};
     for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
       sum.kind = (enum checksum_kind)kind;
-      complete_keep_sum(c, &sum, row_attr_find(row, s3_checksum_header(sum.kind)));
+      complete_keep_sum(c, &sum, row_attr_find(row, checksum_header(sum.kind)));
     }
     (void)!complete_sse(op, row); /* for the answer's headers */
   }
@@ -154,7 +151,7 @@ static void complete_done(void *arg, const struct upload_complete_result *result
     complete_refuse(op, c->refused, c->words);
   else if (result->err < 0)
     complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(result->err), NULL);
-  else if (c->chosen)
+  else if (c->sum_element)
     complete_answer(op);
   else
     complete_recall(op);
@@ -179,7 +176,7 @@ static void complete_listed(struct s3_op *op, struct slice body) {
 /* x-amz-checksum-* of this request is the object's, not that of its own body. */
 static int complete_claim(struct s3_op *op, struct s3_parts_claim *claim) {
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
-    struct slice value = http_header_find(op->req, s3_checksum_header((enum checksum_kind)kind));
+    struct slice value = http_header_find(op->req, checksum_header((enum checksum_kind)kind));
     if (!value.data) continue;
     if (claim->value.data) {
       op->refusal =

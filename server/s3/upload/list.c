@@ -38,7 +38,8 @@ static void parts_write(struct byte_writer *w, const struct s3_op *op,
     xml_time(w, "LastModified", part->mtime_ms);
     xml_etag(w, "ETag", slice_str(part->md5));
     xml_u64(w, "Size", part->size);
-    if (sum->on) xml_text(w, s3_checksum_element(sum->kind), slice_str(part->note));
+    if (sum->on && s3_part_has_sum(part, sum))
+      xml_text(w, checksum_element(sum->kind), slice_str(part->note));
     xml_close(w, "Part");
   }
   s3_upload_people(w, op, &p->upload);

@@ -2,8 +2,8 @@
  *
  *   register -> (source of the copy ->) the part's row, with its checksum as note
  *
- * Where the upload was begun with a checksum algorithm, each part has a checksum: what the client
- * sent, verified, or what was computed here. Source: Amazon S3 API reference. */
+ * The gateway computes a checksum of each part, with the upload's algorithm or the default one, and
+ * verifies the one that the client sent. Source: Amazon S3 API reference. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -46,16 +46,16 @@ static struct part_op *part_begin(struct s3_op *op) {
 /* As long as the text will be. */
 static struct slice part_note(const struct part_op *p) {
   const struct s3_upload_sum *sum = &p->upload.sum;
-  return slice_of(p->note, sum->on ? s3_checksum_text_len(sum->kind) : 0);
+  return slice_of(p->note, sum->on || sum->by_default ? checksum_text_len(sum->kind) : 0);
 }
 
 static unsigned part_sums(const struct part_op *p) {
-  return p->upload.sum.on ? 1u << p->upload.sum.kind : 0;
+  return 1u << p->upload.sum.kind;
 }
 
 static void part_note_fill(struct part_op *p, const struct object_put_sums *sums) {
   const struct s3_upload_sum *sum = &p->upload.sum;
-  if (sum->on) checksum_encode(sum->kind, sums->of[sum->kind], p->note);
+  checksum_encode(sum->kind, sums->of[sum->kind], p->note);
 }
 
 /* ---- of a body ---- */
@@ -84,7 +84,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
   }
   http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
   if (p->upload.sum.on)
-    http_header_add(op->req, s3_checksum_header(p->upload.sum.kind), p->note);
+    http_header_add(op->req, checksum_header(p->upload.sum.kind), p->note);
   else if (s3_payload_attr(op, &sum))
     http_header_add_slice(op->req, sum.name, sum.value);
   s3_sse_answer(op);
@@ -94,10 +94,13 @@ static void part_done(void *arg, const struct object_put_result *r) {
 /* Parts of an upload are checked in one way. */
 static int part_sum_check(struct s3_op *op, struct part_op *p) {
   const struct s3_upload_sum *sum = &p->upload.sum;
-  if (!sum->on || !op->payload.has_sum || op->payload.sum_kind == sum->kind) return 0;
+  bool sent = op->payload.has_sum;
+  /* A presigned URL carries the checksum in its query, where kofn ignores the value (payload.h). */
+  bool may_omit = !sum->demanded || s3_param(op, checksum_header(sum->kind)).data;
+  if (!sum->on || (sent ? op->payload.sum_kind == sum->kind : may_omit)) return 0;
   snprintf(p->words, sizeof p->words,
            "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
-           checksum_name(sum->kind), checksum_name(op->payload.sum_kind));
+           checksum_name(sum->kind), sent ? checksum_name(op->payload.sum_kind) : "null");
   op->refusal = p->words;
   return S3E_INVALID_REQUEST;
 }
@@ -213,7 +216,7 @@ static void part_copy_done(void *arg, int refused, const struct object_put_resul
   xml_open(&w, "CopyPartResult", XML_S3_NAMESPACE);
   xml_time(&w, "LastModified", r->mtime_ms);
   xml_etag(&w, "ETag", slice_str(r->etag));
-  if (p->upload.sum.on) xml_text(&w, s3_checksum_element(p->upload.sum.kind), slice_str(p->note));
+  if (p->upload.sum.on) xml_text(&w, checksum_element(p->upload.sum.kind), slice_str(p->note));
   xml_close(&w, "CopyPartResult");
   s3_slow_xml(op, &w);
 }

@@ -3,37 +3,42 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "config/base/err.h"
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/op.h"
 
-#define PART_ELEMENTS_MAX 8 /* <Part>, number, ETag, and a checksum of every kind */
+#define PART_ELEMENTS_MAX (3 + CHECKSUM_KINDS) /* <Part>, number, ETag, every checksum */
 #define PARTS_ELEMENTS_MAX (1 + PART_ELEMENTS_MAX * (PART_NUMBER_MAX + 1))
 #define WORDS_BYTES 200
 
 /* ---- how the parts are checked ---- */
 
+static bool type_is(struct slice type, const char *name) {
+  return type.len == strlen(name) && strncasecmp((const char *)type.data, name, type.len) == 0;
+}
+
 const char *s3_upload_sum_type(const struct s3_upload_sum *sum) {
   return sum->full ? "FULL_OBJECT" : "COMPOSITE";
 }
 
+bool s3_part_has_sum(const struct upload_part *part, const struct s3_upload_sum *sum) {
+  return strlen(part->note) == checksum_text_len(sum->kind);
+}
+
 int s3_upload_sum_parse(struct slice algorithm, struct slice type, struct s3_upload_sum *ret,
                         const char **ret_words) {
-  struct s3_upload_sum sum = {.on = algorithm.data != NULL};
+  struct s3_upload_sum sum = {.on = algorithm.data != NULL, .kind = S3_CHECKSUM_DEFAULT};
   *ret_words =
       "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.";
   if (!sum.on && type.data) return ERR_INVALID;
-  *ret_words =
-      "Checksum algorithm provided is unsupported. Please try again with any of the valid types: "
-      "[CRC32, CRC32C, CRC64NVME, SHA1, SHA256]";
+  *ret_words = S3_CHECKSUM_UNKNOWN;
   if (sum.on && checksum_kind_of(algorithm, &sum.kind) < 0) return ERR_INVALID;
-  sum.full = type.data ? slice_eq(type, SLICE_LIT("FULL_OBJECT"))
-                       : sum.on && sum.kind == CHECKSUM_CRC64NVME;
+  sum.full = type.data ? type_is(type, "FULL_OBJECT") : sum.kind == CHECKSUM_CRC64NVME;
   *ret_words = "Value for x-amz-checksum-type header is invalid.";
-  if (type.data && !sum.full && !slice_eq(type, SLICE_LIT("COMPOSITE"))) return ERR_INVALID;
-  *ret_words =
-      "The FULL_OBJECT checksum type cannot be used with the sha1 and sha256 checksum algorithms.";
+  if (type.data && !sum.full && !type_is(type, "COMPOSITE")) return ERR_INVALID;
+  *ret_words = "The FULL_OBJECT checksum type can only be used with the CRC checksum algorithms.";
   if (sum.full && !checksum_combines(sum.kind)) return ERR_INVALID;
   *ret_words = "The COMPOSITE checksum type cannot be used with the crc64nvme checksum algorithm.";
   if (sum.on && !sum.full && sum.kind == CHECKSUM_CRC64NVME) return ERR_INVALID;
@@ -93,18 +98,17 @@ static int part_check(const struct s3_part_listed *listed, const struct upload_p
     return S3E_INVALID_PART;
   }
   for (unsigned kind = 0; sum->on && kind < CHECKSUM_KINDS; kind++) {
-    struct slice said = xml_child_text(listed->node, s3_checksum_element((enum checksum_kind)kind));
-    if (!said.data || (kind == sum->kind && slice_eq(said, slice_str(part->note)))) continue;
+    struct slice said = xml_child_text(listed->node, checksum_element((enum checksum_kind)kind));
+    if (!said.data) continue;
     if (kind == sum->kind) {
+      if (!s3_part_has_sum(part, sum) || slice_eq(said, slice_str(part->note))) continue;
       snprintf(words, WORDS_BYTES, "The checksum of part %u is not that of the uploaded part.",
                listed->number);
       return S3E_INVALID_PART;
     }
-    snprintf(words, WORDS_BYTES,
-             "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: "
-             "%s",
-             checksum_name(sum->kind), checksum_name((enum checksum_kind)kind));
-    return S3E_INVALID_REQUEST;
+    snprintf(words, WORDS_BYTES, "Part %u was not uploaded with a %s checksum.", listed->number,
+             checksum_name((enum checksum_kind)kind));
+    return S3E_BAD_DIGEST;
   }
   return 0;
 }
@@ -153,17 +157,22 @@ static int etag_compose(const struct upload_part *parts, struct upload_choice *c
   return 0;
 }
 
-/* Base64 of the object's checksum, without a number behind it. */
-static int sum_compose(const struct upload_part *parts, const struct upload_choice *choice,
-                       const struct s3_upload_sum *sum, char text[CHECKSUM_TEXT_MAX + 1]) {
+/* Writes the object's checksum in base64, without a number of parts. Where a part has no stored
+ * checksum, the listed one stands in; where it has neither, the result is S3E_INVALID_REQUEST. */
+static int sum_compose(const struct s3_parts *list, const struct upload_part *parts,
+                       const struct upload_choice *choice, const struct s3_upload_sum *sum,
+                       char text[CHECKSUM_TEXT_MAX + 1]) {
   uint8_t whole[CHECKSUM_LEN_MAX] = {0}, one[CHECKSUM_LEN_MAX];
   struct checksum c;
   int refused = 0;
   if (!sum->full && checksum_begin(&c, sum->kind) < 0) return S3E_SLOW_DOWN;
   for (unsigned i = 0; i < choice->count && refused == 0; i++) {
     const struct upload_part *part = &parts[choice->chosen[i]];
-    if (checksum_decode(sum->kind, slice_str(part->note), one) < 0)
-      refused = S3E_INTERNAL;
+    struct slice note = slice_str(part->note);
+    if (!s3_part_has_sum(part, sum))
+      note = xml_child_text(list->listed[i].node, checksum_element(sum->kind));
+    if (checksum_decode(sum->kind, note, one) < 0)
+      refused = S3E_INVALID_REQUEST;
     else if (sum->full)
       checksum_combine(sum->kind, whole, one, part->size);
     else
@@ -179,10 +188,17 @@ static void choice_attr(struct upload_choice *choice, const char *name, struct s
 }
 
 /* The object's checksum, as it is stored: "BASE64", or "BASE64-N" of a composite one. */
-static int sum_choose(const struct upload_part *parts, const struct s3_parts_claim *claim,
-                      const struct s3_upload_sum *sum, struct upload_choice *choice, char *words) {
+static int sum_choose(const struct s3_parts *list, const struct upload_part *parts,
+                      const struct s3_parts_claim *claim, const struct s3_upload_sum *sum,
+                      struct upload_choice *choice, char *words) {
   char text[CHECKSUM_TEXT_MAX + 1];
-  int refused = sum_compose(parts, choice, sum, text);
+  bool stored = sum->on || sum->by_default;
+  for (unsigned i = 0; i < choice->count && stored; i++)
+    stored = s3_part_has_sum(&parts[choice->chosen[i]], sum);
+  if (!stored && !claim->value.data) return 0;
+  int refused = sum_compose(list, parts, choice, sum, text);
+  if (refused == S3E_INVALID_REQUEST)
+    snprintf(words, WORDS_BYTES, "A part has no checksum, so the object's cannot be verified.");
   if (refused > 0) return refused;
   int len = sum->full ? snprintf(choice->room, sizeof choice->room, "%s", text)
                       : snprintf(choice->room, sizeof choice->room, "%s-%u", text, choice->count);
@@ -193,24 +209,42 @@ static int sum_choose(const struct upload_part *parts, const struct s3_parts_cla
              checksum_name(sum->kind));
     return S3E_BAD_DIGEST;
   }
-  choice_attr(choice, s3_checksum_header(sum->kind), value);
+  if (!stored) return 0;
+  choice_attr(choice, checksum_header(sum->kind), value);
   choice_attr(choice, S3_CHECKSUM_TYPE, slice_str(s3_upload_sum_type(sum)));
   return 0;
 }
 
+static enum s3_error sums_listed_check(const struct s3_parts *list, const struct upload_part *parts,
+                                       const struct upload_choice *choice,
+                                       const struct s3_upload_sum *sum, char *words) {
+  for (unsigned i = 0; i < list->count; i++) {
+    const struct upload_part *part = &parts[choice->chosen[i]];
+    if (!s3_part_has_sum(part, sum) ||
+        xml_child_text(list->listed[i].node, checksum_element(sum->kind)).data)
+      continue;
+    snprintf(
+        words, WORDS_BYTES,
+        "The upload was begun with a composite %s checksum, but the list has none for part %u.",
+        checksum_name(sum->kind), part->number);
+    return S3E_INVALID_REQUEST;
+  }
+  return S3E_NONE;
+}
+
 static int claim_check(const struct s3_parts_claim *claim, const struct s3_upload_sum *sum,
                        char *words) {
-  if (claim->value.data && (!sum->on || sum->kind != claim->kind)) {
+  if (claim->value.data && sum->kind != claim->kind) {
     snprintf(words, WORDS_BYTES,
              "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: "
              "%s",
              sum->on ? checksum_name(sum->kind) : "null", checksum_name(claim->kind));
-    return S3E_INVALID_REQUEST;
+    return sum->on && sum->full ? S3E_BAD_DIGEST : S3E_INVALID_REQUEST;
   }
-  if (claim->type.data && sum->on && !slice_eq(claim->type, slice_str(s3_upload_sum_type(sum)))) {
+  if (claim->type.data && sum->on && !type_is(claim->type, s3_upload_sum_type(sum))) {
     snprintf(words, WORDS_BYTES, "The upload was begun with the checksum type %s.",
              s3_upload_sum_type(sum));
-    return S3E_BAD_DIGEST;
+    return S3E_INVALID_REQUEST;
   }
   return 0;
 }
@@ -244,7 +278,8 @@ int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *cl
   refused = parts_pick(list, sum, parts, count, choice->chosen, words);
   if (refused == 0) refused = size_check(parts, choice, claim, words);
   if (refused == 0) refused = etag_compose(parts, choice);
-  if (refused == 0 && sum->on) refused = sum_choose(parts, claim, sum, choice, words);
+  if (refused == 0) refused = sum_choose(list, parts, claim, sum, choice, words);
+  if (refused == 0 && sum->demanded) refused = sums_listed_check(list, parts, choice, sum, words);
   if (refused > 0) free(TAKE(choice->chosen));
   return refused;
 }

@@ -5,6 +5,10 @@
  * Any subset of the parts will do, in ascending order; every one but the last has 5 MiB or more.
  * The object's ETag is the MD5 of the parts' MD5s with their number behind it, and so is its
  * COMPOSITE checksum; a FULL_OBJECT checksum is that of all bytes, combined from the parts'.
+ *
+ * A released host stores a part without a checksum if the upload names no algorithm, or one that
+ * the host does not know. An upload with such a part completes, and its object has no checksum.
+ *
  * Source: Amazon S3 API reference, CompleteMultipartUpload; user guide, "Checking object
  * integrity". */
 #ifndef KOFN_SERVER_S3_UPLOAD_PART_LIST_H
@@ -21,15 +25,19 @@
 
 /* What an upload was begun with. */
 struct s3_upload_sum {
-  bool on;   /* its parts have checksums, all of one kind */
-  bool full; /* FULL_OBJECT, else COMPOSITE */
-  enum checksum_kind kind;
+  bool on;                 /* the client named an algorithm */
+  bool full;               /* FULL_OBJECT, else COMPOSITE */
+  enum checksum_kind kind; /* of every part's note; the default unless `on` */
+  bool by_default;         /* not `on`, and the object gets the default checksum */
+  bool demanded;           /* the client must send each part's checksum, and list it at the end */
 };
 /* x-amz-checksum-algorithm and -type, either with data == NULL where it was not sent. ERR_INVALID
  * with words (static). */
 _must_check_ int s3_upload_sum_parse(struct slice algorithm, struct slice type,
                                      struct s3_upload_sum *ret, const char **ret_words);
 const char *s3_upload_sum_type(const struct s3_upload_sum *sum);
+/* Whether the part's note is a whole checksum of the upload's algorithm. */
+bool s3_part_has_sum(const struct upload_part *part, const struct s3_upload_sum *sum);
 
 struct s3_part_listed {
   unsigned number;

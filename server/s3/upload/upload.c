@@ -17,6 +17,9 @@
 #define UPLOAD_ALGORITHM "upload-checksum-algorithm"
 #define UPLOAD_TYPE "upload-checksum-type"
 #define UPLOAD_INITIATOR "upload-initiator"
+/* Marks a COMPOSITE upload whose client must send the parts' checksums. A released host did not
+ * demand them, and an upload that it began keeps the rules that it began under. */
+#define UPLOAD_DEMANDED "upload-checksum-demanded"
 
 int s3_upload_id_parse(struct slice text, struct id128 *ret_id) {
   if (text.len != UPLOAD_ID_TEXT_LEN) return ERR_INVALID;
@@ -30,10 +33,13 @@ static void text_copy(char *to, size_t room, struct slice s) {
 void s3_upload_of_row(const struct row *row, struct s3_upload *ret) {
   const char *words;
   struct slice storage_class = row_attr_find(row, "x-amz-storage-class");
-  ret->sum = (struct s3_upload_sum){.on = false};
-  /* What cannot be read is of a later version: the parts are then taken without a checksum. */
+  ret->sum = (struct s3_upload_sum){.full = true, .kind = S3_CHECKSUM_DEFAULT};
+  /* An algorithm of a later version counts as none, and the object gets no checksum. */
   (void)!s3_upload_sum_parse(row_attr_find(row, UPLOAD_ALGORITHM), row_attr_find(row, UPLOAD_TYPE),
                              &ret->sum, &words);
+  ret->sum.by_default =
+      !row_attr_find(row, UPLOAD_ALGORITHM).data && s3_checksum_default_fits(row->attr_count);
+  ret->sum.demanded = ret->sum.on && row_attr_find(row, UPLOAD_DEMANDED).data;
   text_copy(ret->storage_class, sizeof ret->storage_class,
             storage_class.data ? storage_class : SLICE_LIT("STANDARD"));
   text_copy(ret->initiator, sizeof ret->initiator, row_attr_find(row, UPLOAD_INITIATOR));
@@ -55,8 +61,7 @@ void s3_upload_people(struct byte_writer *w, const struct s3_op *op,
 
 void s3_upload_sum_xml(struct byte_writer *w, const struct s3_upload_sum *sum) {
   if (!sum->on) return;
-  /* "ChecksumCRC32" without its first word. */
-  xml_text(w, "ChecksumAlgorithm", slice_str(s3_checksum_element(sum->kind) + strlen("Checksum")));
+  xml_text(w, "ChecksumAlgorithm", slice_str(checksum_algorithm(sum->kind)));
   xml_text(w, "ChecksumType", slice_str(s3_upload_sum_type(sum)));
 }
 
@@ -104,8 +109,7 @@ static void create_done(void *arg, int err, const struct id128 *upload) {
     return;
   }
   if (u->sum.on) {
-    http_header_add(op->req, "x-amz-checksum-algorithm",
-                    s3_checksum_element(u->sum.kind) + strlen("Checksum"));
+    http_header_add(op->req, "x-amz-checksum-algorithm", checksum_algorithm(u->sum.kind));
     http_header_add(op->req, S3_CHECKSUM_TYPE, s3_upload_sum_type(&u->sum));
   }
   s3_sse_answer(op);
@@ -130,6 +134,9 @@ static int create_note(struct s3_op *op, const struct s3_upload *u) {
   if (op->write.attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   for (size_t i = u->sum.on ? 0 : 2; i < ARRAY_LEN(notes); i++)
     op->write.attrs[op->write.attr_count++] = notes[i];
+  if (!u->sum.full && op->write.attr_count < ATTR_COUNT_MAX)
+    op->write.attrs[op->write.attr_count++] =
+        (struct attr){SLICE_LIT(UPLOAD_DEMANDED), SLICE_LIT("1")};
   return 0;
 }
 

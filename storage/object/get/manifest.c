@@ -13,6 +13,7 @@
 static void put_part(struct byte_writer *w, const struct upload_part *part) {
   uint8_t md5[MD5_LEN] = {0};
   struct slice note = slice_str(part->note);
+  if (note.len > PART_NOTE_HEAD_BYTES_MAX) note.len = 0;
   if (hex_decode(slice_str(part->md5), md5, sizeof md5) < 0) w->failed = true;
   put_u16(w, (uint16_t)part->number);
   put_u64(w, part->size);
@@ -46,7 +47,7 @@ static void get_part(struct byte_reader *r, struct upload_part *part) {
   part->op_id = get_id(r);
   struct slice md5 = get_bytes(r, MD5_LEN);
   struct slice note = get_bytes(r, get_u8(r));
-  if (note.len >= sizeof part->note) r->failed = true;
+  if (note.len > PART_NOTE_HEAD_BYTES_MAX) r->failed = true;
   if (r->failed) return;
   hex_encode(md5.data, md5.len, part->md5);
   if (note.len) memcpy(part->note, note.data, note.len);

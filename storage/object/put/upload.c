@@ -23,9 +23,23 @@ static void put_upload_take_name(struct object_put *put, const struct version *v
   put->op_id = version_as_id(ver);
 }
 
+static void put_upload_split_note(struct object_put *put) {
+  struct put_upload *u = &put->args.upload;
+  const size_t head = PART_NOTE_HEAD_BYTES_MAX;
+  if (u->note.len <= head) return;
+  u->note_tail = (struct attr){SLICE_LIT(PART_NOTE_TAIL_ATTR),
+                               slice_of(u->note.data + head, u->note.len - head)};
+  u->note.len = head;
+  put->args.attrs = &u->note_tail;
+  put->args.attr_count = 1;
+}
+
 void put_upload_begin(struct object_put *put) {
   const struct put_upload *u = &put->args.upload;
-  if (u->is_part) return;
+  if (u->is_part) {
+    put_upload_split_note(put);
+    return;
+  }
   put->in_parts = true;
   put->data_id = u->data_id;
   put->name.again = !version_is_zero(&u->first);

@@ -331,7 +331,7 @@ static void complete_propose(struct upload_complete *c) {
 
 /* What the register had before it was being completed, but for the attributes of the choice. */
 static int complete_open_attrs(struct upload_complete *c) {
-  int err = attr_set_of_row(&c->reg.open_attrs, c->reg.row, "");
+  int err = attr_set_of_row(&c->reg.open_attrs, c->reg.row, CHECKSUM_PREFIX);
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_FIRST));
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_SIZE));
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_ETAG));
@@ -339,11 +339,21 @@ static int complete_open_attrs(struct upload_complete *c) {
   return err;
 }
 
+/* A register that a released host has reopened still has the checksum of the abandoned choice. The
+ * new choice may have none to replace it with. */
+static void complete_drop_sums(struct attr_set *set) {
+  for (unsigned i = set->count; i-- > 0;)
+    if (slice_starts_with(set->attrs[i].name, SLICE_LIT(CHECKSUM_PREFIX)))
+      attr_set_drop(set, set->attrs[i].name);
+}
+
 static int complete_attrs(struct upload_complete *c) {
   const struct upload_choice *choice = &c->choice;
   int err = complete_open_attrs(c);
   if (err == 0) err = attr_set_of_row(&c->name.attrs, c->reg.row, UPLOAD_FIRST);
   if (err == 0) err = attr_set_of_row(&c->object.attrs, c->reg.row, UPLOAD_ATTRS);
+  complete_drop_sums(&c->name.attrs);
+  complete_drop_sums(&c->object.attrs);
   for (unsigned i = 0; err == 0 && i < choice->attr_count; i++) {
     const struct attr *attr = &choice->attrs[i];
     attr_set_drop(&c->name.attrs, attr->name); /* of another's choice, which came to nothing */

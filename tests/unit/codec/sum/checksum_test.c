@@ -46,6 +46,10 @@ Test(checksum, known_answers) {
   expect(CHECKSUM_CRC64NVME, "", "AAAAAAAAAAA=");
   expect(CHECKSUM_SHA1, "", "2jmj7l5rSw0yVb/vlWAYkK/YBwk=");
   expect(CHECKSUM_SHA256, "", "47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU=");
+  expect(CHECKSUM_MD5, "", "1B2M2Y8AsgTpgAmY7PhCfg==");
+  expect(CHECKSUM_XXHASH64, "", "70bbN1HY6Zk=");              /* ef46db3751d8e999 */
+  expect(CHECKSUM_XXHASH3, "", "LQaABTjTlMI=");               /* 2d06800538d394c2 */
+  expect(CHECKSUM_XXHASH128, "", "maoG0wFHmNhgAcMkRo1Jfw=="); /* 99aa06d3014798d86001c324468d497f */
   expect(CHECKSUM_SHA1, "hello", "qvTGHdzF6KLavt4PO0gs2a6pQ00=");
   expect(CHECKSUM_SHA256, "hello", "LPJNul+wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ=");
 }
@@ -143,7 +147,7 @@ Test(checksum, names_and_texts) {
   cr_assert_eq(checksum_kind_of(SLICE_LIT("CRC64NVME"), &kind), 0);
   cr_assert_eq(kind, CHECKSUM_CRC64NVME);
   cr_assert_eq(checksum_kind_of(SLICE_LIT("crc"), &kind), ERR_INVALID);
-  cr_assert_eq(checksum_kind_of(SLICE_LIT("md5"), &kind), ERR_INVALID);
+  cr_assert_eq(checksum_kind_of(SLICE_LIT("md4"), &kind), ERR_INVALID);
   cr_assert_eq(checksum_kind_of((struct slice){NULL, 0}, &kind), ERR_INVALID);
   static const char *const bad[] = {
       "",         "NhCmhg=",  "NhCmhg", "NhCm",

@@ -175,16 +175,16 @@ static void sum_is(enum checksum_kind kind, bool full, const char *want) {
   cr_assert_eq(choice.attr_count, 2);
   cr_assert(slice_eq(choice.attrs[0].value, slice_str(want)), "%s: %.*s", checksum_name(kind),
             (int)choice.attrs[0].value.len, (const char *)choice.attrs[0].value.data);
-  cr_assert(slice_eq(choice.attrs[0].name, slice_str(s3_checksum_header(kind))));
+  cr_assert(slice_eq(choice.attrs[0].name, slice_str(checksum_header(kind))));
   cr_assert(slice_eq(choice.attrs[1].name, SLICE_LIT("x-amz-checksum-type")));
   cr_assert(slice_eq(choice.attrs[1].value, slice_str(full ? "FULL_OBJECT" : "COMPOSITE")));
   claim.value = SLICE_LIT("bad");
   cr_assert_eq(choosing(ALL, &sum, &claim), S3E_BAD_DIGEST);
   claim.value = slice_str(want);
   claim.type = slice_str(full ? "COMPOSITE" : "FULL_OBJECT");
-  cr_assert_eq(choosing(ALL, &sum, &claim), S3E_BAD_DIGEST);
-  claim.kind = kind == CHECKSUM_SHA1 ? CHECKSUM_SHA256 : CHECKSUM_SHA1;
   cr_assert_eq(choosing(ALL, &sum, &claim), S3E_INVALID_REQUEST);
+  claim.kind = kind == CHECKSUM_SHA1 ? CHECKSUM_SHA256 : CHECKSUM_SHA1;
+  cr_assert_eq(choosing(ALL, &sum, &claim), full ? S3E_BAD_DIGEST : S3E_INVALID_REQUEST);
 }
 
 Test(s3_parts_choose, checksums_of_the_object) {
@@ -211,7 +211,7 @@ Test(s3_parts_choose, checksums_in_the_list) {
        "></Part>")
   cr_assert_eq(choosing(SUMMED("ChecksumCRC32", "JRTCyQ=="), &sum, &no_claim), 0);
   cr_assert_eq(choosing(SUMMED("ChecksumCRC32", "QoZTGg=="), &sum, &no_claim), S3E_INVALID_PART);
-  cr_assert_eq(choosing(SUMMED("ChecksumSHA1", "QoZTGg=="), &sum, &no_claim), S3E_INVALID_REQUEST);
+  cr_assert_eq(choosing(SUMMED("ChecksumSHA1", "QoZTGg=="), &sum, &no_claim), S3E_BAD_DIGEST);
   /* An upload without an algorithm has checked its parts when they came, and kept nothing. */
   cr_assert_eq(choosing(SUMMED("ChecksumCRC32", "QoZTGg=="), &no_sum, &no_claim), 0);
 }
@@ -255,7 +255,7 @@ Test(s3_upload_sum, kinds_and_types) {
                {"SHA256", "COMPOSITE", 0},
                {"SHA1", "FULL_OBJECT", -1},
                {"SHA256", "FULL_OBJECT", -1},
-               {"MD5", NULL, -1},
+               {"MD4", NULL, -1},
                {"CRC64NVME", "COMPOSITE", -1},
                {"CRC32", "HALF", -1},
                {NULL, "COMPOSITE", -1}};

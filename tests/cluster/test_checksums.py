@@ -1,0 +1,228 @@
+"""test_checksums.py: every checksum algorithm in headers, trailers, forms, copies and uploads, and the default one."""
+import base64
+import ctypes
+import functools
+import hashlib
+import random
+import urllib.parse
+import zlib
+
+from test_multipart import BIG, Upload
+from test_s3_form import multipart, policy_of, post, sign_v2
+from wire import expect, running, xml_of
+
+BUCKET = "sums"
+DATA = random.Random(1).randbytes(300_007)
+PARTS = (BIG[0], b"the end")
+WHOLE = b"".join(PARTS)
+ASK = {"x-amz-checksum-mode": "ENABLED"}
+
+
+def crc(polynomial, size, data):
+    table = list(range(256))
+    for _ in range(8):
+        table = [v >> 1 ^ (polynomial if v & 1 else 0) for v in table]
+    state = ones = 256 ** size - 1
+    for byte in data:
+        state = state >> 8 ^ table[state & 255 ^ byte]
+    return (state ^ ones).to_bytes(size, "big")
+
+
+def xxhash(name, words, data):
+    """Calls the library's function for one buffer; kofn uses those for streams."""
+    function = ctypes.CDLL("libxxhash.so.0")[name]
+    fields = [(f"word{i}", ctypes.c_uint64) for i in range(words)]
+    function.restype = type("Hash", (ctypes.Structure,), {"_fields_": fields})
+    return bytes(function(data, ctypes.c_size_t(len(data)), ctypes.c_uint64(0)))[::-1]
+
+
+def digest(name, data):
+    return hashlib.new(name, data).digest()
+
+
+ALGORITHMS = {
+    "CRC32": lambda data: zlib.crc32(data).to_bytes(4, "big"),
+    "CRC32C": functools.partial(crc, 0x82f63b78, 4),
+    "CRC64NVME": functools.partial(crc, 0x9a6c9329ac4bc9b5, 8),
+    **{name: functools.partial(digest, name) for name in ("SHA1", "SHA256", "SHA512", "MD5")},
+    "XXHASH64": functools.partial(xxhash, "XXH64", 1),
+    "XXHASH3": functools.partial(xxhash, "XXH3_64bits_withSeed", 1),
+    "XXHASH128": functools.partial(xxhash, "XXH3_128bits_withSeed", 2),
+}
+
+
+@functools.cache
+def text(algorithm, data):
+    return base64.b64encode(ALGORITHMS[algorithm](data)).decode()
+
+
+def header(algorithm):
+    return f"x-amz-checksum-{algorithm.lower()}"
+
+
+def sent(algorithm, data):
+    return {header(algorithm): text(algorithm, data)}
+
+
+def full(algorithm, data):
+    return {**sent(algorithm, data), header("type"): "FULL_OBJECT"}
+
+
+def composite(algorithm, parts):
+    value = text(algorithm, b"".join(base64.b64decode(text(algorithm, part)) for part in parts))
+    return {header(algorithm): f"{value}-{len(parts)}", header("type"): "COMPOSITE"}
+
+
+def sums(answer, status=200):
+    return {k.lower(): v for k, v in expect(answer, status).headers.items() if k.lower().startswith(header(""))}
+
+
+def sums_in(element):
+    return {header(e.tag.removeprefix("Checksum")): e.text for e in element if e.tag.startswith("Checksum")}
+
+
+def stored(c, key, **kw):
+    return sums(c.head(BUCKET, key, headers=ASK, **kw))
+
+
+def attributes(c, key):
+    asked = {"x-amz-object-attributes": "Checksum,ObjectParts"}
+    return xml_of(expect(c.request("GET", f"/{BUCKET}/{key}?attributes", headers=asked), 200))
+
+
+def copy(c, source, key, headers=None):
+    answer = c.put(BUCKET, key, b"", headers={"x-amz-copy-source": f"{BUCKET}/{source}", **(headers or {})})
+    return sums_in(xml_of(expect(answer, 200)))
+
+
+def listing(up, algorithm, parts):
+    return "<CompleteMultipartUpload>" + "".join(
+        f"<Part><PartNumber>{n}</PartNumber><ETag>{up.parts[n]}</ETag>"
+        f"<Checksum{algorithm}>{text(algorithm, part)}</Checksum{algorithm}></Part>"
+        for n, part in enumerate(parts, 1)) + "</CompleteMultipartUpload>"
+
+
+def trailer(data, checksum):
+    """Returns the body and the headers of a request that sends `checksum` behind `data`."""
+    (name, value), = checksum.items()
+    body = (b"%x\r\n%b\r\n" % (len(data), data) if data else b"") + f"0\r\n{name}:{value}\r\n\r\n".encode()
+    return body, {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": name,
+                  "x-amz-decoded-content-length": str(len(data))}
+
+
+def by_header(c, key, data, checksum):
+    return c.put(BUCKET, key, data, headers=checksum)
+
+
+def by_trailer(c, key, data, checksum):
+    return by_header(c, key, *trailer(data, checksum))
+
+
+def by_form(c, key, data, checksum):
+    fields = {"key": key, "success_action_status": "200"}
+    signature = sign_v2(c, policy_of([{"bucket": BUCKET}] + [{k: v} for k, v in fields.items()]))
+    return post(c, multipart([*fields.items(), *checksum.items(), *signature], data), BUCKET)
+
+
+def objects(c):
+    """Every algorithm is verified and stored, however it is sent"""
+    for send, code in ((by_header, "BadDigest"), (by_trailer, "BadDigest"), (by_form, "XAmzContentChecksumMismatch")):
+        for a in ALGORITHMS:
+            for data in (b"", DATA):
+                assert sums(send(c, a, data, sent(a, data))) == stored(c, a) == full(a, data), (send, a)
+            expect(send(c, "wrong", b"x", sent(a, b"y")), 400, code)
+        expect(send(c, "wrong", b"x", {header("md4"): text("MD5", b"x")}), 400, "InvalidRequest")
+    expect(c.head(BUCKET, "wrong"), 404)
+
+
+def copies(c):
+    """A copy keeps the source's checksum, or computes the one that it is asked for"""
+    expect(c.put(BUCKET, "source", DATA), 200)
+    for a in ALGORITHMS:
+        assert copy(c, "source", "source", {header("algorithm"): a}) == stored(c, "source") == full(a, DATA), a
+        assert copy(c, "source", "copy") == sums_in(attributes(c, "copy").find("Checksum")) == full(a, DATA), a
+
+
+def defaults(c):
+    """An object that comes without a checksum gets CRC64NVME"""
+    for send in (by_header, by_form):
+        for data in (b"", b"x", DATA):
+            assert sums(send(c, "plain", data, {})) == stored(c, "plain") == full("CRC64NVME", data), send
+    assert not sums(c.get(BUCKET, "plain"))
+    assert not sums(c.get(BUCKET, "plain", headers={**ASK, "Range": "bytes=0-9"}), 206)
+    up = Upload(c, BUCKET, "plain")
+    up.put(1, PARTS[0], sent("SHA512", PARTS[0]))
+    expect(c.put(BUCKET, "end", PARTS[1]), 200)
+    expect(up.copy(2, f"{BUCKET}/end"), 200)
+    assert not sums(up.began) and b"Checksum" not in expect(up.ask("GET"), 200).body
+    expect(up.complete(headers=sent("CRC64NVME", b"x")), 400, "BadDigest")
+    for _ in range(2):
+        assert sums_in(xml_of(expect(up.complete(), 200))) == stored(c, "plain") == full("CRC64NVME", WHOLE)
+
+
+def composites(c):
+    """A composite checksum has its number of parts everywhere but in GetObjectAttributes"""
+    for a in (a for a in ALGORITHMS if a != "CRC64NVME"):
+        up, want = Upload(c, BUCKET, a, {header("algorithm"): a}), composite(a, PARTS)
+        each = [sent(a, part) for part in PARTS]
+        assert sums(up.began) == {header("algorithm"): a, header("type"): "COMPOSITE"}
+        assert sums_in(xml_of(c.request("GET", f"/{BUCKET}?uploads&prefix={a}")).find("Upload")) == sums(up.began)
+        assert sums(up.put(1, PARTS[0], each[0])) == each[0]
+        assert sums(up.ask("PUT", "partNumber=2", *trailer(PARTS[1], each[1]))) == each[1]
+        expect(c.put(BUCKET, "end", PARTS[1]), 200)
+        assert sums_in(xml_of(up.copy(2, f"{BUCKET}/end"))) == each[1]
+        assert [sums_in(p) for p in xml_of(up.ask("GET", host=1)).findall("Part")] == each, a
+        expect(up.complete(body=listing(up, a, PARTS[::-1])), 400, "InvalidPart")
+        for _ in range(2):
+            done = expect(up.complete(body=listing(up, a, PARTS), headers=want), 200)
+            assert sums_in(xml_of(done)) == stored(c, a) == want, a
+        told = attributes(c, a)
+        assert sums_in(told.find("Checksum")) == {**want, header(a): want[header(a)].removesuffix("-2")}, a
+        kept = [{}, {}] if a == "SHA512" else each  # A manifest has no room for SHA-512.
+        assert [sums_in(p) for p in told.findall("ObjectParts/Part")] == kept, a
+        second = sums(c.request("HEAD", up.path("partNumber=2"), headers=ASK), 206)
+        assert second.get(header(a)) == kept[1].get(header(a)), a
+    assert copy(c, "SHA512", "copy") == stored(c, "copy") == full("SHA512", WHOLE)
+
+
+def rules(c):
+    """Parts and the list that completes an upload are held to its algorithm and type"""
+    for kind, other in (("COMPOSITE", "FULL_OBJECT"), ("FULL_OBJECT", "COMPOSITE")):
+        up = Upload(c, BUCKET, kind, {header("algorithm"): "CRC32", header("type"): kind})
+        for n, part in enumerate(PARTS, 1):
+            up.put(n, part, sent("CRC32", part))
+        good = listing(up, "CRC32", PARTS)
+        expect(up.ask("PUT", "partNumber=3", b"x", sent("CRC32", b"y")), 400, "BadDigest")
+        expect(up.ask("PUT", "partNumber=3", b"x", sent("SHA1", b"x")), 400, "InvalidRequest")
+        expect(up.ask("PUT", "partNumber=3&" + urllib.parse.urlencode(sent("CRC32", b"x")), b"x"), 200)
+        expect(up.complete(body=listing(up, "SHA1", PARTS)), 400, "BadDigest")
+        expect(up.complete(body=good, headers=sent("CRC32", b"x")), 400, "BadDigest")
+        expect(up.complete(body=good, headers=sent("SHA1", WHOLE)), 400)
+        expect(up.complete(body=good, headers={header("type"): other}), 400, "InvalidRequest")
+        if kind == "COMPOSITE":
+            expect(up.ask("PUT", "partNumber=3", b"x"), 400, "InvalidRequest")
+            expect(up.complete(), 400, "InvalidRequest")
+            expect(up.complete(body=good, headers={header("type"): "composite"}), 200)
+        else:
+            assert sums(up.put(2, PARTS[1])) == sent("CRC32", PARTS[1])
+            done = expect(up.complete(headers=full("CRC32", WHOLE)), 200)
+            assert sums_in(xml_of(done)) == stored(c, kind) == full("CRC32", WHOLE)
+    refused = [(a, "FULL_OBJECT") for a in ALGORITHMS if not a.startswith("CRC")]
+    for a, kind in [*refused, ("CRC64NVME", "COMPOSITE"), ("MD4", ""), ("", "COMPOSITE")]:
+        headers = {header("algorithm"): a, header("type"): kind}
+        expect(c.request("POST", f"/{BUCKET}/k?uploads", b"", headers), 400, "InvalidRequest")
+
+
+CHECKS = (objects, copies, defaults, composites, rules)
+
+
+def main():
+    with running("3 hosts") as c:
+        c.make_bucket(BUCKET)
+        for check in CHECKS:
+            check(c)
+            print(f"ok {check.__doc__}", flush=True)
+
+
+if __name__ == "__main__":
+    main()
