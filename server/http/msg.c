@@ -75,8 +75,7 @@ int http_head_find(struct http_scan *scan, struct slice in, struct http_refusal 
   }
   if (scan->line == 0 && in.len > HTTP_METHOD_BYTES_MAX + HTTP_TARGET_BYTES_MAX + 16)
     return refuse(ret_why, 414, "InvalidURI", "The request target is too long.");
-  _Static_assert(HTTP_HEAD_BYTES_MAX <= HTTP_READ_BYTES, "a head fits the input buffer");
-  if (in.len >= HTTP_HEAD_BYTES_MAX) /* The head has not ended, so it is longer still. */
+  if (in.len > HTTP_HEAD_BYTES_MAX)
     return refuse(ret_why, 431, "RequestHeaderSectionTooLarge", "The headers are too long.");
   return 0;
 }
