@@ -170,6 +170,6 @@ _must_check_ int config_parse_size(const char *text, uint64_t *ret_bytes);
 _must_check_ int config_parse_time(const char *text, uint64_t *ret_ms);
 /* Parses "hostname:port", "[::1]:port" or ":port" (all addresses). The hostname has at most 255
  * bytes. */
-_must_check_ int config_parse_address(const char *text, char host[256], uint16_t *ret_port);
+_must_check_ int config_parse_address(const char *text, char hostname[256], uint16_t *ret_port);
 
 #endif

@@ -95,7 +95,7 @@ static bool is_domains(const struct field *f, const char *text) {
 }
 
 static const char *text_fault(const struct field *f, const char *text) {
-  char host[256];
+  char hostname[256];
   uint16_t port;
   switch (f->type) {
     case FIELD_NAME:
@@ -103,7 +103,7 @@ static const char *text_fault(const struct field *f, const char *text) {
     case FIELD_ACCESS_KEY:
       return is_access_key(f, text) ? NULL : "is not an access key";
     case FIELD_TEXT:
-      return is_secret(f, text) ? NULL : "is not such a text";
+      return is_secret(f, text) ? NULL : "is not a valid text";
     case FIELD_CANONICAL_ID:
       return strlen(text) == f->max && is_hex(text) ? NULL : "is not a canonical id";
     case FIELD_KEY_POLICY:
@@ -116,13 +116,13 @@ static const char *text_fault(const struct field *f, const char *text) {
                  : "is not a drive";
     case FIELD_ADDRESS:
     case FIELD_LISTEN:
-      if (config_parse_address(text, host, &port) < 0) return "is not an address";
+      if (config_parse_address(text, hostname, &port) < 0) return "is not an address";
       if (port < f->min) return "has a port that is out of range";
-      return f->type == FIELD_ADDRESS && !host[0] ? "names no host" : NULL;
+      return f->type == FIELD_ADDRESS && !hostname[0] ? "names no host" : NULL;
     case FIELD_TECHNIQUE:
       return technique_find(text) >= 0 ? NULL : "is not a technique";
     case FIELD_DOMAINS:
-      return is_domains(f, text) ? NULL : "is no list of host names";
+      return is_domains(f, text) ? NULL : "is not a list of hostnames";
     default:
       return NULL;
   }
@@ -132,7 +132,8 @@ static int fill_text(struct fill *fl, const struct field *f, const struct place 
                      const char *text, void *at) {
   char path[CONFIG_PATH_BYTES_MAX + 1];
   if (f->type == FIELD_PATH) {
-    if (value_clean_path(text, path) < 0) return refuse_value(fl, f, p, text, "is not such a path");
+    if (value_clean_path(text, path) < 0)
+      return refuse_value(fl, f, p, text, "is not a valid path");
     text = path;
   }
   const char *fault = text_fault(f, text);
@@ -195,7 +196,7 @@ static int fill_secret(struct fill *fl, const struct field *f, struct place p,
   const struct field *file_field = f + 1; /* the table puts them next to each other */
   p.field = file_field->name;
   if (value_clean_path(in_file->text, path) < 0) {
-    return refuse_value(fl, file_field, &p, in_file->text, "is not such a path");
+    return refuse_value(fl, file_field, &p, in_file->text, "is not a valid path");
   }
   int len = value_read_secret(path, out);
   if (len < 0 && len != ERR_TOO_LARGE) {

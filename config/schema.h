@@ -154,7 +154,7 @@ bool value_is_name(const char *text, size_t len_max);
 _must_check_ int value_clean_path(const char *text, char out[CONFIG_PATH_BYTES_MAX + 1]);
 void value_print_size(uint64_t bytes, char out[32]);
 void value_print_time(uint64_t ms, char out[32]);
-bool value_is_loopback(const char *host);
+bool value_is_loopback(const char *hostname);
 /* Reads a secret's file without its final newline. Returns the length, -errno or ERR_TOO_LARGE. */
 _must_check_ int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]);
 /* Reads a key file: 32 bytes as 64 hex digits or base64, with an optional newline. Fails with

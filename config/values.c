@@ -89,13 +89,13 @@ void value_print_time(uint64_t ms, char out[32]) {
   snprintf(out, 32, "%" PRIu64 "%s", ms / time_units[unit].factor, time_units[unit].name);
 }
 
-static bool is_host_char(char c, bool bracketed) {
+static bool is_hostname_char(char c, bool bracketed) {
   if (isascii((unsigned char)c) && isalnum((unsigned char)c)) return true;
   if (c == '.' || c == '-' || c == '_') return true;
   return bracketed && (c == ':' || c == '%');
 }
 
-int config_parse_address(const char *text, char host[256], uint16_t *ret_port) {
+int config_parse_address(const char *text, char hostname[256], uint16_t *ret_port) {
   const char *name = text, *end, *colon;
   bool bracketed = text[0] == '[';
   if (bracketed) {
@@ -110,33 +110,33 @@ int config_parse_address(const char *text, char host[256], uint16_t *ret_port) {
   size_t len = (size_t)(end - name);
   if (len > 255) return ERR_INVALID;
   for (size_t i = 0; i < len; i++) {
-    if (!is_host_char(name[i], bracketed)) return ERR_INVALID;
+    if (!is_hostname_char(name[i], bracketed)) return ERR_INVALID;
   }
   uint64_t port;
   if (strlen(colon + 1) > PORT_DIGITS_MAX || value_parse_uint(colon + 1, &port) < 0 ||
       port > UINT16_MAX) {
     return ERR_INVALID;
   }
-  memcpy(host, name, len);
-  host[len] = 0;
+  memcpy(hostname, name, len);
+  hostname[len] = 0;
   *ret_port = (uint16_t)port;
   return 0;
 }
 
-bool value_is_loopback(const char *host) {
-  return strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0 ||
-         strcmp(host, "localhost") == 0;
+bool value_is_loopback(const char *hostname) {
+  return strncmp(hostname, "127.", 4) == 0 || strcmp(hostname, "::1") == 0 ||
+         strcmp(hostname, "localhost") == 0;
 }
 
 bool value_is_name(const char *text, size_t len_max) {
   size_t len = strlen(text);
   /* A name starts with a letter or digit so that it cannot look like an option, a hidden file or a
    * path. */
-  if (len < 1 || len > len_max || !is_host_char(text[0], false) || strchr("._-", text[0])) {
+  if (len < 1 || len > len_max || !is_hostname_char(text[0], false) || strchr("._-", text[0])) {
     return false;
   }
   for (size_t i = 0; i < len; i++) {
-    if (!is_host_char(text[i], false)) return false;
+    if (!is_hostname_char(text[i], false)) return false;
   }
   return true;
 }

@@ -28,14 +28,14 @@
   X(ERR_NO_SPACE, "the drive is below its reserve")                                           \
   X(ERR_NO_CHUNK, "the drive has no whole chunk of this blob")                                \
   X(ERR_DRIVE_FAILED, "the drive is out of service after an I/O error")                       \
-  X(ERR_TOO_LARGE, "beyond a named limit")                                                    \
+  X(ERR_TOO_LARGE, "a limit was exceeded")                                                    \
   X(ERR_INVALID, "an argument that is not allowed")                                           \
   X(ERR_UNAVAILABLE, "too few drives answer")                                                 \
   X(ERR_UNKNOWN_OUTCOME, "too few drives acknowledged; the write may or may not take effect") \
   X(ERR_PRECONDITION, "the condition of the request is false")                                \
   X(ERR_CONFLICT, "another conditional write of this key is going on")                        \
-  X(ERR_DONE, "it has taken effect before")                                                   \
-  X(ERR_OVERTAKEN, "a later write stands above it")                                           \
+  X(ERR_DONE, "the operation has already taken effect")                                       \
+  X(ERR_OVERTAKEN, "a later write has superseded it")                                         \
   X(ERR_BAD_DIGEST, "the body does not match the digest that was sent")                       \
   X(ERR_BODY_SHORT, "the body ended before its length")                                       \
   X(ERR_BODY_LONG, "the body is longer than the largest object")                              \

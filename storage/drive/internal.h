@@ -19,9 +19,8 @@
 #include "storage/drive/stage.h"
 #include "storage/drive/store.h"
 
-#define DRIVE_PAGE_BODY_BYTES \
-  (256u << 10)                    /* a LIST, HEAL_LIST or UNDECIDED page ends about here \
-                                   */
+/* A LIST, HEAL_LIST or UNDECIDED page ends at about this size. */
+#define DRIVE_PAGE_BODY_BYTES (256u << 10)
 #define DRIVE_PAGE_SCAN_MAX 16384 /* index entries that one page may look at */
 #define DRIVE_DROPS_PER_BATCH 64  /* keys whose superseded rows one batch drops */
 #define DRIVE_EARLY_COMMITS 256   /* COMMITs remembered that overtook their ACCEPT */

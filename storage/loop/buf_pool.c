@@ -166,7 +166,7 @@ bool buf_pool_get(struct buf_pool *p, struct env_buf_wait *w) {
     return false;
   }
   log_error("buffers",
-            "a buffer of %zu bytes can never be had: server.buffer_bytes gives this loop %llu",
+            "a buffer of %zu bytes exceeds the budget: server.buffer_bytes gives this loop %llu",
             w->size, (unsigned long long)p->budget);
   wait_finish(p, w, err);
   return false;

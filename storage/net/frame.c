@@ -91,7 +91,7 @@ int frame_header_decode(const uint8_t bytes[FRAME_HEADER_BYTES], struct frame_he
   };
   const struct frame_type_info *info = frame_type_info(h.type);
   if (load_be32(bytes) != FRAME_MAGIC)
-    why = "bytes that are no frame";
+    why = "bytes that are not a frame";
   else if (load_be32(bytes + 24) != crc32c(0, bytes, 24))
     why = "a frame header whose CRC fails";
   else if (bytes[5] != 0 || load_be16(bytes + 6) != 0)

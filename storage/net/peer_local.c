@@ -29,8 +29,8 @@ struct peer_local {
   struct list jobs;        /* drive_job: of this turn, not yet with the lanes */
   struct env_uv_turn turn;
   uint64_t reads_here_ms; /* time of the last READ that ran on the loop */
-  unsigned reads_here;
-  struct list refused; /* peer_call that never reached a lane; reply.err is set */
+  unsigned reads_here;    /* such READs in that millisecond */
+  struct list refused;    /* peer_call that never reached a lane; reply.err is set */
   struct mail refused_mail;
   bool refused_posted;
   struct list spare; /* local_op, by job.link */

@@ -264,7 +264,7 @@ static void tcp_cancel(struct peer *peer, struct peer_call *call) {
   flight_abandon(f, ERR_CANCELLED);
   /* The kernel accepts no more bytes, so the write would hold the call's buffers until the
    * deadline. */
-  if (stuck && peer_host_connected(h)) link_drop(h, "it takes no bytes");
+  if (stuck && peer_host_connected(h)) link_drop(h, "it has stopped reading");
 }
 
 static const struct peer_ops tcp_ops = {tcp_send, tcp_cancel};

@@ -11,9 +11,8 @@
 #define PEER_TICK_IDLE_MS 1000
 #define PEER_SUSPECT_MS 1000
 #define PEER_STUCK_MS 750 /* after this silence, cancelling a write drops the connection */
-#define PEER_SILENCE_MS_MIN \
-  1000                        /* no connection is reset for less, however short the deadlines \
-                               */
+/* A shorter silence never resets a connection, however short the deadlines are. */
+#define PEER_SILENCE_MS_MIN 1000
 #define PEER_PING_MS 2000     /* PING interval of an idle connection */
 #define PEER_PING_BUSY_MS 250 /* silence before a PING while calls are in flight */
 #define PEER_PING_SILENCE_MS 10000

@@ -12,7 +12,7 @@
 #include "config/base/log_limit.h"
 #include "storage/net/peer_tcp_impl.h"
 
-#define ADDRESS_HOST_BYTES 256
+#define HOSTNAME_BYTES 256
 #define RESOLVE_WORDS_BYTES 160
 /* A longer gap between two ticks means that this process stalled, not the peer. */
 #define TICK_LATE_MS 1000
@@ -176,11 +176,11 @@ static void link_open(struct peer_host *h, const struct sockaddr *address) {
   stream_connect(s, address);
 }
 
-static void link_resolve(struct peer_host *h, const char *host, uint16_t port) {
+static void link_resolve(struct peer_host *h, const char *hostname, uint16_t port) {
   struct sockaddr_storage address;
   const char *why = NULL;
   char words[RESOLVE_WORDS_BYTES];
-  int err = resolver_ask(&h->name, host, port, &address, &why);
+  int err = resolver_ask(&h->name, hostname, port, &address, &why);
   if (err == 0) {
     link_open(h, (struct sockaddr *)&address);
   } else if (err == -EAGAIN) {
@@ -192,20 +192,20 @@ static void link_resolve(struct peer_host *h, const char *host, uint16_t port) {
 }
 
 void link_connect(struct peer_host *h) {
-  char host[ADDRESS_HOST_BYTES];
+  char hostname[HOSTNAME_BYTES];
   uint16_t port;
   struct sockaddr_storage address;
-  int err = config_parse_address(host_address(h), host, &port);
+  int err = config_parse_address(host_address(h), hostname, &port);
   if (err < 0) {
     link_away(h, STREAM_GONE, err, "its address is not host:port");
     return;
   }
   /* A numeric address needs no resolver. */
-  if (uv_ip4_addr(host, port, (struct sockaddr_in *)&address) == 0 ||
-      uv_ip6_addr(host, port, (struct sockaddr_in6 *)&address) == 0)
+  if (uv_ip4_addr(hostname, port, (struct sockaddr_in *)&address) == 0 ||
+      uv_ip6_addr(hostname, port, (struct sockaddr_in6 *)&address) == 0)
     link_open(h, (struct sockaddr *)&address);
   else
-    link_resolve(h, host, port);
+    link_resolve(h, hostname, port);
 }
 
 /* ---- deadlines, silence, PING ---- */

@@ -13,7 +13,7 @@
 
 struct entry {
   struct entry *next;
-  char *host;
+  char *hostname;
   uint64_t begun, finished; /* lookups, counted from 1; one is under way where they differ */
   int gai;                  /* of the one that finished last; 0: there are addresses */
   unsigned count;
@@ -29,11 +29,11 @@ void resolver_use(resolver_lookup_fn *lookup) {
 }
 
 /* The caller holds the lock. */
-static struct entry *entry_of(const char *host) {
+static struct entry *entry_of(const char *hostname) {
   for (struct entry *e = entries; e; e = e->next)
-    if (strcmp(e->host, host) == 0) return e;
+    if (strcmp(e->hostname, hostname) == 0) return e;
   struct entry *e = calloc(1, sizeof *e);
-  if (!e || !(e->host = strdup(host))) {
+  if (!e || !(e->hostname = strdup(hostname))) {
     free(e);
     return NULL;
   }
@@ -54,7 +54,7 @@ static void take_addresses(struct entry *e, const struct addrinfo *all) {
 static void *lookup_run(void *arg) {
   struct entry *e = arg;
   struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM}, *all = NULL;
-  int gai = lookup_fn(e->host, NULL, &hints, &all); /* the name is never changed */
+  int gai = lookup_fn(e->hostname, NULL, &hints, &all); /* the name is never changed */
   pthread_mutex_lock(&entries_lock);
   e->gai = gai;
   take_addresses(e, gai == 0 ? all : NULL);
@@ -109,11 +109,11 @@ static int question_end(struct resolver_question *q, const struct entry *e, uint
   return 0;
 }
 
-int resolver_ask(struct resolver_question *q, const char *host, uint16_t port,
+int resolver_ask(struct resolver_question *q, const char *hostname, uint16_t port,
                  struct sockaddr_storage *ret_address, const char **ret_why) {
   int err;
   pthread_mutex_lock(&entries_lock);
-  struct entry *e = entry_of(host);
+  struct entry *e = entry_of(hostname);
   if (!e) {
     *ret_why = err_words(-ENOMEM);
     err = -ENOMEM;

@@ -29,13 +29,13 @@ struct resolver_question {
 /* Returns 0 with an address for the hostname and port, or -EAGAIN if the caller should ask again
  * after q->poll_ms. Any other error comes with a message and, like success, ends the question. Any
  * thread may call this. */
-_must_check_ int resolver_ask(struct resolver_question *q, const char *host, uint16_t port,
+_must_check_ int resolver_ask(struct resolver_question *q, const char *hostname, uint16_t port,
                               struct sockaddr_storage *ret_address, const char **ret_why);
 
 /* Tests may replace getaddrinfo before the first question. The resolver frees the replacement's
  * result with freeaddrinfo. */
-typedef int resolver_lookup_fn(const char *host, const char *service, const struct addrinfo *hints,
-                               struct addrinfo **ret_all);
+typedef int resolver_lookup_fn(const char *hostname, const char *service,
+                               const struct addrinfo *hints, struct addrinfo **ret_all);
 void resolver_use(resolver_lookup_fn *lookup);
 
 #endif

@@ -138,7 +138,7 @@ static void take_header(struct stream *s) {
   uint8_t phase = s->state == STREAM_OPEN ? FRAME_WHEN_OPEN : FRAME_IN_HANDSHAKE;
   uint8_t sender = s->hs.role == HELLO_CONNECTOR ? FRAME_BY_LISTENER : FRAME_BY_CONNECTOR;
   if (!(info->phases & phase) || !(info->senders & sender)) {
-    nonsense(s, "a frame that may not come now");
+    nonsense(s, "a frame that is not allowed in this phase");
     return;
   }
   s->staged_at += FRAME_HEADER_BYTES;
