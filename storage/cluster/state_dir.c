@@ -1,4 +1,4 @@
-/* state_dir.c: see state_dir.h. */
+/* state_dir.c: reads, locks and writes state.json (see state_dir.h). */
 #include "storage/cluster/state_dir.h"
 
 #include <errno.h>
@@ -23,7 +23,7 @@
 #define STATE_FILE "state.json"
 #define STATE_FILE_ASIDE "state.json.new"
 #define STATE_LOCK "lock"
-/* Names need not be UTF-8, JSON strings do. */
+/* JSON strings must be UTF-8, so other names are stored in hex after this prefix. */
 #define HEX_PREFIX "hex:"
 
 struct state_dir {
@@ -37,7 +37,7 @@ struct state_dir {
   pthread_t thread;
 };
 
-/* ---- words ---- */
+/* ---- error messages ---- */
 
 int error_words(struct drive_error *e, int err, const char *fmt, ...) {
   va_list args;
@@ -80,7 +80,7 @@ static json_t *json_text(const char *text) {
   return j;
 }
 
-/* malloc'ed, or NULL where `j` is no text. */
+/* Returns a copy that the caller frees, or NULL if `j` is not a valid text. */
 static char *json_text_get(const json_t *j) {
   const char *s = json_string_value(j);
   if (!s || strlen(s) != json_string_length(j)) return NULL;
@@ -97,7 +97,7 @@ static json_t *json_id(const struct id128 *id) {
   return json_string(hex);
 }
 
-/* An absent one is zero. */
+/* An absent id reads as zero. */
 static bool json_id_get(const json_t *j, struct id128 *ret_id) {
   if (!j) return true;
   const char *s = json_string_value(j);
@@ -119,7 +119,7 @@ static json_t *drive_to_json(const struct state_drive *d) {
   return j;
 }
 
-/* malloc'ed text; NULL without memory. */
+/* Returns text that the caller frees, or NULL if memory runs out. */
 static char *state_to_json(const struct state *s) {
   json_t *root = json_object(), *drives = json_array();
   json_object_set_new(root, "format", json_integer(STATE_FORMAT));
@@ -176,7 +176,7 @@ static bool drive_from_json(const json_t *j, struct state *s) {
   return json_id_get(json_object_get(j, "id"), &d->id);
 }
 
-/* What is wrong with it, or NULL. */
+/* Returns a description of the first fault in the document, or NULL on success. */
 static const char *state_from_json(const json_t *root, struct state *s) {
   if (json_integer_value(json_object_get(root, "format")) != STATE_FORMAT)
     return "its format is not 1";
@@ -298,7 +298,7 @@ static void *writer_main(void *arg) {
     writer_wait(dir);
     if (dir->stop || !dir->dirty) continue;
     pthread_mutex_unlock(&dir->lock);
-    int err = state_save(dir); /* has logged; the next change tries again */
+    int err = state_save(dir); /* logs its error; the next change tries again */
     (void)err;
     pthread_mutex_lock(&dir->lock);
   }
@@ -308,7 +308,7 @@ static void *writer_main(void *arg) {
 
 /* ---- opening ---- */
 
-/* The directory and those above it, as mkdir -p does. */
+/* Creates the directory and its parents, like mkdir -p. */
 static int make_dirs(const char *path) {
   char part[CONFIG_PATH_BYTES_MAX + 1];
   size_t len = strlen(path);
@@ -418,7 +418,7 @@ void state_dir_close(struct state_dir *dir) {
     pthread_mutex_unlock(&dir->lock);
     pthread_join(dir->thread, NULL);
     if (dir->dirty) {
-      int err = state_save(dir); /* has logged */
+      int err = state_save(dir); /* logs its error */
       (void)err;
     }
   }
