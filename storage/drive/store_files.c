@@ -2,8 +2,8 @@
  *
  *   data/<xx>/<data_id>.<index>.<generation>
  *
- * 32 directories, made and synced by the format, kept open. A file is created under its final name
- * with O_EXCL and never renamed. */
+ * Formatting creates and syncs 32 directories, and the store keeps them open. A file is created
+ * under its final name with O_EXCL and never renamed. */
 #include "storage/drive/store_files.h"
 
 #include <dirent.h>
@@ -150,7 +150,7 @@ int store_files_open_file(struct store *s, const struct chunk_name *name,
   return err;
 }
 
-/* Takes `done` bytes off the front of the vector; the number of entries that are used up. */
+/* Removes `done` bytes from the front of the vector. Returns the number of entries used up. */
 static unsigned iov_skip(struct iovec *iov, unsigned count, size_t done) {
   unsigned i = 0;
   while (i < count && done >= iov[i].iov_len) done -= iov[i++].iov_len;
