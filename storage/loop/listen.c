@@ -1,5 +1,5 @@
-/* listen.c: listening sockets. SO_REUSEPORT lets every loop have one of its own, and hides that
- * another process has the port: listen_probe binds without it first. */
+/* listen.c: opens listening sockets. SO_REUSEPORT gives every loop its own socket but hides that
+ * another process has the port, so listen_probe first binds without it. */
 #include "storage/loop/listen.h"
 
 #include <errno.h>
@@ -14,7 +14,7 @@
 
 #define LISTEN_HOST_BYTES 256
 
-/* getaddrinfo's own errors, as ours. */
+/* Translates an error of getaddrinfo into a kofn error. */
 static int resolve_error(int gai) {
   if (gai == EAI_SYSTEM) return -errno;
   return gai == EAI_MEMORY ? -ENOMEM : -EADDRNOTAVAIL;
@@ -24,7 +24,7 @@ static int set_option(int fd, int level, int option, int value) {
   return setsockopt(fd, level, option, &value, sizeof value) < 0 ? -errno : 0;
 }
 
-/* A bound socket for one address, or -errno. */
+/* Returns a socket bound to one address, or -errno. */
 static int bind_one(const struct addrinfo *ai, bool reuse_port) {
   int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return -errno;
@@ -53,7 +53,7 @@ static int bind_address(const char *address, bool reuse_port) {
   int gai = getaddrinfo(host[0] ? host : NULL, service, &hints, &all);
   if (gai != 0) return resolve_error(gai);
   int fd = -EADDRNOTAVAIL;
-  /* ":port" means all addresses: IPv6's any takes IPv4 too. */
+  /* ":port" means all addresses. The IPv6 wildcard also accepts IPv4. */
   for (int pass = 0; pass < 2 && fd < 0; pass++) {
     for (struct addrinfo *ai = all; ai && fd < 0; ai = ai->ai_next) {
       bool first = host[0] || ai->ai_family == AF_INET6;

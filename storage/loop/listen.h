@@ -1,4 +1,4 @@
-/* listen.h: listening TCP sockets for "HOST:PORT". */
+/* listen.h: opens listening TCP sockets for "hostname:port". */
 #ifndef KOFN_STORAGE_LOOP_LISTEN_H
 #define KOFN_STORAGE_LOOP_LISTEN_H
 
@@ -6,10 +6,10 @@
 
 #define LISTEN_BACKLOG 1024
 
-/* Binds without SO_REUSEPORT and closes again: 0, or -EADDRINUSE ("which port" is the caller's to
- * say). */
+/* Binds without SO_REUSEPORT and closes again. Returns -EADDRINUSE if the port is taken; the caller
+ * reports which port. */
 _must_check_ int listen_probe(const char *address);
-/* A listening, non-blocking, SO_REUSEPORT, close-on-exec TCP socket; the descriptor, or -errno. */
+/* Returns a listening, non-blocking, close-on-exec TCP socket with SO_REUSEPORT, or -errno. */
 _must_check_ int listen_open(const char *address);
 
 #endif
