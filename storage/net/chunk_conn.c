@@ -1,10 +1,10 @@
-/* chunk_conn.c: one connection of the chunk server: frames in, calls on local peers, replies out.
+/* chunk_conn.c: serves one connection of the chunk server by turning frames into local peer calls.
  *
- *   REQUEST -> checks -> memory (maybe waits) -> bulk -> peer_send -> reply -> uv_write -> over
+ *   REQUEST -> checks -> memory (may wait) -> bulk -> peer_send -> reply -> write
  *
- * A request that is not allowed is answered with an error and its bulk is dropped: only bytes that
- * cannot be understood cost the connection. A connection is freed when its stream is closed, its
- * calls are over and the stages it leaves behind are dropped. */
+ * The server answers an invalid request with an error and discards its bulk. It closes the
+ * connection only for bytes that it cannot parse. A connection is freed when its stream has closed,
+ * its calls have ended and its remaining stages have been dropped. */
 #include "storage/net/chunk_conn.h"
 
 #include <assert.h>
@@ -55,7 +55,8 @@ static void drop_done(struct peer_call *call) {
   conn_advance(c);
 }
 
-/* Tells the drive to forget a stage. Without memory the drive keeps it until it is opened again. */
+/* Tells the drive to forget a stage. If memory runs out, the drive keeps it until it is opened
+ * again. */
 static void stage_drop(struct chunk_conn *c, struct chunk_stage *stage) {
   struct peer *peer = c->server->local[stage->drive];
   struct drop *drop = peer ? calloc(1, sizeof *drop) : NULL;
@@ -87,7 +88,7 @@ static void conn_advance(struct chunk_conn *c) {
     stream_bye(c->stream, ERR_SHUTDOWN, err_words(ERR_SHUTDOWN));
   }
   if (!c->gone || c->call_count > 0) return;
-  if (!c->swept) { /* not before: a STAGE under way would come after its DROP */
+  if (!c->swept) { /* only now, or a running STAGE could follow its DROP */
     c->swept = true;
     stages_sweep(c);
   }
@@ -102,7 +103,7 @@ static bool reads_only(uint8_t verb) {
   return verb == PEER_READ || verb == PEER_FETCH || verb == PEER_LIST;
 }
 
-/* Nothing more comes in or goes out. Running calls go on: a write may have its effect. */
+/* Stops all traffic on the connection. Running calls continue, so a write may still take effect. */
 static void conn_gone(struct chunk_conn *c) {
   if (c->gone) return;
   c->gone = true;
@@ -153,9 +154,9 @@ static void stage_forget(struct chunk_conn *c, struct chunk_stage *st) {
   free(st);
 }
 
-/* An ACCEPT took the stage of its row's data, or (superseded) will never want it. After a refusal
- * the sender drops it, or offers it in another ACCEPT; but one that has given the ACCEPT up never
- * hears of it, and takes the stage for the row's chunk. */
+/* Updates the stage after an ACCEPT, which has either taken it or (if superseded) will never need
+ * it. After a refusal the gateway drops the stage or uses it in another ACCEPT. A gateway that has
+ * cancelled the ACCEPT never sees the refusal, so the server drops the stage for it. */
 static void stage_answered(struct chunk_conn *c, const struct chunk_call *call) {
   const struct peer_request *req = &call->call.req;
   bool refused = call->call.reply.err < 0;
@@ -171,7 +172,7 @@ static void stage_answered(struct chunk_conn *c, const struct chunk_call *call) 
     stage_forget(c, st);
 }
 
-/* The refusal on this stream came too late for its sender. */
+/* Drops the stages whose ACCEPT on this stream was refused before its CANCEL arrived. */
 static void stages_given_up(struct chunk_conn *c, uint32_t stream) {
   for (unsigned i = 0; i < CHUNK_CONN_STAGE_HASH && c->stage_count > 0; i++) {
     list_foreach_safe(l, &c->stages[i]) {
@@ -188,7 +189,7 @@ static void reply_written(struct stream_tx *tx, int err) {
   call_end(container_of(tx, struct chunk_call, tx));
 }
 
-/* The frame's header and meta into call->reply_bytes; the number of bytes, 0 without memory. */
+/* Encodes header and meta into call->reply_bytes. Returns their length, or 0 if memory runs out. */
 static size_t reply_encode(struct chunk_call *call, const struct frame_reply *r) {
   struct byte_writer w = {0};
   uint32_t bulk = (uint32_t)frame_units_bytes(r->units, r->unit_count);
@@ -218,7 +219,7 @@ static void reply(struct chunk_call *call) {
     r = (struct frame_reply){.err = ERR_TOO_LARGE};
     len = reply_encode(call, &r);
   }
-  if (len == 0) { /* not even that: without an answer the connection is of no use */
+  if (len == 0) { /* a connection that cannot even report an error is useless */
     stream_reset(c->stream);
     conn_gone(c);
     call_end(call);
@@ -257,7 +258,7 @@ static void submit(struct chunk_call *call) {
   peer_send(c->server->local[call->drive], &call->call);
 }
 
-/* Everything that can be said without the drive. 0 or the error to answer. */
+/* Runs the checks that need no drive. Returns 0 or the error to reply with. */
 static int check_request(struct chunk_conn *c, struct chunk_call *call) {
   const struct chunk_server *s = c->server;
   const struct peer_request *req = &call->call.req;
@@ -278,7 +279,7 @@ static int check_request(struct chunk_conn *c, struct chunk_call *call) {
   return 0;
 }
 
-/* Units one behind the other in the block. */
+/* Lays the units out contiguously in the block. */
 static void place_units(struct chunk_call *call) {
   uint8_t *at = call->block ? call->block->data : call->meta;
   for (unsigned i = 0; i < call->call.req.unit_count; i++) {
@@ -287,7 +288,8 @@ static void place_units(struct chunk_call *call) {
   }
 }
 
-/* A drive that answers nothing holds its share already, or the request's time is over. */
+/* Returns true if the request has timed out, or if its drive is stuck and already holds its share
+ * of the memory. */
 static bool waits_in_vain(const struct chunk_call *call) {
   const struct chunk_server *s = call->conn->server;
   if (s->local[call->drive]->suspect && s->drive_bytes[call->drive] >= CHUNK_SERVER_STUCK_BYTES)
@@ -295,7 +297,7 @@ static bool waits_in_vain(const struct chunk_call *call) {
   return uv_now(s->loop) - call->call.started_ms >= call->call.req.timeout_ms;
 }
 
-/* The request has its memory or is refused: what is next for it. */
+/* Continues a request that has received its memory or has been refused. */
 static void memory_settled(struct chunk_call *call) {
   struct chunk_conn *c = call->conn;
   bool bulk = frame_request_bulk(&call->call.req) > 0;
@@ -313,7 +315,7 @@ static void memory_settled(struct chunk_call *call) {
     submit(call);
 }
 
-/* False: it has to wait. */
+/* Returns false if the request must wait. */
 static bool take_memory(struct chunk_call *call) {
   struct chunk_server *s = call->conn->server;
   if (call->block_bytes == 0 || call->refused) return true;
@@ -333,7 +335,7 @@ static bool take_memory(struct chunk_call *call) {
 bool chunk_conn_take_memory(struct chunk_conn *c) {
   struct chunk_call *call = c->receiving;
   if (!take_memory(call)) return false;
-  /* First the queue, then the call: answering it may end the connection, which leaves the queue. */
+  /* Leave the queue first: answering the call may end the connection, which also unlinks it. */
   list_remove(&c->wait);
   c->waits = CHUNK_RESUMABLE;
   list_push_back(&c->server->resumable, &c->wait);
@@ -342,7 +344,7 @@ bool chunk_conn_take_memory(struct chunk_conn *c) {
   return true;
 }
 
-/* Enough is under way: the rest waits in the socket. */
+/* Stops reading when too many calls are in flight. Further requests wait in the socket. */
 static void limit_calls(struct chunk_conn *c) {
   if (c->call_count < CHUNK_CONN_CALLS_MAX || c->waits != CHUNK_READS) return;
   c->waits = CHUNK_WAITS_CALLS;
@@ -409,7 +411,7 @@ static int rx_control(struct chunk_conn *c, uint32_t stream, struct slice reques
   put_u32(&w, 0);
   int err = s->policy->control ? s->policy->control(s->policy, c->stream->hs.host, request, &w)
                                : ERR_INVALID;
-  if (w.failed) { /* the answer does not fit: only that is said */
+  if (w.failed) { /* the answer does not fit, so send only an error */
     byte_writer_free(&w);
     w = (struct byte_writer){0};
     frame_begin(&w, FRAME_CONTROL_REPLY);
@@ -553,7 +555,7 @@ void chunk_conn_tick(struct chunk_conn *c, uint64_t now) {
     return;
   }
   if (c->waits == CHUNK_WAITS_MEMORY && waits_in_vain(c->receiving)) {
-    chunk_conn_take_memory(c); /* refuses it, wherever in the queue it stands */
+    chunk_conn_take_memory(c); /* refuses the request, at any position in the queue */
     return;
   }
   if (c->waits != CHUNK_READS || c->draining) return;

@@ -1,5 +1,5 @@
-/* chunk_conn.h: one connection of a chunk server: between chunk_server.c (accepting, memory, ticks,
- * the end) and chunk_conn.c (frames, calls, stages). */
+/* chunk_conn.h: the private interface between chunk_server.c (listener, memory, ticks, shutdown)
+ * and chunk_conn.c (frames, calls, stages). */
 #ifndef KOFN_STORAGE_NET_CHUNK_CONN_H
 #define KOFN_STORAGE_NET_CHUNK_CONN_H
 
@@ -13,11 +13,11 @@
 #define CHUNK_CONN_STAGE_HASH 64
 #define CHUNK_CONN_SILENCE_MS 30000    /* a living peer sends PING every two seconds */
 #define CHUNK_CONN_BULK_MS 5000        /* silence in the middle of a bulk, which holds memory */
-#define CHUNK_CONN_WRITE_MS 10000      /* a peer that reads nothing for so long is given up */
-#define CHUNK_SERVER_HANDSHAKES_MAX 64 /* strangers at a time: each may cost a HELLO of memory */
+#define CHUNK_CONN_WRITE_MS 10000      /* a peer that reads nothing this long is dropped */
+#define CHUNK_SERVER_HANDSHAKES_MAX 64 /* concurrent handshakes; each may buffer a HELLO */
 #define CHUNK_SERVER_TICK_MS 500
 #define CHUNK_SERVER_TRIM_TICKS 20 /* ticks without use before memory is given back: 10 s */
-/* A drive that no longer answers may hold so much of the server's memory, not more. */
+/* An unresponsive drive may hold at most this much of the server's memory. */
 #define CHUNK_SERVER_STUCK_BYTES (CHUNK_SERVER_BUFFER_BYTES / 4)
 #define CHUNK_SERVER_DROP_MS 10000
 
@@ -29,7 +29,7 @@ struct chunk_server {
   struct hello_policy *policy;
   struct listener listener;
   uv_timer_t tick;
-  uv_idle_t wake; /* serves `waiting` and `resumable` outside of everybody's callbacks */
+  uv_idle_t wake; /* serves `waiting` and `resumable` outside other callbacks */
   unsigned handles;
   struct list conns;
   unsigned conn_count, handshakes;
@@ -50,7 +50,7 @@ struct chunk_stage {
   uint16_t drive;
   uint8_t slot;
   bool
-      refused; /* an ACCEPT on stream refused_on did not take it; the sender may still have it so */
+      refused; /* The ACCEPT on stream refused_on was refused; the gateway may not know that yet. */
   uint32_t refused_on;
 };
 
@@ -64,9 +64,9 @@ struct chunk_call {
   struct stream_tx tx;
   uint32_t stream;
   uint16_t drive;
-  bool running;  /* with the drive */
+  bool running;  /* the drive is working on it */
   bool given_up; /* CANCEL came */
-  int refused;   /* the answer, without asking the drive */
+  int refused;   /* error to reply with, without asking the drive */
   size_t block_bytes;
   struct block *block;
   uint8_t *reply_bytes;
@@ -82,7 +82,7 @@ struct chunk_conn {
   struct list wait;
   enum chunk_wait waits;
   bool open;     /* the handshake is done */
-  bool gone;     /* nothing more comes or goes */
+  bool gone;     /* all traffic has stopped */
   bool draining; /* the server stops: calls end, then the connection */
   bool swept;    /* its stages are dropped */
   struct list calls;
@@ -98,12 +98,12 @@ struct chunk_conn {
 /* chunk_conn.c */
 /* Takes ownership of the accepted socket `fd`, unless it returns an error (memory is short). */
 _must_check_ int chunk_conn_accept(struct chunk_server *s, int fd);
-/* Silence, stalled writes, memory that a stuck drive holds. */
+/* Checks for a silent peer, stalled writes and memory held by a stuck drive. */
 void chunk_conn_tick(struct chunk_conn *c, uint64_t now);
-/* Stops reading; says goodbye once its calls are over. */
+/* Stops reading, and sends BYE when the connection's calls have ended. */
 void chunk_conn_stop(struct chunk_conn *c);
-/* Takes memory for the request that waits (or refuses it) and lets the connection go on. False: it
- * has to wait still. */
+/* Allocates memory for the waiting request, or refuses the request, and resumes the connection.
+ * Returns false if the request must keep waiting. */
 bool chunk_conn_take_memory(struct chunk_conn *c);
 
 /* chunk_server.c */

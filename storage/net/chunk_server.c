@@ -1,5 +1,4 @@
-/* chunk_server.c: see chunk_server.h. The listener, the memory that connections wait for, the end.
- */
+/* chunk_server.c: runs the listener, the queue for memory and the shutdown (see chunk_server.h). */
 #include "storage/net/chunk_server.h"
 
 #include <assert.h>
@@ -11,7 +10,7 @@
 
 /* ---- waking connections ---- */
 
-/* The first in the queue that gets no memory stops those behind it: nobody starves. */
+/* Serves the queue strictly in order, so that a large request cannot starve. */
 static void serve_waiting(struct chunk_server *s) {
   while (!list_empty(&s->waiting)) {
     struct chunk_conn *c = container_of(s->waiting.next, struct chunk_conn, wait);

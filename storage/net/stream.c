@@ -1,4 +1,4 @@
-/* stream.c: see stream.h. The reading half is stream_rx.c. */
+/* stream.c: connects, writes to and closes a stream. stream_rx.c is the reading half. */
 #include "storage/net/stream.h"
 
 #include <assert.h>
@@ -23,7 +23,7 @@ struct post {
 static void handle_closed(uv_handle_t *handle) {
   struct stream *s = handle->data;
   if (--s->handles > 0) return;
-  /* libuv has called back every write that it took before it says that the handle is closed. */
+  /* libuv completes every write that it accepted before it reports the handle as closed. */
   list_splice_back(&s->unsent, &s->outbox);
   for (struct list *l; (l = list_pop_front(&s->unsent));) {
     struct stream_tx *tx = container_of(l, struct stream_tx, link);
@@ -78,7 +78,7 @@ static void timer_fired(uv_timer_t *timer) {
   else if (s->state == STREAM_SHAKING)
     stream_fail(s, STREAM_GONE, ERR_TIMEOUT, "the handshake was not finished in time");
   else
-    close_handles(s, true); /* a BYE that nobody reads */
+    close_handles(s, true); /* the peer did not read the BYE in time */
 }
 
 int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void *owner,
@@ -120,7 +120,7 @@ static void note_address(struct stream *s) {
     uv_ip_name((struct sockaddr *)&name, s->from, sizeof s->from);
 }
 
-/* The connection stands: HELLO goes out, reading begins. */
+/* Sends HELLO and starts reading on an established connection. */
 static int stream_start(struct stream *s) {
   note_address(s);
   int err = uv_tcp_nodelay(&s->tcp, 1);
@@ -207,7 +207,7 @@ static void outbox_hand_over(struct stream *s) {
   }
 }
 
-/* One system call for the writes that stand first; false where the rest is libuv's. */
+/* Sends the first queued writes in one system call. Returns false if libuv must send the rest. */
 static bool outbox_write(struct stream *s, struct list *written) {
   uv_buf_t bufs[FLUSH_IOVECS_MAX] = {{0}};
   unsigned count = 0;
@@ -218,7 +218,7 @@ static bool outbox_write(struct stream *s, struct list *written) {
     count += tx->buf_count;
   }
   int n = uv_try_write((uv_stream_t *)&s->tcp, bufs, count);
-  size_t left = n > 0 ? (size_t)n : 0; /* an error comes again, out of uv_write */
+  size_t left = n > 0 ? (size_t)n : 0; /* uv_write will report any error again */
   struct stream_tx *tx;
   while (count > 0 && (tx = outbox_first(s)) && left >= tx->bytes) {
     left -= tx->bytes;
@@ -232,8 +232,8 @@ static bool outbox_write(struct stream *s, struct list *written) {
   return false;
 }
 
-/* Before the poll: all that this turn has written goes out together. uv_write alone would cost an
- * epoll_ctl for each write, too. */
+/* Sends all writes of this turn together, before the loop polls. uv_write would cost a system call
+ * and an epoll_ctl for each. */
 static void outbox_flush(uv_prepare_t *prepare) {
   struct stream *s = prepare->data;
   struct list written;
@@ -294,7 +294,7 @@ void stream_post_empty(struct stream *s, uint8_t type, uint32_t stream) {
 
 static void shut(uv_shutdown_t *req, int status) {
   (void)req;
-  (void)status; /* the other's EOF or the linger timer closes */
+  (void)status; /* the peer's EOF or the linger timer closes the stream */
 }
 
 void stream_bye(struct stream *s, int err, const char *words) {
@@ -316,8 +316,8 @@ void stream_bye(struct stream *s, int err, const char *words) {
     return;
   }
   uv_timer_start(&s->timer, timer_fired, STREAM_LINGER_MS, 0);
-  /* What still comes is read and dropped: closing over unread bytes would reset the connection and
-   * take the BYE with it. */
+  /* Discard further input. Closing with unread bytes would reset the connection and lose the
+   * BYE. */
   stream_rx_drain(s);
 }
 

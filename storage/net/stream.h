@@ -1,14 +1,14 @@
-/* stream.h: one TCP connection that speaks frames, as both ends use it.
+/* stream.h: one TCP connection that carries frames. Both ends use this type.
  *
  *   connect or accept -> handshake (deadline) -> open: frames to the owner -> end
  *
- * The stream reads headers and meta through a small staging buffer, checks them, and reads bulk
- * straight into the units that the owner names. Memory is bounded: staging, one meta, and whatever
- * the owner gives to write.
+ * The stream reads headers and meta through a small inbox buffer, checks them, and reads bulk
+ * straight into the owner's units. Its memory is bounded by the inbox, one meta and the owner's
+ * writes.
  *
- * An end comes once. Where the stream finds it (the other is gone, refuses, is refused, or sends
- * nonsense), `ended` says how; where the owner calls stream_reset or stream_bye, `ended` does not
- * run. After either the owner gets only the `done` of its writes, and at last `closed`, after which
+ * A stream ends once. If it detects the end itself (a lost peer, a refusal by either side, or a
+ * protocol error), it calls `ended`. If the owner calls stream_reset or stream_bye, `ended` does
+ * not run. After that the owner receives only the `done` of its writes and finally `closed`, and
  * the stream is freed. */
 #ifndef KOFN_STORAGE_NET_STREAM_H
 #define KOFN_STORAGE_NET_STREAM_H
@@ -19,7 +19,7 @@
 #include "storage/net/handshake.h"
 
 #define STREAM_HANDSHAKE_MS 5000
-#define STREAM_LINGER_MS 1000 /* how long the other may take to read a BYE */
+#define STREAM_LINGER_MS 1000 /* how long the peer may take to read a BYE */
 #define STREAM_STAGING_BYTES 8192
 #define STREAM_IOVECS_MAX (1 + PEER_UNITS_MAX)
 
@@ -28,23 +28,24 @@ struct stream;
 enum stream_end {
   STREAM_GONE,       /* closed, reset, cannot be reached, or silent in the handshake */
   STREAM_REFUSED_US, /* the other end said BYE */
-  STREAM_WE_REFUSED, /* it is not whom we want */
+  STREAM_WE_REFUSED, /* this host refused the peer */
   STREAM_NONSENSE,   /* it sent what the protocol does not allow */
 };
 
-/* Returned by `frame`: the bulk has no place yet. Nothing is read until stream_resume. */
+/* `frame` returns this if it has no buffer for the bulk yet. Reading pauses until stream_resume. */
 #define STREAM_WAIT 1
 
 struct stream_ops {
-  /* The handshake is done: stream_hello and the host are to be believed. */
+  /* Reports that the handshake is done. The owner may now trust the peer's HELLO and identity. */
   void (*ready)(struct stream *s);
-  /* Header and meta of a frame, both checked. `meta` lives during the call only. If bulk follows,
-   * the owner calls stream_bulk_into now or (STREAM_WAIT) before stream_resume, or else the bulk is
-   * dropped. A negative result is nonsense from the other end; say what with stream_complain. */
+  /* Delivers a frame's checked header and meta; `meta` is valid only during the call. If bulk
+   * follows, the owner calls stream_bulk_into now, or returns STREAM_WAIT and calls it before
+   * stream_resume. Otherwise the bulk is discarded. To report a protocol error, return the negative
+   * result of stream_complain. */
   int (*frame)(struct stream *s, const struct frame_header *h, struct slice meta);
   /* All bytes of the bulk have been read or dropped. */
   int (*bulk_done)(struct stream *s);
-  /* s->end and s->why say how; s->err as a number. */
+  /* Reports that the stream has ended. s->end, s->why and s->err give the reason. */
   void (*ended)(struct stream *s);
   void (*closed)(struct stream *s);
 };
@@ -53,7 +54,7 @@ struct stream_ops {
  * belong to the stream. */
 struct stream_tx {
   void (*done)(struct stream_tx *tx, int err);
-  /* the stream's own */
+  /* The following members are private to the stream. */
   uv_write_t req;
   struct list link;
   uv_buf_t bufs[STREAM_IOVECS_MAX];
@@ -65,17 +66,17 @@ enum stream_state { STREAM_CONNECTING, STREAM_SHAKING, STREAM_OPEN, STREAM_ENDED
 enum stream_rx { STREAM_RX_HEADER, STREAM_RX_META, STREAM_RX_BULK };
 
 struct stream {
-  /* the owner's to read */
+  /* The owner may read the following members. */
   void *owner;
   enum stream_state state;
   enum stream_end end;
   int err;
   char why[HELLO_WORDS_BYTES_MAX];
-  char from[64];       /* the other's address */
+  char from[64];       /* the peer's address */
   struct handshake hs; /* hs.remote, hs.host, hs.version once ready */
   uint64_t last_rx_ms; /* uv_now of the last byte */
   uint64_t rx_bytes, tx_bytes;
-  /* the stream's own */
+  /* The following members are private to the stream. */
   const struct stream_ops *ops;
   uv_loop_t *loop;
   uv_tcp_t tcp;
@@ -90,7 +91,7 @@ struct stream {
   struct list unsent; /* stream_tx that libuv refused: done when closed */
   enum stream_rx rx;
   struct frame_header head;
-  uint8_t *meta; /* only where it is longer than staging */
+  uint8_t *meta; /* allocated only if the meta exceeds the inbox */
   size_t meta_have;
   const struct peer_unit *bulk; /* NULL: dropped */
   unsigned bulk_count, bulk_unit;
@@ -100,7 +101,7 @@ struct stream {
   uint8_t staging[STREAM_STAGING_BYTES];
 };
 
-/* A stream with no connection yet. policy and map are borrowed. */
+/* Creates an unconnected stream, which borrows `policy` and `map`. */
 _must_check_ int stream_new(uv_loop_t *loop, const struct stream_ops *ops, void *owner,
                             struct hello_policy *policy, const struct cluster_map *map,
                             enum hello_role role, int expect_host, struct stream **ret_stream);
@@ -110,27 +111,26 @@ void stream_connect(struct stream *s, const struct sockaddr *address);
  * stream_reset. */
 _must_check_ int stream_accept(struct stream *s, int fd);
 
-/* Where the bulk that follows goes: units[i].len bytes to units[i].data. The array and the bytes
- * live until bulk_done, the end, or stream_bulk_drop. */
+/* Directs the following bulk into the units: units[i].len bytes to units[i].data. The array and the
+ * buffers must live until bulk_done, stream_bulk_drop or the end of the stream. */
 void stream_bulk_into(struct stream *s, const struct peer_unit *units, unsigned count);
-/* The rest of the bulk is read and forgotten; its buffers are free at once. */
+/* Discards the rest of the bulk. The owner may reuse its buffers at once. */
 void stream_bulk_drop(struct stream *s);
-/* Nothing is read any more / reading goes on. Never resume inside a callback of the stream. */
+/* These pause and resume reading. Never resume inside a callback of the stream. */
 void stream_pause(struct stream *s);
 void stream_resume(struct stream *s);
 
 /* Writes all bufs in order, before the loop waits for events the next time. */
 void stream_write(struct stream *s, struct stream_tx *tx, const uv_buf_t *bufs, unsigned count);
-/* Writes one small frame; w (frame_begin .. frame_end) is taken and freed. Without memory the
- * stream ends by itself. */
+/* Writes one small frame and takes ownership of `w`. If memory runs out, the stream ends. */
 void stream_post(struct stream *s, struct byte_writer *w);
 void stream_post_empty(struct stream *s, uint8_t type, uint32_t stream);
 
-/* What `frame` found wrong; returns ERR_PROTOCOL. */
+/* Records the protocol error that `frame` found, and returns ERR_PROTOCOL. */
 int stream_complain(struct stream *s, const char *fmt, ...) _printf_(2, 3);
 /* Ends at once; the other end sees a reset. */
 void stream_reset(struct stream *s);
-/* Says why, then closes when the other has read it (or after STREAM_LINGER_MS). */
+/* Sends BYE with a reason, and closes when the peer has read it or after STREAM_LINGER_MS. */
 void stream_bye(struct stream *s, int err, const char *words);
 size_t stream_unsent_bytes(const struct stream *s);
 
