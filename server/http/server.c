@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 
+#include "config/base/hex.h"
 #include "server/http/conn.h"
 
 #define SWEEP_MS_MIN 10u
@@ -28,12 +29,11 @@ const char *http_server_date(struct http_server *s) {
 
 /* splitmix64: ids need not be secret, only different from each other and from another loop's. */
 static void next_id(struct http_server *s, char out[17]) {
-  static const char digit[] = "0123456789ABCDEF";
   uint64_t z = s->id_state += 0x9e3779b97f4a7c15u;
   z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9u;
   z = (z ^ z >> 27) * 0x94d049bb133111ebu;
   z ^= z >> 31;
-  for (int i = 0; i < 16; i++) out[i] = digit[z >> (60 - 4 * i) & 15];
+  for (size_t i = 0; i < 8; i++) hex_byte((uint8_t)(z >> (56 - 8 * i)), HEX_UPPER, out + 2 * i);
   out[16] = 0;
 }
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/base/hex.h"
 #include "server/http/query.h"
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"
@@ -185,12 +186,10 @@ static void auth_answer(struct s3_op *op, enum s3_error e, const char *words, st
 }
 
 static void put_hex_bytes(struct byte_writer *w, const char *name, struct slice text) {
-  static const char digit[] = "0123456789abcdef";
   xml_open(w, name, NULL);
   for (size_t i = 0; i < text.len; i++) {
     if (i > 0) put_u8(w, ' ');
-    put_u8(w, (uint8_t)digit[text.data[i] >> 4]);
-    put_u8(w, (uint8_t)digit[text.data[i] & 15]);
+    put_hex_byte(w, text.data[i], HEX_LOWER);
   }
   xml_close(w, name);
 }
