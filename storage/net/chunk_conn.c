@@ -457,7 +457,7 @@ static int conn_frame(struct stream *stream, const struct frame_header *head, st
     case FRAME_PING:
       return rx_ping(c);
     default:
-      return stream_complain(stream, "a frame without use");
+      return stream_complain(stream, "an unexpected frame");
   }
 }
 

@@ -137,7 +137,7 @@ int peer_rx_frame(struct stream *s, const struct frame_header *head, struct slic
     case FRAME_PONG:
       return rx_pong(s, meta);
     default:
-      return stream_complain(s, "a frame without use");
+      return stream_complain(s, "an unexpected frame");
   }
 }
 

@@ -20,7 +20,7 @@
 
 #define STREAM_HANDSHAKE_MS 5000
 #define STREAM_LINGER_MS 1000 /* how long the peer may take to read a BYE */
-#define STREAM_STAGING_BYTES 8192
+#define STREAM_INBOX_BYTES 8192
 #define STREAM_IOVECS_MAX (1 + PEER_UNITS_MAX)
 
 struct stream;
@@ -97,8 +97,8 @@ struct stream {
   unsigned bulk_count, bulk_unit;
   uint32_t bulk_off;
   uint32_t bulk_left;
-  size_t staged_at, staged_end;
-  uint8_t staging[STREAM_STAGING_BYTES];
+  size_t inbox_at, inbox_end;
+  uint8_t inbox[STREAM_INBOX_BYTES];
 };
 
 /* Creates an unconnected stream, which borrows `policy` and `map`. */

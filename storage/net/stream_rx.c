@@ -14,8 +14,8 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 
-static size_t staged(const struct stream *s) {
-  return s->staged_end - s->staged_at;
+static size_t inbox_len(const struct stream *s) {
+  return s->inbox_end - s->inbox_at;
 }
 
 static bool bulk_finished(const struct stream *s) {
@@ -64,14 +64,14 @@ void stream_bulk_drop(struct stream *s) {
 
 /* Copies bulk from the inbox into the owner's units. */
 static void take_bulk(struct stream *s) {
-  while (staged(s) > 0 && s->bulk_left > 0) {
-    size_t n = MIN(staged(s), (size_t)s->bulk_left);
+  while (inbox_len(s) > 0 && s->bulk_left > 0) {
+    size_t n = MIN(inbox_len(s), (size_t)s->bulk_left);
     if (s->bulk) {
       uv_buf_t room = bulk_room(s);
       n = MIN(n, room.len);
-      memcpy(room.base, s->staging + s->staged_at, n);
+      memcpy(room.base, s->inbox + s->inbox_at, n);
     }
-    s->staged_at += n;
+    s->inbox_at += n;
     bulk_advance(s, n);
   }
 }
@@ -130,7 +130,7 @@ static void nonsense(struct stream *s, const char *why) {
 
 static void take_header(struct stream *s) {
   const char *why;
-  if (frame_header_decode(s->staging + s->staged_at, &s->head, &why) < 0) {
+  if (frame_header_decode(s->inbox + s->inbox_at, &s->head, &why) < 0) {
     nonsense(s, why);
     return;
   }
@@ -141,21 +141,21 @@ static void take_header(struct stream *s) {
     nonsense(s, "a frame that is not allowed in this phase");
     return;
   }
-  s->staged_at += FRAME_HEADER_BYTES;
+  s->inbox_at += FRAME_HEADER_BYTES;
   s->rx = STREAM_RX_META;
-  if (s->head.meta_len <= STREAM_STAGING_BYTES) return;
+  if (s->head.meta_len <= STREAM_INBOX_BYTES) return;
   s->meta = malloc(s->head.meta_len);
   if (!s->meta) {
     stream_fail(s, STREAM_GONE, -ENOMEM, "no memory for a frame");
     return;
   }
-  s->meta_have = MIN(staged(s), (size_t)s->head.meta_len);
-  memcpy(s->meta, s->staging + s->staged_at, s->meta_have);
-  s->staged_at += s->meta_have;
+  s->meta_have = MIN(inbox_len(s), (size_t)s->head.meta_len);
+  memcpy(s->meta, s->inbox + s->inbox_at, s->meta_have);
+  s->inbox_at += s->meta_have;
 }
 
 static bool meta_complete(const struct stream *s) {
-  return (s->meta ? s->meta_have : staged(s)) >= s->head.meta_len;
+  return (s->meta ? s->meta_have : inbox_len(s)) >= s->head.meta_len;
 }
 
 static void dispatch(struct stream *s, struct slice meta) {
@@ -176,12 +176,12 @@ static void dispatch(struct stream *s, struct slice meta) {
 }
 
 static void take_meta(struct stream *s) {
-  struct slice meta = slice_of(s->meta ? s->meta : s->staging + s->staged_at, s->head.meta_len);
+  struct slice meta = slice_of(s->meta ? s->meta : s->inbox + s->inbox_at, s->head.meta_len);
   if (crc32c(0, meta.data, meta.len) != s->head.meta_crc) {
     nonsense(s, "a frame whose CRC fails");
     return;
   }
-  if (!s->meta) s->staged_at += meta.len;
+  if (!s->meta) s->inbox_at += meta.len;
   s->rx = s->head.bulk_len ? STREAM_RX_BULK : STREAM_RX_HEADER;
   s->bulk_left = s->head.bulk_len;
   s->bulk = NULL;
@@ -195,7 +195,7 @@ static void take_meta(struct stream *s) {
 static bool step(struct stream *s) {
   switch (s->rx) {
     case STREAM_RX_HEADER:
-      if (staged(s) < FRAME_HEADER_BYTES) return false;
+      if (inbox_len(s) < FRAME_HEADER_BYTES) return false;
       take_header(s);
       return true;
     case STREAM_RX_META:
@@ -229,7 +229,7 @@ static void rx_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf) {
   (void)suggested;
   struct stream *s = handle->data;
   if (s->state == STREAM_ENDED) { /* draining after a BYE */
-    *buf = uv_buf_init((char *)s->staging, sizeof s->staging);
+    *buf = uv_buf_init((char *)s->inbox, sizeof s->inbox);
     return;
   }
   if (s->rx == STREAM_RX_BULK && s->bulk) {
@@ -240,11 +240,10 @@ static void rx_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf) {
     *buf = uv_buf_init((char *)s->meta + s->meta_have, (unsigned)(s->head.meta_len - s->meta_have));
     return;
   }
-  memmove(s->staging, s->staging + s->staged_at, staged(s));
-  s->staged_end = staged(s);
-  s->staged_at = 0;
-  *buf = uv_buf_init((char *)s->staging + s->staged_end,
-                     (unsigned)(sizeof s->staging - s->staged_end));
+  memmove(s->inbox, s->inbox + s->inbox_at, inbox_len(s));
+  s->inbox_end = inbox_len(s);
+  s->inbox_at = 0;
+  *buf = uv_buf_init((char *)s->inbox + s->inbox_end, (unsigned)(sizeof s->inbox - s->inbox_end));
 }
 
 static void rx_read(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf) {
@@ -263,7 +262,7 @@ static void rx_read(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf) {
   else if (s->rx == STREAM_RX_META && s->meta)
     s->meta_have += (size_t)n;
   else
-    s->staged_end += (size_t)n;
+    s->inbox_end += (size_t)n;
   process(s);
 }
 
