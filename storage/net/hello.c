@@ -48,8 +48,8 @@ void hello_put_pong(struct byte_writer *w, const struct hello *h) {
 int hello_get_pong(struct byte_reader *r, struct hello *ret_hello) {
   int err = hello_get_drives(r, ret_hello);
   if (err < 0) return err;
-  ret_hello->wall_ms = byte_reader_left(r) >= 8 ? get_u64(r) : 0;
-  return 0;
+  ret_hello->wall_ms = get_u64(r);
+  return r->failed ? ERR_PROTOCOL : 0;
 }
 
 void hello_put(struct byte_writer *w, const struct hello *h,

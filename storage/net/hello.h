@@ -75,7 +75,7 @@ _must_check_ int hello_get(struct slice bytes, struct hello *ret_hello,
 /* These encode and decode only the drives. hello_get_drives fills drives and drive_count. */
 void hello_put_drives(struct byte_writer *w, const struct hello *h);
 _must_check_ int hello_get_drives(struct byte_reader *r, struct hello *ret_hello);
-/* A PONG carries the drives and wall_ms, which is 0 if the host does not report it. */
+/* A PONG carries the drives and wall_ms. */
 void hello_put_pong(struct byte_writer *w, const struct hello *h);
 _must_check_ int hello_get_pong(struct byte_reader *r, struct hello *ret_hello);
 /* Selects the highest version that both hosts speak, or returns ERR_REFUSED. */

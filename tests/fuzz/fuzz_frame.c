@@ -122,14 +122,16 @@ static void hello(struct slice in) {
   free(again);
 }
 
-/* The drives, then the clock, which an older host leaves out. */
+/* A PONG holds the drives and then the clock. */
 static void pong(struct slice bytes, struct hello *h, size_t drives_len) {
   struct byte_reader r = byte_reader_of(bytes);
   struct byte_writer w = {.max = bytes.len + 8};
-  FUZZ_CHECK(hello_get_pong(&r, h) == 0);
+  bool has_clock = bytes.len >= drives_len + 8;
+  FUZZ_CHECK((hello_get_pong(&r, h) == 0) == has_clock);
+  if (!has_clock) return;
   hello_put_pong(&w, h);
   FUZZ_CHECK(!w.failed && w.len == drives_len + 8);
-  FUZZ_CHECK(memcmp(w.data, bytes.data, bytes.len < w.len ? drives_len : w.len) == 0);
+  FUZZ_CHECK(memcmp(w.data, bytes.data, w.len) == 0);
   byte_writer_free(&w);
 }
 

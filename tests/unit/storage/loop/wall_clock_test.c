@@ -103,10 +103,9 @@ Test(wall_clock, a_pong_brings_drives_and_clock) {
   cr_assert_eq(in->wall_ms, 1234567890123);
   cr_assert_eq(in->drive_count, 2);
   cr_assert_eq(in->drives[1].boot_counter, 9);
-  /* A host that does not tell its clock yet. */
+  /* A PONG without the clock is malformed. */
   r = byte_reader_of(slice_of(w.data, w.len - 8));
-  cr_assert_eq(hello_get_pong(&r, in), 0);
-  cr_assert_eq(in->wall_ms, 0);
+  cr_assert_lt(hello_get_pong(&r, in), 0);
   r = byte_reader_of(slice_of(w.data, w.len - 9));
   cr_assert_lt(hello_get_pong(&r, in), 0);
   byte_writer_free(&w);
