@@ -124,6 +124,7 @@ struct config {
     uint64_t index_map_bytes;  /* LMDB map size */
     uint64_t trash_delay_ms;
     unsigned reader_threads; /* per drive */
+    bool allow_any_filesystem;
   } drive;
   struct {
     struct config_cipher_key *keys; /* new objects get the first */

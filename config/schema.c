@@ -187,6 +187,8 @@ const struct field schema_fields[] = {
      "60s", 0, "time for which replaced chunks are kept"},
     {SECTION_DRIVE, "reader_threads", FIELD_UINT, IN_CONFIG(drive.reader_threads), false, 1, 64,
      "2", 0, "threads that read, for each drive"},
+    {SECTION_DRIVE, "allow_any_filesystem", FIELD_BOOL, IN_CONFIG(drive.allow_any_filesystem),
+     false, 0, 1, "false", 0, "format new drives also on NFS, SMB, FUSE, tmpfs and ramfs"},
 
     {SECTION_CODEC, "xor_kernel", FIELD_NAME, IN_CONFIG(codec.xor_kernel), false, 1, NAME_MAX_,
      "auto", 0, "the XOR loop; auto: the fastest as measured at start"},

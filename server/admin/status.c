@@ -18,6 +18,8 @@ static json_t *status_drive(struct worker *w, unsigned d) {
   const char *trouble = lanes ? drive_failure(lanes_drive(lanes))
                               : cluster_drive_trouble(w->host->cluster, (uint16_t)d);
   json_object_set_new(out, "trouble", admin_text(trouble));
+  json_object_set_new(out, "filesystem_warning",
+                      json_string(cluster_drive_risk(w->host->cluster, (uint16_t)d)));
   if (!lanes) return out;
   struct drive_stats s;
   drive_stats_get(lanes_drive(lanes), &s);

@@ -105,7 +105,9 @@ static int write_config(const struct bench_cluster *c, unsigned self, unsigned d
           "server:\n  host: n%u\n  s3_listen: \"127.0.0.1:%u\"\n  peer_listen: \"127.0.0.1:%u\"\n"
           "  admin_listen: \"127.0.0.1:%u\"\n  state_dir: %s/n%u/state\n"
           /* Overwritten objects go soon: the drives of a benchmark share one disk. */
-          "drive:\n  reserve_bytes: 64MiB\n  index_map_bytes: 1GiB\n  trash_delay: 1s\n",
+          "drive:\n  reserve_bytes: 64MiB\n  index_map_bytes: 1GiB\n  trash_delay: 1s\n"
+          /* The data is thrown away, and /tmp may be a tmpfs. */
+          "  allow_any_filesystem: true\n",
           (int)strcspn(c->user, ":"), c->user, c->dir, self + 1, ports[self * PORTS_EACH],
           ports[self * PORTS_EACH + 1], ports[self * PORTS_EACH + 2], c->dir, self + 1);
   int err = fclose(out) == 0 && len < CONFIG_BYTES_MAX ? 0 : -ENOMEM;

@@ -115,6 +115,8 @@ static void status_print(const json_t *doc) {
         printf(", %lld rows, %lld to be healed, %lld undecided", number_of(drive, "rows"),
                number_of(drive, "heal_entries"), number_of(drive, "undecided"));
       putchar('\n');
+      const char *risk = text_of(drive, "filesystem_warning");
+      if (risk[0]) printf("    WARNING: this drive is on %s\n", risk);
     }
   }
   if (json_is_true(json_object_get(doc, "drives_share_disk")))

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "config/base/err.h"
+#include "config/base/log.h"
 #include "storage/cluster/impl.h"
 
 #define DIFFERENCE_BYTES_MAX 640
@@ -221,6 +222,22 @@ static int check_drives(struct cluster *c, const struct tally *t, const struct s
   return 0;
 }
 
+/* Runs before the first drive is formatted, so that a refusal leaves every directory empty. */
+static int check_file_systems(struct cluster *c, struct drive_error *e) {
+  for (unsigned i = 0; i < c->own_count; i++) {
+    struct own_drive *o = &c->own[i];
+    o->risk = o->trouble.text[0] ? NULL : file_system_risk_at(own_path(o));
+    if (!o->risk) continue;
+    if (o->state == DRIVE_EMPTY && o->risk->refused && !c->config->drive.allow_any_filesystem)
+      return error_words(e, ERR_CONFIG,
+                         "drive directory %s is on %s: use a local disk, or set "
+                         "drive.allow_any_filesystem (KOFN_DRIVE_ALLOW_ANY_FILESYSTEM=true)",
+                         own_path(o), o->risk->words);
+    log_warn("cluster", "drive directory %s is on %s", own_path(o), o->risk->words);
+  }
+  return 0;
+}
+
 int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *e) {
   struct tally t = {0};
   int err = check_state(c, e);
@@ -230,7 +247,7 @@ int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *
   struct state *s = state_lock(c->dir);
   err = check_drives(c, &t, s, ret_first_start, e);
   state_unlock(c->dir);
-  return err;
+  return err < 0 ? err : check_file_systems(c, e);
 }
 
 /* ---- open drives ---- */

@@ -371,3 +371,9 @@ const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {
   if (!o) return "";
   return o->lanes ? drive_failure(lanes_drive(o->lanes)) : o->trouble.text;
 }
+
+const char *cluster_drive_risk(const struct cluster *c, uint16_t drive) {
+  for (unsigned i = 0; i < c->own_count; i++)
+    if (c->own[i].drive == drive && c->own[i].risk) return c->own[i].risk->words;
+  return "";
+}

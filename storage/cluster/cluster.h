@@ -34,6 +34,8 @@ struct hello_policy *cluster_policy(struct cluster *c);
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive);
 /* Returns why a drive of this host is out of service, or "". */
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
+/* Names the risky file system that a drive of this host is on (file_system.h), or returns "". */
+const char *cluster_drive_risk(const struct cluster *c, uint16_t drive);
 const struct id128 *cluster_id(const struct cluster *c);
 /* Returns true if drives of this host share a file system. The log and the status report this. */
 bool cluster_drives_share_disk(const struct cluster *c);

@@ -7,6 +7,7 @@
 #define KOFN_STORAGE_CLUSTER_IMPL_H
 
 #include "storage/cluster/cluster.h"
+#include "storage/cluster/file_system.h"
 #include "storage/cluster/state_dir.h"
 
 /* The host that coordinates a first start and formats its own drives last. */
@@ -25,7 +26,8 @@ struct own_drive {
   struct drive_identity identity; /* FORMATTED */
   struct drive *open;             /* until its lanes own it */
   struct drive_lanes *lanes;
-  struct drive_error trouble; /* set before the host serves; "" for a working drive */
+  const struct file_system_risk *risk; /* NULL if none is known */
+  struct drive_error trouble;          /* set before the host serves; "" for a working drive */
 };
 
 struct cluster {

@@ -5,6 +5,7 @@ the foreground until SIGINT or SIGTERM.
 """
 import argparse
 import base64
+import functools
 import hashlib
 import http.client
 import json
@@ -61,6 +62,12 @@ def free_ports(count: int) -> list[int]:
         _given[port] = claim
         found.append(port)
     return found
+
+
+@functools.cache
+def knows_field(binary, name):
+    """Whether this build has the configuration field. A released build refuses the fields that came later."""
+    return name.encode() in pathlib.Path(binary).read_bytes()
 
 
 def parse_pool(text: str) -> tuple[int, int, str | None]:
@@ -219,6 +226,8 @@ class Cluster:
             lines += ["encryption:", "  keys:"]
             lines += [f"    - {{name: {name}, file: {self.cipher_key(name)}}}" for name in self.cipher_keys]
         lines.append("drive:")
+        if knows_field(self.binary, "allow_any_filesystem"):
+            lines.append("  allow_any_filesystem: true")  # /tmp is a tmpfs on Debian 13.
         lines += [f"  {field}: {value}" for field, value in (("reserve_bytes", "64MiB"), ("index_map_bytes", "1GiB"))
                   if f"{field}:" not in self.settings]
         lines += [f"  {line}" for line in self.settings.splitlines() if line.strip()]

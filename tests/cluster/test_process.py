@@ -29,6 +29,7 @@ class Single(Host):
         self.binary = binary or os.environ["KOFN_BIN"]
         self.drives, self.log, self.process = [pathlib.Path(d) for d in drives], self.dir / "log", None
         self.env = {"KOFN_SERVER_STATE_DIR": str(self.dir / "state"), "KOFN_SERVER_ANONYMOUS": "true",
+                    "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true",
                     "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{self.s3_port}",
                     "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{self.admin_port}", **(env or {})}
 

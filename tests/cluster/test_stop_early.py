@@ -21,6 +21,7 @@ ROUNDS = 120
 def start(work, ports):
     env = {k: v for k, v in os.environ.items() if not k.startswith("KOFN_")}
     env |= {"KOFN_SERVER_STATE_DIR": str(work / "state"), "KOFN_SERVER_ANONYMOUS": "true",
+            "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true",
             "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{ports[0]}", "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{ports[1]}",
             "KOFN_DRIVE_RESERVE_BYTES": "64MiB", "KOFN_DRIVE_INDEX_MAP_BYTES": "64MiB"}
     args = [os.environ["KOFN_BIN"], "server", *(str(work / f"d{i}") for i in range(DRIVES))]

@@ -270,6 +270,7 @@ def record(work, drives, key, data):
     trace, log = work / "trace", work / "log"
     env = {k: v for k, v in os.environ.items() if not k.startswith("KOFN_")}
     env |= {"KOFN_SERVER_STATE_DIR": str(work / "state"), "KOFN_SERVER_ANONYMOUS": "true",
+            "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true",
             "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{s3}", "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{admin}",
             "KOFN_DRIVE_RESERVE_BYTES": "64MiB", "KOFN_DRIVE_INDEX_MAP_BYTES": "256MiB"}
     args = strace.command(trace, [os.environ["KOFN_BIN"], "server", *map(str, drives)])

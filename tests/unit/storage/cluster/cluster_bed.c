@@ -70,7 +70,7 @@ static void write_yaml(const struct cluster_bed *b, unsigned host, const char *p
   host_name(b, host, self);
   fprintf(f, "server: {host: %s, state_dir: %s/%s-%u, peer_listen: \"%s\"}\n", self, b->root,
           b->state, host, b->address[host]);
-  fprintf(f, "drive: {reserve_bytes: 1MiB, index_map_bytes: 64MiB}\n");
+  fprintf(f, "drive: {reserve_bytes: 1MiB, index_map_bytes: 64MiB, allow_any_filesystem: true}\n");
   CHECK(fclose(f) == 0);
 }
 

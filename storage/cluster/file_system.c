@@ -1,0 +1,31 @@
+/* file_system.c: see file_system.h. */
+#include "storage/cluster/file_system.h"
+
+#include <linux/magic.h>
+#include <sys/vfs.h>
+
+#define UNRELIABLE ", where syncs, locks and memory maps may not work as on a local disk"
+#define IN_MEMORY ", which loses all data when the machine restarts"
+
+static const struct file_system_risk risks[] = {
+    {"NFS" UNRELIABLE, NFS_SUPER_MAGIC, true},
+    {"SMB" UNRELIABLE, SMB_SUPER_MAGIC, true},
+    {"SMB" UNRELIABLE, SMB2_SUPER_MAGIC, true},
+    {"SMB" UNRELIABLE, CIFS_SUPER_MAGIC, true},
+    {"FUSE" UNRELIABLE, FUSE_SUPER_MAGIC, true},
+    {"tmpfs" IN_MEMORY, TMPFS_MAGIC, true},
+    {"ramfs" IN_MEMORY, RAMFS_MAGIC, true},
+    {"overlayfs, which loses all data when its container is removed; mount a volume there",
+     OVERLAYFS_SUPER_MAGIC, false},
+};
+
+const struct file_system_risk *file_system_risk_of(uint32_t magic) {
+  for (size_t i = 0; i < ARRAY_LEN(risks); i++)
+    if (risks[i].magic == magic) return &risks[i];
+  return NULL;
+}
+
+const struct file_system_risk *file_system_risk_at(const char *path) {
+  struct statfs fs;
+  return statfs(path, &fs) == 0 ? file_system_risk_of((uint32_t)fs.f_type) : NULL;
+}

@@ -1,0 +1,21 @@
+/* file_system.h: the file systems on which a drive may lose what it has acknowledged.
+ *
+ * A drive relies on fsync, on locks and on a coherent memory map of its index. A host warns of
+ * these file systems at every start. It formats no drive on those that are marked `refused`,
+ * unless drive.allow_any_filesystem is set. */
+#ifndef KOFN_STORAGE_CLUSTER_FILE_SYSTEM_H
+#define KOFN_STORAGE_CLUSTER_FILE_SYSTEM_H
+
+#include "config/base/base.h"
+
+struct file_system_risk {
+  const char *words; /* name and danger; completes "the drive is on ..." */
+  uint32_t magic;    /* f_type of statfs(2) */
+  bool refused;
+};
+
+/* Both return NULL if no risk is known, which includes a path that statfs cannot examine. */
+const struct file_system_risk *file_system_risk_of(uint32_t magic);
+const struct file_system_risk *file_system_risk_at(const char *path);
+
+#endif
