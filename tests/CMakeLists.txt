@@ -122,10 +122,12 @@ add_subdirectory(proof)
 # These tests have a long form, which KOFN_TEST_LONG=1 selects.
 set_property(TEST cluster.chaos cluster.memory cluster.mid_get cluster.race APPEND PROPERTY LABELS long)
 
-# Most tests wait more than they compute, so `./run test` gives CTest four slots for each core. A test that keeps a
-# core busy takes two slots. The slow tests start first (COST), so that the run does not end with one of them alone.
+# Most tests wait more than they compute, so `./run test` gives CTest four slots for each core. The slow tests start
+# first (COST), so that the run does not end with one of them alone. CTest passes over a test of several slots as long
+# as smaller ones are left, so only the simulator, which keeps every core busy, asks for more than one.
+set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.bench_cmd cluster.chaos cluster.crash_points cluster.http_lists cluster.memory
-  cluster.mid_get cluster.race cluster.s3_copy sim.build sim.races sim.short PROPERTIES PROCESSORS 2 COST 30)
+  cluster.mid_get cluster.race cluster.s3_copy PROPERTIES COST 30)
 set_tests_properties(cluster.degraded cluster.lifecycle cluster.proxies cluster.s3_settings sim.build
   PROPERTIES COST 60)
 set_tests_properties(cluster.hung cluster.multipart cluster.object_lock cluster.older_versions cluster.s3_acls

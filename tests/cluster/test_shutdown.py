@@ -129,7 +129,7 @@ def in_first_start():
                 marks = [len(h.log_text()) for h in c.hosts[:2]]
                 for h in c.hosts[:2]:
                     h.start()
-                for h, mark in zip(c.hosts, marks, strict=True):
+                for h, mark in zip(c.hosts[:2], marks, strict=True):
                     eventually("it waits", lambda h=h, m=mark: "waiting for n3" in h.log_text()[m:])
                 statuses = [h.kill(sig) for h in c.hosts[:2]]
                 assert statuses == [0, 0], statuses

@@ -128,7 +128,7 @@ def main():
     checks = {
         "clang-format": lambda tool: passes(tool, "--dry-run", "--Werror", *files("*.[ch]")),
         "ruff": lambda tool: passes(tool, "check", *files("*.py")),
-        "mypy": passes,
+        "mypy": lambda tool: passes(tool, "--config-file", "tests/mypy.ini"),
         "shellcheck": lambda tool: passes(tool, "run", ".ci/run", *files("*.sh")),
         "clang-tidy": lambda tool: clang_tidy(tool, args.all),
     }
