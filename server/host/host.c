@@ -98,7 +98,8 @@ static void host_wait_signal(void) {
 }
 
 int host_run(const struct config *s, const struct cluster_map *map, struct cluster *cluster,
-             struct cpu_lanes *cpu, const struct capacity *capacity, host_admin_fn admin) {
+             struct cpu_lanes *cpu, const struct capacity *capacity,
+             struct http_handler (*admin)(struct worker *worker)) {
   struct host host = {.config = s, .map = map, .cluster = cluster, .cpu = cpu, .admin = admin};
   pthread_mutex_init(&host.look, NULL);
   host.worker_count = capacity->workers;

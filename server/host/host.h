@@ -7,15 +7,13 @@
 #include "server/host/capacity.h"
 #include "server/host/worker.h"
 
-/* Makes the handler of the admin port for the worker that serves that port. */
-typedef struct http_handler (*host_admin_fn)(struct worker *worker);
-
 struct host {
   const struct config *config;
   const struct cluster_map *map;
   struct cluster *cluster;
   struct cpu_lanes *cpu;
-  host_admin_fn admin;
+  /* Makes the handler of the admin port for the worker that serves that port. */
+  struct http_handler (*admin)(struct worker *worker);
   struct worker *workers;
   unsigned worker_count;
   uint64_t loop_buffer_bytes; /* stripe buffers of each worker */
@@ -38,6 +36,7 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
  * within shutdown_grace. Returns 0 or an error that it has logged. */
 _must_check_ int host_run(const struct config *s, const struct cluster_map *map,
                           struct cluster *cluster, struct cpu_lanes *cpu,
-                          const struct capacity *capacity, host_admin_fn admin);
+                          const struct capacity *capacity,
+                          struct http_handler (*admin)(struct worker *worker));
 
 #endif
