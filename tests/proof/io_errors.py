@@ -412,7 +412,8 @@ class Suite:
             host.start(fault.env)
             wait_for(lambda: not host.alive() or host.ready("read"), f"{where}: neither serves nor ends")
             reached, last, log = fault.done > 0, " ".join(fault.last()), host.log_text()
-            if not host.alive() and (not reached or str(host.drives[0]) not in log):
+            reasons = log.replace(f"{host.drives[0]} is on ", "")  # A warning about tmpfs does not explain the end.
+            if not host.alive() and (not reached or str(host.drives[0]) not in reasons):
                 raise Violation(f"{where} ({last}): ended with {host.process.returncode} and no word of the drive:\n"
                                 f"{log}")
             fault.disarm()
