@@ -1,17 +1,20 @@
-/* codec.h: erasure-code techniques behind one table, and decode plans.
+/* codec.h: the erasure codes and their decode plans.
  *
- * A codec is immutable after codec_new and may be used by any number of threads at once. Nothing
- * here does I/O or knows libuv; only the calibration of the XOR kernels reads a clock.
+ * A codec is immutable after codec_new, and any number of threads may use it at once. Nothing here
+ * does I/O. codec_check allows each technique only where it is proven:
  *
- * Techniques and their proven limits (codec_check): reed_sol_van: ISA-L gf_gen_rs_matrix, MDS only
- * for m <= 3 up to k = 32, m = 4 up to k = 21 (others refused by name); cauchy:
- * gf_gen_cauchy1_matrix, k+m <= 32; xor: m = 1; xor3p: m = k, a multiple of 3 up to 15; none: m =
- * 0. k = 1 is replication under reed_sol_van and cauchy. Source: ISA-L erasure_code.h, raid.h;
- * Plank & Xu 2006 for Cauchy; Plank & Ding 2003 (correction) for why plain extended Vandermonde is
- * not MDS everywhere.
+ *   reed_sol_van  ISA-L's gf_gen_rs_matrix; m <= 3 up to k = 32, and m = 4 up to k = 21
+ *   cauchy        ISA-L's gf_gen_cauchy1_matrix; k+m <= 32
+ *   xor           m = 1
+ *   xor3p         m = k, a multiple of 3 up to 15
+ *   none          m = 0
  *
- * All techniques but xor3p are MDS: any k chunks decode. xor3p (codec/xor3p.h) survives any two
- * losses and many of three: whether a set decodes is asked with codec_decodable, never counted. */
+ * With k = 1, reed_sol_van and cauchy replicate. All techniques but xor3p are MDS, so any k chunks
+ * decode. xor3p survives any two losses and many of three, so callers ask codec_decodable instead
+ * of counting.
+ *
+ * Sources: ISA-L erasure_code.h, raid.h; Plank & Xu 2006 for Cauchy; Plank & Ding 2003 for why an
+ * extended Vandermonde matrix is not always MDS. */
 #ifndef KOFN_CODEC_CODEC_H
 #define KOFN_CODEC_CODEC_H
 
@@ -20,29 +23,28 @@
 struct codec;
 struct codec_plan;
 
-/* 0, or ERR_INVALID with words in `why` (for config errors): "reed_sol_van with m=4 is proven only
- * up to k=21". */
+/* Checks that a profile is proven. Returns ERR_INVALID with a message for the operator in `why`. */
 _must_check_ int codec_check(const struct profile *p, char *why, size_t why_cap);
 
-/* The caller owns the codec: codec_free. Only profiles that pass codec_check. */
+/* Makes a codec for a profile that passes codec_check. The caller frees it with codec_free. */
 _must_check_ int codec_new(const struct profile *p, struct codec **ret_codec);
 void codec_free(struct codec *c);
 const struct profile *codec_profile(const struct codec *c);
-/* The smallest count such that any so many chunks decode: k where the technique is MDS. */
+/* Returns the smallest d such that any d chunks decode, which is k for an MDS technique. */
 unsigned codec_d(const struct codec *c);
 
-/* Parity of one stripe: k data units of `len` bytes each -> m parity units. No alignment is
- * required, units do not overlap. len may be any number including 0. With m = 1 and under xor3p
- * this is XOR alone. */
+/* Computes the m parity units of one stripe from k data units of `len` bytes, which may be 0. The
+ * units need no alignment and must not overlap. With m = 1 and under xor3p this is XOR alone. */
 void codec_encode(const struct codec *c, const uint8_t *const *data, uint8_t *const *parity,
                   size_t len);
 
-/* The same, and the CRC32C of all k+m units. crcs[i] is chained: what it holds is where the sum
- * begins (unit_crc_seed, or 0). data_len says how many bytes of each data unit are summed (NULL:
- * all `len`): the padding of a last stripe is encoded but not stored. Three orders with the same
- * result: `passes` encodes the stripe, then sums unit after unit; `blocks` does both for one cache
- * block after the other; codec_encode_crc does both for one byte after the other where it can, else
- * as `blocks` (encode_crc.c). */
+/* Encodes a stripe and takes the CRC32C of all k+m units. Each sum starts from the value in crcs[i]
+ * (unit_crc_seed, or 0). `data_len` says how many bytes of each data unit are summed, or is NULL
+ * for all, because the padding of a last stripe is encoded but not stored.
+ *
+ * The three functions give the same result. `passes` encodes the stripe and then sums it, and
+ * `blocks` does both for one cache block at a time. codec_encode_crc does both in one loop if the
+ * CPU can, and otherwise works like `blocks`. */
 void codec_encode_crc(const struct codec *c, const uint8_t *const *data, uint8_t *const *parity,
                       size_t len, const uint32_t *data_len, uint32_t *crcs);
 void codec_encode_crc_passes(const struct codec *c, const uint8_t *const *data,
@@ -59,14 +61,15 @@ bool codec_decodable(const struct codec *c, uint32_t have);
  * may although other data are lost; codec_decodable asks for everything. */
 bool codec_gives(const struct codec *c, uint32_t have, uint32_t want);
 
-/* Which of the chunks in `have` to read for those in `want` (any chunks; they may be in `have`).
- * All wanted are there: just those. Else the fewest; of those the ones whose decoding is XOR, and
- * the lowest. Nothing wanted: nothing to read. ERR_UNAVAILABLE where not codec_gives. Ceph's
+/* Chooses the chunks of `have` to read in order to get those in `want`. If all wanted chunks are
+ * there, it chooses just them. Otherwise it chooses the fewest, and prefers those that decode by
+ * XOR and then the lowest. Returns ERR_UNAVAILABLE unless codec_gives. Ceph calls this
  * minimum_to_decode. */
 _must_check_ int codec_minimum(const struct codec *c, uint32_t have, uint32_t want,
                                uint32_t *ret_sources);
-/* The same with a price for each chunk. Price 0: it is at hand and does not count. Of the sets with
- * the fewest others the cheapest is chosen, and the XOR-friendly one where prices are equal. */
+/* Works like codec_minimum with a price for each chunk. A chunk with price 0 is at hand and does
+ * not count. Among the smallest sets the cheapest wins, and at equal prices the one that decodes by
+ * XOR. */
 _must_check_ int codec_minimum_with_cost(const struct codec *c, uint32_t have, uint32_t want,
                                          const uint32_t cost[MAP_SLOTS_MAX], uint32_t *ret_sources);
 
@@ -81,8 +84,8 @@ uint32_t codec_plan_sources(const struct codec_plan *plan); /* bit mask */
 /* units[i] for every i in sources is input, for every i in want is output; other entries are not
  * touched. All of `len` bytes (the caller zero-pads short units). */
 void codec_plan_run(const struct codec_plan *plan, uint8_t *const *units, size_t len);
-/* All three in one, for a single stripe: the thread remembers its last plans, so that no lock and
- * no count of references stands between it and the bytes. Errors as codec_plan_get. */
+/* Gets a plan and runs it for a single stripe, with the errors of codec_plan_get. Each thread
+ * remembers its last plans, so this usually takes no lock and counts no reference. */
 _must_check_ int codec_decode(struct codec *c, uint32_t have, uint32_t want, uint8_t *const *units,
                               size_t len);
 /* True where the plan is XOR alone. */
@@ -101,9 +104,8 @@ void codec_stats(struct codec_stats *ret_stats);
  * ERR_CORRUPT. Run at start. */
 _must_check_ int codec_self_test(void);
 
-/* What is no XOR goes through ISA-L, or where the CPU has AVX-512 and GFNI through a loop of our
- * own that takes the checksums on its way (gf_kernel.h). False: ISA-L everywhere from now on, for
- * tests and benchmarks. */
+/* General products go through ISA-L, or through gf_kernel.h if the CPU has AVX-512 and GFNI. Tests
+ * and benchmarks pass false to use ISA-L everywhere. */
 void codec_allow_gfni(bool allowed);
 bool codec_uses_gfni(void);
 

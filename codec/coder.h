@@ -16,13 +16,14 @@ struct coder {
   uint64_t *products; /* gf_kernel.h's, for GF_KERNEL_ROWS_MAX rows after the other; or NULL */
 };
 
-/* `coefficients` (k * rows) are copied. -ENOMEM. The caller owns: coder_close. */
+/* Opens a coder with a copy of the k * rows coefficients, or returns -ENOMEM. The caller calls
+ * coder_close. */
 _must_check_ int coder_open(struct coder *c, const uint8_t *coefficients, unsigned k,
                             unsigned rows);
 void coder_close(struct coder *c);
 /* `in` has k units, `out` has rows; all of `len` bytes, none overlapping. */
 void coder_run(const struct coder *c, const uint8_t *const *in, uint8_t *const *out, size_t len);
-/* True where coder_run_summing may be called: the checksums cost least on the way. */
+/* Returns whether coder_run_summing may be called, which is the cheapest way to the checksums. */
 bool coder_can_sum(const struct coder *c);
 void coder_run_summing(const struct coder *c, const uint8_t *const *in, uint8_t *const *out,
                        size_t len, struct gf_sums *sums);

@@ -15,7 +15,8 @@ static size_t summed(const uint32_t *data_len, unsigned i, size_t len) {
   return data_len ? data_len[i] : len;
 }
 
-/* A shorter parity unit is summed sooner than it is calculated. */
+/* Below this length, summing a parity unit is faster than deriving its CRC from those of the
+ * data. */
 #define ENCODE_CRC_LINEAR_MIN ((size_t)1 << 10)
 
 /* ---- parity that is an XOR ----
@@ -25,8 +26,8 @@ static size_t summed(const uint32_t *data_len, unsigned i, size_t len) {
  * data units needs no pass of its own: the one of m = 1, the first of reed_sol_van, all of xor3p.
  * What was calculated is also a check on the XOR: parity that was made wrongly fails its sum. */
 
-/* The data units whose XOR row `row` is; 0 where it is more than that, or where they are not summed
- * to their end. */
+/* Returns the data units of which this row is the XOR. Returns 0 if it is not a plain XOR, or if
+ * they are not summed to their end. */
 static uint32_t linear_row(const struct codec *c, unsigned row, const uint32_t *data_len,
                            size_t len) {
   unsigned k = c->profile.k;
@@ -41,7 +42,7 @@ static uint32_t linear_row(const struct codec *c, unsigned row, const uint32_t *
   return members;
 }
 
-/* Which parity units are calculated, and the seeds of all units, which the sums then replace. */
+/* The parity units whose CRCs are derived, and a copy of all seeds, which the sums overwrite. */
 struct linear {
   uint32_t members[MAP_SLOTS_MAX]; /* by parity unit */
   uint32_t seeds[MAP_SLOTS_MAX];   /* by unit */
@@ -106,8 +107,7 @@ void codec_encode_crc_blocks(const struct codec *c, const uint8_t *const *data,
   linear_end(&linear, c, len, crcs);
 }
 
-/* Parity and sums in one loop over the bytes; coder_can_sum, and all data are summed to their end.
- */
+/* Makes parity and sums in one loop. It needs coder_can_sum, and data that is summed to its end. */
 static void encode_crc_summing(const struct codec *c, const uint8_t *const *data,
                                uint8_t *const *parity, size_t len, uint32_t *crcs) {
   unsigned k = c->profile.k, m = c->profile.m;
@@ -133,14 +133,15 @@ static bool all_summed(const struct codec *c, const uint32_t *data_len, size_t l
   return true;
 }
 
-/* Block by block costs the same where a stripe fits the second-level cache and less where it does
- * not. What the sums add to the encoding, CPU time, medians of 15 (EPYC of 2022, cold buffers):
+/* Working block by block costs the same if a stripe fits the second-level cache, and less if it
+ * does not. The table shows the CPU time that the sums add to the encoding (medians of 15, EPYC of
+ * 2022, cold buffers).
  *
- *   unit            4 KiB   16 KiB   64 KiB   256 KiB   1 MiB
- *   4+2   passes     32 %     42 %     44 %      41 %    66 %
- *         blocks     29 %     47 %     41 %      39 %    45 %
- *   8+3   passes     29 %     34 %     39 %      51 %    59 %
- *         blocks     31 %     35 %     38 %      51 %    34 % */
+ *   unit          4 KiB  16 KiB  64 KiB  256 KiB  1 MiB
+ *   4+2  passes    32 %    42 %    44 %     41 %   66 %
+ *        blocks    29 %    47 %    41 %     39 %   45 %
+ *   8+3  passes    29 %    34 %    39 %     51 %   59 %
+ *        blocks    31 %    35 %    38 %     51 %   34 % */
 void codec_encode_crc(const struct codec *c, const uint8_t *const *data, uint8_t *const *parity,
                       size_t len, const uint32_t *data_len, uint32_t *crcs) {
   if (coder_can_sum(&c->encoder) && all_summed(c, data_len, len)) {

@@ -49,8 +49,9 @@ bool codec_uses_gfni(void) {
 #define TARGET_GF __attribute__((target("avx512f,avx512bw,avx512vl,gfni,pclmul,vpclmulqdq,sse4.2")))
 #define GF_INLINE TARGET_GF static inline __attribute__((always_inline))
 #define VEC_BYTES sizeof(__m512i)
-/* Vectors of one input before the next one's. Two leave the inputs' misses side by side; with sums
- * four are as good, and fetch and put those half as often. */
+/* The loop takes this many vectors of one input before it turns to the next. With two, the cache
+ * misses of the inputs overlap. With checksums four are as fast, and load and store the sums half
+ * as often. */
 #define STEP_VECTORS 2
 #define STEP_VECTORS_SUMMING 4
 
@@ -65,7 +66,7 @@ bool gf_kernel_usable(void) {
 
 /* ---- checksums ---- */
 
-/* What `ahead` stands for behind `vectors` more of them, added to `next`. The constants are
+/* Folds `ahead` over a distance of `vectors` vectors and adds it to `next`. The constants are
  * x^(d+32) and x^(d-32) for a distance of d bits, reflected. */
 GF_INLINE __m512i fold(__m512i ahead, const unsigned vectors, __m512i next) {
   static const uint64_t by[STEP_VECTORS_SUMMING][2] = {{0x740eef02, 0x9e4addf8},

@@ -17,7 +17,7 @@ struct gf_sums {
   uint32_t out_summed; /* bit mask: of the other outputs no sum is taken */
 };
 
-/* This CPU has the instructions and codec_allow_gfni has not switched them off. */
+/* Returns whether this CPU has the instructions and codec_allow_gfni has not switched them off. */
 bool gf_kernel_usable(void);
 
 /* The 8 x 8 bits that multiply a byte by `coefficient`. */

@@ -1,11 +1,11 @@
-/* plan.c: decode plans: which chunks are read, and the coefficients that make the wanted ones.
+/* plan.c: builds and caches decode plans, which say what chunks to read and how to combine them.
  *
  *   thread's seats (no lock) -> the codec's LRU (a hash table under a lock) -> built
  *
- * A plan is built outside the lock (inverting costs microseconds, PLAN_CACHE_COUNT_MAX of them are
- * kept) and is immutable from then on. The cache holds one reference of each plan in it, and each
- * seat of a thread another: decoding an object of 4 KiB takes 100 ns, of which a lock, a walk along
- * the list and the counting of references took half. */
+ * A plan is built outside the lock, because inverting takes microseconds, and is immutable
+ * afterwards. The cache holds one reference to each of its plans, and each seat of a thread holds
+ * another. The seats exist because a lock and a reference count would double the time to decode 4
+ * KiB. */
 #include "codec/plan.h"
 
 #include <errno.h>
@@ -145,8 +145,8 @@ int codec_plan_get(struct codec *c, uint32_t have, uint32_t want, struct codec_p
   return 0;
 }
 
-/* A lost unit that is the XOR of others takes a few dozen nanoseconds where units are small: then
- * nothing but finding their addresses stands before it. */
+/* A small XOR decode takes a few dozen nanoseconds, so that path does nothing but find the
+ * addresses. */
 static inline void plan_run(const struct codec_plan *plan, uint8_t *const *units, size_t len) {
   const struct coder *coder = &plan->coder;
   const uint8_t *in[MAP_SLOTS_MAX];
@@ -169,8 +169,8 @@ void codec_plan_run(const struct codec_plan *plan, uint8_t *const *units, size_t
 
 #define PLAN_SEATS 256u
 
-/* Holds a reference of its plan, whatever becomes of the codec: ids are never used again, so that a
- * seat of a codec that is gone is never found, only taken by the next. */
+/* A seat holds a reference to its plan even after the codec is freed. Cache ids are never used
+ * again, so such a seat is never found and is eventually reused. */
 struct plan_seat {
   uint64_t id; /* of the plan cache; 0: empty */
   uint32_t have, want;

@@ -20,7 +20,7 @@ static struct stat_line lines[STAT_LINES];
 static _Atomic unsigned lines_taken;
 _Thread_local _Atomic uint64_t *codec_own_counts;
 
-/* NULL where all are taken. */
+/* Returns a free line, or NULL. */
 static struct stat_line *take_line(void) {
   unsigned at = atomic_load_explicit(&lines_taken, memory_order_relaxed);
   while (at < STAT_LINES - 1) {

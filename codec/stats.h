@@ -15,8 +15,8 @@ enum codec_stat {
   STAT_COUNT
 };
 
-/* A cache line of counters of this thread alone, for good; NULL until it counts for the first time,
- * and in threads that came when all lines were taken. */
+/* This points to the thread's own cache line of counters. It is NULL before the thread's first
+ * count, and in threads that started after all lines were taken. */
 extern _Thread_local _Atomic uint64_t *codec_own_counts;
 
 void codec_count_slowly(enum codec_stat stat);

@@ -65,8 +65,8 @@ bool xor3p_gives(unsigned k, uint32_t have, uint32_t want) {
   return true;
 }
 
-/* The smaller, the better: few chunks that are not at hand, then cheap, then few in all, then as
- * they are rather than as a sum; what is equal goes to the lowest. */
+/* Prices a set of sources, and smaller is better. It prefers few chunks that are not at hand, then
+ * cheap ones, then few in all, then chunks that need no decoding, and then the lowest. */
 static uint64_t group_price(unsigned k, unsigned set, unsigned want, unsigned j,
                             const uint32_t *cost) {
   uint64_t priced = 0, sum = 0;

@@ -50,7 +50,7 @@ _must_check_ int checksum_begin(struct checksum *c, enum checksum_kind kind);
 void checksum_update(struct checksum *c, const void *data, size_t len);
 /* Writes checksum_len(kind) bytes and releases it. */
 void checksum_end(struct checksum *c, uint8_t *out);
-/* Safe on a zeroed or ended one. */
+/* Frees a checksum without a result. It is safe on a zeroed or ended one. */
 void checksum_abort(struct checksum *c);
 
 /* True for the CRCs. */

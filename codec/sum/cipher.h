@@ -16,11 +16,12 @@ struct cipher {
   void *evp;
 };
 
-/* key: CIPHER_KEY_LEN bytes, not kept. -ENOMEM, or ERR_INVALID where OpenSSL has no AES. */
+/* Derives the blob's key from the CIPHER_KEY_LEN bytes of `key`, which it does not keep. Returns
+ * -ENOMEM, or ERR_INVALID if OpenSSL has no AES. */
 _must_check_ int cipher_begin(struct cipher *c, const uint8_t *key, const struct id128 *blob);
 /* Encrypts or decrypts, which is the same, bytes that stand at `offset` of the blob, in place. */
 void cipher_apply(struct cipher *c, uint64_t offset, uint8_t *data, size_t len);
-/* Safe on a zeroed or ended cipher; the key is wiped. */
+/* Wipes the key. It is safe on a zeroed or ended cipher. */
 void cipher_end(struct cipher *c);
 
 #endif

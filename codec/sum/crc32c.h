@@ -10,9 +10,9 @@
 /* The standard CRC32C: crc32c(0, "123456789", 9) == 0xe3069283. Chain by passing the last value. */
 uint32_t crc32c(uint32_t crc, const void *data, size_t len);
 
-/* What an inverted sum (~crc) becomes behind `len` zero bytes, in a time that does not grow with
- * them: the sum times x^(8 len) mod P. As the sum is linear, this tells the sum of an XOR of blocks
- * from theirs (encode_crc.c). */
+/* Advances an inverted sum (~crc) over `len` zero bytes without walking them, by multiplying with
+ * x^(8 len) mod P. Since a CRC is linear, this gives the CRC of an XOR of blocks from theirs
+ * (encode_crc.c). */
 uint32_t crc32c_zeros(uint32_t state, uint64_t len);
 
 /* CRC of one unit, seeded with where it belongs (blob id, chunk index, unit number), so that a

@@ -27,7 +27,7 @@ void digest_abort(struct digest *d);
 void sha256(const void *data, size_t len, uint8_t out[SHA256_LEN]);
 void hmac_sha1(struct slice key, struct slice data, uint8_t out[SHA1_LEN]);
 void hmac_sha256(struct slice key, struct slice data, uint8_t out[SHA256_LEN]);
-/* Constant time. */
+/* Compares in constant time. */
 bool digest_equal(const void *a, const void *b, size_t len);
 
 void base64_encode(const void *data, size_t len, char *out); /* 4*ceil(len/3) + NUL */

@@ -4,18 +4,18 @@
 
 #include "config/base/base.h"
 
-/* XOR kernels (kernel.c): "isal", "portable64", "sse2", "avx2", "avx512", "neon" where the CPU
- * has them, and "-nt" twins whose stores pass the caches by. Two are in use: one for calls whose
- * blocks may fit the caches, so that the result is read from there, and one for larger calls; by
- * name both are set at once. A change holds for every operation that begins after it, under plans
- * that exist too. */
+/* The kernels are "isal", "portable64", "sse2", "avx2", "avx512" and "neon", as far as the CPU has
+ * them, and "-nt" twins whose stores bypass the caches. One kernel serves calls whose blocks may
+ * fit the caches, and another serves larger calls; selecting by name sets both. A change applies to
+ * every later operation, also under existing plans. */
 #define XOR_KERNELS_MAX 12
-/* What a machine says of its caches is no help: virtual ones add up what many cores share (320 MiB
- * once, of which one core had 32). */
+/* The limit is fixed, because a virtual machine reports the caches that many cores share as if one
+ * core had them all. */
 #define XOR_LARGE_BYTES ((size_t)32 << 20)
 const char *xor_kernel_name(void);
 const char *xor_kernel_large_name(void); /* for calls of more than XOR_LARGE_BYTES */
-/* "auto": what calibration found. ERR_NOT_FOUND for what this CPU or build lacks. */
+/* Selects a kernel by name, or with "auto" the calibrated ones. Returns ERR_NOT_FOUND if this CPU
+ * or build lacks it. */
 _must_check_ int xor_kernel_select(const char *name);
 /* The i-th kernel this CPU can run, NULL at the end. */
 const char *xor_kernel_at(unsigned i);

@@ -1,17 +1,16 @@
-/* calibrate.c: picks the XOR kernels at start.
+/* calibrate.c: picks the XOR kernels at the start.
  *
- * The only place in codec/ that reads a clock or starts a thread: a rate cannot be measured
- * without, and kernels that are equal alone differ when every core wants the memory. Two things are
- * timed:
+ * This is the only file in codec/ that reads a clock or starts a thread. It needs threads because
+ * kernels that are equal alone differ when every core wants the memory. It times two cases:
  *
- *   warm  what a PUT does with a unit that has just arrived: XOR it into the parity, and read that
- *         again, as a checksum or a socket does. Streaming stores lose here at every size that a
- *         cache holds (102 to 114 GB/s at 2.5 MiB), though they are faster while nobody looks.
- *   cold  sources and result in memory; the write-back of the result counts, as it does when blocks
- *         larger than the caches go by. Where a program cannot flush a cache line, cold is warm.
+ * - Warm is what a PUT does with a fresh unit: it XORs it into the parity and reads that again, as
+ *   a checksum or a socket does. Streaming stores lose here at every size that fits a cache, though
+ *   they are faster if the result is not read.
+ * - Cold has sources and result in memory, and counts the write-back of the result. On a CPU where
+ *   a program cannot flush a cache line, cold is the same as warm.
  *
- * Each thread has its own stripe; a round begins for all at once. The best round counts: the others
- * were disturbed. */
+ * Each thread has its own stripe, and all begin a round at once. The best round counts, because
+ * other work disturbed the rest. */
 #include <pthread.h>
 #include <stdlib.h>
 #include <time.h>
@@ -26,7 +25,7 @@
 #define CALIBRATE_ROUNDS 6
 #define CALIBRATE_WARM_BYTES ((size_t)1 << 20) /* of source bytes a round, at least one stripe */
 #define CALIBRATE_NS_MAX 15000000              /* on a busy machine one round may have to do */
-#define CALIBRATE_MARGIN 1.08 /* what others do on the machine makes as much of a difference */
+#define CALIBRATE_MARGIN 1.08 /* Other work on the machine makes as much of a difference. */
 #define CALIBRATE_ALIGN 4096
 #define CACHE_LINE_BYTES 64
 
@@ -46,7 +45,7 @@ struct calibration_thread {
   struct calibration *c;
   unsigned index;
   uint8_t *memory;
-  uint32_t crc; /* the sums must be taken, so they must go somewhere */
+  uint32_t crc; /* Storing the sums keeps the compiler from dropping them. */
 };
 
 static uint64_t now_ns(void) {
@@ -55,7 +54,7 @@ static uint64_t now_ns(void) {
   return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
-/* What others do with this core in between does not count. */
+/* Uses the thread's CPU clock, so that other work on the core does not count. */
 static uint64_t thread_ns(void) {
   struct timespec t;
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
@@ -96,7 +95,7 @@ static double time_round(struct calibration_thread *t, const struct xor_kernel *
   return (double)(stripe * times) / (double)ns;
 }
 
-/* Everybody's rates are added up; thread 0 keeps the best sum. */
+/* Adds up the rates of all threads. Thread 0 keeps the best sum. */
 static void note_round(struct calibration_thread *t, double rate, double *best) {
   struct calibration *c = t->c;
   pthread_mutex_lock(&c->lock);
@@ -109,8 +108,8 @@ static void note_round(struct calibration_thread *t, double rate, double *best) 
   }
 }
 
-/* The fastest; of those that are nearly as fast and store alike the last, with the widest
- * registers: on other numbers of sources, and on short blocks, it is the better one. */
+/* Picks the fastest kernel. Among nearly equal ones with the same kind of store it prefers the
+ * widest registers, which do better on short blocks and on other numbers of sources. */
 static const struct xor_kernel *best_of(const double *rates, unsigned count) {
   unsigned best = 0, i = count;
   for (unsigned at = 1; at < count; at++)
@@ -145,7 +144,8 @@ static void *calibrate_run(void *arg) {
   return NULL;
 }
 
-/* Memory and threads; fewer than asked for where there are none to be had. False: not even one. */
+/* Runs as many of the wanted threads as it gets memory and threads for. Returns false if not even
+ * one runs. */
 static bool calibrate_threads(struct calibration *c, unsigned wanted) {
   struct calibration_thread thread[CALIBRATE_THREADS_MAX];
   pthread_t id[CALIBRATE_THREADS_MAX];

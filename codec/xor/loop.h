@@ -1,13 +1,13 @@
-/* loop.h: the loops of one XOR kernel. Each xor_<instruction set>.c includes this once.
+/* loop.h: the loops of one XOR kernel. The file of each instruction set includes this once.
  *
- * The file that includes it defines XOR_TARGET (the function attribute of its instruction set,
- * maybe empty), the vector type xor_vec, and vec_load, vec_xor, vec_store (any address) and
- * vec_stream (aligned, past the caches).
+ * That file defines XOR_TARGET (the function attribute of its instruction set, which may be empty),
+ * the vector type xor_vec, and vec_load, vec_xor, vec_store (any address) and vec_stream (aligned,
+ * past the caches).
  *
  *   head up to an aligned dst | four vectors at a time | single vectors | words and bytes
  *
  * For two to eight sources their number is a constant in the loop, so that their addresses stay in
- * registers; more take the same single pass with the addresses from memory. */
+ * registers. More sources take the same single pass, with the addresses from memory. */
 #ifndef KOFN_CODEC_XOR_LOOP_H
 #define KOFN_CODEC_XOR_LOOP_H
 
@@ -119,8 +119,8 @@ XOR_INLINE void xor_pass_cached(uint8_t *dst, const uint8_t *const *src, unsigne
   xor_pass(dst, src, n, len, false);
 }
 
-/* Past the caches; where the CPU does not order such stores the caller's fence comes before anybody
- * is told. */
+/* Stores past the caches. If the CPU does not order such stores, the caller must add a fence before
+ * it returns. */
 XOR_INLINE void xor_pass_stream(uint8_t *dst, const uint8_t *const *src, unsigned n, size_t len) {
   xor_pass(dst, src, n, len, true);
 }

@@ -152,7 +152,7 @@ static void bucket_next(struct lifecycle *l) {
 
 /* ---- objects ---- */
 
-/* Some rule fits but for tags, which the list does not show. */
+/* Returns whether a rule matches apart from tags, which a list does not show. */
 static bool may_have_to_go(const struct lifecycle *l, const struct s3_lifecycle_object *o) {
   const struct s3_lifecycle_rule *rule;
   return s3_lifecycle_expires_ms(l->settings->lifecycle, o, l->day_ms, &rule) <= lifecycle_now(l);
@@ -209,7 +209,7 @@ static void object_deleted(void *arg, const struct object_put_result *r) {
   lifecycle_soon(l, NEXT_OBJECT, 0);
 }
 
-/* The one that was judged, and no other: by ETag, size and time. */
+/* Deletes the object only if it still has the ETag, size and time that were judged. */
 static void object_expire(struct lifecycle *l, const struct judged *j) {
   struct object_put_args args = {.bucket = bucket_at(l),
                                  .key = slice_of(j->key, j->key_len),

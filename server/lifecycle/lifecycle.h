@@ -17,7 +17,7 @@ struct lifecycle_stats {
 
 struct lifecycle;
 _must_check_ int lifecycle_start(struct s3 *s3, struct lifecycle **ret_lifecycle);
-/* cb when nothing is pending; the task is gone then. */
+/* Stops the task. cb runs when nothing is pending and the task is freed. */
 void lifecycle_stop(struct lifecycle *l, void (*cb)(void *arg), void *arg);
 
 #endif

@@ -3,9 +3,9 @@
  *   a page of versions, newest first -> of each that a rule fits and whose time has come:
  *        is it still not the newest? -> (its tags ->) DELETE of that version
  *
- * A version is judged by what stands above it, which may be on the page before. Between the look at
- * the newest one and the DELETE somebody could still take away all that stands above; nothing but
- * the next few milliseconds protects a version that comes to the top so, when its time was over. */
+ * The walk judges a version by those above it, which may be on the previous page. In the few
+ * milliseconds between its last look and its DELETE, a client could delete all newer versions. The
+ * expired version is then deleted although it has just become the newest. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -48,7 +48,8 @@ static uint64_t walk_now(const struct versions_walk *v) {
   return env_wall_ms(v->w->objects->env);
 }
 
-/* When it goes. tags NULL: not known yet, so rules that ask for them are passed as fitting. */
+/* Returns when the version expires. While `tags` is NULL, rules that ask for tags count as
+ * matching. */
 static uint64_t doomed_ends(const struct versions_walk *v, const struct doomed *d, struct slice key,
                             const struct s3_tags *tags) {
   struct s3_lifecycle_object o = {.key = key,

@@ -1,7 +1,7 @@
-/* walk.h: the walks of the lifecycle task through what a list of objects does not show:
- * versions below the newest, delete markers that stand alone, and uploads that nobody completed.
+/* walk.h: the lifecycle task's walks through what a list of objects does not show: older versions,
+ * lone delete markers and unfinished uploads.
  *
- * One operation at a time, as lifecycle.c does; what fails is found again in the next round. */
+ * A walk runs one operation at a time. The next round finds again whatever fails. */
 #ifndef KOFN_SERVER_LIFECYCLE_WALK_H
 #define KOFN_SERVER_LIFECYCLE_WALK_H
 
@@ -22,7 +22,7 @@ struct lifecycle_walk {
   void *arg;
 };
 
-/* 0: `done` runs once, later. -ENOMEM. */
+/* Each of these returns -ENOMEM, or 0 and then calls `done` once, later. */
 _must_check_ int lifecycle_versions_start(const struct lifecycle_walk *walk);
 _must_check_ int lifecycle_uploads_start(const struct lifecycle_walk *walk);
 

@@ -1,10 +1,9 @@
-/* object.h: the operations on keys: all that the server knows of objects.
+/* object.h: the operations on keys and buckets. The server knows objects through this API.
  *
- * The caller embeds an operation and starts it; its callback runs exactly once, later; then the
- * caller calls the operation's _release, after which the memory may be reused. _cancel may be
- * called any time before the callback. Callbacks record; one *_advance() decides; an operation has
- * nothing pending when its callback runs, except where said. Semantics: PROTOCOL.md 5, 6 and 8.
- * Errors by name from config/base/err.h. */
+ * A *_start function begins an operation. If it returns 0, the callback runs exactly once, later,
+ * and the operation then frees itself. Where there is a *_cancel function, the caller may use it at
+ * any time before the callback. The rules are in docs/protocol.md 5, 6 and 8, and the errors in
+ * config/base/err.h. */
 #ifndef KOFN_STORAGE_OBJECT_OBJECT_H
 #define KOFN_STORAGE_OBJECT_OBJECT_H
 
@@ -31,15 +30,15 @@ struct bucket_info {
   enum bucket_state state;
   enum bucket_versioning versioning;
   uint64_t created_ms;
-  char owner[CONFIG_CANONICAL_ID_LEN + 1];  /* canonical id; before there were any, a name */
-  struct id128 settings;                    /* of its document (bucket/settings.h); zero: none */
-  char location[CONFIG_NAME_BYTES_MAX + 1]; /* as it was asked for; empty: it was not */
+  char owner[CONFIG_CANONICAL_ID_LEN + 1];  /* the owner's canonical id */
+  struct id128 settings;                    /* the id of its settings document, or zero */
+  char location[CONFIG_NAME_BYTES_MAX + 1]; /* its LocationConstraint, or empty */
 };
 
-/* Conditions of a write. All slices borrowed until the callback. */
+/* The conditions of a write. The slices are borrowed until the callback. */
 struct write_conditions {
   bool if_none_match_any;     /* If-None-Match: * */
-  struct slice if_none_match; /* an ETag without quotes: false while the key has it */
+  struct slice if_none_match; /* an ETag without quotes that the key must not have */
   struct slice if_match;      /* ETag without quotes, or "*"; data == NULL: none */
   bool has_if_size, has_if_mtime;
   uint64_t if_size, if_mtime_ms; /* size, and Last-Modified to the second */
@@ -75,7 +74,7 @@ static inline bool write_conditions_need_object(const struct write_conditions *w
 }
 
 /* ---- PUT and DELETE ---- */
-/* Of a whole body; only those that were asked for. */
+/* The sums of a whole body. Only those that the caller asked for are filled. */
 struct object_put_sums {
   uint64_t size;
   uint8_t of[CHECKSUM_KINDS][CHECKSUM_LEN_MAX];
@@ -91,26 +90,28 @@ struct object_put_args {
   struct write_conditions conditions;
   const uint8_t *content_md5; /* MD5_LEN bytes or NULL: ERR_BAD_DIGEST when the body differs */
   struct slice etag;          /* data == NULL: hex MD5 of the body */
-  /* Called once when everything that can be refused before the body was checked (condition on a
-   * chosen base) and the body is wanted: the server sends 100 Continue. May be NULL. Never called
-   * inside the start. */
+  /* Runs once, when all checks that need no body have passed, so that the server can send 100
+   * Continue. It never runs inside the start, and it may be NULL. */
   void (*want_body)(void *arg);
   unsigned sums; /* 1u << enum checksum_kind: taken of the body, beside its MD5, on the CPU lanes */
-  /* The body has ended as its framing says and Content-MD5 is right; nothing of the row exists yet:
-   * the last moment to refuse it. 0, or the error to fail with. May write into the attributes'
-   * values, not change their number or lengths. Runs at most once, on the loop. May be NULL. */
+  /* Gives the caller its last chance to refuse: the body has ended, Content-MD5 is right, and no
+   * row exists yet. It returns 0 or the error to fail with. It may write into the attributes'
+   * values, but not change their number or lengths. It runs at most once, on the loop, and may be
+   * NULL. */
   int (*body_ended)(void *arg, const struct object_put_sums *sums);
-  const uint8_t *cipher_key; /* CIPHER_KEY_LEN bytes, copied; NULL: the body is stored as it is.
-                              * ETag, sums and size are of the body as it comes */
-  const struct put_upload *upload; /* upload*.c alone: a part, or an object in parts (put.h) */
+  /* If not NULL, the body is encrypted with these CIPHER_KEY_LEN bytes, which are copied. ETag,
+   * sums and size are those of the plain body. */
+  const uint8_t *cipher_key;
+  /* Only storage/object/upload sets this, for a part or a manifest. */
+  const struct put_upload *upload;
 };
 
 struct object_put_result {
-  int err; /* 0; ERR_UNAVAILABLE (nothing happened: 503), ERR_UNKNOWN_OUTCOME (503),
-            * ERR_PRECONDITION (412), ERR_NO_SUCH_KEY (If-Match on a missing key), ERR_CONFLICT
-            * (409), ERR_NO_SPACE (507), ERR_SLOW_DOWN, ERR_BAD_DIGEST, ERR_BODY_*, ERR_BODY_LONG,
-            * what body_ended returned,
-            * ERR_TOO_LARGE (row), ERR_BUCKET_DELETING, ERR_CLIENT_GONE, ERR_CANCELLED */
+  /* The errors are ERR_UNAVAILABLE (nothing happened), ERR_UNKNOWN_OUTCOME, ERR_PRECONDITION,
+   * ERR_NO_SUCH_KEY (a condition on a missing key), ERR_CONFLICT, ERR_NO_SPACE, ERR_SLOW_DOWN,
+   * ERR_BAD_DIGEST, ERR_BODY_*, ERR_TOO_LARGE (the row), ERR_BUCKET_DELETING, ERR_CLIENT_GONE,
+   * ERR_CANCELLED and those of body_ended. */
+  int err;
   char etag[ETAG_BYTES_MAX + 1];
   struct version ver;
   struct id128 op_id; /* names the version, where `keep` */
@@ -118,7 +119,7 @@ struct object_put_result {
   uint64_t size, mtime_ms;
   uint32_t missing; /* slots without a chunk */
   bool over_marker; /* conditional: the base was a delete marker */
-  bool below;       /* of an upload that had been completed: a later version stands above it */
+  bool below;       /* The upload had been completed, and a later version stands above it. */
   enum write_condition unmet; /* the false condition, with ERR_PRECONDITION */
   bool wrong_md5;             /* the body does not match content_md5 */
   uint8_t md5[MD5_LEN];       /* of the body, with wrong_md5 */
@@ -126,9 +127,8 @@ struct object_put_result {
 
 struct object_put;
 typedef void (*object_put_cb)(void *arg, const struct object_put_result *result);
-/* Stragglers (peer calls beyond W) may go on after cb; the operation is reference counted inside,
- * so the caller only keeps a pointer: it is valid until cb has returned. -ENOMEM: nothing started.
- */
+/* Starts a PUT or DELETE. The returned pointer is valid until cb has returned; calls to drives
+ * beyond W may go on afterwards. After -ENOMEM nothing has started. */
 _must_check_ int object_put_start(struct object_layer *o, const struct object_put_args *args,
                                   object_put_cb cb, void *arg, struct object_put **ret_put);
 void object_put_cancel(struct object_put *put);
@@ -136,23 +136,25 @@ void object_put_cancel(struct object_put *put);
 /* ---- GET and HEAD ---- */
 struct object_get;
 struct object_get_ops {
-  /* The newest chosen version was found (err 0, `row` valid until `done`), or not: ERR_NO_SUCH_KEY
-   * (with the row, until this returns, where that is a delete marker), ERR_NO_SUCH_VERSION,
-   * ERR_DELETE_MARKER (with the row), ERR_UNAVAILABLE, ERR_CANCELLED. After an error `done` does
-   * not run and `get` is gone when this returns. On success the callee must, inside or later, call
-   * exactly one of object_get_read or object_get_close. */
+  /* Reports the newest chosen version. On success `row` is valid until `done`, and the receiver
+   * must call exactly one of object_get_read and object_get_close, now or later.
+   *
+   * The errors are ERR_NO_SUCH_KEY, ERR_NO_SUCH_VERSION, ERR_DELETE_MARKER, ERR_UNAVAILABLE and
+   * ERR_CANCELLED. If a delete marker is the cause, `row` is that marker until this returns. After
+   * an error `done` does not run, and `get` is freed when this returns. */
   void (*found)(void *arg, struct object_get *get, int err, const struct row *row);
-  /* After object_get_read: all bytes were written (0), or ERR_UNAVAILABLE before the first byte
-   * (503) or after it (the connection must be reset: *sent_any tells), ERR_SLOW_DOWN, or the sink's
-   * error. `get` is gone when this returns. */
+  /* Reports the end of object_get_read: 0, ERR_UNAVAILABLE, ERR_SLOW_DOWN or the sink's error.
+   * After an error with `sent_any` the server must reset the connection. `get` is freed when this
+   * returns. */
   void (*done)(void *arg, int err, bool sent_any);
 };
-/* key is copied. `want_data` false for HEAD: chunks need not be in reach. */
+/* Starts a GET and copies the key. For a HEAD `want_data` is false, and the chunks need not be in
+ * reach. */
 _must_check_ int object_get_start(struct object_layer *o, const struct bucket_info *bucket,
                                   struct slice key, bool want_data,
                                   const struct object_get_ops *ops, void *arg,
                                   struct object_get **ret_get);
-/* One version. */
+/* Names one version of a key. */
 struct object_version {
   bool is_null; /* what was written while versioning was not enabled */
   struct id128 op_id;
@@ -164,14 +166,15 @@ _must_check_ int object_get_version_start(struct object_layer *o, const struct b
 /* Streams [offset, offset+len) of the object into the sink; 0 < len, within the size. The first
  * write happens only after the first stripe was verified. */
 void object_get_read(struct object_get *get, uint64_t offset, uint64_t len, struct sink *sink);
-/* Before object_get_read, of an object that was put with this key; copied. */
+/* Sets the key that the object was encrypted with, and copies it. Call it before
+ * object_get_read. */
 void object_get_cipher(struct object_get *get, const uint8_t key[CIPHER_KEY_LEN]);
-/* Between `found` and read or close: the row that was given there has these attributes instead,
- * encoded as row.h does. Copied. -ENOMEM. */
+/* Replaces the attributes of the row that `found` reported with a copy of these, encoded as in
+ * row.h. Call it before the read or close. The error is -ENOMEM. */
 _must_check_ int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned count);
-/* Without reading. `get` is gone. */
+/* Frees `get` without reading. */
 void object_get_close(struct object_get *get);
-/* Any time: `found` or `done` runs soon with ERR_CANCELLED. */
+/* Makes `found` or `done` run soon with ERR_CANCELLED. It may be called at any time. */
 void object_get_cancel(struct object_get *get);
 
 /* ---- an object that came in parts (upload.h) ---- */
@@ -182,14 +185,14 @@ struct upload_part {
   uint64_t size, mtime_ms;
   struct id128 data_id, op_id;
 };
-/* The parts of the object that `get` has found (row.manifest_len is not 0). Calls cb once, later;
- * then the callee goes on with `get` (read or close) as after `found`. */
+/* Reports the parts of the object that `get` has found (row.manifest_len is not 0). It runs once,
+ * later, and the receiver then reads or closes `get` as after `found`. */
 typedef void (*object_parts_cb)(void *arg, int err, const struct upload_part *parts,
                                 unsigned count);
 void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg);
 
 /* ---- DELETE of one version, for good ---- */
-/* err 0, or ERR_NO_SUCH_VERSION (nothing to do), ERR_UNAVAILABLE (nothing happened),
+/* The errors are ERR_NO_SUCH_VERSION (nothing to do), ERR_UNAVAILABLE (nothing happened) and
  * ERR_UNKNOWN_OUTCOME. */
 struct object_kill_result {
   int err;
@@ -197,8 +200,8 @@ struct object_kill_result {
   enum write_condition unmet; /* set by callers that check conditions before the kill */
 };
 typedef void (*object_kill_cb)(void *arg, const struct object_kill_result *result);
-/* key is copied. Cannot be called off: cb runs exactly once, later. Of a "null" version with an
- * op_id it is that one or none. */
+/* Deletes one version for good and copies the key. It cannot be cancelled. If a "null" version is
+ * given with an op_id, no other "null" version is deleted. */
 _must_check_ int object_kill_start(struct object_layer *o, const struct bucket_info *bucket,
                                    struct slice key, const struct object_version *version,
                                    object_kill_cb cb, void *arg);
@@ -211,21 +214,21 @@ struct object_amend_args {
   const struct attr *attrs; /* all of them, those that stay included */
   unsigned attr_count;
 };
-/* 0; ERR_PRECONDITION: the key holds another version by now, or none; ERR_TOO_LARGE, ERR_CONFLICT,
- * ERR_UNAVAILABLE, ERR_UNKNOWN_OUTCOME. */
+/* ERR_PRECONDITION means that the key holds another version by now, or none. The other errors are
+ * ERR_TOO_LARGE, ERR_CONFLICT, ERR_UNAVAILABLE and ERR_UNKNOWN_OUTCOME. */
 typedef void (*object_amend_cb)(void *arg, int err);
-/* -ENOMEM: nothing was started. Cannot be cancelled: it is short. */
+/* Starts the change, which is short and cannot be cancelled. After -ENOMEM nothing has started. */
 _must_check_ int object_amend_start(struct object_layer *o, const struct object_amend_args *args,
                                     object_amend_cb cb, void *arg);
 
 /* ---- RESOLVE: background, and for the list's undetermined keys ---- */
 struct object_resolve;
-/* err 0: the key is decided (chosen, absent, dead rows discarded). */
+/* Success means that the key is decided, as chosen or absent, and that dead rows are discarded. */
 typedef void (*object_resolve_cb)(void *arg, int err);
 _must_check_ int object_resolve_start(struct object_layer *o, unsigned pool,
                                       const struct id128 *bucket, struct slice key,
                                       object_resolve_cb cb, void *arg);
-/* The same, and then of one version, wherever it stands below what the key holds. */
+/* Resolves the key, and then one version that may stand below what the key holds. */
 _must_check_ int object_resolve_version_start(struct object_layer *o, unsigned pool,
                                               const struct id128 *bucket, struct slice key,
                                               const struct id128 *op_id, object_resolve_cb cb,
@@ -235,12 +238,11 @@ _must_check_ int object_resolve_version_start(struct object_layer *o, unsigned p
 struct object_list_args {
   const struct bucket_info *bucket; /* copied */
   struct slice prefix, delimiter;   /* copied; empty: none */
-  struct slice from; /* copied; start strictly after this key (and behind this common prefix when it
-                        ends so) */
+  struct slice from; /* The list starts strictly after this key or common prefix. It is copied. */
   unsigned limit;    /* keys + common prefixes; 1..1000 */
-  /* By drive, copied; NULL: all are asked. Else the drives that refuse ACCEPT in this bucket: they
-   * alone are asked, and a key that they cannot decide is ERR_UNAVAILABLE. Then "no such key" holds
-   * for good, whatever is still on its way to the others. */
+  /* If not NULL, says for each drive whether it refuses ACCEPT in this bucket; it is copied. The
+   * list asks only those drives, and fails with ERR_UNAVAILABLE on a key that they cannot decide.
+   * An empty result then holds for good, whatever is still on its way to the others. */
   const bool *frozen;
 };
 struct object_list_item {
@@ -297,36 +299,39 @@ void object_versions_cancel(struct object_versions *list);
 
 /* ---- Buckets (PROTOCOL.md 12) ---- */
 typedef void (*bucket_cb)(void *arg, int err, const struct bucket_info *info);
-/* info->state ACTIVE, or ERR_NO_SUCH_BUCKET, ERR_BUCKET_DELETING, ERR_UNAVAILABLE. Cached for a
- * second; for_write forbids the 60 s fallback. The name need not be valid. */
+/* Finds an ACTIVE bucket, or reports ERR_NO_SUCH_BUCKET, ERR_BUCKET_DELETING or ERR_UNAVAILABLE.
+ * The answer may be a second old, or 60 s without a quorum unless `for_write` is set. The name need
+ * not be valid. */
 void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bucket_cb cb,
                    void *arg);
-/* The same for a read, but asked for now: whether the bucket is there is the question itself. */
+/* Works like bucket_lookup for a read, but asks the drives even if the cache is fresh. */
 void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
-/* 0, ERR_BUCKET_EXISTS (info says whose), ERR_UNAVAILABLE, ERR_CONFLICT, ERR_UNKNOWN_OUTCOME. */
+/* Creates a bucket. The errors are ERR_BUCKET_EXISTS (`info` names the owner), ERR_UNAVAILABLE,
+ * ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, bucket_cb cb, void *arg);
-/* 0, ERR_NO_SUCH_BUCKET, ERR_BUCKET_NOT_EMPTY, ERR_UNAVAILABLE, ERR_CONFLICT. */
+/* Deletes a bucket. The errors are ERR_NO_SUCH_BUCKET, ERR_BUCKET_NOT_EMPTY, ERR_UNAVAILABLE and
+ * ERR_CONFLICT. */
 void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
-/* Acknowledged when no gateway believes the old state any more. 0, ERR_NO_SUCH_BUCKET,
- * ERR_BUCKET_DELETING, ERR_UNAVAILABLE, ERR_CONFLICT, ERR_UNKNOWN_OUTCOME. `config` not NULL: the
- * caller went by this document (bucket_info.config), and ERR_CONFLICT says that there is another.
- */
+/* Changes a bucket's versioning, and reports when no gateway caches the old state any more. If
+ * `settings` is not NULL, the bucket must still have that document, or the result is ERR_CONFLICT.
+ * The other errors are ERR_NO_SUCH_BUCKET, ERR_BUCKET_DELETING, ERR_UNAVAILABLE and
+ * ERR_UNKNOWN_OUTCOME. */
 void bucket_set_versioning(struct object_layer *o, struct slice name,
                            enum bucket_versioning versioning, const struct id128 *settings,
                            bucket_cb cb, void *arg);
 typedef void (*bucket_list_cb)(void *arg, int err, const struct bucket_info *buckets,
                                unsigned count, bool truncated);
-/* Name order, strictly after `from`, with `prefix`, at most `limit` (1..1000). */
+/* Lists up to `limit` (1..1000) buckets with `prefix` in name order, strictly after `from`. */
 void bucket_list(struct object_layer *o, struct slice from, struct slice prefix, unsigned limit,
                  bucket_list_cb cb, void *arg);
 /* The uuid of the system "bucket" whose keys are bucket names. */
 extern const struct id128 bucket_system_uuid;
 
 /* ---- background ---- */
-/* Asks every local drive for undecided rows older than 5 s (all, on the first round) and resolves
- * them, a few at a time, for ever. One loop of a host runs it. object_sweep_stop: cb when nothing
- * is pending. */
+/* The sweep asks every local drive for undecided rows older than 5 s (for all of them in its first
+ * round) and resolves them, a few at a time. One loop of each host runs it. object_sweep_stop calls
+ * cb when nothing is pending. */
 struct object_sweep;
 _must_check_ int object_sweep_start(struct object_layer *o, struct object_sweep **ret_sweep);
 void object_sweep_stop(struct object_sweep *sweep, void (*cb)(void *arg), void *arg);

@@ -13,15 +13,16 @@ struct attr_set {
   size_t len;
 };
 
-/* Copies into an empty set. ERR_TOO_LARGE: more than a row holds; -ENOMEM. */
+/* Copies attributes into an empty set. Returns ERR_TOO_LARGE for more than a row holds, or
+ * -ENOMEM. */
 _must_check_ int attr_set_copy(struct attr_set *set, const struct attr *attrs, unsigned count);
-/* Of a row, those whose names do not begin with `without` (empty: all). */
+/* Copies a row's attributes, except those whose names begin with a `without` that is not empty. */
 _must_check_ int attr_set_of_row(struct attr_set *set, const struct row *row, const char *without);
-/* Adds one that stays the caller's: ERR_TOO_LARGE where there is no place. */
+/* Adds an attribute whose memory stays the caller's. Returns ERR_TOO_LARGE if the set is full. */
 _must_check_ int attr_set_add(struct attr_set *set, const char *name, struct slice value);
-/* Takes one out, where it is there. */
+/* Removes an attribute if the set has it. */
 void attr_set_drop(struct attr_set *set, struct slice name);
-/* It is empty then, to be used again. */
+/* Empties the set, which may be used again. */
 void attr_set_free(struct attr_set *set);
 
 #endif

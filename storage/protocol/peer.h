@@ -25,27 +25,42 @@
 #define PEER_LATENCY_HALF_MS 2000
 
 enum peer_verb {
-  PEER_READ = 1, /* bucket, key -> body: struct peer_rows. PEER_WANT_INLINE: with the newest row's
-                    inline chunk */
-  PEER_STAGE,    /* data_id, slot, profile, unit_first, units: append units (in order, consecutive);
-                    not durable */
-  PEER_DROP,     /* data_id, slot: forget a stage; absent is success */
-  PEER_ACCEPT,  /* bucket, key, slot, row, [units: the whole inline chunk]: durable before the reply
-                 */
-  PEER_PROMISE, /* bucket, key, ver -> body: struct peer_rows (granted) or ERR_PROMISED/ERR_FLOOR
-                   with reply.ver */
-  PEER_COMMIT,  /* bucket, key, ver, missing: sets C; lazily durable (<= 100 ms); ignored where the
-                   row is absent */
-  PEER_DISCARD, /* bucket, key, ver: a row proven dead under a promise above it; dropped if still A
-                   and promised > ver; with `from` only where
-                   the promise is still that one */
-  PEER_FETCH,   /* [key: the upload whose parts the sender goes through,] data_id, slot, profile,
-                   unit_first, unit_count, units[].data/len = room ->   units[].len/crc */
-  PEER_LIST,    /* bucket, from, prefix, delimiter, limit -> body: struct peer_list */
-  PEER_BUCKET,  /* bucket, bucket_state, ver: durable; DELETING refuses ACCEPT and PROMISE in this
-                   bucket */
-  PEER_HEAL_LIST, /* from (opaque cursor), limit -> body: heal-queue entries */
-  PEER_UNDECIDED, /* limit, age_ms -> body: keys with rows accepted for longer and not chosen */
+  /* READ takes bucket and key and returns struct peer_rows. PEER_WANT_INLINE adds the newest row's
+   * inline chunk. */
+  PEER_READ = 1,
+  /* STAGE takes data_id, slot, profile, unit_first and units. It appends consecutive units, not yet
+   * durably. */
+  PEER_STAGE,
+  /* DROP takes data_id and slot, and removes that staged chunk. It succeeds also if there is
+   * none. */
+  PEER_DROP,
+  /* ACCEPT takes bucket, key, slot, row, and the units of an inline chunk. They are durable before
+   * the reply. */
+  PEER_ACCEPT,
+  /* PROMISE takes bucket, key and ver. It returns struct peer_rows, or ERR_PROMISED or ERR_FLOOR
+   * with reply.ver. */
+  PEER_PROMISE,
+  /* COMMIT takes bucket, key, ver and missing. It sets the C flag within 100 ms, if the drive has
+   * the row. */
+  PEER_COMMIT,
+  /* DISCARD takes bucket, key and ver of a dead row. The drive drops it if it is unflagged and
+   * below the promise, which must equal `from` if that is given. */
+  PEER_DISCARD,
+  /* FETCH takes data_id, slot, profile, unit_first and unit_count, and fills the buffers, lengths
+   * and CRCs in `units`. `key` may name the upload whose parts the sender is reading. */
+  PEER_FETCH,
+  /* LIST takes bucket, from, prefix, delimiter and limit, and returns a page as struct
+   * peer_list. */
+  PEER_LIST,
+  /* BUCKET takes bucket, bucket_state and ver and stores them durably. DELETING refuses ACCEPT and
+   * PROMISE. */
+  PEER_BUCKET,
+  /* HEAL_LIST takes an opaque cursor in `from` and a limit, and returns entries of the heal
+   * queue. */
+  PEER_HEAL_LIST,
+  /* UNDECIDED takes limit and age_ms, and returns the keys whose rows have been unflagged for
+   * longer. */
+  PEER_UNDECIDED,
   PEER_VERB_END
 };
 
@@ -53,21 +68,21 @@ enum peer_verb {
 #define PEER_WANT_INLINE 1u
 #define PEER_FROM_AFTER 2u /* LIST: start strictly after `from` */
 #define PEER_OVER 4u       /* DISCARD: the upload of this part is over, with all its parts */
-#define PEER_BY_OP \
-  8u /* READ: only rows of the version data_id, or with a zero one of the "null" version */
-#define PEER_BELOW \
-  16u /* ACCEPT: the sender knows that a higher row is chosen, and has promises at `from` (16 \
-         bytes): allowed where nothing higher was promised, whatever the row's own version is */
-#define PEER_VERSIONS \
-  32u /* LIST: all rows of every key, from `ver` down where it begins at one \
-       */
-#define PEER_MARK \
-  64u /* COMMIT: of the mark of a killed version, which stands where its row stood */
+/* READ returns only the rows whose op_id is in data_id, or those of the "null" version if that is
+ * zero. */
+#define PEER_BY_OP 8u
+/* The sender of an ACCEPT knows a chosen higher row and has promises at `from` (16 bytes). The
+ * drive stores the row, whatever its version, unless it has promised more. */
+#define PEER_BELOW 16u
+/* LIST returns all rows of every key, and begins below `ver` if that is set. */
+#define PEER_VERSIONS 32u
+/* The COMMIT is for the mark of a killed version, which stands in its row's place. */
+#define PEER_MARK 64u
 /* reply.flags */
-#define PEER_SUPERSEDED \
-  1u /* ACCEPT acked without storing: a chosen higher row is known (counts as an ack) */
+/* The drive acked an ACCEPT without storing it, because it has a chosen higher row. */
+#define PEER_SUPERSEDED 1u
 
-#define PEER_KILLED 2u /* with it: because this version was killed */
+#define PEER_KILLED 2u /* It did so because this version was killed. */
 
 enum bucket_state { BUCKET_ACTIVE = 1, BUCKET_DELETING = 2, BUCKET_DELETED = 3 };
 
@@ -115,7 +130,7 @@ struct peer_call {
   struct peer_request req;
   struct peer_reply reply;
   void (*done)(struct peer_call *call);
-  /* the peer's own */
+  /* The rest is private to the peer. */
   struct peer *peer;
   struct list link;
   uint64_t started_ms;
@@ -138,12 +153,13 @@ struct peer {
   uint32_t latency_us; /* smoothed time of a READ or FETCH; 0 unknown; see peer_latency_us */
   uint64_t latency_ms; /* env_now_ms of its last sample */
   uint64_t full_ms;    /* env_now_ms when it last had no room for data; 0: never */
-  /* PUTs and DELETEs that W other drives have taken and this one still works on; their buffers. */
+  /* These count the writes, and their buffers, that W other drives have acked while this one still
+   * works on them. */
   unsigned lag_ops;
   size_t lag_bytes;
 };
 
-/* The loop's own; the admin page of another loop looks at `up`. */
+/* Only the peer's own loop sets `up`, but the admin page reads it from another. */
 static inline void peer_set_up(struct peer *peer, bool up) {
   __atomic_store_n(&peer->up, up, __ATOMIC_RELAXED);
 }
@@ -154,15 +170,16 @@ void peer_cancel(struct peer_call *call);
 /* Frees reply.body. Safe twice. */
 void peer_call_release(struct peer_call *call);
 
-/* For peers: a READ or FETCH was answered after `us`; one is still waited for after `us`. */
+/* A peer calls these when a READ or FETCH was answered after `us`, or is still pending after
+ * `us`. */
 void peer_latency_note(struct peer *peer, uint64_t us, uint64_t now_ms);
 void peer_latency_waits(struct peer *peer, uint64_t us, uint64_t now_ms);
-/* What is known of it now: it halves every PEER_LATENCY_HALF_MS, so that a peer that was avoided
- * because it was slow is tried again. 0: unknown. */
+/* Returns the peer's latency, or 0 if unknown. It halves every PEER_LATENCY_HALF_MS, so that
+ * gateways try a slow peer again. */
 uint32_t peer_latency_us(const struct peer *peer, uint64_t now_ms);
 
-/* Bodies. Encoders are used by drives, decoders by the object layer; decoded views borrow from the
- * body. */
+/* Drives encode the bodies below, and the object layer decodes them. Decoded structs borrow from
+ * the body. */
 enum chunk_state { CHUNK_NONE = 0, CHUNK_WHOLE = 1, CHUNK_MISSING = 2 };
 
 struct peer_row {
@@ -172,8 +189,8 @@ struct peer_row {
   uint8_t chunk_state; /* of this drive's chunk of row.data_id; CHUNK_WHOLE for rows without data */
 };
 
-/* Rows newest first, down to and including the newest C row; `more` where PEER_ROWS_MAX cut them.
- */
+/* The rows of a key, from the newest down to the newest C row. `more` says that PEER_ROWS_MAX cut
+ * them off. */
 struct peer_rows {
   struct version promised, floor;
   unsigned count;
@@ -181,7 +198,8 @@ struct peer_rows {
   struct peer_row rows[PEER_ROWS_MAX];
   struct slice killed; /* killed_count records, newest first: of versions above the last row */
   unsigned killed_count;
-  uint8_t killed_room[PEER_ROWS_MAX * PEER_KILLED_BYTES]; /* for who makes a reply of a list's */
+  /* A reply that is built from a list entry keeps its marks here. */
+  uint8_t killed_room[PEER_ROWS_MAX * PEER_KILLED_BYTES];
   struct slice inline_chunk; /* of rows[0] when asked for and inline; data == NULL otherwise */
   unsigned inline_unit_count;
   uint32_t inline_crcs[PEER_UNITS_MAX];
@@ -196,7 +214,8 @@ struct peer_killed {
 struct peer_killed peer_killed_at(const struct peer_rows *rows, unsigned i);
 void peer_killed_put(uint8_t record[PEER_KILLED_BYTES], const struct peer_killed *killed);
 
-/* ERR_PROTOCOL for a malformed body; ERR_CORRUPT where a row's CRC fails (not a replier then). */
+/* Returns ERR_PROTOCOL for a malformed body, and ERR_CORRUPT if a row's CRC fails. The drive is
+ * then not a replier. */
 _must_check_ int peer_rows_decode(struct slice body, const struct id128 *bucket, struct slice key,
                                   struct peer_rows *ret_rows);
 _must_check_ int peer_rows_encode(const struct peer_rows *rows, uint8_t **ret_body,
@@ -222,8 +241,8 @@ struct peer_list_entry {
   bool corrupt; /* a row of this key fails its CRC: this drive is no replier for the key */
   struct peer_list_row rows[PEER_ROWS_MAX];
 };
-/* `end`: nothing follows. Walk with peer_list_next until it returns 0; 1 = an entry; ERR_PROTOCOL.
- */
+/* A page of a LIST; `end` says that it is the last. peer_list_next returns 1 for each entry, then
+ * 0, or ERR_PROTOCOL. */
 struct peer_list {
   bool end;
   unsigned count;
@@ -231,8 +250,7 @@ struct peer_list {
 };
 _must_check_ int peer_list_open(struct slice body, struct peer_list *ret_list);
 _must_check_ int peer_list_next(struct peer_list *list, struct peer_list_entry *ret_entry);
-/* Appends to a writer; the drive writes the header with peer_list_header first and patches it at
- * the end. */
+/* The drive writes the header first, appends the entries, and patches the header at the end. */
 void peer_list_put_header(struct byte_writer *w, bool end, unsigned count);
 void peer_list_patch_header(struct byte_writer *w, bool end, unsigned count);
 void peer_list_put_entry(struct byte_writer *w, const struct peer_list_entry *e);
@@ -252,7 +270,7 @@ _must_check_ int peer_keys_next(struct byte_reader *r,
                                 struct peer_key_entry *ret_entry); /* 1, 0 at the end, or error */
 void peer_keys_put(struct byte_writer *w, const struct peer_key_entry *e);
 void peer_keys_put_end(struct byte_writer *w, struct slice cursor);
-/* After peer_keys_next returned 0. */
+/* Returns the cursor, once peer_keys_next has returned 0. */
 struct slice peer_keys_cursor(struct byte_reader *r);
 
 #endif

@@ -1,9 +1,9 @@
-/* placement.h: which drives hold a key (ARCHITECTURE.md, PROTOCOL.md 10).
+/* placement.h: decides which drives hold a key (docs/protocol.md 10).
  *
- * The first slot table is a pure function of the map: for every partition, drives are ranked by
- * weighted rendezvous hash (all weights are 1 today) of "host id/drive name" and N are taken so
- * that no zone, then no host, holds more than its fair share. The table is then stored, and only
- * the stored one counts. */
+ * The first slot table is a pure function of the map. For every partition it ranks the drives by a
+ * rendezvous hash of "host id/drive name", with equal weights, and takes N so that no zone and then
+ * no host holds more than its fair share. The drives store that table, and only the stored one
+ * counts. */
 #ifndef KOFN_STORAGE_PROTOCOL_PLACEMENT_H
 #define KOFN_STORAGE_PROTOCOL_PLACEMENT_H
 
@@ -24,7 +24,7 @@ struct placement {
 _must_check_ int placement_build(const struct cluster_map *map, struct placement **ret_placement);
 void placement_free(struct placement *p);
 
-/* Stored form: drives by stable name, so that it is independent of numbering. */
+/* Encodes the table for storage. It names drives by their stable names, not by their numbers. */
 _must_check_ int placement_encode(const struct placement *p, const struct cluster_map *map,
                                   uint8_t **ret_bytes, size_t *ret_len);
 _must_check_ int placement_decode(struct slice bytes, const struct cluster_map *map,
@@ -37,7 +37,7 @@ void map_digest(const char *canonical, uint8_t out[SHA256_LEN]);
 /* First 8 bytes of SHA-256(bucket uuid, key) mod PARTITION_COUNT. */
 unsigned placement_partition(const struct id128 *bucket, struct slice key);
 
-/* Every partition of the pool has at least `count` drives with have[drive]. */
+/* Returns whether every partition of the pool has at least `count` drives with have[drive]. */
 bool placement_covered(const struct placement *p, unsigned pool, const bool have[MAP_DRIVES_MAX],
                        unsigned count);
 

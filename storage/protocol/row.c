@@ -99,7 +99,7 @@ static void row_put_attrs(struct byte_writer *w, const struct row *row, const st
   store_be16(w->data + length_at, (uint16_t)(w->len - length_at - 2)); /* <= ROW_BYTES_MAX */
 }
 
-/* Whether it must fail for its size, so that a failed writer afterwards means no memory. */
+/* The size is checked first, so that a failed writer afterwards means that memory ran out. */
 static bool row_too_large(const struct row *row, const struct attr *attrs, unsigned attr_count) {
   size_t total = ROW_FIXED_BYTES + row->etag.len + (row->manifest_len ? 4 : 0);
   total += row_has_data(row) ? sizeof(struct id128) * profile_n(&row->profile) : 0;

@@ -35,15 +35,16 @@ struct attr {
 struct row {
   struct version ver;
   uint8_t kind;
-  bool keep;            /* written while versioning was enabled: later writes do not drop it */
-  bool marker;          /* ROW_TOMB: a delete marker, which lists of versions show */
-  struct id128 op_id;   /* the client operation; survives a re-proposal. The version of its first
-                           proposal (version_as_id), so that it can be found */
+  bool keep;   /* written while versioning was enabled: later writes do not drop it */
+  bool marker; /* ROW_TOMB: a delete marker, which lists of versions show */
+  /* This names the client's operation, also after a new proposal. It is the version of the first
+   * proposal (version_as_id). */
+  struct id128 op_id;
   struct id128 data_id; /* the immutable chunk set; zero for an empty object or a tombstone */
   struct profile profile;
   uint64_t size;
-  /* Not 0: the object came in parts. data_id names the upload (upload_key.h), and under it stands
-   * not the object but a manifest of so many bytes (manifest.h). */
+  /* If this is not 0, the object came in parts. data_id then names the upload (upload_key.h), and
+   * its blob is a manifest of this length (get/manifest.h). */
   uint32_t manifest_len;
   uint64_t mtime_ms;                   /* wall clock: Last-Modified */
   struct slice etag;                   /* without quotes */
@@ -67,11 +68,11 @@ _must_check_ int row_decode(struct slice bytes, const struct id128 *bucket, stru
 bool row_attr(const struct row *row, size_t *at, struct attr *ret_attr);
 /* The named attribute's value, or an empty slice with data == NULL. */
 struct slice row_attr_find(const struct row *row, const char *name);
-/* What of attrs_raw a list carries: ATTR_CLASS, or nothing. */
+/* Returns the attributes that a list carries: ATTR_CLASS, or none. */
 struct slice row_listed_attrs(const struct row *row);
 
-/* What stands at the front of an encoded row, without a look at its CRC: for walks through rows of
- * which most are of no interest. ERR_CORRUPT where it cannot be a row. */
+/* The front of an encoded row. row_peek reads it without checking the CRC, for walks that skip most
+ * rows, and returns ERR_CORRUPT for bytes that cannot be a row. */
 struct row_peek {
   uint8_t kind;
   bool keep, marker;
@@ -79,17 +80,18 @@ struct row_peek {
   struct id128 op_id;
 };
 _must_check_ int row_peek(struct slice bytes, struct row_peek *ret_peek);
-/* The same where something is concluded from it, also that the row is another's: checks the CRC. */
+/* Works like row_peek and checks the CRC. Use it before drawing any conclusion, even that the row
+ * is of another version. */
 _must_check_ int row_peek_sound(struct slice bytes, const struct id128 *bucket, struct slice key,
                                 struct row_peek *ret_peek);
 
-/* The mark of a killed version: ver and op_id say the same. */
+/* Returns the mark of a killed version, whose ver equals its op_id. */
 struct row row_killed(const struct id128 *op_id, bool keep, uint64_t mtime_ms);
 
 static inline bool row_has_data(const struct row *row) {
   return row->kind == ROW_PUT && row->size > 0;
 }
-/* The bytes that stand under data_id. */
+/* Returns the length of the blob under data_id. */
 static inline uint64_t row_blob_len(const struct row *row) {
   return row->manifest_len ? row->manifest_len : row->size;
 }

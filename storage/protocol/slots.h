@@ -1,4 +1,4 @@
-/* slots.h: sets of slots as bit masks (bit i = slot i). Internal to this folder. */
+/* slots.h: sets of slots as bit masks, where bit i is slot i. */
 #ifndef KOFN_STORAGE_PROTOCOL_SLOTS_H
 #define KOFN_STORAGE_PROTOCOL_SLOTS_H
 

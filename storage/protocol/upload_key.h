@@ -1,19 +1,20 @@
-/* upload_key.h: where the uploads of a bucket and their parts stand in the index (PROTOCOL.md 6).
+/* upload_key.h: where the uploads of a bucket and their parts stand in the index (docs/protocol.md
+ * 6).
  *
- * A bucket's uuid ends with a zero byte. With another last byte it names a space of its own beside
- * the objects, whose keys are on the same drives as the object that they are for:
+ * A bucket's uuid ends with a zero byte. With another last byte it names a separate space, whose
+ * keys lie on the same drives as the object that they are for:
  *
  *   objects   K
  *   uploads   K 01 UPLOAD          one register for each upload that is not over
  *   parts     PPPP UPLOAD NNNNN    one row for each part; PPPP is the partition of K in hex
  *
- * (With f3 as that byte it names the registers of the bucket's versions, which are documents of the
- * system pool: doc.h.)
+ * With f3 as that byte it names the registers of the bucket's versions, which are documents of the
+ * system pool (doc.h).
  *
- * UPLOAD is 32 hex digits. Its first 12 are the milliseconds when it was begun, so that the uploads
- * of a key stand in that order. Its last 8 are zero: with the CRC32C of a manifest there it is the
- * data_id under which that manifest stands. Who completes the same upload with other parts makes
- * other data, which must not pass for the first. Every function here is pure. */
+ * UPLOAD has 32 hex digits. The first 12 are its start in milliseconds, which orders the uploads of
+ * a key. The last 8 are zero. With a manifest's CRC32C in their place, it is that manifest's
+ * data_id, so two completes with different parts never share a data_id. Every function here is
+ * pure. */
 #ifndef KOFN_STORAGE_PROTOCOL_UPLOAD_KEY_H
 #define KOFN_STORAGE_PROTOCOL_UPLOAD_KEY_H
 
@@ -29,20 +30,21 @@
 #define UPLOAD_DONE_ATTR "upload-done"
 #define UPLOAD_DONE_PLAIN "plain" /* its value in a bucket that never kept versions, */
 #define UPLOAD_DONE_KEPT "kept"   /* and in others */
-/* Hex: the name of the version that the upload becomes, or became. */
+/* This attribute has the op_id, in hex, of the version that the upload becomes. */
 #define UPLOAD_FIRST_ATTR "upload-first"
 _Static_assert(OBJECT_KEY_BYTES_MAX + UPLOAD_KEY_TAIL_LEN <= KEY_BYTES_MAX, "a register's key");
 
 enum key_space { SPACE_OBJECTS = 0x00, SPACE_UPLOADS = 0xf1, SPACE_PARTS = 0xf2 };
 
-/* Of any uuid that stands in a bucket's place; SPACE_OBJECTS for what is neither of the others. */
+/* Returns the space of a uuid. Any that is not of uploads or parts is SPACE_OBJECTS. */
 enum key_space space_of(const struct id128 *bucket);
 /* The same bucket's uuid in another space. */
 struct id128 space_uuid(const struct id128 *bucket, enum key_space space);
 
-/* `out` has room for KEY_BYTES_MAX; returns the length. key: 1 to OBJECT_KEY_BYTES_MAX bytes. */
+/* Writes the key of an upload's register and returns its length. `out` has room for KEY_BYTES_MAX,
+ * and `key` has 1 to OBJECT_KEY_BYTES_MAX bytes. */
 size_t upload_key(struct slice key, const struct id128 *upload, uint8_t *out);
-/* The object's key and the upload of a register's key. ERR_INVALID: it is none. */
+/* Splits a register's key into the object's key and the upload, or returns ERR_INVALID. */
 _must_check_ int upload_key_parse(struct slice register_key, struct slice *ret_key,
                                   struct id128 *ret_upload);
 
@@ -50,11 +52,12 @@ _must_check_ int upload_key_parse(struct slice register_key, struct slice *ret_k
 struct id128 manifest_data_id(const struct id128 *upload, struct slice manifest);
 struct id128 upload_of_data(const struct id128 *data_id);
 
-/* What the keys of an upload's parts begin with; partition: of the object's key. */
+/* Writes the common prefix of an upload's parts. `partition` is that of the object's key. */
 void parts_prefix(unsigned partition, const struct id128 *upload, uint8_t out[PARTS_PREFIX_LEN]);
 void part_key(unsigned partition, const struct id128 *upload, unsigned number,
               uint8_t out[PART_KEY_LEN]);
-/* `key` is a part's key, or a prefix as above (then *ret_number is 0). ERR_INVALID: neither. */
+/* Parses a part's key, or the prefix of parts, for which *ret_number is 0. Returns ERR_INVALID for
+ * anything else. */
 _must_check_ int part_key_parse(struct slice key, unsigned *ret_partition, struct id128 *ret_upload,
                                 unsigned *ret_number);
 

@@ -11,7 +11,8 @@ struct version {
 };
 
 #define VERSION_HLC_SHIFT 16
-/* A node refuses versions further than this above every clock it knows (PROTOCOL.md 2). */
+/* A drive refuses versions further than this above every clock that it knows (docs/protocol.md
+ * 2). */
 #define VERSION_FUTURE_MS_MAX 60000
 
 static inline int version_cmp(const struct version *a, const struct version *b) {

@@ -1,7 +1,7 @@
 /* list.c: ListObjects, versions 1 and 2.
  *
- * A continuation token is hex(HMAC-SHA256(cluster secret, bucket uuid, key) cut to 16 bytes, key):
- * any host can check it, and nobody can make one up. Source: S3 API reference, ListObjectsV2 and
+ * A continuation token is hex(HMAC-SHA256(cluster secret, bucket uuid, key) cut to 16 bytes, key).
+ * Any host can check it, and a client cannot forge one. Source: S3 API reference, ListObjectsV2 and
  * ListObjects. */
 #include "server/s3/request/list.h"
 
@@ -20,7 +20,7 @@ struct list_query {
   unsigned max_keys;
 };
 
-/* The list's own things, from the request to the answer. */
+/* The state of one list request. */
 struct list_answer {
   struct s3_op *op;
   struct list_query q;
@@ -47,7 +47,7 @@ static void token_write(struct byte_writer *w, const struct s3_op *op, struct sl
   xml_text(w, "NextContinuationToken", slice_str(hex));
 }
 
-/* The key inside, or ERR_INVALID. */
+/* Checks a token and copies its key, or returns ERR_INVALID. */
 static int token_read(const struct s3_op *op, struct slice token, uint8_t *key, size_t *ret_len) {
   uint8_t plain[TOKEN_BYTES_MAX], mac[SHA256_LEN];
   if (token.len % 2 || token.len <= 2 * TOKEN_MAC_LEN || token.len > 2 * TOKEN_BYTES_MAX)
@@ -62,7 +62,7 @@ static int token_read(const struct s3_op *op, struct slice token, uint8_t *key, 
   return 0;
 }
 
-/* 0, or an S3 error with words. */
+/* Parses the query. An error comes with its message in `words`. */
 static int list_query_parse(struct list_answer *a, const char **words) {
   struct s3_op *op = a->op;
   struct list_query *q = &a->q;

@@ -9,8 +9,8 @@
 
 #define SERVICE_BUCKETS_MAX 10000 /* of one answer, as in S3 */
 
-/* Pages of all buckets are read until one more of the caller's is found than was asked for: only
- * then is there a next answer. */
+/* The handler reads pages of all buckets until it has found one more of the caller's than the
+ * limit. Only then does it send a continuation token. */
 struct service_list {
   struct byte_writer out;
   struct slice prefix, region; /* len 0: every one */
@@ -81,7 +81,7 @@ static void service_list_page(void *arg, int err, const struct bucket_info *buck
                 service_list_page, op);
 }
 
-/* Absent or empty: all that an answer holds. */
+/* Without the parameter the limit is the most that an answer holds. */
 static int parse_limit(struct slice text, unsigned *ret) {
   uint64_t v = 0;
   *ret = SERVICE_BUCKETS_MAX;

@@ -24,7 +24,7 @@ struct versions_answer {
   struct object_versions *list;
 };
 
-/* 0, or an S3 error with words. */
+/* Parses the query. An error comes with its message in `words`. */
 static int versions_query_parse(struct s3_op *op, struct versions_query *q, const char **words) {
   q->prefix = s3_param(op, "prefix");
   q->delimiter = s3_param(op, "delimiter");

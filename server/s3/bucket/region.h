@@ -8,18 +8,17 @@
 
 #include "server/s3/request/op.h"
 
-/* S3's first region: its name is not told in a LocationConstraint, requests to it make buckets in
- * every region, and who makes a bucket of his there again is told that it was made. */
+/* S3's first region is special: its LocationConstraint is empty, requests to it may create buckets
+ * in every region, and an owner may create a bucket again there. */
 #define S3_REGION_FIRST "us-east-1"
 
-/* A CreateBucket may put its bucket there: `location` is the text of its LocationConstraint, which
- * names no pool. */
+/* Returns whether CreateBucket accepts this LocationConstraint, which names no pool. */
 bool s3_region_allowed(const struct s3_op *op, struct slice location);
-/* Where the bucket lies, as clients see it. */
+/* Returns the region that clients see for a bucket. */
 struct slice s3_region_of(const struct s3_op *op, const struct bucket_info *bucket);
-/* The request is for S3's first region. */
+/* Returns whether the request is for us-east-1. */
 bool s3_region_first(const struct s3_op *op);
-/* The LocationConstraint names a region, and not S3's first one. */
+/* Returns whether the LocationConstraint names a region other than us-east-1. */
 bool s3_region_elsewhere(const struct s3_op *op, struct slice location);
 
 #endif

@@ -41,7 +41,8 @@ static void versioning_anew(void *arg, int err, const struct bucket_info *info) 
   s3_settings_need(op, versioning_set);
 }
 
-/* A conflict: the bucket has another document by now, which may be about something else. */
+/* A conflict means that the bucket's settings have changed meanwhile, perhaps in another
+ * section. */
 static void versioning_done(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   struct versioning_op *v = op->state;
@@ -67,7 +68,6 @@ static void versioning_set(struct s3_op *op) {
                         op);
 }
 
-/* 0, or an S3 error. */
 static int versioning_parse(struct slice xml, enum bucket_versioning *ret_to) {
   struct xml_doc doc = {0};
   int err = xml_read(xml, VERSIONING_ELEMENTS_MAX, &doc);

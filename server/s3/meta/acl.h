@@ -25,25 +25,28 @@ enum s3_acls { S3_ACLS_NONE, S3_ACLS_CANNED, S3_ACLS_ALL };
 enum s3_acls s3_acls_in(const struct s3 *s3, struct slice ownership);
 enum s3_acls s3_acls_of(const struct s3_op *op);
 
-/* An ACL is the text of access/grants.h: empty for `private`, data == NULL where none is asked for. It
- * lives as long as the op. Each returns 0, or an S3 error with words in op->refusal. */
+/* The functions below yield an ACL as the text of access/grants.h, which lives as long as the op.
+ * It is empty for `private`, and its data is NULL if the request names none. An error has its
+ * message in op->refusal. */
 int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl);
-/* What a request asks for in its headers (x-amz-acl, x-amz-grant-*). */
+/* Reads the ACL from x-amz-acl and x-amz-grant-*. */
 int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
                    unsigned count, struct slice *ret_acl);
-/* The same of an AccessControlPolicy document about something of `owner`'s (canonical id). */
+/* Reads the ACL from an AccessControlPolicy document. `owner` is the resource owner's canonical
+ * id. */
 int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struct slice owner,
                     struct slice *ret_acl);
-/* What a PUT of ?acl asks for, by header or document, and may; `owner` as in bucket_info. */
+/* Reads the ACL of a PUT ?acl from headers or body, and checks that the bucket allows it. */
 int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct slice *ret_acl);
-/* Does the public access block let this ACL be set? */
+/* Checks that the public access block allows this ACL. */
 int s3_acl_allowed(const struct s3_settings *settings, struct slice acl);
 
-/* What the op writes with this ACL belongs to the writer, not to the bucket's owner. */
+/* Returns whether an object written with this ACL belongs to its writer instead of the bucket's
+ * owner. */
 bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl);
 /* Adds the ACL, and the writer where it is the owner, to op->write.attrs. */
 int s3_acl_attach(struct s3_op *op, struct slice acl);
-/* Whose an object is, as in bucket_info; `room` may hold it. */
+/* Returns the owner of an object, which may be copied into `room`. */
 const char *s3_acl_owner(const struct s3_op *op, const struct row *row,
                          char room[CONFIG_CANONICAL_ID_LEN + 1]);
 void s3_acl_write(struct byte_writer *w, const struct s3_op *op, const char *owner,

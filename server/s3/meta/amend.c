@@ -14,7 +14,7 @@
 #define AMEND_ROUNDS_MAX 6
 
 static void amend_fail(struct s3_op *op, int err) {
-  if (op->gone) /* nobody reads it */
+  if (op->gone) /* The answer only ends the op. */
     s3_answer_error(op, S3E_INTERNAL);
   else
     s3_answer_error(op, s3_error_of(err == -ENOMEM ? ERR_SLOW_DOWN : err, false));
@@ -61,7 +61,7 @@ static void amend_register(struct s3_op *op) {
 
 /* ---- the bucket's mark ---- */
 
-/* Leaves a mark that is there as it is: then the change only waits until everybody believes it. */
+/* Keeps an existing mark. The change then only waits until every gateway has it. */
 static int mark_soon(void *arg, struct slice document, struct byte_writer *ret) {
   struct s3_settings *settings = NULL;
   int err = document.len ? s3_settings_parse(document, &settings) : 0;
@@ -77,7 +77,7 @@ static int mark_on(void *arg, struct slice document, struct byte_writer *ret) {
   return s3_settings_edit(document, S3_SECTION_REGISTERS, SLICE_LIT(S3_REGISTERS_ON), ret);
 }
 
-/* Whoever does not see it yet sets it again. */
+/* A request that does not see the mark yet sets it again. */
 static void marked_on(void *arg, int err, const struct bucket_info *info) {}
 
 static void marked_soon(void *arg, int err, const struct bucket_info *info) {

@@ -1,18 +1,18 @@
-/* amend.h: other tags, or another ACL, for a version that is there; whichever of its key it is.
+/* amend.h: changes the tags or the ACL of any version.
  *
  *   what its key holds -> object_amend: its row
  *   an older one -> (the bucket's mark, once ->) its register (register.h)
  *
- * Where the mark is set, registers take every change, for a version that is the newest today may
- * have been below others, and be so again. The mark is set in two steps: "soon", which every
- * gateway believes a second later, when none changes rows any more; then "on", which tells the
- * others that they need not wait for that. */
+ * Once a bucket has the mark, registers take every change, because the newest version may have been
+ * an older one before and may become one again. The mark is set in two steps. "soon" reaches every
+ * gateway within a second, after which none changes rows. "on" then tells later requests that they
+ * need not wait. */
 #ifndef KOFN_SERVER_S3_META_AMEND_H
 #define KOFN_SERVER_S3_META_AMEND_H
 
 #include "server/s3/request/op.h"
 
-/* op->state begins with it. The first members are the caller's. */
+/* The handler's op->state must begin with this struct, and the handler fills its first members. */
 struct s3_amend {
   const char *name;                /* of the attribute */
   unsigned keeps;                  /* S3_ATTRS_*: what else of the row stays */
@@ -24,8 +24,8 @@ struct s3_amend {
   unsigned rounds;
 };
 
-/* Gives the version of the op's key that was found another value of the attribute, which lives as
- * long as the op, and answers; or calls `again`. `row` is not needed any more when this returns. */
+/* Sets the attribute of the found version to `value`, which lives as long as the op. It then
+ * answers, or calls `again`. It does not need `row` after it returns. */
 void s3_amend(struct s3_op *op, const struct row *row, struct slice value);
 
 #endif

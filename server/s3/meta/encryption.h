@@ -1,5 +1,4 @@
-/* encryption.h: encryption in requests: what format/sse.h decides, for the handlers that write and read
- * data.
+/* encryption.h: applies what format/sse.h decides to the requests that write and read data.
  *
  *   writing: s3_attrs_collect (calls s3_sse_collect) -> s3_sse_put -> s3_sse_answer
  *   reading: s3_sse_look -> object_get_cipher -> s3_sse_answer
@@ -14,15 +13,15 @@
  * 0, or an S3 error with op->refusal. */
 _must_check_ int s3_sse_collect(struct s3_op *op, const struct http_header *headers,
                                 unsigned count);
-/* The cipher key and, where S3 gives no MD5, an ETag. */
+/* Gives a PUT its cipher key, and an ETag where S3 does not use the MD5. */
 void s3_sse_put(struct s3_op *op, struct object_put_args *args);
-/* NULL: nothing is encrypted. */
+/* Returns the key, or NULL without encryption. */
 const uint8_t *s3_sse_key(const struct s3_sse *sse);
-/* How what has this attribute (data == NULL: none) is read, with the request's headers that begin
- * with `prefix`. 0, or an S3 error with op->refusal. */
+/* Finds the key of an object from its attribute (data == NULL if it has none) and the request's
+ * headers that begin with `prefix`. An error has its message in op->refusal. */
 _must_check_ int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix,
                              struct s3_sse *ret);
-/* The headers of an answer about what op->sse says. */
+/* Adds the answer's headers about op->sse. */
 void s3_sse_answer(struct s3_op *op);
 
 /* PutBucketEncryption's body: 0 with the section's text in `w`, or an S3 error. */

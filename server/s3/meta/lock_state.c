@@ -170,7 +170,7 @@ static void kill_configured(void *arg, int err, struct s3_settings *settings) {
     kill_now(k);
 }
 
-/* As it is now: the caller may have looked long ago, before the bucket had object lock. */
+/* The bucket is looked up again, because it may have got object lock since the caller looked. */
 static void kill_bucket(void *arg, int err, const struct bucket_info *info) {
   struct version_kill *k = arg;
   if (err == 0 && !id128_eq(&info->uuid, &k->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;

@@ -1,11 +1,11 @@
-/* lock_state.h: the lock of one version as it stands now, and deleting versions, which asks it.
+/* lock_state.h: the current lock of a version, and the deletion of versions, which obeys it.
  *
  *   written with the version (S3_LOCK_ATTR of its row) -> changed: its register (register.h)
  *
- * A DELETE of a version cannot be refused by drives. So who deletes one in a bucket with object
- * lock writes into its register first that it is going: from then on nobody can lock it, and of a
- * lock and a deletion at the same time one wins. The "null" version cannot be locked: a PUT that
- * began before the bucket kept versions, and still brings its body, replaces it. */
+ * Drives cannot refuse the deletion of a version. In a bucket with object lock, the gateway
+ * therefore first writes "deleted" into the version's register. No request can lock it after that,
+ * so of a concurrent lock and deletion one wins. The "null" version cannot be locked, because a PUT
+ * that began before versioning was enabled may still replace it. */
 #ifndef KOFN_SERVER_S3_META_LOCK_STATE_H
 #define KOFN_SERVER_S3_META_LOCK_STATE_H
 
@@ -18,13 +18,14 @@ struct s3_lock_state {
 };
 
 typedef void (*s3_lock_find_cb)(void *arg, int err, const struct s3_lock_state *state);
-/* Of the version that `row` is. -ENOMEM, ERR_CORRUPT, or 0 and cb runs once, later: 0,
- * ERR_UNAVAILABLE, ... `key` and `row` are not needed any more when this returns. */
+/* Reads the lock of the version in `row`. Returns -ENOMEM or ERR_CORRUPT, or 0 and then calls cb
+ * once, later. It does not need `key` and `row` after it returns. */
 _must_check_ int s3_lock_find(struct object_layer *o, const struct bucket_info *bucket,
                               struct slice key, const struct row *row, s3_lock_find_cb cb,
                               void *arg);
 
-/* Replaces what was found, within that callback. cb as of s3_register_change. */
+/* Replaces the lock, from within the callback of s3_lock_find. cb works as for
+ * s3_register_change. */
 _must_check_ int s3_lock_change(struct object_layer *o, const struct bucket_info *bucket,
                                 struct slice key, const struct id128 *op_id,
                                 const struct s3_lock_state *was, const struct s3_lock *to,
@@ -43,10 +44,10 @@ _must_check_ int s3_version_kill(struct s3 *s3, const struct bucket_info *bucket
                                  object_kill_cb cb, void *arg);
 
 struct s3_op;
-/* Whether the request asks to pass over governance, and may: 0. cb runs once, now or later. */
+/* Calls cb once, now or later, with 0 if the request asks to bypass GOVERNANCE and may do so. */
 void s3_lock_may_bypass(struct s3_op *op, struct slice key, const struct object_version *version,
                         void (*cb)(void *arg, int err), void *arg);
-/* x-amz-object-lock-* of an answer about a version; `row`: as s3_version_now gives it. */
+/* Adds the x-amz-object-lock-* headers. `row` must come from s3_version_now. */
 void s3_lock_headers(struct s3_op *op, const struct row *row);
 
 #endif

@@ -1,13 +1,11 @@
-/* register.h: what is said of a version after it was written: its lock, its tags, its ACL.
+/* register.h: stores the lock, tags and ACL that a version gets after it was written.
  *
- *   the attributes of its row, with those of its register in their place: what holds
- *
- * A row's attributes change only while it is what its key holds (object_amend): an older one that
- * is proposed again would become the newest. So each version has a register beside the bucket
- * (doc.h), under its own name, which changes by compare-and-swap alone. Locks always stand there;
- * tags and ACLs do from the moment when those of an older version were changed in that bucket
- * (amend.h). A mark in the bucket's document says so: without it, and without object lock,
- * nobody looks for a register. */
+ * A row's attributes can change only while it is the newest (object_amend), because an older row
+ * that is proposed again would become the newest. Each version therefore has a register (doc.h),
+ * which changes by compare-and-swap and whose attributes replace those of the row. Locks always
+ * stand there. Tags and ACLs do once those of an older version have changed in that bucket, which a
+ * mark in its settings records (amend.h). Without that mark and without object lock, no request
+ * reads a register. */
 #ifndef KOFN_SERVER_S3_META_REGISTER_H
 #define KOFN_SERVER_S3_META_REGISTER_H
 
@@ -19,19 +17,19 @@
 
 struct s3_register {
   char etag[ETAG_BYTES_MAX + 1]; /* empty: there is none yet */
-  struct slice attrs;            /* as a row has them; one without a value: there is none */
+  struct slice attrs;            /* encoded as in a row; an empty value removes the attribute */
 };
 
-/* The attributes that a register's document holds, some in `room`. ERR_CORRUPT where it does not
- * end with one: what it says of a lock must not pass for nothing. */
+/* Finds the attributes in a register's document. Returns ERR_CORRUPT for a truncated one, so that a
+ * damaged lock does not pass for no lock. */
 _must_check_ int s3_register_parse(struct slice document, struct byte_writer *room,
                                    struct slice *ret_attrs);
-/* `attrs` with one of them replaced. */
+/* Writes `attrs` with one attribute replaced. */
 void s3_register_set(struct slice attrs, struct slice name, struct slice value,
                      struct byte_writer *w);
-/* Those of a row with those of its register in their place; returns how many. */
+/* Writes a row's attributes with those of its register in their place, and returns their number. */
 unsigned s3_register_overlay(const struct row *row, struct slice attrs, struct byte_writer *w);
-/* data == NULL: nothing was said. */
+/* Returns an attribute of the register, or data == NULL. */
 struct slice s3_register_get(const struct s3_register *r, const char *name);
 
 /* `r` is valid until the callback ends. 0, ERR_UNAVAILABLE, ... */
@@ -40,22 +38,22 @@ typedef void (*s3_register_cb)(void *arg, int err, const struct s3_register *r);
 _must_check_ int s3_register_find(struct object_layer *o, const struct bucket_info *bucket,
                                   struct slice key, const struct id128 *op_id, s3_register_cb cb,
                                   void *arg);
-/* Replaces one attribute of what was found. cb as of doc_write_start: where s3_register_raced() of
- * its error, it has to be found and judged again. */
+/* Replaces one attribute of a register that was found. cb works as for doc_write_start. If
+ * s3_register_raced is true for its error, the caller reads and judges the register again. */
 _must_check_ int s3_register_change(struct object_layer *o, const struct bucket_info *bucket,
                                     struct slice key, const struct id128 *op_id,
                                     const struct s3_register *was, const char *name,
                                     struct slice value, void (*cb)(void *arg, int err), void *arg);
 bool s3_register_raced(int err);
 
-/* For who has found a version (object_get_ops.found, with what that was given): calls `known` in
- * the same way, now or later, with the row's attributes as they are by now. `key` lives until
- * then. */
+/* To read a version's current tags, ACL or lock, call s3_version_now from object_get_ops.found with
+ * the same arguments. It calls `known` in the same way, now or later, with the current attributes
+ * in the row. `key` must live until then. */
 typedef void (*s3_version_known)(void *arg, struct object_get *get, int err, const struct row *row);
 void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                     struct object_get *get, int err, const struct row *row, s3_version_known known,
                     void *arg);
-/* The same for who looked the bucket up long ago. */
+/* Works like s3_version_now, but looks the bucket up again first. */
 void s3_version_now_anew(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
                          struct object_get *get, int err, const struct row *row,
                          s3_version_known known, void *arg);

@@ -151,7 +151,7 @@ static void settings_needed(void *arg, int err, struct s3_settings *settings) {
   struct s3_op *op = arg;
   op->settings = settings;
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
-  if (err < 0) /* what the owner has forbidden is not known: nothing is allowed */
+  if (err < 0) /* Without the settings we do not know what the owner forbids. */
     s3_answer_error(op, s3_error_of(err, true));
   else
     op->after_settings(op);

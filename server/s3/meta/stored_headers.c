@@ -180,7 +180,7 @@ static int collect_acl(struct s3_op *op, const struct http_header *headers, unsi
   return refused ? refused : s3_acl_attach(op, acl);
 }
 
-/* What the three headers say: 0, or an S3 error. */
+/* Reads the three x-amz-object-lock-* headers. */
 static int read_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
                      unsigned parts, struct s3_lock *lock) {
   struct slice mode = find(headers, count, "x-amz-object-lock-mode");

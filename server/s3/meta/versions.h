@@ -9,21 +9,22 @@
 
 #define S3_VERSION_ID_BYTES 33
 
-/* ?versionId of the request. 0 with *ret_named telling whether there is one (the "null" version of
- * a bucket without versioning is the object itself: none), or an S3 error and op->refusal. */
+/* Reads ?versionId, and says in *ret_named whether it names a version. In a bucket without
+ * versioning "null" means the object itself and names none. An error has its message in
+ * op->refusal. */
 _must_check_ int s3_version_asked(struct s3_op *op, struct object_version *ret_version,
                                   bool *ret_named);
-/* Starts a HEAD of the version that the request names, or of what the key holds; `arg` is op, and
- * op->running.get the operation. 0, or an S3 error and op->refusal: nothing was started. */
+/* Starts a HEAD of the version that the request names, or of the newest. The callbacks get the op,
+ * and op->running.get is the operation. After an error nothing has started. */
 _must_check_ int s3_version_look(struct s3_op *op, const struct object_get_ops *ops);
-/* ERR_INVALID for what is no version id. */
+/* Parses a version id, or returns ERR_INVALID. */
 _must_check_ int s3_version_parse(struct slice id, struct object_version *ret_version);
 void s3_version_id(bool keep, const struct id128 *op_id, char id[S3_VERSION_ID_BYTES]);
-/* x-amz-version-id, where the bucket has or had versioning. */
+/* Adds x-amz-version-id if the bucket has or had versioning. */
 void s3_version_header(struct s3_op *op, bool keep, const struct id128 *op_id);
-/* The same for what was just written: S3 names no "null" version then, but that of a copy. */
+/* Adds it for a write, where S3 leaves out a "null" version except for a copy. */
 void s3_version_written(struct s3_op *op, bool keep, const struct id128 *op_id);
-/* What was found is a delete marker: the headers that say so. */
+/* Adds the headers that tell the client that a delete marker was found. */
 void s3_version_marker_headers(struct s3_op *op, int err, const struct row *marker);
 
 #endif

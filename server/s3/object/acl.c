@@ -55,8 +55,9 @@ static void acl_found(void *arg, struct object_get *get, int err, const struct r
     return;
   }
   op->running.get = NULL;
+  /* The answer only ends the op. */
   if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+    s3_answer_error(op, S3E_INTERNAL);
   else
     acl_change(op, row);
   object_get_close(get);

@@ -128,7 +128,7 @@ static void copy_was_read(struct s3_copy *c, int err) {
   cb(c->read_arg, err, err < 0 ? 0 : c->got);
 }
 
-/* One thing that can be said now; false: nothing. */
+/* Runs one callback that is due. Returns false if none is. */
 static bool copy_step(struct s3_copy *c) {
   if (c->read_cb && c->read_cancelled) {
     copy_was_read(c, ERR_CANCELLED);

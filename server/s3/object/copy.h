@@ -30,15 +30,16 @@ struct s3_copy_args {
   struct slice source_key;
   const struct object_version *version; /* copied; NULL: the newest */
   const struct s3_copy_part *part;      /* NULL: the copy is an object */
-  /* The source was found. Fills `put` (its body is the copy's own; of a part bucket, key and sums
-   * count) and the range to copy, which is all of it at first. 0, or an S3 error: nothing is
-   * written. `row` goes when this returns; `get` is for object_get_cipher alone. */
+  /* Runs when the source was found. It fills `put` except for the body (for a part only bucket, key
+   * and sums count), and may narrow the range, which is the whole source at first. After an error
+   * nothing is written. `row` is valid until this returns, and `get` is only for
+   * object_get_cipher. */
   int (*found)(void *arg, struct object_get *get, const struct row *row,
                struct object_put_args *put, uint64_t *offset, uint64_t *len);
   /* As object_put_args.body_ended. May be NULL. */
   int (*ended)(void *arg, const struct object_put_sums *sums);
-  /* `refused`: an S3 error, from `found` or of the source; else what became of the put. The
-   * copy is gone when this returns. */
+  /* Reports the end. `refused` is an error of `found` or of the source; without one, the result is
+   * the PUT's. The copy is freed when this returns. */
   void (*done)(void *arg, int refused, const struct object_put_result *r);
   void *arg;
 };
@@ -52,7 +53,7 @@ struct s3_copy;
 /* `done` runs exactly once, later. -ENOMEM, ERR_SLOW_DOWN: nothing was started. */
 _must_check_ int s3_copy_start(struct s3 *s3, const struct s3_copy_args *args,
                                struct s3_copy **ret_copy);
-/* Any time before `done`, which still runs. */
+/* Cancels the copy at any time before `done`, which still runs. */
 void s3_copy_cancel(struct s3_copy *copy);
 
 #endif

@@ -73,7 +73,7 @@ int s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source) {
   return S3E_INVALID_ARGUMENT;
 }
 
-/* Who may write here need not be somebody who may read there. */
+/* A caller that may write the target may still be forbidden to read the source. */
 static void source_authorized(void *arg, int err) {
   struct s3_copy_source *source = arg;
   struct s3_op *op = source->op;

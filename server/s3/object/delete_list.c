@@ -94,7 +94,7 @@ static struct slice keep(struct delete_reader *r, struct slice s) {
   return kept;
 }
 
-/* False: no <Object> that means anything. */
+/* Reads one <Object>. Returns false if it is malformed. */
 static bool read_object(struct delete_reader *r, const struct xml_node *node) {
   const struct xml_node *key = xml_child(node, "Key");
   if (!key || key->text.len == 0 || r->list->count == S3_DELETE_KEYS_MAX) return false;

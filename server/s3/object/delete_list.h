@@ -26,7 +26,8 @@ struct s3_delete_list {
   uint8_t *bytes; /* what the slices point into */
 };
 
-/* ERR_INVALID: no such document, no keys, or more than 1000; -ENOMEM. `body` may go. */
+/* Parses the document and copies what it needs. Returns ERR_INVALID if it is malformed or has no
+ * keys or more than 1000, or -ENOMEM. */
 _must_check_ int s3_delete_read(struct slice body, struct s3_delete_list *ret);
 void s3_delete_free(struct s3_delete_list *list);
 

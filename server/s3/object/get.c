@@ -47,7 +47,8 @@ static bool get_is_overridden(const struct s3_op *op, struct slice header) {
   return false;
 }
 
-/* Who puts a link together must not make a public object a page of HTML: only who signs may. */
+/* Only signed requests may override headers. Otherwise any link could show a public object as an
+ * HTML page. */
 static bool get_overrides_refused(const struct s3_op *op) {
   for (size_t i = 0; i < ARRAY_LEN(overrides) && !op->identity; i++)
     if (s3_param(op, overrides[i].param).data) return true;
@@ -65,7 +66,7 @@ static void get_attr_header(struct s3_op *op, const struct attr *attr) {
   if (slice_eq(attr->name, SLICE_LIT(S3_TAGS_ATTR)))
     http_header_addf(op->req, "x-amz-tagging-count", "%u", s3_tags_stored_count(attr->value));
   if (!s3_attr_is_header(attr->name)) return;
-  /* STANDARD is what no header says. */
+  /* S3 sends no header for STANDARD. */
   if (slice_eq(attr->name, SLICE_LIT("x-amz-storage-class")) &&
       slice_eq(attr->value, SLICE_LIT("STANDARD")))
     return;
@@ -134,7 +135,7 @@ static void get_part_sum(struct s3_op *op, const struct row *row, const struct u
   }
 }
 
-/* `part`: of `parts` ones, or NULL. */
+/* Sends the object or a range. If `part` is not NULL, the range is that part, one of `parts`. */
 static void get_send(struct s3_op *op, struct object_get *get, const struct row *row,
                      const struct s3_range *range, const struct upload_part *part, unsigned parts) {
   int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
@@ -270,7 +271,7 @@ static void get_known(void *arg, struct object_get *get, int err, const struct r
   if (op->gone) {
     op->running.get = NULL;
     object_get_close(get);
-    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+    s3_answer_error(op, S3E_INTERNAL); /* The answer only ends the op. */
     return;
   }
   op->running.get = get;
@@ -296,7 +297,7 @@ static void get_done(void *arg, int err, bool sent_any) {
 static const struct object_get_ops get_ops = {get_found, get_done};
 
 void s3_object_get(struct s3_op *op) {
-  /* Where the parts lie is data, too. */
+  /* Finding a part needs the manifest, which is data. */
   bool want_data = op->req->method == HTTP_M_GET || s3_param(op, "partNumber").data, named;
   struct object_version version;
   int refused = s3_version_asked(op, &version, &named);

@@ -28,7 +28,7 @@ static unsigned ask_of(struct slice one) {
   return 0;
 }
 
-/* False: a name that is none. */
+/* Adds the listed attributes. Returns false for an unknown name. */
 static bool asks_add(struct slice list, unsigned *asked) {
   while (list.len > 0) {
     const uint8_t *comma = memchr(list.data, ',', list.len);
@@ -44,7 +44,7 @@ static bool asks_add(struct slice list, unsigned *asked) {
   return true;
 }
 
-/* 0: none; or an error is answered. */
+/* Returns the attributes that the request asks for, or 0. */
 static unsigned attributes_asked(struct s3_op *op) {
   unsigned asked = 0;
   bool good = true;
@@ -176,7 +176,7 @@ void s3_object_attributes(struct s3_op *op) {
     return;
   }
   a->asked = asked;
-  /* Where the parts lie is data. */
+  /* Listing the parts needs the manifest, which is data. */
   if (object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
                                asked & ASK_PARTS, &ops, op, &op->running.get) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);

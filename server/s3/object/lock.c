@@ -137,8 +137,9 @@ static void lock_may_bypass(void *arg, int err) {
   struct s3_op *op = arg;
   struct lock_op *l = op->state;
   l->bypass = err == 0;
+  /* The answer only ends the op. */
   if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+    s3_answer_error(op, S3E_INTERNAL);
   else
     lock_begin(op);
 }

@@ -288,7 +288,7 @@ static int post_checksum(struct post_op *p) {
   return 0;
 }
 
-/* A name becomes that of a header. */
+/* Field names become header names, so they must be valid as such. */
 static bool post_names_ok(const struct form *f) {
   for (unsigned i = 0; i < f->field_count; i++) {
     struct slice name = f->fields[i].name;
@@ -364,7 +364,7 @@ static void post_signed(struct s3_op *op) {
     post_authorize(op);
 }
 
-/* The key, with the file's name in it. 0, or an S3 error. */
+/* Sets the key, with ${filename} filled in. */
 static int post_key(struct post_op *p) {
   static const char mark[] = "${filename}";
   struct s3_op *op = p->op;
@@ -408,10 +408,10 @@ static void post_fields_complete(struct post_op *p) {
   bool claims = s->policy.data || s->algorithm.data || s->credential.data || s->signature.data ||
                 s->access_key_id.data || s->signature_v2.data;
   p->policy = (struct form_policy){.max = UINT64_MAX};
-  if (claims)
-    s3_auth_policy(op, s, post_signed);
+  if (claims) s3_auth_policy(op, s, post_signed);
+  /* The form is anonymous. */
   else
-    post_authorize(op); /* as nobody */
+    post_authorize(op);
 }
 
 /* ---- the fields ---- */

@@ -56,7 +56,7 @@ static void tags_found(void *arg, struct object_get *get, int err, const struct 
   }
   op->running.get = NULL;
   if (op->gone) {
-    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it */
+    s3_answer_error(op, S3E_INTERNAL); /* The answer only ends the op. */
   } else {
     op->body.len = 0; /* of an earlier round */
     s3_amend(op, row, slice_of(t->stored, t->stored_len));

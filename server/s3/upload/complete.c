@@ -2,8 +2,8 @@
  *
  *   the list -> (the object layer finds the parts ->) what is chosen of them -> the object
  *
- * It may take long: see request/slow_answer.h. Completed once more, an upload is answered as it was, with what
- * the object says of itself. Source: Amazon S3 API reference. */
+ * It may take long; see request/slow_answer.h. A repeated complete gets the same answer, made from
+ * the stored object. Source: Amazon S3 API reference. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -68,7 +68,7 @@ static void complete_keep_sum(struct complete_op *c, const struct s3_upload_sum 
   snprintf(c->sum_text, sizeof c->sum_text, "%.*s", (int)text.len, (const char *)text.data);
 }
 
-/* The bucket's retention begins when there is something to retain. */
+/* The bucket's default retention begins when the object is made. */
 static int complete_retain(const struct s3_op *op, const struct row *row,
                            struct upload_choice *choice) {
   struct s3_lock lock;

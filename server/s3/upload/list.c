@@ -199,7 +199,7 @@ static void uploads_advance(struct uploads_op *l) {
   if (l->running == 0) uploads_end(l);
 }
 
-/* The list goes when this returns: its keys are copied. */
+/* Copies the keys, because the list is freed after its callback. */
 static int uploads_keep(struct uploads_op *l, const struct upload_item *items, unsigned count) {
   size_t room = 1, used = 0;
   for (unsigned i = 0; i < count; i++) room += items[i].key.len;
@@ -228,7 +228,7 @@ static void uploads_listed(void *arg, int err, const struct upload_item *items, 
   uploads_advance(l);
 }
 
-/* 0, or an S3 error with op->refusal. */
+/* Parses the query. An error has its message in op->refusal. */
 static int uploads_query(struct uploads_op *l) {
   struct s3_op *op = l->op;
   l->prefix = s3_param(op, "prefix");
@@ -244,7 +244,7 @@ static int uploads_query(struct uploads_op *l) {
       l->key_marker.len > OBJECT_KEY_BYTES_MAX)
     return S3E_INVALID_ARGUMENT;
   op->refusal = "Invalid uploadId marker";
-  /* Without a key it says nothing, and is passed over. */
+  /* An upload-id-marker without a key-marker is ignored. */
   if (l->key_marker.len > 0 && l->id_marker.len > 0 &&
       s3_upload_id_parse(l->id_marker, &l->after) < 0)
     return S3E_INVALID_ARGUMENT;

@@ -43,7 +43,7 @@ static struct part_op *part_begin(struct s3_op *op) {
   return NULL;
 }
 
-/* As long as the text will be. */
+/* Returns the note, which already has its final length. */
 static struct slice part_note(const struct part_op *p) {
   const struct s3_upload_sum *sum = &p->upload.sum;
   return slice_of(p->note, sum->on || sum->by_default ? checksum_text_len(sum->kind) : 0);
@@ -91,7 +91,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
   s3_answer(op, 200, (struct slice){NULL, 0});
 }
 
-/* Parts of an upload are checked in one way. */
+/* All parts of an upload use the same checksum algorithm. */
 static int part_sum_check(struct s3_op *op, struct part_op *p) {
   const struct s3_upload_sum *sum = &p->upload.sum;
   bool sent = op->payload.has_sum;

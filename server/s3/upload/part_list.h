@@ -49,8 +49,8 @@ struct s3_parts {
   struct s3_part_listed *listed;
   unsigned count;
 };
-/* A client that sent a part again may list it again: of entries with one number the last counts. 0,
- * or an S3 error. */
+/* Parses the client's list. A client that sent a part again may list it again, and the last entry
+ * of a number counts. */
 _must_check_ int s3_parts_read(struct slice xml, struct s3_parts *ret_parts);
 void s3_parts_free(struct s3_parts *parts);
 
@@ -60,8 +60,8 @@ struct s3_parts_claim {
   struct slice value, type, size;
 };
 
-/* 0 with `choice` filled (its `chosen` is the receiver's to free), or an S3 error with `words`.
- */
+/* Holds the list against the stored parts and fills `choice`, whose `chosen` the receiver frees. An
+ * error has its message in `words`. */
 _must_check_ int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
                                  const struct s3_upload_sum *sum, const struct upload_part *parts,
                                  unsigned count, struct upload_choice *choice, char words[200]);

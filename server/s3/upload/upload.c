@@ -125,7 +125,7 @@ static void create_done(void *arg, int err, const struct id128 *upload) {
   s3_answer_xml(op, &w);
 }
 
-/* Beside what the object will have. */
+/* Adds the attributes that belong to the upload, not to the object. */
 static int create_note(struct s3_op *op, const struct s3_upload *u) {
   const struct attr notes[] = {
       {SLICE_LIT(UPLOAD_ALGORITHM), slice_str(checksum_name(u->sum.kind))},

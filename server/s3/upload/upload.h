@@ -15,14 +15,14 @@ struct s3_upload {
   struct id128 id;
   struct s3_upload_sum sum;
   char storage_class[32];                      /* "STANDARD" where none was given */
-  char initiator[CONFIG_CANONICAL_ID_LEN + 1]; /* "" for somebody without a name */
+  char initiator[CONFIG_CANONICAL_ID_LEN + 1]; /* "" for an anonymous caller */
   char owner[CONFIG_CANONICAL_ID_LEN + 1];     /* of the object to be; "": the bucket's */
   char sse[S3_SSE_TEXT_BYTES];                 /* how its parts are encrypted */
 };
 
 /* An upload id as text, or ERR_INVALID. */
 _must_check_ int s3_upload_id_parse(struct slice text, struct id128 *ret_id);
-/* What its register says. */
+/* Reads an upload from its register. */
 void s3_upload_of_row(const struct row *row, struct s3_upload *ret);
 /* What a failed operation on an upload is answered with. */
 enum s3_error s3_upload_error(int err);

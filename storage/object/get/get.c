@@ -30,7 +30,7 @@ enum get_state {
   GET_SETTLING,
   GET_RESOLVING,
   GET_FOUND,   /* `found` was called; read or close comes */
-  GET_LISTING, /* the parts, for who asked for them; then FOUND again */
+  GET_LISTING, /* The caller asked for the parts. GET_FOUND follows again. */
   GET_STREAMING,
   GET_ENDING, /* end_err is delivered by the timer */
   GET_ENDED,
@@ -115,7 +115,7 @@ static void get_timers_stop(struct object_get *get) {
   env_timer_stop(get->o->env, &get->search.give_up);
 }
 
-/* The last callback; the caller must not touch `get` behind it. */
+/* Runs the last callback. The caller must not touch `get` afterwards. */
 static void get_end(struct object_get *get, int err, bool sent_any) {
   get->state = GET_ENDED;
   gather_close(TAKE(get->gather));
@@ -128,7 +128,8 @@ static void get_end(struct object_get *get, int err, bool sent_any) {
   get_drop(get);
 }
 
-/* The same, for what was found to be a marker: the row is the replies', which go afterwards. */
+/* Works like get_end for a delete marker. `row` borrows from the replies, which are freed
+ * afterwards. */
 static void get_end_marker(struct object_get *get, const struct row *row) {
   struct gather *g = TAKE(get->gather);
   bool listed = row->marker;
@@ -148,8 +149,8 @@ static void get_end_later(struct object_get *get, int err) {
   env_timer_start(get->o->env, &get->timer, 0);
 }
 
-/* True where this heal was not asked for a moment ago: a hot object that misses a chunk must not
- * cost a write for every GET. */
+/* Returns true unless this heal was requested a moment ago. A hot object that lacks a chunk must
+ * not cost a write for every GET. */
 static bool heal_is_new(struct object_layer *o, const struct version *ver, uint32_t missing) {
   for (unsigned i = 0; i < OBJECT_HEALED_MAX; i++) {
     if (version_cmp(&o->healed[i].ver, ver) != 0) continue;
@@ -174,13 +175,13 @@ static void get_step(void *arg, struct gather *g);
 
 static uint32_t get_hedge_ms(const struct object_get *get, uint32_t ask) {
   uint32_t us = 0;
-  uint32_t quick = ask & ~get->place.slow; /* a slow one is not waited for longer */
+  uint32_t quick = ask & ~get->place.slow; /* A slow drive does not lengthen the wait. */
   slots_foreach(i, quick ? quick : ask) us = MAX(us, get->place.peers[i]->latency_us);
   uint64_t ms = (uint64_t)us * GET_HEDGE_LATENCY_TIMES / 1000;
   return (uint32_t)MAX(GATHER_HEDGE_MS, MIN(ms, GET_HEDGE_MS_MAX));
 }
 
-/* One round of READ at `ask`, hedged to the rest. */
+/* Sends one round of READs to the slots in `ask`, and hedges to the others. */
 static int get_read(struct object_get *get, uint32_t ask) {
   struct gather_args args = {.place = &get->place,
                              .key = get_key(get),
@@ -267,7 +268,8 @@ static void get_undetermined(struct object_get *get, const struct classification
     env_timer_start(env, &get->timer, GET_REREAD_MS);
     return;
   }
-  /* A look that was begun late gets its time too: a settle must know who holds what. */
+  /* A round that began late still gets its time, because a settle must know which drives hold the
+   * row. */
   uint64_t until = MAX(get->search.patience_ms, get->search.read_ms + GATHER_HEDGE_MS);
   if (gather_done(get->gather) || now >= until)
     get_settle(get, c);
@@ -275,7 +277,7 @@ static void get_undetermined(struct object_get *get, const struct classification
     env_timer_start(env, &get->timer, until - now);
 }
 
-/* Copies the row: the replies go before it does. */
+/* Copies the row, because it outlives the replies. */
 static int get_keep_row(struct object_get *get, const struct classification *c) {
   uint8_t *bytes = malloc(c->bytes.len);
   if (!bytes) return -ENOMEM;
@@ -292,8 +294,8 @@ static int get_keep_row(struct object_get *get, const struct classification *c) 
   return 0;
 }
 
-/* A drive that missed the last proposal of this version, or that one above it was killed, may have
- * its chunk below what its reply ended with. */
+/* A drive's reply may end above its chunk of this version, if it missed the last proposal or the
+ * kill of a newer version. This asks again by op_id. */
 static bool get_look_below(struct object_get *get, const struct classification *c) {
   struct version named = version_of_id(&c->row.op_id);
   bool elsewhere = c->buried > 0 || version_cmp(&named, &c->row.ver) != 0;
@@ -354,7 +356,7 @@ static void get_decide(struct object_get *get) {
     case VERDICT_TOO_FEW:
       break;
   }
-  bool cut = c.replies >= get->place.r; /* a reply ended before the answer did */
+  bool cut = c.replies >= get->place.r; /* A reply was cut off above the deciding row. */
   if (!gather_done(g)) {
     if (cut) gather_ask_more(g, slots_all(get->place.n));
   } else if (cut) {
@@ -448,7 +450,8 @@ static void get_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   get_end(get, err, sent_any);
 }
 
-/* The chunks that came with the replies: a small object needs no second round trip. */
+/* Collects the chunks that came with the replies, so that a small object needs no second round
+ * trip. */
 static bool get_inline_chunks(const struct object_get *get, struct stripe_reader_inline *chunks) {
   bool any = false;
   uint64_t stripes = row_geometry(&get->found.row).stripe_count;
@@ -477,7 +480,7 @@ static struct get_stream_args get_stream_args_of(struct object_get *get) {
                                   .arg = get};
 }
 
-/* The replies go, unless what was started reads from them. */
+/* Frees the replies, unless the stream reads inline chunks from them. */
 static void get_gather_done(struct object_get *get, bool any_inline) {
   if (any_inline)
     gather_stop(get->gather);

@@ -8,10 +8,12 @@
 
 #include "storage/object/object.h"
 
-/* `chosen`: indexes into `parts`. The caller frees *ret_bytes. ERR_TOO_LARGE, -ENOMEM. */
+/* Encodes the parts whose indexes are in `chosen`. The caller frees *ret_bytes. The errors are
+ * ERR_INVALID and -ENOMEM. */
 _must_check_ int manifest_encode(const struct upload_part *parts, const uint32_t *chosen,
                                  unsigned count, uint8_t **ret_bytes, size_t *ret_len);
-/* size: of the object; ERR_CORRUPT unless the parts make it. Allocated; the caller frees. */
+/* Decodes a manifest into an array that the caller frees. Returns ERR_CORRUPT unless the parts add
+ * up to `size`. */
 _must_check_ int manifest_decode(struct slice bytes, uint64_t size, struct upload_part **ret_parts,
                                  unsigned *ret_count);
 

@@ -151,7 +151,7 @@ int parts_stream_start(struct object_layer *o, const struct get_stream_args *arg
   s->place = *args->place;
   s->profile = args->row->profile;
   s->upload = upload_of_data(&args->row->data_id);
-  s->place.reading = s->upload; /* the parts to come are not thrown away meanwhile */
+  s->place.reading = s->upload; /* This keeps the later parts in the drives' trash. */
   s->parts = parts;
   s->count = count;
   s->skip = args->offset;

@@ -9,17 +9,17 @@
 #include "storage/object/get/stream.h"
 
 struct manifest_read;
-/* err 0: parts are the receiver's to free. `bad` as of get_stream. */
+/* On success the receiver frees `parts`. `bad` has the same meaning as in get_stream_cb. */
 typedef void (*manifest_read_cb)(void *arg, int err, struct upload_part *parts, unsigned count,
                                  uint32_t bad);
-/* args: place, row, healthy and inline_chunks count. Cannot be cancelled: it is short, and every
- * step of it has a deadline. */
+/* Reads a manifest, using place, row, healthy and inline_chunks of `args`. It cannot be cancelled,
+ * but it is short and each step has a deadline. */
 _must_check_ int manifest_read_start(struct object_layer *o, const struct get_stream_args *args,
                                      manifest_read_cb cb, void *arg);
 
 struct parts_stream;
-/* args: as of get_stream_start, but cb's `bad` is always 0: chunks of parts that are missing are
- * reported to the heal queue under the part's own key. `parts` stays the caller's until cb. */
+/* Works like get_stream_start, except that `bad` is always 0: it reports missing chunks to the heal
+ * queue itself, under the part's key. `parts` must live until cb. */
 _must_check_ int parts_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                     const struct upload_part *parts, unsigned count,
                                     struct parts_stream **ret_stream);

@@ -54,8 +54,8 @@ static void stream_end(struct get_stream *s) {
   cb(arg, err, sent_any, bad);
 }
 
-/* The next bytes of the oldest window as slices; units that stand side by side are one. Returns how
- * many slices; *ret_bytes what they hold. */
+/* Describes the next bytes of the oldest window as slices, joining adjacent units. Returns the
+ * number of slices, and their length in *ret_bytes. */
 static unsigned stream_slices(struct get_stream *s, uint64_t *ret_bytes) {
   const struct stripe_window *w = &s->windows[0];
   uint64_t per_stripe = stripe_data_bytes(&s->geometry.profile), at = s->at;
@@ -164,7 +164,7 @@ static void stream_write(struct get_stream *s) {
 
 static void stream_advance(struct get_stream *s) {
   if (s->err < 0 || s->at == s->end) {
-    /* What is being written must stay alive; a read that goes on is absorbed by the reader. */
+    /* A pending write still needs its buffer. The reader absorbs a pending read. */
     if (!s->writing) stream_end(s);
     return;
   }

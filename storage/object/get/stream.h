@@ -1,10 +1,9 @@
-/* stream.h: the bytes of one range, from a stripe reader into a sink. Used by get.c
- * only.
+/* stream.h: streams one range of a blob from a stripe reader into a sink.
  *
- *   reader -> window [-> decrypted] -> write to the sink (credit of one)
+ *   reader -> window [-> decrypted] -> write to the sink (one write at a time)
  *                 \-> meanwhile the next window is read, where a buffer is free
  *
- * At most two windows are held; a stream that holds one never waits for a buffer. */
+ * A stream holds at most two windows, and never waits for a buffer while it holds one. */
 #ifndef KOFN_STORAGE_OBJECT_GET_STREAM_H
 #define KOFN_STORAGE_OBJECT_GET_STREAM_H
 
@@ -13,8 +12,8 @@
 #include "storage/object/quorum/stripe_reader.h"
 
 struct get_stream;
-/* err 0: all bytes were written. `bad`: slots whose chunk is missing or rotten. The stream is gone
- * when this returns. */
+/* Success means that all bytes were written. `bad` has the slots whose chunk is missing or damaged.
+ * The stream is freed when this returns. */
 typedef void (*get_stream_cb)(void *arg, int err, bool sent_any, uint32_t bad);
 
 struct get_stream_args {
@@ -29,8 +28,8 @@ struct get_stream_args {
   void *arg;
 };
 
-/* Copies what it needs. cb runs later. -ENOMEM, ERR_INVALID (a row of another profile): nothing was
- * started. */
+/* Starts a stream and copies what it needs; cb runs later. After -ENOMEM, or ERR_INVALID for a row
+ * of another profile, nothing has started. */
 _must_check_ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                   struct get_stream **ret_stream);
 /* cb runs with ERR_CANCELLED, once a write that goes on has ended. */

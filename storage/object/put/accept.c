@@ -1,8 +1,10 @@
-/* accept.c: the row, its ACCEPT at every slot whose chunk is whole, and the answer; see put.h.
+/* accept.c: builds the row, sends its ACCEPT to every slot whose chunk is whole, and answers; see
+ * put.h.
  *
- * W acks: chosen; COMMIT at once, then the answer when every other slot has acked, failed or been
- * waited for (lag.c). Less: success can still be found out (recovery), or it is unknown.
- * Only where every drive that was asked has refused is it certain that nothing happened. */
+ * With W acks the PUT sends COMMIT at once, and answers when every other slot has acked, failed or
+ * been waited for long enough (lag.c). With fewer acks, recovery may still find a success, or the
+ * outcome is unknown. Nothing has happened for certain only if every drive that was asked has
+ * refused. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -25,10 +27,10 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
       .etag = slice_str(put->etag)};
   char longest[2 * MD5_LEN];
   memset(longest, '0', sizeof longest);
-  if (put->state ==
-      PUT_START) { /* a trial, to know before the body comes whether it is too large */
+  /* This trial finds a row that is too large before the body comes. */
+  if (put->state == PUT_START) {
     row.ver.hlc = MAX(row.ver.hlc, 1u);
-    row.size = put->body.length; /* an unknown length has data as far as this goes */
+    row.size = put->body.length; /* An unknown length counts as data here. */
     if (put->body.length == 0) row.data_id = (struct id128){{0}};
     if (!put->args.has_etag) row.etag = slice_of(longest, sizeof longest);
   }
@@ -78,7 +80,7 @@ void put_accept_late(struct object_put *put, unsigned slot) {
   if (a->pending >> slot & 1) put_ref(put);
 }
 
-/* Before the first ACCEPT of this round. */
+/* Fails a round that has not sent its first ACCEPT. */
 static void put_accept_cannot(struct object_put *put, int err) {
   if (put->accept.maybe)
     put_answer(put, ERR_UNKNOWN_OUTCOME);
@@ -94,8 +96,8 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     return;
   }
   if (!put->accept.mtime_ms) put->accept.mtime_ms = env_wall_ms(put->env);
-  if (!put->accept.maybe && !put->in_parts)
-    put->op_id = version_as_id(ver); /* nobody has seen another */
+  /* No drive has seen an earlier op_id. */
+  if (!put->accept.maybe && !put->in_parts) put->op_id = version_as_id(ver);
   uint8_t *bytes = NULL;
   size_t len = 0;
   int err = put_row_encode(put, ver, &bytes, &len);
@@ -123,7 +125,8 @@ static uint32_t put_accept_missing(const struct object_put *put) {
          ~put_trailing(put);
 }
 
-/* Every drive that was asked refused, or a promise round has proven that nothing was chosen. */
+/* Returns the error for a PUT that every asked drive refused, or that a promise round has proven
+ * not chosen. */
 static int put_accept_refusal(struct object_put *put) {
   const struct accept *a = &put->accept.round;
   slots_foreach(i, a->refused) {
@@ -139,7 +142,7 @@ static void put_accept_refused(struct object_put *put) {
   const struct accept *a = &put->accept.round;
   bool by_promise = put->conditional || put->in_parts;
   if (a->promised && put->in_parts && !put->name.again) {
-    put_fail(put, ERR_CONFLICT); /* its name can be taken back, and there will be another */
+    put_fail(put, ERR_CONFLICT); /* The upload can withdraw this version and name another. */
   } else if (a->promised && by_promise && put->promise.rounds < PUT_PROMISE_ROUNDS) {
     put_promise_begin(put, PUT_PROMISE);
   } else if (a->promised && !by_promise && put->accept.rounds < PUT_ACCEPT_ROUNDS) {
@@ -150,7 +153,7 @@ static void put_accept_refused(struct object_put *put) {
   }
 }
 
-/* W acks cannot come together any more. */
+/* Returns whether W acks have become impossible. */
 static bool put_accept_lost(struct object_put *put) {
   const struct accept *a = &put->accept.round;
   if (MUTANT(RETRY_AFTER_NACK) && a->promised && put->accept.rounds < PUT_ACCEPT_ROUNDS) {
@@ -180,7 +183,7 @@ static bool put_accept_lost(struct object_put *put) {
   return true;
 }
 
-/* Whether the answer waits for drives beyond W. */
+/* Returns whether the answer still waits for drives beyond W. */
 static bool put_accept_waits(struct object_put *put) {
   uint32_t waited_for = put->accept.round.pending | put_trailing(put);
   put_wait_w(put);
@@ -191,7 +194,8 @@ static bool put_accept_waits(struct object_put *put) {
 }
 
 #ifdef KOFN_TEST_SWITCHES
-/* As if the process had died here: no COMMIT, no answer. Cancelling it frees the memory. */
+/* A test switch stops the PUT here as if the process had died, without COMMIT or answer. Cancelling
+ * it frees the memory. */
 static bool put_accept_stops(struct object_put *put) {
   if (!put->o->test_stop_after_accepts) return false;
   if (put->accept.round.pending) return true;

@@ -20,8 +20,8 @@ static bool put_length_known(const struct object_put *put) {
   return put->body.length != BODY_LENGTH_UNKNOWN;
 }
 
-/* Stripes of a window: about 1 MiB of data, and never less than what may travel inside an ACCEPT,
- * so that a body of unknown length which turns out to be small is whole in its first window. */
+/* Returns the stripes of a window: about 1 MiB of data, and never less than an ACCEPT may carry. A
+ * small body of unknown length is thus whole in its first window. */
 static unsigned put_window_stripes(const struct object_put *put) {
   uint64_t stripe = stripe_data_bytes(&put->profile);
   uint64_t stripes = MIN(MAX(PUT_WINDOW_DATA_BYTES / stripe, 1), PEER_UNITS_MAX);
@@ -86,8 +86,8 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
   return false;
 }
 
-/* One byte beyond the declared length: the body's framing must end here, with whatever trailer and
- * checksum it has. */
+/* Handles the read of one byte beyond the declared length. The body's framing must end here, with
+ * its trailer and checksum. */
 static void put_body_probed(struct object_put *put, int err, size_t n) {
   if (err == 0 && n > 0) err = ERR_BODY_INVALID;
   if (err < 0)

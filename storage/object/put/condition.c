@@ -1,20 +1,19 @@
-/* condition.c: what a PUT must learn of the key before it may ACCEPT; see put.h.
+/* condition.c: learns what a PUT must know of the key before it may send ACCEPT; see put.h.
  *
- * Unconditional: READ from R drives, only for the highest version in sight (object_layer_mint goes above
- * it). Conditional: READ, which may answer false at once;
- * then, with the body staged, one writer at a time per gateway, the promise round, whose base
- * decides.
+ * An unconditional PUT reads R drives, only to find the highest version in sight. A conditional PUT
+ * also reads first, which may fail the condition at once. When its body is staged it runs the
+ * promise round, one writer of a key at a time in each gateway, and the base of that round decides.
  *
- * Recovery: some drives accepted, others refused because of a higher promise. The same promise
- * round tells what became of it: chosen (or made so: settle) is a success; a base below our version
- * proves that it never can be chosen; a foreign base above it proves nothing. */
+ * If some drives accepted and others refused because of a higher promise, the same round serves as
+ * recovery. The PUT succeeds if its version is chosen or can be settled. A base below that version
+ * proves that it is not chosen, and another writer's base above it proves nothing. */
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/put/put.h"
 #include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/settle.h"
 
-/* 0: true. `c` is CHOSEN, ABSENT or UNDETERMINED: the base is its row, or nothing. */
+/* Returns 0 if the conditions hold for the base. `c` is CHOSEN, ABSENT or UNDETERMINED. */
 static int put_condition(struct object_put *put, const struct classification *c) {
   const struct write_conditions *want = &put->args.conditions;
   bool exists = c->verdict != VERDICT_ABSENT && c->row.kind == ROW_PUT;
@@ -25,14 +24,15 @@ static int put_condition(struct object_put *put, const struct classification *c)
   return put->result.unmet == CONDITION_NONE ? 0 : ERR_PRECONDITION;
 }
 
-/* 1: enough is known, 0: wait, or an error. */
+/* Returns 1 if enough is known, 0 to wait, or an error. */
 static int put_query_look(struct object_put *put, struct gather *g) {
   if (slots_count(g->replied | g->pending | g->spare) < put->place.r) return ERR_UNAVAILABLE;
   if (slots_count(g->replied) < put->place.r) return 0;
   struct classification c;
   classify(&put->place, g->replies, &c);
   version_raise(&put->query.seen, &c.seen);
-  if (!put->conditional || put->name.again) return 1; /* again: it may stand there, or below */
+  /* A repeated proposal may itself be the base, or stand below it. */
+  if (!put->conditional || put->name.again) return 1;
   /* Only what is certain is answered here; the promise round decides the rest. */
   if (c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_ABSENT) {
     int err = put_condition(put, &c);
@@ -97,7 +97,8 @@ bool put_turn_step(struct object_put *put) {
     list_push_back(turns, &put->turn.link);
   }
   if (!put->turn.given) return false;
-  if (put->turn.waited) { /* most of those who waited have lost: a READ is enough to tell them */
+  /* Most writers that waited have lost, and a READ is enough to tell them. */
+  if (put->turn.waited) {
     put->state = PUT_RECHECK;
     put_query_start(put);
   } else {
@@ -130,8 +131,8 @@ void put_promise_begin(struct object_put *put, enum put_state state) {
   put->promise.done = false;
   put->promise.round = (struct promise){
       .o = put->o, .place = &put->place, .key = put->args.key, .done = put_promised};
-  /* A clock that was put right since would stamp the promise below our row, of which it then says
-   * nothing: and what is proposed again must stand above the place that names it. */
+  /* If the clock has been put back, the promise could fall below our row and would say nothing of
+   * it. A new proposal must also stand above the place that its op_id names. */
   if (state == PUT_RECOVER && !MUTANT(RECOVER_BELOW))
     put->promise.round.seen = put->accept.round.row.ver;
   if (put->name.given) version_raise(&put->promise.round.seen, &put->name.ver);
@@ -145,7 +146,7 @@ static void put_settled(void *arg, int err) {
   put_unref_advance(put);
 }
 
-/* At the promised version; the promise is not needed any more. */
+/* Proposes `row` at the promised version, and closes the promise. */
 static void put_settle_begin(struct object_put *put, const struct row *row) {
   const struct promise *p = &put->promise.round;
   put->settle.running = true;
@@ -160,8 +161,8 @@ static void put_settle_begin(struct object_put *put, const struct row *row) {
   promise_close(&put->promise.round);
 }
 
-/* What the key holds, or that it holds nothing, above the versions that are not to come any more.
- */
+/* Proposes what the key holds, or a tombstone, above the versions that must not be chosen any
+ * more. */
 static void put_settle_base(struct object_put *put) {
   const struct promise *p = &put->promise.round;
   struct row marker = {.kind = ROW_TOMB,
@@ -194,7 +195,8 @@ bool put_promise_step(struct object_put *put) {
     put_accept_start(put, &ver);
   } else if ((base->verdict == VERDICT_UNDETERMINED && !MUTANT(UNSETTLED_412)) ||
              put_upload_gives_up(put, err)) {
-    /* "False" would be a lie if the base were rolled back later: it is made chosen first. */
+    /* The base is settled first, because a failed condition would be wrong if the base rolled back
+     * later. */
     put->settle.result = err;
     put->state = PUT_SETTLE;
     put_settle_base(put);
@@ -239,11 +241,10 @@ static bool put_recover_purged(const struct object_put *put) {
   return false;
 }
 
-/* W drives promised above our version, and what may be chosen is older: ours is not chosen. That
- * alone is no failure: another resolver, which sees other drives, may hold it for possible and
- * propose it again, at a version above this promise. Only a row that W drives accept at the
- * promised version ends that: our own, which is the success; or, where the drives have no room for
- * ours, the base again (a marker where there is none). */
+/* W drives have promised above our version, and the base is older, so ours is not chosen. That is
+ * not yet a failure: a resolver that sees other drives may still propose it again above this
+ * promise. Only a row that W drives accept at the promised version prevents that. We propose our
+ * own, which is a success; or, if the drives have no room for it, the base or a tombstone. */
 static void put_recover_dead(struct object_put *put) {
   const struct promise *p = &put->promise.round;
   /* A row of a versioned bucket below the base may still be taken for one that was acknowledged. */
@@ -299,7 +300,7 @@ bool put_recover_step(struct object_put *put) {
   }
   bool absent = c->verdict == VERDICT_ABSENT;
   if (!absent && c->row.kind == ROW_KILLED && id128_eq(&c->row.op_id, &put->op_id)) {
-    put_answer(put, 0); /* it was chosen, for somebody saw it and has deleted it */
+    put_answer(put, 0); /* It was chosen, because a client saw it and deleted it. */
   } else if (!absent && id128_eq(&c->row.op_id, &put->op_id)) {
     put->recover.err = 0;
     if (c->verdict == VERDICT_CHOSEN) {

@@ -8,7 +8,7 @@
  * up, like one that is away, and the heal queue has its chunks. */
 #include "storage/object/put/put.h"
 
-/* W chunks and not one to spare: the object is worth the wait. A marker has no chunks. */
+/* An object without a spare chunk at W acks is worth the longer wait. A tombstone has no chunks. */
 static bool put_has_spare(const struct object_put *put) {
   return put->args.kind == ROW_TOMB || put->place.w > put->place.d;
 }

@@ -40,7 +40,8 @@ void put_answer(struct object_put *put, int err) {
   r->size = put->in_parts ? put->args.upload.size : put->body.size;
   r->mtime_ms = put->accept.mtime_ms;
   memcpy(r->etag, put->etag, sizeof r->etag);
-  if (put->args.upload.is_part) r->etag[2 * MD5_LEN] = 0; /* the rest is for who lists the parts */
+  /* Only the list of parts needs the rest. */
+  if (put->args.upload.is_part) r->etag[2 * MD5_LEN] = 0;
   STAT_ADD(stats->bytes_in, put->body.size);
   if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(stats->unavailable, 1);
   if (err == 0) {
@@ -100,7 +101,7 @@ void put_fail(struct object_put *put, int err) {
   env_timer_start(put->env, &put->timer, OBJECT_SUSPECT_MS);
 }
 
-/* Nothing of this PUT may be left on a drive, and the body must be the caller's again. */
+/* A failed PUT answers once its staged chunks are dropped and it no longer reads the body. */
 static bool put_fail_step(struct object_put *put) {
   if (put->stage.pending == 0 && !put->fail.drops_sent) {
     put->fail.drops_sent = true;
@@ -114,7 +115,7 @@ static bool put_fail_step(struct object_put *put) {
   return true;
 }
 
-/* What can be known without a byte of the body. */
+/* Runs the checks that need no body. */
 static int put_check_args(struct object_put *put) {
   unsigned up = 0;
   uint8_t *bytes;

@@ -1,21 +1,20 @@
-/* put.h: the parts of put.c (internal). PROTOCOL.md 2, 6 and 7 are what they do.
+/* put.h: the state that the files of a PUT share. They follow docs/protocol.md 2, 6 and 7.
  *
- *   put.c     start, cancel, put_advance, the end of an operation
+ *   put.c        start, cancel, put_advance, the end of an operation
  *   body.c       the body -> windows: buffers, reading
  *   code.c       a window -> units: MD5, encode, CRCs, chunk digests (CPU work)
  *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
- *   condition.c  READ, the queue of conditional writers, promise, settle; recovery of a lost
- *                    race
+ *   condition.c  READ, the queue of conditional writers, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
  *   accept.c     the row, ACCEPT, COMMIT, the answer
  *
  *   CHECK -> BODY -> [TURN -> RECHECK -> PROMISE -> SETTLE] -> ACCEPT -> [RECOVER] -> DONE
  *     (conditional only)                                        FAIL from anywhere before DONE
  *
- * Callbacks record in struct object_put; put_advance alone decides. Two windows at most: one is
- * read while the other is staged. The operation is reference counted (`refs` = callbacks that are
- * still to come); it is freed when it has answered and refs is 0. */
+ * Callbacks record in struct object_put, and put_advance alone decides. A PUT holds at most two
+ * windows, and reads one while it stages the other. `refs` counts the callbacks that are still to
+ * come. The PUT is freed when it has answered and refs is 0. */
 #ifndef KOFN_STORAGE_OBJECT_PUT_PUT_H
 #define KOFN_STORAGE_OBJECT_PUT_PUT_H
 
@@ -69,22 +68,23 @@ struct put_window {
   struct peer_unit units[MAP_SLOTS_MAX][PEER_UNITS_MAX]; /* by slot and stripe, once coded */
 };
 
-/* The body is a part of an upload, or the manifest of an object that came in parts. Of the latter
- * there is one version, whoever completes the upload and however often (PROTOCOL.md 6): `first` is
- * its name, which stands in the upload's register before the first ACCEPT. */
+/* Says that the body is a part of an upload, or the manifest of an object in parts. Such an object
+ * has one version, however many requests complete the upload (docs/protocol.md 6). `first` names
+ * that version, and stands in the upload's register before the first ACCEPT. */
 struct put_upload {
   bool is_part;
   struct slice note;     /* of a part: stands in its ETag; borrowed until the callback */
   struct attr note_tail; /* what the ETag has no room for; set by put_upload_begin */
-                         /* The rest: of an object. */
+                         /* The rest applies to a manifest. */
   struct id128 data_id;  /* of the manifest */
   uint64_t size;
   struct version first; /* zero: `name` is asked to keep the one that is given */
   bool look_only;       /* with `first`: not proposed where it is not there: ERR_PRECONDITION */
-  /* Called once, with the conditions true and the body whole; object_put_named goes on. */
+  /* Runs once, when the conditions hold and the body is whole. The PUT then waits for
+   * object_put_named. */
   void (*name)(void *arg, struct object_put *put, const struct version *first);
 };
-/* An error ends the PUT: nothing happened. Later than `name`, or inside it. */
+/* Continues a PUT, inside `name` or later. An error ends it without a change. */
 void object_put_named(struct object_put *put, int err);
 
 struct put_wait {
@@ -291,21 +291,22 @@ static inline struct put_window *put_window_of(struct object_put *put, uint64_t 
 /* code.c */
 _must_check_ int put_code_begin(struct object_put *put);
 void put_code_start(struct object_put *put, struct put_window *w);
-/* Fills digests, md5 and etag, and asks body_ended. ERR_BAD_DIGEST, or what that says. */
+/* Fills digests, md5 and etag, and calls body_ended. Returns ERR_BAD_DIGEST or that call's
+ * error. */
 _must_check_ int put_code_end(struct object_put *put);
 void put_code_abort(struct object_put *put);
 
 /* lag.c */
 /* Leaves out drives that lag, as far as W and a spare chunk allow. */
 void put_lag_leave_out(struct object_put *put);
-/* Keeps the peers' counts of what they lag behind with. */
+/* Updates each peer's count of the operations and bytes that it lags behind. */
 void put_lag_update(struct object_put *put);
 void put_wait_begin(struct object_put *put);
-/* W have acked; the first call counts. */
+/* Notes the time at which W drives have acked. Only the first call counts. */
 void put_wait_w(struct object_put *put);
-/* How long the drives beyond W are waited for, since put_wait_w, by what does not need them. */
+/* Returns how long after put_wait_w the PUT waits for drives that it does not need. */
 uint64_t put_wait_patience(const struct object_put *put);
-/* Whether `longest_ms` since put_wait_w are not over; arms the timer for their end. */
+/* Returns true, and arms the timer, while less than `longest_ms` have passed since put_wait_w. */
 bool put_wait_goes_on(struct object_put *put, uint64_t longest_ms);
 /* Slots whose last window is still being staged while the rest goes on. */
 static inline uint32_t put_trailing(const struct object_put *put) {
@@ -314,16 +315,17 @@ static inline uint32_t put_trailing(const struct object_put *put) {
 
 /* stage.c */
 void put_stage_start(struct object_put *put, struct put_window *w);
-/* Leaves out who is too slow; true when the window is staged at every live slot. */
+/* Leaves out drives that are too slow. Returns true when every live slot has the window. */
 bool put_stage_step(struct object_put *put);
 void put_stage_stop(struct object_put *put);
-/* Fewer than W live slots: which error. */
+/* Returns the error for a PUT with fewer than W live slots. */
 int put_stage_shortage(const struct object_put *put);
-/* This drive has no room for data. */
+/* Notes that a drive is full. */
 void put_no_space(struct object_put *put, unsigned slot);
-/* These drives took data: whatever they said a moment ago holds no more. */
+/* Notes that these drives took data and so are no longer full. */
 void put_has_space(struct object_put *put, uint32_t slots);
-/* Too few drives had room a moment ago: known without a byte of the body. */
+/* Returns whether too few drives had room a moment ago, so that the PUT can fail before its
+ * body. */
 bool put_room_is_gone(const struct object_put *put);
 /* DROP to those of `slots` that may hold a stage; returns how many were sent, and put_advance runs
  * when they have answered. */
@@ -345,27 +347,27 @@ void put_upload_begin(struct object_put *put);
 /* The ETag of a part says where its data is, so that a list of parts is enough to make an object of
  * them. */
 void put_upload_etag(struct object_put *put);
-/* 0: the version may be proposed on this base, as far as it goes; ERR_DONE: it stands there;
- * ERR_OVERTAKEN: whether it ever stood there makes no difference any more. */
+/* Returns 0 if the upload's version may be proposed on this base, ERR_DONE if it is the base, and
+ * ERR_OVERTAKEN if a later write stands above it. */
 _must_check_ int put_upload_condition(const struct object_put *put, const struct classification *c);
-/* True where the base leaves open whether it stands below: the state is PUT_LOOK then. */
+/* If the version may stand below the base, enters PUT_LOOK and returns true. */
 bool put_upload_look(struct object_put *put, const struct classification *base);
-/* True where others may propose the version again, although this PUT does not: the base has to
- * stand above it before anybody is told. */
+/* Returns true if this PUT gives the version up while other gateways may still propose it. The base
+ * must then stand above it before the client gets its answer. */
 bool put_upload_gives_up(const struct object_put *put, int err);
-/* True where the version has no name yet: the state is PUT_NAME then. */
+/* If the version has no name yet, enters PUT_NAME and returns true. */
 bool put_upload_name(struct object_put *put, const struct version *ver);
 bool put_name_step(struct object_put *put);
 
 /* accept.c */
-/* The chunk of a trailing slot is whole: its ACCEPT, if it is still wanted. */
+/* Sends the ACCEPT of a trailing slot whose chunk is now whole, if it is still wanted. */
 void put_accept_late(struct object_put *put, unsigned slot);
 /* Encodes the row as it would be, with `ver`; the caller frees. */
 _must_check_ int put_row_encode(struct object_put *put, const struct version *ver,
                                 uint8_t **ret_bytes, size_t *ret_len);
 void put_accept_start(struct object_put *put, const struct version *ver);
 bool put_accept_step(struct object_put *put);
-/* After the answer: COMMIT to late ackers; buffers and stages of those that are through. */
+/* After the answer, sends COMMIT to drives that ack late, and frees what finished slots hold. */
 void put_accept_trail(struct object_put *put);
 
 #endif

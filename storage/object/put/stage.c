@@ -1,9 +1,9 @@
-/* stage.c: a window's units to the drives, and who is left out; see put.h.
+/* stage.c: sends a window's units to the drives, and leaves out slow ones; see put.h.
  *
- * A slot leaves this PUT when its STAGE fails, or when W others have acked the window and it is
- * suspect or silent for OBJECT_SUSPECT_MS. What it holds is dropped when its call has ended. The
- * last window does not wait so long: a slot that is late with it trails behind, its ACCEPT follows
- * its STAGE. */
+ * A slot leaves the PUT when its STAGE fails, or when W others have acked the window and it is
+ * suspect or silent for OBJECT_SUSPECT_MS. The PUT drops its chunk once the call has ended. The
+ * last window does not wait that long: a slot that is late with it trails behind, and its ACCEPT
+ * follows its STAGE. */
 #include "config/base/err.h"
 #include "storage/object/put/put.h"
 #include "storage/object/quorum/oneway.h"

@@ -1,18 +1,19 @@
-/* upload.c: parts, and the object that is made of them; see put.h.
+/* upload.c: what a PUT does differently for a part or a manifest; see put.h.
  *
- * A part is a PUT of its own key whose ETag says more. The object is a PUT of the manifest that may
- * be tried by several at once, and again after a crash, but must not take effect twice: a later
- * write in between would come undone, and drives let go of the parts with the first row of it that
- * was superseded. So the version gets its name before its first ACCEPT, and every proposal but that
- * one goes through the promise round, whose base tells: the version itself, or anything above its
- * name, is the end of it. Where versions are kept a later one above says nothing, and the version
- * is looked for by its name; where it is not there, it is not put above the later one either, for
- * lists go by names. Nor above an older one that was proposed again meanwhile: if the version were
- * killed, the mark would stand under its name, below what replies end with. Under another name it
- * may begin again: see upload/complete.c.
+ * A part is a PUT of its own key, with a longer ETag. The object is a PUT of the manifest. Several
+ * gateways may try it at once, and again after a crash, but it must not take effect twice: that
+ * would undo a write in between, and drives drop the parts when its first row is superseded.
  *
- * Who finds the version absent and does not propose it gives it up: what the key holds is proposed
- * again above its name, where all others who would propose it meet that. */
+ * The version therefore gets its name before its first ACCEPT, and every later proposal goes
+ * through the promise round. If the base is that version, or stands above its name, the proposal
+ * ends. In a versioned bucket a later base proves nothing, so the PUT looks for the version by
+ * name. If it is missing, the PUT does not put it above the later one, because lists order versions
+ * by name. Nor does it put it above an older version that was proposed again meanwhile, because
+ * after a kill its mark would lie below where replies end. upload/complete.c may begin again under
+ * another name.
+ *
+ * A PUT that finds the version missing and does not propose it gives it up. It proposes what the
+ * key holds again above that name, which stops all other gateways. */
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/put/put.h"

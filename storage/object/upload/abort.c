@@ -1,9 +1,9 @@
-/* abort.c: an upload that becomes nothing; see upload.h.
+/* abort.c: aborts an upload; see upload.h.
  *
- * Abort against complete is decided by the register: an open one is deleted under the condition
- * that it is open. One that somebody began to complete may have become the object already: that is
- * found out first, and else it is opened again. Where versions are kept it is completed to the end;
- * what was to be written under a condition stays for its writer then: ERR_CONFLICT. */
+ * The register decides between an abort and a complete. An abort deletes it under the condition
+ * that it is open. If it is `completing`, the abort first finds out whether the object exists, and
+ * opens the register again if not. In a versioned bucket the abort finishes the complete instead,
+ * or reports ERR_CONFLICT if that complete had conditions. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -36,8 +36,9 @@ static void abort_look(struct upload_abort *a);
 static void abort_put(void *arg, const struct object_put_result *result) {
   struct upload_abort *a = arg;
   int err = result->err;
+  /* Another request is completing it or has ended it. */
   if (err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY)
-    abort_look(a); /* somebody completes it, or has ended it */
+    abort_look(a);
   else
     abort_end(a, err);
 }

@@ -17,7 +17,7 @@
 #include "storage/object/upload/ops.h"
 #include "storage/object/upload/trace.h"
 
-#define COMPLETE_ROUNDS 4 /* lost to others, who then were not done after all */
+#define COMPLETE_ROUNDS 4 /* races lost to requests that did not finish either */
 #define OLD_KILLED_MAX 1000
 
 /* What a round finds in the upload's register. */
@@ -72,7 +72,7 @@ struct upload_complete {
 
 static void complete_begin(struct upload_complete *c);
 
-/* What a round has gathered. */
+/* Frees what one round has gathered. */
 static void complete_forget(struct upload_complete *c) {
   if (c->reg.get) object_get_close(TAKE(c->reg.get));
   attr_set_free(&c->reg.open_attrs);
@@ -99,7 +99,7 @@ static void complete_free(struct upload_complete *c) {
 
 static void old_killed(void *arg, const struct object_kill_result *result);
 
-/* Versions of parts that no object names: the next one, or the end. */
+/* Deletes the next version of a part that the object does not name, or ends. */
 static void old_next(struct upload_complete *c) {
   struct bucket_info parts = upload_space(&c->bucket, SPACE_PARTS);
   uint8_t key[PART_KEY_LEN];
@@ -118,7 +118,7 @@ static void old_killed(void *arg, const struct object_kill_result *result) {
   old_next(arg);
 }
 
-/* Parts that are there and were not chosen are as old as those that came again. */
+/* Adds the parts that the client did not list to those that it replaced. */
 static void old_collect(struct upload_complete *c) {
   unsigned next = 0, room = c->all.old_count + c->all.count - MIN(c->choice.count, c->all.count);
   if (!c->choice.chosen || room == c->all.old_count) return;
@@ -149,14 +149,14 @@ static void complete_answer(struct upload_complete *c, int err) {
 static void register_ended(void *arg, const struct object_put_result *result) {
   struct upload_complete *c = arg;
   bool changed = result->err == ERR_PRECONDITION || result->err == ERR_NO_SUCH_KEY;
-  if (c->result.err < 0 && changed)
-    complete_begin(c); /* it names another version by now */
+  if (c->result.err < 0 && changed) complete_begin(c); /* it names another version by now */
+  /* The next request ends a register that stays. */
   else
-    complete_answer(c, c->result.err); /* one that stays is ended by the next who looks */
+    complete_answer(c, c->result.err);
 }
 
-/* Gone: with `done` the parts stay, for the object has them. After a failure only if it still names
- * the version that came to nothing: meanwhile another may have begun again. */
+/* Deletes the register. With `done` the parts stay, because the object names them. After a failure
+ * the register must still name the failed version, because another request may have begun again. */
 static void register_end(struct upload_complete *c, bool done) {
   bool plain = c->bucket.versioning == VERSIONING_OFF;
   c->marks[0] = (struct attr){SLICE_LIT(UPLOAD_DONE),
@@ -184,7 +184,7 @@ static void register_reopened(void *arg, const struct object_put_result *result)
     complete_answer(c, ERR_UNAVAILABLE);
 }
 
-/* Open again, as it was: the version that it names is not there, and never will be. */
+/* Opens the register again, because the version that it names will never exist. */
 static void register_reopen(struct upload_complete *c) {
   struct object_put *put;
   struct object_put_args args = {.bucket = &c->uploads,
@@ -205,8 +205,8 @@ static void complete_traced(void *arg, int err, bool maybe) {
   if (err < 0) {
     complete_answer(c, ERR_UNKNOWN_OUTCOME);
   } else if (maybe) {
-    /* It was the object once, or never: nobody can tell now. Where versions are kept it may still
-     * turn out to be one below, which needs its parts. */
+    /* The drives cannot tell whether the version was once chosen. In a versioned bucket it may
+     * still turn out to be an older version, which needs its parts. */
     c->result.err = ERR_NO_SUCH_KEY;
     register_end(c, c->object.size > 0 && c->bucket.versioning != VERSIONING_OFF);
   } else {
@@ -214,8 +214,8 @@ static void complete_traced(void *arg, int err, bool maybe) {
   }
 }
 
-/* A later write stands above the version, which is not there. It begins again under another name,
- * unless it may have been there: that would be a second write. */
+/* Handles a missing version with a later write above it. The complete begins again under another
+ * name, unless the version may have existed, which would make that a second write. */
 static void complete_overtaken(struct upload_complete *c) {
   struct id128 name = version_as_id(&c->reg.first);
   c->result.err = ERR_OVERTAKEN;
@@ -231,8 +231,8 @@ static bool complete_has_conditions(const struct upload_complete *c) {
          w->has_if_mtime;
 }
 
-/* An abort only looks, for the version can be given up where it is not there; where versions are
- * kept it cannot, and the complete is brought to its end, unless that had conditions. */
+/* An abort only looks for the version, and gives it up if it is missing. A versioned bucket does
+ * not allow that, so there the abort finishes a complete that has no conditions. */
 static bool complete_only_looks(const struct upload_complete *c) {
   bool kept = c->bucket.versioning != VERSIONING_OFF;
   return c->reg.others || (!c->args.choose && (!kept || c->reg.conditional));
@@ -242,8 +242,8 @@ static void complete_put(void *arg, const struct object_put_result *result) {
   struct upload_complete *c = arg;
   int err = result->err;
   c->object.put = NULL;
-  /* Lost: another has named a version. Named, and refused: others are at the key; from now on the
-   * register says what is proposed. Over: the upload has ended. */
+  /* The register decides what happens next if another request has named a version, if other writers
+   * refused ours, or if the upload has ended. */
   if (c->name.lost || (c->name.won && err == ERR_CONFLICT) || err == ERR_UPLOAD_OVER) {
     complete_begin(c);
     return;
@@ -256,8 +256,9 @@ static void complete_put(void *arg, const struct object_put_result *result) {
   snprintf(c->result.etag, sizeof c->result.etag, "%s", c->choice.etag);
   bool recalled = !version_is_zero(&c->reg.first), kept = c->bucket.versioning != VERSIONING_OFF;
   if (err == 0 || err == ERR_DONE) {
-    /* Below a later version it may have come to be only because somebody looked for it: too late to
-     * say that it did, for whoever wrote the later one may have been told that there was none. */
+    /* Below a later version, ours may have become chosen only because a reader looked for it. We
+     * cannot report success, because the later writer may have been told that there was no
+     * object. */
     c->result.err = result->below ? ERR_NO_SUCH_KEY : 0;
     register_end(c, c->object.size > 0);
   } else if (err == ERR_OVERTAKEN) {
@@ -280,7 +281,7 @@ static void complete_named(void *arg, const struct object_put_result *result) {
   object_put_named(c->object.put, err);
 }
 
-/* The conditions are true, and the version is known: from here on it is what the upload becomes. */
+/* Records the version in the register, once the conditions hold. */
 static void complete_name(void *arg, struct object_put *put, const struct version *first) {
   struct upload_complete *c = arg;
   struct id128 id = version_as_id(first);
@@ -329,7 +330,7 @@ static void complete_propose(struct upload_complete *c) {
 
 /* ---- an open register ---- */
 
-/* What the register had before it was being completed, but for the attributes of the choice. */
+/* Collects the attributes that the register had while it was open, without those of the choice. */
 static int complete_open_attrs(struct upload_complete *c) {
   int err = attr_set_of_row(&c->reg.open_attrs, c->reg.row, CHECKSUM_PREFIX);
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_FIRST));
@@ -451,7 +452,8 @@ static void complete_found(void *arg, struct object_get *get, int err, const str
   if (err < 0) complete_answer(c, err);
 }
 
-/* Whether the same would be chosen now: who completes with other parts must not get those. */
+/* Returns whether this request chooses the same parts as the register. A client must not get an
+ * object of other parts. */
 static bool complete_is_ours(struct upload_complete *c) {
   struct upload_choice choice = {0};
   struct upload_part *parts = NULL;

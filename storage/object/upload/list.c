@@ -42,7 +42,7 @@ static void listing_end(struct upload_listing *l, int err) {
   listing_free(l);
 }
 
-/* To go on strictly behind `key`, or behind all that begins with it. */
+/* Continues the list strictly after `key`, or after all keys that begin with it. */
 static void listing_from(struct upload_listing *l, struct slice key, bool behind) {
   l->from_len = MIN(key.len, sizeof l->from);
   if (l->from_len) memcpy(l->from, key.data, l->from_len);

@@ -1,8 +1,9 @@
-/* ops.h: what the files of uploads share (internal).
+/* ops.h: what the files of this folder share.
  *
- * A register is an object without a name of its own in lists: ETag "open" and no bytes; then the
- * name of a version as its ETag, and the manifest as its bytes; then a tombstone, with UPLOAD_DONE
- * where the object was made, without it where the parts are to go (drives see to that). */
+ * A register is an object that lists of objects do not show. At first it has the ETag "open" and no
+ * bytes. Then it has the name of a version as its ETag and the manifest as its bytes. In the end it
+ * is a tombstone, with UPLOAD_DONE if the object was made; without that, the drives drop the
+ * parts. */
 #ifndef KOFN_STORAGE_OBJECT_UPLOAD_OPS_H
 #define KOFN_STORAGE_OBJECT_UPLOAD_OPS_H
 
@@ -18,10 +19,10 @@
 #define UPLOAD_ETAG "upload-etag"
 #define UPLOAD_IF "upload-if" /* it was to be written under conditions */
 
-/* Where the registers, and the parts, of a bucket stand. */
+/* Returns the space of a bucket's registers or parts in the form of a bucket. */
 struct bucket_info upload_space(const struct bucket_info *bucket, enum key_space space);
 
-/* A version of a part that is not the last one of its number, or that nobody chose. */
+/* A version of a part that the client replaced or did not list. */
 struct upload_old {
   unsigned number;
   struct id128 op_id;
@@ -34,7 +35,7 @@ struct upload_all {
   bool truncated;
 };
 typedef void (*upload_all_cb)(void *arg, int err, const struct upload_all *all);
-/* As upload_parts_start, with the versions behind the last ones. */
+/* Works like upload_parts_start, and also reports the replaced versions of parts. */
 _must_check_ int upload_all_start(struct object_layer *o, const struct bucket_info *bucket,
                                   struct slice key, const struct id128 *upload, unsigned after,
                                   unsigned limit, upload_all_cb cb, void *arg);

@@ -8,7 +8,7 @@
 #include "storage/object/upload/ops.h"
 
 #define PARTS_PAGE 1000
-#define OLD_MAX (4 * PART_NUMBER_MAX) /* more are left to the end of the object */
+#define OLD_MAX (4 * PART_NUMBER_MAX) /* Further ones stay until the object goes. */
 
 struct parts_read {
   struct object_layer *o;
@@ -33,7 +33,7 @@ static void parts_end(struct parts_read *r, int err) {
   free(r);
 }
 
-/* Room for one more of `size` bytes each, at most `max`. */
+/* Makes room for one more item of `size` bytes, up to `max` items. */
 static int grow(void **array, unsigned count, unsigned *room, unsigned max, size_t size) {
   if (count < *room) return 0;
   unsigned more = MIN(max, MAX(2 * *room, 16u));
@@ -59,7 +59,7 @@ static int part_of_item(const struct object_version_item *item, unsigned number,
                     sizeof part->data_id.bytes);
 }
 
-/* 1: the page is full. */
+/* Returns 1 if the page is full. */
 static int parts_add(struct parts_read *r, const struct object_version_item *item) {
   struct upload_all *all = &r->all;
   struct id128 upload;

@@ -1,14 +1,13 @@
 /* trace.c: see trace.h.
  *
- *   READ the version by its name -> READ what the drives keep of it where its row has gone -> count
+ *   READ the version by its name -> READ the traces -> count
  *
- * A drive that drops an object's row, or acknowledges one without storing it, and does not know
- * whether it had been chosen, leaves a trace under what the keys of the upload's parts begin with
- * (drive/parts.c). In this order nothing is missed: the row goes and the trace comes at once.
+ * If a drive drops an object's row, or acks it without storing it, and does not know whether it was
+ * chosen, it leaves a trace under the prefix of the upload's parts (drive/parts.c). The row goes
+ * and the trace comes in one transaction, so this order of reads misses nothing.
  *
- * It is not enough that fewer than W drives had it. A conditional write takes for its base what may
- * have been chosen as far as W replies tell, that is what 2W - N drives have, and from then on it
- * did happen. */
+ * A count below W is not enough to say "never". A conditional write takes a row on 2W - N drives as
+ * its base, and from then on that row has taken effect. */
 #include "storage/object/upload/trace.h"
 
 #include <errno.h>

@@ -11,8 +11,8 @@
 struct bucket_info upload_space(const struct bucket_info *bucket, enum key_space space) {
   struct bucket_info info = *bucket;
   info.uuid = space_uuid(&bucket->uuid, space);
-  /* Parts are kept until the upload is over: one that comes again must not take away the data of
-   * the one before, which somebody may be completing with. */
+  /* Parts are versioned, because a part that is sent again must not drop data that a running
+   * complete has chosen. */
   info.versioning = space == SPACE_PARTS ? VERSIONING_ENABLED : VERSIONING_OFF;
   return info;
 }
@@ -39,7 +39,7 @@ static void create_put(void *arg, const struct object_put_result *result) {
   create_free(c);
 }
 
-/* Time first: the uploads of a key are listed in the order in which they were begun. */
+/* An id begins with the time, so that a key's uploads are listed in the order of their start. */
 static struct id128 upload_id_new(struct object_layer *o) {
   struct id128 id;
   env_random(o->env, id.bytes, sizeof id.bytes);

@@ -14,18 +14,18 @@
 #include "storage/protocol/upload_key.h"
 
 /* ---- create ---- */
-/* 0 with the new id; ERR_UNAVAILABLE, ERR_TOO_LARGE, ERR_NO_SPACE, ERR_BUCKET_DELETING,
+/* Reports the new id, or ERR_UNAVAILABLE, ERR_TOO_LARGE, ERR_NO_SPACE, ERR_BUCKET_DELETING or
  * ERR_UNKNOWN_OUTCOME. */
 typedef void (*upload_create_cb)(void *arg, int err, const struct id128 *upload);
-/* attrs: what the object will have, and whatever else the caller wants to find again (names that
- * begin with "upload-" are the register's alone and do not become the object's). */
+/* Begins an upload. The object will have `attrs`, except those whose names begin with "upload-",
+ * which stay with the register. */
 _must_check_ int upload_create_start(struct object_layer *o, const struct bucket_info *bucket,
                                      struct slice key, const struct attr *attrs,
                                      unsigned attr_count, upload_create_cb cb, void *arg);
 
 /* ---- look up ---- */
-/* err 0: the upload is not over; row: its register, for row_attr*, valid until this returns.
- * ERR_NO_SUCH_KEY: there is none, or it is over; ERR_UNAVAILABLE. */
+/* On success `row` is the upload's register, valid until this returns. ERR_NO_SUCH_KEY means that
+ * the upload does not exist or is over; the other error is ERR_UNAVAILABLE. */
 typedef void (*upload_find_cb)(void *arg, int err, const struct row *row);
 _must_check_ int upload_find_start(struct object_layer *o, const struct bucket_info *bucket,
                                    struct slice key, const struct id128 *upload, upload_find_cb cb,
@@ -42,31 +42,32 @@ struct upload_part_args {
   void (*want_body)(void *arg);
   unsigned sums;
   int (*body_ended)(void *arg, const struct object_put_sums *sums);
-  const uint8_t *cipher_key; /* the same for all parts, and for who reads the object */
+  const uint8_t *cipher_key; /* All parts, and readers of the object, use the same key. */
   /* Text that is stored with the part and comes back with it: its checksum. At most
    * CHECKSUM_TEXT_MAX bytes; borrowed until the callback; body_ended may still write into it. */
   struct slice note;
 };
-/* The caller has found the upload (upload_find_start) before. Result and cancel as of
- * object_put_start; result.etag: the hex MD5 alone; ERR_UPLOAD_OVER: the upload was aborted. */
+/* Stores a part of an upload that the caller has found with upload_find_start. Result and cancel
+ * work as for object_put_start. result.etag is the hex MD5, and ERR_UPLOAD_OVER means that the
+ * upload was aborted. */
 _must_check_ int upload_part_start(struct object_layer *o, const struct upload_part_args *args,
                                    object_put_cb cb, void *arg, struct object_put **ret_put);
 
 /* ---- parts ---- */
-/* parts: in the order of their numbers, the last one written of each; valid until this returns. */
+/* `parts` has the last part written for each number, in order, and is valid until this returns. */
 typedef void (*upload_parts_cb)(void *arg, int err, const struct upload_part *parts, unsigned count,
                                 bool truncated);
-/* At most `limit` (1..PART_NUMBER_MAX) parts with numbers above `after`. Does not look whether the
- * upload exists. */
+/* Lists up to `limit` (1..PART_NUMBER_MAX) parts with numbers above `after`. It does not check that
+ * the upload exists. */
 _must_check_ int upload_parts_start(struct object_layer *o, const struct bucket_info *bucket,
                                     struct slice key, const struct id128 *upload, unsigned after,
                                     unsigned limit, upload_parts_cb cb, void *arg);
 
 /* ---- complete ---- */
-/* What the caller decides with the parts that are there. Zeroed before. */
+/* The caller's choice among the stored parts. It is zeroed before `choose` runs. */
 struct upload_choice {
-  uint32_t
-      *chosen; /* indexes into `parts`, ascending; malloc'ed by the caller, then the upload's */
+  /* The caller allocates these ascending indexes into `parts`, and the upload frees them. */
+  uint32_t *chosen;
   unsigned count;
   char etag[ETAG_BYTES_MAX + 1]; /* of the object: "MD5-N" without quotes */
   struct attr attrs[4];          /* beside those of the register: checksums; slices in `room` */
@@ -78,16 +79,18 @@ struct upload_complete_args {
   struct slice key;
   const struct id128 *upload;
   struct write_conditions conditions; /* borrowed until the callback */
-  /* Runs once, later, on the loop: 0, or the error to fail with (nothing has changed then). `row`:
-   * the register. Asked more than once where others complete the upload too: with the parts that
-   * they have chosen, to see whether it is the same. */
+  /* Chooses the parts, given the register's `row`. It runs later, on the loop, and returns 0 or an
+   * error that ends the complete without a change. If another request completes the upload too, it
+   * runs again with that request's parts, to see whether the choice is the same. */
   int (*choose)(void *arg, const struct row *row, const struct upload_part *parts, unsigned count,
                 struct upload_choice *choice);
 };
 struct upload_complete_result {
-  int err; /* 0; ERR_NO_SUCH_KEY: no such upload (or, with If-Match, no such object:
-            * no_object); what `choose` returned; ERR_PRECONDITION, ERR_CONFLICT, ERR_UNAVAILABLE,
-            * ERR_UNKNOWN_OUTCOME (complete again), ERR_NO_SPACE, ERR_BUCKET_DELETING */
+  /* ERR_NO_SUCH_KEY means that the upload is missing, or with no_object that If-Match found no
+   * object. After ERR_UNKNOWN_OUTCOME the client should complete again. The other errors are
+   * ERR_PRECONDITION, ERR_CONFLICT, ERR_UNAVAILABLE, ERR_NO_SPACE, ERR_BUCKET_DELETING and those of
+   * `choose`. */
+  int err;
   bool no_object;
   enum write_condition unmet; /* the false condition, with ERR_PRECONDITION */
   char etag[ETAG_BYTES_MAX + 1];
@@ -96,16 +99,16 @@ struct upload_complete_result {
   uint64_t size;
 };
 typedef void (*upload_complete_cb)(void *arg, const struct upload_complete_result *result);
-/* Idempotent: of an upload that has become the object which the key holds: 0 again, with `choose`
- * not asked. */
+/* Completes an upload. If the key already holds its object, this succeeds again without calling
+ * `choose`. */
 _must_check_ int upload_complete_start(struct object_layer *o,
                                        const struct upload_complete_args *args,
                                        upload_complete_cb cb, void *arg);
 
 /* ---- abort ---- */
-/* 0: it is gone, and no part of it will be kept. ERR_NO_SUCH_KEY: there is none, or it was
- * completed (a complete that had got far enough is finished by this). ERR_UNAVAILABLE,
- * ERR_CONFLICT, ERR_UNKNOWN_OUTCOME. */
+/* Success means that the upload is gone and that its parts will go. ERR_NO_SUCH_KEY means that it
+ * does not exist or was completed, perhaps by this call. The other errors are ERR_UNAVAILABLE,
+ * ERR_CONFLICT and ERR_UNKNOWN_OUTCOME. */
 typedef void (*upload_abort_cb)(void *arg, int err);
 _must_check_ int upload_abort_start(struct object_layer *o, const struct bucket_info *bucket,
                                     struct slice key, const struct id128 *upload,
@@ -118,7 +121,7 @@ struct upload_item {
   struct id128 upload;
   uint64_t begun_ms;
 };
-/* items: by key, then in the order in which they were begun; valid until this returns. */
+/* `items` are ordered by key and then by their start, and are valid until this returns. */
 typedef void (*upload_list_cb)(void *arg, int err, const struct upload_item *items, unsigned count,
                                bool truncated);
 struct upload_list_args {
