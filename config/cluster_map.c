@@ -107,7 +107,7 @@ static int add_drives(struct map_owned *o, const struct config_host *h, uint16_t
   struct cluster_map *map = &o->map;
   const struct config_drive *sorted[MAP_DRIVES_MAX];
   for (unsigned i = 0; i < h->drive_count; i++) sorted[i] = &h->drives[i];
-  qsort(sorted, h->drive_count, sizeof *sorted, drive_order);
+  qsort(sorted, h->drive_count, sizeof(struct config_drive *), drive_order);
   for (unsigned i = 0; i < h->drive_count; i++) {
     unsigned at = map->drive_count;
     /* A drive without a name uses its path, which starts with a slash. Configured names contain no
@@ -132,7 +132,7 @@ static int add_hosts(struct map_owned *o, const struct config *s, struct config_
     return refuse(e, s, 0, "hosts: %u hosts are more than %d", s->host_count, MAP_HOSTS_MAX);
   }
   for (unsigned i = 0; i < s->host_count; i++) sorted[i] = &s->hosts[i];
-  qsort(sorted, s->host_count, sizeof *sorted, host_order);
+  qsort(sorted, s->host_count, sizeof(struct config_host *), host_order);
 
   for (unsigned i = 0; i < s->host_count; i++) {
     const struct config_host *h = sorted[i];
@@ -278,7 +278,7 @@ static int add_pools(struct cluster_map *map, const struct config *s, struct con
     return refuse(e, s, 0, "pools: %u pools are more than %d", s->pool_count, CONFIG_POOLS_MAX);
   }
   for (unsigned i = 0; i < s->pool_count; i++) sorted[i] = &s->pools[i];
-  qsort(sorted, s->pool_count, sizeof *sorted, pool_order);
+  qsort(sorted, s->pool_count, sizeof(struct config_pool *), pool_order);
 
   unsigned m_max = 0;
   map->pool_count = MAP_POOL_SYSTEM + 1;

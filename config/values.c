@@ -1,4 +1,5 @@
 /* values.c: parses numbers, addresses, paths and keys. A text must be valid as a whole. */
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -231,10 +232,11 @@ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) 
 }
 
 int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]) {
-  char *text;
-  size_t len;
+  char *text = NULL;
+  size_t len = 0;
   int err = value_read_file(path, SECRET_FILE_BYTES_MAX, &text, &len);
   if (err < 0) return err;
+  assert(text);
   size_t whole = len;
   while (len > 0 && (text[len - 1] == '\n' || text[len - 1] == '\r')) len--;
   err = len > CONFIG_SECRET_BYTES_MAX ? ERR_TOO_LARGE : (int)len;

@@ -44,7 +44,9 @@ static inline void list_remove(struct list *item) {
 static inline struct list *list_pop_front(struct list *head) {
   if (list_empty(head)) return NULL;
   struct list *item = head->next;
-  list_remove(item);
+  head->next = item->next;
+  item->next->prev = head;
+  list_init(item);
   return item;
 }
 

@@ -1,6 +1,7 @@
 /* cluster.c: opens, formats and closes this host's drives (see cluster.h). */
 #include "storage/cluster/cluster.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -308,6 +309,7 @@ int cluster_open(const struct config *s, const struct cluster_map *map,
   ret_error->text[0] = 0;
   int err = cluster_new(s, map, &c, ret_error);
   if (err < 0) return err;
+  assert(c);
   if (!s->server.state_dir) err = error_words(ret_error, ERR_CONFIG, "server.state_dir is not set");
   if (err == 0) err = state_dir_open(s->server.state_dir, &c->dir, ret_error);
   if (err == 0) err = cluster_check(c, &first_start, ret_error);

@@ -241,8 +241,10 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   note_version(d, &row->ver);
   uint32_t missing = 0;
   if (MUTANT(FLAG_WITHOUT_COUNT)) return drive_choose(d, &ks->prefix, &rec, &row->ver, 0);
-  if (MUTANT(DROP_ACCEPTED))
+  if (MUTANT(DROP_ACCEPTED)) {
     err = batch_put(d, STORE_DROP, index_key_slice(&ks->prefix), key_record_encode(&rec, buf));
+    if (err < 0) return err;
+  }
   if (row->kind != ROW_KILLED && drive_early_take(d, req, &row->ver, &missing))
     return drive_choose(d, &ks->prefix, &rec, &row->ver, missing);
   return batch_put(d, STORE_UNDECIDED, index_key_slice(&row_key), key_record_encode(&rec, buf));

@@ -49,7 +49,8 @@ static struct cached_chunk *cache_evict(struct chunk_cache *c, struct cached_chu
 
 void chunk_cache_close(struct chunk_cache *c) {
   while (!list_empty(&c->lru))
-    cached_free(cache_evict(c, container_of(c->lru.next, struct cached_chunk, lru_link)));
+    cached_free(
+        cache_evict(c, container_of(list_pop_front(&c->lru), struct cached_chunk, lru_link)));
   pthread_mutex_destroy(&c->mutex);
 }
 

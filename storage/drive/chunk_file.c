@@ -25,6 +25,7 @@ uint32_t chunk_unit_len(const struct chunk_info *info, uint64_t unit) {
 
 void chunk_header_encode(const struct chunk_info *info, uint8_t out[CHUNK_HEADER_BYTES]) {
   memset(out, 0, CHUNK_HEADER_BYTES);
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): the magic is 8 bytes, not a string. */
   memcpy(out, header_magic, 8);
   store_be32(out + 8, CHUNK_FORMAT);
   store_be32(out + 12, CHUNK_HEADER_BYTES);

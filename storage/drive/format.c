@@ -295,7 +295,7 @@ static int format_run(const char *path, int fd, const struct drive_identity *ide
 
 int drive_format(const char *path, const struct drive_identity *identity, const char *canonical,
                  struct slice table, uint64_t index_map_bytes, struct drive_error *ret_error) {
-  enum drive_state state;
+  enum drive_state state = DRIVE_FOREIGN;
   struct drive_identity found;
   int fd = dir_open(path, ret_error);
   if (fd < 0) return fd;
@@ -360,7 +360,7 @@ static int open_locked(const struct drive_options *opt, const struct drive_ident
 
 int drive_open(const struct drive_options *opt, struct drive **ret_drive,
                struct drive_error *ret_error) {
-  enum drive_state state;
+  enum drive_state state = DRIVE_FOREIGN;
   struct drive_identity id;
   int fd = dir_open(opt->path, ret_error);
   if (fd < 0) return fd;

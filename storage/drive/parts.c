@@ -21,7 +21,7 @@ static const struct version ver_over = {UINT64_MAX, UINT64_MAX}, ver_held = {UIN
 /* Returns ERR_UPLOAD_OVER if the upload whose part keys start with `key` is over on this drive. */
 static int parts_over(struct store_txn *txn, const struct id128 *bucket, struct slice key) {
   struct index_key prefix;
-  struct version promised;
+  struct version promised = {0};
   int err = keys_find(txn, bucket, key, &prefix);
   if (err == 0) err = promised_get(txn, &prefix, &promised);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
@@ -117,7 +117,7 @@ static int upload_is_gone(struct store_txn *txn, const struct index_key *prefix,
   struct slice key = slice_of(bytes, upload_key(rec->key, upload, bytes));
   struct index_key reg_prefix;
   struct key_rows it;
-  struct key_row at;
+  struct key_row at = {0};
   struct row reg;
   int err = keys_find(txn, &bucket, key, &reg_prefix);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
@@ -206,7 +206,7 @@ int drive_register_chosen(struct drive *d, const struct key_record *rec,
   struct id128 upload;
   uint8_t key[PARTS_PREFIX_LEN];
   struct slice v;
-  struct row row;
+  struct row row = {0};
   bool named = false;
   if (space_of(&rec->bucket) != SPACE_UPLOADS) return 0;
   int err = store_get(txn, STORE_ROWS, index_key_slice(row_key), &v);

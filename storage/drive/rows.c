@@ -223,7 +223,7 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
 static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
   struct version named = version_of_id(&run->req->data_id);
   struct key_rows it;
-  struct key_row at;
+  struct key_row at = {0};
   struct row_peek peek;
   int err = key_rows_from(run->txn, prefix, &named, &it);
   if (err == 0) err = key_rows_next(&it, &at);

@@ -13,8 +13,8 @@
 static int has_older(struct store_txn *txn, const struct index_key *prefix,
                      const struct version *ver, bool *ret_older, bool *ret_mark) {
   struct key_rows it;
-  struct key_row at;
-  struct row_peek peek;
+  struct key_row at = {0};
+  struct row_peek peek = {0};
   bool older = false;
   int err = key_rows_from(txn, prefix, ver, &it);
   if (err == 0) err = key_rows_next(&it, &at);
@@ -107,7 +107,7 @@ bool drive_early_take(struct drive *d, const struct peer_request *req, const str
 static int commit_row(struct drive *d, const struct peer_request *req) {
   struct store_txn *txn = d->batch.txn;
   struct index_key prefix, row_key;
-  struct slice v;
+  struct slice v = {0};
   if (!keys_valid(req->key)) return ERR_INVALID;
   int err = keys_find(txn, &req->bucket, req->key, &prefix);
   if (err == 0) {

@@ -51,6 +51,7 @@ static bool chunk_name_parse(const char *text, struct chunk_name *ret_name) {
   int end = 0;
   if (strlen(text) < ID128_HEX_LEN) return false;
   if (hex_decode(slice_of(text, ID128_HEX_LEN), name.data_id.bytes, 16) < 0) return false;
+  /* NOLINTNEXTLINE(cert-err34-c): the field widths rule out an overflow. */
   if (sscanf(text + ID128_HEX_LEN, ".%3u.%16" SCNx64 "%n", &index, &name.gen, &end) != 2)
     return false;
   if (index > UINT8_MAX) return false;

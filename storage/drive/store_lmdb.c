@@ -309,7 +309,7 @@ static uint64_t lmdb_free_pages(MDB_txn *txn) {
 
 static void lmdb_index_space(void *arg) {
   struct store_lmdb *s = arg;
-  struct store_txn *txn;
+  struct store_txn *txn = NULL;
   MDB_envinfo info;
   MDB_stat stat;
   if (mdb_env_info(s->env, &info) != 0 || mdb_env_stat(s->env, &stat) != 0) return;
@@ -317,6 +317,7 @@ static void lmdb_index_space(void *arg) {
   uint64_t left = total - MIN(used, total);
   /* The free list of an index that has shrunk is long, so read it only when space is low. */
   if (left < total / 4 && lmdb_begin(&s->files.store, false, &txn) == 0) {
+    assert(txn);
     left += lmdb_free_pages(txn_of(txn)->mdb) * stat.ms_psize;
     lmdb_abort(txn);
   }
@@ -449,6 +450,7 @@ static int lmdb_watch_map(struct store_lmdb *s) {
     const char *name = strchr(line, '/');
     line[strcspn(line, "\n")] = 0;
     if (!name || strcmp(name, path) != 0) continue;
+    /* NOLINTNEXTLINE(cert-err34-c): the kernel prints addresses, which fit uintptr_t. */
     if (sscanf(line, "%" SCNxPTR "-%" SCNxPTR, &from, &to) != 2) continue;
     s->sigbus_slot = sigbus_map_add((const void *)from, to - from);
     err = MIN(s->sigbus_slot, 0);

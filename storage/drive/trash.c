@@ -304,7 +304,7 @@ static void trash_run(void *arg) {
   struct trash_run *t = arg;
   struct drive *d = t->d;
   uint8_t key[KEY_BYTES_MAX];
-  struct key_record rec;
+  struct key_record rec = {0};
   t->full = drive_below_reserve(d);
   t->next_due_ms = UINT64_MAX;
   while (d->batch.err == 0) {

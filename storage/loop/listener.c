@@ -81,9 +81,13 @@ void listener_close(struct listener *l) {
 }
 
 int listener_port(const struct listener *l) {
-  struct sockaddr_storage own = {0};
+  union {
+    struct sockaddr_in6 v6;
+    struct sockaddr_in v4;
+    struct sockaddr any;
+  } own;
+  memset(&own, 0, sizeof own);
   socklen_t len = sizeof own;
-  if (getsockname(l->fd, (struct sockaddr *)&own, &len) < 0) return -errno;
-  if (own.ss_family == AF_INET6) return ntohs(((struct sockaddr_in6 *)&own)->sin6_port);
-  return ntohs(((struct sockaddr_in *)&own)->sin_port);
+  if (getsockname(l->fd, &own.any, &len) < 0) return -errno;
+  return ntohs(own.any.sa_family == AF_INET6 ? own.v6.sin6_port : own.v4.sin_port);
 }

@@ -78,7 +78,7 @@ static void stage_drop(struct chunk_conn *c, struct chunk_stage *stage) {
 static void stages_sweep(struct chunk_conn *c) {
   for (unsigned i = 0; i < CHUNK_CONN_STAGE_HASH; i++)
     while (!list_empty(&c->stages[i]))
-      stage_drop(c, container_of(c->stages[i].next, struct chunk_stage, link));
+      stage_drop(c, container_of(list_pop_front(&c->stages[i]), struct chunk_stage, link));
 }
 
 static void conn_advance(struct chunk_conn *c) {
