@@ -48,8 +48,8 @@ int admin_param(const struct http_request *req, const char *name, uint8_t *out, 
   return ERR_NOT_FOUND;
 }
 
-/* Every loop has connections of its own: a request may come to any of them, so the worst counts. A
- * loop notices with its next call that a drive of this host is out of service; that may be long. */
+/* Each loop has its own connections and a request may reach any of them, so the worst loop counts.
+ * A local drive is asked directly, because a loop notices its failure only at the next call. */
 bool admin_drive_up(const struct worker *w, unsigned drive) {
   struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)drive);
   bool up = !lanes || !drive_failed(lanes_drive(lanes));

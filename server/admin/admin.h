@@ -1,12 +1,14 @@
-/* admin.h: health, metrics and the JSON admin API on their own port.
+/* admin.h: health, metrics and the JSON admin API, on their own port.
  *
- *   GET /health/live              200 while the loop turns
- *   GET /health/ready?for=read    200 or 503: every partition of every pool has its read (write)
- * quorum in sight GET /metrics                  Prometheus text: plain counters GET
- * /admin/v1/status          hosts, drives, pools, survivable losses, xor kernel GET /admin/v1/heal
- * keys and slots to be healed, of all reachable drives PUT /admin/v1/xor-kernel      body: a
- * kernel's name GET /admin/v1/where?bucket=B&key=K   partition, slots, drives and chunk states of a
- * key */
+ *   GET /health/live                    200 while the loop turns
+ *   GET /health/ready?for=read|write    200 if every partition has that quorum in sight, else 503
+ *   GET /metrics                        counters and gauges for Prometheus
+ *   GET /admin/v1/status                hosts, drives, pools, survivable losses, XOR kernel
+ *   GET /admin/v1/heal                  the heal queues of all reachable drives
+ *   GET /admin/v1/where?bucket=B&key=K  the slots, drives and chunk states of a key
+ *   PUT /admin/v1/xor-kernel            selects the kernel that the body names
+ *
+ * users.c lists the routes for users and access keys. */
 #ifndef KOFN_SERVER_ADMIN_ADMIN_H
 #define KOFN_SERVER_ADMIN_ADMIN_H
 

@@ -58,8 +58,9 @@ static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, 
   if (err == 0 && truncated && count > 0)
     bucket_list(&op->worker->objects, slice_str(op->after), (struct slice){NULL, 0}, 1000,
                 heal_buckets, op);
+  /* Without bucket names the answer shows uuids. */
   else
-    heal_finish(op); /* names are a help: without them the uuids stand */
+    heal_finish(op);
 }
 
 static json_t *heal_entry_new(const struct heal_op *op, const struct peer_key_entry *e,

@@ -1,4 +1,4 @@
-/* op.h: what the admin_*.c files share. */
+/* op.h: what the files of this folder share. */
 #ifndef KOFN_SERVER_ADMIN_OP_H
 #define KOFN_SERVER_ADMIN_OP_H
 
@@ -12,18 +12,18 @@
 #define ADMIN_HEAL_ENTRIES_MAX 10000
 #define ADMIN_TEXT_BYTES_MAX 16384
 
-/* Answers with `doc` (taken), or 503 where memory is short. */
+/* Answers with `doc` and frees it, or answers 503 without memory. */
 void admin_answer_json(struct http_request *req, int status, json_t *doc);
 void admin_answer_words(struct http_request *req, int status, const char *words);
-/* A text of the machine's, such as a path or an error that names one, as JSON: what is no UTF-8 in
- * it is shown, for jansson takes none. */
+/* Makes a JSON string of a text such as a path. It escapes bytes that are not UTF-8, which jansson
+ * would refuse. */
 json_t *admin_text(const char *text);
 /* Decoded value of a query parameter into `out` (NUL-terminated beside its length); ERR_NOT_FOUND,
  * ERR_INVALID. */
 _must_check_ int admin_param(const struct http_request *req, const char *name, uint8_t *out,
                              size_t cap, size_t *ret_len);
 
-/* The drive answers every loop of this host. */
+/* Returns whether the drive answers every loop of this host. */
 bool admin_drive_up(const struct worker *w, unsigned drive);
 /* How many drives of the worst partition of a pool are in sight. */
 unsigned admin_pool_up(const struct worker *w, unsigned pool);

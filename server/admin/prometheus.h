@@ -6,9 +6,9 @@
 
 #include "config/base/bytes.h"
 
-/* What stands before the samples of a metric, once. `type` is "counter" or "gauge". */
+/* Writes the HELP and TYPE lines of a metric. `type` is "counter" or "gauge". */
 void metric_head(struct byte_writer *out, const char *name, const char *type, const char *help);
-/* `label` NULL: the metric has none, and `text` is not looked at. */
+/* Writes one sample. If `label` is NULL, it has no label and `text` is ignored. */
 void metric_sample(struct byte_writer *out, const char *name, const char *label, const char *text,
                    uint64_t value);
 

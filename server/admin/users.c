@@ -107,7 +107,7 @@ static void account_done(void *arg, int err) {
   admin_answer_json(req, 200, doc);
 }
 
-/* The record in `op`, or nothing where it is removed. */
+/* Writes the record in `op`, or removes it. */
 static void account_write(struct account_op *op, const char *if_match) {
   struct byte_writer w = {.max = USERS_TEXT_BYTES_MAX};
   struct slice text = {NULL, 0};
@@ -148,7 +148,8 @@ static void account_change(struct account_op *op) {
 
 /* ---- creating ---- */
 
-/* An optional text of the body; "" where it is not there. False: too long, or no text. */
+/* Copies an optional string of the body, or "" if it is absent. Returns false if it is too long or
+ * not a string. */
 static bool in_text(const struct account_op *op, const char *name, char *out, size_t cap) {
   const json_t *value = json_object_get(op->in, name);
   out[0] = 0;
@@ -220,7 +221,8 @@ static void key_create_read(void *arg, int err, struct slice text, const char *e
     key_create_for(op, op->user.canonical_id);
 }
 
-/* False with the answer given. Whatever is stored can be read back. */
+/* Checks the policy, so that a stored one can always be read back. On an error it answers and
+ * returns false. */
 static bool key_create_policy(struct account_op *op) {
   struct key_record *k = &op->key;
   const char *why = "it is a text of up to 4096 bytes";
@@ -306,7 +308,7 @@ static void account_body(void *arg, int err, size_t n) {
   }
 }
 
-/* The user's name or the access key of the query, one that can be changed here. */
+/* Reads the user name or access key from the query, and checks that this API may change it. */
 static bool account_named(struct account_op *op) {
   size_t len = 0;
   const char *param = op->is_key ? "access_key" : "name";

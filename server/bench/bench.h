@@ -74,7 +74,7 @@ json_t *bench_spread_json(struct bench_spread s);
 /* The chance, two-sided, that of n fair coins at least `wins` (or at most n - wins) fall alike. */
 double bench_sign_test(unsigned wins, unsigned n);
 
-/* Below this chance a difference is called one. */
+/* A difference counts as real below this probability. */
 #define BENCH_CHANCE_MAX 0.05
 /* Fewer paired rounds can show nothing: six that all fall alike have a chance of 0.03. */
 #define BENCH_ROUNDS_TO_JUDGE 6
@@ -88,7 +88,8 @@ struct bench_verdict {
   bool different; /* the sign test says so, and a median lies outside the other's range */
 };
 struct bench_verdict bench_compare(const double *a, const double *base, unsigned n);
-/* "1.04 of isal in time; 5 of 6 rounds higher, the ranges overlap: inside the noise". */
+/* Writes a verdict such as "1.04 of isal in time; 5 of 6 rounds higher, the ranges overlap: inside
+ * the noise". */
 void bench_verdict_words(const struct bench_verdict *v, unsigned n, const char *base,
                          const char *what, char *out, size_t cap);
 
@@ -112,10 +113,10 @@ json_t *bench_machine(void);
 
 /* ---- files (page.c) ---- */
 
-/* A document of the same kind ("codec", "system"), or ERR_INVALID with words. */
+/* Loads a document of this kind ("codec" or "system"), or returns ERR_INVALID with a message. */
 _must_check_ int bench_load_json(const char *path, const char *kind, json_t **ret_doc,
                                  char why[BENCH_WHY_BYTES]);
-/* Prints what went wrong. */
+/* Saves a document, and prints any error. */
 _must_check_ int bench_save_json(const char *path, const json_t *doc);
 /* Writes the page of a document; `against` may be NULL. Prints what went wrong. */
 _must_check_ int bench_save_page(const char *path, const json_t *doc, const json_t *against);

@@ -140,7 +140,7 @@ static int make_files(struct bench_cluster *c, unsigned drives, const struct ben
   return err;
 }
 
-/* In the child, before exec: nothing of the parent's but standard input's place. */
+/* Runs in the child, and executes the host without the parent's state. */
 static void host_exec(const struct bench_cluster *c, unsigned h, pid_t parent, char **env) {
   char config[PATH_MAX], log[PATH_MAX];
   char kofn[] = "kofn", server[] = "server", option[] = "--config";

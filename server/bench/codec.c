@@ -1,7 +1,8 @@
-/* codec.c: one cell of the codec benchmark: every plugin sampled in paired, rotating rounds.
+/* codec.c: measures one cell of the codec benchmark, sampling every plugin in paired, rotating
+ * rounds.
  *
- * A sample's speed is of the CPU clock of its threads: on a machine that does other things too the
- * wall clock measures these. Both are kept; the Time column is the wall clock, as Ceph's. */
+ * Speeds go by the CPU clock of the threads, because the wall clock would also measure other work
+ * on the machine. The Time column shows the wall clock, as Ceph's does. */
 #include "server/bench/codec.h"
 
 #include <errno.h>

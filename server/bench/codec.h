@@ -25,7 +25,7 @@ struct bench_codec_options {
   uint64_t packet_size; /* 0: as Ceph's bench.sh computes it */
 };
 
-/* Defaults, argv, and every check that needs no measuring: ERR_INVALID with words. */
+/* Applies the defaults and argv, and checks them. Returns ERR_INVALID with a message. */
 _must_check_ int bench_codec_options(int argc, char **argv, struct bench_codec_options *ret_o,
                                      char why[BENCH_WHY_BYTES]);
 
@@ -58,8 +58,8 @@ struct bench_plugin {
   int (*encode)(void *self, struct bench_slot *slot);
   /* Rebuilds the chunks of pattern `p` into slot->out, lowest first. */
   int (*decode)(void *self, unsigned p, struct bench_slot *slot);
-  /* May be NULL: the units of the slot were encoded, and out is compared with them. Else 0 or
-   * ERR_CORRUPT; for libraries that keep the fragments themselves. */
+  /* Libraries that keep their own fragments verify them here, and return 0 or ERR_CORRUPT. If this
+   * is NULL, the benchmark compares `out` with the slot's units. */
   int (*verify)(void *self, unsigned p, struct bench_slot *slot);
 };
 
@@ -151,7 +151,7 @@ int bench_codec_grid(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_crc(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_passes(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_xor(const struct bench_codec_options *o, json_t *doc);
-/* `kofn bench codec`, behind its options: the exit status. */
+/* Runs `kofn bench codec` with parsed options, and returns the exit status. */
 int bench_codec_run(const struct bench_codec_options *o);
 
 #endif

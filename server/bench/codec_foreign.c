@@ -149,7 +149,7 @@ static int libec_encode(void *arg, struct bench_slot *slot) {
   return 0;
 }
 
-/* The objects are encoded when a slot is first asked for; samples before the first count none. */
+/* An object is encoded when its slot is first used, in a sample that does not count. */
 static int libec_object_of(struct libec_self *self, struct bench_slot *slot,
                            struct libec_object **ret_object) {
   unsigned at = slot->index % self->ring_wanted;
@@ -170,7 +170,7 @@ static int libec_object_of(struct libec_self *self, struct bench_slot *slot,
   return 0;
 }
 
-/* `check`: the slot whose object it is, or NULL. */
+/* If `check` is not NULL, the result is compared with that slot. */
 static int libec_rebuild(struct libec_self *self, unsigned p, struct bench_slot *slot, bool check) {
   struct libec_object *object;
   char *fragments[MAP_SLOTS_MAX], *data = NULL;

@@ -25,7 +25,7 @@ static const struct {
                    {6, 4},
                    {10, 3},
                    {10, 4},
-                   /* not Ceph's: what xor takes beside 2+1, and what xor3p takes */
+                   /* These shapes are for xor and xor3p, and are not in Ceph's table. */
                    {4, 1},
                    {10, 1},
                    {3, 3},

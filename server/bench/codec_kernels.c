@@ -172,7 +172,7 @@ static void pass_once(void *arg, unsigned v, uint64_t i) {
   b->sum ^= crcs[0];
 }
 
-/* What the server does, over encoding alone by `base`: prints, and gives it for the document. */
+/* Prints and returns what the server's encoding with sums costs over `base`, which only encodes. */
 static json_t *pass_cost(const struct race *r, unsigned base) {
   double ratios[BENCH_ROUNDS_MAX];
   for (unsigned i = 0; i < r->rounds; i++) ratios[i] = r->ns[PASS_CHOSEN][i] / r->ns[base][i] - 1;

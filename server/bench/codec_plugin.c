@@ -80,8 +80,8 @@ static int isa_encode(void *arg, struct bench_slot *slot) {
   return 0;
 }
 
-/* A caller has room for what it lost in that unit's place; here the unit is still there, and steps
- * aside. */
+/* The codec decodes into the lost unit's place. That unit still exists here, so its pointer is
+ * swapped for the call. */
 static int isa_decode(void *arg, unsigned p, struct bench_slot *slot) {
   struct isa *self = arg;
   uint32_t want = self->erased[p];

@@ -25,7 +25,7 @@ int bench_load_json(const char *path, const char *kind, json_t **ret_doc,
   return ERR_INVALID;
 }
 
-/* Beside the place and renamed: a reader never sees half of it. */
+/* The file is written under another name and renamed, so that a reader never sees half of it. */
 static FILE *save_begin(const char *path, char *tmp, size_t cap) {
   int len = snprintf(tmp, cap, "%s.%ld.tmp", path, (long)getpid());
   FILE *out = len > 0 && (size_t)len < cap ? fopen(tmp, "we") : NULL;

@@ -1,8 +1,8 @@
-/* system.c: the whole system under one load, once for each XOR kernel and for each pool.
+/* system.c: puts a whole cluster under one load, once for each XOR kernel and each pool.
  *
- * The question of the dm-raid thread: does a faster loop make the whole faster, or is the
- * difference noise? So a step is a fixed amount of work, all variants take turns in every round,
- * and a difference is called one only where the sign test over the rounds says so. */
+ * It finds out whether a faster loop makes the whole faster. A step is a fixed amount of work, all
+ * variants take turns in every round, and a difference counts only if the sign test over the rounds
+ * confirms it. */
 #include "server/bench/system.h"
 
 #include <errno.h>
@@ -252,7 +252,7 @@ static int fill(struct bench *b) {
   return BENCH_OK;
 }
 
-/* Also after Ctrl-C; a second one ends this too. */
+/* This also runs after Ctrl-C, and a second Ctrl-C ends it. */
 static void remove_buckets(struct bench *b) {
   struct bench_load_result r;
   char path[BENCH_PATH_BYTES];
@@ -287,7 +287,7 @@ static int use_kernel(struct bench *b, const char *name) {
   return result;
 }
 
-/* Every host, whatever the others answer. */
+/* Restores the kernel of every host, even if some fail. */
 static int restore_kernels(struct bench *b) {
   int result = BENCH_OK;
   for (unsigned i = 0; i < b->admin_count; i++)

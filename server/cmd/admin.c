@@ -14,7 +14,6 @@
 #define ADMIN_REPLY_BYTES_MAX (64u << 20)
 #define ADMIN_PATH_BYTES_MAX 8192
 
-/* An address that cannot be one is the command line's fault, not the network's. */
 bool cmd_address_ok(const char *command, const char *address) {
   char host[256];
   uint16_t port;

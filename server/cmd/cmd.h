@@ -32,7 +32,7 @@ extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[];
 
 #define CMD_ADMIN_DEFAULT "127.0.0.1:9002"
 
-/* An address that cannot be one is the command line's fault, not the network's: says so. */
+/* Checks the form of an address. For a malformed one it prints a usage error and returns false. */
 bool cmd_address_ok(const char *command, const char *address);
 /* Sends one request to an admin port; `body` is JSON or NULL. Returns the status, or an error that
  * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
@@ -44,8 +44,8 @@ bool cmd_path_append(char *path, size_t cap, const char *text);
 /* Prints "kofn NAME: what is wrong" and where to look, returns CMD_REFUSED. */
 int cmd_misused(const char *name, const char *fmt, ...) _printf_(2, 3);
 
-/* What the layers below config cannot know: every pool's technique is proven for its k and m, and
- * the XOR kernel is one of this CPU's. Fills `err` like config_load. */
+/* Checks what config/ cannot know: that every pool's technique is proven for its k and m, and that
+ * this CPU has the XOR kernel. It fills `err` as config_load does. */
 _must_check_ int cmd_check_pools(const struct config *s, struct config_error *err);
 
 #endif

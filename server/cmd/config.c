@@ -56,7 +56,8 @@ static void config_describe(const struct config *s, const struct cluster_map *ma
   }
 }
 
-/* Behind the configuration, as comments: what a start here would make of it. */
+/* Prints the configuration, and then as comments what a start on this machine would derive from
+ * it. */
 static void print_all(const struct config *s, const struct cluster_map *map) {
   struct machine machine;
   struct capacity capacity;

@@ -1,4 +1,5 @@
-/* server.c: `kofn server`: settings -> map -> drives (first start where needed) -> host_run. */
+/* server.c: `kofn server` reads the configuration, builds the map, opens or formats the drives, and
+ * runs the host. */
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -38,8 +39,8 @@ static void server_signals(void) {
   sigaction(SIGPIPE, &ignore, NULL);
 }
 
-/* From here on they wait until host_run fetches them: one that came just after the look at
- * server_stop would set a flag that nobody looks at any more. No other thread takes them. */
+/* Blocks the signals until host_run fetches them. Otherwise one that came just after the last look
+ * at server_stop would be lost. No other thread takes them. */
 static void server_hold_signals(void) {
   sigset_t set;
   sigemptyset(&set);
@@ -156,7 +157,7 @@ static int server_local_keys(struct config *s) {
   return config_add_user(s, "root", access_key, secret_key);
 }
 
-/* One named error for a taken port, before anything is opened: SO_REUSEPORT would hide it. */
+/* Reports a port that is in use before anything is opened, because SO_REUSEPORT would hide that. */
 static int server_probe_ports(const struct config *s, bool peers) {
   const struct {
     const char *name, *address;
@@ -227,8 +228,8 @@ out:
   return result;
 }
 
-/* The kernel that the file names, or those that are fastest here, on the default pool's own units
- * with every worker at it. */
+/* Selects the configured XOR kernel, or calibrates with the default pool's unit size and one thread
+ * for each worker. */
 static void server_xor_kernel(const struct config *s, const struct cluster_map *map,
                               unsigned workers) {
   struct xor_rates rates;

@@ -55,7 +55,7 @@ static const struct {
     {"--user", offsetof(struct args, user)},
 };
 
-/* False with the complaint printed. */
+/* On an error it prints the reason and returns false. */
 static bool args_parse(const char *command, int argc, char **argv, struct args *a) {
   for (int i = 1; i < argc; i++) {
     const char **to = NULL;
@@ -81,7 +81,8 @@ static bool args_parse(const char *command, int argc, char **argv, struct args *
   return true;
 }
 
-/* The answer's document, the caller's; NULL with the error printed. `body` is taken. */
+/* Sends a request and frees `body`. Returns the answer's document, which the caller frees, or
+ * prints the error and returns NULL. */
 static json_t *ask(const char *address, const char *method, const char *path, json_t *body) {
   json_t *doc = NULL;
   char *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
@@ -134,7 +135,7 @@ static int change(const struct args *a, const char *address, bool key, const cha
   return finish(a, ask(address, remove ? "DELETE" : "PUT", path, body), key ? "key" : "user", name);
 }
 
-/* The keys of a user that is gone. */
+/* Removes the keys of a removed user. */
 static int remove_keys(const char *address, const char *user) {
   char path[PATH_BYTES_MAX] = "/admin/v1/keys?user=";
   const json_t *key;
@@ -187,7 +188,8 @@ static int user_list(const struct args *a, const char *address) {
   return CMD_OK;
 }
 
-/* NULL with the complaint printed; the caller wipes and frees. */
+/* Reads a secret, which the caller wipes and frees. On an error it prints the reason and returns
+ * NULL. */
 static char *secret_read(const char *path) {
   char *line = calloc(1, SECRET_LINE_BYTES_MAX);
   FILE *f = line ? fopen(path, "re") : NULL;

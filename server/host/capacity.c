@@ -15,7 +15,7 @@ static uint64_t loop_least(const struct cluster_map *map) {
   return s3_copy_bytes(map);
 }
 
-/* As many as there are CPUs, buffers for, and memory for what each takes beside them. */
+/* Returns the number of workers for which there are CPUs, buffers and further memory. */
 static unsigned workers_for(const struct cluster_map *map, const struct machine *machine,
                             uint64_t buffer_bytes) {
   uint64_t loop = MAX(loop_least(map), LOOP_BUFFER_BYTES_GOOD);

@@ -20,10 +20,11 @@ struct capacity {
 
 void capacity_plan(const struct config *s, const struct cluster_map *map,
                    const struct machine *machine, struct capacity *ret);
-/* What was found, and what came of it, in one sentence. */
+/* Describes the machine and the resulting capacity in one sentence. */
 void capacity_words(const struct capacity *c, const struct machine *machine,
                     char out[CAPACITY_WORDS_BYTES_MAX]);
-/* Where the configuration asks for more than it allows, or than the machine has: true, and what. */
+/* Returns true, with a message, if the configuration needs more memory than it allows or than the
+ * machine has. */
 bool capacity_warning(const struct capacity *c, const struct machine *machine,
                       char out[CAPACITY_WORDS_BYTES_MAX]);
 

@@ -23,10 +23,10 @@ struct machine {
   bool memory_is_limit;  /* it is a cgroup's */
 };
 
-/* `root` stands in front of /proc and of mount points: "" but in tests. What cannot be read limits
- * nothing. */
+/* Reads the limits. Tests pass a `root` that stands in front of /proc and of mount points, and
+ * other callers pass "". A file that cannot be read sets no limit. */
 void machine_read(const char *root, unsigned affinity, struct machine *ret);
-/* This process as it is now. */
+/* Reads the current limits of this process. */
 void machine_now(struct machine *ret);
 /* Threads that can work at once: affinity and quota; a part of a CPU counts as one. */
 unsigned machine_cpus(const struct machine *m);

@@ -27,8 +27,8 @@ _must_check_ int worker_run_start(struct worker_run *run, struct worker *w);
 /* Blocks until the set-up is over: 0 or its error (logged). A worker that failed to set up has
  * already ended. */
 _must_check_ int worker_run_started(struct worker_run *run);
-/* Any thread: drain, at most grace_ms for running requests. Nothing to do for one that failed to
- * start. */
+/* Tells the worker to drain, giving running requests at most grace_ms. Any thread may call it, also
+ * for a worker that failed to start. */
 void worker_run_stop(struct worker_run *run, uint64_t grace_ms);
 void worker_run_join(struct worker_run *run);
 

@@ -50,7 +50,7 @@ size_t http_body_direct(struct http_exchange *ex, uint8_t **ret_at) {
   return (size_t)room;
 }
 
-/* `n` bytes stand behind what the read had got. */
+/* Records that the socket has put `n` more bytes into the pending read. */
 void http_body_direct_done(struct http_exchange *ex, size_t n) {
   struct http_read *r = &ex->read;
   assert(r->active && !r->done && n <= r->len - r->got);

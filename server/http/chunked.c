@@ -56,7 +56,7 @@ static int chunk_extension_byte(struct http_chunked *c, uint8_t b) {
   }
 }
 
-/* A trailer's name is whole: some parsers merge trailers into the head. */
+/* Checks a trailer's complete name, because some parsers merge trailers into the head. */
 static int chunk_trailer_named(struct http_chunked *c) {
   static const char *const refused[] = {"content-length", "transfer-encoding", "host"};
   for (size_t i = 0; i < ARRAY_LEN(refused); i++)

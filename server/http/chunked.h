@@ -39,7 +39,7 @@ enum http_chunk_state {
   HTTP_CHUNK_DONE
 };
 
-/* Zero-initialise. */
+/* The caller zeroes this struct first. */
 struct http_chunked {
   enum http_chunk_state state;
   uint64_t left; /* of the chunk whose data is being read */

@@ -234,7 +234,7 @@ static bool step_dead(struct http_conn *conn) {
   return false;
 }
 
-/* Answers what is no request; the connection ends with it. */
+/* Answers bytes that are not a valid request, and ends the connection. */
 static void refuse(struct http_conn *conn, const struct http_refusal *why) {
   struct http_server *s = conn->server;
   if (!conn->ex) conn->ex = http_exchange_new(conn);
@@ -248,8 +248,7 @@ static void refuse(struct http_conn *conn, const struct http_refusal *why) {
   ex->framing = HTTP_FRAMING_NONE;
   ex->close_after = true;
   ex->req.expect_continue = false;
-  /* Not even a HEAD that is no request gets a body: the client would take it for the next answer.
-   */
+  /* A refused HEAD gets no body either, because the client would take it for the next answer. */
   if (slice_starts_with(slice_of(conn->in, conn->in_len), SLICE_LIT("HEAD ")))
     ex->req.method = HTTP_M_HEAD;
   conn->phase = HTTP_PHASE_REQUEST;

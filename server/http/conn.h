@@ -177,7 +177,7 @@ extern const struct transport_events http_conn_events;
 /* Starts to serve a connection whose transport is open. */
 void http_conn_start(struct http_conn *conn);
 void http_conn_turn(struct http_conn *conn);
-/* Something was recorded: a turn follows, unless one is running. */
+/* Schedules a turn of the connection, unless one is running. */
 void http_conn_wake(struct http_conn *conn);
 /* Closes now; `err` is what owed callbacks get. Safe on a dead connection. */
 void http_conn_kill(struct http_conn *conn, int err, bool reset);
@@ -185,24 +185,25 @@ void http_conn_kill(struct http_conn *conn, int err, bool reset);
  * room is (see conn.c), which saves two system calls for each read of a fast body. */
 void http_conn_read_update(struct http_conn *conn);
 void http_conn_consume(struct http_conn *conn, size_t n);
-/* The sweep's look at the deadlines. */
+/* Checks the connection's deadlines. */
 void http_conn_check(struct http_conn *conn, uint64_t now);
 
 /* ---- msg.c ---- */
-/* Length of a whole head at the start of `in`; 0: more bytes are needed; -1: *ret_why. */
+/* Returns the length of a whole head at the start of `in`, 0 if more bytes are needed, or -1 with
+ * the reason in *ret_why. */
 _must_check_ int http_head_find(struct http_scan *scan, struct slice in,
                                 struct http_refusal *ret_why);
-/* Fills ex from `head` (copied). 0, or -1: *ret_why. */
+/* Copies `head` and fills `ex` from it. Returns 0, or -1 with the reason in *ret_why. */
 _must_check_ int http_head_parse(struct http_exchange *ex, struct slice head,
                                  struct http_refusal *ret_why);
 
 /* ---- body.c ---- */
 extern const struct body_ops http_body_ops;
-/* The whole body was consumed from the connection. */
+/* Returns whether the whole body was consumed from the connection. */
 bool http_body_over(const struct http_exchange *ex);
-/* What is left of the body is so short that it will be skipped for sure. Nobody knows that of
- * chunks that have not arrived: a client that was not told of the end would use the connection, and
- * a proxy would fail another client's request on it. */
+/* Returns whether the rest of the body is certainly short enough to skip, which is never known of
+ * chunks that have not arrived. Otherwise the answer must announce the close, or a proxy would send
+ * another client's request on this connection and see it fail. */
 bool http_body_skippable(const struct http_exchange *ex);
 /* Where the socket may be read straight into the pending read; 0 when nowhere. */
 size_t http_body_direct(struct http_exchange *ex, uint8_t **ret_at);

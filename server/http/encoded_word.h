@@ -5,8 +5,8 @@
 
 #include "config/base/bytes.h"
 
-/* How long `text` is once its encoded words are decoded: what S3 counts. The text itself is stored
- * and returned as it was sent. What is no encoded word counts as it is. */
+/* Returns the length of `text` with its encoded words decoded, which is what S3 counts. The text
+ * itself is stored and returned as it was sent. */
 size_t encoded_text_len(struct slice text);
 
 #endif

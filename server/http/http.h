@@ -99,12 +99,12 @@ void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *
 void http_server_abort(struct http_server *s);
 /* The port it listens on (an address may say port 0), or a negative error. */
 int http_server_port(const struct http_server *s);
-/* After drained: frees when the loop has closed the handles. NULL is allowed. */
+/* Frees a drained server, once the loop has closed its handles. NULL is allowed. */
 void http_server_free(struct http_server *s);
 
 /* First header of that (lower-case) name; data == NULL when absent. */
 struct slice http_header_find(const struct http_request *req, const char *name);
-/* How often it was sent. */
+/* Returns how often a header was sent. */
 unsigned http_header_count(const struct http_request *req, const char *name);
 
 /* Answer headers. CR, LF and NUL in a value are replaced by spaces. Date, Server, x-amz-request-id,
@@ -124,7 +124,7 @@ void http_begin(struct http_request *req, int status, uint64_t length);
 /* Takes http_begin back while nothing was written yet, with the headers added so far dropped:
  * another answer follows. */
 void http_begin_undo(struct http_request *req);
-/* All bytes were written. The request is gone when this returns. */
+/* Ends an answer whose bytes were all written. The request is freed when this returns. */
 void http_end(struct http_request *req);
 /* The answer cannot be completed: reset the connection. The request is gone. A body read or sink
  * write still pending at http_respond, http_end or http_reset gets its callback later, with an
@@ -141,8 +141,8 @@ const char *http_status_words(int status);
 _must_check_ int http_percent_decode(struct slice in, uint8_t *out, size_t cap);
 /* IMF-fixdate of a wall clock; out needs 30 bytes. */
 void http_date_format(uint64_t wall_ms, char out[30]);
-/* The three forms of RFC 9110, and the first as mail has it: "Thu, 4 Dec 2025 08:00:00 +0800".
- * ERR_INVALID. */
+/* Parses the three forms of RFC 9110, and the form of mail: "Thu, 4 Dec 2025 08:00:00 +0800".
+ * Returns ERR_INVALID otherwise. */
 _must_check_ int http_date_parse(struct slice text, uint64_t *ret_wall_ms);
 
 struct http_stats {

@@ -218,14 +218,14 @@ static int read_method(struct http_exchange *ex, struct http_refusal *ret_why) {
   return 0;
 }
 
-/* A byte of a host's name that stands for itself: RFC 3986, 2.3 and 2.2, sub-delims. */
+/* Returns whether a byte may stand unescaped in a hostname (RFC 3986, 2.2 and 2.3). */
 static bool is_host_byte(uint8_t c) {
   if (c >= 0x7f || c <= 0x20) return false;
   return http_is_digit(c) || (http_lower(c) >= 'a' && http_lower(c) <= 'z') ||
          strchr("-._~!$&'()*+,;=", c) != NULL;
 }
 
-/* Where the host at the start of `text` ends; text.len + 1 when it is malformed. */
+/* Returns where the hostname at the start of `text` ends, or text.len + 1 if it is malformed. */
 static size_t host_end(struct slice text) {
   size_t i = 0;
   if (text.len > 0 && text.data[0] == '[') { /* an address of IPv6, or of a later version */
@@ -304,7 +304,7 @@ static int read_length(struct slice text, uint64_t *ret_length) {
   return 0;
 }
 
-/* Of what is trimmed behind the value, a tab makes later versions of llhttp refuse the coding. */
+/* Later versions of llhttp refuse a transfer coding that a tab follows. */
 static bool ends_with_tab(const struct http_request *req, const char *name) {
   struct slice value = http_header_find(req, name);
   const uint8_t *at = value.data + value.len;

@@ -70,8 +70,8 @@ _printf_(2, 3) static void put_fmt(struct byte_writer *w, const char *fmt, ...) 
 static bool must_close(const struct http_exchange *ex) {
   const struct http_conn *conn = ex->req.conn;
   if (ex->close_after || !ex->keep_alive || conn->server->draining || ex->body_err < 0) return true;
-  /* A client that still waits for its 100 may or may not send the body now: nobody can tell what
-   * the next byte is. */
+  /* A client that still waits for its 100 may or may not send the body now, so the next byte would
+   * be ambiguous. */
   if (ex->req.expect_continue) return true;
   return !http_body_skippable(ex);
 }
@@ -173,7 +173,7 @@ static uv_buf_t buf_of(const void *data, size_t len) {
   return buf;
 }
 
-/* The head, once. */
+/* Adds the head to `bufs`, unless it was sent already. */
 static unsigned out_head_buf(struct http_exchange *ex, uv_buf_t *bufs) {
   if (ex->head_sent) return 0;
   ex->head_sent = true;

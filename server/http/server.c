@@ -60,7 +60,7 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
   struct byte_writer out = ex->req.out, head_out = ex->head_out;
   uint8_t *head = ex->head;
   size_t head_cap = ex->head_cap;
-  /* All but the table of headers, which header_count guards. */
+  /* Clears all but the table of headers, which header_count guards. */
   size_t table = offsetof(struct http_exchange, req.headers);
   size_t behind = table + sizeof ex->req.headers;
   memset(ex, 0, table);
@@ -180,7 +180,7 @@ static void on_wake(uv_idle_t *idle) {
   struct http_server *s = container_of(idle, struct http_server, waker);
   struct list now;
   list_init(&now);
-  list_splice_back(&now, &s->awake); /* who is queued from here on waits for the next turn */
+  list_splice_back(&now, &s->awake); /* Connections queued from here on wait for the next turn. */
   struct list *link;
   while ((link = list_pop_front(&now)))
     http_conn_turn(container_of(link, struct http_conn, wake_link));

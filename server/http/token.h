@@ -22,7 +22,7 @@ static inline uint8_t http_lower(uint8_t c) {
   return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 32) : c;
 }
 
-/* `text` is lower case. */
+/* Compares without regard to case. `text` must be in lower case. */
 static inline bool http_slice_is(struct slice s, const char *text) {
   if (s.len != strlen(text)) return false;
   for (size_t i = 0; i < s.len; i++)

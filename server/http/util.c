@@ -255,7 +255,7 @@ int http_date_parse(struct slice text, uint64_t *ret_wall_ms) {
   int64_t seconds = days * 86400 + d.hour * 3600 + d.minute * 60 + MIN(d.second, 59u);
   seconds -= d.east * 60;
   if (seconds > LAST_SECOND) return ERR_INVALID;
-  /* Before 1970 every object is younger: the epoch says the same to every comparison. */
+  /* A date before 1970 compares with every object as the epoch does. */
   *ret_wall_ms = seconds < 0 ? 0 : (uint64_t)seconds * 1000;
   return 0;
 }

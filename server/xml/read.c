@@ -28,7 +28,7 @@ static void reader_refuse(struct xml_reader *r) {
   XML_StopParser(r->parser, XML_FALSE);
 }
 
-/* Behind what is there; NULL where the document would not fit, which its length excludes. */
+/* Appends text. Returns NULL if it does not fit, which the document's length rules out. */
 static uint8_t *reader_copy(struct xml_reader *r, const char *text, size_t len) {
   if (r->used + len > r->cap) return NULL;
   uint8_t *to = r->doc->text + r->used;

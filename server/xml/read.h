@@ -25,7 +25,8 @@ struct xml_doc {
   unsigned count;
 };
 
-/* ERR_INVALID: not well-formed, a DTD, or beyond a limit. -ENOMEM. `xml` may go afterwards. */
+/* Parses a document and copies what it needs. Returns ERR_INVALID if it is not well-formed, has a
+ * DTD or exceeds a limit, or -ENOMEM. */
 _must_check_ int xml_read(struct slice xml, unsigned elements_max, struct xml_doc *ret_doc);
 void xml_doc_free(struct xml_doc *doc);
 
@@ -37,11 +38,11 @@ const struct xml_node *xml_next(const struct xml_node *node, const char *name);
 /* Text of the first child with that name, without white space around it; data == NULL: no such
  * child. */
 struct slice xml_child_text(const struct xml_node *node, const char *name);
-/* Without white space around it; data is never NULL. */
+/* Returns a node's text without surrounding white space. Its data is never NULL. */
 struct slice xml_trimmed(const struct xml_node *node);
-/* Digits alone, no sign. ERR_INVALID, also beyond `max`. */
+/* Parses digits without a sign. Returns ERR_INVALID for anything else, and above `max`. */
 _must_check_ int xml_number(struct slice text, uint64_t max, uint64_t *ret);
-/* "true" or "false". ERR_INVALID. */
+/* Parses "true" or "false", or returns ERR_INVALID. */
 _must_check_ int xml_boolean(struct slice text, bool *ret);
 /* 2026-11-30T17:53:49Z, with or without milliseconds, with "+08:00" in the place of Z, or a date
  * alone. ERR_INVALID. */
