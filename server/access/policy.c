@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "server/access/policy_cond.h"
+#include "server/access/policy_keys.h"
 #include "server/http/token.h"
 
 #define ARN_S3 "arn:aws:s3:::"
@@ -21,6 +22,8 @@ struct statement {
 struct policy {
   json_t *json;
   bool variables; /* ${...} is one; else it is text */
+  bool wants_tags;
+  uint64_t keys; /* see policy_keys_used */
   unsigned count;
   struct statement statements[];
 };
@@ -171,7 +174,9 @@ static int policy_read(struct slice text, bool identity, struct policy **ret_pol
   struct policy *p = why ? NULL : calloc(1, sizeof *p + count * sizeof p->statements[0]);
   for (size_t i = 0; p && !why && (one = one_or_many(list, i)); i++)
     why = statement_read(one, identity, &p->statements[p->count++]);
-  if (!p || why) {
+  /* In this copy, no JSON escape hides the name of a key. */
+  char *plain = p && !why ? json_dumps(json, JSON_COMPACT) : NULL;
+  if (!plain) {
     json_decref(json);
     free(p);
     *ret_why = why;
@@ -179,6 +184,9 @@ static int policy_read(struct slice text, bool identity, struct policy **ret_pol
   }
   const char *version = json_string_value(json_object_get(json, "Version"));
   p->json = json;
+  p->keys = policy_cond_keys_in(plain);
+  p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != NULL;
+  free(plain);
   p->variables = version && strcmp(version, VERSION_VARIABLES) == 0;
   *ret_policy = p;
   return 0;
@@ -292,10 +300,11 @@ bool policy_allows_others(const struct policy *p) {
 }
 
 bool policy_wants_tags(const struct policy *p) {
-  for (unsigned i = 0; i < p->count; i++)
-    if (p->statements[i].condition && policy_cond_wants_tags(p->statements[i].condition))
-      return true;
-  return false;
+  return p->wants_tags;
+}
+
+uint64_t policy_keys_used(const struct policy *p) {
+  return p ? p->keys : 0;
 }
 
 bool policy_within(const struct policy *p, struct slice bucket) {

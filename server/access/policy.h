@@ -54,6 +54,9 @@ bool policy_is_public(const struct policy *p);
 bool policy_allows_others(const struct policy *p);
 /* Some condition asks for the tags of the object as it is. */
 bool policy_wants_tags(const struct policy *p);
+/* Returns the condition keys that the policy mentions, also as variables. Bit i stands for row i of
+ * POLICY_KEYS (policy_keys.h). `p` may be NULL. */
+uint64_t policy_keys_used(const struct policy *p);
 /* Every resource can be this bucket or something in it. */
 bool policy_within(const struct policy *p, struct slice bucket);
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/access/policy_keys.h"
 #include "server/http/token.h"
 #include "server/xml/read.h"
 
@@ -282,49 +283,25 @@ static bool cond_op_parse(const char *name, struct cond_op *ret) {
 
 /* ---- keys ---- */
 
-/* In lower case; what the server fills in (authorize/authorize.c), or what is absent for good reason: a
- * request cannot bring what kofn refuses. */
-static const char *const known_keys[] = {"aws:sourceip",
-                                         "aws:useragent",
-                                         "aws:referer",
-                                         "aws:securetransport",
-                                         "aws:currenttime",
-                                         "aws:epochtime",
-                                         "aws:username",
-                                         "aws:userid",
-                                         "aws:principaltype",
-                                         "s3:prefix",
-                                         "s3:delimiter",
-                                         "s3:max-keys",
-                                         "s3:versionid",
-                                         "s3:authtype",
-                                         "s3:signatureversion",
-                                         "s3:x-amz-acl",
-                                         "s3:x-amz-content-sha256",
-                                         "s3:x-amz-copy-source",
-                                         "s3:x-amz-grant-full-control",
-                                         "s3:x-amz-grant-read",
-                                         "s3:x-amz-grant-read-acp",
-                                         "s3:x-amz-grant-write",
-                                         "s3:x-amz-grant-write-acp",
-                                         "s3:x-amz-metadata-directive",
-                                         "s3:x-amz-server-side-encryption",
-                                         "s3:x-amz-server-side-encryption-aws-kms-key-id",
-                                         "s3:x-amz-server-side-encryption-customer-algorithm",
-                                         "s3:x-amz-storage-class",
-                                         "s3:x-amz-website-redirect-location",
-                                         "s3:locationconstraint",
-                                         "s3:requestobjecttagkeys"};
-
-#define EXISTING_TAG "s3:existingobjecttag/"
-#define REQUEST_TAG "s3:requestobjecttag/"
-#define KEY_MAX 256
+#define KEY_MAX 576 /* a name and a tag's key of 128 characters */
+#define KEY_NAME(name, source, argument) name,
+static const char *const known_keys[] = {POLICY_KEYS(KEY_NAME)};
+_Static_assert(ARRAY_LEN(known_keys) <= 64, "a set of keys is a uint64_t");
 
 static bool key_known(struct slice key) {
+  for (size_t i = 0; i < ARRAY_LEN(known_keys); i++) {
+    struct slice name = slice_str(known_keys[i]);
+    if (name.data[name.len - 1] == '/' ? slice_starts_with(key, name) : slice_eq(key, name))
+      return true;
+  }
+  return false;
+}
+
+uint64_t policy_cond_keys_in(const char *text) {
+  uint64_t keys = 0;
   for (size_t i = 0; i < ARRAY_LEN(known_keys); i++)
-    if (slice_eq(key, slice_str(known_keys[i]))) return true;
-  return slice_starts_with(key, SLICE_LIT(EXISTING_TAG)) ||
-         slice_starts_with(key, SLICE_LIT(REQUEST_TAG));
+    if (strcasestr(text, known_keys[i])) keys |= UINT64_C(1) << i;
+  return keys;
 }
 
 /* ---- conditions ---- */
@@ -338,7 +315,10 @@ static const json_t *one_or_many(const json_t *value, size_t i) {
 static struct slice value_text(const json_t *value, char room[32]) {
   if (json_is_string(value)) return slice_of(json_string_value(value), json_string_length(value));
   if (json_is_boolean(value)) return slice_str(json_is_true(value) ? "true" : "false");
-  snprintf(room, 32, "%lld", (long long)json_integer_value(value));
+  if (json_is_real(value))
+    snprintf(room, 32, "%.15g", json_real_value(value));
+  else
+    snprintf(room, 32, "%lld", (long long)json_integer_value(value));
   return slice_str(room);
 }
 
@@ -347,7 +327,7 @@ static const char *values_check(const struct cond_op *op, const json_t *values) 
   char room[32];
   if (json_is_array(values) && json_array_size(values) == 0) return "A condition has no value";
   for (size_t i = 0; (one = one_or_many(values, i)); i++) {
-    if (!json_is_string(one) && !json_is_boolean(one) && !json_is_integer(one))
+    if (!json_is_string(one) && !json_is_boolean(one) && !json_is_number(one))
       return "A condition's value is a string, number or boolean";
     struct slice text = value_text(one, room);
     if (text.len > POLICY_PATTERN_MAX / 2) return "A condition's value is too long";
@@ -429,19 +409,6 @@ bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
   return true;
 }
 
-bool policy_cond_wants_tags(const json_t *conditions) {
-  const char *name, *key;
-  json_t *keys, *values;
-  json_object_foreach((json_t *)(uintptr_t)conditions, name, keys) {
-    json_object_foreach(keys, key, values) {
-      uint8_t room[KEY_MAX];
-      if (slice_starts_with(key_lower(slice_str(key), room, sizeof room), SLICE_LIT(EXISTING_TAG)))
-        return true;
-    }
-  }
-  return false;
-}
-
 /* No wild card, and no network of everybody. */
 static bool values_narrow(const json_t *values) {
   const json_t *one;
@@ -456,7 +423,8 @@ static bool values_narrow(const json_t *values) {
 }
 
 bool policy_cond_ties(const json_t *conditions) {
-  static const char *const ties[] = {"aws:sourceip", "aws:username", "aws:userid"};
+  static const char *const ties[] = {"aws:sourceip", "aws:username", "aws:userid",
+                                     "aws:principalaccount"};
   const char *name, *key;
   json_t *keys, *values;
   json_object_foreach((json_t *)(uintptr_t)conditions, name, keys) {

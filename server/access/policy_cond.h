@@ -11,7 +11,8 @@ const char *policy_cond_check(const json_t *conditions);
 /* `variables`: whose values ${...} stands for; NULL where it is text. */
 bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
                        const struct policy_request *variables);
-bool policy_cond_wants_tags(const json_t *conditions);
+/* Returns the set of the condition keys whose names occur in `text`. */
+uint64_t policy_cond_keys_in(const char *text);
 /* Some condition ties the request to addresses or users. */
 bool policy_cond_ties(const json_t *conditions);
 

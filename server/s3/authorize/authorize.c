@@ -1,10 +1,10 @@
 /* authorize.c: see authorize.h. */
 #include "server/s3/authorize/authorize.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/access/policy.h"
+#include "server/s3/authorize/values.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
@@ -14,9 +14,6 @@
 #include "server/s3/request/answer.h"
 #include "server/s3/request/owner.h"
 
-#define MAY_VALUES_MAX 96
-/* The keys and values of one decision, with the largest tags of both request and object. */
-#define MAY_TEXT_BYTES_MAX (48u << 10)
 #define ARN_S3 "arn:aws:s3:::"
 #define MAY_ARN_BYTES_MAX (sizeof ARN_S3 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
 
@@ -30,9 +27,8 @@ struct s3_may {
   void (*cb)(void *arg, int err);
   void *arg;
   struct s3_settings *settings;
-  struct policy_value values[MAY_VALUES_MAX];
-  unsigned value_count;
-  struct byte_writer text; /* never grows: values point into it */
+  struct slice item_etag;
+  struct s3_values values;
   /* What the object itself says, once it was read. */
   int missing;        /* the error that says so */
   bool foreign, mine; /* another's than the bucket owner's; the asker's */
@@ -59,113 +55,20 @@ static struct policy_principal principal_of(const struct s3_op *op) {
 
 /* ---- what conditions see ---- */
 
-static void value_add(struct s3_may *m, struct slice key, struct slice value) {
-  if (!value.data || m->value_count == MAY_VALUES_MAX) return;
-  m->values[m->value_count++] = (struct policy_value){key, value};
+/* Returns the keys that the bucket's policy or the access key's policy mentions. */
+static uint64_t keys_used(const struct s3_op *op, const struct s3_settings *settings) {
+  return policy_keys_used(settings ? settings->policy : NULL) |
+         policy_keys_used(op->identity ? op->identity->json : NULL);
 }
 
-static struct slice text_keep(struct s3_may *m, struct slice a, struct slice b) {
-  uint8_t *room = put_space(&m->text, a.len + b.len);
-  if (!room) return (struct slice){NULL, 0};
-  if (a.len) memcpy(room, a.data, a.len);
-  if (b.len) memcpy(room + a.len, b.data, b.len);
-  return slice_of(room, a.len + b.len);
-}
-
-static void tags_add(struct s3_may *m, const char *prefix, const struct s3_tags *tags) {
-  for (unsigned i = 0; i < tags->count; i++) {
-    struct slice key = text_keep(m, slice_str(prefix), tags->tags[i].key);
-    struct slice value = text_keep(m, tags->tags[i].value, (struct slice){NULL, 0});
-    if (key.data && value.data) value_add(m, key, value);
-  }
-}
-
-/* A header; of a form the field in its place, for headers mean nothing to what it stores. */
-static struct slice header_or_field(const struct s3_op *op, const char *name) {
-  if (!op->authorize.fields) return http_header_find(op->req, name);
-  const char *field = name;
-  if (strcmp(name, "x-amz-acl") == 0) field = "acl";
-  if (strcmp(name, "x-amz-tagging") == 0) field = "tagging";
-  for (unsigned i = 0; i < op->authorize.field_count; i++)
-    if (slice_eq(op->authorize.fields[i].name, slice_str(field)))
-      return op->authorize.fields[i].value;
-  return (struct slice){NULL, 0};
-}
-
-static void values_of_headers(struct s3_may *m) {
-  static const char *const names[] = {"x-amz-acl",
-                                      "x-amz-content-sha256",
-                                      "x-amz-copy-source",
-                                      "x-amz-grant-full-control",
-                                      "x-amz-grant-read",
-                                      "x-amz-grant-read-acp",
-                                      "x-amz-grant-write",
-                                      "x-amz-grant-write-acp",
-                                      "x-amz-metadata-directive",
-                                      "x-amz-server-side-encryption",
-                                      "x-amz-server-side-encryption-aws-kms-key-id",
-                                      "x-amz-server-side-encryption-customer-algorithm",
-                                      "x-amz-storage-class",
-                                      "x-amz-website-redirect-location"};
-  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-    struct slice value = header_or_field(m->op, names[i]);
-    if (value.data) value_add(m, text_keep(m, SLICE_LIT("s3:"), slice_str(names[i])), value);
-  }
-  struct slice tagging = header_or_field(m->op, "x-amz-tagging");
-  struct s3_tags *tags = tagging.data ? calloc(1, sizeof *tags) : NULL;
-  if (!tags) return;
-  tags->max = S3_OBJECT_TAGS_MAX;
-  int err =
-      m->op->authorize.fields ? s3_tags_from_xml(tags, tagging) : s3_tags_from_query(tags, tagging);
-  if (err == 0) {
-    tags_add(m, "s3:requestobjecttag/", tags);
-    for (unsigned i = 0; i < tags->count; i++)
-      value_add(m, SLICE_LIT("s3:requestobjecttagkeys"),
-                text_keep(m, tags->tags[i].key, (struct slice){NULL, 0}));
-  }
-  free(tags);
-}
-
-static void values_of_time(struct s3_may *m) {
-  char text[32];
-  uint64_t now = env_wall_ms(m->op->s3->objects->env);
-  int len = snprintf(text, sizeof text, "%llu", (unsigned long long)(now / 1000));
-  struct slice kept = text_keep(m, slice_of(text, (size_t)len), (struct slice){NULL, 0});
-  value_add(m, SLICE_LIT("aws:epochtime"), kept);
-  value_add(m, SLICE_LIT("aws:currenttime"), kept); /* dates are read in either form */
-}
-
-static void values_of_request(struct s3_may *m) {
-  const struct s3_op *op = m->op;
-  static const struct {
-    const char *key, *param;
-  } params[] = {{"s3:prefix", "prefix"},
-                {"s3:delimiter", "delimiter"},
-                {"s3:max-keys", "max-keys"},
-                {"s3:versionid", "versionId"}};
-  m->text.max = MAY_TEXT_BYTES_MAX;
-  byte_writer_reserve(&m->text, MAY_TEXT_BYTES_MAX);
-  value_add(m, SLICE_LIT("aws:sourceip"), slice_str(op->req->peer));
-  value_add(m, SLICE_LIT("aws:securetransport"), SLICE_LIT("false"));
-  value_add(m, SLICE_LIT("aws:useragent"), http_header_find(op->req, "user-agent"));
-  value_add(m, SLICE_LIT("aws:referer"), http_header_find(op->req, "referer"));
-  value_add(m, SLICE_LIT("aws:principaltype"),
-            slice_str(asks_anonymous(op) ? "Anonymous" : "User"));
-  struct policy_principal who = principal_of(op);
-  if (who.name.len) value_add(m, SLICE_LIT("aws:username"), who.name);
-  if (who.canonical_id.len) value_add(m, SLICE_LIT("aws:userid"), who.canonical_id);
-  bool in_query = op->auth.access_key.data && !http_header_find(op->req, "authorization").data;
-  if (!asks_anonymous(op))
-    value_add(m, SLICE_LIT("s3:authtype"),
-              slice_str(in_query ? "REST-QUERY-STRING" : "REST-HEADER"));
-  if (op->auth.scheme == S3_SCHEME_V4)
-    value_add(m, SLICE_LIT("s3:signatureversion"), SLICE_LIT("AWS4-HMAC-SHA256"));
-  if (op->auth.scheme == S3_SCHEME_V2)
-    value_add(m, SLICE_LIT("s3:signatureversion"), SLICE_LIT("AWS"));
-  for (size_t i = 0; i < ARRAY_LEN(params); i++)
-    value_add(m, slice_str(params[i].key), s3_param(op, params[i].param));
-  values_of_time(m);
-  values_of_headers(m);
+/* `row` is NULL until the object has been read. */
+static void may_collect(struct s3_may *m, const struct row *row) {
+  struct s3_subject subject = {.op = m->op,
+                               .bucket = &m->bucket,
+                               .version = m->named ? &m->version : NULL,
+                               .item_etag = m->item_etag};
+  if (row) subject.stored_tags = row_attr_find(row, S3_TAGS_ATTR);
+  s3_values_collect(&m->values, &subject, keys_used(m->op, m->settings));
 }
 
 /* ---- deciding ---- */
@@ -186,8 +89,8 @@ static struct policy_request may_request(const struct s3_may *m, const char *act
   return (struct policy_request){.principal = principal_of(m->op),
                                  .action = slice_str(action),
                                  .resource = slice_of(arn, len),
-                                 .values = m->values,
-                                 .value_count = m->value_count};
+                                 .values = m->values.items,
+                                 .value_count = m->values.count};
 }
 
 static enum s3_verdict key_verdict(const struct s3_may *m, const char *action, struct slice key) {
@@ -289,18 +192,19 @@ static bool may_action(struct s3_may *m, const char *action, struct slice key) {
 /* Who may list a key may know that it is not there. */
 static bool may_know(struct s3_may *m, struct slice key) {
   struct slice whole = {NULL, 0};
-  value_add(m, SLICE_LIT("s3:prefix"), key);
-  return may_action(m, "s3:ListBucket", whole);
+  if (keys_used(m->op, m->settings)) s3_values_add(&m->values, "s3:prefix", key);
+  return m->values.err == 0 && may_action(m, "s3:ListBucket", whole);
 }
 
 static void may_report(struct s3_may *m, int err) {
+  if (err == 0) err = m->values.err;
   if (err == 0 && !may_action(m, m->action, m->key)) {
     bool told = m->missing < 0 && may_know(m, m->key);
     err = told ? m->missing : ERR_REFUSED;
   }
   m->cb(m->arg, err);
   s3_settings_unref(m->settings);
-  byte_writer_free(&m->text);
+  s3_values_free(&m->values);
   free(m);
 }
 
@@ -308,19 +212,13 @@ static void may_report(struct s3_may *m, int err) {
 static void may_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_may *m = arg;
   if (err == 0) {
-    struct s3_tags *tags = malloc(sizeof *tags);
     struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
     const struct s3_identity *i = m->op->identity;
     m->foreign = owner.data && may_acls(m) == S3_ACLS_ALL;
     m->mine = m->foreign ? i && slice_eq(owner, slice_str(i->canonical_id))
                          : asks_as_owner(m->op, &m->bucket);
     m->object_grants = acl_grants(m, row_attr_find(row, S3_ACL_ATTR), m->mine);
-    if (tags) s3_tags_init(tags, S3_OBJECT_TAGS_MAX);
-    if (!tags || s3_tags_decode(tags, row_attr_find(row, S3_TAGS_ATTR)) < 0)
-      err = ERR_CORRUPT;
-    else
-      tags_add(m, "s3:existingobjecttag/", tags);
-    free(tags);
+    may_collect(m, row);
     object_get_close(get);
   }
   if (err == ERR_NO_SUCH_KEY || err == ERR_NO_SUCH_VERSION || err == ERR_DELETE_MARKER)
@@ -359,9 +257,9 @@ static void may_configured(void *arg, int err, struct s3_settings *settings) {
     may_report(m, err);
     return;
   }
-  values_of_request(m);
+  may_collect(m, NULL);
   if (!may_wants_object(m))
-    may_report(m, m->text.failed ? ERR_SLOW_DOWN : 0);
+    may_report(m, 0);
   else if (object_get_version_start(m->op->s3->objects, &m->bucket, m->key,
                                     m->named ? &m->version : NULL, false, &may_get_ops, m,
                                     &get) < 0)
@@ -371,6 +269,12 @@ static void may_configured(void *arg, int err, struct s3_settings *settings) {
 void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg) {
+  s3_may_if_match(op, bucket, key, version, (struct slice){NULL, 0}, action, cb, arg);
+}
+
+void s3_may_if_match(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
+                     const struct object_version *version, struct slice etag, const char *action,
+                     void (*cb)(void *arg, int err), void *arg) {
   struct s3_may *m = calloc(1, sizeof *m);
   if (!m) {
     cb(arg, ERR_SLOW_DOWN);
@@ -379,6 +283,7 @@ void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key
   m->op = op;
   m->bucket = *bucket;
   m->key = key;
+  m->item_etag = etag;
   m->named = version != NULL;
   if (version) m->version = *version;
   m->action = action;
@@ -389,9 +294,9 @@ void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key
 
 static bool authorize_may_know(struct s3_op *op) {
   struct s3_may m = {.op = op, .bucket = op->bucket, .settings = op->settings};
-  values_of_request(&m);
-  bool may = !m.text.failed && may_know(&m, op->key);
-  byte_writer_free(&m.text);
+  may_collect(&m, NULL);
+  bool may = may_know(&m, op->key);
+  s3_values_free(&m.values);
   return may;
 }
 
@@ -456,14 +361,13 @@ static bool is_expected_owner(const struct s3_op *op) {
   return slice_eq(expected, slice_str(id));
 }
 
-static void authorize_configured(struct s3_op *op) {
+static void authorize_in_bucket(struct s3_op *op) {
   const char *action = action_of(op);
   struct object_version version;
   bool named = false;
   /* The handler refuses what is no version id. */
   if (s3_version_asked(op, &version, &named) > 0) named = false;
   op->refusal = NULL;
-  if (op->settings->cors) (void)s3_cors_answer(op->settings->cors, op->req, false);
   if (!is_expected_owner(op))
     authorize_done(op, ERR_REFUSED);
   else if (action)
@@ -477,20 +381,37 @@ bool s3_authorize_bare(struct s3_op *op) {
   struct slice whole = {NULL, 0};
   struct s3_may m = {.op = op};
   memcpy(m.bucket.name, op->bucket_name, sizeof m.bucket.name);
-  values_of_request(&m);
-  bool may = !m.text.failed && key_verdict(&m, op->route->action, whole) != S3_VERDICT_DENY;
-  byte_writer_free(&m.text);
+  may_collect(&m, NULL);
+  bool may = m.values.err == 0 && key_verdict(&m, op->route->action, whole) != S3_VERDICT_DENY;
+  s3_values_free(&m.values);
   return may;
+}
+
+static void authorize_decide(struct s3_op *op, struct slice body) {
+  if (op->route->lookup)
+    authorize_in_bucket(op);
+  else if (s3_authorize_bare(op))
+    op->authorize.next(op);
+  else
+    authorize_done(op, ERR_REFUSED);
+}
+
+/* The body is read before the decision only if a policy asks about its contents. The limit is the
+ * largest of those operations, and the handler applies its own afterwards. */
+static void authorize_begin(struct s3_op *op) {
+  if (op->settings && op->settings->cors) (void)s3_cors_answer(op->settings->cors, op->req, false);
+  if (s3_values_need_body(op, keys_used(op, op->settings)))
+    s3_body_read(op, S3_TAGS_XML_BYTES_MAX, authorize_decide);
+  else
+    authorize_decide(op, (struct slice){NULL, 0});
 }
 
 void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
   op->authorize.next = next;
   if (op->route->lookup)
-    s3_settings_need(op, authorize_configured);
-  else if (s3_authorize_bare(op)) /* without a bucket nothing says that everybody may */
-    next(op);
+    s3_settings_need(op, authorize_begin);
   else
-    authorize_done(op, ERR_REFUSED);
+    authorize_begin(op);
 }
 
 /* ---- OPTIONS: nobody signs it ---- */

@@ -14,7 +14,6 @@
 #include "server/xml/read.h"
 #include "storage/object/bucket/settings.h"
 
-#define BUCKET_PUT_ELEMENTS_MAX (4 * S3_BUCKET_TAGS_MAX + 16)
 #define BUCKET_LOCKED                                                           \
   "<ObjectLockConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">" \
   "<ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
@@ -186,7 +185,7 @@ static int bucket_put_pool(struct s3_op *op, struct slice location) {
 /* 0 with the text of <LocationConstraint>, in `doc`. */
 static int bucket_put_location(struct slice body, struct xml_doc *doc, struct slice *ret) {
   if (body.len == 0) return 0;
-  int err = xml_read(body, BUCKET_PUT_ELEMENTS_MAX, doc);
+  int err = xml_read(body, S3_NEW_BUCKET_ELEMENTS_MAX, doc);
   if (err < 0) return err;
   if (!xml_is(doc->root, "CreateBucketConfiguration")) return ERR_INVALID;
   *ret = xml_child_text(doc->root, "LocationConstraint");

@@ -30,6 +30,7 @@
 #define S3_TAGS_STORED_BYTES_MAX (3 + 4 * S3_OBJECT_TAGS_MAX + S3_TAGS_TEXT_BYTES_MAX)
 /* A document with a bucket's tags, even if each character is a reference of ten bytes. */
 #define S3_TAGS_XML_BYTES_MAX (256u << 10)
+#define S3_NEW_BUCKET_ELEMENTS_MAX (4 * S3_BUCKET_TAGS_MAX + 16) /* in the body of CreateBucket */
 
 struct s3_tag {
   struct slice key, value;

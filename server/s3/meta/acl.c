@@ -144,7 +144,8 @@ int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header
   *ret_acl = acl;
   for (unsigned i = 0; i < count; i++) {
     grants |= slice_starts_with(headers[i].name, SLICE_LIT("x-amz-grant-"));
-    if (slice_eq(headers[i].name, SLICE_LIT("x-amz-acl"))) acl = headers[i].value;
+    /* If the header is repeated, the first counts, because policies judge that one. */
+    if (!acl.data && slice_eq(headers[i].name, SLICE_LIT("x-amz-acl"))) acl = headers[i].value;
   }
   if (grants && acls != S3_ACLS_ALL) return S3E_ACL_NOT_SUPPORTED;
   if (grants && acl.data) {

@@ -166,7 +166,8 @@ static void delete_start(struct delete_op *d, struct delete_slot *slot) {
   bool named = item->version.data && s3_version_parse(item->version, &version) == 0 &&
                d->op->bucket.versioning != VERSIONING_OFF;
   const char *action = item->version.data ? "s3:DeleteObjectVersion" : "s3:DeleteObject";
-  s3_may(d->op, &d->op->bucket, item->key, named ? &version : NULL, action, delete_allowed, slot);
+  s3_may_if_match(d->op, &d->op->bucket, item->key, named ? &version : NULL,
+                  item->conditions.if_match, action, delete_allowed, slot);
 }
 
 /* What is known at once must not call this anew for each key. */

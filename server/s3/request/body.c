@@ -9,6 +9,7 @@
 
 static void body_whole(struct s3_op *op, struct slice body) {
   int refused = s3_payload_check(op, body);
+  if (refused == S3E_NONE) op->whole_body.verified = body;
   if (refused > 0)
     s3_answer_refusal(op, refused);
   else
@@ -30,6 +31,13 @@ static void body_done(void *arg, int err, size_t n) {
 void s3_body_read(struct s3_op *op, size_t max_bytes,
                   void (*cb)(struct s3_op *op, struct slice body)) {
   struct body *from = op->source;
+  if (op->whole_body.verified.data) {
+    if (op->whole_body.verified.len > max_bytes)
+      s3_answer_error(op, S3E_MAX_MESSAGE_LENGTH);
+    else
+      cb(op, op->whole_body.verified);
+    return;
+  }
   op->whole_body.next = cb;
   if (!s3_payload_has_body(op)) {
     body_whole(op, slice_of("", 0));

@@ -12,12 +12,13 @@ struct s3_op;
 struct s3_whole_body {
   uint8_t *buf; /* owned */
   size_t buf_len;
+  struct slice verified; /* the body once it is read and checked; until then data is NULL */
   void (*next)(struct s3_op *op, struct slice body);
 };
 
 /* Reads a body of at most `max_bytes`, checks it against Content-MD5, x-amz-content-sha256 and the
  * checksums, and calls `cb`, now or later. On an error it answers the request instead. `body` lives
- * as long as the op, and is empty if the request has none. Call this at most once for an op. */
+ * as long as the op, and is empty if the request has none. A later call gets the same body. */
 void s3_body_read(struct s3_op *op, size_t max_bytes,
                   void (*cb)(struct s3_op *op, struct slice body));
 
