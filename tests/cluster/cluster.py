@@ -65,7 +65,7 @@ def free_ports(count: int) -> list[int]:
 
 
 @functools.cache
-def knows_field(binary, name):
+def knows_field(binary: str | pathlib.Path, name: str) -> bool:
     """Whether this build has the configuration field. A released build refuses the fields that came later."""
     return name.encode() in pathlib.Path(binary).read_bytes()
 

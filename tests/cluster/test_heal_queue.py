@@ -120,7 +120,9 @@ def run(c):
         q.put(c.hosts[2], key)
     q.settle(c.hosts, "healthy PUTs")
 
-    degraded = [f"one/{i:02}" for i in range(30)]
+    # Placement differs from run to run, so one key is chosen for having no slot on the host that dies.
+    spared = next(key for i in range(30, 1000) if not q.slot_of(key := f"one/{i}", first, second))
+    degraded = [f"one/{i:02}" for i in range(29)] + [spared]
 
     def write(gateway):
         for i, key in enumerate(degraded):

@@ -251,8 +251,8 @@ def beside_writes(c):
             expect(a, 200)
 
         def write(seed):
-            turns, count = random.Random(seed), 0
-            while not done.is_set():
+            turns, count, give_up = random.Random(seed), 0, time.monotonic() + 60
+            while not done.is_set() or (count < 13 and time.monotonic() < give_up):
                 key = f"s/{turns.randrange(300):04}{turns.choice(('', '+', '/a'))}"
                 gone = key not in steady and turns.random() < 0.5
                 a = (c.delete("busy", key, host=seed) if gone

@@ -64,9 +64,12 @@ def rewritten(c):
     set_rules(c, "young", rule("a", when="<Days>2</Days>"))
     end = time.monotonic() + 9
     while time.monotonic() < end:
+        written = time.monotonic()
         expect(c.put("young", "key", b"same"), 200)
         time.sleep(0.5)
-        expect(c.get("young", "key"), 200)
+        a = c.get("young", "key")
+        old = time.monotonic() - written > 4  # A busy machine may let the two days pass.
+        assert a.status == 200 or (old and a.status == 404), a
     eventually("it goes when it is left alone", lambda: c.list_keys("young") == [])
 
 

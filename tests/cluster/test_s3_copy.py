@@ -26,7 +26,8 @@ def copy(c, source, bucket, key, headers=None, **kw):
 
 
 def etag_of(answer):
-    m = re.search(r"<CopyObjectResult xmlns=.*<ETag>&quot;(\w+)&quot;</ETag>.*</CopyObjectResult>", answer.body.decode())
+    m = re.search(r"<CopyObjectResult xmlns=.*<ETag>&quot;(\w+)&quot;</ETag>.*</CopyObjectResult>",
+                  answer.body.decode())
     assert m, answer.body
     return m.group(1)
 

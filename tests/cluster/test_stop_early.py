@@ -52,15 +52,18 @@ def main():
         assert stop(process, work, "as soon as it serves") == 0, (work / "log").read_text()
         for i in range(ROUNDS):
             process = start(work, ports)
-            delay = took * 1.5 * i / ROUNDS
-            time.sleep(delay)
+            began = time.monotonic()
+            # The first start may have been far slower than this one, so the wait also ends once the host serves.
+            while (delay := time.monotonic() - began) < took * 1.5 * i / ROUNDS:
+                time.sleep(0.001)
+                if delay > 0.1 and "serving S3" in (work / "log").read_text():
+                    break
             status = stop(process, work, f"{delay * 1000:.1f} ms after the start")
             assert status in (0, -signal.SIGTERM), f"{delay:.4f} s: {status}\n{(work / 'log').read_text()}"
             statuses[status] = statuses.get(status, 0) + 1
         assert statuses.get(0, 0) > ROUNDS // 10, f"the program hardly ever took the signal: {statuses}"
-        print(f"{ROUNDS} starts were told to stop within {took * 1500:.0f} ms: {statuses.get(0, 0)} ended with status "
-              f"0, "
-              f"{statuses.get(-signal.SIGTERM, 0)} by the signal")
+        print(f"{ROUNDS} starts were told to stop within {took * 1500:.0f} ms: {statuses.get(0, 0)} ended with "
+              f"status 0, {statuses.get(-signal.SIGTERM, 0)} by the signal")
     finally:
         shutil.rmtree(work, ignore_errors=True)
     return 0

@@ -94,6 +94,10 @@ def clang_tidy(tool, everything):
     passed.mkdir(parents=True, exist_ok=True)
     # clang-tidy checks a file once for each program that compiles it. The first entry is the product's own.
     commands = {entry["file"]: entry for entry in reversed(json.loads(text_of("build/compile_commands.json")))}
+    for source in files("*.c"):  # CMake does not know the programs that scripts compile.
+        path = str(ROOT / source)
+        commands.setdefault(path, {"directory": str(ROOT), "file": path,
+                                   "arguments": ["cc", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-c", path]})
     (passed / "compile_commands.json").write_text(json.dumps(list(commands.values())))
     end, left_out = time.monotonic() + TIDY_BUDGET_S, []
 
