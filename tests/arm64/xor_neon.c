@@ -14,7 +14,13 @@ static uint8_t source[SOURCES_MAX][LEN_MAX + 64], want[LEN_MAX], got[LEN_MAX + 8
 static const struct {
   const char *name;
   void (*run)(uint8_t *dst, const uint8_t *const *src, unsigned n, size_t len);
-} kernels[] = {{"neon", xor_neon}, {"neon-nt", xor_neon_nt}, {"portable64", xor_portable64}};
+} kernels[] = {
+#ifdef __aarch64__ /* clang-tidy also reads this file on other processors. */
+    {"neon", xor_neon},
+    {"neon-nt", xor_neon_nt},
+#endif
+    {"portable64", xor_portable64},
+};
 
 static unsigned check(unsigned n, size_t len, unsigned offset) {
   const uint8_t *src[SOURCES_MAX];
@@ -39,7 +45,7 @@ int main(void) {
                                 127, 128, 129, 1000, 4096, 4097, 65536, LEN_MAX};
   unsigned failed = 0;
   for (unsigned i = 0; i < SOURCES_MAX; i++)
-    for (size_t at = 0; at < sizeof source[i]; at++) source[i][at] = (uint8_t)rand();
+    for (size_t at = 0; at < sizeof source[i]; at++) source[i][at] = (uint8_t)random();
   for (unsigned n = 2; n <= SOURCES_MAX; n++)
     for (size_t l = 0; l < ARRAY_LEN(lens); l++)
       for (unsigned offset = 0; offset < 4; offset++) failed += check(n, lens[l], offset);

@@ -16,6 +16,7 @@
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -233,8 +234,7 @@ static void conn_finished(struct conn *c) {
   t->requests++;
   t->bytes += strcmp(t->opt->method, "DELETE") == 0 ? 0 : t->opt->size;
   uint64_t last = last_done_us;
-  while (last < now && !__atomic_compare_exchange_n(&last_done_us, &last, now, true,
-                                                    __ATOMIC_RELAXED, __ATOMIC_RELAXED)) {
+  while (last < now && !atomic_compare_exchange_weak(&last_done_us, &last, now)) {
   }
   if (c->close_after) {
     t->reconnects++;
@@ -448,7 +448,8 @@ static void parse_url(struct options *opt, const char *url) {
   char host[64];
   unsigned port;
   int at = 0;
-  if (sscanf(url, "http://%63[0-9.]:%u%n", host, &port, &at) != 2 || port > UINT16_MAX ||
+  /* NOLINTNEXTLINE(cert-err34-c): five digits cannot overflow. */
+  if (sscanf(url, "http://%63[0-9.]:%5u%n", host, &port, &at) != 2 || port > UINT16_MAX ||
       strlen(url + at) >= sizeof opt->path || url[at] != '/')
     die(url, "is not http://IPV4:PORT/PATH");
   if (opt->address_count == ADDRESSES_MAX) die(url, "is one address too many");

@@ -93,12 +93,12 @@ def bucket_pools(c):
     for name, value in (("x-amz-bucket-namespace", "account-regional"), ("x-amz-bucket-to-come", "1")):
         make(None, 501, "NotImplemented", **{name: value})
         assert name.encode() in c.request("PUT", "/pooled", headers={name: value}).body
-    make(place % "x" * 500, 400, "MaxMessageLengthExceeded")
+    make(place % "x" * 2000, 400, "MaxMessageLengthExceeded")
     make(place % ("x" * 500), 400, "InvalidLocationConstraint")
     make("not xml", 400, "MalformedXML")
     make("<Other/>", 400, "MalformedXML")
     make('<!DOCTYPE a [<!ENTITY b "c">]>' + place % "&b;", 400, "MalformedXML")
-    make(" " * 70000, 400, "MaxMessageLengthExceeded")
+    make(" " * 270000, 400, "MaxMessageLengthExceeded")
     make(None, 400, "InvalidArgument", x_kofn_pool="other")
     make(None, 400, "InvalidArgument", x_kofn_pool="system")
     expect(c.request("HEAD", "/pooled"), 404)

@@ -51,8 +51,8 @@ def copies(c):
 def spellings(c):
     """The source with and without a slash, encoded, with odd keys"""
     expect(c.put("one", "a b+c/\u4e2d%", b"odd"), 200)
-    for source in ("one/a%20b+c/%E4%B8%AD%25", "/one/a%20b%2Bc/%e4%b8%ad%25", "%2Fone%2Fa%20b+c%2F%E4%B8%AD%25",
-                   "one/a%20b+c/%E4%B8%AD%25?versionId=null"):
+    for source in ("one/a+b%2Bc/%E4%B8%AD%25", "/one/a%20b%2Bc/%e4%b8%ad%25", "%2Fone%2Fa+b%2Bc%2F%E4%B8%AD%25",
+                   "one/a+b%2Bc/%E4%B8%AD%25?versionId=null"):
         expect(copy(c, source, "one", "odd copy"), 200)
         assert expect(c.get("one", "odd copy"), 200).body == b"odd"
         expect(c.delete("one", "odd copy"), 204)
@@ -62,7 +62,7 @@ def spellings(c):
                                  ("B/x", 400, "InvalidBucketName"), ("one/" + "k" * 1025, 400, "KeyTooLongError")):
         expect(copy(c, source, "one", "refused"), status, code)
         expect(c.get("one", "refused"), 404, "NoSuchKey")
-    expect(copy(c, "one/a%20b+c/%E4%B8%AD%25", "no-such-bucket", "x"), 404, "NoSuchBucket")
+    expect(copy(c, "one/a+b%2Bc/%E4%B8%AD%25", "no-such-bucket", "x"), 404, "NoSuchBucket")
 
 
 def directives(c):
