@@ -312,7 +312,7 @@ def list_refused(c):
     refused("&".join(f"p{i}=1" for i in range(100)), code="InvalidURI")
     root = xml_of(c.request("GET", f"/{BUCKET}?list-type=2&max-keys=0"))
     assert root.find("KeyCount").text == "0" and root.find("IsTruncated").text == "false", root
-    root = xml_of(c.request("GET", f"/{BUCKET}?list-type=2&max-keys=2000"))
+    root = xml_of(c.request("GET", f"/{BUCKET}?list-type=2&max-keys=2000&encoding-type=url"))
     assert len(root.findall("Contents")) == len(KEYS)
     token = xml_of(c.request("GET", f"/{BUCKET}?list-type=2&max-keys=1")).find("NextContinuationToken").text
     changed = ("0" if token[0] != "0" else "1") + token[1:]

@@ -176,7 +176,7 @@ static int read_period(const struct xml_node *node, struct s3_lock_rule *ret) {
   return 0;
 }
 
-int s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w) {
+enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   int refused = read_doc(xml, "ObjectLockConfiguration", &doc);
   if (refused > 0) return refused;

@@ -64,6 +64,6 @@ void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w);
 int s3_lock_hold_read(struct slice xml, struct s3_lock *ret);
 void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w);
 /* <ObjectLockConfiguration>; `w` gets what its GET answers. */
-int s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w);
+enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w);
 
 #endif

@@ -125,8 +125,9 @@ Test(s3_form, limits) {
   memset(text + len, 'y', 5000);
   cr_assert_eq(feed_to(TYPE, slice_of((uint8_t *)text, len + 5000), 100, 10), ERR_TOO_LARGE);
   len = (size_t)snprintf(text, cap, "--XyZ\r\nContent-Disposition: form-data; name=a\r\n\r\n");
-  memset(text + len, 'y', 40000);
-  cr_assert_eq(feed_to(TYPE, slice_of((uint8_t *)text, len + 40000), 1000, 10), ERR_TOO_LARGE);
+  memset(text + len, 'y', FORM_BYTES_MAX + 1000);
+  cr_assert_eq(feed_to(TYPE, slice_of((uint8_t *)text, len + FORM_BYTES_MAX + 1000), 1000, 10),
+               ERR_TOO_LARGE);
   for (unsigned count = 100; count <= 101; count++) {
     len = 0;
     for (unsigned i = 0; i < count; i++)

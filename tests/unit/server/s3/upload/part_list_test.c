@@ -31,7 +31,7 @@ static void parts_are(const char *a, const char *b, const char *c) {
 
 static struct s3_parts list;
 
-static int reading(const char *xml) {
+static enum s3_error reading(const char *xml) {
   s3_parts_free(&list);
   return s3_parts_read(slice_str(xml), &list);
 }
