@@ -314,7 +314,8 @@ def list_refused(c):
     assert root.find("KeyCount").text == "0" and root.find("IsTruncated").text == "false", root
     root = xml_of(c.request("GET", f"/{BUCKET}?list-type=2&max-keys=2000&encoding-type=url"))
     assert len(root.findall("Contents")) == len(KEYS)
-    token = xml_of(c.request("GET", f"/{BUCKET}?list-type=2&max-keys=1")).find("NextContinuationToken").text
+    token = xml_of(c.request("GET", f"/{BUCKET}?encoding-type=url&list-type=2&max-keys=1")).find(
+        "NextContinuationToken").text
     changed = ("0" if token[0] != "0" else "1") + token[1:]
     refused(f"list-type=2&continuation-token={changed}")
     c.make_bucket("other-lists")

@@ -96,7 +96,15 @@ static bool turn(void *arg) {
 static void check_xml(struct slice body) {
   XML_Parser parser = XML_ParserCreate(NULL);
   FUZZ_CHECK(parser);
-  enum XML_Status status = XML_Parse(parser, (const char *)body.data, (int)body.len, 1);
+  char *text = malloc(body.len + 1);
+  FUZZ_CHECK(text);
+  memcpy(text, body.data, body.len);
+  text[body.len] = 0;
+  /* Lists, like S3's, refer to control characters that XML 1.0 forbids. No other answer may. */
+  if (strstr(text, "?>\n<List"))
+    for (char *at = text; (at = strstr(at, "&#x"));) *at = '_';
+  enum XML_Status status = XML_Parse(parser, text, (int)body.len, 1);
+  free(text);
   XML_ParserFree(parser);
   if (status != XML_STATUS_OK) fprintf(stderr, "%.*s\n", (int)body.len, (const char *)body.data);
   FUZZ_CHECK(status == XML_STATUS_OK);
