@@ -12,6 +12,7 @@ from wire import Wire, expect, running, xml_of
 
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "server/access/policy_keys.h"
 HEADER_KEYS = re.findall(r'POLICY_HEADER_KEY\(X, "(.*?)"', TABLE.read_text())
+EVERYTHING = {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}
 tested = set()
 
 
@@ -21,16 +22,28 @@ def policy(operator, key, value, *others, **more):
     return json.dumps({"Version": "2012-10-17", "Statement": [statement, *others]})
 
 
-def deny(c, operator, key, value, denied, allowed):
-    """Sets a policy that denies under one condition, and sends both kinds of requests."""
-    expect(c.request("PUT", "/keys?policy", policy(operator, key, value, Principal="*")), 204)
+def use_key(c, document=None):
+    made = Key(c, "maker", document)
+    c.access_key, c.secret_key = made.key, made.secret
+
+
+def deny(c, operator, key, value, denied, allowed, by_bucket=False):
+    """Sets a policy that denies under one condition, and sends both kinds of requests. The policy is usually a new
+    access key's, because each change of a bucket's policy takes a second."""
+    plain = c.access_key, c.secret_key
+    if by_bucket:
+        expect(c.request("PUT", "/keys?policy", policy(operator, key, value, Principal="*")), 204)
+    else:
+        use_key(c, policy(operator, key, value, EVERYTHING))
     for i, request in enumerate(denied):
         a = request()
         assert b"<Code>AccessDenied" in a.body, (key, "not denied", i, a)
     for i, request in enumerate(allowed):
         a = request()
         assert a.status < 300 and b"<Error>" not in a.body, (key, "not allowed", i, a)
-    expect(c.request("DELETE", "/keys?policy"), 204)
+    c.access_key, c.secret_key = plain
+    if by_bucket:
+        expect(c.request("DELETE", "/keys?policy"), 204)
 
 
 def ask(c, method, path="/k", body=None, **headers):
@@ -51,12 +64,16 @@ def signed(c, how, argument, minutes_old=0):
 
 
 def form(c, version, minutes_old=0, **kw):
+    return lambda: post_form(c, version, minutes_old, **kw)
+
+
+def post_form(c, version, minutes_old, **kw):
     when = from_now(minutes=-minutes_old)
     fields = [("x-amz-algorithm", "AWS4-HMAC-SHA256"), ("x-amz-date", f"{when:%Y%m%dT%H%M%SZ}"),
               ("x-amz-credential", f"{c.access_key}/{when:%Y%m%d}/us-east-1/s3/aws4_request")] if version == 4 else []
     document = forms.policy_of([{"bucket": "keys"}, {"key": "k"}] + [{n: v} for n, v in fields])
     fields = forms.sign_v4(c, document, fields) if version == 4 else forms.sign_v2(c, document)
-    return lambda: forms.post(c, forms.multipart([("key", "k"), *fields]), "keys", **kw)
+    return forms.post(c, forms.multipart([("key", "k"), *fields]), "keys", **kw)
 
 
 def delete_many(c, item, **headers):
@@ -67,7 +84,7 @@ def plain_values(c):
     """The keys of the client, the connection, the query and the headers"""
     me, get = xml_of(c.request("GET", "/")).findtext("Owner/ID"), ask(c, "GET", "")
     for key, value in (("aws:PrincipalAccount", me), ("aws:userid", me), ("aws:ResourceAccount", me),
-                       ("s3:ResourceAccount", me), ("aws:username", "root"), ("aws:PrincipalType", "User"),
+                       ("s3:ResourceAccount", me), ("aws:username", "maker"), ("aws:PrincipalType", "User"),
                        ("aws:PrincipalIsAWSService", "false"), ("aws:SecureTransport", "false"),
                        ("aws:SourceIp", "127.*")):
         deny(c, "StringLike", key, value, [get], [])
@@ -105,7 +122,7 @@ def conditional_writes(c):
     put = ask(c, "PUT")
     deny(c, "Null", "s3:if-none-match", True,
          [put, ask(c, "PUT", if_none_match="other"), form(c, 4, headers={"If-None-Match": "*"})],
-         [ask(c, "PUT", "/new", if_none_match="*")])
+         [ask(c, "PUT", "/new", if_none_match="*")], by_bucket=True)
     etag = put().headers["etag"]
     deny(c, "Null", "s3:if-match", True, [put, ask(c, "DELETE"), delete_many(c, "", if_match=etag)],
          [ask(c, "PUT", if_match=etag), ask(c, "DELETE", "/new", if_match="*"), delete_many(c, f"<ETag>{etag}</ETag>")])
@@ -140,7 +157,7 @@ def locks(c):
                 ask(c, "PUT", "/k?legal-hold", f"<LegalHold><Status>{status}</Status></LegalHold>")]
 
     short, long = retain("GOVERNANCE", 10), retain("GOVERNANCE", 10.5)
-    deny(c, "StringEquals", "s3:object-lock-mode", "COMPLIANCE", retain("COMPLIANCE", 10), short)
+    deny(c, "StringEquals", "s3:object-lock-mode", "COMPLIANCE", retain("COMPLIANCE", 10), short, by_bucket=True)
     deny(c, "NumericGreaterThan", "s3:object-lock-remaining-retention-days", 10, long, short)
     deny(c, "NumericGreaterThan", "s3:object-lock-remaining-retention-days", 10.5, long, short)
     deny(c, "DateGreaterThan", "s3:object-lock-retain-until-date", from_now(days=10.2).isoformat(), long, short)
@@ -160,11 +177,10 @@ def tags(c):
 
 def new_buckets(c):
     """An access key's policy sees the location and the tags of CreateBucket"""
-    everything = {"Effect": "Allow", "Action": "s3:*", "Resource": "*"}
     for i, (name, xml) in enumerate((("s3:LocationConstraint", "<LocationConstraint>{}</LocationConstraint>"),
                                      ("aws:RequestTag/A", "<Tags><Tag><Key>A</Key><Value>{}</Value></Tag></Tags>"),
                                      ("aws:TagKeys", "<Tags><Tag><Key>{}</Key><Value/></Tag></Tags>"))):
-        key = Key(c, "maker", policy("StringEquals", name, "eu-west-1", everything))
+        key = Key(c, "maker", policy("StringEquals", name, "eu-west-1", EVERYTHING))
         for value, status in (("eu-west-1", 403), ("eu-west-2", 200)):
             body = f"<CreateBucketConfiguration>{xml.format(value)}</CreateBucketConfiguration>"
             expect(key.ask("PUT", f"/made-{i}", body), status)
@@ -181,6 +197,7 @@ def whole_table(c):
 def main():
     with running("1 host") as c:
         kofn(c, "user", "add", "maker")
+        use_key(c)
         expect(c.request("PUT", "/keys", headers={"x-amz-bucket-object-lock-enabled": "true"}), 200)
         for check in (plain_values, signatures, conditional_writes, locks, tags, new_buckets, whole_table):
             check(c)
