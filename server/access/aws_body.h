@@ -1,12 +1,10 @@
-/* aws_body.h: an aws-chunked body as a struct body: reads the framed bytes from the request's own
- * body, gives the decoded ones.
+/* aws_body.h: decodes an aws-chunked request body and offers it as a struct body.
  *
- * Framed bytes are read straight into the reader's memory and decoded in place. Of a signed body
- * nothing is given before it was checked, chunk by chunk where a chunk ends in this read: the
- * SHA-256 of what was read runs as one piece of CPU work (on a lane where it is large), while the
- * socket fills behind it. A chunk that is still open when the reader's memory is full is checked
- * when it ends; so bytes may be given whose signature turns out wrong later, and whoever keeps them
- * must hear the end of the body first (object_put does). */
+ * It reads the framed bytes straight into the reader's memory and decodes them in place. For a
+ * signed body it checks all chunks that end in one read as one piece of CPU work before it hands
+ * out the bytes. A chunk that is still open when the memory is full is checked when it ends. The
+ * reader may thus get bytes whose signature later turns out wrong, and must see the end of the body
+ * before it keeps them, as object_put does. */
 #ifndef KOFN_SERVER_ACCESS_AWS_BODY_H
 #define KOFN_SERVER_ACCESS_AWS_BODY_H
 
@@ -41,10 +39,11 @@ struct aws_body {
   struct env_timer later;
 };
 
-/* `length`: x-amz-decoded-content-length. Signed kinds: aws_chain_init on ret->chain follows. */
+/* `length` is x-amz-decoded-content-length. For a signed body the caller then calls aws_chain_init
+ * on b->chain. */
 void aws_body_init(struct aws_body *b, struct env *env, struct body *raw,
                    enum aws_chunked_kind kind, uint64_t length);
-/* When no read goes on. */
+/* Frees the decoder. No read may be pending. */
 void aws_body_close(struct aws_body *b);
 
 #endif

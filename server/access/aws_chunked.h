@@ -33,7 +33,7 @@ enum aws_chunked_state {
   AWS_CHUNK_DONE
 };
 
-/* A signed chunk ends, `at` bytes behind where mark_base counts from. */
+/* Marks the end of a signed chunk, `at` bytes from the origin of mark_base. */
 struct aws_chunk_mark {
   size_t at;
   uint8_t signature[SHA256_LEN];
@@ -57,7 +57,8 @@ struct aws_chunked {
   struct aws_trailer trailers[AWS_CHUNK_TRAILERS_MAX];
   unsigned trailer_count;
   uint8_t trailer_signature[SHA256_LEN]; /* of AWS_CHUNKED_SIGNED_TRAILER, at the end */
-  /* Filled by decoding, emptied by the caller; mark_base: what the caller has before this call. */
+  /* The decoder fills the marks and the caller empties them. mark_base counts the bytes that the
+   * caller had before this call. */
   size_t mark_base;
   unsigned mark_count;
   struct aws_chunk_mark marks[AWS_CHUNK_MARKS_MAX];
@@ -69,8 +70,8 @@ void aws_chunked_init(struct aws_chunked *c, enum aws_chunked_kind kind, uint64_
  * full, or where no mark is free. ERR_BODY_INVALID for bytes that are not allowed. */
 _must_check_ int aws_chunked_decode(struct aws_chunked *c, struct slice *in, uint8_t *dst,
                                     size_t cap, size_t *ret_len);
-/* The body underneath is over. 0: this one is whole, and its trailers are known. ERR_BODY_SHORT,
- * ERR_BODY_INVALID. */
+/* Tells the decoder that the framed bytes have ended. Returns 0 if the body is whole, or
+ * ERR_BODY_SHORT or ERR_BODY_INVALID. */
 _must_check_ int aws_chunked_end(struct aws_chunked *c);
 /* Value of a trailer (lower-case name) after aws_chunked_end; data == NULL: none. */
 struct slice aws_chunked_trailer(const struct aws_chunked *c, const char *name);
@@ -90,11 +91,11 @@ struct aws_chain {
 void aws_chain_init(struct aws_chain *chain, const uint8_t signing_key[SHA256_LEN],
                     const char *timestamp, struct slice scope, const uint8_t seed[SHA256_LEN]);
 _must_check_ int aws_chain_data(struct aws_chain *chain, const void *data, size_t len);
-/* The chunk is over: ERR_BAD_DIGEST where its signature is another. */
+/* Ends a chunk. Returns ERR_BAD_DIGEST if its signature is wrong. */
 _must_check_ int aws_chain_chunk(struct aws_chain *chain, const uint8_t signature[SHA256_LEN]);
-/* After aws_chunked_end of a body with signed trailers. */
+/* Checks the signature of the trailers, after aws_chunked_end. */
 _must_check_ int aws_chain_trailer(struct aws_chain *chain, const struct aws_chunked *c);
-/* Safe on a zeroed one. */
+/* Frees the chain. It is safe on a zeroed one. */
 void aws_chain_close(struct aws_chain *chain);
 
 #endif

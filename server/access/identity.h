@@ -1,7 +1,7 @@
-/* identity.h: who asks, once the access key is known; and what the key lets its user do.
+/* identity.h: the caller behind an access key, and what that key permits.
  *
- * One loop's, counted: the cache of users.h and every request that it was found for hold it. A
- * request that names nobody has no identity (NULL). */
+ * An identity belongs to one loop and is reference counted: the cache of users.h and each of its
+ * requests hold it. An anonymous request has none (NULL). */
 #ifndef KOFN_SERVER_ACCESS_IDENTITY_H
 #define KOFN_SERVER_ACCESS_IDENTITY_H
 
@@ -26,40 +26,41 @@ struct s3_identity {
   struct policy *json; /* of KEY_POLICY_JSON */
 };
 
-/* One reference; NULL without memory. */
+/* Returns a new identity with one reference, or NULL without memory. */
 struct s3_identity *s3_identity_new(void);
 struct s3_identity *s3_identity_ref(struct s3_identity *i);
-/* The secret is wiped with the last. NULL is allowed. */
+/* Drops a reference, and wipes the secret with the last one. NULL is allowed. */
 void s3_identity_unref(struct s3_identity *i);
 
-/* What the key may do, from its words (key_policy.h). ERR_INVALID, ERR_TOO_LARGE with what is wrong
- * in *ret_why (static); -ENOMEM. */
+/* Sets the key's policy from its text (key_policy.h). Returns -ENOMEM, or ERR_INVALID or
+ * ERR_TOO_LARGE with a static message in *ret_why. */
 _must_check_ int s3_identity_set_policy(struct s3_identity *i, const char *text,
                                         const char **ret_why);
 
 /* The canonical id of a user that was given none: the same on every host. */
 void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1]);
-/* Who everybody is where server.anonymous is set: may do everything. One reference. */
+/* Returns a reference to the identity that all requests have under server.anonymous. It may do
+ * everything. */
 struct s3_identity *s3_identity_everybody(void);
 
-/* The bucket is this user's. Buckets from before there were canonical ids name their owner. False
- * for nobody. */
+/* Returns whether this user owns the bucket. An anonymous caller (NULL) owns none. */
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket);
 
 enum s3_verdict {
-  S3_VERDICT_NONE,  /* the key takes nothing away: as its user may */
-  S3_VERDICT_ALLOW, /* whoever made the key allows it, whosever the bucket is */
+  S3_VERDICT_NONE,  /* The key leaves the decision to its user's rights. */
+  S3_VERDICT_ALLOW, /* The key allows it, whichever user owns the bucket. */
   S3_VERDICT_DENY
 };
-/* What the key's policy says of an IAM action ("s3:GetObject") on a bucket ("": none). One in JSON
- * wants to know more: it denies here; ask s3_identity_json_verdict. */
+/* Judges an IAM action ("s3:GetObject") on a bucket ("" for none) by the key's policy. A JSON
+ * policy always denies here; call s3_identity_json_verdict for it. */
 enum s3_verdict s3_identity_verdict(const struct s3_identity *i, const char *action,
                                     const char *bucket);
-/* What a policy in JSON lets be done (it only ever takes away: whose the bucket is counts as well);
- * S3_VERDICT_NONE where the key has none. */
+/* Judges a request by the key's JSON policy, or returns S3_VERDICT_NONE if it has none. Such a
+ * policy only takes rights away, because an Allow of everything would otherwise open other users'
+ * buckets. */
 enum s3_verdict s3_identity_json_verdict(const struct s3_identity *i,
                                          const struct policy_request *r);
-/* The action changes nothing. */
+/* Returns whether the action only reads. */
 bool s3_action_reads(const char *action);
 
 #endif

@@ -138,9 +138,8 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
   return why;
 }
 
-#define VERSION_VARIABLES \
-  "2012-10-17" /* the first, and until today the only one, that has them \
-                */
+/* Only this version of the policy language has variables. */
+#define VERSION_VARIABLES "2012-10-17"
 
 static const char *document_check(const json_t *json) {
   const char *name;

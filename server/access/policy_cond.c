@@ -62,8 +62,8 @@ static struct slice key_lower(struct slice key, uint8_t *room, size_t cap) {
   return slice_of(room, key.len <= cap ? len : 0);
 }
 
-/* The text of ${...}: a character that would mean something else, or a key's value, or the default
- * behind the key: aws:username, 'nobody'. data == NULL: none. */
+/* Returns the value of ${...}: an escaped character, a key's value, or the default as in
+ * ${aws:username, 'guest'}. data is NULL if there is none. */
 static struct slice variable(struct slice name, const struct policy_request *r) {
   static const char mark[] = ", '";
   uint8_t room[128];
@@ -175,7 +175,7 @@ COMPARE_OP(op_date_le, true, c <= 0)
 COMPARE_OP(op_date_gt, true, c > 0)
 COMPARE_OP(op_date_ge, true, c >= 0)
 
-/* Variables are of texts and names alone. */
+/* Only string and ARN operators take variables. */
 static bool op_bool(struct slice want, struct slice got, const struct policy_request *r) {
   return equal(want, got, NULL, true);
 }
@@ -186,7 +186,7 @@ struct address {
   unsigned bits;
 };
 
-/* "10.0.0.0/8", "::1". An IPv4 address in IPv6 clothes is an IPv4 address. */
+/* Parses "10.0.0.0/8" or "::1". An IPv4-mapped IPv6 address counts as IPv4. */
 static bool address_parse(struct slice text, struct address *ret) {
   static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
   char copy[64];
@@ -409,7 +409,7 @@ bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
   return true;
 }
 
-/* No wild card, and no network of everybody. */
+/* Returns whether the values have no wildcard and no network that covers all addresses. */
 static bool values_narrow(const json_t *values) {
   const json_t *one;
   char room[32];

@@ -6,18 +6,19 @@
 
 #include "server/access/policy.h"
 
-/* Words for what is wrong, or NULL. */
+/* Returns a message that says what is wrong with the conditions, or NULL. */
 const char *policy_cond_check(const json_t *conditions);
-/* `variables`: whose values ${...} stands for; NULL where it is text. */
+/* Returns whether all conditions hold. `variables` gives the values for ${...}; with NULL that is
+ * literal text. */
 bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
                        const struct policy_request *variables);
 /* Returns the set of the condition keys whose names occur in `text`. */
 uint64_t policy_cond_keys_in(const char *text);
-/* Some condition ties the request to addresses or users. */
+/* Returns whether a condition ties the request to addresses or users. */
 bool policy_cond_ties(const json_t *conditions);
 
-/* policy_like with ${variables} of a request; NULL: they are text. A variable that has no value and
- * no default fits nothing. */
+/* Works like policy_like, with ${...} filled from `variables` unless that is NULL. A variable
+ * without a value or default matches nothing. */
 bool policy_fits(struct slice pattern, struct slice text, const struct policy_request *variables,
                  bool any_case);
 

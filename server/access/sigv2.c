@@ -223,8 +223,8 @@ static bool signed_as(const struct sigv4_request *r, const struct sigv2 *a, stru
 bool sigv2_verify(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,
                   struct slice secret) {
   if (signed_as(r, a, bucket, secret)) return true;
-  /* botocore signs "/bucket/" for a bucket in the path and then asks for "/bucket"; and that of
-   * 2022 "/bucket?cors" as the path where the operation is a sub-resource. */
+  /* botocore signs "/bucket/" for a bucket in the path and then asks for "/bucket". Its versions of
+   * 2022 sign "/bucket?cors" as the path of a sub-resource. */
   uint8_t path[SIGV2_BUCKET_PATH_BYTES_MAX];
   size_t len = r->path.len;
   if (bucket.data || len < 2 || len + 1 + r->query.len > sizeof path ||

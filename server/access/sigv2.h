@@ -33,15 +33,15 @@ _must_check_ enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r,
                                                  struct slice credentials,
                                                  sigv2_sub_resource_fn sub_resource,
                                                  struct sigv2 *ret);
-/* The query has AWSAccessKeyId or Signature. */
+/* Parses a query that has AWSAccessKeyId or Signature. */
 _must_check_ enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r,
                                                 sigv2_sub_resource_fn sub_resource,
                                                 struct sigv2 *ret);
 _must_check_ enum sigv4_fault sigv2_time(struct sigv2 *a, uint64_t now_wall_ms);
-/* `bucket`: of the Host header; data == NULL where the path names it. */
+/* Checks the signature. `bucket` is the one in the Host header, with data == NULL in path style. */
 bool sigv2_verify(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,
                   struct slice secret);
-/* False where it cannot be made: a query that cannot be decoded, or no memory. */
+/* Writes the string to sign. Returns false if the query cannot be decoded or memory runs out. */
 bool sigv2_string_to_sign(const struct sigv4_request *r, const struct sigv2 *a, struct slice bucket,
                           struct byte_writer *w);
 

@@ -175,7 +175,8 @@ void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a
 
 static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv4 *a) {
   static const struct slice hash = SLICE_LIT("x-amz-content-sha256");
-  /* Beside a presigned URL some clients send it as always. It says nothing there, as in S3. */
+  /* Some clients send an unsigned x-amz-content-sha256 with a presigned URL. S3 ignores it
+   * there. */
   bool hash_ignored = a->presigned && !is_signed(a->signed_headers, hash);
   unsigned count;
   enum sigv4_fault f = check_signed_headers(a);

@@ -69,7 +69,7 @@ struct sigv4 {
 /* `credentials` is the Authorization header behind the scheme. */
 _must_check_ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r,
                                                  struct slice credentials, struct sigv4 *ret);
-/* The query has X-Amz-Algorithm. */
+/* Parses a query that has X-Amz-Algorithm. */
 _must_check_ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *ret);
 _must_check_ enum sigv4_fault sigv4_time(struct sigv4 *a, uint64_t now_wall_ms);
 /* After SIGV4_HEADER_UNSIGNED, lists the headers that lack a signature in the empty writer `w`. */
@@ -78,9 +78,9 @@ void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a
 
 void sigv4_signing_key(struct slice secret, struct slice date, struct slice region,
                        uint8_t ret_key[SHA256_LEN]);
-/* Keys that were derived, for one loop: deriving one costs four HMACs, more than the rest of a
- * check. Found by a hash of all that they depend on, the secret with them, so nothing has to be
- * dropped when a secret changes. Zero-initialise. */
+/* Each loop caches its derived keys, because deriving one costs four HMACs, more than the rest of a
+ * check. The hash that finds a key covers the secret, so a changed secret needs no invalidation.
+ * The owner zeroes the cache first. */
 #define SIGV4_KEYS 64
 struct sigv4_keys {
   struct {
@@ -89,15 +89,15 @@ struct sigv4_keys {
 };
 void sigv4_keys_get(struct sigv4_keys *keys, struct slice secret, struct slice date,
                     struct slice region, uint8_t ret_key[SHA256_LEN]);
-/* `payload` is what stands for the body in the canonical request. Same work for every wrong
- * signature. */
+/* Checks the signature, with the same work for every wrong one. `payload` stands for the body in
+ * the canonical request. */
 bool sigv4_verify(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
                   const uint8_t signing_key[SHA256_LEN]);
-/* What was signed here, for the answer to a mismatch. */
+/* Writes what the server signed, for the answer to a mismatch. */
 void sigv4_explain(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
                    struct byte_writer *canonical, struct byte_writer *string_to_sign);
 
-/* "20130524T000000Z", or ERR_INVALID. */
+/* Parses "20130524T000000Z", or returns ERR_INVALID. */
 _must_check_ int sigv4_timestamp_parse(struct slice text, uint64_t *ret_wall_ms);
 void sigv4_timestamp_format(uint64_t wall_ms, char out[SIGV4_TIMESTAMP_LEN + 1]);
 
@@ -109,10 +109,12 @@ struct sigv4_policy {
   struct slice algorithm, credential, date, signature; /* version 4 */
   struct slice access_key_id, signature_v2;            /* version 2: AWSAccessKeyId, signature */
 };
-/* Whose signature it is, without a secret. SIGV4_MALFORMED where fields lack or contradict. */
+/* Finds the access key of a form's signature. Returns SIGV4_MALFORMED if fields are missing or
+ * contradict each other. */
 _must_check_ enum sigv4_fault sigv4_policy_key(const struct sigv4_policy *p,
                                                struct slice *ret_access_key);
-/* SIGV4_OK, SIGV4_MALFORMED or SIGV4_MISMATCH. The policy's own expiration is the caller's. */
+/* Checks a form's signature: SIGV4_OK, SIGV4_MALFORMED or SIGV4_MISMATCH. The caller checks the
+ * policy's expiration. */
 _must_check_ enum sigv4_fault sigv4_policy_check(const struct sigv4_policy *p, struct slice secret);
 
 #endif

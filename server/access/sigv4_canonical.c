@@ -134,7 +134,7 @@ bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struc
   }
   put_u8(w, '\n');
   if (spelling & SIGV4_RAW_QUERY) {
-    /* A presigned query holds its own signature, so nobody signs it as it stands. */
+    /* A presigned query holds its own signature, so no client signs it in its raw form. */
     if (a->presigned || !r->query.data) return false;
     struct byte_writer usual = {.max = SIGV4_CANONICAL_BYTES_MAX};
     bool same =

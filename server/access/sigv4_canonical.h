@@ -9,8 +9,8 @@
 #define SIGV4_RAW_QUERY 2u
 #define SIGV4_SPELLINGS 4u
 
-/* False, with nothing useful written, where this spelling cannot be made or is none of its own (the
- * raw one equals the canonical one). */
+/* Writes the canonical request in one spelling. Returns false if that spelling cannot be made or
+ * equals the canonical one. */
 bool sigv4_canonical(const struct sigv4_request *r, const struct sigv4 *a, struct slice payload,
                      unsigned spelling, struct byte_writer *w);
 void sigv4_string_to_sign(const struct sigv4 *a, struct slice canonical, struct byte_writer *w);

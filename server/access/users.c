@@ -145,7 +145,7 @@ static void wait_answer(struct users_wait *w, int err, struct s3_identity *ident
   w->found(w, err, err == 0 ? s3_identity_ref(identity) : NULL);
 }
 
-/* `identity` is taken. */
+/* Reports to all waiting requests, and takes over the reference to `identity`. */
 static void read_report(struct users_read *r, int err, struct s3_identity *identity) {
   struct users *u = r->u;
   struct slice key = slice_str(r->key.access_key);

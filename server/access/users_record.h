@@ -39,7 +39,7 @@ struct key_record {
   uint64_t created_ms;
 };
 
-/* ERR_CORRUPT: no such document, or a field that may not be so. */
+/* Parses a document, or returns ERR_CORRUPT if it is malformed or has an invalid field. */
 _must_check_ int user_record_parse(struct slice text, struct user_record *ret);
 _must_check_ int key_record_parse(struct slice text, struct key_record *ret);
 /* `w` fails without memory. */

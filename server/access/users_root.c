@@ -77,7 +77,7 @@ static void root_print(struct users_root *r) {
   explicit_bzero(r->key.secret_key, sizeof r->key.secret_key);
 }
 
-/* What stands there decides, also where the answer to our own write was lost. */
+/* The stored document decides, also if the answer to our own write was lost. */
 static void root_claim_read(void *arg, int err, struct slice text, const char *etag) {
   struct users_root *r = arg;
   struct user_record found;

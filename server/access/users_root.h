@@ -1,11 +1,11 @@
-/* users_root.h: the first start of a cluster that was given no users: one root with one key pair,
- * made once for the whole cluster and printed by the host that made it.
+/* users_root.h: makes the user root and one key pair for a cluster whose configuration has no
+ * users. One host wins and prints the pair.
  *
  *   any user there? ─ no ─> store key/ACCESS_KEY ─> claim user/root ─ claimed ─> print
  *                                                        └ another host was first ─> remove the key
  *
- * Until the claim the key belongs to nobody. A host that dies between the claim and the print
- * leaves a root whose secret nobody has seen: `kofn key create root` makes another. */
+ * The key has no user until the claim. If a host dies between the claim and the print, the secret
+ * is never shown, and `kofn key create root` makes another. */
 #ifndef KOFN_SERVER_ACCESS_USERS_ROOT_H
 #define KOFN_SERVER_ACCESS_USERS_ROOT_H
 
@@ -16,9 +16,9 @@ struct users_root;
 
 /* Goes on until it is decided; tries again while no quorum answers. */
 _must_check_ int users_root_start(struct object_layer *o, struct users_root **ret_root);
-/* No step is begun any more; those that run end before objects.running is 0. NULL is allowed. */
+/* Begins no further step. Running steps end before objects.running is 0. NULL is allowed. */
 void users_root_stop(struct users_root *root);
-/* After that. */
+/* Frees the task after it has stopped and its steps have ended. */
 void users_root_free(struct users_root *root);
 
 /* A new random pair. */

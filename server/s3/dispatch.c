@@ -21,7 +21,7 @@ static int route_key(struct s3_op *op, struct slice raw) {
   return memchr(op->key_bytes, 0, (size_t)len) ? S3E_INVALID_URI : 0;
 }
 
-/* 0 with bucket_name and key set; an S3 error otherwise. */
+/* Sets bucket_name and key from the path. */
 static int route_path(struct s3_op *op) {
   struct slice path = op->req->path;
   if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI;
@@ -57,11 +57,11 @@ static void route_authorize(struct s3_op *op) {
 static void route_bucket_found(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (op->gone) {
-    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it: the op and the request end here */
+    s3_answer_error(op, S3E_INTERNAL); /* The client is gone; this only ends the op. */
     return;
   }
   if (err == ERR_BUCKET_DELETING && s3_authorize_bare(op) && op->route->run == s3_bucket_delete) {
-    route_run(op); /* what a gateway left half done is finished by whoever asks for it */
+    route_run(op); /* The handler finishes what another gateway left half done. */
     return;
   }
   if (err < 0) {
@@ -81,7 +81,7 @@ static void s3_gone(struct http_request *req) {
   if (op->running.cancel) op->running.cancel(op);
 }
 
-/* Who asks is known. */
+/* Continues once the caller is known. */
 static void route_authenticated(struct s3_op *op) {
   bool parsed = s3_params_parse(op) == 0;
   op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);

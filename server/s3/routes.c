@@ -191,8 +191,8 @@ static enum s3_error route_setting(struct s3_op *op, const struct s3_setting *s)
   return S3E_METHOD_NOT_ALLOWED;
 }
 
-/* `?name` in a write that no row knows: a sub-resource of an S3 to come. The object itself must not
- * be overwritten or deleted in its stead. Readers may put there what they like (`?v2`). */
+/* Finds an unknown `?name` in a write, which may be a future sub-resource of S3. The object itself
+ * must not be overwritten or deleted in its place. Reads may have any parameter, such as `?v2`. */
 static bool route_unheard_of(const struct s3_op *op) {
   if (op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD) return false;
   for (unsigned i = 0; i < op->params.count; i++) {

@@ -31,7 +31,7 @@ struct s3_may {
   struct s3_values values;
   /* What the object itself says, once it was read. */
   int missing;        /* the error that says so */
-  bool foreign, mine; /* another's than the bucket owner's; the asker's */
+  bool foreign, mine; /* The object is not the bucket owner's; it is the caller's. */
   unsigned object_grants;
 };
 
@@ -108,14 +108,14 @@ static enum policy_verdict may_policy(struct s3_may *m, const char *action, stru
   if (!c->policy) return POLICY_NOTHING;
   struct policy_request r = may_request(m, action, key, arn);
   enum policy_verdict verdict = policy_eval(c->policy, &r);
-  /* RestrictPublicBuckets: a public policy lets in nobody but the owner. */
+  /* Under RestrictPublicBuckets a public policy admits only the owner. */
   if (verdict == POLICY_ALLOW && c->restrict_public && policy_is_public(c->policy) &&
       !asks_as_owner(m->op, &m->bucket))
     return POLICY_NOTHING;
   return verdict;
 }
 
-/* The owner can always mend a policy that locks everybody out. */
+/* The owner can always mend a policy that denies all users. */
 static bool mends_policy(const char *action) {
   return strcmp(action, "s3:GetBucketPolicy") == 0 || strcmp(action, "s3:PutBucketPolicy") == 0 ||
          strcmp(action, "s3:DeleteBucketPolicy") == 0;
@@ -144,7 +144,7 @@ static const struct {
               {"s3:GetBucketAcl", false, S3_GRANT_READ_ACP},
               {"s3:PutBucketAcl", false, S3_GRANT_WRITE_ACP}};
 
-/* The object's row counts: who may read it, its tags or its ACL is up to whose it is. */
+/* Returns whether the object's own owner and ACL decide this action. */
 static bool is_of_object(const char *action) {
   size_t len = strlen(action);
   return strncmp(action, "s3:GetObject", strlen("s3:GetObject")) == 0 ||
@@ -189,7 +189,7 @@ static bool may_action(struct s3_may *m, const char *action, struct slice key) {
   return allowed || owner || acl_allows(m, action);
 }
 
-/* Who may list a key may know that it is not there. */
+/* A caller that may list a key may learn that it is missing. */
 static bool may_know(struct s3_may *m, struct slice key) {
   struct slice whole = {NULL, 0};
   if (keys_used(m->op, m->settings)) s3_values_add(&m->values, "s3:prefix", key);
@@ -208,7 +208,7 @@ static void may_report(struct s3_may *m, int err) {
   free(m);
 }
 
-/* What the object itself says: its tags, its ACL, its owner. One that is not there says nothing. */
+/* Takes the tags, ACL and owner from the object, if it exists. */
 static void may_known(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_may *m = arg;
   if (err == 0) {
@@ -241,7 +241,7 @@ static bool may_wants_tags(const struct s3_may *m) {
          (i && i->json && policy_wants_tags(i->json));
 }
 
-/* Only where it can change the verdict. */
+/* The object is read only if it can change the verdict. */
 static bool may_wants_object(struct s3_may *m) {
   if (m->key.len == 0) return false;
   if (may_wants_tags(m)) return true;
@@ -320,7 +320,7 @@ static const char *action_of(const struct s3_op *op) {
   return action;
 }
 
-/* Who writes an object with a lock must be one who may lock it. */
+/* A write with a lock also needs the permissions to set that lock. */
 static const char *next_lock_action(struct s3_op *op) {
   static const char *const locks[][2] = {{"x-amz-object-lock-mode", "s3:PutObjectRetention"},
                                          {"x-amz-object-lock-legal-hold", "s3:PutObjectLegalHold"}};

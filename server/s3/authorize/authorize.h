@@ -1,18 +1,19 @@
-/* authorize.h: whether the one who asks may do it.
+/* authorize.h: decides whether the caller may do what it asks.
  *
- *   explicit deny (bucket policy, key) > allow (bucket policy, key) > owner > public-read ACL > no
+ *   explicit deny (bucket policy, key) > allow (bucket policy, key) > owner > ACL > no
  *
- * A handler that touches more than the request's own resource (the source of a copy, each key of a
- * DeleteObjects) asks for that here. Source: AWS IAM user guide, "Policy evaluation logic". */
+ * A handler that touches more than the request's own resource, such as the source of a copy or each
+ * key of a DeleteObjects, asks for that here. Source: AWS IAM user guide, "Policy evaluation
+ * logic". */
 #ifndef KOFN_SERVER_S3_AUTHORIZE_AUTHORIZE_H
 #define KOFN_SERVER_S3_AUTHORIZE_AUTHORIZE_H
 
 #include "server/s3/request/op.h"
 
-/* May the op's asker do `action` ("s3:GetObject") with this key (empty: the bucket)? `cb` runs
- * once, now or later, with 0, ERR_REFUSED, ERR_NO_SUCH_KEY-hiding left to the caller, or an error
- * of the object layer. `version` NULL: the newest. `bucket` and it are copied; `key` must live
- * until then. The op may have gone. */
+/* Decides whether the op's caller may do `action` ("s3:GetObject") with this key, or with the
+ * bucket if the key is empty. `cb` runs once, now or later, with 0, ERR_REFUSED or an error of the
+ * object layer; the client may have gone by then. A NULL `version` means the newest. `bucket` and
+ * `version` are copied, and `key` must live until cb. */
 void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
             const struct object_version *version, const char *action,
             void (*cb)(void *arg, int err), void *arg);

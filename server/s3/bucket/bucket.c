@@ -34,7 +34,7 @@ static void bucket_put_answer(struct s3_op *op) {
   s3_answer(op, 200, (struct slice){NULL, 0});
 }
 
-/* All at once: an ACL may need the ownership to be what it asks for. */
+/* Sets all initial settings in one change, because the ACL may depend on the ownership controls. */
 static int bucket_put_edit(void *arg, struct slice document, struct byte_writer *ret) {
   const struct s3_op *op = arg;
   const struct bucket_put *put = op->state;
@@ -63,15 +63,15 @@ static void bucket_put_changed(void *arg, int err, const struct bucket_info *inf
   struct s3_op *op = arg;
   const struct bucket_put *put = op->state;
   bool suspended = err == 0 && put->lock && info->versioning != VERSIONING_ENABLED;
-  if (suspended) err = ERR_CONFLICT; /* by somebody who did not wait for this answer */
+  if (suspended) err = ERR_CONFLICT; /* A concurrent request suspended it. */
   if (err < 0)
     s3_answer_error(op, s3_error_of(err, true));
   else
     bucket_put_answer(op);
 }
 
-/* As in S3's first region, a bucket that its owner makes again is there; elsewhere that is an
- * error. It stays what it is: who wants it with another ACL must hear that. */
+/* Answers an owner that creates its bucket again. That succeeds only in us-east-1. The bucket does
+ * not change, so a request with another ACL is refused. */
 static void bucket_put_again(struct s3_op *op) {
   const struct bucket_put *put = op->state;
   struct slice is = op->settings->text[S3_SECTION_ACL];
@@ -93,7 +93,7 @@ static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *
          strcmp(info->owner, op->identity->name) == 0;
 }
 
-/* Versions first: a bucket that is left here half made can still be given object lock. */
+/* Versioning is enabled first, so that a bucket left half made can still get object lock. */
 static void bucket_put_versioned(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (err < 0)
@@ -129,8 +129,8 @@ static void bucket_put_not_offered(struct s3_op *op, struct slice name) {
   s3_answer_error_words(op, S3E_NOT_IMPLEMENTED, words);
 }
 
-/* The name of the first header about the bucket that asks for more than there is; data == NULL:
- * none does. All buckets share the global namespace. */
+/* Returns the name of the first header that asks for a kind of bucket that kofn lacks, or data ==
+ * NULL. All buckets share the global namespace. */
 static struct slice bucket_put_strange_header(const struct http_request *req) {
   for (unsigned i = 0; i < req->header_count; i++) {
     const struct http_header *h = &req->headers[i];
@@ -142,7 +142,7 @@ static struct slice bucket_put_strange_header(const struct http_request *req) {
   return (struct slice){NULL, 0};
 }
 
-/* The same of the elements of the body. */
+/* Does the same for the elements of the body. */
 static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
   const struct xml_node *n = doc->root ? xml_child(doc->root, NULL) : NULL;
   while (n && (xml_is(n, "LocationConstraint") || xml_is(n, "Tags"))) n = xml_next(n, NULL);
@@ -151,7 +151,7 @@ static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
 
 /* ---- what CreateBucket takes ---- */
 
-/* What the bucket shall be besides its place: 0, or an S3 error. */
+/* Reads the initial settings from the headers. */
 static int bucket_put_headers(struct s3_op *op) {
   struct bucket_put *put = op->state;
   static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
@@ -182,7 +182,7 @@ static int bucket_put_pool(struct s3_op *op, struct slice location) {
   return here ? (int)map->pool_default : ERR_INVALID;
 }
 
-/* 0 with the text of <LocationConstraint>, in `doc`. */
+/* Finds the text of <LocationConstraint>, which lives in `doc`. */
 static int bucket_put_location(struct slice body, struct xml_doc *doc, struct slice *ret) {
   if (body.len == 0) return 0;
   int err = xml_read(body, S3_NEW_BUCKET_ELEMENTS_MAX, doc);
@@ -192,7 +192,7 @@ static int bucket_put_location(struct slice body, struct xml_doc *doc, struct sl
   return 0;
 }
 
-/* <Tags> of the body, as GetBucketTagging will show them. 0, or an S3 error. */
+/* Reads <Tags> of the body into the form that GetBucketTagging returns. */
 static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   struct bucket_put *put = op->state;
   const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : NULL;
@@ -209,7 +209,8 @@ static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   return put->tags.data ? 0 : S3E_SLOW_DOWN;
 }
 
-/* x-kofn-pool, else a LocationConstraint that is exactly a pool's name, else the default. */
+/* The pool is the one in x-kofn-pool, else the one that LocationConstraint names exactly, else the
+ * default. */
 static void bucket_put_body(struct s3_op *op, struct slice body) {
   struct bucket_put *put = op->state;
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
@@ -284,7 +285,8 @@ void s3_bucket_delete(struct s3_op *op) {
   bucket_delete(op->s3->objects, slice_str(op->bucket_name), bucket_delete_done, op);
 }
 
-/* What its creation asked for, else the region: us-east-1 goes without a name. */
+/* Answers with the bucket's LocationConstraint, else the server's region. S3 writes us-east-1 as an
+ * empty one. */
 void s3_bucket_location(struct s3_op *op) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   struct slice place = slice_str(op->bucket.location);

@@ -11,10 +11,10 @@
 #define S3_CORS_BYTES_MAX (64u << 10)
 
 struct s3_cors;
-/* ERR_INVALID, -ENOMEM. */
+/* Parses the rules, or returns ERR_INVALID or -ENOMEM. */
 _must_check_ int s3_cors_parse(struct slice xml, struct s3_cors **ret_cors);
 void s3_cors_free(struct s3_cors *cors); /* NULL is allowed */
-/* What its GET answers. */
+/* Writes the answer of GetBucketCors. */
 void s3_cors_write(const struct s3_cors *cors, struct byte_writer *w);
 
 /* Adds the headers of the first rule that allows the origin and method; false where none does.

@@ -1,8 +1,8 @@
 /* empty_headers.c: see empty_headers.h. */
 #include "server/s3/format/empty_headers.h"
 
-/* What an empty value does not make absent. A name that ends in a hyphen stands for all that begin
- * with it; of rows that fit, the first counts. */
+/* This table says which headers stay although they are empty. A name that ends in a hyphen is a
+ * prefix, and the first matching row counts. */
 static const struct {
   const char *name;
   bool stays;
@@ -21,8 +21,8 @@ static const struct {
     {"x-amz-checksum-mode", false},
     {"x-amz-checksum-type", false},
     {"x-amz-checksum-", true},
-    /* What a client makes its request depend on. What guards nothing is refused, or does not hold;
-     * passed over, it would let through what the client wanted to prevent. */
+    /* An empty condition is refused or does not hold. Ignoring it would let through what the client
+     * wanted to prevent. */
     {"x-amz-copy-source-if-", true},
     {"x-amz-if-match-", true},
     {"x-amz-mp-object-size", true},

@@ -97,8 +97,8 @@ int s3_error_status(enum s3_error e);
 const char *s3_error_code(enum s3_error e);
 const char *s3_error_message(enum s3_error e);
 
-/* What an error of the object layer becomes. `for_bucket`: a race is OperationAborted rather than
- * ConditionalRequestConflict. */
+/* Translates an error of the object layer. With `for_bucket` a race becomes OperationAborted
+ * instead of ConditionalRequestConflict. */
 enum s3_error s3_error_of(int err, bool for_bucket);
 
 /* Appends the <Error> document. `resource` may be empty; `more` is XML. */

@@ -184,7 +184,7 @@ static int content_byte(struct form *f, uint8_t c, uint8_t *dst, size_t *len) {
   return 0;
 }
 
-/* Content up to the next boundary. False: no more of `in`, or of room. */
+/* Consumes content up to the next boundary, or until `in` is empty or `dst` is full. */
 static int feed_content(struct form *f, struct slice *in, uint8_t *dst, size_t cap, size_t *len) {
   while (f->owed > 0) {
     if (f->state == FORM_FILE && *len == cap) return 0;

@@ -48,15 +48,15 @@ struct form {
   size_t used;
 };
 
-/* From the request's Content-Type; ERR_INVALID where it is no multipart/form-data with a boundary.
- */
+/* Starts a form from the request's Content-Type. Returns ERR_INVALID unless that is
+ * multipart/form-data with a boundary. */
 _must_check_ int form_begin(struct form *f, struct slice content_type);
 /* Takes bytes from `in`, all of them, or until the file begins, until `dst` (of the file's bytes,
  * `cap` long) is full, or until FORM_DONE. ERR_BODY_INVALID: not well-formed; ERR_NOT_FOUND: the
  * form ended without a file; ERR_TOO_LARGE: beyond a limit. */
 _must_check_ int form_feed(struct form *f, struct slice *in, uint8_t *dst, size_t cap,
                            size_t *ret_len);
-/* data == NULL: no such field. */
+/* Returns a field's value, or data == NULL. */
 struct slice form_field(const struct form *f, const char *name);
 
 #endif

@@ -122,7 +122,7 @@ static bool policy_exempt(struct slice name) {
          slice_starts_with(name, SLICE_LIT("x-amz-checksum-"));
 }
 
-/* Whoever signed the policy has not allowed what it does not name. */
+/* Refuses fields that the signed policy does not name. */
 static int policy_extra(struct policy_run *r) {
   const struct form_policy_args *a = r->args;
   if (!r->bucket_covered || !r->key_covered) {

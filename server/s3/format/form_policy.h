@@ -24,8 +24,8 @@ struct form_policy {
   char words[200];   /* why not */
 };
 
-/* 0, or an S3 error: InvalidPolicyDocument for what is no policy, AccessDenied for a form that
- * the policy does not allow. */
+/* Checks a form against its policy. Returns InvalidPolicyDocument for a malformed policy, and
+ * AccessDenied for a form that it does not allow. */
 _must_check_ int form_policy_check(const struct form_policy_args *args, struct form_policy *ret);
 
 #endif

@@ -18,7 +18,8 @@ struct s3_lifecycle {
   struct s3_lifecycle_rule *rules;
 };
 
-/* Reading one rule. `why` stays NULL for what is only not the schema's (MalformedXML). */
+/* The state of reading one rule. `why` stays NULL if the rule merely breaks the schema
+ * (MalformedXML). */
 struct rule_reader {
   struct s3_lifecycle_rule *rule;
   const char *why;
@@ -420,7 +421,7 @@ uint64_t s3_lifecycle_upload_ms(const struct s3_lifecycle *l, struct slice key, 
   uint64_t first = UINT64_MAX;
   for (unsigned i = 0; i < l->count; i++) {
     const struct s3_lifecycle_rule *rule = &l->rules[i];
-    /* What is not there yet has no size. */
+    /* An unfinished upload has no size. */
     if (!rule->enabled || !rule->abort_days || rule->has_larger || rule->has_smaller) continue;
     if (!slice_starts_with(key, rule->prefix)) continue;
     uint64_t at = days_after(begun_ms, rule->abort_days, day_ms);

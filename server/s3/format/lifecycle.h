@@ -38,24 +38,24 @@ struct s3_lifecycle_rule {
 
 struct s3_lifecycle; /* owns what the rules borrow */
 
-/* ERR_INVALID, or -ENOTSUP for what S3 has and kofn has not, with words (static) in *ret_why;
- * -ENOMEM. */
+/* Parses the rules. Returns -ENOMEM; or ERR_INVALID, or -ENOTSUP for what kofn lacks, with a static
+ * message in *ret_why. */
 _must_check_ int s3_lifecycle_parse(struct slice xml, struct s3_lifecycle **ret_lifecycle,
                                     const char **ret_why);
 void s3_lifecycle_free(struct s3_lifecycle *l); /* NULL is allowed */
 unsigned s3_lifecycle_count(const struct s3_lifecycle *l);
 const struct s3_lifecycle_rule *s3_lifecycle_rule(const struct s3_lifecycle *l, unsigned i);
-/* What its GET answers: the document with an id in every rule. `seed` makes those that lack. */
+/* Writes the document that GET returns. Rules without an id get one that is made from `seed`. */
 void s3_lifecycle_write(const struct s3_lifecycle *l, uint64_t seed, struct byte_writer *w);
 
 /* The values of S3_LIFECYCLE_MINIMUM. */
 enum s3_lifecycle_minimum { S3_LIFECYCLE_128K, S3_LIFECYCLE_BY_CLASS, S3_LIFECYCLE_MINIMA };
 #define S3_LIFECYCLE_MINIMUM "x-amz-transition-default-minimum-object-size"
-/* Absent or empty: S3's default. ERR_INVALID. */
+/* Parses the header's value, or returns ERR_INVALID. An absent or empty one means S3's default. */
 _must_check_ int s3_lifecycle_minimum_read(struct slice value, enum s3_lifecycle_minimum *ret);
-/* Behind what s3_lifecycle_write wrote. */
+/* Appends the value to what s3_lifecycle_write wrote. */
 void s3_lifecycle_minimum_write(enum s3_lifecycle_minimum minimum, struct byte_writer *w);
-/* The value that was written behind `text`, which is left without it. */
+/* Removes the stored value from the end of `text` and returns it. */
 const char *s3_lifecycle_minimum_take(struct slice *text);
 
 /* An object as rules see it. `tags` NULL: not known; rules that ask for them then do not fit, or
@@ -67,10 +67,10 @@ struct s3_lifecycle_object {
   bool any_tags;
 };
 bool s3_lifecycle_fits(const struct s3_lifecycle_rule *rule, const struct s3_lifecycle_object *o);
-/* Some enabled rule asks for tags. */
+/* Returns whether an enabled rule asks for tags. */
 bool s3_lifecycle_wants_tags(const struct s3_lifecycle *l);
-/* When the object expires and by which rule; UINT64_MAX: never. Days end at midnight UTC, whatever
- * `day_ms` is (a day of another length than 24 hours has no midnight). */
+/* Returns when the object expires, or UINT64_MAX, and by which rule. Days end at midnight UTC if
+ * `day_ms` is 24 hours. */
 uint64_t s3_lifecycle_expires_ms(const struct s3_lifecycle *l, const struct s3_lifecycle_object *o,
                                  uint64_t day_ms, const struct s3_lifecycle_rule **ret_rule);
 
@@ -81,15 +81,15 @@ enum s3_lifecycle_of {
   S3_LIFECYCLE_UPLOADS = 4
 };
 unsigned s3_lifecycle_is_about(const struct s3_lifecycle *l);
-/* When a version that is not the newest goes: since `since_ms` it is not, and `newer` others that
- * are not stand above it. UINT64_MAX: never. */
+/* Returns when a noncurrent version expires, or UINT64_MAX. It has been noncurrent since
+ * `since_ms`, and `newer` noncurrent versions stand above it. */
 uint64_t s3_lifecycle_noncurrent_ms(const struct s3_lifecycle *l,
                                     const struct s3_lifecycle_object *o, uint64_t since_ms,
                                     unsigned newer, uint64_t day_ms);
-/* When a delete marker goes that hides nothing any more. */
+/* Returns when a delete marker expires that hides no version. */
 uint64_t s3_lifecycle_marker_ms(const struct s3_lifecycle *l, const struct s3_lifecycle_object *o,
                                 uint64_t day_ms);
-/* When an upload goes that is not completed, and by which rule. */
+/* Returns when an unfinished upload is aborted, and by which rule. */
 uint64_t s3_lifecycle_upload_ms(const struct s3_lifecycle *l, struct slice key, uint64_t begun_ms,
                                 uint64_t day_ms, const struct s3_lifecycle_rule **ret_rule);
 

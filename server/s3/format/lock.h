@@ -1,8 +1,8 @@
-/* lock.h: object lock: what is said of a version and of a bucket, what of it may change, and
- * what keeps a version from being deleted. Pure.
+/* lock.h: the object lock of a version and of a bucket, and the rules for changing it. It does no
+ * I/O.
  *
- * Stored, it is one attribute or document of words: "MODE UNTIL HOLD", each "-" where nothing was
- * said, UNTIL in milliseconds since 1970; and "DELETED" behind them where that was begun.
+ * A lock is stored as the text "MODE UNTIL HOLD", with "-" for what is not set and UNTIL in
+ * milliseconds since 1970. "DELETED" follows once the version's deletion has begun.
  *
  * Source: Amazon S3 user guide, "Locking objects with Object Lock"; API reference. */
 #ifndef KOFN_SERVER_S3_FORMAT_LOCK_H
@@ -25,45 +25,46 @@ struct s3_lock {
   enum s3_lock_mode mode;
   uint64_t until_ms; /* of a mode */
   enum s3_lock_hold hold;
-  bool deleted; /* somebody has begun to delete the version: nothing can lock it any more */
+  bool deleted; /* The version's deletion has begun, so it can no longer be locked. */
 };
 
-/* What a bucket says: zeroed where it has no object lock. */
+/* A bucket's lock settings, which are zero without object lock. */
 struct s3_lock_rule {
   bool on;
   enum s3_lock_mode mode; /* of what is written without a retention of its own; or none */
   unsigned days;
 };
 
-/* Without a text: nothing was said. ERR_CORRUPT. */
+/* Parses a stored lock, or returns ERR_CORRUPT. A missing text means no lock. */
 _must_check_ int s3_lock_decode(struct slice text, struct s3_lock *ret);
 struct slice s3_lock_encode(const struct s3_lock *lock, char out[S3_LOCK_TEXT_BYTES]);
 
 const char *s3_lock_mode_name(enum s3_lock_mode mode);
-/* Exactly as S3 spells it. ERR_INVALID. */
+/* Parses a mode in S3's exact spelling, or returns ERR_INVALID. */
 _must_check_ int s3_lock_mode_parse(struct slice name, enum s3_lock_mode *ret);
 _must_check_ int s3_lock_hold_parse(struct slice name, enum s3_lock_hold *ret);
 /* Dates look like 2026-11-30T17:53:49.572Z. The parser drops digits beyond the millisecond. */
 void s3_lock_date(uint64_t wall_ms, char out[S3_LOCK_DATE_BYTES]);
 _must_check_ int s3_lock_date_parse(struct slice text, uint64_t *ret_ms);
 
-/* The version must not be deleted now. `bypass`: who asks may pass over governance. */
+/* Returns whether the lock forbids deleting the version now. With `bypass` GOVERNANCE does not
+ * count. */
 bool s3_lock_keeps(const struct s3_lock *lock, uint64_t now_ms, bool bypass);
 /* Whether the retention may become that of `to`. */
 bool s3_lock_may_become(const struct s3_lock *lock, const struct s3_lock *to, uint64_t now_ms,
                         bool bypass);
-/* The bucket's retention, where the version has none of its own. */
+/* Applies the bucket's default retention, unless the version has its own. */
 void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint64_t now_ms);
 
 /* ---- documents; each read returns 0 or an S3 error, *ret_words with words or NULL ---- */
-/* <Retention>; an empty one takes it away. */
+/* Parses <Retention>. An empty one removes the retention. */
 int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
                            const char **ret_words);
 void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w);
-/* <LegalHold> */
+/* Parses <LegalHold>. */
 int s3_lock_hold_read(struct slice xml, struct s3_lock *ret);
 void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w);
-/* <ObjectLockConfiguration>; `w` gets what its GET answers. */
+/* Parses <ObjectLockConfiguration>, and writes what its GET returns to `w`. */
 enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w);
 
 #endif

@@ -10,8 +10,8 @@
 #include "server/xml/read.h"
 #include "server/xml/write.h"
 
-/* What is hashed with a key to know it again. Objects are encrypted under the hash of 16 bytes of
- * their own, so these texts have other lengths. */
+/* A key is recognised by its hash with one of these labels. Blob keys are hashes of 16 bytes, so
+ * the labels have other lengths. */
 #define SERVER_KEY_LABEL "kofn key of the server"
 #define CLIENT_KEY_LABEL "kofn key of a client"
 #define SERVER_KEY_HASH_LEN 8
@@ -250,7 +250,7 @@ int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *
   if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL;
   const struct config_cipher_key *key = server_key_of(s, text, first);
   if (key) server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
-  /* As it was called then, also where the key has another name by now. */
+  /* Answers name the key as it was called at the write, even if it has been renamed. */
   snprintf(ret->name, sizeof ret->name, "%.*s", (int)text.len,
            text.len ? (const char *)text.data : "");
   return key ? 0 : S3E_UNAVAILABLE;

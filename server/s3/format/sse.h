@@ -1,12 +1,12 @@
-/* sse.h: encryption at rest, as requests ask for it and objects remember it. Pure.
+/* sse.h: encryption at rest, as requests ask for it and objects remember it. It does no I/O.
  *
  *   headers, form fields or the bucket's rule -> struct s3_sse -> attribute of the row
- *   attribute, and the headers of whoever reads -> struct s3_sse
+ *   attribute, and the reader's headers -> struct s3_sse
  *
- * Three kinds, by whose key it is: SSE-S3 and SSE-KMS take one of `encryption.keys`, SSE-C one that
- * the client sends with every request. The attribute names the server's key, or holds a salted and
- * keyed hash of the client's; no key is ever stored. Refusals are S3's own: an S3 error, with
- * words (static) where the error's are too few.
+ * SSE-S3 and SSE-KMS take a key of `encryption.keys`, and SSE-C takes one that the client sends
+ * with every request. No key is ever stored. The attribute has the name and a short hash of the
+ * server's key, because an operator may reuse a name. Of a client's key it has a salted and keyed
+ * hash, which reveals a wrong key before any byte is sent. An error may come with a static message.
  *
  * Source: Amazon S3 user guide, "Protecting data with server-side encryption". */
 #ifndef KOFN_SERVER_S3_FORMAT_SSE_H
@@ -36,7 +36,7 @@ struct s3_sse {
   uint8_t key[CIPHER_KEY_LEN];
 };
 
-/* What a bucket says of requests that say nothing. */
+/* A bucket's default encryption, for requests that name none. */
 struct s3_sse_rule {
   enum s3_sse_kind kind;                /* never S3_SSE_CLIENT */
   char name[CONFIG_NAME_BYTES_MAX + 1]; /* "": the first key */
@@ -48,17 +48,17 @@ struct http_header;
  * there. Names of `headers` are lower case. */
 _must_check_ int s3_sse_client_read(const struct http_header *headers, unsigned count,
                                     const char *prefix, struct s3_sse *ret, const char **ret_words);
-/* How a new object is to be encrypted. */
+/* Decides how a new object is encrypted. */
 _must_check_ int s3_sse_read(const struct config *s, const struct http_header *headers,
                              unsigned count, const struct s3_sse_rule *rule, struct s3_sse *ret,
                              const char **ret_words);
 /* The attribute's text; `salt` is fresh for each object. */
 struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
                            char out[S3_SSE_TEXT_BYTES]);
-/* Only who has the client's key reads it. */
+/* Returns whether the object needs the client's key. */
 bool s3_sse_is_client(struct slice text);
-/* How the data behind an attribute is read. `client`: from s3_sse_client_read. S3E_UNAVAILABLE:
- * this host lacks the key, whose name is in ret->name. */
+/* Finds the key for the object with this attribute. `client` comes from s3_sse_client_read.
+ * S3E_UNAVAILABLE means that this host lacks the key named in ret->name. */
 _must_check_ int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
                              struct s3_sse *ret, const char **ret_words);
 

@@ -53,27 +53,26 @@ static inline void s3_tags_init(struct s3_tags *t, unsigned max) {
   t->max = max;
 }
 
-/* Adds one (copied). ERR_INVALID, with `words`: too many, too long, a key twice, a character that
- * may not stand there, no UTF-8. */
+/* Copies one tag into the set. Returns ERR_INVALID with `words` for too many or too long tags, a
+ * repeated key, a forbidden character or invalid UTF-8. */
 _must_check_ int s3_tags_add(struct s3_tags *t, struct slice key, struct slice value);
-/* The same for what a client says: S3 allows letters, digits and few signs. (What was stored is
- * read as it is.) */
+/* Adds a tag that a client sent, for which S3 allows only letters, digits and a few signs. */
 _must_check_ int s3_tags_take(struct s3_tags *t, struct slice key, struct slice value);
-/* The value of x-amz-tagging: "a=1&b=2", URL-encoded. */
+/* Parses the URL-encoded value of x-amz-tagging, such as "a=1&b=2". */
 _must_check_ int s3_tags_from_query(struct s3_tags *t, struct slice text);
 struct xml_node;
-/* The <Tag>s of an element. ERR_INVALID; without `words` it is malformed. */
+/* Parses the <Tag> children of an element. ERR_INVALID without `words` means malformed XML. */
 _must_check_ int s3_tags_from_set(struct s3_tags *t, const struct xml_node *set);
-/* A <Tagging> document. ERR_INVALID; without `words` it is malformed. -ENOMEM. */
+/* Parses a <Tagging> document, with the errors of s3_tags_from_set or -ENOMEM. */
 _must_check_ int s3_tags_from_xml(struct s3_tags *t, struct slice xml);
 /* Returns the S3 error for tags that one of the calls above refused with ERR_INVALID. */
 enum s3_error s3_tags_error(const struct s3_tags *t);
-/* What is stored. ERR_CORRUPT. */
+/* Parses the stored form, or returns ERR_CORRUPT. */
 _must_check_ int s3_tags_decode(struct s3_tags *t, struct slice stored);
 void s3_tags_encode(const struct s3_tags *t, struct byte_writer *w);
 /* How many a stored value holds, without reading them. */
 unsigned s3_tags_stored_count(struct slice stored);
-/* data == NULL: no such tag. */
+/* Returns a tag's value, or data == NULL. */
 struct slice s3_tags_find(const struct s3_tags *t, struct slice key);
 /* The <Tagging> document, with its prolog. */
 void s3_tags_xml(const struct s3_tags *t, struct byte_writer *w);

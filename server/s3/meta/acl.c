@@ -46,8 +46,8 @@ static bool is_canonical_id(struct slice id) {
   return id.len == CONFIG_CANONICAL_ID_LEN && hex_decode(id, bytes, sizeof bytes) == 0;
 }
 
-/* 0 with the grantee as access/grants.h names it, or an S3 error. Whether a canonical id is
- * anybody's is not asked: it does no harm where it is nobody's. */
+/* Translates a grantee into the form of access/grants.h. It does not check that a canonical id
+ * exists, because an unknown one grants nothing. */
 static int grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
                         struct slice *ret_to) {
   const struct s3_identity *who = NULL;
@@ -71,7 +71,7 @@ static int grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
   return 0;
 }
 
-/* Names private and public-read by their names, which take no room. */
+/* Stores private and public-read under their canned names, which are shorter. */
 static int grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *ret_acl) {
   struct slice made = slice_of(w->data, w->len);
   if (w->len == 0)
@@ -88,7 +88,7 @@ static int grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *re
   return failed ? S3E_METADATA_TOO_LARGE : 0;
 }
 
-/* One of a header's grantees, `id="..."`; the rest stays in `left`. 0, or an S3 error. */
+/* Reads one grantee of a header, such as `id="..."`, and leaves the rest in `left`. */
 static int header_grantee(struct s3_op *op, struct slice *left, struct slice *ret_to) {
   static const char *const kinds[] = {
       [GRANTEE_ID] = "id=", [GRANTEE_EMAIL] = "emailAddress=", [GRANTEE_GROUP] = "uri="};
@@ -179,7 +179,8 @@ static int document_grant(struct s3_op *op, const struct xml_node *node, struct 
   return S3E_MALFORMED_ACL;
 }
 
-/* Where there are two ACLs: the owner's FULL_CONTROL, and everybody's READ. */
+/* Returns whether a grant is part of private or public-read: the owner's FULL_CONTROL, or READ for
+ * all users. */
 static bool grant_is_canned(const struct s3_grant *g) {
   return (slice_eq(g->to, SLICE_LIT(".")) && g->permission == S3_GRANT_FULL) ||
          (slice_eq(g->to, SLICE_LIT("*")) && g->permission == S3_GRANT_READ);

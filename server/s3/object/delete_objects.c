@@ -106,7 +106,7 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
   delete_over(slot);
 }
 
-/* One version, for good. 0, or an S3 error. */
+/* Deletes one version for good. */
 static int delete_version(struct delete_op *d, struct delete_slot *slot) {
   struct s3_op *op = d->op;
   struct s3_delete_item *item = &d->list.items[slot->item];
@@ -140,7 +140,7 @@ static void delete_go(void *arg, int may_bypass) {
   delete_over(slot);
 }
 
-/* Whether this key may be deleted is known. */
+/* Continues once the key's authorization is decided. */
 static void delete_allowed(void *arg, int err) {
   struct delete_slot *slot = arg;
   struct s3_op *op = slot->d->op;
@@ -170,7 +170,7 @@ static void delete_start(struct delete_op *d, struct delete_slot *slot) {
                   item->conditions.if_match, action, delete_allowed, slot);
 }
 
-/* What is known at once must not call this anew for each key. */
+/* Results that come at once must not make this function recurse for each key. */
 static void delete_advance(struct delete_op *d) {
   if (d->starting) return;
   d->starting = true;

@@ -6,15 +6,15 @@
 #include "server/s3/request/op.h"
 
 void s3_answer(struct s3_op *op, int status, struct slice body);
-/* XML body in `w`, which is freed. */
+/* Answers with the XML in `w`, and frees that. */
 void s3_answer_xml(struct s3_op *op, struct byte_writer *w);
 void s3_answer_error(struct s3_op *op, enum s3_error e);
 void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words);
-/* `refused` is an S3 error; the words are op->refusal, else the table's. */
+/* Answers with an error. The message is op->refusal, or else the error's standard one. */
 void s3_answer_refusal(struct s3_op *op, int refused);
-/* 501 with the name of the operation. */
+/* Answers 501 with the name of the operation. */
 void s3_answer_not_offered(struct s3_op *op);
-/* With more elements in the document, as XML. */
+/* Answers with an error whose document has the XML elements in `more` too. */
 void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more);
 /* After http_begin: ends the answer, or resets the connection where err < 0. */
 void s3_answer_done(struct s3_op *op, int err);

@@ -1,8 +1,8 @@
 /* authenticate.c: the one authenticator, before routing.
  *
- * Signature version 4 in the header and in the query, version 2 in the query (and in the header
- * where the configuration allows it), and HTTP Basic (RFC 7617) with the access key and its secret,
- * as `curl -u` sends it; nobody at all where the configuration says `anonymous: true`. */
+ * It takes signature version 4 in the header and in the query, version 2 where the configuration
+ * allows it, and HTTP Basic (RFC 7617) with the access key and its secret, as `curl -u` sends it.
+ * Under `anonymous: true` it checks nothing. */
 #include "server/s3/request/authenticate.h"
 
 #include <stdio.h>
@@ -194,7 +194,7 @@ static void put_hex_bytes(struct byte_writer *w, const char *name, struct slice 
   xml_close(w, name);
 }
 
-/* What was signed here, so that the writer of a client can compare. */
+/* Answers with what the server signed, so that a client's author can compare. */
 static void auth_mismatch(struct s3_op *op, struct slice payload, const char *words) {
   struct s3_auth *a = &op->auth;
   struct sigv4_request r = sigv4_request_of(op->req);
@@ -244,8 +244,8 @@ static void unnamed_read(void *arg, int err, size_t n) {
   op->auth.next(op);
 }
 
-/* There is no x-amz-content-sha256: curl. What stands for the body is the hash of nothing where it
- * uploads a file (then the body is not covered), else the body's own. */
+/* Handles curl, which sends no x-amz-content-sha256. With -T it signs the hash of nothing, which
+ * leaves the body uncovered; otherwise it signs the body's own hash. */
 static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct slice empty = slice_str(SIGV4_EMPTY_SHA256);
@@ -276,8 +276,9 @@ static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
 
 /* ---- headers in the query ---- */
 
-/* What the query carries on its own account. Checksums there are of no body: JS presigns that of an
- * empty one. Conditions count, or a URL that may only create would overwrite. */
+/* Returns whether a query parameter stays a parameter. Checksums do, because the JavaScript SDK
+ * presigns that of an empty body. Conditions become headers, or a URL that may only create could
+ * overwrite. */
 static bool hoist_skips(struct slice name, bool v2) {
   if (v2) { /* what version 2 signs of the headers */
     if (slice_eq(name, SLICE_LIT("content-type")) || slice_eq(name, SLICE_LIT("content-md5")))
@@ -399,8 +400,9 @@ static void auth_unknown(struct s3_op *op) {
 static void auth_found(struct users_wait *w, int err, struct s3_identity *identity) {
   struct s3_op *op = container_of(w, struct s3_op, auth.wait);
   op->identity = identity;
+  /* The client is gone; this only ends the op. */
   if (op->gone)
-    s3_answer_error(op, S3E_INTERNAL); /* nobody reads it: the op and the request end here */
+    s3_answer_error(op, S3E_INTERNAL);
   else if (err == ERR_NOT_FOUND)
     auth_unknown(op);
   else if (err < 0)

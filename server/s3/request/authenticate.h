@@ -1,11 +1,10 @@
-/* authenticate.h: who is asking, before routing: what a request's credentials claim, and whether the
- * secret behind the access key made them.
+/* authenticate.h: finds out which user sent a request, before it is routed.
  *
  *   s3_auth_parse   scheme and access key; needs no secret
- *   (look-up)       access key -> secret, by whoever keeps users
+ *   users_find      access key -> secret; may wait for the drives
  *   s3_auth_verify  with the secret
  *
- * Part of struct s3_op (op.h). */
+ * Its state is part of struct s3_op (op.h). */
 #ifndef KOFN_SERVER_S3_REQUEST_AUTHENTICATE_H
 #define KOFN_SERVER_S3_REQUEST_AUTHENTICATE_H
 
@@ -28,7 +27,7 @@ enum s3_scheme { S3_SCHEME_NONE, S3_SCHEME_BASIC, S3_SCHEME_V4, S3_SCHEME_V2 };
 
 struct s3_auth {
   enum s3_scheme scheme;
-  struct slice access_key; /* data == NULL: the request names nobody */
+  struct slice access_key; /* data == NULL for an anonymous request */
   union {
     struct sigv4 v4;
     struct sigv2 v2;
@@ -46,17 +45,17 @@ struct s3_auth {
   uint8_t *hoisted;           /* the bytes of headers taken from a presigned query; owned */
 };
 
-/* 0, or the S3 error to answer, with words in op->refusal. */
+/* Parses the credentials. An error has its message in op->refusal. */
 _must_check_ int s3_auth_parse(struct s3_op *op);
 /* Calls `next`, or answers with an error: now, or later where the body must be read first. `secret`
  * need not live longer than this call. */
 void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op));
-/* All of it: `next` runs, now or later, with op->identity set; for a request without credentials it
- * is NULL. */
+/* Runs all three steps. `next` runs, now or later, with op->identity set, which is NULL for a
+ * request without credentials. */
 void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op));
 
-/* Who signed the policy of a form: `next` runs with that known, or an error is answered. `p` lives
- * until then. */
+/* Authenticates the signer of a form's policy, and then calls `next` or answers with an error. `p`
+ * must live until then. */
 void s3_auth_policy(struct s3_op *op, const struct sigv4_policy *p, void (*next)(struct s3_op *op));
 
 #endif

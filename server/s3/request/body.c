@@ -1,5 +1,4 @@
-/* body.c: a small request body read whole (XML, JSON), with what was said about it held against
- * it (payload.h). */
+/* body.c: see body.h. */
 #include "server/s3/request/body.h"
 
 #include <stdlib.h>

@@ -1,9 +1,4 @@
-/* front.h: the S3 API over one loop's objects: routes, authenticates, answers.
- *
- *   http_request -> s3_auth (one authenticator, before routing) -> s3_route (a table) -> bucket or
- * object handler
- *
- * Source: Amazon S3 API reference, path style and virtual-host style. */
+/* front.h: the state that all S3 requests of one event loop share. */
 #ifndef KOFN_SERVER_S3_REQUEST_FRONT_H
 #define KOFN_SERVER_S3_REQUEST_FRONT_H
 
@@ -27,11 +22,10 @@ struct s3 {
   struct sigv4_keys keys;
   sigv2_sub_resource_fn sub_resource; /* set by s3_handler */
   unsigned unnamed_bodies;            /* S3_UNNAMED_BODIES_MAX */
-  /* object/copy.c's */
+  /* These belong to object/copy.c. */
   struct list copies_waiting;
   unsigned copies_running, copies_queued;
-  struct s3_settings_cache
-      settings_cache;     /* what buckets are configured to do, as far as it was asked for */
+  struct s3_settings_cache settings_cache;
   size_t body_bytes;      /* held by s3_body_read */
   uint64_t key_lacked_ms; /* when the log last said that an encryption key is missing */
 };

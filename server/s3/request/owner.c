@@ -1,4 +1,4 @@
-/* owner.c: whom a bucket or an object belongs to, as XML. */
+/* owner.c: see owner.h. */
 #include "server/s3/request/owner.h"
 
 #include "server/s3/request/op.h"

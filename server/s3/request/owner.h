@@ -1,6 +1,4 @@
-/* owner.h: writes the owner of a bucket or object into an answer.
- *
- * `owner` is a canonical id or a user name, as in bucket_info.owner. */
+/* owner.h: writes the owner of a bucket or object into an answer. `owner` is a canonical id. */
 #ifndef KOFN_SERVER_S3_REQUEST_OWNER_H
 #define KOFN_SERVER_S3_REQUEST_OWNER_H
 

@@ -61,8 +61,9 @@ static int payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
   if (is_signed && can_check)
     aws_chain_init(&p->chunked->chain, op->auth.signing_key, op->auth.v4.timestamp,
                    op->auth.v4.scope, op->auth.v4.signature);
+  /* `anonymous: true` checks no signature. */
   else
-    p->chunked->is_signed = false; /* `anonymous: true`: nobody's signature is looked at */
+    p->chunked->is_signed = false;
   op->source = &p->chunked->body;
   return 0;
 }

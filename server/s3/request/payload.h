@@ -39,29 +39,28 @@ struct s3_payload {
 
 struct s3_op;
 
-/* After authentication, before routing: 0 with op->source set, or an S3 error. */
+/* Sets op->source. The dispatch calls it after authentication and before routing. */
 _must_check_ int s3_payload_begin(struct s3_op *op);
 void s3_payload_free(struct s3_op *op);
-/* There is a body to read, be it empty once its framing is gone. */
+/* Returns whether there is a body to read, even if it is empty without its framing. */
 bool s3_payload_has_body(const struct s3_op *op);
 
 /* Gives a body that came without a checksum the default one. Call it before the functions below. */
 void s3_payload_default_sum(struct s3_op *op);
 /* Sets body, content_md5, sums and body_ended of a put whose arg is the op. */
 void s3_payload_put(struct s3_op *op, struct object_put_args *args);
-/* As object_put_args.body_ended, where arg is another. */
+/* Does the work of object_put_args.body_ended, for a PUT whose arg is not the op. */
 int s3_payload_ended(void *op, const struct object_put_sums *sums);
-/* The same of a body that was read whole into memory: 0, or an S3 error. */
+/* Verifies a body that was read whole into memory. */
 _must_check_ int s3_payload_check(struct s3_op *op, struct slice whole);
 /* The attribute to store with the bytes; false: it has no checksum. Its value is known when the
  * body has ended, and stands until the op is freed. */
 bool s3_payload_attr(struct s3_op *op, struct attr *ret_attr);
 /* The headers of an answer to a write. */
 void s3_payload_answer(struct s3_op *op);
-/* What to answer when reading op->source or a put of it failed with `err`: an S3 error, words
- * in op->refusal where there are any. */
+/* Returns the S3 error for a failed read or PUT of op->source. It may set op->refusal. */
 int s3_payload_error(struct s3_op *op, int err);
-/* Answers so. */
+/* Answers with that error. */
 void s3_payload_refuse(struct s3_op *op, int err);
 
 #endif

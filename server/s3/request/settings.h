@@ -52,7 +52,7 @@ struct s3_settings_cache {
 };
 
 void s3_settings_unref(struct s3_settings *settings); /* NULL is allowed */
-/* A reference, or NULL. */
+/* Returns a new reference to cached settings, or NULL. */
 struct s3_settings *s3_settings_cache_find(struct s3_settings_cache *c, const struct id128 *id);
 void s3_settings_cache_keep(struct s3_settings_cache *c, struct s3_settings *settings);
 void s3_settings_cache_free(struct s3_settings_cache *c);

@@ -1,5 +1,5 @@
-/* slow_answer.c: see slow_answer.h. One write at a time: what ends while a blank is under way follows it.
- */
+/* slow_answer.c: see slow_answer.h. Only one write is pending at a time, so the outcome may wait
+ * for a blank. */
 #include "server/s3/request/slow_answer.h"
 
 #include <stdlib.h>

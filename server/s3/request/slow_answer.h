@@ -19,10 +19,10 @@
 /* Call when nothing can be refused quickly any more. Headers of the answer that must be there in
  * any case are added before. False without memory. */
 _must_check_ bool s3_slow_begin(struct s3_op *op);
-/* The document, which begins with xml_prolog, in `w`; freed. Ends the op. Also for an op whose
- * s3_slow_begin was never called. */
+/* Ends the op with the document in `w`, which begins with xml_prolog and is freed. It works without
+ * s3_slow_begin too. */
 void s3_slow_xml(struct s3_op *op, struct byte_writer *w);
-/* Ends the op. `words` NULL: the table's. */
+/* Ends the op with an error. If `words` is NULL, the message is the standard one. */
 void s3_slow_error(struct s3_op *op, enum s3_error e, const char *words);
 
 #endif
