@@ -12,17 +12,17 @@
 #include "server/s3/request/virtual_host.h"
 #include "server/s3/routes.h"
 
-static int route_key(struct s3_op *op, struct slice raw) {
+static enum s3_error route_key(struct s3_op *op, struct slice raw) {
   int len = http_percent_decode(raw, op->key_bytes, sizeof op->key_bytes);
   if (len == ERR_TOO_LARGE) return S3E_KEY_TOO_LONG;
   if (len < 0) return S3E_INVALID_URI;
   op->key = slice_of(op->key_bytes, (size_t)len);
   /* Keys are bytes to us; but a drive's index ends a key with a zero (PROTOCOL.md 3). */
-  return memchr(op->key_bytes, 0, (size_t)len) ? S3E_INVALID_URI : 0;
+  return memchr(op->key_bytes, 0, (size_t)len) ? S3E_INVALID_URI : S3E_NONE;
 }
 
 /* Sets bucket_name and key from the path. */
-static int route_path(struct s3_op *op) {
+static enum s3_error route_path(struct s3_op *op) {
   struct slice path = op->req->path;
   if (path.len == 0 || path.data[0] != '/') return S3E_INVALID_URI;
   struct slice rest = slice_of(path.data + 1, path.len - 1);
@@ -36,9 +36,9 @@ static int route_path(struct s3_op *op) {
   if (len > 0 && !s3_bucket_name_valid(slice_of(name, (size_t)len))) return S3E_INVALID_BUCKET_NAME;
   memcpy(op->bucket_name, name, (size_t)len);
   op->bucket_name[len] = 0;
-  if (!slash) return 0;
+  if (!slash) return S3E_NONE;
   struct slice raw = slice_of(slash + 1, rest.len - bucket.len - 1);
-  if (raw.len == 0) return 0;
+  if (raw.len == 0) return S3E_NONE;
   if (len == 0) return S3E_INVALID_BUCKET_NAME;
   return route_key(op, raw);
 }
@@ -85,9 +85,9 @@ static void s3_gone(struct http_request *req) {
 static void route_authenticated(struct s3_op *op) {
   bool parsed = s3_params_parse(op) == 0;
   op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);
-  int refused = s3_payload_begin(op);
-  if (refused == 0) refused = route_path(op);
-  if (refused > 0) {
+  enum s3_error refused = s3_payload_begin(op);
+  if (!refused) refused = route_path(op);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }
@@ -106,8 +106,8 @@ static void route_authenticated(struct s3_op *op) {
 }
 
 static void route_preflight(struct s3_op *op) {
-  int refused = route_path(op);
-  if (refused > 0)
+  enum s3_error refused = route_path(op);
+  if (refused)
     s3_answer_error(op, refused);
   else
     s3_preflight(op);

@@ -152,7 +152,7 @@ static struct slice bucket_put_strange_element(const struct xml_doc *doc) {
 /* ---- what CreateBucket takes ---- */
 
 /* Reads the initial settings from the headers. */
-static int bucket_put_headers(struct s3_op *op) {
+static enum s3_error bucket_put_headers(struct s3_op *op) {
   struct bucket_put *put = op->state;
   static const char *const kinds[] = {"BucketOwnerEnforced", "BucketOwnerPreferred",
                                       "ObjectWriter"};
@@ -164,12 +164,12 @@ static int bucket_put_headers(struct s3_op *op) {
   put->ownership = http_header_find(req, "x-amz-object-ownership");
   bool enforced = slice_eq(put->ownership, slice_str(kinds[0]));
   enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, put->ownership);
-  int refused = s3_acl_headers(op, acls, req->headers, req->header_count, &put->acl);
+  enum s3_error refused = s3_acl_headers(op, acls, req->headers, req->header_count, &put->acl);
   bool known = !put->ownership.data;
   for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
     known |= slice_eq(put->ownership, slice_str(kinds[i]));
-  if (refused == 0 && !known) refused = S3E_INVALID_ARGUMENT;
-  if (refused == 0 && enforced && put->acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP;
+  if (!refused && !known) refused = S3E_INVALID_ARGUMENT;
+  if (!refused && enforced && put->acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP;
   return refused;
 }
 
@@ -193,20 +193,20 @@ static int bucket_put_location(struct slice body, struct xml_doc *doc, struct sl
 }
 
 /* Reads <Tags> of the body into the form that GetBucketTagging returns. */
-static int bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
+static enum s3_error bucket_put_tags(struct s3_op *op, const struct xml_doc *doc) {
   struct bucket_put *put = op->state;
   const struct xml_node *set = doc->root ? xml_child(doc->root, "Tags") : NULL;
   struct s3_tags tags = {.max = S3_BUCKET_TAGS_MAX};
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
-  if (!set) return 0;
+  if (!set) return S3E_NONE;
   int err = s3_tags_from_set(&tags, set);
   op->refusal = tags.words;
   if (err < 0) return s3_tags_error(&tags);
-  if (tags.count == 0) return 0;
+  if (tags.count == 0) return S3E_NONE;
   s3_tags_xml(&tags, &w);
   if (!w.failed) put->tags = s3_attrs_keep(op, slice_of(w.data, w.len));
   byte_writer_free(&w);
-  return put->tags.data ? 0 : S3E_SLOW_DOWN;
+  return put->tags.data ? S3E_NONE : S3E_SLOW_DOWN;
 }
 
 /* The pool is the one in x-kofn-pool, else the one that LocationConstraint names exactly, else the
@@ -225,8 +225,8 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
     bucket_put_not_offered(op, strange);
     return;
   }
-  int refused = bucket_put_tags(op, &doc);
-  if (refused > 0) {
+  enum s3_error refused = bucket_put_tags(op, &doc);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }
@@ -257,8 +257,8 @@ void s3_bucket_put(struct s3_op *op) {
     return;
   }
   op->state = calloc(1, sizeof(struct bucket_put));
-  int refused = op->state ? bucket_put_headers(op) : S3E_SLOW_DOWN;
-  if (refused > 0) {
+  enum s3_error refused = op->state ? bucket_put_headers(op) : S3E_SLOW_DOWN;
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }

@@ -63,7 +63,7 @@ static int token_read(const struct s3_op *op, struct slice token, uint8_t *key, 
 }
 
 /* Parses the query. An error comes with its message in `words`. */
-static int list_query_parse(struct list_answer *a, const char **words) {
+static enum s3_error list_query_parse(struct list_answer *a, const char **words) {
   struct s3_op *op = a->op;
   struct list_query *q = &a->q;
   struct slice type = s3_param(op, "list-type");
@@ -101,7 +101,7 @@ static int list_query_parse(struct list_answer *a, const char **words) {
     memcpy(a->from, from.data, from.len);
     a->from_len = from.len;
   }
-  return 0;
+  return S3E_NONE;
 }
 
 static void list_items(struct byte_writer *w, const struct list_answer *a,
@@ -185,8 +185,8 @@ void s3_bucket_list(struct s3_op *op) {
     return;
   }
   a->op = op;
-  int refused = list_query_parse(a, &words);
-  if (refused > 0) {
+  enum s3_error refused = list_query_parse(a, &words);
+  if (refused) {
     free(a);
     s3_answer_error_words(op, refused, words);
     return;

@@ -25,7 +25,8 @@ struct versions_answer {
 };
 
 /* Parses the query. An error comes with its message in `words`. */
-static int versions_query_parse(struct s3_op *op, struct versions_query *q, const char **words) {
+static enum s3_error versions_query_parse(struct s3_op *op, struct versions_query *q,
+                                          const char **words) {
   q->prefix = s3_param(op, "prefix");
   q->delimiter = s3_param(op, "delimiter");
   q->id_marker = s3_param(op, "version-id-marker");
@@ -38,11 +39,11 @@ static int versions_query_parse(struct s3_op *op, struct versions_query *q, cons
   if (q->prefix.len > OBJECT_KEY_BYTES_MAX || q->delimiter.len > OBJECT_KEY_BYTES_MAX ||
       q->key_marker.len > OBJECT_KEY_BYTES_MAX)
     return S3E_INVALID_ARGUMENT;
-  if (q->id_marker.len == 0) return 0;
+  if (q->id_marker.len == 0) return S3E_NONE;
   *words = "A version-id-marker cannot be specified without a key-marker.";
   if (q->key_marker.len == 0) return S3E_INVALID_ARGUMENT;
   *words = "Invalid version id specified.";
-  return s3_version_parse(q->id_marker, &q->after) < 0 ? S3E_INVALID_ARGUMENT : 0;
+  return s3_version_parse(q->id_marker, &q->after) < 0 ? S3E_INVALID_ARGUMENT : S3E_NONE;
 }
 
 static void versions_item(struct byte_writer *w, const struct versions_answer *a,
@@ -121,8 +122,8 @@ void s3_bucket_versions(struct s3_op *op) {
     return;
   }
   a->op = op;
-  int refused = versions_query_parse(op, &a->q, &words);
-  if (refused > 0) {
+  enum s3_error refused = versions_query_parse(op, &a->q, &words);
+  if (refused) {
     s3_answer_error_words(op, refused, words);
     return;
   }

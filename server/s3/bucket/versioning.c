@@ -68,13 +68,13 @@ static void versioning_set(struct s3_op *op) {
                         op);
 }
 
-static int versioning_parse(struct slice xml, enum bucket_versioning *ret_to) {
+static enum s3_error versioning_parse(struct slice xml, enum bucket_versioning *ret_to) {
   struct xml_doc doc = {0};
   int err = xml_read(xml, VERSIONING_ELEMENTS_MAX, &doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
   struct slice status = xml_child_text(doc.root, "Status");
   struct slice mfa = xml_child_text(doc.root, "MfaDelete");
-  int refused = 0;
+  enum s3_error refused = S3E_NONE;
   if (!xml_is(doc.root, "VersioningConfiguration"))
     refused = S3E_MALFORMED_XML;
   else if (mfa.data && !slice_eq(mfa, SLICE_LIT("Disabled")))
@@ -91,8 +91,8 @@ static int versioning_parse(struct slice xml, enum bucket_versioning *ret_to) {
 
 static void versioning_read(struct s3_op *op, struct slice body) {
   struct versioning_op *v = op->state = calloc(1, sizeof *v);
-  int refused = v ? versioning_parse(body, &v->to) : S3E_SLOW_DOWN;
-  if (refused > 0)
+  enum s3_error refused = v ? versioning_parse(body, &v->to) : S3E_SLOW_DOWN;
+  if (refused)
     s3_answer_refusal(op, refused);
   else
     versioning_set(op);

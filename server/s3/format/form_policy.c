@@ -16,12 +16,12 @@ struct policy_run {
   bool bucket_covered, key_covered;
 };
 
-static int policy_invalid(struct policy_run *r, const char *words) {
+static enum s3_error policy_invalid(struct policy_run *r, const char *words) {
   snprintf(r->ret->words, sizeof r->ret->words, "Invalid policy: %s.", words);
   return S3E_INVALID_POLICY_DOCUMENT;
 }
 
-static int policy_denied(struct policy_run *r, const char *op, const char *name) {
+static enum s3_error policy_denied(struct policy_run *r, const char *op, const char *name) {
   snprintf(r->ret->words, sizeof r->ret->words,
            "The policy's condition [\"%.20s\", \"$%.80s\"] fails.", op, name);
   return S3E_ACCESS_DENIED;
@@ -51,12 +51,13 @@ static struct slice policy_value(struct policy_run *r, const char *name) {
   return value;
 }
 
-static int policy_compare(struct policy_run *r, const char *op, const char *name, json_t *want) {
+static enum s3_error policy_compare(struct policy_run *r, const char *op, const char *name,
+                                    json_t *want) {
   if (!json_is_string(want)) return policy_invalid(r, "a condition's value is a string");
   struct slice is = policy_value(r, name);
   struct slice wanted = slice_of(json_string_value(want), json_string_length(want));
   bool good = strcasecmp(op, "eq") == 0 ? slice_eq(is, wanted) : slice_starts_with(is, wanted);
-  return good ? 0 : policy_denied(r, op, name);
+  return good ? S3E_NONE : policy_denied(r, op, name);
 }
 
 static bool policy_number(json_t *j, uint64_t *ret) {
@@ -77,7 +78,7 @@ static bool policy_number(json_t *j, uint64_t *ret) {
 }
 
 /* ["eq", "$field", "value"], ["starts-with", ...], ["content-length-range", least, most] */
-static int policy_list(struct policy_run *r, json_t *list) {
+static enum s3_error policy_list(struct policy_run *r, json_t *list) {
   const char *op = json_string_value(json_array_get(list, 0));
   if (json_array_size(list) != 3 || !op)
     return policy_invalid(r, "a condition is a list of three or an object");
@@ -88,7 +89,7 @@ static int policy_list(struct policy_run *r, json_t *list) {
       return policy_invalid(r, "content-length-range takes the least and the most bytes");
     r->ret->min = MAX(r->ret->min, least);
     r->ret->max = MIN(r->ret->max, most);
-    return 0;
+    return S3E_NONE;
   }
   const char *name = json_string_value(json_array_get(list, 1));
   if (strcasecmp(op, "eq") != 0 && strcasecmp(op, "starts-with") != 0)
@@ -98,10 +99,10 @@ static int policy_list(struct policy_run *r, json_t *list) {
   return policy_compare(r, op, name + 1, json_array_get(list, 2));
 }
 
-static int policy_condition(struct policy_run *r, json_t *condition) {
+static enum s3_error policy_condition(struct policy_run *r, json_t *condition) {
   const char *name;
   json_t *value;
-  int refused = 0;
+  enum s3_error refused = S3E_NONE;
   if (json_is_array(condition)) return policy_list(r, condition);
   if (!json_is_object(condition) || json_object_size(condition) == 0)
     return policy_invalid(r, "a condition is a list of three or an object");
@@ -109,7 +110,7 @@ static int policy_condition(struct policy_run *r, json_t *condition) {
     refused = policy_compare(r, "eq", name, value);
     if (refused) return refused;
   }
-  return 0;
+  return S3E_NONE;
 }
 
 /* Fields that need no condition. */
@@ -123,7 +124,7 @@ static bool policy_exempt(struct slice name) {
 }
 
 /* Refuses fields that the signed policy does not name. */
-static int policy_extra(struct policy_run *r) {
+static enum s3_error policy_extra(struct policy_run *r) {
   const struct form_policy_args *a = r->args;
   if (!r->bucket_covered || !r->key_covered) {
     snprintf(r->ret->words, sizeof r->ret->words, "The policy has no condition on the %s.",
@@ -137,10 +138,10 @@ static int policy_extra(struct policy_run *r) {
              (int)MIN(name.len, 100u), (const char *)name.data);
     return S3E_ACCESS_DENIED;
   }
-  return 0;
+  return S3E_NONE;
 }
 
-static int policy_run(struct policy_run *r, json_t *doc) {
+static enum s3_error policy_run(struct policy_run *r, json_t *doc) {
   const char *expiration = json_string_value(json_object_get(doc, "expiration"));
   json_t *conditions = json_object_get(doc, "conditions"), *condition;
   uint64_t until_ms;
@@ -156,13 +157,13 @@ static int policy_run(struct policy_run *r, json_t *doc) {
     return S3E_ACCESS_DENIED;
   }
   json_array_foreach(conditions, i, condition) {
-    int refused = policy_condition(r, condition);
+    enum s3_error refused = policy_condition(r, condition);
     if (refused) return refused;
   }
   return policy_extra(r);
 }
 
-int form_policy_check(const struct form_policy_args *args, struct form_policy *ret) {
+enum s3_error form_policy_check(const struct form_policy_args *args, struct form_policy *ret) {
   struct policy_run r = {.args = args, .ret = ret};
   *ret = (struct form_policy){.min = 0, .max = UINT64_MAX};
   if (args->document.len > FORM_POLICY_BYTES_MAX || args->field_count > ARRAY_LEN(r.covered))
@@ -171,7 +172,7 @@ int form_policy_check(const struct form_policy_args *args, struct form_policy *r
   json_t *doc = json_loadb((const char *)args->document.data, args->document.len,
                            JSON_REJECT_DUPLICATES, &error);
   if (!doc) return policy_invalid(&r, "it is no JSON");
-  int refused = policy_run(&r, doc);
+  enum s3_error refused = policy_run(&r, doc);
   json_decref(doc);
   return refused;
 }

@@ -6,6 +6,7 @@
 #define KOFN_SERVER_S3_FORMAT_FORM_POLICY_H
 
 #include "server/http/http.h"
+#include "server/s3/format/error.h"
 
 #define FORM_POLICY_BYTES_MAX 20480u /* decoded */
 #define FORM_POLICY_CONDITIONS_MAX 200
@@ -26,6 +27,7 @@ struct form_policy {
 
 /* Checks a form against its policy. Returns InvalidPolicyDocument for a malformed policy, and
  * AccessDenied for a form that it does not allow. */
-_must_check_ int form_policy_check(const struct form_policy_args *args, struct form_policy *ret);
+_must_check_ enum s3_error form_policy_check(const struct form_policy_args *args,
+                                             struct form_policy *ret);
 
 #endif

@@ -119,25 +119,25 @@ void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint
 
 /* ---- documents ---- */
 
-static int read_doc(struct slice xml, const char *root, struct xml_doc *doc) {
+static enum s3_error read_doc(struct slice xml, const char *root, struct xml_doc *doc) {
   int err = xml_read(xml, LOCK_ELEMENTS_MAX, doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
-  return xml_is(doc->root, root) ? 0 : S3E_MALFORMED_XML;
+  return xml_is(doc->root, root) ? S3E_NONE : S3E_MALFORMED_XML;
 }
 
-int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
-                           const char **ret_words) {
+enum s3_error s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
+                                     const char **ret_words) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
-  int refused = read_doc(xml, "Retention", &doc);
-  if (refused > 0) return refused;
+  enum s3_error refused = read_doc(xml, "Retention", &doc);
+  if (refused) return refused;
   struct slice mode = xml_child_text(doc.root, "Mode");
   struct slice until = xml_child_text(doc.root, "RetainUntilDate");
   ret->mode = S3_LOCK_NONE;
   ret->until_ms = 0;
-  if (!mode.data && !until.data) return 0;
+  if (!mode.data && !until.data) return S3E_NONE;
   if (s3_lock_mode_parse(mode, &ret->mode) < 0 || s3_lock_date_parse(until, &ret->until_ms) < 0)
     return S3E_MALFORMED_XML;
-  if (ret->until_ms > now_ms) return 0;
+  if (ret->until_ms > now_ms) return S3E_NONE;
   *ret_words = "The retain until date must be in the future!";
   return S3E_INVALID_ARGUMENT;
 }
@@ -150,12 +150,12 @@ void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w) 
   xml_close(w, "Retention");
 }
 
-int s3_lock_hold_read(struct slice xml, struct s3_lock *ret) {
+enum s3_error s3_lock_hold_read(struct slice xml, struct s3_lock *ret) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
-  int refused = read_doc(xml, "LegalHold", &doc);
-  if (refused > 0) return refused;
+  enum s3_error refused = read_doc(xml, "LegalHold", &doc);
+  if (refused) return refused;
   bool known = s3_lock_hold_parse(xml_child_text(doc.root, "Status"), &ret->hold) == 0;
-  return known ? 0 : S3E_MALFORMED_XML;
+  return known ? S3E_NONE : S3E_MALFORMED_XML;
 }
 
 void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w) {
@@ -166,20 +166,20 @@ void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w) {
 }
 
 /* A number of days or years, one of them. */
-static int read_period(const struct xml_node *node, struct s3_lock_rule *ret) {
+static enum s3_error read_period(const struct xml_node *node, struct s3_lock_rule *ret) {
   struct slice days = xml_child_text(node, "Days"), years = xml_child_text(node, "Years");
   uint64_t count, max = days.data ? S3_LOCK_DAYS_MAX : S3_LOCK_YEARS_MAX;
   if (!days.data == !years.data) return S3E_MALFORMED_XML;
   if (xml_number(days.data ? days : years, max, &count) < 0 || count == 0)
     return S3E_INVALID_RETENTION_PERIOD;
   ret->days = (unsigned)count * (days.data ? 1 : DAYS_OF_A_YEAR);
-  return 0;
+  return S3E_NONE;
 }
 
 enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
-  int refused = read_doc(xml, "ObjectLockConfiguration", &doc);
-  if (refused > 0) return refused;
+  enum s3_error refused = read_doc(xml, "ObjectLockConfiguration", &doc);
+  if (refused) return refused;
   struct s3_lock_rule rule = {.on = true};
   const struct xml_node *given = xml_child(doc.root, "Rule");
   const struct xml_node *node = given ? xml_child(given, "DefaultRetention") : NULL;
@@ -188,8 +188,8 @@ enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, stru
   if (given && (!node || s3_lock_mode_parse(xml_child_text(node, "Mode"), &rule.mode) < 0))
     return S3E_MALFORMED_XML;
   if (node) refused = read_period(node, &rule);
-  if (refused > 0) return refused;
+  if (refused) return refused;
   *ret = rule;
   if (w) xml_write_tree(w, doc.root);
-  return 0;
+  return S3E_NONE;
 }

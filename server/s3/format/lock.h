@@ -9,6 +9,7 @@
 #define KOFN_SERVER_S3_FORMAT_LOCK_H
 
 #include "config/base/bytes.h"
+#include "server/s3/format/error.h"
 
 #define S3_LOCK_ATTR ":lock" /* what a version was written with */
 #define S3_LOCK_TEXT_BYTES 64
@@ -58,11 +59,11 @@ void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint
 
 /* ---- documents; each read returns 0 or an S3 error, *ret_words with words or NULL ---- */
 /* Parses <Retention>. An empty one removes the retention. */
-int s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
-                           const char **ret_words);
+enum s3_error s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
+                                     const char **ret_words);
 void s3_lock_retention_write(const struct s3_lock *lock, struct byte_writer *w);
 /* Parses <LegalHold>. */
-int s3_lock_hold_read(struct slice xml, struct s3_lock *ret);
+enum s3_error s3_lock_hold_read(struct slice xml, struct s3_lock *ret);
 void s3_lock_hold_write(const struct s3_lock *lock, struct byte_writer *w);
 /* Parses <ObjectLockConfiguration>, and writes what its GET returns to `w`. */
 enum s3_error s3_lock_rule_read(struct slice xml, struct s3_lock_rule *ret, struct byte_writer *w);

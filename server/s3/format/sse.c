@@ -35,7 +35,7 @@ static struct slice find(const struct http_header *headers, unsigned count, cons
   return (struct slice){NULL, 0};
 }
 
-static int refuse(enum s3_error e, const char *words, const char **ret_words) {
+static enum s3_error refuse(enum s3_error e, const char *words, const char **ret_words) {
   *ret_words = words;
   return e;
 }
@@ -52,13 +52,13 @@ static bool client_md5(const uint8_t key[CIPHER_KEY_LEN], char out[S3_SSE_KEY_MD
   return true;
 }
 
-int s3_sse_client_read(const struct http_header *headers, unsigned count, const char *prefix,
-                       struct s3_sse *ret, const char **ret_words) {
+enum s3_error s3_sse_client_read(const struct http_header *headers, unsigned count,
+                                 const char *prefix, struct s3_sse *ret, const char **ret_words) {
   struct slice algorithm = find(headers, count, prefix, "algorithm");
   struct slice key = find(headers, count, prefix, "key");
   struct slice md5 = find(headers, count, prefix, "key-md5");
   *ret = (struct s3_sse){S3_SSE_NONE};
-  if (!algorithm.data && !key.data && !md5.data) return 0;
+  if (!algorithm.data && !key.data && !md5.data) return S3E_NONE;
   if (!algorithm.data)
     return refuse(S3E_INVALID_ARGUMENT,
                   "Requests specifying Server Side Encryption with Customer provided keys must "
@@ -87,7 +87,7 @@ int s3_sse_client_read(const struct http_header *headers, unsigned count, const 
                   "The calculated MD5 hash of the key did not match the hash that was provided.",
                   ret_words);
   ret->kind = S3_SSE_CLIENT;
-  return 0;
+  return S3E_NONE;
 }
 
 /* ---- keys of the server ---- */
@@ -130,20 +130,21 @@ static const struct config_cipher_key *server_key_of(const struct config *s, str
 
 /* ---- what a new object gets ---- */
 
-static int read_rule(const struct config *s, const struct s3_sse_rule *rule, struct s3_sse *ret) {
-  if (rule->kind == S3_SSE_NONE) return 0;
+static enum s3_error read_rule(const struct config *s, const struct s3_sse_rule *rule,
+                               struct s3_sse *ret) {
+  if (rule->kind == S3_SSE_NONE) return S3E_NONE;
   const struct config_cipher_key *key = s3_sse_key_find(s, slice_str(rule->name));
   if (key) {
     server_use(key, rule->kind, ret);
-    return 0;
+    return S3E_NONE;
   }
   /* Another host may have it, and nothing may be stored in clear here. */
   snprintf(ret->name, sizeof ret->name, "%s", rule->name);
   return S3E_UNAVAILABLE;
 }
 
-static int read_server(const struct config *s, struct slice kind, struct slice id,
-                       struct s3_sse *ret, const char **ret_words) {
+static enum s3_error read_server(const struct config *s, struct slice kind, struct slice id,
+                                 struct s3_sse *ret, const char **ret_words) {
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   if (slice_eq(kind, SLICE_LIT("aws:kms:dsse")))
     return refuse(S3E_NOT_IMPLEMENTED, "aws:kms:dsse is not offered by this server.", ret_words);
@@ -159,21 +160,22 @@ static int read_server(const struct config *s, struct slice kind, struct slice i
   const struct config_cipher_key *key = s3_sse_key_find(s, id);
   if (!key) return S3E_KMS_NOT_FOUND;
   server_use(key, kms ? S3_SSE_KMS : S3_SSE_SERVER, ret);
-  return 0;
+  return S3E_NONE;
 }
 
-int s3_sse_read(const struct config *s, const struct http_header *headers, unsigned count,
-                const struct s3_sse_rule *rule, struct s3_sse *ret, const char **ret_words) {
+enum s3_error s3_sse_read(const struct config *s, const struct http_header *headers, unsigned count,
+                          const struct s3_sse_rule *rule, struct s3_sse *ret,
+                          const char **ret_words) {
   struct slice kind = find(headers, count, S3_SSE, ""),
                id = find(headers, count, S3_SSE_KMS_KEY, "");
-  int refused = s3_sse_client_read(headers, count, S3_SSE_CUSTOMER, ret, ret_words);
-  if (refused > 0) return refused;
+  enum s3_error refused = s3_sse_client_read(headers, count, S3_SSE_CUSTOMER, ret, ret_words);
+  if (refused) return refused;
   if (ret->kind == S3_SSE_CLIENT && (kind.data || id.data))
     return refuse(S3E_INVALID_ARGUMENT,
                   "Server Side Encryption with Customer provided key is incompatible with the "
                   "encryption method specified",
                   ret_words);
-  if (ret->kind == S3_SSE_CLIENT) return 0;
+  if (ret->kind == S3_SSE_CLIENT) return S3E_NONE;
   return kind.data || id.data ? read_server(s, kind, id, ret, ret_words) : read_rule(s, rule, ret);
 }
 
@@ -217,8 +219,9 @@ bool s3_sse_is_client(struct slice text) {
   return slice_eq(next_word(&text), slice_str(kinds[S3_SSE_CLIENT]));
 }
 
-static int open_client(const struct s3_sse *client, struct slice salt_text, struct slice hash_text,
-                       struct s3_sse *ret, const char **ret_words) {
+static enum s3_error open_client(const struct s3_sse *client, struct slice salt_text,
+                                 struct slice hash_text, struct s3_sse *ret,
+                                 const char **ret_words) {
   uint8_t salt[S3_SSE_SALT_LEN], want[CLIENT_KEY_HASH_LEN], is[SHA256_LEN];
   if (hex_decode(salt_text, salt, sizeof salt) < 0 || hex_decode(hash_text, want, sizeof want) < 0)
     return S3E_INTERNAL;
@@ -233,11 +236,11 @@ static int open_client(const struct s3_sse *client, struct slice salt_text, stru
                   "The provided encryption parameters did not match the ones used originally.",
                   ret_words);
   *ret = *client;
-  return 0;
+  return S3E_NONE;
 }
 
-int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
-                struct s3_sse *ret, const char **ret_words) {
+enum s3_error s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
+                          struct s3_sse *ret, const char **ret_words) {
   struct slice kind = next_word(&text), first = next_word(&text);
   *ret = (struct s3_sse){S3_SSE_NONE};
   if (slice_eq(kind, slice_str(kinds[S3_SSE_CLIENT])))
@@ -245,7 +248,7 @@ int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *
   if (client->kind == S3_SSE_CLIENT)
     return refuse(S3E_INVALID_REQUEST,
                   "The encryption parameters are not applicable to this object.", ret_words);
-  if (kind.len == 0) return 0;
+  if (kind.len == 0) return S3E_NONE;
   bool kms = slice_eq(kind, slice_str(kinds[S3_SSE_KMS]));
   if (!kms && !slice_eq(kind, slice_str(kinds[S3_SSE_SERVER]))) return S3E_INTERNAL;
   const struct config_cipher_key *key = server_key_of(s, text, first);
@@ -253,13 +256,13 @@ int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *
   /* Answers name the key as it was called at the write, even if it has been renamed. */
   snprintf(ret->name, sizeof ret->name, "%.*s", (int)text.len,
            text.len ? (const char *)text.data : "");
-  return key ? 0 : S3E_UNAVAILABLE;
+  return key ? S3E_NONE : S3E_UNAVAILABLE;
 }
 
 /* ---- a bucket's rule ---- */
 
-int s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writer *w,
-                     const char **ret_words) {
+enum s3_error s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writer *w,
+                               const char **ret_words) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   int err = xml_read(xml, RULE_ELEMENTS_MAX, &doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
@@ -286,5 +289,5 @@ int s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writ
   if (id.len >= sizeof ret->name) return S3E_KMS_NOT_FOUND;
   if (id.len > 0) memcpy(ret->name, id.data, id.len);
   if (w) xml_write_tree(w, doc.root);
-  return 0;
+  return S3E_NONE;
 }

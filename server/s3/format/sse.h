@@ -15,6 +15,7 @@
 #include "codec/sum/cipher.h"
 #include "config/base/bytes.h"
 #include "config/config.h"
+#include "server/s3/format/error.h"
 
 #define S3_SSE_ATTR ":sse"      /* what an object was written with; absent: in clear */
 #define S3_SSE_TEXT_BYTES 128   /* of the attribute, with a NUL */
@@ -46,12 +47,13 @@ struct http_header;
 
 /* The client's key in the three headers that begin with `prefix`; kind S3_SSE_NONE: none of them is
  * there. Names of `headers` are lower case. */
-_must_check_ int s3_sse_client_read(const struct http_header *headers, unsigned count,
-                                    const char *prefix, struct s3_sse *ret, const char **ret_words);
+_must_check_ enum s3_error s3_sse_client_read(const struct http_header *headers, unsigned count,
+                                              const char *prefix, struct s3_sse *ret,
+                                              const char **ret_words);
 /* Decides how a new object is encrypted. */
-_must_check_ int s3_sse_read(const struct config *s, const struct http_header *headers,
-                             unsigned count, const struct s3_sse_rule *rule, struct s3_sse *ret,
-                             const char **ret_words);
+_must_check_ enum s3_error s3_sse_read(const struct config *s, const struct http_header *headers,
+                                       unsigned count, const struct s3_sse_rule *rule,
+                                       struct s3_sse *ret, const char **ret_words);
 /* The attribute's text; `salt` is fresh for each object. */
 struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
                            char out[S3_SSE_TEXT_BYTES]);
@@ -59,15 +61,16 @@ struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_S
 bool s3_sse_is_client(struct slice text);
 /* Finds the key for the object with this attribute. `client` comes from s3_sse_client_read.
  * S3E_UNAVAILABLE means that this host lacks the key named in ret->name. */
-_must_check_ int s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
-                             struct s3_sse *ret, const char **ret_words);
+_must_check_ enum s3_error s3_sse_open(const struct config *s, struct slice text,
+                                       const struct s3_sse *client, struct s3_sse *ret,
+                                       const char **ret_words);
 
 /* The key of `encryption.keys` with that name ("": the first), or NULL. */
 const struct config_cipher_key *s3_sse_key_find(const struct config *s, struct slice name);
 
 /* <ServerSideEncryptionConfiguration>; `w` (or NULL) gets it as it is kept. Does not look whether
  * the key is there. */
-_must_check_ int s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct byte_writer *w,
-                                  const char **ret_words);
+_must_check_ enum s3_error s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret,
+                                            struct byte_writer *w, const char **ret_words);
 
 #endif

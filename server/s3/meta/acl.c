@@ -23,7 +23,7 @@ enum s3_acls s3_acls_of(const struct s3_op *op) {
 
 /* ---- canned ---- */
 
-int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
+enum s3_error s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
   static const char *const never[] = {"aws-exec-read", "log-delivery-write"};
   struct slice acl = s3_grants_canned(name), full = SLICE_LIT("bucket-owner-full-control");
   bool known = acl.data, bucket_owner = slice_starts_with(name, SLICE_LIT("bucket-owner-"));
@@ -34,7 +34,7 @@ int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl) {
     return S3E_ACL_NOT_SUPPORTED;
   /* Where everything is the bucket owner's, these say what is true anyway. */
   *ret_acl = bucket_owner && acls != S3_ACLS_ALL ? SLICE_LIT("") : acl;
-  return 0;
+  return S3E_NONE;
 }
 
 /* ---- grants ---- */
@@ -48,8 +48,8 @@ static bool is_canonical_id(struct slice id) {
 
 /* Translates a grantee into the form of access/grants.h. It does not check that a canonical id
  * exists, because an unknown one grants nothing. */
-static int grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
-                        struct slice *ret_to) {
+static enum s3_error grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
+                                  struct slice *ret_to) {
   const struct s3_identity *who = NULL;
   if (kind == GRANTEE_EMAIL) {
     if (op->s3->users) who = users_configured_email(op->s3->users, value);
@@ -68,11 +68,11 @@ static int grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
   }
   op->refusal = NULL;
   *ret_to = value;
-  return 0;
+  return S3E_NONE;
 }
 
 /* Stores private and public-read under their canned names, which are shorter. */
-static int grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *ret_acl) {
+static enum s3_error grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *ret_acl) {
   struct slice made = slice_of(w->data, w->len);
   if (w->len == 0)
     *ret_acl = SLICE_LIT("-");
@@ -85,11 +85,11 @@ static int grants_keep(struct s3_op *op, struct byte_writer *w, struct slice *re
     *ret_acl = s3_attrs_keep(op, made);
   bool failed = w->failed || !ret_acl->data;
   byte_writer_free(w);
-  return failed ? S3E_METADATA_TOO_LARGE : 0;
+  return failed ? S3E_METADATA_TOO_LARGE : S3E_NONE;
 }
 
 /* Reads one grantee of a header, such as `id="..."`, and leaves the rest in `left`. */
-static int header_grantee(struct s3_op *op, struct slice *left, struct slice *ret_to) {
+static enum s3_error header_grantee(struct s3_op *op, struct slice *left, struct slice *ret_to) {
   static const char *const kinds[] = {
       [GRANTEE_ID] = "id=", [GRANTEE_EMAIL] = "emailAddress=", [GRANTEE_GROUP] = "uri="};
   const uint8_t *comma = memchr(left->data, ',', left->len);
@@ -111,8 +111,8 @@ static int header_grantee(struct s3_op *op, struct slice *left, struct slice *re
 }
 
 /* Adds what x-amz-grant-* headers say. */
-static int header_grants(struct s3_op *op, const struct http_header *headers, unsigned count,
-                         struct byte_writer *w) {
+static enum s3_error header_grants(struct s3_op *op, const struct http_header *headers,
+                                   unsigned count, struct byte_writer *w) {
   static const struct {
     const char *header;
     unsigned permission;
@@ -128,17 +128,17 @@ static int header_grants(struct s3_op *op, const struct http_header *headers, un
       if (!slice_eq(headers[i].name, slice_str(kinds[k].header))) continue;
       while (left.len > 0) {
         struct s3_grant grant = {.permission = kinds[k].permission};
-        int refused = header_grantee(op, &left, &grant.to);
-        if (refused == 0 && ++grants > S3_GRANTS_MAX) refused = S3E_INVALID_ARGUMENT;
-        if (refused > 0) return refused;
+        enum s3_error refused = header_grantee(op, &left, &grant.to);
+        if (!refused && ++grants > S3_GRANTS_MAX) refused = S3E_INVALID_ARGUMENT;
+        if (refused) return refused;
         s3_grants_put(w, &grant);
       }
     }
-  return 0;
+  return S3E_NONE;
 }
 
-int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
-                   unsigned count, struct slice *ret_acl) {
+enum s3_error s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
+                             unsigned count, struct slice *ret_acl) {
   struct slice acl = {NULL, 0};
   bool grants = false;
   *ret_acl = acl;
@@ -152,18 +152,18 @@ int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header
     op->refusal = "Specifying both Canned ACLs and Header Grants is not allowed";
     return S3E_INVALID_REQUEST;
   }
-  if (!grants) return acl.data ? s3_acl_canned(acls, acl, ret_acl) : 0;
+  if (!grants) return acl.data ? s3_acl_canned(acls, acl, ret_acl) : S3E_NONE;
   struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
-  int refused = header_grants(op, headers, count, &w);
-  if (refused == 0) return grants_keep(op, &w, ret_acl);
+  enum s3_error refused = header_grants(op, headers, count, &w);
+  if (!refused) return grants_keep(op, &w, ret_acl);
   byte_writer_free(&w);
   return refused;
 }
 
 /* ---- documents ---- */
 
-static int document_grant(struct s3_op *op, const struct xml_node *node, struct slice owner,
-                          struct s3_grant *ret) {
+static enum s3_error document_grant(struct s3_op *op, const struct xml_node *node,
+                                    struct slice owner, struct s3_grant *ret) {
   static const char *const kinds[] = {
       [GRANTEE_ID] = "ID", [GRANTEE_EMAIL] = "EmailAddress", [GRANTEE_GROUP] = "URI"};
   const struct xml_node *grantee = xml_child(node, "Grantee");
@@ -173,7 +173,7 @@ static int document_grant(struct s3_op *op, const struct xml_node *node, struct 
     struct slice value = xml_child_text(grantee, kinds[kind]);
     if (!value.data) continue;
     ret->to = SLICE_LIT(".");
-    if (kind == GRANTEE_ID && slice_eq(value, owner)) return 0;
+    if (kind == GRANTEE_ID && slice_eq(value, owner)) return S3E_NONE;
     return grantee_find(op, (enum grantee)kind, value, &ret->to);
   }
   return S3E_MALFORMED_ACL;
@@ -186,26 +186,27 @@ static bool grant_is_canned(const struct s3_grant *g) {
          (slice_eq(g->to, SLICE_LIT("*")) && g->permission == S3_GRANT_READ);
 }
 
-static int document_grants(struct s3_op *op, enum s3_acls acls, const struct xml_node *list,
-                           struct slice owner, struct byte_writer *w) {
+static enum s3_error document_grants(struct s3_op *op, enum s3_acls acls,
+                                     const struct xml_node *list, struct slice owner,
+                                     struct byte_writer *w) {
   unsigned count = 0;
   bool canned = acls != S3_ACLS_ALL, public = false;
   for (const struct xml_node *n = xml_child(list, NULL); n; n = xml_next(n, NULL)) {
     struct s3_grant grant;
-    int refused = document_grant(op, n, owner, &grant);
+    enum s3_error refused = document_grant(op, n, owner, &grant);
     if (refused == S3E_INVALID_ARGUMENT && canned) refused = S3E_ACL_NOT_SUPPORTED;
-    if (refused == 0 && canned && !grant_is_canned(&grant)) refused = S3E_ACL_NOT_SUPPORTED;
-    if (refused == 0 && ++count > S3_GRANTS_MAX) refused = S3E_MALFORMED_ACL;
-    if (refused > 0) return refused;
+    if (!refused && canned && !grant_is_canned(&grant)) refused = S3E_ACL_NOT_SUPPORTED;
+    if (!refused && ++count > S3_GRANTS_MAX) refused = S3E_MALFORMED_ACL;
+    if (refused) return refused;
     public |= slice_eq(grant.to, SLICE_LIT("*"));
     if (!canned) s3_grants_put(w, &grant);
   }
   if (canned) put_bytes(w, slice_str(public ? "READ *,FULL_CONTROL ." : "FULL_CONTROL ."));
-  return 0;
+  return S3E_NONE;
 }
 
-int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struct slice owner,
-                    struct slice *ret_acl) {
+enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
+                              struct slice owner, struct slice *ret_acl) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
   if (acls == S3_ACLS_NONE) return S3E_ACL_NOT_SUPPORTED;
   int err = xml_read(xml, S3_ACL_ELEMENTS_MAX, &doc);
@@ -216,27 +217,29 @@ int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struc
   if (said && xml_child(said, "ID") && !slice_eq(xml_child_text(said, "ID"), owner))
     return S3E_ACCESS_DENIED; /* it cannot be given away */
   struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
-  int refused = document_grants(op, acls, list, owner, &w);
-  if (refused == 0) return grants_keep(op, &w, ret_acl);
+  enum s3_error refused = document_grants(op, acls, list, owner, &w);
+  if (!refused) return grants_keep(op, &w, ret_acl);
   byte_writer_free(&w);
   return refused;
 }
 
-int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct slice *ret_acl) {
+enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner,
+                          struct slice *ret_acl) {
   enum s3_acls acls = s3_acls_of(op);
   char id[CONFIG_CANONICAL_ID_LEN + 1];
   s3_owner_id(op, owner, id);
-  int refused = s3_acl_headers(op, acls, op->req->headers, op->req->header_count, ret_acl);
-  if (refused == 0 && body.len > 0)
+  enum s3_error refused =
+      s3_acl_headers(op, acls, op->req->headers, op->req->header_count, ret_acl);
+  if (!refused && body.len > 0)
     refused = ret_acl->data ? S3E_UNEXPECTED_CONTENT
                             : s3_acl_document(op, acls, body, slice_str(id), ret_acl);
-  else if (refused == 0 && !ret_acl->data)
+  else if (!refused && !ret_acl->data)
     refused = S3E_MISSING_SECURITY_HEADER;
   return refused ? refused : s3_acl_allowed(op->settings, *ret_acl);
 }
 
-int s3_acl_allowed(const struct s3_settings *settings, struct slice acl) {
-  return settings->block_acls && s3_grants_public(acl) ? S3E_ACCESS_DENIED : 0;
+enum s3_error s3_acl_allowed(const struct s3_settings *settings, struct slice acl) {
+  return settings->block_acls && s3_grants_public(acl) ? S3E_ACCESS_DENIED : S3E_NONE;
 }
 
 /* ---- objects ---- */
@@ -249,18 +252,18 @@ bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
          !s3_identity_owns(op->identity, &op->bucket) && !given;
 }
 
-int s3_acl_attach(struct s3_op *op, struct slice acl) {
+enum s3_error s3_acl_attach(struct s3_op *op, struct slice acl) {
   bool foreign = s3_acl_writer_owns(op, acl);
-  int refused = s3_acl_allowed(op->settings, acl);
+  enum s3_error refused = s3_acl_allowed(op->settings, acl);
   if (!foreign && slice_starts_with(acl, SLICE_LIT("bucket-owner-"))) acl.len = 0;
-  if (refused > 0) return refused;
+  if (refused) return refused;
   if (op->write.attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   if (acl.len > 0)
     op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_ACL_ATTR), acl};
   if (foreign)
     op->write.attrs[op->write.attr_count++] =
         (struct attr){SLICE_LIT(S3_OWNER_ATTR), slice_str(op->identity->canonical_id)};
-  return 0;
+  return S3E_NONE;
 }
 
 const char *s3_acl_owner(const struct s3_op *op, const struct row *row,

@@ -10,6 +10,7 @@
 #include "server/access/grants.h"
 #include "server/access/identity.h"
 #include "server/http/http.h"
+#include "server/s3/format/error.h"
 #include "server/s3/request/settings.h"
 
 #define S3_ACL_ELEMENTS_MAX 1024
@@ -28,24 +29,25 @@ enum s3_acls s3_acls_of(const struct s3_op *op);
 /* The functions below yield an ACL as the text of access/grants.h, which lives as long as the op.
  * It is empty for `private`, and its data is NULL if the request names none. An error has its
  * message in op->refusal. */
-int s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl);
+enum s3_error s3_acl_canned(enum s3_acls acls, struct slice name, struct slice *ret_acl);
 /* Reads the ACL from x-amz-acl and x-amz-grant-*. */
-int s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
-                   unsigned count, struct slice *ret_acl);
+enum s3_error s3_acl_headers(struct s3_op *op, enum s3_acls acls, const struct http_header *headers,
+                             unsigned count, struct slice *ret_acl);
 /* Reads the ACL from an AccessControlPolicy document. `owner` is the resource owner's canonical
  * id. */
-int s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml, struct slice owner,
-                    struct slice *ret_acl);
+enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
+                              struct slice owner, struct slice *ret_acl);
 /* Reads the ACL of a PUT ?acl from headers or body, and checks that the bucket allows it. */
-int s3_acl_take(struct s3_op *op, struct slice body, const char *owner, struct slice *ret_acl);
+enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner,
+                          struct slice *ret_acl);
 /* Checks that the public access block allows this ACL. */
-int s3_acl_allowed(const struct s3_settings *settings, struct slice acl);
+enum s3_error s3_acl_allowed(const struct s3_settings *settings, struct slice acl);
 
 /* Returns whether an object written with this ACL belongs to its writer instead of the bucket's
  * owner. */
 bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl);
 /* Adds the ACL, and the writer where it is the owner, to op->write.attrs. */
-int s3_acl_attach(struct s3_op *op, struct slice acl);
+enum s3_error s3_acl_attach(struct s3_op *op, struct slice acl);
 /* Returns the owner of an object, which may be copied into `room`. */
 const char *s3_acl_owner(const struct s3_op *op, const struct row *row,
                          char room[CONFIG_CANONICAL_ID_LEN + 1]);

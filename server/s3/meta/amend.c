@@ -108,8 +108,8 @@ static void amend_done(void *arg, int err) {
 static void amend_row(struct s3_op *op, const struct row *row) {
   const struct s3_amend *a = op->state;
   op->write.attr_count = 0; /* of an earlier round */
-  int refused = s3_attrs_copy(op, row, a->keeps);
-  if (refused > 0 || op->write.attr_count == ATTR_COUNT_MAX) {
+  enum s3_error refused = s3_attrs_copy(op, row, a->keeps);
+  if (refused || op->write.attr_count == ATTR_COUNT_MAX) {
     s3_answer_error(op, S3E_METADATA_TOO_LARGE);
     return;
   }

@@ -15,22 +15,22 @@ static void sse_lacks(struct s3_op *op, const char *name) {
             op->bucket_name);
 }
 
-int s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned count) {
+enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned count) {
   const char *words = NULL;
   uint8_t salt[S3_SSE_SALT_LEN];
   char text[S3_SSE_TEXT_BYTES];
   struct s3_sse_rule rule = op->settings->sse;
   if (rule.kind == S3_SSE_NONE && op->write.sse_least && op->s3->config->encryption.key_count > 0)
     rule.kind = S3_SSE_SERVER;
-  int refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
+  enum s3_error refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
   op->refusal = words;
   if (refused == S3E_UNAVAILABLE) sse_lacks(op, op->sse.name);
-  if (refused > 0 || op->sse.kind == S3_SSE_NONE) return refused;
+  if (refused || op->sse.kind == S3_SSE_NONE) return refused;
   env_random(op->s3->objects->env, salt, sizeof salt);
   struct slice kept = s3_attrs_keep(op, s3_sse_encode(&op->sse, salt, text));
   if (!kept.data || op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), kept};
-  return 0;
+  return S3E_NONE;
 }
 
 const uint8_t *s3_sse_key(const struct s3_sse *sse) {
@@ -46,12 +46,13 @@ void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
   args->etag = slice_str(op->write.sse_etag);
 }
 
-int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix, struct s3_sse *ret) {
+enum s3_error s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix,
+                          struct s3_sse *ret) {
   const char *words = NULL;
   struct s3_sse client;
-  int refused =
+  enum s3_error refused =
       s3_sse_client_read(op->req->headers, op->req->header_count, prefix, &client, &words);
-  if (refused == 0) refused = s3_sse_open(op->s3->config, attr, &client, ret, &words);
+  if (!refused) refused = s3_sse_open(op->s3->config, attr, &client, ret, &words);
   explicit_bzero(&client, sizeof client);
   op->refusal = words;
   if (refused == S3E_UNAVAILABLE) sse_lacks(op, ret->name);
@@ -80,10 +81,10 @@ void s3_sse_answer(struct s3_op *op) {
 enum s3_error s3_sse_take_rule(struct s3_op *op, struct slice body, struct byte_writer *w) {
   const char *words = NULL;
   struct s3_sse_rule rule;
-  int refused = s3_sse_rule_read(body, &rule, w, &words);
+  enum s3_error refused = s3_sse_rule_read(body, &rule, w, &words);
   op->refusal = words;
-  if (refused > 0) return refused;
-  if (s3_sse_key_find(op->s3->config, slice_str(rule.name))) return 0;
+  if (refused) return refused;
+  if (s3_sse_key_find(op->s3->config, slice_str(rule.name))) return S3E_NONE;
   if (op->s3->config->encryption.key_count > 0) return S3E_KMS_NOT_FOUND;
   op->refusal = S3_SSE_NO_KEYS;
   return S3E_NOT_IMPLEMENTED;

@@ -11,16 +11,16 @@
 
 /* Sets op->sse from the headers (or a form's fields) and the bucket's rule, and adds the attribute.
  * 0, or an S3 error with op->refusal. */
-_must_check_ int s3_sse_collect(struct s3_op *op, const struct http_header *headers,
-                                unsigned count);
+_must_check_ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers,
+                                          unsigned count);
 /* Gives a PUT its cipher key, and an ETag where S3 does not use the MD5. */
 void s3_sse_put(struct s3_op *op, struct object_put_args *args);
 /* Returns the key, or NULL without encryption. */
 const uint8_t *s3_sse_key(const struct s3_sse *sse);
 /* Finds the key of an object from its attribute (data == NULL if it has none) and the request's
  * headers that begin with `prefix`. An error has its message in op->refusal. */
-_must_check_ int s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix,
-                             struct s3_sse *ret);
+_must_check_ enum s3_error s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix,
+                                       struct s3_sse *ret);
 /* Adds the answer's headers about op->sse. */
 void s3_sse_answer(struct s3_op *op);
 

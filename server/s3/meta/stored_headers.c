@@ -100,7 +100,8 @@ static bool holds_chunked(struct slice value) {
   return false;
 }
 
-static int collect_stored(struct s3_op *op, const struct http_header *headers, unsigned count) {
+static enum s3_error collect_stored(struct s3_op *op, const struct http_header *headers,
+                                    unsigned count) {
   for (size_t i = 0; i < ARRAY_LEN(stored_headers); i++) {
     struct slice value = find(headers, count, stored_headers[i]);
     if (!value.data && i == 0) value = SLICE_LIT("binary/octet-stream");
@@ -108,7 +109,7 @@ static int collect_stored(struct s3_op *op, const struct http_header *headers, u
     if (i == 1 && holds_chunked(value) && !encoding_strip(op, &value)) continue;
     if (!attr_add(op, slice_str(stored_headers[i]), value)) return S3E_METADATA_TOO_LARGE;
   }
-  return 0;
+  return S3E_NONE;
 }
 
 /* Repeated x-amz-meta headers are joined by commas (RFC 9110, 5.2). */
@@ -123,7 +124,8 @@ static bool meta_join(struct s3_op *op, struct attr *to, struct slice more) {
   return true;
 }
 
-static int collect_meta(struct s3_op *op, const struct http_header *headers, unsigned count) {
+static enum s3_error collect_meta(struct s3_op *op, const struct http_header *headers,
+                                  unsigned count) {
   size_t total = 0;
   unsigned first = op->write.attr_count;
   for (unsigned i = 0; i < count; i++) {
@@ -138,28 +140,30 @@ static int collect_meta(struct s3_op *op, const struct http_header *headers, uns
     if (same ? !meta_join(op, same, h->value) : !attr_add(op, h->name, h->value))
       return S3E_METADATA_TOO_LARGE;
   }
-  return 0;
+  return S3E_NONE;
 }
 
-static int collect_tags(struct s3_op *op, const struct http_header *headers, unsigned count) {
+static enum s3_error collect_tags(struct s3_op *op, const struct http_header *headers,
+                                  unsigned count) {
   struct slice text = find(headers, count, "x-amz-tagging");
   struct s3_tags tags;
   struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
-  if (!text.data) return 0;
+  if (!text.data) return S3E_NONE;
   s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
   if (s3_tags_from_query(&tags, text) < 0) {
     op->refusal = tags.words;
     return s3_tags_error(&tags);
   }
-  if (tags.count == 0) return 0;
+  if (tags.count == 0) return S3E_NONE;
   s3_tags_encode(&tags, &w);
   struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
   bool added = !w.failed && kept.data && attr_add(op, SLICE_LIT(S3_TAGS_ATTR), kept);
   byte_writer_free(&w);
-  return added ? 0 : S3E_METADATA_TOO_LARGE;
+  return added ? S3E_NONE : S3E_METADATA_TOO_LARGE;
 }
 
-static int collect_class(struct s3_op *op, const struct http_header *headers, unsigned count) {
+static enum s3_error collect_class(struct s3_op *op, const struct http_header *headers,
+                                   unsigned count) {
   struct slice class = find(headers, count, "x-amz-storage-class");
   bool known = !class.data;
   for (size_t i = 0; i < ARRAY_LEN(storage_classes) && !known; i++)
@@ -171,18 +175,19 @@ static int collect_class(struct s3_op *op, const struct http_header *headers, un
     class = SLICE_LIT("GLACIER_IR");
   if (class.data && !attr_add(op, SLICE_LIT("x-amz-storage-class"), class))
     return S3E_METADATA_TOO_LARGE;
-  return 0;
+  return S3E_NONE;
 }
 
-static int collect_acl(struct s3_op *op, const struct http_header *headers, unsigned count) {
+static enum s3_error collect_acl(struct s3_op *op, const struct http_header *headers,
+                                 unsigned count) {
   struct slice acl;
-  int refused = s3_acl_headers(op, s3_acls_of(op), headers, count, &acl);
+  enum s3_error refused = s3_acl_headers(op, s3_acls_of(op), headers, count, &acl);
   return refused ? refused : s3_acl_attach(op, acl);
 }
 
 /* Reads the three x-amz-object-lock-* headers. */
-static int read_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
-                     unsigned parts, struct s3_lock *lock) {
+static enum s3_error read_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
+                               unsigned parts, struct s3_lock *lock) {
   struct slice mode = find(headers, count, "x-amz-object-lock-mode");
   struct slice until = find(headers, count, "x-amz-object-lock-retain-until-date");
   struct slice hold = find(headers, count, "x-amz-object-lock-legal-hold");
@@ -204,36 +209,36 @@ static int read_lock(struct s3_op *op, const struct http_header *headers, unsign
     op->refusal = "The retain until date must be in the future!";
   else if (hold.data && s3_lock_hold_parse(hold, &lock->hold) < 0)
     op->refusal = "Legal Hold must be either of 'ON' or 'OFF'";
-  return op->refusal ? S3E_INVALID_ARGUMENT : 0;
+  return op->refusal ? S3E_INVALID_ARGUMENT : S3E_NONE;
 }
 
-static int collect_lock(struct s3_op *op, const struct http_header *headers, unsigned count,
-                        unsigned parts) {
+static enum s3_error collect_lock(struct s3_op *op, const struct http_header *headers,
+                                  unsigned count, unsigned parts) {
   struct s3_lock lock = {S3_LOCK_NONE};
   char text[S3_LOCK_TEXT_BYTES];
-  int refused = read_lock(op, headers, count, parts, &lock);
-  if (refused > 0) return refused;
+  enum s3_error refused = read_lock(op, headers, count, parts, &lock);
+  if (refused) return refused;
   if (parts & S3_ATTRS_RETAIN)
     s3_lock_default(&lock, &op->settings->lock, env_wall_ms(op->s3->objects->env));
-  if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return 0;
+  if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return S3E_NONE;
   struct slice kept = s3_attrs_keep(op, s3_lock_encode(&lock, text));
   bool added = kept.data && attr_add(op, SLICE_LIT(S3_LOCK_ATTR), kept);
-  return added ? 0 : S3E_METADATA_TOO_LARGE;
+  return added ? S3E_NONE : S3E_METADATA_TOO_LARGE;
 }
 
-int s3_attrs_collect(struct s3_op *op, const struct http_header *headers, unsigned count,
-                     unsigned parts) {
-  int refused = 0;
+enum s3_error s3_attrs_collect(struct s3_op *op, const struct http_header *headers, unsigned count,
+                               unsigned parts) {
+  enum s3_error refused = S3E_NONE;
   for (size_t i = 0; i < ARRAY_LEN(refused_headers); i++)
     if (find(headers, count, refused_headers[i]).data) return S3E_NOT_IMPLEMENTED;
   refused = s3_sse_collect(op, headers, count);
-  if (refused == 0 && parts & (S3_ATTRS_LOCK | S3_ATTRS_RETAIN))
+  if (!refused && parts & (S3_ATTRS_LOCK | S3_ATTRS_RETAIN))
     refused = collect_lock(op, headers, count, parts);
-  if (refused == 0 && parts & S3_ATTRS_META) refused = collect_stored(op, headers, count);
-  if (refused == 0 && parts & S3_ATTRS_CLASS) refused = collect_class(op, headers, count);
-  if (refused == 0 && parts & S3_ATTRS_ACL) refused = collect_acl(op, headers, count);
-  if (refused == 0 && parts & S3_ATTRS_TAGS) refused = collect_tags(op, headers, count);
-  if (refused == 0 && parts & S3_ATTRS_META) refused = collect_meta(op, headers, count);
+  if (!refused && parts & S3_ATTRS_META) refused = collect_stored(op, headers, count);
+  if (!refused && parts & S3_ATTRS_CLASS) refused = collect_class(op, headers, count);
+  if (!refused && parts & S3_ATTRS_ACL) refused = collect_acl(op, headers, count);
+  if (!refused && parts & S3_ATTRS_TAGS) refused = collect_tags(op, headers, count);
+  if (!refused && parts & S3_ATTRS_META) refused = collect_meta(op, headers, count);
   return refused;
 }
 
@@ -249,7 +254,7 @@ static unsigned part_of(struct slice name) {
   return S3_ATTRS_META;
 }
 
-int s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts) {
+enum s3_error s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts) {
   struct row kept = *row;
   struct attr attr;
   size_t at = 0;
@@ -261,7 +266,7 @@ int s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts) {
     if ((part && !(part & parts)) || (of_data && parts & S3_ATTRS_REWRITTEN)) continue;
     if (!attr_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE;
   }
-  return 0;
+  return S3E_NONE;
 }
 
 /* ---- checksums as XML ---- */

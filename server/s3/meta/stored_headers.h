@@ -22,11 +22,11 @@ enum s3_attr_parts {
 /* Adds the chosen attributes to op->write.attrs, and always the encryption (encryption.h).
  * `headers` have lower-case names and must outlive the write. An error has its message in
  * op->refusal. */
-_must_check_ int s3_attrs_collect(struct s3_op *op, const struct http_header *headers,
-                                  unsigned count, unsigned parts);
+_must_check_ enum s3_error s3_attrs_collect(struct s3_op *op, const struct http_header *headers,
+                                            unsigned count, unsigned parts);
 /* Adds those of another object (copied into the op). The storage class does not come along to data
  * that is written again; what is true of the bytes themselves always does. */
-_must_check_ int s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts);
+_must_check_ enum s3_error s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned parts);
 /* Returns a copy of `s` that lives as long as the op and does not move, or data == NULL if there is
  * no room. */
 struct slice s3_attrs_keep(struct s3_op *op, struct slice s);

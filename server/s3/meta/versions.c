@@ -13,26 +13,27 @@ int s3_version_parse(struct slice id, struct object_version *ret_version) {
   return 0;
 }
 
-int s3_version_asked(struct s3_op *op, struct object_version *ret_version, bool *ret_named) {
+enum s3_error s3_version_asked(struct s3_op *op, struct object_version *ret_version,
+                               bool *ret_named) {
   struct slice id = s3_param(op, "versionId");
   *ret_named = false;
-  if (!id.data) return 0;
+  if (!id.data) return S3E_NONE;
   if (s3_version_parse(id, ret_version) < 0) {
     op->refusal = id.len ? "Invalid version id specified." : "A version id cannot be empty.";
     return S3E_INVALID_ARGUMENT;
   }
   *ret_named = !ret_version->is_null || op->bucket.versioning != VERSIONING_OFF;
-  return 0;
+  return S3E_NONE;
 }
 
-int s3_version_look(struct s3_op *op, const struct object_get_ops *ops) {
+enum s3_error s3_version_look(struct s3_op *op, const struct object_get_ops *ops) {
   struct object_version version;
   bool named;
-  int refused = s3_version_asked(op, &version, &named);
-  if (refused > 0) return refused;
+  enum s3_error refused = s3_version_asked(op, &version, &named);
+  if (refused) return refused;
   int err = object_get_version_start(op->s3->objects, &op->bucket, op->key, named ? &version : NULL,
                                      false, ops, op, &op->running.get);
-  return err < 0 ? S3E_SLOW_DOWN : 0;
+  return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
 }
 
 void s3_version_id(bool keep, const struct id128 *op_id, char id[S3_VERSION_ID_BYTES]) {

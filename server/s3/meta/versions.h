@@ -12,11 +12,11 @@
 /* Reads ?versionId, and says in *ret_named whether it names a version. In a bucket without
  * versioning "null" means the object itself and names none. An error has its message in
  * op->refusal. */
-_must_check_ int s3_version_asked(struct s3_op *op, struct object_version *ret_version,
-                                  bool *ret_named);
+_must_check_ enum s3_error s3_version_asked(struct s3_op *op, struct object_version *ret_version,
+                                            bool *ret_named);
 /* Starts a HEAD of the version that the request names, or of the newest. The callbacks get the op,
  * and op->running.get is the operation. After an error nothing has started. */
-_must_check_ int s3_version_look(struct s3_op *op, const struct object_get_ops *ops);
+_must_check_ enum s3_error s3_version_look(struct s3_op *op, const struct object_get_ops *ops);
 /* Parses a version id, or returns ERR_INVALID. */
 _must_check_ int s3_version_parse(struct slice id, struct object_version *ret_version);
 void s3_version_id(bool keep, const struct id128 *op_id, char id[S3_VERSION_ID_BYTES]);

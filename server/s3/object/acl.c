@@ -41,8 +41,8 @@ static void acl_change(struct s3_op *op, const struct row *row) {
   char owner[CONFIG_CANONICAL_ID_LEN + 1];
   struct slice acl;
   op->body.len = 0; /* of an earlier round */
-  int refused = s3_acl_take(op, a->body, s3_acl_owner(op, row, owner), &acl);
-  if (refused > 0)
+  enum s3_error refused = s3_acl_take(op, a->body, s3_acl_owner(op, row, owner), &acl);
+  if (refused)
     s3_answer_refusal(op, refused);
   else
     s3_amend(op, row, acl);
@@ -67,8 +67,8 @@ static void acl_get_done(void *arg, int err, bool sent_any) {} /* it is closed, 
 
 static void acl_begin(struct s3_op *op) {
   static const struct object_get_ops ops = {acl_found, acl_get_done};
-  int refused = s3_version_look(op, &ops);
-  if (refused > 0) s3_answer_refusal(op, refused);
+  enum s3_error refused = s3_version_look(op, &ops);
+  if (refused) s3_answer_refusal(op, refused);
 }
 
 static void acl_read(struct s3_op *op, struct slice body) {

@@ -36,7 +36,7 @@ struct s3_copy {
   struct object_put *put;
   struct object_put_result result;
   bool put_started;
-  int refused;
+  enum s3_error refused;
   struct body body; /* what the put reads from */
   uint8_t *dst;
   size_t want, got;
@@ -88,7 +88,7 @@ static void copy_end(struct s3_copy *c) {
   struct s3 *s3 = c->s3;
   struct s3_copy_args args = c->args;
   struct object_put_result result = c->result;
-  int refused = c->refused;
+  enum s3_error refused = c->refused;
   env_timer_stop(copy_env(c), &c->kick);
   env_timer_stop(copy_env(c), &c->patience);
   if (c->admitted) s3->copies_running--;
@@ -97,8 +97,8 @@ static void copy_end(struct s3_copy *c) {
   copies_admit(s3);
 }
 
-static void copy_refuse(struct s3_copy *c, int refused) {
-  if (c->refused == 0) c->refused = refused;
+static void copy_refuse(struct s3_copy *c, enum s3_error refused) {
+  if (!c->refused) c->refused = refused;
   copy_end(c);
 }
 
@@ -241,10 +241,10 @@ static void copy_known(void *arg, struct object_get *get, int err, const struct 
   c->get = get;
   struct object_put_args put = {.kind = ROW_PUT};
   c->len = row->size;
-  int refused =
+  enum s3_error refused =
       c->cancelled ? S3E_INTERNAL : c->args.found(c->args.arg, get, row, &put, &c->offset, &c->len);
-  if (refused == 0 && c->len == 0) object_get_close(TAKE(c->get));
-  if (refused == 0) {
+  if (!refused && c->len == 0) object_get_close(TAKE(c->get));
+  if (!refused) {
     c->body = (struct body){.ops = &copy_body_ops, .length = c->len};
     c->put_started = true;
     if (copy_put_start(c, &put) == 0) return;

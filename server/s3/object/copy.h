@@ -34,13 +34,13 @@ struct s3_copy_args {
    * and sums count), and may narrow the range, which is the whole source at first. After an error
    * nothing is written. `row` is valid until this returns, and `get` is only for
    * object_get_cipher. */
-  int (*found)(void *arg, struct object_get *get, const struct row *row,
-               struct object_put_args *put, uint64_t *offset, uint64_t *len);
+  enum s3_error (*found)(void *arg, struct object_get *get, const struct row *row,
+                         struct object_put_args *put, uint64_t *offset, uint64_t *len);
   /* As object_put_args.body_ended. May be NULL. */
   int (*ended)(void *arg, const struct object_put_sums *sums);
   /* Reports the end. `refused` is an error of `found` or of the source; without one, the result is
    * the PUT's. The copy is freed when this returns. */
-  void (*done)(void *arg, int refused, const struct object_put_result *r);
+  void (*done)(void *arg, enum s3_error refused, const struct object_put_result *r);
   void *arg;
 };
 

@@ -28,41 +28,42 @@ struct copy_op {
 };
 
 /* True for REPLACE; COPY is what no header means. */
-static int copy_directive(struct s3_op *op, const char *header, unsigned part, unsigned *replaced) {
+static enum s3_error copy_directive(struct s3_op *op, const char *header, unsigned part,
+                                    unsigned *replaced) {
   struct slice value = http_header_find(op->req, header);
-  if (!value.data || slice_eq(value, SLICE_LIT("COPY"))) return 0;
+  if (!value.data || slice_eq(value, SLICE_LIT("COPY"))) return S3E_NONE;
   if (!slice_eq(value, SLICE_LIT("REPLACE"))) {
     op->refusal = "A directive is COPY or REPLACE.";
     return S3E_INVALID_ARGUMENT;
   }
   *replaced |= part;
-  return 0;
+  return S3E_NONE;
 }
 
-static int copy_itself_check(struct s3_op *op, const struct copy_op *c) {
+static enum s3_error copy_itself_check(struct s3_op *op, const struct copy_op *c) {
   bool itself =
       id128_eq(&c->source.info.uuid, &op->bucket.uuid) && slice_eq(c->source.key, op->key);
   bool changes = (c->replaced & ~(unsigned)S3_ATTRS_ACL) || c->sums ||
                  http_header_find(op->req, "x-amz-storage-class").data ||
                  http_header_find(op->req, S3_SSE).data ||
                  http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
-  if (!itself || changes || c->source.version.data) return 0;
+  if (!itself || changes || c->source.version.data) return S3E_NONE;
   op->refusal =
       "An object can be copied onto itself only with other metadata, tags, another storage class "
       "or encryption.";
   return S3E_INVALID_REQUEST;
 }
 
-static int copy_sum_read(struct s3_op *op, struct copy_op *c) {
+static enum s3_error copy_sum_read(struct s3_op *op, struct copy_op *c) {
   struct slice algorithm = http_header_find(op->req, "x-amz-checksum-algorithm");
   c->sums = algorithm.data != NULL;
-  if (!c->sums || checksum_kind_of(algorithm, &c->kind) == 0) return 0;
+  if (!c->sums || checksum_kind_of(algorithm, &c->kind) == 0) return S3E_NONE;
   op->refusal = S3_CHECKSUM_UNKNOWN;
   return S3E_INVALID_REQUEST;
 }
 
 /* The object's checksums: those of the source, for the bytes are the same, or another. */
-static int copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row *row) {
+static enum s3_error copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row *row) {
   bool composite = slice_eq(row_attr_find(row, S3_CHECKSUM_TYPE), SLICE_LIT("COMPOSITE"));
   for (unsigned kind = 0; kind < CHECKSUM_KINDS && composite && !c->sums; kind++) {
     c->kind = (enum checksum_kind)kind;
@@ -72,7 +73,7 @@ static int copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row
     c->kind = S3_CHECKSUM_DEFAULT;
     c->sums = s3_checksum_default_fits(op->write.attr_count);
   }
-  if (!c->sums) return 0;
+  if (!c->sums) return S3E_NONE;
   unsigned kept = 0;
   for (unsigned i = 0; i < op->write.attr_count; i++)
     if (!slice_starts_with(op->write.attrs[i].name, SLICE_LIT(CHECKSUM_PREFIX)))
@@ -81,7 +82,7 @@ static int copy_sum_choose(struct s3_op *op, struct copy_op *c, const struct row
   if (kept == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = (struct attr){
       slice_str(checksum_header(c->kind)), slice_of(c->sum_text, checksum_text_len(c->kind))};
-  return 0;
+  return S3E_NONE;
 }
 
 static int copy_ended(void *arg, const struct object_put_sums *sums) {
@@ -91,25 +92,25 @@ static int copy_ended(void *arg, const struct object_put_sums *sums) {
   return 0;
 }
 
-static int copy_found(void *arg, struct object_get *get, const struct row *row,
-                      struct object_put_args *put, uint64_t *offset, uint64_t *len) {
+static enum s3_error copy_found(void *arg, struct object_get *get, const struct row *row,
+                                struct object_put_args *put, uint64_t *offset, uint64_t *len) {
   struct s3_op *op = arg;
   struct copy_op *c = op->state;
-  int refused = s3_copy_source_check(op, &c->source, get, row);
-  if (refused > 0) return refused;
+  enum s3_error refused = s3_copy_source_check(op, &c->source, get, row);
+  if (refused) return refused;
   if (row->size > OBJECT_BYTES_MAX) {
     op->refusal = "One copy takes at most 5 GiB; larger objects are copied in parts.";
     return S3E_INVALID_REQUEST;
   }
   refused = copy_itself_check(op, c);
   op->write.sse_least = row_attr_find(row, S3_SSE_ATTR).data;
-  if (refused == 0)
+  if (!refused)
     refused = s3_attrs_collect(op, op->req->headers, op->req->header_count,
                                c->replaced | S3_ATTRS_CLASS | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
-  if (refused == 0)
+  if (!refused)
     refused = s3_attrs_copy(op, row, (S3_ATTRS_ALL & ~c->replaced) | S3_ATTRS_REWRITTEN);
-  if (refused == 0) refused = copy_sum_choose(op, c, row);
-  if (refused > 0) return refused;
+  if (!refused) refused = copy_sum_choose(op, c, row);
+  if (refused) return refused;
   put->bucket = &op->bucket;
   put->key = op->key;
   put->attrs = op->write.attrs;
@@ -118,7 +119,7 @@ static int copy_found(void *arg, struct object_get *get, const struct row *row,
   put->conditions = c->conditions;
   s3_sse_put(op, put);
   s3_sse_answer(op);
-  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN;
+  return s3_slow_begin(op) ? S3E_NONE : S3E_SLOW_DOWN;
 }
 
 static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
@@ -129,11 +130,11 @@ static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
   }
 }
 
-static void copy_done(void *arg, int refused, const struct object_put_result *r) {
+static void copy_done(void *arg, enum s3_error refused, const struct object_put_result *r) {
   struct s3_op *op = arg;
   struct copy_op *c = op->state;
   c->copy = NULL;
-  if (refused > 0) {
+  if (refused) {
     s3_slow_error(op, refused, op->refusal);
     return;
   }
@@ -170,13 +171,13 @@ static void copy_cancel(struct s3_op *op) {
   if (c->copy) s3_copy_cancel(c->copy);
 }
 
-static int copy_read_headers(struct s3_op *op, struct copy_op *c) {
-  int refused = s3_copy_source_read(op, &c->source);
-  if (refused == 0)
+static enum s3_error copy_read_headers(struct s3_op *op, struct copy_op *c) {
+  enum s3_error refused = s3_copy_source_read(op, &c->source);
+  if (!refused)
     refused = copy_directive(op, "x-amz-metadata-directive", S3_ATTRS_META, &c->replaced);
-  if (refused == 0)
+  if (!refused)
     refused = copy_directive(op, "x-amz-tagging-directive", S3_ATTRS_TAGS, &c->replaced);
-  if (refused == 0) refused = copy_sum_read(op, c);
+  if (!refused) refused = copy_sum_read(op, c);
   return refused ? refused : s3_write_conditions(op, &c->conditions);
 }
 
@@ -189,8 +190,8 @@ void s3_object_copy(struct s3_op *op) {
   op->state = c;
   op->running.cancel = copy_cancel;
   c->replaced = S3_ATTRS_ACL; /* a copy is private unless the request says otherwise */
-  int refused = copy_read_headers(op, c);
-  if (refused > 0) {
+  enum s3_error refused = copy_read_headers(op, c);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }

@@ -10,7 +10,7 @@
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/owner.h"
 
-int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
+enum s3_error s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
   static const char mark[] = "?versionId=";
   struct slice s = header;
   ret->version = (struct slice){NULL, 0};
@@ -37,7 +37,7 @@ int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
   ret->bucket[bucket.len] = 0;
   memcpy(ret->key_bytes, key.data, key.len);
   ret->key = slice_of(ret->key_bytes, key.len);
-  return 0;
+  return S3E_NONE;
 }
 
 const char *s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
@@ -62,13 +62,14 @@ const char *s3_copy_conditions(const struct http_request *req, struct slice etag
 
 /* ---- of a request ---- */
 
-int s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source) {
-  int refused = s3_copy_source_parse(http_header_find(op->req, "x-amz-copy-source"), source);
+enum s3_error s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source) {
+  enum s3_error refused =
+      s3_copy_source_parse(http_header_find(op->req, "x-amz-copy-source"), source);
   if (refused == S3E_INVALID_ARGUMENT)
     op->refusal = "x-amz-copy-source names a bucket and a key, URL-encoded: BUCKET/KEY.";
-  if (refused > 0 || !source->version.data) return refused;
+  if (refused || !source->version.data) return refused;
   source->named = true;
-  if (s3_version_parse(source->version, &source->asked) == 0) return 0;
+  if (s3_version_parse(source->version, &source->asked) == 0) return S3E_NONE;
   op->refusal = "The source's versionId is no version id.";
   return S3E_INVALID_ARGUMENT;
 }
@@ -114,22 +115,23 @@ void s3_copy_source_need(struct s3_op *op, struct s3_copy_source *source,
   bucket_lookup(op->s3->objects, slice_str(source->bucket), false, source_bucket_found, source);
 }
 
-int s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
-                         struct object_get *get, const struct row *row) {
+enum s3_error s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
+                                   struct object_get *get, const struct row *row) {
   char id[S3_VERSION_ID_BYTES];
   struct s3_sse sse;
-  int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_COPY_CUSTOMER, &sse);
-  if (refused == 0 && s3_sse_key(&sse)) object_get_cipher(get, s3_sse_key(&sse));
+  enum s3_error refused =
+      s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_COPY_CUSTOMER, &sse);
+  if (!refused && s3_sse_key(&sse)) object_get_cipher(get, s3_sse_key(&sse));
   explicit_bzero(&sse, sizeof sse);
-  if (refused > 0) return refused;
+  if (refused) return refused;
   uint64_t now = env_wall_ms(op->s3->objects->env);
   const char *unmet = s3_copy_conditions(op->req, row->etag, row->mtime_ms, now);
   if (unmet) {
     s3_detail(op, "Condition", slice_str(unmet));
     return S3E_PRECONDITION;
   }
-  if (source->info.versioning == VERSIONING_OFF) return 0;
+  if (source->info.versioning == VERSIONING_OFF) return S3E_NONE;
   s3_version_id(row->keep, &row->op_id, id);
   http_header_add(op->req, "x-amz-copy-source-version-id", id);
-  return 0;
+  return S3E_NONE;
 }

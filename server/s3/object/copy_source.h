@@ -22,20 +22,21 @@ struct s3_copy_source {
 };
 
 /* Parses the header's value, without I/O. */
-_must_check_ int s3_copy_source_parse(struct slice header, struct s3_copy_source *ret);
+_must_check_ enum s3_error s3_copy_source_parse(struct slice header, struct s3_copy_source *ret);
 /* Returns the name of the x-amz-copy-source-if-* header that is false for the source, or NULL.
  * Their precedence is that of RFC 9110, 13.2.2. */
 const char *s3_copy_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
                                uint64_t now_ms);
 
 /* Parses the request's header. An error has its message in op->refusal. */
-_must_check_ int s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source);
+_must_check_ enum s3_error s3_copy_source_read(struct s3_op *op, struct s3_copy_source *source);
 /* Looks the bucket up and whether the source may be read: calls `next`, later, or answers. */
 void s3_copy_source_need(struct s3_op *op, struct s3_copy_source *source,
                          void (*next)(struct s3_op *op));
 /* Checks the conditions on the found source, gives `get` its key, and adds the answer's headers
  * about the source. */
-_must_check_ int s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
-                                      struct object_get *get, const struct row *row);
+_must_check_ enum s3_error s3_copy_source_check(struct s3_op *op,
+                                                const struct s3_copy_source *source,
+                                                struct object_get *get, const struct row *row);
 
 #endif

@@ -6,6 +6,7 @@
 #define KOFN_SERVER_S3_OBJECT_DELETE_LIST_H
 
 #include "config/base/bytes.h"
+#include "server/s3/format/error.h"
 #include "storage/object/object.h"
 
 #define S3_DELETE_KEYS_MAX 1000
@@ -15,7 +16,7 @@ struct s3_delete_item {
   struct slice key;
   struct slice version; /* data == NULL: none */
   struct write_conditions conditions;
-  int refused; /* an S3 error: this key alone */
+  enum s3_error refused; /* an S3 error: this key alone */
 };
 
 /* Zeroed is empty. */

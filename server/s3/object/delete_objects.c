@@ -40,7 +40,7 @@ struct delete_op {
 
 static void delete_item_xml(const struct s3_delete_item *item, const struct delete_outcome *outcome,
                             bool quiet, struct byte_writer *w) {
-  bool failed = item->refused > 0;
+  bool failed = item->refused;
   if (!failed && quiet) return;
   xml_open(w, failed ? "Error" : "Deleted", NULL);
   xml_text(w, "Key", item->key);
@@ -107,17 +107,17 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
 }
 
 /* Deletes one version for good. */
-static int delete_version(struct delete_op *d, struct delete_slot *slot) {
+static enum s3_error delete_version(struct delete_op *d, struct delete_slot *slot) {
   struct s3_op *op = d->op;
   struct s3_delete_item *item = &d->list.items[slot->item];
   struct object_version version;
   if (s3_version_parse(item->version, &version) < 0) return S3E_NO_SUCH_VERSION;
   int err = s3_version_kill(op->s3, &op->bucket, item->key, &version, &item->conditions,
                             slot->bypass, delete_killed, slot);
-  return err < 0 ? S3E_SLOW_DOWN : 0;
+  return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
 }
 
-static int delete_key(struct delete_slot *slot) {
+static enum s3_error delete_key(struct delete_slot *slot) {
   struct s3_op *op = slot->d->op;
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   bool itself =
@@ -127,15 +127,15 @@ static int delete_key(struct delete_slot *slot) {
       .bucket = &op->bucket, .key = item->key, .kind = ROW_TOMB, .conditions = item->conditions};
   struct object_put *put;
   int err = object_put_start(op->s3->objects, &args, delete_done, slot, &put);
-  return err < 0 ? S3E_SLOW_DOWN : 0;
+  return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
 }
 
 static void delete_go(void *arg, int may_bypass) {
   struct delete_slot *slot = arg;
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   slot->bypass = may_bypass == 0;
-  int refused = delete_key(slot);
-  if (refused == 0) return;
+  enum s3_error refused = delete_key(slot);
+  if (!refused) return;
   item->refused = refused;
   delete_over(slot);
 }
@@ -159,7 +159,7 @@ static void delete_allowed(void *arg, int err) {
 static void delete_start(struct delete_op *d, struct delete_slot *slot) {
   struct s3_delete_item *item = &d->list.items[d->next];
   slot->item = d->next++;
-  if (item->refused > 0) return;
+  if (item->refused) return;
   slot->busy = true;
   d->running++;
   struct object_version version;

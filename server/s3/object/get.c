@@ -138,8 +138,9 @@ static void get_part_sum(struct s3_op *op, const struct row *row, const struct u
 /* Sends the object or a range. If `part` is not NULL, the range is that part, one of `parts`. */
 static void get_send(struct s3_op *op, struct object_get *get, const struct row *row,
                      const struct s3_range *range, const struct upload_part *part, unsigned parts) {
-  int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
-  if (refused > 0) {
+  enum s3_error refused =
+      s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
+  if (refused) {
     get_refuse(op, get, refused);
     return;
   }
@@ -300,16 +301,16 @@ void s3_object_get(struct s3_op *op) {
   /* Finding a part needs the manifest, which is data. */
   bool want_data = op->req->method == HTTP_M_GET || s3_param(op, "partNumber").data, named;
   struct object_version version;
-  int refused = s3_version_asked(op, &version, &named);
-  if (refused == 0 && http_header_find(op->req, S3_SSE).data) {
+  enum s3_error refused = s3_version_asked(op, &version, &named);
+  if (!refused && http_header_find(op->req, S3_SSE).data) {
     op->refusal = "x-amz-server-side-encryption header is not supported for this operation.";
     refused = S3E_INVALID_ARGUMENT;
   }
-  if (refused == 0 && get_overrides_refused(op)) {
+  if (!refused && get_overrides_refused(op)) {
     op->refusal = "Request specific response headers cannot be used for anonymous GET requests.";
     refused = S3E_INVALID_REQUEST;
   }
-  if (refused > 0) {
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }

@@ -134,8 +134,9 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
     s3_answer_error(op, s3_error_of(err, false));
     return;
   }
-  int refused = s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
-  if (refused > 0) {
+  enum s3_error refused =
+      s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
+  if (refused) {
     object_get_close(get);
     s3_answer_refusal(op, refused);
     return;
@@ -150,7 +151,7 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
 
 static void attributes_done(void *arg, int err, bool sent_any) {} /* it is closed, never read */
 
-static int attributes_page(struct s3_op *op, struct attributes_op *a) {
+static enum s3_error attributes_page(struct s3_op *op, struct attributes_op *a) {
   struct slice after = http_header_find(op->req, "x-amz-part-number-marker");
   uint64_t marker = 0;
   op->refusal = "x-amz-max-parts and x-amz-part-number-marker are numbers from 0 to 2147483647.";
@@ -159,7 +160,7 @@ static int attributes_page(struct s3_op *op, struct attributes_op *a) {
     return S3E_INVALID_ARGUMENT;
   a->after = (unsigned)marker;
   op->refusal = NULL;
-  return 0;
+  return S3E_NONE;
 }
 
 void s3_object_attributes(struct s3_op *op) {
@@ -169,9 +170,9 @@ void s3_object_attributes(struct s3_op *op) {
   unsigned asked = attributes_asked(op);
   if (!asked) return;
   struct attributes_op *a = op->state = calloc(1, sizeof *a);
-  int refused = a ? attributes_page(op, a) : S3E_SLOW_DOWN;
-  if (refused == 0) refused = s3_version_asked(op, &version, &named);
-  if (refused > 0) {
+  enum s3_error refused = a ? attributes_page(op, a) : S3E_SLOW_DOWN;
+  if (!refused) refused = s3_version_asked(op, &version, &named);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }

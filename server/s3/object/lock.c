@@ -129,8 +129,8 @@ static void lock_get_done(void *arg, int err, bool sent_any) {} /* it is closed,
 
 static void lock_begin(struct s3_op *op) {
   static const struct object_get_ops ops = {lock_found, lock_get_done};
-  int refused = s3_version_look(op, &ops);
-  if (refused > 0) s3_answer_refusal(op, refused);
+  enum s3_error refused = s3_version_look(op, &ops);
+  if (refused) s3_answer_refusal(op, refused);
 }
 
 static void lock_may_bypass(void *arg, int err) {
@@ -149,10 +149,10 @@ static void lock_read(struct s3_op *op, struct slice body) {
   struct object_version version;
   bool named;
   uint64_t now_ms = env_wall_ms(op->s3->objects->env);
-  int refused = l->hold ? s3_lock_hold_read(body, &l->to)
-                        : s3_lock_retention_read(body, now_ms, &l->to, &op->refusal);
-  if (refused == 0) refused = s3_version_asked(op, &version, &named);
-  if (refused > 0)
+  enum s3_error refused = l->hold ? s3_lock_hold_read(body, &l->to)
+                                  : s3_lock_retention_read(body, now_ms, &l->to, &op->refusal);
+  if (!refused) refused = s3_version_asked(op, &version, &named);
+  if (refused)
     s3_answer_refusal(op, refused);
   else
     s3_lock_may_bypass(op, op->key, named ? &version : NULL, lock_may_bypass, op);

@@ -12,16 +12,16 @@
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
 
-static int put_collect(struct s3_op *op) {
+static enum s3_error put_collect(struct s3_op *op) {
   const struct http_request *req = op->req;
   struct attr sum;
-  int refused = s3_attrs_collect(op, req->headers, req->header_count,
-                                 S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
+  enum s3_error refused = s3_attrs_collect(op, req->headers, req->header_count,
+                                           S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
   s3_payload_default_sum(op);
-  if (refused > 0 || !s3_payload_attr(op, &sum)) return refused;
+  if (refused || !s3_payload_attr(op, &sum)) return refused;
   if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = sum;
-  return 0;
+  return S3E_NONE;
 }
 
 static void put_want_body(void *arg) {
@@ -51,13 +51,13 @@ static void put_done(void *arg, const struct object_put_result *r) {
 void s3_object_put(struct s3_op *op) {
   const struct http_request *req = op->req;
   struct write_conditions conditions;
-  int refused = put_collect(op);
-  if (refused == 0) refused = s3_write_conditions(op, &conditions);
-  if (refused == 0 && !req->has_length && !req->chunked) refused = S3E_MISSING_LENGTH;
-  if (refused == 0 && op->source->length != BODY_LENGTH_UNKNOWN &&
+  enum s3_error refused = put_collect(op);
+  if (!refused) refused = s3_write_conditions(op, &conditions);
+  if (!refused && !req->has_length && !req->chunked) refused = S3E_MISSING_LENGTH;
+  if (!refused && op->source->length != BODY_LENGTH_UNKNOWN &&
       op->source->length > OBJECT_BYTES_MAX)
     refused = S3E_ENTITY_TOO_LARGE;
-  if (refused > 0) {
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }
@@ -122,13 +122,13 @@ static void delete_version(void *arg, int err) {
 
 void s3_object_delete(struct s3_op *op) {
   struct write_conditions conditions;
-  int refused = s3_write_conditions(op, &conditions);
-  if (refused == 0 && (conditions.if_none_match_any || conditions.if_none_match.data))
+  enum s3_error refused = s3_write_conditions(op, &conditions);
+  if (!refused && (conditions.if_none_match_any || conditions.if_none_match.data))
     refused = S3E_INVALID_REQUEST;
   struct object_version version;
   bool named = false;
-  if (refused == 0) refused = s3_version_asked(op, &version, &named);
-  if (refused > 0) {
+  if (!refused) refused = s3_version_asked(op, &version, &named);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }

@@ -229,13 +229,13 @@ static int post_ended(void *arg, const struct object_put_sums *sums) {
 
 /* ---- what is stored ---- */
 
-static int post_tags(struct post_op *p) {
+static enum s3_error post_tags(struct post_op *p) {
   struct s3_op *op = p->op;
   struct slice xml = form_field(&p->form, "tagging");
-  if (!xml.data) return 0;
+  if (!xml.data) return S3E_NONE;
   struct s3_tags *tags = calloc(1, sizeof *tags);
   struct byte_writer w = {.max = S3_TAGS_STORED_BYTES_MAX};
-  int refused = S3E_SLOW_DOWN;
+  enum s3_error refused = S3E_SLOW_DOWN;
   if (tags) {
     tags->max = S3_OBJECT_TAGS_MAX;
     int err = s3_tags_from_xml(tags, xml);
@@ -243,7 +243,7 @@ static int post_tags(struct post_op *p) {
     refused = err == 0 ? S3E_NONE : s3_tags_error(tags);
     if (err == 0) s3_tags_encode(tags, &w);
   }
-  if (refused == 0 && tags->count > 0) {
+  if (!refused && tags->count > 0) {
     struct slice kept = s3_attrs_keep(op, slice_of(w.data, w.len));
     if (w.failed || !kept.data || op->write.attr_count == ATTR_COUNT_MAX)
       refused = S3E_METADATA_TOO_LARGE;
@@ -275,7 +275,7 @@ static enum s3_error post_checksum_read(struct post_op *p) {
   return S3E_NONE;
 }
 
-static int post_checksum(struct post_op *p) {
+static enum s3_error post_checksum(struct post_op *p) {
   struct s3_op *op = p->op;
   p->sum_kind = S3_CHECKSUM_DEFAULT;
   enum s3_error refused = post_checksum_read(p);
@@ -285,7 +285,7 @@ static int post_checksum(struct post_op *p) {
   op->write.attrs[op->write.attr_count++] =
       (struct attr){slice_str(checksum_header(p->sum_kind)),
                     slice_of(p->sum_text, checksum_text_len(p->sum_kind))};
-  return 0;
+  return S3E_NONE;
 }
 
 /* Field names become header names, so they must be valid as such. */
@@ -299,26 +299,26 @@ static bool post_names_ok(const struct form *f) {
   return true;
 }
 
-static int post_collect(struct post_op *p) {
+static enum s3_error post_collect(struct post_op *p) {
   struct s3_op *op = p->op;
   struct slice field = form_field(&p->form, "acl"), acl = {NULL, 0};
   if (!post_names_ok(&p->form)) {
     op->refusal = "The name of a field is no name of a header.";
     return S3E_INVALID_ARGUMENT;
   }
-  int refused = field.data ? s3_acl_canned(s3_acls_of(op), field, &acl) : 0;
-  if (refused == 0)
+  enum s3_error refused = field.data ? s3_acl_canned(s3_acls_of(op), field, &acl) : 0;
+  if (!refused)
     refused = s3_attrs_collect(op, p->form.fields, p->form.field_count,
                                S3_ATTRS_META | S3_ATTRS_CLASS | S3_ATTRS_RETAIN);
-  if (refused == 0) refused = s3_acl_attach(op, acl);
-  if (refused == 0) refused = post_tags(p);
+  if (!refused) refused = s3_acl_attach(op, acl);
+  if (!refused) refused = post_tags(p);
   return refused ? refused : post_checksum(p);
 }
 
 static void post_put(struct s3_op *op) {
   struct post_op *p = op->state;
-  int refused = post_collect(p);
-  if (refused > 0) {
+  enum s3_error refused = post_collect(p);
+  if (refused) {
     post_refuse(op, refused, op->refusal);
     return;
   }
@@ -357,15 +357,15 @@ static void post_signed(struct s3_op *op) {
                                   .bucket = slice_str(op->bucket_name),
                                   .key = op->key,
                                   .now_wall_ms = env_wall_ms(post_env(p))};
-  int refused = form_policy_check(&args, &p->policy);
-  if (refused > 0)
+  enum s3_error refused = form_policy_check(&args, &p->policy);
+  if (refused)
     post_refuse(op, refused, p->policy.words);
   else
     post_authorize(op);
 }
 
 /* Sets the key, with ${filename} filled in. */
-static int post_key(struct post_op *p) {
+static enum s3_error post_key(struct post_op *p) {
   static const char mark[] = "${filename}";
   struct s3_op *op = p->op;
   struct slice text = form_field(&p->form, "key"), file = p->form.file_name;
@@ -384,7 +384,7 @@ static int post_key(struct post_op *p) {
     text = slice_of(text.data + used, text.len - used);
   }
   op->key = slice_of(op->key_bytes, len);
-  if (len > 0 && !memchr(op->key_bytes, 0, len)) return 0;
+  if (len > 0 && !memchr(op->key_bytes, 0, len)) return S3E_NONE;
   op->refusal = "The key is empty, or has a zero in it.";
   return S3E_INVALID_ARGUMENT;
 }
@@ -392,8 +392,8 @@ static int post_key(struct post_op *p) {
 static void post_fields_complete(struct post_op *p) {
   struct s3_op *op = p->op;
   const struct form *f = &p->form;
-  int refused = post_key(p);
-  if (refused > 0) {
+  enum s3_error refused = post_key(p);
+  if (refused) {
     post_refuse(op, refused, op->refusal);
     return;
   }

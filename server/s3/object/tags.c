@@ -68,8 +68,8 @@ static void tags_get_done(void *arg, int err, bool sent_any) {} /* it is closed,
 
 static void tags_begin(struct s3_op *op) {
   static const struct object_get_ops ops = {tags_found, tags_get_done};
-  int refused = s3_version_look(op, &ops);
-  if (refused > 0) s3_answer_refusal(op, refused);
+  enum s3_error refused = s3_version_look(op, &ops);
+  if (refused) s3_answer_refusal(op, refused);
 }
 
 static void tags_read(struct s3_op *op, struct slice body) {

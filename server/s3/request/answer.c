@@ -74,7 +74,7 @@ void s3_answer_error(struct s3_op *op, enum s3_error e) {
   s3_answer_error_words(op, e, s3_error_message(e));
 }
 
-void s3_answer_refusal(struct s3_op *op, int refused) {
+void s3_answer_refusal(struct s3_op *op, enum s3_error refused) {
   enum s3_error e = refused;
   s3_answer_error_words(op, e, op->refusal ? op->refusal : s3_error_message(e));
 }

@@ -11,7 +11,7 @@ void s3_answer_xml(struct s3_op *op, struct byte_writer *w);
 void s3_answer_error(struct s3_op *op, enum s3_error e);
 void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words);
 /* Answers with an error. The message is op->refusal, or else the error's standard one. */
-void s3_answer_refusal(struct s3_op *op, int refused);
+void s3_answer_refusal(struct s3_op *op, enum s3_error refused);
 /* Answers 501 with the name of the operation. */
 void s3_answer_not_offered(struct s3_op *op);
 /* Answers with an error whose document has the XML elements in `more` too. */

@@ -15,7 +15,7 @@
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
 
-static int auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
+static enum s3_error auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
   return e;
 }
@@ -28,10 +28,11 @@ static void auth_detail_unsigned(struct s3_op *op) {
   byte_writer_free(&names);
 }
 
-static int auth_fault(struct s3_op *op, enum sigv4_fault f, const char *words, bool in_query) {
+static enum s3_error auth_fault(struct s3_op *op, enum sigv4_fault f, const char *words,
+                                bool in_query) {
   switch (f) {
     case SIGV4_OK:
-      return 0;
+      return S3E_NONE;
     case SIGV4_MALFORMED:
       if (op->auth.scheme == S3_SCHEME_V2)
         return auth_refuse(op, in_query ? S3E_ACCESS_DENIED : S3E_INVALID_ARGUMENT, words);
@@ -61,7 +62,7 @@ static uint64_t auth_now(const struct s3_op *op) {
 
 /* ---- schemes of the Authorization header ---- */
 
-static int auth_basic(struct s3_op *op, struct slice credentials) {
+static enum s3_error auth_basic(struct s3_op *op, struct slice credentials) {
   struct s3_auth *a = &op->auth;
   a->scheme = S3_SCHEME_BASIC;
   if (!op->req->secure && !op->req->peer_is_loopback && !op->s3->config->server.allow_plain_basic)
@@ -74,10 +75,10 @@ static int auth_basic(struct s3_op *op, struct slice credentials) {
   size_t key_len = (size_t)(colon - a->basic.bytes);
   a->access_key = slice_of(a->basic.bytes, key_len);
   a->basic.secret = slice_of(colon + 1, (size_t)len - key_len - 1);
-  return 0;
+  return S3E_NONE;
 }
 
-static int auth_v4_header(struct s3_op *op, struct slice credentials) {
+static enum s3_error auth_v4_header(struct s3_op *op, struct slice credentials) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv4 *a = &op->auth.v4;
   op->auth.scheme = S3_SCHEME_V4;
@@ -87,7 +88,7 @@ static int auth_v4_header(struct s3_op *op, struct slice credentials) {
   return auth_fault(op, f, a->words, false);
 }
 
-static int auth_v2_header(struct s3_op *op, struct slice credentials) {
+static enum s3_error auth_v2_header(struct s3_op *op, struct slice credentials) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv2 *a = &op->auth.v2;
   op->auth.scheme = S3_SCHEME_V2;
@@ -103,7 +104,7 @@ static int auth_v2_header(struct s3_op *op, struct slice credentials) {
 
 static const struct {
   const char *prefix; /* lower case */
-  int (*parse)(struct s3_op *op, struct slice credentials);
+  enum s3_error (*parse)(struct s3_op *op, struct slice credentials);
 } schemes[] = {
     {"aws4-hmac-sha256 ", auth_v4_header},
     {"aws ", auth_v2_header},
@@ -115,7 +116,7 @@ static bool prefix_is(struct slice value, const char *prefix) {
   return value.len >= n && http_slice_is(slice_of(value.data, n), prefix);
 }
 
-static int auth_header(struct s3_op *op, struct slice value) {
+static enum s3_error auth_header(struct s3_op *op, struct slice value) {
   for (size_t i = 0; i < ARRAY_LEN(schemes); i++) {
     if (!prefix_is(value, schemes[i].prefix)) continue;
     size_t skip = strlen(schemes[i].prefix);
@@ -134,7 +135,7 @@ static bool query_has(const struct s3_op *op, const char *name) {
   return count > 0;
 }
 
-static int auth_v4_query(struct s3_op *op) {
+static enum s3_error auth_v4_query(struct s3_op *op) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv4 *a = &op->auth.v4;
   op->auth.scheme = S3_SCHEME_V4;
@@ -144,7 +145,7 @@ static int auth_v4_query(struct s3_op *op) {
   return auth_fault(op, f, a->words, true);
 }
 
-static int auth_v2_query(struct s3_op *op) {
+static enum s3_error auth_v2_query(struct s3_op *op) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv2 *a = &op->auth.v2;
   op->auth.scheme = S3_SCHEME_V2;
@@ -158,7 +159,7 @@ static int auth_v2_query(struct s3_op *op) {
   return auth_fault(op, f, a->words, true);
 }
 
-int s3_auth_parse(struct s3_op *op) {
+enum s3_error s3_auth_parse(struct s3_op *op) {
   unsigned headers = http_header_count(op->req, "authorization");
   bool v4 = query_has(op, "X-Amz-Algorithm") || query_has(op, "X-Amz-Signature") ||
             query_has(op, "X-Amz-Credential");
@@ -175,7 +176,7 @@ int s3_auth_parse(struct s3_op *op) {
   if (v4) return auth_v4_query(op);
   if (v2) return auth_v2_query(op);
   if (headers) return auth_header(op, http_header_find(op->req, "authorization"));
-  return 0;
+  return S3E_NONE;
 }
 
 /* ---- with the secret ---- */
@@ -323,7 +324,7 @@ static bool hoist_pair(struct s3_op *op, struct slice name, struct slice value, 
 
 /* SDKs put x-amz-* headers and conditions of a presigned request into its query, where they are
  * signed as well; they mean the same there. */
-static int auth_hoist(struct s3_op *op) {
+static enum s3_error auth_hoist(struct s3_op *op) {
   struct slice left = op->req->query, name, value;
   op->auth.hoisted = malloc(MAX(left.len, 1u));
   if (!op->auth.hoisted) return S3E_SLOW_DOWN;
@@ -332,12 +333,12 @@ static int auth_hoist(struct s3_op *op) {
     if (!hoist_pair(op, name, value.data ? value : slice_of(name.data, 0), &at))
       return auth_refuse(op, S3E_AUTH_QUERY_PARAMETERS,
                          "An x-amz- parameter of the query is no header.");
-  return 0;
+  return S3E_NONE;
 }
 
 static void auth_v4_done(struct s3_op *op, void (*next)(struct s3_op *op)) {
-  int refused = op->auth.v4.presigned ? auth_hoist(op) : 0;
-  if (refused > 0)
+  enum s3_error refused = op->auth.v4.presigned ? auth_hoist(op) : 0;
+  if (refused)
     s3_answer_refusal(op, refused);
   else
     next(op);
@@ -345,9 +346,9 @@ static void auth_v4_done(struct s3_op *op, void (*next)(struct s3_op *op)) {
 
 /* Version 2 signs those headers as such, wherever they stand. */
 static void auth_v2(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op)) {
-  int refused = op->auth.v2.presigned ? auth_hoist(op) : 0;
+  enum s3_error refused = op->auth.v2.presigned ? auth_hoist(op) : 0;
   struct sigv4_request r = sigv4_request_of(op->req);
-  if (refused > 0)
+  if (refused)
     s3_answer_refusal(op, refused);
   else if (sigv2_verify(&r, &op->auth.v2, op->host_bucket, secret))
     next(op);
@@ -421,8 +422,8 @@ void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
       s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
-  int refused = s3_auth_parse(op);
-  if (refused > 0) {
+  enum s3_error refused = s3_auth_parse(op);
+  if (refused) {
     auth_answer(op, refused, op->refusal, none);
     return;
   }

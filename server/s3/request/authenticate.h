@@ -46,7 +46,7 @@ struct s3_auth {
 };
 
 /* Parses the credentials. An error has its message in op->refusal. */
-_must_check_ int s3_auth_parse(struct s3_op *op);
+_must_check_ enum s3_error s3_auth_parse(struct s3_op *op);
 /* Calls `next`, or answers with an error: now, or later where the body must be read first. `secret`
  * need not live longer than this call. */
 void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op));

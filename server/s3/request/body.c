@@ -7,9 +7,9 @@
 #include "server/s3/request/op.h"
 
 static void body_whole(struct s3_op *op, struct slice body) {
-  int refused = s3_payload_check(op, body);
+  enum s3_error refused = s3_payload_check(op, body);
   if (refused == S3E_NONE) op->whole_body.verified = body;
-  if (refused > 0)
+  if (refused)
     s3_answer_refusal(op, refused);
   else
     op->whole_body.next(op, body);

@@ -82,7 +82,7 @@ static bool parse_position(struct slice s, uint64_t *ret) {
   return true;
 }
 
-int s3_write_conditions(struct s3_op *op, struct write_conditions *ret) {
+enum s3_error s3_write_conditions(struct s3_op *op, struct write_conditions *ret) {
   const struct http_request *req = op->req;
   struct slice none_match = http_header_find(req, "if-none-match");
   struct slice match = http_header_find(req, "if-match");
@@ -106,7 +106,7 @@ int s3_write_conditions(struct s3_op *op, struct write_conditions *ret) {
     op->refusal = "x-amz-if-match-last-modified-time is a date as in Last-Modified.";
     return S3E_INVALID_ARGUMENT;
   }
-  return 0;
+  return S3E_NONE;
 }
 
 int s3_range_parse(struct slice header, uint64_t size, struct s3_range *ret) {

@@ -21,7 +21,7 @@ bool s3_unchanged_since(uint64_t mtime_ms, uint64_t date_ms, uint64_t now_ms);
 int s3_conditions(const struct http_request *req, struct slice etag, uint64_t mtime_ms,
                   uint64_t now_ms);
 /* Reads the conditions of a write or delete. */
-int s3_write_conditions(struct s3_op *op, struct write_conditions *ret);
+enum s3_error s3_write_conditions(struct s3_op *op, struct write_conditions *ret);
 /* Parses a range, or returns -1 if it is unsatisfiable (416). A malformed or multiple range means
  * the whole object. */
 int s3_range_parse(struct slice header, uint64_t size, struct s3_range *ret);

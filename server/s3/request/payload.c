@@ -14,7 +14,7 @@
 /* A checksum with its type, a lock, and the four marks of an upload that is being completed. */
 #define ATTRS_KEPT_FREE 7u
 
-static int payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {
+static enum s3_error payload_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
   return e;
 }
@@ -27,7 +27,7 @@ static struct slice payload_claim(const struct s3_op *op) {
   return http_header_find(op->req, "x-amz-content-sha256");
 }
 
-static int payload_length(struct s3_op *op, uint64_t *ret_length) {
+static enum s3_error payload_length(struct s3_op *op, uint64_t *ret_length) {
   struct slice text = http_header_find(op->req, "x-amz-decoded-content-length");
   uint64_t value = 0;
   if (!text.data)
@@ -42,10 +42,10 @@ static int payload_length(struct s3_op *op, uint64_t *ret_length) {
   }
   if (value > OBJECT_BYTES_MAX) return payload_refuse(op, S3E_ENTITY_TOO_LARGE, NULL);
   *ret_length = value;
-  return 0;
+  return S3E_NONE;
 }
 
-static int payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
+static enum s3_error payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
   struct s3_payload *p = &op->payload;
   bool is_signed = kind != AWS_CHUNKED_TRAILER;
   bool can_check = op->auth.scheme == S3_SCHEME_V4;
@@ -53,8 +53,8 @@ static int payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
   if (is_signed && !can_check && !op->s3->config->server.anonymous)
     return payload_refuse(op, S3E_INVALID_REQUEST,
                           "Signed chunks belong to a request that is signed with version 4.");
-  int refused = payload_length(op, &length);
-  if (refused > 0) return refused;
+  enum s3_error refused = payload_length(op, &length);
+  if (refused) return refused;
   p->chunked = malloc(sizeof *p->chunked);
   if (!p->chunked) return S3E_SLOW_DOWN;
   aws_body_init(p->chunked, op->s3->objects->env, op->source, kind, length);
@@ -65,7 +65,7 @@ static int payload_chunked(struct s3_op *op, enum aws_chunked_kind kind) {
   else
     p->chunked->is_signed = false;
   op->source = &p->chunked->body;
-  return 0;
+  return S3E_NONE;
 }
 
 static const struct {
@@ -77,13 +77,13 @@ static const struct {
     {"STREAMING-UNSIGNED-PAYLOAD-TRAILER", AWS_CHUNKED_TRAILER},
 };
 
-static int payload_sha256(struct s3_op *op) {
+static enum s3_error payload_sha256(struct s3_op *op) {
   struct s3_payload *p = &op->payload;
   struct slice claim = payload_claim(op);
-  if (!claim.data || slice_eq(claim, slice_str(SIGV4_UNSIGNED_PAYLOAD))) return 0;
+  if (!claim.data || slice_eq(claim, slice_str(SIGV4_UNSIGNED_PAYLOAD))) return S3E_NONE;
   if (claim.len == 2 * SHA256_LEN && hex_decode(claim, p->sha256, SHA256_LEN) == 0) {
     p->has_sha256 = true;
-    return 0;
+    return S3E_NONE;
   }
   for (size_t i = 0; i < ARRAY_LEN(chunked_kinds); i++)
     if (slice_eq(claim, slice_str(chunked_kinds[i].name)))
@@ -104,9 +104,9 @@ static bool payload_kind(struct slice name, enum checksum_kind *ret_kind) {
   return checksum_kind_of(slice_of(name.data + skip, name.len - skip), ret_kind) == 0;
 }
 
-static int payload_sum_value(struct s3_op *op, struct slice text) {
+static enum s3_error payload_sum_value(struct s3_op *op, struct slice text) {
   struct s3_payload *p = &op->payload;
-  if (checksum_decode(p->sum_kind, text, p->sum) == 0) return 0;
+  if (checksum_decode(p->sum_kind, text, p->sum) == 0) return S3E_NONE;
   snprintf(p->words, sizeof p->words, "Value for " CHECKSUM_PREFIX "%s is invalid.",
            checksum_name(p->sum_kind));
   return payload_refuse(op, S3E_BAD_DIGEST, p->words);
@@ -122,7 +122,7 @@ bool s3_checksum_is_unknown(struct slice name) {
   return !payload_kind(name, &kind);
 }
 
-static int payload_sum(struct s3_op *op) {
+static enum s3_error payload_sum(struct s3_op *op) {
   struct s3_payload *p = &op->payload;
   unsigned count = 0;
   struct slice value = {NULL, 0};
@@ -144,7 +144,7 @@ static int payload_sum(struct s3_op *op) {
     return payload_refuse(op, S3E_INVALID_REQUEST,
                           "Expecting a single x-amz-checksum- header. Multiple checksum Types are "
                           "not allowed.");
-  return p->has_sum && !p->sum_in_trailer ? payload_sum_value(op, value) : 0;
+  return p->has_sum && !p->sum_in_trailer ? payload_sum_value(op, value) : S3E_NONE;
 }
 
 /* A text as long as the value will be, so that the attribute's length is known from the start. */
@@ -157,17 +157,17 @@ static bool payload_sum_is_ours(const struct s3_op *op) {
   return op->req->method != HTTP_M_POST || !s3_param(op, "uploadId").data;
 }
 
-int s3_payload_begin(struct s3_op *op) {
+enum s3_error s3_payload_begin(struct s3_op *op) {
   struct s3_payload *p = &op->payload;
   if (op->req->method != HTTP_M_PUT && op->req->method != HTTP_M_POST && !op->req->has_body)
-    return 0;
+    return S3E_NONE;
   struct slice md5 = http_header_find(op->req, "content-md5");
   if (md5.data && base64_decode(md5, p->md5, MD5_LEN) != MD5_LEN)
     return payload_refuse(op, S3E_INVALID_DIGEST, NULL);
   p->has_md5 = md5.data != NULL;
-  int refused = payload_sha256(op);
-  if (refused == 0 && payload_sum_is_ours(op)) refused = payload_sum(op);
-  if (refused == 0 && p->has_sum) payload_sum_fill(p);
+  enum s3_error refused = payload_sha256(op);
+  if (!refused && payload_sum_is_ours(op)) refused = payload_sum(op);
+  if (!refused && p->has_sum) payload_sum_fill(p);
   return refused;
 }
 
@@ -242,7 +242,7 @@ int s3_payload_ended(void *arg, const struct object_put_sums *sums) {
   return 0;
 }
 
-int s3_payload_check(struct s3_op *op, struct slice whole) {
+enum s3_error s3_payload_check(struct s3_op *op, struct slice whole) {
   struct s3_payload *p = &op->payload;
   struct object_put_sums sums = {.size = whole.len};
   unsigned kinds = payload_sums(p);
@@ -265,7 +265,7 @@ int s3_payload_check(struct s3_op *op, struct slice whole) {
     checksum_end(&c, sums.of[kind]);
   }
   int err = s3_payload_ended(op, &sums);
-  return err < 0 ? s3_payload_error(op, err) : 0;
+  return err < 0 ? s3_payload_error(op, err) : S3E_NONE;
 }
 
 void s3_payload_put(struct s3_op *op, struct object_put_args *args) {
@@ -302,7 +302,7 @@ void s3_payload_answer(struct s3_op *op) {
   http_header_add(op->req, S3_CHECKSUM_TYPE, "FULL_OBJECT");
 }
 
-int s3_payload_error(struct s3_op *op, int err) {
+enum s3_error s3_payload_error(struct s3_op *op, int err) {
   struct s3_payload *p = &op->payload;
   if (p->refused) return payload_refuse(op, p->error, p->words);
   if (err == ERR_BAD_DIGEST && p->chunked && p->chunked->err == ERR_BAD_DIGEST)

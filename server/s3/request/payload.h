@@ -40,7 +40,7 @@ struct s3_payload {
 struct s3_op;
 
 /* Sets op->source. The dispatch calls it after authentication and before routing. */
-_must_check_ int s3_payload_begin(struct s3_op *op);
+_must_check_ enum s3_error s3_payload_begin(struct s3_op *op);
 void s3_payload_free(struct s3_op *op);
 /* Returns whether there is a body to read, even if it is empty without its framing. */
 bool s3_payload_has_body(const struct s3_op *op);
@@ -52,14 +52,14 @@ void s3_payload_put(struct s3_op *op, struct object_put_args *args);
 /* Does the work of object_put_args.body_ended, for a PUT whose arg is not the op. */
 int s3_payload_ended(void *op, const struct object_put_sums *sums);
 /* Verifies a body that was read whole into memory. */
-_must_check_ int s3_payload_check(struct s3_op *op, struct slice whole);
+_must_check_ enum s3_error s3_payload_check(struct s3_op *op, struct slice whole);
 /* The attribute to store with the bytes; false: it has no checksum. Its value is known when the
  * body has ended, and stands until the op is freed. */
 bool s3_payload_attr(struct s3_op *op, struct attr *ret_attr);
 /* The headers of an answer to a write. */
 void s3_payload_answer(struct s3_op *op);
 /* Returns the S3 error for a failed read or PUT of op->source. It may set op->refusal. */
-int s3_payload_error(struct s3_op *op, int err);
+enum s3_error s3_payload_error(struct s3_op *op, int err);
 /* Answers with that error. */
 void s3_payload_refuse(struct s3_op *op, int err);
 

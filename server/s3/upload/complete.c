@@ -24,7 +24,7 @@ struct complete_op {
   struct s3_parts_claim claim;
   struct write_conditions conditions;
   struct upload_complete_result result;
-  int refused; /* what the choice was refused with: an S3 error */
+  enum s3_error refused; /* what the choice was refused with: an S3 error */
   char words[200];
   char sum_text[CHECKSUM_TEXT_MAX + 8];
   const char *sum_element, *sum_type; /* NULL: no checksum */
@@ -84,10 +84,10 @@ static int complete_retain(const struct s3_op *op, const struct row *row,
 
 /* Parts keep their data: no key is needed, and older clients never send it. One that is sent must
  * be right. */
-static int complete_sse(struct s3_op *op, const struct row *row) {
+static enum s3_error complete_sse(struct s3_op *op, const struct row *row) {
   struct slice attr = row_attr_find(row, S3_SSE_ATTR);
   bool sent = http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
-  if (s3_sse_is_client(attr) && !sent) return 0;
+  if (s3_sse_is_client(attr) && !sent) return S3E_NONE;
   return s3_sse_look(op, attr, S3_SSE_CUSTOMER, &op->sse);
 }
 
@@ -98,12 +98,12 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   struct s3_upload upload;
   s3_upload_of_row(row, &upload);
   c->refused = complete_sse(op, row);
-  if (c->refused > 0) {
+  if (c->refused) {
     snprintf(c->words, sizeof c->words, "%s", op->refusal ? op->refusal : "");
     return ERR_INVALID;
   }
   c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, parts, count, choice, c->words);
-  if (c->refused > 0) return ERR_INVALID;
+  if (c->refused) return ERR_INVALID;
   c->sum_element = NULL;
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
   return complete_retain(op, row, choice);
@@ -147,7 +147,7 @@ static void complete_done(void *arg, const struct upload_complete_result *result
   struct complete_op *c = op->state;
   c->result = *result;
   s3_detail_condition(op, result->err, result->unmet);
-  if (c->refused > 0)
+  if (c->refused)
     complete_refuse(op, c->refused, c->words);
   else if (result->err < 0)
     complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(result->err), NULL);
@@ -159,8 +159,8 @@ static void complete_done(void *arg, const struct upload_complete_result *result
 
 static void complete_listed(struct s3_op *op, struct slice body) {
   struct complete_op *c = op->state;
-  int refused = s3_parts_read(body, &c->list);
-  if (refused > 0) {
+  enum s3_error refused = s3_parts_read(body, &c->list);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }
@@ -174,7 +174,7 @@ static void complete_listed(struct s3_op *op, struct slice body) {
 }
 
 /* x-amz-checksum-* of this request is the object's, not that of its own body. */
-static int complete_claim(struct s3_op *op, struct s3_parts_claim *claim) {
+static enum s3_error complete_claim(struct s3_op *op, struct s3_parts_claim *claim) {
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++) {
     struct slice value = http_header_find(op->req, checksum_header((enum checksum_kind)kind));
     if (!value.data) continue;
@@ -188,7 +188,7 @@ static int complete_claim(struct s3_op *op, struct s3_parts_claim *claim) {
   }
   claim->type = http_header_find(op->req, S3_CHECKSUM_TYPE);
   claim->size = http_header_find(op->req, "x-amz-mp-object-size");
-  return 0;
+  return S3E_NONE;
 }
 
 void s3_upload_complete(struct s3_op *op) {
@@ -197,11 +197,11 @@ void s3_upload_complete(struct s3_op *op) {
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
-  int refused = complete_claim(op, &c->claim);
-  if (refused == 0) refused = s3_write_conditions(op, &c->conditions);
-  if (refused == 0 && s3_upload_id_parse(s3_param(op, "uploadId"), &c->id) < 0)
+  enum s3_error refused = complete_claim(op, &c->claim);
+  if (!refused) refused = s3_write_conditions(op, &c->conditions);
+  if (!refused && s3_upload_id_parse(s3_param(op, "uploadId"), &c->id) < 0)
     refused = S3E_NO_SUCH_UPLOAD;
-  if (refused > 0)
+  if (refused)
     s3_answer_refusal(op, refused);
   else
     s3_body_read(op, S3_PARTS_BYTES_MAX, complete_listed);

@@ -229,7 +229,7 @@ static void uploads_listed(void *arg, int err, const struct upload_item *items, 
 }
 
 /* Parses the query. An error has its message in op->refusal. */
-static int uploads_query(struct uploads_op *l) {
+static enum s3_error uploads_query(struct uploads_op *l) {
   struct s3_op *op = l->op;
   l->prefix = s3_param(op, "prefix");
   l->delimiter = s3_param(op, "delimiter");
@@ -249,7 +249,7 @@ static int uploads_query(struct uploads_op *l) {
       s3_upload_id_parse(l->id_marker, &l->after) < 0)
     return S3E_INVALID_ARGUMENT;
   op->refusal = NULL;
-  return 0;
+  return S3E_NONE;
 }
 
 void s3_bucket_uploads(struct s3_op *op) {
@@ -259,8 +259,8 @@ void s3_bucket_uploads(struct s3_op *op) {
     return;
   }
   l->op = op;
-  int refused = uploads_query(l);
-  if (refused > 0) {
+  enum s3_error refused = uploads_query(l);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }

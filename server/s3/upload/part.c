@@ -92,12 +92,12 @@ static void part_done(void *arg, const struct object_put_result *r) {
 }
 
 /* All parts of an upload use the same checksum algorithm. */
-static int part_sum_check(struct s3_op *op, struct part_op *p) {
+static enum s3_error part_sum_check(struct s3_op *op, struct part_op *p) {
   const struct s3_upload_sum *sum = &p->upload.sum;
   bool sent = op->payload.has_sum;
   /* A presigned URL carries the checksum in its query, where kofn ignores the value (payload.h). */
   bool may_omit = !sum->demanded || s3_param(op, checksum_header(sum->kind)).data;
-  if (!sum->on || (sent ? op->payload.sum_kind == sum->kind : may_omit)) return 0;
+  if (!sum->on || (sent ? op->payload.sum_kind == sum->kind : may_omit)) return S3E_NONE;
   snprintf(p->words, sizeof p->words,
            "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
            checksum_name(sum->kind), sent ? checksum_name(op->payload.sum_kind) : "null");
@@ -106,16 +106,16 @@ static int part_sum_check(struct s3_op *op, struct part_op *p) {
 }
 
 /* A part is encrypted like the upload, whose key a client must send again. */
-static int part_sse(struct s3_op *op, const struct part_op *p) {
+static enum s3_error part_sse(struct s3_op *op, const struct part_op *p) {
   return s3_sse_look(op, slice_str(p->upload.sse), S3_SSE_CUSTOMER, &op->sse);
 }
 
 static void part_put(struct s3_op *op) {
   struct part_op *p = op->state;
   struct object_put_args put = {.body = NULL};
-  int refused = part_sum_check(op, p);
-  if (refused == 0) refused = part_sse(op, p);
-  if (refused > 0) {
+  enum s3_error refused = part_sum_check(op, p);
+  if (!refused) refused = part_sse(op, p);
+  if (refused) {
     s3_answer_refusal(op, refused);
     return;
   }
@@ -149,10 +149,10 @@ void s3_upload_part(struct s3_op *op) {
 /* ---- of another object ---- */
 
 /* "bytes=FIRST-LAST", both there and within the object. */
-static int part_range(struct s3_op *op, uint64_t size, uint64_t *offset, uint64_t *len) {
+static enum s3_error part_range(struct s3_op *op, uint64_t size, uint64_t *offset, uint64_t *len) {
   struct slice text = http_header_find(op->req, "x-amz-copy-source-range");
   uint64_t first, last;
-  if (!text.data) return 0;
+  if (!text.data) return S3E_NONE;
   op->refusal =
       "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last "
       "are the zero-based offsets of the first and last bytes to copy";
@@ -171,17 +171,17 @@ static int part_range(struct s3_op *op, uint64_t size, uint64_t *offset, uint64_
   }
   *offset = first;
   *len = last - first + 1;
-  return 0;
+  return S3E_NONE;
 }
 
-static int part_copy_found(void *arg, struct object_get *get, const struct row *row,
-                           struct object_put_args *put, uint64_t *offset, uint64_t *len) {
+static enum s3_error part_copy_found(void *arg, struct object_get *get, const struct row *row,
+                                     struct object_put_args *put, uint64_t *offset, uint64_t *len) {
   struct s3_op *op = arg;
   const struct part_op *p = op->state;
-  int refused = s3_copy_source_check(op, &p->source, get, row);
-  if (refused == 0) refused = part_sse(op, p);
-  if (refused == 0) refused = part_range(op, row->size, offset, len);
-  if (refused > 0) return refused;
+  enum s3_error refused = s3_copy_source_check(op, &p->source, get, row);
+  if (!refused) refused = part_sse(op, p);
+  if (!refused) refused = part_range(op, row->size, offset, len);
+  if (refused) return refused;
   if (*len > OBJECT_BYTES_MAX) {
     op->refusal =
         "The specified copy source is larger than the maximum allowable size for a copy source: "
@@ -193,7 +193,7 @@ static int part_copy_found(void *arg, struct object_get *get, const struct row *
   put->sums = part_sums(p);
   put->cipher_key = s3_sse_key(&op->sse);
   s3_sse_answer(op);
-  return s3_slow_begin(op) ? 0 : S3E_SLOW_DOWN;
+  return s3_slow_begin(op) ? S3E_NONE : S3E_SLOW_DOWN;
 }
 
 static int part_copy_ended(void *arg, const struct object_put_sums *sums) {
@@ -202,12 +202,12 @@ static int part_copy_ended(void *arg, const struct object_put_sums *sums) {
   return 0;
 }
 
-static void part_copy_done(void *arg, int refused, const struct object_put_result *r) {
+static void part_copy_done(void *arg, enum s3_error refused, const struct object_put_result *r) {
   struct s3_op *op = arg;
   struct part_op *p = op->state;
   p->copy = NULL;
-  if (refused == 0 && r->err < 0) refused = s3_upload_error(r->err);
-  if (refused > 0) {
+  if (!refused && r->err < 0) refused = s3_upload_error(r->err);
+  if (refused) {
     s3_slow_error(op, refused, op->refusal);
     return;
   }
@@ -250,8 +250,8 @@ void s3_upload_part_copy(struct s3_op *op) {
   struct part_op *p = part_begin(op);
   if (!p) return;
   op->running.cancel = part_copy_cancel;
-  int refused = s3_copy_source_read(op, &p->source);
-  if (refused > 0)
+  enum s3_error refused = s3_copy_source_read(op, &p->source);
+  if (refused)
     s3_answer_refusal(op, refused);
   else
     s3_upload_need(op, &p->upload, part_copy_source);

@@ -54,7 +54,7 @@ void s3_parts_free(struct s3_parts *parts) {
   *parts = (struct s3_parts){.count = 0};
 }
 
-static int list_part(struct s3_parts *p, const struct xml_node *n) {
+static enum s3_error list_part(struct s3_parts *p, const struct xml_node *n) {
   uint64_t number;
   if (!xml_is(n, "Part")) return S3E_MALFORMED_XML;
   if (!xml_child(n, "ETag") || xml_number(xml_child_text(n, "PartNumber"), INT32_MAX, &number) < 0)
@@ -63,24 +63,23 @@ static int list_part(struct s3_parts *p, const struct xml_node *n) {
   if (p->count > 0 && number < p->listed[p->count - 1].number) return S3E_INVALID_PART_ORDER;
   if (p->count > 0 && number == p->listed[p->count - 1].number) p->count--;
   p->listed[p->count++] = (struct s3_part_listed){(unsigned)number, n};
-  return 0;
+  return S3E_NONE;
 }
 
-int s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
+enum s3_error s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
   struct s3_parts p = {.count = 0};
   unsigned elements = 0;
   int err = xml_read(xml, PARTS_ELEMENTS_MAX, &p.doc);
   if (err < 0) return err == ERR_INVALID ? S3E_MALFORMED_XML : S3E_SLOW_DOWN;
   for (const struct xml_node *n = xml_child(p.doc.root, NULL); n; n = xml_next(n, NULL)) elements++;
-  int refused = 0;
+  enum s3_error refused = S3E_NONE;
   if (!xml_is(p.doc.root, "CompleteMultipartUpload") || elements == 0 || elements > PART_NUMBER_MAX)
     refused = S3E_MALFORMED_XML;
   else if (!(p.listed = calloc(elements, sizeof *p.listed)))
     refused = S3E_SLOW_DOWN;
-  for (const struct xml_node *n = xml_child(p.doc.root, NULL); n && refused == 0;
-       n = xml_next(n, NULL))
+  for (const struct xml_node *n = xml_child(p.doc.root, NULL); n && !refused; n = xml_next(n, NULL))
     refused = list_part(&p, n);
-  if (refused > 0)
+  if (refused)
     s3_parts_free(&p);
   else
     *ret_parts = p;
@@ -90,8 +89,8 @@ int s3_parts_read(struct slice xml, struct s3_parts *ret_parts) {
 /* ---- the choice ---- */
 
 /* Whether the list says the same of the part as was uploaded. */
-static int part_check(const struct s3_part_listed *listed, const struct upload_part *part,
-                      const struct s3_upload_sum *sum, char *words) {
+static enum s3_error part_check(const struct s3_part_listed *listed, const struct upload_part *part,
+                                const struct s3_upload_sum *sum, char *words) {
   if (!slice_eq(s3_etag_bare(xml_child_text(listed->node, "ETag")), slice_str(part->md5))) {
     snprintf(words, WORDS_BYTES, "The ETag of part %u is not that of the part that was uploaded.",
              listed->number);
@@ -110,12 +109,12 @@ static int part_check(const struct s3_part_listed *listed, const struct upload_p
              checksum_name((enum checksum_kind)kind));
     return S3E_BAD_DIGEST;
   }
-  return 0;
+  return S3E_NONE;
 }
 
-static int parts_pick(const struct s3_parts *list, const struct s3_upload_sum *sum,
-                      const struct upload_part *parts, unsigned count, uint32_t *chosen,
-                      char *words) {
+static enum s3_error parts_pick(const struct s3_parts *list, const struct s3_upload_sum *sum,
+                                const struct upload_part *parts, unsigned count, uint32_t *chosen,
+                                char *words) {
   unsigned at = 0;
   for (unsigned i = 0; i < list->count; i++) {
     const struct s3_part_listed *listed = &list->listed[i];
@@ -124,8 +123,8 @@ static int parts_pick(const struct s3_parts *list, const struct s3_upload_sum *s
       snprintf(words, WORDS_BYTES, "Part %u was not uploaded.", listed->number);
       return S3E_INVALID_PART;
     }
-    int refused = part_check(listed, &parts[at], sum, words);
-    if (refused > 0) return refused;
+    enum s3_error refused = part_check(listed, &parts[at], sum, words);
+    if (refused) return refused;
     chosen[i] = at;
   }
   for (unsigned i = 0; i + 1 < list->count; i++) {
@@ -136,10 +135,10 @@ static int parts_pick(const struct s3_parts *list, const struct s3_upload_sum *s
              (unsigned long long)part->size, S3_PART_BYTES_MIN);
     return S3E_ENTITY_TOO_SMALL;
   }
-  return 0;
+  return S3E_NONE;
 }
 
-static int etag_compose(const struct upload_part *parts, struct upload_choice *choice) {
+static enum s3_error etag_compose(const struct upload_part *parts, struct upload_choice *choice) {
   struct digest d;
   uint8_t md5[MD5_LEN];
   char hex[2 * MD5_LEN + 1];
@@ -154,19 +153,20 @@ static int etag_compose(const struct upload_part *parts, struct upload_choice *c
   digest_end(&d, md5);
   hex_encode(md5, sizeof md5, hex);
   snprintf(choice->etag, sizeof choice->etag, "%s-%u", hex, choice->count);
-  return 0;
+  return S3E_NONE;
 }
 
 /* Writes the object's checksum in base64, without a number of parts. Where a part has no stored
  * checksum, the listed one stands in; where it has neither, the result is S3E_INVALID_REQUEST. */
-static int sum_compose(const struct s3_parts *list, const struct upload_part *parts,
-                       const struct upload_choice *choice, const struct s3_upload_sum *sum,
-                       char text[CHECKSUM_TEXT_MAX + 1]) {
+static enum s3_error sum_compose(const struct s3_parts *list, const struct upload_part *parts,
+                                 const struct upload_choice *choice,
+                                 const struct s3_upload_sum *sum,
+                                 char text[CHECKSUM_TEXT_MAX + 1]) {
   uint8_t whole[CHECKSUM_LEN_MAX] = {0}, one[CHECKSUM_LEN_MAX];
   struct checksum c;
-  int refused = 0;
+  enum s3_error refused = S3E_NONE;
   if (!sum->full && checksum_begin(&c, sum->kind) < 0) return S3E_SLOW_DOWN;
-  for (unsigned i = 0; i < choice->count && refused == 0; i++) {
+  for (unsigned i = 0; i < choice->count && !refused; i++) {
     const struct upload_part *part = &parts[choice->chosen[i]];
     struct slice note = slice_str(part->note);
     if (!s3_part_has_sum(part, sum))
@@ -188,18 +188,18 @@ static void choice_attr(struct upload_choice *choice, const char *name, struct s
 }
 
 /* The object's checksum, as it is stored: "BASE64", or "BASE64-N" of a composite one. */
-static int sum_choose(const struct s3_parts *list, const struct upload_part *parts,
-                      const struct s3_parts_claim *claim, const struct s3_upload_sum *sum,
-                      struct upload_choice *choice, char *words) {
+static enum s3_error sum_choose(const struct s3_parts *list, const struct upload_part *parts,
+                                const struct s3_parts_claim *claim, const struct s3_upload_sum *sum,
+                                struct upload_choice *choice, char *words) {
   char text[CHECKSUM_TEXT_MAX + 1];
   bool stored = sum->on || sum->by_default;
   for (unsigned i = 0; i < choice->count && stored; i++)
     stored = s3_part_has_sum(&parts[choice->chosen[i]], sum);
-  if (!stored && !claim->value.data) return 0;
-  int refused = sum_compose(list, parts, choice, sum, text);
+  if (!stored && !claim->value.data) return S3E_NONE;
+  enum s3_error refused = sum_compose(list, parts, choice, sum, text);
   if (refused == S3E_INVALID_REQUEST)
     snprintf(words, WORDS_BYTES, "A part has no checksum, so the object's cannot be verified.");
-  if (refused > 0) return refused;
+  if (refused) return refused;
   int len = sum->full ? snprintf(choice->room, sizeof choice->room, "%s", text)
                       : snprintf(choice->room, sizeof choice->room, "%s-%u", text, choice->count);
   struct slice value = slice_of(choice->room, (size_t)len);
@@ -209,10 +209,10 @@ static int sum_choose(const struct s3_parts *list, const struct upload_part *par
              checksum_name(sum->kind));
     return S3E_BAD_DIGEST;
   }
-  if (!stored) return 0;
+  if (!stored) return S3E_NONE;
   choice_attr(choice, checksum_header(sum->kind), value);
   choice_attr(choice, S3_CHECKSUM_TYPE, slice_str(s3_upload_sum_type(sum)));
-  return 0;
+  return S3E_NONE;
 }
 
 static enum s3_error sums_listed_check(const struct s3_parts *list, const struct upload_part *parts,
@@ -232,8 +232,8 @@ static enum s3_error sums_listed_check(const struct s3_parts *list, const struct
   return S3E_NONE;
 }
 
-static int claim_check(const struct s3_parts_claim *claim, const struct s3_upload_sum *sum,
-                       char *words) {
+static enum s3_error claim_check(const struct s3_parts_claim *claim,
+                                 const struct s3_upload_sum *sum, char *words) {
   if (claim->value.data && sum->kind != claim->kind) {
     snprintf(words, WORDS_BYTES,
              "Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: "
@@ -246,40 +246,41 @@ static int claim_check(const struct s3_parts_claim *claim, const struct s3_uploa
              s3_upload_sum_type(sum));
     return S3E_INVALID_REQUEST;
   }
-  return 0;
+  return S3E_NONE;
 }
 
-static int size_check(const struct upload_part *parts, const struct upload_choice *choice,
-                      const struct s3_parts_claim *claim, char *words) {
+static enum s3_error size_check(const struct upload_part *parts, const struct upload_choice *choice,
+                                const struct s3_parts_claim *claim, char *words) {
   uint64_t size = 0, said;
   for (unsigned i = 0; i < choice->count; i++) size += parts[choice->chosen[i]].size;
   if (size > S3_OBJECT_BYTES_MAX) {
     snprintf(words, WORDS_BYTES, "An object has at most 48.8 TiB.");
     return S3E_ENTITY_TOO_LARGE;
   }
-  if (!claim->size.data) return 0;
-  if (xml_number(claim->size, UINT64_MAX, &said) == 0 && said == size) return 0;
+  if (!claim->size.data) return S3E_NONE;
+  if (xml_number(claim->size, UINT64_MAX, &said) == 0 && said == size) return S3E_NONE;
   snprintf(words, WORDS_BYTES,
            "The provided 'x-amz-mp-object-size' header does not match what was computed: %llu.",
            (unsigned long long)size);
   return S3E_INVALID_REQUEST;
 }
 
-int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
-                    const struct s3_upload_sum *sum, const struct upload_part *parts,
-                    unsigned count, struct upload_choice *choice, char words[WORDS_BYTES]) {
+enum s3_error s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
+                              const struct s3_upload_sum *sum, const struct upload_part *parts,
+                              unsigned count, struct upload_choice *choice,
+                              char words[WORDS_BYTES]) {
   words[0] = 0;
-  int refused = claim_check(claim, sum, words);
-  if (refused > 0) return refused;
+  enum s3_error refused = claim_check(claim, sum, words);
+  if (refused) return refused;
   choice->chosen = calloc(list->count, sizeof *choice->chosen);
   if (!choice->chosen) return S3E_SLOW_DOWN;
   choice->count = list->count;
   choice->attr_count = 0;
   refused = parts_pick(list, sum, parts, count, choice->chosen, words);
-  if (refused == 0) refused = size_check(parts, choice, claim, words);
-  if (refused == 0) refused = etag_compose(parts, choice);
-  if (refused == 0) refused = sum_choose(list, parts, claim, sum, choice, words);
-  if (refused == 0 && sum->demanded) refused = sums_listed_check(list, parts, choice, sum, words);
-  if (refused > 0) free(TAKE(choice->chosen));
+  if (!refused) refused = size_check(parts, choice, claim, words);
+  if (!refused) refused = etag_compose(parts, choice);
+  if (!refused) refused = sum_choose(list, parts, claim, sum, choice, words);
+  if (!refused && sum->demanded) refused = sums_listed_check(list, parts, choice, sum, words);
+  if (refused) free(TAKE(choice->chosen));
   return refused;
 }

@@ -15,6 +15,7 @@
 #define KOFN_SERVER_S3_UPLOAD_PART_LIST_H
 
 #include "codec/sum/checksum.h"
+#include "server/s3/format/error.h"
 #include "server/xml/read.h"
 #include "storage/object/upload/upload.h"
 #include "storage/protocol/upload_key.h"
@@ -51,7 +52,7 @@ struct s3_parts {
 };
 /* Parses the client's list. A client that sent a part again may list it again, and the last entry
  * of a number counts. */
-_must_check_ int s3_parts_read(struct slice xml, struct s3_parts *ret_parts);
+_must_check_ enum s3_error s3_parts_read(struct slice xml, struct s3_parts *ret_parts);
 void s3_parts_free(struct s3_parts *parts);
 
 /* What a request says of the whole object; slices with data == NULL where it does not. */
@@ -62,8 +63,10 @@ struct s3_parts_claim {
 
 /* Holds the list against the stored parts and fills `choice`, whose `chosen` the receiver frees. An
  * error has its message in `words`. */
-_must_check_ int s3_parts_choose(const struct s3_parts *list, const struct s3_parts_claim *claim,
-                                 const struct s3_upload_sum *sum, const struct upload_part *parts,
-                                 unsigned count, struct upload_choice *choice, char words[200]);
+_must_check_ enum s3_error s3_parts_choose(const struct s3_parts *list,
+                                           const struct s3_parts_claim *claim,
+                                           const struct s3_upload_sum *sum,
+                                           const struct upload_part *parts, unsigned count,
+                                           struct upload_choice *choice, char words[200]);
 
 #endif

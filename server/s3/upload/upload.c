@@ -126,7 +126,7 @@ static void create_done(void *arg, int err, const struct id128 *upload) {
 }
 
 /* Adds the attributes that belong to the upload, not to the object. */
-static int create_note(struct s3_op *op, const struct s3_upload *u) {
+static enum s3_error create_note(struct s3_op *op, const struct s3_upload *u) {
   const struct attr notes[] = {
       {SLICE_LIT(UPLOAD_ALGORITHM), slice_str(checksum_name(u->sum.kind))},
       {SLICE_LIT(UPLOAD_TYPE), slice_str(s3_upload_sum_type(&u->sum))},
@@ -137,7 +137,7 @@ static int create_note(struct s3_op *op, const struct s3_upload *u) {
   if (!u->sum.full && op->write.attr_count < ATTR_COUNT_MAX)
     op->write.attrs[op->write.attr_count++] =
         (struct attr){SLICE_LIT(UPLOAD_DEMANDED), SLICE_LIT("1")};
-  return 0;
+  return S3E_NONE;
 }
 
 void s3_upload_create(struct s3_op *op) {
@@ -148,15 +148,16 @@ void s3_upload_create(struct s3_op *op) {
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
-  int refused = s3_attrs_collect(op, req->headers, req->header_count, S3_ATTRS_ALL | S3_ATTRS_LOCK);
-  if (refused == 0 &&
+  enum s3_error refused =
+      s3_attrs_collect(op, req->headers, req->header_count, S3_ATTRS_ALL | S3_ATTRS_LOCK);
+  if (!refused &&
       s3_upload_sum_parse(http_header_find(req, "x-amz-checksum-algorithm"),
                           http_header_find(req, S3_CHECKSUM_TYPE), &u->sum, &words) < 0) {
     op->refusal = words;
     refused = S3E_INVALID_REQUEST;
   }
-  if (refused == 0) refused = create_note(op, u);
-  if (refused > 0)
+  if (!refused) refused = create_note(op, u);
+  if (refused)
     s3_answer_refusal(op, refused);
   else if (upload_create_start(op->s3->objects, &op->bucket, op->key, op->write.attrs,
                                op->write.attr_count, create_done, op) < 0)
