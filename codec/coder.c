@@ -1,6 +1,7 @@
 /* coder.c: see coder.h. */
 #include "codec/coder.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <isa-l/erasure_code.h>
 #include <stdlib.h>
@@ -36,6 +37,7 @@ int coder_open(struct coder *c, const uint8_t *coefficients, unsigned k, unsigne
   if (coder.is_xor) {
     for (unsigned i = 0; i < k * rows; i++)
       coder.inputs[i / k] |= (uint32_t)coefficients[i] << i % k;
+    assert(k > 0);
     coder.is_sum = rows == 1 && coder.inputs[0] == (UINT32_C(1) << (k - 1) << 1) - 1;
   } else {
     coder.tables = malloc((size_t)GF_TABLE_BYTES * k * rows);

@@ -7,6 +7,7 @@
  * of crc32c_fold.c: 512 bits of the message stand for their product with x^512 further on. */
 #include "codec/gf_kernel.h"
 
+#include <assert.h>
 #include <isa-l/erasure_code.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -202,6 +203,7 @@ TARGET_GF void gf_kernel_run(const uint64_t *products, unsigned k, unsigned rows
   p.out_summed = sums->out_summed;
   for (unsigned i = 0; i < k; i++) p.in_sums[i] = fold_begin(sums->in[i]);
   for (unsigned r = 0; r < rows; r++) p.out_sums[r] = fold_begin(sums->out[r]);
+  assert(rows >= 1 && rows <= GF_KERNEL_ROWS_MAX);
   gf_loops[rows - 1][1](&p, len);
   size_t folded = len / VEC_BYTES * VEC_BYTES;
   for (unsigned i = 0; i < k; i++)

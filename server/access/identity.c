@@ -49,7 +49,7 @@ void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1])
   hex_encode(hash, sizeof hash, out);
 }
 
-struct s3_identity *s3_identity_everybody(void) {
+struct s3_identity *s3_identity_unchecked(void) {
   struct s3_identity *i = s3_identity_new();
   if (!i) return NULL;
   snprintf(i->name, sizeof i->name, "anonymous");

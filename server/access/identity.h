@@ -41,7 +41,7 @@ _must_check_ int s3_identity_set_policy(struct s3_identity *i, const char *text,
 void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1]);
 /* Returns a reference to the identity that all requests have under server.anonymous. It may do
  * everything. */
-struct s3_identity *s3_identity_everybody(void);
+struct s3_identity *s3_identity_unchecked(void);
 
 /* Returns whether this user owns the bucket. An anonymous caller (NULL) owns none. */
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket);

@@ -146,12 +146,13 @@ static const char *document_check(const json_t *json) {
   json_t *value;
   if (!json_is_object(json)) return "Policies must be valid JSON and the first byte must be '{'";
   json_object_foreach((json_t *)(uintptr_t)json, name, value) {
-    if (strcmp(name, "Version") && strcmp(name, "Id") && strcmp(name, "Statement"))
+    if (strcmp(name, "Version") != 0 && strcmp(name, "Id") != 0 && strcmp(name, "Statement") != 0)
       return "Unknown field in the policy";
   }
   const json_t *version = json_object_get(json, "Version");
   const char *text = json_string_value(version);
-  if (version && (!text || (strcmp(text, VERSION_VARIABLES) && strcmp(text, "2008-10-17"))))
+  if (version &&
+      (!text || (strcmp(text, VERSION_VARIABLES) != 0 && strcmp(text, "2008-10-17") != 0)))
     return "The policy must contain a valid version string";
   return NULL;
 }

@@ -148,7 +148,8 @@ static bool number(struct slice text, double *ret) {
 static bool date(struct slice text, double *ret) {
   uint64_t ms;
   if (xml_timestamp(text, &ms) < 0) return number(text, ret);
-  *ret = (double)(ms / 1000);
+  uint64_t whole_seconds = ms / 1000;
+  *ret = (double)whole_seconds;
   return true;
 }
 

@@ -121,7 +121,7 @@ static void put_amz_headers(struct byte_writer *w, const struct sigv4_request *r
   unsigned count = 0;
   for (unsigned i = 0; i < r->header_count && count < HTTP_HEADERS_MAX; i++)
     if (slice_starts_with(r->headers[i].name, SLICE_LIT("x-amz-"))) found[count++] = &r->headers[i];
-  if (count > 1) qsort(found, count, sizeof *found, header_cmp);
+  if (count > 1) qsort(found, count, sizeof(const struct http_header *), header_cmp);
   for (unsigned i = 0; i < count; i++) {
     bool again = i > 0 && slice_eq(found[i]->name, found[i - 1]->name);
     if (again) {

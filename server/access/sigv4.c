@@ -303,6 +303,7 @@ void sigv4_signing_key(struct slice secret, struct slice date, struct slice regi
                        uint8_t ret_key[SHA256_LEN]) {
   uint8_t first[4 + 1024], key[SHA256_LEN];
   size_t len = MIN(secret.len, sizeof first - 4);
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
   memcpy(first, "AWS4", 4);
   if (len) memcpy(first + 4, secret.data, len);
   hmac_sha256(slice_of(first, 4 + len), date, key);

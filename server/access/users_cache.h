@@ -1,5 +1,5 @@
 /* users_cache.h: what this loop last read of access keys: bounded tables of those that exist and of
- * those that do not, with their age; and a limit on reads for keys that nobody has seen. Pure; the
+ * those that do not, with their age; and a limit on reads for keys in neither table. Pure; the
  * clock is the caller's.
  *
  * A flood of made-up keys fills the second table and uses up the second's reads; keys that are in

@@ -55,7 +55,7 @@ static void root_key_name(const struct users_root *r, char out[USERS_KEY_BYTES_M
 
 static void root_removed(void *arg, int err) {
   struct users_root *r = arg;
-  if (err < 0) log_info("server", "a key of nobody is left behind: %s", r->key.access_key);
+  if (err < 0) log_info("server", "a key without a user is left behind: %s", r->key.access_key);
   explicit_bzero(r->key.secret_key, sizeof r->key.secret_key);
 }
 

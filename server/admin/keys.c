@@ -192,7 +192,7 @@ static json_t *where_slot(const struct where_op *op, unsigned i) {
   if (err == 0)
     err = peer_rows_decode(slice_of(call->reply.body, call->reply.body_len), &op->place.bucket,
                            op->key, &rows);
-  if (err < 0)
+  if (err != 0)
     return json_pack("{s:i, s:o, s:s}", "slot", (int)i, "drive", admin_text(name), "error",
                      err_words(err));
   json_t *list = json_array();

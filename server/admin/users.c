@@ -69,7 +69,7 @@ static void account_error(struct account_op *op, int err) {
     case ERR_CONFLICT:
       account_words(op, 409,
                     op->change == CHANGE_CREATE ? "there is one of that name already"
-                                                : "somebody else changes it; try again");
+                                                : "another request is changing it; try again");
       return;
     case ERR_NO_SUCH_KEY:
       account_words(op, 404, op->is_key ? "no such key" : "no such user");

@@ -32,8 +32,6 @@
 #define FILES_OPEN_MAX 16
 #define CONFIG_BYTES_MAX 65536
 
-extern char **environ;
-
 static int random_port(uint16_t *ret_port) {
   for (int i = 0; i < PORT_TRIES; i++) {
     uint32_t r;
@@ -212,7 +210,7 @@ static int wait_ready(struct bench_cluster *c) {
 
 int bench_cluster_start(struct bench_cluster *c, const char *parent, unsigned hosts,
                         unsigned drives, const struct bench_pool *pools, unsigned pool_count) {
-  uint16_t ports[BENCH_HOSTS_MAX * PORTS_EACH];
+  uint16_t ports[BENCH_HOSTS_MAX * PORTS_EACH] = {0};
   *c = (struct bench_cluster){.hosts = 0};
   const char *tmp = parent ? parent : getenv("TMPDIR");
   snprintf(c->dir, sizeof c->dir, "%s/kofn-bench-XXXXXX", tmp ? tmp : "/tmp");

@@ -77,6 +77,7 @@ static int sample_loop(struct sample *s) {
 
 static void *sample_main(void *arg) {
   struct sample *s = arg;
+  /* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.Branch): a cell has at least one thread. */
   if (s->barrier) pthread_barrier_wait(s->barrier);
   uint64_t cpu = bench_thread_ns();
   s->begin_ns = bench_now_ns();

@@ -171,8 +171,8 @@ static void direct_xor3p_matrix(struct direct *self) {
 
 static int direct_plan_tables(const struct direct *self, struct direct_plan *plan,
                               uint8_t *coefficients) {
-  plan->tables =
-      malloc((size_t)GF_TABLE_BYTES_EACH * plan->source_count * MAX(plan->wanted_count, 1u));
+  plan->tables = malloc((size_t)GF_TABLE_BYTES_EACH * MAX(plan->source_count, 1u) *
+                        MAX(plan->wanted_count, 1u));
   if (!plan->tables) return -ENOMEM;
   (void)self;
   isal.init_tables((int)plan->source_count, (int)plan->wanted_count, coefficients, plan->tables);

@@ -124,8 +124,9 @@ static void load_finish(struct load_shared *s, uint64_t ns, struct bench_load_re
   size_t n = (size_t)MIN(s->requests, LATENCIES_MAX);
   qsort(s->latency_us, n, sizeof *s->latency_us, compare_latency);
   if (n > 0) {
-    r.p50_ms = s->latency_us[n / 2] / 1e3;
-    r.p99_ms = s->latency_us[n * 99 / 100] / 1e3;
+    size_t p50 = n / 2, p99 = n * 99 / 100;
+    r.p50_ms = s->latency_us[p50] / 1e3;
+    r.p99_ms = s->latency_us[p99] / 1e3;
   }
   memcpy(r.error, s->error, sizeof r.error);
   *ret = r;

@@ -274,7 +274,7 @@ int cmd_server(int argc, char **argv) {
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) ret = cmd_check_pools(s, &err);
   if (ret == 0) ret = users_check_config(s, &err);
-  if (ret < 0) {
+  if (ret != 0) {
     fprintf(stderr, "%s\n", err.text[0] ? err.text : err_words(ret));
     goto out;
   }

@@ -1,5 +1,6 @@
 /* users.c: `kofn user ...` and `kofn key ...`: users and access keys by way of a host's admin
  * port, which listens to this machine's processes of its own user, or root's, only. */
+#include <assert.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,7 +29,7 @@ const char cmd_key_help[] =
     "create prints the secret, this once. POLICY is readwrite (whatever the user may; the "
     "default), "
     "readonly,\n"
-    "or buckets: photos=readwrite,logs=readonly makes a key for these alone, whosever they are.\n"
+    "or buckets: photos=readwrite,logs=readonly makes a key for these alone, of any owner.\n"
     "An IAM policy in JSON, as \"$(cat FILE)\", takes away whatever it does not allow.\n"
     "A key that is disabled or removed stops within about a second, at every host. ADMIN and "
     "--json "
@@ -289,6 +290,7 @@ int cmd_key(int argc, char **argv) {
   if (!args_parse("key", argc, argv, &a)) return CMD_REFUSED;
   int refused = words_check("key", &a, &address);
   if (refused != CMD_OK) return refused;
+  assert(a.count > 0);
   if (strcmp(a.words[0], "list") == 0) return key_list(&a, address);
   if (strcmp(a.words[0], "create") == 0) return key_create(&a, address, a.words[1]);
   return change(&a, address, true, a.words[0], a.words[1]);

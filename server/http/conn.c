@@ -2,7 +2,7 @@
  *
  *   IDLE -> HEAD -> REQUEST -> (SKIP) -> IDLE ... -> LINGER -> closed
  *
- * Reading is on from the start and is stopped only where bytes arrive that nobody wants yet: the
+ * Reading is on from the start and is stopped only where bytes arrive before they are wanted: the
  * connection then offers no buffer, the transport reports UV_ENOBUFS without reading, and TCP
  * pushes back. A body that is pulled as fast as it comes therefore costs no read_stop at all.
  * While a handler works on a request whose body is over, up to HTTP_AHEAD_BYTES_MAX are read

@@ -1,4 +1,4 @@
-/* conn.h: what the files of the HTTP layer share; nobody else includes it.
+/* conn.h: what the files of the HTTP layer share. Internal to server/http/.
  *
  *   server.c  listener, accepted connections, the sweep of deadlines, drain, counters
  *   conn.c    one connection: reads, decides what happens next, closes

@@ -29,7 +29,7 @@ struct judged {
   uint64_t size, mtime_ms;
 };
 
-enum stage {
+enum phase {
   REST,
   LIST_BUCKETS,
   NEXT_BUCKET,
@@ -44,7 +44,7 @@ struct lifecycle {
   struct s3 *s3;
   struct object_layer *o;
   uint64_t day_ms;
-  enum stage stage;
+  enum phase phase;
   bool pending; /* a callback is owed */
   struct env_timer timer;
   struct bucket_info buckets[LIFECYCLE_BUCKETS];
@@ -88,8 +88,8 @@ static const struct bucket_info *bucket_at(const struct lifecycle *l) {
   return &l->buckets[l->bucket_next - 1];
 }
 
-static void lifecycle_soon(struct lifecycle *l, enum stage stage, uint64_t delay_ms) {
-  l->stage = stage;
+static void lifecycle_soon(struct lifecycle *l, enum phase phase, uint64_t delay_ms) {
+  l->phase = phase;
   env_timer_start(l->o->env, &l->timer, delay_ms);
 }
 
@@ -280,11 +280,11 @@ static void object_next(struct lifecycle *l) {
 static void walk_done(void *arg) {
   struct lifecycle *l = arg;
   l->pending = false;
-  lifecycle_soon(l, l->stage == WALK_VERSIONS ? WALK_UPLOADS : NEXT_BUCKET, 0);
+  lifecycle_soon(l, l->phase == WALK_VERSIONS ? WALK_UPLOADS : NEXT_BUCKET, 0);
 }
 
 static void walk_begin(struct lifecycle *l) {
-  bool versions = l->stage == WALK_VERSIONS;
+  bool versions = l->phase == WALK_VERSIONS;
   bool wanted = s3_lifecycle_is_about(l->settings->lifecycle) &
                 (versions ? S3_LIFECYCLE_VERSIONS : S3_LIFECYCLE_UPLOADS);
   if (versions && bucket_at(l)->versioning == VERSIONING_OFF) wanted = false;
@@ -320,7 +320,7 @@ static void lifecycle_advance(struct lifecycle *l) {
     lifecycle_end(l);
     return;
   }
-  switch (l->stage) {
+  switch (l->phase) {
     case REST:
     case LIST_BUCKETS:
       buckets_list(l, true);

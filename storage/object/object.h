@@ -297,7 +297,7 @@ _must_check_ int object_versions_start(struct object_layer *o,
                                        struct object_versions **ret_list);
 void object_versions_cancel(struct object_versions *list);
 
-/* ---- Buckets (PROTOCOL.md 12) ---- */
+/* ---- Buckets (docs/protocol.md 12) ---- */
 typedef void (*bucket_cb)(void *arg, int err, const struct bucket_info *info);
 /* Finds an ACTIVE bucket, or reports ERR_NO_SUCH_BUCKET, ERR_BUCKET_DELETING or ERR_UNAVAILABLE.
  * The answer may be a second old, or 60 s without a quorum unless `for_write` is set. The name need

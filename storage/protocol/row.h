@@ -1,4 +1,4 @@
-/* row.h: a version's metadata, and its bytes on disk and wire (PROTOCOL.md 3).
+/* row.h: a version's metadata, and its bytes on disk and wire (docs/protocol.md 3).
  *
  * A row is immutable and the same on all N drives. Its encoding ends with the CRC32C of bucket
  * uuid, key and the bytes before, so that a row under another key fails too. */
@@ -22,7 +22,7 @@
 #define MANIFEST_BYTES_MAX (1u << 20)
 
 /* ROW_KILLED: the version `op_id` of this key is deleted for good, wherever else rows of it may
- * stand (PROTOCOL.md 6, versions). It stands at the version that op_id names. */
+ * stand (docs/protocol.md 6, versions). It stands at the version that op_id names. */
 enum row_kind { ROW_PUT = 1, ROW_TOMB = 2, ROW_KILLED = 3 };
 
 /* A stored header ("content-type", "x-amz-meta-a") or a bucket's field ("uuid"). Names are lower

@@ -135,7 +135,7 @@ class Bench:
              state: str = "healthy") -> None:
         rounds: dict[str, list[Figures]] = {s.name: [] for s in those}
         for n in range(self.rounds):
-            for s in those if n % 2 == 0 else reversed(those):  # nobody always comes first
+            for s in those if n % 2 == 0 else reversed(those):  # no subject always comes first
                 rounds[s.name].append(self.step(s, method, size, connections))
         for s in those:
             cell = summary(rounds[s.name], rounds[base])

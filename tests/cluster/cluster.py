@@ -46,7 +46,7 @@ def _claim(port: int) -> socket.socket | None:
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports that nobody listens on, and that no client of ours can be given while a host is down."""
+    """Ports that no process listens on, and that no client of ours can be given while a host is down."""
     found: list[int] = []
     while len(found) < count:
         port = secrets.choice(PORTS)
@@ -277,7 +277,7 @@ class Cluster:
             time.sleep(0.05)
 
     def stop(self, sig: int = signal.SIGTERM) -> list[int]:
-        """Ends all hosts, also those that somebody started again by hand. Returns exit statuses."""
+        """Ends all hosts, also those that a user started again by hand. Returns exit statuses."""
         for h in self.hosts:
             if h.process and h.alive():
                 h.process.send_signal(signal.SIGCONT)
@@ -333,7 +333,7 @@ class Cluster:
             assert not said, f"{h.id} says: {said[:3]}\n{h.log_text()[-4000:]}"
 
     def say_state(self) -> None:
-        """What each host says of itself, for somebody who reads why a test failed."""
+        """What each host says of itself, to show why a test failed."""
         for h in self.hosts:
             for path in ("/admin/v1/status", "/metrics"):
                 try:

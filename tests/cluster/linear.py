@@ -9,13 +9,13 @@ A key is a register that holds a value or nothing (None). An operation is (start
     exists   saw that there is something (a refused create)
     differs  saw that there is something, and not `value` (a refused swap)
 
-Not `sure`: nobody knows whether it took effect; it may do so at any time after its start, or never.
+Not `sure`: it is unknown whether it took effect; it may do so at any time after its start, or never.
 """
 from typing import NamedTuple
 
 FOREVER = float("inf")
 STATES_MAX = 400_000
-UNSEEN = "(a value that nobody saw)"
+UNSEEN = "(a value that no read saw)"
 LOOKS = ("read", "exists", "differs")
 
 
@@ -48,7 +48,7 @@ def _step(op, state):
 
 
 def relevant(ops):
-    """The same history with one name for all values that nobody saw, and without the unsure writes of such values where
+    """The history with one name for all values that no read saw, and without the unsure writes of such values where
     nothing else could have noticed them."""
     seen = {op.value for op in ops if op.kind in ("read", "differs")} | {op.value[0] for op in ops if op.kind == "swap"}
     noticed = any(op.kind in ("exists", "create", "differs") for op in ops)

@@ -81,14 +81,14 @@ class Race:
 
     @staticmethod
     def false_412(key, client):
-        """Nobody deletes here: where a 412 was right, there is an object from then on."""
+        """No client deletes here: where a 412 was right, there is an object from then on."""
         status, _, body = client.ask("GET", key)
         if status not in (200, 503):
             return f"{key}: {client.host.id} said 412, and to a GET {status} {body[:60]!r}"
         return None
 
     def violation(self, key, winners, unsure):
-        """A client that got 503 may have won without knowing, but then nobody else is told 200."""
+        """A client that got 503 may have won without knowing, but then no other client is told 200."""
         if len(winners) > 1:
             return f"{key}: {len(winners)} clients got 200"
         allowed = set(winners.values()) or set(unsure.values())

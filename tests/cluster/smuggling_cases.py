@@ -184,11 +184,11 @@ take("a length with zeros in front", put("Content-Length: 000@L") + "@S", stored
 take("a length with blanks around", put("Content-Length:   @L  ") + "@S", stored="@S")
 take("a length with tabs around", put("Content-Length:\t@L\t") + "@S", stored="@S", either=True)
 take("requests in a body", put("Content-Length: @L") + "@S", stored="@S")
-take("requests in a body that nobody asked for: GET", get("GET /smuggle/one HTTP/1.1", "Content-Length: @L") + "@S")
-take("requests in a body that nobody asked for: HEAD", get("HEAD /smuggle/one HTTP/1.1", "Content-Length: @L") + "@S",
+take("requests in an unexpected body: GET", get("GET /smuggle/one HTTP/1.1", "Content-Length: @L") + "@S")
+take("requests in an unexpected body: HEAD", get("HEAD /smuggle/one HTTP/1.1", "Content-Length: @L") + "@S",
      method="HEAD")
-take("requests in a body that nobody asked for: DELETE", get("DELETE @T HTTP/1.1", "Content-Length: @L") + "@S", 204)
-take("requests in a body that nobody asked for: POST", get("POST @T HTTP/1.1", "Content-Length: @L") + "@S", 405)
+take("requests in an unexpected body: DELETE", get("DELETE @T HTTP/1.1", "Content-Length: @L") + "@S", 204)
+take("requests in an unexpected body: POST", get("POST @T HTTP/1.1", "Content-Length: @L") + "@S", 405)
 
 # ---- Transfer-Encoding: RFC 9112, 6.1 and 6.3 ----
 for lines in ((FIVE, TE), (TE, FIVE), ("Content-Length: 0", TE), (TE, "Content-Length: 0"),
@@ -226,9 +226,9 @@ take("coding '\\tchunked'", put("Transfer-Encoding:\tchunked") + S_CHUNK, stored
 take("TE is no Transfer-Encoding", put("Content-Length: @L", "TE: chunked", "Connection: TE") + "@S", stored="@S")
 take("X-Transfer-Encoding is none either", put("Content-Length: @L", "X-Transfer-Encoding: chunked") + "@S",
      stored="@S")
-take("chunks that nobody asked for: GET", get("GET /smuggle/one HTTP/1.1", TE) + S_CHUNK, lags=True)
-take("chunks that nobody asked for: HEAD", get("HEAD /smuggle/one HTTP/1.1", TE) + S_CHUNK, method="HEAD", lags=True)
-take("chunks that nobody asked for: DELETE", get("DELETE @T HTTP/1.1", TE) + S_CHUNK, 204, lags=True)
+take("unexpected chunks: GET", get("GET /smuggle/one HTTP/1.1", TE) + S_CHUNK, lags=True)
+take("unexpected chunks: HEAD", get("HEAD /smuggle/one HTTP/1.1", TE) + S_CHUNK, method="HEAD", lags=True)
+take("unexpected chunks: DELETE", get("DELETE @T HTTP/1.1", TE) + S_CHUNK, 204, lags=True)
 
 # ---- chunks: RFC 9112, 7.1 ----
 for bad in ("0x5", "+5", "-5", " 5", "5 ", "5\t", "\t5", "5\x0b", "", "g", "x", "5.", "5,5", "5_", "5\x00", "\x005",

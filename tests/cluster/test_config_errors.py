@@ -426,11 +426,11 @@ def environment(cfg, text):
     cfg.write(text)
     shown = printed(cfg, {"KOFN_SERVER_S3_LISTEN": "127.0.0.1:1234", "KOFN_DRIVE_TRASH_DELAY": "5s",
                           "KOFN_SERVER_HOST": "n2",
-                          "KOFN_POOLS_0_STRIPE_UNIT": "128KiB", "KOFN_USERS_0_NAME": "somebody",
+                          "KOFN_POOLS_0_STRIPE_UNIT": "128KiB", "KOFN_USERS_0_NAME": "anna",
                           "KOFN_DEFAULT_POOL": "default",
                           "KOFN_HOSTS_1_ADDRESS": "elsewhere:9", "KOFN_SERVICE_HOST": "left alone", "KOFN_TEST_X": "1"})
     for words in ('s3_listen: "127.0.0.1:1234"', "trash_delay: 5s", '  host: "n2"', "stripe_unit: 128KiB",
-                  'name: "somebody"', 'address: "elsewhere:9"'):
+                  'name: "anna"', 'address: "elsewhere:9"'):
         assert words in shown, f"{words} not in\n{shown}"
     cfg.write(re.sub(r"  secret: .*\n", "", re.sub(r"users:\n(  .*\n)+", "users: []\n", text)))
     cfg.accepted({"KOFN_CLUSTER_SECRET": "0123456789abcdef", "KOFN_ROOT_ACCESS_KEY": "root-key",

@@ -1,7 +1,7 @@
-"""A gateway that dies after exactly n drives have accepted: rows C1 to C4 of PROTOCOL.md 8.
+"""A gateway that dies after exactly n drives have accepted: rows C1 to C4 of docs/protocol.md 8.
 
 Seven hosts with one drive each, so that a key's six drives can all lie on other hosts than its gateway. The gateway
-runs with KOFN_TEST_STOP_AFTER_ACCEPTS=n, is killed once n drives hold the row, and nobody ever answers its client. What
+runs with KOFN_TEST_STOP_AFTER_ACCEPTS=n, is killed once n drives hold the row, and never answers its client. What
 the key holds then is decided by counting: s drives in sight with the row, r drives in sight, W.
 
     s >= W                  chosen: the new value
@@ -12,7 +12,7 @@ The first to ask is a GET, a HEAD, a list or a conditional PUT, each on keys of 
 one down that has no row, and with one down that has it. Afterwards every other gateway must say the same, with the
 drive back and once the undecided rows are gone too. The new value never goes away again. One thing may differ on a slow
 machine: a drive that does not answer in time counts as down, and a row that k drives hold can then still be rolled
-forward after a GET said old, until it is discarded. Nobody was told of that PUT, so this is right; it is counted.
+forward after a GET said old, until it is discarded. No client was told of that PUT, so this is right; it is counted.
 """
 import hashlib
 import os
@@ -93,7 +93,7 @@ class Crash:
         """Slots whose drive has the dead gateway's row."""
         return [s["slot"] for s in self.slots(key.name) if any(r["size"] == len(key.new) for r in s.get("rows", ()))]
 
-    # ---- the PUT that nobody finishes ----
+    # ---- the PUT that its gateway abandons ----
     def put_unfinished(self, key):
         s = socket.create_connection(("127.0.0.1", self.gateway.s3_port), timeout=WAIT_S)
         head = f"PUT /{BUCKET}/{key.name} HTTP/1.1\r\nHost: x\r\nContent-Length: {len(key.new)}\r\n"

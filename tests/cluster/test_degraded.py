@@ -56,7 +56,7 @@ class Degraded:
         return a
 
     def set_down(self, down):
-        """Exactly these hosts are dead, and everybody else knows."""
+        """Exactly these hosts are dead, and all others know it."""
         started = [h for h in self.c.hosts if h not in down and not h.alive()]
         for h in down:
             h.kill()
@@ -205,7 +205,7 @@ class Degraded:
 
     @staticmethod
     def names(hosts):
-        return "+".join(h.id for h in hosts) or "nobody"
+        return "+".join(h.id for h in hosts) or "no host"
 
     def run(self):
         for size in sizes(self.k):

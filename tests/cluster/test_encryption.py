@@ -116,7 +116,7 @@ def nothing_in_clear(c):
     open_upload.put(2, of(2000))
     expect(c.put(B, "clear/small", of(4000, CLEAR)), 200)
     expect(c.put(B, "clear/large", of(300 * KIB, CLEAR)), 200)
-    # What was encrypted stays so where a copy says nothing, and where somebody changes its tags.
+    # What was encrypted stays so where a copy says nothing, and where a client changes its tags.
     says(expect(c.request("PUT", f"/{B}/copy", headers={"x-amz-copy-source": f"{B}/kms/4000"}), 200), S3)
     objects["copy"] = of(4000), {}
     expect(c.request("PUT", f"/{B}/copy?tagging",

@@ -2,7 +2,7 @@
 
 The failing disk is a library in front of libc's fdatasync and fsync: EIO below one directory while a file exists. What
 was acknowledged before, during and after reads back; the host serves its other drive; and the failure is remembered in
-the state directory: a restart does not bring the drive back, with whatever the disk says by then (PROTOCOL.md 7).
+the state directory: a restart does not bring the drive back, with whatever the disk says by then (docs/protocol.md 7).
 """
 import os
 import pathlib
@@ -134,7 +134,7 @@ def run(directory):
         print(f"ok: {objects.check()} acknowledged objects read back at every host with the drive away")
 
         before = drive_of(host, "n1/d1")["rows"]
-        trigger.unlink()  # the disk is well again: nobody knows what it has lost
+        trigger.unlink()  # the disk is well again: the host cannot know what it has lost
         for _ in range(3):
             assert objects.put(c.hosts[1]) == 200
         assert not drive_of(host, "n1/d1")["up"] and drive_of(host, "n1/d1")["rows"] == before

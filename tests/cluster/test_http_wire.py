@@ -81,7 +81,7 @@ def credentials(c):
             with Wire(c.hosts[0].s3_port) as w:
                 w.send(head(method, target, *lines, "Content-Length: 3") + b"abc")
                 a = w.answer()
-                if not lines and target.startswith("/no-such"):  # nobody's question about nothing: as S3 answers it
+                if not lines and target.startswith("/no-such"):  # an anonymous request: as S3 answers it
                     assert (a.status, a.code()) == (404, "NoSuchBucket"), a
                     continue
                 assert (a.status, a.code()) == (status, code), \
@@ -212,7 +212,7 @@ def expect_continue(c):
                 w.send(head("PUT", target, *auth, *(lines or []), f"Content-Length: {size}", "Expect: 100-continue"))
                 a = w.answer()
                 assert (a.status, a.code()) == (status, code), f"{target} {lines}: {a}, expected {status} {code}"
-                # Nobody can tell whether the body follows: the connection must not be used again.
+                # The server cannot tell whether the body follows: the connection must not be used again.
                 assert a.headers.get("connection") == "close" and w.data == b"" and w.is_closed(), a.headers
     expect(c.get(BUCKET, "refused"), 404, "NoSuchKey")
     with Wire(c.hosts[0].s3_port) as w:

@@ -89,7 +89,7 @@ class Hung:
         self.go_on(hung)
         for key, body in new.items():
             a = until(f"GET {key}", partial(self.c.get, BUCKET, key), 200)
-            assert a.body in (self.objects[key], body), f"{key}: {len(a.body)} bytes that nobody wrote"
+            assert a.body in (self.objects[key], body), f"{key}: {len(a.body)} bytes that no client wrote"
         self.settle(new)
         self.check(self.c.hosts, "all go on")
         print("they go on: each such key has one of its two values, the same from every host")
@@ -104,7 +104,7 @@ class Hung:
             time.sleep(0.1)
         for key, body in new.items():
             a = until(f"GET {key}", partial(self.c.get, BUCKET, key), 200)
-            assert a.body in (self.objects[key], body), f"{key}: {len(a.body)} bytes that nobody wrote"
+            assert a.body in (self.objects[key], body), f"{key}: {len(a.body)} bytes that no client wrote"
             self.objects[key] = a.body
 
 

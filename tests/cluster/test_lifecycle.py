@@ -136,7 +136,7 @@ def markers(c):
 
 
 def uploads(c):
-    """Uploads that nobody completes are aborted, by prefix"""
+    """Uploads that no client completes are aborted, by prefix"""
     c.make_bucket("uploads")
     abort = "<Rule><ID>u</ID><Filter><Prefix>old/</Prefix></Filter><Status>Enabled</Status>" \
             "<AbortIncompleteMultipartUpload>" \

@@ -143,7 +143,7 @@ def remove(cluster, model, host, keys):
 
 
 def while_dead(cluster, host, act):
-    """Acts while a host is dead; nobody waits for it meanwhile."""
+    """Acts while a host is dead; no gateway waits for it meanwhile."""
     host.kill()
     gateway = next(h for h in cluster.hosts if h is not host)
     cluster.wait_sight(gateway, [host], up=False)
@@ -172,7 +172,7 @@ def diverge(cluster, model, numbers):
 
 
 def set_down(cluster, down):
-    """Exactly `down` are dead, and everybody alive knows."""
+    """Exactly `down` are dead, and all living hosts know it."""
     alive = [h for h in cluster.hosts if h not in down]
     started = [h for h in alive if not h.alive()]
     for h in down:

@@ -132,7 +132,7 @@ def slow_streams(c):
 
 
 def given_back(c):
-    """Buffers are given back when nobody wants them"""
+    """Buffers are given back when no request wants them"""
     last = []
 
     def small():
@@ -143,7 +143,7 @@ def given_back(c):
 
 
 def idle_connections(c):
-    """500 idle connections cost little, and nobody is shut out"""
+    """500 idle connections cost little, and no client is shut out"""
     host = c.hosts[0]
     before = own_memory(host)
     with_head = head("GET", f"/{BUCKET}/small", auth_line(c))

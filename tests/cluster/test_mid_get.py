@@ -99,7 +99,7 @@ class Stage:
         except (Reset, CleanEnd) as e:
             raise AssertionError(f"{self.c.pool}, {what}: {type(e).__name__} after {e} of {len(self.body)} "
                                  f"bytes") from e
-        words = ", ".join(f"{h.id} at {share:.0%}" for h, share in zip(hosts, shares, strict=True)) or "nobody away"
+        words = ", ".join(f"{h.id} at {share:.0%}" for h, share in zip(hosts, shares, strict=True)) or "no host away"
         print(f"{self.c.pool}, {what} ({words}): all {count} bytes are right")
 
     def back(self, hosts):

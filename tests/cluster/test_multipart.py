@@ -319,7 +319,7 @@ def versions(c):
 
 
 def races(c):
-    """Completed twice at once, and completed while aborted: one outcome, the same for everybody"""
+    """Completed twice at once, and completed while aborted: one outcome, the same for all clients"""
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         for i in range(12):
             up = Upload(c, "one", f"race/{i}")

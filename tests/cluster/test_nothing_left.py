@@ -120,7 +120,7 @@ def clients_that_go(c):
                             pass
                     w.reset() if way == "reset" else w.close()
                     count += 1
-    # 100-continue was asked for, the head ends, and nobody is there any more.
+    # 100-continue was asked for, the head ends, and the client is gone.
     for key in ("small", "big"):
         with Wire(c.hosts[0].s3_port) as w:
             w.send(head("PUT", f"/{BUCKET}/{key}", auth_line(c), f"Content-Length: {BIG}", "Expect: 100-continue"))
@@ -220,7 +220,7 @@ def too_few(c, before):
             expect(c.put(BUCKET, key, body, headers=lines), 503)
         expect(c.delete(BUCKET, key), 503)
         a = c.get(BUCKET, key)
-        expect(a, 503)  # also for what never was: nobody can know
+        expect(a, 503)  # also for what never was: the gateway cannot know
         assert int(a.headers["Retry-After"]) >= 1
     expect(c.request("PUT", "/too-few"), 503)
     expect(c.request("DELETE", f"/{BUCKET}"), 503)

@@ -1,4 +1,4 @@
-"""test_older_versions.py: tags and ACLs of any version can change, and everybody sees it: whoever reads, policies,
+"""test_older_versions.py: tags and ACLs of any version can change, and all of these see it: readers, policies,
 copies and lifecycle rules; also when that version is the newest again, and while a bucket begins with it; on three
 hosts."""
 import itertools
@@ -83,21 +83,21 @@ def opened(c):
     """The ACL of an older version lets others read that version alone, until it is private again"""
     b = made(c, "opened", headers={"x-amz-object-ownership": "ObjectWriter"})
     ids = [put(c, f"{b}/k", b"%d" % i) for i in range(3)]
-    nobody = {"auth": False}
+    anonymous = {"auth": False}
     ask(c, "PUT", f"{b}/k?acl&versionId={ids[1]}", headers={"x-amz-acl": "public-read"})
     for _ in c.hosts:
-        assert ask(c, "GET", f"{b}/k?versionId={ids[1]}", **nobody).body == b"1"
+        assert ask(c, "GET", f"{b}/k?versionId={ids[1]}", **anonymous).body == b"1"
         for path in (f"{b}/k", f"{b}/k?versionId={ids[0]}", f"{b}/k?versionId={ids[2]}"):
-            ask(c, "GET", path, status=403, code="AccessDenied", **nobody)
+            ask(c, "GET", path, status=403, code="AccessDenied", **anonymous)
     assert b"AllUsers" in ask(c, "GET", f"{b}/k?acl&versionId={ids[1]}").body
     assert b"AllUsers" not in ask(c, "GET", f"{b}/k?acl").body
     ask(c, "PUT", f"{b}/k?tagging&versionId={ids[1]}", tagging(a=1))  # in the same register
-    ask(c, "GET", f"{b}/k?versionId={ids[1]}", **nobody)
+    ask(c, "GET", f"{b}/k?versionId={ids[1]}", **anonymous)
     ask(c, "DELETE", f"{b}/k?versionId={ids[2]}", status=204)
-    ask(c, "GET", f"{b}/k", **nobody)
+    ask(c, "GET", f"{b}/k", **anonymous)
     ask(c, "PUT", f"{b}/k?acl", headers={"x-amz-acl": "private"})
     for _ in c.hosts:
-        ask(c, "GET", f"{b}/k", status=403, **nobody)
+        ask(c, "GET", f"{b}/k", status=403, **anonymous)
     assert tags(c, f"{b}/k") == {"a": "1"}
 
 

@@ -134,7 +134,7 @@ def other_name_and_membership(c, n3):
         n3.start()
         both_say(c, marks, n3, words, what)
         assert n3.kill(signal.SIGTERM) == 0
-        assert not list(n3.drives[0].iterdir()), "a directory was formatted for nobody"
+        assert not list(n3.drives[0].iterdir()), "a directory was formatted for a refused host"
         back(c, n3, "own")
         n3.config.write_text(text)
         whole_again(c, n3)

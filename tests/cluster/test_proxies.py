@@ -157,7 +157,7 @@ class Proxied:
             self.ids.add(i)
 
     def in_step(self, what):
-        """The second client asks for what nobody else asks for."""
+        """The second client asks for what no other client asks for."""
         self.count += 1
         i, body = self.turns.randrange(IDS), f"{self.name} {self.count}".encode()
         try:
@@ -252,7 +252,7 @@ def puts_and_gets(p):
 
 
 def early_answers(p):
-    """Answers in front of bodies that nobody reads: short ones are skipped, long ones end the connection."""
+    """Answers in front of unread bodies: short ones are skipped, long ones end the connection."""
     for size in (10, 100000, MIB, 4 * MIB):
         data = b"GET / HTTP/1.1\r\n\r\n" * (size // 18 + 1)
         for extra, sent in ((f"Content-Length: {len(data)}", data),

@@ -17,7 +17,7 @@ turn = itertools.count()
 
 
 def ask(c, method, path, body=None, status=200, code=None, user="ann", acl=None, headers=None, **kw):
-    """One request by ann, or somebody else; each goes to another host than the one before."""
+    """One request by ann, or another user; each goes to another host than the one before."""
     headers = (headers or {}) | ({"x-amz-acl": acl} if acl else {})
     who = {"auth": False} if user is None else {"user": user}
     return expect(c.request(method, path, body, host=next(turn) % len(c.hosts), headers=headers, **who, **kw), status,
@@ -52,7 +52,7 @@ def made(c, name, ownership="ObjectWriter", **kw):
 
 
 def canned(c):
-    """What each canned ACL of a bucket and of an object allows another user, and nobody"""
+    """What each canned ACL of a bucket and of an object allows another user, and an anonymous client"""
     b = made(c, "canned", acl="public-read-write")
     who = ids(c)
     assert (grants(ask(c, "GET", f"{b}?acl"))
@@ -63,10 +63,10 @@ def canned(c):
     ask(c, "GET", b, user=None, status=403, code="AccessDenied")
     ask(c, "GET", b, user="bob")
     ask(c, "PUT", f"{b}/no", b"x", user="bob", status=403, code="AccessDenied")
-    for acl, bob, nobody in (("private", 403, 403), ("public-read", 200, 200), ("authenticated-read", 200, 403)):
+    for acl, bob, anonymous in (("private", 403, 403), ("public-read", 200, 200), ("authenticated-read", 200, 403)):
         ask(c, "PUT", f"{b}/key", b"x", acl=acl)
         ask(c, "GET", f"{b}/key", user="bob", status=bob)
-        ask(c, "GET", f"{b}/key", user=None, status=nobody)
+        ask(c, "GET", f"{b}/key", user=None, status=anonymous)
     ask(c, "PUT", f"{b}/key", b"x", acl="log-delivery-write", status=400, code="AccessControlListNotSupported")
     ask(c, "PUT", f"{b}/key", b"x", acl="odd", status=400, code="InvalidArgument")
 

@@ -77,7 +77,7 @@ def signed(c, fields, conditions=None, expiration=None, **kw):
 
 
 def both_versions(c):
-    """Forms signed with version 2 and 4; nobody's and forged ones are refused"""
+    """Forms signed with version 2 and 4; anonymous and forged ones are refused"""
     policy = policy_of(WHOLE)
     expect(post(c, multipart([("key", "v2")] + sign_v2(c, policy))), 204)
     fields = v4_fields(c)

@@ -1,5 +1,5 @@
 """test_s3_settings.py: what a bucket can be told: tags, CORS, policies, ACLs, public access block, ownership, lifecycle
-documents; who may do what by them, with another user and with nobody; and what is refused. On three hosts, each request
+documents; who may do what by them, with another user and anonymously; and what is refused. On three hosts, each request
 to another one."""
 import base64
 import hashlib
@@ -233,7 +233,7 @@ def set_policy(c, name, *args, **kw):
 
 
 def strangers(c):
-    """Another user, and nobody: refused, unless the bucket's policy lets them in"""
+    """Another user, and an anonymous client: refused, unless the bucket's policy lets them in"""
     b = bucket(c, "mine", user="ann")
     sub(c, "PUT", f"{b}/key", b"x", user="ann")
     everything = (("GET", "/key"), ("HEAD", "/key"), ("GET", "/none"), ("PUT", "/key"), ("DELETE", "/key"), ("GET", ""),
@@ -276,7 +276,7 @@ def strangers(c):
     assert texts(sub(c, "GET", f"{b}?policyStatus", user="ann"), "IsPublic") == ["true"]
     sub(c, "PUT", f"{b}?policy", policy("mine", "*", effect="Deny"), status=204, user="ann")
     sub(c, "GET", f"{b}/key", status=403, code="AccessDenied", user="ann")
-    sub(c, "GET", f"{b}?policy", user="ann")  # who locked everybody out can still mend it
+    sub(c, "GET", f"{b}?policy", user="ann")  # an owner who denied all users can still mend it
     sub(c, "DELETE", f"{b}?policy", status=204, user="ann")
     assert sub(c, "GET", f"{b}/key", user="ann").body == b"x"
 

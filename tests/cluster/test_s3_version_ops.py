@@ -22,7 +22,7 @@ def put(c, key, body, **kw):
 
 
 def other(version):
-    """An id like it that nobody was given"""
+    """An id like it that no version has"""
     return version[:-1] + ("0" if version[-1] != "0" else "1")
 
 

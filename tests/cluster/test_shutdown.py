@@ -59,7 +59,7 @@ def slow_pair(c, host, key):
 
 
 def finishes(c):
-    """A slow PUT and a slow GET are finished after SIGTERM; nobody else is let in"""
+    """A slow PUT and a slow GET are finished after SIGTERM; no other client is let in"""
     host = c.hosts[0]
     put, get = slow_pair(c, host, "finished")
     waiting = Wire(host.s3_port)

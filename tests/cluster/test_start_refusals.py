@@ -137,7 +137,7 @@ def test_wrong_directories(c):
     shutil.rmtree(state)
     os.rename(c.dir / "state-aside", state)
     (da / "holiday.jpg").write_bytes(b"x")
-    refused(c, "a directory with somebody's files", [str(da), "not empty", "no drive of kofn"])
+    refused(c, "a directory with foreign files", [str(da), "not empty", "no drive of kofn"])
     shutil.rmtree(da)
     da.write_text("a file")
     refused_or_without(c, a, da, "not a directory")
@@ -310,7 +310,7 @@ def test_permissions(directory):
         os.chown(state, uid, uid)
     else:
         os.chmod(d, 0o555)
-    for mode, what in ((0o755, "a drive directory that belongs to somebody else"), (0o700, "one that is closed to us")):
+    for mode, what in ((0o755, "a drive directory that belongs to another user"), (0o700, "one that is closed to us")):
         if os.getuid() == 0:
             os.chmod(d, mode)
         before = tree(directory)
@@ -325,7 +325,7 @@ def test_permissions(directory):
 
 
 def test_first_start(directory):
-    """A first start with one host's directory not empty: nobody formats anything."""
+    """A first start with one host's directory not empty: no host formats anything."""
     with Cluster(directory, hosts=3, pool="2+1") as c:
         (c.hosts[1].drives[0] / "file").write_text("precious")
         before = disk(c)[0]

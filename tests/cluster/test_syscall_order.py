@@ -1,4 +1,4 @@
-"""The system calls of one PUT, recorded with strace, against PROTOCOL.md 7.
+"""The system calls of one PUT, recorded with strace, against docs/protocol.md 7.
 
 On every drive: the chunk file is written and synced, then its directory is synced, then the transaction that holds the
 row is committed (pages written, index synced, meta page written through the descriptor that syncs by itself). Only when

@@ -107,7 +107,7 @@ def life(c):
     assert again["canonical_id"] != anna["canonical_id"]
     expect(Key(c, "anna").ask("GET", "/annas/k"), 403, "AccessDenied")  # another one of that name
     expect(c.get("annas", "k"), 200)  # root's to deal with
-    for words in (("key", "disable", "NOSUCHKEY"), ("user", "disable", "nobody"), ("key", "create", "nobody"),
+    for words in (("key", "disable", "NOSUCHKEY"), ("user", "disable", "unknown"), ("key", "create", "unknown"),
                   ("user", "rm", "root"), ("key", "rm", c.access_key), ("key", "create", "anna", "--policy", "all")):
         kofn(c, *words, status=1)
     for words in (("user",), ("key", "make", "x"), ("user", "add", "a", "b", "c"), ("key", "list", "--user")):

@@ -383,7 +383,7 @@ class Workload:
         wait_for_rest(self.c, without)
         again = self.final_reads(hosts=[self.c.hosts[-1]])
         flipped = [key for key in found if found[key] != again[key]]
-        assert not flipped, f"changed though nobody wrote: {[(k, found[k], again[k]) for k in flipped[:5]]}"
+        assert not flipped, f"changed without a write: {[(k, found[k], again[k]) for k in flipped[:5]]}"
         say("ok: no undecided row and no connection is left, and what was unknown stays as it was seen")
         return found
 
@@ -398,7 +398,7 @@ class Workload:
 
 
 def drives_at_rest(c, without=()):
-    """What must be gone once nobody asks for anything: undecided rows and buffers in use."""
+    """What must be gone once no client asks for anything: undecided rows and buffers in use."""
     left = []
     for host in (h for h in c.hosts if h not in without):
         text = host.request_admin("GET", "/metrics")[1].decode()
@@ -417,7 +417,7 @@ def wait_for_rest(c, without=(), timeout=90):
 
 
 def held_open(c):
-    """Files that hosts have open: a chunk file among them is a stage (or being read), another one is nobody's."""
+    """Files that hosts have open: a chunk file among them is a stage (or being read), another one is an orphan."""
     found = set()
     for host in c.hosts:
         for fd in os.scandir(f"/proc/{host.pid}/fd") if host.alive() else ():
@@ -430,7 +430,7 @@ def held_open(c):
 
 def words_for(c, drive, files):
     opened = held_open(c)
-    return ", ".join(f"{f} ({size} bytes, {'held open' if os.path.join(drive, f) in opened else 'nobody has it open'})"
+    return ", ".join(f"{f} ({size} bytes, {'held open' if os.path.join(drive, f) in opened else 'not open'})"
                      for f, size in list(files.items())[:3])
 
 

@@ -58,7 +58,7 @@ class Tree:
             source = SOURCE / name
             copy = shutil.copytree if source.is_dir() else shutil.copy2
             copy(source, self.dir / name)
-        # Whoever checked out with another umask has such files.
+        # A checkout made with another umask has such files.
         for path in (self.dir / "docker").iterdir():
             path.chmod(0o600)
 

@@ -62,6 +62,7 @@ static inline size_t fuzz_piece(struct fuzz_rand *r, size_t left) {
 
 /* A copy that ends exactly where a sanitizer looks. The caller frees. */
 static inline uint8_t *fuzz_copy(struct slice s) {
+  /* NOLINTNEXTLINE(clang-analyzer-optin.portability.UnixAPI): ASan needs the exact size, even 0. */
   uint8_t *copy = malloc(s.len);
   FUZZ_CHECK(copy || s.len == 0);
   if (s.len) memcpy(copy, s.data, s.len);

@@ -1,5 +1,5 @@
 /* fuzz_policy.c: access policies: whatever is taken can be asked anything and answers the same
- * twice; what was refused says why; a policy that is public lets everybody in or has a condition.
+ * twice; what was refused says why; a policy that is public admits all users or has a condition.
  */
 #include "config/base/err.h"
 #include "server/access/policy.h"

@@ -76,7 +76,7 @@ static void policy(struct slice in) {
   struct form_policy got;
   int refused = form_policy_check(&args, &got);
   if (refused == 0) {
-    /* Whoever is let in was named: by a condition on each. */
+    /* A policy that passes has an expiration and conditions. */
     FUZZ_CHECK(memmem(text, in.len, "xpiration", 9) && memmem(text, in.len, "onditions", 9));
     FUZZ_CHECK(got.min <= got.max || got.max != UINT64_MAX);
   } else {

@@ -1,7 +1,8 @@
-/* fuzz_state_json.c: state.json of a host's state directory, as somebody may have edited it.
+/* fuzz_state_json.c: state.json of a host's state directory, as an operator may have edited it.
  *
  * state_dir.c is compiled in, for what parses is private there; no file is touched. What is taken
  * lies within its limits and, written and read again, says the same. */
+/* NOLINTNEXTLINE(bugprone-suspicious-include): its parsers are static. */
 #include "storage/cluster/state_dir.c"
 #include "tests/fuzz/fuzz.h"
 

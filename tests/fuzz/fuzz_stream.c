@@ -1,4 +1,4 @@
-/* fuzz_stream.c: a connection between hosts, from its first byte on: staging, frames, handshake,
+/* fuzz_stream.c: a connection between hosts, from its first byte on: inbox, frames, handshake,
  * bulk.
  *
  * The real storage/net/stream*.c and handshake.c run over fake_uv. The input is a list of frames in

@@ -191,7 +191,7 @@ void bucket_settings_change(struct object_layer *o, const struct bucket_info *bu
   int err = edit(arg, (struct slice){NULL, 0}, &document);
   s3_objects_note("configure", slice_str(bucket->name), (struct slice){0}, document.len);
   byte_writer_free(&document);
-  if (!arg) return; /* nobody waits for it */
+  if (!arg) return; /* The caller does not wait for it. */
   struct bucket_task *t = bucket_start(slice_str(bucket->name), arg);
   t->cb = cb;
   if (t->err == 0) t->err = err;

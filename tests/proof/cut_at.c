@@ -11,7 +11,7 @@
  * kofn that forgets this step, to show that the suite notices.
  *
  * CUT_REPLY is the first bytes that leave through a socket after a transaction was committed: what
- * tells somebody that an ACCEPT, a PROMISE or a whole request is durable. */
+ * tells a peer that an ACCEPT, a PROMISE or a whole request is durable. */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
 #endif
@@ -107,7 +107,7 @@ static void shut_down(const char *root) {
   if (fd < 0 || ioctl(fd, CUT_IOC_SHUTDOWN, &flags) != 0) abort();
 }
 
-/* Another thread may be told of a failed sync, and nobody must ever hear of it. */
+/* Another thread may be told of a failed sync, and no client must ever hear of it. */
 static void stand_still(void) {
   while (atomic_load_explicit(&dead, memory_order_relaxed)) pause();
 }

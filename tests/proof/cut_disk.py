@@ -63,7 +63,7 @@ def loop_device(image_fd):
             return path, fd
         except OSError as e:
             os.close(fd)
-            if e.errno != errno.EBUSY:  # EBUSY: somebody was faster
+            if e.errno != errno.EBUSY:  # EBUSY: another process was faster
                 raise
     raise OSError(errno.EBUSY, "no free loop device")
 
@@ -132,7 +132,7 @@ class Disk:
             return True
 
     def canary_write(self, number):
-        """Bytes that nobody syncs: a cut must lose them, or it is none."""
+        """Unsynced bytes: a cut must lose them, or it is none."""
         self.canary = self.path / f"canary.{number}"
         self.canary.write_bytes(b"k" * 4096)
 

@@ -1,9 +1,9 @@
 """cut_load.py: clients that put, overwrite, delete and put on condition, and that know what they were told.
 
 A key of a client's own is written by that client only, one request after another. What it may hold is `sure`, the last
-outcome that was acknowledged or seen, or one of `maybe`: requests since then of which nobody knows what became of
+outcome that was acknowledged or seen, or one of `maybe`: requests since then of which no client knows what became of
 them, in their order. A read decides: the newer value stays, the older ones never come back. An old value may still give
-way to a newer `maybe` as long as a row of the key is undecided (PROTOCOL.md 8, C2), never afterwards.
+way to a newer `maybe` as long as a row of the key is undecided (docs/protocol.md 8, C2), never afterwards.
 
 Keys named `once` are created by all clients at a time with If-None-Match: *: at most one of them may be told 200.
 """
@@ -113,7 +113,7 @@ class Load:
             c.request(method, self.c.path(bucket, name) + query, body, {**self.c.auth(), **(headers or {})})
             r = c.getresponse()
             return r.status, r.headers, r.read()
-        except ConnectionRefusedError:  # nobody was there to be asked
+        except ConnectionRefusedError:  # the host was down
             time.sleep(0.02)
             return 503, {}, NO_EFFECT
         except (OSError, http.client.HTTPException):
@@ -129,7 +129,7 @@ class Load:
 
     @staticmethod
     def had_effect(answer):
-        """True, False, or None: nobody knows."""
+        """True, False, or None for an unknown outcome."""
         if answer is None:
             return None
         status, _, body = answer
@@ -231,7 +231,7 @@ class Load:
             if len(once.winners) > 1:
                 self.fault(f"{once.key}: {len(once.winners)} clients were told that they created it")
             if once.refused and not once.winners and not once.unknown:
-                self.fault(f"{once.key}: {once.refused} clients were told that it exists, and nobody created it")
+                self.fault(f"{once.key}: {once.refused} clients were told that it exists, and none created it")
             if once.winners:
                 once.key.set(once.winners[0], True)
             else:
@@ -306,7 +306,7 @@ class Load:
                 self.fault(f"list of {bucket} at {host.id} {'has' if key.name in found else 'lacks'} {key}")
             found.discard(key.name)
         if found:
-            self.fault(f"list of {bucket} at {host.id} has keys that nobody made: {sorted(found)[:5]}")
+            self.fault(f"list of {bucket} at {host.id} has keys that no client made: {sorted(found)[:5]}")
         self.count("list")
 
     @staticmethod

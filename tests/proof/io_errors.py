@@ -1,4 +1,4 @@
-"""io_errors.py: I/O errors by call index, on one drive of a cluster under load (PROTOCOL.md 7).
+"""io_errors.py: I/O errors by call index, on one drive of a cluster under load (docs/protocol.md 7).
 
 libkofn_io_fault.so (io_fault.c) makes the i-th call of a class below n1/d1 fail: for each class and kind of error the
 index i is walked from 1 until a run in which the fault is not reached. Five walks:
@@ -157,7 +157,7 @@ class Suite:
                      f"{h.id} sees all drives up")
 
     def wait_sister(self):
-        """n1 is back: everybody sees its other drive."""
+        """n1 is back: every host sees its other drive."""
         for h in self.c.hosts:
             wait_for(lambda h=h: drive_at(h, SISTER)["up"], f"{h.id} sees {SISTER} up")
 
@@ -231,7 +231,7 @@ class Suite:
                     raise Violation(f"{where}: at {h.id} {name} has gone too:\n{h.log_text()[-2000:]}")
 
     def check_never_trusted(self, where):
-        self.fault.disarm()  # the disk is well again: nobody knows what it has lost
+        self.fault.disarm()  # the disk is well again: the host cannot know what it has lost
         self.restart(self.rng.choice([9, 15]))
         said, log = drive_at(self.n1, DRIVE), self.n1.log_text()[self.log_from:]
         if said["up"] or "out of service" not in said["trouble"]:
@@ -268,7 +268,7 @@ class Suite:
                 raise Violation(f"{where}: {drive}: files shorter than their chunks: {short[:5]}")
 
     def check_objects(self, where):
-        """Of objects of former rounds, which nobody touches any more, every fourth: all of them, in the end."""
+        """Of objects of former rounds, which no client touches any more, every fourth: all of them, in the end."""
         now, old = f"r{self.round}/", self.borne % RESTART_EVERY
         keys = [k for i, k in enumerate(self.objects.may)
                 if k.startswith((now, "base/")) or i % 4 == self.round % 4 or old == RESTART_EVERY - 1]
@@ -292,7 +292,7 @@ class Suite:
         self.wait_all_up()
 
     def check_refusals(self, where):
-        """One drive of six is away at most: nobody may be refused."""
+        """One drive of six is away at most: no request may be refused."""
         bad = {k: n for k, n in self.objects.count.items() if k.split()[1][:3] not in ("200", "204")}
         if bad:
             raise Violation(f"{where}: with five drives well: {bad}")

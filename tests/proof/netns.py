@@ -8,7 +8,7 @@
 
 The process that calls enter() leaves the machine's network for an empty one, where the bridge, the wires and the hosts'
 namespaces are then made: the machine's own network is never touched, nothing can leave the machine, and with the last
-process all of it is gone, also after `kill -9`. It needs root, or a kernel that lets everybody make user namespaces.
+process all of it is gone, also after `kill -9`. It needs root, or a kernel that lets all users make user namespaces.
 """
 import ctypes
 import os
@@ -91,11 +91,11 @@ class Net:
         """What this kernel can do: drop by rules, and drop some of them."""
         if not shutil.which("iptables"):
             return
-        nobody = ("-s", f"{PREFIX}.250")
+        unused = ("-s", f"{PREFIX}.250")
         for name, words in (("iptables", ()),
                             ("loss", ("-m", "statistic", "--mode", "random", "--probability", "0.5"))):
             try:
-                self.undo([self._drop(0, *nobody, *words)])
+                self.undo([self._drop(0, *unused, *words)])
                 setattr(self, name, True)
             except OSError:
                 return

@@ -13,14 +13,14 @@ what was not synced is lost), the host is killed with it, the file system is mou
 
 After each cut, on the drive itself before its host starts: the index can be read (remains.py), and every chunk that it
 names is there in its full length. Then: the drive is taken back without a word of trouble; what was acknowledged reads
-back (SHA-256) through the hosts that were cut and through others, and stands on W drives; a request of which nobody
+back (SHA-256) through the hosts that were cut and through others, and stands on W drives; a request of which no client
 knows what became of it has happened as a whole or not at all, and stays so; lists agree; nothing deleted comes back.
 
 Host and file system end together. A host that sees its file system shut down sees failed syncs and would mark the drive
 FAILED, which is right for a disk and wrong for a power cut. So the library lets no thread go on once it cuts; and where
 the file system is cut first and the host killed a moment later, the state directory lies on it, where the mark cannot
 be written, as on a machine with one disk. Hosts of which the state directory lies elsewhere and survives (two of the
-six) are killed first. Bytes that nobody synced (a canary) are written before each cut: were most of them still there,
+six) are killed first. Unsynced bytes (a canary) are written before each cut: were most of them still there,
 it would be no cut.
 
 Not covered: what a disk's own volatile cache loses between flushes (a write that reached the loop file stays).
@@ -339,7 +339,7 @@ class PowerCuts:
                 self.complaints += 1
                 say(f"NOTE: the checker of {h.id}'s file system complains: {words}")
         if self.lost * 2 < self.canaries:
-            raise Broken(f"only {self.lost} of {self.canaries} cuts lost what nobody had synced: no power cuts")
+            raise Broken(f"only {self.lost} of {self.canaries} cuts lost unsynced bytes: no power cuts")
 
     def words(self):
         n = self.load.counts

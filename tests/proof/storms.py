@@ -6,7 +6,7 @@ returns, a 412 for a key that then has no object, no winner at all.
 
 Counting: 32 clients make 200 steps each on one key, by GET and PUT with `If-Match`, while hosts are killed (`kill -9`)
 and start again. A violation would be: a step that was acknowledged and is not in the final value, one that is in it
-twice, or one that nobody made. Steps have names, so that an answer that never came is resolved exactly (races.py).
+twice, or one that no client made. Steps have names, so that an answer that never came is resolved exactly (races.py).
 
 That it can fail: with `--break-promises` (the test build skips the promise round) the first storm finds several
 winners; with `--break-counting` clients write without their If-Match, and acknowledged steps are lost.

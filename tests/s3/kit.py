@@ -126,7 +126,7 @@ class Kit:
         self.cluster.kill_host(self.killing)
 
     def end(self):
-        """Nobody is killed from now on."""
+        """No host is killed from now on."""
         self.over.set()
         if self.killer:
             self.killer.join()

@@ -211,7 +211,7 @@ def judge(collected, results, again, args):
 
 
 def write_report(path, collected, results, source):
-    """Everything about what failed, for whoever mends it."""
+    """Everything about what failed, for the developer."""
     rows = {n: {"markers": m, "core": lists.core(m), "portable": lists.portable(m), **vars(results.get(n, Result()))}
             for n, m in collected.items()}
     path.write_text(json.dumps({"source": str(source), "tests": rows}, indent=1) + "\n")

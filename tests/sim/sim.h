@@ -39,7 +39,7 @@ struct sim;
 struct sim_host;
 struct sim_gateway;
 
-/* Something that happens at a time; embedded by whoever waits for it. */
+/* Something that happens at a time; embedded by the code that waits for it. */
 struct sim_event {
   void (*fire)(struct sim_event *e);
   uint64_t due_us, seq;
@@ -286,7 +286,7 @@ struct sim_op {
   char part_etags[SIM_PARTS_MAX][2 * MD5_LEN + 1];
   struct sim_event again;
   bool has_upload, contested;
-  uint64_t aborted;  /* stamp: somebody was told so; 0: nobody */
+  uint64_t aborted;  /* when a client was told so, or 0 */
   struct sim_op *of; /* a rival: whose upload */
   bool patient;      /* waits until it is being completed */
   unsigned polls;
@@ -319,7 +319,7 @@ struct sim_version {
   struct id128 id;
   uint64_t inv, ret; /* ret 0: the outcome was unknown */
   uint64_t kill_inv; /* the first kill began */
-  uint64_t gone;     /* somebody was told that it is gone */
+  uint64_t gone;     /* a client was told that it is gone */
   bool others;       /* more than one was to kill it */
   bool null;         /* written while versioning was suspended */
 };

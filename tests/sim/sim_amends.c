@@ -1,13 +1,15 @@
 /* sim_amends.c: versions get other attributes (quorum/amend.c), and what a read may say of them.
  * See sim.h.
  *
- * Each amendment gives a version one attribute, its own number. Whoever reads the version after one
+ * Each amendment gives a version one attribute, its own number. A client that reads it after one
  * was acknowledged sees that one, or one that was not over when it began. */
+#include <assert.h>
+
 #include "tests/sim/sim.h"
 
 #define AMEND_ATTR "x-amz-meta-amend"
 
-/* Whether what the write brought was deleted by its id, and somebody was told so before `inv`. */
+/* Whether what the write brought was deleted by its id, and a client was told so before `inv`. */
 static bool is_gone(const struct sim *s, const struct sim_op *write, uint64_t inv) {
   for (unsigned i = 0; i < s->version_count; i++) {
     const struct sim_version *v = &s->versions[i];
@@ -75,6 +77,7 @@ void amend_seen(struct sim_op *op, const struct row *row) {
     sim_fail(s, "op%u %s: attributes that were refused", op->id, op_name(op->kind));
   for (unsigned i = 0; i < s->op_count; i++) {
     const struct sim_op *a = s->ops[i];
+    assert(a);
     if (a->kind != OP_AMEND || !a->amended || a->amend_ret > op->inv || a == shown) continue;
     if (a->key != op->key || !id128_eq(&a->marker, &row->op_id)) continue;
     if (!shown || (shown->amend_ret && shown->amend_ret < a->inv))

@@ -278,7 +278,7 @@ static void get_found(void *arg, struct object_get *get, int err, const struct r
   }
   unsigned value = client_value_of_etag(s, row->etag);
   if (value == 0 || s->values[value].key != op->key || s->values[value].size != row->size) {
-    if (!op->dead) sim_fail(s, "op%u: GET finds a row that nobody wrote", op->id);
+    if (!op->dead) sim_fail(s, "op%u: GET finds a row that no client wrote", op->id);
     object_get_close(get);
     client_end(op, ERR_CORRUPT);
     return;
@@ -325,7 +325,7 @@ static void list_done(void *arg, const struct object_list_result *r) {
   for (unsigned k = 0; k < s->key_count && r->err == 0; k++) {
     struct slice key = slice_str(s->keys[k]);
     if (at < r->count && slice_cmp(r->items[at].key, key) < 0) {
-      sim_fail(s, "op%u: LIST gives a key that nobody wrote, or out of order", op->id);
+      sim_fail(s, "op%u: LIST gives a key that no client wrote, or out of order", op->id);
       break;
     }
     if (at == r->count && r->truncated) break; /* what is behind the page was not looked at */
@@ -333,7 +333,7 @@ static void list_done(void *arg, const struct object_list_result *r) {
     if (at < r->count && slice_eq(r->items[at].key, key)) {
       value = client_value_of_etag(s, r->items[at].etag);
       if (value == 0 || s->values[value].key != k || s->values[value].size != r->items[at].size)
-        sim_fail(s, "op%u: LIST gives a row of %s that nobody wrote", op->id, s->keys[k]);
+        sim_fail(s, "op%u: LIST gives a row of %s that no client wrote", op->id, s->keys[k]);
       at++;
     }
     saw(op, k, value);

@@ -73,7 +73,7 @@ void sim_after(struct sim *s, struct sim_event *e, struct sim_host *host, uint64
   e->seq = s->seq++;
   if (s->heap_count == s->heap_cap) {
     s->heap_cap = MAX(256, s->heap_cap * 2);
-    s->heap = realloc(s->heap, s->heap_cap * sizeof *s->heap);
+    s->heap = realloc(s->heap, s->heap_cap * sizeof(struct sim_event *));
     SIM_CHECK(s->heap);
   }
   heap_up(s, s->heap_count++, e);

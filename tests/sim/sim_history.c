@@ -1,6 +1,6 @@
 /* sim_history.c: is a key's history linearizable? Wing and Gong's search with a memory of the
- * states seen; the state is the value of the key. Operations whose outcome nobody was told may have
- * happened at any time after they began, or never. See sim.h. */
+ * states seen; the state is the value of the key. Operations whose outcome no client was told may
+ * have happened at any time after they began, or never. See sim.h. */
 #include "tests/sim/sim.h"
 
 #define MEMO_SLOTS (1u << 18)
@@ -76,7 +76,7 @@ static bool may_happen(const struct hist_op *op, unsigned state, unsigned *ret_s
   }
 }
 
-/* Whether somebody's answer may depend on this value having been there. */
+/* Whether a client's answer may depend on this value having been there. */
 static bool is_looked_at(const struct history *h, const struct hist_op *write) {
   for (unsigned i = 0; i < h->count; i++) {
     const struct hist_op *op = &h->ops[i];
@@ -87,7 +87,7 @@ static bool is_looked_at(const struct history *h, const struct hist_op *write) {
   return false;
 }
 
-/* Of writes that nobody was answered and that leave the same value, the one that began first serves
+/* Of unanswered writes that leave the same value, the one that began first serves
  * as well as any other. */
 static bool has_elder(const struct history *h, uint64_t left, unsigned at) {
   const struct hist_op *op = &h->ops[at];

@@ -85,7 +85,7 @@ static const struct {
     M(COMPLETE_TWICE, "complete_twice", "upload contest",
       "an overtaken complete is proposed again above the later write"),
     M(ABORT_BLIND, "abort_blind", "upload contest",
-      "an abort does not look whether somebody completes the upload"),
+      "an abort does not look whether a client completes the upload"),
     M(AMNESIA, "amnesia", "crash", "a drive that lost everything votes at once"),
     M(DISK_LIES, "disk_lies", "crash", "a crash takes acknowledged rows away"),
     M(OLD_SNAPSHOT, "old_snapshot", "snapshot", "a restored snapshot votes"),
@@ -100,6 +100,7 @@ static double seconds(void) {
 
 static void on_abort(int sig) {
   char line[64];
+  /* NOLINTNEXTLINE(bugprone-signal-handler,cert-sig30-c): the process ends right after this. */
   int n = snprintf(line, sizeof line, "seed %llu ends with signal %d\n",
                    sim_current ? (unsigned long long)sim_current->seed : 0ull, sig);
   if (write(STDERR_FILENO, line, (size_t)n) < 0) _exit(3);
@@ -154,7 +155,7 @@ static void run_stripe(uint64_t from, uint64_t step, uint64_t count, struct tota
       memcpy(t->why, r.why, sizeof t->why);
     }
     if (!opts.keep_going) return;
-    printf("seed %llu FAILED: %s\n", (unsigned long long)(from + i * step), r.why);
+    printf("seed %llu FAILED: %s\n", (unsigned long long)from + i * step, r.why);
     fflush(stdout);
   }
 }

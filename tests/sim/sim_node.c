@@ -285,7 +285,7 @@ static void disk_replace(struct sim_drive *d, struct disk *by) {
   d->disk = by;
 }
 
-/* Every host has met a boot that is not in it. What nobody has met nobody can miss. */
+/* Every host has met a boot that is not in it. No host can miss a boot that it has not met. */
 static bool snapshot_is_old(const struct sim_drive *d) {
   if (!d->snapshot || !d->may_break || d->out) return false;
   for (unsigned i = 0; i < d->sim->host_count; i++)

@@ -310,6 +310,7 @@ static void plan_restore(struct sim *s, const uint64_t *bursts, unsigned burst_c
   for (unsigned i = 0; i < s->drive_count; i++) {
     if (!s->drives[i].may_break) continue;
     unsigned host = s->drives[i].host->index;
+    /* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): a plan has a burst. */
     plan_nemesis(s, NEMESIS_SNAPSHOT, bursts[0] - 200 * SIM_MS, i, 0);
     for (unsigned b = 0; b < burst_count; b++)
       plan_nemesis(s, NEMESIS_KILL, bursts[b] + 400 * SIM_MS, host,

@@ -2,8 +2,8 @@
  * complete it too, abort it, or send parts again, by any gateway. See sim.h.
  *
  * However many complete it, the upload is one PUT of its value: it took effect before the first of
- * them was told so. Where all were told that nothing came of it, nobody may ever see the value; nor
- * once somebody was told that it is aborted. From then on no part of it may be acknowledged. */
+ * them was told so. Where all were told that nothing came of it, no read may ever see the value;
+ * nor once a client was told that it is aborted. From then on no part of it may be acknowledged. */
 #include "tests/sim/sim.h"
 
 #define RIVAL_POLL_US (5 * SIM_MS)

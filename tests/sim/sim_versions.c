@@ -3,9 +3,9 @@
  *
  * Of every version that was acknowledged the stamps of its PUT are known, and of its kill. A list
  * or read that begins after the acknowledgement and ends before any kill begins must show it; one
- * that begins after the kill was acknowledged, or after somebody was told that it is gone, must
- * not. A version that nobody was told of may be there or not, but what was refused may not. Newer
- * ones come first, where one PUT ended before the other began.
+ * that begins after the kill was acknowledged, or after a client was told that it is gone, must
+ * not. A version that no client was told of may be there or not, but what was refused may not.
+ * Newer ones come first, where one PUT ended before the other began.
  *
  * What is written while versioning is suspended is the "null" version: there is one at most, and
  * whatever is done to it later takes it away. */
@@ -82,7 +82,7 @@ static bool version_is_gone(const struct sim *s, const struct sim_version *v, ui
   return (v->gone && v->gone < inv) || null_is_gone(s, v, inv);
 }
 
-/* Somebody who began at `inv` was told now that it is not there. */
+/* A request that began at `inv` was told now that it is not there. */
 static void version_absent(struct sim_op *op, struct sim_version *v) {
   uint64_t now = ++op->sim->stamp;
   if (version_lives(op, v, now))
@@ -121,7 +121,7 @@ static void versions_page(struct sim_op *op, const struct object_versions_result
     if (!slice_eq(item->key, slice_str(s->keys[op->key])) || nulls > 1)
       sim_fail(s, "op%u LISTV: an item of another kind, or two \"null\" versions", op->id);
     else if (!wrote(s, op->key, value, !item->keep) || (!item->marker && !value))
-      sim_fail(s, "op%u LISTV: v%u that nobody wrote, or that was refused", op->id, value);
+      sim_fail(s, "op%u LISTV: v%u that no client wrote, or that was refused", op->id, value);
     op->latest_count += item->latest;
     /* A page behind the "null" version begins behind the one that is there by then. */
     for (unsigned j = 0; j < op->seen_count && !op->null_paged; j++)

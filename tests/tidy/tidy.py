@@ -10,9 +10,10 @@ import sys
 import tempfile
 
 LINE_COLUMNS_MAX = 100
+PAGE_COLUMNS_MAX = 120
 FILE_LINES_MAX = 700
 FUNCTION_LINES_MAX = 90
-FOLDERS = ("config", "codec", "storage", "server", "tests", "docker", ".ci")
+FOLDERS = ("config", "codec", "storage", "server", "tests", "docker", "docs", ".ci")
 TEXTS = (".c", ".h", ".py", ".sh", ".cmake", ".txt", ".md", ".yml", ".yaml")
 
 BANNED = re.compile(
@@ -20,6 +21,8 @@ BANNED = re.compile(
 TYPEDEF = re.compile(r"^\s*typedef\s+(struct|union|enum)\b")
 # Put together, so that this file may be checked too.
 WORDS = re.compile("|".join(["TO" + "DO", "FIX" + "ME", r"\bXX" + r"X\b", "not " + "implemented", "/wor" + "k/"]))
+# These words hide who acts.
+NO_ACTOR = re.compile(r"\b(([Nn]o|[Ss]ome|[Ee]very|[Aa]ny)body|[Ww]hos?ever)\b")
 GUARD = re.compile(r"^#ifndef (KOFN_[A-Z0-9_]+_H)\n#define \1\n", re.M)
 # With the repository's clang-format a function begins in the first column with its type, and its
 # closing brace stands there alone.
@@ -69,6 +72,10 @@ def check_file(path, data, faults):
             faults.append("%s:%d: ends in white space" % (path, number))
         if "\t" in line:
             faults.append("%s:%d: has a tab" % (path, number))
+        if NO_ACTOR.search(line):
+            faults.append(f"{path}:{number}: names no actor with `{NO_ACTOR.search(line).group()}`")
+        if path.endswith(".md") and len(line) > PAGE_COLUMNS_MAX:
+            faults.append(f"{path}:{number}: {len(line)} columns, more than {PAGE_COLUMNS_MAX}")
         if WORDS.search(line):
             faults.append("%s:%d: says %s" % (path, number, WORDS.search(line).group()))
     if text and (not text.endswith("\n") or text.endswith("\n\n")):
@@ -128,6 +135,8 @@ def self_test():
         ("codec/b.c", head + "int a;\n\n", "one newline"),
         ("codec/b.c", head + "/* TO" + "DO: later */\n", "says"),
         ("tests/b.sh", "cd /wor" + "k/main\n", "says"),
+        ("docs/a.md", "No" + "body waits.\n", "names no actor"),
+        ("docs/a.md", "a" * (PAGE_COLUMNS_MAX + 1) + "\n", "columns"),
         ("run", "#!/bin/sh \n", "white space"),
     ]
     for path, text, want in [(None, "", None)] + violations:

@@ -78,6 +78,7 @@ static struct policy_request may_request(const struct s3_may *m, const char *act
                                          struct slice key, uint8_t arn[MAY_ARN_BYTES_MAX]) {
   struct slice name = slice_str(m->bucket.name);
   size_t len = strlen(ARN_S3);
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
   memcpy(arn, ARN_S3, len);
   if (name.len > 0) memcpy(arn + len, name.data, name.len);
   len += name.len;
@@ -414,7 +415,7 @@ void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
     authorize_begin(op);
 }
 
-/* ---- OPTIONS: nobody signs it ---- */
+/* ---- OPTIONS, which clients do not sign ---- */
 
 static void preflight_configured(struct s3_op *op) {
   struct slice none = {NULL, 0};

@@ -160,14 +160,14 @@ static enum s3_error bucket_put_headers(struct s3_op *op) {
   struct slice locked = http_header_find(req, "x-amz-bucket-object-lock-enabled");
   if (locked.data && !http_slice_is(locked, "true") && !http_slice_is(locked, "false"))
     return S3E_INVALID_ARGUMENT;
-  put->lock = http_slice_is(locked, "true");
+  put->lock = locked.data && http_slice_is(locked, "true");
   put->ownership = http_header_find(req, "x-amz-object-ownership");
   bool enforced = slice_eq(put->ownership, slice_str(kinds[0]));
   enum s3_acls acls = enforced ? S3_ACLS_CANNED : s3_acls_in(op->s3, put->ownership);
   enum s3_error refused = s3_acl_headers(op, acls, req->headers, req->header_count, &put->acl);
   bool known = !put->ownership.data;
-  for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-    known |= slice_eq(put->ownership, slice_str(kinds[i]));
+  for (size_t i = 0; !known && i < ARRAY_LEN(kinds); i++)
+    known = slice_eq(put->ownership, slice_str(kinds[i]));
   if (!refused && !known) refused = S3E_INVALID_ARGUMENT;
   if (!refused && enforced && put->acl.len > 0) refused = S3E_INVALID_ACL_OWNERSHIP;
   return refused;

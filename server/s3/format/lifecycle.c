@@ -176,11 +176,12 @@ static int by_id(const void *a, const void *b) {
 
 /* Ids that are given differ. */
 static int ids_unique(const struct s3_lifecycle *l) {
-  const struct s3_lifecycle_rule **sorted = calloc(l->count, sizeof *sorted);
+  const struct s3_lifecycle_rule **sorted =
+      calloc(l->count, sizeof(const struct s3_lifecycle_rule *));
   bool twice = false;
   if (!sorted) return -ENOMEM;
   for (unsigned i = 0; i < l->count; i++) sorted[i] = &l->rules[i];
-  qsort(sorted, l->count, sizeof *sorted, by_id);
+  qsort(sorted, l->count, sizeof(const struct s3_lifecycle_rule *), by_id);
   for (unsigned i = 1; i < l->count; i++)
     twice |= sorted[i]->id.len > 0 && slice_eq(sorted[i]->id, sorted[i - 1]->id);
   free(sorted);

@@ -287,7 +287,7 @@ enum s3_error s3_sse_rule_read(struct slice xml, struct s3_sse_rule *ret, struct
                   "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms",
                   ret_words);
   if (id.len >= sizeof ret->name) return S3E_KMS_NOT_FOUND;
-  if (id.len > 0) memcpy(ret->name, id.data, id.len);
+  if (id.data) memcpy(ret->name, id.data, id.len);
   if (w) xml_write_tree(w, doc.root);
   return S3E_NONE;
 }

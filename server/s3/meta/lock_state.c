@@ -9,6 +9,7 @@
  * the kill names that same version by its op_id. */
 #include "server/s3/meta/lock_state.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -128,6 +129,7 @@ static void kill_judge(void *arg, int err, const struct s3_lock_state *state) {
 
 static void kill_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct version_kill *k = arg;
+  assert(err != 0 || row);
   bool marker = err < 0 && row;
   enum write_condition unmet = row ? write_conditions_unmet(&k->conditions, row) : CONDITION_NONE;
   if (unmet != CONDITION_NONE) {

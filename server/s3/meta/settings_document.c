@@ -38,6 +38,7 @@ int s3_settings_parse(struct slice text, struct s3_settings **ret_settings) {
   c->refs = 1;
   _cleanup_(json_freep) json_t *json =
       json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyzer does not see _cleanup_. */
   if (!json_is_object(json)) return ERR_CORRUPT;
   for (unsigned i = 0; i < s3_settings_table_count; i++) {
     const char *name = s3_settings_table[i].section;

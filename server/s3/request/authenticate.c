@@ -415,7 +415,7 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
 void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
   static const struct slice none = {NULL, 0};
   if (op->s3->config->server.anonymous) {
-    op->identity = s3_identity_everybody();
+    op->identity = s3_identity_unchecked();
     if (op->identity)
       next(op);
     else

@@ -179,7 +179,7 @@ static void create_read(void *arg, int err, const struct row *row) {
     return;
   }
   if (err == 0) err = bucket_row_parse(c->o, name, row, &bucket);
-  if (err < 0) {
+  if (err != 0) {
     create_report(c, err, NULL);
     return;
   }

@@ -206,7 +206,7 @@ static void delete_read(void *arg, int err, const struct row *row) {
     delete_report(d, d->was_ours ? 0 : ERR_NO_SUCH_BUCKET);
     return;
   }
-  if (err < 0) {
+  if (err != 0) {
     delete_report(d, ERR_UNAVAILABLE);
     return;
   }

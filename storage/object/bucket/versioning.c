@@ -71,7 +71,7 @@ static void change_read(void *arg, int err, const struct row *row) {
   if (err == 0 && found.info.state != BUCKET_ACTIVE) err = ERR_BUCKET_DELETING;
   if (err == 0 && c->has_settings && !id128_eq(&found.info.settings, &c->settings))
     err = ERR_CONFLICT;
-  if (err < 0) {
+  if (err != 0) {
     change_report(c, err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : err);
     return;
   }

@@ -1,4 +1,4 @@
-/* get.c: the newest chosen version of a key, and its bytes (object.h, PROTOCOL.md 6).
+/* get.c: the newest chosen version of a key, and its bytes (object.h, docs/protocol.md 6).
  *
  *   READ -> classify -> chosen: found -> read | close
  *     ^        | undetermined: wait a little, read again, roll forward, resolve
@@ -213,6 +213,7 @@ static void get_resolved(void *arg, int err) {
     else
       get_read_again(get);
   }
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): this callback has a hold of its own. */
   get_drop(get);
 }
 
@@ -238,6 +239,7 @@ static void get_settled(void *arg, int err) {
     else
       get_read_again(get);
   }
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): this callback has a hold of its own. */
   get_drop(get);
 }
 

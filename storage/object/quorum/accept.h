@@ -3,7 +3,7 @@
  * It counts what every drive said about one row at one version: an ack, a definite refusal (the
  * drive did not and will not take this message), or anything else, after which the drive may or may
  * not hold the row. COMMIT goes to the ackers as soon as W acked; again, with the final list of
- * missing slots, once every drive has answered (PROTOCOL.md 5, 6). */
+ * missing slots, once every drive has answered (docs/protocol.md 5, 6). */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_ACCEPT_H
 #define KOFN_STORAGE_OBJECT_QUORUM_ACCEPT_H
 

@@ -62,6 +62,7 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
     peer_send(place->peers[i], &s->call);
     s++;
   }
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the last reply frees `op`. */
   return count;
 }
 

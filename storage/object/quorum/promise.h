@@ -1,4 +1,4 @@
-/* promise.h: the promise round of RESOLVE (PROTOCOL.md 6), with its retries. Internal.
+/* promise.h: the promise round of RESOLVE (docs/protocol.md 6), with its retries. Internal.
  *
  *   promise_start -> PROMISE(b) to all -> W grants -> CLASSIFY -> done(0)
  *                      ^ NACK: higher b, jittered backoff, <= OBJECT_RESOLVE_TRIES

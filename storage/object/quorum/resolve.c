@@ -1,4 +1,4 @@
-/* resolve.c: RESOLVE(key) of PROTOCOL.md 6, for the sweep and for lists.
+/* resolve.c: RESOLVE(key) of docs/protocol.md 6, for the sweep and for lists.
  *
  *   promise round -> CLASSIFY -> undetermined: settle at the promised version; the mark of a killed
  *                                version goes to its own place, and the round begins again

@@ -174,6 +174,7 @@ static int settle_begin(struct object_layer *o, const struct key_place *place, s
     free(s);
     return err;
   }
+  /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): `s` owns the copy. */
   s->roll_forward = version_cmp(&row->ver, ver) == 0;
   if (MUTANT(ROLL_FORWARD_BLIND) && s->roll_forward) s->accept.flags = MUTANT_FLAG_BLIND;
   if (below) {

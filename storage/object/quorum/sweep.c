@@ -4,7 +4,7 @@
  *     UNDECIDED -> keys -> object_resolve, SWEEP_RESOLVES_MAX at a time -> next page, next drive
  *
  * The hosts of all N drives find such a key. The host of the first slot whose drive is up acts at
- * once, and the others act if the key stays undecided for SWEEP_ANYBODY_MS. A key that cannot be
+ * once, and the others act if the key stays undecided for SWEEP_ANY_HOST_MS. A key that cannot be
  * decided now is found again in the next round. */
 #include <errno.h>
 #include <stdlib.h>
@@ -14,8 +14,8 @@
 
 #define SWEEP_FIRST_MS 1000 /* the peers' connections come up first */
 #define SWEEP_PERIOD_MS 2000
-#define SWEEP_AGE_MS 5000 /* PROTOCOL.md 6 */
-#define SWEEP_ANYBODY_MS 15000
+#define SWEEP_AGE_MS 5000 /* docs/protocol.md 6 */
+#define SWEEP_ANY_HOST_MS 15000
 #define SWEEP_KEYS_MAX 64
 #define SWEEP_RESOLVES_MAX 4
 
@@ -63,7 +63,7 @@ static bool sweep_is_ours(const struct object_sweep *w, const struct peer_key_en
   uint64_t minted_ms = e->ver.hlc >> VERSION_HLC_SHIFT;
   /* The first round takes what an earlier run of this host left, not PUTs that go on now. */
   if (w->first_round) return minted_ms < w->started_wall_ms;
-  if (minted_ms + SWEEP_ANYBODY_MS < env_wall_ms(w->o->env)) return true;
+  if (minted_ms + SWEEP_ANY_HOST_MS < env_wall_ms(w->o->env)) return true;
   struct key_place place = object_layer_place(w->o, e->pool, &e->bucket, e->key);
   for (unsigned i = 0; i < place.n; i++)
     if (place.peers[i]->up && !place.peers[i]->suspect) return place.peers[i]->local;

@@ -385,7 +385,7 @@ static void complete_listed(void *arg, int err, const struct upload_all *all) {
   complete_propose(c);
 }
 
-/* ---- one that somebody was completing ---- */
+/* ---- an upload that another request was completing ---- */
 
 static int complete_recall(struct upload_complete *c) {
   struct slice first = row_attr_find(c->reg.row, UPLOAD_FIRST),

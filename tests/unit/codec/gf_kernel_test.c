@@ -1,5 +1,5 @@
 /* gf_kernel_test.c: products and checksums of the GFNI loop are those of plain arithmetic, at any
- * address, up to the last byte before a page that nobody may touch. */
+ * address, up to the last byte before an inaccessible page. */
 #include "codec/gf_kernel.h"
 
 #include <criterion/criterion.h>

@@ -250,6 +250,7 @@ Test(objects, both_orders_of_encode_and_sum_agree_on_long_units) {
       codec_encode_crc(s.codec, data, s.units + s.k, s.len, len, c);
       for (unsigned u = 0; u < s.n; u++) {
         cr_assert(a[u] == b[u] && b[u] == c[u]);
+        /* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): the loop above fills `len`. */
         cr_assert_eq(a[u], crc32c(u * 77, s.original[u], len[u]));
         cr_assert_eq(memcmp(s.units[u], s.original[u], s.len), 0);
       }

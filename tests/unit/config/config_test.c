@@ -36,6 +36,7 @@ Test(config, no_yaml_and_no_document) {
 Test(config, deep_nesting_and_many_anchors_are_refused) {
   static char text[1 << 19];
   memset(text, '[', sizeof text - 1);
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
   memcpy(text, "a: ", 3);
   cr_assert_str_eq(refusal(text), "kofn.yaml:1: nested deeper than 16 levels");
   size_t n = 0;

@@ -23,7 +23,7 @@ static uint32_t random_next(void) {
   return random_state;
 }
 
-/* A block whose last byte is the last one before a page that nobody may touch, or whose first is
+/* A block whose last byte is the last one before an inaccessible page, or whose first is
  * the first one behind such a page. */
 struct guarded {
   uint8_t *map, *begin, *end;

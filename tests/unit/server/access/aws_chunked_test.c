@@ -113,6 +113,7 @@ static void put_chunk(struct byte_writer *w, enum aws_chunked_kind kind, char pr
   char line[160], rest[160];
   uint8_t hash[SHA256_LEN];
   sha256(data, len, hash);
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
   memcpy(rest, SIGV4_EMPTY_SHA256 "\n", 65);
   hex_encode(hash, sizeof hash, rest + 65);
   if (kind != AWS_CHUNKED_TRAILER) sign("AWS4-HMAC-SHA256-PAYLOAD", previous, rest);
@@ -345,6 +346,7 @@ Test(aws_chunked, framing_that_is_refused) {
       "",
       "5\r\nhello\r\n",
       "5\r\nhello\r\n0\r\n",
+      /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): SUM is part of this text. */
       "5\r\nhello\r\n0\r\n" SUM "\r\n",
       "5\r\nhello0\r\n\r\n",
       "5\nhello\n0\n\n",

@@ -9,7 +9,7 @@
 static const struct s3_grants_asker owner = {.canonical_id = ANN, .owner = true};
 static const struct s3_grants_asker bucket_owner = {.canonical_id = ANN, .bucket_owner = true};
 static const struct s3_grants_asker other = {.canonical_id = BOB};
-static const struct s3_grants_asker nobody = {.canonical_id = NULL};
+static const struct s3_grants_asker anonymous = {.canonical_id = NULL};
 
 static unsigned of(const char *text, const struct s3_grants_asker *asker) {
   return s3_grants_of(slice_str(text), asker);
@@ -18,7 +18,7 @@ static unsigned of(const char *text, const struct s3_grants_asker *asker) {
 Test(s3_grants, canned) {
   static const struct {
     const char *name;
-    unsigned owner, bucket_owner, other, nobody;
+    unsigned owner, bucket_owner, other, anonymous;
     bool public;
   } all[] = {{"private", 15, 0, 0, 0, false},
              {"public-read", 15, 1, 1, 1, true},
@@ -32,7 +32,7 @@ Test(s3_grants, canned) {
     cr_assert_eq(s3_grants_of(text, &owner), all[i].owner, "%s", all[i].name);
     cr_assert_eq(s3_grants_of(text, &bucket_owner), all[i].bucket_owner, "%s", all[i].name);
     cr_assert_eq(s3_grants_of(text, &other), all[i].other, "%s", all[i].name);
-    cr_assert_eq(s3_grants_of(text, &nobody), all[i].nobody, "%s", all[i].name);
+    cr_assert_eq(s3_grants_of(text, &anonymous), all[i].anonymous, "%s", all[i].name);
     cr_assert_eq(s3_grants_public(text), all[i].public, "%s", all[i].name);
   }
   cr_assert_null(s3_grants_canned(SLICE_LIT("public")).data);
@@ -64,10 +64,10 @@ Test(s3_grants, made_and_read_back) {
 /* What is not understood grants nothing, and hides nothing behind it. */
 Test(s3_grants, odd_texts) {
   cr_assert_eq(of("-", &owner), 0);
-  cr_assert_eq(of("-", &nobody), 0);
+  cr_assert_eq(of("-", &anonymous), 0);
   cr_assert_eq(of("READ", &other), 0);
   cr_assert_eq(of(",,READ ,OWN *,READ *", &other), S3_GRANT_READ);
   cr_assert_eq(of("FULL_CONTROL " ANN, &other), 0);
   cr_assert_eq(of("FULL_CONTROL " ANN, &bucket_owner), 15);
-  cr_assert_eq(of("READ +", &nobody), 0);
+  cr_assert_eq(of("READ +", &anonymous), 0);
 }

@@ -9,7 +9,7 @@
 static const struct policy_principal ann = {.name = {(const uint8_t *)"ann", 3},
                                             .canonical_id = {(const uint8_t *)"c0ffee", 6},
                                             .access_key = {(const uint8_t *)"AKIA1", 5}};
-static const struct policy_principal nobody = {.anonymous = true};
+static const struct policy_principal anonymous = {.anonymous = true};
 
 /* What every request of these tests brings. */
 static const struct policy_value values[] = {
@@ -225,11 +225,11 @@ Test(policy, nobody_is_no_user) {
   struct policy *p =
       parse("{\"Statement\":{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"ann\",\"\x61\"]}," ACT
             "," RES "}}");
-  cr_assert_eq(ask(p, &nobody, "s3:GetObject", ARN "b/k"), POLICY_NOTHING);
+  cr_assert_eq(ask(p, &anonymous, "s3:GetObject", ARN "b/k"), POLICY_NOTHING);
   policy_free(p);
   p = parse("{\"Statement\":{\"Effect\":\"Deny\",\"NotPrincipal\":{\"AWS\":\"ann\"}," ACT "," RES
             "}}");
-  cr_assert_eq(ask(p, &nobody, "s3:GetObject", ARN "b/k"), POLICY_DENY);
+  cr_assert_eq(ask(p, &anonymous, "s3:GetObject", ARN "b/k"), POLICY_DENY);
   policy_free(p);
 }
 
@@ -290,6 +290,7 @@ Test(policy, length_is_limited) {
   const char *end = "{\"Statement\":{\"Effect\":\"Allow\"," ALL "," ACT "," RES "}}";
   size_t n = strlen(end);
   memset(json, ' ', sizeof json);
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
   memcpy(json + POLICY_BYTES_MAX - n, end, n);
   cr_assert_eq(policy_parse(slice_of(json, POLICY_BYTES_MAX), &p, &why), 0);
   policy_free(p);

@@ -14,7 +14,7 @@
 #define NOW_MS 1369353600000ull /* 2013-05-24 00:00:00 */
 #define HOST "host: examplebucket.s3.amazonaws.com"
 #define AMZ_DATE "x-amz-date: 20130524T000000Z"
-#define EMPTY_HASH "x-amz-content-sha256: " SIGV4_EMPTY_SHA256
+#define EMPTY_HASH ("x-amz-content-sha256: " SIGV4_EMPTY_SHA256)
 #define SCOPE KEY "/20130524/us-east-1/s3/aws4_request"
 
 struct request {

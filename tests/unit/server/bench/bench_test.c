@@ -175,7 +175,7 @@ Test(bench_options, system_defaults) {
   cr_assert_geq(o.rounds, BENCH_ROUNDS_TO_JUDGE);
   cr_assert_eq(o.workloads.count, 3);
   cr_assert_eq(system_options("--url 127.0.0.1:1 --admin 127.0.0.1:2 --user a:b", &o, why), 0);
-  cr_assert_eq(o.workloads.count, 2); /* nobody's host is stopped */
+  cr_assert_eq(o.workloads.count, 2); /* It stops no host of a running cluster. */
 }
 
 /* ---- statistics ---- */

@@ -149,7 +149,7 @@ static void toy_impatient_read(void *arg, int err, size_t n) {
 static void toy_gone(struct http_request *req) {
   struct toy *t = req->user;
   atomic_fetch_add(&t->bed->gone, 1);
-  http_respond(req, 200, SLICE_LIT("nobody hears this"));
+  http_respond(req, 200, SLICE_LIT("no client hears this"));
   toy_free(t);
 }
 

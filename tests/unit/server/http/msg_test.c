@@ -179,6 +179,7 @@ Test(http_msg, every_byte_of_a_name_and_of_a_value) {
 }
 
 static size_t append(char *to, const char *text) {
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
   memcpy(to, text, strlen(text));
   return strlen(text);
 }
@@ -186,17 +187,21 @@ static size_t append(char *to, const char *text) {
 /* "GET /aaa... HTTP/1.1" with `target` bytes, then headers until the head has `total` bytes. */
 static struct slice build(char *text, size_t target, unsigned headers, size_t total) {
   size_t n = 0;
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): a head is not a C string. */
   memcpy(text, "GET /", 5);
   memset(text + 5, 'a', target - 1);
   n = 4 + target;
   n += append(text + n, " HTTP/1.1\r\nHost: h\r\n");
   for (unsigned i = 1; i < headers; i++) n += append(text + n, "A: b\r\n");
   if (total) {
+    /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): a head is not a C string. */
     memcpy(text + n, "L: ", 3);
     memset(text + n + 3, 'x', total - n - 7);
+    /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): a head is not a C string. */
     memcpy(text + total - 4, "\r\n", 2);
     n = total - 2;
   }
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): a head is not a C string. */
   memcpy(text + n, "\r\n", 2);
   return slice_of(text, n + 2);
 }

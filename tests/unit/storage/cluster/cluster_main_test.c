@@ -311,7 +311,7 @@ static void test_kills(void) {
   printf("ok %d first starts with %d kills each ended in one cluster\n", ROUNDS, KILLS);
 }
 
-/* Nobody else comes: it waits, and ends when told. */
+/* No other host comes: it waits, and ends when told. */
 static void test_stop_while_waiting(void) {
   struct cluster_bed b;
   cluster_bed_open(&b, HOSTS, DRIVES, 4, 2);

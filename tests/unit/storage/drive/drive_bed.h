@@ -78,7 +78,7 @@ int bed_read(struct bed *b, const char *key, uint8_t flags, struct peer_rows *re
              uint8_t **ret_body);
 /* FETCH of the whole chunk, checked against the object's: 0 or the error. */
 int bed_fetch(struct bed *b, const struct bed_object *o);
-/* The same, by somebody who goes through the parts of an upload. */
+/* The same, by a gateway that goes through the parts of an upload. */
 int bed_fetch_for(struct bed *b, const struct bed_object *o, struct slice upload);
 
 #endif

@@ -219,7 +219,7 @@ Test(fault, a_full_disk_fails_the_request_only) {
   bed_object_free(&o);
 }
 
-/* A put that finds the map full breaks the whole batch: nobody in it is acked. */
+/* A put that finds the map full breaks the whole batch: no request in it is acked. */
 Test(fault, a_full_index_acks_nobody_of_the_batch) {
   struct bed_object a, b;
   struct peer_reply reply[2];

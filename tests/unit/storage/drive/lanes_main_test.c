@@ -142,7 +142,7 @@ static void *worker_main(void *arg) {
     commits[i].req = bed_request(PEER_COMMIT, keys[i]);
     commits[i].req.ver = o.row.ver;
     commits[i].req.missing = i % 10 == 0;
-    waiting_submit(wk->lanes, &commits[i]); /* lazily: nobody waits here */
+    waiting_submit(wk->lanes, &commits[i]); /* lazily: the test does not wait */
     read_back(wk, w, &o);
     bed_object_free(&o);
   }

@@ -1,4 +1,4 @@
-/* parts_test.c: when a drive lets go of an upload's parts, and when it does not (PROTOCOL.md
+/* parts_test.c: when a drive lets go of an upload's parts, and when it does not (docs/protocol.md
  * 6, multipart). */
 #include <criterion/criterion.h>
 #include <stdio.h>
@@ -197,7 +197,7 @@ Test(parts, an_aborted_upload_lets_them_go) {
   struct bed_object tomb;
   register_row(&tomb, ROW_TOMB, 5, NULL);
   cr_assert_eq(bed_accept(&bed, &tomb).err, 0);
-  cr_assert_eq(parts_left(), 4, "nobody knows yet that it is chosen");
+  cr_assert_eq(parts_left(), 4, "the drive does not know yet that it is chosen");
   cr_assert_eq(commit(&tomb), 0);
   cr_assert_eq(parts_left(), 0);
   bed_object_free(&tomb);

@@ -1,5 +1,5 @@
 /* versions_test.c: what a node does with rows that are to be kept, with the "null" version
- * beside them, and with the marks of killed versions (PROTOCOL.md 4, 6). */
+ * beside them, and with the marks of killed versions (docs/protocol.md 4, 6). */
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -180,7 +180,7 @@ Test(versions, a_row_below_a_chosen_one_is_stored_under_the_newest_promise_alone
   cr_assert_eq(accept_as(ROW_PUT, KEEP, 20, 20, PEER_BELOW).err, 0, "under 60");
   STORED("30 20?");
   promise(55, ERR_PROMISED);
-  discard(20, 50); /* whoever had promises at 50 has counted before */
+  discard(20, 50); /* a gateway with promises at 50 has counted before */
   STORED("30 20?");
   promise(70, 0);
   cr_assert_eq(accept_as(ROW_PUT, KEEP, 20, 20, PEER_BELOW).err, ERR_PROMISED, "also if stored");

@@ -202,7 +202,7 @@ static void turn_run(struct env_uv_turn *t) {
   if (turn->again && turn->again--) env_uv_turn_end(turn->uv, t);
 }
 
-/* The loop does not wait for events while somebody waits for the end of its turn. */
+/* The loop does not wait for events while a callback waits for the end of its turn. */
 Test(env_turn, ends_once_behind_what_was_due) {
   struct bed b;
   bed_open(&b, 64 * KIB);

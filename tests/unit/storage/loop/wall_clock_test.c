@@ -45,7 +45,7 @@ Test(wall_clock, peers_that_are_off_do_not_move_a_good_clock) {
   cr_assert_eq(shown(5, behind, 5), 5);
 }
 
-/* Of two nobody knows which is right: the one that cannot poison a key. */
+/* Of two clocks the lower one counts, because it cannot poison a key. */
 Test(wall_clock, of_two_clocks_the_lower_counts) {
   int64_t peer = 0;
   cr_assert_eq(shown(HOUR_MS, &peer, 1), 0);
@@ -77,7 +77,7 @@ Test(wall_clock, two_hosts_within_trust_take_each_others_stamps) {
   cr_assert(2 * WALL_CLOCK_TRUST_MS <= VERSION_FUTURE_MS_MAX);
 }
 
-/* Our clock is right and everybody else's an hour ahead: the process follows them, at once. */
+/* Our clock is right and all others are an hour ahead: the process follows them, at once. */
 Test(wall_clock, what_is_heard_counts) {
   uint64_t own = wall_clock_own_ms();
   cr_assert_lt(wall_clock_ms() - own, 1000);

@@ -354,7 +354,7 @@ static void test_cancel(struct toy_host *n) {
   send_request(&r, 7, 2, &req);
   send_request(&r, 8, 2, &req);
   raw_frame(&r, FRAME_CANCEL, 8, (struct slice){0}, (struct slice){0});
-  raw_frame(&r, FRAME_CANCEL, 99, (struct slice){0}, (struct slice){0}); /* nobody: no harm */
+  raw_frame(&r, FRAME_CANCEL, 99, (struct slice){0}, (struct slice){0}); /* an unknown stream */
   CHECK(reply_err(&r, &stream) == ERR_CANCELLED && stream == 8);
   CHECK(toy_get(&toy->counts.cancelled) == cancelled + 1);
   toy_hold(toy, false);

@@ -87,7 +87,7 @@ static void assert_same(const struct peer_request *a, const struct peer_request 
 }
 
 Test(frame, every_request_goes_there_and_back) {
-  for (uint8_t verb = PEER_READ; verb < PEER_VERB_END; verb++) {
+  for (enum peer_verb verb = PEER_READ; verb < PEER_VERB_END; verb++) {
     struct peer_request req = full_request(verb), back;
     uint16_t drive;
     const char *why = "";

@@ -186,7 +186,7 @@ static void assert_refused(struct ends *e, bool by_listener, const char *words) 
   cr_assert_eq(listener, by_listener);
   cr_assert(strstr(why, words), "\"%s\" lacks \"%s\"", why, words);
   cr_assert_eq(e->l.host, by_listener ? -1 : 0);
-  cr_assert_eq(e->c.host, -1, "somebody was believed");
+  cr_assert_eq(e->c.host, -1, "a host was believed");
   ends_close(e);
   free(e);
 }

@@ -217,7 +217,7 @@ static void test_stopped_peer(void) {
 }
 
 static void test_silent_and_unasked(void) {
-  TEST("a host that answers no PING is suspect before anybody asks it anything");
+  TEST("a host that answers no PING is suspect before it gets a request");
   static struct raw_node n;
   static struct client c;
   raw_node_start(&n, act_no_reads);
@@ -356,7 +356,7 @@ static void test_close_while_connecting(void) {
     client_close(&c);
   }
   close(fd);
-  for (unsigned turns = 0; turns < 4; turns++) { /* nobody listens */
+  for (unsigned turns = 0; turns < 4; turns++) { /* no host listens */
     client_open(&c, address, "s3cret");
     for (unsigned i = 0; i < turns; i++) uv_run(&c.loop, UV_RUN_NOWAIT);
     client_close(&c);

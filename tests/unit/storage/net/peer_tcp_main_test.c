@@ -12,7 +12,7 @@
 
 static void test_every_verb(struct client *c) {
   TEST("every verb arrives whole");
-  for (uint8_t verb = PEER_READ; verb < PEER_VERB_END; verb++) {
+  for (enum peer_verb verb = PEER_READ; verb < PEER_VERB_END; verb++) {
     if (verb == PEER_FETCH) continue;
     struct peer_request req = stage_of(1, 3, 0), seen;
     req.verb = verb;
@@ -42,7 +42,7 @@ static void test_every_verb(struct client *c) {
     CHECK(slice_eq(seen.key, req.key) && slice_eq(seen.row, req.row));
     CHECK(slice_eq(seen.from, req.from) && slice_eq(seen.prefix, req.prefix));
     CHECK(slice_eq(seen.delimiter, req.delimiter) && seen.unit_count == req.unit_count);
-    for (unsigned i = 0; i < req.unit_count; i++)
+    for (unsigned i = 0; i < req.unit_count && i < ARRAY_LEN(lens); i++)
       CHECK(seen.units[i].len == lens[i] && seen.units[i].crc == req.units[i].crc);
     peer_call_release(&a.call);
     units_free(&req);
@@ -156,11 +156,11 @@ static void test_deadline_and_cancel(struct client *c, struct toy_host *n) {
   run_until(c, &b.done);
   CHECK(b.call.reply.err == ERR_CANCELLED);
   run_for(c, 50);
-  CHECK(a.done_count == 1 && b.done_count == 1); /* their late answers find nobody */
+  CHECK(a.done_count == 1 && b.done_count == 1); /* their late answers find no call */
   toy_hold(toy, false);
   CHECK(toy_wait(&toy->counts.in_flight, 0));
 
-  ask(c, &d, 2, &req); /* answered while nobody looks: then cancel comes late or wins, once */
+  ask(c, &d, 2, &req); /* answered while the loop rests: then cancel comes late or wins, once */
   usleep(100000);
   peer_cancel(&d.call);
   run_until(c, &d.done);

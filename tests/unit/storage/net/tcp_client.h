@@ -1,6 +1,6 @@
 /* tcp_client.h: host n1 of the bed, on the test's own thread: a loop and its peers over TCP to n2.
  *
- * Whoever waits turns the loop; a wait of twenty seconds fails the test. */
+ * Each wait turns the loop; a wait of twenty seconds fails the test. */
 #ifndef KOFN_TESTS_UNIT_STORAGE_NET_TCP_CLIENT_H
 #define KOFN_TESTS_UNIT_STORAGE_NET_TCP_CLIENT_H
 

@@ -7,7 +7,7 @@
 
 #define UNIT 4096u
 #define KEY "a/secret"
-#define MARK "nobody shall read this"
+#define MARK "no one shall read this"
 
 static struct fake_bed bed;
 static const uint8_t right_key[CIPHER_KEY_LEN] = "right", wrong_key[CIPHER_KEY_LEN] = "wrong";

@@ -16,7 +16,7 @@
 _Noreturn void fake_fail(const char *file, int line, const char *what);
 #define FAKE_CHECK(cond) ((cond) ? (void)0 : fake_fail(__FILE__, __LINE__, #cond))
 
-/* Something that happens at a time; embedded by whoever waits for it. */
+/* Something that happens at a time; embedded by the code that waits for it. */
 struct fake_event {
   void (*fire)(struct fake_event *e);
   uint64_t due_ms, order;

@@ -2,7 +2,7 @@
  *
  * Every call takes `delay_ms` there and back on the virtual clock; a request is executed half way.
  * The peer checks its callers: a call is not sent twice, the bytes of a STAGE or ACCEPT, the key
- * and the row do not change while the call runs, nobody writes into the room of a FETCH, and the
+ * and the row do not change while the call runs, no code writes into the room of a FETCH, and the
  * call is not released before its `done`. After a cancel the room of a FETCH is overwritten just
  * before `done`, as a late reply would. */
 #ifndef KOFN_TESTS_UNIT_STORAGE_OBJECT_FAKE_PEER_H

@@ -47,7 +47,7 @@ int bed_get(struct fake_cluster *c, const char *key, uint8_t **ret_data, size_t 
 /* The key reads as exactly these bytes. */
 bool bed_reads_as(struct fake_cluster *c, const char *key, const void *data, size_t len);
 
-/* Nothing of anybody is left on the drives: no rows, stages or chunks. */
+/* Nothing is left on the drives: no rows, stages or chunks. */
 bool bed_is_empty(struct fake_cluster *c);
 /* Sets delay, faults... of the drive at a slot. */
 struct fake_peer *bed_slot(struct fake_cluster *c, const char *key, unsigned slot);

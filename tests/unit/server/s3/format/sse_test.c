@@ -116,35 +116,35 @@ static int reopen(const struct config *s, const char *text, const struct s3_sse 
 
 Test(s3_sse, objects_of_the_server) {
   char text[S3_SSE_TEXT_BYTES];
-  struct s3_sse nobody = {S3_SSE_NONE}, somebody;
+  struct s3_sse no_key = {S3_SSE_NONE}, with_key;
   ask(S3_SSE, "aws:kms", S3_SSE_KMS_KEY, "second", NULL);
   cr_assert_eq(take(&two), 0);
   struct slice stored = s3_sse_encode(&sse, salt, text);
   cr_assert_eq(stored.len, strlen(text));
-  cr_assert_eq(reopen(&two, text, &nobody), 0);
+  cr_assert_eq(reopen(&two, text, &no_key), 0);
   cr_assert(sse.kind == S3_SSE_KMS && sse.key[0] == 2);
   cr_assert_str_eq(sse.name, "second");
   ask(CUSTOMER(KEY_A, MD5_A), NULL);
-  somebody = client(S3_SSE_CUSTOMER);
-  cr_assert_eq(reopen(&two, text, &somebody), S3E_INVALID_REQUEST);
+  with_key = client(S3_SSE_CUSTOMER);
+  cr_assert_eq(reopen(&two, text, &with_key), S3E_INVALID_REQUEST);
 
   /* The key has another name, and another key has its name. */
   struct config_cipher_key moved[] = {{.name = (char *)"second", .key = {3}},
                                       {.name = (char *)"old", .key = {2}}};
   struct config s = {.encryption = {.keys = moved, .key_count = 2}};
-  cr_assert_eq(reopen(&s, text, &nobody), 0);
+  cr_assert_eq(reopen(&s, text, &no_key), 0);
   cr_assert_eq(sse.key[0], 2);
   s.encryption.key_count = 1;
-  cr_assert_eq(reopen(&s, text, &nobody), S3E_UNAVAILABLE);
+  cr_assert_eq(reopen(&s, text, &no_key), S3E_UNAVAILABLE);
   cr_assert_str_eq(sse.name, "second");
   cr_assert_eq(sse.kind, S3_SSE_NONE);
-  cr_assert_eq(reopen(&none, text, &nobody), S3E_UNAVAILABLE);
+  cr_assert_eq(reopen(&none, text, &no_key), S3E_UNAVAILABLE);
 }
 
 Test(s3_sse, objects_of_clients) {
   static const uint8_t other_salt[S3_SSE_SALT_LEN] = {8};
   char text[S3_SSE_TEXT_BYTES], again[S3_SSE_TEXT_BYTES];
-  struct s3_sse nobody = {S3_SSE_NONE}, a, b;
+  struct s3_sse no_key = {S3_SSE_NONE}, a, b;
   ask(CUSTOMER(KEY_A, MD5_A), NULL);
   a = client(S3_SSE_CUSTOMER);
   ask(CUSTOMER(KEY_B, MD5_B), NULL);
@@ -158,14 +158,14 @@ Test(s3_sse, objects_of_clients) {
   cr_assert_eq(reopen(&none, text, &a), 0);
   cr_assert(sse.kind == S3_SSE_CLIENT && sse.key[0] == 'A');
   cr_assert_eq(reopen(&none, text, &b), S3E_INVALID_REQUEST);
-  cr_assert_eq(reopen(&none, text, &nobody), S3E_INVALID_REQUEST);
+  cr_assert_eq(reopen(&none, text, &no_key), S3E_INVALID_REQUEST);
   cr_assert_eq(sse.kind, S3_SSE_NONE);
   /* What is in clear needs no key, and takes none. */
-  cr_assert_eq(reopen(&two, "", &nobody), 0);
+  cr_assert_eq(reopen(&two, "", &no_key), 0);
   cr_assert_eq(sse.kind, S3_SSE_NONE);
   cr_assert_eq(reopen(&two, "", &a), S3E_INVALID_REQUEST);
   /* A later version's, or a broken one: never read as if it were in clear. */
-  cr_assert_eq(reopen(&two, "aws:dsse 00 first", &nobody), S3E_INTERNAL);
+  cr_assert_eq(reopen(&two, "aws:dsse 00 first", &no_key), S3E_INTERNAL);
   cr_assert_eq(reopen(&two, "client 00 00", &a), S3E_INTERNAL);
   cr_assert_eq(reopen(&two, "client", &a), S3E_INTERNAL);
 }

@@ -256,7 +256,7 @@ Test(bucket, a_deleted_bucket_is_gone_and_its_successor_is_another, .init = setu
   cr_assert_eq(put(o, &second.info, "k"), 0);
 }
 
-/* A look-up is believed for a second: when the successor is acknowledged nobody may mean the old
+/* A look-up is believed for a second: when the successor is acknowledged no loop may mean the old
  * one any more, or an object that was acknowledged in it would not be found. */
 Test(bucket, nobody_means_the_predecessor_of_an_acknowledged_bucket, .init = setup,
      .fini = teardown) {
@@ -468,7 +468,7 @@ Test(bucket, a_create_does_not_swallow_a_predecessor_with_objects, .init = setup
   cr_assert_eq(put(o, &first.info, "k2"), 0);
 }
 
-/* PROTOCOL.md 12: no object is acknowledged in a bucket that is then gone. */
+/* docs/protocol.md 12: no object is acknowledged in a bucket that is then gone. */
 Test(bucket, a_put_and_a_delete_of_its_bucket_never_both_succeed) {
   unsigned put_won = 0, delete_won = 0;
   for (uint64_t seed = 1; seed <= 150; seed++) {
@@ -525,7 +525,7 @@ Test(bucket, a_bucket_that_one_gateway_brought_back_is_not_removed_by_another) {
   cr_assert(kept > 20 && gone > 20, "%u and %u: both must happen", kept, gone);
 }
 
-/* Deletes and creates of one name by many gateways: nobody is left half way, and a bucket that was
+/* Deletes and creates of one name by many gateways: none is left half way, and a bucket that was
  * acknowledged last is there. */
 Test(bucket, racing_creates_and_deletes_end_decided) {
   for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -684,7 +684,7 @@ Test(bucket, what_a_loop_changed_no_other_of_its_host_believes) {
   cr_assert_eq(bucket_cache_new(&changes, &mine), 0);
   cr_assert_eq(bucket_cache_new(&changes, &other), 0);
   bucket_cache_store(other, &info, 1000);
-  bucket_cache_drop(mine, slice_str("nobody"));
+  bucket_cache_drop(mine, slice_str("unknown"));
   cr_assert(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_FRESH_MS, &found));
   bucket_cache_changed(mine, slice_str("b"));
   cr_assert_not(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_FRESH_MS, &found));

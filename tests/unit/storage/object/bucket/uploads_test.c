@@ -141,7 +141,7 @@ Test(bucket_uploads, a_bucket_that_comes_back_keeps_them) {
   cr_assert_eq(ended_at(0), 0);
 }
 
-/* Whoever made it died half way: nobody can decide it in a bucket that refuses promises. */
+/* Its gateway died half way, and it cannot be decided in a bucket that refuses promises. */
 Test(bucket_uploads, one_that_may_not_be_chosen_ends_too) {
   struct bucket_info info = uploads(), own = cluster->bucket;
   cluster->bucket = info;

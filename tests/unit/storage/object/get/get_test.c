@@ -189,7 +189,7 @@ Test(object_get, head_asks_r_drives_and_no_chunks) {
   get_bed_close(&b);
 }
 
-/* PROTOCOL.md 8, C1 to C5: what a reader makes of a coordinator's death after s ACCEPTs. */
+/* docs/protocol.md 8, C1 to C5: what a reader makes of a coordinator's death after s ACCEPTs. */
 struct crash {
   uint32_t rows, chosen, down;
   int err;
@@ -201,7 +201,7 @@ static const struct crash crashes[] = {
     {0x01, 0x00, 0x00, 0, false, false}, /* C1 */
     {0x07, 0x00, 0x00, 0, false, false},
     {0x07, 0x00, 0x20, 0, false, false}, /* s = 3, one down: 3 + 1 < 5 */
-    {0x0f, 0x00, 0x00, 0, false, false}, /* C2, all up: 4 < 5 and nobody is silent */
+    {0x0f, 0x00, 0x00, 0, false, false}, /* C2, all up: 4 < 5 and no drive is silent */
     {0x0f, 0x00, 0x20, 0, true, true},   /* C2, one down: might be chosen, rolled forward */
     {0x1e, 0x00, 0x20, 0, true, true},
     {0x1f, 0x00, 0x00, 0, true, false}, /* C3 */

@@ -166,7 +166,8 @@ static unsigned model_page(const char *prefix, const char *delimiter, const char
   *more = false;
   for (unsigned i = 0; i < model_count; i++) {
     const char *key = model_keys[i];
-    if (!model_live[i] || strcmp(key, from) <= 0 || strncmp(key, prefix, strlen(prefix))) continue;
+    if (!model_live[i] || strcmp(key, from) <= 0 || strncmp(key, prefix, strlen(prefix)) != 0)
+      continue;
     if (*skip && strncmp(key, skip, strlen(skip)) == 0) continue;
     char item[64];
     snprintf(item, sizeof item, "%s", key);
@@ -283,12 +284,12 @@ Test(object_list, corrupt_rows_are_no_absence, .init = setup, .fini = teardown) 
   for (unsigned i = 0; i < 5; i++)
     fake_drive_corrupt_rows(&cluster->drives[i].drive, &cluster->bucket.uuid, SLICE_LIT("b"));
   cr_assert_eq(list("", "", "", 10), ERR_UNAVAILABLE);
-  cr_assert_eq(list("", "", "", 1), ERR_UNAVAILABLE, "is there one more? nobody can tell");
+  cr_assert_eq(list("", "", "", 1), ERR_UNAVAILABLE, "is there one more? too few drives can tell");
   cr_assert_eq(list("a", "", "", 10), 0);
   cr_assert_eq(page.count, 1);
 }
 
-/* Row C2 of PROTOCOL.md 8: four of six accepted, one drive down. */
+/* Row C2 of docs/protocol.md 8: four of six accepted, one drive down. */
 Test(object_list, an_undetermined_key_is_resolved_and_then_stays, .init = setup, .fini = teardown) {
   uint8_t data[3000] = {7};
   struct slice key = SLICE_LIT("maybe");

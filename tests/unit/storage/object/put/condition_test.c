@@ -99,7 +99,7 @@ Test(put_condition, dead_base) {
 }
 
 /* Four rows and a drive down: it might be chosen. True: it is the base. False: it is settled before
- * anybody is told so, and stays. */
+ * a client is told so, and stays. */
 Test(put_condition, undetermined_base) {
   on_base(0x0f, 0, false, 1u << 5, true, 5000, false);
   on_base(0x0f, 0, false, 1u << 5, true, 200000, false);
@@ -307,7 +307,7 @@ static unsigned race(uint64_t seed, unsigned k, unsigned m, bool faults) {
     cr_assert(bed_reads_as(c, KEY, bodies[winner], strlen(bodies[winner])), "seed %lu",
               (unsigned long)seed);
   if (!faults)
-    cr_assert_eq(won, 1, "seed %lu: nobody won, %u unknown", (unsigned long)seed, unknown);
+    cr_assert_eq(won, 1, "seed %lu: no writer won, %u unknown", (unsigned long)seed, unknown);
   cr_assert_eq(fake_stages_open(c), 0);
   close_cluster(c);
   return won;

@@ -1,5 +1,5 @@
 /* lag_test.c: a drive that is late but not silent: how long a PUT waits for it, what goes on
- * behind the answer, and when it is left out (PROTOCOL.md 1). */
+ * behind the answer, and when it is left out (docs/protocol.md 1). */
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
@@ -146,7 +146,7 @@ Test(put_lag, a_late_stage_that_fails_is_healed) {
   }
 }
 
-/* Its stage ends when the outcome is unknown: no ACCEPT that nobody waits for, and no stage left.
+/* Its stage ends when the outcome is unknown: no needless ACCEPT, and no stage left.
  */
 Test(put_lag, a_late_stage_of_a_lost_put_is_dropped) {
   struct fake_cluster *c = open_pool(4, 2);

@@ -1,4 +1,4 @@
-/* sums_test.c: checksums of a body beside its MD5, and the last word of whoever asked for
+/* sums_test.c: checksums of a body beside its MD5, and the last word of the caller that asked for
  * them: what it refuses is not stored, what it writes into an attribute is. */
 #include <criterion/criterion.h>
 #include <stdlib.h>

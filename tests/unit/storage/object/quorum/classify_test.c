@@ -1,4 +1,4 @@
-/* classify_test.c: the rule of PROTOCOL.md 5 against histories whose truth is known.
+/* classify_test.c: the rule of docs/protocol.md 5 against histories whose truth is known.
  *
  * A history is drawn, a part of the drives is asked, and what CLASSIFY says of their replies must
  * never contradict what was really acknowledged. A second test restates the rule by sets. */
@@ -17,7 +17,7 @@ static unsigned random_below(unsigned bound) {
   return (unsigned)(random_state >> 20) % bound;
 }
 
-/* N, W of the table in PROTOCOL.md 1. */
+/* N, W of the table in docs/protocol.md 1. */
 static const struct {
   unsigned n, d, w;
 } shapes[] = {{2, 1, 2}, {3, 2, 2}, {4, 2, 3}, {6, 4, 5}, {6, 2, 4},
@@ -118,7 +118,7 @@ Test(classify, never_contradicts_what_was_acknowledged) {
   for (unsigned v = 0; v < ARRAY_LEN(seen); v++) cr_assert_gt(seen[v], 1000, "verdict %u", v);
 }
 
-/* The words of PROTOCOL.md 5, one version at a time, over plain sets. */
+/* The words of docs/protocol.md 5, one version at a time, over plain sets. */
 static enum verdict restate(const struct history *h, uint32_t asked, unsigned *ret_ver,
                             uint32_t *ret_acked) {
   unsigned r = (unsigned)__builtin_popcount(asked);
@@ -292,7 +292,7 @@ Test(classify, dead_is_what_no_drive_accepts_any_more) {
 }
 
 /* A "null" version that was killed took the older ones along. A drive that missed that still has
- * one to decide, which no reader ever looks at: whoever resolves the key is told. */
+ * one to decide, which no reader ever looks at: the resolver of the key is told. */
 Test(classify, who_holds_an_older_null_version_has_to_hear_of_the_kill) {
   struct history h = {.place = place_of(1)};
   add_row(&h.rows[0], 4, false, CHUNK_WHOLE);

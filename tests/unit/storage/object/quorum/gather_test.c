@@ -154,7 +154,7 @@ Test(gather, a_slow_drive_is_asked_behind_the_others, .init = setup, .fini = tea
   place.peers[0]->suspect = true;
   cr_assert_eq(gather_pick(&place, 5, ALL), ALL & ~1u, "before the one that is silent");
   place.peers[0]->suspect = false;
-  /* All alike, or all quick enough: nobody is slow. */
+  /* All alike, or all quick enough: no drive is slow. */
   latencies(now, (const uint32_t[]){50000, 90000, 60000, 150000, 50000, 50000});
   cr_assert_eq(fake_place(cluster, key).slow, 0);
   latencies(now, (const uint32_t[]){10, 20, 9999, 0, 10, 10});
@@ -164,7 +164,7 @@ Test(gather, a_slow_drive_is_asked_behind_the_others, .init = setup, .fini = tea
   latencies(now, (const uint32_t[6]){0});
 }
 
-/* PROTOCOL.md 2: above the clock, above everything seen, and never equal. */
+/* docs/protocol.md 2: above the clock, above everything seen, and never equal. */
 Test(gather, minted_versions_rise_while_the_clock_is_set_back_a_little, .init = setup,
      .fini = teardown) {
   struct object_layer *o = &cluster->objects;

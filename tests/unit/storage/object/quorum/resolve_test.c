@@ -56,8 +56,8 @@ Test(object_resolve, nothing_there) {
   close_cluster(c);
 }
 
-/* Rows on s drives above a chosen older version, everybody in sight: below W it goes, from W on it
- * stays and gets its flags; PROTOCOL.md 8, C1 to C3, "after heal". */
+/* Rows on s drives above a chosen older version, all drives in sight: below W it goes, from W on it
+ * stays and gets its flags; docs/protocol.md 8, C1 to C3, "after heal". */
 Test(object_resolve, decided_by_counting) {
   for (unsigned s = 1; s <= 6; s++) {
     for (unsigned tomb = 0; tomb <= 1; tomb++) {
@@ -90,7 +90,7 @@ Test(object_resolve, decided_by_counting) {
   }
 }
 
-/* A drive missed the chosen version and has an older row that nobody ever flagged there: it goes,
+/* A drive missed the chosen version and has an older row that was never flagged there: it goes,
  * or every sweep would find it again. An older row with its flag waits for heal. */
 Test(object_resolve, older_row_where_the_chosen_one_is_missing) {
   for (unsigned flagged = 0; flagged <= 1; flagged++) {
@@ -223,7 +223,7 @@ Test(object_resolve, every_call_fails_once) {
         struct fake_cluster *c = open_cluster();
         uint8_t *data = bed_bytes(100000, 3);
         struct slice key = slice_str(KEY);
-        fake_object_store(c, key, data, 100000, 0x1f, 0); /* W rows: chosen, nobody knows */
+        fake_object_store(c, key, data, 100000, 0x1f, 0); /* W rows: chosen, but not flagged */
         fake_run_for(&bed, 5);
         fake_object_store(c, key, data, 99999, 0x20, 0); /* and one that is dead */
         if (lose)

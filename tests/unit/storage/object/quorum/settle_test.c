@@ -222,6 +222,6 @@ Test(settle, commit_goes_to_those_it_names) {
   cr_assert_eq(
       fake_drive_heal(&bed_slot(c, KEY, 2)->drive, &c->bucket.uuid, slice_str(KEY), &old.ver), 0x8);
   cr_assert_eq(fake_calls(c, PEER_COMMIT), 2);
-  commit_send(&c->objects, &place, slice_str(KEY), &old.ver, 0, 0); /* nobody: nothing */
+  commit_send(&c->objects, &place, slice_str(KEY), &old.ver, 0, 0); /* to no slot */
   close_cluster(c);
 }

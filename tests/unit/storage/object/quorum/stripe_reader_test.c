@@ -393,8 +393,8 @@ Test(stripe_reader, wanted_parity_is_rebuilt) {
   fake_run(&b.bed);
   cr_assert(b.done && b.err == 0);
   struct fake_drive *d = &fake_slot(b.c, KEY, 5)->drive;
-  struct fake_blob *chunk = NULL;
-  list_foreach(it, &d->blobs) chunk = container_of(it, struct fake_blob, link);
+  cr_assert_neq(d->blobs.prev, &d->blobs);
+  struct fake_blob *chunk = container_of(d->blobs.prev, struct fake_blob, link);
   cr_assert_eq(b.held.count, 6);
   for (unsigned s = 0; s < b.held.count; s++)
     cr_assert(memcmp(b.held.buf.data + ((size_t)s * 6 + 5) * b.held.stride, chunk->units[s].data,
