@@ -61,8 +61,7 @@ struct s3_identity *s3_identity_unchecked(void) {
 
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket) {
   if (!i) return false;
-  return i->is_root || strcmp(i->canonical_id, bucket->owner) == 0 ||
-         strcmp(i->name, bucket->owner) == 0;
+  return i->is_root || strcmp(i->canonical_id, bucket->owner) == 0;
 }
 
 bool s3_action_reads(const char *action) {

@@ -12,7 +12,6 @@
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
-#include "server/s3/request/owner.h"
 
 #define ARN_S3 "arn:aws:s3:::"
 #define MAY_ARN_BYTES_MAX (sizeof ARN_S3 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
@@ -356,10 +355,7 @@ static void authorize_done(void *arg, int err) {
 /* The client names the owner that it expects, lest it writes to a stranger's bucket. */
 static bool is_expected_owner(const struct s3_op *op) {
   struct slice expected = http_header_find(op->req, "x-amz-expected-bucket-owner");
-  char id[CONFIG_CANONICAL_ID_LEN + 1];
-  if (!expected.data) return true;
-  s3_owner_id(op, op->bucket.owner, id);
-  return slice_eq(expected, slice_str(id));
+  return !expected.data || slice_eq(expected, slice_str(op->bucket.owner));
 }
 
 static void authorize_in_bucket(struct s3_op *op) {

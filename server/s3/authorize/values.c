@@ -9,7 +9,6 @@
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/conditions.h"
-#include "server/s3/request/owner.h"
 #include "server/xml/read.h"
 
 #define DAY_MS 86400000u
@@ -187,13 +186,11 @@ static void from_version(const struct lookup *l) {
 }
 
 static void from_bucket_owner(const struct lookup *l) {
-  char id[CONFIG_CANONICAL_ID_LEN + 1];
   if (!l->subject->bucket->owner[0]) {
     from_user_id(l); /* CreateBucket and ListBuckets act on the client's own account. */
     return;
   }
-  s3_owner_id(l->op, l->subject->bucket->owner, id);
-  give_text(l, id);
+  give_text(l, l->subject->bucket->owner);
 }
 
 /* The steps of a multipart upload need s3:PutObject, but only the last one creates an object. */

@@ -226,13 +226,11 @@ enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice 
 enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner,
                           struct slice *ret_acl) {
   enum s3_acls acls = s3_acls_of(op);
-  char id[CONFIG_CANONICAL_ID_LEN + 1];
-  s3_owner_id(op, owner, id);
   enum s3_error refused =
       s3_acl_headers(op, acls, op->req->headers, op->req->header_count, ret_acl);
   if (!refused && body.len > 0)
     refused = ret_acl->data ? S3E_UNEXPECTED_CONTENT
-                            : s3_acl_document(op, acls, body, slice_str(id), ret_acl);
+                            : s3_acl_document(op, acls, body, slice_str(owner), ret_acl);
   else if (!refused && !ret_acl->data)
     refused = S3E_MISSING_SECURITY_HEADER;
   return refused ? refused : s3_acl_allowed(op->settings, *ret_acl);

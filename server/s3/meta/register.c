@@ -29,14 +29,7 @@ static void attr_write(struct byte_writer *w, struct slice name, struct slice va
   put_str16(w, value);
 }
 
-int s3_register_parse(struct slice document, struct byte_writer *room, struct slice *ret_attrs) {
-  struct slice attrs = document;
-  /* The first registers were the words of a lock alone: no attribute's name is so long. */
-  if (document.len > 0 && document.data[0] > ATTR_NAME_BYTES_MAX >> 8) {
-    attr_write(room, SLICE_LIT(S3_LOCK_ATTR), document);
-    if (room->failed) return -ENOMEM;
-    attrs = slice_of(room->data, room->len);
-  }
+int s3_register_parse(struct slice attrs, struct slice *ret_attrs) {
   const struct row said = {.attrs_raw = attrs};
   struct attr attr;
   size_t at = 0;
@@ -90,16 +83,14 @@ struct register_find {
 static void register_read(void *arg, int err, struct slice text, const char *etag) {
   struct register_find f = *(struct register_find *)arg;
   struct s3_register r = {.etag = ""};
-  struct byte_writer room = {.max = DOC_BYTES_MAX};
   free(arg);
   if (err == 0) {
     snprintf(r.etag, sizeof r.etag, "%s", etag);
-    err = s3_register_parse(text, &room, &r.attrs);
+    err = s3_register_parse(text, &r.attrs);
   } else if (err == ERR_NO_SUCH_KEY) {
     err = 0; /* nothing was said */
   }
   f.cb(f.arg, err, &r);
-  byte_writer_free(&room);
 }
 
 int s3_register_find(struct object_layer *o, const struct bucket_info *bucket, struct slice key,

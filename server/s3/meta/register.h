@@ -22,8 +22,7 @@ struct s3_register {
 
 /* Finds the attributes in a register's document. Returns ERR_CORRUPT for a truncated one, so that a
  * damaged lock does not pass for no lock. */
-_must_check_ int s3_register_parse(struct slice document, struct byte_writer *room,
-                                   struct slice *ret_attrs);
+_must_check_ int s3_register_parse(struct slice attrs, struct slice *ret_attrs);
 /* Writes `attrs` with one attribute replaced. */
 void s3_register_set(struct slice attrs, struct slice name, struct slice value,
                      struct byte_writer *w);

@@ -8,7 +8,6 @@
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
-#include "server/s3/request/owner.h"
 
 enum s3_error s3_copy_source_parse(struct slice header, struct s3_copy_source *ret) {
   static const char mark[] = "?versionId=";
@@ -94,9 +93,7 @@ static void source_bucket_found(void *arg, int err, const struct bucket_info *in
     return;
   }
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
-  char owner[CONFIG_CANONICAL_ID_LEN + 1];
-  s3_owner_id(op, info->owner, owner);
-  if (expected.data && !slice_eq(expected, slice_str(owner))) {
+  if (expected.data && !slice_eq(expected, slice_str(info->owner))) {
     s3_answer_error(op, S3E_ACCESS_DENIED);
     return;
   }

@@ -9,7 +9,5 @@ void s3_owner_write(struct byte_writer *w, const struct s3_op *op, const char *e
                     const char *owner);
 /* Writes <ID> and <DisplayName> alone. */
 void s3_owner_fields(struct byte_writer *w, const struct s3_op *op, const char *owner);
-/* Copies the owner's canonical id to `id`. */
-void s3_owner_id(const struct s3_op *op, const char *owner, char id[CONFIG_CANONICAL_ID_LEN + 1]);
 
 #endif

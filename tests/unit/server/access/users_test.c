@@ -148,7 +148,7 @@ Test(s3_identity, whose_a_bucket_is) {
   struct s3_identity i = {.refs = 1, .name = "anna", .canonical_id = ID64};
   struct bucket_info by_id = {.owner = ID64}, by_name = {.owner = "anna"}, other = {.owner = "bob"};
   cr_assert(s3_identity_owns(&i, &by_id));
-  cr_assert(s3_identity_owns(&i, &by_name), "a bucket from before there were ids");
+  cr_assert_not(s3_identity_owns(&i, &by_name));
   cr_assert_not(s3_identity_owns(&i, &other));
   cr_assert_not(s3_identity_owns(NULL, &by_id));
   i.is_root = true;

@@ -80,31 +80,15 @@ Test(s3_register, it_stands_above_the_row) {
 }
 
 Test(s3_register, half_a_register_is_corrupt) {
-  struct byte_writer said = {.max = 0}, room = {.max = 4096};
+  struct byte_writer said = {.max = 0};
   struct slice attrs, whole = attrs_of("tags=1 acl=2", &said);
   for (size_t len = 0; len <= whole.len; len++) {
     bool between = len == 0 || len == strlen("tags") + 1 + 4 || len == whole.len;
-    int err = s3_register_parse(slice_of(whole.data, len), &room, &attrs);
+    int err = s3_register_parse(slice_of(whole.data, len), &attrs);
     cr_assert_eq(err, between ? 0 : ERR_CORRUPT, "%zu bytes", len);
   }
   cr_assert_str_eq(text_of(attrs), "tags=1 acl=2");
   byte_writer_free(&said);
-}
-
-Test(s3_register, the_first_ones_were_locks) {
-  static const char *const locks[] = {"- - ON", "GOVERNANCE 4102444800000 -", "COMPLIANCE 1 OFF",
-                                      "- - - DELETED"};
-  for (size_t i = 0; i < ARRAY_LEN(locks); i++) {
-    struct byte_writer room = {.max = 4096};
-    struct s3_register r = {.etag = "1"};
-    struct s3_lock lock, is;
-    cr_assert_eq(s3_register_parse(slice_str(locks[i]), &room, &r.attrs), 0);
-    cr_assert_eq(s3_lock_decode(s3_register_get(&r, S3_LOCK_ATTR), &is), 0);
-    cr_assert_eq(s3_lock_decode(slice_str(locks[i]), &lock), 0);
-    cr_assert(is.mode == lock.mode && is.until_ms == lock.until_ms && is.hold == lock.hold &&
-              is.deleted == lock.deleted);
-    byte_writer_free(&room);
-  }
 }
 
 Test(s3_register, said_to_be_none_is_not_unsaid) {
