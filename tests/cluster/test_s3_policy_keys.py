@@ -27,14 +27,14 @@ def use_key(c, document=None):
     c.access_key, c.secret_key = made.key, made.secret
 
 
-def deny(c, operator, key, value, denied, allowed, by_bucket=False):
+def deny(c, operator, key, value, denied, allowed, by_bucket=False, **more):
     """Sets a policy that denies under one condition, and sends both kinds of requests. The policy is usually a new
     access key's, because each change of a bucket's policy takes a second."""
     plain = c.access_key, c.secret_key
     if by_bucket:
         expect(c.request("PUT", "/keys?policy", policy(operator, key, value, Principal="*")), 204)
     else:
-        use_key(c, policy(operator, key, value, EVERYTHING))
+        use_key(c, policy(operator, key, value, EVERYTHING, **more))
     for i, request in enumerate(denied):
         a = request()
         assert b"<Code>AccessDenied" in a.body, (key, "not denied", i, a)
@@ -173,6 +173,8 @@ def tags(c):
     deny(c, "ForAnyValue:StringEquals", "s3:RequestObjectTagKeys", "A", tag("A", 1), tag("B", 1))
     deny(c, "StringEquals", "s3:RequestObjectTag/A", "1", tag("A", 1), tag("A", 2))
     deny(c, "StringEquals", "s3:ExistingObjectTag/A", "2", [ask(c, "GET")], [ask(c, "PUT", "/untagged")])
+    deny(c, "Null", "s3:ExistingObjectTag/A", True, [ask(c, "PUT", "/missing"), ask(c, "DELETE", "/missing")], [],
+         Resource="arn:aws:s3:::keys/*")
 
 
 def new_buckets(c):

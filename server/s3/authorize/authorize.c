@@ -199,7 +199,8 @@ static bool may_know(struct s3_may *m, struct slice key) {
 static void may_report(struct s3_may *m, int err) {
   if (err == 0) err = m->values.err;
   if (err == 0 && !may_action(m, m->action, m->key)) {
-    bool told = m->missing < 0 && may_know(m, m->key);
+    /* A denied PUT or DELETE is denied whether or not the key exists. */
+    bool told = m->missing < 0 && is_of_object(m->action) && may_know(m, m->key);
     err = told ? m->missing : ERR_REFUSED;
   }
   m->cb(m->arg, err);
