@@ -16,7 +16,7 @@
 struct codec_plan;
 
 struct plan_cache {
-  uint64_t id; /* of this cache, never used again: what threads remember plans by */
+  uint64_t id; /* Threads remember plans by this id, which is never used again. */
   pthread_mutex_t lock;
   struct list lru; /* most recently used first */
   unsigned count;

@@ -24,7 +24,7 @@
 
 #define HTTP_AHEAD_BYTES_MAX 16384u  /* read ahead of a request that is being answered */
 #define HTTP_INPUT_SMALL_BYTES 4096u /* first size of a connection's own input buffer */
-#define HTTP_DIRECT_BYTES_MIN 16384u /* of a chunk: fewer are read together with what follows */
+#define HTTP_DIRECT_BYTES_MIN 16384u /* A shorter chunk is read together with what follows it. */
 #define HTTP_LINGER_MS 3000u         /* for the client to read a last answer */
 #define HTTP_LINGER_BYTES_MAX (64u << 20)
 #define HTTP_STEPS_PER_TURN 64u /* then other connections have their turn */

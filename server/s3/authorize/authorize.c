@@ -34,7 +34,7 @@ struct s3_may {
   unsigned object_grants;
 };
 
-/* ---- who asks ---- */
+/* ---- the caller ---- */
 
 static bool asks_anonymous(const struct s3_op *op) {
   return !op->identity;

@@ -32,7 +32,7 @@ struct s3_lock {
 /* A bucket's lock settings, which are zero without object lock. */
 struct s3_lock_rule {
   bool on;
-  enum s3_lock_mode mode; /* of what is written without a retention of its own; or none */
+  enum s3_lock_mode mode; /* the default for writes without a retention, or none */
   unsigned days;
 };
 
@@ -57,7 +57,7 @@ bool s3_lock_may_become(const struct s3_lock *lock, const struct s3_lock *to, ui
 /* Applies the bucket's default retention, unless the version has its own. */
 void s3_lock_default(struct s3_lock *lock, const struct s3_lock_rule *rule, uint64_t now_ms);
 
-/* ---- documents; each read returns 0 or an S3 error, *ret_words with words or NULL ---- */
+/* ---- documents; an error may come with a message in *ret_words ---- */
 /* Parses <Retention>. An empty one removes the retention. */
 enum s3_error s3_lock_retention_read(struct slice xml, uint64_t now_ms, struct s3_lock *ret,
                                      const char **ret_words);

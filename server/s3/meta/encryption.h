@@ -10,7 +10,7 @@
 #include "server/s3/request/op.h"
 
 /* Sets op->sse from the headers (or a form's fields) and the bucket's rule, and adds the attribute.
- * 0, or an S3 error with op->refusal. */
+ * An error has its message in op->refusal. */
 _must_check_ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers,
                                           unsigned count);
 /* Gives a PUT its cipher key, and an ETag where S3 does not use the MD5. */

@@ -121,7 +121,7 @@ int s3_register_change(struct object_layer *o, const struct bucket_info *bucket,
   return err;
 }
 
-/* ---- for who has found a version ---- */
+/* ---- the current attributes of a version ---- */
 
 struct version_now {
   struct s3 *s3;

@@ -445,7 +445,7 @@ static void policy_answer(struct s3_op *op, enum s3_error e, const char *words) 
 
 static void policy_found(struct users_wait *w, int err, struct s3_identity *identity) {
   struct s3_op *op = container_of(w, struct s3_op, auth.wait);
-  s3_identity_unref(op->identity); /* of an Authorization header beside the form */
+  s3_identity_unref(op->identity); /* The form's signer replaces that of an Authorization header. */
   op->identity = identity;
   if (op->gone)
     policy_answer(op, S3E_INTERNAL, NULL);

@@ -21,7 +21,7 @@ struct part_op {
   unsigned number;
   char note[CHECKSUM_TEXT_MAX + 1]; /* the part's checksum, once the body has ended */
   char words[160];
-  /* of a copy */
+  /* Only a copy uses the rest. */
   struct s3_copy_source source;
   struct s3_copy_part part;
   struct s3_copy *copy;

@@ -35,8 +35,9 @@ struct list_merge {
 struct list_merge_args {
   const struct bucket_info *bucket;
   struct slice prefix, delimiter, from;
-  struct version below; /* of the key `from`: go on there; zero: strictly behind it */
-  bool at_from;         /* or with it */
+  /* The list continues below this version of `from`, or after that key if it is zero. */
+  struct version below;
+  bool at_from; /* or with it */
   unsigned limit;
   bool versions;
   const bool *frozen; /* by drive; NULL: all are asked */

@@ -41,7 +41,7 @@ enum put_state {
   PUT_RECHECK, /* after a wait: as CHECK */
   PUT_PROMISE,
   PUT_SETTLE, /* the condition is false on a base that is not yet chosen */
-  /* Of an object in parts alone: */
+  /* Only the PUT of a manifest has the next two states. */
   PUT_LOOK, /* versioned: does its version stand below the base? */
   PUT_NAME, /* its version is being written down */
   PUT_ACCEPT,

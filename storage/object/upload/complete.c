@@ -357,7 +357,7 @@ static int complete_attrs(struct upload_complete *c) {
   complete_drop_sums(&c->object.attrs);
   for (unsigned i = 0; err == 0 && i < choice->attr_count; i++) {
     const struct attr *attr = &choice->attrs[i];
-    attr_set_drop(&c->name.attrs, attr->name); /* of another's choice, which came to nothing */
+    attr_set_drop(&c->name.attrs, attr->name); /* A failed complete left it there. */
     attr_set_drop(&c->object.attrs, attr->name);
     if (c->name.attrs.count == ATTR_COUNT_MAX) return ERR_TOO_LARGE;
     c->name.attrs.attrs[c->name.attrs.count++] = *attr;

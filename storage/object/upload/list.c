@@ -11,7 +11,7 @@
 #include "storage/object/list/merge.h"
 #include "storage/object/upload/ops.h"
 
-#define BEHIND_BYTES 40 /* of 0xff: behind whatever begins so */
+#define BEHIND_BYTES 40 /* So many bytes of 0xff sort after all keys with a prefix. */
 
 struct upload_listing {
   struct object_layer *o;
