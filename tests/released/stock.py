@@ -17,6 +17,7 @@ POOLS = [("default", "2+1", ""), ("rs", "4+2", ""), ("cauchy", "4+2:cauchy", "")
 SIZES = (0, 1, 4000, 32769, 65537, 300_007, 1_300_003)
 PART = random.Random(0).randbytes(5 << 20)
 UNTIL = "2099-01-01T00:00:00Z"
+RETENTION = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>2099-01-01T00:00:00.5Z</RetainUntilDate></Retention>"
 TAGS = "<Tagging><TagSet><Tag><Key>Größe</Key><Value>later</Value></Tag></TagSet></Tagging>"
 VERSIONING = "<VersioningConfiguration><Status>{}</Status></VersioningConfiguration>"
 # For each setting of a bucket: its document, and a word that must come back.
@@ -55,7 +56,7 @@ def facts(answer):
 
 
 class Probe:
-    """A request that changes nothing. `want` is the whole body (bytes), a word in it (str) or None."""
+    """A request that can be repeated. `want` is the whole body (bytes), a word in it (str) or None."""
 
     def __init__(self, path, want=None, status=200, method="GET", **request):
         self.path, self.want, self.status, self.method, self.request = path, want, status, method, request
@@ -179,6 +180,11 @@ class Stock:
                  "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>9</Days></DefaultRetention></Rule>"
                  "</ObjectLockConfiguration>")
         self.later(retained + "&retention", "COMPLIANCE")
+        # The release rounds this date up to a second. Sending it again must not count as shortening.
+        repeated = f"/{b}/repeated?retention"
+        self.ask("PUT", f"/{b}/repeated", headers={"x-amz-object-lock-mode": "COMPLIANCE",
+                                                   "x-amz-object-lock-retain-until-date": UNTIL})
+        self.later(repeated, method="PUT", body=RETENTION)
         self.later(held + "&legal-hold", "ON")
         self.later(f"/{b}?object-lock", "GOVERNANCE")
         for path in (retained, held, self.put(b, "by-default")):

@@ -85,6 +85,9 @@ static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
   } else {
     to.mode = l->to.mode;
     to.until_ms = l->to.until_ms;
+    /* A stored date may have been rounded up to a second. The same date again then keeps it. */
+    if (!l->bypass && DIV_UP(to.until_ms, 1000) * 1000 == state->lock.until_ms)
+      to.until_ms = state->lock.until_ms;
   }
   if (state->lock.deleted)
     s3_answer_error_words(op, S3E_OPERATION_ABORTED, "This version is being deleted.");
