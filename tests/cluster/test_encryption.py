@@ -258,9 +258,29 @@ def without_keys(c):
     assert expect(c.get(B, "x", headers=client_key("a")), 200).body == b"x"
 
 
+def no_digest_unasked(c):
+    """SSE-C and SSE-KMS objects get no default CRC, from which a reader of the drives could compute short contents"""
+    for headers, read in ((S3, {}), (KMS, {}), (client_key("a"), client_key("a"))):
+        expect(c.put(B, "pin", b"pin=4711", headers=headers), 200)
+        source = {"x-amz-copy-source": f"/{B}/pin", **(source_key("a") if read else {})}
+        expect(c.put(B, "pin-copy", b"", headers=headers | source), 200)
+        up = Upload(c, B, "pin-parts", headers)
+        up.put(1, b"pin=4711", read)
+        assert code_of(up.complete()) is None
+        for key in ("pin", "pin-copy", "pin-parts"):
+            a = expect(c.head(B, key, headers={"x-amz-checksum-mode": "ENABLED", **read}), 200)
+            assert ("x-amz-checksum-crc64nvme" in a.headers) == (headers is S3), (key, headers)
+
+
+def empty_key(c):
+    """An empty key of the client, as an unset variable gives it, stores nothing in clear"""
+    expect(c.put(B, "unset", MARK, headers=dict.fromkeys(client_key("a"), "")), 400)
+    expect(c.get(B, "unset"), 404)
+
+
 def main():
     with running("3 hosts", cipher_keys=("k1", "k2")) as c:
-        for check in (nothing_in_clear, wrong_ways, policies, versions, keys_change):
+        for check in (nothing_in_clear, no_digest_unasked, empty_key, wrong_ways, policies, versions, keys_change):
             check(c)
             print(f"ok {check.__doc__}", flush=True)
     with running("1 host") as c:

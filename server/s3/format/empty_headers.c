@@ -28,6 +28,8 @@ static const struct {
     {"x-amz-mp-object-size", true},
     {"x-amz-expected-bucket-owner", true},
     {"x-amz-source-expected-bucket-owner", true},
+    /* An empty key is refused. Ignoring it would store in clear what the client wants encrypted. */
+    {"x-amz-server-side-encryption-customer-key", true},
     /* Refused with any value: what shall be appended would replace the object. */
     {"x-amz-write-offset-bytes", true},
 };

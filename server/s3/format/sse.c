@@ -215,6 +215,10 @@ static struct slice next_word(struct slice *text) {
   return word;
 }
 
+bool s3_sse_hides_digests(struct slice text) {
+  return s3_sse_is_client(text) || slice_starts_with(text, slice_str(kinds[S3_SSE_KMS]));
+}
+
 bool s3_sse_is_client(struct slice text) {
   return slice_eq(next_word(&text), slice_str(kinds[S3_SSE_CLIENT]));
 }

@@ -59,6 +59,9 @@ struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_S
                            char out[S3_SSE_TEXT_BYTES]);
 /* Returns whether the object needs the client's key. */
 bool s3_sse_is_client(struct slice text);
+/* Returns whether the attribute is of SSE-C or SSE-KMS, for which kofn stores no digest of the
+ * plain object unless the client asks for one. */
+bool s3_sse_hides_digests(struct slice text);
 /* Finds the key for the object with this attribute. `client` comes from s3_sse_client_read.
  * S3E_UNAVAILABLE means that this host lacks the key named in ret->name. */
 _must_check_ enum s3_error s3_sse_open(const struct config *s, struct slice text,

@@ -71,7 +71,7 @@ static enum s3_error copy_sum_choose(struct s3_op *op, struct copy_op *c, const 
   }
   if (!c->sums && !s3_attrs_have_checksum(row)) {
     c->kind = S3_CHECKSUM_DEFAULT;
-    c->sums = s3_checksum_default_fits(op->write.attr_count);
+    c->sums = s3_checksum_default_wanted(op);
   }
   if (!c->sums) return S3E_NONE;
   unsigned kept = 0;

@@ -279,7 +279,7 @@ static enum s3_error post_checksum(struct post_op *p) {
   struct s3_op *op = p->op;
   p->sum_kind = S3_CHECKSUM_DEFAULT;
   enum s3_error refused = post_checksum_read(p);
-  p->has_sum = p->sum_sent || s3_checksum_default_fits(op->write.attr_count);
+  p->has_sum = p->sum_sent || s3_checksum_default_wanted(op);
   if (refused || !p->has_sum) return refused;
   if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] =

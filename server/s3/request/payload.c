@@ -276,13 +276,20 @@ void s3_payload_put(struct s3_op *op, struct object_put_args *args) {
   args->body_ended = s3_payload_ended;
 }
 
-bool s3_checksum_default_fits(unsigned attr_count) {
-  return attr_count + ATTRS_KEPT_FREE <= ATTR_COUNT_MAX;
+bool s3_checksum_default_fits(unsigned attr_count, struct slice sse) {
+  return attr_count + ATTRS_KEPT_FREE <= ATTR_COUNT_MAX && !s3_sse_hides_digests(sse);
+}
+
+bool s3_checksum_default_wanted(const struct s3_op *op) {
+  struct slice sse = {NULL, 0};
+  for (unsigned i = 0; i < op->write.attr_count; i++)
+    if (slice_eq(op->write.attrs[i].name, SLICE_LIT(S3_SSE_ATTR))) sse = op->write.attrs[i].value;
+  return s3_checksum_default_fits(op->write.attr_count, sse);
 }
 
 void s3_payload_default_sum(struct s3_op *op) {
   struct s3_payload *p = &op->payload;
-  if (p->has_sum || !s3_checksum_default_fits(op->write.attr_count)) return;
+  if (p->has_sum || !s3_checksum_default_wanted(op)) return;
   p->has_sum = p->sum_is_default = true;
   p->sum_kind = S3_CHECKSUM_DEFAULT;
   payload_sum_fill(p);

@@ -17,12 +17,17 @@
 #define S3_CHECKSUM_DEFAULT CHECKSUM_CRC64NVME /* of an object that comes without a checksum */
 #define S3_CHECKSUM_UNKNOWN "Checksum algorithm provided is unsupported."
 
+struct s3_op;
+
 /* Whether the header or form field carries a checksum of an algorithm that kofn does not know. The
  * caller refuses it, because the client would take the body for verified. */
 bool s3_checksum_is_unknown(struct slice name);
-/* Whether a row with so many attributes gets the default checksum. The default must not take the
- * places that a client's metadata, a later change of tags or the end of an upload needs. */
-bool s3_checksum_default_fits(unsigned attr_count);
+/* Returns whether a row with so many attributes and this S3_SSE_ATTR gets the default checksum. It
+ * must not take the places that metadata, a later change of tags or the end of an upload needs. Nor
+ * may it reveal encrypted contents: a CRC64 gives away any eight adjacent unknown bytes. */
+bool s3_checksum_default_fits(unsigned attr_count, struct slice sse);
+/* Asks the same of the attributes that the op has collected for its write. */
+bool s3_checksum_default_wanted(const struct s3_op *op);
 
 struct s3_payload {
   struct aws_body *chunked; /* owned; NULL: not framed */
@@ -36,8 +41,6 @@ struct s3_payload {
   enum s3_error error;
   char words[192]; /* of a refusal */
 };
-
-struct s3_op;
 
 /* Sets op->source. The dispatch calls it after authentication and before routing. */
 _must_check_ enum s3_error s3_payload_begin(struct s3_op *op);
