@@ -4,6 +4,7 @@
 #ifndef KOFN_CONFIG_BASE_BASE_H
 #define KOFN_CONFIG_BASE_BASE_H
 
+#include <assert.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -43,6 +44,7 @@ static inline struct slice slice_str(const char *s) {
 }
 
 static inline bool slice_eq(struct slice a, struct slice b) {
+  assert((a.data || !a.len) && (b.data || !b.len));
   return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
 }
 

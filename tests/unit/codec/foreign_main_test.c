@@ -82,7 +82,7 @@ static bool erasurecode_shape(const struct shape *shape, size_t size) {
   uint8_t *body = malloc(size);
   CHECK(body);
   bed_fill(body, size, (uint32_t)size);
-  char **data = NULL, **parity = NULL, *fragments[MAP_SLOTS_MAX];
+  char **data = NULL, **parity = NULL, *fragments[MAP_SLOTS_MAX] = {NULL};
   uint64_t fragment_len = 0;
   CHECK(liberasurecode_encode(desc, (const char *)body, size, &data, &parity, &fragment_len) == 0);
 
