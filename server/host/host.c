@@ -1,7 +1,7 @@
 /* host.c: starts the workers, waits for a signal, drains.
  *
- *   SIGTERM -> each worker: drain HTTP -> stop sweep -> wait for operations -> stop chunk server ->
- * close peers -> free
+ *   SIGTERM -> each worker: drain HTTP -> stop sweep -> wait for operations -> stop chunk server
+ *           -> close peers -> free
  *
  * The main thread only waits; each worker's own thread does all that touches its loop. */
 #include "server/host/host.h"

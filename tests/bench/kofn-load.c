@@ -1,7 +1,7 @@
 /* kofn-load.c: a bounded load over HTTP/1.1, and what it saw, as JSON on stdout.
  *
- *   main -> threads, each: its connections on one epoll -> send a request, read the answer, note
- * the time -> the next request ... until the bytes or the seconds are used up -> sum -> JSON
+ *   main -> threads, each: its connections on one epoll -> send a request, read the answer,
+ *   note the time -> the next request, until bytes or seconds are used up -> sum -> JSON
  *
  * One request at a time on each connection, which stays open. PUT sends a pattern, GET and DELETE
  * read and drop what comes. An answer that is not 2xx, a broken connection and a body of another

@@ -1,10 +1,10 @@
 /* foreign_main_test.c: the same bytes as other people's encoders make, and each restores what the
  * other has encoded.
  *
- *   liberasurecode  isa_l_rs_vand and isa_l_rs_cauchy: the payload of every fragment is ours, bit
- * for bit; theirs decodes out of any k of ours and ours out of any k of theirs jerasure        its
- * reed_sol_van has another matrix; its RAID-6 code (P and Q) is our reed_sol_van with m = 2; with
- * our matrices its coder makes our parities, and its decoder restores our chunks
+ * - With liberasurecode's isa_l_rs_vand and isa_l_rs_cauchy, every fragment's payload equals ours.
+ *   Each library decodes from any k chunks of the other.
+ * - jerasure's reed_sol_van has another matrix, but its RAID-6 code is our reed_sol_van with m = 2.
+ *   Given our matrices, it makes our parities and restores our chunks.
  *
  * Built with what CMake finds; where a library is missing its part says so and the test as a whole
  * is reported as skipped. Prints what was compared; exit status 0, 1 or 77. */

@@ -1,4 +1,5 @@
-/* Where uploads and their parts stand: on the drives of their object, in order, and told apart. */
+/* upload_key_test.c: where uploads and their parts stand: on the drives of their object, in order,
+ * and told apart. */
 #include "storage/protocol/upload_key.h"
 
 #include <criterion/criterion.h>
