@@ -55,7 +55,9 @@ static bool put_query(struct byte_writer *w, const struct sigv4 *a, struct slice
   } spans[SIGV4_PAIRS_MAX];
   unsigned count = 0;
   struct slice name, value;
-  bool ok = true;
+  /* The buffer must exist even if all names and values are empty, as in "?=". */
+  byte_writer_reserve(&texts, query.len);
+  bool ok = texts.data || query.len == 0;
   while (ok && http_query_next(&query, &name, &value)) {
     size_t at = texts.len;
     if (count == SIGV4_PAIRS_MAX || !put_recoded(&texts, name, false)) {

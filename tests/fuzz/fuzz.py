@@ -175,7 +175,7 @@ class Campaign:
         with open(log, encoding="utf-8", errors="replace") as f:
             text = f.read()
         stats = dict(re.findall(r"stat::(\w+):\s+(\d+)", text))
-        new = sorted(set(files_in(self.failed)) - before)
+        new = sorted(path for path in set(files_in(self.failed)) - before if path.startswith(prefix))
         result = {"executions": int(stats.get("number_of_executed_units", 0)),
                   "per_second": int(stats.get("average_exec_per_sec", 0)),
                   "slowest": int(stats.get("slowest_unit_time_sec", 0)),
