@@ -212,7 +212,7 @@ void policy_free(struct policy *p) {
 static struct slice arn_user(struct slice arn) {
   if (!slice_starts_with(arn, SLICE_LIT(ARN_IAM))) return (struct slice){NULL, 0};
   struct slice rest = slice_of(arn.data + strlen(ARN_IAM), arn.len - strlen(ARN_IAM));
-  const uint8_t *colon = rest.len ? memchr(rest.data, ':', rest.len) : NULL;
+  const uint8_t *colon = rest.data ? memchr(rest.data, ':', rest.len) : NULL;
   if (!colon) return (struct slice){NULL, 0};
   struct slice who = slice_of(colon + 1, (size_t)(rest.data + rest.len - colon - 1));
   if (slice_eq(who, SLICE_LIT("root"))) return slice_of(rest.data, (size_t)(colon - rest.data));
@@ -314,7 +314,7 @@ bool policy_within(const struct policy *p, struct slice bucket) {
       struct slice s = json_slice(one);
       if (slice_eq(s, SLICE_LIT("*"))) continue;
       s = slice_of(s.data + strlen(ARN_S3), s.len - strlen(ARN_S3));
-      const uint8_t *slash = s.len ? memchr(s.data, '/', s.len) : NULL;
+      const uint8_t *slash = s.data ? memchr(s.data, '/', s.len) : NULL;
       if (slash) s.len = (size_t)(slash - s.data);
       if (!policy_like(s, bucket)) return false;
     }
