@@ -246,7 +246,20 @@ class Cluster:
             h.start()
         if wait:
             self.wait_ready(what=wait)
+            self.wait_same_sight()
         return self
+
+    def wait_same_sight(self) -> None:
+        """Waits until all hosts see the same drives. A host is ready with a mere quorum, and a write at that moment
+        would lack a chunk for the rest of the test."""
+        end = time.monotonic() + START_TIMEOUT_S
+        while True:
+            views = [{d["name"] for x in h.admin_json("/admin/v1/status")["hosts"] for d in x["drives"] if d["up"]}
+                     for h in self.hosts]
+            if all(view == views[0] for view in views):
+                return
+            assert time.monotonic() < end, f"the hosts see different drives: {views}"
+            time.sleep(0.05)
 
     def wait_ready(self, hosts: Sequence[Host] | None = None, what: str = "write",
                    timeout: float = START_TIMEOUT_S) -> None:

@@ -29,8 +29,7 @@ def stop(c, host, sig):
 def start(c, host):
     host.start()
     c.wait_ready()
-    for other in c.hosts:
-        c.wait_sight(other, c.hosts)
+    c.wait_same_sight()
 
 
 def write_degraded(c):
@@ -60,8 +59,6 @@ def main():
     with running(binary=release.BINARY, drives_per_host=2, pools=POOLS, cipher_keys=("k1", "k2"),
                  server="peer_timeout: 30s") as c:
         n1, n2, n3 = c.hosts
-        for host in c.hosts:
-            c.wait_sight(host, c.hosts)
         stocks = [Stock(c, n1, "released")]
         degraded = write_degraded(c)
         read_back(c, stocks, "the release alone")
