@@ -7,6 +7,7 @@
 #include "storage/object/bucket_cache.h"
 
 int object_layer_open(struct object_layer *o) {
+  if (!o->level) o->level = LEVEL_NEWEST;
   assert(o->env && o->map && o->placement && o->placement->pool_count == o->map->pool_count);
   for (unsigned i = 0; i < o->map->pool_count; i++) {
     int err = codec_new(&o->map->pools[i].profile, &o->codecs[i]);

@@ -4,6 +4,7 @@
 
 #include "codec/codec.h"
 #include "storage/object/env.h"
+#include "storage/protocol/level.h"
 #include "storage/protocol/peer.h"
 #include "storage/protocol/placement.h"
 
@@ -47,6 +48,8 @@ struct object_layer {
   struct version hlc_last;  /* highest version seen or minted by this loop */
   uint32_t *bucket_changes; /* shared by the loops of a host (bucket_cache.h), or NULL */
   struct bucket_cache *buckets;
+  /* Every host of the cluster understands this level (enum cluster_level). It only rises. */
+  unsigned level;
   struct list put_turns; /* conditional PUTs that queue by key; zero until used */
   struct object_layer_stats stats;
   unsigned running; /* operations not yet freed */

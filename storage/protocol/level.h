@@ -1,0 +1,14 @@
+/* level.h: what all hosts of a cluster understand.
+ *
+ * A host writes a new form, on the wire or on disk, only once the cluster has reached the level
+ * that brought it. The level rises when every configured host runs a release that knows it. */
+#ifndef KOFN_STORAGE_PROTOCOL_LEVEL_H
+#define KOFN_STORAGE_PROTOCOL_LEVEL_H
+
+enum cluster_level {
+  LEVEL_FIRST = 1,
+  LEVEL_REPAIR = 2, /* heal, purge, epochs and sealed objects */
+  LEVEL_NEWEST = LEVEL_REPAIR,
+};
+
+#endif
