@@ -121,9 +121,9 @@ struct http_conn {
   uint64_t since_ms; /* the phase began */
   uint64_t moved_ms; /* last progress of the body or the answer */
   uint64_t lingered;
-  int dead; /* 0, or why the connection is closed: every callback gets it */
-  char peer[46];
-  bool handle_closed, eof, reading, in_turn, overflow, peer_is_loopback;
+  int dead;                  /* 0, or why the connection is closed: every callback gets it */
+  struct http_origin origin; /* what is known before the transport and the headers speak */
+  bool handle_closed, eof, reading, in_turn, overflow;
 };
 
 struct http_server {

@@ -12,6 +12,7 @@
 #define KOFN_SERVER_HTTP_HTTP_H
 
 #include "config/base/bytes.h"
+#include "server/http/origin.h"
 #include "server/http/transport.h"
 #include "storage/loop/env_uv.h"
 #include "storage/object/body.h"
@@ -56,10 +57,8 @@ struct http_request {
   bool has_length;  /* a Content-Length header was there */
   bool chunked;
   bool expect_continue; /* still owed; sent at the first body read or by http_continue */
-  bool secure;          /* the transport is encrypted */
-  bool peer_is_loopback;
-  const char *peer; /* the address, without port; "" where it is not known */
-  char id[17];      /* request id, upper-case hex: x-amz-request-id */
+  struct http_origin origin;
+  char id[17]; /* request id, upper-case hex: x-amz-request-id */
   uint64_t started_ms;
   struct sink sink;                       /* after http_begin */
   void (*gone)(struct http_request *req); /* the client closed or timed out; may be NULL */

@@ -5,7 +5,6 @@
  * connection is queued, so that the loop does not sleep over work. */
 #include <assert.h>
 #include <errno.h>
-#include <netinet/in.h>
 #include <stdlib.h>
 
 #include "config/base/hex.h"
@@ -72,9 +71,9 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
   ex->head_cap = head_cap;
   ex->req.conn = conn;
   ex->req.body.ops = &http_body_ops;
-  ex->req.secure = conn->transport.ops->is_secure(&conn->transport);
-  ex->req.peer_is_loopback = conn->peer_is_loopback;
-  ex->req.peer = conn->peer;
+  ex->req.origin = conn->origin;
+  ex->req.origin.tls_version = conn->transport.ops->tls_version(&conn->transport);
+  ex->req.origin.secure = ex->req.origin.tls_version != 0;
   ex->req.started_ms = http_server_now(s);
   next_id(s, ex->req.id);
   return ex;
@@ -130,23 +129,12 @@ void http_conn_release(struct http_conn *conn) {
   if (s->draining && s->conns_open == 0) http_server_wake(s, NULL);
 }
 
-static bool is_loopback(const uv_tcp_t *tcp) {
+static struct http_origin origin_of_socket(const uv_tcp_t *tcp) {
   struct sockaddr_storage peer;
   int len = sizeof peer;
-  if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &len) < 0) return false;
-  if (peer.ss_family == AF_INET)
-    return ntohl(((struct sockaddr_in *)&peer)->sin_addr.s_addr) >> 24 == 127;
-  if (peer.ss_family != AF_INET6) return false;
-  const struct in6_addr *a = &((struct sockaddr_in6 *)&peer)->sin6_addr;
-  return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == 127);
-}
-
-static void peer_name(uv_tcp_t *tcp, char *out, size_t cap) {
-  struct sockaddr_storage peer;
-  int len = sizeof peer;
-  if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &len) < 0 ||
-      uv_ip_name((struct sockaddr *)&peer, out, cap) < 0)
-    out[0] = 0;
+  if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &len) < 0) return (struct http_origin){0};
+  struct ip ip = ip_of_socket(&peer);
+  return (struct http_origin){.ip = ip, .local = ip_is_loopback(&ip)};
 }
 
 static int on_connection(struct listener *l, int fd) {
@@ -158,8 +146,7 @@ static int on_connection(struct listener *l, int fd) {
     http_conn_kill(conn, ERR_CLIENT_GONE, true);
     return 0;
   }
-  conn->peer_is_loopback = is_loopback(&conn->transport.tcp);
-  peer_name(&conn->transport.tcp, conn->peer, sizeof conn->peer);
+  conn->origin = origin_of_socket(&conn->transport.tcp);
   conn->overflow = s->conns_open > s->limits.connections_max;
   if (!s->sweep.armed) env_timer_start(s->env, &s->sweep, s->sweep_ms);
   http_conn_start(conn);

@@ -51,8 +51,9 @@ struct transport_ops {
   int (*shutdown)(struct transport *t);
   /* Closes now and fails the queued writes. With `reset` the client sees an error, not an end. */
   void (*close)(struct transport *t, bool reset);
-  /* Tells whether the stream is encrypted. Handlers read the answer in http_request.secure. */
-  bool (*is_secure)(const struct transport *t);
+  /* Returns 12 for TLS 1.2, 13 for TLS 1.3, and 0 for a stream that is not encrypted. HTTP asks
+   * for each request, and handlers read the answer in http_request.origin. */
+  uint8_t (*tls_version)(const struct transport *t);
 };
 
 extern const struct transport_ops transport_tcp;

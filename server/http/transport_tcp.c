@@ -89,8 +89,8 @@ static void tcp_close(struct transport *t, bool reset) {
     uv_close((uv_handle_t *)&t->tcp, on_closed);
 }
 
-static bool tcp_is_secure(const struct transport *t) {
-  return false;
+static uint8_t tcp_tls_version(const struct transport *t) {
+  return 0;
 }
 
 const struct transport_ops transport_tcp = {
@@ -101,5 +101,5 @@ const struct transport_ops transport_tcp = {
     .unsent = tcp_unsent,
     .shutdown = tcp_shutdown,
     .close = tcp_close,
-    .is_secure = tcp_is_secure,
+    .tls_version = tcp_tls_version,
 };

@@ -91,17 +91,21 @@ static void from_clock(const struct lookup *l) {
 }
 
 static void from_address(const struct lookup *l) {
-  give_text(l, l->op->req->peer);
+  char text[IP_TEXT_BYTES];
+  if (ip_is_known(&l->op->req->origin.ip)) give_text(l, ip_format(&l->op->req->origin.ip, text));
 }
 
 static void from_transport(const struct lookup *l) {
-  give_text(l, l->op->req->secure ? "true" : "false");
+  give_text(l, l->op->req->origin.secure ? "true" : "false");
 }
 
-/* Plain HTTP has no TLS version, as on S3. An encrypted transport does not report its version, so
- * it counts as older than any minimum that a policy demands. */
+/* Plain HTTP has no TLS version, as on S3. A version that a proxy does not report counts as older
+ * than any minimum that a policy demands. */
 static void from_tls_version(const struct lookup *l) {
-  if (l->op->req->secure) give_number(l, 0);
+  const struct http_origin *origin = &l->op->req->origin;
+  char text[8];
+  snprintf(text, sizeof text, "%d.%d", origin->tls_version / 10, origin->tls_version % 10);
+  if (origin->secure) give_text(l, text);
 }
 
 static void from_principal_type(const struct lookup *l) {

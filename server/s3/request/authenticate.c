@@ -65,7 +65,8 @@ static uint64_t auth_now(const struct s3_op *op) {
 static enum s3_error auth_basic(struct s3_op *op, struct slice credentials) {
   struct s3_auth *a = &op->auth;
   a->scheme = S3_SCHEME_BASIC;
-  if (!op->req->secure && !op->req->peer_is_loopback && !op->s3->config->server.allow_plain_basic)
+  if (!op->req->origin.secure && !op->req->origin.local &&
+      !op->s3->config->server.allow_plain_basic)
     return auth_refuse(op, S3E_ACCESS_DENIED,
                        "HTTP Basic is taken only over TLS or from loopback, unless "
                        "server.allow_plain_basic is set.");

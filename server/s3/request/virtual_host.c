@@ -62,7 +62,7 @@ struct slice s3_host_bucket(struct slice host, const char *domains,
 }
 
 void s3_location(const struct s3_op *op, struct byte_writer *w) {
-  put_bytes(w, slice_str(op->req->secure ? "https://" : "http://"));
+  put_bytes(w, slice_str(op->req->origin.secure ? "https://" : "http://"));
   put_bytes(w, http_header_find(op->req, "host"));
   put_u8(w, '/');
   if (!op->host_bucket.data) {

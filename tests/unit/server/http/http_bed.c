@@ -161,9 +161,9 @@ static void toy_head(struct http_request *req) {
   put_bytes(&w, req->path);
   put_bytes(&w, SLICE_LIT("\nquery="));
   put_bytes(&w, req->query.data ? req->query : SLICE_LIT("(none)"));
-  int n = snprintf(text, sizeof text, "\nbody=%d length=%d chunked=%d loopback=%d headers=%u\n",
-                   req->has_body, req->has_length, req->chunked, req->peer_is_loopback,
-                   req->header_count);
+  int n =
+      snprintf(text, sizeof text, "\nbody=%d length=%d chunked=%d loopback=%d headers=%u\n",
+               req->has_body, req->has_length, req->chunked, req->origin.local, req->header_count);
   put_bytes(&w, slice_of(text, (size_t)n));
   for (unsigned i = 0; i < req->header_count; i++) {
     put_bytes(&w, req->headers[i].name);
@@ -192,7 +192,7 @@ static void toy_start_answer(struct toy *t) {
 
 static void toy_handle(void *arg, struct http_request *req) {
   struct bed *bed = arg;
-  atomic_store(&bed->secure, req->secure);
+  atomic_store(&bed->secure, req->origin.secure);
   atomic_fetch_add(&bed->handled, 1);
   if (toy_path(req, "/hello")) {
     http_respond(req, 200, SLICE_LIT("hello"));

@@ -55,8 +55,8 @@ static void spy_close(struct transport *t, bool reset) {
   closes++;
 }
 
-static bool spy_is_secure(const struct transport *t) {
-  return true;
+static uint8_t spy_tls_version(const struct transport *t) {
+  return 13;
 }
 
 static void test_another_transport(void) {
@@ -65,7 +65,7 @@ static void test_another_transport(void) {
   spy.write = spy_write;
   spy.shutdown = spy_shutdown;
   spy.close = spy_close;
-  spy.is_secure = spy_is_secure;
+  spy.tls_version = spy_tls_version;
   bed_start_on(&bed, bed_limits(), &spy);
   say_hello(&bed);
   bed_wait(&closes, 1, "the close");
