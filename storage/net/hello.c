@@ -6,6 +6,7 @@
 #include "config/base/err.h"
 
 #define HELLO_LABEL "kofn hello"
+#define HELLO_PURPOSE_KEY 'k' /* differs from every enum hello_role */
 #define HELLO_FLAG_USABLE 1u
 
 void hello_put_drives(struct byte_writer *w, const struct hello *h) {
@@ -69,6 +70,7 @@ void hello_put(struct byte_writer *w, const struct hello *h,
   /* Send the NUL too, so that the receiver can borrow the text as a string. */
   const char *canonical = h->canonical ? h->canonical : "";
   put_str32(w, slice_of(canonical, strlen(canonical) + 1));
+  put_u8(w, h->tls);
 }
 
 int hello_get_versions(struct slice bytes, uint16_t *ret_min, uint16_t *ret_max) {
@@ -117,6 +119,7 @@ int hello_get(struct slice bytes, struct hello *ret_hello,
       memchr(canonical.data, 0, canonical.len) != canonical.data + canonical.len - 1)
     return ERR_PROTOCOL;
   h.canonical = (const char *)canonical.data;
+  if (byte_reader_left(&r) > 0) h.tls = get_u8(&r);
   *ret_hello = h;
   memcpy(ret_challenge, challenge, sizeof challenge);
   return 0;
@@ -129,20 +132,29 @@ int hello_version_agree(uint16_t their_min, uint16_t their_max, uint16_t *ret_ve
   return 0;
 }
 
-int hello_proof(struct slice secret, enum hello_role role, const struct hello_transcript *t,
-                uint8_t ret_proof[SHA256_LEN]) {
+static int transcript_hmac(struct slice secret, uint8_t purpose, const struct hello_transcript *t,
+                           uint8_t ret_hmac[SHA256_LEN]) {
   struct byte_writer w = {.max = 2 * HELLO_BYTES_MAX + 1024};
   put_bytes(&w, SLICE_LIT(HELLO_LABEL));
-  put_u8(&w, (uint8_t)role);
+  put_u8(&w, purpose);
   put_bytes(&w, slice_of(t->connector_challenge, HELLO_CHALLENGE_BYTES));
   put_bytes(&w, slice_of(t->listener_challenge, HELLO_CHALLENGE_BYTES));
   /* Include the lengths, so that bytes cannot be moved from one HELLO to the other. */
   put_str32(&w, t->connector_hello);
   put_str32(&w, t->listener_hello);
   int err = w.failed ? -ENOMEM : 0;
-  if (err == 0) hmac_sha256(secret, slice_of(w.data, w.len), ret_proof);
+  if (err == 0) hmac_sha256(secret, slice_of(w.data, w.len), ret_hmac);
   byte_writer_free(&w);
   return err;
+}
+
+int hello_proof(struct slice secret, enum hello_role role, const struct hello_transcript *t,
+                uint8_t ret_proof[SHA256_LEN]) {
+  return transcript_hmac(secret, (uint8_t)role, t, ret_proof);
+}
+
+int hello_key(struct slice secret, const struct hello_transcript *t, uint8_t ret_key[SHA256_LEN]) {
+  return transcript_hmac(secret, HELLO_PURPOSE_KEY, t, ret_key);
 }
 
 void hello_put_bye(struct byte_writer *w, int err, const char *words) {

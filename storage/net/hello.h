@@ -21,6 +21,13 @@ enum boot_state {
   BOOT_FORMATTED, /* drives carry cluster_id */
 };
 
+/* What a host says about TLS on this connection. Two hosts use it if both can and one wants it. */
+enum hello_tls {
+  HELLO_TLS_UNABLE, /* also stands for a HELLO that ends before this field */
+  HELLO_TLS_ABLE,
+  HELLO_TLS_WANTED, /* a higher value of a newer host means this too */
+};
+
 struct hello_drive {
   uint16_t drive; /* index in the map */
   bool usable;
@@ -40,6 +47,8 @@ struct hello {
   unsigned drive_count;
   struct hello_drive drives[MAP_DRIVES_MAX];
   const char *canonical; /* membership text; borrowed */
+  /* Older hosts do not send the following members, which are 0 then. */
+  uint8_t tls; /* enum hello_tls */
 };
 
 /* The connection code calls the process through this table. Every loop uses it, so its functions
@@ -89,6 +98,9 @@ struct hello_transcript {
 /* Computes the proof that `role` sends. May return -ENOMEM. */
 _must_check_ int hello_proof(struct slice secret, enum hello_role role,
                              const struct hello_transcript *t, uint8_t ret_proof[SHA256_LEN]);
+/* Derives the pre-shared key of this connection's TLS. Unlike a proof it is never sent. */
+_must_check_ int hello_key(struct slice secret, const struct hello_transcript *t,
+                           uint8_t ret_key[SHA256_LEN]);
 
 /* A BYE carries an error and a message for the log. Decoding replaces unprintable bytes. */
 void hello_put_bye(struct byte_writer *w, int err, const char *words);

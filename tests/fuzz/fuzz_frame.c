@@ -105,9 +105,9 @@ static void hello(struct slice in) {
     FUZZ_CHECK(h->host_id[0] && strlen(h->host_id) <= CONFIG_NAME_BYTES_MAX);
     FUZZ_CHECK(strlen(h->canonical) < in.len);
     for (unsigned i = 0; i < h->drive_count; i++) FUZZ_CHECK(h->drives[i].drive < MAP_DRIVES_MAX);
-    struct byte_writer w = {.max = in.len};
-    hello_put(&w, h, challenge); /* a newer host's fields behind ours are not ours to repeat */
-    FUZZ_CHECK(!w.failed && w.len <= in.len && memcmp(w.data, bytes, w.len) == 0);
+    struct byte_writer w = {.max = in.len + HELLO_BYTES_MAX};
+    hello_put(&w, h, challenge); /* an older host's HELLO is shorter, a newer one's longer */
+    FUZZ_CHECK(!w.failed && memcmp(w.data, bytes, MIN(w.len, in.len)) == 0);
     FUZZ_CHECK(hello_get(slice_of(w.data, w.len), again, second) == 0);
     FUZZ_CHECK(hello_get_versions(slice_of(bytes, in.len), &min, &max) == 0);
     if (hello_version_agree(min, max, &version) == 0)

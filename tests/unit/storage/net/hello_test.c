@@ -17,6 +17,7 @@ static struct hello sample(void) {
                     .table_digest = {3, 4},
                     .wall_ms = 123456789,
                     .drive_count = 2,
+                    .tls = HELLO_TLS_WANTED,
                     .canonical = "cluster demo\nhost n2\n"};
   h.drives[0] = (struct hello_drive){3, true, {{1}}, 10};
   h.drives[1] = (struct hello_drive){4, false, {{2}}, 11};
@@ -29,13 +30,18 @@ Test(hello, goes_there_and_back_and_refuses_every_cut) {
   struct byte_writer w = {.max = HELLO_BYTES_MAX};
   hello_put(&w, &h, challenge);
   cr_assert(!w.failed);
-  for (size_t len = 0; len < w.len; len++) {
+  /* The oldest HELLO ends with the membership text. */
+  const uint8_t *text = memmem(w.data, w.len, h.canonical, strlen(h.canonical));
+  size_t oldest_len = (size_t)(text - w.data) + strlen(h.canonical) + 1;
+  for (size_t len = 0; len < oldest_len; len++) {
     uint8_t *cut = malloc(len ? len : 1);
     memcpy(cut, w.data, len);
     cr_assert_eq(hello_get(slice_of(cut, len), back, got), ERR_PROTOCOL, "at %zu", len);
     free(cut);
   }
   cr_assert(back->epoch == 0 && got[0] == 1, "results were touched");
+  cr_assert_eq(hello_get(slice_of(w.data, oldest_len), back, got), 0);
+  cr_assert_eq(back->tls, HELLO_TLS_UNABLE);
   put_u8(&w, 99); /* a newer version's field */
   cr_assert_eq(hello_get(slice_of(w.data, w.len), back, got), 0);
   cr_assert(back->protocol_min == 1 && back->protocol_max == 3 && back->boot == BOOT_FORMATTED);
@@ -47,6 +53,7 @@ Test(hello, goes_there_and_back_and_refuses_every_cut) {
   cr_assert_eq(memcmp(back->table_digest, h.table_digest, SHA256_LEN), 0);
   cr_assert(back->drives[0].drive == 3 && back->drives[0].usable && !back->drives[1].usable);
   cr_assert(back->drives[1].boot_counter == 11 && back->drives[1].drive_id.bytes[0] == 2);
+  cr_assert_eq(back->tls, HELLO_TLS_WANTED);
   cr_assert_str_eq(back->canonical, h.canonical);
   cr_assert_eq(memcmp(got, challenge, sizeof got), 0);
   byte_writer_free(&w);
@@ -97,6 +104,10 @@ Test(hello, proofs_depend_on_role_secret_challenges_and_hellos) {
   DIFFERS(secret, HELLO_CONNECTOR, moved);
   struct hello_transcript changed = {a, b, SLICE_LIT("hello one"), SLICE_LIT("hello twO")};
   DIFFERS(secret, HELLO_CONNECTOR, changed);
+  /* The key is neither of the proofs, which anybody on the wire can read. */
+  cr_assert_eq(hello_key(secret, &t, proof), 0);
+  DIFFERS(secret, HELLO_CONNECTOR, t);
+  DIFFERS(secret, HELLO_LISTENER, t);
 #undef DIFFERS
 }
 
