@@ -81,12 +81,16 @@ struct config_cipher_key {
   int line;
 };
 
+/* A setting that is on, off, or left to kofn. */
+enum config_switch { CONFIG_AUTO, CONFIG_ON, CONFIG_OFF };
+
 struct config {
   char *file; /* NULL: no file (kofn server DIR...) */
   struct {
     char *name;
     uint8_t secret[CONFIG_SECRET_BYTES_MAX];
     size_t secret_len;
+    enum config_switch encrypt;
     bool allow_unsafe_layout;
   } cluster;
   struct config_host *hosts;

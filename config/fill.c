@@ -144,6 +144,20 @@ static int fill_text(struct fill *fl, const struct field *f, const struct place 
   return 0;
 }
 
+/* Tools that rewrite YAML turn on and off into true and false, so those count too. */
+static int fill_switch(struct fill *fl, const struct field *f, const struct place *p,
+                       const char *text, enum config_switch *at) {
+  if (strcmp(text, "auto") == 0)
+    *at = CONFIG_AUTO;
+  else if (strcmp(text, "on") == 0 || strcmp(text, "true") == 0)
+    *at = CONFIG_ON;
+  else if (strcmp(text, "off") == 0 || strcmp(text, "false") == 0)
+    *at = CONFIG_OFF;
+  else
+    return refuse_value(fl, f, p, text, "is none of the choices");
+  return 0;
+}
+
 static int fill_field(struct fill *fl, const struct field *f, const struct place *p,
                       const char *text, void *at) {
   switch (f->type) {
@@ -156,6 +170,8 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
       }
       *(bool *)at = text[0] == 't';
       return 0;
+    case FIELD_SWITCH:
+      return fill_switch(fl, f, p, text, at);
     case FIELD_LEVEL:
       if (log_level_parse(text, (enum log_level *)at) < 0) {
         return refuse_value(fl, f, p, text, "is not a level");

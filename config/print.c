@@ -21,6 +21,7 @@ static void print_size(FILE *f, uint64_t bytes) {
 
 /* Returns false if there is nothing to print. */
 static bool print_value(FILE *f, const struct field *fd, const void *base) {
+  static const char *const switches[] = {"auto", "on", "off"};
   static const char *const levels[] = {"debug", "info", "warn", "error"};
   const void *at = (const char *)base + fd->offset;
   char text[32];
@@ -45,6 +46,9 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
     case FIELD_TIME:
       value_print_time(*(const uint64_t *)at, text);
       fputs(text, f);
+      return true;
+    case FIELD_SWITCH:
+      fputs(switches[*(const enum config_switch *)at], f);
       return true;
     case FIELD_LEVEL:
       fputs(levels[*(const enum log_level *)at], f);

@@ -64,6 +64,8 @@ const struct field schema_fields[] = {
      "shared by all hosts; needed where there are several"},
     {SECTION_CLUSTER, "secret_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, NULL, 0,
      "file that holds the secret"},
+    {SECTION_CLUSTER, "encrypt", FIELD_SWITCH, IN_CONFIG(cluster.encrypt), false, 0, 0, "auto", 0,
+     "TLS between hosts; auto: between machines, if both hosts can"},
     {SECTION_CLUSTER, "allow_unsafe_layout", FIELD_BOOL, IN_CONFIG(cluster.allow_unsafe_layout),
      false, 0, 1, "false", 0, "accept that the loss of one host may lose data"},
 
@@ -273,6 +275,9 @@ void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {
       value_print_time(f->min, min);
       value_print_time(f->max, max);
       snprintf(out, cap, "%s to %s", min, max);
+      return;
+    case FIELD_SWITCH:
+      snprintf(out, cap, "auto, on or off");
       return;
     case FIELD_LEVEL:
       snprintf(out, cap, "debug, info, warn or error");

@@ -53,6 +53,7 @@ enum field_type {
   FIELD_ADDRESS,      /* hostname:port */
   FIELD_LISTEN,       /* hostname:port or :port */
   FIELD_BOOL,
+  FIELD_SWITCH,    /* enum config_switch */
   FIELD_UINT,      /* unsigned */
   FIELD_SIZE,      /* uint64_t bytes */
   FIELD_SIZE32,    /* uint32_t bytes, a multiple of 64 */
