@@ -10,6 +10,7 @@
 #define KOFN_CONFIG_CONFIG_H
 
 #include "config/base/base.h"
+#include "config/base/ip.h"
 #include "config/base/log.h"
 
 #define CONFIG_HOSTS_MAX 64
@@ -121,6 +122,10 @@ struct config {
     bool sigv2_query;          /* URLs that are signed with version 2 */
     bool sigv2_header;         /* Authorization headers of version 2 */
     bool acls;                 /* allow all ACLs in buckets without ownership controls */
+    struct ip_nets trusted_proxies;
+    /* The limits of server/throttle; 0: none. */
+    unsigned user_requests_max, address_requests_max;
+    unsigned address_connections_per_second, failed_sign_ins_per_minute;
   } server;
   struct {
     uint64_t inline_max_bytes; /* largest chunk that is stored in the index */

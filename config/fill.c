@@ -172,6 +172,8 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
       return 0;
     case FIELD_SWITCH:
       return fill_switch(fl, f, p, text, at);
+    case FIELD_NETWORKS:
+      return networks_parse(fl->raw, p, text, at);
     case FIELD_LEVEL:
       if (log_level_parse(text, (enum log_level *)at) < 0) {
         return refuse_value(fl, f, p, text, "is not a level");

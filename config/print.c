@@ -50,6 +50,9 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
     case FIELD_SWITCH:
       fputs(switches[*(const enum config_switch *)at], f);
       return true;
+    case FIELD_NETWORKS:
+      networks_print(at, f);
+      return true;
     case FIELD_LEVEL:
       fputs(levels[*(const enum log_level *)at], f);
       return true;

@@ -166,6 +166,18 @@ const struct field schema_fields[] = {
      "60s", 0, "longest time without a byte of a body in either direction"},
     {SECTION_SERVER, "connections_max", FIELD_UINT, IN_CONFIG(server.connections_max), false, 1,
      1000000, "4096", 0, "client connections of this host"},
+    {SECTION_SERVER, "user_requests_max", FIELD_UINT, IN_CONFIG(server.user_requests_max), false, 0,
+     1000000, "0", 0, "requests of one user under way; 0: no limit"},
+    {SECTION_SERVER, "address_requests_max", FIELD_UINT, IN_CONFIG(server.address_requests_max),
+     false, 0, 1000000, "0", 0, "requests from one address under way; 0: no limit"},
+    {SECTION_SERVER, "address_connections_per_second", FIELD_UINT,
+     IN_CONFIG(server.address_connections_per_second), false, 0, 1000000, "0", 0,
+     "new connections from one address; 0: no limit"},
+    {SECTION_SERVER, "failed_sign_ins_per_minute", FIELD_UINT,
+     IN_CONFIG(server.failed_sign_ins_per_minute), false, 0, 1000000, "0", 0,
+     "for one address and access key; 0: no limit"},
+    {SECTION_SERVER, "trusted_proxies", FIELD_NETWORKS, IN_CONFIG(server.trusted_proxies), false, 0,
+     IP_NETS_MAX, "[]", 0, "proxies that may say who asks and how"},
     {SECTION_SERVER, "anonymous", FIELD_BOOL, IN_CONFIG(server.anonymous), false, 0, 1, "false", 0,
      "no authentication at all"},
     {SECTION_SERVER, "allow_plain_basic", FIELD_BOOL, IN_CONFIG(server.allow_plain_basic), false, 0,
@@ -284,6 +296,9 @@ void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {
       return;
     case FIELD_TECHNIQUE:
       snprintf(out, cap, "none, reed_sol_van, cauchy, xor or xor3p");
+      return;
+    case FIELD_NETWORKS:
+      snprintf(out, cap, NETWORKS_RANGE, IP_NETS_MAX);
       return;
     case FIELD_DOMAINS:
       snprintf(out, cap, "host names with commas between them, at most %" PRIu64 " bytes", f->max);

@@ -9,7 +9,7 @@
 
 #include "config/config.h"
 
-#define SCHEMA_SECTION_FIELDS_MAX 32
+#define SCHEMA_SECTION_FIELDS_MAX 48
 #define SCHEMA_PATH_BYTES_MAX 160
 #define SCHEMA_RANGE_BYTES_MAX 160
 #define SCHEMA_VALUE_BYTES_MAX 2048
@@ -61,8 +61,9 @@ enum field_type {
   FIELD_TIME,      /* uint64_t ms */
   FIELD_LEVEL,     /* enum log_level */
   FIELD_TECHNIQUE,
-  FIELD_DOMAINS, /* comma-separated hostnames */
-  FIELD_LIST,    /* `items` names the section of its items */
+  FIELD_DOMAINS,  /* comma-separated hostnames */
+  FIELD_NETWORKS, /* struct ip_nets, from a list or from one text with commas */
+  FIELD_LIST,     /* `items` names the section of its items */
 };
 
 struct field {
@@ -146,6 +147,12 @@ _must_check_ int raw_read_env(struct raw *raw, char *const *environment);
 _must_check_ int raw_fill(struct raw *raw, struct config *s);
 /* Checks the rules that span several fields: duplicates, references and secrets (check.c). */
 _must_check_ int raw_check(struct raw *raw, struct config *s);
+
+/* Reads a FIELD_NETWORKS, or refuses it at `p` and names the bad item (networks.c). */
+#define NETWORKS_RANGE "a list of up to %d such as 10.0.0.0/8, 192.0.2.7 or fd00::/8"
+_must_check_ int networks_parse(struct raw *raw, const struct place *p, const char *text,
+                                struct ip_nets *ret_nets);
+void networks_print(const struct ip_nets *nets, void *stdio_file);
 
 /* The parsers of values.c return ERR_INVALID unless the whole text is valid. */
 _must_check_ int value_parse_uint(const char *text, uint64_t *ret_value);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <yaml.h>
 
+#include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/schema.h"
 
@@ -30,7 +31,7 @@ struct walk {
 
 /* Refuses an unknown name and lists the known ones, to help with a typo. */
 static int refuse_unknown(struct walk *w, const struct place *p) {
-  char known[512] = "";
+  char known[800] = "";
   size_t len = 0;
   const struct field *f;
   for (unsigned i = 0; (f = schema_field_at(p->section, i)) != NULL && len < sizeof known; i++) {
@@ -56,6 +57,29 @@ static int set_scalar(struct walk *w, const struct field *f, struct place p,
   size_t len = node->data.scalar.length;
   if (strlen(text) != len) return schema_refuse(w->raw, &p, "holds a NUL byte (%s)", range);
   return raw_set(value, text, len, p.line, NULL) < 0 ? schema_no_memory(w->raw) : 0;
+}
+
+/* Joins a list into the text that a variable would hold. Each item is checked here, where its line
+ * is known. */
+static int set_networks(struct walk *w, const struct field *f, struct place p,
+                        const yaml_node_t *node, struct raw_value *value) {
+  if (node->type != YAML_SEQUENCE_NODE) return set_scalar(w, f, p, node, value);
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = 2 * (size_t)CONFIG_FILE_BYTES_MAX};
+  put_u8(&text, '[');
+  for (yaml_node_item_t *it = node->data.sequence.items.start;
+       it < node->data.sequence.items.top && !text.failed; it++) {
+    struct ip_nets checked;
+    int err = set_scalar(w, f, p, yaml_document_get_node(w->doc, *it), value);
+    p.line = value->line;
+    if (err == 0) err = networks_parse(w->raw, &p, value->text, &checked);
+    if (err < 0) return err;
+    put_bytes(&text, slice_str(value->text));
+    put_u8(&text, ',');
+  }
+  put_u8(&text, ']');
+  if (text.failed) return schema_refuse(w->raw, &p, "is too long");
+  int err = raw_set(value, (const char *)text.data, text.len, node_line(node), NULL);
+  return err < 0 ? schema_no_memory(w->raw) : 0;
 }
 
 /* Reads the fields of one mapping. The node of a list field goes to *ret_list for the caller to
@@ -86,7 +110,8 @@ static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
       *ret_list = value;
       continue;
     }
-    int err = set_scalar(w, f, p, value, &item->values[at]);
+    int err = f->type == FIELD_NETWORKS ? set_networks(w, f, p, value, &item->values[at])
+                                        : set_scalar(w, f, p, value, &item->values[at]);
     if (err < 0) return err;
   }
   return 0;

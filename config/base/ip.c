@@ -85,3 +85,9 @@ bool ip_net_contains(const struct ip_net *net, const struct ip *ip) {
   if (memcmp(net->ip.bytes, ip->bytes, whole) != 0) return false;
   return rest == 0 || (net->ip.bytes[whole] ^ ip->bytes[whole]) >> (8 - rest) == 0;
 }
+
+bool ip_nets_contain(const struct ip_nets *nets, const struct ip *ip) {
+  for (unsigned i = 0; nets && i < nets->count; i++)
+    if (ip_net_contains(&nets->items[i], ip)) return ip_is_known(ip);
+  return false;
+}

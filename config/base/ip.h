@@ -10,6 +10,7 @@
 #include "config/base/base.h"
 
 #define IP_TEXT_BYTES 46
+#define IP_NETS_MAX 256
 
 struct ip {
   uint8_t bytes[16];
@@ -18,6 +19,11 @@ struct ip {
 struct ip_net {
   struct ip ip;
   unsigned bits; /* of all 128, also for IPv4 */
+};
+
+struct ip_nets {
+  struct ip_net items[IP_NETS_MAX];
+  unsigned count;
 };
 
 struct ip ip_of_v4(const void *four_bytes);
@@ -33,5 +39,7 @@ _must_check_ int ip_parse(struct slice text, struct ip *ret_ip);
 _must_check_ int ip_net_parse(struct slice text, struct ip_net *ret_net);
 /* An IPv6 network, even ::/0, contains no IPv4 address. */
 bool ip_net_contains(const struct ip_net *net, const struct ip *ip);
+/* Returns false if `nets` is NULL or the address is not known. */
+bool ip_nets_contain(const struct ip_nets *nets, const struct ip *ip);
 
 #endif
