@@ -255,5 +255,6 @@ void cluster_policy_init(struct cluster *c) {
       .check = policy_check,
       .control = policy_control,
       .secret = slice_of(c->config->cluster.secret, c->config->cluster.secret_len),
+      .encrypt = c->config->cluster.encrypt,
   };
 }

@@ -8,11 +8,21 @@
 
 #include "config/base/err.h"
 
+static int compose_hello(struct handshake *hs) {
+  struct hello *hello = calloc(1, sizeof *hello);
+  if (!hello) return -ENOMEM;
+  hs->policy->fill(hs->policy, hello);
+  hello->protocol_min = HELLO_PROTOCOL_MIN;
+  hello->protocol_max = HELLO_PROTOCOL_MAX;
+  hello->tls = hs->tls_wanted ? HELLO_TLS_WANTED : HELLO_TLS_ABLE;
+  hello_put(&hs->ours, hello, hs->our_challenge);
+  free(hello);
+  return hs->ours.failed ? ERR_TOO_LARGE : 0;
+}
+
 int handshake_open(struct handshake *hs, struct hello_policy *policy, const struct cluster_map *map,
                    enum hello_role role, int expect_host,
                    const uint8_t challenge[HELLO_CHALLENGE_BYTES]) {
-  struct hello *hello = calloc(1, sizeof *hello);
-  if (!hello) return -ENOMEM;
   *hs = (struct handshake){.policy = policy,
                            .map = map,
                            .role = role,
@@ -20,14 +30,15 @@ int handshake_open(struct handshake *hs, struct hello_policy *policy, const stru
                            .host = -1,
                            .ours = {.max = HELLO_BYTES_MAX}};
   memcpy(hs->our_challenge, challenge, sizeof hs->our_challenge);
-  policy->fill(policy, hello);
-  hello->protocol_min = HELLO_PROTOCOL_MIN;
-  hello->protocol_max = HELLO_PROTOCOL_MAX;
-  hello_put(&hs->ours, hello, challenge);
-  free(hello);
-  if (!hs->ours.failed) return 0;
-  handshake_close(hs);
-  return ERR_TOO_LARGE;
+  int err = compose_hello(hs);
+  if (err < 0) handshake_close(hs);
+  return err;
+}
+
+int handshake_want_tls(struct handshake *hs) {
+  hs->tls_wanted = true;
+  hs->ours.len = 0;
+  return compose_hello(hs);
 }
 
 void handshake_close(struct handshake *hs) {
@@ -66,23 +77,33 @@ int handshake_hello(struct handshake *hs, struct slice bytes) {
   return 0;
 }
 
-static int proof_of(const struct handshake *hs, enum hello_role role,
-                    uint8_t ret_proof[SHA256_LEN]) {
+static struct hello_transcript transcript_of(const struct handshake *hs) {
   bool connector = hs->role == HELLO_CONNECTOR;
   struct slice ours = slice_of(hs->ours.data, hs->ours.len);
   struct slice theirs = slice_of(hs->theirs, hs->theirs_len);
-  struct hello_transcript t = {
+  return (struct hello_transcript){
       .connector_challenge = connector ? hs->our_challenge : hs->their_challenge,
       .listener_challenge = connector ? hs->their_challenge : hs->our_challenge,
       .connector_hello = connector ? ours : theirs,
       .listener_hello = connector ? theirs : ours,
   };
+}
+
+static int proof_of(const struct handshake *hs, enum hello_role role,
+                    uint8_t ret_proof[SHA256_LEN]) {
+  struct hello_transcript t = transcript_of(hs);
   return hello_proof(hs->policy->secret, role, &t, ret_proof);
 }
 
 int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]) {
   assert(hs->step != HANDSHAKE_WAITS_HELLO);
   return proof_of(hs, hs->role, ret_proof);
+}
+
+int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]) {
+  assert(hs->step == HANDSHAKE_DONE);
+  struct hello_transcript t = transcript_of(hs);
+  return hello_key(hs->policy->secret, &t, ret_key);
 }
 
 /* Checks that an authenticated HELLO comes from the expected host. */
@@ -121,8 +142,16 @@ int handshake_proof(struct handshake *hs, struct slice bytes) {
   if (err < 0) return refuse(hs, err, "no memory");
   if (!digest_equal(proof, bytes.data, SHA256_LEN))
     return refuse(hs, ERR_REFUSED, "cluster secret differs");
+  bool they_can = hs->remote->tls != HELLO_TLS_UNABLE;
+  if (!they_can && hs->policy->encrypt == CONFIG_ON) {
+    snprintf(hs->why, sizeof hs->why,
+             "cluster.encrypt is on at host %s, and host %s runs a release without TLS",
+             hs->map->hosts[hs->map->self].id, hs->remote->host_id);
+    return ERR_REFUSED;
+  }
   err = handshake_identity(hs);
   if (err < 0) return err;
+  hs->tls = they_can && (hs->tls_wanted || hs->remote->tls >= HELLO_TLS_WANTED);
   hs->step = HANDSHAKE_DONE;
   return 0;
 }

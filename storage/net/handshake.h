@@ -30,6 +30,8 @@ struct handshake {
   struct hello *remote;
   int host; /* map index of the remote host; -1 until the handshake is done */
   uint16_t version;
+  bool tls_wanted;                 /* by our HELLO */
+  bool tls;                        /* the handshake is done, and has decided that TLS follows */
   char why[HELLO_WORDS_BYTES_MAX]; /* the reason for a refusal, for BYE and the log */
 };
 
@@ -37,6 +39,8 @@ struct handshake {
 _must_check_ int handshake_open(struct handshake *hs, struct hello_policy *policy,
                                 const struct cluster_map *map, enum hello_role role,
                                 int expect_host, const uint8_t challenge[HELLO_CHALLENGE_BYTES]);
+/* Fills `ours` again, now asking for TLS. Call it before the HELLO is sent. */
+_must_check_ int handshake_want_tls(struct handshake *hs);
 /* The call is safe on a zeroed struct. */
 void handshake_close(struct handshake *hs);
 /* Processes the peer's HELLO. Returns 0, -ENOMEM, or ERR_REFUSED or ERR_PROTOCOL with `why` set. */
@@ -46,5 +50,7 @@ _must_check_ int handshake_prove(const struct handshake *hs, uint8_t ret_proof[S
 /* Verifies the peer's PROOF, checks its identity and consults the policy. Returns the same results
  * as handshake_hello. */
 _must_check_ int handshake_proof(struct handshake *hs, struct slice bytes);
+/* Derives the key for TLS from a handshake that is done. */
+_must_check_ int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]);
 
 #endif

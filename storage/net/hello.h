@@ -64,6 +64,7 @@ struct hello_policy {
    * send back. */
   int (*control)(struct hello_policy *p, int host, struct slice request, struct byte_writer *reply);
   struct slice secret; /* cluster secret */
+  enum config_switch encrypt;
 };
 
 #define HELLO_CHALLENGE_BYTES 32

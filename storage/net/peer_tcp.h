@@ -6,7 +6,7 @@
  * end at once with ERR_PEER_DOWN, and a call past its deadline ends with ERR_TIMEOUT. If the host
  * stays silent for its timeout while bytes are unsent or replies are due, the connection is reset
  * and all its calls end with ERR_PEER_DOWN. Units are written from and read into the caller's
- * buffers without a copy. */
+ * buffers without a copy, except by TLS. */
 #ifndef KOFN_STORAGE_NET_PEER_TCP_H
 #define KOFN_STORAGE_NET_PEER_TCP_H
 
@@ -22,6 +22,8 @@ _must_check_ int peer_host_new(struct env_uv *env, const struct cluster_map *map
 /* Returns the peer for one of the host's drives, by map index. The peer_host owns it. */
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive);
 bool peer_host_connected(const struct peer_host *h);
+/* Returns true if the host is connected under TLS. */
+bool peer_host_encrypted(const struct peer_host *h);
 /* Returns why the host is not connected, or "", for the status page. */
 const char *peer_host_trouble(const struct peer_host *h);
 /* Sends a CONTROL frame. The callback runs exactly once, with a borrowed reply, or with

@@ -139,9 +139,17 @@ static void link_ready(struct stream *s) {
   }
   char key[CONFIG_NAME_BYTES_MAX + 16];
   snprintf(key, sizeof key, "here %s", host_id(h));
-  log_limited(LOG_INFO, LOG_LIMIT_EVENT_MS, key, "peer", "host %s (%s) is connected", host_id(h),
-              host_address(h));
+  log_limited(LOG_INFO, LOG_LIMIT_EVENT_MS, key, "peer", "host %s (%s) is connected%s", host_id(h),
+              host_address(h), s->hs.tls ? " under TLS" : "");
+  if (s->hs.tls_wanted && !s->hs.tls)
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer",
+                "host %s (%s) runs a release without TLS, so its traffic is not encrypted",
+                host_id(h), host_address(h));
   h->away_logged = false;
+}
+
+bool peer_host_encrypted(const struct peer_host *h) {
+  return peer_host_connected(h) && h->stream->hs.tls;
 }
 
 static void link_ended(struct stream *s) {

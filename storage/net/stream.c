@@ -11,6 +11,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "storage/net/stream_rx.h"
+#include "storage/net/stream_tls.h"
 
 #define FLUSH_IOVECS_MAX 64 /* of one system call */
 
@@ -31,6 +32,7 @@ static void handle_closed(uv_handle_t *handle) {
   }
   s->ops->closed(s);
   handshake_close(&s->hs);
+  psk_tls_free(s->tls);
   free(s->meta);
   free(s);
 }
@@ -124,6 +126,7 @@ static void note_address(struct stream *s) {
 static int stream_start(struct stream *s) {
   note_address(s);
   int err = uv_tcp_nodelay(&s->tcp, 1);
+  if (err == 0 && stream_tls_wanted(s)) err = handshake_want_tls(&s->hs);
   if (err < 0) return err;
   s->state = STREAM_SHAKING;
   s->last_rx_ms = uv_now(s->loop);
@@ -183,8 +186,7 @@ static void outbox_take(struct stream *s, struct stream_tx *tx) {
   s->outbox_bytes -= tx->bytes;
 }
 
-/* Takes `done` bytes off the front of a write. */
-static void tx_trim(struct stream_tx *tx, size_t done) {
+void stream_tx_trim(struct stream_tx *tx, size_t done) {
   unsigned skip = 0;
   while (skip < tx->buf_count && done >= tx->bufs[skip].len) done -= tx->bufs[skip++].len;
   tx->buf_count -= skip;
@@ -227,7 +229,7 @@ static bool outbox_write(struct stream *s, struct list *written) {
     list_push_back(written, &tx->link);
   }
   if (count == 0) return true;
-  tx_trim(outbox_first(s), left);
+  stream_tx_trim(outbox_first(s), left);
   outbox_hand_over(s);
   return false;
 }
@@ -239,6 +241,10 @@ static void outbox_flush(uv_prepare_t *prepare) {
   struct list written;
   list_init(&written);
   uv_prepare_stop(prepare);
+  if (s->tls) {
+    stream_tls_flush(s);
+    return;
+  }
   while (!list_empty(&s->outbox) && !s->closing) {
     bool more = outbox_write(s, &written);
     for (struct list *l; (l = list_pop_front(&written));) {
@@ -309,7 +315,10 @@ void stream_bye(struct stream *s, int err, const char *words) {
   }
   stream_bulk_drop(s);
   stream_post(s, &w);
-  outbox_hand_over(s);
+  if (s->tls)
+    stream_tls_flush_last(s);
+  else
+    outbox_hand_over(s);
   s->state = STREAM_ENDED;
   if (uv_shutdown(&s->shutdown, (uv_stream_t *)&s->tcp, shut) < 0) {
     close_handles(s, false);

@@ -4,7 +4,7 @@
  *
  * The stream reads headers and meta through a small inbox buffer, checks them, and reads bulk
  * straight into the owner's units. Its memory is bounded by the inbox, one meta and the owner's
- * writes.
+ * writes. Under TLS (stream_tls.h) one batch of records in each direction adds to that.
  *
  * A stream ends once. If it detects the end itself (a lost peer, a refusal by either side, or a
  * protocol error), it calls `ended`. If the owner calls stream_reset or stream_bye, `ended` does
@@ -23,6 +23,7 @@
 #define STREAM_INBOX_BYTES 8192
 #define STREAM_IOVECS_MAX (1 + PEER_UNITS_MAX)
 
+struct psk_tls;
 struct stream;
 
 enum stream_end {
@@ -73,14 +74,15 @@ struct stream {
   int err;
   char why[HELLO_WORDS_BYTES_MAX];
   char from[64];       /* the peer's address */
-  struct handshake hs; /* hs.remote, hs.host, hs.version once ready */
+  struct handshake hs; /* hs.remote, hs.host, hs.version, hs.tls once ready */
   uint64_t last_rx_ms; /* uv_now of the last byte */
   uint64_t rx_bytes, tx_bytes;
   /* The following members are private to the stream. */
   const struct stream_ops *ops;
   uv_loop_t *loop;
   uv_tcp_t tcp;
-  uv_timer_t timer; /* handshake, then linger */
+  struct psk_tls *tls; /* NULL while the bytes travel in the clear */
+  uv_timer_t timer;    /* handshake, then linger */
   uv_connect_t connect;
   uv_shutdown_t shutdown;
   unsigned handles;

@@ -3,7 +3,7 @@
  *   header (inbox) -> meta (inbox, or its own buffer) -> bulk (the owner's units) -> next header
  *
  * Bulk that has already arrived in the inbox is copied (at most STREAM_INBOX_BYTES). The kernel
- * reads the rest directly into the units. */
+ * reads the rest directly into the units. Under TLS the session decrypts into the same places. */
 #include "storage/net/stream_rx.h"
 
 #include <assert.h>
@@ -13,6 +13,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
+#include "storage/net/stream_tls.h"
 
 static size_t inbox_len(const struct stream *s) {
   return s->inbox_end - s->inbox_at;
@@ -99,6 +100,12 @@ static void shake_failed(struct stream *s, int err) {
   stream_refuse(s, err == ERR_PROTOCOL ? STREAM_NONSENSE : STREAM_WE_REFUSED, err);
 }
 
+static void shake_done(struct stream *s) {
+  uv_timer_stop(&s->timer);
+  s->state = STREAM_OPEN;
+  s->ops->ready(s);
+}
+
 static void shake(struct stream *s, struct slice meta) {
   bool hello = s->head.type == FRAME_HELLO;
   int err = hello ? handshake_hello(&s->hs, meta) : handshake_proof(&s->hs, meta);
@@ -108,10 +115,14 @@ static void shake(struct stream *s, struct slice meta) {
   }
   /* The connector proves itself first: see handshake.h. */
   if (hello == (s->hs.role == HELLO_CONNECTOR)) send_proof(s);
-  if (hello || s->state != STREAM_SHAKING) return;
-  uv_timer_stop(&s->timer);
-  s->state = STREAM_OPEN;
-  s->ops->ready(s);
+  if (!hello && s->state == STREAM_SHAKING && !s->hs.tls) shake_done(s);
+}
+
+/* The listener waits for the first byte of TLS, because the connector may still say BYE instead. */
+static bool shakes_tls(const struct stream *s) {
+  if (s->state != STREAM_SHAKING || !s->hs.tls || s->rx != STREAM_RX_HEADER) return false;
+  if (s->tls || s->hs.role == HELLO_CONNECTOR) return true;
+  return inbox_len(s) > 0 && s->inbox[s->inbox_at] == PSK_TLS_FIRST_BYTE;
 }
 
 static void take_bye(struct stream *s, struct slice meta) {
@@ -215,10 +226,39 @@ static bool step(struct stream *s) {
   return false;
 }
 
+/* Returns where the next bytes of frames belong. */
+static uv_buf_t rx_room(struct stream *s) {
+  if (s->rx == STREAM_RX_BULK && s->bulk) return bulk_room(s);
+  if (s->rx == STREAM_RX_META && s->meta)
+    return uv_buf_init((char *)s->meta + s->meta_have, (unsigned)(s->head.meta_len - s->meta_have));
+  memmove(s->inbox, s->inbox + s->inbox_at, inbox_len(s));
+  s->inbox_end = inbox_len(s);
+  s->inbox_at = 0;
+  return uv_buf_init((char *)s->inbox + s->inbox_end, (unsigned)(sizeof s->inbox - s->inbox_end));
+}
+
+static void rx_room_filled(struct stream *s, size_t n) {
+  if (s->rx == STREAM_RX_BULK && s->bulk)
+    bulk_advance(s, n);
+  else if (s->rx == STREAM_RX_META && s->meta)
+    s->meta_have += n;
+  else
+    s->inbox_end += n;
+}
+
+/* Uses up all input, unless the stream pauses or ends. */
 static void process(struct stream *s) {
   assert(!s->processing);
   s->processing = true;
-  while (s->state != STREAM_ENDED && !s->paused && step(s)) {
+  while (s->state != STREAM_ENDED && !s->paused) {
+    if (shakes_tls(s)) {
+      if (!stream_tls_shake(s)) break;
+      shake_done(s);
+    } else if (!step(s)) {
+      size_t n = s->tls ? stream_tls_read(s, rx_room(s)) : 0;
+      if (n == 0) break;
+      rx_room_filled(s, n);
+    }
   }
   s->processing = false;
 }
@@ -228,41 +268,29 @@ static void process(struct stream *s) {
 static void rx_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf) {
   (void)suggested;
   struct stream *s = handle->data;
-  if (s->state == STREAM_ENDED) { /* draining after a BYE */
+  if (s->state == STREAM_ENDED) /* draining after a BYE */
     *buf = uv_buf_init((char *)s->inbox, sizeof s->inbox);
-    return;
-  }
-  if (s->rx == STREAM_RX_BULK && s->bulk) {
-    *buf = bulk_room(s);
-    return;
-  }
-  if (s->rx == STREAM_RX_META && s->meta) {
-    *buf = uv_buf_init((char *)s->meta + s->meta_have, (unsigned)(s->head.meta_len - s->meta_have));
-    return;
-  }
-  memmove(s->inbox, s->inbox + s->inbox_at, inbox_len(s));
-  s->inbox_end = inbox_len(s);
-  s->inbox_at = 0;
-  *buf = uv_buf_init((char *)s->inbox + s->inbox_end, (unsigned)(sizeof s->inbox - s->inbox_end));
+  else if (s->tls) /* libuv answers NULL with UV_ENOBUFS */
+    *buf = uv_buf_init((char *)psk_tls_input_room(s->tls), PSK_TLS_INPUT_BYTES);
+  else
+    *buf = rx_room(s);
 }
 
 static void rx_read(uv_stream_t *tcp, ssize_t n, const uv_buf_t *buf) {
   struct stream *s = tcp->data;
-  if (n == 0) return; /* EAGAIN */
   if (n < 0) {
     stream_fail(s, STREAM_GONE, ERR_PEER_DOWN,
                 n == UV_EOF ? "the connection was closed" : err_words((int)n));
     return;
   }
   if (s->state == STREAM_ENDED) return;
+  if (s->tls)
+    psk_tls_input_add(s->tls, (size_t)n);
+  else
+    rx_room_filled(s, (size_t)n);
+  if (n == 0) return; /* EAGAIN */
   s->last_rx_ms = uv_now(s->loop);
   s->rx_bytes += (uint64_t)n;
-  if (s->rx == STREAM_RX_BULK && s->bulk)
-    bulk_advance(s, (size_t)n);
-  else if (s->rx == STREAM_RX_META && s->meta)
-    s->meta_have += (size_t)n;
-  else
-    s->inbox_end += (size_t)n;
   process(s);
 }
 

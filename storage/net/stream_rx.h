@@ -1,4 +1,4 @@
-/* stream_rx.h: the private interface between stream.c and stream_rx.c. */
+/* stream_rx.h: the private interface between stream.c, stream_rx.c and stream_tls.c. */
 #ifndef KOFN_STORAGE_NET_STREAM_RX_H
 #define KOFN_STORAGE_NET_STREAM_RX_H
 
@@ -12,5 +12,7 @@ void stream_rx_drain(struct stream *s);
 void stream_fail(struct stream *s, enum stream_end end, int err, const char *why);
 /* Works like stream_fail, but sends a BYE with the message in s->why. */
 void stream_refuse(struct stream *s, enum stream_end end, int err);
+/* Takes `done` bytes off the front of a write's buffers. */
+void stream_tx_trim(struct stream_tx *tx, size_t done);
 
 #endif

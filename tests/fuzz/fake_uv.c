@@ -294,6 +294,10 @@ int uv_tcp_getpeername(const uv_tcp_t *tcp, struct sockaddr *name, int *len) {
   return 0;
 }
 
+int uv_tcp_getsockname(const uv_tcp_t *tcp, struct sockaddr *name, int *len) {
+  return uv_tcp_getpeername(tcp, name, len);
+}
+
 int uv_read_start(uv_stream_t *stream, uv_alloc_cb alloc, uv_read_cb read) {
   struct handle *h = get(stream);
   if (h->closing) return UV_EINVAL;

@@ -220,18 +220,20 @@ static void test_controls(struct client *c) {
   CHECK(strcmp(hello->canonical, "two hosts") == 0);
 }
 
-static void test_real_server(void) {
+static void test_real_server(enum config_switch encrypt) {
   static struct toy_host n;
   static struct client c;
   n = (struct toy_host){.unusable[3] = true};
   toy_host_start(&n, 1, NULL);
   client_open(&c, n.address, "s3cret");
+  c.policy.policy.encrypt = encrypt;
   struct asked a;
   struct peer_request req = read_of("k", 5000);
   CHECK(!peer_host_connected(c.host) && peer_host_trouble(c.host)[0]);
   CHECK(ask_wait(&c, &a, 2, &req) == ERR_PEER_DOWN); /* at once: not connected yet */
   run_connected(&c, true);
   CHECK(peer_host_trouble(c.host)[0] == 0);
+  CHECK(peer_host_encrypted(c.host) == (encrypt == CONFIG_ON));
   test_every_verb(&c);
   test_errors_and_bodies(&c);
   test_payloads(&c, &n);
@@ -327,7 +329,8 @@ static void test_refusals(void) {
 }
 
 int main(void) {
-  test_real_server();
+  test_real_server(CONFIG_AUTO);
+  test_real_server(CONFIG_ON);
   test_comes_back();
   test_refusals();
   printf("all passed\n");
