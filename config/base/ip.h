@@ -5,12 +5,12 @@
 #ifndef KOFN_CONFIG_BASE_IP_H
 #define KOFN_CONFIG_BASE_IP_H
 
-#include <sys/socket.h>
-
 #include "config/base/base.h"
 
 #define IP_TEXT_BYTES 46
 #define IP_NETS_MAX 256
+
+struct sockaddr_storage;
 
 struct ip {
   uint8_t bytes[16];
