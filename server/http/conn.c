@@ -172,7 +172,10 @@ void http_conn_kill(struct http_conn *conn, int err, bool reset) {
     http_body_fail(conn->ex, err);
     http_out_fail(conn->ex, err);
   }
-  conn->transport.ops->close(&conn->transport, reset);
+  if (conn->preface)
+    http_preface_end(conn->preface);
+  else
+    conn->transport.ops->close(&conn->transport, reset);
   http_conn_wake(conn);
 }
 
@@ -273,6 +276,22 @@ static int skip_blank_lines(struct http_conn *conn, struct http_refusal *ret_why
   return conn->in_len > 0;
 }
 
+/* Finds out who asks. Returns 0, or -1 with the reason in *ret_why. */
+static int admit(struct http_conn *conn, struct http_refusal *ret_why) {
+  if (conn->throttled) {
+    *ret_why = (struct http_refusal){503, "SlowDown", throttle_message(THROTTLE_CONNECTIONS)};
+    return -1;
+  }
+  if (conn->trusted &&
+      http_origin_read_headers(&conn->ex->req, conn->server->limits.trusted_proxies) < 0) {
+    *ret_why = (struct http_refusal){400, "InvalidRequest",
+                                     "Forwarded and X-Forwarded-* contradict each other. The proxy "
+                                     "must remove the kind that it does not write."};
+    return -1;
+  }
+  return 0;
+}
+
 static bool step_head(struct http_conn *conn) {
   struct http_server *s = conn->server;
   struct http_refusal why = {0};
@@ -292,7 +311,8 @@ static bool step_head(struct http_conn *conn) {
     http_conn_kill(conn, ERR_CLIENT_GONE, true);
     return false;
   }
-  if (len < 0 || http_head_parse(conn->ex, slice_of(conn->in, (size_t)len), &why) < 0) {
+  if (len < 0 || http_head_parse(conn->ex, slice_of(conn->in, (size_t)len), &why) < 0 ||
+      admit(conn, &why) < 0) {
     refuse(conn, &why);
     return true;
   }

@@ -1,6 +1,7 @@
 /* conn.h: what the files of the HTTP layer share. Internal to server/http/.
  *
  *   server.c  listener, accepted connections, the sweep of deadlines, drain, counters
+ *   preface.c the PROXY protocol, before a connection has its transport
  *   conn.c    one connection: reads, decides what happens next, closes
  *   msg.c     a request's head: finds its end, checks it, fills struct http_request
  *   body.c    a request's body: pulled by the handler, or skipped
@@ -121,8 +122,11 @@ struct http_conn {
   uint64_t since_ms; /* the phase began */
   uint64_t moved_ms; /* last progress of the body or the answer */
   uint64_t lingered;
-  int dead;                  /* 0, or why the connection is closed: every callback gets it */
-  struct http_origin origin; /* what is known before the transport and the headers speak */
+  int dead;                     /* 0, or why the connection is closed: every callback gets it */
+  struct http_origin origin;    /* what is known before the transport and the headers speak */
+  struct http_preface *preface; /* holds the socket until the transport is opened */
+  bool trusted;                 /* its headers may say who asks */
+  bool throttled;               /* its address opens connections too fast */
   bool handle_closed, eof, reading, in_turn, overflow;
 };
 
@@ -136,7 +140,7 @@ struct http_server {
   uv_idle_t waker; /* active while `awake` has entries */
   unsigned handles_open;
   struct list conns, awake, spare_conns, spare_exchanges;
-  unsigned conns_open, spare_conn_count, spare_exchange_count;
+  unsigned conns_open, conns_throttled, spare_conn_count, spare_exchange_count;
   struct env_timer sweep;
   uint64_t sweep_ms;
   bool draining, drained_told;
@@ -171,6 +175,14 @@ uint64_t http_server_now(struct http_server *s);
 const char *http_server_date(struct http_server *s);
 /* Queues the connection for the loop's next turn. */
 void http_server_wake(struct http_server *s, struct http_conn *conn);
+/* Hands the socket to the transport and serves the connection, or refuses it. */
+void http_conn_open(struct http_conn *conn, int fd);
+
+/* ---- preface.c ---- */
+/* Takes ownership of `fd`, unless it fails. */
+_must_check_ int http_preface_start(struct http_conn *conn, int fd);
+/* Stops waiting. Later the connection is opened or, if it is dead by then, reported as closed. */
+void http_preface_end(struct http_preface *p);
 
 /* ---- conn.c ---- */
 extern const struct transport_events http_conn_events;

@@ -14,6 +14,7 @@
 #include "config/base/bytes.h"
 #include "server/http/origin.h"
 #include "server/http/transport.h"
+#include "server/throttle/throttle.h"
 #include "storage/loop/env_uv.h"
 #include "storage/object/body.h"
 
@@ -81,6 +82,9 @@ struct http_limits {
   uint64_t idle_timeout_ms;   /* between requests */
   uint64_t body_timeout_ms;   /* without a byte of the body, or without progress of an answer */
   unsigned connections_max;   /* beyond: 503 SlowDown and close */
+  /* These may be NULL, and must outlive the server. */
+  const struct ip_nets *trusted_proxies;
+  struct throttle *throttle;
 };
 
 struct http_server;

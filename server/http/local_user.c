@@ -62,7 +62,7 @@ int http_peer_uid(const struct http_request *req) {
   int peer_len = sizeof peer, self_len = sizeof self;
   char local[40], remote[40];
   const uv_tcp_t *tcp = &req->conn->transport.tcp;
-  if (!req->origin.local) return ERR_REFUSED;
+  if (!req->origin.local || req->origin.proxied) return ERR_REFUSED;
   if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &peer_len) < 0 ||
       uv_tcp_getsockname(tcp, (struct sockaddr *)&self, &self_len) < 0)
     return ERR_NOT_FOUND;

@@ -72,8 +72,10 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
   ex->req.conn = conn;
   ex->req.body.ops = &http_body_ops;
   ex->req.origin = conn->origin;
-  ex->req.origin.tls_version = conn->transport.ops->tls_version(&conn->transport);
-  ex->req.origin.secure = ex->req.origin.tls_version != 0;
+  if (!conn->origin.secure) { /* Otherwise the client's TLS has ended at a proxy. */
+    ex->req.origin.tls_version = conn->transport.ops->tls_version(&conn->transport);
+    ex->req.origin.secure = ex->req.origin.tls_version != 0;
+  }
   ex->req.started_ms = http_server_now(s);
   next_id(s, ex->req.id);
   return ex;
@@ -119,6 +121,7 @@ void http_conn_release(struct http_conn *conn) {
   list_remove(&conn->link);
   free(TAKE(conn->buf));
   s->conns_open--;
+  s->conns_throttled -= conn->throttled;
   HTTP_COUNT(s->stats.connections_open, -1);
   if (s->spare_conn_count < HTTP_SPARE_CONNS_MAX) {
     list_push_front(&s->spare_conns, &conn->link);
@@ -129,27 +132,54 @@ void http_conn_release(struct http_conn *conn) {
   if (s->draining && s->conns_open == 0) http_server_wake(s, NULL);
 }
 
-static struct http_origin origin_of_socket(const uv_tcp_t *tcp) {
-  struct sockaddr_storage peer;
-  int len = sizeof peer;
-  if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &len) < 0) return (struct http_origin){0};
+static struct http_origin origin_of_socket(int fd) {
+  struct sockaddr_storage peer = {0};
+  socklen_t len = sizeof peer;
+  if (getpeername(fd, (struct sockaddr *)&peer, &len) < 0) return (struct http_origin){0};
   struct ip ip = ip_of_socket(&peer);
   return (struct http_origin){.ip = ip, .local = ip_is_loopback(&ip)};
+}
+
+static void conn_reset(struct http_conn *conn, int fd) {
+  conn->transport.ops = &transport_tcp;
+  (void)transport_tcp.open(&conn->transport, env_uv_loop(conn->server->env_uv), fd);
+  http_conn_kill(conn, ERR_CLIENT_GONE, true);
+}
+
+void http_conn_open(struct http_conn *conn, int fd) {
+  struct http_server *s = conn->server;
+  struct throttle_client client = {.ip = &conn->origin.ip};
+  /* A proxy's own connections carry many clients. */
+  conn->throttled =
+      !ip_nets_contain(s->limits.trusted_proxies, client.ip) &&
+      !throttle_spend(s->limits.throttle, THROTTLE_CONNECTIONS, client, http_server_now(s));
+  s->conns_throttled += conn->throttled;
+  if (conn->throttled && s->conns_throttled > HTTP_OVERFLOW_MAX)
+    conn_reset(conn, fd);
+  else if (conn->transport.ops->open(&conn->transport, env_uv_loop(s->env_uv), fd) < 0)
+    http_conn_kill(conn, ERR_CLIENT_GONE, true);
+  else
+    http_conn_start(conn);
 }
 
 static int on_connection(struct listener *l, int fd) {
   struct http_server *s = container_of(l, struct http_server, listener);
   struct http_conn *conn = conn_new(s);
   if (!conn) return -ENOMEM;
-  if (s->transport->open(&conn->transport, env_uv_loop(s->env_uv), fd) < 0 ||
-      s->conns_open > s->limits.connections_max + HTTP_OVERFLOW_MAX) {
-    http_conn_kill(conn, ERR_CLIENT_GONE, true);
+  /* Connections that wait to be told of their own limit take no other client's place. */
+  unsigned served = s->conns_open - s->conns_throttled;
+  if (served > s->limits.connections_max + HTTP_OVERFLOW_MAX) {
+    conn_reset(conn, fd);
     return 0;
   }
-  conn->origin = origin_of_socket(&conn->transport.tcp);
-  conn->overflow = s->conns_open > s->limits.connections_max;
+  conn->overflow = served > s->limits.connections_max;
+  conn->origin = origin_of_socket(fd);
+  conn->trusted = ip_nets_contain(s->limits.trusted_proxies, &conn->origin.ip);
   if (!s->sweep.armed) env_timer_start(s->env, &s->sweep, s->sweep_ms);
-  http_conn_start(conn);
+  if (!conn->trusted)
+    http_conn_open(conn, fd);
+  else if (http_preface_start(conn, fd) < 0)
+    conn_reset(conn, fd);
   return 0;
 }
 
