@@ -112,6 +112,14 @@ static void metrics_pools(struct worker *w, struct byte_writer *out) {
                   strcmp(xor_kernel_at(i), xor_kernel_name()) == 0);
 }
 
+static void metrics_limits(struct worker *w, struct byte_writer *out) {
+  metric_head(out, "kofn_limit_refusals_total", "counter",
+              "Refusals by a limit per user or address");
+  for (enum throttle_limit limit = 0; limit < THROTTLE_LIMITS; limit++)
+    metric_sample(out, "kofn_limit_refusals_total", "limit", throttle_field(limit),
+                  throttle_refusals(w->host->throttle, limit));
+}
+
 static void metrics_codec(struct byte_writer *out) {
   struct codec_stats s;
   codec_stats(&s);
@@ -132,6 +140,7 @@ void admin_metrics(struct worker *w, struct http_request *req) {
   metrics_process(w, &out);
   metrics_drives(w, &out);
   metrics_pools(w, &out);
+  metrics_limits(w, &out);
   metrics_codec(&out);
   http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
   http_respond(req, out.failed ? 503 : 200,

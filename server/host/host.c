@@ -109,12 +109,12 @@ int host_run(const struct config *s, const struct cluster_map *map, struct clust
   struct timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
   host.started_wall_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-  if (!host.workers || !runs) {
+  int err = host.workers && runs ? throttle_new(s, &host.throttle) : -ENOMEM;
+  if (err < 0) {
     free(host.workers);
     free(runs);
-    return -ENOMEM;
+    return err;
   }
-  int err = 0;
   unsigned started = 0;
   for (; started < host.worker_count; started++) {
     host.workers[started].host = &host;
@@ -136,6 +136,7 @@ int host_run(const struct config *s, const struct cluster_map *map, struct clust
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
   free(host.workers);
   free(runs);
+  throttle_free(host.throttle);
   pthread_mutex_destroy(&host.look);
   if (err == 0) log_info("server", "stopped");
   return err;

@@ -12,6 +12,7 @@ struct host {
   const struct cluster_map *map;
   struct cluster *cluster;
   struct cpu_lanes *cpu;
+  struct throttle *throttle;
   /* Makes the handler of the admin port for the worker that serves that port. */
   struct http_handler (*admin)(struct worker *worker);
   struct worker *workers;

@@ -28,6 +28,7 @@ static struct http_limits worker_limits(const struct config *s, unsigned workers
   return (struct http_limits){.header_timeout_ms = s->server.header_timeout_ms,
                               .idle_timeout_ms = s->server.idle_timeout_ms,
                               .body_timeout_ms = s->server.body_timeout_ms,
+                              .trusted_proxies = &s->server.trusted_proxies,
                               .connections_max = DIV_UP(s->server.connections_max, workers)};
 }
 
@@ -65,9 +66,11 @@ static int worker_open_servers(struct worker *w) {
   const struct config *s = w->host->config;
   const struct cluster_map *map = w->host->map;
   struct http_limits limits = worker_limits(s, w->host->worker_count);
+  limits.throttle = w->host->throttle;
   w->s3 = (struct s3){.objects = &w->objects,
                       .config = s,
                       .users = w->users,
+                      .throttle = w->host->throttle,
                       .buffer_bytes = w->host->loop_buffer_bytes};
   if (map->host_count > 1) {
     int err = chunk_server_start(w->env, map, w->local, cluster_policy(w->host->cluster),
@@ -86,6 +89,7 @@ static int worker_open_servers(struct worker *w) {
     return err;
   }
   if (w->index != 0) return 0;
+  limits.throttle = NULL; /* Health checks must get through. */
   struct http_handler admin = w->host->admin(w);
   err = http_server_start(w->env, s->server.admin_listen, &transport_tcp, &admin, &limits,
                           &w->admin_server);

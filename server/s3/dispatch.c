@@ -8,6 +8,7 @@
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/format/empty_headers.h"
 #include "server/s3/request/answer.h"
+#include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
 #include "server/s3/request/virtual_host.h"
 #include "server/s3/routes.h"
@@ -83,6 +84,7 @@ static void s3_gone(struct http_request *req) {
 
 /* Continues once the caller is known. */
 static void route_authenticated(struct s3_op *op) {
+  if (!s3_limits_admit_user(op)) return;
   bool parsed = s3_params_parse(op) == 0;
   op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);
   enum s3_error refused = s3_payload_begin(op);
@@ -131,6 +133,7 @@ static void s3_handle(void *arg, struct http_request *req) {
   op->source = &req->body;
   op->host_bucket =
       s3_host_bucket(http_header_find(req, "host"), s3->config->server.domain, op->bucket_name);
+  if (!s3_limits_admit_address(op)) return;
   if (req->method == HTTP_M_OPTIONS)
     route_preflight(op);
   else

@@ -24,6 +24,15 @@ static void op_free(struct s3_op *op) {
   free(op);
 }
 
+/* The tickets go back before the answer leaves, because the client's next request may reach another
+ * loop at once. */
+static void op_detach(struct s3_op *op) {
+  op->req->gone = NULL;
+  op->req->user = NULL;
+  throttle_leave(&op->address_ticket);
+  throttle_leave(&op->user_ticket);
+}
+
 static void op_count(struct s3_op *op, int status) {
   if (status >= 500)
     STAT_ADD(op->s3->stats.errors_5xx, 1);
@@ -34,8 +43,7 @@ static void op_count(struct s3_op *op, int status) {
 void s3_answer(struct s3_op *op, int status, struct slice body) {
   struct http_request *req = op->req;
   op_count(op, status);
-  req->gone = NULL;
-  req->user = NULL;
+  op_detach(op);
   http_respond(req, status, body);
   op_free(op);
 }
@@ -81,8 +89,7 @@ void s3_answer_refusal(struct s3_op *op, enum s3_error refused) {
 
 void s3_answer_done(struct s3_op *op, int err) {
   struct http_request *req = op->req;
-  req->gone = NULL;
-  req->user = NULL;
+  op_detach(op);
   if (err < 0)
     http_reset(req);
   else

@@ -13,6 +13,7 @@
 #include "server/http/token.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/error_details.h"
+#include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
 
 static enum s3_error auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
@@ -184,6 +185,7 @@ enum s3_error s3_auth_parse(struct s3_op *op) {
 
 static void auth_answer(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
   STAT_ADD(op->s3->stats.unauthorized, 1);
+  if (e == S3E_SIGNATURE_MISMATCH || e == S3E_INVALID_ACCESS_KEY) s3_limits_sign_in_failed(op);
   s3_answer_error_more(op, e, words ? words : s3_error_message(e), more);
 }
 
@@ -231,6 +233,7 @@ static void unnamed_read(void *arg, int err, size_t n) {
   op->s3->unnamed_bodies--;
   if (err == 0 && n < op->req->body.length) err = ERR_BODY_SHORT;
   if (err < 0) {
+    s3_limits_sign_in_failed(op); /* Being asked for the body told it that one guess was wrong. */
     http_close_after(op->req);
     s3_answer_error(op, s3_error_of(err, false));
     return;
@@ -267,6 +270,7 @@ static void auth_unnamed(struct s3_op *op, void (*next)(struct s3_op *op)) {
   }
   if (op->s3->unnamed_bodies >= S3_UNNAMED_BODIES_MAX ||
       !(op->auth.unnamed_bytes = malloc((size_t)op->req->body.length))) {
+    s3_limits_sign_in_failed(op);
     s3_answer_error(op, S3E_SLOW_DOWN);
     return;
   }
@@ -387,6 +391,7 @@ void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s
         auth_mismatch(op, a->v4.payload, NULL);
       return;
   }
+  s3_limits_sign_in_failed(op);
   auth_answer(op, S3E_ACCESS_DENIED, NULL, (struct slice){NULL, 0});
 }
 
@@ -402,6 +407,7 @@ static void auth_unknown(struct s3_op *op) {
 static void auth_found(struct users_wait *w, int err, struct s3_identity *identity) {
   struct s3_op *op = container_of(w, struct s3_op, auth.wait);
   op->identity = identity;
+  if (!op->gone && !s3_limits_admit_sign_in(op)) return;
   /* The client is gone; this only ends the op. */
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);
@@ -448,6 +454,7 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
   struct s3_op *op = container_of(w, struct s3_op, auth.wait);
   s3_identity_unref(op->identity); /* The form's signer replaces that of an Authorization header. */
   op->identity = identity;
+  if (!op->gone && !s3_limits_admit_sign_in(op)) return;
   if (op->gone)
     policy_answer(op, S3E_INTERNAL, NULL);
   else if (err == ERR_NOT_FOUND)
@@ -456,7 +463,7 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
     policy_answer(op, s3_error_of(err, false), NULL);
   else if (sigv4_policy_check(op->auth.policy, slice_str(identity->secret_key)) != SIGV4_OK)
     policy_answer(op, S3E_SIGNATURE_MISMATCH, NULL);
-  else
+  else if (s3_limits_admit_user(op))
     op->auth.next(op);
 }
 

@@ -15,7 +15,8 @@ struct s3_stats {
 struct s3 {
   struct object_layer *objects;
   const struct config *config;
-  struct users *users; /* NULL: where server.anonymous is set, and then none are needed */
+  struct users *users;       /* NULL: where server.anonymous is set, and then none are needed */
+  struct throttle *throttle; /* the host's; NULL: no limits */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */
   unsigned running;      /* requests being answered */

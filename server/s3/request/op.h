@@ -59,6 +59,7 @@ struct s3_op {
   /* Authentication. */
   struct s3_auth auth;
   struct s3_identity *identity; /* the client; NULL: the request has no credentials */
+  struct throttle_ticket address_ticket, user_ticket; /* see limits.h */
 
   /* Routing. */
   struct slice host_bucket; /* the bucket in the Host header; data == NULL: it is in the path */
