@@ -39,10 +39,13 @@ static json_t *status_host(struct worker *w, unsigned h) {
   json_t *drives = json_array();
   for (unsigned d = host->drive_first; d < host->drive_first + host->drive_count; d++)
     json_array_append_new(drives, status_drive(w, d));
-  return json_pack("{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
-                   host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])),
-                   "trouble", admin_text(self ? "" : peer_host_trouble(w->peer_hosts[h])), "drives",
-                   drives);
+  json_t *out = json_pack(
+      "{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
+      host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])), "trouble",
+      admin_text(self ? "" : peer_host_trouble(w->peer_hosts[h])), "drives", drives);
+  if (!self)
+    json_object_set_new(out, "encrypted", json_boolean(peer_host_encrypted(w->peer_hosts[h])));
+  return out;
 }
 
 static json_t *status_pool(struct worker *w, unsigned i) {

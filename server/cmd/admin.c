@@ -104,7 +104,8 @@ static void status_print(const json_t *doc) {
          text_of(doc, "host"), text_of(doc, "version"), number_of(doc, "epoch"));
   json_array_foreach(json_object_get(doc, "hosts"), i, host) {
     bool connected = json_is_true(json_object_get(host, "connected"));
-    printf("host %-12s %s%s%s\n", text_of(host, "id"), connected ? "in sight" : "NOT in sight",
+    printf("host %-12s %s%s%s%s\n", text_of(host, "id"), connected ? "in sight" : "NOT in sight",
+           json_is_true(json_object_get(host, "encrypted")) ? ", under TLS" : "",
            text_of(host, "trouble")[0] ? ": " : "", text_of(host, "trouble"));
     json_array_foreach(json_object_get(host, "drives"), j, drive) {
       bool up = json_is_true(json_object_get(drive, "up"));
