@@ -232,6 +232,35 @@ static int check_secret(struct raw *raw, const struct config *s) {
                        s->host_count, 16, CONFIG_SECRET_BYTES_MAX);
 }
 
+/* The kernel would let two listeners of one process share a port, and deal out the clients. */
+static bool listeners_clash(const char *a, const char *b) {
+  char names[2][256];
+  uint16_t ports[2];
+  if (config_parse_address(a, names[0], &ports[0]) < 0 ||
+      config_parse_address(b, names[1], &ports[1]) < 0 || ports[0] != ports[1])
+    return false;
+  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+    if (!names[i][0] || strcmp(names[i], "0.0.0.0") == 0 || strcmp(names[i], "::") == 0)
+      return true;
+  }
+  return strcmp(names[0], names[1]) == 0;
+}
+
+static int check_tls_listen(struct raw *raw, const struct config *s) {
+  const char *const others[][2] = {{"s3_listen", s->server.s3_listen},
+                                   {"admin_listen", s->server.admin_listen},
+                                   {"peer_listen", s->host_count > 1 ? s->server.peer_listen : ""}};
+  struct place p = single_place(raw, SECTION_SERVER, "s3_tls_listen");
+  if (!s->server.s3_tls_listen) return 0;
+  if (s->server.tls_count == 0) return schema_refuse(raw, &p, "needs a certificate in server.tls");
+  for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+    if (listeners_clash(s->server.s3_tls_listen, others[i][1]))
+      return schema_refuse(raw, &p, "the port is taken by server.%s (%s)", others[i][0],
+                           others[i][1]);
+  }
+  return 0;
+}
+
 int raw_check(struct raw *raw, struct config *s) {
   int err = check_hosts(raw, s);
   if (err == 0) err = check_pools(raw, s);
@@ -241,5 +270,6 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = fill_self(raw, s);
   if (err == 0) err = fill_peer_listen(raw, s);
   if (err == 0) err = check_secret(raw, s);
+  if (err == 0) err = check_tls_listen(raw, s);
   return err;
 }

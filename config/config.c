@@ -221,6 +221,8 @@ void config_free(struct config *s) {
     explicit_bzero(s->encryption.keys[i].key, CONFIG_CIPHER_KEY_LEN);
   }
   free(s->encryption.keys);
+  for (unsigned i = 0; i < s->server.tls_count; i++) fields_free(SECTION_TLS, &s->server.tls[i]);
+  free(s->server.tls);
   free(s->hosts);
   free(s->pools);
   free(s->users);

@@ -28,6 +28,7 @@
 #define CONFIG_CANONICAL_ID_LEN 64
 #define CONFIG_CIPHER_KEYS_MAX 64
 #define CONFIG_CIPHER_KEY_LEN 32
+#define CONFIG_TLS_PAIRS_MAX 64
 
 struct config_drive {
   char *name; /* unique within the host; the path unless given */
@@ -82,6 +83,12 @@ struct config_cipher_key {
   int line;
 };
 
+/* A certificate and its key. server/tls reads the files. */
+struct config_tls {
+  char *cert_file, *key_file;
+  int line; /* 0: given in the environment */
+};
+
 /* A setting that is on, off, or left to kofn. */
 enum config_switch { CONFIG_AUTO, CONFIG_ON, CONFIG_OFF };
 
@@ -104,6 +111,11 @@ struct config {
   struct {
     char *host; /* which of `hosts` this process is */
     char *s3_listen, *admin_listen, *peer_listen;
+    char *s3_tls_listen; /* NULL: s3_listen speaks TLS if there are certificates */
+    struct config_tls *tls;
+    unsigned tls_count;
+    bool kernel_tls;
+    bool metrics_auth; /* other machines need a key for health and metrics */
     char *state_dir;
     char *region;
     char *domain; /* comma-separated hostnames */

@@ -18,6 +18,7 @@
 #define ENV_TEST_PREFIX "KOFN_TEST_"
 #define ENV_NAME_BYTES_MAX 128
 #define ENV_INDEX_DIGITS_MAX 4
+#define ENV_TLS "server_tls"
 #define ROOT_USER "root"
 
 static const char *const env_ignored[] = {"KOFN_BIN", "KOFN_SOURCE_DIR", "KOFN_SWITCHES_BIN"};
@@ -106,6 +107,18 @@ static int env_root(struct raw *raw, const struct place *p, const char *field, c
   return env_set(raw, SECTION_USERS, root, p, field, text);
 }
 
+/* `rest` follows KOFN_SERVER_TLS. The variable may add a pair to those of the file. */
+static int env_tls(struct raw *raw, const struct place *p, const char *rest, const char *text) {
+  struct raw_list *pairs = &raw->lists[SECTION_TLS];
+  unsigned index;
+  if (rest[0] != '_' || !env_index(rest + 1, &index, &rest) || index >= CONFIG_TLS_PAIRS_MAX)
+    return schema_refuse(raw, p, "there is no such field (KOFN_SERVER_TLS_0_CERT_FILE is one)");
+  while (pairs->count <= index) {
+    if (!raw_list_add(pairs, 0)) return schema_no_memory(raw);
+  }
+  return env_set(raw, SECTION_TLS, &pairs->items[index], p, rest, text);
+}
+
 static int env_apply(struct raw *raw, const char *variable, const char *name) {
   char shown[ENV_NAME_BYTES_MAX + 8];
   const char *text = strchr(variable, '=') + 1, *field = NULL;
@@ -117,6 +130,9 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
   }
   if (strncmp(name, ROOT_USER "_", strlen(ROOT_USER) + 1) == 0) {
     return env_root(raw, &p, name + strlen(ROOT_USER) + 1, text);
+  }
+  if (strncmp(name, ENV_TLS, strlen(ENV_TLS)) == 0) {
+    return env_tls(raw, &p, name + strlen(ENV_TLS), text);
   }
   int section = env_section(name, &field);
   if (section < 0) return 0;

@@ -408,6 +408,23 @@ static int fill_cipher_keys(struct fill *fl) {
   return err;
 }
 
+static int fill_tls(struct fill *fl) {
+  const struct raw_list *pairs = &fl->raw->lists[SECTION_TLS];
+  struct place p = {SECTION_TLS, -1, -1, NULL, pairs->line, NULL};
+  struct config *s = fl->config;
+  if (pairs->count == 0) return pairs->line > 0 ? list_missing(fl, p, pairs) : 0;
+  s->server.tls = calloc(pairs->count, sizeof *s->server.tls);
+  if (!s->server.tls) return schema_no_memory(fl->raw);
+  s->server.tls_count = pairs->count;
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < pairs->count; i++) {
+    p.index = (int)i;
+    s->server.tls[i].line = pairs->items[i].line;
+    err = fill_item(fl, p, &pairs->items[i], &s->server.tls[i]);
+  }
+  return err;
+}
+
 static int fill_lists(struct fill *fl) {
   struct config *s = fl->config;
   struct raw *raw = fl->raw;
@@ -433,6 +450,7 @@ static int fill_lists(struct fill *fl) {
   for (unsigned i = 0; err == 0 && i < hosts->count; i++) err = fill_host(fl, i, &hosts->items[i]);
   for (unsigned i = 0; err == 0 && i < pools->count; i++) err = fill_pool(fl, i, &pools->items[i]);
   for (unsigned i = 0; err == 0 && i < users->count; i++) err = fill_user(fl, i, &users->items[i]);
+  if (err == 0) err = fill_tls(fl);
   return err < 0 ? err : fill_cipher_keys(fl);
 }
 

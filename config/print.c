@@ -69,7 +69,7 @@ static bool is_secret_set(const struct config *s, const struct field *fd, const 
 
 /* An unset text is omitted, because the parser would refuse an empty one. */
 static bool is_optional_text(const struct field *fd, const void *base) {
-  return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID) &&
+  return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID || fd->type == FIELD_LISTEN) &&
          !*(char *const *)(const void *)((const char *)base + fd->offset);
 }
 
@@ -145,6 +145,9 @@ void config_print(const struct config *s, void *stdio_file) {
   }
   fputs("server:\n", f);
   print_fields(f, s, SECTION_SERVER, s, "  ", "  ");
+  if (s->server.tls_count > 0) fputs("  tls:\n", f);
+  for (unsigned i = 0; i < s->server.tls_count; i++)
+    print_fields(f, s, SECTION_TLS, &s->server.tls[i], "    - ", "      ");
   fputs("drive:\n", f);
   print_fields(f, s, SECTION_DRIVE, s, "  ", "  ");
   if (s->encryption.key_count > 0) fputs("encryption:\n  keys:\n", f);

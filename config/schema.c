@@ -37,6 +37,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
     [SECTION_USERS] = {"users", true, false, CONFIG_USERS_MAX, SECTION_TOP, NULL},
     [SECTION_USER_KEYS] = {"keys", true, false, CONFIG_USER_KEYS_MAX, SECTION_USERS, NULL},
     [SECTION_SERVER] = {"server", false, false, 0, SECTION_TOP, NULL},
+    [SECTION_TLS] = {"tls", true, false, CONFIG_TLS_PAIRS_MAX, SECTION_SERVER, NULL},
     [SECTION_DRIVE] = {"drive", false, false, 0, SECTION_TOP, NULL},
     [SECTION_CODEC] = {"codec", false, false, 0, SECTION_TOP, NULL},
     [SECTION_ENCRYPTION] = {"encryption", false, false, 0, SECTION_TOP, NULL},
@@ -50,6 +51,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
 #define IN_USER(member) offsetof(struct config_user, member)
 #define IN_KEY(member) offsetof(struct config_key, member)
 #define IN_CIPHER_KEY(member) offsetof(struct config_cipher_key, member)
+#define IN_TLS(member) offsetof(struct config_tls, member)
 #define NAME_MAX_ CONFIG_NAME_BYTES_MAX
 #define PATH_MAX_ CONFIG_PATH_BYTES_MAX
 #define SECRET_MAX_ CONFIG_SECRET_BYTES_MAX
@@ -132,9 +134,17 @@ const struct field schema_fields[] = {
     {SECTION_SERVER, "host", FIELD_NAME, IN_CONFIG(server.host), false, 1, NAME_MAX_, NULL, 0,
      "which of the hosts this is; the only one unless given"},
     {SECTION_SERVER, "s3_listen", FIELD_LISTEN, IN_CONFIG(server.s3_listen), false, 1, 65535,
-     "0.0.0.0:9000", 0, "S3 and plain HTTP"},
+     "0.0.0.0:9000", 0, "S3; it speaks HTTPS if tls is given and s3_tls_listen is not"},
+    {SECTION_SERVER, "s3_tls_listen", FIELD_LISTEN, IN_CONFIG(server.s3_tls_listen), false, 1,
+     65535, NULL, 0, "S3 over HTTPS, while s3_listen stays plain"},
+    {SECTION_SERVER, "tls", FIELD_LIST, 0, false, 1, CONFIG_TLS_PAIRS_MAX, NULL, SECTION_TLS,
+     "certificates of the S3 and admin ports; the first is the default"},
+    {SECTION_SERVER, "kernel_tls", FIELD_BOOL, IN_CONFIG(server.kernel_tls), false, 0, 1, "true", 0,
+     "let the kernel encrypt HTTPS where it can"},
     {SECTION_SERVER, "admin_listen", FIELD_LISTEN, IN_CONFIG(server.admin_listen), false, 1, 65535,
      "127.0.0.1:9002", 0, "health, metrics, admin"},
+    {SECTION_SERVER, "metrics_auth", FIELD_BOOL, IN_CONFIG(server.metrics_auth), false, 0, 1,
+     "false", 0, "other machines need TLS and an access key for health and metrics"},
     {SECTION_SERVER, "peer_listen", FIELD_LISTEN, IN_CONFIG(server.peer_listen), false, 1, 65535,
      NULL, 0, "listener for peers; the port of this host's address unless given"},
     {SECTION_SERVER, "state_dir", FIELD_PATH, IN_CONFIG(server.state_dir), false, 1, PATH_MAX_,
@@ -190,6 +200,11 @@ const struct field schema_fields[] = {
      "false", 0, "Authorization headers of signature version 2"},
     {SECTION_SERVER, "acls", FIELD_BOOL, IN_CONFIG(server.acls), false, 0, 1, "false", 0,
      "allow all ACLs in buckets without ownership controls"},
+
+    {SECTION_TLS, "cert_file", FIELD_PATH, IN_TLS(cert_file), true, 1, PATH_MAX_, NULL, 0,
+     "PEM file with the certificate, followed by its chain"},
+    {SECTION_TLS, "key_file", FIELD_PATH, IN_TLS(key_file), true, 1, PATH_MAX_, NULL, 0,
+     "PEM file with its private key, without a passphrase"},
 
     {SECTION_DRIVE, "inline_max", FIELD_SIZE, IN_CONFIG(drive.inline_max_bytes), false, 0, MIB,
      "16KiB", 0, "largest chunk that is stored in the index"},

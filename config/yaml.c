@@ -164,6 +164,7 @@ static int read_sub_list(struct walk *w, struct place p, const yaml_node_t *node
 static enum section sub_section(enum section section) {
   return section == SECTION_HOSTS        ? SECTION_HOST_DRIVES
          : section == SECTION_POOLS      ? SECTION_POOL_DRIVES
+         : section == SECTION_SERVER     ? SECTION_TLS
          : section == SECTION_ENCRYPTION ? SECTION_CIPHER_KEYS
                                          : SECTION_USER_KEYS;
 }

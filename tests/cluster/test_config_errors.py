@@ -306,6 +306,14 @@ def every_field(cfg, text, table):
         cfg.write("\n".join([*lines, "encryption:", f"  keys: {value}"])).refused(at, "encryption.keys", words)
         count += 1
     seen |= {("ENCRYPTION", "keys")} | {("CIPHER_KEYS", f) for f in good}
+    at = lines.index("server:") + 1
+    for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
+                                 ("TLS", "cert_file", "tls: [{key_file: /k, cert_file: %s}]"),
+                                 ("TLS", "key_file", "tls: [{cert_file: /c, key_file: %s}]")):
+        for value, words in wrong_values(*[table[section, field][i] for i in (0, 2, 3)]):
+            cfg.write("\n".join([*lines[:at], "  " + form % value, *lines[at:]])).refused(at + 1, f".{field}", words)
+            count += 1
+        seen.add((section, field))
     assert set(table) <= seen, f"not tried: {set(table) - seen}"
     ok(f"{count} wrong values over all {len(seen)} fields: file, line, field and range")
 

@@ -22,6 +22,7 @@ static const char *good_value(const struct field *f) {
   if (f->section == SECTION_HOST_DRIVES && f->type == FIELD_PATH) return "/data/d1";
   if (f->section == SECTION_CIPHER_KEYS)
     return f->type == FIELD_PATH ? write_key("key", KEY_HEX) : "k1";
+  if (f->section == SECTION_TLS) return "/etc/kofn/pair.pem";
   if (f->type == FIELD_DRIVE_REF) return "n1/data/d1";
   if (f->section == SECTION_POOLS && f->type == FIELD_NAME) return "main";
   if (f->section == SECTION_POOLS && f->type == FIELD_UINT) return f->name[0] == 'k' ? "1" : "0";
@@ -120,6 +121,10 @@ static void build(struct document *d) {
     add_line(d, head);
     add_fields(d, singles[i], "  ", "  ");
   }
+  if (is_broken_in(d, SECTION_TLS)) add_line(d, "server:");
+  if (is_broken_in(d, SECTION_TLS) ||
+      (is_broken_in(d, SECTION_SERVER) && d->broken->type == FIELD_LIST))
+    add_list(d, SECTION_TLS, "  tls:", "    - ", "      ");
   bool in_keys = is_broken_in(d, SECTION_CIPHER_KEYS);
   if (!in_keys && !is_broken_in(d, SECTION_ENCRYPTION)) return;
   add_line(d, "encryption:");
