@@ -27,8 +27,9 @@ int cmd_where(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
 int cmd_user(int argc, char **argv);
 int cmd_key(int argc, char **argv);
+int cmd_cert(int argc, char **argv);
 
-extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[];
+extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
 
 #define CMD_ADMIN_DEFAULT "127.0.0.1:9002"
 
@@ -40,6 +41,10 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
             json_t **ret_doc);
 /* Appends `text` percent-encoded; false where it does not fit. */
 bool cmd_path_append(char *path, size_t cap, const char *text);
+
+/* Takes "OPTION VALUE" or "OPTION=VALUE" out of argv, and leaves *value alone if it is not there.
+ * For an option without a value, or one given twice, it prints a usage error and returns false. */
+_must_check_ bool cmd_take_option(int *argc, char **argv, const char *option, const char **value);
 
 /* Prints "kofn NAME: what is wrong" and where to look, returns CMD_REFUSED. */
 int cmd_misused(const char *name, const char *fmt, ...) _printf_(2, 3);

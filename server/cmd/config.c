@@ -7,6 +7,7 @@
 #include "server/access/users.h"
 #include "server/cmd/cmd.h"
 #include "server/host/capacity.h"
+#include "server/tls/tls.h"
 
 /* Which XOR loops there are is known to the codec, and whether they run here to the CPU. */
 static int check_xor_kernel(const struct config *s, struct config_error *err) {
@@ -56,6 +57,15 @@ static void config_describe(const struct config *s, const struct cluster_map *ma
   }
 }
 
+static void config_describe_tls(const struct config *s, struct tls *tls) {
+  for (unsigned i = 0; i < s->server.tls_count; i++) {
+    struct tls_cert_state state;
+    tls_certs_state(tls->certs, i, time(NULL), &state);
+    printf("certificate %s: valid until %s\n", s->server.tls[i].cert_file, state.not_after);
+    if (state.warning[0]) printf("warning: %s\n", state.warning);
+  }
+}
+
 /* Prints the configuration, and then as comments what a start on this machine would derive from
  * it. */
 static void print_all(const struct config *s, const struct cluster_map *map) {
@@ -77,18 +87,23 @@ int cmd_config(int argc, char **argv) {
     return cmd_misused("config", "there is no `%s`", argv[1]);
   struct config *s = NULL;
   struct cluster_map *map = NULL;
+  struct tls *tls = NULL;
   struct config_error err = {""};
   int result = CMD_REFUSED;
   if (config_load(argv[2], &s, &err) < 0) goto out;
   if (cluster_map_build(s, &map, &err) < 0) goto out;
   if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;
-  if (check)
+  if (tls_new(s, &tls, &err) < 0) goto out;
+  if (check) {
     config_describe(s, map);
-  else
+    config_describe_tls(s, tls);
+  } else {
     print_all(s, map);
+  }
   result = CMD_OK;
 out:
   if (result != CMD_OK) fprintf(stderr, "%s\n", err.text);
+  tls_free(tls);
   cluster_map_free(map);
   config_free(s);
   return result;

@@ -43,6 +43,7 @@ static const struct cmd cmds[] = {
      "               127.0.0.1:9002; KOFN_SERVER_S3_LISTEN and other KOFN_SECTION_FIELD variables "
      "change that.\n\n"
      "SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits 0.\n"
+     "With server.tls, SIGHUP reads the certificates again.\n"
      "Exit status: 0 stopped, 1 failed while running, 2 refused to start.\n",
      cmd_server},
     {"config", "check or print a configuration",
@@ -85,6 +86,7 @@ static const struct cmd cmds[] = {
      cmd_where},
     {"user", "add, list, disable, enable and remove users", cmd_user_help, cmd_user},
     {"key", "make, list, disable, enable and remove access keys", cmd_key_help, cmd_key},
+    {"cert", "make a certificate for trying TLS out", cmd_cert_help, cmd_cert},
     {"bench", "measure the erasure code, or a whole cluster", cmd_bench_help, cmd_bench},
     {"version", "print the version", "usage: kofn version\n\nPrints the version.\n", cmd_version},
     {"help", "say how a command is used",
@@ -100,6 +102,25 @@ int cmd_misused(const char *name, const char *fmt, ...) {
   fprintf(stderr, "\n`kofn help %s` says how it is used.\n", name);
   va_end(ap);
   return CMD_REFUSED;
+}
+
+bool cmd_take_option(int *argc, char **argv, const char *option, const char **value) {
+  const size_t len = strlen(option);
+  const char *found = NULL;
+  int kept = 1;
+  for (int i = 1; i < *argc; i++) {
+    if (strncmp(argv[i], option, len) != 0 || (argv[i][len] && argv[i][len] != '=')) {
+      argv[kept++] = argv[i];
+    } else if (found || (!argv[i][len] && i + 1 == *argc)) {
+      cmd_misused(argv[0], "%s wants one value", option);
+      return false;
+    } else {
+      found = argv[i][len] ? argv[i] + len + 1 : argv[++i];
+    }
+  }
+  *argc = kept;
+  if (found) *value = found;
+  return true;
 }
 
 int main(int argc, char **argv) {

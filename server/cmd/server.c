@@ -31,12 +31,17 @@ static void server_on_signal(int signum) {
   __atomic_store_n(&server_stop, 1, __ATOMIC_SEQ_CST);
 }
 
-static void server_signals(void) {
+static void server_signals(bool reloads) {
   struct sigaction stop = {.sa_handler = server_on_signal};
   sigaction(SIGINT, &stop, NULL);
   sigaction(SIGTERM, &stop, NULL);
   struct sigaction ignore = {.sa_handler = SIG_IGN};
   sigaction(SIGPIPE, &ignore, NULL);
+  /* A certificate may be renewed during the start. Its SIGHUP then waits for host_run. */
+  sigset_t hangup;
+  sigemptyset(&hangup);
+  sigaddset(&hangup, SIGHUP);
+  if (reloads) pthread_sigmask(SIG_BLOCK, &hangup, NULL);
 }
 
 /* Blocks the signals until host_run fetches them. Otherwise one that came just after the last look
@@ -162,6 +167,7 @@ static int server_probe_ports(const struct config *s, bool peers) {
   const struct {
     const char *name, *address;
   } ports[] = {{"server.s3_listen", s->server.s3_listen},
+               {"server.s3_tls_listen", s->server.s3_tls_listen},
                {"server.admin_listen", s->server.admin_listen},
                {"server.peer_listen", peers ? s->server.peer_listen : NULL}};
   for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
@@ -196,7 +202,7 @@ static void server_say_layout(const struct cluster_map *map, const struct cluste
 }
 
 static int server_run(struct config *s, const struct cluster_map *map,
-                      const struct capacity *capacity) {
+                      const struct capacity *capacity, struct tls *tls) {
   struct cluster *cluster = NULL;
   struct cpu_lanes *cpu = NULL;
   struct drive_error why = {""};
@@ -220,7 +226,7 @@ static int server_run(struct config *s, const struct cluster_map *map,
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
-      host_run(s, map, cluster, cpu, capacity, admin_handler) == 0)
+      host_run(s, map, cluster, cpu, capacity, tls, admin_handler) == 0)
     result = CMD_OK;
 out:
   if (cpu) cpu_lanes_stop(cpu);
@@ -260,6 +266,7 @@ int cmd_server(int argc, char **argv) {
   struct cluster_map *map = NULL;
   struct config_error err = {""};
   struct capacity capacity;
+  struct tls *tls = NULL;
   int result = CMD_REFUSED, ret;
   if (argc < 2) return cmd_misused("server", "wants --config FILE, or directories");
   if (strcmp(argv[1], "--config") == 0) {
@@ -274,12 +281,13 @@ int cmd_server(int argc, char **argv) {
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) ret = cmd_check_pools(s, &err);
   if (ret == 0) ret = users_check_config(s, &err);
+  if (ret == 0) ret = tls_new(s, &tls, &err);
   if (ret != 0) {
     fprintf(stderr, "%s\n", err.text[0] ? err.text : err_words(ret));
     goto out;
   }
   log_setup(s->server.log_level, map->hosts[map->self].id);
-  server_signals();
+  server_signals(tls != NULL);
   server_raise_files();
   server_capacity(s, map, &capacity);
   server_xor_kernel(s, map, capacity.workers);
@@ -289,8 +297,9 @@ int cmd_server(int argc, char **argv) {
     result = CMD_FAILED;
     goto out;
   }
-  result = server_run(s, map, &capacity);
+  result = server_run(s, map, &capacity, tls);
 out:
+  tls_free(tls);
   cluster_map_free(map);
   config_free(s);
   return result;

@@ -3,7 +3,7 @@
  *   SIGTERM -> each worker: drain HTTP -> stop sweep -> wait for operations -> stop chunk server
  *           -> close peers -> free
  *
- * The main thread only waits; each worker's own thread does all that touches its loop. */
+ * The main thread waits and renews certificates. Only a worker's own thread touches its loop. */
 #include "server/host/host.h"
 
 #include <errno.h>
@@ -87,21 +87,36 @@ static int host_wait_started(struct host *h, struct worker_run *runs) {
   return err;
 }
 
-static void host_wait_signal(void) {
+static void host_say_ports(const struct host *h) {
+  const struct config *s = h->config;
+  if (h->tls)
+    log_info("server", "HTTPS on %s",
+             s->server.s3_tls_listen ? s->server.s3_tls_listen : s->server.s3_listen);
+  log_info("server", "serving S3 on %s, admin on %s, %u workers", s->server.s3_listen,
+           s->server.admin_listen, h->worker_count);
+}
+
+static void host_wait_signal(struct tls *tls) {
+  const struct timespec pause = {.tv_nsec = TLS_REFRESH_MS * 1000000L};
   sigset_t set;
   sigemptyset(&set);
   sigaddset(&set, SIGINT);
   sigaddset(&set, SIGTERM);
+  if (tls) sigaddset(&set, SIGHUP);
   int got = 0;
-  while (sigwait(&set, &got) != 0) continue;
+  while (got != SIGINT && got != SIGTERM) {
+    if (tls) tls_refresh(tls, time(NULL), got == SIGHUP);
+    got = tls ? sigtimedwait(&set, NULL, &pause) : sigwaitinfo(&set, NULL);
+  }
   log_info("server", "%s: stopping", got == SIGINT ? "SIGINT" : "SIGTERM");
 }
 
 int host_run(const struct config *s, const struct cluster_map *map, struct cluster *cluster,
-             struct cpu_lanes *cpu, const struct capacity *capacity,
+             struct cpu_lanes *cpu, const struct capacity *capacity, struct tls *tls,
              struct http_handler (*admin)(struct worker *worker)) {
   struct host host = {.config = s, .map = map, .cluster = cluster, .cpu = cpu, .admin = admin};
   pthread_mutex_init(&host.look, NULL);
+  host.tls = tls;
   host.worker_count = capacity->workers;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;
   host.workers = calloc(host.worker_count, sizeof *host.workers);
@@ -125,9 +140,8 @@ int host_run(const struct config *s, const struct cluster_map *map, struct clust
   if (err == 0) err = host_wait_started(&host, runs);
   if (err == 0) {
     host_set_serving(&host, true);
-    log_info("server", "serving S3 on %s, admin on %s, %u workers", s->server.s3_listen,
-             s->server.admin_listen, host.worker_count);
-    host_wait_signal();
+    host_say_ports(&host);
+    host_wait_signal(tls);
   }
   /* The workers go at their own pace: from here on none may look at another. */
   host_set_serving(&host, false);

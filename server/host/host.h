@@ -6,12 +6,14 @@
 
 #include "server/host/capacity.h"
 #include "server/host/worker.h"
+#include "server/tls/tls.h"
 
 struct host {
   const struct config *config;
   const struct cluster_map *map;
   struct cluster *cluster;
   struct cpu_lanes *cpu;
+  struct tls *tls; /* NULL without server.tls */
   struct throttle *throttle;
   /* Makes the handler of the admin port for the worker that serves that port. */
   struct http_handler (*admin)(struct worker *worker);
@@ -34,10 +36,11 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
                     struct s3_stats *s3, struct env_uv_stats *env);
 
 /* Runs the host until SIGINT or SIGTERM, which the caller has blocked in all threads, then drains
- * within shutdown_grace. Returns 0 or an error that it has logged. */
+ * within shutdown_grace. With `tls` the caller has blocked SIGHUP too, which then reloads the
+ * certificates. Returns 0 or an error that it has logged. */
 _must_check_ int host_run(const struct config *s, const struct cluster_map *map,
                           struct cluster *cluster, struct cpu_lanes *cpu,
-                          const struct capacity *capacity,
+                          const struct capacity *capacity, struct tls *tls,
                           struct http_handler (*admin)(struct worker *worker));
 
 #endif

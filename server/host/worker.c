@@ -62,6 +62,21 @@ static int worker_open_peers(struct worker *w) {
   return 0;
 }
 
+static int worker_open_s3(struct worker *w, const struct http_limits *limits) {
+  const struct config *s = w->host->config;
+  const struct transport_ops *best = w->host->tls ? &w->host->tls->required.ops : &transport_tcp;
+  const struct http_handler s3 = s3_handler(&w->s3);
+  const char *address = s->server.s3_listen;
+  int err = http_server_start(w->env, address, s->server.s3_tls_listen ? &transport_tcp : best, &s3,
+                              limits, &w->s3_server);
+  if (err == 0 && s->server.s3_tls_listen) {
+    address = s->server.s3_tls_listen;
+    err = http_server_listen(w->s3_server, address, best);
+  }
+  if (err < 0) log_error("server", "cannot listen on %s for S3: %s", address, err_words(err));
+  return err;
+}
+
 static int worker_open_servers(struct worker *w) {
   const struct config *s = w->host->config;
   const struct cluster_map *map = w->host->map;
@@ -81,18 +96,13 @@ static int worker_open_servers(struct worker *w) {
       return err;
     }
   }
-  struct http_handler s3 = s3_handler(&w->s3);
-  int err =
-      http_server_start(w->env, s->server.s3_listen, &transport_tcp, &s3, &limits, &w->s3_server);
-  if (err < 0) {
-    log_error("server", "cannot listen on %s for S3: %s", s->server.s3_listen, err_words(err));
-    return err;
-  }
-  if (w->index != 0) return 0;
+  int err = worker_open_s3(w, &limits);
+  if (err < 0 || w->index != 0) return err;
   limits.throttle = NULL; /* Health checks must get through. */
   struct http_handler admin = w->host->admin(w);
-  err = http_server_start(w->env, s->server.admin_listen, &transport_tcp, &admin, &limits,
-                          &w->admin_server);
+  err = http_server_start(w->env, s->server.admin_listen,
+                          w->host->tls ? &w->host->tls->optional.ops : &transport_tcp, &admin,
+                          &limits, &w->admin_server);
   if (err < 0) {
     log_error("server", "cannot listen on %s for admin: %s", s->server.admin_listen,
               err_words(err));

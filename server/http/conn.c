@@ -316,6 +316,12 @@ static bool step_head(struct http_conn *conn) {
     refuse(conn, &why);
     return true;
   }
+  if (conn->transport.tls_missing) {
+    why = (struct http_refusal){400, "InvalidRequest",
+                                "This port speaks HTTPS, but the request was plain HTTP."};
+    refuse(conn, &why);
+    return true;
+  }
   http_conn_consume(conn, (size_t)len);
   conn->phase = HTTP_PHASE_REQUEST;
   conn->ex->handled = true;
@@ -440,6 +446,11 @@ void http_conn_check(struct http_conn *conn, uint64_t now) {
   const struct http_limits *limits = &conn->server->limits;
   uint64_t age = now - conn->since_ms;
   if (conn->dead) return;
+  if (conn->transport.handshaking && age >= limits->header_timeout_ms) {
+    HTTP_COUNT(conn->server->stats.timeouts, 1);
+    http_conn_kill(conn, ERR_TIMEOUT, false);
+    return;
+  }
   switch (conn->phase) {
     case HTTP_PHASE_IDLE:
       if (age >= limits->idle_timeout_ms) http_conn_kill(conn, ERR_TIMEOUT, false);

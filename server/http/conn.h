@@ -130,13 +130,19 @@ struct http_conn {
   bool handle_closed, eof, reading, in_turn, overflow;
 };
 
+struct http_port {
+  struct listener listener;
+  struct http_server *server;
+  const struct transport_ops *transport;
+};
+
 struct http_server {
   struct env_uv *env_uv;
   struct env *env;
   struct http_handler handler;
   struct http_limits limits;
-  const struct transport_ops *transport;
-  struct listener listener;
+  struct http_port ports[HTTP_PORTS_MAX];
+  unsigned port_count;
   uv_idle_t waker; /* active while `awake` has entries */
   unsigned handles_open;
   struct list conns, awake, spare_conns, spare_exchanges;

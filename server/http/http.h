@@ -22,6 +22,7 @@
 #define HTTP_HEAD_BYTES_MAX (60 << 10)
 #define HTTP_TARGET_BYTES_MAX 8192
 #define HTTP_HEADERS_MAX 100
+#define HTTP_PORTS_MAX 2                  /* of one server */
 #define HTTP_DRAIN_BYTES_MAX (256u << 10) /* unread body that is skipped to keep a connection */
 #define HTTP_READ_BYTES (64u << 10)
 _Static_assert(HTTP_HEAD_BYTES_MAX < HTTP_READ_BYTES,
@@ -95,12 +96,15 @@ _must_check_ int http_server_start(struct env_uv *env, const char *address,
                                    const struct http_handler *handler,
                                    const struct http_limits *limits,
                                    struct http_server **ret_server);
+/* Listens on one more address, with the same handler, limits and counters. */
+_must_check_ int http_server_listen(struct http_server *s, const char *address,
+                                    const struct transport_ops *transport);
 /* Stops accepting, closes idle connections at once and others after their answer ("Connection:
  * close" from now on). `drained` runs when none is left. */
 void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *arg);
 /* Closes every connection now (shutdown_grace is over); `drained` then follows. */
 void http_server_abort(struct http_server *s);
-/* The port it listens on (an address may say port 0), or a negative error. */
+/* The first port it listens on (an address may say port 0), or a negative error. */
 int http_server_port(const struct http_server *s);
 /* Frees a drained server, once the loop has closed its handles. NULL is allowed. */
 void http_server_free(struct http_server *s);

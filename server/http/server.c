@@ -94,7 +94,7 @@ void http_exchange_free(struct http_server *s, struct http_exchange *ex) {
 
 /* ---- connections ---- */
 
-static struct http_conn *conn_new(struct http_server *s) {
+static struct http_conn *conn_new(struct http_server *s, const struct transport_ops *transport) {
   struct list *spare = list_pop_front(&s->spare_conns);
   struct http_conn *conn;
   if (spare) {
@@ -106,7 +106,7 @@ static struct http_conn *conn_new(struct http_server *s) {
     if (!conn) return NULL;
   }
   conn->server = s;
-  conn->transport.ops = s->transport;
+  conn->transport.ops = transport;
   conn->transport.events = &http_conn_events;
   list_push_back(&s->conns, &conn->link);
   s->conns_open++;
@@ -163,8 +163,9 @@ void http_conn_open(struct http_conn *conn, int fd) {
 }
 
 static int on_connection(struct listener *l, int fd) {
-  struct http_server *s = container_of(l, struct http_server, listener);
-  struct http_conn *conn = conn_new(s);
+  struct http_port *port = container_of(l, struct http_port, listener);
+  struct http_server *s = port->server;
+  struct http_conn *conn = conn_new(s, port->transport);
   if (!conn) return -ENOMEM;
   /* Connections that wait to be told of their own limit take no other client's place. */
   unsigned served = s->conns_open - s->conns_throttled;
@@ -226,7 +227,7 @@ static void server_destroy(struct http_server *s) {
 }
 
 static void on_listener_closed(struct listener *l) {
-  struct http_server *s = container_of(l, struct http_server, listener);
+  struct http_server *s = container_of(l, struct http_port, listener)->server;
   if (--s->handles_open == 0) server_destroy(s);
 }
 
@@ -239,6 +240,19 @@ static uint64_t sweep_interval(const struct http_limits *limits) {
   uint64_t least = MIN(limits->header_timeout_ms, limits->idle_timeout_ms);
   least = MIN(least, limits->body_timeout_ms);
   return MAX((uint64_t)SWEEP_MS_MIN, MIN((uint64_t)SWEEP_MS_MAX, least / 4));
+}
+
+int http_server_listen(struct http_server *s, const char *address,
+                       const struct transport_ops *transport) {
+  assert(s->port_count < HTTP_PORTS_MAX);
+  struct http_port *port = &s->ports[s->port_count];
+  *port = (struct http_port){.server = s, .transport = transport};
+  port->listener = (struct listener){.accepted = on_connection, .closed = on_listener_closed};
+  int err = listener_start(&port->listener, s->env_uv, address);
+  if (err < 0) return err;
+  s->port_count++;
+  s->handles_open++;
+  return 0;
 }
 
 int http_server_start(struct env_uv *env, const char *address,
@@ -257,15 +271,13 @@ int http_server_start(struct env_uv *env, const char *address,
   list_init(&s->spare_conns);
   list_init(&s->spare_exchanges);
   env_random(s->env, &s->id_state, sizeof s->id_state);
-  s->transport = transport;
-  s->listener = (struct listener){.accepted = on_connection, .closed = on_listener_closed};
-  int err = listener_start(&s->listener, env, address);
+  int err = http_server_listen(s, address, transport);
   if (err < 0) {
     free(s);
     return err;
   }
   uv_idle_init(env_uv_loop(env), &s->waker); /* cannot fail */
-  s->handles_open = 2;
+  s->handles_open++;
   *ret_server = s;
   return 0;
 }
@@ -274,7 +286,7 @@ void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *
   s->drained = drained;
   s->drained_arg = arg;
   s->draining = true;
-  listener_close(&s->listener);
+  for (unsigned i = 0; i < s->port_count; i++) listener_close(&s->ports[i].listener);
   list_foreach(it, &s->conns) {
     struct http_conn *conn = container_of(it, struct http_conn, link);
     if (conn->phase == HTTP_PHASE_IDLE) http_conn_kill(conn, ERR_SHUTDOWN, false);
@@ -291,12 +303,12 @@ void http_server_free(struct http_server *s) {
   if (!s) return;
   assert(s->conns_open == 0);
   env_timer_stop(s->env, &s->sweep);
-  listener_close(&s->listener);
+  for (unsigned i = 0; i < s->port_count; i++) listener_close(&s->ports[i].listener);
   uv_close((uv_handle_t *)&s->waker, on_waker_closed);
 }
 
 int http_server_port(const struct http_server *s) {
-  return listener_port(&s->listener);
+  return listener_port(&s->ports[0].listener);
 }
 
 void http_stats_get(const struct http_server *s, struct http_stats *ret) {

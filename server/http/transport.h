@@ -2,9 +2,8 @@
  *
  *   conn.c, out.c -> struct transport_ops -> socket -> struct transport_events -> conn.c
  *
- * HTTP moves bytes only through this table. transport_tcp is plain TCP; another transport, such as
- * TLS, is one more table that is passed to http_server_start. No operation calls an event or a
- * write callback before it returns. */
+ * HTTP moves bytes only through this table. transport_tcp is plain TCP, and server/tls has the
+ * table for TLS. No operation calls an event or a write callback before it returns. */
 #ifndef KOFN_SERVER_HTTP_TRANSPORT_H
 #define KOFN_SERVER_HTTP_TRANSPORT_H
 
@@ -18,6 +17,9 @@ struct transport {
   const struct transport_events *events;
   uv_tcp_t tcp; /* HTTP asks it only for the addresses of the two ends */
   uv_shutdown_t shutdown;
+  void *state;      /* what another transport than TCP keeps */
+  bool handshaking; /* HTTP gives a handshake the time of a request's head */
+  bool tls_missing; /* the client speaks plain HTTP to a port that demands TLS */
 };
 
 /* One write. The caller embeds it and sets `done`. */

@@ -16,6 +16,7 @@ import secrets
 import shlex
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import time
@@ -92,7 +93,7 @@ class Host:
 
     @property
     def s3(self) -> str:
-        return f"http://{self.address}:{self.s3_port}"
+        return f"{'https' if self.cluster.tls else 'http'}://{self.address}:{self.s3_port}"
 
     @property
     def admin(self) -> str:
@@ -171,11 +172,11 @@ class Cluster:
                  pools: Sequence[tuple[str, str, str]] | None = None, server: str = "",
                  zones: Sequence[str] | None = None, addresses: Sequence[str] | None = None,
                  prefixes: Sequence[list[str]] | None = None, users: Sequence[str] = (),
-                 cipher_keys: Sequence[str] = ()) -> None:
+                 cipher_keys: Sequence[str] = (), tls: bool = False) -> None:
         """`addresses` and `prefixes`, one per host: where it listens, and the command that runs it (it must exec, so
         that the process stays our child): hosts in network namespaces of their own. `users`: names of more users, each
         with the key pair that key_of(name) says. `cipher_keys`: names of keys for encryption.keys, in files of these
-        names."""
+        names. `tls`: the hosts serve `cert_file` and `key_file`, and clients trust `ca_file`."""
         self.dir = pathlib.Path(directory).resolve()
         self.drives_per_host = drives_per_host
         self.pool = pool
@@ -192,6 +193,12 @@ class Cluster:
         for name in ("secret", "secret_key"):
             os.chmod(self.dir / name, 0o600)
         self.hosts = [Host(self, i) for i in range(hosts)]
+        self.tls = tls
+        self.cert_file, self.key_file = self.dir / "cert.pem", self.dir / "key.pem"
+        self.ca_file = self.cert_file
+        if tls:
+            subprocess.run([self.binary, "cert", "self-signed", "--dir", self.dir, "localhost",
+                            *{h.address for h in self.hosts}], check=True, stdout=subprocess.DEVNULL)
         for h in self.hosts:
             for d in h.drives:
                 d.mkdir(parents=True, exist_ok=True)
@@ -221,6 +228,8 @@ class Cluster:
                              ("admin_listen", f'"{host.address}:{host.admin_port}"'),
                              ("peer_listen", f'"{host.address}:{host.peer_port}"'), ("state_dir", host.dir / "state")]:
             lines.append(f"  {field}: {value}")
+        if self.tls:
+            lines.append(f"  tls: [{{cert_file: {self.cert_file}, key_file: {self.key_file}}}]")
         lines += [f"  {line}" for line in self.server.splitlines() if line.strip()]
         if self.cipher_keys:
             lines += ["encryption:", "  keys:"]
@@ -364,6 +373,14 @@ class Cluster:
         pair = base64.b64encode(f"{access_key}:{secret_key}".encode()).decode()
         return {"Authorization": "Basic " + pair}
 
+    def trust(self) -> ssl.SSLContext:
+        return ssl.create_default_context(cafile=self.ca_file)
+
+    def connection(self, host: Host, timeout: float = 60) -> http.client.HTTPConnection:
+        if self.tls:
+            return http.client.HTTPSConnection(host.address, host.s3_port, timeout=timeout, context=self.trust())
+        return http.client.HTTPConnection(host.address, host.s3_port, timeout=timeout)
+
     def request(self, method: str, path: str, body: bytes | str | None = None, headers: dict[str, str] | None = None,
                 host: Host | int | None = None, timeout: float = 60, auth: bool = True,
                 user: str | None = None) -> Answer:
@@ -371,7 +388,7 @@ class Cluster:
         h = self.hosts[0] if host is None else host if isinstance(host, Host) else self.hosts[host]
         all_headers = dict(self.auth(user) if auth else {})
         all_headers.update(headers or {})
-        c = http.client.HTTPConnection(h.address, h.s3_port, timeout=timeout)
+        c = self.connection(h, timeout)
         try:
             c.request(method, path, body, all_headers)
             r = c.getresponse()
@@ -436,7 +453,8 @@ class Cluster:
             "hosts": [{"id": h.id, "pid": h.pid, "s3": h.s3, "admin": h.admin, "drives": [str(d) for d in h.drives],
                        "config": str(h.config), "log": str(h.log), "command": shlex.join(h.command)}
                       for h in self.hosts],
-            "access_key": self.access_key, "secret_key": self.secret_key, "pool": self.pool}
+            "access_key": self.access_key, "secret_key": self.secret_key, "pool": self.pool,
+            **({"ca_file": str(self.ca_file)} if self.tls else {})}
 
     def write_json(self) -> pathlib.Path:
         path = self.dir / "cluster.json"
@@ -470,6 +488,7 @@ def main() -> int:
     parser.add_argument("--drives-per-host", type=int, default=1)
     parser.add_argument("--pool", default="2+1", help="K+M or K+M:technique")
     parser.add_argument("--dir", required=True, help="everything lies here; DIR/cluster.json is written once it serves")
+    parser.add_argument("--tls", action="store_true", help="HTTPS, with a self-signed certificate in DIR/cert.pem")
     args = parser.parse_args()
     try:
         parse_pool(args.pool)
@@ -483,7 +502,7 @@ def main() -> int:
     stopping: list[int] = []
     for sig in (signal.SIGINT, signal.SIGTERM):
         signal.signal(sig, lambda *_: stopping.append(1))
-    cluster = Cluster(directory, args.hosts, args.drives_per_host, args.pool)
+    cluster = Cluster(directory, args.hosts, args.drives_per_host, args.pool, tls=args.tls)
     check = subprocess.run([str(cluster.binary), "config", "check", str(cluster.hosts[0].config)], text=True,
                            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
     if check.returncode != 0:
@@ -502,9 +521,10 @@ def main() -> int:
         if not stopping:
             path = cluster.write_json()
             first = cluster.hosts[0]
+            curl = f"curl --cacert {shlex.quote(str(cluster.ca_file))}" if args.tls else "curl"
             print(f"{args.hosts} hosts serve; {path} says where. Try:\n"
-                  f"  curl -u {cluster.access_key}:{cluster.secret_key} -X PUT {first.s3}/bucket\n"
-                  f"  curl -u {cluster.access_key}:{cluster.secret_key} -T FILE {first.s3}/bucket/key\n"
+                  f"  {curl} -u {cluster.access_key}:{cluster.secret_key} -X PUT {first.s3}/bucket\n"
+                  f"  {curl} -u {cluster.access_key}:{cluster.secret_key} -T FILE {first.s3}/bucket/key\n"
                   f"  {cluster.binary} status {first.admin[7:]}\n"
                   "Ctrl-C ends it.", flush=True)
         while not stopping:
