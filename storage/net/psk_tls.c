@@ -123,10 +123,14 @@ static bool buffers_attach(struct psk_tls *t) {
   return true;
 }
 
-/* Judges a call that did not succeed. SSL_get_error is avoided, because it would take an error that
- * other code left in this thread's queue for the session's own. */
-static int unfinished(struct psk_tls *t) {
-  if (SSL_want_read(t->ssl) && !t->input) return -EAGAIN;
+/* SSL_get_error would take an error that other code left on this thread for the session's own. */
+static void forget_errors(void) {
+  if (ERR_peek_error()) ERR_clear_error();
+}
+
+/* Judges a call that did not succeed. */
+static int unfinished(struct psk_tls *t, int result) {
+  if (SSL_get_error(t->ssl, result) == SSL_ERROR_WANT_READ && !t->input) return -EAGAIN;
   const char *reason = ERR_reason_error_string(ERR_peek_last_error());
   t->why = reason ? reason : "the session has ended";
   ERR_clear_error();
@@ -180,7 +184,9 @@ void psk_tls_input_add(struct psk_tls *t, size_t len) {
 
 int psk_tls_shake(struct psk_tls *t) {
   if (t->why) return ERR_PROTOCOL;
-  if (SSL_do_handshake(t->ssl) != 1) return unfinished(t);
+  forget_errors();
+  int result = SSL_do_handshake(t->ssl);
+  if (result != 1) return unfinished(t, result);
   OPENSSL_cleanse(t->key, sizeof t->key);
   /* TLS lets a server ignore the key and show a certificate, which proves nothing here. */
   if (SSL_session_reused(t->ssl)) return 0;
@@ -192,7 +198,8 @@ int psk_tls_read(struct psk_tls *t, void *out, size_t cap, size_t *ret_len) {
   assert(cap > 0);
   if (t->why) return ERR_PROTOCOL;
   if (!t->input && SSL_pending(t->ssl) == 0) return -EAGAIN;
-  return SSL_read_ex(t->ssl, out, cap, ret_len) ? 0 : unfinished(t);
+  forget_errors();
+  return SSL_read_ex(t->ssl, out, cap, ret_len) ? 0 : unfinished(t, 0);
 }
 
 int psk_tls_write(struct psk_tls *t, struct slice plain) {
