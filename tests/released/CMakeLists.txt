@@ -5,7 +5,9 @@ add_test(NAME released.build COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURC
 add_test(NAME released.interface COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_interface.py)
 add_test(NAME released.upgrade COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_upgrade.py)
 add_test(NAME released.checksums COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_mixed_checksums.py)
-set_tests_properties(released.build released.interface released.checksums released.upgrade PROPERTIES
+add_test(NAME released.tls COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_mixed_tls.py)
+set_tests_properties(released.build released.tls released.interface released.checksums released.upgrade PROPERTIES
   LABELS released TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
 set_tests_properties(released.build PROPERTIES FIXTURES_SETUP released)
-set_tests_properties(released.interface released.checksums released.upgrade PROPERTIES FIXTURES_REQUIRED released)
+set_tests_properties(released.tls released.interface released.checksums released.upgrade PROPERTIES
+  FIXTURES_REQUIRED released)
