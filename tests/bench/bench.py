@@ -26,6 +26,7 @@ from typing import Any, Self, TypeVar
 
 import lists
 import page
+import peer_tls
 import subjects
 from page import Figures
 from subjects import Subject
@@ -39,7 +40,11 @@ STEP_SECONDS_MAX = 20
 SIZES = [4 * KIB, 64 * KIB, MIB, 64 * MIB]
 CONNECTIONS = [1, 16, 64]
 QUICK = [(4 * KIB, 16), (4 * KIB, 64), (64 * KIB, 16), (MIB, 16), (64 * MIB, 16)]
-PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists"]
+# These parts start their own subjects. Each takes the Bench and returns a page.Table.
+MODULES = {
+    "peer-tls": peer_tls.measure,
+}
+PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", *MODULES]
 SLOW_STREAMS = 64
 SLOW_RATE = 512 * KIB
 
@@ -91,7 +96,7 @@ class Bench:
         self.result: Figures = {
             "machine": machine(directory), "begun": datetime.datetime.now().isoformat(timespec="seconds"),
             "rounds": self.rounds, "step_seconds": self.seconds, "subjects": {}, "cells": [],
-            "idle": {}, "slow_clients": [], "slow_hosts": [], "lists": []}
+            "idle": {}, "slow_clients": [], "slow_hosts": [], "lists": [], "tables": {}}
         self.filled: set[tuple[str, int]] = set()
         self.running: list[Subject] = []
 
@@ -130,6 +135,18 @@ class Bench:
             got["cpu_s"] = subjects.cpu_s(pids) - before
         got["memory_own"], got["memory_rss"] = peak.own, peak.rss
         return finish(got)
+
+    def rounds_of(self, those: Sequence[Subject], method: str, size: int, connections: int,
+                  **kw: Any) -> list[list[Figures]]:
+        """Returns interleaved rounds for each subject. A request that fails ends the run."""
+        rounds: dict[str, list[Figures]] = {s.name: [] for s in those}
+        for n in range(self.rounds):
+            for s in those if n % 2 == 0 else reversed(those):
+                got = self.step(s, method, size, connections, **kw)
+                if got["errors"] or not got["requests"]:
+                    raise RuntimeError(f"{s.name}: {method} of {size} bytes: {got}")
+                rounds[s.name].append(got)
+        return list(rounds.values())
 
     def cell(self, those: Sequence[Subject], method: str, size: int, connections: int, base: str,
              state: str = "healthy") -> None:
@@ -255,7 +272,11 @@ class Bench:
         compile_tool(self.tool)
         if "lists" in self.args.parts:
             self.lists()
-        if self.args.parts == ["lists"]:
+        for name, measure in MODULES.items():
+            if name in self.args.parts:
+                self.result["tables"][name] = measure(self)
+                self.stop_all()
+        if set(self.args.parts) <= {"lists", *MODULES}:
             return self.result
         layouts = [name for name in subjects.LAYOUTS if not self.args.layouts or name in self.args.layouts]
         those: list[Subject] = [self.start(subjects.Nginx(self.dir))]
@@ -369,7 +390,7 @@ def main() -> int:
                         f"drives gone")
     parser.add_argument("--sizes", type=int, nargs="*", help="only these sizes, in bytes")
     parser.add_argument("--layouts", nargs="*", choices=list(subjects.LAYOUTS), help="only these layouts")
-    parser.add_argument("--parts", nargs="*", default=PARTS, choices=PARTS)
+    parser.add_argument("--parts", "--only", nargs="*", default=PARTS, choices=PARTS, help="only these parts")
     parser.add_argument("--list-keys", type=int,
                         help="of the large bucket; 1,000,000 unless given, with --quick 100,000")
     parser.add_argument("--dir", help="where the drives and nginx's files lie; a new directory below it is used")

@@ -3,6 +3,7 @@ import html as escape
 from collections.abc import Iterator
 from typing import Any
 
+Table = tuple[str, list[str], list[list[str]]]  # title, heads, rows
 Figures = dict[str, Any]  # an object of the JSON that `./run bench --json` writes
 
 COLOURS = {"nginx": "#7a7a7a", "one": "#1f6fb4", "three": "#2a9d5c", "six": "#c2571a"}
@@ -68,9 +69,9 @@ def table(heads: list[str], rows: list[list[str]]) -> str:
                      + ["| " + " | ".join(r) + " |" for r in rows])
 
 
-def extra_tables(result: Figures) -> list[tuple[str, list[str], list[list[str]]]]:
+def extra_tables(result: Figures) -> list[Table]:
     """(title, heads, rows) of what is no cell."""
-    found = []
+    found: list[Table] = list(result["tables"].values())
     if result["idle"]:
         found.append(("Idle, the largest process", ["subject", "processes", "own MB", "RSS MB", "CPU of one core"],
                       [[n, str(v["processes"]), f"{v['memory_own'] / 1e6:.1f}", f"{v['memory_rss'] / 1e6:.1f}",
