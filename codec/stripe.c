@@ -43,3 +43,12 @@ uint64_t stripe_chunk_len_max(const struct stripe_geometry *g) {
   /* Parity units are padded, so a parity chunk is never shorter than chunk 0. */
   return stripe_chunk_len(g, g->profile.m > 0 ? g->profile.k : 0);
 }
+
+uint32_t stripe_sealed_unit_len(const struct profile *p, uint64_t r) {
+  return stripe_tail_unit_len(p, r + (uint64_t)p->k * SEAL_TAG_LEN);
+}
+
+uint64_t stripe_sealed_len(const struct profile *p, uint64_t size) {
+  uint64_t full = stripe_sealed_bytes(p), r = size % full;
+  return (size / full * p->unit_bytes + (r ? stripe_sealed_unit_len(p, r) : 0)) * p->k;
+}

@@ -8,6 +8,7 @@
 #ifndef KOFN_CODEC_STRIPE_H
 #define KOFN_CODEC_STRIPE_H
 
+#include "codec/sum/seal.h"
 #include "config/cluster_map.h"
 
 struct stripe_geometry {
@@ -34,5 +35,22 @@ uint64_t stripe_chunk_len(const struct stripe_geometry *g, unsigned index);
 uint64_t stripe_chunk_len_max(const struct stripe_geometry *g);
 /* Coded length of a last stripe of r bytes (0 < r <= k*unit). */
 uint32_t stripe_tail_unit_len(const struct profile *p, uint64_t r);
+
+/* Every data unit of a sealed blob ends with a tag (seal.h), and the plain bytes fill the room
+ * before the tags. Zeros fill up the last stripe before it is sealed, so that its units have one
+ * length. To the functions above it is a blob like any other, of stripe_sealed_len bytes. */
+
+/* Returns whether the profile's units can hold tags. That of every pool can. */
+static inline bool stripe_sealable(const struct profile *p) {
+  return p->unit_bytes > 0 && p->unit_bytes % STRIPE_ALIGN == 0;
+}
+/* Returns the plain bytes of a full stripe. */
+static inline uint64_t stripe_sealed_bytes(const struct profile *p) {
+  return (uint64_t)p->k * (p->unit_bytes - SEAL_TAG_LEN);
+}
+/* Returns the length of each unit, with its tag, in a stripe of r > 0 plain bytes. */
+uint32_t stripe_sealed_unit_len(const struct profile *p, uint64_t r);
+/* Returns the length of the blob that holds `size` plain bytes. */
+uint64_t stripe_sealed_len(const struct profile *p, uint64_t size);
 
 #endif

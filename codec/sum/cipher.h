@@ -3,7 +3,8 @@
  *
  * Each blob has a key of its own, HMAC-SHA256(key, blob id), and a counter that begins at 0. Blob
  * ids are never used again, so no counter block is used twice under one key. Whether bytes were
- * changed is for the units' checksums to tell: this keeps secrets, it does not sign. */
+ * changed is for the units' checksums to tell: this keeps secrets, it does not sign. Clusters write
+ * this form only until all their hosts know seal.h. */
 #ifndef KOFN_CODEC_SUM_CIPHER_H
 #define KOFN_CODEC_SUM_CIPHER_H
 

@@ -73,6 +73,13 @@ static inline bool write_conditions_need_object(const struct write_conditions *w
   return want->if_match.data || want->has_if_size || want->has_if_mtime;
 }
 
+/* The key of an encrypted object and of all its parts. */
+struct object_key {
+  uint8_t bytes[CIPHER_KEY_LEN];
+  bool sealed;           /* as in codec/sum/seal.h, which needs LEVEL_REPAIR; else as in cipher.h */
+  struct id128 manifest; /* If not zero, a reader takes only a manifest with this digest. */
+};
+
 /* ---- PUT and DELETE ---- */
 /* The sums of a whole body. Only those that the caller asked for are filled. */
 struct object_put_sums {
@@ -99,9 +106,11 @@ struct object_put_args {
    * values, but not change their number or lengths. It runs at most once, on the loop, and may be
    * NULL. */
   int (*body_ended)(void *arg, const struct object_put_sums *sums);
-  /* If not NULL, the body is encrypted with these CIPHER_KEY_LEN bytes, which are copied. ETag,
-   * sums and size are those of the plain body. */
-  const uint8_t *cipher_key;
+  /* If not NULL, the body is encrypted with this key, which is copied. ETag, sums and size are
+   * those of the plain body. */
+  const struct object_key *cipher_key;
+  /* If not NULL, this points into an attribute's value, and gets the seal_proof of the size. */
+  char *proof;
   /* Only storage/object/upload sets this, for a part or a manifest. */
   const struct put_upload *upload;
 };
@@ -166,9 +175,9 @@ _must_check_ int object_get_version_start(struct object_layer *o, const struct b
 /* Streams [offset, offset+len) of the object into the sink; 0 < len, within the size. The first
  * write happens only after the first stripe was verified. */
 void object_get_read(struct object_get *get, uint64_t offset, uint64_t len, struct sink *sink);
-/* Sets the key that the object was encrypted with, and copies it. Call it before
- * object_get_read. */
-void object_get_cipher(struct object_get *get, const uint8_t key[CIPHER_KEY_LEN]);
+/* Sets the key that the object was encrypted with, and copies it. Call it before object_get_read
+ * and object_get_parts. */
+void object_get_cipher(struct object_get *get, const struct object_key *key);
 /* Replaces the attributes of the row that `found` reported with a copy of these, encoded as in
  * row.h. Call it before the read or close. The error is -ENOMEM. */
 _must_check_ int object_get_set_attrs(struct object_get *get, struct slice attrs, unsigned count);

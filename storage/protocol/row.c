@@ -5,7 +5,7 @@
  *   N digests of 16 (only of a row with data)
  *   attribute count u16 | attributes str16 (name str16, value str16 each) | crc32c u32
  *
- * The kind's upper bits: 0x80 keep, 0x40 delete marker, 0x20 an object in parts.
+ * The kind's upper bits: 0x80 keep, 0x40 delete marker, 0x20 an object in parts, 0x10 sealed.
  *
  * The CRC covers bucket uuid and key too: a row that was misplaced by a disk or an index fails.
  * Encoder and decoder refuse the same things, so that whatever was written can be read. */
@@ -23,7 +23,8 @@
 #define ROW_KEEP_BIT 0x80
 #define ROW_MARKER_BIT 0x40
 #define ROW_PARTS_BIT 0x20
-#define ROW_KIND_BITS 0x1f
+#define ROW_SEALED_BIT 0x10
+#define ROW_KIND_BITS 0x0f
 #define ROW_PEEK_BYTES 34
 #define ROW_FIXED_BYTES 83 /* all but ETag, digests and attributes; with the CRC */
 
@@ -42,12 +43,18 @@ static bool row_profile_ok(const struct row *row) {
   return p->unit_bytes > 0;
 }
 
+static bool row_may_be_sealed(const struct row *row) {
+  return row_has_data(row) && row->size <= OBJECT_BYTES_MAX && row->manifest_len == 0 &&
+         stripe_sealable(&row->profile);
+}
+
 static bool row_fields_ok(const struct row *row) {
   if (row->kind < ROW_PUT || row->kind > ROW_KILLED) return false;
   if (version_is_zero(&row->ver) || !row_profile_ok(row)) return false;
   if (row->kind != ROW_PUT && row->size != 0) return false;
   if (row->marker && row->kind != ROW_TOMB) return false;
   if (row->manifest_len && (row->size == 0 || row->manifest_len > MANIFEST_BYTES_MAX)) return false;
+  if (row->sealed && !row_may_be_sealed(row)) return false;
   if (row->kind == ROW_KILLED) {
     struct version named = version_of_id(&row->op_id);
     if (version_cmp(&named, &row->ver) != 0) return false;
@@ -64,7 +71,7 @@ static void row_put_fields(struct byte_writer *w, const struct row *row) {
   put_u8(w, ROW_FORMAT);
   put_u8(w,
          (uint8_t)(row->kind | (row->keep ? ROW_KEEP_BIT : 0) | (row->marker ? ROW_MARKER_BIT : 0) |
-                   (row->manifest_len ? ROW_PARTS_BIT : 0)));
+                   (row->manifest_len ? ROW_PARTS_BIT : 0) | (row->sealed ? ROW_SEALED_BIT : 0)));
   put_u64(w, row->ver.hlc);
   put_u64(w, row->ver.nonce);
   put_id(w, &row->op_id);
@@ -146,6 +153,7 @@ static void row_get_fields(struct byte_reader *r, struct row *row) {
   uint8_t kind = get_u8(r);
   row->keep = kind & ROW_KEEP_BIT;
   row->marker = kind & ROW_MARKER_BIT;
+  row->sealed = kind & ROW_SEALED_BIT;
   row->kind = kind & ROW_KIND_BITS;
   row->ver.hlc = get_u64(r);
   row->ver.nonce = get_u64(r);

@@ -37,6 +37,7 @@ struct row {
   uint8_t kind;
   bool keep;   /* written while versioning was enabled: later writes do not drop it */
   bool marker; /* ROW_TOMB: a delete marker, which lists of versions show */
+  bool sealed; /* the blob holds tags beside its `size` bytes (stripe.h); never a manifest */
   /* This names the client's operation, also after a new proposal. It is the version of the first
    * proposal (version_as_id). */
   struct id128 op_id;
@@ -93,6 +94,7 @@ static inline bool row_has_data(const struct row *row) {
 }
 /* Returns the length of the blob under data_id. */
 static inline uint64_t row_blob_len(const struct row *row) {
+  if (row->sealed) return stripe_sealed_len(&row->profile, row->size);
   return row->manifest_len ? row->manifest_len : row->size;
 }
 struct stripe_geometry row_geometry(const struct row *row);

@@ -324,9 +324,9 @@ int object_get_set_attrs(struct object_get *g, struct slice attrs, unsigned coun
   return -ENOMEM; /* buckets have no registers here */
 }
 
-void object_get_cipher(struct object_get *g, const uint8_t key[CIPHER_KEY_LEN]) {
+void object_get_cipher(struct object_get *g, const struct object_key *key) {
   FUZZ_CHECK(g->found && !g->reads);
-  s3_objects_note("cipher", slice_of(key, CIPHER_KEY_LEN), (struct slice){0}, 0);
+  s3_objects_note("cipher", slice_of(key->bytes, CIPHER_KEY_LEN), (struct slice){0}, 0);
 }
 
 void object_get_close(struct object_get *g) {

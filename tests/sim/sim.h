@@ -481,7 +481,7 @@ void client_end(struct sim_op *op, int err);
 
 void client_body(struct sim_op *op, uint64_t from, uint64_t to);
 /* Every other seed keeps all objects encrypted; NULL in the others. */
-const uint8_t *client_cipher_key(const struct sim *s);
+const struct object_key *client_cipher_key(const struct sim *s);
 void client_written(struct sim_op *op, const struct object_put_result *r);
 struct hist_op *client_hist(struct sim_op *op, unsigned key); /* NULL: no room */
 

@@ -189,9 +189,10 @@ void client_written(struct sim_op *op, const struct object_put_result *r) {
   client_end(op, r->err);
 }
 
-const uint8_t *client_cipher_key(const struct sim *s) {
-  static const uint8_t key[CIPHER_KEY_LEN] = "the clients' own";
-  return s->seed % 2 ? key : NULL;
+const struct object_key *client_cipher_key(const struct sim *s) {
+  static const struct object_key keys[] = {{.bytes = "the clients' own"},
+                                           {.bytes = "the clients' own", .sealed = true}};
+  return s->seed % 2 ? &keys[s->seed / 2 % 2] : NULL;
 }
 
 static void write_start(struct sim_op *op) {

@@ -215,11 +215,23 @@ static struct slice next_word(struct slice *text) {
   return word;
 }
 
+bool s3_sse_is_sealed(struct slice text) {
+  return text.len > S3_SSE_SEAL_LEN && text.len < S3_SSE_TEXT_BYTES &&
+         slice_starts_with(text, SLICE_LIT(S3_SSE_SEALED));
+}
+
+static struct slice behind_seal(struct slice text) {
+  if (!s3_sse_is_sealed(text)) return text;
+  return slice_of(text.data + S3_SSE_SEAL_LEN, text.len - S3_SSE_SEAL_LEN);
+}
+
 bool s3_sse_hides_digests(struct slice text) {
-  return s3_sse_is_client(text) || slice_starts_with(text, slice_str(kinds[S3_SSE_KMS]));
+  return s3_sse_is_client(text) ||
+         slice_starts_with(behind_seal(text), slice_str(kinds[S3_SSE_KMS]));
 }
 
 bool s3_sse_is_client(struct slice text) {
+  text = behind_seal(text);
   return slice_eq(next_word(&text), slice_str(kinds[S3_SSE_CLIENT]));
 }
 
@@ -245,6 +257,7 @@ static enum s3_error open_client(const struct s3_sse *client, struct slice salt_
 
 enum s3_error s3_sse_open(const struct config *s, struct slice text, const struct s3_sse *client,
                           struct s3_sse *ret, const char **ret_words) {
+  text = behind_seal(text);
   struct slice kind = next_word(&text), first = next_word(&text);
   *ret = (struct s3_sse){S3_SSE_NONE};
   if (slice_eq(kind, slice_str(kinds[S3_SSE_CLIENT])))

@@ -16,9 +16,12 @@
 #include "config/base/bytes.h"
 #include "config/config.h"
 #include "server/s3/format/error.h"
+#include "storage/object/object.h"
 
 #define S3_SSE_ATTR ":sse"      /* what an object was written with; absent: in clear */
-#define S3_SSE_TEXT_BYTES 128   /* of the attribute, with a NUL */
+#define S3_SSE_TEXT_BYTES 224   /* of the attribute, with a NUL */
+#define S3_SSE_SEALED "sealed " /* begins the seal (sse_seal.h) at the front of the attribute */
+#define S3_SSE_SEAL_LEN 106
 #define S3_SSE_SALT_LEN 8       /* beside a hash of a client's key */
 #define S3_SSE_KEY_MD5_BYTES 25 /* base64, with a NUL */
 #define S3_SSE "x-amz-server-side-encryption"
@@ -35,6 +38,9 @@ struct s3_sse {
   char name[CONFIG_NAME_BYTES_MAX + 1]; /* of the server's key */
   char md5[S3_SSE_KEY_MD5_BYTES];       /* of the client's */
   uint8_t key[CIPHER_KEY_LEN];
+  /* A write keeps its attribute here, and the key that follows from it (sse_seal.h). */
+  char text[S3_SSE_TEXT_BYTES];
+  struct object_key object;
 };
 
 /* A bucket's default encryption, for requests that name none. */
@@ -57,6 +63,7 @@ _must_check_ enum s3_error s3_sse_read(const struct config *s, const struct http
 /* The attribute's text; `salt` is fresh for each object. */
 struct slice s3_sse_encode(const struct s3_sse *sse, const uint8_t salt[S3_SSE_SALT_LEN],
                            char out[S3_SSE_TEXT_BYTES]);
+bool s3_sse_is_sealed(struct slice text);
 /* Returns whether the object needs the client's key. */
 bool s3_sse_is_client(struct slice text);
 /* Returns whether the attribute is of SSE-C or SSE-KMS, for which kofn stores no digest of the

@@ -1,7 +1,10 @@
 /* encryption.c: see encryption.h. */
 #include "server/s3/meta/encryption.h"
 
-#include "server/s3/meta/stored_headers.h"
+#include <stdlib.h>
+
+#include "server/s3/format/sse_seal.h"
+#include "storage/object/get/manifest.h"
 
 #define LACKS_EVERY_MS 60000 /* one line in the log for many requests */
 
@@ -15,10 +18,30 @@ static void sse_lacks(struct s3_op *op, const char *name) {
             op->bucket_name);
 }
 
+static enum s3_error sse_broken(struct s3_op *op, const struct bucket_info *bucket) {
+  uint64_t now = env_now_ms(op->s3->objects->env);
+  op->refusal = "The stored attributes of this encrypted object fail authentication.";
+  if (!op->s3->key_lacked_ms || now - op->s3->key_lacked_ms >= LACKS_EVERY_MS) {
+    op->s3->key_lacked_ms = now;
+    log_error("encryption", "bucket=%s request=%s: an object's row was changed on a drive",
+              bucket->name, op->req->id);
+  }
+  return S3E_INTERNAL;
+}
+
+/* Writes the attribute of a new object or upload. It is sealed once every host can open that. */
+static struct slice sse_attr(struct s3_op *op) {
+  uint8_t salt[S3_SSE_SALT_LEN];
+  struct id128 seal_salt;
+  env_random(op->s3->objects->env, salt, sizeof salt);
+  struct slice text = s3_sse_encode(&op->sse, salt, op->sse.text);
+  if (op->s3->objects->level < LEVEL_REPAIR) return text;
+  env_random(op->s3->objects->env, &seal_salt, sizeof seal_salt);
+  return s3_seal_begin(&op->sse, &op->bucket.uuid, op->key, &seal_salt, op->sse.text);
+}
+
 enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers, unsigned count) {
   const char *words = NULL;
-  uint8_t salt[S3_SSE_SALT_LEN];
-  char text[S3_SSE_TEXT_BYTES];
   struct s3_sse_rule rule = op->settings->sse;
   if (rule.kind == S3_SSE_NONE && op->write.sse_least && op->s3->config->encryption.key_count > 0)
     rule.kind = S3_SSE_SERVER;
@@ -26,28 +49,30 @@ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers
   op->refusal = words;
   if (refused == S3E_UNAVAILABLE) sse_lacks(op, op->sse.name);
   if (refused || op->sse.kind == S3_SSE_NONE) return refused;
-  env_random(op->s3->objects->env, salt, sizeof salt);
-  struct slice kept = s3_attrs_keep(op, s3_sse_encode(&op->sse, salt, text));
-  if (!kept.data || op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
-  op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), kept};
+  struct slice text = sse_attr(op);
+  s3_seal_key(&op->sse, &op->bucket.uuid, op->key, text, &op->sse.object);
+  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), text};
   return S3E_NONE;
 }
 
-const uint8_t *s3_sse_key(const struct s3_sse *sse) {
-  return sse->kind == S3_SSE_NONE ? NULL : sse->key;
+const struct object_key *s3_sse_key(const struct s3_op *op) {
+  return op->sse.kind == S3_SSE_NONE ? NULL : &op->sse.object;
 }
 
 void s3_sse_put(struct s3_op *op, struct object_put_args *args) {
   struct id128 random;
-  args->cipher_key = s3_sse_key(&op->sse);
+  args->cipher_key = s3_sse_key(op);
+  if (op->sse.object.sealed) args->proof = s3_seal_proof_of(op->sse.text);
   if (op->sse.kind != S3_SSE_KMS && op->sse.kind != S3_SSE_CLIENT) return;
   env_random(op->s3->objects->env, &random, sizeof random);
   id128_hex(&random, op->write.sse_etag);
   args->etag = slice_str(op->write.sse_etag);
 }
 
-enum s3_error s3_sse_look(struct s3_op *op, struct slice attr, const char *prefix,
-                          struct s3_sse *ret) {
+/* Finds the server's key for an attribute, or the client's in the headers with that prefix. */
+static enum s3_error sse_look(struct s3_op *op, struct slice attr, const char *prefix,
+                              struct s3_sse *ret) {
   const char *words = NULL;
   struct s3_sse client;
   enum s3_error refused =
@@ -57,6 +82,56 @@ enum s3_error s3_sse_look(struct s3_op *op, struct slice attr, const char *prefi
   op->refusal = words;
   if (refused == S3E_UNAVAILABLE) sse_lacks(op, ret->name);
   return refused;
+}
+
+enum s3_error s3_sse_upload(struct s3_op *op, struct slice attr) {
+  enum s3_error refused = sse_look(op, attr, S3_SSE_CUSTOMER, &op->sse);
+  if (!refused) s3_seal_key(&op->sse, &op->bucket.uuid, op->key, attr, &op->sse.object);
+  return refused;
+}
+
+static enum s3_error sse_unlock(struct s3_op *op, const struct s3_sse *sse,
+                                const struct bucket_info *bucket, struct slice name,
+                                struct object_get *get, const struct row *row) {
+  struct object_key key;
+  if (sse->kind == S3_SSE_NONE && !row->sealed) return S3E_NONE;
+  if (s3_seal_open(sse, &bucket->uuid, name, row, &key) < 0) return sse_broken(op, bucket);
+  object_get_cipher(get, &key);
+  explicit_bzero(&key, sizeof key);
+  return S3E_NONE;
+}
+
+enum s3_error s3_sse_object(struct s3_op *op, struct object_get *get, const struct row *row) {
+  enum s3_error refused = sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
+  return refused ? refused : sse_unlock(op, &op->sse, &op->bucket, op->key, get, row);
+}
+
+enum s3_error s3_sse_source(struct s3_op *op, const struct bucket_info *bucket, struct slice name,
+                            struct object_get *get, const struct row *row) {
+  struct s3_sse sse;
+  enum s3_error refused = sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_COPY_CUSTOMER, &sse);
+  if (!refused) refused = sse_unlock(op, &sse, bucket, name, get, row);
+  explicit_bzero(&sse, sizeof sse);
+  return refused;
+}
+
+int s3_sse_complete(struct s3_op *op, struct slice attr, const struct upload_part *parts,
+                    struct upload_choice *choice) {
+  uint8_t *manifest;
+  size_t len;
+  uint64_t size = 0;
+  if (!s3_sse_is_sealed(attr)) return 0;
+  int err = manifest_encode(parts, choice->chosen, choice->count, &manifest, &len);
+  if (err < 0) return err;
+  struct id128 digest = manifest_digest(slice_of(manifest, len));
+  free(manifest);
+  for (unsigned i = 0; i < choice->count; i++) size += parts[choice->chosen[i]].size;
+  char *text = op->sse.text;
+  memcpy(text, attr.data, attr.len);
+  text[attr.len] = 0;
+  s3_seal_complete(text, &op->sse.object, size, &digest);
+  choice->attrs[choice->attr_count++] = (struct attr){SLICE_LIT(S3_SSE_ATTR), slice_str(text)};
+  return 0;
 }
 
 void s3_sse_answer(struct s3_op *op) {

@@ -115,11 +115,7 @@ void s3_copy_source_need(struct s3_op *op, struct s3_copy_source *source,
 enum s3_error s3_copy_source_check(struct s3_op *op, const struct s3_copy_source *source,
                                    struct object_get *get, const struct row *row) {
   char id[S3_VERSION_ID_BYTES];
-  struct s3_sse sse;
-  enum s3_error refused =
-      s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_COPY_CUSTOMER, &sse);
-  if (!refused && s3_sse_key(&sse)) object_get_cipher(get, s3_sse_key(&sse));
-  explicit_bzero(&sse, sizeof sse);
+  enum s3_error refused = s3_sse_source(op, &source->info, source->key, get, row);
   if (refused) return refused;
   uint64_t now = env_wall_ms(op->s3->objects->env);
   const char *unmet = s3_copy_conditions(op->req, row->etag, row->mtime_ms, now);

@@ -138,8 +138,7 @@ static void get_part_sum(struct s3_op *op, const struct row *row, const struct u
 /* Sends the object or a range. If `part` is not NULL, the range is that part, one of `parts`. */
 static void get_send(struct s3_op *op, struct object_get *get, const struct row *row,
                      const struct s3_range *range, const struct upload_part *part, unsigned parts) {
-  enum s3_error refused =
-      s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
+  enum s3_error refused = part ? S3E_NONE : s3_sse_object(op, get, row);
   if (refused) {
     get_refuse(op, get, refused);
     return;
@@ -161,7 +160,6 @@ static void get_send(struct s3_op *op, struct object_get *get, const struct row 
     return;
   }
   op->running.get = get;
-  if (s3_sse_key(&op->sse)) object_get_cipher(get, s3_sse_key(&op->sse));
   object_get_read(get, range->offset, range->len, &op->req->sink);
 }
 
@@ -217,6 +215,11 @@ static void get_part(struct s3_op *op, struct object_get *get, const struct row 
       get_send(op, get, row, &range, NULL, 0);
     else
       get_part_missing(op, get, number, 1);
+    return;
+  }
+  enum s3_error refused = s3_sse_object(op, get, row); /* The seal covers the list of parts. */
+  if (refused) {
+    get_refuse(op, get, refused);
     return;
   }
   struct get_part *p = malloc(sizeof *p);

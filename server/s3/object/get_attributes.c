@@ -134,8 +134,7 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
     s3_answer_error(op, s3_error_of(err, false));
     return;
   }
-  enum s3_error refused =
-      s3_sse_look(op, row_attr_find(row, S3_SSE_ATTR), S3_SSE_CUSTOMER, &op->sse);
+  enum s3_error refused = s3_sse_object(op, get, row);
   if (refused) {
     object_get_close(get);
     s3_answer_refusal(op, refused);

@@ -88,7 +88,7 @@ static enum s3_error complete_sse(struct s3_op *op, const struct row *row) {
   struct slice attr = row_attr_find(row, S3_SSE_ATTR);
   bool sent = http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
   if (s3_sse_is_client(attr) && !sent) return S3E_NONE;
-  return s3_sse_look(op, attr, S3_SSE_CUSTOMER, &op->sse);
+  return s3_sse_upload(op, attr);
 }
 
 static int complete_choose(void *arg, const struct row *row, const struct upload_part *parts,
@@ -106,7 +106,8 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   if (c->refused) return ERR_INVALID;
   c->sum_element = NULL;
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
-  return complete_retain(op, row, choice);
+  int err = s3_sse_complete(op, row_attr_find(row, S3_SSE_ATTR), parts, choice);
+  return err < 0 ? err : complete_retain(op, row, choice);
 }
 
 /* ---- the choice gave no checksum; an earlier request may have stored one with the object ---- */

@@ -107,7 +107,7 @@ static enum s3_error part_sum_check(struct s3_op *op, struct part_op *p) {
 
 /* A part is encrypted like the upload, whose key a client must send again. */
 static enum s3_error part_sse(struct s3_op *op, const struct part_op *p) {
-  return s3_sse_look(op, slice_str(p->upload.sse), S3_SSE_CUSTOMER, &op->sse);
+  return s3_sse_upload(op, slice_str(p->upload.sse));
 }
 
 static void part_put(struct s3_op *op) {
@@ -130,7 +130,7 @@ static void part_put(struct s3_op *op) {
                                   .sums = put.sums | part_sums(p),
                                   .body_ended = part_ended,
                                   .note = part_note(p),
-                                  .cipher_key = s3_sse_key(&op->sse)};
+                                  .cipher_key = s3_sse_key(op)};
   if (upload_part_start(op->s3->objects, &args, part_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
@@ -191,7 +191,7 @@ static enum s3_error part_copy_found(void *arg, struct object_get *get, const st
   put->bucket = &op->bucket;
   put->key = op->key;
   put->sums = part_sums(p);
-  put->cipher_key = s3_sse_key(&op->sse);
+  put->cipher_key = s3_sse_key(op);
   s3_sse_answer(op);
   return s3_slow_begin(op) ? S3E_NONE : S3E_SLOW_DOWN;
 }

@@ -68,7 +68,7 @@ struct get_manifest {
 struct get_range {
   uint64_t offset, len;
   bool ciphered;
-  uint8_t cipher_key[CIPHER_KEY_LEN];
+  struct object_key cipher_key;
   struct sink *sink;
   struct get_stream *stream;
   struct parts_stream *parts_stream; /* instead of `stream`, for a multipart object */
@@ -102,7 +102,7 @@ static void get_drop(struct object_get *get) {
   assert(get->holds > 0);
   if (--get->holds > 0) return;
   get->o->running--;
-  explicit_bzero(get->range.cipher_key, sizeof get->range.cipher_key);
+  explicit_bzero(&get->range.cipher_key, sizeof get->range.cipher_key);
   free(get->manifest.parts);
   free(get->found.row_bytes);
   free(get->found.attr_bytes);
@@ -476,7 +476,7 @@ static struct get_stream_args get_stream_args_of(struct object_get *get) {
                                   .healthy = get->found.healthy,
                                   .offset = get->range.offset,
                                   .len = get->range.len,
-                                  .cipher_key = get->range.ciphered ? get->range.cipher_key : NULL,
+                                  .cipher_key = get->range.ciphered ? &get->range.cipher_key : NULL,
                                   .sink = get->range.sink,
                                   .cb = get_streamed,
                                   .arg = get};
@@ -541,9 +541,9 @@ void object_get_read(struct object_get *get, uint64_t offset, uint64_t len, stru
     get->state = GET_STREAMING;
 }
 
-void object_get_cipher(struct object_get *get, const uint8_t key[CIPHER_KEY_LEN]) {
+void object_get_cipher(struct object_get *get, const struct object_key *key) {
   assert(get->state == GET_FOUND);
-  memcpy(get->range.cipher_key, key, CIPHER_KEY_LEN);
+  get->range.cipher_key = *key;
   get->range.ciphered = true;
 }
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "storage/protocol/upload_key.h"
 
@@ -77,4 +78,12 @@ int manifest_decode(struct slice bytes, uint64_t size, struct upload_part **ret_
   *ret_parts = parts;
   *ret_count = count;
   return 0;
+}
+
+struct id128 manifest_digest(struct slice bytes) {
+  uint8_t hash[SHA256_LEN];
+  struct id128 digest;
+  sha256(bytes.data, bytes.len, hash);
+  memcpy(digest.bytes, hash, sizeof digest.bytes);
+  return digest;
 }

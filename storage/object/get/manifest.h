@@ -16,5 +16,7 @@ _must_check_ int manifest_encode(const struct upload_part *parts, const uint32_t
  * up to `size`. */
 _must_check_ int manifest_decode(struct slice bytes, uint64_t size, struct upload_part **ret_parts,
                                  unsigned *ret_count);
+/* Returns the first half of the SHA-256 of a manifest, by which a seal names it. */
+struct id128 manifest_digest(struct slice bytes);
 
 #endif

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "codec/unseal.h"
 #include "config/base/err.h"
 #include "storage/object/memory_io.h"
 #include "storage/object/quorum/settle.h"
@@ -13,21 +14,57 @@
 
 /* ---- the manifest ---- */
 
+/* A manifest has no tags, so a wrong digest does not say which chunk was changed. The read is then
+ * repeated without each chunk, each pair and so on, for at most one peer timeout. */
 struct manifest_read {
   struct object_layer *o;
+  struct get_stream_args args;
   struct memory_sink sink;
-  uint64_t size; /* of the object */
+  struct id128 digest; /* zero: any */
+  unsigned tries;
+  uint64_t deadline_ms; /* of the repeats */
   manifest_read_cb cb;
   void *arg;
 };
 
+static int manifest_stream(struct manifest_read *m) {
+  struct get_stream *stream;
+  byte_writer_free(&m->sink.bytes);
+  memory_sink_init(&m->sink, m->o->env, m->args.len);
+  int err = get_stream_start(m->o, &m->args, &stream);
+  m->args.inline_chunks = NULL; /* The caller lends them to the start only. */
+  return err;
+}
+
+static bool manifest_stream_again(struct manifest_read *m) {
+  uint64_t now = env_now_ms(m->o->env);
+  if (m->tries++ == 0) {
+    STAT_ADD(m->o->stats.crc_failures, 1);
+    m->deadline_ms = now + m->o->peer_timeout_ms;
+  }
+  m->args.avoid = unseal_next_suspects(m->args.avoid, m->args.place->n);
+  return slots_count(m->args.avoid) <= m->args.row->profile.m && m->tries <= UNSEAL_TRIES_MAX &&
+         now < m->deadline_ms && manifest_stream(m) == 0;
+}
+
+static bool manifest_is_forged(const struct manifest_read *m, struct slice bytes) {
+  if (id128_is_zero(&m->digest)) return false;
+  struct id128 digest = manifest_digest(bytes);
+  return !id128_eq(&digest, &m->digest);
+}
+
 static void manifest_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   struct manifest_read *m = arg;
+  struct slice bytes = slice_of(m->sink.bytes.data, m->sink.bytes.len);
   struct upload_part *parts = NULL;
   unsigned count = 0;
   (void)sent_any;
-  if (err == 0)
-    err = manifest_decode(slice_of(m->sink.bytes.data, m->sink.bytes.len), m->size, &parts, &count);
+  if (err == 0 ? manifest_is_forged(m, bytes) : m->tries > 0) {
+    bad &= ~m->args.avoid;
+    if (manifest_stream_again(m)) return;
+    err = ERR_UNAVAILABLE;
+  }
+  if (err == 0) err = manifest_decode(bytes, m->args.row->size, &parts, &count);
   m->o->running--;
   m->cb(m->arg, err, parts, count, bad);
   byte_writer_free(&m->sink.bytes);
@@ -36,22 +73,20 @@ static void manifest_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
 
 int manifest_read_start(struct object_layer *o, const struct get_stream_args *args,
                         manifest_read_cb cb, void *arg) {
-  struct get_stream *stream;
   struct manifest_read *m = calloc(1, sizeof *m);
   if (!m) return -ENOMEM;
   m->o = o;
-  m->size = args->row->size;
   m->cb = cb;
   m->arg = arg;
-  memory_sink_init(&m->sink, o->env, args->row->manifest_len);
-  struct get_stream_args all = *args;
-  all.offset = 0;
-  all.len = args->row->manifest_len;
-  all.cipher_key = NULL; /* it names data, and holds none */
-  all.sink = &m->sink.sink;
-  all.cb = manifest_streamed;
-  all.arg = m;
-  int err = get_stream_start(o, &all, &stream);
+  if (args->cipher_key) m->digest = args->cipher_key->manifest;
+  m->args = *args;
+  m->args.offset = 0;
+  m->args.len = args->row->manifest_len;
+  m->args.cipher_key = NULL; /* it names data, and holds none */
+  m->args.sink = &m->sink.sink;
+  m->args.cb = manifest_streamed;
+  m->args.arg = m;
+  int err = manifest_stream(m);
   if (err < 0) {
     free(m);
     return err;
@@ -71,7 +106,7 @@ struct parts_stream {
   unsigned count, at;
   uint64_t skip, left; /* of part `at`; in all */
   bool ciphered;
-  uint8_t cipher_key[CIPHER_KEY_LEN];
+  struct object_key cipher_key;
   struct sink *sink;
   get_stream_cb cb;
   void *arg;
@@ -84,7 +119,7 @@ static void parts_end(struct parts_stream *s, int err) {
   get_stream_cb cb = s->cb;
   void *arg = s->arg;
   bool sent_any = s->sent_any;
-  explicit_bzero(s->cipher_key, sizeof s->cipher_key);
+  explicit_bzero(&s->cipher_key, sizeof s->cipher_key);
   s->o->running--;
   free(s);
   cb(arg, err, sent_any, 0);
@@ -111,15 +146,19 @@ static int parts_next(struct parts_stream *s) {
     assert(s->at < s->count); /* the parts make the object */
   }
   const struct upload_part *part = &s->parts[s->at];
-  struct row row = {
-      .kind = ROW_PUT, .data_id = part->data_id, .profile = s->profile, .size = part->size};
+  struct row row = {.kind = ROW_PUT,
+                    .sealed = s->cipher_key.sealed,
+                    .data_id = part->data_id,
+                    .profile = s->profile,
+                    .size = part->size};
   s->taken = MIN(part->size - s->skip, s->left);
   struct get_stream_args args = {.place = &s->place,
                                  .row = &row,
                                  .healthy = slots_all(s->place.n),
                                  .offset = s->skip,
                                  .len = s->taken,
-                                 .cipher_key = s->ciphered ? s->cipher_key : NULL,
+                                 .cipher_key = s->ciphered ? &s->cipher_key : NULL,
+                                 .part = part->number,
                                  .sink = s->sink,
                                  .cb = parts_streamed,
                                  .arg = s};
@@ -157,7 +196,7 @@ int parts_stream_start(struct object_layer *o, const struct get_stream_args *arg
   s->skip = args->offset;
   s->left = args->len;
   s->ciphered = args->cipher_key;
-  if (s->ciphered) memcpy(s->cipher_key, args->cipher_key, CIPHER_KEY_LEN);
+  if (s->ciphered) s->cipher_key = *args->cipher_key;
   s->sink = args->sink;
   s->cb = args->cb;
   s->arg = args->arg;

@@ -12,8 +12,8 @@ struct manifest_read;
 /* On success the receiver frees `parts`. `bad` has the same meaning as in get_stream_cb. */
 typedef void (*manifest_read_cb)(void *arg, int err, struct upload_part *parts, unsigned count,
                                  uint32_t bad);
-/* Reads a manifest, using place, row, healthy and inline_chunks of `args`. It cannot be cancelled,
- * but it is short and each step has a deadline. */
+/* Reads a manifest, using place, row, healthy, inline_chunks and cipher_key of `args`. Place and
+ * row must live until cb. It cannot be cancelled, but it is short and each step has a deadline. */
 _must_check_ int manifest_read_start(struct object_layer *o, const struct get_stream_args *args,
                                      manifest_read_cb cb, void *arg);
 

@@ -14,6 +14,8 @@
 struct get_stream {
   struct object_layer *o;
   struct stripe_geometry geometry;
+  uint32_t tag_len;    /* at the end of each unit */
+  uint64_t per_stripe; /* object bytes in a full stripe */
   struct stripe_reader *reader;
   struct sink *sink;
   get_stream_cb cb;
@@ -58,15 +60,14 @@ static void stream_end(struct get_stream *s) {
  * number of slices, and their length in *ret_bytes. */
 static unsigned stream_slices(struct get_stream *s, uint64_t *ret_bytes) {
   const struct stripe_window *w = &s->windows[0];
-  uint64_t per_stripe = stripe_data_bytes(&s->geometry.profile), at = s->at;
+  uint64_t per_stripe = s->per_stripe, at = s->at;
   unsigned count = 0;
   while (at < s->end) {
     uint64_t stripe = at / per_stripe, within = at % per_stripe;
     if (stripe >= w->first + w->count) break;
-    uint32_t unit_len = stripe_unit_coded_len(&s->geometry, stripe);
+    uint32_t unit_len = stripe_unit_coded_len(&s->geometry, stripe) - s->tag_len;
     uint64_t unit = within / unit_len, skip = within % unit_len;
-    uint64_t left = MIN(stripe_len(&s->geometry, stripe) - within, s->end - at);
-    size_t len = (size_t)MIN(unit_len - skip, left);
+    size_t len = (size_t)MIN(unit_len - skip, s->end - at);
     const uint8_t *data =
         w->buf.data + ((size_t)(stripe - w->first) * w->n + unit) * w->stride + skip;
     if (count > 0 && s->slices[count - 1].data + s->slices[count - 1].len == data) {
@@ -91,9 +92,8 @@ static void stream_written(void *arg, int err) {
   } else {
     s->at += s->write_bytes;
     STAT_ADD(s->o->stats.bytes_out, s->write_bytes);
-    uint64_t per_stripe = stripe_data_bytes(&s->geometry.profile);
     const struct stripe_window *w = &s->windows[0];
-    if (s->at == s->end || s->at / per_stripe >= w->first + w->count) stream_window_put(s);
+    if (s->at == s->end || s->at / s->per_stripe >= w->first + w->count) stream_window_put(s);
   }
   stream_advance(s);
 }
@@ -182,44 +182,53 @@ void get_stream_cancel(struct get_stream *s) {
 }
 
 /* The data chunks that a range touches: all of them unless it stays within one stripe. */
-static uint32_t chunks_wanted(const struct stripe_geometry *g, uint64_t offset, uint64_t len) {
-  uint64_t per_stripe = stripe_data_bytes(&g->profile), stripe = offset / per_stripe;
-  uint64_t last = offset + len - 1;
+static uint32_t chunks_wanted(const struct get_stream *s) {
+  const struct stripe_geometry *g = &s->geometry;
+  uint64_t per_stripe = s->per_stripe, stripe = s->at / per_stripe, last = s->end - 1;
   if (last / per_stripe != stripe) return slots_all(g->profile.k);
-  uint32_t unit_len = stripe_unit_coded_len(g, stripe);
-  unsigned from = (unsigned)(offset % per_stripe / unit_len);
+  uint32_t unit_len = stripe_unit_coded_len(g, stripe) - s->tag_len;
+  unsigned from = (unsigned)(s->at % per_stripe / unit_len);
   unsigned to = (unsigned)(last % per_stripe / unit_len);
   return slots_all(to + 1) & ~slots_all(from);
 }
 
+static int stream_key(struct get_stream *s, const struct get_stream_args *args) {
+  const struct object_key *key = args->cipher_key;
+  if (key->sealed) return stripe_reader_unseal(s->reader, key->bytes, args->part, args->row->size);
+  s->ciphered = true;
+  return cipher_begin(&s->cipher, key->bytes, &args->row->data_id);
+}
+
 int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                      struct get_stream **ret_stream) {
+  bool sealed = args->cipher_key && args->cipher_key->sealed;
+  if (sealed != args->row->sealed) return ERR_INVALID;
+  if (sealed && !stripe_sealable(&args->row->profile)) return ERR_INVALID;
   struct stripe_geometry g = row_geometry(args->row);
   assert(args->len > 0 && args->offset < g.size && args->len <= g.size - args->offset);
   struct get_stream *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
   s->o = o;
   s->geometry = g;
+  s->tag_len = sealed ? SEAL_TAG_LEN : 0;
+  s->per_stripe = sealed ? stripe_sealed_bytes(&g.profile) : stripe_data_bytes(&g.profile);
   s->sink = args->sink;
   s->cb = args->cb;
   s->arg = args->arg;
   s->at = args->offset;
   s->end = args->offset + args->len;
-  s->next_stripe = s->at / stripe_data_bytes(&g.profile);
-  s->stripes_end = (s->end - 1) / stripe_data_bytes(&g.profile) + 1;
+  s->next_stripe = s->at / s->per_stripe;
+  s->stripes_end = (s->end - 1) / s->per_stripe + 1;
   s->kick.fire = stream_kick;
-  uint32_t want = chunks_wanted(&g, args->offset, args->len);
-  int err = 0;
-  s->ciphered = args->cipher_key;
-  if (s->ciphered) err = cipher_begin(&s->cipher, args->cipher_key, &args->row->data_id);
-  if (err == 0)
-    err = stripe_reader_open(o, args->place, args->row, args->healthy, want, args->inline_chunks,
-                             stream_window, s, &s->reader);
+  int err = stripe_reader_open(o, args->place, args->row, args->healthy, chunks_wanted(s),
+                               args->inline_chunks, stream_window, s, &s->reader);
+  if (err == 0 && args->cipher_key) err = stream_key(s, args);
   if (err < 0) {
-    cipher_end(&s->cipher);
+    stripe_reader_close(s->reader);
     free(s);
     return err;
   }
+  stripe_reader_avoid(s->reader, args->avoid);
   stream_read(s);
   *ret_stream = s;
   return 0;

@@ -3,12 +3,12 @@
  *   reader -> window [-> decrypted] -> write to the sink (one write at a time)
  *                 \-> meanwhile the next window is read, where a buffer is free
  *
+ * The reader itself opens sealed units, because it must replace those that fail.
  * A stream holds at most two windows, and never waits for a buffer while it holds one. */
 #ifndef KOFN_STORAGE_OBJECT_GET_STREAM_H
 #define KOFN_STORAGE_OBJECT_GET_STREAM_H
 
-#include "codec/sum/cipher.h"
-#include "storage/object/body.h"
+#include "storage/object/object.h"
 #include "storage/object/quorum/stripe_reader.h"
 
 struct get_stream;
@@ -21,15 +21,17 @@ struct get_stream_args {
   const struct row *row;
   uint32_t healthy;
   const struct stripe_reader_inline *inline_chunks;
-  uint64_t offset, len;      /* 0 < len, within the row's size */
-  const uint8_t *cipher_key; /* CIPHER_KEY_LEN bytes, copied; NULL: the bytes go out as they are */
+  uint64_t offset, len;                /* 0 < len, within the row's size */
+  const struct object_key *cipher_key; /* NULL: the bytes go out as they are */
+  unsigned part;                       /* the number of the part that the blob is, or 0 */
+  uint32_t avoid;                      /* slots that count as damaged from the start */
   struct sink *sink;
   get_stream_cb cb;
   void *arg;
 };
 
 /* Starts a stream and copies what it needs; cb runs later. After -ENOMEM, or ERR_INVALID for a row
- * of another profile, nothing has started. */
+ * of another profile or a key of another form, nothing has started. */
 _must_check_ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                   struct get_stream **ret_stream);
 /* cb runs with ERR_CANCELLED, once a write that goes on has ended. */

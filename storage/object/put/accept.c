@@ -19,6 +19,7 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
       .kind = put->args.kind,
       .keep = put->args.bucket.versioning == VERSIONING_ENABLED,
       .marker = put->args.kind == ROW_TOMB && put->args.bucket.versioning != VERSIONING_OFF,
+      .sealed = put->code.key.sealed && put->code.digested,
       .op_id = put->op_id,
       .data_id = put->data_id,
       .profile = put->profile,

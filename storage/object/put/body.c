@@ -20,6 +20,16 @@ static bool put_length_known(const struct object_put *put) {
   return put->body.length != BODY_LENGTH_UNKNOWN;
 }
 
+uint64_t put_stripe_bytes(const struct object_put *put) {
+  return put->code.key.sealed ? stripe_sealed_bytes(&put->profile)
+                              : stripe_data_bytes(&put->profile);
+}
+
+static struct stripe_geometry put_geometry(const struct object_put *put, uint64_t size) {
+  if (put->code.key.sealed) size = stripe_sealed_len(&put->profile, size);
+  return stripe_geometry_of(&put->profile, size);
+}
+
 /* Returns the stripes of a window: about 1 MiB of data, and never less than an ACCEPT may carry. A
  * small body of unknown length is thus whole in its first window. */
 static unsigned put_window_stripes(const struct object_put *put) {
@@ -35,7 +45,7 @@ void put_body_shape(struct object_put *put) {
   put->shape.stride = put->profile.unit_bytes;
   if (!put->args.body) put->body.ended = true;
   if (!put_length_known(put)) return;
-  struct stripe_geometry g = stripe_geometry_of(&put->profile, put->body.length);
+  struct stripe_geometry g = put_geometry(put, put->body.length);
   put->shape.is_inline = object_is_inline(put->o, &g);
   put->shape.decided = true;
   put->shape.stripes = (unsigned)MIN(put->shape.stripes, MAX(g.stripe_count, 1));
@@ -43,7 +53,8 @@ void put_body_shape(struct object_put *put) {
 }
 
 static size_t put_window_capacity(const struct object_put *put) {
-  return (size_t)put->shape.stripes * put->profile.k * put->shape.stride;
+  uint32_t room = put->shape.stride - (put->code.key.sealed ? SEAL_TAG_LEN : 0);
+  return (size_t)put->shape.stripes * put->profile.k * room;
 }
 
 static size_t put_buffer_size(const struct object_put *put) {
@@ -110,7 +121,7 @@ static void put_body_took(struct object_put *put, size_t n) {
   }
   put->body.ended = ended;
   if (!put->shape.decided) {
-    struct stripe_geometry g = stripe_geometry_of(&put->profile, put->body.size);
+    struct stripe_geometry g = put_geometry(put, put->body.size);
     put->shape.is_inline = ended && object_is_inline(put->o, &g);
     put->shape.decided = true;
   }
@@ -122,7 +133,7 @@ static void put_body_took(struct object_put *put, size_t n) {
   w->state = WINDOW_READ;
   w->len = n;
   w->stripe_first = put->body.seq * put->shape.stripes;
-  w->stripe_count = (unsigned)DIV_UP(n, stripe_data_bytes(&put->profile));
+  w->stripe_count = (unsigned)DIV_UP(n, put_stripe_bytes(put));
   put->body.seq++;
 }
 

@@ -7,6 +7,14 @@
 #include "config/base/err.h"
 #include "storage/object/put/put.h"
 
+static int put_cipher_begin(struct object_put *put) {
+  struct put_code *c = &put->code;
+  if (!c->key.sealed) return cipher_begin(&c->cipher, c->key.bytes, &put->data_id);
+  struct seal_blob blob = {put->data_id, put->args.upload.number, put->profile.k,
+                           put->profile.unit_bytes};
+  return seal_begin(&c->seal, c->key.bytes, &blob);
+}
+
 int put_code_begin(struct object_put *put) {
   put->code.hashing =
       put->args.kind == ROW_PUT && (!put->args.has_etag || put->args.has_md5_wanted);
@@ -21,7 +29,7 @@ int put_code_begin(struct object_put *put) {
   }
   if (put->body.length == 0) return 0;
   if (put->code.ciphered) {
-    int err = cipher_begin(&put->code.cipher, put->code.cipher_key, &put->data_id);
+    int err = put_cipher_begin(put);
     if (err < 0) return err;
   }
   for (unsigned i = 0; i < put->place.n; i++) {
@@ -31,12 +39,13 @@ int put_code_begin(struct object_put *put) {
   return 0;
 }
 
-/* Where the units of a stripe stand. `coded` is what the coder works on, `r` the stripe's bytes. */
+/* Where the units of a stripe stand. `coded` is what the coder works on, `r` the stripe's bytes,
+ * and `plain` those among them that come from the body. */
 struct put_stripe {
   uint8_t *data[MAP_SLOTS_MAX];
   uint8_t *parity[MAP_SLOTS_MAX];
   uint32_t coded;
-  size_t r;
+  size_t r, plain;
 };
 
 static struct put_stripe put_stripe_of(const struct object_put *put, const struct put_window *w,
@@ -44,7 +53,8 @@ static struct put_stripe put_stripe_of(const struct object_put *put, const struc
   const struct profile *p = &put->profile;
   size_t full = (size_t)stripe_data_bytes(p);
   struct put_stripe s = {.coded = p->unit_bytes};
-  s.r = MIN(full, w->len - at * full);
+  s.plain = MIN(put_stripe_bytes(put), w->len - at * put_stripe_bytes(put));
+  s.r = put->code.key.sealed ? stripe_sealed_len(p, s.plain) : s.plain;
   if (s.r < full) s.coded = stripe_tail_unit_len(p, s.r);
   uint8_t *base = w->buf.data + at * full;
   for (unsigned i = 0; i < p->k; i++) s.data[i] = base + (size_t)i * s.coded;
@@ -54,16 +64,57 @@ static struct put_stripe put_stripe_of(const struct object_put *put, const struc
   return s;
 }
 
+static void put_hash(struct object_put *put, const uint8_t *data, size_t len) {
+  if (put->code.hashing) digest_update(&put->code.md5, data, len);
+  for (int kind = 0; kind < CHECKSUM_KINDS; kind++)
+    if (put->code.sum_kinds >> kind & 1) checksum_update(&put->code.sums[kind], data, len);
+}
+
+/* Returns how many bytes of the body stand in a unit of a sealed stripe. */
+static size_t put_unit_plain(const struct put_stripe *s, unsigned unit) {
+  size_t room = s->coded - SEAL_TAG_LEN, before = unit * room;
+  return s->plain > before ? MIN(room, s->plain - before) : 0;
+}
+
+/* The body was read in one piece. This moves its units apart to make room for the tags, the last
+ * one first. */
+static void put_spread(struct object_put *put, struct put_window *w) {
+  for (unsigned at = w->stripe_count; at-- > 0;) {
+    struct put_stripe s = put_stripe_of(put, w, at);
+    const uint8_t *from = w->buf.data + at * put_stripe_bytes(put);
+    size_t room = s.coded - SEAL_TAG_LEN;
+    for (unsigned i = put->profile.k; i-- > 0;) {
+      size_t len = put_unit_plain(&s, i);
+      memmove(s.data[i], from + i * room, len);
+      memset(s.data[i] + len, 0, room - len);
+    }
+  }
+}
+
+static void put_seal(struct object_put *put, const struct put_stripe *s, uint64_t stripe) {
+  for (unsigned i = 0; i < put->profile.k; i++) {
+    struct seal_unit unit = {.data = s->data[i],
+                             .len = s->coded,
+                             .index = i,
+                             .stripe = stripe,
+                             .stripe_bytes = s->plain};
+    put_hash(put, unit.data, put_unit_plain(s, i));
+    seal_close(&put->code.seal, &unit);
+  }
+}
+
 static void put_code_stripe(struct object_put *put, struct put_window *w, unsigned at) {
   const struct profile *p = &put->profile;
   struct put_stripe s = put_stripe_of(put, w, at);
   uint64_t stripe = w->stripe_first + at;
   uint32_t len[MAP_SLOTS_MAX], crcs[MAP_SLOTS_MAX];
-  if (put->code.hashing) digest_update(&put->code.md5, s.data[0], s.r);
-  for (int kind = 0; kind < CHECKSUM_KINDS; kind++)
-    if (put->code.sum_kinds >> kind & 1) checksum_update(&put->code.sums[kind], s.data[0], s.r);
-  if (put->code.ciphered)
-    cipher_apply(&put->code.cipher, stripe * stripe_data_bytes(p), s.data[0], s.r);
+  if (put->code.key.sealed) {
+    put_seal(put, &s, stripe);
+  } else {
+    put_hash(put, s.data[0], s.r);
+    if (put->code.ciphered)
+      cipher_apply(&put->code.cipher, stripe * stripe_data_bytes(p), s.data[0], s.r);
+  }
   memset(s.data[0] + s.r, 0, (size_t)p->k * s.coded - s.r);
   for (unsigned i = 0; i < put->place.n; i++) {
     size_t start = (size_t)i * s.coded;
@@ -81,6 +132,7 @@ static void put_code_stripe(struct object_put *put, struct put_window *w, unsign
 static void put_code_run(struct env_work *work) {
   struct object_put *put = container_of(work, struct object_put, code.work);
   struct put_window *w = put_window_of(put, put->code.seq - 1);
+  if (put->code.key.sealed) put_spread(put, w);
   for (unsigned at = 0; at < w->stripe_count; at++) put_code_stripe(put, w, at);
 }
 
@@ -122,6 +174,8 @@ int put_code_end(struct object_put *put) {
   }
   int refused = put_body_verdict(put);
   if (refused < 0) return refused;
+  if (put->code.proof)
+    seal_proof(put->code.key.bytes, put->body.size, &(struct id128){{0}}, put->code.proof);
   if (put->args.upload.is_part) put_upload_etag(put);
   if (put->body.size == 0) { /* no blob, no chunks */
     put->data_id = (struct id128){{0}};
@@ -135,6 +189,7 @@ int put_code_end(struct object_put *put) {
 }
 
 void put_code_abort(struct object_put *put) {
+  seal_end(&put->code.seal);
   cipher_end(&put->code.cipher);
   digest_abort(&put->code.md5);
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) checksum_abort(&put->code.sums[kind]);

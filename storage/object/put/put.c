@@ -20,7 +20,7 @@ static void put_free(struct object_put *put) {
   put_code_abort(put);
   accept_close(&put->accept.round);
   for (unsigned i = 0; i < put->place.n; i++) peer_call_release(&put->slots[i].call);
-  explicit_bzero(put->code.cipher_key, sizeof put->code.cipher_key);
+  explicit_bzero(&put->code.key, sizeof put->code.key);
   free((void *)(uintptr_t)put->args.key.data);
   free(put);
   o->running--;
@@ -273,7 +273,8 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   put->code.sum_kinds = args->sums;
   put->args.body_ended = args->body_ended;
   if (args->cipher_key) {
-    memcpy(put->code.cipher_key, args->cipher_key, CIPHER_KEY_LEN);
+    put->code.key = *args->cipher_key;
+    put->code.proof = args->proof;
     put->code.ciphered = true;
   }
   if (args->content_md5) {

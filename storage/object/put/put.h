@@ -73,6 +73,7 @@ struct put_window {
  * that version, and stands in the upload's register before the first ACCEPT. */
 struct put_upload {
   bool is_part;
+  unsigned number;       /* of a part */
   struct slice note;     /* of a part: stands in its ETag; borrowed until the callback */
   struct attr note_tail; /* what the ETag has no room for; set by put_upload_begin */
                          /* The rest applies to a manifest. */
@@ -156,8 +157,10 @@ struct put_code {
   unsigned sum_kinds; /* one bit for each of `sums` that is in use */
   struct checksum sums[CHECKSUM_KINDS];
   bool ciphered;
-  uint8_t cipher_key[CIPHER_KEY_LEN];
-  struct cipher cipher;
+  struct object_key key;
+  char *proof;
+  struct seal seal;     /* with key.sealed */
+  struct cipher cipher; /* without */
   struct chunk_digest chunk_digests[MAP_SLOTS_MAX];
   struct id128 digests[MAP_SLOTS_MAX]; /* their results, once `digested` */
   bool digested;
@@ -279,6 +282,8 @@ void put_fail(struct object_put *put, int err);
 void put_answer(struct object_put *put, int err);
 
 /* body.c */
+/* Returns how many bytes of the body a full stripe holds. */
+uint64_t put_stripe_bytes(const struct object_put *put);
 void put_body_shape(struct object_put *put);
 /* Starts what can be started; true when the body is read, coded and (unless inline) staged. */
 bool put_body_step(struct object_put *put);

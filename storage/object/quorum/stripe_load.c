@@ -2,10 +2,13 @@
 #include "storage/object/quorum/stripe_load.h"
 
 #include "codec/sum/crc32c.h"
+#include "codec/unseal.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "storage/protocol/slots.h"
 
 #define LOAD_VERIFY_CHEAPER 8
+#define LOAD_UNSEAL_CHEAPER 4
 
 unsigned stripe_load_stripes_max(const struct profile *p) {
   uint64_t fit = STRIPE_WINDOW_DATA_BYTES / stripe_data_bytes(p);
@@ -119,15 +122,53 @@ static int stripe_finish(struct stripe_load *l, unsigned s) {
   return 1;
 }
 
+static struct unseal unseal_of(const struct stripe_load *l, unsigned s) {
+  struct unseal u = {.codec = l->codec,
+                     .seal = l->seal,
+                     .profile = &l->geometry.profile,
+                     .size = l->sealed_size,
+                     .stripe = l->window.first + s,
+                     .want = l->want};
+  for (unsigned i = 0; i < l->window.n; i++) u.units[i] = stripe_load_unit(l, s, i);
+  return u;
+}
+
+/* Works like stripe_finish for a sealed blob, whose units need no padding. */
+static int stripe_unseal(struct stripe_load *l, unsigned s) {
+  struct unseal u = unseal_of(l, s);
+  uint32_t forged = 0;
+  slots_foreach(i, l->got & ~l->good[s] & ~l->bad[s]) {
+    (void)unit_verify(l, s, i);
+  }
+  int err = unseal_stripe(&u, l->good[s], &forged);
+  l->good[s] &= ~forged;
+  l->bad[s] |= forged;
+  l->failed |= forged;
+  l->crc_failures += slots_count(forged);
+  if (err == ERR_CORRUPT && gives_wanted(l, l->good[s])) l->doubted = l->got;
+  if (err < 0) return err == ERR_CORRUPT ? 0 : err;
+  if (l->want & ~l->good[s]) l->decoded++;
+  return 1;
+}
+
 void stripe_load_run(struct env_work *w) {
   struct stripe_load *l = container_of(w, struct stripe_load, work);
+  bool done[PEER_UNITS_MAX] = {false};
   l->work_err = 0;
+  l->doubted = 0;
   l->decoded = l->crc_failures = 0;
   l->complete = true;
   for (unsigned s = 0; s < l->window.count; s++) {
-    int finished = stripe_finish(l, s);
+    int finished = l->sealed_size ? stripe_unseal(l, s) : stripe_finish(l, s);
+    done[s] = finished > 0;
     if (finished < 0) l->work_err = finished;
     if (finished <= 0) l->complete = false;
+  }
+  if (l->complete || !l->sealed_size) return;
+  /* The next run begins with sealed units again, because further FETCHes write over all stripes. */
+  for (unsigned s = 0; s < l->window.count; s++) {
+    struct unseal u = unseal_of(l, s);
+    if (done[s]) unseal_undo(&u, l->want);
   }
 }
 
@@ -136,5 +177,6 @@ void stripe_load_run(struct env_work *w) {
 size_t stripe_load_cost(const struct stripe_load *l) {
   unsigned units = (unsigned)__builtin_popcount(l->got) * l->window.count;
   size_t bytes = (size_t)units * l->window.stride;
-  return l->want & ~l->got ? bytes : bytes / LOAD_VERIFY_CHEAPER;
+  if (l->want & ~l->got) return bytes;
+  return bytes / (l->sealed_size ? LOAD_UNSEAL_CHEAPER : LOAD_VERIFY_CHEAPER);
 }

@@ -20,6 +20,8 @@ struct stripe_load {
   struct id128 data_id;
   uint64_t started_ms;
   struct codec *codec;
+  struct seal *seal;    /* the reader's */
+  uint64_t sealed_size; /* the blob's plain bytes; 0: the units are not opened */
   struct stripe_window window;
   uint32_t want;
   uint32_t asked;                /* slots asked in this window: at most once each */
@@ -37,7 +39,8 @@ struct stripe_load {
   int work_err;
   bool complete;
   unsigned decoded, crc_failures;
-  uint32_t failed; /* slots with a bad unit */
+  uint32_t failed;  /* slots with a bad unit */
+  uint32_t doubted; /* `got`, if those slots seemed enough and a stripe did not open; else 0 */
   struct stripe_fetch fetch[];
 };
 

@@ -39,6 +39,8 @@ struct stripe_reader {
   struct stripe_geometry geometry;
   struct id128 data_id;
   struct codec *codec;
+  struct seal seal;
+  uint64_t sealed_size; /* 0: the units are delivered as they are stored */
   uint32_t healthy, want;
   uint32_t bad;  /* had a bad unit: used last */
   uint32_t gone; /* has no chunk: never used */
@@ -67,6 +69,7 @@ struct stripe_reader {
 static void reader_advance(struct stripe_reader *r);
 
 static void reader_free(struct stripe_reader *r) {
+  seal_end(&r->seal);
   r->o->running--;
   free(r);
 }
@@ -318,6 +321,14 @@ static bool ask_enough(struct stripe_reader *r, struct stripe_load *l) {
   return true;
 }
 
+/* Some parity unit is forged, and only more units can tell which. This asks all other slots, and
+ * returns true while it is worth waiting for them. */
+static bool ask_all(struct stripe_reader *r, struct stripe_load *l) {
+  for (unsigned i = 0; i < l->window.n; i++)
+    if (slot_rank(r, l, i) >= 0) fetch_start(l, i);
+  return (l->got == l->doubted ? l->pending : l->pending & ~l->overdue) != 0;
+}
+
 static void load_worked(struct env_work *w) {
   struct stripe_load *l = container_of(w, struct stripe_load, work);
   struct stripe_reader *r = l->reader;
@@ -376,7 +387,12 @@ static void reader_advance(struct stripe_reader *r) {
     reader_deliver(r);
     return;
   }
-  if (!stripe_load_ready(l, l->got) && !ask_enough(r, l)) {
+  if (l->doubted && !l->settled && ask_all(r, l)) {
+    hedge_arm(l);
+    return;
+  }
+  bool hopeless = l->doubted && l->got == l->doubted;
+  if (hopeless || (!stripe_load_ready(l, l->got) && !ask_enough(r, l))) {
     reader_end(r, ERR_UNAVAILABLE);
     return;
   }
@@ -401,6 +417,8 @@ static void load_start(struct stripe_reader *r, struct env_buf *buf, unsigned st
   l->geometry = r->geometry;
   l->data_id = r->data_id;
   l->codec = r->codec;
+  l->seal = &r->seal;
+  l->sealed_size = r->sealed_size;
   l->want = r->want;
   l->window = (struct stripe_window){.buf = *buf,
                                      .first = r->read_first,
@@ -485,6 +503,18 @@ int stripe_reader_open(struct object_layer *o, const struct key_place *place, co
   }
   *ret_reader = r;
   return 0;
+}
+
+int stripe_reader_unseal(struct stripe_reader *r, const uint8_t key[CIPHER_KEY_LEN], unsigned part,
+                         uint64_t size) {
+  const struct profile *p = &r->geometry.profile;
+  assert(stripe_sealed_len(p, size) == r->geometry.size);
+  r->sealed_size = size;
+  return seal_begin(&r->seal, key, &(struct seal_blob){r->data_id, part, p->k, p->unit_bytes});
+}
+
+void stripe_reader_avoid(struct stripe_reader *r, uint32_t slots) {
+  r->gone |= slots;
 }
 
 static void read_range(struct stripe_reader *r, uint64_t first, uint64_t count) {

@@ -39,6 +39,13 @@ _must_check_ int stripe_reader_open(struct object_layer *o, const struct key_pla
                                     const struct stripe_reader_inline *inline_chunks,
                                     stripe_reader_cb cb, void *arg,
                                     struct stripe_reader **ret_reader);
+/* Makes the reader open the wanted data units of a sealed blob of `size` plain bytes. A unit that
+ * does not open counts as one with a wrong CRC. Call it before the first read. The errors are those
+ * of seal_begin. */
+_must_check_ int stripe_reader_unseal(struct stripe_reader *r, const uint8_t key[CIPHER_KEY_LEN],
+                                      unsigned part, uint64_t size);
+/* Makes the reader treat these slots as if they had no chunk. */
+void stripe_reader_avoid(struct stripe_reader *r, uint32_t slots);
 /* Reads up to `count` stripes from `first` on; the window may hold fewer, at least one. One read at
  * a time. */
 void stripe_reader_read(struct stripe_reader *r, uint64_t first, uint64_t count);

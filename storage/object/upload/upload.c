@@ -91,7 +91,7 @@ int upload_find_start(struct object_layer *o, const struct bucket_info *bucket, 
 int upload_part_start(struct object_layer *o, const struct upload_part_args *args, object_put_cb cb,
                       void *arg, struct object_put **ret_put) {
   struct bucket_info parts = upload_space(args->bucket, SPACE_PARTS);
-  struct put_upload part = {.is_part = true, .note = args->note};
+  struct put_upload part = {.is_part = true, .number = args->number, .note = args->note};
   uint8_t key[PART_KEY_LEN];
   if (args->number == 0 || args->number > PART_NUMBER_MAX || args->note.len > CHECKSUM_TEXT_MAX)
     return ERR_INVALID;

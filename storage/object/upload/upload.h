@@ -42,7 +42,7 @@ struct upload_part_args {
   void (*want_body)(void *arg);
   unsigned sums;
   int (*body_ended)(void *arg, const struct object_put_sums *sums);
-  const uint8_t *cipher_key; /* All parts, and readers of the object, use the same key. */
+  const struct object_key *cipher_key; /* All parts, and readers of the object, use the same key. */
   /* Text that is stored with the part and comes back with it: its checksum. At most
    * CHECKSUM_TEXT_MAX bytes; borrowed until the callback; body_ended may still write into it. */
   struct slice note;

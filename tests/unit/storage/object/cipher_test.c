@@ -10,7 +10,8 @@
 #define MARK "no one shall read this"
 
 static struct fake_bed bed;
-static const uint8_t right_key[CIPHER_KEY_LEN] = "right", wrong_key[CIPHER_KEY_LEN] = "wrong";
+static const struct object_key right_key[] = {{.bytes = "right"}},
+                               wrong_key[] = {{.bytes = "wrong"}};
 
 static struct fake_cluster *open_cluster(void) {
   fake_bed_open(&bed, 78);
@@ -30,7 +31,8 @@ static uint8_t *marked_bytes(size_t len) {
   return data;
 }
 
-static void put(struct fake_cluster *c, const uint8_t *data, size_t len, const uint8_t *key) {
+static void put(struct fake_cluster *c, const uint8_t *data, size_t len,
+                const struct object_key *key) {
   struct put_run r;
   put_run_open(&r, c, KEY, data, len);
   r.args.cipher_key = key;
@@ -47,7 +49,7 @@ static void put(struct fake_cluster *c, const uint8_t *data, size_t len, const u
 }
 
 struct range {
-  const uint8_t *key;
+  const struct object_key *key;
   uint64_t at, len;
   bool done, cancel;
   int err;
