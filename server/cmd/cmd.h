@@ -24,12 +24,14 @@ int cmd_status(int argc, char **argv);
 int cmd_ready(int argc, char **argv);
 int cmd_heal(int argc, char **argv);
 int cmd_where(int argc, char **argv);
+int cmd_rescue(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
 int cmd_user(int argc, char **argv);
 int cmd_key(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 
 extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
+extern const char cmd_rescue_help[];
 
 #define CMD_ADMIN_DEFAULT "127.0.0.1:9002"
 

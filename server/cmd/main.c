@@ -84,6 +84,7 @@ static const struct cmd cmds[] = {
      "state of\n"
      "its chunk. ADMIN is a host's admin address (127.0.0.1:9002 unless given).\n",
      cmd_where},
+    {"rescue", "rebuild objects from drives, without a cluster", cmd_rescue_help, cmd_rescue},
     {"user", "add, list, disable, enable and remove users", cmd_user_help, cmd_user},
     {"key", "make, list, disable, enable and remove access keys", cmd_key_help, cmd_key},
     {"cert", "make a certificate for trying TLS out", cmd_cert_help, cmd_cert},

@@ -22,6 +22,7 @@ USES = {
     "storage/object/upload": ["storage/object/put", "storage/object/get", "storage/object/list"],
     "storage/object/bucket": ["storage/object/put", "storage/object/get", "storage/object/list"],
     "storage/object/doc": ["storage/object/put", "storage/object/get", "storage/object/list"],
+    "storage/rescue": ["storage/drive", "storage/object/bucket"],
     "storage/loop": ["storage/object"],
     "storage/net": ["storage/loop", "storage/drive"],
     "storage/cluster": ["storage/net"],
@@ -42,7 +43,8 @@ USES = {
     "server/host": ["server/tls", "server/s3", "server/lifecycle", "storage/cluster"],
     "server/admin": ["server/host"],
     "server/bench": ["server/host"],
-    "server/cmd": ["server/admin", "server/bench"],
+    "server/rescue": ["storage/rescue", "server/s3/format"],
+    "server/cmd": ["server/rescue", "server/admin", "server/bench"],
 }
 
 # The folders, with their subfolders, that may include a library's headers.

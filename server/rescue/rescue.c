@@ -1,0 +1,204 @@
+/* rescue.c: see rescue.h. */
+#include "server/rescue/rescue.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "server/rescue/report.h"
+#include "server/rescue/target.h"
+#include "server/s3/format/sse.h"
+#include "storage/protocol/upload_key.h"
+#include "storage/rescue/blob.h"
+#include "storage/rescue/buckets.h"
+
+#define WANTED_BYTES_MAX (KEY_BYTES_MAX + 128) /* with a folder, the bucket and an id */
+#define BUCKETS_SHOWN 20
+
+struct rescue {
+  struct rescue_options *opt;
+  struct rescue_drives drives;
+  struct rescue_buckets buckets;
+  struct catalog catalog;
+  struct rescue_reader reader;
+  struct target target;
+  struct report report;
+  const char *bucket; /* that is being walked */
+  struct {
+    bool has_current; /* a higher version stands for the key */
+    bool has_decided; /* a higher version is certain */
+  } key;
+};
+
+/* Finds the key that opens the row, or returns ERR_UNAVAILABLE with the reader's reason set. */
+static int cipher_key_find(struct rescue *r, const struct row *row, struct s3_sse *sse) {
+  struct config config = {.encryption = {.keys = r->opt->keys, .key_count = r->opt->key_count}};
+  struct slice text = row_attr_find(row, S3_SSE_ATTR);
+  struct s3_sse client = {S3_SSE_NONE};
+  const char *words = NULL;
+  enum s3_error refused = s3_sse_open(&config, text, &client, sse, &words);
+  for (unsigned i = 0; refused && s3_sse_is_client(text) && i < r->opt->key_count; i++) {
+    client.kind = S3_SSE_CLIENT;
+    memcpy(client.key, r->opt->keys[i].key, sizeof client.key);
+    refused = s3_sse_open(&config, text, &client, sse, &words);
+  }
+  if (!refused) return 0;
+  if (refused == S3E_UNAVAILABLE)
+    snprintf(r->reader.why, sizeof r->reader.why,
+             "it is encrypted with the key `%s`; give that by --config or --key-file", sse->name);
+  else
+    snprintf(r->reader.why, sizeof r->reader.why, "it is encrypted %s",
+             s3_sse_is_client(text) ? "with a client's key; give that by --key-file"
+                                    : "in a form that this build does not know");
+  return ERR_UNAVAILABLE;
+}
+
+/* Rebuilds a version into its file and completes the line. A lost object is not an error. */
+static int file_write(struct rescue *r, struct report_line *line) {
+  const struct rescue_version *v = line->version;
+  char wanted[WANTED_BYTES_MAX];
+  struct s3_sse sse;
+  if (line->current)
+    snprintf(wanted, sizeof wanted, "%s/%.*s", line->bucket, (int)v->key.len, v->key.data);
+  else
+    snprintf(wanted, sizeof wanted, "%s/%s/%.*s/%s", line->leftover ? "_leftovers" : "_versions",
+             line->bucket, (int)v->key.len, v->key.data, line->id);
+  int err = cipher_key_find(r, &v->row, &sse);
+  if (err == 0) err = target_begin(&r->target);
+  if (err == 0)
+    err = rescue_object_read(&r->reader, v, sse.kind == S3_SSE_NONE ? NULL : sse.key, target_write,
+                             &r->target);
+  if (err == 0) err = target_keep(&r->target, wanted, v->row.mtime_ms);
+  target_end(&r->target);
+  if (err == ERR_UNAVAILABLE) line->why = r->reader.why;
+  if (err == -EFBIG) line->why = "it is too large for a file of the target";
+  if (err == -EEXIST) line->why = "the target has no free name for it";
+  if (err < 0) return line->why ? 0 : err;
+  line->path = slice_of(r->target.path.data, r->target.path.len);
+  line->renamed = r->target.renamed;
+  return 0;
+}
+
+static int version_found(void *arg, const struct rescue_version *v) {
+  struct rescue *r = arg;
+  if (v->newest) r->key.has_current = r->key.has_decided = false;
+  if (r->key.has_decided && !r->opt->versions) return 0;
+  struct report_line line = {
+      .bucket = r->bucket, .version = v, .id = "null", .current = !r->key.has_current};
+  if (v->row.keep) id128_hex(&v->row.op_id, line.id);
+  int err = v->row.kind == ROW_PUT ? file_write(r, &line) : 0;
+  if (err < 0) return err;
+  /* Older data must not pass for a lost object, unless that may never have been acknowledged. */
+  if (line.why && !v->decided) line.current = false;
+  if (line.current) r->key.has_current = true;
+  if (v->decided) r->key.has_decided = true;
+  bool marker_shown = r->opt->versions && (v->row.keep || v->row.marker);
+  return v->row.kind == ROW_PUT || !v->decided || marker_shown ? report_add(&r->report, &line) : 0;
+}
+
+static bool bucket_wanted(const struct rescue *r, const char *name) {
+  return !r->opt->bucket || strcmp(r->opt->bucket, name) == 0;
+}
+
+static int leftover_write(struct rescue *r, const struct id128 *data_id) {
+  struct rescue_chunks chunks = {0};
+  struct rescue_leftover left;
+  int err = rescue_chunks_open(&chunks, &r->drives, &r->catalog, data_id);
+  bool described = err == 0 && rescue_chunks_describe(&chunks, &left);
+  rescue_chunks_close(&chunks);
+  if (!described) return err;
+  uint8_t space = left.bucket.bytes[sizeof left.bucket - 1];
+  struct rescue_version v = {.bucket = space_uuid(&left.bucket, SPACE_OBJECTS),
+                             .key = slice_of(left.key, left.key_len),
+                             .row = left.row,
+                             .decided = true};
+  struct rescue_bucket bucket = rescue_bucket_of(&r->buckets, &v.bucket);
+  if ((space != SPACE_OBJECTS && space != SPACE_PARTS) || !bucket_wanted(r, bucket.name) ||
+      !slice_starts_with(v.key, slice_str(r->opt->prefix)))
+    return 0;
+  struct report_line line = {
+      .bucket = bucket.name, .version = &v, .leftover = true, .padded = left.padded};
+  id128_hex(data_id, line.id);
+  err = file_write(r, &line);
+  return err < 0 ? err : report_add(&r->report, &line);
+}
+
+static bool any_index_intact(const struct rescue *r) {
+  for (unsigned i = 0; i < r->drives.count; i++)
+    if (r->drives.all[i].index_err == 0 && !r->drives.all[i].index.damaged) return true;
+  return false;
+}
+
+static int rescue_write(struct rescue *r) {
+  int err = catalog_build(&r->catalog, &r->drives, r->target.scratch_fd);
+  for (size_t i = 0; i < r->buckets.count && err == 0; i++) {
+    r->bucket = r->buckets.all[i].name;
+    if (bucket_wanted(r, r->bucket))
+      err = rescue_versions_walk(&r->drives, &r->buckets.all[i].uuid, slice_str(r->opt->prefix),
+                                 version_found, r);
+  }
+  if (!r->opt->leftovers && any_index_intact(r)) return err;
+  struct id128 data_id;
+  for (uint64_t at = 0; err == 0 && (err = catalog_next_left(&r->catalog, &at, &data_id)) > 0;)
+    err = leftover_write(r, &data_id);
+  return err;
+}
+
+static int rescue_fill(struct rescue *r) {
+  r->reader = (struct rescue_reader){.drives = &r->drives, .catalog = &r->catalog};
+  r->report.file = r->target.report;
+  int err = rescue_write(r), sync_err = target_sync(&r->target);
+  rescue_reader_close(&r->reader);
+  report_summary(&r->report, &r->drives);
+  if (!any_index_intact(r))
+    printf("No index is intact, so objects may be missing from these counts.\n");
+  printf("report: %s/" TARGET_REPORT "\n", r->opt->to);
+  if (err == 0) err = sync_err;
+  if (err < 0)
+    fprintf(stderr, "kofn rescue: stopped before the end, while writing to %s: %s\n", r->opt->to,
+            err_words(err));
+  return err == 0 && (r->report.lost > 0 || !any_index_intact(r)) ? ERR_UNAVAILABLE : err;
+}
+
+static int refuse(const char *what, const char *words) {
+  fprintf(stderr, "kofn rescue: %s: %s\n", what, words);
+  return ERR_REFUSED;
+}
+
+static int bucket_check(const struct rescue *r) {
+  if (!r->opt->bucket || r->opt->bucket[0] == '_') return 0; /* only chunk files may know a uuid */
+  for (size_t i = 0; i < r->buckets.count; i++)
+    if (bucket_wanted(r, r->buckets.all[i].name)) return 0;
+  fprintf(stderr, "kofn rescue: these drives know no bucket `%s`; they know:", r->opt->bucket);
+  for (size_t i = 0; i < r->buckets.count && i <= BUCKETS_SHOWN; i++)
+    fprintf(stderr, " %s", i < BUCKETS_SHOWN ? r->buckets.all[i].name : "...");
+  fputs(r->buckets.count ? "\n" : " none\n", stderr);
+  return ERR_REFUSED;
+}
+
+static int rescue_start(struct rescue *r) {
+  struct drive_error error;
+  if (rescue_drives_open(&r->drives, r->opt->dirs, r->opt->dir_count, &error) < 0) {
+    fprintf(stderr, "kofn rescue: %s\n", error.text);
+    return ERR_REFUSED;
+  }
+  const struct rescue_drive *above = rescue_drive_above(&r->drives, r->opt->to);
+  if (above) return refuse(above->path, "--to lies in this drive, which must stay as it is");
+  int err = rescue_buckets_read(&r->buckets, &r->drives);
+  if (err < 0) return refuse("listing the buckets", err_words(err));
+  if (bucket_check(r) < 0) return ERR_REFUSED;
+  err = target_open(&r->target, r->opt->to);
+  if (err == -ENOTEMPTY)
+    err = refuse(r->opt->to, "not empty; --to takes a new or empty directory");
+  else
+    err = err < 0 ? refuse(r->opt->to, err_words(err)) : rescue_fill(r);
+  target_close(&r->target);
+  return err;
+}
+
+int rescue_run(struct rescue_options *opt) {
+  struct rescue r = {.opt = opt};
+  int err = rescue_start(&r);
+  free(r.buckets.all);
+  rescue_drives_close(&r.drives);
+  return err;
+}

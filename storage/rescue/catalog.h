@@ -1,0 +1,38 @@
+/* catalog.h: finds the chunk files of a blob without any index.
+ *
+ * A file's name ends with a random generation, so only a directory's listing reveals it. The
+ * catalog lists all directories into a hash table. The table lies in a scratch file and takes 64
+ * bytes for each chunk file, so memory does not grow with the drives. */
+#ifndef KOFN_STORAGE_RESCUE_CATALOG_H
+#define KOFN_STORAGE_RESCUE_CATALOG_H
+
+#include "storage/rescue/drives.h"
+
+#define CATALOG_FILES_MAX (2 * MAP_SLOTS_MAX) /* of one blob; a chunk may have several copies */
+
+struct catalog_file {
+  struct id128 data_id;
+  uint64_t gen; /* 0: a free place of the table */
+  uint32_t drive;
+  uint16_t index;
+  uint16_t taken;
+};
+
+struct catalog {
+  int fd;
+  uint64_t file_count, place_count;
+};
+
+/* Builds the table in the empty file `fd`, which stays the caller's. All errors in this header are
+ * errors of that file. */
+_must_check_ int catalog_build(struct catalog *c, struct rescue_drives *drives, int fd);
+/* Finds a blob's files, marks them as taken, and returns their number. */
+_must_check_ int catalog_take(struct catalog *c, const struct id128 *data_id,
+                              struct catalog_file out[CATALOG_FILES_MAX]);
+/* Returns 1 and the next blob that was never taken, or 0 at the end. Start with *at = 0. */
+_must_check_ int catalog_next_left(struct catalog *c, uint64_t *at, struct id128 *ret_data_id);
+/* Opens a chunk file for reading, and returns its descriptor or the drive's error. */
+_must_check_ int catalog_file_open(const struct rescue_drives *drives,
+                                   const struct catalog_file *f);
+
+#endif

@@ -1,0 +1,218 @@
+/* chunks.c: see chunks.h. */
+#include "storage/rescue/chunks.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "codec/sum/crc32c.h"
+
+#define INLINE_VALUE_BYTES_MAX (1 + 8 * PEER_UNITS_MAX + PEER_INLINE_BYTES_MAX)
+#define TRAILER_HEAD_BYTES 52 /* in front of the CRCs */
+
+/* This is as much of a store as chunk_file_open needs: one file that is already open. */
+struct lone_file {
+  struct store store;
+  struct store_file file;
+  int fd;
+};
+
+static int lone_open(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
+                     uint64_t *ret_size) {
+  struct lone_file *lone = container_of(s, struct lone_file, store);
+  struct stat st;
+  if (fstat(lone->fd, &st) != 0) return -errno;
+  lone->file.store = s;
+  *ret_file = &lone->file;
+  *ret_size = (uint64_t)st.st_size;
+  return 0;
+}
+
+static int lone_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
+  assert(count == 1);
+  int fd = container_of(f, struct lone_file, file)->fd;
+  return rescue_read_at(fd, iov->iov_base, iov->iov_len, offset) ? 0 : ERR_CORRUPT;
+}
+
+static void lone_close(struct store_file *f) {}
+
+static const struct store_ops lone_ops = {
+    .file_open = lone_open, .file_read = lone_read, .file_close = lone_close};
+
+static void chunk_blame(struct rescue_chunk *c) {
+  if (!c->blamed) c->drive->damaged_chunks++;
+  c->blamed = true;
+}
+
+static int file_add(struct rescue_chunks *chunks, struct rescue_drives *drives,
+                    const struct catalog_file *f) {
+  struct rescue_chunk *c = &chunks->all[chunks->count++];
+  struct chunk_name name = {f->data_id, f->gen, (uint8_t)f->index};
+  struct lone_file lone = {.store.ops = &lone_ops, .fd = catalog_file_open(drives, f)};
+  struct store_file *file;
+  *c = (struct rescue_chunk){.drive = &drives->all[f->drive],
+                             .info = {.data_id = name.data_id, .index = name.index},
+                             .fd = lone.fd};
+  int err = lone.fd < 0 ? lone.fd : chunk_file_open(&lone.store, &name, &file, &c->info);
+  return err == -ENOMEM || err == -EMFILE || err == -ENFILE ? err : 0;
+}
+
+/* Parses count u8 | (length u32, CRC u32)... | units, and moves the units to the front. */
+static int inline_parse(struct rescue_chunk *c, size_t len) {
+  struct byte_reader r = byte_reader_of(slice_of(c->bytes, len));
+  c->info.unit_count = get_u8(&r);
+  struct slice table = get_bytes(&r, 8 * c->info.unit_count);
+  if (r.failed || c->info.unit_count == 0) return 0;
+  c->info.crcs = calloc(c->info.unit_count, sizeof *c->info.crcs);
+  if (!c->info.crcs) return -ENOMEM;
+  for (size_t i = 0; i < c->info.unit_count; i++)
+    c->info.crcs[i] = load_be32(table.data + 8 * i + 4);
+  c->info.len = byte_reader_left(&r);
+  memmove(c->bytes, r.at, c->info.len);
+  return 0;
+}
+
+static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d,
+                      const struct id128 *data_id) {
+  struct slice id = slice_of(data_id->bytes, sizeof data_id->bytes);
+  struct index_entry e;
+  int err = 0;
+  index_seek(&d->inline_cursor, &d->index, INDEX_INLINE, id);
+  while (err == 0 && chunks->count < ARRAY_LEN(chunks->all) && index_next(&d->inline_cursor, &e) &&
+         e.key.len == id.len + 1 && slice_starts_with(e.key, id)) {
+    struct rescue_chunk *c = &chunks->all[chunks->count++];
+    size_t cap = MIN(e.value_len, INLINE_VALUE_BYTES_MAX);
+    *c = (struct rescue_chunk){.drive = d,
+                               .info = {.data_id = *data_id, .index = e.key.data[id.len]},
+                               .fd = -1,
+                               .bytes = calloc(1, cap + 1)};
+    if (!c->bytes) return -ENOMEM;
+    if (index_value(&d->index, &e, c->bytes, cap)) err = inline_parse(c, e.value_len);
+  }
+  return err;
+}
+
+int rescue_chunks_open(struct rescue_chunks *chunks, struct rescue_drives *drives,
+                       struct catalog *catalog, const struct id128 *data_id) {
+  struct catalog_file files[CATALOG_FILES_MAX];
+  int count = catalog_take(catalog, data_id, files), err = MIN(count, 0);
+  for (int i = 0; i < count && err == 0; i++) err = file_add(chunks, drives, &files[i]);
+  for (unsigned i = 0; i < drives->count && err == 0; i++)
+    err = inline_add(chunks, &drives->all[i], data_id);
+  return err;
+}
+
+void rescue_chunks_close(struct rescue_chunks *chunks) {
+  while (chunks->count > 0) {
+    struct rescue_chunk *c = &chunks->all[--chunks->count];
+    if (c->fd >= 0) close(c->fd);
+    free(c->bytes);
+    free(c->info.crcs);
+  }
+}
+
+static bool unit_load(const struct rescue_chunk *c, uint64_t unit, uint8_t *out,
+                      uint32_t *ret_crc) {
+  uint32_t len = chunk_unit_len(&c->info, unit), unit_bytes = c->info.profile.unit_bytes;
+  if (c->bytes)
+    memcpy(out, c->bytes + unit * unit_bytes, len);
+  else if (!rescue_read_at(c->fd, out, len, chunk_unit_offset(unit, unit_bytes)))
+    return false;
+  *ret_crc = unit_crc(&c->info.data_id, c->info.index, unit, out, len);
+  return true;
+}
+
+/* Computes the CRCs that a lost trailer held. */
+static bool chunk_sum(struct rescue_chunk *c, const struct stripe_geometry *g, uint8_t *unit) {
+  if (c->fd < 0 || g->stripe_count > CHUNK_UNITS_MAX) return false;
+  c->info.unit_count = g->stripe_count;
+  c->info.len = stripe_chunk_len(g, c->info.index);
+  c->info.crcs = calloc(g->stripe_count, sizeof *c->info.crcs);
+  bool ok = c->info.crcs != NULL;
+  for (uint64_t i = 0; ok && i < g->stripe_count; i++) ok = unit_load(c, i, unit, &c->info.crcs[i]);
+  return ok;
+}
+
+static bool chunk_has_digest(const struct chunk_info *info, const struct id128 *wanted) {
+  struct chunk_digest digest;
+  struct id128 got;
+  if (chunk_digest_begin(&digest, &info->data_id, info->index) < 0) return false;
+  for (uint64_t i = 0; i < info->unit_count; i++)
+    chunk_digest_unit(&digest, info->crcs[i], chunk_unit_len(info, i));
+  chunk_digest_end(&digest, &got);
+  return id128_eq(&got, wanted);
+}
+
+static bool chunk_fits(struct rescue_chunk *c, const struct row *row, uint8_t *unit) {
+  struct stripe_geometry g = row_geometry(row);
+  if (c->info.index >= profile_n(&row->profile)) return false;
+  const struct id128 *digest = &row->digests[c->info.index];
+  c->info.profile = row->profile;
+  if (!c->info.crcs) {
+    chunk_blame(c);
+    if (id128_is_zero(digest) || !chunk_sum(c, &g, unit)) return false;
+  }
+  if (c->info.unit_count != g.stripe_count || c->info.len != stripe_chunk_len(&g, c->info.index))
+    return false;
+  return id128_is_zero(digest) || chunk_has_digest(&c->info, digest);
+}
+
+void rescue_chunks_check(struct rescue_chunks *chunks, const struct row *row, uint8_t *unit) {
+  for (struct rescue_chunk *c = chunks->all; c < chunks->all + chunks->count; c++) {
+    if (chunk_fits(c, row, unit)) continue;
+    chunk_blame(c);
+    free(TAKE(c->info.crcs));
+  }
+}
+
+bool rescue_chunks_read(struct rescue_chunks *chunks, unsigned index, uint64_t unit, uint8_t *out) {
+  for (struct rescue_chunk *c = chunks->all; c < chunks->all + chunks->count; c++) {
+    uint32_t crc;
+    if (c->info.index != index || !c->info.crcs) continue;
+    if (unit_load(c, unit, out, &crc) && crc == c->info.crcs[unit]) return true;
+    chunk_blame(c);
+  }
+  return false;
+}
+
+void rescue_chunks_blame(struct rescue_chunks *chunks, unsigned index) {
+  for (struct rescue_chunk *c = chunks->all; c < chunks->all + chunks->count; c++)
+    if (c->info.index == index) chunk_blame(c);
+}
+
+/* Reads bucket and key from a trailer that chunk_file_open has verified. */
+static bool trailer_names(const struct rescue_chunk *c, struct rescue_leftover *ret) {
+  uint64_t at = CHUNK_HEADER_BYTES + c->info.len + TRAILER_HEAD_BYTES + 4 * c->info.unit_count;
+  uint8_t head[sizeof ret->bucket + 2];
+  if (!c->info.crcs || !rescue_read_at(c->fd, head, sizeof head, at)) return false;
+  memcpy(ret->bucket.bytes, head, sizeof ret->bucket);
+  ret->key_len = load_be16(head + sizeof ret->bucket);
+  return ret->key_len <= sizeof ret->key &&
+         rescue_read_at(c->fd, ret->key, ret->key_len, at + sizeof head);
+}
+
+static bool tail_fits(const struct rescue_chunks *chunks, const struct profile *p, uint64_t size) {
+  struct stripe_geometry g = stripe_geometry_of(p, size);
+  for (const struct rescue_chunk *c = chunks->all; c < chunks->all + chunks->count; c++)
+    if (c->info.crcs && c->info.index < profile_n(p) &&
+        c->info.len != stripe_chunk_len(&g, c->info.index))
+      return false;
+  return true;
+}
+
+bool rescue_chunks_describe(const struct rescue_chunks *chunks, struct rescue_leftover *ret) {
+  const struct rescue_chunk *longest = NULL;
+  for (const struct rescue_chunk *c = chunks->all; c < chunks->all + chunks->count; c++)
+    if (c->fd >= 0 && c->info.crcs && (!longest || c->info.len > longest->info.len)) longest = c;
+  if (!longest || !trailer_names(longest, ret)) return false;
+  const struct profile *p = &longest->info.profile;
+  if (p->k == 0 || p->unit_bytes < CHUNK_UNIT_BYTES_MIN || longest->info.len == 0) return false;
+  /* No trailer has the blob's size. Take the largest that gives all chunks their lengths. */
+  uint64_t size = DIV_UP(longest->info.len, STRIPE_ALIGN) * STRIPE_ALIGN * p->k;
+  uint64_t least = size - (uint64_t)STRIPE_ALIGN * p->k + 1;
+  while (size > least && !tail_fits(chunks, p, size)) size--;
+  ret->padded = size > least && tail_fits(chunks, p, size - 1);
+  ret->row =
+      (struct row){.kind = ROW_PUT, .data_id = longest->info.data_id, .profile = *p, .size = size};
+  return true;
+}

@@ -1,0 +1,108 @@
+/* drives.c: see drives.h. drive_probe is of no use here, because it demands a writable directory
+ * and a sound drive.id. */
+#include "storage/rescue/drives.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
+#include "config/base/hex.h"
+
+#define ID_FILE_BYTES_MAX 4096
+#define ID_CLUSTER "\ncluster "
+#define READ_ONLY (O_RDONLY | O_CLOEXEC | O_NONBLOCK)
+
+static int refuse(struct drive_error *e, const char *path, const char *words, const char *other) {
+  snprintf(e->text, sizeof e->text, "%s: %s%s", path, words, other);
+  return ERR_REFUSED;
+}
+
+static bool same_file(const struct stat *a, const struct stat *b) {
+  return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
+}
+
+static struct id128 cluster_of(int dir_fd) {
+  char text[ID_FILE_BYTES_MAX + ID128_HEX_LEN] = "", crc[sizeof "crc 01234567\n"];
+  struct id128 id, none = {{0}};
+  int fd = openat(dir_fd, "drive.id", READ_ONLY);
+  if (fd < 0) return none;
+  ssize_t len = read(fd, text, ID_FILE_BYTES_MAX) - (ssize_t)(sizeof crc - 1);
+  close(fd);
+  const char *line = strstr(text, ID_CLUSTER);
+  if (len < 0 || !line) return none;
+  snprintf(crc, sizeof crc, "crc %08" PRIx32 "\n", crc32c(0, text, (size_t)len));
+  struct slice hex = slice_of(line + strlen(ID_CLUSTER), ID128_HEX_LEN);
+  return strcmp(crc, text + len) == 0 && hex_decode(hex, id.bytes, sizeof id) == 0 ? id : none;
+}
+
+static int open_one(struct rescue_drive *d, const char *path, struct drive_error *e) {
+  *d = (struct rescue_drive){.path = path, .lock_fd = -1, .index.fd = -1};
+  d->dir_fd = open(path, READ_ONLY | O_DIRECTORY);
+  if (d->dir_fd < 0 || fstat(d->dir_fd, &d->stat) != 0)
+    return refuse(e, path, err_words(-errno), "");
+  d->lock_fd = openat(d->dir_fd, "lock", READ_ONLY);
+  if (d->lock_fd >= 0 && flock(d->lock_fd, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    return refuse(e, path, "a server is using this drive; stop it first", "");
+  d->cluster = cluster_of(d->dir_fd);
+  int fd = openat(d->dir_fd, "index/data.mdb", READ_ONLY);
+  d->index_err = fd < 0 ? -errno : index_file_open(&d->index, fd);
+  if (d->index_err == -EACCES)
+    return refuse(e, path, "permission denied; run as the drive's owner or as root", "");
+  if (d->index_err == -EMFILE) return refuse(e, path, err_words(-EMFILE), "");
+  if (fd < 0 && faccessat(d->dir_fd, "data", F_OK, 0) != 0)
+    return refuse(e, path, "not a drive: it has neither index/data.mdb nor data/", "");
+  return 0;
+}
+
+int rescue_drives_open(struct rescue_drives *drives, const char *const *paths, unsigned count,
+                       struct drive_error *ret_error) {
+  *drives = (struct rescue_drives){.all = calloc(count, sizeof *drives->all)};
+  if (!drives->all) return refuse(ret_error, paths[0], err_words(-ENOMEM), "");
+  for (unsigned i = 0; i < count; i++) {
+    struct rescue_drive *d = &drives->all[drives->count++];
+    int err = open_one(d, paths[i], ret_error);
+    if (err < 0) return err;
+    for (const struct rescue_drive *other = drives->all; other < d; other++) {
+      if (same_file(&d->stat, &other->stat))
+        return refuse(ret_error, d->path, "the same directory as ", other->path);
+      if (!id128_is_zero(&d->cluster) && !id128_is_zero(&other->cluster) &&
+          !id128_eq(&d->cluster, &other->cluster))
+        return refuse(ret_error, d->path, "belongs to another cluster than ", other->path);
+    }
+  }
+  return 0;
+}
+
+void rescue_drives_close(struct rescue_drives *drives) {
+  for (unsigned i = 0; i < drives->count; i++) {
+    struct rescue_drive *d = &drives->all[i];
+    index_cursor_close(&d->inline_cursor);
+    if (d->index.fd >= 0) close(d->index.fd);
+    if (d->lock_fd >= 0) close(d->lock_fd);
+    if (d->dir_fd >= 0) close(d->dir_fd);
+  }
+  free(drives->all);
+  *drives = (struct rescue_drives){0};
+}
+
+const struct rescue_drive *rescue_drive_above(const struct rescue_drives *drives,
+                                              const char *path) {
+  char given[PATH_MAX], real[PATH_MAX];
+  struct stat st;
+  snprintf(given, sizeof given, "%s", path);
+  if (!realpath(given, real) && !realpath(dirname(given), real)) return NULL;
+  for (char *at = real; stat(at, &st) == 0; at = dirname(at)) {
+    for (unsigned i = 0; i < drives->count; i++)
+      if (same_file(&st, &drives->all[i].stat)) return &drives->all[i];
+    if (strcmp(at, "/") == 0) break;
+  }
+  return NULL;
+}

@@ -1,0 +1,35 @@
+/* drives.h: the directories that a rescue reads. It opens everything in them for reading only. */
+#ifndef KOFN_STORAGE_RESCUE_DRIVES_H
+#define KOFN_STORAGE_RESCUE_DRIVES_H
+
+#include <sys/stat.h>
+
+#include "storage/drive/drive.h"
+#include "storage/rescue/index_file.h"
+
+struct rescue_drive {
+  const char *path; /* borrowed */
+  struct stat stat;
+  int dir_fd, lock_fd;
+  struct id128 cluster; /* zero if drive.id is lost or damaged */
+  struct index_file index;
+  int index_err;                     /* why there is no index, or 0 */
+  struct index_cursor inline_cursor; /* keeps its pages from one blob to the next */
+  unsigned unlisted_dirs;            /* chunk directories that could not be read to the end */
+  uint64_t damaged_chunks;
+};
+
+struct rescue_drives {
+  struct rescue_drive *all;
+  unsigned count;
+};
+
+/* Opens the directories and keeps servers out of them. It refuses one that is no drive, is in use,
+ * is given twice or belongs to another cluster. The caller closes `drives` even after an error. */
+_must_check_ int rescue_drives_open(struct rescue_drives *drives, const char *const *paths,
+                                    unsigned count, struct drive_error *ret_error);
+void rescue_drives_close(struct rescue_drives *drives);
+/* Returns the drive that is the directory `path` or lies above it, or NULL. */
+const struct rescue_drive *rescue_drive_above(const struct rescue_drives *drives, const char *path);
+
+#endif

@@ -1,0 +1,206 @@
+/* index_file.c: walks the B+trees of an LMDB file (see index_file.h).
+ *
+ *   page   number u64 | unused u16 | kind u16 | end of the offsets u16 | unused u16 | offsets u16...
+ *   node   in a branch: child u48 | key length u16 | key
+ *          in a leaf: value length u32 | flags u16 | key length u16 | key | value, or its page u64
+ *
+ * Pages 0 and 1 describe the last two transactions. Each names the root of a tree that maps the
+ * names of the tables to their records. */
+#include "storage/rescue/index_file.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+
+#define PAGE_BYTES_MIN 4096
+#define PAGE_BYTES_MAX 32768
+#define PAGE_KIND_AT 10
+#define PAGE_OFFSETS_END_AT 12
+#define PAGE_HEAD_BYTES 16
+#define PAGE_BRANCH 1
+#define PAGE_LEAF 2
+#define PAGE_NONE UINT64_MAX /* the root of an empty table */
+#define NODE_HEAD_BYTES 8
+#define NODE_OVERFLOWS 1
+#define META_SIGNATURE 0x1beefc0deull /* the magic number and format 1 */
+#define META_PAGE_BYTES_AT 40
+#define META_ROOT_AT 128
+#define META_TXN_AT 144
+#define META_BYTES 152
+#define TABLE_ROOT_AT 40
+#define TABLE_BYTES 48
+
+static const char *const table_names[INDEX_TABLE_COUNT] = {
+    [INDEX_CTX] = "ctx", [INDEX_ROWS] = "row", [INDEX_INLINE] = "inline"};
+
+struct meta {
+  uint32_t page_bytes;
+  uint64_t root, txn;
+};
+
+static uint64_t load_le(const uint8_t *at, unsigned len) {
+  uint64_t value = 0;
+  while (len-- > 0) value = value << 8 | at[len];
+  return value;
+}
+
+bool rescue_read_at(int fd, void *out, size_t len, uint64_t offset) {
+  for (size_t done = 0; done < len;) {
+    ssize_t n = pread(fd, (uint8_t *)out + done, len - done, (off_t)(offset + done));
+    if (n <= 0) return false;
+    done += (size_t)n;
+  }
+  return true;
+}
+
+/* Returns the i-th node of a page and its key, or NULL if the node cannot be one. */
+static const uint8_t *node_at(const struct index_file *f, const struct index_level *l, unsigned i,
+                              struct slice *ret_key) {
+  size_t at = load_le(l->page + PAGE_HEAD_BYTES + 2 * (size_t)i, 2);
+  if (at < PAGE_HEAD_BYTES || at + NODE_HEAD_BYTES > f->page_bytes) return NULL;
+  size_t len = load_le(l->page + at + 6, 2);
+  bool keyless = !l->leaf && i == 0; /* a branch's first child takes all lower keys */
+  if (at + NODE_HEAD_BYTES + len > f->page_bytes || (len == 0 && !keyless)) return NULL;
+  *ret_key = slice_of(l->page + at + NODE_HEAD_BYTES, keyless ? 0 : len);
+  return l->page + at;
+}
+
+/* Loads a page. One with bad or unordered nodes is still used, for the sake of the others. */
+static bool level_load(struct index_file *f, struct index_level *l, uint64_t number) {
+  if (number < 2 || number >= f->page_count) return false;
+  if (l->number == number) return true;
+  l->number = 0;
+  if (!l->page) l->page = calloc(1, f->page_bytes);
+  if (!l->page || !rescue_read_at(f->fd, l->page, f->page_bytes, number * f->page_bytes))
+    return false;
+  uint64_t kind = load_le(l->page + PAGE_KIND_AT, 2) & (PAGE_BRANCH | PAGE_LEAF);
+  uint64_t end = load_le(l->page + PAGE_OFFSETS_END_AT, 2);
+  if (load_le(l->page, 8) != number || (kind != PAGE_BRANCH && kind != PAGE_LEAF)) return false;
+  if (end < PAGE_HEAD_BYTES + 2 || end > f->page_bytes) return false;
+  l->number = number;
+  l->leaf = kind == PAGE_LEAF;
+  l->count = (unsigned)(end - PAGE_HEAD_BYTES) / 2;
+  struct slice before = {0}, key = {0};
+  for (unsigned i = 0; i < l->count; i++, before = key)
+    if (!node_at(f, l, i, &key) || (i > 0 && slice_cmp(before, key) >= 0)) f->damaged = true;
+  return true;
+}
+
+static bool cursor_descend(struct index_cursor *c, uint64_t number) {
+  if (c->depth == INDEX_DEPTH_MAX || ++c->visits > c->file->page_count ||
+      !level_load(c->file, &c->levels[c->depth], number)) {
+    c->file->damaged = true;
+    return false;
+  }
+  c->levels[c->depth++].next = 0;
+  return true;
+}
+
+/* Each page is searched from the left, because a damaged node would mislead a bisection. */
+static void cursor_seek(struct index_cursor *c, uint64_t page, struct slice key) {
+  c->depth = 0;
+  c->visits = 0;
+  while (page != PAGE_NONE && cursor_descend(c, page)) {
+    struct index_level *l = &c->levels[c->depth - 1];
+    for (page = PAGE_NONE; l->next < l->count; l->next++) {
+      struct slice at;
+      const uint8_t *node = node_at(c->file, l, l->next, &at);
+      if (!node) continue;
+      int order = slice_cmp(at, key);
+      if (order > 0 || (order == 0 && l->leaf)) break;
+      if (!l->leaf) page = load_le(node, 6);
+    }
+  }
+}
+
+void index_seek(struct index_cursor *c, struct index_file *f, enum index_table table,
+                struct slice key) {
+  c->file = f;
+  cursor_seek(c, f->page_bytes ? f->roots[table] : PAGE_NONE, key);
+}
+
+bool index_next(struct index_cursor *c, struct index_entry *ret_entry) {
+  while (c->depth > 0) {
+    struct index_level *l = &c->levels[c->depth - 1];
+    struct slice key;
+    if (l->next == l->count) {
+      c->depth--;
+      continue;
+    }
+    const uint8_t *node = node_at(c->file, l, l->next++, &key);
+    if (!node) continue;
+    if (!l->leaf) {
+      (void)cursor_descend(c, load_le(node, 6));
+      continue;
+    }
+    const uint8_t *rest = key.data + key.len;
+    *ret_entry =
+        (struct index_entry){.key = key,
+                             .rest = {rest, (size_t)(l->page + c->file->page_bytes - rest)},
+                             .value_len = (uint32_t)load_le(node, 4),
+                             .overflows = node[4] & NODE_OVERFLOWS};
+    return true;
+  }
+  return false;
+}
+
+bool index_value(struct index_file *f, const struct index_entry *e, void *out, size_t cap) {
+  bool ok = e->value_len <= cap && e->rest.len >= (e->overflows ? 8 : e->value_len);
+  if (ok && e->overflows) {
+    uint64_t page = load_le(e->rest.data, 8);
+    ok = page < f->page_count &&
+         rescue_read_at(f->fd, out, e->value_len, page * f->page_bytes + PAGE_HEAD_BYTES);
+  } else if (ok) {
+    memcpy(out, e->rest.data, e->value_len);
+  }
+  if (!ok) f->damaged = true;
+  return ok;
+}
+
+void index_cursor_close(struct index_cursor *c) {
+  for (unsigned i = 0; i < INDEX_DEPTH_MAX; i++) free(c->levels[i].page);
+  *c = (struct index_cursor){0};
+}
+
+/* Tries each page size, because the page that tells it may be the damaged one. */
+static struct meta meta_read(int fd, uint64_t number) {
+  uint8_t m[META_BYTES];
+  for (uint32_t size = PAGE_BYTES_MIN; size <= PAGE_BYTES_MAX; size *= 2)
+    if (rescue_read_at(fd, m, sizeof m, number * size) &&
+        load_le(m + PAGE_HEAD_BYTES, 8) == META_SIGNATURE &&
+        load_le(m + META_PAGE_BYTES_AT, 4) == size)
+      return (struct meta){size, load_le(m + META_ROOT_AT, 8), load_le(m + META_TXN_AT, 8)};
+  return (struct meta){0};
+}
+
+static bool tables_find(struct index_file *f, const struct meta *meta, uint64_t file_bytes) {
+  _cleanup_(index_cursor_close) struct index_cursor c = {.file = f};
+  if (!meta->page_bytes) return false;
+  f->page_bytes = meta->page_bytes;
+  f->page_count = file_bytes / meta->page_bytes;
+  for (unsigned i = 0; i < INDEX_TABLE_COUNT; i++) {
+    struct slice name = slice_str(table_names[i]);
+    struct index_entry e;
+    uint8_t record[TABLE_BYTES] = {0};
+    cursor_seek(&c, meta->root, name);
+    if (!index_next(&c, &e) || !slice_eq(e.key, name) || !index_value(f, &e, record, sizeof record))
+      return false;
+    f->roots[i] = load_le(record + TABLE_ROOT_AT, 8);
+  }
+  return true;
+}
+
+int index_file_open(struct index_file *f, int fd) {
+  struct stat st;
+  struct meta metas[2] = {meta_read(fd, 0), meta_read(fd, 1)};
+  uint64_t size = fstat(fd, &st) == 0 ? (uint64_t)st.st_size : 0;
+  unsigned newer = metas[1].txn > metas[0].txn;
+  *f = (struct index_file){.fd = fd, .damaged = !metas[0].page_bytes || !metas[1].page_bytes};
+  if (tables_find(f, &metas[newer], size)) return 0;
+  f->damaged = true;
+  if (tables_find(f, &metas[1 - newer], size)) return 0;
+  f->page_bytes = 0;
+  return ERR_CORRUPT;
+}

@@ -1,0 +1,63 @@
+/* index_file.h: reads a drive's index without LMDB, so that damage costs only the damaged pages.
+ *
+ * LMDB trusts its file: a bad page can crash it, and its cursors cannot step over one. This reader
+ * uses pread, checks every offset, and counts and skips what it cannot use. It knows LMDB's data
+ * format 1 as 64-bit little-endian machines write it, and only tables without duplicate keys.
+ *
+ * Pages have no checksum, so the caller must verify the values that it gets. */
+#ifndef KOFN_STORAGE_RESCUE_INDEX_FILE_H
+#define KOFN_STORAGE_RESCUE_INDEX_FILE_H
+
+#include "config/base/base.h"
+
+#define INDEX_DEPTH_MAX 32
+
+enum index_table { INDEX_CTX, INDEX_ROWS, INDEX_INLINE, INDEX_TABLE_COUNT };
+
+struct index_file {
+  int fd;
+  uint32_t page_bytes; /* 0: the file is unusable, and every table looks empty */
+  uint64_t page_count;
+  uint64_t roots[INDEX_TABLE_COUNT];
+  bool damaged; /* a reader has skipped something */
+};
+
+/* Finds the tables in `fd`, which stays the caller's. Returns ERR_CORRUPT if it cannot. */
+_must_check_ int index_file_open(struct index_file *f, int fd);
+
+struct index_level {
+  uint8_t *page;
+  uint64_t number; /* of the page; 0: none is loaded */
+  unsigned count, next;
+  bool leaf;
+};
+
+/* The caller zeroes a cursor, may seek any number of times in one file, and closes it. */
+struct index_cursor {
+  struct index_file *file;
+  struct index_level levels[INDEX_DEPTH_MAX];
+  unsigned depth;
+  uint64_t visits; /* since the seek; more than the file has pages means a cycle */
+};
+
+/* The slices are valid until the cursor moves. */
+struct index_entry {
+  struct slice key;
+  struct slice rest; /* of the page, behind the key */
+  uint32_t value_len;
+  bool overflows; /* the value has pages of its own */
+};
+
+/* Puts the cursor in front of the first entry at or after `key`. */
+void index_seek(struct index_cursor *c, struct index_file *f, enum index_table table,
+                struct slice key);
+/* Returns false at the end of the table. */
+bool index_next(struct index_cursor *c, struct index_entry *ret_entry);
+/* Copies an entry's value. Returns false if it is unreadable or longer than `cap`. */
+bool index_value(struct index_file *f, const struct index_entry *e, void *out, size_t cap);
+void index_cursor_close(struct index_cursor *c);
+
+/* Reads exactly `len` bytes of a file, or returns false. */
+bool rescue_read_at(int fd, void *out, size_t len, uint64_t offset);
+
+#endif
