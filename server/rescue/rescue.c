@@ -6,10 +6,10 @@
 
 #include "server/rescue/report.h"
 #include "server/rescue/target.h"
-#include "server/s3/format/sse.h"
+#include "server/s3/format/sse_seal.h"
 #include "storage/protocol/upload_key.h"
-#include "storage/rescue/blob.h"
 #include "storage/rescue/buckets.h"
+#include "storage/rescue/object.h"
 
 #define WANTED_BYTES_MAX (KEY_BYTES_MAX + 128) /* with a folder, the bucket and an id */
 #define BUCKETS_SHOWN 20
@@ -57,15 +57,18 @@ static int file_write(struct rescue *r, struct report_line *line) {
   const struct rescue_version *v = line->version;
   char wanted[WANTED_BYTES_MAX];
   struct s3_sse sse;
+  struct object_key key;
   if (line->current)
     snprintf(wanted, sizeof wanted, "%s/%.*s", line->bucket, (int)v->key.len, v->key.data);
   else
     snprintf(wanted, sizeof wanted, "%s/%s/%.*s/%s", line->leftover ? "_leftovers" : "_versions",
              line->bucket, (int)v->key.len, v->key.data, line->id);
   int err = cipher_key_find(r, &v->row, &sse);
+  if (err == 0 && s3_seal_open(&sse, &v->bucket, v->key, &v->row, &key) < 0)
+    err = rescue_lose(&r->reader, "its attributes fail authentication");
   if (err == 0) err = target_begin(&r->target);
   if (err == 0)
-    err = rescue_object_read(&r->reader, v, sse.kind == S3_SSE_NONE ? NULL : sse.key, target_write,
+    err = rescue_object_read(&r->reader, v, sse.kind == S3_SSE_NONE ? NULL : &key, target_write,
                              &r->target);
   if (err == 0) err = target_keep(&r->target, wanted, v->row.mtime_ms);
   target_end(&r->target);

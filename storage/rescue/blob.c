@@ -7,15 +7,29 @@
 #include <stdlib.h>
 
 #include "codec/codec.h"
-#include "codec/sum/cipher.h"
-#include "storage/object/get/manifest.h"
-#include "storage/protocol/placement.h"
+#include "codec/unseal.h"
 #include "storage/protocol/slots.h"
-#include "storage/protocol/upload_key.h"
 
 #define UNIT_BYTES_MAX (1u << 20) /* the largest stripe_unit */
 
-static int reader_lose(struct rescue_reader *r, const char *why) {
+struct blob {
+  struct rescue_reader *reader;
+  const struct row *row;
+  struct stripe_geometry geometry;
+  struct rescue_chunks chunks;
+  struct cipher cipher;
+  struct seal seal;
+};
+
+/* The units lie side by side in the reader's buffer. */
+struct stripe {
+  uint64_t number, offset;
+  size_t len; /* of its plain bytes */
+  uint32_t coded_len, have;
+  uint8_t *units[MAP_SLOTS_MAX];
+};
+
+int rescue_lose(struct rescue_reader *r, const char *why) {
   snprintf(r->why, sizeof r->why, "%s", why);
   return ERR_UNAVAILABLE;
 }
@@ -32,100 +46,93 @@ static int reader_prepare(struct rescue_reader *r, const struct profile *p) {
     return 0;
   rescue_reader_close(r);
   if (codec_check(p, r->why, sizeof r->why) < 0) return ERR_UNAVAILABLE;
-  if (p->unit_bytes > UNIT_BYTES_MAX) return reader_lose(r, "its stripe unit is too large");
-  r->stripe = calloc(profile_n(p), p->unit_bytes + STRIPE_ALIGN);
+  if (p->unit_bytes > UNIT_BYTES_MAX || !stripe_sealable(p))
+    return rescue_lose(r, "its stripe unit is not one of a pool");
+  r->stripe = calloc(profile_n(p), p->unit_bytes);
   return r->stripe ? codec_new(p, &r->codec) : -ENOMEM;
 }
 
-/* Leaves the data of stripe `s` at the front of r->stripe. It reads parity only if it must. */
-static int stripe_rebuild(struct rescue_reader *r, struct rescue_chunks *chunks,
-                          const struct stripe_geometry *g, uint64_t s) {
-  uint8_t *units[MAP_SLOTS_MAX];
-  unsigned n = profile_n(&g->profile);
-  uint32_t coded = stripe_unit_coded_len(g, s), data = slots_all(g->profile.k), have = 0;
-  for (unsigned i = 0; i < n; i++) {
-    uint32_t len = stripe_unit_len(g, s, i);
-    units[i] = r->stripe + (size_t)i * coded;
-    if (i >= g->profile.k && codec_decodable(r->codec, have)) continue;
-    if (len > 0 && !rescue_chunks_read(chunks, i, s, units[i])) continue;
-    memset(units[i] + len, 0, coded - len);
-    have |= 1u << i;
+/* Reads units. Unless `all` is set, it reads only as much parity as decoding needs. */
+static void stripe_load(struct blob *b, struct stripe *s, bool all) {
+  const struct profile *p = &b->row->profile;
+  s->coded_len = stripe_unit_coded_len(&b->geometry, s->number);
+  s->have = 0;
+  for (unsigned i = 0; i < profile_n(p); i++) {
+    uint32_t len = stripe_unit_len(&b->geometry, s->number, i);
+    s->units[i] = b->reader->stripe + (size_t)i * s->coded_len;
+    if (!all && i >= p->k && codec_decodable(b->reader->codec, s->have)) continue;
+    if (len > 0 && !rescue_chunks_read(&b->chunks, i, s->number, s->units[i])) continue;
+    memset(s->units[i] + len, 0, s->coded_len - len);
+    s->have |= 1u << i;
   }
-  if (codec_decodable(r->codec, have))
-    return data & ~have ? codec_decode(r->codec, have, data & ~have, units, coded) : 0;
-  snprintf(r->why, sizeof r->why,
-           "only %d of %u chunks are intact at byte %" PRIu64 ", and any %u would do",
-           __builtin_popcount(have), n, s * stripe_data_bytes(&g->profile), codec_d(r->codec));
-  return ERR_UNAVAILABLE;
 }
 
-static int blob_read(struct rescue_reader *r, const struct row *row, const uint8_t *cipher_key,
-                     rescue_sink sink, void *arg) {
-  _cleanup_(rescue_chunks_close) struct rescue_chunks chunks = {0};
-  _cleanup_(cipher_end) struct cipher cipher = {0};
-  if (!row_has_data(row)) return 0;
-  int err = reader_prepare(r, &row->profile);
-  if (err == 0) err = rescue_chunks_open(&chunks, r->drives, r->catalog, &row->data_id);
-  if (err == 0 && cipher_key) err = cipher_begin(&cipher, cipher_key, &row->data_id);
-  if (err < 0) return err;
-  struct stripe_geometry g = row_geometry(row);
-  rescue_chunks_check(&chunks, row, r->stripe);
-  for (uint64_t s = 0; s < g.stripe_count && err == 0; s++) {
-    size_t len = stripe_len(&g, s);
-    err = stripe_rebuild(r, &chunks, &g, s);
-    if (err < 0) return err;
-    if (cipher_key) cipher_apply(&cipher, s * stripe_data_bytes(&g.profile), r->stripe, len);
-    err = sink(arg, slice_of(r->stripe, len));
+static int stripe_unseal(struct blob *b, struct stripe *s) {
+  const struct profile *p = &b->row->profile;
+  struct unseal u = {.codec = b->reader->codec,
+                     .seal = &b->seal,
+                     .profile = p,
+                     .size = b->row->size,
+                     .stripe = s->number,
+                     .want = slots_all(p->k)};
+  uint32_t forged = 0;
+  memcpy(u.units, s->units, sizeof u.units);
+  int err = unseal_stripe(&u, s->have, &forged);
+  if (err == ERR_CORRUPT) {
+    stripe_load(b, s, true);
+    err = unseal_stripe(&u, s->have, &forged);
   }
+  size_t plain = s->coded_len - SEAL_TAG_LEN;
+  uint8_t *front = b->reader->stripe;
+  for (size_t i = 1; i < p->k; i++) memmove(front + i * plain, front + i * s->coded_len, plain);
+  rescue_chunks_blame(&b->chunks, forged);
+  return err == ERR_CORRUPT ? rescue_lose(b->reader, "its data fail authentication") : err;
+}
+
+/* Leaves the stripe's plain bytes at the front of the reader's buffer. */
+static int stripe_rebuild(struct blob *b, struct stripe *s) {
+  struct rescue_reader *r = b->reader;
+  stripe_load(b, s, false);
+  if (!codec_decodable(r->codec, s->have)) {
+    snprintf(r->why, sizeof r->why,
+             "only %u of %u chunks are intact at byte %" PRIu64 ", and any %u would do",
+             slots_count(s->have), profile_n(&b->row->profile), s->offset, codec_d(r->codec));
+    return ERR_UNAVAILABLE;
+  }
+  if (b->row->sealed) return stripe_unseal(b, s);
+  uint32_t lost = slots_all(b->row->profile.k) & ~s->have;
+  int err = lost ? codec_decode(r->codec, s->have, lost, s->units, s->coded_len) : 0;
+  if (b->cipher.evp) cipher_apply(&b->cipher, s->offset, r->stripe, s->len);
   return err;
 }
 
-static int manifest_sink(void *arg, struct slice bytes) {
-  struct byte_writer *w = arg;
-  put_bytes(w, bytes);
-  return w->failed ? -ENOMEM : 0;
+static void blob_close(struct blob *b) {
+  rescue_chunks_close(&b->chunks);
+  cipher_end(&b->cipher);
+  seal_end(&b->seal);
 }
 
-static int part_found(void *arg, const struct rescue_version *v) {
-  struct row *part = arg;
-  if (id128_eq(&v->row.data_id, &part->data_id))
-    memcpy(part->digests, v->row.digests, sizeof part->digests);
-  return 0;
-}
-
-/* The manifest says enough to read a part. The part's own row, if it survives, adds the digests. */
-static int part_row(struct rescue_reader *r, const struct rescue_version *v,
-                    const struct upload_part *part, struct row *row) {
-  struct id128 space = space_uuid(&v->bucket, SPACE_PARTS),
-               upload = upload_of_data(&v->row.data_id);
-  uint8_t key[PART_KEY_LEN];
-  *row = (struct row){
-      .kind = ROW_PUT, .data_id = part->data_id, .profile = v->row.profile, .size = part->size};
-  if (part->number > PART_NUMBER_MAX) return 0;
-  part_key(placement_partition(&v->bucket, v->key), &upload, part->number, key);
-  return rescue_versions_walk(r->drives, &space, slice_of(key, sizeof key), part_found, row);
-}
-
-int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
-                       const uint8_t *cipher_key, rescue_sink sink, void *arg) {
-  const struct row *row = &v->row;
-  if (!row->manifest_len) return blob_read(r, row, cipher_key, sink, arg);
-  _cleanup_(byte_writer_free) struct byte_writer manifest = {.max = MANIFEST_BYTES_MAX};
-  struct upload_part *parts = NULL;
-  unsigned count = 0, i;
-  int err = blob_read(r, row, NULL, manifest_sink, &manifest);
-  if (err == 0)
-    err = manifest_decode(slice_of(manifest.data, manifest.len), row->size, &parts, &count);
-  if (err == ERR_CORRUPT || err == ERR_UNAVAILABLE)
-    return reader_lose(r, "the list of its parts cannot be rebuilt");
-  for (i = 0; i < count && err == 0; i++) {
-    struct row part;
-    err = part_row(r, v, &parts[i], &part);
-    if (err == 0) err = blob_read(r, &part, cipher_key, sink, arg);
+int rescue_blob_read(struct rescue_reader *r, const struct row *row, const struct object_key *key,
+                     unsigned part, rescue_sink sink, void *arg) {
+  _cleanup_(blob_close) struct blob b = {.reader = r, .row = row};
+  const struct profile *p = &row->profile;
+  struct seal_blob place = {row->data_id, part, p->k, p->unit_bytes};
+  assert(key || !row->sealed);
+  if (!row_has_data(row)) return 0;
+  int err = reader_prepare(r, p);
+  if (err == 0) err = rescue_chunks_open(&b.chunks, r->drives, r->catalog, &row->data_id);
+  if (err == 0 && key)
+    err = row->sealed ? seal_begin(&b.seal, key->bytes, &place)
+                      : cipher_begin(&b.cipher, key->bytes, &row->data_id);
+  if (err < 0) return err;
+  b.geometry = row_geometry(row);
+  rescue_chunks_check(&b.chunks, row, r->stripe);
+  uint64_t size = row->sealed ? row->size : b.geometry.size;
+  uint64_t full = row->sealed ? stripe_sealed_bytes(p) : stripe_data_bytes(p);
+  for (struct stripe s = {0}; s.offset < size && err == 0; s.number++, s.offset += s.len) {
+    s.len = MIN(full, size - s.offset);
+    err = stripe_rebuild(&b, &s);
+    if (err == 0) err = sink(arg, slice_of(r->stripe, s.len));
   }
-  size_t len = strlen(r->why);
-  if (err == ERR_UNAVAILABLE)
-    snprintf(r->why + len, sizeof r->why - len, " (in part %u)", parts[i - 1].number);
-  free(parts);
   return err;
 }

@@ -6,8 +6,8 @@
 #ifndef KOFN_STORAGE_RESCUE_BLOB_H
 #define KOFN_STORAGE_RESCUE_BLOB_H
 
+#include "storage/object/object.h"
 #include "storage/rescue/chunks.h"
-#include "storage/rescue/versions.h"
 
 /* The caller zeroes a reader, sets the first two members, and closes it. */
 struct rescue_reader {
@@ -20,11 +20,14 @@ struct rescue_reader {
 
 typedef int (*rescue_sink)(void *arg, struct slice bytes);
 
-/* Sends the bytes of a version to the sink, part after part if it has parts.
- * `cipher_key` is NULL for data in clear. ERR_UNAVAILABLE means that this object is lost. Any other
- * error comes from the sink or the machine. */
-_must_check_ int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
-                                    const uint8_t *cipher_key, rescue_sink sink, void *arg);
+/* Sends the plain bytes of the row's blob to the sink. `key` is NULL for data in clear, and `part`
+ * is 0 unless the blob is a part. ERR_UNAVAILABLE means that this blob is lost. Any other error
+ * comes from the sink or the machine. */
+_must_check_ int rescue_blob_read(struct rescue_reader *r, const struct row *row,
+                                  const struct object_key *key, unsigned part, rescue_sink sink,
+                                  void *arg);
+/* Sets the reason and returns ERR_UNAVAILABLE. */
+int rescue_lose(struct rescue_reader *r, const char *why);
 void rescue_reader_close(struct rescue_reader *r);
 
 #endif

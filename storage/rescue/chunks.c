@@ -175,9 +175,9 @@ bool rescue_chunks_read(struct rescue_chunks *chunks, unsigned index, uint64_t u
   return false;
 }
 
-void rescue_chunks_blame(struct rescue_chunks *chunks, unsigned index) {
+void rescue_chunks_blame(struct rescue_chunks *chunks, uint32_t slots) {
   for (struct rescue_chunk *c = chunks->all; c < chunks->all + chunks->count; c++)
-    if (c->info.index == index) chunk_blame(c);
+    if (c->info.crcs && slots >> c->info.index & 1) chunk_blame(c);
 }
 
 /* Reads bucket and key from a trailer that chunk_file_open has verified. */

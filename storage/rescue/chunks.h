@@ -36,8 +36,8 @@ void rescue_chunks_close(struct rescue_chunks *chunks);
 void rescue_chunks_check(struct rescue_chunks *chunks, const struct row *row, uint8_t *unit);
 /* Reads a unit from any copy of chunk `index`. Returns false if none has the right CRC. */
 bool rescue_chunks_read(struct rescue_chunks *chunks, unsigned index, uint64_t unit, uint8_t *out);
-/* Counts chunk `index` as damaged, for a reason that its CRCs do not show. */
-void rescue_chunks_blame(struct rescue_chunks *chunks, unsigned index);
+/* Counts the chunks of these slots as damaged, for a reason that their CRCs do not show. */
+void rescue_chunks_blame(struct rescue_chunks *chunks, uint32_t slots);
 /* Returns false if no chunk has a sound trailer. */
 bool rescue_chunks_describe(const struct rescue_chunks *chunks, struct rescue_leftover *ret);
 
