@@ -24,6 +24,7 @@ import time
 from collections.abc import Sequence
 from typing import Any, Self, TypeVar
 
+import https
 import lists
 import page
 import peer_tls
@@ -42,6 +43,7 @@ CONNECTIONS = [1, 16, 64]
 QUICK = [(4 * KIB, 16), (4 * KIB, 64), (64 * KIB, 16), (MIB, 16), (64 * MIB, 16)]
 # These parts start their own subjects. Each takes the Bench and returns a page.Table.
 MODULES = {
+    "https": https.measure,
     "peer-tls": peer_tls.measure,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", *MODULES]
@@ -60,7 +62,7 @@ class Load:
 
     def __init__(self, tool: pathlib.Path, subject: Subject, method: str, size: int, connections: int, seconds: int,
                  prefix: str, keys: int, rate: int | None = None, once: bool = False,
-                 urls: list[str] | None = None) -> None:
+                 urls: list[str] | None = None, reconnect: bool = False) -> None:
         self.command = [str(tool), "--method", method, "--size", str(size), "--connections", str(connections),
                         "--seconds", str(seconds), "--keys", str(keys), "--bytes", str(STEP_BYTES_MAX)]
         for url in urls or subject.urls():
@@ -69,6 +71,8 @@ class Load:
             self.command += ["--user", subject.user]
         if rate:
             self.command += ["--rate", str(rate)]
+        if reconnect:
+            self.command.append("--reconnect")
         if once:
             self.command.append("--once")
 
@@ -378,7 +382,7 @@ def machine(directory: pathlib.Path) -> Figures:
 
 def compile_tool(path: pathlib.Path) -> None:
     subprocess.run(["cc", "-O2", "-std=gnu11", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-pthread", "-o", str(path),
-                    str(HERE / "kofn-load.c")], check=True)
+                    f"-I{HERE.parents[1]}", str(HERE / "kofn-load.c"), "-lssl", "-lcrypto"], check=True)
 
 
 def main() -> int:

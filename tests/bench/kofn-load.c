@@ -7,7 +7,7 @@
  * read and drop what comes. An answer that is not 2xx, a broken connection and a body of another
  * length than --size are errors: they are counted, and never part of a figure. With --rate each
  * connection moves at most so many bytes a second: a slow client. Several --url: hosts of a cluster
- * that take the connections in turn. */
+ * that take the connections in turn. With --reconnect each request has a new connection. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>
@@ -27,6 +27,8 @@
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "tests/bench/load_tls.h"
 
 #define CONNECTIONS_MAX 4096
 #define ADDRESSES_MAX 16
@@ -64,7 +66,8 @@ struct options {
   uint64_t size, bytes_max, keys, rate;
   double seconds;
   unsigned connections, threads;
-  bool each_key_once;
+  bool each_key_once, reconnect;
+  SSL_CTX *tls; /* NULL: plain HTTP */
 };
 
 enum conn_state { CONN_SENDING, CONN_HEAD, CONN_BODY };
@@ -73,6 +76,7 @@ struct conn {
   struct load_thread *thread;
   const struct sockaddr_in *address;
   int fd;
+  SSL *ssl;
   enum conn_state state;
   uint32_t events;
   bool busy;
@@ -174,10 +178,14 @@ static void conn_open(struct conn *c) {
   if (connect(c->fd, (const struct sockaddr *)c->address, sizeof *c->address) != 0)
     die("connect", strerror(errno));
   setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+  c->ssl = opt->tls ? load_tls_open(opt->tls, c->fd) : NULL;
+  if (opt->tls && !c->ssl) die("TLS", "no session");
   c->events = 0;
 }
 
 static void conn_close(struct conn *c) {
+  SSL_free(c->ssl);
+  c->ssl = NULL;
   if (c->fd >= 0) close(c->fd);
   c->fd = -1;
   c->events = 0;
@@ -236,7 +244,7 @@ static void conn_finished(struct conn *c) {
   uint64_t last = last_done_us;
   while (last < now && !atomic_compare_exchange_weak(&last_done_us, &last, now)) {
   }
-  if (c->close_after) {
+  if (c->close_after || t->opt->reconnect) {
     t->reconnects++;
     conn_close(c);
   }
@@ -259,8 +267,12 @@ static void conn_send(struct conn *c) {
     struct iovec iov[2] = {{c->head + c->head_sent, head},
                            {(void *)(uintptr_t)(t->pattern + offset % IO_BYTES), body}};
     struct msghdr msg = {.msg_iov = iov, .msg_iovlen = body ? 2 : 1};
-    ssize_t n = sendmsg(c->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    ssize_t n = c->ssl ? load_tls_send(c->ssl, iov[head ? 0 : 1])
+                       : sendmsg(c->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR)) {
+      if (c->ssl) conn_watch(c, SSL_want_read(c->ssl) ? EPOLLIN : EPOLLOUT);
+      return;
+    }
     if (n < 0) {
       conn_failed(c, strerror(errno));
       return;
@@ -330,7 +342,7 @@ static void conn_receive(struct conn *c) {
       conn_watch(c, EPOLLRDHUP);
       return;
     }
-    ssize_t n = recv(c->fd, at, room, MSG_DONTWAIT);
+    ssize_t n = c->ssl ? load_tls_recv(c->ssl, at, room) : recv(c->fd, at, room, MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (n <= 0) {
       conn_failed(c, n < 0 ? strerror(errno) : "the connection was closed");
@@ -357,7 +369,7 @@ static void conn_receive(struct conn *c) {
 
 static void conn_event(struct conn *c, uint32_t events) {
   if (c->fd < 0) return;
-  if (c->state == CONN_SENDING && (events & EPOLLOUT))
+  if (c->state == CONN_SENDING && (events & (EPOLLOUT | EPOLLIN)))
     conn_send(c);
   else if (c->state != CONN_SENDING && (events & (EPOLLIN | EPOLLRDHUP)) && c->allowance > 0)
     conn_receive(c);
@@ -449,9 +461,13 @@ static void parse_url(struct options *opt, const char *url) {
   unsigned port;
   int at = 0;
   /* NOLINTNEXTLINE(cert-err34-c): five digits cannot overflow. */
-  if (sscanf(url, "http://%63[0-9.]:%5u%n", host, &port, &at) != 2 || port > UINT16_MAX ||
+  if (sscanf(url, "%*[htps]://%63[0-9.]:%5u%n", host, &port, &at) != 2 || port > UINT16_MAX ||
       strlen(url + at) >= sizeof opt->path || url[at] != '/')
-    die(url, "is not http://IPV4:PORT/PATH");
+    die(url, "is not http[s]://IPV4:PORT/PATH");
+  if (strncmp(url, "https:", 6) == 0 && !opt->tls) {
+    opt->tls = load_tls_context();
+    if (!opt->tls) die("TLS", "no context");
+  }
   if (opt->address_count == ADDRESSES_MAX) die(url, "is one address too many");
   snprintf(opt->path, sizeof opt->path, "%s", url + at);
   struct sockaddr_in *a = &opt->addresses[opt->address_count++];
@@ -479,7 +495,8 @@ static void parse(struct options *opt, int argc, char **argv) {
       {"url", 1, NULL, 'u'},     {"method", 1, NULL, 'm'},      {"size", 1, NULL, 's'},
       {"bytes", 1, NULL, 'b'},   {"connections", 1, NULL, 'c'}, {"threads", 1, NULL, 't'},
       {"seconds", 1, NULL, 'S'}, {"keys", 1, NULL, 'k'},        {"user", 1, NULL, 'U'},
-      {"rate", 1, NULL, 'r'},    {"once", 0, NULL, 'o'},        {NULL, 0, NULL, 0}};
+      {"rate", 1, NULL, 'r'},    {"once", 0, NULL, 'o'},        {"reconnect", 0, NULL, 'R'},
+      {NULL, 0, NULL, 0}};
   *opt = (struct options){.method = "GET",
                           .size = 4096,
                           .bytes_max = LOAD_BYTES_MAX,
@@ -501,10 +518,12 @@ static void parse(struct options *opt, int argc, char **argv) {
     if (o == 'r') opt->rate = parse_number("rate", optarg, 1000, UINT32_MAX);
     if (o == 'U') parse_basic(opt, optarg);
     if (o == 'o') opt->each_key_once = true;
+    if (o == 'R') opt->reconnect = true;
     if (o == '?') exit(2);
   }
   opt->is_put = strcmp(opt->method, "PUT") == 0;
   if (!opt->path[0]) die("--url", "is needed");
+  if (opt->tls && opt->rate) die("--rate", "works with http:// alone");
   if (optind != argc) die(argv[optind], "what is this?");
   if (!opt->is_put && strcmp(opt->method, "GET") != 0 && strcmp(opt->method, "DELETE") != 0)
     die(opt->method, "is none of GET, PUT, DELETE");

@@ -28,7 +28,7 @@ http {{
   client_body_temp_path {dir}/tmp; proxy_temp_path {dir}/tmp-p; fastcgi_temp_path {dir}/tmp-f;
   uwsgi_temp_path {dir}/tmp-u; scgi_temp_path {dir}/tmp-s;
   server {{
-    listen 127.0.0.1:{port} reuseport;
+    listen 127.0.0.1:{port} reuseport{tls};
     root {dir}/files;
     dav_methods PUT DELETE; create_full_put_path on;
   }}
@@ -94,8 +94,12 @@ class MemoryPeak:
 class Nginx:
     name, words, user = "nginx", "nginx: static files, WebDAV PUT; nothing is synced", None
 
-    def __init__(self, directory: pathlib.Path) -> None:
-        self.dir = pathlib.Path(directory) / "nginx"
+    def __init__(self, directory: pathlib.Path, cert_and_key: tuple[pathlib.Path, pathlib.Path] | None = None) -> None:
+        self.tls = ""
+        if cert_and_key:
+            self.name = "nginx-tls"
+            self.tls = " ssl; ssl_protocols TLSv1.3; ssl_certificate {}; ssl_certificate_key {}".format(*cert_and_key)
+        self.dir = pathlib.Path(directory) / self.name
         self.port = clusters.free_ports(1)[0]
         self.process: subprocess.Popen[bytes] | None = None
 
@@ -103,7 +107,8 @@ class Nginx:
         (self.dir / "files" / BUCKET).mkdir(parents=True)
         user = "user root;" if os.geteuid() == 0 else ""
         conf = self.dir / "nginx.conf"
-        conf.write_text(NGINX_CONF.format(dir=self.dir, port=self.port, workers=os.cpu_count(), user=user))
+        conf.write_text(NGINX_CONF.format(dir=self.dir, port=self.port, workers=os.cpu_count(), user=user,
+                                          tls=self.tls))
         binary = shutil.which("nginx") or "/usr/sbin/nginx"
         self.process = subprocess.Popen([binary, "-c", str(conf), "-e", str(self.dir / "error.log")],
                                         stdin=subprocess.DEVNULL, start_new_session=True)
@@ -118,7 +123,7 @@ class Nginx:
         return [self.process.pid] + [int(p) for p in children.split()]
 
     def urls(self) -> list[str]:
-        return [f"http://127.0.0.1:{self.port}/{BUCKET}/"]
+        return [f"{'https' if self.tls else 'http'}://127.0.0.1:{self.port}/{BUCKET}/"]
 
     def stop(self) -> None:
         if self.process and self.process.poll() is None:
@@ -130,10 +135,10 @@ class Kofn:
     """A cluster. `gone` drives are taken away by lose(): those of a single host by moving them, else whole hosts."""
 
     def __init__(self, directory: pathlib.Path, binary: pathlib.Path, name: str, words: str, hosts: int, drives: int,
-                 pool: str, settings: str = "") -> None:
+                 pool: str, settings: str = "", tls: bool = False) -> None:
         self.name, self.words, self.pool = name, words, pool
         # Drives of this machine share one disk: a short trash delay keeps overwritten objects from filling it.
-        self.cluster = clusters.Cluster(pathlib.Path(directory) / name, hosts, drives, pool, binary=binary,
+        self.cluster = clusters.Cluster(pathlib.Path(directory) / name, hosts, drives, pool, binary=binary, tls=tls,
                                         settings=f"trash_delay: 1s\n{settings}")
         self.user = f"{self.cluster.access_key}:{self.cluster.secret_key}"
         self.lost: set[str] = set()
@@ -181,10 +186,10 @@ LAYOUTS = {
 }
 
 
-def kofn(directory: pathlib.Path, binary: pathlib.Path, layout: str, suffix: str = "") -> Kofn:
+def kofn(directory: pathlib.Path, binary: pathlib.Path, layout: str, suffix: str = "", tls: bool = False) -> Kofn:
     words, hosts, drives, pool = LAYOUTS[layout]
     name = layout + (f"-{suffix}" if suffix else "")
-    return Kofn(directory, binary, name, words + (f", {suffix}" if suffix else ""), hosts, drives, pool)
+    return Kofn(directory, binary, name, words + (f", {suffix}" if suffix else ""), hosts, drives, pool, tls=tls)
 
 
 def losses(pool: str) -> tuple[int, int]:
