@@ -50,6 +50,7 @@ kofn_fuzz(rows storage)
 kofn_fuzz(placement storage)
 kofn_fuzz(keys storage)
 kofn_fuzz(drive_files storage)
+kofn_fuzz(rescue_index storage)
 kofn_fuzz(state_json storage)
 kofn_fuzz(config config)
 

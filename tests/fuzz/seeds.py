@@ -10,6 +10,7 @@ import os
 import struct
 import sys
 
+import seeds_rescue
 import seeds_storage as storage
 
 # ---- HTTP ----
@@ -558,6 +559,7 @@ SEEDS = {
     "placement": storage.placement_seeds,
     "keys": storage.keys_seeds,
     "drive_files": storage.drive_seeds,
+    "rescue_index": seeds_rescue.index_seeds,
     "state_json": storage.state_seeds,
     "config": config_seeds,
 }
