@@ -246,6 +246,17 @@ static bool listeners_clash(const char *a, const char *b) {
   return strcmp(names[0], names[1]) == 0;
 }
 
+static int check_tls_pairs(struct raw *raw, const struct config *s) {
+  for (unsigned i = 0; i < s->server.tls_count; i++) {
+    const char *file = s->server.tls[i].cert_file;
+    for (unsigned j = 0; j < i; j++) {
+      if (strcmp(file, s->server.tls[j].cert_file) == 0)
+        return refuse_taken(raw, SECTION_TLS, i, j, "cert_file", file);
+    }
+  }
+  return 0;
+}
+
 static int check_tls_listen(struct raw *raw, const struct config *s) {
   const char *const others[][2] = {{"s3_listen", s->server.s3_listen},
                                    {"admin_listen", s->server.admin_listen},
@@ -270,6 +281,7 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = fill_self(raw, s);
   if (err == 0) err = fill_peer_listen(raw, s);
   if (err == 0) err = check_secret(raw, s);
+  if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);
   return err;
 }
