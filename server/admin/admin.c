@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "codec/xor/blocks.h"
+#include "server/admin/gate.h"
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
 #include "server/admin/users.h"
@@ -183,7 +184,7 @@ static void admin_handle(void *arg, struct http_request *req) {
     path_known = true;
     bool head = req->method == HTTP_M_HEAD && admin_routes[i].method == HTTP_M_GET;
     if (req->method != admin_routes[i].method && !head) continue;
-    admin_routes[i].run(w, req);
+    admin_gate(w, req, admin_routes[i].run);
     return;
   }
   admin_answer_words(req, path_known ? 405 : 404,

@@ -8,7 +8,7 @@
  *   GET /admin/v1/where?bucket=B&key=K  the slots, drives and chunk states of a key
  *   PUT /admin/v1/xor-kernel            selects the kernel that the body names
  *
- * users.c lists the routes for users and access keys. */
+ * users.c lists the routes for users and access keys, and gate.h says who may ask. */
 #ifndef KOFN_SERVER_ADMIN_ADMIN_H
 #define KOFN_SERVER_ADMIN_ADMIN_H
 

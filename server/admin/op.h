@@ -28,6 +28,9 @@ bool admin_drive_up(const struct worker *w, unsigned drive);
 /* How many drives of the worst partition of a pool are in sight. */
 unsigned admin_pool_up(const struct worker *w, unsigned pool);
 
+json_t *admin_tls_status(struct worker *w);
+void admin_tls_metrics(struct worker *w, struct byte_writer *out);
+
 void admin_status(struct worker *w, struct http_request *req);
 void admin_metrics(struct worker *w, struct http_request *req);
 void admin_heal(struct worker *w, struct http_request *req);

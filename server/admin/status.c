@@ -74,5 +74,6 @@ void admin_status(struct worker *w, struct http_request *req) {
                 (int)w->objects.placement->epoch, "xor_kernel", xor_kernel_name(),
                 "xor_kernel_large", xor_kernel_large_name(), "drives_share_disk",
                 (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
+  json_object_set_new(doc, "certificates", admin_tls_status(w));
   admin_answer_json(req, 200, doc);
 }

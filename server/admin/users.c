@@ -7,21 +7,18 @@
  *   PUT    /admin/v1/keys?access_key=K     {"enabled": true|false}
  *   DELETE /admin/v1/keys?access_key=K
  *
- * A change reads the document, changes it and writes it where it is still what was read. Only
- * processes of the service's own user, or root's, on this machine are listened to; a page in a
- * browser (Origin) never. A secret is answered once, by the POST that made it. */
+ * A change reads the document, changes it and writes it where it is still what was read.
+ * A secret is answered once, by the POST that made it. */
 #include "server/admin/users.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "codec/sum/digest.h"
 #include "server/access/users.h"
 #include "server/access/users_root.h"
 #include "server/admin/op.h"
-#include "server/http/local_user.h"
 #include "storage/object/doc/doc.h"
 
 enum change { CHANGE_CREATE, CHANGE_ENABLED, CHANGE_REMOVE };
@@ -39,17 +36,6 @@ struct account_op {
   struct user_record user;
   struct key_record key;
 };
-
-bool admin_users_allowed(struct http_request *req) {
-  int uid = http_peer_uid(req);
-  bool allowed = uid == 0 || (uid >= 0 && (uid_t)uid == geteuid());
-  if (allowed && !http_header_find(req, "origin").data) return true;
-  http_close_after(req);
-  admin_answer_words(req, 403,
-                     "users and keys are managed from this machine, by the user that kofn runs as "
-                     "or by root");
-  return false;
-}
 
 static void account_free(struct account_op *op) {
   json_decref(op->in);
@@ -329,7 +315,6 @@ static bool account_named(struct account_op *op) {
 }
 
 void admin_account(struct worker *w, struct http_request *req, bool is_key) {
-  if (!admin_users_allowed(req)) return;
   struct account_op *op = calloc(1, sizeof *op);
   if (!op) {
     admin_answer_words(req, 503, "out of memory");

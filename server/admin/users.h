@@ -11,8 +11,4 @@ void admin_account(struct worker *w, struct http_request *req, bool is_key);
 /* GET of the users, or of the keys (of one user: ?user=NAME). Never with a secret. */
 void admin_accounts(struct worker *w, struct http_request *req, bool keys);
 
-/* Answers 403 and returns false where the request does not come from a process of the service's own
- * user, or root's, on this machine. */
-bool admin_users_allowed(struct http_request *req);
-
 #endif

@@ -1,6 +1,5 @@
 /* admin.c: `kofn status`, `kofn ready`, `kofn heal list`, `kofn where`: ask a host's admin port
  * and say the answer in words. */
-#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,51 +7,9 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "server/cmd/cmd.h"
-#include "server/http/client.h"
 
 #define ADMIN_DEFAULT CMD_ADMIN_DEFAULT
-#define ADMIN_REPLY_BYTES_MAX (64u << 20)
 #define ADMIN_PATH_BYTES_MAX 8192
-
-bool cmd_address_ok(const char *command, const char *address) {
-  char host[256];
-  uint16_t port;
-  if (config_parse_address(address, host, &port) == 0 && port != 0) return true;
-  cmd_misused(command, "`%s` is not an admin address such as " ADMIN_DEFAULT, address);
-  return false;
-}
-
-int cmd_ask(const char *address, const char *method, const char *path, const char *body,
-            json_t **ret_doc) {
-  struct http_address to;
-  struct http_client *client = NULL;
-  int err = http_address_parse(address, &to);
-  if (err == 0) client = http_client_new(&to, NULL);
-  if (err == 0) err = client ? http_client_connect(client) : -ENOMEM;
-  if (err < 0) {
-    fprintf(stderr, "kofn: cannot reach the admin port at %s: %s\n", address, err_words(err));
-    http_client_free(client);
-    return err;
-  }
-  struct byte_writer answer = {.max = ADMIN_REPLY_BYTES_MAX};
-  struct http_call call = {.method = method, .path = path, .headers = "", .answer = &answer};
-  if (body) {
-    call.headers = "Content-Type: application/json\r\n";
-    call.body = slice_str(body);
-    call.length = call.body.len;
-  }
-  int status = http_client_call(client, &call);
-  if (status == ERR_INVALID)
-    fprintf(stderr, "kofn: %s does not answer as an admin port does\n", address);
-  else if (status < 0)
-    fprintf(stderr, "kofn: no answer from %s: %s\n", address, err_words(status));
-  else
-    *ret_doc = json_loadb((const char *)answer.data, answer.len, 0, NULL);
-  if (answer.data) explicit_bzero(answer.data, answer.len); /* It may hold a secret key. */
-  byte_writer_free(&answer);
-  http_client_free(client);
-  return status;
-}
 
 /* GET `path`; the JSON document is the caller's. Prints what went wrong. */
 static json_t *admin_get(const char *address, const char *path) {
@@ -97,6 +54,18 @@ static void status_pool(const json_t *p) {
   printf("                  the whole layout: %s\n", text_of(p, "whole_layout"));
 }
 
+static void status_certificates(const json_t *doc) {
+  size_t i;
+  json_t *c;
+  json_array_foreach(json_object_get(doc, "certificates"), i, c) {
+    printf("certificate %s: %lld days left, until %s\n", text_of(c, "file"),
+           MAX(number_of(c, "days_left"), 0), text_of(c, "not_after"));
+    if (text_of(c, "warning")[0]) printf("  WARNING: %s\n", text_of(c, "warning"));
+    if (text_of(c, "refusal")[0])
+      printf("  WARNING: the new files are refused: %s\n", text_of(c, "refusal"));
+  }
+}
+
 static void status_print(const json_t *doc) {
   size_t i, j;
   json_t *host, *drive, *pool;
@@ -126,6 +95,7 @@ static void status_print(const json_t *doc) {
         json_array_size(json_object_get(doc, "hosts")) == 1 ? "; this host survives no disk loss"
                                                             : "");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) status_pool(pool);
+  status_certificates(doc);
 }
 
 /* Takes --json out of argv; the rest is counted. */

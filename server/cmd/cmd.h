@@ -33,7 +33,13 @@ int cmd_cert(int argc, char **argv);
 extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
 extern const char cmd_rescue_help[];
 
-#define CMD_ADMIN_DEFAULT "127.0.0.1:9002"
+/* A command whose help has "[ADMIN]" asks an admin port. main adds cmd_admin_help to its help, and
+ * has --host and --cacert taken out of its arguments. false follows a printed usage error. */
+_must_check_ bool cmd_admin_options(int *argc, char **argv);
+extern const char cmd_admin_help[];
+/* Returns the address to ask when ADMIN is not given: that of --host, or this machine's. */
+const char *cmd_admin_default(void);
+#define CMD_ADMIN_DEFAULT cmd_admin_default()
 
 /* Checks the form of an address. For a malformed one it prints a usage error and returns false. */
 bool cmd_address_ok(const char *command, const char *address);

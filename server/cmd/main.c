@@ -6,6 +6,15 @@
 
 static const struct cmd cmds[];
 
+static bool asks_admin(const struct cmd *c) {
+  return strstr(c->help, "[ADMIN]") != NULL;
+}
+
+static void print_help(const struct cmd *c) {
+  fputs(c->help, stdout);
+  if (asks_admin(c)) fputs(cmd_admin_help, stdout);
+}
+
 static int cmd_version(int argc, char **argv) {
   printf("kofn %s\n", KOFN_VERSION);
   return CMD_OK;
@@ -23,7 +32,7 @@ static int cmd_help(int argc, char **argv) {
   }
   for (const struct cmd *c = cmds; c->name; c++) {
     if (strcmp(c->name, argv[1]) != 0) continue;
-    fputs(c->help, stdout);
+    print_help(c);
     return CMD_OK;
   }
   return cmd_misused("help", "there is no command `%s`", argv[1]);
@@ -135,10 +144,12 @@ int main(int argc, char **argv) {
   for (const struct cmd *c = cmds; c->name; c++) {
     if (strcmp(c->name, name) != 0) continue;
     if (argc == 3 && (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0)) {
-      fputs(c->help, stdout);
+      print_help(c);
       return CMD_OK;
     }
-    return c->run(argc - 1, argv + 1);
+    int count = argc - 1;
+    if (asks_admin(c) && !cmd_admin_options(&count, argv + 1)) return CMD_REFUSED;
+    return c->run(count, argv + 1);
   }
   fprintf(stderr, "kofn: there is no command `%s`\n`kofn help` lists them.\n", argv[1]);
   return CMD_REFUSED;

@@ -4,6 +4,8 @@
  * memory, never beyond the body (or the chunk): those bytes are not copied. What arrived together
  * with the head, and short chunks, are copied once from the connection's input. */
 #include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
 
 #include "server/http/conn.h"
 
@@ -86,7 +88,11 @@ bool http_body_fill(struct http_conn *conn) {
   struct http_exchange *ex = conn->ex;
   struct http_read *r = &ex->read;
   if (!r->active || r->done) return false;
-  if (ex->body_err == 0 && !http_body_over(ex)) {
+  if (ex->put_back.data) {
+    r->got = MIN(r->len, ex->put_back.len - ex->put_back.at);
+    memcpy(r->dst, ex->put_back.data + ex->put_back.at, r->got);
+    ex->put_back.at += r->got;
+  } else if (ex->body_err == 0 && !http_body_over(ex)) {
     size_t n;
     int err = body_take(conn, r->dst + r->got, r->len - r->got, &n);
     r->got += n;
@@ -95,6 +101,17 @@ bool http_body_fill(struct http_conn *conn) {
   if (ex->body_err < 0) r->err = ex->body_err;
   r->done = r->err < 0 || r->got == r->len || http_body_over(ex);
   return r->done;
+}
+
+int http_body_put_back(struct http_request *req, struct slice bytes) {
+  struct http_exchange *ex = http_exchange_of(req);
+  assert(http_body_over(ex) && !ex->put_back.data);
+  if (bytes.len == 0) return 0;
+  ex->put_back.data = malloc(bytes.len);
+  if (!ex->put_back.data) return -ENOMEM;
+  memcpy(ex->put_back.data, bytes.data, bytes.len);
+  ex->put_back.len = bytes.len;
+  return 0;
 }
 
 int http_body_skip(struct http_conn *conn) {

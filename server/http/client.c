@@ -6,6 +6,8 @@
 #include <inttypes.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/time.h>
@@ -22,6 +24,9 @@
 struct http_client {
   const struct http_address *to;
   const volatile int *stop;
+  SSL_CTX *tls; /* NULL: plain HTTP */
+  SSL *ssl;
+  const char *tls_fault;
   int fd;                           /* -1 while there is no connection */
   char buffer[CLIENT_BUFFER_BYTES]; /* the request's head, then the answer */
 };
@@ -63,11 +68,15 @@ struct http_client *http_client_new(const struct http_address *to, const volatil
   if (!c) return NULL;
   c->to = to;
   c->stop = stop;
+  c->tls = NULL;
+  c->ssl = NULL;
+  c->tls_fault = NULL;
   c->fd = -1;
   return c;
 }
 
 static void disconnect(struct http_client *c) {
+  SSL_free(TAKE(c->ssl));
   if (c->fd >= 0) close(c->fd);
   c->fd = -1;
 }
@@ -75,6 +84,7 @@ static void disconnect(struct http_client *c) {
 void http_client_free(struct http_client *c) {
   if (!c) return;
   disconnect(c);
+  SSL_CTX_free(c->tls);
   explicit_bzero(c->buffer, sizeof c->buffer);
   free(c);
 }
@@ -102,14 +112,67 @@ static int connect_to(struct http_client *c, const struct sockaddr_storage *at, 
   return err;
 }
 
+int http_client_use_tls(struct http_client *c, const char *ca_file) {
+  assert(!c->tls && c->fd < 0);
+  c->tls = SSL_CTX_new(TLS_client_method());
+  if (!c->tls || !SSL_CTX_set_min_proto_version(c->tls, TLS1_2_VERSION)) return -ENOMEM;
+  SSL_CTX_set_verify(c->tls, SSL_VERIFY_PEER, NULL);
+  /* As with curl, the file may hold any certificate of the chain. */
+  X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c->tls), X509_V_FLAG_PARTIAL_CHAIN);
+  int ok = ca_file ? SSL_CTX_load_verify_file(c->tls, ca_file)
+                   : SSL_CTX_set_default_verify_paths(c->tls);
+  return ok ? 0 : ERR_INVALID;
+}
+
+const char *http_client_tls_fault(const struct http_client *c) {
+  return c->tls_fault ? c->tls_fault : "the connection ended";
+}
+
+/* Turns a result of OpenSSL into that of a system call: a count, or -1 and errno. */
+static int tls_result(struct http_client *c, int result) {
+  if (result > 0) return result;
+  const int of_socket = errno, kind = SSL_get_error(c->ssl, result);
+  c->tls_fault = ERR_reason_error_string(ERR_peek_error());
+  ERR_clear_error();
+  if (kind == SSL_ERROR_ZERO_RETURN) return 0;
+  errno = kind == SSL_ERROR_SSL || of_socket == 0 ? EPROTO : of_socket;
+  return -1;
+}
+
+static int tls_connect(struct http_client *c) {
+  char name[256];
+  uint16_t port;
+  if (config_parse_address(c->to->text, name, &port) < 0 || !name[0]) return ERR_INVALID;
+  c->ssl = SSL_new(c->tls);
+  if (!c->ssl || !SSL_set_fd(c->ssl, c->fd)) return -ENOMEM;
+  bool is_address = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(c->ssl), name);
+  if (!is_address && (!SSL_set1_host(c->ssl, name) || !SSL_set_tlsext_host_name(c->ssl, name)))
+    return ERR_INVALID;
+  int result = tls_result(c, SSL_connect(c->ssl));
+  if (result > 0) return 0;
+  long verdict = SSL_get_verify_result(c->ssl);
+  if (verdict == X509_V_OK) return result == 0 ? -EPROTO : socket_error();
+  c->tls_fault = X509_verify_cert_error_string(verdict);
+  return -EKEYREJECTED;
+}
+
 int http_client_connect(struct http_client *c) {
   int err = c->fd >= 0 ? 0 : -EHOSTUNREACH;
   for (unsigned i = 0; i < c->to->choice_count && err < 0 && err != -EINTR; i++)
     err = connect_to(c, &c->to->choices[i].at, c->to->choices[i].len);
+  if (err == 0 && c->tls && !c->ssl) err = tls_connect(c);
+  if (err < 0) disconnect(c);
   return err;
 }
 
 /* ---- one request ---- */
+
+static ssize_t send_some(struct http_client *c, struct iovec iov[2]) {
+  const struct msghdr msg = {.msg_iov = iov, .msg_iovlen = 2};
+  if (!c->ssl) return sendmsg(c->fd, &msg, MSG_NOSIGNAL);
+  if (iov->iov_len == 0) iov++;
+  return tls_result(c, SSL_write(c->ssl, iov->iov_base, (int)MIN(iov->iov_len, INT32_MAX)));
+}
 
 static int send_request(struct http_client *c, const struct http_call *call) {
   assert(call->length == 0 || call->body.len > 0);
@@ -127,8 +190,8 @@ static int send_request(struct http_client *c, const struct http_call *call) {
       iov[1].iov_base = (void *)(uintptr_t)(call->body.data + at);
       iov[1].iov_len = (size_t)MIN(call->length - body_sent, call->body.len - at);
     }
-    struct msghdr msg = {.msg_iov = iov, .msg_iovlen = ARRAY_LEN(iov)};
-    ssize_t n = sendmsg(c->fd, &msg, MSG_NOSIGNAL);
+    ssize_t n = send_some(c, iov);
+    if (n == 0) return -EPIPE;
     if (n < 0 && should_retry(c)) continue;
     if (n < 0) return socket_error();
     sent += (uint64_t)n;
@@ -139,7 +202,8 @@ static int send_request(struct http_client *c, const struct http_call *call) {
 /* Reads into the buffer at `offset`. Returns the count, 0 at the end, or an error. */
 static int receive(struct http_client *c, size_t offset, size_t cap) {
   for (;;) {
-    ssize_t n = recv(c->fd, c->buffer + offset, cap, 0);
+    ssize_t n = c->ssl ? tls_result(c, SSL_read(c->ssl, c->buffer + offset, (int)cap))
+                       : recv(c->fd, c->buffer + offset, cap, 0);
     if (n >= 0) return (int)n;
     if (!should_retry(c)) return socket_error();
   }

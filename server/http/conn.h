@@ -70,6 +70,10 @@ struct http_exchange {
   int body_err;  /* sticky: framing broken or timed out */
   struct http_read read;
   uint64_t skipped;
+  struct {
+    uint8_t *data;
+    size_t at, len;
+  } put_back;
 
   /* answer */
   struct byte_writer head_out; /* status line and headers, and the copied body of http_respond */

@@ -114,6 +114,10 @@ struct slice http_header_find(const struct http_request *req, const char *name);
 /* Returns how often a header was sent. */
 unsigned http_header_count(const struct http_request *req, const char *name);
 
+/* After the whole body was read, lets req->body yield a copy of `bytes`. One handler can so check a
+ * small body and leave it to the next. */
+_must_check_ int http_body_put_back(struct http_request *req, struct slice bytes);
+
 /* Answer headers. CR, LF and NUL in a value are replaced by spaces. Date, Server, x-amz-request-id,
  * Content-Length and Connection are added by the layer itself. */
 void http_header_add(struct http_request *req, const char *name, const char *value);

@@ -83,6 +83,8 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
 
 void http_exchange_free(struct http_server *s, struct http_exchange *ex) {
   if (!ex) return;
+  if (ex->put_back.data) explicit_bzero(ex->put_back.data, ex->put_back.len);
+  free(TAKE(ex->put_back.data));
   if (s->spare_exchange_count == HTTP_SPARE_EXCHANGES_MAX ||
       ex->head_cap + ex->head_out.cap + ex->req.out.cap > HTTP_SPARE_BYTES_MAX) {
     exchange_destroy(ex);

@@ -1,0 +1,215 @@
+/* gate.c: see gate.h.
+ *
+ *   open to this caller? -> parse Authorization -> read the body -> find the key -> judge -> run */
+#include "server/admin/gate.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "config/base/hex.h"
+#include "config/base/log_limit.h"
+#include "server/access/sigv4.h"
+#include "server/access/users.h"
+#include "server/admin/op.h"
+#include "server/http/local_user.h"
+#include "server/http/token.h"
+#include "server/throttle/throttle.h"
+
+#define WRONG_KEY "the access key or its secret is wrong"
+
+enum gate_rule { RULE_MONITOR, RULE_LOOK, RULE_MANAGE };
+
+struct gate_op {
+  struct worker *worker;
+  struct http_request *req;
+  admin_route_fn run;
+  struct users_wait wait;
+  struct slice access_key, basic_secret; /* A signed request has no secret. */
+  uint8_t basic[CONFIG_ACCESS_KEY_BYTES_MAX + CONFIG_SECRET_BYTES_MAX + 4];
+  struct sigv4 v4;
+  size_t body_len;
+  uint8_t body[ADMIN_BODY_BYTES_MAX + 1];
+};
+
+static bool only_reads(const struct http_request *req) {
+  return req->method == HTTP_M_GET || req->method == HTTP_M_HEAD;
+}
+
+static enum gate_rule rule_of(const struct http_request *req) {
+  static const struct {
+    const char *path;
+    enum gate_rule rule;
+  } special[] = {
+      {"/health/live", RULE_MONITOR},   {"/health/ready", RULE_MONITOR},
+      {"/metrics", RULE_MONITOR},       {"/admin/v1/xor-kernel", RULE_LOOK},
+      {"/admin/v1/users", RULE_MANAGE}, {"/admin/v1/keys", RULE_MANAGE},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(special); i++)
+    if (slice_eq(req->path, slice_str(special[i].path))) return special[i].rule;
+  return only_reads(req) ? RULE_LOOK : RULE_MANAGE;
+}
+
+static bool is_open(const struct config *config, const struct http_request *req) {
+  const enum gate_rule rule = rule_of(req);
+  if (rule == RULE_MANAGE) {
+    int uid = http_peer_uid(req);
+    return uid == 0 || (uid > 0 && (uid_t)uid == geteuid());
+  }
+  if (req->origin.local) return true;
+  /* The status tells more than the metrics, so it is never more open than they are. */
+  return !config->server.metrics_auth && (rule == RULE_MONITOR || config->server.tls_count == 0);
+}
+
+static bool key_suffices(const struct s3_identity *key, const struct http_request *req) {
+  if (rule_of(req) == RULE_MONITOR) return true;
+  if (!key->is_root) return false;
+  if (key->policy.kind == KEY_POLICY_READONLY) return rule_of(req) == RULE_LOOK && only_reads(req);
+  return key->policy.kind == KEY_POLICY_READWRITE;
+}
+
+static void refuse(struct http_request *req, int status, const char *words) {
+  if (status == 401) http_header_add(req, "WWW-Authenticate", "Basic realm=\"kofn admin\"");
+  if (status == 503) http_header_add(req, "Retry-After", "1");
+  http_close_after(req);
+  admin_answer_words(req, status, words);
+}
+
+/* Runs the route if `status` is 0, and refuses the request otherwise. */
+static void gate_finish(struct gate_op *op, int status, const char *words) {
+  if (status != 0)
+    refuse(op->req, status, words);
+  else if (http_body_put_back(op->req, slice_of(op->body, op->body_len)) < 0)
+    refuse(op->req, 503, "out of memory");
+  else
+    op->run(op->worker, op->req);
+  explicit_bzero(op, sizeof *op);
+  free(op);
+}
+
+static bool secret_is_proven(const struct gate_op *op, struct slice secret) {
+  uint8_t sent[SHA256_LEN], known[SHA256_LEN];
+  if (op->basic_secret.data) {
+    sha256(op->basic_secret.data, op->basic_secret.len, sent);
+    sha256(secret.data, secret.len, known);
+    return digest_equal(sent, known, SHA256_LEN);
+  }
+  char body_hash[2 * SHA256_LEN + 1];
+  const struct sigv4_request r = sigv4_request_of(op->req);
+  sha256(op->body, op->body_len, sent);
+  hex_encode(sent, SHA256_LEN, body_hash);
+  sigv4_signing_key(secret, op->v4.date, op->v4.region, known);
+  return sigv4_verify(&r, &op->v4, slice_str(body_hash), known);
+}
+
+static void gate_judge(struct gate_op *op, const struct s3_identity *key) {
+  const struct http_request *req = op->req;
+  struct throttle *throttle = op->worker->host->throttle;
+  const struct throttle_client client = {&req->origin.ip, key->access_key};
+  const uint64_t now_ms = env_now_ms(op->worker->objects.env);
+  char ip[IP_TEXT_BYTES];
+  ip_format(&req->origin.ip, ip);
+  if (!throttle_allows(throttle, THROTTLE_SIGN_INS, client, now_ms)) {
+    gate_finish(op, 503, throttle_message(THROTTLE_SIGN_INS));
+  } else if (!secret_is_proven(op, slice_str(key->secret_key))) {
+    throttle_spend(throttle, THROTTLE_SIGN_INS, client, now_ms);
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, key->access_key, "admin",
+                "wrong secret for key %s from %s", key->access_key, ip);
+    gate_finish(op, 401, WRONG_KEY);
+  } else if (!key_suffices(key, req)) {
+    gate_finish(op, 403, "this needs a key of the user root with the policy readwrite");
+  } else {
+    if (!only_reads(req))
+      log_info("admin", "%.*s %.*s with key %s from %s", (int)req->method_name.len,
+               (const char *)req->method_name.data, (int)req->path.len,
+               (const char *)req->path.data, key->access_key, ip);
+    gate_finish(op, 0, NULL);
+  }
+}
+
+static void gate_key_found(struct users_wait *wait, int err, struct s3_identity *key) {
+  struct gate_op *op = container_of(wait, struct gate_op, wait);
+  if (err == ERR_NOT_FOUND) {
+    gate_finish(op, 401, WRONG_KEY);
+  } else if (err < 0) {
+    gate_finish(op, 503, "stored keys cannot be read now; a key of the configuration still works");
+  } else {
+    gate_judge(op, key);
+    s3_identity_unref(key);
+  }
+}
+
+static void gate_body_read(void *arg, int err, size_t len) {
+  struct gate_op *op = arg;
+  if (err < 0 || len > ADMIN_BODY_BYTES_MAX) {
+    gate_finish(op, 400, err < 0 ? err_words(err) : "the body is too long");
+    return;
+  }
+  op->body_len = len;
+  op->wait = (struct users_wait){.found = gate_key_found, .stale_ok = only_reads(op->req)};
+  users_find(op->worker->users, op->access_key, &op->wait);
+}
+
+static bool take_scheme(struct slice *value, const char *scheme) {
+  size_t n = strlen(scheme);
+  if (value->len <= n || !http_slice_is(slice_of(value->data, n), scheme)) return false;
+  while (n < value->len && value->data[n] == ' ') n++;
+  *value = slice_of(value->data + n, value->len - n);
+  return true;
+}
+
+/* Returns NULL, or what is wrong with the Authorization header. */
+static const char *gate_parse(struct gate_op *op) {
+  struct slice value = http_header_find(op->req, "authorization");
+  if (take_scheme(&value, "basic ")) {
+    int len = base64_decode(value, op->basic, sizeof op->basic);
+    const uint8_t *colon = len > 0 ? memchr(op->basic, ':', (size_t)len) : NULL;
+    if (!colon) return WRONG_KEY;
+    op->access_key = slice_of(op->basic, (size_t)(colon - op->basic));
+    op->basic_secret = slice_of(colon + 1, (size_t)len - op->access_key.len - 1);
+    return NULL;
+  }
+  if (!take_scheme(&value, "aws4-hmac-sha256 "))
+    return "this needs an access key, as HTTP Basic or as a signature of version 4";
+  const struct sigv4_request r = sigv4_request_of(op->req);
+  enum sigv4_fault fault = sigv4_parse_header(&r, value, &op->v4);
+  if (fault == SIGV4_OK) fault = sigv4_time(&op->v4, env_wall_ms(op->worker->objects.env));
+  if (fault == SIGV4_SKEWED) return "the clocks of client and host differ by more than 15 minutes";
+  if (fault != SIGV4_OK) return op->v4.words ? op->v4.words : "the signature is malformed";
+  op->access_key = op->v4.access_key;
+  return NULL;
+}
+
+static void gate_ask_key(struct worker *w, struct http_request *req, admin_route_fn run) {
+  struct gate_op *op = calloc(1, sizeof *op);
+  if (!op) {
+    refuse(req, 503, "out of memory");
+    return;
+  }
+  op->worker = w;
+  op->req = req;
+  op->run = run;
+  const char *fault = gate_parse(op);
+  if (fault)
+    gate_finish(op, 401, fault);
+  else if (req->has_body)
+    req->body.ops->read(&req->body, op->body, sizeof op->body, gate_body_read, op);
+  else
+    gate_body_read(op, 0, 0);
+}
+
+void admin_gate(struct worker *w, struct http_request *req, admin_route_fn run) {
+  const bool manages = rule_of(req) == RULE_MANAGE;
+  /* A browser lends its user id and its remembered passwords to any page. */
+  if (manages && http_header_find(req, "origin").data)
+    refuse(req, 403, "a page in a browser may not manage kofn");
+  else if (is_open(w->host->config, req))
+    run(w, req);
+  else if (req->origin.secure)
+    gate_ask_key(w, req, run);
+  else if (manages)
+    refuse(req, 403,
+           "kofn is managed from this machine, by the user that kofn runs as or by root; "
+           "or over HTTPS with a key of root (--host)");
+  else
+    refuse(req, 403, "from another machine this needs HTTPS and an access key (--host)");
+}

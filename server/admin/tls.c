@@ -1,0 +1,57 @@
+/* tls.c: the certificates and handshakes of this host, for the status and the metrics. */
+#include "server/admin/op.h"
+#include "server/admin/prometheus.h"
+
+static struct tls_cert_state state_of(struct worker *w, unsigned index) {
+  struct tls_cert_state state;
+  tls_certs_state(w->host->tls->certs, index, (int64_t)(env_wall_ms(w->objects.env) / 1000),
+                  &state);
+  return state;
+}
+
+json_t *admin_tls_status(struct worker *w) {
+  const struct config *config = w->host->config;
+  json_t *list = json_array();
+  for (unsigned i = 0; i < config->server.tls_count; i++) {
+    const struct tls_cert_state s = state_of(w, i);
+    json_t *one =
+        json_pack("{s:o, s:s, s:I, s:o, s:o}", "file", admin_text(config->server.tls[i].cert_file),
+                  "not_after", s.not_after, "days_left", (json_int_t)s.days_left, "warning",
+                  admin_text(s.warning), "refusal", admin_text(s.refusal));
+    json_array_append_new(list, one);
+  }
+  return list;
+}
+
+static void metrics_certificates(struct worker *w, struct byte_writer *out) {
+  static const struct {
+    const char *name, *help;
+  } rows[] = {
+      {"kofn_tls_certificate_days_left", "Whole days until the certificate in service expires"},
+      {"kofn_tls_certificate_expiry_seconds", "When it expires, in seconds since 1970"},
+      {"kofn_tls_certificate_refused", "1 while the files are refused and the old pair is served"},
+  };
+  const struct config *config = w->host->config;
+  for (size_t row = 0; row < ARRAY_LEN(rows); row++) {
+    metric_head(out, rows[row].name, "gauge", rows[row].help);
+    for (unsigned i = 0; i < config->server.tls_count; i++) {
+      const struct tls_cert_state s = state_of(w, i);
+      const int64_t values[ARRAY_LEN(rows)] = {s.days_left, s.not_after_s, s.refusal[0] != 0};
+      metric_sample(out, rows[row].name, "file", config->server.tls[i].cert_file,
+                    (uint64_t)MAX(values[row], 0));
+    }
+  }
+}
+
+void admin_tls_metrics(struct worker *w, struct byte_writer *out) {
+  if (!w->host->tls) return;
+  const struct tls_stats *stats = &w->host->tls->stats;
+  metrics_certificates(w, out);
+  metric_head(out, "kofn_tls_handshakes_total", "counter", "Handshakes on the S3 and admin ports");
+  metric_sample(out, "kofn_tls_handshakes_total", "result", "full", stats->full);
+  metric_sample(out, "kofn_tls_handshakes_total", "result", "resumed", stats->resumed);
+  metric_sample(out, "kofn_tls_handshakes_total", "result", "failed", stats->failed);
+  metric_head(out, "kofn_tls_kernel_connections_total", "counter",
+              "Connections whose answers the kernel encrypts");
+  metric_sample(out, "kofn_tls_kernel_connections_total", NULL, NULL, stats->kernel);
+}

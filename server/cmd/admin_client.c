@@ -1,0 +1,214 @@
+/* admin_client.c: how every command reaches an admin port: the address, TLS and the signature.
+ *
+ * A request over TLS is signed if the environment has a key. The secret itself is never sent, so a
+ * mistyped hostname cannot give it away. */
+#include <errno.h>
+#include <signal.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "config/base/hex.h"
+#include "server/access/sigv4.h"
+#include "server/cmd/cmd.h"
+#include "server/http/client.h"
+
+#define ADMIN_PORT "9002"
+#define ADMIN_LOCAL "127.0.0.1:" ADMIN_PORT
+#define ADMIN_REPLY_BYTES_MAX (64u << 20)
+#define HEADERS_BYTES_MAX 1024
+#define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
+#define SIGNED_REGION "us-east-1" /* The admin port takes any. */
+
+const char cmd_admin_help[] =
+    "\nTo ask a host on another machine, in place of ADMIN:\n"
+    "--host H       NAME or NAME:PORT of its admin port (" ADMIN_PORT
+    " unless given), over TLS\n"
+    "--cacert FILE  the certificates to trust (AWS_CA_BUNDLE, or the system's, unless given)\n"
+    "A key of root comes from KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY, or else from\n"
+    "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n";
+
+static struct { const char *host, *ca_file; /* NULL: not given */ } options;
+
+struct target {
+  bool tls;
+  char address[HTTP_ADDRESS_TEXT_BYTES]; /* hostname:port */
+};
+
+/* ---- the address ---- */
+
+/* A URL says whether it wants TLS. Without a scheme, --host does and ADMIN does not. */
+static bool target_parse(const char *text, struct target *t) {
+  const bool https = strncmp(text, "https://", 8) == 0, http = strncmp(text, "http://", 7) == 0;
+  const bool port_optional = https || http || options.host;
+  char hostname[256];
+  uint16_t port;
+  t->tls = https || (options.host && !http);
+  if (https || http) text = strchr(text, '/') + 2;
+  int len = (int)strnlen(text, sizeof t->address);
+  if (len > 0 && text[len - 1] == '/') len--;
+  const char *colon = strrchr(text, ':');
+  const bool bare_v6 = text[0] != '[' && colon != strchr(text, ':');
+  const bool has_port = colon && !bare_v6 && !strchr(colon, ']');
+  if (len == 0 || (!has_port && !port_optional)) return false;
+  len = snprintf(t->address, sizeof t->address, bare_v6 ? "[%.*s]%s" : "%.*s%s", len, text,
+                 has_port ? "" : ":" ADMIN_PORT);
+  return len < (int)sizeof t->address && config_parse_address(t->address, hostname, &port) == 0 &&
+         port != 0 && (hostname[0] || !t->tls);
+}
+
+bool cmd_admin_options(int *argc, char **argv) {
+  return cmd_take_option(argc, argv, "--host", &options.host) &&
+         cmd_take_option(argc, argv, "--cacert", &options.ca_file);
+}
+
+const char *cmd_admin_default(void) {
+  return options.host ? options.host : ADMIN_LOCAL;
+}
+
+bool cmd_address_ok(const char *command, const char *address) {
+  struct target t;
+  if (options.host && address != options.host)
+    cmd_misused(command, "wants --host or the address `%s`, but not both", address);
+  else if (!target_parse(address, &t))
+    cmd_misused(command, "`%s` is not an admin address such as " ADMIN_LOCAL, address);
+  else if (options.ca_file && !t.tls)
+    cmd_misused(command, "--cacert needs --host, or an address with https://");
+  else
+    return true;
+  return false;
+}
+
+/* ---- the signature ---- */
+
+static const char *env_text(const char *name) {
+  const char *text = getenv(name);
+  return text && text[0] ? text : NULL;
+}
+
+/* Appends the headers that sign `call` to the text in `headers`. */
+static int sign_with(const char *access_key, const char *secret, const char *address,
+                     const struct http_call *call, char headers[HEADERS_BYTES_MAX]) {
+  uint8_t sum[SHA256_LEN], key[SHA256_LEN];
+  char body_hash[2 * SHA256_LEN + 1], signature[2 * SHA256_LEN + 1], scope[64];
+  struct sigv4 a = {.signed_headers = SLICE_LIT(SIGNED_HEADERS)};
+  sigv4_timestamp_format((uint64_t)time(NULL) * 1000, a.timestamp);
+  snprintf(scope, sizeof scope, "%.8s/" SIGNED_REGION "/s3/aws4_request", a.timestamp);
+  a.scope = slice_str(scope);
+  sha256(call->body.data, call->body.len, sum);
+  hex_encode(sum, sizeof sum, body_hash);
+
+  const struct http_header signed_headers[] = {
+      {SLICE_LIT("host"), slice_str(address)},
+      {SLICE_LIT("x-amz-content-sha256"), slice_str(body_hash)},
+      {SLICE_LIT("x-amz-date"), slice_str(a.timestamp)}};
+  const char *query = strchr(call->path, '?');
+  const struct sigv4_request r = {.method = slice_str(call->method),
+                                  .path = slice_of(call->path, strcspn(call->path, "?")),
+                                  .query = slice_str(query ? query + 1 : NULL),
+                                  .headers = signed_headers,
+                                  .header_count = ARRAY_LEN(signed_headers)};
+  _cleanup_(byte_writer_free) struct byte_writer canonical = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  _cleanup_(byte_writer_free) struct byte_writer to_sign = {.max = SIGV4_CANONICAL_BYTES_MAX};
+  sigv4_explain(&r, &a, slice_str(body_hash), &canonical, &to_sign);
+  if (canonical.failed || to_sign.failed) {
+    fprintf(stderr, "kofn: cannot sign the request: %s\n", err_words(-ENOMEM));
+    return -ENOMEM;
+  }
+  sigv4_signing_key(slice_str(secret), slice_of(a.timestamp, 8), SLICE_LIT(SIGNED_REGION), key);
+  hmac_sha256(slice_of(key, sizeof key), slice_of(to_sign.data, to_sign.len), sum);
+  hex_encode(sum, sizeof sum, signature);
+  size_t at = strlen(headers);
+  snprintf(headers + at, HEADERS_BYTES_MAX - at,
+           "x-amz-content-sha256: %s\r\nx-amz-date: %s\r\nAuthorization: AWS4-HMAC-SHA256 "
+           "Credential=%s/%s, SignedHeaders=" SIGNED_HEADERS ", Signature=%s\r\n",
+           body_hash, a.timestamp, access_key, scope, signature);
+  return 0;
+}
+
+/* Signs with the key of the environment, if it has one. Prints its errors. */
+static int sign(const char *address, const struct http_call *call,
+                char headers[HEADERS_BYTES_MAX]) {
+  static const char *const names[][2] = {{"KOFN_ROOT_ACCESS_KEY", "KOFN_ROOT_SECRET_KEY"},
+                                         {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"}};
+  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+    const char *access_key = env_text(names[i][0]), *secret = env_text(names[i][1]);
+    if (!access_key && !secret) continue;
+    if (!access_key || !secret)
+      fprintf(stderr, "kofn: only one of %s and %s is set\n", names[i][0], names[i][1]);
+    else if (strlen(access_key) > CONFIG_ACCESS_KEY_BYTES_MAX || strpbrk(access_key, " \t\r\n/,"))
+      fprintf(stderr, "kofn: %s does not hold an access key\n", names[i][0]);
+    else
+      return sign_with(access_key, secret, address, call, headers);
+    return ERR_INVALID;
+  }
+  return 0;
+}
+
+/* ---- the request ---- */
+
+/* Prints its errors. The caller frees *client also after one. */
+static int target_connect(const struct target *t, struct http_address *to,
+                          struct http_client **client) {
+  int err = http_address_parse(t->address, to);
+  if (err == 0) *client = http_client_new(to, NULL);
+  if (err == 0 && !*client) err = -ENOMEM;
+  if (err == 0 && t->tls) {
+    const char *ca_file = options.ca_file ? options.ca_file : env_text("AWS_CA_BUNDLE");
+    err = ca_file && access(ca_file, R_OK) < 0 ? -errno : http_client_use_tls(*client, ca_file);
+    if (err < 0) {
+      fprintf(stderr, "kofn: %s: %s\n", ca_file ? ca_file : "the system's trust store",
+              err == ERR_INVALID ? "holds no certificate in PEM form" : err_words(err));
+      return err;
+    }
+  }
+  if (err == 0) err = http_client_connect(*client);
+  if (err == -EKEYREJECTED)
+    fprintf(stderr, "kofn: the certificate of %s is not trusted: %s (see --cacert)\n", t->address,
+            http_client_tls_fault(*client));
+  else if (err == -EPROTO)
+    fprintf(stderr, "kofn: no TLS with %s: %s (does that host have server.tls?)\n", t->address,
+            http_client_tls_fault(*client));
+  else if (err < 0)
+    fprintf(stderr, "kofn: cannot reach the admin port at %s: %s\n", t->address, err_words(err));
+  return err;
+}
+
+static int target_call(const struct target *t, struct http_call *call) {
+  struct http_address to;
+  struct http_client *client = NULL;
+  const sighandler_t on_pipe = signal(SIGPIPE, SIG_IGN);
+  int status = target_connect(t, &to, &client);
+  if (status == 0) {
+    status = http_client_call(client, call);
+    if (status == ERR_INVALID)
+      fprintf(stderr, "kofn: %s does not answer as an admin port does\n", t->address);
+    else if (status < 0)
+      fprintf(stderr, "kofn: no answer from %s: %s\n", t->address, err_words(status));
+    else if (status == 401)
+      fprintf(stderr, "kofn: set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY to a key of root\n");
+  }
+  http_client_free(client);
+  signal(SIGPIPE, on_pipe);
+  return status;
+}
+
+int cmd_ask(const char *address, const char *method, const char *path, const char *body,
+            json_t **ret_doc) {
+  struct target t;
+  char headers[HEADERS_BYTES_MAX];
+  if (!target_parse(address, &t)) {
+    fprintf(stderr, "kofn: `%s` is not an admin address\n", address);
+    return ERR_INVALID;
+  }
+  snprintf(headers, sizeof headers, "%s", body ? "Content-Type: application/json\r\n" : "");
+  struct byte_writer answer = {.max = ADMIN_REPLY_BYTES_MAX};
+  struct http_call call = {.method = method, .path = path, .headers = headers, .answer = &answer};
+  call.body = slice_str(body);
+  call.length = call.body.len;
+  int status = t.tls ? sign(t.address, &call, headers) : 0;
+  if (status == 0) status = target_call(&t, &call);
+  if (status >= 0) *ret_doc = json_loadb((const char *)answer.data, answer.len, 0, NULL);
+  if (answer.data) explicit_bzero(answer.data, answer.len); /* It may hold a secret key. */
+  byte_writer_free(&answer);
+  return status;
+}
