@@ -36,7 +36,7 @@ COPY --from=build /out/ /
 ENV RES_OPTIONS="timeout:1 attempts:2"
 USER kofn
 WORKDIR /var/lib/kofn
-# S3, peers. The admin port (9002) has no authentication and stays inside: docker exec ... kofn status.
+# S3, peers. The admin port (9002) stays inside: docker exec ... kofn status.
 EXPOSE 9000 9001
 # Healthy: this host and those it sees can read every object. Nothing restarts because of it.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 CMD ["kofn", "ready", "read"]

@@ -1,7 +1,7 @@
 /* transport.h: TLS as a transport of the HTTP server (server/http/transport.h).
  *
  * A connection whose first byte begins no handshake becomes a plain TCP transport. Unless the port
- * allows that, it is marked `tls_missing`, and HTTP answers 400. The process must ignore SIGPIPE. */
+ * allows that, it is marked `tls_missing`, and HTTP answers 400. The process ignores SIGPIPE. */
 #ifndef KOFN_SERVER_TLS_TRANSPORT_H
 #define KOFN_SERVER_TLS_TRANSPORT_H
 
