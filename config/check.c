@@ -272,6 +272,18 @@ static int check_tls_listen(struct raw *raw, const struct config *s) {
   return 0;
 }
 
+static int check_access_log(struct raw *raw, struct config *s) {
+  const char *to = s->server.access_log, *format = s->server.access_log_format;
+  struct place p = single_place(raw, SECTION_SERVER, "access_log");
+  if (to && strcmp(to, "off") == 0)
+    free(TAKE(s->server.access_log));
+  else if (to && to[0] != '/' && strcmp(to, "stderr") != 0)
+    return schema_refuse(raw, &p, "must be a path from /, stderr or off");
+  if (strcmp(format, "text") == 0 || strcmp(format, "json") == 0) return 0;
+  p = single_place(raw, SECTION_SERVER, "access_log_format");
+  return schema_refuse(raw, &p, "must be text or json");
+}
+
 int raw_check(struct raw *raw, struct config *s) {
   int err = check_hosts(raw, s);
   if (err == 0) err = check_pools(raw, s);
@@ -281,6 +293,7 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = fill_self(raw, s);
   if (err == 0) err = fill_peer_listen(raw, s);
   if (err == 0) err = check_secret(raw, s);
+  if (err == 0) err = check_access_log(raw, s);
   if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);
   return err;

@@ -127,8 +127,11 @@ struct config {
     uint64_t peer_timeout_ms;
     uint64_t buffer_wait_ms;
     uint64_t header_timeout_ms, idle_timeout_ms, body_timeout_ms;
-    unsigned connections_max;  /* per host */
-    bool anonymous;            /* no authentication at all */
+    unsigned connections_max; /* per host */
+    bool anonymous;           /* no authentication at all */
+    char *access_log;         /* a path or "stderr"; NULL: none */
+    char *access_log_format;  /* "text" or "json" */
+    enum config_switch allow_plain_sse_c;
     bool allow_plain_basic;    /* HTTP Basic from beyond loopback without TLS */
     uint64_t lifecycle_day_ms; /* how long a day of a lifecycle rule is */
     bool sigv2_query;          /* URLs that are signed with version 2 */

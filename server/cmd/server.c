@@ -287,7 +287,7 @@ int cmd_server(int argc, char **argv) {
     goto out;
   }
   log_setup(s->server.log_level, map->hosts[map->self].id);
-  server_signals(tls != NULL);
+  server_signals(tls || s->server.access_log); /* Tools that rotate logs often send SIGHUP. */
   server_raise_files();
   server_capacity(s, map, &capacity);
   server_xor_kernel(s, map, capacity.workers);

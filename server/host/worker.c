@@ -9,6 +9,7 @@
 #include "server/host/worker_run.h"
 #include "server/lifecycle/lifecycle.h"
 #include "server/s3/dispatch.h"
+#include "storage/cluster/founding.h"
 
 #define WORKER_POLL_MS 10
 
@@ -85,6 +86,8 @@ static int worker_open_servers(struct worker *w) {
   w->s3 = (struct s3){.objects = &w->objects,
                       .config = s,
                       .users = w->users,
+                      .access_log = w->host->access_log,
+                      .founded_before_tls = founded_before_tls(cluster_id(w->host->cluster)),
                       .throttle = w->host->throttle,
                       .buffer_bytes = w->host->loop_buffer_bytes};
   if (map->host_count > 1) {

@@ -79,7 +79,10 @@ struct http_exchange {
   struct byte_writer head_out; /* status line and headers, and the copied body of http_respond */
   bool begun, head_sent, no_body, chunked_out;
   bool close_after;
-  bool continue_empty; /* 100-continue was asked for without a body: see read_expect */
+  bool continue_empty;     /* 100-continue was asked for without a body: see read_expect */
+  int status;              /* of http_begin */
+  uint64_t turn_around_ms; /* once head_sent */
+  const char *tls_cipher;  /* noted early, because the transport may close before the answer */
   uint64_t length_out, sent_out;
   char chunk_line[24];
   struct transport_write write, continue_write;

@@ -76,6 +76,9 @@ struct http_handler {
   void (*describe)(void *arg, int status, const char *code, const char *message,
                    const char *request_id, struct byte_writer *body);
   void *arg;
+  /* Learns of such an answer before it is sent; `req` has what could be parsed. May be NULL. */
+  void (*refused)(void *arg, const struct http_request *req, int status, const char *code,
+                  uint64_t body_len);
 };
 
 struct http_limits {
@@ -145,6 +148,16 @@ void http_reset(struct http_request *req);
 void http_continue(struct http_request *req);
 /* Ends the connection after this answer. */
 void http_close_after(struct http_request *req);
+
+/* What a log wants to know about a request that is not yet freed. The texts are static. */
+struct http_facts {
+  const char *protocol;
+  const char *tls_cipher;  /* NULL without TLS */
+  int status;              /* as given to http_begin */
+  uint64_t body_bytes;     /* given to the sink so far */
+  uint64_t turn_around_ms; /* from the last byte read to the first byte of the answer, or to now */
+};
+struct http_facts http_facts_of(const struct http_request *req);
 
 const char *http_status_words(int status);
 /* Percent-decodes `in` (plus stays plus) into `out` (cap bytes). Length, or ERR_INVALID for a bad

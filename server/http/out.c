@@ -109,6 +109,11 @@ static bool out_head(struct http_exchange *ex, int status, uint64_t length) {
 
 /* ---- sending ---- */
 
+static uint64_t out_waited_ms(const struct http_exchange *ex) {
+  const struct http_conn *conn = ex->req.conn;
+  return http_server_now(conn->server) - MAX(conn->moved_ms, ex->req.started_ms);
+}
+
 void http_out_fail(struct http_exchange *ex, int err) {
   if (!ex->sink_active || ex->sink_done || ex->writing) return; /* on_written will say so */
   ex->sink_err = err;
@@ -177,6 +182,7 @@ static uv_buf_t buf_of(const void *data, size_t len) {
 static unsigned out_head_buf(struct http_exchange *ex, uv_buf_t *bufs) {
   if (ex->head_sent) return 0;
   ex->head_sent = true;
+  ex->turn_around_ms = out_waited_ms(ex);
   bufs[0] = buf_of(ex->head_out.data, ex->head_out.len);
   return 1;
 }
@@ -262,6 +268,7 @@ void http_begin(struct http_request *req, int status, uint64_t length) {
   struct http_exchange *ex = http_exchange_of(req);
   assert(!ex->begun && !ex->answered);
   ex->begun = true;
+  ex->status = status;
   req->sink.ops = &http_sink_ops;
   if (req->conn->dead) return;
   if (out_head(ex, status, length)) return;
@@ -320,4 +327,14 @@ void http_continue(struct http_request *req) {
 
 void http_close_after(struct http_request *req) {
   http_exchange_of(req)->close_after = true;
+}
+
+struct http_facts http_facts_of(const struct http_request *req) {
+  const struct http_exchange *ex = http_exchange_of(req);
+  return (struct http_facts){
+      .protocol = ex->http_1_0 ? "HTTP/1.0" : "HTTP/1.1",
+      .tls_cipher = ex->tls_cipher,
+      .status = ex->status,
+      .body_bytes = ex->sent_out,
+      .turn_around_ms = ex->head_sent ? ex->turn_around_ms : out_waited_ms(ex)};
 }

@@ -75,6 +75,8 @@ struct http_exchange *http_exchange_new(struct http_conn *conn) {
   if (!conn->origin.secure) { /* Otherwise the client's TLS has ended at a proxy. */
     ex->req.origin.tls_version = conn->transport.ops->tls_version(&conn->transport);
     ex->req.origin.secure = ex->req.origin.tls_version != 0;
+    if (conn->transport.ops->tls_cipher)
+      ex->tls_cipher = conn->transport.ops->tls_cipher(&conn->transport);
   }
   ex->req.started_ms = http_server_now(s);
   next_id(s, ex->req.id);

@@ -56,6 +56,8 @@ struct transport_ops {
   /* Returns 12 for TLS 1.2, 13 for TLS 1.3, and 0 for a stream that is not encrypted. HTTP asks
    * for each request, and handlers read the answer in http_request.origin. */
   uint8_t (*tls_version)(const struct transport *t);
+  /* Returns the static name of the cipher suite, or NULL. A plain transport leaves it out. */
+  const char *(*tls_cipher)(const struct transport *t);
 };
 
 extern const struct transport_ops transport_tcp;

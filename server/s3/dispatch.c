@@ -7,6 +7,7 @@
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/format/empty_headers.h"
+#include "server/s3/request/access_log.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
@@ -84,6 +85,7 @@ static void s3_gone(struct http_request *req) {
 
 /* Continues once the caller is known. */
 static void route_authenticated(struct s3_op *op) {
+  op->log.signed_in = true;
   if (!s3_limits_admit_user(op)) return;
   bool parsed = s3_params_parse(op) == 0;
   op->req->header_count = s3_empty_drop(op->req->headers, op->req->header_count);
@@ -121,6 +123,7 @@ static void s3_handle(void *arg, struct http_request *req) {
   STAT_ADD(s3->stats.requests, 1);
   if (!op) {
     http_header_add(req, "Retry-After", "1");
+    s3_access_log_refused(s3, req, 503, s3_error_code(S3E_SLOW_DOWN), 0);
     http_respond(req, 503, (struct slice){NULL, 0});
     return;
   }
@@ -152,5 +155,5 @@ void s3_close(struct s3 *s3) {
 
 struct http_handler s3_handler(struct s3 *s3) {
   s3->sub_resource = s3_route_sub_resource;
-  return (struct http_handler){s3_handle, s3_describe, s3};
+  return (struct http_handler){s3_handle, s3_describe, s3, s3_access_log_refused};
 }

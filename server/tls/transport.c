@@ -427,6 +427,11 @@ static uint8_t tls_version(const struct transport *t) {
   return SSL_version(s->ssl) == TLS1_2_VERSION ? 12 : 13;
 }
 
+static const char *tls_cipher(const struct transport *t) {
+  const struct tls_stream *s = t->state;
+  return tls_version(t) ? SSL_get_cipher_name(s->ssl) : NULL;
+}
+
 struct tls_transport tls_transport_of(SSL_CTX *ctx, struct tls_stats *stats, bool plain_allowed) {
   const struct transport_ops ops = {
       .open = tls_open,
@@ -437,6 +442,7 @@ struct tls_transport tls_transport_of(SSL_CTX *ctx, struct tls_stats *stats, boo
       .shutdown = tls_shutdown,
       .close = tls_close,
       .tls_version = tls_version,
+      .tls_cipher = tls_cipher,
   };
   return (struct tls_transport){ops, ctx, stats, plain_allowed};
 }

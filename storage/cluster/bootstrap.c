@@ -13,6 +13,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/loop/env_uv.h"
 #include "storage/net/chunk_server.h"
@@ -206,6 +207,7 @@ static void coordinate(struct boot *b, struct id128 id) {
   if (id128_is_zero(&id)) {
     if (!all_are_empty(b)) return;
     if (getrandom(id.bytes, sizeof id.bytes, 0) != (ssize_t)sizeof id.bytes) return;
+    founding_mark(&id);
     int err = cluster_record_init(b->c, &id, b->e);
     if (err < 0) {
       boot_finish(b, err);

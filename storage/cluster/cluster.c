@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/loop/env_uv.h"
 
@@ -268,6 +269,7 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
     if (id128_is_zero(&id)) {
       err = id_random(&id);
       if (err < 0) return error_words(ret_error, err, "no randomness: %s", err_words(err));
+      founding_mark(&id);
       err = cluster_record_init(c, &id, ret_error);
     }
     if (err == 0) err = cluster_format_own(c, ret_error);

@@ -21,12 +21,25 @@ static void sse_lacks(struct s3_op *op, const char *name) {
 static enum s3_error sse_broken(struct s3_op *op, const struct bucket_info *bucket) {
   uint64_t now = env_now_ms(op->s3->objects->env);
   op->refusal = "The stored attributes of this encrypted object fail authentication.";
-  if (!op->s3->key_lacked_ms || now - op->s3->key_lacked_ms >= LACKS_EVERY_MS) {
-    op->s3->key_lacked_ms = now;
+  if (!op->s3->seal_broken_ms || now - op->s3->seal_broken_ms >= LACKS_EVERY_MS) {
+    op->s3->seal_broken_ms = now;
     log_error("encryption", "bucket=%s request=%s: an object's row was changed on a drive",
               bucket->name, op->req->id);
   }
   return S3E_INTERNAL;
+}
+
+/* Refuses a client's key that has crossed a network in clear, unless that is allowed. */
+static enum s3_error sse_check_origin(const struct s3_op *op, const struct s3_sse *sse,
+                                      const char **ret_words) {
+  enum config_switch plain = op->s3->config->server.allow_plain_sse_c;
+  if (sse->kind != S3_SSE_CLIENT || op->req->origin.secure || plain == CONFIG_ON) return S3E_NONE;
+  if (plain == CONFIG_AUTO && (op->req->origin.local || op->s3->founded_before_tls))
+    return S3E_NONE;
+  *ret_words =
+      "A customer-provided key needs a secure connection. Use HTTPS, or have "
+      "server.allow_plain_sse_c set.";
+  return S3E_INVALID_ARGUMENT;
 }
 
 /* Writes the attribute of a new object or upload. It is sealed once every host can open that. */
@@ -46,6 +59,7 @@ enum s3_error s3_sse_collect(struct s3_op *op, const struct http_header *headers
   if (rule.kind == S3_SSE_NONE && op->write.sse_least && op->s3->config->encryption.key_count > 0)
     rule.kind = S3_SSE_SERVER;
   enum s3_error refused = s3_sse_read(op->s3->config, headers, count, &rule, &op->sse, &words);
+  if (!refused) refused = sse_check_origin(op, &op->sse, &words);
   op->refusal = words;
   if (refused == S3E_UNAVAILABLE) sse_lacks(op, op->sse.name);
   if (refused || op->sse.kind == S3_SSE_NONE) return refused;
@@ -77,6 +91,7 @@ static enum s3_error sse_look(struct s3_op *op, struct slice attr, const char *p
   struct s3_sse client;
   enum s3_error refused =
       s3_sse_client_read(op->req->headers, op->req->header_count, prefix, &client, &words);
+  if (!refused) refused = sse_check_origin(op, &client, &words);
   if (!refused) refused = s3_sse_open(op->s3->config, attr, &client, ret, &words);
   explicit_bzero(&client, sizeof client);
   op->refusal = words;

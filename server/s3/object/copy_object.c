@@ -118,6 +118,7 @@ static enum s3_error copy_found(void *arg, struct object_get *get, const struct 
   put->sums = c->sums ? 1u << c->kind : 0;
   put->conditions = c->conditions;
   s3_sse_put(op, put);
+  s3_op_note_size(op, row->size);
   s3_sse_answer(op);
   return s3_slow_begin(op) ? S3E_NONE : S3E_SLOW_DOWN;
 }

@@ -96,6 +96,7 @@ static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   http_header_add(op->req, "Accept-Ranges", "bytes");
   s3_lifecycle_header(op, row->size, row->mtime_ms, row_attr_find(row, S3_TAGS_ATTR));
   s3_lock_headers(op, row);
+  s3_op_note_size(op, row->size);
   s3_sse_answer(op);
   s3_version_header(op, row->keep, &row->op_id);
 }

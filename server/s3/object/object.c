@@ -38,6 +38,7 @@ static void put_done(void *arg, const struct object_put_result *r) {
     return;
   }
   http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
+  s3_op_note_size(op, r->size);
   s3_sse_answer(op);
   s3_payload_answer(op);
   struct slice tags = {NULL, 0};

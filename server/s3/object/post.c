@@ -159,6 +159,7 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
   struct slice status = form_field(&p->form, "success_action_status");
   if (!url.data) url = form_field(&p->form, "redirect");
   http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
+  s3_op_note_size(op, r->size);
   s3_sse_answer(op);
   s3_version_written(op, r->keep, &r->op_id);
   if (url.data && post_redirects(url)) {
@@ -350,6 +351,7 @@ static void post_authorize(struct s3_op *op) {
 
 static void post_signed(struct s3_op *op) {
   struct post_op *p = op->state;
+  op->log.signed_in = true;
   int len = base64_decode(p->signature.policy, p->document, sizeof p->document);
   struct form_policy_args args = {.document = slice_of(p->document, (size_t)MAX(len, 0)),
                                   .fields = p->form.fields,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/request/access_log.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
 
@@ -43,6 +44,7 @@ static void op_count(struct s3_op *op, int status) {
 void s3_answer(struct s3_op *op, int status, struct slice body) {
   struct http_request *req = op->req;
   op_count(op, status);
+  s3_access_log(op, status, body.len);
   op_detach(op);
   http_respond(req, status, body);
   op_free(op);
@@ -66,6 +68,7 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   int status = s3_error_status(e);
+  op->log.error_code = s3_error_code(e);
   if (more.len == 0) more = s3_details_finish(op, e);
   s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, more);
   if (status != 304) http_header_add(op->req, "Content-Type", "application/xml");
@@ -89,6 +92,8 @@ void s3_answer_refusal(struct s3_op *op, enum s3_error refused) {
 
 void s3_answer_done(struct s3_op *op, int err) {
   struct http_request *req = op->req;
+  if (err < 0 && !op->log.error_code) op->log.error_code = "IncompleteAnswer";
+  s3_access_log(op, 0, 0);
   op_detach(op);
   if (err < 0)
     http_reset(req);

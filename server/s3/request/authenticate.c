@@ -469,6 +469,8 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
 
 void s3_auth_policy(struct s3_op *op, const struct sigv4_policy *p,
                     void (*next)(struct s3_op *op)) {
+  op->log.signed_in = false;
+  op->log.form_scheme = p->signature_v2.data ? S3_SCHEME_V2 : S3_SCHEME_V4;
   if (sigv4_policy_key(p, &op->auth.access_key) != SIGV4_OK) {
     policy_answer(op, S3E_INVALID_ARGUMENT,
                   "The fields of the form's signature are incomplete, or of two versions.");

@@ -15,8 +15,10 @@ struct s3_stats {
 struct s3 {
   struct object_layer *objects;
   const struct config *config;
-  struct users *users;       /* NULL: where server.anonymous is set, and then none are needed */
-  struct throttle *throttle; /* the host's; NULL: no limits */
+  struct users *users;         /* NULL: where server.anonymous is set, and then none are needed */
+  struct throttle *throttle;   /* the host's; NULL: no limits */
+  struct log_file *access_log; /* or NULL */
+  bool founded_before_tls;     /* storage/cluster/founding.h */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */
   unsigned running;      /* requests being answered */
@@ -27,8 +29,9 @@ struct s3 {
   struct list copies_waiting;
   unsigned copies_running, copies_queued;
   struct s3_settings_cache settings_cache;
-  size_t body_bytes;      /* held by s3_body_read */
-  uint64_t key_lacked_ms; /* when the log last said that an encryption key is missing */
+  size_t body_bytes;       /* held by s3_body_read */
+  uint64_t seal_broken_ms; /* when the log last said that a row fails authentication */
+  uint64_t key_lacked_ms;  /* when the log last said that an encryption key is missing */
 };
 
 #endif

@@ -49,6 +49,15 @@ struct s3_op_running {
   void (*cancel)(struct s3_op *op); /* cancels what the handler keeps in `state` */
 };
 
+/* What only the access log needs. */
+struct s3_op_log {
+  bool signed_in;             /* `identity` is proven, and not only claimed */
+  enum s3_scheme form_scheme; /* how a form's policy is signed */
+  const char *error_code;
+  bool has_size;
+  uint64_t size; /* of the object or part */
+};
+
 struct s3_op {
   struct s3 *s3;
   struct http_request *req;
@@ -88,6 +97,12 @@ struct s3_op {
   struct s3_op_write write;
   struct s3_op_running running;
   struct s3_slow *slow; /* see slow_answer.h */
+  struct s3_op_log log;
 };
+
+static inline void s3_op_note_size(struct s3_op *op, uint64_t size) {
+  op->log.has_size = true;
+  op->log.size = size;
+}
 
 #endif

@@ -116,6 +116,7 @@ void s3_slow_error(struct s3_op *op, enum s3_error e, const char *words) {
     return;
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  op->log.error_code = s3_error_code(e);
   s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, s3_details_finish(op, e));
   s3_slow_xml(op, &w);
 }

@@ -41,6 +41,7 @@ static void complete_answer(struct s3_op *op) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX}, location = {.max = 4 * HTTP_HEAD_BYTES_MAX};
   s3_parts_free(&c->list);
   s3_version_written(op, c->result.keep, &c->result.op_id); /* too late where it has begun */
+  s3_op_note_size(op, c->result.size);
   s3_sse_answer(op);
   s3_location(op, &location);
   xml_prolog(&w);

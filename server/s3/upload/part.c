@@ -87,6 +87,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
     http_header_add(op->req, checksum_header(p->upload.sum.kind), p->note);
   else if (s3_payload_attr(op, &sum))
     http_header_add_slice(op->req, sum.name, sum.value);
+  s3_op_note_size(op, r->size);
   s3_sse_answer(op);
   s3_answer(op, 200, (struct slice){NULL, 0});
 }
@@ -192,6 +193,7 @@ static enum s3_error part_copy_found(void *arg, struct object_get *get, const st
   put->key = op->key;
   put->sums = part_sums(p);
   put->cipher_key = s3_sse_key(op);
+  s3_op_note_size(op, *len);
   s3_sse_answer(op);
   return s3_slow_begin(op) ? S3E_NONE : S3E_SLOW_DOWN;
 }
