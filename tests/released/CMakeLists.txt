@@ -6,10 +6,11 @@ add_test(NAME released.interface COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_S
 add_test(NAME released.upgrade COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_upgrade.py)
 add_test(NAME released.checksums COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_mixed_checksums.py)
 add_test(NAME released.tls COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_mixed_tls.py)
-set_tests_properties(released.build released.tls released.interface released.checksums released.upgrade PROPERTIES
-  LABELS released TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
+add_test(NAME released.sse COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_sse.py)
+set_tests_properties(released.build released.sse released.tls released.interface released.checksums released.upgrade
+  PROPERTIES LABELS released TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}")
 set_tests_properties(released.build PROPERTIES FIXTURES_SETUP released)
-set_tests_properties(released.tls released.interface released.checksums released.upgrade PROPERTIES
+set_tests_properties(released.sse released.tls released.interface released.checksums released.upgrade PROPERTIES
   FIXTURES_REQUIRED released)
 add_test(NAME released.rescue COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_rescue_released.py)
 set_tests_properties(released.rescue PROPERTIES

@@ -8,7 +8,7 @@
 #include "config/base/bytes.h"
 
 #define S3_LOG_VALUE_BYTES_MAX 2048u /* A longer value is cut, and ends with "...". */
-#define S3_LOG_LINE_BYTES_MAX (64u << 10)
+#define S3_LOG_LINE_BYTES_MAX (128u << 10)
 #define S3_LOG_NO_NUMBER UINT64_MAX
 
 struct s3_log_line {
