@@ -10,9 +10,9 @@ SKIPPED = 77
 def main():
     here = pathlib.Path(__file__).resolve().parent
     ends = []
-    for name in ("suite", "clients"):
-        print(f"== {name}", flush=True)
-        ends.append(subprocess.run([sys.executable, "-B", str(here / f"{name}.py")]).returncode)
+    for name, *options in (("suite",), ("clients",), ("clients", "--https")):
+        print("==", name, *options, flush=True)
+        ends.append(subprocess.run([sys.executable, "-B", str(here / f"{name}.py"), *options]).returncode)
     if all(e == SKIPPED for e in ends):
         return SKIPPED
     return 0 if all(e in (0, SKIPPED) for e in ends) else 1

@@ -2,13 +2,14 @@
 """clients.py: programs that people use, against a cluster of three hosts: once healthy, once with a host killed in the
 midst.
 
-  clients.py [--only NAME,...] [--mode healthy|killed] [--list] [--dir DIR]
+  clients.py [--only NAME,...] [--mode healthy|killed] [--https] [--list] [--dir DIR]
 
 Every step of every client (kit.STEPS) is reported as ok, skip with the reason, or FAILED. Exit status 0: none failed; 1
 otherwise; 77: no client at all can run here.
 """
 import argparse
 import importlib
+import os
 import pathlib
 import secrets
 import shutil
@@ -17,10 +18,12 @@ import sys
 import time
 import traceback
 
+from authority import certify
 from kit import Kit, Skip
 from s3_cluster import USERS, S3Cluster, scratch
 
 NAMES = ("curl", "boto", "awscli", "s3cmd", "rclone", "restic", "s3fs", "node_sdk", "node_minio")
+HTTPS_NAMES = ("boto", "awscli", "rclone", "restic", "minio_go", "pgbackrest")
 MODES = ("healthy", "killed")
 SKIPPED = 77
 HERE = pathlib.Path(__file__).resolve().parent
@@ -84,16 +87,19 @@ def run_client(kind, cluster, mode, directory, report, verbose):
 
 def main():
     parser = argparse.ArgumentParser(prog="clients.py", description="Real S3 clients against a cluster of three hosts.")
-    parser.add_argument("--only", default=",".join(NAMES), help=f"of {', '.join(NAMES)}")
+    parser.add_argument("--only", help=f"of {', '.join(NAMES)}; with --https of {', '.join(HTTPS_NAMES)}")
+    parser.add_argument("--https", action="store_true", help="over HTTPS, with a certificate authority of its own")
     parser.add_argument("--mode", choices=MODES, help="only one of the two")
     parser.add_argument("--dir", help="where drives and files are put (default: a RAM disk, else /tmp)")
     parser.add_argument("--verbose", action="store_true", help="with tracebacks")
     parser.add_argument("--list", action="store_true", help="names the clients and whether they can run here")
     args = parser.parse_args()
-    unknown = [n for n in args.only.split(",") if n not in NAMES]
+    names = HTTPS_NAMES if args.https else NAMES
+    wanted = args.only.split(",") if args.only else names
+    unknown = [n for n in wanted if n not in names]
     if unknown:
-        parser.error(f"there is no client {', '.join(unknown)}")
-    kinds = {n: importlib.import_module(n).CLIENT for n in args.only.split(",")}
+        parser.error(f"there is no client {', '.join(unknown)} {'with' if args.https else 'without'} --https")
+    kinds = {n: importlib.import_module(n).CLIENT for n in wanted}
     report = Report()
     lacking = {n: k.lacking() for n, k in kinds.items()}
     for name, words in lacking.items():
@@ -108,7 +114,10 @@ def main():
     directory = scratch(args.dir)
     started = time.monotonic()
     try:
-        with S3Cluster(directory / "cluster") as cluster:
+        with S3Cluster(directory / "cluster", tls=args.https) as cluster:
+            if args.https:
+                certify(cluster)
+                os.environ["SSL_CERT_FILE"] = str(cluster.ca_file)  # for Python's and Go's own libraries
             cluster.start()
             cluster.watch()
             for name, kind in kinds.items():

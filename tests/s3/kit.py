@@ -55,7 +55,9 @@ class Kit:
 
     def env(self, **more):
         keep = {k: v for k, v in os.environ.items() if not k.startswith(("AWS_", "RCLONE_", "RESTIC_", "KOFN_"))}
-        keep.pop("http_proxy", None), keep.pop("https_proxy", None)
+        keep = {k: v for k, v in keep.items() if not k.lower().endswith("_proxy")}
+        if self.cluster.tls:
+            keep["AWS_CA_BUNDLE"] = str(self.cluster.ca_file)
         return {**keep, "HOME": str(self.home), "AWS_ACCESS_KEY_ID": self.user.access_key,
                 "AWS_SECRET_ACCESS_KEY": self.user.secret_key, "AWS_DEFAULT_REGION": "us-east-1",
                 "AWS_EC2_METADATA_DISABLED": "true",
@@ -161,7 +163,8 @@ def same_trees(a, b):
 def fetch(url, method="GET", data=None, headers=None):
     """An answer to a request without credentials and without headers of our own: (status, headers, body)."""
     parts = urllib.parse.urlsplit(url)
-    connection = http.client.HTTPConnection(parts.netloc, timeout=60)
+    kind = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
+    connection = kind(parts.netloc, timeout=60)
     try:
         connection.request(method, parts.path + (f"?{parts.query}" if parts.query else ""), data, headers or {})
         answer = connection.getresponse()
@@ -224,6 +227,6 @@ class ScriptClient(Client):
         return {}
 
     def __getattr__(self, name):
-        if name in STEPS:
+        if name in self.steps:
             return lambda: self.step(name)
         raise AttributeError(name)

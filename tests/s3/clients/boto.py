@@ -2,11 +2,12 @@
 import os
 import subprocess
 
-from kit import ScriptClient
+from kit import WITH_ENCRYPTION, ScriptClient
 
 
 class Boto(ScriptClient):
     script = "boto_steps.py"
+    steps = WITH_ENCRYPTION
     interpreter = tool = os.environ.get("KOFN_S3_PYTHON", "/usr/bin/python3")
 
     @classmethod

@@ -2,6 +2,7 @@
 own."""
 import hashlib
 import http.client
+import io
 import os
 import pathlib
 import sys
@@ -87,6 +88,16 @@ def multipart():
     refused("NoSuchUpload", s3.list_parts, Bucket=BUCKET, Key="gone", UploadId=upload)
 
 
+def encrypted():
+    """Over HTTPS botocore sends the checksum behind the body."""
+    name, client = {"Bucket": BUCKET, "Key": "secret"}, {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": "k" * 32}
+    for write, read in (({"ServerSideEncryption": "AES256"}, {}), (client, client)):
+        for data in (b"", SMALL, SMALL * 120):
+            s3.upload_fileobj(io.BytesIO(data), **name, ExtraArgs={"ChecksumAlgorithm": "CRC32", **write})
+            assert s3.get_object(**name, **read, ChecksumMode="ENABLED")["Body"].read() == data
+    refused("InvalidRequest", s3.get_object, **name)
+
+
 def sync_once():
     """Puts what is not there as it is here; how many."""
     there, sent = keys("tree/"), 0
@@ -111,7 +122,8 @@ def sync():
 def open_url(url, data=None, method="GET"):
     """By http.client: urllib adds a content type of its own, which Version 2 would have signed."""
     parts = urllib.parse.urlsplit(url)
-    connection = http.client.HTTPConnection(parts.netloc, timeout=60)
+    kind = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
+    connection = kind(parts.netloc, timeout=60)
     connection.request(method, f"{parts.path}?{parts.query}", data)
     answer = connection.getresponse()
     body = answer.read()

@@ -17,6 +17,8 @@ class Rclone(Client):
                            RCLONE_CONFIG_K_SECRET_ACCESS_KEY=user.secret_key,
                            RCLONE_CONFIG_K_REGION="us-east-1", RCLONE_CONFIG=self.kit.dir / "rclone.conf",
                            RCLONE_S3_UPLOAD_CUTOFF="8M", RCLONE_S3_CHUNK_SIZE="5M")
+        if "AWS_CA_BUNDLE" in env:  # rclone 1.60 does not start with this variable
+            env["RCLONE_CA_CERT"] = env.pop("AWS_CA_BUNDLE")
         return self.kit.run(self.tool, *arguments, env=env, **kw)
 
     @property
@@ -49,13 +51,16 @@ class Rclone(Client):
 
     def encrypted(self):
         back = self.kit.dir / "back"
-        for options in (("--s3-server-side-encryption", "AES256"),  # keys of clients it sends by TLS alone
-                        ("--s3-server-side-encryption", "aws:kms", "--s3-sse-kms-key-id",
-                         self.kit.cluster.cipher_keys[-1])):
+        kinds = [("--s3-server-side-encryption", "AES256"),
+                 ("--s3-server-side-encryption", "aws:kms", "--s3-sse-kms-key-id", self.kit.cluster.cipher_keys[-1])]
+        if self.kit.cluster.tls:  # rclone sends a client's key by TLS alone
+            kinds.append(("--s3-sse-customer-algorithm", "AES256", "--s3-sse-customer-key", "k" * 32))
+        for options in kinds:
             for path in self.kit.two_sizes():
                 self.rclone("copyto", *options, path, f"{self.url}/secret")
                 self.rclone("copyto", *options, f"{self.url}/secret", back)
                 same_files(path, back)
+            self.rclone("deletefile", *options, f"{self.url}/secret")
 
     def sync(self):
         tree, back = self.kit.tree(), self.kit.fresh("back-tree")
