@@ -18,6 +18,7 @@
 #include "server/admin/admin.h"
 #include "server/cmd/cmd.h"
 #include "server/host/host.h"
+#include "server/host/supervisor.h"
 #include "storage/loop/listen.h"
 
 #define KEYS_FILE_BYTES_MAX 256
@@ -214,6 +215,7 @@ static int server_run(struct config *s, const struct cluster_map *map,
   }
   if (map->host_count == 1 && server_local_keys(s) < 0) goto out;
   if (!cluster_ready(cluster)) {
+    if (map->host_count > 1) supervisor_waiting();
     int err = cluster_first_start(cluster, &server_stop, &why);
     if (err == ERR_SHUTDOWN) result = CMD_OK;
     if (err < 0) {
@@ -287,7 +289,9 @@ int cmd_server(int argc, char **argv) {
     goto out;
   }
   log_setup(s->server.log_level, map->hosts[map->self].id);
-  server_signals(tls || s->server.access_log); /* Tools that rotate logs often send SIGHUP. */
+  const bool supervised = supervisor_open();
+  /* `systemctl reload` sends SIGHUP, and tools that rotate logs often do. */
+  server_signals(tls || supervised || s->server.access_log);
   server_raise_files();
   server_capacity(s, map, &capacity);
   server_xor_kernel(s, map, capacity.workers);
@@ -299,6 +303,7 @@ int cmd_server(int argc, char **argv) {
   }
   result = server_run(s, map, &capacity, tls);
 out:
+  supervisor_close();
   tls_free(tls);
   cluster_map_free(map);
   config_free(s);

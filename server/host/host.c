@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "server/host/supervisor.h"
 #include "server/host/worker_run.h"
 
 static void sum_objects(struct object_layer_stats *to, const struct object_layer_stats *from) {
@@ -150,7 +151,9 @@ int host_run(const struct config *s, const struct cluster_map *map, struct clust
   if (err == 0) {
     host_set_serving(&host, true);
     host_say_ports(&host);
+    supervisor_serving(&host);
     host_wait_signal(tls);
+    supervisor_stopping(&host);
   }
   /* The workers go at their own pace: from here on none may look at another. */
   host_set_serving(&host, false);

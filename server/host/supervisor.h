@@ -1,0 +1,22 @@
+/* supervisor.h: tells systemd how the host is, by the datagrams of sd_notify(3).
+ *
+ * Without NOTIFY_SOCKET every call does nothing. With WATCHDOG_USEC a thread sends a sign of life
+ * four times in that period, but only if every worker has answered since the last one. A host with
+ * one stuck loop is therefore restarted. Only the main thread calls these functions. */
+#ifndef KOFN_SERVER_HOST_SUPERVISOR_H
+#define KOFN_SERVER_HOST_SUPERVISOR_H
+
+#include "server/host/host.h"
+
+/* Returns whether a supervisor listens. If it cannot be reached, the host warns and goes on. */
+bool supervisor_open(void);
+void supervisor_close(void);
+
+/* A first start lasts until the operator has started the last host. It counts as ready, so that
+ * `systemctl start` returns on each machine in turn. */
+void supervisor_waiting(void);
+/* The workers of `h` are watched between these two calls, and must run for that long. */
+void supervisor_serving(struct host *h);
+void supervisor_stopping(const struct host *h);
+
+#endif
