@@ -61,6 +61,7 @@ TARGETS = {
                      "value_print_size", "value_print_time"],
                      "config/base/hex.c": ["hex_encode", "hex_decode"],
                      "codec/sum/digest.c": ["base64_encode", "base64_value", "base64_decode"]}),
+    "origin": (5000, {"server/http/origin_headers.c": None, "server/http/origin_preface.c": None}),
     "s3_form": (40000, {"server/s3/format/form.c": None, "server/s3/format/form_policy.c": None}),
     "sigv4": (8192,
               {"server/access/sigv4.c": None, "server/access/sigv4_canonical.c": None, "server/access/sigv2.c": None}),
