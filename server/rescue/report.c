@@ -93,8 +93,8 @@ static void count_print(const char *what, uint64_t count) {
 void report_summary(const struct report *r, const struct rescue_drives *drives) {
   for (const struct rescue_drive *d = drives->all; d < drives->all + drives->count; d++) {
     if (d->index_err < 0)
-      printf("%s: no usable index (%s); only its chunk files were read\n", d->path,
-             d->index_err == ERR_CORRUPT ? "damaged" : err_words(d->index_err));
+      printf("%s: no usable index (%s); --leftovers finds objects that no other index has\n",
+             d->path, d->index_err == ERR_CORRUPT ? "damaged" : err_words(d->index_err));
     else if (d->index.damaged)
       printf("%s: the index is damaged; its intact entries were read\n", d->path);
     if (d->unlisted_dirs)
