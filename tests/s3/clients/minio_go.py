@@ -22,7 +22,9 @@ class MinioGo(Client):
         if not program.exists():
             env = {**os.environ, "GO111MODULE": "off", "GOPATH": GOPATH, "GOFLAGS": "", "CGO_ENABLED": "0",
                    "GOCACHE": str(kit.cluster.binary.with_name("go-cache"))}
-            kit.run(self.tool, "build", "-o", program, pathlib.Path(__file__).with_name("minio_steps.go"), env=env)
+            # Optimising the libraries would take longer than all the steps.
+            kit.run(self.tool, "build", "-gcflags=all=-N -l -dwarf=false", "-o", program,
+                    pathlib.Path(__file__).with_name("minio_steps.go"), env=env)
         kit.run(program, kit.address, kit.bucket, name)
 
     def __getattr__(self, name):
