@@ -1,6 +1,6 @@
 /* index_file.c: walks the B+trees of an LMDB file (see index_file.h).
  *
- *   page   number u64 | unused u16 | kind u16 | end of the offsets u16 | unused u16 | offsets u16...
+ *   page   number u64 | unused u16 | kind u16 | end of offsets u16 | unused u16 | offsets u16...
  *   node   in a branch: child u48 | key length u16 | key
  *          in a leaf: value length u32 | flags u16 | key length u16 | key | value, or its page u64
  *

@@ -1,6 +1,6 @@
 """pgbackrest.py: pgBackRest backs up a PostgreSQL of its own, which is then deleted and restored.
 
-The database listens only on a socket in its directory. PostgreSQL refuses root, so root runs it as `nobody`.
+The database listens only on a socket in its directory. PostgreSQL refuses root, so root runs it as `postgres`.
 """
 import glob
 import json
@@ -13,7 +13,7 @@ import time
 from kit import COMMAND_LIMIT_S, Client, same
 
 POSTGRES = max(glob.glob("/usr/lib/postgresql/*/bin/initdb"), default="").removesuffix("/initdb")
-AS_OWNER = ("setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups") if os.geteuid() == 0 else ()
+AS_OWNER = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups") if os.geteuid() == 0 else ()
 CONTENTS = "select count(*), md5(string_agg(v, '' order by id)) from t"
 
 
@@ -27,7 +27,7 @@ class PgBackRest(Client):
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="kofn-pg-"))
         self.data = self.dir / "data"
         if AS_OWNER:
-            shutil.chown(self.dir, "nobody")
+            shutil.chown(self.dir, "postgres")
 
     @classmethod
     def lacking(cls):
