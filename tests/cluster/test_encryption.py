@@ -161,6 +161,10 @@ def wrong_ways(c):
     for headers in ({}, source_key("b"), a):
         refused = c.request("PUT", f"/{B}/refused", headers={"x-amz-copy-source": f"{B}/mine", **headers})
         assert (refused.status, code_of(refused)) == (400, "InvalidRequest"), refused
+    expect(c.put(B, "in-place", b"x", headers=a), 200)  # Dropping the client's key is a change.
+    for letter, status in (("b", 400), ("a", 200)):
+        expect(c.put(B, "in-place", b"", headers={"x-amz-copy-source": f"{B}/in-place", **source_key(letter)}), status)
+    assert expect(c.get(B, "in-place"), 200).body == b"x"
     up = Upload(c, B, "refused", a)
     for headers in ({}, b):
         expect(up.ask("PUT", "partNumber=1", b"x", headers), 400, "InvalidRequest")

@@ -46,6 +46,7 @@ static enum s3_error copy_itself_check(struct s3_op *op, const struct copy_op *c
   bool changes = (c->replaced & ~(unsigned)S3_ATTRS_ACL) || c->sums ||
                  http_header_find(op->req, "x-amz-storage-class").data ||
                  http_header_find(op->req, S3_SSE).data ||
+                 http_header_find(op->req, S3_SSE_COPY_CUSTOMER "algorithm").data ||
                  http_header_find(op->req, S3_SSE_CUSTOMER "algorithm").data;
   if (!itself || changes || c->source.version.data) return S3E_NONE;
   op->refusal =

@@ -114,6 +114,8 @@ var steps = map[string]func(){
 			}
 			must(s3.CopyObject(ctx, to("source", keyB), from("source", old)))
 			reads("source", dataOf(small), keyB)
+			must(s3.CopyObject(ctx, to("source", nil), from("source", keyB)))
+			reads("source", dataOf(small), nil)
 		}
 	},
 	"compose": func() {
