@@ -84,6 +84,10 @@ kofn_library(server kofn_storage kofn_llhttp PkgConfig::EXPAT)
 add_executable(kofn server/cmd/main.c)
 target_link_libraries(kofn PRIVATE kofn_server)
 install(TARGETS kofn RUNTIME DESTINATION bin)
+# The image is built without the manual, and holds the program alone.
+if(EXISTS ${CMAKE_SOURCE_DIR}/docs)
+  include(config/package/package.cmake)
+endif()
 
 if(KOFN_TESTS)
   # kofn-switches is kofn with the test switches. Only the files that have a switch are compiled again, and the linker

@@ -1,9 +1,10 @@
-/* config.c: `kofn config check|print FILE`. */
+/* config.c: `kofn config check|print FILE` and `kofn config fields`. */
 #include <stdio.h>
 
 #include "codec/codec.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
+#include "config/schema.h"
 #include "server/access/users.h"
 #include "server/cmd/cmd.h"
 #include "server/host/capacity.h"
@@ -80,8 +81,29 @@ static void print_all(const struct config *s, const struct cluster_map *map) {
   if (capacity_warning(&capacity, &machine, words)) printf("# warning: %s\n", words);
 }
 
+/* config/package/pages.py makes the page kofn.yaml(5) of this list. */
+static int print_fields(const char *word) {
+  unsigned shown = 0;
+  for (unsigned i = 0; i < schema_field_count; i++) {
+    const struct field *f = &schema_fields[i];
+    char path[SCHEMA_PATH_BYTES_MAX], range[SCHEMA_RANGE_BYTES_MAX];
+    const int index = schema_sections[f->section].is_list ? 0 : -1;
+    place_path(&(struct place){.section = f->section, .index = index, .field = f->name}, path);
+    if (!strcasestr(path, word)) continue;
+    schema_range(f, range);
+    printf("%s%s%s%s\n    %s (%s)\n", path, f->def ? ": " : "", f->def ? f->def : "",
+           f->required ? " (required)" : "", f->words, range);
+    shown++;
+  }
+  if (shown > 0) return CMD_OK;
+  fprintf(stderr, "kofn config: no field is named `%s`; `kofn config fields` lists all\n", word);
+  return CMD_REFUSED;
+}
+
 int cmd_config(int argc, char **argv) {
-  if (argc != 3) return cmd_misused("config", "wants `check` or `print`, and a file");
+  if ((argc == 2 || argc == 3) && strcmp(argv[1], "fields") == 0)
+    return print_fields(argc == 3 ? argv[2] : "");
+  if (argc != 3) return cmd_misused("config", "wants `check` or `print`, and a file; or `fields`");
   bool check = strcmp(argv[1], "check") == 0;
   if (!check && strcmp(argv[1], "print") != 0)
     return cmd_misused("config", "there is no `%s`", argv[1]);

@@ -57,13 +57,15 @@ static const struct cmd cmds[] = {
      cmd_server},
     {"config", "check or print a configuration",
      "usage: kofn config check FILE\n"
-     "       kofn config print FILE\n\n"
+     "       kofn config print FILE\n"
+     "       kofn config fields [WORD]\n\n"
      "check  reads FILE as `kofn server` would and says what it describes, with the losses that "
      "each pool\n"
      "       survives; or the first error with file, line, field and allowed range (exit status "
      "2).\n"
      "print  writes the whole configuration with defaults filled in; secrets are shown as "
-     "\"(set)\".\n",
+     "\"(set)\".\n"
+     "fields  lists the fields with default, range and meaning; with WORD, those named so.\n",
      cmd_config},
     {"status", "say how a cluster is",
      "usage: kofn status [--json] [ADMIN]\n\n"

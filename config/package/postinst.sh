@@ -1,0 +1,15 @@
+#!/bin/sh
+# postinst: a new installation does not start the service, because the first start fixes the layout of the drives.
+set -e
+# This loads the question that a purge asks.
+# shellcheck source=/dev/null
+. /usr/share/debconf/confmodule
+[ "$1" = configure ] || exit 0
+if [ -z "$2" ]; then
+  /usr/share/kofn/setup.sh
+  echo "kofn: look at /etc/kofn/kofn.yaml, then run \`systemctl enable --now kofn\`" >&2
+fi
+if [ -d /run/systemd/system ]; then
+  systemctl daemon-reload || true
+  [ -z "$2" ] || deb-systemd-invoke try-restart kofn.service || true
+fi
