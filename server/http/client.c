@@ -8,6 +8,7 @@
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/time.h>
@@ -16,6 +17,7 @@
 
 #include "config/base/err.h"
 #include "config/config.h"
+#include "server/http/chunked.h"
 
 #define CLIENT_HEAD_BYTES_MAX 16384
 #define CLIENT_BUFFER_BYTES (256u << 10)
@@ -27,6 +29,8 @@ struct http_client {
   SSL_CTX *tls; /* NULL: plain HTTP */
   SSL *ssl;
   const char *tls_fault;
+  pthread_mutex_t lock; /* guards `aborted` and changes of `fd` */
+  bool aborted;
   int fd;                           /* -1 while there is no connection */
   char buffer[CLIENT_BUFFER_BYTES]; /* the request's head, then the answer */
 };
@@ -34,7 +38,7 @@ struct http_client {
 struct answer_head {
   int status;
   uint64_t length; /* of the body, or UNTIL_CLOSE */
-  bool close_after;
+  bool chunked, close_after;
   struct slice body_start; /* what arrived together with the head */
 };
 
@@ -71,20 +75,32 @@ struct http_client *http_client_new(const struct http_address *to, const volatil
   c->tls = NULL;
   c->ssl = NULL;
   c->tls_fault = NULL;
+  c->aborted = false;
+  pthread_mutex_init(&c->lock, NULL);
   c->fd = -1;
   return c;
 }
 
 static void disconnect(struct http_client *c) {
   SSL_free(TAKE(c->ssl));
+  pthread_mutex_lock(&c->lock);
   if (c->fd >= 0) close(c->fd);
   c->fd = -1;
+  pthread_mutex_unlock(&c->lock);
+}
+
+void http_client_abort(struct http_client *c) {
+  pthread_mutex_lock(&c->lock);
+  c->aborted = true;
+  if (c->fd >= 0) shutdown(c->fd, SHUT_RDWR);
+  pthread_mutex_unlock(&c->lock);
 }
 
 void http_client_free(struct http_client *c) {
   if (!c) return;
   disconnect(c);
   SSL_CTX_free(c->tls);
+  pthread_mutex_destroy(&c->lock);
   explicit_bzero(c->buffer, sizeof c->buffer);
   free(c);
 }
@@ -98,16 +114,27 @@ static bool should_retry(const struct http_client *c) {
   return errno == EINTR && !(c->stop && *c->stop);
 }
 
+static int socket_open(struct http_client *c, int family) {
+  int err = -ECANCELED;
+  pthread_mutex_lock(&c->lock);
+  if (!c->aborted) {
+    c->fd = socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    err = c->fd < 0 ? -errno : 0;
+  }
+  pthread_mutex_unlock(&c->lock);
+  return err;
+}
+
 static int connect_to(struct http_client *c, const struct sockaddr_storage *at, socklen_t len) {
   const struct timeval limit = {.tv_sec = HTTP_CLIENT_TIMEOUT_S};
   const int on = 1;
-  c->fd = socket(at->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (c->fd < 0) return -errno;
+  int err = socket_open(c, at->ss_family);
+  if (c->fd < 0) return err;
   setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
   setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   if (connect(c->fd, (const struct sockaddr *)at, len) == 0) return 0;
-  int err = socket_error();
+  err = socket_error();
   disconnect(c);
   return err;
 }
@@ -176,9 +203,10 @@ static ssize_t send_some(struct http_client *c, struct iovec iov[2]) {
 
 static int send_request(struct http_client *c, const struct http_call *call) {
   assert(call->length == 0 || call->body.len > 0);
-  int len = snprintf(c->buffer, CLIENT_HEAD_BYTES_MAX,
-                     "%s %s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %" PRIu64 "\r\n\r\n",
-                     call->method, call->path, c->to->text, call->headers, call->length);
+  int len =
+      snprintf(c->buffer, CLIENT_HEAD_BYTES_MAX,
+               "%s %s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %" PRIu64 "\r\n\r\n", call->method,
+               call->path, call->host ? call->host : c->to->text, call->headers, call->length);
   if (len < 0 || len >= CLIENT_HEAD_BYTES_MAX) return ERR_TOO_LARGE;
   size_t head_len = (size_t)len;
   for (uint64_t sent = 0; sent < head_len + call->length;) {
@@ -233,14 +261,16 @@ static int read_head(struct http_client *c, bool no_body, struct answer_head *h)
   const char *space = strchr(head, ' ');
   long status = space ? strtol(space, NULL, 10) : 0;
   if (strncmp(head, "HTTP/1.", 7) != 0 || status < 200 || status > 599) return ERR_INVALID;
-  if (header_value(head, "\r\ntransfer-encoding:")) return ERR_INVALID;
+  const char *coding = header_value(head, "\r\ntransfer-encoding:");
+  if (coding && strncasecmp(coding, "chunked", 7) != 0) return ERR_INVALID;
   const char *length = header_value(head, "\r\ncontent-length:");
   const char *connection = header_value(head, "\r\nconnection:");
   h->status = (int)status;
-  h->length = length ? strtoull(length, NULL, 10) : UNTIL_CLOSE;
+  h->length = length && !coding ? strtoull(length, NULL, 10) : UNTIL_CLOSE;
   if (no_body || status == 204 || status == 304) h->length = 0;
-  h->close_after =
-      h->length == UNTIL_CLOSE || (connection && strncasecmp(connection, "close", 5) == 0);
+  h->chunked = coding && h->length > 0;
+  h->close_after = head[7] == '0' || (h->length == UNTIL_CLOSE && !h->chunked) ||
+                   (connection && strncasecmp(connection, "close", 5) == 0);
   return h->body_start.len > h->length ? ERR_INVALID : 0;
 }
 
@@ -258,12 +288,32 @@ static int read_body(struct http_client *c, const struct answer_head *h, struct 
   }
 }
 
+static int read_chunks(struct http_client *c, struct slice piece, struct http_call *call) {
+  struct http_chunked chunks = {0};
+  call->answer_length = 0;
+  while (chunks.state != HTTP_CHUNK_DONE) {
+    uint8_t bytes[4096];
+    size_t len;
+    if (piece.len == 0) {
+      int n = receive(c, 0, sizeof c->buffer);
+      if (n <= 0) return n < 0 ? n : -ECONNRESET;
+      piece = slice_of(c->buffer, (size_t)n);
+    }
+    if (http_chunked_decode(&chunks, &piece, bytes, sizeof bytes, &len) < 0) return ERR_INVALID;
+    if (call->answer) put_bytes(call->answer, slice_of(bytes, len));
+    if (call->answer && call->answer->failed) return ERR_TOO_LARGE;
+    call->answer_length += len;
+  }
+  return piece.len > 0 ? ERR_INVALID : 0;
+}
+
 int http_client_call(struct http_client *c, struct http_call *call) {
   struct answer_head head = {0};
   int err = http_client_connect(c);
   if (err == 0) err = send_request(c, call);
   if (err == 0) err = read_head(c, strcmp(call->method, "HEAD") == 0, &head);
-  if (err == 0) err = read_body(c, &head, call);
+  if (err == 0)
+    err = head.chunked ? read_chunks(c, head.body_start, call) : read_body(c, &head, call);
   if (err < 0 || head.close_after) disconnect(c);
   return err < 0 ? err : head.status;
 }

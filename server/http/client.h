@@ -1,8 +1,7 @@
-/* client.h: a small blocking HTTP/1.1 client for kofn's own commands.
+/* client.h: a small blocking HTTP/1.1 client for kofn's own commands and for webhooks.
  *
  * A client keeps one connection and sends one request at a time. Every wait ends after
- * HTTP_CLIENT_TIMEOUT_S. It reads bodies that have a Content-Length or end with the connection;
- * a chunked body is ERR_INVALID. Never call it on an event loop. */
+ * HTTP_CLIENT_TIMEOUT_S. Never call it on an event loop. */
 #ifndef KOFN_SERVER_HTTP_CLIENT_H
 #define KOFN_SERVER_HTTP_CLIENT_H
 
@@ -29,6 +28,7 @@ _must_check_ int http_address_parse(const char *text, struct http_address *ret_a
 
 struct http_call {
   const char *method, *path;
+  const char *host;    /* the Host header; NULL: the address */
   const char *headers; /* whole lines with CRLF, or "" */
   struct slice body;   /* repeated or cut to fill `length` */
   uint64_t length;
@@ -54,5 +54,7 @@ _must_check_ int http_client_connect(struct http_client *c);
 /* Connects if needed and returns the answer's status, or an error: ERR_INVALID for an answer that
  * is not HTTP, ERR_TOO_LARGE for a body that exceeds answer->max. It never repeats a request. */
 _must_check_ int http_client_call(struct http_client *c, struct http_call *call);
+/* Makes the call in progress and all later ones fail. Another thread may call this. */
+void http_client_abort(struct http_client *c);
 
 #endif
