@@ -7,6 +7,7 @@
 #include "config/base/err.h"
 #include "config/cluster_map.h"
 #include "config/schema.h"
+#include "config/url.h"
 
 /* Returns the source position of a field in a list item. */
 static struct place item_place(const struct raw *raw, enum section section, unsigned index,
@@ -284,6 +285,22 @@ static int check_access_log(struct raw *raw, struct config *s) {
   return schema_refuse(raw, &p, "must be text or json");
 }
 
+static int check_webhooks(struct raw *raw, const struct config *s) {
+  for (unsigned i = 0; i < s->webhook_count; i++) {
+    const struct config_webhook *hook = &s->webhooks[i];
+    for (unsigned j = 0; j < i; j++)
+      if (strcmp(hook->name, s->webhooks[j].name) == 0)
+        return refuse_taken(raw, SECTION_WEBHOOKS, i, j, "name", hook->name);
+    struct url url;
+    struct place p = item_place(raw, SECTION_WEBHOOKS, i, "url");
+    const char *fault = url_parse(hook->url, &url);
+    if (fault) return schema_refuse(raw, &p, "%s", fault);
+    p = item_place(raw, SECTION_WEBHOOKS, i, "ca_file");
+    if (hook->ca_file && !url.https) return schema_refuse(raw, &p, "needs an https URL");
+  }
+  return 0;
+}
+
 int raw_check(struct raw *raw, struct config *s) {
   int err = check_hosts(raw, s);
   if (err == 0) err = check_pools(raw, s);
@@ -296,5 +313,6 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = check_access_log(raw, s);
   if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);
+  if (err == 0) err = check_webhooks(raw, s);
   return err;
 }

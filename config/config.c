@@ -223,6 +223,8 @@ void config_free(struct config *s) {
   free(s->encryption.keys);
   for (unsigned i = 0; i < s->server.tls_count; i++) fields_free(SECTION_TLS, &s->server.tls[i]);
   free(s->server.tls);
+  for (unsigned i = 0; i < s->webhook_count; i++) fields_free(SECTION_WEBHOOKS, &s->webhooks[i]);
+  free(s->webhooks);
   free(s->hosts);
   free(s->pools);
   free(s->users);

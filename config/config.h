@@ -29,6 +29,8 @@
 #define CONFIG_CIPHER_KEYS_MAX 64
 #define CONFIG_CIPHER_KEY_LEN 32
 #define CONFIG_TLS_PAIRS_MAX 64
+#define CONFIG_WEBHOOKS_MAX 32
+#define CONFIG_WEBHOOK_DELAY_MS_MAX 5000
 
 struct config_drive {
   char *name; /* unique within the host; the path unless given */
@@ -89,6 +91,16 @@ struct config_tls {
   int line; /* 0: given in the environment */
 };
 
+/* A receiver of bucket notifications. */
+struct config_webhook {
+  char *name;
+  char *url;     /* url.h accepts it */
+  char *secret;  /* or NULL */
+  char *ca_file; /* NULL: the system's certificates */
+  unsigned connections;
+  uint64_t timeout_ms, pause_max_ms, delay_ms;
+};
+
 /* A setting that is on, off, or left to kofn. */
 enum config_switch { CONFIG_AUTO, CONFIG_ON, CONFIG_OFF };
 
@@ -108,6 +120,8 @@ struct config {
   char *default_pool;
   struct config_user *users;
   unsigned user_count;
+  struct config_webhook *webhooks;
+  unsigned webhook_count;
   struct {
     char *host; /* which of `hosts` this process is */
     char *s3_listen, *admin_listen, *peer_listen;

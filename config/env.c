@@ -143,9 +143,10 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
   struct raw_list *list = &raw->lists[section];
   if (!env_index(field, &index, &field)) {
     return schema_refuse(raw, &p, "there is no such field (KOFN_%s_NUMBER_FIELD)",
-                         section == SECTION_USERS   ? "USERS"
-                         : section == SECTION_HOSTS ? "HOSTS"
-                                                    : "POOLS");
+                         section == SECTION_USERS      ? "USERS"
+                         : section == SECTION_HOSTS    ? "HOSTS"
+                         : section == SECTION_WEBHOOKS ? "WEBHOOKS"
+                                                       : "POOLS");
   }
   if (index >= list->count) {
     return schema_refuse(raw, &p, "%u is out of range (the file has %u, counted from 0)", index,

@@ -425,6 +425,20 @@ static int fill_tls(struct fill *fl) {
   return err;
 }
 
+static int fill_webhooks(struct fill *fl) {
+  const struct raw_list *hooks = &fl->raw->lists[SECTION_WEBHOOKS];
+  struct config *s = fl->config;
+  s->webhooks = calloc(hooks->count + 1, sizeof *s->webhooks); /* never of size 0 */
+  if (!s->webhooks) return schema_no_memory(fl->raw);
+  s->webhook_count = hooks->count;
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < hooks->count; i++) {
+    struct place p = {SECTION_WEBHOOKS, (int)i, -1, NULL, hooks->items[i].line, NULL};
+    err = fill_item(fl, p, &hooks->items[i], &s->webhooks[i]);
+  }
+  return err;
+}
+
 static int fill_lists(struct fill *fl) {
   struct config *s = fl->config;
   struct raw *raw = fl->raw;
@@ -451,6 +465,7 @@ static int fill_lists(struct fill *fl) {
   for (unsigned i = 0; err == 0 && i < pools->count; i++) err = fill_pool(fl, i, &pools->items[i]);
   for (unsigned i = 0; err == 0 && i < users->count; i++) err = fill_user(fl, i, &users->items[i]);
   if (err == 0) err = fill_tls(fl);
+  if (err == 0) err = fill_webhooks(fl);
   return err < 0 ? err : fill_cipher_keys(fl);
 }
 

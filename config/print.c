@@ -69,7 +69,8 @@ static bool is_secret_set(const struct config *s, const struct field *fd, const 
 
 /* An unset text is omitted, because the parser would refuse an empty one. */
 static bool is_optional_text(const struct field *fd, const void *base) {
-  return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID || fd->type == FIELD_LISTEN) &&
+  return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID || fd->type == FIELD_PATH ||
+          fd->type == FIELD_LISTEN) &&
          !*(char *const *)(const void *)((const char *)base + fd->offset);
 }
 
@@ -153,6 +154,9 @@ void config_print(const struct config *s, void *stdio_file) {
   if (s->encryption.key_count > 0) fputs("encryption:\n  keys:\n", f);
   for (unsigned i = 0; i < s->encryption.key_count; i++)
     print_fields(f, s, SECTION_CIPHER_KEYS, &s->encryption.keys[i], "    - ", "      ");
+  if (s->webhook_count > 0) fputs("webhooks:\n", f);
+  for (unsigned i = 0; i < s->webhook_count; i++)
+    print_fields(f, s, SECTION_WEBHOOKS, &s->webhooks[i], "  - ", "    ");
   fputs("codec:\n", f);
   print_fields(f, s, SECTION_CODEC, s, "  ", "  ");
 }

@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "config/cluster_map.h"
 #include "config/key_policy.h"
+#include "config/url.h"
 
 #define KIB UINT64_C(1024)
 #define MIB (KIB * 1024)
@@ -42,6 +43,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
     [SECTION_CODEC] = {"codec", false, false, 0, SECTION_TOP, NULL},
     [SECTION_ENCRYPTION] = {"encryption", false, false, 0, SECTION_TOP, NULL},
     [SECTION_CIPHER_KEYS] = {"keys", true, false, CONFIG_CIPHER_KEYS_MAX, SECTION_ENCRYPTION, NULL},
+    [SECTION_WEBHOOKS] = {"webhooks", true, false, CONFIG_WEBHOOKS_MAX, SECTION_TOP, NULL},
 };
 
 #define IN_CONFIG(member) offsetof(struct config, member)
@@ -52,6 +54,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
 #define IN_KEY(member) offsetof(struct config_key, member)
 #define IN_CIPHER_KEY(member) offsetof(struct config_cipher_key, member)
 #define IN_TLS(member) offsetof(struct config_tls, member)
+#define IN_WEBHOOK(member) offsetof(struct config_webhook, member)
 #define NAME_MAX_ CONFIG_NAME_BYTES_MAX
 #define PATH_MAX_ CONFIG_PATH_BYTES_MAX
 #define SECRET_MAX_ CONFIG_SECRET_BYTES_MAX
@@ -235,6 +238,25 @@ const struct field schema_fields[] = {
      "name of the key: the key id of aws:kms"},
     {SECTION_CIPHER_KEYS, "file", FIELD_PATH, IN_CIPHER_KEY(file), true, 1, PATH_MAX_, NULL, 0,
      "file that holds 32 bytes as base64 or hex, readable by its owner alone"},
+
+    {SECTION_WEBHOOKS, "name", FIELD_NAME, IN_WEBHOOK(name), true, 1, NAME_MAX_, NULL, 0,
+     "name by which a bucket's notification rules choose it"},
+    {SECTION_WEBHOOKS, "url", FIELD_TEXT, IN_WEBHOOK(url), true, 1, URL_BYTES_MAX, NULL, 0,
+     "http or https URL that gets each event as a POST"},
+    {SECTION_WEBHOOKS, "secret", FIELD_SECRET, IN_WEBHOOK(secret), false, SECRET_KEY_BYTES_MIN,
+     SECRET_MAX_, NULL, 0, "Bearer token in the Authorization header"},
+    {SECTION_WEBHOOKS, "secret_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, NULL, 0,
+     "file that holds the secret"},
+    {SECTION_WEBHOOKS, "ca_file", FIELD_PATH, IN_WEBHOOK(ca_file), false, 1, PATH_MAX_, NULL, 0,
+     "certificates to trust in place of the system's"},
+    {SECTION_WEBHOOKS, "connections", FIELD_UINT, IN_WEBHOOK(connections), false, 1, 64, "4", 0,
+     "most POSTs at a time"},
+    {SECTION_WEBHOOKS, "timeout", FIELD_TIME, IN_WEBHOOK(timeout_ms), false, 100, 30 * SECOND,
+     "10s", 0, "longest time for one POST"},
+    {SECTION_WEBHOOKS, "pause_max", FIELD_TIME, IN_WEBHOOK(pause_max_ms), false, 100, HOUR, "1m", 0,
+     "longest pause after a failed POST"},
+    {SECTION_WEBHOOKS, "delay", FIELD_TIME, IN_WEBHOOK(delay_ms), false, 0,
+     CONFIG_WEBHOOK_DELAY_MS_MAX, "1s", 0, "how long an event waits for those of racing writes"},
 };
 
 const unsigned schema_field_count = ARRAY_LEN(schema_fields);

@@ -23,6 +23,7 @@ static const char *good_value(const struct field *f) {
   if (f->section == SECTION_CIPHER_KEYS)
     return f->type == FIELD_PATH ? write_key("key", KEY_HEX) : "k1";
   if (f->section == SECTION_TLS) return "/etc/kofn/pair.pem";
+  if (f->section == SECTION_WEBHOOKS) return f->type == FIELD_NAME ? "hook" : "https://localhost/";
   if (f->type == FIELD_DRIVE_REF) return "n1/data/d1";
   if (f->section == SECTION_POOLS && f->type == FIELD_NAME) return "main";
   if (f->section == SECTION_POOLS && f->type == FIELD_UINT) return f->name[0] == 'k' ? "1" : "0";
@@ -125,6 +126,7 @@ static void build(struct document *d) {
   if (is_broken_in(d, SECTION_TLS) ||
       (is_broken_in(d, SECTION_SERVER) && d->broken->type == FIELD_LIST))
     add_list(d, SECTION_TLS, "  tls:", "    - ", "      ");
+  if (is_broken_in(d, SECTION_WEBHOOKS)) add_list(d, SECTION_WEBHOOKS, "webhooks:", "  - ", "    ");
   bool in_keys = is_broken_in(d, SECTION_CIPHER_KEYS);
   if (!in_keys && !is_broken_in(d, SECTION_ENCRYPTION)) return;
   add_line(d, "encryption:");
@@ -251,6 +253,7 @@ Test(config_schema, every_number_takes_its_ends_and_its_default) {
       build(&d);
       struct config *s = accept_settings(d.text);
       const void *base = f->section == SECTION_POOLS ? (void *)&s->pools[0] : (void *)s;
+      if (f->section == SECTION_WEBHOOKS) base = &s->webhooks[0];
       const void *at = (const char *)base + f->offset;
       uint64_t got = f->type == FIELD_UINT     ? *(const unsigned *)at
                      : f->type == FIELD_SIZE32 ? *(const uint32_t *)at
@@ -290,6 +293,7 @@ Test(config_schema, every_field_is_refused_twice_and_unknown_ones_are) {
   for (unsigned i = 0; i < schema_field_count; i++) {
     const struct field *f = &schema_fields[i];
     if (f->section != SECTION_SERVER && f->section != SECTION_DRIVE) continue;
+    if (f->type == FIELD_LIST) continue; /* The first value is refused already. */
     char text[256], want[256];
     const char *section = schema_sections[f->section].name;
     snprintf(text, sizeof text, "%s:\n  %s: 1\n  %s: 2\n", section, f->name, f->name);
