@@ -10,6 +10,7 @@
 #include <sys/random.h>
 
 #include "config/base/log_limit.h"
+#include "config/config.h"
 
 #define WAYS 8
 #define SETS_MIN 4096u

@@ -9,7 +9,7 @@
 
 #include <pthread.h>
 
-#include "config/config.h"
+#include "config/base/ip.h"
 
 enum throttle_limit {
   THROTTLE_USER_REQUESTS,    /* under way */
@@ -19,6 +19,7 @@ enum throttle_limit {
   THROTTLE_LIMITS
 };
 
+struct config;
 struct throttle;
 
 /* What is counted: an address, a name, or the pair of both. */

@@ -3,6 +3,8 @@
 
 #include <criterion/criterion.h>
 
+#include "config/config.h"
+
 static struct throttle *t;
 
 static void set_up(void) {
