@@ -1,9 +1,10 @@
 /* log.c: formats a line, escapes it, and hands it to the kernel in one write.
  *
- * No lock is needed: a line is built on the stack, and write(2) of one line to a pipe or an
- * append-only file does not mix with another's. */
+ * A line is built on the stack, and write(2) of one line to a pipe or an append-only file does not
+ * mix with another's. The only lock is that of the recent lines, and no write happens under it. */
 #include "config/base/log.h"
 
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -11,22 +12,43 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "config/base/hex.h"
 
 #define LOG_HOST_BYTES_MAX 64
+#define LOG_TAIL_BYTES 8 /* the mark of a cut, a quote, a brace and the newline */
 
 static _Atomic int log_level_min = LOG_INFO;
+static _Atomic bool log_json;
 static char log_host[LOG_HOST_BYTES_MAX];
 
-static const char *const level_names[] = {"debug", "info", "warn", "error"};
+static const char *const level_names[] = {"debug", "info", "warn", "error", "audit"};
+
+static pthread_mutex_t recent_lock = PTHREAD_MUTEX_INITIALIZER;
+static char recent[LOG_RECENT_BYTES]; /* a ring */
+static uint64_t recent_total;         /* bytes that were ever added */
+
+/* A line in the making. LOG_TAIL_BYTES stay free behind `end`. */
+struct line {
+  char *at, *end;
+  bool json, cut;
+};
+
+/* ---- settings ---- */
 
 void log_setup(enum log_level level, const char *host) {
-  snprintf(log_host, sizeof log_host, "%s%s", host ? " " : "", host ? host : "");
+  snprintf(log_host, sizeof log_host, "%s", host ? host : "");
+  log_level_set(level);
+}
+
+void log_level_set(enum log_level level) {
   atomic_store(&log_level_min, (int)level);
 }
 
+const char *log_level_name(void) {
+  return level_names[atomic_load(&log_level_min)];
+}
+
 int log_level_parse(const char *name, enum log_level *ret_level) {
-  for (unsigned i = 0; i < ARRAY_LEN(level_names); i++) {
+  for (unsigned i = 0; i <= LOG_ERROR; i++) {
     if (strcmp(name, level_names[i]) == 0) {
       *ret_level = (enum log_level)i;
       return 0;
@@ -35,53 +57,128 @@ int log_level_parse(const char *name, enum log_level *ret_level) {
   return ERR_INVALID;
 }
 
-/* Copies `text` with everything but printable ASCII as \xNN; stops before `end`. */
-static char *log_escape(char *at, const char *end, const char *text) {
-  for (; *text; text++) {
-    unsigned char c = (unsigned char)*text;
-    bool plain = c >= 0x20 && c < 0x7f;
-    if (end - at < (plain ? 1 : 4)) break;
-    if (plain) {
-      *at++ = (char)c;
-    } else {
-      *at++ = '\\';
-      *at++ = 'x';
-      hex_byte(c, HEX_LOWER, at);
-      at += 2;
-    }
-  }
-  return at;
+void log_json_set(bool json) {
+  atomic_store(&log_json, json);
 }
 
-static int log_prefix(char *out, size_t cap, enum log_level level) {
+bool log_is_json(void) {
+  return atomic_load(&log_json);
+}
+
+bool log_wants(enum log_level level) {
+  return (int)level >= atomic_load_explicit(&log_level_min, memory_order_relaxed);
+}
+
+/* ---- formatting ---- */
+
+/* Adds all of `text` or nothing. */
+static bool line_add(struct line *l, const char *text) {
+  if (l->end - l->at < (ptrdiff_t)strlen(text)) l->cut = true;
+  if (!l->cut) l->at = stpcpy(l->at, text);
+  return !l->cut;
+}
+
+/* Adds `before`, and `value` with all but printable ASCII as \xNN. JSON holds the same text, since
+ * a name need not be UTF-8, but has its own escapes for control characters. */
+static void line_value(struct line *l, const char *before, struct slice value, bool quoted) {
+  char piece[64];
+  snprintf(piece, sizeof piece, "%s%s", before, quoted ? "\"" : "");
+  if (!line_add(l, piece)) return;
+  for (size_t i = 0; i < value.len && !l->cut; i++) {
+    uint8_t c = value.data[i];
+    char one[8] = {(char)c};
+    if (c < 0x20 && l->json)
+      snprintf(one, sizeof one, "\\u%04x", c);
+    else if (c < 0x20 || c >= 0x7f)
+      snprintf(one, sizeof one, l->json ? "\\\\x%02x" : "\\x%02x", c);
+    else if (quoted && (c == '"' || c == '\\'))
+      snprintf(one, sizeof one, "\\%c", c);
+    line_add(l, one);
+  }
+  if (l->cut) l->at = stpcpy(l->at, "...");
+  if (quoted) *l->at++ = '"';
+}
+
+static bool is_word(struct slice s) {
+  for (size_t i = 0; i < s.len; i++)
+    if (s.data[i] <= ' ' || s.data[i] >= 0x7f || strchr("\"\\=", s.data[i])) return false;
+  return true;
+}
+
+static void line_field(struct line *l, const char *name, struct slice value) {
+  char before[48];
+  snprintf(before, sizeof before, l->json ? ",\"%s\":" : " %s=", name);
+  if (value.len > 0) line_value(l, before, value, l->json || !is_word(value));
+}
+
+/* Adds one of the parts that the text format tells apart by their place. */
+static void line_part(struct line *l, const char *name, const char *text) {
+  if (l->json)
+    line_field(l, name, slice_str(text));
+  else if (text[0])
+    line_value(l, " ", slice_str(text), false);
+}
+
+static void line_time(struct line *l) {
   struct timespec now;
   struct tm tm;
+  char text[64];
   clock_gettime(CLOCK_REALTIME, &now);
-  gmtime_r(&now.tv_sec, &tm);
-  return snprintf(out, cap, "%04d-%02d-%02dT%02d:%02d:%02d.%03ldZ %s", tm.tm_year + 1900,
-                  tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec,
-                  now.tv_nsec / 1000000, level_names[level]);
+  size_t len = strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", gmtime_r(&now.tv_sec, &tm));
+  snprintf(text + len, sizeof text - len, ".%03ldZ", now.tv_nsec / 1000000);
+  line_value(l, l->json ? "{\"time\":" : "", slice_str(text), l->json);
+}
+
+size_t log_format(const struct log_event *e, bool json, char *out, size_t cap) {
+  char *end = out + cap - LOG_TAIL_BYTES;
+  struct line l = {.at = out, .end = end, .json = json};
+  line_time(&l);
+  line_part(&l, "level", level_names[e->level]);
+  line_part(&l, "host", log_host);
+  line_part(&l, "component", e->what);
+  line_part(&l, "message", e->message);
+  for (size_t i = 0; i < e->field_count; i++) line_field(&l, e->fields[i].name, e->fields[i].value);
+  return (size_t)(stpcpy(l.at, json ? "}\n" : "\n") - out);
+}
+
+/* ---- writing ---- */
+
+static void recent_add(const char *line, size_t len) {
+  pthread_mutex_lock(&recent_lock);
+  for (size_t i = 0; i < len; i++) recent[recent_total++ % LOG_RECENT_BYTES] = line[i];
+  pthread_mutex_unlock(&recent_lock);
+}
+
+size_t log_recent(char out[LOG_RECENT_BYTES]) {
+  size_t len = 0;
+  pthread_mutex_lock(&recent_lock);
+  bool whole = recent_total <= LOG_RECENT_BYTES; /* Otherwise the first line has lost its start. */
+  for (uint64_t i = whole ? 0 : recent_total - LOG_RECENT_BYTES; i < recent_total; i++) {
+    char c = recent[i % LOG_RECENT_BYTES];
+    if (whole) out[len++] = c;
+    whole |= c == '\n';
+  }
+  pthread_mutex_unlock(&recent_lock);
+  return len;
+}
+
+void log_write(const struct log_event *e) {
+  if (!log_wants(e->level)) return;
+  char line[LOG_LINE_BYTES_MAX];
+  size_t len = log_format(e, log_is_json(), line, sizeof line);
+  recent_add(line, len);
+  /* There is no other place to report a failed write to the log. */
+  ssize_t written = write(STDERR_FILENO, line, len);
+  (void)written;
 }
 
 void log_line(enum log_level level, const char *what, const char *fmt, ...) {
-  if ((int)level < atomic_load_explicit(&log_level_min, memory_order_relaxed)) return;
+  if (!log_wants(level)) return;
   char message[LOG_LINE_BYTES_MAX];
   va_list args;
   va_start(args, fmt);
   int formatted = vsnprintf(message, sizeof message, fmt, args);
   va_end(args);
   if (formatted < 0) message[0] = 0;
-
-  char line[LOG_LINE_BYTES_MAX];
-  const char *end = line + sizeof line - 1; /* room for the newline */
-  char *at = line + log_prefix(line, 64, level);
-  at = log_escape(at, end, log_host);
-  at = log_escape(at, end, " ");
-  at = log_escape(at, end, what);
-  at = log_escape(at, end, " ");
-  at = log_escape(at, end, message);
-  *at++ = '\n';
-  /* There is no other place to report a failed write to the log. */
-  ssize_t written = write(STDERR_FILENO, line, (size_t)(at - line));
-  (void)written;
+  log_write(&(struct log_event){.level = level, .what = what, .message = message});
 }

@@ -11,14 +11,43 @@
 #include "config/base/base.h"
 
 #define LOG_LINE_BYTES_MAX 2048
+#define LOG_RECENT_BYTES (512u << 10)
 
-enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR };
+/* No setting drops a line of LOG_AUDIT. */
+enum log_level { LOG_DEBUG, LOG_INFO, LOG_WARN, LOG_ERROR, LOG_AUDIT };
+
+struct log_field {
+  const char *name;
+  struct slice value; /* empty: the field is left out */
+};
+
+/* A line with fields, which become name=value in text and members in JSON. */
+struct log_event {
+  enum log_level level;
+  const char *what, *message;
+  const struct log_field *fields;
+  size_t field_count;
+};
 
 /* Drops lines below `level` (LOG_INFO by default) from now on. `host` is copied and appears in
  * every line; it may be NULL. */
 void log_setup(enum log_level level, const char *host);
 /* Returns ERR_INVALID unless `name` is debug, info, warn or error. */
 _must_check_ int log_level_parse(const char *name, enum log_level *ret_level);
+
+/* Any thread may call these at any time. */
+void log_level_set(enum log_level level);
+const char *log_level_name(void);
+bool log_wants(enum log_level level);
+void log_json_set(bool json);
+bool log_is_json(void);
+/* Copies the newest whole lines, and returns their length. */
+size_t log_recent(char out[LOG_RECENT_BYTES]);
+
+/* Formats a line with its newline, and returns its length. `cap` is at least LOG_LINE_BYTES_MAX. A
+ * value that does not fit ends with "...", and the line ends there. */
+size_t log_format(const struct log_event *e, bool json, char *out, size_t cap);
+void log_write(const struct log_event *e);
 
 /* `what` is the component: "http", "peer", "drive", ... */
 void log_line(enum log_level level, const char *what, const char *fmt, ...) _printf_(3, 4);
