@@ -37,6 +37,7 @@ struct peer_local {
   unsigned spare_count;
   struct env_timer suspect_timer;
   uint64_t answered_ms; /* when the drive last answered anything */
+  struct call_stats stats;
 };
 
 struct local_op {
@@ -90,10 +91,9 @@ static void refuse(struct peer_local *p, struct peer_call *call, int err) {
   mailbox_post(env_uv_mailbox(p->env), &p->refused_mail);
 }
 
-static void latency_note(struct peer_local *p, const struct local_op *op) {
+static void latency_note(struct peer_local *p, const struct local_op *op, uint64_t now) {
   uint8_t verb = op->call->req.verb;
   if (verb != PEER_READ && verb != PEER_FETCH) return;
-  uint64_t now = uv_hrtime();
   peer_latency_note(&p->peer, (now - op->started_ns) / 1000, now / 1000000);
 }
 
@@ -119,13 +119,15 @@ static void op_deliver(struct mail *m) {
   struct local_op *op = container_of(m, struct local_op, mail);
   struct peer_local *p = op->local;
   struct peer_call *call = op->call;
+  uint64_t now_ns = uv_hrtime();
+  call_stats_end(&p->stats, call->req.verb, now_ns - op->started_ns);
   list_remove(&call->link);
   p->answered_ms = local_now_ms(p);
   p->peer.suspect = false;
   if (drive_failed(lanes_drive(p->lanes))) {
     peer_set_up(&p->peer, false);
   } else if (call->reply.err == 0) {
-    latency_note(p, op);
+    latency_note(p, op, now_ns);
   }
   op_recycle(p, op);
   call->done(call);
@@ -193,6 +195,7 @@ static void peer_local_send(struct peer *peer, struct peer_call *call) {
       .call = call,
       .started_ns = uv_hrtime(),
   };
+  call_stats_begin(&p->stats);
   latency_look(p, call->started_ms);
   list_push_back(&p->outstanding, &call->link);
   suspect_arm(p);
@@ -230,6 +233,10 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
   p->suspect_timer.fire = suspect_fire;
   *ret_peer = &p->peer;
   return 0;
+}
+
+const struct call_stats *peer_local_stats(struct peer *peer) {
+  return &container_of(peer, struct peer_local, peer)->stats;
 }
 
 void peer_local_free(struct peer *peer) {

@@ -4,12 +4,15 @@
 
 #include "storage/drive/lanes.h"
 #include "storage/loop/env_uv.h"
+#include "storage/net/call_stats.h"
 
 /* If `lanes` is NULL, the drive is out of service and every call ends with ERR_DRIVE_FAILED.
  * Requests are not copied, so a call that passes its timeout_ms does not end until the lane
  * releases its buffers. A stuck disk therefore ends calls late; `suspect` is set after 1 s. */
 _must_check_ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes,
                                 struct peer **ret_peer);
+/* Any thread may read the stats while the peer lives. */
+const struct call_stats *peer_local_stats(struct peer *peer);
 void peer_local_free(struct peer *peer); /* no call outstanding */
 
 #endif

@@ -125,8 +125,9 @@ struct flight *flight_find(struct peer_host *h, uint32_t stream) {
 
 static void note_latency(struct flight *f) {
   uint8_t verb = f->call->req.verb;
-  if (verb != PEER_READ && verb != PEER_FETCH) return;
   uint64_t now = uv_hrtime();
+  call_stats_end(&f->host->stats, verb, now - f->started_ns);
+  if (f->err != 0 || (verb != PEER_READ && verb != PEER_FETCH)) return;
   peer_latency_note(f->call->peer, (now - f->started_ns) / 1000, now / 1000000);
 }
 
@@ -140,7 +141,7 @@ void flight_end(struct flight *f, int err) {
     h->rx = NULL;
     if (h->stream) stream_bulk_drop(h->stream);
   }
-  if (f->call && err == 0) note_latency(f);
+  if (f->call) note_latency(f);
   if (!f->writing) flight_finish(f);
 }
 
@@ -204,6 +205,7 @@ static struct flight *flight_start(struct peer_host *h, struct byte_writer *w, u
   f->call = call;
   f->started_ms = uv_now(h->loop);
   f->started_ns = uv_hrtime();
+  if (call) call_stats_begin(&h->stats);
   f->timeout_ms = timeout_ms;
   f->bytes = w->data;
   f->tx.done = flight_written;
@@ -319,6 +321,10 @@ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned ho
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive) {
   if (drive < h->drive_first || drive >= h->drive_first + h->drive_count) return NULL;
   return &h->drives[drive - h->drive_first].peer;
+}
+
+const struct call_stats *peer_host_stats(const struct peer_host *h) {
+  return &h->stats;
 }
 
 bool peer_host_connected(const struct peer_host *h) {

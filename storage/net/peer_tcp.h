@@ -11,6 +11,7 @@
 #define KOFN_STORAGE_NET_PEER_TCP_H
 
 #include "storage/loop/env_uv.h"
+#include "storage/net/call_stats.h"
 #include "storage/net/hello.h"
 #include "storage/protocol/peer.h"
 
@@ -26,6 +27,8 @@ bool peer_host_connected(const struct peer_host *h);
 bool peer_host_encrypted(const struct peer_host *h);
 /* Returns why the host is not connected, or "", for the status page. */
 const char *peer_host_trouble(const struct peer_host *h);
+/* Any thread may read the stats until peer_host_close. */
+const struct call_stats *peer_host_stats(const struct peer_host *h);
 /* Sends a CONTROL frame. The callback runs exactly once, with a borrowed reply, or with
  * ERR_PEER_DOWN if the host is not connected. */
 typedef void (*peer_control_cb)(void *arg, int err, struct slice reply);

@@ -78,6 +78,7 @@ struct peer_host {
   uv_timer_t retry; /* the next attempt, or the next poll of the resolver */
   struct resolver_question name;
 
+  struct call_stats stats;
   struct list flights;
   struct flight_slot *slots;
   uint32_t slot_count, slot_free; /* UINT32_MAX: none free */
