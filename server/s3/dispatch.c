@@ -46,6 +46,7 @@ static enum s3_error route_path(struct s3_op *op) {
 }
 
 static void route_run(struct s3_op *op) {
+  op->log.authorized = true;
   op->route->run(op);
 }
 
@@ -67,7 +68,7 @@ static void route_bucket_found(void *arg, int err, const struct bucket_info *inf
     return;
   }
   if (err < 0) {
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
     return;
   }
   op->bucket = *info;
@@ -130,6 +131,7 @@ static void s3_handle(void *arg, struct http_request *req) {
   s3->running++;
   op->s3 = s3;
   op->req = req;
+  op->log.started_ns = s3_op_clock_ns();
   op->body.max = S3_XML_BODY_BYTES_MAX;
   req->user = op;
   req->gone = s3_gone;

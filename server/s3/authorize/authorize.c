@@ -346,7 +346,7 @@ static void authorize_done(void *arg, int err) {
     return;
   }
   if (err < 0) {
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
     return;
   }
   op->authorize.hide_missing = op->key.len > 0 && op->route->lookup && !authorize_may_know(op);
@@ -433,7 +433,7 @@ static void preflight_found_bucket(void *arg, int err, const struct bucket_info 
   struct s3_op *op = arg;
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
   if (err < 0) {
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
     return;
   }
   op->bucket = *info;

@@ -65,7 +65,7 @@ static void bucket_put_changed(void *arg, int err, const struct bucket_info *inf
   bool suspended = err == 0 && put->lock && info->versioning != VERSIONING_ENABLED;
   if (suspended) err = ERR_CONFLICT; /* A concurrent request suspended it. */
   if (err < 0)
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
   else
     bucket_put_answer(op);
 }
@@ -97,7 +97,7 @@ static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *
 static void bucket_put_versioned(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (err < 0)
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
   else
     bucket_settings_change(op->s3->objects, info, bucket_put_edit, bucket_put_changed, op);
 }
@@ -109,7 +109,7 @@ static void bucket_put_done(void *arg, int err, const struct bucket_info *info) 
   if (err == ERR_BUCKET_EXISTS && info && bucket_is_callers(op, info))
     s3_settings_need(op, bucket_put_again);
   else if (err < 0)
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
   else if (put->lock)
     bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
                           bucket_put_versioned, op);
@@ -276,7 +276,7 @@ void s3_bucket_head(struct s3_op *op) {
 static void bucket_delete_done(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (err < 0)
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
   else
     s3_answer(op, 204, (struct slice){NULL, 0});
 }

@@ -62,7 +62,7 @@ static void service_list_page(void *arg, int err, const struct bucket_info *buck
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
   if (err < 0) {
     byte_writer_free(&l->out);
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
     return;
   }
   for (unsigned i = 0; i < count; i++) {

@@ -101,7 +101,7 @@ static void versions_done(void *arg, const struct object_versions_result *r) {
   struct s3_op *op = a->op;
   op->running.cancel = NULL;
   if (r->err < 0) {
-    s3_answer_error(op, s3_error_of(r->err, true));
+    s3_answer_error(op, s3_op_error(op, r->err, true));
     return;
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};

@@ -37,7 +37,7 @@ static void setting_stored(void *arg, int err, const struct bucket_info *info) {
   const struct s3_setting *setting = op->route->setting;
   const struct setting_change *change = op->state;
   if (err < 0) {
-    s3_answer_error(op, err == ERR_TOO_LARGE ? S3E_MAX_MESSAGE_LENGTH : s3_error_of(err, true));
+    s3_answer_error(op, err == ERR_TOO_LARGE ? S3E_MAX_MESSAGE_LENGTH : s3_op_error(op, err, true));
   } else if (setting->needs_versioning && info->versioning != VERSIONING_ENABLED) {
     bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
                           setting_stored, op);

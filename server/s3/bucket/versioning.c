@@ -33,7 +33,7 @@ static void versioning_anew(void *arg, int err, const struct bucket_info *info) 
   struct s3_op *op = arg;
   if (err == 0 && !id128_eq(&info->uuid, &op->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
   if (err < 0 || op->gone) {
-    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_error_of(err, true));
+    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, true));
     return;
   }
   op->bucket = *info;
@@ -50,7 +50,7 @@ static void versioning_done(void *arg, int err, const struct bucket_info *info) 
   if (err == ERR_CONFLICT && !op->gone && ++v->rounds < VERSIONING_ROUNDS_MAX)
     bucket_lookup(op->s3->objects, slice_str(op->bucket_name), true, versioning_anew, op);
   else if (err < 0)
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
   else
     s3_answer(op, 200, (struct slice){NULL, 0});
 }

@@ -256,6 +256,7 @@ enum s3_error s3_acl_attach(struct s3_op *op, struct slice acl) {
   if (!foreign && slice_starts_with(acl, SLICE_LIT("bucket-owner-"))) acl.len = 0;
   if (refused) return refused;
   if (op->write.attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  op->log.acl = acl;
   if (acl.len > 0)
     op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_ACL_ATTR), acl};
   if (foreign)

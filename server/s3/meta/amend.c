@@ -17,7 +17,7 @@ static void amend_fail(struct s3_op *op, int err) {
   if (op->gone) /* The answer only ends the op. */
     s3_answer_error(op, S3E_INTERNAL);
   else
-    s3_answer_error(op, s3_error_of(err == -ENOMEM ? ERR_SLOW_DOWN : err, false));
+    s3_answer_error(op, s3_op_error(op, err == -ENOMEM ? ERR_SLOW_DOWN : err, false));
 }
 
 static void amend_answer(struct s3_op *op) {

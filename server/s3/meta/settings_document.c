@@ -153,7 +153,7 @@ static void settings_needed(void *arg, int err, struct s3_settings *settings) {
   op->settings = settings;
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
   if (err < 0) /* Without the settings we do not know what the owner forbids. */
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
   else
     op->after_settings(op);
 }

@@ -29,7 +29,7 @@ static void acl_known(void *arg, struct object_get *get, int err, const struct r
   struct s3_op *op = arg;
   op->running.get = NULL;
   if (err < 0) {
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
   acl_show(op, row);

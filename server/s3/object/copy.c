@@ -235,7 +235,7 @@ static void copy_known(void *arg, struct object_get *get, int err, const struct 
   struct s3_copy *c = arg;
   if (err < 0) {
     c->get = NULL;
-    copy_refuse(c, s3_error_of(err, false));
+    copy_refuse(c, s3_op_error(c->args.op, err, false));
     return;
   }
   c->get = get;

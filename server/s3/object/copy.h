@@ -26,6 +26,7 @@ struct s3_copy_part {
 };
 
 struct s3_copy_args {
+  struct s3_op *op;                 /* learns why the source cannot be read */
   const struct bucket_info *source; /* copied, like the key */
   struct slice source_key;
   const struct object_version *version; /* copied; NULL: the newest */

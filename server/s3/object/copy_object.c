@@ -142,7 +142,7 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
   }
   if (r->err < 0) {
     s3_detail_put(op, r);
-    s3_slow_error(op, s3_error_of(r->err, false), NULL);
+    s3_slow_error(op, s3_op_error(op, r->err, false), NULL);
     return;
   }
   s3_version_header(op, r->keep, &r->op_id); /* too late where the answer has begun */
@@ -158,7 +158,8 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
 
 static void copy_begin(struct s3_op *op) {
   struct copy_op *c = op->state;
-  struct s3_copy_args args = {.source = &c->source.info,
+  struct s3_copy_args args = {.op = op,
+                              .source = &c->source.info,
                               .source_key = c->source.key,
                               .version = c->source.named ? &c->source.asked : NULL,
                               .found = copy_found,

@@ -81,7 +81,7 @@ static void source_authorized(void *arg, int err) {
     source->next(op);
     return;
   }
-  enum s3_error e = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_error_of(err, true);
+  enum s3_error e = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_op_error(op, err, true);
   s3_answer_error(op, op->gone ? S3E_INTERNAL : e);
 }
 
@@ -89,7 +89,7 @@ static void source_bucket_found(void *arg, int err, const struct bucket_info *in
   struct s3_copy_source *source = arg;
   struct s3_op *op = source->op;
   if (err < 0 || op->gone) {
-    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_error_of(err, true));
+    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, true));
     return;
   }
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");

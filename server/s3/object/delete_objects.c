@@ -82,7 +82,7 @@ static void delete_done(void *arg, const struct object_put_result *r) {
   struct delete_slot *slot = arg;
   struct delete_op *d = slot->d;
   struct s3_delete_item *item = &d->list.items[slot->item];
-  if (r->err < 0) item->refused = s3_error_of(r->err, false);
+  if (r->err < 0) item->refused = s3_op_error(slot->d->op, r->err, false);
   if (r->err == 0 && d->op->bucket.versioning != VERSIONING_OFF) {
     struct delete_outcome *outcome = &d->outcomes[slot->item];
     outcome->marker = true;
@@ -99,7 +99,7 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
     item->refused = S3E_ACCESS_DENIED;
   else if (r->err < 0 &&
            (r->err != ERR_NO_SUCH_VERSION || write_conditions_need_object(&item->conditions)))
-    item->refused = s3_error_of(r->err, false);
+    item->refused = s3_op_error(slot->d->op, r->err, false);
   outcome->marker = r->err == 0 && r->marker;
   memcpy(outcome->marker_id, item->version.data,
          MIN(item->version.len, sizeof outcome->marker_id - 1));
@@ -147,7 +147,7 @@ static void delete_allowed(void *arg, int err) {
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   struct object_version version;
   if (err < 0) {
-    item->refused = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_error_of(err, false);
+    item->refused = err == ERR_REFUSED ? S3E_ACCESS_DENIED : s3_op_error(op, err, false);
     delete_over(slot);
   } else if (item->version.data && s3_version_parse(item->version, &version) == 0) {
     s3_lock_may_bypass(op, item->key, &version, delete_go, slot);

@@ -187,7 +187,7 @@ static void get_part_found(void *arg, int err, const struct upload_part *parts, 
   struct s3_range range = {.partial = false};
   free(arg);
   if (err < 0 || p.op->gone) {
-    get_refuse(p.op, p.get, p.op->gone ? S3E_INTERNAL : s3_error_of(err, false));
+    get_refuse(p.op, p.get, p.op->gone ? S3E_INTERNAL : s3_op_error(p.op, err, false));
     return;
   }
   if (p.number > count) {
@@ -270,7 +270,7 @@ static void get_known(void *arg, struct object_get *get, int err, const struct r
       s3_version_marker_headers(op, err, row);
     else if (err == ERR_NO_SUCH_KEY)
       http_header_add(op->req, "x-amz-delete-marker", "false"); /* some clients ask for it */
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
   if (op->gone) {
@@ -293,7 +293,7 @@ static void get_done(void *arg, int err, bool sent_any) {
   op->running.get = NULL;
   if (err < 0 && !sent_any && !op->gone) {
     http_begin_undo(op->req);
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
   s3_answer_done(op, err);

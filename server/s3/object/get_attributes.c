@@ -121,7 +121,7 @@ static void attributes_answer(void *arg, int err, const struct upload_part *part
   }
   object_get_close(a->get);
   if (err < 0)
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
   else
     s3_answer_xml(op, &w);
 }
@@ -131,7 +131,7 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
   struct attributes_op *a = op->state;
   op->running.get = NULL;
   if (err < 0) {
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
   enum s3_error refused = s3_sse_object(op, get, row);

@@ -71,7 +71,8 @@ static void lock_changed(void *arg, int err) {
   if (s3_register_raced(err) && !op->gone && ++l->rounds < LOCK_ROUNDS_MAX)
     lock_begin(op);
   else if (err < 0)
-    s3_answer_error(op, s3_register_raced(err) ? S3E_OPERATION_ABORTED : s3_error_of(err, false));
+    s3_answer_error(op,
+                    s3_register_raced(err) ? S3E_OPERATION_ABORTED : s3_op_error(op, err, false));
   else
     s3_answer(op, 200, (struct slice){NULL, 0});
 }
@@ -101,7 +102,7 @@ static void lock_is(void *arg, int err, const struct s3_lock_state *state) {
   struct s3_op *op = arg;
   const struct lock_op *l = op->state;
   if (err < 0 || op->gone)
-    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_error_of(err, false));
+    s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, false));
   else if (l->put)
     lock_judge(op, state);
   else
@@ -111,7 +112,7 @@ static void lock_is(void *arg, int err, const struct s3_lock_state *state) {
 static void lock_found(void *arg, struct object_get *get, int err, const struct row *row) {
   struct s3_op *op = arg;
   struct lock_op *l = op->state;
-  enum s3_error refused = err < 0 ? s3_error_of(err, false) : S3E_SLOW_DOWN;
+  enum s3_error refused = err < 0 ? s3_op_error(op, err, false) : S3E_SLOW_DOWN;
   op->running.get = NULL;
   if (err == 0) {
     bool plain = !row->keep; /* a later write may replace it */

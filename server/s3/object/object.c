@@ -80,7 +80,7 @@ static void delete_done(void *arg, const struct object_put_result *r) {
   op->running.put = NULL;
   if (r->err < 0) {
     s3_detail_put(op, r);
-    s3_answer_error(op, s3_error_of(r->err, false));
+    s3_answer_error(op, s3_op_error(op, r->err, false));
     return;
   }
   s3_version_header(op, r->keep, &r->op_id);
@@ -105,7 +105,7 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
   if (r->err < 0 &&
       (r->err != ERR_NO_SUCH_VERSION || write_conditions_need_object(&d->conditions))) {
     s3_detail_condition(op, r->err, r->unmet);
-    s3_answer_error(op, s3_error_of(r->err, false));
+    s3_answer_error(op, s3_op_error(op, r->err, false));
     return;
   }
   http_header_add_slice(op->req, SLICE_LIT("x-amz-version-id"), s3_param(op, "versionId"));

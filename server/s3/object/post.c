@@ -212,7 +212,7 @@ static void post_done(void *arg, const struct object_put_result *r) {
     post_answer(p, r);
     return;
   }
-  enum s3_error e = s3_error_of(r->err, false);
+  enum s3_error e = s3_op_error(op, r->err, false);
   if (p->too_small) e = S3E_ENTITY_TOO_SMALL;
   if (r->err == ERR_BODY_INVALID && !p->too_small) e = S3E_MALFORMED_POST;
   if (r->err == ERR_BODY_SHORT) e = S3E_MALFORMED_POST;
@@ -425,7 +425,7 @@ static void post_was_read(void *arg, int err, size_t n) {
   struct post_op *p = op->state;
   size_t none;
   if (err < 0 || op->gone) {
-    post_refuse(op, op->gone ? S3E_INTERNAL : s3_error_of(err, false), NULL);
+    post_refuse(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, false), NULL);
     return;
   }
   p->left = slice_of(p->piece, n);

@@ -39,7 +39,7 @@ static void tags_known(void *arg, struct object_get *get, int err, const struct 
   struct s3_op *op = arg;
   op->running.get = NULL;
   if (err < 0) {
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
   s3_version_header(op, row->keep, &row->op_id);

@@ -185,6 +185,7 @@ enum s3_error s3_auth_parse(struct s3_op *op) {
 
 static void auth_answer(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
   STAT_ADD(op->s3->stats.unauthorized, 1);
+  op->log.sign_in_failed = true;
   if (e == S3E_SIGNATURE_MISMATCH || e == S3E_INVALID_ACCESS_KEY) s3_limits_sign_in_failed(op);
   s3_answer_error_more(op, e, words ? words : s3_error_message(e), more);
 }
@@ -235,7 +236,7 @@ static void unnamed_read(void *arg, int err, size_t n) {
   if (err < 0) {
     s3_limits_sign_in_failed(op); /* Being asked for the body told it that one guess was wrong. */
     http_close_after(op->req);
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
   sha256(op->auth.unnamed_bytes, n, hash);
@@ -414,7 +415,7 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
   else if (err == ERR_NOT_FOUND)
     auth_unknown(op);
   else if (err < 0)
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
   else
     s3_auth_verify(op, slice_str(identity->secret_key), op->auth.next);
 }
@@ -460,7 +461,7 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
   else if (err == ERR_NOT_FOUND)
     policy_answer(op, S3E_INVALID_ACCESS_KEY, NULL);
   else if (err < 0)
-    policy_answer(op, s3_error_of(err, false), NULL);
+    policy_answer(op, s3_op_error(op, err, false), NULL);
   else if (sigv4_policy_check(op->auth.policy, slice_str(identity->secret_key)) != SIGV4_OK)
     policy_answer(op, S3E_SIGNATURE_MISMATCH, NULL);
   else if (s3_limits_admit_user(op))

@@ -5,6 +5,7 @@
 #include "server/s3/request/op.h"
 
 static bool slow_down(struct s3_op *op, enum throttle_limit limit) {
+  op->log.throttled = true;
   s3_answer_error_words(op, S3E_SLOW_DOWN, throttle_message(limit));
   return false;
 }

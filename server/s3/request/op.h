@@ -6,6 +6,8 @@
 #ifndef KOFN_SERVER_S3_REQUEST_OP_H
 #define KOFN_SERVER_S3_REQUEST_OP_H
 
+#include <time.h>
+
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "server/access/users.h"
@@ -49,8 +51,12 @@ struct s3_op_running {
   void (*cancel)(struct s3_op *op); /* cancels what the handler keeps in `state` */
 };
 
-/* What only the access log needs. */
+/* What only logs and metrics need. */
 struct s3_op_log {
+  uint64_t started_ns; /* by s3_op_clock_ns */
+  int cause;           /* the error behind a failure of the server, or 0 */
+  struct slice acl;    /* of a new object, unless it is private */
+  bool sign_in_failed, throttled, authorized;
   bool signed_in;             /* `identity` is proven, and not only claimed */
   enum s3_scheme form_scheme; /* how a form's policy is signed */
   const char *error_code;
@@ -99,6 +105,19 @@ struct s3_op {
   struct s3_slow *slow; /* see slow_answer.h */
   struct s3_op_log log;
 };
+
+static inline uint64_t s3_op_clock_ns(void) {
+  struct timespec t;
+  clock_gettime(CLOCK_MONOTONIC, &t);
+  return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+}
+
+/* Works like s3_error_of, and keeps a failure of the server for the log. */
+static inline enum s3_error s3_op_error(struct s3_op *op, int err, bool for_bucket) {
+  enum s3_error e = s3_error_of(err, for_bucket);
+  if (s3_error_status(e) >= 500) op->log.cause = err;
+  return e;
+}
 
 static inline void s3_op_note_size(struct s3_op *op, uint64_t size) {
   op->log.has_size = true;

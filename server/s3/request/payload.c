@@ -315,7 +315,7 @@ enum s3_error s3_payload_error(struct s3_op *op, int err) {
   if (err == ERR_BAD_DIGEST && p->chunked && p->chunked->err == ERR_BAD_DIGEST)
     return payload_refuse(op, S3E_SIGNATURE_MISMATCH,
                           "The signature of a chunk of the body does not match.");
-  return s3_error_of(err, false);
+  return s3_op_error(op, err, false);
 }
 
 void s3_payload_refuse(struct s3_op *op, int err) {

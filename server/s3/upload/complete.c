@@ -152,7 +152,8 @@ static void complete_done(void *arg, const struct upload_complete_result *result
   if (c->refused)
     complete_refuse(op, c->refused, c->words);
   else if (result->err < 0)
-    complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(result->err), NULL);
+    complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(op, result->err),
+                    NULL);
   else if (c->sum_element)
     complete_answer(op);
   else

@@ -51,7 +51,7 @@ static void parts_listed(void *arg, int err, const struct upload_part *parts, un
                          bool truncated) {
   struct s3_op *op = arg;
   if (err < 0) {
-    s3_answer_error(op, s3_upload_error(err));
+    s3_answer_error(op, s3_upload_error(op, err));
     return;
   }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
@@ -169,7 +169,7 @@ static void uploads_end(struct uploads_op *l) {
   if (err == 0) uploads_write(&w, l);
   uploads_free(l);
   if (err < 0)
-    s3_answer_error(op, s3_error_of(err, true));
+    s3_answer_error(op, s3_op_error(op, err, true));
   else
     s3_answer_xml(op, &w);
 }

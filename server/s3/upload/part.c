@@ -208,7 +208,7 @@ static void part_copy_done(void *arg, enum s3_error refused, const struct object
   struct s3_op *op = arg;
   struct part_op *p = op->state;
   p->copy = NULL;
-  if (!refused && r->err < 0) refused = s3_upload_error(r->err);
+  if (!refused && r->err < 0) refused = s3_upload_error(op, r->err);
   if (refused) {
     s3_slow_error(op, refused, op->refusal);
     return;
@@ -227,7 +227,8 @@ static void part_copy_begin(struct s3_op *op) {
   struct part_op *p = op->state;
   p->part =
       (struct s3_copy_part){.upload = &p->upload.id, .number = p->number, .note = part_note(p)};
-  struct s3_copy_args args = {.source = &p->source.info,
+  struct s3_copy_args args = {.op = op,
+                              .source = &p->source.info,
                               .source_key = p->source.key,
                               .version = p->source.named ? &p->source.asked : NULL,
                               .part = &p->part,

@@ -47,8 +47,8 @@ void s3_upload_of_row(const struct row *row, struct s3_upload *ret) {
   text_copy(ret->sse, sizeof ret->sse, row_attr_find(row, S3_SSE_ATTR));
 }
 
-enum s3_error s3_upload_error(int err) {
-  return err == ERR_NO_SUCH_KEY ? S3E_NO_SUCH_UPLOAD : s3_error_of(err, false);
+enum s3_error s3_upload_error(struct s3_op *op, int err) {
+  return err == ERR_NO_SUCH_KEY ? S3E_NO_SUCH_UPLOAD : s3_op_error(op, err, false);
 }
 
 void s3_upload_people(struct byte_writer *w, const struct s3_op *op,
@@ -81,7 +81,7 @@ static void upload_found(void *arg, int err, const struct row *row) {
     look.next(look.op);
     return;
   }
-  s3_answer_error(look.op, look.op->gone ? S3E_INTERNAL : s3_upload_error(err));
+  s3_answer_error(look.op, look.op->gone ? S3E_INTERNAL : s3_upload_error(look.op, err));
 }
 
 void s3_upload_need(struct s3_op *op, struct s3_upload *upload, void (*next)(struct s3_op *op)) {
@@ -105,7 +105,7 @@ static void create_done(void *arg, int err, const struct id128 *upload) {
   const struct s3_upload *u = op->state;
   char id[ID128_HEX_LEN + 1];
   if (err < 0) {
-    s3_answer_error(op, s3_error_of(err, false));
+    s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
   if (u->sum.on) {
@@ -169,7 +169,7 @@ void s3_upload_create(struct s3_op *op) {
 static void abort_done(void *arg, int err) {
   struct s3_op *op = arg;
   if (err < 0)
-    s3_answer_error(op, s3_upload_error(err));
+    s3_answer_error(op, s3_upload_error(op, err));
   else
     s3_answer(op, 204, (struct slice){NULL, 0});
 }

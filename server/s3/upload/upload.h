@@ -25,7 +25,7 @@ _must_check_ int s3_upload_id_parse(struct slice text, struct id128 *ret_id);
 /* Reads an upload from its register. */
 void s3_upload_of_row(const struct row *row, struct s3_upload *ret);
 /* What a failed operation on an upload is answered with. */
-enum s3_error s3_upload_error(int err);
+enum s3_error s3_upload_error(struct s3_op *op, int err);
 
 /* Finds the upload that ?uploadId names, fills `upload` (which lives as long as the op) and calls
  * `next`, later; or answers. */
