@@ -37,7 +37,7 @@ def schema():
     """{(section, field): (type, required, min, max)} as the C table has it."""
     text = (SOURCE / "config" / "schema.c").read_text()
     numbers = dict(re.findall(r"#define (\w+) (\d+)\n", text))
-    for header in ("config.h", "cluster_map.h", "key_policy.h"):
+    for header in ("config.h", "cluster_map.h", "key_policy.h", "base/ip.h"):
         numbers |= dict(re.findall(r"#define (\w+) \(?(\d+)\)?", (SOURCE / "config" / header).read_text()))
     for alias, name in re.findall(r"#define (\w+_MAX_) (\w+)\n", text):
         numbers[alias] = numbers[name]
@@ -91,6 +91,8 @@ def wrong_values(kind, low, high):
         return [(v, words) for v in bad + ([f"{low - 1}ms"] if low else [])]
     if kind == "BOOL":
         return [(v, "true or false") for v in plain + ["yes", "1", '""', "True", "on", "truex"]]
+    if kind == "SWITCH":
+        return [(v, "auto, on or off") for v in plain + ['""', "maybe", "1"]]
     if kind == "LEVEL":
         return [(v, "debug, info, warn or error") for v in plain + ["loud", '""', "INFO", "1"]]
     if kind == "TECHNIQUE":
@@ -122,6 +124,8 @@ def wrong_values(kind, low, high):
     if kind == "DOMAINS":
         return [(v, "host names with commas")
                 for v in plain + ['""', "a_b.example", "a/b", "host:80", '"a\\tb"', "x" * (high + 1)]]
+    if kind == "NETWORKS":
+        return [(v, f"a list of up to {high}") for v in plain[1:] + ['""', "[[]]", "[proxy]", "10.0.0.0/33", "::/129"]]
     if kind == "LIST":
         return [(v, f"of {low} to") for v in ("x", "{a: b}", "[]")]
     raise AssertionError(f"no wrong values for {kind}")
