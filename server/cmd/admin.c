@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 
 #define ADMIN_DEFAULT CMD_ADMIN_DEFAULT
@@ -18,7 +19,8 @@ static json_t *admin_get(const char *address, const char *path) {
   if (status < 0) return NULL;
   if (!doc || status != 200) {
     const char *words = json_string_value(json_object_get(doc, "error"));
-    fprintf(stderr, "kofn: %s answers %d: %s\n", address, status, words ? words : "not understood");
+    advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
+                 "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
     json_decref(doc);
     doc = NULL;
   }

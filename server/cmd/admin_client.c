@@ -9,6 +9,7 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "server/access/sigv4.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/http/client.h"
 
@@ -134,9 +135,9 @@ static int sign(const char *address, const struct http_call *call,
     const char *access_key = env_text(names[i][0]), *secret = env_text(names[i][1]);
     if (!access_key && !secret) continue;
     if (!access_key || !secret)
-      fprintf(stderr, "kofn: only one of %s and %s is set\n", names[i][0], names[i][1]);
+      advice_print(ADVICE_ADMIN, "kofn: only one of %s and %s is set", names[i][0], names[i][1]);
     else if (strlen(access_key) > CONFIG_ACCESS_KEY_BYTES_MAX || strpbrk(access_key, " \t\r\n/,"))
-      fprintf(stderr, "kofn: %s does not hold an access key\n", names[i][0]);
+      advice_print(ADVICE_ADMIN, "kofn: %s does not hold an access key", names[i][0]);
     else
       return sign_with(access_key, secret, address, call, headers);
     return ERR_INVALID;
@@ -156,20 +157,21 @@ static int target_connect(const struct target *t, struct http_address *to,
     const char *ca_file = options.ca_file ? options.ca_file : env_text("AWS_CA_BUNDLE");
     err = ca_file && access(ca_file, R_OK) < 0 ? -errno : http_client_use_tls(*client, ca_file);
     if (err < 0) {
-      fprintf(stderr, "kofn: %s: %s\n", ca_file ? ca_file : "the system's trust store",
-              err == ERR_INVALID ? "holds no certificate in PEM form" : err_words(err));
+      advice_print(ADVICE_ADMIN, "kofn: %s: %s", ca_file ? ca_file : "the system's trust store",
+                   err == ERR_INVALID ? "holds no certificate in PEM form" : err_words(err));
       return err;
     }
   }
   if (err == 0) err = http_client_connect(*client);
   if (err == -EKEYREJECTED)
-    fprintf(stderr, "kofn: the certificate of %s is not trusted: %s (see --cacert)\n", t->address,
-            http_client_tls_fault(*client));
+    advice_print(ADVICE_ADMIN, "kofn: the certificate of %s is not trusted: %s (see --cacert)",
+                 t->address, http_client_tls_fault(*client));
   else if (err == -EPROTO)
-    fprintf(stderr, "kofn: no TLS with %s: %s (does that host have server.tls?)\n", t->address,
-            http_client_tls_fault(*client));
+    advice_print(ADVICE_ADMIN, "kofn: no TLS with %s: %s (does that host have server.tls?)",
+                 t->address, http_client_tls_fault(*client));
   else if (err < 0)
-    fprintf(stderr, "kofn: cannot reach the admin port at %s: %s\n", t->address, err_words(err));
+    advice_print(ADVICE_ADMIN, "kofn: cannot reach the admin port at %s: %s", t->address,
+                 err_words(err));
   return err;
 }
 
@@ -181,9 +183,9 @@ static int target_call(const struct target *t, struct http_call *call) {
   if (status == 0) {
     status = http_client_call(client, call);
     if (status == ERR_INVALID)
-      fprintf(stderr, "kofn: %s does not answer as an admin port does\n", t->address);
+      advice_print(ADVICE_ADMIN, "kofn: %s does not answer as an admin port does", t->address);
     else if (status < 0)
-      fprintf(stderr, "kofn: no answer from %s: %s\n", t->address, err_words(status));
+      advice_print(ADVICE_ADMIN, "kofn: no answer from %s: %s", t->address, err_words(status));
     else if (status == 401)
       fprintf(stderr, "kofn: set KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY to a key of root\n");
   }
@@ -197,7 +199,7 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
   struct target t;
   char headers[HEADERS_BYTES_MAX];
   if (!target_parse(address, &t)) {
-    fprintf(stderr, "kofn: `%s` is not an admin address\n", address);
+    advice_print(ADVICE_ADMIN, "kofn: `%s` is not an admin address", address);
     return ERR_INVALID;
   }
   snprintf(headers, sizeof headers, "%s", body ? "Content-Type: application/json\r\n" : "");

@@ -1,6 +1,7 @@
 /* bench.c: `kofn bench codec` and `kofn bench system`. */
 #include "server/bench/codec.h"
 #include "server/bench/system.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 
 _Static_assert(BENCH_OK == CMD_OK && BENCH_FAILED == CMD_FAILED && BENCH_REFUSED == CMD_REFUSED,
@@ -47,19 +48,23 @@ const char cmd_bench_help[] =
     "        --against FILE.json beside another run\n\n"
     "Exit status: 0 done, 1 failed, 2 refused.\n";
 
+static int lead_on(int status) {
+  return status == CMD_REFUSED ? advice_help("bench") : status;
+}
+
 int cmd_bench(int argc, char **argv) {
   char why[BENCH_WHY_BYTES] = "";
   if (argc >= 2 && strcmp(argv[1], "codec") == 0) {
     static struct bench_codec_options o;
     if (bench_codec_options(argc - 1, argv + 1, &o, why) < 0)
       return cmd_misused("bench", "%s", why);
-    return bench_codec_run(&o);
+    return lead_on(bench_codec_run(&o));
   }
   if (argc >= 2 && strcmp(argv[1], "system") == 0) {
     static struct bench_system_options o;
     if (bench_system_options(argc - 1, argv + 1, &o, why) < 0)
       return cmd_misused("bench", "%s", why);
-    return bench_system_run(&o);
+    return lead_on(bench_system_run(&o));
   }
   return cmd_misused("bench", "wants `codec` or `system`");
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/tls/self_signed.h"
 
@@ -88,7 +89,8 @@ static void cert_explain(const struct cert_args *a, const struct config_tls *fil
 }
 
 static int cert_fail(const char *what, const char *why) {
-  fprintf(stderr, "kofn cert: cannot make %s: %s\n", what, why);
+  advice_print("choose another --dir (`kofn help cert`)", "kofn cert: cannot make %s: %s", what,
+               why);
   return CMD_FAILED;
 }
 

@@ -6,6 +6,7 @@
 #include "config/base/err.h"
 #include "config/schema.h"
 #include "server/access/users.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/host/capacity.h"
 #include "server/tls/tls.h"
@@ -124,7 +125,7 @@ int cmd_config(int argc, char **argv) {
   }
   result = CMD_OK;
 out:
-  if (result != CMD_OK) fprintf(stderr, "%s\n", err.text);
+  if (result != CMD_OK) advice_print(ADVICE_FIELDS, "%s", err.text);
   tls_free(tls);
   cluster_map_free(map);
   config_free(s);

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/schema.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 
 const char cmd_rescue_help[] =
@@ -103,6 +104,6 @@ int cmd_rescue(int argc, char **argv) {
   if (fd_limit_raise() < 0) fprintf(stderr, "kofn rescue: cannot raise the limit of open files\n");
   (void)signal(SIGXFSZ, SIG_IGN); /* one file beyond `ulimit -f` must not end the rescue */
   int err = rescue_run(&opt);
-  if (err == ERR_REFUSED) return CMD_REFUSED;
+  if (err == ERR_REFUSED) return advice_help("rescue");
   return err < 0 ? CMD_FAILED : CMD_OK;
 }

@@ -16,6 +16,7 @@
 #include "config/base/fd_limit.h"
 #include "server/access/users.h"
 #include "server/admin/admin.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/host/host.h"
 #include "server/host/supervisor.h"
@@ -142,7 +143,7 @@ static int server_local_keys(struct config *s) {
     bool ok = fgets(line, sizeof line, f) && sscanf(line, "%20s %40s", access_key, secret_key) == 2;
     fclose(f);
     if (!ok) {
-      log_error("server", "%s holds no key pair; move it away to have a new one made", path);
+      advice_log("%s holds no key pair; move it away to have a new one made", path);
       return ERR_CONFIG;
     }
     log_info("server", "access key %s (its secret is in %s)", access_key, path);
@@ -154,7 +155,7 @@ static int server_local_keys(struct config *s) {
   if (err == 0) err = key_random(any, sizeof any - 1, secret_key, SECRET_KEY_LEN);
   if (err == 0) err = keys_store(s->server.state_dir, path, access_key, secret_key);
   if (err < 0) {
-    log_error("server", "cannot write %s: %s", path, err_words(err));
+    advice_log("cannot write %s: %s", path, err_words(err));
     return err;
   }
   printf("access key: %s\nsecret key: %s\n(shown this once; kept in %s)\n", access_key, secret_key,
@@ -176,11 +177,10 @@ static int server_probe_ports(const struct config *s, bool peers) {
     int err = listen_probe(ports[i].address);
     if (err == 0) continue;
     if (err == -EADDRINUSE)
-      log_error("server", "%s: the port of %s is in use by another process", ports[i].name,
-                ports[i].address);
+      advice_log("%s: the port of %s is in use by another process", ports[i].name,
+                 ports[i].address);
     else
-      log_error("server", "%s: cannot listen on %s: %s", ports[i].name, ports[i].address,
-                err_words(err));
+      advice_log("%s: cannot listen on %s: %s", ports[i].name, ports[i].address, err_words(err));
     return err;
   }
   return 0;
@@ -210,7 +210,7 @@ static int server_run(struct config *s, const struct cluster_map *map,
   int result = CMD_REFUSED;
   if (server_probe_ports(s, map->host_count > 1) < 0) return CMD_REFUSED;
   if (cluster_open(s, map, &cluster, &why) < 0) {
-    log_error("server", "%s", why.text);
+    advice_log("%s", why.text);
     return CMD_REFUSED;
   }
   if (map->host_count == 1 && server_local_keys(s) < 0) goto out;
@@ -219,7 +219,7 @@ static int server_run(struct config *s, const struct cluster_map *map,
     int err = cluster_first_start(cluster, &server_stop, &why);
     if (err == ERR_SHUTDOWN) result = CMD_OK;
     if (err < 0) {
-      if (err != ERR_SHUTDOWN) log_error("server", "%s", why.text);
+      if (err != ERR_SHUTDOWN) advice_log("%s", why.text);
       goto out;
     }
   }
@@ -285,7 +285,7 @@ int cmd_server(int argc, char **argv) {
   if (ret == 0) ret = users_check_config(s, &err);
   if (ret == 0) ret = tls_new(s, &tls, &err);
   if (ret != 0) {
-    fprintf(stderr, "%s\n", err.text[0] ? err.text : err_words(ret));
+    advice_print(ADVICE_FIELDS, "%s", err.text[0] ? err.text : err_words(ret));
     goto out;
   }
   log_setup(s->server.log_level, map->hosts[map->self].id);
@@ -296,7 +296,9 @@ int cmd_server(int argc, char **argv) {
   server_capacity(s, map, &capacity);
   server_xor_kernel(s, map, capacity.workers);
   if (codec_self_test() < 0) {
-    log_error("server", "the erasure code fails its self-test on this machine (xor kernel %s)",
+    log_error("server",
+              "the erasure code fails its self-test on this machine (xor kernel %s); try another "
+              "(`kofn config fields xor_kernel`)",
               xor_kernel_name());
     result = CMD_FAILED;
     goto out;

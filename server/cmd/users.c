@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 
 #define PATH_BYTES_MAX 1024
@@ -82,6 +83,15 @@ static bool args_parse(const char *command, int argc, char **argv, struct args *
   return true;
 }
 
+static const char *next_step(int status, const char *method, const char *path) {
+  const bool key = strstr(path, "/keys") != NULL;
+  if (status >= 500) return ADVICE_STATUS;
+  if (status != 404 && status != 409) return key ? "see `kofn help key`" : "see `kofn help user`";
+  const bool owner_missing = status == 404 && strcmp(method, "POST") == 0;
+  return key && !owner_missing ? "`kofn key list` shows the keys"
+                               : "`kofn user list` shows the users";
+}
+
 /* Sends a request and frees `body`. Returns the answer's document, which the caller frees, or
  * prints the error and returns NULL. */
 static json_t *ask(const char *address, const char *method, const char *path, json_t *body) {
@@ -94,7 +104,8 @@ static json_t *ask(const char *address, const char *method, const char *path, js
   if (status < 0) return NULL;
   if (!doc || status != 200) {
     const char *words = json_string_value(json_object_get(doc, "error"));
-    fprintf(stderr, "kofn: %s\n", words ? words : "the answer is not understood");
+    advice_print(next_step(status, method, path), "kofn: %s",
+                 words ? words : "the answer is not understood");
     json_decref(doc);
     doc = NULL;
   }
@@ -127,10 +138,8 @@ static int change(const struct args *a, const char *address, bool key, const cha
                   const char *name) {
   char path[PATH_BYTES_MAX];
   snprintf(path, sizeof path, "/admin/v1/%s", key ? "keys?access_key=" : "users?name=");
-  if (!cmd_path_append(path, sizeof path, name)) {
-    fprintf(stderr, "kofn: the name is too long\n");
-    return CMD_REFUSED;
-  }
+  if (!cmd_path_append(path, sizeof path, name))
+    return cmd_misused(key ? "key" : "user", "the name is too long");
   bool remove = strcmp(verb, "rm") == 0;
   json_t *body = remove ? NULL : json_pack("{s:b}", "enabled", strcmp(verb, "enable") == 0);
   return finish(a, ask(address, remove ? "DELETE" : "PUT", path, body), key ? "key" : "user", name);
@@ -200,7 +209,7 @@ static char *secret_read(const char *path) {
     line[strcspn(line, "\r\n")] = 0;
     return line;
   }
-  fprintf(stderr, "kofn: cannot read %s\n", path);
+  cmd_misused("key", "cannot read %s", path);
   free(line);
   return NULL;
 }

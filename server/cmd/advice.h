@@ -1,0 +1,22 @@
+/* advice.h: ends a refusal with what to type next.
+ *
+ * The rooms below say what is wrong, and know nothing of shells or services. The command line adds
+ * the next step, on the same line, because the last line is what an operator gets to see. */
+#ifndef KOFN_SERVER_CMD_ADVICE_H
+#define KOFN_SERVER_CMD_ADVICE_H
+
+#include "config/base/base.h"
+
+#define ADVICE_FIELDS "`kofn config fields` lists the fields and their values"
+#define ADVICE_ADMIN "`kofn help status` says how to ask a host"
+#define ADVICE_STATUS "`kofn status` says how the cluster is"
+
+/* Prints a line on standard error. Unless it names a command already, it gets the advice for its
+ * cause, or `otherwise` if that cause has none. */
+void advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
+/* Does the same for a refused start, as an error in the log. */
+void advice_log(const char *fmt, ...) _printf_(1, 2);
+/* Points to a command's help after a refusal that is already printed. Returns CMD_REFUSED. */
+int advice_help(const char *command);
+
+#endif

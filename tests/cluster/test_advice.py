@@ -1,0 +1,130 @@
+"""Every refusal ends with what to type next, and every command of kofn that a message names exists."""
+import functools
+import os
+import pathlib
+import re
+import shlex
+import signal
+import socket
+import subprocess
+import tempfile
+
+from cluster import Cluster, free_ports
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+
+
+def kofn(*args, **env):
+    return subprocess.run([os.environ["KOFN_BIN"], *args], env=env, capture_output=True, text=True, timeout=60)
+
+
+@functools.cache
+def verbs(command):
+    """Returns the words that may follow a command, or None if there is no such command."""
+    done = kofn("help", command)
+    choices = re.findall(rf"kofn {command} \[?([a-z][a-z|-]*)", done.stdout.partition("\n\n")[0])
+    return None if done.returncode else {verb for choice in choices for verb in choice.split("|")}
+
+
+def exists(command, verb):
+    known = verbs(verb if command == "help" and verb else command)
+    return known is not None and (not known or not verb or command == "help" or verb in known)
+
+
+def named_commands():
+    assert exists("key", "rm") and not any([exists("key", "frob"), exists("frob", ""), exists("help", "frob")])
+    missing = []
+    for path in (p for top in ("config", "storage", "server") for p in (SOURCE / top).rglob("*.c")):
+        code = re.sub(r'"\s*\n\s*"', "", re.sub(r"/\* .*?\*/", "", path.read_text(), flags=re.S))
+        named = re.findall(r"(?:`|: )kofn ([a-z]+) ?([a-z][a-z-]*)?", code)
+        missing += [f"{path.name}: kofn {' '.join(words)}" for words in named if not exists(*words)]
+    assert not missing, missing
+
+
+def leads_to(advice, *args, **env):
+    """Runs a command that must fail. Its last line must name `advice`, which is run if it is a command of kofn."""
+    done = kofn(*args, **env)
+    assert done.returncode in (1, 2), done
+    wanted = advice.split() if isinstance(advice, str) else list(map(str, advice))
+    named = re.findall(r"`([^`]*)`", (done.stderr or done.stdout).splitlines()[-1])
+    assert wanted in map(shlex.split, named), (wanted, done)
+    if wanted[:2] == ["kofn", "help"] or wanted[:3] == ["kofn", "config", "fields"]:
+        assert kofn(*wanted[1:]).returncode == 0, wanted
+
+
+def misuse(work):
+    leads_to("kofn help", "frob")
+    for command in set(re.findall(r"^  ([a-z]+) ", kofn("help").stdout, re.M)) - {"version"}:
+        leads_to(f"kofn help {command}", command, "--frob")
+    leads_to("kofn config fields", "config", "fields", "frob")
+    assert kofn("config", "fields", "SHUTDOWN").stdout.startswith("server.shutdown_grace: 30s\n")
+    leads_to("kofn help rescue", "rescue", work, "--to", work / "to")
+    leads_to("kofn help bench", "bench", "codec", "--technique", "frob")
+    assert kofn("cert", "self-signed", "--dir", work).returncode == 0
+    leads_to("kofn help cert", "cert", "self-signed", "--dir", work)
+
+
+def configuration(work):
+    file, key = work / "it's $(a) file", work / "cipher.key"
+    key.write_text("0" * 64)
+    key.chmod(0o644)
+    base = 'hosts: [{id: a, address: "a:1", drives: [/d]}]\npools: [{name: p, k: 1, m: 0}]\n'
+    for command in (("config", "check"), ("server", "--config")):
+        leads_to(["namei", "-l", file], *command, file)
+        leads_to("namei -l missing.yaml", *command, "missing.yaml")
+        leads_to(["ls", "-A", work], *command, work)
+        for text, advice in (("frob: 1", "kofn config fields"),
+                             (f"cluster: {{secret_file: {work}/gone}}", ["namei", "-l", work / "gone"]),
+                             (f"encryption: {{keys: [{{name: k, file: {key}}}]}}", ["chmod", "600", key])):
+            file.write_text(base + text)
+            leads_to(advice, *command, file)
+        file.unlink()
+
+
+def running(c):
+    host = c.hosts[0]
+    start = functools.partial(lambda advice, **env: leads_to(advice, *host.command[1:], **env),
+                              **{f"KOFN_SERVER_{name}_LISTEN": f"127.0.0.1:{port}"
+                                 for name, port in zip(("S3", "ADMIN"), free_ports(2), strict=True)})
+    leads_to("ss -ltnp", *host.command[1:])
+    start("pgrep -a kofn")
+    start("pgrep -a kofn", KOFN_SERVER_STATE_DIR=c.dir / "second")
+    leads_to("kofn user list", "user", "rm", "frob", host.admin)
+    leads_to("kofn key list", "key", "rm", "FROB", host.admin)
+    leads_to("kofn status", "where", "frob", "key", host.admin)
+    leads_to("kofn help status", "status", "--host", host.admin[7:])
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        leads_to("systemctl status kofn", "status", f"127.0.0.1:{closed.getsockname()[1]}")
+
+
+def stopped(c):
+    host = c.hosts[0]
+    start, (first, second, third) = host.command[1:], map(pathlib.Path, host.drives)
+    leads_to("kofn config fields state_dir", *start, KOFN_CLUSTER_NAME="other")
+    leads_to("lsblk -f", *start, KOFN_CLUSTER_NAME="other", KOFN_SERVER_STATE_DIR=c.dir / "third")
+    leads_to("kofn config print FILE", *start, KOFN_POOLS_0_K="1")
+    for old, new in ((first, c.dir / "aside"), (second, first), (c.dir / "aside", second)):
+        old.rename(new)
+    leads_to("lsblk -f", *start)
+    for drive in (first, second, third):
+        drive.rename(drive.with_suffix(".old"))
+    leads_to(["mkdir", "-p", first], *start, KOFN_SERVER_STATE_DIR=c.dir / "fourth")
+    (first / "photos").mkdir(parents=True)
+    leads_to(["ls", "-A", first], *start, KOFN_SERVER_STATE_DIR=c.dir / "fourth")
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="kofn-") as name:
+        work = pathlib.Path(name)
+        misuse(work)
+        configuration(work)
+        with Cluster(work / "cluster", hosts=1, drives_per_host=3) as c:
+            running(c.start())
+            c.hosts[0].kill(signal.SIGTERM)
+            stopped(c)
+    named_commands()
+
+
+if __name__ == "__main__":
+    main()
