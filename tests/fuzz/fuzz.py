@@ -66,6 +66,7 @@ TARGETS = {
     "sigv4": (8192,
               {"server/access/sigv4.c": None, "server/access/sigv4_canonical.c": None, "server/access/sigv2.c": None}),
     "aws_chunked": (20000, {"server/access/aws_chunked.c": None}),
+    "log_line": (8192, {"server/s3/format/log_line.c": None}),
     "http_conn": (80000, {"server/http/conn.c": None, "server/http/body.c": None, "server/http/out.c": None}),
     "s3_front": (80000,
                  {"server/s3/dispatch.c": None, "server/s3/request/answer.c": None, "server/s3/request/params.c": None,
