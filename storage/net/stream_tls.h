@@ -2,7 +2,7 @@
  *
  *   HELLOs and PROOFs in the clear -> TLS handshake -> open: every frame travels in records
  *
- * The PROOFs cover what both HELLOs say about TLS, so nobody in between can change the decision,
+ * The PROOFs cover what both HELLOs say about TLS, so no relay in between can change the decision,
  * and the key is derived from the same bytes. A peer that has proved nothing never reaches OpenSSL.
  * The deadline of the stream's handshake includes that of TLS. */
 #ifndef KOFN_STORAGE_NET_STREAM_TLS_H

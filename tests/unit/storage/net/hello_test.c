@@ -104,7 +104,7 @@ Test(hello, proofs_depend_on_role_secret_challenges_and_hellos) {
   DIFFERS(secret, HELLO_CONNECTOR, moved);
   struct hello_transcript changed = {a, b, SLICE_LIT("hello one"), SLICE_LIT("hello twO")};
   DIFFERS(secret, HELLO_CONNECTOR, changed);
-  /* The key is neither of the proofs, which anybody on the wire can read. */
+  /* The key is neither of the proofs, which an eavesdropper can read. */
   cr_assert_eq(hello_key(secret, &t, proof), 0);
   DIFFERS(secret, HELLO_CONNECTOR, t);
   DIFFERS(secret, HELLO_LISTENER, t);
