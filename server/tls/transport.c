@@ -119,7 +119,7 @@ static const void *write_peek(struct queued_write *q, size_t len) {
   if (!q->gathered) q->gathered = malloc(len); /* No later record is longer. */
   for (size_t got = 0, i = q->at; q->gathered && got < len; i++) {
     size_t n = MIN(q->bufs[i].len, len - got);
-    memcpy(q->gathered + got, q->bufs[i].base, n);
+    if (n > 0) memcpy(q->gathered + got, q->bufs[i].base, n);
     got += n;
   }
   return q->gathered;

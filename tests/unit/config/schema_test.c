@@ -296,7 +296,8 @@ Test(config_schema, every_field_is_refused_twice_and_unknown_ones_are) {
     if (f->type == FIELD_LIST) continue; /* The first value is refused already. */
     char text[256], want[256];
     const char *section = schema_sections[f->section].name;
-    snprintf(text, sizeof text, "%s:\n  %s: 1\n  %s: 2\n", section, f->name, f->name);
+    snprintf(text, sizeof text, "%s:\n  %s: %s\n  %s: 2\n", section, f->name,
+             f->type == FIELD_LIST ? "[]" : "1", f->name);
     snprintf(want, sizeof want, "kofn.yaml:3: %s.%s: given twice (first in line 2)", section,
              f->name);
     cr_assert_str_eq(refusal(text), want);
