@@ -82,7 +82,7 @@ void bed_serve(const struct bed_run *run, struct byte_writer *ret_sent) {
   int err = http_server_start((struct env_uv *)(void *)&limits, "", &transport_tcp, &run->handler,
                               &limits, &s);
   FUZZ_CHECK(err == 0);
-  FUZZ_CHECK(s->listener.accepted(&s->listener, -1) == 0);
+  FUZZ_CHECK(s->ports[0].listener.accepted(&s->ports[0].listener, -1) == 0);
   FUZZ_CHECK(s->conns_open == 1);
   struct http_conn *conn = container_of(s->conns.next, struct http_conn, link);
   conn->origin = (struct http_origin){.ip = ip_of_v4("\x7f\0\0\1"), .local = true};
