@@ -3,6 +3,8 @@
  * One piece of CPU work per window, and one at a time, so that the running MD5 and the running
  * chunk digests see the windows in order. Inside, stripe after stripe: each is hashed, encrypted
  * where that is wanted, encoded and summed while it is in the cache. */
+#include <assert.h>
+
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/object/put/put.h"
@@ -107,7 +109,8 @@ static void put_code_stripe(struct object_put *put, struct put_window *w, unsign
   const struct profile *p = &put->profile;
   struct put_stripe s = put_stripe_of(put, w, at);
   uint64_t stripe = w->stripe_first + at;
-  uint32_t len[MAP_SLOTS_MAX], crcs[MAP_SLOTS_MAX];
+  uint32_t len[MAP_SLOTS_MAX] = {0}, crcs[MAP_SLOTS_MAX];
+  assert(s.data[0]);
   if (put->code.key.sealed) {
     put_seal(put, &s, stripe);
   } else {
