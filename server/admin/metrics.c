@@ -145,6 +145,7 @@ void admin_metrics(struct worker *w, struct http_request *req) {
   metrics_limits(w, &out);
   metrics_codec(&out);
   admin_tls_metrics(w, &out);
+  admin_webhook_metrics(w, &out);
   http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
   http_respond(req, out.failed ? 503 : 200,
                out.failed ? (struct slice){NULL, 0} : slice_of(out.data, out.len));

@@ -30,6 +30,7 @@ unsigned admin_pool_up(const struct worker *w, unsigned pool);
 
 json_t *admin_tls_status(struct worker *w);
 void admin_tls_metrics(struct worker *w, struct byte_writer *out);
+void admin_webhook_metrics(struct worker *w, struct byte_writer *out);
 
 void admin_status(struct worker *w, struct http_request *req);
 void admin_metrics(struct worker *w, struct http_request *req);

@@ -8,6 +8,7 @@
 #include "server/host/host.h"
 #include "server/host/worker_run.h"
 #include "server/lifecycle/lifecycle.h"
+#include "server/notify/sender.h"
 #include "server/s3/dispatch.h"
 #include "storage/cluster/founding.h"
 
@@ -116,6 +117,8 @@ static int worker_open_servers(struct worker *w) {
     if (err < 0) return err;
   }
   err = object_sweep_start(&w->objects, &w->sweep);
+  for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
+    err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);
   return err < 0 ? err : lifecycle_start(&w->s3, &w->lifecycle);
 }
 
@@ -202,6 +205,7 @@ static void worker_advance(struct worker_run *run) {
       case PHASE_STOP_SWEEP:
         env_timer_stop(w->objects.env, &run->grace);
         users_root_stop(w->users_root);
+        for (unsigned i = 0; i < CONFIG_WEBHOOKS_MAX; i++) sender_stop(TAKE(w->senders[i]));
         if (w->lifecycle) {
           run->closing++;
           lifecycle_stop(TAKE(w->lifecycle), worker_one_closed, run);

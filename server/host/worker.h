@@ -27,6 +27,7 @@ struct worker {
   struct chunk_server *chunk_server;
   struct object_sweep *sweep;
   struct lifecycle *lifecycle;
+  struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };
 
 #endif

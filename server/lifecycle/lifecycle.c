@@ -14,6 +14,7 @@
 #include "config/base/err.h"
 #include "server/lifecycle/walk.h"
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/meta/events.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/bucket/settings.h"
@@ -198,15 +199,26 @@ static void objects_list(struct lifecycle *l) {
   if (!l->pending) lifecycle_soon(l, NEXT_BUCKET, 0);
 }
 
-static void object_deleted(void *arg, const struct object_put_result *r) {
+static void object_announced(void *arg, const struct object_put_result *r) {
   struct lifecycle *l = arg;
   l->pending = false;
-  l->put = NULL;
   if (r->err == 0) STAT_ADD(l->stats.expired, 1);
   /* A changed or vanished object was judged in vain. */
   if (r->err < 0 && r->err != ERR_PRECONDITION && r->err != ERR_NO_SUCH_KEY)
     STAT_ADD(l->stats.failed, 1);
   lifecycle_soon(l, NEXT_OBJECT, 0);
+}
+
+static void object_deleted(void *arg, const struct object_put_result *r) {
+  struct lifecycle *l = arg;
+  const struct judged *j = &l->page[l->judged_next - 1];
+  struct s3_change change = {.s3 = l->s3,
+                             .bucket = bucket_at(l),
+                             .rules = l->settings->notification,
+                             .key = slice_of(j->key, j->key_len),
+                             .type = S3_EVENT_EXPIRED};
+  l->put = NULL;
+  s3_announce_put(change, r, object_announced, l);
 }
 
 /* Deletes the object only if it still has the ETag, size and time that were judged. */
@@ -292,6 +304,7 @@ static void walk_begin(struct lifecycle *l) {
                                     .objects = l->o,
                                     .bucket = bucket_at(l),
                                     .rules = l->settings->lifecycle,
+                                    .notification = l->settings->notification,
                                     .day_ms = l->day_ms,
                                     .stopping = &l->stopping,
                                     .stats = &l->stats,

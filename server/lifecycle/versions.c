@@ -12,6 +12,7 @@
 #include "config/base/err.h"
 #include "server/lifecycle/walk.h"
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/meta/events.h"
 #include "server/s3/meta/lock_state.h"
 
 #define VERSIONS_PAGE 128
@@ -111,12 +112,24 @@ static void page_forget(struct versions_walk *v) {
   v->count = v->next = 0;
 }
 
-static void version_killed(void *arg, const struct object_kill_result *r) {
+static void version_announced(void *arg, const struct object_kill_result *r) {
   struct versions_walk *v = arg;
   if (r->err == 0) STAT_ADD(v->w->stats->expired, 1);
   bool locked = r->err == ERR_REFUSED; /* it stays until a later round */
   if (r->err < 0 && r->err != ERR_NO_SUCH_VERSION && !locked) STAT_ADD(v->w->stats->failed, 1);
   versions_advance(v);
+}
+
+static void version_killed(void *arg, const struct object_kill_result *r) {
+  struct versions_walk *v = arg;
+  const struct doomed *d = &v->page[v->next - 1];
+  struct object_version version = {.is_null = !d->keep, .op_id = d->op_id};
+  struct s3_change change = {.s3 = v->w->s3,
+                             .bucket = v->w->bucket,
+                             .rules = v->w->notification,
+                             .key = doomed_key(d),
+                             .type = S3_EVENT_EXPIRED};
+  s3_announce_kill(change, &version, false, r, version_announced, v);
 }
 
 static void version_kill(struct versions_walk *v, const struct doomed *d) {

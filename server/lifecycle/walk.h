@@ -15,6 +15,7 @@ struct lifecycle_walk {
   struct object_layer *objects;
   const struct bucket_info *bucket;
   const struct s3_lifecycle *rules;
+  const struct s3_notification *notification;
   uint64_t day_ms;
   const bool *stopping; /* set: `done` comes soon */
   struct lifecycle_stats *stats;

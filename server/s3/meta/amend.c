@@ -4,6 +4,8 @@
 #include <errno.h>
 
 #include "server/s3/format/lock.h"
+#include "server/s3/format/tags.h"
+#include "server/s3/meta/events.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
@@ -20,10 +22,24 @@ static void amend_fail(struct s3_op *op, int err) {
     s3_answer_error(op, s3_op_error(op, err == -ENOMEM ? ERR_SLOW_DOWN : err, false));
 }
 
-static void amend_answer(struct s3_op *op) {
+static void amend_announced(void *arg, int err) {
+  struct s3_op *op = arg;
   const struct s3_amend *a = op->state;
+  if (err < 0) {
+    amend_fail(op, err);
+    return;
+  }
   s3_version_header(op, a->keep, &a->op_id);
   s3_answer(op, a->status, (struct slice){NULL, 0});
+}
+
+static void amend_answer(struct s3_op *op) {
+  const struct s3_amend *a = op->state;
+  enum s3_event_type type = S3_EVENT_ACL_PUT;
+  if (strcmp(a->name, S3_TAGS_ATTR) == 0)
+    type = op->req->method == HTTP_M_DELETE ? S3_EVENT_TAGS_DELETE : S3_EVENT_TAGS_PUT;
+  s3_announce_amend(s3_change_by(op, op->key, type), &(struct object_version){!a->keep, a->op_id},
+                    amend_announced, op);
 }
 
 /* ---- in the register ---- */

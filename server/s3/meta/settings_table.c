@@ -7,9 +7,11 @@
 #include "server/access/policy.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/format/notification.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/events.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/xml/read.h"
 
@@ -207,16 +209,37 @@ static void logging_write(const struct s3_op *op, struct slice text, struct byte
   empty_write(w, "BucketLoggingStatus");
 }
 
-static void notification_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  empty_write(w, "NotificationConfiguration");
-}
-
 static void request_payment_write(const struct s3_op *op, struct slice text,
                                   struct byte_writer *w) {
   xml_prolog(w);
   xml_open(w, "RequestPaymentConfiguration", XML_S3_NAMESPACE);
   xml_text(w, "Payer", SLICE_LIT("BucketOwner"));
   xml_close(w, "RequestPaymentConfiguration");
+}
+
+/* ---- notifications, which are always off on a server without webhooks ---- */
+
+static enum s3_error notification_parse(struct s3_op *op, struct slice body,
+                                        struct byte_writer *w) {
+  if (op->s3->config->webhook_count > 0) return s3_notification_take(op, body, w);
+  enum s3_error refused = off_parse(op, body, w);
+  if (refused == S3E_NOT_IMPLEMENTED)
+    op->refusal =
+        "The operation PutBucketNotificationConfiguration is not offered by this server, because "
+        "its configuration has no webhooks.";
+  return refused;
+}
+
+static int notification_load(struct s3_settings *settings, struct slice text) {
+  char words[S3_NOTIFICATION_WORDS_BYTES];
+  return s3_notification_parse(text, words, &settings->notification);
+}
+
+static void notification_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
+  if (text.data)
+    put_bytes(w, text);
+  else
+    empty_write(w, "NotificationConfiguration");
 }
 
 /* ---- the table; tests/cluster/routes.py reads it too ---- */
@@ -261,6 +284,17 @@ const struct s3_setting s3_settings_table[] = {
                               .load = lifecycle_load,
                               .absent = S3E_LIFECYCLE_NOT_FOUND,
                               .headers = s3_lifecycle_minimum_header},
+    [S3_SECTION_NOTIFICATION] = {.sub_resource = "notification",
+                                 .section = "notification",
+                                 .get = {"GetBucketNotificationConfiguration",
+                                         "s3:GetBucketNotification"},
+                                 .put = {"PutBucketNotificationConfiguration",
+                                         "s3:PutBucketNotification"},
+                                 .parse = notification_parse,
+                                 .body_bytes_max = S3_NOTIFICATION_BYTES_MAX,
+                                 .load = notification_load,
+                                 .write = notification_write,
+                                 .skip_unchanged = true},
     [S3_SECTION_OBJECT_LOCK] = {.sub_resource = "object-lock",
                                 .section = "objectLock",
                                 .get = {"GetObjectLockConfiguration",
@@ -329,12 +363,6 @@ const struct s3_setting s3_settings_table[] = {
      .parse = off_parse,
      .body_bytes_max = S3_XML_BODY_BYTES_MAX,
      .write = logging_write},
-    {.sub_resource = "notification",
-     .get = {"GetBucketNotificationConfiguration", "s3:GetBucketNotification"},
-     .put = {"PutBucketNotificationConfiguration", "s3:PutBucketNotification"},
-     .parse = off_parse,
-     .body_bytes_max = S3_XML_BODY_BYTES_MAX,
-     .write = notification_write},
     {.sub_resource = "requestPayment",
      .get = {"GetBucketRequestPayment", "s3:GetBucketRequestPayment"},
      .put = {"PutBucketRequestPayment", "s3:PutBucketRequestPayment"},

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/events.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/copy.h"
@@ -132,14 +133,8 @@ static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
   }
 }
 
-static void copy_done(void *arg, enum s3_error refused, const struct object_put_result *r) {
+static void copy_announced(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  struct copy_op *c = op->state;
-  c->copy = NULL;
-  if (refused) {
-    s3_slow_error(op, refused, op->refusal);
-    return;
-  }
   if (r->err < 0) {
     s3_detail_put(op, r);
     s3_slow_error(op, s3_op_error(op, r->err, false), NULL);
@@ -154,6 +149,17 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
   for (unsigned i = 0; i < op->write.attr_count; i++) copy_sum_xml(&w, &op->write.attrs[i]);
   xml_close(&w, "CopyObjectResult");
   s3_slow_xml(op, &w);
+}
+
+static void copy_done(void *arg, enum s3_error refused, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  struct copy_op *c = op->state;
+  c->copy = NULL;
+  if (refused) {
+    s3_slow_error(op, refused, op->refusal);
+    return;
+  }
+  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_COPY), r, copy_announced, op);
 }
 
 static void copy_begin(struct s3_op *op) {

@@ -3,6 +3,7 @@
 
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/events.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/stored_headers.h"
@@ -29,9 +30,8 @@ static void put_want_body(void *arg) {
   http_continue(op->req);
 }
 
-static void put_done(void *arg, const struct object_put_result *r) {
+static void put_announced(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  op->running.put = NULL;
   if (r->err < 0) {
     s3_detail_put(op, r);
     s3_payload_refuse(op, r->err);
@@ -47,6 +47,12 @@ static void put_done(void *arg, const struct object_put_result *r) {
   s3_lifecycle_header(op, r->size, r->mtime_ms, tags);
   s3_version_written(op, r->keep, &r->op_id);
   s3_answer(op, 200, (struct slice){NULL, 0});
+}
+
+static void put_done(void *arg, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  op->running.put = NULL;
+  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_PUT), r, put_announced, op);
 }
 
 void s3_object_put(struct s3_op *op) {
@@ -75,9 +81,8 @@ void s3_object_put(struct s3_op *op) {
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
-static void delete_done(void *arg, const struct object_put_result *r) {
+static void delete_announced(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  op->running.put = NULL;
   if (r->err < 0) {
     s3_detail_put(op, r);
     s3_answer_error(op, s3_op_error(op, r->err, false));
@@ -89,13 +94,19 @@ static void delete_done(void *arg, const struct object_put_result *r) {
   s3_answer(op, 204, (struct slice){NULL, 0});
 }
 
+static void delete_done(void *arg, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  op->running.put = NULL;
+  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_DELETE), r, delete_announced, op);
+}
+
 /* The state of a DELETE with a version id. */
 struct version_delete {
   struct object_version version;
   struct write_conditions conditions;
 };
 
-static void delete_killed(void *arg, const struct object_kill_result *r) {
+static void kill_announced(void *arg, const struct object_kill_result *r) {
   struct s3_op *op = arg;
   const struct version_delete *d = op->state;
   if (r->err == ERR_REFUSED) {
@@ -111,6 +122,13 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
   http_header_add_slice(op->req, SLICE_LIT("x-amz-version-id"), s3_param(op, "versionId"));
   if (r->marker) http_header_add(op->req, "x-amz-delete-marker", "true");
   s3_answer(op, 204, (struct slice){NULL, 0});
+}
+
+static void delete_killed(void *arg, const struct object_kill_result *r) {
+  struct s3_op *op = arg;
+  const struct version_delete *d = op->state;
+  s3_announce_kill(s3_change_by(op, op->key, S3_EVENT_DELETE), &d->version,
+                   !write_conditions_need_object(&d->conditions), r, kill_announced, op);
 }
 
 static void delete_version(void *arg, int err) {

@@ -6,12 +6,14 @@
 #include "server/access/policy.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/format/notification.h"
 
 static void settings_free(struct s3_settings *c) {
   for (unsigned i = 0; i < S3_SECTIONS_MAX; i++) free((void *)(uintptr_t)c->text[i].data);
   policy_free(c->policy);
   s3_cors_free(c->cors);
   s3_lifecycle_free(c->lifecycle);
+  s3_notification_free(c->notification);
   free(c);
 }
 

@@ -20,6 +20,7 @@ enum s3_section {
   S3_SECTION_CORS,
   S3_SECTION_ENCRYPTION,
   S3_SECTION_LIFECYCLE,
+  S3_SECTION_NOTIFICATION,
   S3_SECTION_OBJECT_LOCK,
   S3_SECTION_OWNERSHIP,
   S3_SECTION_POLICY,
@@ -31,6 +32,7 @@ enum s3_section {
 struct policy;
 struct s3_cors;
 struct s3_lifecycle;
+struct s3_notification;
 
 struct s3_settings {
   unsigned refs;
@@ -39,6 +41,7 @@ struct s3_settings {
   struct policy *policy;              /* NULL: none */
   struct s3_cors *cors;
   struct s3_lifecycle *lifecycle;
+  struct s3_notification *notification;
   struct s3_lock_rule lock;
   struct s3_sse_rule sse;
   bool block_acls, ignore_acls, block_policy, restrict_public;

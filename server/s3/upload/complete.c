@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/events.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
@@ -144,6 +145,23 @@ static void complete_recall(struct s3_op *op) {
 
 /* ---- the end ---- */
 
+static void complete_announced(void *arg, const struct object_put_result *r) {
+  struct s3_op *op = arg;
+  const struct complete_op *c = op->state;
+  if (r->err < 0)
+    complete_refuse(op, s3_upload_error(op, r->err), NULL);
+  else if (c->sum_element)
+    complete_answer(op);
+  else
+    complete_recall(op);
+}
+
+static void complete_announce(struct s3_op *op, const struct upload_complete_result *r) {
+  struct object_put_result put = {.op_id = r->op_id, .keep = r->keep, .size = r->size};
+  memcpy(put.etag, r->etag, sizeof put.etag);
+  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &put, complete_announced, op);
+}
+
 static void complete_done(void *arg, const struct upload_complete_result *result) {
   struct s3_op *op = arg;
   struct complete_op *c = op->state;
@@ -154,10 +172,8 @@ static void complete_done(void *arg, const struct upload_complete_result *result
   else if (result->err < 0)
     complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(op, result->err),
                     NULL);
-  else if (c->sum_element)
-    complete_answer(op);
   else
-    complete_recall(op);
+    complete_announce(op, result);
 }
 
 static void complete_listed(struct s3_op *op, struct slice body) {

@@ -1,0 +1,82 @@
+/* queue.h: the events that wait for one webhook, as objects of the system pool.
+ *
+ * An entry is named "webhook/TIME SEQUENCER KEY-HASH", and its bytes are the body of the POST. The
+ * time is that of the sequencer, so the entries of one key sort like its writes.
+ *
+ * A sender must not list from the start each time, because delivered entries leave tombstones. But
+ * a slow gateway could add an entry behind the sender's position. The queue's cursor, a register,
+ * prevents that without trusting a clock:
+ *
+ *   sender:  raises `closed` -> lists -> may pass all that lies before `closed`
+ *   gateway: reads `closed` -> writes an entry after it -> reads it again -> overtaken? once more
+ *
+ * So the sender's list finds the entry, or the gateway finds that it was overtaken. */
+#ifndef KOFN_SERVER_NOTIFY_QUEUE_H
+#define KOFN_SERVER_NOTIFY_QUEUE_H
+
+#include "storage/object/doc/doc.h"
+
+/* A new entry stands at least this far after `closed`, so that it is seldom overtaken. */
+#define QUEUE_MARGIN_MS 5000
+/* The sender keeps `closed` this far in the past. */
+#define QUEUE_OPEN_MS (QUEUE_MARGIN_MS + CONFIG_WEBHOOK_DELAY_MS_MAX)
+
+struct queue {
+  struct object_layer *o;
+  const char *webhook;
+};
+
+/* The name of an entry. Numbers are big-endian, so that bytes compare like names. */
+struct queue_place {
+  uint8_t time_ms[8];
+  struct id128 sequencer;
+  uint8_t key_hash[8];
+};
+_Static_assert(sizeof(struct queue_place) == 32, "a place has no padding");
+
+static inline int queue_place_cmp(const struct queue_place *a, const struct queue_place *b) {
+  return memcmp(a, b, sizeof *a);
+}
+
+/* Returns the place before all entries of this time. */
+static inline struct queue_place queue_place_at(uint64_t time_ms) {
+  struct queue_place place = {0};
+  store_be64(place.time_ms, time_ms);
+  return place;
+}
+
+struct queue_cursor {
+  uint64_t closed_ms;                     /* Gateways add no entry before this time any more. */
+  uint64_t done_ms;                       /* All entries before this time are delivered. */
+  char sender[CONFIG_NAME_BYTES_MAX + 1]; /* the id of the host that delivers, or "" */
+};
+
+/* If one of the calls with a callback returns 0, that runs exactly once, later. */
+
+struct queue_event {
+  struct slice bucket, key;
+  struct id128 sequencer;
+  struct slice body;
+};
+/* Adds a copy of the event, and reports once it is durable. q->webhook must live until then. */
+_must_check_ int queue_add(const struct queue *q, const struct queue_event *event, doc_write_cb cb,
+                           void *arg);
+/* Lists entries strictly after `from`. */
+_must_check_ int queue_list(const struct queue *q, const struct queue_place *from, unsigned limit,
+                            object_list_cb cb, void *arg);
+/* Parses a listed name, or returns ERR_INVALID. */
+_must_check_ int queue_place_parse(const struct queue *q, struct slice name,
+                                   struct queue_place *ret_place);
+_must_check_ int queue_read(const struct queue *q, const struct queue_place *place, doc_read_cb cb,
+                            void *arg);
+_must_check_ int queue_remove(const struct queue *q, const struct queue_place *place,
+                              object_put_cb cb, void *arg);
+
+_must_check_ int queue_cursor_read(const struct queue *q, doc_read_cb cb, void *arg);
+/* Takes what that callback got. A cursor that was never written is all zero. */
+_must_check_ int queue_cursor_parse(int err, struct slice text, struct queue_cursor *ret_cursor);
+/* Replaces the cursor that has `etag`; "" stands for one that was never written. */
+_must_check_ int queue_cursor_write(const struct queue *q, const struct queue_cursor *cursor,
+                                    const char *etag, doc_write_cb cb, void *arg);
+
+#endif

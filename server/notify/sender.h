@@ -1,0 +1,25 @@
+/* sender.h: the background task that delivers the queue of one webhook.
+ *
+ * One loop of every host runs it, and the host that holds the lease sends. All calls come from that
+ * loop. */
+#ifndef KOFN_SERVER_NOTIFY_SENDER_H
+#define KOFN_SERVER_NOTIFY_SENDER_H
+
+#include "storage/loop/env_uv.h"
+#include "storage/object/layer.h"
+
+struct sender_stats {
+  uint64_t delivered, failures; /* POSTs of this host */
+  uint64_t sending;             /* 1 if this host holds the lease */
+  uint64_t oldest_s;            /* then the age of the oldest waiting event, or else 0 */
+};
+
+struct sender;
+/* Logs the cause of ERR_CONFIG. */
+_must_check_ int sender_start(struct env_uv *env, struct object_layer *o,
+                              const struct config_webhook *hook, struct sender **ret_sender);
+/* Stops the task. It counts in o->running until it has freed itself. NULL is allowed. */
+void sender_stop(struct sender *s);
+struct sender_stats sender_stats(const struct sender *s);
+
+#endif

@@ -1,0 +1,189 @@
+/* events.c: see events.h. */
+#include "server/s3/meta/events.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/log_limit.h"
+#include "server/notify/queue.h"
+#include "server/s3/format/notification.h"
+#include "storage/object/quorum/stamp.h"
+
+/* The result of the change, and who gets it. One of the three callbacks is set. */
+struct outcome {
+  object_put_cb put_next;
+  struct object_put_result put;
+  object_kill_cb kill_next;
+  struct object_kill_result kill;
+  object_amend_cb amend_next;
+  void *arg;
+};
+
+struct announcement {
+  struct s3_change change;
+  struct object_version version;
+  struct outcome outcome;
+  unsigned pending;
+  int err;
+};
+
+static bool webhook_exists(const struct config *config, const char *name) {
+  for (unsigned i = 0; i < config->webhook_count; i++)
+    if (strcmp(config->webhooks[i].name, name) == 0) return true;
+  return false;
+}
+
+static bool change_is_wanted(const struct s3_change *c) {
+  for (unsigned i = 0; c->rules && i < c->rules->rule_count; i++)
+    if (s3_notification_matches(&c->rules->rules[i], c->type, c->key)) return true;
+  return false;
+}
+
+static void outcome_report(struct outcome *out, const struct s3_change *c, int err) {
+  if (err < 0) {
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
+                "cannot queue an event of bucket %s: %s", c->bucket->name, err_words(err));
+    err = out->put.err = out->kill.err = ERR_UNKNOWN_OUTCOME;
+  }
+  if (out->put_next) out->put_next(out->arg, &out->put);
+  if (out->kill_next) out->kill_next(out->arg, &out->kill);
+  if (out->amend_next) out->amend_next(out->arg, err);
+}
+
+static void announce_queued(void *arg, int err) {
+  struct announcement *a = arg;
+  if (err < 0) a->err = err;
+  if (--a->pending > 0) return;
+  outcome_report(&a->outcome, &a->change, a->err);
+  free(a);
+}
+
+static int announce_to(struct announcement *a, const struct s3_notification_rule *rule,
+                       const struct s3_event *event) {
+  const struct s3 *s3 = a->change.s3;
+  /* The event is kept all the same, because other hosts may have a newer configuration. */
+  if (!webhook_exists(s3->config, rule->webhook))
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
+                "bucket %s queues events for webhook %s, which this host's configuration lacks",
+                event->bucket->name, rule->webhook);
+  char *json = s3_event_json(event, rule->id);
+  if (!json) return -ENOMEM;
+  struct queue_event entry = {slice_str(event->bucket->name), event->key, event->sequencer,
+                              slice_str(json)};
+  int err = queue_add(&(struct queue){s3->objects, rule->webhook}, &entry, announce_queued, a);
+  free(json);
+  if (err == 0) a->pending++;
+  return err;
+}
+
+static void announce_stamped(void *arg, int err, const struct id128 *sequencer) {
+  struct announcement *a = arg;
+  const struct s3_change *c = &a->change;
+  const struct object_layer *o = c->s3->objects;
+  char address[IP_TEXT_BYTES];
+  struct s3_event event = {.type = c->type,
+                           .bucket = c->bucket,
+                           .key = c->key,
+                           .version = a->version,
+                           .sequencer = *sequencer,
+                           .time_ms = env_wall_ms(o->env),
+                           .etag = c->type <= S3_EVENT_COMPLETE ? a->outcome.put.etag : NULL,
+                           .size = a->outcome.put.size,
+                           .region = c->s3->config->server.region,
+                           .host = o->map->hosts[o->map->self].id,
+                           .principal = "kofn:lifecycle",
+                           .address = "",
+                           .request_id = ""};
+  if (c->op) {
+    event.principal = c->op->identity ? c->op->identity->name : "kofn:anonymous";
+    event.address = ip_format(&c->op->req->origin.ip, address);
+    event.request_id = c->op->req->id;
+  }
+  for (unsigned i = 0; err == 0 && i < c->rules->rule_count; i++)
+    if (s3_notification_matches(&c->rules->rules[i], c->type, c->key))
+      err = announce_to(a, &c->rules->rules[i], &event);
+  announce_queued(a, err);
+}
+
+static void announce(const struct s3_change *c, const struct object_version *version,
+                     struct outcome *outcome) {
+  struct announcement *a = malloc(sizeof *a);
+  if (!a) {
+    outcome_report(outcome, c, -ENOMEM);
+    return;
+  }
+  *a = (struct announcement){.change = *c, .version = *version, .outcome = *outcome, .pending = 1};
+  if (outcome->put_next) {
+    announce_stamped(a, 0, &version->op_id);
+    return;
+  }
+  int err = object_stamp_start(c->s3->objects, c->bucket, c->key, announce_stamped, a);
+  if (err < 0) announce_queued(a, err);
+}
+
+void s3_announce_put(struct s3_change change, const struct object_put_result *result,
+                     object_put_cb next, void *arg) {
+  if (change.rules && change.bucket->versioning != VERSIONING_OFF) {
+    if (change.type == S3_EVENT_DELETE) change.type = S3_EVENT_MARKER;
+    if (change.type == S3_EVENT_EXPIRED) change.type = S3_EVENT_EXPIRED_MARKER;
+  }
+  if (result->err == 0 && change_is_wanted(&change))
+    announce(&change, &(struct object_version){!result->keep, result->op_id},
+             &(struct outcome){.put_next = next, .put = *result, .arg = arg});
+  else
+    next(arg, result);
+}
+
+void s3_announce_kill(struct s3_change change, const struct object_version *version,
+                      bool absent_counts, const struct object_kill_result *result,
+                      object_kill_cb next, void *arg) {
+  bool done = result->err == 0 || (absent_counts && result->err == ERR_NO_SUCH_VERSION);
+  if (done && change_is_wanted(&change))
+    announce(&change, version, &(struct outcome){.kill_next = next, .kill = *result, .arg = arg});
+  else
+    next(arg, result);
+}
+
+void s3_announce_amend(struct s3_change change, const struct object_version *version,
+                       object_amend_cb next, void *arg) {
+  if (change_is_wanted(&change))
+    announce(&change, version, &(struct outcome){.amend_next = next, .arg = arg});
+  else
+    next(arg, 0);
+}
+
+/* ---- the bucket setting ---- */
+
+static enum s3_error notification_check(const struct s3 *s3, const struct s3_notification *n,
+                                        char words[S3_NOTIFICATION_WORDS_BYTES]) {
+  for (unsigned i = 0; i < n->rule_count; i++) {
+    if (webhook_exists(s3->config, n->rules[i].webhook)) continue;
+    snprintf(words, S3_NOTIFICATION_WORDS_BYTES,
+             "Rule %u: the server's configuration has no webhook named '%s'.", i + 1,
+             n->rules[i].webhook);
+    return S3E_INVALID_ARGUMENT;
+  }
+  if (n->rule_count == 0 || s3->objects->level >= LEVEL_REPAIR) return S3E_NONE;
+  snprintf(words, S3_NOTIFICATION_WORDS_BYTES,
+           "Notifications begin when all hosts run a release that sends them.");
+  return S3E_NOT_IMPLEMENTED;
+}
+
+enum s3_error s3_notification_take(struct s3_op *op, struct slice body, struct byte_writer *w) {
+  struct s3_notification *n;
+  char *words = op->state = calloc(1, S3_NOTIFICATION_WORDS_BYTES);
+  int err = words ? s3_notification_parse(body, words, &n) : -ENOMEM;
+  if (err == -ENOMEM) return S3E_SLOW_DOWN;
+  enum s3_error refused = err == ERR_CORRUPT ? S3E_MALFORMED_XML : S3E_INVALID_ARGUMENT;
+  if (err == 0) {
+    refused = notification_check(op->s3, n, words);
+    if (!refused && n->rule_count > 0) s3_notification_write(n, w);
+    s3_notification_free(n);
+  }
+  if (refused)
+    op->refusal = words;
+  else
+    free(TAKE(op->state)); /* The handler needs it next. */
+  return refused;
+}
