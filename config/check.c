@@ -301,6 +301,18 @@ static int check_webhooks(struct raw *raw, const struct config *s) {
   return 0;
 }
 
+static int check_log(struct raw *raw, struct config *s) {
+  const char *audit = s->server.audit_log, *format = s->server.log_format;
+  struct place p = single_place(raw, SECTION_SERVER, "audit_log");
+  if (audit && strcmp(audit, "off") == 0)
+    free(TAKE(s->server.audit_log));
+  else if (audit && audit[0] != '/')
+    return schema_refuse(raw, &p, "must be a path from / or off; stderr always has the audit");
+  if (strcmp(format, "text") == 0 || strcmp(format, "json") == 0) return 0;
+  p = single_place(raw, SECTION_SERVER, "log_format");
+  return schema_refuse(raw, &p, "must be text or json");
+}
+
 int raw_check(struct raw *raw, struct config *s) {
   int err = check_hosts(raw, s);
   if (err == 0) err = check_pools(raw, s);
@@ -311,6 +323,7 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = fill_peer_listen(raw, s);
   if (err == 0) err = check_secret(raw, s);
   if (err == 0) err = check_access_log(raw, s);
+  if (err == 0) err = check_log(raw, s);
   if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);
   if (err == 0) err = check_webhooks(raw, s);

@@ -134,6 +134,9 @@ struct config {
     char *region;
     char *domain; /* comma-separated hostnames */
     enum log_level log_level;
+    char *log_format; /* "text" or "json" */
+    char *audit_log;  /* a path, or NULL */
+    uint64_t bucket_log_interval_ms;
     unsigned workers;      /* event loops; 0: automatic */
     unsigned cpu_threads;  /* 0: automatic */
     uint64_t buffer_bytes; /* total of all workers; UINT64_MAX: automatic */

@@ -3,11 +3,11 @@
  *   open to this caller? -> parse Authorization -> read the body -> find the key -> judge -> run */
 #include "server/admin/gate.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "config/base/hex.h"
-#include "config/base/log_limit.h"
 #include "server/access/sigv4.h"
 #include "server/access/users.h"
 #include "server/admin/op.h"
@@ -40,9 +40,10 @@ static enum gate_rule rule_of(const struct http_request *req) {
     const char *path;
     enum gate_rule rule;
   } special[] = {
-      {"/health/live", RULE_MONITOR},   {"/health/ready", RULE_MONITOR},
-      {"/metrics", RULE_MONITOR},       {"/admin/v1/xor-kernel", RULE_LOOK},
-      {"/admin/v1/users", RULE_MANAGE}, {"/admin/v1/keys", RULE_MANAGE},
+      {"/health/live", RULE_MONITOR},     {"/health/ready", RULE_MONITOR},
+      {"/metrics", RULE_MONITOR},         {"/admin/v1/xor-kernel", RULE_LOOK},
+      {"/admin/v1/users", RULE_MANAGE},   {"/admin/v1/keys", RULE_MANAGE},
+      {"/admin/v1/support", RULE_MANAGE},
   };
   for (size_t i = 0; i < ARRAY_LEN(special); i++)
     if (slice_eq(req->path, slice_str(special[i].path))) return special[i].rule;
@@ -74,6 +75,26 @@ static void refuse(struct http_request *req, int status, const char *words) {
   admin_answer_words(req, status, words);
 }
 
+/* Audits every request for a change. users.c does that itself, once it knows the outcome. */
+static void gate_pass(struct worker *w, struct http_request *req, admin_route_fn run) {
+  if (!only_reads(req)) {
+    char method[8];
+    int uid = req->caller[0] ? -1 : http_peer_uid(req);
+    if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
+    snprintf(method, sizeof method, "%.*s", (int)req->method_name.len,
+             (const char *)req->method_name.data);
+    if (!slice_eq(req->path, SLICE_LIT("/admin/v1/users")) &&
+        !slice_eq(req->path, SLICE_LIT("/admin/v1/keys")))
+      admin_audit(w, req, "asked",
+                  &(struct admin_change){.operation = method, .subject = req->target});
+  }
+  run(w, req);
+}
+
+static void gate_note_failure(struct gate_op *op, bool known, const char *reason) {
+  s3_events_sign_in(&op->worker->report.events, "admin", op->req, op->access_key, known, reason);
+}
+
 /* Runs the route if `status` is 0, and refuses the request otherwise. */
 static void gate_finish(struct gate_op *op, int status, const char *words) {
   if (status != 0)
@@ -81,7 +102,7 @@ static void gate_finish(struct gate_op *op, int status, const char *words) {
   else if (http_body_put_back(op->req, slice_of(op->body, op->body_len)) < 0)
     refuse(op->req, 503, "out of memory");
   else
-    op->run(op->worker, op->req);
+    gate_pass(op->worker, op->req, op->run);
   explicit_bzero(op, sizeof *op);
   free(op);
 }
@@ -106,22 +127,16 @@ static void gate_judge(struct gate_op *op, const struct s3_identity *key) {
   struct throttle *throttle = op->worker->host->throttle;
   const struct throttle_client client = {&req->origin.ip, key->access_key};
   const uint64_t now_ms = env_now_ms(op->worker->objects.env);
-  char ip[IP_TEXT_BYTES];
-  ip_format(&req->origin.ip, ip);
   if (!throttle_allows(throttle, THROTTLE_SIGN_INS, client, now_ms)) {
     gate_finish(op, 503, throttle_message(THROTTLE_SIGN_INS));
   } else if (!secret_is_proven(op, slice_str(key->secret_key))) {
     throttle_spend(throttle, THROTTLE_SIGN_INS, client, now_ms);
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, key->access_key, "admin",
-                "wrong secret for key %s from %s", key->access_key, ip);
+    gate_note_failure(op, true, "SignatureDoesNotMatch");
     gate_finish(op, 401, WRONG_KEY);
   } else if (!key_suffices(key, req)) {
     gate_finish(op, 403, "this needs a key of the user root with the policy readwrite");
   } else {
-    if (!only_reads(req))
-      log_info("admin", "%.*s %.*s with key %s from %s", (int)req->method_name.len,
-               (const char *)req->method_name.data, (int)req->path.len,
-               (const char *)req->path.data, key->access_key, ip);
+    snprintf(op->req->caller, sizeof op->req->caller, "key:%s", key->access_key);
     gate_finish(op, 0, NULL);
   }
 }
@@ -129,6 +144,7 @@ static void gate_judge(struct gate_op *op, const struct s3_identity *key) {
 static void gate_key_found(struct users_wait *wait, int err, struct s3_identity *key) {
   struct gate_op *op = container_of(wait, struct gate_op, wait);
   if (err == ERR_NOT_FOUND) {
+    gate_note_failure(op, false, "InvalidAccessKeyId");
     gate_finish(op, 401, WRONG_KEY);
   } else if (err < 0) {
     gate_finish(op, 503, "stored keys cannot be read now; a key of the configuration still works");
@@ -203,7 +219,7 @@ void admin_gate(struct worker *w, struct http_request *req, admin_route_fn run) 
   if (manages && http_header_find(req, "origin").data)
     refuse(req, 403, "a page in a browser may not manage kofn");
   else if (is_open(w->host->config, req))
-    run(w, req);
+    gate_pass(w, req, run);
   else if (req->origin.secure)
     gate_ask_key(w, req, run);
   else if (manages)

@@ -4,7 +4,8 @@
  *   route                   open without a key to                  otherwise, over TLS
  *   health, metrics         all; with metrics_auth: this machine   any access key
  *   other GETs, xor-kernel  this machine; without server.tls: all  a key of root
- *   users, keys, the rest   root and kofn's user on this machine   a key of root
+ *   users, keys, support,   root and kofn's user on this machine   a key of root
+ *   and the rest
  *
  * A key comes as HTTP Basic, or as a signature of version 4 that covers the body. */
 #ifndef KOFN_SERVER_ADMIN_GATE_H

@@ -6,12 +6,6 @@
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
 
-static void metric(struct byte_writer *out, const char *name, const char *type, const char *help,
-                   uint64_t value) {
-  metric_head(out, name, type, help);
-  metric_sample(out, name, NULL, NULL, value);
-}
-
 static void metrics_process(struct worker *w, struct byte_writer *out) {
   struct object_layer_stats o;
   struct http_stats h;
@@ -49,7 +43,11 @@ static void metrics_process(struct worker *w, struct byte_writer *out) {
       {"kofn_s3_unauthorized_total", "counter", "Requests refused by the authenticator",
        s.unauthorized},
       {"kofn_access_log_lost_total", "counter", "Lines that the access log could not write",
-       log_file_lost(w->host->access_log)},
+       log_file_lost(w->host->logs.access)},
+      {"kofn_audit_log_lost_total", "counter", "Lines that the audit file could not take",
+       log_file_lost(w->host->logs.audit)},
+      {"kofn_http_received_bytes_total", "counter", "HTTP bytes from S3 clients", h.bytes_in},
+      {"kofn_http_sent_bytes_total", "counter", "HTTP bytes to S3 clients", h.bytes_out},
       {"kofn_buffer_bytes", "gauge", "Stripe buffers in memory", e.buffer_bytes},
       {"kofn_buffer_bytes_max", "gauge", "Limit of the stripe buffers", e.buffer_bytes_max},
       {"kofn_buffer_bytes_peak", "gauge", "Most memory that stripe buffers had since the start",
@@ -63,7 +61,7 @@ static void metrics_process(struct worker *w, struct byte_writer *out) {
        fd_limit_failures()},
   };
   for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-    metric(out, rows[i].name, rows[i].type, rows[i].help, rows[i].value);
+    metric_single(out, rows[i].name, rows[i].type, rows[i].help, rows[i].value);
 }
 
 static void metrics_drives(struct worker *w, struct byte_writer *out) {
@@ -137,15 +135,21 @@ static void metrics_codec(struct byte_writer *out) {
   metric_sample(out, "kofn_codec_plans_total", "cache", "miss", s.plan_misses);
 }
 
+void admin_metrics_write(struct worker *w, struct byte_writer *out) {
+  metrics_process(w, out);
+  metrics_drives(w, out);
+  metrics_pools(w, out);
+  metrics_limits(w, out);
+  metrics_codec(out);
+  admin_tls_metrics(w, out);
+  admin_webhook_metrics(w, out);
+  admin_traffic_metrics(w, out);
+  admin_machine_metrics(w, out);
+}
+
 void admin_metrics(struct worker *w, struct http_request *req) {
   struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
-  metrics_process(w, &out);
-  metrics_drives(w, &out);
-  metrics_pools(w, &out);
-  metrics_limits(w, &out);
-  metrics_codec(&out);
-  admin_tls_metrics(w, &out);
-  admin_webhook_metrics(w, &out);
+  admin_metrics_write(w, &out);
   http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
   http_respond(req, out.failed ? 503 : 200,
                out.failed ? (struct slice){NULL, 0} : slice_of(out.data, out.len));

@@ -32,6 +32,23 @@ json_t *admin_tls_status(struct worker *w);
 void admin_tls_metrics(struct worker *w, struct byte_writer *out);
 void admin_webhook_metrics(struct worker *w, struct byte_writer *out);
 
+void admin_traffic_metrics(struct worker *w, struct byte_writer *out);
+void admin_machine_metrics(struct worker *w, struct byte_writer *out);
+/* Writes the whole page of metrics. */
+void admin_metrics_write(struct worker *w, struct byte_writer *out);
+
+struct admin_change {
+  const char *operation;
+  struct slice subject;
+  const char *of_user, *document; /* may be NULL */
+};
+/* Writes an audit line about a request that has passed the gate and is not yet answered. */
+void admin_audit(struct worker *w, const struct http_request *req, const char *message,
+                 const struct admin_change *change);
+
+void admin_log(struct worker *w, struct http_request *req);
+void admin_log_change(struct worker *w, struct http_request *req);
+void admin_support(struct worker *w, struct http_request *req);
 void admin_status(struct worker *w, struct http_request *req);
 void admin_metrics(struct worker *w, struct http_request *req);
 void admin_heal(struct worker *w, struct http_request *req);

@@ -1,9 +1,12 @@
 /* prometheus.c: see prometheus.h. */
 #include "server/admin/prometheus.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "server/xml/write.h"
+
+#define NUMBER_BYTES 32
 
 static void put_text(struct byte_writer *out, const char *text) {
   put_bytes(out, slice_str(text));
@@ -50,21 +53,72 @@ void metric_head(struct byte_writer *out, const char *name, const char *type, co
   put_text(out, "\n");
 }
 
+static void put_label(struct byte_writer *out, bool first, const char *label, const char *text) {
+  struct byte_writer utf8 = {.max = out->max};
+  put_text_utf8(&utf8, text);
+  put_text(out, first ? "{" : ",");
+  put_text(out, label);
+  put_text(out, "=\"");
+  put_escaped(out, slice_of(utf8.data, utf8.len), "\\\"");
+  put_text(out, "\"");
+  out->failed |= utf8.failed;
+  byte_writer_free(&utf8);
+}
+
+/* `labels` and `le` may be NULL. */
+static void put_sample(struct byte_writer *out, const char *name, const char *suffix,
+                       const char *const *labels, const char *le, const char *value) {
+  size_t i = 0;
+  put_text(out, name);
+  put_text(out, suffix);
+  for (; labels && labels[i]; i += 2) put_label(out, i == 0, labels[i], labels[i + 1]);
+  if (le) put_label(out, i == 0, "le", le);
+  put_text(out, i > 0 || le ? "} " : " ");
+  put_text(out, value);
+  put_text(out, "\n");
+}
+
+static const char *count_text(uint64_t count, char out[NUMBER_BYTES]) {
+  snprintf(out, NUMBER_BYTES, "%" PRIu64, count);
+  return out;
+}
+
+static const char *seconds_text(uint64_t ns, char out[NUMBER_BYTES]) {
+  snprintf(out, NUMBER_BYTES, "%.15g", (double)ns / 1e9);
+  return ns == UINT64_MAX ? "+Inf" : out;
+}
+
+void metric_labelled(struct byte_writer *out, const char *name, const char *const *labels,
+                     uint64_t value) {
+  char number[NUMBER_BYTES];
+  put_sample(out, name, "", labels, NULL, count_text(value, number));
+}
+
 void metric_sample(struct byte_writer *out, const char *name, const char *label, const char *text,
                    uint64_t value) {
-  char number[32];
-  put_text(out, name);
-  if (label) {
-    struct byte_writer utf8 = {.max = out->max};
-    put_text_utf8(&utf8, text);
-    put_text(out, "{");
-    put_text(out, label);
-    put_text(out, "=\"");
-    put_escaped(out, slice_of(utf8.data, utf8.len), "\\\"");
-    put_text(out, "\"}");
-    out->failed |= utf8.failed;
-    byte_writer_free(&utf8);
+  metric_labelled(out, name, LABELS(label, text), value);
+}
+
+void metric_single(struct byte_writer *out, const char *name, const char *type, const char *help,
+                   uint64_t value) {
+  metric_head(out, name, type, help);
+  metric_labelled(out, name, NULL, value);
+}
+
+void metric_seconds(struct byte_writer *out, const char *name, uint64_t ns) {
+  char number[NUMBER_BYTES];
+  put_sample(out, name, "", NULL, NULL, seconds_text(ns, number));
+}
+
+void metric_histogram(struct byte_writer *out, const char *name, const char *const *labels,
+                      const struct histogram *h) {
+  char number[NUMBER_BYTES], le[NUMBER_BYTES];
+  uint64_t count = 0;
+  for (unsigned i = 0; i < HISTOGRAM_BUCKETS; i++) {
+    count += h->counts[i];
+    put_sample(out, name, "_bucket", labels, seconds_text(histogram_bounds_ns[i], le),
+               count_text(count, number));
   }
-  snprintf(number, sizeof number, " %llu\n", (unsigned long long)value);
-  put_text(out, number);
+  put_sample(out, name, "_sum", labels, NULL, seconds_text(h->sum_ns, number));
+  put_sample(out, name, "_count", labels, NULL, count_text(count, number));
 }

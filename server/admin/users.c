@@ -68,10 +68,20 @@ static void account_error(struct account_op *op, int err) {
   }
 }
 
+static void account_audit(const struct account_op *op, const char *message) {
+  const char *verbs[] = {"Create", op->enabled ? "Enable" : "Disable", "Remove"};
+  char operation[16];
+  snprintf(operation, sizeof operation, "%s%s", verbs[op->change], op->is_key ? "Key" : "User");
+  struct admin_change change = {operation, slice_str(op->name), op->key.user, op->key.policy};
+  admin_audit(op->worker, op->req, message, &change);
+}
+
 static void account_done(void *arg, int err) {
   struct account_op *op = arg;
   struct http_request *req = op->req;
   static const char *const done[] = {"created", "changed", "removed"};
+  if (err == 0 || err == ERR_UNKNOWN_OUTCOME)
+    account_audit(op, err ? "perhaps changed" : "changed");
   if (err < 0) {
     account_error(op, err);
     return;

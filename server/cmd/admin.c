@@ -14,17 +14,7 @@
 
 /* GET `path`; the JSON document is the caller's. Prints what went wrong. */
 static json_t *admin_get(const char *address, const char *path) {
-  json_t *doc = NULL;
-  int status = cmd_ask(address, "GET", path, NULL, &doc);
-  if (status < 0) return NULL;
-  if (!doc || status != 200) {
-    const char *words = json_string_value(json_object_get(doc, "error"));
-    advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
-                 "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
-    json_decref(doc);
-    doc = NULL;
-  }
-  return doc;
+  return cmd_ask_ok(address, "GET", path);
 }
 
 static void print_json(json_t *doc) {

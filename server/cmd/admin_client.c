@@ -214,3 +214,28 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
   byte_writer_free(&answer);
   return status;
 }
+
+json_t *cmd_ask_ok(const char *address, const char *method, const char *path) {
+  json_t *doc = NULL;
+  int status = cmd_ask(address, method, path, NULL, &doc);
+  if (status < 0) return NULL;
+  if (!doc || status != 200) {
+    const char *words = json_string_value(json_object_get(doc, "error"));
+    advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
+                 "kofn: %s answers %d: %s", address, status, words ? words : "not understood");
+    json_decref(doc);
+    doc = NULL;
+  }
+  return doc;
+}
+
+const char *cmd_last_address(int argc, char **argv) {
+  const char *address = argc > 1 ? argv[1] : cmd_admin_default();
+  if (address[0] == '-')
+    cmd_misused(argv[0], "there is no option `%s`", address);
+  else if (argc > 2)
+    cmd_misused(argv[0], "does not know what to do with `%s`", argv[2]);
+  else if (cmd_address_ok(argv[0], address))
+    return address;
+  return NULL;
+}

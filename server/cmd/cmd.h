@@ -28,9 +28,12 @@ int cmd_rescue(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
 int cmd_user(int argc, char **argv);
 int cmd_key(int argc, char **argv);
+int cmd_log(int argc, char **argv);
+int cmd_support(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 
 extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
+extern const char cmd_log_help[], cmd_support_help[];
 extern const char cmd_rescue_help[];
 
 /* A command whose help has "[ADMIN]" asks an admin port. main adds cmd_admin_help to its help, and
@@ -47,6 +50,10 @@ bool cmd_address_ok(const char *command, const char *address);
  * it has printed. The caller owns *ret_doc, which is NULL if the answer is not JSON. */
 int cmd_ask(const char *address, const char *method, const char *path, const char *body,
             json_t **ret_doc);
+/* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
+json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
+/* Returns the address when only ADMIN may be left in argv, or NULL after a printed usage error. */
+const char *cmd_last_address(int argc, char **argv);
 /* Appends `text` percent-encoded; false where it does not fit. */
 bool cmd_path_append(char *path, size_t cap, const char *text);
 

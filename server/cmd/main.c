@@ -95,6 +95,9 @@ static const struct cmd cmds[] = {
      "state of\n"
      "its chunk. ADMIN is a host's admin address (127.0.0.1:9002 unless given).\n",
      cmd_where},
+    {"log", "change the level and format of a running host's log", cmd_log_help, cmd_log},
+    {"support", "pack status, settings, log and metrics into one file", cmd_support_help,
+     cmd_support},
     {"rescue", "rebuild objects from drives, without a cluster", cmd_rescue_help, cmd_rescue},
     {"user", "add, list, disable, enable and remove users", cmd_user_help, cmd_user},
     {"key", "make, list, disable, enable and remove access keys", cmd_key_help, cmd_key},

@@ -288,10 +288,11 @@ int cmd_server(int argc, char **argv) {
     advice_print(ADVICE_FIELDS, "%s", err.text[0] ? err.text : err_words(ret));
     goto out;
   }
+  log_json_set(strcmp(s->server.log_format, "json") == 0);
   log_setup(s->server.log_level, map->hosts[map->self].id);
   const bool supervised = supervisor_open();
   /* `systemctl reload` sends SIGHUP, and tools that rotate logs often do. */
-  server_signals(tls || supervised || s->server.access_log);
+  server_signals(tls || supervised || s->server.access_log || s->server.audit_log);
   server_raise_files();
   server_capacity(s, map, &capacity);
   server_xor_kernel(s, map, capacity.workers);

@@ -112,13 +112,6 @@ static void host_wait_signal(struct tls *tls) {
   log_info("server", "%s: stopping", got == SIGINT ? "SIGINT" : "SIGTERM");
 }
 
-static int host_open_access_log(struct host *h) {
-  const char *to = h->config->server.access_log;
-  int err = to ? log_file_open(to[0] == '/' ? to : NULL, &h->access_log) : 0;
-  if (err < 0) log_error("server", "server.access_log: cannot open %s: %s", to, err_words(err));
-  return err;
-}
-
 int host_run(const struct config *s, const struct cluster_map *map, struct cluster *cluster,
              struct cpu_lanes *cpu, const struct capacity *capacity, struct tls *tls,
              struct http_handler (*admin)(struct worker *worker)) {
@@ -132,10 +125,10 @@ int host_run(const struct config *s, const struct cluster_map *map, struct clust
   struct timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
   host.started_wall_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-  int err = host.workers && runs ? host_open_access_log(&host) : -ENOMEM;
+  int err = host.workers && runs ? s3_logs_open(&host.logs, s) : -ENOMEM;
   if (err == 0) err = throttle_new(s, &host.throttle);
   if (err < 0) {
-    log_file_close(host.access_log);
+    s3_logs_close(&host.logs);
     free(host.workers);
     free(runs);
     return err;
@@ -162,7 +155,7 @@ int host_run(const struct config *s, const struct cluster_map *map, struct clust
   for (unsigned i = 0; i < started; i++) worker_run_join(&runs[i]);
   free(host.workers);
   free(runs);
-  log_file_close(host.access_log);
+  s3_logs_close(&host.logs);
   throttle_free(host.throttle);
   pthread_mutex_destroy(&host.look);
   if (err == 0) log_info("server", "stopped");

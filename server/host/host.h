@@ -4,7 +4,6 @@
 
 #include <pthread.h>
 
-#include "config/base/log_file.h"
 #include "server/host/capacity.h"
 #include "server/host/worker.h"
 #include "server/tls/tls.h"
@@ -14,8 +13,8 @@ struct host {
   const struct cluster_map *map;
   struct cluster *cluster;
   struct cpu_lanes *cpu;
-  struct tls *tls;             /* NULL without server.tls */
-  struct log_file *access_log; /* NULL without server.access_log */
+  struct tls *tls; /* NULL without server.tls */
+  struct s3_logs logs;
   struct throttle *throttle;
   /* Makes the handler of the admin port for the worker that serves that port. */
   struct http_handler (*admin)(struct worker *worker);

@@ -87,10 +87,10 @@ static int worker_open_servers(struct worker *w) {
   w->s3 = (struct s3){.objects = &w->objects,
                       .config = s,
                       .users = w->users,
-                      .access_log = w->host->access_log,
                       .founded_before_tls = founded_before_tls(cluster_id(w->host->cluster)),
                       .throttle = w->host->throttle,
                       .buffer_bytes = w->host->loop_buffer_bytes};
+  s3_report_start(&w->report, &w->s3, &w->host->logs);
   if (map->host_count > 1) {
     int err = chunk_server_start(w->env, map, w->local, cluster_policy(w->host->cluster),
                                  s->server.peer_listen, &w->chunk_server);
@@ -205,6 +205,10 @@ static void worker_advance(struct worker_run *run) {
       case PHASE_STOP_SWEEP:
         env_timer_stop(w->objects.env, &run->grace);
         users_root_stop(w->users_root);
+        if (w->s3.report) {
+          run->closing++;
+          s3_bucket_logs_stop(&w->report.bucket_logs, worker_one_closed, run);
+        }
         for (unsigned i = 0; i < CONFIG_WEBHOOKS_MAX; i++) sender_stop(TAKE(w->senders[i]));
         if (w->lifecycle) {
           run->closing++;

@@ -3,7 +3,7 @@
 #ifndef KOFN_SERVER_HOST_WORKER_H
 #define KOFN_SERVER_HOST_WORKER_H
 
-#include "server/s3/request/front.h"
+#include "server/s3/report/report.h"
 #include "storage/cluster/cluster.h"
 #include "storage/net/chunk_server.h"
 #include "storage/net/peer_local.h"
@@ -21,6 +21,7 @@ struct worker {
   struct peer *local[MAP_DRIVES_MAX];          /* this host's drives; owned */
   struct object_layer objects;
   struct s3 s3;
+  struct s3_report report;
   struct users *users;
   struct users_root *users_root; /* worker 0 of a cluster without users */
   struct http_server *s3_server, *admin_server;

@@ -260,7 +260,7 @@ static void refuse(struct http_conn *conn, const struct http_refusal *why) {
   http_header_add(&ex->req, "Content-Type", "application/xml");
   if (why->status == 503) http_header_add(&ex->req, "Retry-After", "1");
   if (s->handler.refused)
-    s->handler.refused(s->handler.arg, &ex->req, why->status, why->code, body.len);
+    s->handler.refused(s->handler.arg, &ex->req, why->status, why->code, why->message, body.len);
   http_respond(&ex->req, why->status, slice_of(body.data, body.failed ? 0 : body.len));
   byte_writer_free(&body);
 }

@@ -22,6 +22,7 @@
 #define HTTP_HEAD_BYTES_MAX (60 << 10)
 #define HTTP_TARGET_BYTES_MAX 8192
 #define HTTP_HEADERS_MAX 100
+#define HTTP_CALLER_BYTES 136
 #define HTTP_PORTS_MAX 2                  /* of one server */
 #define HTTP_DRAIN_BYTES_MAX (256u << 10) /* unread body that is skipped to keep a connection */
 #define HTTP_READ_BYTES (64u << 10)
@@ -60,7 +61,8 @@ struct http_request {
   bool chunked;
   bool expect_continue; /* still owed; sent at the first body read or by http_continue */
   struct http_origin origin;
-  char id[17]; /* request id, upper-case hex: x-amz-request-id */
+  char id[17];                    /* request id, upper-case hex: x-amz-request-id */
+  char caller[HTTP_CALLER_BYTES]; /* a handler may note here who asks, for its log */
   uint64_t started_ms;
   struct sink sink;                       /* after http_begin */
   void (*gone)(struct http_request *req); /* the client closed or timed out; may be NULL */
@@ -78,7 +80,7 @@ struct http_handler {
   void *arg;
   /* Learns of such an answer before it is sent; `req` has what could be parsed. May be NULL. */
   void (*refused)(void *arg, const struct http_request *req, int status, const char *code,
-                  uint64_t body_len);
+                  const char *message, uint64_t body_len);
 };
 
 struct http_limits {

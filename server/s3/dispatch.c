@@ -7,10 +7,10 @@
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/format/empty_headers.h"
-#include "server/s3/request/access_log.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
+#include "server/s3/request/outcome.h"
 #include "server/s3/request/virtual_host.h"
 #include "server/s3/routes.h"
 
@@ -118,17 +118,25 @@ static void route_preflight(struct s3_op *op) {
     s3_preflight(op);
 }
 
+/* Reports a request that never became an op. */
+static void s3_refused(void *arg, const struct http_request *req, int status, const char *code,
+                       const char *message, uint64_t body_len) {
+  static const struct s3_op no_op;
+  struct s3_outcome o = {arg, req, &no_op, status, body_len, code, message};
+  if (o.s3->ended) o.s3->ended(&o);
+}
+
 static void s3_handle(void *arg, struct http_request *req) {
   struct s3 *s3 = arg;
   struct s3_op *op = calloc(1, sizeof *op);
   STAT_ADD(s3->stats.requests, 1);
   if (!op) {
     http_header_add(req, "Retry-After", "1");
-    s3_access_log_refused(s3, req, 503, s3_error_code(S3E_SLOW_DOWN), 0);
+    s3_refused(s3, req, 503, s3_error_code(S3E_SLOW_DOWN), "out of memory", 0);
     http_respond(req, 503, (struct slice){NULL, 0});
     return;
   }
-  s3->running++;
+  STAT_ADD(s3->running, 1);
   op->s3 = s3;
   op->req = req;
   op->log.started_ns = s3_op_clock_ns();
@@ -157,5 +165,5 @@ void s3_close(struct s3 *s3) {
 
 struct http_handler s3_handler(struct s3 *s3) {
   s3->sub_resource = s3_route_sub_resource;
-  return (struct http_handler){s3_handle, s3_describe, s3, s3_access_log_refused};
+  return (struct http_handler){s3_handle, s3_describe, s3, s3_refused};
 }

@@ -185,6 +185,8 @@ static enum s3_error route_setting(struct s3_op *op, const struct s3_setting *s)
     if (made[i].method != op->req->method || !made[i].name) continue;
     op->setting_route = made[i];
     op->setting_route.setting = s;
+    if (s == &s3_settings_table[S3_SECTION_LOGGING] && made[i].method == PUT)
+      op->setting_route.run = s3_bucket_logging_put;
     op->route = &op->setting_route;
     return S3E_NONE;
   }

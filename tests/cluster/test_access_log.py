@@ -155,7 +155,7 @@ def main():
         trouble(c)
         print(f"ok {trouble.__doc__}", flush=True)
     with running("1 host", tls=True, server="access_log: stderr") as c:
-        got = logged(c.hosts[0].log, c.make_bucket(B), operation="REST.PUT.BUCKET", tls_version="TLSv1.3")
+        got = logged(c.hosts[0].log, c.request("GET", "/"), operation="REST.GET.SERVICE", tls_version="TLSv1.3")
         assert got["cipher_suite"].startswith("TLS_"), got
     return 0
 

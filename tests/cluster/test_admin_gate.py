@@ -14,7 +14,8 @@ from wire import Wire, head, running
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / "server/admin/admin.c"
 ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', SOURCE.read_text()))
 MONITOR = {("GET", "/health/live"), ("GET", "/health/ready"), ("GET", "/metrics")}
-READS = {(method, path) for method, path in ROUTES if method == "GET" and not path.endswith(("/users", "/keys"))}
+PRIVATE = ("/users", "/keys", "/support")
+READS = {(method, path) for method, path in ROUTES if method == "GET" and not path.endswith(PRIVATE)}
 FAR = b"PROXY TCP4 192.0.2.7 127.0.0.1 4000 9002\r\n"
 PROXIES = "trusted_proxies: [127.0.0.1]\n"
 
@@ -65,7 +66,7 @@ def signatures(c):
     with TlsWire(c.hosts[0].admin_port, client(), preface=FAR) as w:
         w.send(request().sign().bytes()[:-1])
     assert send(c, request().sign().bytes()) == 200
-    assert f"POST /admin/v1/users with key {c.access_key} from 192.0.2.7" in c.hosts[0].log_text()
+    assert f"CreateUser caller=key:{c.access_key} from=192.0.2.7" in c.hosts[0].log_text()
 
 
 def commands(c):

@@ -57,7 +57,7 @@ class Single(Host):
 # ---- the metrics page ----
 
 NAME = r"[a-zA-Z_][a-zA-Z0-9_]*"
-SAMPLE = re.compile(rf'({NAME})(?:\{{((?:{NAME}="(?:[^"\\\n]|\\[\\"n])*",?)*)\}})? (-?[0-9.e+]+)')
+SAMPLE = re.compile(rf'({NAME})(?:\{{((?:{NAME}="(?:[^"\\\n]|\\[\\"n])*",?)*)\}})? (-?[0-9.e+-]+)')
 LABEL = re.compile(rf'({NAME})="((?:[^"\\\n]|\\[\\"n])*)"')
 # What `promtool check metrics` finds fault with.
 ABBREVIATED = re.compile(r"_(s|ms|us|ns|sec|b|kb|mb|gb|tb|pb|m|h|d)(_|$)")
@@ -84,17 +84,18 @@ def checked_page(page):
         m = SAMPLE.fullmatch(line)
         assert m, f"not a sample: {line!r}"
         name, labels = m.group(1), tuple((k, unescape(v)) for k, v in LABEL.findall(m.group(2) or ""))
-        assert name in types and name in helps, f"nothing says what {name} is"
+        family = name if name in types else re.sub("_(bucket|sum|count)$", "", name)
+        assert family in helps and (family != name) == (types[family] == "histogram"), f"nothing says what {name} is"
         assert labels not in samples[name], f"twice: {line}"
         samples[name][labels] = float(m.group(3))
-        if order[-1:] != [name]:
-            assert name not in order, f"{name} stands in two places"
-            order.append(name)
-        assert (not {k for k, _ in labels} & {"le", "quantile"}
+        if order[-1:] != [family]:
+            assert family not in order, f"{name} stands in two places"
+            order.append(family)
+        assert ({k for k, _ in labels} & {"le", "quantile"} == ({"le"} if name.endswith("_bucket") else set())
                 and not any(re.search("[a-z][A-Z]", k) for k, _ in labels)), line
     assert helps.keys() == types.keys()
     for name, kind in types.items():
-        assert kind in ("counter", "gauge") and (kind == "counter") == name.endswith("_total"), f"{name} is a {kind}"
+        assert kind in ("counter", "gauge", "histogram") and (kind == "counter") == name.endswith("_total"), name
         assert not re.search(rf"[a-z][A-Z]|:|_(count|sum|bucket)$|_{kind}(_|$)", name), name
         assert not ABBREVIATED.search(name) and not NO_BASE_UNIT.search(name), name
     return samples

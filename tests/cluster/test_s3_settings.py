@@ -98,12 +98,10 @@ def empty_answers(c):
                        ("replication", "ReplicationConfigurationNotFoundError"),
                        ("object-lock", "ObjectLockConfigurationNotFoundError")):
         sub(c, "GET", f"{b}?{name}", status=404, code=code)
-    for name in ("website", "replication", "accelerate", "logging", "notification"):
+    for name in ("website", "replication", "accelerate", "notification"):
         sub(c, "PUT", f"{b}?{name}", "<x/>", status=501, code="NotImplemented")
     for name, root, off, on in (("accelerate", "AccelerateConfiguration", "<Status>Suspended</Status>",
                                  "<Status>Enabled</Status>"),
-                                ("logging", "BucketLoggingStatus", "",
-                                 "<LoggingEnabled><TargetBucket>empty</TargetBucket></LoggingEnabled>"),
                                 ("notification", "NotificationConfiguration", "",
                                  "<TopicConfiguration><Topic>x</Topic></TopicConfiguration>"),
                                 ("requestPayment", "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>",

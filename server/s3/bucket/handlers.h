@@ -20,5 +20,7 @@ void s3_bucket_versioning_put(struct s3_op *op);
 void s3_bucket_setting_get(struct s3_op *op);
 void s3_bucket_setting_put(struct s3_op *op);
 void s3_bucket_setting_delete(struct s3_op *op);
+/* Checks the target bucket, and goes on with s3_bucket_setting_put. */
+void s3_bucket_logging_put(struct s3_op *op);
 
 #endif

@@ -101,6 +101,8 @@ static const struct {
          "years."},
     [S3E_INVALID_STORAGE_CLASS] = {"InvalidStorageClass", 400,
                                    "The storage class you specified is not valid"},
+    [S3E_INVALID_LOG_TARGET] = {"InvalidTargetBucketForLogging", 400,
+                                "The target bucket must exist and have the same owner."},
     [S3E_INVALID_TAG] = {"InvalidTag", 400, "A tag is not allowed, or there are too many."},
     [S3E_INVALID_TOKEN] = {"InvalidToken", 400,
                            "The provided token is malformed or otherwise invalid."},

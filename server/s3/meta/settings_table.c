@@ -3,10 +3,12 @@
 #include "server/s3/meta/settings_table.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "server/access/policy.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/format/logging.h"
 #include "server/s3/format/notification.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
@@ -76,6 +78,29 @@ static enum s3_error lifecycle_parse(struct s3_op *op, struct slice body, struct
 static int lifecycle_load(struct s3_settings *settings, struct slice text) {
   const char *why = NULL;
   return s3_lifecycle_parse(text, &settings->lifecycle, &why);
+}
+
+/* bucket/logging.c has checked the target. */
+static enum s3_error logging_parse(struct s3_op *op, struct slice body, struct byte_writer *w) {
+  struct s3_logging logging;
+  return s3_logging_read(body, &logging, w, &op->refusal);
+}
+
+static int logging_load(struct s3_settings *settings, struct slice text) {
+  const char *why = NULL;
+  settings->logging = malloc(sizeof *settings->logging);
+  if (!settings->logging) return -ENOMEM;
+  return s3_logging_read(text, settings->logging, NULL, &why) ? ERR_CORRUPT : 0;
+}
+
+static void logging_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
+  if (text.data) {
+    put_bytes(w, text);
+    return;
+  }
+  xml_prolog(w);
+  xml_open(w, "BucketLoggingStatus", XML_S3_NAMESPACE);
+  xml_close(w, "BucketLoggingStatus");
 }
 
 /* A lock protects a version, so the bucket must have versioning enabled. */
@@ -177,8 +202,8 @@ static enum s3_error tagging_parse(struct s3_op *op, struct slice body, struct b
 /* ---- settings that are always off ---- */
 
 static bool settings_say_off(const struct xml_node *root) {
-  static const char *const roots[] = {"AccelerateConfiguration", "BucketLoggingStatus",
-                                      "NotificationConfiguration", "RequestPaymentConfiguration"};
+  static const char *const roots[] = {"AccelerateConfiguration", "NotificationConfiguration",
+                                      "RequestPaymentConfiguration"};
   const struct xml_node *first = xml_child(root, NULL);
   bool known = false;
   for (size_t i = 0; i < ARRAY_LEN(roots); i++) known |= xml_is(root, roots[i]);
@@ -203,10 +228,6 @@ static void empty_write(struct byte_writer *w, const char *root) {
 
 static void accelerate_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
   empty_write(w, "AccelerateConfiguration");
-}
-
-static void logging_write(const struct s3_op *op, struct slice text, struct byte_writer *w) {
-  empty_write(w, "BucketLoggingStatus");
 }
 
 static void request_payment_write(const struct s3_op *op, struct slice text,
@@ -295,6 +316,14 @@ const struct s3_setting s3_settings_table[] = {
                                  .load = notification_load,
                                  .write = notification_write,
                                  .skip_unchanged = true},
+    [S3_SECTION_LOGGING] = {.sub_resource = "logging",
+                            .section = "logging",
+                            .get = {"GetBucketLogging", "s3:GetBucketLogging"},
+                            .put = {"PutBucketLogging", "s3:PutBucketLogging"},
+                            .parse = logging_parse,
+                            .body_bytes_max = S3_XML_BODY_BYTES_MAX,
+                            .load = logging_load,
+                            .write = logging_write},
     [S3_SECTION_OBJECT_LOCK] = {.sub_resource = "object-lock",
                                 .section = "objectLock",
                                 .get = {"GetObjectLockConfiguration",
@@ -357,12 +386,6 @@ const struct s3_setting s3_settings_table[] = {
      .parse = off_parse,
      .body_bytes_max = S3_XML_BODY_BYTES_MAX,
      .write = accelerate_write},
-    {.sub_resource = "logging",
-     .get = {"GetBucketLogging", "s3:GetBucketLogging"},
-     .put = {"PutBucketLogging", "s3:PutBucketLogging"},
-     .parse = off_parse,
-     .body_bytes_max = S3_XML_BODY_BYTES_MAX,
-     .write = logging_write},
     {.sub_resource = "requestPayment",
      .get = {"GetBucketRequestPayment", "s3:GetBucketRequestPayment"},
      .put = {"PutBucketRequestPayment", "s3:PutBucketRequestPayment"},

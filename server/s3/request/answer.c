@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/s3/request/access_log.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/op.h"
+#include "server/s3/request/outcome.h"
 
 static void op_free(struct s3_op *op) {
-  op->s3->running--;
+  STAT_ADD(op->s3->running, -1);
   s3_settings_unref(op->settings);
   byte_writer_free(&op->body);
   byte_writer_free(&op->details);
@@ -41,13 +41,22 @@ static void op_count(struct s3_op *op, int status) {
     STAT_ADD(op->s3->stats.errors_4xx, 1);
 }
 
-void s3_answer(struct s3_op *op, int status, struct slice body) {
+static void op_report(struct s3_op *op, int status, uint64_t body_bytes, const char *words) {
+  struct s3_outcome o = {op->s3, op->req, op, status, body_bytes, op->log.error_code, words};
+  if (op->s3->ended) op->s3->ended(&o);
+}
+
+static void op_respond(struct s3_op *op, int status, struct slice body, const char *words) {
   struct http_request *req = op->req;
   op_count(op, status);
-  s3_access_log(op, status, body.len);
+  op_report(op, status, body.len, words);
   op_detach(op);
   http_respond(req, status, body);
   op_free(op);
+}
+
+void s3_answer(struct s3_op *op, int status, struct slice body) {
+  op_respond(op, status, body, NULL);
 }
 
 void s3_answer_xml(struct s3_op *op, struct byte_writer *w) {
@@ -73,7 +82,7 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
   s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, more);
   if (status != 304) http_header_add(op->req, "Content-Type", "application/xml");
   if (status == 503) http_header_add(op->req, "Retry-After", "1");
-  s3_answer(op, status, w.failed ? (struct slice){NULL, 0} : slice_of(w.data, w.len));
+  op_respond(op, status, w.failed ? (struct slice){NULL, 0} : slice_of(w.data, w.len), words);
   byte_writer_free(&w);
 }
 
@@ -93,7 +102,9 @@ void s3_answer_refusal(struct s3_op *op, enum s3_error refused) {
 void s3_answer_done(struct s3_op *op, int err) {
   struct http_request *req = op->req;
   if (err < 0 && !op->log.error_code) op->log.error_code = "IncompleteAnswer";
-  s3_access_log(op, 0, 0);
+  if (err < 0) op->log.cause = err;
+  struct http_facts sent = http_facts_of(req);
+  op_report(op, sent.status, sent.body_bytes, NULL);
   op_detach(op);
   if (err < 0)
     http_reset(req);

@@ -8,6 +8,8 @@
 #include "server/s3/request/settings.h"
 #include "storage/object/object.h"
 
+struct s3_outcome;
+
 struct s3_stats {
   uint64_t requests, errors_4xx, errors_5xx, unauthorized;
 };
@@ -15,16 +17,18 @@ struct s3_stats {
 struct s3 {
   struct object_layer *objects;
   const struct config *config;
-  struct users *users;         /* NULL: where server.anonymous is set, and then none are needed */
-  struct throttle *throttle;   /* the host's; NULL: no limits */
-  struct log_file *access_log; /* or NULL */
-  bool founded_before_tls;     /* storage/cluster/founding.h */
+  struct users *users;       /* NULL: where server.anonymous is set, and then none are needed */
+  struct throttle *throttle; /* the host's; NULL: no limits */
+  bool founded_before_tls;   /* storage/cluster/founding.h */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */
-  unsigned running;      /* requests being answered */
+  uint64_t running;      /* requests being answered */
   struct sigv4_keys keys;
   sigv2_sub_resource_fn sub_resource; /* set by s3_handler */
   unsigned unnamed_bodies;            /* S3_UNNAMED_BODIES_MAX */
+  /* s3_report_start sets these. */
+  struct s3_report *report;
+  void (*ended)(struct s3_outcome *outcome);
   /* These belong to object/copy.c. */
   struct list copies_waiting;
   unsigned copies_running, copies_queued;

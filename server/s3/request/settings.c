@@ -14,6 +14,7 @@ static void settings_free(struct s3_settings *c) {
   s3_cors_free(c->cors);
   s3_lifecycle_free(c->lifecycle);
   s3_notification_free(c->notification);
+  free(c->logging);
   free(c);
 }
 

@@ -21,6 +21,7 @@ enum s3_section {
   S3_SECTION_ENCRYPTION,
   S3_SECTION_LIFECYCLE,
   S3_SECTION_NOTIFICATION,
+  S3_SECTION_LOGGING,
   S3_SECTION_OBJECT_LOCK,
   S3_SECTION_OWNERSHIP,
   S3_SECTION_POLICY,
@@ -41,6 +42,7 @@ struct s3_settings {
   struct policy *policy;              /* NULL: none */
   struct s3_cors *cors;
   struct s3_lifecycle *lifecycle;
+  struct s3_logging *logging;
   struct s3_notification *notification;
   struct s3_lock_rule lock;
   struct s3_sse_rule sse;

@@ -1,17 +1,14 @@
 /* access_log.c: see access_log.h. */
-#include "server/s3/request/access_log.h"
+#include "server/s3/report/access_log.h"
 
 #include <ctype.h>
 #include <stdio.h>
-
-#include "config/base/log_file.h"
-#include "server/s3/format/log_line.h"
 
 #define OPERATION_BYTES 96
 #define LINE_BYTES_USUAL 1024
 
 struct entry {
-  struct s3_log_line line;
+  struct s3_log_line *line;
   const struct s3 *s3;
   const struct http_request *req;
   const struct s3_op *op;
@@ -21,7 +18,7 @@ struct entry {
 };
 
 static void word(struct entry *e, const char *name, const char *value) {
-  s3_log_text(&e->line, name, S3_LOG_WORD, slice_str(value ? value : ""));
+  s3_log_text(e->line, name, S3_LOG_WORD, slice_str(value ? value : ""));
 }
 
 static const char *resource_of(const struct s3_route *route) {
@@ -64,13 +61,13 @@ static void entry_request(struct entry *e) {
   char ip[IP_TEXT_BYTES];
   word(e, "bucket_owner", op->bucket.owner);
   word(e, "bucket", op->bucket_name);
-  s3_log_time(&e->line, "time", env_wall_ms(e->s3->objects->env) - e->total_ms);
+  s3_log_time(e->line, "time", env_wall_ms(e->s3->objects->env) - e->total_ms);
   word(e, "remote_ip", ip_format(&req->origin.ip, ip));
   word(e, "requester", op->log.signed_in && op->identity ? op->identity->name : NULL);
   word(e, "request_id", req->id);
   entry_operation(e);
-  s3_log_text(&e->line, "key", S3_LOG_WORD, op->key);
-  s3_log_request(&e->line, "request_uri", req->method_name, req->path, req->query,
+  s3_log_text(e->line, "key", S3_LOG_WORD, op->key);
+  s3_log_request(e->line, "request_uri", req->method_name, req->path, req->query,
                  e->facts.protocol);
 }
 
@@ -78,12 +75,12 @@ static void entry_answer(struct entry *e) {
   const struct http_facts *f = &e->facts;
   const struct s3_op_log *log = &e->op->log;
   bool has_body = f->body_bytes > 0 && e->req->method != HTTP_M_HEAD && f->status != 304;
-  s3_log_number(&e->line, "http_status", (uint64_t)f->status);
+  s3_log_number(e->line, "http_status", (uint64_t)f->status);
   word(e, "error_code", e->error_code);
-  s3_log_number(&e->line, "bytes_sent", has_body ? f->body_bytes : S3_LOG_NO_NUMBER);
-  s3_log_number(&e->line, "object_size", log->has_size ? log->size : S3_LOG_NO_NUMBER);
-  s3_log_number(&e->line, "total_time", e->total_ms);
-  s3_log_number(&e->line, "turn_around_time", f->turn_around_ms);
+  s3_log_number(e->line, "bytes_sent", has_body ? f->body_bytes : S3_LOG_NO_NUMBER);
+  s3_log_number(e->line, "object_size", log->has_size ? log->size : S3_LOG_NO_NUMBER);
+  s3_log_number(e->line, "total_time", e->total_ms);
+  s3_log_number(e->line, "turn_around_time", f->turn_around_ms);
 }
 
 static void entry_client(struct entry *e) {
@@ -96,45 +93,33 @@ static void entry_client(struct entry *e) {
   if (http_header_find(req, "authorization").data) place = "AuthHeader";
   if (form) place = "HtmlForm";
   if (req->origin.tls_version) snprintf(tls, sizeof tls, "TLSv1.%d", req->origin.tls_version % 10);
-  s3_log_url(&e->line, "referer", http_header_find(req, "referer"));
-  s3_log_text(&e->line, "user_agent", S3_LOG_QUOTED, http_header_find(req, "user-agent"));
-  s3_log_text(&e->line, "version_id", S3_LOG_WORD, s3_param(e->op, "versionId"));
+  s3_log_url(e->line, "referer", http_header_find(req, "referer"));
+  s3_log_text(e->line, "user_agent", S3_LOG_QUOTED, http_header_find(req, "user-agent"));
+  s3_log_text(e->line, "version_id", S3_LOG_WORD, s3_param(e->op, "versionId"));
   word(e, "host_id", e->s3->objects->map->hosts[e->s3->objects->map->self].id);
   word(e, "signature_version", signatures[scheme]);
   word(e, "cipher_suite", req->origin.proxied ? NULL : e->facts.tls_cipher);
   word(e, "authentication_type", place);
-  s3_log_text(&e->line, "host_header", S3_LOG_WORD, http_header_find(req, "host"));
+  s3_log_text(e->line, "host_header", S3_LOG_WORD, http_header_find(req, "host"));
   word(e, "tls_version", tls);
   word(e, "access_point_arn", NULL);
   word(e, "acl_required", NULL);
 }
 
-static void entry_write(struct entry *e, int status, uint64_t body_len) {
-  e->facts = http_facts_of(e->req);
-  if (status) {
-    e->facts.status = status;
-    e->facts.body_bytes = body_len;
-  }
-  e->total_ms = env_now_ms(e->s3->objects->env) - e->req->started_ms;
-  e->line.json = strcmp(e->s3->config->server.access_log_format, "json") == 0;
-  e->line.w.max = S3_LOG_LINE_BYTES_MAX;
-  byte_writer_reserve(&e->line.w, LINE_BYTES_USUAL);
-  entry_request(e);
-  entry_answer(e);
-  entry_client(e);
-  log_file_add(e->s3->access_log, s3_log_end(&e->line));
-  byte_writer_free(&e->line.w);
-}
-
-void s3_access_log(const struct s3_op *op, int status, uint64_t body_len) {
-  if (!op->s3->access_log) return;
-  struct entry e = {.s3 = op->s3, .req = op->req, .op = op, .error_code = op->log.error_code};
-  entry_write(&e, status, body_len);
-}
-
-void s3_access_log_refused(void *arg, const struct http_request *req, int status, const char *code,
-                           uint64_t body_len) {
-  static const struct s3_op no_op;
-  struct entry e = {.s3 = arg, .req = req, .op = &no_op, .error_code = code};
-  if (e.s3->access_log) entry_write(&e, status, body_len);
+struct slice s3_access_line(const struct s3_outcome *o, struct s3_log_line *line) {
+  struct entry e = {.line = line,
+                    .s3 = o->s3,
+                    .req = o->req,
+                    .op = o->op,
+                    .facts = http_facts_of(o->req),
+                    .error_code = o->error_code,
+                    .total_ms = env_now_ms(o->s3->objects->env) - o->req->started_ms};
+  e.facts.status = o->status;
+  e.facts.body_bytes = o->body_bytes;
+  line->w.max = S3_LOG_LINE_BYTES_MAX;
+  byte_writer_reserve(&line->w, LINE_BYTES_USUAL);
+  entry_request(&e);
+  entry_answer(&e);
+  entry_client(&e);
+  return s3_log_end(line);
 }

@@ -1,0 +1,134 @@
+/* metrics_machine.c: the metrics of this host's process and disks.
+ *
+ * Those of the process have the names that Prometheus' own client libraries use. */
+#include <dirent.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "config/base/fd_limit.h"
+#include "server/admin/op.h"
+#include "server/admin/prometheus.h"
+
+struct disk {
+  dev_t device;
+  uint64_t total_bytes, free_bytes;
+};
+
+/* ---- the process; without /proc or a free descriptor, some metrics are left out ---- */
+
+static void process_memory(struct byte_writer *out) {
+  static const struct {
+    const char *start, *name, *help;
+    uint64_t unit;
+  } rows[] = {
+      {"VmRSS:", "process_resident_memory_bytes", "Memory in use, mapped indexes included", 1024},
+      {"VmSize:", "process_virtual_memory_bytes", "Address space in use", 1024},
+      {"Threads:", "process_threads", "Threads of the process", 1}};
+  char line[256];
+  FILE *f = fopen("/proc/self/status", "re");
+  if (!f) return;
+  while (fgets(line, sizeof line, f)) {
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+      size_t len = strlen(rows[i].start);
+      if (strncmp(line, rows[i].start, len) != 0) continue;
+      metric_single(out, rows[i].name, "gauge", rows[i].help,
+                    strtoull(line + len, NULL, 10) * rows[i].unit);
+    }
+  }
+  fclose(f);
+}
+
+static void process_descriptors(struct byte_writer *out) {
+  uint64_t count = 0;
+  metric_single(out, "process_max_fds", "gauge", "Limit of open files and sockets", fd_limit());
+  DIR *dir = opendir("/proc/self/fd");
+  if (!dir) return;
+  for (const struct dirent *e; (e = readdir(dir));) count += e->d_name[0] != '.';
+  closedir(dir);
+  metric_single(out, "process_open_fds", "gauge", "Open files and sockets", count);
+}
+
+static void machine_process(const struct host *h, struct byte_writer *out) {
+  struct timespec cpu = {0};
+  clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
+  metric_head(out, "kofn_build_info", "gauge", "Always 1; the labels say what runs here");
+  metric_labelled(out, "kofn_build_info",
+                  LABELS("version", KOFN_VERSION, "host_id", h->map->hosts[h->map->self].id), 1);
+  metric_head(out, "process_cpu_seconds_total", "counter", "CPU time, the kernel's included");
+  metric_seconds(out, "process_cpu_seconds_total",
+                 (uint64_t)cpu.tv_sec * 1000000000 + (uint64_t)cpu.tv_nsec);
+  metric_single(out, "process_start_time_seconds", "gauge", "The start, in seconds since 1970",
+                h->started_wall_ms / 1000);
+  process_memory(out);
+  process_descriptors(out);
+}
+
+/* ---- capacity ---- */
+
+/* Returns zeros for a drive that is not in service on this host. */
+static struct disk disk_of(const struct host *h, unsigned drive) {
+  struct drive_lanes *lanes = cluster_lanes(h->cluster, (uint16_t)drive);
+  struct drive_stats s;
+  struct stat st;
+  if (!lanes || drive_failed(lanes_drive(lanes)) || stat(h->map->drives[drive].path, &st) < 0)
+    return (struct disk){0};
+  drive_stats_get(lanes_drive(lanes), &s);
+  return (struct disk){st.st_dev, s.total_bytes, MIN(s.free_bytes, s.total_bytes)};
+}
+
+/* Sums the file systems of some drives. One that several of them share counts once. */
+static struct disk disks_sum(const struct disk *disks, const uint16_t *drives, unsigned count) {
+  struct disk sum = {0};
+  for (unsigned i = 0; i < count; i++) {
+    const struct disk *d = &disks[drives[i]];
+    unsigned first = 0;
+    while (first < i && disks[drives[first]].device != d->device) first++;
+    if (first < i) continue;
+    sum.total_bytes += d->total_bytes;
+    sum.free_bytes += d->free_bytes;
+  }
+  return sum;
+}
+
+static void capacity_pools(const struct cluster_map *map, const struct disk *disks, bool only_free,
+                           struct byte_writer *out) {
+  const char *name = only_free ? "kofn_capacity_usable_free_bytes" : "kofn_capacity_usable_bytes";
+  metric_head(out, name, "gauge",
+              only_free ? "The part of the usable bytes that is free"
+                        : "This host's part of the pool, less parity");
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
+    const struct map_pool *p = &map->pools[i];
+    struct disk sum = disks_sum(disks, p->drives, p->drive_count);
+    uint64_t raw = only_free ? sum.free_bytes : sum.total_bytes;
+    metric_sample(out, name, "pool", p->name, raw / p->n * p->profile.k);
+  }
+}
+
+static void machine_capacity(const struct host *h, struct byte_writer *out) {
+  const struct cluster_map *map = h->map;
+  struct disk disks[MAP_DRIVES_MAX] = {{0}};
+  uint16_t all[MAP_DRIVES_MAX] = {0};
+  metric_head(out, "kofn_drive_size_bytes", "gauge", "Size of the drive's file system");
+  for (unsigned d = 0; d < map->drive_count; d++) {
+    all[d] = (uint16_t)d;
+    disks[d] = disk_of(h, d);
+    if (disks[d].total_bytes)
+      metric_sample(out, "kofn_drive_size_bytes", "drive", map->drives[d].name,
+                    disks[d].total_bytes);
+  }
+  struct disk sum = disks_sum(disks, all, map->drive_count);
+  metric_single(out, "kofn_capacity_raw_bytes", "gauge",
+                "Size of the file systems of this host's drives", sum.total_bytes);
+  metric_single(out, "kofn_capacity_used_bytes", "gauge",
+                "The part of the raw bytes that is not free", sum.total_bytes - sum.free_bytes);
+  capacity_pools(map, disks, false, out);
+  capacity_pools(map, disks, true, out);
+}
+
+void admin_machine_metrics(struct worker *w, struct byte_writer *out) {
+  machine_process(w->host, out);
+  machine_capacity(w->host, out);
+}

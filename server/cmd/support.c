@@ -1,0 +1,114 @@
+/* support.c: `kofn support` packs what a host knows of itself into a tar file (POSIX ustar). */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "server/cmd/cmd.h"
+
+#define TAR_BLOCK_BYTES 512
+#define FOLDER_BYTES 80
+
+const char cmd_support_help[] =
+    "usage: kofn support [--output FILE] [ADMIN]\n\n"
+    "Packs one host's status, settings, recent log and metrics into a tar file. It holds no\n"
+    "secrets, but it does name users, access keys, addresses, buckets and objects.\n\n"
+    "--output FILE  a new file, or - for standard output; kofn-support-HOST-TIME.tar unless "
+    "given\n";
+
+struct tar_head {
+  char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], sum[8], type, link[100];
+  char magic[6], version[2], unused[247];
+};
+_Static_assert(sizeof(struct tar_head) == TAR_BLOCK_BYTES, "a head is one block");
+
+static const char zeros[2 * TAR_BLOCK_BYTES];
+
+static void tar_add(FILE *f, const char *folder, const char *name, const char *text) {
+  struct tar_head h = {.mode = "0000600",
+                       .uid = "0000000",
+                       .gid = "0000000",
+                       .type = '0',
+                       .magic = "ustar",
+                       .version = {'0', '0'}};
+  unsigned len = (unsigned)strlen(text), sum = 0;
+  snprintf(h.name, sizeof h.name, "%s/%s", folder, name);
+  snprintf(h.size, sizeof h.size, "%011o", len);
+  snprintf(h.mtime, sizeof h.mtime, "%011o", (unsigned)time(NULL));
+  memset(h.sum, ' ', sizeof h.sum);
+  for (size_t i = 0; i < sizeof h; i++) sum += ((const uint8_t *)&h)[i];
+  snprintf(h.sum, sizeof h.sum, "%06o", sum & 0777777);
+  fwrite(&h, sizeof h, 1, f);
+  fputs(text, f);
+  fwrite(zeros, 1, (TAR_BLOCK_BYTES - len % TAR_BLOCK_BYTES) % TAR_BLOCK_BYTES, f);
+}
+
+static const char *text_in(const json_t *doc, const char *name) {
+  const char *text = json_string_value(json_object_get(doc, name));
+  return text ? text : "";
+}
+
+/* Closes `fd`. */
+static int support_pack(int fd, const char *folder, const json_t *status, const json_t *texts) {
+  char *status_text = json_dumps(status, JSON_INDENT(2) | JSON_SORT_KEYS);
+  FILE *f = status_text ? fdopen(fd, "w") : NULL;
+  if (!f) {
+    free(status_text);
+    close(fd);
+    return -ENOMEM;
+  }
+  tar_add(f, folder, "status.json", status_text);
+  tar_add(f, folder, "settings.yaml", text_in(texts, "settings"));
+  tar_add(f, folder, "log.txt", text_in(texts, "log"));
+  tar_add(f, folder, "metrics.txt", text_in(texts, "metrics"));
+  fwrite(zeros, sizeof zeros, 1, f);
+  int err = ferror(f) ? -errno : 0;
+  if (fclose(f) != 0) err = -errno;
+  free(status_text);
+  return err;
+}
+
+/* The host's id comes over the network, so it must not become a path. */
+static void support_folder(const char *host, char out[FOLDER_BYTES]) {
+  static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-";
+  char stamp[20];
+  struct tm tm;
+  time_t now = time(NULL);
+  strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &tm));
+  snprintf(out, FOLDER_BYTES, "kofn-support-%.*s-%s", (int)MIN(strspn(host, plain), (size_t)40),
+           host, stamp);
+}
+
+static int support_write(const char *path, const json_t *status, const json_t *texts) {
+  char folder[FOLDER_BYTES], name[FOLDER_BYTES + 4];
+  support_folder(text_in(status, "host"), folder);
+  snprintf(name, sizeof name, "%s.tar", folder);
+  if (!path) path = name;
+  bool to_file = strcmp(path, "-") != 0;
+  int fd = to_file ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : dup(STDOUT_FILENO);
+  int err = fd < 0 ? -errno : support_pack(fd, folder, status, texts);
+  if (err < 0) {
+    fprintf(stderr, "kofn support: cannot write %s: %s; name another file with --output\n", path,
+            err_words(err));
+    if (to_file && fd >= 0) unlink(path);
+    return CMD_FAILED;
+  }
+  if (to_file) printf("%s\n", path);
+  return CMD_OK;
+}
+
+int cmd_support(int argc, char **argv) {
+  const char *path = NULL;
+  if (!cmd_take_option(&argc, argv, "--output", &path)) return CMD_REFUSED;
+  const char *address = cmd_last_address(argc, argv);
+  if (!address) return CMD_REFUSED;
+  json_t *texts = cmd_ask_ok(address, "GET", "/admin/v1/support");
+  json_t *status = texts ? cmd_ask_ok(address, "GET", "/admin/v1/status") : NULL;
+  int result = status ? support_write(path, status, texts) : CMD_FAILED;
+  json_decref(status);
+  json_decref(texts);
+  return result;
+}

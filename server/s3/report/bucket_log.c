@@ -1,0 +1,226 @@
+/* bucket_log.c: see bucket_log.h. */
+#include "server/s3/report/bucket_log.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/log_limit.h"
+#include "server/s3/format/log_line.h"
+#include "server/s3/format/logging.h"
+#include "server/s3/meta/encryption.h"
+#include "server/s3/meta/settings_document.h"
+
+#define DAY_MS 86400000u
+#define STOP_WAIT_MS 3000 /* A host that stops begins no PUT after this time. */
+
+struct batch {
+  struct list link;
+  struct s3_bucket_logs *logs;
+  struct bucket_info source;
+  struct s3_logging logging;
+  uint64_t opened_wall_ms;
+  struct byte_writer text;
+  unsigned lines;
+  char key[OBJECT_KEY_BYTES_MAX + 1];
+  /* While it is being stored. The op has no request; encryption keeps its state there. */
+  struct s3_op *op;
+  struct memory_body body;
+};
+
+static struct env *logs_env(const struct s3_bucket_logs *logs) {
+  return logs->s3->objects->env;
+}
+
+static void logs_kick(struct s3_bucket_logs *logs) {
+  if (!logs->kick.armed) env_timer_start(logs_env(logs), &logs->kick, 0);
+}
+
+static void logs_wait_interval(struct s3_bucket_logs *logs) {
+  if (logs->interval.armed) return;
+  env_timer_start(logs_env(logs), &logs->interval, logs->s3->config->server.bucket_log_interval_ms);
+}
+
+/* ---- storing one batch ---- */
+
+/* `trouble` is NULL after a success. `passing` says that another attempt may succeed. */
+static void store_end(struct batch *b, const char *trouble, bool passing) {
+  struct s3_bucket_logs *logs = b->logs;
+  bool again = passing && !logs->stopped;
+  if (b->op) {
+    s3_settings_unref(b->op->settings);
+    explicit_bzero(&b->op->sse, sizeof b->op->sse);
+    free(TAKE(b->op));
+  }
+  logs->storing = false;
+  logs_kick(logs);
+  if (trouble)
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "s3",
+                "the log of bucket %s for bucket %s %s: %s", b->source.name, b->logging.target,
+                again ? "has to wait" : "is lost", trouble);
+  if (again) {
+    list_push_back(&logs->postponed, &b->link);
+    logs_wait_interval(logs);
+    return;
+  }
+  if (trouble)
+    STAT_ADD(logs->lines_lost, b->lines);
+  else
+    STAT_ADD(logs->lines_stored, b->lines);
+  logs->bytes -= sizeof *b + b->text.len;
+  byte_writer_free(&b->text);
+  free(b);
+}
+
+/* A target that is gone or full must not use up the memory that other buckets' logs need. */
+static void store_result(struct batch *b, int err) {
+  bool passing = err == -ENOMEM || err == ERR_UNKNOWN_OUTCOME ||
+                 s3_error_status(s3_error_of(err, false)) == 503;
+  store_end(b, err < 0 ? err_words(err) : NULL, passing);
+}
+
+static void store_done(void *arg, const struct object_put_result *r) {
+  store_result(arg, r->err);
+}
+
+static void store_put(struct batch *b) {
+  struct s3_op *op = b->op;
+  op->write.attrs[op->write.attr_count++] =
+      (struct attr){SLICE_LIT("content-type"), SLICE_LIT("text/plain")};
+  if (s3_sse_collect(op, NULL, 0) != S3E_NONE) {
+    store_end(b, "this host lacks the target's encryption key", false);
+    return;
+  }
+  memory_body_init(&b->body, logs_env(b->logs), slice_of(b->text.data, b->text.len));
+  struct object_put_args args = {.bucket = &op->bucket,
+                                 .key = op->key,
+                                 .kind = ROW_PUT,
+                                 .body = &b->body.body,
+                                 .attrs = op->write.attrs,
+                                 .attr_count = op->write.attr_count};
+  s3_sse_put(op, &args);
+  int err = object_put_start(op->s3->objects, &args, store_done, b, &op->running.put);
+  if (err < 0) store_result(b, err);
+}
+
+static void store_configured(void *arg, int err, struct s3_settings *settings) {
+  struct batch *b = arg;
+  if (err < 0) {
+    store_result(b, err);
+    return;
+  }
+  b->op->settings = settings;
+  if (settings->lock.days > 0)
+    store_end(b, "the target has a default retention", false);
+  else
+    store_put(b);
+}
+
+static void store_found(void *arg, int err, const struct bucket_info *target) {
+  struct batch *b = arg;
+  if (err < 0) {
+    store_result(b, err);
+  } else if (strcmp(target->owner, b->source.owner) != 0) {
+    store_end(b, "the target now has another owner", false);
+  } else if (!(b->op = calloc(1, sizeof *b->op))) {
+    store_result(b, -ENOMEM);
+  } else {
+    b->op->s3 = b->logs->s3;
+    b->op->bucket = *target;
+    b->op->key = slice_str(b->key);
+    memcpy(b->op->bucket_name, target->name, sizeof b->op->bucket_name);
+    s3_settings_get(b->op->s3, target, store_configured, b);
+  }
+}
+
+/* The only place where a store begins, and where the stop ends. */
+static void logs_advance(struct env_timer *t) {
+  struct s3_bucket_logs *logs = container_of(t, struct s3_bucket_logs, kick);
+  if (logs->storing) return;
+  struct list *link = list_pop_front(&logs->queue);
+  if (!link) {
+    if (logs->stopped) logs->stopped(logs->stopped_arg);
+    return;
+  }
+  struct batch *b = container_of(link, struct batch, link);
+  logs->storing = true;
+  if (logs->stopped && env_now_ms(logs_env(logs)) >= logs->give_up_ms)
+    store_result(b, ERR_SHUTDOWN);
+  else
+    bucket_lookup(logs->s3->objects, slice_str(b->logging.target), true, store_found, b);
+}
+
+/* ---- collecting ---- */
+
+static void batch_close(struct batch *b) {
+  struct s3_bucket_logs *logs = b->logs;
+  uint64_t unique;
+  env_random(logs_env(logs), &unique, sizeof unique);
+  s3_logging_key(&b->logging, &b->source, logs->s3->config->server.region, b->opened_wall_ms,
+                 env_wall_ms(logs_env(logs)), unique, b->key);
+  list_remove(&b->link);
+  list_push_back(&logs->queue, &b->link);
+  logs_kick(logs);
+}
+
+static void logs_flush(struct env_timer *t) {
+  struct s3_bucket_logs *logs = container_of(t, struct s3_bucket_logs, interval);
+  list_splice_back(&logs->queue, &logs->postponed);
+  for (unsigned i = 0; i < S3_BUCKET_LOG_CHAINS; i++)
+    while (!list_empty(&logs->open[i]))
+      batch_close(container_of(logs->open[i].next, struct batch, link));
+  logs_kick(logs);
+}
+
+/* Finds or opens the batch for the op's bucket, settings and day. Returns NULL without memory. */
+static struct batch *batch_for(struct s3_bucket_logs *logs, const struct s3_op *op) {
+  uint64_t now_ms = env_wall_ms(logs_env(logs));
+  struct list *chain = &logs->open[op->bucket.uuid.bytes[0] % S3_BUCKET_LOG_CHAINS];
+  list_foreach(it, chain) {
+    struct batch *b = container_of(it, struct batch, link);
+    if (!id128_eq(&b->source.uuid, &op->bucket.uuid)) continue;
+    if (id128_eq(&b->source.settings, &op->bucket.settings) &&
+        b->opened_wall_ms / DAY_MS == now_ms / DAY_MS)
+      return b;
+    batch_close(b);
+    break;
+  }
+  struct batch *b = malloc(sizeof *b);
+  if (!b) return NULL;
+  *b = (struct batch){.logs = logs,
+                      .source = op->bucket,
+                      .logging = *op->settings->logging,
+                      .opened_wall_ms = now_ms,
+                      .text.max = S3_BUCKET_LOG_BATCH_BYTES + S3_LOG_LINE_BYTES_MAX};
+  logs->bytes += sizeof *b;
+  list_push_back(chain, &b->link);
+  logs_wait_interval(logs);
+  return b;
+}
+
+void s3_bucket_logs_add(struct s3_bucket_logs *logs, const struct s3_op *op, struct slice line) {
+  bool fits = line.len > 0 && logs->bytes + line.len <= S3_BUCKET_LOG_BYTES_MAX;
+  struct batch *b = fits && !logs->stopped ? batch_for(logs, op) : NULL;
+  if (b) put_bytes(&b->text, line);
+  if (!b || b->text.failed) {
+    STAT_ADD(logs->lines_lost, 1);
+    return;
+  }
+  b->lines++;
+  logs->bytes += line.len;
+  if (b->text.len >= S3_BUCKET_LOG_BATCH_BYTES) batch_close(b);
+}
+
+void s3_bucket_logs_start(struct s3_bucket_logs *logs, struct s3 *s3) {
+  *logs = (struct s3_bucket_logs){.s3 = s3, .interval.fire = logs_flush, .kick.fire = logs_advance};
+  for (unsigned i = 0; i < S3_BUCKET_LOG_CHAINS; i++) list_init(&logs->open[i]);
+  list_init(&logs->queue);
+  list_init(&logs->postponed);
+}
+
+void s3_bucket_logs_stop(struct s3_bucket_logs *logs, void (*stopped)(void *arg), void *arg) {
+  logs->stopped = stopped;
+  logs->stopped_arg = arg;
+  logs->give_up_ms = env_now_ms(logs_env(logs)) + STOP_WAIT_MS;
+  env_timer_stop(logs_env(logs), &logs->interval);
+  logs_flush(&logs->interval);
+}

@@ -1,0 +1,37 @@
+/* bucket_log.h: stores the access log of a bucket as objects, as PutBucketLogging asked.
+ *
+ *   line -> the bucket's open batch -> queue -> find the target -> its settings -> PUT
+ *
+ * Each loop has its own batches, and stores one at a time. A batch joins the queue when it is full,
+ * at each server.bucket_log_interval, and when the host stops. One that the drives do not take waits
+ * for the next interval and keeps its key, so that a second attempt cannot double its lines. No
+ * request waits: lines beyond the memory limit are lost and counted. */
+#ifndef KOFN_SERVER_S3_REPORT_BUCKET_LOG_H
+#define KOFN_SERVER_S3_REPORT_BUCKET_LOG_H
+
+#include "server/s3/request/op.h"
+
+#define S3_BUCKET_LOG_BATCH_BYTES (1u << 20)
+#define S3_BUCKET_LOG_BYTES_MAX (8u << 20) /* of all batches of one loop */
+#define S3_BUCKET_LOG_CHAINS 64
+
+struct s3_bucket_logs {
+  struct s3 *s3;
+  struct list open[S3_BUCKET_LOG_CHAINS]; /* by the uuid of the source */
+  struct list queue, postponed;
+  struct env_timer interval, kick;
+  size_t bytes;
+  bool storing;
+  void (*stopped)(void *arg); /* not NULL: the host is stopping */
+  void *stopped_arg;
+  uint64_t give_up_ms;
+  uint64_t lines_stored, lines_lost; /* Other threads may read these. */
+};
+
+void s3_bucket_logs_start(struct s3_bucket_logs *logs, struct s3 *s3);
+/* Copies the line of an op whose bucket has logging. An empty slice counts as a lost line. */
+void s3_bucket_logs_add(struct s3_bucket_logs *logs, const struct s3_op *op, struct slice line);
+/* Tries once to store what is left, and calls `stopped` later. */
+void s3_bucket_logs_stop(struct s3_bucket_logs *logs, void (*stopped)(void *arg), void *arg);
+
+#endif

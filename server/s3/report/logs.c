@@ -1,0 +1,31 @@
+/* logs.c: see logs.h. */
+#include "server/s3/report/logs.h"
+
+#include <stdlib.h>
+
+#include "config/base/err.h"
+
+static int logs_open_one(const char *field, const char *to, struct log_file **ret_file) {
+  int err = to ? log_file_open(to[0] == '/' ? to : NULL, ret_file) : 0;
+  if (err < 0) log_error("server", "%s: cannot open %s: %s", field, to, err_words(err));
+  return err;
+}
+
+int s3_logs_open(struct s3_logs *logs, const struct config *config) {
+  logs->access_json = strcmp(config->server.access_log_format, "json") == 0;
+  int err = logs_open_one("server.access_log", config->server.access_log, &logs->access);
+  return err < 0 ? err : logs_open_one("server.audit_log", config->server.audit_log, &logs->audit);
+}
+
+void s3_logs_close(struct s3_logs *logs) {
+  log_file_close(TAKE(logs->access));
+  log_file_close(TAKE(logs->audit));
+}
+
+void s3_logs_audit(struct s3_logs *logs, const struct log_event *e) {
+  if (!logs->audit) return;
+  char *line = malloc(S3_AUDIT_LINE_BYTES_MAX);
+  size_t len = line ? log_format(e, true, line, S3_AUDIT_LINE_BYTES_MAX) : 0;
+  log_file_add(logs->audit, slice_of(line, len));
+  free(line);
+}

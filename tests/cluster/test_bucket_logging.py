@@ -1,0 +1,124 @@
+"""test_bucket_logging.py: PutBucketLogging stores each request's line once, and only where its owner may write."""
+import json
+import re
+import signal
+import sys
+
+from test_access_log import parse
+from test_metrics import total
+from wire import eventually, expect, running
+
+STAMP = r"\d{4}(-\d\d){5}-[0-9A-F]{16}"
+
+
+def enable(c, source, target, prefix="", more="", **how):
+    return c.request("PUT", f"/{source}?logging",
+                     f"<BucketLoggingStatus><LoggingEnabled><TargetBucket>{target}</TargetBucket><TargetPrefix>{prefix}"
+                     f"</TargetPrefix>{more}</LoggingEnabled></BucketLoggingStatus>".encode(), host=0, **how)
+
+
+def partitioned(date):
+    return (f"<TargetObjectKeyFormat><PartitionedPrefix><PartitionDateSource>{date}</PartitionDateSource>"
+            "</PartitionedPrefix></TargetObjectKeyFormat>")
+
+
+def stored(c, target, answers):
+    """Waits until each answer has exactly one line, and returns these with the keys of their objects."""
+    ids = sorted(a.headers["x-amz-request-id"] for a in answers)
+
+    def look():
+        found = [(key, parse(line)) for key in c.list_keys(target, host=0)
+                 for line in expect(c.get(target, key, host=0), 200).body.decode().splitlines()]
+        found = [(key, line) for key, line in found if line["request_id"] in ids]
+        return sorted(line["request_id"] for _, line in found) == ids and found
+    return eventually("the lines", look)
+
+
+def refusals(c):
+    """The target must exist, have the same owner, and be open to the caller"""
+    c.make_bucket("bobs", user="bob")
+    c.make_bucket("locked", headers={"x-amz-bucket-object-lock-enabled": "true"})
+    expect(c.request("PUT", "/locked?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled"
+                     "</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Years>1</Years>"
+                     "</DefaultRetention></Rule></ObjectLockConfiguration>"), 200)
+    for target in ("missing", "bobs", "locked", "x" * 64, "a/b"):
+        expect(enable(c, "source", target), 400, "InvalidTargetBucketForLogging")
+    for more in ("<Other/>", "<TargetBucket>bobs</TargetBucket>", partitioned("Never"), "<"):
+        expect(enable(c, "source", "logs", more=more), 400, "MalformedXML")
+    expect(enable(c, "source", "logs", "p" * 513), 400, "InvalidArgument")
+    expect(enable(c, "source", "logs", more="<TargetGrants><Grant/></TargetGrants>"), 501)
+    policy = {"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:PutBucketLogging",
+                            "Resource": "arn:aws:s3:::source"}}
+    expect(c.request("PUT", "/source?policy", json.dumps(policy), host=0), 204)
+    assert b"s3:PutObject" in expect(enable(c, "source", "logs", user="bob"), 403).body
+    assert b"LoggingEnabled" not in c.request("GET", "/source?logging").body
+
+
+def delivery(c):
+    """Lines arrive under S3's keys, encrypted as the target says"""
+    expect(c.request("PUT", "/logs?encryption", "<ServerSideEncryptionConfiguration><Rule>"
+                     "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm>"
+                     "</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>", host=0), 200)
+    folders = r"[0-9a-f]{64}/us-east-1/source/\d{4}/\d\d/\d\d/"
+    for more, form in (("", STAMP), (partitioned("DeliveryTime"), folders + STAMP),
+                       (partitioned("EventTime"), folders + r".{10}-00-00-00-\w{16}")):
+        expect(enable(c, "source", "logs", " é/", more), 200)
+        assert f"<TargetPrefix> é/</TargetPrefix>{more}" in c.request("GET", "/source?logging", host=0).body.decode()
+        found = stored(c, "logs", [c.put("source", "k", "x", host=0), c.get("source", "k", user="bob", host=0)])
+        assert {(line["requester"], line["http_status"]) for _, line in found} == {("root", "200"), ("bob", "403")}
+        assert all(re.fullmatch(" é/" + form, key) for key, _ in found), found
+    headers = c.head("logs", found[0][0]).headers
+    assert (headers["x-amz-server-side-encryption"], headers["content-type"]) == ("AES256", "text/plain")
+
+
+def outage(c):
+    """Lines wait while the drives are away"""
+    for host in c.hosts[1:]:
+        host.kill()
+    answer = expect(c.get("source", "k", host=0), 503)
+    eventually("an attempt", lambda: "has to wait" in c.hosts[0].log_text())
+    for host in c.hosts[1:]:
+        host.start()
+    c.wait_ready()
+    stored(c, "logs", [answer])
+
+
+def new_owner(c):
+    """Whoever takes the name of a deleted target gets no lines"""
+    c.make_bucket("taken")
+    expect(enable(c, "source", "taken"), 200)
+    expect(c.request("DELETE", "/taken", host=0), 204)
+    c.make_bucket("taken", user="bob", host=0)
+    c.get("source", "k", host=0)
+    eventually("a loss", lambda: total(c.hosts[0], "kofn_bucket_log_lost_total") == 1)
+    assert not c.list_keys("taken", host=0) and "another owner" in c.hosts[0].log_text()
+
+
+def full_and_stop(c):
+    """A full batch leaves at once, the rest when the host stops, and nothing once logging is off"""
+    expect(enable(c, "source", "logs"), 200)
+    answers = [c.get("source", "k" * 1000, headers={"User-Agent": "u" * 2000}) for _ in range(300)]
+    eventually("a full batch", lambda: c.list_keys("logs"))
+    expect(c.request("PUT", "/source?logging", "<BucketLoggingStatus/>"), 200)
+    c.get("source", "afterwards")
+    assert c.hosts[0].kill(signal.SIGTERM) == 0
+    stored(c.start(), "logs", answers)
+    assert [b"afterwards" in c.get("logs", key).body for key in c.list_keys("logs")] == [False, False]
+
+
+def main():
+    for shape, interval, checks in (("3 hosts", "100ms", (refusals, delivery, outage, new_owner)),
+                                    ("1 host", "1h", (full_and_stop,))):
+        with running(shape, server=f"workers: 1\nbucket_log_interval: {interval}", users=["bob"],
+                     cipher_keys=["one"]) as c:
+            c.make_bucket("source")
+            c.make_bucket("logs")
+            eventually("all hosts to be known as new", lambda c=c: enable(c, "source", "missing").status != 501)
+            for check in checks:
+                check(c)
+                print(f"ok {check.__doc__}", flush=True)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
