@@ -26,6 +26,7 @@ from typing import Any, Self, TypeVar
 
 import https
 import lists
+import notify
 import options
 import page
 import peer_tls
@@ -46,6 +47,7 @@ QUICK = [(4 * KIB, 16), (4 * KIB, 64), (64 * KIB, 16), (MIB, 16), (64 * MIB, 16)
 MODULES = {
     "https": https.measure,
     "peer-tls": peer_tls.measure,
+    "notify": notify.measure,
     "sealed": options.sealed,
     "access-log": options.access_log,
 }
