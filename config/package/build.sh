@@ -2,6 +2,7 @@
 # build.sh ARCH RELEASE: makes the package on this system, with Debian's hardening flags. `./run package` calls it.
 # The flags keep the path of the checkout out of the program, so the same commit and libraries give the same bytes.
 set -euo pipefail
+umask 022 # cpack records the modes of its own files.
 cd -P "$(dirname "$0")/../.."
 arch=$1
 dir=build-package/$2-$arch

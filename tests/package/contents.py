@@ -1,0 +1,60 @@
+"""contents.py: checks the man pages, the completion and the SBOM of a package with the programs that read them."""
+import gzip
+import hashlib
+import json
+import pathlib
+import re
+import shutil
+
+from machines import run
+
+TABLE = pathlib.Path(__file__).resolve().parents[2] / "server/cmd/main.c"
+COMMANDS = re.findall(r'^    \{"([a-z-]+)",', TABLE.read_text(), re.M)
+OFFERS = {"kofn ": COMMANDS, "kofn help ": COMMANDS, "kofn ready ": ["read", "write"], "kofn key cr": ["create"],
+          "kofn key create anna --pol": ["--policy"], "kofn status --ca": ["--cacert"]}
+# Each script prints what its shell offers for LINE. zsh completes only on a terminal, so its compadd is replaced.
+SHELLS = {
+    "bash": """. bash-completion/completions/kofn; COMP_WORDS=(TYPED); COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _kofn
+               echo "${COMPREPLY[@]}" """,
+    "zsh": """compadd() { print -- ${(M)${@:#--}:#$PREFIX*} }; words=(TYPED); CURRENT=$#words PREFIX=$words[-1]
+              . zsh/vendor-completions/_kofn""",
+    "fish": "source fish/vendor_completions.d/kofn.fish; complete -C 'LINE' | cut -f1",
+}
+
+
+def at_hand(program):
+    if not shutil.which(program):
+        print(f"skipped: the package's files for {program}, which is not installed")
+    return shutil.which(program)
+
+
+def man_pages(share):
+    pages = {path.stem: gzip.decompress(path.read_bytes()).decode() for path in share.glob("man/*/*.gz")}
+    assert set(pages) == {"kofn.1", "kofn.yaml.5", *(f"kofn-{name}.1" for name in COMMANDS)}, sorted(pages)
+    assert r"server.shutdown_grace\fR: 30s" in pages["kofn.yaml.5"]
+    if at_hand("mandoc"):
+        for path in share.glob("man/*/*.gz"):
+            run("mandoc", "-Tlint", "-Wwarning", path)
+
+
+def completion(share):
+    for shell in filter(at_hand, SHELLS):
+        for line, wanted in OFFERS.items():
+            script = SHELLS[shell].replace("LINE", line).replace("TYPED", line + "''")
+            offered = run(shell, "-c", script, cwd=share, env={"HOME": share, "PATH": "/usr/bin"}).split()
+            assert sorted(offered) == sorted(wanted), (shell, line, offered)
+
+
+def sbom(deb, usr):
+    parts = {p["name"]: p for p in json.loads((usr / "share/doc/kofn/kofn.spdx.json").read_text())["packages"]}
+    assert parts["kofn"]["checksums"][0]["checksumValue"] == hashlib.sha256((usr / "bin/kofn").read_bytes()).hexdigest()
+    needed = set(re.findall(r"lib[\w.-]+", run("dpkg-deb", "-f", deb, "Depends")))
+    assert needed == set(parts) - {"kofn", "node-llhttp"}, (needed, sorted(parts))
+    assert any("llhttp" in name for name in parts) and all(p["versionInfo"] for p in parts.values())
+
+
+def check(deb, folder):
+    run("dpkg-deb", "-x", deb, folder)
+    man_pages(folder / "usr/share")
+    completion(folder / "usr/share")
+    sbom(deb, folder / "usr")
