@@ -1,6 +1,6 @@
 """test_package.py: follows docs/install.md word for word on clean Debian systems, and then the life of the package.
 
-By default it tests what cpack makes of build/. With --all, each release clones the last commit and runs `./run install`,
+It tests what cpack makes of build/. With --all, each release clones the last commit and runs `./run install`,
 builds it a second time for comparison, and runs the package for arm64 under emulation.
 """
 import argparse
@@ -102,7 +102,8 @@ def service(m):
 
 
 def override(m, text):
-    m.sh(f"""mkdir -p /etc/systemd/system/kofn.service.d; echo '{text}' >/etc/systemd/system/kofn.service.d/override.conf
+    m.sh(f"""mkdir -p /etc/systemd/system/kofn.service.d
+             echo '{text}' >/etc/systemd/system/kofn.service.d/override.conf
              systemctl daemon-reload; systemctl reset-failed; systemctl restart kofn""")
 
 
@@ -131,7 +132,8 @@ def removal(m):
 
 
 def drives_elsewhere(m):
-    m.sh("""dpkg -i kofn.deb; install -d -o kofn /tank/d{1,2,3}; sed -i s,/var/lib/kofn/drives,/tank, /etc/kofn/kofn.yaml
+    m.sh("""dpkg -i kofn.deb; install -d -o kofn /tank/d{1,2,3}
+            sed -i s,/var/lib/kofn/drives,/tank, /etc/kofn/kofn.yaml
             systemctl reset-failed; ! systemctl start kofn""")
     assert (unit(m, "ActiveState"), unit(m, "ExecMainStatus")) == ("failed", "2")
     assert "`systemctl edit kofn`" in m.sh("journalctl --sync; journalctl -u kofn")
