@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "server/xml/read.h"
+#include "server/xml/write.h"
 
 #define LOGGING_ELEMENTS_MAX 512
 
@@ -53,6 +54,27 @@ static enum s3_error read_enabled(const struct xml_node *on, struct s3_logging *
   return S3E_NONE;
 }
 
+/* The key format comes back only if it was sent, so that tools such as Terraform see no change. */
+static void logging_write(const struct s3_logging *l, const struct xml_node *format,
+                          struct byte_writer *w) {
+  xml_prolog(w);
+  xml_open(w, "BucketLoggingStatus", XML_S3_NAMESPACE);
+  xml_open(w, "LoggingEnabled", NULL);
+  xml_text(w, "TargetBucket", slice_str(l->target));
+  xml_text(w, "TargetPrefix", slice_str(l->prefix));
+  if (format && format->child) {
+    const char *kind = l->keys == S3_LOGGING_SIMPLE ? "SimplePrefix" : "PartitionedPrefix";
+    const char *date = l->keys == S3_LOGGING_EVENT_TIME ? "EventTime" : "DeliveryTime";
+    xml_open(w, "TargetObjectKeyFormat", NULL);
+    xml_open(w, kind, NULL);
+    if (l->keys != S3_LOGGING_SIMPLE) xml_text(w, "PartitionDateSource", slice_str(date));
+    xml_close(w, kind);
+    xml_close(w, "TargetObjectKeyFormat");
+  }
+  xml_close(w, "LoggingEnabled");
+  xml_close(w, "BucketLoggingStatus");
+}
+
 enum s3_error s3_logging_read(struct slice xml, struct s3_logging *ret, struct byte_writer *w,
                               const char **ret_words) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
@@ -62,7 +84,7 @@ enum s3_error s3_logging_read(struct slice xml, struct s3_logging *ret, struct b
   if (err < 0 || !xml_is(doc.root, "BucketLoggingStatus")) return S3E_MALFORMED_XML;
   enum s3_error refused = doc.root->child ? read_enabled(doc.root->child, &l, ret_words) : S3E_NONE;
   if (refused) return refused;
-  if (w && l.target[0]) xml_write_tree(w, doc.root);
+  if (w && l.target[0]) logging_write(&l, xml_child(doc.root->child, "TargetObjectKeyFormat"), w);
   *ret = l;
   return S3E_NONE;
 }
