@@ -74,6 +74,17 @@ void admin_log_change(struct worker *w, struct http_request *req) {
 
 /* ---- support; each part is NULL without memory ---- */
 
+/* Many webhooks have their token in the URL. */
+static void put_without_urls(struct byte_writer *out, char *yaml) {
+  for (char *line; (line = strsep(&yaml, "\n")) && yaml;) {
+    char *field = line + strspn(line, " -");
+    bool url = strncmp(field, "url: ", strlen("url: ")) == 0;
+    if (url) *field = 0;
+    put_text_utf8(out, line);
+    put_text_utf8(out, url ? "url: (set)\n" : "\n");
+  }
+}
+
 static json_t *support_settings(const struct config *config) {
   _cleanup_(byte_writer_free) struct byte_writer utf8 = {.max = ADMIN_ANSWER_BYTES_MAX};
   char *text = NULL;
@@ -81,7 +92,7 @@ static json_t *support_settings(const struct config *config) {
   FILE *f = open_memstream(&text, &len);
   if (!f) return NULL;
   config_print(config, f);
-  if (fclose(f) == 0) put_text_utf8(&utf8, text);
+  if (fclose(f) == 0) put_without_urls(&utf8, text);
   free(text);
   return utf8.failed ? NULL : json_stringn((const char *)utf8.data, utf8.len);
 }

@@ -360,6 +360,7 @@ class Cluster:
             for path in ("/admin/v1/status", "/metrics"):
                 try:
                     status, body = h.request_admin("GET", path, timeout=5)
+                    body = re.sub(rb"(?m)^(#|\w+_duration_).*\n", b"", body)
                     print(f"--- {h.id} {path}: {status}\n{body.decode(errors='replace')[-6000:]}", file=sys.stderr)
                 except OSError as e:
                     print(f"--- {h.id} {path}: {e}", file=sys.stderr)

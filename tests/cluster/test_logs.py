@@ -154,6 +154,8 @@ def main():
     server = "workers: 1\nlog_format: json\n"
     with running("1 host", users=["bob"], cipher_keys=["one"]) as c:
         configure(c, f"{server}audit_log: {c.dir}/audit\naccess_log: {c.dir}/access")
+        with c.hosts[0].config.open("a") as config:  # No bucket uses this webhook.
+            config.write(f'webhooks: [{{name: hook, url: "{c.hosts[0].admin}/{c.secret_key}"}}]\n')
         c.start().make_bucket(B)
         for check in (switches, audit, sign_ins, clients_that_leave, support):
             check(c, c.hosts[0].log)

@@ -79,7 +79,7 @@ def renewal(work):
         eventually("a warning", lambda: "expires soon" in host.log_text())
         assert served(port) == served(host.admin_port) == short.der
         assert metric(host, "kofn_tls_certificate_refused") == 0
-        assert metric(host, "kofn_tls_certificate_days_left") == 9
+        assert metric(host, "kofn_tls_certificate_daysleft") == 9
         says(kofn("status", host.admin), 0, "9 days left", "expires soon")
 
         for path, target in ((c.cert_file, linked.cert), (c.key_file, linked.key)):
