@@ -107,6 +107,9 @@ add_test(NAME sim.mutant COMMAND $<TARGET_FILE:kofn-sim> --mutants --mutant acce
 set_tests_properties(sim.short sim.races sim.twice sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 
+add_executable(kofn-count-cost bench/kofn-count-cost.c)
+target_link_libraries(kofn-count-cost PRIVATE kofn_server)
+
 # The tree itself: its rooms, its tidiness and its manual.
 add_executable(kofn-fields manual/fields.c)
 target_link_libraries(kofn-fields PRIVATE kofn_config)

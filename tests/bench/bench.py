@@ -24,6 +24,7 @@ import time
 from collections.abc import Sequence
 from typing import Any, Self, TypeVar
 
+import counting
 import https
 import lists
 import notify
@@ -46,6 +47,7 @@ QUICK = [(4 * KIB, 16), (4 * KIB, 64), (64 * KIB, 16), (MIB, 16), (64 * MIB, 16)
 # These parts start their own subjects. Each takes the Bench and returns a page.Table.
 MODULES = {
     "https": https.measure,
+    "counting": counting.measure,
     "peer-tls": peer_tls.measure,
     "notify": notify.measure,
     "sealed": options.sealed,

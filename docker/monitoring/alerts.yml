@@ -1,0 +1,71 @@
+# Alert rules for Prometheus. They take one job for one cluster. docs/monitor.md says what to do about each.
+groups:
+  - name: kofn
+    rules:
+      - alert: KofnHostDown
+        expr: up == 0 and on (job, instance) last_over_time(kofn_build_info[7d])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus."
+      - alert: KofnDriveLost
+        expr: min by (job, drive) (kofn_drive_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Drive {{ $labels.drive }} does not answer. `kofn status` on its host says why."
+      - alert: KofnSpareChunksGone
+        expr: min by (job, pool) (kofn_pool_reads_survive) < 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Pool {{ $labels.pool }} has objects that survive no further loss. Stop no other host."
+      - alert: KofnDriveFilling
+        expr: 1 - kofn_drive_free_bytes / kofn_drive_size_bytes > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Drive {{ $labels.drive }} is {{ $value | humanizePercentage }} full."
+      - alert: KofnIndexFilling
+        expr: kofn_drive_index_used_bytes / kofn_drive_index_limit_bytes > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The index of drive {{ $labels.drive }} is {{ $value | humanizePercentage }} full."
+      - alert: KofnDriveFull
+        expr: kofn_drive_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Drive {{ $labels.drive }} refuses new data."
+      # 501 only says that a client tried a feature that kofn lacks.
+      - alert: KofnServerErrors
+        expr: >-
+          sum by (job, instance) (rate(kofn_s3_responses_total{code=~"5..", code!="501"}[5m]))
+          / sum by (job, instance) (rate(kofn_s3_responses_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its requests."
+      # The time of a GET or PUT depends on its size and on the client's line, so these operations stand in.
+      - alert: KofnSlowRequests
+        expr: >-
+          histogram_quantile(0.99, sum by (job, operation, le) (rate(
+          kofn_s3_request_duration_seconds_bucket{operation=~"Head.*|ListObjects|DeleteObject"}[10m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of {{ $labels.operation }} is {{ $value | humanizeDuration }}."
+      - alert: KofnCertificateExpiring
+        expr: kofn_tls_certificate_expiry_seconds - time() < 14 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.file }} on {{ $labels.instance }} has {{ $value | humanizeDuration }} left."
+      - alert: KofnLogLinesLost
+        expr: >-
+          rate(kofn_access_log_lost_total[10m]) + rate(kofn_audit_log_lost_total[10m])
+          + rate(kofn_bucket_log_lost_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} loses lines of its access, audit or bucket logs."

@@ -1,0 +1,157 @@
+"""alerts.py: a real Prometheus watches real hosts, and each rule of docker/monitoring fires on its fault.
+
+The rules run as they are shipped, except that their windows and waits are cut to seconds. Each drive is a small tmpfs
+in its host's own mount namespace. The queries of the dashboard and of docs/monitor.md must all return data.
+"""
+import concurrent.futures
+import contextlib
+import http.client
+import json
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+import urllib.parse
+
+import suite
+from cluster import Cluster, free_ports
+from wire import eventually, expect
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+SHIPPED = ROOT / "docker/monitoring"
+RULES = (SHIPPED / "alerts.yml").read_text()
+MOUNT = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=96m kofn "$0" && exec "$@"']
+B = "watched"
+
+
+class Prometheus:
+    def __init__(self, directory, hosts):
+        self.port, self.fired = free_ports(1)[0], set()
+        (directory / "alerts.yml").write_text(re.sub(r"for: \d+m", "for: 1s", re.sub(r"\[\d+m]", "[15s]", RULES)))
+        config = (SHIPPED / "prometheus.yml").read_text().replace("15s", "1s")
+        targets = json.dumps([f"{h.address}:{h.admin_port}" for h in hosts])
+        (directory / "prometheus.yml").write_text(re.sub(r"targets: .*", f"targets: {targets}", config))
+        self.process = subprocess.Popen(["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb",
+                                         f"--web.listen-address=127.0.0.1:{self.port}", "--log.level=warn"],
+                                        cwd=directory)
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()
+
+    def ask(self, path):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)) as connection:
+            try:
+                connection.request("GET", f"/api/v1/{path}")
+            except ConnectionRefusedError:
+                return {}
+            answer = connection.getresponse()
+            assert answer.status in (200, 503), answer.read()
+            return json.load(answer)["data"] if answer.status == 200 else {}
+
+    def query(self, expression):
+        return self.ask("query?" + urllib.parse.urlencode({"query": expression})).get("result", [])
+
+    def firing(self):
+        return {a["labels"]["alertname"]: a["annotations"]["summary"] for a in self.ask("alerts")["alerts"]
+                if a["state"] == "firing"}
+
+    @contextlib.contextmanager
+    def raises(self, *names):
+        """The alerts are silent before the block, and fire after it."""
+        eventually(f"{names} to be silent", lambda: not self.firing().keys() & set(names))
+        yield
+        for name in names:
+            summary = eventually(name, lambda name=name: self.firing().get(name))
+            assert not re.search(r"^ |  | \.|<", summary), summary
+            self.fired.add(name)
+            suite.say(f"{name}: {summary}")
+
+
+def queries(p):
+    panels = json.loads((SHIPPED / "dashboard.json").read_text())["panels"]
+    found = [t["expr"].replace("$job", "kofn").replace("$__rate_interval", "1m") for x in panels for t in x["targets"]]
+    found += re.findall(r"```promql\n(.*?)```", (ROOT / "docs/monitor.md").read_text(), re.S)
+    for expression in found:
+        eventually(expression, lambda expression=expression: p.query(expression))
+    return len(found)
+
+
+def fill(c, size, count):
+    """Writes until the drives refuse."""
+    def write(client):
+        for i in range(count // 4):
+            with contextlib.suppress(OSError):  # A refusal may come before the body is sent.
+                if c.put(B, f"{size}-{client}-{i}", bytes(size)).status == 507:
+                    return
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(write, range(4)))
+
+
+def faults(c, p):
+    with p.raises("KofnSlowRequests"), concurrent.futures.ThreadPoolExecutor(1) as pool:
+        for host in c.hosts[1:]:
+            host.kill(signal.SIGSTOP)
+        pool.submit(c.head, B, "k", host=0)
+        time.sleep(2)
+        for host in c.hosts[1:]:
+            host.kill(signal.SIGCONT)
+    c.wait_ready()
+    with p.raises("KofnLogLinesLost"):
+        c.make_bucket("gone", host=0)
+        expect(c.request("PUT", f"/{B}?logging", "<BucketLoggingStatus><LoggingEnabled><TargetBucket>gone"
+                         "</TargetBucket></LoggingEnabled></BucketLoggingStatus>", host=0), 200)
+        expect(c.request("DELETE", "/gone", host=0), 204)
+        c.get(B, "k", host=0)
+    with p.raises("KofnDriveFilling"):
+        for host in c.hosts:  # Another program fills the disk.
+            pathlib.Path(f"/proc/{host.pid}/root{host.drives[0]}/other").write_bytes(bytes(78 << 20))
+    for host in c.hosts:
+        pathlib.Path(f"/proc/{host.pid}/root{host.drives[0]}/other").unlink()
+    with p.raises("KofnIndexFilling", "KofnDriveFull", "KofnServerErrors"):
+        fill(c, 120 << 10, 400)
+        for _ in range(10):
+            c.put(B, "k", "x")
+    with p.raises("KofnCertificateExpiring"):
+        (c.dir / "short").mkdir()
+        subprocess.run([c.binary, "cert", "self-signed", "--dir", c.dir / "short", "--days", "13"], check=True,
+                       stdout=subprocess.DEVNULL)
+        for file in (c.key_file, c.cert_file):
+            (c.dir / "short" / file.name).replace(file)
+
+
+def run(_arguments, directory):
+    subprocess.run(["promtool", "check", "config", SHIPPED / "prometheus.yml"], check=True)
+    c = Cluster(directory / "hosts", tls=True, server="bucket_log_interval: 100ms",
+                settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max_bytes: 64KiB")
+    for host in c.hosts:
+        host.prefix = [*MOUNT, str(host.drives[0])]
+    with c, contextlib.closing(Prometheus(directory, c.hosts)) as p:
+        c.start().make_bucket(B)
+        c.put_whole(B, "k", bytes(1 << 20))
+        expect(c.head(B, "k", host=0), 200)
+        subprocess.run(["promtool", "check", "metrics"], input=c.hosts[0].request_admin("GET", "/metrics")[1],
+                       check=True)
+        eventually("three hosts", lambda: len(p.query("count_over_time(kofn_build_info[1m]) > 3")) == 3)
+        asked = queries(p)
+        with p.raises("KofnHostDown", "KofnDriveLost", "KofnSpareChunksGone"):
+            c.hosts[2].kill(signal.SIGSTOP)
+        c.hosts[2].kill(signal.SIGCONT)
+        eventually("the alerts to end", lambda: not p.firing())
+        faults(c, p)
+    assert p.fired == set(re.findall(r"alert: (\w+)", RULES)), p.fired
+    return ("Prometheus watched three hosts that stopped, filled up, lost a log's target and got a short certificate",
+            f"all {len(p.fired)} alerts were silent before their fault and fired after it; {asked} queries had data")
+
+
+if __name__ == "__main__":
+    if missing := [name for name in ("prometheus", "promtool", "unshare") if not shutil.which(name)]:
+        suite.say(f"not installed: {', '.join(missing)}")
+        sys.exit(suite.SKIPPED)
+    if subprocess.run([*MOUNT, "/tmp", "true"]).returncode:
+        suite.say("this user may not mount a tmpfs in a namespace")
+        sys.exit(suite.SKIPPED)
+    sys.exit(suite.main("alerts", __doc__, run))
