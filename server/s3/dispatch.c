@@ -78,7 +78,9 @@ static void route_bucket_found(void *arg, int err, const struct bucket_info *inf
 static void s3_gone(struct http_request *req) {
   struct s3_op *op = req->user;
   op->gone = true;
-  if (op->running.put) object_put_cancel(op->running.put);
+  /* A cancelled write may take effect without saying so, and would then lack its event. Left alone,
+   * it fails only if its body is not whole. */
+  if (op->running.put && !op->settings->notification) object_put_cancel(op->running.put);
   if (op->running.get) object_get_cancel(op->running.get);
   if (op->running.list) object_list_cancel(op->running.list);
   if (op->running.cancel) op->running.cancel(op);

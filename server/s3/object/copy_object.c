@@ -26,6 +26,7 @@ struct copy_op {
   enum checksum_kind kind;
   char sum_text[CHECKSUM_TEXT_MAX + 1];
   struct s3_copy *copy;
+  bool ended; /* The whole source is read, so the write may take effect. */
 };
 
 /* True for REPLACE; COPY is what no header means. */
@@ -90,6 +91,7 @@ static enum s3_error copy_sum_choose(struct s3_op *op, struct copy_op *c, const 
 static int copy_ended(void *arg, const struct object_put_sums *sums) {
   struct s3_op *op = arg;
   struct copy_op *c = op->state;
+  c->ended = true;
   if (c->sums) checksum_encode(c->kind, sums->of[c->kind], c->sum_text);
   return 0;
 }
@@ -177,6 +179,7 @@ static void copy_begin(struct s3_op *op) {
 
 static void copy_cancel(struct s3_op *op) {
   struct copy_op *c = op->state;
+  if (c->ended && op->settings->notification) return; /* Its event needs the outcome. */
   if (c->copy) s3_copy_cancel(c->copy);
 }
 
