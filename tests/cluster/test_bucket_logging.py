@@ -84,7 +84,7 @@ def outage(c):
 
 
 def new_owner(c):
-    """Whoever takes the name of a deleted target gets no lines"""
+    """A user who takes the name of a deleted target gets no lines"""
     c.make_bucket("taken")
     expect(enable(c, "source", "taken"), 200)
     expect(c.request("DELETE", "/taken", host=0), 204)

@@ -126,7 +126,7 @@ def faults(c, p):
 def run(_arguments, directory):
     subprocess.run(["promtool", "check", "config", SHIPPED / "prometheus.yml"], check=True)
     c = Cluster(directory / "hosts", tls=True, server="bucket_log_interval: 100ms",
-                settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max_bytes: 64KiB")
+                settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB")
     for host in c.hosts:
         host.prefix = [*MOUNT, str(host.drives[0])]
     with c, contextlib.closing(Prometheus(directory, c.hosts)) as p:

@@ -2,7 +2,7 @@
  *
  *   the target exists and has the same owner -> the caller may write there -> no default retention
  *
- * The log is later written in nobody's name, so this is the only place that asks a policy. */
+ * The host later writes the log by itself, so this is the only place that asks a policy. */
 #include "server/s3/format/logging.h"
 
 #include <stdlib.h>

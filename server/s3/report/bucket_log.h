@@ -3,7 +3,7 @@
  *   line -> the bucket's open batch -> queue -> find the target -> its settings -> PUT
  *
  * Each loop has its own batches, and stores one at a time. A batch joins the queue when it is full,
- * at each server.bucket_log_interval, and when the host stops. One that the drives do not take waits
+ * at each server.bucket_log_interval, and when the host stops. One that the drives refuse waits
  * for the next interval and keeps its key, so that a second attempt cannot double its lines. No
  * request waits: lines beyond the memory limit are lost and counted. */
 #ifndef KOFN_SERVER_S3_REPORT_BUCKET_LOG_H

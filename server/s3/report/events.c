@@ -85,7 +85,7 @@ static struct slice drives_away(const struct object_layer *o, char out[DRIVES_TE
   return slice_str(out);
 }
 
-/* An answer that began with a success can still fail: a GET, a slow copy, a key of DeleteObjects. */
+/* An answer that began with a 2xx can still fail: a GET, a slow copy, a key of DeleteObjects. */
 static bool broke_late(const struct s3_outcome *o) {
   int cause = o->op->log.cause;
   return o->status < 300 && cause < 0 && s3_error_status(s3_error_of(cause, false)) >= 500;

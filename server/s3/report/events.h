@@ -1,7 +1,7 @@
 /* events.h: the log lines about requests: failures, failed sign-ins and the audit.
  *
  * Every failure of the server gets its line. Lines that any client can cause at will have a budget,
- * so that nobody can fill the disk with them or push out the lines that matter. */
+ * so that no client can fill the disk with them or push out the lines that matter. */
 #ifndef KOFN_SERVER_S3_REPORT_EVENTS_H
 #define KOFN_SERVER_S3_REPORT_EVENTS_H
 

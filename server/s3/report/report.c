@@ -7,7 +7,7 @@
 
 #define STATUS_CLIENT_GONE 499 /* as nginx has it */
 
-/* An op whose client has left ends with a 500 that nobody receives, and nothing has failed. */
+/* An op whose client has left ends with a 500 that is never sent, and nothing has failed. */
 static bool client_left(const struct s3_outcome *o) {
   return o->op->gone || o->op->log.cause == ERR_CLIENT_GONE;
 }
