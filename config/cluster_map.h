@@ -36,6 +36,10 @@ static inline unsigned profile_n(const struct profile *p) {
   return (unsigned)p->k + p->m;
 }
 
+static inline bool profile_eq(const struct profile *a, const struct profile *b) {
+  return a->technique == b->technique && a->k == b->k && a->m == b->m &&
+         a->unit_bytes == b->unit_bytes;
+}
 /* Returns the smallest d such that any d chunks decode, which is k for an MDS technique. codec_d
  * derives the same number from the code, and codec_test.c checks that they agree. */
 static inline unsigned profile_d(const struct profile *p) {

@@ -232,6 +232,7 @@ void config_free(struct config *s) {
   fields_free(SECTION_CLUSTER, s);
   fields_free(SECTION_SERVER, s);
   fields_free(SECTION_DRIVE, s);
+  fields_free(SECTION_REPAIR, s);
   fields_free(SECTION_CODEC, s);
   fields_free(SECTION_ENCRYPTION, s);
   free(s->file);

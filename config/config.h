@@ -18,6 +18,7 @@
 #define CONFIG_POOLS_MAX 15   /* the system pool is the 16th */
 #define CONFIG_USERS_MAX 64
 #define CONFIG_USER_KEYS_MAX 16 /* in addition to the first */
+#define CONFIG_BANDWIDTH_MAX (UINT64_C(1) << 40)
 #define CONFIG_NAME_BYTES_MAX 63
 #define CONFIG_PATH_BYTES_MAX 1023
 #define CONFIG_FILE_BYTES_MAX (1u << 20)
@@ -162,11 +163,15 @@ struct config {
   struct {
     uint64_t inline_max_bytes; /* largest chunk that is stored in the index */
     uint64_t reserve_bytes;    /* UINT64_MAX: max(1 %, 1 GiB) */
-    uint64_t index_map_bytes;  /* LMDB map size */
+    uint64_t index_map_bytes;  /* UINT64_MAX: the size of the file system */
     uint64_t trash_delay_ms;
     unsigned reader_threads; /* per drive */
     bool allow_any_filesystem;
   } drive;
+  struct {
+    uint64_t bandwidth_bytes; /* UINT64_MAX: what clients leave */
+    uint64_t scrub_every_ms, purge_after_ms, check_after_ms;
+  } repair;
   struct {
     struct config_cipher_key *keys; /* new objects get the first */
     unsigned key_count;

@@ -51,7 +51,10 @@
   X(ERR_CONFIG, "the configuration is refused")                                               \
   X(ERR_REFUSED, "refused: membership, identity or version differs")                          \
   X(ERR_BUSY, "in use by another process")                                                    \
-  X(ERR_SHUTDOWN, "the host is stopping")
+  X(ERR_SHUTDOWN, "the host is stopping")                                                     \
+  X(ERR_NO_VOTE, "the drive has lost something and is copying it from its peers")             \
+  X(ERR_TICKET, "refused: a purge may have run since the healer looked")                      \
+  X(ERR_NO_REGISTER, "refused: the drive knows no such upload")
 
 enum err {
   ERR_FIRST_ = ERR_BASE - 1000,

@@ -45,6 +45,37 @@ enum sim_mutant {
   MUTANT_PARTS_LATE,             /* a drive takes parts of an upload that is over */
   MUTANT_COMPLETE_TWICE,         /* an overtaken complete is proposed again above the later write */
   MUTANT_ABORT_BLIND,            /* an abort ignores a concurrent completion */
+  MUTANT_PENDING_UNNAMED,        /* COMMIT leaves out the slots that have not answered yet */
+  MUTANT_SILENT_UNNAMED,         /* RESOLVE leaves out silent slots if a flag is in sight */
+  MUTANT_HEALED_EARLY,           /* a healer clears its slot whether or not REPAIR succeeded */
+  MUTANT_HEAL_UNCHOSEN,          /* a healer copies a row that is only accepted */
+  MUTANT_HEAL_UNVERIFIED,        /* a chunk counts as whole because it has a record */
+  MUTANT_HEAL_FROM_ONE,          /* a healer copies whatever one drive has */
+  MUTANT_NO_TICKET,              /* REPAIR needs no ticket */
+  MUTANT_SURVEY_KEEPS_TICKETS,   /* a quiet drive leaves tickets alone */
+  MUTANT_REPAIR_ENDED,           /* REPAIR ignores the ends of uploads and buckets */
+  MUTANT_OLD_CHUNK_STAYS,        /* a rebuilt chunk is thrown away where a record exists */
+  MUTANT_FLOOR_BY_CLOCK,         /* a floor follows the clock alone */
+  MUTANT_PROMISES_WITHOUT_FLOOR, /* promises go although no floor covers them */
+  MUTANT_BELOW_BY_ROW,           /* the floor refuses BELOW by the row's version */
+  MUTANT_PURGE_LOW_FLOOR,        /* PURGE raises the floor only to the tombstone */
+  MUTANT_PURGE_WITHOUT_ONE,      /* N-1 quiet drives are enough */
+  MUTANT_PURGE_MARKERS,          /* delete markers are purged like tombstones */
+  MUTANT_PURGE_OVER_NULL,        /* the mark of a null version goes above an older null row */
+  MUTANT_SLOW_ROUND,             /* a round may outlast a purge */
+  MUTANT_BURIED_IS_ABSENT,       /* a list takes a buried tombstone for no row */
+  MUTANT_NO_FENCE,               /* a drive takes parts of an upload that it has purged */
+  MUTANT_DELETED_FORGOTTEN,      /* the record of a deleted bucket goes with its rows */
+  MUTANT_DELETING_IS_DELETED,    /* a drive drops the rows of a bucket that may be revived */
+  MUTANT_VOTES_WHILE_SYNCING,    /* a drive that lost something votes before it has synced */
+  MUTANT_NO_EPOCH,               /* INSTALL retires no epoch */
+  MUTANT_SYNC_KEEPS_ROWS,        /* a restored drive keeps its old rows */
+  MUTANT_SYNC_TAKES_VOTES,       /* a syncing drive takes undecided rows as its own votes */
+  MUTANT_SYNC_FLAGS_ONLY,        /* a syncing drive leaves undecided rows out */
+  MUTANT_SYNC_WITHOUT_FLOOR,     /* a drive that has synced has forgotten its promises */
+  MUTANT_SWEEP_EMPTY_INDEX,      /* a drive that lost its index deletes its chunk files */
+  MUTANT_NO_TRACE, /* a drive that has synced says that it has no trace of an older upload */
+  MUTANT_UNDECIDED_IS_WHOLE, /* the census takes undecided rows for whole ones */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

@@ -13,6 +13,8 @@
 #include "storage/cluster/founding.h"
 
 #define WORKER_POLL_MS 10
+#define WORKER_REFRESH_MS 500
+#define EPOCH_GRACE_MS 3500 /* a little longer than any loop waits for its next PONG */
 
 enum worker_phase {
   PHASE_SERVING,
@@ -41,6 +43,14 @@ static void worker_switches(struct object_layer *o) {
   o->test_skip_promise = getenv("KOFN_TEST_SKIP_PROMISE") != NULL;
 }
 #endif
+
+/* No request goes to a drive that is down, so the loop must look whether it is back. */
+static void worker_refresh(struct env_timer *t) {
+  struct worker *w = container_of(t, struct worker, refresh);
+  for (uint16_t d = 0; d < w->host->map->drive_count; d++)
+    if (w->local[d]) peer_local_refresh(w->local[d], cluster_lanes(w->host->cluster, d));
+  env_timer_start(w->objects.env, t, WORKER_REFRESH_MS);
+}
 
 static int worker_open_peers(struct worker *w) {
   const struct cluster_map *map = w->host->map;
@@ -117,6 +127,9 @@ static int worker_open_servers(struct worker *w) {
     if (err < 0) return err;
   }
   err = object_sweep_start(&w->objects, &w->sweep);
+  struct repair_options repair = {s->repair.bandwidth_bytes, s->repair.scrub_every_ms,
+                                  EPOCH_GRACE_MS};
+  if (err == 0) err = repair_start(&w->objects, &repair, &w->repair);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);
   return err < 0 ? err : lifecycle_start(&w->s3, &w->lifecycle);
@@ -134,6 +147,10 @@ static int worker_open(struct worker *w) {
   o->inline_max_bytes = s->drive.inline_max_bytes;
   o->peer_timeout_ms = (uint32_t)s->server.peer_timeout_ms;
   o->buffer_wait_ms = s->server.buffer_wait_ms;
+  o->level = cluster_level(w->host->cluster);
+  o->purge_after_ms = s->repair.purge_after_ms;
+  w->refresh.fire = worker_refresh;
+  env_timer_start(o->env, &w->refresh, WORKER_REFRESH_MS);
 #ifdef KOFN_TEST_SWITCHES
   worker_switches(o);
 #endif
@@ -213,6 +230,11 @@ static void worker_advance(struct worker_run *run) {
         if (w->lifecycle) {
           run->closing++;
           lifecycle_stop(TAKE(w->lifecycle), worker_one_closed, run);
+        }
+        env_timer_stop(w->objects.env, &w->refresh);
+        if (w->repair) {
+          run->closing++;
+          repair_stop(TAKE(w->repair), worker_one_closed, run);
         }
         if (!w->sweep) break;
         run->closing++;

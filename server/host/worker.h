@@ -8,6 +8,7 @@
 #include "storage/net/chunk_server.h"
 #include "storage/net/peer_local.h"
 #include "storage/net/peer_tcp.h"
+#include "storage/object/repair/repair.h"
 
 struct users_root;
 struct host; /* host.h */
@@ -27,6 +28,8 @@ struct worker {
   struct http_server *s3_server, *admin_server;
   struct chunk_server *chunk_server;
   struct object_sweep *sweep;
+  struct repair *repair;
+  struct env_timer refresh; /* of the local peers */
   struct lifecycle *lifecycle;
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };

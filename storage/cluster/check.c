@@ -250,6 +250,18 @@ int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *
   return err < 0 ? err : check_file_systems(c, e);
 }
 
+int cluster_check_again(struct own_drive *o, struct drive_error *e) {
+  struct cluster *c = o->cluster;
+  struct own_drive now = {.cluster = c, .drive = o->drive};
+  int err = probe_drive(&now, e);
+  if (err < 0) return err;
+  if (now.trouble.text[0]) return error_words(e, ERR_CONFIG, "%s", now.trouble.text);
+  if (now.state == DRIVE_EMPTY) return check_empty(&now, "it was formatted before", e);
+  err = check_id(&now, state_lock(c->dir), &c->id, e);
+  state_unlock(c->dir);
+  return err;
+}
+
 /* ---- open drives ---- */
 
 /* The first drive's table is the cluster's; the others must have the same. */
@@ -284,9 +296,9 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
   return 0;
 }
 
-/* A boot counter that went backwards means that the drive was restored from an older copy. The host
- * records the finding so that it can later start without the drive. */
-static int check_boot_counter(struct own_drive *o, const struct drive *d, struct drive_error *e) {
+/* A boot counter that went backwards means that the drive was restored from an older copy. Until
+ * the cluster can repair it, the host records the finding and later starts without the drive. */
+static int check_boot_counter(struct own_drive *o, struct drive *d, struct drive_error *e) {
   struct cluster *c = o->cluster;
   const struct drive_identity *id = drive_identity_of(d);
   uint64_t remembered = 0;
@@ -294,6 +306,10 @@ static int check_boot_counter(struct own_drive *o, const struct drive *d, struct
   struct state_drive *known = state_drive(s, own_name(o), false);
   if (known) remembered = known->boot_counter;
   bool back = id->boot_counter <= remembered;
+  if (back && c->level >= LEVEL_REPAIR) {
+    (void)drive_doubt(d, (struct drive_serial){.number = drive_serial_of(d).number + 1});
+    back = false;
+  }
   if (back)
     snprintf(known->failed, sizeof known->failed,
              "a restored snapshot: boot counter %llu where %llu was remembered",
@@ -302,16 +318,16 @@ static int check_boot_counter(struct own_drive *o, const struct drive *d, struct
   if (!back) return 0;
   int err = state_save(c->dir); /* logs its error; the refusal holds either way */
   (void)err;
-  return error_words(
-      e, ERR_CONFIG,
-      "drive directory %s (%s) comes with boot counter %llu, this host remembers "
-      "%llu: a restored snapshot, which has forgotten what it acknowledged. It is "
-      "kept out of service; replace it: kofn drive replace %s (from a later version on)",
-      own_path(o), own_name(o), (unsigned long long)id->boot_counter - 1,
-      (unsigned long long)remembered, own_name(o));
+  return error_words(e, ERR_CONFIG,
+                     "drive directory %s (%s) comes with boot counter %llu, this host remembers "
+                     "%llu: a restored snapshot, which has forgotten what it acknowledged. It is "
+                     "kept out of service at the next start. When every host runs this release, it "
+                     "comes back by itself or by `kofn drive check %s`",
+                     own_path(o), own_name(o), (unsigned long long)id->boot_counter - 1,
+                     (unsigned long long)remembered, own_name(o));
 }
 
-int cluster_check_open(struct own_drive *o, const struct drive *d, struct drive_error *e) {
+int cluster_check_open(struct own_drive *o, struct drive *d, struct drive_error *e) {
   if (strcmp(drive_canonical(d), o->cluster->canonical) != 0)
     return membership_differs(o->cluster, drive_canonical(d), own_path(o), e);
   int err = check_table(o, d, e);

@@ -50,7 +50,7 @@ static int format_drive(struct own_drive *o, const struct id128 *cluster_id, str
   snprintf(id.drive_name, sizeof id.drive_name, "%s", own_name(o));
   memcpy(id.map_digest, c->map_digest, SHA256_LEN);
   placement_digest(table, id.table_digest);
-  err = drive_format(own_path(o), &id, c->canonical, table, c->config->drive.index_map_bytes, e);
+  err = drive_format(own_path(o), &id, c->canonical, table, own_options(o).index_map_bytes, e);
   if (err < 0) {
     if (!e->text[0])
       error_words(e, err, "cannot format drive directory %s: %s", own_path(o), err_words(err));
@@ -101,73 +101,42 @@ int cluster_format_own(struct cluster *c, struct drive_error *e) {
 
 /* ---- into service ---- */
 
-struct open_check {
-  struct own_drive *o;
-  struct drive_error *e;
-  int err;
-};
-
-static int open_check(void *arg, const struct drive *d) {
-  struct open_check *check = arg;
-  check->err = cluster_check_open(check->o, d, check->e);
-  return check->err;
-}
-
-static void say_failed(struct own_drive *o, const char *why) {
-  error_words(&o->trouble, 0,
-              "drive directory %s (%s) was taken out of service: %s. It comes back after `kofn "
-              "drive check %s` or `kofn drive replace %s` (from a later version on)",
-              own_path(o), own_name(o), why, own_name(o), own_name(o));
-}
-
-/* Records a drive's failure in the state directory, so that it survives a restart. */
-static void record_failed(struct own_drive *o, const char *why) {
+/* Returns an error only for an operator's mistake. A drive that has failed waits for its check. */
+static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error *e) {
   struct cluster *c = o->cluster;
-  struct state *s = state_lock(c->dir);
-  struct state_drive *known = state_drive(s, own_name(o), true);
-  if (known) snprintf(known->failed, sizeof known->failed, "%s", why[0] ? why : "an I/O error");
+  struct drive_error why;
+  bool conflict = false;
+  const struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  if (known && known->failed[0]) own_say_failed(o, known);
   state_unlock(c->dir);
-  int err = state_save(c->dir); /* logs its error; the drive stays out either way */
-  (void)err;
-}
-
-static int open_drive(struct own_drive *o, struct drive_error *e) {
-  struct cluster *c = o->cluster;
-  struct state *s = state_lock(c->dir);
-  const struct state_drive *known = state_drive(s, own_name(o), false);
-  if (known && known->failed[0]) say_failed(o, known->failed);
-  state_unlock(c->dir);
-  if (o->trouble.text[0]) return 0;
-  struct open_check check = {o, e, 0};
-  struct drive_options opt = {
-      .path = own_path(o),
-      .index_map_bytes = c->config->drive.index_map_bytes,
-      .reserve_bytes = c->config->drive.reserve_bytes,
-      .inline_max_bytes = c->config->drive.inline_max_bytes,
-      .trash_delay_ms = c->config->drive.trash_delay_ms,
-      .wall_ms = wall_clock_ms,
-      .check = open_check,
-      .check_arg = &check,
-  };
-  struct drive_error why = {""};
-  int err = drive_open(&opt, &o->open, &why);
-  if (check.err < 0) return check.err; /* not the drive that it should be */
-  if (err < 0 && !why.text[0])
-    error_words(&why, err, "cannot open drive directory %s: %s", own_path(o), err_words(err));
-  if (err == ERR_BUSY) { /* two hosts on one drive: an operator's mistake */
+  *failed += o->trouble.text[0] != 0;
+  int err = o->trouble.text[0] ? 0 : own_open(o, own_options(o), &conflict, &why);
+  if (err == 0) return 0;
+  if (conflict) {
     *e = why;
     return err;
   }
-  if (err == ERR_DRIVE_FAILED) {
-    size_t path_len = strlen(own_path(o)); /* the log line already names the path */
-    bool prefixed = strncmp(why.text, own_path(o), path_len) == 0 && why.text[path_len] == ':';
-    const char *reason = prefixed ? why.text + path_len + 2 : why.text;
-    record_failed(o, reason);
-    say_failed(o, reason);
-  } else if (err < 0) {
-    o->trouble = why;
-  }
+  o->trouble = why;
+  if (err != ERR_DRIVE_FAILED && err != ERR_CORRUPT && err != -EUCLEAN && err != -ENOENT) return 0;
+  size_t path_len = strlen(own_path(o)); /* the log line already names the path */
+  bool prefixed = strncmp(why.text, own_path(o), path_len) == 0 && why.text[path_len] == ':';
+  own_record_failed(o, prefixed ? why.text + path_len + 2 : why.text);
+  keeper_postpone(o, 0);
+  ++*failed;
   return 0;
+}
+
+/* A host whose drives have all failed must run to check them. Its slot table is the first one, if
+ * drive.id has that table's digest. */
+static bool table_without_index(struct cluster *c, const struct drive_identity *id) {
+  uint8_t *table = NULL;
+  size_t len = 0;
+  if (!c->placement && placement_build(c->map, &c->placement) < 0) return false;
+  if (placement_encode(c->placement, c->map, &table, &len) < 0) return false;
+  placement_digest(slice_of(table, len), c->table_digest);
+  free(table);
+  c->epoch = id->epoch;
+  return memcmp(c->table_digest, id->table_digest, SHA256_LEN) == 0;
 }
 
 /* Saves the drive ids and boot counters before the first HELLO, because peers will remember
@@ -182,19 +151,8 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   snprintf(s->cluster_name, sizeof s->cluster_name, "%s", c->map->name);
   snprintf(s->host_id, sizeof s->host_id, "%s", c->map->hosts[c->map->self].id);
   if (!s->canonical) err = state_set_canonical(s, c->canonical);
-  for (unsigned i = 0; err == 0 && i < c->own_count; i++) {
-    struct own_drive *o = &c->own[i];
-    if (!o->open) continue;
-    struct state_drive *d = state_drive(s, own_name(o), true);
-    if (!d) {
-      err = -ENOMEM;
-      break;
-    }
-    o->identity = *drive_identity_of(o->open);
-    d->id = o->identity.drive_id;
-    d->boot_counter = o->identity.boot_counter;
-    d->boot_nonce = o->identity.boot_nonce;
-  }
+  for (unsigned i = 0; err == 0 && i < c->own_count; i++)
+    if (c->own[i].open) err = own_remember(&c->own[i], s);
   state_unlock(c->dir);
   if (err == 0) err = state_save(c->dir);
   if (err < 0)
@@ -203,59 +161,47 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   return 0;
 }
 
-/* Runs once, on a lane thread, when the drive fails. */
-static void drive_went(void *arg, struct drive *d) {
-  struct own_drive *o = arg;
-  log_error("drive", "%s (%s) is out of service: %s", own_name(o), own_path(o), drive_failure(d));
-  record_failed(o, drive_failure(d));
-}
-
-static int start_lanes(struct cluster *c, struct drive_error *e) {
-  for (unsigned i = 0; i < c->own_count; i++) {
-    struct own_drive *o = &c->own[i];
-    if (!o->open) continue;
-    int err =
-        lanes_start(o->open, MAX(c->config->drive.reader_threads, 1u), drive_went, o, &o->lanes);
-    if (err < 0)
-      return error_words(e, err, "cannot start the threads of drive %s: %s", own_name(o),
-                         err_words(err));
-    o->open = NULL;
+static int open_drives(struct cluster *c, struct drive_error *e) {
+  const struct own_drive *formatted = c->own;
+  unsigned usable = 0, failed = 0;
+  for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++)
+    if (o->state == DRIVE_FORMATTED && !o->trouble.text[0]) formatted = o;
+  c->id = formatted->identity.cluster_id;
+  int err = serials_open(&c->serials, c->config->server.state_dir, &c->id);
+  if (err < 0)
+    return error_words(e, err, "state directory %s: cannot open `serials`: %s",
+                       c->config->server.state_dir, err_words(err));
+  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
+    if (o->trouble.text[0])
+      keeper_postpone(o, c->config->repair.check_after_ms);
+    else
+      err = open_drive(o, &failed, e);
+    if (err < 0) return err;
+    usable += o->open != NULL;
   }
-  return 0;
+  if (usable || (failed && table_without_index(c, &formatted->identity))) return 0;
+  *e = formatted->trouble;
+  return ERR_CONFIG;
 }
 
 int cluster_serve(struct cluster *c, struct drive_error *e) {
-  unsigned usable = 0;
-  const struct own_drive *troubled = NULL;
-  for (unsigned i = 0; i < c->own_count; i++) {
-    struct own_drive *o = &c->own[i];
-    if (!o->trouble.text[0]) {
-      int err = open_drive(o, e);
-      if (err < 0) return err;
-    }
-    if (o->open) {
-      usable++;
-    } else {
-      troubled = o;
-    }
-  }
-  if (usable == 0) {
-    if (troubled) *e = troubled->trouble;
-    return ERR_CONFIG;
-  }
-  for (unsigned i = 0; i < c->own_count; i++) {
-    struct own_drive *o = &c->own[i];
-    if (o->open) c->id = drive_identity_of(o->open)->cluster_id;
-    if (o->trouble.text[0])
+  struct state *s = state_lock(c->dir);
+  c->level = MAX(c->level, MIN(s->level, (unsigned)LEVEL_NEWEST));
+  state_unlock(c->dir);
+  int err = open_drives(c, e);
+  if (err == 0) err = remember_drives(c, e);
+  for (struct own_drive *o = c->own; err == 0 && o < c->own + c->own_count; o++) {
+    if (o->open)
+      err = own_serve(o, e);
+    else
       log_error("cluster", "starting without %s: %s", own_name(o), o->trouble.text);
   }
-  int err = remember_drives(c, e);
-  if (err == 0) err = start_lanes(c, e);
   if (err < 0) return err;
-  state_lock(c->dir);
+  cluster_raise_level(c, state_lock(c->dir), LEVEL_FIRST);
   c->boot = BOOT_FORMATTED;
   state_unlock(c->dir);
-  return 0;
+  err = keeper_start(c);
+  return err < 0 ? error_words(e, err, "cannot start a thread: %s", err_words(err)) : 0;
 }
 
 int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *ret_error) {
@@ -286,6 +232,9 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   if (c) {
     c->config = s;
     c->map = map;
+    c->level = LEVEL_FIRST;
+    c->level_of[map->self] = LEVEL_NEWEST;
+    serials_init(&c->serials, map);
     c->own_count = self->drive_count;
     c->canonical = cluster_map_canonical(map);
     c->own = calloc(MAX(self->drive_count, 1), sizeof *c->own);
@@ -326,14 +275,9 @@ int cluster_open(const struct config *s, const struct cluster_map *map,
 
 void cluster_close(struct cluster *c) {
   if (!c) return;
-  for (unsigned i = 0; c->own && i < c->own_count; i++) {
-    if (c->own[i].lanes) lanes_stop(c->own[i].lanes);
-    struct drive *unserved = c->own[i].open;
-    if (!unserved) continue;
-    drive_finish(unserved);
-    if (drive_failed(unserved)) drive_went(&c->own[i], unserved);
-    drive_close(unserved);
-  }
+  keeper_stop(c);
+  for (unsigned i = 0; c->own && i < c->own_count; i++) own_close(&c->own[i]);
+  serials_close(&c->serials);
   state_dir_close(c->dir);
   placement_free(c->placement);
   free(c->own);
@@ -352,6 +296,10 @@ const struct placement *cluster_placement(const struct cluster *c) {
 struct hello_policy *cluster_policy(struct cluster *c) {
   return &c->policy;
 }
+const unsigned *cluster_level(const struct cluster *c) {
+  return &c->level;
+}
+
 const struct id128 *cluster_id(const struct cluster *c) {
   return &c->id;
 }
@@ -373,7 +321,13 @@ struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive) {
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {
   struct own_drive *o = own_find(c, drive);
   if (!o) return "";
-  return o->lanes ? drive_failure(lanes_drive(o->lanes)) : o->trouble.text;
+  static _Thread_local struct drive_error copy;
+  state_lock(c->dir);
+  copy = o->trouble;
+  state_unlock(c->dir);
+  const struct drive *d = o->lanes ? lanes_drive(o->lanes) : NULL;
+  if (copy.text[0] || !d || drive_votes(d)) return copy.text;
+  return drive_failed(d) ? drive_failure(d) : err_words(ERR_NO_VOTE);
 }
 
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive) {

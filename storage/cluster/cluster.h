@@ -30,15 +30,38 @@ _must_check_ int cluster_first_start(struct cluster *c, const int *stop,
 
 const struct placement *cluster_placement(const struct cluster *c);
 struct hello_policy *cluster_policy(struct cluster *c);
-/* Returns a drive's lanes, or NULL if it belongs to another host or is out of service. */
+/* Points at the cluster's level, which any thread may read atomically. */
+const unsigned *cluster_level(const struct cluster *c);
+/* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A drive
+ * that is opened again gets new ones. The old ones stay valid, as those of a failed drive. */
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive);
-/* Returns why a drive of this host is out of service, or "". */
+/* Returns why a drive of this host does not vote, or "". The text lasts until the thread's next call. */
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
 /* Names the risky file system that a drive of this host is on (file_system.h), or returns "". */
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive);
 const struct id128 *cluster_id(const struct cluster *c);
 /* Returns true if drives of this host share a file system. The log and the status report this. */
 bool cluster_drives_share_disk(const struct cluster *c);
+/* What an operator asks of a drive. DRIVE_ASK only asks how the last job has gone. */
+enum drive_action {
+  DRIVE_ASK,
+  DRIVE_CHECK,
+  DRIVE_REBUILD,
+  DRIVE_TRUST,
+  DRIVE_COMPACT,
+  DRIVE_ACTIONS
+};
+/* The CONTROL request for the drive's host, and its answer. */
+struct drive_order {
+  uint8_t bytes[4];
+};
+struct drive_job_state {
+  bool runs, votes;
+  struct drive_error failure;
+};
+struct drive_order drive_order_of(uint16_t drive, enum drive_action action);
+_must_check_ int drive_job_state_get(struct slice reply, struct drive_job_state *ret_state);
+
 /* Stops the lanes, marks a clean shutdown, unlocks. */
 void cluster_close(struct cluster *c);
 

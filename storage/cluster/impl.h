@@ -1,4 +1,4 @@
-/* impl.h: private declarations shared by cluster.c, check.c, policy.c and bootstrap.c.
+/* impl.h: private declarations shared by the files of this folder.
  *
  *   cluster_open:  cluster_check (read-only) -> first start? -> cluster_serve
  *   first start:   bootstrap (one host: cluster_format_own; several: INIT by the coordinator)
@@ -6,9 +6,14 @@
 #ifndef KOFN_STORAGE_CLUSTER_IMPL_H
 #define KOFN_STORAGE_CLUSTER_IMPL_H
 
+#include <stdatomic.h>
+#include <uv.h>
+
 #include "storage/cluster/cluster.h"
 #include "storage/cluster/file_system.h"
+#include "storage/cluster/serials.h"
 #include "storage/cluster/state_dir.h"
+#include "storage/protocol/level.h"
 
 /* The host that coordinates a first start and formats its own drives last. */
 #define COORDINATOR_HOST 0
@@ -18,6 +23,15 @@
 /* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
  * a u8 "accepted" and, on refusal, a str16 message. */
 #define CONTROL_INIT 1
+#define CONTROL_DRIVE 2 /* struct drive_order */
+
+#define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
+
+/* The lanes of one opening of a drive. */
+struct own_run {
+  struct drive_lanes *lanes;
+  struct own_run *earlier;
+};
 
 struct own_drive {
   struct cluster *cluster;
@@ -25,9 +39,21 @@ struct own_drive {
   enum drive_state state;
   struct drive_identity identity; /* FORMATTED */
   struct drive *open;             /* until its lanes own it */
-  struct drive_lanes *lanes;
+  struct own_run *runs;
+  struct drive_lanes *_Atomic lanes; /* of the newest run */
+  unsigned said_index_percent;       /* what the keeper has warned of */
+  bool said_full;
   const struct file_system_risk *risk; /* NULL if none is known */
-  struct drive_error trouble;          /* set before the host serves; "" for a working drive */
+
+  /* Once the host serves, the state's lock guards these. */
+  struct drive_error trouble; /* "" for a drive in service */
+  struct {
+    enum drive_action action;   /* DRIVE_ASK: none runs */
+    struct drive_error outcome; /* why the last one failed */
+    uint64_t due_ms, pause_ms;  /* of the next check */
+    pthread_t thread;
+    bool joinable;
+  } job;
 };
 
 struct cluster {
@@ -40,8 +66,17 @@ struct cluster {
   unsigned own_count;
   bool share_disk;
   struct hello_policy policy;
+  struct serials serials;
+  struct {
+    pthread_t thread;
+    uv_mutex_t mutex;
+    uv_cond_t wake;
+    bool runs, stop;
+  } keeper;
   /* Handshakes read these concurrently, so change them only under the state's lock. */
   enum boot_state boot;
+  unsigned level;
+  uint8_t level_of[MAP_HOSTS_MAX]; /* the newest that each host knew at its last HELLO, or 0 */
   struct id128 id;
   uint32_t epoch;
   uint8_t table_digest[SHA256_LEN];
@@ -62,8 +97,9 @@ static inline const char *own_name(const struct own_drive *o) {
  * start was interrupted. */
 _must_check_ int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *e);
 /* Checks the membership, table, epoch and boot counter of a drive that is being opened. */
-_must_check_ int cluster_check_open(struct own_drive *o, const struct drive *d,
-                                    struct drive_error *e);
+_must_check_ int cluster_check_open(struct own_drive *o, struct drive *d, struct drive_error *e);
+/* Checks that a directory is still, or again, the drive that it should be. */
+_must_check_ int cluster_check_again(struct own_drive *o, struct drive_error *e);
 /* Writes at most `lines_max` lines that occur in only one of two membership texts. */
 void canonical_difference(const char *theirs, const char *ours, const char *their_words,
                           unsigned lines_max, char *out, size_t cap);
@@ -79,8 +115,34 @@ _must_check_ int cluster_record_init(struct cluster *c, const struct id128 *id,
 /* Opens the drives, remembers their boot counters durably, starts their lanes. */
 _must_check_ int cluster_serve(struct cluster *c, struct drive_error *e);
 
+/* own.c: own_open -> own_remember -> state_save -> own_serve */
+
+struct drive_options own_options(struct own_drive *o);
+/* Sets o->open. *ret_conflict says that an error is an operator's mistake and not the drive's. */
+_must_check_ int own_open(struct own_drive *o, struct drive_options opt, bool *ret_conflict,
+                          struct drive_error *e);
+_must_check_ int own_remember(struct own_drive *o, struct state *s);
+_must_check_ int own_serve(struct own_drive *o, struct drive_error *e);
+void own_close(struct own_drive *o);
+/* Records a drive's failure in the state directory, so that it survives a restart. */
+void own_record_failed(struct own_drive *o, const char *why);
+/* Sets the trouble of a drive that has failed. The caller holds the state's lock. */
+void own_say_failed(struct own_drive *o, const struct state_drive *known);
+void own_say_lost(const struct own_drive *o);
+
+/* keeper.c */
+
+_must_check_ int keeper_start(struct cluster *c);
+/* Waits for the jobs that run. */
+void keeper_stop(struct cluster *c);
+/* Sets the time of a drive's next check. The caller holds the state's lock. */
+void keeper_postpone(struct own_drive *o, uint64_t pause_ms);
+void keeper_command(struct own_drive *o, enum drive_action action, struct drive_job_state *ret);
+
 /* policy.c */
 void cluster_policy_init(struct cluster *c);
+/* Raises the level to `known`, or to what all hosts know. The caller holds the state's lock. */
+void cluster_raise_level(struct cluster *c, struct state *s, unsigned known);
 
 /* Runs the first start of several hosts, and returns when this host's drives are formatted. */
 _must_check_ int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e);

@@ -21,6 +21,8 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   *out = (struct hello){
       .protocol_min = HELLO_PROTOCOL_MIN,
       .protocol_max = HELLO_PROTOCOL_MAX,
+      .level_max = LEVEL_NEWEST,
+      .heard_count = c->map->drive_count,
       .wall_ms = wall_clock_own_ms(),
       .drive_count = c->own_count,
       .canonical = c->canonical,
@@ -30,6 +32,8 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   memcpy(out->map_digest, c->map_digest, SHA256_LEN);
   state_lock(c->dir);
   out->boot = (uint8_t)c->boot;
+  out->level = (uint8_t)c->level;
+  for (unsigned d = 0; d < out->heard_count; d++) out->heard[d] = serials_get(&c->serials, d);
   if (c->boot == BOOT_FORMATTED) {
     out->cluster_id = c->id;
     out->epoch = c->epoch;
@@ -39,11 +43,52 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
     struct own_drive *o = &c->own[i];
     out->drives[i].drive = o->drive;
     if (!o->lanes) continue;
-    out->drives[i].usable = !drive_failed(lanes_drive(o->lanes));
-    out->drives[i].drive_id = o->identity.drive_id;
-    out->drives[i].boot_counter = o->identity.boot_counter;
-    out->drives[i].boot_nonce = o->identity.boot_nonce;
+    const struct drive *d = lanes_drive(o->lanes);
+    out->drives[i].usable = drive_votes(d);
+    out->drives[i].serial = drive_serial_of(d).number;
+    out->drives[i].epoch = drive_epoch(d);
+    out->drives[i].drive_id = drive_identity_of(d)->drive_id;
+    out->drives[i].boot_counter = drive_identity_of(d)->boot_counter;
+    out->drives[i].boot_nonce = drive_identity_of(d)->boot_nonce;
   }
+  state_unlock(c->dir);
+}
+
+/* ---- what other hosts know ---- */
+
+void cluster_raise_level(struct cluster *c, struct state *s, unsigned known) {
+  unsigned all = LEVEL_NEWEST;
+  for (unsigned h = 0; h < c->map->host_count; h++) all = MIN(all, c->level_of[h]);
+  unsigned level = MIN(MAX(all, known), (unsigned)LEVEL_NEWEST);
+  if (level <= c->level) return;
+  log_info("cluster",
+           "every host runs a release of level %u: drives heal, and older releases are refused",
+           level);
+  __atomic_store_n(&c->level, level, __ATOMIC_RELAXED);
+  s->level = level;
+  state_touch(c->dir);
+}
+
+static void policy_heard(struct hello_policy *p, unsigned drive, struct drive_serial serial) {
+  serials_heard(&cluster_of(p)->serials, drive, serial);
+}
+
+/* The caller holds the state's lock. */
+static void take_news(struct cluster *c, struct state *s, const struct hello *remote) {
+  cluster_raise_level(c, s, remote->level);
+  for (const struct hello_drive *d = remote->drives; d < remote->drives + remote->drive_count; d++)
+    serials_heard(&c->serials, d->drive, (struct drive_serial){d->serial, d->boot_nonce});
+  for (struct own_drive *o = c->own; o < c->own + c->own_count && o->drive < remote->heard_count;
+       o++) {
+    serials_heard(&c->serials, o->drive, remote->heard[o->drive]);
+    if (o->lanes && drive_doubt(lanes_drive(o->lanes), remote->heard[o->drive])) own_say_lost(o);
+  }
+}
+
+static void policy_pong(struct hello_policy *p, const struct hello *remote) {
+  struct cluster *c = cluster_of(p);
+  struct state *s = state_lock(c->dir);
+  if (c->boot == BOOT_FORMATTED) take_news(c, s, remote);
   state_unlock(c->dir);
 }
 
@@ -93,6 +138,8 @@ static int check_drive(struct cluster *c, struct state *s, int host, const struc
     return refuse(r, "drive %s comes with id %s, we remember %s: another drive in its place", name,
                   theirs, ours);
   }
+  /* Our HELLO tells its host what we remember, and the drive stops voting before our first request. */
+  if (c->level >= LEVEL_REPAIR) return 0;
   if (d->boot_counter < known->boot_counter)
     return refuse(r,
                   "drive %s came back with boot counter %llu, we remember %llu: a restored "
@@ -141,11 +188,13 @@ static int check_formatted(struct cluster *c, struct state *s, int host, const s
   if (memcmp(remote->table_digest, c->table_digest, SHA256_LEN) != 0)
     return refuse(r, "slot table differs between host %s and host %s at epoch %u", remote->host_id,
                   c->map->hosts[c->map->self].id, c->epoch);
+  cluster_raise_level(c, s, remote->level);
   for (unsigned i = 0; i < remote->drive_count; i++) {
     int err = check_drive(c, s, host, &remote->drives[i], r);
     if (err < 0) return err;
   }
   remember_hello(c, s, remote);
+  take_news(c, s, remote);
   if (host == COORDINATOR_HOST && s->initialising) {
     s->initialising = false; /* the coordinator formats last */
     state_touch(c->dir);
@@ -165,6 +214,12 @@ static bool met_with_drives(const struct cluster *c, struct state *s, int host) 
 
 static int check_locked(struct cluster *c, struct state *s, int host, const struct hello *remote,
                         struct refusal r) {
+  if (c->level > MAX(remote->level_max, (unsigned)LEVEL_FIRST))
+    return refuse(r,
+                  "host %s runs an older release than the cluster has been upgraded to: install "
+                  "the newer one, as `kofn version` names it on another host",
+                  remote->host_id);
+  c->level_of[host] = remote->level_max;
   /* An empty host serves no drive yet, so it may talk to any host with the same membership. */
   if (c->boot == BOOT_EMPTY) return 0;
   if (remote->boot == BOOT_FORMATTED) return check_formatted(c, s, host, remote, r);
@@ -233,11 +288,38 @@ static int control_init(struct cluster *c, const struct id128 *id, struct byte_w
   return err < 0 ? control_refuse(reply, e.text) : control_accept(reply);
 }
 
+struct drive_order drive_order_of(uint16_t drive, enum drive_action action) {
+  struct drive_order order = {{CONTROL_DRIVE, (uint8_t)action}};
+  store_be16(order.bytes + 2, drive);
+  return order;
+}
+
+int drive_job_state_get(struct slice reply, struct drive_job_state *job) {
+  if (reply.len < 2) return ERR_PROTOCOL;
+  job->runs = reply.data[0];
+  job->votes = reply.data[1];
+  return error_words(&job->failure, 0, "%.*s", (int)reply.len - 2, (const char *)reply.data + 2);
+}
+
+static int control_drive(struct cluster *c, struct byte_reader *r, struct byte_writer *reply) {
+  struct drive_job_state job;
+  uint8_t action = get_u8(r);
+  unsigned own = get_u16(r) - (unsigned)c->map->hosts[c->map->self].drive_first;
+  if (r->failed || action >= DRIVE_ACTIONS || own >= c->own_count || !c->keeper.runs)
+    return ERR_PROTOCOL;
+  keeper_command(&c->own[own], action, &job);
+  put_u8(reply, job.runs);
+  put_u8(reply, job.votes);
+  put_bytes(reply, slice_str(job.failure.text));
+  return 0;
+}
+
 static int policy_control(struct hello_policy *p, int host, struct slice request,
                           struct byte_writer *reply) {
   struct cluster *c = cluster_of(p);
   struct byte_reader r = byte_reader_of(request);
   uint8_t op = get_u8(&r);
+  if (op == CONTROL_DRIVE) return control_drive(c, &r, reply);
   struct id128 id = get_id(&r);
   struct slice digest = get_bytes(&r, SHA256_LEN);
   if (r.failed || byte_reader_left(&r) > 0 || op != CONTROL_INIT || id128_is_zero(&id))
@@ -254,6 +336,8 @@ void cluster_policy_init(struct cluster *c) {
       .fill = policy_fill,
       .check = policy_check,
       .control = policy_control,
+      .pong = policy_pong,
+      .heard = policy_heard,
       .secret = slice_of(c->config->cluster.secret, c->config->cluster.secret_len),
       .encrypt = c->config->cluster.encrypt,
   };

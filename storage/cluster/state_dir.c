@@ -115,6 +115,10 @@ static json_t *drive_to_json(const struct state_drive *d) {
   put_id_unless_zero(j, "id", &d->id);
   json_object_set_new(j, "boot_counter", json_integer((json_int_t)d->boot_counter));
   if (d->boot_nonce) json_object_set_new(j, "boot_nonce", json_integer((json_int_t)d->boot_nonce));
+  if (d->failures)
+    json_object_set_new(j, "failures",
+                        json_pack("[I, I, I]", (json_int_t)d->failures, (json_int_t)d->failed_ms[0],
+                                  (json_int_t)d->failed_ms[1]));
   if (d->failed[0]) json_object_set_new(j, "failed", json_text(d->failed));
   return j;
 }
@@ -128,6 +132,7 @@ static char *state_to_json(const struct state *s) {
   put_id_unless_zero(root, "cluster_id", &s->cluster_id);
   put_id_unless_zero(root, "init_id", &s->init_id);
   json_object_set_new(root, "initialising", json_boolean(s->initialising));
+  if (s->level) json_object_set_new(root, "level", json_integer(s->level));
   if (s->canonical) {
     uint8_t digest[SHA256_LEN];
     char hex[2 * SHA256_LEN + 1];
@@ -164,6 +169,10 @@ static bool drive_from_json(const json_t *j, struct state *s) {
   const json_t *nonce = json_object_get(j, "boot_nonce");
   if (nonce && (!json_is_integer(nonce) || json_integer_value(nonce) < 0)) return false;
   d->boot_nonce = nonce ? (uint64_t)json_integer_value(nonce) : 0;
+  const json_t *failures = json_object_get(j, "failures");
+  d->failures = (uint64_t)json_integer_value(json_array_get(failures, 0));
+  for (size_t i = 0; i < ARRAY_LEN(d->failed_ms); i++)
+    d->failed_ms[i] = (uint64_t)json_integer_value(json_array_get(failures, i + 1));
   if (failed) {
     char *text = json_text_get(failed);
     if (!text || !text[0]) {
@@ -187,6 +196,7 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   const json_t *initialising = json_object_get(root, "initialising");
   if (!json_is_boolean(initialising)) return "initialising";
   s->initialising = json_is_true(initialising);
+  s->level = (unsigned)json_integer_value(json_object_get(root, "level"));
   const json_t *canonical = json_object_get(root, "canonical");
   if (canonical && !(s->canonical = json_text_get(canonical))) return "canonical";
   if (!s->canonical && !(id128_is_zero(&s->cluster_id) && id128_is_zero(&s->init_id)))

@@ -20,6 +20,8 @@ struct state_drive {
   uint64_t boot_counter;              /* highest seen */
   uint64_t boot_nonce;                /* of that boot; 0: not known */
   char failed[STATE_WORDS_BYTES_MAX]; /* own drives: why it is out of service; "" otherwise */
+  uint64_t failed_ms[2];              /* when it failed last, and before that */
+  uint64_t failures;                  /* within a day up to the last */
 };
 
 struct state {
@@ -29,6 +31,7 @@ struct state {
   struct id128 init_id;
   /* This host's drives are formatted, but other hosts' may still be empty. */
   bool initialising;
+  unsigned level; /* enum cluster_level, or 0 */
   char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];
   char *canonical; /* membership text; NULL: none */
   unsigned drive_count;

@@ -5,16 +5,17 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/upkeep.h"
 
 /* The state of a key that ACCEPT and PROMISE depend on. */
 struct key_state {
   struct index_key prefix;
   bool known; /* the prefix exists */
   struct version promised, floor;
-  struct version newest;     /* of all rows; zero: none */
-  bool superseded;           /* a chosen row above `ver` */
-  bool stored;               /* a row exists at `ver` */
+  struct version newest; /* of all rows; zero: none */
+  bool superseded;       /* a chosen row above `ver` */
+  bool stored;           /* a row exists at `ver` */
+  bool doubted;          /* that row is no vote of this drive, or the incoming one will be none */
   struct slice stored_bytes; /* that row; valid until the next put */
   bool killed;               /* the version of the incoming row has been killed */
 };
@@ -41,6 +42,7 @@ static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
       ks->superseded = row_supersedes(req, &at, row);
     if (c == 0) {
       ks->stored = true;
+      ks->doubted = !at.chosen && row_is_doubted(txn, &req->bucket, req->key, ver);
       ks->stored_bytes = at.value;
     }
     if (c <= 0) break;
@@ -69,7 +71,7 @@ static int key_state_killed(struct store_txn *txn, const struct peer_request *re
 static int key_state_get(struct store_txn *txn, const struct peer_request *req,
                          const struct version *ver, const struct row *row, struct key_state *ks) {
   *ks = (struct key_state){0};
-  int err = floor_get(txn, req->pool, req->partition, &ks->floor);
+  int err = floor_get(txn, &ks->floor);
   if (err < 0) return err;
   err = keys_find(txn, &req->bucket, req->key, &ks->prefix);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
@@ -91,7 +93,7 @@ int drive_clock_check(struct drive *d, const struct version *ver) {
   return (ver->hlc >> VERSION_HLC_SHIFT) > known_ms + VERSION_FUTURE_MS_MAX ? ERR_CLOCK : 0;
 }
 
-static void note_version(struct drive *d, const struct version *ver) {
+void drive_note_version(struct drive *d, const struct version *ver) {
   if (version_cmp(&d->batch.counters.highest, ver) >= 0) return;
   d->batch.counters.highest = *ver;
   d->batch.counters_changed = true;
@@ -99,8 +101,7 @@ static void note_version(struct drive *d, const struct version *ver) {
 
 /* ---- the chunk ---- */
 
-/* Checks that the request's units are exactly the row's chunk: order, lengths, CRCs and digest. */
-static int inline_check(const struct peer_request *req, const struct row *row) {
+int inline_check(const struct peer_request *req, const struct row *row) {
   struct stripe_geometry g = row_geometry(row);
   struct chunk_digest digest;
   struct id128 got;
@@ -128,6 +129,7 @@ static int inline_store(struct drive *d, const struct peer_request *req, const s
   uint8_t *at;
   int err = store_reserve(d->batch.txn, STORE_INLINE, blob_key_slice(&k), len + data_len, &at);
   if (err < 0) return batch_break(d, err);
+  d->batch.dirty = true;
   *at++ = (uint8_t)req->unit_count;
   for (unsigned i = 0; i < req->unit_count; i++, at += 8) {
     store_be32(at, req->units[i].len);
@@ -147,7 +149,8 @@ static void stage_spend(struct drive *d, const struct id128 *data_id, unsigned s
   if (stage) list_push_back(&d->batch.spent, &stage->batch_link);
 }
 
-static int stage_take(struct drive *d, const struct peer_request *req, const struct row *row) {
+static int stage_take(struct drive *d, const struct peer_request *req, const struct row *row,
+                      bool replaces) {
   struct stage *stage = stage_hold(&d->stages, &row->data_id, req->slot);
   if (!stage) return ERR_NO_CHUNK;
   if (stage->state != STAGE_SEALED || !id128_eq(&stage->info.digest, &row->digests[req->slot])) {
@@ -155,6 +158,8 @@ static int stage_take(struct drive *d, const struct peer_request *req, const str
     return ERR_NO_CHUNK;
   }
   list_push_back(&d->batch.taken, &stage->batch_link);
+  int err = replaces ? chunk_forget(d, &row->data_id, req->slot) : 0;
+  if (err < 0) return err;
   struct blob_key k = blob_key_of(&row->data_id, req->slot);
   uint8_t value[16];
   store_be64(value, stage->name.gen);
@@ -163,26 +168,49 @@ static int stage_take(struct drive *d, const struct peer_request *req, const str
   return batch_put(d, STORE_BLOB, blob_key_slice(&k), slice_of(value, sizeof value));
 }
 
+/* One transaction swaps the records, so a damaged chunk stays until its successor is durable. */
+static int chunk_take(struct drive *d, const struct peer_request *req, const struct row *row,
+                      bool replaces) {
+  if (req->unit_count == 0) return stage_take(d, req, row, replaces);
+  int err = inline_check(req, row);
+  if (err == 0 && !replaces && drive_below_reserve(d)) err = ERR_NO_SPACE;
+  if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
+  return err < 0 ? err : inline_store(d, req, row);
+}
+
+int accept_fresh_chunk(struct drive *d, const struct peer_request *req, const struct row *row) {
+  bool present = chunk_present(d->batch.txn, &row->data_id, req->slot) == 0;
+  return present && MUTANT(OLD_CHUNK_STAYS) ? 0 : chunk_take(d, req, row, present);
+}
+
 /* Ensures that this drive's chunk of the row is durable, or will be when the batch commits. */
 static int accept_chunk(struct drive *d, const struct peer_request *req, const struct row *row) {
+  struct blob_key k = blob_key_of(&row->data_id, req->slot);
+  struct slice v;
   if (!row_has_data(row)) return 0;
   if (req->slot >= profile_n(&row->profile)) return ERR_INVALID;
   int err = chunk_present(d->batch.txn, &row->data_id, req->slot);
-  if (err == 0) {
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  bool present = err == 0;
+  if (!present && drive_index_full(d)) return ERR_NO_SPACE;
+  err = chunk_take(d, req, row, present);
+  if (err != ERR_NO_CHUNK) return err;
+  /* A chunk of the drive's former life does not count before it has been read. */
+  if (present && store_get(d->batch.txn, STORE_ASIDE, blob_key_slice(&k), &v) == ERR_NOT_FOUND) {
     stage_spend(d, &row->data_id, req->slot);
     return 0;
   }
-  if (err != ERR_NOT_FOUND) return err;
-  if (drive_index_full(d)) return ERR_NO_SPACE;
-  if (req->unit_count > 0) {
-    err = inline_check(req, row);
-    if (err < 0) return err;
-    return drive_below_reserve(d) ? ERR_NO_SPACE : inline_store(d, req, row);
-  }
   struct stripe_geometry g = row_geometry(row);
-  err = stage_take(d, req, row);
-  if (err == ERR_NO_CHUNK && stripe_chunk_len(&g, req->slot) == 0) return 0;
-  return err;
+  return stripe_chunk_len(&g, req->slot) == 0 ? 0 : err;
+}
+
+/* Empty objects must not use up the room that deletes need. A row that is proposed again adds
+ * nothing, and deleting a bucket or a locked version writes registers in the system pool. */
+static bool accept_lacks_room(struct drive *d, const struct peer_request *req,
+                              const struct row *row) {
+  struct version named = version_of_id(&row->op_id);
+  if (row->kind != ROW_PUT || row_has_data(row) || req->pool == MAP_POOL_SYSTEM) return false;
+  return version_cmp(&named, &row->ver) == 0 && (drive_index_full(d) || drive_below_reserve(d));
 }
 
 /* ---- ACCEPT ---- */
@@ -203,12 +231,14 @@ static int accept_refusal(struct drive *d, const struct peer_request *req, const
                (MUTANT(ROLL_FORWARD_BLIND) && (req->flags & MUTANT_FLAG_BLIND));
   if (req->flags & PEER_BELOW) blind = true; /* accept_below has checked the promise */
   if (version_cmp(&row->ver, &ks->promised) < 0 && !blind) return ERR_PROMISED;
-  if (version_cmp(&row->ver, &ks->floor) <= 0) return ERR_FLOOR;
+  bool floored = !(req->flags & PEER_BELOW) || MUTANT(BELOW_BY_ROW);
+  if (floored && version_cmp(&row->ver, &ks->floor) <= 0) return ERR_FLOOR;
   if (row->kind == ROW_PUT || row->marker) {
     int err = bucket_check(d->batch.txn, &req->bucket);
     if (err < 0) return err;
   }
   int err = parts_check(d->batch.txn, &req->bucket, req->key);
+  if (err == 0) err = upload_fence(d->batch.txn, req, &ks->floor);
   return err < 0 ? err : drive_clock_check(d, &row->ver);
 }
 
@@ -216,7 +246,7 @@ static int accept_refusal(struct drive *d, const struct peer_request *req, const
  * that it names. */
 static int accept_needless(struct drive *d, const struct peer_request *req, const struct row *row,
                            const struct key_state *ks) {
-  struct key_record rec = {0, req->pool, req->partition, req->bucket, req->key};
+  struct key_record rec = key_record_of(req);
   if (!row_has_data(row)) return 0;
   stage_spend(d, &row->data_id, req->slot);
   if (!row->manifest_len) return 0;
@@ -229,16 +259,16 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   struct index_key row_key;
   uint8_t buf[KEY_RECORD_BYTES_MAX];
   struct key_record rec = {d->wall_ms(), req->pool, req->partition, req->bucket, req->key};
-  if (!ks->known) {
-    int err = keys_make(txn, &req->bucket, req->key, &ks->prefix);
-    if (err < 0) return batch_break(d, err);
-  }
+  if (ks->doubted) rec.number = UNDECIDED_DOUBTED;
+  int err = ks->known ? 0 : keys_make(txn, &req->bucket, req->key, &ks->prefix);
+  if (err == 0 && !version_is_zero(&ks->newest)) err = purge_exhume(d, &ks->prefix);
+  if (err < 0) return batch_break(d, err);
   keys_row(&ks->prefix, &row->ver, &row_key);
-  int err = batch_put(d, STORE_ROWS, index_key_slice(&row_key), req->row);
+  err = batch_put(d, STORE_ROWS, index_key_slice(&row_key), req->row);
   if (err < 0) return err;
-  d->batch.counters.rows++;
+  if (!ks->stored) d->batch.counters.rows++;
   d->batch.counters_changed = true;
-  note_version(d, &row->ver);
+  drive_note_version(d, &row->ver);
   uint32_t missing = 0;
   if (MUTANT(FLAG_WITHOUT_COUNT)) return drive_choose(d, &ks->prefix, &rec, &row->ver, 0);
   if (MUTANT(DROP_ACCEPTED)) {
@@ -277,18 +307,42 @@ static int kill_rows(struct drive *d, const struct key_record *rec, const struct
   return 0;
 }
 
+static int mark_store(struct drive *d, const struct peer_request *req, const struct row *row,
+                      struct key_state *ks) {
+  struct key_record rec = key_record_of(req);
+  int err = ks->known ? purge_exhume(d, &ks->prefix) : 0;
+  if (err == 0 && ks->known && !MUTANT(KILL_LEAVES_ROWS))
+    err = kill_rows(d, &rec, row, &ks->prefix);
+  ks->stored = ks->doubted = false;
+  return err < 0 ? err : accept_store(d, req, row, ks);
+}
+
 /* Accepts a kill mark regardless of promises. A mark only removes data, and every gateway that sees
  * it passes it on (docs/protocol.md 6). */
 static int accept_mark(struct drive *d, const struct peer_request *req, const struct row *row,
                        struct key_state *ks) {
-  struct key_record rec = {0, req->pool, req->partition, req->bucket, req->key};
   if (ks->killed) return 0;
   int err = parts_check(d->batch.txn, &req->bucket, req->key);
   if (err == ERR_UPLOAD_OVER) return 0; /* the upload's parts cannot return */
   if (err == 0) err = drive_clock_check(d, &row->ver);
-  if (err == 0 && ks->known && !MUTANT(KILL_LEAVES_ROWS))
-    err = kill_rows(d, &rec, row, &ks->prefix);
-  return err < 0 ? err : accept_store(d, req, row, ks);
+  return err < 0 ? err : mark_store(d, req, row, ks);
+}
+
+int accept_check_killed(struct drive *d, const struct peer_request *req, const struct row *row) {
+  struct key_state ks;
+  int err = key_state_get(d->batch.txn, req, &row->ver, row, &ks);
+  return err == 0 && ks.killed ? ERR_CONFLICT : err;
+}
+
+int accept_repaired(struct drive *d, const struct peer_request *req, const struct row *row,
+                    bool doubted, struct index_key *ret_prefix) {
+  struct key_state ks;
+  int err = key_state_get(d->batch.txn, req, &row->ver, NULL, &ks);
+  if (err < 0) return err;
+  ks.doubted = doubted;
+  err = row->kind == ROW_KILLED ? mark_store(d, req, row, &ks) : accept_store(d, req, row, &ks);
+  *ret_prefix = ks.prefix;
+  return err;
 }
 
 /* A row below a chosen row cannot change the key's value, so the drive may accept it below the
@@ -301,6 +355,7 @@ static int accept_below(struct drive *d, const struct peer_request *req, struct 
   struct version promised = version_of_id(&id);
   int c = version_cmp(&ks->promised, &promised);
   if (c > 0) return ERR_PROMISED;
+  if (version_cmp(&promised, &ks->floor) <= 0) return ERR_FLOOR;
   if (c == 0) return 0;
   int err = drive_clock_check(d, &promised);
   if (err == 0 && !ks->known) {
@@ -309,7 +364,7 @@ static int accept_below(struct drive *d, const struct peer_request *req, struct 
     ks->known = true;
   }
   if (err < 0) return err;
-  note_version(d, &promised);
+  drive_note_version(d, &promised);
   return batch_put(d, STORE_PROMISED, index_key_slice(&ks->prefix),
                    slice_of(id.bytes, sizeof id.bytes));
 }
@@ -320,8 +375,9 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
   if (!keys_valid(req->key)) return ERR_INVALID;
   int err = row_decode(req->row, &req->bucket, req->key, &row);
   if (err < 0) return err;
-  err = key_state_get(d->batch.txn, req, &row.ver, &row, &ks);
-  if (err < 0) return err;
+  err = bucket_check_exists(d->batch.txn, &req->bucket);
+  if (err == 0) err = key_state_get(d->batch.txn, req, &row.ver, &row, &ks);
+  if (err != 0) return err;
   if (row.kind == ROW_KILLED) return accept_mark(d, req, &row, &ks);
   if (ks.killed && !MUTANT(KILLED_COMES_BACK)) {
     reply->flags |= PEER_SUPERSEDED | PEER_KILLED;
@@ -330,11 +386,11 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
   if (req->flags & PEER_BELOW) {
     if (ks.stored) err = accept_same(req, &row, &ks); /* the next put invalidates stored_bytes */
     if (err == 0) err = accept_below(d, req, &ks);
-    if (err == ERR_PROMISED) reply->ver = key_state_highest(&ks);
+    if (err == ERR_PROMISED || err == ERR_FLOOR) reply->ver = key_state_highest(&ks);
     if (err < 0) return err;
-    if (ks.stored) return accept_chunk(d, req, &row);
+    if (ks.stored && !ks.doubted) return accept_chunk(d, req, &row);
   }
-  if (ks.stored) {
+  if (ks.stored && !ks.doubted) {
     /* The drive has already acknowledged this row, so it may do so again despite later promises.
      * The request may restore a chunk that has been lost since. */
     err = accept_same(req, &row, &ks);
@@ -348,7 +404,9 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
     reply->flags |= PEER_SUPERSEDED;
     return accept_needless(d, req, &row, &ks);
   }
+  ks.doubted = false;
   err = parts_check_object(d->batch.txn, req, &row);
+  if (err == 0 && accept_lacks_room(d, req, &row)) err = ERR_NO_SPACE;
   if (err < 0) return err;
   err = accept_chunk(d, req, &row);
   return err < 0 ? err : accept_store(d, req, &row, &ks);
@@ -385,7 +443,7 @@ static int promise(struct drive *d, const struct peer_request *req, struct peer_
     err = keys_make(txn, &req->bucket, req->key, &ks.prefix);
     if (err < 0) return batch_break(d, err);
   }
-  note_version(d, &req->ver);
+  drive_note_version(d, &req->ver);
   if (MUTANT(PROMISE_FORGOTTEN)) return 0;
   store_be64(value, req->ver.hlc);
   store_be64(value + 8, req->ver.nonce);

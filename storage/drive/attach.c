@@ -1,20 +1,31 @@
 /* attach.c: opens a drive on a formatted store and loads its identity and counters.
  *
  * Before the drive serves any request, it increments its boot counter durably and removes the chunk
- * files that no blob record names. No acknowledged write depends on those files. */
+ * files that no blob record names. No acknowledged write depends on those files, unless the drive has
+ * lost transactions or its index. Such a drive gives each file a record instead. */
 #include <errno.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "config/base/err.h"
-#include "storage/drive/internal.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
 
+/* An index has the second format from the moment at which it may bury tombstones. */
 #define SYS_IDENTITY_FORMAT 1
+#define SYS_IDENTITY_FORMAT_REPAIR 2
 
 static uint64_t wall_ms_system(void) {
   struct timespec now;
   clock_gettime(CLOCK_REALTIME, &now);
+  return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+static uint64_t now_ms_system(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
   return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
@@ -41,7 +52,9 @@ static bool identity_text(struct byte_reader *r, char *out, size_t cap) {
 
 static int identity_decode(struct slice value, struct drive_identity *id) {
   struct byte_reader r = byte_reader_of(value);
-  if (get_u8(&r) != SYS_IDENTITY_FORMAT) return ERR_CORRUPT;
+  uint8_t format = get_u8(&r);
+  if (format > SYS_IDENTITY_FORMAT_REPAIR) return ERR_REFUSED;
+  if (format == 0) return ERR_CORRUPT;
   id->drive_id = get_id(&r);
   id->cluster_id = get_id(&r);
   if (!identity_text(&r, id->cluster_name, sizeof id->cluster_name) ||
@@ -54,6 +67,15 @@ static int identity_decode(struct slice value, struct drive_identity *id) {
   memcpy(id->map_digest, map.data, SHA256_LEN);
   memcpy(id->table_digest, table.data, SHA256_LEN);
   return 0;
+}
+
+int drive_format_raise(struct drive *d) {
+  struct byte_writer w = {.max = 8192};
+  struct slice id = identity_encode(&d->identity, &w);
+  if (!w.failed) w.data[0] = SYS_IDENTITY_FORMAT_REPAIR;
+  int err = w.failed ? -ENOMEM : batch_put(d, STORE_SYS, slice_str(SYS_IDENTITY), id);
+  byte_writer_free(&w);
+  return err;
 }
 
 static int sys_put_u64(struct store_txn *txn, const char *name, uint64_t v) {
@@ -77,6 +99,7 @@ int drive_format_sys(struct store *store, const struct drive_identity *identity,
   if (err == 0) err = store_put(txn, STORE_SYS, slice_str(SYS_TABLE), table);
   if (err == 0) err = sys_put_u64(txn, SYS_BOOT, 0);
   if (err == 0) err = sys_put_u64(txn, SYS_CLEAN, 1);
+  if (err == 0 && identity->newcomer) err = life_format_lost(txn);
   byte_writer_free(&w);
   if (err == 0) return store_commit(txn);
   store_abort(txn);
@@ -103,6 +126,7 @@ static int sys_load(struct drive *d, struct store_txn *txn) {
   size_t canonical_len;
   int err = store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &v);
   if (err == 0) err = identity_decode(v, &d->identity);
+  if (err == 0) err = life_load(d, txn);
   if (err == 0) err = sys_copy(txn, SYS_CANONICAL, &canonical, &canonical_len);
   if (err < 0) return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
   d->canonical = (char *)canonical;
@@ -126,6 +150,24 @@ struct sweep {
   int err;
 };
 
+/* Gives a file a record, unless the one that has it can be opened. */
+static bool sweep_adopts(struct sweep *s, const struct chunk_name *name, const struct blob *other) {
+  struct blob_key k = blob_key_of(&name->data_id, name->index);
+  struct chunk_name rival = {name->data_id, other ? other->gen : 0, name->index};
+  struct store_file *file;
+  struct chunk_info info;
+  uint8_t value[16] = {0};
+  if (other && chunk_file_open(s->d->store, &rival, &file, &info) == 0) {
+    store_file_close(file);
+    free(info.crcs);
+    return false;
+  }
+  if (other) (void)s->d->store->ops->file_unlink(s->d->store, &rival);
+  store_be64(value, name->gen);
+  s->err = store_put(s->txn, STORE_BLOB, blob_key_slice(&k), slice_of(value, sizeof value));
+  return true;
+}
+
 /* A file that no blob record names was never acknowledged, or is trash whose record is already
  * deleted. */
 static void sweep_file(void *arg, const struct chunk_name *name) {
@@ -138,12 +180,16 @@ static void sweep_file(void *arg, const struct chunk_name *name) {
     s->err = err;
     return;
   }
+  bool lost = s->d->batch.life.standing == STANDING_LOST && !MUTANT(SWEEP_EMPTY_INDEX);
+  if (lost && sweep_adopts(s, name, err == 0 ? &blob : NULL)) return;
   s->err = s->d->store->ops->file_unlink(s->d->store, name);
+  if (s->err == -ENOENT) s->err = 0;
   atomic_fetch_add_explicit(&s->d->stats.orphans_swept, 1, memory_order_relaxed);
 }
 
 struct attach_call {
   struct drive *d;
+  bool trusted, checked;
   int err;
 };
 
@@ -164,27 +210,49 @@ static void attach_run(void *arg) {
   struct store_txn *txn;
   c->err = store_begin(d->store, true, &txn);
   if (c->err < 0) return;
+  d->batch.txn = txn;
+  d->batch.life = d->life;
+  life_note_loss(d);
   struct sweep sweep = {d, txn, 0};
   c->err = d->store->ops->file_list(d->store, sweep_file, &sweep);
   if (c->err == 0) c->err = sweep.err;
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_BOOT, d->identity.boot_counter);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_CLEAN, 0);
+  if (c->err == 0) c->err = heal_recount(d, txn);
+  if (c->err == 0 && c->trusted && d->batch.life.standing == STANDING_LOST && d->counters.rows)
+    d->batch.life.standing = STANDING_VOTES;
+  if (c->err == 0 && c->checked)
+    c->err = scrub_start(d, SCRUB_RUNS | SCRUB_CHUNKS | SCRUB_HURRIES | SCRUB_OWED);
+  if (c->err == 0) c->err = life_store(d);
   if (c->err < 0) {
-    store_abort(txn);
+    store_abort(TAKE(d->batch.txn));
     return;
   }
-  d->batch.txn = txn;
   d->batch.counters = d->counters;
   batch_note_counts(d);
   c->err = store_commit(TAKE(d->batch.txn));
   if (c->err < 0 && c->err != ERR_NO_SPACE && c->err != -ENOMEM)
     c->err = drive_fail(d, "committing to the index", c->err);
+  if (c->err == 0) life_publish(d);
+}
+
+void drive_let_go(struct drive *d, const char *why) {
+  if (!d->store) return;
+  pthread_mutex_lock(&d->failure_mutex);
+  if (!atomic_load(&d->failed)) snprintf(d->failure, sizeof d->failure, "%s", why);
+  atomic_store(&d->failed, true);
+  pthread_mutex_unlock(&d->failure_mutex);
+  while (atomic_load(&d->visitors) > 0) sched_yield();
+  stage_table_close(&d->stages, d->store);
+  chunk_cache_close(&d->cache);
+  heal_tallies_free(d);
+  d->store->ops->close(d->store);
+  d->store = NULL;
 }
 
 static void drive_free(struct drive *d) {
-  stage_table_close(&d->stages, d->store);
-  chunk_cache_close(&d->cache);
-  d->store->ops->close(d->store);
+  drive_let_go(d, "");
+  pthread_mutex_destroy(&d->heal.mutex);
   pthread_mutex_destroy(&d->failure_mutex);
   free(d->canonical);
   free(d->table);
@@ -204,14 +272,24 @@ int drive_attach(const struct drive_options *opt, struct store *store, struct dr
   d->inline_max_bytes = opt->inline_max_bytes;
   d->trash_delay_ms = opt->trash_delay_ms;
   d->wall_ms = opt->wall_ms ? opt->wall_ms : wall_ms_system;
+  d->now_ms = opt->now_ms ? opt->now_ms : now_ms_system;
+  d->started_ms = d->now_ms();
+  d->purge_after_ms = opt->purge_after_ms;
+  d->committed = opt->committed;
+  d->committed_arg = opt->committed_arg;
+  d->bandwidth = BANDWIDTH_UNSET;
+  d->buckets_deleted = true;
+  d->batch.unlinks.max = PEER_BODY_BYTES_MAX;
+  pthread_mutex_init(&d->heal.mutex, NULL);
   pthread_mutex_init(&d->failure_mutex, NULL);
   stage_table_init(&d->stages);
   chunk_cache_init(&d->cache);
   list_init(&d->batch.taken);
   list_init(&d->batch.spent);
-  struct attach_call call = {.d = d};
+  struct attach_call call = {.d = d, .trusted = opt->trusted, .checked = opt->checked};
   int err = drive_guarded(d, attach_load, &call);
   if (err == 0) err = call.err;
+  if (err == 0) (void)drive_doubt(d, (struct drive_serial){.number = opt->serial_known});
   if (err == 0 && opt->check) {
     err = opt->check(opt->check_arg, d);
     if (err < 0) {
@@ -274,7 +352,8 @@ struct slice drive_table(const struct drive *d) {
 
 void drive_stats_get(struct drive *d, struct drive_stats *ret) {
   struct store_space space = {0};
-  bool known = d->store->ops->space(d->store, &space) == 0;
+  atomic_fetch_add(&d->visitors, 1);
+  bool known = !drive_failed(d) && d->store->ops->space(d->store, &space) == 0;
   *ret = (struct drive_stats){
       .rows = atomic_load_explicit(&d->stats.rows, memory_order_relaxed),
       .undecided = atomic_load_explicit(&d->stats.undecided, memory_order_relaxed),
@@ -287,9 +366,17 @@ void drive_stats_get(struct drive *d, struct drive_stats *ret) {
       .bytes_read = atomic_load_explicit(&d->stats.bytes_read, memory_order_relaxed),
       .orphans_swept = atomic_load_explicit(&d->stats.orphans_swept, memory_order_relaxed),
       .trash_waiting = atomic_load_explicit(&d->stats.trash_waiting, memory_order_relaxed),
-      .stages_open = stage_count(&d->stages),
+      .stages_open = known ? stage_count(&d->stages) : 0,
+      .healed = atomic_load_explicit(&d->stats.healed, memory_order_relaxed),
+      .healed_bytes = atomic_load_explicit(&d->stats.healed_bytes, memory_order_relaxed),
+      .purged = atomic_load_explicit(&d->stats.purged, memory_order_relaxed),
+      .purge_entries = atomic_load_explicit(&d->stats.purge_entries, memory_order_relaxed),
+      .index_used_bytes = space.index_total_bytes - space.index_free_bytes,
+      .index_limit_bytes = space.index_total_bytes,
+      .index_full = known && drive_index_full(d),
       .free_bytes = space.free_bytes,
       .total_bytes = space.total_bytes,
-      .full = !known || space.free_bytes < drive_reserve(d, space.total_bytes),
+      .full = known && space.free_bytes < drive_reserve(d, space.total_bytes),
   };
+  atomic_fetch_sub(&d->visitors, 1);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
+#include "codec/sum/digest.h"
 #include "config/base/err.h"
 
 static const uint8_t header_magic[8] = "kofnchnk";
@@ -21,6 +22,16 @@ uint32_t chunk_unit_len(const struct chunk_info *info, uint64_t unit) {
   assert(unit < info->unit_count);
   uint64_t before = unit * info->profile.unit_bytes;
   return (uint32_t)MIN(info->len - before, (uint64_t)info->profile.unit_bytes);
+}
+
+int chunk_info_digest(const struct chunk_info *info, struct id128 *ret_digest) {
+  struct chunk_digest digest;
+  int err = chunk_digest_begin(&digest, &info->data_id, info->index);
+  if (err < 0) return err;
+  for (uint64_t i = 0; i < info->unit_count; i++)
+    chunk_digest_unit(&digest, info->crcs[i], chunk_unit_len(info, i));
+  chunk_digest_end(&digest, ret_digest);
+  return 0;
 }
 
 void chunk_header_encode(const struct chunk_info *info, uint8_t out[CHUNK_HEADER_BYTES]) {

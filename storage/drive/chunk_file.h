@@ -12,14 +12,15 @@
 
 #include "config/base/bytes.h"
 #include "config/cluster_map.h"
-#include "storage/drive/store.h"
+#include "storage/drive/store/store.h"
 #include "storage/protocol/row.h"
 
 #define CHUNK_HEADER_BYTES 4096
 #define CHUNK_FORMAT 1
 /* The smallest configurable stripe unit bounds the number of units, and so the trailer's size. */
 #define CHUNK_UNIT_BYTES_MIN 4096
-#define CHUNK_UNITS_MAX (OBJECT_BYTES_MAX / CHUNK_UNIT_BYTES_MIN)
+#define CHUNK_UNITS_MAX \
+  (OBJECT_BYTES_MAX / CHUNK_UNIT_BYTES_MIN * 129 / 128) /* with the tags of a sealed object */
 #define CHUNK_TRAILER_BYTES_MAX (CHUNK_UNITS_MAX * 4 + 4096)
 
 /* Everything about a chunk but its bytes. */
@@ -38,6 +39,8 @@ static inline uint64_t chunk_unit_offset(uint64_t unit, uint32_t unit_bytes) {
 }
 /* Returns the length of a unit. Only the last one may be short. */
 uint32_t chunk_unit_len(const struct chunk_info *info, uint64_t unit);
+/* Computes the digest that a row holds for this chunk, from the table of CRCs. */
+_must_check_ int chunk_info_digest(const struct chunk_info *info, struct id128 *ret_digest);
 
 void chunk_header_encode(const struct chunk_info *info, uint8_t out[CHUNK_HEADER_BYTES]);
 /* Fills data_id, index and profile, or returns ERR_CORRUPT. */

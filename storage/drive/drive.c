@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/upkeep.h"
 
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
 #define RESERVE_PART 100      /* the default reserve: 1 % of the file system, */
@@ -71,10 +71,48 @@ bool drive_below_reserve(struct drive *d) {
   return space.free_bytes < drive_reserve(d, space.total_bytes);
 }
 
-bool drive_index_full(struct drive *d) {
+static bool index_has_less(struct drive *d, unsigned part) {
   struct store_space space;
   if (d->store->ops->space(d->store, &space) < 0) return true;
-  return space.index_free_bytes < space.index_total_bytes / INDEX_RESERVE_PART;
+  return space.index_free_bytes < space.index_total_bytes / part;
+}
+
+bool drive_index_full(struct drive *d) {
+  return index_has_less(d, INDEX_RESERVE_PART);
+}
+
+bool drive_index_full_for_heal(struct drive *d) {
+  return index_has_less(d, 2 * INDEX_RESERVE_PART);
+}
+
+void drive_note_load(struct drive *d, const struct peer_request *req) {
+  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->mode != PEER_BACKGROUND)
+    atomic_fetch_add_explicit(&d->stats.client_ops, 1, memory_order_relaxed);
+}
+
+/* Returns true for an answer that the rules give. Any other error comes from the store. */
+static bool is_refusal(int err) {
+  switch (err) {
+    case ERR_INVALID:
+    case ERR_CORRUPT:
+    case ERR_PROMISED:
+    case ERR_FLOOR:
+    case ERR_CLOCK:
+    case ERR_STALE_EPOCH:
+    case ERR_BUCKET_DELETING:
+    case ERR_UPLOAD_OVER:
+    case ERR_VER_REUSED:
+    case ERR_NO_CHUNK:
+    case ERR_NO_SPACE:
+    case ERR_TOO_LARGE:
+    case ERR_CONFLICT:
+    case ERR_NO_VOTE:
+    case ERR_TICKET:
+    case ERR_NO_REGISTER:
+      return true;
+    default:
+      return false;
+  }
 }
 
 /* ---- reads ---- */
@@ -85,54 +123,56 @@ struct read_call {
   struct peer_reply *reply;
 };
 
-static void read_in_txn(struct drive *d, struct peer_request *req, struct peer_reply *reply) {
-  struct store_txn *txn;
-  int err = store_begin(d->store, false, &txn);
-  if (err < 0) {
-    reply->err = drive_store_err(d, "reading the index", err);
-    return;
+static int read_verb(struct drive *d, struct store_txn *txn, struct peer_request *req,
+                     struct peer_reply *reply) {
+  switch (req->verb) {
+    case PEER_READ:
+      return keys_valid(req->key) ? rows_reply(txn, req, reply) : ERR_INVALID;
+    case PEER_LIST:
+      drive_list(d, txn, req, reply);
+      return reply->err;
+    case PEER_HEAL_LIST:
+    case PEER_UNDECIDED:
+      drive_keys_page(d, txn, req, reply);
+      return reply->err;
+    case PEER_LOOK:
+      return drive_look(d, txn, req, reply);
+    case PEER_VERIFY:
+      return drive_verify(d, txn, req, reply);
+    case PEER_WORK:
+      return drive_work(d, txn, req, reply);
+    case PEER_STATE:
+      return drive_state(d, txn, reply);
+    default:
+      return ERR_INVALID;
   }
-  if (req->verb == PEER_LIST)
-    drive_list(d, txn, req, reply);
-  else if (req->verb == PEER_READ)
-    reply->err = keys_valid(req->key) ? rows_reply(txn, req, reply) : ERR_INVALID;
-  else
-    drive_keys_page(d, txn, req, reply);
-  store_abort(txn);
-  if (reply->err < 0 && reply->err != ERR_INVALID)
-    reply->err = drive_store_err(d, "reading the index", reply->err);
 }
 
 static void read_run(void *arg) {
   struct read_call *c = arg;
-  bool of_epoch = c->req->verb == PEER_READ || c->req->verb == PEER_LIST;
-  if (of_epoch && c->req->epoch != c->d->identity.epoch) {
-    c->reply->err = ERR_STALE_EPOCH;
+  struct store_txn *txn = NULL;
+  if (c->req->verb == PEER_FETCH) {
+    drive_fetch(c->d, c->req, c->reply);
     return;
   }
-  switch (c->req->verb) {
-    case PEER_FETCH:
-      drive_fetch(c->d, c->req, c->reply);
-      return;
-    case PEER_READ:
-    case PEER_LIST:
-    case PEER_HEAL_LIST:
-    case PEER_UNDECIDED:
-      read_in_txn(c->d, c->req, c->reply);
-      return;
-    default:
-      c->reply->err = ERR_INVALID;
-  }
+  /* The drive must admit the request both before and after the moment of its snapshot. */
+  struct drive_life life = life_published(c->d);
+  int err = life_admits(&life, c->d, c->req, c->reply);
+  if (err == 0) err = store_begin(c->d->store, false, &txn);
+  life = life_published(c->d);
+  if (err == 0) err = life_admits(&life, c->d, c->req, c->reply);
+  if (err == 0) err = read_verb(c->d, txn, c->req, c->reply);
+  store_abort(txn);
+  c->reply->err = is_refusal(err) ? err : drive_store_err(c->d, "reading the index", err);
 }
 
 void drive_read(struct drive *d, struct peer_request *req, struct peer_reply *reply) {
-  *reply = (struct peer_reply){0};
-  if (drive_failed(d)) {
-    reply->err = ERR_DRIVE_FAILED;
-    return;
-  }
   struct read_call call = {d, req, reply};
-  int err = drive_guarded(d, read_run, &call);
+  *reply = (struct peer_reply){0};
+  drive_note_load(d, req);
+  atomic_fetch_add(&d->visitors, 1);
+  int err = drive_failed(d) ? ERR_DRIVE_FAILED : drive_guarded(d, read_run, &call);
+  atomic_fetch_sub(&d->visitors, 1);
   if (err < 0) reply->err = err;
 }
 
@@ -144,12 +184,15 @@ int batch_break(struct drive *d, int err) {
 }
 
 int batch_put(struct drive *d, enum store_table table, struct slice key, struct slice value) {
+  d->batch.dirty = true;
   int err = store_put(d->batch.txn, table, key, value);
   return err < 0 ? batch_break(d, err) : 0;
 }
 
 int batch_del(struct drive *d, enum store_table table, struct slice key) {
-  int err = store_forget(d->batch.txn, table, key);
+  int err = store_del(d->batch.txn, table, key);
+  if (err == ERR_NOT_FOUND) return 0;
+  d->batch.dirty = true;
   return err < 0 ? batch_break(d, err) : 0;
 }
 
@@ -165,6 +208,11 @@ static void batch_begin_run(void *arg) {
   b->counters_changed = false;
   b->dirs = 0;
   b->ops = 0;
+  b->life = d->life;
+  b->dirty = b->tallied = false;
+  b->heal_added = 0;
+  life_note_loss(d);
+  if (d->heal.miscounted) (void)batch_break(d, heal_recount(d, b->txn));
   if (!d->drops_waiting) return;
   int done = drive_drop_superseded(d, DRIVE_DROPS_PER_BATCH);
   if (done < 0)
@@ -206,6 +254,24 @@ static void apply_run(void *arg) {
     case PEER_BUCKET:
       drive_bucket(c->d, c->req, c->reply);
       return;
+    case PEER_REPAIR:
+      c->reply->err = drive_repair(c->d, c->req, c->reply);
+      return;
+    case PEER_HEALED:
+      c->reply->err = drive_healed(c->d, c->req);
+      return;
+    case PEER_SURVEY:
+      c->reply->err = drive_survey(c->d, c->req, c->reply);
+      return;
+    case PEER_PURGE:
+      c->reply->err = drive_purge(c->d, c->req);
+      return;
+    case PEER_INSTALL:
+      c->reply->err = drive_install(c->d, c->req, c->reply);
+      return;
+    case PEER_TEND:
+      c->reply->err = drive_tend(c->d, c->req, c->reply);
+      return;
     default:
       c->reply->err = ERR_INVALID;
   }
@@ -214,23 +280,7 @@ static void apply_run(void *arg) {
 /* An error that is not a protocol refusal comes from the index. It breaks the batch, which must not
  * be committed half done. */
 static int apply_err(struct drive *d, int err) {
-  switch (err) {
-    case 0:
-    case ERR_INVALID:
-    case ERR_CORRUPT:
-    case ERR_PROMISED:
-    case ERR_FLOOR:
-    case ERR_CLOCK:
-    case ERR_BUCKET_DELETING:
-    case ERR_UPLOAD_OVER:
-    case ERR_VER_REUSED:
-    case ERR_NO_CHUNK:
-    case ERR_NO_SPACE:
-    case ERR_TOO_LARGE:
-      return err;
-    default:
-      return batch_break(d, err);
-  }
+  return err == 0 || is_refusal(err) ? err : batch_break(d, err);
 }
 
 void drive_batch_apply(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
@@ -240,10 +290,9 @@ void drive_batch_apply(struct drive *d, const struct peer_request *req, struct p
     return;
   }
   assert(d->batch.txn);
-  if (req->epoch != d->identity.epoch && req->verb != PEER_BUCKET) {
-    reply->err = ERR_STALE_EPOCH;
-    return;
-  }
+  drive_note_load(d, req);
+  reply->err = life_admits(&d->batch.life, d, req, reply);
+  if (reply->err < 0) return;
   if (d->batch.err < 0) {
     reply->err = d->batch.err;
     return;
@@ -272,6 +321,8 @@ void batch_note_counts(struct drive *d) {
   atomic_store_explicit(&d->stats.heal_entries, store_count(txn, STORE_HEAL), memory_order_relaxed);
   atomic_store_explicit(&d->stats.trash_waiting, store_count(txn, STORE_TRASH),
                         memory_order_relaxed);
+  atomic_store_explicit(&d->stats.purge_entries, store_count(txn, STORE_PURGE),
+                        memory_order_relaxed);
   if (store_count(txn, STORE_DROP) > 0) d->drops_waiting = true;
 }
 
@@ -280,6 +331,7 @@ static void batch_commit_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
   if (b->err == 0) (void)batch_put_counters(d);
+  if (b->err == 0 && b->dirty) (void)batch_break(d, life_store(d));
   if (b->err < 0) {
     store_abort(TAKE(b->txn));
     return;
@@ -308,6 +360,15 @@ enum batch_end { BATCH_COMMITTED, BATCH_ABORTED, BATCH_FAILED };
 
 static void batch_let_go(struct drive *d, enum batch_end end) {
   struct drive_batch *b = &d->batch;
+  for (size_t at = 0; end == BATCH_COMMITTED && at < b->unlinks.len;
+       at += sizeof(struct chunk_name)) {
+    struct chunk_name name;
+    memcpy(&name, b->unlinks.data + at, sizeof name);
+    (void)d->store->ops->file_unlink(d->store, &name); /* on failure, the next open sweeps it */
+    chunk_cache_forget(&d->cache, &name.data_id, name.index);
+  }
+  byte_writer_free(&b->unlinks);
+  b->unlinks = (struct byte_writer){.max = PEER_BODY_BYTES_MAX};
   for (struct list *it; (it = list_pop_front(&b->taken));) {
     struct stage *stage = container_of(it, struct stage, batch_link);
     if (end == BATCH_ABORTED)
@@ -341,9 +402,12 @@ int drive_batch_commit(struct drive *d) {
   batch_let_go(d, b->err == 0 ? BATCH_COMMITTED : BATCH_ABORTED);
   if (b->err < 0) {
     d->drops_waiting = true; /* the abort has undone the batch's drops */
+    if (b->tallied) d->heal.miscounted = true;
     return drive_store_err(d, "writing to the index", b->err);
   }
   if (b->counters_changed) d->counters = b->counters;
+  if (b->dirty) life_publish(d);
+  atomic_fetch_add(&d->stats.heal_added, b->heal_added);
   atomic_fetch_add_explicit(&d->stats.batches, 1, memory_order_relaxed);
   atomic_fetch_add_explicit(&d->stats.batch_ops, b->ops, memory_order_relaxed);
   return 0;

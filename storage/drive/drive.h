@@ -16,6 +16,7 @@
 #define KOFN_STORAGE_DRIVE_DRIVE_H
 
 #include "codec/sum/digest.h"
+#include "storage/protocol/mend.h"
 #include "storage/protocol/peer.h"
 
 #define DRIVE_BATCH_OPS_MAX 256
@@ -36,6 +37,7 @@ struct drive_identity {
   uint8_t map_digest[SHA256_LEN];
   uint8_t table_digest[SHA256_LEN];
   uint64_t boot_counter;
+  bool newcomer; /* for drive_format: the cluster has run without it, so it has no vote yet */
   /* The nonce is random for each boot and is not stored. It exposes a restored snapshot, which
    * repeats earlier boot counters. */
   uint64_t boot_nonce;
@@ -65,10 +67,21 @@ struct drive_options {
   const char *path;
   uint64_t index_map_bytes, reserve_bytes, inline_max_bytes, trash_delay_ms;
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
+  uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */
+  uint64_t purge_after_ms;
+  /* The last transaction that the host remembers. A drive that lacks it opens without its vote. */
+  uint64_t serial_known;
+  /* A person has said that a drive which lost something shall vote with what it has. */
+  bool trusted;
+  /* The drive has been out of service, so it owes a scrub. */
+  bool checked;
+  /* Runs on the writing thread after each commit, before any reply. It may be NULL. */
+  void (*committed)(void *arg, const struct drive *d);
+  void *committed_arg;
   /* Compares the drive's identity (with the boot counter of this open), membership text and slot
    * table with what the caller expects. An error ends the open and leaves the drive unchanged. If
    * `check` is NULL, any drive is accepted. */
-  int (*check)(void *arg, const struct drive *d);
+  int (*check)(void *arg, struct drive *d);
   void *check_arg;
 };
 
@@ -82,16 +95,29 @@ _must_check_ int drive_open(const struct drive_options *opt, struct drive **ret_
  * record a failure calls drive_finish itself and then checks drive_failed(). */
 void drive_finish(struct drive *d);
 void drive_close(struct drive *d);
+/* Closes the drive's files and takes it out of service with these words, but keeps the struct for
+ * threads that still point at it. No batch or stage may be running. drive_close frees it later. */
+void drive_retire(struct drive *d, const char *why);
+
+/* These work on the index of a drive that is not open, as store.h describes. drive_index_renew moves
+ * the index to `index.damaged` and makes an empty one that has no vote. */
+_must_check_ int drive_index_check(const struct drive_options *opt, struct drive_error *ret_error);
+_must_check_ int drive_index_compact(const struct drive_options *opt,
+                                     struct drive_error *ret_error);
+_must_check_ int drive_index_renew(const struct drive_options *opt, const char *canonical,
+                                   struct slice table, struct drive_error *ret_error);
 const struct drive_identity *drive_identity_of(const struct drive *d);
 /* These return the stored membership text and slot table, borrowed from the drive. */
 const char *drive_canonical(const struct drive *d);
 struct slice drive_table(const struct drive *d);
 
-/* Serves READ, FETCH, LIST, HEAL_LIST and UNDECIDED on any thread. Errors go into `reply`. */
+/* Serves the verbs that only read, on any thread. Errors go into `reply`. */
 void drive_read(struct drive *d, struct peer_request *req, struct peer_reply *reply);
 /* Serves STAGE and DROP on any thread. Calls for one (data_id, slot) must come one at a time, in
  * order of unit_first. */
 void drive_stage(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
+/* Returns true if a staged file must be finished before the request can be applied. */
+bool drive_needs_seal(const struct peer_request *req, struct id128 *ret_data_id);
 /* Runs the first half of ACCEPT on a reader lane: compares the staged chunk's digest with the
  * row's, writes the trailer and calls fdatasync. Returns 0 or the error to reply with. Inline and
  * empty chunks need no seal. */
@@ -107,6 +133,15 @@ _must_check_ int drive_batch_commit(struct drive *d);
  * Returns the milliseconds until the next call is due, or UINT64_MAX if no work is left. */
 uint64_t drive_housekeep(struct drive *d, unsigned budget);
 
+/* Any thread may call these. A drive votes unless it has failed or lost something. */
+bool drive_votes(const struct drive *d);
+uint32_t drive_epoch(const struct drive *d);
+unsigned drive_level(const struct drive *d);
+struct drive_serial drive_serial_of(const struct drive *d);
+/* Compares the drive with what a host remembers of it. Returns true if that shows a loss which was
+ * not known; the drive has then stopped voting. */
+bool drive_doubt(struct drive *d, struct drive_serial heard);
+
 bool drive_failed(const struct drive *d);
 /* Returns why the drive failed, or "" while it is healthy. The drive owns the text. */
 const char *drive_failure(const struct drive *d);
@@ -116,8 +151,9 @@ struct drive_stats {
   uint64_t rows, undecided, heal_entries;
   uint64_t batches, batch_ops, chunk_files_written, bytes_written, bytes_read;
   uint64_t orphans_swept, trash_waiting, stages_open;
-  uint64_t free_bytes, total_bytes;
-  bool full;
+  uint64_t healed, healed_bytes, purged, purge_entries;
+  uint64_t free_bytes, total_bytes, index_used_bytes, index_limit_bytes;
+  bool full, index_full;
 };
 void drive_stats_get(struct drive *d, struct drive_stats *ret);
 

@@ -22,11 +22,12 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/drive/internal.h"
-#include "storage/drive/store_files.h"
+#include "storage/drive/store/store_files.h"
 
 #define ID_FILE "drive.id"
 #define ID_FILE_NEW "drive.id.new"
 #define LOCK_FILE "lock"
+#define DAMAGED_FILE "index.damaged"
 #define ID_FILE_BYTES_MAX 4096
 #define ID_CRC_LINE_BYTES 13 /* "crc " 8 digits LF */
 #define ID_FORMAT "kofn-drive 1"
@@ -338,7 +339,7 @@ struct open_check {
 
 /* This check must precede the sweep: with another drive's index, every chunk would look
  * orphaned. */
-static int open_check(void *arg, const struct drive *d) {
+static int open_check(void *arg, struct drive *d) {
   const struct open_check *c = arg;
   if (!id128_eq(&d->identity.drive_id, &c->id->drive_id))
     return say(c->e, ERR_REFUSED, "%s: " ID_FILE " and index are of different drives",
@@ -389,4 +390,58 @@ void drive_close(struct drive *d) {
   int lock_fd = d->lock_fd;
   drive_detach(d);
   if (lock_fd >= 0) close(lock_fd); /* unlock last, to keep other processes out */
+}
+
+void drive_retire(struct drive *d, const char *why) {
+  drive_let_go(d, why);
+  if (d->lock_fd >= 0) close(d->lock_fd);
+  d->lock_fd = -1;
+}
+
+/* ---- the index of a drive that is not open ---- */
+
+static int index_work(const struct drive_options *opt, int (*work)(const char *, uint64_t),
+                      const char *what, struct drive_error *e) {
+  int fd = dir_open(opt->path, e);
+  if (fd < 0) return fd;
+  int lock_fd = lock_take(fd, opt->path, e);
+  close(fd);
+  if (lock_fd < 0) return lock_fd;
+  int err = work(opt->path, opt->index_map_bytes);
+  close(lock_fd);
+  return err < 0 ? say(e, err, "%s: %s: %s", opt->path, what, err_words(err)) : 0;
+}
+
+int drive_index_check(const struct drive_options *opt, struct drive_error *ret_error) {
+  return index_work(opt, store_lmdb_check, "reading the index", ret_error);
+}
+
+int drive_index_compact(const struct drive_options *opt, struct drive_error *ret_error) {
+  return index_work(opt, store_lmdb_compact, "compacting the index", ret_error);
+}
+
+/* Keeps the larger of two damaged indexes, because an interrupted renewal leaves an empty one. */
+static int index_set_aside(int fd) {
+  struct stat now, kept;
+  if (fstatat(fd, "index/data.mdb", &now, 0) != 0) return errno == ENOENT ? 0 : -errno;
+  if (fstatat(fd, DAMAGED_FILE, &kept, 0) == 0 && kept.st_size > now.st_size) return 0;
+  return renameat(fd, "index/data.mdb", fd, DAMAGED_FILE) == 0 ? 0 : -errno;
+}
+
+int drive_index_renew(const struct drive_options *opt, const char *canonical, struct slice table,
+                      struct drive_error *ret_error) {
+  struct drive_identity id;
+  struct store *store = NULL;
+  int fd = dir_open(opt->path, ret_error);
+  if (fd < 0) return fd;
+  int lock_fd = lock_take(fd, opt->path, ret_error);
+  int err = lock_fd < 0 ? lock_fd : id_read(fd, &id);
+  id.newcomer = true;
+  if (err == 0) err = index_set_aside(fd);
+  if (err == 0) err = format_index(opt->path, fd, opt->index_map_bytes, &store);
+  if (err == 0) err = drive_format_sys(store, &id, canonical, table);
+  if (store) store->ops->close(store);
+  if (lock_fd >= 0) close(lock_fd);
+  close(fd);
+  return err < 0 ? say(ret_error, err, "%s: making a new index: %s", opt->path, err_words(err)) : 0;
 }

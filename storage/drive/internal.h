@@ -5,7 +5,8 @@
  *   accept.c, rules.c        apply mutations
  *   rows.c, list.c, fetch.c  serve reads
  *   trash.c, parts.c         delete superseded rows, chunks and the parts of uploads
- *   stage.c, chunk_cache.c   manage chunk files */
+ *   stage.c, chunk_cache.c   manage chunk files
+ *   upkeep.h                 names the files that heal, purge and rejoin */
 #ifndef KOFN_STORAGE_DRIVE_INTERNAL_H
 #define KOFN_STORAGE_DRIVE_INTERNAL_H
 
@@ -17,7 +18,11 @@
 #include "storage/drive/drive.h"
 #include "storage/drive/keys.h"
 #include "storage/drive/stage.h"
-#include "storage/drive/store.h"
+#include "storage/drive/store/store.h"
+#include "storage/protocol/level.h"
+#include "storage/protocol/placement.h"
+#include "storage/protocol/slots.h"
+#include "storage/protocol/upload_key.h"
 
 /* A LIST, HEAL_LIST or UNDECIDED page ends at about this size. */
 #define DRIVE_PAGE_BODY_BYTES (256u << 10)
@@ -34,6 +39,24 @@
 #define SYS_BOOT "boot"
 #define SYS_CLEAN "clean"
 #define SYS_COUNTERS "counters"
+#define SYS_JOINED "joined" /* the highest version of the cluster when the drive last synced */
+#define FLOOR_KEY "floor"   /* in STORE_PARTITION */
+
+/* This takes the place of the time in the `undecided` entry of a doubted row (struct peer_row). */
+#define UNDECIDED_DOUBTED 1
+
+/* Every transaction rewrites this record (life.c). */
+struct drive_life {
+  uint64_t serial;
+  uint32_t epoch_low, epoch; /* it serves requests of these epochs and of those between them */
+  uint8_t level;             /* enum cluster_level */
+  uint8_t standing;          /* enum drive_standing */
+};
+
+struct heal_tallies {
+  struct heal_tally *at;
+  unsigned count;
+};
 
 /* Every batch that changes these counters rewrites them. */
 struct drive_counters {
@@ -81,6 +104,11 @@ struct drive_batch {
   struct list spent; /* stages whose files are not needed: unlinked after the commit */
   struct drive_counters counters;
   bool counters_changed;
+  struct drive_life life;
+  bool dirty;   /* it has written something */
+  bool tallied; /* it has changed the tally of the heal queue */
+  unsigned heal_added;
+  struct byte_writer unlinks; /* struct chunk_name of the files to unlink after the commit */
 };
 
 struct drive {
@@ -92,6 +120,29 @@ struct drive {
   int lock_fd; /* format.c; -1: none */
   uint64_t reserve_bytes, inline_max_bytes, trash_delay_ms;
   uint64_t (*wall_ms)(void);
+  uint64_t (*now_ms)(void);
+  uint64_t started_ms, purge_after_ms;
+  void (*committed)(void *arg, const struct drive *d);
+  void *committed_arg;
+  atomic_uint visitors; /* threads that are reading the store */
+
+  /* The last commit of `life`, for other threads. */
+  struct {
+    _Atomic uint64_t serial, epochs;
+    _Atomic uint8_t level, standing;
+  } shown;
+  _Atomic uint64_t boot_serial; /* no earlier boot may have got further */
+  _Atomic uint64_t lost_serial; /* one has, and no transaction has recorded that yet; or 0 */
+  _Atomic uint32_t tickets[PARTITION_COUNT];
+  _Atomic uint64_t bandwidth;
+  atomic_bool buckets_deleted; /* a deleted bucket may have something left here */
+  struct {
+    pthread_mutex_t mutex;
+    struct heal_tallies *tallies; /* by partition, or NULL */
+    uint64_t counted;
+    atomic_bool miscounted, counting;
+    uint64_t rate_count, rate_since_ms, rate_last_ms;
+  } heal;
 
   bool finished;               /* drive_finish has run */
   atomic_bool failed, faulted; /* `failure` is complete when `failed` is set */
@@ -103,6 +154,8 @@ struct drive {
 
   /* State of the writer lane. */
   struct drive_batch batch;
+  struct drive_life life;
+  struct index_key tidy_at; /* the next promise to look at */
   struct drive_counters counters;
   struct early_commit early[DRIVE_EARLY_COMMITS];
   /* For each upload whose parts are being read: some bits of its id and the time (parts.c). */
@@ -113,6 +166,7 @@ struct drive {
   struct {
     _Atomic uint64_t rows, undecided, heal_entries, batches, batch_ops, chunk_files_written;
     _Atomic uint64_t bytes_written, bytes_read, orphans_swept, trash_waiting;
+    _Atomic uint64_t client_ops, heal_added, healed, healed_bytes, purged, purge_entries;
   } stats;
 };
 
@@ -120,6 +174,11 @@ struct drive {
 _must_check_ int drive_attach(const struct drive_options *opt, struct store *store,
                               struct drive **ret_drive, struct drive_error *ret_error);
 void drive_detach(struct drive *d);
+/* Does what drive_retire does, apart from the lock. */
+void drive_let_go(struct drive *d, const char *why);
+/* Marks the index, in the open batch, as one that a release of the first level must not open. */
+_must_check_ int drive_format_raise(struct drive *d);
+void drive_note_load(struct drive *d, const struct peer_request *req);
 /* Writes the sys records of a new drive. */
 _must_check_ int drive_format_sys(struct store *store, const struct drive_identity *identity,
                                   const char *canonical, struct slice table);
@@ -135,6 +194,7 @@ int drive_store_err(struct drive *d, const char *what, int err);
 bool drive_below_reserve(struct drive *d);
 /* Returns true if the index has no room for rows that bring new data. */
 bool drive_index_full(struct drive *d);
+bool drive_index_full_for_heal(struct drive *d);
 uint64_t drive_reserve(const struct drive *d, uint64_t total_bytes);
 
 /* These change the open batch. An error breaks the batch and is returned. */
@@ -179,12 +239,18 @@ _must_check_ int chunk_present(struct store_txn *txn, const struct id128 *data_i
 
 _must_check_ int promised_get(struct store_txn *txn, const struct index_key *prefix,
                               struct version *ret_ver);
-_must_check_ int floor_get(struct store_txn *txn, unsigned pool, unsigned partition,
-                           struct version *ret_ver);
+_must_check_ int floor_get(struct store_txn *txn, struct version *ret_ver);
+_must_check_ int row_chunk_state(struct store_txn *txn, const struct row *row, unsigned slot,
+                                 uint8_t *ret_state);
+/* Returns whether an unflagged row is doubted. */
+bool row_is_doubted(struct store_txn *txn, const struct id128 *bucket, struct slice key,
+                    const struct version *ver);
 /* Returns the bucket whose state applies. Uploads and parts follow the bucket of their object. */
 struct id128 bucket_home(const struct id128 *bucket);
 /* Returns ERR_BUCKET_DELETING if the bucket takes no new objects. */
 _must_check_ int bucket_check(struct store_txn *txn, const struct id128 *bucket);
+/* Returns ERR_BUCKET_DELETING if the bucket is gone for good. */
+_must_check_ int bucket_check_exists(struct store_txn *txn, const struct id128 *bucket);
 /* Builds the reply to a READ or a granted PROMISE. */
 _must_check_ int rows_reply(struct store_txn *txn, const struct peer_request *req,
                             struct peer_reply *reply);
@@ -202,6 +268,18 @@ void drive_promise(struct drive *d, const struct peer_request *req, struct peer_
 void drive_commit_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
 void drive_discard(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
 void drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
+/* Checks that the request's units are exactly the row's chunk: order, lengths, CRCs and digest. */
+_must_check_ int inline_check(const struct peer_request *req, const struct row *row);
+/* Stores the chunk that the request carries or has staged, in place of any that the drive has. */
+_must_check_ int accept_fresh_chunk(struct drive *d, const struct peer_request *req,
+                                    const struct row *row);
+/* Returns ERR_CONFLICT if the drive has the mark of the row's version. */
+_must_check_ int accept_check_killed(struct drive *d, const struct peer_request *req,
+                                     const struct row *row);
+/* Stores a row or mark that the drive lacks, without its flag, whatever was promised. */
+_must_check_ int accept_repaired(struct drive *d, const struct peer_request *req,
+                                 const struct row *row, bool doubted, struct index_key *ret_prefix);
+void drive_note_version(struct drive *d, const struct version *ver);
 /* Returns ERR_CLOCK if `ver` is too far ahead of every clock that this drive knows. */
 _must_check_ int drive_clock_check(struct drive *d, const struct version *ver);
 /* Sets the C (chosen) flag on a stored row and updates the queues that depend on it. */
@@ -215,13 +293,16 @@ bool drive_early_take(struct drive *d, const struct peer_request *req, const str
 enum drop_reason {
   DROP_SUPERSEDED,
   DROP_KILLED,
-  DROP_DEAD, /* never chosen: the same data may be proposed again */
+  DROP_BUCKET, /* its parts go with the bucket too */
+  DROP_DEAD,   /* never chosen: the same data may be proposed again */
 };
 /* Drops one row with its flag and queue entries. Its chunk moves to the trash unless another row of
  * the key names it. Its parts are dropped too if their upload is over. */
 _must_check_ int drive_drop_row(struct drive *d, const struct index_key *prefix,
                                 const struct key_record *rec, const struct version *ver,
                                 enum drop_reason reason);
+/* Removes a row, its flag and its queue entries, and nothing else. */
+_must_check_ int drive_erase_row(struct drive *d, const struct index_key *row_key);
 /* Drops the rows that durable C flags supersede, for at most `budget` keys. Returns the number of
  * keys handled, or an error. */
 _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);
@@ -265,5 +346,37 @@ _must_check_ int drive_parts_told(struct drive *d, const struct peer_request *re
 /* Processes one STORE_DROP entry that names the parts of an upload. */
 _must_check_ int drive_drop_parts(struct drive *d, const struct index_key *queued,
                                   const struct key_record *rec);
+
+/* Builds the record of an upload's parts. It borrows `key`, which receives their key prefix. */
+struct key_record parts_record(const struct key_record *rec, const struct id128 *upload,
+                               uint8_t key[PARTS_PREFIX_LEN]);
+/* Ends an upload of the object `rec`, and queues its parts for deletion. */
+_must_check_ int drive_upload_end(struct drive *d, const struct key_record *rec,
+                                  const struct id128 *upload);
+
+/* ---- all that a drive has of one upload (upload_view.c) ---- */
+
+struct upload_view {
+  struct key_record object; /* borrows the register's key */
+  struct id128 upload;
+  bool has_prefix;
+  struct index_key prefix; /* of its parts, where its end or trace stands */
+  bool has_record, over;   /* it has an end or a trace; it is an end */
+  bool has_register, has_parts;
+  bool named, undecided;   /* a row of the object names it; the object has an unflagged row */
+  struct version promised; /* for the object's key */
+};
+_must_check_ int upload_view(struct store_txn *txn, const struct key_record *reg,
+                             struct upload_view *ret_view);
+/* Sets *ret_any if an upload of the object is being completed or has a register's tombstone. */
+_must_check_ int uploads_completing(struct store_txn *txn, const struct key_record *rec,
+                                    bool *ret_any);
+/* Returns ERR_NO_REGISTER if the ACCEPT is for an upload that this drive may have purged. */
+_must_check_ int upload_fence(struct store_txn *txn, const struct peer_request *req,
+                              const struct version *floor);
+/* Returns ERR_NO_VOTE if a READ asks for the trace of an upload from the drive's former life. */
+_must_check_ int upload_trace_check(struct store_txn *txn, const struct peer_request *req);
+/* Queues the rest of an upload for the purge, if `rec` was its register. */
+_must_check_ int drive_register_purged(struct drive *d, const struct key_record *rec);
 
 #endif

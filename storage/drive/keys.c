@@ -94,6 +94,51 @@ int keys_make(struct store_txn *txn, const struct id128 *bucket, struct slice ke
   return keys_resolve(txn, bucket, key, ctx_make, ret_prefix);
 }
 
+bool index_key_set(struct index_key *to, struct slice from) {
+  if (from.len > KEYS_BYTES_MAX) return false;
+  memmove(to->bytes, from.data, from.len);
+  to->len = (uint16_t)from.len;
+  return true;
+}
+
+int keys_seek(struct store_txn *txn, enum store_table table, struct index_key *at,
+              struct slice *ret_value) {
+  struct store_cursor *c = NULL;
+  struct slice k;
+  int err = store_cursor_open(txn, table, &c);
+  if (err == 0) err = store_cursor_seek(c, index_key_slice(at), &k, ret_value);
+  if (err == 0 && !index_key_set(at, k)) err = ERR_CORRUPT;
+  store_cursor_close(c);
+  return err;
+}
+
+static bool ctx_is_used(struct store_txn *txn, uint64_t ctx) {
+  static const enum store_table tables[] = {STORE_ROWS, STORE_PROMISED, STORE_PURGE};
+  for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+    struct index_key at = {.len = KEYS_CTX_BYTES};
+    struct slice v;
+    store_be64(at.bytes, ctx);
+    int err = keys_seek(txn, tables[i], &at, &v);
+    if (err == 0 ? load_be64(at.bytes) == ctx : err != ERR_NOT_FOUND) return true;
+  }
+  return false;
+}
+
+int keys_release(struct store_txn *txn, const struct id128 *bucket, struct slice key) {
+  struct index_key links[KEYS_DEPTH_MAX];
+  uint64_t ctx[KEYS_DEPTH_MAX + 1];
+  unsigned depth = 0;
+  if (key.len <= KEYS_TAIL_BYTES_MAX || !keys_valid(key)) return 0;
+  int err = ctx_get(txn, STORE_CTX, slice_of(bucket->bytes, sizeof bucket->bytes), &ctx[0]);
+  for (; err == 0 && key.len > KEYS_TAIL_BYTES_MAX; key = keys_rest(key), depth++) {
+    keys_build(ctx[depth], key, KEYS_CHILD, &links[depth]);
+    err = ctx_get(txn, STORE_ROWS, index_key_slice(&links[depth]), &ctx[depth + 1]);
+  }
+  for (; err == 0 && depth > 0 && !ctx_is_used(txn, ctx[depth]); depth--)
+    err = store_del(txn, STORE_ROWS, index_key_slice(&links[depth - 1]));
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
 void keys_row(const struct index_key *prefix, const struct version *ver,
               struct index_key *ret_key) {
   memcpy(ret_key->bytes, prefix->bytes, prefix->len);
@@ -125,14 +170,59 @@ static int pass_row(struct store_cursor *c, struct slice row_key, struct slice *
 
 /* ---- rows of one key ---- */
 
+static struct version row_key_version(const struct index_key *row_key) {
+  return keys_get_version(row_key->bytes + row_key->len - KEYS_VERSION_BYTES);
+}
+
+static int buried_of(const struct index_key *row_key, struct slice entry, struct key_row *ret_row) {
+  size_t len = entry.len < 2 ? 0 : load_be16(entry.data);
+  if (len == 0) return ERR_NOT_FOUND;
+  /* A damaged length makes a row that fails its CRC. */
+  len = MIN(len, MIN(entry.len - 2, (size_t)KEYS_BURIED_BYTES_MAX));
+  *ret_row = (struct key_row){row_key_version(row_key), true, slice_of(entry.data + 2, len)};
+  return 0;
+}
+
+int key_buried_get(struct store_txn *txn, const struct index_key *prefix, struct key_row *ret_row) {
+  if (store_count(txn, STORE_PURGE) == 0) return ERR_NOT_FOUND;
+  struct index_key at = *prefix;
+  struct slice v;
+  int err = keys_seek(txn, STORE_PURGE, &at, &v);
+  if (err != 0) return err;
+  if (at.len != prefix->len + KEYS_VERSION_BYTES ||
+      memcmp(at.bytes, prefix->bytes, prefix->len) != 0)
+    return ERR_NOT_FOUND;
+  return buried_of(&at, v, ret_row);
+}
+
+int key_row_get(struct store_txn *txn, const struct index_key *row_key, struct key_row *ret_row) {
+  struct index_key flag;
+  struct slice v, none;
+  int err = store_get(txn, STORE_ROWS, index_key_slice(row_key), &v);
+  if (err == ERR_NOT_FOUND) {
+    err = store_get(txn, STORE_PURGE, index_key_slice(row_key), &v);
+    return err < 0 ? err : buried_of(row_key, v, ret_row);
+  }
+  keys_flag(row_key, &flag);
+  if (err == 0) err = store_get(txn, STORE_ROWS, index_key_slice(&flag), &none);
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  *ret_row = (struct key_row){row_key_version(row_key), err == 0, v};
+  return 0;
+}
+
 static int rows_at(struct store_txn *txn, const struct index_key *prefix,
                    const struct index_key *at, struct key_rows *ret_rows) {
   ret_rows->prefix = *prefix;
   ret_rows->cursor = NULL;
+  ret_rows->buried = (struct key_row){0};
   int err = store_cursor_open(txn, STORE_ROWS, &ret_rows->cursor);
   if (err < 0) return err;
   err = store_cursor_seek(ret_rows->cursor, index_key_slice(at), &ret_rows->k, &ret_rows->v);
-  return look(err, &ret_rows->have);
+  err = look(err, &ret_rows->have);
+  if (err < 0 || (ret_rows->have && slice_starts_with(ret_rows->k, index_key_slice(prefix))))
+    return err;
+  err = key_buried_get(txn, prefix, &ret_rows->buried);
+  return err == ERR_NOT_FOUND ? 0 : err;
 }
 
 int key_rows_open(struct store_txn *txn, const struct index_key *prefix,
@@ -144,11 +234,18 @@ int key_rows_from(struct store_txn *txn, const struct index_key *prefix, const s
                   struct key_rows *ret_rows) {
   struct index_key at;
   keys_row(prefix, ver, &at);
-  return rows_at(txn, prefix, &at, ret_rows);
+  int err = rows_at(txn, prefix, &at, ret_rows);
+  if (version_cmp(&ret_rows->buried.ver, ver) > 0) ret_rows->buried.value.data = NULL;
+  return err;
 }
 
 int key_rows_next(struct key_rows *rows, struct key_row *ret_row) {
   struct slice prefix = index_key_slice(&rows->prefix);
+  if (rows->buried.value.data) {
+    *ret_row = rows->buried;
+    rows->buried.value.data = NULL;
+    return 1;
+  }
   if (!rows->have || !slice_starts_with(rows->k, prefix)) return 0;
   if (rows->k.len != prefix.len + KEYS_VERSION_BYTES) return ERR_CORRUPT; /* a flag with no row */
   struct slice row_key = rows->k;

@@ -8,12 +8,15 @@
  * The flag directly follows its row, so COMMIT dirties the same leaf page and never rewrites a row.
  *
  * Every bucket uuid has a root context, or ctx (STORE_CTX). S3 keys contain no U+0000, so the 00
- * that ends a tail sorts before any continuation, and the entries of two keys never interleave. A
- * ctx is never freed: a deleted long key leaves one entry of 505 bytes. */
+ * that ends a tail sorts before any continuation, and the entries of two keys never interleave.
+ *
+ * A flagged tombstone that is its key's only row is *buried*: it moves to the front of its entry in
+ * STORE_PURGE, behind a 16-bit length. key_rows and key_row_get find it there. key_walk does not, so
+ * deleted keys cost a list nothing. */
 #ifndef KOFN_STORAGE_DRIVE_KEYS_H
 #define KOFN_STORAGE_DRIVE_KEYS_H
 
-#include "storage/drive/store.h"
+#include "storage/drive/store/store.h"
 #include "storage/protocol/row.h"
 
 #define KEYS_CTX_BYTES 8
@@ -22,13 +25,14 @@
 #define KEYS_END 0x00
 #define KEYS_CHILD 0x01
 #define KEYS_CHOSEN 0xc1
+#define KEYS_BURIED_BYTES_MAX 512
 #define KEYS_BYTES_MAX (KEYS_CTX_BYTES + KEYS_TAIL_BYTES_MAX + 1 + KEYS_VERSION_BYTES + 1)
 #define KEYS_DEPTH_MAX (KEY_BYTES_MAX / KEYS_TAIL_BYTES_MAX)
 _Static_assert(KEYS_BYTES_MAX <= STORE_KEY_BYTES_MAX, "LMDB ends at 511");
 
 struct index_key {
   uint16_t len;
-  uint8_t bytes[KEYS_BYTES_MAX];
+  uint8_t bytes[KEYS_BYTES_MAX + 1];
 };
 
 static inline struct slice index_key_slice(const struct index_key *k) {
@@ -45,6 +49,15 @@ _must_check_ int keys_find(struct store_txn *txn, const struct id128 *bucket, st
                            struct index_key *ret_prefix);
 _must_check_ int keys_make(struct store_txn *txn, const struct id128 *bucket, struct slice key,
                            struct index_key *ret_prefix);
+/* Frees the contexts of a long key that nothing stands in any more. */
+_must_check_ int keys_release(struct store_txn *txn, const struct id128 *bucket, struct slice key);
+/* Moves *at to the first entry of a table at or behind it. The caller may then change the table, and
+ * append a zero to *at to go on. Returns ERR_NOT_FOUND at the end. */
+_must_check_ int keys_seek(struct store_txn *txn, enum store_table table, struct index_key *at,
+                           struct slice *ret_value);
+/* Copies a key of the index. Returns false if it is too long to be one. */
+bool index_key_set(struct index_key *to, struct slice from);
+
 void keys_row(const struct index_key *prefix, const struct version *ver, struct index_key *ret_key);
 void keys_flag(const struct index_key *row_key, struct index_key *ret_key);
 void keys_put_version(uint8_t out[KEYS_VERSION_BYTES], const struct version *ver);
@@ -57,11 +70,18 @@ struct key_row {
   struct slice value;
 };
 
+/* These return ERR_NOT_FOUND if there is no such row. */
+_must_check_ int key_row_get(struct store_txn *txn, const struct index_key *row_key,
+                             struct key_row *ret_row);
+_must_check_ int key_buried_get(struct store_txn *txn, const struct index_key *prefix,
+                                struct key_row *ret_row);
+
 /* Iterates over the rows of one key, newest first. key_rows_next returns 1 for a row, 0 at the end,
  * or an error. The caller closes the iterator even after an error. */
 struct key_rows {
   struct store_cursor *cursor;
   struct index_key prefix;
+  struct key_row buried; /* value.data is NULL if there is none to return */
   struct slice k, v;
   bool have;
 };

@@ -98,6 +98,7 @@ static void reader_run(struct drive_lanes *l, struct drive_job *job) {
     case PEER_DROP:
       drive_stage(l->drive, job->req, job->reply);
       break;
+    case PEER_REPAIR:
     case PEER_ACCEPT: {
       int err = drive_seal(l->drive, job->req);
       if (err < 0) {
@@ -156,7 +157,13 @@ static void writer_run(struct drive_lanes *l, struct list *jobs) {
     list_foreach(it, jobs) * job_of(it)->reply = (struct peer_reply){0};
   }
   lanes_check_failed(l);
-  for (struct list *it; (it = list_pop_front(jobs));) lanes_end_job(job_of(it), err);
+  struct drive_serial serial = drive_serial_of(l->drive);
+  for (struct list *it; (it = list_pop_front(jobs));) {
+    struct drive_job *job = job_of(it);
+    if (job->reply->err == 0 && (peer_verb_traits(job->req->verb) & VERB_SERIAL))
+      job->reply->ver = (struct version){serial.number, serial.boot_nonce};
+    lanes_end_job(job, err);
+  }
 }
 
 static void writer_housekeep(struct drive_lanes *l) {
@@ -225,36 +232,16 @@ static void *writer_main(void *arg) {
 
 /* ---- submitting ---- */
 
-/* Returns true if a staged file must be finished before the row can be committed. */
-static bool accept_needs_seal(const struct peer_request *req, struct id128 *ret_data_id) {
-  struct row row;
-  if (req->unit_count > 0) return false;
-  if (row_decode(req->row, &req->bucket, req->key, &row) < 0) return false; /* refused by apply */
-  *ret_data_id = row.data_id;
-  return row_has_data(&row);
-}
-
 /* drive_job.lane: the index of a reader, or one of these. */
 enum { LANE_SHARED = LANES_READERS_MAX, LANE_WRITES, LANE_LAZY };
 
 static uint8_t job_lane(const struct drive_lanes *l, const struct drive_job *job) {
   struct id128 data_id = job->req->data_id;
-  switch (job->req->verb) {
-    case PEER_PROMISE:
-    case PEER_DISCARD:
-    case PEER_BUCKET:
-      return LANE_WRITES;
-    case PEER_COMMIT:
-      return LANE_LAZY;
-    case PEER_ACCEPT:
-      if (!accept_needs_seal(job->req, &data_id)) return LANE_WRITES;
-      break;
-    case PEER_STAGE:
-    case PEER_DROP:
-      break;
-    default:
-      return LANE_SHARED;
-  }
+  uint8_t verb = job->req->verb;
+  if (verb == PEER_COMMIT || (verb == PEER_HEALED && job->req->mode == HEALED_LAZY))
+    return LANE_LAZY;
+  if (verb != PEER_STAGE && verb != PEER_DROP && !drive_needs_seal(job->req, &data_id))
+    return peer_verb_traits(verb) & VERB_WRITES ? LANE_WRITES : LANE_SHARED;
   return (uint8_t)(load_be32(data_id.bytes + 8) % l->reader_count);
 }
 
@@ -298,9 +285,12 @@ static void submit(struct drive_lanes *l, struct drive_job *job) {
 void lanes_submit_all(struct drive_lanes *l, struct list *jobs) {
   list_foreach(it, jobs) job_of(it)->lane = job_lane(l, job_of(it));
   pthread_mutex_lock(&l->mutex);
-  assert(!l->stopping);
-  for (struct list *it; (it = list_pop_front(jobs));) submit(l, job_of(it));
+  for (struct list *it; !l->stopping && (it = list_pop_front(jobs));) submit(l, job_of(it));
   pthread_mutex_unlock(&l->mutex);
+  for (struct list *it; (it = list_pop_front(jobs));) {
+    *job_of(it)->reply = (struct peer_reply){0};
+    lanes_end_job(job_of(it), ERR_DRIVE_FAILED);
+  }
 }
 
 void lanes_submit(struct drive_lanes *l, struct drive_job *job) {
@@ -319,7 +309,7 @@ static long faults_of_thread(void) {
 }
 
 bool lanes_read_here(struct drive_lanes *l, struct peer_request *req, struct peer_reply *reply) {
-  assert(req->verb == PEER_READ);
+  assert(req->verb == PEER_READ || req->verb == PEER_LOOK);
   static _Thread_local long faults_seen = -1; /* earlier faults did not come from the index */
   uint64_t now = lanes_now_ms();
   if (now < atomic_load_explicit(&l->cold_until_ms, memory_order_relaxed)) return false;
@@ -417,8 +407,8 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
   return 0;
 }
 
-void lanes_stop(struct drive_lanes *l) {
-  if (!l) return;
+void lanes_retire(struct drive_lanes *l, const char *why) {
+  if (l->readers_gone) return;
   lanes_join_readers(l, l->reader_count);
   pthread_mutex_lock(&l->mutex);
   l->readers_gone = true;
@@ -427,6 +417,13 @@ void lanes_stop(struct drive_lanes *l) {
   pthread_join(l->writer, NULL);
   drive_finish(l->drive);
   lanes_check_failed(l);
+  atomic_store(&l->failed_told, true);
+  drive_retire(l->drive, why);
+}
+
+void lanes_stop(struct drive_lanes *l) {
+  if (!l) return;
+  lanes_retire(l, "");
   drive_close(l->drive);
   lanes_free(l);
 }

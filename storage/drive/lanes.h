@@ -45,6 +45,8 @@ _must_check_ bool lanes_read_here(struct drive_lanes *lanes, struct peer_request
                                   struct peer_reply *reply);
 /* Finishes what was submitted (lazy commits too), joins the threads, closes the drive. */
 void lanes_stop(struct drive_lanes *lanes);
+/* Does the same, but keeps the structs until lanes_stop. Later jobs get ERR_DRIVE_FAILED. */
+void lanes_retire(struct drive_lanes *lanes, const char *why);
 struct drive *lanes_drive(struct drive_lanes *lanes);
 
 #endif

@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "config/base/err.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/upkeep.h"
 
 /* Returns `key` up to and including the first delimiter after `prefix`, or an empty slice. */
 static struct slice list_common(struct slice key, struct slice prefix, struct slice delimiter) {
@@ -107,6 +107,7 @@ static int list_entry(struct key_walk *w, const struct id128 *bucket, struct key
 }
 
 struct list_page {
+  struct store_txn *txn;
   const struct peer_request *req;
   struct key_walk walk;
   struct byte_writer body;
@@ -147,6 +148,9 @@ static int list_fill(struct list_page *p) {
     if (more < 0) return more;
     struct slice common = list_common(e.key, req->prefix, req->delimiter), next;
     e.skipped = common.len > 0 && list_proves(req, &e);
+    for (unsigned i = 0; i < e.row_count; i++)
+      e.rows[i].doubted =
+          !e.rows[i].chosen && row_is_doubted(p->txn, &req->bucket, e.key, &e.rows[i].ver);
     peer_list_put_entry(&p->body, &e);
     p->count++;
     if (!e.skipped || more == 0) continue;
@@ -161,21 +165,15 @@ static int list_fill(struct list_page *p) {
 
 void drive_list(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                 struct peer_reply *reply) {
-  struct list_page page = {.req = req, .body = {.max = PEER_BODY_BYTES_MAX}};
+  struct list_page page = {.txn = txn, .req = req, .body = {.max = PEER_BODY_BYTES_MAX}};
   peer_list_put_header(&page.body, false, 0);
-  int err = key_walk_open(txn, &req->bucket, &page.walk);
+  int err = bucket_check_exists(txn, &req->bucket);
+  if (err == 0) err = key_walk_open(txn, &req->bucket, &page.walk);
   if (err == 0)
     err = list_fill(&page);
   else if (err == ERR_NOT_FOUND)
     page.end = true, err = 0; /* the drive never stored a key of this bucket */
   key_walk_close(&page.walk);
   peer_list_patch_header(&page.body, page.end, page.count);
-  if (err == 0 && page.body.failed) err = -ENOMEM;
-  reply->err = err;
-  if (err < 0) {
-    byte_writer_free(&page.body);
-    return;
-  }
-  reply->body = page.body.data;
-  reply->body_len = page.body.len;
+  reply->err = reply_take(reply, &page.body, err);
 }

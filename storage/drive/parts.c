@@ -5,13 +5,13 @@
  * upload, the drive queues the parts in STORE_DROP and drops them in batches.
  *
  * Parts are stored on the same drives as the register and the object, and each drive drops its own.
- * It records "over" permanently as the highest possible promise on the common prefix of the parts'
+ * It records "over", until the purge, as the highest possible promise on the common prefix of the parts'
  * keys, where no row is ever stored. A late part therefore cannot leak, and an object cannot be
  * chosen after its parts were dropped. */
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/upkeep.h"
 #include "storage/protocol/upload_key.h"
 
 #define DROP_PARTS_MAX 64 /* rows dropped in one go */
@@ -67,14 +67,20 @@ static int parts_end(struct drive *d, const struct key_record *parts, bool drop)
   return batch_put(d, STORE_DROP, index_key_slice(&prefix), key_record_encode(parts, buf));
 }
 
-/* Builds the record of an upload's parts. It borrows `key`, which receives their key prefix. */
-static struct key_record parts_record(const struct key_record *rec, const struct id128 *upload,
-                                      uint8_t key[PARTS_PREFIX_LEN]) {
+struct key_record parts_record(const struct key_record *rec, const struct id128 *upload,
+                               uint8_t key[PARTS_PREFIX_LEN]) {
   struct key_record parts = {.pool = rec->pool, .partition = rec->partition};
   parts.bucket = space_uuid(&rec->bucket, SPACE_PARTS);
   parts.key = slice_of(key, PARTS_PREFIX_LEN);
   parts_prefix(rec->partition, upload, key);
   return parts;
+}
+
+int drive_upload_end(struct drive *d, const struct key_record *rec, const struct id128 *upload) {
+  uint8_t key[PARTS_PREFIX_LEN];
+  struct key_record parts = parts_record(rec, upload, key);
+  int err = purge_note_upload(d, rec, upload);
+  return err < 0 ? err : parts_end(d, &parts, true);
 }
 
 /* Reads from an upload's register the stamp that identifies its object's version. */
@@ -102,7 +108,7 @@ static int version_is_gone(struct store_txn *txn, const struct index_key *prefix
     err = 0;
     if (c < 0) break;
     if (row_peek(at.value, &peek) < 0 || !at.chosen) continue;
-    *ret_gone = c == 0 ? peek.kind == ROW_KILLED : !kept && peek.kind != ROW_KILLED;
+    *ret_gone = c == 0 ? peek.kind == ROW_KILLED : !kept && !peek.keep && peek.kind != ROW_KILLED;
   }
   key_rows_close(&it);
   return MIN(err, 0);
@@ -176,6 +182,7 @@ int drive_parts_killed(struct drive *d, const struct index_key *prefix,
   err = parts_named(d->batch.txn, prefix, rec, &upload, &named);
   if (err < 0) return batch_break(d, err);
   err = batch_del(d, STORE_PROMISED, index_key_slice(mark_key));
+  if (err == 0) err = purge_note_upload(d, rec, &upload);
   return err < 0 ? err : parts_end(d, &parts, !named);
 }
 
@@ -188,6 +195,7 @@ int drive_parts_unnamed(struct drive *d, const struct index_key *prefix,
   bool named = false, gone = false;
   int err = parts_named(txn, prefix, rec, &upload, &named);
   if (err == 0 && named) return 0;
+  if (err == 0) err = purge_note_upload(d, rec, &upload);
   if (err == 0) err = parts_over(txn, &parts.bucket, parts.key);
   if (MUTANT(PARTS_WITH_DEAD)) fate = PARTS_OVER;
   if (err == ERR_UPLOAD_OVER || (err == 0 && fate == PARTS_OVER)) return parts_end(d, &parts, true);

@@ -5,7 +5,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/upkeep.h"
 #include "storage/protocol/upload_key.h"
 
 #define INLINE_ENTRY_BYTES 8 /* length and CRC of a unit */
@@ -111,11 +111,9 @@ int promised_get(struct store_txn *txn, const struct index_key *prefix, struct v
   return err < 0 ? err : version_get(v, ret_ver);
 }
 
-int floor_get(struct store_txn *txn, unsigned pool, unsigned partition, struct version *ret_ver) {
-  uint8_t key[3] = {(uint8_t)pool};
+int floor_get(struct store_txn *txn, struct version *ret_ver) {
   struct slice v;
-  store_be16(key + 1, (uint16_t)partition);
-  int err = store_get(txn, STORE_PARTITION, slice_of(key, sizeof key), &v);
+  int err = store_get(txn, STORE_PARTITION, SLICE_LIT(FLOOR_KEY), &v);
   if (err == ERR_NOT_FOUND) {
     *ret_ver = (struct version){0};
     return 0;
@@ -137,10 +135,30 @@ int bucket_check(struct store_txn *txn, const struct id128 *bucket) {
   return v.data[0] == BUCKET_ACTIVE || MUTANT(BUCKET_UNCHECKED) ? 0 : ERR_BUCKET_DELETING;
 }
 
+int bucket_check_exists(struct store_txn *txn, const struct id128 *bucket) {
+  struct id128 home = space_uuid(bucket, SPACE_OBJECTS); /* of the registers of its versions too */
+  struct slice v;
+  int err = store_get(txn, STORE_BUCKET, slice_of(home.bytes, 16), &v);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  if (v.len != 17) return ERR_CORRUPT;
+  if (MUTANT(DELETING_IS_DELETED) && v.data[0] == BUCKET_DELETING) return ERR_BUCKET_DELETING;
+  return v.data[0] == BUCKET_DELETED ? ERR_BUCKET_DELETING : 0;
+}
+
 /* ---- READ ---- */
 
-static int row_chunk_state(struct store_txn *txn, const struct row *row, unsigned slot,
-                           uint8_t *ret_state) {
+bool row_is_doubted(struct store_txn *txn, const struct id128 *bucket, struct slice key,
+                    const struct version *ver) {
+  struct index_key prefix, row_key;
+  struct slice v;
+  if (keys_find(txn, bucket, key, &prefix) < 0) return false;
+  keys_row(&prefix, ver, &row_key);
+  return store_get(txn, STORE_UNDECIDED, index_key_slice(&row_key), &v) == 0 && v.len >= 8 &&
+         load_be64(v.data) == UNDECIDED_DOUBTED;
+}
+
+int row_chunk_state(struct store_txn *txn, const struct row *row, unsigned slot,
+                    uint8_t *ret_state) {
   *ret_state = CHUNK_WHOLE;
   if (!row_has_data(row)) return 0;
   if (slot >= profile_n(&row->profile)) {
@@ -208,6 +226,8 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
   struct peer_row *out = &rows->rows[rows->count++];
   out->bytes = at->value;
   out->chosen = at->chosen;
+  out->doubted =
+      !at->chosen && row_is_doubted(run->txn, &run->req->bucket, run->req->key, &at->ver);
   err = row_decode(at->value, &run->req->bucket, run->req->key, &out->row);
   if (MUTANT(CORRUPT_IS_ABSENT) && err == ERR_CORRUPT) {
     rows->count--;
@@ -239,7 +259,9 @@ static int rows_collect(struct rows_run *run) {
   const struct peer_request *req = run->req;
   struct peer_rows *rows = run->rows;
   struct index_key prefix;
-  int err = floor_get(run->txn, req->pool, req->partition, &rows->floor);
+  int err = floor_get(run->txn, &rows->floor);
+  if (err == 0) err = bucket_check_exists(run->txn, &req->bucket);
+  if (err == 0) err = upload_trace_check(run->txn, req);
   if (err < 0) return err;
   err = keys_find(run->txn, &req->bucket, req->key, &prefix);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
@@ -318,6 +340,7 @@ static bool page_entry(struct store_txn *txn, struct byte_writer *w, const struc
                              .partition = rec.partition};
   if (!heal && store_get(txn, STORE_ROWS, k, &row) == 0 && row_peek(row, &peek) == 0)
     e.op_id = peek.op_id;
+  if (heal) e.reason = (uint8_t)(rec.number >> HEAL_REASON_SHIFT);
   peer_keys_put(w, &e);
   return true;
 }
@@ -355,12 +378,5 @@ void drive_keys_page(struct drive *d, struct store_txn *txn, const struct peer_r
   int err = req->from.len > STORE_KEY_BYTES_MAX ? ERR_INVALID : store_cursor_open(txn, table, &c);
   if (err == 0) err = page_fill(d, txn, c, req, &w);
   store_cursor_close(c);
-  if (err == 0 && w.failed) err = -ENOMEM;
-  reply->err = err;
-  if (err < 0) {
-    byte_writer_free(&w);
-    return;
-  }
-  reply->body = w.data;
-  reply->body_len = w.len;
+  reply->err = reply_take(reply, &w, err);
 }

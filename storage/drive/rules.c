@@ -3,7 +3,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/upkeep.h"
 
 /* ---- COMMIT ---- */
 
@@ -11,7 +11,7 @@
  * Older rows without KEEP may be dropped, and a re-proposed version needs a row at its original
  * stamp. */
 static int has_older(struct store_txn *txn, const struct index_key *prefix,
-                     const struct version *ver, bool *ret_older, bool *ret_mark) {
+                     const struct version *ver, bool *ret_older, uint8_t *ret_kind) {
   struct key_rows it;
   struct key_row at = {0};
   struct row_peek peek = {0};
@@ -22,7 +22,7 @@ static int has_older(struct store_txn *txn, const struct index_key *prefix,
     err = row_peek(at.value, &peek);
     struct version named = version_of_id(&peek.op_id);
     bool moved = err == 0 && version_cmp(&named, ver) != 0;
-    *ret_mark = err == 0 && peek.kind == ROW_KILLED;
+    *ret_kind = err == 0 ? peek.kind : 0;
     older = err == 0 && peek.keep && moved;
     if (err < 0 || !peek.keep) older = (err = key_rows_next(&it, &at)) > 0;
   }
@@ -31,47 +31,28 @@ static int has_older(struct store_txn *txn, const struct index_key *prefix,
   return MIN(err, 0);
 }
 
-/* Adds slots to the row's entry in the heal queue. */
-static int heal_add(struct drive *d, const struct index_key *row_key, const struct key_record *rec,
-                    uint32_t missing) {
-  struct key_record entry = *rec;
-  struct slice v;
-  uint8_t buf[KEY_RECORD_BYTES_MAX];
-  entry.number = missing;
-  int err = store_get(d->batch.txn, STORE_HEAL, index_key_slice(row_key), &v);
-  if (err == 0) {
-    struct key_record old;
-    if (key_record_decode(v, &old) == 0) entry.number |= old.number;
-    if (entry.number == old.number) return 0;
-  } else if (err != ERR_NOT_FOUND) {
-    return batch_break(d, err);
-  }
-  return batch_put(d, STORE_HEAL, index_key_slice(row_key), key_record_encode(&entry, buf));
-}
-
 int drive_choose(struct drive *d, const struct index_key *prefix, const struct key_record *rec,
                  const struct version *ver, uint32_t missing) {
-  struct store_txn *txn = d->batch.txn;
   struct index_key row_key, flag;
-  struct slice v;
+  struct key_row at;
+  uint8_t buf[KEY_RECORD_BYTES_MAX];
+  bool older = false;
+  uint8_t kind = 0;
   keys_row(prefix, ver, &row_key);
   keys_flag(&row_key, &flag);
-  int err = store_get(txn, STORE_ROWS, index_key_slice(&flag), &v);
-  if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
-  if (err == ERR_NOT_FOUND) {
-    bool older = false, mark = false;
-    err = has_older(txn, prefix, ver, &older, &mark);
-    if (err == 0) err = drive_register_chosen(d, rec, &row_key);
-    if (err == 0 && mark) err = drive_parts_killed(d, prefix, rec, &row_key);
-    if (err < 0) return err;
-    err = batch_put(d, STORE_ROWS, index_key_slice(&flag), (struct slice){0});
-    if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(&row_key));
-    uint8_t buf[KEY_RECORD_BYTES_MAX];
-    if (err == 0 && older)
-      err = batch_put(d, STORE_DROP, index_key_slice(prefix), key_record_encode(rec, buf));
-    if (err < 0) return err;
-  }
-  return missing ? heal_add(d, &row_key, rec, missing) : 0;
+  int err = key_row_get(d->batch.txn, &row_key, &at);
+  if (err < 0) return batch_break(d, err);
+  if (at.chosen) return heal_add(d, &row_key, rec, missing);
+
+  err = has_older(d->batch.txn, prefix, ver, &older, &kind);
+  if (err == 0) err = drive_register_chosen(d, rec, &row_key);
+  if (err == 0 && kind == ROW_KILLED) err = drive_parts_killed(d, prefix, rec, &row_key);
+  if (err == 0) err = batch_put(d, STORE_ROWS, index_key_slice(&flag), (struct slice){0});
+  if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(&row_key));
+  if (err == 0 && older)
+    err = batch_put(d, STORE_DROP, index_key_slice(prefix), key_record_encode(rec, buf));
+  if (err == 0) err = heal_add(d, &row_key, rec, missing);
+  return err < 0 || kind == ROW_PUT ? err : purge_note_row(d, prefix, rec, ver);
 }
 
 static struct early_commit *early_at(struct drive *d, const struct version *ver) {
@@ -107,12 +88,12 @@ bool drive_early_take(struct drive *d, const struct peer_request *req, const str
 static int commit_row(struct drive *d, const struct peer_request *req) {
   struct store_txn *txn = d->batch.txn;
   struct index_key prefix, row_key;
-  struct slice v = {0};
+  struct key_row at = {0};
   if (!keys_valid(req->key)) return ERR_INVALID;
   int err = keys_find(txn, &req->bucket, req->key, &prefix);
   if (err == 0) {
     keys_row(&prefix, &req->ver, &row_key);
-    err = store_get(txn, STORE_ROWS, index_key_slice(&row_key), &v);
+    err = key_row_get(txn, &row_key, &at);
   }
   bool mark = req->flags & PEER_MARK;
   if (err == ERR_NOT_FOUND) {
@@ -123,8 +104,9 @@ static int commit_row(struct drive *d, const struct peer_request *req) {
   /* A row and its version's kill mark share an index key. A COMMIT for one must not flag the
    * other. */
   struct row_peek peek;
-  if (row_peek(v, &peek) < 0 || (peek.kind == ROW_KILLED) != mark) return 0;
-  struct key_record rec = {0, req->pool, req->partition, req->bucket, req->key};
+  if (row_peek(at.value, &peek) < 0 || (peek.kind == ROW_KILLED) != mark) return 0;
+  if (at.chosen && req->mode == COMMIT_IF_FIRST) return 0;
+  struct key_record rec = key_record_of(req);
   return drive_choose(d, &prefix, &rec, &req->ver, req->missing);
 }
 
@@ -159,7 +141,7 @@ static int discard(struct drive *d, const struct peer_request *req) {
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
   struct row_peek peek;
   if (row_peek(v, &peek) == 0 && peek.kind == ROW_KILLED) return 0;
-  struct key_record rec = {0, req->pool, req->partition, req->bucket, req->key};
+  struct key_record rec = key_record_of(req);
   return drive_drop_row(d, &prefix, &rec, &req->ver, DROP_DEAD);
 }
 
@@ -185,6 +167,7 @@ static int bucket_state(struct drive *d, const struct peer_request *req, struct 
       return ERR_PROMISED;
     }
   }
+  if (req->bucket_state != BUCKET_ACTIVE) atomic_store(&d->buckets_deleted, true);
   uint8_t value[17] = {req->bucket_state};
   store_be64(value + 1, req->ver.hlc);
   store_be64(value + 9, req->ver.nonce);

@@ -224,6 +224,7 @@ static int stage_drop(struct drive *d, const struct peer_request *req) {
 
 void drive_stage(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   *reply = (struct peer_reply){0};
+  drive_note_load(d, req);
   if (drive_failed(d))
     reply->err = ERR_DRIVE_FAILED;
   else if (req->verb == PEER_STAGE)
@@ -233,11 +234,6 @@ void drive_stage(struct drive *d, const struct peer_request *req, struct peer_re
 }
 
 /* ---- the seal ---- */
-
-static bool profile_eq(const struct profile *a, const struct profile *b) {
-  return a->technique == b->technique && a->k == b->k && a->m == b->m &&
-         a->unit_bytes == b->unit_bytes;
-}
 
 /* Checks that the staged units are exactly the row's chunk. A last unit of no bytes need not have
  * been sent. */
@@ -255,12 +251,8 @@ static int stage_complete(struct stage *stage, const struct row *row) {
   if (info->unit_count != g.stripe_count || info->len != stripe_chunk_len(&g, index))
     return ERR_NO_CHUNK;
 
-  struct chunk_digest digest;
-  int err = chunk_digest_begin(&digest, &info->data_id, index);
+  int err = chunk_info_digest(info, &info->digest);
   if (err < 0) return err;
-  for (uint64_t i = 0; i < info->unit_count; i++)
-    chunk_digest_unit(&digest, info->crcs[i], chunk_unit_len(info, i));
-  chunk_digest_end(&digest, &info->digest);
   return id128_eq(&info->digest, &row->digests[index]) ? 0 : ERR_CORRUPT;
 }
 
@@ -282,6 +274,16 @@ static int stage_seal(struct drive *d, struct stage *stage, const struct peer_re
   if (err < 0) return drive_store_err(d, "syncing a chunk file", err);
   stage->state = STAGE_SEALED;
   return 0;
+}
+
+bool drive_needs_seal(const struct peer_request *req, struct id128 *ret_data_id) {
+  struct row row;
+  if (req->verb != PEER_ACCEPT && !(req->verb == PEER_REPAIR && req->mode == REPAIR_CHUNK))
+    return false;
+  if (req->unit_count > 0) return false;
+  if (row_decode(req->row, &req->bucket, req->key, &row) < 0) return false; /* refused by apply */
+  *ret_data_id = row.data_id;
+  return row_has_data(&row);
 }
 
 int drive_seal(struct drive *d, const struct peer_request *req) {

@@ -16,7 +16,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/upkeep.h"
 #include "storage/protocol/upload_key.h"
 
 #define DROP_ROWS_MAX 64 /* rows of one key dropped in one go; what is left comes next time */
@@ -65,6 +65,18 @@ static int trash_chunks(struct drive *d, enum store_table table, const struct ke
   return err;
 }
 
+int drive_erase_row(struct drive *d, const struct index_key *row_key) {
+  struct index_key flag;
+  keys_flag(row_key, &flag);
+  if (d->batch.counters.rows > 0) d->batch.counters.rows--;
+  d->batch.counters_changed = true;
+  int err = batch_del(d, STORE_ROWS, index_key_slice(row_key));
+  if (err == 0) err = batch_del(d, STORE_ROWS, index_key_slice(&flag));
+  if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(row_key));
+  if (err == 0) err = batch_del(d, STORE_PURGE, index_key_slice(row_key));
+  return err < 0 ? err : heal_clear(d, row_key, UINT32_MAX);
+}
+
 int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct key_record *rec,
                    const struct version *ver, enum drop_reason reason) {
   struct store_txn *txn = d->batch.txn;
@@ -88,15 +100,11 @@ int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct
   if (reason == DROP_SUPERSEDED && store_get(txn, STORE_ROWS, index_key_slice(&flag), &v) < 0)
     fate = PARTS_UNSURE;
 
-  err = batch_del(d, STORE_ROWS, index_key_slice(&row_key));
-  if (err == 0) err = batch_del(d, STORE_ROWS, index_key_slice(&flag));
-  if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(&row_key));
-  if (err == 0) err = batch_del(d, STORE_HEAL, index_key_slice(&row_key));
+  err = drive_erase_row(d, &row_key);
   if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_BLOB, rec, &data_id);
   if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_INLINE, rec, &data_id);
-  if (err == 0 && row.manifest_len) err = drive_parts_unnamed(d, prefix, rec, &row, fate);
-  if (d->batch.counters.rows > 0) d->batch.counters.rows--;
-  d->batch.counters_changed = true;
+  if (err == 0 && row.manifest_len && reason != DROP_BUCKET)
+    err = drive_parts_unnamed(d, prefix, rec, &row, fate);
   return err;
 }
 
@@ -217,6 +225,7 @@ static int drop_key(struct drive *d, const struct index_key *prefix, const struc
     if (err == ERR_CORRUPT && d->batch.err == 0) err = 0;
   }
   if (err == 0 && !more) err = batch_del(d, STORE_DROP, index_key_slice(prefix));
+  if (err == 0 && store_count(d->batch.txn, STORE_PURGE) > 0) err = purge_bury(d, prefix);
   return err;
 }
 
@@ -224,20 +233,13 @@ static int drop_key(struct drive *d, const struct index_key *prefix, const struc
  * unreadable record has an empty key; the caller must delete it, or it would block the queue. */
 static int queue_next(struct drive *d, enum store_table table, struct index_key *at,
                       struct key_record *ret_rec, uint8_t key[KEY_BYTES_MAX]) {
-  struct store_cursor *c = NULL;
-  struct slice k, v;
-  int err = store_cursor_open(d->batch.txn, table, &c);
-  if (err == 0) err = store_cursor_seek(c, index_key_slice(at), &k, &v);
-  if (err == 0 && k.len > sizeof at->bytes) err = ERR_CORRUPT;
-  if (err == 0) {
-    memcpy(at->bytes, k.data, k.len);
-    at->len = (uint16_t)k.len;
-    if (key_record_decode(v, ret_rec) < 0) ret_rec->key = (struct slice){0};
-    if (ret_rec->key.len) memcpy(key, ret_rec->key.data, ret_rec->key.len);
-    ret_rec->key.data = key;
-  }
-  store_cursor_close(c);
-  return err;
+  struct slice v;
+  int err = keys_seek(d->batch.txn, table, at, &v);
+  if (err != 0) return err;
+  if (key_record_decode(v, ret_rec) < 0) ret_rec->key = (struct slice){0};
+  if (ret_rec->key.len) memcpy(key, ret_rec->key.data, ret_rec->key.len);
+  ret_rec->key.data = key;
+  return 0;
 }
 
 int drive_drop_superseded(struct drive *d, unsigned budget) {

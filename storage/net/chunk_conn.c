@@ -271,7 +271,7 @@ static int check_request(struct chunk_conn *c, struct chunk_call *call) {
   }
   if (err < 0) {
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "peer", "host %s sent %s with %s",
-                conn_host(c), frame_verb_name(req->verb), why);
+                conn_host(c), peer_verb_name(req->verb), why);
     return err;
   }
   if (!s->local[call->drive]) return ERR_DRIVE_FAILED;

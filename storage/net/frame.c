@@ -45,22 +45,19 @@ static const struct frame_type_info types[FRAME_TYPE_END] = {
    PEER_OVER)
 #define REPLY_HEAD_BYTES 256
 
-static const struct verb_info {
-  const char *name;
-  uint8_t rules;
-} verbs[PEER_VERB_END] = {
-    [PEER_READ] = {"READ", NEEDS_KEY},
-    [PEER_STAGE] = {"STAGE", NEEDS_CHUNK | NEEDS_UNITS | MAY_UNITS},
-    [PEER_DROP] = {"DROP", 0},
-    [PEER_ACCEPT] = {"ACCEPT", NEEDS_KEY | NEEDS_ROW | MAY_UNITS},
-    [PEER_PROMISE] = {"PROMISE", NEEDS_KEY},
-    [PEER_COMMIT] = {"COMMIT", NEEDS_KEY},
-    [PEER_DISCARD] = {"DISCARD", NEEDS_KEY},
-    [PEER_FETCH] = {"FETCH", NEEDS_CHUNK | NEEDS_UNITS | MAY_UNITS},
-    [PEER_LIST] = {"LIST", 0},
-    [PEER_BUCKET] = {"BUCKET", NEEDS_STATE},
-    [PEER_HEAL_LIST] = {"HEAL_LIST", 0},
-    [PEER_UNDECIDED] = {"UNDECIDED", 0},
+static const uint8_t verb_rules[PEER_VERB_END] = {
+    [PEER_READ] = NEEDS_KEY,
+    [PEER_STAGE] = NEEDS_CHUNK | NEEDS_UNITS | MAY_UNITS,
+    [PEER_ACCEPT] = NEEDS_KEY | NEEDS_ROW | MAY_UNITS,
+    [PEER_PROMISE] = NEEDS_KEY,
+    [PEER_COMMIT] = NEEDS_KEY,
+    [PEER_DISCARD] = NEEDS_KEY,
+    [PEER_FETCH] = NEEDS_CHUNK | NEEDS_UNITS | MAY_UNITS,
+    [PEER_BUCKET] = NEEDS_STATE,
+    [PEER_LOOK] = NEEDS_KEY,
+    [PEER_VERIFY] = NEEDS_KEY | NEEDS_ROW,
+    [PEER_HEALED] = NEEDS_KEY,
+    [PEER_SURVEY] = NEEDS_KEY,
 };
 
 const struct frame_type_info *frame_type_info(uint8_t type) {
@@ -122,18 +119,6 @@ int frame_end(struct byte_writer *w, uint8_t type, uint32_t stream, uint32_t bul
                            crc32c(0, w->data + FRAME_HEADER_BYTES, meta_len)};
   frame_header_encode(&h, w->data);
   return 0;
-}
-
-static void put_version(struct byte_writer *w, const struct version *v) {
-  put_u64(w, v->hlc);
-  put_u64(w, v->nonce);
-}
-
-static struct version get_version(struct byte_reader *r) {
-  struct version v;
-  v.hlc = get_u64(r);
-  v.nonce = get_u64(r);
-  return v;
 }
 
 static void put_units(struct byte_writer *w, const struct peer_unit *units, unsigned count) {
@@ -262,21 +247,22 @@ static const char *check_chunk(const struct peer_request *req) {
 }
 
 int frame_request_check(const struct peer_request *req, const char **ret_why) {
-  const struct verb_info *info =
-      req->verb < PEER_VERB_END && verbs[req->verb].name ? &verbs[req->verb] : NULL;
+  /* A drive takes REPAIR from its own host alone. */
+  bool known = req->verb > 0 && req->verb < PEER_VERB_END && req->verb != PEER_REPAIR;
+  unsigned rules = known ? verb_rules[req->verb] : 0;
   const char *why = NULL;
-  if (!info)
+  if (!known)
     why = "an unknown verb";
   else if (req->flags & ~REQUEST_FLAGS)
     why = "unknown request flags";
   else
     why = check_ranges(req);
-  if (!why && (info->rules & NEEDS_KEY) && req->key.len == 0) why = "no key";
-  if (!why && (info->rules & NEEDS_ROW) && req->row.len == 0) why = "no row";
-  if (!why && (info->rules & NEEDS_UNITS) && req->unit_count == 0) why = "no units";
-  if (!why && !(info->rules & MAY_UNITS) && req->unit_count != 0) why = "units without use";
-  if (!why && (info->rules & NEEDS_CHUNK)) why = check_chunk(req);
-  if (!why && (info->rules & NEEDS_STATE) &&
+  if (!why && (rules & NEEDS_KEY) && req->key.len == 0) why = "no key";
+  if (!why && (rules & NEEDS_ROW) && req->row.len == 0) why = "no row";
+  if (!why && (rules & NEEDS_UNITS) && req->unit_count == 0) why = "no units";
+  if (!why && !(rules & MAY_UNITS) && req->unit_count != 0) why = "units without use";
+  if (!why && (rules & NEEDS_CHUNK)) why = check_chunk(req);
+  if (!why && (rules & NEEDS_STATE) &&
       (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_DELETED))
     why = "an unknown bucket state";
   if (!why && req->verb == PEER_ACCEPT &&
@@ -290,10 +276,6 @@ int frame_request_check(const struct peer_request *req, const char **ret_why) {
 uint32_t frame_request_bulk(const struct peer_request *req) {
   if (req->verb == PEER_FETCH) return 0;
   return (uint32_t)frame_units_bytes(req->units, req->unit_count);
-}
-
-const char *frame_verb_name(uint8_t verb) {
-  return verb < PEER_VERB_END && verbs[verb].name ? verbs[verb].name : "unknown verb";
 }
 
 void frame_put_reply(struct byte_writer *w, const struct frame_reply *reply) {

@@ -82,7 +82,6 @@ _must_check_ int frame_get_request(struct slice meta, uint16_t *ret_drive,
 _must_check_ int frame_request_check(const struct peer_request *req, const char **ret_why);
 /* Returns the length of the request's bulk. It is 0 for FETCH, whose units are receive buffers. */
 uint32_t frame_request_bulk(const struct peer_request *req);
-const char *frame_verb_name(uint8_t verb);
 
 /* A reply in its wire form. */
 struct frame_reply {

@@ -27,7 +27,7 @@ int hello_get_drives(struct byte_reader *r, struct hello *ret_hello) {
   struct hello_drive drives[MAP_DRIVES_MAX];
   for (unsigned i = 0; i < count; i++) {
     struct hello_drive *d = &drives[i];
-    d->drive = get_u16(r);
+    *d = (struct hello_drive){.drive = get_u16(r)};
     uint8_t flags = get_u8(r);
     d->usable = flags & HELLO_FLAG_USABLE;
     d->drive_id = get_id(r);
@@ -41,15 +41,49 @@ int hello_get_drives(struct byte_reader *r, struct hello *ret_hello) {
   return 0;
 }
 
+/* A host of the first level sends none of this, and ignores it. */
+static void put_levels(struct byte_writer *w, const struct hello *h, unsigned heard_count) {
+  if (!h->level_max) return;
+  put_u8(w, h->level_max);
+  put_u8(w, h->level);
+  for (unsigned i = 0; i < h->drive_count; i++) {
+    put_u64(w, h->drives[i].serial);
+    put_u32(w, h->drives[i].epoch);
+  }
+  put_u16(w, (uint16_t)heard_count);
+  for (unsigned i = 0; i < heard_count; i++) {
+    put_u64(w, h->heard[i].number);
+    put_u64(w, h->heard[i].boot_nonce);
+  }
+}
+
+static void get_levels(struct byte_reader *r, struct hello *h) {
+  h->level_max = byte_reader_left(r) ? get_u8(r) : 0;
+  if (!h->level_max) return;
+  h->level = get_u8(r);
+  for (unsigned i = 0; i < h->drive_count; i++) {
+    h->drives[i].serial = get_u64(r);
+    h->drives[i].epoch = get_u32(r);
+  }
+  h->heard_count = get_u16(r);
+  if (h->heard_count > MAP_DRIVES_MAX) r->failed = true;
+  for (unsigned i = 0; !r->failed && i < h->heard_count; i++) {
+    h->heard[i].number = get_u64(r);
+    h->heard[i].boot_nonce = get_u64(r);
+  }
+}
+
 void hello_put_pong(struct byte_writer *w, const struct hello *h) {
   hello_put_drives(w, h);
   put_u64(w, h->wall_ms);
+  put_levels(w, h, 0);
 }
 
 int hello_get_pong(struct byte_reader *r, struct hello *ret_hello) {
   int err = hello_get_drives(r, ret_hello);
   if (err < 0) return err;
   ret_hello->wall_ms = get_u64(r);
+  get_levels(r, ret_hello);
   return r->failed ? ERR_PROTOCOL : 0;
 }
 
@@ -71,6 +105,7 @@ void hello_put(struct byte_writer *w, const struct hello *h,
   const char *canonical = h->canonical ? h->canonical : "";
   put_str32(w, slice_of(canonical, strlen(canonical) + 1));
   put_u8(w, h->tls);
+  put_levels(w, h, h->heard_count);
 }
 
 int hello_get_versions(struct slice bytes, uint16_t *ret_min, uint16_t *ret_max) {
@@ -120,6 +155,8 @@ int hello_get(struct slice bytes, struct hello *ret_hello,
     return ERR_PROTOCOL;
   h.canonical = (const char *)canonical.data;
   if (byte_reader_left(&r) > 0) h.tls = get_u8(&r);
+  get_levels(&r, &h);
+  if (r.failed) return ERR_PROTOCOL;
   *ret_hello = h;
   memcpy(ret_challenge, challenge, sizeof challenge);
   return 0;

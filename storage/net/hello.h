@@ -11,6 +11,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/bytes.h"
 #include "config/cluster_map.h"
+#include "storage/protocol/peer.h"
 
 #define HELLO_BYTES_MAX (256u << 10)
 #define HELLO_PROTOCOL_MIN 1
@@ -33,6 +34,8 @@ struct hello_drive {
   bool usable;
   struct id128 drive_id;
   uint64_t boot_counter, boot_nonce;
+  uint64_t serial; /* its last transaction */
+  uint32_t epoch;
 };
 
 struct hello {
@@ -48,7 +51,11 @@ struct hello {
   struct hello_drive drives[MAP_DRIVES_MAX];
   const char *canonical; /* membership text; borrowed */
   /* Older hosts do not send the following members, which are 0 then. */
-  uint8_t tls; /* enum hello_tls */
+  uint8_t tls;              /* enum hello_tls */
+  uint8_t level, level_max; /* enum cluster_level: of the cluster, and the newest that it knows */
+  /* The last transaction that it remembers of each drive of the map. A PONG has none. */
+  unsigned heard_count;
+  struct drive_serial heard[MAP_DRIVES_MAX];
 };
 
 /* The connection code calls the process through this table. Every loop uses it, so its functions
@@ -63,6 +70,9 @@ struct hello_policy {
   /* Handles a CONTROL frame of the first start and appends the answer. Returns 0 or an error to
    * send back. */
   int (*control)(struct hello_policy *p, int host, struct slice request, struct byte_writer *reply);
+  /* These take note of a host's PONG and of a drive's reply. They may be NULL. */
+  void (*pong)(struct hello_policy *p, const struct hello *remote);
+  void (*heard)(struct hello_policy *p, unsigned drive, struct drive_serial serial);
   struct slice secret; /* cluster secret */
   enum config_switch encrypt;
 };

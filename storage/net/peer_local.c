@@ -124,11 +124,8 @@ static void op_deliver(struct mail *m) {
   list_remove(&call->link);
   p->answered_ms = local_now_ms(p);
   p->peer.suspect = false;
-  if (drive_failed(lanes_drive(p->lanes))) {
-    peer_set_up(&p->peer, false);
-  } else if (call->reply.err == 0) {
-    latency_note(p, op, now_ns);
-  }
+  peer_local_refresh(&p->peer, p->lanes);
+  if (call->reply.err == 0) latency_note(p, op, now_ns);
   op_recycle(p, op);
   call->done(call);
 }
@@ -147,7 +144,7 @@ static struct local_op *op_new(struct peer_local *p) {
 }
 
 static bool may_read_here(struct peer_local *p, const struct local_op *op, uint64_t now) {
-  if (op->call->req.verb != PEER_READ) return false;
+  if (op->call->req.verb != PEER_READ && op->call->req.verb != PEER_LOOK) return false;
   if (now - MIN(silent_since_ms(p), now) >= READS_HERE_SILENCE_MS) return false;
   if (now != p->reads_here_ms) p->reads_here = 0;
   p->reads_here_ms = now;
@@ -220,10 +217,9 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
       .ops = &peer_local_ops,
       .drive = drive,
       .local = true,
-      .up = lanes && !drive_failed(lanes_drive(lanes)),
   };
   p->env = env;
-  p->lanes = lanes;
+  peer_local_refresh(&p->peer, lanes);
   list_init(&p->outstanding);
   list_init(&p->refused);
   list_init(&p->jobs);
@@ -237,6 +233,12 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
 
 const struct call_stats *peer_local_stats(struct peer *peer) {
   return &container_of(peer, struct peer_local, peer)->stats;
+}
+
+void peer_local_refresh(struct peer *peer, struct drive_lanes *lanes) {
+  container_of(peer, struct peer_local, peer)->lanes = lanes;
+  peer_set_up(peer, lanes && drive_votes(lanes_drive(lanes)));
+  if (lanes) peer->epoch = drive_epoch(lanes_drive(lanes));
 }
 
 void peer_local_free(struct peer *peer) {

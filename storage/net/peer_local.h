@@ -15,4 +15,7 @@ _must_check_ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive
 const struct call_stats *peer_local_stats(struct peer *peer);
 void peer_local_free(struct peer *peer); /* no call outstanding */
 
+/* Takes the lanes of a drive that may have been opened again, and looks whether it votes. */
+void peer_local_refresh(struct peer *peer, struct drive_lanes *lanes);
+
 #endif

@@ -242,7 +242,7 @@ static void tcp_send(struct peer *peer, struct peer_call *call) {
     return;
   }
   if (frame_request_check(&call->req, &why) < 0) { /* the other end would refuse it too */
-    log_warn("peer", "%s to host %s was not sent: %s", frame_verb_name(call->req.verb),
+    log_warn("peer", "%s to host %s was not sent: %s", peer_verb_name(call->req.verb),
              h->map->hosts[h->host].id, why);
     call_finish(h, call, ERR_INVALID);
     return;

@@ -11,6 +11,7 @@
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "storage/net/peer_tcp_impl.h"
+#include "storage/protocol/level.h"
 
 #define HOSTNAME_BYTES 256
 #define RESOLVE_WORDS_BYTES 160
@@ -105,13 +106,15 @@ static void note_usable(struct peer_host *h, struct hello *from) {
   for (unsigned i = 0; i < h->drive_count; i++) {
     const struct hello_drive *d = hello_drive_find(from, h->drive_first + i);
     h->drives[i].usable = d && d->usable;
+    if (d) h->drives[i].peer.epoch = d->epoch;
   }
   host_update_up(h);
 }
 
 void link_take_drives(struct peer_host *h, const struct hello *from) {
   struct hello *now = (struct hello *)from;
-  if (!drives_differ(h->hello, now)) {
+  /* From that level on, a drive's own host judges whether it may vote again. */
+  if (now->level >= LEVEL_REPAIR || !drives_differ(h->hello, now)) {
     note_usable(h, now);
     return;
   }

@@ -81,6 +81,10 @@ static int rx_reply(struct stream *s, const struct frame_header *head, struct sl
   if (!f->call) return stream_complain(s, "a reply to a control");
   if (!units_fit(&f->call->req, &r)) return stream_complain(s, "a reply with units not asked for");
   note_answer(f);
+  struct peer *peer = f->call->peer;
+  if (r.err == ERR_STALE_EPOCH) peer->epoch = (uint32_t)r.ver.nonce;
+  if (r.err == 0 && (peer_verb_traits(f->call->req.verb) & VERB_SERIAL) && h->policy->heard)
+    h->policy->heard(h->policy, peer->drive, (struct drive_serial){r.ver.hlc, r.ver.nonce});
   if (r.err == ERR_DRIVE_FAILED) {
     drive_peer_of(f->call->peer)->usable = false; /* until a PONG says otherwise */
     host_update_up(h);
@@ -122,6 +126,7 @@ static int rx_pong(struct stream *s, struct slice meta) {
   }
   if (err == 0) {
     wall_clock_heard(h->host, now->wall_ms);
+    if (h->policy->pong) h->policy->pong(h->policy, now);
     link_take_drives(h, now);
   }
   free(now);

@@ -7,7 +7,6 @@
 #include "storage/object/bucket_cache.h"
 
 int object_layer_open(struct object_layer *o) {
-  if (!o->level) o->level = LEVEL_NEWEST;
   assert(o->env && o->map && o->placement && o->placement->pool_count == o->map->pool_count);
   for (unsigned i = 0; i < o->map->pool_count; i++) {
     int err = codec_new(&o->map->pools[i].profile, &o->codecs[i]);
@@ -85,6 +84,7 @@ struct key_place object_layer_place(struct object_layer *o, unsigned pool,
   const uint16_t *slots = placement_slots(o->placement, pool, place.partition);
   if (MUTANT(W_IS_K)) place.w = place.d;
   for (unsigned i = 0; i < place.n; i++) place.peers[i] = o->peers[slots[i]];
+  object_layer_epochs(o, &place, place.epochs);
   place.slow = place_slow(&place, env_now_ms(o->env));
   return place;
 }
@@ -97,8 +97,19 @@ void object_layer_request(struct object_layer *o, const struct key_place *place,
   req->pool = (uint8_t)place->pool;
   req->slot = (uint8_t)slot;
   req->partition = (uint16_t)place->partition;
-  req->epoch = o->placement->epoch;
+  req->epoch = place->epochs[slot];
+  req->mode = place->background ? PEER_BACKGROUND : 0;
   req->timeout_ms = o->peer_timeout_ms;
   req->bucket = place->bucket;
   req->key = key;
+}
+
+void object_layer_epochs(const struct object_layer *o, const struct key_place *place,
+                         uint32_t ret_epochs[MAP_SLOTS_MAX]) {
+  for (unsigned i = 0; i < place->n; i++) ret_epochs[i] = object_layer_epoch(o, place->peers[i]);
+}
+
+bool object_layer_outlasted(struct object_layer *o, uint64_t began_ms) {
+  return o->purge_after_ms && env_now_ms(o->env) - began_ms >= o->purge_after_ms &&
+         !MUTANT(SLOW_ROUND);
 }

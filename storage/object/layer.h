@@ -5,6 +5,7 @@
 #include "codec/codec.h"
 #include "storage/object/env.h"
 #include "storage/protocol/level.h"
+#include "storage/protocol/mend.h"
 #include "storage/protocol/peer.h"
 #include "storage/protocol/placement.h"
 
@@ -29,7 +30,8 @@ struct object_layer_stats {
   uint64_t decoded_stripes; /* rebuilt by the codec in a GET */
   uint64_t crc_failures;    /* units that failed at the gateway */
   uint64_t roll_forwards, resolves, resolve_retries, discards;
-  uint64_t unavailable; /* 503 for lack of drives */
+  uint64_t unavailable;    /* 503 for lack of drives */
+  uint64_t damaged_chunks; /* that a drive of this host has found by reading them again */
   uint64_t hedges;
   uint64_t bytes_in, bytes_out;
 };
@@ -48,8 +50,9 @@ struct object_layer {
   struct version hlc_last;  /* highest version seen or minted by this loop */
   uint32_t *bucket_changes; /* shared by the loops of a host (bucket_cache.h), or NULL */
   struct bucket_cache *buckets;
-  /* Every host of the cluster understands this level (enum cluster_level). It only rises. */
-  unsigned level;
+  const unsigned *level; /* shared by the loops of a host, or NULL; see object_layer_level */
+  /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for ever. */
+  uint64_t purge_after_ms;
   struct list put_turns; /* conditional PUTs that queue by key; zero until used */
   struct object_layer_stats stats;
   unsigned running; /* operations not yet freed */
@@ -85,6 +88,9 @@ struct key_place {
   struct id128 bucket;
   struct id128 reading; /* the upload whose parts are read one after the other; zero: none */
   struct peer *peers[MAP_SLOTS_MAX]; /* by slot */
+  /* A round sends each drive the epoch that it had when the round began (docs/repair.md). */
+  uint32_t epochs[MAP_SLOTS_MAX];
+  bool background; /* the requests are not for a client */
 };
 struct key_place object_layer_place(struct object_layer *o, unsigned pool,
                                     const struct id128 *bucket, struct slice key);
@@ -93,5 +99,21 @@ struct key_place object_layer_place(struct object_layer *o, unsigned pool,
  * bucket, key, timeout). `key` stays the caller's and must outlive the call. */
 void object_layer_request(struct object_layer *o, const struct key_place *place, unsigned slot,
                           struct slice key, enum peer_verb verb, struct peer_call *call);
+
+/* Returns the level that every host of the cluster understands. It only rises. */
+static inline unsigned object_layer_level(const struct object_layer *o) {
+  return o->level ? __atomic_load_n(o->level, __ATOMIC_RELAXED) : LEVEL_NEWEST;
+}
+
+static inline uint32_t object_layer_epoch(const struct object_layer *o, const struct peer *peer) {
+  return peer->epoch ? peer->epoch : o->placement->epoch;
+}
+/* Takes the epochs for a round that counts no earlier reply. */
+void object_layer_epochs(const struct object_layer *o, const struct key_place *place,
+                         uint32_t ret_epochs[MAP_SLOTS_MAX]);
+
+/* Returns true if a round has run for so long that one drive may have shown a deleted row, and
+ * another may since have purged its tombstone. */
+bool object_layer_outlasted(struct object_layer *o, uint64_t began_ms);
 
 #endif

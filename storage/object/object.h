@@ -334,6 +334,9 @@ typedef void (*bucket_list_cb)(void *arg, int err, const struct bucket_info *buc
 /* Lists up to `limit` (1..1000) buckets with `prefix` in name order, strictly after `from`. */
 void bucket_list(struct object_layer *o, struct slice from, struct slice prefix, unsigned limit,
                  bucket_list_cb cb, void *arg);
+/* Lists the buckets that are being deleted too. */
+void bucket_list_any(struct object_layer *o, struct slice from, unsigned limit, bucket_list_cb cb,
+                     void *arg);
 /* The uuid of the system "bucket" whose keys are bucket names. */
 extern const struct id128 bucket_system_uuid;
 

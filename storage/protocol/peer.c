@@ -13,6 +13,7 @@
 #define ROWS_MORE 1u
 #define ROWS_INLINE 2u
 #define ROW_CHOSEN 1u
+#define ROW_DOUBTED 2u
 #define ROWS_HEAD_BYTES 256 /* all but rows and chunk */
 #define LATENCY_SMOOTHING 8 /* a new sample weighs 1/8 */
 #define LIST_HEADER_BYTES 5
@@ -23,6 +24,42 @@
 #define ENTRY_MORE 1u
 #define ENTRY_SKIPPED 2u
 #define ENTRY_CORRUPT 4u
+
+static const struct {
+  const char *name;
+  uint8_t traits;
+} verbs[PEER_VERB_END] = {
+    [PEER_READ] = {"READ", VERB_VOTES | VERB_FENCED | VERB_CLIENT},
+    [PEER_STAGE] = {"STAGE", VERB_CLIENT},
+    [PEER_DROP] = {"DROP", 0},
+    [PEER_ACCEPT] = {"ACCEPT", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL | VERB_CLIENT},
+    [PEER_PROMISE] = {"PROMISE", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL},
+    [PEER_COMMIT] = {"COMMIT", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL},
+    [PEER_DISCARD] = {"DISCARD", VERB_WRITES | VERB_VOTES | VERB_FENCED},
+    [PEER_FETCH] = {"FETCH", VERB_CLIENT},
+    [PEER_LIST] = {"LIST", VERB_VOTES | VERB_FENCED | VERB_CLIENT},
+    [PEER_BUCKET] = {"BUCKET", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL},
+    [PEER_HEAL_LIST] = {"HEAL_LIST", VERB_VOTES},
+    [PEER_UNDECIDED] = {"UNDECIDED", VERB_VOTES},
+    [PEER_LOOK] = {"LOOK", VERB_VOTES},
+    [PEER_VERIFY] = {"VERIFY", 0},
+    [PEER_WORK] = {"WORK", VERB_VOTES},
+    [PEER_STATE] = {"STATE", 0},
+    [PEER_REPAIR] = {"REPAIR", VERB_WRITES},
+    [PEER_HEALED] = {"HEALED", VERB_WRITES | VERB_VOTES | VERB_FENCED},
+    [PEER_SURVEY] = {"SURVEY", VERB_WRITES | VERB_VOTES | VERB_FENCED},
+    [PEER_PURGE] = {"PURGE", VERB_WRITES | VERB_VOTES | VERB_FENCED},
+    [PEER_INSTALL] = {"INSTALL", VERB_WRITES | VERB_VOTES},
+    [PEER_TEND] = {"TEND", VERB_WRITES},
+};
+
+unsigned peer_verb_traits(unsigned verb) {
+  return verb < PEER_VERB_END ? verbs[verb].traits : 0;
+}
+
+const char *peer_verb_name(unsigned verb) {
+  return verb > 0 && verb < PEER_VERB_END ? verbs[verb].name : "unknown verb";
+}
 
 void peer_send(struct peer *peer, struct peer_call *call) {
   assert(call->done && call->req.verb > 0 && call->req.verb < PEER_VERB_END);
@@ -58,17 +95,6 @@ void peer_latency_waits(struct peer *peer, uint64_t us, uint64_t now_ms) {
 uint32_t peer_latency_us(const struct peer *peer, uint64_t now_ms) {
   uint64_t halvings = (now_ms - MIN(peer->latency_ms, now_ms)) / PEER_LATENCY_HALF_MS;
   return halvings < 32 ? peer->latency_us >> halvings : 0;
-}
-
-static void put_version(struct byte_writer *w, const struct version *v) {
-  put_u64(w, v->hlc);
-  put_u64(w, v->nonce);
-}
-
-static struct version get_version(struct byte_reader *r) {
-  struct version v = {.hlc = get_u64(r)};
-  v.nonce = get_u64(r);
-  return v;
 }
 
 /* ---- READ and PROMISE ---- */
@@ -124,7 +150,7 @@ int peer_rows_encode(const struct peer_rows *rows, uint8_t **ret_body, size_t *r
   put_version(&w, &rows->floor);
   put_u8(&w, (uint8_t)rows->count);
   for (unsigned i = 0; i < rows->count; i++) {
-    put_u8(&w, rows->rows[i].chosen ? ROW_CHOSEN : 0);
+    put_u8(&w, rows->rows[i].chosen ? ROW_CHOSEN : rows->rows[i].doubted ? ROW_DOUBTED : 0);
     put_u8(&w, rows->rows[i].chunk_state);
     put_str32(&w, rows->rows[i].bytes);
   }
@@ -155,8 +181,9 @@ static int rows_get_row(struct byte_reader *r, const struct id128 *bucket, struc
   uint8_t flags = get_u8(r);
   row->chunk_state = get_u8(r);
   row->bytes = get_str32(r);
-  if (r->failed || (flags & ~ROW_CHOSEN) || row->chunk_state > CHUNK_MISSING) return ERR_PROTOCOL;
+  if (r->failed || flags > ROW_DOUBTED || row->chunk_state > CHUNK_MISSING) return ERR_PROTOCOL;
   row->chosen = flags & ROW_CHOSEN;
+  row->doubted = flags & ROW_DOUBTED;
   return row_decode(row->bytes, bucket, key, &row->row);
 }
 
@@ -214,7 +241,7 @@ void peer_list_put_entry(struct byte_writer *w, const struct peer_list_entry *e)
     put_version(w, &row->ver);
     put_u8(w, (uint8_t)(row->kind | (row->keep ? LIST_KEEP_BIT : 0) |
                         (row->marker ? LIST_MARKER_BIT : 0)));
-    put_u8(w, row->chosen);
+    put_u8(w, row->chosen ? ROW_CHOSEN : row->doubted ? ROW_DOUBTED : 0);
     put_id(w, &row->op_id);
     put_u64(w, row->size);
     put_u64(w, row->mtime_ms);
@@ -245,9 +272,10 @@ static bool list_get_row(struct byte_reader *r, struct peer_list_row *row) {
   row->mtime_ms = get_u64(r);
   row->etag = get_str16(r);
   row->attrs = get_str16(r);
-  row->chosen = chosen;
-  return !r->failed && chosen <= 1 && row->etag.len <= ETAG_BYTES_MAX && row->kind >= ROW_PUT &&
-         row->kind <= ROW_KILLED;
+  row->chosen = chosen == ROW_CHOSEN;
+  row->doubted = chosen == ROW_DOUBTED;
+  return !r->failed && chosen <= ROW_DOUBTED && row->etag.len <= ETAG_BYTES_MAX &&
+         row->kind >= ROW_PUT && row->kind <= ROW_KILLED;
 }
 
 int peer_list_next(struct peer_list *list, struct peer_list_entry *e) {

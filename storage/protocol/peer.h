@@ -36,7 +36,7 @@ enum peer_verb {
    * none. */
   PEER_DROP,
   /* ACCEPT takes bucket, key, slot, row, and the units of an inline chunk. They are durable before
-   * the reply. */
+   * the reply. For a part or a manifest, `prefix` holds the key of the upload's register. */
   PEER_ACCEPT,
   /* PROMISE takes bucket, key and ver. It returns struct peer_rows, or ERR_PROMISED or ERR_FLOOR
    * with reply.ver. */
@@ -62,7 +62,39 @@ enum peer_verb {
   /* UNDECIDED takes limit and age_ms, and returns the keys whose rows have been unflagged for
    * longer. */
   PEER_UNDECIDED,
+  /* The rest needs LEVEL_REPAIR. mend.h has their modes and bodies. */
+  PEER_LOOK,
+  /* VERIFY takes bucket, key, slot, row and unit_first, and reads a piece of the chunk from the disk.
+   * It fails with ERR_CORRUPT or ERR_NOT_FOUND. reply.ver holds the next unit and the bytes read. */
+  PEER_VERIFY,
+  PEER_WORK,
+  PEER_STATE,
+  /* REPAIR takes what an ACCEPT does, and the slots to queue in `missing`. */
+  PEER_REPAIR,
+  /* HEALED takes the slots in `missing` off the heal queue's entry for bucket, key and ver. */
+  PEER_HEALED,
+  /* SURVEY answers with SURVEY_ flags, and with the drive's floor in reply.ver. */
+  PEER_SURVEY,
+  /* PURGE raises the floor to `from` (16 bytes), and drops the record that was surveyed. */
+  PEER_PURGE,
+  /* INSTALL with epoch 0 opens a new epoch, and returns it in reply.ver.nonce. INSTALL with that
+   * epoch retires all older ones, and returns the highest version that the drive has seen. */
+  PEER_INSTALL,
+  PEER_TEND,
   PEER_VERB_END
+};
+
+#define VERB_WRITES 1u  /* the writer lane applies it */
+#define VERB_VOTES 2u   /* a drive that has lost something refuses it */
+#define VERB_FENCED 4u  /* a drive refuses a retired epoch, and names its own in reply.ver.nonce */
+#define VERB_SERIAL 8u  /* on success reply.ver holds the drive's struct drive_serial */
+#define VERB_CLIENT 16u /* it counts as a client's load */
+unsigned peer_verb_traits(unsigned verb);
+const char *peer_verb_name(unsigned verb);
+
+/* A drive has committed the transaction with this number during the boot with this nonce. */
+struct drive_serial {
+  uint64_t number, boot_nonce;
 };
 
 /* req.flags */
@@ -98,7 +130,10 @@ struct peer_request {
   uint8_t flags;
   uint8_t pool;
   uint8_t slot; /* = chunk index */
-  uint8_t bucket_state;
+  union {
+    uint8_t bucket_state;
+    uint8_t mode; /* of the other verbs (mend.h) */
+  };
   uint16_t partition;
   uint32_t epoch;
   uint32_t timeout_ms;
@@ -149,8 +184,9 @@ struct peer {
   const struct peer_ops *ops;
   uint16_t drive; /* index in the cluster map */
   bool local;
-  bool up;      /* a hint: false where a send would fail at once (not connected, failed drive) */
-  bool suspect; /* silent for 1 s with a call outstanding; cleared when it answers anything */
+  uint32_t epoch; /* the newest that the drive is known to have opened; 0: the first */
+  bool up;        /* a hint: false where a send would fail at once (not connected, failed drive) */
+  bool suspect;   /* silent for 1 s with a call outstanding; cleared when it answers anything */
   uint32_t latency_us; /* smoothed time of a READ or FETCH; 0 unknown; see peer_latency_us */
   uint64_t latency_ms; /* env_now_ms of its last sample */
   uint64_t full_ms;    /* env_now_ms when it last had no room for data; 0: never */
@@ -187,6 +223,7 @@ struct peer_row {
   struct slice bytes; /* encoded row, checked by peer_rows_decode */
   struct row row;
   bool chosen;         /* the C flag */
+  bool doubted;        /* the drive has lost its record of whether it accepted this row */
   uint8_t chunk_state; /* of this drive's chunk of row.data_id; CHUNK_WHOLE for rows without data */
 };
 
@@ -227,7 +264,7 @@ struct peer_list_row {
   struct version ver;
   uint8_t kind;
   bool keep, marker;
-  bool chosen;
+  bool chosen, doubted;
   struct id128 op_id;
   uint64_t size, mtime_ms;
   struct slice etag;
@@ -262,8 +299,11 @@ struct peer_key_entry {
   struct id128 bucket;
   struct slice key;
   struct version ver;
-  struct id128 op_id; /* UNDECIDED: of the row, which may stand below what the key holds */
-  uint32_t missing;   /* HEAL_LIST: slots to be healed */
+  union {
+    struct id128 op_id; /* UNDECIDED: of the row, which may stand below what the key holds */
+    uint8_t reason;     /* HEAL_LIST: enum heal_reason */
+  };
+  uint32_t missing; /* HEAL_LIST: slots to be healed */
   uint8_t pool;
   uint16_t partition;
 };

@@ -26,7 +26,6 @@
 #define ROW_SEALED_BIT 0x10
 #define ROW_KIND_BITS 0x0f
 #define ROW_PEEK_BYTES 34
-#define ROW_FIXED_BYTES 83 /* all but ETag, digests and attributes; with the CRC */
 
 static uint32_t row_crc(const struct id128 *bucket, struct slice key, const uint8_t *bytes,
                         size_t len) {

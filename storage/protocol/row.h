@@ -10,6 +10,7 @@
 #include "storage/protocol/version.h"
 
 #define ROW_BYTES_MAX 16384
+#define ROW_FIXED_BYTES 83        /* all but ETag, digests and attributes; with the CRC */
 #define OBJECT_KEY_BYTES_MAX 1024 /* of an S3 key */
 #define KEY_BYTES_MAX 1057        /* of what stands in an index: see upload_key.h */
 #define ATTR_NAME_BYTES_MAX 256
@@ -98,5 +99,10 @@ static inline uint64_t row_blob_len(const struct row *row) {
   return row->manifest_len ? row->manifest_len : row->size;
 }
 struct stripe_geometry row_geometry(const struct row *row);
+
+/* Returns whether the row only takes something away, so that the purge drops it in the end. */
+static inline bool row_is_purged(const struct row *row) {
+  return row->kind == ROW_KILLED || (row->kind == ROW_TOMB && !row->keep && !row->marker);
+}
 
 #endif

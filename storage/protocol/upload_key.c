@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 
 #define REGISTER_END 0x01
+#define SPACE_VERSION_REGISTERS 0xf3
 
 enum key_space space_of(const struct id128 *bucket) {
   uint8_t last = bucket->bytes[sizeof bucket->bytes - 1];
@@ -90,4 +91,14 @@ int part_key_parse(struct slice key, unsigned *ret_partition, struct id128 *ret_
   *ret_partition = load_be16(partition);
   *ret_number = number;
   return 0;
+}
+
+struct id128 version_registers_of(const struct id128 *bucket) {
+  struct id128 set = *bucket;
+  set.bytes[sizeof set.bytes - 1] = SPACE_VERSION_REGISTERS;
+  return set;
+}
+
+struct version upload_start(const struct id128 *upload) {
+  return (struct version){load_be64(upload->bytes) >> 16 << VERSION_HLC_SHIFT, 0};
 }

@@ -19,12 +19,14 @@
 #define KOFN_STORAGE_PROTOCOL_UPLOAD_KEY_H
 
 #include "storage/protocol/row.h"
+#include "storage/protocol/version.h"
 
 #define UPLOAD_ID_TEXT_LEN (2 * sizeof(struct id128))
 #define UPLOAD_KEY_TAIL_LEN (1 + UPLOAD_ID_TEXT_LEN) /* behind the object's key */
 #define PARTS_PREFIX_LEN (4 + UPLOAD_ID_TEXT_LEN)    /* what the parts of an upload begin with */
 #define PART_KEY_LEN (PARTS_PREFIX_LEN + 5)
 #define PART_NUMBER_MAX 10000
+#define UPLOAD_OPEN "open" /* the ETag of a register that no complete has claimed */
 /* An attribute of the tombstone that ends a register: its parts are an object's now. Without it the
  * upload was aborted, and every drive drops them. */
 #define UPLOAD_DONE_ATTR "upload-done"
@@ -60,5 +62,12 @@ void part_key(unsigned partition, const struct id128 *upload, unsigned number,
  * anything else. */
 _must_check_ int part_key_parse(struct slice key, unsigned *ret_partition, struct id128 *ret_upload,
                                 unsigned *ret_number);
+
+/* Returns the set of documents that holds the registers of a bucket's versions. The key of one is
+ * upload_key() of the object's key and the version's op_id. */
+struct id128 version_registers_of(const struct id128 *bucket);
+
+/* Returns a version that is not above the first row of the upload's register. */
+struct version upload_start(const struct id128 *upload);
 
 #endif

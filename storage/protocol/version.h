@@ -3,6 +3,7 @@
 #define KOFN_STORAGE_PROTOCOL_VERSION_H
 
 #include "config/base/base.h"
+#include "config/base/bytes.h"
 
 /* hlc = max(local_ms << 16, highest seen + 1); nonce is random per proposal, so no two proposals
  * are equal. */
@@ -36,6 +37,16 @@ static inline struct id128 version_as_id(const struct version *v) {
 }
 static inline struct version version_of_id(const struct id128 *id) {
   return (struct version){load_be64(id->bytes), load_be64(id->bytes + 8)};
+}
+
+static inline void put_version(struct byte_writer *w, const struct version *v) {
+  put_u64(w, v->hlc);
+  put_u64(w, v->nonce);
+}
+static inline struct version get_version(struct byte_reader *r) {
+  struct version v = {.hlc = get_u64(r)};
+  v.nonce = get_u64(r);
+  return v;
 }
 
 #endif

@@ -11,7 +11,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/hex.h"
-#include "storage/drive/store.h"
+#include "storage/drive/store/store.h"
 
 #define PATH_BYTES_MAX 80
 

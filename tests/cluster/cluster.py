@@ -172,11 +172,12 @@ class Cluster:
                  pools: Sequence[tuple[str, str, str]] | None = None, server: str = "",
                  zones: Sequence[str] | None = None, addresses: Sequence[str] | None = None,
                  prefixes: Sequence[list[str]] | None = None, users: Sequence[str] = (),
-                 cipher_keys: Sequence[str] = (), tls: bool = False) -> None:
+                 cipher_keys: Sequence[str] = (), tls: bool = False, repair: str = "") -> None:
         """`addresses` and `prefixes`, one per host: where it listens, and the command that runs it (it must exec, so
         that the process stays our child): hosts in network namespaces of their own. `users`: names of more users, each
         with the key pair that key_of(name) says. `cipher_keys`: names of keys for encryption.keys, in files of these
-        names. `tls`: the hosts serve `cert_file` and `key_file`, and clients trust `ca_file`."""
+        names. `tls`: the hosts serve `cert_file` and `key_file`, and clients trust `ca_file`. `settings`, `server` and
+        `repair` are lines of the sections drive, server and repair."""
         self.dir = pathlib.Path(directory).resolve()
         self.drives_per_host = drives_per_host
         self.pool = pool
@@ -185,6 +186,7 @@ class Cluster:
         self.secret_key = secrets.token_hex(20)
         self.settings, self.server, self.zones, self.users = settings, server, zones, users
         self.cipher_keys = cipher_keys
+        self.repair = repair
         self.addresses, self.prefixes = addresses, prefixes
         self.pools = pools or [("default", pool, "")]
         self.dir.mkdir(parents=True, exist_ok=True)
@@ -234,6 +236,8 @@ class Cluster:
         if self.cipher_keys:
             lines += ["encryption:", "  keys:"]
             lines += [f"    - {{name: {name}, file: {self.cipher_key(name)}}}" for name in self.cipher_keys]
+        if self.repair:
+            lines += ["repair:", *(f"  {line}" for line in self.repair.splitlines())]
         lines.append("drive:")
         if knows_field(self.binary, "allow_any_filesystem"):
             lines.append("  allow_any_filesystem: true")  # /tmp is a tmpfs on Debian 13.
@@ -260,7 +264,7 @@ class Cluster:
 
     def wait_same_sight(self) -> None:
         """Waits until all hosts see the same drives. A host is ready with a mere quorum, and a write at that moment
-        would lack a chunk for the rest of the test."""
+        would lack a chunk until it is healed."""
         end = time.monotonic() + START_TIMEOUT_S
         while True:
             views = [{d["name"] for x in h.admin_json("/admin/v1/status")["hosts"] for d in x["drives"] if d["up"]}
@@ -269,6 +273,13 @@ class Cluster:
                 return
             assert time.monotonic() < end, f"the hosts see different drives: {views}"
             time.sleep(0.05)
+
+    def wait_whole(self, host: Host | None = None, timeout: float = 120) -> None:
+        """Waits until the status says that every drive has all its rows and chunks."""
+        end = time.monotonic() + timeout
+        while not (heal := (host or self.hosts[0]).admin_json("/admin/v1/status")["heal"])["whole"]:
+            assert time.monotonic() < end, f"the cluster does not become whole: {heal}"
+            time.sleep(0.1)
 
     def wait_ready(self, hosts: Sequence[Host] | None = None, what: str = "write",
                    timeout: float = START_TIMEOUT_S) -> None:

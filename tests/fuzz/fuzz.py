@@ -91,7 +91,7 @@ TARGETS = {
     "placement": (512, {"storage/protocol/placement.c": KEYS_PLACE}),
     "keys": (2048, {"storage/drive/keys.c": None}),
     "drive_files": (20000, {"storage/drive/format.c": DRIVE_ID, "storage/drive/chunk_file.c": None,
-                            "storage/drive/store_files.c": ["chunk_name_print", "chunk_name_parse"]}),
+                            "storage/drive/store/store_files.c": ["chunk_name_print", "chunk_name_parse"]}),
     "rescue_index": (12000, {"storage/rescue/index_file.c": None, "storage/rescue/rows.c": None}),
     "state_json": (8192, {"storage/cluster/state_dir.c": STATE}),
     "config": (8192, {"config/yaml.c": None, "config/env.c": None, "config/fill.c": None,

@@ -7,7 +7,7 @@
 /* NOLINTNEXTLINE(bugprone-suspicious-include): its parsers are static. */
 #include "storage/drive/format.c"
 /* NOLINTNEXTLINE(bugprone-suspicious-include): its parsers are static. */
-#include "storage/drive/store_files.c"
+#include "storage/drive/store/store_files.c"
 #include "tests/fuzz/fuzz.h"
 
 /* ---- drive.id ---- */

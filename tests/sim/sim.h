@@ -8,6 +8,7 @@
  *   sim_versions.c   versions: who may be told of which
  *   sim_uploads.c    PUTs in parts            sim_rivals.c             several at one upload
  *   sim_plan.c    what happens in a seed         sim_run.c                the run and the end
+ *   sim_repair.c  drives that forget, and what must be whole and gone in the end
  *
  * Nothing here may depend on an address, on real time, or on whether a trace is written: a seed
  * replays identically. */
@@ -23,6 +24,7 @@
 #include "config/base/list.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/internal.h"
+#include "storage/object/repair/repair.h"
 #include "storage/object/upload/upload.h"
 
 #define SIM_HOSTS_MAX 6
@@ -97,6 +99,7 @@ void disk_crash(struct disk *d, bool power);
 bool disk_flip(struct disk *d);
 /* Forgets the newest rows that a commit had made durable. */
 void disk_lose_rows(struct disk *d);
+void disk_lose_index(struct disk *d);
 unsigned disk_file_count(const struct disk *d);
 struct store *disk_open(struct disk *d);
 int disk_step(struct disk *d, enum disk_fault kind);
@@ -111,10 +114,13 @@ struct sim_drive {
   unsigned index;
   struct disk *disk;
   struct disk *snapshot;
-  uint64_t snapshot_boot, boot;
+  uint64_t serial;     /* the last transaction that any host has heard of */
+  bool loses_index;    /* at its host's next crash */
+  bool failed;         /* it is checked at its host's next start */
   struct drive *drive; /* NULL: does not serve */
   bool out;            /* lost, failed or refused: not to come back in this run */
   bool rotten;         /* a bit has flipped: rows that cannot be read stay as they are */
+  bool may_forget;     /* it may lose its last transactions or its index */
   bool may_break;      /* chunks on it may be lost: the redundancy allows for it */
   struct list stages, writes, lazy; /* sim_flight */
   uint64_t lazy_due_us;
@@ -129,9 +135,7 @@ struct sim_host {
   uint64_t incarnation;
   uint64_t paused_us; /* until then */
   int64_t skew_ms;
-  uint64_t nonce_seen[SIM_DRIVES_MAX];
-  uint64_t boot_seen[SIM_DRIVES_MAX]; /* of the drives of its peers, and its own */
-  struct sim_gateway *gateway;        /* NULL while down */
+  struct sim_gateway *gateway; /* NULL while down */
   struct sim_event restart;
   bool restart_loses_power;
 };
@@ -190,6 +194,7 @@ struct sim_gateway {
   struct sim_conn conns[SIM_HOSTS_MAX];
   struct list flights;
   struct object_sweep *sweep;
+  struct repair *repair;
   bool sweep_stopped;
 };
 
@@ -355,6 +360,7 @@ enum nemesis_kind {
   NEMESIS_EIO,
   NEMESIS_FLIP,
   NEMESIS_LOSE,
+  NEMESIS_INDEX, /* the host stops, and the drive comes back without its index */
   NEMESIS_SNAPSHOT,
   NEMESIS_KINDS
 };
@@ -396,6 +402,9 @@ struct sim {
   uint64_t bucket_gone; /* the stamp of the first delete that was acknowledged */
   struct sim_event bucket_event;
   uint64_t inline_max, trash_delay_ms;
+  uint64_t purge_after_ms;
+  struct repair_options repair;
+  double late; /* the share of requests that arrive after purge_after_ms */
 
   double loss, dup, slow;
   uint64_t delay_us;
@@ -463,7 +472,7 @@ void node_drop_stage(struct sim_drive *d, const struct id128 *data_id, unsigned 
 void host_start(struct sim_host *h);
 void host_crash(struct sim_host *h, bool power, uint64_t down_us);
 void drive_shut(struct sim_drive *d);
-void drive_format_in(struct sim_drive *d);
+void drive_format_in(struct sim_drive *d, bool newcomer);
 void gateway_die(struct sim_gateway *gw);
 struct sim_gateway *gateway_new(struct sim_host *h);
 void gateway_free(struct sim_gateway *gw);
@@ -510,6 +519,15 @@ void version_read(struct sim_op *op, int err, const struct row *row);
 void version_current(struct sim_op *op, unsigned value);
 void versions_start(struct sim_event *e);
 bool versions_killed(const struct sim *s, unsigned key);
+
+/* sim_repair.c */
+bool repair_says_whole(struct sim *s);
+/* Runs until a census says that all is whole, and checks on the disks that this is true. */
+void repair_check_whole(struct sim *s);
+/* Runs until nothing is left that should have been purged. */
+void repair_check_purged(struct sim *s);
+/* Returns true if no drive is out for good. */
+bool repair_can_finish(const struct sim *s);
 
 /* sim_plan.c, sim_run.c */
 void plan_seed(struct sim *s);

@@ -190,6 +190,11 @@ static void table_remove(struct disk_table *t, size_t at) {
   memmove(t->entries + at, t->entries + at + 1, (t->count - at) * sizeof *t->entries);
 }
 
+void disk_lose_index(struct disk *d) {
+  for (struct disk_table *t = d->tables; t < d->tables + STORE_TABLE_COUNT; t++)
+    while (t->count) table_remove(t, t->count - 1);
+}
+
 void disk_lose_rows(struct disk *d) {
   struct disk_table *t = &d->tables[STORE_ROWS];
   for (size_t i = t->count; i-- > 0;)

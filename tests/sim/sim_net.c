@@ -5,6 +5,7 @@
  * A request has bytes of its own, like one on a wire: it may arrive when its caller has long gone.
  * STAGE, DROP and ACCEPT of one connection keep their order, as TCP keeps it, and when one of them
  * is lost so is the connection; everything else may overtake anything. */
+#include "config/base/sim_mutant.h"
 #include "tests/sim/sim.h"
 
 #define CONN_TICK_US (900 * SIM_MS)
@@ -23,13 +24,6 @@ static struct sim_peer *peer_of(struct peer *p) {
 }
 static struct sim_host *gw_host(struct sim_gateway *gw) {
   return gw->dead ? NULL : gw->host;
-}
-
-static const char *verb_name(uint8_t verb) {
-  static const char *const names[] = {"?",       "READ",      "STAGE",    "DROP",  "ACCEPT",
-                                      "PROMISE", "COMMIT",    "DISCARD",  "FETCH", "LIST",
-                                      "BUCKET",  "HEAL_LIST", "UNDECIDED"};
-  return verb < ARRAY_LEN(names) ? names[verb] : "?";
 }
 
 static bool is_ordered(uint8_t verb) {
@@ -74,8 +68,8 @@ static void scribble(struct sim_flight *f) {
 
 static void end_fire(struct sim_event *e) {
   struct sim_flight *f = container_of(e, struct sim_flight, end);
-  SIM_TRACE(f->gw->sim, "gw%u <- d%u %s: %s", f->gw->id, f->drive->index, verb_name(f->req.verb),
-            err_name(f->end_err));
+  SIM_TRACE(f->gw->sim, "gw%u <- d%u %s: %s", f->gw->id, f->drive->index,
+            peer_verb_name(f->req.verb), err_name(f->end_err));
   if (f->end_err != ERR_TIMEOUT) scribble(f);
   flight_done(f, f->end_err);
 }
@@ -121,6 +115,7 @@ static void answer_fire(struct sim_event *e) {
   p->answered_us = s->now_us;
   p->peer.suspect = false;
   take_reply(f);
+  if (f->call->reply.err == ERR_STALE_EPOCH) p->peer.epoch = (uint32_t)f->call->reply.ver.nonce;
   if (f->call->reply.err == ERR_DRIVE_FAILED) {
     p->usable = false;
     p->peer.up = false;
@@ -128,7 +123,7 @@ static void answer_fire(struct sim_event *e) {
   if (f->call->reply.err == 0 && (f->req.verb == PEER_READ || f->req.verb == PEER_FETCH))
     p->peer.latency_us =
         (uint32_t)MAX(1, (p->peer.latency_us * 7ull + s->now_us - f->started_us) / 8);
-  SIM_TRACE(s, "gw%u <- d%u %s: %s", f->gw->id, f->drive->index, verb_name(f->req.verb),
+  SIM_TRACE(s, "gw%u <- d%u %s: %s", f->gw->id, f->drive->index, peer_verb_name(f->req.verb),
             f->call->reply.err ? err_name(f->call->reply.err) : "ok");
   flight_done(f, f->call->reply.err);
 }
@@ -152,7 +147,7 @@ static void session_note(struct sim_flight *f) {
         !id128_eq(&st->data_id, &f->req.data_id))
       continue;
     if (f->req.verb == PEER_STAGE) return;
-    if (f->req.verb == PEER_ACCEPT && (f->reply.flags & PEER_SUPERSEDED))
+    if (f->req.verb != PEER_DROP && (f->reply.flags & PEER_SUPERSEDED))
       node_drop_stage(st->drive, &st->data_id, st->slot);
     list_remove(&st->link);
     free(st);
@@ -168,10 +163,12 @@ static void session_note(struct sim_flight *f) {
 void net_answer(struct sim_flight *f) {
   struct sim *s = f->gw->sim;
   f->served = true;
-  if (f->session && f->req.verb == PEER_ACCEPT && f->reply.err == 0) session_note(f);
-  SIM_TRACE(s, "     d%u %s of gw%u: %s", f->drive->index, verb_name(f->req.verb), f->gw->id,
+  bool takes =
+      f->req.verb == PEER_ACCEPT || (f->req.verb == PEER_REPAIR && f->req.mode == REPAIR_CHUNK);
+  if (f->session && takes && f->reply.err == 0) session_note(f);
+  SIM_TRACE(s, "     d%u %s of gw%u: %s", f->drive->index, peer_verb_name(f->req.verb), f->gw->id,
             f->reply.err     ? err_name(f->reply.err)
-            : f->reply.flags ? "superseded"
+            : f->reply.flags ? "ok, with flags"
                              : "ok");
   if (!f->call || (!f->local && sim_chance(s, s->loss))) {
     flight_release(f);
@@ -297,6 +294,9 @@ static void flight_leave(struct sim_flight *f) {
     net_drop(f);
     return;
   }
+  /* A lane or a socket may hold a request for longer than any purge waits. */
+  if (f->req.verb != PEER_STATE && s->late > 0 && sim_chance(s, s->late))
+    delay += sim_below(s, 4 * s->purge_after_ms + 6000) * SIM_MS;
   if (is_ordered(f->req.verb)) {
     c->ordered_us = MAX(c->ordered_us + 1, s->now_us + delay);
     delay = c->ordered_us - s->now_us;
@@ -316,10 +316,10 @@ static void sim_peer_send(struct peer *peer, struct peer_call *call) {
   list_push_back(&gw->flights, &f->link);
   p->outstanding++;
   bool connected = gw->conns[p->drive->host->index].up && !gw->dead;
-  int err = !connected ? ERR_PEER_DOWN : !p->usable ? ERR_DRIVE_FAILED : 0;
+  int err = !connected ? ERR_PEER_DOWN : !p->usable && !f->local ? ERR_DRIVE_FAILED : 0;
   struct slice key = call->req.key;
   SIM_TRACE(s, "gw%u -> d%u %s %.*s %llx-%04llx%s%s", gw->id, p->drive->index,
-            verb_name(call->req.verb), (int)key.len, (const char *)key.data,
+            peer_verb_name(call->req.verb), (int)key.len, (const char *)key.data,
             (unsigned long long)call->req.ver.hlc, (unsigned long long)call->req.ver.nonce & 0xffff,
             err ? ": " : "", err ? err_name(err) : "");
   if (err < 0) {
@@ -405,39 +405,13 @@ void net_break(struct sim_conn *c) {
   session_end(c);
 }
 
-/* What cluster/policy.c checks in a hello: a boot counter that goes back, or counts the same boot
- * twice. What happens then is an operator's doing: the drive is taken out. (Were the host only
- * started again and again, its counter would catch up: see MUTANTS.md, gaps.) */
-static bool hello_ok(struct sim_host *at, struct sim_host *of) {
-  struct sim *s = at->sim;
-  for (unsigned i = 0; i < s->drive_count; i++) {
-    struct sim_drive *d = &s->drives[i];
-    if (d->host != of || !d->drive || MUTANT(OLD_SNAPSHOT) || MUTANT(AMNESIA)) continue;
-    const struct drive_identity *id = drive_identity_of(d->drive);
-    bool again = id->boot_counter == at->boot_seen[i] && at->nonce_seen[i] &&
-                 id->boot_nonce != at->nonce_seen[i];
-    if (id->boot_counter >= at->boot_seen[i] && !again) continue;
-    SIM_TRACE(s, "n%u refuses d%u, which is taken out", at->index, i);
-    d->out = true;
-    drive_shut(d);
-    return false;
-  }
-  return true;
-}
-
-static void hello_remember(struct sim_host *at, struct sim_host *of) {
-  for (unsigned i = 0; i < at->sim->drive_count; i++) {
-    struct sim_drive *d = &at->sim->drives[i];
-    if (d->host != of || !d->drive) continue;
-    at->boot_seen[i] = drive_identity_of(d->drive)->boot_counter;
-    at->nonce_seen[i] = drive_identity_of(d->drive)->boot_nonce;
-  }
-}
-
 static void conn_learn(struct sim_conn *c) {
   for (unsigned i = 0; i < c->gw->sim->drive_count; i++) {
     struct sim_peer *p = &c->gw->peers[i];
-    if (p->drive->host == c->host) p->usable = p->drive->drive && !drive_failed(p->drive->drive);
+    if (p->drive->host != c->host) continue;
+    const struct drive *d = p->drive->drive;
+    p->usable = d && (drive_votes(d) || (MUTANT(VOTES_WHILE_SYNCING) && !drive_failed(d)));
+    if (d) p->peer.epoch = drive_epoch(d);
   }
 }
 
@@ -461,12 +435,6 @@ static void conn_tick(struct sim_event *e) {
   c->silent_us = 0;
   if (silent) return;
   if (!c->up) {
-    if (!hello_ok(a, b) || !hello_ok(b, a)) {
-      SIM_TRACE(s, "gw%u and n%u refuse each other", c->gw->id, b->index);
-      return;
-    }
-    hello_remember(a, b);
-    hello_remember(b, a);
     c->incarnation = b->incarnation;
     c->ordered_us = 0;
     c->session = calloc(1, sizeof *c->session);

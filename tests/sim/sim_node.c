@@ -16,6 +16,14 @@ static uint64_t node_wall_ms(void) {
   return sim_wall_ms(sim_current, sim_at);
 }
 
+static uint64_t node_now_ms(void) {
+  return sim_current->now_us / SIM_MS;
+}
+
+static void node_committed(void *arg, const struct drive *drive) {
+  ((struct sim_drive *)arg)->serial = drive_serial_of(drive).number;
+}
+
 static struct sim_flight *flight_of_lane(struct list *l) {
   return container_of(l, struct sim_flight, lane);
 }
@@ -43,7 +51,7 @@ void drive_note_failed(struct sim_drive *d) {
   SIM_TRACE(d->sim, "d%u is out of service: %s", d->index, drive_failure(d->drive));
   if (!d->may_break)
     sim_fail(d->sim, "drive %u failed on a sound disk: %s", d->index, drive_failure(d->drive));
-  d->out = true;
+  d->out = d->failed = true;
   d->sim->broken++;
 }
 
@@ -81,12 +89,6 @@ static void read_fire(struct sim_event *e) {
   net_answer(f);
 }
 
-static bool needs_seal(const struct peer_request *req) {
-  struct row row;
-  if (req->verb != PEER_ACCEPT || req->unit_count > 0) return false;
-  return row_decode(req->row, &req->bucket, req->key, &row) == 0 && row_has_data(&row);
-}
-
 static void stage_fire(struct sim_event *e) {
   struct sim_drive *d = container_of(e, struct sim_drive, stage_event);
   struct list *l = list_pop_front(&d->stages);
@@ -95,7 +97,8 @@ static void stage_fire(struct sim_event *e) {
   if (!list_empty(&d->stages)) sim_after(d->sim, e, d->host, lane_delay(d, 300), stage_fire);
   sim_at = d->host;
   int err = 0;
-  if (f->req.verb == PEER_ACCEPT)
+  bool seals = peer_verb_traits(f->req.verb) & VERB_WRITES;
+  if (seals)
     err = drive_seal(d->drive, &f->req);
   else
     drive_stage(d->drive, &f->req, &f->reply);
@@ -105,7 +108,7 @@ static void stage_fire(struct sim_event *e) {
     return;
   }
   (void)drive_ended(d);
-  if (f->req.verb == PEER_ACCEPT && err == 0) {
+  if (seals && err == 0) {
     list_push_back(&d->writes, &f->lane);
     write_arm(d);
     return;
@@ -195,7 +198,7 @@ static void write_arm(struct sim_drive *d) {
 }
 
 static void write_push(struct sim_drive *d, struct sim_flight *f) {
-  if (f->req.verb == PEER_COMMIT) {
+  if (f->req.verb == PEER_COMMIT || (f->req.verb == PEER_HEALED && f->req.mode == HEALED_LAZY)) {
     if (list_empty(&d->lazy)) d->lazy_due_us = d->sim->now_us + sim_below(d->sim, LAZY_US);
     list_push_back(&d->lazy, &f->lane);
   } else {
@@ -211,26 +214,13 @@ void node_serve(struct sim_flight *f) {
     net_answer(f);
     return;
   }
-  switch (f->req.verb) {
-    case PEER_STAGE:
-    case PEER_DROP:
-      stage_push(d, f);
-      return;
-    case PEER_ACCEPT:
-      if (needs_seal(&f->req))
-        stage_push(d, f);
-      else
-        write_push(d, f);
-      return;
-    case PEER_PROMISE:
-    case PEER_COMMIT:
-    case PEER_DISCARD:
-    case PEER_BUCKET:
-      write_push(d, f);
-      return;
-    default:
-      sim_after(d->sim, &f->arrive, d->host, lane_delay(d, 400), read_fire);
-  }
+  struct id128 data_id;
+  if (f->req.verb == PEER_STAGE || f->req.verb == PEER_DROP || drive_needs_seal(&f->req, &data_id))
+    stage_push(d, f);
+  else if (peer_verb_traits(f->req.verb) & VERB_WRITES)
+    write_push(d, f);
+  else
+    sim_after(d->sim, &f->arrive, d->host, lane_delay(d, 400), read_fire);
 }
 
 void node_drop_stage(struct sim_drive *d, const struct id128 *data_id, unsigned slot) {
@@ -271,8 +261,8 @@ void drive_shut(struct sim_drive *d) {
   drive_detach(drive);
 }
 
-void drive_format_in(struct sim_drive *d) {
-  struct drive_identity id = {.epoch = PLACEMENT_EPOCH_FIRST};
+void drive_format_in(struct sim_drive *d, bool newcomer) {
+  struct drive_identity id = {.epoch = PLACEMENT_EPOCH_FIRST, .newcomer = newcomer};
   id.drive_id.bytes[0] = (uint8_t)(d->index + 1);
   id.cluster_id.bytes[0] = 1;
   struct store *store = disk_open(d->disk);
@@ -285,28 +275,26 @@ static void disk_replace(struct sim_drive *d, struct disk *by) {
   d->disk = by;
 }
 
-/* Every host has met a boot that is not in it. No host can miss a boot that it has not met. */
-static bool snapshot_is_old(const struct sim_drive *d) {
-  if (!d->snapshot || !d->may_break || d->out) return false;
-  for (unsigned i = 0; i < d->sim->host_count; i++)
-    if (d->sim->hosts[i].boot_seen[d->index] <= d->snapshot_boot) return false;
-  return true;
-}
-
 /* What happens to a disk while its host is down. */
 static void drive_after_crash(struct sim_drive *d) {
   struct sim *s = d->sim;
   if (MUTANT(DISK_LIES) && sim_chance(s, 0.5)) disk_lose_rows(d->disk);
   if (MUTANT(AMNESIA) && sim_chance(s, 0.3)) {
     disk_replace(d, disk_new(s));
-    drive_format_in(d);
+    drive_format_in(d, false);
+    d->serial = 0;
   }
-  /* An older state comes back; with it, half of the time, what the host itself remembered. */
-  if (snapshot_is_old(d)) {
-    SIM_TRACE(s, "d%u: a snapshot of boot %llu is restored", d->index,
-              (unsigned long long)d->snapshot_boot);
+  if (s->calm) return;
+  if (d->loses_index) {
+    SIM_TRACE(s, "d%u loses its index", d->index);
+    d->loses_index = false;
+    disk_lose_index(d->disk);
+    drive_format_in(d, true);
+    s->broken++;
+  } else if (d->snapshot && sim_chance(s, 0.6)) {
+    SIM_TRACE(s, "d%u: its snapshot is restored", d->index);
     disk_replace(d, TAKE(d->snapshot));
-    if (sim_chance(s, 0.5)) d->host->boot_seen[d->index] = d->host->nonce_seen[d->index] = 0;
+    if (MUTANT(OLD_SNAPSHOT)) d->serial = 0;
     s->broken++;
   }
 }
@@ -315,9 +303,15 @@ static void drive_start(struct sim_drive *d) {
   struct drive_options opt = {.inline_max_bytes = d->sim->inline_max,
                               .reserve_bytes = 1u << 20,
                               .trash_delay_ms = d->sim->trash_delay_ms,
+                              .purge_after_ms = d->sim->purge_after_ms,
+                              .serial_known = d->serial,
+                              .checked = d->failed,
+                              .committed = node_committed,
+                              .committed_arg = d,
+                              .now_ms = node_now_ms,
                               .wall_ms = node_wall_ms};
   struct drive_error error = {{0}};
-  if (d->out) return;
+  if (d->out && !d->failed) return;
   sim_at = d->host;
   int err = drive_attach(&opt, disk_open(d->disk), &d->drive, &error);
   if (err < 0) {
@@ -325,20 +319,11 @@ static void drive_start(struct sim_drive *d) {
     if (d->disk->dead) return; /* stopped again in the middle of its start */
     SIM_TRACE(d->sim, "d%u does not come up: %s", d->index, err_name(err));
     if (!d->may_break) sim_fail(d->sim, "drive %u does not come up: %s", d->index, error.text);
-    d->out = true;
+    d->out = d->failed = true;
     return;
   }
-  d->boot = drive_identity_of(d->drive)->boot_counter;
-  SIM_TRACE(d->sim, "d%u is up, boot %llu", d->index, (unsigned long long)d->boot);
-  /* As cluster/check.c: the host itself remembers its drives. */
-  if (d->boot <= d->host->boot_seen[d->index] && !MUTANT(OLD_SNAPSHOT) && !MUTANT(AMNESIA)) {
-    SIM_TRACE(d->sim, "d%u is refused: its boot counter went back", d->index);
-    drive_shut(d);
-    d->out = true;
-    return;
-  }
-  d->host->boot_seen[d->index] = d->boot;
-  d->host->nonce_seen[d->index] = drive_identity_of(d->drive)->boot_nonce;
+  d->out = d->failed = false;
+  SIM_TRACE(d->sim, "d%u is up%s", d->index, drive_votes(d->drive) ? "" : ", without its vote");
   housekeep_soon(d);
 }
 
@@ -355,12 +340,14 @@ struct sim_gateway *gateway_new(struct sim_host *h) {
                                 .map = s->layout->map,
                                 .placement = s->layout->placement,
                                 .inline_max_bytes = s->inline_max,
+                                .purge_after_ms = s->purge_after_ms,
                                 .peer_timeout_ms = 3000,
                                 .buffer_wait_ms = 1000};
   memcpy(gw->o.codecs, s->layout->codecs, sizeof gw->o.codecs);
   SIM_CHECK(bucket_cache_new(NULL, &gw->o.buckets) == 0);
   net_gateway_open(gw);
   SIM_CHECK(object_sweep_start(&gw->o, &gw->sweep) == 0);
+  SIM_CHECK(repair_start(&gw->o, &s->repair, &gw->repair) == 0);
   SIM_TRACE(s, "gw%u starts at n%u", gw->id, h->index);
   return gw;
 }
@@ -376,6 +363,7 @@ void gateway_die(struct sim_gateway *gw) {
   net_gateway_dies(gw);
   client_gateway_died(gw);
   object_sweep_stop(TAKE(gw->sweep), sweep_stopped, gw);
+  repair_stop(TAKE(gw->repair), sweep_stopped, gw);
 }
 
 void gateway_free(struct sim_gateway *gw) {

@@ -27,6 +27,21 @@ static void plan_breakable(struct sim *s) {
   const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
   unsigned budget = MIN(pool->w - pool->d, pool->n - pool->w);
   for (unsigned i = 0; i < budget; i++) s->drives[sim_below(s, s->drive_count)].may_break = true;
+  /* Where no chunk may be lost, a drive can still lose an index that holds none. */
+  if (budget == 0 && (sim_chance(s, 0.3) || biased("forget"))) {
+    s->drives[sim_below(s, s->drive_count)].may_forget = true;
+    s->inline_max = 0;
+  }
+}
+
+/* Records are purged after less time than hosts sleep and requests take. */
+static void plan_repair(struct sim *s) {
+  static const uint64_t ages[] = {500, 1000, 1000, 4000};
+  s->purge_after_ms = ages[sim_below(s, ARRAY_LEN(ages))];
+  s->late = sim_chance(s, 0.15) || biased("late") ? 0.02 : 0;
+  s->repair.bandwidth = sim_chance(s, 0.8) ? BANDWIDTH_AUTO : 200000;
+  s->repair.scrub_every_ms = sim_chance(s, 0.15) ? 20000 : 0;
+  s->repair.epoch_grace_ms = sim_chance(s, 0.5) ? 0 : 1500;
 }
 
 /* ---- operations ---- */
@@ -162,13 +177,13 @@ static void nemesis_lose(struct sim_drive *d) {
 static void nemesis_snapshot(struct sim_drive *d) {
   if (!d->may_break || d->snapshot || !d->drive) return;
   d->snapshot = disk_copy(d->disk);
-  d->snapshot_boot = d->boot;
-  SIM_TRACE(d->sim, "d%u: a snapshot is taken in boot %llu", d->index, (unsigned long long)d->boot);
+  SIM_TRACE(d->sim, "d%u: a snapshot is taken", d->index);
 }
 
 static void nemesis_drive(struct sim *s, const struct sim_nemesis *n) {
   struct sim_drive *d = &s->drives[n->at % s->drive_count];
-  for (unsigned i = 0; i < s->drive_count && n->kind >= NEMESIS_EIO && !d->may_break; i++)
+  for (unsigned i = 0;
+       i < s->drive_count && n->kind >= NEMESIS_EIO && !d->may_break && !d->may_forget; i++)
     d = &s->drives[(n->at + i) % s->drive_count];
   switch (n->kind) {
     case NEMESIS_MID_CALL:
@@ -192,6 +207,10 @@ static void nemesis_drive(struct sim *s, const struct sim_nemesis *n) {
         d->rotten = true;
         s->broken++;
       }
+      break;
+    case NEMESIS_INDEX:
+      d->loses_index = d->may_break || d->may_forget;
+      if (d->loses_index) host_crash(d->host, true, n->length_us / 4);
       break;
     case NEMESIS_LOSE:
       nemesis_lose(d);
@@ -283,12 +302,14 @@ static void plan_faults(struct sim *s, const uint64_t *bursts, unsigned burst_co
   if (biased("crash")) may[NEMESIS_KILL] = may[NEMESIS_GATEWAY] = may[NEMESIS_BREAK] = true;
   if (biased("rot")) may[NEMESIS_FLIP] = true;
   if (biased("snapshot")) may[NEMESIS_SNAPSHOT] = may[NEMESIS_KILL] = true;
+  if (biased("forget")) may[NEMESIS_INDEX] = true;
   if (biased("clock")) may[NEMESIS_CLOCK] = true;
   if (biased("stall")) may[NEMESIS_STALL] = true;
   unsigned count = (unsigned)sim_between(s, 2, 16);
   for (unsigned i = 0; i < count; i++) {
     enum nemesis_kind kind = (enum nemesis_kind)sim_below(s, NEMESIS_KINDS);
     if (biased("stall") && sim_chance(s, 0.7)) kind = NEMESIS_STALL;
+    if (biased("forget") && sim_chance(s, 0.3)) kind = NEMESIS_INDEX;
     if (!may[kind]) continue;
     uint64_t at = s->now_us + sim_below(s, s->end_us - s->now_us);
     if (sim_chance(s, 0.7)) /* in the middle of things */
@@ -322,6 +343,7 @@ void plan_seed(struct sim *s) {
   uint64_t bursts[16];
   plan_network(s);
   plan_breakable(s);
+  plan_repair(s);
   s->key_count = biased("race") ? 1 : (unsigned)sim_between(s, 1, SIM_KEYS_MAX);
   for (unsigned i = 0; i < s->key_count; i++)
     snprintf(s->keys[i], sizeof s->keys[i], "k%u/%x", i, (unsigned)sim_below(s, 0x10000));

@@ -113,7 +113,7 @@ static void sim_open(struct sim *s) {
     list_init(&d->stages);
     list_init(&d->writes);
     list_init(&d->lazy);
-    drive_format_in(d);
+    drive_format_in(d, false);
   }
   plan_seed(s);
   SIM_TRACE(s, "seed %llu: layout %s, loss %.3f, delay %llu us, keys %u, operations %u, faults %u",
@@ -166,6 +166,9 @@ static uint64_t undecided(const struct sim *s) {
 
 static void settle_down(struct sim *s) {
   unsigned ticks = 0;
+  bool late = s->late > 0;
+  s->late = 0;
+  if (late) sim_run_until(s, s->now_us + (4 * s->purge_after_ms + 6000) * SIM_MS);
   for (unsigned i = 0; i < s->host_count; i++) sim_run_until(s, s->hosts[i].paused_us);
   for (unsigned i = 0; i < s->drive_count; i++) sim_run_until(s, s->drives[i].stall_us);
   while (!s->failed && (!ops_ended(s) || (undecided(s) > 0 && !s->bucket_touched) || ticks < 8)) {
@@ -241,11 +244,15 @@ static void read_back(struct sim *s) {
 }
 
 /* With as many drives away as may be, behind what is broken already: each acknowledged object has
- * at least W chunks, of which any d are enough. */
+ * at least W chunks, of which any d are enough. After a finished heal it has all N. */
 static void read_with_fewer(struct sim *s) {
   const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
   unsigned spare = pool->w - pool->d, broken = 0;
   for (unsigned i = 0; i < s->drive_count; i++) broken += s->drives[i].may_break;
+  if (repair_can_finish(s)) {
+    spare = pool->n - pool->d;
+    broken = 0;
+  }
   spare = MIN(spare, pool->n - pool->r);
   if (broken >= spare) return;
   unsigned away = (spare - broken) / s->layout->drives_per_host;
@@ -319,6 +326,8 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
   sim_run_until(s, s->end_us);
   if (!s->failed) calm_down(s);
   if (!s->failed) settle_down(s);
+  if (!s->failed) repair_check_whole(s);
+  if (!s->failed) repair_check_purged(s);
   if (!s->failed) read_back(s);
   if (!s->failed) read_with_fewer(s);
   if (!s->failed) check_left(s);

@@ -1,4 +1,4 @@
-/* sim_store.c: struct store over a simulated disk. See sim.h and storage/drive/store.h. */
+/* sim_store.c: struct store over a simulated disk. See sim.h and storage/drive/store/store.h. */
 #include "tests/sim/sim.h"
 
 #define STORE_TOTAL_BYTES (1ull << 40)
@@ -193,6 +193,14 @@ static int store_sim_del(struct store_txn *txn, enum store_table table, struct s
   return 0;
 }
 
+static int store_sim_clear(struct store_txn *txn, enum store_table table) {
+  struct disk_table *t = &disk_of(txn->store)->tables[table];
+  int err = 0;
+  while (err == 0 && t->count)
+    err = store_sim_del(txn, table, slice_of(t->entries->key, t->entries->key_len));
+  return err;
+}
+
 static uint64_t store_sim_count(struct store_txn *txn, enum store_table table) {
   return disk_of(txn->store)->tables[table].count;
 }
@@ -339,6 +347,10 @@ static void store_sim_file_flush(struct store_file *file, uint64_t offset, uint6
   (void)len;
 }
 
+static void store_sim_file_evict(struct store_file *file) {
+  (void)file;
+}
+
 static int store_sim_file_sync(struct store_file *file) {
   struct disk_file *f = container_of(file, struct sim_file, file)->f;
   if (MUTANT(NO_FILE_SYNC)) return 0;
@@ -421,6 +433,7 @@ static const struct store_ops sim_store_ops = {
     .put = store_sim_put,
     .reserve = store_sim_reserve,
     .del = store_sim_del,
+    .clear = store_sim_clear,
     .count = store_sim_count,
     .cursor_open = store_sim_cursor_open,
     .cursor_close = store_sim_cursor_close,
@@ -431,6 +444,7 @@ static const struct store_ops sim_store_ops = {
     .file_write = store_sim_file_write,
     .file_read = store_sim_file_read,
     .file_flush = store_sim_file_flush,
+    .file_evict = store_sim_file_evict,
     .file_sync = store_sim_file_sync,
     .file_close = store_sim_file_close,
     .file_unlink = store_sim_file_unlink,

@@ -48,7 +48,7 @@ static struct slice sse_attr(struct s3_op *op) {
   struct id128 seal_salt;
   env_random(op->s3->objects->env, salt, sizeof salt);
   struct slice text = s3_sse_encode(&op->sse, salt, op->sse.text);
-  if (op->s3->objects->level < LEVEL_REPAIR) return text;
+  if (object_layer_level(op->s3->objects) < LEVEL_REPAIR) return text;
   env_random(op->s3->objects->env, &seal_salt, sizeof seal_salt);
   return s3_seal_begin(&op->sse, &op->bucket.uuid, op->key, &seal_salt, op->sse.text);
 }

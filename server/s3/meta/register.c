@@ -10,14 +10,6 @@
 #include "storage/object/doc/doc.h"
 #include "storage/protocol/upload_key.h"
 
-#define REGISTER_SPACE 0xf3 /* the last byte of a bucket's uuid that they go by (upload_key.h) */
-
-static struct id128 register_set(const struct bucket_info *bucket) {
-  struct id128 set = bucket->uuid;
-  set.bytes[sizeof set.bytes - 1] = REGISTER_SPACE;
-  return set;
-}
-
 bool s3_register_raced(int err) {
   return err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_CONFLICT;
 }
@@ -96,7 +88,7 @@ static void register_read(void *arg, int err, struct slice text, const char *eta
 int s3_register_find(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                      const struct id128 *op_id, s3_register_cb cb, void *arg) {
   uint8_t name[KEY_BYTES_MAX];
-  struct id128 set = register_set(bucket);
+  struct id128 set = version_registers_of(&bucket->uuid);
   size_t len = upload_key(key, op_id, name);
   struct register_find *f = malloc(sizeof *f);
   if (!f) return -ENOMEM;
@@ -110,7 +102,7 @@ int s3_register_change(struct object_layer *o, const struct bucket_info *bucket,
                        const struct id128 *op_id, const struct s3_register *was, const char *name,
                        struct slice value, void (*cb)(void *arg, int err), void *arg) {
   uint8_t at[KEY_BYTES_MAX];
-  struct id128 set = register_set(bucket);
+  struct id128 set = version_registers_of(&bucket->uuid);
   size_t len = upload_key(key, op_id, at);
   struct byte_writer w = {.max = DOC_BYTES_MAX};
   s3_register_set(was->attrs, slice_str(name), value, &w);

@@ -1,11 +1,11 @@
 /* delete.c: deletes a bucket, or brings it back if it is not empty (docs/protocol.md 12).
  *
- *   read -> [ACTIVE: look if empty -> CAS to DELETING] -> push DELETING to R of every partition
+ *   read -> [ACTIVE: look if empty -> CAS to DELETING] -> push DELETING to W of every partition
  *        -> look again -> empty: abort open uploads -> CAS to a tombstone
  *                      -> else:  CAS to ACTIVE, marked revived -> push ACTIVE
  *
  * The first look spares a bucket that has objects. It also settles undetermined keys, which is
- * impossible once R drives refuse ACCEPT and PROMISE. The second look decides, because after the
+ * impossible once W drives refuse ACCEPT and PROMISE. The second look decides, because after the
  * push no W drives can accept a new object. It asks only the drives that refuse: another drive
  * could accept a row right after it was asked, and so complete a write that the refusing drives had
  * accepted before.
@@ -128,7 +128,7 @@ static void delete_pushed(void *arg, int err, const bool *have) {
 
 static void delete_push(struct bucket_delete *d) {
   d->marked = d->was_ours = true;
-  unsigned need = d->o->map->pools[d->row.info.pool].r;
+  unsigned need = d->o->map->pools[d->row.info.pool].w;
   if (bucket_push_start(d->o, &d->row, need, delete_pushed, d) < 0)
     delete_report(d, ERR_UNAVAILABLE);
 }

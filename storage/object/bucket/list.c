@@ -33,7 +33,7 @@ struct bucket_list {
   unsigned found_count;
   struct listed *page;
   unsigned page_count, next, reading;
-  bool listing, truncated;
+  bool any_state, listing, truncated;
   int err;
   struct object_list *list;
   struct env_timer soon;
@@ -57,7 +57,7 @@ static void blist_read(void *arg, int err, const struct row *row) {
   item->read = NULL;
   l->reading--;
   if (err == 0) err = bucket_row_parse(l->o, slice_str(item->info.name), row, &bucket);
-  item->active = err == 0 && bucket.info.state == BUCKET_ACTIVE;
+  item->active = err == 0 && (l->any_state || bucket.info.state == BUCKET_ACTIVE);
   if (item->active) item->info = bucket.info;
   if (err < 0 && err != ERR_NO_SUCH_KEY && l->err == 0) l->err = err;
   blist_advance(l);
@@ -124,8 +124,8 @@ static void blist_soon(struct env_timer *timer) {
   if (l->err < 0) blist_report(l);
 }
 
-void bucket_list(struct object_layer *o, struct slice from, struct slice prefix, unsigned limit,
-                 bucket_list_cb cb, void *arg) {
+static void blist_start(struct object_layer *o, struct slice from, struct slice prefix,
+                        unsigned limit, bool any_state, bucket_list_cb cb, void *arg) {
   struct bucket_list *l = calloc(1, sizeof *l);
   if (!l) {
     cb(arg, -ENOMEM, NULL, 0, false); /* the one answer that cannot wait */
@@ -135,6 +135,7 @@ void bucket_list(struct object_layer *o, struct slice from, struct slice prefix,
   l->cb = cb;
   l->arg = arg;
   l->limit = limit;
+  l->any_state = any_state;
   l->soon.fire = blist_soon;
   o->running++;
   if (limit == 0 || limit > BUCKET_LIST_LIMIT_MAX || from.len > sizeof l->from ||
@@ -150,4 +151,14 @@ void bucket_list(struct object_layer *o, struct slice from, struct slice prefix,
     if (!l->found || !l->page) l->err = -ENOMEM;
   }
   env_timer_start(o->env, &l->soon, 0);
+}
+
+void bucket_list(struct object_layer *o, struct slice from, struct slice prefix, unsigned limit,
+                 bucket_list_cb cb, void *arg) {
+  blist_start(o, from, prefix, limit, false, cb, arg);
+}
+
+void bucket_list_any(struct object_layer *o, struct slice from, unsigned limit, bucket_list_cb cb,
+                     void *arg) {
+  blist_start(o, from, (struct slice){0}, limit, true, cb, arg);
 }

@@ -83,7 +83,7 @@ int bucket_push_start(struct object_layer *o, const struct bucket_row *row, unsi
     c->call.done = push_done;
     c->call.req = (struct peer_request){.verb = PEER_BUCKET,
                                         .pool = (uint8_t)row->info.pool,
-                                        .epoch = o->placement->epoch,
+                                        .epoch = object_layer_epoch(o, o->peers[c->drive]),
                                         .timeout_ms = o->peer_timeout_ms,
                                         .bucket = row->info.uuid,
                                         .bucket_state = (uint8_t)row->info.state,

@@ -123,6 +123,9 @@ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t k
     args.attr_count = count;
   } else {
     args.etag = (struct slice){0};
+    w->attrs[0].name = SLICE_LIT(BUCKET_GONE_ATTR);
+    args.attrs = w->attrs;
+    args.attr_count = 1;
   }
   if (if_match) {
     snprintf(w->if_match, sizeof w->if_match, "%s", if_match);

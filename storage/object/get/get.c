@@ -53,7 +53,7 @@ struct get_found {
   struct row row;
   uint8_t *row_bytes;  /* `row` borrows from these */
   uint8_t *attr_bytes; /* and, after object_get_set_attrs, from these */
-  uint32_t acked, healthy;
+  uint32_t healthy;
 };
 
 /* The manifest of a multipart object. */
@@ -166,7 +166,7 @@ static bool heal_is_new(struct object_layer *o, const struct version *ver, uint3
 
 static void get_heal(struct object_get *get, uint32_t missing) {
   if (missing == 0 || !heal_is_new(get->o, &get->found.row.ver, missing)) return;
-  commit_send(get->o, &get->place, get_key(get), &get->found.row.ver, missing, get->found.acked);
+  commit_send_damage(get->o, &get->place, get_key(get), &get->found.row.ver, missing);
 }
 
 /* ---- finding ---- */
@@ -291,7 +291,6 @@ static int get_keep_row(struct object_get *get, const struct classification *c) 
     return err;
   }
   get->found.row_bytes = bytes;
-  get->found.acked = c->acked;
   get->found.healthy = c->healthy;
   return 0;
 }
@@ -308,6 +307,17 @@ static bool get_look_below(struct object_get *get, const struct classification *
   return true;
 }
 
+/* Returns the slots that have shown no chunk of the row. A drive that lacks a young row may only be
+ * late with its ACCEPT. */
+static uint32_t get_lacking(const struct object_get *get, const struct classification *c) {
+  const struct gather *g = get->gather;
+  bool young =
+      (c->row.ver.hlc >> VERSION_HLC_SHIFT) + get->o->peer_timeout_ms > env_wall_ms(get->o->env);
+  uint32_t lacking = (young || c->buried ? c->acked : g->replied) & ~c->healthy;
+  slots_foreach(i, g->failed) if (g->err[i] == ERR_CORRUPT) lacking |= 1u << i;
+  return lacking;
+}
+
 static void get_chosen(struct object_get *get, const struct classification *c) {
   bool has_data = row_has_data(&c->row);
   if (get->want_data && has_data && !codec_decodable(get->o->codecs[get->place.pool], c->healthy)) {
@@ -318,7 +328,8 @@ static void get_chosen(struct object_get *get, const struct classification *c) {
     return;
   }
   if (c->acked & ~c->flagged)
-    commit_send(get->o, &get->place, get_key(get), &c->row.ver, 0, c->acked & ~c->flagged);
+    commit_send_seen(get->o, &get->place, get_key(get), &c->row, c->acked & c->healthy,
+                     c->acked & ~c->flagged);
   if (get->search.by_op && !id128_is_zero(&get->search.op_id) && !c->row.keep) {
     get_end(get, ERR_NO_SUCH_VERSION, false); /* its name is "null" */
     return;
@@ -331,7 +342,7 @@ static void get_chosen(struct object_get *get, const struct classification *c) {
     get_end(get, ERR_UNAVAILABLE, false);
     return;
   }
-  if (has_data) get_heal(get, c->acked & ~c->healthy);
+  if (has_data) get_heal(get, get_lacking(get, c));
   get_timers_stop(get);
   get->state = GET_FOUND;
   get->was_found = true;

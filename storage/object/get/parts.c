@@ -134,7 +134,7 @@ static void parts_heal(struct parts_stream *s, uint32_t missing) {
   if (missing == 0) return;
   place.bucket = space_uuid(&place.bucket, SPACE_PARTS);
   part_key(place.partition, &s->upload, part->number, key);
-  commit_send(s->o, &place, slice_of(key, sizeof key), &ver, missing, slots_all(place.n));
+  commit_send_damage(s->o, &place, slice_of(key, sizeof key), &ver, missing);
 }
 
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad);

@@ -85,12 +85,14 @@ static int list_decide(struct object_list *l) {
   struct classification c;
   list_page_classify(&l->page, &c);
   if (MUTANT(LIST_FLAGS_ONLY) && !c.flagged) c.verdict = VERDICT_ABSENT;
-  if (c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_ABSENT) {
-    bool live = c.verdict == VERDICT_CHOSEN && c.row.kind == ROW_PUT;
+  bool live = c.verdict == VERDICT_CHOSEN && c.row.kind == ROW_PUT;
+  bool unsure = live && l->page.maybe_buried;
+  if ((c.verdict == VERDICT_CHOSEN && !unsure) || c.verdict == VERDICT_ABSENT) {
     list_settle_key(l, live ? &c.row : NULL);
     return 0;
   }
-  if (l->page.merge.is_frozen) return ERR_UNAVAILABLE; /* others would have to be asked */
+  if (l->page.merge.is_frozen && !unsure)
+    return ERR_UNAVAILABLE; /* others would have to be asked */
   return key_read_start(l->page.o, l->page.merge.pool, &l->page.merge.query.bucket,
                         list_merge_key(&l->page.merge), list_key_read, l, &l->page.read);
 }

@@ -75,7 +75,7 @@ void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows) {
     return;
   }
   struct peer_row *to = &rows->rows[rows->count++];
-  *to = (struct peer_row){.chosen = from->chosen};
+  *to = (struct peer_row){.chosen = from->chosen, .doubted = from->doubted};
   to->row = (struct row){.ver = from->ver,
                          .kind = from->kind,
                          .keep = from->keep,

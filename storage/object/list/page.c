@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/protocol/slots.h"
 
 #define LIST_ITEM_BYTES_MAX (KEY_BYTES_MAX + ETAG_BYTES_MAX + ATTR_CLASS_BYTES_MAX)
 
@@ -15,14 +17,27 @@ void list_page_classify(struct list_page *page, struct classification *ret) {
   struct list_merge *m = &page->merge;
   struct slice key = list_merge_key(m);
   struct key_place place = object_layer_place(page->o, m->pool, &m->query.bucket, key);
+  unsigned without = 0, newest = 0;
   for (unsigned slot = 0; slot < place.n; slot++) {
     const struct list_stream *s = &m->streams[m->stream_of[place.peers[slot]->drive]];
     struct peer_rows *rows = &m->replies->rows[slot];
     m->replies->replied[slot] = list_reply_begin(s, key, rows);
-    if (list_is_at_key(s, key)) page->ops->reply(page, s, rows);
+    if (list_is_at_key(s, key))
+      page->ops->reply(page, s, rows);
+    else
+      without += m->replies->replied[slot];
     list_reply_end(rows);
   }
   classify(&place, m->replies, ret);
+
+  /* A drive that leaves the key out may have buried its tombstone. Of any R drives one would have
+   * that tombstone above the row. */
+  slots_foreach(slot, ret->acked) {
+    const struct peer_list_entry *e = &m->streams[m->stream_of[place.peers[slot]->drive]].entry;
+    newest += version_cmp(&e->rows[0].ver, &ret->row.ver) == 0;
+  }
+  page->maybe_buried =
+      without && ret->verdict == VERDICT_CHOSEN && newest < place.r && !MUTANT(BURIED_IS_ABSENT);
 }
 
 bool list_page_overflows(struct list_page *page) {

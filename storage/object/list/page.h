@@ -25,6 +25,7 @@ struct list_page_ops {
 };
 
 struct list_page {
+  bool maybe_buried; /* the row that was classified last may stand below a buried tombstone */
   struct list_merge merge;
   struct object_layer *o;
   const struct list_page_ops *ops;

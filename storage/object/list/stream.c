@@ -79,6 +79,7 @@ static void stream_page(struct peer_call *call) {
   s->pending = false;
   if (s->state == LIST_STREAM_ASKING) {
     int err = call->reply.err;
+    if (err == 0 && object_layer_outlasted(s->o, s->began_ms)) err = ERR_TIMEOUT;
     if (err == 0) err = peer_list_open(slice_of(call->reply.body, call->reply.body_len), &s->page);
     /* A page that is empty and not the last would be asked for ever. */
     if (err == 0 && s->page.count == 0 && !s->page.end) err = ERR_PROTOCOL;
@@ -95,6 +96,8 @@ void list_stream_init(struct list_stream *s, struct object_layer *o, struct peer
                       void (*changed)(struct list_stream *s)) {
   s->o = o;
   s->peer = peer;
+  s->epoch = object_layer_epoch(o, peer);
+  s->began_ms = env_now_ms(o->env);
   s->query = query;
   s->changed = changed;
   s->state = LIST_STREAM_EMPTY;
@@ -111,7 +114,7 @@ void list_stream_ask(struct list_stream *s) {
   *req = (struct peer_request){.verb = PEER_LIST,
                                .flags = s->from_after ? PEER_FROM_AFTER : 0,
                                .pool = (uint8_t)s->query->pool,
-                               .epoch = s->o->placement->epoch,
+                               .epoch = s->epoch,
                                .timeout_ms = s->o->peer_timeout_ms,
                                .bucket = s->query->bucket,
                                .from = stream_from(s),

@@ -39,6 +39,8 @@ struct list_stream {
   struct peer_list_entry entry;
   unsigned row; /* versions: the current one of the entry's rows */
   /* The rest is private to stream.c. */
+  uint32_t epoch;
+  uint64_t began_ms;
   struct peer_call call;
   struct peer_list page;
   uint8_t from[KEY_BYTES_MAX];

@@ -294,12 +294,15 @@ static int versions_decide(struct object_versions *l) {
   bool passed_null = is_row && !c.row.keep && l->null_gone;
   bool null = (chosen || c.verdict == VERDICT_UNDETERMINED) && !c.row.keep;
   bool passed = c.verdict == VERDICT_ABSENT && (!l->inside || c.dead_count == 0);
-  bool clear = chosen && !(null && l->null_unsure) && (!moved || l->page.merge.is_frozen);
+  bool unsure = null && l->page.maybe_buried;
+  bool clear =
+      chosen && !unsure && !(null && l->null_unsure) && (!moved || l->page.merge.is_frozen);
   if (passed || passed_null || clear) {
     versions_settle(l, chosen && !passed_null ? &c.row : NULL);
     return 0;
   }
-  if (l->page.merge.is_frozen) return ERR_UNAVAILABLE; /* others would have to be asked */
+  if (l->page.merge.is_frozen && !unsure)
+    return ERR_UNAVAILABLE; /* others would have to be asked */
   /* Asked for by its op_id, a "null" version would still show on a drive that missed its
    * replacement. */
   struct object_version one = {.is_null = null, .op_id = l->at_op_id};

@@ -1,7 +1,7 @@
 /* accept.c: builds the row, sends its ACCEPT to every slot whose chunk is whole, and answers; see
  * put.h.
  *
- * With W acks the PUT sends COMMIT at once, and answers when every other slot has acked, failed or
+ * With W acks the PUT sends COMMIT and answers as soon as every other slot has acked, failed or
  * been waited for long enough (lag.c). With fewer acks, recovery may still find a success, or the
  * outcome is unknown. Nothing has happened for certain only if every drive that was asked has
  * refused. */
@@ -112,6 +112,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     put_accept_cannot(put, err);
     return;
   }
+  put->accept.round.upload = put->args.upload.register_key;
   put->state = PUT_ACCEPT;
   put->accept.waited = false;
   env_timer_stop(put->env, &put->timer);
@@ -122,8 +123,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
 }
 
 static uint32_t put_accept_missing(const struct object_put *put) {
-  return slots_all(put->place.n) & ~put->accept.round.acked & ~put->accept.round.pending &
-         ~put_trailing(put);
+  return slots_all(put->place.n) & ~put->accept.round.acked;
 }
 
 /* Returns the error for a PUT that every asked drive refused, or that a promise round has proven
@@ -216,8 +216,8 @@ bool put_accept_step(struct object_put *put) {
   if (accept_chosen(a)) {
     put_turn_leave(put);
     if (put->shape.is_inline && put->body.size > 0) put_has_space(put, a->acked);
-    accept_commit(a, put_accept_missing(put));
     if (put_accept_waits(put)) return false;
+    accept_commit(a, put_accept_missing(put));
     put->result.missing = slots_all(put->place.n) & ~a->acked;
     put_answer(put, 0);
     return true;

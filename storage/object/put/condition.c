@@ -227,7 +227,8 @@ static void put_recover_chosen(struct object_put *put) {
   uint32_t missing = put->promise.round.gather->replied & ~(c->acked & c->healthy);
   put->result.ver = c->row.ver;
   put->result.missing = missing;
-  commit_send(put->o, &put->place, put->args.key, &c->row.ver, missing, c->acked & ~c->flagged);
+  commit_send_seen(put->o, &put->place, put->args.key, &c->row, c->acked & c->healthy,
+                   c->acked & ~c->flagged);
   put_answer(put, 0);
 }
 

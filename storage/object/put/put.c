@@ -292,7 +292,8 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
 int object_put_start(struct object_layer *o, const struct object_put_args *args, object_put_cb cb,
                      void *arg, struct object_put **ret_put) {
   unsigned n = o->map->pools[args->bucket->pool].n;
-  struct object_put *put = calloc(1, sizeof *put + n * sizeof *put->slots);
+  struct slice reg = args->upload ? args->upload->register_key : (struct slice){0};
+  struct object_put *put = calloc(1, sizeof *put + n * sizeof *put->slots + reg.len);
   if (!put) return -ENOMEM;
   put->o = o;
   put->env = o->env;
@@ -311,6 +312,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   env_random(o->env, put->data_id.bytes, sizeof put->data_id.bytes);
   if (args->upload) {
     put->args.upload = *args->upload;
+    if (reg.len) put->args.upload.register_key.data = memcpy(put->slots + n, reg.data, reg.len);
     put_upload_begin(put);
   }
   put->timer.fire = put_timer;

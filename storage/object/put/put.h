@@ -73,11 +73,12 @@ struct put_window {
  * that version, and stands in the upload's register before the first ACCEPT. */
 struct put_upload {
   bool is_part;
-  unsigned number;       /* of a part */
-  struct slice note;     /* of a part: stands in its ETag; borrowed until the callback */
-  struct attr note_tail; /* what the ETag has no room for; set by put_upload_begin */
-                         /* The rest applies to a manifest. */
-  struct id128 data_id;  /* of the manifest */
+  struct slice register_key; /* of the upload; copied */
+  unsigned number;           /* of a part */
+  struct slice note;         /* of a part: stands in its ETag; borrowed until the callback */
+  struct attr note_tail;     /* what the ETag has no room for; set by put_upload_begin */
+                             /* The rest applies to a manifest. */
+  struct id128 data_id;      /* of the manifest */
   uint64_t size;
   struct version first; /* zero: `name` is asked to keep the one that is given */
   bool look_only;       /* with `first`: not proposed where it is not there: ERR_PRECONDITION */

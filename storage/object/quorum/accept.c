@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
@@ -13,6 +14,7 @@ int accept_open(struct accept *a, struct object_layer *o, const struct key_place
                 struct slice key, uint8_t *bytes, size_t len, void (*changed)(void *arg),
                 void *arg) {
   *a = (struct accept){.o = o, .place = place, .key = key, .changed = changed, .arg = arg};
+  object_layer_epochs(o, place, a->epochs);
   int err = row_decode(slice_of(bytes, len), &place->bucket, key, &a->row);
   if (err < 0) return err;
   a->slots = calloc(place->n, sizeof *a->slots);
@@ -40,6 +42,8 @@ static bool accept_is_refusal(int err) {
     case ERR_FLOOR:
     case ERR_CLOCK:
     case ERR_STALE_EPOCH:
+    case ERR_NO_VOTE:
+    case ERR_NO_REGISTER:
     case ERR_VER_REUSED:
     case ERR_BUCKET_DELETING:
     case ERR_UPLOAD_OVER:
@@ -91,6 +95,8 @@ void accept_send(struct accept *a, unsigned slot, const struct peer_unit *units,
   object_layer_request(a->o, a->place, slot, a->key, PEER_ACCEPT, &s->call);
   struct peer_request *req = &s->call.req;
   req->flags = a->flags;
+  req->epoch = a->epochs[slot];
+  req->prefix = a->upload;
   if (a->flags & PEER_BELOW) req->from = slice_of(a->below, sizeof a->below);
   req->row = slice_of(a->bytes, a->bytes_len);
   req->ver = a->row.ver;
@@ -110,14 +116,25 @@ void accept_commit(struct accept *a, uint32_t missing) {
   if (!accept_chosen(a) && !MUTANT(EARLY_COMMIT)) return;
   /* A drive that acked "superseded" has no row to flag, and one was chosen above this: nothing of
    * this version is worth healing. */
-  if (a->superseded) missing = 0;
-  uint32_t to = a->acked & ~a->superseded & ~a->committed;
-  if (!a->pending) slots_foreach(i, a->committed) if (a->slots[i].told != missing) to |= 1u << i;
-  if (!to) return;
-  slots_foreach(i, to) a->slots[i].told = missing;
+  if (a->superseded & ~a->killed) missing = 0;
+  if (MUTANT(PENDING_UNNAMED)) missing &= ~a->pending;
+  struct oneway commit = {.verb = PEER_COMMIT,
+                          .flags = a->row.kind == ROW_KILLED ? PEER_MARK : 0,
+                          .ver = a->row.ver,
+                          .missing = missing};
+  struct oneway healed = commit;
+  uint32_t to = a->acked & ~a->superseded & ~a->committed, stale = 0;
+  healed.verb = PEER_HEALED;
+  healed.mode = HEALED_LAZY;
+  healed.missing = 0;
+  slots_foreach(i, a->pending ? 0 : a->committed) {
+    if (missing & ~a->slots[i].told) to |= 1u << i;
+    if (a->slots[i].told & ~missing) stale |= 1u << i;
+    healed.missing |= a->slots[i].told & ~missing;
+  }
+  slots_foreach(i, to | stale) a->slots[i].told = missing;
   a->committed |= to;
-  if (a->row.kind == ROW_KILLED)
-    commit_send_mark(a->o, a->place, a->key, &a->row.ver, to);
-  else
-    commit_send(a->o, a->place, a->key, &a->row.ver, missing, to);
+  (void)oneway_send(a->o, a->place, a->key, &commit, to, NULL, NULL);
+  if (object_layer_level(a->o) >= LEVEL_REPAIR)
+    (void)oneway_send(a->o, a->place, a->key, &healed, stale, NULL, NULL);
 }

@@ -2,8 +2,8 @@
  *
  * It counts what every drive said about one row at one version: an ack, a definite refusal (the
  * drive did not and will not take this message), or anything else, after which the drive may or may
- * not hold the row. COMMIT goes to the ackers as soon as W acked; again, with the final list of
- * missing slots, once every drive has answered (docs/protocol.md 5, 6). */
+ * not hold the row. A COMMIT names every slot that has not acked, so that the gateway's death
+ * leaves no gap in the heal queues. HEALED takes off those that ack later. */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_ACCEPT_H
 #define KOFN_STORAGE_OBJECT_QUORUM_ACCEPT_H
 
@@ -13,7 +13,7 @@ struct accept;
 struct accept_slot {
   struct peer_call call;
   struct accept *accept;
-  uint32_t told; /* the missing mask of the last COMMIT to this slot */
+  uint32_t told; /* the slots that this drive's queue has been told of */
   int err;       /* of the last ACCEPT */
 };
 
@@ -31,6 +31,8 @@ struct accept {
   uint32_t refused;
   uint32_t failed;
   uint32_t committed;
+  uint32_t epochs[MAP_SLOTS_MAX];
+  struct slice upload; /* the key of the register that the row belongs to; the owner's */
   uint8_t flags;       /* of the requests */
   uint8_t below[16];   /* PEER_BELOW: the promised version */
   bool promised;       /* some refusal was by a promise or a floor */
@@ -51,8 +53,8 @@ void accept_close(struct accept *a);
 void accept_send(struct accept *a, unsigned slot, const struct peer_unit *units,
                  unsigned unit_count);
 bool accept_chosen(const struct accept *a);
-/* Sends COMMIT to the drives that acked, if the row is chosen. `missing` has the slots known to
- * lack the row or its chunk. */
+/* Sends COMMIT to the drives that acked, if the row is chosen. `missing` has the slots that are not
+ * known to have the row and its chunk. */
 void accept_commit(struct accept *a, uint32_t missing);
 
 #endif

@@ -124,16 +124,19 @@ static bool holds_chunk(const struct peer_rows *rows, const struct row *row) {
 
 static void count_votes(const struct key_place *place, const struct key_replies *replies,
                         const struct version *ver, struct classification *c) {
-  c->acked = c->flagged = c->healthy = 0;
+  c->acked = c->doubted = c->flagged = c->healthy = 0;
   for (unsigned s = 0; s < place->n; s++) {
     if (!replies->replied[s]) continue;
     const struct peer_row *have = find_row(&replies->rows[s], ver);
     if (!have) continue;
-    if (c->acked == 0) {
+    if ((c->acked | c->doubted) == 0) {
       c->row = have->row;
       c->bytes = have->bytes;
     }
-    c->acked |= 1u << s;
+    if (have->doubted)
+      c->doubted |= 1u << s;
+    else
+      c->acked |= 1u << s;
     if (have->chosen) c->flagged |= 1u << s;
   }
   for (unsigned s = 0; s < place->n; s++) {
@@ -245,7 +248,8 @@ static bool judge(const struct key_place *place, const struct walk *w, struct cl
     c->verdict = VERDICT_CHOSEN;
     return true;
   }
-  unsigned hope = votes + place->n - c->replies + may_accept(w, c->acked);
+  unsigned hope = votes + slots_count(c->doubted) + place->n - c->replies +
+                  may_accept(w, c->acked | c->doubted);
   if (hope >= place->w && !MUTANT(ROLL_BACK)) {
     c->verdict = VERDICT_UNDETERMINED;
     return true;
@@ -279,6 +283,6 @@ void classify(const struct key_place *place, const struct key_replies *replies,
       return;
     }
   }
-  c->acked = c->flagged = c->healthy = 0;
+  c->acked = c->doubted = c->flagged = c->healthy = 0;
   if (!beyond_a_cut(place, replies, NULL)) c->verdict = VERDICT_ABSENT;
 }

@@ -30,6 +30,7 @@ struct classification {
   struct row row;     /* CHOSEN, UNDETERMINED: borrowed from the replies */
   struct slice bytes; /* its encoding */
   uint32_t acked;     /* slots that hold the row: votes */
+  uint32_t doubted;   /* slots that hold it and may have voted for it */
   uint32_t flagged;   /* slots with its C flag */
   uint32_t healthy;   /* slots whose chunk of it is whole: decodability only */
   unsigned replies;

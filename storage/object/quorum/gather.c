@@ -38,6 +38,7 @@ static void gather_note_rows(struct gather *g, unsigned slot) {
   const struct peer_reply *reply = &g->calls[slot].call.reply;
   struct peer_rows *rows = &g->replies->rows[slot];
   int err = reply->err;
+  if (err == 0 && object_layer_outlasted(g->o, g->began_ms)) err = ERR_TIMEOUT;
   if (err == 0)
     err = peer_rows_decode(slice_of(reply->body, reply->body_len), &g->place.bucket, g->key, rows);
   g->err[slot] = err;
@@ -127,6 +128,8 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   g->replies->by_op = args->by_op && !id128_is_zero(&args->op_id);
   g->o = o;
   g->place = *args->place;
+  object_layer_epochs(o, &g->place, g->place.epochs);
+  g->began_ms = env_now_ms(o->env);
   g->key = slice_of(key, args->key.len);
   g->args = *args;
   g->args.place = &g->place;

@@ -49,6 +49,7 @@ struct gather {
   struct gather_args args;
   struct env_timer hedge;
   unsigned holds;
+  uint64_t began_ms;
   bool stopped, closed;
   struct gather_call *calls; /* by slot */
 };

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "config/base/log_limit.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
@@ -53,6 +54,8 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
     s->op = op;
     object_layer_request(o, place, i, slice_of(copy, key.len), what->verb, &s->call);
     s->call.req.flags = what->flags;
+    s->call.req.mode = what->mode;
+    if (what->verb == PEER_COMMIT) s->call.req.epoch = object_layer_epoch(o, place->peers[i]);
     s->call.req.ver = what->ver;
     s->call.req.missing = what->missing;
     if (what->verb == PEER_DISCARD) s->call.req.from = slice_of(op->promised.bytes, 16);
@@ -72,8 +75,23 @@ void commit_send(struct object_layer *o, const struct key_place *place, struct s
   (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
 }
 
-void commit_send_mark(struct object_layer *o, const struct key_place *place, struct slice key,
-                      const struct version *ver, uint32_t to) {
-  struct oneway commit = {.verb = PEER_COMMIT, .flags = PEER_MARK, .ver = *ver};
+void commit_send_seen(struct object_layer *o, const struct key_place *place, struct slice key,
+                      const struct row *row, uint32_t whole, uint32_t to) {
+  struct oneway commit = {.verb = PEER_COMMIT,
+                          .flags = row->kind == ROW_KILLED ? PEER_MARK : 0,
+                          .mode = COMMIT_IF_FIRST,
+                          .ver = row->ver,
+                          .missing = slots_all(place->n) & ~whole};
   (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
+}
+
+void commit_send_damage(struct object_layer *o, const struct key_place *place, struct slice key,
+                        const struct version *ver, uint32_t missing) {
+  slots_foreach(i, missing) {
+    const char *name = o->map->drives[place->peers[i]->drive].name;
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, name, "heal",
+                "a read found a chunk missing or damaged on drive %s, and has queued it: key %.*s",
+                name, (int)key.len, (const char *)key.data);
+  }
+  commit_send(o, place, key, ver, missing, slots_all(place->n));
 }

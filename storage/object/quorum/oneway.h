@@ -1,4 +1,4 @@
-/* oneway.h: sends COMMIT, DISCARD and DROP, whose replies the sender need not wait for.
+/* oneway.h: sends COMMIT, HEALED, DISCARD and DROP, whose replies the sender need not wait for.
  *
  * A message owns its memory, so the operation that sent it may end first. */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_ONEWAY_H
@@ -10,7 +10,7 @@ struct oneway {
   enum peer_verb verb;
   struct version ver;      /* COMMIT, DISCARD */
   struct version promised; /* DISCARD: under this promise */
-  uint8_t flags;
+  uint8_t flags, mode;
   uint32_t missing;       /* COMMIT */
   struct id128 data_id;   /* DROP */
   struct profile profile; /* DROP */

@@ -2,7 +2,7 @@
  *
  *   read a window -> CRC and digest (CPU work) -> stage at every slot still in -> next window
  *
- * Sequential on purpose: rebuilds are rare, and one window is all the memory they may take. */
+ * A rebuild holds one window at a time. A healer gets its speed from running several. */
 #include "storage/object/quorum/rebuild.h"
 
 #include <errno.h>
@@ -34,6 +34,7 @@ struct rebuild {
   struct stripe_geometry g;
   bool is_inline;
   uint32_t want, alive, staged, pending;
+  uint64_t (*pause_ms)(void *arg, uint64_t bytes);
   rebuild_cb cb;
   void *arg;
   struct stripe_reader *reader;
@@ -129,8 +130,17 @@ static void rebuild_stage_done(struct peer_call *call) {
   uint32_t bit = 1u << (s - rb->slots);
   rb->pending &= ~bit;
   if (call->reply.err < 0) rb->alive &= ~bit;
+  if (call->reply.err == ERR_NO_SPACE && !rb->alive && rb->err == 0) rb->err = ERR_NO_SPACE;
   peer_call_release(call);
-  if (!rb->pending) rebuild_read_next(rb);
+  if (rb->pending) return;
+  uint64_t bytes = 0;
+  for (unsigned i = 0; i < call->req.unit_count; i++) bytes += call->req.units[i].len;
+  uint64_t pause = rb->pause_ms ? rb->pause_ms(rb->arg, bytes * rb->row->profile.k) : 0;
+  rebuild_window_put(rb);
+  if (pause && rb->err == 0 && rb->next < rb->g.stripe_count)
+    env_timer_start(rb->o->env, &rb->start, pause);
+  else
+    rebuild_read_next(rb);
 }
 
 static void rebuild_stage(struct rebuild *rb, unsigned slot) {
@@ -201,28 +211,31 @@ static int rebuild_slot_open(struct rebuild *rb, unsigned slot) {
   return chunk_digest_begin(&s->digest, &rb->row->data_id, slot);
 }
 
-int rebuild_start(struct object_layer *o, const struct key_place *place, struct slice key,
-                  const struct row *row, uint32_t healthy, uint32_t want, rebuild_cb cb, void *arg,
+int rebuild_start(struct object_layer *o, const struct rebuild_args *args,
                   struct rebuild **ret_rebuild) {
+  const struct key_place *place = args->place;
+  const struct row *row = args->row;
+  uint32_t want = args->want;
   struct rebuild *rb = calloc(1, sizeof *rb + place->n * sizeof *rb->slots);
   if (!rb) return -ENOMEM;
   rb->o = o;
   rb->place = place;
-  rb->key = key;
+  rb->key = args->key;
   rb->row = row;
   rb->g = row_geometry(row);
   rb->is_inline = object_is_inline(o, &rb->g);
   rb->want = rb->alive = want;
-  rb->cb = cb;
-  rb->arg = arg;
+  rb->pause_ms = args->pause_ms;
+  rb->cb = args->cb;
+  rb->arg = args->arg;
   rb->start.fire = rebuild_started;
   for (unsigned i = 0; i < place->n; i++) rb->slots[i].rebuild = rb;
   o->running++;
   int err = 0;
   slots_foreach(i, want) if (err == 0) err = rebuild_slot_open(rb, i);
   if (err == 0)
-    err = stripe_reader_open(o, place, row, healthy & ~want, want, NULL, rebuild_window, rb,
-                             &rb->reader);
+    err = stripe_reader_open(o, place, row, args->healthy, want, args->inline_chunks,
+                             rebuild_window, rb, &rb->reader);
   if (err < 0) {
     rebuild_free(rb);
     return err;
@@ -235,6 +248,7 @@ int rebuild_start(struct object_layer *o, const struct key_place *place, struct 
 void rebuild_cancel(struct rebuild *rb) {
   if (rb->state == REBUILD_DONE || rb->err < 0) return;
   rb->err = ERR_CANCELLED;
+  if (rb->start.armed) env_timer_start(rb->o->env, &rb->start, 0);
   slots_foreach(i, rb->pending) peer_cancel(&rb->slots[i].call);
   if (rb->state == REBUILD_READING && !rb->start.armed) stripe_reader_cancel(rb->reader);
 }
@@ -243,6 +257,10 @@ const struct peer_unit *rebuild_units(const struct rebuild *rb, unsigned slot,
                                       unsigned *ret_count) {
   *ret_count = rb->is_inline ? (unsigned)rb->g.stripe_count : 0;
   return rb->is_inline ? rb->slots[slot].units : NULL;
+}
+
+void rebuild_discard(struct rebuild *rb) {
+  rebuild_drop(rb, rb->want);
 }
 
 void rebuild_close(struct rebuild *rb) {

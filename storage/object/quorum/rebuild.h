@@ -14,16 +14,27 @@ struct rebuild;
 /* Runs once, later, and the receiver then calls rebuild_close. On success each slot in `ready` has
  * its chunk staged, or rebuild_units has it. After an error no slot is ready. */
 typedef void (*rebuild_cb)(void *arg, int err, uint32_t ready);
-/* place, key and row stay the caller's and outlive the rebuild (rebuild_close). `row` has data. */
-_must_check_ int rebuild_start(struct object_layer *o, const struct key_place *place,
-                               struct slice key, const struct row *row, uint32_t healthy,
-                               uint32_t want, rebuild_cb cb, void *arg,
+/* All that this points to stays the caller's and outlives the rebuild. */
+struct rebuild_args {
+  const struct key_place *place;
+  struct slice key;
+  const struct row *row;  /* has data */
+  uint32_t healthy, want; /* a slot in both gives the units of its chunk that are intact */
+  const struct stripe_reader_inline *inline_chunks; /* or NULL */
+  /* Returns how long to pause after a window of so many bytes of data. It may be NULL. */
+  uint64_t (*pause_ms)(void *arg, uint64_t bytes);
+  rebuild_cb cb;
+  void *arg;
+};
+_must_check_ int rebuild_start(struct object_layer *o, const struct rebuild_args *args,
                                struct rebuild **ret_rebuild);
 /* Makes the callback run soon with ERR_CANCELLED. */
 void rebuild_cancel(struct rebuild *rb);
 /* Returns the inline chunk of a ready slot, valid until the close, or NULL if the chunk was
  * staged. */
 const struct peer_unit *rebuild_units(const struct rebuild *rb, unsigned slot, unsigned *ret_count);
+/* Drops the staged chunks, which no row is going to take. */
+void rebuild_discard(struct rebuild *rb);
 /* Frees the rebuild, after its callback. NULL is allowed. */
 void rebuild_close(struct rebuild *rb);
 

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/object/object.h"
 #include "storage/object/quorum/oneway.h"
 #include "storage/object/quorum/promise.h"
@@ -100,15 +101,6 @@ static bool resolve_is_cut(const struct object_resolve *r, int err) {
   return err == ERR_UNAVAILABLE && c->verdict == VERDICT_TOO_FEW && c->dead_count > 0;
 }
 
-/* Returns the slots that lack the chosen row or its chunk. If no C flag is in sight, the writing
- * gateway died before it named the drives that it missed, so a silent drive counts as missing. If a
- * flag is in sight, that gateway has named them. */
-static uint32_t resolve_missing(const struct object_resolve *r) {
-  const struct classification *c = &r->promise.base;
-  uint32_t looked = c->flagged ? r->promise.gather->replied : slots_all(r->place.n);
-  return looked & ~(c->acked & c->healthy);
-}
-
 /* Discards unflagged rows below the chosen version on drives that missed it. Nothing else would
  * decide them, and every sweep would take promises for them again. They no longer matter, because
  * every reader meets the chosen version. */
@@ -131,9 +123,10 @@ static void resolve_discard_older(struct object_resolve *r) {
 static void resolve_decided(struct object_resolve *r) {
   struct classification *c = &r->promise.base;
   uint32_t silent = gather_all(&r->place) & ~r->promise.gather->replied;
+  uint32_t whole = (c->acked & c->healthy) | (MUTANT(SILENT_UNNAMED) && c->flagged ? silent : 0);
   if (c->verdict == VERDICT_CHOSEN) /* ignored where the row is not */
-    commit_send(r->o, &r->place, resolve_key(r), &c->row.ver, resolve_missing(r),
-                (c->acked & ~c->flagged) | silent);
+    commit_send_seen(r->o, &r->place, resolve_key(r), &c->row, whole,
+                     (c->acked & ~c->flagged) | c->doubted | silent);
   r->discarding = 1; /* held until all are sent */
   for (unsigned i = 0; i < c->dead_count; i++) {
     struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
@@ -272,10 +265,9 @@ static bool version_tell(struct object_resolve *r) {
     if (!killed.chosen) unsure |= 1u << i;
     keep = killed.keep;
   }
-  struct version named = version_of_id(&r->op_id);
-  commit_send_mark(r->o, &r->place, resolve_key(r), &named, unsure);
-  if (!(r->look->replied & ~aware)) return false;
   struct row mark = row_killed(&r->op_id, keep, env_wall_ms(r->o->env));
+  commit_send_seen(r->o, &r->place, resolve_key(r), &mark, aware, unsure);
+  if (!(r->look->replied & ~aware)) return false;
   if (settle_start(r->o, &r->place, resolve_key(r), &mark, &mark.ver, aware, aware, version_settled,
                    r) < 0)
     return false;
@@ -298,7 +290,8 @@ static void version_decide(struct object_resolve *r) {
   classify(&r->place, g->replies, &c);
   bool over = gather_done(g) || r->waited;
   if (c.verdict == VERDICT_CHOSEN && over) {
-    commit_send(r->o, &r->place, resolve_key(r), &c.row.ver, 0, c.acked & ~c.flagged);
+    commit_send_seen(r->o, &r->place, resolve_key(r), &c.row, c.acked & c.healthy,
+                     (c.acked & ~c.flagged) | c.doubted);
     version_discard(r, &c);
     if (!version_catch_up(r, &c)) version_end(r, 0);
   } else if (!over) {

@@ -55,10 +55,10 @@ static void settle_free(struct settle *s) {
   free(s);
 }
 
-/* Slots that do not hold a whole chunk of it, as far as is known. */
+/* Returns the slots that are not known to hold a whole chunk. */
 static uint32_t settle_missing(const struct settle *s) {
   const struct accept *a = &s->accept;
-  uint32_t missing = slots_all(s->place.n) & ~a->acked & ~a->pending & ~s->rebuilding;
+  uint32_t missing = slots_all(s->place.n) & ~a->acked;
   if (row_has_data(&a->row)) missing |= s->preacked & ~s->healthy;
   return missing;
 }
@@ -94,8 +94,14 @@ static void settle_rebuild(struct settle *s) {
   s->tried |= want;
   s->healthy &= ~want;
   if (!codec_decodable(s->o->codecs[s->place.pool], s->healthy)) return;
-  int err = rebuild_start(s->o, &s->place, settle_key(s), &a->row, s->healthy, want, settle_rebuilt,
-                          s, &s->rebuild);
+  struct rebuild_args args = {.place = &s->place,
+                              .key = settle_key(s),
+                              .row = &a->row,
+                              .healthy = s->healthy,
+                              .want = want,
+                              .cb = settle_rebuilt,
+                              .arg = s};
+  int err = rebuild_start(s->o, &args, &s->rebuild);
   if (err < 0) return;
   s->rebuild_running = true;
   s->rebuilding = want;
@@ -182,6 +188,8 @@ static int settle_begin(struct object_layer *o, const struct key_place *place, s
     s->accept.flags |= PEER_BELOW;
     memcpy(s->accept.below, promised.bytes, sizeof s->accept.below);
   }
+  /* Earlier votes make this a part of the round that has counted them. */
+  if (acked) memcpy(s->accept.epochs, place->epochs, sizeof place->epochs);
   s->preacked = s->accept.acked = acked;
   s->healthy = healthy;
   s->cb = cb;

@@ -310,6 +310,7 @@ static void complete_name(void *arg, struct object_put *put, const struct versio
 static void complete_propose(struct upload_complete *c) {
   struct slice manifest = slice_of(c->object.manifest, c->object.manifest_len);
   struct put_upload upload = {.data_id = manifest_data_id(&c->upload, manifest),
+                              .register_key = c->register_key,
                               .size = c->object.size,
                               .first = c->reg.first,
                               .look_only = complete_only_looks(c),

@@ -11,7 +11,6 @@
 #include "storage/object/upload/upload.h"
 #include "storage/protocol/attr_set.h"
 
-#define UPLOAD_OPEN "open"
 #define UPLOAD_ATTRS "upload-" /* begin so: the register's alone */
 #define UPLOAD_DONE UPLOAD_DONE_ATTR
 #define UPLOAD_FIRST UPLOAD_FIRST_ATTR

@@ -92,9 +92,11 @@ int upload_part_start(struct object_layer *o, const struct upload_part_args *arg
                       void *arg, struct object_put **ret_put) {
   struct bucket_info parts = upload_space(args->bucket, SPACE_PARTS);
   struct put_upload part = {.is_part = true, .number = args->number, .note = args->note};
-  uint8_t key[PART_KEY_LEN];
+  uint8_t key[PART_KEY_LEN], register_key[KEY_BYTES_MAX];
   if (args->number == 0 || args->number > PART_NUMBER_MAX || args->note.len > CHECKSUM_TEXT_MAX)
     return ERR_INVALID;
+  if (args->key.len == 0 || args->key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
+  part.register_key = slice_of(register_key, upload_key(args->key, args->upload, register_key));
   part_key(placement_partition(&args->bucket->uuid, args->key), args->upload, args->number, key);
   struct object_put_args put = {.bucket = &parts,
                                 .key = slice_of(key, sizeof key),

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "storage/drive/store_files.h"
+#include "storage/drive/store/store_files.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 /* The drive's store, with operations counted, noted, and failed on demand. */

@@ -91,7 +91,7 @@ Test(frame, every_request_goes_there_and_back) {
     struct peer_request req = full_request(verb), back;
     uint16_t drive;
     const char *why = "";
-    cr_assert_eq(frame_request_check(&req, &why), 0, "%s: %s", frame_verb_name(verb), why);
+    cr_assert_eq(frame_request_check(&req, &why), 0, "%s: %s", peer_verb_name(verb), why);
     struct byte_writer w = {0};
     frame_begin(&w, FRAME_REQUEST);
     frame_put_request(&w, 0x0102, &req);

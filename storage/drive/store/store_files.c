@@ -4,7 +4,7 @@
  *
  * Formatting creates and syncs 32 directories, and the store keeps them open. A file is created
  * under its final name with O_EXCL and never renamed. */
-#include "storage/drive/store_files.h"
+#include "storage/drive/store/store_files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -19,9 +19,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
+#include "config/base/hex.h"
 #include "config/config.h"
 
 #define CHUNK_NAME_BYTES_MAX 64
@@ -196,6 +196,10 @@ int store_files_read(struct store_file *f, struct iovec *iov, unsigned count, ui
 void store_files_flush(struct store_file *f, uint64_t offset, uint64_t len) {
   /* Only starts the write-back; its errors come out of fdatasync. */
   (void)sync_file_range(fd_of(f), (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE);
+}
+
+void store_files_evict(struct store_file *f) {
+  (void)posix_fadvise(fd_of(f), 0, 0, POSIX_FADV_DONTNEED);
 }
 
 int store_files_sync(struct store_file *f) {

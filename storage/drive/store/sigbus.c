@@ -1,5 +1,5 @@
 /* sigbus.c: the SIGBUS handler and its table of memory maps (see sigbus.h). */
-#include "storage/drive/sigbus.h"
+#include "storage/drive/store/sigbus.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -84,4 +84,8 @@ int sigbus_guarded(void (*fn)(void *arg), void *arg) {
   fn(arg);
   guard_here = NULL;
   return 0;
+}
+
+void sigbus_escape(void) {
+  if (guard_here) siglongjmp(*guard_here, 1);
 }

@@ -1,10 +1,10 @@
 /* store_files.h: the chunk-file half of the real store. Only store_lmdb.c embeds it. */
-#ifndef KOFN_STORAGE_DRIVE_STORE_FILES_H
-#define KOFN_STORAGE_DRIVE_STORE_FILES_H
+#ifndef KOFN_STORAGE_DRIVE_STORE_STORE_FILES_H
+#define KOFN_STORAGE_DRIVE_STORE_STORE_FILES_H
 
 #include <pthread.h>
 
-#include "storage/drive/store.h"
+#include "storage/drive/store/store.h"
 
 #define STORE_SPACE_AGE_MS 1000 /* how old the figures of the file system may be */
 
@@ -31,6 +31,7 @@ int store_files_open_file(struct store *s, const struct chunk_name *name,
 int store_files_write(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
 int store_files_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
 void store_files_flush(struct store_file *f, uint64_t offset, uint64_t len);
+void store_files_evict(struct store_file *f);
 int store_files_sync(struct store_file *f);
 void store_files_close_file(struct store_file *f);
 int store_files_unlink(struct store *s, const struct chunk_name *name);

@@ -8,8 +8,8 @@
  * The index allows one write transaction at a time and any number of read transactions on any
  * threads; a transaction is used by one thread at a time. Slices that get and cursors hand out are
  * borrowed: valid until the next put or del of the same transaction, or its end. */
-#ifndef KOFN_STORAGE_DRIVE_STORE_H
-#define KOFN_STORAGE_DRIVE_STORE_H
+#ifndef KOFN_STORAGE_DRIVE_STORE_STORE_H
+#define KOFN_STORAGE_DRIVE_STORE_STORE_H
 
 #include <sys/uio.h>
 
@@ -21,13 +21,16 @@ enum store_table {
   STORE_ROWS,      /* keys.h: rows, their C flags, child contexts of long keys */
   STORE_UNDECIDED, /* row key -> when a row was accepted that is not known to be chosen */
   STORE_PROMISED,  /* key prefix -> highest promised version */
-  STORE_PARTITION, /* pool, partition -> floor */
+  STORE_PARTITION, /* "floor" -> the floor */
   STORE_BUCKET,    /* bucket uuid -> state, version */
   STORE_BLOB,      /* data_id, index -> generation and length of a chunk file */
   STORE_INLINE,    /* data_id, index -> a small chunk */
   STORE_HEAL,      /* row key -> slots without a chunk */
   STORE_DROP,      /* key prefix -> key with superseded rows to drop */
   STORE_TRASH,     /* deadline, data_id, index, generation -> key that named it */
+  /* An index of drive format 1 gets these two when it is opened. */
+  STORE_PURGE, /* row key, upload or bucket -> a record that waits for the purge */
+  STORE_ASIDE, /* data_id, index -> nothing: a chunk that no row of the drive's new life names */
   STORE_TABLE_COUNT
 };
 
@@ -68,6 +71,7 @@ struct store_ops {
   int (*reserve)(struct store_txn *txn, enum store_table table, struct slice key, size_t len,
                  uint8_t **ret_value);
   int (*del)(struct store_txn *txn, enum store_table table, struct slice key);
+  int (*clear)(struct store_txn *txn, enum store_table table);
   uint64_t (*count)(struct store_txn *txn, enum store_table table);
   int (*cursor_open)(struct store_txn *txn, enum store_table table,
                      struct store_cursor **ret_cursor);
@@ -85,7 +89,8 @@ struct store_ops {
   int (*file_write)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   int (*file_read)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   void (*file_flush)(struct store_file *f, uint64_t offset, uint64_t len); /* a hint: write early */
-  int (*file_sync)(struct store_file *f); /* data and length are durable */
+  void (*file_evict)(struct store_file *f); /* makes the next read go to the disk */
+  int (*file_sync)(struct store_file *f);   /* data and length are durable */
   void (*file_close)(struct store_file *f);
   int (*file_unlink)(struct store *s, const struct chunk_name *name);
   int (*dir_sync)(struct store *s, unsigned dir); /* names of chunk_name_dir() == dir are durable */
@@ -168,8 +173,15 @@ static inline void store_file_close(struct store_file *f) {
 
 /* Opens the real store, with its index in `path`/index and its chunk files in `path`/data. With
  * `create` the index may be new (drive_format). The chunk directories must exist, and the caller
- * holds the drive's lock. */
+ * holds the drive's lock. `index_map_bytes` is the limit that `space` reports. The map is larger, so
+ * that deletes still work at that limit. */
 _must_check_ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
                                  struct store **ret_store);
+
+/* Reads the whole index from the disk, past the page cache. Returns ERR_CORRUPT if it is missing or
+ * damaged, and -errno if the disk fails. No store may have it open. */
+_must_check_ int store_lmdb_check(const char *path, uint64_t index_map_bytes);
+/* Rewrites the index without its free pages. No store may have it open. */
+_must_check_ int store_lmdb_compact(const char *path, uint64_t index_map_bytes);
 
 #endif

@@ -13,16 +13,19 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "config/base/list.h"
 #include "config/config.h"
-#include "storage/drive/sigbus.h"
-#include "storage/drive/store_files.h"
+#include "storage/drive/store/sigbus.h"
+#include "storage/drive/store/store_files.h"
 
 #define INDEX_READERS_MAX 512
 #define INDEX_READERS_KEPT 64
+#define INDEX_MAP_BYTES_SMALL (1ull << 30) /* what any machine has the address space for */
+#define INDEX_CHECK_READ_BYTES (1u << 20)
 /* Blocks allocated ahead of the index's end, so that a full disk does not stop deletes. */
 #define INDEX_AHEAD_BYTES (64ull << 20)
 #define INDEX_AHEAD_RETRY 64  /* commits before allocation is retried on a full disk */
@@ -34,6 +37,7 @@ static const char *const table_names[STORE_TABLE_COUNT] = {
     [STORE_UNDECIDED] = "und", [STORE_PROMISED] = "prom", [STORE_PARTITION] = "part",
     [STORE_BUCKET] = "bkt",    [STORE_BLOB] = "blob",     [STORE_INLINE] = "inline",
     [STORE_HEAL] = "heal",     [STORE_DROP] = "drop",     [STORE_TRASH] = "trash",
+    [STORE_PURGE] = "purge",   [STORE_ASIDE] = "aside",
 };
 
 struct lmdb_txn {
@@ -54,6 +58,8 @@ struct store_lmdb {
   MDB_env *env;
   MDB_dbi tables[STORE_TABLE_COUNT];
   int sigbus_slot;
+  struct iovec map;
+  uint64_t limit_bytes;
   atomic_bool faulted; /* the map cannot be read: the env is never touched again, not even closed */
   pthread_mutex_t txn_mutex;
   struct list live; /* all transactions, including those that a fault interrupted */
@@ -91,7 +97,7 @@ static int lmdb_err(int rc) {
     case ENOMEM:
       return -ENOMEM;
     default: /* LMDB's own errors are negative; a healthy disk causes none of the others */
-      return rc > 0 ? -rc : -EIO;
+      return rc > 0 ? -rc : -EUCLEAN;
   }
 }
 
@@ -243,6 +249,10 @@ static int lmdb_del(struct store_txn *txn, enum store_table table, struct slice 
   return lmdb_err(mdb_del(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], &k, NULL));
 }
 
+static int lmdb_clear(struct store_txn *txn, enum store_table table) {
+  return lmdb_err(mdb_drop(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], 0));
+}
+
 static uint64_t lmdb_count(struct store_txn *txn, enum store_table table) {
   MDB_stat stat;
   int rc = mdb_stat(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], &stat);
@@ -292,38 +302,21 @@ static int lmdb_cursor_next(struct store_cursor *cursor, struct slice *ret_key,
 
 /* ---- space ---- */
 
-/* Counts the free pages. Each record of table 0 starts with the number of pages that it lists. */
-static uint64_t lmdb_free_pages(MDB_txn *txn) {
-  MDB_cursor *cursor;
-  MDB_val k, v;
-  uint64_t pages = 0;
-  if (mdb_cursor_open(txn, 0, &cursor) != 0) return 0;
-  while (mdb_cursor_get(cursor, &k, &v, MDB_NEXT) == 0) {
-    size_t n = 0;
-    if (v.mv_size >= sizeof n) memcpy(&n, v.mv_data, sizeof n);
-    pages += n;
-  }
-  mdb_cursor_close(cursor);
-  return pages;
-}
-
+/* Counts the pages that the tables use. Pages that they have freed count as space. */
 static void lmdb_index_space(void *arg) {
   struct store_lmdb *s = arg;
   struct store_txn *txn = NULL;
-  MDB_envinfo info;
-  MDB_stat stat;
-  if (mdb_env_info(s->env, &info) != 0 || mdb_env_stat(s->env, &stat) != 0) return;
-  uint64_t total = info.me_mapsize, used = ((uint64_t)info.me_last_pgno + 1) * stat.ms_psize;
-  uint64_t left = total - MIN(used, total);
-  /* The free list of an index that has shrunk is long, so read it only when space is low. */
-  if (left < total / 4 && lmdb_begin(&s->files.store, false, &txn) == 0) {
-    assert(txn);
-    left += lmdb_free_pages(txn_of(txn)->mdb) * stat.ms_psize;
-    lmdb_abort(txn);
+  uint64_t used = 0;
+  if (lmdb_begin(&s->files.store, false, &txn) != 0) return;
+  for (unsigned i = 0; i < STORE_TABLE_COUNT; i++) {
+    MDB_stat stat;
+    if (mdb_stat(txn_of(txn)->mdb, s->tables[i], &stat) != 0) continue;
+    used += (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
   }
+  lmdb_abort(txn);
   atomic_store(&s->index_written, 0);
-  atomic_store(&s->index_free, left);
-  atomic_store(&s->index_total, total);
+  atomic_store(&s->index_free, s->limit_bytes - MIN(used, s->limit_bytes));
+  atomic_store(&s->index_total, s->limit_bytes);
 }
 
 static int lmdb_guarded(struct store *store, void (*fn)(void *arg), void *arg) {
@@ -347,21 +340,23 @@ static int lmdb_space(struct store *store, struct store_space *ret_space) {
 
 /* ---- opening and closing ---- */
 
-/* A faulted environment is never closed, because readers may still use its map. */
+/* A faulted environment is never closed, because a thread may have left its locks held. It only
+ * gives up its map, so that the index can be opened anew. */
 static pthread_mutex_t buried_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct store_lmdb *buried;
 
 static void lmdb_close(struct store *store) {
   struct store_lmdb *s = lmdb_of(store);
   store_files_close(&s->files);
+  sigbus_map_remove(s->sigbus_slot);
   if (atomic_load(&s->faulted)) { /* interrupted transactions cannot be ended */
+    munmap(s->map.iov_base, s->map.iov_len);
     pthread_mutex_lock(&buried_mutex);
     s->next_buried = buried;
     buried = s;
     pthread_mutex_unlock(&buried_mutex);
     return;
   }
-  sigbus_map_remove(s->sigbus_slot);
   for (struct lmdb_txn *t; (t = s->kept);) {
     s->kept = t->next;
     mdb_txn_abort(t->mdb);
@@ -380,6 +375,7 @@ static const struct store_ops lmdb_ops = {
     .put = lmdb_put,
     .reserve = lmdb_reserve,
     .del = lmdb_del,
+    .clear = lmdb_clear,
     .count = lmdb_count,
     .cursor_open = lmdb_cursor_open,
     .cursor_close = lmdb_cursor_close,
@@ -390,6 +386,7 @@ static const struct store_ops lmdb_ops = {
     .file_write = store_files_write,
     .file_read = store_files_read,
     .file_flush = store_files_flush,
+    .file_evict = store_files_evict,
     .file_sync = store_files_sync,
     .file_close = store_files_close_file,
     .file_unlink = store_files_unlink,
@@ -406,7 +403,8 @@ static int lmdb_open_tables(struct store_lmdb *s, bool create) {
   int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
   if (rc != 0) return lmdb_err(rc);
   for (unsigned i = 0; i < STORE_TABLE_COUNT && rc == 0; i++)
-    rc = mdb_dbi_open(txn, table_names[i], create ? MDB_CREATE : 0, &s->tables[i]);
+    rc = mdb_dbi_open(txn, table_names[i], create || i >= STORE_PURGE ? MDB_CREATE : 0,
+                      &s->tables[i]);
   if (rc != 0) {
     mdb_txn_abort(txn);
     return rc == MDB_NOTFOUND ? ERR_CORRUPT : lmdb_err(rc);
@@ -415,12 +413,19 @@ static int lmdb_open_tables(struct store_lmdb *s, bool create) {
   return lmdb_err(rc);
 }
 
+/* LMDB asserts on some damaged pages. That ends the drive's service, not the process. */
+static void lmdb_asserted(MDB_env *env, const char *message) {
+  sigbus_escape();
+}
+
 static int lmdb_open_env(struct store_lmdb *s, const char *path, uint64_t map_bytes, bool create) {
   char index[CONFIG_PATH_BYTES_MAX + 16];
   snprintf(index, sizeof index, "%s/index", path);
   if (create && mkdir(index, 0700) != 0 && errno != EEXIST) return -errno;
   int rc = mdb_env_create(&s->env);
-  if (rc == 0) rc = mdb_env_set_mapsize(s->env, map_bytes);
+  s->limit_bytes = map_bytes;
+  if (rc == 0) rc = mdb_env_set_assert(s->env, lmdb_asserted);
+  if (rc == 0) rc = mdb_env_set_mapsize(s->env, 2 * map_bytes);
   if (rc == 0) rc = mdb_env_set_maxdbs(s->env, STORE_TABLE_COUNT);
   if (rc == 0) rc = mdb_env_set_maxreaders(s->env, INDEX_READERS_MAX);
   if (rc == 0) rc = mdb_env_open(s->env, index, MDB_NOTLS | MDB_NORDAHEAD, 0600);
@@ -452,6 +457,7 @@ static int lmdb_watch_map(struct store_lmdb *s) {
     if (!name || strcmp(name, path) != 0) continue;
     /* NOLINTNEXTLINE(cert-err34-c): the kernel prints addresses, which fit uintptr_t. */
     if (sscanf(line, "%" SCNxPTR "-%" SCNxPTR, &from, &to) != 2) continue;
+    s->map = (struct iovec){(void *)from, to - from};
     s->sigbus_slot = sigbus_map_add((const void *)from, to - from);
     err = MIN(s->sigbus_slot, 0);
   }
@@ -488,6 +494,10 @@ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
   s->ahead_bytes = MIN(INDEX_AHEAD_BYTES, index_map_bytes / 4);
   struct open_call call = {s, create, 0};
   err = lmdb_open_env(s, path, index_map_bytes, create);
+  while (err == -ENOMEM && s->limit_bytes > INDEX_MAP_BYTES_SMALL) { /* too little address space */
+    mdb_env_close(TAKE(s->env));
+    err = lmdb_open_env(s, path, s->limit_bytes / 2, create);
+  }
   if (err == 0) err = lmdb_watch_map(s);
   if (err == 0 && lmdb_guarded(&s->files.store, lmdb_open_run, &call) < 0) err = ERR_DRIVE_FAILED;
   if (err == 0) err = call.err;
@@ -497,4 +507,100 @@ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
   }
   *ret_store = &s->files.store;
   return 0;
+}
+
+/* ---- an index that is not in service ---- */
+
+static void index_file_path(const char *path, const char *name, char out[PATH_MAX]) {
+  snprintf(out, PATH_MAX, "%s/index/%s", path, name);
+}
+
+static int index_read_whole(const char *path) {
+  char file[PATH_MAX];
+  index_file_path(path, "data.mdb", file);
+  int fd = open(file, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return errno == ENOENT ? ERR_CORRUPT : -errno;
+  uint8_t *bytes = malloc(INDEX_CHECK_READ_BYTES);
+  ssize_t n = 0;
+  /* After a failed sync the page cache may hold what the disk does not. */
+  int err = !bytes ? -ENOMEM : fdatasync(fd) == 0 ? 0 : -errno;
+  (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+  while (err == 0 && (n = read(fd, bytes, INDEX_CHECK_READ_BYTES)) != 0)
+    if (n < 0 && errno != EINTR) err = -errno;
+  free(bytes);
+  close(fd);
+  return err;
+}
+
+/* Checks that a table has as many entries as it says, in order. */
+static int table_walk(struct store_txn *txn, enum store_table table) {
+  struct store_cursor *c = NULL;
+  struct slice k = {0}, v, last = {0};
+  uint64_t count = 0;
+  int err = lmdb_cursor_open(txn, table, &c);
+  if (err != 0) return err;
+  err = lmdb_cursor_seek(c, last, &k, &v);
+  for (; err == 0 && slice_cmp(last, k) < 0; count++) {
+    last = k;
+    err = lmdb_cursor_next(c, &k, &v);
+  }
+  lmdb_cursor_close(c);
+  return err == ERR_NOT_FOUND && count == lmdb_count(txn, table) ? 0 : ERR_CORRUPT;
+}
+
+static void lmdb_check_run(void *arg) {
+  struct open_call *c = arg;
+  struct store_txn *txn = NULL;
+  c->err = lmdb_begin(&c->s->files.store, false, &txn);
+  for (unsigned i = 0; i < STORE_TABLE_COUNT && c->err == 0; i++) c->err = table_walk(txn, i);
+  store_abort(txn);
+}
+
+int store_lmdb_check(const char *path, uint64_t index_map_bytes) {
+  char locks[PATH_MAX];
+  struct store *store = NULL;
+  index_file_path(path, "lock.mdb", locks);
+  (void)unlink(locks); /* A faulted environment may still hold them. */
+  int err = index_read_whole(path);
+  if (err == 0) err = store_lmdb_open(path, index_map_bytes, false, &store);
+  if (err == 0) {
+    struct open_call call = {.s = lmdb_of(store)};
+    err = lmdb_guarded(store, lmdb_check_run, &call) < 0 ? ERR_DRIVE_FAILED : call.err;
+    lmdb_close(store);
+  }
+  /* A fault means damage only if the disk still reads. */
+  if (err == ERR_DRIVE_FAILED && index_read_whole(path) == 0) return ERR_CORRUPT;
+  return err == -EUCLEAN ? ERR_CORRUPT : err;
+}
+
+struct compact_call {
+  MDB_env *env;
+  int fd, err;
+};
+
+static void lmdb_compact_run(void *arg) {
+  struct compact_call *c = arg;
+  c->err = lmdb_err(mdb_env_copyfd2(c->env, c->fd, MDB_CP_COMPACT));
+}
+
+int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
+  char dir[PATH_MAX];
+  struct store *store = NULL;
+  index_file_path(path, "", dir);
+  int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (dir_fd < 0) return -errno;
+  int fd = openat(dir_fd, "data.new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+  int err = fd < 0 ? -errno : store_lmdb_open(path, index_map_bytes, false, &store);
+  if (store) {
+    struct compact_call call = {lmdb_of(store)->env, fd, 0};
+    err = lmdb_guarded(store, lmdb_compact_run, &call) < 0 ? -EIO : call.err;
+    lmdb_close(store);
+  }
+  if (err == 0 && fsync(fd) != 0) err = -errno;
+  if (err == 0 && renameat(dir_fd, "data.new", dir_fd, "data.mdb") != 0) err = -errno;
+  if (err == 0 && fsync(dir_fd) != 0) err = ERR_DRIVE_FAILED;
+  if (err < 0) (void)unlinkat(dir_fd, "data.new", 0);
+  if (fd >= 0) close(fd);
+  close(dir_fd);
+  return err;
 }

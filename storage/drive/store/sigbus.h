@@ -5,8 +5,8 @@
  * other SIGBUS goes to the previous handler. What the interrupted function held (memory,
  * transactions) is leaked: the caller takes the drive out of service and never uses its index
  * again. */
-#ifndef KOFN_STORAGE_DRIVE_SIGBUS_H
-#define KOFN_STORAGE_DRIVE_SIGBUS_H
+#ifndef KOFN_STORAGE_DRIVE_STORE_SIGBUS_H
+#define KOFN_STORAGE_DRIVE_STORE_SIGBUS_H
 
 #include "config/base/base.h"
 
@@ -18,5 +18,8 @@ void sigbus_map_remove(int slot);
 /* Runs fn(arg) and returns 0, or -EIO when a registered map faulted inside. Guards do not nest: an
  * inner call is part of the outer guard. */
 int sigbus_guarded(void (*fn)(void *arg), void *arg);
+
+/* Ends the guarded call of this thread as a fault would. Returns only if there is none. */
+void sigbus_escape(void);
 
 #endif

@@ -1,0 +1,234 @@
+/* keeper.c: brings this host's drives back into service, and warns before they are full.
+ *
+ * A cable, a controller or a virtual disk can fail for a moment and leave the drive intact. After a
+ * pause the keeper therefore checks a drive that has failed:
+ *
+ *   close it -> read its index from the disk -> damaged: make an empty one -> open it -> serve
+ *
+ * The open compares its transactions with what the hosts remember, and the repair does the rest
+ * (docs/repair.md). A check that fails doubles the pause. Each check has a thread of its own, because
+ * its disk may hang. */
+#include <errno.h>
+#include <stdlib.h>
+#include <time.h>
+#include <uv.h>
+
+#include "config/base/err.h"
+#include "config/base/log.h"
+#include "storage/cluster/impl.h"
+#include "storage/loop/cpu_lanes.h"
+
+#define KEEPER_TICK_NS 1000000000
+#define CHECK_PAUSE_MS_MAX 3600000u
+
+static uint64_t keeper_now_ms(void) {
+  return uv_hrtime() / 1000000;
+}
+
+void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
+  o->job.pause_ms = pause_ms;
+  o->job.due_ms = keeper_now_ms() + pause_ms;
+}
+
+/* ---- a job, on its own thread ---- */
+
+/* Returns true if every pool of the drive has other drives that hold its rows too. */
+static bool own_is_replaceable(const struct own_drive *o) {
+  const struct cluster_map *map = o->cluster->map;
+  for (const struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++)
+    for (unsigned i = 0; i < p->drive_count; i++)
+      if (p->drives[i] == o->drive && p->n <= p->r) return false;
+  return true;
+}
+
+static int job_renew(struct own_drive *o, const struct drive_options *opt, struct drive_error *e) {
+  struct cluster *c = o->cluster;
+  uint8_t *table = NULL;
+  size_t len = 0;
+  if (!own_is_replaceable(o))
+    return error_words(e, ERR_CORRUPT,
+                       "%s: its index is damaged, and no other drive has its rows. `kofn rescue %s "
+                       "--to DIR` saves what is left",
+                       own_path(o), own_path(o));
+  log_warn("drive", "%s gets a new index, and keeps the old one as index.damaged: %s", own_name(o),
+           e->text);
+  int err = placement_encode(c->placement, c->map, &table, &len);
+  if (err == 0) err = drive_index_renew(opt, c->canonical, slice_of(table, len), e);
+  free(table);
+  return err;
+}
+
+static int job_check(struct own_drive *o, struct drive_options opt, struct drive_error *e) {
+  bool conflict = false;
+  opt.checked = true;
+  opt.trusted = o->job.action == DRIVE_TRUST;
+  /* A drive that failed under an earlier release has no number to prove that it lost nothing. */
+  opt.serial_known = MAX(opt.serial_known, 1u);
+  int err = cluster_check_again(o, e);
+  if (err < 0) return err;
+  err = drive_index_check(&opt, e);
+  /* Bad sectors look like a passing error, so only a person gives up an index for them. */
+  if (err == -EIO && o->job.action == DRIVE_REBUILD) err = ERR_CORRUPT;
+  if (err == 0) err = own_open(o, opt, &conflict, e);
+  if (err != ERR_CORRUPT || conflict) return err;
+  err = job_renew(o, &opt, e);
+  return err < 0 ? err : own_open(o, opt, &conflict, e);
+}
+
+static int job_serve(struct own_drive *o, struct drive_error *e) {
+  struct cluster *c = o->cluster;
+  int err = own_remember(o, state_lock(c->dir));
+  state_unlock(c->dir);
+  if (err == 0) err = state_save(c->dir);
+  if (err < 0)
+    error_words(e, err, "cannot write state directory %s: %s", c->config->server.state_dir,
+                err_words(err));
+  if (err == 0) err = own_serve(o, e);
+  drive_close(TAKE(o->open));
+  return err;
+}
+
+static void *job_main(void *arg) {
+  struct own_drive *o = arg;
+  struct cluster *c = o->cluster;
+  struct drive_error e = {""}, outcome = {""};
+  bool compacts = o->job.action == DRIVE_COMPACT, conflict;
+  if (o->runs)
+    lanes_retire(o->runs->lanes, compacts ? "its index is being compacted" : "it is being checked");
+  struct drive_options opt = own_options(o);
+  state_lock(c->dir);
+  bool intact = compacts && !o->trouble.text[0];
+  state_unlock(c->dir);
+  if (intact) intact = drive_index_compact(&opt, &outcome) != ERR_DRIVE_FAILED;
+  int err = intact ? own_open(o, opt, &conflict, &e) : job_check(o, opt, &e);
+  if (err == 0) err = job_serve(o, &e);
+  if (err == 0)
+    log_info("drive", "%s (%s) is in service again", own_name(o), own_path(o));
+  else
+    log_error("drive", "%s stays out of service: %s", own_name(o), e.text);
+
+  state_lock(c->dir);
+  if (err < 0) {
+    error_words(
+        &o->trouble, err,
+        "it is out of service, and its check has failed: %s. `kofn drive check %s` tries again",
+        e.text, own_name(o));
+    keeper_postpone(
+        o, MAX(MIN(2 * o->job.pause_ms, CHECK_PAUSE_MS_MAX), c->config->repair.check_after_ms));
+  }
+  o->job.outcome = err < 0 ? e : outcome;
+  o->job.action = DRIVE_ASK;
+  state_unlock(c->dir);
+  return NULL;
+}
+
+static int thread_start(pthread_t *thread, void *(*main)(void *), void *arg) {
+  sigset_t old;
+  thread_signals_block(&old);
+  int err = -pthread_create(thread, NULL, main, arg);
+  thread_signals_restore(&old);
+  return err;
+}
+
+/* The caller holds the state's lock, and no job of this drive runs. */
+static void job_start(struct own_drive *o, enum drive_action action) {
+  if (o->job.joinable) pthread_join(o->job.thread, NULL);
+  o->job.action = action;
+  int err = thread_start(&o->job.thread, job_main, o);
+  o->job.joinable = err == 0;
+  if (err == 0) return;
+  o->job.action = DRIVE_ASK;
+  error_words(&o->job.outcome, err, "cannot start a thread: %s", err_words(err));
+}
+
+void keeper_command(struct own_drive *o, enum drive_action action, struct drive_job_state *ret) {
+  struct cluster *c = o->cluster;
+  struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  *ret = (struct drive_job_state){0};
+  if (action != DRIVE_ASK && o->job.action != DRIVE_ASK && o->job.action != action) {
+    error_words(
+        &ret->failure, 0,
+        "%s is being checked or compacted; try again when `kofn status` shows that this is over",
+        own_name(o));
+  } else if (action == DRIVE_COMPACT && o->trouble.text[0]) {
+    ret->failure = o->trouble;
+  } else {
+    if (action != DRIVE_ASK && action != DRIVE_COMPACT && known)
+      known->failures = known->failed_ms[0] = known->failed_ms[1] = 0;
+    if (action != DRIVE_ASK && o->job.action == DRIVE_ASK) job_start(o, action);
+    ret->runs = o->job.action != DRIVE_ASK;
+    if (!ret->runs) ret->failure = o->job.outcome;
+  }
+  ret->votes = o->lanes && drive_votes(lanes_drive(o->lanes));
+  state_unlock(c->dir);
+}
+
+/* ---- the keeper's thread ---- */
+
+static void keeper_consider(struct own_drive *o) {
+  struct cluster *c = o->cluster;
+  const struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  bool may = c->level >= LEVEL_REPAIR && c->config->repair.check_after_ms &&
+             !(known && known->failures >= OWN_FAILURES_MAX);
+  if (may && o->trouble.text[0] && o->job.action == DRIVE_ASK && keeper_now_ms() >= o->job.due_ms)
+    job_start(o, DRIVE_CHECK);
+  state_unlock(c->dir);
+}
+
+static void keeper_warn(struct own_drive *o) {
+  struct drive_lanes *lanes = atomic_load(&o->lanes);
+  struct drive_stats s = {0};
+  if (lanes) drive_stats_get(lanes_drive(lanes), &s);
+  if (!s.index_limit_bytes) return;
+  unsigned percent = (unsigned)(s.index_used_bytes * 100 / s.index_limit_bytes);
+  unsigned step = s.index_full ? 90 : percent >= 80 ? 80 : 0;
+  if (step > o->said_index_percent)
+    log_warn("drive",
+             "%s: its index is %u %% full, and takes no new objects from 90 %% on: raise "
+             "drive.index_map_bytes or delete objects",
+             own_name(o), step);
+  if (step > o->said_index_percent || percent + 5 < o->said_index_percent)
+    o->said_index_percent = step;
+  if (s.full && !o->said_full)
+    log_warn("drive",
+             "%s is full, with %llu MiB free: new objects get no chunk on it, so they have one "
+             "less to spare or are refused",
+             own_name(o), (unsigned long long)(s.free_bytes >> 20));
+  if (!s.full && o->said_full) log_info("drive", "%s has room again", own_name(o));
+  o->said_full = s.full;
+}
+
+static void *keeper_main(void *arg) {
+  struct cluster *c = arg;
+  uv_mutex_lock(&c->keeper.mutex);
+  while (!c->keeper.stop) {
+    for (unsigned d = 0; d < c->map->drive_count; d++)
+      if (c->map->drives[d].host != c->map->self) serials_write(&c->serials, d);
+    for (unsigned i = 0; i < c->own_count; i++) keeper_consider(&c->own[i]);
+    for (unsigned i = 0; i < c->own_count; i++) keeper_warn(&c->own[i]);
+    (void)uv_cond_timedwait(&c->keeper.wake, &c->keeper.mutex, KEEPER_TICK_NS);
+  }
+  uv_mutex_unlock(&c->keeper.mutex);
+  return NULL;
+}
+
+int keeper_start(struct cluster *c) {
+  int err = uv_mutex_init(&c->keeper.mutex);
+  if (err == 0) err = uv_cond_init(&c->keeper.wake);
+  if (err == 0) err = thread_start(&c->keeper.thread, keeper_main, c);
+  c->keeper.runs = err == 0;
+  return err;
+}
+
+void keeper_stop(struct cluster *c) {
+  if (!c->keeper.runs) return;
+  uv_mutex_lock(&c->keeper.mutex);
+  c->keeper.stop = true;
+  uv_cond_signal(&c->keeper.wake);
+  uv_mutex_unlock(&c->keeper.mutex);
+  pthread_join(c->keeper.thread, NULL);
+  uv_cond_destroy(&c->keeper.wake);
+  uv_mutex_destroy(&c->keeper.mutex);
+  for (unsigned i = 0; i < c->own_count; i++)
+    if (c->own[i].job.joinable) pthread_join(c->own[i].job.thread, NULL);
+}

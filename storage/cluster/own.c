@@ -1,0 +1,161 @@
+/* own.c: takes one drive of this host into service, and records when it leaves (see impl.h). */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+
+#include "config/base/err.h"
+#include "config/base/log.h"
+#include "storage/cluster/impl.h"
+#include "storage/loop/wall_clock.h"
+
+#define DAY_MS (24 * 3600 * 1000ull)
+/* The indexes of one host share this much, for their maps must fit its address space. */
+#define INDEXES_BYTES_MAX (16ull << 40)
+#define INDEX_BYTES_MIN (1ull << 30)
+
+static uint64_t index_limit(const struct own_drive *o) {
+  struct statvfs fs;
+  uint64_t limit = o->cluster->config->drive.index_map_bytes;
+  if (limit != UINT64_MAX) return limit;
+  limit = statvfs(own_path(o), &fs) == 0 ? (uint64_t)fs.f_blocks * fs.f_frsize : 0;
+  return MAX(MIN(limit, INDEXES_BYTES_MAX / o->cluster->own_count), INDEX_BYTES_MIN) >> 20 << 20;
+}
+
+static void own_committed(void *arg, const struct drive *d) {
+  struct own_drive *o = arg;
+  serials_heard(&o->cluster->serials, o->drive, drive_serial_of(d));
+  serials_write(&o->cluster->serials, o->drive);
+}
+
+struct drive_options own_options(struct own_drive *o) {
+  const struct config *config = o->cluster->config;
+  return (struct drive_options){.path = own_path(o),
+                                .index_map_bytes = index_limit(o),
+                                .reserve_bytes = config->drive.reserve_bytes,
+                                .inline_max_bytes = config->drive.inline_max_bytes,
+                                .trash_delay_ms = config->drive.trash_delay_ms,
+                                .purge_after_ms = config->repair.purge_after_ms,
+                                .serial_known = serials_get(&o->cluster->serials, o->drive).number,
+                                .wall_ms = wall_clock_ms,
+                                .committed = own_committed,
+                                .committed_arg = o};
+}
+
+void own_say_failed(struct own_drive *o, const struct state_drive *known) {
+  const char *next = "It is checked by itself after a pause, or at once by";
+  if (known->failures >= OWN_FAILURES_MAX)
+    next = "That was its third failure in a day, so it stays out until";
+  else if (o->cluster->level < LEVEL_REPAIR)
+    next = "When every host runs this release, it comes back by itself or by";
+  error_words(&o->trouble, 0,
+              "drive directory %s (%s) was taken out of service: %s. %s `kofn drive check %s`",
+              own_path(o), own_name(o), known->failed, next, own_name(o));
+}
+
+void own_record_failed(struct own_drive *o, const char *why) {
+  struct cluster *c = o->cluster;
+  uint64_t now = wall_clock_own_ms();
+  struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), true);
+  if (known) {
+    snprintf(known->failed, sizeof known->failed, "%s", why[0] ? why : "an I/O error");
+    known->failures = 1;
+    for (size_t i = 0; i < ARRAY_LEN(known->failed_ms); i++)
+      known->failures += now - known->failed_ms[i] < DAY_MS;
+    known->failed_ms[1] = known->failed_ms[0];
+    known->failed_ms[0] = now;
+    own_say_failed(o, known);
+    keeper_postpone(o, c->config->repair.check_after_ms << (2 * (known->failures - 1)));
+  }
+  state_unlock(c->dir);
+  int err = state_save(c->dir); /* logs its error; the drive stays out either way */
+  (void)err;
+}
+
+/* Runs once, on a lane thread, when the drive fails. */
+static void own_went(void *arg, struct drive *d) {
+  struct own_drive *o = arg;
+  log_error("drive", "%s (%s) is out of service: %s", own_name(o), own_path(o), drive_failure(d));
+  own_record_failed(o, drive_failure(d));
+}
+
+void own_say_lost(const struct own_drive *o) {
+  log_warn(
+      "drive",
+      "%s (%s) lacks transactions that it has acknowledged: it was restored from a copy, or has "
+      "lost writes or its index. It does not vote until it has copied its rows from its peers",
+      own_name(o), own_path(o));
+}
+
+struct open_check {
+  struct own_drive *o;
+  struct drive_error e;
+  int err;
+};
+
+static int open_check(void *arg, struct drive *d) {
+  struct open_check *check = arg;
+  check->err = cluster_check_open(check->o, d, &check->e);
+  return check->err;
+}
+
+int own_open(struct own_drive *o, struct drive_options opt, bool *ret_conflict,
+             struct drive_error *e) {
+  struct open_check check = {.o = o};
+  opt.check = open_check;
+  opt.check_arg = &check;
+  e->text[0] = 0;
+  int err = drive_open(&opt, &o->open, e);
+  *ret_conflict = check.err < 0 || err == ERR_BUSY;
+  if (check.err < 0) *e = check.e;
+  if (err < 0 && !e->text[0])
+    error_words(e, err, "cannot open drive directory %s: %s", own_path(o), err_words(err));
+  if (err == 0 && !drive_votes(o->open)) own_say_lost(o);
+  return err;
+}
+
+int own_remember(struct own_drive *o, struct state *s) {
+  struct state_drive *known = state_drive(s, own_name(o), true);
+  if (!known) return -ENOMEM;
+  o->identity = *drive_identity_of(o->open);
+  known->id = o->identity.drive_id;
+  known->boot_counter = o->identity.boot_counter;
+  known->boot_nonce = o->identity.boot_nonce;
+  known->failed[0] = 0;
+  cluster_raise_level(o->cluster, s, drive_level(o->open));
+  return 0;
+}
+
+int own_serve(struct own_drive *o, struct drive_error *e) {
+  struct cluster *c = o->cluster;
+  struct own_run *run = calloc(1, sizeof *run);
+  unsigned readers = MAX(c->config->drive.reader_threads, 1u);
+  state_lock(c->dir); /* A failure of the new lanes must come after this. */
+  int err = run ? lanes_start(o->open, readers, own_went, o, &run->lanes) : -ENOMEM;
+  if (err == 0) {
+    /* A peer may have told of a later transaction while the drive was being opened. */
+    if (drive_doubt(o->open, serials_get(&c->serials, o->drive))) own_say_lost(o);
+    o->open = NULL;
+    o->trouble.text[0] = 0;
+    run->earlier = o->runs;
+    o->runs = run;
+    atomic_store(&o->lanes, run->lanes);
+  }
+  state_unlock(c->dir);
+  if (err == 0) return 0;
+  free(run);
+  return error_words(e, err, "cannot start the threads of drive %s: %s", own_name(o),
+                     err_words(err));
+}
+
+void own_close(struct own_drive *o) {
+  for (struct own_run *run; (run = o->runs);) {
+    o->runs = run->earlier;
+    lanes_stop(run->lanes);
+    free(run);
+  }
+  if (!o->open) return;
+  drive_finish(o->open);
+  if (drive_failed(o->open)) own_went(o, o->open);
+  drive_close(o->open);
+}

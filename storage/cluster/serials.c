@@ -1,0 +1,78 @@
+/* serials.c: see serials.h. A record holds the number, the nonce, and a CRC32C that also covers the
+ * cluster's id and the drive's name. */
+#include "storage/cluster/serials.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+
+#define RECORD_BYTES 20
+
+static uint32_t record_crc(const struct serials *s, unsigned drive, const uint8_t *record) {
+  const char *name = s->map->drives[drive].name;
+  return crc32c(crc32c(s->seed, name, strlen(name)), record, RECORD_BYTES - 4);
+}
+
+void serials_init(struct serials *s, const struct cluster_map *map) {
+  pthread_mutex_init(&s->mutex, NULL);
+  s->map = map;
+  s->fd = -1;
+}
+
+int serials_open(struct serials *s, const char *state_dir, const struct id128 *cluster_id) {
+  char path[PATH_MAX];
+  uint8_t record[RECORD_BYTES];
+  snprintf(path, sizeof path, "%s/serials", state_dir);
+  s->seed = crc32c(0, cluster_id, sizeof *cluster_id);
+  s->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  if (s->fd < 0) return -errno;
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    if (pread(s->fd, record, sizeof record, (off_t)d * RECORD_BYTES) != sizeof record) break;
+    if (load_be32(record + 16) == record_crc(s, d, record))
+      s->of[d] = (struct drive_serial){load_be64(record), load_be64(record + 8)};
+  }
+  return 0;
+}
+
+void serials_close(struct serials *s) {
+  for (unsigned d = 0; s->fd >= 0 && d < s->map->drive_count; d++) serials_write(s, d);
+  if (s->fd >= 0) close(s->fd);
+  pthread_mutex_destroy(&s->mutex);
+}
+
+struct drive_serial serials_get(struct serials *s, unsigned drive) {
+  pthread_mutex_lock(&s->mutex);
+  struct drive_serial serial = s->of[drive];
+  pthread_mutex_unlock(&s->mutex);
+  return serial;
+}
+
+void serials_heard(struct serials *s, unsigned drive, struct drive_serial serial) {
+  pthread_mutex_lock(&s->mutex);
+  if (serial.number > s->of[drive].number) {
+    s->of[drive] = serial;
+    s->unwritten[drive] = true;
+  }
+  pthread_mutex_unlock(&s->mutex);
+}
+
+void serials_write(struct serials *s, unsigned drive) {
+  uint8_t record[RECORD_BYTES];
+  pthread_mutex_lock(&s->mutex);
+  bool changed = s->unwritten[drive];
+  s->unwritten[drive] = false;
+  store_be64(record, s->of[drive].number);
+  store_be64(record + 8, s->of[drive].boot_nonce);
+  pthread_mutex_unlock(&s->mutex);
+  if (!changed) return;
+  store_be32(record + 16, record_crc(s, drive, record));
+  if (pwrite(s->fd, record, sizeof record, (off_t)drive * RECORD_BYTES) < 0)
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "state",
+                "cannot write the file `serials`: %s", err_words(-errno));
+}

@@ -1,0 +1,34 @@
+/* serials.h: the last transaction that this host has heard of, for every drive (docs/repair.md).
+ *
+ * The numbers stand in the file `serials` of the state directory. They change with every write, so
+ * the host never syncs that file: it survives kill -9, and a power cut can only lower a number, which
+ * other hosts then still know. Any thread may call these functions. */
+#ifndef KOFN_STORAGE_CLUSTER_SERIALS_H
+#define KOFN_STORAGE_CLUSTER_SERIALS_H
+
+#include <pthread.h>
+
+#include "storage/protocol/peer.h"
+
+struct serials {
+  pthread_mutex_t mutex;
+  const struct cluster_map *map;
+  int fd; /* -1 until serials_open */
+  uint32_t seed;
+  struct drive_serial of[MAP_DRIVES_MAX];
+  bool unwritten[MAP_DRIVES_MAX];
+};
+
+void serials_init(struct serials *s, const struct cluster_map *map);
+/* Reads the file, leaving out records that are torn or of another cluster. */
+_must_check_ int serials_open(struct serials *s, const char *state_dir,
+                              const struct id128 *cluster_id);
+void serials_close(struct serials *s);
+
+struct drive_serial serials_get(struct serials *s, unsigned drive);
+/* Remembers a number if it is the highest yet. It does no I/O. */
+void serials_heard(struct serials *s, unsigned drive, struct drive_serial serial);
+/* Writes a drive's number if it has changed. Calls for one drive must not overlap. */
+void serials_write(struct serials *s, unsigned drive);
+
+#endif

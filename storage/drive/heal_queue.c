@@ -1,0 +1,196 @@
+/* heal_queue.c: the slots that lack a chosen row or its chunk (docs/repair.md, the queue).
+ *
+ * The queue may hold every row of the drive, so the drive also keeps a tally of it in memory: how
+ * many entries of each partition miss which slots. Healers and the status read the tally and not
+ * the queue. Its size depends on the layout, not on the length of the queue. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
+
+#define RATE_WINDOW_MS 10000
+#define HOUR_MS 3600000
+
+/* ---- the tally ---- */
+
+static struct heal_tally *tally_find(struct heal_tallies *part, const struct heal_tally *like) {
+  for (unsigned i = 0; i < part->count; i++) {
+    struct heal_tally *t = &part->at[i];
+    if (t->pool == like->pool && t->missing == like->missing && t->has_data == like->has_data &&
+        t->aside == like->aside)
+      return t;
+  }
+  struct heal_tally *grown = realloc(part->at, (part->count + 1) * sizeof *grown);
+  if (!grown) return NULL;
+  part->at = grown;
+  grown[part->count] = *like;
+  return &grown[part->count++];
+}
+
+/* Counts an entry in or out. The caller holds the mutex. */
+static void tally_count(struct drive *d, const struct key_record *rec, uint64_t number, bool in) {
+  if (!(uint32_t)number || rec->partition >= PARTITION_COUNT || rec->pool >= MAP_POOLS_MAX) return;
+  struct heal_tally like = {.partition = rec->partition,
+                            .pool = rec->pool,
+                            .has_data = !(number & HEAL_NO_DATA),
+                            .aside = number >> HEAL_REASON_SHIFT,
+                            .missing = (uint32_t)number};
+  if (!d->heal.tallies) d->heal.tallies = calloc(PARTITION_COUNT, sizeof *d->heal.tallies);
+  struct heal_tallies *part = d->heal.tallies ? &d->heal.tallies[rec->partition] : NULL;
+  struct heal_tally *t = part ? tally_find(part, &like) : NULL;
+  if (!t || (!in && t->count == 0)) {
+    d->heal.miscounted = true;
+    return;
+  }
+  t->count = in ? t->count + 1 : t->count - 1;
+  d->heal.counted = in ? d->heal.counted + 1 : d->heal.counted - 1;
+  if (t->count == 0) *t = part->at[--part->count];
+}
+
+static void tally_move(struct drive *d, const struct key_record *rec, uint64_t from, uint64_t to) {
+  pthread_mutex_lock(&d->heal.mutex);
+  tally_count(d, rec, to, true);
+  tally_count(d, rec, from, false);
+  pthread_mutex_unlock(&d->heal.mutex);
+}
+
+void heal_tallies_free(struct drive *d) {
+  pthread_mutex_lock(&d->heal.mutex);
+  for (unsigned i = 0; d->heal.tallies && i < PARTITION_COUNT; i++)
+    if (d->heal.tallies[i].at) free(d->heal.tallies[i].at);
+  free(TAKE(d->heal.tallies));
+  d->heal.counted = 0;
+  pthread_mutex_unlock(&d->heal.mutex);
+}
+
+int heal_recount(struct drive *d, struct store_txn *txn) {
+  struct store_cursor *c = NULL;
+  struct key_record rec;
+  struct slice k, v;
+  d->heal.counting = true;
+  d->heal.miscounted = false;
+  heal_tallies_free(d);
+  int err = store_cursor_open(txn, STORE_HEAL, &c);
+  if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
+  for (; err == 0; err = store_cursor_next(c, &k, &v))
+    if (key_record_decode(v, &rec) == 0) tally_move(d, &rec, 0, rec.number);
+  store_cursor_close(c);
+  if (err != ERR_NOT_FOUND) d->heal.miscounted = true;
+  d->heal.counting = false;
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+int heal_tallies_put(struct drive *d, struct byte_writer *w) {
+  pthread_mutex_lock(&d->heal.mutex);
+  int err = d->heal.miscounted || d->heal.counting ? -ENOMEM : 0;
+  for (unsigned i = 0; d->heal.counted && i < PARTITION_COUNT; i++)
+    for (unsigned j = 0; j < d->heal.tallies[i].count; j++)
+      heal_tally_put(w, &d->heal.tallies[i].at[j]);
+  pthread_mutex_unlock(&d->heal.mutex);
+  return err;
+}
+
+/* ---- the rate ---- */
+
+/* Counts one healed entry. Halving both count and time lets old work fade. */
+static void rate_note(struct drive *d) {
+  uint64_t now = d->now_ms();
+  pthread_mutex_lock(&d->heal.mutex);
+  uint64_t span = d->heal.rate_last_ms - d->heal.rate_since_ms;
+  if (!d->heal.rate_count || now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) {
+    d->heal.rate_since_ms = now;
+    d->heal.rate_count = 0;
+  } else if (span > 2 * RATE_WINDOW_MS && d->heal.rate_count % 2 == 0) {
+    d->heal.rate_since_ms += span / 2;
+    d->heal.rate_count /= 2;
+  }
+  d->heal.rate_last_ms = now;
+  d->heal.rate_count++;
+  pthread_mutex_unlock(&d->heal.mutex);
+  atomic_fetch_add_explicit(&d->stats.healed, 1, memory_order_relaxed);
+}
+
+uint64_t heal_rate_per_hour(struct drive *d) {
+  pthread_mutex_lock(&d->heal.mutex);
+  uint64_t now = d->now_ms();
+  uint64_t rate = d->heal.rate_count * HOUR_MS / MAX(now - d->heal.rate_since_ms, 1000u);
+  if (now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) rate = 0;
+  pthread_mutex_unlock(&d->heal.mutex);
+  return rate;
+}
+
+/* ---- entries ---- */
+
+static int entry_get(struct store_txn *txn, const struct index_key *row_key,
+                     struct key_record *ret_rec) {
+  struct slice v;
+  int err = store_get(txn, STORE_HEAL, index_key_slice(row_key), &v);
+  return err < 0 ? err : key_record_decode(v, ret_rec);
+}
+
+uint64_t heal_entry(struct store_txn *txn, const struct index_key *row_key) {
+  struct key_record rec;
+  return entry_get(txn, row_key, &rec) == 0 ? rec.number : 0;
+}
+
+/* Changes the entry from rec.number to `number`. */
+static int entry_change(struct drive *d, const struct index_key *row_key, struct key_record rec,
+                        uint64_t number) {
+  uint8_t buf[KEY_RECORD_BYTES_MAX];
+  if (number == rec.number) return 0;
+  tally_move(d, &rec, rec.number, number);
+  d->batch.tallied = true;
+  rec.number = number;
+  if (!(uint32_t)number) return batch_del(d, STORE_HEAL, index_key_slice(row_key));
+  return batch_put(d, STORE_HEAL, index_key_slice(row_key), key_record_encode(&rec, buf));
+}
+
+int heal_add(struct drive *d, const struct index_key *row_key, const struct key_record *rec,
+             uint32_t missing) {
+  struct key_record entry = *rec;
+  struct key_row at;
+  struct row row;
+  if (!missing) return 0;
+  entry.number = heal_entry(d->batch.txn, row_key);
+  if (!(missing & ~entry.number)) return 0;
+  int err = key_row_get(d->batch.txn, row_key, &at);
+  if (err < 0) return batch_break(d, err);
+  bool no_data = row_decode(at.value, &rec->bucket, rec->key, &row) == 0 && !row_has_data(&row);
+  d->batch.heal_added++;
+  return entry_change(d, row_key, entry, entry.number | missing | (no_data ? HEAL_NO_DATA : 0));
+}
+
+int heal_clear(struct drive *d, const struct index_key *row_key, uint32_t slots) {
+  struct key_record rec = {0};
+  int err = entry_get(d->batch.txn, row_key, &rec);
+  if (err == ERR_CORRUPT) return batch_del(d, STORE_HEAL, index_key_slice(row_key));
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
+  if (!(rec.number & slots)) return 0;
+  /* One more chunk is a reason to try again what was set aside. */
+  return entry_change(d, row_key, rec, rec.number & (HEAL_NO_DATA | (uint32_t)~slots));
+}
+
+int heal_set_aside(struct drive *d, const struct index_key *row_key, unsigned reason) {
+  struct key_record rec = {0};
+  if (entry_get(d->batch.txn, row_key, &rec) < 0) return 0;
+  uint64_t kept = rec.number & (HEAL_NO_DATA | UINT32_MAX);
+  return entry_change(d, row_key, rec, kept | (uint64_t)reason << HEAL_REASON_SHIFT);
+}
+
+int drive_healed(struct drive *d, const struct peer_request *req) {
+  struct index_key prefix, row_key;
+  struct key_row at;
+  struct row_peek peek;
+  if (req->missing == 1u << req->slot && req->mode != HEALED_LAZY) rate_note(d);
+  int err = keys_find(d->batch.txn, &req->bucket, req->key, &prefix);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  keys_row(&prefix, &req->ver, &row_key);
+  err = key_row_get(d->batch.txn, &row_key, &at);
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  /* A drive that has the row may still lack the mark that has taken its place. */
+  bool mark = err == 0 && row_peek_sound(at.value, &req->bucket, req->key, &peek) == 0 &&
+              peek.kind == ROW_KILLED;
+  return mark && !(req->flags & PEER_MARK) ? 0 : heal_clear(d, &row_key, req->missing);
+}

@@ -1,0 +1,224 @@
+/* look.c: serves LOOK, which describes one place of a key, and VERIFY, which reads its chunk again.
+ *
+ * A healer takes a ticket with the LOOK at its own drive, before it asks the others. A survey or a
+ * purge in that partition ends the ticket, and so does a restart. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
+
+#define VERIFY_BYTES (1u << 20) /* of one request */
+
+int reply_take(struct peer_reply *reply, struct byte_writer *w, int err) {
+  if (err == 0 && w->failed) err = -ENOMEM;
+  if (err < 0) {
+    byte_writer_free(w);
+    return err;
+  }
+  reply->body = w->data;
+  reply->body_len = w->len;
+  return 0;
+}
+
+uint64_t ticket_of(struct drive *d, unsigned partition) {
+  return d->identity.boot_nonce + atomic_load(&d->tickets[partition % PARTITION_COUNT]);
+}
+
+void tickets_end(struct drive *d, unsigned partition) {
+  atomic_fetch_add(&d->tickets[partition % PARTITION_COUNT], 1);
+}
+
+/* ---- a place ---- */
+
+struct row_peek place_wanted(const struct peer_request *req) {
+  return (struct row_peek){.kind = req->mode & PLACE_MARK ? ROW_KILLED : ROW_PUT,
+                           .keep = req->mode & PLACE_KEEP,
+                           .ver = req->ver,
+                           .op_id = req->data_id};
+}
+
+/* Returns whether `other`, once it is flagged, makes the drive drop the wanted row. */
+static bool row_ends(const struct row_peek *other, const struct row_peek *want) {
+  bool same = id128_eq(&other->op_id, &want->op_id);
+  if (same && other->kind == ROW_KILLED) return want->kind != ROW_KILLED;
+  if (same && want->kind == ROW_KILLED) return false;
+  if (version_cmp(&other->ver, &want->ver) <= 0) return false;
+  return same || (!other->keep && !want->keep);
+}
+
+static int view_others(struct store_txn *txn, const struct peer_request *req,
+                       const struct row_peek *want, struct place_view *view) {
+  struct version named = version_of_id(&want->op_id);
+  struct key_rows it;
+  struct key_row at;
+  struct row_peek peek;
+  /* Only its mark ends a kept version at its own place, so the versions above it need no look. */
+  bool placed = want->keep && version_cmp(&named, &want->ver) == 0;
+  int err = placed ? key_rows_from(txn, &view->prefix, &named, &it)
+                   : key_rows_open(txn, &view->prefix, &it);
+  while (err == 0 && !view->ended && (err = key_rows_next(&it, &at)) > 0) {
+    err = 0;
+    if (version_cmp(&at.ver, &named) < 0 && version_cmp(&at.ver, &want->ver) < 0) break;
+    if (row_peek_sound(at.value, &req->bucket, req->key, &peek) < 0) continue;
+    if (!row_ends(&peek, want)) continue;
+    view->ended = at.chosen;
+    view->ending = view->ending || peek.kind != ROW_PUT;
+  }
+  key_rows_close(&it);
+  return MIN(err, 0);
+}
+
+int place_view(struct store_txn *txn, const struct peer_request *req, const struct row_peek *want,
+               struct place_view *view) {
+  view->known = view->unreadable = view->ending = false;
+  view->at = (struct key_row){0};
+  if (!keys_valid(req->key)) return ERR_INVALID;
+  int err = bucket_check_exists(txn, &req->bucket);
+  if (err == 0) err = parts_check(txn, &req->bucket, req->key);
+  view->ended = err == ERR_BUCKET_DELETING || err == ERR_UPLOAD_OVER;
+  if (err < 0 && !view->ended) return err;
+
+  err = keys_find(txn, &req->bucket, req->key, &view->prefix);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  view->known = true;
+  keys_row(&view->prefix, &want->ver, &view->row_key);
+  err = key_row_get(txn, &view->row_key, &view->at);
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  view->unreadable = err == 0 && row_decode(view->at.value, &req->bucket, req->key, &view->row) < 0;
+  return id128_is_zero(&want->op_id) ? 0 : view_others(txn, req, want, view);
+}
+
+/* ---- LOOK ---- */
+
+static int look_row(struct store_txn *txn, const struct peer_request *req,
+                    const struct place_view *view, struct peer_look *look) {
+  struct inline_chunk chunk;
+  struct slice v;
+  uint8_t state;
+  int err = row_chunk_state(txn, &view->row, req->slot, &state);
+  look->bytes = view->at.value;
+  look->chosen = view->at.chosen;
+  look->has_chunk = state == CHUNK_WHOLE;
+  look->unlisted = row_is_purged(&view->row) &&
+                   store_get(txn, STORE_PURGE, index_key_slice(&view->row_key), &v) < 0;
+  if (!(req->flags & PEER_WANT_INLINE) ||
+      inline_get(txn, &view->row.data_id, req->slot, &chunk) < 0)
+    return err;
+  look->inline_chunk = chunk.bytes;
+  look->inline_unit_count = chunk.unit_count;
+  for (unsigned i = 0; i < chunk.unit_count; i++) look->inline_crcs[i] = inline_unit_crc(&chunk, i);
+  return err;
+}
+
+int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+               struct peer_reply *reply) {
+  struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
+  struct peer_look look = {.ticket = ticket_of(d, req->partition),
+                           .client_ops = atomic_load(&d->stats.client_ops)};
+  struct row_peek want = place_wanted(req);
+  struct place_view view;
+  int err = place_view(txn, req, &want, &view);
+  if (err == 0) err = floor_get(txn, &look.floor);
+  if (err != 0) return err;
+  look.unreadable = view.unreadable;
+  look.ended = view.ended;
+  look.ending = view.ending;
+  look.queued = view.known && heal_entry(txn, &view.row_key) >> req->slot & 1;
+  if (view.at.value.data && !view.unreadable) err = look_row(txn, req, &view, &look);
+  peer_look_put(&w, &look);
+  return reply_take(reply, &w, err);
+}
+
+/* ---- VERIFY ---- */
+
+static int verify_inline(const struct inline_chunk *chunk, const struct row *row, unsigned slot) {
+  struct peer_request as_sent = {.slot = (uint8_t)slot, .unit_count = chunk->unit_count};
+  uint8_t *at = (uint8_t *)(uintptr_t)chunk->bytes.data;
+  for (unsigned i = 0; i < chunk->unit_count; at += inline_unit_len(chunk, i++))
+    as_sent.units[i] = (struct peer_unit){at, inline_unit_len(chunk, i), inline_unit_crc(chunk, i)};
+  return inline_check(&as_sent, row);
+}
+
+/* Checks the header, and that the table of CRCs is the one that the row's digest covers. */
+static int verify_frame(struct store_file *file, const struct chunk_info *info,
+                        const struct row *row) {
+  uint8_t header[CHUNK_HEADER_BYTES];
+  struct iovec iov = {header, sizeof header};
+  struct chunk_info said;
+  struct id128 digest;
+  int err = file->store->ops->file_read(file, &iov, 1, 0);
+  if (err == 0) err = chunk_header_decode(header, &said);
+  if (err == 0) err = chunk_info_digest(info, &digest);
+  if (err != 0) return err;
+  return id128_eq(&digest, &row->digests[info->index]) ? 0 : ERR_CORRUPT;
+}
+
+static int verify_units(struct store_file *file, const struct chunk_info *info, uint64_t first,
+                        struct peer_reply *reply) {
+  uint32_t unit_bytes = info->profile.unit_bytes;
+  if (first >= info->unit_count || !unit_bytes || unit_bytes > VERIFY_BYTES) return ERR_CORRUPT;
+  uint64_t end = MIN(first + VERIFY_BYTES / unit_bytes, info->unit_count);
+  size_t len = (size_t)(MIN(end * unit_bytes, info->len) - first * unit_bytes);
+  uint8_t *bytes = malloc(len + 1);
+  if (!bytes) return -ENOMEM;
+  struct iovec iov = {bytes, len};
+  int err = file->store->ops->file_read(file, &iov, 1, chunk_unit_offset(first, unit_bytes));
+  for (uint64_t u = first; err == 0 && u < end; u++) {
+    const uint8_t *unit = bytes + (u - first) * unit_bytes;
+    if (unit_crc(&info->data_id, info->index, u, unit, chunk_unit_len(info, u)) != info->crcs[u])
+      err = ERR_CORRUPT;
+  }
+  free(bytes);
+  reply->ver = (struct version){end, len};
+  if (end < info->unit_count) reply->flags |= PEER_MORE;
+  return err;
+}
+
+/* Opens the file by its name and reads past the page cache, because either may hide a loss. */
+static int verify_file(struct drive *d, const struct chunk_name *name, const struct row *row,
+                       uint64_t first, struct peer_reply *reply) {
+  struct store_file *file;
+  struct chunk_info info;
+  int err = chunk_file_open(d->store, name, &file, &info);
+  if (err < 0) return err;
+  if (first == 0) {
+    d->store->ops->file_evict(file);
+    err = verify_frame(file, &info, row);
+  }
+  if (err == 0) err = verify_units(file, &info, first, reply);
+  if (err == 0 && !(reply->flags & PEER_MORE)) {
+    d->store->ops->file_evict(file);
+    /* A reader may have cached the file that this one has replaced. */
+    chunk_cache_forget(&d->cache, &name->data_id, name->index);
+  }
+  store_file_close(file);
+  free(info.crcs);
+  return err;
+}
+
+int drive_verify(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                 struct peer_reply *reply) {
+  struct inline_chunk chunk;
+  struct blob blob;
+  struct row row;
+  if (row_decode(req->row, &req->bucket, req->key, &row) < 0) return ERR_INVALID;
+  if (!row_has_data(&row)) return 0;
+  if (req->slot >= profile_n(&row.profile)) return ERR_INVALID;
+  struct stripe_geometry g = row_geometry(&row);
+  int err = blob_get(txn, &row.data_id, req->slot, &blob);
+  if (err == 0) {
+    struct chunk_name name = {row.data_id, blob.gen, req->slot};
+    err = verify_file(d, &name, &row, req->unit_first, reply);
+  } else if (err == ERR_NOT_FOUND) {
+    err = inline_get(txn, &row.data_id, req->slot, &chunk);
+    if (err == 0) err = verify_inline(&chunk, &row, req->slot);
+    reply->ver.nonce = stripe_chunk_len(&g, req->slot);
+  }
+  if (err == ERR_NOT_FOUND && stripe_chunk_len(&g, req->slot) == 0) return 0;
+  if (err == ERR_NOT_FOUND || err == -ENOENT) return ERR_NOT_FOUND;
+  if (err == 0 || err == -EMFILE || err == -ENFILE || err == -ENOMEM) return err;
+  return ERR_CORRUPT; /* A bad sector is a lost chunk, not a lost drive. */
+}

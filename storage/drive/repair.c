@@ -1,0 +1,121 @@
+/* repair.c: applies REPAIR, by which a drive's own host gives it what it lacks (docs/repair.md).
+ *
+ * REPAIR stores only what is chosen, so it ignores promises and the floor. That is why it needs a
+ * ticket: without one, a late REPAIR could store a row whose tombstone has been purged. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
+
+/* Removes an unreadable row. Its chunk stays, because the row's successor will name it. */
+static int unreadable_drop(struct drive *d, const struct place_view *view) {
+  int err = purge_exhume(d, &view->prefix);
+  return err < 0 ? err : drive_erase_row(d, &view->row_key);
+}
+
+/* Keeps a chunk from the drive's former life, now that a row names it. The scrub that follows the
+ * sync reads it. It skips undecided rows, so their chunks get a first look here. */
+static int chunk_claim(struct drive *d, const struct peer_request *req, const struct row *row) {
+  struct blob_key k = blob_key_of(&row->data_id, req->slot);
+  struct peer_reply unused = {0};
+  struct slice v;
+  if (store_get(d->batch.txn, STORE_ASIDE, blob_key_slice(&k), &v) < 0) return 0;
+  int err = req->mode == REPAIR_COPY ? 0 : drive_verify(d, d->batch.txn, req, &unused);
+  if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) return chunk_forget(d, &row->data_id, req->slot);
+  return batch_del(d, STORE_ASIDE, blob_key_slice(&k));
+}
+
+/* Stores the chunk if the request brings one, and returns the slots to queue. */
+static int repair_chunk(struct drive *d, const struct peer_request *req, const struct row *row,
+                        uint32_t *ret_missing) {
+  uint32_t own = 1u << req->slot;
+  uint8_t state = CHUNK_WHOLE;
+  *ret_missing = req->missing & ~own;
+  if (!row_has_data(row)) return 0;
+  if (req->slot >= profile_n(&row->profile)) return ERR_INVALID;
+  if (req->mode == REPAIR_CHUNK) {
+    struct stripe_geometry g = row_geometry(row);
+    int err = accept_fresh_chunk(d, req, row);
+    if (err == 0) atomic_fetch_add(&d->stats.healed_bytes, stripe_chunk_len(&g, req->slot));
+    return err;
+  }
+  int err = chunk_claim(d, req, row);
+  if (err == 0) err = row_chunk_state(d->batch.txn, row, req->slot, &state);
+  if (state != CHUNK_WHOLE || (req->mode == REPAIR_ROW && (req->missing & own)))
+    *ret_missing |= own;
+  return err;
+}
+
+/* Returns an error if the row must not be added. */
+static int repair_refusal(struct drive *d, const struct peer_request *req, const struct row *row,
+                          const struct place_view *view) {
+  bool copies = req->mode == REPAIR_COPY || req->mode == REPAIR_DOUBT;
+  if (!copies && req->age_ms != ticket_of(d, req->partition) && !MUTANT(NO_TICKET))
+    return ERR_TICKET;
+  /* What is unreadable may be this version's mark, which is shorter than its row. */
+  if (view->unreadable && row->kind != ROW_KILLED && view->at.value.len != req->row.len &&
+      view->at.value.len == ROW_FIXED_BYTES)
+    return ERR_CONFLICT;
+  return 0;
+}
+
+static int repair_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  struct key_record rec = key_record_of(req);
+  struct place_view view;
+  struct row_peek want;
+  struct row row;
+  uint32_t missing = 0;
+  int err = row_decode(req->row, &req->bucket, req->key, &row);
+  if (err == 0) err = row_peek(req->row, &want);
+  if (err == 0) err = place_view(d->batch.txn, req, &want, &view);
+  if (err != 0) return err;
+  if (view.ended && !MUTANT(REPAIR_ENDED)) {
+    reply->flags |= PEER_SUPERSEDED;
+    return 0;
+  }
+
+  bool stored = view.at.value.data && !view.unreadable && view.row.kind == row.kind;
+  bool grows = row.kind == ROW_PUT && (!stored || req->mode == REPAIR_CHUNK);
+  if (grows && drive_index_full_for_heal(d)) return ERR_NO_SPACE;
+  if (!stored) err = repair_refusal(d, req, &row, &view);
+  if (err == 0 && !stored && !view.unreadable) err = accept_check_killed(d, req, &row);
+  if (err == 0) err = repair_chunk(d, req, &row, &missing);
+  if (err == 0 && view.unreadable) {
+    missing |= (uint32_t)heal_entry(d->batch.txn, &view.row_key);
+    err = unreadable_drop(d, &view);
+  }
+  bool doubted = req->mode == REPAIR_DOUBT && row.kind != ROW_KILLED && !MUTANT(SYNC_TAKES_VOTES);
+  if (err == 0 && !stored) err = accept_repaired(d, req, &row, doubted, &view.prefix);
+  if (err < 0) return err;
+  keys_row(&view.prefix, &row.ver, &view.row_key);
+  if (req->mode == REPAIR_DOUBT) return heal_add(d, &view.row_key, &rec, missing);
+  err = drive_choose(d, &view.prefix, &rec, &row.ver, missing);
+  return err < 0 || !row_is_purged(&row) ? err : purge_note_row(d, &view.prefix, &rec, &row.ver);
+}
+
+static int repair_place(struct drive *d, const struct peer_request *req) {
+  struct row_peek want = {.ver = req->ver};
+  struct place_view view;
+  int err = place_view(d->batch.txn, req, &want, &view);
+  if (err != 0 || !view.known) return err;
+  if (req->mode == REPAIR_ASIDE) return heal_set_aside(d, &view.row_key, req->limit);
+  return view.unreadable ? unreadable_drop(d, &view) : 0;
+}
+
+static int repair_bucket(struct drive *d, const struct peer_request *req) {
+  struct peer_request state = {.bucket = req->bucket, .ver = req->ver};
+  struct peer_reply reply = {0};
+  state.bucket_state = (uint8_t)req->limit;
+  drive_bucket(d, &state, &reply);
+  return reply.err == ERR_PROMISED ? 0 : reply.err;
+}
+
+int drive_repair(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  bool copies = req->mode == REPAIR_COPY || req->mode == REPAIR_DOUBT || req->mode == REPAIR_BUCKET;
+  if (d->batch.life.standing != (copies ? STANDING_SYNCING : STANDING_VOTES)) return ERR_NO_VOTE;
+  if (req->mode == REPAIR_BUCKET) return repair_bucket(d, req);
+  if (req->mode == REPAIR_FORGET || req->mode == REPAIR_ASIDE) return repair_place(d, req);
+  return req->mode <= REPAIR_DOUBT ? repair_row(d, req, reply) : ERR_INVALID;
+}

@@ -1,0 +1,157 @@
+/* tidy.c: drops what a drive may drop without asking the others, a little in each transaction:
+ * promises that the floor covers, everything of deleted buckets, and the chunks of its former life
+ * that no row has claimed. Each step takes from a budget, and an empty budget means "call again". */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
+
+#define TIDY_BUDGET 512
+
+int chunk_forget(struct drive *d, const struct id128 *data_id, unsigned slot) {
+  struct blob_key k = blob_key_of(data_id, slot);
+  struct blob blob;
+  if (blob_get(d->batch.txn, data_id, slot, &blob) == 0) {
+    struct chunk_name name = {*data_id, blob.gen, (uint8_t)slot};
+    /* If memory runs out here, the next start sweeps the file. */
+    put_bytes(&d->batch.unlinks, slice_of(&name, sizeof name));
+  }
+  int err = batch_del(d, STORE_BLOB, blob_key_slice(&k));
+  if (err == 0) err = batch_del(d, STORE_INLINE, blob_key_slice(&k));
+  return err < 0 ? err : batch_del(d, STORE_ASIDE, blob_key_slice(&k));
+}
+
+static int tidy_aside(struct drive *d, unsigned *budget) {
+  for (; *budget > 0; --*budget) {
+    struct index_key k = {0};
+    struct id128 data_id;
+    struct slice v;
+    int err = keys_seek(d->batch.txn, STORE_ASIDE, &k, &v);
+    if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+    memcpy(data_id.bytes, k.bytes, sizeof data_id);
+    err = k.len == BLOB_KEY_BYTES ? chunk_forget(d, &data_id, k.bytes[sizeof data_id])
+                                  : batch_del(d, STORE_ASIDE, index_key_slice(&k));
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+/* The same table holds the ends and traces of uploads, which are above every floor, and uploads
+ * that wait for a mark, whose keys go on behind the prefix. */
+static int tidy_promises(struct drive *d, unsigned *budget) {
+  struct index_key *k = &d->tidy_at;
+  struct version floor, promised;
+  struct slice v;
+  int err = floor_advance(d, &floor);
+  if (MUTANT(PROMISES_WITHOUT_FLOOR)) floor = d->batch.counters.highest;
+  for (; err == 0 && *budget > 0; --*budget) {
+    err = keys_seek(d->batch.txn, STORE_PROMISED, k, &v);
+    if (err < 0) break;
+    const uint8_t *tail = k->bytes + KEYS_CTX_BYTES;
+    bool is_prefix = k->len > KEYS_CTX_BYTES &&
+                     memchr(tail, KEYS_END, k->len - KEYS_CTX_BYTES) == k->bytes + k->len - 1;
+    if (is_prefix && promised_get(d->batch.txn, k, &promised) == 0 &&
+        version_cmp(&promised, &floor) <= 0)
+      err = batch_del(d, STORE_PROMISED, index_key_slice(k));
+    k->bytes[k->len++] = 0;
+  }
+  if (err < 0) k->len = 0;
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+/* ---- deleted buckets ---- */
+
+/* Drops the first row of a space. Returns ERR_NOT_FOUND if it has none. */
+static int space_drop_row(struct drive *d, const struct id128 *space) {
+  uint8_t key[KEY_BYTES_MAX];
+  struct key_walk walk;
+  struct key_row at = {0};
+  struct index_key prefix, row_key;
+  int err = key_walk_open(d->batch.txn, space, &walk);
+  if (err == 0) err = key_walk_seek(&walk, (struct slice){0}, false);
+  if (err == 0) err = key_walk_next(&walk, &at);
+  key_walk_close(&walk);
+  if (err <= 0) return err < 0 ? err : ERR_NOT_FOUND;
+  if (!keys_valid(walk.key)) return ERR_CORRUPT;
+  memcpy(key, walk.key.data, walk.key.len);
+  struct key_record rec = {.bucket = *space, .key = slice_of(key, walk.key.len)};
+  err = keys_find(d->batch.txn, space, rec.key, &prefix);
+  if (err < 0) return err;
+  keys_row(&prefix, &at.ver, &row_key);
+  err = drive_drop_row(d, &prefix, &rec, &at.ver, DROP_BUCKET);
+  if (err == ERR_CORRUPT) err = drive_erase_row(d, &row_key);
+  return err < 0 ? err : keys_release(d->batch.txn, space, rec.key);
+}
+
+/* Empties a context that has no rows left, apart from buried ones. Where it meets the context of
+ * longer keys, it empties that first. */
+static int context_drop(struct drive *d, uint64_t root, unsigned *budget) {
+  static const enum store_table tables[] = {STORE_PURGE, STORE_PROMISED, STORE_DROP, STORE_ROWS};
+  struct index_key link = {0};
+  uint64_t ctx = root;
+  for (unsigned t = 0; *budget > 0; --*budget) {
+    struct index_key k = {.len = KEYS_CTX_BYTES};
+    struct slice v = {0};
+    store_be64(k.bytes, ctx);
+    int err = keys_seek(d->batch.txn, tables[t], &k, &v);
+    if (err == ERR_NOT_FOUND || (err == 0 && load_be64(k.bytes) != ctx)) {
+      if (++t < ARRAY_LEN(tables)) continue;
+      if (ctx == root) return 0;
+      err = batch_del(d, STORE_ROWS, index_key_slice(&link));
+      ctx = root;
+      t = 0;
+    } else if (err == 0 && tables[t] == STORE_ROWS && v.len == KEYS_CTX_BYTES) {
+      link = k;
+      ctx = load_be64(v.data);
+      t = 0;
+    } else if (err == 0) {
+      bool buried = tables[t] == STORE_PURGE && v.len >= 2 && load_be16(v.data);
+      err = buried ? drive_erase_row(d, &k) : batch_del(d, tables[t], index_key_slice(&k));
+    }
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+static int space_drop(struct drive *d, const struct id128 *space, uint64_t ctx, unsigned *budget) {
+  int err = 0;
+  while (*budget > 0 && (err = space_drop_row(d, space)) == 0) --*budget;
+  if (err != ERR_NOT_FOUND) return err;
+  err = context_drop(d, ctx, budget);
+  if (err < 0 || *budget == 0) return err;
+  if (MUTANT(DELETED_FORGOTTEN)) err = batch_del(d, STORE_BUCKET, slice_of(space, sizeof *space));
+  return err < 0 ? err : batch_del(d, STORE_CTX, slice_of(space->bytes, sizeof *space));
+}
+
+static int tidy_buckets(struct drive *d, unsigned *budget) {
+  struct store_txn *txn = d->batch.txn;
+  struct index_key k = {0};
+  struct id128 space;
+  struct slice v;
+  bool found = false;
+  int err = 0;
+  if (!atomic_load(&d->buckets_deleted)) return 0;
+  while (err == 0 && *budget > 0 && (err = keys_seek(txn, STORE_CTX, &k, &v)) == 0) {
+    memcpy(space.bytes, k.bytes, sizeof space);
+    if (k.len == sizeof space && v.len == KEYS_CTX_BYTES &&
+        bucket_check_exists(txn, &space) == ERR_BUCKET_DELETING) {
+      found = true;
+      err = space_drop(d, &space, load_be64(v.data), budget);
+    }
+    k.bytes[k.len++] = 0;
+  }
+  if (err != ERR_NOT_FOUND) return err;
+  atomic_store(&d->buckets_deleted, found); /* This batch may still be aborted. */
+  return 0;
+}
+
+int drive_tidy(struct drive *d, struct peer_reply *reply) {
+  unsigned budget = TIDY_BUDGET;
+  int err = tidy_buckets(d, &budget);
+  if (err == 0) err = tidy_aside(d, &budget);
+  if (err == 0) err = tidy_promises(d, &budget);
+  if (budget == 0) reply->flags |= PEER_MORE;
+  return err;
+}

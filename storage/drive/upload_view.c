@@ -1,0 +1,114 @@
+/* upload_view.c: looks at an upload in all three spaces, for its purge (docs/repair.md).
+ *
+ * The register's tombstone goes first. From then on the fence refuses parts and objects of the
+ * upload, so its end and its traces can go too. */
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
+
+/* Sets *ret_any if `counts` is true of a row whose key has this prefix and length. An unreadable row
+ * counts, and so does every row if `counts` is NULL. */
+static int rows_any(struct store_txn *txn, const struct id128 *space, struct slice prefix,
+                    size_t len, bool (*counts)(const struct row *row), bool *ret_any) {
+  struct key_walk walk;
+  struct key_row at;
+  struct row row;
+  *ret_any = false;
+  int err = key_walk_open(txn, space, &walk);
+  if (err == 0) err = key_walk_seek(&walk, prefix, false);
+  while (err == 0 && !*ret_any && (err = key_walk_next(&walk, &at)) > 0) {
+    err = 0;
+    if (!slice_starts_with(walk.key, prefix)) break;
+    if (walk.key.len != len) continue;
+    *ret_any = !counts || row_decode(at.value, space, walk.key, &row) < 0 || counts(&row);
+  }
+  key_walk_close(&walk);
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+static bool register_lives(const struct row *row) {
+  return row->kind == ROW_PUT;
+}
+
+static bool register_is_claimed(const struct row *row) {
+  return !slice_eq(row->etag, SLICE_LIT(UPLOAD_OPEN));
+}
+
+int uploads_completing(struct store_txn *txn, const struct key_record *rec, bool *ret_any) {
+  struct id128 uploads = space_uuid(&rec->bucket, SPACE_UPLOADS), any = {{0}};
+  uint8_t key[KEY_BYTES_MAX];
+  *ret_any = false;
+  if (space_of(&rec->bucket) != SPACE_OBJECTS || rec->key.len > OBJECT_KEY_BYTES_MAX) return 0;
+  size_t len = upload_key(rec->key, &any, key);
+  return rows_any(txn, &uploads, slice_of(key, rec->key.len + 1), len, register_is_claimed,
+                  ret_any);
+}
+
+int upload_fence(struct store_txn *txn, const struct peer_request *req,
+                 const struct version *floor) {
+  struct id128 uploads = space_uuid(&req->bucket, SPACE_UPLOADS), upload;
+  struct slice key;
+  bool lives = false;
+  if (upload_key_parse(req->prefix, &key, &upload) < 0 || MUTANT(NO_FENCE)) return 0;
+  struct version start = upload_start(&upload);
+  if (version_cmp(&start, floor) > 0) return 0;
+  int err = rows_any(txn, &uploads, req->prefix, req->prefix.len, register_lives, &lives);
+  return err < 0 || lives ? err : ERR_NO_REGISTER;
+}
+
+int upload_trace_check(struct store_txn *txn, const struct peer_request *req) {
+  struct id128 upload;
+  unsigned partition, number;
+  struct slice v;
+  if (space_of(&req->bucket) != SPACE_PARTS || req->key.len != PARTS_PREFIX_LEN) return 0;
+  if (part_key_parse(req->key, &partition, &upload, &number) < 0 || MUTANT(NO_TRACE)) return 0;
+  int err = store_get(txn, STORE_SYS, SLICE_LIT(SYS_JOINED), &v);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  struct byte_reader r = byte_reader_of(v);
+  struct version joined = get_version(&r), start = upload_start(&upload);
+  return version_cmp(&start, &joined) <= 0 ? ERR_NO_VOTE : 0;
+}
+
+static int view_object(struct store_txn *txn, struct upload_view *u) {
+  struct index_key prefix;
+  struct key_rows it;
+  struct key_row at;
+  int err = keys_find(txn, &u->object.bucket, u->object.key, &prefix);
+  if (err == 0) err = promised_get(txn, &prefix, &u->promised);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  err = parts_named(txn, &prefix, &u->object, &u->upload, &u->named);
+  if (err < 0) return err;
+  err = key_rows_open(txn, &prefix, &it);
+  while (err >= 0 && !u->undecided && (err = key_rows_next(&it, &at)) > 0)
+    u->undecided = !at.chosen;
+  key_rows_close(&it);
+  return MIN(err, 0);
+}
+
+int upload_view(struct store_txn *txn, const struct key_record *reg, struct upload_view *u) {
+  uint8_t key[PARTS_PREFIX_LEN];
+  struct version record = {0};
+  *u = (struct upload_view){.object = *reg};
+  u->object.bucket = space_uuid(&reg->bucket, SPACE_OBJECTS);
+  int err = upload_key_parse(reg->key, &u->object.key, &u->upload);
+  if (err == 0) err = view_object(txn, u);
+  if (err == 0) err = rows_any(txn, &reg->bucket, reg->key, reg->key.len, NULL, &u->has_register);
+  if (err < 0) return err;
+
+  struct key_record parts = parts_record(reg, &u->upload, key);
+  err = keys_find(txn, &parts.bucket, parts.key, &u->prefix);
+  if (err == 0) err = promised_get(txn, &u->prefix, &record);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  u->has_prefix = true;
+  u->has_record = !version_is_zero(&record);
+  u->over = parts_check(txn, &parts.bucket, parts.key) == ERR_UPLOAD_OVER;
+  return rows_any(txn, &parts.bucket, parts.key, PART_KEY_LEN, NULL, &u->has_parts);
+}
+
+int drive_register_purged(struct drive *d, const struct key_record *rec) {
+  struct upload_view u;
+  if (space_of(&rec->bucket) != SPACE_UPLOADS) return 0;
+  int err = upload_view(d->batch.txn, rec, &u);
+  if (err < 0 || (u.named && !u.undecided && !u.has_record)) return err;
+  return purge_note_upload(d, &u.object, &u.upload);
+}

@@ -1,0 +1,228 @@
+/* work.c: serves WORK, a page of what a drive has to heal, purge or compare, and STATE.
+ *
+ * A cursor begins with the table that it points into. WORK_ALL reads the bucket states, the rows and
+ * the purge queue, in this order. A tombstone can move between the last two, but it has its entry in
+ * the queue before it does, so a reader of all pages cannot miss it. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
+
+/* Gateways cache a bucket for a second, and drives refuse to be asked about a deleted one. */
+#define BUCKET_GONE_AFTER_MS 5000u
+
+struct work_page {
+  struct drive *d;
+  struct store_txn *txn;
+  const struct peer_request *req;
+  struct byte_writer body, cursor;
+  unsigned count, seen;
+};
+
+static bool page_is_full(struct work_page *p) {
+  return p->count >= MAX(p->req->limit, 1u) || p->body.len >= DRIVE_PAGE_BODY_BYTES ||
+         p->seen++ >= DRIVE_PAGE_SCAN_MAX;
+}
+
+static void page_add(struct work_page *p, const struct peer_work *e) {
+  peer_work_put(&p->body, e);
+  p->count++;
+}
+
+static unsigned page_slot(const struct work_page *p, unsigned partition) {
+  return p->req->prefix.len ? p->req->prefix.data[partition % PARTITION_COUNT] : 0;
+}
+
+static void page_add_row(struct work_page *p, struct peer_work *e,
+                         const struct index_key *row_key) {
+  struct row_peek peek;
+  struct key_row at;
+  uint64_t queued = heal_entry(p->txn, row_key);
+  e->ver = keys_get_version(row_key->bytes + row_key->len - KEYS_VERSION_BYTES);
+  e->missing = (uint32_t)queued;
+  e->aside = queued >> HEAL_REASON_SHIFT;
+  if (key_row_get(p->txn, row_key, &at) == 0 &&
+      row_peek_sound(at.value, &e->bucket, e->key, &peek) == 0) {
+    e->chosen = at.chosen;
+    e->op_id = peek.op_id;
+    e->place = (peek.keep ? PLACE_KEEP : 0) | (peek.kind == ROW_KILLED ? PLACE_MARK : 0);
+    if (p->req->mode == WORK_ALL) e->row = at.value;
+  }
+  page_add(p, e);
+}
+
+/* ---- queues and bucket states ---- */
+
+static void page_heal(struct work_page *p, const struct index_key *k, struct slice v) {
+  struct key_record rec;
+  if (key_record_decode(v, &rec) < 0 || rec.pool != p->req->pool) return;
+  unsigned slot = page_slot(p, rec.partition);
+  if (slot >= MAP_SLOTS_MAX || !(rec.number >> slot & 1)) return;
+  if (slots_count((uint32_t)rec.number) < p->req->missing) return;
+  page_add_row(p, &(struct peer_work){.bucket = rec.bucket, .key = rec.key, .pool = rec.pool}, k);
+}
+
+static void page_purge(struct work_page *p, const struct index_key *k, struct slice v) {
+  struct purge_entry entry;
+  if (purge_entry_decode(v, &entry) < 0) return;
+  struct peer_work e = {.bucket = entry.rec.bucket, .pool = entry.rec.pool, .place = entry.place};
+  uint64_t age = purge_entry_age_ms(p->d, &entry), after = p->d->purge_after_ms;
+  if (entry.place == PLACE_BUCKET)
+    after = MIN(after, (uint64_t)BUCKET_GONE_AFTER_MS);
+  else
+    e.key = entry.rec.key;
+  e.overdue = age >= 2 * after;
+  if (p->req->mode == WORK_PURGE ? age < after : entry.place != 0) return;
+  if (entry.place)
+    page_add(p, &e);
+  else if (page_slot(p, entry.rec.partition) != WORK_NO_SLOT)
+    page_add_row(p, &e, k);
+}
+
+static void page_bucket(struct work_page *p, const struct index_key *k, struct slice v) {
+  struct byte_reader r = byte_reader_of(v);
+  struct peer_work e = {.place = PLACE_BUCKET, .bucket_state = get_u8(&r)};
+  e.ver = get_version(&r);
+  memcpy(e.bucket.bytes, k->bytes, sizeof e.bucket.bytes);
+  if (!r.failed) page_add(p, &e);
+}
+
+/* Adds the entries of a table from `from` on, and sets the cursor if the page fills up. */
+static int page_table(struct work_page *p, enum store_table table, struct slice from,
+                      void (*add)(struct work_page *, const struct index_key *, struct slice)) {
+  struct store_cursor *c = NULL;
+  struct index_key at;
+  struct slice k = {0}, v;
+  int err = from.len > STORE_KEY_BYTES_MAX ? ERR_INVALID : store_cursor_open(p->txn, table, &c);
+  if (err == 0) err = store_cursor_seek(c, from, &k, &v);
+  for (; err == 0 && !page_is_full(p); err = store_cursor_next(c, &k, &v))
+    if (k.len >= KEYS_VERSION_BYTES && index_key_set(&at, k)) add(p, &at, v);
+  if (err == 0) {
+    put_u8(&p->cursor, (uint8_t)table);
+    put_bytes(&p->cursor, k);
+  }
+  store_cursor_close(c);
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+/* ---- rows ---- */
+
+/* Adds a bucket's rows behind the place that `from` names: a version, then a key. */
+static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, struct slice from) {
+  struct key_walk walk;
+  struct key_row at;
+  struct index_key prefix, row_key;
+  int err = key_walk_open(p->txn, bucket, &walk);
+  if (err == 0 && from.len > KEYS_VERSION_BYTES) {
+    struct byte_reader r = byte_reader_of(from);
+    struct version ver = get_version(&r);
+    err = key_walk_seek_below(&walk, get_bytes(&r, byte_reader_left(&r)), &ver);
+  } else if (err == 0) {
+    err = key_walk_seek(&walk, (struct slice){0}, false);
+  }
+  while (err == 0 && !p->cursor.len && (err = key_walk_next(&walk, &at)) > 0) {
+    struct peer_work e = {.bucket = *bucket, .key = walk.key, .pool = WORK_POOL_UNKNOWN};
+    err = keys_find(p->txn, bucket, walk.key, &prefix);
+    if (err < 0) break;
+    keys_row(&prefix, &at.ver, &row_key);
+    if (!p->req->prefix.len || page_slot(p, placement_partition(bucket, walk.key)) != WORK_NO_SLOT)
+      page_add_row(p, &e, &row_key);
+    if (!page_is_full(p)) continue;
+    put_u8(&p->cursor, STORE_ROWS);
+    put_id(&p->cursor, bucket);
+    put_version(&p->cursor, &at.ver);
+    put_bytes(&p->cursor, walk.key);
+  }
+  key_walk_close(&walk);
+  return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
+}
+
+static int page_rows(struct work_page *p, struct slice from) {
+  struct store_cursor *c = NULL;
+  struct id128 bucket;
+  struct slice k, v, first = slice_of(from.data, MIN(from.len, sizeof bucket));
+  int err = store_cursor_open(p->txn, STORE_CTX, &c);
+  if (err == 0) err = store_cursor_seek(c, first, &k, &v);
+  while (err == 0 && !p->cursor.len) {
+    if (k.len == sizeof bucket) {
+      struct slice inside = {0};
+      if (slice_eq(k, first)) inside = slice_of(from.data + k.len, from.len - k.len);
+      memcpy(bucket.bytes, k.data, k.len);
+      err = page_bucket_rows(p, &bucket, inside);
+    }
+    if (err == 0) err = store_cursor_next(c, &k, &v);
+  }
+  store_cursor_close(c);
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+static int page_all(struct work_page *p, unsigned table, struct slice from) {
+  const struct slice front = {0};
+  int err = table == STORE_BUCKET ? page_table(p, STORE_BUCKET, from, page_bucket) : 0;
+  if (err == 0 && !p->cursor.len && table != STORE_PURGE)
+    err = page_rows(p, table == STORE_ROWS ? from : front);
+  if (err == 0 && !p->cursor.len)
+    err = page_table(p, STORE_PURGE, table == STORE_PURGE ? from : front, page_purge);
+  return err;
+}
+
+int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+               struct peer_reply *reply) {
+  struct work_page p = {.d = d, .txn = txn, .req = req};
+  struct slice from = req->from.len ? slice_of(req->from.data + 1, req->from.len - 1) : req->from;
+  int err = ERR_INVALID;
+  if (req->prefix.len && req->prefix.len != PARTITION_COUNT) return err;
+  p.body.max = PEER_BODY_BYTES_MAX;
+  p.cursor.max = WORK_CURSOR_BYTES_MAX;
+  if (req->mode == WORK_HEAL) err = page_table(&p, STORE_HEAL, from, page_heal);
+  if (req->mode == WORK_PURGE) err = page_table(&p, STORE_PURGE, from, page_purge);
+  if (req->mode == WORK_ALL)
+    err = page_all(&p, req->from.len ? req->from.data[0] : STORE_BUCKET, from);
+  if (err == 0 && p.cursor.failed) err = -ENOMEM;
+  peer_keys_put_end(&p.body, slice_of(p.cursor.data, p.cursor.len));
+  byte_writer_free(&p.cursor);
+  return reply_take(reply, &p.body, err);
+}
+
+/* ---- STATE ---- */
+
+/* Rows of a bucket that is being deleted cannot be decided, and they protect nothing. */
+static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_ms) {
+  struct store_cursor *c = NULL;
+  struct key_record rec;
+  struct slice k, v;
+  *ret_ms = store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX ? 0 : UINT64_MAX;
+  int err = store_cursor_open(txn, STORE_UNDECIDED, &c);
+  if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
+  for (; err == 0 && *ret_ms; err = store_cursor_next(c, &k, &v))
+    if (key_record_decode(v, &rec) == 0 && bucket_check(txn, &rec.bucket) != ERR_BUCKET_DELETING)
+      *ret_ms = rec.number > now ? 0 : MIN(*ret_ms, rec.number);
+  store_cursor_close(c);
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply) {
+  struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
+  struct drive_life life = life_published(d);
+  struct peer_state s = {.level = life.level,
+                         .standing = atomic_load(&d->lost_serial) ? STANDING_LOST : life.standing,
+                         .full = drive_below_reserve(d),
+                         .index_full = drive_index_full(d),
+                         .untidy = atomic_load(&d->buckets_deleted) ||
+                                   store_count(txn, STORE_PROMISED) ||
+                                   store_count(txn, STORE_ASIDE),
+                         .wall_ms = d->wall_ms(),
+                         .rows = atomic_load(&d->stats.rows),
+                         .purge_entries = store_count(txn, STORE_PURGE),
+                         .heal_added = d->identity.boot_nonce + atomic_load(&d->stats.heal_added),
+                         .healed_per_hour = heal_rate_per_hour(d),
+                         .bandwidth = atomic_load(&d->bandwidth),
+                         .client_ops = atomic_load(&d->stats.client_ops),
+                         .scrub = scrub_get(txn)};
+  int err = oldest_undecided(txn, s.wall_ms, &s.undecided_ms);
+  peer_state_put(&w, &s);
+  /* The tally is newer than the transaction, so it has every row that has left `undecided`. */
+  return reply_take(reply, &w, err < 0 ? err : heal_tallies_put(d, &w));
+}

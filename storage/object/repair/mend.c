@@ -1,0 +1,450 @@
+/* mend.c: makes one place of one key whole on a drive of this host (docs/repair.md).
+ *
+ *   LOOK here, for the ticket -> VERIFY the chunk, if there is one -> LOOK at the others
+ *     -> rebuild -> REPAIR -> HEALED to all
+ *
+ * A mend ends at the first step that leaves nothing to do. The scrub uses the first three, and queues
+ * what they find. The steps stand here from the last to the first. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+#include "config/base/sim_mutant.h"
+#include "storage/object/quorum/rebuild.h"
+#include "storage/object/repair/impl.h"
+
+#define MEND_ROW_COST_BYTES 512 /* what a look counts for in the budget */
+#define MEND_TRIES 3
+
+struct mend {
+  struct list link;
+  struct walk *walk;
+  struct repair *repair;
+  struct peer_work entry;
+  enum mend_role role;
+  unsigned scrub_flags;
+  struct key_place place;
+  unsigned slot, tries;
+  struct round looks, calls; /* The row borrows from the looks. */
+  struct permit_wait permit;
+  bool has_permit;
+  int result;
+
+  struct peer_look own;
+  bool has_row, whole; /* on the own drive */
+  uint64_t unit;       /* the next to verify */
+  struct slice bytes;
+  struct row row;
+  uint32_t healthy, lacking, silent; /* among the others */
+
+  struct rebuild *rebuild;
+  bool rebuilt, with_own;
+  struct stripe_reader_inline inline_chunks;
+  uint32_t inline_crcs[][PEER_UNITS_MAX];
+};
+
+static void mend_look(struct mend *m);
+static void mend_rebuild(struct permit_wait *permit);
+static void mend_verify(void *arg);
+
+static void mend_ask(struct mend *m, uint32_t slots, struct peer_request req,
+                     void (*done)(void *)) {
+  req.ver = m->entry.ver;
+  if (m->entry.place & PLACE_MARK) req.flags |= PEER_MARK;
+  round_ask_slots(&m->calls, &m->place, m->entry.key, slots, req);
+  round_wait(&m->calls, done);
+}
+
+static bool mend_is_file(const struct mend *m) {
+  struct stripe_geometry g = row_geometry(&m->row);
+  return !object_is_inline(m->repair->o, &g);
+}
+
+/* Runs `step`, with a permit first if the chunk is a file. */
+static void mend_with_permit(struct mend *m, void (*step)(struct permit_wait *)) {
+  m->permit.granted = step;
+  m->has_permit = mend_is_file(m);
+  if (m->has_permit)
+    pace_take(m->repair, PERMIT_FILE, &m->permit);
+  else
+    step(&m->permit);
+}
+
+static void mend_give_permit(struct mend *m) {
+  if (m->has_permit) pace_give(m->repair, PERMIT_FILE);
+  m->has_permit = false;
+}
+
+/* ---- the ends ---- */
+
+static void mend_end(void *arg) {
+  struct mend *m = arg;
+  struct walk *w = m->walk;
+  int result = m->result;
+  list_remove(&m->link);
+  (void)pace_spend(m->repair, MEND_ROW_COST_BYTES);
+  round_close(&m->looks);
+  round_close(&m->calls);
+  free(m);
+  walk_entry_done(w, result);
+}
+
+/* Tells all holders that this drive needs nothing more of the place. */
+static void mend_healed(struct mend *m) {
+  m->result = 1;
+  mend_ask(m, UINT32_MAX, (struct peer_request){.verb = PEER_HEALED, .missing = 1u << m->slot},
+           mend_end);
+}
+
+static void mend_set_aside(struct mend *m, enum heal_reason reason) {
+  /* A row that the scrub cannot mend is a finding, and must not hold up the rest. */
+  m->result = m->role == MEND_SCRUB && m->own.unreadable ? 1 : ERR_UNAVAILABLE;
+  if (m->role == MEND_CHUNK && !m->repair->stopping)
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, heal_reason_words(reason), "heal",
+                "%s: key %.*s is set aside, because %s; `kofn heal list` names all such keys",
+                m->walk->own->name, (int)m->entry.key.len, (const char *)m->entry.key.data,
+                heal_reason_words(reason));
+  struct peer_request req = {.verb = PEER_REPAIR, .mode = REPAIR_ASIDE, .limit = reason};
+  mend_ask(m, m->role == MEND_CHUNK ? 1u << m->slot : 0, req, mend_end);
+}
+
+/* ---- REPAIR ---- */
+
+static void mend_stored(void *arg) {
+  struct mend *m = arg;
+  const struct peer_reply *reply = round_reply(&m->calls, m->slot);
+  bool needless = reply->flags & PEER_SUPERSEDED;
+  if (m->rebuilt && (reply->err < 0 || needless)) rebuild_discard(m->rebuild);
+  rebuild_close(TAKE(m->rebuild));
+  if (MUTANT(HEALED_EARLY) || (reply->err == 0 && (needless || m->whole || m->rebuilt))) {
+    mend_healed(m);
+  } else if (reply->err == ERR_TICKET && m->tries < MEND_TRIES) {
+    mend_look(m);
+  } else if (reply->err < 0) {
+    mend_set_aside(m, reply->err == ERR_NO_SPACE ? HEAL_NO_SPACE : HEAL_FAILED);
+  } else {
+    m->result = 1; /* The drive's own queue has the chunk now. */
+    mend_end(m);
+  }
+}
+
+static void mend_store(struct mend *m) {
+  struct peer_request req = {.verb = PEER_REPAIR,
+                             .mode = m->rebuilt ? REPAIR_CHUNK : REPAIR_ROW,
+                             .row = m->bytes,
+                             .data_id = m->row.data_id,
+                             .age_ms = m->own.ticket,
+                             .missing = m->lacking | (m->silent & m->entry.missing)};
+  const struct peer_unit *units =
+      m->rebuilt ? rebuild_units(m->rebuild, m->slot, &req.unit_count) : NULL;
+  if (units) memcpy(req.units, units, req.unit_count * sizeof *units);
+  if (!m->whole) req.missing |= 1u << m->slot;
+  mend_ask(m, 1u << m->slot, req, mend_stored);
+}
+
+/* ---- the rebuild ---- */
+
+/* The row alone is worth storing. The drive's own queue then keeps the chunk and its reason. */
+static void mend_without_chunk(struct mend *m, enum heal_reason reason) {
+  if (m->role == MEND_CHUNK && m->has_row && m->own.chosen)
+    mend_set_aside(m, reason);
+  else
+    mend_store(m);
+}
+
+static void mend_rebuilt(void *arg, int err, uint32_t ready) {
+  struct mend *m = arg;
+  m->rebuilt = err == 0;
+  if (err < 0) rebuild_close(TAKE(m->rebuild));
+  /* Another chunk may be damaged too, in a stripe for which the own one is intact. */
+  if (err == ERR_UNAVAILABLE && m->own.has_chunk && !m->with_own) {
+    m->with_own = true;
+    mend_rebuild(&m->permit);
+    return;
+  }
+  if (!m->has_permit) (void)pace_spend(m->repair, row_blob_len(&m->row));
+  mend_give_permit(m);
+  if (err == 0)
+    mend_store(m);
+  else
+    mend_without_chunk(m, err == ERR_NO_SPACE ? HEAL_NO_SPACE : HEAL_FEW_CHUNKS);
+}
+
+static uint64_t mend_pause_ms(void *arg, uint64_t bytes) {
+  return pace_spend(((struct mend *)arg)->repair, bytes);
+}
+
+static void mend_rebuild(struct permit_wait *permit) {
+  struct mend *m = container_of(permit, struct mend, permit);
+  struct rebuild_args args = {.place = &m->place,
+                              .key = m->entry.key,
+                              .row = &m->row,
+                              .healthy = m->healthy | (uint32_t)m->with_own << m->slot,
+                              .want = 1u << m->slot,
+                              .inline_chunks = &m->inline_chunks,
+                              .pause_ms = mend_pause_ms,
+                              .cb = mend_rebuilt,
+                              .arg = m};
+  if (!m->repair->stopping && rebuild_start(m->repair->o, &args, &m->rebuild) == 0) return;
+  mend_give_permit(m);
+  mend_set_aside(m, HEAL_FAILED);
+}
+
+/* ---- the others ---- */
+
+/* What the other holders have at the place. */
+struct others {
+  unsigned replies;
+  bool ended, ending;
+  bool chosen; /* one has the wanted row with its flag */
+  bool vacant; /* none has anything there, and their floors keep it so */
+};
+
+/* Takes a drive's row if it is the wanted one: a row and its mark share their place. */
+static bool mend_take_row(struct mend *m, const struct peer_look *look) {
+  struct row row;
+  if (!look->bytes.len || row_decode(look->bytes, &m->place.bucket, m->entry.key, &row) < 0)
+    return false;
+  bool mark = row.kind == ROW_KILLED, wants_mark = m->entry.place & PLACE_MARK;
+  if (id128_is_zero(&m->entry.op_id) ? m->bytes.len && !mark : mark != wants_mark) return false;
+  m->row = row;
+  m->bytes = look->bytes;
+  return true;
+}
+
+static bool mend_get_look(struct mend *m, unsigned slot, struct peer_look *ret_look) {
+  const struct peer_call *call = &m->looks.calls[slot].call;
+  if (call->reply.err < 0 || peer_look_get(reply_body(call), ret_look) < 0) return false;
+  pace_heard(m->repair, m->place.peers[slot]->drive, ret_look->client_ops);
+  return true;
+}
+
+static struct others mend_read_others(struct mend *m) {
+  struct others o = {.replies = !m->own.unreadable, .vacant = m->place.n > 1};
+  m->healthy = m->lacking = m->silent = 0;
+  m->inline_chunks = (struct stripe_reader_inline){0};
+  slots_foreach(i, slots_all(m->place.n) & ~(1u << m->slot)) {
+    struct peer_look look;
+    if (!mend_get_look(m, i, &look)) {
+      m->silent |= 1u << i;
+      o.vacant = false;
+      continue;
+    }
+    bool has = mend_take_row(m, &look);
+    o.replies += !look.unreadable;
+    o.ended = o.ended || look.ended;
+    o.ending = o.ending || look.ending;
+    o.chosen = o.chosen || (has && (look.chosen || MUTANT(HEAL_UNCHOSEN)));
+    o.vacant = o.vacant && !look.bytes.len && !look.unreadable &&
+               version_cmp(&m->entry.ver, &look.floor) <= 0;
+    if (!has || !look.has_chunk || look.queued) m->lacking |= 1u << i;
+    if (look.unreadable || (has && look.has_chunk)) m->healthy |= 1u << i;
+    if (!has || !row_has_data(&m->row) ||
+        look.inline_unit_count != row_geometry(&m->row).stripe_count)
+      continue;
+    memcpy(m->inline_crcs[i], look.inline_crcs, sizeof look.inline_crcs);
+    m->inline_chunks.bytes[i] = look.inline_chunk;
+    m->inline_chunks.crcs[i] = m->inline_crcs[i];
+  }
+  return o;
+}
+
+static void mend_queued(void *arg) {
+  struct mend *m = arg;
+  if (round_reply(&m->calls, m->slot)->err < 0) m->result = ERR_UNAVAILABLE;
+  mend_end(m);
+}
+
+/* Queues what the scrub has found. An owed compare must not pass over a silent drive. */
+static void mend_compared(struct mend *m, const struct others *o) {
+  uint32_t missing = m->lacking | (uint32_t)!m->whole << m->slot;
+  if (m->scrub_flags & SCRUB_OWED) missing |= m->silent;
+  if (o->ended || !missing) {
+    mend_end(m);
+    return;
+  }
+  m->result = (missing & ~m->entry.missing) != 0;
+  mend_ask(m, UINT32_MAX, (struct peer_request){.verb = PEER_COMMIT, .missing = missing},
+           mend_queued);
+}
+
+/* Learns what an unreadable row was, and begins again. If no other drive has it, it was superseded
+ * or never chosen. */
+static void mend_identify(struct mend *m, const struct others *o) {
+  if (m->bytes.len) {
+    m->entry.op_id = m->row.op_id;
+    m->entry.place = (m->row.keep ? PLACE_KEEP : 0) | (m->row.kind == ROW_KILLED ? PLACE_MARK : 0);
+    mend_look(m);
+  } else if (m->own.unreadable && (o->vacant || o->ended)) {
+    m->result = 1;
+    mend_ask(m, 1u << m->slot, (struct peer_request){.verb = PEER_REPAIR, .mode = REPAIR_FORGET},
+             mend_end);
+  } else {
+    mend_set_aside(m, HEAL_FEW_DRIVES);
+  }
+}
+
+static void mend_heal(struct mend *m) {
+  if (row_has_data(&m->row)) {
+    struct stripe_geometry g = row_geometry(&m->row);
+    m->whole = m->whole || (!m->has_row && stripe_chunk_len(&g, m->slot) == 0);
+  }
+  m->whole = m->whole || !row_has_data(&m->row);
+  if (m->whole || (m->role != MEND_CHUNK && mend_is_file(m)))
+    mend_store(m);
+  else if (!codec_decodable(m->repair->o->codecs[m->place.pool], m->healthy))
+    mend_without_chunk(m, HEAL_FEW_CHUNKS);
+  else
+    mend_with_permit(m, mend_rebuild);
+}
+
+static void mend_judge(void *arg) {
+  struct mend *m = arg;
+  struct others o = mend_read_others(m);
+  bool flagged_here = m->has_row && m->own.chosen;
+  if (MUTANT(HEAL_FROM_ONE)) o = (struct others){.replies = m->place.r, .chosen = o.chosen};
+  if (id128_is_zero(&m->entry.op_id))
+    mend_identify(m, &o);
+  else if (m->role == MEND_SCRUB && flagged_here)
+    mend_compared(m, &o);
+  else if (o.ended)
+    mend_healed(m);
+  else if (!flagged_here && o.replies < m->place.r)
+    mend_set_aside(m, HEAL_FEW_DRIVES);
+  else if (!flagged_here && (!o.chosen || o.ending))
+    mend_set_aside(m, HEAL_UNDECIDED);
+  else
+    mend_heal(m);
+}
+
+static void mend_look_at(struct mend *m, uint32_t slots, uint8_t flags, void (*done)(void *)) {
+  struct peer_request req = {.verb = PEER_LOOK,
+                             .flags = flags,
+                             .mode = m->entry.place,
+                             .ver = m->entry.ver,
+                             .data_id = m->entry.op_id};
+  round_ask_slots(&m->looks, &m->place, m->entry.key, slots, req);
+  round_wait(&m->looks, done);
+}
+
+/* ---- the own drive ---- */
+
+static void mend_checked(struct mend *m) {
+  if (m->role != MEND_SCRUB && m->whole && m->own.chosen)
+    mend_healed(m);
+  else
+    mend_look_at(m, ~(1u << m->slot), m->role == MEND_SCRUB ? 0 : PEER_WANT_INLINE, mend_judge);
+}
+
+static void mend_verified(void *arg) {
+  struct mend *m = arg;
+  const struct peer_reply *reply = round_reply(&m->calls, m->slot);
+  uint64_t pause_ms = pace_spend(m->repair, reply->ver.nonce);
+  if (reply->err == 0 && (reply->flags & PEER_MORE)) {
+    m->unit = reply->ver.hlc;
+    round_sleep(&m->calls, pause_ms, mend_verify);
+    return;
+  }
+  mend_give_permit(m);
+  m->whole = reply->err == 0;
+  if (!m->whole && reply->err != ERR_CORRUPT && reply->err != ERR_NOT_FOUND) {
+    mend_set_aside(m, HEAL_FAILED);
+    return;
+  }
+  char once[CONFIG_NAME_BYTES_MAX];
+  snprintf(once, sizeof once, "damaged %u", m->walk->own->peer->drive);
+  if (!m->whole)
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, once, "heal",
+                "%s: its chunk of key %.*s is %s, and will be rebuilt", m->walk->own->name,
+                (int)m->entry.key.len, (const char *)m->entry.key.data,
+                reply->err == ERR_CORRUPT ? "damaged" : "gone");
+  if (!m->whole && !m->entry.aside && m->role != MEND_SCRUB)
+    STAT_ADD(m->repair->o->stats.damaged_chunks, 1);
+  mend_checked(m);
+}
+
+static void mend_verify(void *arg) {
+  struct mend *m = arg;
+  struct peer_request req = {.verb = PEER_VERIFY, .row = m->bytes, .unit_first = m->unit};
+  mend_ask(m, 1u << m->slot, req, mend_verified);
+}
+
+static void mend_verify_first(struct permit_wait *permit) {
+  mend_verify(container_of(permit, struct mend, permit));
+}
+
+/* Tombstones and marks are compared by their purge. Those of an earlier release enter its queue here. */
+static void mend_list_for_purge(struct mend *m) {
+  struct peer_request req = {.verb = PEER_REPAIR, .row = m->bytes, .age_ms = m->own.ticket};
+  mend_ask(m, 1u << m->slot, req, mend_queued);
+}
+
+static void mend_looked(void *arg) {
+  struct mend *m = arg;
+  bool scrub = m->role == MEND_SCRUB;
+  if (!mend_get_look(m, m->slot, &m->own)) {
+    m->result = ERR_DRIVE_FAILED;
+    mend_end(m);
+    return;
+  }
+  m->has_row = mend_take_row(m, &m->own);
+  bool reads = !MUTANT(HEAL_UNVERIFIED) && (!scrub || (m->scrub_flags & SCRUB_CHUNKS));
+  bool chosen = m->has_row && m->own.chosen;
+  if (scrub ? !m->own.unreadable && (!chosen || m->own.ended)
+            : m->role == MEND_ROW && chosen && m->own.queued) {
+    mend_end(m);
+  } else if (!scrub && m->own.ended && !m->own.unreadable) {
+    mend_healed(m);
+  } else if (scrub && m->own.unlisted) {
+    mend_list_for_purge(m);
+  } else if (scrub && chosen && row_is_purged(&m->row)) {
+    mend_end(m);
+  } else if (m->has_row && m->own.has_chunk && row_has_data(&m->row) && reads) {
+    mend_with_permit(m, mend_verify_first);
+  } else {
+    m->whole = m->has_row && m->own.has_chunk;
+    mend_checked(m);
+  }
+}
+
+static void mend_look(struct mend *m) {
+  m->tries++;
+  m->whole = m->rebuilt = m->with_own = false;
+  m->unit = 0;
+  m->bytes = (struct slice){0};
+  mend_look_at(m, 1u << m->slot, 0, mend_looked);
+}
+
+bool mend_start(struct walk *w, const struct peer_work *e, enum mend_role role,
+                unsigned scrub_flags) {
+  struct repair *r = w->own->repair;
+  struct key_place place;
+  int slot = walk_place(w, e, &place);
+  if (slot < 0) return false;
+  struct mend *m = calloc(1, sizeof *m + place.n * sizeof *m->inline_crcs);
+  if (!m || round_open(&m->looks, r, place.n, m) < 0 || round_open(&m->calls, r, place.n, m) < 0) {
+    if (m) round_close(&m->looks);
+    free(m);
+    w->failed++;
+    return false;
+  }
+  m->walk = w;
+  m->repair = r;
+  m->entry = *e;
+  m->role = role;
+  m->scrub_flags = scrub_flags;
+  m->place = place;
+  m->slot = (unsigned)slot;
+  list_push_back(&r->mends, &m->link);
+  mend_look(m);
+  return true;
+}
+
+void mends_cancel(struct repair *r) {
+  list_foreach(it, &r->mends) {
+    struct mend *m = container_of(it, struct mend, link);
+    if (m->rebuild) rebuild_cancel(m->rebuild);
+  }
+}

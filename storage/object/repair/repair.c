@@ -1,0 +1,120 @@
+/* repair.c: takes the census and starts the tasks that are due (see repair.h). */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/repair/impl.h"
+
+/* The pause doubles from the first to the last, so that a host that has just started
+ * looks again soon. */
+#define TICK_MS_FIRST 125u
+#define TICK_MS_MAX 2000u
+
+unsigned own_slot(const struct own *own, unsigned pool, unsigned partition) {
+  const struct placement *p = own->repair->o->placement;
+  const uint16_t *drives = placement_slots(p, pool, partition);
+  for (unsigned slot = 0; slot < p->n[pool]; slot++)
+    if (drives[slot] == own->peer->drive) return slot;
+  return WORK_NO_SLOT;
+}
+
+static void own_consider(struct own *own, const struct peer_state *state) {
+  static void (*const consider[TASKS])(struct own *, const struct peer_state *) = {
+      [TASK_REJOIN] = rejoin_consider,
+      [TASK_HEAL] = heal_consider,
+      [TASK_SCRUB] = scrub_consider,
+      [TASK_PURGE] = purge_consider,
+  };
+  bool member = state->standing == STANDING_VOTES && state->level >= LEVEL_REPAIR;
+  uint64_t now = env_now_ms(own->repair->o->env);
+  for (enum task t = 0; t < TASKS; t++)
+    if (member == (t != TASK_REJOIN) && !own->runs[t] && now >= own->rests_until_ms[t])
+      consider[t](own, state);
+}
+
+static void repair_counted(void *arg, struct census *c) {
+  struct repair *r = arg;
+  uint64_t bandwidth = r->options.bandwidth;
+  census_close(r->census);
+  r->census = c;
+  r->counting = false;
+  for (unsigned d = 0; d < r->o->map->drive_count; d++) {
+    if (!c->drives[d].heard) continue;
+    const struct peer_state *state = &c->drives[d].state;
+    pace_heard(r, d, state->client_ops);
+    if (r->o->peers[d]->local && state->bandwidth != BANDWIDTH_UNSET) bandwidth = state->bandwidth;
+  }
+  pace_set(r, bandwidth);
+  /* After a wake, this census may be older than the change that has caused it. */
+  bool acts = !r->woken && !r->stopping && object_layer_level(r->o) >= LEVEL_REPAIR;
+  for (unsigned i = 0; acts && i < r->own_count; i++) {
+    const struct census_drive *d = &c->drives[r->own[i].peer->drive];
+    if (d->heard) own_consider(&r->own[i], &d->state);
+  }
+  env_timer_start(r->o->env, &r->tick, r->woken ? 0 : r->tick_ms);
+  r->tick_ms = MIN(2 * r->tick_ms, TICK_MS_MAX);
+}
+
+static void repair_free(struct repair *r) {
+  void (*cb)(void *arg) = r->stopped;
+  void *arg = r->stopped_arg;
+  env_timer_stop(r->o->env, &r->pace.timer);
+  for (unsigned i = 0; i < r->own_count; i++) byte_writer_free(&r->own[i].scrub_pools.sorted);
+  census_close(r->census);
+  r->o->running--;
+  free(r);
+  cb(arg);
+}
+
+static void repair_tick(struct env_timer *t) {
+  struct repair *r = container_of(t, struct repair, tick);
+  r->woken = false;
+  if (r->stopping) {
+    if (r->tasks == 0) repair_free(r);
+    return;
+  }
+  r->counting = census_start(r->o, CENSUS_PROBING, repair_counted, r) == 0;
+  if (!r->counting) env_timer_start(r->o->env, &r->tick, TICK_MS_MAX);
+}
+
+void repair_wake(struct repair *r) {
+  r->woken = true;
+  if (!r->counting) env_timer_start(r->o->env, &r->tick, 0);
+}
+
+int repair_start(struct object_layer *o, const struct repair_options *options,
+                 struct repair **ret_repair) {
+  unsigned count = 0;
+  for (unsigned d = 0; d < o->map->drive_count; d++) count += o->peers[d]->local;
+  struct repair *r = calloc(1, sizeof *r + count * sizeof *r->own);
+  if (!r) return -ENOMEM;
+  r->o = o;
+  r->options = *options;
+  r->tick.fire = repair_tick;
+  r->tick_ms = TICK_MS_FIRST;
+  list_init(&r->rounds);
+  list_init(&r->mends);
+  pace_open(r);
+  for (unsigned d = 0; d < o->map->drive_count; d++)
+    if (o->peers[d]->local)
+      r->own[r->own_count++] =
+          (struct own){.repair = r, .peer = o->peers[d], .name = o->map->drives[d].name};
+  o->running++;
+  repair_wake(r);
+  *ret_repair = r;
+  return 0;
+}
+
+uint64_t repair_bandwidth(const struct repair *r) {
+  return r->pace.bandwidth;
+}
+
+void repair_stop(struct repair *r, void (*cb)(void *arg), void *arg) {
+  r->stopping = true;
+  r->stopped = cb;
+  r->stopped_arg = arg;
+  list_foreach(it, &r->rounds) round_cancel(container_of(it, struct round, link));
+  mends_cancel(r);
+  pace_set(r, r->pace.bandwidth);
+  repair_wake(r);
+}

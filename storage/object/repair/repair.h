@@ -1,0 +1,35 @@
+/* repair.h: the background work that brings protection back (docs/repair.md).
+ *
+ * One loop of each host runs it, for the drives of that host alone. Every few seconds it takes a
+ * census of all drives, and starts what is due for each of its own:
+ *
+ *   rejoin  a drive that lost something copies all rows before it votes again
+ *   heal    the drive gets the rows and chunks for which a queue names it
+ *   scrub   the drive reads its chunks again, and compares its rows with the other holders
+ *   purge   the holders drop the tombstones, marks and ends that nothing needs any more
+ *
+ * All progress is stored on the drives, so the work goes on after any crash. */
+#ifndef KOFN_STORAGE_OBJECT_REPAIR_REPAIR_H
+#define KOFN_STORAGE_OBJECT_REPAIR_REPAIR_H
+
+#include "storage/object/repair/census.h"
+
+struct repair_options {
+  uint64_t bandwidth; /* bytes a second for heal and scrub, BANDWIDTH_AUTO, or 0 to pause both */
+  uint64_t scrub_every_ms; /* 0: only when asked or owed */
+  /* Gateways get this long to hear of a new epoch. One that has not fails a request and learns. */
+  uint64_t epoch_grace_ms;
+};
+
+struct repair;
+
+_must_check_ int repair_start(struct object_layer *o, const struct repair_options *options,
+                              struct repair **ret_repair);
+/* Takes the next census now, because something has changed. */
+void repair_wake(struct repair *r);
+/* Returns the bandwidth that holds now. */
+uint64_t repair_bandwidth(const struct repair *r);
+/* Ends the work, frees `r` and calls cb, later. */
+void repair_stop(struct repair *r, void (*cb)(void *arg), void *arg);
+
+#endif
