@@ -53,7 +53,7 @@ int admin_param(const struct http_request *req, const char *name, uint8_t *out, 
  * A local drive is asked directly, because a loop notices its failure only at the next call. */
 bool admin_drive_up(const struct worker *w, unsigned drive) {
   struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)drive);
-  bool up = !lanes || !drive_failed(lanes_drive(lanes));
+  bool up = !lanes || drive_votes(lanes_drive(lanes));
   if (!host_look_begin(w->host)) return false;
   for (unsigned i = 0; i < w->host->worker_count && up; i++)
     up = __atomic_load_n(&w->host->workers[i].objects.peers[drive]->up, __ATOMIC_RELAXED);
@@ -79,6 +79,23 @@ static void admin_live(struct worker *w, struct http_request *req) {
   admin_answer_words(req, 200, "live");
 }
 
+static void admin_ready_room(struct worker *w, struct http_request *req,
+                             const struct protection *p) {
+  const struct cluster_map *map = w->objects.map;
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
+    unsigned roomy = admin_pool_roomy(w, p->census, i);
+    if (roomy >= map->pools[i].w) continue;
+    char words[256];
+    snprintf(words, sizeof words,
+             "pool %s: drives or their indexes are full: %u of its worst partition have room, %u "
+             "are needed",
+             map->pools[i].name, roomy, map->pools[i].w);
+    admin_answer_words(req, 503, words);
+    return;
+  }
+  admin_answer_words(req, 200, "ready");
+}
+
 static void admin_ready(struct worker *w, struct http_request *req) {
   uint8_t what[16] = "read";
   size_t len = 4;
@@ -101,7 +118,10 @@ static void admin_ready(struct worker *w, struct http_request *req) {
     admin_answer_words(req, 503, words);
     return;
   }
-  admin_answer_words(req, 200, "ready");
+  if (for_write)
+    admin_count(w, req, CENSUS_QUICK, admin_ready_room);
+  else
+    admin_answer_words(req, 200, "ready");
 }
 
 /* The kernel's name comes in the body. */
@@ -165,6 +185,10 @@ static const struct {
     {HTTP_M_GET, "/admin/v1/status", admin_status},
     {HTTP_M_GET, "/admin/v1/heal", admin_heal},
     {HTTP_M_GET, "/admin/v1/where", admin_where},
+    {HTTP_M_POST, "/admin/v1/scrub", admin_scrub},
+    {HTTP_M_PUT, "/admin/v1/repair-bandwidth", admin_bandwidth},
+    {HTTP_M_GET, "/admin/v1/drive", admin_drive_job},
+    {HTTP_M_POST, "/admin/v1/drive", admin_drive_job},
     {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel},
     {HTTP_M_GET, "/admin/v1/log", admin_log},
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change},

@@ -104,14 +104,19 @@ static json_t *support_log(void) {
   return string;
 }
 
-static json_t *support_metrics(struct worker *w) {
+static json_t *support_metrics(struct worker *w, const struct protection *safe) {
   _cleanup_(byte_writer_free) struct byte_writer page = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, &page);
+  admin_metrics_write(w, safe, &page);
   return page.failed ? NULL : json_stringn((const char *)page.data, page.len);
 }
 
-void admin_support(struct worker *w, struct http_request *req) {
+static void support_answer(struct worker *w, struct http_request *req,
+                           const struct protection *safe) {
   admin_answer_json(req, 200,
                     json_pack("{s:o, s:o, s:o}", "settings", support_settings(w->host->config),
-                              "log", support_log(), "metrics", support_metrics(w)));
+                              "log", support_log(), "metrics", support_metrics(w, safe)));
+}
+
+void admin_support(struct worker *w, struct http_request *req) {
+  admin_count(w, req, CENSUS_PATIENT, support_answer);
 }

@@ -27,6 +27,8 @@ static void metrics_process(struct worker *w, struct byte_writer *out) {
        o.decoded_stripes},
       {"kofn_unit_crc_failures_total", "counter",
        "Units that failed their checksum or seal at the gateway", o.crc_failures},
+      {"kofn_damaged_chunks_total", "counter", "Times that a drive found its chunk damaged or gone",
+       o.damaged_chunks},
       {"kofn_roll_forwards_total", "counter", "Versions made chosen by a reader", o.roll_forwards},
       {"kofn_resolves_total", "counter", "Promise rounds that decided a key", o.resolves},
       {"kofn_unavailable_total", "counter", "Requests refused for lack of drives", o.unavailable},
@@ -81,6 +83,18 @@ static void metrics_drives(struct worker *w, struct byte_writer *out) {
        offsetof(struct drive_stats, heal_entries)},
       {"kofn_drive_free_bytes", "gauge", "Free space of the drive's file system",
        offsetof(struct drive_stats, free_bytes)},
+      {"kofn_drive_index_used_bytes", "gauge", "Pages of the drive's index that are in use",
+       offsetof(struct drive_stats, index_used_bytes)},
+      {"kofn_drive_index_limit_bytes", "gauge", "Its limit; new objects end at nine tenths of it",
+       offsetof(struct drive_stats, index_limit_bytes)},
+      {"kofn_heal_entries_total", "counter", "Rows and chunks that the drive has healed",
+       offsetof(struct drive_stats, healed)},
+      {"kofn_heal_bytes_total", "counter", "Bytes of the chunks that it has rebuilt",
+       offsetof(struct drive_stats, healed_bytes)},
+      {"kofn_purge_waiting", "gauge", "Records of deletions that the drive still keeps",
+       offsetof(struct drive_stats, purge_entries)},
+      {"kofn_purge_rows_total", "counter", "Tombstones and marks that it has purged",
+       offsetof(struct drive_stats, purged)},
       {"kofn_drive_batches_total", "counter", "Transactions of the drive's index",
        offsetof(struct drive_stats, batches)},
       {"kofn_drive_batch_ops_total", "counter", "Changes in these transactions",
@@ -135,10 +149,11 @@ static void metrics_codec(struct byte_writer *out) {
   metric_sample(out, "kofn_codec_plans_total", "cache", "miss", s.plan_misses);
 }
 
-void admin_metrics_write(struct worker *w, struct byte_writer *out) {
+void admin_metrics_write(struct worker *w, const struct protection *safe, struct byte_writer *out) {
   metrics_process(w, out);
   metrics_drives(w, out);
   metrics_pools(w, out);
+  admin_protection_metrics(w, safe, out);
   metrics_limits(w, out);
   metrics_codec(out);
   admin_tls_metrics(w, out);
@@ -147,11 +162,16 @@ void admin_metrics_write(struct worker *w, struct byte_writer *out) {
   admin_machine_metrics(w, out);
 }
 
-void admin_metrics(struct worker *w, struct http_request *req) {
+static void metrics_answer(struct worker *w, struct http_request *req,
+                           const struct protection *safe) {
   struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, &out);
+  admin_metrics_write(w, safe, &out);
   http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
   http_respond(req, out.failed ? 503 : 200,
                out.failed ? (struct slice){NULL, 0} : slice_of(out.data, out.len));
   byte_writer_free(&out);
+}
+
+void admin_metrics(struct worker *w, struct http_request *req) {
+  admin_count(w, req, CENSUS_PATIENT, metrics_answer);
 }

@@ -35,7 +35,8 @@ void admin_webhook_metrics(struct worker *w, struct byte_writer *out);
 void admin_traffic_metrics(struct worker *w, struct byte_writer *out);
 void admin_machine_metrics(struct worker *w, struct byte_writer *out);
 /* Writes the whole page of metrics. */
-void admin_metrics_write(struct worker *w, struct byte_writer *out);
+struct protection;
+void admin_metrics_write(struct worker *w, const struct protection *safe, struct byte_writer *out);
 
 struct admin_change {
   const char *operation;
@@ -53,5 +54,32 @@ void admin_status(struct worker *w, struct http_request *req);
 void admin_metrics(struct worker *w, struct http_request *req);
 void admin_heal(struct worker *w, struct http_request *req);
 void admin_where(struct worker *w, struct http_request *req);
+
+void admin_scrub(struct worker *w, struct http_request *req);
+void admin_bandwidth(struct worker *w, struct http_request *req);
+void admin_drive_job(struct worker *w, struct http_request *req);
+
+/* ---- protection.c ---- */
+
+struct protection {
+  const struct census *census;
+  bool up[MAP_DRIVES_MAX], whole;
+  struct pool_health pools[MAP_POOLS_MAX];
+  uint64_t queued, aside, healed_per_hour;
+};
+typedef void (*admin_counted)(struct worker *w, struct http_request *req,
+                              const struct protection *p);
+/* Takes a census and calls `answer`, or answers 503 itself. */
+void admin_count(struct worker *w, struct http_request *req, enum census_kind kind,
+                 admin_counted answer);
+/* Returns how many drives of the worst partition of a pool take new objects. */
+unsigned admin_pool_roomy(const struct worker *w, const struct census *c, unsigned pool);
+/* These make parts of the status and of the metrics. */
+void admin_protection_drive(const struct protection *p, unsigned drive, json_t *out);
+void admin_protection_pool(const struct worker *w, const struct protection *p, unsigned pool,
+                           json_t *out);
+json_t *admin_protection_heal(const struct worker *w, const struct protection *p);
+void admin_protection_metrics(const struct worker *w, const struct protection *p,
+                              struct byte_writer *out);
 
 #endif

@@ -6,17 +6,17 @@
 #include "codec/xor/blocks.h"
 #include "server/admin/op.h"
 
-static json_t *status_drive(struct worker *w, unsigned d) {
+static json_t *status_drive(struct worker *w, const struct protection *safe, unsigned d) {
   const struct cluster_map *map = w->objects.map;
   const struct peer *peer = w->objects.peers[d];
   struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
-  json_t *out = json_pack("{s:o, s:b, s:b, s:b}", "name", admin_text(map->drives[d].name), "up",
-                          (int)admin_drive_up(w, d), "suspect", (int)peer->suspect, "local",
-                          (int)peer->local);
+  json_t *out =
+      json_pack("{s:o, s:b, s:b, s:b}", "name", admin_text(map->drives[d].name), "up",
+                (int)safe->up[d], "suspect", (int)peer->suspect, "local", (int)peer->local);
+  admin_protection_drive(safe, d, out);
   if (!out || map->drives[d].host != map->self) return out;
   json_object_set_new(out, "path", admin_text(map->drives[d].path));
-  const char *trouble = lanes ? drive_failure(lanes_drive(lanes))
-                              : cluster_drive_trouble(w->host->cluster, (uint16_t)d);
+  const char *trouble = cluster_drive_trouble(w->host->cluster, (uint16_t)d);
   json_object_set_new(out, "trouble", admin_text(trouble));
   json_object_set_new(out, "filesystem_warning",
                       json_string(cluster_drive_risk(w->host->cluster, (uint16_t)d)));
@@ -28,17 +28,19 @@ static json_t *status_drive(struct worker *w, unsigned d) {
   json_object_set_new(out, "heal_entries", json_integer((json_int_t)s.heal_entries));
   json_object_set_new(out, "free_bytes", json_integer((json_int_t)s.free_bytes));
   json_object_set_new(out, "total_bytes", json_integer((json_int_t)s.total_bytes));
+  json_object_set_new(out, "index_used_bytes", json_integer((json_int_t)s.index_used_bytes));
+  json_object_set_new(out, "index_limit_bytes", json_integer((json_int_t)s.index_limit_bytes));
   json_object_set_new(out, "full", json_boolean(s.full));
   return out;
 }
 
-static json_t *status_host(struct worker *w, unsigned h) {
+static json_t *status_host(struct worker *w, const struct protection *safe, unsigned h) {
   const struct cluster_map *map = w->objects.map;
   const struct map_host *host = &map->hosts[h];
   bool self = h == map->self;
   json_t *drives = json_array();
   for (unsigned d = host->drive_first; d < host->drive_first + host->drive_count; d++)
-    json_array_append_new(drives, status_drive(w, d));
+    json_array_append_new(drives, status_drive(w, safe, d));
   json_t *out = json_pack(
       "{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
       host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])), "trouble",
@@ -51,23 +53,29 @@ static json_t *status_host(struct worker *w, unsigned h) {
 static json_t *status_pool(struct worker *w, unsigned i) {
   const struct map_pool *p = &w->objects.map->pools[i];
   char words[512];
-  int up = (int)admin_pool_up(w, i), reads = (int)MAX(p->d, p->r);
+  int up = (int)admin_pool_up(w, i);
   cluster_map_survival(w->objects.map, i, words, sizeof words);
-  return json_pack("{s:s, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:i, s:s, s:b}", "name", p->name,
+  return json_pack("{s:s, s:s, s:i, s:i, s:i, s:i, s:i, s:i, s:s, s:b}", "name", p->name,
                    "technique", technique_name(p->profile.technique), "k", p->profile.k, "m",
                    p->profile.m, "stripe_unit", (int)p->profile.unit_bytes, "write_quorum",
                    (int)p->w, "read_quorum", (int)p->r, "drives_in_sight_worst", up,
-                   "more_losses_reads", up - reads, "more_losses_writes", up - (int)p->w,
+
                    "whole_layout", words, "system", (int)(i == MAP_POOL_SYSTEM));
 }
 
-void admin_status(struct worker *w, struct http_request *req) {
+static void status_answer(struct worker *w, struct http_request *req,
+                          const struct protection *safe) {
   const struct cluster_map *map = w->objects.map;
   char id[ID128_HEX_LEN + 1];
   id128_hex(cluster_id(w->host->cluster), id);
   json_t *hosts = json_array(), *pools = json_array();
-  for (unsigned h = 0; h < map->host_count; h++) json_array_append_new(hosts, status_host(w, h));
-  for (unsigned i = 0; i < map->pool_count; i++) json_array_append_new(pools, status_pool(w, i));
+  for (unsigned h = 0; h < map->host_count; h++)
+    json_array_append_new(hosts, status_host(w, safe, h));
+  for (unsigned i = 0; i < map->pool_count; i++) {
+    json_t *pool = status_pool(w, i);
+    admin_protection_pool(w, safe, i, pool);
+    json_array_append_new(pools, pool);
+  }
   json_t *doc =
       json_pack("{s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:b, s:o, s:o}", "version", KOFN_VERSION,
                 "cluster", map->name, "cluster_id", id, "host", map->hosts[map->self].id, "epoch",
@@ -75,5 +83,11 @@ void admin_status(struct worker *w, struct http_request *req) {
                 "xor_kernel_large", xor_kernel_large_name(), "drives_share_disk",
                 (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
   json_object_set_new(doc, "certificates", admin_tls_status(w));
+  json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
+  json_object_set_new(doc, "heal", admin_protection_heal(w, safe));
   admin_answer_json(req, 200, doc);
+}
+
+void admin_status(struct worker *w, struct http_request *req) {
+  admin_count(w, req, CENSUS_PATIENT, status_answer);
 }

@@ -1,4 +1,4 @@
-/* admin.c: `kofn status`, `kofn ready`, `kofn heal list`, `kofn where`: ask a host's admin port
+/* admin.c: `kofn status`, `kofn ready`, `kofn where`: ask a host's admin port
  * and say the answer in words. */
 #include <jansson.h>
 #include <stdio.h>
@@ -7,28 +7,29 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "server/cmd/advice.h"
-#include "server/cmd/cmd.h"
+#include "server/cmd/answer.h"
 
 #define ADMIN_DEFAULT CMD_ADMIN_DEFAULT
-#define ADMIN_PATH_BYTES_MAX 8192
 
-/* GET `path`; the JSON document is the caller's. Prints what went wrong. */
-static json_t *admin_get(const char *address, const char *path) {
-  return cmd_ask_ok(address, "GET", path);
-}
-
-static void print_json(json_t *doc) {
-  json_dumpf(doc, stdout, JSON_INDENT(2) | JSON_SORT_KEYS);
-  putchar('\n');
-}
-
-static const char *text_of(const json_t *o, const char *name) {
-  const char *s = json_string_value(json_object_get(o, name));
-  return s ? s : "";
-}
-
-static long long number_of(const json_t *o, const char *name) {
-  return (long long)json_integer_value(json_object_get(o, name));
+static void status_spares(const json_t *p) {
+  const char *indent = "                  ";
+  long long others = number_of(p, "spare_of_others"), degraded = number_of(p, "unreadable");
+  size_t spare;
+  json_t *count;
+  if (degraded) printf("%s%lld objects have too few intact chunks in sight\n", indent, degraded);
+  json_array_foreach(json_object_get(p, "degraded_by_spare"), spare, count) {
+    long long objects = json_integer_value(count);
+    degraded += objects;
+    if (objects)
+      printf("%s%lld objects lack a chunk and have %zu to spare\n", indent, objects, spare);
+  }
+  if (text_of(p, "not_known")[0])
+    printf("%sthis is a lower bound, because %s\n", indent, text_of(p, "not_known"));
+  else if (degraded && others >= 0)
+    printf("%sall other objects have at least %lld to spare\n", indent, others);
+  if (number_of(p, "spare_of_new") < others && number_of(p, "more_losses_writes") >= 0)
+    printf("%sWARNING: a drive is full, so new objects have only %lld chunks to spare\n", indent,
+           number_of(p, "spare_of_new"));
 }
 
 static void status_pool(const json_t *p) {
@@ -43,6 +44,7 @@ static void status_pool(const json_t *p) {
     printf("cannot write everywhere now (%lld drives too few)\n", -writes);
   else
     printf("writes survive %lld more\n", writes);
+  status_spares(p);
   printf("                  the whole layout: %s\n", text_of(p, "whole_layout"));
 }
 
@@ -75,6 +77,11 @@ static void status_print(const json_t *doc) {
       if (json_object_get(drive, "rows"))
         printf(", %lld rows, %lld to be healed, %lld undecided", number_of(drive, "rows"),
                number_of(drive, "heal_entries"), number_of(drive, "undecided"));
+      if (number_of(drive, "index_limit_bytes"))
+        printf(", index %lld of %lld MiB", number_of(drive, "index_used_bytes") >> 20,
+               number_of(drive, "index_limit_bytes") >> 20);
+      printf("%s%s", flag_of(drive, "full") ? ", FULL" : "",
+             flag_of(drive, "index_full") ? ", INDEX FULL" : "");
       putchar('\n');
       const char *risk = text_of(drive, "filesystem_warning");
       if (risk[0]) printf("    WARNING: this drive is on %s\n", risk);
@@ -87,30 +94,21 @@ static void status_print(const json_t *doc) {
         json_array_size(json_object_get(doc, "hosts")) == 1 ? "; this host survives no disk loss"
                                                             : "");
   json_array_foreach(json_object_get(doc, "pools"), i, pool) status_pool(pool);
+  if (json_object_get(doc, "heal")) {
+    printf("heal: ");
+    print_heal(doc);
+    putchar('\n');
+  }
   status_certificates(doc);
 }
 
-/* Takes --json out of argv; the rest is counted. */
-static bool take_json(int *argc, char **argv) {
-  bool found = false;
-  int kept = 0;
-  for (int i = 0; i < *argc; i++) {
-    if (strcmp(argv[i], "--json") == 0)
-      found = true;
-    else
-      argv[kept++] = argv[i];
-  }
-  *argc = kept;
-  return found;
-}
-
 int cmd_status(int argc, char **argv) {
-  bool json = take_json(&argc, argv);
+  bool json = cmd_take_flag(&argc, argv, "--json");
   if (argc > 2 || (argc == 2 && argv[1][0] == '-'))
     return cmd_misused("status", "wants one admin address at most");
   const char *address = argc == 2 ? argv[1] : ADMIN_DEFAULT;
   if (!cmd_address_ok("status", address)) return CMD_REFUSED;
-  json_t *doc = admin_get(address, "/admin/v1/status");
+  json_t *doc = cmd_ask_ok(address, "GET", "/admin/v1/status");
   if (!doc) return CMD_FAILED;
   if (json)
     print_json(doc);
@@ -133,39 +131,6 @@ int cmd_ready(int argc, char **argv) {
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
   json_decref(doc);
   return status == 200 ? CMD_OK : CMD_FAILED;
-}
-
-static void heal_print(const json_t *doc) {
-  size_t i, j;
-  json_t *entry, *slot, *drive;
-  const json_t *entries = json_object_get(doc, "entries");
-  json_array_foreach(entries, i, entry) {
-    printf("%s/%s", text_of(entry, "bucket"), text_of(entry, "key"));
-    json_array_foreach(json_object_get(entry, "slots"), j, slot) printf(
-        "%s slot %lld on %s", j ? "," : ":", number_of(slot, "slot"), text_of(slot, "drive"));
-    printf("  (%s, partition %lld of pool %s)\n", text_of(entry, "kind"),
-           number_of(entry, "partition"), text_of(entry, "pool"));
-  }
-  printf("%zu to be healed%s\n", json_array_size(entries),
-         json_is_true(json_object_get(doc, "truncated")) ? " (the list is cut)" : "");
-  json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive)
-      printf("not heard: %s\n", json_string_value(drive));
-}
-
-int cmd_heal(int argc, char **argv) {
-  bool json = take_json(&argc, argv);
-  if (argc < 2 || argc > 3 || strcmp(argv[1], "list") != 0)
-    return cmd_misused("heal", "wants `list`");
-  const char *address = argc == 3 ? argv[2] : ADMIN_DEFAULT;
-  if (!cmd_address_ok("heal", address)) return CMD_REFUSED;
-  json_t *doc = admin_get(address, "/admin/v1/heal");
-  if (!doc) return CMD_FAILED;
-  if (json)
-    print_json(doc);
-  else
-    heal_print(doc);
-  json_decref(doc);
-  return CMD_OK;
 }
 
 bool cmd_path_append(char *path, size_t cap, const char *text) {
@@ -201,7 +166,7 @@ static void where_print(const json_t *doc) {
 }
 
 int cmd_where(int argc, char **argv) {
-  bool json = take_json(&argc, argv);
+  bool json = cmd_take_flag(&argc, argv, "--json");
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/where?bucket=";
   if (argc < 3 || argc > 4) return cmd_misused("where", "wants a bucket and a key");
   bool fits = cmd_path_append(path, sizeof path - 8, argv[1]);
@@ -210,7 +175,7 @@ int cmd_where(int argc, char **argv) {
     return cmd_misused("where", "the key is too long");
   const char *address = argc == 4 ? argv[3] : ADMIN_DEFAULT;
   if (!cmd_address_ok("where", address)) return CMD_REFUSED;
-  json_t *doc = admin_get(address, path);
+  json_t *doc = cmd_ask_ok(address, "GET", path);
   if (!doc) return CMD_FAILED;
   if (json)
     print_json(doc);

@@ -229,12 +229,12 @@ json_t *cmd_ask_ok(const char *address, const char *method, const char *path) {
   return doc;
 }
 
-const char *cmd_last_address(int argc, char **argv) {
-  const char *address = argc > 1 ? argv[1] : cmd_admin_default();
+const char *cmd_last_address(int argc, char **argv, int words) {
+  const char *address = argc > words + 1 ? argv[words + 1] : cmd_admin_default();
   if (address[0] == '-')
     cmd_misused(argv[0], "there is no option `%s`", address);
-  else if (argc > 2)
-    cmd_misused(argv[0], "does not know what to do with `%s`", argv[2]);
+  else if (argc > words + 2)
+    cmd_misused(argv[0], "does not know what to do with `%s`", argv[words + 2]);
   else if (cmd_address_ok(argv[0], address))
     return address;
   return NULL;

@@ -23,6 +23,8 @@ int cmd_config(int argc, char **argv);
 int cmd_status(int argc, char **argv);
 int cmd_ready(int argc, char **argv);
 int cmd_heal(int argc, char **argv);
+int cmd_scrub(int argc, char **argv);
+int cmd_drive(int argc, char **argv);
 int cmd_where(int argc, char **argv);
 int cmd_rescue(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
@@ -34,6 +36,7 @@ int cmd_cert(int argc, char **argv);
 
 extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
 extern const char cmd_log_help[], cmd_support_help[];
+extern const char cmd_heal_help[], cmd_scrub_help[], cmd_drive_help[];
 extern const char cmd_rescue_help[];
 
 /* A command whose help has "[ADMIN]" asks an admin port. main adds cmd_admin_help to its help, and
@@ -52,8 +55,9 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
             json_t **ret_doc);
 /* Like cmd_ask without a body, but returns the document of a 200, or NULL after a printed error. */
 json_t *cmd_ask_ok(const char *address, const char *method, const char *path);
-/* Returns the address when only ADMIN may be left in argv, or NULL after a printed usage error. */
-const char *cmd_last_address(int argc, char **argv);
+/* Returns the address when only ADMIN may follow `words` arguments, or NULL after a printed usage
+ * error. */
+const char *cmd_last_address(int argc, char **argv, int words);
 /* Appends `text` percent-encoded; false where it does not fit. */
 bool cmd_path_append(char *path, size_t cap, const char *text);
 

@@ -41,7 +41,7 @@ int cmd_log(int argc, char **argv) {
              value);
     changes = true;
   }
-  const char *address = cmd_last_address(argc, argv);
+  const char *address = cmd_last_address(argc, argv, 0);
   if (!address) return CMD_REFUSED;
   json_t *doc = cmd_ask_ok(address, changes ? "PUT" : "GET", path);
   if (!doc) return CMD_FAILED;

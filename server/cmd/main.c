@@ -82,13 +82,9 @@ static const struct cmd cmds[] = {
      "For health\n"
      "checks and scripts that wait.\n",
      cmd_ready},
-    {"heal", "list what is to be healed",
-     "usage: kofn heal list [--json] [ADMIN]\n\n"
-     "Lists every key whose last write missed a drive, with the slots that have no chunk, from the "
-     "heal\n"
-     "queues of all drives in reach of the host whose admin address is ADMIN (127.0.0.1:9002 "
-     "unless given).\n",
-     cmd_heal},
+    {"heal", "list, watch and pace what is being healed", cmd_heal_help, cmd_heal},
+    {"scrub", "read every chunk again, or say how far that is", cmd_scrub_help, cmd_scrub},
+    {"drive", "check a drive, or compact its index", cmd_drive_help, cmd_drive},
     {"where", "show on which drives a key lies",
      "usage: kofn where [--json] BUCKET KEY [ADMIN]\n\n"
      "Shows the partition, and for every slot the drive, whether it holds the newest row, and the "

@@ -103,7 +103,7 @@ static int support_write(const char *path, const json_t *status, const json_t *t
 int cmd_support(int argc, char **argv) {
   const char *path = NULL;
   if (!cmd_take_option(&argc, argv, "--output", &path)) return CMD_REFUSED;
-  const char *address = cmd_last_address(argc, argv);
+  const char *address = cmd_last_address(argc, argv, 0);
   if (!address) return CMD_REFUSED;
   json_t *texts = cmd_ask_ok(address, "GET", "/admin/v1/support");
   json_t *status = texts ? cmd_ask_ok(address, "GET", "/admin/v1/status") : NULL;

@@ -1,15 +1,17 @@
-/* keys.c: pages about keys: the heal queue of the whole cluster, and where one key lies.
+/* heal.c: the heal queue of the whole cluster.
  *
- * Heal: the queues of all drives in sight are read one after another, page by page, and merged: the
+ * The queues of all drives in sight are read one after another, page by page, and merged: the
  * same version of a key is in the queue of every drive that heard of the loss. Drives that do not
- * answer are named in the answer, so that an empty list is not taken for a healthy cluster. */
+ * answer are named in the answer, so that an empty list is not taken for a healthy cluster. A long
+ * list ends with `next`, which ?from= takes: the drive's number and its cursor, in hex. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "server/admin/op.h"
+#include "storage/protocol/upload_key.h"
 
 #define HEAL_PAGE 500
-#define HEAL_CURSOR_BYTES_MAX 4096
+#define HEAL_CURSOR_BYTES_MAX 512
 
 struct heal_op {
   struct worker *worker;
@@ -39,6 +41,12 @@ static void heal_finish(struct heal_op *op) {
   }
   json_t *doc = json_pack("{s:o, s:O, s:b}", "entries", list, "drives_not_heard", op->silent,
                           "truncated", (int)op->truncated);
+  if (op->truncated) {
+    char next[4 + 2 * HEAL_CURSOR_BYTES_MAX + 1];
+    snprintf(next, sizeof next, "%04x", (uint16_t)op->drive);
+    hex_encode(op->cursor, op->cursor_len, next + 4);
+    json_object_set_new(doc, "next", json_string(next));
+  }
   json_decref(op->entries);
   json_decref(op->silent);
   json_decref(op->buckets);
@@ -51,8 +59,12 @@ static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, 
   struct heal_op *op = arg;
   char uuid[ID128_HEX_LEN + 1];
   for (unsigned i = 0; err == 0 && i < count; i++) {
-    id128_hex(&buckets[i].uuid, uuid);
-    json_object_set_new(op->buckets, uuid, json_string(buckets[i].name));
+    const struct id128 spaces[] = {buckets[i].uuid, space_uuid(&buckets[i].uuid, SPACE_UPLOADS),
+                                   space_uuid(&buckets[i].uuid, SPACE_PARTS)};
+    for (size_t s = 0; s < ARRAY_LEN(spaces); s++) {
+      id128_hex(&spaces[s], uuid);
+      json_object_set_new(op->buckets, uuid, json_string(buckets[i].name));
+    }
     memcpy(op->after, buckets[i].name, sizeof op->after);
   }
   if (err == 0 && truncated && count > 0)
@@ -108,13 +120,10 @@ static void heal_entry(struct heal_op *op, const struct peer_key_entry *e) {
   int newer = entry ? strcmp(ver, json_string_value(json_object_get(entry, "version"))) : 1;
   if (newer < 0) return;
   if (newer > 0) {
-    if (!entry && json_object_size(op->entries) >= ADMIN_HEAL_ENTRIES_MAX) {
-      op->truncated = true;
-      return;
-    }
     entry = heal_entry_new(op, e, uuid, hex, ver);
     json_object_set_new(op->entries, id, entry);
   }
+  if (e->reason) json_object_set_new(entry, "set_aside", json_string(heal_reason_words(e->reason)));
   heal_entry_slots(op, e, json_object_get(entry, "slots"));
 }
 
@@ -141,7 +150,9 @@ static void heal_page(struct peer_call *call) {
 
 static void heal_advance(struct heal_op *op) {
   struct object_layer *o = &op->worker->objects;
-  if (op->drive == o->map->drive_count) {
+  op->truncated =
+      op->drive < o->map->drive_count && json_object_size(op->entries) >= ADMIN_HEAL_ENTRIES_MAX;
+  if (op->truncated || op->drive >= o->map->drive_count) {
     bucket_list(o, (struct slice){NULL, 0}, (struct slice){NULL, 0}, 1000, heal_buckets, op);
     return;
   }
@@ -154,10 +165,27 @@ static void heal_advance(struct heal_op *op) {
   peer_send(o->peers[op->drive], &op->call);
 }
 
+static bool heal_resume(struct heal_op *op, const struct http_request *req) {
+  uint8_t text[4 + 2 * HEAL_CURSOR_BYTES_MAX + 1], bytes[2 + HEAL_CURSOR_BYTES_MAX];
+  size_t len = 0;
+  int err = admin_param(req, "from", text, sizeof text, &len);
+  if (err < 0 || len < 4 || hex_decode(slice_of(text, len), bytes, len / 2) < 0)
+    return err == ERR_NOT_FOUND;
+  op->drive = load_be16(bytes);
+  op->cursor_len = len / 2 - 2;
+  memcpy(op->cursor, bytes + 2, op->cursor_len);
+  return true;
+}
+
 void admin_heal(struct worker *w, struct http_request *req) {
   struct heal_op *op = calloc(1, sizeof *op);
   if (!op) {
     http_respond(req, 503, (struct slice){NULL, 0});
+    return;
+  }
+  if (!heal_resume(op, req)) {
+    free(op);
+    admin_answer_words(req, 400, "`from` is the `next` of an earlier answer");
     return;
   }
   op->worker = w;
@@ -166,100 +194,4 @@ void admin_heal(struct worker *w, struct http_request *req) {
   op->silent = json_array();
   op->buckets = json_object();
   heal_advance(op);
-}
-
-/* ---- where ---- */
-
-struct where_op {
-  struct worker *worker;
-  struct http_request *req;
-  uint8_t key_bytes[KEY_BYTES_MAX + 1];
-  struct slice key;
-  struct key_place place;
-  unsigned pending;
-  struct peer_call calls[MAP_SLOTS_MAX];
-};
-
-static json_t *where_slot(const struct where_op *op, unsigned i) {
-  static const char *const chunk_words[] = {
-      [CHUNK_NONE] = "none", [CHUNK_WHOLE] = "whole", [CHUNK_MISSING] = "missing"};
-  static const char *const kind_words[] = {[ROW_PUT] = "object", [ROW_TOMB] = "delete marker"};
-  const struct object_layer *o = &op->worker->objects;
-  const struct peer_call *call = &op->calls[i];
-  const char *name = o->map->drives[call->peer->drive].name;
-  struct peer_rows rows;
-  int err = call->reply.err;
-  if (err == 0)
-    err = peer_rows_decode(slice_of(call->reply.body, call->reply.body_len), &op->place.bucket,
-                           op->key, &rows);
-  if (err != 0)
-    return json_pack("{s:i, s:o, s:s}", "slot", (int)i, "drive", admin_text(name), "error",
-                     err_words(err));
-  json_t *list = json_array();
-  for (unsigned j = 0; j < rows.count; j++) {
-    const struct peer_row *r = &rows.rows[j];
-    char ver[40], data_id[ID128_HEX_LEN + 1];
-    snprintf(ver, sizeof ver, "%016llx-%016llx", (unsigned long long)r->row.ver.hlc,
-             (unsigned long long)r->row.ver.nonce);
-    id128_hex(&r->row.data_id, data_id);
-    json_int_t chunk_bytes = 0;
-    if (row_has_data(&r->row)) {
-      struct stripe_geometry geometry = row_geometry(&r->row);
-      chunk_bytes = (json_int_t)stripe_chunk_len(&geometry, i);
-    }
-    json_array_append_new(
-        list,
-        json_pack("{s:s, s:s, s:b, s:s, s:I, s:s, s:I}", "version", ver, "kind",
-                  r->row.kind <= ROW_TOMB ? kind_words[r->row.kind] : "", "chosen", (int)r->chosen,
-                  "chunk", r->chunk_state <= CHUNK_MISSING ? chunk_words[r->chunk_state] : "",
-                  "size", (json_int_t)r->row.size, "data_id", data_id, "chunk_bytes", chunk_bytes));
-  }
-  return json_pack("{s:i, s:o, s:o}", "slot", (int)i, "drive", admin_text(name), "rows", list);
-}
-
-static void where_done(struct peer_call *call) {
-  struct where_op *op = container_of(call - call->req.slot, struct where_op, calls[0]);
-  if (--op->pending > 0) return;
-  json_t *slots = json_array();
-  for (unsigned i = 0; i < op->place.n; i++) json_array_append_new(slots, where_slot(op, i));
-  for (unsigned i = 0; i < op->place.n; i++) peer_call_release(&op->calls[i]);
-  json_t *doc =
-      json_pack("{s:s, s:i, s:o}", "pool", op->worker->objects.map->pools[op->place.pool].name,
-                "partition", (int)op->place.partition, "slots", slots);
-  admin_answer_json(op->req, 200, doc);
-  free(op);
-}
-
-static void where_bucket(void *arg, int err, const struct bucket_info *info) {
-  struct where_op *op = arg;
-  struct object_layer *o = &op->worker->objects;
-  if (err < 0) {
-    admin_answer_words(op->req, err == ERR_NO_SUCH_BUCKET ? 404 : 503, err_words(err));
-    free(op);
-    return;
-  }
-  op->place = object_layer_place(o, info->pool, &info->uuid, op->key);
-  op->pending = op->place.n;
-  for (unsigned i = 0; i < op->place.n; i++) {
-    object_layer_request(o, &op->place, i, op->key, PEER_READ, &op->calls[i]);
-    op->calls[i].done = where_done;
-    op->calls[i].peer = op->place.peers[i];
-    peer_send(op->place.peers[i], &op->calls[i]);
-  }
-}
-
-void admin_where(struct worker *w, struct http_request *req) {
-  uint8_t bucket[CONFIG_NAME_BYTES_MAX + 1];
-  size_t bucket_len, key_len;
-  struct where_op *op = calloc(1, sizeof *op);
-  if (!op || admin_param(req, "bucket", bucket, sizeof bucket, &bucket_len) < 0 ||
-      admin_param(req, "key", op->key_bytes, sizeof op->key_bytes, &key_len) < 0 || key_len == 0) {
-    free(op);
-    admin_answer_words(req, 400, "wants ?bucket=NAME&key=KEY, percent-encoded");
-    return;
-  }
-  op->worker = w;
-  op->req = req;
-  op->key = slice_of(op->key_bytes, key_len);
-  bucket_lookup(&w->objects, slice_of(bucket, bucket_len), false, where_bucket, op);
 }

@@ -1,0 +1,141 @@
+/* upkeep.c: an operator's orders to drives: scrub, bandwidth, check and compact. Any host takes them
+ * for any drive. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/admin/op.h"
+#include "server/host/host.h"
+
+#define ALL_DRIVES MAP_DRIVES_MAX
+
+/* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has answered. */
+static int upkeep_drive(struct worker *w, struct http_request *req) {
+  const struct cluster_map *map = w->objects.map;
+  char name[2 * CONFIG_PATH_BYTES_MAX];
+  size_t len;
+  if (object_layer_level(&w->objects) < LEVEL_REPAIR) {
+    admin_answer_words(req, 409, "this works once every host has been seen to run this release");
+    return ERR_REFUSED;
+  }
+  int err = admin_param(req, "drive", (uint8_t *)name, sizeof name, &len);
+  if (err == ERR_NOT_FOUND) return ALL_DRIVES;
+  while (err == 0 && len > 1 && name[len - 1] == '/') name[--len] = 0;
+  for (unsigned d = 0; err == 0 && d < map->drive_count; d++)
+    if (strcmp(map->drives[d].name, name) == 0 ||
+        (w->local[d] && strcmp(map->drives[d].path, name) == 0))
+      return (int)d;
+  admin_answer_words(req, 404, "the cluster has no drive of that name");
+  return ERR_NOT_FOUND;
+}
+
+/* ---- TEND to some drives ---- */
+
+struct tending {
+  struct worker *worker;
+  struct http_request *req;
+  json_t *told, *silent;
+  unsigned pending;
+  struct tend_call {
+    struct peer_call call;
+    struct tending *op;
+  } calls[];
+};
+
+static void tended(struct peer_call *call) {
+  struct tending *op = container_of(call, struct tend_call, call)->op;
+  const char *name = op->worker->objects.map->drives[call->peer->drive].name;
+  json_array_append_new(call->reply.err == 0 ? op->told : op->silent, admin_text(name));
+  peer_call_release(call);
+  if (--op->pending) return;
+  if (op->worker->repair) repair_wake(op->worker->repair);
+  admin_answer_json(op->req, 200,
+                    json_pack("{s:o, s:o}", "drives", op->told, "drives_not_heard", op->silent));
+  free(op);
+}
+
+static void tend(struct worker *w, struct http_request *req, struct peer_request order) {
+  int drive = upkeep_drive(w, req);
+  if (drive < 0) return;
+  unsigned count = drive == ALL_DRIVES ? w->objects.map->drive_count : 1;
+  struct tending *op = malloc(sizeof *op + count * sizeof *op->calls);
+  if (!op) {
+    admin_answer_words(req, 503, "out of memory");
+    return;
+  }
+  *op = (struct tending){w, req, json_array(), json_array(), count};
+  order.verb = PEER_TEND;
+  order.timeout_ms = w->objects.peer_timeout_ms;
+  unsigned i = 0;
+  do {
+    op->calls[i] = (struct tend_call){{.req = order, .done = tended}, op};
+    peer_send(w->objects.peers[drive == ALL_DRIVES ? i : (unsigned)drive], &op->calls[i].call);
+  } while (++i < count);
+}
+
+void admin_scrub(struct worker *w, struct http_request *req) {
+  tend(w, req,
+       (struct peer_request){.mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES});
+}
+
+void admin_bandwidth(struct worker *w, struct http_request *req) {
+  char text[64];
+  size_t len = 0;
+  uint64_t bytes = BANDWIDTH_AUTO;
+  int err = admin_param(req, "bytes", (uint8_t *)text, sizeof text, &len);
+  if (err == 0 && len > 2 && strcmp(text + len - 2, "/s") == 0) text[len - 2] = 0;
+  if (err == 0 && strcmp(text, "auto") != 0) {
+    err = config_parse_size(text, &bytes);
+    if (bytes > CONFIG_BANDWIDTH_MAX) err = ERR_TOO_LARGE;
+  }
+  if (err < 0)
+    admin_answer_words(req, 400, "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB");
+  else
+    tend(w, req, (struct peer_request){.mode = TEND_BANDWIDTH, .age_ms = bytes});
+}
+
+/* ---- jobs of a drive's own host ---- */
+
+static void job_answered(void *arg, int err, struct slice reply) {
+  struct drive_job_state job;
+  if (err == 0) err = drive_job_state_get(reply, &job);
+  if (err != 0)
+    admin_answer_words(arg, 503, err_words(err));
+  else
+    admin_answer_json(arg, 200,
+                      json_pack("{s:b, s:b, s:o}", "runs", job.runs, "votes", job.votes, "failure",
+                                admin_text(job.failure.text)));
+}
+
+void admin_drive_job(struct worker *w, struct http_request *req) {
+  static const char *const names[DRIVE_ACTIONS] = {[DRIVE_CHECK] = "check",
+                                                   [DRIVE_REBUILD] = "rebuild",
+                                                   [DRIVE_TRUST] = "trust",
+                                                   [DRIVE_COMPACT] = "compact"};
+  const struct cluster_map *map = w->objects.map;
+  enum drive_action action = DRIVE_ASK;
+  char name[16];
+  size_t len;
+  int drive = upkeep_drive(w, req);
+  if (drive < 0) return;
+  bool orders = req->method == HTTP_M_POST;
+  if (orders && admin_param(req, "action", (uint8_t *)name, sizeof name, &len) == 0)
+    for (enum drive_action a = DRIVE_CHECK; a < DRIVE_ACTIONS; a++)
+      if (strcmp(names[a], name) == 0) action = a;
+  if (drive == ALL_DRIVES || (orders && action == DRIVE_ASK)) {
+    admin_answer_words(req, 400,
+                       "wants ?drive=NAME, and with POST &action=check, rebuild, trust or compact");
+    return;
+  }
+  struct drive_order order = drive_order_of((uint16_t)drive, action);
+  struct slice request = slice_of(order.bytes, sizeof order.bytes);
+  if (!w->local[drive]) {
+    peer_host_control(w->peer_hosts[map->drives[drive].host], request, w->objects.peer_timeout_ms,
+                      job_answered, req);
+    return;
+  }
+  struct hello_policy *policy = cluster_policy(w->host->cluster);
+  struct byte_writer reply = {.max = ADMIN_BODY_BYTES_MAX};
+  int err = policy->control(policy, (int)map->self, request, &reply);
+  job_answered(req, err, slice_of(reply.data, reply.len));
+  byte_writer_free(&reply);
+}

@@ -1,0 +1,30 @@
+/* answer.h: what the commands share that print the answers of an admin port. */
+#ifndef KOFN_SERVER_CMD_ANSWER_H
+#define KOFN_SERVER_CMD_ANSWER_H
+
+#include "server/cmd/cmd.h"
+
+#define ADMIN_PATH_BYTES_MAX 8192
+#define ANSWER_POLL_US 200000
+
+/* Takes a flag out of argv, and returns whether it was there. */
+bool cmd_take_flag(int *argc, char **argv, const char *flag);
+
+void print_json(json_t *doc);
+/* Prints a user's text with its control characters escaped. */
+void print_text(const char *text);
+/* Prints the status' "heal" as one line without its end. */
+void print_heal(const json_t *status);
+
+static inline const char *text_of(const json_t *o, const char *name) {
+  const char *s = json_string_value(json_object_get(o, name));
+  return s ? s : "";
+}
+static inline long long number_of(const json_t *o, const char *name) {
+  return (long long)json_integer_value(json_object_get(o, name));
+}
+static inline bool flag_of(const json_t *o, const char *name) {
+  return json_is_true(json_object_get(o, name));
+}
+
+#endif

@@ -1,0 +1,204 @@
+/* heal.c: `kofn heal list`, `kofn heal watch` and `kofn heal bandwidth`. */
+#include <stdio.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "server/cmd/answer.h"
+
+#define BAR_WIDTH 20
+#define WATCH_LINE_MS 5000 /* between two lines where the output is no terminal */
+
+const char cmd_heal_help[] =
+    "usage: kofn heal list [--json] [ADMIN]\n"
+    "       kofn heal watch [--timeout TIME] [ADMIN]\n"
+    "       kofn heal bandwidth SIZE|auto|0 [ADMIN]\n\n"
+    "Drives rebuild what they lack by themselves. These commands show and pace that work.\n\n"
+    "list       names every key that a drive lacks, and why it cannot be healed if it was set "
+    "aside.\n"
+    "watch      shows the progress, and exits 0 when every drive has all its rows and chunks. It\n"
+    "           exits 1 after --timeout, such as 90s or 2h.\n"
+    "bandwidth  limits heal and scrub on each host to SIZE a second, until that host starts "
+    "again.\n"
+    "           `auto` takes what clients leave, and 0 pauses both.\n\n"
+    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
+
+/* Prints what keeps a cluster from being whole, apart from the queues. */
+static void print_obstacle(const json_t *status) {
+  size_t i, j;
+  json_t *host, *drive, *pool;
+  json_array_foreach(json_object_get(status, "hosts"), i, host) {
+    json_array_foreach(json_object_get(host, "drives"), j, drive) {
+      if (flag_of(drive, "up")) continue;
+      printf("; waiting for drive %s", text_of(drive, "name"));
+      return;
+    }
+  }
+  json_array_foreach(json_object_get(status, "pools"), i, pool) {
+    if (!text_of(pool, "not_known")[0]) continue;
+    printf("; %s", text_of(pool, "not_known"));
+    return;
+  }
+}
+
+void print_heal(const json_t *status) {
+  const json_t *heal = json_object_get(status, "heal");
+  long long left = number_of(heal, "seconds_left");
+  if (flag_of(heal, "whole")) {
+    printf("every object has all its chunks");
+    return;
+  }
+  printf("%lld chunks to go", number_of(heal, "queued"));
+  if (number_of(heal, "set_aside")) printf(", %lld set aside", number_of(heal, "set_aside"));
+  if (json_is_integer(json_object_get(heal, "bandwidth")) && !number_of(heal, "bandwidth"))
+    printf("; paused until `kofn heal bandwidth auto`");
+  else if (left)
+    printf(", %.1f a second, %lld:%02lld:%02lld left",
+           json_number_value(json_object_get(heal, "per_second")), left / 3600, left / 60 % 60,
+           left % 60);
+  print_obstacle(status);
+}
+
+/* ---- list ---- */
+
+/* Several drives queue one key, so it may come on several pages. Its newest version counts. */
+static void entries_merge(json_t *all, const json_t *page) {
+  size_t i;
+  json_t *entry;
+  json_array_foreach(json_object_get(page, "entries"), i, entry) {
+    char id[ADMIN_PATH_BYTES_MAX];
+    snprintf(id, sizeof id, "%s%s", text_of(entry, "bucket_uuid"), text_of(entry, "key_hex"));
+    int newer = strcmp(text_of(entry, "version"), text_of(json_object_get(all, id), "version"));
+    if (newer > 0 || (newer == 0 && text_of(entry, "set_aside")[0]))
+      json_object_set(all, id, entry);
+  }
+}
+
+static json_t *list_all(const char *address) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/heal";
+  json_t *all = json_object(), *silent = json_array(), *entries = json_array(), *page, *entry;
+  const char *id;
+  while ((page = cmd_ask_ok(address, "GET", path))) {
+    entries_merge(all, page);
+    json_array_extend(silent, json_object_get(page, "drives_not_heard"));
+    if (!text_of(page, "next")[0]) break;
+    snprintf(path, sizeof path, "/admin/v1/heal?from=%s", text_of(page, "next"));
+    json_decref(page);
+  }
+  json_object_foreach(all, id, entry) json_array_append(entries, entry);
+  json_decref(all);
+  json_object_set_new(page, "entries", entries);
+  json_object_set_new(page, "drives_not_heard", silent);
+  return page;
+}
+
+static void list_print(const json_t *doc) {
+  size_t i, j;
+  json_t *entry, *slot, *drive;
+  const json_t *entries = json_object_get(doc, "entries");
+  json_array_foreach(entries, i, entry) {
+    printf("%s/", text_of(entry, "bucket"));
+    print_text(text_of(entry, "key"));
+    json_array_foreach(json_object_get(entry, "slots"), j, slot) {
+      printf("%s slot %lld on %s", j ? "," : ":", number_of(slot, "slot"), text_of(slot, "drive"));
+    }
+    printf("  (%s, partition %lld of pool %s)", text_of(entry, "kind"),
+           number_of(entry, "partition"), text_of(entry, "pool"));
+    printf("%s%s\n", text_of(entry, "set_aside")[0] ? " set aside: " : "",
+           text_of(entry, "set_aside"));
+  }
+  printf("%zu to be healed%s\n", json_array_size(entries),
+         flag_of(doc, "truncated") ? " (the list is cut)" : "");
+  json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
+    printf("not heard: %s\n", json_string_value(drive));
+  }
+}
+
+static int heal_list(const char *address, bool json) {
+  json_t *doc = list_all(address),
+         *status = doc ? cmd_ask_ok(address, "GET", "/admin/v1/status") : NULL;
+  if (!doc) return CMD_FAILED;
+  json_t *heal = json_object_get(status, "heal");
+  if (heal) json_object_set(doc, "progress", heal);
+  if (json) print_json(doc);
+  if (!json) list_print(doc);
+  if (!json && heal && !flag_of(heal, "whole")) {
+    print_heal(status);
+    putchar('\n');
+  }
+  json_decref(status);
+  json_decref(doc);
+  return CMD_OK;
+}
+
+/* ---- watch ---- */
+
+static void print_bar(long long queued, long long most, bool whole) {
+  long long done = whole ? BAR_WIDTH : (most - queued) * BAR_WIDTH / (most + 1);
+  printf("\r\033[K[");
+  for (int i = 0; i < BAR_WIDTH; i++) putchar(i < done ? '#' : '.');
+  printf("] ");
+}
+
+static int heal_watch(const char *address, uint64_t timeout_ms) {
+  const uint64_t began_ns = uv_hrtime();
+  const bool terminal = isatty(STDOUT_FILENO);
+  uint64_t next_line_ms = 0;
+  long long most = 0;
+  for (json_t *status; (status = cmd_ask_ok(address, "GET", "/admin/v1/status"));
+       usleep(ANSWER_POLL_US)) {
+    const json_t *heal = json_object_get(status, "heal");
+    uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
+    bool whole = flag_of(heal, "whole"), over = whole || !heal || ms >= timeout_ms;
+    most = MAX(most, number_of(heal, "queued"));
+    if (terminal) print_bar(number_of(heal, "queued"), most, whole);
+    if (terminal || over || ms >= next_line_ms) {
+      if (heal)
+        print_heal(status);
+      else
+        printf("this host runs a release that does not heal");
+      if (over || !terminal) putchar('\n');
+      fflush(stdout);
+      next_line_ms = ms + WATCH_LINE_MS;
+    }
+    json_decref(status);
+    if (whole) return CMD_OK;
+    if (!over) continue;
+    fprintf(stderr,
+            "kofn heal: the cluster is not whole yet; `kofn heal list` says what is left\n");
+    break;
+  }
+  return CMD_FAILED;
+}
+
+static int heal_bandwidth(const char *address, const char *size) {
+  char path[256] = "/admin/v1/repair-bandwidth?bytes=";
+  size_t i;
+  json_t *drive;
+  if (!cmd_path_append(path, sizeof path, size)) return cmd_misused("heal", "that is no size");
+  json_t *doc = cmd_ask_ok(address, "PUT", path);
+  if (!doc) return CMD_FAILED;
+  printf("the bandwidth of heal and scrub is now %s\n", size);
+  json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
+    printf("not heard: %s\n", json_string_value(drive));
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+int cmd_heal(int argc, char **argv) {
+  const char *timeout = NULL;
+  uint64_t timeout_ms = UINT64_MAX;
+  bool json = cmd_take_flag(&argc, argv, "--json");
+  if (!cmd_take_option(&argc, argv, "--timeout", &timeout)) return CMD_REFUSED;
+  if (timeout && config_parse_time(timeout, &timeout_ms) < 0)
+    return cmd_misused("heal", "--timeout wants a time such as 90s or 2h, not `%s`", timeout);
+  const char *verb = argc > 1 ? argv[1] : "";
+  bool list = strcmp(verb, "list") == 0 && !timeout, watch = strcmp(verb, "watch") == 0 && !json;
+  bool bandwidth = strcmp(verb, "bandwidth") == 0 && argc > 2 && !json && !timeout;
+  if (!list && !watch && !bandwidth)
+    return cmd_misused("heal", "wants `list`, `watch` or `bandwidth SIZE`");
+  const char *address = cmd_last_address(argc, argv, bandwidth ? 2 : 1);
+  if (!address) return CMD_REFUSED;
+  if (bandwidth) return heal_bandwidth(address, argv[2]);
+  return list ? heal_list(address, json) : heal_watch(address, timeout_ms);
+}

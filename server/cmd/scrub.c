@@ -1,0 +1,110 @@
+/* scrub.c: `kofn scrub start` and `kofn scrub status`. */
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "server/cmd/answer.h"
+
+const char cmd_scrub_help[] =
+    "usage: kofn scrub start [--drive DRIVE] [--wait] [ADMIN]\n"
+    "       kofn scrub status [--json] [ADMIN]\n\n"
+    "A scrub reads every chunk and row of a drive again, compares the rows with the other drives, "
+    "and\n"
+    "has what is damaged or missing rebuilt. Each drive does so by itself within "
+    "repair.scrub_every.\n\n"
+    "start   scrubs all drives now, or the one that `kofn status` calls DRIVE. With --wait it "
+    "returns\n"
+    "        when they have finished. It exits 1 if a drive does not answer.\n"
+    "status  says how far each drive is, and what its latest scrub has found.\n\n"
+    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
+
+/* Returns each drive's name with its scrub, which is null if the drive does not answer. */
+static json_t *scrubs_get(const char *address) {
+  size_t i, j;
+  json_t *status = cmd_ask_ok(address, "GET", "/admin/v1/status"), *host, *drive;
+  json_t *scrubs = status ? json_object() : NULL;
+  json_array_foreach(json_object_get(status, "hosts"), i, host) {
+    json_array_foreach(json_object_get(host, "drives"), j, drive) {
+      json_t *scrub = json_object_get(drive, "scrub");
+      /* A drive that is up but late with its answer is false. */
+      json_object_set(scrubs, text_of(drive, "name"),
+                      !flag_of(drive, "up") ? json_null()
+                      : scrub               ? scrub
+                                            : json_false());
+    }
+  }
+  json_decref(status);
+  return scrubs;
+}
+
+static void scrub_print(const char *name, const json_t *s) {
+  time_t finished = (time_t)(number_of(s, "finished_ms") / 1000);
+  struct tm tm;
+  char when[32] = "";
+  if (gmtime_r(&finished, &tm)) (void)strftime(when, sizeof when, "%Y-%m-%d %H:%M UTC", &tm);
+  printf("drive %-30s ", name);
+  if (!json_is_object(s))
+    printf("does not answer\n");
+  else if (flag_of(s, "runs"))
+    printf("is being scrubbed: %lld of %lld rows, %lld to mend\n", number_of(s, "rows_read"),
+           number_of(s, "rows"), number_of(s, "findings"));
+  else if (finished)
+    printf("was scrubbed until %s: %lld rows, %lld to mend\n", when, number_of(s, "rows_read"),
+           number_of(s, "findings"));
+  else
+    printf("has not been scrubbed yet\n");
+}
+
+static int scrub_status(const char *address, bool json) {
+  json_t *scrubs = scrubs_get(address), *scrub;
+  const char *name;
+  if (!scrubs) return CMD_FAILED;
+  if (json) print_json(scrubs);
+  json_object_foreach(json ? NULL : scrubs, name, scrub) scrub_print(name, scrub);
+  json_decref(scrubs);
+  return CMD_OK;
+}
+
+/* Returns whether the drive has finished its scrub. */
+static bool scrub_wait(const char *address, const char *name) {
+  for (json_t *scrubs; (scrubs = scrubs_get(address)); usleep(ANSWER_POLL_US)) {
+    const json_t *scrub = json_object_get(scrubs, name);
+    bool over = !json_is_false(scrub) && !flag_of(scrub, "runs"), heard = json_is_object(scrub);
+    if (over) scrub_print(name, scrub);
+    json_decref(scrubs);
+    if (over) return heard;
+  }
+  return false;
+}
+
+static int scrub_start(const char *address, const char *only, bool wait) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/scrub?drive=";
+  size_t i;
+  json_t *drive;
+  if (only && !cmd_path_append(path, sizeof path, only))
+    return cmd_misused("scrub", "the drive's name is too long");
+  json_t *doc = cmd_ask_ok(address, "POST", only ? path : "/admin/v1/scrub");
+  const json_t *silent = json_object_get(doc, "drives_not_heard"),
+               *told = json_object_get(doc, "drives");
+  bool good = doc && json_array_size(silent) == 0;
+  json_array_foreach(silent, i, drive) scrub_print(json_string_value(drive), NULL);
+  json_array_foreach(wait ? told : NULL, i, drive) {
+    good = scrub_wait(address, json_string_value(drive)) && good;
+  }
+  if (!wait && json_array_size(told))
+    printf("the scrub has begun; `kofn scrub status` says how far it is\n");
+  json_decref(doc);
+  return good ? CMD_OK : CMD_FAILED;
+}
+
+int cmd_scrub(int argc, char **argv) {
+  const char *drive = NULL;
+  bool json = cmd_take_flag(&argc, argv, "--json"), wait = cmd_take_flag(&argc, argv, "--wait");
+  if (!cmd_take_option(&argc, argv, "--drive", &drive)) return CMD_REFUSED;
+  bool start = argc > 1 && strcmp(argv[1], "start") == 0 && !json;
+  if (!start && (argc < 2 || strcmp(argv[1], "status") != 0 || wait || drive))
+    return cmd_misused("scrub", "wants `start` or `status`, each with its own options");
+  const char *address = cmd_last_address(argc, argv, 1);
+  if (!address) return CMD_REFUSED;
+  return start ? scrub_start(address, drive, wait) : scrub_status(address, json);
+}
