@@ -33,7 +33,7 @@
 #define TABLE_BYTES 48
 
 static const char *const table_names[INDEX_TABLE_COUNT] = {
-    [INDEX_CTX] = "ctx", [INDEX_ROWS] = "row", [INDEX_INLINE] = "inline"};
+    [INDEX_CTX] = "ctx", [INDEX_ROWS] = "row", [INDEX_INLINE] = "inline", [INDEX_PURGE] = "purge"};
 
 struct meta {
   uint32_t page_bytes;
@@ -185,9 +185,10 @@ static bool tables_find(struct index_file *f, const struct meta *meta, uint64_t 
     struct index_entry e;
     uint8_t record[TABLE_BYTES] = {0};
     cursor_seek(&c, meta->root, name);
-    if (!index_next(&c, &e) || !slice_eq(e.key, name) || !index_value(f, &e, record, sizeof record))
-      return false;
-    f->roots[i] = load_le(record + TABLE_ROOT_AT, 8);
+    bool found =
+        index_next(&c, &e) && slice_eq(e.key, name) && index_value(f, &e, record, sizeof record);
+    if (!found && i != INDEX_PURGE) return false; /* older drives lack that table */
+    f->roots[i] = found ? load_le(record + TABLE_ROOT_AT, 8) : PAGE_NONE;
   }
   return true;
 }

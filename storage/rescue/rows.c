@@ -85,7 +85,39 @@ void rescue_rows_open(struct rescue_rows *rows, struct index_file *f, const stru
   rescue_rows_next(rows);
 }
 
+/* Finds a key's first entry in the purge table. The links of long keys are among the rows. */
+static bool purge_entry_find(struct rescue_rows *rows, struct slice key, struct index_entry *e) {
+  struct index_key at = rows->contexts[0].range;
+  if (at.len == 0) return false; /* the drive does not know the bucket */
+  for (;;) {
+    size_t len = MIN(key.len, (size_t)KEYS_TAIL_BYTES_MAX);
+    bool last = len == key.len;
+    memcpy(at.bytes + KEYS_CTX_BYTES, key.data, len);
+    at.bytes[KEYS_CTX_BYTES + len] = last ? KEYS_END : KEYS_CHILD;
+    struct slice front = slice_of(at.bytes, KEYS_CTX_BYTES + len + 1);
+    index_seek(&rows->lookup, rows->file, last ? INDEX_PURGE : INDEX_ROWS, front);
+    if (!index_next(&rows->lookup, e) || !slice_starts_with(e->key, front)) return false;
+    if (last) return true;
+    if (!index_value(rows->file, e, at.bytes, KEYS_CTX_BYTES)) return false;
+    key = slice_of(key.data + len, key.len - len);
+  }
+}
+
+struct version rescue_rows_buried(struct rescue_rows *rows, struct slice key) {
+  uint8_t value[ROW_BYTES_MAX];
+  struct index_entry e;
+  struct row_peek peek = {0};
+  if (!purge_entry_find(rows, key, &e) || !index_value(rows->file, &e, value, sizeof value))
+    return peek.ver;
+  struct byte_reader r = byte_reader_of(slice_of(value, e.value_len));
+  struct slice row = get_str16(&r);
+  if (r.failed || (row.len > 0 && row_peek_sound(row, &rows->bucket, key, &peek) < 0))
+    rows->file->damaged = true;
+  return peek.ver;
+}
+
 void rescue_rows_close(struct rescue_rows *rows) {
+  index_cursor_close(&rows->lookup);
   for (unsigned i = 0; i < ARRAY_LEN(rows->contexts); i++)
     index_cursor_close(&rows->contexts[i].cursor);
 }

@@ -19,7 +19,8 @@ struct rescue_rows {
   struct id128 bucket;
   struct slice prefix; /* borrowed */
   struct rescue_context contexts[KEYS_DEPTH_MAX + 1];
-  unsigned depth; /* contexts in use; 0: there is no row left */
+  unsigned depth;             /* contexts in use; 0: there is no row left */
+  struct index_cursor lookup; /* of rescue_rows_buried */
   /* The current row. */
   struct slice key, encoded;
   struct row row;
@@ -31,6 +32,8 @@ struct rescue_rows {
 void rescue_rows_open(struct rescue_rows *rows, struct index_file *f, const struct id128 *bucket,
                       struct slice prefix);
 void rescue_rows_next(struct rescue_rows *rows);
+/* Returns the version of a key's buried tombstone, which the walk does not meet, or zero. */
+struct version rescue_rows_buried(struct rescue_rows *rows, struct slice key);
 void rescue_rows_close(struct rescue_rows *rows);
 
 #endif

@@ -9,7 +9,8 @@
 struct merge {
   struct rescue_version version; /* borrows from the two arrays */
   uint8_t key[KEY_BYTES_MAX], bytes[ROW_BYTES_MAX];
-  bool null_replaced; /* lower rows of this key without KEEP are superseded */
+  bool null_replaced;    /* lower rows of this key without KEEP are superseded */
+  struct version buried; /* the key's newest buried tombstone, or zero */
   unsigned count;
   struct rescue_rows drives[];
 };
@@ -31,9 +32,23 @@ static int merge_copy(struct merge *m, const struct rescue_rows *from) {
     v->key = slice_of(m->key, from->key.len);
     v->newest = true;
     m->null_replaced = false;
+    m->buried = (struct version){0};
+    for (unsigned i = 0; i < m->count; i++) {
+      struct version buried = rescue_rows_buried(&m->drives[i], v->key);
+      version_raise(&m->buried, &buried);
+    }
   }
   memcpy(m->bytes, from->encoded.data, from->encoded.len);
   return row_decode(slice_of(m->bytes, from->encoded.len), &from->bucket, v->key, &v->row);
+}
+
+/* Puts the buried tombstone in the place of a version that is not above it. The drives stay where
+ * they are, so that version comes up again. */
+static bool merge_unbury(struct merge *m) {
+  if (m->null_replaced || version_cmp(&m->version.row.ver, &m->buried) > 0) return false;
+  m->version.row = (struct row){.kind = ROW_TOMB, .ver = m->buried};
+  m->version.decided = m->null_replaced = true;
+  return true;
 }
 
 /* Moves all drives past the version, and returns whether it still exists.
@@ -73,7 +88,7 @@ int rescue_versions_walk(struct rescue_drives *drives, const struct id128 *bucke
   int err = 0;
   for (const struct rescue_rows *first; err == 0 && (first = merge_first(m));) {
     err = merge_copy(m, first);
-    if (err < 0 || !merge_pass(m)) continue;
+    if (err < 0 || !(merge_unbury(m) || merge_pass(m))) continue;
     err = cb(arg, &m->version);
     m->version.newest = false;
   }

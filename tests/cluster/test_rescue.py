@@ -24,6 +24,7 @@ SIZES = (0, 1, 4000, 40_000, 262_144, 262_145, 800_003)
 SAFE = ("a", "dir/file", "ü/日本 %2F\"\\", "-rf", "_report.jsonl", "x" * 255, "deep/" * 204 + "file", "p/" * 239 + "pp")
 UNSAFE = ("a/b", "a/c", "../../../out", "/abs", "dir//file", "dir/./file", ".", "..", "full/", "new\nline\x1b[2J",
           "x" * 256, "x" * 480, "x" * 481, "x" * 960, "x" * 1024, "s/", "s/~00000000", "/" * 300)
+GONE = ("g", "g" * 480, "g" * 481, "g" * 1024)
 HEADER = 4096  # of a chunk file
 
 
@@ -73,7 +74,7 @@ class Stored:
 
     def __init__(self, c):
         self.c, self.drives, self.want = c, c.hosts[0].drives, {}
-        for bucket in ("names", "many", "vault", "parts", "changes", "versions"):
+        for bucket in ("names", "many", "vault", "parts", "changes", "versions", "gone"):
             c.make_bucket(bucket)
         self.before_copy()
         c.stop()
@@ -108,6 +109,8 @@ class Stored:
     def before_copy(self):
         for key in ("replaced", "deleted"):
             self.put("changes", key, data_of("old", 200_000))
+        for key in GONE:
+            expect(self.c.put("gone", key, b"x"), 200)
         self.put("versions", "k", b"null")
         self.put("versions", "null-killed", b"killed")
         body = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -120,7 +123,7 @@ class Stored:
     def after_copy(self):
         self.put("changes", "replaced", data_of("new", 200_000))
         for path in ("/changes/deleted", "/versions/marked", f"/versions/k?versionId={self.killed}",
-                     "/versions/null-killed?versionId=null"):
+                     "/versions/null-killed?versionId=null", *(f"/gone/{key}" for key in GONE)):
             expect(self.c.request("DELETE", path), 204)
         del self.want["changes"]["deleted"]
         self.want["versions"] = {"k": b"second"}
@@ -194,6 +197,8 @@ def names(s):
 
 
 def versions(s):
+    Rescue(s.stale, "--bucket", "gone").has(dict.fromkeys(GONE, b"x"))
+    assert not Rescue(s.stale[:5] + s.drives[5:], "--bucket", "gone", "--versions").lines
     for drives in (s.drives, s.stale[:5] + s.drives[5:]):
         r = Rescue(drives, "--bucket", "versions", "--versions").has({"k": b"second"})
         assert r.older == [("k", b"first"), ("k", b"null"), ("marked", b"under a marker")], r.older
@@ -208,9 +213,10 @@ def undecided(s):
     old = data_of("old", 200_000)
     with s.copies(4) as drives:
         for index in (d / "index/data.mdb" for d in drives):
-            index.write_bytes(re.sub(rb"(?s)((replaced|deleted)\0.{16})\xc1", b"\\1\xc2", index.read_bytes()))
+            index.write_bytes(re.sub(rb"(?s)((replaced|marked)\0.{16})\xc1", b"\\1\xc2", index.read_bytes()))
         r = Rescue(drives + s.stale[4:], "--bucket", "changes").has(s.want["changes"])
-        assert r.older == [("deleted", old), ("replaced", old)] and "undecided writes: 2" in r.said
+        assert r.older == [("replaced", old)] and "undecided writes: 1" in r.said
+        assert Rescue(drives, "--prefix", "marked", status=1).has({}).older == [("marked", b"under a marker")]
         Rescue(drives[:1] + s.stale[1:], "--bucket", "changes", status=1).has({"replaced": old})
 
 
