@@ -80,6 +80,7 @@ kofn_library(config PkgConfig::YAML)
 kofn_library(codec kofn_config PkgConfig::ISAL PkgConfig::CRYPTO PkgConfig::XXHASH)
 kofn_library(storage kofn_codec PkgConfig::LMDB PkgConfig::UV PkgConfig::JANSSON PkgConfig::SSL)
 kofn_library(server kofn_storage kofn_llhttp PkgConfig::EXPAT)
+include(server/console/embed.cmake)
 
 add_executable(kofn server/cmd/main.c)
 target_link_libraries(kofn PRIVATE kofn_server)

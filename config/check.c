@@ -273,6 +273,20 @@ static int check_tls_listen(struct raw *raw, const struct config *s) {
   return 0;
 }
 
+static int check_console(struct raw *raw, const struct config *s) {
+  const char *address = s->server.console_listen, *share = s->server.console_share_url;
+  struct url url;
+  uint16_t port = 0;
+  struct place p = single_place(raw, SECTION_SERVER, "console_listen");
+  if (strcmp(address, "off") != 0 &&
+      (config_parse_address(address, url.address, &port) < 0 || !port))
+    return schema_refuse(raw, &p, "must be an address such as " CONFIG_CONSOLE_LISTEN ", or off");
+  p = single_place(raw, SECTION_SERVER, "console_share_url");
+  if (share && (url_parse(share, &url) || strcmp(url.target, "/") != 0))
+    return schema_refuse(raw, &p, "must be a URL without a path, such as https://s3.example.org");
+  return 0;
+}
+
 static int check_access_log(struct raw *raw, struct config *s) {
   const char *to = s->server.access_log, *format = s->server.access_log_format;
   struct place p = single_place(raw, SECTION_SERVER, "access_log");
@@ -323,6 +337,7 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = fill_peer_listen(raw, s);
   if (err == 0) err = check_secret(raw, s);
   if (err == 0) err = check_access_log(raw, s);
+  if (err == 0) err = check_console(raw, s);
   if (err == 0) err = check_log(raw, s);
   if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);

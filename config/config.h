@@ -29,6 +29,7 @@
 #define CONFIG_CANONICAL_ID_LEN 64
 #define CONFIG_CIPHER_KEYS_MAX 64
 #define CONFIG_CIPHER_KEY_LEN 32
+#define CONFIG_CONSOLE_LISTEN "127.0.0.1:9003" /* A host starts even if this port is taken. */
 #define CONFIG_TLS_PAIRS_MAX 64
 #define CONFIG_WEBHOOKS_MAX 32
 #define CONFIG_WEBHOOK_DELAY_MS_MAX 5000
@@ -126,6 +127,9 @@ struct config {
   struct {
     char *host; /* which of `hosts` this process is */
     char *s3_listen, *admin_listen, *peer_listen;
+    char *console_listen;    /* an address, or "off" */
+    char *console_share_url; /* may be NULL */
+    uint64_t console_session_ms;
     char *s3_tls_listen; /* NULL: s3_listen speaks TLS if there are certificates */
     struct config_tls *tls;
     unsigned tls_count;

@@ -203,19 +203,25 @@ static const struct {
     {HTTP_M_DELETE, "/admin/v1/keys", admin_key_change},
 };
 
-static void admin_handle(void *arg, struct http_request *req) {
-  struct worker *w = arg;
+void admin_handle_as(struct worker *w, struct http_request *req, const struct s3_identity *key) {
   bool path_known = false;
   for (size_t i = 0; i < ARRAY_LEN(admin_routes); i++) {
     if (!slice_eq(req->path, slice_str(admin_routes[i].path))) continue;
     path_known = true;
     bool head = req->method == HTTP_M_HEAD && admin_routes[i].method == HTTP_M_GET;
     if (req->method != admin_routes[i].method && !head) continue;
-    admin_gate(w, req, admin_routes[i].run);
+    if (key)
+      admin_gate_as(w, req, key, admin_routes[i].run);
+    else
+      admin_gate(w, req, admin_routes[i].run);
     return;
   }
   admin_answer_words(req, path_known ? 405 : 404,
                      path_known ? "the method is not allowed here" : "no such page");
+}
+
+static void admin_handle(void *arg, struct http_request *req) {
+  admin_handle_as(arg, req, NULL);
 }
 
 static void admin_describe(void *arg, int status, const char *code, const char *message,

@@ -12,10 +12,13 @@
 #ifndef KOFN_SERVER_ADMIN_ADMIN_H
 #define KOFN_SERVER_ADMIN_ADMIN_H
 
+#include "server/access/identity.h"
 #include "server/host/host.h"
 #include "server/http/http.h"
 
 /* `worker` outlives the server. */
 struct http_handler admin_handler(struct worker *worker);
+/* Serves a request whose sender has proven `key` to the caller. With NULL the gate asks for one. */
+void admin_handle_as(struct worker *w, struct http_request *req, const struct s3_identity *key);
 
 #endif

@@ -15,6 +15,7 @@
 #include "server/http/token.h"
 #include "server/throttle/throttle.h"
 
+#define WEAK_KEY "this needs a key of the user root with the policy readwrite"
 #define WRONG_KEY "the access key or its secret is wrong"
 
 enum gate_rule { RULE_MONITOR, RULE_LOOK, RULE_MANAGE };
@@ -134,7 +135,7 @@ static void gate_judge(struct gate_op *op, const struct s3_identity *key) {
     gate_note_failure(op, true, "SignatureDoesNotMatch");
     gate_finish(op, 401, WRONG_KEY);
   } else if (!key_suffices(key, req)) {
-    gate_finish(op, 403, "this needs a key of the user root with the policy readwrite");
+    gate_finish(op, 403, WEAK_KEY);
   } else {
     snprintf(op->req->caller, sizeof op->req->caller, "key:%s", key->access_key);
     gate_finish(op, 0, NULL);
@@ -211,6 +212,15 @@ static void gate_ask_key(struct worker *w, struct http_request *req, admin_route
     req->body.ops->read(&req->body, op->body, sizeof op->body, gate_body_read, op);
   else
     gate_body_read(op, 0, 0);
+}
+
+void admin_gate_as(struct worker *w, struct http_request *req, const struct s3_identity *key,
+                   admin_route_fn run) {
+  snprintf(req->caller, sizeof req->caller, "key:%s", key->access_key);
+  if (key_suffices(key, req))
+    gate_pass(w, req, run);
+  else
+    refuse(req, 403, WEAK_KEY);
 }
 
 void admin_gate(struct worker *w, struct http_request *req, admin_route_fn run) {

@@ -11,11 +11,15 @@
 #ifndef KOFN_SERVER_ADMIN_GATE_H
 #define KOFN_SERVER_ADMIN_GATE_H
 
+#include "server/access/identity.h"
 #include "server/host/worker.h"
 
 typedef void (*admin_route_fn)(struct worker *w, struct http_request *req);
 
 /* Calls `run`, now or later, or answers with a refusal. */
 void admin_gate(struct worker *w, struct http_request *req, admin_route_fn run);
+/* Judges by a key that is already proven, wherever the request comes from. */
+void admin_gate_as(struct worker *w, struct http_request *req, const struct s3_identity *key,
+                   admin_route_fn run);
 
 #endif

@@ -101,6 +101,7 @@ static int write_config(const struct bench_cluster *c, unsigned self, unsigned d
   fprintf(out,
           "users:\n  - {name: bench, access_key: %.*s, secret_key_file: %s/secret_key}\n"
           "server:\n  host: n%u\n  s3_listen: \"127.0.0.1:%u\"\n  peer_listen: \"127.0.0.1:%u\"\n"
+          "  console_listen: off\n"
           "  admin_listen: \"127.0.0.1:%u\"\n  state_dir: %s/n%u/state\n"
           /* Overwritten objects go soon: the drives of a benchmark share one disk. */
           "drive:\n  reserve_bytes: 64MiB\n  index_map_bytes: 1GiB\n  trash_delay: 1s\n"

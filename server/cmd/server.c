@@ -18,6 +18,7 @@
 #include "server/admin/admin.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
+#include "server/console/console.h"
 #include "server/host/host.h"
 #include "server/host/supervisor.h"
 #include "storage/loop/listen.h"
@@ -166,11 +167,14 @@ static int server_local_keys(struct config *s) {
 
 /* Reports a port that is in use before anything is opened, because SO_REUSEPORT would hide that. */
 static int server_probe_ports(const struct config *s, bool peers) {
+  const char *console = s->server.console_listen;
+  if (strcmp(console, "off") == 0 || strcmp(console, CONFIG_CONSOLE_LISTEN) == 0) console = NULL;
   const struct {
     const char *name, *address;
   } ports[] = {{"server.s3_listen", s->server.s3_listen},
                {"server.s3_tls_listen", s->server.s3_tls_listen},
                {"server.admin_listen", s->server.admin_listen},
+               {"server.console_listen", console},
                {"server.peer_listen", peers ? s->server.peer_listen : NULL}};
   for (size_t i = 0; i < ARRAY_LEN(ports); i++) {
     if (!ports[i].address) continue;
@@ -206,6 +210,7 @@ static int server_run(struct config *s, const struct cluster_map *map,
                       const struct capacity *capacity, struct tls *tls) {
   struct cluster *cluster = NULL;
   struct cpu_lanes *cpu = NULL;
+  struct host_console *console = NULL;
   struct drive_error why = {""};
   int result = CMD_REFUSED;
   if (server_probe_ports(s, map->host_count > 1) < 0) return CMD_REFUSED;
@@ -225,12 +230,14 @@ static int server_run(struct config *s, const struct cluster_map *map,
   }
   server_say_layout(map, cluster);
   result = CMD_FAILED;
+  if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
-      host_run(s, map, cluster, cpu, capacity, tls, admin_handler) == 0)
+      host_run(s, map, cluster, cpu, capacity, tls, admin_handler, console) == 0)
     result = CMD_OK;
 out:
+  console_free(console);
   if (cpu) cpu_lanes_stop(cpu);
   cluster_close(cluster);
   return result;

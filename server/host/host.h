@@ -8,6 +8,13 @@
 #include "server/host/worker.h"
 #include "server/tls/tls.h"
 
+/* What a host knows of the web console, which stands above it. */
+struct host_console {
+  const char *address;
+  bool optional; /* The host goes on if it cannot listen there. */
+  struct http_handler (*handler)(struct host_console *console, struct worker *worker);
+};
+
 struct host {
   const struct config *config;
   const struct cluster_map *map;
@@ -18,6 +25,7 @@ struct host {
   struct throttle *throttle;
   /* Makes the handler of the admin port for the worker that serves that port. */
   struct http_handler (*admin)(struct worker *worker);
+  struct host_console *console; /* may be NULL */
   struct worker *workers;
   unsigned worker_count;
   uint64_t loop_buffer_bytes; /* stripe buffers of each worker */
@@ -42,6 +50,7 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
 _must_check_ int host_run(const struct config *s, const struct cluster_map *map,
                           struct cluster *cluster, struct cpu_lanes *cpu,
                           const struct capacity *capacity, struct tls *tls,
-                          struct http_handler (*admin)(struct worker *worker));
+                          struct http_handler (*admin)(struct worker *worker),
+                          struct host_console *console);
 
 #endif

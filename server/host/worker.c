@@ -89,6 +89,27 @@ static int worker_open_s3(struct worker *w, const struct http_limits *limits) {
   return err;
 }
 
+/* It opens last, so that a default address gives way to the host's other ports. */
+static int worker_open_console(struct worker *w, struct http_limits limits) {
+  struct host_console *console = w->host->console;
+  if (!console) return 0;
+  const struct http_handler handler = console->handler(console, w);
+  limits.throttle = w->host->throttle;
+  limits.alone = true; /* Another process would not know the sessions. */
+  int err = http_server_start(w->env, console->address,
+                              w->host->tls ? &w->host->tls->optional.ops : &transport_tcp, &handler,
+                              &limits, &w->console_server);
+  if (err < 0 && console->optional) {
+    log_warn("server", "no console on %s: %s; set server.console_listen to another port or to off",
+             console->address, err_words(err));
+    return 0;
+  }
+  if (err < 0)
+    log_error("server", "server.console_listen: cannot listen on %s: %s", console->address,
+              err_words(err));
+  return err;
+}
+
 static int worker_open_servers(struct worker *w) {
   const struct config *s = w->host->config;
   const struct cluster_map *map = w->host->map;
@@ -122,6 +143,8 @@ static int worker_open_servers(struct worker *w) {
               err_words(err));
     return err;
   }
+  err = worker_open_console(w, limits);
+  if (err < 0) return err;
   if (s->user_count == 0 && !s->server.anonymous) {
     err = users_root_start(&w->objects, &w->users_root);
     if (err < 0) return err;
@@ -183,6 +206,7 @@ static void worker_grace_over(struct env_timer *t) {
   log_warn("server", "shutdown_grace is over: closing the connections that are left");
   if (run->worker->s3_server) http_server_abort(run->worker->s3_server);
   if (run->worker->admin_server) http_server_abort(run->worker->admin_server);
+  if (run->worker->console_server) http_server_abort(run->worker->console_server);
 }
 
 static void worker_drain_http(struct worker_run *run) {
@@ -190,7 +214,7 @@ static void worker_drain_http(struct worker_run *run) {
   run->grace.fire = worker_grace_over;
   run->poll.fire = worker_poll;
   env_timer_start(w->objects.env, &run->grace, run->grace_ms);
-  struct http_server *servers[] = {w->s3_server, w->admin_server};
+  struct http_server *servers[] = {w->s3_server, w->admin_server, w->console_server};
   for (size_t i = 0; i < ARRAY_LEN(servers); i++) {
     if (!servers[i]) continue;
     run->closing++;
@@ -262,6 +286,7 @@ static void worker_stop_mail(struct mail *m) {
 static void worker_free(struct worker *w) {
   http_server_free(w->s3_server);
   http_server_free(w->admin_server);
+  http_server_free(TAKE(w->console_server));
   w->s3_server = w->admin_server = NULL;
   users_root_free(TAKE(w->users_root));
   users_free(TAKE(w->users));

@@ -25,7 +25,7 @@ struct worker {
   struct s3_report report;
   struct users *users;
   struct users_root *users_root; /* worker 0 of a cluster without users */
-  struct http_server *s3_server, *admin_server;
+  struct http_server *s3_server, *admin_server, *console_server;
   struct chunk_server *chunk_server;
   struct object_sweep *sweep;
   struct repair *repair;

@@ -69,6 +69,9 @@ struct http_request {
   void *user;                             /* the handler's */
   /* Answer headers collected so far: http_header_add. */
   struct byte_writer out;
+  /* May rewrite `out` just before a head is made of it. It may be NULL. */
+  void (*review)(struct http_request *req, const void *arg);
+  const void *review_arg;
 };
 
 struct http_handler {
@@ -88,6 +91,7 @@ struct http_limits {
   uint64_t idle_timeout_ms;   /* between requests */
   uint64_t body_timeout_ms;   /* without a byte of the body, or without progress of an answer */
   unsigned connections_max;   /* beyond: 503 SlowDown and close */
+  bool alone;                 /* no other loop or process may share the port */
   /* These may be NULL, and must outlive the server. */
   const struct ip_nets *trusted_proxies;
   struct throttle *throttle;

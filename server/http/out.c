@@ -94,6 +94,7 @@ static bool out_head(struct http_exchange *ex, int status, uint64_t length) {
   put_fmt(w, "HTTP/1.1 %d %s\r\n", status, http_status_words(status));
   put_fmt(w, "Date: %s\r\nServer: kofn\r\nx-amz-request-id: %s\r\nx-amz-id-2: %s\r\n",
           http_server_date(s), ex->req.id, ex->req.id);
+  if (ex->req.review) ex->req.review(&ex->req, ex->req.review_arg);
   put_bytes(w, slice_of(ex->req.out.data, ex->req.out.len));
   if (ex->chunked_out)
     put_bytes(w, SLICE_LIT("Transfer-Encoding: chunked\r\n"));

@@ -252,6 +252,7 @@ int http_server_listen(struct http_server *s, const char *address,
   struct http_port *port = &s->ports[s->port_count];
   *port = (struct http_port){.server = s, .transport = transport};
   port->listener = (struct listener){.accepted = on_connection, .closed = on_listener_closed};
+  port->listener.alone = s->limits.alone;
   int err = listener_start(&port->listener, s->env_uv, address);
   if (err < 0) return err;
   s->port_count++;

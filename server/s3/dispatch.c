@@ -128,15 +128,15 @@ static void s3_refused(void *arg, const struct http_request *req, int status, co
   if (o.s3->ended) o.s3->ended(&o);
 }
 
-static void s3_handle(void *arg, struct http_request *req) {
-  struct s3 *s3 = arg;
+/* Returns NULL after it has answered. */
+static struct s3_op *s3_op_begin(struct s3 *s3, struct http_request *req) {
   struct s3_op *op = calloc(1, sizeof *op);
   STAT_ADD(s3->stats.requests, 1);
   if (!op) {
     http_header_add(req, "Retry-After", "1");
     s3_refused(s3, req, 503, s3_error_code(S3E_SLOW_DOWN), "out of memory", 0);
     http_respond(req, 503, (struct slice){NULL, 0});
-    return;
+    return NULL;
   }
   STAT_ADD(s3->running, 1);
   op->s3 = s3;
@@ -146,6 +146,22 @@ static void s3_handle(void *arg, struct http_request *req) {
   req->user = op;
   req->gone = s3_gone;
   op->source = &req->body;
+  return op;
+}
+
+void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *key) {
+  struct s3_op *op = s3_op_begin(s3, req);
+  if (!op || !s3_limits_admit_address(op)) return;
+  op->identity = s3_identity_ref(key);
+  op->auth.scheme = S3_SCHEME_BASIC;
+  op->auth.access_key = slice_str(key->access_key);
+  route_authenticated(op);
+}
+
+static void s3_handle(void *arg, struct http_request *req) {
+  struct s3 *s3 = arg;
+  struct s3_op *op = s3_op_begin(s3, req);
+  if (!op) return;
   op->host_bucket =
       s3_host_bucket(http_header_find(req, "host"), s3->config->server.domain, op->bucket_name);
   if (!s3_limits_admit_address(op)) return;

@@ -6,10 +6,14 @@
 #ifndef KOFN_SERVER_S3_DISPATCH_H
 #define KOFN_SERVER_S3_DISPATCH_H
 
+#include "server/access/identity.h"
 #include "server/s3/request/front.h"
 
 /* Returns the handler for http_server_start. `s3` must outlive the server. */
 struct http_handler s3_handler(struct s3 *s3);
+/* Serves a request in path style whose sender has proven `key` to the caller. Policies and logs
+ * see it as HTTP Basic. */
+void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *key);
 /* Frees what `s3` has cached. */
 void s3_close(struct s3 *s3);
 

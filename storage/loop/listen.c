@@ -77,6 +77,10 @@ int listen_probe(const char *address) {
   return 0;
 }
 
+int listen_open_alone(const char *address) {
+  return bind_address(address, false);
+}
+
 int listen_open(const char *address) {
   return bind_address(address, true);
 }

@@ -11,5 +11,7 @@
 _must_check_ int listen_probe(const char *address);
 /* Returns a listening, non-blocking, close-on-exec TCP socket with SO_REUSEPORT, or -errno. */
 _must_check_ int listen_open(const char *address);
+/* Does the same without SO_REUSEPORT, so that no other socket can share the port. */
+_must_check_ int listen_open_alone(const char *address);
 
 #endif

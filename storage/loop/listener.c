@@ -47,7 +47,7 @@ static void on_pause_over(struct env_timer *timer) {
 }
 
 int listener_start(struct listener *l, struct env_uv *env, const char *address) {
-  int fd = listen_open(address);
+  int fd = l->alone ? listen_open_alone(address) : listen_open(address);
   if (fd < 0) return fd;
   int err = uv_poll_init(env_uv_loop(env), &l->poll, fd);
   if (err < 0) {

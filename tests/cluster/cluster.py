@@ -85,7 +85,7 @@ class Host:
         self.address = cluster.addresses[index] if cluster.addresses else "127.0.0.1"
         self.prefix = cluster.prefixes[index] if cluster.prefixes else []
         self.dir = cluster.dir / self.id
-        self.s3_port, self.peer_port, self.admin_port = free_ports(3)
+        self.s3_port, self.peer_port, self.admin_port, self.console_port = free_ports(4)
         self.drives = [self.dir / f"d{i + 1}" for i in range(cluster.drives_per_host)]
         self.config = self.dir / "kofn.yaml"
         self.log = self.dir / "log"
@@ -98,6 +98,10 @@ class Host:
     @property
     def admin(self) -> str:
         return f"http://{self.address}:{self.admin_port}"
+
+    @property
+    def console(self) -> str:
+        return f"{'https' if self.cluster.tls else 'http'}://{self.address}:{self.console_port}"
 
     @property
     def command(self) -> list[str]:
@@ -172,7 +176,8 @@ class Cluster:
                  pools: Sequence[tuple[str, str, str]] | None = None, server: str = "",
                  zones: Sequence[str] | None = None, addresses: Sequence[str] | None = None,
                  prefixes: Sequence[list[str]] | None = None, users: Sequence[str] = (),
-                 cipher_keys: Sequence[str] = (), tls: bool = False, repair: str = "") -> None:
+                 cipher_keys: Sequence[str] = (), tls: bool = False, repair: str = "",
+                 console: bool = False) -> None:
         """`addresses` and `prefixes`, one per host: where it listens, and the command that runs it (it must exec, so
         that the process stays our child): hosts in network namespaces of their own. `users`: names of more users, each
         with the key pair that key_of(name) says. `cipher_keys`: names of keys for encryption.keys, in files of these
@@ -195,7 +200,7 @@ class Cluster:
         for name in ("secret", "secret_key"):
             os.chmod(self.dir / name, 0o600)
         self.hosts = [Host(self, i) for i in range(hosts)]
-        self.tls = tls
+        self.tls, self.console = tls, console
         self.cert_file, self.key_file = self.dir / "cert.pem", self.dir / "key.pem"
         self.ca_file = self.cert_file
         if tls:
@@ -230,6 +235,10 @@ class Cluster:
                              ("admin_listen", f'"{host.address}:{host.admin_port}"'),
                              ("peer_listen", f'"{host.address}:{host.peer_port}"'), ("state_dir", host.dir / "state")]:
             lines.append(f"  {field}: {value}")
+        if self.console:
+            lines.append(f'  console_listen: "{host.address}:{host.console_port}"')
+        elif knows_field(self.binary, "console_listen"):
+            lines.append("  console_listen: off")
         if self.tls:
             lines.append(f"  tls: [{{cert_file: {self.cert_file}, key_file: {self.key_file}}}]")
         lines += [f"  {line}" for line in self.server.splitlines() if line.strip()]
@@ -463,7 +472,8 @@ class Cluster:
     def describe(self) -> dict[str, Any]:
         return {
             "hosts": [{"id": h.id, "pid": h.pid, "s3": h.s3, "admin": h.admin, "drives": [str(d) for d in h.drives],
-                       "config": str(h.config), "log": str(h.log), "command": shlex.join(h.command)}
+                       "config": str(h.config), "log": str(h.log), "command": shlex.join(h.command),
+                       **({"console": h.console} if self.console else {})}
                       for h in self.hosts],
             "access_key": self.access_key, "secret_key": self.secret_key, "pool": self.pool,
             **({"ca_file": str(self.ca_file)} if self.tls else {})}
@@ -514,7 +524,7 @@ def main() -> int:
     stopping: list[int] = []
     for sig in (signal.SIGINT, signal.SIGTERM):
         signal.signal(sig, lambda *_: stopping.append(1))
-    cluster = Cluster(directory, args.hosts, args.drives_per_host, args.pool, tls=args.tls)
+    cluster = Cluster(directory, args.hosts, args.drives_per_host, args.pool, tls=args.tls, console=True)
     check = subprocess.run([str(cluster.binary), "config", "check", str(cluster.hosts[0].config)], text=True,
                            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
     if check.returncode != 0:
@@ -538,6 +548,7 @@ def main() -> int:
                   f"  {curl} -u {cluster.access_key}:{cluster.secret_key} -X PUT {first.s3}/bucket\n"
                   f"  {curl} -u {cluster.access_key}:{cluster.secret_key} -T FILE {first.s3}/bucket/key\n"
                   f"  {cluster.binary} status {first.admin[7:]}\n"
+                  f"The console is at {first.console}.\n"
                   "Ctrl-C ends it.", flush=True)
         while not stopping:
             time.sleep(0.2)

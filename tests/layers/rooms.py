@@ -46,9 +46,10 @@ USES = {
     "server/lifecycle": ["server/s3/meta"],
     "server/host": ["storage/object/repair", "server/tls", "server/s3", "server/lifecycle", "storage/cluster"],
     "server/admin": ["server/host"],
+    "server/console": ["server/admin"],
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/s3/format"],
-    "server/cmd": ["server/rescue", "server/admin", "server/bench"],
+    "server/cmd": ["server/rescue", "server/console", "server/bench"],
 }
 
 # The folders, with their subfolders, that may include a library's headers.

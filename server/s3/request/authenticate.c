@@ -220,6 +220,8 @@ static void auth_mismatch(struct s3_op *op, struct slice payload, const char *wo
   xml_text(&more, "StringToSign", slice_of(to_sign.data, to_sign.len));
   put_hex_bytes(&more, "StringToSignBytes", slice_of(to_sign.data, to_sign.len));
   bool whole = !more.failed && !canonical.failed && !to_sign.failed;
+  if (whole && memmem(more.data, more.len, S3_CONSOLE_COOKIE, strlen(S3_CONSOLE_COOKIE)))
+    whole = false;
   auth_answer(op, S3E_SIGNATURE_MISMATCH, words, slice_of(more.data, whole ? more.len : 0));
   byte_writer_free(&canonical);
   byte_writer_free(&to_sign);

@@ -15,6 +15,9 @@
 #include "storage/object/memory_io.h"
 
 #define S3_BASIC_BYTES_MAX 512
+/* The console's cookies begin so. Browsers send them to the S3 port too, which must never quote
+ * them: a stored page could read that answer. */
+#define S3_CONSOLE_COOKIE "kofn_session_"
 
 /* A body whose hash is signed but not named in a header (curl --aws-sigv4 with --data) is read and
  * hashed before anything else happens: bounded in size and number. */

@@ -1,0 +1,106 @@
+/* console.c: the console's routes, and whether a host serves it. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/url.h"
+#include "server/console/op.h"
+#include "server/s3/request/authenticate.h"
+
+#define NEIGHBOUR_PORTS 3 /* A host has three ports, and people number them in a row. */
+
+static void console_admin(struct console *c, struct http_request *req, struct s3_identity *key) {
+  if (key->is_root && key->access_key[0])
+    admin_handle_as(c->worker, req, key);
+  else
+    admin_answer_words(req, 403, "this needs a key of the user root");
+}
+
+static const struct {
+  const char *prefix;
+  console_route_fn run;
+} routes[] = {{"/s3", console_relay}, {"/host", console_admin}, {"/share", console_share}};
+
+static struct slice behind(struct slice s, size_t len) {
+  return slice_of(s.data + len, s.len - len);
+}
+
+static void console_api(struct console *c, struct http_request *req, struct slice path) {
+  for (size_t i = 0; i < ARRAY_LEN(routes) && path.len > SESSION_TOKEN_LEN; i++) {
+    const struct slice rest = behind(path, SESSION_TOKEN_LEN), prefix = slice_str(routes[i].prefix);
+    if (!slice_starts_with(rest, prefix)) continue;
+    /* Logs quote path and target, and must not learn the pass. */
+    req->path = behind(rest, prefix.len);
+    req->target = behind(req->target, (size_t)(req->path.data - req->target.data));
+    console_admit(c, req, slice_of(path.data, SESSION_TOKEN_LEN), routes[i].run);
+    return;
+  }
+  admin_answer_words(req, 404, "no such page");
+}
+
+static void console_handle(void *arg, struct http_request *req) {
+  const struct slice api = SLICE_LIT("/api/");
+  http_header_add(req, "X-Content-Type-Options", "nosniff");
+  http_header_add(req, "Cross-Origin-Resource-Policy", "same-origin");
+  http_header_add(req, "Cache-Control", "no-store");
+  if (slice_eq(req->path, SLICE_LIT("/api/session")))
+    console_session(arg, req);
+  else if (slice_starts_with(req->path, api))
+    console_api(arg, req, behind(req->path, api.len));
+  else
+    console_file(req);
+}
+
+static void console_describe(void *arg, int status, const char *code, const char *message,
+                             const char *request_id, struct byte_writer *body) {
+  const struct slice none = {NULL, 0};
+  s3_error_body(body, code, message, none, request_id, none);
+}
+
+static struct http_handler console_handler(struct host_console *port, struct worker *worker) {
+  struct console *c = container_of(port, struct console, port);
+  c->worker = worker;
+  return (struct http_handler){console_handle, console_describe, c};
+}
+
+/* Finds another host on this machine whose ports lie around the console's. It may have used that
+ * port since before there was a console, and could not start if this host took it first. */
+static const char *console_neighbour(const struct cluster_map *map, const char *address) {
+  char own[URL_AUTHORITY_BYTES_MAX], other[URL_AUTHORITY_BYTES_MAX];
+  uint16_t wanted, port;
+  if (config_parse_address(address, own, &wanted) < 0 ||
+      config_parse_address(map->hosts[map->self].address, own, &port) < 0)
+    return NULL;
+  for (unsigned h = 0; h < map->host_count; h++) {
+    if (h == map->self || config_parse_address(map->hosts[h].address, other, &port) < 0) continue;
+    if (strcmp(own, other) == 0 && abs(port - wanted) <= NEIGHBOUR_PORTS) return map->hosts[h].id;
+  }
+  return NULL;
+}
+
+int console_new(const struct config *config, const struct cluster_map *map,
+                struct host_console **ret_console) {
+  const char *address = config->server.console_listen;
+  const bool optional = strcmp(address, CONFIG_CONSOLE_LISTEN) == 0;
+  const char *neighbour = optional ? console_neighbour(map, address) : NULL;
+  if (neighbour)
+    log_warn("server", "no console: host %s may need %s; set server.console_listen to another port",
+             neighbour, address);
+  if (neighbour || strcmp(address, "off") == 0) {
+    *ret_console = NULL;
+    return 0;
+  }
+  struct console *c = calloc(1, sizeof *c);
+  if (!c) return -ENOMEM;
+  uint8_t hash[SHA256_LEN];
+  hmac_sha256(slice_str(map->hosts[map->self].id), slice_str(address), hash);
+  snprintf(c->cookie_name, sizeof c->cookie_name, S3_CONSOLE_COOKIE "%08x", load_be32(hash));
+  c->config = config;
+  c->port = (struct host_console){address, optional, console_handler};
+  *ret_console = &c->port;
+  return 0;
+}
+
+void console_free(struct host_console *console) {
+  if (console) free(container_of(console, struct console, port));
+}

@@ -1,0 +1,23 @@
+/* console.h: the web console, on a port of its own. Worker 0 serves it.
+ *
+ *   GET /, /NAME                   the files of web/, which are compiled in
+ *   PUT, GET, DELETE /api/session  signs in, says who is signed in, signs out
+ *   /api/PASS/s3/BUCKET/KEY!TYPE   any S3 request, as the session's key (relay.c)
+ *   /api/PASS/host/PATH            any request of the admin port, for root
+ *   GET /api/PASS/share?...        signs a link (share.c)
+ *
+ * Browsers send a cookie to every port of a machine, so also from a stored HTML file that was
+ * opened on the S3 port. A request therefore needs the session's PASS besides its cookie, and only
+ * a page of the console's own origin can read that. */
+#ifndef KOFN_SERVER_CONSOLE_CONSOLE_H
+#define KOFN_SERVER_CONSOLE_CONSOLE_H
+
+#include "server/host/host.h"
+
+/* Sets *ret_console to NULL if this host is to serve none. */
+_must_check_ int console_new(const struct config *config, const struct cluster_map *map,
+                             struct host_console **ret_console);
+/* The host must have stopped. NULL is allowed. */
+void console_free(struct host_console *console);
+
+#endif

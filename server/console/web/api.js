@@ -1,0 +1,108 @@
+// api.js: requests to the server. ../console.h has the routes.
+//
+// It uses XMLHttpRequest, which reports the progress of an upload and may parse XML under the page's policy.
+import { encode } from './format.js';
+import { words } from './words.js';
+
+export const session = {};
+
+export const all = (node, name) => [...node.getElementsByTagName(name)];
+export const text = (node, name) => node.getElementsByTagName(name)[0]?.textContent ?? '';
+export const tag = (name, ...content) => `<${name}>${content.flat().join('')}</${name}>`;
+export const leaf = (name, value) => tag(name, String(value).replace(/[&<>\r\n]/g, c => `&#${c.charCodeAt(0)};`));
+
+// The values are already encoded. Those that are undefined are left out.
+export function queryOf(values = {}) {
+  const pairs = Object.entries(values).filter(([, value]) => value !== undefined);
+  return pairs.length ? `?${pairs.map(pair => pair.join('=')).join('&')}` : '';
+}
+
+function errorOf(xhr) {
+  const json = xhr.getResponseHeader('Content-Type') === 'application/json' && xhr.responseText;
+  const details = json ? JSON.parse(json) : {};
+  // S3's XML is not well-formed if it quotes a key with control characters.
+  const said = name => xhr.responseXML ? text(xhr.responseXML, name) : xhr.responseText.match(`<${name}>(.*?)<`)?.[1];
+  const message = details.error || said('Message') || words.statuses[xhr.status] || words.status(xhr.status);
+  return Object.assign(new Error(message), { status: xhr.status, code: said('Code'), details });
+}
+
+function send(method, url, { body, headers = {}, signal, onprogress, type = 'text/plain' } = {}) {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const xhr = new XMLHttpRequest();
+    const abort = () => xhr.abort();
+    xhr.open(method, url);
+    xhr.overrideMimeType(`${type}; charset=utf-8`);
+    for (const [name, value] of Object.entries(headers)) xhr.setRequestHeader(name, value);
+    if (onprogress) xhr.upload.onprogress = event => onprogress(event.loaded);
+    signal?.addEventListener('abort', abort);
+    xhr.onloadend = () => {
+      signal?.removeEventListener('abort', abort);
+      if (xhr.status === 401 && url.startsWith(`api/${session.pass}/`)) dispatchEvent(new Event('session-ended'));
+      // A slow copy or complete reports its failure under status 200.
+      if (xhr.status >= 200 && xhr.status < 300 && xhr.responseXML?.documentElement.tagName !== 'Error') resolve(xhr);
+      else reject(errorOf(xhr));
+    };
+    xhr.send(body);
+  });
+}
+
+const json = async (method, url, body) =>
+  JSON.parse((await send(method, url, { body: JSON.stringify(body) })).responseText);
+
+export const sessionRequest = (method, body) => json(method, 'api/session', body);
+export const admin = (method, path, body) => json(method, `api/${session.pass}/host/admin/v1/${path}`, body);
+export const metrics = async () => (await send('GET', `api/${session.pass}/host/metrics`)).responseText;
+
+// A browser would resolve "a/../b", so such a key travels with encoded slashes.
+export function pathOf({ bucket = '', key }) {
+  if (!key) return `/${bucket}`;
+  return `/${bucket}/${/(^|\/)(\.|%2e){1,2}(\/|$)/i.test(key) ? key.replaceAll('/', '%2F') : key}`;
+}
+
+// A place is {bucket, key, version}, of which the later members may be missing.
+export const urlOf = (place, shownAs = '', query = {}) =>
+  `api/${session.pass}/s3${pathOf(place)}!${shownAs}${queryOf({ versionId: place.version, ...query })}`;
+export const s3 = (method, place, query, options) =>
+  send(method, urlOf(place, '', query), { type: 'text/xml', ...options });
+export const s3Xml = async (...request) => (await s3(...request)).responseXML;
+
+// Returns the headers of an object under S3's names.
+export async function head(place) {
+  const lines = (await s3('HEAD', place)).getAllResponseHeaders();
+  const found = lines.matchAll(/^(?:x-stored-|(?=x-amz-|etag|last-modified|content-length))([^:]+): ?(.*)$/gm);
+  return Object.fromEntries([...found].map(([, name, value]) => [name, value]));
+}
+
+export async function shareLink(place, address, seconds) {
+  const { host, origin } = new URL(address);
+  const asked = queryOf({ host: encode(host), seconds, version: place.version });
+  const { query } = await json('GET', `api/${session.pass}/share${pathOf(place)}${asked}`);
+  return `${origin}${pathOf(place)}?${query}`;
+}
+
+function entryOf(node, bucket) {
+  const folder = node.tagName === 'CommonPrefixes';
+  return {
+    bucket,
+    folder,
+    key: text(node, folder ? 'Prefix' : 'Key'),
+    version: encode(text(node, 'VersionId')) || undefined,
+    size: Number(text(node, 'Size')),
+    changed: text(node, 'LastModified'),
+    latest: text(node, 'IsLatest') === 'true',
+    deleted: node.tagName === 'DeleteMarker',
+  };
+}
+
+// Returns one page. Its `next` is the `from` of the following page, if there is one.
+export async function list(bucket, { prefix, delimiter, versions, limit, from }) {
+  const kind = versions ? { versions: '' } : { 'list-type': 2 };
+  const query = { ...kind, 'encoding-type': 'url', prefix, delimiter, 'max-keys': limit, ...from };
+  const xml = await s3Xml('GET', { bucket }, query);
+  const nodes = [...all(xml, 'CommonPrefixes'), ...xml.querySelectorAll('Contents, Version, DeleteMarker')];
+  const next = versions
+    ? { 'key-marker': text(xml, 'NextKeyMarker'), 'version-id-marker': text(xml, 'NextVersionIdMarker') || undefined }
+    : { 'continuation-token': encode(text(xml, 'NextContinuationToken')) };
+  return { entries: nodes.map(node => entryOf(node, bucket)), next: text(xml, 'IsTruncated') === 'true' && next };
+}

@@ -1,0 +1,96 @@
+// app.js: signs in, draws the frame, and shows the page that the address names.
+//
+// A page is a function of the address's values and a signal, which fires when the person leaves the page.
+import { session, sessionRequest } from './api.js';
+import { bucketsPage } from './buckets.js';
+import { clusterPage } from './cluster.js';
+import { objectPage } from './object.js';
+import { objectsPage } from './objects.js';
+import { here, linkTo } from './places.js';
+import { settingsPage } from './settings.js';
+import { button, fault, field, fill, form, h, icon, input } from './ui.js';
+import { forgetUploads, uploadsPanel } from './uploads.js';
+import { usersPage } from './users.js';
+import { words } from './words.js';
+
+const PAGES = [
+  { name: 'buckets', draw: bucketsPage, icon: 'bucket' },
+  { name: 'cluster', draw: clusterPage, icon: 'cluster', root: true },
+  { name: 'users', draw: usersPage, icon: 'users', root: true },
+  { name: 'objects', draw: objectsPage, needs: ['bucket'] },
+  { name: 'object', draw: objectPage, needs: ['bucket', 'key'] },
+  { name: 'settings', draw: settingsPage, needs: ['bucket'] },
+];
+const app = document.getElementById('app');
+const main = h('main');
+const menu = h('nav', { 'aria-label': words.menu });
+const brand = () => h('div.brand', h('img', { src: 'icon.svg', alt: '' }), 'kofn');
+let visit = new AbortController();
+
+function leave() {
+  visit.abort();
+  visit = new AbortController();
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+}
+
+function show() {
+  if (!session.pass) return;
+  leave();
+  const { page: wanted, values } = here();
+  const open = PAGES.filter(({ root }) => session.root || !root);
+  const page = open.find(({ name, needs = [] }) => name === wanted && needs.every(need => values[need])) ?? open[0];
+  const section = page.icon ? page : open[0];
+  fill(menu, open.filter(entry => entry.icon).map(entry =>
+    h('a', { href: linkTo(entry.name), 'aria-current': entry === section && 'true' },
+      icon(entry.icon), words[entry.name].title)));
+  const title = fill(main, page.draw(values, visit.signal)).querySelector('h1');
+  document.title = words.title(title.textContent);
+  title.focus();
+}
+
+async function signOut() {
+  await forgetUploads();
+  await sessionRequest('DELETE');
+  location.replace(location.pathname);
+}
+
+function enter(answer) {
+  if (answer.user !== session.user) forgetUploads();
+  Object.assign(session, answer);
+  const who = h('div.who', h('span', h('strong', session.user), h('small', session.cluster)),
+    button(words.signIn.out, signOut));
+  fill(app, h('div.frame', h('header', brand(), menu, who), h('div.sheet', main, uploadsPanel)));
+  show();
+}
+
+function signInForm({ anonymous }) {
+  const key = input({ required: !anonymous, autocomplete: 'username' });
+  const secret = input({ required: !anonymous, type: 'password', autocomplete: 'current-password' });
+  const hint = anonymous ? words.signIn.anonymous : words.signIn.hint;
+  return form([field(words.accessKey, key), field(words.secretKey, secret, hint)], words.signIn.title, async () =>
+    enter(await sessionRequest('PUT', { access_key: key.value.trim(), secret_key: secret.value })));
+}
+
+function showSignIn(error) {
+  const content = error.details.may_send_secret === false
+    ? fault(new Error(words.signIn.plain))
+    : [(session.user || error.status !== 401) && fault(error), signInForm(error.details)];
+  document.title = words.title(words.signIn.title);
+  fill(app, h('main.door', h('div.card', brand(), h('h1', words.signIn.title), content)));
+  app.querySelector('input')?.focus();
+}
+
+function start() {
+  session.pass = undefined;
+  leave();
+  sessionRequest('GET').then(enter, showSignIn);
+}
+
+addEventListener('hashchange', show);
+addEventListener('refresh', show);
+addEventListener('session-ended', start);
+// A browser would leave the console to show a file that is dropped on a page which takes none.
+for (const type of ['dragover', 'drop']) {
+  addEventListener(type, event => event.dataTransfer.types.includes('Files') && event.preventDefault());
+}
+start();

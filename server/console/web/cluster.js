@@ -1,0 +1,132 @@
+// cluster.js: how safe the data is, what is being mended, and the hosts and their drives.
+import { admin } from './api.js';
+import { bytes, date, duration, number } from './format.js';
+import { plotter } from './plots.js';
+import { badge, button, card, facts, fault, fill, h, heading, icon, notify, progress, sleep } from './ui.js';
+import { words } from './words.js';
+
+const POLL_MS = 2000;
+const say = words.cluster;
+
+const drivesOf = status => status.hosts.flatMap(host => host.drives);
+const sum = numbers => numbers.reduce((a, b) => a + b, 0);
+
+function verdictOf(status) {
+  const away = drivesOf(status).filter(drive => !drive.up).length;
+  const least = name => Math.min(...status.pools.map(pool => pool[name]));
+  const spare = least('more_losses_reads');
+  if (spare < 0) return ['bad', say.unreadable, say.bringBack];
+  if (least('more_losses_writes') < 0) return ['bad', say.unwritable, say.bringBack];
+  if (away) return ['warn', say.away(away), say.survives(spare)];
+  if (!status.heal.whole) return ['warn', status.heal.queued ? say.mending : say.checking, say.survives(spare)];
+  return spare ? ['good', say.whole, say.survives(spare)] : ['warn', say.bare, say.survives(spare)];
+}
+
+function verdict(status) {
+  const [tone, title, text] = verdictOf(status);
+  return h(`div.verdict.${tone}`, icon(tone === 'good' ? 'good' : 'warn'),
+    h('div', h('h2', title), h('p', text, status.drives_share_disk && ` ${say.sharedDisk}`)));
+}
+
+function poolCard(pool) {
+  const have = pool.k + pool.more_losses_reads;
+  const chunks = Array.from({ length: pool.k + pool.m },
+    (_, i) => h(i >= have ? 'i.lost' : i < pool.k ? 'i' : 'i.spare'));
+  return card(pool.system ? say.systemPool : say.pool(pool.name, pool.k, pool.m),
+    !pool.system && h('div.chunks', { 'aria-hidden': 'true' }, chunks),
+    facts([
+      [say.reads, say.losses(pool.more_losses_reads)],
+      [say.writes, say.losses(pool.more_losses_writes)],
+      [say.degraded, number(sum(pool.degraded_by_spare))],
+      [say.lost, pool.unreadable && number(pool.unreadable)],
+    ]),
+    pool.not_known && h('small', pool.not_known));
+}
+
+// `most` is the longest that the queue has been since this page last saw it empty.
+function healCard(status, most) {
+  const { queued, set_aside: aside, seconds_left: left, bandwidth } = status.heal;
+  const away = drivesOf(status).some(drive => !drive.up);
+  const pace = bandwidth === 0 ? say.paused : left ? say.left(duration(left)) : away && say.waiting;
+  if (!queued) return card(say.heal, h('p.muted', say.nothingQueued));
+  return card(say.heal, h('p', say.queued(queued)), progress(say.heal, most - queued, most), h('small', pace),
+    aside > 0 && h('small', say.aside(aside)));
+}
+
+function scrubCard(status) {
+  const scrubs = drivesOf(status).flatMap(drive => drive.scrub ?? []);
+  const running = scrubs.filter(scrub => scrub.runs);
+  const findings = h('small', say.findings(sum(scrubs.map(scrub => scrub.findings))));
+  if (!running.length) {
+    const finished = scrubs.length && Math.min(...scrubs.map(scrub => scrub.finished_ms));
+    return card(say.scrub, finished ? [h('p', say.scrubbed(date(finished))), findings] : h('p.muted', say.noScrub));
+  }
+  const [read, rows] = ['rows_read', 'rows'].map(name => sum(running.map(scrub => scrub[name])));
+  const left = Math.max(...running.filter(scrub => scrub.rows_read)
+    .map(scrub => (Date.now() - scrub.started_ms) / 1000 * (scrub.rows / scrub.rows_read - 1)));
+  return card(say.scrub, h('p', say.scrubbing(read, rows)), progress(say.scrub, read, rows),
+    h('small', status.heal.bandwidth === 0 ? say.paused : left > 0 && say.left(duration(left))), findings);
+}
+
+function driveBadge(drive) {
+  if (!drive.up) return badge(say.down, 'bad');
+  if (drive.full || drive.index_full) return badge(say.full, 'warn');
+  return drive.suspect ? badge(say.slow, 'warn') : badge(say.up, 'good');
+}
+
+function driveRow(drive) {
+  const { name, total_bytes: total, free_bytes: free } = drive;
+  return h('div.drive', { role: 'group', 'aria-label': name },
+    h('div.heading', h('span', { title: drive.path }, name), driveBadge(drive)),
+    drive.up && total > 0 && [progress(say.used, total - free, total), h('small', say.free(bytes(free), bytes(total)))],
+    [drive.trouble, drive.filesystem_warning].map(text => text && h('small', text)));
+}
+
+function hostCard(host) {
+  return h('section.card', { 'aria-label': host.id },
+    h('div.heading', h('h3', host.id), host.connected ? h('small', host.address) : badge(say.unreachable, 'bad')),
+    !host.connected && h('small', host.trouble), host.drives.map(driveRow));
+}
+
+// Replaces only the children that differ, so that a selection or a screen reader keeps its place.
+function update(element, children) {
+  if (children.length !== element.children.length) fill(element, children);
+  children.forEach((child, i) => child.isEqualNode(element.children[i]) || element.children[i].replaceWith(child));
+}
+
+async function scrubNow() {
+  notify(say.scrubStarted((await admin('POST', 'scrub')).drives.length));
+}
+
+export function clusterPage(_, signal) {
+  const summary = h('div', { role: 'status' }, h('p.muted', { 'aria-busy': 'true' }, words.loading));
+  const [safety, hosts, traffic] = [h('div.tiles.full'), h('div.tiles.full'), h('div.tiles.full')];
+  const trafficTitle = h('h2');
+  const body = h('div.stack', { hidden: true }, safety, h('h2', say.hosts), hosts, trafficTitle, traffic);
+  const drawPlots = plotter();
+  let most = 0;
+
+  async function look() {
+    const [status, plots] = await Promise.all([admin('GET', 'status'), drawPlots()]);
+    const pools = status.pools.sort((a, b) => a.system - b.system);
+    most = status.heal.queued && Math.max(most, status.heal.queued);
+    update(summary, [verdict(status)]);
+    update(safety, [...pools.map(poolCard), healCard(status, most), scrubCard(status)]);
+    update(hosts, status.hosts.map(hostCard));
+    update(traffic, plots);
+    fill(trafficTitle, say.traffic(status.host));
+    body.hidden = false;
+  }
+
+  function failed(error) {
+    update(summary, [fault(error)]);
+    body.hidden = true; // Old figures would pass for current ones.
+  }
+
+  async function watch() {
+    for (; !signal.aborted; await sleep(POLL_MS)) if (!document.hidden) await look().catch(failed);
+  }
+
+  watch();
+  return [heading(say.title, button(say.scrubNow, scrubNow)), summary, body];
+}

@@ -1,0 +1,166 @@
+// object.js: one object or version, with its link, tags, metadata and history.
+import { all, head, leaf, list, queryOf, s3, s3Xml, session, shareLink, tag, text, urlOf } from './api.js';
+import { bytes, date, decode, folderOf, fromHeader, nameOf, shown, toHeader } from './format.js';
+import { linkTo, pager, trail } from './places.js';
+import { preview } from './preview.js';
+import { askRemove } from './remove.js';
+import {
+  badge, button, card, copyField, dialog, facts, field, fill, form, h, heading, hidden, input, later, notify, refresh,
+  select, table,
+} from './ui.js';
+import { words } from './words.js';
+
+const PAGE_VERSIONS = 20;
+const META = 'x-amz-meta-';
+// A copy loses these headers unless it names them again; the second kind only if it replaces the metadata.
+const STORAGE_HEADERS = /^x-amz-(storage-class|server-side-encryption(-aws-kms-key-id)?)$/;
+const CONTENT_HEADERS = /^(cache-control|expires|content-(disposition|encoding|language))$/;
+const say = words.object;
+
+const pick = (headers, pattern) => Object.fromEntries(Object.entries(headers).filter(([name]) => pattern.test(name)));
+
+function s3Address() {
+  const [, host, port] = session.s3_listen.match(/^(.*):(\d+)$/);
+  const everywhere = ['', '0.0.0.0', '[::]'].includes(host);
+  const name = everywhere || session.s3_tls ? location.hostname : host;
+  return session.share_url ?? `${session.s3_tls ? 'https' : 'http'}://${name}:${port}`;
+}
+
+function share(place) {
+  if (/^\.\.?$/.test(place.key)) throw new Error(words.share.dots);
+  const time = select(words.share.times, '86400');
+  const address = input({ type: 'url', required: true, pattern: 'https?://[^\\/]+/?', value: s3Address() });
+  const result = h('div.stack');
+  const content = [field(words.share.time, time), field(words.share.address, address, words.share.addressHint)];
+  dialog(words.share.title, [form(content, words.share.make, async () => {
+    const link = await shareLink(place, address.value, time.value);
+    fill(result, copyField(words.share.link, link), h('small', words.share.ends(date(Date.now() + time.value * 1000))));
+    result.querySelector('button').focus();
+  }), result]).addEventListener('input', () => fill(result));
+}
+
+// Writes `source` again as the newest version of its key.
+async function rewrite(source, stored, changes) {
+  const { bucket, key, version } = source;
+  const from = {
+    'x-amz-copy-source': `/${bucket}/${key}${queryOf({ versionId: version })}`,
+    'x-amz-copy-source-if-match': stored.etag,
+  };
+  await s3('PUT', { bucket, key }, {}, { headers: { ...from, ...pick(stored, STORAGE_HEADERS), ...changes } });
+}
+
+function showNewest({ bucket, key }) {
+  history.replaceState(null, '', linkTo('object', { bucket, key }));
+  refresh();
+}
+
+function pairsForm(pairs, save, before) {
+  const rows = h('div.stack');
+  const beside = button(words.add, () => addRow(['', '']).firstChild.focus());
+
+  function addRow([name, value]) {
+    const remove = () => {
+      row.remove();
+      beside.focus();
+    };
+    const row = h('div.pair',
+      input({ value: name, required: true, 'aria-label': words.name, placeholder: words.name }),
+      input({ value, 'aria-label': words.value, placeholder: words.value }),
+      button('×', remove, { 'aria-label': say.removePair(name) }));
+    return rows.appendChild(row);
+  }
+
+  pairs.forEach(addRow);
+  const read = () => [...rows.children].map(({ children: [name, value] }) => [name.value, value.value]);
+  return form([before, rows], words.save, () => save(read()), { beside });
+}
+
+async function tags(place) {
+  const xml = await s3Xml('GET', place, { tagging: '' });
+  return pairsForm(all(xml, 'Tag').map(node => [text(node, 'Key'), text(node, 'Value')]), async pairs => {
+    const set = pairs.map(([name, value]) => tag('Tag', leaf('Key', name), leaf('Value', value)));
+    await s3('PUT', place, { tagging: '' }, { body: tag('Tagging', tag('TagSet', set)) });
+    return words.saved;
+  });
+}
+
+function metadata(place, stored) {
+  const known = Object.entries(stored).filter(([name]) => name.startsWith(META))
+    .map(([name, value]) => [name.slice(META.length), fromHeader(value)]);
+  if (place.version) return facts([[say.type, stored['content-type']], ...known]);
+  const type = input({ value: stored['content-type'], required: true, pattern: '[ -~]+' });
+  return pairsForm(known, async pairs => {
+    const changes = { 'x-amz-metadata-directive': 'REPLACE', 'content-type': type.value };
+    for (const [name, value] of pairs) {
+      const header = META + name.toLowerCase();
+      if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || header in changes) throw new Error(say.badName(name));
+      changes[header] = fromHeader(stored[header] ?? '') === value ? stored[header] ?? '' : toHeader(value);
+    }
+    await rewrite(place, stored, { ...pick(stored, CONTENT_HEADERS), ...changes });
+    notify(words.saved);
+    refresh();
+  }, [h('small', say.metadataHint), field(say.type, type)]);
+}
+
+function versionRow(entry) {
+  const { bucket, key, version, deleted, latest } = entry;
+  const restore = async () => {
+    await rewrite(entry, await head(entry));
+    notify(words.versions.restored);
+    showNewest(entry);
+  };
+  const href = linkTo('object', { bucket, key, version: latest ? undefined : version });
+  return [
+    deleted
+      ? [date(entry.changed), badge(words.versions.deleted, 'warn')]
+      : [h('a', { href }, date(entry.changed)), latest && badge(words.versions.current, 'good')],
+    !deleted && bytes(entry.size),
+    h('div.row', !deleted && !latest && button(words.versions.restore, restore),
+      button(words.delete, () => askRemove([entry], true, whole => whole && showNewest(entry)))),
+  ];
+}
+
+function versions({ bucket, key }) {
+  const load = async from => {
+    const page = await list(bucket, { prefix: key, versions: true, limit: PAGE_VERSIONS, from });
+    const entries = page.entries.filter(entry => entry.key === key);
+    return { entries, next: entries.length === page.entries.length && page.next };
+  };
+  const draw = ({ entries }) => entries.every(entry => entry.version === 'null' && entry.latest)
+    ? h('p.muted', words.versions.none)
+    : table([[words.changed], [words.size, 'figure'], [hidden(words.actions), 'actions']], entries.map(versionRow));
+  return pager(load, draw).element;
+}
+
+async function details(place, actions) {
+  const stored = await head(place);
+  actions.hidden = false;
+  return h('div.split',
+    h('section.card.preview', { 'aria-label': words.preview.title }, preview(place, stored)),
+    h('div.stack',
+      card(say.details, facts([
+        [words.size, bytes(Number(stored['content-length']))],
+        [words.changed, date(stored['last-modified'])],
+        [say.etag, stored.etag.replaceAll('"', '')],
+        [say.version, stored['x-amz-version-id']],
+        [words.encryption.title, stored['x-amz-server-side-encryption']],
+      ])),
+      card(say.tags, later(() => tags(place))),
+      card(say.metadata, metadata(place, stored))));
+}
+
+export function objectPage({ bucket, key, version }) {
+  const place = { bucket, key, version };
+  const prefix = folderOf(key);
+  const removed = whole => whole && location.replace(linkTo('objects', { bucket, prefix }));
+  const actions = h('div.row', { hidden: true },
+    button(words.delete, () => askRemove([place], Boolean(version), removed)),
+    h('a.button', { href: urlOf(place), download: decode(nameOf(key)) }, say.download),
+    button(words.share.title, () => share(place), { class: 'primary' }));
+  return [
+    trail(bucket, prefix),
+    heading(shown(nameOf(key)), version && badge(words.versions.older, 'warn'), actions),
+    later(() => details(place, actions)),
+    card(words.versions.title, versions(place)),
+  ];
+}

@@ -1,0 +1,141 @@
+// objects.js: one folder of a bucket, which also takes the files to upload.
+import { list, s3 } from './api.js';
+import { bytes, date, encode, nameOf, shown } from './format.js';
+import { linkTo, pager, trail } from './places.js';
+import { isPicture } from './preview.js';
+import { askRemove } from './remove.js';
+import { ask, badge, button, dialog, empty, fault, field, fill, h, heading, icon, input, table } from './ui.js';
+import { upload } from './uploads.js';
+import { words } from './words.js';
+
+const PAGE_KEYS = 100;
+const TYPING_MS = 200;
+const say = words.objects;
+
+async function* filesBelow(entry) {
+  if (entry.isFile) {
+    yield [entry.fullPath.slice(1), await new Promise((resolve, reject) => entry.file(resolve, reject))];
+    return;
+  }
+  const reader = entry.createReader();
+  for (;;) {
+    const children = await new Promise((resolve, reject) => reader.readEntries(resolve, reject));
+    if (!children.length) return;
+    for (const child of children) yield* filesBelow(child);
+  }
+}
+
+function takeDrops(zone, take, signal) {
+  const mark = on => zone.classList.toggle('dropping', on);
+  addEventListener('dragover', event => mark(event.dataTransfer.types.includes('Files')), { signal });
+  addEventListener('dragleave', () => mark(false), { signal });
+  addEventListener('drop', async event => {
+    mark(false);
+    // The browser empties the list at the first await.
+    const items = [...event.dataTransfer.items].map(item => [item.webkitGetAsEntry(), item.getAsFile()]);
+    try {
+      for (const [entry, file] of items) {
+        if (entry?.isDirectory) for await (const found of filesBelow(entry)) take(...found);
+        else if (file) take(file.name, file);
+      }
+    } catch (error) {
+      dialog(say.unreadable, fault(error));
+    }
+  }, { signal });
+}
+
+function chooseFiles(webkitdirectory, take) {
+  const onchange = ({ target }) => [...target.files].forEach(file => take(file.webkitRelativePath || file.name, file));
+  h('input', { type: 'file', multiple: true, webkitdirectory, onchange }).click();
+}
+
+function askFolder(bucket, prefix) {
+  const name = input({ required: true });
+  ask(say.newFolder, field(words.name, name), words.create, async () => {
+    const key = `${prefix}${encode(name.value.replace(/\/+$/, ''))}/`;
+    await s3('PUT', { bucket, key });
+    location.hash = linkTo('objects', { bucket, prefix: key });
+  });
+}
+
+function rowOf(entry, name, versions) {
+  const { bucket, key, folder, deleted, latest } = entry;
+  const version = latest || deleted ? undefined : entry.version;
+  const href = folder
+    ? linkTo('objects', { bucket, prefix: key, versions })
+    : linkTo('object', { bucket, key, version });
+  const kind = folder ? 'folder' : isPicture(key) ? 'picture' : 'file';
+  return [
+    [h(`a.entry.${kind}`, { href }, icon(kind), h('bdi', name)),
+      deleted && badge(words.versions.deleted, 'warn'), version && badge(words.versions.older)],
+    !folder && !deleted && bytes(entry.size),
+    !folder && date(entry.changed),
+  ];
+}
+
+// `onselect` gets the ticked entries after every change.
+function entryTable(entries, { prefix, versions }, onselect) {
+  const names = entries.map(({ key }) => shown(key.slice(prefix.length) || key));
+  const boxes = names.map(name => h('input', { type: 'checkbox', 'aria-label': say.select(name), onchange }));
+  const every = h('input', { type: 'checkbox', 'aria-label': say.selectAll, onchange });
+
+  function onchange({ target }) {
+    if (target === every) for (const box of boxes) box.checked = every.checked;
+    const ticked = entries.filter((_, i) => boxes[i].checked);
+    every.checked = ticked.length === entries.length;
+    every.indeterminate = ticked.length > 0 && !every.checked;
+    onselect(ticked);
+  }
+
+  return table([[every, 'tick'], [words.name], [words.size, 'figure'], [words.changed, 'figure wide']],
+    entries.map((entry, i) => [boxes[i], ...rowOf(entry, names[i], versions)]));
+}
+
+export function objectsPage({ bucket, prefix = '', versions }, signal) {
+  let selected = [];
+  let typing;
+  const take = (path, file) => upload({ bucket, key: prefix + encode(path) }, file);
+  const remove = button('', () => askRemove(selected, versions, pages.restart), { class: 'danger', hidden: true });
+  const search = input({ type: 'search', 'aria-label': say.search, placeholder: say.search, oninput });
+  const toggle = h('input', { type: 'checkbox', checked: Boolean(versions), onchange });
+  const pages = pager(from =>
+    list(bucket, { prefix: prefix + encode(search.value), delimiter: '/', versions, limit: PAGE_KEYS, from }), draw);
+  const zone = h('div.zone', { 'data-hint': say.drop }, pages.element);
+
+  function oninput() {
+    clearTimeout(typing);
+    typing = setTimeout(pages.restart, TYPING_MS);
+  }
+
+  function onchange() {
+    versions = toggle.checked ? 1 : undefined;
+    history.replaceState(null, '', linkTo('objects', { bucket, prefix, versions }));
+    pages.restart();
+  }
+
+  function onselect(entries) {
+    selected = entries;
+    fill(remove, say.remove(entries.length)).hidden = !entries.length;
+  }
+
+  function draw(page) {
+    // An empty object with the folder's own name only keeps the folder there.
+    const entries = page.entries.filter(entry => entry.key !== prefix || entry.size);
+    onselect([]);
+    if (entries.length) return entryTable(entries, { prefix, versions }, onselect);
+    return search.value ? empty('file', say.noMatch, say.noMatchHint) : empty('upload', say.none, say.noneHint);
+  }
+
+  takeDrops(zone, take, signal);
+  addEventListener('uploaded', () => selected.length || pages.reload(), { signal });
+  return [
+    trail(bucket, prefix),
+    heading(shown(nameOf(prefix.slice(0, -1))) || bucket,
+      h('a.button', { href: linkTo('settings', { bucket }) }, words.settings.title),
+      button(say.newFolder, () => askFolder(bucket, prefix)),
+      button(say.uploadFolder, () => chooseFiles(true, take)),
+      button([icon('upload'), say.uploadFiles], () => chooseFiles(false, take), { class: 'primary' })),
+    h('div.row.tools', search, h('label.row', toggle, say.versions), remove),
+    zone,
+  ];
+}

@@ -1,0 +1,56 @@
+// places.js: the addresses of the console's pages, "#PAGE?NAME=VALUE", and the ways between them.
+import { queryOf } from './api.js';
+import { encode, shown } from './format.js';
+import { button, fault, fill, h } from './ui.js';
+import { words } from './words.js';
+
+export const linkTo = (page, values) => `#${page}${queryOf(values)}`;
+
+// The values stay encoded. A foreign link may hold any character, so the rest of them is encoded here.
+export function here() {
+  const [, page, query] = location.hash.match(/^#?([^?]*)\??(.*)/);
+  const values = Object.fromEntries([...query.matchAll(/(\w+)=([^&]*)/g)]
+    .map(([, name, value]) => [name, encode(value).replace(/%25(?=[0-9a-f]{2})/gi, '%')]));
+  if (!/^\w[\w.-]*$/.test(values.bucket ?? '')) delete values.bucket;
+  return { page, values };
+}
+
+export function trail(bucket, prefix = '') {
+  const folders = [...prefix.matchAll(/[^/]*\//g)].map(({ 0: name, index }) =>
+    [shown(name.slice(0, -1) || name), linkTo('objects', { bucket, prefix: prefix.slice(0, index) + name })]);
+  const steps = [[words.buckets.title, linkTo('buckets')], [bucket, linkTo('objects', { bucket })], ...folders];
+  return h('nav.trail', { 'aria-label': words.trail }, steps.map(([name, href]) => h('a', { href }, name)));
+}
+
+// Shows a list one page at a time, so that its length does not matter. `load(from)` returns a page with its `next`.
+export function pager(load, draw) {
+  const content = h('div', h('p.muted', { 'aria-busy': 'true' }, words.loading));
+  const position = h('span.muted', { role: 'status' });
+  const back = button(words.previous, () => turn(starts.slice(0, -1)));
+  const forth = button(words.next, () => turn([...starts, next]));
+  const controls = h('div.row.pager', { hidden: true }, back, position, forth);
+  let starts = [];
+  let next;
+  let newest = 0;
+
+  async function show(wanted) {
+    const request = ++newest;
+    const page = await load(wanted.at(-1)).catch(error => ({ error }));
+    if (request !== newest) return;
+    starts = wanted;
+    next = page.next;
+    fill(content, page.error ? fault(page.error) : draw(page));
+    fill(position, words.page(starts.length + 1));
+    back.disabled = !starts.length;
+    forth.disabled = !next;
+    controls.hidden = back.disabled && forth.disabled;
+  }
+
+  async function turn(wanted) {
+    await show(wanted);
+    content.querySelector('a')?.focus();
+  }
+
+  show([]);
+  return { element: h('div', content, controls), restart: () => show([]), reload: () => show(starts) };
+}
