@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #define LEASE_READ_MS 1000
+#define LEASE_HANDOVER_MS 1500 /* A living holder learns in this time that it has lost the lease. */
 
 static uint64_t lease_now(const struct lease *l) {
   return env_now_ms(l->queue->o->env);
@@ -15,6 +16,7 @@ static const char *lease_self(const struct lease *l) {
 }
 
 bool lease_held(const struct lease *l) {
+  if (lease_now(l) < l->begins_ms) return false;
   return strcmp(l->cursor.sender, lease_self(l)) == 0 && lease_now(l) - l->read_ms < LEASE_MS;
 }
 
@@ -33,6 +35,8 @@ static void lease_write(struct lease *l) {
   l->proposed.closed_ms = MAX(l->cursor.closed_ms + QUEUE_OPEN_MS, wall_ms) - QUEUE_OPEN_MS;
   l->proposed.done_ms = MAX(l->cursor.done_ms, l->done_ms);
   snprintf(l->proposed.sender, sizeof l->proposed.sender, "%s", lease_self(l));
+  if (l->cursor.sender[0] && strcmp(l->cursor.sender, l->proposed.sender) != 0)
+    l->begins_ms = lease_now(l) + LEASE_HANDOVER_MS;
   l->pending = queue_cursor_write(l->queue, &l->proposed, l->etag, lease_written, l) == 0;
 }
 

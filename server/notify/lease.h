@@ -21,7 +21,7 @@ struct lease {
   /* The rest is private. */
   struct queue_cursor proposed;
   char etag[ETAG_BYTES_MAX + 1];
-  uint64_t read_ms, unwanted_ms, done_ms;
+  uint64_t read_ms, begins_ms, unwanted_ms, done_ms;
   bool wanted;
 };
 

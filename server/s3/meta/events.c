@@ -82,6 +82,7 @@ static void announce_stamped(void *arg, int err, const struct id128 *sequencer) 
   const struct s3_change *c = &a->change;
   const struct object_layer *o = c->s3->objects;
   char address[IP_TEXT_BYTES];
+  assert(c->rules);
   struct s3_event event = {.type = c->type,
                            .bucket = c->bucket,
                            .key = c->key,
