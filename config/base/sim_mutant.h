@@ -55,6 +55,9 @@ enum sim_mutant {
   MUTANT_SURVEY_KEEPS_TICKETS,   /* a quiet drive leaves tickets alone */
   MUTANT_REPAIR_ENDED,           /* REPAIR ignores the ends of uploads and buckets */
   MUTANT_OLD_CHUNK_STAYS,        /* a rebuilt chunk is thrown away where a record exists */
+  MUTANT_DAMAGED_IS_GONE,        /* a damaged chunk is given up before it is rebuilt */
+  MUTANT_TWO_HEALERS,            /* two rebuilds of one chunk run at once */
+  MUTANT_DELETING_ON_R,          /* DELETING needs only R drives */
   MUTANT_FLOOR_BY_CLOCK,         /* a floor follows the clock alone */
   MUTANT_PROMISES_WITHOUT_FLOOR, /* promises go although no floor covers them */
   MUTANT_BELOW_BY_ROW,           /* the floor refuses BELOW by the row's version */

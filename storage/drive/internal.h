@@ -368,6 +368,7 @@ struct upload_view {
 };
 _must_check_ int upload_view(struct store_txn *txn, const struct key_record *reg,
                              struct upload_view *ret_view);
+_must_check_ int parts_any(struct store_txn *txn, const struct key_record *parts, bool *ret_any);
 /* Sets *ret_any if an upload of the object is being completed or has a register's tombstone. */
 _must_check_ int uploads_completing(struct store_txn *txn, const struct key_record *rec,
                                     bool *ret_any);

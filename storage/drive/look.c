@@ -121,7 +121,6 @@ int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request
   struct row_peek want = place_wanted(req);
   struct place_view view;
   int err = place_view(txn, req, &want, &view);
-  if (err == 0) err = floor_get(txn, &look.floor);
   if (err != 0) return err;
   look.unreadable = view.unreadable;
   look.ended = view.ended;

@@ -239,7 +239,10 @@ int drive_parts_told(struct drive *d, const struct peer_request *req) {
       part_key_parse(req->key, &partition, &upload, &number) < 0 || partition != req->partition)
     return ERR_INVALID;
   parts.key.len = PARTS_PREFIX_LEN;
-  return parts_end(d, &parts, true); /* even if already over, because a part remains */
+  /* Without a part there is nothing to decide, and the end may have been purged already. */
+  bool any = false;
+  int err = parts_any(d->batch.txn, &parts, &any);
+  return err < 0 || !any ? err : parts_end(d, &parts, true);
 }
 
 /* ---- tracking readers ---- */

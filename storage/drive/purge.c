@@ -248,6 +248,9 @@ static int survey_upload(struct drive *d, const struct peer_request *req,
   struct slice v;
   int err = upload_view(d->batch.txn, &reg, &u);
   if (err < 0) return err;
+  /* A drive that was told of the end did not learn the object's key with it. */
+  if (u.has_record) err = purge_note_upload(d, &u.object, &u.upload);
+  if (err < 0) return err;
   bool young = u.has_prefix && !entry_is_ripe(d, &u.prefix) &&
                store_get(d->batch.txn, STORE_PURGE, index_key_slice(&u.prefix), &v) == 0;
   bool quiet = !young && !u.has_register && !u.undecided && version_cmp(&u.promised, floor) <= 0;

@@ -25,6 +25,8 @@ static int has_older(struct store_txn *txn, const struct index_key *prefix,
     *ret_kind = err == 0 ? peek.kind : 0;
     older = err == 0 && peek.keep && moved;
     if (err < 0 || !peek.keep) older = (err = key_rows_next(&it, &at)) > 0;
+    /* A mark is stored whatever stands above it, so it may be superseded itself. */
+    older = older || (*ret_kind == ROW_KILLED && !peek.keep);
   }
   key_rows_close(&it);
   *ret_older = older;

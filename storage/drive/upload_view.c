@@ -26,6 +26,10 @@ static int rows_any(struct store_txn *txn, const struct id128 *space, struct sli
   return err == ERR_NOT_FOUND ? 0 : err;
 }
 
+int parts_any(struct store_txn *txn, const struct key_record *parts, bool *ret_any) {
+  return rows_any(txn, &parts->bucket, parts->key, PART_KEY_LEN, NULL, ret_any);
+}
+
 static bool register_lives(const struct row *row) {
   return row->kind == ROW_PUT;
 }
@@ -102,7 +106,7 @@ int upload_view(struct store_txn *txn, const struct key_record *reg, struct uplo
   u->has_prefix = true;
   u->has_record = !version_is_zero(&record);
   u->over = parts_check(txn, &parts.bucket, parts.key) == ERR_UPLOAD_OVER;
-  return rows_any(txn, &parts.bucket, parts.key, PART_KEY_LEN, NULL, &u->has_parts);
+  return parts_any(txn, &parts, &u->has_parts);
 }
 
 int drive_register_purged(struct drive *d, const struct key_record *rec) {

@@ -25,7 +25,6 @@ static bool get_bool(struct byte_reader *r) {
 void peer_look_put(struct byte_writer *w, const struct peer_look *look) {
   put_u64(w, look->ticket);
   put_u64(w, look->client_ops);
-  put_version(w, &look->floor);
   put_u8(w, look->unreadable);
   put_u8(w, look->chosen);
   put_u8(w, look->has_chunk);
@@ -43,7 +42,6 @@ int peer_look_get(struct slice body, struct peer_look *ret_look) {
   struct byte_reader r = byte_reader_of(body);
   struct peer_look look = {.ticket = get_u64(&r)};
   look.client_ops = get_u64(&r);
-  look.floor = get_version(&r);
   look.unreadable = get_bool(&r);
   look.chosen = get_bool(&r);
   look.has_chunk = get_bool(&r);

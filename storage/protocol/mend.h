@@ -82,8 +82,7 @@ const char *heal_reason_words(unsigned reason);
 struct peer_look {
   uint64_t ticket;
   uint64_t client_ops; /* counts the requests that the drive has served for clients */
-  struct version floor;
-  bool unreadable; /* the row at this place fails its CRC */
+  bool unreadable;     /* the row at this place fails its CRC */
   bool chosen;
   bool has_chunk;
   bool queued;   /* the drive's own queue names its slot */

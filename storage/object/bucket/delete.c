@@ -22,6 +22,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket/settings.h"
 #include "storage/object/bucket/uploads.h"
@@ -129,6 +130,7 @@ static void delete_pushed(void *arg, int err, const bool *have) {
 static void delete_push(struct bucket_delete *d) {
   d->marked = d->was_ours = true;
   unsigned need = d->o->map->pools[d->row.info.pool].w;
+  if (MUTANT(DELETING_ON_R)) need = d->o->map->pools[d->row.info.pool].r;
   if (bucket_push_start(d->o, &d->row, need, delete_pushed, d) < 0)
     delete_report(d, ERR_UNAVAILABLE);
 }

@@ -239,6 +239,19 @@ static unsigned may_accept(const struct walk *w, uint32_t acked) {
   return count;
 }
 
+/* Counts the doubted rows that may have been votes. If all drives answer and the row cannot be decoded,
+ * it was never chosen or is lost. A drive without its chunk then counts as a refusal, because nothing
+ * else could ever decide the key. */
+static unsigned may_have_voted(const struct walk *w, const struct classification *c) {
+  bool hopeless = c->replies == w->place->n && slots_count(c->healthy) < w->place->d;
+  unsigned count = 0;
+  slots_foreach(s, c->doubted) {
+    const struct peer_row *row = find_row(&w->replies->rows[s], &w->ver);
+    count += !(hopeless && row && row->chunk_state == CHUNK_MISSING);
+  }
+  return count;
+}
+
 /* Judges the current place. Returns true if there is a verdict. */
 static bool judge(const struct key_place *place, const struct walk *w, struct classification *c) {
   count_votes(place, w->replies, &w->ver, c);
@@ -248,8 +261,8 @@ static bool judge(const struct key_place *place, const struct walk *w, struct cl
     c->verdict = VERDICT_CHOSEN;
     return true;
   }
-  unsigned hope = votes + slots_count(c->doubted) + place->n - c->replies +
-                  may_accept(w, c->acked | c->doubted);
+  unsigned hope =
+      votes + may_have_voted(w, c) + place->n - c->replies + may_accept(w, c->acked | c->doubted);
   if (hope >= place->w && !MUTANT(ROLL_BACK)) {
     c->verdict = VERDICT_UNDETERMINED;
     return true;

@@ -19,7 +19,7 @@ struct rebuild_args {
   const struct key_place *place;
   struct slice key;
   const struct row *row;  /* has data */
-  uint32_t healthy, want; /* a slot in both gives the units of its chunk that are intact */
+  uint32_t healthy, want; /* other slots, wanted ones too, are read where the healthy ones fail */
   const struct stripe_reader_inline *inline_chunks; /* or NULL */
   /* Returns how long to pause after a window of so many bytes of data. It may be NULL. */
   uint64_t (*pause_ms)(void *arg, uint64_t bytes);

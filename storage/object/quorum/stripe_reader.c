@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/object/quorum/stripe_load.h"
 #include "storage/protocol/slots.h"
 
@@ -491,6 +492,7 @@ int stripe_reader_open(struct object_layer *o, const struct key_place *place, co
   r->data_id = row->data_id;
   r->codec = codec;
   r->healthy = healthy;
+  if (MUTANT(DAMAGED_IS_GONE) && place->background) r->gone = want;
   r->want = want;
   r->cb = cb;
   r->arg = arg;

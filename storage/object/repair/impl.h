@@ -1,9 +1,9 @@
 /* impl.h: what the files of this folder share.
  *
- *   repair.c  decides what is due     round.c  some calls, waited for together
- *   heal.c, scrub.c, purge.c and      walk.c   a page of WORK, its entries side by side
- *   rejoin.c are the four tasks       pace.c   the budget
- *   mend.c    one place of one key    pools.c  the pool of a row
+ *   repair.c  decides what is due      round.c  some calls, waited for together
+ *   heal.c, scrub.c, purge.c, rejoin.c walk.c   a page of WORK, its entries side by side
+ *   and buckets.c are the tasks        pace.c   the budget
+ *   mend.c    one place of one key     pools.c  the pool of a row
  *
  * A task is a chain of callbacks. Once the repair stops, every call fails at once, and the chains run
  * to their ends. */
@@ -101,7 +101,7 @@ bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e);
 /* One run of a task for one drive. The task's own struct begins with it. */
 struct walk {
   struct own *own;
-  enum task { TASK_REJOIN, TASK_HEAL, TASK_SCRUB, TASK_PURGE, TASKS } task;
+  enum task { TASK_REJOIN, TASK_HEAL, TASK_SCRUB, TASK_PURGE, TASK_BUCKETS, TASKS } task;
   struct round round; /* has a call for each drive; free for the task between pages */
 
   /* The task sets these before walk_page. */
@@ -152,6 +152,7 @@ struct own {
   struct {
     uint64_t added, heard; /* what the census said when the last pass began */
     uint64_t retry_ms, retry_pause_ms;
+    bool met_undecided; /* an entry has had to wait for a write to be decided */
   } heal;
   struct bucket_pools scrub_pools;
   uint64_t scrub_number; /* of the scrub that they were loaded for */
@@ -183,6 +184,7 @@ void rejoin_consider(struct own *own, const struct peer_state *state);
 void heal_consider(struct own *own, const struct peer_state *state);
 void scrub_consider(struct own *own, const struct peer_state *state);
 void purge_consider(struct own *own, const struct peer_state *state);
+void buckets_consider(struct own *own, const struct peer_state *state);
 
 /* ---- mend.c ---- */
 

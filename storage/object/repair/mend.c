@@ -40,13 +40,12 @@ struct mend {
   uint32_t healthy, lacking, silent; /* among the others */
 
   struct rebuild *rebuild;
-  bool rebuilt, with_own;
+  bool rebuilt;
   struct stripe_reader_inline inline_chunks;
   uint32_t inline_crcs[][PEER_UNITS_MAX];
 };
 
 static void mend_look(struct mend *m);
-static void mend_rebuild(struct permit_wait *permit);
 static void mend_verify(void *arg);
 
 static void mend_ask(struct mend *m, uint32_t slots, struct peer_request req,
@@ -99,6 +98,7 @@ static void mend_healed(struct mend *m) {
 }
 
 static void mend_set_aside(struct mend *m, enum heal_reason reason) {
+  if (reason == HEAL_UNDECIDED) m->walk->own->heal.met_undecided = true;
   /* A row that the scrub cannot mend is a finding, and must not hold up the rest. */
   m->result = m->role == MEND_SCRUB && m->own.unreadable ? 1 : ERR_UNAVAILABLE;
   if (m->role == MEND_CHUNK && !m->repair->stopping)
@@ -158,12 +158,6 @@ static void mend_rebuilt(void *arg, int err, uint32_t ready) {
   struct mend *m = arg;
   m->rebuilt = err == 0;
   if (err < 0) rebuild_close(TAKE(m->rebuild));
-  /* Another chunk may be damaged too, in a stripe for which the own one is intact. */
-  if (err == ERR_UNAVAILABLE && m->own.has_chunk && !m->with_own) {
-    m->with_own = true;
-    mend_rebuild(&m->permit);
-    return;
-  }
   if (!m->has_permit) (void)pace_spend(m->repair, row_blob_len(&m->row));
   mend_give_permit(m);
   if (err == 0)
@@ -176,17 +170,33 @@ static uint64_t mend_pause_ms(void *arg, uint64_t bytes) {
   return pace_spend(((struct mend *)arg)->repair, bytes);
 }
 
+/* Two places of one version share their chunk, and a drive has one stage for it. */
+static bool mend_has_twin(const struct mend *m) {
+  list_foreach(it, &m->repair->mends) {
+    const struct mend *other = container_of(it, struct mend, link);
+    if (other->rebuild && other->slot == m->slot && id128_eq(&other->row.data_id, &m->row.data_id))
+      return true;
+  }
+  return false;
+}
+
 static void mend_rebuild(struct permit_wait *permit) {
   struct mend *m = container_of(permit, struct mend, permit);
   struct rebuild_args args = {.place = &m->place,
                               .key = m->entry.key,
                               .row = &m->row,
-                              .healthy = m->healthy | (uint32_t)m->with_own << m->slot,
+                              .healthy = m->healthy,
                               .want = 1u << m->slot,
                               .inline_chunks = &m->inline_chunks,
                               .pause_ms = mend_pause_ms,
                               .cb = mend_rebuilt,
                               .arg = m};
+  if (m->has_permit && mend_has_twin(m) &&
+      !MUTANT(TWO_HEALERS)) { /* The next pass finds the chunk in place. */
+    mend_give_permit(m);
+    mend_end(m);
+    return;
+  }
   if (!m->repair->stopping && rebuild_start(m->repair->o, &args, &m->rebuild) == 0) return;
   mend_give_permit(m);
   mend_set_aside(m, HEAL_FAILED);
@@ -199,7 +209,7 @@ struct others {
   unsigned replies;
   bool ended, ending;
   bool chosen; /* one has the wanted row with its flag */
-  bool vacant; /* none has anything there, and their floors keep it so */
+  bool vacant; /* none has anything there, long after its write */
 };
 
 /* Takes a drive's row if it is the wanted one: a row and its mark share their place. */
@@ -222,7 +232,10 @@ static bool mend_get_look(struct mend *m, unsigned slot, struct peer_look *ret_l
 }
 
 static struct others mend_read_others(struct mend *m) {
-  struct others o = {.replies = !m->own.unreadable, .vacant = m->place.n > 1};
+  const struct object_layer *layer = m->repair->o;
+  bool old =
+      (m->entry.ver.hlc >> VERSION_HLC_SHIFT) + layer->purge_after_ms < env_wall_ms(layer->env);
+  struct others o = {.replies = !m->own.unreadable, .vacant = old && m->place.n > 1};
   m->healthy = m->lacking = m->silent = 0;
   m->inline_chunks = (struct stripe_reader_inline){0};
   slots_foreach(i, slots_all(m->place.n) & ~(1u << m->slot)) {
@@ -237,8 +250,7 @@ static struct others mend_read_others(struct mend *m) {
     o.ended = o.ended || look.ended;
     o.ending = o.ending || look.ending;
     o.chosen = o.chosen || (has && (look.chosen || MUTANT(HEAL_UNCHOSEN)));
-    o.vacant = o.vacant && !look.bytes.len && !look.unreadable &&
-               version_cmp(&m->entry.ver, &look.floor) <= 0;
+    o.vacant = o.vacant && !look.bytes.len && !look.unreadable;
     if (!has || !look.has_chunk || look.queued) m->lacking |= 1u << i;
     if (look.unreadable || (has && look.has_chunk)) m->healthy |= 1u << i;
     if (!has || !row_has_data(&m->row) ||
@@ -411,7 +423,7 @@ static void mend_looked(void *arg) {
 
 static void mend_look(struct mend *m) {
   m->tries++;
-  m->whole = m->rebuilt = m->with_own = false;
+  m->whole = m->rebuilt = false;
   m->unit = 0;
   m->bytes = (struct slice){0};
   mend_look_at(m, 1u << m->slot, 0, mend_looked);

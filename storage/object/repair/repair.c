@@ -20,10 +20,9 @@ unsigned own_slot(const struct own *own, unsigned pool, unsigned partition) {
 
 static void own_consider(struct own *own, const struct peer_state *state) {
   static void (*const consider[TASKS])(struct own *, const struct peer_state *) = {
-      [TASK_REJOIN] = rejoin_consider,
-      [TASK_HEAL] = heal_consider,
-      [TASK_SCRUB] = scrub_consider,
-      [TASK_PURGE] = purge_consider,
+      [TASK_REJOIN] = rejoin_consider,   [TASK_HEAL] = heal_consider,
+      [TASK_SCRUB] = scrub_consider,     [TASK_PURGE] = purge_consider,
+      [TASK_BUCKETS] = buckets_consider,
   };
   bool member = state->standing == STANDING_VOTES && state->level >= LEVEL_REPAIR;
   uint64_t now = env_now_ms(own->repair->o->env);
