@@ -9,6 +9,7 @@
  *   sim_uploads.c    PUTs in parts            sim_rivals.c             several at one upload
  *   sim_plan.c    what happens in a seed         sim_run.c                the run and the end
  *   sim_repair.c  drives that forget, and what must be whole and gone in the end
+ *   sim_scripts.c single histories, step by step
  *
  * Nothing here may depend on an address, on real time, or on whether a trace is written: a seed
  * replays identically. */
@@ -99,7 +100,7 @@ void disk_crash(struct disk *d, bool power);
 bool disk_flip(struct disk *d);
 /* Forgets the newest rows that a commit had made durable. */
 void disk_lose_rows(struct disk *d);
-void disk_lose_index(struct disk *d);
+void disk_lose_table(struct disk *d, enum store_table table);
 unsigned disk_file_count(const struct disk *d);
 struct store *disk_open(struct disk *d);
 int disk_step(struct disk *d, enum disk_fault kind);
@@ -198,6 +199,9 @@ struct sim_gateway {
   bool sweep_stopped;
 };
 
+/* What a script does to a request. */
+enum sim_gate { GATE_OPEN, GATE_FAIL, GATE_HOLD, GATE_HOLD_REPLY };
+
 /* One request on its way, with bytes of its own. */
 struct sim_flight {
   struct list link; /* gw->flights, while call */
@@ -209,6 +213,8 @@ struct sim_flight {
   struct peer_call *call; /* NULL: over for the caller */
   bool local, served;     /* served: over for the drive */
   bool told;              /* the answer is on its way */
+  bool gated;
+  enum sim_gate gate;
   uint64_t incarnation;
   struct peer_request req;
   struct peer_reply reply;
@@ -387,7 +393,8 @@ struct sim {
   char why[512];
 
   struct sim_layout *layout;
-  uint64_t end_us; /* of the faults */
+  const struct sim_script *script; /* NULL: the seed decides what happens */
+  uint64_t end_us;                 /* of the faults */
   struct sim_nemesis nemeses[SIM_NEMESES_MAX];
   unsigned nemesis_count;
   struct sim_event gateway_start[SIM_HOSTS_MAX];
@@ -519,6 +526,12 @@ void version_read(struct sim_op *op, int err, const struct row *row);
 void version_current(struct sim_op *op, unsigned value);
 void versions_start(struct sim_event *e);
 bool versions_killed(const struct sim *s, unsigned key);
+
+/* sim_scripts.c */
+/* Sets the seed up for a script if the bias names one, or is "scripts". */
+bool script_choose(struct sim *s);
+void script_play(struct sim *s);
+enum sim_gate script_gate(struct sim_flight *f);
 
 /* sim_repair.c */
 bool repair_says_whole(struct sim *s);

@@ -190,9 +190,9 @@ static void table_remove(struct disk_table *t, size_t at) {
   memmove(t->entries + at, t->entries + at + 1, (t->count - at) * sizeof *t->entries);
 }
 
-void disk_lose_index(struct disk *d) {
-  for (struct disk_table *t = d->tables; t < d->tables + STORE_TABLE_COUNT; t++)
-    while (t->count) table_remove(t, t->count - 1);
+void disk_lose_table(struct disk *d, enum store_table table) {
+  struct disk_table *t = &d->tables[table];
+  while (t->count) table_remove(t, t->count - 1);
 }
 
 void disk_lose_rows(struct disk *d) {
@@ -211,6 +211,15 @@ void disk_lose_rows(struct disk *d) {
 
 /* The rows of all keys, newest first: what every verdict was reached from. */
 void disk_print_rows(const struct disk *d, unsigned drive, FILE *out) {
+  static const char *const names[STORE_TABLE_COUNT] = {
+      [STORE_PROMISED] = "promise", [STORE_HEAL] = "heal", [STORE_PURGE] = "purge"};
+  for (unsigned table = 0; table < STORE_TABLE_COUNT; table++) {
+    for (size_t i = 0; names[table] && i < d->tables[table].count; i++) {
+      const struct disk_entry *e = &d->tables[table].entries[i];
+      fprintf(out, "  d%u %s %.*s %llx\n", drive, names[table], e->key_len - KEYS_CTX_BYTES,
+              e->key + KEYS_CTX_BYTES, (unsigned long long)load_be64(e->value));
+    }
+  }
   const struct disk_table *t = &d->tables[STORE_ROWS];
   for (size_t i = 0; i < t->count; i++) {
     const struct disk_entry *e = &t->entries[i];

@@ -87,55 +87,60 @@ static const struct {
       "an overtaken complete is proposed again above the later write"),
     M(ABORT_BLIND, "abort_blind", "upload contest",
       "an abort does not look whether a client completes the upload"),
-    M(PENDING_UNNAMED, "pending_unnamed", "crash",
+    M(PENDING_UNNAMED, "pending_unnamed", "gateway_dies_before_straggler",
       "COMMIT leaves out the slots that have not answered yet"),
-    M(SILENT_UNNAMED, "silent_unnamed", "",
+    M(SILENT_UNNAMED, "silent_unnamed", "only_flag_is_lost",
       "RESOLVE leaves out silent slots if a flag is in sight"),
     M(HEALED_EARLY, "healed_early", "", "a healer clears its slot whether or not REPAIR succeeded"),
     M(HEAL_UNCHOSEN, "heal_unchosen", "forget race", "a healer copies a row that is only accepted"),
     M(HEAL_UNVERIFIED, "heal_unverified", "rot", "a chunk counts as whole because it has a record"),
     M(HEAL_FROM_ONE, "heal_from_one", "delete late", "a healer copies whatever one drive has"),
-    M(NO_TICKET, "no_ticket", "delete late", "REPAIR needs no ticket"),
-    M(SURVEY_KEEPS_TICKETS, "survey_keeps_tickets", "delete late",
+    M(NO_TICKET, "no_ticket", "repair_after_purge", "REPAIR needs no ticket"),
+    M(SURVEY_KEEPS_TICKETS, "survey_keeps_tickets", "repair_after_survey",
       "a quiet drive leaves tickets alone"),
     M(REPAIR_ENDED, "repair_ended", "upload late",
       "REPAIR ignores the ends of uploads and buckets"),
     M(OLD_CHUNK_STAYS, "old_chunk_stays", "rot",
       "a rebuilt chunk is thrown away where a record exists"),
-    M(FLOOR_BY_CLOCK, "floor_by_clock", "clock", "a floor follows the clock alone"),
-    M(PROMISES_WITHOUT_FLOOR, "promises_without_floor", "race late",
+    M(FLOOR_BY_CLOCK, "floor_by_clock", "clock_runs_ahead", "a floor follows the clock alone"),
+    M(PROMISES_WITHOUT_FLOOR, "promises_without_floor", "accepts_after_tidy",
       "promises go although no floor covers them"),
     M(BELOW_BY_ROW, "below_by_row", "version crash",
       "the floor refuses BELOW by the row's version"),
-    M(PURGE_LOW_FLOOR, "purge_low_floor", "delete race late",
+    M(PURGE_LOW_FLOOR, "purge_low_floor", "promise_across_purge",
       "PURGE raises the floor only to the tombstone"),
     M(PURGE_WITHOUT_ONE, "purge_without_one", "delete crash", "N-1 quiet drives are enough"),
     M(PURGE_MARKERS, "purge_markers", "version", "delete markers are purged like tombstones"),
-    M(PURGE_OVER_NULL, "purge_over_null", "version kill null",
+    M(PURGE_OVER_NULL, "purge_over_null", "null_killed_behind_a_drive",
       "the mark of a null version goes above an older null row"),
-    M(SLOW_ROUND, "slow_round", "delete late", "a round may outlast a purge"),
+    M(SLOW_ROUND, "slow_round", "read_across_purge", "a round may outlast a purge"),
     M(BURIED_IS_ABSENT, "buried_is_absent", "crash", "a list takes a buried tombstone for no row"),
-    M(NO_FENCE, "no_fence", "upload late", "a drive takes parts of an upload that it has purged"),
+    M(NO_FENCE, "no_fence", "part_after_purge",
+      "a drive takes parts of an upload that it has purged"),
     M(DELETED_FORGOTTEN, "deleted_forgotten", "bucket",
       "the record of a deleted bucket goes with its rows"),
     M(DELETING_IS_DELETED, "deleting_is_deleted", "bucket",
       "a drive drops the rows of a bucket that may be revived"),
     M(VOTES_WHILE_SYNCING, "votes_while_syncing", "forget race",
       "a drive that lost something votes before it has synced"),
-    M(NO_EPOCH, "no_epoch", "forget race", "INSTALL retires no epoch"),
+    M(NO_EPOCH, "no_epoch", "ack_of_former_life", "INSTALL retires no epoch"),
     M(SYNC_KEEPS_ROWS, "sync_keeps_rows", "snapshot delete", "a restored drive keeps its old rows"),
-    M(SYNC_TAKES_VOTES, "sync_takes_votes", "forget race",
+    M(SYNC_TAKES_VOTES, "sync_takes_votes", "dead_row_is_copied",
       "a syncing drive takes undecided rows as its own votes"),
-    M(SYNC_FLAGS_ONLY, "sync_flags_only", "forget race",
+    M(SYNC_FLAGS_ONLY, "sync_flags_only", "chosen_without_flag",
       "a syncing drive leaves undecided rows out"),
-    M(SYNC_WITHOUT_FLOOR, "sync_without_floor", "forget race",
+    M(SYNC_WITHOUT_FLOOR, "sync_without_floor", "promise_of_former_life",
       "a drive that has synced has forgotten its promises"),
     M(SWEEP_EMPTY_INDEX, "sweep_empty_index", "forget race",
       "a drive that lost its index deletes its chunk files"),
-    M(NO_TRACE, "no_trace", "upload forget",
+    M(NO_TRACE, "no_trace", "trace_after_rejoin",
       "a drive that has synced says that it has no trace of an older upload"),
-    M(UNDECIDED_IS_WHOLE, "undecided_is_whole", "",
+    M(UNDECIDED_IS_WHOLE, "undecided_is_whole", "census_before_commit",
       "the census takes undecided rows for whole ones"),
+    M(DAMAGED_IS_GONE, "damaged_is_gone", "two_damaged_chunks",
+      "a damaged chunk is given up before it is rebuilt"),
+    M(TWO_HEALERS, "two_healers", "version amend rot", "two rebuilds of one chunk run at once"),
+    M(DELETING_ON_R, "deleting_on_r", "deleting_is_forgotten", "DELETING needs only R drives"),
     M(AMNESIA, "amnesia", "crash", "a drive that lost everything votes at once"),
     M(DISK_LIES, "disk_lies", "crash", "a crash takes acknowledged rows away"),
     M(OLD_SNAPSHOT, "old_snapshot", "snapshot", "a restored snapshot votes"),
@@ -277,6 +282,16 @@ static int run_campaign(void) {
 }
 
 #ifdef KOFN_SIM_MUTANTS
+/* A seed has caught a mutant only if it passes without it. */
+static bool passes_unmutated(uint64_t seed) {
+  struct totals t;
+  int fd;
+  sim_mutant = MUTANT_NONE;
+  pid_t pid = child_start(seed, 1, 1, &fd);
+  child_end(pid, fd, &t);
+  return !t.failed;
+}
+
 static int run_mutants(void) {
   int missed = 0;
   printf(
@@ -291,14 +306,18 @@ static int run_mutants(void) {
     pid_t pid = child_start(opts.from, 1, opts.seeds, &fd);
     child_end(pid, fd, &t);
     printf("| %s | %s | %s | ", mutants[m].name, mutants[m].what, sim_bias);
-    if (t.failed && t.seeds)
+    bool anyway = t.failed && t.seeds && !passes_unmutated(t.failed_seed);
+    if (anyway)
+      printf("**seed %llu fails without it too** | %s |\n", (unsigned long long)t.failed_seed,
+             t.why);
+    else if (t.failed && t.seeds)
       printf("%llu | %s |\n", (unsigned long long)t.seeds, t.why);
     else if (t.failed)
       printf("(assertion) | %s |\n", t.why);
     else
       printf("**not in %llu** | |\n", (unsigned long long)t.seeds);
     fflush(stdout);
-    missed += !t.failed;
+    missed += !t.failed || anyway;
   }
   return missed > 0;
 }

@@ -11,6 +11,7 @@
 #define CONN_TICK_US (900 * SIM_MS)
 #define SUSPECT_US (1000 * SIM_MS)
 #define CUT_DETECT_US (4000 * SIM_MS)
+#define GATE_POLL_US (100 * SIM_MS)
 
 struct session_stage {
   struct list link;
@@ -103,6 +104,10 @@ static void answer_fire(struct sim_event *e) {
   struct sim_flight *f = container_of(e, struct sim_flight, answer);
   struct sim *s = f->gw->sim;
   struct sim_peer *p = f->peer;
+  if (script_gate(f) == GATE_HOLD_REPLY) {
+    sim_after(s, e, gw_host(f->gw), GATE_POLL_US, answer_fire);
+    return;
+  }
   if (!f->local && s->cut[f->drive->host->index][f->gw->host->index] && f->call) {
     sim_after(s, e, gw_host(f->gw), sim_between(s, 50, 1500) * SIM_MS, answer_fire);
     return;
@@ -212,6 +217,15 @@ static void arrive_fire(struct sim_event *e) {
     }
     return;
   }
+  if (script_gate(f) == GATE_HOLD) {
+    sim_after(s, e, to, GATE_POLL_US, arrive_fire);
+    return;
+  }
+  if (script_gate(f) == GATE_FAIL) {
+    f->reply.err = ERR_TIMEOUT;
+    net_answer(f);
+    return;
+  }
   if (f->session && (f->req.verb == PEER_STAGE || f->req.verb == PEER_DROP)) session_note(f);
   node_serve(f);
 }
@@ -295,7 +309,7 @@ static void flight_leave(struct sim_flight *f) {
     return;
   }
   /* A lane or a socket may hold a request for longer than any purge waits. */
-  if (f->req.verb != PEER_STATE && s->late > 0 && sim_chance(s, s->late))
+  if (f->req.verb != PEER_STATE && s->late > 0 && !s->calm && sim_chance(s, s->late))
     delay += sim_below(s, 4 * s->purge_after_ms + 6000) * SIM_MS;
   if (is_ordered(f->req.verb)) {
     c->ordered_us = MAX(c->ordered_us + 1, s->now_us + delay);
@@ -327,7 +341,7 @@ static void sim_peer_send(struct peer *peer, struct peer_call *call) {
     flight_end_later(f, err, 0);
     return;
   }
-  if (p->suspect_event.heap_at == 0 && !p->peer.suspect)
+  if (p->suspect_event.heap_at == 0 && !p->peer.suspect && !s->script)
     sim_after(s, &p->suspect_event, gw_host(gw), SUSPECT_US, suspect_fire);
   uint32_t timeout_ms = call->req.timeout_ms ? call->req.timeout_ms : 5000;
   if (!f->local) flight_end_later(f, ERR_TIMEOUT, timeout_ms * SIM_MS);

@@ -288,7 +288,7 @@ static void drive_after_crash(struct sim_drive *d) {
   if (d->loses_index) {
     SIM_TRACE(s, "d%u loses its index", d->index);
     d->loses_index = false;
-    disk_lose_index(d->disk);
+    for (enum store_table t = 0; t < STORE_TABLE_COUNT; t++) disk_lose_table(d->disk, t);
     drive_format_in(d, true);
     s->broken++;
   } else if (d->snapshot && sim_chance(s, 0.6)) {
@@ -341,7 +341,7 @@ struct sim_gateway *gateway_new(struct sim_host *h) {
                                 .placement = s->layout->placement,
                                 .inline_max_bytes = s->inline_max,
                                 .purge_after_ms = s->purge_after_ms,
-                                .peer_timeout_ms = 3000,
+                                .peer_timeout_ms = s->script ? 60000 : 3000,
                                 .buffer_wait_ms = 1000};
   memcpy(gw->o.codecs, s->layout->codecs, sizeof gw->o.codecs);
   SIM_CHECK(bucket_cache_new(NULL, &gw->o.buckets) == 0);

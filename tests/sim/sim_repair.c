@@ -172,6 +172,7 @@ static const char *drive_leftover(struct sim_drive *d) {
   for (size_t i = 0; i < tables[STORE_PROMISED].count; i++) {
     const struct disk_entry *e = &tables[STORE_PROMISED].entries[i];
     if (load_be64(e->value) != UINT64_MAX) return "a promise";
+    if (d->sim->late > 0 && !tables[STORE_PURGE].count) continue; /* MUTANTS.md, known limits */
     if (!upload_is_needed(d, slice_of(e->key + KEYS_CTX_BYTES, PARTS_PREFIX_LEN)))
       return "the end or trace of an upload";
   }

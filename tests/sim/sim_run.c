@@ -89,7 +89,7 @@ static struct sim_layout *layout_pick(struct sim *s) {
 /* ---- the start ---- */
 
 static void sim_open(struct sim *s) {
-  s->layout = layout_pick(s);
+  if (!script_choose(s)) s->layout = layout_pick(s);
   s->host_count = s->layout->hosts;
   s->drive_count = s->host_count * s->layout->drives_per_host;
   list_init(&s->gateways);
@@ -115,7 +115,7 @@ static void sim_open(struct sim *s) {
     list_init(&d->lazy);
     drive_format_in(d, false);
   }
-  plan_seed(s);
+  if (!s->script) plan_seed(s);
   SIM_TRACE(s, "seed %llu: layout %s, loss %.3f, delay %llu us, keys %u, operations %u, faults %u",
             (unsigned long long)s->seed, s->layout->name, s->loss, (unsigned long long)s->delay_us,
             s->key_count, s->op_count, s->nemesis_count);
@@ -166,9 +166,7 @@ static uint64_t undecided(const struct sim *s) {
 
 static void settle_down(struct sim *s) {
   unsigned ticks = 0;
-  bool late = s->late > 0;
-  s->late = 0;
-  if (late) sim_run_until(s, s->now_us + (4 * s->purge_after_ms + 6000) * SIM_MS);
+  if (s->late > 0) sim_run_until(s, s->now_us + (4 * s->purge_after_ms + 6000) * SIM_MS);
   for (unsigned i = 0; i < s->host_count; i++) sim_run_until(s, s->hosts[i].paused_us);
   for (unsigned i = 0; i < s->drive_count; i++) sim_run_until(s, s->drives[i].stall_us);
   while (!s->failed && (!ops_ended(s) || (undecided(s) > 0 && !s->bucket_touched) || ticks < 8)) {
@@ -323,7 +321,10 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
   s->now_us = 1000 * SIM_MS;
   sim_current = s;
   sim_open(s);
-  sim_run_until(s, s->end_us);
+  if (s->script)
+    script_play(s);
+  else
+    sim_run_until(s, s->end_us);
   if (!s->failed) calm_down(s);
   if (!s->failed) settle_down(s);
   if (!s->failed) repair_check_whole(s);
