@@ -101,6 +101,7 @@ def running(c):
 def stopped(c):
     host = c.hosts[0]
     start, (first, second, third) = host.command[1:], map(pathlib.Path, host.drives)
+    leads_to("kofn config fields server.access_log", *start, KOFN_SERVER_ACCESS_LOG=c.dir / "gone/log")
     leads_to("kofn config fields state_dir", *start, KOFN_CLUSTER_NAME="other")
     leads_to("lsblk -f", *start, KOFN_CLUSTER_NAME="other", KOFN_SERVER_STATE_DIR=c.dir / "third")
     leads_to("kofn config print FILE", *start, KOFN_POOLS_0_K="1")
