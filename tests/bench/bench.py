@@ -31,6 +31,7 @@ import notify
 import options
 import page
 import peer_tls
+import repair
 import subjects
 from page import Figures
 from subjects import Subject
@@ -41,6 +42,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 STEP_BYTES_MAX = 8 * GIB
 STEP_SECONDS_MAX = 20
+RUN_KEYS_MAX = 50_000
 SIZES = [4 * KIB, 64 * KIB, MIB, 64 * MIB]
 CONNECTIONS = [1, 16, 64]
 QUICK = [(4 * KIB, 16), (4 * KIB, 64), (64 * KIB, 16), (MIB, 16), (64 * MIB, 16)]
@@ -52,6 +54,8 @@ MODULES = {
     "notify": notify.measure,
     "sealed": options.sealed,
     "access-log": options.access_log,
+    "heal": repair.heal,
+    "purge": repair.purge,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", *MODULES]
 SLOW_STREAMS = 64
@@ -134,6 +138,17 @@ class Bench:
         if got["requests"] != keys:
             raise RuntimeError(f"{subject.name}: filling with {size} bytes: {got}")
         self.filled.add((subject.name, size))
+
+    def each_key(self, subject: subjects.Kofn, method: str, size: int, prefix: str, keys: int,
+                 bucket: str = subjects.BUCKET) -> None:
+        """Sends one request for each key, in runs that are short enough for the load generator."""
+        urls = [f"{h.s3}/{bucket}/" for h in subject.alive()]
+        for first in range(0, keys, RUN_KEYS_MAX):
+            count = min(RUN_KEYS_MAX, keys - first)
+            got = Load(self.tool, subject, method, size, 64 if size < MIB else 8, 120, f"{prefix}{first}-", count,
+                       once=True, urls=urls).run()
+            if got["requests"] != count:
+                raise RuntimeError(f"{subject.name}: {method} of {count} keys: {got}")
 
     def step(self, subject: Subject, method: str, size: int, connections: int, **kw: Any) -> Figures:
         keys = load_keys(size, connections, method)
