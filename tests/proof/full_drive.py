@@ -173,7 +173,7 @@ class Full:
             status = self.host.kill(self.rng.choice([9, 15]))
             assert status in (0, -9), f"{where}: exit status {status}\n{self.host.log_text()[-2000:]}"
             self.host.start()
-            self.c.wait_ready()
+            self.c.wait_ready(what="read")
             self.restarts += 1
         self.check_drives(where)
         keys = self.filled() + [f"keep/{i}" for i in range(self.kept)]

@@ -11,10 +11,10 @@ index i is walked from 1 until a run in which the fault is not reached. Five wal
 
 Violations: an acknowledged object that does not read back right at every host, then and after a restart of n1; a drive
 that goes on after an error of a sync or of a write to its index, is out of service later than a second after it, says
-nothing in status, /metrics, log or state.json, or is trusted again after a restart; a fault that takes other drives or
-the process with it; a refused PUT or an unreadable object while five of six drives are well; a drive that goes for an
-error that it should bear (a short write, a full disk, a bad sector); a chunk file without a record, or a record
-without its file, on a drive that stayed.
+nothing in status, /metrics, log or state.json, serves again unchecked, or is not whole after `kofn drive check`; a
+fault that takes other drives or the process with it; a refused PUT or an unreadable object while five of six drives are
+well; a drive that goes for an error that it should bear (a short write, a full disk, a bad sector); a chunk file
+without a record, or a record without its file, on a drive that stayed.
 
 It can fail: with `store_files_sync` returning 0 whatever fdatasync says, `--only load.sync.EIO` ends with "goes on
 after fdatasync"; with one pwritev in place of the loop in `store_files_write`, `--only load.write-data.half` ends with
@@ -39,6 +39,7 @@ sys.path.insert(0, str(HERE))
 
 import remains  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from heal_bed import kofn, whole  # noqa: E402
 from io_fault import HALF, IoFault, error_name, preload_path, wait_for  # noqa: E402
 from object_load import Objects, Violation, together  # noqa: E402
 
@@ -49,6 +50,7 @@ TRASH_MS = 100
 DRIVE, SISTER = "n1/d1", "n1/d2"
 BASE = {"base/0": 0, "base/small": 100, "base/inline": 40_000, "base/file": 300_000, "base/large": 5_000_000}
 SETTINGS = f"trash_delay: {TRASH_MS}ms"
+REPAIR = "check_after: 0s"  # A failed drive stays out until the suite has judged it.
 STEP = 3
 RESTART_EVERY = 6  # rounds that a drive bore, before its host is restarted and its files are compared with its records
 
@@ -114,7 +116,7 @@ def metric_up(host, name):
 class Suite:
     def __init__(self, directory, rng, binary=None):
         self.dir, self.rng = directory, rng
-        self.c = Cluster(directory / "c", hosts=3, drives_per_host=2, pool="4+2", settings=SETTINGS)
+        self.c = Cluster(directory / "c", hosts=3, drives_per_host=2, pool="4+2", settings=SETTINGS, repair=REPAIR)
         self.n1 = self.c.hosts[0]
         self.drive = self.n1.drives[0]
         self.fault = IoFault(directory / "control", self.drive)
@@ -230,7 +232,7 @@ class Suite:
                 if not h.alive() or not drive_at(h, name)["up"]:
                     raise Violation(f"{where}: at {h.id} {name} has gone too:\n{h.log_text()[-2000:]}")
 
-    def check_never_trusted(self, where):
+    def check_stays_out(self, where):
         self.fault.disarm()  # the disk is well again: the host cannot know what it has lost
         self.restart(self.rng.choice([9, 15]))
         said, log = drive_at(self.n1, DRIVE), self.n1.log_text()[self.log_from:]
@@ -241,6 +243,12 @@ class Suite:
         for h in self.c.hosts[1:]:
             if drive_at(h, DRIVE)["up"]:
                 raise Violation(f"{where}: {h.id} believes it after the restart")
+
+    def check_returns(self, where):
+        """After its check the drive has every chunk. The next run begins with a fresh cluster."""
+        kofn(self.c, "drive", "check", DRIVE)
+        self.check_needed(where)
+        self.n1.kill()
 
     def check_stayed(self, where):
         self.fault.disarm()
@@ -281,6 +289,7 @@ class Suite:
     def check_needed(self, where):
         """Four drives are left: each chunk on n1/d1 is needed, none can be passed over."""
         n2 = self.c.hosts[1]
+        whole(self.c)
         n2.kill(9)
         keys = [k for k in self.objects.may if k.startswith((f"r{self.round}/", "base/"))]
         try:
@@ -324,6 +333,8 @@ class Suite:
         call, path = self.fault.last()
         if error == HALF and "write" in call and path.startswith("data/"):
             self.check_needed(where)
+        if not self.usable():
+            self.check_returns(where)
         return True
 
     def judge(self, where, error):
@@ -334,7 +345,7 @@ class Suite:
         if want == "goes" or (want == "either" and trouble):
             self.check_gone(where)
             self.check_objects(where)
-            self.check_never_trusted(where)
+            self.check_stays_out(where)
             for h in self.c.hosts:  # five drives are enough
                 a = self.objects.put(f"r{self.round}/after-{h.id}", 300_000, h)
                 if not a or a.status != 200:
@@ -376,7 +387,7 @@ class Suite:
         if reached and (index_write or a_sync):
             if not mark_of(self.n1):
                 raise Violation(f"{where}: state.json has no FAILED mark; status says {said}")
-            self.check_never_trusted(where)
+            self.check_stays_out(where)
             self.gone += 1
         elif said["trouble"]:
             self.restart(15)
@@ -430,7 +441,7 @@ class Suite:
 
     def format_serves(self, c, where, last):
         trouble = drive_at(c.hosts[0], DRIVE)["trouble"]
-        if trouble:  # out of service for good, in an empty cluster: said, and bearable
+        if trouble:  # out of service in an empty cluster: said, and bearable
             self.gone += 1
             return
         c.wait_ready()
@@ -466,8 +477,9 @@ class Suite:
         self.check_refusals(where)
         self.check_gone(where)
         self.check_objects(where)
-        self.check_never_trusted(where)
+        self.check_stays_out(where)
         self.check_objects(where)
+        self.check_returns(where)
         self.gone += 1
         return True
 
