@@ -32,7 +32,7 @@ struct rebuild {
   struct slice key;
   const struct row *row;
   struct stripe_geometry g;
-  bool is_inline;
+  bool is_inline, mismatched;
   uint32_t want, alive, staged, pending;
   uint64_t (*pause_ms)(void *arg, uint64_t bytes);
   rebuild_cb cb;
@@ -81,6 +81,7 @@ static void rebuild_end(struct rebuild *rb) {
   uint32_t ready = 0;
   if (rb->err == 0) {
     ready = rebuild_verify(rb);
+    rb->mismatched = !ready;
     if (!ready) rb->err = ERR_UNAVAILABLE;
   } else {
     rebuild_drop(rb, rb->want);
@@ -240,9 +241,14 @@ int rebuild_start(struct object_layer *o, const struct rebuild_args *args,
     rebuild_free(rb);
     return err;
   }
+  stripe_reader_avoid(rb->reader, args->avoid);
   env_timer_start(o->env, &rb->start, 0);
   *ret_rebuild = rb;
   return 0;
+}
+
+bool rebuild_mismatched(const struct rebuild *rb) {
+  return rb->mismatched;
 }
 
 void rebuild_cancel(struct rebuild *rb) {

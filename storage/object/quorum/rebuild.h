@@ -20,6 +20,7 @@ struct rebuild_args {
   struct slice key;
   const struct row *row;  /* has data */
   uint32_t healthy, want; /* other slots, wanted ones too, are read where the healthy ones fail */
+  uint32_t avoid;         /* never read */
   const struct stripe_reader_inline *inline_chunks; /* or NULL */
   /* Returns how long to pause after a window of so many bytes of data. It may be NULL. */
   uint64_t (*pause_ms)(void *arg, uint64_t bytes);
@@ -28,6 +29,8 @@ struct rebuild_args {
 };
 _must_check_ int rebuild_start(struct object_layer *o, const struct rebuild_args *args,
                                struct rebuild **ret_rebuild);
+/* Returns true if it has failed because its result differs from the row's digest. */
+bool rebuild_mismatched(const struct rebuild *rb);
 /* Makes the callback run soon with ERR_CANCELLED. */
 void rebuild_cancel(struct rebuild *rb);
 /* Returns the inline chunk of a ready slot, valid until the close, or NULL if the chunk was

@@ -41,11 +41,13 @@ struct mend {
 
   struct rebuild *rebuild;
   bool rebuilt;
+  uint32_t avoided, suspected; /* left out of this rebuild, and of any so far */
   struct stripe_reader_inline inline_chunks;
   uint32_t inline_crcs[][PEER_UNITS_MAX];
 };
 
 static void mend_look(struct mend *m);
+static void mend_rebuild(struct permit_wait *permit);
 static void mend_verify(void *arg);
 
 static void mend_ask(struct mend *m, uint32_t slots, struct peer_request req,
@@ -154,10 +156,25 @@ static void mend_without_chunk(struct mend *m, enum heal_reason reason) {
     mend_store(m);
 }
 
+/* A source is wrong although its CRCs fit. The next rebuild leaves out the chunks that are known to
+ * be damaged, and later ones each other chunk in turn. Returns false when no choice is left. */
+static bool mend_suspect_next(struct mend *m) {
+  uint32_t own = 1u << m->slot, rest = m->healthy & ~m->suspected;
+  if (m->suspected && !rest) return false;
+  m->avoided = own | (m->suspected ? rest & -rest : m->lacking);
+  m->suspected |= m->suspected ? m->avoided : own;
+  return true;
+}
+
 static void mend_rebuilt(void *arg, int err, uint32_t ready) {
   struct mend *m = arg;
   m->rebuilt = err == 0;
+  bool searches = err == ERR_UNAVAILABLE && (m->suspected || rebuild_mismatched(m->rebuild));
   if (err < 0) rebuild_close(TAKE(m->rebuild));
+  if (searches && mend_suspect_next(m)) {
+    mend_rebuild(&m->permit);
+    return;
+  }
   if (!m->has_permit) (void)pace_spend(m->repair, row_blob_len(&m->row));
   mend_give_permit(m);
   if (err == 0)
@@ -187,6 +204,7 @@ static void mend_rebuild(struct permit_wait *permit) {
                               .row = &m->row,
                               .healthy = m->healthy,
                               .want = 1u << m->slot,
+                              .avoid = m->avoided,
                               .inline_chunks = &m->inline_chunks,
                               .pause_ms = mend_pause_ms,
                               .cb = mend_rebuilt,
@@ -424,7 +442,7 @@ static void mend_looked(void *arg) {
 static void mend_look(struct mend *m) {
   m->tries++;
   m->whole = m->rebuilt = false;
-  m->unit = 0;
+  m->unit = m->avoided = m->suspected = 0;
   m->bytes = (struct slice){0};
   mend_look_at(m, 1u << m->slot, 0, mend_looked);
 }
