@@ -389,7 +389,7 @@ class Workload:
 
     def delete_all(self, say=print, without=()):
         """With the last object the last trace must go (but for tombstones). All keys that there ever were are deleted,
-        for a host may have missed the delete of one that is gone (healing it is for a later version)."""
+        so that this need not wait for a host to heal a delete that it has missed."""
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             answers = list(pool.map(lambda key: self.c.delete(self.bucket, key), [*self.histories, *self.others]))
         assert all(a.status == 204 for a in answers), [a for a in answers if a.status != 204][:3]

@@ -496,6 +496,19 @@ class Suite:
         self.check_objects(where)
         return True
 
+    def bad_sectors(self):
+        """An index that cannot be read stays until a person gives it up."""
+        self.fresh()
+        whole(self.c)
+        for options, ends in (((), 1), (("--rebuild",), 0)):
+            assert not (self.drive / "index.damaged").exists()
+            self.fault.arm(("read",), 1, errno.EIO, within="index")
+            kofn(self.c, "drive", "check", DRIVE, *options, ends=ends)
+        assert (self.drive / "index.damaged").exists()
+        self.check_needed("an index with bad sectors")
+        self.n1.kill()
+        say("ok: only `kofn drive check --rebuild` replaces an index with bad sectors")
+
     # ---- the walk ----
     def one(self, walk, names, error, index):
         reached = getattr(self, f"run_{walk}")(names, error, index)
@@ -556,7 +569,7 @@ def main():
     parser.add_argument("--short", action="store_true")
     parser.add_argument("--seed", default="1")
     parser.add_argument("--calls", type=int, default=0, help="no walk goes further than this")
-    parser.add_argument("--only", default="", help="WALK[.CLASS[.ERROR]]")
+    parser.add_argument("--only", default="", help="WALK[.CLASS[.ERROR]], or sectors")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if not preload_path():
@@ -569,6 +582,8 @@ def main():
     try:
         with suite.c:
             suite.make_template()
+            if arguments.only in ("", "sectors"):
+                suite.bad_sectors()
             if arguments.short:
                 run_short(suite, arguments.only, 45)
             else:

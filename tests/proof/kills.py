@@ -9,7 +9,7 @@ when all objects are deleted.
 
 That it can fail: with `--break-promises` (the test build skips the promise round, and racing conditional writes both
 win) it reports histories that are not linearizable. `--break-drives` empties the index of a killed host's drive before
-it starts, which kofn must refuse: the host does not come back, and the suite says so.
+it starts, in the end of all six: no peer is left to copy from, and the suite says so.
 """
 import os
 import random
