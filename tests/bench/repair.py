@@ -91,7 +91,7 @@ def large(bench: "Bench", layout: str) -> Rows:
     miss(bench, subject, "large", LARGE, keys)
     uncached(subject)
     rate = keys * LARGE / heal_seconds(subject)[0]
-    copied, k = copy_bytes_s(subject), subjects.clusters.parse_pool(subject.pool)[0]
+    copied, k = copy_bytes_s(subject), status(subject)["pools"][-1]["k"]
     remove(subject)
     return [[f"{subject.pool}, {keys} objects of 8 MiB: GB/s of object data", f"{rate / 1e9:.2f}"],
             [f"{subject.pool}: GB/s that the disk copies", f"{copied / 1e9:.2f}"],
@@ -178,7 +178,7 @@ def cycles(bench: "Bench") -> Rows:
     for cycle in range(10):
         bench.each_key(subject, "PUT", 100, f"cycle{cycle}-", keys)
         began = time.monotonic()
-        bench.each_key(subject, "DELETE", 0, f"cycle{cycle}-", keys)
+        bench.each_key(subject, "DELETE", 100, f"cycle{cycle}-", keys)
         while left := waiting(subject):
             assert time.monotonic() < began + WAIT_SECONDS_MAX, f"{left} deletions are never purged"
             time.sleep(0.2)
