@@ -56,6 +56,8 @@ struct map_drive {
   const char *name; /* stable name "host id/drive name" */
   const char *path; /* on its host */
   uint16_t host;
+  bool
+      removed; /* a plan has left it out; it keeps its number, and its slots until they have moved */
 };
 
 struct map_pool {

@@ -6,26 +6,46 @@
 #include "config/base/sim_mutant.h"
 #include "storage/object/bucket_cache.h"
 
-int object_layer_open(struct object_layer *o) {
-  assert(o->env && o->map && o->placement && o->placement->pool_count == o->map->pool_count);
-  for (unsigned i = 0; i < o->map->pool_count; i++) {
-    int err = codec_new(&o->map->pools[i].profile, &o->codecs[i]);
-    if (err < 0) {
-      object_layer_close(o);
-      return err;
-    }
+int object_layer_adopt(struct object_layer *o, const struct cluster_map *map,
+                       const struct placement *placement) {
+  assert(placement->pool_count == map->pool_count);
+  for (unsigned i = 0; i < map->pool_count; i++) {
+    int err = o->codecs[i] ? 0 : codec_new(&map->pools[i].profile, &o->codecs[i]);
+    if (err < 0) return err;
     /* The configuration computed the quorums from its own d, which must be the codec's. */
-    assert(codec_d(o->codecs[i]) == o->map->pools[i].d);
+    assert(codec_d(o->codecs[i]) == map->pools[i].d);
   }
+  const struct placement *old = o->placement;
+  o->map = map;
+  o->placement = placement_hold(placement);
+  placement_free(old);
+  for (unsigned i = 0; i < map->pool_count; i++) {
+    bool holds[MAP_DRIVES_MAX] = {0};
+    struct pool_holders *h = &o->holders[i];
+    for (unsigned s = 0; s < PARTITION_COUNT * placement->n[i]; s++)
+      holds[placement->slots[i][s]] = true;
+    h->count = 0;
+    for (uint16_t d = 0; d < map->drive_count; d++)
+      if (holds[d]) h->drives[h->count++] = d;
+  }
+  return 0;
+}
+
+int object_layer_open(struct object_layer *o) {
+  assert(o->env && o->map && o->placement);
+  const struct placement *first = TAKE(o->placement);
   int err = bucket_cache_new(o->bucket_changes, &o->buckets);
+  if (err == 0) err = object_layer_adopt(o, o->map, first);
   if (err < 0) object_layer_close(o);
   return err;
 }
 
 void object_layer_close(struct object_layer *o) {
   assert(o->running == 0);
+  if (!o->buckets) return;
   for (unsigned i = 0; i < MAP_POOLS_MAX; i++) codec_free(TAKE(o->codecs[i]));
   bucket_cache_free(TAKE(o->buckets));
+  placement_free(o->placement);
 }
 
 /* A drive is slow where its reads take so many times those of the fastest, and not less than this.

@@ -38,10 +38,23 @@ struct object_layer_stats {
 
 struct bucket_cache;
 
+/* The drives that have slots in a pool. */
+struct pool_holders {
+  uint16_t drives[MAP_DRIVES_MAX];
+  unsigned count;
+};
+
 struct object_layer {
   struct env *env;
+  /* These two change with object_layer_adopt. A map lives as long as the layer, and a later one only
+   * adds numbers. An operation that keeps a placement must hold it. */
   const struct cluster_map *map;
   const struct placement *placement;
+  /* Reports the bytes of a chosen layout that is newer than `placement`. The host stores it, tells its
+   * peers, and calls object_layer_adopt on each loop, later. It may be NULL. */
+  void (*layout_chosen)(struct object_layer *o, struct slice layout);
+  bool layout_unsure; /* the register may have a layout that no host has heard of */
+  struct pool_holders holders[MAP_POOLS_MAX];
   struct peer *peers[MAP_DRIVES_MAX];  /* by drive index */
   struct codec *codecs[MAP_POOLS_MAX]; /* by pool */
   uint64_t inline_max_bytes;
@@ -73,6 +86,10 @@ struct object_layer {
  * before. object_layer_close frees what object_layer_open made; no operation may be running. */
 _must_check_ int object_layer_open(struct object_layer *o);
 void object_layer_close(struct object_layer *o);
+/* Goes on with a newer layout, which it holds. The caller has set `peers` for every drive of the map,
+ * removed ones too, and no peer goes before the layer does. */
+_must_check_ int object_layer_adopt(struct object_layer *o, const struct cluster_map *map,
+                                    const struct placement *placement);
 
 /* Returns a new version above `seen`, which the caller has read from the key. It is also above what
  * this loop has seen of any key, unless that is so far in the future that drives would refuse

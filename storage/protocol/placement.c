@@ -148,9 +148,20 @@ int placement_build(const struct cluster_map *map, struct placement **ret_placem
   return 0;
 }
 
-void placement_free(struct placement *p) {
-  if (!p) return;
-  for (unsigned i = 0; i < MAP_POOLS_MAX; i++) free(p->slots[i]);
+const struct placement *placement_hold(const struct placement *p) {
+  __atomic_fetch_add(&((struct placement *)p)->holds, 1, __ATOMIC_RELAXED);
+  return p;
+}
+
+void placement_free(const struct placement *shared) {
+  struct placement *p = (struct placement *)shared;
+  if (!p || __atomic_fetch_sub(&p->holds, 1, __ATOMIC_ACQ_REL) > 0) return;
+  for (unsigned i = 0; i < MAP_POOLS_MAX; i++) {
+    free(p->slots[i]);
+    free(p->target[i]);
+    free(p->moves[i]);
+  }
+  free(p->members);
   free(p);
 }
 
@@ -292,8 +303,9 @@ bool placement_covered(const struct placement *p, unsigned pool, const bool have
                        unsigned count) {
   for (unsigned part = 0; part < PARTITION_COUNT; part++) {
     const uint16_t *slots = placement_slots(p, pool, part);
+    uint32_t arriving = placement_arriving(p, pool, part);
     unsigned found = 0;
-    for (unsigned s = 0; s < p->n[pool]; s++) found += have[slots[s]];
+    for (unsigned s = 0; s < p->n[pool]; s++) found += have[slots[s]] && !(arriving >> s & 1);
     if (found < count) return false;
   }
   return true;

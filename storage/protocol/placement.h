@@ -14,15 +14,49 @@
 #define PLACEMENT_EPOCH_FIRST 1
 #define PLACEMENT_BYTES_MAX (4u << 20)
 
+/* A slot on its way. The table names its new drive already. */
+struct slot_move {
+  bool runs;
+  uint8_t slot;
+  uint16_t former; /* the drive that had it, and serves its chunks until the wave is over */
+};
+
+/* Layouts store these values. */
+enum drive_fate {
+  FATE_KEPT,
+  FATE_AWAY,      /* its slots may move without it, where W other drives answer */
+  FATE_DESTROYED, /* a person has said so, and R others are enough */
+  FATES
+};
+
+struct placed_drive {
+  uint32_t size_mib; /* as the last plan knew it, or 0 */
+  uint32_t left;     /* the last finished wave that took slots from it */
+  bool arriving;     /* it is not known to vote in the slots that this wave gives it */
+  uint8_t fate;      /* enum drive_fate */
+};
+
+/* A placement does not change once it is shared. Threads share it by placement_hold. */
 struct placement {
   uint32_t epoch;
   unsigned pool_count;
   unsigned n[MAP_POOLS_MAX];
   uint16_t *slots[MAP_POOLS_MAX]; /* [partition * n + slot] = drive index */
+
+  /* The rest is zero in the table of the first start. layout.h explains it. */
+  uint32_t number, wave;
+  uint16_t *target[MAP_POOLS_MAX];        /* like `slots`, or NULL where nothing is left to move */
+  struct slot_move *moves[MAP_POOLS_MAX]; /* by partition, or NULL where no wave runs */
+  struct placed_drive drives[MAP_DRIVES_MAX];
+  uint8_t *members; /* the encoded cluster map, or NULL while that of the first start holds */
+  size_t members_len;
+  unsigned holds; /* besides its maker's */
 };
 
 _must_check_ int placement_build(const struct cluster_map *map, struct placement **ret_placement);
-void placement_free(struct placement *p);
+/* Each hold, and the maker, end with one placement_free. */
+const struct placement *placement_hold(const struct placement *p);
+void placement_free(const struct placement *p);
 
 /* Encodes the table for storage. It names drives by their stable names, not by their numbers. */
 _must_check_ int placement_encode(const struct placement *p, const struct cluster_map *map,
@@ -37,7 +71,8 @@ void map_digest(const char *canonical, uint8_t out[SHA256_LEN]);
 /* First 8 bytes of SHA-256(bucket uuid, key) mod PARTITION_COUNT. */
 unsigned placement_partition(const struct id128 *bucket, struct slice key);
 
-/* Returns whether every partition of the pool has at least `count` drives with have[drive]. */
+/* Returns whether every partition of the pool has at least `count` drives with have[drive]. A
+ * drive does not count in a slot where it is still arriving. */
 bool placement_covered(const struct placement *p, unsigned pool, const bool have[MAP_DRIVES_MAX],
                        unsigned count);
 
@@ -45,6 +80,19 @@ bool placement_covered(const struct placement *p, unsigned pool, const bool have
 static inline const uint16_t *placement_slots(const struct placement *p, unsigned pool,
                                               unsigned partition) {
   return p->slots[pool] + (size_t)partition * p->n[pool];
+}
+
+/* Returns the partition's move, or NULL. */
+static inline const struct slot_move *placement_move(const struct placement *p, unsigned pool,
+                                                     unsigned partition) {
+  return p->moves[pool] && p->moves[pool][partition].runs ? &p->moves[pool][partition] : NULL;
+}
+
+/* Returns the bit of the slot whose drive is still arriving, or 0. */
+static inline uint32_t placement_arriving(const struct placement *p, unsigned pool,
+                                          unsigned partition) {
+  const struct slot_move *m = placement_move(p, pool, partition);
+  return m && p->drives[placement_slots(p, pool, partition)[m->slot]].arriving ? 1u << m->slot : 0;
 }
 
 #endif

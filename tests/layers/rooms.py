@@ -24,7 +24,7 @@ USES = {
     "storage/object/bucket": ["storage/object/put", "storage/object/get", "storage/object/list"],
     "storage/object/doc": ["storage/object/put", "storage/object/get", "storage/object/list"],
     "storage/rescue": ["storage/drive", "storage/object/bucket"],
-    "storage/object/repair": ["storage/object/bucket"],
+    "storage/object/repair": ["storage/object/bucket", "storage/object/doc"],
     "storage/loop": ["storage/object"],
     "storage/net": ["storage/loop", "storage/drive"],
     "storage/cluster": ["storage/net"],

@@ -8,6 +8,13 @@
 #include "config/base/err.h"
 #include "storage/object/memory_io.h"
 
+const struct id128 doc_layout_set = {
+    {'k', 'o', 'f', 'n', ' ', 's', 'l', 'o', 't', ' ', 'l', 'a', 'y', 'o', 'u', 't'}};
+
+static size_t doc_bytes_max(const struct id128 *set) {
+  return id128_eq(set, &doc_layout_set) ? PLACEMENT_BYTES_MAX : DOC_BYTES_MAX;
+}
+
 static struct bucket_info doc_set(const struct id128 *set) {
   return (struct bucket_info){
       .name = "", .uuid = *set, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
@@ -21,7 +28,7 @@ struct doc_read {
   void *arg;
   struct memory_sink sink;
   char etag[ETAG_BYTES_MAX + 1];
-  uint64_t size;
+  uint64_t size, size_max;
 };
 
 static void read_report(struct doc_read *r, int err) {
@@ -39,7 +46,7 @@ static void read_found(void *arg, struct object_get *get, int err, const struct 
     read_report(r, err);
     return;
   }
-  bool fits = row->size > 0 && row->size <= DOC_BYTES_MAX && row->etag.len <= ETAG_BYTES_MAX;
+  bool fits = row->size > 0 && row->size <= r->size_max && row->etag.len <= ETAG_BYTES_MAX;
   r->size = row->size;
   if (!fits) {
     object_get_close(get);
@@ -69,6 +76,7 @@ int doc_read_start(struct object_layer *o, const struct id128 *set, struct slice
   struct doc_read *r = calloc(1, sizeof *r);
   if (!r) return -ENOMEM;
   r->o = o;
+  r->size_max = doc_bytes_max(set);
   r->cb = cb;
   r->arg = arg;
   o->running++;
@@ -109,7 +117,8 @@ int doc_write_start(struct object_layer *o, const struct id128 *set, struct slic
   struct bucket_info bucket = doc_set(set);
   struct object_put *put;
   struct id128 unique;
-  if (text.len > DOC_BYTES_MAX || key.len == 0 || key.len > KEY_BYTES_MAX) return ERR_TOO_LARGE;
+  if (text.len > doc_bytes_max(set) || key.len == 0 || key.len > KEY_BYTES_MAX)
+    return ERR_TOO_LARGE;
   struct doc_write *w = calloc(1, sizeof *w + text.len);
   if (!w) return -ENOMEM;
   env_random(o->env, unique.bytes, sizeof unique.bytes);

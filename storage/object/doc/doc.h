@@ -10,6 +10,8 @@
 #include "storage/object/object.h"
 
 #define DOC_BYTES_MAX (64u << 10)
+/* The one document of this set may have PLACEMENT_BYTES_MAX. */
+extern const struct id128 doc_layout_set;
 
 /* The text and its ETag are valid until the callback returns. The errors are ERR_NO_SUCH_KEY,
  * ERR_UNAVAILABLE, ERR_TOO_LARGE and ERR_SLOW_DOWN. */

@@ -1,0 +1,199 @@
+/* layout.c: see layout.h.
+ *
+ *   format u8 | number u32 | wave u32 | members u32 + bytes | drive count u16, struct placed_drive
+ *   pool count u8; each: N u8 | table | u8, target | u8, for each partition slot + 1 u8, former u16 */
+#include "storage/protocol/layout.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+
+#define LAYOUT_FORMAT 1
+
+static size_t table_count(const struct placement *p, unsigned pool) {
+  return (size_t)PARTITION_COUNT * p->n[pool];
+}
+
+static void *copy_of(const void *from, size_t len, bool *failed) {
+  void *to = from && len ? malloc(len) : NULL;
+  if (to) return memcpy(to, from, len);
+  *failed = *failed || (from && len);
+  return NULL;
+}
+
+struct placement *layout_next(const struct placement *p) {
+  struct placement *next = calloc(1, sizeof *next);
+  bool failed = false;
+  if (!next) return NULL;
+  memcpy(next, p, offsetof(struct placement, holds));
+  next->number++;
+  next->members = copy_of(p->members, p->members_len, &failed);
+  for (unsigned i = 0; i < p->pool_count; i++) {
+    next->slots[i] = copy_of(p->slots[i], table_count(p, i) * sizeof(uint16_t), &failed);
+    next->target[i] = copy_of(p->target[i], table_count(p, i) * sizeof(uint16_t), &failed);
+    next->moves[i] = copy_of(p->moves[i], PARTITION_COUNT * sizeof(struct slot_move), &failed);
+  }
+  if (!failed) return next;
+  placement_free(next);
+  return NULL;
+}
+
+static bool drive_is_plain(const struct placed_drive *d) {
+  return !d->size_mib && !d->left && !d->arriving && d->fate == FATE_KEPT;
+}
+
+static void table_put(struct byte_writer *w, const uint16_t *table, size_t count) {
+  for (size_t i = 0; table && i < count; i++) put_u16(w, table[i]);
+}
+
+void layout_put(struct byte_writer *w, const struct placement *p) {
+  uint16_t count = MAP_DRIVES_MAX;
+  while (count > 0 && drive_is_plain(&p->drives[count - 1])) count--;
+  put_u8(w, LAYOUT_FORMAT);
+  put_u32(w, p->number);
+  put_u32(w, p->wave);
+  put_u32(w, (uint32_t)p->members_len);
+  put_bytes(w, slice_of(p->members, p->members_len));
+  put_u16(w, count);
+  for (const struct placed_drive *d = p->drives; d < p->drives + count; d++) {
+    put_u32(w, d->size_mib);
+    put_u32(w, d->left);
+    put_u8(w, d->arriving);
+    put_u8(w, d->fate);
+  }
+  put_u8(w, (uint8_t)p->pool_count);
+  for (unsigned i = 0; i < p->pool_count; i++) {
+    put_u8(w, (uint8_t)p->n[i]);
+    table_put(w, p->slots[i], table_count(p, i));
+    put_u8(w, p->target[i] != NULL);
+    table_put(w, p->target[i], table_count(p, i));
+    put_u8(w, p->moves[i] != NULL);
+    for (unsigned part = 0; p->moves[i] && part < PARTITION_COUNT; part++) {
+      const struct slot_move *m = &p->moves[i][part];
+      put_u8(w, m->runs ? m->slot + 1 : 0);
+      put_u16(w, m->former);
+    }
+  }
+}
+
+/* Reads a table in which no drive has a second slot, or another one than in `beside`. */
+static int table_get(struct byte_reader *r, unsigned n, const uint16_t *beside, uint16_t **table) {
+  uint16_t *t = *table = calloc((size_t)PARTITION_COUNT * n, sizeof *t);
+  if (!t) return -ENOMEM;
+  for (size_t at = 0; at < (size_t)PARTITION_COUNT * n; at += n) {
+    for (unsigned s = 0; s < n; s++) {
+      uint16_t drive = t[at + s] = get_u16(r);
+      if (r->failed || drive >= MAP_DRIVES_MAX) return ERR_CORRUPT;
+      for (unsigned other = 0; other < n; other++)
+        if ((other < s && t[at + other] == drive) ||
+            (beside && other != s && beside[at + other] == drive))
+          return ERR_CORRUPT;
+    }
+  }
+  return 0;
+}
+
+static int pool_get(struct byte_reader *r, struct placement *p, unsigned pool) {
+  unsigned n = p->n[pool] = get_u8(r);
+  if (n == 0 || n > MAP_SLOTS_MAX) return ERR_CORRUPT;
+  int err = table_get(r, n, NULL, &p->slots[pool]);
+  if (err == 0 && get_u8(r)) err = table_get(r, n, p->slots[pool], &p->target[pool]);
+  if (err < 0 || !get_u8(r)) return err;
+  p->moves[pool] = calloc(PARTITION_COUNT, sizeof(struct slot_move));
+  if (!p->moves[pool]) return -ENOMEM;
+  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+    uint8_t slot = get_u8(r);
+    uint16_t former = get_u16(r);
+    if (slot > n || former >= MAP_DRIVES_MAX) return ERR_CORRUPT;
+    if (slot) p->moves[pool][part] = (struct slot_move){true, slot - 1, former};
+  }
+  return 0;
+}
+
+static int layout_read(struct byte_reader *r, struct placement *p) {
+  bool failed = false;
+  if (get_u8(r) != LAYOUT_FORMAT) return ERR_CORRUPT;
+  p->epoch = PLACEMENT_EPOCH_FIRST;
+  p->number = get_u32(r);
+  p->wave = get_u32(r);
+  struct slice members = get_bytes(r, get_u32(r));
+  unsigned count = get_u16(r);
+  if (r->failed || count > MAP_DRIVES_MAX) return ERR_CORRUPT;
+  p->members = copy_of(members.data, members.len, &failed);
+  p->members_len = members.len;
+  for (struct placed_drive *d = p->drives; d < p->drives + count; d++) {
+    d->size_mib = get_u32(r);
+    d->left = get_u32(r);
+    d->arriving = get_u8(r);
+    d->fate = get_u8(r);
+    if (d->fate >= FATES) return ERR_CORRUPT;
+  }
+  p->pool_count = get_u8(r);
+  if (p->pool_count > MAP_POOLS_MAX) return ERR_CORRUPT;
+  int err = failed ? -ENOMEM : 0;
+  for (unsigned i = 0; err == 0 && i < p->pool_count; i++) err = pool_get(r, p, i);
+  return err == 0 && (r->failed || byte_reader_left(r)) ? ERR_CORRUPT : err;
+}
+
+int layout_get(struct slice bytes, struct placement **ret_placement) {
+  struct byte_reader r = byte_reader_of(bytes);
+  struct placement *p = calloc(1, sizeof *p);
+  int err = p ? layout_read(&r, p) : -ENOMEM;
+  if (err < 0)
+    placement_free(p);
+  else
+    *ret_placement = p;
+  return err;
+}
+
+void layout_drives_used(const struct placement *p, bool ret_used[MAP_DRIVES_MAX]) {
+  memset(ret_used, 0, MAP_DRIVES_MAX * sizeof *ret_used);
+  for (unsigned i = 0; i < p->pool_count; i++) {
+    const uint16_t *target = p->target[i] ? p->target[i] : p->slots[i];
+    for (size_t s = 0; s < table_count(p, i); s++)
+      ret_used[p->slots[i][s]] = ret_used[target[s]] = true;
+    for (unsigned part = 0; p->moves[i] && part < PARTITION_COUNT; part++)
+      if (p->moves[i][part].runs) ret_used[p->moves[i][part].former] = true;
+  }
+}
+
+bool layout_fits(const struct placement *p, const struct cluster_map *map) {
+  bool used[MAP_DRIVES_MAX], fits = p->pool_count == map->pool_count;
+  layout_drives_used(p, used);
+  for (unsigned i = 0; fits && i < p->pool_count; i++) fits = p->n[i] == map->pools[i].n;
+  for (unsigned d = map->drive_count; fits && d < MAP_DRIVES_MAX; d++) fits = !used[d];
+  return fits;
+}
+
+unsigned layout_slots_left(const struct placement *p) {
+  unsigned left = 0;
+  for (unsigned i = 0; i < p->pool_count; i++) {
+    for (size_t s = 0; p->target[i] && s < table_count(p, i); s++)
+      left += p->slots[i][s] != p->target[i][s];
+    for (unsigned part = 0; p->moves[i] && part < PARTITION_COUNT; part++)
+      left += p->moves[i][part].runs;
+  }
+  return left;
+}
+
+int layout_next_slot(const struct cluster_map *map, const uint16_t *slots, const uint16_t *target,
+                     unsigned n, uint32_t first) {
+  int best = ERR_NOT_FOUND;
+  unsigned least = UINT_MAX;
+  for (unsigned s = 0; s < n; s++) {
+    if (slots[s] == target[s]) continue;
+    unsigned host = map->drives[target[s]].host, cost = first >> s & 1 ? 0 : 1u << 16;
+    for (unsigned other = 0; other < n; other++) {
+      unsigned its = map->drives[slots[other]].host;
+      if (other != s)
+        cost += (its == host ? 1u << 8 : 0) +
+                (map->hosts[its].zone_index == map->hosts[host].zone_index);
+    }
+    if (cost >= least) continue;
+    least = cost;
+    best = (int)s;
+  }
+  return best;
+}
