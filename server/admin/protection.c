@@ -61,6 +61,8 @@ void admin_protection_drive(const struct protection *p, unsigned drive, json_t *
   if (!p->census->drives[drive].heard) return;
   json_object_set_new(out, "full", json_boolean(s->full));
   json_object_set_new(out, "index_full", json_boolean(s->index_full));
+  json_object_set_new(out, "free_bytes", count_json(s->free_bytes));
+  json_object_set_new(out, "total_bytes", count_json(s->total_bytes));
   json_object_set_new(out, "purge_entries", count_json(s->purge_entries));
   json_object_set_new(
       out, "scrub",

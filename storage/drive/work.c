@@ -221,6 +221,11 @@ int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply
                          .bandwidth = atomic_load(&d->bandwidth),
                          .client_ops = atomic_load(&d->stats.client_ops),
                          .scrub = scrub_get(txn)};
+  struct store_space space;
+  if (d->store->ops->space(d->store, &space) == 0) {
+    s.free_bytes = space.free_bytes;
+    s.total_bytes = space.total_bytes;
+  }
   int err = oldest_undecided(txn, s.wall_ms, &s.undecided_ms);
   peer_state_put(&w, &s);
   /* The tally is newer than the transaction, so it has every row that has left `undecided`. */

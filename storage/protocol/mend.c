@@ -149,6 +149,8 @@ void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
   put_u64(w, s->undecided_ms);
   put_u64(w, s->rows);
   put_u64(w, s->purge_entries);
+  put_u64(w, s->free_bytes);
+  put_u64(w, s->total_bytes);
   put_u64(w, s->heal_added);
   put_u64(w, s->healed_per_hour);
   put_u64(w, s->bandwidth);
@@ -168,6 +170,8 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.undecided_ms = get_u64(&r);
   s.rows = get_u64(&r);
   s.purge_entries = get_u64(&r);
+  s.free_bytes = get_u64(&r);
+  s.total_bytes = get_u64(&r);
   s.heal_added = get_u64(&r);
   s.healed_per_hour = get_u64(&r);
   s.bandwidth = get_u64(&r);

@@ -160,8 +160,9 @@ struct peer_state {
   uint64_t wall_ms;
   uint64_t undecided_ms; /* when it accepted its oldest undecided row, or UINT64_MAX */
   uint64_t rows, purge_entries;
-  uint64_t heal_added;      /* counts the slots that were entered into its queue */
-  uint64_t healed_per_hour; /* its recent rate, in entries */
+  uint64_t free_bytes, total_bytes; /* of its file system; 0 if not known */
+  uint64_t heal_added;              /* counts the slots that were entered into its queue */
+  uint64_t healed_per_hour;         /* its recent rate, in entries */
   uint64_t bandwidth;
   uint64_t client_ops; /* as in struct peer_look */
   struct scrub_state scrub;
