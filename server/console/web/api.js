@@ -17,11 +17,14 @@ export function queryOf(values = {}) {
   return pairs.length ? `?${pairs.map(pair => pair.join('=')).join('&')}` : '';
 }
 
+// Asking for the XML of any other answer would make Chromium log a violation of the page's policy.
+const xmlOf = xhr => /^\s*</.test(xhr.responseText) ? xhr.responseXML : null;
+
 function errorOf(xhr) {
   const json = xhr.getResponseHeader('Content-Type') === 'application/json' && xhr.responseText;
   const details = json ? JSON.parse(json) : {};
   // S3's XML is not well-formed if it quotes a key with control characters.
-  const said = name => xhr.responseXML ? text(xhr.responseXML, name) : xhr.responseText.match(`<${name}>(.*?)<`)?.[1];
+  const said = name => xmlOf(xhr) ? text(xmlOf(xhr), name) : xhr.responseText.match(`<${name}>(.*?)<`)?.[1];
   const message = details.error || said('Message') || words.statuses[xhr.status] || words.status(xhr.status);
   return Object.assign(new Error(message), { status: xhr.status, code: said('Code'), details });
 }
@@ -40,7 +43,7 @@ function send(method, url, { body, headers = {}, signal, onprogress, type = 'tex
       signal?.removeEventListener('abort', abort);
       if (xhr.status === 401 && url.startsWith(`api/${session.pass}/`)) dispatchEvent(new Event('session-ended'));
       // A slow copy or complete reports its failure under status 200.
-      if (xhr.status >= 200 && xhr.status < 300 && xhr.responseXML?.documentElement.tagName !== 'Error') resolve(xhr);
+      if (xhr.status >= 200 && xhr.status < 300 && xmlOf(xhr)?.documentElement.tagName !== 'Error') resolve(xhr);
       else reject(errorOf(xhr));
     };
     xhr.send(body);

@@ -28,8 +28,7 @@ export const decode = key => key.replace(/(%[0-9a-f]{2})+/gi,
 
 // Control characters and marks that reverse the text become visible, so that one name cannot pass for another.
 export const shown = key => decode(key)
-  .replace(/[\0-\x1f]/g, c => String.fromCharCode(0x2400 + c.charCodeAt(0)))
-  .replace(/[\u202a-\u202e\u2066-\u2069]/g, c => `<U+${hex(c)}>`);
+  .replace(/[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, c => `<U+${hex(c).padStart(4, '0')}>`);
 
 export const folderOf = key => key.slice(0, key.lastIndexOf('/') + 1);
 export const nameOf = key => key.slice(folderOf(key).length) || key;

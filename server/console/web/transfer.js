@@ -22,7 +22,7 @@ async function patiently(signal, request) {
 
 export class Transfer {
   sent = 0;
-  replace = false; // Without this, the transfer fails with status 412 if the key exists.
+  replace = false; // Without this, the transfer fails with PreconditionFailed if the key exists.
   #uploadId;
   #etags = [];
 

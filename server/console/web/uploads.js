@@ -59,7 +59,7 @@ function drawSoon() {
 }
 
 function noteTrouble(transfer, error) {
-  const exists = error.status === 412;
+  const exists = error.code === 'PreconditionFailed';
   (exists ? existing : failed).push(transfer);
   if (troubles.childElementCount >= TROUBLES_SHOWN) return;
   transfer.note = h('li', h('bdi.one-line', shown(transfer.place.key)), exists ? h('small', say.exists) : fault(error));
