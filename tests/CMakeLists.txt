@@ -124,7 +124,7 @@ add_subdirectory(released)
 add_subdirectory(proof)
 
 # These tests have a long form, which KOFN_TEST_LONG=1 selects.
-set_property(TEST cluster.chaos cluster.memory cluster.mid_get cluster.race APPEND PROPERTY LABELS long)
+set_property(TEST cluster.chaos cluster.heal_outage cluster.memory cluster.mid_get cluster.race APPEND PROPERTY LABELS long)
 
 # Most tests wait more than they compute, so `./run test` gives CTest four slots for each core. The slow tests start
 # first (COST), so that the run does not end with one of them alone. CTest passes over a test of several slots as long
@@ -132,6 +132,8 @@ set_property(TEST cluster.chaos cluster.memory cluster.mid_get cluster.race APPE
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
 set_tests_properties(cluster.bench_cmd cluster.chaos cluster.crash_points cluster.http_lists cluster.memory
   cluster.mid_get cluster.race cluster.s3_copy PROPERTIES COST 30)
+set_tests_properties(cluster.drive_return cluster.heal_kinds cluster.heal_outage cluster.purge cluster.scrub
+  PROPERTIES COST 90)
 set_tests_properties(cluster.degraded cluster.lifecycle cluster.proxies cluster.s3_settings sim.build
   PROPERTIES COST 60)
 set_tests_properties(cluster.hung cluster.multipart cluster.object_lock cluster.older_versions cluster.s3_acls

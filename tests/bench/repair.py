@@ -128,6 +128,16 @@ def set_bandwidth(subject: Kofn, bandwidth: str) -> None:
         assert host.request_admin("PUT", f"/admin/v1/repair-bandwidth?bytes={bandwidth}")[0] == 200
 
 
+def heal_first_chunk(subject: Kofn) -> None:
+    """All rows come before the first chunk file, and they would be all that short rounds see."""
+    queued, end = status(subject)["heal"]["queued"], time.monotonic() + WAIT_SECONDS_MAX
+    set_bandwidth(subject, "1MiB")
+    while status(subject)["heal"]["queued"] >= queued:
+        assert time.monotonic() < end, "nothing is healed"
+        time.sleep(0.1)
+    set_bandwidth(subject, "0")
+
+
 def clients(bench: "Bench", size: int, keys: int) -> Rows:
     """Rounds with heal paused and running take turns. A round counts only if the queue has outlasted it."""
     subject = start(bench, "three", "heal-clients", "bandwidth: 0")
@@ -139,6 +149,7 @@ def clients(bench: "Bench", size: int, keys: int) -> Rows:
         subject.cluster.hosts[-1].start()
         subject.cluster.wait_ready()
         subject.cluster.wait_same_sight()
+        heal_first_chunk(subject)
         ratios, rates = [], []
         for _ in range(bench.rounds):
             paused = bench.step(subject, method, SMALL, 16)
