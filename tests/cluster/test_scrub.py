@@ -21,6 +21,14 @@ def wait_mended(c, key):
     says(c, r"(?s)(whole.*){6}", "where", B, key)
 
 
+def read_until_mended(store, key):
+    """A read passes over a drive that is slow at that moment, so one read may not meet the damage."""
+    def mended():
+        assert expect(store.c.get(B, key), 200).body == store.bodies[f"/{B}/{key}"]
+        return kofn(store.c, "where", B, key).count("whole") == 6
+    eventually(f"{key} is rebuilt", mended)
+
+
 def on_read(c, store):
     """A read has a damaged, cut or missing chunk rebuilt, and each drive logs that once a minute"""
     for i in range(8):
@@ -32,9 +40,8 @@ def on_read(c, store):
         pass
     whole(c)
     assert "damaged" in kofn(c, "where", B, "read0")
-    store.check()
     for i in range(8):
-        wait_mended(c, f"read{i}")
+        read_until_mended(store, f"read{i}")
     assert 1 <= sum(h.log_text().count("will be rebuilt") for h in c.hosts) <= 6
     assert sum(metric(h, "kofn_damaged_chunks_total") for h in c.hosts) >= 8
 
@@ -57,8 +64,7 @@ def on_scrub(c, store):
 def forged(c, store):
     """A forged chunk of a sealed object is rebuilt after a read, and a forged source spoils no rebuilt chunk"""
     forge(written(store, "sealed", headers=S3)[0])
-    store.check()
-    wait_mended(c, "sealed")
+    read_until_mended(store, "sealed")
     files = written(store, "source")
     forge(files[1])
     flip(files[0])
