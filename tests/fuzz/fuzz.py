@@ -61,6 +61,7 @@ TARGETS = {
                      "value_print_size", "value_print_time"],
                      "config/base/hex.c": ["hex_encode", "hex_decode"],
                      "codec/sum/digest.c": ["base64_encode", "base64_value", "base64_decode"]}),
+    "cookie": (500, {"server/console/sessions.c": ["sessions_cookie"]}),
     "origin": (5000, {"server/http/origin_headers.c": None, "server/http/origin_preface.c": None}),
     "s3_form": (40000, {"server/s3/format/form.c": None, "server/s3/format/form_policy.c": None}),
     "sigv4": (8192,

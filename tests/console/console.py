@@ -1,0 +1,107 @@
+"""console.py: drives the console in headless Chromium, against three hosts with two drives each.
+
+It installs the browser's driver, and then starts itself again in a network namespace that has loopback alone. The
+scenes are JavaScript (main.mjs). They ask this program for what a person does outside the browser.
+"""
+import argparse
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import urllib.request
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "cluster"))
+from wire import running  # noqa: E402
+
+WORK = HERE.parents[1] / "build/console-test"
+PACKAGES = {"playwright-core": "1.56.1", "axe-core": "4.14.1"}  # Both run on the Node.js 18 of Debian 12.
+SKIPPED = 77
+
+
+def isolated(*command):
+    user = ["--map-root-user"] if os.geteuid() else []
+    return ["unshare", *user, "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh", *command]
+
+
+def lacking():
+    for program in ("chromium", "node", "npm", "unshare", "ip"):
+        if not shutil.which(program):
+            return f"{program} is not installed"
+    if subprocess.run(isolated("true"), check=False).returncode:
+        return "this user cannot make a network namespace"
+    WORK.mkdir(parents=True, exist_ok=True)
+    (WORK / "package.json").write_text(json.dumps({"private": True, "dependencies": PACKAGES}))
+    install = ["npm", "install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", "--prefer-offline"]
+    if subprocess.run(install, cwd=WORK, check=False).returncode:
+        return f"npm cannot install {' and '.join(PACKAGES)}"
+    return None
+
+
+def default_port():
+    """This check stands here because port 9003 is certainly free in the namespace."""
+    with running() as c:
+        for peer_port, consoles in ((c.hosts[2].peer_port, 1), (9003, 0)):
+            c.stop()
+            c.hosts[2].peer_port = peer_port
+            for host in c.hosts:
+                c.write_config(host)
+                host.config.write_text(host.config.read_text().replace("console_listen: off", ""))
+                host.log.unlink()
+            c.start()
+            assert sum("no console" not in host.log_text() for host in c.hosts) == consoles
+            if consoles:
+                direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+                assert b"<title>kofn" in direct.open("http://127.0.0.1:9003/").read()
+    print("ok   hosts on one machine start with the default port", flush=True)
+
+
+def obey(c, order):
+    host = c.hosts[2]
+    disk, shelf = host.drives[1], host.dir / "shelf"
+    host.kill(signal.SIGTERM)
+    if order == "pull the disk":
+        disk.rename(shelf)
+    elif order == "return the disk":
+        shelf.rename(disk)
+    if order != "stop the host":
+        c.wait_ready([host.start({"KOFN_REPAIR_BANDWIDTH": "128KiB"} if order == "return the disk" else {})])
+
+
+def scenes(args):
+    with running(drives_per_host=2, pool="4+2", console=True, cipher_keys=["first"]) as c:
+        c.wait_whole()
+        bed = {**c.describe(), **vars(args), "dir": str(c.dir), "work": str(WORK), "chromium": shutil.which("chromium")}
+        with subprocess.Popen(["node", HERE / "main.mjs"], env={**os.environ, "BED": json.dumps(bed)}, text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
+            for line in node.stdout:
+                if line.startswith("order: "):
+                    obey(c, line.removeprefix("order: ").strip())
+                    print("done", file=node.stdin, flush=True)
+                else:
+                    print(line, end="", flush=True)
+        return node.returncode
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="./run console-test", description="Tests the console in Chromium.")
+    parser.add_argument("--only", default="", metavar="REGEX", help="run the scenes whose names match")
+    parser.add_argument("--keys", type=int, default=600, help="the length of the long list, at least 300")
+    parser.add_argument("--pictures", action="store_true", help="write the pictures of docs/first-day.md")
+    parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
+    args = parser.parse_args()
+    if not args.inside:
+        if reason := lacking():
+            print(reason)
+            return SKIPPED
+        os.execvp("unshare", isolated(sys.executable, "-B", __file__, "--inside", *sys.argv[1:]))
+    if not args.only:
+        default_port()
+    return scenes(args)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,32 @@
+// main.mjs: plays each scene in a fresh browser profile. console.py starts it.
+import assert from 'node:assert/strict';
+import * as firstDay from './first_day.mjs';
+import * as managing from './managing.mjs';
+import * as objects from './objects.mjs';
+import { Person, bed, library } from './person.mjs';
+
+const scenes = [firstDay, objects, managing].flatMap(Object.entries).filter(([name]) => name.match(bed.only));
+assert(scenes.length, `no scene matches ${bed.only}`);
+const browser = await library('playwright-core').chromium.launch({
+  executablePath: bed.chromium,
+  args: ['--disable-gpu', '--no-proxy-server', '--disable-lcd-text'],
+  env: { ...process.env, LC_ALL: 'C.UTF-8' },
+});
+let failures = 0;
+for (const [name, play] of scenes) {
+  const began = Date.now();
+  const person = await Person.arrive(browser);
+  try {
+    await play(person, person.page);
+    assert(!person.complaints.length, 'the browser complains');
+    console.log(`ok   ${name} (${Math.round((Date.now() - began) / 1000)} s)`);
+  } catch (error) {
+    failures++;
+    const path = `${bed.work}/failed-${name}.png`;
+    console.log(`FAIL ${name}: ${error.stack}\n${[...new Set(person.complaints)].join('\n')}\nsee ${path}`);
+    await person.page.screenshot({ path });
+  }
+  await person.page.context().close();
+}
+await browser.close();
+process.exit(failures ? 1 : 0);

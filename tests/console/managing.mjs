@@ -1,0 +1,162 @@
+// managing.mjs: the scenes about sessions, settings, users and the cluster.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { Person, bed, file, host, order, s3, setBandwidth } from './person.mjs';
+
+export async function session(person, page) {
+  await person.signIn(bed.access_key, 'wrong');
+  await person.sees('The access key or its secret is wrong.');
+  await person.audit('sign-in');
+  await person.signIn(` ${bed.access_key} `);
+  await person.sees('Sign out');
+  await page.reload();
+  await person.sees('Sign out');
+  await person.audit('buckets');
+  const { cookies, origins } = await page.context().storageState({ indexedDB: true });
+  assert(cookies.length === 1 && cookies[0].httpOnly && cookies[0].expires > 0);
+  assert.deepEqual([origins, await page.evaluate(() => sessionStorage.length)], [[], 0]);
+  await page.goto(`${host.console}/#objects?bucket=missing`);
+  await person.sees('NoSuchBucket');
+  await person.press('Sign out');
+  await person.sees('Secret key');
+  await page.context().addCookies(cookies);
+  await page.reload();
+  await person.sees('Secret key');
+}
+
+export async function keyboard(person, page) {
+  const use = async (role, name, key = 'Enter') => {
+    const target = await person.role(role, name).first().elementHandle();
+    for (let tabs = 0; !await target.evaluate(element => element === document.activeElement); tabs++) {
+      assert(tabs < 50, `Tab does not reach ${name}`);
+      await page.keyboard.press('Tab');
+    }
+    await page.keyboard.press(key);
+  };
+  await page.setViewportSize({ width: 360, height: 740 });
+  await person.sees('Secret key');
+  await page.keyboard.type(bed.access_key);
+  await page.keyboard.press('Tab');
+  await page.keyboard.type(`${bed.secret_key}\n`);
+  await use('button', 'New bucket');
+  await page.keyboard.type('typed_\n');
+  await person.sees('InvalidBucketName');
+  await page.keyboard.press('Backspace');
+  await page.keyboard.press('Enter');
+  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), use('button', 'Upload files')]);
+  await chooser.setFiles(file('typed.txt', 'text'));
+  await use('link', 'typed.txt');
+  await use('button', 'Share');
+  await use('button', 'Create link');
+  await use('button', 'Copy', 'Escape');
+  assert.equal(await page.locator(':focus').textContent(), 'Share');
+  await use('link', 'typed');
+  await use('checkbox', 'Select typed.txt', 'Space');
+  await use('button', 'Delete 1 selected');
+  await use('button', 'Delete');
+  await person.sees('Nothing here yet');
+}
+
+export async function settings(person, page) {
+  const save = async (title, answer = 'Saved') => {
+    await person.press('Save', person.region(title));
+    await person.sees(answer, person.region(title));
+  };
+  const editors = [
+    ['Lifecycle', 'MalformedXML', 'Names that begin with', 'a <b> & c', /a &lt;b&gt; &amp; c.*<NoncurrentDays>30/s],
+    ['Policy', 'MalformedPolicy', 'Names that begin with', 'open/', /rules\/open\/\*/],
+    ['CORS', 'MalformedXML', 'Website', 'https://example.org/', /example.org</],
+  ];
+  await person.opens('rules');
+  await person.follow('Settings');
+  for (const [title, error, label, value] of editors) {
+    const editor = person.region(title).getByRole('textbox');
+    await editor.fill('<wrong');
+    await save(title, error);
+    await editor.clear();
+    await person.press(/^Add/, person.region(title));
+    await person.field(label).fill(value);
+    await person.confirm('Add');
+    await save(title);
+  }
+  await person.field('Encrypt new objects').selectOption('With a named key (SSE-KMS)');
+  await person.field('Key name').fill('first');
+  await save('Encryption');
+  assert.equal((await s3('PUT', '/rules/open/x', 'public')).headers['x-amz-server-side-encryption'], 'aws:kms');
+  await page.reload();
+  assert.equal(await person.field('Key name').inputValue(), 'first');
+  await person.audit('settings');
+  for (const [title, , , , stored] of editors) {
+    const read = () => s3('GET', `/rules?${title.toLowerCase()}`);
+    await save(title); // What the editor has loaded must be fit to save again.
+    assert.match((await read()).text, stored);
+    await person.region(title).getByRole('textbox').clear();
+    await save(title);
+    assert.equal((await read()).status, 404);
+  }
+  await person.press('Delete bucket');
+  await person.press('Delete', person.dialog);
+  await person.sees('BucketNotEmpty');
+  await s3('DELETE', '/rules/open/x');
+  await person.confirm('Delete');
+  assert.equal((await s3('GET', '/rules')).status, 404);
+}
+
+export async function users(person, page) {
+  await person.opens('shared', { readme: 'hello' });
+  await person.follow('Users');
+  await person.press('New user');
+  await person.field('Name').fill('anna');
+  await person.field('Display name (optional)').fill('<b>"Anna"</b>');
+  await person.confirm('Create');
+  await person.sees('<b>"Anna"</b>');
+  await person.press('New key', person.region('anna'));
+  await person.field('The key may').selectOption('Follow its own policy');
+  await person.field('Policy of the key').fill('shared=readonly');
+  await person.press('Create');
+  const [key, secret] = [await person.field('Access key').inputValue(), await person.field('Secret key').inputValue()];
+  await person.confirm('Close');
+  await person.audit('users');
+
+  const anna = await Person.arrive(page.context().browser());
+  await anna.signIn(key, secret);
+  await anna.press('Open by name');
+  await anna.field('Name').fill('shared');
+  await anna.confirm('Open');
+  await anna.sees('readme');
+  assert.equal(await anna.role('link', /Cluster|Users/).count(), 0);
+  await anna.choose('Upload files', file('mine', randomBytes(3 << 20)));
+  await anna.sees('AccessDenied');
+  await person.press(`Disable ${key}`);
+  await person.confirm('Disable');
+  await page.waitForTimeout(1500); // A host remembers a key for a second.
+  await anna.follow('Buckets');
+  await anna.sees('The session has ended.');
+  await anna.page.context().close();
+  await person.press(`Enable ${key}`);
+  await person.role('button', `Disable ${key}`).waitFor();
+  for (const name of [key, 'anna']) {
+    await person.press(`Delete ${name}`);
+    await person.confirm('Delete');
+    await person.settled();
+    assert.equal(await page.getByText(name).count(), 0);
+  }
+}
+
+export async function upkeep(person) {
+  const scrub = person.region('Scrub');
+  await person.opens('scrubbed', { one: 'chunk' });
+  await person.follow('Cluster');
+  await person.sees(/free of/, person.role('group', 'n2/d1'));
+  setBandwidth('0');
+  await person.press('Scrub now');
+  await scrub.getByRole('progressbar').waitFor();
+  await person.sees('It is paused', scrub);
+  setBandwidth('auto');
+  await person.sees('Finished', scrub);
+  await order('stop the host');
+  await person.sees('Unreachable', person.region('n3'));
+  await person.sees('0 more losses', person.region('Pool default · 4+2'));
+  await order('start the host');
+  await person.sees('Everything is protected');
+}
