@@ -13,6 +13,7 @@
 
 #include "config/base/bytes.h"
 #include "config/base/err.h"
+#include "storage/protocol/caps.h"
 #include "storage/protocol/upload_key.h"
 
 #define PLACEMENT_FORMAT 1
@@ -21,11 +22,6 @@
 struct ranked {
   uint64_t score;
   uint16_t drive;
-};
-
-/* How many drives one zone and one host may give to a partition. */
-struct caps {
-  unsigned zone, host;
 };
 
 /* The finaliser of splitmix64: every input bit reaches every output bit. */
@@ -55,41 +51,6 @@ static int ranked_cmp(const void *a, const void *b) {
   return x->drive < y->drive ? -1 : x->drive > y->drive;
 }
 
-static unsigned zone_of(const struct cluster_map *map, unsigned drive) {
-  return map->hosts[map->drives[drive].host].zone_index;
-}
-
-/* The most drives that a partition can take under the caps. */
-static unsigned caps_reach(const struct cluster_map *map, const struct map_pool *pool,
-                           struct caps caps) {
-  unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[ZONES_MAX] = {0}, total = 0;
-  for (unsigned i = 0; i < pool->drive_count; i++) {
-    unsigned host = map->drives[pool->drives[i]].host, zone = zone_of(map, pool->drives[i]);
-    if (hosts[host] == caps.host || zones[zone] == caps.zone) continue;
-    hosts[host]++;
-    zones[zone]++;
-    total++;
-  }
-  return total;
-}
-
-static struct caps caps_of(const struct cluster_map *map, const struct map_pool *pool) {
-  bool hosts[MAP_HOSTS_MAX] = {0}, zones[ZONES_MAX] = {0};
-  unsigned host_count = 0, zone_count = 0;
-  for (unsigned i = 0; i < pool->drive_count; i++) {
-    unsigned host = map->drives[pool->drives[i]].host, zone = zone_of(map, pool->drives[i]);
-    host_count += !hosts[host];
-    zone_count += !zones[zone];
-    hosts[host] = zones[zone] = true;
-  }
-  /* Zones first, with hosts unbounded; then hosts under the zones' cap. */
-  struct caps caps = {.zone = DIV_UP(pool->n, zone_count), .host = pool->n};
-  while (caps_reach(map, pool, caps) < pool->n) caps.zone++;
-  caps.host = DIV_UP(pool->n, host_count);
-  while (caps_reach(map, pool, caps) < pool->n) caps.host++;
-  return caps;
-}
-
 static void place_partition(const struct cluster_map *map, const struct map_pool *pool,
                             struct caps caps, const uint64_t *seeds, unsigned partition,
                             uint16_t *slots) {
@@ -101,7 +62,8 @@ static void place_partition(const struct cluster_map *map, const struct map_pool
 
   unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[ZONES_MAX] = {0}, taken = 0;
   for (unsigned i = 0; i < pool->drive_count && taken < pool->n; i++) {
-    unsigned drive = ranked[i].drive, host = map->drives[drive].host, zone = zone_of(map, drive);
+    unsigned drive = ranked[i].drive, host = map->drives[drive].host,
+             zone = map->hosts[host].zone_index;
     if (hosts[host] == caps.host || zones[zone] == caps.zone) continue;
     hosts[host]++;
     zones[zone]++;

@@ -1,0 +1,177 @@
+/* assign_test.c: targets are even, keep the caps, and move little more than they must. */
+#include "storage/protocol/assign.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "storage/protocol/caps.h"
+#include "storage/protocol/layout.h"
+
+#define N 6
+#define TOTAL (PARTITION_COUNT * N)
+
+static struct cluster_map map;
+static struct placement *p;
+static char names[MAP_DRIVES_MAX][16];
+static unsigned counts[MAP_DRIVES_MAX], data_slots[MAP_DRIVES_MAX];
+
+static void finish(void) {
+  placement_free(TAKE(p));
+}
+
+TestSuite(assign, .fini = finish);
+
+static void add_drives(unsigned host, unsigned zone, unsigned count) {
+  map.hosts[host].zone_index = (uint16_t)zone;
+  map.host_count = MAX(map.host_count, host + 1);
+  for (unsigned i = 0; i < count; i++) {
+    unsigned d = map.drive_count++;
+    snprintf(names[d], sizeof names[d], "d%u", d);
+    map.drives[d] = (struct map_drive){.name = names[d], .host = (uint16_t)host};
+    map.pools[0].drives[map.pools[0].drive_count++] = (uint16_t)d;
+  }
+}
+
+static void remove_at(unsigned index) {
+  struct map_pool *pool = &map.pools[0];
+  map.drives[pool->drives[index]].removed = true;
+  pool->drives[index] = pool->drives[--pool->drive_count];
+}
+
+static void begin(unsigned hosts, unsigned each) {
+  finish();
+  map = (struct cluster_map){.pool_count = 1, .pools = {{.name = "p", .n = N, .d = 4}}};
+  for (unsigned h = 0; h < hosts; h++) add_drives(h, h, each);
+  cr_assert_eq(placement_build(&map, &p), 0);
+}
+
+/* Checks the target, makes it the table, and returns the moves beyond those that the counts
+ * force. */
+static unsigned arrive(struct caps caps) {
+  struct byte_writer w = {.max = PLACEMENT_BYTES_MAX};
+  struct placement *again = NULL;
+  layout_put(&w, p);
+  cr_assert_eq(layout_get(slice_of(w.data, w.len), &again), 0, "a drive has two slots");
+  placement_free(again);
+  byte_writer_free(&w);
+
+  unsigned before[MAP_DRIVES_MAX] = {0}, moves = layout_slots_left(p), faults = 0;
+  memset(counts, 0, sizeof counts);
+  memset(data_slots, 0, sizeof data_slots);
+  for (unsigned first = 0; first < TOTAL; first += N) {
+    unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0};
+    for (unsigned at = first; at < first + N; at++) {
+      before[p->slots[0][at]]++;
+      if (p->target[0]) p->slots[0][at] = p->target[0][at];
+      const struct map_drive *d = &map.drives[p->slots[0][at]];
+      counts[d - map.drives]++;
+      data_slots[d - map.drives] += at % N < 4;
+      faults += d->removed || ++hosts[d->host] > caps.host ||
+                ++zones[map.hosts[d->host].zone_index] > caps.zone;
+    }
+  }
+  cr_assert_eq(faults, 0);
+  free(TAKE(p->target[0]));
+  for (unsigned d = 0; d < map.drive_count; d++) moves -= counts[d] - MIN(counts[d], before[d]);
+  return moves;
+}
+
+static unsigned replan(void) {
+  cr_assert_eq(assign_all(&map, p), 0);
+  unsigned extra = arrive(caps_of(&map, &map.pools[0]));
+  cr_assert_eq(assign_all(&map, p), 0);
+  cr_assert_null(p->target[0], "a second plan moves %u slots", layout_slots_left(p));
+  return extra;
+}
+
+static void expect_even(void) {
+  const struct map_pool *pool = &map.pools[0];
+  double sum = 0;
+  for (unsigned i = 0; i < pool->drive_count; i++)
+    sum += MAX(p->drives[pool->drives[i]].size_mib, 1);
+  for (unsigned i = 0; i < pool->drive_count; i++) {
+    unsigned d = pool->drives[i];
+    double share = MAX(p->drives[d].size_mib, 1) / sum * TOTAL;
+    cr_assert_float_eq(counts[d], share, share * 0.05, "%u for %.1f", counts[d], share);
+    if (share > 100)
+      cr_assert_float_eq(data_slots[d], share * 4 / N, share * 0.12, "%u of %u", data_slots[d],
+                         counts[d]);
+  }
+}
+
+Test(assign, evens_the_first_table_then_grows_and_drains) {
+  const unsigned shapes[][2] = {{1, 7}, {3, 2}, {3, 4}, {6, 1}, {5, 3}, {12, 4}, {62, 4}};
+  for (size_t i = 0; i < ARRAY_LEN(shapes); i++) {
+    unsigned hosts = shapes[i][0], each = shapes[i][1], extra[3];
+    begin(hosts, each);
+    extra[0] = replan();
+    expect_even();
+    add_drives(hosts, hosts, each);
+    extra[1] = replan();
+    expect_even();
+    for (unsigned d = 0; d < each; d++) remove_at(d);
+    extra[2] = replan();
+    expect_even();
+    /* A sixth host lowers the cap to 1, which forces moves that the counts do not show. */
+    cr_expect(extra[0] + extra[2] <= 12 && (hosts == 5 || extra[1] <= 12), "%u hosts: %u %u %u",
+              hosts, extra[0], extra[1], extra[2]);
+  }
+}
+
+Test(assign, follows_the_sizes_also_in_a_new_pool) {
+  begin(9, 3);
+  for (unsigned d = 0; d < map.drive_count; d++) p->drives[d].size_mib = (4 + d % 4 * 4) << 20;
+  cr_expect_leq(replan(), 12);
+  expect_even();
+  free(TAKE(p->slots[0]));
+  p->pool_count = 0;
+  replan();
+  expect_even();
+}
+
+Test(assign, a_large_host_gets_no_more_than_its_cap) {
+  begin(3, 2);
+  add_drives(0, 0, 2);
+  replan();
+  for (unsigned d = 0; d < 8; d++) cr_assert_eq(counts[d], map.drives[d].host ? 1024 : 512);
+}
+
+Test(assign, random_changes_keep_the_caps_and_come_to_rest) {
+  unsigned seed = 1;
+  for (unsigned step = 0; step < 60; step++) {
+    if (step % 10 == 0) begin(3, 2);
+    unsigned host = (unsigned)rand_r(&seed) % (map.host_count + 1);
+    add_drives(host, (unsigned)rand_r(&seed) % 4, 1 + (unsigned)rand_r(&seed) % 3);
+    p->drives[map.drive_count - 1].size_mib = 1 + (unsigned)rand_r(&seed) % 20;
+    remove_at((unsigned)rand_r(&seed) % map.pools[0].drive_count);
+    replan();
+  }
+}
+
+Test(assign, without_moves_just_one_drive_and_only_to_kept_ones) {
+  begin(4, 3);
+  replan();
+  p->drives[1].fate = FATE_AWAY;
+  cr_assert_eq(assign_without(&map, p, 0), 512);
+  cr_assert_eq(layout_slots_left(p), 512);
+  cr_assert_eq(assign_without(&map, p, 0), 0);
+  arrive((struct caps){2, 2});
+  cr_assert(counts[0] == 0 && counts[1] == 512);
+  for (unsigned d = 2; d < 12; d++) cr_assert_leq(counts[d], 570);
+}
+
+Test(assign, without_crowds_a_host_up_to_m) {
+  begin(6, 2);
+  p->drives[0].fate = p->drives[1].fate = FATE_AWAY;
+  cr_assert_eq(assign_without(&map, p, 0) + assign_without(&map, p, 1), 1024);
+  arrive((struct caps){2, 2});
+
+  begin(3, 3);
+  for (unsigned d = 0; d < 3; d++) p->drives[d].fate = FATE_AWAY;
+  cr_assert_eq(assign_without(&map, p, 0), 0);
+  cr_assert_null(p->target[0]);
+
+  begin(1, 7);
+  cr_assert_gt(assign_without(&map, p, 0), 800);
+}
