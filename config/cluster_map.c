@@ -20,7 +20,9 @@
 /* The allocation holds the public map and the strings that are not borrowed from the config. */
 struct map_owned {
   struct cluster_map map;
-  char *drive_names[MAP_DRIVES_MAX];
+  char **texts;
+  size_t text_count;
+  bool failed;
 };
 
 static const char *const technique_names[TECHNIQUE_COUNT] = {
@@ -58,11 +60,24 @@ int quorum_of(const struct profile *p, unsigned write_quorum, unsigned *ret_d, u
   return 0;
 }
 
-/* Fills ret_error with "FILE:LINE: words" and returns ERR_CONFIG. */
-static int refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...)
-    _printf_(4, 5);
+struct cluster_map *cluster_map_new(void) {
+  struct map_owned *o = calloc(1, sizeof *o);
+  return o ? &o->map : NULL;
+}
 
-static int refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...) {
+const char *cluster_map_text(struct cluster_map *map, const char *fmt, ...) {
+  struct map_owned *o = container_of(map, struct map_owned, map);
+  char **texts = reallocarray(o->texts, o->text_count + 1, sizeof *texts);
+  if (texts) o->texts = texts;
+  va_list args;
+  va_start(args, fmt);
+  bool made = texts && vasprintf(&texts[o->text_count], fmt, args) >= 0;
+  va_end(args);
+  o->failed = o->failed || !made;
+  return made ? texts[o->text_count++] : "";
+}
+
+int map_refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...) {
   int at = 0;
   if (s->file && line > 0) {
     at = snprintf(e->text, sizeof e->text, "%s:%d: ", s->file, line);
@@ -102,34 +117,39 @@ static int text_order(const void *a, const void *b) {
   return strcmp(*x, *y);
 }
 
+int cluster_map_finish(struct cluster_map *map) {
+  const char *zones[MAP_HOSTS_MAX];
+  for (unsigned h = 0; h < map->host_count; h++) zones[h] = map->hosts[h].zone;
+  qsort(zones, map->host_count, sizeof(char *), text_order);
+  map->zone_count = 0;
+  for (unsigned i = 0; i < map->host_count; i++) {
+    if (i > 0 && strcmp(zones[i], zones[i - 1]) == 0) continue;
+    for (struct map_host *h = map->hosts; h < map->hosts + map->host_count; h++)
+      if (strcmp(h->zone, zones[i]) == 0) h->zone_index = (uint16_t)map->zone_count;
+    map->zone_count++;
+  }
+  return container_of(map, struct map_owned, map)->failed ? -ENOMEM : 0;
+}
+
 /* Appends the drives of one host, sorted by name. */
-static int add_drives(struct map_owned *o, const struct config_host *h, uint16_t host) {
-  struct cluster_map *map = &o->map;
+static void add_drives(struct cluster_map *map, const struct config_host *h, uint16_t host) {
   const struct config_drive *sorted[MAP_DRIVES_MAX];
   for (unsigned i = 0; i < h->drive_count; i++) sorted[i] = &h->drives[i];
   qsort(sorted, h->drive_count, sizeof(struct config_drive *), drive_order);
   for (unsigned i = 0; i < h->drive_count; i++) {
-    unsigned at = map->drive_count;
     /* A drive without a name uses its path, which starts with a slash. Configured names contain no
      * slash, so the two kinds cannot collide. */
     const char *name = sorted[i]->name, *slash = name[0] == '/' ? "" : "/";
-    if (asprintf(&o->drive_names[at], "%s%s%s", h->id, slash, name) < 0) {
-      o->drive_names[at] = NULL;
-      return -ENOMEM;
-    }
-    map->drives[at] = (struct map_drive){o->drive_names[at], sorted[i]->path, host};
-    map->drive_count++;
+    map->drives[map->drive_count++] = (struct map_drive){
+        cluster_map_text(map, "%s%s%s", h->id, slash, name), sorted[i]->path, host};
   }
-  return 0;
 }
 
-static int add_hosts(struct map_owned *o, const struct config *s, struct config_error *e) {
-  struct cluster_map *map = &o->map;
+static int add_hosts(struct cluster_map *map, const struct config *s, struct config_error *e) {
   const struct config_host *sorted[MAP_HOSTS_MAX];
-  const char *zones[MAP_HOSTS_MAX];
-  if (s->host_count == 0) return refuse(e, s, 0, "hosts: no host is given");
+  if (s->host_count == 0) return map_refuse(e, s, 0, "hosts: no host is given");
   if (s->host_count > MAP_HOSTS_MAX) {
-    return refuse(e, s, 0, "hosts: %u hosts are more than %d", s->host_count, MAP_HOSTS_MAX);
+    return map_refuse(e, s, 0, "hosts: %u hosts are more than %d", s->host_count, MAP_HOSTS_MAX);
   }
   for (unsigned i = 0; i < s->host_count; i++) sorted[i] = &s->hosts[i];
   qsort(sorted, s->host_count, sizeof(struct config_host *), host_order);
@@ -137,37 +157,25 @@ static int add_hosts(struct map_owned *o, const struct config *s, struct config_
   for (unsigned i = 0; i < s->host_count; i++) {
     const struct config_host *h = sorted[i];
     if (map->drive_count + h->drive_count > MAP_DRIVES_MAX) {
-      return refuse(e, s, h->line, "hosts[%s].drives: more than %d drives altogether", h->id,
-                    MAP_DRIVES_MAX);
+      return map_refuse(e, s, h->line, "hosts[%s].drives: more than %d drives altogether", h->id,
+                        MAP_DRIVES_MAX);
     }
     map->hosts[i] = (struct map_host){
         h->id, h->address, host_zone(h), 0, (uint16_t)map->drive_count, (uint16_t)h->drive_count};
-    zones[i] = host_zone(h);
     map->host_count++;
-    int err = add_drives(o, h, (uint16_t)i);
-    if (err < 0) return err;
+    add_drives(map, h, (uint16_t)i);
   }
-
-  qsort(zones, map->host_count, sizeof *zones, text_order);
-  for (unsigned i = 0; i < map->host_count; i++) {
-    if (i > 0 && strcmp(zones[i], zones[i - 1]) == 0) continue;
-    for (unsigned h = 0; h < map->host_count; h++) {
-      if (strcmp(map->hosts[h].zone, zones[i]) == 0) {
-        map->hosts[h].zone_index = (uint16_t)map->zone_count;
-      }
-    }
-    map->zone_count++;
-  }
-  return 0;
+  return cluster_map_finish(map);
 }
 
 /* Finds a drive by its "host/name" in a pool's list. If the name is a path, both "n1/data/d1" and
  * "n1//data/d1" match. */
-static int find_drive(const struct cluster_map *map, const char *name) {
+int cluster_map_find_drive(const struct cluster_map *map, const char *name) {
   const char *slash = strstr(name, "//");
   for (unsigned i = 0; i < map->drive_count; i++) {
     const char *known = map->drives[i].name;
-    if (strcmp(known, name) == 0) return (int)i;
+    if (strcmp(known, name) == 0 || strcmp(drive_first_name(&map->drives[i]), name) == 0)
+      return (int)i;
     if (slash) {
       size_t head = (size_t)(slash - name);
       if (strncmp(known, name, head) == 0 && strcmp(known + head, slash + 1) == 0) return (int)i;
@@ -185,15 +193,15 @@ static int pool_drives(const struct cluster_map *map, const struct config *s,
   }
   bool used[MAP_DRIVES_MAX] = {false};
   for (unsigned i = 0; i < sp->drive_count; i++) {
-    int at = find_drive(map, sp->drives[i]);
+    int at = cluster_map_find_drive(map, sp->drives[i]);
     if (at < 0) {
-      return refuse(e, s, sp->line,
-                    "pools[%s].drives: %s is no drive of the hosts (\"host id/drive name\")",
-                    sp->name, sp->drives[i]);
+      return map_refuse(e, s, sp->line,
+                        "pools[%s].drives: %s is no drive of the hosts (\"host id/drive name\")",
+                        sp->name, sp->drives[i]);
     }
     if (used[at]) {
-      return refuse(e, s, sp->line, "pools[%s].drives: %s is listed twice", sp->name,
-                    sp->drives[i]);
+      return map_refuse(e, s, sp->line, "pools[%s].drives: %s is listed twice", sp->name,
+                        sp->drives[i]);
     }
     used[at] = true;
   }
@@ -208,27 +216,29 @@ static int pool_check_layout(const struct cluster_map *map, const struct config 
                              const struct config_pool *sp, const struct map_pool *p,
                              struct config_error *e) {
   if (p->drive_count < p->n) {
-    return refuse(e, s, sp->line, "pools[%s]: k + m = %u needs as many drives, and there are %u",
-                  p->name, p->n, p->drive_count);
+    return map_refuse(e, s, sp->line,
+                      "pools[%s]: k + m = %u needs as many drives, and there are %u", p->name, p->n,
+                      p->drive_count);
   }
   unsigned per_host = spread_host_max(map, p), survived = p->n - p->d;
   if (map->host_count == 1 || s->cluster.allow_unsafe_layout || per_host <= survived) return 0;
-  return refuse(e, s, sp->line,
-                "pools[%s]: one host would hold %u of the %u chunks, more than %s%u, and losing it "
-                "would lose data (add hosts, or set cluster.allow_unsafe_layout: true)",
-                p->name, per_host, p->n,
-                survived == p->profile.m ? "m = " : "the losses it survives, ", survived);
+  return map_refuse(
+      e, s, sp->line,
+      "pools[%s]: one host would hold %u of the %u chunks, more than %s%u, and losing it "
+      "would lose data (add hosts, or set cluster.allow_unsafe_layout: true)",
+      p->name, per_host, p->n, survived == p->profile.m ? "m = " : "the losses it survives, ",
+      survived);
 }
 
 static int add_pool(struct cluster_map *map, const struct config *s, const struct config_pool *sp,
                     struct config_error *e) {
   if (strcmp(sp->name, SYSTEM_POOL_NAME) == 0) {
-    return refuse(e, s, sp->line,
-                  "pools: the name \"" SYSTEM_POOL_NAME "\" is taken by kofn's own pool");
+    return map_refuse(e, s, sp->line,
+                      "pools: the name \"" SYSTEM_POOL_NAME "\" is taken by kofn's own pool");
   }
   if (sp->k < 1 || sp->k > MAP_SLOTS_MAX || sp->m > MAP_SLOTS_MAX - sp->k) {
-    return refuse(e, s, sp->line, "pools[%s]: k + m = %u is out of range (1 to %d)", sp->name,
-                  sp->k + sp->m, MAP_SLOTS_MAX);
+    return map_refuse(e, s, sp->line, "pools[%s]: k + m = %u is out of range (1 to %d)", sp->name,
+                      sp->k + sp->m, MAP_SLOTS_MAX);
   }
   const char *name = sp->technique ? sp->technique
                                    : technique_names[sp->m == 0   ? TECHNIQUE_NONE
@@ -236,7 +246,7 @@ static int add_pool(struct cluster_map *map, const struct config *s, const struc
                                                                   : TECHNIQUE_REED_SOL_VAN];
   int technique = technique_find(name);
   if (technique < 0) {
-    return refuse(e, s, sp->line, "pools[%s].technique: \"%s\" is unknown", sp->name, name);
+    return map_refuse(e, s, sp->line, "pools[%s].technique: \"%s\" is unknown", sp->name, name);
   }
   struct map_pool *p = &map->pools[map->pool_count];
   p->name = sp->name;
@@ -245,8 +255,8 @@ static int add_pool(struct cluster_map *map, const struct config *s, const struc
   p->n = sp->k + sp->m;
   if (quorum_of(&p->profile, sp->write_quorum, &p->d, &p->w, &p->r) < 0) {
     unsigned lowest = MAX(profile_d(&p->profile), p->n / 2 + 1);
-    return refuse(e, s, sp->line, "pools[%s].write_quorum: %u is out of range (%u to %u)", sp->name,
-                  sp->write_quorum, lowest, p->n);
+    return map_refuse(e, s, sp->line, "pools[%s].write_quorum: %u is out of range (%u to %u)",
+                      sp->name, sp->write_quorum, lowest, p->n);
   }
   int err = pool_drives(map, s, sp, p, e);
   if (err < 0) return err;
@@ -273,9 +283,9 @@ static void set_system_pool(struct cluster_map *map, unsigned m_max) {
 
 static int add_pools(struct cluster_map *map, const struct config *s, struct config_error *e) {
   const struct config_pool *sorted[CONFIG_POOLS_MAX];
-  if (s->pool_count == 0) return refuse(e, s, 0, "pools: no pool is given");
+  if (s->pool_count == 0) return map_refuse(e, s, 0, "pools: no pool is given");
   if (s->pool_count > CONFIG_POOLS_MAX) {
-    return refuse(e, s, 0, "pools: %u pools are more than %d", s->pool_count, CONFIG_POOLS_MAX);
+    return map_refuse(e, s, 0, "pools: %u pools are more than %d", s->pool_count, CONFIG_POOLS_MAX);
   }
   for (unsigned i = 0; i < s->pool_count; i++) sorted[i] = &s->pools[i];
   qsort(sorted, s->pool_count, sizeof(struct config_pool *), pool_order);
@@ -294,9 +304,9 @@ static int add_pools(struct cluster_map *map, const struct config *s, struct con
                                             : "default";
   int found = cluster_map_find_pool(map, slice_str(wanted));
   if (found <= MAP_POOL_SYSTEM) {
-    return refuse(e, s, 0, "default_pool: %s",
-                  s->default_pool ? "names no pool of this file"
-                                  : "give it, or name one of the pools \"default\"");
+    return map_refuse(e, s, 0, "default_pool: %s",
+                      s->default_pool ? "names no pool of this file"
+                                      : "give it, or name one of the pools \"default\"");
   }
   map->pool_default = (unsigned)found;
   return 0;
@@ -304,26 +314,25 @@ static int add_pools(struct cluster_map *map, const struct config *s, struct con
 
 int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
                       struct config_error *ret_error) {
-  struct map_owned *o = calloc(1, sizeof *o);
-  if (!o) {
-    refuse(ret_error, s, 0, "out of memory");
+  struct cluster_map *map = cluster_map_new();
+  if (!map) {
+    map_refuse(ret_error, s, 0, "out of memory");
     return -ENOMEM;
   }
-  struct cluster_map *map = &o->map;
   map->name = s->cluster.name;
-  int err = add_hosts(o, s, ret_error);
+  int err = add_hosts(map, s, ret_error);
   if (err >= 0) err = add_pools(map, s, ret_error);
   if (err >= 0 && !(s->server.host == NULL && map->host_count == 1)) {
     int self = s->server.host ? cluster_map_find_host(map, s->server.host) : ERR_NOT_FOUND;
     if (self < 0) {
-      err = refuse(ret_error, s, 0, "server.host: \"%s\" is none of the hosts",
-                   s->server.host ? s->server.host : "");
+      err = map_refuse(ret_error, s, 0, "server.host: \"%s\" is none of the hosts",
+                       s->server.host ? s->server.host : "");
     } else {
       map->self = (unsigned)self;
     }
   }
   if (err < 0) {
-    if (err == -ENOMEM) refuse(ret_error, s, 0, "out of memory");
+    if (err == -ENOMEM) map_refuse(ret_error, s, 0, "out of memory");
     cluster_map_free(map);
     return err;
   }
@@ -334,7 +343,8 @@ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
 void cluster_map_free(struct cluster_map *map) {
   if (!map) return;
   struct map_owned *o = container_of(map, struct map_owned, map);
-  for (unsigned i = 0; i < MAP_DRIVES_MAX; i++) free(o->drive_names[i]);
+  for (size_t i = 0; i < o->text_count; i++) free(o->texts[i]);
+  free(o->texts);
   free(o);
 }
 
@@ -373,7 +383,8 @@ char *cluster_map_canonical(const struct cluster_map *map) {
 
 int cluster_map_find_host(const struct cluster_map *map, const char *id) {
   for (unsigned i = 0; i < map->host_count; i++) {
-    if (strcmp(map->hosts[i].id, id) == 0) return (int)i;
+    if (strcmp(map->hosts[i].id, id) == 0 || strcmp(host_first_id(&map->hosts[i]), id) == 0)
+      return (int)i;
   }
   return ERR_NOT_FOUND;
 }

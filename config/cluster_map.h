@@ -3,7 +3,7 @@
  * The map is a pure function of the config and is the same on every host. Drives are numbered by
  * host id and then by drive name, so the order in the file does not matter. Pool 0 is the system
  * pool, with k = 1 and N = min(2 * largest m + 1, drives); see docs/protocol.md 12. The configured
- * pools follow, sorted by name. */
+ * pools follow, sorted by name. cluster_members.h makes the maps that follow this first one. */
 #ifndef KOFN_CONFIG_CLUSTER_MAP_H
 #define KOFN_CONFIG_CLUSTER_MAP_H
 
@@ -50,15 +50,27 @@ struct map_host {
   const char *id, *address, *zone;
   uint16_t zone_index;
   uint16_t drive_first, drive_count; /* its drives are consecutive */
+  const char *first_id;              /* if it has been renamed, or NULL */
+  bool gone;                         /* all its drives are */
 };
 
 struct map_drive {
   const char *name; /* stable name "host id/drive name" */
   const char *path; /* on its host */
   uint16_t host;
-  bool
-      removed; /* a plan has left it out; it keeps its number, and its slots until they have moved */
+  bool removed;           /* it keeps its number, and its slots until they have moved */
+  bool gone;              /* removed, and without slots; only a running host sets this */
+  uint16_t admission;     /* how often it has been added since the first start */
+  const char *first_name; /* if its host has been renamed, or NULL */
 };
+
+/* Drives, state directories and HELLO know a host by the name with which it has joined. */
+static inline const char *host_first_id(const struct map_host *h) {
+  return h->first_id ? h->first_id : h->id;
+}
+static inline const char *drive_first_name(const struct map_drive *d) {
+  return d->first_name ? d->first_name : d->name;
+}
 
 struct map_pool {
   const char *name;
@@ -89,6 +101,15 @@ _must_check_ int cluster_map_build(const struct config *s, struct cluster_map **
                                    struct config_error *ret_error);
 void cluster_map_free(struct cluster_map *map);
 
+/* These serve the other makers of maps. cluster_map_text returns a string that lives as long as the
+ * map, and cluster_map_finish returns -ENOMEM if one had to be "". It also numbers the zones. */
+struct cluster_map *cluster_map_new(void);
+const char *cluster_map_text(struct cluster_map *map, const char *fmt, ...) _printf_(2, 3);
+_must_check_ int cluster_map_finish(struct cluster_map *map);
+/* Fills `e` with "FILE:LINE: words" and returns ERR_CONFIG. */
+int map_refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...)
+    _printf_(4, 5);
+
 /* Computes W and R for a profile. A `write_quorum` of 0 selects the default. Any other value
  * outside max(d, floor(N/2)+1)..N returns ERR_INVALID. */
 _must_check_ int quorum_of(const struct profile *p, unsigned write_quorum, unsigned *ret_d,
@@ -104,10 +125,10 @@ char *cluster_map_canonical(const struct cluster_map *map);
  * with a final NUL. */
 void cluster_map_survival(const struct cluster_map *map, unsigned pool, char *out, size_t cap);
 
-int cluster_map_find_host(const struct cluster_map *map,
-                          const char *id); /* index or ERR_NOT_FOUND */
-int cluster_map_find_pool(const struct cluster_map *map,
-                          struct slice name); /* index or ERR_NOT_FOUND */
+/* These return an index or ERR_NOT_FOUND. Hosts and drives are found by their first names too. */
+int cluster_map_find_host(const struct cluster_map *map, const char *id);
+int cluster_map_find_drive(const struct cluster_map *map, const char *name);
+int cluster_map_find_pool(const struct cluster_map *map, struct slice name);
 const char *technique_name(unsigned technique);
 int technique_find(const char *name); /* enum technique or ERR_NOT_FOUND */
 

@@ -1,0 +1,171 @@
+/* cluster_members.c: merges a configuration into the running map (see cluster_members.h).
+ *
+ *   the file's own map, which checks it -> a copy of the running map, every drive removed
+ *     -> the file's hosts, drives and pools take their old numbers or the next ones */
+#include "config/cluster_members.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+
+struct merge {
+  const struct cluster_map *current;
+  const struct config *wanted;
+  struct cluster_map *file, *map;
+  struct config_error *e;
+  bool taken[MAP_HOSTS_MAX];
+  uint16_t number[MAP_DRIVES_MAX]; /* in `map`, of each drive of `file` */
+};
+
+/* Returns a drive's name from the slash on. */
+static const char *drive_suffix(const struct cluster_map *map, unsigned drive) {
+  return strchr(map->drives[drive].name, '/');
+}
+
+int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host) {
+  return cluster_map_find_host(map, host->id);
+}
+
+int cluster_map_match_drive(const struct cluster_map *map, unsigned host, const char *name) {
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (map->drives[d].host == host &&
+        strcmp(drive_suffix(map, d) + 1, name + (name[0] == '/')) == 0)
+      return (int)d;
+  return ERR_NOT_FOUND;
+}
+
+static int merge_drive(struct merge *m, unsigned host, unsigned in_file, int line) {
+  struct cluster_map *map = m->map;
+  int at = cluster_map_match_drive(m->current, host, drive_suffix(m->file, in_file));
+  const bool added = at < 0 || m->current->drives[at].removed;
+  if (at < 0 && map->drive_count == MAP_DRIVES_MAX)
+    return map_refuse(m->e, m->wanted, line,
+                      "hosts[%s].drives: the cluster has had %d drives, which is the limit; use "
+                      "the name of a removed one again",
+                      map->hosts[host].id, MAP_DRIVES_MAX);
+  if (at < 0) at = (int)map->drive_count++;
+  const uint16_t admission = map->drives[at].admission;
+  map->drives[at] = m->file->drives[in_file];
+  map->drives[at].host = (uint16_t)host;
+  map->drives[at].admission = (uint16_t)(admission + added);
+  m->number[in_file] = (uint16_t)at;
+  return 0;
+}
+
+static int merge_host(struct merge *m, unsigned in_file) {
+  struct cluster_map *map = m->map;
+  const struct config_host *h = m->wanted->hosts;
+  while (strcmp(h->id, m->file->hosts[in_file].id) != 0) h++;
+  int at = cluster_map_match_host(m->current, h), named = cluster_map_find_host(m->current, h->id);
+  if (named >= 0 && named != at)
+    return map_refuse(m->e, m->wanted, h->line, "hosts[%s].id: another host has or had this name",
+                      h->id);
+  if (at >= 0 && m->taken[at])
+    return map_refuse(m->e, m->wanted, h->line,
+                      "hosts[%s]: this and %s are names of one host; a new host needs a new name",
+                      h->id, map->hosts[at].id);
+  if (at < 0 && map->host_count == MAP_HOSTS_MAX)
+    return map_refuse(m->e, m->wanted, h->line,
+                      "hosts[%s]: the cluster has had %d hosts, which is the limit; use the name "
+                      "of a removed one again",
+                      h->id, MAP_HOSTS_MAX);
+  const char *first_id = at < 0 ? NULL : host_first_id(&map->hosts[at]);
+  if (at < 0) at = (int)map->host_count++;
+  m->taken[at] = true;
+  map->hosts[at] = m->file->hosts[in_file];
+  map->hosts[at].first_id = first_id;
+  int err = 0;
+  for (unsigned d = 0; err == 0 && d < m->file->drive_count; d++)
+    if (m->file->drives[d].host == in_file) err = merge_drive(m, (unsigned)at, d, h->line);
+  return err;
+}
+
+static int refuse_code(struct merge *m, const struct map_pool *p) {
+  const struct config_pool *given = m->wanted->pools;
+  while (strcmp(given->name, p->name) != 0) given++;
+  return map_refuse(
+      m->e, m->wanted, given->line,
+      "pools[%s]: a pool's code cannot change, and this one has k %u, m %u, technique %s, a stripe "
+      "unit of %u bytes and write_quorum %u; add a pool with another name",
+      p->name, p->profile.k, p->profile.m, technique_name(p->profile.technique),
+      p->profile.unit_bytes, p->w);
+}
+
+static int merge_pool(struct merge *m, unsigned in_file) {
+  struct cluster_map *map = m->map;
+  const struct map_pool *given = &m->file->pools[in_file];
+  bool has[MAP_DRIVES_MAX] = {0};
+  int at = cluster_map_find_pool(map, slice_str(given->name));
+  if (at < 0) { /* There is room, because the file has all pools. */
+    at = (int)map->pool_count++;
+    map->pools[at] = *given;
+  }
+  struct map_pool *p = &map->pools[at];
+  if (at != MAP_POOL_SYSTEM && (!profile_eq(&p->profile, &given->profile) || p->w != given->w))
+    return refuse_code(m, p);
+  if (given->drive_count < p->n)
+    return map_refuse(m->e, m->wanted, 0,
+                      "hosts: the cluster keeps %u copies of its buckets and users, so it needs as "
+                      "many drives, and there are %u",
+                      p->n, given->drive_count);
+  for (unsigned i = 0; i < given->drive_count; i++) has[m->number[given->drives[i]]] = true;
+  p->drive_count = 0;
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (has[d]) p->drives[p->drive_count++] = (uint16_t)d;
+  if (in_file == m->file->pool_default) map->pool_default = (unsigned)at;
+  return 0;
+}
+
+static int merge_all(struct merge *m) {
+  struct cluster_map *map = m->map;
+  *map = *m->current;
+  if (strcmp(map->name, m->file->name) != 0)
+    return map_refuse(m->e, m->wanted, 0, "cluster.name: it cannot change from %s to %s", map->name,
+                      m->file->name);
+  for (const struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++)
+    if (cluster_map_find_pool(m->file, slice_str(p->name)) < 0)
+      return map_refuse(m->e, m->wanted, 0,
+                        "pools: %s is missing, and a pool can be neither removed nor renamed",
+                        p->name);
+  for (unsigned d = 0; d < map->drive_count; d++) map->drives[d].removed = true;
+  int err = 0;
+  for (unsigned h = 0; err == 0 && h < m->file->host_count; h++) err = merge_host(m, h);
+  for (unsigned p = 0; err == 0 && p < m->file->pool_count; p++) err = merge_pool(m, p);
+  return err;
+}
+
+int cluster_map_merge(const struct cluster_map *current, const struct config *wanted,
+                      struct cluster_map **ret_map, struct config_error *ret_error) {
+  struct merge m = {.current = current, .wanted = wanted, .map = cluster_map_new(), .e = ret_error};
+  struct config anywhere = *wanted; /* The file may leave this host out. */
+  uint8_t *bytes = NULL;
+  size_t len = 0;
+  if (wanted->host_count) anywhere.server.host = wanted->hosts[0].id;
+  int err = m.map ? cluster_map_build(&anywhere, &m.file, ret_error) : -ENOMEM;
+  explicit_bzero(&anywhere, sizeof anywhere);
+  if (err == 0) err = merge_all(&m);
+  /* The way through the bytes copies the strings, and gives what every other host will have. */
+  if (err == 0) err = cluster_map_encode(m.map, &bytes, &len);
+  if (err == 0) err = cluster_map_decode(slice_of(bytes, len), ret_map);
+  if (err == 0) (*ret_map)->self = current->self;
+  if (err < 0 && err != ERR_CONFIG) map_refuse(ret_error, wanted, 0, "%s", err_words(err));
+  free(bytes);
+  cluster_map_free(m.map);
+  cluster_map_free(m.file);
+  return err;
+}
+
+bool cluster_map_follows(const struct cluster_map *later, const struct cluster_map *earlier) {
+  bool same = later->host_count >= earlier->host_count &&
+              later->drive_count >= earlier->drive_count &&
+              later->pool_count >= earlier->pool_count;
+  for (unsigned h = 0; same && h < earlier->host_count; h++)
+    same = strcmp(host_first_id(&later->hosts[h]), host_first_id(&earlier->hosts[h])) == 0;
+  for (unsigned d = 0; same && d < earlier->drive_count; d++)
+    same = strcmp(drive_first_name(&later->drives[d]), drive_first_name(&earlier->drives[d])) == 0;
+  for (unsigned p = 0; same && p < earlier->pool_count; p++)
+    same = profile_eq(&later->pools[p].profile, &earlier->pools[p].profile) &&
+           later->pools[p].w == earlier->pools[p].w;
+  return same;
+}

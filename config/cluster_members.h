@@ -1,0 +1,32 @@
+/* cluster_members.h: the maps that follow the first one (docs/members.md).
+ *
+ * Rows, tables and frames name hosts, drives and pools by number, so a later map keeps every number
+ * and only adds new ones. Each map made here owns its strings, and ends with cluster_map_free. */
+#ifndef KOFN_CONFIG_CLUSTER_MEMBERS_H
+#define KOFN_CONFIG_CLUSTER_MEMBERS_H
+
+#include "config/cluster_map.h"
+
+#define MEMBERS_BYTES_MAX (1u << 20)
+
+/* Makes the map in which `wanted` holds, with the `self` of `current`. A drive that `wanted` lacks is
+ * `removed` and in no pool, and a name that returns has its old number. Returns ERR_CONFIG with a
+ * message for what cluster_map_build refuses, and for what cannot change. */
+_must_check_ int cluster_map_merge(const struct cluster_map *current, const struct config *wanted,
+                                   struct cluster_map **ret_map, struct config_error *ret_error);
+/* Returns the number of a configured host in `map`, or ERR_NOT_FOUND. */
+int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host);
+/* Returns the number of a host's drive by its configured name, or ERR_NOT_FOUND. */
+int cluster_map_match_drive(const struct cluster_map *map, unsigned host, const char *name);
+/* Returns true if every number of `earlier` means the same in `later`. */
+bool cluster_map_follows(const struct cluster_map *later, const struct cluster_map *earlier);
+
+/* Encodes all but `self` and `gone` into bytes that the caller frees. */
+_must_check_ int cluster_map_encode(const struct cluster_map *map, uint8_t **ret_bytes,
+                                    size_t *ret_len);
+/* Returns ERR_CORRUPT for bytes that are no map. The caller sets `self`. */
+_must_check_ int cluster_map_decode(struct slice bytes, struct cluster_map **ret_map);
+/* Does the same for the cluster_map_canonical text of a first map. Addresses and paths are "". */
+_must_check_ int cluster_map_parse(const char *canonical, struct cluster_map **ret_map);
+
+#endif

@@ -1,0 +1,26 @@
+/* survey.h: asks the hosts of a wanted map about its drives, also hosts that wait to join.
+ *
+ * A survey changes nothing. It ends within a few seconds, whether or not the hosts answer. */
+#ifndef KOFN_STORAGE_CLUSTER_SURVEY_H
+#define KOFN_STORAGE_CLUSTER_SURVEY_H
+
+#include "storage/cluster/cluster.h"
+#include "storage/net/peer_tcp.h"
+
+#define SURVEY_WORDS_BYTES_MAX 512
+
+struct surveyed_drive {
+  bool usable;                          /* it is in service, or can join */
+  uint64_t size_bytes, free_bytes;      /* of its file system; 0 if it is not usable */
+  char trouble[SURVEY_WORDS_BYTES_MAX]; /* why it is not usable */
+};
+
+/* `drives` is indexed like the wanted map's, removed ones included, and is borrowed. */
+typedef void (*survey_cb)(void *arg, const struct surveyed_drive *drives);
+
+/* `wanted` comes from cluster_map_merge, and `hosts` is the loop's array of MAP_HOSTS_MAX peers. Both
+ * must live until cb. If this returns 0, cb runs once, later. */
+_must_check_ int survey_start(struct cluster *c, struct env_uv *env, struct peer_host *const *hosts,
+                              const struct cluster_map *wanted, survey_cb cb, void *arg);
+
+#endif
