@@ -177,24 +177,31 @@ def other_id(c, n3):
     n3.kill(signal.SIGTERM)
 
 
-def snapshot(c, n3):
-    """All of n3, with its state directory, is put back to an earlier day: only its peers can know."""
+def start_from_snapshot(c, host):
+    """All of a stopped host, with its state directory, is put back to an earlier day: only its peers can know."""
     for part in ("d1", "state"):
-        shutil.copytree(n3.dir / part, n3.dir / f"old-{part}")
+        shutil.copytree(host.dir / part, host.dir / f"old-{part}")
     for _ in range(2):
-        whole_again(c, n3)
-        expect(c.put("bucket", "later", BODY), 200)
-        n3.kill(signal.SIGTERM)
-    aside(c, n3, "now")
-    for part in ("d1", "state"):
-        os.rename(n3.dir / f"old-{part}", n3.dir / part)
+        whole_again(c, host)
+        c.put_whole("bucket", "later", BODY)
+        host.kill(signal.SIGTERM)
+    aside(c, host, "now")
+    back(c, host, "old")
     marks = Marks(c.hosts)
-    n3.start()
-    both_say(c, marks, n3, ["restored snapshot", "boot counter"], "a snapshot of a whole host")
-    expect(c.get("bucket", "later", host=2), 503)  # it must not answer from what it remembers
-    n3.kill(signal.SIGTERM)
-    back(c, n3, "now")
-    whole_again(c, n3)
+    host.start()
+    return marks
+
+
+def snapshot(c, n3):
+    """A restored host is not refused. Its drive gives up its vote until it has copied the rows of its peers."""
+    start_from_snapshot(c, n3).wait(n3, "n3/d1", "lacks transactions", "does not vote")
+    c.wait_ready([n3], what="read")
+    assert expect(c.get("bucket", "later", host=n3), 200).body == BODY  # It must not answer from what it remembers.
+    c.wait_whole(n3)
+    c.hosts[0].kill(signal.SIGTERM)
+    assert expect(c.get("bucket", "later", host=n3), 200).body == BODY
+    whole_again(c, c.hosts[0])
+    ok("a snapshot of a whole host is noticed and healed")
 
 
 def wrong_address(c, n3):

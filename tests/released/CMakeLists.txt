@@ -13,5 +13,6 @@ set_tests_properties(released.build PROPERTIES FIXTURES_SETUP released)
 set_tests_properties(released.sse released.tls released.interface released.checksums released.upgrade PROPERTIES
   FIXTURES_REQUIRED released)
 add_test(NAME released.rescue COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_rescue_released.py)
-set_tests_properties(released.rescue PROPERTIES
+add_test(NAME released.level COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_level.py)
+set_tests_properties(released.rescue released.level PROPERTIES
   LABELS released TIMEOUT 900 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}" FIXTURES_REQUIRED released)

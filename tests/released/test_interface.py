@@ -132,6 +132,8 @@ def fields(c):
     assert not lost, lost
     # The default `auto` is the released 96MiB, unless the process may use less than four times as much.
     defaults = printed(release.TODAY, given).replace("buffer_bytes: auto", "buffer_bytes: 96MiB")
+    # This default has changed on purpose: an index may now grow as large as its file system.
+    defaults = defaults.replace("index_map_bytes: auto", "index_map_bytes: 64GiB")
     assert released <= set(defaults.splitlines()), released - set(defaults.splitlines())
 
 

@@ -68,17 +68,22 @@ def main():
                                      (n3, signal.SIGTERM, (n3, n3))):
             missed = heal_queue(host, planned=False)
             stop(c, host, sig)
-            if missed:
-                print(f"skipped: reading without {host.id}; this machine is so busy that writes missed a drive")
-            else:
+            try:
                 read_back(c, stocks, f"{host.id} is away")
+            except AssertionError as e:
+                # Until drives heal, the queue also names drives that only acked late. So it excuses nothing but a 503.
+                if not missed or "<503" not in str(e):
+                    raise
+                print(f"skipped: reading without {host.id}; this machine is so busy that writes missed a drive")
             start(c, host)
             if host is n1:
                 stocks.append(Stock(c, n1, "today"))
             for stock in stocks:
                 stock.finish_upload(*finishers)
             read_back(c, stocks, f"{host.id} runs today's build")
-            assert heal_queue(host) == set(degraded), heal_queue(host)
+            if host is n3:  # Drives heal once the last host is upgraded.
+                c.wait_whole()
+            assert heal_queue(host) == (set() if host is n3 else set(degraded)), heal_queue(host)
             for probe in degraded.values():
                 probe.check(c, host)
 

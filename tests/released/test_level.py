@@ -1,0 +1,124 @@
+"""test_level.py: repair waits for the last released host, mends what the release left, and bars the way back."""
+import shutil
+import signal
+import time
+
+import release
+from cluster import tree
+from test_peer_refusals import BODY, back, start_from_snapshot, whole_again
+from test_upgrade import heal_queue, start, stop, write_degraded
+from wire import eventually, expect, running
+
+PURGE_AFTER_S = 2
+
+
+def level(host):
+    return host.admin_json("/admin/v1/status")["level"]
+
+
+def rows(c, key):
+    """Returns how many rows each drive has of a key."""
+    return [len(s["rows"]) for s in c.hosts[0].admin_json(f"/admin/v1/where?bucket=deleted&key={key}")["slots"]]
+
+
+def install(c, host, binary):
+    stop(c, host, signal.SIGTERM)
+    c.binary, c.repair = binary, f"purge_after: {PURGE_AFTER_S}s" if binary == release.TODAY else ""
+    c.write_config(host)
+
+
+def delete_two(c):
+    """The last host misses the second deletion, and keeps that object."""
+    c.make_bucket("deleted")
+    for key in ("everywhere", "missed"):
+        c.put_whole("deleted", key, b"d" * 200_000)
+    expect(c.delete("deleted", "everywhere"), 204)
+    stop(c, c.hosts[-1], signal.SIGTERM)
+    expect(c.delete("deleted", "missed"), 204)
+    start(c, c.hosts[-1])
+
+
+def refuses_a_snapshot(c, host):
+    """Nothing can repair a restored host yet, so its peers of both builds refuse it."""
+    c.make_bucket("bucket")
+    c.put_whole("bucket", "key", BODY)
+    stop(c, host, signal.SIGTERM)
+    marks = start_from_snapshot(c, host)
+    for h in c.hosts:
+        marks.wait(h, "refused", "restored snapshot", "boot counter")
+    expect(c.get("bucket", "later", host=host), 503)
+    stop(c, host, signal.SIGTERM)
+    back(c, host, "now")
+    whole_again(c, host)
+
+
+def waits_for_the_last(c, degraded):
+    """Until then a host can go back to the release. A released host that is away still counts."""
+    n1, n2, n3 = c.hosts
+    for host, binary in ((n1, release.TODAY), (n2, release.TODAY), (n2, release.BINARY), (n2, release.TODAY)):
+        install(c, host, binary)
+        start(c, host)
+    refuses_a_snapshot(c, n2)
+    time.sleep(2 * PURGE_AFTER_S)
+    assert heal_queue(n1) == set(degraded) and rows(c, "everywhere") == [1, 1, 1]
+    install(c, n3, release.TODAY)
+    assert level(n1) == level(n2) == 1
+
+
+def repairs(c, degraded):
+    n1, _, n3 = c.hosts
+    start(c, n3)
+    eventually("level 2", lambda: all(level(h) == 2 for h in c.hosts))
+    c.wait_whole()
+    for key in ("everywhere", "missed"):
+        eventually(f"the purge of {key}", lambda key=key: rows(c, key) == [0, 0, 0])
+        expect(c.get("deleted", key), 404)
+    stop(c, n1, signal.SIGTERM)  # A read needs the healed chunks now.
+    for probe in degraded.values():
+        probe.check(c, n3)
+    start(c, n1)
+
+
+def bars_the_release(c, degraded, backup):
+    n1, _, n3 = c.hosts
+    install(c, n3, release.BINARY)
+    index = n3.drives[0] / "index/data.mdb"
+    before = index.read_bytes(), tree(n3.drives[0])
+    done = release.kofn(*n3.command)
+    assert done.returncode > 0 and f"{n3.drives[0]}: the drive's index cannot be read" in done.stderr, done
+    assert (index.read_bytes(), tree(n3.drives[0])) == before
+
+    # With its directory from before the upgrade the release starts, and only its peers can stop it.
+    upgraded = n3.dir.rename(c.dir / "upgraded")
+    backup.rename(n3.dir)
+    n3.start()
+    for host in c.hosts:
+        eventually(f"the refusal at {host.id}", lambda host=host: "host n3 runs an older release" in host.log_text())
+    assert not n3.ready("read")
+    c.wait_sight(n1, [n3], up=False, timeout=0)
+
+    install(c, n3, release.TODAY)
+    shutil.rmtree(n3.dir)
+    upgraded.rename(n3.dir)
+    c.write_config(n3)
+    start(c, n3)
+    c.wait_whole()
+    for probe in degraded.values():
+        probe.check(c, n3)
+
+
+def main():
+    release.build()
+    with running(binary=release.BINARY, server="peer_timeout: 30s") as c:
+        delete_two(c)
+        degraded = write_degraded(c)
+        config = c.hosts[-1].config.read_text()
+        waits_for_the_last(c, degraded)
+        backup = shutil.copytree(c.hosts[-1].dir, c.dir / "backup")
+        (backup / "kofn.yaml").write_text(config)
+        repairs(c, degraded)
+        bars_the_release(c, degraded, backup)
+
+
+if __name__ == "__main__":
+    main()
