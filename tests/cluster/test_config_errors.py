@@ -38,7 +38,9 @@ def schema():
     text = (SOURCE / "config" / "schema.c").read_text()
     numbers = dict(re.findall(r"#define (\w+) (\d+)\n", text))
     for header in ("config.h", "cluster_map.h", "key_policy.h", "base/ip.h"):
-        numbers |= dict(re.findall(r"#define (\w+) \(?(\d+)\)?", (SOURCE / "config" / header).read_text()))
+        code = (SOURCE / "config" / header).read_text()
+        numbers |= dict(re.findall(r"#define (\w+) \(?(\d+)\)?", code))
+        numbers |= {name: 1 << int(n) for name, n in re.findall(r"#define (\w+) \(UINT64_C\(1\) << (\d+)\)", code)}
     for alias, name in re.findall(r"#define (\w+_MAX_) (\w+)\n", text):
         numbers[alias] = numbers[name]
 

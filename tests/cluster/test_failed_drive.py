@@ -1,8 +1,8 @@
-"""test_failed_drive.py: a disk whose syncs begin to fail takes its drive out of service, for good, and nothing else.
+"""test_failed_drive.py: a disk whose syncs begin to fail takes its drive out of service, and nothing else.
 
 The failing disk is a library in front of libc's fdatasync and fsync: EIO below one directory while a file exists. What
 was acknowledged before, during and after reads back; the host serves its other drive; and the failure is remembered in
-the state directory: a restart does not bring the drive back, with whatever the disk says by then (docs/protocol.md 7).
+the state directory: with `repair.check_after: 0s` no restart brings the drive back, whatever the disk says by then.
 """
 import os
 import pathlib
@@ -114,7 +114,7 @@ def fail_by(c, objects, trigger, host):
 def run(directory):
     library = build_preload(directory)
     seed = os.environ.get("KOFN_TEST_SEED", "11")
-    with Cluster(directory / "c", hosts=3, drives_per_host=2, pool="4+2") as c:
+    with Cluster(directory / "c", hosts=3, drives_per_host=2, pool="4+2", repair="check_after: 0s") as c:
         host, drive, trigger = c.hosts[0], c.hosts[0].drives[0], directory / "trigger"
         env = {"LD_PRELOAD": str(library), "FAILING_DIRECTORY": str(drive), "FAILING_TRIGGER": str(trigger),
                "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}

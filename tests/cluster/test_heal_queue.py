@@ -2,6 +2,7 @@
 
 Seven hosts, pool 4+2, so that a dead host has no slot of some keys. `kofn heal list --json` is compared with what the
 writes must have left: the slot of each dead host's drive in each key written meanwhile, and nothing else.
+Heal is paused, so only a later write makes a key whole.
 """
 import json
 import os
@@ -165,7 +166,7 @@ def run(c):
 def main():
     base = pathlib.Path(tempfile.mkdtemp(prefix="kofn-heal."))
     try:
-        with Cluster(base, hosts=7, pool="4+2") as c:
+        with Cluster(base, hosts=7, pool="4+2", repair="bandwidth: 0") as c:
             c.start()
             for h in c.hosts:
                 c.wait_sight(h, c.hosts)

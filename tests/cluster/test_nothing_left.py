@@ -257,9 +257,10 @@ def full_drives():
                 h.kill(15)
             for h in c.hosts:
                 h.start({"KOFN_DRIVE_RESERVE_BYTES": "100TiB"})
-            c.wait_ready()
+            c.wait_ready(what="read")
             for h in c.hosts:  # with a host out of sight 503 is the answer: it may have room
                 c.wait_sight(h, c.hosts)
+            eventually("no host is ready for writes", lambda: not any(h.ready() for h in c.hosts))
             for key, body in (("small", SMALL_BODY), ("big", BIG_BODY), ("new", BIG_BODY)):
                 expect(c.put(BUCKET, key, body), 507, "InsufficientStorage")
             early = 0

@@ -37,9 +37,10 @@ def reads(c, hosts=None):
 
 
 def disk(c):
-    """All that lies below the cluster's directory but logs, configurations and the locks' own pids."""
+    """All that lies below the cluster's directory but logs, configurations, the locks' pids and an empty `serials`."""
     files = {f: size for f, size in tree(c.dir).items()
-             if not re.search(r"(^|/)(log|kofn\.yaml|lock|lock\.mdb|state\.json)$", f)}
+             if not re.search(r"(^|/)(log|kofn\.yaml|lock|lock\.mdb|state\.json)$", f)
+             and (size or not f.endswith("/serials"))}
     states = {str(p): p.read_bytes() for p in c.dir.rglob("state.json")}
     rows = {str(d): remains.index_of(d) for h in c.hosts for d in h.drives if (d / "index/data.mdb").exists()}
     return files, states, rows
@@ -49,7 +50,7 @@ def run_command(command, env=None):
     return subprocess.run(command, capture_output=True, text=True, timeout=60, env={**os.environ, **(env or {})})
 
 
-def refused(c, what, words, host=None, env=None, command=None, state_may_change=False):
+def refused(c, what, words, host=None, env=None, command=None):
     """Starts a host, which must end with status 2 and one line that has all the words; nothing may have changed."""
     before = disk(c)
     host = host or c.hosts[0]
@@ -59,9 +60,7 @@ def refused(c, what, words, host=None, env=None, command=None, state_may_change=
     lines = [line for line in said.splitlines() if all(w in line for w in words)]
     assert lines, f"{what}: no line has {words}:\n{said[-2000:]}"
     after = disk(c)
-    for part, (old, new) in enumerate(zip(before, after, strict=True)):
-        if part == 1 and state_may_change:
-            continue
+    for old, new in zip(before, after, strict=True):
         names = sorted(k for k in old.keys() | new.keys() if old.get(k) != new.get(k))
         assert not names, f"{what}: changed {names[:5]}"
     ok(f"{what}: {lines[0].strip()[:240]}")
@@ -258,10 +257,16 @@ def test_snapshots(c):
             shutil.copytree(old, drive)
         else:  # newer chunk files stand beside the older index: they must not be swept
             shutil.copyfile(old / "index/data.mdb", drive / "index/data.mdb")
-        refused(c, f"a restored snapshot ({what})", [str(drive), "restored snapshot", "drive replace"],
-                state_may_change=True)
-        # From here on the host knows: it starts without that drive.
-        refused_or_without(c, a, drive, "restored snapshot")
+        mark = len(a.log_text())
+        for _ in range(2):  # Its peers are away, so it cannot copy their rows. A restart does not make it forget.
+            a.start()
+            eventually("n1 serves", lambda mark=mark: "serving S3" in a.log_text()[mark:])
+            assert f"({drive}) lacks transactions" in a.log_text()[mark:], a.log_text()[mark:]
+            restored, other = a.admin_json("/admin/v1/status")["hosts"][0]["drives"]
+            assert not restored["up"] and restored["trouble"] and other["up"], (restored, other)
+            assert a.kill(signal.SIGTERM) == 0
+            mark = len(a.log_text())
+        ok(f"a restored snapshot ({what}) has no vote: {restored['trouble']}")
         if what == "index":
             assert remains.chunk_files(drive) == remains.chunk_files(now), "chunk files went away with the older index"
         shutil.rmtree(drive)
