@@ -42,9 +42,6 @@
 #define SYS_JOINED "joined" /* the highest version of the cluster when the drive last synced */
 #define FLOOR_KEY "floor"   /* in STORE_PARTITION */
 
-/* This takes the place of the time in the `undecided` entry of a doubted row (struct peer_row). */
-#define UNDECIDED_DOUBTED 1
-
 /* Every transaction rewrites this record (life.c). */
 struct drive_life {
   uint64_t serial;

@@ -30,6 +30,9 @@
 #define KEYS_DEPTH_MAX (KEY_BYTES_MAX / KEYS_TAIL_BYTES_MAX)
 _Static_assert(KEYS_BYTES_MAX <= STORE_KEY_BYTES_MAX, "LMDB ends at 511");
 
+/* This takes the place of the time in the `undecided` entry of a doubted row (struct peer_row). */
+#define UNDECIDED_DOUBTED 1
+
 struct index_key {
   uint16_t len;
   uint8_t bytes[KEYS_BYTES_MAX + 1];

@@ -33,7 +33,9 @@
 #define TABLE_BYTES 48
 
 static const char *const table_names[INDEX_TABLE_COUNT] = {
-    [INDEX_CTX] = "ctx", [INDEX_ROWS] = "row", [INDEX_INLINE] = "inline", [INDEX_PURGE] = "purge"};
+    [INDEX_CTX] = "ctx",     [INDEX_ROWS] = "row",      [INDEX_INLINE] = "inline",
+    [INDEX_PURGE] = "purge", [INDEX_UNDECIDED] = "und",
+};
 
 struct meta {
   uint32_t page_bytes;
@@ -187,7 +189,7 @@ static bool tables_find(struct index_file *f, const struct meta *meta, uint64_t 
     cursor_seek(&c, meta->root, name);
     bool found =
         index_next(&c, &e) && slice_eq(e.key, name) && index_value(f, &e, record, sizeof record);
-    if (!found && i != INDEX_PURGE) return false; /* older drives lack that table */
+    if (!found && i <= INDEX_INLINE) return false; /* a rescue can do without the others */
     f->roots[i] = found ? load_le(record + TABLE_ROOT_AT, 8) : PAGE_NONE;
   }
   return true;

@@ -12,7 +12,14 @@
 
 #define INDEX_DEPTH_MAX 32
 
-enum index_table { INDEX_CTX, INDEX_ROWS, INDEX_INLINE, INDEX_PURGE, INDEX_TABLE_COUNT };
+enum index_table {
+  INDEX_CTX,
+  INDEX_ROWS,
+  INDEX_INLINE,
+  INDEX_PURGE,
+  INDEX_UNDECIDED,
+  INDEX_TABLE_COUNT
+};
 
 struct index_file {
   int fd;

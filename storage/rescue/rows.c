@@ -37,6 +37,16 @@ static bool row_load(struct rescue_rows *rows, const struct index_entry *e) {
          row_decode(rows->encoded, &rows->bucket, rows->key, &rows->row) == 0;
 }
 
+/* Every row without a flag has an `undecided` entry. If damage hides it, the row is doubted too. */
+static bool row_doubted(struct rescue_rows *rows, struct slice row_key) {
+  uint8_t value[ROW_BYTES_MAX];
+  struct index_entry e;
+  index_seek(&rows->lookup, rows->file, INDEX_UNDECIDED, row_key);
+  return !index_next(&rows->lookup, &e) || !slice_eq(e.key, row_key) ||
+         e.value_len < sizeof(uint64_t) || !index_value(rows->file, &e, value, sizeof value) ||
+         load_be64(value) == UNDECIDED_DOUBTED;
+}
+
 /* Moves past a row, and past its flag if it has one. */
 static void row_pass(struct rescue_rows *rows, struct rescue_context *c) {
   struct index_key key = {.len = (uint16_t)c->ahead.key.len}, flag;
@@ -44,6 +54,7 @@ static void row_pass(struct rescue_rows *rows, struct rescue_context *c) {
   keys_flag(&key, &flag);
   context_advance(rows, c);
   rows->chosen = c->has_ahead && slice_eq(c->ahead.key, index_key_slice(&flag));
+  rows->doubted = !rows->chosen && row_doubted(rows, index_key_slice(&key));
   if (rows->chosen) context_advance(rows, c);
 }
 

@@ -20,11 +20,12 @@ struct rescue_rows {
   struct slice prefix; /* borrowed */
   struct rescue_context contexts[KEYS_DEPTH_MAX + 1];
   unsigned depth;             /* contexts in use; 0: there is no row left */
-  struct index_cursor lookup; /* of rescue_rows_buried */
+  struct index_cursor lookup; /* for the other tables */
   /* The current row. */
   struct slice key, encoded;
   struct row row;
   bool chosen;
+  bool doubted; /* the drive has copied it after a loss, so it is no vote */
   uint8_t path[(KEYS_DEPTH_MAX + 1) * KEYS_TAIL_BYTES_MAX], bytes[ROW_BYTES_MAX];
 };
 

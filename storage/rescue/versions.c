@@ -60,7 +60,7 @@ static bool merge_pass(struct merge *m) {
   struct version lowest = version_of_id(&v->row.op_id);
   if (version_cmp(&lowest, &v->row.ver) > 0) lowest = v->row.ver;
   bool exists = v->row.keep || !m->null_replaced;
-  unsigned holders = 0;
+  unsigned votes = 0;
   v->decided = false;
   for (struct rescue_rows *d = m->drives; d < m->drives + m->count; d++) {
     for (; d->depth > 0 && slice_eq(d->key, v->key) && version_cmp(&d->row.ver, &lowest) >= 0;
@@ -69,10 +69,10 @@ static bool merge_pass(struct merge *m) {
       if (!id128_eq(&d->row.op_id, &v->row.op_id)) continue;
       if (d->row.kind == ROW_KILLED) exists = false;
       if (d->chosen) v->decided = true;
-      if (version_cmp(&d->row.ver, &v->row.ver) == 0) holders++;
+      if (version_cmp(&d->row.ver, &v->row.ver) == 0 && !d->doubted) votes++;
     }
   }
-  if (holders == profile_n(&v->row.profile)) v->decided = true;
+  if (votes == profile_n(&v->row.profile)) v->decided = true;
   if (v->decided && !v->row.keep) m->null_replaced = true;
   return exists;
 }

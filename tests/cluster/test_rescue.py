@@ -14,7 +14,7 @@ import tempfile
 from cluster import LONG, sha256
 from test_encryption import KMS, S3, client_key
 from test_multipart import Upload, code_of
-from wire import expect, running
+from wire import eventually, expect, running
 
 POOLS = [("default", "4+2", ""), ("cauchy", "4+2:cauchy", ", stripe_unit: 4KiB"), ("xor", "5+1:xor", ""),
          ("xor3p", "3+3:xor3p", ""), ("none", "6+0:none", ""), ("copies", "1+5", "")]
@@ -220,6 +220,30 @@ def undecided(s):
         Rescue(drives[:1] + s.stale[1:], "--bucket", "changes", status=1).has({"replaced": old})
 
 
+def doubted(_):
+    """A row without a flag is chosen if all N drives have accepted it, but not if one has only copied it."""
+    def rows():
+        return [len(s["rows"]) for s in host.admin_json("/admin/v1/where?bucket=bucket&key=doubted")["slots"]]
+    with running("1 host", binary=os.environ["KOFN_SWITCHES_BIN"]) as c:
+        host = c.hosts[0]
+        c.make_bucket("bucket")
+        c.put_whole("bucket", "doubted", b"old")
+        c.stop()
+        host.start({"KOFN_TEST_STOP_AFTER_ACCEPTS": "3"})
+        c.wait_ready()
+        with contextlib.closing(c.connection(host)) as unanswered:
+            unanswered.request("PUT", "/bucket/doubted", b"new", c.auth())
+            eventually("the new rows", lambda: rows() == [2, 2, 2])
+            host.kill()
+        assert not Rescue(host.drives).has({"doubted": b"new"}).older
+        # A drive that returns writes 1 in the place of the time of the row's `undecided` entry.
+        index = host.drives[0] / "index/data.mdb"
+        index.write_bytes(re.sub(rb"(?s)(doubted\0.{16}).{8}(?=.{19}doubted)", lambda m: m[1] + (1).to_bytes(8),
+                                 index.read_bytes()))
+        r = Rescue(host.drives).has({"doubted": b"new"})
+        assert r.older == [("doubted", b"old")] and "undecided writes: 1" in r.said, r.said
+
+
 def keys(s):
     r = Rescue(s.drives, "--bucket", "vault", "--key-file", s.c.cipher_key("k1"), status=1)
     r.has({key: data for key, data in s.want["vault"].items() if key.startswith("s3")})
@@ -330,7 +354,7 @@ def main():
     with running(**SHAPE, settings="trash_delay: 1h") as c:
         s = Stored(c)
         for check in (whole, any_k, names, versions, undecided, keys, damaged_chunks, without_index, damaged_index,
-                      forged, refusals, memory):
+                      forged, doubted, refusals, memory):
             check(s)
             print("ok", check.__name__, flush=True)
 
