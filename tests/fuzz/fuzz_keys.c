@@ -76,6 +76,13 @@ static int mem_put(struct store_txn *txn, enum store_table table, struct slice k
   return 0;
 }
 
+static uint64_t mem_count(struct store_txn *txn, enum store_table table) {
+  const struct mem_store *m = mem_of(txn->store);
+  uint64_t count = 0;
+  for (unsigned i = 0; i < m->count; i++) count += m->entries[i].table == table;
+  return count;
+}
+
 static int mem_cursor_open(struct store_txn *txn, enum store_table table,
                            struct store_cursor **ret_cursor) {
   struct mem_cursor *c = calloc(1, sizeof *c);
@@ -114,6 +121,7 @@ static int mem_cursor_next(struct store_cursor *cursor, struct slice *ret_key,
 
 static const struct store_ops mem_ops = {.get = mem_get,
                                          .put = mem_put,
+                                         .count = mem_count,
                                          .cursor_open = mem_cursor_open,
                                          .cursor_close = mem_cursor_close,
                                          .cursor_seek = mem_cursor_seek,

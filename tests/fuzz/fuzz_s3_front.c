@@ -20,7 +20,7 @@
 
 static struct config config;
 static struct cluster_map map;
-static struct object_layer objects = {.level = LEVEL_NEWEST};
+static struct object_layer objects;
 static char token[2 * (16 + sizeof MARK_KEY) + 1];
 
 static void prepare(void) {

@@ -114,7 +114,7 @@ static void build(struct document *d) {
     add_list(d, SECTION_USER_KEYS, "    keys:", "      - ", "        ");
   }
   static const enum section singles[] = {SECTION_CLUSTER, SECTION_SERVER, SECTION_DRIVE,
-                                         SECTION_CODEC};
+                                         SECTION_REPAIR, SECTION_CODEC};
   for (unsigned i = 0; i < ARRAY_LEN(singles); i++) {
     char head[64];
     if (!is_broken_in(d, singles[i]) || !d->value) continue;

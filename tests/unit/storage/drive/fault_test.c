@@ -169,7 +169,7 @@ Test(fault, a_failed_commit_at_the_start_is_the_end) {
   cr_assert_eq(store_lmdb_open(bed.path, bed.opt.index_map_bytes, false, &store), 0);
   faulty_in_front(store);
   fail_with = -EIO;
-  unsigned puts = 2; /* the counter, the mark */
+  unsigned puts = 3; /* the counter, the mark, the serial */
   fail_at = puts + 1;
   cr_assert_eq(drive_attach(&bed.opt, store, &bed.drive, &error), ERR_DRIVE_FAILED);
   cr_assert_eq(trace[puts], 'c', "%s", trace);
@@ -336,7 +336,7 @@ Test(fault, a_map_that_is_full_at_the_commit_fails_the_batch_only) {
   drive_batch_apply(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
   fail_with = ERR_NO_SPACE;
-  fail_at = calls + 3; /* the counters, the chunk's directory, the commit */
+  fail_at = calls + 4; /* the counters, the serial, the chunk's directory, the commit */
   cr_assert_eq(drive_batch_commit(bed.drive), ERR_NO_SPACE, "%s", trace);
   cr_assert_eq(trace[strlen(trace) - 1], 'c', "%s", trace);
   cr_assert(!drive_failed(bed.drive));

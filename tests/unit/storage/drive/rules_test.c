@@ -102,13 +102,13 @@ Test(rules, accept_below_a_promise_is_refused_at_it_allowed) {
 }
 
 Test(rules, accept_at_or_below_the_floor_is_refused) {
-  uint8_t key[3] = {1, 0, 77}, value[16];
+  uint8_t value[16];
   struct version floor = bed_ver(30);
   struct store_txn *txn;
   store_be64(value, floor.hlc);
   store_be64(value + 8, floor.nonce);
   cr_assert_eq(store_begin(bed.drive->store, true, &txn), 0);
-  cr_assert_eq(store_put(txn, STORE_PARTITION, slice_of(key, 3), slice_of(value, 16)), 0);
+  cr_assert_eq(store_put(txn, STORE_PARTITION, SLICE_LIT(FLOOR_KEY), slice_of(value, 16)), 0);
   cr_assert_eq(store_commit(txn), 0);
   struct peer_reply reply = accept_put("k", 30, 100, 1, 1);
   cr_assert_eq(reply.err, ERR_FLOOR);

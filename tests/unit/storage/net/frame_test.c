@@ -91,6 +91,10 @@ Test(frame, every_request_goes_there_and_back) {
     struct peer_request req = full_request(verb), back;
     uint16_t drive;
     const char *why = "";
+    if (verb == PEER_REPAIR) {
+      cr_assert_lt(frame_request_check(&req, &why), 0, "only a drive's own host may send it");
+      continue;
+    }
     cr_assert_eq(frame_request_check(&req, &why), 0, "%s: %s", peer_verb_name(verb), why);
     struct byte_writer w = {0};
     frame_begin(&w, FRAME_REQUEST);

@@ -107,7 +107,10 @@ static int policy_control(struct hello_policy *p, int host, struct slice request
 }
 
 void bed_policy_open(struct bed_policy *p, const struct cluster_map *map, const char *secret) {
-  *p = (struct bed_policy){.policy = {policy_fill, policy_check, policy_control, slice_str(secret)},
+  *p = (struct bed_policy){.policy = {.fill = policy_fill,
+                                      .check = policy_check,
+                                      .control = policy_control,
+                                      .secret = slice_str(secret)},
                            .map = map,
                            .cluster_name = "bed",
                            .canonical = "two hosts",

@@ -48,6 +48,12 @@ struct drive *lanes_drive(struct drive_lanes *lanes) {
 bool drive_failed(const struct drive *d) {
   return __atomic_load_n(&((const struct drive_lanes *)(const void *)d)->failed, __ATOMIC_ACQUIRE);
 }
+bool drive_votes(const struct drive *d) {
+  return !drive_failed(d);
+}
+uint32_t drive_epoch(const struct drive *d) {
+  return 1;
+}
 
 static void *lane_main(void *arg) {
   struct drive_lanes *lanes = arg;

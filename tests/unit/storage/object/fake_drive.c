@@ -358,13 +358,27 @@ static void heal_add(struct fake_drive *d, const struct peer_request *req) {
 
 static void serve_commit(struct fake_drive *d, const struct peer_request *req) {
   struct fake_row *row = fake_drive_row(d, &req->bucket, req->key, &req->ver);
-  if (!row) return;
+  if (!row || (row->chosen && req->mode == COMMIT_IF_FIRST)) return;
   struct fake_key *k = fake_drive_key(d, &req->bucket, req->key);
   row->chosen = true;
   if (req->missing) heal_add(d, req);
   list_foreach_safe(it, &k->rows) {
     struct fake_row *r = container_of(it, struct fake_row, link);
     if (version_cmp(&r->ver, &req->ver) < 0) row_drop(d, r);
+  }
+}
+
+static void serve_healed(struct fake_drive *d, const struct peer_request *req) {
+  list_foreach_safe(it, &d->heals) {
+    struct fake_heal *h = container_of(it, struct fake_heal, link);
+    if (!id128_eq(&h->bucket, &req->bucket) || version_cmp(&h->ver, &req->ver) != 0 ||
+        !slice_eq(slice_of(h->key, h->len), req->key))
+      continue;
+    h->missing &= ~req->missing;
+    if (h->missing) continue;
+    list_remove(&h->link);
+    free(h->key);
+    free(h);
   }
 }
 
@@ -443,6 +457,9 @@ void fake_drive_serve(struct fake_drive *d, struct peer_request *req, struct pee
       return;
     case PEER_COMMIT:
       serve_commit(d, req);
+      return;
+    case PEER_HEALED:
+      serve_healed(d, req);
       return;
     case PEER_DISCARD:
       serve_discard(d, req);

@@ -307,21 +307,20 @@ Test(bucket, emptiness_is_not_claimed_without_r_drives_everywhere, .init = setup
   cr_assert_eq(delete (o, "b"), 0);
 }
 
-/* R = 2 for 4+2: one drive that refuses new objects stops no quorum of 5. */
-Test(bucket, a_push_needs_r_holders_in_every_partition, .init = setup, .fini = teardown) {
+/* W = 5 for 4+2. Two drives would stop every write too, but not after the loss of one of them. */
+Test(bucket, a_push_needs_w_holders_in_every_partition, .init = setup, .fini = teardown) {
   struct object_layer *o = &cluster->objects;
   struct answer made = create(o, "b");
-  for (unsigned i = 0; i < 5; i++)
+  for (unsigned i = 0; i < 2; i++)
     fake_peer_fail(&cluster->drives[i], PEER_BUCKET, 0, ERR_DRIVE_FAILED);
   cr_assert_eq(delete (o, "b"), ERR_UNAVAILABLE);
   cr_assert_eq(lookup(o, "b", true).err, 0, "and it is ACTIVE again");
   for (unsigned i = 0; i < 6; i++) fake_peer_heal(&cluster->drives[i]);
   cr_assert_eq(put(o, &made.info, "k"), 0);
   cr_assert_eq(remove_key(o, &made.info, "k"), 0);
-  for (unsigned i = 0; i < 4; i++)
-    fake_peer_fail(&cluster->drives[i], PEER_BUCKET, 0, ERR_DRIVE_FAILED);
+  fake_peer_fail(&cluster->drives[0], PEER_BUCKET, 0, ERR_DRIVE_FAILED);
   cr_assert_eq(delete (o, "b"), 0);
-  cr_assert_lt(put(o, &made.info, "late"), 0, "four drives accept, two do not: no quorum");
+  cr_assert_lt(put(o, &made.info, "late"), 0, "one drive accepts, five do not: no quorum");
 }
 
 static struct bucket_info sneaky_bucket;

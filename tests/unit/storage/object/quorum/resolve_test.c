@@ -188,8 +188,8 @@ Test(object_resolve, more_dead_rows_than_a_reply_holds) {
   close_cluster(c);
 }
 
-/* A flag in sight: its coordinator named the drives it missed; one that is away is not added. */
-Test(object_resolve, a_flag_means_its_coordinator_lived) {
+/* Each drive that gets its flag now queues the silent one. A drive with a flag keeps its entry. */
+Test(object_resolve, a_new_flag_names_the_silent_drive) {
   struct fake_cluster *c = open_cluster();
   struct slice key = slice_str(KEY);
   struct fake_object o = fake_object_store(c, key, (const uint8_t *)"x", 1, slots_all(6), 0x02);
@@ -198,7 +198,8 @@ Test(object_resolve, a_flag_means_its_coordinator_lived) {
   fake_run(&bed);
   cr_assert_eq(fake_slots_chosen(c, key, &o.ver), 0x1f);
   for (unsigned i = 0; i < 5; i++)
-    cr_assert_eq(fake_drive_heal(&bed_slot(c, KEY, i)->drive, &c->bucket.uuid, key, &o.ver), 0);
+    cr_assert_eq(fake_drive_heal(&bed_slot(c, KEY, i)->drive, &c->bucket.uuid, key, &o.ver),
+                 i == 1 ? 0 : 1u << 5);
   close_cluster(c);
 }
 
