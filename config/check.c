@@ -327,10 +327,14 @@ static int check_log(struct raw *raw, struct config *s) {
   return schema_refuse(raw, &p, "must be text or json");
 }
 
-int raw_check(struct raw *raw, struct config *s) {
+int raw_check_topology(struct raw *raw, struct config *s) {
   int err = check_hosts(raw, s);
   if (err == 0) err = check_pools(raw, s);
-  if (err == 0) err = fill_default_pool(raw, s);
+  return err < 0 ? err : fill_default_pool(raw, s);
+}
+
+int raw_check(struct raw *raw, struct config *s) {
+  int err = raw_check_topology(raw, s);
   if (err == 0) err = check_users(raw, s);
   if (err == 0) err = check_cipher_keys(raw, s);
   if (err == 0) err = fill_self(raw, s);

@@ -150,6 +150,8 @@ _must_check_ int raw_read_env(struct raw *raw, char *const *environment);
 _must_check_ int raw_fill(struct raw *raw, struct config *s);
 /* Checks the rules that span several fields: duplicates, references and secrets (check.c). */
 _must_check_ int raw_check(struct raw *raw, struct config *s);
+/* Checks those of hosts and pools alone. */
+_must_check_ int raw_check_topology(struct raw *raw, struct config *s);
 
 /* Reads a FIELD_NETWORKS, or refuses it at `p` and names the bad item (networks.c). */
 #define NETWORKS_RANGE "a list of up to %d such as 10.0.0.0/8, 192.0.2.7 or fd00::/8"

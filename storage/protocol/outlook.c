@@ -1,0 +1,72 @@
+/* outlook.c: plays the moves of each partition in the order that the waves will take. */
+#include "storage/protocol/outlook.h"
+
+#include <limits.h>
+
+#include "storage/protocol/slots.h"
+
+/* Returns how many of the largest groups have at most `spare` members together. */
+static int groups_within(const uint16_t *group_of, unsigned count, int spare) {
+  uint8_t members[MAP_HOSTS_MAX] = {0};
+  for (unsigned i = 0; i < count; i++) members[group_of[i]]++;
+  int groups = 0;
+  while (count > 0 && spare > 0) {
+    uint8_t *largest = &members[group_of[0]];
+    for (unsigned i = 1; i < count; i++)
+      if (members[group_of[i]] > *largest) largest = &members[group_of[i]];
+    spare -= *largest;
+    *largest = 0;
+    groups += spare >= 0;
+  }
+  return groups;
+}
+
+static void survived_lower(struct survived *s, const struct cluster_map *map,
+                           const struct map_pool *pool, const uint16_t *slots, uint32_t lost) {
+  uint16_t hosts[MAP_SLOTS_MAX], zones[MAP_SLOTS_MAX];
+  unsigned count = 0;
+  slots_foreach(i, slots_all(pool->n) & ~lost) {
+    hosts[count] = map->drives[slots[i]].host;
+    zones[count] = map->hosts[hosts[count]].zone_index;
+    count++;
+  }
+  struct losses *const losses[] = {&s->reads, &s->writes};
+  const unsigned needed[] = {MAX(pool->d, pool->r), pool->w};
+  for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
+    int spare = (int)count - (int)needed[i], of_hosts = groups_within(hosts, count, spare),
+        of_zones = groups_within(zones, count, spare);
+    *losses[i] = (struct losses){MIN(losses[i]->drives, spare), MIN(losses[i]->hosts, of_hosts),
+                                 MIN(losses[i]->zones, of_zones)};
+  }
+}
+
+static uint32_t slots_absent(const uint16_t *slots, unsigned n, const bool *absent) {
+  uint32_t found = 0;
+  for (unsigned s = 0; s < n; s++) found |= (uint32_t)absent[slots[s]] << s;
+  return found;
+}
+
+struct outlook outlook_of(const struct cluster_map *map, const struct placement *p, unsigned pool,
+                          const bool absent[MAP_DRIVES_MAX]) {
+  const struct survived all = {{INT_MAX, INT_MAX, INT_MAX}, {INT_MAX, INT_MAX, INT_MAX}};
+  const struct map_pool *mp = &map->pools[pool];
+  const uint16_t *target = p->target[pool] ? p->target[pool] : p->slots[pool];
+  struct outlook o = {.before = all, .during = all, .after = all};
+  for (unsigned part = 0; part < PARTITION_COUNT; part++, target += mp->n) {
+    uint16_t slots[MAP_SLOTS_MAX];
+    memcpy(slots, placement_slots(p, pool, part), mp->n * sizeof *slots);
+    uint32_t lost = slots_absent(slots, mp->n, absent);
+    survived_lower(&o.before, map, mp, slots, lost);
+    survived_lower(&o.during, map, mp, slots, lost);
+    unsigned waves = 0;
+    for (int s; (s = layout_next_slot(map, slots, target, mp->n, lost)) >= 0; waves++) {
+      survived_lower(&o.during, map, mp, slots, lost | 1u << s);
+      slots[s] = target[s];
+      lost = slots_absent(slots, mp->n, absent);
+    }
+    survived_lower(&o.after, map, mp, slots, lost);
+    o.moves += waves;
+    o.waves = MAX(o.waves, waves);
+  }
+  return o;
+}

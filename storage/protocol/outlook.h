@@ -1,0 +1,26 @@
+/* outlook.h: says what a pool survives on its way from its table to its target. */
+#ifndef KOFN_STORAGE_PROTOCOL_OUTLOOK_H
+#define KOFN_STORAGE_PROTOCOL_OUTLOOK_H
+
+#include "storage/protocol/layout.h"
+
+/* The worst partition survives the loss of any so many. A negative `drives` counts those it
+ * lacks. */
+struct losses {
+  int drives, hosts, zones;
+};
+
+struct survived {
+  struct losses reads, writes;
+};
+
+struct outlook {
+  unsigned moves, waves; /* that have not begun */
+  struct survived before, during, after;
+};
+
+/* A drive with absent[drive] counts as lost already, and so does each slot while it moves. */
+struct outlook outlook_of(const struct cluster_map *map, const struct placement *p, unsigned pool,
+                          const bool absent[MAP_DRIVES_MAX]);
+
+#endif
