@@ -113,7 +113,7 @@ struct config {
     uint8_t secret[CONFIG_SECRET_BYTES_MAX];
     size_t secret_len;
     enum config_switch encrypt;
-    bool allow_unsafe_layout;
+    bool allow_unsafe_layout, auto_replace;
   } cluster;
   struct config_host *hosts;
   unsigned host_count;

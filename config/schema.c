@@ -74,6 +74,8 @@ const struct field schema_fields[] = {
      "TLS between hosts; auto: between machines, if both hosts can"},
     {SECTION_CLUSTER, "allow_unsafe_layout", FIELD_BOOL, IN_CONFIG(cluster.allow_unsafe_layout),
      false, 0, 1, "false", 0, "accept that the loss of one host may lose data"},
+    {SECTION_CLUSTER, "auto_replace", FIELD_BOOL, IN_CONFIG(cluster.auto_replace), false, 0, 1,
+     "false", 0, "take an empty file system in a dead drive's place without being told"},
 
     {SECTION_HOSTS, "id", FIELD_NAME, IN_HOST(id), true, 1, NAME_MAX_, NULL, 0,
      "permanent name of the host"},

@@ -189,6 +189,8 @@ static const struct {
     {HTTP_M_PUT, "/admin/v1/repair-bandwidth", admin_bandwidth},
     {HTTP_M_GET, "/admin/v1/drive", admin_drive_job},
     {HTTP_M_POST, "/admin/v1/drive", admin_drive_job},
+    {HTTP_M_GET, "/admin/v1/replace", admin_replace},
+    {HTTP_M_POST, "/admin/v1/replace", admin_replace},
     {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel},
     {HTTP_M_GET, "/admin/v1/log", admin_log},
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change},

@@ -6,10 +6,7 @@
 #include "server/admin/op.h"
 #include "server/host/host.h"
 
-#define ALL_DRIVES MAP_DRIVES_MAX
-
-/* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has answered. */
-static int upkeep_drive(struct worker *w, struct http_request *req) {
+int admin_drive_param(struct worker *w, struct http_request *req) {
   const struct cluster_map *map = w->objects.map;
   char name[2 * CONFIG_PATH_BYTES_MAX];
   size_t len;
@@ -54,7 +51,7 @@ static void tended(struct peer_call *call) {
 }
 
 static void tend(struct worker *w, struct http_request *req, struct peer_request order) {
-  int drive = upkeep_drive(w, req);
+  int drive = admin_drive_param(w, req);
   if (drive < 0) return;
   unsigned count = drive == ALL_DRIVES ? w->objects.map->drive_count : 1;
   struct tending *op = malloc(sizeof *op + count * sizeof *op->calls);
@@ -115,7 +112,7 @@ void admin_drive_job(struct worker *w, struct http_request *req) {
   enum drive_action action = DRIVE_ASK;
   char name[16];
   size_t len;
-  int drive = upkeep_drive(w, req);
+  int drive = admin_drive_param(w, req);
   if (drive < 0) return;
   bool orders = req->method == HTTP_M_POST;
   if (orders && admin_param(req, "action", (uint8_t *)name, sizeof name, &len) == 0)

@@ -15,6 +15,8 @@ void print_json(json_t *doc);
 void print_text(const char *text);
 /* Prints the status' "heal" as one line without its end. */
 void print_heal(const json_t *status);
+/* Shows the progress until the cluster is whole, and returns the exit status. */
+int heal_watch(const char *address, uint64_t timeout_ms);
 
 static inline const char *text_of(const json_t *o, const char *name) {
   const char *s = json_string_value(json_object_get(o, name));

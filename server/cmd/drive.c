@@ -6,10 +6,10 @@
 
 const char cmd_drive_help[] =
     "usage: kofn drive check DRIVE [--rebuild|--trust] [ADMIN]\n"
-    "       kofn drive compact DRIVE [ADMIN]\n\n"
-    "DRIVE is a name that `kofn status` shows. The drive is out of service while either command "
-    "works,\n"
-    "and heals what it has missed afterwards.\n\n"
+    "       kofn drive compact DRIVE [ADMIN]\n"
+    "       kofn drive replace DRIVE [--wait] [--force|--cancel] [ADMIN]\n\n"
+    "DRIVE is a name that `kofn status` shows. The drive is out of service while a command\n"
+    "works, and heals what it has missed afterwards.\n\n"
     "check      reads the drive's index from its disk, takes the drive back into service and "
     "scrubs it.\n"
     "           A drive that has lost anything first copies its rows from its peers.\n"
@@ -19,7 +19,13 @@ const char cmd_drive_help[] =
     "           were restored from copies to copy from the rest: deleted objects can come back.\n"
     "compact    gives the free pages of the drive's index back to the file system. It needs room "
     "for a\n"
-    "           copy of the pages that are in use.\n\n"
+    "           copy of the pages that are in use.\n"
+    "replace    lets the drive's host format the empty directory that it finds in the drive's\n"
+    "           place within a day, and fill it from the other drives. The host may be down\n"
+    "           now. The old disk serves until then, and never afterwards.\n"
+    "--wait     returns when it is replaced and every drive has all its rows and chunks.\n"
+    "--force    takes the directory even if no disk is mounted where the old one was.\n"
+    "--cancel   takes the order back.\n\n"
     "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
 
 static int drive_job(const char *address, const char *drive, const char *action) {
@@ -46,11 +52,12 @@ static int drive_job(const char *address, const char *drive, const char *action)
 }
 
 int cmd_drive(int argc, char **argv) {
+  if (argc > 1 && strcmp(argv[1], "replace") == 0) return cmd_replace(argc, argv);
   bool rebuild = cmd_take_flag(&argc, argv, "--rebuild"),
        trust = cmd_take_flag(&argc, argv, "--trust");
   bool check = argc > 2 && strcmp(argv[1], "check") == 0;
   if (!check && (argc < 3 || strcmp(argv[1], "compact") != 0))
-    return cmd_misused("drive", "wants `check` or `compact`, and a drive");
+    return cmd_misused("drive", "wants `check`, `compact` or `replace`, and a drive");
   if (rebuild + trust > check)
     return cmd_misused("drive", "only `check` takes --rebuild or --trust, and not both");
   const char *address = cmd_last_address(argc, argv, 2);

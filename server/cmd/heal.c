@@ -139,7 +139,7 @@ static void print_bar(long long queued, long long most, bool whole) {
   printf("] ");
 }
 
-static int heal_watch(const char *address, uint64_t timeout_ms) {
+int heal_watch(const char *address, uint64_t timeout_ms) {
   const uint64_t began_ns = uv_hrtime();
   const bool terminal = isatty(STDOUT_FILENO);
   uint64_t next_line_ms = 0;

@@ -84,7 +84,8 @@ static const struct cmd cmds[] = {
      cmd_ready},
     {"heal", "list, watch and pace what is being healed", cmd_heal_help, cmd_heal},
     {"scrub", "read every chunk again, or say how far that is", cmd_scrub_help, cmd_scrub},
-    {"drive", "check a drive, or compact its index", cmd_drive_help, cmd_drive},
+    {"drive", "check or replace a drive, or compact its index", cmd_drive_help, cmd_drive},
+    {"host", "put a new machine in a lost one's place", cmd_host_help, cmd_replace},
     {"where", "show on which drives a key lies",
      "usage: kofn where [--json] BUCKET KEY [ADMIN]\n\n"
      "Shows the partition, and for every slot the drive, whether it holds the newest row, and the "

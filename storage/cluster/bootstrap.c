@@ -6,7 +6,9 @@
  * hosts are formatted.
  *
  * Every step can be repeated after an interruption. A host that is already formatted with the
- * recorded id counts as done. */
+ * recorded id counts as done.
+ *
+ * A new machine in a lost one's place starts here too. It waits until a member shows it the order. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -92,6 +94,21 @@ static void boot_finish(struct boot *b, int result) {
 
 /* ---- checking the other hosts ---- */
 
+/* Returns true if a member has the order to replace this host, which ends the wait. */
+static bool boot_joins(struct boot *b) {
+  const struct cluster_map *map = b->c->map;
+  for (const struct boot_host *h = b->hosts; h < b->hosts + map->host_count; h++) {
+    if (!h->peer || !peer_host_connected(h->peer)) continue;
+    const struct hello *hello = peer_host_hello(h->peer);
+    if (hello->boot != BOOT_FORMATTED ||
+        !tenures_order_host(hello->tenures, &map->hosts[map->self]))
+      continue;
+    boot_finish(b, replace_join(b->c, hello, b->e));
+    return true;
+  }
+  return false;
+}
+
 /* Returns true if an initialised host refuses this one or has another cluster id. Either this host
  * replaces a lost member, or the coordinator has lost its state. */
 static bool boot_refused(struct boot *b, const struct id128 *init_id) {
@@ -99,7 +116,7 @@ static bool boot_refused(struct boot *b, const struct id128 *init_id) {
     struct boot_host *h = &b->hosts[i];
     if (!h->peer) continue;
     const char *trouble = peer_host_trouble(h->peer);
-    if (strstr(trouble, INITIALISED_WORDS)) {
+    if (strstr(trouble, INITIALISED_WORDS) && !strstr(trouble, AWAITED_WORDS)) {
       boot_finish(b, error_words(b->e, ERR_CONFIG, "%s", trouble));
       return true;
     }
@@ -113,12 +130,13 @@ static bool boot_refused(struct boot *b, const struct id128 *init_id) {
     char hex[ID128_HEX_LEN + 1];
     id128_hex(&hello->cluster_id, hex);
     boot_finish(
-        b, error_words(b->e, ERR_CONFIG,
-                       "the drives of this host (%s) are empty, but host %s " INITIALISED_WORDS
-                       " with cluster id %s, which this host does not remember: are its "
-                       "disks and state directory mounted? If they are lost, replace each "
-                       "drive: kofn drive replace %s (from a later version on)",
-                       host_id(b, b->c->map->self), host_id(b, i), hex, own_name(&b->c->own[0])));
+        b,
+        error_words(b->e, ERR_CONFIG,
+                    "the drives of this host (%s) are empty, but host %s " INITIALISED_WORDS
+                    " with cluster id %s, which this host does not remember: are its "
+                    "disks and state directory mounted? If they are lost, run `kofn host replace "
+                    "%s` on another host and start this one again",
+                    host_id(b, b->c->map->self), host_id(b, i), hex, host_id(b, b->c->map->self)));
     return true;
   }
   return false;
@@ -238,7 +256,7 @@ static void boot_advance(struct boot *b) {
     if (++b->linger >= BOOT_LINGER_TICKS) boot_finish(b, 0);
     return;
   }
-  if (boot_refused(b, &init)) return;
+  if (boot_joins(b) || boot_refused(b, &init)) return;
   if (is_coordinator(b)) coordinate(b, init);
   if (!b->finished) boot_say(b);
 }

@@ -1,8 +1,8 @@
 /* check.c: checks that the configured directories are this host's drives (docs/protocol.md 10).
  *
- * A finding is either trouble or a conflict. Trouble means that a drive is missing or unusable, and
- * the host starts without it. A conflict means that a directory is not the expected drive. That is
- * an operator's mistake, so the host refuses to start and says what differs and what to do. */
+ * A finding is either trouble or a conflict. Trouble means that a drive is missing, empty, replaced
+ * or unusable, and the host starts without it. A conflict means that a directory is another drive.
+ * That is an operator's mistake, so the host refuses to start and says what differs. */
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -61,7 +61,7 @@ static int membership_differs(struct cluster *c, const char *stored, const char 
                        sizeof words);
   return error_words(e, ERR_CONFIG,
                      "the membership of cluster %s differs from the one stored in %s: %s. It "
-                     "changes only by replacing drives; addresses may change freely",
+                     "cannot change, but addresses may change freely",
                      c->map->name, where, words);
 }
 
@@ -109,7 +109,7 @@ static int check_formatted(struct own_drive *o, struct drive_error *e) {
   return 0;
 }
 
-/* `id` is the cluster id. The caller holds the lock on `s`. */
+/* `id` is the cluster id. The caller holds the lock on `s`. A replaced disk gets its trouble. */
 static int check_id(struct own_drive *o, const struct state *s, const struct id128 *id,
                     struct drive_error *e) {
   char theirs[ID128_HEX_LEN + 1], ours[ID128_HEX_LEN + 1];
@@ -122,23 +122,19 @@ static int check_id(struct own_drive *o, const struct state *s, const struct id1
                        own_path(o), o->cluster->map->name, theirs, ours);
   }
   const struct state_drive *known = state_drive((struct state *)s, own_name(o), false);
-  if (known && !id128_is_zero(&known->id) && !id128_eq(&known->id, &o->identity.drive_id)) {
-    id128_hex(&o->identity.drive_id, theirs);
-    id128_hex(&known->id, ours);
-    return error_words(e, ERR_CONFIG,
-                       "drive directory %s holds drive id %s, but this host remembers %s for %s: "
-                       "another drive stands in its place; if that is meant, run: kofn drive "
-                       "replace %s",
-                       own_path(o), theirs, ours, own_name(o), own_name(o));
-  }
+  const uint64_t term = term_of(&o->identity.drive_id);
+  if (term < s->tenures[o->drive].term ||
+      (known && !id128_is_zero(&known->id) && !id128_eq(&known->id, &o->identity.drive_id) &&
+       term <= term_of(&known->id)))
+    own_say_replaced(o, &o->trouble);
   return 0;
 }
 
-static int check_empty(struct own_drive *o, const char *why, struct drive_error *e) {
+int own_say_empty(const struct own_drive *o, struct drive_error *e) {
   return error_words(e, ERR_CONFIG,
-                     "drive directory %s (%s) is empty, but %s: is its disk mounted? If the drive "
-                     "is lost, replace it: kofn drive replace %s (from a later version on)",
-                     own_path(o), own_name(o), why, own_name(o));
+                     "drive directory %s is empty: is its disk mounted? Mount it and run `kofn "
+                     "drive check %s`, or run `kofn drive replace %s` if this is a new disk",
+                     own_path(o), own_name(o), own_name(o));
 }
 
 /* Fills state, identity and trouble. */
@@ -151,16 +147,16 @@ static int probe_drive(struct own_drive *o, struct drive_error *e) {
     return 0;
   }
   if (o->state == DRIVE_FOREIGN)
-    return error_words(e, ERR_CONFIG,
-                       "drive directory %s is not empty and is no drive of kofn (it has no "
-                       "drive.id): give %s a directory of its own",
-                       own_path(o), own_name(o));
+    error_words(&o->trouble, ERR_CONFIG,
+                "drive directory %s is not empty and is no drive of kofn (it has no "
+                "drive.id): give %s a directory of its own",
+                own_path(o), own_name(o));
   return o->state == DRIVE_FORMATTED ? check_formatted(o, e) : 0;
 }
 
 struct tally {
-  unsigned formatted, empty, troubled;
-  const struct own_drive *first_formatted, *first_empty, *first_troubled;
+  unsigned formatted, empty;
+  const struct own_drive *first_formatted, *first_troubled;
 };
 
 static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *e) {
@@ -168,16 +164,13 @@ static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *
     struct own_drive *o = &c->own[i];
     int err = probe_drive(o, e);
     if (err < 0) return err;
-    unsigned *count = &t->empty;
-    const struct own_drive **first = &t->first_empty;
     if (o->trouble.text[0]) {
-      count = &t->troubled;
-      first = &t->first_troubled;
-    } else if (o->state == DRIVE_FORMATTED) {
-      count = &t->formatted;
-      first = &t->first_formatted;
+      if (!t->first_troubled) t->first_troubled = o;
+    } else if (o->state == DRIVE_EMPTY) {
+      t->empty++;
+    } else if (t->formatted++ == 0) {
+      t->first_formatted = o;
     }
-    if ((*count)++ == 0) *first = o;
   }
   return 0;
 }
@@ -205,21 +198,30 @@ static int check_drives(struct cluster *c, const struct tally *t, const struct s
     int err = check_id(o, s, &id, e);
     if (err < 0) return err;
   }
-  if (t->empty > 0 && remembers)
-    return check_empty((struct own_drive *)t->first_empty,
-                       "this host remembers that its drives are formatted", e);
-  if (t->empty > 0 && t->formatted > 0 && !begun) {
-    char why[CONFIG_PATH_BYTES_MAX + 64];
-    snprintf(why, sizeof why, "drive directory %s is formatted", own_path(t->first_formatted));
-    return check_empty((struct own_drive *)t->first_empty, why, e);
-  }
-  bool first_start = !remembers && (t->empty > 0 || t->formatted == 0);
-  if (t->troubled > 0 && (first_start || t->formatted == 0)) {
+  bool first_start = !remembers && (t->formatted == 0 || (begun && t->empty > 0));
+  if (t->first_troubled && (first_start || t->formatted + t->empty == 0)) {
     *e = t->first_troubled->trouble; /* nothing to serve, or nothing may be formatted yet */
     return ERR_CONFIG;
   }
+  if (!first_start && t->formatted == 0 && c->map->host_count == 1)
+    return error_words(e, ERR_CONFIG,
+                       "every drive directory is empty or unusable, but state directory %s "
+                       "remembers that they were formatted: are the disks mounted? If all are "
+                       "lost, move that directory away, and `kofn server` starts an empty store",
+                       c->config->server.state_dir);
+  for (struct own_drive *o = c->own; !first_start && o < c->own + c->own_count; o++)
+    if (o->state == DRIVE_EMPTY && !o->trouble.text[0]) own_say_empty(o, &o->trouble);
   *ret_first_start = first_start;
   return 0;
+}
+
+int cluster_check_file_system(const struct own_drive *o, struct drive_error *e) {
+  const struct file_system_risk *risk = file_system_risk_at(own_path(o));
+  if (!risk || !risk->refused || o->cluster->config->drive.allow_any_filesystem) return 0;
+  return error_words(e, ERR_CONFIG,
+                     "drive directory %s is on %s: use a local disk, or set "
+                     "drive.allow_any_filesystem (KOFN_DRIVE_ALLOW_ANY_FILESYSTEM=true)",
+                     own_path(o), risk->words);
 }
 
 /* Runs before the first drive is formatted, so that a refusal leaves every directory empty. */
@@ -228,11 +230,7 @@ static int check_file_systems(struct cluster *c, struct drive_error *e) {
     struct own_drive *o = &c->own[i];
     o->risk = o->trouble.text[0] ? NULL : file_system_risk_at(own_path(o));
     if (!o->risk) continue;
-    if (o->state == DRIVE_EMPTY && o->risk->refused && !c->config->drive.allow_any_filesystem)
-      return error_words(e, ERR_CONFIG,
-                         "drive directory %s is on %s: use a local disk, or set "
-                         "drive.allow_any_filesystem (KOFN_DRIVE_ALLOW_ANY_FILESYSTEM=true)",
-                         own_path(o), o->risk->words);
+    if (o->state == DRIVE_EMPTY && cluster_check_file_system(o, e) < 0) return ERR_CONFIG;
     log_warn("cluster", "drive directory %s is on %s", own_path(o), o->risk->words);
   }
   return 0;
@@ -256,10 +254,10 @@ int cluster_check_again(struct own_drive *o, struct drive_error *e) {
   int err = probe_drive(&now, e);
   if (err < 0) return err;
   if (now.trouble.text[0]) return error_words(e, ERR_CONFIG, "%s", now.trouble.text);
-  if (now.state == DRIVE_EMPTY) return check_empty(&now, "it was formatted before", e);
+  if (now.state == DRIVE_EMPTY) return own_say_empty(o, e);
   err = check_id(&now, state_lock(c->dir), &c->id, e);
   state_unlock(c->dir);
-  return err;
+  return now.trouble.text[0] ? own_say_replaced(o, e) : err;
 }
 
 /* ---- open drives ---- */

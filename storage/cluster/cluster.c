@@ -23,14 +23,16 @@ static int id_random(struct id128 *ret_id) {
   return 0;
 }
 
+int cluster_name_state(const struct cluster *c, struct state *s) {
+  snprintf(s->cluster_name, sizeof s->cluster_name, "%s", c->map->name);
+  snprintf(s->host_id, sizeof s->host_id, "%s", c->map->hosts[c->map->self].id);
+  return state_set_canonical(s, c->canonical);
+}
+
 int cluster_record_init(struct cluster *c, const struct id128 *id, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
-  int err = state_set_canonical(s, c->canonical);
-  if (err == 0) {
-    s->init_id = *id;
-    snprintf(s->cluster_name, sizeof s->cluster_name, "%s", c->map->name);
-    snprintf(s->host_id, sizeof s->host_id, "%s", c->map->hosts[c->map->self].id);
-  }
+  int err = cluster_name_state(c, s);
+  if (err == 0) s->init_id = *id;
   state_unlock(c->dir);
   if (err == 0) err = state_save(c->dir);
   if (err < 0)
@@ -39,12 +41,14 @@ int cluster_record_init(struct cluster *c, const struct id128 *id, struct drive_
   return 0;
 }
 
-static int format_drive(struct own_drive *o, const struct id128 *cluster_id, struct slice table,
-                        struct drive_error *e) {
+int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id, uint64_t term,
+                         struct slice table, struct drive_error *e) {
   struct cluster *c = o->cluster;
   struct drive_identity id = {.cluster_id = *cluster_id, .epoch = PLACEMENT_EPOCH_FIRST};
   int err = id_random(&id.drive_id);
   if (err < 0) return error_words(e, err, "no randomness for a drive id: %s", err_words(err));
+  id.newcomer = term > 0;
+  if (id.newcomer) term_put(&id.drive_id, term);
   snprintf(id.cluster_name, sizeof id.cluster_name, "%s", c->map->name);
   snprintf(id.host_id, sizeof id.host_id, "%s", c->map->hosts[c->map->self].id);
   snprintf(id.drive_name, sizeof id.drive_name, "%s", own_name(o));
@@ -72,7 +76,7 @@ static int format_all(struct cluster *c, const struct id128 *id, struct drive_er
   if (err < 0) return error_words(e, err, "cannot build the slot table: %s", err_words(err));
   for (unsigned i = 0; err == 0 && i < c->own_count; i++)
     if (c->own[i].state == DRIVE_EMPTY)
-      err = format_drive(&c->own[i], id, slice_of(table, table_len), e);
+      err = cluster_format_drive(&c->own[i], id, 0, slice_of(table, table_len), e);
   free(table);
   return err;
 }
@@ -126,31 +130,29 @@ static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error 
   return 0;
 }
 
-/* A host whose drives have all failed must run to check them. Its slot table is the first one, if
- * drive.id has that table's digest. */
-static bool table_without_index(struct cluster *c, const struct drive_identity *id) {
+/* A host whose drives have all failed or are empty must run to check or replace them. It builds the
+ * first slot table again. Its peers compare the digest, and so does drive.id if there is one. */
+static bool table_without_index(struct cluster *c, const struct own_drive *o) {
   uint8_t *table = NULL;
   size_t len = 0;
   if (!c->placement && placement_build(c->map, &c->placement) < 0) return false;
   if (placement_encode(c->placement, c->map, &table, &len) < 0) return false;
   placement_digest(slice_of(table, len), c->table_digest);
   free(table);
-  c->epoch = id->epoch;
-  return memcmp(c->table_digest, id->table_digest, SHA256_LEN) == 0;
+  c->epoch = c->placement->epoch;
+  return o->state != DRIVE_FORMATTED ||
+         memcmp(c->table_digest, o->identity.table_digest, SHA256_LEN) == 0;
 }
 
 /* Saves the drive ids and boot counters before the first HELLO, because peers will remember
  * them. */
 static int remember_drives(struct cluster *c, struct drive_error *e) {
-  int err = 0;
   struct state *s = state_lock(c->dir);
   /* The process may have stopped after formatting and before recording it. */
   if (!id128_is_zero(&s->init_id)) s->initialising = c->map->self != COORDINATOR_HOST;
   s->cluster_id = c->id;
   s->init_id = (struct id128){{0}};
-  snprintf(s->cluster_name, sizeof s->cluster_name, "%s", c->map->name);
-  snprintf(s->host_id, sizeof s->host_id, "%s", c->map->hosts[c->map->self].id);
-  if (!s->canonical) err = state_set_canonical(s, c->canonical);
+  int err = cluster_name_state(c, s);
   for (unsigned i = 0; err == 0 && i < c->own_count; i++)
     if (c->own[i].open) err = own_remember(&c->own[i], s);
   state_unlock(c->dir);
@@ -166,7 +168,9 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
   unsigned usable = 0, failed = 0;
   for (const struct own_drive *o = c->own; o < c->own + c->own_count; o++)
     if (o->state == DRIVE_FORMATTED && !o->trouble.text[0]) formatted = o;
-  c->id = formatted->identity.cluster_id;
+  /* cluster_check lets a host come so far without a drive only if it waits for new disks. */
+  const bool waits = formatted->trouble.text[0];
+  if (!waits) c->id = formatted->identity.cluster_id;
   int err = serials_open(&c->serials, c->config->server.state_dir, &c->id);
   if (err < 0)
     return error_words(e, err, "state directory %s: cannot open `serials`: %s",
@@ -179,14 +183,26 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
     if (err < 0) return err;
     usable += o->open != NULL;
   }
-  if (usable || (failed && table_without_index(c, &formatted->identity))) return 0;
+  if (usable || ((failed || waits) && table_without_index(c, formatted))) return 0;
   *e = formatted->trouble;
   return ERR_CONFIG;
+}
+
+static void start_without(struct own_drive *o) {
+  const struct drive_error why = o->trouble;
+  if (!strstr(why.text, "`kofn "))
+    error_words(&o->trouble, 0,
+                "%s. Run `kofn drive check %s` when that is mended, or `kofn drive replace %s` for "
+                "a new disk",
+                why.text, own_name(o), own_name(o));
+  log_error("cluster", "starting without %s: %s", own_name(o), o->trouble.text);
 }
 
 int cluster_serve(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
   c->level = MAX(c->level, MIN(s->level, (unsigned)LEVEL_NEWEST));
+  c->id = s->cluster_id;
+  for (unsigned d = 0; d < c->map->drive_count; d++) tenure_raise(c, s, d, 0);
   state_unlock(c->dir);
   int err = open_drives(c, e);
   if (err == 0) err = remember_drives(c, e);
@@ -194,7 +210,7 @@ int cluster_serve(struct cluster *c, struct drive_error *e) {
     if (o->open)
       err = own_serve(o, e);
     else
-      log_error("cluster", "starting without %s: %s", own_name(o), o->trouble.text);
+      start_without(o);
   }
   if (err < 0) return err;
   cluster_raise_level(c, state_lock(c->dir), LEVEL_FIRST);
@@ -331,7 +347,9 @@ const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {
 }
 
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive) {
-  for (unsigned i = 0; i < c->own_count; i++)
-    if (c->own[i].drive == drive && c->own[i].risk) return c->own[i].risk->words;
+  for (unsigned i = 0; i < c->own_count; i++) {
+    const struct file_system_risk *risk = c->own[i].risk;
+    if (c->own[i].drive == drive && risk) return risk->words;
+  }
   return "";
 }

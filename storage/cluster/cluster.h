@@ -49,7 +49,8 @@ enum drive_action {
   DRIVE_REBUILD,
   DRIVE_TRUST,
   DRIVE_COMPACT,
-  DRIVE_ACTIONS
+  DRIVE_ACTIONS,
+  DRIVE_REPLACE, /* Only the keeper starts this one. */
 };
 /* The CONTROL request for the drive's host, and its answer. */
 struct drive_order {
@@ -61,6 +62,19 @@ struct drive_job_state {
 };
 struct drive_order drive_order_of(uint16_t drive, enum drive_action action);
 _must_check_ int drive_job_state_get(struct slice reply, struct drive_job_state *ret_state);
+
+/* An order for drives of one host. */
+struct replacement {
+  unsigned drive_first, drive_count;
+  enum replace_order order;
+  char address[MOVE_ADDRESS_BYTES_MAX + 1]; /* of the new machine, or "" */
+};
+/* Records the order, and blocks until the state directory has synced it. */
+_must_check_ int cluster_replace(struct cluster *c, const struct replacement *r,
+                                 struct drive_error *ret_error);
+struct tenure cluster_tenure(struct cluster *c, unsigned drive);
+/* Returns true if there is an order that is neither used, cancelled nor expired. */
+bool tenure_is_ordered(const struct tenure *t);
 
 /* Stops the lanes, marks a clean shutdown, unlocks. */
 void cluster_close(struct cluster *c);

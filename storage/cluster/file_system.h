@@ -18,4 +18,9 @@ struct file_system_risk {
 const struct file_system_risk *file_system_risk_of(uint32_t magic);
 const struct file_system_risk *file_system_risk_at(const char *path);
 
+#define MOUNT_DEPTH_ROOT UINT8_MAX
+/* Returns 1 if a file system is mounted at `path`, 2 if at its parent, and so on. It returns
+ * MOUNT_DEPTH_ROOT for a directory of the root file system, or one that it cannot examine. */
+uint8_t file_system_mount_depth(const char *path);
+
 #endif

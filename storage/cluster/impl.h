@@ -19,6 +19,8 @@
 #define COORDINATOR_HOST 0
 /* An initialised host includes this text whenever it refuses an empty one. */
 #define INITIALISED_WORDS "was initialised before"
+/* It includes this one too if an order can still let the empty host in. */
+#define AWAITED_WORDS "it waits for `kofn host replace"
 
 /* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
  * a u8 "accepted" and, on refusal, a str16 message. */
@@ -43,7 +45,8 @@ struct own_drive {
   struct drive_lanes *_Atomic lanes; /* of the newest run */
   unsigned said_index_percent;       /* what the keeper has warned of */
   bool said_full;
-  const struct file_system_risk *risk; /* NULL if none is known */
+  uint8_t mount_depth;                         /* at its last opening */
+  const struct file_system_risk *_Atomic risk; /* NULL if none is known */
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */
@@ -51,6 +54,7 @@ struct own_drive {
     enum drive_action action;   /* DRIVE_ASK: none runs */
     struct drive_error outcome; /* why the last one failed */
     uint64_t due_ms, pause_ms;  /* of the next check */
+    uint64_t replace_due_ms;    /* of the next look for a new disk */
     pthread_t thread;
     bool joinable;
   } job;
@@ -100,12 +104,20 @@ _must_check_ int cluster_check(struct cluster *c, bool *ret_first_start, struct 
 _must_check_ int cluster_check_open(struct own_drive *o, struct drive *d, struct drive_error *e);
 /* Checks that a directory is still, or again, the drive that it should be. */
 _must_check_ int cluster_check_again(struct own_drive *o, struct drive_error *e);
+/* Checks that a new drive may be formatted on the directory's file system. */
+_must_check_ int cluster_check_file_system(const struct own_drive *o, struct drive_error *e);
+int own_say_empty(const struct own_drive *o, struct drive_error *e);
 /* Writes at most `lines_max` lines that occur in only one of two membership texts. */
 void canonical_difference(const char *theirs, const char *ours, const char *their_words,
                           unsigned lines_max, char *out, size_t cap);
 
 /* cluster.c */
 
+/* Writes the names and the membership into the state, whose lock the caller holds. */
+_must_check_ int cluster_name_state(const struct cluster *c, struct state *s);
+/* `term` is 0 at the first start. A drive with another one has no vote yet. */
+_must_check_ int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id,
+                                      uint64_t term, struct slice table, struct drive_error *e);
 /* Formats this host's empty drives with the state's init_id and records the cluster. The call can
  * be repeated after an interruption. */
 _must_check_ int cluster_format_own(struct cluster *c, struct drive_error *e);
@@ -138,6 +150,28 @@ void keeper_stop(struct cluster *c);
 /* Sets the time of a drive's next check. The caller holds the state's lock. */
 void keeper_postpone(struct own_drive *o, uint64_t pause_ms);
 void keeper_command(struct own_drive *o, enum drive_action action, struct drive_job_state *ret);
+
+/* tenures.c and replace.c. A caller that passes the state holds its lock. */
+
+/* Returns true if all drives of the host are to be replaced. */
+bool tenures_order_host(const struct tenure *tenures, const struct map_host *host);
+/* Raises a drive's term to at least `term`, and shows it to the connections. */
+void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term);
+void tenures_tell(const struct cluster *c, const struct state *s, struct hello *out);
+/* When this returns, no drive of this host votes that the remote one knows to be replaced. */
+void tenures_take(struct cluster *c, struct state *s, const struct hello *remote);
+
+/* Returns true if every pool of the drive has other drives that hold its rows too. */
+bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);
+int own_say_replaced(const struct own_drive *o, struct drive_error *e);
+/* Takes `d` out of service if a newer disk has its place. */
+void own_dismiss_replaced(struct own_drive *o, const struct state *s, struct drive *d);
+bool replace_is_wanted(const struct own_drive *o, struct state *s);
+/* These two use the disk, so only a job calls them. */
+bool replace_finds_disk(struct own_drive *o);
+_must_check_ int replace_format(struct own_drive *o, struct drive_error *e);
+/* Makes this empty host one of the member's cluster. The keeper formats its drives later. */
+_must_check_ int replace_join(struct cluster *c, const struct hello *member, struct drive_error *e);
 
 /* policy.c */
 void cluster_policy_init(struct cluster *c);

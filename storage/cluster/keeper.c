@@ -20,6 +20,7 @@
 
 #define KEEPER_TICK_NS 1000000000
 #define CHECK_PAUSE_MS_MAX 3600000u
+#define FORMAT_PAUSE_MS 10000 /* after a new disk has failed */
 
 static uint64_t keeper_now_ms(void) {
   return uv_hrtime() / 1000000;
@@ -32,20 +33,11 @@ void keeper_postpone(struct own_drive *o, uint64_t pause_ms) {
 
 /* ---- a job, on its own thread ---- */
 
-/* Returns true if every pool of the drive has other drives that hold its rows too. */
-static bool own_is_replaceable(const struct own_drive *o) {
-  const struct cluster_map *map = o->cluster->map;
-  for (const struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++)
-    for (unsigned i = 0; i < p->drive_count; i++)
-      if (p->drives[i] == o->drive && p->n <= p->r) return false;
-  return true;
-}
-
 static int job_renew(struct own_drive *o, const struct drive_options *opt, struct drive_error *e) {
   struct cluster *c = o->cluster;
   uint8_t *table = NULL;
   size_t len = 0;
-  if (!own_is_replaceable(o))
+  if (!drive_is_replaceable(c->map, o->drive))
     return error_words(e, ERR_CORRUPT,
                        "%s: its index is damaged, and no other drive has its rows. `kofn rescue %s "
                        "--to DIR` saves what is left",
@@ -122,6 +114,34 @@ static void *job_main(void *arg) {
   return NULL;
 }
 
+static int job_replace(struct own_drive *o, struct drive_error *e) {
+  bool conflict, found = replace_finds_disk(o);
+  /* A failed disk can be unmounted only when its files are closed. */
+  if (o->runs && (found || drive_failed(lanes_drive(o->runs->lanes))))
+    lanes_retire(o->runs->lanes, "it is being replaced");
+  if (!found) return 0;
+  int err = replace_format(o, e);
+  if (err == 0) err = own_open(o, own_options(o), &conflict, e);
+  return err < 0 ? err : job_serve(o, e);
+}
+
+static void *job_replace_main(void *arg) {
+  struct own_drive *o = arg;
+  struct drive_error e = {""};
+  int err = job_replace(o, &e);
+  state_lock(o->cluster->dir);
+  if (err < 0) {
+    error_words(&o->trouble, err,
+                "its new disk cannot be used: %s. Mount another, and run `kofn drive replace %s`",
+                e.text, own_name(o));
+    log_error("drive", "%s stays out of service: %s", own_name(o), o->trouble.text);
+    o->job.replace_due_ms = keeper_now_ms() + FORMAT_PAUSE_MS;
+  }
+  o->job.action = DRIVE_ASK;
+  state_unlock(o->cluster->dir);
+  return NULL;
+}
+
 static int thread_start(pthread_t *thread, void *(*main)(void *), void *arg) {
   sigset_t old;
   thread_signals_block(&old);
@@ -134,7 +154,7 @@ static int thread_start(pthread_t *thread, void *(*main)(void *), void *arg) {
 static void job_start(struct own_drive *o, enum drive_action action) {
   if (o->job.joinable) pthread_join(o->job.thread, NULL);
   o->job.action = action;
-  int err = thread_start(&o->job.thread, job_main, o);
+  int err = thread_start(&o->job.thread, action == DRIVE_REPLACE ? job_replace_main : job_main, o);
   o->job.joinable = err == 0;
   if (err == 0) return;
   o->job.action = DRIVE_ASK;
@@ -146,10 +166,10 @@ void keeper_command(struct own_drive *o, enum drive_action action, struct drive_
   struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
   *ret = (struct drive_job_state){0};
   if (action != DRIVE_ASK && o->job.action != DRIVE_ASK && o->job.action != action) {
-    error_words(
-        &ret->failure, 0,
-        "%s is being checked or compacted; try again when `kofn status` shows that this is over",
-        own_name(o));
+    error_words(&ret->failure, 0,
+                "%s is being checked, compacted or replaced; try again when `kofn status` shows "
+                "that this is over",
+                own_name(o));
   } else if (action == DRIVE_COMPACT && o->trouble.text[0]) {
     ret->failure = o->trouble;
   } else {
@@ -167,11 +187,15 @@ void keeper_command(struct own_drive *o, enum drive_action action, struct drive_
 
 static void keeper_consider(struct own_drive *o) {
   struct cluster *c = o->cluster;
-  const struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  const uint64_t now = keeper_now_ms();
+  struct state *s = state_lock(c->dir);
+  const struct state_drive *known = state_drive(s, own_name(o), false);
   bool may = c->level >= LEVEL_REPAIR && c->config->repair.check_after_ms &&
              !(known && known->failures >= OWN_FAILURES_MAX);
-  if (may && o->trouble.text[0] && o->job.action == DRIVE_ASK && keeper_now_ms() >= o->job.due_ms)
+  if (may && o->trouble.text[0] && o->job.action == DRIVE_ASK && now >= o->job.due_ms)
     job_start(o, DRIVE_CHECK);
+  if (o->job.action == DRIVE_ASK && now >= o->job.replace_due_ms && replace_is_wanted(o, s))
+    job_start(o, DRIVE_REPLACE);
   state_unlock(c->dir);
 }
 

@@ -49,8 +49,9 @@ void own_say_failed(struct own_drive *o, const struct state_drive *known) {
   else if (o->cluster->level < LEVEL_REPAIR)
     next = "When every host runs this release, it comes back by itself or by";
   error_words(&o->trouble, 0,
-              "drive directory %s (%s) was taken out of service: %s. %s `kofn drive check %s`",
-              own_path(o), own_name(o), known->failed, next, own_name(o));
+              "drive directory %s (%s) was taken out of service: %s. %s `kofn drive check %s`. A "
+              "new disk needs `kofn drive replace %s`",
+              own_path(o), own_name(o), known->failed, next, own_name(o), own_name(o));
 }
 
 void own_record_failed(struct own_drive *o, const char *why) {
@@ -110,7 +111,8 @@ int own_open(struct own_drive *o, struct drive_options opt, bool *ret_conflict,
   if (check.err < 0) *e = check.e;
   if (err < 0 && !e->text[0])
     error_words(e, err, "cannot open drive directory %s: %s", own_path(o), err_words(err));
-  if (err == 0 && !drive_votes(o->open)) own_say_lost(o);
+  if (err == 0) o->mount_depth = file_system_mount_depth(own_path(o));
+  if (err == 0 && !drive_votes(o->open) && o->job.action != DRIVE_REPLACE) own_say_lost(o);
   return err;
 }
 
@@ -122,6 +124,8 @@ int own_remember(struct own_drive *o, struct state *s) {
   known->boot_counter = o->identity.boot_counter;
   known->boot_nonce = o->identity.boot_nonce;
   known->failed[0] = 0;
+  s->tenures[o->drive].mount_depth = o->mount_depth;
+  tenure_raise(o->cluster, s, o->drive, term_of(&known->id));
   cluster_raise_level(o->cluster, s, drive_level(o->open));
   return 0;
 }
@@ -130,13 +134,14 @@ int own_serve(struct own_drive *o, struct drive_error *e) {
   struct cluster *c = o->cluster;
   struct own_run *run = calloc(1, sizeof *run);
   unsigned readers = MAX(c->config->drive.reader_threads, 1u);
-  state_lock(c->dir); /* A failure of the new lanes must come after this. */
+  /* A failure of the new lanes must come after this. */
+  const struct state *s = state_lock(c->dir);
   int err = run ? lanes_start(o->open, readers, own_went, o, &run->lanes) : -ENOMEM;
   if (err == 0) {
     /* A peer may have told of a later transaction while the drive was being opened. */
     if (drive_doubt(o->open, serials_get(&c->serials, o->drive))) own_say_lost(o);
-    o->open = NULL;
     o->trouble.text[0] = 0;
+    own_dismiss_replaced(o, s, TAKE(o->open));
     run->earlier = o->runs;
     o->runs = run;
     atomic_store(&o->lanes, run->lanes);

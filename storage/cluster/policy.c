@@ -30,7 +30,8 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   snprintf(out->cluster_name, sizeof out->cluster_name, "%s", c->map->name);
   snprintf(out->host_id, sizeof out->host_id, "%s", c->map->hosts[c->map->self].id);
   memcpy(out->map_digest, c->map_digest, SHA256_LEN);
-  state_lock(c->dir);
+  struct state *s = state_lock(c->dir);
+  tenures_tell(c, s, out);
   out->boot = (uint8_t)c->boot;
   out->level = (uint8_t)c->level;
   for (unsigned d = 0; d < out->heard_count; d++) out->heard[d] = serials_get(&c->serials, d);
@@ -42,12 +43,13 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   for (unsigned i = 0; i < c->own_count; i++) {
     struct own_drive *o = &c->own[i];
     out->drives[i].drive = o->drive;
+    const struct state_drive *known = state_drive(s, own_name(o), false);
+    if (known) out->drives[i].drive_id = known->id;
     if (!o->lanes) continue;
     const struct drive *d = lanes_drive(o->lanes);
     out->drives[i].usable = drive_votes(d);
     out->drives[i].serial = drive_serial_of(d).number;
     out->drives[i].epoch = drive_epoch(d);
-    out->drives[i].drive_id = drive_identity_of(d)->drive_id;
     out->drives[i].boot_counter = drive_identity_of(d)->boot_counter;
     out->drives[i].boot_nonce = drive_identity_of(d)->boot_nonce;
   }
@@ -77,19 +79,32 @@ static void policy_heard(struct hello_policy *p, unsigned drive, struct drive_se
 static void take_news(struct cluster *c, struct state *s, const struct hello *remote) {
   cluster_raise_level(c, s, remote->level);
   for (const struct hello_drive *d = remote->drives; d < remote->drives + remote->drive_count; d++)
-    serials_heard(&c->serials, d->drive, (struct drive_serial){d->serial, d->boot_nonce});
+    if (!hello_drive_is_replaced(&c->policy, d))
+      serials_heard(&c->serials, d->drive, (struct drive_serial){d->serial, d->boot_nonce});
   for (struct own_drive *o = c->own; o < c->own + c->own_count && o->drive < remote->heard_count;
        o++) {
     serials_heard(&c->serials, o->drive, remote->heard[o->drive]);
-    if (o->lanes && drive_doubt(lanes_drive(o->lanes), remote->heard[o->drive])) own_say_lost(o);
+    if (o->lanes && !o->trouble.text[0] &&
+        drive_doubt(lanes_drive(o->lanes), remote->heard[o->drive]))
+      own_say_lost(o);
   }
 }
 
 static void policy_pong(struct hello_policy *p, const struct hello *remote) {
   struct cluster *c = cluster_of(p);
   struct state *s = state_lock(c->dir);
-  if (c->boot == BOOT_FORMATTED) take_news(c, s, remote);
+  if (c->boot == BOOT_FORMATTED) {
+    tenures_take(c, s, remote);
+    take_news(c, s, remote);
+  }
   state_unlock(c->dir);
+}
+
+static struct host_move policy_move(struct hello_policy *p, unsigned host) {
+  struct cluster *c = cluster_of(p);
+  struct host_move move = state_lock(c->dir)->moves[host];
+  state_unlock(c->dir);
+  return move;
 }
 
 /* ---- check ---- */
@@ -97,6 +112,7 @@ static void policy_pong(struct hello_policy *p, const struct hello *remote) {
 struct refusal {
   char *why;
   size_t cap;
+  const char *advice; /* for a message that names no command itself */
 };
 
 static int refuse(struct refusal r, const char *fmt, ...) _printf_(2, 3);
@@ -105,6 +121,8 @@ static int refuse(struct refusal r, const char *fmt, ...) {
   va_start(args, fmt);
   vsnprintf(r.why, r.cap, fmt, args);
   va_end(args);
+  size_t len = strlen(r.why);
+  if (!strstr(r.why, "`kofn ")) snprintf(r.why + len, r.cap - len, "; %s", r.advice);
   return ERR_REFUSED;
 }
 
@@ -130,7 +148,9 @@ static int check_drive(struct cluster *c, struct state *s, int host, const struc
   if (!d->usable || id128_is_zero(&d->drive_id)) return 0;
   const char *name = c->map->drives[d->drive].name;
   const struct state_drive *known = state_drive(s, name, false);
-  if (!known || id128_is_zero(&known->id)) return 0;
+  /* A refusal would keep its host from trusting our HELLO, which takes that disk out of service. */
+  if (hello_drive_is_replaced(&c->policy, d)) return 0;
+  if (!known || id128_is_zero(&known->id) || term_of(&d->drive_id) > term_of(&known->id)) return 0;
   if (!id128_eq(&known->id, &d->drive_id)) {
     char theirs[ID128_HEX_LEN + 1], ours[ID128_HEX_LEN + 1];
     id128_hex(&d->drive_id, theirs);
@@ -159,7 +179,8 @@ static int check_drive(struct cluster *c, struct state *s, int host, const struc
 static void remember_hello(struct cluster *c, struct state *s, const struct hello *remote) {
   for (unsigned i = 0; i < remote->drive_count; i++) {
     const struct hello_drive *d = &remote->drives[i];
-    if (!d->usable || id128_is_zero(&d->drive_id)) continue;
+    if (!d->usable || id128_is_zero(&d->drive_id) || hello_drive_is_replaced(&c->policy, d))
+      continue;
     struct state_drive *known = state_drive(s, c->map->drives[d->drive].name, true);
     if (!known) continue;
     if (id128_eq(&known->id, &d->drive_id) && known->boot_counter == d->boot_counter &&
@@ -189,6 +210,7 @@ static int check_formatted(struct cluster *c, struct state *s, int host, const s
     return refuse(r, "slot table differs between host %s and host %s at epoch %u", remote->host_id,
                   c->map->hosts[c->map->self].id, c->epoch);
   cluster_raise_level(c, s, remote->level);
+  tenures_take(c, s, remote);
   for (unsigned i = 0; i < remote->drive_count; i++) {
     int err = check_drive(c, s, host, &remote->drives[i], r);
     if (err < 0) return err;
@@ -207,7 +229,7 @@ static bool met_with_drives(const struct cluster *c, struct state *s, int host) 
   const struct map_host *mh = &c->map->hosts[host];
   for (unsigned d = mh->drive_first; d < mh->drive_first + mh->drive_count; d++) {
     const struct state_drive *known = state_drive(s, c->map->drives[d].name, false);
-    if (known && !id128_is_zero(&known->id)) return true;
+    if (s->tenures[d].mount_depth || (known && !id128_is_zero(&known->id))) return true;
   }
   return false;
 }
@@ -226,26 +248,28 @@ static int check_locked(struct cluster *c, struct state *s, int host, const stru
   /* During the first start a host may be formatted before it serves. It announces its drives
    * later. */
   if (s->initialising || !met_with_drives(c, s, host)) return 0;
+  if (tenures_order_host(s->tenures, &c->map->hosts[host])) return 0;
   char id[ID128_HEX_LEN + 1];
   id128_hex(&c->id, id);
   return refuse(r,
                 "the drives of host %s are empty, but cluster %s (id %s) " INITIALISED_WORDS
-                ": are its disks mounted? If they are lost, replace each: kofn drive replace %s "
-                "(from a later version on)",
+                ": are its disks mounted? If they are lost, %s %s`",
                 remote->host_id, c->map->name, id,
-                c->map->hosts[host].drive_count > 0
-                    ? c->map->drives[c->map->hosts[host].drive_first].name
-                    : remote->host_id);
+                c->level >= LEVEL_REPAIR
+                    ? AWAITED_WORDS
+                    : "a cluster whose hosts have all been upgraded takes `kofn host replace",
+                remote->host_id);
 }
 
 static int policy_check(struct hello_policy *p, int host, const struct hello *remote, char *why,
                         size_t why_cap) {
   struct cluster *c = cluster_of(p);
-  struct refusal r = {why, why_cap};
+  struct refusal r = {why, why_cap, "compare `kofn config print FILE` on both hosts"};
   int err = check_membership(c, remote, r); /* first: it says why a host is unknown */
   if (err < 0) return err;
   if (host < 0 || (unsigned)host >= c->map->host_count)
     return refuse(r, "the cluster has no host %s", remote->host_id);
+  r.advice = "mount the right disks, or see `kofn help host` for how to start that host anew";
   struct state *s = state_lock(c->dir);
   err = check_locked(c, s, host, remote, r);
   state_unlock(c->dir);
@@ -338,6 +362,7 @@ void cluster_policy_init(struct cluster *c) {
       .control = policy_control,
       .pong = policy_pong,
       .heard = policy_heard,
+      .move = policy_move,
       .secret = slice_of(c->config->cluster.secret, c->config->cluster.secret_len),
       .encrypt = c->config->cluster.encrypt,
   };

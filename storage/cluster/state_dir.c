@@ -61,7 +61,8 @@ static int damaged(struct drive_error *e, const struct state_dir *dir, const cha
       "%s/" STATE_FILE
       " is damaged (%s). It is replaced whole at every write, so something "
       "else changed it: restore it. Only if that is impossible, move it away: this host then "
-      "forgets which drives are out of service and which boot counters it has seen",
+      "forgets which drives are out of service and which boot counters it has seen. `kofn status` "
+      "on another host says whether the cluster can spare this one",
       dir->path, what);
 }
 
@@ -123,6 +124,59 @@ static json_t *drive_to_json(const struct state_drive *d) {
   return j;
 }
 
+static bool tenures_to_json(const struct state *s, json_t *root) {
+  json_t *tenures = json_array(), *moves = json_array();
+  int failed = 0;
+  for (int d = 0; d < MAP_DRIVES_MAX; d++) {
+    const struct tenure *t = &s->tenures[d];
+    if (!t->term && !t->ordered_ms && !t->mount_depth) continue;
+    failed |= json_array_append_new(
+        tenures, json_pack("{s:i, s:I, s:I, s:i, s:i}", "drive", d, "term", (json_int_t)t->term,
+                           "ordered_ms", (json_int_t)t->ordered_ms, "order", t->order,
+                           "mount_depth", t->mount_depth));
+  }
+  for (int h = 0; h < MAP_HOSTS_MAX; h++) {
+    const struct host_move *m = &s->moves[h];
+    if (!m->ordered_ms) continue;
+    failed |= json_array_append_new(
+        moves, json_pack("{s:i, s:I, s:o}", "host", h, "ordered_ms", (json_int_t)m->ordered_ms,
+                         "address", json_text(m->address)));
+  }
+  failed |= json_object_set_new(root, "tenures", tenures);
+  failed |= json_object_set_new(root, "moves", moves);
+  return !failed;
+}
+
+/* Clears *ok unless the member is a number from 0 to `max`. */
+static uint64_t number_get(const json_t *j, const char *name, uint64_t max, bool *ok) {
+  const json_t *member = json_object_get(j, name);
+  uint64_t number = (uint64_t)json_integer_value(member);
+  *ok = *ok && json_is_integer(member) && number <= max;
+  return *ok ? number : 0;
+}
+
+static bool tenures_from_json(const json_t *root, struct state *s) {
+  const json_t *j;
+  bool ok = true;
+  size_t i;
+  json_array_foreach(json_object_get(root, "tenures"), i, j) {
+    struct tenure *t = &s->tenures[number_get(j, "drive", MAP_DRIVES_MAX - 1, &ok)];
+    t->term = number_get(j, "term", TERM_MAX, &ok);
+    t->ordered_ms = number_get(j, "ordered_ms", TERM_MAX, &ok);
+    t->order = (uint8_t)number_get(j, "order", ORDERS - 1, &ok);
+    t->mount_depth = (uint8_t)number_get(j, "mount_depth", UINT8_MAX, &ok);
+  }
+  json_array_foreach(json_object_get(root, "moves"), i, j) {
+    struct host_move *m = &s->moves[number_get(j, "host", MAP_HOSTS_MAX - 1, &ok)];
+    m->ordered_ms = number_get(j, "ordered_ms", TERM_MAX, &ok);
+    char *address = json_text_get(json_object_get(j, "address"));
+    ok = ok && address && strlen(address) <= MOVE_ADDRESS_BYTES_MAX;
+    if (ok) memcpy(m->address, address, strlen(address) + 1);
+    free(address);
+  }
+  return ok;
+}
+
 /* Returns text that the caller frees, or NULL if memory runs out. */
 static char *state_to_json(const struct state *s) {
   json_t *root = json_object(), *drives = json_array();
@@ -145,7 +199,8 @@ static char *state_to_json(const struct state *s) {
     json_array_append_new(drives, drive_to_json(&s->drives[i]));
   unsigned written = (unsigned)json_array_size(drives);
   json_object_set_new(root, "drives", drives);
-  char *text = written == s->drive_count ? json_dumps(root, JSON_INDENT(2)) : NULL;
+  bool whole = written == s->drive_count && tenures_to_json(s, root);
+  char *text = whole ? json_dumps(root, JSON_INDENT(2)) : NULL;
   json_decref(root);
   return text;
 }
@@ -207,7 +262,7 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   json_array_foreach(drives, i, drive) {
     if (!drive_from_json(drive, s)) return "an entry of drives";
   }
-  return NULL;
+  return tenures_from_json(root, s) ? NULL : "an entry of tenures or moves";
 }
 
 /* ---- the state ---- */

@@ -8,6 +8,7 @@
 #define KOFN_STORAGE_CLUSTER_STATE_DIR_H
 
 #include "storage/drive/drive.h"
+#include "storage/protocol/tenure.h"
 
 #define STATE_WORDS_BYTES_MAX 256
 #define STATE_FILE_BYTES_MAX (4u << 20)
@@ -36,6 +37,9 @@ struct state {
   char *canonical; /* membership text; NULL: none */
   unsigned drive_count;
   struct state_drive drives[MAP_DRIVES_MAX];
+  /* These are indexed like the drives and hosts of the membership. */
+  struct tenure tenures[MAP_DRIVES_MAX];
+  struct host_move moves[MAP_HOSTS_MAX];
 };
 
 /* Formats the error message, truncating it to fit, and returns `err`. */

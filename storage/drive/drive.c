@@ -16,13 +16,19 @@
 
 /* ---- out of service ---- */
 
-int drive_fail(struct drive *d, const char *what, int err) {
+void drive_dismiss(struct drive *d, const char *why) {
   pthread_mutex_lock(&d->failure_mutex);
   if (!atomic_load(&d->failed)) {
-    snprintf(d->failure, sizeof d->failure, "%s: %s (%s)", what, err_words(err), err_name(err));
+    snprintf(d->failure, sizeof d->failure, "%s", why);
     atomic_store(&d->failed, true);
   }
   pthread_mutex_unlock(&d->failure_mutex);
+}
+
+int drive_fail(struct drive *d, const char *what, int err) {
+  char why[sizeof d->failure];
+  snprintf(why, sizeof why, "%s: %s (%s)", what, err_words(err), err_name(err));
+  drive_dismiss(d, why);
   return ERR_DRIVE_FAILED;
 }
 

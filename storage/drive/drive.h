@@ -142,6 +142,8 @@ struct drive_serial drive_serial_of(const struct drive *d);
  * not known; the drive has then stopped voting. */
 bool drive_doubt(struct drive *d, struct drive_serial heard);
 
+/* Takes the drive out of service at once, as a failure does. Any thread may call it. */
+void drive_dismiss(struct drive *d, const char *why);
 bool drive_failed(const struct drive *d);
 /* Returns why the drive failed, or "" while it is healthy. The drive owns the text. */
 const char *drive_failure(const struct drive *d);

@@ -191,7 +191,9 @@ static int probe_at(int fd, const char *path, enum drive_state *ret_state,
   }
   if (err == ERR_CORRUPT)
     return say(e, ERR_CONFIG,
-               "%s/" ID_FILE ": fails its checksum: restore the file, or replace the drive", path);
+               "%s/" ID_FILE
+               ": fails its checksum: restore the file, or replace the drive (`kofn help drive`)",
+               path);
   if (err != -ENOENT) return dir_explain(path, err, e);
   bool empty = false;
   if (!exists_at(fd, ID_FILE_NEW)) {

@@ -41,6 +41,45 @@ int hello_get_drives(struct byte_reader *r, struct hello *ret_hello) {
   return 0;
 }
 
+static void put_tenures(struct byte_writer *w, const struct hello *h) {
+  put_u16(w, (uint16_t)h->tenure_count);
+  put_u16(w, (uint16_t)h->move_count);
+  for (const struct tenure *t = h->tenures; t < h->tenures + h->tenure_count; t++) {
+    put_u64(w, t->term);
+    put_u64(w, t->ordered_ms);
+    put_u8(w, t->order);
+    put_u8(w, t->obstacle);
+    put_u8(w, t->mount_depth);
+  }
+  for (const struct host_move *m = h->moves; m < h->moves + h->move_count; m++) {
+    put_u64(w, m->ordered_ms);
+    put_str16(w, slice_str(m->address));
+  }
+}
+
+static bool get_tenures(struct byte_reader *r, struct hello *h) {
+  h->tenure_count = get_u16(r);
+  h->move_count = get_u16(r);
+  if (h->tenure_count > MAP_DRIVES_MAX || h->move_count > MAP_HOSTS_MAX) return false;
+  for (struct tenure *t = h->tenures; t < h->tenures + h->tenure_count; t++) {
+    t->term = get_u64(r);
+    t->ordered_ms = get_u64(r);
+    t->order = get_u8(r);
+    t->obstacle = get_u8(r);
+    t->mount_depth = get_u8(r);
+    if (!tenure_is_valid(t)) return false;
+  }
+  for (struct host_move *m = h->moves; m < h->moves + h->move_count; m++) {
+    m->ordered_ms = get_u64(r);
+    struct slice address = get_str16(r);
+    if (r->failed || m->ordered_ms > TERM_MAX || address.len > MOVE_ADDRESS_BYTES_MAX) return false;
+    if (address.len) memcpy(m->address, address.data, address.len);
+    m->address[address.len] = 0;
+    if (strlen(m->address) != address.len) return false;
+  }
+  return true;
+}
+
 /* A host of the first level sends none of this, and ignores it. */
 static void put_levels(struct byte_writer *w, const struct hello *h, unsigned heard_count) {
   if (!h->level_max) return;
@@ -55,6 +94,7 @@ static void put_levels(struct byte_writer *w, const struct hello *h, unsigned he
     put_u64(w, h->heard[i].number);
     put_u64(w, h->heard[i].boot_nonce);
   }
+  put_tenures(w, h);
 }
 
 static void get_levels(struct byte_reader *r, struct hello *h) {
@@ -71,6 +111,7 @@ static void get_levels(struct byte_reader *r, struct hello *h) {
     h->heard[i].number = get_u64(r);
     h->heard[i].boot_nonce = get_u64(r);
   }
+  if (!get_tenures(r, h)) r->failed = true;
 }
 
 void hello_put_pong(struct byte_writer *w, const struct hello *h) {

@@ -12,6 +12,7 @@
 #include "config/base/bytes.h"
 #include "config/cluster_map.h"
 #include "storage/protocol/peer.h"
+#include "storage/protocol/tenure.h"
 
 #define HELLO_BYTES_MAX (256u << 10)
 #define HELLO_PROTOCOL_MIN 1
@@ -56,6 +57,10 @@ struct hello {
   /* The last transaction that it remembers of each drive of the map. A PONG has none. */
   unsigned heard_count;
   struct drive_serial heard[MAP_DRIVES_MAX];
+  /* These are indexed like the map's drives and hosts. */
+  unsigned tenure_count, move_count;
+  struct tenure tenures[MAP_DRIVES_MAX];
+  struct host_move moves[MAP_HOSTS_MAX];
 };
 
 /* The connection code calls the process through this table. Every loop uses it, so its functions
@@ -73,9 +78,20 @@ struct hello_policy {
   /* These take note of a host's PONG and of a drive's reply. They may be NULL. */
   void (*pong)(struct hello_policy *p, const struct hello *remote);
   void (*heard)(struct hello_policy *p, unsigned drive, struct drive_serial serial);
-  struct slice secret; /* cluster secret */
+  /* Returns a host's second address, which is "" if it has none. It may be NULL. */
+  struct host_move (*move)(struct hello_policy *p, unsigned host);
+  uint64_t terms[MAP_DRIVES_MAX]; /* the highest known of each drive; atomic */
+  struct slice secret;            /* cluster secret */
   enum config_switch encrypt;
 };
+
+static inline bool hello_term_is_over(const struct hello_policy *p, unsigned drive, uint64_t term) {
+  return term < __atomic_load_n(&p->terms[drive], __ATOMIC_ACQUIRE);
+}
+static inline bool hello_drive_is_replaced(const struct hello_policy *p,
+                                           const struct hello_drive *d) {
+  return !id128_is_zero(&d->drive_id) && hello_term_is_over(p, d->drive, term_of(&d->drive_id));
+}
 
 #define HELLO_CHALLENGE_BYTES 32
 #define HELLO_WORDS_BYTES_MAX 1024 /* of a BYE, with its NUL */

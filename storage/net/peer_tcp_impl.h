@@ -27,6 +27,7 @@ enum call_state { CALL_IDLE, CALL_FLYING, CALL_FINISHED };
 
 struct drive_peer {
   struct peer peer;
+  uint64_t term; /* of its disk, as its host has last told */
   struct peer_host *host;
   bool usable;          /* as the remote host last reported */
   uint64_t answered_ms; /* the last sign of life of this drive */
@@ -65,6 +66,7 @@ struct peer_host {
   const struct cluster_map *map;
   unsigned host;
   struct hello_policy *policy;
+  struct host_move move; /* the address in use, unless that is the configured one */
   struct drive_peer *drives;
   unsigned drive_first, drive_count;
 
@@ -76,7 +78,7 @@ struct peer_host {
   bool away_logged;
   uint32_t backoff_ms;
   uv_timer_t retry; /* the next attempt, or the next poll of the resolver */
-  struct resolver_question name;
+  struct resolver_question name, moved_name;
 
   struct call_stats stats;
   struct list flights;

@@ -23,7 +23,7 @@ static const char *host_id(const struct peer_host *h) {
 }
 
 static const char *host_address(const struct peer_host *h) {
-  return h->map->hosts[h->host].address;
+  return h->move.address[0] ? h->move.address : h->map->hosts[h->host].address;
 }
 
 static void retry_fired(uv_timer_t *timer) {
@@ -65,6 +65,11 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
                   "host %s (%s) is away: %s", host_id(h), host_address(h), why);
   }
   h->away_logged = true;
+  /* A host with a second address is tried at both in turn. */
+  if (h->move.address[0])
+    h->move.address[0] = 0;
+  else if (h->policy->move)
+    h->move = h->policy->move(h->policy, h->host);
   retry_later(h);
 }
 
@@ -105,14 +110,26 @@ static bool drives_differ(struct hello *checked, struct hello *now) {
 static void note_usable(struct peer_host *h, struct hello *from) {
   for (unsigned i = 0; i < h->drive_count; i++) {
     const struct hello_drive *d = hello_drive_find(from, h->drive_first + i);
-    h->drives[i].usable = d && d->usable;
+    h->drives[i].usable = d && d->usable && !hello_drive_is_replaced(h->policy, d);
+    if (d) h->drives[i].term = term_of(&d->drive_id);
     if (d) h->drives[i].peer.epoch = d->epoch;
   }
   host_update_up(h);
 }
 
+/* Returns true if another machine has formatted a newer disk for each of the sender's drives. */
+static bool host_is_replaced(const struct hello_policy *p, const struct hello *h) {
+  for (unsigned i = 0; i < h->drive_count; i++)
+    if (!hello_drive_is_replaced(p, &h->drives[i])) return false;
+  return h->drive_count > 0;
+}
+
 void link_take_drives(struct peer_host *h, const struct hello *from) {
   struct hello *now = (struct hello *)from;
+  if (host_is_replaced(h->policy, now)) {
+    link_drop(h, "the machine that answers has only disks that were replaced");
+    return;
+  }
   /* From that level on, a drive's own host judges whether it may vote again. */
   if (now->level >= LEVEL_REPAIR || !drives_differ(h->hello, now)) {
     note_usable(h, now);
@@ -191,11 +208,12 @@ static void link_resolve(struct peer_host *h, const char *hostname, uint16_t por
   struct sockaddr_storage address;
   const char *why = NULL;
   char words[RESOLVE_WORDS_BYTES];
-  int err = resolver_ask(&h->name, hostname, port, &address, &why);
+  struct resolver_question *name = h->move.address[0] ? &h->moved_name : &h->name;
+  int err = resolver_ask(name, hostname, port, &address, &why);
   if (err == 0) {
     link_open(h, (struct sockaddr *)&address);
   } else if (err == -EAGAIN) {
-    uv_timer_start(&h->retry, retry_fired, h->name.poll_ms, 0);
+    uv_timer_start(&h->retry, retry_fired, name->poll_ms, 0);
   } else {
     snprintf(words, sizeof words, "its name does not resolve: %s", why);
     link_away(h, STREAM_GONE, ERR_PEER_DOWN, words);

@@ -82,6 +82,9 @@ static int rx_reply(struct stream *s, const struct frame_header *head, struct sl
   if (!units_fit(&f->call->req, &r)) return stream_complain(s, "a reply with units not asked for");
   note_answer(f);
   struct peer *peer = f->call->peer;
+  /* The connection may be older than the news that this disk was replaced. */
+  if (hello_term_is_over(h->policy, peer->drive, drive_peer_of(peer)->term))
+    r = (struct frame_reply){.err = ERR_DRIVE_FAILED};
   if (r.err == ERR_STALE_EPOCH) peer->epoch = (uint32_t)r.ver.nonce;
   if (r.err == 0 && (peer_verb_traits(f->call->req.verb) & VERB_SERIAL) && h->policy->heard)
     h->policy->heard(h->policy, peer->drive, (struct drive_serial){r.ver.hlc, r.ver.nonce});

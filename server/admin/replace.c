@@ -1,0 +1,80 @@
+/* replace.c: takes the order to replace a drive or a host, and says how far it is. Any host takes it,
+ * also for one that is away (docs/replace.md). */
+#include "server/admin/op.h"
+#include "server/host/host.h"
+
+#define REPLACE_USAGE                                                                      \
+  "wants ?drive=NAME or ?host=ID, and with POST &action=replace, force or cancel; a host " \
+  "may get &address=NAME:PORT"
+
+static bool replace_refuse(struct http_request *req, int status, const char *words) {
+  admin_answer_words(req, status, words);
+  return false;
+}
+
+/* These two return false if they have answered. */
+static bool replace_subject(struct worker *w, struct http_request *req, struct replacement *r,
+                            bool *ret_is_host) {
+  const struct cluster_map *map = w->objects.map;
+  char id[CONFIG_NAME_BYTES_MAX + 1];
+  size_t len;
+  int drive = admin_drive_param(w, req);
+  if (drive < 0) return false;
+  int err = admin_param(req, "host", (uint8_t *)id, sizeof id, &len);
+  *ret_is_host = err != ERR_NOT_FOUND;
+  if (*ret_is_host != (drive == ALL_DRIVES)) return replace_refuse(req, 400, REPLACE_USAGE);
+  *r = (struct replacement){.drive_first = (unsigned)drive, .drive_count = 1};
+  if (!*ret_is_host) return true;
+  int host = err < 0 ? err : cluster_map_find_host(map, id);
+  if (host < 0) return replace_refuse(req, 404, "the cluster has no host of that name");
+  r->drive_first = map->hosts[host].drive_first;
+  r->drive_count = map->hosts[host].drive_count;
+  return true;
+}
+
+static bool replace_order(struct worker *w, struct http_request *req, struct replacement *r,
+                          bool is_host) {
+  static const char *const names[ORDERS] = {"cancel", "replace", "force"};
+  char action[16], hostname[256];
+  struct drive_error why;
+  uint16_t port;
+  size_t len;
+  if (admin_param(req, "action", (uint8_t *)action, sizeof action, &len) < 0) action[0] = 0;
+  while (r->order < ORDERS && strcmp(names[r->order], action) != 0) r->order++;
+  if (r->order == ORDERS) return replace_refuse(req, 400, REPLACE_USAGE);
+  int err = admin_param(req, "address", (uint8_t *)r->address, sizeof r->address, &len);
+  if (err != ERR_NOT_FOUND &&
+      (err < 0 || !is_host || config_parse_address(r->address, hostname, &port) < 0))
+    return replace_refuse(req, 400, "the address is a host's NAME:PORT; see `kofn help host`");
+  for (unsigned i = 0; is_host && r->order != ORDER_NONE && i < r->drive_count; i++)
+    if (admin_drive_up(w, r->drive_first + i))
+      return replace_refuse(req, 409,
+                            "that host has drives in service: stop it first, or replace a single "
+                            "drive with `kofn drive replace DRIVE`");
+  err = cluster_replace(w->host->cluster, r, &why);
+  return err == 0 || replace_refuse(req, err == ERR_REFUSED ? 409 : 503, why.text);
+}
+
+static json_t *replace_progress(struct worker *w, unsigned drive) {
+  static const char *const obstacles[OBSTACLES] = {
+      [OBSTACLE_UNKNOWN] = "its host to find an empty directory in its place",
+      [OBSTACLE_NOT_EMPTY] = "an empty disk; its directory is not empty",
+      [OBSTACLE_NOT_MOUNTED] = "a disk to be mounted; --force takes the bare directory",
+      [OBSTACLE_UNUSABLE] = "a directory that can be used; its host's log says what is wrong",
+  };
+  const struct tenure t = cluster_tenure(w->host->cluster, drive);
+  return json_pack("{s:o, s:b, s:s}", "name", admin_text(w->objects.map->drives[drive].name),
+                   "replaced", t.term && t.term >= t.ordered_ms, "waits_for",
+                   tenure_is_ordered(&t) ? obstacles[t.obstacle] : "");
+}
+
+void admin_replace(struct worker *w, struct http_request *req) {
+  struct replacement r;
+  bool is_host;
+  if (!replace_subject(w, req, &r, &is_host)) return;
+  if (req->method == HTTP_M_POST && !replace_order(w, req, &r, is_host)) return;
+  json_t *drives = json_array();
+  for (unsigned i = 0; i < r.drive_count; i++)
+    json_array_append_new(drives, replace_progress(w, r.drive_first + i));
+  admin_answer_json(req, 200, json_pack("{s:o}", "drives", drives));
+}

@@ -1,0 +1,111 @@
+/* replace.c: formats a new disk in a drive's place, and keeps the old one out (docs/replace.md).
+ *
+ * An empty directory may also be the mount point of a disk that is not mounted. The hosts therefore
+ * remember how far each drive lay below its mount point, and take no directory that lies deeper.
+ * The new disk has no vote until storage/object/repair/rejoin.c has filled it. */
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/log.h"
+#include "storage/cluster/impl.h"
+#include "storage/loop/wall_clock.h"
+
+bool drive_is_replaceable(const struct cluster_map *map, unsigned drive) {
+  for (const struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++)
+    for (unsigned i = 0; i < p->drive_count; i++)
+      if (p->drives[i] == drive && p->n <= p->r) return false;
+  return true;
+}
+
+int own_say_replaced(const struct own_drive *o, struct drive_error *e) {
+  return error_words(e, ERR_CONFIG,
+                     "drive directory %s holds a disk that was replaced, and what it has is out of "
+                     "date: mount the new disk, or empty this one and run `kofn drive replace %s`",
+                     own_path(o), own_name(o));
+}
+
+void own_dismiss_replaced(struct own_drive *o, const struct state *s, struct drive *d) {
+  if (drive_failed(d) || term_of(&drive_identity_of(d)->drive_id) >= s->tenures[o->drive].term)
+    return;
+  drive_dismiss(d, "its disk was replaced");
+  own_say_replaced(o, &o->trouble);
+  log_error("drive", "%s", o->trouble.text);
+}
+
+bool replace_is_wanted(const struct own_drive *o, struct state *s) {
+  const struct cluster *c = o->cluster;
+  const struct tenure *t = &s->tenures[o->drive];
+  if (c->level < LEVEL_REPAIR) return false;
+  if (tenure_is_ordered(t)) return true;
+  if (!c->config->cluster.auto_replace || !o->trouble.text[0]) return false;
+  /* No person has said that the old disk is gone, so only the host that had it may give it up. */
+  const struct state_drive *known = state_drive(s, own_name(o), false);
+  return known && !id128_is_zero(&known->id) && term_of(&known->id) == t->term && t->mount_depth &&
+         t->mount_depth != MOUNT_DEPTH_ROOT && drive_is_replaceable(c->map, o->drive);
+}
+
+/* Records an obstacle, and logs it if it is new. `why` may be NULL. */
+static bool replace_waits(struct own_drive *o, enum replace_obstacle obstacle,
+                          const struct drive_error *why) {
+  struct tenure *t = &state_lock(o->cluster->dir)->tenures[o->drive];
+  if (why && t->obstacle != obstacle)
+    log_warn("drive", "%s is not replaced yet: %s", own_name(o), why->text);
+  t->obstacle = (uint8_t)obstacle;
+  state_unlock(o->cluster->dir);
+  return false;
+}
+
+bool replace_finds_disk(struct own_drive *o) {
+  const struct tenure t = cluster_tenure(o->cluster, o->drive);
+  struct drive_error why = {""};
+  struct drive_identity identity;
+  enum drive_state state;
+  if (drive_probe(own_path(o), &state, &identity, &why) < 0)
+    return replace_waits(o, OBSTACLE_UNUSABLE, &why);
+  if (state != DRIVE_EMPTY) return replace_waits(o, OBSTACLE_NOT_EMPTY, NULL);
+  bool forced = tenure_is_ordered(&t) && t.order == ORDER_FORCE;
+  if (!forced && t.mount_depth && file_system_mount_depth(own_path(o)) > t.mount_depth) {
+    error_words(&why, 0,
+                "no file system is mounted for %s, as one was for the old disk: mount the new "
+                "disk, or run `kofn drive replace %s --force`",
+                own_path(o), own_name(o));
+    return replace_waits(o, OBSTACLE_NOT_MOUNTED, &why);
+  }
+  return cluster_check_file_system(o, &why) == 0 || replace_waits(o, OBSTACLE_UNUSABLE, &why);
+}
+
+int replace_format(struct own_drive *o, struct drive_error *e) {
+  struct cluster *c = o->cluster;
+  const struct tenure t = cluster_tenure(c, o->drive);
+  const uint64_t now = wall_clock_ms(), least = MAX(t.term + 1, t.ordered_ms);
+  uint8_t *table = NULL;
+  size_t len = 0;
+  int err = placement_encode(c->placement, c->map, &table, &len);
+  if (err < 0) return error_words(e, err, "cannot encode the slot table: %s", err_words(err));
+  err = cluster_format_drive(o, &c->id, MAX(now, least), slice_of(table, len), e);
+  free(table);
+  if (err < 0) {
+    replace_waits(o, OBSTACLE_UNUSABLE, NULL);
+    return err;
+  }
+  o->risk = file_system_risk_at(own_path(o));
+  /* The boots and failures of the old disk do not count against the new one. */
+  struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  if (known) *known = (struct state_drive){.name = known->name, .id = known->id};
+  state_unlock(c->dir);
+  return 0;
+}
+
+int replace_join(struct cluster *c, const struct hello *member, struct drive_error *e) {
+  struct state *s = state_lock(c->dir);
+  tenures_take(c, s, member);
+  int err = cluster_name_state(c, s);
+  if (err == 0) s->cluster_id = member->cluster_id;
+  s->init_id = (struct id128){{0}};
+  cluster_raise_level(c, s, member->level);
+  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) own_say_empty(o, &o->trouble);
+  state_unlock(c->dir);
+  if (err < 0) return error_words(e, err, "out of memory");
+  log_info("cluster", "this machine takes the place of host %s", c->map->hosts[c->map->self].id);
+  return 0;
+}

@@ -1,0 +1,115 @@
+/* tenures.c: keeps, tells and merges the tenures of all drives (storage/protocol/tenure.h).
+ *
+ *   an order at any host -> HELLO and PONG -> the drive's host formats (replace.c)
+ *     -> its new term -> HELLO and PONG -> no host counts the old disk */
+#include <errno.h>
+#include <stdio.h>
+
+#include "config/base/err.h"
+#include "storage/cluster/impl.h"
+#include "storage/loop/wall_clock.h"
+
+/* A forgotten order must not take a directory that is empty by accident months later. */
+#define ORDER_LASTS_MS (24 * 3600 * 1000ull)
+/* An order that is repeated within this time is the same one, which may just have been used. */
+#define ORDER_SAME_MS 600000
+
+bool tenure_is_ordered(const struct tenure *t) {
+  return t->order != ORDER_NONE && t->ordered_ms > t->term &&
+         wall_clock_ms() < t->ordered_ms + ORDER_LASTS_MS;
+}
+
+bool tenures_order_host(const struct tenure *tenures, const struct map_host *host) {
+  for (unsigned i = 0; i < host->drive_count; i++)
+    if (!tenure_is_ordered(&tenures[host->drive_first + i])) return false;
+  return host->drive_count > 0;
+}
+
+void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term) {
+  struct tenure *t = &s->tenures[drive];
+  if (term > t->term) {
+    t->term = term;
+    state_touch(c->dir);
+  }
+  __atomic_store_n(&c->policy.terms[drive], t->term, __ATOMIC_RELEASE);
+}
+
+void tenures_tell(const struct cluster *c, const struct state *s, struct hello *out) {
+  out->tenure_count = c->map->drive_count;
+  out->move_count = c->map->host_count;
+  memcpy(out->tenures, s->tenures, out->tenure_count * sizeof *out->tenures);
+  memcpy(out->moves, s->moves, out->move_count * sizeof *out->moves);
+}
+
+static void tenure_take(struct cluster *c, struct state *s, unsigned drive,
+                        const struct tenure *told, bool by_holder) {
+  struct tenure *t = &s->tenures[drive];
+  tenure_raise(c, s, drive, told->term);
+  if (told->ordered_ms > t->ordered_ms) {
+    t->ordered_ms = told->ordered_ms;
+    t->order = told->order;
+    t->obstacle = OBSTACLE_UNKNOWN;
+    state_touch(c->dir);
+  }
+  if (by_holder && told->ordered_ms == t->ordered_ms) t->obstacle = told->obstacle;
+  if (told->mount_depth && told->mount_depth != t->mount_depth && (by_holder || !t->mount_depth)) {
+    t->mount_depth = told->mount_depth;
+    state_touch(c->dir);
+  }
+}
+
+void tenures_take(struct cluster *c, struct state *s, const struct hello *remote) {
+  bool holds[MAP_DRIVES_MAX] = {0};
+  if (remote->tenure_count != c->map->drive_count || remote->move_count != c->map->host_count)
+    return;
+  for (const struct hello_drive *d = remote->drives; d < remote->drives + remote->drive_count; d++)
+    holds[d->drive] = !hello_drive_is_replaced(&c->policy, d);
+  for (unsigned d = 0; d < remote->tenure_count; d++)
+    tenure_take(c, s, d, &remote->tenures[d], holds[d]);
+  for (unsigned h = 0; h < remote->move_count; h++) {
+    if (remote->moves[h].ordered_ms <= s->moves[h].ordered_ms) continue;
+    s->moves[h] = remote->moves[h];
+    state_touch(c->dir);
+  }
+  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++)
+    if (o->lanes) own_dismiss_replaced(o, s, lanes_drive(o->lanes));
+}
+
+/* ---- an operator's orders ---- */
+
+static void tenure_order(struct tenure *t, enum replace_order order, uint64_t now) {
+  if (tenure_is_ordered(t) && t->order == order && now < t->ordered_ms + ORDER_SAME_MS) return;
+  uint64_t last = MAX(t->term, t->ordered_ms);
+  t->ordered_ms = MAX(now, last + 1);
+  t->order = (uint8_t)order;
+  t->obstacle = OBSTACLE_UNKNOWN;
+}
+
+int cluster_replace(struct cluster *c, const struct replacement *r, struct drive_error *e) {
+  const unsigned end = r->drive_first + r->drive_count;
+  const uint64_t now = wall_clock_ms();
+  for (unsigned d = r->drive_first; d < end; d++)
+    if (!drive_is_replaceable(c->map, d))
+      return error_words(e, ERR_REFUSED,
+                         "%s is in a pool that cannot rebuild a drive from the others; `kofn help "
+                         "rescue` says how to save what is left",
+                         c->map->drives[d].name);
+  struct state *s = state_lock(c->dir);
+  for (unsigned d = r->drive_first; d < end; d++) tenure_order(&s->tenures[d], r->order, now);
+  if (r->address[0]) {
+    struct host_move *move = &s->moves[c->map->drives[r->drive_first].host];
+    move->ordered_ms = MAX(now, move->ordered_ms + 1);
+    snprintf(move->address, sizeof move->address, "%s", r->address);
+  }
+  state_unlock(c->dir);
+  int err = state_save(c->dir);
+  if (err == 0) return 0;
+  return error_words(e, err, "cannot record the order in state directory %s: %s",
+                     c->config->server.state_dir, err_words(err));
+}
+
+struct tenure cluster_tenure(struct cluster *c, unsigned drive) {
+  struct tenure t = state_lock(c->dir)->tenures[drive];
+  state_unlock(c->dir);
+  return t;
+}
