@@ -14,8 +14,9 @@ LEAF, BRANCH = 0x02, 0x01
 BIG_DATA, SUB_DATA = 0x01, 0x02
 NO_PAGE = (1 << 64) - 1
 # Tables that a request must not change unless it is carried out. Not among them: `sys` (boot counter, highest version
-# seen), `ctx` (names of buckets and of long keys, which are never given back).
-TABLES = ("row", "und", "prom", "part", "bkt", "blob", "inline", "heal", "drop", "trash", "purge", "aside")
+# seen), `ctx` (names of buckets and of long keys, which are never given back), `part` (the floor, which a drive
+# raises by itself).
+TABLES = ("row", "und", "prom", "bkt", "blob", "inline", "heal", "drop", "trash", "purge", "aside")
 FORGETFUL = ("prom",)
 
 

@@ -44,12 +44,13 @@ int main(void) {
   CHECK(ask(c, "HEAD", "/hello") == 200);
   CHECK(ask(c, "GET", "/status?n=204") == 204);
   CHECK(ask(c, "GET", "/status?n=404") == 404);
+  CHECK(ask(c, "GET", "/stream?n=10") == 200);
   CHECK(bed_stats(&bed).connections == 1);
 
   /* Each error ends its connection, and the next request gets a new one. */
   CHECK(ask(c, "GET", "/big?n=1001") == ERR_TOO_LARGE);
   CHECK(ask(c, "GET", "/short") == -ECONNRESET);
-  CHECK(ask(c, "GET", "/stream?n=10") == ERR_INVALID);
+  CHECK(ask(c, "GET", "/stream?n=1001") == ERR_TOO_LARGE);
   CHECK(ask(c, "GET", "/big?n=1000") == 200);
   CHECK(bed_stats(&bed).connections == 4);
   http_client_free(c);

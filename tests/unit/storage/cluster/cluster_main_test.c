@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -129,6 +130,7 @@ static void start(const struct cluster_bed *b, unsigned host) {
   CHECK(pid >= 0);
   if (pid == 0) {
     struct sigaction sa = {.sa_handler = on_term};
+    prctl(PR_SET_PDEATHSIG, SIGKILL); /* A failed test must not leave hosts behind. */
     sigaction(SIGTERM, &sa, NULL);
     signal(SIGPIPE, SIG_IGN); /* as the server does */
     exit(child_run(b, host));
@@ -261,7 +263,7 @@ static void test_resume(struct cluster_bed *b) {
   wait_all_ready(b, id);
   stop_all();
   forget_ready(b);
-  cluster_bed_sh(b, "rm -rf n0/*/* n2/*/* state-2");
+  cluster_bed_sh(b, "rm -rf n0/*/* n2/*/* state-2 state-*/serials");
   node_state_edit(b, 0, edit_init, NULL);
   node_state_edit(b, 1, edit_initialising, NULL);
   for (unsigned i = 0; i < HOSTS; i++) start(b, i);

@@ -192,7 +192,7 @@ Test(cluster, a_changed_address_is_no_change_of_membership) {
   cluster_bed_close(&b);
 }
 
-Test(cluster, a_restored_snapshot_never_serves_again) {
+Test(cluster, a_restored_snapshot_gets_no_vote_by_restarts) {
   struct cluster_bed b;
   struct node n;
   struct drive_error e = {""};
@@ -201,13 +201,12 @@ Test(cluster, a_restored_snapshot_never_serves_again) {
   cluster_bed_sh(&b, "cp -a n0/d1 snapshot");
   for (int i = 0; i < 3; i++) form(&b);
   cluster_bed_sh(&b, "rm -rf n0/d1 && mv snapshot n0/d1");
-  refused(&b, ERR_CONFIG, "restored snapshot", "n0/d1");
   /* Each start counts the drive up: it must not become believable by that. */
   for (int i = 0; i < 5; i++) {
     cr_assert_eq(node_open(&b, 0, &n, &e), 0, "%s", e.text);
-    cr_assert_null(cluster_lanes(n.cluster, 1));
-    cr_assert(strstr(cluster_drive_trouble(n.cluster, 1), "restored snapshot"));
-    cr_assert_not_null(cluster_lanes(n.cluster, 0));
+    cr_assert(!drive_votes(lanes_drive(cluster_lanes(n.cluster, 1))));
+    cr_assert_str_eq(cluster_drive_trouble(n.cluster, 1), err_words(ERR_NO_VOTE));
+    cr_assert(drive_votes(lanes_drive(cluster_lanes(n.cluster, 0))));
     node_close(&n);
   }
   cluster_bed_close(&b);

@@ -18,6 +18,10 @@ static struct hello sample(void) {
                     .wall_ms = 123456789,
                     .drive_count = 2,
                     .tls = HELLO_TLS_WANTED,
+                    .level = 1,
+                    .level_max = 2,
+                    .heard_count = 1,
+                    .heard = {{77, 78}},
                     .canonical = "cluster demo\nhost n2\n"};
   h.drives[0] = (struct hello_drive){3, true, {{1}}, 10};
   h.drives[1] = (struct hello_drive){4, false, {{2}}, 11};
@@ -42,9 +46,12 @@ Test(hello, goes_there_and_back_and_refuses_every_cut) {
   cr_assert(back->epoch == 0 && got[0] == 1, "results were touched");
   cr_assert_eq(hello_get(slice_of(w.data, oldest_len), back, got), 0);
   cr_assert_eq(back->tls, HELLO_TLS_UNABLE);
+  cr_assert_eq(back->level_max, 0);
   put_u8(&w, 99); /* a newer version's field */
   cr_assert_eq(hello_get(slice_of(w.data, w.len), back, got), 0);
   cr_assert(back->protocol_min == 1 && back->protocol_max == 3 && back->boot == BOOT_FORMATTED);
+  cr_assert(back->level == 1 && back->level_max == 2 && back->heard_count == 1);
+  cr_assert(back->heard[0].number == 77 && back->heard[0].boot_nonce == 78);
   cr_assert_str_eq(back->cluster_name, "demo");
   cr_assert_str_eq(back->host_id, "n2");
   cr_assert(id128_eq(&back->cluster_id, &h.cluster_id));

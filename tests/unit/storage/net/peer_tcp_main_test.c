@@ -13,7 +13,7 @@
 static void test_every_verb(struct client *c) {
   TEST("every verb arrives whole");
   for (enum peer_verb verb = PEER_READ; verb < PEER_VERB_END; verb++) {
-    if (verb == PEER_FETCH) continue;
+    if (verb == PEER_FETCH || verb == PEER_REPAIR) continue; /* REPAIR never leaves its host */
     struct peer_request req = stage_of(1, 3, 0), seen;
     req.verb = verb;
     req.key = SLICE_LIT("k/\xc3\xa9");
