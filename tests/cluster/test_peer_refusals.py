@@ -142,18 +142,18 @@ def other_name_and_membership(c, n3):
 
 
 def lost_disks(c, n3):
-    """n3 comes with empty drives and no memory: it is not taken for a new one, and ends by itself."""
+    """n3 comes with empty drives and no memory: it is not taken for a new one, and waits for an order."""
     aside(c, n3, "own")
     n3.drives[0].mkdir()
     marks = Marks(c.hosts)
     n3.start()
-    assert n3.process.wait(60) == 2
-    marks.wait(n3, "the drives of host n3 are empty", "mounted", "drive replace")
+    marks.wait(n3, "the drives of host n3 are empty", "mounted", "`kofn host replace n3`")
     marks.wait(c.hosts[0], "n3", "the drives of host n3 are empty")
     works_without(c, n3)
+    assert n3.kill(signal.SIGTERM) == 0
     assert not list(n3.drives[0].iterdir()), "an empty drive was formatted in a cluster that has data"
     back(c, n3, "own")
-    ok("empty drives in a running cluster: the host is refused and ends with status 2")
+    ok("empty drives in a running cluster: the host is refused and waits")
 
 
 def other_id(c, n3):

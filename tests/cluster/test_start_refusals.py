@@ -129,14 +129,15 @@ def test_wrong_directories(c):
 
     os.rename(da, aside)
     da.mkdir()
-    refused(c, "an empty directory in place of a formatted drive", [str(da), "is empty", "mounted", "drive replace"])
+    refused_or_without(c, a, da, "`kofn drive replace n1/d1`")
     state = a.dir / "state"
     os.rename(state, c.dir / "state-aside")
-    refused(c, "the same, and the state directory is lost as well", [str(da), "is empty"])
+    refused_or_without(c, a, da, "is empty")
+    assert not list(da.iterdir())
     shutil.rmtree(state)
     os.rename(c.dir / "state-aside", state)
     (da / "holiday.jpg").write_bytes(b"x")
-    refused(c, "a directory with foreign files", [str(da), "not empty", "no drive of kofn"])
+    refused_or_without(c, a, da, "no drive of kofn")
     shutil.rmtree(da)
     da.write_text("a file")
     refused_or_without(c, a, da, "not a directory")
@@ -148,7 +149,7 @@ def test_wrong_directories(c):
     (da / "drive.id").write_bytes(identity.replace(b"host n1", b"host n2"))
     refused_or_without(c, a, da, "checksum")
     (da / "drive.id").unlink()
-    refused(c, "a drive without its drive.id", [str(da), "no drive of kofn"])
+    refused_or_without(c, a, da, "no drive of kofn")
     (da / "drive.id").write_bytes(identity)
 
     (da / "drive.id").write_bytes((d2 / "drive.id").read_bytes())

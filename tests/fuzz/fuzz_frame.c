@@ -122,15 +122,16 @@ static void hello(struct slice in) {
   free(again);
 }
 
-/* A PONG holds the drives and then the clock. */
+/* A PONG holds the drives, the clock, and from a newer host its levels and tenures. */
 static void pong(struct slice bytes, struct hello *h, size_t drives_len) {
   struct byte_reader r = byte_reader_of(bytes);
   struct byte_writer w = {.max = bytes.len + 8};
-  bool has_clock = bytes.len >= drives_len + 8;
-  FUZZ_CHECK((hello_get_pong(&r, h) == 0) == has_clock);
-  if (!has_clock) return;
+  const size_t least = drives_len + 8;
+  int err = hello_get_pong(&r, h);
+  if (bytes.len <= least) FUZZ_CHECK((err == 0) == (bytes.len == least));
+  if (err < 0 || h->heard_count) return; /* Only a HELLO is written with those. */
   hello_put_pong(&w, h);
-  FUZZ_CHECK(!w.failed && w.len == drives_len + 8);
+  FUZZ_CHECK(!w.failed && w.len >= least && w.len <= bytes.len);
   FUZZ_CHECK(memcmp(w.data, bytes.data, w.len) == 0);
   byte_writer_free(&w);
 }

@@ -53,6 +53,12 @@ def hello(count=2, canonical=b"cluster c\n\0", extra=b"", low=1, high=1, host=b"
             + b"m" * 32 + b"t" * 32 + struct.pack(">Q", 99) + drives(count) + str32(canonical) + extra)
 
 
+def levels(heard=0, order=1, address=b"n2:9001", count=1):
+    """The end of a HELLO or PONG with two drives."""
+    return (b"\2\2" + struct.pack(">QIQIH", 7, 1, 8, 1, heard) + b"h" * 16 * heard
+            + struct.pack(">HHQQBBBQ", count, 1, 5, 6, order, 2, 1, 9) + str16(address))
+
+
 def bye(err=-1, words=b"no\x01 more"):
     return struct.pack(">i", err) + str16(words)
 
@@ -90,6 +96,10 @@ def frame_seeds():
                 + struct.pack(">H", 300), "drives-flag": b"\4" + struct.pack(">HHB", 1, 300, 1) + b"x" * 32,
                 "drives-cut": b"\4" + drives(3)[:-1], "bye": b"\5" + bye(), "bye-0": b"\5" + bye(0),
                 "bye-long": b"\5" + bye(words=b"w" * 1024), "bye-tail": b"\5" + bye() + b"x"})
+    for i, end in enumerate([levels(), levels(heard=2), levels(order=3), levels(address=b"a\0"), levels(count=999),
+                             levels(address=b"a" * 264), levels()[:-1]]):
+        out["hello-levels-%d" % i] = b"\3" + hello(extra=b"\1" + end)
+        out["pong-levels-%d" % i] = b"\4" + drives(2) + bytes(8) + end
     for t in range(10):
         out["frame-%d" % t] = bytes([6, t, 0]) + b"meta" * (8 if t == 1 else 0)
     out["frame-bulk"] = bytes([6, 9, 1])
