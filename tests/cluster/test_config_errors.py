@@ -37,8 +37,8 @@ def schema():
     """{(section, field): (type, required, min, max)} as the C table has it."""
     text = (SOURCE / "config" / "schema.c").read_text()
     numbers = dict(re.findall(r"#define (\w+) (\d+)\n", text))
-    for header in ("config.h", "cluster_map.h", "key_policy.h", "base/ip.h"):
-        code = (SOURCE / "config" / header).read_text()
+    for header in sorted((SOURCE / "config").rglob("*.h")):
+        code = header.read_text()
         numbers |= dict(re.findall(r"#define (\w+) \(?(\d+)\)?", code))
         numbers |= {name: 1 << int(n) for name, n in re.findall(r"#define (\w+) \(UINT64_C\(1\) << (\d+)\)", code)}
     for alias, name in re.findall(r"#define (\w+_MAX_) (\w+)\n", text):
@@ -111,6 +111,8 @@ def wrong_values(kind, low, high):
     if kind == "SECRET":
         return [(v, f"{low} to {high} printable")
                 for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a\\tbcdefghijklmnopq"']]
+    if kind == "SECRET_FILE":
+        return [("[]", "a path from /"), ("relative", "a path from /"), ("/no/such/file", "No such")]
     if kind == "ACCESS_KEY":
         return [(v, f"{low} to {high} printable")
                 for v in plain + ['""', "x" * (low - 1), "x" * (high + 1), '"a bc"', '"a:bc"']]
@@ -314,12 +316,21 @@ def every_field(cfg, text, table):
     seen |= {("ENCRYPTION", "keys")} | {("CIPHER_KEYS", f) for f in good}
     at = lines.index("server:") + 1
     for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
+                                 *(("SERVER", f, f + ": %s") for f in ("access_log", "audit_log", "console_share_url")),
                                  ("TLS", "cert_file", "tls: [{key_file: /k, cert_file: %s}]"),
                                  ("TLS", "key_file", "tls: [{cert_file: /c, key_file: %s}]")):
         for value, words in wrong_values(*[table[section, field][i] for i in (0, 2, 3)]):
             cfg.write("\n".join([*lines[:at], "  " + form % value, *lines[at:]])).refused(at + 1, f".{field}", words)
             count += 1
         seen.add((section, field))
+    for field in (f for s, f in table if s == "WEBHOOKS"):
+        kind, _, low, high = table["WEBHOOKS", field]
+        for value, words in wrong_values(kind, low, high):
+            hook = ", ".join(f"{f}: {v}" for f, v in {"name": "a", "url": '"http://127.0.0.1/"', field: value}.items())
+            cfg.write("\n".join([*lines, f"webhooks: [{{{hook}}}]"]))
+            cfg.refused(len(lines) + 1, f"webhooks[0].{field}: ", words)
+            count += 1
+        seen.add(("WEBHOOKS", field))
     assert set(table) <= seen, f"not tried: {set(table) - seen}"
     ok(f"{count} wrong values over all {len(seen)} fields: file, line, field and range")
 
