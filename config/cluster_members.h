@@ -9,9 +9,9 @@
 
 #define MEMBERS_BYTES_MAX (1u << 20)
 
-/* Makes the map in which `wanted` holds, with the `self` of `current`. A drive that `wanted` lacks is
- * `removed` and in no pool, and a name that returns has its old number. Returns ERR_CONFIG with a
- * message for what cluster_map_build refuses, and for what cannot change. */
+/* Makes the map in which `wanted` holds, with the `self` of `current`. A drive that `wanted` lacks
+ * is `removed` and in no pool, and a name that returns has its old number. Returns ERR_CONFIG with
+ * a message for what cluster_map_build refuses, and for what cannot change. */
 _must_check_ int cluster_map_merge(const struct cluster_map *current, const struct config *wanted,
                                    struct cluster_map **ret_map, struct config_error *ret_error);
 /* Returns the number of a configured host in `map`, or ERR_NOT_FOUND. */

@@ -2,7 +2,8 @@
  *
  *   format u8 | name | hosts u16; each: id, first id, address, zone
  *   drives u16; each: host u16, name after the slash, path, removed u8, admission u16
- *   default pool u8 | pools u8; each: name, technique, k, m, W u8, unit u32, drives u16; each: u16 */
+ *   default pool u8
+ *   pools u8; each: name, technique, k, m, W u8, unit u32, drives u16; each: u16 */
 #include <errno.h>
 #include <stdlib.h>
 

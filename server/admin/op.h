@@ -56,7 +56,8 @@ void admin_heal(struct worker *w, struct http_request *req);
 void admin_where(struct worker *w, struct http_request *req);
 
 #define ALL_DRIVES MAP_DRIVES_MAX
-/* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has answered. */
+/* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has
+ * answered. */
 int admin_drive_param(struct worker *w, struct http_request *req);
 void admin_replace(struct worker *w, struct http_request *req);
 void admin_scrub(struct worker *w, struct http_request *req);

@@ -1,5 +1,5 @@
-/* upkeep.c: an operator's orders to drives: scrub, bandwidth, check and compact. Any host takes them
- * for any drive. */
+/* upkeep.c: an operator's orders to drives: scrub, bandwidth, check and compact. Any host takes
+ * them for any drive. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -8,7 +8,8 @@
  * Every step can be repeated after an interruption. A host that is already formatted with the
  * recorded id counts as done.
  *
- * A new machine in a lost one's place starts here too. It waits until a member shows it the order. */
+ * A new machine in a lost one's place starts here too. It waits until a member shows it the
+ * order. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>

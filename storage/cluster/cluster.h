@@ -32,10 +32,11 @@ const struct placement *cluster_placement(const struct cluster *c);
 struct hello_policy *cluster_policy(struct cluster *c);
 /* Points at the cluster's level, which any thread may read atomically. */
 const unsigned *cluster_level(const struct cluster *c);
-/* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A drive
- * that is opened again gets new ones. The old ones stay valid, as those of a failed drive. */
+/* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A
+ * drive that is opened again gets new ones. The old ones stay valid, as those of a failed drive. */
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive);
-/* Returns why a drive of this host does not vote, or "". The text lasts until the thread's next call. */
+/* Returns why a drive of this host does not vote, or "". The text lasts until the thread's next
+ * call. */
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);
 /* Names the risky file system that a drive of this host is on (file_system.h), or returns "". */
 const char *cluster_drive_risk(const struct cluster *c, uint16_t drive);

@@ -158,7 +158,8 @@ static int check_drive(struct cluster *c, struct state *s, int host, const struc
     return refuse(r, "drive %s comes with id %s, we remember %s: another drive in its place", name,
                   theirs, ours);
   }
-  /* Our HELLO tells its host what we remember, and the drive stops voting before our first request. */
+  /* Our HELLO tells its host what we remember, and the drive stops voting before our first
+   * request. */
   if (c->level >= LEVEL_REPAIR) return 0;
   if (d->boot_counter < known->boot_counter)
     return refuse(r,

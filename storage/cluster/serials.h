@@ -1,8 +1,8 @@
 /* serials.h: the last transaction that this host has heard of, for every drive (docs/repair.md).
  *
  * The numbers stand in the file `serials` of the state directory. They change with every write, so
- * the host never syncs that file: it survives kill -9, and a power cut can only lower a number, which
- * other hosts then still know. Any thread may call these functions. */
+ * the host never syncs that file: it survives kill -9, and a power cut can only lower a number,
+ * which other hosts then still know. Any thread may call these functions. */
 #ifndef KOFN_STORAGE_CLUSTER_SERIALS_H
 #define KOFN_STORAGE_CLUSTER_SERIALS_H
 

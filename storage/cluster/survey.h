@@ -18,8 +18,8 @@ struct surveyed_drive {
 /* `drives` is indexed like the wanted map's, removed ones included, and is borrowed. */
 typedef void (*survey_cb)(void *arg, const struct surveyed_drive *drives);
 
-/* `wanted` comes from cluster_map_merge, and `hosts` is the loop's array of MAP_HOSTS_MAX peers. Both
- * must live until cb. If this returns 0, cb runs once, later. */
+/* `wanted` comes from cluster_map_merge, and `hosts` is the loop's array of MAP_HOSTS_MAX peers.
+ * Both must live until cb. If this returns 0, cb runs once, later. */
 _must_check_ int survey_start(struct cluster *c, struct env_uv *env, struct peer_host *const *hosts,
                               const struct cluster_map *wanted, survey_cb cb, void *arg);
 

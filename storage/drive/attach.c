@@ -1,8 +1,8 @@
 /* attach.c: opens a drive on a formatted store and loads its identity and counters.
  *
  * Before the drive serves any request, it increments its boot counter durably and removes the chunk
- * files that no blob record names. No acknowledged write depends on those files, unless the drive has
- * lost transactions or its index. Such a drive gives each file a record instead. */
+ * files that no blob record names. No acknowledged write depends on those files, unless the drive
+ * has lost transactions or its index. Such a drive gives each file a record instead. */
 #include <errno.h>
 #include <sched.h>
 #include <stdio.h>

@@ -99,8 +99,8 @@ void drive_close(struct drive *d);
  * threads that still point at it. No batch or stage may be running. drive_close frees it later. */
 void drive_retire(struct drive *d, const char *why);
 
-/* These work on the index of a drive that is not open, as store.h describes. drive_index_renew moves
- * the index to `index.damaged` and makes an empty one that has no vote. */
+/* These work on the index of a drive that is not open, as store.h describes. drive_index_renew
+ * moves the index to `index.damaged` and makes an empty one that has no vote. */
 _must_check_ int drive_index_check(const struct drive_options *opt, struct drive_error *ret_error);
 _must_check_ int drive_index_compact(const struct drive_options *opt,
                                      struct drive_error *ret_error);

@@ -11,8 +11,8 @@
  * that ends a tail sorts before any continuation, and the entries of two keys never interleave.
  *
  * A flagged tombstone that is its key's only row is *buried*: it moves to the front of its entry in
- * STORE_PURGE, behind a 16-bit length. key_rows and key_row_get find it there. key_walk does not, so
- * deleted keys cost a list nothing. */
+ * STORE_PURGE, behind a 16-bit length. key_rows and key_row_get find it there. key_walk does not,
+ * so deleted keys cost a list nothing. */
 #ifndef KOFN_STORAGE_DRIVE_KEYS_H
 #define KOFN_STORAGE_DRIVE_KEYS_H
 
@@ -54,8 +54,8 @@ _must_check_ int keys_make(struct store_txn *txn, const struct id128 *bucket, st
                            struct index_key *ret_prefix);
 /* Frees the contexts of a long key that nothing stands in any more. */
 _must_check_ int keys_release(struct store_txn *txn, const struct id128 *bucket, struct slice key);
-/* Moves *at to the first entry of a table at or behind it. The caller may then change the table, and
- * append a zero to *at to go on. Returns ERR_NOT_FOUND at the end. */
+/* Moves *at to the first entry of a table at or behind it. The caller may then change the table,
+ * and append a zero to *at to go on. Returns ERR_NOT_FOUND at the end. */
 _must_check_ int keys_seek(struct store_txn *txn, enum store_table table, struct index_key *at,
                            struct slice *ret_value);
 /* Copies a key of the index. Returns false if it is too long to be one. */

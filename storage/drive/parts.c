@@ -5,9 +5,9 @@
  * upload, the drive queues the parts in STORE_DROP and drops them in batches.
  *
  * Parts are stored on the same drives as the register and the object, and each drive drops its own.
- * It records "over", until the purge, as the highest possible promise on the common prefix of the parts'
- * keys, where no row is ever stored. A late part therefore cannot leak, and an object cannot be
- * chosen after its parts were dropped. */
+ * It records "over", until the purge, as the highest possible promise on the common prefix of the
+ * parts' keys, where no row is ever stored. A late part therefore cannot leak, and an object cannot
+ * be chosen after its parts were dropped. */
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"

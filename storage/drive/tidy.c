@@ -1,6 +1,7 @@
 /* tidy.c: drops what a drive may drop without asking the others, a little in each transaction:
  * promises that the floor covers, everything of deleted buckets, and the chunks of its former life
- * that no row has claimed. Each step takes from a budget, and an empty budget means "call again". */
+ * that no row has claimed. Each step takes from a budget, and an empty budget means "call
+ * again". */
 #include <errno.h>
 #include <stdlib.h>
 

@@ -6,8 +6,8 @@
 #include "config/base/sim_mutant.h"
 #include "storage/drive/upkeep.h"
 
-/* Sets *ret_any if `counts` is true of a row whose key has this prefix and length. An unreadable row
- * counts, and so does every row if `counts` is NULL. */
+/* Sets *ret_any if `counts` is true of a row whose key has this prefix and length. An unreadable
+ * row counts, and so does every row if `counts` is NULL. */
 static int rows_any(struct store_txn *txn, const struct id128 *space, struct slice prefix,
                     size_t len, bool (*counts)(const struct row *row), bool *ret_any) {
   struct key_walk walk;

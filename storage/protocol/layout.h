@@ -1,8 +1,8 @@
 /* layout.h: the placements that follow the first one (docs/moves.md).
  *
- * A layout is a placement with a number. It has the members, the table that holds now, and the target
- * that the table moves towards. A wave moves at most one slot of each partition. Each change is a
- * compare-and-swap of one register, so a number has one layout, and the higher number wins.
+ * A layout is a placement with a number. It has the members, the table that holds now, and the
+ * target that the table moves towards. A wave moves at most one slot of each partition. Each change
+ * is a compare-and-swap of one register, so a number has one layout, and the higher number wins.
  *
  * A drive that stays in a partition has the same slot in the table and in the target. */
 #ifndef KOFN_STORAGE_PROTOCOL_LAYOUT_H
@@ -11,7 +11,8 @@
 #include "config/base/bytes.h"
 #include "storage/protocol/placement.h"
 
-/* Returns a copy with the next number, for the caller to change, or NULL. Its arrays are malloc's. */
+/* Returns a copy with the next number, for the caller to change, or NULL. Its arrays are
+ * malloc's. */
 struct placement *layout_next(const struct placement *p);
 
 void layout_put(struct byte_writer *w, const struct placement *p);
@@ -24,8 +25,9 @@ bool layout_fits(const struct placement *p, const struct cluster_map *map);
 void layout_drives_used(const struct placement *p, bool ret_used[MAP_DRIVES_MAX]);
 /* Counts the slots that are moving or still have to. */
 unsigned layout_slots_left(const struct placement *p);
-/* Chooses which of a partition's n slots moves next, so that no host or zone holds more of them on the
- * way than it must. Slots in `first` go before all others. Returns ERR_NOT_FOUND at the target. */
+/* Chooses which of a partition's n slots moves next, so that no host or zone holds more of them on
+ * the way than it must. Slots in `first` go before all others. Returns ERR_NOT_FOUND at the
+ * target. */
 int layout_next_slot(const struct cluster_map *map, const uint16_t *slots, const uint16_t *target,
                      unsigned n, uint32_t first);
 

@@ -1,8 +1,8 @@
 /* tenure.h: which disk holds a drive's place, and whether it is to be replaced (docs/replace.md).
  *
- * A disk's term says when it took its place. It is 0 for the disks of the first start, and stands in
- * the id of any later one, so a disk knows it without a state directory. Terms and orders are times
- * in milliseconds, raised where needed to exceed those before them. Hosts tell each other all
+ * A disk's term says when it took its place. It is 0 for the disks of the first start, and stands
+ * in the id of any later one, so a disk knows it without a state directory. Terms and orders are
+ * times in milliseconds, raised where needed to exceed those before them. Hosts tell each other all
  * tenures in every HELLO and PONG, and keep the highest term and the latest order. */
 #ifndef KOFN_STORAGE_PROTOCOL_TENURE_H
 #define KOFN_STORAGE_PROTOCOL_TENURE_H

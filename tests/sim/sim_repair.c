@@ -1,7 +1,7 @@
 /* sim_repair.c: what heal and purge must have done once the faults have stopped. See sim.h.
  *
- * The checks read the disks themselves. A scrub is asked for only where a bit has flipped, so in most
- * seeds the queues alone must know of everything that a drive lacks. */
+ * The checks read the disks themselves. A scrub is asked for only where a bit has flipped, so in
+ * most seeds the queues alone must know of everything that a drive lacks. */
 #include <stdlib.h>
 
 #include "config/base/err.h"

@@ -2,8 +2,8 @@
  *
  * A script runs the same hosts as any seed, on a network without faults. Its gates fail or hold the
  * requests of one verb. The usual checks of a run follow, so most scripts only set the scene. The
- * hosts A to D hold the slots of the first key in this order. The pool is 1+2 unless the table names
- * another, so two drives are both R and W. */
+ * hosts A to D hold the slots of the first key in this order. The pool is 1+2 unless the table
+ * names another, so two drives are both R and W. */
 #include <stdlib.h>
 
 #include "config/base/err.h"

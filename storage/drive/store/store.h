@@ -173,8 +173,8 @@ static inline void store_file_close(struct store_file *f) {
 
 /* Opens the real store, with its index in `path`/index and its chunk files in `path`/data. With
  * `create` the index may be new (drive_format). The chunk directories must exist, and the caller
- * holds the drive's lock. `index_map_bytes` is the limit that `space` reports. The map is larger, so
- * that deletes still work at that limit. */
+ * holds the drive's lock. `index_map_bytes` is the limit that `space` reports. The map is larger,
+ * so that deletes still work at that limit. */
 _must_check_ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
                                  struct store **ret_store);
 

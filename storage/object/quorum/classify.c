@@ -239,9 +239,9 @@ static unsigned may_accept(const struct walk *w, uint32_t acked) {
   return count;
 }
 
-/* Counts the doubted rows that may have been votes. If all drives answer and the row cannot be decoded,
- * it was never chosen or is lost. A drive without its chunk then counts as a refusal, because nothing
- * else could ever decide the key. */
+/* Counts the doubted rows that may have been votes. If all drives answer and the row cannot be
+ * decoded, it was never chosen or is lost. A drive without its chunk then counts as a refusal,
+ * because nothing else could ever decide the key. */
 static unsigned may_have_voted(const struct walk *w, const struct classification *c) {
   bool hopeless = c->replies == w->place->n && slots_count(c->healthy) < w->place->d;
   unsigned count = 0;

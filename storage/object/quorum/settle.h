@@ -33,8 +33,8 @@ _must_check_ int settle_start_below(struct object_layer *o, const struct key_pla
 void commit_send(struct object_layer *o, const struct key_place *place, struct slice key,
                  const struct version *ver, uint32_t missing, uint32_t to);
 
-/* Flags a row or mark that a reader has found chosen. Where that sets the flag, the writer's list of
- * missing slots has not come, so the drive queues every slot but those seen `whole`. */
+/* Flags a row or mark that a reader has found chosen. Where that sets the flag, the writer's list
+ * of missing slots has not come, so the drive queues every slot but those seen `whole`. */
 void commit_send_seen(struct object_layer *o, const struct key_place *place, struct slice key,
                       const struct row *row, uint32_t whole, uint32_t to);
 /* Queues the chunks that a read could not use, and logs each drive once a minute. */

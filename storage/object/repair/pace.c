@@ -1,8 +1,8 @@
 /* pace.c: the budget that heal and scrub share on one host.
  *
- * With a fixed bandwidth, each byte moves the time at which work may go on. With `auto`, the work runs
- * at full width while the drives serve few clients. Otherwise it runs narrow, and rests several
- * times as long as it has worked. */
+ * With a fixed bandwidth, each byte moves the time at which work may go on. With `auto`, the work
+ * runs at full width while the drives serve few clients. Otherwise it runs narrow, and rests
+ * several times as long as it has worked. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -80,8 +80,8 @@ uint64_t pace_spend(struct repair *r, uint64_t bytes) {
 void pace_heard(struct repair *r, unsigned drive, uint64_t client_ops) {
   struct pace *p = &r->pace;
   uint64_t now = env_now_ms(r->o->env), before = p->client_ops[drive];
-  /* The count is stored plus one, so that zero means "never heard". Replies overtake each other, and
-   * a drive that starts again counts from zero. */
+  /* The count is stored plus one, so that zero means "never heard". Replies overtake each other,
+   * and a drive that starts again counts from zero. */
   if (before && client_ops >= before) p->window_ops += client_ops + 1 - before;
   if (client_ops >= before || client_ops < before / 2) p->client_ops[drive] = client_ops + 1;
   if (now - p->window_ms < PACE_WINDOW_MS) return;
