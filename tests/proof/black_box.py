@@ -7,7 +7,8 @@ ways and one way; lose a part of their packets; have wall clocks that are off an
 disk that answers EIO; and all of these at once. Then the faults stop. A violation would be: a history of a key, with
 its unknown outcomes, that is not linearizable; wrong bytes; a request that hangs; after the faults, hosts that do not
 serve within a minute, an acknowledged object that does not read back at every host, lists that disagree, an outcome
-that changes after it was seen, rows that stay undecided, anything left on a drive once all is deleted.
+that changes after it was seen, rows that stay undecided, a cluster that does not become whole, anything left on a
+drive once all is deleted.
 
 Each host has an address of its own; clients stand on the bridge (netns.py). Where namespaces cannot be made the hosts
 share loopback, and what needs a network is left out, and named. Delay by `tc netem` is not used (few kernels of virtual
@@ -53,7 +54,7 @@ class Bed:
         self.sick = self.rng.choice(self.c.hosts)  # the one whose disk fails
         self.disk = io_fault.IoFault(directory / "disk", self.sick.drives[0]) if io_fault.preload_path() else None
         self.count, self.w, self.armed = {}, None, False
-        self.break_after = 0  # with a drive out for good, every other fault stops the writes: that comes late
+        self.break_after = 0  # with a drive out, every other fault stops the writes: that comes late
 
     def start_host(self, host):
         env = {"LD_PRELOAD": ""}
@@ -133,7 +134,7 @@ class Bed:
         return self.rng.choice([0.5, 2, 5, 10]), end
 
     def broken(self):
-        """Whether the sick disk has failed a write or a sync: its drive is out for good."""
+        """Whether the sick disk has failed a write or a sync, which takes its drive out until it is checked."""
         return self.count.get("disk: a write or sync failed", 0) > 0
 
     def bad_disk(self):
@@ -225,9 +226,10 @@ def phase(name, chosen, directory, net, arguments, binary, seconds):
         finally:
             w.abandon()
         say(f"{name}: {bed.count}; " + ", ".join(f"{k} {v}" for k, v in sorted(w.count.items())))
-        without = [bed.sick] if bed.broken() else []
-        found = w.judge_all(say, without)
-        w.delete_all(say, without)
+        found = w.judge_all(say)
+        c.wait_whole()
+        say("ok: every drive is in service and has all its rows and chunks")
+        w.delete_all(say)
         statuses = c.stop()
         assert statuses == [0] * HOSTS, f"exit statuses after SIGTERM: {statuses}"
     n, ok, writes = w.count["requests"], w.count["answered"], w.shared.acknowledged.value
