@@ -319,9 +319,9 @@ def garbage(c, n3):
     for h in c.hosts:
         c.wait_sight(h, c.hosts)
     after = remains.settled(c)
-    for _, tables in after.values():  # the delete markers of what was put meanwhile
-        tables["row"] = {k: v for k, v in tables["row"].items() if b"between-" not in k}
-    assert remains.difference(before, after) == ""
+    for _, tables in after.values():  # the buried tombstones of what was put meanwhile
+        tables["purge"] = {k: v for k, v in tables["purge"].items() if b"between-" not in k}
+    assert not (changes := remains.difference(before, after)), changes
     ok(f"{len(cases)} kinds of garbage and {len(silent)} silent strangers on the peer port: only their connections "
        f"ended")
 
