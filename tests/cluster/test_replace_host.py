@@ -2,7 +2,7 @@
 import signal
 
 from cluster import Host
-from replacing import OBJECTS, drive, fill, kofn, reads, start
+from replacing import OBJECTS, drive, fill, kofn, start
 from wire import eventually, expect, running
 
 
@@ -16,6 +16,12 @@ def new_machine(c, old):
     c.write_config(new)
     c.hosts.append(old)
     return new
+
+
+def read(c, host, key):
+    """One of the host's loops may be connected to the old machine until its next PONG, and lacks a drive so long."""
+    answer = eventually(key, lambda: (a := c.get("bucket", key, host=host)).status != 503 and a)
+    return expect(answer, 200).body
 
 
 def main():
@@ -48,7 +54,8 @@ def main():
         c.wait_whole(away)
         for h in others[:2]:
             h.kill()
-        reads(c, away, objects)
+        for key, body in objects.items():
+            assert read(c, away, key) == body, key
 
         c.stop()
         start(old)

@@ -299,6 +299,9 @@ def state_seeds():
         out["wrong-" + k] = {**base, k: [1]}
     for k, v in {"name": 5, "id": "zz", "boot_counter": -1, "boot_nonce": "x", "failed": "", "failed2": 5}.items():
         out["drive-" + k] = {**base, "drives": [{**drive, k.rstrip("2"): v}]}
+    tenure = {"drive": 1, "term": 5, "ordered_ms": 6, "order": 1, "mount_depth": 1}
+    out["tenures"] = {**base, "tenures": [tenure], "moves": [{"host": 1, "ordered_ms": 6, "address": "n2:9001"}]}
+    out["tenures-wrong"] = {**base, "tenures": [{**tenure, "drive": 99999}], "moves": [{"address": 5}]}
     out["drive-twice"] = {**base, "drives": [drive, drive]}
     out["drive-many"] = {**base, "drives": [{"name": "d%d" % i, "boot_counter": 1} for i in range(257)]}
     out["long-name"] = {**base, "cluster_name": "c" * 64}

@@ -222,24 +222,42 @@ static void test_first_start_and_again(struct cluster_bed *b) {
   printf("ok three hosts form one cluster, and find it again\n");
 }
 
-/* An empty host among initialised ones: it gives up with the sentence; the others go on. */
+/* Starts all hosts, and stops them when the empty one has logged twice that it was refused. */
+static void run_until_awaited(struct cluster_bed *b, unsigned empty) {
+  char path[128], line[2048];
+  snprintf(path, sizeof path, "%s/log-%u", b->root, empty);
+  FILE *log = fopen(path, "a+");
+  int saved = dup(STDERR_FILENO);
+  CHECK(log && saved >= 0 && dup2(fileno(log), STDERR_FILENO) >= 0);
+  start(b, empty);
+  CHECK(dup2(saved, STDERR_FILENO) >= 0 && close(saved) == 0);
+  for (unsigned i = 0; i < HOSTS; i++)
+    if (i != empty) start(b, i);
+  for (unsigned ms = 0, seen = 0; seen < 2; ms += 10) {
+    CHECK(ms < WAIT_MS_MAX);
+    usleep(10000);
+    nobody_gave_up();
+    CHECK(fseek(log, 0, SEEK_SET) == 0);
+    for (seen = 0; fgets(line, sizeof line, log);) seen += strstr(line, AWAITED_WORDS) != NULL;
+  }
+  fclose(log);
+  stop_all();
+}
+
+/* An empty host among initialised ones waits for an order, and formats nothing. */
 static void test_empty_host_is_refused(struct cluster_bed *b) {
   char id[2048];
   cluster_bed_sh(b, "cp -a n2 kept && cp -a state-2 kept-state && rm -rf n2/*/* state-2");
-  for (unsigned i = 0; i < HOSTS; i++) start(b, i);
-  wait_refused(b, 2, INITIALISED_WORDS);
-  CHECK(children[0] && waitpid(children[0], &(int){0}, WNOHANG) == 0);
+  run_until_awaited(b, 2);
   cluster_bed_sh(b, "test ! -e n2/d0/drive.id");
   cluster_bed_sh(b, "rm -rf n2 state-2 && mv kept n2 && mv kept-state state-2");
-  start(b, 2);
+  for (unsigned i = 0; i < HOSTS; i++) start(b, i);
   wait_all_ready(b, id);
   stop_all();
   forget_ready(b);
   /* The coordinator itself: it may not make a second cluster. */
   cluster_bed_sh(b, "cp -a n0 kept && cp -a state-0 kept-state && rm -rf n0/*/* state-0");
-  for (unsigned i = 0; i < HOSTS; i++) start(b, i);
-  wait_refused(b, 0, INITIALISED_WORDS);
-  stop_all();
+  run_until_awaited(b, 0);
   cluster_bed_sh(b, "test ! -e n0/d0/drive.id");
   cluster_bed_sh(b, "rm -rf n0 state-0 && mv kept n0 && mv kept-state state-0");
   forget_ready(b);
@@ -248,6 +266,7 @@ static void test_empty_host_is_refused(struct cluster_bed *b) {
 
 static void edit_init(struct state *s, const void *arg) {
   s->init_id = s->cluster_id;
+  memset(s->tenures, 0, sizeof s->tenures);
   s->cluster_id = (struct id128){{0}};
   while (s->drive_count > 0) free(s->drives[--s->drive_count].name);
 }

@@ -108,14 +108,24 @@ Test(cluster, swapped_directories_are_refused) {
   cluster_bed_close(&b);
 }
 
-Test(cluster, an_empty_directory_in_place_of_a_drive_is_refused) {
+static void starts_without_d1(const struct cluster_bed *b, const char *why) {
+  struct node n;
+  struct drive_error e = {""};
+  cr_assert_eq(node_start(b, 0, &n, &e), 0, "%s", e.text);
+  cr_assert(cluster_lanes(n.cluster, 0) && !cluster_lanes(n.cluster, 1));
+  cr_assert(strstr(cluster_drive_trouble(n.cluster, 1), "`kofn drive replace n0/d1`"));
+  cr_assert(strstr(cluster_drive_trouble(n.cluster, 1), why));
+  node_close(&n);
+}
+
+Test(cluster, an_empty_directory_in_place_of_a_drive_stays_empty) {
   struct cluster_bed b;
   cluster_bed_open(&b, 1, 3, 2, 1);
   form(&b);
   cluster_bed_sh(&b, "mv n0/d1 kept && mkdir n0/d1");
-  refused_untouched(&b, ERR_CONFIG, "n0/d1", "kofn drive replace n0/d1");
+  starts_without_d1(&b, "is empty");
   cluster_bed_sh(&b, "rm -rf state-0"); /* the other drives tell it too */
-  refused(&b, ERR_CONFIG, "is formatted", "kofn drive replace n0/d1");
+  starts_without_d1(&b, "is empty");
   cluster_bed_sh(&b, "rmdir n0/d1 && mv kept n0/d1");
   form(&b);
   cluster_bed_close(&b);
@@ -126,7 +136,7 @@ Test(cluster, all_directories_empty_but_the_state_remembers) {
   cluster_bed_open(&b, 1, 3, 2, 1);
   form(&b);
   cluster_bed_sh(&b, "rm -rf n0/*/*");
-  refused_untouched(&b, ERR_CONFIG, "remembers", "kofn drive replace n0/d0");
+  refused_untouched(&b, ERR_CONFIG, "remembers", "are the disks mounted");
   cluster_bed_close(&b);
 }
 
@@ -292,7 +302,7 @@ Test(cluster, an_interrupted_first_start_is_resumed_with_its_id) {
   again = form(&b);
   cr_assert(id128_eq(&id, &again));
   cluster_bed_sh(&b, "rm -rf n0/d1/*"); /* recorded now: no longer an interrupted start */
-  refused(&b, ERR_CONFIG, "n0/d1", "kofn drive replace");
+  starts_without_d1(&b, "is empty");
   cluster_bed_close(&b);
 }
 
@@ -324,12 +334,12 @@ static void edit_id(struct state *s, const void *arg) {
   state_drive(s, arg, false)->id.bytes[7] ^= 1;
 }
 
-Test(cluster, an_id_that_differs_from_the_remembered_one_is_refused) {
+Test(cluster, an_id_that_differs_from_the_remembered_one_stays_out) {
   struct cluster_bed b;
   cluster_bed_open(&b, 1, 3, 2, 1);
   form(&b);
   node_state_edit(&b, 0, edit_id, "n0/d1");
-  refused_untouched(&b, ERR_CONFIG, "n0/d1", "another drive stands in its place");
+  starts_without_d1(&b, "was replaced");
   cluster_bed_close(&b);
 }
 
