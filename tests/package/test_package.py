@@ -179,7 +179,8 @@ def without_package(m):
 def arm64(m):
     """the package for arm64 installs, stores and reads under emulation"""
     m.sh("apt install -y --no-install-recommends ./kofn.deb curl qemu-user")
-    override(m, "[Service]\nMemoryDenyWriteExecute=no\nExecStart=\n"
+    # The emulator writes code, and that of Debian 12 cannot map an index of the default size.
+    override(m, "[Service]\nMemoryDenyWriteExecute=no\nEnvironment=KOFN_DRIVE_INDEX_MAP_BYTES=64MiB\nExecStart=\n"
                 "ExecStart=qemu-aarch64 /usr/bin/kofn server --config /etc/kofn/kofn.yaml")
     m.sh('kofn() { qemu-aarch64 /usr/bin/kofn "$@"; }\n' + blocks("One machine")[1])
 
