@@ -37,6 +37,7 @@
 struct config_drive {
   char *name; /* unique within the host; the path unless given */
   char *path;
+  uint64_t size_bytes; /* for a plan; UINT64_MAX: that of its file system */
 };
 
 struct config_host {

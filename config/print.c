@@ -93,6 +93,21 @@ static void print_fields(FILE *f, const struct config *s, enum section section, 
   }
 }
 
+static void print_drive(FILE *f, const struct config_drive *d) {
+  const bool named = strcmp(d->name, d->path) != 0, sized = d->size_bytes != UINT64_MAX;
+  if (named) {
+    fputs("{name: ", f);
+    print_quoted(f, d->name);
+  }
+  fputs(named ? ", path: " : sized ? "{path: " : "", f);
+  print_quoted(f, d->path);
+  if (sized) {
+    fputs(", size: ", f);
+    print_size(f, d->size_bytes);
+  }
+  if (named || sized) fputc('}', f);
+}
+
 static void print_hosts(FILE *f, const struct config *s) {
   fputs("hosts:\n", f);
   for (unsigned i = 0; i < s->host_count; i++) {
@@ -100,17 +115,8 @@ static void print_hosts(FILE *f, const struct config *s) {
     print_fields(f, s, SECTION_HOSTS, h, "  - ", "    ");
     fputs("    drives:\n", f);
     for (unsigned j = 0; j < h->drive_count; j++) {
-      const struct config_drive *d = &h->drives[j];
       fputs("      - ", f);
-      if (strcmp(d->name, d->path) == 0) {
-        print_quoted(f, d->path);
-      } else {
-        fputs("{name: ", f);
-        print_quoted(f, d->name);
-        fputs(", path: ", f);
-        print_quoted(f, d->path);
-        fputc('}', f);
-      }
+      print_drive(f, &h->drives[j]);
       fputc('\n', f);
     }
   }

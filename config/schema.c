@@ -90,6 +90,8 @@ const struct field schema_fields[] = {
      "permanent name of the drive; the path unless given"},
     {SECTION_HOST_DRIVES, "path", FIELD_PATH, IN_DRIVE(path), true, 1, PATH_MAX_, NULL, 0,
      "its directory"},
+    {SECTION_HOST_DRIVES, "size", FIELD_SIZE_AUTO, IN_DRIVE(size_bytes), false, MIB, 1024 * TIB,
+     "auto", 0, "what a plan takes its size to be; auto: that of its file system"},
 
     {SECTION_POOLS, "name", FIELD_NAME, IN_POOL(name), true, 1, NAME_MAX_, NULL, 0,
      "permanent name of the pool"},

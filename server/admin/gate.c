@@ -8,8 +8,10 @@
 #include <unistd.h>
 
 #include "config/base/hex.h"
+#include "config/topology.h"
 #include "server/access/sigv4.h"
 #include "server/access/users.h"
+#include "server/admin/layout.h"
 #include "server/admin/op.h"
 #include "server/http/local_user.h"
 #include "server/http/token.h"
@@ -28,8 +30,8 @@ struct gate_op {
   struct slice access_key, basic_secret; /* A signed request has no secret. */
   uint8_t basic[CONFIG_ACCESS_KEY_BYTES_MAX + CONFIG_SECRET_BYTES_MAX + 4];
   struct sigv4 v4;
-  size_t body_len;
-  uint8_t body[ADMIN_BODY_BYTES_MAX + 1];
+  size_t body_len, body_max;
+  uint8_t body[]; /* one byte more than body_max */
 };
 
 static bool only_reads(const struct http_request *req) {
@@ -44,7 +46,7 @@ static enum gate_rule rule_of(const struct http_request *req) {
       {"/health/live", RULE_MONITOR},     {"/health/ready", RULE_MONITOR},
       {"/metrics", RULE_MONITOR},         {"/admin/v1/xor-kernel", RULE_LOOK},
       {"/admin/v1/users", RULE_MANAGE},   {"/admin/v1/keys", RULE_MANAGE},
-      {"/admin/v1/support", RULE_MANAGE},
+      {"/admin/v1/support", RULE_MANAGE}, {"/admin/v1/destroyed", RULE_MANAGE},
   };
   for (size_t i = 0; i < ARRAY_LEN(special); i++)
     if (slice_eq(req->path, slice_str(special[i].path))) return special[i].rule;
@@ -104,7 +106,7 @@ static void gate_finish(struct gate_op *op, int status, const char *words) {
     refuse(op->req, 503, "out of memory");
   else
     gate_pass(op->worker, op->req, op->run);
-  explicit_bzero(op, sizeof *op);
+  explicit_bzero(op, sizeof *op + op->body_max + 1);
   free(op);
 }
 
@@ -157,7 +159,7 @@ static void gate_key_found(struct users_wait *wait, int err, struct s3_identity 
 
 static void gate_body_read(void *arg, int err, size_t len) {
   struct gate_op *op = arg;
-  if (err < 0 || len > ADMIN_BODY_BYTES_MAX) {
+  if (err < 0 || len > op->body_max) {
     gate_finish(op, 400, err < 0 ? err_words(err) : "the body is too long");
     return;
   }
@@ -197,7 +199,8 @@ static const char *gate_parse(struct gate_op *op) {
 }
 
 static void gate_ask_key(struct worker *w, struct http_request *req, admin_route_fn run) {
-  struct gate_op *op = calloc(1, sizeof *op);
+  const size_t body_max = run == admin_cluster_plan ? TOPOLOGY_BYTES_MAX : ADMIN_BODY_BYTES_MAX;
+  struct gate_op *op = calloc(1, sizeof *op + body_max + 1);
   if (!op) {
     refuse(req, 503, "out of memory");
     return;
@@ -205,11 +208,12 @@ static void gate_ask_key(struct worker *w, struct http_request *req, admin_route
   op->worker = w;
   op->req = req;
   op->run = run;
+  op->body_max = body_max;
   const char *fault = gate_parse(op);
   if (fault)
     gate_finish(op, 401, fault);
   else if (req->has_body)
-    req->body.ops->read(&req->body, op->body, sizeof op->body, gate_body_read, op);
+    req->body.ops->read(&req->body, op->body, body_max + 1, gate_body_read, op);
   else
     gate_body_read(op, 0, 0);
 }

@@ -3,6 +3,7 @@
 
 #include "codec/xor/blocks.h"
 #include "config/base/fd_limit.h"
+#include "server/admin/layout.h"
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
 
@@ -154,6 +155,7 @@ void admin_metrics_write(struct worker *w, const struct protection *safe, struct
   metrics_drives(w, out);
   metrics_pools(w, out);
   admin_protection_metrics(w, safe, out);
+  admin_moves_metrics(w, safe->census, out);
   metrics_limits(w, out);
   metrics_codec(out);
   admin_tls_metrics(w, out);

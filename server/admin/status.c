@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "codec/xor/blocks.h"
+#include "server/admin/layout.h"
 #include "server/admin/op.h"
 
 static json_t *status_drive(struct worker *w, const struct protection *safe, unsigned d) {
@@ -85,6 +86,7 @@ static void status_answer(struct worker *w, struct http_request *req,
   json_object_set_new(doc, "certificates", admin_tls_status(w));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
   json_object_set_new(doc, "heal", admin_protection_heal(w, safe));
+  json_object_set_new(doc, "moves", admin_moves_status(w, safe->census));
   admin_answer_json(req, 200, doc);
 }
 

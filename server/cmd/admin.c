@@ -99,6 +99,7 @@ static void status_print(const json_t *doc) {
     print_heal(doc);
     putchar('\n');
   }
+  print_moves(json_object_get(doc, "moves"));
   status_certificates(doc);
 }
 

@@ -27,6 +27,16 @@ bool cmd_take_flag(int *argc, char **argv, const char *flag) {
   return found;
 }
 
+bool cmd_confirmed(const char *command) {
+  char line[16];
+  printf("Type yes to go on: ");
+  fflush(stdout);
+  const char *word = fgets(line, sizeof line, stdin) ? line + strspn(line, " ") : "";
+  if (strncasecmp(word, "yes", 3) == 0 && !word[3 + strspn(word + 3, " \r\n")]) return true;
+  fprintf(stderr, "\nkofn %s: nothing was changed; --yes answers in advance\n", command);
+  return false;
+}
+
 void print_text(const char *text) {
   for (const uint8_t *c = (const uint8_t *)text; *c; c++)
     printf(*c < ' ' || *c == 0x7f ? "\\x%02x" : "%c", *c);

@@ -9,12 +9,16 @@
 
 /* Takes a flag out of argv, and returns whether it was there. */
 bool cmd_take_flag(int *argc, char **argv, const char *flag);
+/* Asks for "yes" on standard input. It prints the refusal if it gets anything else. */
+bool cmd_confirmed(const char *command);
 
 void print_json(json_t *doc);
 /* Prints a user's text with its control characters escaped. */
 void print_text(const char *text);
 /* Prints the status' "heal" as one line without its end. */
 void print_heal(const json_t *status);
+/* Prints the status' "moves", or nothing if there is nothing to say. */
+void print_moves(const json_t *moves);
 /* Shows the progress until the cluster is whole, and returns the exit status. */
 int heal_watch(const char *address, uint64_t timeout_ms);
 

@@ -27,6 +27,8 @@ int cmd_scrub(int argc, char **argv);
 int cmd_drive(int argc, char **argv);
 /* Runs `kofn host replace` and `kofn drive replace`. */
 int cmd_replace(int argc, char **argv);
+int cmd_cluster(int argc, char **argv);
+int cmd_destroyed(int argc, char **argv);
 int cmd_where(int argc, char **argv);
 int cmd_rescue(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
@@ -39,7 +41,7 @@ int cmd_cert(int argc, char **argv);
 extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
 extern const char cmd_log_help[], cmd_support_help[];
 extern const char cmd_heal_help[], cmd_scrub_help[], cmd_drive_help[], cmd_host_help[];
-extern const char cmd_rescue_help[];
+extern const char cmd_rescue_help[], cmd_cluster_help[];
 
 /* A command whose help has "[ADMIN]" asks an admin port. main adds cmd_admin_help to its help, and
  * has --host and --cacert taken out of its arguments. false follows a printed usage error. */

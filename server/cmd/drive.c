@@ -7,7 +7,8 @@
 const char cmd_drive_help[] =
     "usage: kofn drive check DRIVE [--rebuild|--trust] [ADMIN]\n"
     "       kofn drive compact DRIVE [ADMIN]\n"
-    "       kofn drive replace DRIVE [--wait] [--force|--cancel] [ADMIN]\n\n"
+    "       kofn drive replace DRIVE [--wait] [--force|--cancel] [ADMIN]\n"
+    "       kofn drive destroyed DRIVE [--wait] [--yes] [ADMIN]\n\n"
     "DRIVE is a name that `kofn status` shows. The drive is out of service while a command\n"
     "works, and heals what it has missed afterwards.\n\n"
     "check      reads the drive's index from its disk, takes the drive back into service and "
@@ -25,7 +26,10 @@ const char cmd_drive_help[] =
     "           now. The old disk serves until then, and never afterwards.\n"
     "--wait     returns when it is replaced and every drive has all its rows and chunks.\n"
     "--force    takes the directory even if no disk is mounted where the old one was.\n"
-    "--cancel   takes the order back.\n\n"
+    "--cancel   takes the order back.\n"
+    "destroyed  declares that the drive will never answer again, so that its slots move to other\n"
+    "           drives even where too few answer for that to be safe by itself. It names the\n"
+    "           risks and asks first, unless --yes is given.\n\n"
     "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
 
 static int drive_job(const char *address, const char *drive, const char *action) {
@@ -53,11 +57,12 @@ static int drive_job(const char *address, const char *drive, const char *action)
 
 int cmd_drive(int argc, char **argv) {
   if (argc > 1 && strcmp(argv[1], "replace") == 0) return cmd_replace(argc, argv);
+  if (argc > 1 && strcmp(argv[1], "destroyed") == 0) return cmd_destroyed(argc, argv);
   bool rebuild = cmd_take_flag(&argc, argv, "--rebuild"),
        trust = cmd_take_flag(&argc, argv, "--trust");
   bool check = argc > 2 && strcmp(argv[1], "check") == 0;
   if (!check && (argc < 3 || strcmp(argv[1], "compact") != 0))
-    return cmd_misused("drive", "wants `check`, `compact` or `replace`, and a drive");
+    return cmd_misused("drive", "wants `check`, `compact`, `replace` or `destroyed`, and a drive");
   if (rebuild + trust > check)
     return cmd_misused("drive", "only `check` takes --rebuild or --trust, and not both");
   const char *address = cmd_last_address(argc, argv, 2);

@@ -58,15 +58,12 @@ struct outlook outlook_of(const struct cluster_map *map, const struct placement 
     uint32_t lost = slots_absent(slots, mp->n, absent);
     survived_lower(&o.before, map, mp, slots, lost);
     survived_lower(&o.during, map, mp, slots, lost);
-    unsigned waves = 0;
-    for (int s; (s = layout_next_slot(map, slots, target, mp->n, lost)) >= 0; waves++) {
+    for (int s; (s = layout_next_slot(map, slots, target, mp->n, lost)) >= 0; o.moves++) {
       survived_lower(&o.during, map, mp, slots, lost | 1u << s);
       slots[s] = target[s];
       lost = slots_absent(slots, mp->n, absent);
     }
     survived_lower(&o.after, map, mp, slots, lost);
-    o.moves += waves;
-    o.waves = MAX(o.waves, waves);
   }
   return o;
 }

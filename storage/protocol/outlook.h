@@ -15,7 +15,7 @@ struct survived {
 };
 
 struct outlook {
-  unsigned moves, waves; /* that have not begun */
+  unsigned moves; /* that have not begun */
   struct survived before, during, after;
 };
 

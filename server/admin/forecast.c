@@ -1,0 +1,172 @@
+/* forecast.c: says what a draft would move, how long that takes, and whether the data fits.
+ *
+ * Keys are hashed, so every slot of a pool is taken to hold the same number of bytes. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "server/admin/layout.h"
+#include "storage/protocol/outlook.h"
+
+#define HOST_BYTES_PER_S (100u << 20) /* assumed where the bandwidth has no lower limit */
+#define FILL_MAX 0.95                 /* The slots of a pool differ a little. */
+#define MIB 0x1p20
+
+struct forecast {
+  const struct draft *draft;
+  const struct cluster_map *now, *map;
+  double slot_bytes[MAP_POOLS_MAX];
+  bool absent[MAP_DRIVES_MAX];
+  struct load {
+    unsigned before, after; /* slots outside the system pool */
+    double bytes_before, bytes_after, bytes_in;
+  } drives[MAP_DRIVES_MAX];
+};
+
+json_t *admin_words(const char *fmt, ...) {
+  char text[4 * CONFIG_PATH_BYTES_MAX];
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(text, sizeof text, fmt, args);
+  va_end(args);
+  return admin_text(text);
+}
+
+/* ---- bytes ---- */
+
+/* Shares what is used of each drive's file system among its slots. */
+static void weigh_slots(struct forecast *f) {
+  const struct placement *p = f->draft->next;
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < f->now->pool_count; pool++)
+    for (unsigned at = 0; at < PARTITION_COUNT * p->n[pool]; at++)
+      f->drives[p->slots[pool][at]].before++;
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < f->now->pool_count; pool++) {
+    double sum = 0, count = 0;
+    for (unsigned at = 0; at < PARTITION_COUNT * p->n[pool]; at++) {
+      const struct peer_state *s = state_of(f->draft->census, p->slots[pool][at]);
+      if (!s) continue;
+      sum += (double)(s->total_bytes - s->free_bytes) / f->drives[p->slots[pool][at]].before;
+      count++;
+    }
+    f->slot_bytes[pool] = sum / MAX(count, 1);
+  }
+}
+
+static void weigh_drives(struct forecast *f) {
+  const struct placement *p = f->draft->next;
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < p->pool_count; pool++) {
+    const uint16_t *target = p->target[pool] ? p->target[pool] : p->slots[pool];
+    for (unsigned at = 0; at < PARTITION_COUNT * p->n[pool]; at++) {
+      struct load *from = &f->drives[p->slots[pool][at]], *to = &f->drives[target[at]];
+      from->bytes_before += f->slot_bytes[pool];
+      to->after++;
+      to->bytes_after += f->slot_bytes[pool];
+      if (from != to) to->bytes_in += f->slot_bytes[pool];
+    }
+  }
+}
+
+/* Returns the reason why a drive cannot take what it would get, or NULL. */
+static json_t *refusal_of(const struct forecast *f, unsigned drive) {
+  const struct load *l = &f->drives[drive];
+  const struct peer_state *s = state_of(f->draft->census, drive);
+  uint64_t reserve = f->draft->own->drive.reserve_bytes;
+  double size = f->draft->next->drives[drive].size_mib * MIB, room = size * FILL_MAX;
+  if (l->bytes_in == 0 || size == 0) return NULL;
+  if (s) {
+    double kept = MAX(reserve == UINT64_MAX ? 0 : (double)reserve, size - room);
+    room = MIN(room, l->bytes_before + MAX((double)s->free_bytes - kept, 0));
+    if (s->full || s->index_full)
+      return admin_words("the data would not fit: %s would get more slots, and %s is full",
+                         f->map->drives[drive].name, s->full ? "it" : "its index");
+  }
+  if (l->bytes_after <= MAX(room, l->bytes_before)) return NULL;
+  return admin_words(
+      "the data would not fit: %s would hold about %.1f MiB, and has room for %.1f MiB; add drives "
+      "or delete objects first",
+      f->map->drives[drive].name, l->bytes_after / MIB, room / MIB);
+}
+
+/* ---- the document ---- */
+
+static bool is_member(const struct cluster_map *map, unsigned drive) {
+  return drive < map->drive_count && !map->drives[drive].removed;
+}
+
+static void note_change(json_t *list, const char *what, const char *of, const char *was,
+                        const char *is) {
+  if (strcmp(was, is) != 0)
+    json_array_append_new(list,
+                          admin_words("the %s of %s changes from %s to %s", what, of, was, is));
+}
+
+static json_t *changes_json(const struct cluster_map *now, const struct cluster_map *map) {
+  json_t *list = json_array();
+  for (unsigned h = 0; h < now->host_count; h++) {
+    const struct map_host *was = &now->hosts[h], *is = &map->hosts[h];
+    note_change(list, "name", "a host", was->id, is->id);
+    note_change(list, "address", is->id, was->address, is->address);
+    note_change(list, "zone", is->id, was->zone, is->zone);
+  }
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (is_member(now, d) != is_member(map, d))
+      json_array_append_new(list, admin_words("drive %s is %s", map->drives[d].name,
+                                              is_member(map, d) ? "added" : "removed"));
+  for (unsigned i = now->pool_count; i < map->pool_count; i++)
+    json_array_append_new(list, admin_words("pool %s is added", map->pools[i].name));
+  note_change(list, "default pool", map->name, now->pools[now->pool_default].name,
+              map->pools[map->pool_default].name);
+  return list;
+}
+
+static json_t *survived_json(struct survived s) {
+  return json_pack("{s:{s:i, s:i, s:i}, s:{s:i, s:i, s:i}}", "reads", "drives", s.reads.drives,
+                   "hosts", s.reads.hosts, "zones", s.reads.zones, "writes", "drives",
+                   s.writes.drives, "hosts", s.writes.hosts, "zones", s.writes.zones);
+}
+
+static json_t *pool_json(const struct forecast *f, unsigned pool) {
+  const struct map_pool *mp = &f->map->pools[pool];
+  struct outlook o = outlook_of(f->map, f->draft->next, pool, f->absent);
+  if (pool < f->now->pool_count) /* The draft may have other zones. */
+    o.before = outlook_of(f->now, f->draft->census->o->placement, pool, f->absent).before;
+  return json_pack("{s:s, s:b, s:i, s:i, s:i, s:i, s:I, s:o, s:o, s:o}", "name", mp->name, "system",
+                   pool == MAP_POOL_SYSTEM, "k", mp->profile.k, "m", mp->profile.m, "slots",
+                   PARTITION_COUNT * (int)mp->n, "moves", (int)o.moves, "bytes",
+                   (json_int_t)(o.moves * f->slot_bytes[pool]), "before", survived_json(o.before),
+                   "during", survived_json(o.during), "after", survived_json(o.after));
+}
+
+static json_t *drive_json(const struct forecast *f, unsigned drive) {
+  const struct load *l = &f->drives[drive];
+  const struct placed_drive *placed = &f->draft->next->drives[drive];
+  return json_pack("{s:o, s:b, s:b, s:I, s:i, s:i, s:I, s:I}", "name",
+                   admin_text(f->map->drives[drive].name), "absent", f->absent[drive], "destroyed",
+                   placed->fate == FATE_DESTROYED, "size", (json_int_t)placed->size_mib << 20,
+                   "slots_before", (int)l->before, "slots_after", (int)l->after, "bytes_before",
+                   (json_int_t)l->bytes_before, "bytes_after", (json_int_t)l->bytes_after);
+}
+
+json_t *draft_forecast(const struct draft *d) {
+  struct forecast f = {d, d->census->o->map, d->map};
+  json_t *pools = json_array(), *drives = json_array(), *refusal = NULL;
+  double of_host[MAP_HOSTS_MAX] = {0}, bytes = 0, most = 0;
+  uint64_t rate = MIN(d->bandwidth, HOST_BYTES_PER_S);
+  weigh_slots(&f);
+  weigh_drives(&f);
+  layout_drives_used(d->census->o->placement, f.absent);
+  for (unsigned i = 0; i < f.map->drive_count; i++) {
+    bool listed = f.absent[i] || is_member(f.map, i);
+    f.absent[i] = f.absent[i] && !state_of(d->census, i);
+    if (listed) json_array_append_new(drives, drive_json(&f, i));
+    if (!refusal) refusal = refusal_of(&f, i);
+    bytes += f.drives[i].bytes_in;
+    of_host[f.map->drives[i].host] += f.drives[i].bytes_in;
+    most = MAX(most, of_host[f.map->drives[i].host]);
+  }
+  for (unsigned i = 0; i < f.map->pool_count; i++) json_array_append_new(pools, pool_json(&f, i));
+  return json_pack("{s:o, s:o, s:o, s:b, s:i, s:I, s:I, s:I, s:o*}", "changes",
+                   changes_json(f.now, f.map), "pools", pools, "drives", drives, "has_zones",
+                   f.map->zone_count < f.map->host_count, "moves", (int)layout_slots_left(d->next),
+                   "bytes", (json_int_t)bytes, "bytes_per_second", (json_int_t)rate, "seconds",
+                   rate ? (json_int_t)(most / (double)rate) + 1 : 0, "refusal", refusal);
+}

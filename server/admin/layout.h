@@ -1,0 +1,39 @@
+/* layout.h: the routes that show and change the layout (docs/grow.md). */
+#ifndef KOFN_SERVER_ADMIN_LAYOUT_H
+#define KOFN_SERVER_ADMIN_LAYOUT_H
+
+#include "server/admin/op.h"
+#include "storage/protocol/layout.h"
+
+#define ADMIN_PLAN_PATH "/admin/v1/cluster/plan"
+#define ADMIN_APPLY_PATH "/admin/v1/cluster/apply"
+
+void admin_cluster(struct worker *w, struct http_request *req);
+void admin_cluster_plan(struct worker *w, struct http_request *req);
+void admin_drive_destroyed(struct worker *w, struct http_request *req);
+
+/* These make parts of the status and of the metrics. */
+json_t *admin_moves_status(const struct worker *w, const struct census *c);
+void admin_moves_metrics(const struct worker *w, const struct census *c, struct byte_writer *out);
+
+/* Makes a JSON string as admin_text does. */
+json_t *admin_words(const char *fmt, ...) _printf_(1, 2);
+/* Returns what a drive has told the census, or NULL. The drive may be one of a later map. */
+static inline const struct peer_state *state_of(const struct census *c, unsigned drive) {
+  return drive < c->o->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : NULL;
+}
+
+/* A layout that may follow the census' own. */
+struct draft {
+  const struct census *census;
+  const struct config *own; /* of this host */
+  uint64_t bandwidth;
+  const struct cluster_map *map;
+  struct placement *next;
+};
+
+/* Says what a draft moves, survives and needs. It has "refusal" if the data would not fit. This
+ * reads nothing but the draft, and may run on any thread. */
+json_t *draft_forecast(const struct draft *d);
+
+#endif

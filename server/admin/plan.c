@@ -1,0 +1,301 @@
+/* plan.c: makes the next layout from a topology or a destroyed drive, and stores it if asked to.
+ *
+ *   census -> draft and forecast, on a CPU thread -> compare-and-swap -> this loop has it -> answer
+ *
+ * A conflict begins again at the census. Only a member can say how large it is, so new drives of
+ * unknown size are first admitted without slots, and get their share in a second layout. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/cluster_members.h"
+#include "config/topology.h"
+#include "server/admin/layout.h"
+#include "storage/object/doc/layout.h"
+#include "storage/protocol/assign.h"
+
+#define PLAN_POLL_MS 100
+#define PLAN_JOIN_MS 10000 /* for new drives to answer */
+#define PLAN_MS 20000      /* The command waits for 30 s. */
+
+struct plan {
+  struct worker *worker;
+  struct http_request *req;
+  bool stores, force;
+  const struct config *wanted; /* NULL: the drive `destroyed` is meant */
+  struct config *parsed;
+  unsigned destroyed;
+  uint64_t began_ms;
+  struct env_timer timer;
+  json_t *changes; /* of the layout that has admitted new drives, or NULL */
+  uint32_t stored; /* the number of the last layout that it has stored */
+
+  struct plan_try {
+    struct env_work work;
+    struct census *census;
+    struct cluster_map *merged;
+    struct draft draft;
+    bool admits;
+    int err;
+    struct config_error error;
+    json_t *forecast;
+  } try;
+  uint8_t body[TOPOLOGY_BYTES_MAX + 1];
+};
+
+static void plan_count(struct env_timer *timer);
+
+static void plan_forget_try(struct plan *p) {
+  census_close(p->try.census);
+  cluster_map_free(p->try.merged);
+  placement_free(p->try.draft.next);
+  json_decref(p->try.forecast);
+  p->try = (struct plan_try){0};
+}
+
+static void plan_answer(struct plan *p, int status, json_t *doc) {
+  admin_answer_json(p->req, status, doc);
+  plan_forget_try(p);
+  json_decref(p->changes);
+  config_free(p->parsed);
+  p->worker->objects.running--;
+  free(p);
+}
+
+static void plan_refuse(struct plan *p, int status, const char *words) {
+  const char *half =
+      "; the new drives are members already, so apply this file or the old one again";
+  plan_answer(p, status,
+              json_pack("{s:o}", "error", admin_words("%s%s", words, p->changes ? half : "")));
+}
+
+static uint64_t plan_age_ms(const struct plan *p) {
+  return env_now_ms(p->worker->objects.env) - p->began_ms;
+}
+
+static void plan_later(struct plan *p, void (*step)(struct env_timer *)) {
+  p->timer.fire = step;
+  env_timer_start(p->worker->objects.env, &p->timer, PLAN_POLL_MS);
+}
+
+/* ---- the draft ---- */
+
+static uint32_t mib_of(uint64_t bytes) {
+  return (uint32_t)MIN(bytes >> 20, UINT32_MAX);
+}
+
+static void draft_drives(struct draft *d, const struct config *wanted) {
+  const struct cluster_map *now = d->census->o->map;
+  bool used[MAP_DRIVES_MAX];
+  layout_drives_used(d->next, used);
+  for (unsigned i = 0; i < d->map->drive_count; i++) {
+    const struct peer_state *state = state_of(d->census, i);
+    struct placed_drive *placed = &d->next->drives[i];
+    if (now->drives[i].removed && !used[i]) { /* Another disk may take its name. */
+      placed->fate = FATE_KEPT;
+      placed->size_mib = 0;
+    }
+    if (state && state->total_bytes) placed->size_mib = mib_of(state->total_bytes);
+    if (!state && used[i] && d->map->drives[i].removed && placed->fate == FATE_KEPT)
+      placed->fate = FATE_AWAY;
+  }
+  for (const struct config_host *h = wanted->hosts; h < wanted->hosts + wanted->host_count; h++) {
+    unsigned host = (unsigned)cluster_map_find_host(d->map, h->id);
+    for (const struct config_drive *given = h->drives; given < h->drives + h->drive_count;
+         given++) {
+      int i = cluster_map_match_drive(d->map, host, given->name);
+      if (i >= 0 && given->size_bytes != UINT64_MAX)
+        d->next->drives[i].size_mib = mib_of(given->size_bytes);
+    }
+  }
+}
+
+/* Returns whether a drive without a slot has not said its size. */
+static bool draft_lacks_size(const struct draft *d) {
+  bool used[MAP_DRIVES_MAX], lacks = false;
+  layout_drives_used(d->census->o->placement, used);
+  for (unsigned i = 0; i < d->map->drive_count; i++)
+    lacks = lacks || (!used[i] && !d->map->drives[i].removed && !d->next->drives[i].size_mib &&
+                      d->next->drives[i].fate == FATE_KEPT);
+  return lacks;
+}
+
+/* Takes the moves of the running pools back. */
+static int draft_admit_only(struct draft *d) {
+  struct placement *now = layout_next(d->census->o->placement);
+  if (!now) return -ENOMEM;
+  for (unsigned i = 0; i < now->pool_count; i++) {
+    free(d->next->target[i]);
+    d->next->target[i] = TAKE(now->target[i]);
+  }
+  placement_free(now);
+  return 0;
+}
+
+static int plan_members(struct plan *p) {
+  struct draft *d = &p->try.draft;
+  int err = cluster_map_merge(d->map, p->wanted, &p->try.merged, &p->try.error);
+  if (err < 0) return err;
+  for (unsigned i = d->map->pool_count; i < p->try.merged->pool_count; i++) {
+    const struct map_pool *pool = &p->try.merged->pools[i];
+    char why[256];
+    if (codec_check(&pool->profile, why, sizeof why) < 0)
+      return map_refuse(&p->try.error, p->wanted, 0, "pools[%s].technique: %s", pool->name, why);
+  }
+  d->map = p->try.merged;
+  draft_drives(d, p->wanted);
+  p->try.admits = p->stores && draft_lacks_size(d) && plan_age_ms(p) < PLAN_JOIN_MS;
+  free(TAKE(d->next->members));
+  return cluster_map_encode(d->map, &d->next->members, &d->next->members_len);
+}
+
+static int plan_destruction(struct plan *p) {
+  struct draft *d = &p->try.draft;
+  d->next->drives[p->destroyed].fate = FATE_DESTROYED;
+  if (!state_of(d->census, p->destroyed) && !admin_drive_up(p->worker, p->destroyed)) return 0;
+  snprintf(
+      p->try.error.text, sizeof p->try.error.text,
+      "%.700s answers, so it is not destroyed; to drain it, leave it out of the file for `kofn "
+      "cluster apply`",
+      d->map->drives[p->destroyed].name);
+  return ERR_CONFIG;
+}
+
+static void plan_assign(struct env_work *work) {
+  struct plan *p = container_of(work, struct plan, try.work);
+  struct draft *d = &p->try.draft;
+  int err = p->wanted ? assign_all(d->map, d->next) : assign_without(d->map, d->next, p->destroyed);
+  if (err >= 0 && !(p->try.forecast = draft_forecast(d))) err = -ENOMEM;
+  p->try.err = err >= 0 && p->try.admits ? draft_admit_only(d) : err;
+}
+
+/* ---- the steps, from the last to the first ---- */
+
+/* The status that the caller asks for next must show the new layout. */
+static void plan_finish(struct env_timer *timer) {
+  struct plan *p = container_of(timer, struct plan, timer);
+  if (p->worker->objects.placement->number < p->stored && plan_age_ms(p) < PLAN_MS) {
+    plan_later(p, plan_finish);
+    return;
+  }
+  if (p->changes) json_object_set(p->try.forecast, "changes", p->changes);
+  if (p->stores) json_object_set_new(p->try.forecast, "layout", json_integer(p->stored));
+  plan_answer(p, 200, TAKE(p->try.forecast));
+}
+
+static void plan_stored(void *arg, int err) {
+  struct plan *p = arg;
+  if (err == 0) p->stored = p->try.draft.next->number;
+  if (err == 0 && p->try.admits)
+    p->changes = json_incref(json_object_get(p->try.forecast, "changes"));
+  if (err == 0 && !p->try.admits)
+    plan_finish(&p->timer);
+  else if (plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_JOIN_MS : PLAN_MS))
+    plan_later(p, plan_count);
+  else
+    plan_refuse(p, 503,
+                "too few drives have confirmed the change; it may still take effect, and `kofn "
+                "cluster status` says whether it has");
+}
+
+static void plan_assigned(struct env_work *work) {
+  struct plan *p = container_of(work, struct plan, try.work);
+  const char *refusal = json_string_value(json_object_get(p->try.forecast, "refusal"));
+  int err = p->try.err;
+  if (err >= 0 && !p->stores)
+    plan_finish(&p->timer);
+  else if (err >= 0 && refusal && !p->force)
+    plan_refuse(p, 409, refusal);
+  else if (err >= 0)
+    err = layout_change_start(&p->worker->objects, p->try.draft.next, plan_stored, p);
+  if (err < 0) plan_refuse(p, 503, err_words(err));
+}
+
+static void plan_counted(void *arg, struct census *c) {
+  struct plan *p = arg;
+  const struct worker *w = p->worker;
+  p->try.census = c;
+  p->try.work = (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
+  p->try.draft = (struct draft){c, w->host->config, w->repair ? repair_bandwidth(w->repair) : 0,
+                                c->o->map, layout_next(c->o->placement)};
+  int err = !p->try.draft.next ? -ENOMEM : p->wanted ? plan_members(p) : plan_destruction(p);
+  if (err == ERR_CONFIG)
+    plan_refuse(p, 409, p->try.error.text);
+  else if (err < 0)
+    plan_refuse(p, 503, err_words(err));
+  else if (p->try.admits && p->changes)
+    plan_later(p, plan_count);
+  else
+    env_work(w->objects.env, &p->try.work);
+}
+
+static void plan_count(struct env_timer *timer) {
+  struct plan *p = container_of(timer, struct plan, timer);
+  plan_forget_try(p);
+  if (census_start(&p->worker->objects, CENSUS_PROBING, plan_counted, p) < 0)
+    plan_refuse(p, 503, "out of memory");
+}
+
+static void plan_body_read(void *arg, int err, size_t len) {
+  struct plan *p = arg;
+  char name[CONFIG_PATH_BYTES_MAX + 1];
+  size_t name_len;
+  bool named = admin_param(p->req, "file", (uint8_t *)name, sizeof name, &name_len) == 0;
+  if (err < 0 || len > TOPOLOGY_BYTES_MAX) {
+    plan_refuse(p, 400, err < 0 ? err_words(err) : "the file is larger than 128 KiB");
+  } else if (topology_parse(named ? name : "file", slice_of(p->body, len), &p->parsed,
+                            &p->try.error) < 0) {
+    plan_refuse(p, 400, p->try.error.text);
+  } else {
+    p->wanted = p->parsed;
+    p->began_ms = env_now_ms(p->worker->objects.env);
+    plan_count(&p->timer);
+  }
+}
+
+static bool is_set(const struct http_request *req, const char *name) {
+  char value[8];
+  size_t len;
+  return admin_param(req, name, (uint8_t *)value, sizeof value, &len) == 0 &&
+         strcmp(value, "true") == 0;
+}
+
+/* Returns NULL after it has answered. */
+static struct plan *plan_new(struct worker *w, struct http_request *req, bool stores) {
+  struct plan *p = NULL;
+  if (object_layer_level(&w->objects) < LEVEL_REPAIR)
+    admin_answer_words(req, 409, "this works once every host has been seen to run this release");
+  else if (!(p = calloc(1, sizeof *p)))
+    admin_answer_words(req, 503, "out of memory");
+  if (!p) return NULL;
+  p->worker = w;
+  p->req = req;
+  p->stores = stores;
+  p->began_ms = env_now_ms(w->objects.env);
+  w->objects.running++;
+  return p;
+}
+
+void admin_cluster_plan(struct worker *w, struct http_request *req) {
+  struct plan *p = plan_new(w, req, slice_eq(req->path, SLICE_LIT(ADMIN_APPLY_PATH)));
+  if (!p) return;
+  p->force = is_set(req, "force");
+  if (is_set(req, "own")) {
+    p->wanted = w->host->config;
+    plan_count(&p->timer);
+  } else if (req->has_body) {
+    req->body.ops->read(&req->body, p->body, sizeof p->body, plan_body_read, p);
+  } else {
+    plan_refuse(p, 400, "the body is a configuration with hosts and pools, as YAML");
+  }
+}
+
+void admin_drive_destroyed(struct worker *w, struct http_request *req) {
+  int drive = admin_drive_param(w, req);
+  if (drive == ALL_DRIVES) admin_answer_words(req, 400, "wants ?drive=NAME");
+  if (drive == ALL_DRIVES || drive < 0) return;
+  struct plan *p = plan_new(w, req, req->method == HTTP_M_POST);
+  if (!p) return;
+  p->destroyed = (unsigned)drive;
+  p->force = true; /* Lack of room does not bring the drive back. */
+  plan_count(&p->timer);
+}

@@ -1,0 +1,289 @@
+/* cluster.c: `kofn cluster plan`, `apply` and `status`, and `kofn drive destroyed`. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "config/topology.h"
+#include "server/cmd/advice.h"
+#include "server/cmd/answer.h"
+
+#define WAIT_LINE_POLLS 10 /* between two lines of progress */
+
+const char cmd_cluster_help[] =
+    "usage: kofn cluster plan FILE|--own [--json] [ADMIN]\n"
+    "       kofn cluster apply FILE|--own [--wait] [--force] [--json] [ADMIN]\n"
+    "       kofn cluster status [--wait] [--json] [ADMIN]\n\n"
+    "Adds and removes hosts and drives, and adds pools, while clients work. Start new hosts\n"
+    "with the new file first. Only its hosts and pools are read, with the overrides of the\n"
+    "environment, and none of its secrets. FILE may be - for standard input.\n\n"
+    "plan     says what would move, how long that takes, and which losses are survived before,\n"
+    "         during and after. It exits 2 if apply would refuse the file.\n"
+    "apply    begins the change, which goes on after any restart. The old file turns it round.\n"
+    "status   says how far the slots are, and what they wait for.\n"
+    "--own    takes the configuration that the asked host was started with.\n"
+    "--wait   returns when every slot has moved.\n"
+    "--force  applies the file although the data does not seem to fit.\n\n"
+    "ADMIN is the admin address of a host that stays (127.0.0.1:9002 unless given).\n";
+
+/* ---- a plan ---- */
+
+struct words {
+  char text[80];
+};
+
+static struct words bytes_words(long long bytes) {
+  static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
+  struct words w;
+  double value = (double)bytes;
+  size_t unit = 0;
+  for (; value >= 1024 && unit + 1 < ARRAY_LEN(units); unit++) value /= 1024;
+  snprintf(w.text, sizeof w.text, "%.*f %s", unit > 0, value, units[unit]);
+  return w;
+}
+
+static const char *plural(long long count) {
+  return count == 1 ? "" : "s";
+}
+
+static struct words losses_words(const json_t *l, bool has_zones) {
+  long long drives = number_of(l, "drives"), hosts = number_of(l, "hosts"),
+            zones = number_of(l, "zones");
+  struct words w;
+  snprintf(w.text, sizeof w.text, "%s", drives < 0 ? "SOME FAIL" : "no loss");
+  if (drives <= 0) return w;
+  int len = snprintf(w.text, sizeof w.text, "%d drive%s, %d host%s", (int)drives, plural(drives),
+                     (int)hosts, plural(hosts));
+  if (has_zones)
+    snprintf(w.text + len, sizeof w.text - (size_t)len, ", %d zone%s", (int)zones, plural(zones));
+  return w;
+}
+
+static void print_each(const json_t *doc, const char *name, const char *before) {
+  size_t i;
+  json_t *line;
+  json_array_foreach(json_object_get(doc, name), i, line) {
+    printf("%s%s\n", before, json_string_value(line));
+  }
+}
+
+static void print_plan_pool(const json_t *pool, bool has_zones) {
+  static const char *const times[] = {"before", "during", "after"};
+  printf("\npool %s, %lld+%lld: %lld of %lld slots move, with %s\n", text_of(pool, "name"),
+         number_of(pool, "k"), number_of(pool, "m"), number_of(pool, "moves"),
+         number_of(pool, "slots"),
+         flag_of(pool, "system") ? "the records of buckets and users"
+                                 : bytes_words(number_of(pool, "bytes")).text);
+  printf("  %-8s%-30s%s\n", "", "reads survive", "writes survive");
+  for (size_t i = 0; i < ARRAY_LEN(times); i++) {
+    const json_t *then = json_object_get(pool, times[i]);
+    printf("  %-8s%-30s%s\n", times[i],
+           losses_words(json_object_get(then, "reads"), has_zones).text,
+           losses_words(json_object_get(then, "writes"), has_zones).text);
+  }
+}
+
+static void print_plan(const json_t *plan) {
+  size_t i;
+  json_t *item;
+  bool guessed = false;
+  long long seconds = number_of(plan, "seconds"), rate = number_of(plan, "bytes_per_second");
+  print_each(plan, "changes", "");
+  printf("%s%-24s %10s %14s %24s\n", json_array_size(json_object_get(plan, "changes")) ? "\n" : "",
+         "drive", "size", "slots", "data");
+  json_array_foreach(json_object_get(plan, "drives"), i, item) {
+    long long size = number_of(item, "size");
+    guessed = guessed || (!size && number_of(item, "slots_after"));
+    printf("%-24s %10s %5lld -> %5lld %10s -> %10s%s\n", text_of(item, "name"),
+           size ? bytes_words(size).text : "?", number_of(item, "slots_before"),
+           number_of(item, "slots_after"), bytes_words(number_of(item, "bytes_before")).text,
+           bytes_words(number_of(item, "bytes_after")).text,
+           flag_of(item, "destroyed") ? "  destroyed"
+           : flag_of(item, "absent")  ? "  away"
+                                      : "");
+  }
+  if (guessed)
+    printf("A drive with ? counts as an average one. %s\n",
+           number_of(plan, "layout") ? "Apply the file again once it answers."
+                                     : "Apply measures it, unless the file has its size.");
+  json_array_foreach(json_object_get(plan, "pools"), i, item) {
+    print_plan_pool(item, flag_of(plan, "has_zones"));
+  }
+  if (!number_of(plan, "moves")) {
+    printf("\nNothing moves.\n");
+    return;
+  }
+  printf(
+      "\n\"During\" is the worst moment: a moving slot has no vote while its rows are copied.\n");
+  printf("About %s move", bytes_words(number_of(plan, "bytes")).text);
+  if (rate)
+    printf(", in %lld:%02lld:%02lld at %s/s for each host. Busy clients make it slower.\n",
+           seconds / 3600, seconds / 60 % 60, seconds % 60, bytes_words(rate).text);
+  else
+    printf(", but not before `kofn heal bandwidth auto`.\n");
+}
+
+/* Returns an exit status. With CMD_OK the caller owns *ret_plan. */
+static int ask_plan(const char *address, const char *method, const char *path, const char *body,
+                    json_t **ret_plan) {
+  json_t *doc = NULL;
+  int status = cmd_ask(address, method, path, body, &doc);
+  if (status < 0) return CMD_FAILED;
+  if (status == 200 && doc) {
+    *ret_plan = doc;
+    return CMD_OK;
+  }
+  const bool refused = status == 400 || status == 409;
+  advice_print(refused ? "`kofn help cluster` says what can change" : ADVICE_STATUS, "kofn: %s",
+               text_of(doc, "error")[0] ? text_of(doc, "error") : "the answer is not understood");
+  json_decref(doc);
+  return refused ? CMD_REFUSED : CMD_FAILED;
+}
+
+/* ---- progress ---- */
+
+void print_moves(const json_t *moves) {
+  if (number_of(moves, "slots_left")) {
+    printf("moves: %lld slots to go", number_of(moves, "slots_left"));
+    if (number_of(moves, "slots_without_vote"))
+      printf("; the rows of %lld are being copied", number_of(moves, "slots_without_vote"));
+    else if (number_of(moves, "slots_moving"))
+      printf("; %lld are on their way and lack %lld chunks", number_of(moves, "slots_moving"),
+             number_of(moves, "chunks_left"));
+    putchar('\n');
+  }
+  print_each(moves, "waits", "  waiting: ");
+  print_each(moves, "warnings", "WARNING: ");
+}
+
+static int wait_for_moves(const char *address, long long layout, bool quiet) {
+  json_t *doc, *shown = NULL;
+  for (unsigned polls = 1; (doc = cmd_ask_ok(address, "GET", "/admin/v1/cluster")); polls++) {
+    if (!number_of(doc, "slots_left") && number_of(doc, "layout") >= layout) break;
+    if (!quiet && polls % WAIT_LINE_POLLS == 0 && !json_equal(doc, shown)) {
+      print_moves(doc);
+      json_decref(shown);
+      shown = json_incref(doc);
+    }
+    json_decref(doc);
+    fflush(stdout);
+    usleep(ANSWER_POLL_US);
+  }
+  json_decref(shown);
+  if (!doc) {
+    fprintf(stderr, "kofn: the moves go on; `kofn cluster status --wait` waits for them again\n");
+    return CMD_FAILED;
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+static int cluster_status(const char *address, bool json) {
+  size_t i;
+  json_t *doc = cmd_ask_ok(address, "GET", "/admin/v1/cluster"), *drive;
+  if (!doc) return CMD_FAILED;
+  if (json) {
+    print_json(doc);
+  } else {
+    printf("%-24s %6s %6s  %s\n", "drive", "slots", "target", "state");
+    json_array_foreach(json_object_get(doc, "drives"), i, drive) {
+      printf("%-24s %6lld %6lld  %s\n", text_of(drive, "name"), number_of(drive, "slots"),
+             number_of(drive, "target"), text_of(drive, "state"));
+    }
+    if (!number_of(doc, "slots_left")) printf("No slot has to move.\n");
+    print_moves(doc);
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+/* ---- the commands ---- */
+
+struct order {
+  const char *address, *verb, *file; /* No file means --own. */
+  bool json, wait, force;
+};
+
+/* Frees the plan that was stored. */
+static int follow(const struct order *o, json_t *plan) {
+  long long layout = number_of(plan, "layout");
+  json_decref(plan);
+  if (!o->json) printf("The change is stored; `kofn cluster status` says how far it is.\n");
+  int result = o->wait ? wait_for_moves(o->address, layout, o->json) : CMD_OK;
+  return result == CMD_OK && o->wait && !o->json ? cluster_status(o->address, false) : result;
+}
+
+static int cluster_change(const struct order *o) {
+  char path[ADMIN_PATH_BYTES_MAX], *body = NULL;
+  struct config_error error;
+  json_t *plan = NULL;
+  snprintf(path, sizeof path, "/admin/v1/cluster/%s?%s%s", o->verb, o->force ? "force=true&" : "",
+           o->file ? "file=" : "own=true");
+  if (o->file && !cmd_path_append(path, sizeof path, o->file))
+    return cmd_misused("cluster", "the file's name is too long");
+  if (o->file && topology_load(o->file, &body, &error) < 0) {
+    advice_print(ADVICE_FIELDS, "kofn: %s", error.text);
+    return CMD_REFUSED;
+  }
+  int result = ask_plan(o->address, "POST", path, body, &plan);
+  free(body);
+  if (result != CMD_OK) return result;
+  if (o->json)
+    print_json(plan);
+  else
+    print_plan(plan);
+  if (number_of(plan, "layout")) return follow(o, plan);
+  if (text_of(plan, "refusal")[0]) {
+    fflush(stdout);
+    fprintf(stderr, "kofn: `kofn cluster apply` would refuse this: %s\n", text_of(plan, "refusal"));
+    result = CMD_REFUSED;
+  }
+  json_decref(plan);
+  return result;
+}
+
+int cmd_cluster(int argc, char **argv) {
+  struct order o = {.json = cmd_take_flag(&argc, argv, "--json")};
+  o.wait = cmd_take_flag(&argc, argv, "--wait");
+  o.force = cmd_take_flag(&argc, argv, "--force");
+  const bool own = cmd_take_flag(&argc, argv, "--own");
+  o.verb = argc > 1 ? argv[1] : "";
+  const bool status = strcmp(o.verb, "status") == 0, plan = strcmp(o.verb, "plan") == 0;
+  if (!status && ((!plan && strcmp(o.verb, "apply") != 0) || (!own && argc < 3)))
+    return cmd_misused("cluster", "wants `plan FILE`, `apply FILE` or `status`");
+  if ((status && (own || o.force)) || (plan && (o.wait || o.force)))
+    return cmd_misused("cluster", "`%s` does not take %s", o.verb,
+                       o.force ? "--force"
+                       : plan  ? "--wait"
+                               : "--own");
+  o.file = status || own ? NULL : argv[2];
+  if (o.file && o.file[0] == '-' && o.file[1])
+    return cmd_misused("cluster", "there is no option `%s`", o.file);
+  o.address = cmd_last_address(argc, argv, o.file ? 2 : 1);
+  if (!o.address) return CMD_REFUSED;
+  if (!status) return cluster_change(&o);
+  if (o.wait && wait_for_moves(o.address, 0, o.json) != CMD_OK) return CMD_FAILED;
+  return cluster_status(o.address, o.json);
+}
+
+int cmd_destroyed(int argc, char **argv) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/destroyed?drive=";
+  struct order o = {.wait = cmd_take_flag(&argc, argv, "--wait")};
+  const bool yes = cmd_take_flag(&argc, argv, "--yes");
+  json_t *plan = NULL;
+  if (argc < 3 || !cmd_path_append(path, sizeof path, argv[2]))
+    return cmd_misused("drive", "`destroyed` wants the name of a drive");
+  o.address = cmd_last_address(argc, argv, 2);
+  int result = o.address ? ask_plan(o.address, "GET", path, NULL, &plan) : CMD_REFUSED;
+  if (result != CMD_OK) return result;
+  print_plan(plan);
+  if (text_of(plan, "refusal")[0]) printf("WARNING: %s\n", text_of(plan, "refusal"));
+  json_decref(plan);
+  printf(
+      "\nDeclare %s destroyed only if it will never answer again. The risks:\n"
+      "  - Objects that need its chunks are lost for good; `kofn lost list` will name them.\n"
+      "  - If it still runs, cut off with its host, clients there may read outdated objects.\n",
+      argv[2]);
+  if (!yes && !cmd_confirmed("drive")) return CMD_REFUSED;
+  result = ask_plan(o.address, "POST", path, NULL, &plan);
+  return result == CMD_OK ? follow(&o, plan) : result;
+}
