@@ -6,10 +6,9 @@ import socket
 import ssl
 import time
 
+from cluster import free_ports
 from tls_bed import VERSIONS, TlsWire, client, client_hello, metric
 from wire import Wire, auth_line, eventually, expect, head, running
-
-from cluster import free_ports
 
 BIG = os.urandom(12 << 20)  # more than the sockets hold
 

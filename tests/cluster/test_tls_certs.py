@@ -5,10 +5,9 @@ import signal
 import subprocess
 import tempfile
 
+from cluster import Cluster
 from tls_bed import Pair, TlsWire, kofn, metric, says, served
 from wire import auth_line, eventually, expect, head, running
-
-from cluster import Cluster
 
 
 def command(work):

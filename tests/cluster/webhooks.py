@@ -7,9 +7,8 @@ import tempfile
 import threading
 import urllib.parse
 
-from wire import CLUSTERS, eventually, expect
-
 from cluster import Cluster, free_ports
+from wire import CLUSTERS, eventually, expect
 
 OK = b"HTTP/1.1 204 No Content\r\n\r\n"
 ALL = ("ObjectCreated:*", "ObjectRemoved:*", "ObjectTagging:*", "ObjectAcl:Put", "LifecycleExpiration:*")

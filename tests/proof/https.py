@@ -18,10 +18,9 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
 import netns
 import suite
+from cluster import Cluster
 from tls_bed import VERSIONS, Pair, TlsWire, client, client_hello, kofn, metric, says, served
 from wire import Wire, auth_line, eventually, expect, head, running
-
-from cluster import Cluster
 
 CONNECTIONS_MAX = 500
 OVERFLOW_MAX = 64  # connections beyond that which a loop keeps for their 503
