@@ -48,6 +48,7 @@ struct drive_life {
   uint32_t epoch_low, epoch; /* it serves requests of these epochs and of those between them */
   uint8_t level;             /* enum cluster_level */
   uint8_t standing;          /* enum drive_standing */
+  struct drive_waves waves;
 };
 
 struct heal_tallies {
@@ -126,6 +127,7 @@ struct drive {
   /* The last commit of `life`, for other threads. */
   struct {
     _Atomic uint64_t serial, epochs;
+    _Atomic uint32_t wave_low, arrived, shed;
     _Atomic uint8_t level, standing;
   } shown;
   _Atomic uint64_t boot_serial; /* no earlier boot may have got further */

@@ -13,7 +13,7 @@
 
 #define SYS_LIFE "life"
 #define SYS_SCRUB "scrub"
-#define LIFE_BYTES 18
+#define LIFE_BYTES 34
 /* A new life counts on so far above the old one that no memory of that can reach it. */
 #define SERIAL_LEAP (1ull << 32)
 #define EPOCH_NEW_LIFE_MIN (1u << 30)
@@ -35,6 +35,10 @@ int life_load(struct drive *d, struct store_txn *txn) {
   d->life.epoch = get_u32(&r);
   d->life.level = get_u8(&r);
   d->life.standing = get_u8(&r);
+  d->life.waves.low = get_u32(&r);
+  d->life.waves.arrived = get_u32(&r);
+  d->life.waves.shed = get_u32(&r);
+  d->life.waves.joined = get_u32(&r);
   atomic_store(&d->boot_serial, d->life.serial);
   atomic_store(&d->shown.serial, d->life.serial);
   /* A new index knows nothing of its former life. Counting on from the clock spares it a second
@@ -51,6 +55,10 @@ int life_store(struct drive *d) {
   store_be32(value + 12, life->epoch);
   value[16] = life->level;
   value[17] = life->standing;
+  store_be32(value + 18, life->waves.low);
+  store_be32(value + 22, life->waves.arrived);
+  store_be32(value + 26, life->waves.shed);
+  store_be32(value + 30, life->waves.joined);
   return batch_put(d, STORE_SYS, SLICE_LIT(SYS_LIFE), slice_of(value, sizeof value));
 }
 
@@ -59,6 +67,9 @@ void life_publish(struct drive *d) {
   bool leapt = d->batch.life.serial - d->life.serial >= SERIAL_LEAP;
   d->life = d->batch.life;
   atomic_store(&d->shown.epochs, (uint64_t)d->life.epoch_low << 32 | d->life.epoch);
+  atomic_store(&d->shown.wave_low, d->life.waves.low);
+  atomic_store(&d->shown.arrived, d->life.waves.arrived);
+  atomic_store(&d->shown.shed, d->life.waves.shed);
   atomic_store(&d->shown.level, d->life.level);
   atomic_store(&d->shown.standing, d->life.standing);
   atomic_store(&d->shown.serial, d->life.serial);
@@ -71,6 +82,9 @@ struct drive_life life_published(struct drive *d) {
   uint64_t epochs = atomic_load(&d->shown.epochs);
   return (struct drive_life){.epoch_low = (uint32_t)(epochs >> 32),
                              .epoch = (uint32_t)epochs,
+                             .waves = {.low = atomic_load(&d->shown.wave_low),
+                                       .arrived = atomic_load(&d->shown.arrived),
+                                       .shed = atomic_load(&d->shown.shed)},
                              .level = atomic_load(&d->shown.level),
                              .standing = atomic_load(&d->shown.standing)};
 }
@@ -119,8 +133,12 @@ int life_admits(const struct drive_life *life, struct drive *d, const struct pee
   unsigned traits = peer_verb_traits(req->verb);
   bool votes = !atomic_load(&d->lost_serial) && life->standing == STANDING_VOTES;
   if ((traits & VERB_VOTES) && !votes && !MUTANT(VOTES_WHILE_SYNCING)) return ERR_NO_VOTE;
-  if (!(traits & VERB_FENCED) || (req->epoch >= life->epoch_low && req->epoch <= life->epoch))
-    return 0;
+  if (!(traits & VERB_FENCED) && !((traits & VERB_PLACED) && req->epoch)) return 0;
+  uint32_t epoch = (uint32_t)req->epoch, wave = epoch_wave(req->epoch);
+  if ((req->epoch & EPOCH_ARRIVING) && life->waves.arrived < wave && !MUTANT(MOVE_WITHOUT_SYNC))
+    return ERR_NO_VOTE;
+  bool open = !(traits & VERB_FENCED) || (epoch >= life->epoch_low && epoch <= life->epoch);
+  if (open && wave >= life->waves.low) return 0;
   reply->ver.nonce = life->epoch;
   return ERR_STALE_EPOCH;
 }
@@ -132,8 +150,10 @@ int drive_install(struct drive *d, const struct peer_request *req, struct peer_r
     reply->ver.nonce = ++life->epoch;
     return 0;
   }
-  if (req->epoch <= life->epoch && !MUTANT(NO_EPOCH))
-    life->epoch_low = MAX(life->epoch_low, req->epoch);
+  uint32_t epoch = (uint32_t)req->epoch, wave = epoch_wave(req->epoch);
+  if (epoch <= life->epoch && !MUTANT(NO_EPOCH)) life->epoch_low = MAX(life->epoch_low, epoch);
+  if (!MUTANT(NO_WAVE)) life->waves.low = MAX(life->waves.low, wave);
+  if (life->waves.joined < wave || MUTANT(CLONE_OF_LOST)) reply->flags |= INSTALL_INTACT;
   reply->ver = d->batch.counters.highest;
   return 0;
 }
@@ -223,20 +243,35 @@ static int tend_wipe(struct drive *d) {
   return err < 0 ? batch_break(d, err) : 0;
 }
 
-/* The floor stands for every promise that the drive may have given in its former life. */
-static int tend_join(struct drive *d, const struct version *highest) {
-  struct id128 value = version_as_id(highest);
-  if (d->batch.life.standing != STANDING_SYNCING) return ERR_NO_VOTE;
-  d->batch.life.standing = STANDING_VOTES;
-  int err = MUTANT(SYNC_WITHOUT_FLOOR) ? 0 : floor_raise(d, highest);
+/* The floor stands for every promise that the slots' earlier holder may have given. */
+static int tend_vote(struct drive *d, const struct peer_request *req, unsigned scrub_flags) {
+  struct drive_waves *waves = &d->batch.life.waves;
+  struct version joined = req->ver;
+  struct slice v;
+  waves->arrived = MAX(waves->arrived, epoch_wave(req->epoch));
+  if (!MUTANT(NO_WAVE)) waves->low = MAX(waves->low, waves->arrived);
+  if (store_get(d->batch.txn, STORE_SYS, SLICE_LIT(SYS_JOINED), &v) == 0) {
+    struct byte_reader r = byte_reader_of(v);
+    struct version earlier = get_version(&r);
+    version_raise(&joined, &earlier);
+  }
+  struct id128 value = version_as_id(&joined);
+  int err = MUTANT(SYNC_WITHOUT_FLOOR) ? 0 : floor_raise(d, &req->ver);
   if (err == 0)
     err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_JOINED), slice_of(&value, sizeof value));
-  if (err == 0) err = scrub_start(d, SCRUB_RUNS | SCRUB_CHUNKS | SCRUB_HURRIES | SCRUB_OWED);
+  if (err == 0 && scrub_flags) err = scrub_start(d, SCRUB_RUNS | SCRUB_HURRIES | scrub_flags);
   return err < 0 ? batch_break(d, err) : 0;
 }
 
+static int tend_join(struct drive *d, const struct peer_request *req) {
+  if (d->batch.life.standing != STANDING_SYNCING) return ERR_NO_VOTE;
+  d->batch.life.standing = STANDING_VOTES;
+  d->batch.life.waves.joined = epoch_wave(req->epoch);
+  return tend_vote(d, req, SCRUB_CHUNKS | SCRUB_OWED);
+}
+
 int drive_tend(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  const struct drive_life *life = &d->batch.life;
+  struct drive_life *life = &d->batch.life;
   switch (req->mode) {
     case TEND_LEVEL:
       return tend_level(d);
@@ -246,7 +281,14 @@ int drive_tend(struct drive *d, const struct peer_request *req, struct peer_repl
     case TEND_WIPE:
       return tend_wipe(d);
     case TEND_JOIN:
-      return tend_join(d, &req->ver);
+      return tend_join(d, req);
+    case TEND_ARRIVE:
+      if (life->standing != STANDING_VOTES) return ERR_NO_VOTE;
+      return tend_vote(d, req, req->limit ? SCRUB_OWED : 0);
+    case TEND_SHED:
+      life->waves.shed = MAX(life->waves.shed, epoch_wave(req->epoch));
+      d->batch.dirty = true;
+      return 0;
     case TEND_SCRUB_START:
       return scrub_start(d, SCRUB_RUNS | (req->limit & (SCRUB_CHUNKS | SCRUB_HURRIES)));
     case TEND_SCRUB_NOTE:

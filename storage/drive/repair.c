@@ -9,6 +9,11 @@
 #include "config/base/sim_mutant.h"
 #include "storage/drive/upkeep.h"
 
+static bool repair_copies(const struct peer_request *req) {
+  return req->mode == REPAIR_COPY || req->mode == REPAIR_DOUBT || req->mode == REPAIR_VOTE ||
+         req->mode == REPAIR_BUCKET || req->mode == REPAIR_UPLOAD;
+}
+
 /* Removes an unreadable row. Its chunk stays, because the row's successor will name it. */
 static int unreadable_drop(struct drive *d, const struct place_view *view) {
   int err = purge_exhume(d, &view->prefix);
@@ -51,8 +56,7 @@ static int repair_chunk(struct drive *d, const struct peer_request *req, const s
 /* Returns an error if the row must not be added. */
 static int repair_refusal(struct drive *d, const struct peer_request *req, const struct row *row,
                           const struct place_view *view) {
-  bool copies = req->mode == REPAIR_COPY || req->mode == REPAIR_DOUBT;
-  if (!copies && req->age_ms != ticket_of(d, req->partition) && !MUTANT(NO_TICKET))
+  if (!repair_copies(req) && req->age_ms != ticket_of(d, req->partition) && !MUTANT(NO_TICKET))
     return ERR_TICKET;
   /* What is unreadable may be this version's mark, which is shorter than its row. */
   if (view->unreadable && row->kind != ROW_KILLED && view->at.value.len != req->row.len &&
@@ -90,7 +94,8 @@ static int repair_row(struct drive *d, const struct peer_request *req, struct pe
   if (err == 0 && !stored) err = accept_repaired(d, req, &row, doubted, &view.prefix);
   if (err < 0) return err;
   keys_row(&view.prefix, &row.ver, &view.row_key);
-  if (req->mode == REPAIR_DOUBT) return heal_add(d, &view.row_key, &rec, missing);
+  if (req->mode == REPAIR_DOUBT || req->mode == REPAIR_VOTE)
+    return heal_add(d, &view.row_key, &rec, missing);
   err = drive_choose(d, &view.prefix, &rec, &row.ver, missing);
   return err < 0 || !row_is_purged(&row) ? err : purge_note_row(d, &view.prefix, &rec, &row.ver);
 }
@@ -112,10 +117,22 @@ static int repair_bucket(struct drive *d, const struct peer_request *req) {
   return reply.err == ERR_PROMISED ? 0 : reply.err;
 }
 
+static int repair_upload(struct drive *d, const struct peer_request *req) {
+  struct key_record reg = key_record_of(req);
+  struct upload_view u;
+  int err = upload_view(d->batch.txn, &reg, &u);
+  return err < 0 ? err : purge_note_upload(d, &u.object, &u.upload);
+}
+
 int drive_repair(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  bool copies = req->mode == REPAIR_COPY || req->mode == REPAIR_DOUBT || req->mode == REPAIR_BUCKET;
-  if (d->batch.life.standing != (copies ? STANDING_SYNCING : STANDING_VOTES)) return ERR_NO_VOTE;
+  const struct drive_life *life = &d->batch.life;
+  bool votes = life->standing == STANDING_VOTES;
+  bool syncs =
+      life->standing == STANDING_SYNCING || (votes && life->waves.arrived < epoch_wave(req->epoch));
+  if (repair_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
+  if (req->mode == REPAIR_SHED) return drive_shed(d, req);
+  if (req->mode == REPAIR_UPLOAD) return repair_upload(d, req);
   if (req->mode == REPAIR_BUCKET) return repair_bucket(d, req);
   if (req->mode == REPAIR_FORGET || req->mode == REPAIR_ASIDE) return repair_place(d, req);
-  return req->mode <= REPAIR_DOUBT ? repair_row(d, req, reply) : ERR_INVALID;
+  return req->mode <= REPAIR_VOTE ? repair_row(d, req, reply) : ERR_INVALID;
 }

@@ -5,6 +5,7 @@
  *   repair.c      REPAIR                           work.c    WORK and STATE
  *   purge.c       the purge queue, SURVEY, PURGE   tidy.c    what a drive drops alone
  *   life.c        standing, epochs and the scrub's record: INSTALL and TEND
+ *   shed.c        what a drive drops of a slot that it has given away
  *
  * Functions that take a drive and no transaction change the open batch. */
 #ifndef KOFN_STORAGE_DRIVE_UPKEEP_H
@@ -67,6 +68,10 @@ _must_check_ int drive_verify(struct drive *d, struct store_txn *txn,
 
 _must_check_ int drive_repair(struct drive *d, const struct peer_request *req,
                               struct peer_reply *reply);
+
+/* ---- shed.c ---- */
+
+_must_check_ int drive_shed(struct drive *d, const struct peer_request *req);
 
 /* ---- work.c ---- */
 

@@ -1,8 +1,8 @@
 /* work.c: serves WORK, a page of what a drive has to heal, purge or compare, and STATE.
  *
- * A cursor begins with the table that it points into. WORK_ALL reads the bucket states, the rows and
- * the purge queue, in this order. A tombstone can move between the last two, but it has its entry in
- * the queue before it does, so a reader of all pages cannot miss it. */
+ * A cursor begins with the table that it points into. WORK_ALL reads the bucket states, the rows
+ * and the purge queue, in this order. A tombstone can move between the last two, but it has its
+ * entry in the queue before it does, so a reader of all pages cannot miss it. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -46,6 +46,7 @@ static void page_add_row(struct work_page *p, struct peer_work *e,
   if (key_row_get(p->txn, row_key, &at) == 0 &&
       row_peek_sound(at.value, &e->bucket, e->key, &peek) == 0) {
     e->chosen = at.chosen;
+    e->doubted = !at.chosen && row_is_doubted(p->txn, &e->bucket, e->key, &e->ver);
     e->op_id = peek.op_id;
     e->place = (peek.keep ? PLACE_KEEP : 0) | (peek.kind == ROW_KILLED ? PLACE_MARK : 0);
     if (p->req->mode == WORK_ALL) e->row = at.value;
@@ -74,7 +75,7 @@ static void page_purge(struct work_page *p, const struct index_key *k, struct sl
   else
     e.key = entry.rec.key;
   e.overdue = age >= 2 * after;
-  if (p->req->mode == WORK_PURGE ? age < after : entry.place != 0) return;
+  if (p->req->mode == WORK_PURGE ? age < after : entry.place == PLACE_BUCKET) return;
   if (entry.place)
     page_add(p, &e);
   else if (page_slot(p, entry.rec.partition) != WORK_NO_SLOT)
@@ -220,6 +221,8 @@ int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply
                          .healed_per_hour = heal_rate_per_hour(d),
                          .bandwidth = atomic_load(&d->bandwidth),
                          .client_ops = atomic_load(&d->stats.client_ops),
+                         .arrived = life.waves.arrived,
+                         .shed = life.waves.shed,
                          .scrub = scrub_get(txn)};
   struct store_space space;
   if (d->store->ops->space(d->store, &space) == 0) {

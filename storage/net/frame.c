@@ -159,7 +159,7 @@ void frame_put_request(struct byte_writer *w, uint16_t drive, const struct peer_
   put_u8(w, req->bucket_state);
   put_u16(w, drive);
   put_u16(w, req->partition);
-  put_u32(w, req->epoch);
+  put_u32(w, (uint32_t)req->epoch);
   put_u32(w, req->timeout_ms);
   put_id(w, &req->bucket);
   put_version(w, &req->ver);
@@ -178,6 +178,7 @@ void frame_put_request(struct byte_writer *w, uint16_t drive, const struct peer_
   put_str16(w, req->prefix);
   put_str16(w, req->delimiter);
   put_units(w, req->units, req->unit_count);
+  if (req->epoch >> 32) put_u32(w, (uint32_t)(req->epoch >> 32)); /* only once a slot has moved */
 }
 
 int frame_get_request(struct slice meta, uint16_t *ret_drive, struct peer_request *ret_req) {
@@ -209,6 +210,7 @@ int frame_get_request(struct slice meta, uint16_t *ret_drive, struct peer_reques
   req.prefix = get_str16(&r);
   req.delimiter = get_str16(&r);
   req.unit_count = get_units(&r, req.units);
+  if (byte_reader_left(&r) == 4 && load_be32(r.at)) req.epoch |= (uint64_t)get_u32(&r) << 32;
   if (r.failed || byte_reader_left(&r) != 0) return ERR_PROTOCOL;
   *ret_drive = drive;
   *ret_req = req;

@@ -5,6 +5,7 @@
 
 #include "config/base/sim_mutant.h"
 #include "storage/object/bucket_cache.h"
+#include "storage/protocol/layout.h"
 
 int object_layer_adopt(struct object_layer *o, const struct cluster_map *map,
                        const struct placement *placement) {
@@ -19,6 +20,7 @@ int object_layer_adopt(struct object_layer *o, const struct cluster_map *map,
   o->map = map;
   o->placement = placement_hold(placement);
   placement_free(old);
+  layout_drives_used(placement, o->used);
   for (unsigned i = 0; i < map->pool_count; i++) {
     bool holds[MAP_DRIVES_MAX] = {0};
     struct pool_holders *h = &o->holders[i];
@@ -105,7 +107,8 @@ struct key_place object_layer_place(struct object_layer *o, unsigned pool,
   if (MUTANT(W_IS_K)) place.w = place.d;
   for (unsigned i = 0; i < place.n; i++) place.peers[i] = o->peers[slots[i]];
   object_layer_epochs(o, &place, place.epochs);
-  place.slow = place_slow(&place, env_now_ms(o->env));
+  place.slow = place_slow(&place, env_now_ms(o->env)) |
+               placement_arriving(o->placement, pool, place.partition);
   return place;
 }
 
@@ -125,8 +128,30 @@ void object_layer_request(struct object_layer *o, const struct key_place *place,
 }
 
 void object_layer_epochs(const struct object_layer *o, const struct key_place *place,
-                         uint32_t ret_epochs[MAP_SLOTS_MAX]) {
-  for (unsigned i = 0; i < place->n; i++) ret_epochs[i] = object_layer_epoch(o, place->peers[i]);
+                         uint64_t ret_epochs[MAP_SLOTS_MAX]) {
+  const struct placement *p = o->placement;
+  const uint16_t *drives = placement_slots(p, place->pool, place->partition);
+  uint32_t arriving = placement_arriving(p, place->pool, place->partition);
+  for (unsigned i = 0; i < place->n; i++) {
+    bool holds = o->peers[drives[i]] == place->peers[i] && placement_is_open(p, place->pool);
+    ret_epochs[i] = holds ? object_layer_epoch(o, place->peers[i]) : 0;
+    if (arriving >> i & 1) ret_epochs[i] |= EPOCH_ARRIVING;
+  }
+}
+
+struct peer *object_layer_other(const struct object_layer *o, const struct key_place *place,
+                                unsigned slot) {
+  struct peer *holder =
+      o->peers[placement_slots(o->placement, place->pool, place->partition)[slot]];
+  const struct slot_move *move = placement_move(o->placement, place->pool, place->partition);
+  if (holder != place->peers[slot]) return holder;
+  return move && move->slot == slot ? o->peers[move->former] : NULL;
+}
+
+bool object_layer_decodable(const struct object_layer *o, const struct key_place *place,
+                            uint32_t healthy) {
+  const struct slot_move *move = placement_move(o->placement, place->pool, place->partition);
+  return codec_decodable(o->codecs[place->pool], healthy | (move ? 1u << move->slot : 0));
 }
 
 bool object_layer_outlasted(struct object_layer *o, uint64_t began_ms) {

@@ -46,14 +46,15 @@ struct pool_holders {
 
 struct object_layer {
   struct env *env;
-  /* These two change with object_layer_adopt. A map lives as long as the layer, and a later one only
-   * adds numbers. An operation that keeps a placement must hold it. */
+  /* These two change with object_layer_adopt. A map lives as long as the layer, and a later one
+   * only adds numbers. An operation that keeps a placement must hold it. */
   const struct cluster_map *map;
   const struct placement *placement;
-  /* Reports the bytes of a chosen layout that is newer than `placement`. The host stores it, tells its
-   * peers, and calls object_layer_adopt on each loop, later. It may be NULL. */
+  /* Reports the bytes of a chosen layout that is newer than `placement`. The host stores it, tells
+   * its peers, and calls object_layer_adopt on each loop, later. It may be NULL. */
   void (*layout_chosen)(struct object_layer *o, struct slice layout);
-  bool layout_unsure; /* the register may have a layout that no host has heard of */
+  bool layout_unsure;        /* the register may have a layout that no host has heard of */
+  bool used[MAP_DRIVES_MAX]; /* see layout_drives_used */
   struct pool_holders holders[MAP_POOLS_MAX];
   struct peer *peers[MAP_DRIVES_MAX];  /* by drive index */
   struct codec *codecs[MAP_POOLS_MAX]; /* by pool */
@@ -64,7 +65,8 @@ struct object_layer {
   uint32_t *bucket_changes; /* shared by the loops of a host (bucket_cache.h), or NULL */
   struct bucket_cache *buckets;
   const unsigned *level; /* shared by the loops of a host, or NULL; see object_layer_level */
-  /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for ever. */
+  /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for
+   * ever. */
   uint64_t purge_after_ms;
   struct list put_turns; /* conditional PUTs that queue by key; zero until used */
   struct object_layer_stats stats;
@@ -86,8 +88,8 @@ struct object_layer {
  * before. object_layer_close frees what object_layer_open made; no operation may be running. */
 _must_check_ int object_layer_open(struct object_layer *o);
 void object_layer_close(struct object_layer *o);
-/* Goes on with a newer layout, which it holds. The caller has set `peers` for every drive of the map,
- * removed ones too, and no peer goes before the layer does. */
+/* Goes on with a newer layout, which it holds. The caller has set `peers` for every drive of the
+ * map, removed ones too, and no peer goes before the layer does. */
 _must_check_ int object_layer_adopt(struct object_layer *o, const struct cluster_map *map,
                                     const struct placement *placement);
 
@@ -106,7 +108,7 @@ struct key_place {
   struct id128 reading; /* the upload whose parts are read one after the other; zero: none */
   struct peer *peers[MAP_SLOTS_MAX]; /* by slot */
   /* A round sends each drive the epoch that it had when the round began (docs/repair.md). */
-  uint32_t epochs[MAP_SLOTS_MAX];
+  uint64_t epochs[MAP_SLOTS_MAX];
   bool background; /* the requests are not for a client */
 };
 struct key_place object_layer_place(struct object_layer *o, unsigned pool,
@@ -122,12 +124,21 @@ static inline unsigned object_layer_level(const struct object_layer *o) {
   return o->level ? __atomic_load_n(o->level, __ATOMIC_RELAXED) : LEVEL_NEWEST;
 }
 
-static inline uint32_t object_layer_epoch(const struct object_layer *o, const struct peer *peer) {
-  return peer->epoch ? peer->epoch : o->placement->epoch;
+static inline uint64_t object_layer_epoch(const struct object_layer *o, const struct peer *peer) {
+  return epoch_in_wave(peer->epoch ? peer->epoch : o->placement->epoch, o->placement->wave);
 }
-/* Takes the epochs for a round that counts no earlier reply. */
+/* Takes the epochs for a round that counts no earlier reply. A drive that has lost its slot since
+ * the place was made gets one that it refuses. */
 void object_layer_epochs(const struct object_layer *o, const struct key_place *place,
-                         uint32_t ret_epochs[MAP_SLOTS_MAX]);
+                         uint64_t ret_epochs[MAP_SLOTS_MAX]);
+
+/* Returns the other drive that may have the chunk of a slot that moves or has moved, or NULL. */
+struct peer *object_layer_other(const struct object_layer *o, const struct key_place *place,
+                                unsigned slot);
+
+/* Returns whether these chunks, and the one of a slot that moves, could be enough. */
+bool object_layer_decodable(const struct object_layer *o, const struct key_place *place,
+                            uint32_t healthy);
 
 /* Returns true if a round has run for so long that one drive may have shown a deleted row, and
  * another may since have purged its tombstone. */

@@ -1,7 +1,8 @@
 /* layout.c: see layout.h.
  *
  *   format u8 | number u32 | wave u32 | members u32 + bytes | drive count u16, struct placed_drive
- *   pool count u8; each: N u8 | table | u8, target | u8, for each partition slot + 1 u8, former u16 */
+ *   pools open u8 | pool count u8
+ *   each pool: N u8 | table | u8, target | u8, for each partition slot + 1 u8 and former u16 */
 #include "storage/protocol/layout.h"
 
 #include <errno.h>
@@ -29,6 +30,7 @@ struct placement *layout_next(const struct placement *p) {
   if (!next) return NULL;
   memcpy(next, p, offsetof(struct placement, holds));
   next->number++;
+  if (!next->pools_open) next->pools_open = p->pool_count;
   next->members = copy_of(p->members, p->members_len, &failed);
   for (unsigned i = 0; i < p->pool_count; i++) {
     next->slots[i] = copy_of(p->slots[i], table_count(p, i) * sizeof(uint16_t), &failed);
@@ -63,6 +65,7 @@ void layout_put(struct byte_writer *w, const struct placement *p) {
     put_u8(w, d->arriving);
     put_u8(w, d->fate);
   }
+  put_u8(w, (uint8_t)p->pools_open);
   put_u8(w, (uint8_t)p->pool_count);
   for (unsigned i = 0; i < p->pool_count; i++) {
     put_u8(w, (uint8_t)p->n[i]);
@@ -130,6 +133,7 @@ static int layout_read(struct byte_reader *r, struct placement *p) {
     d->fate = get_u8(r);
     if (d->fate >= FATES) return ERR_CORRUPT;
   }
+  p->pools_open = get_u8(r);
   p->pool_count = get_u8(r);
   if (p->pool_count > MAP_POOLS_MAX) return ERR_CORRUPT;
   int err = failed ? -ENOMEM : 0;
@@ -170,6 +174,7 @@ bool layout_fits(const struct placement *p, const struct cluster_map *map) {
 unsigned layout_slots_left(const struct placement *p) {
   unsigned left = 0;
   for (unsigned i = 0; i < p->pool_count; i++) {
+    left += !placement_is_open(p, i);
     for (size_t s = 0; p->target[i] && s < table_count(p, i); s++)
       left += p->slots[i][s] != p->target[i][s];
     for (unsigned part = 0; p->moves[i] && part < PARTITION_COUNT; part++)

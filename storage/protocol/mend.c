@@ -70,6 +70,7 @@ void peer_work_put(struct byte_writer *w, const struct peer_work *e) {
   put_u8(w, e->pool);
   put_u8(w, e->bucket_state);
   put_u8(w, e->chosen);
+  put_u8(w, e->doubted);
   put_u8(w, e->aside);
   put_u8(w, e->overdue);
   put_u32(w, e->missing);
@@ -86,6 +87,7 @@ int peer_work_next(struct byte_reader *r, struct peer_work *ret_entry) {
   e.pool = get_u8(r);
   e.bucket_state = get_u8(r);
   e.chosen = get_bool(r);
+  e.doubted = get_bool(r);
   e.aside = get_bool(r);
   e.overdue = get_bool(r);
   e.missing = get_u32(r);
@@ -155,6 +157,8 @@ void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
   put_u64(w, s->healed_per_hour);
   put_u64(w, s->bandwidth);
   put_u64(w, s->client_ops);
+  put_u32(w, s->arrived);
+  put_u32(w, s->shed);
   scrub_state_put(w, &s->scrub);
 }
 
@@ -176,6 +180,8 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.healed_per_hour = get_u64(&r);
   s.bandwidth = get_u64(&r);
   s.client_ops = get_u64(&r);
+  s.arrived = get_u32(&r);
+  s.shed = get_u32(&r);
   s.scrub = scrub_state_get(&r);
   s.tallies = slice_of(r.at, byte_reader_left(&r));
   while (heal_tally_next(&r, &tally)) continue;

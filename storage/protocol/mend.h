@@ -31,15 +31,18 @@ enum repair_mode {
   REPAIR_CHUNK,  /* does the same, and takes the rebuilt chunk in place of any other */
   REPAIR_COPY,   /* stores a chosen row on a drive that syncs */
   REPAIR_DOUBT,  /* stores a row that this drive may have accepted in its former life */
+  REPAIR_VOTE,   /* stores a row that the slot's former drive has accepted */
   REPAIR_FORGET, /* drops the unreadable row at `ver` */
   REPAIR_ASIDE,  /* records the enum heal_reason in `limit` with the queue's entry for `ver` */
   REPAIR_BUCKET, /* copies the bucket state in `limit` to a drive that syncs */
+  REPAIR_UPLOAD, /* copies the purge queue's reminder of an upload */
+  REPAIR_SHED,   /* drops what the drive has of a key whose slot it has given away */
 };
 
 enum work_list {
   WORK_HEAL,  /* entries of the heal queue of `pool` that miss at least `missing` slots */
   WORK_PURGE, /* records that have waited long enough to be purged */
-  WORK_ALL,   /* all bucket states and rows */
+  WORK_ALL,   /* all bucket states, rows and reminders of uploads */
 };
 
 /* For WORK_HEAL and WORK_ALL, `prefix` may hold one byte for each partition: the asker's slot
@@ -55,10 +58,13 @@ enum tend_mode {
   TEND_SCRUB_START, /* begins a scrub with the SCRUB_ flags in `limit` */
   TEND_SCRUB_NOTE,  /* moves scrub number age_ms to `from`: `limit` rows, `missing` findings */
   TEND_BANDWIDTH,   /* overrides repair.bandwidth with age_ms until the drive's next start */
+  TEND_ARRIVE, /* works like TEND_JOIN for the slots of the wave in `epoch`; `limit` owes a compare */
+  TEND_SHED,   /* records that it has nothing of the slots that it lost up to that wave */
 };
 
 /* reply.flags */
 #define PEER_MORE 4u         /* TEND, VERIFY: there is more to do */
+#define INSTALL_INTACT 4u    /* the drive has kept the rows of the slots that this wave takes */
 #define SURVEY_QUIET 8u      /* nothing on this drive needs the record */
 #define SURVEY_LACKS 16u     /* the drive must get the record before it can be quiet */
 #define SURVEY_NAMED 32u     /* an object on this drive is made of the upload's parts */
@@ -109,7 +115,7 @@ struct peer_work {
   uint8_t place;      /* PLACE_ bits */
   uint8_t pool;
   uint8_t bucket_state;
-  bool chosen;
+  bool chosen, doubted;
   bool aside;   /* the drive has set this entry of its heal queue aside */
   bool overdue; /* it could have been purged a while ago */
   uint32_t missing;
@@ -153,6 +159,14 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *ret_tally);
 #define BANDWIDTH_AUTO UINT64_MAX
 #define BANDWIDTH_UNSET (UINT64_MAX - 1)
 
+/* Each of these is the number of a wave (docs/moves.md). */
+struct drive_waves {
+  uint32_t low;     /* the drive refuses older ones */
+  uint32_t arrived; /* it has the rows of all slots that it has got up to this one */
+  uint32_t shed;    /* it has no rows of the slots that it has lost up to this one */
+  uint32_t joined;  /* it last came back from a loss in this one */
+};
+
 struct peer_state {
   uint8_t level, standing;
   bool full, index_full;
@@ -164,7 +178,8 @@ struct peer_state {
   uint64_t heal_added;              /* counts the slots that were entered into its queue */
   uint64_t healed_per_hour;         /* its recent rate, in entries */
   uint64_t bandwidth;
-  uint64_t client_ops; /* as in struct peer_look */
+  uint64_t client_ops;    /* as in struct peer_look */
+  uint32_t arrived, shed; /* as in struct drive_waves */
   struct scrub_state scrub;
   struct slice tallies; /* They follow what peer_state_put writes, ordered by partition. */
 };

@@ -64,8 +64,9 @@ enum peer_verb {
   PEER_UNDECIDED,
   /* The rest needs LEVEL_REPAIR. mend.h has their modes and bodies. */
   PEER_LOOK,
-  /* VERIFY takes bucket, key, slot, row and unit_first, and reads a piece of the chunk from the disk.
-   * It fails with ERR_CORRUPT or ERR_NOT_FOUND. reply.ver holds the next unit and the bytes read. */
+  /* VERIFY takes bucket, key, slot, row and unit_first, and reads a piece of the chunk from the
+   * disk. It fails with ERR_CORRUPT or ERR_NOT_FOUND. reply.ver holds the next unit and the bytes
+   * read. */
   PEER_VERIFY,
   PEER_WORK,
   PEER_STATE,
@@ -78,7 +79,8 @@ enum peer_verb {
   /* PURGE raises the floor to `from` (16 bytes), and drops the record that was surveyed. */
   PEER_PURGE,
   /* INSTALL with epoch 0 opens a new epoch, and returns it in reply.ver.nonce. INSTALL with that
-   * epoch retires all older ones, and returns the highest version that the drive has seen. */
+   * epoch retires all older epochs and waves, and returns the highest version that the drive has
+   * seen. */
   PEER_INSTALL,
   PEER_TEND,
   PEER_VERB_END
@@ -89,6 +91,7 @@ enum peer_verb {
 #define VERB_FENCED 4u  /* a drive refuses a retired epoch, and names its own in reply.ver.nonce */
 #define VERB_SERIAL 8u  /* on success reply.ver holds the drive's struct drive_serial */
 #define VERB_CLIENT 16u /* it counts as a client's load */
+#define VERB_PLACED 32u /* if it names an epoch at all, a drive refuses a retired wave */
 unsigned peer_verb_traits(unsigned verb);
 const char *peer_verb_name(unsigned verb);
 
@@ -96,6 +99,17 @@ const char *peer_verb_name(unsigned verb);
 struct drive_serial {
   uint64_t number, boot_nonce;
 };
+
+/* Above the drive's epoch, req.epoch holds this bit and the sender's wave (docs/moves.md). The bit
+ * says that the drive may serve the request only if it has arrived in that wave. */
+#define EPOCH_ARRIVING (1ull << 32)
+#define EPOCH_WAVE_SHIFT 33
+static inline uint32_t epoch_wave(uint64_t epoch) {
+  return (uint32_t)(epoch >> EPOCH_WAVE_SHIFT);
+}
+static inline uint64_t epoch_in_wave(uint32_t epoch, uint32_t wave) {
+  return (uint64_t)wave << EPOCH_WAVE_SHIFT | epoch;
+}
 
 /* req.flags */
 #define PEER_WANT_INLINE 1u
@@ -135,7 +149,7 @@ struct peer_request {
     uint8_t mode; /* of the other verbs (mend.h) */
   };
   uint16_t partition;
-  uint32_t epoch;
+  uint64_t epoch; /* the drive's own in the low 32 bits; see EPOCH_ARRIVING */
   uint32_t timeout_ms;
   struct id128 bucket;
   struct slice key;

@@ -13,6 +13,7 @@
 
 #include "config/base/bytes.h"
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/protocol/caps.h"
 #include "storage/protocol/upload_key.h"
 
@@ -265,10 +266,10 @@ bool placement_covered(const struct placement *p, unsigned pool, const bool have
                        unsigned count) {
   for (unsigned part = 0; part < PARTITION_COUNT; part++) {
     const uint16_t *slots = placement_slots(p, pool, part);
-    uint32_t arriving = placement_arriving(p, pool, part);
+    uint32_t arriving = MUTANT(ARRIVING_LISTS) ? 0 : placement_arriving(p, pool, part);
     unsigned found = 0;
     for (unsigned s = 0; s < p->n[pool]; s++) found += have[slots[s]] && !(arriving >> s & 1);
     if (found < count) return false;
   }
-  return true;
+  return !count || placement_is_open(p, pool);
 }

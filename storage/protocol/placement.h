@@ -45,6 +45,7 @@ struct placement {
 
   /* The rest is zero in the table of the first start. layout.h explains it. */
   uint32_t number, wave;
+  unsigned pools_open;                    /* Later pools wait until all their drives vote. */
   uint16_t *target[MAP_POOLS_MAX];        /* like `slots`, or NULL where nothing is left to move */
   struct slot_move *moves[MAP_POOLS_MAX]; /* by partition, or NULL where no wave runs */
   struct placed_drive drives[MAP_DRIVES_MAX];
@@ -88,11 +89,23 @@ static inline const struct slot_move *placement_move(const struct placement *p, 
   return p->moves[pool] && p->moves[pool][partition].runs ? &p->moves[pool][partition] : NULL;
 }
 
+static inline bool placement_is_open(const struct placement *p, unsigned pool) {
+  return !p->pools_open || pool < p->pools_open;
+}
+
 /* Returns the bit of the slot whose drive is still arriving, or 0. */
 static inline uint32_t placement_arriving(const struct placement *p, unsigned pool,
                                           unsigned partition) {
   const struct slot_move *m = placement_move(p, pool, partition);
   return m && p->drives[placement_slots(p, pool, partition)[m->slot]].arriving ? 1u << m->slot : 0;
+}
+
+/* Returns a drive's slot in a partition, or -1. */
+static inline int placement_slot_of(const struct placement *p, unsigned pool, unsigned partition,
+                                    unsigned drive) {
+  for (unsigned slot = 0; pool < p->pool_count && slot < p->n[pool]; slot++)
+    if (placement_slots(p, pool, partition)[slot] == drive) return (int)slot;
+  return -1;
 }
 
 #endif

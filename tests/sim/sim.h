@@ -9,7 +9,7 @@
  *   sim_uploads.c    PUTs in parts            sim_rivals.c             several at one upload
  *   sim_plan.c    what happens in a seed         sim_run.c                the run and the end
  *   sim_repair.c  drives that forget, and what must be whole and gone in the end
- *   sim_scripts.c single histories, step by step
+ *   sim_scripts.c single histories, step by step     sim_moves.c  plans and layouts
  *
  * Nothing here may depend on an address, on real time, or on whether a trace is written: a seed
  * replays identically. */
@@ -28,8 +28,9 @@
 #include "storage/object/repair/repair.h"
 #include "storage/object/upload/upload.h"
 
-#define SIM_HOSTS_MAX 6
-#define SIM_DRIVES_MAX 6
+#define SIM_HOSTS_MAX 8
+#define SIM_DRIVES_MAX 8
+#define SIM_LAYOUTS_MAX 512
 #define SIM_KEYS_MAX 3
 #define SIM_OPS_MAX 256
 #define SIM_PARTS_MAX 4
@@ -139,6 +140,9 @@ struct sim_host {
   struct sim_gateway *gateway; /* NULL while down */
   struct sim_event restart;
   bool restart_loses_power;
+  const struct placement *placement; /* the newest that it has stored */
+  struct sim_event adopt;
+  bool deaf; /* it hears of no layout */
 };
 
 /* ---- gateways ---- */
@@ -368,7 +372,8 @@ enum nemesis_kind {
   NEMESIS_LOSE,
   NEMESIS_INDEX, /* the host stops, and the drive comes back without its index */
   NEMESIS_SNAPSHOT,
-  NEMESIS_KINDS
+  NEMESIS_KINDS,
+  NEMESIS_PLAN, /* no fault, and planned apart from them */
 };
 struct sim_nemesis {
   struct sim_event event;
@@ -393,6 +398,8 @@ struct sim {
   char why[512];
 
   struct sim_layout *layout;
+  const struct placement *placements[SIM_LAYOUTS_MAX], *placement; /* by number, and the newest */
+  bool moves;
   const struct sim_script *script; /* NULL: the seed decides what happens */
   uint64_t end_us;                 /* of the faults */
   struct sim_nemesis nemeses[SIM_NEMESES_MAX];
@@ -532,6 +539,18 @@ bool versions_killed(const struct sim *s, unsigned key);
 bool script_choose(struct sim *s);
 void script_play(struct sim *s);
 enum sim_gate script_gate(struct sim_flight *f);
+
+/* sim_moves.c */
+void moves_chosen(struct object_layer *o, struct slice bytes);
+void moves_hear(struct sim_host *h, const struct placement *p);
+/* Sets a slot's target, unless the drive has another slot of the partition. */
+void moves_aim(struct placement *next, unsigned pool, unsigned partition, unsigned slot,
+               unsigned drive);
+/* Frees `next`. */
+void moves_propose(struct sim_host *h, struct placement *next);
+void moves_plan(struct sim_host *h);
+/* Runs until the layout has stopped changing. */
+void moves_settle(struct sim *s);
 
 /* sim_repair.c */
 bool repair_says_whole(struct sim *s);

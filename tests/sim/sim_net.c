@@ -460,6 +460,7 @@ static void conn_tick(struct sim_event *e) {
     list_push_back(&s->sessions, &c->session->link);
   }
   conn_learn(c);
+  moves_hear(a, b->placement);
   conn_set_up(c, true);
 }
 

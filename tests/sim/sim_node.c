@@ -288,6 +288,8 @@ static void drive_after_crash(struct sim_drive *d) {
   if (d->loses_index) {
     SIM_TRACE(s, "d%u loses its index", d->index);
     d->loses_index = false;
+    if (d->host->placement == s->hosts[(d->host->index + 1) % s->host_count].placement)
+      d->host->placement = s->layout->placement;
     for (enum store_table t = 0; t < STORE_TABLE_COUNT; t++) disk_lose_table(d->disk, t);
     drive_format_in(d, true);
     s->broken++;
@@ -338,13 +340,14 @@ struct sim_gateway *gateway_new(struct sim_host *h) {
   sim_env_open(&gw->env, gw);
   gw->o = (struct object_layer){.env = &gw->env.env,
                                 .map = s->layout->map,
-                                .placement = s->layout->placement,
+                                .layout_chosen = s->moves ? moves_chosen : NULL,
                                 .inline_max_bytes = s->inline_max,
                                 .purge_after_ms = s->purge_after_ms,
                                 .peer_timeout_ms = s->script ? 60000 : 3000,
                                 .buffer_wait_ms = 1000};
   memcpy(gw->o.codecs, s->layout->codecs, sizeof gw->o.codecs);
   SIM_CHECK(bucket_cache_new(NULL, &gw->o.buckets) == 0);
+  SIM_CHECK(object_layer_adopt(&gw->o, s->layout->map, h->placement) == 0);
   net_gateway_open(gw);
   SIM_CHECK(object_sweep_start(&gw->o, &gw->sweep) == 0);
   SIM_CHECK(repair_start(&gw->o, &s->repair, &gw->repair) == 0);
@@ -373,6 +376,7 @@ void gateway_free(struct sim_gateway *gw) {
     sim_fail(s, "gateway %u leaves %u operations", gw->id, gw->o.running);
   sim_env_close(&gw->env);
   bucket_cache_free(TAKE(gw->o.buckets));
+  placement_free(gw->o.placement);
   list_remove(&gw->link);
   free(gw);
 }

@@ -251,6 +251,9 @@ static void nemesis_fire(struct sim_event *e) {
     case NEMESIS_BREAK:
       if (h->gateway) net_break(&h->gateway->conns[n->other % s->host_count]);
       return;
+    case NEMESIS_PLAN:
+      moves_plan(h);
+      return;
     case NEMESIS_CLOCK:
       h->skew_ms = (int64_t)n->length_us;
       SIM_TRACE(s, "n%u: the clock is %lld ms off", h->index, (long long)h->skew_ms);
@@ -339,6 +342,21 @@ static void plan_restore(struct sim *s, const uint64_t *bursts, unsigned burst_c
   }
 }
 
+/* Plans come just before the operations, so that these meet every step of a wave. */
+static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
+  const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
+  s->repair.wave_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
+  s->repair.wave_rows = 10000;
+  if (pool->w > pool->d && sim_chance(s, 0.15)) s->repair.replace_after_ms = 3000;
+  if (sim_chance(s, 0.25)) s->hosts[sim_between(s, 1, s->host_count - 1)].deaf = true;
+  for (unsigned b = 0; b < burst_count; b++) {
+    for (uint64_t count = sim_below(s, 3); count > 0; count--) {
+      uint64_t ahead = sim_below(s, sim_chance(s, 0.7) ? 60 * s->delay_us : 1000 * SIM_MS);
+      plan_nemesis(s, NEMESIS_PLAN, bursts[b] - ahead, (unsigned)sim_below(s, s->host_count), 0);
+    }
+  }
+}
+
 void plan_seed(struct sim *s) {
   uint64_t bursts[16];
   plan_network(s);
@@ -367,6 +385,7 @@ void plan_seed(struct sim *s) {
   if (sim_chance(s, 0.4) || biased("clock"))
     for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);
   plan_faults(s, bursts, burst_count);
+  if (s->moves) plan_moves(s, bursts, burst_count);
   if (!s->versioned && (sim_chance(s, 0.15) || biased("bucket")))
     plan_bucket(s, bursts, burst_count);
   if (biased("snapshot")) plan_restore(s, bursts, burst_count);

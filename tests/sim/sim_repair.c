@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "storage/drive/upkeep.h"
+#include "storage/object/doc/doc.h"
 #include "tests/sim/sim.h"
 
 #define REPAIR_TICK_US (1000 * SIM_MS)
@@ -29,11 +30,16 @@ static void rows_each(struct sim_drive *d,
   SIM_CHECK(reply.err == 0);
   struct byte_reader r = byte_reader_of(slice_of(reply.body, reply.body_len));
   while (peer_work_next(&r, &e) > 0) {
-    e.pool =
-        (uint8_t)(id128_eq(&e.bucket, &bucket_system_uuid) ? MAP_POOL_SYSTEM : d->sim->bucket.pool);
-    if (e.place != PLACE_BUCKET) each(d, &e, arg);
+    bool system = id128_eq(&e.bucket, &bucket_system_uuid) || id128_eq(&e.bucket, &doc_layout_set);
+    e.pool = (uint8_t)(system ? MAP_POOL_SYSTEM : d->sim->bucket.pool);
+    if (!(e.place & (PLACE_BUCKET | PLACE_UPLOAD))) each(d, &e, arg);
   }
   free(reply.body);
+}
+
+static bool row_is_held(const struct sim_drive *d, const struct peer_work *e) {
+  return placement_slot_of(d->sim->placement, e->pool, placement_partition(&e->bucket, e->key),
+                           d->index) >= 0;
 }
 
 /* ---- whole ---- */
@@ -43,7 +49,8 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
   struct sim *s = d->sim;
   struct row row;
   if (!e->chosen || row_decode(e->row, &e->bucket, e->key, &row) < 0 || row_is_purged(&row)) return;
-  const struct placement *p = s->layout->placement;
+  if (!row_is_held(d, e)) return;
+  const struct placement *p = s->placement;
   const uint16_t *drives = placement_slots(p, e->pool, placement_partition(&e->bucket, e->key));
   int lacks = -1;
   for (unsigned slot = 0; slot < p->n[e->pool]; slot++) {
@@ -149,7 +156,9 @@ static void row_check_purged(struct sim_drive *d, const struct peer_work *e, voi
   struct leftover *left = arg;
   enum key_space space = space_of(&e->bucket);
   struct row row;
-  if (!e->row.len || row_decode(e->row, &e->bucket, e->key, &row) < 0)
+  if (!row_is_held(d, e))
+    left->what = "a row of a slot that has moved";
+  else if (!e->row.len || row_decode(e->row, &e->bucket, e->key, &row) < 0)
     left->what = "an unreadable row";
   else if (row_is_purged(&row))
     left->what = row.kind == ROW_KILLED ? "a mark" : "a tombstone";

@@ -29,6 +29,10 @@ static struct sim_layout layouts[] = {
     {.name = "2+4", .hosts = 6, .drives_per_host = 1, .k = 2, .m = 4, .technique = "cauchy"},
     {.name = "1+1", .hosts = 2, .drives_per_host = 1, .k = 1, .m = 1, .technique = "xor"},
     {.name = "3+3", .hosts = 6, .drives_per_host = 1, .k = 3, .m = 3, .technique = "xor3p"},
+    {"2+1 of 5", 5, 1, 2, 1, .technique = "xor"},
+    {"1+2 of 4", 4, 1, 1, 2, .technique = "reed_sol_van"},
+    {"4+2 of 8", 8, 1, 4, 2, .technique = "reed_sol_van"},
+    {"1+1 of 3", 3, 1, 1, 1, .technique = "xor"},
 };
 
 /* ---- layouts: built once ---- */
@@ -83,6 +87,9 @@ struct sim_layout *sim_layout_at(unsigned i) {
 
 static struct sim_layout *layout_pick(struct sim *s) {
   static const unsigned often[] = {0, 0, 0, 1, 1, 2, 2, 3, 3, 4, 5, 6, 7, 8};
+  static const unsigned roomy[] = {5, 5, 9, 9, 9, 10, 10, 10, 11, 12};
+  s->moves = sim_bias[0] ? strstr(sim_bias, "move") != NULL : sim_chance(s, 0.15);
+  if (s->moves) return sim_layout_at(roomy[sim_below(s, ARRAY_LEN(roomy))]);
   return sim_layout_at(often[sim_below(s, ARRAY_LEN(often))]);
 }
 
@@ -90,6 +97,7 @@ static struct sim_layout *layout_pick(struct sim *s) {
 
 static void sim_open(struct sim *s) {
   if (!script_choose(s)) s->layout = layout_pick(s);
+  s->placement = s->layout->placement;
   s->host_count = s->layout->hosts;
   s->drive_count = s->host_count * s->layout->drives_per_host;
   list_init(&s->gateways);
@@ -102,6 +110,7 @@ static void sim_open(struct sim *s) {
   for (unsigned i = 0; i < s->host_count; i++) {
     s->hosts[i].sim = s;
     s->hosts[i].index = i;
+    s->hosts[i].placement = s->placement;
   }
   for (unsigned i = 0; i < s->drive_count; i++) {
     struct sim_drive *d = &s->drives[i];
@@ -158,6 +167,7 @@ static bool ops_ended(const struct sim *s) {
 
 static uint64_t undecided(const struct sim *s) {
   uint64_t count = 0;
+  if (s->moves && !repair_can_finish(s)) return 0; /* A former drive keeps its rows as they are. */
   for (unsigned i = 0; i < s->drive_count; i++)
     if (s->drives[i].drive && !s->drives[i].out && !s->drives[i].rotten)
       count += s->drives[i].disk->tables[STORE_UNDECIDED].count;
@@ -306,6 +316,7 @@ static void sim_close(struct sim *s) {
     disk_free(s->drives[i].snapshot);
   }
   for (unsigned i = 0; i < s->op_count; i++) client_free(s->ops[i]);
+  for (unsigned i = 1; i <= SIM_LAYOUTS_MAX - 1; i++) placement_free(s->placements[i]);
   SIM_CHECK(s->heap_count == 0);
   free(s->heap);
 }
@@ -327,7 +338,9 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
     sim_run_until(s, s->end_us);
   if (!s->failed) calm_down(s);
   if (!s->failed) settle_down(s);
+  if (!s->failed) moves_settle(s);
   if (!s->failed) repair_check_whole(s);
+  list_foreach(it, &s->gateways) container_of(it, struct sim_gateway, link)->o.layout_chosen = NULL;
   if (!s->failed) repair_check_purged(s);
   if (!s->failed) read_back(s);
   if (!s->failed) read_with_fewer(s);

@@ -2,30 +2,31 @@
  *
  * A script runs the same hosts as any seed, on a network without faults. Its gates fail or hold the
  * requests of one verb. The usual checks of a run follow, so most scripts only set the scene. The
- * hosts A to D hold the slots of the first key in this order. The pool is 1+2 unless the table
- * names another, so two drives are both R and W. */
+ * first of the hosts A to F hold the slots of the first key, in this order. The pool is 1+2 unless
+ * the table names another, so two drives are both R and W. */
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "storage/drive/chunk_file.h"
 #include "storage/object/upload/trace.h"
+#include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
 #include "tests/sim/sim.h"
 
-enum { A = 1, B = 2, C = 4, D = 8, ALL = 15 };
+enum { A = 1, B = 2, C = 4, D = 8, E = 16, F = 32, ALL = 63 };
 #define ANY_VERB 0
 #define GATES_MAX 8
 #define PURGE_MS 20000 /* enough for a purge where the age is a second */
 
 static struct play {
   struct sim *s;
-  struct sim_host *hosts[4];
+  struct sim_host *hosts[6];
   struct gate {
     enum sim_gate does;
     unsigned verb, from, to;
   } gates[GATES_MAX];
   unsigned gate_count;
-  uint64_t released_us[4];
+  uint64_t released_us[6];
   bool answered, maybe;
   int err;
   struct id128 upload;
@@ -411,6 +412,73 @@ static void promise_of_former_life(void) {
 
 /* ---- the table ---- */
 
+/* ---- moves ---- */
+
+/* Gives A's slot to another host. */
+static void move_to(unsigned name) {
+  struct sim *s = play.s;
+  struct placement *next = layout_next(layer(C)->placement);
+  SIM_CHECK(next);
+  moves_aim(next, s->bucket.pool, placement_partition(&s->bucket.uuid, slice_str(s->keys[0])), 0,
+            drive(name)->index);
+  moves_propose(host(C), next);
+  pass(4000);
+}
+
+/* B has the old layout, and reads from itself and A. */
+static void write_behind_b(void) {
+  fail(PEER_ACCEPT, B);
+  fail(PEER_REPAIR, B);
+  ask(OP_PUT, C);
+  fail(PEER_READ, C | D);
+  ask(OP_GET, B);
+}
+
+static void old_layout_reads(void) {
+  ask(OP_PUT, A);
+  host(B)->deaf = true;
+  fail(PEER_REPAIR, A);
+  move_to(D);
+  write_behind_b();
+}
+
+/* 2+2: W is three, and R is two. */
+static void former_drive_is_cut_off(void) {
+  ask(OP_PUT, A);
+  host(B)->deaf = true;
+  fail(PEER_INSTALL, A | B);
+  move_to(E);
+  write_behind_b();
+}
+
+static void list_before_arrival(void) {
+  fail(PEER_ACCEPT, B);
+  fail(PEER_REPAIR, B | D);
+  ask(OP_PUT, A);
+  move_to(D);
+  fail(PEER_LIST, C);
+  ask(OP_LIST, B);
+}
+
+/* 2+1: only A and C have a chunk. */
+static void chunk_stays_behind(void) {
+  fail(PEER_FETCH, A);
+  fail(PEER_STAGE, B);
+  ask(OP_PUT, A);
+  ungate(1);
+  move_to(D);
+  pass(2 * play.s->trash_delay_ms);
+  ungate(1);
+  expect(ask(OP_GET, C)->err == 0, "the former drive's chunk is not read");
+}
+
+static void former_drive_forgets(void) {
+  ask(OP_PUT, A);
+  gate(GATE_FAIL, PEER_INSTALL, D, ALL);
+  move_to(D);
+  rejoin(A);
+}
+
 struct sim_script {
   const char *name;
   void (*play)(void);
@@ -439,6 +507,11 @@ static const struct sim_script scripts[] = {
     SCRIPT(chosen_without_flag, "1+2", 60000),
     SCRIPT(dead_row_is_copied, "1+2", 60000),
     SCRIPT(promise_of_former_life, "1+2", 60000),
+    SCRIPT(old_layout_reads, "1+2 of 4", 60000),
+    SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
+    SCRIPT(list_before_arrival, "1+2 of 4", 60000),
+    SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
+    SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
 };
 
 bool script_choose(struct sim *s) {
@@ -449,6 +522,7 @@ bool script_choose(struct sim *s) {
   for (unsigned i = 0; (s->layout = sim_layout_at(i)); i++)
     if (strcmp(s->layout->name, s->script->layout) == 0) break;
   play = (struct play){.s = s};
+  s->moves = s->layout->hosts > s->layout->k + s->layout->m;
   s->purge_after_ms = s->script->purge_after_ms;
   s->repair.bandwidth = BANDWIDTH_AUTO;
   s->trash_delay_ms = 60000;
@@ -461,7 +535,10 @@ bool script_choose(struct sim *s) {
 void script_play(struct sim *s) {
   unsigned partition = placement_partition(&s->bucket.uuid, slice_str(s->keys[0]));
   const uint16_t *drives = placement_slots(s->layout->placement, s->bucket.pool, partition);
-  for (unsigned i = 0; i < s->host_count; i++) play.hosts[i] = &s->hosts[drives[i]];
+  unsigned n = s->placement->n[s->bucket.pool];
+  for (unsigned i = 0; i < n; i++) play.hosts[i] = &s->hosts[drives[i]];
+  for (unsigned i = 0; i < s->host_count; i++)
+    if (!name_of(&s->hosts[i])) play.hosts[n++] = &s->hosts[i];
   pass(2000);
   s->script->play();
   ungate(play.gate_count);

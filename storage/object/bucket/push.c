@@ -15,6 +15,7 @@ struct push_call {
 
 struct bucket_push {
   struct object_layer *o;
+  const struct placement *placement;
   struct bucket_row row;
   unsigned need;
   bucket_push_cb cb;
@@ -45,7 +46,7 @@ static void push_done(struct peer_call *call) {
   p->pending--;
   p->have[pc->drive] = err == 0;
   if (err == ERR_PROMISED) p->newer = true;
-  bool covered = placement_covered(p->o->placement, p->row.info.pool, p->have, p->need);
+  bool covered = placement_covered(p->placement, p->row.info.pool, p->have, p->need);
   if (p->newer)
     push_report(p, ERR_CONFLICT);
   else if (p->pending == 0)
@@ -54,29 +55,31 @@ static void push_done(struct peer_call *call) {
     env_timer_start(p->o->env, &p->patience, OBJECT_SUSPECT_MS);
   if (p->pending > 0) return;
   p->o->running--;
+  placement_free(p->placement);
   free(p->calls);
   free(p);
 }
 
 int bucket_push_start(struct object_layer *o, const struct bucket_row *row, unsigned need,
                       bucket_push_cb cb, void *arg) {
-  const struct map_pool *pool = &o->map->pools[row->info.pool];
+  const struct pool_holders *pool = &o->holders[row->info.pool];
   struct bucket_push *p = calloc(1, sizeof *p);
   if (!p) return -ENOMEM;
-  p->calls = calloc(pool->drive_count, sizeof *p->calls);
+  p->calls = calloc(pool->count, sizeof *p->calls);
   if (!p->calls) {
     free(p);
     return -ENOMEM;
   }
   p->o = o;
+  p->placement = placement_hold(o->placement);
   p->row = *row;
   p->need = need;
   p->cb = cb;
   p->arg = arg;
   p->patience.fire = push_impatient;
-  p->pending = pool->drive_count;
+  p->pending = pool->count;
   o->running++;
-  for (unsigned i = 0; i < pool->drive_count; i++) {
+  for (unsigned i = 0; i < pool->count; i++) {
     struct push_call *c = &p->calls[i];
     c->push = p;
     c->drive = pool->drives[i];

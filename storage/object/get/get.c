@@ -320,7 +320,7 @@ static uint32_t get_lacking(const struct object_get *get, const struct classific
 
 static void get_chosen(struct object_get *get, const struct classification *c) {
   bool has_data = row_has_data(&c->row);
-  if (get->want_data && has_data && !codec_decodable(get->o->codecs[get->place.pool], c->healthy)) {
+  if (get->want_data && has_data && !object_layer_decodable(get->o, &get->place, c->healthy)) {
     if (gather_done(get->gather)) {
       if (!get_look_below(get, c)) get_end(get, ERR_UNAVAILABLE, false); /* never older data */
     } else if (get->gather->pending == 0)

@@ -24,6 +24,7 @@ void list_merge_close(struct list_merge *m) {
   for (unsigned i = 0; i < m->stream_count; i++) list_stream_release(&m->streams[i]);
   free(m->streams);
   free(m->replies);
+  placement_free(m->placement);
 }
 
 bool list_merge_covered(struct list_merge *m) {
@@ -36,7 +37,7 @@ bool list_merge_covered(struct list_merge *m) {
   }
   if (failed == m->failed_count) return true;
   m->failed_count = failed;
-  return placement_covered(m->o->placement, m->pool, have, m->r);
+  return placement_covered(m->placement, m->pool, have, m->r);
 }
 
 bool list_merge_waits(struct list_merge *m) {
@@ -109,7 +110,7 @@ static void list_impatient(struct env_timer *timer) {
     enum list_stream_state state = m->streams[i].state;
     have[m->streams[i].peer->drive] = state != LIST_STREAM_FAILED && state != LIST_STREAM_ASKING;
   }
-  if (!placement_covered(m->o->placement, m->pool, have, m->r)) return;
+  if (!placement_covered(m->placement, m->pool, have, m->r)) return;
   for (unsigned i = 0; i < m->stream_count; i++)
     if (m->streams[i].state == LIST_STREAM_ASKING) list_stream_fail(&m->streams[i], ERR_TIMEOUT);
   m->changed(m);
@@ -130,7 +131,7 @@ static void list_leave_out(struct list_merge *m) {
   }
   for (unsigned i = 0; m->is_frozen && i < m->stream_count; i++)
     if (!m->frozen[m->streams[i].peer->drive]) list_stream_fail(&m->streams[i], ERR_PEER_DOWN);
-  if (!placement_covered(m->o->placement, m->pool, have, m->r)) return;
+  if (!placement_covered(m->placement, m->pool, have, m->r)) return;
   for (unsigned i = 0; i < m->stream_count; i++)
     if (!have[m->streams[i].peer->drive]) list_stream_fail(&m->streams[i], ERR_PEER_DOWN);
 }
@@ -152,8 +153,8 @@ static bool list_begin(struct list_merge *m, const struct list_merge_args *args)
     after = false;
     below = (struct version){0};
   }
-  const struct map_pool *pool = &m->o->map->pools[m->pool];
-  for (unsigned i = 0; i < pool->drive_count; i++) {
+  const struct pool_holders *pool = &m->o->holders[m->pool];
+  for (unsigned i = 0; i < pool->count; i++) {
     struct list_stream *s = &m->streams[i];
     list_stream_init(s, m->o, m->o->peers[pool->drives[i]], &m->query, start, after,
                      list_stream_changed);
@@ -161,7 +162,7 @@ static bool list_begin(struct list_merge *m, const struct list_merge_args *args)
     s->owner = m;
     m->stream_of[pool->drives[i]] = (int)i;
   }
-  m->stream_count = pool->drive_count;
+  m->stream_count = pool->count;
   list_leave_out(m);
   return true;
 }
@@ -178,20 +179,24 @@ int list_merge_open(struct list_merge *m, struct object_layer *o,
     return ERR_INVALID;
   const struct map_pool *pool = &o->map->pools[args->bucket->pool];
   m->o = o;
+  m->placement = placement_hold(o->placement);
   m->pool = args->bucket->pool;
   m->r = pool->r;
   m->is_frozen = args->frozen;
   if (args->frozen) memcpy(m->frozen, args->frozen, sizeof m->frozen);
   m->holds = 1;
+  /* With every drive up, a pool is covered unless its slots are changing. */
+  if (m->placement->moves[m->pool] || !placement_is_open(m->placement, m->pool))
+    m->failed_count = UINT32_MAX;
   m->patience.fire = list_impatient;
   m->query = (struct list_query){.pool = m->pool,
                                  .bucket = args->bucket->uuid,
                                  .prefix = list_copy(m->prefix, args->prefix),
                                  .delimiter = list_copy(m->delimiter, args->delimiter),
                                  .versions = args->versions};
-  unsigned share = (args->limit + 1) * pool->n / pool->drive_count + LIST_PAGE_SLACK;
+  unsigned share = (args->limit + 1) * pool->n / o->holders[m->pool].count + LIST_PAGE_SLACK;
   m->query.page_entries = MIN(share, PEER_LIST_ENTRIES_MAX);
-  m->streams = calloc(pool->drive_count, sizeof *m->streams);
+  m->streams = calloc(o->holders[m->pool].count, sizeof *m->streams);
   m->replies = malloc(sizeof *m->replies); /* untouched pages cost nothing */
   if (!m->streams || !m->replies) return -ENOMEM;
   memset(m->replies->replied, 0, sizeof m->replies->replied);

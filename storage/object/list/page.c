@@ -17,11 +17,14 @@ void list_page_classify(struct list_page *page, struct classification *ret) {
   struct list_merge *m = &page->merge;
   struct slice key = list_merge_key(m);
   struct key_place place = object_layer_place(page->o, m->pool, &m->query.bucket, key);
+  const uint16_t *drives = placement_slots(m->placement, m->pool, place.partition);
+  uint32_t arriving =
+      MUTANT(ARRIVING_LISTS) ? 0 : placement_arriving(m->placement, m->pool, place.partition);
   unsigned without = 0, newest = 0;
   for (unsigned slot = 0; slot < place.n; slot++) {
-    const struct list_stream *s = &m->streams[m->stream_of[place.peers[slot]->drive]];
+    const struct list_stream *s = &m->streams[m->stream_of[drives[slot]]];
     struct peer_rows *rows = &m->replies->rows[slot];
-    m->replies->replied[slot] = list_reply_begin(s, key, rows);
+    m->replies->replied[slot] = list_reply_begin(s, key, rows) && !(arriving >> slot & 1);
     if (list_is_at_key(s, key))
       page->ops->reply(page, s, rows);
     else
@@ -33,7 +36,7 @@ void list_page_classify(struct list_page *page, struct classification *ret) {
   /* A drive that leaves the key out may have buried its tombstone. Of any R drives one would have
    * that tombstone above the row. */
   slots_foreach(slot, ret->acked) {
-    const struct peer_list_entry *e = &m->streams[m->stream_of[place.peers[slot]->drive]].entry;
+    const struct peer_list_entry *e = &m->streams[m->stream_of[drives[slot]]].entry;
     newest += version_cmp(&e->rows[0].ver, &ret->row.ver) == 0;
   }
   page->maybe_buried =

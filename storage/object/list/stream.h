@@ -39,7 +39,7 @@ struct list_stream {
   struct peer_list_entry entry;
   unsigned row; /* versions: the current one of the entry's rows */
   /* The rest is private to stream.c. */
-  uint32_t epoch;
+  uint64_t epoch;
   uint64_t began_ms;
   struct peer_call call;
   struct peer_list page;

@@ -31,7 +31,7 @@ struct accept {
   uint32_t refused;
   uint32_t failed;
   uint32_t committed;
-  uint32_t epochs[MAP_SLOTS_MAX];
+  uint64_t epochs[MAP_SLOTS_MAX];
   struct slice upload; /* the key of the register that the row belongs to; the owner's */
   uint8_t flags;       /* of the requests */
   uint8_t below[16];   /* PEER_BELOW: the promised version */

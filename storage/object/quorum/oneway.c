@@ -50,12 +50,14 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
   op->promised = version_as_id(&what->promised);
   o->running++;
   struct oneway_slot *s = op->slots;
+  uint64_t epochs[MAP_SLOTS_MAX];
+  object_layer_epochs(o, place, epochs);
   slots_foreach(i, up) {
     s->op = op;
     object_layer_request(o, place, i, slice_of(copy, key.len), what->verb, &s->call);
     s->call.req.flags = what->flags;
     s->call.req.mode = what->mode;
-    if (what->verb == PEER_COMMIT) s->call.req.epoch = object_layer_epoch(o, place->peers[i]);
+    if (what->verb == PEER_COMMIT) s->call.req.epoch = epochs[i];
     s->call.req.ver = what->ver;
     s->call.req.missing = what->missing;
     if (what->verb == PEER_DISCARD) s->call.req.from = slice_of(op->promised.bytes, 16);

@@ -93,7 +93,7 @@ static void settle_rebuild(struct settle *s) {
   s->lacking = 0;
   s->tried |= want;
   s->healthy &= ~want;
-  if (!codec_decodable(s->o->codecs[s->place.pool], s->healthy)) return;
+  if (!object_layer_decodable(s->o, &s->place, s->healthy)) return;
   struct rebuild_args args = {.place = &s->place,
                               .key = settle_key(s),
                               .row = &a->row,

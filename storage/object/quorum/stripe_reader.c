@@ -4,7 +4,7 @@
  *                        ^      | failed, overdue                    | bad CRC
  *                        +------+------------------------------------+
  *
- * A slot is asked at most once in a window, so every read ends. The buffer is decoded into only
+ * A drive is asked at most once in a window, so every read ends. The buffer is decoded into only
  * when no call refers to it: a hedge's loser is cancelled and waited for; where it does not come
  * back (a stuck disk) the load is orphaned and the window is read again without that slot. */
 #include "storage/object/quorum/stripe_reader.h"
@@ -50,6 +50,7 @@ struct stripe_reader {
   /* These slots did not return a cancelled call in this window. They are asked last, or the reader
    * would hedge to a silent drive and wait for it without end. */
   uint32_t stuck;
+  uint32_t turned;    /* these slots move, and their other drive has been asked in this window */
   uint64_t window_ms; /* its first load began; WINDOW_NOT_BEGUN */
   unsigned windows;
   const uint8_t *inline_bytes[MAP_SLOTS_MAX]; /* the caller's */
@@ -222,9 +223,15 @@ static void hedge_fire(struct env_timer *t) {
 static void fetch_note(struct stripe_load *l, unsigned slot, int err) {
   struct stripe_reader *r = l->reader;
   uint32_t bit = 1u << slot;
+  bool may_turn = err < 0 && err != ERR_CANCELLED && !(r->turned & bit);
+  struct peer *other = may_turn ? object_layer_other(r->o, &r->place, slot) : NULL;
   if (err == 0) {
     l->got |= bit;
     r->lost &= ~bit;
+  } else if (other) {
+    r->place.peers[slot] = other;
+    r->turned |= bit;
+    l->asked &= ~bit;
   } else if (err == ERR_NO_CHUNK || err == ERR_NOT_FOUND) {
     r->gone |= bit;
   } else if (err == ERR_CORRUPT) {
@@ -525,6 +532,7 @@ static void read_range(struct stripe_reader *r, uint64_t first, uint64_t count) 
   r->read_first = first;
   r->read_count = count;
   r->stuck = 0;
+  r->turned = 0;
   r->window_ms = WINDOW_NOT_BEGUN;
 }
 

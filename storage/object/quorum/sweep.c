@@ -72,7 +72,9 @@ static bool sweep_is_ours(const struct object_sweep *w, const struct peer_key_en
 
 static void sweep_note(struct object_sweep *w, const struct peer_key_entry *e) {
   if (e->pool >= w->o->map->pool_count || w->key_count == SWEEP_KEYS_MAX) return;
-  if (!sweep_is_ours(w, e)) return;
+  bool holds = placement_slot_of(w->o->placement, e->pool, placement_partition(&e->bucket, e->key),
+                                 w->drive) >= 0;
+  if (!holds || !sweep_is_ours(w, e)) return;
   uint8_t *copy = malloc(e->key.len);
   if (!copy) return; /* a later round finds it again */
   memcpy(copy, e->key.data, e->key.len);

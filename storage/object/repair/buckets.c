@@ -41,7 +41,7 @@ void buckets_consider(struct own *own, const struct peer_state *state) {
   bool heal_waits = own->heal.retry_pause_ms > BUCKETS_AFTER_MS && own->heal.met_undecided;
   if (state->undecided_ms > state->wall_ms - BUCKETS_AFTER_MS && !heal_waits) return;
   for (unsigned d = 0; d < c->o->map->drive_count; d++)
-    if (!census_votes(c, d)) return;
+    if (c->o->used[d] && !census_votes(c, d)) return;
   struct buckets *b = walk_new(own, TASK_BUCKETS, sizeof *b);
   own->heal.met_undecided = false;
   if (b) buckets_next(b, 0, NULL);

@@ -6,13 +6,15 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/repair/impl.h"
+#include "storage/protocol/layout.h"
 
 #define CENSUS_MS 1000
 #define CENSUS_AGAIN_MS 60 /* A COMMIT takes effect within 100 ms. */
 #define CENSUS_GROUPS_MAX 64
 
 static void census_free(struct census *c) {
-  for (unsigned d = 0; d < c->o->map->drive_count; d++) peer_call_release(&c->drives[d].call);
+  for (unsigned d = 0; d < c->map->drive_count; d++) peer_call_release(&c->drives[d].call);
+  placement_free(c->placement);
   c->o->running--;
   free(c);
 }
@@ -30,7 +32,7 @@ static bool census_asks_again(const struct census *c, const struct census_drive 
 
 static void census_report(struct census *c) {
   env_timer_stop(c->o->env, &c->timer);
-  for (unsigned d = 0; d < c->o->map->drive_count; d++)
+  for (unsigned d = 0; d < c->map->drive_count; d++)
     if (c->drives[d].pending) peer_cancel(&c->drives[d].call);
   TAKE(c->cb)(c->arg, c);
 }
@@ -51,7 +53,7 @@ static void census_heard(struct peer_call *call) {
   if (c->pending) return;
 
   bool again = false;
-  for (unsigned i = 0; i < c->o->map->drive_count; i++)
+  for (unsigned i = 0; i < c->map->drive_count; i++)
     again = again || census_asks_again(c, &c->drives[i]);
   if (again && env_now_ms(c->o->env) < c->deadline_ms)
     env_timer_start(c->o->env, &c->timer, CENSUS_AGAIN_MS);
@@ -74,7 +76,7 @@ static void census_ask(struct census *c, unsigned drive) {
 static void census_timer(struct env_timer *t) {
   struct census *c = container_of(t, struct census, timer);
   bool late = c->pending;
-  for (unsigned d = 0; !late && d < c->o->map->drive_count; d++)
+  for (unsigned d = 0; !late && d < c->map->drive_count; d++)
     if (census_asks_again(c, &c->drives[d])) census_ask(c, d);
   if (late || !c->pending)
     census_report(c);
@@ -87,6 +89,8 @@ int census_start(struct object_layer *o, enum census_kind kind, census_cb cb, vo
   if (!c) return -ENOMEM;
   *c = (struct census){
       .o = o, .cb = cb, .arg = arg, .patient = kind == CENSUS_PATIENT, .timer.fire = census_timer};
+  c->map = o->map;
+  c->placement = placement_hold(o->placement);
   c->deadline_ms = env_now_ms(o->env) + CENSUS_MS;
   o->running++;
   for (unsigned d = 0; d < o->map->drive_count; d++) {
@@ -107,14 +111,15 @@ static const char *drive_unknown(const struct census_drive *d) {
 }
 
 bool census_whole(const struct census *c) {
-  for (unsigned d = 0; d < c->o->map->drive_count; d++)
-    if (!census_votes(c, d) || drive_unknown(&c->drives[d]) || c->drives[d].state.tallies.len)
+  for (unsigned d = 0; d < c->map->drive_count; d++)
+    if (c->o->used[d] &&
+        (!census_votes(c, d) || drive_unknown(&c->drives[d]) || c->drives[d].state.tallies.len))
       return false;
-  return true;
+  return c->placement == c->o->placement && layout_slots_left(c->placement) == 0;
 }
 
-/* The entries of one partition that miss the same slots. Every holder that has such a row counts it,
- * so the highest count is taken and not the sum. */
+/* The entries of one partition that miss the same slots. Every holder that has such a row counts
+ * it, so the highest count is taken and not the sum. */
 struct group {
   struct heal_tally most;
   uint32_t of_drive;
@@ -162,24 +167,22 @@ static void partition_read(struct partition_count *p, struct byte_reader *r, uns
 
 void census_pool(const struct census *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
                  struct pool_health *h) {
-  const struct map_pool *mp = &c->o->map->pools[pool];
+  const struct map_pool *mp = &c->map->pools[pool];
   struct byte_reader tallies[MAP_DRIVES_MAX] = {0};
   struct partition_count p = {.pool = mp, .health = h};
   int sure = (int)mp->n; /* what every object has to spare by the write quorum alone */
   *h = (struct pool_health){.reads_survive = (int)mp->n, .layout_spare = (int)mp->n};
-  for (unsigned i = 0; i < mp->drive_count; i++) {
-    const struct census_drive *d = &c->drives[mp->drives[i]];
-    if (!census_votes(c, mp->drives[i])) continue;
-    tallies[mp->drives[i]] = byte_reader_of(d->state.tallies);
-    if (!h->unknown) h->unknown = drive_unknown(d);
-  }
+  for (unsigned d = 0; d < c->map->drive_count; d++)
+    if (census_votes(c, d)) tallies[d] = byte_reader_of(c->drives[d].state.tallies);
   for (unsigned partition = 0; partition < PARTITION_COUNT; partition++) {
-    const uint16_t *drives = placement_slots(c->o->placement, pool, partition);
+    const uint16_t *drives = placement_slots(c->placement, pool, partition);
     unsigned unread = 0;
-    p.away = p.count = 0;
+    p.count = 0;
+    p.away = placement_arriving(c->placement, pool, partition);
     for (unsigned s = 0; s < mp->n; s++) {
       const struct census_drive *d = &c->drives[drives[s]];
       const unsigned checking = SCRUB_OWED | SCRUB_CHUNKS;
+      if (!h->unknown && census_votes(c, drives[s])) h->unknown = drive_unknown(d);
       if (!up[drives[s]])
         p.away |= 1u << s;
       else if (!census_votes(c, drives[s]) && !h->unknown)

@@ -23,6 +23,9 @@ typedef void (*census_cb)(void *arg, struct census *c);
 
 struct census {
   struct object_layer *o;
+  /* These are of the moment when it began. */
+  const struct cluster_map *map;
+  const struct placement *placement;
   /* These are private to census.c. */
   census_cb cb;
   void *arg;
@@ -40,14 +43,15 @@ enum census_kind {
   CENSUS_PROBING, /* asks suspect drives too, which stay suspect until they answer something */
 };
 
-/* cb runs once, later, within two seconds, and its receiver calls census_close. Below LEVEL_REPAIR a
- * census hears only the drives of this host. */
+/* cb runs once, later, within two seconds, and its receiver calls census_close. Below LEVEL_REPAIR
+ * a census hears only the drives of this host. */
 _must_check_ int census_start(struct object_layer *o, enum census_kind kind, census_cb cb,
                               void *arg);
 void census_close(struct census *c);
 
 static inline bool census_votes(const struct census *c, unsigned drive) {
-  return c->drives[drive].heard && c->drives[drive].state.standing == STANDING_VOTES;
+  return drive < c->map->drive_count && c->drives[drive].heard &&
+         c->drives[drive].state.standing == STANDING_VOTES;
 }
 
 struct pool_health {
@@ -65,7 +69,7 @@ struct pool_health {
 /* `up` says for each drive whether requests reach it. */
 void census_pool(const struct census *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
                  struct pool_health *ret);
-/* Returns true if every drive votes and has all its rows and chunks. */
+/* Returns true if every drive votes and has all its rows and chunks, and no slot is to move. */
 bool census_whole(const struct census *c);
 
 #endif

@@ -23,9 +23,10 @@ struct heal {
   uint8_t slots[PARTITION_COUNT];
 };
 
-/* Returns the own drive's slot if the tally names it, or WORK_NO_SLOT. */
-static unsigned tally_slot(const struct own *own, const struct heal_tally *t) {
-  if (t->pool >= own->repair->o->map->pool_count) return WORK_NO_SLOT;
+/* Returns the own drive's slot if a holder's tally names it, or WORK_NO_SLOT. */
+static unsigned tally_slot(const struct own *own, unsigned drive, const struct heal_tally *t) {
+  if (placement_slot_of(own->repair->o->placement, t->pool, t->partition, drive) < 0)
+    return WORK_NO_SLOT;
   unsigned slot = own_slot(own, t->pool, t->partition);
   return slot != WORK_NO_SLOT && t->missing >> slot & 1 ? slot : WORK_NO_SLOT;
 }
@@ -45,7 +46,7 @@ static bool heal_aim(struct heal *h, unsigned drive, unsigned pool) {
   struct byte_reader r = byte_reader_of(c->drives[drive].state.tallies);
   while (heal_tally_next(&r, &t)) {
     unsigned slot =
-        t.pool == pool && heal_is_turn(h, t.missing) ? tally_slot(own, &t) : WORK_NO_SLOT;
+        t.pool == pool && heal_is_turn(h, t.missing) ? tally_slot(own, drive, &t) : WORK_NO_SLOT;
     if (slot == WORK_NO_SLOT) continue;
     h->slots[t.partition] = (uint8_t)slot;
     any = true;
@@ -97,16 +98,16 @@ static bool heal_entry(struct walk *w, struct peer_work *e) {
 
 void heal_consider(struct own *own, const struct peer_state *state) {
   const struct census *c = own->repair->census;
-  uint64_t added = 0, heard = state->full + 2u * state->index_full;
+  uint64_t added = 0, heard = state->full + 2u * state->index_full + 4ull * c->placement->number;
   unsigned worst = 0;
   struct heal_tally t;
   for (unsigned d = 0; d < c->o->map->drive_count; d++) {
-    heard = heard * 31 + census_votes(c, d);
+    heard = heard * 31 + (census_votes(c, d) ? 1 + c->drives[d].state.arrived : 0);
     if (!census_votes(c, d)) continue;
     added += c->drives[d].state.heal_added;
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     while (heal_tally_next(&r, &t)) {
-      if (tally_slot(own, &t) == WORK_NO_SLOT) continue;
+      if (tally_slot(own, d, &t) == WORK_NO_SLOT) continue;
       worst = MAX(worst, slots_count(t.missing));
       added += (uint64_t)t.count * t.missing; /* This changes when another drive has healed. */
     }

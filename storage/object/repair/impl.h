@@ -1,12 +1,13 @@
 /* impl.h: what the files of this folder share.
  *
- *   repair.c  decides what is due      round.c  some calls, waited for together
- *   heal.c, scrub.c, purge.c, rejoin.c walk.c   a page of WORK, its entries side by side
- *   and buckets.c are the tasks        pace.c   the budget
- *   mend.c    one place of one key     pools.c  the pool of a row
+ *   repair.c  decides what is due        round.c  some calls, waited for together
+ *   heal.c, scrub.c, purge.c, sync.c,    walk.c   a page of WORK, its entries side by side
+ *   shed.c and buckets.c are the tasks   pace.c   the budget
+ *   mend.c    one place of one key       pools.c  the pool of a row
+ *   mover.c   the next layout
  *
- * A task is a chain of callbacks. Once the repair stops, every call fails at once, and the chains run
- * to their ends. */
+ * A task is a chain of callbacks. Once the repair stops, every call fails at once, and the chains
+ * run to their ends. */
 #ifndef KOFN_STORAGE_OBJECT_REPAIR_IMPL_H
 #define KOFN_STORAGE_OBJECT_REPAIR_IMPL_H
 
@@ -85,6 +86,7 @@ void pace_set(struct repair *r, uint64_t bandwidth);
 
 struct bucket_pools {
   struct object_layer *o;
+  unsigned count; /* of the pools when it was loaded */
   struct byte_writer sorted;
   void (*done)(void *arg, int err);
   void *arg;
@@ -101,7 +103,7 @@ bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e);
 /* One run of a task for one drive. The task's own struct begins with it. */
 struct walk {
   struct own *own;
-  enum task { TASK_REJOIN, TASK_HEAL, TASK_SCRUB, TASK_PURGE, TASK_BUCKETS, TASKS } task;
+  enum task { TASK_SYNC, TASK_HEAL, TASK_SCRUB, TASK_PURGE, TASK_BUCKETS, TASKS } task;
   struct round round; /* has a call for each drive; free for the task between pages */
 
   /* The task sets these before walk_page. */
@@ -129,16 +131,31 @@ struct walk {
 
 /* Allocates `size` zeroed bytes that begin with the walk, or returns NULL. */
 void *walk_new(struct own *own, enum task task, size_t size);
-/* Frees the task. It may run again after `rest_ms`, or later if it took long and changed nothing. */
+/* Frees the task. It may run again after `rest_ms`, or later if it took long and changed
+ * nothing. */
 void walk_end(struct walk *w, uint64_t rest_ms);
 /* Works through the page at the cursor. */
 void walk_page(struct walk *w);
 /* `result` is an error, 1 if the work has changed something, or 0. */
 void walk_entry_done(struct walk *w, int result);
+/* Sends REPAIR for an entry to the walk's own drive. It works as walk.entry does. */
+bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req);
 /* Sends TEND to the walk's own drive, as call 0, and waits. */
 void walk_tend(struct walk *w, struct peer_request req, void (*done)(void *walk));
 /* Finds the entry's drives. Returns the slot of the walk's own drive, or ERR_NOT_FOUND. */
 int walk_place(const struct walk *w, const struct peer_work *e, struct key_place *ret_place);
+
+/* ---- mover.c ---- */
+
+struct mover {
+  bool busy, confirmed;
+  uint32_t wave;
+  uint32_t
+      settled[PARTITION_COUNT]; /* a bit for each pool whose move of that wave has all its chunks */
+  uint64_t absent_ms[MAP_DRIVES_MAX]; /* since when, or 0 */
+  bool said_away[MAP_DRIVES_MAX];
+};
+void mover_consider(struct repair *r);
 
 /* ---- repair.c ---- */
 
@@ -154,6 +171,8 @@ struct own {
     uint64_t retry_ms, retry_pause_ms;
     bool met_undecided; /* an entry has had to wait for a write to be decided */
   } heal;
+  uint32_t wave_awaited; /* the gateways have had their time to hear of this wave */
+  uint32_t wave_spoiled; /* the former drive of this wave has an unreadable row */
   struct bucket_pools scrub_pools;
   uint64_t scrub_number; /* of the scrub that they were loaded for */
   bool purge_idle;       /* the last pass found nothing that is this drive's turn */
@@ -172,7 +191,10 @@ struct repair {
   void (*stopped)(void *arg);
   void *stopped_arg;
   unsigned own_count;
-  struct own own[];
+  struct own *own[MAP_DRIVES_MAX];
+  unsigned drives_seen; /* of the map */
+  uint32_t layout_seen;
+  struct mover mover;
 };
 
 /* Returns the drive's slot in a partition, or WORK_NO_SLOT. */
@@ -180,7 +202,8 @@ unsigned own_slot(const struct own *own, unsigned pool, unsigned partition);
 
 /* ---- the tasks: each starts a run if one is due ---- */
 
-void rejoin_consider(struct own *own, const struct peer_state *state);
+void sync_consider(struct own *own, const struct peer_state *state);
+void shed_start(struct own *own);
 void heal_consider(struct own *own, const struct peer_state *state);
 void scrub_consider(struct own *own, const struct peer_state *state);
 void purge_consider(struct own *own, const struct peer_state *state);

@@ -3,8 +3,8 @@
  *   LOOK here, for the ticket -> VERIFY the chunk, if there is one -> LOOK at the others
  *     -> rebuild -> REPAIR -> HEALED to all
  *
- * A mend ends at the first step that leaves nothing to do. The scrub uses the first three, and queues
- * what they find. The steps stand here from the last to the first. */
+ * A mend ends at the first step that leaves nothing to do. The scrub uses the first three, and
+ * queues what they find. The steps stand here from the last to the first. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -324,7 +324,8 @@ static void mend_heal(struct mend *m) {
   m->whole = m->whole || !row_has_data(&m->row);
   if (m->whole || (m->role != MEND_CHUNK && mend_is_file(m)))
     mend_store(m);
-  else if (!codec_decodable(m->repair->o->codecs[m->place.pool], m->healthy))
+  else if (!codec_decodable(m->repair->o->codecs[m->place.pool], m->healthy) &&
+           !placement_move(m->repair->o->placement, m->place.pool, m->place.partition))
     mend_without_chunk(m, HEAL_FEW_CHUNKS);
   else
     mend_with_permit(m, mend_rebuild);
@@ -405,7 +406,8 @@ static void mend_verify_first(struct permit_wait *permit) {
   mend_verify(container_of(permit, struct mend, permit));
 }
 
-/* Tombstones and marks are compared by their purge. Those of an earlier release enter its queue here. */
+/* Tombstones and marks are compared by their purge. Those of an earlier release enter its queue
+ * here. */
 static void mend_list_for_purge(struct mend *m) {
   struct peer_request req = {.verb = PEER_REPAIR, .row = m->bytes, .age_ms = m->own.ticket};
   mend_ask(m, 1u << m->slot, req, mend_queued);

@@ -38,7 +38,8 @@ static void pools_page(void *arg, int err, const struct bucket_info *buckets, un
 bool bucket_pools_load(struct bucket_pools *p, struct object_layer *o,
                        void (*done)(void *arg, int err), void *arg) {
   byte_writer_free(&p->sorted);
-  *p = (struct bucket_pools){.o = o, .sorted.max = POOLS_BYTES_MAX, .done = done, .arg = arg};
+  *p = (struct bucket_pools){
+      .o = o, .count = o->map->pool_count, .sorted.max = POOLS_BYTES_MAX, .done = done, .arg = arg};
   if (o->map->pool_count <= 2) return false;
   bucket_list_any(o, (struct slice){0}, POOLS_PAGE, pools_page, p);
   return true;
@@ -62,7 +63,7 @@ bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e) {
   struct id128 home = space_uuid(&e->bucket, SPACE_OBJECTS);
   bool of_kofn = space_of(&e->bucket) == SPACE_OBJECTS && !id128_eq(&home, &e->bucket);
   if (e->pool != WORK_POOL_UNKNOWN) return true;
-  if (of_kofn || p->o->map->pool_count <= 2) {
+  if (of_kofn || p->count <= 2) {
     e->pool = of_kofn ? MAP_POOL_SYSTEM : MAP_POOL_SYSTEM + 1;
     return true;
   }

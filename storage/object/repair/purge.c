@@ -4,8 +4,8 @@
  *   upload:           SURVEY at all N -> parts that no object names: end it; else -> PURGE
  *   deleted bucket:   BUCKET(DELETED) to every drive -> PURGE of the reminder
  *
- * Every holder has the entry. The one in the first slot acts, and the others take over when the entry
- * is overdue and they have nothing else to do. Two purgers do no harm. */
+ * Every holder has the entry. The one in the first slot acts, and the others take over when the
+ * entry is overdue and they have nothing else to do. Two purgers do no harm. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -129,7 +129,8 @@ static void one_surveyed(void *arg) {
 static void bucket_ask_all(struct purge_one *p, struct peer_request req, void (*done)(void *)) {
   const struct object_layer *o = p->round.repair->o;
   req.bucket = p->entry.bucket;
-  for (unsigned d = 0; d < o->map->drive_count; d++) {
+  for (unsigned d = 0; d < p->round.count; d++) {
+    if (!o->used[d]) continue;
     req.epoch = object_layer_epoch(o, o->peers[d]);
     round_ask(&p->round, d, o->peers[d], &req);
   }

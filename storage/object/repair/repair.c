@@ -11,23 +11,33 @@
 #define TICK_MS_MAX 2000u
 
 unsigned own_slot(const struct own *own, unsigned pool, unsigned partition) {
-  const struct placement *p = own->repair->o->placement;
-  const uint16_t *drives = placement_slots(p, pool, partition);
-  for (unsigned slot = 0; slot < p->n[pool]; slot++)
-    if (drives[slot] == own->peer->drive) return slot;
-  return WORK_NO_SLOT;
+  int slot = placement_slot_of(own->repair->o->placement, pool, partition, own->peer->drive);
+  return slot < 0 ? WORK_NO_SLOT : (unsigned)slot;
+}
+
+/* Takes on the drives that the map has gained. Without memory it goes on at the next tick. */
+static void repair_find_own(struct repair *r) {
+  const struct cluster_map *map = r->o->map;
+  for (; r->drives_seen < map->drive_count; r->drives_seen++) {
+    if (!r->o->peers[r->drives_seen]->local) continue;
+    struct own *own = malloc(sizeof *own);
+    if (!own) return;
+    *own = (struct own){.repair = r, .peer = r->o->peers[r->drives_seen]};
+    r->own[r->own_count++] = own;
+  }
 }
 
 static void own_consider(struct own *own, const struct peer_state *state) {
   static void (*const consider[TASKS])(struct own *, const struct peer_state *) = {
-      [TASK_REJOIN] = rejoin_consider,   [TASK_HEAL] = heal_consider,
+      [TASK_SYNC] = sync_consider,       [TASK_HEAL] = heal_consider,
       [TASK_SCRUB] = scrub_consider,     [TASK_PURGE] = purge_consider,
       [TASK_BUCKETS] = buckets_consider,
   };
   bool member = state->standing == STANDING_VOTES && state->level >= LEVEL_REPAIR;
   uint64_t now = env_now_ms(own->repair->o->env);
+  own->name = own->repair->o->map->drives[own->peer->drive].name;
   for (enum task t = 0; t < TASKS; t++)
-    if (member == (t != TASK_REJOIN) && !own->runs[t] && now >= own->rests_until_ms[t])
+    if ((member || t == TASK_SYNC) && !own->runs[t] && now >= own->rests_until_ms[t])
       consider[t](own, state);
 }
 
@@ -37,28 +47,37 @@ static void repair_counted(void *arg, struct census *c) {
   census_close(r->census);
   r->census = c;
   r->counting = false;
-  for (unsigned d = 0; d < r->o->map->drive_count; d++) {
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
     if (!c->drives[d].heard) continue;
     const struct peer_state *state = &c->drives[d].state;
     pace_heard(r, d, state->client_ops);
     if (r->o->peers[d]->local && state->bandwidth != BANDWIDTH_UNSET) bandwidth = state->bandwidth;
   }
   pace_set(r, bandwidth);
+  r->woken = r->woken || c->placement != r->o->placement;
   /* After a wake, this census may be older than the change that has caused it. */
   bool acts = !r->woken && !r->stopping && object_layer_level(r->o) >= LEVEL_REPAIR;
   for (unsigned i = 0; acts && i < r->own_count; i++) {
-    const struct census_drive *d = &c->drives[r->own[i].peer->drive];
-    if (d->heard) own_consider(&r->own[i], &d->state);
+    const struct census_drive *d = &c->drives[r->own[i]->peer->drive];
+    if (d->heard) own_consider(r->own[i], &d->state);
   }
+  if (acts) mover_consider(r);
+  if (r->layout_seen != c->placement->number) r->tick_ms = TICK_MS_FIRST;
+  r->layout_seen = c->placement->number;
+  bool moving = false;
+  for (unsigned i = 0; i < c->map->pool_count; i++) moving = moving || c->placement->moves[i];
   env_timer_start(r->o->env, &r->tick, r->woken ? 0 : r->tick_ms);
-  r->tick_ms = MIN(2 * r->tick_ms, TICK_MS_MAX);
+  r->tick_ms = MIN(r->tick_ms + r->tick_ms / (moving ? 8 : 1), TICK_MS_MAX);
 }
 
 static void repair_free(struct repair *r) {
   void (*cb)(void *arg) = r->stopped;
   void *arg = r->stopped_arg;
   env_timer_stop(r->o->env, &r->pace.timer);
-  for (unsigned i = 0; i < r->own_count; i++) byte_writer_free(&r->own[i].scrub_pools.sorted);
+  for (unsigned i = 0; i < r->own_count; i++) {
+    byte_writer_free(&r->own[i]->scrub_pools.sorted);
+    free(r->own[i]);
+  }
   census_close(r->census);
   r->o->running--;
   free(r);
@@ -72,6 +91,7 @@ static void repair_tick(struct env_timer *t) {
     if (r->tasks == 0) repair_free(r);
     return;
   }
+  repair_find_own(r);
   r->counting = census_start(r->o, CENSUS_PROBING, repair_counted, r) == 0;
   if (!r->counting) env_timer_start(r->o->env, &r->tick, TICK_MS_MAX);
 }
@@ -83,9 +103,7 @@ void repair_wake(struct repair *r) {
 
 int repair_start(struct object_layer *o, const struct repair_options *options,
                  struct repair **ret_repair) {
-  unsigned count = 0;
-  for (unsigned d = 0; d < o->map->drive_count; d++) count += o->peers[d]->local;
-  struct repair *r = calloc(1, sizeof *r + count * sizeof *r->own);
+  struct repair *r = calloc(1, sizeof *r);
   if (!r) return -ENOMEM;
   r->o = o;
   r->options = *options;
@@ -94,10 +112,6 @@ int repair_start(struct object_layer *o, const struct repair_options *options,
   list_init(&r->rounds);
   list_init(&r->mends);
   pace_open(r);
-  for (unsigned d = 0; d < o->map->drive_count; d++)
-    if (o->peers[d]->local)
-      r->own[r->own_count++] =
-          (struct own){.repair = r, .peer = o->peers[d], .name = o->map->drives[d].name};
   o->running++;
   repair_wake(r);
   *ret_repair = r;

@@ -4,6 +4,8 @@
  * census of all drives, and starts what is due for each of its own:
  *
  *   rejoin  a drive that lost something copies all rows before it votes again
+ *   arrive  a drive copies the rows of the slots that a wave gives it
+ *   shed    a drive drops the rows of the slots that it has given away
  *   heal    the drive gets the rows and chunks for which a queue names it
  *   scrub   the drive reads its chunks again, and compares its rows with the other holders
  *   purge   the holders drop the tombstones, marks and ends that nothing needs any more
@@ -19,6 +21,9 @@ struct repair_options {
   uint64_t scrub_every_ms; /* 0: only when asked or owed */
   /* Gateways get this long to hear of a new epoch. One that has not fails a request and learns. */
   uint64_t epoch_grace_ms;
+  uint64_t wave_grace_ms; /* the same for a wave, which hosts tell each other at once */
+  uint64_t wave_rows; /* A wave gives a drive about so many rows, or a sixteenth of the giver's. */
+  uint64_t replace_after_ms; /* 0: the slots of an absent drive stay */
 };
 
 struct repair;

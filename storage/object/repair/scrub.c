@@ -1,8 +1,8 @@
 /* scrub.c: reads every row and chunk of a drive again (docs/repair.md).
  *
  * Disks lose sectors that no client reads, and such a loss would show only when another drive has
- * gone too. A scrub finds it while the others can still make up for it. It also asks the other holders
- * about each row, so that nothing depends on the queues having been complete.
+ * gone too. A scrub finds it while the others can still make up for it. It also asks the other
+ * holders about each row, so that nothing depends on the queues having been complete.
  *
  * A regular scrub begins every four fifths of repair.scrub_every and spreads its pages over one
  * fifth, so no chunk waits longer than the whole. The drive stores the cursor after each page. */
@@ -64,7 +64,11 @@ static void scrub_page_done(struct walk *w) {
 
 static bool scrub_entry(struct walk *w, struct peer_work *e) {
   const struct scrub *s = container_of(w, struct scrub, walk);
-  if (e->place == PLACE_BUCKET || !bucket_pools_fill(&w->own->scrub_pools, e)) return false;
+  bool outdated = w->own->scrub_pools.count != w->own->repair->o->map->pool_count;
+  w->failed += outdated;
+  if (outdated || (e->place & (PLACE_BUCKET | PLACE_UPLOAD)) ||
+      !bucket_pools_fill(&w->own->scrub_pools, e))
+    return false;
   return mend_start(w, e, MEND_SCRUB, s->state.flags);
 }
 
@@ -104,7 +108,7 @@ void scrub_consider(struct own *own, const struct peer_state *state) {
   w->req.limit = SCRUB_PAGE_ROWS;
   w->entry = scrub_entry;
   w->page_done = scrub_page_done;
-  if (own->scrub_number == now->number ||
+  if ((own->scrub_number == now->number && own->scrub_pools.count == r->o->map->pool_count) ||
       !bucket_pools_load(&own->scrub_pools, r->o, scrub_loaded, s))
     scrub_loaded(s, 0);
 }

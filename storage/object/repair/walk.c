@@ -28,7 +28,7 @@ void *walk_new(struct own *own, enum task task, size_t size) {
 void walk_end(struct walk *w, uint64_t rest_ms) {
   struct repair *r = w->own->repair;
   uint64_t now = env_now_ms(r->o->env);
-  if (!w->changed && w->task != TASK_SCRUB && w->task != TASK_REJOIN)
+  if (!w->changed && w->task != TASK_SCRUB && w->task != TASK_SYNC)
     rest_ms = MAX(rest_ms, MIN((now - w->began_ms) * WALK_IDLE_REST_TIMES, 60000u));
   w->own->rests_until_ms[w->task] = now + rest_ms;
   w->own->runs[w->task] = false;
@@ -94,6 +94,36 @@ void walk_page(struct walk *w) {
   w->req.from = slice_of(w->cursor, w->cursor_len);
   round_ask(&w->round, 0, w->source, &w->req);
   round_wait(&w->round, walk_paged);
+}
+
+struct walk_call {
+  struct peer_call call;
+  struct walk *walk;
+};
+
+static void walk_repaired(struct peer_call *call) {
+  struct walk_call *c = container_of(call, struct walk_call, call);
+  struct walk *w = c->walk;
+  /* A drive that has a version's mark needs no row of it. */
+  int err = call->reply.err == ERR_CONFLICT ? 0 : call->reply.err;
+  peer_call_release(call);
+  free(c);
+  walk_entry_done(w, err);
+}
+
+bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req) {
+  struct walk_call *c = malloc(sizeof *c);
+  w->failed += !c;
+  if (!c) return false;
+  req.verb = PEER_REPAIR;
+  req.epoch = w->req.epoch;
+  req.pool = e->pool;
+  req.bucket = e->bucket;
+  req.key = e->key;
+  req.ver = e->ver;
+  *c = (struct walk_call){.call = {.req = req, .done = walk_repaired}, .walk = w};
+  peer_send(w->own->peer, &c->call);
+  return true;
 }
 
 void walk_tend(struct walk *w, struct peer_request req, void (*done)(void *walk)) {

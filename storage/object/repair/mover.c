@@ -1,0 +1,272 @@
+/* mover.c: takes the layout a step towards its target, by what a census says (docs/moves.md).
+ *
+ *   all drives are ready -> a wave begins -> its drives have arrived -> they have the chunks -> it ends
+ *
+ * The host of the first drive that votes does this. Each step is a compare-and-swap, so two movers
+ * do no harm, and a new one needs nothing but the layout. */
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/log.h"
+#include "config/base/sim_mutant.h"
+#include "storage/object/doc/layout.h"
+#include "storage/object/repair/impl.h"
+#include "storage/protocol/assign.h"
+
+#define WAVE_SHARE 16
+#define UNDECIDED_MS_MAX 30000
+_Static_assert(MAP_POOLS_MAX <= 32, "a mask has a bit for each pool");
+
+/* ---- drives that are away ---- */
+
+static bool mover_is_overdue(const struct repair *r, unsigned d) {
+  uint64_t since = r->mover.absent_ms[d], after = r->options.replace_after_ms;
+  return since && after && env_now_ms(r->o->env) - since >= after;
+}
+
+static bool mover_fates(struct repair *r, struct placement *next) {
+  const struct cluster_map *map = r->o->map;
+  bool changed = false;
+  for (unsigned d = 0; d < map->drive_count; d++) {
+    struct placed_drive *placed = &next->drives[d];
+    if (placed->fate != FATE_KEPT && census_votes(r->census, d)) {
+      placed->fate = FATE_KEPT;
+      changed = true;
+    } else if (placed->fate == FATE_KEPT && mover_is_overdue(r, d)) {
+      placed->fate = FATE_AWAY;
+      bool matters = assign_without(map, next, d) > 0 || layout_slots_left(next) > 0;
+      changed = changed || matters;
+      if (matters) continue;
+      placed->fate = FATE_KEPT; /* No other drive can take its slots. */
+      r->mover.absent_ms[d] = 0;
+    }
+  }
+  return changed;
+}
+
+/* ---- a wave that runs ---- */
+
+/* Under load a queue is never empty. It is enough that each slot was whole at some time. */
+static bool wave_is_settled(struct repair *r, const struct placement *p) {
+  const struct census *c = r->census;
+  uint32_t lacking[PARTITION_COUNT] = {0};
+  struct heal_tally t;
+  bool all = true;
+  if (r->mover.wave != p->wave) memset(r->mover.settled, 0, sizeof r->mover.settled);
+  r->mover.wave = p->wave;
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    struct byte_reader tallies = byte_reader_of(c->drives[d].state.tallies);
+    while (census_votes(c, d) && heal_tally_next(&tallies, &t)) {
+      const struct slot_move *m = placement_move(p, t.pool, t.partition);
+      if (m && placement_slot_of(p, t.pool, t.partition, d) == m->slot &&
+          t.missing >> m->slot & 1 && p->drives[m->former].fate != FATE_DESTROYED &&
+          !MUTANT(SHED_EARLY))
+        lacking[t.partition] |= 1u << t.pool;
+    }
+  }
+  for (unsigned pool = 0; pool < p->pool_count; pool++) {
+    for (unsigned part = 0; p->moves[pool] && part < PARTITION_COUNT; part++) {
+      if (!p->moves[pool][part].runs) continue;
+      unsigned d = placement_slots(p, pool, part)[p->moves[pool][part].slot];
+      if (!p->drives[d].arriving && census_votes(c, d))
+        r->mover.settled[part] |= ~lacking[part] & 1u << pool;
+      all = all && r->mover.settled[part] >> pool & 1 && !p->drives[d].arriving;
+    }
+  }
+  return all;
+}
+
+static bool wave_advance(struct repair *r, struct placement *next) {
+  const struct census *c = r->census;
+  bool changed = false;
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    if (!next->drives[d].arriving || !census_votes(c, d) || c->drives[d].state.arrived < next->wave)
+      continue;
+    next->drives[d].arriving = false;
+    changed = true;
+  }
+  if (!wave_is_settled(r, next)) return changed;
+  for (unsigned pool = 0; pool < next->pool_count; pool++) {
+    for (unsigned part = 0; next->moves[pool] && part < PARTITION_COUNT; part++)
+      if (next->moves[pool][part].runs)
+        next->drives[next->moves[pool][part].former].left = next->wave;
+    free(TAKE(next->moves[pool]));
+  }
+  return true;
+}
+
+/* ---- the next wave ---- */
+
+struct wave {
+  struct repair *repair;
+  struct placement *next;
+  uint32_t stuck[PARTITION_COUNT]; /* a bit for each pool with a chunk that cannot be healed */
+  unsigned held[MAP_DRIVES_MAX];   /* slots outside the system pool */
+  /* A drive gets slots of one other drive only. It never waits for a second one, which could in
+   * turn be waiting for it. */
+  struct {
+    uint16_t former;
+    unsigned slots;
+  } gets[MAP_DRIVES_MAX];
+};
+
+/* A wave takes a vote from its partitions for a moment, so it waits for any drive that may come
+ * back. */
+static bool wave_may_begin(const struct repair *r, const struct placement *p) {
+  const struct census *c = r->census;
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    const struct placed_drive *placed = &p->drives[d];
+    bool ready =
+        census_votes(c, d) ? c->drives[d].state.shed >= placed->left : placed->fate != FATE_KEPT;
+    if (r->o->used[d] && !ready) return false;
+  }
+  return true;
+}
+
+static bool wave_is_safe(const struct wave *w, unsigned pool, unsigned part, unsigned former) {
+  const struct census *c = w->repair->census;
+  const struct map_pool *mp = &c->map->pools[pool];
+  unsigned others = 0;
+  bool undecided = false;
+  for (unsigned i = 0; i < mp->n; i++) {
+    unsigned d = placement_slots(w->next, pool, part)[i];
+    if (d == former || !census_votes(c, d)) continue;
+    others++;
+    undecided = undecided ||
+                c->drives[d].state.undecided_ms < c->drives[d].state.wall_ms - UNDECIDED_MS_MAX;
+  }
+  if (census_votes(c, former)) return others >= MIN(mp->w, mp->n - 1);
+  if (w->next->drives[former].fate == FATE_DESTROYED) return others >= mp->r;
+  return others >= mp->w && !(w->stuck[part] >> pool & 1) && (mp->w > mp->d || !undecided);
+}
+
+static bool wave_has_room(const struct wave *w, unsigned pool, unsigned former, unsigned to) {
+  const struct census *c = w->repair->census;
+  const struct peer_state *state = &c->drives[to].state;
+  if (!census_votes(c, to) || state->full || state->index_full) return false;
+  if (!w->gets[to].slots) return true;
+  uint64_t rows =
+      pool != MAP_POOL_SYSTEM && census_votes(c, former) ? c->drives[former].state.rows : 0;
+  return w->gets[to].former == former &&
+         rows * w->gets[to].slots <=
+             MAX(w->repair->options.wave_rows, rows / WAVE_SHARE) * w->held[former];
+}
+
+static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
+  struct placement *p = w->next;
+  unsigned n = p->n[pool];
+  uint16_t *slots = p->slots[pool] + (size_t)part * n;
+  const uint16_t *target = p->target[pool] + (size_t)part * n;
+  uint32_t absent = 0;
+  if (memcmp(slots, target, n * sizeof *slots) == 0) return false;
+  for (unsigned i = 0; i < n; i++) absent |= (uint32_t)(p->drives[slots[i]].fate != FATE_KEPT) << i;
+  uint32_t destroyed = 0;
+  slots_foreach(i, absent) destroyed |=
+      (uint32_t)(p->drives[slots[i]].fate == FATE_DESTROYED && slots[i] != target[i]) << i;
+  int slot = layout_next_slot(w->repair->o->map, slots, target, n, destroyed ? destroyed : absent);
+  if (slot < 0 || !wave_has_room(w, pool, slots[slot], target[slot]) ||
+      !wave_is_safe(w, pool, part, slots[slot]))
+    return false;
+  if (!p->moves[pool]) p->moves[pool] = calloc(PARTITION_COUNT, sizeof(struct slot_move));
+  if (!p->moves[pool]) return false;
+  p->moves[pool][part] = (struct slot_move){true, (uint8_t)slot, slots[slot]};
+  w->gets[target[slot]].former = slots[slot];
+  w->gets[target[slot]].slots++;
+  p->drives[target[slot]].arriving = true;
+  slots[slot] = target[slot];
+  return true;
+}
+
+/* A wave moves the system pool or the others, because these need its list of buckets. */
+static bool wave_begin(struct repair *r, struct placement *next) {
+  struct wave w = {.repair = r, .next = next};
+  struct heal_tally t;
+  bool any = false, reached = false;
+  for (unsigned d = 0; d < r->o->map->drive_count; d++) {
+    struct byte_reader tallies = byte_reader_of(r->census->drives[d].state.tallies);
+    while (census_votes(r->census, d) && heal_tally_next(&tallies, &t))
+      w.stuck[t.partition] |= (uint32_t)t.aside << t.pool;
+  }
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < next->pool_count; pool++)
+    for (unsigned i = 0; i < PARTITION_COUNT * next->n[pool]; i++) w.held[next->slots[pool][i]]++;
+  for (unsigned pool = 0; pool < next->pools_open && !next->moves[MAP_POOL_SYSTEM]; pool++) {
+    if (!next->target[pool]) continue;
+    for (unsigned part = 0; part < PARTITION_COUNT; part++) any = wave_add(&w, pool, part) || any;
+    if (memcmp(next->slots[pool], next->target[pool],
+               sizeof(uint16_t) * PARTITION_COUNT * next->n[pool]) != 0)
+      continue;
+    free(TAKE(next->target[pool]));
+    reached = true;
+  }
+  next->wave += any;
+  return any || reached;
+}
+
+/* The drives of a new pool may all be new, and then none could copy from the others. */
+static bool pool_open_next(const struct repair *r, struct placement *next) {
+  if (next->pools_open >= next->pool_count) return false;
+  const struct pool_holders *h = &r->o->holders[next->pools_open];
+  for (unsigned i = 0; i < h->count; i++)
+    if (!census_votes(r->census, h->drives[i])) return false;
+  next->pools_open++;
+  return true;
+}
+
+/* ---- the step ---- */
+
+static bool mover_step(struct repair *r, struct placement *next) {
+  if (mover_fates(r, next)) return true;
+  for (unsigned pool = 0; pool < next->pool_count; pool++)
+    if (next->moves[pool]) return wave_advance(r, next);
+  return wave_may_begin(r, next) &&
+         (pool_open_next(r, next) || (r->pace.bandwidth && wave_begin(r, next)));
+}
+
+static void mover_done(void *arg, int err) {
+  struct repair *r = arg;
+  r->mover.busy = false;
+  r->mover.confirmed = err == 0;
+  r->tasks--;
+  if (r->stopping) repair_wake(r);
+}
+
+/* Notes who is absent, and returns whether this host may have a step to take. */
+static bool mover_is_due(struct repair *r) {
+  const struct placement *p = r->o->placement;
+  const struct peer *first = NULL;
+  bool due = false;
+  for (unsigned d = 0; d < r->o->map->drive_count; d++) {
+    bool votes = census_votes(r->census, d);
+    uint64_t *since = &r->mover.absent_ms[d];
+    if (votes || !r->o->used[d] || p->drives[d].fate != FATE_KEPT)
+      *since = 0;
+    else if (!*since)
+      *since = env_now_ms(r->o->env);
+    if (votes && r->o->used[d] && !first) first = r->o->peers[d];
+    due = due || mover_is_overdue(r, d) || (votes && p->drives[d].fate != FATE_KEPT);
+    if (p->drives[d].fate == FATE_AWAY && !r->mover.said_away[d] && r->o->used[d])
+      log_warn("move",
+               "%s is away for long, and its slots move to other drives; see `kofn cluster status`",
+               r->o->map->drives[d].name);
+    r->mover.said_away[d] = p->drives[d].fate == FATE_AWAY;
+  }
+  for (unsigned i = 0; i < p->pool_count; i++)
+    due = due || p->target[i] || p->moves[i] || !placement_is_open(p, i);
+  return due && first && first->local;
+}
+
+void mover_consider(struct repair *r) {
+  struct object_layer *o = r->o;
+  bool due = mover_is_due(r);
+  if (r->mover.busy || !o->layout_chosen) return;
+  /* This host, or its earlier run, may have changed the register and not have learned so. */
+  if (!r->mover.confirmed || o->layout_unsure) {
+    o->layout_unsure = r->mover.confirmed = false;
+    r->mover.busy = layout_confirm_start(o, mover_done, r) == 0;
+  } else if (due) {
+    struct placement *next = layout_next(o->placement);
+    r->mover.busy = next && mover_step(r, next) && layout_change_start(o, next, mover_done, r) == 0;
+    placement_free(next);
+  }
+  r->tasks += r->mover.busy;
+}

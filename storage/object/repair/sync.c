@@ -1,0 +1,335 @@
+/* sync.c: gives a drive the rows of slots in which it may not vote yet.
+ *
+ *   rejoin:  the newest layout -> INSTALL opens an epoch -> pause -> INSTALL retires the older ones
+ *              -> the drive forgets its rows -> it copies those of R others -> it votes
+ *   arrive:  pause -> INSTALL retires the older waves -> it copies the rows of the slots' former
+ *              drive, or else those of R others -> it votes in the new slots
+ *
+ * A sleeping gateway may still count a vote of the slot's earlier holder, so the sources must
+ * refuse that round before they are read (docs/repair.md, docs/moves.md). A run that loses its
+ * sources begins again. The steps stand here from the last to the first. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+#include "config/base/sim_mutant.h"
+#include "storage/object/doc/layout.h"
+#include "storage/object/repair/impl.h"
+
+#define SYNC_RETRY_MS 1000
+#define SYNC_WIDTH 512
+
+struct sync {
+  struct walk walk;
+  const struct placement *placement;
+  struct bucket_pools pools;
+  unsigned self;
+  bool rejoins;
+  int former;                    /* the drive whose slots this wave gives it, or -1 */
+  bool clones;                   /* that drive is the only source */
+  bool owes;                     /* it owes a compare */
+  bool sources[MAP_DRIVES_MAX];  /* the drives that have taken part in every step */
+  bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this wave */
+  unsigned source;
+  struct version highest;
+  uint8_t partitions[PARTITION_COUNT];
+};
+
+/* ---- who gives what ---- */
+
+static bool sync_gains(const struct placement *p, unsigned pool, unsigned part, unsigned drive) {
+  const struct slot_move *move = placement_move(p, pool, part);
+  return move && placement_slots(p, pool, part)[move->slot] == drive;
+}
+
+static bool sync_wants(const struct sync *s, unsigned pool, unsigned part) {
+  const struct placement *p = s->placement;
+  if (pool >= p->pool_count || !placement_is_open(p, pool)) return false;
+  return s->rejoins ? placement_slot_of(p, pool, part, s->self) >= 0
+                    : sync_gains(p, pool, part, s->self);
+}
+
+static bool sync_gives(const struct sync *s, unsigned pool, unsigned part, unsigned drive) {
+  if (drive == s->self || !s->sources[drive]) return false;
+  if (s->clones) return (int)drive == s->former;
+  return placement_slot_of(s->placement, pool, part, drive) >= 0 &&
+         !(s->arriving[drive] && sync_gains(s->placement, pool, part, drive));
+}
+
+/* R - 1 others and a former drive that has not heard of the wave could still answer old reads. */
+static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
+  const struct placement *p = s->placement;
+  const struct map_pool *mp = &s->walk.own->repair->o->map->pools[pool];
+  unsigned count = 0;
+  for (unsigned i = 0; i < mp->n; i++)
+    count += sync_gives(s, pool, part, placement_slots(p, pool, part)[i]);
+  if (count < mp->r) return false;
+  if (!sync_gains(p, pool, part, s->self) || !p->drives[s->self].arriving) return true;
+  unsigned fate = p->drives[s->former].fate;
+  if (s->sources[s->former] || fate == FATE_DESTROYED || MUTANT(FENCE_ON_R)) return true;
+  /* Where W chunks leave no spare, only the former drive can tell whether a write was chosen. */
+  return count + MUTANT(FENCE_WITH_NEWCOMER) >= mp->w &&
+         (mp->w > mp->d || fate == FATE_AWAY || s->rejoins);
+}
+
+static bool sync_is_covered(const struct sync *s) {
+  if (s->clones) return s->sources[s->former];
+  for (unsigned pool = 0; pool < s->placement->pool_count; pool++)
+    for (unsigned part = 0; part < PARTITION_COUNT; part++)
+      if (sync_wants(s, pool, part) && !sync_covers(s, pool, part)) return false;
+  return true;
+}
+
+/* Notes the partitions to read from a drive. Returns false if there are none. */
+static bool sync_aim(struct sync *s, unsigned drive) {
+  bool any = false;
+  memset(s->partitions, WORK_NO_SLOT, sizeof s->partitions);
+  for (unsigned pool = 0; s->sources[drive] && pool < s->placement->pool_count; pool++) {
+    for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+      if (!sync_wants(s, pool, part) || !sync_gives(s, pool, part, drive)) continue;
+      s->partitions[part] = 0;
+      any = true;
+    }
+  }
+  return any;
+}
+
+/* ---- the end ---- */
+
+static void sync_end(struct sync *s, const char *why) {
+  const struct own *own = s->walk.own;
+  if (why && !own->repair->stopping)
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
+                own->name, s->rejoins ? "what it has lost" : "its new slots", why);
+  byte_writer_free(&s->pools.sorted);
+  placement_free(s->placement);
+  s->walk.changed = !why;
+  walk_end(&s->walk, why ? SYNC_RETRY_MS : 0);
+}
+
+/* These return true if the run goes on, and end it otherwise. */
+static bool sync_has_sources(struct sync *s) {
+  if (sync_is_covered(s)) return true;
+  sync_end(s, heal_reason_words(HEAL_FEW_DRIVES));
+  return false;
+}
+
+static bool sync_was_tended(struct sync *s) {
+  int err = round_reply(&s->walk.round, 0)->err;
+  if (err < 0) sync_end(s, err_words(err));
+  return err >= 0;
+}
+
+static void sync_voted(void *arg) {
+  struct sync *s = arg;
+  if (!sync_was_tended(s)) return;
+  if (s->rejoins)
+    log_info("heal", "%s has all rows and votes again; its chunks follow", s->walk.own->name);
+  else
+    log_info("move", "%s votes in its slots of wave %u; their chunks follow", s->walk.own->name,
+             s->placement->wave);
+  sync_end(s, NULL);
+}
+
+static void sync_vote(struct sync *s) {
+  struct peer_request req = {.mode = s->rejoins ? TEND_JOIN : TEND_ARRIVE,
+                             .epoch = s->walk.req.epoch,
+                             .ver = s->highest,
+                             .limit = s->owes || !s->clones};
+  if (sync_has_sources(s)) walk_tend(&s->walk, req, sync_voted);
+}
+
+static void sync_cloned(void *arg) {
+  struct sync *s = arg;
+  const struct peer_reply *reply = round_reply(&s->walk.round, 0);
+  if (reply->err < 0 || !(reply->flags & INSTALL_INTACT)) s->sources[s->former] = false;
+  sync_vote(s);
+}
+
+/* The former drive may have lost its rows, and have come back, between two pages. */
+static void sync_copied(struct sync *s) {
+  struct walk *w = &s->walk;
+  if (!s->clones) {
+    sync_vote(s);
+    return;
+  }
+  round_ask(&w->round, 0, w->source,
+            &(struct peer_request){.verb = PEER_INSTALL, .epoch = w->req.epoch});
+  round_wait(&w->round, sync_cloned);
+}
+
+/* ---- copying ---- */
+
+static bool sync_entry(struct walk *w, struct peer_work *e) {
+  struct sync *s = container_of(w, struct sync, walk);
+  struct peer_request req = {
+      .mode = REPAIR_BUCKET, .row = e->row, .missing = e->missing, .limit = e->bucket_state};
+  if (e->place == PLACE_BUCKET) return walk_repair(w, e, req);
+  req.partition = (uint16_t)placement_partition(&e->bucket, e->key);
+  if (!bucket_pools_fill(&s->pools, e) || !sync_wants(s, e->pool, req.partition) ||
+      !sync_gives(s, e->pool, req.partition, w->source->drive))
+    return false;
+  req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
+  req.mode = REPAIR_UPLOAD;
+  if (e->place == PLACE_UPLOAD) return walk_repair(w, e, req);
+  if (!e->row.len) { /* A drive that cannot read a row is no source. */
+    s->sources[w->source->drive] = false;
+    if (s->clones) w->own->wave_spoiled = s->placement->wave;
+    return false;
+  }
+  req.mode = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
+  return (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) && walk_repair(w, e, req);
+}
+
+static void sync_copy_next(struct walk *w) {
+  struct sync *s = container_of(w, struct sync, walk);
+  if (w->failed) {
+    sync_end(s, "it could not store a row");
+    return;
+  }
+  if (w->err < 0) s->sources[w->source->drive] = false;
+  if (!w->cursor_len) {
+    while (s->source < w->round.count && !sync_aim(s, s->source)) s->source++;
+    if (s->source == w->round.count) {
+      sync_copied(s);
+      return;
+    }
+    w->source = w->own->repair->o->peers[s->source++];
+  }
+  walk_page(w);
+}
+
+static void sync_copy(struct sync *s) {
+  struct walk *w = &s->walk;
+  w->req.mode = WORK_ALL;
+  w->req.prefix = slice_of(s->partitions, sizeof s->partitions);
+  w->width = SYNC_WIDTH;
+  w->entry = sync_entry;
+  w->page_done = sync_copy_next;
+  sync_copy_next(w);
+}
+
+static void sync_wiped(void *arg) {
+  struct sync *s = arg;
+  if (!sync_was_tended(s)) return;
+  log_info("heal", "%s is copying its rows from its peers", s->walk.own->name);
+  sync_copy(s);
+}
+
+static void sync_loaded(void *arg, int err) {
+  struct sync *s = arg;
+  if (err < 0)
+    sync_end(s, "the buckets cannot be listed");
+  else if (s->rejoins)
+    walk_tend(&s->walk, (struct peer_request){.mode = TEND_WIPE}, sync_wiped);
+  else
+    sync_copy(s);
+}
+
+/* ---- the fence ---- */
+
+static bool sync_installed(struct sync *s) {
+  for (unsigned d = 0; d < s->walk.round.count; d++)
+    s->sources[d] = s->sources[d] && round_reply(&s->walk.round, d)->err == 0;
+  s->clones = !s->rejoins && s->sources[s->former] &&
+              s->walk.own->wave_spoiled != s->placement->wave &&
+              (round_reply(&s->walk.round, (unsigned)s->former)->flags & INSTALL_INTACT);
+  return sync_has_sources(s);
+}
+
+/* Sends each source the epoch that it has answered with, which is 0 at first. */
+static void sync_install(struct sync *s, uint32_t wave, void (*done)(void *)) {
+  struct round *rd = &s->walk.round;
+  for (unsigned d = 0; d < rd->count; d++) {
+    struct peer_request req = {
+        .verb = PEER_INSTALL,
+        .epoch = epoch_in_wave((uint32_t)round_reply(rd, d)->ver.nonce, wave)};
+    if (s->sources[d]) round_ask(rd, d, rd->repair->o->peers[d], &req);
+  }
+  round_wait(rd, done);
+}
+
+static void sync_retired(void *arg) {
+  struct sync *s = arg;
+  struct round *rd = &s->walk.round;
+  if (!sync_installed(s)) return;
+  for (unsigned d = 0; d < rd->count; d++)
+    if (s->clones ? (int)d == s->former : s->sources[d])
+      version_raise(&s->highest, &round_reply(rd, d)->ver);
+  /* The list of buckets may need the very slots that a wave of the system pool moves. */
+  bool system = !s->rejoins && s->placement->moves[MAP_POOL_SYSTEM];
+  if (system || !bucket_pools_load(&s->pools, rd->repair->o, sync_loaded, s)) sync_loaded(s, 0);
+}
+
+static void sync_retire(void *arg) {
+  struct sync *s = arg;
+  sync_install(s, s->placement->wave, sync_retired);
+}
+
+static void sync_opened(void *arg) {
+  struct sync *s = arg;
+  if (sync_installed(s))
+    round_sleep(&s->walk.round, s->walk.round.repair->options.epoch_grace_ms, sync_retire);
+}
+
+/* A drive that has lost its index has forgotten which waves it has retired. */
+static void sync_confirmed(void *arg, int err) {
+  struct sync *s = arg;
+  bool any = false;
+  for (unsigned d = 0; !any && d < s->walk.round.count; d++) any = sync_aim(s, d);
+  if (err < 0)
+    sync_end(s, "the newest layout is not known");
+  else if (!any) /* It has no slot. */
+    sync_loaded(s, 0);
+  else
+    sync_install(s, 0, sync_opened);
+}
+
+/* ---- the start ---- */
+
+static void sync_levelled(void *arg) {
+  if (sync_was_tended(arg)) sync_end(arg, NULL);
+}
+
+static void sync_survey(struct sync *s, const struct census *c) {
+  const struct placement *p = s->placement;
+  for (unsigned d = 0; d < s->walk.round.count; d++) {
+    s->sources[d] = census_votes(c, d);
+    s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->wave;
+  }
+  for (unsigned pool = 0; pool < p->pool_count; pool++)
+    for (unsigned part = 0; p->moves[pool] && part < PARTITION_COUNT; part++)
+      if (sync_gains(p, pool, part, s->self)) s->former = p->moves[pool][part].former;
+  s->owes = s->former >= 0 && (c->drives[s->former].state.scrub.flags & SCRUB_OWED);
+}
+
+void sync_consider(struct own *own, const struct peer_state *state) {
+  struct repair *r = own->repair;
+  const struct placement *p = r->o->placement;
+  const struct placed_drive *placed = &p->drives[own->peer->drive];
+  bool rejoins = state->standing != STANDING_VOTES || state->level < LEVEL_REPAIR;
+  if (!rejoins && (!placed->arriving || state->arrived >= p->wave)) {
+    if (state->shed < placed->left) shed_start(own);
+    return;
+  }
+  struct sync *s = walk_new(own, TASK_SYNC, sizeof *s);
+  if (!s) return;
+  s->placement = placement_hold(p);
+  s->self = own->peer->drive;
+  s->rejoins = rejoins;
+  s->former = -1;
+  s->walk.req.epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, p->wave);
+  sync_survey(s, r->census);
+  if (state->level < LEVEL_REPAIR) {
+    walk_tend(&s->walk, (struct peer_request){.mode = TEND_LEVEL}, sync_levelled);
+  } else if (!rejoins && s->former < 0) {
+    sync_vote(s);
+  } else if (!rejoins) {
+    round_sleep(&s->walk.round, own->wave_awaited == p->wave ? 0 : r->options.wave_grace_ms,
+                sync_retire);
+    own->wave_awaited = p->wave;
+  } else if (sync_has_sources(s) && layout_confirm_start(r->o, sync_confirmed, s) < 0) {
+    sync_confirmed(s, -ENOMEM);
+  }
+}
