@@ -1,6 +1,6 @@
 /* mover.c: takes the layout a step towards its target, by what a census says (docs/moves.md).
  *
- *   all drives are ready -> a wave begins -> its drives have arrived -> they have the chunks -> it ends
+ *   all are ready -> a wave begins -> its drives have arrived -> they have the chunks -> it ends
  *
  * The host of the first drive that votes does this. Each step is a compare-and-swap, so two movers
  * do no harm, and a new one needs nothing but the layout. */
