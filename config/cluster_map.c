@@ -160,8 +160,7 @@ static int add_hosts(struct cluster_map *map, const struct config *s, struct con
       return map_refuse(e, s, h->line, "hosts[%s].drives: more than %d drives altogether", h->id,
                         MAP_DRIVES_MAX);
     }
-    map->hosts[i] = (struct map_host){
-        h->id, h->address, host_zone(h), 0, (uint16_t)map->drive_count, (uint16_t)h->drive_count};
+    map->hosts[i] = (struct map_host){h->id, h->address, host_zone(h), 0, (uint16_t)h->drive_count};
     map->host_count++;
     add_drives(map, h, (uint16_t)i);
   }
@@ -352,7 +351,7 @@ static void canonical_pool(FILE *f, const struct cluster_map *map, const struct 
   fprintf(f, "pool %s technique %s k %u m %u unit %u write_quorum %u drives", p->name,
           technique_name(p->profile.technique), p->profile.k, p->profile.m, p->profile.unit_bytes,
           p->w);
-  if (p->drive_count == map->drive_count) {
+  if (p->drive_count == map->pools[MAP_POOL_SYSTEM].drive_count) {
     fprintf(f, " all\n");
     return;
   }
@@ -371,13 +370,23 @@ char *cluster_map_canonical(const struct cluster_map *map) {
   for (unsigned i = 0; i < map->host_count; i++) {
     fprintf(f, "host %s zone %s\n", map->hosts[i].id, map->hosts[i].zone);
   }
-  for (unsigned i = 0; i < map->drive_count; i++) fprintf(f, "drive %s\n", map->drives[i].name);
+  for (unsigned i = 0; i < map->drive_count; i++)
+    if (!map->drives[i].removed) fprintf(f, "drive %s\n", map->drives[i].name);
   for (unsigned i = 0; i < map->pool_count; i++) canonical_pool(f, map, &map->pools[i]);
   bool failed = ferror(f) != 0;
   if (fclose(f) != 0 || failed) {
     free(text);
     return NULL;
   }
+  return text;
+}
+
+char *cluster_map_describe(const struct cluster_map *map) {
+  char *canonical = cluster_map_canonical(map), *text = NULL;
+  if (canonical &&
+      asprintf(&text, "%sdefault_pool %s\n", canonical, map->pools[map->pool_default].name) < 0)
+    text = NULL;
+  free(canonical);
   return text;
 }
 

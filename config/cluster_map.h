@@ -49,9 +49,9 @@ static inline unsigned profile_d(const struct profile *p) {
 struct map_host {
   const char *id, *address, *zone;
   uint16_t zone_index;
-  uint16_t drive_first, drive_count; /* its drives are consecutive */
-  const char *first_id;              /* if it has been renamed, or NULL */
-  bool gone;                         /* all its drives are */
+  uint16_t drive_count; /* with the removed ones */
+  const char *first_id; /* if it has been renamed, or NULL */
+  bool gone;            /* all its drives are */
 };
 
 struct map_drive {
@@ -119,6 +119,8 @@ _must_check_ int quorum_of(const struct profile *p, unsigned write_quorum, unsig
  * and for each host, drive and pool, and no addresses. Its SHA-256 is the map digest. Every drive
  * stores the text so that an error message can name a difference. */
 char *cluster_map_canonical(const struct cluster_map *map);
+/* Returns that text and the default pool, for people. Removed drives are in neither. */
+char *cluster_map_describe(const struct cluster_map *map);
 
 /* Describes the fault tolerance of `pool`, such as "reads survive the loss of any 2 hosts, writes
  * of any 1 host", under the placement rule of cluster_spread.h. Writes at most `cap` bytes, always

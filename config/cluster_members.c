@@ -24,7 +24,8 @@ static const char *drive_suffix(const struct cluster_map *map, unsigned drive) {
 }
 
 int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host) {
-  return cluster_map_find_host(map, host->id);
+  int found = host->formerly ? cluster_map_find_host(map, host->formerly) : ERR_NOT_FOUND;
+  return found >= 0 ? found : cluster_map_find_host(map, host->id);
 }
 
 int cluster_map_match_drive(const struct cluster_map *map, unsigned host, const char *name) {
@@ -58,6 +59,9 @@ static int merge_host(struct merge *m, unsigned in_file) {
   const struct config_host *h = m->wanted->hosts;
   while (strcmp(h->id, m->file->hosts[in_file].id) != 0) h++;
   int at = cluster_map_match_host(m->current, h), named = cluster_map_find_host(m->current, h->id);
+  if (at < 0 && h->formerly)
+    return map_refuse(m->e, m->wanted, h->line, "hosts[%s].formerly: the cluster has no host %s",
+                      h->id, h->formerly);
   if (named >= 0 && named != at)
     return map_refuse(m->e, m->wanted, h->line, "hosts[%s].id: another host has or had this name",
                       h->id);

@@ -176,7 +176,7 @@ static void fields_free(enum section section, void *base) {
   for (unsigned i = 0; (f = schema_field_at(section, i)) != NULL; i++) {
     switch (f->type) {
       case FIELD_SECRET:
-        if (section != SECTION_CLUSTER) secret_free(*(char **)(void *)((char *)base + f->offset));
+        if (!field_is_cluster_secret(f)) secret_free(*(char **)(void *)((char *)base + f->offset));
         break;
       case FIELD_NAME:
       case FIELD_TEXT:

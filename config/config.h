@@ -47,6 +47,7 @@ struct config_host {
   struct config_drive *drives;
   unsigned drive_count;
   int line;
+  char *formerly; /* its id until now, or NULL */
 };
 
 struct config_pool {
@@ -113,6 +114,7 @@ struct config {
     char *name;
     uint8_t secret[CONFIG_SECRET_BYTES_MAX];
     size_t secret_len;
+    char *second_secret; /* accepted too, or NULL */
     enum config_switch encrypt;
     bool allow_unsafe_layout, auto_replace;
   } cluster;

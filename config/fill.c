@@ -236,7 +236,7 @@ static int fill_section_secret(struct fill *fl, const struct field *f, struct pl
   int len = fill_secret(fl, f, p, &item->values[at], &item->values[at + 1], secret);
   if (len < 0) return len;
   int err = 0;
-  if (f->section == SECTION_CLUSTER) {
+  if (field_is_cluster_secret(f)) {
     memcpy(fl->config->cluster.secret, secret, (size_t)len);
     fl->config->cluster.secret_len = (size_t)len;
   } else if (len > 0) {

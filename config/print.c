@@ -63,14 +63,14 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
 }
 
 static bool is_secret_set(const struct config *s, const struct field *fd, const void *base) {
-  if (fd->section == SECTION_CLUSTER) return s->cluster.secret_len > 0;
+  if (field_is_cluster_secret(fd)) return s->cluster.secret_len > 0;
   return *(char *const *)(const void *)((const char *)base + fd->offset) != NULL;
 }
 
 /* An unset text is omitted, because the parser would refuse an empty one. */
 static bool is_optional_text(const struct field *fd, const void *base) {
   return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID || fd->type == FIELD_PATH ||
-          fd->type == FIELD_LISTEN) &&
+          fd->type == FIELD_LISTEN || fd->type == FIELD_NAME) &&
          !*(char *const *)(const void *)((const char *)base + fd->offset);
 }
 

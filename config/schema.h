@@ -177,4 +177,9 @@ _must_check_ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPH
  * -errno or ERR_TOO_LARGE. */
 _must_check_ int value_read_file(const char *path, size_t max, char **ret_text, size_t *ret_len);
 
+/* The config holds the bytes of cluster.secret itself, and points at every other secret. */
+static inline bool field_is_cluster_secret(const struct field *f) {
+  return f->section == SECTION_CLUSTER && strcmp(f->name, "secret") == 0;
+}
+
 #endif

@@ -56,8 +56,10 @@ bool admin_drive_up(const struct worker *w, unsigned drive) {
   struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)drive);
   bool up = !lanes || drive_votes(lanes_drive(lanes));
   if (!host_look_begin(w->host)) return false;
-  for (unsigned i = 0; i < w->host->worker_count && up; i++)
-    up = __atomic_load_n(&w->host->workers[i].objects.peers[drive]->up, __ATOMIC_RELAXED);
+  for (unsigned i = 0; i < w->host->worker_count && up; i++) {
+    const struct peer *peer = w->host->workers[i].objects.peers[drive]; /* NULL until it adopts */
+    up = peer && __atomic_load_n(&peer->up, __ATOMIC_RELAXED);
+  }
   host_look_end(w->host);
   return up;
 }

@@ -150,6 +150,10 @@ static void heal_page(struct peer_call *call) {
 
 static void heal_advance(struct heal_op *op) {
   struct object_layer *o = &op->worker->objects;
+  while (op->drive < o->map->drive_count && o->map->drives[op->drive].gone) {
+    op->drive++;
+    op->cursor_len = 0;
+  }
   op->truncated =
       op->drive < o->map->drive_count && json_object_size(op->entries) >= ADMIN_HEAL_ENTRIES_MAX;
   if (op->truncated || op->drive >= o->map->drive_count) {

@@ -71,7 +71,8 @@ static void metrics_drives(struct worker *w, struct byte_writer *out) {
   const struct cluster_map *map = w->objects.map;
   metric_head(out, "kofn_drive_up", "gauge", "1 while the drive answers this host");
   for (unsigned d = 0; d < map->drive_count; d++)
-    metric_sample(out, "kofn_drive_up", "drive", map->drives[d].name, admin_drive_up(w, d));
+    if (!map->drives[d].gone)
+      metric_sample(out, "kofn_drive_up", "drive", map->drives[d].name, admin_drive_up(w, d));
   static const struct {
     const char *name, *type, *help;
     size_t offset; /* in struct drive_stats */
@@ -105,7 +106,7 @@ static void metrics_drives(struct worker *w, struct byte_writer *out) {
     metric_head(out, rows[i].name, rows[i].type, rows[i].help);
     for (unsigned d = 0; d < map->drive_count; d++) {
       struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
-      if (!lanes) continue;
+      if (!lanes || map->drives[d].gone) continue;
       struct drive_stats s;
       drive_stats_get(lanes_drive(lanes), &s);
       uint64_t value = *(const uint64_t *)(const void *)((const char *)&s + rows[i].offset);

@@ -56,7 +56,7 @@ static void machine_process(const struct host *h, struct byte_writer *out) {
   clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &cpu);
   metric_head(out, "kofn_build_info", "gauge", "Always 1; the labels say what runs here");
   metric_labelled(out, "kofn_build_info",
-                  LABELS("version", KOFN_VERSION, "host_id", h->map->hosts[h->map->self].id), 1);
+                  LABELS("version", KOFN_VERSION, "host_id", config_self(h->config)->id), 1);
   metric_head(out, "process_cpu_seconds_total", "counter", "CPU time, the kernel's included");
   metric_seconds(out, "process_cpu_seconds_total",
                  (uint64_t)cpu.tv_sec * 1000000000 + (uint64_t)cpu.tv_nsec);
@@ -73,7 +73,9 @@ static struct disk disk_of(const struct host *h, unsigned drive) {
   struct drive_lanes *lanes = cluster_lanes(h->cluster, (uint16_t)drive);
   struct drive_stats s;
   struct stat st;
-  if (!lanes || drive_failed(lanes_drive(lanes)) || stat(h->map->drives[drive].path, &st) < 0)
+  if (!lanes || cluster_members(h->cluster)->drives[drive].gone ||
+      drive_failed(lanes_drive(lanes)) ||
+      stat(cluster_members(h->cluster)->drives[drive].path, &st) < 0)
     return (struct disk){0};
   drive_stats_get(lanes_drive(lanes), &s);
   return (struct disk){st.st_dev, s.total_bytes, MIN(s.free_bytes, s.total_bytes)};
@@ -108,7 +110,7 @@ static void capacity_pools(const struct cluster_map *map, const struct disk *dis
 }
 
 static void machine_capacity(const struct host *h, struct byte_writer *out) {
-  const struct cluster_map *map = h->map;
+  const struct cluster_map *map = cluster_members(h->cluster);
   struct disk disks[MAP_DRIVES_MAX] = {{0}};
   uint16_t all[MAP_DRIVES_MAX] = {0};
   metric_head(out, "kofn_drive_size_bytes", "gauge", "Size of the drive's file system");

@@ -82,14 +82,16 @@ static void traffic_totals(const struct host *h, struct byte_writer *out) {
 
 static const struct call_stats *drive_calls(const struct worker *w, unsigned d,
                                             const char **ret_name) {
-  *ret_name = w->host->map->drives[d].name;
-  return w->local[d] ? peer_local_stats(w->local[d]) : NULL;
+  const struct map_drive *drive = &cluster_members(w->host->cluster)->drives[d];
+  *ret_name = drive->name;
+  return w->local[d] && !drive->gone ? peer_local_stats(w->local[d]) : NULL;
 }
 
 static const struct call_stats *peer_calls(const struct worker *w, unsigned h,
                                            const char **ret_name) {
-  *ret_name = w->host->map->hosts[h].id;
-  return w->peer_hosts[h] ? peer_host_stats(w->peer_hosts[h]) : NULL;
+  const struct map_host *host = &cluster_members(w->host->cluster)->hosts[h];
+  *ret_name = host->id;
+  return w->peer_hosts[h] && !host->gone ? peer_host_stats(w->peer_hosts[h]) : NULL;
 }
 
 /* Returns the name of the callee, or NULL if it is none. */
@@ -143,7 +145,7 @@ void admin_traffic_metrics(struct worker *w, struct byte_writer *out) {
   if (!host_look_begin(h)) return;
   traffic_answers(h, out);
   traffic_totals(h, out);
-  traffic_calls(h, &drives, h->map->drive_count, out);
-  traffic_calls(h, &peers, h->map->host_count, out);
+  traffic_calls(h, &drives, w->objects.map->drive_count, out);
+  traffic_calls(h, &peers, w->objects.map->host_count, out);
   host_look_end(h);
 }

@@ -17,7 +17,7 @@ static void counted(void *arg, struct census *c) {
   free(arg);
   for (unsigned d = 0; d < c->o->map->drive_count; d++) {
     p.up[d] = admin_drive_up(op.worker, d);
-    p.whole = p.whole && p.up[d];
+    p.whole = p.whole && (p.up[d] || c->o->map->drives[d].gone);
     if (census_votes(c, d)) p.healed_per_hour += c->drives[d].state.healed_per_hour;
   }
   for (unsigned i = 0; i < c->o->map->pool_count; i++) {
@@ -159,7 +159,7 @@ void admin_protection_metrics(const struct worker *w, const struct protection *p
       const struct peer_state *s = &p->census->drives[d].state;
       const uint64_t values[] = {s->full || s->index_full, s->scrub.flags != 0, s->scrub.rows,
                                  s->scrub.findings, s->scrub.finished_ms / 1000};
-      if (w->local[d] && p->census->drives[d].heard)
+      if (w->local[d] && !map->drives[d].gone && p->census->drives[d].heard)
         metric_sample(out, rows[r][0], "drive", map->drives[d].name, values[r]);
     }
   }

@@ -23,12 +23,13 @@ static bool replace_subject(struct worker *w, struct http_request *req, struct r
   int err = admin_param(req, "host", (uint8_t *)id, sizeof id, &len);
   *ret_is_host = err != ERR_NOT_FOUND;
   if (*ret_is_host != (drive == ALL_DRIVES)) return replace_refuse(req, 400, REPLACE_USAGE);
-  *r = (struct replacement){.drive_first = (unsigned)drive, .drive_count = 1};
+  *r = (struct replacement){.drives = {(uint16_t)drive}, .drive_count = !*ret_is_host};
   if (!*ret_is_host) return true;
   int host = err < 0 ? err : cluster_map_find_host(map, id);
-  if (host < 0) return replace_refuse(req, 404, "the cluster has no host of that name");
-  r->drive_first = map->hosts[host].drive_first;
-  r->drive_count = map->hosts[host].drive_count;
+  if (host < 0 || map->hosts[host].gone)
+    return replace_refuse(req, 404, "the cluster has no host of that name");
+  for (uint16_t d = 0; d < map->drive_count; d++)
+    if (map->drives[d].host == host && !map->drives[d].gone) r->drives[r->drive_count++] = d;
   return true;
 }
 
@@ -47,7 +48,7 @@ static bool replace_order(struct worker *w, struct http_request *req, struct rep
       (err < 0 || !is_host || config_parse_address(r->address, hostname, &port) < 0))
     return replace_refuse(req, 400, "the address is a host's NAME:PORT; see `kofn help host`");
   for (unsigned i = 0; is_host && r->order != ORDER_NONE && i < r->drive_count; i++)
-    if (admin_drive_up(w, r->drive_first + i))
+    if (admin_drive_up(w, r->drives[i]))
       return replace_refuse(req, 409,
                             "that host has drives in service: stop it first, or replace a single "
                             "drive with `kofn drive replace DRIVE`");
@@ -75,6 +76,6 @@ void admin_replace(struct worker *w, struct http_request *req) {
   if (req->method == HTTP_M_POST && !replace_order(w, req, &r, is_host)) return;
   json_t *drives = json_array();
   for (unsigned i = 0; i < r.drive_count; i++)
-    json_array_append_new(drives, replace_progress(w, r.drive_first + i));
+    json_array_append_new(drives, replace_progress(w, r.drives[i]));
   admin_answer_json(req, 200, json_pack("{s:o}", "drives", drives));
 }

@@ -40,8 +40,9 @@ static json_t *status_host(struct worker *w, const struct protection *safe, unsi
   const struct map_host *host = &map->hosts[h];
   bool self = h == map->self;
   json_t *drives = json_array();
-  for (unsigned d = host->drive_first; d < host->drive_first + host->drive_count; d++)
-    json_array_append_new(drives, status_drive(w, safe, d));
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (map->drives[d].host == h && !map->drives[d].gone)
+      json_array_append_new(drives, status_drive(w, safe, d));
   json_t *out = json_pack(
       "{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
       host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])), "trouble",
@@ -71,7 +72,7 @@ static void status_answer(struct worker *w, struct http_request *req,
   id128_hex(cluster_id(w->host->cluster), id);
   json_t *hosts = json_array(), *pools = json_array();
   for (unsigned h = 0; h < map->host_count; h++)
-    json_array_append_new(hosts, status_host(w, safe, h));
+    if (!map->hosts[h].gone) json_array_append_new(hosts, status_host(w, safe, h));
   for (unsigned i = 0; i < map->pool_count; i++) {
     json_t *pool = status_pool(w, i);
     admin_protection_pool(w, safe, i, pool);
@@ -84,6 +85,7 @@ static void status_answer(struct worker *w, struct http_request *req,
                 "xor_kernel_large", xor_kernel_large_name(), "drives_share_disk",
                 (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
   json_object_set_new(doc, "certificates", admin_tls_status(w));
+  json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
   json_object_set_new(doc, "heal", admin_protection_heal(w, safe));
   json_object_set_new(doc, "moves", admin_moves_status(w, safe->census));

@@ -18,8 +18,8 @@ int admin_drive_param(struct worker *w, struct http_request *req) {
   if (err == ERR_NOT_FOUND) return ALL_DRIVES;
   while (err == 0 && len > 1 && name[len - 1] == '/') name[--len] = 0;
   for (unsigned d = 0; err == 0 && d < map->drive_count; d++)
-    if (strcmp(map->drives[d].name, name) == 0 ||
-        (w->local[d] && strcmp(map->drives[d].path, name) == 0))
+    if (!map->drives[d].gone && (strcmp(map->drives[d].name, name) == 0 ||
+                                 (w->local[d] && strcmp(map->drives[d].path, name) == 0)))
       return (int)d;
   admin_answer_words(req, 404, "the cluster has no drive of that name");
   return ERR_NOT_FOUND;
@@ -40,8 +40,9 @@ struct tending {
 
 static void tended(struct peer_call *call) {
   struct tending *op = container_of(call, struct tend_call, call)->op;
-  const char *name = op->worker->objects.map->drives[call->peer->drive].name;
-  json_array_append_new(call->reply.err == 0 ? op->told : op->silent, admin_text(name));
+  const struct map_drive *d = &op->worker->objects.map->drives[call->peer->drive];
+  if (!d->gone)
+    json_array_append_new(call->reply.err == 0 ? op->told : op->silent, admin_text(d->name));
   peer_call_release(call);
   if (--op->pending) return;
   if (op->worker->repair) repair_wake(op->worker->repair);

@@ -87,6 +87,8 @@ static void status_print(const json_t *doc) {
       if (risk[0]) printf("    WARNING: this drive is on %s\n", risk);
     }
   }
+  if (json_is_true(json_object_get(doc, "removed")))
+    printf("this host has been removed and its data has moved: it may be stopped\n");
   if (json_is_true(json_object_get(doc, "drives_share_disk")))
     printf(
         "drives of this host share a file system: the loss of that disk is the loss of all of "

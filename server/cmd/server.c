@@ -133,7 +133,7 @@ static int keys_store(const char *dir, const char *path, const char *access_key,
 }
 
 /* The key pair of a single host that was given none: made at the first start, printed once, read
- * back later. */
+ * back later, also when other hosts have been added. */
 static int server_local_keys(struct config *s) {
   if (s->user_count > 0 || s->server.anonymous) return 0;
   char path[CONFIG_PATH_BYTES_MAX + 16], line[KEYS_FILE_BYTES_MAX];
@@ -150,6 +150,7 @@ static int server_local_keys(struct config *s) {
     log_info("server", "access key %s (its secret is in %s)", access_key, path);
     return config_add_user(s, "root", access_key, secret_key);
   }
+  if (s->host_count > 1) return 0;
   static const char upper[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
   static const char any[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
   int err = key_random(upper, sizeof upper - 1, access_key, ACCESS_KEY_LEN);
@@ -218,7 +219,7 @@ static int server_run(struct config *s, const struct cluster_map *map,
     advice_log("%s", why.text);
     return CMD_REFUSED;
   }
-  if (map->host_count == 1 && server_local_keys(s) < 0) goto out;
+  if (server_local_keys(s) < 0) goto out;
   if (!cluster_ready(cluster)) {
     if (map->host_count > 1) supervisor_waiting();
     int err = cluster_first_start(cluster, &server_stop, &why);
@@ -228,13 +229,13 @@ static int server_run(struct config *s, const struct cluster_map *map,
       goto out;
     }
   }
-  server_say_layout(map, cluster);
+  server_say_layout(cluster_members(cluster), cluster);
   result = CMD_FAILED;
   if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
-      host_run(s, map, cluster, cpu, capacity, tls, admin_handler, console) == 0)
+      host_run(s, cluster, cpu, capacity, tls, admin_handler, console) == 0)
     result = CMD_OK;
 out:
   console_free(console);

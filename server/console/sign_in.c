@@ -78,7 +78,7 @@ static void answer_session(struct console *c, struct http_request *req, const st
   admin_answer_json(
       req, 200,
       json_pack("{s:s, s:s, s:b, s:s, s:s, s:b, s:s?}", "pass", s->pass, "user", key->name, "root",
-                key->is_root && key->access_key[0], "cluster", c->worker->host->map->name,
+                key->is_root && key->access_key[0], "cluster", c->worker->objects.map->name,
                 "s3_listen", tls_listen ? tls_listen : config->server.s3_listen, "s3_tls",
                 config->server.tls_count > 0, "share_url", config->server.console_share_url));
 }

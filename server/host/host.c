@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "config/base/err.h"
+#include "server/host/adopt.h"
 #include "server/host/supervisor.h"
 #include "server/host/worker_run.h"
 
@@ -114,10 +115,10 @@ static void host_wait_signal(struct tls *tls) {
   log_info("server", "%s: stopping", got == SIGINT ? "SIGINT" : "SIGTERM");
 }
 
-int host_run(const struct config *s, const struct cluster_map *map, struct cluster *cluster,
-             struct cpu_lanes *cpu, const struct capacity *capacity, struct tls *tls,
+int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *cpu,
+             const struct capacity *capacity, struct tls *tls,
              struct http_handler (*admin)(struct worker *worker), struct host_console *console) {
-  struct host host = {.config = s, .map = map, .cluster = cluster, .cpu = cpu, .admin = admin};
+  struct host host = {.config = s, .cluster = cluster, .cpu = cpu, .admin = admin};
   pthread_mutex_init(&host.look, NULL);
   host.tls = tls;
   host.console = console;
@@ -146,9 +147,11 @@ int host_run(const struct config *s, const struct cluster_map *map, struct clust
   if (err == 0) err = host_wait_started(&host, runs);
   if (err == 0) {
     host_set_serving(&host, true);
+    host_follow(&host, true);
     host_say_ports(&host);
     supervisor_serving(&host);
     host_wait_signal(tls);
+    host_follow(&host, false);
     supervisor_stopping(&host);
   }
   /* The workers go at their own pace: from here on none may look at another. */

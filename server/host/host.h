@@ -17,7 +17,6 @@ struct host_console {
 
 struct host {
   const struct config *config;
-  const struct cluster_map *map;
   struct cluster *cluster;
   struct cpu_lanes *cpu;
   struct tls *tls; /* NULL without server.tls */
@@ -47,8 +46,7 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
 /* Runs the host until SIGINT or SIGTERM, which the caller has blocked in all threads, then drains
  * within shutdown_grace. With `tls` the caller has blocked SIGHUP too, which then reloads the
  * certificates. Returns 0 or an error that it has logged. */
-_must_check_ int host_run(const struct config *s, const struct cluster_map *map,
-                          struct cluster *cluster, struct cpu_lanes *cpu,
+_must_check_ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *cpu,
                           const struct capacity *capacity, struct tls *tls,
                           struct http_handler (*admin)(struct worker *worker),
                           struct host_console *console);

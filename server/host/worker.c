@@ -5,7 +5,7 @@
 #include "config/base/err.h"
 #include "server/access/users.h"
 #include "server/access/users_root.h"
-#include "server/host/host.h"
+#include "server/host/adopt.h"
 #include "server/host/worker_run.h"
 #include "server/lifecycle/lifecycle.h"
 #include "server/notify/sender.h"
@@ -47,31 +47,10 @@ static void worker_switches(struct object_layer *o) {
 /* No request goes to a drive that is down, so the loop must look whether it is back. */
 static void worker_refresh(struct env_timer *t) {
   struct worker *w = container_of(t, struct worker, refresh);
-  for (uint16_t d = 0; d < w->host->map->drive_count; d++)
+  worker_follow(w);
+  for (uint16_t d = 0; d < w->objects.map->drive_count; d++)
     if (w->local[d]) peer_local_refresh(w->local[d], cluster_lanes(w->host->cluster, d));
   env_timer_start(w->objects.env, t, WORKER_REFRESH_MS);
-}
-
-static int worker_open_peers(struct worker *w) {
-  const struct cluster_map *map = w->host->map;
-  for (unsigned h = 0; h < map->host_count; h++) {
-    const struct map_host *host = &map->hosts[h];
-    if (h != map->self) {
-      int err = peer_host_new(w->env, map, h, cluster_policy(w->host->cluster), &w->peer_hosts[h]);
-      if (err < 0) return err;
-    }
-    for (unsigned d = host->drive_first; d < host->drive_first + host->drive_count; d++) {
-      if (h != map->self) {
-        w->objects.peers[d] = peer_host_drive(w->peer_hosts[h], (uint16_t)d);
-        continue;
-      }
-      int err = peer_local_new(w->env, (uint16_t)d, cluster_lanes(w->host->cluster, (uint16_t)d),
-                               &w->local[d]);
-      if (err < 0) return err;
-      w->objects.peers[d] = w->local[d];
-    }
-  }
-  return 0;
 }
 
 static int worker_open_s3(struct worker *w, const struct http_limits *limits) {
@@ -112,7 +91,6 @@ static int worker_open_console(struct worker *w, struct http_limits limits) {
 
 static int worker_open_servers(struct worker *w) {
   const struct config *s = w->host->config;
-  const struct cluster_map *map = w->host->map;
   struct http_limits limits = worker_limits(s, w->host->worker_count);
   limits.throttle = w->host->throttle;
   w->s3 = (struct s3){.objects = &w->objects,
@@ -122,15 +100,6 @@ static int worker_open_servers(struct worker *w) {
                       .throttle = w->host->throttle,
                       .buffer_bytes = w->host->loop_buffer_bytes};
   s3_report_start(&w->report, &w->s3, &w->host->logs);
-  if (map->host_count > 1) {
-    int err = chunk_server_start(w->env, map, w->local, cluster_policy(w->host->cluster),
-                                 s->server.peer_listen, &w->chunk_server);
-    if (err < 0) {
-      log_error("server", "cannot listen on %s for peers: %s", s->server.peer_listen,
-                err_words(err));
-      return err;
-    }
-  }
   int err = worker_open_s3(w, &limits);
   if (err < 0 || w->index != 0) return err;
   limits.throttle = NULL; /* Health checks must get through. */
@@ -164,8 +133,6 @@ static int worker_open(struct worker *w) {
   if (err < 0) return err;
   struct object_layer *o = &w->objects;
   o->env = env_uv_env(w->env);
-  o->map = w->host->map;
-  o->placement = cluster_placement(w->host->cluster);
   o->bucket_changes = &w->host->bucket_changes;
   o->inline_max_bytes = s->drive.inline_max_bytes;
   o->peer_timeout_ms = (uint32_t)s->server.peer_timeout_ms;
@@ -177,8 +144,7 @@ static int worker_open(struct worker *w) {
 #ifdef KOFN_TEST_SWITCHES
   worker_switches(o);
 #endif
-  err = worker_open_peers(w);
-  if (err == 0) err = object_layer_open(o);
+  err = worker_adopt(w);
   if (err == 0) err = users_new(o, s, &w->users);
   if (err == 0) err = worker_open_servers(w);
   return err;

@@ -30,6 +30,8 @@ struct worker {
   struct object_sweep *sweep;
   struct repair *repair;
   struct env_timer refresh; /* of the local peers */
+  struct mail news;         /* of a layout */
+  bool news_posted;         /* atomic */
   struct lifecycle *lifecycle;
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };

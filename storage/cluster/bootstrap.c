@@ -9,7 +9,8 @@
  * recorded id counts as done.
  *
  * A new machine in a lost one's place starts here too. It waits until a member shows it the
- * order. */
+ * order. A host that is to be added waits for a layout that names it, and starts over with it. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -24,6 +25,7 @@
 
 #define BOOT_TICK_MS 100
 #define BOOT_SAY_FIRST_MS 2000
+#define BOOT_ASK_MS 5000
 #define BOOT_SAY_MS 15000
 #define BOOT_INIT_TIMEOUT_MS 60000 /* a host syncs a few hundred directories per drive */
 #define BOOT_INIT_RETRY_MS 3000
@@ -55,10 +57,12 @@ struct boot {
   int result;
   unsigned linger;
   uint64_t say_ms;
+  bool asks; /* only for a layout */
+  unsigned ticks;
 };
 
 static bool is_coordinator(const struct boot *b) {
-  return b->c->map->self == COORDINATOR_HOST;
+  return b->c->map->self == COORDINATOR_HOST && !hello_layout_number(&b->c->policy);
 }
 
 static const char *host_id(const struct boot *b, unsigned host) {
@@ -95,14 +99,17 @@ static void boot_finish(struct boot *b, int result) {
 
 /* ---- checking the other hosts ---- */
 
-/* Returns true if a member has the order to replace this host, which ends the wait. */
+/* Returns true if a member has the order to add or replace this host, which ends the wait. */
 static bool boot_joins(struct boot *b) {
   const struct cluster_map *map = b->c->map;
   for (const struct boot_host *h = b->hosts; h < b->hosts + map->host_count; h++) {
     if (!h->peer || !peer_host_connected(h->peer)) continue;
     const struct hello *hello = peer_host_hello(h->peer);
     if (hello->boot != BOOT_FORMATTED ||
-        !tenures_order_host(hello->tenures, &map->hosts[map->self]))
+        hello->layout_number > hello_layout_number(&b->c->policy) ||
+        hello->tenure_count < map->drive_count ||
+        memcmp(hello->map_digest, b->c->map_digest, SHA256_LEN) != 0 ||
+        !tenures_order_host(hello->tenures, map, map->self))
       continue;
     boot_finish(b, replace_join(b->c, hello, b->e));
     return true;
@@ -122,7 +129,8 @@ static bool boot_refused(struct boot *b, const struct id128 *init_id) {
       return true;
     }
     const struct hello *hello = peer_host_hello(h->peer);
-    if (!is_coordinator(b) || !peer_host_connected(h->peer) || hello->boot != BOOT_FORMATTED)
+    if (!is_coordinator(b) || !peer_host_connected(h->peer) || hello->boot != BOOT_FORMATTED ||
+        hello->layout_number)
       continue;
     if (id128_eq(&hello->cluster_id, init_id)) {
       h->done = true;
@@ -245,6 +253,16 @@ static void coordinate(struct boot *b, struct id128 id) {
 
 /* ---- the loop ---- */
 
+static void ask_advance(struct boot *b) {
+  bool hope = false;
+  for (const struct boot_host *h = b->hosts; h < b->hosts + b->c->map->host_count; h++) {
+    if (!h->peer || peer_host_away(h->peer)) continue;
+    hope = hope || !peer_host_connected(h->peer) ||
+           peer_host_hello(h->peer)->layout_number > hello_layout_number(&b->c->policy);
+  }
+  if (!hope || ++b->ticks * BOOT_TICK_MS >= BOOT_ASK_MS) boot_finish(b, 0);
+}
+
 static void boot_advance(struct boot *b) {
   struct id128 cluster, init;
   if (b->finished) return;
@@ -257,29 +275,38 @@ static void boot_advance(struct boot *b) {
     if (++b->linger >= BOOT_LINGER_TICKS) boot_finish(b, 0);
     return;
   }
+  if (b->c->layouts.newest && members_differ(b->c, b->c->layouts.newest->layout)) {
+    boot_finish(b, -EAGAIN);
+    return;
+  }
   if (boot_joins(b) || boot_refused(b, &init)) return;
   if (is_coordinator(b)) coordinate(b, init);
   if (!b->finished) boot_say(b);
 }
 
 static void boot_tick(uv_timer_t *timer) {
-  boot_advance(timer->data);
+  struct boot *b = timer->data;
+  if (b->asks)
+    ask_advance(b);
+  else
+    boot_advance(b);
 }
 
 static int boot_start(struct boot *b) {
   const struct cluster_map *map = b->c->map;
   const char *listen = b->c->config->server.peer_listen;
-  int err = chunk_server_start(b->env, map, b->no_peers, &b->c->policy, listen, &b->server);
+  int err =
+      b->asks ? 0 : chunk_server_start(b->env, map, b->no_peers, &b->c->policy, listen, &b->server);
   if (err < 0)
     return error_words(
         b->e, err, "server.peer_listen: cannot listen on %s: %s", listen,
         err == -EADDRINUSE ? "the port is in use by another process" : err_words(err));
-  b->open++;
+  b->open += !b->asks;
   for (unsigned i = 0; i < map->host_count; i++) {
     struct boot_host *h = &b->hosts[i];
     h->boot = b;
     h->host = i;
-    if (i == map->self) continue;
+    if (i == map->self || map->hosts[i].gone) continue;
     err = peer_host_new(b->env, map, i, &b->c->policy, &h->peer);
     if (err < 0)
       return error_words(b->e, err, "cannot connect to host %s: %s", host_id(b, i), err_words(err));
@@ -308,6 +335,12 @@ static int boot_run(struct boot *b) {
   return b->result;
 }
 
+void bootstrap_ask(struct cluster *c) {
+  struct drive_error ignored;
+  struct boot b = {.c = c, .e = &ignored, .asks = true};
+  boot_run(&b);
+}
+
 int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e) {
   bool any_formatted = false;
   struct state *s = state_lock(c->dir);
@@ -323,7 +356,9 @@ int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e) {
   b->c = c;
   b->stop = stop;
   b->e = e;
-  log_info("cluster", "first start of cluster %s: the drives of this host are empty", c->map->name);
+  if (!c->placement)
+    log_info("cluster", "first start of cluster %s: the drives of this host are empty",
+             c->map->name);
   int result = boot_run(b);
   free(b);
   return result;

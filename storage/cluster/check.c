@@ -59,17 +59,18 @@ static int membership_differs(struct cluster *c, const char *stored, const char 
   char words[DIFFERENCE_BYTES_MAX];
   canonical_difference(stored, c->canonical, "stored is", DIFFERENCE_LINES_MAX, words,
                        sizeof words);
-  return error_words(e, ERR_CONFIG,
-                     "the membership of cluster %s differs from the one stored in %s: %s. It "
-                     "cannot change, but addresses may change freely",
-                     c->map->name, where, words);
+  return error_words(
+      e, ERR_CONFIG,
+      "the membership of cluster %s differs from the one stored in %s: %s. Start with the old "
+      "file, and change it by `kofn cluster apply FILE`; addresses may change freely",
+      c->map->name, where, words);
 }
 
 /* ---- the state ---- */
 
 static int check_state(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
-  const char *host = c->map->hosts[c->map->self].id, *path = c->config->server.state_dir;
+  const char *host = self_first_id(c), *path = c->config->server.state_dir;
   int err = 0;
   if (id128_is_zero(&s->cluster_id) && id128_is_zero(&s->init_id)) {
     /* The state is empty, so there is nothing to compare. */
@@ -92,7 +93,7 @@ static int check_state(struct cluster *c, struct drive_error *e) {
 static int check_formatted(struct own_drive *o, struct drive_error *e) {
   const struct drive_identity *id = &o->identity;
   const struct cluster_map *map = o->cluster->map;
-  const char *host = map->hosts[map->self].id;
+  const char *host = self_first_id(o->cluster);
   if (strcmp(id->cluster_name, map->name) != 0)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s belongs to another cluster: %s; this is cluster %s",
@@ -101,7 +102,7 @@ static int check_formatted(struct own_drive *o, struct drive_error *e) {
     return error_words(e, ERR_CONFIG,
                        "drive directory %s is drive %s of host %s, not a drive of this host (%s)",
                        own_path(o), id->drive_name, id->host_id, host);
-  if (strcmp(id->drive_name, own_name(o)) != 0)
+  if (strcmp(id->drive_name, own_first_name(o)) != 0)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s is drive %s, but the configuration says that it is %s: "
                        "directories are swapped",
@@ -121,7 +122,7 @@ static int check_id(struct own_drive *o, const struct state *s, const struct id1
                        "%s, this cluster's is %s",
                        own_path(o), o->cluster->map->name, theirs, ours);
   }
-  const struct state_drive *known = state_drive((struct state *)s, own_name(o), false);
+  const struct state_drive *known = state_drive((struct state *)s, own_first_name(o), false);
   const uint64_t term = term_of(&o->identity.drive_id);
   if (term < s->tenures[o->drive].term ||
       (known && !id128_is_zero(&known->id) && !id128_eq(&known->id, &o->identity.drive_id) &&
@@ -162,10 +163,11 @@ struct tally {
 static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *e) {
   for (unsigned i = 0; i < c->own_count; i++) {
     struct own_drive *o = &c->own[i];
-    int err = probe_drive(o, e);
+    if (own_is_gone(o)) own_say_gone(o);
+    int err = own_is_gone(o) ? 0 : probe_drive(o, e);
     if (err < 0) return err;
     if (o->trouble.text[0]) {
-      if (!t->first_troubled) t->first_troubled = o;
+      if (!t->first_troubled && !c->map->drives[o->drive].removed) t->first_troubled = o;
     } else if (o->state == DRIVE_EMPTY) {
       t->empty++;
     } else if (t->formatted++ == 0) {
@@ -179,9 +181,10 @@ static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *
 static bool drives_share_disk(const struct cluster *c) {
   struct stat a, b;
   for (unsigned i = 0; i < c->own_count; i++) {
-    if (stat(own_path(&c->own[i]), &a) < 0) continue;
+    if (own_is_gone(&c->own[i]) || stat(own_path(&c->own[i]), &a) < 0) continue;
     for (unsigned j = 0; j < i; j++)
-      if (stat(own_path(&c->own[j]), &b) == 0 && a.st_dev == b.st_dev) return true;
+      if (!own_is_gone(&c->own[j]) && stat(own_path(&c->own[j]), &b) == 0 && a.st_dev == b.st_dev)
+        return true;
   }
   return false;
 }
@@ -215,13 +218,13 @@ static int check_drives(struct cluster *c, const struct tally *t, const struct s
   return 0;
 }
 
-int cluster_check_file_system(const struct own_drive *o, struct drive_error *e) {
-  const struct file_system_risk *risk = file_system_risk_at(own_path(o));
-  if (!risk || !risk->refused || o->cluster->config->drive.allow_any_filesystem) return 0;
+int cluster_check_file_system(const struct cluster *c, const char *path, struct drive_error *e) {
+  const struct file_system_risk *risk = file_system_risk_at(path);
+  if (!risk || !risk->refused || c->config->drive.allow_any_filesystem) return 0;
   return error_words(e, ERR_CONFIG,
                      "drive directory %s is on %s: use a local disk, or set "
                      "drive.allow_any_filesystem (KOFN_DRIVE_ALLOW_ANY_FILESYSTEM=true)",
-                     own_path(o), risk->words);
+                     path, risk->words);
 }
 
 /* Runs before the first drive is formatted, so that a refusal leaves every directory empty. */
@@ -230,7 +233,8 @@ static int check_file_systems(struct cluster *c, struct drive_error *e) {
     struct own_drive *o = &c->own[i];
     o->risk = o->trouble.text[0] ? NULL : file_system_risk_at(own_path(o));
     if (!o->risk) continue;
-    if (o->state == DRIVE_EMPTY && cluster_check_file_system(o, e) < 0) return ERR_CONFIG;
+    if (o->state == DRIVE_EMPTY && cluster_check_file_system(o->cluster, own_path(o), e) < 0)
+      return ERR_CONFIG;
     log_warn("cluster", "drive directory %s is on %s", own_path(o), o->risk->words);
   }
   return 0;
@@ -273,15 +277,15 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
     return error_words(e, ERR_CONFIG,
                        "drive directory %s: its slot table does not match its own digest",
                        own_path(o));
-  if (!c->placement) {
-    int err = placement_decode(table, c->map, &c->placement);
+  if (!c->table) {
+    int err = placement_decode(table, c->first, &c->table);
     if (err < 0)
       return error_words(e, err, "drive directory %s: its slot table cannot be used: %s",
                          own_path(o), err_words(err));
     memcpy(c->table_digest, digest, SHA256_LEN);
     c->epoch = id->epoch;
   }
-  if (id->epoch != c->epoch || id->epoch != c->placement->epoch)
+  if (id->epoch != c->epoch || id->epoch != c->table->epoch)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s is at epoch %u of the slot table, another drive of this "
                        "host at %u: it missed a change",
@@ -301,7 +305,7 @@ static int check_boot_counter(struct own_drive *o, struct drive *d, struct drive
   const struct drive_identity *id = drive_identity_of(d);
   uint64_t remembered = 0;
   struct state *s = state_lock(c->dir);
-  struct state_drive *known = state_drive(s, own_name(o), false);
+  struct state_drive *known = state_drive(s, own_first_name(o), false);
   if (known) remembered = known->boot_counter;
   bool back = id->boot_counter <= remembered;
   if (back && c->level >= LEVEL_REPAIR) {

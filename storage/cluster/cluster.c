@@ -25,7 +25,7 @@ static int id_random(struct id128 *ret_id) {
 
 int cluster_name_state(const struct cluster *c, struct state *s) {
   snprintf(s->cluster_name, sizeof s->cluster_name, "%s", c->map->name);
-  snprintf(s->host_id, sizeof s->host_id, "%s", c->map->hosts[c->map->self].id);
+  snprintf(s->host_id, sizeof s->host_id, "%s", self_first_id(c));
   return state_set_canonical(s, c->canonical);
 }
 
@@ -50,8 +50,8 @@ int cluster_format_drive(struct own_drive *o, const struct id128 *cluster_id, ui
   id.newcomer = term > 0;
   if (id.newcomer) term_put(&id.drive_id, term);
   snprintf(id.cluster_name, sizeof id.cluster_name, "%s", c->map->name);
-  snprintf(id.host_id, sizeof id.host_id, "%s", c->map->hosts[c->map->self].id);
-  snprintf(id.drive_name, sizeof id.drive_name, "%s", own_name(o));
+  snprintf(id.host_id, sizeof id.host_id, "%s", self_first_id(c));
+  snprintf(id.drive_name, sizeof id.drive_name, "%s", own_first_name(o));
   memcpy(id.map_digest, c->map_digest, SHA256_LEN);
   placement_digest(table, id.table_digest);
   err = drive_format(own_path(o), &id, c->canonical, table, own_options(o).index_map_bytes, e);
@@ -70,7 +70,7 @@ static int format_all(struct cluster *c, const struct id128 *id, struct drive_er
   struct placement *placement = NULL;
   uint8_t *table = NULL;
   size_t table_len = 0;
-  int err = placement_build(c->map, &placement);
+  int err = placement_build(c->first, &placement);
   if (err == 0) err = placement_encode(placement, c->map, &table, &table_len);
   placement_free(placement);
   if (err < 0) return error_words(e, err, "cannot build the slot table: %s", err_words(err));
@@ -110,7 +110,7 @@ static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error 
   struct cluster *c = o->cluster;
   struct drive_error why;
   bool conflict = false;
-  const struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  const struct state_drive *known = state_drive(state_lock(c->dir), own_first_name(o), false);
   if (known && known->failed[0]) own_say_failed(o, known);
   state_unlock(c->dir);
   *failed += o->trouble.text[0] != 0;
@@ -135,13 +135,25 @@ static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error 
 static bool table_without_index(struct cluster *c, const struct own_drive *o) {
   uint8_t *table = NULL;
   size_t len = 0;
-  if (!c->placement && placement_build(c->map, &c->placement) < 0) return false;
-  if (placement_encode(c->placement, c->map, &table, &len) < 0) return false;
+  if (!c->table && placement_build(c->first, &c->table) < 0) return false;
+  if (placement_encode(c->table, c->first, &table, &len) < 0) return false;
   placement_digest(slice_of(table, len), c->table_digest);
   free(table);
-  c->epoch = c->placement->epoch;
+  c->epoch = c->table->epoch;
   return o->state != DRIVE_FORMATTED ||
          memcmp(c->table_digest, o->identity.table_digest, SHA256_LEN) == 0;
+}
+
+/* The other hosts hear of a new address in HELLO, because this one still reaches them. */
+static void announce_address(const struct cluster *c, struct state *s) {
+  const char *address = config_self(c->config)->address;
+  struct host_move *move = &s->moves[c->map->self];
+  const bool moved = s->address[0] && strcmp(s->address, address) != 0;
+  snprintf(s->address, sizeof s->address, "%s", address);
+  if (!moved) return;
+  const uint64_t now = wall_clock_ms();
+  move->ordered_ms = MAX(now, move->ordered_ms + 1);
+  memcpy(move->address, s->address, sizeof move->address);
 }
 
 /* Saves the drive ids and boot counters before the first HELLO, because peers will remember
@@ -150,6 +162,10 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
   /* The process may have stopped after formatting and before recording it. */
   if (!id128_is_zero(&s->init_id)) s->initialising = c->map->self != COORDINATOR_HOST;
+  /* A host that has lost its state cannot tell a joining drive from a disk that is not mounted. */
+  for (unsigned i = 0; id128_is_zero(&s->cluster_id) && i < c->own_count; i++)
+    s->tenures[c->own[i].drive].admission = c->map->drives[c->own[i].drive].admission;
+  announce_address(c, s);
   s->cluster_id = c->id;
   s->init_id = (struct id128){{0}};
   int err = cluster_name_state(c, s);
@@ -190,6 +206,11 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
 
 static void start_without(struct own_drive *o) {
   const struct drive_error why = o->trouble;
+  if (own_is_gone(o)) return;
+  if (own_is_joining(o, cluster_tenure(o->cluster, o->drive))) {
+    own_say_joining(o);
+    return;
+  }
   if (!strstr(why.text, "`kofn "))
     error_words(&o->trouble, 0,
                 "%s. Run `kofn drive check %s` when that is mended, or `kofn drive replace %s` for "
@@ -214,10 +235,28 @@ int cluster_serve(struct cluster *c, struct drive_error *e) {
   }
   if (err < 0) return err;
   cluster_raise_level(c, state_lock(c->dir), LEVEL_FIRST);
+  if (!c->placement) c->placement = placement_hold(c->table);
   c->boot = BOOT_FORMATTED;
   state_unlock(c->dir);
   err = keeper_start(c);
+  if (err == 0) err = layouts_start(c);
   return err < 0 ? error_words(e, err, "cannot start a thread: %s", err_words(err)) : 0;
+}
+
+/* The file numbers the members in its own way, so a joining host starts over with the cluster's. */
+static int meet_hosts(struct cluster *c, const int *stop, struct drive_error *e) {
+  int err = 0;
+  for (bool empty = true; err == 0 && empty;) {
+    err = bootstrap_run(c, stop, e);
+    if (err != -EAGAIN) return err;
+    err = members_settle(c);
+    if (err < 0)
+      return error_words(
+          e, err, "cannot take the cluster's members: %s; see `kofn cluster status` on a member",
+          err_words(err));
+    err = cluster_check(c, &empty, e);
+  }
+  return err;
 }
 
 int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *ret_error) {
@@ -226,7 +265,7 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
   struct id128 id = s->init_id;
   state_unlock(c->dir);
   if (c->map->host_count > 1) {
-    err = bootstrap_run(c, stop, ret_error);
+    err = meet_hosts(c, stop, ret_error);
   } else {
     if (id128_is_zero(&id)) {
       err = id_random(&id);
@@ -243,27 +282,18 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
 
 static int cluster_new(const struct config *s, const struct cluster_map *map,
                        struct cluster **ret_cluster, struct drive_error *e) {
-  const struct map_host *self = &map->hosts[map->self];
   struct cluster *c = calloc(1, sizeof *c);
-  if (c) {
-    c->config = s;
-    c->map = map;
-    c->level = LEVEL_FIRST;
-    c->level_of[map->self] = LEVEL_NEWEST;
-    serials_init(&c->serials, map);
-    c->own_count = self->drive_count;
-    c->canonical = cluster_map_canonical(map);
-    c->own = calloc(MAX(self->drive_count, 1), sizeof *c->own);
-  }
-  if (!c || !c->canonical || !c->own) {
-    cluster_close(c);
+  struct own_drive *own = calloc(MAP_DRIVES_MAX, sizeof *own);
+  if (!c || !own || uv_mutex_init(&c->layouts.mutex) < 0 || uv_cond_init(&c->layouts.wake) < 0) {
+    free(c);
+    free(own);
     return error_words(e, -ENOMEM, "out of memory");
   }
-  for (unsigned i = 0; i < c->own_count; i++) {
-    c->own[i].cluster = c;
-    c->own[i].drive = (uint16_t)(self->drive_first + i);
-  }
-  map_digest(c->canonical, c->map_digest);
+  c->config = s;
+  c->file = map;
+  c->own = own;
+  c->level = LEVEL_FIRST;
+  serials_init(&c->serials, map);
   cluster_policy_init(c);
   *ret_cluster = c;
   return 0;
@@ -279,6 +309,7 @@ int cluster_open(const struct config *s, const struct cluster_map *map,
   assert(c);
   if (!s->server.state_dir) err = error_words(ret_error, ERR_CONFIG, "server.state_dir is not set");
   if (err == 0) err = state_dir_open(s->server.state_dir, &c->dir, ret_error);
+  if (err == 0 && members_open(c) < 0) err = error_words(ret_error, -ENOMEM, "out of memory");
   if (err == 0) err = cluster_check(c, &first_start, ret_error);
   if (err == 0 && !first_start) err = cluster_serve(c, ret_error);
   if (err < 0) {
@@ -291,13 +322,14 @@ int cluster_open(const struct config *s, const struct cluster_map *map,
 
 void cluster_close(struct cluster *c) {
   if (!c) return;
+  layouts_close(c);
   keeper_stop(c);
-  for (unsigned i = 0; c->own && i < c->own_count; i++) own_close(&c->own[i]);
+  for (unsigned i = 0; i < c->own_count; i++) own_close(&c->own[i]);
   serials_close(&c->serials);
   state_dir_close(c->dir);
-  placement_free(c->placement);
+  placement_free(c->table);
   free(c->own);
-  free(c->canonical);
+  members_close(c);
   free(c);
 }
 
@@ -307,7 +339,7 @@ bool cluster_ready(const struct cluster *c) {
   return c->boot == BOOT_FORMATTED;
 }
 const struct placement *cluster_placement(const struct cluster *c) {
-  return c->placement;
+  return c->table;
 }
 struct hello_policy *cluster_policy(struct cluster *c) {
   return &c->policy;
@@ -323,7 +355,7 @@ bool cluster_drives_share_disk(const struct cluster *c) {
   return c->share_disk;
 }
 
-static struct own_drive *own_find(struct cluster *c, uint16_t drive) {
+struct own_drive *own_find(struct cluster *c, unsigned drive) {
   for (unsigned i = 0; i < c->own_count; i++)
     if (c->own[i].drive == drive) return &c->own[i];
   return NULL;

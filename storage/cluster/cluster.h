@@ -28,7 +28,18 @@ bool cluster_ready(const struct cluster *c);
 _must_check_ int cluster_first_start(struct cluster *c, const int *stop,
                                      struct drive_error *ret_error);
 
+/* Returns the table of the first start. */
 const struct placement *cluster_placement(const struct cluster *c);
+/* Returns the newest map, which may differ from the file's. Every map lives until cluster_close. */
+const struct cluster_map *cluster_members(const struct cluster *c);
+/* Returns the newest stored layout, held for the caller, with its map. */
+const struct placement *cluster_layout(struct cluster *c, const struct cluster_map **ret_map);
+/* Takes the bytes of a chosen layout without blocking. Returns true if it is new to this host. */
+bool cluster_offer_layout(struct cluster *c, struct slice layout);
+/* Calls `adopted` now, and on another thread whenever cluster_layout has a newer result. It must not
+ * call the cluster. NULL ends the calls. */
+void cluster_watch(struct cluster *c, void (*adopted)(void *arg), void *arg);
+
 struct hello_policy *cluster_policy(struct cluster *c);
 /* Points at the cluster's level, which any thread may read atomically. */
 const unsigned *cluster_level(const struct cluster *c);
@@ -51,7 +62,8 @@ enum drive_action {
   DRIVE_TRUST,
   DRIVE_COMPACT,
   DRIVE_ACTIONS,
-  DRIVE_REPLACE, /* Only the keeper starts this one. */
+  DRIVE_REPLACE, /* Only the keeper starts these two. */
+  DRIVE_RELEASE,
 };
 /* The CONTROL request for the drive's host, and its answer. */
 struct drive_order {
@@ -66,7 +78,8 @@ _must_check_ int drive_job_state_get(struct slice reply, struct drive_job_state 
 
 /* An order for drives of one host. */
 struct replacement {
-  unsigned drive_first, drive_count;
+  uint16_t drives[MAP_DRIVES_MAX];
+  unsigned drive_count;
   enum replace_order order;
   char address[MOVE_ADDRESS_BYTES_MAX + 1]; /* of the new machine, or "" */
 };

@@ -1,6 +1,6 @@
 /* impl.h: private declarations shared by the files of this folder.
  *
- *   cluster_open:  cluster_check (read-only) -> first start? -> cluster_serve
+ *   cluster_open:  members_open -> cluster_check (read-only) -> first start? -> cluster_serve
  *   first start:   bootstrap (one host: cluster_format_own; several: INIT by the coordinator)
  *   cluster_serve: opens, compares, remembers durably, starts the lanes */
 #ifndef KOFN_STORAGE_CLUSTER_IMPL_H
@@ -11,6 +11,7 @@
 
 #include "storage/cluster/cluster.h"
 #include "storage/cluster/file_system.h"
+#include "storage/cluster/layout_file.h"
 #include "storage/cluster/serials.h"
 #include "storage/cluster/state_dir.h"
 #include "storage/protocol/level.h"
@@ -25,7 +26,9 @@
 /* A CONTROL frame holds a u8 op and, for INIT, the cluster id and the map digest. The answer holds
  * a u8 "accepted" and, on refusal, a str16 message. */
 #define CONTROL_INIT 1
-#define CONTROL_DRIVE 2 /* struct drive_order */
+#define CONTROL_DRIVE 2  /* struct drive_order */
+#define CONTROL_LAYOUT 3 /* layouts_put, both ways */
+#define CONTROL_SURVEY 4 /* survey.c */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
@@ -47,6 +50,14 @@ struct own_drive {
   bool said_full;
   uint8_t mount_depth;                         /* at its last opening */
   const struct file_system_risk *_Atomic risk; /* NULL if none is known */
+  struct {
+    const struct drive_lanes *lanes;
+    uint32_t number;
+  } copy; /* of the layout in its directory */
+  struct {
+    uint64_t bytes_read, since_ms;
+    bool released;
+  } idle; /* the keeper's view of a drive that is gone */
 
   /* Once the host serves, the state's lock guards these. */
   struct drive_error trouble; /* "" for a drive in service */
@@ -60,14 +71,37 @@ struct own_drive {
   } job;
 };
 
+struct kept_map {
+  struct cluster_map *map;
+  struct kept_map *earlier;
+};
+
+struct layouts {
+  uv_mutex_t mutex; /* guards the next five; a holder takes no lock of the cluster */
+  uv_cond_t wake;
+  struct layout_file *newest; /* or NULL */
+  void (*adopted)(void *arg);
+  void *adopted_arg;
+  bool stop;
+  uint32_t stored;         /* the number in the state directory */
+  _Atomic uint32_t copied; /* the number on some drive */
+  pthread_t threads[2];
+  unsigned thread_count;
+};
+
 struct cluster {
   const struct config *config;
-  const struct cluster_map *map;
-  char *canonical;
+  const struct cluster_map *file, *first; /* of the configuration, and of the first start */
+  /* Once the host serves, these three change under the state's lock, and only grow. */
+  const struct cluster_map *_Atomic map;
+  _Atomic unsigned own_count;
+  const struct placement *placement;
+  struct kept_map *maps;
+  struct layouts layouts;
+  char *canonical; /* of `first` */
   uint8_t map_digest[SHA256_LEN];
   struct state_dir *dir;
-  struct own_drive *own;
-  unsigned own_count;
+  struct own_drive *own; /* has room for MAP_DRIVES_MAX */
   bool share_disk;
   struct hello_policy policy;
   struct serials serials;
@@ -84,7 +118,7 @@ struct cluster {
   struct id128 id;
   uint32_t epoch;
   uint8_t table_digest[SHA256_LEN];
-  struct placement *placement;
+  struct placement *table; /* of the first start */
 };
 
 static inline const char *own_path(const struct own_drive *o) {
@@ -93,6 +127,49 @@ static inline const char *own_path(const struct own_drive *o) {
 static inline const char *own_name(const struct own_drive *o) {
   return o->cluster->map->drives[o->drive].name;
 }
+static inline const char *own_first_name(const struct own_drive *o) {
+  return drive_first_name(&o->cluster->map->drives[o->drive]);
+}
+static inline bool own_is_gone(const struct own_drive *o) {
+  return o->cluster->map->drives[o->drive].gone;
+}
+/* Returns true if a plan has added the drive, and no disk has served in its place since. */
+static inline bool own_is_joining(const struct own_drive *o, struct tenure t) {
+  return t.admission < o->cluster->map->drives[o->drive].admission;
+}
+static inline const char *self_first_id(const struct cluster *c) {
+  return host_first_id(&c->map->hosts[c->map->self]);
+}
+
+/* members.c */
+
+_must_check_ int members_open(struct cluster *c);
+void members_close(struct cluster *c);
+/* Starts over with the newest layout's members, before the host serves. Returns ERR_NOT_FOUND if
+ * there are none, or if this host is not among them. */
+_must_check_ int members_settle(struct cluster *c);
+/* Goes on with a newer layout while the host serves. */
+_must_check_ int members_adopt(struct cluster *c, const struct placement *p);
+bool members_differ(const struct cluster *c, const struct placement *p);
+/* Returns the address that the file gives a host of `map`, or "". */
+const char *members_file_address(const struct cluster *c, const struct cluster_map *map,
+                                 unsigned host);
+
+/* layouts.c */
+
+/* Takes ownership of `f`, and returns true if it is the newest now. */
+bool layouts_offer(struct cluster *c, struct layout_file *f);
+/* Appends the newest layout's number and, if it is the higher one, its file. */
+void layouts_put(struct cluster *c, uint32_t their_number, struct byte_writer *w);
+/* Reads that, and returns the number. */
+uint32_t layouts_take(struct cluster *c, struct byte_reader *r);
+/* Blocks until the state directory has `f`, which may be NULL. It logs a failure. */
+_must_check_ int layouts_store(struct cluster *c, const struct layout_file *f);
+_must_check_ int layouts_start(struct cluster *c);
+void layouts_close(struct cluster *c);
+
+/* survey.c */
+_must_check_ int survey_answer(struct cluster *c, struct byte_reader *r, struct byte_writer *reply);
 
 /* check.c */
 
@@ -105,7 +182,8 @@ _must_check_ int cluster_check_open(struct own_drive *o, struct drive *d, struct
 /* Checks that a directory is still, or again, the drive that it should be. */
 _must_check_ int cluster_check_again(struct own_drive *o, struct drive_error *e);
 /* Checks that a new drive may be formatted on the directory's file system. */
-_must_check_ int cluster_check_file_system(const struct own_drive *o, struct drive_error *e);
+_must_check_ int cluster_check_file_system(const struct cluster *c, const char *path,
+                                           struct drive_error *e);
 int own_say_empty(const struct own_drive *o, struct drive_error *e);
 /* Writes at most `lines_max` lines that occur in only one of two membership texts. */
 void canonical_difference(const char *theirs, const char *ours, const char *their_words,
@@ -141,10 +219,16 @@ void own_record_failed(struct own_drive *o, const char *why);
 /* Sets the trouble of a drive that has failed. The caller holds the state's lock. */
 void own_say_failed(struct own_drive *o, const struct state_drive *known);
 void own_say_lost(const struct own_drive *o);
+void own_say_joining(struct own_drive *o);
+void own_say_gone(struct own_drive *o);
+/* Returns NULL for a drive of another host. */
+struct own_drive *own_find(struct cluster *c, unsigned drive);
 
 /* keeper.c */
 
 _must_check_ int keeper_start(struct cluster *c);
+void keeper_wake(struct cluster *c);
+_must_check_ int cluster_thread_start(pthread_t *thread, void *(*main)(void *), void *arg);
 /* Waits for the jobs that run. */
 void keeper_stop(struct cluster *c);
 /* Sets the time of a drive's next check. The caller holds the state's lock. */
@@ -153,8 +237,8 @@ void keeper_command(struct own_drive *o, enum drive_action action, struct drive_
 
 /* tenures.c and replace.c. A caller that passes the state holds its lock. */
 
-/* Returns true if all drives of the host are to be replaced. */
-bool tenures_order_host(const struct tenure *tenures, const struct map_host *host);
+/* Returns true if all drives of the host are to be replaced or to join. */
+bool tenures_order_host(const struct tenure *tenures, const struct cluster_map *map, unsigned host);
 /* Raises a drive's term to at least `term`, and shows it to the connections. */
 void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term);
 void tenures_tell(const struct cluster *c, const struct state *s, struct hello *out);
@@ -178,7 +262,10 @@ void cluster_policy_init(struct cluster *c);
 /* Raises the level to `known`, or to what all hosts know. The caller holds the state's lock. */
 void cluster_raise_level(struct cluster *c, struct state *s, unsigned known);
 
-/* Runs the first start of several hosts, and returns when this host's drives are formatted. */
+/* Runs the first start of several hosts, and returns when this host's drives are formatted.
+ * -EAGAIN means that a member has sent a layout with other members. */
 _must_check_ int bootstrap_run(struct cluster *c, const int *stop, struct drive_error *e);
+/* Asks the file's hosts for their layout, for a few seconds at most. */
+void bootstrap_ask(struct cluster *c);
 
 #endif

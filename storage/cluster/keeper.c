@@ -21,6 +21,7 @@
 #define KEEPER_TICK_NS 1000000000
 #define CHECK_PAUSE_MS_MAX 3600000u
 #define FORMAT_PAUSE_MS 10000 /* after a new disk has failed */
+#define GONE_IDLE_MS 5000     /* Reads that began before a drive was gone may still need it. */
 
 static uint64_t keeper_now_ms(void) {
   return uv_hrtime() / 1000000;
@@ -44,7 +45,7 @@ static int job_renew(struct own_drive *o, const struct drive_options *opt, struc
                        own_path(o), own_path(o));
   log_warn("drive", "%s gets a new index, and keeps the old one as index.damaged: %s", own_name(o),
            e->text);
-  int err = placement_encode(c->placement, c->map, &table, &len);
+  int err = placement_encode(c->table, c->first, &table, &len);
   if (err == 0) err = drive_index_renew(opt, c->canonical, slice_of(table, len), e);
   free(table);
   return err;
@@ -125,8 +126,34 @@ static int job_replace(struct own_drive *o, struct drive_error *e) {
   return err < 0 ? err : job_serve(o, e);
 }
 
+/* A drive that is added again may still have its old disk. */
+static bool job_finds_old_disk(struct own_drive *o) {
+  struct drive_identity identity;
+  struct drive_error why;
+  enum drive_state state;
+  if (!own_is_joining(o, cluster_tenure(o->cluster, o->drive)) ||
+      drive_probe(own_path(o), &state, &identity, &why) < 0 || state != DRIVE_FORMATTED)
+    return false;
+  state_lock(o->cluster->dir);
+  o->job.replace_due_ms = keeper_now_ms() + FORMAT_PAUSE_MS;
+  state_unlock(o->cluster->dir);
+  return true;
+}
+
+static void *job_release_main(void *arg) {
+  struct own_drive *o = arg;
+  if (o->runs) lanes_retire(o->runs->lanes, "it has been removed");
+  log_info("drive", "%s (%s) has been removed: its disk may be taken out", own_name(o),
+           own_path(o));
+  state_lock(o->cluster->dir);
+  o->job.action = DRIVE_ASK;
+  state_unlock(o->cluster->dir);
+  return NULL;
+}
+
 static void *job_replace_main(void *arg) {
   struct own_drive *o = arg;
+  if (job_finds_old_disk(o)) return job_main(o);
   struct drive_error e = {""};
   int err = job_replace(o, &e);
   state_lock(o->cluster->dir);
@@ -142,7 +169,7 @@ static void *job_replace_main(void *arg) {
   return NULL;
 }
 
-static int thread_start(pthread_t *thread, void *(*main)(void *), void *arg) {
+int cluster_thread_start(pthread_t *thread, void *(*main)(void *), void *arg) {
   sigset_t old;
   thread_signals_block(&old);
   int err = -pthread_create(thread, NULL, main, arg);
@@ -154,7 +181,11 @@ static int thread_start(pthread_t *thread, void *(*main)(void *), void *arg) {
 static void job_start(struct own_drive *o, enum drive_action action) {
   if (o->job.joinable) pthread_join(o->job.thread, NULL);
   o->job.action = action;
-  int err = thread_start(&o->job.thread, action == DRIVE_REPLACE ? job_replace_main : job_main, o);
+  int err = cluster_thread_start(&o->job.thread,
+                                 action == DRIVE_REPLACE   ? job_replace_main
+                                 : action == DRIVE_RELEASE ? job_release_main
+                                                           : job_main,
+                                 o);
   o->job.joinable = err == 0;
   if (err == 0) return;
   o->job.action = DRIVE_ASK;
@@ -163,7 +194,7 @@ static void job_start(struct own_drive *o, enum drive_action action) {
 
 void keeper_command(struct own_drive *o, enum drive_action action, struct drive_job_state *ret) {
   struct cluster *c = o->cluster;
-  struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  struct state_drive *known = state_drive(state_lock(c->dir), own_first_name(o), false);
   *ret = (struct drive_job_state){0};
   if (action != DRIVE_ASK && o->job.action != DRIVE_ASK && o->job.action != action) {
     error_words(&ret->failure, 0,
@@ -185,13 +216,38 @@ void keeper_command(struct own_drive *o, enum drive_action action, struct drive_
 
 /* ---- the keeper's thread ---- */
 
+static void keeper_release(struct own_drive *o) {
+  const uint64_t now = keeper_now_ms();
+  struct drive_stats s = {0};
+  if (o->idle.released) return;
+  if (o->lanes) drive_stats_get(lanes_drive(o->lanes), &s);
+  if (!o->idle.since_ms || s.bytes_read != o->idle.bytes_read) o->idle.since_ms = now;
+  o->idle.bytes_read = s.bytes_read;
+  state_lock(o->cluster->dir);
+  if (now - o->idle.since_ms >= GONE_IDLE_MS && o->job.action == DRIVE_ASK) {
+    own_say_gone(o);
+    job_start(o, DRIVE_RELEASE);
+  }
+  state_unlock(o->cluster->dir);
+}
+
+/* A drive that is added again before it was closed just goes on. The caller holds the state's lock. */
+static void keeper_admit(struct own_drive *o, struct tenure *t) {
+  if (o->idle.released) own_say_joining(o);
+  memset(&o->idle, 0, sizeof o->idle);
+  if (o->trouble.text[0] || !own_is_joining(o, *t)) return;
+  t->admission = o->cluster->map->drives[o->drive].admission;
+  state_touch(o->cluster->dir);
+}
+
 static void keeper_consider(struct own_drive *o) {
   struct cluster *c = o->cluster;
   const uint64_t now = keeper_now_ms();
   struct state *s = state_lock(c->dir);
-  const struct state_drive *known = state_drive(s, own_name(o), false);
-  bool may = c->level >= LEVEL_REPAIR && c->config->repair.check_after_ms &&
-             !(known && known->failures >= OWN_FAILURES_MAX);
+  const struct state_drive *known = state_drive(s, own_first_name(o), false);
+  keeper_admit(o, &s->tenures[o->drive]);
+  bool may = !own_is_joining(o, s->tenures[o->drive]) && c->level >= LEVEL_REPAIR &&
+             c->config->repair.check_after_ms && !(known && known->failures >= OWN_FAILURES_MAX);
   if (may && o->trouble.text[0] && o->job.action == DRIVE_ASK && now >= o->job.due_ms)
     job_start(o, DRIVE_CHECK);
   if (o->job.action == DRIVE_ASK && now >= o->job.replace_due_ms && replace_is_wanted(o, s))
@@ -228,7 +284,12 @@ static void *keeper_main(void *arg) {
   while (!c->keeper.stop) {
     for (unsigned d = 0; d < c->map->drive_count; d++)
       if (c->map->drives[d].host != c->map->self) serials_write(&c->serials, d);
-    for (unsigned i = 0; i < c->own_count; i++) keeper_consider(&c->own[i]);
+    for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
+      if (own_is_gone(o))
+        keeper_release(o);
+      else
+        keeper_consider(o);
+    }
     for (unsigned i = 0; i < c->own_count; i++) keeper_warn(&c->own[i]);
     (void)uv_cond_timedwait(&c->keeper.wake, &c->keeper.mutex, KEEPER_TICK_NS);
   }
@@ -239,9 +300,14 @@ static void *keeper_main(void *arg) {
 int keeper_start(struct cluster *c) {
   int err = uv_mutex_init(&c->keeper.mutex);
   if (err == 0) err = uv_cond_init(&c->keeper.wake);
-  if (err == 0) err = thread_start(&c->keeper.thread, keeper_main, c);
+  if (err == 0) err = cluster_thread_start(&c->keeper.thread, keeper_main, c);
   c->keeper.runs = err == 0;
   return err;
+}
+
+/* It takes no lock, for the keeper may wait for a disk. A lost signal costs one tick. */
+void keeper_wake(struct cluster *c) {
+  uv_cond_signal(&c->keeper.wake);
 }
 
 void keeper_stop(struct cluster *c) {

@@ -57,7 +57,7 @@ void own_say_failed(struct own_drive *o, const struct state_drive *known) {
 void own_record_failed(struct own_drive *o, const char *why) {
   struct cluster *c = o->cluster;
   uint64_t now = wall_clock_own_ms();
-  struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), true);
+  struct state_drive *known = state_drive(state_lock(c->dir), own_first_name(o), true);
   if (known) {
     snprintf(known->failed, sizeof known->failed, "%s", why[0] ? why : "an I/O error");
     known->failures = 1;
@@ -86,6 +86,16 @@ void own_say_lost(const struct own_drive *o) {
       "%s (%s) lacks transactions that it has acknowledged: it was restored from a copy, or has "
       "lost writes or its index. It does not vote until it has copied its rows from its peers",
       own_name(o), own_path(o));
+}
+
+void own_say_joining(struct own_drive *o) {
+  error_words(&o->trouble, 0, "it joins the cluster as soon as drive directory %s can be used",
+              own_path(o));
+}
+
+void own_say_gone(struct own_drive *o) {
+  o->idle.released = true;
+  error_words(&o->trouble, 0, "it has been removed from the cluster");
 }
 
 struct open_check {
@@ -117,13 +127,15 @@ int own_open(struct own_drive *o, struct drive_options opt, bool *ret_conflict,
 }
 
 int own_remember(struct own_drive *o, struct state *s) {
-  struct state_drive *known = state_drive(s, own_name(o), true);
+  struct state_drive *known = state_drive(s, own_first_name(o), true);
   if (!known) return -ENOMEM;
   o->identity = *drive_identity_of(o->open);
   known->id = o->identity.drive_id;
   known->boot_counter = o->identity.boot_counter;
   known->boot_nonce = o->identity.boot_nonce;
   known->failed[0] = 0;
+  s->tenures[o->drive].admission =
+      MAX(s->tenures[o->drive].admission, o->cluster->map->drives[o->drive].admission);
   s->tenures[o->drive].mount_depth = o->mount_depth;
   tenure_raise(o->cluster, s, o->drive, term_of(&known->id));
   cluster_raise_level(o->cluster, s, drive_level(o->open));

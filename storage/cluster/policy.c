@@ -26,12 +26,13 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
       .wall_ms = wall_clock_own_ms(),
       .drive_count = c->own_count,
       .canonical = c->canonical,
+      .layout_number = hello_layout_number(p),
   };
   snprintf(out->cluster_name, sizeof out->cluster_name, "%s", c->map->name);
-  snprintf(out->host_id, sizeof out->host_id, "%s", c->map->hosts[c->map->self].id);
+  snprintf(out->host_id, sizeof out->host_id, "%s", self_first_id(c));
   memcpy(out->map_digest, c->map_digest, SHA256_LEN);
   struct state *s = state_lock(c->dir);
-  tenures_tell(c, s, out);
+  if (c->boot == BOOT_FORMATTED) tenures_tell(c, s, out); /* A file may have other numbers. */
   out->boot = (uint8_t)c->boot;
   out->level = (uint8_t)c->level;
   for (unsigned d = 0; d < out->heard_count; d++) out->heard[d] = serials_get(&c->serials, d);
@@ -40,10 +41,10 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
     out->epoch = c->epoch;
     memcpy(out->table_digest, c->table_digest, SHA256_LEN);
   }
-  for (unsigned i = 0; i < c->own_count; i++) {
+  for (unsigned i = 0; i < out->drive_count; i++) {
     struct own_drive *o = &c->own[i];
     out->drives[i].drive = o->drive;
-    const struct state_drive *known = state_drive(s, own_name(o), false);
+    const struct state_drive *known = state_drive(s, own_first_name(o), false);
     if (known) out->drives[i].drive_id = known->id;
     if (!o->lanes) continue;
     const struct drive *d = lanes_drive(o->lanes);
@@ -60,7 +61,8 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
 
 void cluster_raise_level(struct cluster *c, struct state *s, unsigned known) {
   unsigned all = LEVEL_NEWEST;
-  for (unsigned h = 0; h < c->map->host_count; h++) all = MIN(all, c->level_of[h]);
+  for (unsigned h = 0; h < c->map->host_count; h++)
+    if (!c->map->hosts[h].gone) all = MIN(all, c->level_of[h]);
   unsigned level = MIN(MAX(all, known), (unsigned)LEVEL_NEWEST);
   if (level <= c->level) return;
   log_info("cluster",
@@ -100,11 +102,26 @@ static void policy_pong(struct hello_policy *p, const struct hello *remote) {
   state_unlock(c->dir);
 }
 
-static struct host_move policy_move(struct hello_policy *p, unsigned host) {
+/* The further addresses are the announced one and the file's. */
+static struct host_move policy_move(struct hello_policy *p, unsigned host, unsigned number) {
   struct cluster *c = cluster_of(p);
   struct host_move move = state_lock(c->dir)->moves[host];
   state_unlock(c->dir);
+  if (number > 1)
+    snprintf(move.address, sizeof move.address, "%s", members_file_address(c, c->map, host));
+  if (strcmp(move.address, c->map->hosts[host].address) == 0) move.address[0] = 0;
   return move;
+}
+
+static void policy_trade(struct hello_policy *p, uint32_t their_number,
+                         struct byte_writer *request) {
+  put_u8(request, CONTROL_LAYOUT);
+  layouts_put(cluster_of(p), their_number, request);
+}
+
+static void policy_traded(struct hello_policy *p, struct slice reply) {
+  struct byte_reader r = byte_reader_of(reply);
+  layouts_take(cluster_of(p), &r);
 }
 
 /* ---- check ---- */
@@ -126,12 +143,24 @@ static int refuse(struct refusal r, const char *fmt, ...) {
   return ERR_REFUSED;
 }
 
-/* Compares the peer's membership with this host's. It needs no lock. */
-static int check_membership(struct cluster *c, const struct hello *remote, struct refusal r) {
+/* Compares the peer's first membership with this host's. An empty host knows only its file, so it
+ * and a member may meet as strangers, for a survey or to hand over the layout. */
+static int check_membership(struct cluster *c, int host, const struct hello *remote,
+                            struct refusal r) {
   if (strcmp(remote->cluster_name, c->map->name) != 0)
     return refuse(r, "cluster name differs: host %s has %s, host %s has %s", remote->host_id,
                   remote->cluster_name, c->map->hosts[c->map->self].id, c->map->name);
-  if (memcmp(remote->map_digest, c->map_digest, SHA256_LEN) == 0) return 0;
+  const bool same = memcmp(remote->map_digest, c->map_digest, SHA256_LEN) == 0;
+  if (c->boot == BOOT_EMPTY && remote->boot == BOOT_FORMATTED && remote->level_max &&
+      (!same || host < 0))
+    return HELLO_STRANGER;
+  if (c->boot == BOOT_FORMATTED && remote->boot == BOOT_EMPTY && remote->level_max) {
+    if (host < 0 || c->map->hosts[host].gone)
+      return refuse(r, "host %s is no member, and waits for `kofn cluster apply FILE`",
+                    remote->host_id);
+    if (c->placement->members && (!same || !remote->layout_number)) return HELLO_STRANGER;
+  }
+  if (same) return 0;
   char words[DIFFERENCE_BYTES_MAX], theirs[CONFIG_NAME_BYTES_MAX + 8];
   snprintf(theirs, sizeof theirs, "%s has", remote->host_id);
   canonical_difference(remote->canonical ? remote->canonical : "", c->canonical, theirs, 1, words,
@@ -140,13 +169,15 @@ static int check_membership(struct cluster *c, const struct hello *remote, struc
 }
 
 /* A changed id or a lower boot counter means that the drive has lost acknowledged writes. */
-static int check_drive(struct cluster *c, struct state *s, int host, const struct hello_drive *d,
-                       struct refusal r) {
-  const struct map_host *mh = &c->map->hosts[host];
-  if (d->drive < mh->drive_first || d->drive >= mh->drive_first + mh->drive_count)
-    return refuse(r, "host %s offers drive number %u, which is not its own", mh->id, d->drive);
+static int check_drive(struct cluster *c, struct state *s, int host, const struct hello *remote,
+                       const struct hello_drive *d, struct refusal r) {
+  const bool ahead = remote->layout_number > c->placement->number;
+  if (d->drive >= c->map->drive_count && ahead) return 0;
+  if (d->drive >= c->map->drive_count || (host >= 0 && c->map->drives[d->drive].host != host))
+    return refuse(r, "host %s offers drive number %u, which is not its own", remote->host_id,
+                  d->drive);
   if (!d->usable || id128_is_zero(&d->drive_id)) return 0;
-  const char *name = c->map->drives[d->drive].name;
+  const char *name = drive_first_name(&c->map->drives[d->drive]);
   const struct state_drive *known = state_drive(s, name, false);
   /* A refusal would keep its host from trusting our HELLO, which takes that disk out of service. */
   if (hello_drive_is_replaced(&c->policy, d)) return 0;
@@ -180,9 +211,10 @@ static int check_drive(struct cluster *c, struct state *s, int host, const struc
 static void remember_hello(struct cluster *c, struct state *s, const struct hello *remote) {
   for (unsigned i = 0; i < remote->drive_count; i++) {
     const struct hello_drive *d = &remote->drives[i];
+    if (d->drive >= c->map->drive_count) continue;
     if (!d->usable || id128_is_zero(&d->drive_id) || hello_drive_is_replaced(&c->policy, d))
       continue;
-    struct state_drive *known = state_drive(s, c->map->drives[d->drive].name, true);
+    struct state_drive *known = state_drive(s, drive_first_name(&c->map->drives[d->drive]), true);
     if (!known) continue;
     if (id128_eq(&known->id, &d->drive_id) && known->boot_counter == d->boot_counter &&
         known->boot_nonce == d->boot_nonce)
@@ -213,7 +245,7 @@ static int check_formatted(struct cluster *c, struct state *s, int host, const s
   cluster_raise_level(c, s, remote->level);
   tenures_take(c, s, remote);
   for (unsigned i = 0; i < remote->drive_count; i++) {
-    int err = check_drive(c, s, host, &remote->drives[i], r);
+    int err = check_drive(c, s, host, remote, &remote->drives[i], r);
     if (err < 0) return err;
   }
   remember_hello(c, s, remote);
@@ -227,9 +259,9 @@ static int check_formatted(struct cluster *c, struct state *s, int host, const s
 
 /* Returns true if the state records a drive of this host. */
 static bool met_with_drives(const struct cluster *c, struct state *s, int host) {
-  const struct map_host *mh = &c->map->hosts[host];
-  for (unsigned d = mh->drive_first; d < mh->drive_first + mh->drive_count; d++) {
-    const struct state_drive *known = state_drive(s, c->map->drives[d].name, false);
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    if (c->map->drives[d].host != host) continue;
+    const struct state_drive *known = state_drive(s, drive_first_name(&c->map->drives[d]), false);
     if (s->tenures[d].mount_depth || (known && !id128_is_zero(&known->id))) return true;
   }
   return false;
@@ -242,6 +274,11 @@ static int check_locked(struct cluster *c, struct state *s, int host, const stru
                   "host %s runs an older release than the cluster has been upgraded to: install "
                   "the newer one, as `kofn version` names it on another host",
                   remote->host_id);
+  if (host < 0) { /* A layout that this host is about to get may name it. */
+    if (c->boot == BOOT_EMPTY || remote->boot == BOOT_EMPTY || !remote->layout_number)
+      return refuse(r, "the cluster has no host %s", remote->host_id);
+    return check_formatted(c, s, host, remote, r) < 0 ? ERR_REFUSED : HELLO_STRANGER;
+  }
   c->level_of[host] = remote->level_max;
   /* An empty host serves no drive yet, so it may talk to any host with the same membership. */
   if (c->boot == BOOT_EMPTY) return 0;
@@ -249,7 +286,7 @@ static int check_locked(struct cluster *c, struct state *s, int host, const stru
   /* During the first start a host may be formatted before it serves. It announces its drives
    * later. */
   if (s->initialising || !met_with_drives(c, s, host)) return 0;
-  if (tenures_order_host(s->tenures, &c->map->hosts[host])) return 0;
+  if (tenures_order_host(s->tenures, c->map, (unsigned)host)) return 0;
   char id[ID128_HEX_LEN + 1];
   id128_hex(&c->id, id);
   return refuse(r,
@@ -266,13 +303,11 @@ static int policy_check(struct hello_policy *p, int host, const struct hello *re
                         size_t why_cap) {
   struct cluster *c = cluster_of(p);
   struct refusal r = {why, why_cap, "compare `kofn config print FILE` on both hosts"};
-  int err = check_membership(c, remote, r); /* first: it says why a host is unknown */
-  if (err < 0) return err;
-  if (host < 0 || (unsigned)host >= c->map->host_count)
-    return refuse(r, "the cluster has no host %s", remote->host_id);
-  r.advice = "mount the right disks, or see `kofn help host` for how to start that host anew";
   struct state *s = state_lock(c->dir);
-  err = check_locked(c, s, host, remote, r);
+  if (host >= (int)c->map->host_count) host = -1;
+  int err = check_membership(c, host, remote, r); /* first: it says why a host is unknown */
+  r.advice = "mount the right disks, or see `kofn help host` for how to start that host anew";
+  if (err == 0) err = check_locked(c, s, host, remote, r);
   state_unlock(c->dir);
   if (err == 0) wall_clock_heard((unsigned)host, remote->wall_ms);
   return err;
@@ -329,10 +364,9 @@ int drive_job_state_get(struct slice reply, struct drive_job_state *job) {
 static int control_drive(struct cluster *c, struct byte_reader *r, struct byte_writer *reply) {
   struct drive_job_state job;
   uint8_t action = get_u8(r);
-  unsigned own = get_u16(r) - (unsigned)c->map->hosts[c->map->self].drive_first;
-  if (r->failed || action >= DRIVE_ACTIONS || own >= c->own_count || !c->keeper.runs)
-    return ERR_PROTOCOL;
-  keeper_command(&c->own[own], action, &job);
+  struct own_drive *own = own_find(c, get_u16(r));
+  if (r->failed || action >= DRIVE_ACTIONS || !own || !c->keeper.runs) return ERR_PROTOCOL;
+  keeper_command(own, action, &job);
   put_u8(reply, job.runs);
   put_u8(reply, job.votes);
   put_bytes(reply, slice_str(job.failure.text));
@@ -345,18 +379,24 @@ static int policy_control(struct hello_policy *p, int host, struct slice request
   struct byte_reader r = byte_reader_of(request);
   uint8_t op = get_u8(&r);
   if (op == CONTROL_DRIVE) return control_drive(c, &r, reply);
+  if (op == CONTROL_SURVEY) return survey_answer(c, &r, reply);
+  if (op == CONTROL_LAYOUT) {
+    layouts_put(c, layouts_take(c, &r), reply);
+    return r.failed ? ERR_PROTOCOL : 0;
+  }
   struct id128 id = get_id(&r);
   struct slice digest = get_bytes(&r, SHA256_LEN);
   if (r.failed || byte_reader_left(&r) > 0 || op != CONTROL_INIT || id128_is_zero(&id))
     return ERR_PROTOCOL;
   if (host != COORDINATOR_HOST || c->map->self == COORDINATOR_HOST)
     return control_refuse(reply, "only the first host of the map coordinates a first start");
-  if (memcmp(digest.data, c->map_digest, SHA256_LEN) != 0)
+  if (memcmp(digest.data, c->map_digest, SHA256_LEN) != 0 || hello_layout_number(p))
     return control_refuse(reply, "membership differs");
   return control_init(c, &id, reply);
 }
 
 void cluster_policy_init(struct cluster *c) {
+  const char *second = c->config->cluster.second_secret;
   c->policy = (struct hello_policy){
       .fill = policy_fill,
       .check = policy_check,
@@ -364,6 +404,9 @@ void cluster_policy_init(struct cluster *c) {
       .pong = policy_pong,
       .heard = policy_heard,
       .move = policy_move,
+      .trade = policy_trade,
+      .traded = policy_traded,
+      .second_secret = slice_str(second ? second : ""),
       .secret = slice_of(c->config->cluster.secret, c->config->cluster.secret_len),
       .encrypt = c->config->cluster.encrypt,
   };

@@ -36,10 +36,10 @@ bool replace_is_wanted(const struct own_drive *o, struct state *s) {
   const struct cluster *c = o->cluster;
   const struct tenure *t = &s->tenures[o->drive];
   if (c->level < LEVEL_REPAIR) return false;
-  if (tenure_is_ordered(t)) return true;
+  if (tenure_is_ordered(t) || own_is_joining(o, *t)) return true;
   if (!c->config->cluster.auto_replace || !o->trouble.text[0]) return false;
   /* No person has said that the old disk is gone, so only the host that had it may give it up. */
-  const struct state_drive *known = state_drive(s, own_name(o), false);
+  const struct state_drive *known = state_drive(s, own_first_name(o), false);
   return known && !id128_is_zero(&known->id) && term_of(&known->id) == t->term && t->mount_depth &&
          t->mount_depth != MOUNT_DEPTH_ROOT && drive_is_replaceable(c->map, o->drive);
 }
@@ -71,7 +71,8 @@ bool replace_finds_disk(struct own_drive *o) {
                 own_path(o), own_name(o));
     return replace_waits(o, OBSTACLE_NOT_MOUNTED, &why);
   }
-  return cluster_check_file_system(o, &why) == 0 || replace_waits(o, OBSTACLE_UNUSABLE, &why);
+  return cluster_check_file_system(o->cluster, own_path(o), &why) == 0 ||
+         replace_waits(o, OBSTACLE_UNUSABLE, &why);
 }
 
 int replace_format(struct own_drive *o, struct drive_error *e) {
@@ -80,7 +81,7 @@ int replace_format(struct own_drive *o, struct drive_error *e) {
   const uint64_t now = wall_clock_ms(), least = MAX(t.term + 1, t.ordered_ms);
   uint8_t *table = NULL;
   size_t len = 0;
-  int err = placement_encode(c->placement, c->map, &table, &len);
+  int err = placement_encode(c->table, c->first, &table, &len);
   if (err < 0) return error_words(e, err, "cannot encode the slot table: %s", err_words(err));
   err = cluster_format_drive(o, &c->id, MAX(now, least), slice_of(table, len), e);
   free(table);
@@ -90,22 +91,29 @@ int replace_format(struct own_drive *o, struct drive_error *e) {
   }
   o->risk = file_system_risk_at(own_path(o));
   /* The boots and failures of the old disk do not count against the new one. */
-  struct state_drive *known = state_drive(state_lock(c->dir), own_name(o), false);
+  struct state_drive *known = state_drive(state_lock(c->dir), own_first_name(o), false);
   if (known) *known = (struct state_drive){.name = known->name, .id = known->id};
   state_unlock(c->dir);
   return 0;
 }
 
 int replace_join(struct cluster *c, const struct hello *member, struct drive_error *e) {
+  const bool added = own_is_joining(c->own, member->tenures[c->own->drive]);
+  int err = layouts_store(c, c->layouts.newest);
+  if (err < 0)
+    return error_words(e, err, "cannot write state directory %s: %s", c->config->server.state_dir,
+                       err_words(err));
   struct state *s = state_lock(c->dir);
   tenures_take(c, s, member);
-  int err = cluster_name_state(c, s);
+  err = cluster_name_state(c, s);
   if (err == 0) s->cluster_id = member->cluster_id;
   s->init_id = (struct id128){{0}};
   cluster_raise_level(c, s, member->level);
-  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) own_say_empty(o, &o->trouble);
+  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++)
+    if (!own_is_gone(o)) own_say_empty(o, &o->trouble);
   state_unlock(c->dir);
   if (err < 0) return error_words(e, err, "out of memory");
-  log_info("cluster", "this machine takes the place of host %s", c->map->hosts[c->map->self].id);
+  log_info("cluster", "this machine %s host %s",
+           added ? "joins the cluster as" : "takes the place of", c->map->hosts[c->map->self].id);
   return 0;
 }

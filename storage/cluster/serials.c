@@ -15,7 +15,7 @@
 #define RECORD_BYTES 20
 
 static uint32_t record_crc(const struct serials *s, unsigned drive, const uint8_t *record) {
-  const char *name = s->map->drives[drive].name;
+  const char *name = drive_first_name(&s->map->drives[drive]);
   return crc32c(crc32c(s->seed, name, strlen(name)), record, RECORD_BYTES - 4);
 }
 

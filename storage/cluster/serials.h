@@ -12,7 +12,7 @@
 
 struct serials {
   pthread_mutex_t mutex;
-  const struct cluster_map *map;
+  const struct cluster_map *_Atomic map;
   int fd; /* -1 until serials_open */
   uint32_t seed;
   struct drive_serial of[MAP_DRIVES_MAX];

@@ -129,11 +129,11 @@ static bool tenures_to_json(const struct state *s, json_t *root) {
   int failed = 0;
   for (int d = 0; d < MAP_DRIVES_MAX; d++) {
     const struct tenure *t = &s->tenures[d];
-    if (!t->term && !t->ordered_ms && !t->mount_depth) continue;
+    if (!t->term && !t->ordered_ms && !t->mount_depth && !t->admission) continue;
     failed |= json_array_append_new(
-        tenures, json_pack("{s:i, s:I, s:I, s:i, s:i}", "drive", d, "term", (json_int_t)t->term,
-                           "ordered_ms", (json_int_t)t->ordered_ms, "order", t->order,
-                           "mount_depth", t->mount_depth));
+        tenures, json_pack("{s:i, s:I, s:I, s:i, s:i, s:i}", "drive", d, "term",
+                           (json_int_t)t->term, "ordered_ms", (json_int_t)t->ordered_ms, "order",
+                           t->order, "mount_depth", t->mount_depth, "admission", t->admission));
   }
   for (int h = 0; h < MAP_HOSTS_MAX; h++) {
     const struct host_move *m = &s->moves[h];
@@ -165,6 +165,7 @@ static bool tenures_from_json(const json_t *root, struct state *s) {
     t->ordered_ms = number_get(j, "ordered_ms", TERM_MAX, &ok);
     t->order = (uint8_t)number_get(j, "order", ORDERS - 1, &ok);
     t->mount_depth = (uint8_t)number_get(j, "mount_depth", UINT8_MAX, &ok);
+    t->admission = (uint16_t)json_integer_value(json_object_get(j, "admission"));
   }
   json_array_foreach(json_object_get(root, "moves"), i, j) {
     struct host_move *m = &s->moves[number_get(j, "host", MAP_HOSTS_MAX - 1, &ok)];
@@ -186,6 +187,7 @@ static char *state_to_json(const struct state *s) {
   put_id_unless_zero(root, "cluster_id", &s->cluster_id);
   put_id_unless_zero(root, "init_id", &s->init_id);
   json_object_set_new(root, "initialising", json_boolean(s->initialising));
+  json_object_set_new(root, "address", json_text(s->address));
   if (s->level) json_object_set_new(root, "level", json_integer(s->level));
   if (s->canonical) {
     uint8_t digest[SHA256_LEN];
@@ -252,6 +254,8 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   if (!json_is_boolean(initialising)) return "initialising";
   s->initialising = json_is_true(initialising);
   s->level = (unsigned)json_integer_value(json_object_get(root, "level"));
+  const char *address = json_string_value(json_object_get(root, "address"));
+  snprintf(s->address, sizeof s->address, "%s", address ? address : "");
   const json_t *canonical = json_object_get(root, "canonical");
   if (canonical && !(s->canonical = json_text_get(canonical))) return "canonical";
   if (!s->canonical && !(id128_is_zero(&s->cluster_id) && id128_is_zero(&s->init_id)))

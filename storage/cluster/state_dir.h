@@ -34,7 +34,8 @@ struct state {
   bool initialising;
   unsigned level; /* enum cluster_level, or 0 */
   char cluster_name[CONFIG_NAME_BYTES_MAX + 1], host_id[CONFIG_NAME_BYTES_MAX + 1];
-  char *canonical; /* membership text; NULL: none */
+  char *canonical;                          /* membership text; NULL: none */
+  char address[MOVE_ADDRESS_BYTES_MAX + 1]; /* of this host at its last start, or "" */
   unsigned drive_count;
   struct state_drive drives[MAP_DRIVES_MAX];
   /* These are indexed like the drives and hosts of the membership. */

@@ -19,10 +19,15 @@ bool tenure_is_ordered(const struct tenure *t) {
          wall_clock_ms() < t->ordered_ms + ORDER_LASTS_MS;
 }
 
-bool tenures_order_host(const struct tenure *tenures, const struct map_host *host) {
-  for (unsigned i = 0; i < host->drive_count; i++)
-    if (!tenure_is_ordered(&tenures[host->drive_first + i])) return false;
-  return host->drive_count > 0;
+bool tenures_order_host(const struct tenure *tenures, const struct cluster_map *map,
+                        unsigned host) {
+  for (unsigned i = 0; i < map->drive_count; i++) {
+    const struct map_drive *d = &map->drives[i];
+    if (d->host == host && !d->gone && tenures[i].admission >= d->admission &&
+        !tenure_is_ordered(&tenures[i]))
+      return false;
+  }
+  return !map->hosts[host].gone;
 }
 
 void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term) {
@@ -51,6 +56,10 @@ static void tenure_take(struct cluster *c, struct state *s, unsigned drive,
     t->obstacle = OBSTACLE_UNKNOWN;
     state_touch(c->dir);
   }
+  if (told->admission > t->admission) {
+    t->admission = told->admission;
+    state_touch(c->dir);
+  }
   if (by_holder && told->ordered_ms == t->ordered_ms) t->obstacle = told->obstacle;
   if (told->mount_depth && told->mount_depth != t->mount_depth && (by_holder || !t->mount_depth)) {
     t->mount_depth = told->mount_depth;
@@ -60,8 +69,6 @@ static void tenure_take(struct cluster *c, struct state *s, unsigned drive,
 
 void tenures_take(struct cluster *c, struct state *s, const struct hello *remote) {
   bool holds[MAP_DRIVES_MAX] = {0};
-  if (remote->tenure_count != c->map->drive_count || remote->move_count != c->map->host_count)
-    return;
   for (const struct hello_drive *d = remote->drives; d < remote->drives + remote->drive_count; d++)
     holds[d->drive] = !hello_drive_is_replaced(&c->policy, d);
   for (unsigned d = 0; d < remote->tenure_count; d++)
@@ -86,18 +93,18 @@ static void tenure_order(struct tenure *t, enum replace_order order, uint64_t no
 }
 
 int cluster_replace(struct cluster *c, const struct replacement *r, struct drive_error *e) {
-  const unsigned end = r->drive_first + r->drive_count;
+  const uint16_t *end = r->drives + r->drive_count;
   const uint64_t now = wall_clock_ms();
-  for (unsigned d = r->drive_first; d < end; d++)
-    if (!drive_is_replaceable(c->map, d))
+  for (const uint16_t *d = r->drives; d < end; d++)
+    if (!drive_is_replaceable(c->map, *d))
       return error_words(e, ERR_REFUSED,
                          "%s is in a pool that cannot rebuild a drive from the others; `kofn help "
                          "rescue` says how to save what is left",
-                         c->map->drives[d].name);
+                         c->map->drives[*d].name);
   struct state *s = state_lock(c->dir);
-  for (unsigned d = r->drive_first; d < end; d++) tenure_order(&s->tenures[d], r->order, now);
+  for (const uint16_t *d = r->drives; d < end; d++) tenure_order(&s->tenures[*d], r->order, now);
   if (r->address[0]) {
-    struct host_move *move = &s->moves[c->map->drives[r->drive_first].host];
+    struct host_move *move = &s->moves[c->map->drives[r->drives[0]].host];
     move->ordered_ms = MAX(now, move->ordered_ms + 1);
     snprintf(move->address, sizeof move->address, "%s", r->address);
   }

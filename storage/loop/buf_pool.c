@@ -40,7 +40,7 @@ static unsigned class_of(uint64_t bytes) {
 static uint64_t charge_of(const struct buf_pool *p, size_t size, unsigned *ret_class) {
   unsigned class = class_of(size);
   *ret_class = class;
-  if (class < BUF_CLASS_COUNT && class_bytes(class) <= p->budget) return class_bytes(class);
+  if (class < BUF_CLASS_COUNT && class_bytes(class) <= p->first_budget) return class_bytes(class);
   *ret_class = BUF_CLASS_COUNT;
   return ((uint64_t)size + BUF_PAGE_BYTES - 1) & ~(uint64_t)(BUF_PAGE_BYTES - 1);
 }
@@ -84,7 +84,7 @@ void buf_pool_init(struct buf_pool *p, struct env *env, uint64_t budget,
                    void (*kick)(struct buf_pool *p)) {
   memset(p, 0, sizeof *p);
   p->env = env;
-  p->budget = budget;
+  p->budget = p->first_budget = budget;
   p->kick = kick;
   for (unsigned i = 0; i < BUF_CLASS_COUNT; i++) list_init(&p->free[i]);
   list_init(&p->lru);

@@ -1,4 +1,4 @@
-/* buf_pool.h: one loop's stripe buffers under a fixed budget (docs/architecture.md).
+/* buf_pool.h: one loop's stripe buffers under a budget (docs/architecture.md).
  *
  * The budget counts buffers that are handed out and buffers that are cached. Sizes are rounded up
  * to classes (4 KiB, then powers of two and one and a half times them); a buffer that comes back is
@@ -19,6 +19,7 @@ struct buf_pool {
   struct env *env;                  /* timers and the clock; not its buffers */
   void (*kick)(struct buf_pool *p); /* asks for buf_pool_deliver, later, outside this call */
   uint64_t budget, held, out;       /* bytes: the limit; mapped; mapped and handed out */
+  uint64_t first_budget;            /* decides what a size costs, also after the budget is raised */
   uint64_t held_max, waits, timeouts;
   struct list free[BUF_CLASS_COUNT]; /* of a class, warmest first */
   struct list lru;                   /* all cached buffers, longest idle first */

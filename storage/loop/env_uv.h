@@ -36,6 +36,8 @@ struct env_uv;
  * or munmap) when idle for 10 s. */
 _must_check_ int env_uv_open(uv_loop_t *loop, struct cpu_lanes *lanes, uint64_t buffer_bytes,
                              struct env_uv **ret_env);
+/* Raises that limit to at least `buffer_bytes`. No thread may be in env_uv_stats_get. */
+void env_uv_raise_buffers(struct env_uv *e, uint64_t buffer_bytes);
 struct env *env_uv_env(struct env_uv *e);
 struct mailbox *env_uv_mailbox(struct env_uv *e);
 uv_loop_t *env_uv_loop(struct env_uv *e);

@@ -112,6 +112,10 @@ int chunk_server_start(struct env_uv *env, const struct cluster_map *map, struct
   return 0;
 }
 
+void chunk_server_follow(struct chunk_server *s, const struct cluster_map *map) {
+  s->map = map;
+}
+
 void chunk_server_stop_advance(struct chunk_server *s) {
   if (s->stopping && !s->handles_closing && list_empty(&s->conns)) close_handles(s);
 }

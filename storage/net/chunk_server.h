@@ -23,6 +23,8 @@ struct chunk_server;
 _must_check_ int chunk_server_start(struct env_uv *env, const struct cluster_map *map,
                                     struct peer *const *local, struct hello_policy *policy,
                                     const char *listen, struct chunk_server **ret_server);
+/* Goes on with a later map, whose drives `local` has already. */
+void chunk_server_follow(struct chunk_server *s, const struct cluster_map *map);
 /* Stops accepting, closes each connection when its calls have ended, then calls `stopped`. */
 void chunk_server_stop(struct chunk_server *s, void (*stopped)(void *arg), void *arg);
 

@@ -89,10 +89,14 @@ static struct hello_transcript transcript_of(const struct handshake *hs) {
   };
 }
 
+static struct slice secret_of(const struct handshake *hs) {
+  return hs->by_second_secret ? hs->policy->second_secret : hs->policy->secret;
+}
+
 static int proof_of(const struct handshake *hs, enum hello_role role,
                     uint8_t ret_proof[SHA256_LEN]) {
   struct hello_transcript t = transcript_of(hs);
-  return hello_proof(hs->policy->secret, role, &t, ret_proof);
+  return hello_proof(secret_of(hs), role, &t, ret_proof);
 }
 
 int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]) {
@@ -103,7 +107,7 @@ int handshake_prove(const struct handshake *hs, uint8_t ret_proof[SHA256_LEN]) {
 int handshake_key(const struct handshake *hs, uint8_t ret_key[SHA256_LEN]) {
   assert(hs->step == HANDSHAKE_DONE);
   struct hello_transcript t = transcript_of(hs);
-  return hello_key(hs->policy->secret, &t, ret_key);
+  return hello_key(secret_of(hs), &t, ret_key);
 }
 
 /* Checks that an authenticated HELLO comes from the expected host. */
@@ -139,6 +143,9 @@ int handshake_proof(struct handshake *hs, struct slice bytes) {
   uint8_t proof[SHA256_LEN];
   enum hello_role role = hs->role == HELLO_CONNECTOR ? HELLO_LISTENER : HELLO_CONNECTOR;
   int err = proof_of(hs, role, proof);
+  hs->by_second_secret = err == 0 && hs->role == HELLO_LISTENER && hs->policy->second_secret.len &&
+                         !digest_equal(proof, bytes.data, SHA256_LEN);
+  if (hs->by_second_secret) err = proof_of(hs, role, proof);
   if (err < 0) return refuse(hs, err, "no memory");
   if (!digest_equal(proof, bytes.data, SHA256_LEN))
     return refuse(hs, ERR_REFUSED, "cluster secret differs");

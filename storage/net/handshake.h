@@ -28,7 +28,8 @@ struct handshake {
   uint8_t *theirs; /* a copy of the bytes of their HELLO; remote borrows from it */
   size_t theirs_len;
   struct hello *remote;
-  int host; /* map index of the remote host; -1 until the handshake is done */
+  int host; /* map index of the remote host; -1 until the handshake is done, or if unknown */
+  bool by_second_secret;
   uint16_t version;
   bool tls_wanted;                 /* by our HELLO */
   bool tls;                        /* the handshake is done, and has decided that TLS follows */

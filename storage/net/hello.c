@@ -50,6 +50,7 @@ static void put_tenures(struct byte_writer *w, const struct hello *h) {
     put_u8(w, t->order);
     put_u8(w, t->obstacle);
     put_u8(w, t->mount_depth);
+    put_u16(w, t->admission);
   }
   for (const struct host_move *m = h->moves; m < h->moves + h->move_count; m++) {
     put_u64(w, m->ordered_ms);
@@ -67,6 +68,7 @@ static bool get_tenures(struct byte_reader *r, struct hello *h) {
     t->order = get_u8(r);
     t->obstacle = get_u8(r);
     t->mount_depth = get_u8(r);
+    t->admission = get_u16(r);
     if (!tenure_is_valid(t)) return false;
   }
   for (struct host_move *m = h->moves; m < h->moves + h->move_count; m++) {
@@ -95,6 +97,7 @@ static void put_levels(struct byte_writer *w, const struct hello *h, unsigned he
     put_u64(w, h->heard[i].boot_nonce);
   }
   put_tenures(w, h);
+  put_u32(w, h->layout_number);
 }
 
 static void get_levels(struct byte_reader *r, struct hello *h) {
@@ -112,6 +115,7 @@ static void get_levels(struct byte_reader *r, struct hello *h) {
     h->heard[i].boot_nonce = get_u64(r);
   }
   if (!get_tenures(r, h)) r->failed = true;
+  h->layout_number = get_u32(r);
 }
 
 void hello_put_pong(struct byte_writer *w, const struct hello *h) {

@@ -61,7 +61,11 @@ struct hello {
   unsigned tenure_count, move_count;
   struct tenure tenures[MAP_DRIVES_MAX];
   struct host_move moves[MAP_HOSTS_MAX];
+  uint32_t layout_number;
 };
+
+#define HELLO_STRANGER 1
+#define HELLO_ADDRESSES 3 /* of one host; number 0 is the map's */
 
 /* The connection code calls the process through this table. Every loop uses it, so its functions
  * must be thread-safe. */
@@ -69,22 +73,31 @@ struct hello_policy {
   /* Fills every member of `out`. The policy keeps ownership of `canonical`. */
   void (*fill)(struct hello_policy *p, struct hello *out);
   /* Returns 0, or ERR_REFUSED with a message that names the difference. `host` is the map index of
-   * the remote host, or -1 for an unknown host, which is refused. */
+   * the remote host, or -1 for an unknown host, which only the result HELLO_STRANGER lets in. */
   int (*check)(struct hello_policy *p, int host, const struct hello *remote, char *why,
                size_t why_cap);
-  /* Handles a CONTROL frame of the first start and appends the answer. Returns 0 or an error to
+  /* Handles a CONTROL frame and appends the answer. Returns 0 or an error to
    * send back. */
   int (*control)(struct hello_policy *p, int host, struct slice request, struct byte_writer *reply);
   /* These take note of a host's PONG and of a drive's reply. They may be NULL. */
   void (*pong)(struct hello_policy *p, const struct hello *remote);
   void (*heard)(struct hello_policy *p, unsigned drive, struct drive_serial serial);
-  /* Returns a host's second address, which is "" if it has none. It may be NULL. */
-  struct host_move (*move)(struct hello_policy *p, unsigned host);
+  /* Returns a further address of a host, or "". It may be NULL. */
+  struct host_move (*move)(struct hello_policy *p, unsigned host, unsigned number);
+  /* These make the CONTROL request for a host with another layout, and take its answer. After that
+   * both hosts have the newer one. They may be NULL. */
+  void (*trade)(struct hello_policy *p, uint32_t their_number, struct byte_writer *request);
+  void (*traded)(struct hello_policy *p, struct slice reply);
+  uint32_t layout_number;         /* atomic */
   uint64_t terms[MAP_DRIVES_MAX]; /* the highest known of each drive; atomic */
   struct slice secret;            /* cluster secret */
+  struct slice second_secret;     /* a listener accepts this one too */
   enum config_switch encrypt;
 };
 
+static inline uint32_t hello_layout_number(const struct hello_policy *p) {
+  return __atomic_load_n(&p->layout_number, __ATOMIC_RELAXED);
+}
 static inline bool hello_term_is_over(const struct hello_policy *p, unsigned drive, uint64_t term) {
   return term < __atomic_load_n(&p->terms[drive], __ATOMIC_ACQUIRE);
 }

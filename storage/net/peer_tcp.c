@@ -274,29 +274,50 @@ static const struct peer_ops tcp_ops = {tcp_send, tcp_cancel};
 void host_update_up(struct peer_host *h) {
   bool connected = peer_host_connected(h);
   for (unsigned i = 0; i < h->drive_count; i++)
-    peer_set_up(&h->drives[i].peer, connected && h->drives[i].usable);
+    peer_set_up(&h->drives[i]->peer, connected && h->drives[i]->usable);
 }
 
 /* ---- struct peer_host ---- */
 
+static int host_add_drives(struct peer_host *h, const struct cluster_map *map) {
+  for (uint16_t drive = 0; drive < map->drive_count; drive++) {
+    if (map->drives[drive].host != h->host || peer_host_drive(h, drive)) continue;
+    struct drive_peer *d = malloc(sizeof *d);
+    if (!d) return -ENOMEM;
+    *d = (struct drive_peer){.peer = {.ops = &tcp_ops, .drive = drive}, .host = h};
+    h->drives[h->drive_count++] = d;
+  }
+  return 0;
+}
+
+static void host_free(struct peer_host *h) {
+  free(h->hello);
+  free(h->hello_bytes);
+  free(h->slots);
+  for (unsigned i = 0; i < h->drive_count; i++) free(h->drives[i]);
+  free(h);
+}
+
+int peer_host_follow(struct peer_host *h, const struct cluster_map *map) {
+  h->map = map;
+  h->name.lookup = 0; /* The address may be another one now. */
+  if (!h->stream) {
+    uv_timer_stop(&h->retry);
+    h->backoff_ms = PEER_BACKOFF_MS_MIN;
+    link_connect(h);
+  }
+  return host_add_drives(h, map);
+}
+
 int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
                   struct hello_policy *policy, struct peer_host **ret_host) {
-  const struct map_host *mh = &map->hosts[host];
-  struct peer_host *h = calloc(1, sizeof *h);
-  struct drive_peer *drives = calloc(MAX(mh->drive_count, 1), sizeof *drives);
-  if (!h || !drives) {
-    free(h);
-    free(drives);
-    return -ENOMEM;
-  }
+  struct peer_host *h = malloc(sizeof *h);
+  if (!h) return -ENOMEM;
   *h = (struct peer_host){.env = env, .map = map, .host = host, .policy = policy};
   h->loop = env_uv_loop(env);
-  h->drives = drives;
-  h->drive_first = mh->drive_first;
-  h->drive_count = mh->drive_count;
-  for (unsigned i = 0; i < h->drive_count; i++) {
-    drives[i].peer = (struct peer){.ops = &tcp_ops, .drive = (uint16_t)(mh->drive_first + i)};
-    drives[i].host = h;
+  if (host_add_drives(h, map) < 0) {
+    host_free(h);
+    return -ENOMEM;
   }
   h->slot_free = SLOT_NONE;
   h->backoff_ms = PEER_BACKOFF_MS_MIN;
@@ -319,8 +340,9 @@ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned ho
 }
 
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive) {
-  if (drive < h->drive_first || drive >= h->drive_first + h->drive_count) return NULL;
-  return &h->drives[drive - h->drive_first].peer;
+  for (unsigned i = 0; i < h->drive_count; i++)
+    if (h->drives[i]->peer.drive == drive) return &h->drives[i]->peer;
+  return NULL;
 }
 
 const struct call_stats *peer_host_stats(const struct peer_host *h) {
@@ -329,6 +351,10 @@ const struct call_stats *peer_host_stats(const struct peer_host *h) {
 
 bool peer_host_connected(const struct peer_host *h) {
   return !h->closing && h->stream && h->stream->state == STREAM_OPEN;
+}
+
+bool peer_host_away(const struct peer_host *h) {
+  return h->away_logged;
 }
 
 const char *peer_host_trouble(const struct peer_host *h) {
@@ -367,16 +393,27 @@ void peer_host_control(struct peer_host *h, struct slice request, uint32_t timeo
   if (!sent) control_fail(h, f, err);
 }
 
+/* After a failure, the next PONG leads to another trade. */
+static void traded(void *arg, int err, struct slice reply) {
+  struct hello_policy *policy = arg;
+  if (err == 0 && reply.len) policy->traded(policy, reply);
+}
+
+void peer_host_trade(struct peer_host *h) {
+  struct hello_policy *p = h->policy;
+  struct byte_writer w = {.max = FRAME_CONTROL_BYTES_MAX};
+  if (!p->trade || !peer_host_connected(h) || h->layout_number == hello_layout_number(p)) return;
+  p->trade(p, h->layout_number, &w);
+  if (!w.failed) peer_host_control(h, slice_of(w.data, w.len), PEER_TIMEOUT_MS_DEFAULT, traded, p);
+  byte_writer_free(&w);
+}
+
 static void handle_closed(uv_handle_t *handle) {
   struct peer_host *h = handle->data;
   if (--h->handles > 0) return;
   void (*closed)(void *) = h->closed;
   void *arg = h->closed_arg;
-  free(h->hello);
-  free(h->hello_bytes);
-  free(h->slots);
-  free(h->drives);
-  free(h);
+  host_free(h);
   if (closed) closed(arg);
 }
 

@@ -20,6 +20,12 @@ struct peer_host;
 /* `address` is "hostname:port" and is resolved again for every connection attempt. */
 _must_check_ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
                                struct hello_policy *policy, struct peer_host **ret_host);
+/* Goes on with a later map. A host that is gone in it loses its connection when that is idle. */
+_must_check_ int peer_host_follow(struct peer_host *h, const struct cluster_map *map);
+/* Sends or fetches the newer layout, as each HELLO and PONG does if the numbers differ. */
+void peer_host_trade(struct peer_host *h);
+/* Returns true if the last connection, or the attempt to make it, has failed. */
+bool peer_host_away(const struct peer_host *h);
 /* Returns the peer for one of the host's drives, by map index. The peer_host owns it. */
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive);
 bool peer_host_connected(const struct peer_host *h);

@@ -19,6 +19,7 @@
 #define PEER_BACKOFF_MS_MIN 50
 #define PEER_BACKOFF_MS_MAX 1000      /* a host that is back is used within about a second */
 #define PEER_TIMEOUT_MS_DEFAULT 10000 /* of a call that names none */
+#define PEER_GONE_IDLE_MS 5000 /* Reads that began before a host was gone may still need it. */
 #define PEER_SLOTS_FIRST 64
 #define PEER_SLOTS_MAX 65536 /* calls in flight on one connection */
 #define PEER_TROUBLE_BYTES 1280
@@ -67,8 +68,10 @@ struct peer_host {
   unsigned host;
   struct hello_policy *policy;
   struct host_move move; /* the address in use, unless that is the configured one */
-  struct drive_peer *drives;
-  unsigned drive_first, drive_count;
+  unsigned address_number;
+  struct drive_peer *drives[MAP_DRIVES_MAX];
+  unsigned drive_count;
+  uint32_t layout_number; /* as the host has last told */
 
   struct stream *stream; /* the present connection, or NULL */
   unsigned streams_open; /* not yet closed by the loop */

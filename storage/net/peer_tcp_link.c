@@ -41,6 +41,20 @@ static void retry_later(struct peer_host *h) {
   uv_timer_start(&h->retry, retry_fired, delay, 0);
 }
 
+/* A host with several addresses is tried at each in turn. */
+static void next_address(struct peer_host *h) {
+  h->move.address[0] = 0;
+  while (h->policy->move && ++h->address_number < HELLO_ADDRESSES) {
+    h->move = h->policy->move(h->policy, h->host, h->address_number);
+    if (h->move.address[0]) return;
+  }
+  h->address_number = 0;
+}
+
+static bool host_is_gone(const struct peer_host *h) {
+  return h->map->hosts[h->host].gone;
+}
+
 /* Records why there is no connection. Logs the start of an outage, and a refusal once a minute. */
 static void link_away(struct peer_host *h, enum stream_end end, int err, const char *why) {
   char key[CONFIG_NAME_BYTES_MAX + 16];
@@ -65,11 +79,7 @@ static void link_away(struct peer_host *h, enum stream_end end, int err, const c
                   "host %s (%s) is away: %s", host_id(h), host_address(h), why);
   }
   h->away_logged = true;
-  /* A host with a second address is tried at both in turn. */
-  if (h->move.address[0])
-    h->move.address[0] = 0;
-  else if (h->policy->move)
-    h->move = h->policy->move(h->policy, h->host);
+  next_address(h);
   retry_later(h);
 }
 
@@ -78,7 +88,7 @@ static void link_lost(struct peer_host *h, enum stream_end end, int err, const c
   h->ping_out = false;
   flights_end_all(h, ERR_PEER_DOWN);
   host_update_up(h);
-  if (!h->closing) link_away(h, end, err, why);
+  if (!h->closing && !host_is_gone(h)) link_away(h, end, err, why);
 }
 
 void link_drop(struct peer_host *h, const char *why) {
@@ -109,12 +119,14 @@ static bool drives_differ(struct hello *checked, struct hello *now) {
 
 static void note_usable(struct peer_host *h, struct hello *from) {
   for (unsigned i = 0; i < h->drive_count; i++) {
-    const struct hello_drive *d = hello_drive_find(from, h->drive_first + i);
-    h->drives[i].usable = d && d->usable && !hello_drive_is_replaced(h->policy, d);
-    if (d) h->drives[i].term = term_of(&d->drive_id);
-    if (d) h->drives[i].peer.epoch = d->epoch;
+    const struct hello_drive *d = hello_drive_find(from, h->drives[i]->peer.drive);
+    h->drives[i]->usable = d && d->usable && !hello_drive_is_replaced(h->policy, d);
+    if (d) h->drives[i]->term = term_of(&d->drive_id);
+    if (d) h->drives[i]->peer.epoch = d->epoch;
   }
   host_update_up(h);
+  h->layout_number = from->layout_number;
+  peer_host_trade(h);
 }
 
 /* Returns true if another machine has formatted a newer disk for each of the sender's drives. */
@@ -154,8 +166,8 @@ static void link_ready(struct stream *s) {
   h->ping_out = false;
   note_usable(h, h->hello);
   for (unsigned i = 0; i < h->drive_count; i++) {
-    h->drives[i].peer.suspect = false;
-    h->drives[i].answered_ms = h->active_ms;
+    h->drives[i]->peer.suspect = false;
+    h->drives[i]->answered_ms = h->active_ms;
   }
   char key[CONFIG_NAME_BYTES_MAX + 16];
   snprintf(key, sizeof key, "here %s", host_id(h));
@@ -224,6 +236,7 @@ void link_connect(struct peer_host *h) {
   char hostname[HOSTNAME_BYTES];
   uint16_t port;
   struct sockaddr_storage address;
+  if (host_is_gone(h)) return;
   int err = config_parse_address(host_address(h), hostname, &port);
   if (err < 0) {
     link_away(h, STREAM_GONE, err, "its address is not host:port");
@@ -265,7 +278,7 @@ static void tick_latency(const struct flight *f, uint64_t now) {
 static void tick_silence(struct peer_host *h, uint64_t now) {
   if (!h->ping_out || now - MAX(h->active_ms, h->ping_ms) < PEER_SUSPECT_MS) return;
   for (unsigned i = 0; i < h->drive_count; i++) {
-    struct drive_peer *d = &h->drives[i];
+    struct drive_peer *d = h->drives[i];
     if (d->peer.suspect) continue;
     d->peer.suspect = d->suspect_by_ping = true;
   }
@@ -304,6 +317,12 @@ static void tick_ping(struct peer_host *h, uint64_t now) {
   stream_post_empty(h->stream, FRAME_PING, 0);
 }
 
+static bool link_is_idle(const struct peer_host *h, uint64_t now) {
+  for (unsigned i = 0; i < h->drive_count; i++)
+    if (now - h->drives[i]->answered_ms < PEER_GONE_IDLE_MS) return false;
+  return list_empty(&h->flights);
+}
+
 void tick_fired(uv_timer_t *timer) {
   struct peer_host *h = timer->data;
   uint64_t now = uv_now(h->loop);
@@ -318,6 +337,8 @@ void tick_fired(uv_timer_t *timer) {
     if (h->ping_out && now - MAX(h->active_ms, h->ping_ms) >= PEER_PING_SILENCE_MS) silent = true;
     if (silent)
       link_drop(h, "it has been silent for too long");
+    else if (host_is_gone(h) && link_is_idle(h, now))
+      link_drop(h, "it has been removed");
     else
       tick_ping(h, now);
   }

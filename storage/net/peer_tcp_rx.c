@@ -124,7 +124,7 @@ static int rx_pong(struct stream *s, struct slice meta) {
   int err = hello_get_pong(&r, now);
   h->ping_out = false;
   for (unsigned i = 0; i < h->drive_count; i++) { /* clear suspicion caused by PING alone */
-    struct drive_peer *d = &h->drives[i];
+    struct drive_peer *d = h->drives[i];
     if (d->suspect_by_ping) d->peer.suspect = d->suspect_by_ping = false;
   }
   if (err == 0) {

@@ -35,6 +35,7 @@ struct tenure {
   uint8_t order;       /* enum replace_order */
   uint8_t obstacle;    /* enum replace_obstacle */
   uint8_t mount_depth; /* of the disk's directory (storage/cluster/file_system.h), or 0 */
+  uint16_t admission;  /* the last map_drive.admission under which a disk has served */
 };
 
 static inline bool tenure_is_valid(const struct tenure *t) {
@@ -42,7 +43,7 @@ static inline bool tenure_is_valid(const struct tenure *t) {
          t->obstacle < OBSTACLES;
 }
 
-/* The address that `kofn host replace` has given a host, besides the configured one. */
+/* The address that `kofn host replace` has given a host, or that it has announced itself. */
 struct host_move {
   uint64_t ordered_ms;
   char address[MOVE_ADDRESS_BYTES_MAX + 1];

@@ -180,21 +180,17 @@ def test_other_membership(c):
     a = c.hosts[0]
     text = a.config.read_text()
     third = next(line for line in text.splitlines() if "id: n3" in line)
-    fourth = third.replace("n3", "n4").replace(f":{c.hosts[2].peer_port}", f":{free_ports(1)[0]}")
     drive2 = f"{{name: d2, path: {a.drives[1]}}}"
     for what, changes, words in [
-        ("a host more", [(third, third + "\n" + fourth)], ["n4"]),
         ("a host fewer", [(third + "\n", ""), ("name: test,", "name: test, allow_unsafe_layout: true,")], ["n3"]),
-        ("a drive more", [(drive2, drive2 + f", {{name: d3, path: {a.dir}/d3}}")], ["n1/d3"]),
         ("a drive fewer", [(", " + drive2, "")], ["n1/d2"]),
         ("a drive with another name",
          [("{name: d2, path: " + str(a.drives[1]), "{name: dx, path: " + str(a.drives[1]))], ["n1/dx"]),
-        ("a pool more", [("pools:\n", "pools:\n  - {name: second, k: 1, m: 1}\n")], ["second"]),
         ("a pool of another profile", [("k: 2, m: 1", "k: 2, m: 1, stripe_unit: 128KiB")], ["default"]),
         ("another zone", [("id: n2, ", "id: n2, zone: far, ")], ["far"]),
     ]:
         edit(a, *changes)
-        refused(c, f"{what} than the stored membership", ["membership", "stored", *words])
+        refused(c, f"{what} than the stored membership", ["membership", "stored", "`kofn cluster apply", *words])
         os.rename(a.dir / "state", c.dir / "state-aside")  # the drives remember it as well
         lost = words if "name" in what else ["membership", "stored", *words]
         refused(c, f"{what}, with the state directory lost", [str(a.dir), *lost])

@@ -89,6 +89,7 @@ TARGETS = {
                      "storage/object/bucket/row.c": ["parse_state", "parse_decimal", "bucket_row_parse",
                                                      "bucket_name_fits"],
                      "config/base/bytes.c": None}),
+    "members": (1024, {"config/cluster_members_form.c": None}),
     "placement": (512, {"storage/protocol/placement.c": KEYS_PLACE}),
     "keys": (2048, {"storage/drive/keys.c": None}),
     "drive_files": (20000, {"storage/drive/format.c": DRIVE_ID, "storage/drive/chunk_file.c": None,

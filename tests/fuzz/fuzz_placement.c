@@ -29,7 +29,7 @@ static void prepare(void) {
   for (unsigned i = 0; i < 4; i++) {
     snprintf(hosts[i], sizeof hosts[i], "n%u", i);
     snprintf(names[i], sizeof names[i], "n%u/d", i);
-    map.hosts[i] = (struct map_host){hosts[i], "a:1", hosts[i], (uint16_t)i, (uint16_t)i, 1};
+    map.hosts[i] = (struct map_host){hosts[i], "a:1", hosts[i], (uint16_t)i, 1};
     map.drives[i] = (struct map_drive){names[i], "/d", (uint16_t)i};
   }
   map.pool_count = 2;

@@ -542,6 +542,16 @@ def aws_chunked_seeds():
     }
 
 
+def members_seeds():
+    text = storage.str16
+    pool = b"\0\1\0\1" + b"\0\1\0\0" + b"\0\1\0\0"
+    code = b"technique none k 1 m 0 unit 65536 write_quorum 1 drives"
+    return {"bytes": b"\1" + text(b"c") + b"\0\1" + b"".join(map(text, (b"new", b"old", b"a:1", b"z"))) + b"\0\1\0\0"
+            + text(b"d") + text(b"/d") + b"\0\0\1\1\2" + text(b"system") + pool + text(b"p") + pool,
+            "text": b"cluster c\nhost h zone z\ndrive h/a\ndrive h/b\npool system %s all\npool p %s 1\n"
+            b"pool-drive p h/b\n" % (code, code)}
+
+
 SEEDS = {
     "s3_form": form_seeds,
     "policy": policy_seeds,
@@ -556,6 +566,7 @@ SEEDS = {
     "frame": storage.frame_seeds,
     "stream": storage.stream_seeds,
     "rows": storage.rows_seeds,
+    "members": members_seeds,
     "placement": storage.placement_seeds,
     "keys": storage.keys_seeds,
     "drive_files": storage.drive_seeds,

@@ -28,19 +28,22 @@ struct list_answer {
   size_t from_len;
 };
 
-static void token_mac(const struct s3_op *op, struct slice key, uint8_t mac[SHA256_LEN]) {
-  const struct config *s = op->s3->config;
+static struct slice token_secret(const struct s3_op *op) {
+  return slice_of(op->s3->config->cluster.secret, op->s3->config->cluster.secret_len);
+}
+
+static void token_mac(const struct s3_op *op, struct slice secret, struct slice key,
+                      uint8_t mac[SHA256_LEN]) {
   uint8_t text[sizeof op->bucket.uuid.bytes + OBJECT_KEY_BYTES_MAX];
   memcpy(text, op->bucket.uuid.bytes, sizeof op->bucket.uuid.bytes);
   memcpy(text + sizeof op->bucket.uuid.bytes, key.data, key.len);
-  hmac_sha256(slice_of(s->cluster.secret, s->cluster.secret_len),
-              slice_of(text, sizeof op->bucket.uuid.bytes + key.len), mac);
+  hmac_sha256(secret, slice_of(text, sizeof op->bucket.uuid.bytes + key.len), mac);
 }
 
 static void token_write(struct byte_writer *w, const struct s3_op *op, struct slice key) {
   uint8_t mac[SHA256_LEN], plain[TOKEN_BYTES_MAX];
   char hex[2 * TOKEN_BYTES_MAX + 1];
-  token_mac(op, key, mac);
+  token_mac(op, token_secret(op), key, mac);
   memcpy(plain, mac, TOKEN_MAC_LEN);
   memcpy(plain + TOKEN_MAC_LEN, key.data, key.len);
   hex_encode(plain, TOKEN_MAC_LEN + key.len, hex);
@@ -55,7 +58,10 @@ static int token_read(const struct s3_op *op, struct slice token, uint8_t *key, 
   size_t len = token.len / 2;
   if (hex_decode(token, plain, len) < 0) return ERR_INVALID;
   struct slice inside = slice_of(plain + TOKEN_MAC_LEN, len - TOKEN_MAC_LEN);
-  token_mac(op, inside, mac);
+  token_mac(op, token_secret(op), inside, mac);
+  const char *second = op->s3->config->cluster.second_secret;
+  if (second && !digest_equal(mac, plain, TOKEN_MAC_LEN))
+    token_mac(op, slice_str(second), inside, mac);
   if (!digest_equal(mac, plain, TOKEN_MAC_LEN)) return ERR_INVALID;
   memcpy(key, inside.data, inside.len);
   *ret_len = inside.len;

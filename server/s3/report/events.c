@@ -78,7 +78,7 @@ static struct slice drives_away(const struct object_layer *o, char out[DRIVES_TE
   size_t len = 0;
   out[0] = 0;
   for (unsigned d = 0; d < o->map->drive_count && len < DRIVES_TEXT_BYTES; d++) {
-    if (o->peers[d]->up && !o->peers[d]->suspect) continue;
+    if (o->map->drives[d].gone || (o->peers[d]->up && !o->peers[d]->suspect)) continue;
     len += (size_t)snprintf(out + len, DRIVES_TEXT_BYTES - len, "%s%s", len ? "," : "",
                             o->map->drives[d].name);
   }

@@ -117,7 +117,7 @@ Test(cluster_map, does_not_depend_on_the_order_of_the_file) {
       "pool p technique reed_sol_van k 2 m 2 unit 65536 write_quorum 3 drives all\n");
   for (unsigned i = 0; i < ma->drive_count; i++)
     cr_assert_str_eq(ma->drives[i].name, mb->drives[i].name);
-  cr_assert_eq(ma->hosts[2].drive_first, 4);
+  cr_assert_eq(ma->drives[4].host, 2);
   cr_assert_eq(ma->drives[5].host, 2);
   free(ta);
   free(tb);

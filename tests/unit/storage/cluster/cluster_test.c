@@ -183,6 +183,7 @@ Test(cluster, a_changed_membership_is_refused_by_its_lines) {
   form(&b);
   cluster_bed_sh(&b, "mkdir n0/d3");
   b.drives = 4;
+  b.k = 3;
   refused_untouched(&b, ERR_CONFIG, "membership", "\"drive n0/d3\"");
   cluster_bed_sh(&b, "rmdir n0/d3 && rm -rf state-0");
   b.drives = 3;

@@ -29,8 +29,8 @@ void bed_fail(const char *file, int line, const char *what) {
 void bed_map(struct cluster_map *map, unsigned self, const char *address_n1,
              const char *address_n2) {
   *map = (struct cluster_map){.name = "bed", .host_count = 2, .drive_count = 4, .self = self};
-  map->hosts[0] = (struct map_host){"n1", address_n1 ? address_n1 : "127.0.0.1:1", "a", 0, 0, 2};
-  map->hosts[1] = (struct map_host){"n2", address_n2 ? address_n2 : "127.0.0.1:1", "b", 1, 2, 2};
+  map->hosts[0] = (struct map_host){"n1", address_n1 ? address_n1 : "127.0.0.1:1", "a", 0, 2};
+  map->hosts[1] = (struct map_host){"n2", address_n2 ? address_n2 : "127.0.0.1:1", "b", 1, 2};
   static const char *const names[] = {"n1/d1", "n1/d2", "n2/d1", "n2/d2"};
   for (unsigned i = 0; i < 4; i++)
     map->drives[i] = (struct map_drive){names[i], names[i], (uint16_t)(i / 2)};
@@ -65,7 +65,7 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   const struct map_host *h = &b->map->hosts[b->map->self];
   out->drive_count = h->drive_count;
   for (unsigned i = 0; i < h->drive_count; i++) {
-    unsigned drive = h->drive_first + i;
+    unsigned drive = b->map->self * h->drive_count + i;
     out->drives[i] = (struct hello_drive){.drive = (uint16_t)drive,
                                           .usable = !b->unusable[drive],
                                           .drive_id = {{(uint8_t)(drive + 1)}},

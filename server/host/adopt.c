@@ -1,0 +1,95 @@
+/* adopt.c: see adopt.h. Peers are only added, because running operations point at them. */
+#include "server/host/adopt.h"
+
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+#include "server/s3/object/copy.h"
+
+/* The other hosts store the layout while this one does. */
+static void layout_chosen(struct object_layer *o, struct slice layout) {
+  struct worker *w = container_of(o, struct worker, objects);
+  if (!cluster_offer_layout(w->host->cluster, layout)) return;
+  for (unsigned h = 0; h < o->map->host_count; h++)
+    if (w->peer_hosts[h]) peer_host_trade(w->peer_hosts[h]);
+}
+
+static int adopt_peers(struct worker *w, const struct cluster_map *map) {
+  struct cluster *c = w->host->cluster;
+  int err = 0;
+  for (unsigned h = 0; err == 0 && h < map->host_count; h++) {
+    if (w->peer_hosts[h])
+      err = peer_host_follow(w->peer_hosts[h], map);
+    else if (h != map->self)
+      err = peer_host_new(w->env, map, h, cluster_policy(c), &w->peer_hosts[h]);
+  }
+  for (uint16_t d = 0; err == 0 && d < map->drive_count; d++) {
+    struct peer_host *host = w->peer_hosts[map->drives[d].host];
+    if (!host && !w->local[d]) err = peer_local_new(w->env, d, cluster_lanes(c, d), &w->local[d]);
+    w->objects.peers[d] = host ? peer_host_drive(host, d) : w->local[d];
+  }
+  return err;
+}
+
+static int adopt_listener(struct worker *w, const struct cluster_map *map) {
+  const struct config *s = w->host->config;
+  if (w->chunk_server) chunk_server_follow(w->chunk_server, map);
+  if (w->chunk_server || map->host_count == 1 || !s->cluster.secret_len) return 0;
+  int err = chunk_server_start(w->env, map, w->local, cluster_policy(w->host->cluster),
+                               s->server.peer_listen, &w->chunk_server);
+  if (err < 0)
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server",
+                "cannot listen on %s for peers: %s", s->server.peer_listen, err_words(err));
+  return err;
+}
+
+static int adopt_map(struct worker *w, const struct cluster_map *map) {
+  pthread_mutex_lock(&w->host->look);
+  int err = adopt_peers(w, map);
+  env_uv_raise_buffers(w->env, s3_copy_bytes(map)); /* A new pool may have larger stripes. */
+  pthread_mutex_unlock(&w->host->look);
+  return err < 0 ? err : adopt_listener(w, map);
+}
+
+int worker_adopt(struct worker *w) {
+  struct object_layer *o = &w->objects;
+  const struct cluster_map *map;
+  const struct placement *p = cluster_layout(w->host->cluster, &map);
+  int err = map == o->map ? 0 : adopt_map(w, map);
+  if (err == 0 && !o->map) {
+    o->map = map;
+    o->placement = p;
+    o->layout_chosen = layout_chosen;
+    err = object_layer_open(o);
+  } else if (err == 0 && p != o->placement) {
+    err = object_layer_adopt(o, map, p);
+    if (w->repair) repair_wake(w->repair);
+  }
+  placement_free(p);
+  return err;
+}
+
+void worker_follow(struct worker *w) {
+  int err = worker_adopt(w);
+  if (err < 0)
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server", "worker %u stays at layout %u: %s",
+                w->index, w->objects.placement->number, err_words(err));
+}
+
+static void news_deliver(struct mail *m) {
+  struct worker *w = container_of(m, struct worker, news);
+  __atomic_store_n(&w->news_posted, false, __ATOMIC_SEQ_CST);
+  worker_follow(w);
+}
+
+static void news_post(void *arg) {
+  struct host *h = arg;
+  for (struct worker *w = h->workers; w < h->workers + h->worker_count; w++) {
+    if (__atomic_exchange_n(&w->news_posted, true, __ATOMIC_SEQ_CST)) continue;
+    w->news.deliver = news_deliver;
+    mailbox_post(env_uv_mailbox(w->env), &w->news);
+  }
+}
+
+void host_follow(struct host *h, bool on) {
+  cluster_watch(h->cluster, on ? news_post : NULL, h);
+}

@@ -1,0 +1,14 @@
+/* adopt.h: keeps each loop's peers and object layer at the cluster's newest layout. */
+#ifndef KOFN_SERVER_HOST_ADOPT_H
+#define KOFN_SERVER_HOST_ADOPT_H
+
+#include "server/host/host.h"
+
+/* Runs on the worker's loop. The first call opens its object layer. A failed call may be repeated. */
+_must_check_ int worker_adopt(struct worker *w);
+/* Does the same for a worker that serves, and logs a failure. */
+void worker_follow(struct worker *w);
+/* While this is on, every worker follows a new layout at once. All must be running. */
+void host_follow(struct host *h, bool on);
+
+#endif

@@ -1,0 +1,111 @@
+/* layout_file.c: see layout_file.h. */
+#include "storage/cluster/layout_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "codec/sum/crc32c.h"
+#include "config/base/err.h"
+#include "config/cluster_members.h"
+
+#define FILE_FORMAT 1
+#define FILE_ASIDE LAYOUT_FILE ".new"
+#define FILE_BYTES_MAX (PLACEMENT_BYTES_MAX + MEMBERS_BYTES_MAX)
+
+static int file_check(const struct layout_file *f) {
+  const struct placement *p = f->layout;
+  struct cluster_map *first = NULL, *map = NULL;
+  int err = cluster_map_parse(f->canonical, &first);
+  if (err == 0 && p->members) err = cluster_map_decode(slice_of(p->members, p->members_len), &map);
+  if (err == 0 && (!layout_fits(p, map ? map : first) || (map && !cluster_map_follows(map, first))))
+    err = ERR_CORRUPT;
+  cluster_map_free(first);
+  cluster_map_free(map);
+  return err;
+}
+
+static int file_decode(struct layout_file *f) {
+  struct byte_reader r = byte_reader_of(slice_of(f->bytes, f->len));
+  uint8_t format = get_u8(&r);
+  f->cluster_id = get_id(&r);
+  struct slice text = get_str32(&r), layout = get_str32(&r);
+  uint32_t crc = get_u32(&r);
+  if (r.failed || byte_reader_left(&r) || format != FILE_FORMAT || !text.len ||
+      text.data[text.len - 1] || crc != crc32c(0, f->bytes, f->len - sizeof crc))
+    return ERR_CORRUPT;
+  f->canonical = (const char *)text.data;
+  int err = layout_get(layout, &f->layout);
+  return err < 0 ? err : file_check(f);
+}
+
+int layout_file_get(struct slice bytes, struct layout_file **ret_file) {
+  struct layout_file *f = calloc(1, sizeof *f + bytes.len);
+  if (!f) return -ENOMEM;
+  if (bytes.len) memcpy(f->bytes, bytes.data, bytes.len);
+  f->len = bytes.len;
+  int err = file_decode(f);
+  if (err < 0)
+    layout_file_free(f);
+  else
+    *ret_file = f;
+  return err;
+}
+
+int layout_file_make(const struct id128 *cluster_id, const char *canonical, struct slice layout,
+                     struct layout_file **ret_file) {
+  struct byte_writer w = {.max = FILE_BYTES_MAX};
+  put_u8(&w, FILE_FORMAT);
+  put_id(&w, cluster_id);
+  put_str32(&w, slice_of(canonical, strlen(canonical) + 1));
+  put_str32(&w, layout);
+  if (!w.failed) put_u32(&w, crc32c(0, w.data, w.len));
+  int err = w.failed ? -ENOMEM : layout_file_get(slice_of(w.data, w.len), ret_file);
+  byte_writer_free(&w);
+  return err;
+}
+
+int layout_file_read(const char *dir, struct layout_file **ret_file) {
+  char path[PATH_MAX];
+  snprintf(path, sizeof path, "%s/" LAYOUT_FILE, dir);
+  int fd = open(path, O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return -errno;
+  uint8_t *bytes = malloc(FILE_BYTES_MAX);
+  ssize_t len = bytes ? read(fd, bytes, FILE_BYTES_MAX) : -1;
+  int err = len < 0 ? -errno : layout_file_get(slice_of(bytes, (size_t)len), ret_file);
+  free(bytes);
+  close(fd);
+  return err;
+}
+
+static int file_replace(const struct layout_file *f, int dir_fd) {
+  int fd = openat(dir_fd, FILE_ASIDE, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+  if (fd < 0) return -errno;
+  ssize_t len = write(fd, f->bytes, f->len);
+  int err = len < 0 || fsync(fd) < 0 ? -errno : (size_t)len < f->len ? -ENOSPC : 0;
+  if (close(fd) < 0 && err == 0) err = -errno;
+  if (err < 0) return err;
+  return renameat(dir_fd, FILE_ASIDE, dir_fd, LAYOUT_FILE) < 0 || fsync(dir_fd) < 0 ? -errno : 0;
+}
+
+int layout_file_write(const struct layout_file *f, const char *dir, const char *beside) {
+  int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (dir_fd < 0) return -errno;
+  int err = faccessat(dir_fd, beside, F_OK, 0) < 0 ? -errno : file_replace(f, dir_fd);
+  close(dir_fd);
+  return err;
+}
+
+struct layout_file *layout_file_hold(struct layout_file *f) {
+  if (f) __atomic_fetch_add(&f->holds, 1, __ATOMIC_RELAXED);
+  return f;
+}
+
+void layout_file_free(struct layout_file *f) {
+  if (!f || __atomic_fetch_sub(&f->holds, 1, __ATOMIC_ACQ_REL) > 0) return;
+  placement_free(f->layout);
+  free(f);
+}

@@ -1,0 +1,166 @@
+/* layouts.c: receives, stores and hands on the newest layout (docs/members.md).
+ *
+ *   the register, or a peer -> newest -> peers that have an older one
+ *                                     -> the state directory -> members_adopt -> the loops
+ *                                     -> a copy in each drive's directory
+ *
+ * The register lies in a pool that layouts move, so hosts that forgot a layout might not find it
+ * again. The copies have a thread of their own, because a drive may hang. */
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+#include "storage/cluster/impl.h"
+
+#define RETRY_NS 1000000000
+
+static struct layout_file *layouts_newest(struct cluster *c) {
+  uv_mutex_lock(&c->layouts.mutex);
+  struct layout_file *f = layout_file_hold(c->layouts.newest);
+  uv_mutex_unlock(&c->layouts.mutex);
+  return f;
+}
+
+bool layouts_offer(struct cluster *c, struct layout_file *f) {
+  struct layouts *l = &c->layouts;
+  bool ours = id128_is_zero(&c->id) || id128_eq(&c->id, &f->cluster_id);
+  uv_mutex_lock(&l->mutex);
+  bool newer = ours && f->layout->number > hello_layout_number(&c->policy);
+  layout_file_free(newer ? l->newest : f);
+  if (newer) {
+    l->newest = f;
+    __atomic_store_n(&c->policy.layout_number, f->layout->number, __ATOMIC_RELAXED);
+    uv_cond_broadcast(&l->wake);
+  }
+  uv_mutex_unlock(&l->mutex);
+  return newer;
+}
+
+static bool layout_unusable(int err) {
+  log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "cluster", "a new layout cannot be used: %s",
+              err_words(err));
+  return false;
+}
+
+bool cluster_offer_layout(struct cluster *c, struct slice layout) {
+  struct layout_file *f = NULL;
+  int err = layout_file_make(&c->id, c->canonical, layout, &f);
+  return err < 0 ? layout_unusable(err) : layouts_offer(c, f);
+}
+
+/* ---- between hosts ---- */
+
+void layouts_put(struct cluster *c, uint32_t their_number, struct byte_writer *w) {
+  struct layout_file *f = layouts_newest(c);
+  put_u32(w, f ? f->layout->number : 0);
+  if (f && f->layout->number > their_number) put_bytes(w, slice_of(f->bytes, f->len));
+  layout_file_free(f);
+}
+
+uint32_t layouts_take(struct cluster *c, struct byte_reader *r) {
+  struct layout_file *f = NULL;
+  uint32_t number = get_u32(r);
+  if (number <= hello_layout_number(&c->policy) || !byte_reader_left(r)) return number;
+  int err = layout_file_get(get_bytes(r, byte_reader_left(r)), &f);
+  if (err < 0)
+    layout_unusable(err);
+  else
+    layouts_offer(c, f);
+  return number;
+}
+
+/* ---- storing ---- */
+
+static int store_in(const struct layout_file *f, const char *dir, const char *beside) {
+  int err = layout_file_write(f, dir, beside);
+  if (err < 0)
+    log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "cluster",
+                "cannot write %s/" LAYOUT_FILE ": %s", dir, err_words(err));
+  return err;
+}
+
+int layouts_store(struct cluster *c, const struct layout_file *f) {
+  if (!f || f->layout->number <= c->layouts.stored) return 0;
+  int err = store_in(f, c->config->server.state_dir, ".");
+  if (err == 0) c->layouts.stored = f->layout->number;
+  return err;
+}
+
+/* A full state directory does not hold a host back once a drive has the layout. */
+static void step_adopt(struct cluster *c, const struct layout_file *f) {
+  struct layouts *l = &c->layouts;
+  if (layouts_store(c, f) < 0 && l->copied < f->layout->number) return;
+  if (f->layout->number <= c->placement->number) return;
+  int err = members_adopt(c, f->layout);
+  if (err < 0) layout_unusable(err);
+  uv_mutex_lock(&l->mutex);
+  if (l->adopted) l->adopted(l->adopted_arg);
+  uv_mutex_unlock(&l->mutex);
+  keeper_wake(c);
+}
+
+static void step_copy(struct cluster *c, const struct layout_file *f) {
+  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
+    struct drive_lanes *lanes = o->lanes;
+    if (!lanes || drive_failed(lanes_drive(lanes))) continue;
+    if (o->copy.lanes == lanes && o->copy.number == f->layout->number) continue;
+    /* A file in a bare mount point would keep a new disk from being formatted there. */
+    if (store_in(f, own_path(o), "drive.id") < 0) continue;
+    o->copy.lanes = lanes;
+    c->layouts.copied = o->copy.number = f->layout->number;
+  }
+}
+
+/* Runs `step` for each new layout, every second, and once more at the end. */
+static void follow(struct cluster *c,
+                   void (*step)(struct cluster *c, const struct layout_file *f)) {
+  struct layouts *l = &c->layouts;
+  uv_mutex_lock(&l->mutex);
+  for (bool last = false; !last;) {
+    struct layout_file *f = layout_file_hold(l->newest);
+    last = l->stop;
+    uv_mutex_unlock(&l->mutex);
+    if (f && id128_eq(&f->cluster_id, &c->id)) step(c, f);
+    uv_mutex_lock(&l->mutex);
+    if (f == l->newest && !l->stop) (void)uv_cond_timedwait(&l->wake, &l->mutex, RETRY_NS);
+    layout_file_free(f);
+  }
+  uv_mutex_unlock(&l->mutex);
+}
+
+static void *adopter_main(void *arg) {
+  follow(arg, step_adopt);
+  return NULL;
+}
+
+static void *copier_main(void *arg) {
+  follow(arg, step_copy);
+  return NULL;
+}
+
+int layouts_start(struct cluster *c) {
+  void *(*const mains[])(void *) = {adopter_main, copier_main};
+  for (struct layouts *l = &c->layouts; l->thread_count < ARRAY_LEN(mains); l->thread_count++) {
+    int err = cluster_thread_start(&l->threads[l->thread_count], mains[l->thread_count], c);
+    if (err < 0) return err;
+  }
+  return 0;
+}
+
+void layouts_close(struct cluster *c) {
+  struct layouts *l = &c->layouts;
+  uv_mutex_lock(&l->mutex);
+  l->stop = true;
+  uv_cond_broadcast(&l->wake);
+  uv_mutex_unlock(&l->mutex);
+  for (unsigned i = 0; i < l->thread_count; i++) pthread_join(l->threads[i], NULL);
+  layout_file_free(l->newest);
+  uv_cond_destroy(&l->wake);
+  uv_mutex_destroy(&l->mutex);
+}
+
+void cluster_watch(struct cluster *c, void (*adopted)(void *arg), void *arg) {
+  uv_mutex_lock(&c->layouts.mutex);
+  c->layouts.adopted = adopted;
+  c->layouts.adopted_arg = arg;
+  if (adopted) adopted(arg);
+  uv_mutex_unlock(&c->layouts.mutex);
+}

@@ -1,0 +1,100 @@
+/* cluster_members_test.c: numbers last through merges, and through both stored forms. */
+#include "config/cluster_members.h"
+
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/topology.h"
+
+#define HOST(id, more, drives) "{id: " id ", address: '" id ":1', " more "drives: [" drives "]},"
+#define PLAIN(id) HOST(id, "", "{name: d, path: /d}")
+#define THREE PLAIN("n1") PLAIN("n2") PLAIN("n3")
+#define POOL "{name: default, k: 1, m: 1},"
+
+static struct config_error error;
+
+static struct config *file_of(const char *hosts, const char *pools) {
+  char text[2048];
+  struct config *s = NULL;
+  snprintf(text, sizeof text, "{hosts: [%s], pools: [%s]}", hosts, pools);
+  cr_assert_eq(topology_parse("f", slice_str(text), &s, &error), 0, "%s", error.text);
+  return s;
+}
+
+/* Returns the first map, as its text gives it. */
+static struct cluster_map *first_of(const char *hosts, const char *pools) {
+  struct config *s = file_of(hosts, pools), on_n1 = *s;
+  struct cluster_map *built = NULL, *parsed = NULL;
+  on_n1.server.host = s->hosts[0].id;
+  cr_assert_eq(cluster_map_build(&on_n1, &built, &error), 0, "%s", error.text);
+  char *text = cluster_map_canonical(built);
+  cr_assert_eq(cluster_map_parse(text, &parsed), 0);
+  char *again = cluster_map_canonical(parsed);
+  cr_assert_str_eq(again, text);
+  free(text);
+  free(again);
+  cluster_map_free(built);
+  config_free(s);
+  return parsed;
+}
+
+/* Replaces *map and returns "", or returns the refusal. */
+static const char *merge(struct cluster_map **map, const char *hosts, const char *pools) {
+  struct config *s = file_of(hosts, pools);
+  struct cluster_map *had = *map;
+  int err = cluster_map_merge(had, s, map, &error);
+  config_free(s);
+  if (err < 0) return error.text;
+  cr_assert(cluster_map_follows(*map, had));
+  cluster_map_free(had);
+  return "";
+}
+
+Test(members, the_text_keeps_unnamed_drives_and_lists_of_drives) {
+  cluster_map_free(first_of(THREE HOST("n4", "zone: z, ", "{path: '/a b/c'}"),
+                            POOL "{name: few, k: 1, m: 1, drives: [n2/d, 'n4/a b/c']}"));
+}
+
+Test(members, numbers_are_only_added_and_return_with_their_names) {
+  struct cluster_map *map = first_of(THREE, POOL);
+  cr_assert_str_empty(merge(&map, PLAIN("a") PLAIN("n2") HOST("n3", "", "{path: /c}"),
+                            POOL "{name: b, k: 1, m: 2}"));
+  cr_assert_str_eq(map->drives[3].name, "a/d");
+  cr_assert_str_eq(map->drives[4].name, "n3/c");
+  cr_assert_str_eq(map->pools[2].name, "b");
+  cr_assert(map->drives[0].removed && !map->drives[1].removed && map->drives[2].removed);
+  cr_assert_arr_eq(map->pools[1].drives, ((uint16_t[]){1, 3, 4}), 3 * sizeof(uint16_t));
+  cr_assert_str_empty(merge(&map, THREE PLAIN("a") PLAIN("b"), POOL "{name: b, k: 1, m: 2}"));
+  cr_assert(map->drive_count == 6 && !map->drives[0].removed && map->drives[4].removed);
+  cr_assert(map->drives[0].admission == 1 && map->drives[1].admission == 0);
+  cr_assert(map->pools[MAP_POOL_SYSTEM].n == 3 && map->pool_default == 1);
+  cluster_map_free(map);
+}
+
+Test(members, a_renamed_host_keeps_its_drives) {
+  struct cluster_map *map = first_of(THREE, POOL);
+  cr_assert_str_empty(
+      merge(&map, PLAIN("n1") PLAIN("n2") HOST("x", "formerly: n3, ", "{path: /d}"), POOL));
+  cr_assert_str_eq(map->drives[2].name, "x/d");
+  cr_assert_str_eq(map->drives[2].first_name, "n3/d");
+  cr_assert(strstr(merge(&map, THREE PLAIN("x"), POOL), "names of one host"));
+  cr_assert_str_empty(merge(&map, THREE, POOL));
+  cr_assert(map->drive_count == 3 && !map->drives[2].first_name);
+  cluster_map_free(map);
+}
+
+Test(members, what_cannot_change_is_refused_by_name) {
+  static const char *const rows[][3] = {
+      {THREE, "{name: default, k: 2, m: 1}", "f:1: pools[default]: a pool's code cannot change"},
+      {THREE, "{name: other, k: 1, m: 1}", "default is missing"},
+      {PLAIN("n1") PLAIN("n2"), POOL, "keeps 3 copies"},
+      {THREE HOST("x", "formerly: n9, ", "{path: /d}"), POOL, "has no host n9"},
+      {PLAIN("n1") HOST("n2", "formerly: n3, ", "{path: /d}"), POOL, "has or had this name"},
+  };
+  struct cluster_map *map = first_of(THREE, POOL);
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    cr_assert(strstr(merge(&map, rows[i][0], rows[i][1]), rows[i][2]), "%zu: %s", i, error.text);
+  cluster_map_free(map);
+}
