@@ -128,7 +128,7 @@ static json_t *pool_json(const struct forecast *f, unsigned pool) {
   const struct map_pool *mp = &f->map->pools[pool];
   struct outlook o = outlook_of(f->map, f->draft->next, pool, f->absent);
   if (pool < f->now->pool_count) /* The draft may have other zones. */
-    o.before = outlook_of(f->now, f->draft->census->o->placement, pool, f->absent).before;
+    o.before = outlook_of(f->now, f->draft->census->placement, pool, f->absent).before;
   return json_pack("{s:s, s:b, s:i, s:i, s:i, s:i, s:I, s:o, s:o, s:o}", "name", mp->name, "system",
                    pool == MAP_POOL_SYSTEM, "k", mp->profile.k, "m", mp->profile.m, "slots",
                    PARTITION_COUNT * (int)mp->n, "moves", (int)o.moves, "bytes",
@@ -147,13 +147,13 @@ static json_t *drive_json(const struct forecast *f, unsigned drive) {
 }
 
 json_t *draft_forecast(const struct draft *d) {
-  struct forecast f = {d, d->census->o->map, d->map};
+  struct forecast f = {d, d->census->map, d->map};
   json_t *pools = json_array(), *drives = json_array(), *refusal = NULL;
   double of_host[MAP_HOSTS_MAX] = {0}, bytes = 0, most = 0;
   uint64_t rate = MIN(d->bandwidth, HOST_BYTES_PER_S);
   weigh_slots(&f);
   weigh_drives(&f);
-  layout_drives_used(d->census->o->placement, f.absent);
+  layout_drives_used(d->census->placement, f.absent);
   for (unsigned i = 0; i < f.map->drive_count; i++) {
     bool listed = f.absent[i] || is_member(f.map, i);
     f.absent[i] = f.absent[i] && !state_of(d->census, i);

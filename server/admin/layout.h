@@ -20,7 +20,7 @@ void admin_moves_metrics(const struct worker *w, const struct census *c, struct 
 json_t *admin_words(const char *fmt, ...) _printf_(1, 2);
 /* Returns what a drive has told the census, or NULL. The drive may be one of a later map. */
 static inline const struct peer_state *state_of(const struct census *c, unsigned drive) {
-  return drive < c->o->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : NULL;
+  return drive < c->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : NULL;
 }
 
 /* A layout that may follow the census' own. */

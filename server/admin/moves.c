@@ -48,7 +48,7 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
 }
 
 static void moves_count(struct moves *m, const struct census *c) {
-  *m = (struct moves){c, c->o->map, c->o->placement};
+  *m = (struct moves){c, c->map, c->placement};
   layout_drives_used(m->p, m->used);
   for (unsigned pool = 0; pool < m->p->pool_count; pool++)
     for (unsigned part = 0; part < PARTITION_COUNT; part++) count_partition(m, pool, part);

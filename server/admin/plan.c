@@ -84,7 +84,7 @@ static uint32_t mib_of(uint64_t bytes) {
 }
 
 static void draft_drives(struct draft *d, const struct config *wanted) {
-  const struct cluster_map *now = d->census->o->map;
+  const struct cluster_map *now = d->census->map;
   bool used[MAP_DRIVES_MAX];
   layout_drives_used(d->next, used);
   for (unsigned i = 0; i < d->map->drive_count; i++) {
@@ -112,7 +112,7 @@ static void draft_drives(struct draft *d, const struct config *wanted) {
 /* Returns whether a drive without a slot has not said its size. */
 static bool draft_lacks_size(const struct draft *d) {
   bool used[MAP_DRIVES_MAX], lacks = false;
-  layout_drives_used(d->census->o->placement, used);
+  layout_drives_used(d->census->placement, used);
   for (unsigned i = 0; i < d->map->drive_count; i++)
     lacks = lacks || (!used[i] && !d->map->drives[i].removed && !d->next->drives[i].size_mib &&
                       d->next->drives[i].fate == FATE_KEPT);
@@ -121,7 +121,7 @@ static bool draft_lacks_size(const struct draft *d) {
 
 /* Takes the moves of the running pools back. */
 static int draft_admit_only(struct draft *d) {
-  struct placement *now = layout_next(d->census->o->placement);
+  struct placement *now = layout_next(d->census->placement);
   if (!now) return -ENOMEM;
   for (unsigned i = 0; i < now->pool_count; i++) {
     free(d->next->target[i]);
@@ -216,7 +216,7 @@ static void plan_counted(void *arg, struct census *c) {
   p->try.census = c;
   p->try.work = (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
   p->try.draft = (struct draft){c, w->host->config, w->repair ? repair_bandwidth(w->repair) : 0,
-                                c->o->map, layout_next(c->o->placement)};
+                                c->map, layout_next(c->placement)};
   int err = !p->try.draft.next ? -ENOMEM : p->wanted ? plan_members(p) : plan_destruction(p);
   if (err == ERR_CONFIG)
     plan_refuse(p, 409, p->try.error.text);

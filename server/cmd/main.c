@@ -87,6 +87,7 @@ static const struct cmd cmds[] = {
     {"drive", "check or replace a drive, or compact its index", cmd_drive_help, cmd_drive},
     {"host", "put a new machine in a lost one's place", cmd_host_help, cmd_replace},
     {"cluster", "add, drain and remove hosts and drives", cmd_cluster_help, cmd_cluster},
+    {"lost", "list and give up what can never be read again", cmd_lost_help, cmd_lost},
     {"where", "show on which drives a key lies",
      "usage: kofn where [--json] BUCKET KEY [ADMIN]\n\n"
      "Shows the partition, and for every slot the drive, whether it holds the newest row, and the "

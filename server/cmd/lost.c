@@ -1,0 +1,87 @@
+/* lost.c: `kofn lost list` and `kofn lost forget`. */
+#include <stdio.h>
+
+#include "server/cmd/answer.h"
+
+const char cmd_lost_help[] =
+    "usage: kofn lost list [--json] [ADMIN]\n"
+    "       kofn lost forget [--yes] [ADMIN]\n\n"
+    "list    names the objects, versions and open uploads that have too few chunks. One is `lost`\n"
+    "        if it can never be read again, and `waiting` while a drive that is away and not\n"
+    "        declared destroyed may have what it lacks. With --json each is one line of JSON.\n"
+    "forget  deletes those that are lost, and none that are waiting. It lists them and asks\n"
+    "        first, unless --yes is given.\n\n"
+    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
+
+struct tally {
+  long long lost, waiting, forgotten, not_heard;
+};
+
+static void print_entry(const json_t *e) {
+  printf("%-9s  %s/", text_of(e, "state"), text_of(e, "bucket"));
+  print_text(text_of(e, "key"));
+  if (text_of(e, "upload")[0])
+    printf("  (open upload %s)", text_of(e, "upload"));
+  else
+    printf("  (%lld bytes%s%s)", number_of(e, "size"), text_of(e, "version")[0] ? ", version " : "",
+           text_of(e, "version"));
+  if (text_of(e, "error")[0]) printf(": %s", text_of(e, "error"));
+}
+
+/* Returns false after an error that it has printed. */
+static bool lost_walk(const char *address, const char *method, bool json, struct tally *t) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/lost";
+  *t = (struct tally){0};
+  for (bool more = true; more;) {
+    size_t i;
+    json_t *page = cmd_ask_ok(address, method, path), *e;
+    if (!page) return false;
+    json_array_foreach(json_object_get(page, "entries"), i, e) {
+      t->lost += strcmp(text_of(e, "state"), "lost") == 0;
+      t->waiting += strcmp(text_of(e, "state"), "waiting") == 0;
+      t->forgotten += strcmp(text_of(e, "state"), "forgotten") == 0;
+      if (json)
+        json_dumpf(e, stdout, JSON_SORT_KEYS);
+      else
+        print_entry(e);
+      putchar('\n');
+    }
+    t->not_heard += number_of(page, "partitions_not_heard");
+    more = text_of(page, "next")[0];
+    snprintf(path, sizeof path, "/admin/v1/lost?from=%s", text_of(page, "next"));
+    json_decref(page);
+  }
+  if (t->forgotten) printf("%lld forgotten, ", t->forgotten);
+  if (!json) printf("%lld lost, %lld waiting for drives that are away\n", t->lost, t->waiting);
+  if (t->not_heard)
+    fprintf(stderr,
+            "kofn lost: the keys of %lld partitions are not known, because none of their drives "
+            "answers\n",
+            t->not_heard);
+  return true;
+}
+
+int cmd_lost(int argc, char **argv) {
+  const bool json = cmd_take_flag(&argc, argv, "--json"), yes = cmd_take_flag(&argc, argv, "--yes");
+  const char *verb = argc > 1 ? argv[1] : "";
+  const bool forget = strcmp(verb, "forget") == 0;
+  struct tally t;
+  if (forget ? json : yes || strcmp(verb, "list") != 0)
+    return cmd_misused("lost", "wants `list [--json]` or `forget [--yes]`");
+  const char *address = cmd_last_address(argc, argv, 1);
+  if (!address) return CMD_REFUSED;
+  if (!yes) {
+    if (!lost_walk(address, "GET", json, &t)) return CMD_FAILED;
+    if (!forget || !t.lost) return CMD_OK;
+    printf(
+        "What is lost will be deleted with all that is left of it, even under an object lock.\n"
+        "Where a key has older versions, the newest of those becomes the current one.\n");
+    if (!cmd_confirmed("lost")) return CMD_REFUSED;
+  }
+  if (!lost_walk(address, "DELETE", false, &t)) return CMD_FAILED;
+  if (t.lost)
+    fprintf(stderr,
+            "kofn lost: a delete needs W drives; `kofn cluster status` says whether the slots of "
+            "the destroyed drives have moved\n");
+  return t.lost ? CMD_FAILED : CMD_OK;
+}
