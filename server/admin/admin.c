@@ -7,6 +7,7 @@
 #include "codec/xor/blocks.h"
 #include "server/admin/gate.h"
 #include "server/admin/layout.h"
+#include "server/admin/lost.h"
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
 #include "server/admin/users.h"
@@ -199,6 +200,8 @@ static const struct {
     {HTTP_M_POST, ADMIN_APPLY_PATH, admin_cluster_plan},
     {HTTP_M_GET, "/admin/v1/destroyed", admin_drive_destroyed},
     {HTTP_M_POST, "/admin/v1/destroyed", admin_drive_destroyed},
+    {HTTP_M_GET, "/admin/v1/lost", admin_lost},
+    {HTTP_M_DELETE, "/admin/v1/lost", admin_lost},
     {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel},
     {HTTP_M_GET, "/admin/v1/log", admin_log},
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change},
