@@ -15,6 +15,8 @@
 #define WORKER_POLL_MS 10
 #define WORKER_REFRESH_MS 500
 #define EPOCH_GRACE_MS 3500 /* a little longer than any loop waits for its next PONG */
+#define WAVE_GRACE_MS 500   /* for a layout to reach every loop */
+#define WAVE_ROWS 10000
 
 enum worker_phase {
   PHASE_SERVING,
@@ -120,7 +122,8 @@ static int worker_open_servers(struct worker *w) {
   }
   err = object_sweep_start(&w->objects, &w->sweep);
   struct repair_options repair = {s->repair.bandwidth_bytes, s->repair.scrub_every_ms,
-                                  EPOCH_GRACE_MS};
+                                  EPOCH_GRACE_MS, .wave_grace_ms = WAVE_GRACE_MS,
+                                  .wave_rows = WAVE_ROWS};
   if (err == 0) err = repair_start(&w->objects, &repair, &w->repair);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);
