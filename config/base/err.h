@@ -54,7 +54,9 @@
   X(ERR_SHUTDOWN, "the host is stopping")                                                     \
   X(ERR_NO_VOTE, "the drive has lost something and is copying it from its peers")             \
   X(ERR_TICKET, "refused: a purge may have run since the healer looked")                      \
-  X(ERR_NO_REGISTER, "refused: the drive knows no such upload")
+  X(ERR_NO_REGISTER, "refused: the drive knows no such upload")                               \
+  X(ERR_BUCKET_QUOTA, "the quota of the bucket is reached")                                   \
+  X(ERR_USER_QUOTA, "the quota of the bucket's owner is reached")
 
 enum err {
   ERR_FIRST_ = ERR_BASE - 1000,

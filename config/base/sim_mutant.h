@@ -78,15 +78,19 @@ enum sim_mutant {
   MUTANT_SYNC_WITHOUT_FLOOR,     /* a drive that has synced has forgotten its promises */
   MUTANT_SWEEP_EMPTY_INDEX,      /* a drive that lost its index deletes its chunk files */
   MUTANT_NO_TRACE, /* a drive that has synced says that it has no trace of an older upload */
-  MUTANT_UNDECIDED_IS_WHOLE,  /* the census takes undecided rows for whole ones */
-  MUTANT_MOVE_WITHOUT_SYNC,   /* a slot's new drive votes before it has the rows */
-  MUTANT_NO_WAVE,             /* INSTALL retires no wave */
-  MUTANT_FENCE_ON_R,          /* R others fence a former drive that lives */
-  MUTANT_FENCE_WITH_NEWCOMER, /* the new drive counts among the W that fence the former one */
-  MUTANT_ARRIVING_LISTS,      /* a list counts a drive in a slot where it has not arrived */
-  MUTANT_SHED_EARLY,          /* a wave ends before its new drives have the chunks */
-  MUTANT_CLONE_OF_LOST,       /* a former drive that has lost its rows is taken at its word */
-  MUTANT_NO_SHED,             /* a drive keeps the rows of slots that it has given away */
+  MUTANT_UNDECIDED_IS_WHOLE,      /* the census takes undecided rows for whole ones */
+  MUTANT_MOVE_WITHOUT_SYNC,       /* a slot's new drive votes before it has the rows */
+  MUTANT_NO_WAVE,                 /* INSTALL retires no wave */
+  MUTANT_FENCE_ON_R,              /* R others fence a former drive that lives */
+  MUTANT_FENCE_WITH_NEWCOMER,     /* the new drive counts among the W that fence the former one */
+  MUTANT_ARRIVING_LISTS,          /* a list counts a drive in a slot where it has not arrived */
+  MUTANT_SHED_EARLY,              /* a wave ends before its new drives have the chunks */
+  MUTANT_CLONE_OF_LOST,           /* a former drive that has lost its rows is taken at its word */
+  MUTANT_NO_SHED,                 /* a drive keeps the rows of slots that it has given away */
+  MUTANT_USAGE_DROPS_UNFLAGGED,   /* a row that was never counted is taken off the counters */
+  MUTANT_USAGE_COUNTS_TWICE,      /* a version that was proposed again counts twice */
+  MUTANT_QUOTA_IGNORES_CLAIMS,    /* a loop takes room that another has claimed */
+  MUTANT_QUOTA_IGNORES_UNDECIDED, /* a write is forgotten between its ack and its flag */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

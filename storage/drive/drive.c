@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "storage/drive/upkeep.h"
+#include "storage/protocol/usage.h"
 
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
 #define RESERVE_PART 100      /* the default reserve: 1 % of the file system, */
@@ -146,6 +147,7 @@ static int read_verb(struct drive *d, struct store_txn *txn, struct peer_request
     case PEER_VERIFY:
       return drive_verify(d, txn, req, reply);
     case PEER_WORK:
+      if (req->mode == WORK_USAGE) return drive_usage(d, txn, req, reply);
       return drive_work(d, txn, req, reply);
     case PEER_STATE:
       return drive_state(d, txn, reply);
@@ -336,6 +338,7 @@ void batch_note_counts(struct drive *d) {
 static void batch_commit_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
+  if (b->err == 0) usage_walk(d);
   if (b->err == 0) (void)batch_put_counters(d);
   if (b->err == 0 && b->dirty) (void)batch_break(d, life_store(d));
   if (b->err < 0) {
@@ -408,6 +411,7 @@ int drive_batch_commit(struct drive *d) {
   batch_let_go(d, b->err == 0 ? BATCH_COMMITTED : BATCH_ABORTED);
   if (b->err < 0) {
     d->drops_waiting = true; /* the abort has undone the batch's drops */
+    d->usage_rests = false;
     if (b->tallied) d->heal.miscounted = true;
     return drive_store_err(d, "writing to the index", b->err);
   }

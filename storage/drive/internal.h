@@ -6,6 +6,7 @@
  *   rows.c, list.c, fetch.c  serve reads
  *   trash.c, parts.c         delete superseded rows, chunks and the parts of uploads
  *   stage.c, chunk_cache.c   manage chunk files
+ *   usage.c                  counts what each bucket holds
  *   upkeep.h                 names the files that heal, purge and rejoin */
 #ifndef KOFN_STORAGE_DRIVE_INTERNAL_H
 #define KOFN_STORAGE_DRIVE_INTERNAL_H
@@ -159,6 +160,7 @@ struct drive {
   struct early_commit early[DRIVE_EARLY_COMMITS];
   /* For each upload whose parts are being read: some bits of its id and the time (parts.c). */
   _Atomic uint64_t part_reads[DRIVE_PART_READS];
+  bool usage_rests;      /* usage_walk has nothing to do */
   bool drops_waiting;    /* STORE_DROP holds entries of finished transactions */
   uint64_t trash_due_ms; /* a lower bound of the first deadline; UINT64_MAX: no trash */
 
@@ -305,6 +307,17 @@ _must_check_ int drive_erase_row(struct drive *d, const struct index_key *row_ke
 /* Drops the rows that durable C flags supersede, for at most `budget` keys. Returns the number of
  * keys handled, or an error. */
 _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);
+
+/* ---- what each bucket holds (usage.c) ---- */
+/* Counts a row that gains its flag, or a flagged row that goes. */
+_must_check_ int usage_note(struct drive *d, const struct key_record *rec, const struct row *row,
+                            bool gained);
+/* Makes the drive count anew, after rows have gone that it could not read. */
+_must_check_ int usage_forget(struct drive *d);
+/* Counts some more rows in the open batch, if any are left. */
+void usage_walk(struct drive *d);
+_must_check_ int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                             struct peer_reply *reply);
 
 /* ---- the parts of uploads (parts.c) ---- */
 /* These return ERR_UPLOAD_OVER if `key` names a part, or `row` a multipart object, whose upload is

@@ -17,6 +17,7 @@ static bool repair_copies(const struct peer_request *req) {
 /* Removes an unreadable row. Its chunk stays, because the row's successor will name it. */
 static int unreadable_drop(struct drive *d, const struct place_view *view) {
   int err = purge_exhume(d, &view->prefix);
+  if (err == 0 && view->at.chosen) err = usage_forget(d);
   return err < 0 ? err : drive_erase_row(d, &view->row_key);
 }
 

@@ -82,7 +82,7 @@ static int space_drop_row(struct drive *d, const struct id128 *space) {
   if (err < 0) return err;
   keys_row(&prefix, &at.ver, &row_key);
   err = drive_drop_row(d, &prefix, &rec, &at.ver, DROP_BUCKET);
-  if (err == ERR_CORRUPT) err = drive_erase_row(d, &row_key);
+  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key);
   return err < 0 ? err : keys_release(d->batch.txn, space, rec.key);
 }
 

@@ -97,10 +97,11 @@ int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct
   if (err < 0) return batch_break(d, err);
   enum parts_fate fate = reason == DROP_KILLED ? PARTS_KILLED : PARTS_OVER;
   if (reason == DROP_DEAD) fate = PARTS_DEAD;
-  if (reason == DROP_SUPERSEDED && store_get(txn, STORE_ROWS, index_key_slice(&flag), &v) < 0)
-    fate = PARTS_UNSURE;
+  bool chosen = store_get(txn, STORE_ROWS, index_key_slice(&flag), &v) == 0;
+  if (reason == DROP_SUPERSEDED && !chosen) fate = PARTS_UNSURE;
 
   err = drive_erase_row(d, &row_key);
+  if (err == 0 && (chosen || MUTANT(USAGE_DROPS_UNFLAGGED))) err = usage_note(d, rec, &row, false);
   if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_BLOB, rec, &data_id);
   if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_INLINE, rec, &data_id);
   if (err == 0 && row.manifest_len && reason != DROP_BUCKET)
@@ -338,7 +339,7 @@ static void trash_unlink(struct trash_run *t) {
 }
 
 static uint64_t housekeep_delay(struct drive *d) {
-  if (d->drops_waiting) return 0;
+  if (d->drops_waiting || (!d->usage_rests && d->life.level >= LEVEL_REPAIR)) return 0;
   if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
   if (drive_below_reserve(d)) return 0;
   uint64_t now = d->wall_ms();

@@ -64,6 +64,7 @@ struct object_layer {
   struct version hlc_last;  /* highest version seen or minted by this loop */
   uint32_t *bucket_changes; /* shared by the loops of a host (bucket_cache.h), or NULL */
   struct bucket_cache *buckets;
+  struct allowances *allowances; /* NULL: no quota applies */
   const unsigned *level; /* shared by the loops of a host, or NULL; see object_layer_level */
   /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for
    * ever. */

@@ -119,7 +119,7 @@ struct object_put_result {
   /* The errors are ERR_UNAVAILABLE (nothing happened), ERR_UNKNOWN_OUTCOME, ERR_PRECONDITION,
    * ERR_NO_SUCH_KEY (a condition on a missing key), ERR_CONFLICT, ERR_NO_SPACE, ERR_SLOW_DOWN,
    * ERR_BAD_DIGEST, ERR_BODY_*, ERR_TOO_LARGE (the row), ERR_BUCKET_DELETING, ERR_CLIENT_GONE,
-   * ERR_CANCELLED and those of body_ended. */
+   * ERR_CANCELLED, and those of body_ended and of allowance.h. */
   int err;
   char etag[ETAG_BYTES_MAX + 1];
   struct version ver;

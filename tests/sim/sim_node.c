@@ -5,6 +5,7 @@
  *   stages     STAGE, DROP and the seal of an ACCEPT, one after the other
  *   writes     a batch at a time; COMMITs wait for company and go behind the ACCEPTs */
 #include "storage/object/bucket_cache.h"
+#include "storage/object/quota/quota.h"
 #include "tests/sim/sim.h"
 
 #define LAZY_US (100 * SIM_MS)
@@ -372,6 +373,7 @@ void gateway_die(struct sim_gateway *gw) {
 void gateway_free(struct sim_gateway *gw) {
   struct sim *s = gw->sim;
   net_gateway_close(gw);
+  if (!gw->o.running) quota_close(&gw->o);
   if (gw->o.running || !list_empty(&gw->flights))
     sim_fail(s, "gateway %u leaves %u operations", gw->id, gw->o.running);
   sim_env_close(&gw->env);

@@ -4,6 +4,7 @@
  *
  * A failed run is left where it stands: its memory is not given back. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_quota.h"
 
 #define CALM_TICK_US (1000 * SIM_MS)
 #define CALM_TICKS_MAX 240
@@ -297,6 +298,7 @@ static void check_left(struct sim *s) {
   for (unsigned i = 0; i < s->drive_count && !s->failed; i++) {
     check_drive_left(&s->drives[i]);
     rivals_left(&s->drives[i]);
+    usage_check(&s->drives[i]);
   }
 }
 

@@ -12,6 +12,7 @@
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_quota.h"
 
 enum { A = 1, B = 2, C = 4, D = 8, E = 16, F = 32, ALL = 63 };
 #define ANY_VERB 0
@@ -491,6 +492,7 @@ struct sim_script {
 static const struct sim_script scripts[] = {
     SCRIPT(gateway_dies_before_straggler, "1+2", 1000),
     SCRIPT(only_flag_is_lost, "1+2", 1000),
+    SCRIPT(quota_race, "2+1", 60000),
     SCRIPT(census_before_commit, "1+2", 1000),
     SCRIPT(two_damaged_chunks, "2+1", 1000),
     SCRIPT(repair_after_purge, "1+2", 1000),

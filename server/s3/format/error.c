@@ -162,6 +162,10 @@ static const struct {
                           "At least one of the pre-conditions you specified did not hold"},
     [S3E_PUBLIC_ACCESS_NOT_FOUND] = {"NoSuchPublicAccessBlockConfiguration", 404,
                                      "The public access block configuration was not found."},
+    [S3E_QUOTA_OF_BUCKET] = {"QuotaExceeded", 403,
+                             "This write would pass the quota of the bucket."},
+    [S3E_QUOTA_OF_USER] = {"QuotaExceeded", 403,
+                           "This write would pass the quota of the bucket's owner."},
     [S3E_REPLICATION_NOT_FOUND] = {"ReplicationConfigurationNotFoundError", 404,
                                    "The replication configuration was not found."},
     [S3E_REQUEST_TIMEOUT] = {"RequestTimeout", 400,
@@ -224,6 +228,10 @@ enum s3_error s3_error_of(int err, bool for_bucket) {
       return S3E_UNKNOWN_OUTCOME;
     case ERR_SLOW_DOWN:
       return S3E_SLOW_DOWN;
+    case ERR_BUCKET_QUOTA:
+      return S3E_QUOTA_OF_BUCKET;
+    case ERR_USER_QUOTA:
+      return S3E_QUOTA_OF_USER;
     case ERR_NO_SPACE:
       return S3E_INSUFFICIENT_STORAGE;
     case ERR_BAD_DIGEST:

@@ -33,11 +33,12 @@
 #define INDEX_ENTRY_BYTES 16  /* estimated overhead of an entry */
 
 static const char *const table_names[STORE_TABLE_COUNT] = {
-    [STORE_SYS] = "sys",       [STORE_CTX] = "ctx",       [STORE_ROWS] = "row",
-    [STORE_UNDECIDED] = "und", [STORE_PROMISED] = "prom", [STORE_PARTITION] = "part",
-    [STORE_BUCKET] = "bkt",    [STORE_BLOB] = "blob",     [STORE_INLINE] = "inline",
-    [STORE_HEAL] = "heal",     [STORE_DROP] = "drop",     [STORE_TRASH] = "trash",
-    [STORE_PURGE] = "purge",   [STORE_ASIDE] = "aside",
+    [STORE_SYS] = "sys",          [STORE_CTX] = "ctx",       [STORE_ROWS] = "row",
+    [STORE_UNDECIDED] = "und",    [STORE_PROMISED] = "prom", [STORE_PARTITION] = "part",
+    [STORE_BUCKET] = "bkt",       [STORE_BLOB] = "blob",     [STORE_INLINE] = "inline",
+    [STORE_HEAL] = "heal",        [STORE_DROP] = "drop",     [STORE_TRASH] = "trash",
+    [STORE_PURGE] = "purge",      [STORE_ASIDE] = "aside",   [STORE_USAGE] = "use",
+    [STORE_USAGE_LOG] = "uselog",
 };
 
 struct lmdb_txn {

@@ -96,6 +96,10 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     put_accept_cannot(put, put_stage_shortage(put));
     return;
   }
+  if (put_quota_ask(put) <= 0) { /* Its claim has run out since the body ended. */
+    put_accept_cannot(put, ERR_SLOW_DOWN);
+    return;
+  }
   if (!put->accept.mtime_ms) put->accept.mtime_ms = env_wall_ms(put->env);
   /* No drive has seen an earlier op_id. */
   if (!put->accept.maybe && !put->in_parts) put->op_id = version_as_id(ver);

@@ -11,6 +11,7 @@
 static void put_free(struct object_put *put) {
   struct object_layer *o = put->o;
   put_turn_leave(put);
+  put_quota_end(put);
   key_read_close(put->name.look);
   gather_close(put->query.gather);
   promise_close(&put->promise.round);
@@ -33,6 +34,7 @@ void put_answer(struct object_put *put, int err) {
   put->answered = true;
   env_timer_stop(put->env, &put->timer);
   put_turn_leave(put);
+  if (err != ERR_UNKNOWN_OUTCOME) put_quota_end(put); /* else an ACCEPT may be on its way */
   struct object_put_result *r = &put->result;
   r->err = err;
   r->op_id = put->op_id;
@@ -144,6 +146,8 @@ static void put_body_begin(struct object_put *put) {
 
 static bool put_start_step(struct object_put *put) {
   int err = put_check_args(put);
+  if (err == 0) err = put_quota_ask(put);
+  if (err == 0) return false;
   if (err < 0) {
     put_fail(put, err);
     return true;
@@ -178,7 +182,12 @@ static bool put_body_then(struct object_put *put) {
   }
   bool whole = put_body_step(put);
   if (put->state != PUT_BODY) return true;
-  if (!whole || (!put->conditional && !put->query.done)) return false;
+  int allowed = put_quota_ask(put);
+  if (allowed < 0) {
+    put_fail(put, allowed);
+    return true;
+  }
+  if (!whole || !allowed || (!put->conditional && !put->query.done)) return false;
   env_timer_stop(put->env, &put->timer);
   int err = put_code_end(put);
   if (err < 0) {

@@ -7,6 +7,7 @@
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
  *   condition.c  READ, the queue of conditional writers, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
+ *   quota.c      whether the quotas have room: before the body, and again before the ACCEPT
  *   accept.c     the row, ACCEPT, COMMIT, the answer
  *
  *   CHECK -> BODY -> [TURN -> RECHECK -> PROMISE -> SETTLE] -> ACCEPT -> [RECOVER] -> DONE
@@ -181,6 +182,11 @@ struct put_lag {
   size_t bytes; /* counted at each of them */
 };
 
+struct put_quota {
+  struct allowance *allowance;
+  bool unlimited;
+};
+
 struct put_turn {
   struct list link; /* in object_layer.put_turns */
   bool waited;      /* another writer of the key was ahead */
@@ -257,6 +263,7 @@ struct object_put {
   struct put_window windows[PUT_WINDOWS];
   struct put_wait wait; /* for the drives beyond W: after each window, then after the ACCEPTs */
   struct put_lag lag;
+  struct put_quota quota;
 
   /* The phases, in their order. */
   struct put_query query;
@@ -347,6 +354,11 @@ void put_recover_begin(struct object_put *put, int err);
 bool put_recover_step(struct object_put *put);
 void put_promise_begin(struct object_put *put, enum put_state state);
 void put_turn_leave(struct object_put *put);
+
+/* quota.c */
+/* Returns 1 if the quotas have room for the PUT as far as it is known, 0 to wait, or an error. */
+_must_check_ int put_quota_ask(struct object_put *put);
+void put_quota_end(struct object_put *put);
 
 /* upload.c */
 void put_upload_begin(struct object_put *put);

@@ -1,0 +1,292 @@
+/* usage.c: counts what the flagged rows of a drive hold, by bucket and partition (docs/quota.md).
+ *
+ *   a row is flagged or dropped -> STORE_USAGE_LOG -> every LOG_ENTRIES_MAX changes -> STORE_USAGE
+ *
+ * The keys of a batch fall into as many partitions, and their counters would dirty as many pages.
+ * A batch therefore appends to the log, and a reader adds the log to the counters.
+ *
+ * A drive without counters walks its rows once, some in each transaction. Meanwhile a change counts
+ * only if the walk has passed its row. The walk waits for LEVEL_REPAIR, because until then a release
+ * that does not count may open the drive. */
+#include "storage/protocol/usage.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/upkeep.h"
+
+#define COUNTER_KEY_BYTES (16 + 2)
+#define LOG_ENTRIES_MAX 512
+/* This record of STORE_USAGE names the last row that the walk has counted. It is missing before the
+ * walk and empty after it. */
+#define WALK_KEY SLICE_LIT("walk")
+#define WALK_ROWS_BUSY 128 /* in a transaction that requests wait for */
+#define WALK_ROWS_IDLE 4096
+
+/* ---- one row ---- */
+
+/* The uuids of kofn's own documents end otherwise. */
+static bool space_counts(const struct id128 *space) {
+  return space->bytes[sizeof space->bytes - 1] == space_of(space);
+}
+
+/* An object in parts has its bytes in the rows of its parts. */
+static struct usage usage_of(const struct id128 *space, const struct row *row) {
+  enum key_space kind = space_of(space);
+  if (row->kind != ROW_PUT) return (struct usage){0};
+  return (struct usage){.objects = kind == SPACE_OBJECTS,
+                        .bytes = kind == SPACE_UPLOADS || row->manifest_len ? 0 : row->size,
+                        .uploads = kind == SPACE_UPLOADS,
+                        .blobs = row_has_data(row)};
+}
+
+/* A kept version that was proposed again has two rows, and counts at its own place. */
+static bool row_counts(const struct row *row) {
+  struct version named = version_of_id(&row->op_id);
+  return row->kind == ROW_PUT &&
+         (!row->keep || MUTANT(USAGE_COUNTS_TWICE) || version_cmp(&named, &row->ver) == 0);
+}
+
+/* ---- the counters and their log ---- */
+
+static int counter_add(struct drive *d, struct slice entry) {
+  uint8_t key[COUNTER_KEY_BYTES] = {0}, value[USAGE_BYTES];
+  struct slice k = slice_of(key, sizeof key), v;
+  if (entry.len != sizeof key + sizeof value) return 0;
+  struct byte_reader r = byte_reader_of(entry);
+  memcpy(key, get_bytes(&r, sizeof key).data, sizeof key);
+  struct usage sum = usage_get(&r);
+  int err = store_get(d->batch.txn, STORE_USAGE, k, &v);
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  if (err == 0) {
+    r = byte_reader_of(v);
+    struct usage before = usage_get(&r);
+    usage_add(&sum, &before);
+  }
+  if (usage_is_zero(&sum)) return batch_del(d, STORE_USAGE, k);
+  usage_store(value, &sum);
+  return batch_put(d, STORE_USAGE, k, slice_of(value, sizeof value));
+}
+
+static int log_fold(struct drive *d) {
+  struct index_key k = {0};
+  struct slice v;
+  int err;
+  while ((err = keys_seek(d->batch.txn, STORE_USAGE_LOG, &k, &v)) == 0) {
+    err = counter_add(d, v);
+    if (err < 0) return err;
+    k.bytes[k.len++] = 0;
+  }
+  return err == ERR_NOT_FOUND ? d->store->ops->clear(d->batch.txn, STORE_USAGE_LOG) : err;
+}
+
+static int log_append(struct drive *d, const struct id128 *space, unsigned partition,
+                      const struct usage *change) {
+  uint8_t key[2], entry[COUNTER_KEY_BYTES + USAGE_BYTES];
+  uint64_t count = store_count(d->batch.txn, STORE_USAGE_LOG);
+  struct id128 bucket = space_uuid(space, SPACE_OBJECTS);
+  store_be16(key, (uint16_t)count);
+  memcpy(entry, bucket.bytes, sizeof bucket);
+  store_be16(entry + sizeof bucket, (uint16_t)partition);
+  usage_store(entry + COUNTER_KEY_BYTES, change);
+  int err = batch_put(d, STORE_USAGE_LOG, slice_of(key, sizeof key), slice_of(entry, sizeof entry));
+  if (err == 0 && count + 1 >= LOG_ENTRIES_MAX) err = log_fold(d);
+  return batch_break(d, err);
+}
+
+/* ---- the walk ---- */
+
+struct walk_place {
+  struct id128 space;
+  struct version ver;
+  struct slice key;
+};
+
+static struct walk_place walk_place_of(struct slice record) {
+  struct byte_reader r = byte_reader_of(record);
+  struct walk_place p = {.space = get_id(&r)};
+  p.ver = get_version(&r);
+  p.key = get_bytes(&r, byte_reader_left(&r));
+  return p;
+}
+
+static bool walk_has_passed(struct slice record, const struct key_record *rec,
+                            const struct version *ver) {
+  if (record.len == 0) return true;
+  struct walk_place p = walk_place_of(record);
+  int c = memcmp(&rec->bucket, &p.space, sizeof p.space);
+  if (c == 0) c = slice_cmp(rec->key, p.key);
+  return c == 0 ? version_cmp(ver, &p.ver) >= 0 : c < 0;
+}
+
+/* Counts the row of `space` that follows the place in `record`, and moves the place there. Returns 1
+ * for a row, and 0 at the end of the space. */
+static int walk_row(struct drive *d, const struct id128 *space, struct byte_writer *record) {
+  struct walk_place p = {0};
+  struct key_walk walk;
+  struct key_row at = {0};
+  struct row row;
+  if (record->len) p = walk_place_of(slice_of(record->data, record->len));
+  int err = key_walk_open(d->batch.txn, space, &walk);
+  if (err == 0 && p.key.len && id128_eq(space, &p.space))
+    err = key_walk_seek_below(&walk, p.key, &p.ver);
+  else if (err == 0)
+    err = key_walk_seek(&walk, (struct slice){0}, false);
+  if (err == 0) err = key_walk_next(&walk, &at);
+  key_walk_close(&walk);
+  if (err <= 0) return err;
+  record->len = 0;
+  put_id(record, space);
+  put_version(record, &at.ver);
+  put_bytes(record, walk.key);
+  if (record->failed) return batch_break(d, -ENOMEM);
+  if (!at.chosen || row_decode(at.value, space, walk.key, &row) < 0 || !row_counts(&row)) return 1;
+  struct usage u = usage_of(space, &row);
+  err = log_append(d, space, placement_partition(space, walk.key), &u);
+  return err < 0 ? err : 1;
+}
+
+/* Returns 1 while rows are left, and 0 at the end of the drive. */
+static int walk_rows(struct drive *d, struct byte_writer *record, unsigned budget) {
+  struct id128 space;
+  struct index_key k = {.len = record->len < sizeof space ? 0 : sizeof space};
+  struct slice v;
+  int err;
+  if (k.len) memcpy(k.bytes, record->data, k.len);
+  while ((err = keys_seek(d->batch.txn, STORE_CTX, &k, &v)) == 0) {
+    memcpy(space.bytes, k.bytes, sizeof space);
+    while (k.len == sizeof space && space_counts(&space) && (err = walk_row(d, &space, record)) > 0)
+      if (--budget == 0) return 1;
+    if (err < 0) return err;
+    k.bytes[k.len++] = 0;
+  }
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+/* A walk that cannot go on must not break the batch, which may hold the deletes that make room. */
+void usage_walk(struct drive *d) {
+  struct byte_writer record = {.max = 2 * WORK_CURSOR_BYTES_MAX};
+  struct slice v;
+  d->usage_rests = true;
+  if (d->batch.life.level < LEVEL_REPAIR) return;
+  int err = store_get(d->batch.txn, STORE_USAGE, WALK_KEY, &v);
+  if ((err == 0 ? v.len == 0 : err != ERR_NOT_FOUND) || drive_index_full_for_heal(d)) return;
+  if (err == 0) put_bytes(&record, v);
+  if (record.failed) return;
+  int left = walk_rows(d, &record, d->batch.ops ? WALK_ROWS_BUSY : WALK_ROWS_IDLE);
+  if (d->batch.err == 0 && (left == 0 || record.len))
+    (void)!batch_put(d, STORE_USAGE, WALK_KEY, slice_of(record.data, left ? record.len : 0));
+  d->usage_rests = left <= 0;
+  byte_writer_free(&record);
+}
+
+int usage_forget(struct drive *d) {
+  d->batch.dirty = true;
+  int err = d->store->ops->clear(d->batch.txn, STORE_USAGE);
+  return batch_break(d, err < 0 ? err : d->store->ops->clear(d->batch.txn, STORE_USAGE_LOG));
+}
+
+/* ---- changes ---- */
+
+int usage_note(struct drive *d, const struct key_record *rec, const struct row *row, bool gained) {
+  struct slice v;
+  if (!space_counts(&rec->bucket) || !row_counts(row)) return 0;
+  int err = store_get(d->batch.txn, STORE_USAGE, WALK_KEY, &v);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
+  if (!walk_has_passed(v, rec, &row->ver)) return 0;
+  struct usage u = usage_of(&rec->bucket, row);
+  if (!gained) u = (struct usage){-u.objects, -u.bytes, -u.uploads, -u.blobs};
+  /* A caller that has found the row by a walk does not know its partition. */
+  unsigned partition =
+      rec->partition ? rec->partition : placement_partition(&rec->bucket, rec->key);
+  return log_append(d, &rec->bucket, partition, &u);
+}
+
+/* ---- the reply ---- */
+
+struct report {
+  struct store_txn *txn;
+  const struct peer_request *req;
+  size_t count;
+  struct peer_usage buckets[USAGE_BUCKETS_MAX];
+};
+
+static int uuid_cmp(const void *a, const void *b) {
+  return memcmp(a, b, sizeof(struct id128));
+}
+
+/* Returns NULL for a bucket that the request does not name. */
+static struct peer_usage *report_find(struct report *r, const struct id128 *space) {
+  struct id128 bucket = space_uuid(space, SPACE_OBJECTS);
+  const uint8_t *at = bsearch(&bucket, r->req->row.data, r->count, sizeof bucket, uuid_cmp);
+  if (!at || !space_counts(space)) return NULL;
+  return &r->buckets[(size_t)(at - r->req->row.data) / sizeof bucket];
+}
+
+static void report_counter(struct report *r, struct slice k, struct slice v) {
+  struct byte_reader key = byte_reader_of(k), value = byte_reader_of(v);
+  struct id128 bucket = get_id(&key);
+  if (r->req->prefix.data[get_u16(&key) % PARTITION_COUNT] == WORK_NO_SLOT) return;
+  struct peer_usage *to = report_find(r, &bucket);
+  struct usage u = usage_get(&value);
+  if (to) usage_add(&to->counted, &u);
+}
+
+static void report_logged(struct report *r, struct slice k, struct slice v) {
+  if (v.len == COUNTER_KEY_BYTES + USAGE_BYTES)
+    report_counter(r, v, slice_of(v.data + COUNTER_KEY_BYTES, USAGE_BYTES));
+}
+
+/* Takes an entry of STORE_UNDECIDED, or one of STORE_DROP, under whose key no row stands. */
+static void report_change(struct report *r, struct slice k, struct slice v) {
+  struct key_record rec;
+  struct row row;
+  struct peer_usage *to = key_record_decode(v, &rec) < 0 ? NULL : report_find(r, &rec.bucket);
+  if (!to) return;
+  to->changing = true;
+  if (store_get(r->txn, STORE_ROWS, k, &v) < 0 || row_decode(v, &rec.bucket, rec.key, &row) < 0)
+    return;
+  struct usage u = usage_of(&rec.bucket, &row);
+  usage_add(&to->undecided, &u);
+}
+
+static int report_table(struct report *r, enum store_table table, struct slice prefix,
+                        void (*add)(struct report *, struct slice, struct slice)) {
+  struct store_cursor *c = NULL;
+  struct slice k = {0}, v = {0};
+  int err = store_cursor_open(r->txn, table, &c);
+  if (err == 0) err = store_cursor_seek(c, prefix, &k, &v);
+  for (unsigned seen = 0; err == 0 && seen < DRIVE_PAGE_SCAN_MAX && slice_starts_with(k, prefix);
+       seen++) {
+    add(r, k, v);
+    err = store_cursor_next(c, &k, &v);
+  }
+  store_cursor_close(c);
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                struct peer_reply *reply) {
+  const size_t each = sizeof(struct id128);
+  struct report r = {.txn = txn, .req = req, .count = req->row.len / each};
+  struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
+  struct slice all = SLICE_LIT(""), v;
+  bool adds = req->prefix.len;
+  if (r.count == 0 || r.count > USAGE_BUCKETS_MAX) return ERR_INVALID;
+  if (adds && req->prefix.len != PARTITION_COUNT) return ERR_INVALID;
+  if (store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX) return ERR_TOO_LARGE;
+
+  int err = report_table(&r, STORE_UNDECIDED, all, report_change);
+  if (err == 0) err = report_table(&r, STORE_DROP, all, report_change);
+  if (err == 0 && adds) err = report_table(&r, STORE_USAGE_LOG, all, report_logged);
+  for (size_t i = 0; err == 0 && adds && i < r.count; i++)
+    err = report_table(&r, STORE_USAGE, slice_of(req->row.data + i * each, each), report_counter);
+
+  bool counted = store_get(txn, STORE_USAGE, WALK_KEY, &v) == 0 && v.len == 0;
+  bool owes = scrub_get(txn).flags & SCRUB_OWED;
+  put_u8(&w, (uint8_t)((counted ? 0 : USAGE_COUNTING) | (owes ? USAGE_DOUBTFUL : 0)));
+  for (size_t i = 0; i < r.count; i++) peer_usage_put(&w, &r.buckets[i]);
+  return reply_take(reply, &w, err < 0 || adds ? err : heal_tallies_put(d, &w));
+}

@@ -1,0 +1,58 @@
+/* limits.h: the quotas of one owner and of that owner's buckets, as one document of the system pool.
+ *
+ * While the owner has a quota, the document names all the owner's buckets, so that adding them up
+ * needs no list. The first write into a new bucket enters it. */
+#ifndef KOFN_STORAGE_OBJECT_QUOTA_LIMITS_H
+#define KOFN_STORAGE_OBJECT_QUOTA_LIMITS_H
+
+#include "storage/object/allowance.h"
+
+#define QUOTA_NONE UINT64_MAX
+#define QUOTA_UNLIMITED ((struct quota_amount){{QUOTA_NONE, QUOTA_NONE}})
+#define LIMITS_BUCKETS_MAX 1900
+#define LIMITS_FRESH_MS 1000 /* a loop obeys what it has read for this long */
+
+/* This set holds the limits under "limits/OWNER", and the claims of account.h. */
+extern const struct id128 quota_set;
+#define LIMITS_KEY_PREFIX "limits/"
+
+struct bucket_limit {
+  struct id128 uuid;
+  unsigned pool;
+  struct quota_amount most;
+};
+
+struct limits {
+  char etag[ID128_HEX_LEN + 1];         /* empty if there is no document */
+  char name[CONFIG_NAME_BYTES_MAX + 1]; /* of the owner, for lists and metrics */
+  struct quota_amount most;             /* of all buckets together */
+  unsigned count;
+  struct bucket_limit buckets[];
+};
+
+static inline bool quota_is_set(const struct quota_amount *most) {
+  return most->of[QUOTA_BYTES] != QUOTA_NONE || most->of[QUOTA_OBJECTS] != QUOTA_NONE;
+}
+
+/* Returns NULL if the document does not name the bucket. */
+const struct bucket_limit *limits_find(const struct limits *limits, const struct id128 *uuid);
+
+/* If this returns 0, cb runs exactly once, later. On success its receiver frees `limits`. */
+typedef void (*limits_cb)(void *arg, int err, struct limits *limits);
+_must_check_ int limits_read_start(struct object_layer *o, const char *owner, limits_cb cb,
+                                   void *arg);
+
+struct limits_edit {
+  struct id128 bucket;                  /* zero for the owner's own quota */
+  char name[CONFIG_NAME_BYTES_MAX + 1]; /* of the owner; empty: as before */
+  bool sets[QUOTA_KINDS];
+  struct quota_amount most;
+};
+/* Brings the document's buckets up to date, and applies `edit` unless that is NULL. After an edit, cb
+ * runs when every gateway obeys it. The errors are ERR_TOO_LARGE (too many buckets), ERR_CONFLICT,
+ * ERR_UNAVAILABLE and ERR_UNKNOWN_OUTCOME. */
+_must_check_ int limits_change_start(struct object_layer *o, const char *owner,
+                                     const struct limits_edit *edit, void (*cb)(void *arg, int err),
+                                     void *arg);
+
+#endif
