@@ -32,6 +32,7 @@ import options
 import page
 import peer_tls
 import repair
+import restart
 import subjects
 from page import Figures
 from subjects import Subject
@@ -56,6 +57,7 @@ MODULES = {
     "access-log": options.access_log,
     "heal": repair.heal,
     "purge": repair.purge,
+    "restart": restart.measure,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", *MODULES]
 SLOW_STREAMS = 64
