@@ -72,8 +72,10 @@ static json_t *refusal_of(const struct forecast *f, unsigned drive) {
   uint64_t reserve = f->draft->own->drive.reserve_bytes;
   double size = f->draft->next->drives[drive].size_mib * MIB, room = size * FILL_MAX;
   if (l->bytes_in == 0 || size == 0) return NULL;
+  double kept = MAX(reserve == UINT64_MAX ? 0 : (double)reserve, size - room);
+  if (f->draft->surveyed[drive])
+    room = MIN(room, MAX((double)f->draft->free_bytes[drive] - kept, 0));
   if (s) {
-    double kept = MAX(reserve == UINT64_MAX ? 0 : (double)reserve, size - room);
     room = MIN(room, l->bytes_before + MAX((double)s->free_bytes - kept, 0));
     if (s->full || s->index_full)
       return admin_words("the data would not fit: %s would get more slots, and %s is full",

@@ -30,6 +30,9 @@ struct draft {
   uint64_t bandwidth;
   const struct cluster_map *map;
   struct placement *next;
+  /* The census does not know the drives that are being added. */
+  bool surveyed[MAP_DRIVES_MAX];
+  uint64_t free_bytes[MAP_DRIVES_MAX];
 };
 
 /* Says what a draft moves, survives and needs. It has "refusal" if the data would not fit. This

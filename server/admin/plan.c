@@ -1,21 +1,23 @@
 /* plan.c: makes the next layout from a topology or a destroyed drive, and stores it if asked to.
  *
- *   census -> draft and forecast, on a CPU thread -> compare-and-swap -> this loop has it -> answer
+ *   census -> survey of new drives -> draft and forecast, on a CPU thread -> compare-and-swap
+ *     -> this loop has it -> answer
  *
- * A conflict begins again at the census. Only a member can say how large it is, so new drives of
- * unknown size are first admitted without slots, and get their share in a second layout. */
+ * A conflict begins again at the census. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "config/cluster_members.h"
 #include "config/topology.h"
 #include "server/admin/layout.h"
+#include "storage/cluster/survey.h"
 #include "storage/object/doc/layout.h"
 #include "storage/protocol/assign.h"
 
 #define PLAN_POLL_MS 100
-#define PLAN_JOIN_MS 10000 /* for new drives to answer */
-#define PLAN_MS 20000      /* The command waits for 30 s. */
+#define PLAN_JOIN_MS 4000 /* for new hosts to answer */
+#define PLAN_QUORUM_MS 10000
+#define PLAN_MS 20000 /* The command waits for 30 s. */
 
 struct plan {
   struct worker *worker;
@@ -26,17 +28,15 @@ struct plan {
   unsigned destroyed;
   uint64_t began_ms;
   struct env_timer timer;
-  json_t *changes; /* of the layout that has admitted new drives, or NULL */
-  uint32_t stored; /* the number of the last layout that it has stored */
+  uint32_t stored; /* the number of the layout that it has stored */
 
   struct plan_try {
     struct env_work work;
     struct census *census;
     struct cluster_map *merged;
     struct draft draft;
-    bool admits;
     int err;
-    struct config_error error;
+    struct config_error error; /* after the survey: why a drive cannot be added, or "" */
     json_t *forecast;
   } try;
   uint8_t body[TOPOLOGY_BYTES_MAX + 1];
@@ -55,17 +55,13 @@ static void plan_forget_try(struct plan *p) {
 static void plan_answer(struct plan *p, int status, json_t *doc) {
   admin_answer_json(p->req, status, doc);
   plan_forget_try(p);
-  json_decref(p->changes);
   config_free(p->parsed);
   p->worker->objects.running--;
   free(p);
 }
 
 static void plan_refuse(struct plan *p, int status, const char *words) {
-  const char *half =
-      "; the new drives are members already, so apply this file or the old one again";
-  plan_answer(p, status,
-              json_pack("{s:o}", "error", admin_words("%s%s", words, p->changes ? half : "")));
+  plan_answer(p, status, json_pack("{s:o}", "error", admin_text(words)));
 }
 
 static uint64_t plan_age_ms(const struct plan *p) {
@@ -109,26 +105,15 @@ static void draft_drives(struct draft *d, const struct config *wanted) {
   }
 }
 
-/* Returns whether a drive without a slot has not said its size. */
-static bool draft_lacks_size(const struct draft *d) {
-  bool used[MAP_DRIVES_MAX], lacks = false;
-  layout_drives_used(d->census->placement, used);
-  for (unsigned i = 0; i < d->map->drive_count; i++)
-    lacks = lacks || (!used[i] && !d->map->drives[i].removed && !d->next->drives[i].size_mib &&
-                      d->next->drives[i].fate == FATE_KEPT);
-  return lacks;
+static bool draft_adds(const struct draft *d, unsigned drive) {
+  const struct cluster_map *now = d->census->map;
+  return !d->map->drives[drive].removed && (drive >= now->drive_count || now->drives[drive].gone);
 }
 
-/* Takes the moves of the running pools back. */
-static int draft_admit_only(struct draft *d) {
-  struct placement *now = layout_next(d->census->placement);
-  if (!now) return -ENOMEM;
-  for (unsigned i = 0; i < now->pool_count; i++) {
-    free(d->next->target[i]);
-    d->next->target[i] = TAKE(now->target[i]);
-  }
-  placement_free(now);
-  return 0;
+static bool draft_adds_any(const struct draft *d) {
+  for (unsigned i = 0; i < d->map->drive_count; i++)
+    if (draft_adds(d, i)) return true;
+  return false;
 }
 
 static int plan_members(struct plan *p) {
@@ -143,7 +128,6 @@ static int plan_members(struct plan *p) {
   }
   d->map = p->try.merged;
   draft_drives(d, p->wanted);
-  p->try.admits = p->stores && draft_lacks_size(d) && plan_age_ms(p) < PLAN_JOIN_MS;
   free(TAKE(d->next->members));
   return cluster_map_encode(d->map, &d->next->members, &d->next->members_len);
 }
@@ -165,7 +149,9 @@ static void plan_assign(struct env_work *work) {
   struct draft *d = &p->try.draft;
   int err = p->wanted ? assign_all(d->map, d->next) : assign_without(d->map, d->next, p->destroyed);
   if (err >= 0 && !(p->try.forecast = draft_forecast(d))) err = -ENOMEM;
-  p->try.err = err >= 0 && p->try.admits ? draft_admit_only(d) : err;
+  if (p->try.error.text[0])
+    json_object_set_new(p->try.forecast, "refusal", admin_text(p->try.error.text));
+  p->try.err = err;
 }
 
 /* ---- the steps, from the last to the first ---- */
@@ -177,7 +163,6 @@ static void plan_finish(struct env_timer *timer) {
     plan_later(p, plan_finish);
     return;
   }
-  if (p->changes) json_object_set(p->try.forecast, "changes", p->changes);
   if (p->stores) json_object_set_new(p->try.forecast, "layout", json_integer(p->stored));
   plan_answer(p, 200, TAKE(p->try.forecast));
 }
@@ -185,11 +170,9 @@ static void plan_finish(struct env_timer *timer) {
 static void plan_stored(void *arg, int err) {
   struct plan *p = arg;
   if (err == 0) p->stored = p->try.draft.next->number;
-  if (err == 0 && p->try.admits)
-    p->changes = json_incref(json_object_get(p->try.forecast, "changes"));
-  if (err == 0 && !p->try.admits)
+  if (err == 0)
     plan_finish(&p->timer);
-  else if (plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_JOIN_MS : PLAN_MS))
+  else if (plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_QUORUM_MS : PLAN_MS))
     plan_later(p, plan_count);
   else
     plan_refuse(p, 503,
@@ -210,6 +193,29 @@ static void plan_assigned(struct env_work *work) {
   if (err < 0) plan_refuse(p, 503, err_words(err));
 }
 
+/* A drive whose host is silent can be planned with, and be added if the file gives its size. */
+static void plan_surveyed(void *arg, const struct surveyed_drive *found) {
+  struct plan *p = arg;
+  struct draft *d = &p->try.draft;
+  bool awaited = false;
+  for (unsigned i = 0; i < d->map->drive_count; i++) {
+    uint32_t *size_mib = &d->next->drives[i].size_mib;
+    if (!draft_adds(d, i) || (!found[i].heard && (*size_mib || !p->stores))) continue;
+    if (!*size_mib) *size_mib = mib_of(found[i].size_bytes);
+    d->surveyed[i] = found[i].usable;
+    d->free_bytes[i] = found[i].free_bytes;
+    awaited = awaited || !found[i].heard;
+    if (!found[i].usable)
+      map_refuse(&p->try.error, p->wanted, 0, "drive %s cannot be added: %s%s",
+                 d->map->drives[i].name, found[i].trouble,
+                 found[i].heard ? "" : "; start new hosts with the new file first");
+  }
+  if (awaited && plan_age_ms(p) < PLAN_JOIN_MS)
+    plan_later(p, plan_count);
+  else
+    env_work(p->worker->objects.env, &p->try.work);
+}
+
 static void plan_counted(void *arg, struct census *c) {
   struct plan *p = arg;
   const struct worker *w = p->worker;
@@ -218,13 +224,14 @@ static void plan_counted(void *arg, struct census *c) {
   p->try.draft = (struct draft){c, w->host->config, w->repair ? repair_bandwidth(w->repair) : 0,
                                 c->map, layout_next(c->placement)};
   int err = !p->try.draft.next ? -ENOMEM : p->wanted ? plan_members(p) : plan_destruction(p);
+  const bool surveys = err == 0 && draft_adds_any(&p->try.draft);
+  if (surveys)
+    err = survey_start(w->host->cluster, w->env, w->peer_hosts, p->try.merged, plan_surveyed, p);
   if (err == ERR_CONFIG)
     plan_refuse(p, 409, p->try.error.text);
   else if (err < 0)
     plan_refuse(p, 503, err_words(err));
-  else if (p->try.admits && p->changes)
-    plan_later(p, plan_count);
-  else
+  else if (!surveys)
     env_work(w->objects.env, &p->try.work);
 }
 

@@ -9,18 +9,24 @@ struct counting {
   struct worker *worker;
   struct http_request *req;
   admin_counted answer;
+  enum census_kind kind;
 };
 
 static void counted(void *arg, struct census *c) {
   struct counting op = *(struct counting *)arg;
   struct protection p = {.census = c, .whole = census_whole(c)};
   free(arg);
-  for (unsigned d = 0; d < c->o->map->drive_count; d++) {
+  if (c->map != c->o->map) { /* The answer looks up every drive and pool of the newer map. */
+    census_close(c);
+    admin_count(op.worker, op.req, op.kind, op.answer);
+    return;
+  }
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
     p.up[d] = admin_drive_up(op.worker, d);
-    p.whole = p.whole && (p.up[d] || c->o->map->drives[d].gone);
+    p.whole = p.whole && (p.up[d] || c->map->drives[d].gone);
     if (census_votes(c, d)) p.healed_per_hour += c->drives[d].state.healed_per_hour;
   }
-  for (unsigned i = 0; i < c->o->map->pool_count; i++) {
+  for (unsigned i = 0; i < c->map->pool_count; i++) {
     census_pool(c, i, p.up, &p.pools[i]);
     p.queued += p.pools[i].queued;
     p.aside += p.pools[i].aside;
@@ -32,7 +38,7 @@ static void counted(void *arg, struct census *c) {
 void admin_count(struct worker *w, struct http_request *req, enum census_kind kind,
                  admin_counted answer) {
   struct counting *op = malloc(sizeof *op);
-  if (op) *op = (struct counting){w, req, answer};
+  if (op) *op = (struct counting){w, req, answer, kind};
   if (op && census_start(&w->objects, kind, counted, op) == 0) return;
   free(op);
   admin_answer_words(req, 503, "out of memory");

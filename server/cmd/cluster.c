@@ -22,7 +22,8 @@ const char cmd_cluster_help[] =
     "status   says how far the slots are, and what they wait for.\n"
     "--own    takes the configuration that the asked host was started with.\n"
     "--wait   returns when every slot has moved.\n"
-    "--force  applies the file although the data does not seem to fit.\n\n"
+    "--force  applies the file although the data does not seem to fit, or a new drive is "
+    "missing.\n\n"
     "ADMIN is the admin address of a host that stays (127.0.0.1:9002 unless given).\n";
 
 /* ---- a plan ---- */
@@ -104,7 +105,7 @@ static void print_plan(const json_t *plan) {
   if (guessed)
     printf("A drive with ? counts as an average one. %s\n",
            number_of(plan, "layout") ? "Apply the file again once it answers."
-                                     : "Apply measures it, unless the file has its size.");
+                                     : "Start its host, or give its size in the file.");
   json_array_foreach(json_object_get(plan, "pools"), i, item) {
     print_plan_pool(item, flag_of(plan, "has_zones"));
   }

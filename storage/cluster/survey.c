@@ -137,6 +137,7 @@ static void visit_answered(void *arg, int err, struct slice reply) {
     found->size_bytes = get_u64(&r);
     found->free_bytes = get_u64(&r);
     text_get(&r, found->trouble, sizeof found->trouble);
+    found->heard = true;
     found->usable = !found->trouble[0];
   }
   if (err < 0 || r.failed) visit_fail(v, err_words(err < 0 ? err : ERR_PROTOCOL));

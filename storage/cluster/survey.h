@@ -10,6 +10,7 @@
 #define SURVEY_WORDS_BYTES_MAX 512
 
 struct surveyed_drive {
+  bool heard;                           /* its host has answered */
   bool usable;                          /* it is in service, or can join */
   uint64_t size_bytes, free_bytes;      /* of its file system; 0 if it is not usable */
   char trouble[SURVEY_WORDS_BYTES_MAX]; /* why it is not usable */
