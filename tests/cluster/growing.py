@@ -38,6 +38,8 @@ def file_of(c, hosts=None):
 
 
 def apply(c, *flags, hosts=None, status=0):
+    """All drives share a file system, whose other files a plan takes for data that might not fit."""
+    flags = flags if status else ("--force", *flags)
     return kofn((hosts or c.hosts)[0], "cluster", "apply", file_of(c, hosts), *flags, status=status)
 
 
