@@ -7,7 +7,6 @@
 #include "codec/xor/blocks.h"
 #include "server/admin/gate.h"
 #include "server/admin/layout.h"
-#include "server/admin/lost.h"
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
 #include "server/admin/users.h"

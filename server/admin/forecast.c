@@ -33,7 +33,8 @@ json_t *admin_words(const char *fmt, ...) {
 
 /* ---- bytes ---- */
 
-/* Shares what is used of each drive's file system among its slots. */
+/* Where the buckets cannot be counted, the slots of a drive share all that its file system
+ * holds. */
 static void weigh_slots(struct forecast *f) {
   const struct placement *p = f->draft->next;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < f->now->pool_count; pool++)
@@ -47,7 +48,7 @@ static void weigh_slots(struct forecast *f) {
       sum += (double)(s->total_bytes - s->free_bytes) / f->drives[p->slots[pool][at]].before;
       count++;
     }
-    f->slot_bytes[pool] = sum / MAX(count, 1);
+    f->slot_bytes[pool] = f->draft->weight->known ? f->draft->weight->slot_bytes[pool] : sum / MAX(count, 1);
   }
 }
 

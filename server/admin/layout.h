@@ -3,6 +3,7 @@
 #define KOFN_SERVER_ADMIN_LAYOUT_H
 
 #include "server/admin/op.h"
+#include "storage/object/quota/weight.h"
 #include "storage/protocol/layout.h"
 
 #define ADMIN_PLAN_PATH "/admin/v1/cluster/plan"
@@ -11,6 +12,8 @@
 void admin_cluster(struct worker *w, struct http_request *req);
 void admin_cluster_plan(struct worker *w, struct http_request *req);
 void admin_drive_destroyed(struct worker *w, struct http_request *req);
+/* Lists what is lost, and with DELETE gives it up. */
+void admin_lost(struct worker *w, struct http_request *req);
 
 /* These make parts of the status and of the metrics. */
 json_t *admin_moves_status(const struct worker *w, const struct census *c);
@@ -30,6 +33,7 @@ struct draft {
   uint64_t bandwidth;
   const struct cluster_map *map;
   struct placement *next;
+  const struct weight *weight;
   /* The census does not know the drives that are being added. */
   bool surveyed[MAP_DRIVES_MAX];
   uint64_t free_bytes[MAP_DRIVES_MAX];

@@ -6,11 +6,11 @@
  * from its first drive that votes. The queues' own entries would not do, because they name a part
  * without its object, and nothing of a slot that has not moved. An answer may end with `next`,
  * which ?from= takes: pool, drive and the drive's cursor, in hex. */
-#include "server/admin/lost.h"
-
 #include <errno.h>
 #include <stdlib.h>
 
+#include "server/admin/layout.h"
+#include "storage/object/lost/inquest.h"
 #include "storage/protocol/slots.h"
 
 #define LOST_PAGE 32

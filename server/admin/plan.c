@@ -28,6 +28,7 @@ struct plan {
   unsigned destroyed;
   uint64_t began_ms;
   struct env_timer timer;
+  struct weight weight;
   uint32_t stored; /* the number of the layout that it has stored */
 
   struct plan_try {
@@ -222,7 +223,7 @@ static void plan_counted(void *arg, struct census *c) {
   p->try.census = c;
   p->try.work = (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
   p->try.draft = (struct draft){c, w->host->config, w->repair ? repair_bandwidth(w->repair) : 0,
-                                c->map, layout_next(c->placement)};
+                                c->map, layout_next(c->placement), &p->weight};
   int err = !p->try.draft.next ? -ENOMEM : p->wanted ? plan_members(p) : plan_destruction(p);
   const bool surveys = err == 0 && draft_adds_any(&p->try.draft);
   if (surveys)
@@ -242,6 +243,10 @@ static void plan_count(struct env_timer *timer) {
     plan_refuse(p, 503, "out of memory");
 }
 
+static void plan_weighed(struct weight *weight) {
+  plan_count(&container_of(weight, struct plan, weight)->timer);
+}
+
 static void plan_body_read(void *arg, int err, size_t len) {
   struct plan *p = arg;
   char name[CONFIG_PATH_BYTES_MAX + 1];
@@ -255,7 +260,7 @@ static void plan_body_read(void *arg, int err, size_t len) {
   } else {
     p->wanted = p->parsed;
     p->began_ms = env_now_ms(p->worker->objects.env);
-    plan_count(&p->timer);
+    weight_start(&p->weight, &p->worker->objects, plan_weighed);
   }
 }
 
@@ -288,7 +293,7 @@ void admin_cluster_plan(struct worker *w, struct http_request *req) {
   p->force = is_set(req, "force");
   if (is_set(req, "own")) {
     p->wanted = w->host->config;
-    plan_count(&p->timer);
+    weight_start(&p->weight, &p->worker->objects, plan_weighed);
   } else if (req->has_body) {
     req->body.ops->read(&req->body, p->body, sizeof p->body, plan_body_read, p);
   } else {
@@ -304,5 +309,5 @@ void admin_drive_destroyed(struct worker *w, struct http_request *req) {
   if (!p) return;
   p->destroyed = (unsigned)drive;
   p->force = true; /* Lack of room does not bring the drive back. */
-  plan_count(&p->timer);
+  weight_start(&p->weight, &p->worker->objects, plan_weighed);
 }

@@ -23,7 +23,7 @@ static void counted(void *arg, struct census *c) {
   }
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     p.up[d] = admin_drive_up(op.worker, d);
-    p.whole = p.whole && (p.up[d] || c->map->drives[d].gone);
+    p.whole = p.whole && (p.up[d] || !c->o->used[d]);
     if (census_votes(c, d)) p.healed_per_hour += c->drives[d].state.healed_per_hour;
   }
   for (unsigned i = 0; i < c->map->pool_count; i++) {

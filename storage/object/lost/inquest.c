@@ -1,4 +1,4 @@
-/* lost_inquest.c: see lost.h.
+/* inquest.c: see inquest.h.
  *
  *   the version's own blob -> the list of its parts -> each part's blob
  *   a blob:  LOOK at all slots -> VERIFY those that are in doubt -> count
@@ -7,7 +7,8 @@
  * there, because its other stripes may be good. */
 #include <stdlib.h>
 
-#include "server/admin/lost.h"
+#include "config/base/err.h"
+#include "storage/object/lost/inquest.h"
 #include "storage/protocol/slots.h"
 
 static void inquest_next(struct inquest *q);

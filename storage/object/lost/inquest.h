@@ -1,8 +1,8 @@
-/* lost.h: finds out whether a version, or an open upload, can ever be read again. */
-#ifndef KOFN_SERVER_ADMIN_LOST_H
-#define KOFN_SERVER_ADMIN_LOST_H
+/* inquest.h: finds out whether a version, or an open upload, can ever be read again. */
+#ifndef KOFN_STORAGE_OBJECT_LOST_INQUEST_H
+#define KOFN_STORAGE_OBJECT_LOST_INQUEST_H
 
-#include "server/admin/op.h"
+#include "storage/object/repair/census.h"
 #include "storage/object/upload/upload.h"
 
 /* The worse finding has the higher value. */
@@ -23,7 +23,7 @@ struct inquest {
 
   enum finding finding;
 
-  /* The rest is private to lost_inquest.c. */
+  /* The rest is private to inquest.c. */
   struct upload_part *parts;
   unsigned part_count, part_next;
   struct inquest_blob {
@@ -44,8 +44,5 @@ struct inquest {
 
 /* `done` runs once, later. Whatever cannot be found out counts as FOUND_WAITING. */
 void inquest_start(struct inquest *q);
-
-/* Lists what is lost, and with DELETE gives it up. */
-void admin_lost(struct worker *w, struct http_request *req);
 
 #endif
