@@ -1,11 +1,13 @@
 // main.mjs: plays each scene in a fresh browser profile. console.py starts it.
 import assert from 'node:assert/strict';
 import * as firstDay from './first_day.mjs';
+import * as growing from './growing.mjs';
 import * as managing from './managing.mjs';
 import * as objects from './objects.mjs';
 import { Person, bed, library } from './person.mjs';
 
-const scenes = [firstDay, objects, managing].flatMap(Object.entries).filter(([name]) => name.match(bed.only));
+const scenes = [firstDay, objects, managing, growing].flatMap(Object.entries)
+  .filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);
 const browser = await library('playwright-core').chromium.launch({
   executablePath: bed.chromium,

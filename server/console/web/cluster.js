@@ -1,6 +1,7 @@
 // cluster.js: how safe the data is, what is being mended, and the hosts and their drives.
 import { admin } from './api.js';
 import { bytes, date, duration, number } from './format.js';
+import { movesCard, planChange } from './moves.js';
 import { plotter } from './plots.js';
 import { badge, button, card, facts, fault, fill, h, heading, icon, notify, progress, sleep } from './ui.js';
 import { words } from './words.js';
@@ -18,6 +19,7 @@ function verdictOf(status) {
   if (spare < 0) return ['bad', say.unreadable, say.bringBack];
   if (least('more_losses_writes') < 0) return ['bad', say.unwritable, say.bringBack];
   if (away) return ['warn', say.away(away), say.survives(spare)];
+  if (status.moves.slots_left) return ['warn', words.moves.running, say.survives(spare)];
   if (!status.heal.whole) return ['warn', status.heal.queued ? say.mending : say.checking, say.survives(spare)];
   return spare ? ['good', say.whole, say.survives(spare)] : ['warn', say.bare, say.survives(spare)];
 }
@@ -105,13 +107,16 @@ export function clusterPage(_, signal) {
   const body = h('div.stack', { hidden: true }, safety, h('h2', say.hosts), hosts, trafficTitle, traffic);
   const drawPlots = plotter();
   let most = 0;
+  let mostSlots = 0;
 
   async function look() {
     const [status, plots] = await Promise.all([admin('GET', 'status'), drawPlots()]);
     const pools = status.pools.sort((a, b) => a.system - b.system);
     most = status.heal.queued && Math.max(most, status.heal.queued);
+    mostSlots = status.moves.slots_left && Math.max(mostSlots, status.moves.slots_left);
     update(summary, [verdict(status)]);
-    update(safety, [...pools.map(poolCard), healCard(status, most), scrubCard(status)]);
+    update(safety, [...pools.map(poolCard), healCard(status, most), scrubCard(status),
+      ...movesCard(status.moves, mostSlots)]);
     update(hosts, status.hosts.map(hostCard));
     update(traffic, plots);
     fill(trafficTitle, say.traffic(status.host));
@@ -128,5 +133,5 @@ export function clusterPage(_, signal) {
   }
 
   watch();
-  return [heading(say.title, button(say.scrubNow, scrubNow)), summary, body];
+  return [heading(say.title, button(words.moves.plan, planChange), button(say.scrubNow, scrubNow)), summary, body];
 }
