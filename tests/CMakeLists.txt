@@ -108,6 +108,8 @@ add_test(NAME sim.mutant COMMAND $<TARGET_FILE:kofn-sim> --mutants --mutant acce
 set_tests_properties(sim.short sim.races sim.scripts sim.twice sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 
+add_executable(kofn-scale bench/kofn-scale.c)
+target_link_libraries(kofn-scale PRIVATE kofn_storage)
 add_executable(kofn-count-cost bench/kofn-count-cost.c)
 target_link_libraries(kofn-count-cost PRIVATE kofn_server)
 

@@ -27,6 +27,7 @@ from typing import Any, Self, TypeVar
 import counting
 import https
 import lists
+import move
 import notify
 import options
 import page
@@ -57,6 +58,7 @@ MODULES = {
     "access-log": options.access_log,
     "heal": repair.heal,
     "purge": repair.purge,
+    "move": move.move,
     "restart": restart.measure,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", *MODULES]
