@@ -20,6 +20,7 @@
 #include "server/http/chunked.h"
 
 #define CLIENT_HEAD_BYTES_MAX 16384
+#define CLIENT_HEADS_MAX 32 /* of one answer */
 #define CLIENT_BUFFER_BYTES (256u << 10)
 #define UNTIL_CLOSE UINT64_MAX
 
@@ -245,27 +246,39 @@ static const char *header_value(const char *head, const char *start) {
   return at + strspn(at, " \t");
 }
 
-static int read_head(struct http_client *c, bool no_body, struct answer_head *h) {
-  char *head = c->buffer, *end = NULL;
-  size_t got = 0;
-  while (!end) {
+/* Reads one head, which begins with the bytes of *rest, to the front of the buffer as a string.
+ * Returns its status, and leaves in *rest what came behind it. */
+static int read_status(struct http_client *c, struct slice *rest) {
+  char *head = c->buffer, *end;
+  size_t got = rest->len;
+  if (got > 0) memmove(head, rest->data, got);
+  while (!(end = memmem(head, got, "\r\n\r\n", 4))) {
     if (got == CLIENT_HEAD_BYTES_MAX) return ERR_INVALID;
     int n = receive(c, got, CLIENT_HEAD_BYTES_MAX - got);
     if (n < 0) return n;
     if (n == 0) return got > 0 ? ERR_INVALID : -ECONNRESET;
     got += (size_t)n;
-    end = memmem(head, got, "\r\n\r\n", 4);
   }
   *end = 0;
-  h->body_start = slice_of(end + 4, got - (size_t)(end + 4 - head));
+  *rest = slice_of(end + 4, got - (size_t)(end + 4 - head));
   const char *space = strchr(head, ' ');
   long status = space ? strtol(space, NULL, 10) : 0;
-  if (strncmp(head, "HTTP/1.", 7) != 0 || status < 200 || status > 599) return ERR_INVALID;
+  if (strncmp(head, "HTTP/1.", 7) != 0 || status < 100 || status > 599) return ERR_INVALID;
+  return (int)status;
+}
+
+static int read_head(struct http_client *c, bool no_body, struct answer_head *h) {
+  const char *head = c->buffer;
+  int status = 0;
+  for (unsigned i = 0; status < 200; i++) { /* A server may send a 1xx unasked. */
+    status = i < CLIENT_HEADS_MAX ? read_status(c, &h->body_start) : ERR_INVALID;
+    if (status < 0) return status;
+  }
+  h->status = status;
   const char *coding = header_value(head, "\r\ntransfer-encoding:");
   if (coding && strncasecmp(coding, "chunked", 7) != 0) return ERR_INVALID;
   const char *length = header_value(head, "\r\ncontent-length:");
   const char *connection = header_value(head, "\r\nconnection:");
-  h->status = (int)status;
   h->length = length && !coding ? strtoull(length, NULL, 10) : UNTIL_CLOSE;
   if (no_body || status == 204 || status == 304) h->length = 0;
   h->chunked = coding && h->length > 0;
@@ -315,5 +328,5 @@ int http_client_call(struct http_client *c, struct http_call *call) {
   if (err == 0)
     err = head.chunked ? read_chunks(c, head.body_start, call) : read_body(c, &head, call);
   if (err < 0 || head.close_after) disconnect(c);
-  return err < 0 ? err : head.status;
+  return err < 0 && !(call->status_suffices && head.status) ? err : head.status;
 }

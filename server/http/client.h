@@ -34,6 +34,7 @@ struct http_call {
   uint64_t length;
   struct byte_writer *answer; /* receives the answer's body; NULL drops it */
   uint64_t answer_length;     /* set by the call */
+  bool status_suffices;       /* An error behind the head only ends the connection. */
 };
 
 struct http_client;

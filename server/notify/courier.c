@@ -67,7 +67,8 @@ static int courier_call(struct courier *c) {
                            .host = c->url.authority,
                            .headers = headers,
                            .body = slice_of(c->body.data, c->body.len),
-                           .length = c->body.len};
+                           .length = c->body.len,
+                           .status_suffices = true};
   int status = http_client_call(c->client, &call);
   explicit_bzero(headers, sizeof headers);
   return status;

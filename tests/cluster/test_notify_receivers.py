@@ -39,6 +39,16 @@ def forms(c, r):
     eventually("all count as delivered", lambda: metric(c.hosts[0], "delivered_total") >= 5)
 
 
+def status_decides(c, r):
+    """A 2xx takes the event, also behind a 1xx, or if its body is cut, forbidden or never ends"""
+    answers = [b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nContent-Length: 7\r\n\r\n" + OK,
+               b"HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\ncut", OK + b"null", b"HTTP/1.1 200 OK\r\n\r\n", OK]
+    r.answer = lambda event: answers[event.object["size"]]
+    for size in range(len(answers)):
+        expect(c.put("odd", "status", bytes(size)), 200)
+    eventually("the last event comes", lambda: r.tried[-1].object["size"] == len(answers) - 1)
+
+
 def refused_event(c, r):
     """An event that the receiver refuses holds up its own key alone"""
     notifying(c, "picky")
@@ -80,17 +90,19 @@ def https(c, r):
     assert host.start().process.wait(60) > 0 and "webhook good: cannot read a certificate" in host.log_text()
     subprocess.run([c.binary, "cert", "self-signed", "--dir", certs, "localhost"], check=True, capture_output=True)
     secure.listen(certs)
+    secure.answer = lambda event: b"HTTP/1.0 200 OK\r\n\r\n"  # Python then closes without TLS's close_notify.
     notifying(c.start(), "tls", rule("good"), rule("untrusted"), rule("misnamed"))
     expect(c.put("tls", "k", b""), 200)
     for words in ("untrusted: self-signed certificate", "misnamed: IP address mismatch"):
         eventually(words, lambda words=words: words in host.log_text())
     assert [e.path for e in secure.wait("tls", 1)] == ["/good"]
+    eventually("it counts as delivered", lambda: metric(host, "delivered_total", "good") > 0)
 
 
 def main():
     r = Receiver().listen()
     with configured("1 host", f'name: hook, url: "{r.url}", delay: 0s, timeout: 2s') as c:
-        run((pauses, forms, refused_event, hanging, https), c.start(), r)
+        run((pauses, forms, status_decides, refused_event, hanging, https), c.start(), r)
 
 
 if __name__ == "__main__":
