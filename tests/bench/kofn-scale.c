@@ -1,7 +1,7 @@
 /* kofn-scale.c: plans clusters up to the limits of the map, and prints what grows how.
  *
- * It runs the code that hosts run for placement, but no host. It exits 1 if a plan leaves a drive more
- * than 5 % above its share, or moves 5 % more than the new host takes. */
+ * It runs the code that hosts run for placement, but no host. It exits 1 if a plan leaves a drive
+ * more than 5 % above its share, or moves 5 % more than the new host takes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -32,7 +32,8 @@ static void add_host(unsigned drives) {
     uint16_t d = (uint16_t)map.drive_count++;
     snprintf(names[d], sizeof names[d], "n%u/d%u", host, d);
     map.drives[d] = (struct map_drive){.name = names[d], .host = host};
-    for (unsigned p = 0; p < map.pool_count; p++) map.pools[p].drives[map.pools[p].drive_count++] = d;
+    for (unsigned p = 0; p < map.pool_count; p++)
+      map.pools[p].drives[map.pools[p].drive_count++] = d;
   }
 }
 
@@ -79,13 +80,16 @@ static double lookup_ns(const struct placement *p) {
   const struct id128 bucket = {{0}};
   double began = cpu_ms();
   for (uint32_t key = 0; key < LOOKUPS; key++)
-    check(*placement_slots(p, POOL, placement_partition(&bucket, slice_of(&key, sizeof key))) < map.drive_count);
+    check(*placement_slots(p, POOL, placement_partition(&bucket, slice_of(&key, sizeof key))) <
+          map.drive_count);
   return (cpu_ms() - began) * 1e6 / LOOKUPS;
 }
 
 static bool print_row(unsigned hosts, unsigned each) {
   struct placement *p = NULL, *first = NULL;
-  map = (struct cluster_map){.pool_count = 2, .pools = {{.name = "system", .n = 5, .d = 1}, {.name = "default", .n = 6, .d = 4}}};
+  map = (struct cluster_map){
+      .pool_count = 2,
+      .pools = {{.name = "system", .n = 5, .d = 1}, {.name = "default", .n = 6, .d = 4}}};
   while (map.host_count < hosts - 1) add_host(each);
   check(placement_build(&map, &p) == 0);
   plan(p);
@@ -96,21 +100,26 @@ static bool print_row(unsigned hosts, unsigned each) {
   for (unsigned d = 0; d < map.drive_count; d++) p->drives[d].size_mib = (12 + d % 3 * 2) << 20;
   plan(p);
   double mixed = excess(p);
-  printf("| %u | %u | %.1f | %.1f | %.1f | %.1f | %.1f | %.0f | %zu | %.0f |\n", hosts, map.drive_count,
-         excess(first), equal, mixed, 100.0 * grown.moved / SLOTS, extra, grown.ms, grown.layout_bytes >> 10, lookup_ns(p));
+  printf("| %u | %u | %.1f | %.1f | %.1f | %.1f | %.1f | %.0f | %zu | %.0f |\n", hosts,
+         map.drive_count, excess(first), equal, mixed, 100.0 * grown.moved / SLOTS, extra, grown.ms,
+         grown.layout_bytes >> 10, lookup_ns(p));
   placement_free(first);
   placement_free(p);
   return MAX(MAX(equal, mixed), extra) <= EXCESS_PERCENT_MAX;
 }
 
 int main(void) {
-  static const unsigned shapes[][2] = {{4, 2}, {7, 2}, {12, 4}, {10, 12}, {25, 10}, {MAP_HOSTS_MAX, MAP_DRIVES_MAX / MAP_HOSTS_MAX}};
+  static const unsigned shapes[][2] = {
+      {4, 2}, {7, 2}, {12, 4}, {10, 12}, {25, 10}, {MAP_HOSTS_MAX, MAP_DRIVES_MAX / MAP_HOSTS_MAX}};
   bool good = true;
-  printf("A 4+2 pool. The fullest drive is so many %% above its share: at the first start, after a\n"
-         "plan, and after a plan for mixed sizes. Adding the last host moves so many %% of the\n"
-         "data, which is so many %% more than that host takes.\n\n"
-         "| hosts | drives | first | planned | mixed | moved | more | ms to plan | KiB of tables | ns to place a key |\n"
-         "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n");
-  for (size_t i = 0; i < ARRAY_LEN(shapes); i++) good = print_row(shapes[i][0], shapes[i][1]) && good;
+  printf(
+      "A 4+2 pool. The fullest drive is so many %% above its share: at the first start, after a\n"
+      "plan, and after a plan for mixed sizes. Adding the last host moves so many %% of the\n"
+      "data, which is so many %% more than that host takes.\n\n"
+      "| hosts | drives | first | planned | mixed | moved | more | ms to plan | KiB of tables | ns "
+      "to place a key |\n"
+      "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n");
+  for (size_t i = 0; i < ARRAY_LEN(shapes); i++)
+    good = print_row(shapes[i][0], shapes[i][1]) && good;
   return !good;
 }
