@@ -48,7 +48,8 @@ static void weigh_slots(struct forecast *f) {
       sum += (double)(s->total_bytes - s->free_bytes) / f->drives[p->slots[pool][at]].before;
       count++;
     }
-    f->slot_bytes[pool] = f->draft->weight->known ? f->draft->weight->slot_bytes[pool] : sum / MAX(count, 1);
+    f->slot_bytes[pool] =
+        f->draft->weight->known ? f->draft->weight->slot_bytes[pool] : sum / MAX(count, 1);
   }
 }
 

@@ -71,7 +71,8 @@ static const char *obstacle_of(const struct moves *m, unsigned d) {
   const bool kept = m->p->drives[d].fate == FATE_KEPT;
   if (!m->used[d]) return NULL;
   if (!s && md->gets)
-    return "does not answer, and a wave ends only when its new drives have everything";
+    return "does not answer, and a wave ends only when its new drives have everything; bring it "
+           "back, or see `kofn drive replace`";
   if (!s && !md->slots && md->will_get) return "has not joined; start its host with the new file";
   if (!s) return kept ? "does not answer, and a wave begins only when the other drives vote" : NULL;
   if ((md->gets || md->will_get) && (s->full || s->index_full)) return "is full";

@@ -1,7 +1,7 @@
 /* plan.c: makes the next layout from a topology or a destroyed drive, and stores it if asked to.
  *
- *   census -> survey of new drives -> draft and forecast, on a CPU thread -> compare-and-swap
- *     -> this loop has it -> answer
+ *   weight -> census -> survey of new drives -> draft and forecast, on a CPU thread
+ *     -> compare-and-swap -> this loop has it -> answer
  *
  * A conflict begins again at the census. */
 #include <errno.h>
@@ -222,8 +222,9 @@ static void plan_counted(void *arg, struct census *c) {
   const struct worker *w = p->worker;
   p->try.census = c;
   p->try.work = (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
-  p->try.draft = (struct draft){c, w->host->config, w->repair ? repair_bandwidth(w->repair) : 0,
-                                c->map, layout_next(c->placement), &p->weight};
+  p->try.draft =
+      (struct draft){c,      w->host->config,           w->repair ? repair_bandwidth(w->repair) : 0,
+                     c->map, layout_next(c->placement), &p->weight};
   int err = !p->try.draft.next ? -ENOMEM : p->wanted ? plan_members(p) : plan_destruction(p);
   const bool surveys = err == 0 && draft_adds_any(&p->try.draft);
   if (surveys)

@@ -55,6 +55,7 @@ void print_heal(const json_t *status) {
     printf(", %.1f a second, %lld:%02lld:%02lld left",
            json_number_value(json_object_get(heal, "per_second")), left / 3600, left / 60 % 60,
            left % 60);
+  if (number_of(json_object_get(status, "moves"), "slots_left")) printf("; slots are moving");
   print_obstacle(status);
 }
 

@@ -5,10 +5,11 @@
  *
  * A chunk is gone only if its drive says so or is declared destroyed. A damaged chunk counts as
  * there, because its other stripes may be good. */
+#include "storage/object/lost/inquest.h"
+
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/object/lost/inquest.h"
 #include "storage/protocol/slots.h"
 
 static void inquest_next(struct inquest *q);

@@ -31,7 +31,8 @@ static void weight_measured(void *arg) {
     uint64_t chunks = m->used.bytes / w->o->map->pools[m->pool].profile.k,
              files = MIN(m->used.blobs, chunks / (w->o->inline_max_bytes + 1)),
              rows = MAX(m->used.objects, m->used.blobs);
-    w->slot_bytes[m->pool] += (double)(chunks + files * FILE_BYTES_EXTRA + rows * ROW_BYTES_TYPICAL) / PARTITION_COUNT;
+    w->slot_bytes[m->pool] +=
+        (double)(chunks + files * FILE_BYTES_EXTRA + rows * ROW_BYTES_TYPICAL) / PARTITION_COUNT;
   }
   if (w->known && w->after[0])
     weight_list(w);

@@ -1,0 +1,77 @@
+"""test_lost.py: three drives of a 4+2 pool are destroyed. Exactly what cannot be read is listed and given up."""
+import json
+import shutil
+import signal
+import subprocess
+
+from heal_bed import SIZES, VERSIONING, B, command, each, metric, says, stored, whole
+from plan_bed import slots, typed
+from wire import eventually, expect
+
+DEAD = ("n1/d1", "n1/d2", "n1/d3")
+
+
+def listed(c, state):
+    entries = [json.loads(line) for line in typed(c, "lost", "list", "--json").splitlines()]
+    return sorted(e.get("upload") or c.path(e["bucket"], e["key"]) +
+                  (f"?versionId={e['version']}" if "version" in e else "") for e in entries if e["state"] == state)
+
+
+def doomed_key(c, prefix):
+    """Returns a key that loses its last three slots, so that a short manifest outlives its parts."""
+    for i in range(9999):
+        where = c.hosts[0].admin_json(f"/admin/v1/where?bucket={B}&key={prefix}{i}")
+        if {slot["drive"] for slot in where["slots"][3:]} == set(DEAD):
+            return f"{prefix}{i}"
+    raise AssertionError("no such key")
+
+
+def main():
+    # The second pool gives the buckets' records seven copies, so that they keep their quorum.
+    pools = [("default", "4+2", ""), ("wide", "1+3", ", drives: [n1/d4, n1/d5, n1/d6, n1/d7]")]
+    with stored("1 host", drives_per_host=10, pools=pools) as (c, store):
+        c.make_bucket("kept")
+        expect(store.ask("PUT", "/kept?versioning", VERSIONING), 200)
+        store.fill("a\n", 100, SIZES[:4])
+        store.fill("k", 100, (600,))
+        store.fill("v", 60, (3000,), "kept")
+        in_parts = store.complete(*store.begin(doomed_key(c, "parts"), [200_000]))
+        upload, _ = store.begin(doomed_key(c, "open"), [200_000])
+        whole(c)
+        assert typed(c, "lost", "forget") == "0 lost, 0 waiting for drives that are away\n"
+
+        c.hosts[0].kill(signal.SIGTERM)
+        for drive in DEAD:
+            shutil.rmtree(c.dir / drive)
+        c.hosts[0].start()
+        eventually("the host starts", lambda: not subprocess.run(command(c, "status")).returncode)
+        says(c, "slots of n1/d3 cannot move by themselves, because fewer than W", "status")
+        assert metric(c.hosts[0], "kofn_move_warnings") == 3
+        said = typed(c, "drive", "destroyed", DEAD[0], text="no\n", ends=2)
+        assert "lost for good" in said and "nothing was changed" in said, said
+        for drive in DEAD[:2]:
+            typed(c, "drive", "destroyed", drive, text="yes\n")
+        assert in_parts in listed(c, "waiting") and not listed(c, "lost")
+        assert "forgotten" not in typed(c, "lost", "forget", "--yes")
+        print("ok nothing is lost while a drive that is not declared destroyed may have it")
+
+        typed(c, "drive", "destroyed", DEAD[2], "--yes", "--wait")
+        assert not any(slots(c)[drive] for drive in DEAD)
+        paths = list(store.bodies)
+        lost = [p for p, a in zip(paths, each(lambda p: store.ask("GET", p), paths), strict=True) if a.status != 200]
+        found = listed(c, "lost")
+        assert in_parts in lost and found == sorted([*lost, upload.id]), set(found) ^ set(lost)
+        assert len(c.list_keys(B)) == 201
+        print(f"ok the {len(lost)} objects that cannot be read are listed as lost, and block no list")
+
+        assert "nothing was changed" in typed(c, "lost", "forget", ends=2)
+        store.bodies |= dict.fromkeys(lost)
+        store.put(next(p for p in lost if p.startswith(f"/{B}/k")).split("/")[2], 10)
+        assert f"{len(lost)} forgotten, 0 lost" in typed(c, "lost", "forget", text="yes\n")
+        store.check()
+        whole(c)
+        print("ok they are given up, all others stay, and the cluster is whole again")
+
+
+if __name__ == "__main__":
+    main()
