@@ -4,6 +4,8 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "config/base/log.h"
 #include "server/cmd/cmd.h"
@@ -69,6 +71,12 @@ static void put_shell_word(FILE *out, struct slice word) {
 }
 
 static void put_advice(FILE *out, const char *text, const char *otherwise) {
+  /* A container that does not start has no shell in which to run the chown. */
+  if (getenv("container") && strstr(text, "permission denied for uid"))
+    fprintf(out,
+            "; for a container, run `docker run --rm --user 0 --volumes-from CONTAINER "
+            "--entrypoint chown IMAGE -R %u /data /var/lib/kofn`, or give its pod an fsGroup",
+            (unsigned)geteuid());
   for (size_t i = 0; i < ARRAY_LEN(commands); i++)
     if (strstr(text, commands[i])) return;
   fputs("; ", out);

@@ -50,7 +50,7 @@ int error_words(struct drive_error *e, int err, const char *fmt, ...) {
 static int fail(struct drive_error *e, int err, const struct state_dir *dir, const char *what) {
   if (err == -EACCES || err == -EPERM)
     return error_words(e, err,
-                       "state directory %s: %s: permission denied for uid %u; run: chown %u %s",
+                       "state directory %s: %s: permission denied for uid %u; run: chown -R %u %s",
                        dir->path, what, (unsigned)geteuid(), (unsigned)geteuid(), dir->path);
   return error_words(e, err, "state directory %s: %s: %s", dir->path, what, err_words(err));
 }
