@@ -117,6 +117,7 @@ struct config {
     char *second_secret; /* accepted too, or NULL */
     enum config_switch encrypt;
     bool allow_unsafe_layout, auto_replace;
+    uint64_t replace_after_ms;
   } cluster;
   struct config_host *hosts;
   unsigned host_count;

@@ -80,6 +80,9 @@ const struct field schema_fields[] = {
      false, 0, 1, "false", 0, "accept that the loss of one host may lose data"},
     {SECTION_CLUSTER, "auto_replace", FIELD_BOOL, IN_CONFIG(cluster.auto_replace), false, 0, 1,
      "false", 0, "take an empty file system in a dead drive's place without being told"},
+    {SECTION_CLUSTER, "replace_after", FIELD_TIME, IN_CONFIG(cluster.replace_after_ms), false, 0,
+     3650 * DAY, "1h", 0,
+     "time after which the slots of an absent drive move to other drives; 0s: never"},
 
     {SECTION_HOSTS, "id", FIELD_NAME, IN_HOST(id), true, 1, NAME_MAX_, NULL, 0,
      "permanent name of the host"},
