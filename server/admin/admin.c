@@ -9,6 +9,7 @@
 #include "server/admin/layout.h"
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
+#include "server/admin/usage.h"
 #include "server/admin/users.h"
 #include "server/http/query.h"
 
@@ -205,6 +206,9 @@ static const struct {
     {HTTP_M_GET, "/admin/v1/log", admin_log},
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change},
     {HTTP_M_GET, "/admin/v1/support", admin_support},
+    {HTTP_M_GET, "/admin/v1/quota", admin_quota},
+    {HTTP_M_PUT, "/admin/v1/quota", admin_quota},
+    {HTTP_M_DELETE, "/admin/v1/quota", admin_quota},
     {HTTP_M_GET, "/admin/v1/users", admin_users},
     {HTTP_M_POST, "/admin/v1/users", admin_user_change},
     {HTTP_M_PUT, "/admin/v1/users", admin_user_change},

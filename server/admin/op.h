@@ -68,6 +68,7 @@ void admin_drive_job(struct worker *w, struct http_request *req);
 
 struct protection {
   const struct census *census;
+  const struct use_report *use; /* only after a patient census, and not always */
   bool up[MAP_DRIVES_MAX], whole;
   struct pool_health pools[MAP_POOLS_MAX];
   uint64_t queued, aside, healed_per_hour;

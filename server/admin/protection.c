@@ -3,6 +3,7 @@
 
 #include "server/admin/op.h"
 #include "server/admin/prometheus.h"
+#include "server/admin/usage.h"
 #include "server/host/host.h"
 
 struct counting {
@@ -10,11 +11,13 @@ struct counting {
   struct http_request *req;
   admin_counted answer;
   enum census_kind kind;
+  struct census *census;
 };
 
-static void counted(void *arg, struct census *c) {
+static void measured(void *arg, const struct use_report *use) {
   struct counting op = *(struct counting *)arg;
-  struct protection p = {.census = c, .whole = census_whole(c)};
+  struct census *c = op.census;
+  struct protection p = {.census = c, .use = use, .whole = census_whole(c)};
   free(arg);
   if (c->map != c->o->map) { /* The answer looks up every drive and pool of the newer map. */
     census_close(c);
@@ -35,10 +38,19 @@ static void counted(void *arg, struct census *c) {
   census_close(c);
 }
 
+static void counted(void *arg, struct census *c) {
+  struct counting *op = arg;
+  op->census = c;
+  if (op->kind == CENSUS_PATIENT)
+    use_report_polled(op->worker, !census_whole(c), measured, op);
+  else
+    measured(op, NULL);
+}
+
 void admin_count(struct worker *w, struct http_request *req, enum census_kind kind,
                  admin_counted answer) {
   struct counting *op = malloc(sizeof *op);
-  if (op) *op = (struct counting){w, req, answer, kind};
+  if (op) *op = (struct counting){w, req, answer, kind, NULL};
   if (op && census_start(&w->objects, kind, counted, op) == 0) return;
   free(op);
   admin_answer_words(req, 503, "out of memory");
@@ -90,6 +102,8 @@ void admin_protection_pool(const struct worker *w, const struct protection *p, u
   json_object_set_new(out, "more_losses_writes", json_integer(roomy - (int)mp->w));
   json_object_set_new(out, "not_known", json_string(h->unknown ? h->unknown : ""));
   json_object_set_new(out, "degraded_by_spare", by_spare);
+  int64_t whole = admin_pool_whole(p, pool);
+  json_object_set_new(out, "whole", whole < 0 ? json_null() : json_integer(whole));
   json_object_set_new(out, "unreadable", count_json(h->unreadable));
   json_object_set_new(out, "spare_of_others", json_integer(h->layout_spare));
   json_object_set_new(out, "spare_of_new", json_integer(roomy - (int)mp->d));
@@ -157,6 +171,7 @@ void admin_protection_metrics(const struct worker *w, const struct protection *p
   };
   const struct cluster_map *map = w->objects.map;
   metrics_pools(w, p, out);
+  admin_usage_metrics(w, p, out);
   metric_head(out, "kofn_heal_whole", "gauge", "1 when every drive has all its rows and chunks");
   metric_sample(out, "kofn_heal_whole", NULL, NULL, p->whole);
   for (size_t r = 0; r < ARRAY_LEN(rows); r++) {

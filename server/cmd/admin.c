@@ -25,6 +25,9 @@ static void status_spares(const json_t *p) {
   }
   if (text_of(p, "not_known")[0])
     printf("%sthis is a lower bound, because %s\n", indent, text_of(p, "not_known"));
+  else if (number_of(p, "whole") && others >= 0)
+    printf("%s%lld objects are whole and have at least %lld to spare\n", indent,
+           number_of(p, "whole"), others);
   else if (degraded && others >= 0)
     printf("%sall other objects have at least %lld to spare\n", indent, others);
   if (number_of(p, "spare_of_new") < others && number_of(p, "more_losses_writes") >= 0)

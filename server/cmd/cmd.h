@@ -35,6 +35,7 @@ int cmd_rescue(int argc, char **argv);
 int cmd_bench(int argc, char **argv);
 int cmd_user(int argc, char **argv);
 int cmd_key(int argc, char **argv);
+int cmd_quota(int argc, char **argv);
 int cmd_log(int argc, char **argv);
 int cmd_support(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
@@ -42,7 +43,7 @@ int cmd_cert(int argc, char **argv);
 extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
 extern const char cmd_log_help[], cmd_support_help[];
 extern const char cmd_heal_help[], cmd_scrub_help[], cmd_drive_help[], cmd_host_help[];
-extern const char cmd_rescue_help[], cmd_cluster_help[], cmd_lost_help[];
+extern const char cmd_rescue_help[], cmd_quota_help[], cmd_cluster_help[], cmd_lost_help[];
 
 /* A command whose help has "[ADMIN]" asks an admin port. main adds cmd_admin_help to its help, and
  * has --host and --cacert taken out of its arguments. false follows a printed usage error. */

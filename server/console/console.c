@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "config/url.h"
+#include "server/admin/usage.h"
 #include "server/console/op.h"
 #include "server/s3/request/authenticate.h"
 
@@ -16,10 +17,17 @@ static void console_admin(struct console *c, struct http_request *req, struct s3
     admin_answer_words(req, 403, "this needs a key of the user root");
 }
 
+static void console_quota(struct console *c, struct http_request *req, struct s3_identity *key) {
+  admin_quota_own(c->worker, req, key);
+}
+
 static const struct {
   const char *prefix;
   console_route_fn run;
-} routes[] = {{"/s3", console_relay}, {"/host", console_admin}, {"/share", console_share}};
+} routes[] = {{"/s3", console_relay},
+              {"/host", console_admin},
+              {"/share", console_share},
+              {"/quota", console_quota}};
 
 static struct slice behind(struct slice s, size_t len) {
   return slice_of(s.data + len, s.len - len);

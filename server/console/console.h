@@ -4,6 +4,7 @@
  *   PUT, GET, DELETE /api/session  signs in, says who is signed in, signs out
  *   /api/PASS/s3/BUCKET/KEY!TYPE   any S3 request, as the session's key (relay.c)
  *   /api/PASS/host/PATH            any request of the admin port, for root
+ *   GET /api/PASS/quota            use and quotas of the session's user and its buckets
  *   GET /api/PASS/share?...        signs a link (share.c)
  *
  * Browsers send a cookie to every port of a machine, so also from a stored HTML file that was

@@ -11,6 +11,7 @@
 #include "server/notify/sender.h"
 #include "server/s3/dispatch.h"
 #include "storage/cluster/founding.h"
+#include "storage/object/quota/quota.h"
 
 #define WORKER_POLL_MS 10
 #define WORKER_REFRESH_MS 500
@@ -148,6 +149,7 @@ static int worker_open(struct worker *w) {
   worker_switches(o);
 #endif
   err = worker_adopt(w);
+  if (err == 0) err = quota_open(o);
   if (err == 0) err = users_new(o, s, &w->users);
   if (err == 0) err = worker_open_servers(w);
   return err;
@@ -214,6 +216,7 @@ static void worker_advance(struct worker_run *run) {
         break;
       case PHASE_STOP_SWEEP:
         env_timer_stop(w->objects.env, &run->grace);
+        quota_stop(&w->objects);
         users_root_stop(w->users_root);
         if (w->s3.report) {
           run->closing++;
@@ -260,6 +263,8 @@ static void worker_free(struct worker *w) {
   users_root_free(TAKE(w->users_root));
   users_free(TAKE(w->users));
   s3_close(&w->s3);
+  quota_close(&w->objects);
+  free(TAKE(w->catalogue));
   if (w->objects.map) object_layer_close(&w->objects);
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) peer_local_free(TAKE(w->local[d]));
   if (w->env) env_uv_close(w->env);

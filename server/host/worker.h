@@ -29,9 +29,10 @@ struct worker {
   struct chunk_server *chunk_server;
   struct object_sweep *sweep;
   struct repair *repair;
-  struct env_timer refresh; /* of the local peers */
-  struct mail news;         /* of a layout */
-  bool news_posted;         /* atomic */
+  struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
+  struct env_timer refresh;    /* of the local peers */
+  struct mail news;            /* of a layout */
+  bool news_posted;            /* atomic */
   struct lifecycle *lifecycle;
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };

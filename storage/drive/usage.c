@@ -6,8 +6,8 @@
  * A batch therefore appends to the log, and a reader adds the log to the counters.
  *
  * A drive without counters walks its rows once, some in each transaction. Meanwhile a change counts
- * only if the walk has passed its row. The walk waits for LEVEL_REPAIR, because until then a release
- * that does not count may open the drive. */
+ * only if the walk has passed its row. The walk waits for LEVEL_REPAIR, because until then a
+ * release that does not count may open the drive. */
 #include "storage/protocol/usage.h"
 
 #include <errno.h>
@@ -121,8 +121,8 @@ static bool walk_has_passed(struct slice record, const struct key_record *rec,
   return c == 0 ? version_cmp(ver, &p.ver) >= 0 : c < 0;
 }
 
-/* Counts the row of `space` that follows the place in `record`, and moves the place there. Returns 1
- * for a row, and 0 at the end of the space. */
+/* Counts the row of `space` that follows the place in `record`, and moves the place there. Returns
+ * 1 for a row, and 0 at the end of the space. */
 static int walk_row(struct drive *d, const struct id128 *space, struct byte_writer *record) {
   struct walk_place p = {0};
   struct key_walk walk;

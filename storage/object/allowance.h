@@ -16,9 +16,9 @@ struct allowance;
 
 struct allowances {
   /* Returns 1 if the write may add `amount` now, and 0 if it must ask again when `wake` fires. The
-   * amount may grow from call to call. *allowance is NULL at first, and is NULL after a 1 if no quota
-   * applies. The errors are ERR_BUCKET_QUOTA, ERR_USER_QUOTA, ERR_SLOW_DOWN, ERR_NO_SUCH_BUCKET and
-   * ERR_UNAVAILABLE. */
+   * amount may grow from call to call. *allowance is NULL at first, and is NULL after a 1 if no
+   * quota applies. The errors are ERR_BUCKET_QUOTA, ERR_USER_QUOTA, ERR_SLOW_DOWN,
+   * ERR_NO_SUCH_BUCKET and ERR_UNAVAILABLE. */
   int (*ask)(struct allowances *all, const struct bucket_info *bucket, struct quota_amount amount,
              struct env_timer *wake, struct allowance **allowance);
   /* Frees the allowance, once the drives have whatever the write has added. */

@@ -2,7 +2,8 @@
  *
  * WORK with the mode WORK_USAGE takes the uuids of some buckets in `row`, in byte order, and in
  * `prefix` the partitions to add up. The reply has one byte of USAGE_ flags and a struct peer_usage
- * for each bucket. Without `prefix` the drive adds up no partition, and appends its heal tallies. */
+ * for each bucket. Without `prefix` the drive adds up no partition, and appends its heal
+ * tallies. */
 #ifndef KOFN_STORAGE_PROTOCOL_USAGE_H
 #define KOFN_STORAGE_PROTOCOL_USAGE_H
 

@@ -5,8 +5,9 @@ import * as growing from './growing.mjs';
 import * as managing from './managing.mjs';
 import * as objects from './objects.mjs';
 import { Person, bed, library } from './person.mjs';
+import * as quota from './quota.mjs';
 
-const scenes = [firstDay, objects, managing, growing].flatMap(Object.entries)
+const scenes = [firstDay, objects, managing, quota, growing].flatMap(Object.entries)
   .filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);
 const browser = await library('playwright-core').chromium.launch({

@@ -12,8 +12,8 @@
 
 /* ---- the counters ---- */
 
-/* Counts each flagged version once, by its name and not by its place as the drive does. Returns false
- * if a row is unreadable. */
+/* Counts each flagged version once, by its name and not by its place as the drive does. Returns
+ * false if a row is unreadable. */
 static bool recount(struct sim_drive *d, enum key_space space,
                     const uint8_t partitions[PARTITION_COUNT], struct usage *sum) {
   struct id128 uuid = space_uuid(&d->sim->bucket.uuid, space);

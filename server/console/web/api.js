@@ -57,6 +57,7 @@ export const sessionRequest = (method, body) => json(method, 'api/session', body
 export const admin = (method, path, body) => json(method, `api/${session.pass}/host/admin/v1/${path}`, body);
 export const planOf = async body =>
   JSON.parse((await send('POST', `api/${session.pass}/host/admin/v1/cluster/plan`, { body })).responseText);
+export const ownQuota = query => json('GET', `api/${session.pass}/quota${query}`);
 export const metrics = async () => (await send('GET', `api/${session.pass}/host/metrics`)).responseText;
 
 // A browser would resolve "a/../b", so such a key travels with encoded slashes.

@@ -2,6 +2,7 @@
 import { all, s3, s3Xml, text } from './api.js';
 import { date, encode } from './format.js';
 import { linkTo, pager } from './places.js';
+import { allUse, use } from './quota.js';
 import { ask, button, empty, field, h, heading, icon, input } from './ui.js';
 import { words } from './words.js';
 
@@ -24,9 +25,11 @@ async function load(from) {
 
 function draw({ buckets }) {
   if (!buckets.length) return empty('bucket', say.none, say.noneHint);
-  return h('div.tiles', buckets.map(node =>
-    h('a.card.bucket', { href: linkTo('objects', { bucket: text(node, 'Name') }) }, icon('bucket'),
-      h('span', h('strong', text(node, 'Name')), h('small', say.made(date(text(node, 'CreationDate'))))))));
+  const labels = new Map(buckets.map(node => [text(node, 'Name'),
+    h('span', h('strong', text(node, 'Name')), h('small', say.made(date(text(node, 'CreationDate')))))]));
+  allUse().then(answer => answer.buckets.forEach(entry => labels.get(entry.name)?.append(use(entry))));
+  return h('div.tiles', [...labels].map(([bucket, label]) =>
+    h('a.card.bucket', { href: linkTo('objects', { bucket }) }, icon('bucket'), label)));
 }
 
 export function bucketsPage() {

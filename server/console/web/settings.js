@@ -2,6 +2,7 @@
 import { leaf, s3, tag, text } from './api.js';
 import { documentEditor, readSetting, writeSetting } from './documents.js';
 import { linkTo, trail } from './places.js';
+import { quota } from './quota.js';
 import { ask, button, field, form, h, heading, input, later, notify, select } from './ui.js';
 import { words } from './words.js';
 
@@ -44,6 +45,7 @@ async function deletion(bucket) {
 const SECTIONS = {
   versioning,
   encryption,
+  quota,
   lifecycle: documentEditor,
   policy: documentEditor,
   cors: documentEditor,

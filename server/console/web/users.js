@@ -1,6 +1,7 @@
 // users.js: users and their access keys.
 import { admin } from './api.js';
 import { encode } from './format.js';
+import { allUse, askUserQuota, use, useOfUser } from './quota.js';
 import {
   ask, badge, button, copyField, dialog, field, h, heading, hidden, input, later, refresh, select, table,
 } from './ui.js';
@@ -49,7 +50,7 @@ function controls({ source, enabled }, name, path, warning) {
   ];
 }
 
-function userCard(user, keys) {
+function userCard(user, keys, held) {
   const state = account => !account.enabled && badge(say.disabled, 'warn');
   const rows = keys.map(key => [
     [h('code', key.access_key), state(key), h('small', say.policies[key.policy] ?? key.policy)],
@@ -59,15 +60,17 @@ function userCard(user, keys) {
     h('div.heading',
       h('div', h('h2', user.name, state(user)), user.display_name !== user.name && h('small', user.display_name)),
       h('div.row', controls(user, user.name, `users?name=${encode(user.name)}`, say.userWarning),
+        button(words.quota.title, () => askUserQuota(user.name), { 'aria-label': words.quota.ofUser(user.name) }),
         button(say.addKey, () => askKey(user.name)))),
+    held && use(held),
     rows.length ? table([[words.accessKey], [hidden(words.actions), 'actions']], rows) : h('p.muted', say.noKeys));
 }
 
 async function accounts() {
-  const answers = await Promise.all([admin('GET', 'users'), admin('GET', 'keys')]);
-  const [{ users }, { keys }] = answers;
+  const answers = await Promise.all([admin('GET', 'users'), admin('GET', 'keys'), allUse()]);
+  const [{ users }, { keys }, held] = answers;
   return [
-    users.map(user => userCard(user, keys.filter(key => key.user === user.name))),
+    users.map(user => userCard(user, keys.filter(key => key.user === user.name), useOfUser(held, user.canonical_id))),
     answers.some(answer => answer.truncated) && h('p.muted', say.truncated),
   ];
 }

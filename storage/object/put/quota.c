@@ -1,7 +1,7 @@
 /* quota.c: says what a PUT adds to its bucket, and asks for that room; see put.h and allowance.h.
  *
- * An upload pays for its object when it begins, and for its bytes part by part. Its complete needs no
- * room, so a quota never refuses an upload whose parts are all there. */
+ * An upload pays for its object when it begins, and for its bytes part by part. Its complete needs
+ * no room, so a quota never refuses an upload whose parts are all there. */
 #include "storage/object/allowance.h"
 #include "storage/object/put/put.h"
 #include "storage/protocol/upload_key.h"

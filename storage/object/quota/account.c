@@ -173,7 +173,8 @@ static uint64_t round_backoff_ms(struct account *a) {
   return took + dice % MAX(MIN(took << a->collisions, (uint64_t)BACKOFF_MS_MAX), 4 * took);
 }
 
-/* `left` is what the quota has beyond the counted use, and `taken` what may yet be added to that. */
+/* `left` is what the quota has beyond the counted use, and `taken` what may yet be added to
+ * that. */
 static void round_decide(struct account *a, struct quota_amount left, struct quota_amount taken,
                          bool changing) {
   struct quota_amount unclaimed = minus(left, taken);

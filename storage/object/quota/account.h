@@ -57,8 +57,8 @@ struct account {
   } round;
 };
 
-/* `owner` must outlive the account, and `bucket` is zero for the owner's quota. Returns NULL without
- * memory. */
+/* `owner` must outlive the account, and `bucket` is zero for the owner's quota. Returns NULL
+ * without memory. */
 struct account *account_new(struct object_layer *o, const char *owner, const struct id128 *bucket);
 /* Returns true if the account has had nothing to do for so long, and may be freed. */
 bool account_idle(const struct account *a, uint64_t for_ms);

@@ -1,4 +1,5 @@
-/* catalogue.c: see catalogue.h. It lists the buckets, lists the limits, and reads those one by one. */
+/* catalogue.c: see catalogue.h. It lists the buckets, lists the limits, and reads those one by
+ * one. */
 #include "storage/object/quota/catalogue.h"
 
 #include <errno.h>

@@ -24,8 +24,8 @@ static inline size_t catalogue_size(size_t count) {
   return sizeof(struct catalogue) + count * sizeof(struct catalogue_entry);
 }
 
-/* If `owner` is not NULL, it reads only what is that owner's. If this returns 0, cb runs exactly once,
- * later. On success its receiver frees `c`. */
+/* If `owner` is not NULL, it reads only what is that owner's. If this returns 0, cb runs exactly
+ * once, later. On success its receiver frees `c`. */
 typedef void (*catalogue_cb)(void *arg, int err, struct catalogue *c);
 _must_check_ int catalogue_read_start(struct object_layer *o, const char *owner, catalogue_cb cb,
                                       void *arg);

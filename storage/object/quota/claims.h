@@ -32,8 +32,8 @@ void claims_open(struct claims *c, struct object_layer *o, const char *owner,
                  const struct id128 *bucket);
 void claims_close(struct claims *c);
 
-/* One of these two runs at a time. If it returns 0, `done` runs exactly once, later. A write without
- * an amount removes this loop's claim. */
+/* One of these two runs at a time. If it returns 0, `done` runs exactly once, later. A write
+ * without an amount removes this loop's claim. */
 _must_check_ int claims_write_start(struct claims *c, const struct quota_amount *amount,
                                     void (*done)(struct claims *c, int err));
 _must_check_ int claims_read_start(struct claims *c, void (*done)(struct claims *c, int err));

@@ -1,4 +1,5 @@
-/* limits.h: the quotas of one owner and of that owner's buckets, as one document of the system pool.
+/* limits.h: the quotas of one owner and of that owner's buckets, as one document of the system
+ * pool.
  *
  * While the owner has a quota, the document names all the owner's buckets, so that adding them up
  * needs no list. The first write into a new bucket enters it. */
@@ -48,9 +49,9 @@ struct limits_edit {
   bool sets[QUOTA_KINDS];
   struct quota_amount most;
 };
-/* Brings the document's buckets up to date, and applies `edit` unless that is NULL. After an edit, cb
- * runs when every gateway obeys it. The errors are ERR_TOO_LARGE (too many buckets), ERR_CONFLICT,
- * ERR_UNAVAILABLE and ERR_UNKNOWN_OUTCOME. */
+/* Brings the document's buckets up to date, and applies `edit` unless that is NULL. After an edit,
+ * cb runs when every gateway obeys it. The errors are ERR_TOO_LARGE (too many buckets),
+ * ERR_CONFLICT, ERR_UNAVAILABLE and ERR_UNKNOWN_OUTCOME. */
 _must_check_ int limits_change_start(struct object_layer *o, const char *owner,
                                      const struct limits_edit *edit, void (*cb)(void *arg, int err),
                                      void *arg);

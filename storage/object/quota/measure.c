@@ -1,4 +1,5 @@
-/* measure.c: see measure.h. It takes the buckets in groups of one pool, one group after the other. */
+/* measure.c: see measure.h. It takes the buckets in groups of one pool, one group after the
+ * other. */
 #include "storage/object/quota/measure.h"
 
 #include <errno.h>

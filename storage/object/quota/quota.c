@@ -1,5 +1,6 @@
 /* quota.c: see quota.h. A loop keeps the limits of each owner whose buckets it writes to, and reads
- * them again before they get stale. A write without a quota therefore costs one look into a table. */
+ * them again before they get stale. A write without a quota therefore costs one look into a
+ * table. */
 #include "storage/object/quota/quota.h"
 
 #include <errno.h>
@@ -12,7 +13,8 @@
 
 #define OWNER_CHAINS 256
 #define REFRESH_MS (LIMITS_FRESH_MS * 3 / 4)
-/* An account remembers since when it has watched a dead claim, until the claim's date says enough. */
+/* An account remembers since when it has watched a dead claim, until the claim's date says
+ * enough. */
 #define FORGET_MS (CLAIM_ANCIENT_MS + 60000)
 
 struct quota {

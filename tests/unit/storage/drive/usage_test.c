@@ -79,7 +79,8 @@ static void check_exact(void) {
   bed_housekeep(&bed);
   cr_assert(counted(have));
   for (unsigned i = 0; i < KEYS; i++)
-    if (sizes[i]) usage_add(&want[i % 2], &(struct usage){.objects = 1, .bytes = sizes[i], .blobs = 1});
+    if (sizes[i])
+      usage_add(&want[i % 2], &(struct usage){.objects = 1, .bytes = sizes[i], .blobs = 1});
   cr_assert_arr_eq(have, want, sizeof want);
 }
 
