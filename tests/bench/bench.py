@@ -32,6 +32,7 @@ import notify
 import options
 import page
 import peer_tls
+import quota
 import repair
 import restart
 import subjects
@@ -54,6 +55,7 @@ MODULES = {
     "counting": counting.measure,
     "peer-tls": peer_tls.measure,
     "notify": notify.measure,
+    "quota": quota.measure,
     "sealed": options.sealed,
     "access-log": options.access_log,
     "heal": repair.heal,
