@@ -122,8 +122,11 @@ static int worker_open_servers(struct worker *w) {
     if (err < 0) return err;
   }
   err = object_sweep_start(&w->objects, &w->sweep);
-  struct repair_options repair = {s->repair.bandwidth_bytes, s->repair.scrub_every_ms,
-                                  EPOCH_GRACE_MS, .wave_grace_ms = WAVE_GRACE_MS,
+  struct repair_options repair = {s->repair.bandwidth_bytes,
+                                  s->repair.scrub_every_ms,
+                                  EPOCH_GRACE_MS,
+                                  .wave_grace_ms = WAVE_GRACE_MS,
+                                  .replace_after_ms = s->cluster.replace_after_ms,
                                   .wave_rows = WAVE_ROWS};
   if (err == 0) err = repair_start(&w->objects, &repair, &w->repair);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
