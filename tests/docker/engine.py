@@ -17,6 +17,7 @@ BASE_IMAGE = "debian:trixie-slim"
 BASE_CACHE = pathlib.Path("/var/tmp/kofn-docker-base")
 MIRROR = "http://deb.debian.org/debian"
 PULL_TIMEOUT_S = 120
+WAIT_S = 120
 ENGINE_START_TIMEOUT_S = 60
 ENGINE_TRACES = ("/run/docker", "/run/containerd")  # folders that dockerd makes wherever it is told to work
 PROJECTS = ("kofn", "kofn-six")  # what the manual calls its clusters
@@ -36,6 +37,16 @@ def run(*args, timeout=600, check=True, **kw):
         raise AssertionError(f"{' '.join(map(str, args))}: exit status {r.returncode}\n"
                              f"{r.stdout[-2000:]}{r.stderr[-4000:]}")
     return r
+
+
+def wait(what, check, seconds=WAIT_S):
+    end = time.monotonic() + seconds
+    while True:
+        last = check()
+        if last is True:
+            return
+        assert time.monotonic() < end, f"{what}: not within {seconds} s, last seen: {last}"
+        time.sleep(0.5)
 
 
 def docker(*args, **kw):
@@ -158,7 +169,7 @@ class Engine:
             say("engine: stopped and removed")
 
 
-def make_base(archive):
+def make_base(archive, *options):
     """What the official image is made of: debootstrap's smallest system without caches, pages and locales."""
     if os.geteuid() != 0:
         raise Skip(f"{BASE_IMAGE} cannot be pulled, and only root can make it with debootstrap")
@@ -168,7 +179,7 @@ def make_base(archive):
     root = pathlib.Path(tempfile.mkdtemp(prefix="root-", dir=archive.parent))
     try:
         say(f"{BASE_IMAGE} cannot be pulled: making it with debootstrap")
-        r = run("nice", "debootstrap", "--variant=minbase", "trixie", root, MIRROR, check=False, timeout=1200)
+        r = run("nice", "debootstrap", "--variant=minbase", *options, "trixie", root, MIRROR, check=False, timeout=1200)
         if r.returncode != 0:
             raise Skip(f"{BASE_IMAGE} can neither be pulled nor be made: {r.stdout.strip()[-800:]}")
         for folder in ("var/cache/apt", "var/lib/apt/lists", "var/log", "usr/share/doc", "usr/share/man",
@@ -199,6 +210,16 @@ def need_base():
     docker("import", archive, BASE_IMAGE)
     say(f"{BASE_IMAGE} was imported from {archive}")
     return True
+
+
+def import_arm64_base(name):
+    """Its packages are only unpacked, because their scripts cannot run on this machine."""
+    archive = BASE_CACHE / "trixie-arm64-unpacked.tar"
+    if not archive.exists():
+        make_base(archive, "--arch=arm64", "--foreign")
+    # The builder records the architecture that it is given.
+    run("docker", "build", "--platform", "linux/arm64", "-t", name, "-f", "-", BASE_CACHE,
+        input=f"FROM scratch\nADD {archive.name} /\n", env=dict(os.environ, DOCKER_BUILDKIT="1"))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,105 @@
+{{/* The pods' names are the hosts' permanent names, so this rule must never change. */}}
+{{- define "kofn.name" -}}
+{{ .Release.Name }}{{ if not (contains "kofn" .Release.Name) }}-kofn{{ end }}
+{{- end }}
+
+{{- define "kofn.selector" -}}
+app.kubernetes.io/name: kofn
+app.kubernetes.io/instance: {{ quote .Release.Name }}
+{{- end }}
+
+{{/* It ends with the labels, so that a caller can add one. */}}
+{{- define "kofn.metadata" -}}
+namespace: {{ quote .Release.Namespace }}
+labels:
+  {{- include "kofn.selector" . | nindent 2 }}
+  app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{/* Helm reads the numbers of a file as floats, and would print 20261225 with an exponent. */}}
+{{- define "kofn.word" -}}
+{{ if kindIs "string" . }}{{ . }}{{ else }}{{ int64 . }}{{ end }}
+{{- end }}
+
+{{- define "kofn.container" -}}
+image: "{{ .Values.image.repository }}:{{ include "kofn.word" (.Values.image.tag | default .Chart.AppVersion) }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+resources: {{ toJson (.Values.resources | default dict) }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  readOnlyRootFilesystem: true
+  allowPrivilegeEscalation: false
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{- define "kofn.claim" -}}
+accessModes: [ReadWriteOnce]
+resources: {requests: {storage: {{ .size }}}}
+{{- with .storageClass }}
+storageClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{- define "kofn.metricsExposed" -}}
+{{ if or .Values.metrics.expose .Values.metrics.serviceMonitor.enabled }}true{{ end }}
+{{- end }}
+
+{{/* Takes the context and a number of hosts. Gives the part of the configuration that `kofn cluster apply` changes. */}}
+{{- define "kofn.members" -}}
+{{- $top := first . }}
+{{- $name := include "kofn.name" $top -}}
+hosts:
+{{- range until (int (last .)) }}
+  - id: {{ $name }}-{{ . }}
+    address: {{ $name }}-{{ . }}.{{ $name }}-peers.{{ $top.Release.Namespace }}.svc.{{ $top.Values.clusterDomain }}:9001
+    drives:
+    {{- range until (int $top.Values.drives.count) }}
+      - {name: d{{ add1 . }}, path: /data/d{{ add1 . }}}
+    {{- end }}
+{{- end }}
+pools: {{ toJson $top.Values.pools }}
+{{- end }}
+
+{{/* Gives the rest of the configuration, whose change restarts the pods. */}}
+{{- define "kofn.settings" -}}
+{{- $all := .Values.listenAddress }}
+{{- $server := dict "state_dir" "/var/lib/kofn"
+  "s3_listen" (print $all ":9000")
+  "peer_listen" (print $all ":9001")
+  "admin_listen" (print (ternary "127.0.0.1" $all (empty (include "kofn.metricsExposed" .))) ":9002")
+  "console_listen" (print (ternary $all "127.0.0.1" .Values.console.expose) ":9003")
+  "shutdown_grace" (print (int .Values.stop.graceSeconds) "s") }}
+{{- if .Values.tls.secret }}
+  {{- $_ := set $server "tls" (list (dict "cert_file" "/run/kofn/tls/tls.crt" "key_file" "/run/kofn/tls/tls.key")) }}
+{{- end }}
+{{- range $field, $_ := .Values.config.server }}
+  {{- if hasKey $server $field }}
+    {{- fail (printf "config.server.%s: the chart sets this field; `helm show values` lists what to use" $field) }}
+  {{- end }}
+{{- end }}
+{{- $settings := dict "cluster" (dict "name" (include "kofn.name" .)) "server" $server }}
+{{- $keys := list }}
+{{- range .Values.encryption.keys }}
+  {{- $key := include "kofn.word" . }}
+  {{- $keys = append $keys (dict "name" $key "file" (print "/run/kofn/keys/" $key)) }}
+  {{- $_ := set $settings "encryption" (dict "keys" $keys) }}
+{{- end }}
+{{- toYaml (mergeOverwrite $settings (deepCopy .Values.config)) }}
+{{- end }}
+
+{{/* How many pods may be away while every pool has W drives. W follows quorum_of in config/cluster_map.c, and the
+system pool set_system_pool. A host holds at most n / hosts chunks of an object, rounded up. */}}
+{{- define "kofn.spareHosts" -}}
+{{- $hosts := int .Values.hosts }}
+{{- $widest := 0 }}
+{{- range .Values.pools }}{{ $widest = max $widest .m }}{{ end }}
+{{- $system := dict "k" 1 "m" (sub (min (add1 (mul 2 $widest)) (mul $hosts .Values.drives.count) 32) 1) }}
+{{- $spare := $hosts }}
+{{- range append .Values.pools $system }}
+  {{- $n := add .k .m }}
+  {{- $d := ternary (sub $n 2) .k (eq (toString .technique) "xor3p") }}
+  {{- $w := .write_quorum | default (max (add $d (ternary 1 0 (gt (sub $n $d) 1))) (add1 (div $n 2))) }}
+  {{- $spare = min $spare (div (sub $n $w) (div (add $n $hosts -1) $hosts)) }}
+{{- end }}
+{{- $spare }}
+{{- end }}

@@ -1,0 +1,260 @@
+"""test_helm.py: checks the chart with helm, against Kubernetes' schemas and against kofn, and then runs its pods.
+
+KOFN_BIN is the program. Exit status 0 means passed and 77 skipped; a part that is left out is named.
+"""
+import base64
+import concurrent.futures
+import json
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import signal
+import sys
+import tempfile
+
+import yaml
+
+import pods
+from client import Client, send, sign_in
+from engine import Skip, run, say, wait
+
+SOURCE = pathlib.Path(__file__).resolve().parents[2]
+CHART, CACHE = SOURCE / "docker/helm", SOURCE / ".cache/helm"
+KOFN = os.environ["KOFN_BIN"]
+RELEASES = ("1.35", "1.36", "1.37")
+KEY, SECRET = "KOFNROOT", "a$(b)'\"#{{secret"
+LEAST = {"image": {"repository": "kofn"},
+         "secrets": {"clusterSecret": "0123456789abcdef", "rootAccessKey": KEY, "rootSecretKey": SECRET}}
+MOST = {"image": {"repository": "example.com:5000/kofn", "tag": 20261225, "pullSecrets": ["pull"]},
+        "secrets": {"existing": "mine"}, "tls": {"secret": "tls"}, "encryption": {"secret": "keys", "keys": [2026]},
+        "drives": {"count": 2, "storageClass": "local"}, "pools": [{"name": "default", "k": 3, "m": 3}],
+        "console": {"expose": True}, "metrics": {"serviceMonitor": {"enabled": True, "labels": {"release": "p"}}},
+        "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
+        "config": {"server": {"connections_max": 1000000}}, "nodeSelector": {"disks": "many"},
+        "tolerations": [{"operator": "Exists"}], "priorityClassName": "high", "podAnnotations": {"number": 1},
+        "env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]}
+BARE = LEAST | {"hosts": 1, "pools": [{"name": "default", "k": 1, "m": 0}], "spreadBy": "", "resources": None,
+                "networkPolicy": {"enabled": False}, "disruptionBudget": {"enabled": False}}
+
+
+def need_helm():
+    os.environ["PATH"] += f":{CACHE}/conda/bin"
+    if not shutil.which("helm") and shutil.which("micromamba"):
+        run("micromamba", "create", "-y", "-p", CACHE / "conda", "-c", "conda-forge", "kubernetes-helm", check=False)
+    if not shutil.which("helm"):
+        raise Skip("there is no helm")
+
+
+def template(values, *options, **kw):
+    return run("helm", "template", "store", CHART, "-n", "shop", "-f", "-", *options, input=json.dumps(values), **kw)
+
+
+def render(values, *options):
+    return {(m["kind"], m["metadata"]["name"]): m for m in yaml.safe_load_all(template(values, *options).stdout) if m}
+
+
+def check_lint(work):
+    for values in (LEAST, MOST, BARE):
+        (work / "values.json").write_text(json.dumps(values))
+        run("helm", "lint", "--strict", CHART, "-f", work / "values.json")
+    options = []
+    for line in re.findall(r"^helm (?:install|upgrade) .*", (SOURCE / "docs/kubernetes.md").read_text(), re.M):
+        options += shlex.split(line[line.index("--set "):])
+        render({}, *options)
+    assert options
+    for setting, words in (("image.repository=", "image.repository"), ("image.repository=kofn:1", "image.tag"),
+                           ("replicas=4", "replicas"), ("hosts=0", "hosts"), ("hosts=2", "k + m is 3"),
+                           ("hosts=2,drives.count=2", "would lose data"), ("hosts=64,leaving=1", "at most 64"),
+                           ("drives.size=10GB", "size"), ("secrets.clusterSecret=short", "at least 16"),
+                           ("secrets.existing=mine", "either"), ("encryption.secret=keys", "encryption.keys"),
+                           ("console.expose=true", "tls.secret"), ("config.pools=x", "config.pools"),
+                           ("config.server.s3_listen=:80", "config.server.s3_listen")):
+        done = template(LEAST, "--set", setting, check=False)
+        assert done.returncode and words in done.stderr, f"{setting}: {done.stderr}"
+    say("helm lint passes, the manual's values render, and wrong ones are refused by name")
+
+
+def check_schemas(work):
+    venv = CACHE / f"schemas-{RELEASES[-1]}"
+    tool = venv / "bin/kubernetes-validate"
+    install = venv / "bin/pip", "install", "--only-binary=:all:", f"kubernetes-validate=={RELEASES[-1]}.0"
+    if not tool.exists() and any(run(*step, check=False).returncode
+                                 for step in ((sys.executable, "-m", "venv", venv), install)):
+        raise Skip("kubernetes-validate cannot be installed")
+    path = work / "all.yaml"
+    for release in RELEASES:
+        # The ServiceMonitor is no part of Kubernetes.
+        manifests = [m for values in (LEAST, MOST, BARE) for m in render(values, "--kube-version", release).values()
+                     if m["kind"] != "ServiceMonitor"]
+        path.write_text(yaml.safe_dump_all(manifests))
+        said = run(tool, "--strict", "-k", release, path).stdout
+        assert len(re.findall(rf"passed for .* version {release}$", said, re.M)) == len(manifests), said
+    path.write_text(template(LEAST).stdout.replace("readinessProbe", "readynessProbe"))
+    assert run(tool, "--strict", "-k", RELEASES[-1], path, check=False).returncode
+    say(f"{len(manifests)} manifests fit the strict schemas of Kubernetes {', '.join(RELEASES)}")
+
+
+def check_budget(work):
+    env = {"KOFN_SERVER_HOST": "store-kofn-0", "KOFN_CLUSTER_SECRET": "0123456789abcdef"}
+    layouts = [(3, 1, (2, 1)), (2, 1, (1, 1)), (4, 1, (2, 2)), (6, 1, (4, 2)), (3, 2, (4, 2)), (3, 2, (3, 3)),
+               (6, 1, (2, 4)), (9, 1, (6, 3)), (8, 2, (6, 3)), (12, 1, (8, 4)), (6, 4, (8, 4)), (11, 2, (8, 4)),
+               (12, 1, (8, 4), (2, 1)), (6, 1, (3, 3, "xor3p")), (6, 1, (4, 2, "cauchy", 4)), (6, 2, (2, 4))]
+    for hosts, drives, *codes in layouts:
+        pools = [dict(zip(("k", "m", "technique", "write_quorum"), code, strict=False), name=name)
+                 for code, name in zip(codes, ("default", "second"), strict=False)]
+        manifests = render(LEAST | {"hosts": hosts, "drives": {"count": drives}, "pools": pools})
+        (work / "kofn.yml").write_text(manifests["ConfigMap", "store-kofn"]["data"]["kofn.yml"])
+        said = run(KOFN, "config", "check", work / "kofn.yml", env=env).stdout
+        survived = [int(n or 0) for n in re.findall(r"^pool .*?, writes (?:of any (\d+) host)?", said, re.M)]
+        budget = manifests["PodDisruptionBudget", "store-kofn"]["spec"]["maxUnavailable"]
+        assert len(survived) == len(pools) + 1 and budget == min(survived), f"the budget is {budget}, but {said}"
+    say(f"for {len(layouts)} layouts the disruption budget is what `kofn config check` says that writes survive")
+
+
+def check_selectors(_):
+    for values, ports in ((LEAST | {"networkPolicy": {"s3From": []}}, {9001}), (LEAST, {9000, 9001}),
+                          (MOST, {9000, 9001, 9002, 9003})):
+        manifests = render(values)
+        pod = manifests["StatefulSet", "store-kofn"]["spec"]["template"]
+        own = {"matchLabels": pod["metadata"]["labels"]}
+        policy = manifests["NetworkPolicy", "store-kofn"]["spec"]
+        rules = {port["port"]: rule["from"] for rule in policy["ingress"] for port in rule["ports"]}
+        assert rules.keys() == ports and all(rules.values()) and rules[9001] == [{"podSelector": own}], rules
+        assert policy["podSelector"] == manifests["PodDisruptionBudget", "store-kofn"]["spec"]["selector"] == own
+    assert pod["spec"]["containers"][0]["image"] == "example.com:5000/kofn:20261225"
+    services = [m for (kind, _), m in manifests.items() if kind == "Service"]
+    numbers = {port["name"]: port["containerPort"] for port in pod["spec"]["containers"][0]["ports"]}
+    for service in services:
+        assert service["spec"]["selector"] == own["matchLabels"]
+        assert all(numbers[port["targetPort"]] == port["port"] for port in service["spec"]["ports"])
+    monitor = manifests["ServiceMonitor", "store-kofn"]["spec"]
+    scraped, = (s for s in services if monitor["selector"]["matchLabels"].items() <= s["metadata"]["labels"].items())
+    assert monitor["endpoints"][0]["port"] in [port["name"] for port in scraped["spec"]["ports"]]
+    say("services, policy, budget and monitor select these pods and ports")
+
+
+def first_start(cluster):
+    for ordinal in (2, 0):
+        pod = cluster.create(ordinal)
+        wait(f"{pod.name} waits", lambda pod=pod: "first start: waiting for" in pod.log.read_text())
+        assert not pod.probe("startup")
+    cluster.scale()
+    cluster.wait_ready()
+    pod.exec("kofn", "heal", "watch")
+    assert [send((pod.address, port), "GET", "/")[0] for port in (9002, 9003)] == [0, 0]
+    assert sorted(os.listdir("/run/netns")) == [f"store-kofn-{i}" for i in range(3)]
+    say("pods that start in the order 2, 0, 1 wait for the last; admin port and console stay inside")
+
+
+def stop_waits_for_heal(cluster, client):
+    cluster.kill(2)
+    for _ in range(10):
+        client.write()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        stopping = pool.submit(cluster.delete, 1)
+        assert not concurrent.futures.wait([stopping], 4).done, "a pod has stopped while its chunks were needed"
+        cluster.create(2).wait_ready()
+        stopping.result()
+    client.read_all()
+    cluster.kill(2)
+    wait("the last pod is not ready", lambda: not cluster.pods[0].probe("readiness"))
+    assert cluster.pods[0].probe("liveness")
+    cluster.scale()
+    cluster.wait_ready()
+    say("a pod stops only after the one before it has healed; a pod that is alone is live but not ready")
+
+
+def lost_claims(cluster, client):
+    cluster.delete(2)
+    for claim in ("state", "d1"):
+        shutil.rmtree(cluster.dir / f"{claim}-store-kofn-2")
+    cluster.scale()
+    cluster.pods[0].exec("kofn", "host", "replace", "store-kofn-2", "--wait")
+    cluster.wait_ready()
+    cluster.kill(0)
+    client.read_all()
+    cluster.scale()
+    cluster.wait_ready()
+    say("a pod that has lost its claims is filled again")
+
+
+def resize(cluster, values, setting):
+    assert cluster.upgrade(render(values, "--set", setting)) == []
+    for pod in cluster.pods.values():
+        wait(f"{pod.name} runs", lambda pod=pod: "waiting for" in pod.log.read_text() or pod.probe("startup"))
+    cluster.pods[0].exec("kofn", "cluster", "apply", "-", "--wait",
+                         input=cluster.manifests["ConfigMap", "store-kofn"]["data"]["wanted.yml"])
+
+
+def life(work):
+    values = LEAST | {"config": {"server": {"allow_plain_basic": True}}, "stop": {"drainSeconds": 1}}
+    with pods.StatefulSet(work / "life", KOFN, render(values)) as cluster:
+        first_start(cluster)
+        client = Client(lambda: [(p.address, 9000) for p in list(cluster.pods.values()) if p.ready], f"{KEY}:{SECRET}")
+        values |= {"console": {"expose": True}}
+        with client.working("a rolling update to new addresses"):
+            assert cluster.upgrade(render(values)) == [2, 1, 0]
+        assert all(sign_in((pod.address, 9003), KEY, SECRET) == 200 for pod in cluster.pods.values())
+        stop_waits_for_heal(cluster, client)
+        lost_claims(cluster, client)
+        with client.working("three pods become four, and three again"):
+            resize(cluster, values, "hosts=4")
+            cluster.wait_ready()
+            assert any(path.is_file() for path in (cluster.dir / "d1-store-kofn-3/data").rglob("*"))
+            resize(cluster, values, "hosts=3,leaving=1")
+            assert cluster.upgrade(render(values)) == []
+        cluster.kill(1)
+        client.read_all()
+
+
+def all_options(work):
+    name = "store-kofn.shop.svc"
+    run(KOFN, "cert", "self-signed", "--dir", work / "tls", name)
+    secrets = {"tls": {"tls.crt": (work / "tls/cert.pem").read_text(), "tls.key": (work / "tls/key.pem").read_text()},
+               "keys": {"2026": base64.b64encode(os.urandom(32)).decode()},
+               "mine": {"cluster-secret": "a" * 16, "second-secret": "b" * 16, "root-access-key": KEY,
+                        "root-secret-key": SECRET}}
+    with pods.StatefulSet(work / "most", KOFN, render(MOST), secrets) as cluster:
+        def curl(ordinal, path, *args):
+            return run("curl", "-fsS", "--noproxy", "*", "--cacert", work / "tls/cert.pem", "-u", f"{KEY}:{SECRET}",
+                       "--resolve", f"{name}:9000:{cluster.pods[ordinal].address}", f"https://{name}:9000{path}", *args)
+
+        cluster.scale()
+        cluster.wait_ready()
+        pod = cluster.pods[0]
+        pod.exec("kofn", "heal", "watch")
+        assert os.stat(f"/proc/{pod.process.pid}").st_uid == pods.OPENSHIFT_ID and pod.probe("liveness")
+        assert b"kofn_build_info" in send((pod.address, 9002), "GET", "/metrics")[1]
+        curl(0, "/box", "-X", "PUT")
+        cluster.kill(2)
+        curl(0, "/box/licence", "-T", SOURCE / "LICENSE", "-H", "x-amz-server-side-encryption: AES256")
+        assert curl(1, "/box/licence").stdout == (SOURCE / "LICENSE").read_text()
+    say("two drives a pod, TLS, encryption and metrics work under a user id such as OpenShift gives")
+
+
+def check_pods(work):
+    pods.enter()
+    life(work)
+    all_options(work)
+
+
+def main():
+    try:
+        need_helm()
+    except Skip as why:
+        say(f"SKIPPED: {why}")
+        return 77
+    with tempfile.TemporaryDirectory(prefix="kofn-helm-", dir="/var/tmp") as work:
+        for check in (check_lint, check_schemas, check_budget, check_selectors, check_pods):
+            try:
+                check(pathlib.Path(work))
+            except Skip as why:
+                say(f"skipped: {check.__name__.removeprefix('check_')}: {why}")
+    return 0
+
+
+if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    sys.exit(main())
