@@ -1,43 +1,65 @@
 # kofn in a container: the program and the libraries it needs, run by a user without rights.
-#
-#   docker build -t kofn -f docker/Dockerfile .
-#
-# Plain instructions only, so that the classic builder (no BuildKit) builds it too.
-FROM debian:trixie-slim AS build
-RUN apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      gcc libc6-dev cmake ninja-build pkg-config libuv1-dev libisal-dev libllhttp-dev liblmdb-dev \
-      libssl-dev libyaml-dev libjansson-dev libexpat1-dev libxxhash-dev \
- && rm -rf /var/lib/apt/lists/*
+# docs/docker.md has the commands that build it. The classic builder (no BuildKit) builds it for its own machine.
+ARG BASE=debian:trixie-slim
+FROM $BASE AS base
+
+# This stage makes /out, all that the image adds to its base. No other runs a command, so none needs an emulator.
+FROM --platform=${BUILDPLATFORM:-linux} debian:trixie-slim AS build
+# `docker image prune` finds the layers of this stage by the label.
+LABEL kofn.stage=build
+ARG TARGETARCH
+RUN own=$(dpkg --print-architecture) && arch=${TARGETARCH:-$own} \
+ && case $arch in \
+      "$own") cc=gcc ;; \
+      amd64) cc=gcc-x86-64-linux-gnu ;; \
+      arm64) cc=gcc-aarch64-linux-gnu ;; \
+      *) echo "there is no cross build for $arch; use --platform linux/amd64 or linux/arm64" >&2; exit 1 ;; \
+    esac \
+ && dpkg --add-architecture "$arch" && apt-get update \
+ && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends "$cc" cmake ninja-build "pkgconf:$arch" \
+      $(printf "lib%s-dev:$arch " c6 uv1 isal llhttp lmdb ssl yaml jansson expat1 xxhash) ca-certificates
+# apt fetches the libraries that the base lacks. Scanners of images find their versions in status.d.
+COPY --from=base /var/lib/dpkg/status /base-status
+RUN mkdir -p /debs /out/var/lib/dpkg/status.d && apt-get update \
+ && apt-get install -y --download-only --no-install-recommends --no-upgrade -o Dir::State::status=/base-status \
+      -o Dir::Cache::archives=/debs -o "APT::Architecture=${TARGETARCH:-$(dpkg --print-architecture)}" \
+      libuv1t64 libisal2 libllhttp9.2 liblmdb0 libssl3t64 libyaml-0-2 libjansson4 libexpat1 libxxhash0 \
+ && for deb in /debs/*.deb; do \
+      dpkg-deb -x "$deb" /out && dpkg-deb -f "$deb" >"/out/var/lib/dpkg/status.d/$(dpkg-deb -f "$deb" Package)" || exit; \
+    done \
+ && groupadd --gid 10001 kofn \
+ && useradd --uid 10001 --gid kofn --home-dir /var/lib/kofn --no-create-home --shell /usr/sbin/nologin kofn \
+ # Webhooks over HTTPS need the certificates.
+ && cp -P --parents /etc/passwd /etc/group /etc/ssl/certs/ca-certificates.crt /usr/lib/ssl/cert.pem /out \
+ # A new named volume takes owner and mode from the directory that it covers. Docker and OpenShift put an unknown user
+ # id into group 0. What kofn creates in these directories is closed to all but its owner.
+ && cd /out && install -d -o kofn -g 0 -m 775 data data/d1 data/d2 data/d3 data/d4 var/lib/kofn
 WORKDIR /src
 COPY CMakeLists.txt ./
 COPY config config
 COPY codec codec
 COPY storage storage
 COPY server server
-RUN cmake -S . -B /build -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo -DKOFN_TESTS=OFF -DCMAKE_INSTALL_PREFIX=/usr \
- && cmake --build /build \
+RUN triplet=$(basename /usr/bin/*-linux-*-pkgconf -pkgconf) \
+ && CC=$triplet-gcc PKG_CONFIG=$triplet-pkgconf cmake -S . -B /build -G Ninja -DCMAKE_SYSTEM_NAME=Linux \
+      -DCMAKE_BUILD_TYPE=None -DCMAKE_C_FLAGS='-O2 -DNDEBUG' -DKOFN_TESTS=OFF -DCMAKE_INSTALL_PREFIX=/usr \
+ && cmake --build /build -j "$(nproc)" \
  && DESTDIR=/out cmake --install /build --strip
-COPY docker/three.yml docker/six.yml /out/etc/kofn/
+COPY docker/three.yml docker/six.yml docker/grown.yml /out/etc/kofn/
 # A checkout's umask must not decide who may read them.
 RUN chmod 755 /out/etc/kofn && chmod 644 /out/etc/kofn/*.yml
 
-FROM debian:trixie-slim
-RUN apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      libuv1t64 libisal2 libllhttp9.2 liblmdb0 libssl3t64 libyaml-0-2 libjansson4 libexpat1 libxxhash0 \
- && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt \
- # A new named volume takes the owner of the directory that it covers: these are the user's.
- && groupadd --system --gid 10001 kofn \
- && useradd --system --uid 10001 --gid kofn --home-dir /var/lib/kofn --no-create-home --shell /usr/sbin/nologin kofn \
- && install -d -o kofn -g kofn -m 750 /data /data/d1 /data/d2 /data/d3 /data/d4 /var/lib/kofn
+FROM base
 COPY --from=build /out/ /
 # A name is asked for again soon: that of a container that was down resolves as soon as it runs.
 ENV RES_OPTIONS="timeout:1 attempts:2"
-USER kofn
+# An unknown user id has no home of its own. `container` makes kofn's advice fit a container.
+ENV HOME=/var/lib/kofn container=oci
+# Kubernetes accepts only a number as proof that the user is not root.
+USER 10001
 WORKDIR /var/lib/kofn
-# S3, peers. The admin port (9002) stays inside: docker exec ... kofn status.
-EXPOSE 9000 9001
+# S3, peers, console. The admin port (9002) stays inside: docker exec ... kofn status.
+EXPOSE 9000 9001 9003
 # Healthy: this host and those it sees can read every object. Nothing restarts because of it.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 CMD ["kofn", "ready", "read"]
 ENTRYPOINT ["kofn"]

@@ -10,4 +10,4 @@ hosts:
   - {id: n6, address: "n6:9001", drives: [/data/d1]}
 pools:
   - {name: default, k: 4, m: 2}
-server: {s3_listen: "0.0.0.0:9000", admin_listen: "127.0.0.1:9002"}
+server: {s3_listen: "0.0.0.0:9000", admin_listen: "127.0.0.1:9002", console_listen: "0.0.0.0:9003"}

@@ -7,4 +7,4 @@ hosts:
   - {id: n3, address: "n3:9001", drives: [/data/d1]}
 pools:
   - {name: default, k: 2, m: 1, technique: xor}
-server: {s3_listen: "0.0.0.0:9000", admin_listen: "127.0.0.1:9002"}
+server: {s3_listen: "0.0.0.0:9000", admin_listen: "127.0.0.1:9002", console_listen: "0.0.0.0:9003"}

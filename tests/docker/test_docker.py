@@ -1,8 +1,9 @@
 """test_docker.py: the image and both compose files, on a real engine, by the commands of the manual.
 
-Everything between the backticks of "A cluster in five minutes" is run as it stands there, in a copy of the tree, with
-checks in between. Exit status 0 passed, 77 skipped (with the reason), anything else failed.
+Every block of docs/docker.md is run as it stands there, in a new shell and a copy of the tree, with checks in
+between. Exit status 0 passed, 77 skipped (with the reason), anything else failed.
 """
+import argparse
 import contextlib
 import hashlib
 import json
@@ -17,34 +18,22 @@ import sys
 import tempfile
 import time
 
-from engine import BASE_IMAGE, PROJECTS, Engine, Skip, docker, need_base, need_clients, run, say
+import life
+from client import Client, sign_in
+from engine import BASE_IMAGE, PROJECTS, Engine, Skip, docker, import_arm64_base, need_base, need_clients, run, say, wait
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 COPIED = (".dockerignore", "CMakeLists.txt", "README.md", "LICENSE", "config", "codec", "storage", "server", "docker")
-SECTION = "## A cluster in five minutes"
+ARM64_BASE = "kofn-test-base:arm64"
+IMAGES = ("kofn:latest", "kofn:new", "kofn:arm64", ARM64_BASE)
 SECRETS = ("KOFN_CLUSTER_SECRET", "KOFN_ROOT_ACCESS_KEY", "KOFN_ROOT_SECRET_KEY")
 IMAGE_ADDS_BYTES_MAX = 60_000_000
-WAIT_S = 120
 PORTS = (9000, 9010, 9020, 9030, 9040, 9050)
 SIZES = {"empty": 0, "one": 1, "inline": 9_000, "files": 5_000_017}  # in the index, and as chunk files
 
 
 def manual_blocks():
-    """The section's code blocks by their first line."""
-    text = (SOURCE / "docs" / "docker.md").read_text()
-    assert SECTION in text, f"the manual has no section {SECTION!r}"
-    section = text[text.index(SECTION) + len(SECTION):].split("\n## ")[0]
-    return re.findall(r"^```\n(.*?)^```$", section, re.M | re.S)
-
-
-def wait(what, check, seconds=WAIT_S):
-    end = time.monotonic() + seconds
-    while True:
-        last = check()
-        if last is True:
-            return
-        assert time.monotonic() < end, f"{what}: not within {seconds} s, last seen: {last}"
-        time.sleep(0.5)
+    return re.findall(r"^```\n(.*?)^```$", (SOURCE / "docs" / "docker.md").read_text(), re.M | re.S)
 
 
 class Tree:
@@ -60,12 +49,12 @@ class Tree:
             copy(source, self.dir / name)
         # A checkout made with another umask has such files.
         for path in (self.dir / "docker").iterdir():
-            path.chmod(0o600)
+            path.chmod(path.stat().st_mode & 0o700)
 
     def shell(self, commands, check=True, env=None):
-        prelude = "set -eo pipefail; if [ -e kofn.env ]; then set -a; . ./kofn.env; set +a; fi\n"
-        r = subprocess.run(["timeout", "900", "bash", "-c", prelude + commands], cwd=self.dir, capture_output=True,
-                           text=True, env=env)
+        prelude = "set -eo pipefail\n" + (". ./.env\n" if "curl " in commands else "")
+        r = subprocess.run(["timeout", "1800", "bash", "-c", prelude + commands], cwd=self.dir, capture_output=True,
+                           stdin=subprocess.DEVNULL, text=True, env=env)
         if check and r.returncode != 0:
             raise AssertionError(f"{commands}\nexit status {r.returncode}\n{r.stdout[-3000:]}{r.stderr[-3000:]}")
         return r
@@ -84,18 +73,23 @@ class Tree:
         return self.shell("docker-compose " + " ".join(args), check=check)
 
     def env(self):
-        return dict(line.split("=", 1) for line in (self.dir / "kofn.env").read_text().splitlines())
+        return dict(line.split("=", 1) for line in (self.dir / ".env").read_text().splitlines())
 
 
 class Hosts:
-    """The containers of the cluster that kofn.env names, with curl."""
+    """The containers of the cluster that .env names, with curl."""
 
     def __init__(self, tree, count):
         self.tree, self.names = tree, [f"n{i + 1}" for i in range(count)]
-        env = tree.env()
-        self.user = f"{env['KOFN_ROOT_ACCESS_KEY']}:{env['KOFN_ROOT_SECRET_KEY']}"
-        self.project = env["COMPOSE_PROJECT_NAME"]
+        self.project = tree.env()["COMPOSE_PROJECT_NAME"]
         self.objects = {}
+
+    @property
+    def user(self):
+        return "{KOFN_ROOT_ACCESS_KEY}:{KOFN_ROOT_SECRET_KEY}".format(**self.tree.env())
+
+    def addresses(self):
+        return [("127.0.0.1", port) for port in PORTS[:len(self.names)]]
 
     def id(self, name):
         """Stopped ones too, which Compose v2's `ps -q` leaves out."""
@@ -150,6 +144,75 @@ class Hosts:
         say(f"docker kill {' '.join(names)}")
 
 
+def build(tree, given):
+    """The manual's second build differs from the first by its tag alone, so a new label stands for it."""
+    tree.blocks.remove(tree.blocks[0].replace("-t kofn ", "-t kofn:new "))
+    if given:
+        tree.blocks.pop(0)
+        docker("tag", given, "kofn")
+    else:
+        before = set(docker("image", "ls", "-q").split())
+        tree.readme("docker build ")
+        left = set(docker("image", "ls", "-q", "--filter", "dangling=true").split()) - before
+        assert not left, f"the build has left these images behind: {left}"
+    docker("build", "-t", "kofn:new", "-", input="FROM kofn\nLABEL release=new\n")
+
+
+def check_any_user(tree):
+    """Unknown users can start on new volumes. On the files of another user, the advice of the refusal works."""
+    made = []
+
+    def start(*options):
+        made.append(docker("run", "-d", "--network", "none", "--read-only", "--cap-drop", "ALL", *options, "kofn",
+                           "server", "/data/d1", "/data/d2", "/data/d3"))
+        return made[-1]
+
+    def serves(container):
+        wait("the host serves", lambda: "ready" == docker("exec", container, "kofn", "ready", "write", check=False))
+        docker("exec", container, "kofn", "user", "add", f"user{len(made)}")
+        docker("stop", container)
+
+    try:
+        for user in (["--user", "12345"], ["--user", "1000650000:7", "--group-add", "0"]):
+            serves(start(*user, "-v", "/data", "-v", "/var/lib/kofn"))
+        other = start("--user", "23456", "--volumes-from", made[0])
+        assert docker("wait", other, timeout=120) == "2"
+        said = run("docker", "logs", other).stderr
+        advice = re.search(r"`(docker run .*?)`", said)
+        assert advice, said
+        tree.shell(advice[1].replace("CONTAINER", other).replace("IMAGE", "kofn"))
+        serves(docker("start", other))
+    finally:
+        docker("rm", "-f", "-v", *made, check=False)
+    say("the image runs as unknown users on a read-only root, and its advice on another user's files works")
+
+
+def check_arm64(tree, command, made_base):
+    qemu = shutil.which("qemu-aarch64-static")
+    if not qemu:
+        say("skipped: arm64: there is no qemu-aarch64-static")
+        return
+    if made_base:
+        import_arm64_base(ARM64_BASE)
+        command = f"{command.strip()} --build-arg BASE={ARM64_BASE}"
+    tree.shell(command)
+    assert docker("image", "inspect", "-f", "{{.Architecture}}", "kofn:arm64") == "arm64"
+    container = docker("run", "-d", "--network", "host", "--read-only", "--user", "12345", "-v", f"{qemu}:/qemu:ro",
+                       "-v", "/data", "-v", "/var/lib/kofn", "-e", "KOFN_ROOT_ACCESS_KEY=root", "-e",
+                       "KOFN_ROOT_SECRET_KEY=0123456789", "--entrypoint", "/qemu", "kofn:arm64", "/usr/bin/kofn",
+                       "server", *(f"/data/d{i}" for i in range(1, 5)))
+    try:
+        wait("the arm64 host serves", lambda: "ready" == docker("exec", container, "/qemu", "/usr/bin/kofn", "ready",
+                                                                "write", check=False))
+        client = Client(lambda: [("127.0.0.1", PORTS[0])], "root:0123456789")
+        for _ in range(4):
+            client.write()
+        client.read_all()
+    finally:
+        docker("rm", "-f", "-v", container)
+    say("the arm64 image stores and returns objects under QEMU")
+
+
 def check_image(made_base):
     image = json.loads(docker("image", "inspect", "kofn"))[0]
     base = json.loads(docker("image", "inspect", BASE_IMAGE))[0]
@@ -158,6 +221,7 @@ def check_image(made_base):
     config = image["Config"]
     assert config["User"] not in ("", "0", "root"), config["User"]
     assert not [e for e in config["Env"] if e.startswith("KOFN_")], config["Env"]
+    docker("run", "--rm", "--network", "none", "--entrypoint", "test", "kofn", "-s", "/usr/lib/ssl/cert.pem")
     say(f"image: {image['Size'] / 1e6:.1f} MB, {added / 1e6:.1f} MB on top of {BASE_IMAGE}"
         f"{' (made here)' if made_base else ''}, user {config['User']}, no secrets")
 
@@ -198,14 +262,17 @@ def check_one_is_patient(hosts, name):
 
 
 def check_containers(hosts):
-    for name in hosts.names:
+    uid = hosts.tree.env().get("KOFN_UID", "10001")
+    for name, (address, port) in zip(hosts.names, hosts.addresses(), strict=True):
+        assert sign_in((address, port + 3), *hosts.user.split(":")) == 200
         state = hosts.inspect(name)
         ports = state["NetworkSettings"]["Ports"]
         published = [b["HostIp"] for bindings in ports.values() for b in bindings or ()]
-        assert published == ["127.0.0.1"], ports
-        r = run("docker", "exec", hosts.id(name), "sh", "-c", "id -u; stat -c %U /data/d1 /var/lib/kofn; touch /x",
+        assert published == ["127.0.0.1"] * 2, ports
+        assert state["HostConfig"]["LogConfig"]["Config"] == {"max-size": "10m", "max-file": "3"}
+        r = run("docker", "exec", hosts.id(name), "sh", "-c", "id -u; stat -c %u /data/d1/index; touch /tmp/x",
                 check=False)
-        assert r.stdout.split() == ["10001", "kofn", "kofn"] and r.returncode != 0, r
+        assert r.stdout.split() == [uid, uid] and "Read-only" in r.stderr, r
         mounts = sorted((m["Type"], m["Name"].split("_")[-1]) for m in state["Mounts"])
         assert mounts == [("volume", f"{name}-d1"), ("volume", f"{name}-state")], state["Mounts"]
 
@@ -214,7 +281,7 @@ def check_containers(hosts):
         return set(health) == {"healthy"} or health
 
     wait("all are healthy", healthy)
-    say(f"{len(hosts.names)} containers: S3 published on loopback only, not root, root file system read-only, volumes "
+    say(f"{len(hosts.names)} containers: S3 and console on loopback only, user {uid}, root read-only, volumes "
         "their own, healthy")
 
 
@@ -237,14 +304,14 @@ def check_nothing_left(project):
 
 
 def three(tree):
-    tree.readme("cat >kofn.env")
-    assert (tree.dir / "kofn.env").stat().st_mode & 0o77 == 0
+    tree.readme("cat >.env")
+    assert (tree.dir / ".env").stat().st_mode & 0o77 == 0
     hosts = Hosts(tree, 3)
     check_one_is_patient(hosts, "n3")
     tree.readme("docker-compose up -d\n")
     hosts.wait_ready()
     check_containers(hosts)
-    tree.readme("curl ")
+    tree.readme(". ./.env\ncurl ")
     hosts.put("n1", "whole")
     tree.readme("docker kill ")
     hosts.get_all(["n1", "n3"])
@@ -260,6 +327,8 @@ def three(tree):
     tree.readme("docker-compose restart\n")
     hosts.wait_ready()
     hosts.get_all(hosts.names)
+    life.follow(tree, hosts)
+    check_containers(hosts)
     tree.readme("docker-compose down --volumes\n")
     check_nothing_left(hosts.project)
 
@@ -292,7 +361,7 @@ def six(tree):
 
 
 def check_ports():
-    for port in PORTS:
+    for port in (*PORTS, *(port + 3 for port in PORTS)):
         with socket.socket() as s:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:
@@ -304,28 +373,36 @@ def check_ports():
 @contextlib.contextmanager
 def cleaned_up(tree, engine):
     """Both clusters are taken down, and the engine has the images it had."""
-    before = docker("image", "ls", "-q", "--no-trunc", "kofn")
+    before = {name: docker("image", "ls", "-q", "--no-trunc", name) for name in IMAGES}
     made = [False]
     try:
         yield made
     finally:
         failed = sys.exc_info()[0] not in (None, Skip)
-        for project, file in zip(PROJECTS, ("docker/compose.yml", "docker/compose.six.yml"), strict=True):
-            env = dict(os.environ, COMPOSE_PROJECT_NAME=project, COMPOSE_FILE=file)
+        for project in PROJECTS:
+            env = dict(os.environ, COMPOSE_PROJECT_NAME=project, COMPOSE_FILE="docker/compose.six.yml")
             env |= {name: "0123456789abcdef" for name in SECRETS}
             with contextlib.suppress(OSError):
-                (tree.dir / "kofn.env").unlink()
+                (tree.dir / ".env").unlink()
             if failed:
                 print(tree.shell("docker-compose logs --no-color --tail 60", check=False, env=env).stdout,
                       file=sys.stderr)
             tree.shell("docker-compose kill; docker-compose down --volumes --remove-orphans", check=False, env=env)
         if not engine.own:
-            docker("rmi", "kofn", *([BASE_IMAGE] if made[0] else []), check=False)
-            if before:
-                docker("tag", before, "kofn")
+            for name, image in before.items():
+                if docker("image", "ls", "-q", "--no-trunc", name) != image:
+                    docker("rmi", name, check=False)
+                if image:
+                    docker("tag", image, name)
+            if made[0]:
+                docker("rmi", BASE_IMAGE, check=False)
 
 
 def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--arm64", action="store_true", help="also build the image for arm64, and run it")
+    parser.add_argument("--image", help="test this image of the running engine, and build none")
+    options = parser.parse_args()
     started = time.monotonic()
     work = pathlib.Path(tempfile.mkdtemp(prefix="kofn-docker-test."))
     (work / "bin").mkdir()
@@ -338,11 +415,15 @@ def main():
         with Engine() as engine, cleaned_up(tree, engine) as made_base:
             check_ports()
             made_base[0] = need_base()
-            tree.readme("docker build ")
+            build(tree, options.image)
             check_image(made_base[0])
+            check_any_user(tree)
             check_refusals(tree)
             three(tree)
             six(tree)
+            command = tree.blocks.pop(0)
+            if options.arm64:
+                check_arm64(tree, command, made_base[0])
             assert not tree.blocks, f"the manual has more blocks than the test runs: {tree.blocks}"
         say(f"docker: all of it held ({time.monotonic() - started:.0f} s)")
         return 0
