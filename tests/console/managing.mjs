@@ -64,7 +64,7 @@ export async function settings(person, page) {
   };
   const editors = [
     ['Lifecycle', 'MalformedXML', 'Names that begin with', 'a <b> & c', /a &lt;b&gt; &amp; c.*<NoncurrentDays>30/s],
-    ['Policy', 'MalformedPolicy', 'Names that begin with', 'open/', /rules\/open\/\*/],
+    ['Policy', 'MalformedPolicy', 'Names that begin with', 'open?/', /rules\/open\$\{\?\}\/\*/],
     ['CORS', 'MalformedXML', 'Website', 'https://example.org/', /example.org</],
   ];
   await person.opens('rules');

@@ -60,7 +60,8 @@ function policyRule(bucket) {
     fields: [h('p', words.policy.warning), field(words.prefix, prefix, words.prefixHint)],
     addTo(json) {
       const policy = json.trim() ? JSON.parse(json) : { Version: '2012-10-17' };
-      const Resource = `arn:aws:s3:::${bucket}/${prefix.value}*`;
+      // A wildcard or a variable in the name would open more than the person has named.
+      const Resource = `arn:aws:s3:::${bucket}/${prefix.value.replace(/[*?]|\$(?={)/g, c => `\${${c}}`)}*`;
       const statement = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource };
       return indentJson({ ...policy, Statement: [policy.Statement ?? [], statement].flat() });
     },
