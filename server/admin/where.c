@@ -1,19 +1,53 @@
-/* where.c: the rows of one key on each of its drives. A drive reads the newest chunk again, so that
- * "whole" is more than a record of its index. */
+/* where.c: the rows of one key on each of its drives.
+ *
+ *   READ all slots -> the list of parts -> each slot: VERIFY -> (LOOK at a part -> VERIFY)...
+ *
+ * A drive reads the newest version's chunks again, so that "whole" is more than a record of its
+ * index. If it does not get to their end, the answer says so. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "server/admin/op.h"
+#include "storage/protocol/mend.h"
+#include "storage/protocol/upload_key.h"
+
+#define WHERE_READ_MS 10000 /* No read begins later, because the command waits for 30 s. */
+
+/* One drive's way through the chunks of its newest row. */
+struct reading {
+  struct where_op *op;
+  struct peer_call look, verify;
+  struct slice row; /* empty: the drive has no data to read */
+  struct id128 data_id;
+  bool in_parts;
+  unsigned parts_done;
+  uint8_t part_key[PART_KEY_LEN];
+  int result;
+};
 
 struct where_op {
   struct worker *worker;
   struct http_request *req;
   uint8_t key_bytes[KEY_BYTES_MAX + 1];
   struct slice key;
+  struct bucket_info bucket;
   struct key_place place;
   unsigned pending;
-  struct peer_call calls[MAP_SLOTS_MAX], verifies[MAP_SLOTS_MAX];
+  uint64_t deadline_ms;
+  struct peer_call calls[MAP_SLOTS_MAX];
+  struct reading readings[MAP_SLOTS_MAX];
+  struct {
+    bool wanted;
+    struct object_get *get;
+    struct id128 data_id;
+    struct upload_part *parts; /* those with data; NULL: they are not known */
+    unsigned count;
+  } manifest;
 };
+
+static void reading_verified(struct peer_call *call);
+
+/* ---- the answer ---- */
 
 static json_t *where_slot(const struct where_op *op, unsigned i) {
   static const char *const chunk_words[] = {
@@ -37,7 +71,7 @@ static json_t *where_slot(const struct where_op *op, unsigned i) {
     snprintf(ver, sizeof ver, "%016llx-%016llx", (unsigned long long)r->row.ver.hlc,
              (unsigned long long)r->row.ver.nonce);
     id128_hex(&r->row.data_id, data_id);
-    int read = j == 0 ? op->verifies[i].reply.err : 0;
+    int read = j == 0 ? op->readings[i].result : 0;
     json_int_t chunk_bytes = 0;
     if (row_has_data(&r->row)) {
       struct stripe_geometry geometry = row_geometry(&r->row);
@@ -52,6 +86,8 @@ static json_t *where_slot(const struct where_op *op, unsigned i) {
                       ? "damaged"
                       : chunk_words[read == ERR_NOT_FOUND ? CHUNK_MISSING : r->chunk_state],
                   "size", (json_int_t)r->row.size, "data_id", data_id, "chunk_bytes", chunk_bytes));
+    if (read < 0 && read != ERR_CORRUPT && read != ERR_NOT_FOUND)
+      json_object_set_new(json_array_get(list, j), "unverified", json_true());
   }
   return json_pack("{s:i, s:o, s:o}", "slot", (int)i, "drive", admin_text(name), "rows", list);
 }
@@ -65,32 +101,132 @@ static void where_slot_done(struct where_op *op) {
       json_pack("{s:s, s:i, s:o}", "pool", op->worker->objects.map->pools[op->place.pool].name,
                 "partition", (int)op->place.partition, "slots", slots);
   admin_answer_json(op->req, 200, doc);
+  free(op->manifest.parts);
   free(op);
 }
 
-static void where_verified(struct peer_call *call) {
+/* ---- the chunks of one slot ---- */
+
+static void reading_end(struct reading *r, int result) {
+  peer_call_release(&r->look);
+  r->result = result;
+  where_slot_done(r->op);
+}
+
+static void reading_send(struct reading *r, struct peer_call *call) {
+  struct where_op *op = r->op;
+  if (env_now_ms(op->worker->objects.env) < op->deadline_ms)
+    peer_send(op->place.peers[call->req.slot], call);
+  else
+    reading_end(r, ERR_TIMEOUT);
+}
+
+/* `found` is the request that has brought the row. */
+static void reading_verify(struct reading *r, const struct peer_request *found, struct slice row) {
+  r->verify = (struct peer_call){.req = *found, .done = reading_verified};
+  r->verify.req.verb = PEER_VERIFY;
+  r->verify.req.mode = 0;
+  r->verify.req.row = row;
+  reading_send(r, &r->verify);
+}
+
+static void reading_looked(struct peer_call *call) {
+  struct reading *r = container_of(call, struct reading, look);
+  struct peer_look look;
+  int err = call->reply.err;
+  if (err == 0) err = peer_look_get(slice_of(call->reply.body, call->reply.body_len), &look);
+  if (err == 0 && look.bytes.len == 0) err = look.unreadable ? ERR_CORRUPT : ERR_NOT_FOUND;
+  if (err == 0)
+    reading_verify(r, &call->req, look.bytes);
+  else
+    reading_end(r, err);
+}
+
+/* A part lies in its object's partition, and so on the same drives. */
+static void reading_look(struct reading *r, const struct upload_part *part) {
+  const struct where_op *op = r->op;
+  const struct id128 upload = upload_of_data(&r->data_id);
+  part_key(op->place.partition, &upload, part->number, r->part_key);
+  peer_call_release(&r->look);
+  r->look = (struct peer_call){.req = op->calls[r - op->readings].req, .done = reading_looked};
+  r->look.req.verb = PEER_LOOK;
+  r->look.req.mode = PLACE_KEEP;
+  r->look.req.bucket = space_uuid(&op->place.bucket, SPACE_PARTS);
+  r->look.req.key = slice_of(r->part_key, sizeof r->part_key);
+  r->look.req.ver = version_of_id(&part->op_id);
+  r->look.req.data_id = part->op_id;
+  reading_send(r, &r->look);
+}
+
+static void reading_verified(struct peer_call *call) {
+  struct reading *r = container_of(call, struct reading, verify);
+  const struct where_op *op = r->op;
   peer_call_release(call);
   call->req.unit_first = call->reply.ver.hlc;
   if (call->reply.err == 0 && (call->reply.flags & PEER_MORE))
-    peer_send(call->peer, call);
+    reading_send(r, call);
+  else if (call->reply.err < 0 || !r->in_parts)
+    reading_end(r, call->reply.err);
+  else if (!op->manifest.parts || !id128_eq(&r->data_id, &op->manifest.data_id))
+    reading_end(r, ERR_UNAVAILABLE);
+  else if (r->parts_done < op->manifest.count)
+    reading_look(r, &op->manifest.parts[r->parts_done++]);
   else
-    where_slot_done(container_of(call - call->req.slot, struct where_op, verifies[0]));
+    reading_end(r, 0);
+}
+
+static void where_read_chunks(struct where_op *op) {
+  op->deadline_ms = env_now_ms(op->worker->objects.env) + WHERE_READ_MS;
+  op->pending = 1;
+  for (unsigned i = 0; i < op->place.n; i++) {
+    if (op->readings[i].row.len == 0) continue;
+    op->pending++;
+    reading_verify(&op->readings[i], &op->calls[i].req, op->readings[i].row);
+  }
+  where_slot_done(op);
+}
+
+/* ---- the rows, and the list of parts ---- */
+
+static void where_parts(void *arg, int err, const struct upload_part *parts, unsigned count) {
+  struct where_op *op = arg;
+  if (err == 0) op->manifest.parts = calloc(count + 1, sizeof *parts);
+  for (unsigned i = 0; op->manifest.parts && i < count; i++)
+    if (parts[i].size > 0) op->manifest.parts[op->manifest.count++] = parts[i];
+  object_get_close(op->manifest.get);
+  where_read_chunks(op);
+}
+
+static void where_found(void *arg, struct object_get *get, int err, const struct row *row) {
+  struct where_op *op = arg;
+  if (err == 0 && row->manifest_len > 0) {
+    op->manifest.data_id = row->data_id;
+    object_get_parts(get, where_parts, op);
+    return;
+  }
+  if (err == 0) object_get_close(get);
+  where_read_chunks(op);
 }
 
 static void where_done(struct peer_call *call) {
+  static const struct object_get_ops ops = {.found = where_found};
   struct where_op *op = container_of(call - call->req.slot, struct where_op, calls[0]);
-  struct peer_call *verify = &op->verifies[call->req.slot];
+  struct object_layer *o = &op->worker->objects;
   struct slice body = slice_of(call->reply.body, call->reply.body_len);
   struct peer_rows rows;
-  if (call->reply.err < 0 || peer_rows_decode(body, &op->place.bucket, op->key, &rows) < 0 ||
-      rows.count == 0 || object_layer_level(&op->worker->objects) < LEVEL_REPAIR) {
-    where_slot_done(op);
-    return;
+  if (call->reply.err == 0 && peer_rows_decode(body, &op->place.bucket, op->key, &rows) == 0 &&
+      rows.count > 0 && row_has_data(&rows.rows[0].row) && object_layer_level(o) >= LEVEL_REPAIR) {
+    const struct peer_row *top = &rows.rows[0];
+    op->readings[call->req.slot] = (struct reading){.op = op,
+                                                    .row = top->bytes,
+                                                    .data_id = top->row.data_id,
+                                                    .in_parts = top->row.manifest_len > 0};
+    op->manifest.wanted |= top->chosen && top->row.manifest_len > 0;
   }
-  *verify = (struct peer_call){.req = call->req, .done = where_verified};
-  verify->req.verb = PEER_VERIFY;
-  verify->req.row = rows.rows[0].bytes;
-  peer_send(call->peer, verify);
+  if (--op->pending > 0) return;
+  if (!op->manifest.wanted ||
+      object_get_start(o, &op->bucket, op->key, true, &ops, op, &op->manifest.get) < 0)
+    where_read_chunks(op);
 }
 
 static void where_bucket(void *arg, int err, const struct bucket_info *info) {
@@ -101,6 +237,7 @@ static void where_bucket(void *arg, int err, const struct bucket_info *info) {
     free(op);
     return;
   }
+  op->bucket = *info;
   op->place = object_layer_place(o, info->pool, &info->uuid, op->key);
   op->pending = op->place.n;
   for (unsigned i = 0; i < op->place.n; i++) {

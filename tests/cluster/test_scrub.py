@@ -106,6 +106,19 @@ def beyond(c, store):
     whole(c)
 
 
+def in_parts(c, store):
+    """`kofn where` reads the parts of an object, and not only their list"""
+    before = set(c.dir.glob("n*/d*/data/*/*"))
+    store.complete(*store.begin("parts", (5 << 20, FILE)))
+    whole(c)
+    assert kofn(c, "where", B, "parts").count("chunk whole (") == 6
+    last_part = sorted(set(c.dir.glob("n*/d*/data/*/*")) - before, key=lambda path: path.stat().st_size)[:6]
+    flip(last_part[0])
+    said = kofn(c, "where", B, "parts")
+    assert said.count("damaged") == 1 and said.count("chunk whole (") == 5, said
+    flip(last_part[0])
+
+
 def in_index(c, store):
     """A scrub mends a row and a small chunk that are damaged inside an index"""
     store.put("row", FILE, headers={"x-amz-meta-note": "a-mark-in-the-row"})
@@ -152,5 +165,5 @@ def resumed():
 
 if __name__ == "__main__":
     with stored(drives_per_host=2, pools=[("default", "4+2", f", stripe_unit: {UNIT}")], cipher_keys=("k1",)) as bed:
-        run((on_read, on_scrub, forged, scattered, beyond, in_index), *bed)
+        run((on_read, on_scrub, forged, scattered, beyond, in_parts, in_index), *bed)
     run((unasked, resumed))
