@@ -6,25 +6,23 @@
  * from its first drive that votes. The queues' own entries would not do, because they name a part
  * without its object, and nothing of a slot that has not moved. An answer may end with `next`,
  * which ?from= takes: pool, drive and the drive's cursor, in hex. */
-#include <errno.h>
 #include <stdlib.h>
 
 #include "server/admin/layout.h"
 #include "storage/object/lost/inquest.h"
+#include "storage/object/lost/names.h"
 #include "storage/protocol/slots.h"
 
 #define LOST_PAGE 32
 #define LOST_ANSWER_MS 2000
 #define LOST_ANSWER_ENTRIES 200
-#define LOST_BUCKETS_PAGE 1000
-#define LOST_BUCKETS_BYTES_MAX (64u << 20)
 #define LOST_NEXT_BYTES_MAX (3 + WORK_CURSOR_BYTES_MAX)
 
 struct lost {
   struct object_layer *o;
   struct http_request *req;
   struct census *census;
-  struct byte_writer buckets; /* struct bucket_info, by uuid */
+  struct bucket_names buckets;
   uint64_t began_ms;
   json_t *entries;
   unsigned unread; /* partitions in which no drive votes */
@@ -54,7 +52,7 @@ static void lost_finish(struct lost *l, const char *failure) {
                   "next", l->pool < l->census->map->pool_count ? hex : NULL));
   peer_call_release(&l->call);
   json_decref(l->entries);
-  byte_writer_free(&l->buckets);
+  bucket_names_close(&l->buckets);
   census_close(l->census);
   free(l);
 }
@@ -101,7 +99,7 @@ static int lost_forget(struct lost *l) {
   const struct object_version version = {!q->row.keep, q->row.op_id};
   if (!id128_is_zero(&q->upload))
     return upload_abort_start(l->o, q->bucket, q->key, &q->upload, lost_forgotten, l);
-  if (q->bucket->versioning != VERSIONING_OFF)
+  if (q->row.keep || q->bucket->versioning != VERSIONING_OFF)
     return object_kill_start(l->o, q->bucket, q->key, &version, lost_killed, l);
   struct object_put_args args = {.bucket = q->bucket, .key = q->key, .kind = ROW_TOMB};
   struct object_put *put;
@@ -122,20 +120,14 @@ static void lost_judged(struct inquest *q) {
   lost_next_row(l);
 }
 
-static int by_uuid(const void *a, const void *b) {
-  const struct bucket_info *x = a, *y = b;
-  return memcmp(&x->uuid, &y->uuid, sizeof x->uuid);
-}
-
 /* Returns false for a row that has nothing to lose, or is not of this pool. */
 static bool lost_inquire(struct lost *l, const struct peer_work *e) {
   struct inquest *q = &l->inquest;
   const bool upload = space_of(&e->bucket) == SPACE_UPLOADS;
-  const struct bucket_info like = {.uuid =
-                                       upload ? space_uuid(&e->bucket, SPACE_OBJECTS) : e->bucket};
-  if (!e->chosen || !l->buckets.len) return false;
+  const struct id128 uuid = upload ? space_uuid(&e->bucket, SPACE_OBJECTS) : e->bucket;
+  if (!e->chosen) return false;
   memset(q, 0, sizeof *q);
-  q->bucket = bsearch(&like, l->buckets.data, l->buckets.len / sizeof like, sizeof like, by_uuid);
+  q->bucket = bucket_names_find(&l->buckets, &uuid);
   q->census = l->census;
   q->key = e->key;
   q->done = lost_judged;
@@ -228,29 +220,19 @@ static void lost_next_row(struct lost *l) {
   lost_next_page(l);
 }
 
-static void lost_buckets(void *arg, int err, const struct bucket_info *buckets, unsigned count,
-                         bool truncated) {
-  struct lost *l = arg;
-  if (err == 0) put_bytes(&l->buckets, slice_of(buckets, count * sizeof *buckets));
-  if (err < 0 || l->buckets.failed) {
-    lost_finish(l,
-                "the buckets cannot be listed; if their drives never return, `kofn rescue` names "
-                "what is lost and saves the rest");
-  } else if (truncated && count > 0) {
-    bucket_list(l->o, slice_str(buckets[count - 1].name), (struct slice){0}, LOST_BUCKETS_PAGE,
-                lost_buckets, l);
-  } else {
-    if (l->buckets.len)
-      qsort(l->buckets.data, l->buckets.len / sizeof *buckets, sizeof *buckets, by_uuid);
-    l->began_ms = env_now_ms(l->o->env);
+static void lost_named(struct bucket_names *names, int err) {
+  struct lost *l = container_of(names, struct lost, buckets);
+  l->began_ms = env_now_ms(l->o->env);
+  if (err < 0)
+    lost_finish(l, "the buckets cannot be listed now; try again");
+  else
     lost_next_page(l);
-  }
 }
 
 static void lost_counted(void *arg, struct census *c) {
   struct lost *l = arg;
   l->census = c;
-  bucket_list(l->o, (struct slice){0}, (struct slice){0}, LOST_BUCKETS_PAGE, lost_buckets, l);
+  bucket_names_load(&l->buckets, c, lost_named);
 }
 
 void admin_lost(struct worker *w, struct http_request *req) {
@@ -268,7 +250,6 @@ void admin_lost(struct worker *w, struct http_request *req) {
   if (!l) return;
   l->o = &w->objects;
   l->req = req;
-  l->buckets.max = LOST_BUCKETS_BYTES_MAX;
   l->entries = json_array();
   l->pool = from[0];
   l->drive = load_be16(from + 1);

@@ -14,6 +14,7 @@ struct moves {
   const struct placement *p;
   bool used[MAP_DRIVES_MAX];
   unsigned running;
+  bool abandons;   /* a slot is to move without its drive, which may yet return */
   uint64_t chunks; /* that the running wave has yet to bring */
   struct moving_drive {
     unsigned slots, target; /* outside the system pool */
@@ -38,6 +39,7 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
     from->slots += pool != MAP_POOL_SYSTEM;
     to->target += pool != MAP_POOL_SYSTEM;
     to->kept++;
+    m->abandons = m->abandons || (from != to && m->p->drives[slots[s]].fate == FATE_AWAY);
     to->will_get += from != to;
     from->stuck +=
         !state_of(m->c, slots[s]) && votes < needed && (from != to || mp->drive_count > mp->n);
@@ -59,7 +61,9 @@ static void moves_count(struct moves *m, const struct census *c) {
       bool brings = move && placement_slots(m->p, t.pool, t.partition)[move->slot] == d &&
                     t.missing >> move->slot & 1;
       if (brings) m->chunks += t.count;
-      if (t.aside && (brings || !m->running)) m->drives[d].aside += t.count;
+      if (t.aside &&
+          (brings ? m->p->drives[move->former].fate != FATE_DESTROYED : !m->running && m->abandons))
+        m->drives[d].aside += t.count;
     }
   }
 }

@@ -1,6 +1,8 @@
 """test_apply.py: `kofn cluster apply` moves what the plan says, tells what it waits for, and can be turned round."""
-from heal_bed import SIZES, kofn, metric, run, says, stored
+from cluster import LONG
+from heal_bed import SIZES, away, kofn, metric, run, says, stored
 from plan_bed import add_host, apply, file_of, moves, plan, sized, slots, typed, without
+from wire import eventually
 
 
 def turned_round(c, store):
@@ -28,6 +30,18 @@ def grown(c, store):
     store.check()
 
 
+def interrupted(c, store):
+    """all hosts are killed in the middle of a drain, and the old file turns it round"""
+    old, before = moves(c)["topology"], slots(c)
+    apply(c, without(file_of(c), "n3"))
+    eventually("slots leave n3", lambda: slots(c).get("n3/d1", 0) < before["n3/d1"])
+    with away(c, *c.hosts):
+        pass
+    apply(c, old, "--wait")
+    assert slots(c) == before, slots(c)
+    store.check_without(c.hosts[3])
+
+
 def dead_host_removed(c, store):
     """a host that does not answer is removed without it, and a pool is added in the same step"""
     c.wait_whole()
@@ -42,4 +56,4 @@ def dead_host_removed(c, store):
 if __name__ == "__main__":
     with stored() as bed:
         bed[1].fill("k", 30, SIZES)
-        run([turned_round, grown, dead_host_removed], *bed)
+        run([turned_round, grown, *[interrupted] * LONG, dead_host_removed], *bed)

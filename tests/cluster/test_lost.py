@@ -1,9 +1,13 @@
-"""test_lost.py: three drives of a 4+2 pool are destroyed. Exactly what cannot be read is listed and given up."""
+"""test_lost.py: three drives of a 4+2 pool are destroyed. Exactly what cannot be read is listed and given up.
+
+Only the long form lets the slots move, after which the deletes have their quorum.
+"""
 import json
 import shutil
 import signal
 import subprocess
 
+from cluster import LONG
 from heal_bed import SIZES, VERSIONING, B, command, each, metric, says, stored, whole
 from plan_bed import slots, typed
 from wire import eventually, expect
@@ -27,13 +31,14 @@ def doomed_key(c, prefix):
 
 
 def main():
-    # The second pool gives the buckets' records seven copies, so that they keep their quorum.
-    pools = [("default", "4+2", ""), ("wide", "1+3", ", drives: [n1/d4, n1/d5, n1/d6, n1/d7]")]
-    with stored("1 host", drives_per_host=10, pools=pools) as (c, store):
+    # Some partitions of the system pool lose their quorum, unless the second pool gives them seven copies.
+    wide = [("wide", "1+3", ", drives: [n1/d4, n1/d5, n1/d6, n1/d7]")] if LONG else []
+    with stored("1 host", drives_per_host=10, pools=[("default", "4+2", ""), *wide],
+                repair="" if LONG else "bandwidth: 0") as (c, store):
         c.make_bucket("kept")
         expect(store.ask("PUT", "/kept?versioning", VERSIONING), 200)
         store.fill("a\n", 100, SIZES[:4])
-        store.fill("k", 100, (600,))
+        store.fill("k", 1500 if LONG else 100, (600,))
         store.fill("v", 60, (3000,), "kept")
         in_parts = store.complete(*store.begin(doomed_key(c, "parts"), [200_000]))
         upload, _ = store.begin(doomed_key(c, "open"), [200_000])
@@ -55,16 +60,20 @@ def main():
         assert "forgotten" not in typed(c, "lost", "forget", "--yes")
         print("ok nothing is lost while a drive that is not declared destroyed may have it")
 
-        typed(c, "drive", "destroyed", DEAD[2], "--yes", "--wait")
-        assert not any(slots(c)[drive] for drive in DEAD)
+        typed(c, "drive", "destroyed", DEAD[2], "--yes", *["--wait"] * LONG)
         paths = list(store.bodies)
         lost = [p for p, a in zip(paths, each(lambda p: store.ask("GET", p), paths), strict=True) if a.status != 200]
         found = listed(c, "lost")
         assert in_parts in lost and found == sorted([*lost, upload.id]), set(found) ^ set(lost)
-        assert len(c.list_keys(B)) == 201
+        assert len(c.list_keys(B)) == sum(p.startswith(f"/{B}/") for p in paths)
         print(f"ok the {len(lost)} objects that cannot be read are listed as lost, and block no list")
 
         assert "nothing was changed" in typed(c, "lost", "forget", ends=2)
+        if not LONG:
+            assert "a delete needs W drives" in typed(c, "lost", "forget", "--yes", ends=1)
+            says(c, "too few drives are left to copy", "status")
+            return
+        assert not any(slots(c)[drive] for drive in DEAD)
         store.bodies |= dict.fromkeys(lost)
         store.put(next(p for p in lost if p.startswith(f"/{B}/k")).split("/")[2], 10)
         assert f"{len(lost)} forgotten, 0 lost" in typed(c, "lost", "forget", text="yes\n")

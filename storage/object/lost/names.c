@@ -1,0 +1,112 @@
+/* names.c: see names.h. */
+#include "storage/object/lost/names.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/bucket/row.h"
+
+#define NAMES_PAGE 1000
+#define NAMES_BYTES_MAX (64u << 20)
+
+static void names_next(struct bucket_names *n);
+
+static int by_uuid(const void *a, const void *b) {
+  const struct bucket_info *x = a, *y = b;
+  return memcmp(&x->uuid, &y->uuid, sizeof x->uuid);
+}
+
+static void names_finish(struct bucket_names *n, int err) {
+  const size_t size = sizeof(struct bucket_info);
+  if (n->sorted.len) qsort(n->sorted.data, n->sorted.len / size, size, by_uuid);
+  n->done(n, n->sorted.failed ? -ENOMEM : err);
+}
+
+/* ---- drive by drive, and name by name ---- */
+
+static void names_ask(struct bucket_names *n, struct peer_request req,
+                      void (*done)(struct peer_call *)) {
+  struct object_layer *o = n->census->o;
+  req.bucket = bucket_system_uuid;
+  req.epoch = object_layer_epoch(o, o->peers[n->drive]);
+  req.timeout_ms = o->peer_timeout_ms;
+  peer_call_release(&n->call);
+  n->call = (struct peer_call){.req = req, .done = done};
+  peer_send(o->peers[n->drive], &n->call);
+}
+
+static void names_row_read(struct peer_call *call) {
+  struct bucket_names *n = container_of(call, struct bucket_names, call);
+  struct slice body = slice_of(call->reply.body, call->reply.body_len);
+  struct peer_rows rows;
+  struct bucket_row bucket;
+  bool read = call->reply.err == 0 &&
+              peer_rows_decode(body, &bucket_system_uuid, call->req.key, &rows) == 0;
+  for (unsigned i = 0; read && i < rows.count; i++)
+    if (bucket_row_parse(n->census->o, call->req.key, &rows.rows[i].row, &bucket) == 0)
+      put_bytes(&n->sorted, slice_of(&bucket.info, sizeof bucket.info));
+  names_next(n);
+}
+
+static void names_found(struct peer_call *call) {
+  struct bucket_names *n = container_of(call, struct bucket_names, call);
+  struct peer_list list;
+  struct peer_list_entry e = {0};
+  int got = call->reply.err;
+  if (got == 0) got = peer_list_open(slice_of(call->reply.body, call->reply.body_len), &list);
+  if (got == 0) got = peer_list_next(&list, &e);
+  if (got == 0) {
+    n->drive++;
+    n->name[0] = 0;
+    names_next(n);
+  } else if (got < 0 || !bucket_name_fits(e.key)) {
+    names_finish(n, ERR_UNAVAILABLE);
+  } else {
+    bucket_name_copy(n->name, e.key);
+    names_ask(n, (struct peer_request){.verb = PEER_READ, .key = slice_str(n->name)},
+              names_row_read);
+  }
+}
+
+static void names_next(struct bucket_names *n) {
+  struct peer_request req = {
+      .verb = PEER_LIST, .flags = PEER_FROM_AFTER, .from = slice_str(n->name), .limit = 1};
+  while (n->drive < n->census->map->drive_count && !census_votes(n->census, n->drive)) n->drive++;
+  if (n->drive < n->census->map->drive_count)
+    names_ask(n, req, names_found);
+  else
+    names_finish(n, 0);
+}
+
+/* ---- with a quorum ---- */
+
+static void names_listed(void *arg, int err, const struct bucket_info *buckets, unsigned count,
+                         bool truncated) {
+  struct bucket_names *n = arg;
+  if (err == 0) put_bytes(&n->sorted, slice_of(buckets, count * sizeof *buckets));
+  if (err < 0)
+    names_next(n);
+  else if (truncated && count > 0)
+    bucket_list_any(n->census->o, slice_str(buckets[count - 1].name), NAMES_PAGE, names_listed, n);
+  else
+    names_finish(n, 0);
+}
+
+void bucket_names_load(struct bucket_names *n, const struct census *census,
+                       void (*done)(struct bucket_names *n, int err)) {
+  *n = (struct bucket_names){census, done, {.max = NAMES_BYTES_MAX}};
+  bucket_list_any(census->o, (struct slice){0}, NAMES_PAGE, names_listed, n);
+}
+
+const struct bucket_info *bucket_names_find(const struct bucket_names *n,
+                                            const struct id128 *uuid) {
+  const struct bucket_info like = {.uuid = *uuid};
+  if (!n->sorted.len) return NULL;
+  return bsearch(&like, n->sorted.data, n->sorted.len / sizeof like, sizeof like, by_uuid);
+}
+
+void bucket_names_close(struct bucket_names *n) {
+  peer_call_release(&n->call);
+  byte_writer_free(&n->sorted);
+}
