@@ -5,6 +5,7 @@ set -euo pipefail
 start_s=${KOFN_ROLL_START_SECONDS:-300}
 heal_time=${KOFN_ROLL_HEAL_TIME:-1h}
 option=$*
+label=com.docker.compose
 
 die() {
   printf 'roll.sh: %s\n' "$*" >&2
@@ -16,8 +17,11 @@ die() {
 compose=(docker compose)
 if command -v docker-compose >/dev/null; then compose=(docker-compose); fi
 
-# ask HOST ARGUMENT...
-ask() { "${compose[@]}" exec -T "$1" kofn "${@:2}" </dev/null; }
+# ask HOST ARGUMENT...: goes past Compose, whose first version takes a second to start.
+ask() {
+  docker exec "$(docker ps -q -f "label=$label.project=$project" -f "label=$label.service=$1" \
+    -f "label=$label.oneoff=False")" kofn "${@:2}"
+}
 
 # Compose leaves a container alone if nothing has changed for it.
 renew() { "${compose[@]}" up -d --no-deps "$@" </dev/null; }
@@ -41,6 +45,9 @@ await_heal() {
 
 hosts=$("${compose[@]}" config --services | grep -Ex 'n[0-9]+' | sort -V) ||
   die "Compose finds no hosts n1, n2 and so on; run this in the directory that holds .env"
+container=$("${compose[@]}" ps -aq | tail -n 1)
+[ -n "$container" ] || die "this cluster has no containers; \`${compose[*]} up -d\` starts it"
+project=$(docker inspect -f "{{index .Config.Labels \"$label.project\"}}" "$container")
 serving=() down=()
 for host in $hosts; do
   if ask "$host" ready read &>/dev/null; then serving+=("$host"); else down+=("$host"); fi

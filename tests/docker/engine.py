@@ -212,7 +212,7 @@ def need_base():
     return True
 
 
-def import_arm64_base(name):
+def need_arm64_base(name):
     """Its packages are only unpacked, because their scripts cannot run on this machine."""
     archive = BASE_CACHE / "trixie-arm64-unpacked.tar"
     if not archive.exists():

@@ -20,7 +20,7 @@ import time
 
 import life
 from client import Client, sign_in
-from engine import BASE_IMAGE, PROJECTS, Engine, Skip, docker, import_arm64_base, need_base, need_clients, run, say, wait
+from engine import BASE_IMAGE, PROJECTS, Engine, Skip, docker, need_arm64_base, need_base, need_clients, run, say, wait
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 COPIED = (".dockerignore", "CMakeLists.txt", "README.md", "LICENSE", "config", "codec", "storage", "server", "docker")
@@ -193,7 +193,7 @@ def check_arm64(tree, command, made_base):
         say("skipped: arm64: there is no qemu-aarch64-static")
         return
     if made_base:
-        import_arm64_base(ARM64_BASE)
+        need_arm64_base(ARM64_BASE)
         command = f"{command.strip()} --build-arg BASE={ARM64_BASE}"
     tree.shell(command)
     assert docker("image", "inspect", "-f", "{{.Architecture}}", "kofn:arm64") == "arm64"
