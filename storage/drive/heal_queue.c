@@ -11,6 +11,7 @@
 #include "storage/drive/upkeep.h"
 
 #define RATE_WINDOW_MS 10000
+#define RATE_BURST_MS 1000
 #define HOUR_MS 3600000
 
 /* ---- the tally ---- */
@@ -94,12 +95,13 @@ int heal_tallies_put(struct drive *d, struct byte_writer *w) {
 
 /* ---- the rate ---- */
 
-/* Counts one healed entry. Halving both count and time lets old work fade. */
+/* Counts one healed entry. Halving both count and time lets old work fade. The first burst does
+ * not count: the pause that pays for its bytes has not passed yet. */
 static void rate_note(struct drive *d) {
   uint64_t now = d->now_ms();
   pthread_mutex_lock(&d->heal.mutex);
   uint64_t span = d->heal.rate_last_ms - d->heal.rate_since_ms;
-  if (!d->heal.rate_count || now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) {
+  if (!d->heal.rate_last_ms || now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) {
     d->heal.rate_since_ms = now;
     d->heal.rate_count = 0;
   } else if (span > 2 * RATE_WINDOW_MS && d->heal.rate_count % 2 == 0) {
@@ -107,7 +109,7 @@ static void rate_note(struct drive *d) {
     d->heal.rate_count /= 2;
   }
   d->heal.rate_last_ms = now;
-  d->heal.rate_count++;
+  if (now - d->heal.rate_since_ms >= RATE_BURST_MS) d->heal.rate_count++;
   pthread_mutex_unlock(&d->heal.mutex);
   atomic_fetch_add_explicit(&d->stats.healed, 1, memory_order_relaxed);
 }
