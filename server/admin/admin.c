@@ -58,8 +58,9 @@ bool admin_drive_up(const struct worker *w, unsigned drive) {
   bool up = !lanes || drive_votes(lanes_drive(lanes));
   if (!host_look_begin(w->host)) return false;
   for (unsigned i = 0; i < w->host->worker_count && up; i++) {
-    const struct peer *peer = w->host->workers[i].objects.peers[drive]; /* NULL until it adopts */
-    up = peer && __atomic_load_n(&peer->up, __ATOMIC_RELAXED);
+    struct peer *peer = w->host->workers[i].objects.peers[drive]; /* NULL until it adopts */
+    up = peer && __atomic_load_n(&peer->up, __ATOMIC_RELAXED) &&
+         (peer->local || !peer_tcp_is_replaced(peer));
   }
   host_look_end(w->host);
   return up;

@@ -20,7 +20,8 @@ static int adopt_peers(struct worker *w, const struct cluster_map *map) {
     if (w->peer_hosts[h])
       err = peer_host_follow(w->peer_hosts[h], map);
     else if (h != map->self)
-      err = peer_host_new(w->env, map, h, cluster_policy(c), &w->peer_hosts[h]);
+      err = peer_host_new_as(w->index == 0 ? PEER_SCOUT : PEER_FOLLOWER, w->env, map, h,
+                             cluster_policy(c), &w->peer_hosts[h]);
   }
   for (uint16_t d = 0; err == 0 && d < map->drive_count; d++) {
     struct peer_host *host = w->peer_hosts[map->drives[d].host];
@@ -73,6 +74,8 @@ void worker_follow(struct worker *w) {
   if (err < 0)
     log_limited(LOG_ERROR, LOG_LIMIT_REFUSAL_MS, NULL, "server", "worker %u stays at layout %u: %s",
                 w->index, w->objects.placement->number, err_words(err));
+  for (unsigned h = 0; h < w->objects.map->host_count; h++)
+    if (w->peer_hosts[h]) peer_host_refresh(w->peer_hosts[h]);
 }
 
 static void news_deliver(struct mail *m) {

@@ -26,6 +26,7 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
       .wall_ms = wall_clock_own_ms(),
       .drive_count = c->own_count,
       .canonical = c->canonical,
+      .release = KOFN_VERSION,
       .layout_number = hello_layout_number(p),
   };
   snprintf(out->cluster_name, sizeof out->cluster_name, "%s", c->map->name);
@@ -124,6 +125,13 @@ static void policy_traded(struct hello_policy *p, struct slice reply) {
   layouts_take(cluster_of(p), &r);
 }
 
+static void policy_stir(struct hello_policy *p) {
+  struct layouts *l = &cluster_of(p)->layouts;
+  uv_mutex_lock(&l->mutex);
+  if (l->adopted) l->adopted(l->adopted_arg);
+  uv_mutex_unlock(&l->mutex);
+}
+
 /* ---- check ---- */
 
 struct refusal {
@@ -161,10 +169,12 @@ static int check_membership(struct cluster *c, int host, const struct hello *rem
     if (c->placement->members && (!same || !remote->layout_number)) return HELLO_STRANGER;
   }
   if (same) return 0;
+  if (!remote->canonical || !remote->canonical[0])
+    return refuse(r, "membership differs between host %s and host %s", remote->host_id,
+                  c->map->hosts[c->map->self].id);
   char words[DIFFERENCE_BYTES_MAX], theirs[CONFIG_NAME_BYTES_MAX + 8];
   snprintf(theirs, sizeof theirs, "%s has", remote->host_id);
-  canonical_difference(remote->canonical ? remote->canonical : "", c->canonical, theirs, 1, words,
-                       sizeof words);
+  canonical_difference(remote->canonical, c->canonical, theirs, 1, words, sizeof words);
   return refuse(r, "membership differs: %s (we are %s)", words, c->map->hosts[c->map->self].id);
 }
 
@@ -404,6 +414,7 @@ void cluster_policy_init(struct cluster *c) {
       .pong = policy_pong,
       .heard = policy_heard,
       .move = policy_move,
+      .stir = policy_stir,
       .trade = policy_trade,
       .traded = policy_traded,
       .second_secret = slice_str(second ? second : ""),

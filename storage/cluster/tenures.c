@@ -36,7 +36,8 @@ void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t t
     t->term = term;
     state_touch(c->dir);
   }
-  __atomic_store_n(&c->policy.terms[drive], t->term, __ATOMIC_RELEASE);
+  if (__atomic_exchange_n(&c->policy.terms[drive], t->term, __ATOMIC_RELEASE) != t->term)
+    hello_stir(&c->policy);
 }
 
 void tenures_tell(const struct cluster *c, const struct state *s, struct hello *out) {

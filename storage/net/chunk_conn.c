@@ -17,6 +17,7 @@
 
 static const char *conn_host(const struct chunk_conn *c) {
   const struct handshake *hs = &c->stream->hs;
+  if (c->open) return c->host_id;
   return hs->remote && hs->remote->host_id[0] ? hs->remote->host_id : "(unknown)";
 }
 
@@ -428,22 +429,6 @@ static int rx_control(struct chunk_conn *c, uint32_t stream, struct slice reques
   return err;
 }
 
-static int rx_ping(struct chunk_conn *c) {
-  struct hello *hello = calloc(1, sizeof *hello);
-  if (!hello) return -ENOMEM;
-  c->server->policy->fill(c->server->policy, hello);
-  struct byte_writer w = {0};
-  frame_begin(&w, FRAME_PONG);
-  hello_put_pong(&w, hello);
-  free(hello);
-  int err = frame_end(&w, FRAME_PONG, 0, 0);
-  if (err < 0)
-    byte_writer_free(&w);
-  else
-    stream_post(c->stream, &w);
-  return err;
-}
-
 static int conn_frame(struct stream *stream, const struct frame_header *head, struct slice meta) {
   struct chunk_conn *c = stream->owner;
   switch (head->type) {
@@ -455,7 +440,7 @@ static int conn_frame(struct stream *stream, const struct frame_header *head, st
     case FRAME_CONTROL:
       return rx_control(c, head->stream, meta);
     case FRAME_PING:
-      return rx_ping(c);
+      return chunk_server_pong(c);
     default:
       return stream_complain(stream, "an unexpected frame");
   }
@@ -465,6 +450,9 @@ static int conn_frame(struct stream *stream, const struct frame_header *head, st
 
 static void conn_ready(struct stream *stream) {
   struct chunk_conn *c = stream->owner;
+  if (stream->hs.host >= 0) chunk_server_greeted(c->server, (unsigned)stream->hs.host);
+  memcpy(c->host_id, stream->hs.remote->host_id, sizeof c->host_id);
+  handshake_close(&stream->hs); /* The two HELLOs are ten times the rest of a connection. */
   c->open = true;
   c->server->handshakes--;
   log_debug("peer", "host %s has connected from %s", conn_host(c), stream->from);
@@ -567,6 +555,7 @@ void chunk_conn_tick(struct chunk_conn *c, uint64_t now) {
 }
 
 void chunk_conn_stop(struct chunk_conn *c) {
+  if (!c->gone && c->call_count) (void)chunk_server_pong(c); /* Otherwise BYE leaves at once. */
   if (c->gone) return;
   if (!c->open) {
     stream_reset(c->stream);

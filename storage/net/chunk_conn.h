@@ -11,9 +11,10 @@
 #define CHUNK_CONN_CALLS_MAX 256   /* in flight; beyond it the connection is not read */
 #define CHUNK_CONN_STAGES_MAX 4096 /* chunks staged and not yet accepted */
 #define CHUNK_CONN_STAGE_HASH 64
-#define CHUNK_CONN_SILENCE_MS 30000    /* a living peer sends PING every two seconds */
-#define CHUNK_CONN_BULK_MS 5000        /* silence in the middle of a bulk, which holds memory */
-#define CHUNK_CONN_WRITE_MS 10000      /* a peer that reads nothing this long is dropped */
+#define CHUNK_CONN_SILENCE_MS 30000 /* a living peer sends PING every two seconds */
+#define CHUNK_CONN_BULK_MS 5000     /* silence in the middle of a bulk, which holds memory */
+#define CHUNK_CONN_WRITE_MS 10000   /* a peer that reads nothing this long is dropped */
+#define CHUNK_CONN_FULL_PONG_EVERY 30
 #define CHUNK_SERVER_HANDSHAKES_MAX 64 /* concurrent handshakes; each may buffer a HELLO */
 #define CHUNK_SERVER_TICK_MS 500
 #define CHUNK_SERVER_TRIM_TICKS 20 /* ticks without use before memory is given back: 10 s */
@@ -90,9 +91,11 @@ struct chunk_conn {
   struct chunk_call *receiving; /* its bulk is awaited */
   struct list stages[CHUNK_CONN_STAGE_HASH];
   unsigned stage_count;
-  unsigned drops;    /* DROPs on their way to drives */
-  uint64_t write_ms; /* when bytes last left */
-  uint64_t handed;   /* bytes that the kernel took */
+  unsigned drops;                          /* DROPs on their way to drives */
+  uint64_t write_ms;                       /* when bytes last left */
+  uint64_t handed;                         /* bytes that the kernel took */
+  char host_id[CONFIG_NAME_BYTES_MAX + 1]; /* once it is open */
+  uint32_t pongs, tenures_crc;
 };
 
 /* chunk_conn.c */
@@ -100,13 +103,17 @@ struct chunk_conn {
 _must_check_ int chunk_conn_accept(struct chunk_server *s, int fd);
 /* Checks for a silent peer, stalled writes and memory held by a stuck drive. */
 void chunk_conn_tick(struct chunk_conn *c, uint64_t now);
-/* Stops reading, and sends BYE when the connection's calls have ended. */
+/* Tells the peer that the drives are leaving, and stops reading. BYE follows when the connection's
+ * calls have ended. */
 void chunk_conn_stop(struct chunk_conn *c);
 /* Allocates memory for the waiting request, or refuses the request, and resumes the connection.
  * Returns false if the request must keep waiting. */
 bool chunk_conn_take_memory(struct chunk_conn *c);
 
 /* chunk_server.c */
+/* Tells all loops that this host has connected, so that they connect to it without a pause. */
+void chunk_server_greeted(struct chunk_server *s, unsigned host);
+int chunk_server_pong(struct chunk_conn *c);
 void chunk_server_wake(struct chunk_server *s);
 void chunk_server_block_put(struct chunk_server *s, struct chunk_call *call);
 void chunk_server_stop_advance(struct chunk_server *s);

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/net/chunk_conn.h"
 
@@ -41,6 +42,42 @@ void chunk_server_block_put(struct chunk_server *s, struct chunk_call *call) {
   s->drive_bytes[call->drive] -= call->block->size;
   block_pool_put(&s->pool, TAKE(call->block));
   if (!list_empty(&s->waiting)) chunk_server_wake(s);
+}
+
+/* ---- news ---- */
+
+void chunk_server_greeted(struct chunk_server *s, unsigned host) {
+  __atomic_fetch_add(&s->policy->hosts[host].greetings, 1, __ATOMIC_RELAXED);
+  __atomic_store_n(&s->policy->greeted_ms, uv_now(s->loop), __ATOMIC_RELAXED);
+  hello_stir(s->policy);
+}
+
+/* Tenures grow with the cluster and seldom change, so most PONGs leave them out. */
+static void pong_shorten(struct chunk_conn *c, struct hello *h) {
+  uint32_t crc = crc32c(0, h->tenures, h->tenure_count * sizeof *h->tenures);
+  crc = crc32c(crc, h->moves, h->move_count * sizeof *h->moves);
+  if (c->pongs++ % CHUNK_CONN_FULL_PONG_EVERY && crc == c->tenures_crc)
+    h->tenure_count = h->move_count = 0;
+  c->tenures_crc = crc;
+}
+
+int chunk_server_pong(struct chunk_conn *c) {
+  struct hello *hello = calloc(1, sizeof *hello);
+  if (!hello) return -ENOMEM;
+  c->server->policy->fill(c->server->policy, hello);
+  pong_shorten(c, hello);
+  for (unsigned i = 0; c->server->stopping && i < hello->drive_count; i++)
+    hello->drives[i].usable = false;
+  struct byte_writer w = {0};
+  frame_begin(&w, FRAME_PONG);
+  hello_put_pong(&w, hello);
+  free(hello);
+  int err = frame_end(&w, FRAME_PONG, 0, 0);
+  if (err < 0)
+    byte_writer_free(&w);
+  else
+    stream_post(c->stream, &w);
+  return err;
 }
 
 /* ---- ticks ---- */

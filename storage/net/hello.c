@@ -2,6 +2,7 @@
 #include "storage/net/hello.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "config/base/err.h"
 
@@ -24,9 +25,8 @@ void hello_put_drives(struct byte_writer *w, const struct hello *h) {
 int hello_get_drives(struct byte_reader *r, struct hello *ret_hello) {
   unsigned count = get_u16(r);
   if (count > MAP_DRIVES_MAX) return ERR_PROTOCOL;
-  struct hello_drive drives[MAP_DRIVES_MAX];
   for (unsigned i = 0; i < count; i++) {
-    struct hello_drive *d = &drives[i];
+    struct hello_drive *d = &ret_hello->drives[i];
     *d = (struct hello_drive){.drive = get_u16(r)};
     uint8_t flags = get_u8(r);
     d->usable = flags & HELLO_FLAG_USABLE;
@@ -36,7 +36,6 @@ int hello_get_drives(struct byte_reader *r, struct hello *ret_hello) {
     if (d->drive >= MAP_DRIVES_MAX || flags > HELLO_FLAG_USABLE) return ERR_PROTOCOL;
   }
   if (r->failed) return ERR_PROTOCOL;
-  if (count) memcpy(ret_hello->drives, drives, count * sizeof drives[0]);
   ret_hello->drive_count = count;
   return 0;
 }
@@ -148,9 +147,11 @@ void hello_put(struct byte_writer *w, const struct hello *h,
   hello_put_drives(w, h);
   /* Send the NUL too, so that the receiver can borrow the text as a string. */
   const char *canonical = h->canonical ? h->canonical : "";
+  if (strlen(canonical) > HELLO_CANONICAL_BYTES_MAX) canonical = "";
   put_str32(w, slice_of(canonical, strlen(canonical) + 1));
   put_u8(w, h->tls);
   put_levels(w, h, h->heard_count);
+  if (h->level_max) put_str16(w, slice_str(h->release));
 }
 
 int hello_get_versions(struct slice bytes, uint16_t *ret_min, uint16_t *ret_max) {
@@ -177,34 +178,44 @@ static void get_fixed(struct byte_reader *r, uint8_t *out, size_t len) {
   if (!r->failed) memcpy(out, s.data, len);
 }
 
-int hello_get(struct slice bytes, struct hello *ret_hello,
-              uint8_t ret_challenge[HELLO_CHALLENGE_BYTES]) {
+static int get_hello(struct slice bytes, struct hello *h,
+                     uint8_t challenge[HELLO_CHALLENGE_BYTES]) {
   struct byte_reader r = byte_reader_of(bytes);
-  uint8_t challenge[HELLO_CHALLENGE_BYTES];
-  struct hello h = {0};
-  h.protocol_min = get_u16(&r);
-  h.protocol_max = get_u16(&r);
-  get_fixed(&r, challenge, sizeof challenge);
-  if (!get_name(&r, h.cluster_name) || !get_name(&r, h.host_id)) return ERR_PROTOCOL;
-  h.boot = get_u8(&r);
-  h.cluster_id = get_id(&r);
-  h.epoch = get_u32(&r);
-  get_fixed(&r, h.map_digest, sizeof h.map_digest);
-  get_fixed(&r, h.table_digest, sizeof h.table_digest);
-  h.wall_ms = get_u64(&r);
-  if (hello_get_drives(&r, &h) < 0) return ERR_PROTOCOL;
+  h->protocol_min = get_u16(&r);
+  h->protocol_max = get_u16(&r);
+  get_fixed(&r, challenge, HELLO_CHALLENGE_BYTES);
+  if (!get_name(&r, h->cluster_name) || !get_name(&r, h->host_id)) return ERR_PROTOCOL;
+  h->boot = get_u8(&r);
+  h->cluster_id = get_id(&r);
+  h->epoch = get_u32(&r);
+  get_fixed(&r, h->map_digest, sizeof h->map_digest);
+  get_fixed(&r, h->table_digest, sizeof h->table_digest);
+  h->wall_ms = get_u64(&r);
+  if (hello_get_drives(&r, h) < 0) return ERR_PROTOCOL;
   struct slice canonical = get_str32(&r);
-  if (r.failed || h.protocol_min > h.protocol_max || h.boot > BOOT_FORMATTED) return ERR_PROTOCOL;
+  if (r.failed || h->protocol_min > h->protocol_max || h->boot > BOOT_FORMATTED)
+    return ERR_PROTOCOL;
   if (canonical.len == 0 ||
       memchr(canonical.data, 0, canonical.len) != canonical.data + canonical.len - 1)
     return ERR_PROTOCOL;
-  h.canonical = (const char *)canonical.data;
-  if (byte_reader_left(&r) > 0) h.tls = get_u8(&r);
-  get_levels(&r, &h);
-  if (r.failed) return ERR_PROTOCOL;
-  *ret_hello = h;
-  memcpy(ret_challenge, challenge, sizeof challenge);
-  return 0;
+  h->canonical = (const char *)canonical.data;
+  if (byte_reader_left(&r) > 0) h->tls = get_u8(&r);
+  get_levels(&r, h);
+  if (h->level_max && byte_reader_left(&r) > 0) (void)get_name(&r, h->release);
+  return r.failed ? ERR_PROTOCOL : 0;
+}
+
+int hello_get(struct slice bytes, struct hello *ret_hello,
+              uint8_t ret_challenge[HELLO_CHALLENGE_BYTES]) {
+  uint8_t challenge[HELLO_CHALLENGE_BYTES];
+  struct hello *h = calloc(1, sizeof *h); /* too large for a stack */
+  int err = h ? get_hello(bytes, h, challenge) : -ENOMEM;
+  if (err == 0) {
+    *ret_hello = *h;
+    memcpy(ret_challenge, challenge, sizeof challenge);
+  }
+  free(h);
+  return err;
 }
 
 int hello_version_agree(uint16_t their_min, uint16_t their_max, uint16_t *ret_version) {

@@ -15,6 +15,8 @@
 #include "storage/protocol/tenure.h"
 
 #define HELLO_BYTES_MAX (256u << 10)
+/* A longer membership text is not sent. It only serves to name a difference. */
+#define HELLO_CANONICAL_BYTES_MAX (32u << 10)
 #define HELLO_PROTOCOL_MIN 1
 #define HELLO_PROTOCOL_MAX 1
 
@@ -62,6 +64,14 @@ struct hello {
   struct tenure tenures[MAP_DRIVES_MAX];
   struct host_move moves[MAP_HOSTS_MAX];
   uint32_t layout_number;
+  char release[CONFIG_NAME_BYTES_MAX + 1]; /* as `kofn version` prints it. A PONG has none. */
+};
+
+/* What the scout (peer_tcp.h) sees of a drive. */
+struct drive_sight {
+  uint64_t term;
+  uint32_t epoch;
+  bool up, suspect;
 };
 
 #define HELLO_STRANGER 1
@@ -88,6 +98,16 @@ struct hello_policy {
    * both hosts have the newer one. They may be NULL. */
   void (*trade)(struct hello_policy *p, uint32_t their_number, struct byte_writer *request);
   void (*traded)(struct hello_policy *p, struct slice reply);
+  /* Has every loop call peer_host_refresh soon. It may be NULL. */
+  void (*stir)(struct hello_policy *p);
+  /* The loops tell each other the next three, whose members are atomic. */
+  struct {
+    uint32_t greetings;      /* connections that it has made to this process */
+    unsigned address_number; /* at which the scout reaches it */
+  } hosts[MAP_HOSTS_MAX];
+  struct drive_sight sights[MAP_DRIVES_MAX];
+  uint64_t greeted_ms; /* uv_now of the last greeting */
+
   uint32_t layout_number;         /* atomic */
   uint64_t terms[MAP_DRIVES_MAX]; /* the highest known of each drive; atomic */
   struct slice secret;            /* cluster secret */
@@ -95,6 +115,9 @@ struct hello_policy {
   enum config_switch encrypt;
 };
 
+static inline void hello_stir(struct hello_policy *p) {
+  if (p->stir) p->stir(p);
+}
 static inline uint32_t hello_layout_number(const struct hello_policy *p) {
   return __atomic_load_n(&p->layout_number, __ATOMIC_RELAXED);
 }

@@ -42,13 +42,15 @@ static void deliver(struct peer_host *h) {
     free(f->control_reply);
     free(f);
   }
-  if (list_empty(&h->finished) && list_empty(&h->controls_over)) uv_idle_stop(&h->idle);
+  if (list_empty(&h->finished) && list_empty(&h->controls_over)) {
+    uv_idle_stop(&h->idle);
+    uv_check_stop(&h->check); /* A turn of the loop must not cost more with more hosts. */
+  }
   host_close_advance(h);
 }
 
 static void check_turn(uv_check_t *check) {
-  struct peer_host *h = check->data;
-  if (h->closing || !list_empty(&h->finished) || !list_empty(&h->controls_over)) deliver(h);
+  deliver(check->data);
 }
 
 static void idle_turn(uv_idle_t *idle) {
@@ -56,6 +58,7 @@ static void idle_turn(uv_idle_t *idle) {
 }
 
 static void wake(struct peer_host *h) {
+  uv_check_start(&h->check, check_turn);
   uv_idle_start(&h->idle, idle_turn);
 }
 
@@ -233,6 +236,12 @@ static void tcp_send(struct peer *peer, struct peer_call *call) {
   call->started_ms = uv_now(h->loop);
   if (call->req.timeout_ms == 0) call->req.timeout_ms = PEER_TIMEOUT_MS_DEFAULT;
   call->req.timeout_ms = MIN(call->req.timeout_ms, (uint32_t)FRAME_TIMEOUT_MS_MAX);
+  if (h->need != NEED_ALWAYS && peer->up) {
+    call->state = CALL_WAITING;
+    list_push_back(&h->waiting, &call->link);
+    link_demand(h);
+    return;
+  }
   if (!peer_host_connected(h)) {
     call_finish(h, call, ERR_PEER_DOWN);
     return;
@@ -256,7 +265,13 @@ static void tcp_send(struct peer *peer, struct peer_call *call) {
   if (!f) call_finish(h, call, -ENOMEM);
 }
 
+static void waiting_end(struct peer_call *call, int err) {
+  list_remove(&call->link);
+  call_finish(drive_peer_of(call->peer)->host, call, err);
+}
+
 static void tcp_cancel(struct peer *peer, struct peer_call *call) {
+  if (call->state == CALL_WAITING) waiting_end(call, ERR_CANCELLED);
   if (call->state != CALL_FLYING) return;
   struct flight *f = call->priv[0];
   if (f->ended) return;
@@ -271,10 +286,27 @@ static void tcp_cancel(struct peer *peer, struct peer_call *call) {
 
 static const struct peer_ops tcp_ops = {tcp_send, tcp_cancel};
 
-void host_update_up(struct peer_host *h) {
-  bool connected = peer_host_connected(h);
-  for (unsigned i = 0; i < h->drive_count; i++)
-    peer_set_up(&h->drives[i]->peer, connected && h->drives[i]->usable);
+void waiting_release(struct peer_host *h) {
+  h->need = NEED_ALWAYS;
+  host_update_up(h);
+  for (struct list *l; (l = list_pop_front(&h->waiting));) {
+    struct peer_call *call = container_of(l, struct peer_call, link);
+    uint64_t started_ms = call->started_ms;
+    tcp_send(call->peer, call);
+    struct flight *f = call->priv[0];
+    if (f) f->started_ms = started_ms;
+  }
+}
+
+void waiting_tick(struct peer_host *h, uint64_t now) {
+  list_foreach_safe(l, &h->waiting) {
+    struct peer_call *call = container_of(l, struct peer_call, link);
+    if (now - call->started_ms >= PEER_SUSPECT_MS) call->peer->suspect = true;
+    if (!call->peer->up)
+      waiting_end(call, ERR_PEER_DOWN);
+    else if (now - call->started_ms >= call->req.timeout_ms)
+      waiting_end(call, ERR_TIMEOUT);
+  }
 }
 
 /* ---- struct peer_host ---- */
@@ -282,6 +314,10 @@ void host_update_up(struct peer_host *h) {
 static int host_add_drives(struct peer_host *h, const struct cluster_map *map) {
   for (uint16_t drive = 0; drive < map->drive_count; drive++) {
     if (map->drives[drive].host != h->host || peer_host_drive(h, drive)) continue;
+    struct drive_peer **all =
+        realloc(h->drives, (h->drive_count + 1) * sizeof(struct drive_peer *));
+    if (!all) return -ENOMEM;
+    h->drives = all;
     struct drive_peer *d = malloc(sizeof *d);
     if (!d) return -ENOMEM;
     *d = (struct drive_peer){.peer = {.ops = &tcp_ops, .drive = drive}, .host = h};
@@ -295,6 +331,7 @@ static void host_free(struct peer_host *h) {
   free(h->hello_bytes);
   free(h->slots);
   for (unsigned i = 0; i < h->drive_count; i++) free(h->drives[i]);
+  free(h->drives);
   free(h);
 }
 
@@ -309,8 +346,8 @@ int peer_host_follow(struct peer_host *h, const struct cluster_map *map) {
   return host_add_drives(h, map);
 }
 
-int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
-                  struct hello_policy *policy, struct peer_host **ret_host) {
+int peer_host_new_as(enum peer_role role, struct env_uv *env, const struct cluster_map *map,
+                     unsigned host, struct hello_policy *policy, struct peer_host **ret_host) {
   struct peer_host *h = malloc(sizeof *h);
   if (!h) return -ENOMEM;
   *h = (struct peer_host){.env = env, .map = map, .host = host, .policy = policy};
@@ -319,8 +356,12 @@ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned ho
     host_free(h);
     return -ENOMEM;
   }
+  h->role = role;
+  h->need =
+      role == PEER_FOLLOWER && map->host_count > PEER_EAGER_HOSTS_MAX ? NEED_NONE : NEED_ALWAYS;
   h->slot_free = SLOT_NONE;
   h->backoff_ms = PEER_BACKOFF_MS_MIN;
+  list_init(&h->waiting);
   list_init(&h->flights);
   list_init(&h->finished);
   list_init(&h->controls_over);
@@ -330,13 +371,17 @@ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned ho
   uv_idle_init(h->loop, &h->idle);
   h->handles = 4;
   h->retry.data = h->tick.data = h->check.data = h->idle.data = h;
-  uv_check_start(&h->check, check_turn);
   h->tick_ms = uv_now(h->loop);
   uv_timer_start(&h->tick, tick_fired, PEER_TICK_IDLE_MS, 0);
   snprintf(h->trouble, sizeof h->trouble, "not connected yet");
   link_connect(h);
   *ret_host = h;
   return 0;
+}
+
+int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
+                  struct hello_policy *policy, struct peer_host **ret_host) {
+  return peer_host_new_as(PEER_VISITOR, env, map, host, policy, ret_host);
 }
 
 struct peer *peer_host_drive(struct peer_host *h, uint16_t drive) {
@@ -355,6 +400,15 @@ bool peer_host_connected(const struct peer_host *h) {
 
 bool peer_host_away(const struct peer_host *h) {
   return h->away_logged;
+}
+
+bool peer_host_pending(const struct peer_host *h) {
+  return h->need != NEED_NONE && !peer_host_connected(h) && !peer_host_away(h) &&
+         !h->map->hosts[h->host].gone;
+}
+
+const struct peer_release *peer_host_release(const struct peer_host *h) {
+  return &h->release;
 }
 
 const char *peer_host_trouble(const struct peer_host *h) {
@@ -437,6 +491,6 @@ void peer_host_close(struct peer_host *h, void (*closed)(void *arg), void *arg) 
   struct stream *s = TAKE(h->stream);
   if (s) stream_reset(s);
   flights_end_all(h, ERR_PEER_DOWN);
-  host_update_up(h);
+  waiting_release(h);
   wake(h); /* the check handle goes on with the close */
 }

@@ -15,11 +15,37 @@
 #include "storage/net/hello.h"
 #include "storage/protocol/peer.h"
 
+#define PEER_EAGER_HOSTS_MAX 16
+
 struct peer_host;
+
+enum peer_role {
+  PEER_VISITOR, /* has nothing to do with other loops, and keeps the HELLO */
+  PEER_SCOUT,   /* One loop of a process watches every host, and tells the others what it sees. */
+  /* With more than PEER_EAGER_HOSTS_MAX hosts it connects at its first call, which waits for that.
+   * Until then its drives are up if the scout's are. */
+  PEER_FOLLOWER,
+};
 
 /* `address` is "hostname:port" and is resolved again for every connection attempt. */
 _must_check_ int peer_host_new(struct env_uv *env, const struct cluster_map *map, unsigned host,
                                struct hello_policy *policy, struct peer_host **ret_host);
+/* Does the same for another role than PEER_VISITOR. */
+_must_check_ int peer_host_new_as(enum peer_role role, struct env_uv *env,
+                                  const struct cluster_map *map, unsigned host,
+                                  struct hello_policy *policy, struct peer_host **ret_host);
+/* Takes up what other loops have heard: that the host is back, or that a disk was replaced. */
+void peer_host_refresh(struct peer_host *h);
+/* Returns true if the peer leads to a disk that was replaced. Any thread may call this. */
+bool peer_tcp_is_replaced(struct peer *peer);
+/* Returns true while the first attempt to connect is under way. */
+bool peer_host_pending(const struct peer_host *h);
+/* What the host ran at its last HELLO. Without one the level is 0. */
+struct peer_release {
+  char version[CONFIG_NAME_BYTES_MAX + 1];
+  unsigned level; /* the newest that it knows */
+};
+const struct peer_release *peer_host_release(const struct peer_host *h);
 /* Goes on with a later map. A host that is gone in it loses its connection when that is idle. */
 _must_check_ int peer_host_follow(struct peer_host *h, const struct cluster_map *map);
 /* Sends or fetches the newer layout, as each HELLO and PONG does if the numbers differ. */
@@ -40,7 +66,7 @@ const struct call_stats *peer_host_stats(const struct peer_host *h);
 typedef void (*peer_control_cb)(void *arg, int err, struct slice reply);
 void peer_host_control(struct peer_host *h, struct slice request, uint32_t timeout_ms,
                        peer_control_cb cb, void *arg);
-/* Returns the host's last HELLO, or NULL if none has arrived. */
+/* Returns a visitor's last HELLO, or NULL if none has arrived. */
 const struct hello *peer_host_hello(const struct peer_host *h);
 /* Ends all calls with ERR_PEER_DOWN and closes the connection. The peer_host is freed once the loop
  * has closed its handles. `closed` may be NULL. */

@@ -1,5 +1,5 @@
-/* peer_tcp_impl.h: private declarations shared by peer_tcp.c (calls), peer_tcp_rx.c (answers) and
- * peer_tcp_link.c (the connection). */
+/* peer_tcp_impl.h: private declarations shared by peer_tcp.c (calls), peer_tcp_rx.c (answers),
+ * peer_tcp_link.c (the connection) and peer_tcp_sight.c (news from other loops). */
 #ifndef KOFN_STORAGE_NET_PEER_TCP_IMPL_H
 #define KOFN_STORAGE_NET_PEER_TCP_IMPL_H
 
@@ -17,18 +17,23 @@
 #define PEER_PING_BUSY_MS 250 /* silence before a PING while calls are in flight */
 #define PEER_PING_SILENCE_MS 10000
 #define PEER_BACKOFF_MS_MIN 50
-#define PEER_BACKOFF_MS_MAX 1000      /* a host that is back is used within about a second */
+#define PEER_BACKOFF_MS_MAX 1000      /* A host that is back greets, which ends the pause. */
 #define PEER_TIMEOUT_MS_DEFAULT 10000 /* of a call that names none */
 #define PEER_GONE_IDLE_MS 5000 /* Reads that began before a host was gone may still need it. */
+/* Waiting calls sit out so many attempts, for a name may have several addresses. */
+#define PEER_FIRST_ATTEMPTS 3
 #define PEER_SLOTS_FIRST 64
 #define PEER_SLOTS_MAX 65536 /* calls in flight on one connection */
 #define PEER_TROUBLE_BYTES 1280
 
-enum call_state { CALL_IDLE, CALL_FLYING, CALL_FINISHED };
+enum call_state { CALL_IDLE, CALL_WAITING, CALL_FLYING, CALL_FINISHED };
+
+/* A follower in a large cluster goes through these in order. Any other starts with the last. */
+enum link_need { NEED_NONE, NEED_FIRST, NEED_ALWAYS };
 
 struct drive_peer {
   struct peer peer;
-  uint64_t term; /* of its disk, as its host has last told */
+  uint64_t term; /* of its disk, as its host has last told; atomic */
   struct peer_host *host;
   bool usable;          /* as the remote host last reported */
   uint64_t answered_ms; /* the last sign of life of this drive */
@@ -69,13 +74,21 @@ struct peer_host {
   struct hello_policy *policy;
   struct host_move move; /* the address in use, unless that is the configured one */
   unsigned address_number;
-  struct drive_peer *drives[MAP_DRIVES_MAX];
+  struct drive_peer **drives;
   unsigned drive_count;
   uint32_t layout_number; /* as the host has last told */
 
+  enum peer_role role;
+  enum link_need need;
+  struct list waiting; /* peer_call.link: for the first connection */
+  unsigned first_attempts;
+  uint32_t greetings; /* as last seen in the policy */
+  struct peer_release release;
+
+  uint64_t opened_ms;
   struct stream *stream; /* the present connection, or NULL */
   unsigned streams_open; /* not yet closed by the loop */
-  struct hello *hello;   /* the last one */
+  struct hello *hello;   /* the last one, while it is needed */
   uint8_t *hello_bytes;
   char trouble[PEER_TROUBLE_BYTES];
   bool away_logged;
@@ -117,7 +130,9 @@ void flight_timeout(struct flight *f);
 struct flight *flight_find(struct peer_host *h, uint32_t stream);
 /* Ends every unfinished flight with `err`. */
 void flights_end_all(struct peer_host *h, int err);
-void host_update_up(struct peer_host *h);
+/* Sends the waiting calls, or fails them without a connection. No call waits afterwards. */
+void waiting_release(struct peer_host *h);
+void waiting_tick(struct peer_host *h, uint64_t now);
 /* Continues closing the peer_host if nothing is outstanding any more. */
 void host_close_advance(struct peer_host *h);
 
@@ -125,7 +140,14 @@ void host_close_advance(struct peer_host *h);
 int peer_rx_frame(struct stream *s, const struct frame_header *head, struct slice meta);
 int peer_rx_bulk_done(struct stream *s);
 
+/* peer_tcp_sight.c */
+void host_update_up(struct peer_host *h);
+
 /* peer_tcp_link.c */
+/* Connects for the first call, at the address that the scout uses. */
+void link_demand(struct peer_host *h);
+/* Connects, or checks the connection, now rather than when that is due. */
+void link_hurry(struct peer_host *h);
 void link_connect(struct peer_host *h);
 /* Resets the current connection, records `why`, and reconnects. */
 void link_drop(struct peer_host *h, const char *why);

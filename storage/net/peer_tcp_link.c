@@ -17,6 +17,8 @@
 #define RESOLVE_WORDS_BYTES 160
 /* A longer gap between two ticks means that this process stalled, not the peer. */
 #define TICK_LATE_MS 1000
+#define HURRY_MS 250          /* A younger attempt or PING is not repeated for a greeting. */
+#define FIRST_VERSION "0.1.0" /* of the hosts that name none */
 
 static const char *host_id(const struct peer_host *h) {
   return h->map->hosts[h->host].id;
@@ -58,6 +60,11 @@ static bool host_is_gone(const struct peer_host *h) {
 /* Records why there is no connection. Logs the start of an outage, and a refusal once a minute. */
 static void link_away(struct peer_host *h, enum stream_end end, int err, const char *why) {
   char key[CONFIG_NAME_BYTES_MAX + 16];
+  if (h->need == NEED_FIRST && ++h->first_attempts < PEER_FIRST_ATTEMPTS) {
+    uv_timer_start(&h->retry, retry_fired, 1, 0);
+    return;
+  }
+  waiting_release(h);
   snprintf(key, sizeof key, "away %s", host_id(h));
   if (end == STREAM_REFUSED_US && err != ERR_SHUTDOWN) {
     snprintf(h->trouble, sizeof h->trouble, "host %s refused us: %s", host_id(h), why);
@@ -121,12 +128,16 @@ static void note_usable(struct peer_host *h, struct hello *from) {
   for (unsigned i = 0; i < h->drive_count; i++) {
     const struct hello_drive *d = hello_drive_find(from, h->drives[i]->peer.drive);
     h->drives[i]->usable = d && d->usable && !hello_drive_is_replaced(h->policy, d);
-    if (d) h->drives[i]->term = term_of(&d->drive_id);
+    if (d) __atomic_store_n(&h->drives[i]->term, term_of(&d->drive_id), __ATOMIC_RELAXED);
     if (d) h->drives[i]->peer.epoch = d->epoch;
   }
   host_update_up(h);
   h->layout_number = from->layout_number;
   peer_host_trade(h);
+  if (h->role == PEER_VISITOR) return;
+  free(TAKE(h->hello_bytes));
+  if (h->hello) h->hello->canonical = NULL;
+  if (from->level >= LEVEL_REPAIR) free(TAKE(h->hello)); /* drives_differ was its last user. */
 }
 
 /* Returns true if another machine has formatted a newer disk for each of the sender's drives. */
@@ -143,7 +154,7 @@ void link_take_drives(struct peer_host *h, const struct hello *from) {
     return;
   }
   /* From that level on, a drive's own host judges whether it may vote again. */
-  if (now->level >= LEVEL_REPAIR || !drives_differ(h->hello, now)) {
+  if (now->level >= LEVEL_REPAIR || (h->hello && !drives_differ(h->hello, now))) {
     note_usable(h, now);
     return;
   }
@@ -164,6 +175,10 @@ static void link_ready(struct stream *s) {
   h->active_ms = h->ping_ms = uv_now(h->loop);
   h->tick_handed = h->tick_unsent = 0;
   h->ping_out = false;
+  byte_writer_free(&s->hs.ours);
+  h->release.level = MAX(h->hello->level_max, (unsigned)LEVEL_FIRST);
+  snprintf(h->release.version, sizeof h->release.version, "%s",
+           h->hello->release[0] ? h->hello->release : FIRST_VERSION);
   note_usable(h, h->hello);
   for (unsigned i = 0; i < h->drive_count; i++) {
     h->drives[i]->peer.suspect = false;
@@ -178,6 +193,7 @@ static void link_ready(struct stream *s) {
                 "host %s (%s) runs a release without TLS, so its traffic is not encrypted",
                 host_id(h), host_address(h));
   h->away_logged = false;
+  waiting_release(h);
 }
 
 bool peer_host_encrypted(const struct peer_host *h) {
@@ -212,6 +228,7 @@ static void link_open(struct peer_host *h, const struct sockaddr *address) {
     return;
   }
   h->stream = s;
+  h->opened_ms = uv_now(h->loop);
   h->streams_open++;
   stream_connect(s, address);
 }
@@ -236,7 +253,7 @@ void link_connect(struct peer_host *h) {
   char hostname[HOSTNAME_BYTES];
   uint16_t port;
   struct sockaddr_storage address;
-  if (host_is_gone(h)) return;
+  if (host_is_gone(h) || h->need == NEED_NONE) return;
   int err = config_parse_address(host_address(h), hostname, &port);
   if (err < 0) {
     link_away(h, STREAM_GONE, err, "its address is not host:port");
@@ -248,6 +265,37 @@ void link_connect(struct peer_host *h) {
     link_open(h, (struct sockaddr *)&address);
   else
     link_resolve(h, hostname, port);
+}
+
+void link_demand(struct peer_host *h) {
+  struct hello_policy *p = h->policy;
+  tick_hurry(h);
+  if (h->need != NEED_NONE) return;
+  h->need = NEED_FIRST;
+  h->address_number = __atomic_load_n(&p->hosts[h->host].address_number, __ATOMIC_RELAXED);
+  if (h->address_number) h->move = p->move(p, h->host, h->address_number);
+  link_connect(h);
+}
+
+static void link_ping(struct peer_host *h, uint64_t now) {
+  h->ping_out = true;
+  h->ping_ms = now;
+  stream_post_empty(h->stream, FRAME_PING, 0);
+}
+
+void link_hurry(struct peer_host *h) {
+  const uint64_t now = uv_now(h->loop);
+  if (peer_host_connected(h)) { /* It may lead to a machine that was rebooted or replaced. */
+    if (!h->ping_out && now - h->ping_ms >= HURRY_MS) link_ping(h, now);
+    return;
+  }
+  h->backoff_ms = PEER_BACKOFF_MS_MIN;
+  /* The kernel repeats a lost SYN only after seconds. */
+  if (h->stream && h->stream->state == STREAM_CONNECTING && now - h->opened_ms >= HURRY_MS)
+    stream_reset(TAKE(h->stream));
+  if (h->stream) return;
+  uv_timer_stop(&h->retry);
+  link_connect(h);
 }
 
 /* ---- deadlines, silence, PING ---- */
@@ -311,10 +359,7 @@ static void tick_ping(struct peer_host *h, uint64_t now) {
   bool busy = !list_empty(&h->flights);
   bool due = now - h->ping_ms >= PEER_PING_MS;
   if (busy && now - MAX(h->active_ms, h->ping_ms) >= PEER_PING_BUSY_MS) due = true;
-  if (!due) return;
-  h->ping_out = true;
-  h->ping_ms = now;
-  stream_post_empty(h->stream, FRAME_PING, 0);
+  if (due) link_ping(h, now);
 }
 
 static bool link_is_idle(const struct peer_host *h, uint64_t now) {
@@ -342,7 +387,8 @@ void tick_fired(uv_timer_t *timer) {
     else
       tick_ping(h, now);
   }
-  h->tick_busy = !list_empty(&h->flights);
+  waiting_tick(h, now);
+  h->tick_busy = !list_empty(&h->flights) || !list_empty(&h->waiting);
   uv_timer_start(&h->tick, tick_fired, h->tick_busy ? PEER_TICK_BUSY_MS : PEER_TICK_IDLE_MS, 0);
 }
 

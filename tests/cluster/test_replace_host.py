@@ -18,14 +18,8 @@ def new_machine(c, old):
     return new
 
 
-def read(c, host, key):
-    """One of the host's loops may be connected to the old machine until its next PONG, and lacks a drive so long."""
-    answer = eventually(key, lambda: (a := c.get("bucket", key, host=host)).status != 503 and a)
-    return expect(answer, 200).body
-
-
 def main():
-    with running(hosts=6, pool="4+2") as c:
+    with running(hosts=6, pool="4+2", server="workers: 3") as c:
         fill(c)
         old, away, *others = c.hosts  # The first host would coordinate a first start.
         old.kill()
@@ -46,7 +40,7 @@ def main():
         c.wait_sight(away, [old])
         start(others[0])
         c.wait_sight(away, others[:1])
-        assert not drive(away, "n1/d1")["up"] or "scrub" not in drive(away, "n1/d1"), "the old disk is heard"
+        assert not drive(away, "n1/d1")["up"], "the old disk is heard"
         eventually("the old machine knows", lambda: "was replaced" in drive(old, "n1/d1")["trouble"])
 
         for h in (new, *others[1:]):
@@ -55,7 +49,7 @@ def main():
         for h in others[:2]:
             h.kill()
         for key, body in objects.items():
-            assert read(c, away, key) == body, key
+            assert expect(c.get("bucket", key, host=away), 200).body == body, key
 
         c.stop()
         start(old)

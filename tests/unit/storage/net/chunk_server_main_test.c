@@ -417,7 +417,7 @@ static void test_a_peer_that_does_not_read(struct toy_host *n) {
 }
 
 static void test_stop_finishes_calls(void) {
-  TEST("a server that stops finishes the calls it has, then says goodbye");
+  TEST("a server that stops says so, finishes the calls it has, then says goodbye");
   static struct toy_host n;
   n = (struct toy_host){0};
   toy_host_start(&n, 1, NULL);
@@ -430,7 +430,13 @@ static void test_stop_finishes_calls(void) {
   send_request(&r, 5, 2, &req);
   CHECK(toy_wait(&toy->counts.in_flight, 1));
   toy_host_stop_begin(&n);
-  usleep(50000);
+  static struct hello pong;
+  struct frame_header head;
+  uint8_t *meta;
+  CHECK(raw_next(&r, &head, &meta) && head.type == FRAME_PONG);
+  struct byte_reader bytes = byte_reader_of(slice_of(meta, head.meta_len));
+  CHECK(hello_get_pong(&bytes, &pong) == 0 && pong.drive_count > 0 && !pong.drives[0].usable);
+  free(meta);
   CHECK(!__atomic_load_n(&n.stopped, __ATOMIC_SEQ_CST));
   toy_hold(toy, false);
   CHECK(reply_err(&r, &stream) == 0 && stream == 5);

@@ -1,0 +1,115 @@
+/* peer_tcp_sight_main_test.c: what a loop learns from the others, and connections on demand. One
+ * loop plays all parts here. */
+#include "config/base/err.h"
+#include "storage/net/peer_tcp_impl.h"
+#include "tests/unit/storage/net/tcp_client.h"
+#include "tests/unit/storage/net/toy_host.h"
+
+#define DRIVE 2
+
+static struct toy_host remote;
+static struct client c;
+static struct peer_host *scout;
+
+static struct peer *drive(void) {
+  return peer_host_drive(c.host, DRIVE);
+}
+
+static void begin(void) {
+  remote = (struct toy_host){0};
+  toy_host_start(&remote, 1, NULL);
+  client_open(&c, remote.address, "s3cret");
+  run_connected(&c, true);
+}
+
+static void test_replaced_disk_is_down_before_the_next_pong(void) {
+  begin();
+  CHECK(drive()->up && !peer_tcp_is_replaced(drive()));
+  c.policy.policy.terms[DRIVE] = 1;
+  CHECK(peer_tcp_is_replaced(drive()));
+  peer_host_refresh(c.host);
+  CHECK(!drive()->up && peer_host_drive(c.host, DRIVE + 1)->up);
+  client_close(&c);
+  toy_host_stop(&remote);
+}
+
+static void test_greeting_ends_the_pause(void) {
+  begin();
+  CHECK(toy_wait(&remote.policy.policy.hosts[0].greetings, 1));
+  link_drop(c.host, "a test");
+  peer_host_refresh(c.host);
+  CHECK(!c.host->stream);
+  c.policy.policy.hosts[1].greetings++;
+  peer_host_refresh(c.host);
+  CHECK(c.host->stream);
+  run_connected(&c, true);
+  client_close(&c);
+  toy_host_stop(&remote);
+}
+
+/* Makes c.host a follower in a large cluster, beside a scout that is connected. */
+static void begin_large(void) {
+  begin();
+  peer_host_close(c.host, NULL, NULL);
+  while (c.map.host_count <= PEER_EAGER_HOSTS_MAX) c.map.hosts[c.map.host_count++].id = "other";
+  CHECK(peer_host_new_as(PEER_SCOUT, c.env, &c.map, 1, &c.policy.policy, &scout) == 0);
+  c.host = scout;
+  run_connected(&c, true);
+  CHECK(peer_host_new_as(PEER_FOLLOWER, c.env, &c.map, 1, &c.policy.policy, &c.host) == 0);
+  peer_host_refresh(c.host);
+  CHECK(drive()->up && !c.host->stream);
+}
+
+static void end_large(void) {
+  peer_host_close(scout, NULL, NULL);
+  client_close(&c);
+}
+
+static void test_first_call_connects(void) {
+  struct peer_request req = read_of("key", 20000), hasty = read_of("key", PEER_SUSPECT_MS);
+  struct asked cancelled, late, answered;
+  begin_large();
+  ask(&c, &cancelled, DRIVE, &req);
+  ask(&c, &late, DRIVE, &hasty);
+  peer_cancel(&cancelled.call);
+  waiting_tick(c.host, uv_now(&c.loop) + PEER_SUSPECT_MS);
+  CHECK(drive()->suspect);
+  CHECK(ask_wait(&c, &answered, DRIVE, &req) == 0 && !drive()->suspect);
+  CHECK(cancelled.done_count == 1 && cancelled.call.reply.err == ERR_CANCELLED);
+  CHECK(late.done_count == 1 && late.call.reply.err == ERR_TIMEOUT);
+  peer_call_release(&answered.call);
+  end_large();
+  toy_host_stop(&remote);
+}
+
+static void test_first_call_finds_no_host(bool scout_has_told) {
+  struct peer_request req = read_of("key", 20000);
+  struct asked a;
+  begin_large();
+  toy_host_stop(&remote);
+  while (peer_host_connected(scout)) client_turn(&c);
+  if (scout_has_told) peer_host_refresh(c.host);
+  CHECK(drive()->up == !scout_has_told);
+  CHECK(ask_wait(&c, &a, DRIVE, &req) == ERR_PEER_DOWN && !drive()->up);
+  end_large();
+}
+
+static void test_close_ends_a_waiting_call(void) {
+  struct peer_request req = read_of("key", 20000);
+  struct asked a;
+  begin_large();
+  ask(&c, &a, DRIVE, &req);
+  end_large();
+  CHECK(a.done_count == 1 && a.call.reply.err == ERR_PEER_DOWN);
+  toy_host_stop(&remote);
+}
+
+int main(void) {
+  test_replaced_disk_is_down_before_the_next_pong();
+  test_greeting_ends_the_pause();
+  test_first_call_connects();
+  test_first_call_finds_no_host(false);
+  test_first_call_finds_no_host(true);
+  test_close_ends_a_waiting_call();
+  return 0;
+}
