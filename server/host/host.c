@@ -1,7 +1,7 @@
 /* host.c: starts the workers, waits for a signal, drains.
  *
- *   SIGTERM -> each worker: drain HTTP -> stop sweep -> wait for operations -> stop chunk server
- *           -> close peers -> free
+ *   SIGTERM -> each worker: drain HTTP -> hand over -> stop sweep -> wait for operations
+ *           -> stop chunk server -> close peers -> free
  *
  * The main thread waits and renews certificates. Only a worker's own thread touches its loop. */
 #include "server/host/host.h"

@@ -14,6 +14,7 @@
 #include "storage/object/quota/quota.h"
 
 #define WORKER_POLL_MS 10
+#define WORKER_MEET_MS 500 /* Clients wait no longer than this for a host that is silent. */
 #define WORKER_REFRESH_MS 500
 #define EPOCH_GRACE_MS 3500 /* a little longer than any loop waits for its next PONG */
 #define WAVE_GRACE_MS 500   /* for a layout to reach every loop */
@@ -22,6 +23,7 @@
 enum worker_phase {
   PHASE_SERVING,
   PHASE_DRAIN_HTTP,   /* S3 and admin connections finish */
+  PHASE_HAND_OVER,    /* other hosts heal what only this one can give them */
   PHASE_STOP_SWEEP,   /* background work ends */
   PHASE_WAIT_OBJECTS, /* stragglers of answered operations */
   PHASE_STOP_CHUNKS,  /* peers' calls on our drives end */
@@ -158,6 +160,31 @@ static int worker_open(struct worker *w) {
   return err;
 }
 
+/* A client that came before the first connections to the other hosts would get 503. */
+static void worker_meet(struct env_timer *t) {
+  struct worker_run *run = container_of(t, struct worker_run, meet);
+  struct worker *w = run->worker;
+  bool met = w->index == 0 || __atomic_load_n(&w->host->scouted, __ATOMIC_ACQUIRE);
+  worker_follow(w);
+  for (unsigned h = 0; h < w->objects.map->host_count; h++)
+    if (w->peer_hosts[h] && peer_host_pending(w->peer_hosts[h])) met = false;
+  if (met && w->index == 0) __atomic_store_n(&w->host->scouted, true, __ATOMIC_RELEASE);
+  if (met)
+    http_server_pause(w->s3_server, 0);
+  else if (env_now_ms(w->objects.env) < run->deadline_ms)
+    env_timer_start(w->objects.env, t, WORKER_POLL_MS);
+}
+
+static void worker_meet_start(struct worker_run *run) {
+  struct worker *w = run->worker;
+  if (!w->chunk_server) return;
+  uv_update_time(&w->loop);
+  http_server_pause(w->s3_server, WORKER_MEET_MS);
+  run->deadline_ms = env_now_ms(w->objects.env) + WORKER_MEET_MS;
+  run->meet.fire = worker_meet;
+  worker_meet(&run->meet);
+}
+
 /* ---- taking down: every callback comes back to worker_advance ---- */
 
 static void worker_poll(struct env_timer *t) {
@@ -187,6 +214,8 @@ static void worker_drain_http(struct worker_run *run) {
   struct worker *w = run->worker;
   run->grace.fire = worker_grace_over;
   run->poll.fire = worker_poll;
+  run->deadline_ms = env_now_ms(w->objects.env) + run->grace_ms;
+  env_timer_stop(w->objects.env, &run->meet);
   env_timer_start(w->objects.env, &run->grace, run->grace_ms);
   struct http_server *servers[] = {w->s3_server, w->admin_server, w->console_server};
   for (size_t i = 0; i < ARRAY_LEN(servers); i++) {
@@ -205,17 +234,29 @@ static void worker_close_peers(struct worker_run *run) {
   }
 }
 
+/* Returns true if the phase waits for something that has no callback. */
+static bool worker_phase_lasts(struct worker_run *run) {
+  struct worker *w = run->worker;
+  if (run->phase == PHASE_WAIT_OBJECTS) return w->objects.running > 0 || w->s3.running > 0;
+  if (run->phase != PHASE_HAND_OVER || !run->grace_ms) return false;
+  worker_follow(w); /* No news is posted to a worker that stops. */
+  return !__atomic_load_n(&w->host->handed_over, __ATOMIC_RELAXED);
+}
+
 /* The only place where the next phase starts. */
 static void worker_advance(struct worker_run *run) {
   struct worker *w = run->worker;
   while (run->closing == 0 && run->phase < PHASE_DONE) {
-    if (run->phase == PHASE_WAIT_OBJECTS && (w->objects.running > 0 || w->s3.running > 0)) {
+    if (worker_phase_lasts(run)) {
       worker_wait(run);
       return;
     }
     switch (++run->phase) {
       case PHASE_DRAIN_HTTP:
         worker_drain_http(run);
+        break;
+      case PHASE_HAND_OVER:
+        if (w->index == 0) handover_start(&run->handover, w, run->deadline_ms);
         break;
       case PHASE_STOP_SWEEP:
         env_timer_stop(w->objects.env, &run->grace);
@@ -292,6 +333,7 @@ static void *worker_thread(void *arg) {
     return NULL;
   }
   err = worker_open(w);
+  if (err == 0) worker_meet_start(run);
   worker_tell(run, err);
   if (err < 0 && w->env) worker_advance(run); /* takes down what was set up */
   while (w->env && run->phase < PHASE_DONE) uv_run(&w->loop, UV_RUN_ONCE);

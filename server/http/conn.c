@@ -305,7 +305,7 @@ static bool step_head(struct http_conn *conn) {
   int len = skip_blank_lines(conn, &why);
   if (len > 0) len = http_head_find(&conn->scan, slice_of(conn->in, conn->in_len), &why);
   if (len == 0) {
-    if (conn->eof || (idle && s->draining)) http_conn_kill(conn, ERR_CLIENT_GONE, false);
+    if (conn->eof) http_conn_kill(conn, ERR_CLIENT_GONE, false);
     return false;
   }
   if (len > 0) conn->ex = http_exchange_new(conn);
@@ -349,7 +349,7 @@ static bool step_request(struct http_conn *conn) {
     return true;
   }
   if (!exchange_over(ex)) return false;
-  if (ex->close_after || conn->server->draining) {
+  if (ex->close_after) {
     linger(conn);
     return true;
   }

@@ -23,7 +23,8 @@
 #define HTTP_TARGET_BYTES_MAX 8192
 #define HTTP_HEADERS_MAX 100
 #define HTTP_CALLER_BYTES 136
-#define HTTP_PORTS_MAX 2                  /* of one server */
+#define HTTP_PORTS_MAX 2   /* of one server */
+#define HTTP_NOTICE_MS 250 /* A client that was busy so recently may be sending again. */
 #define HTTP_DRAIN_BYTES_MAX (256u << 10) /* unread body that is skipped to keep a connection */
 #define HTTP_READ_BYTES (64u << 10)
 _Static_assert(HTTP_HEAD_BYTES_MAX < HTTP_READ_BYTES,
@@ -108,8 +109,10 @@ _must_check_ int http_server_start(struct env_uv *env, const char *address,
 /* Listens on one more address, with the same handler, limits and counters. */
 _must_check_ int http_server_listen(struct http_server *s, const char *address,
                                     const struct transport_ops *transport);
-/* Stops accepting, closes idle connections at once and others after their answer ("Connection:
- * close" from now on). `drained` runs when none is left. */
+/* Lets new connections wait for so long, in place of an earlier pause. */
+void http_server_pause(struct http_server *s, uint64_t ms);
+/* Stops accepting, and closes each connection after an answer that says "Connection: close", or
+ * when it has been idle for HTTP_NOTICE_MS. `drained` runs when none is left. */
 void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *arg);
 /* Closes every connection now (shutdown_grace is over); `drained` then follows. */
 void http_server_abort(struct http_server *s);

@@ -287,15 +287,21 @@ int http_server_start(struct env_uv *env, const char *address,
   return 0;
 }
 
+void http_server_pause(struct http_server *s, uint64_t ms) {
+  for (unsigned i = 0; i < s->port_count; i++) listener_pause(&s->ports[i].listener, ms);
+}
+
 void http_server_drain(struct http_server *s, void (*drained)(void *arg), void *arg) {
   s->drained = drained;
   s->drained_arg = arg;
   s->draining = true;
-  for (unsigned i = 0; i < s->port_count; i++) listener_close(&s->ports[i].listener);
-  list_foreach(it, &s->conns) {
-    struct http_conn *conn = container_of(it, struct http_conn, link);
-    if (conn->phase == HTTP_PHASE_IDLE) http_conn_kill(conn, ERR_SHUTDOWN, false);
+  for (unsigned i = 0; i < s->port_count; i++) {
+    listener_flush(&s->ports[i].listener);
+    listener_close(&s->ports[i].listener);
   }
+  s->limits.idle_timeout_ms = MIN(s->limits.idle_timeout_ms, (uint64_t)HTTP_NOTICE_MS);
+  s->sweep_ms = sweep_interval(&s->limits);
+  env_timer_start(s->env, &s->sweep, s->sweep_ms);
   http_server_wake(s, NULL);
 }
 

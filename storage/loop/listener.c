@@ -28,8 +28,7 @@ static void pause_accepting(struct listener *l, int err) {
   else
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "server", "cannot %s: %s", l->action,
                 err_words(err));
-  uv_poll_stop(&l->poll);
-  env_timer_start(l->env, &l->pause, LISTENER_PAUSE_MS);
+  listener_pause(l, LISTENER_PAUSE_MS);
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events) {
@@ -63,6 +62,16 @@ int listener_start(struct listener *l, struct env_uv *env, const char *address) 
   err = uv_poll_start(&l->poll, UV_READABLE, on_readable);
   if (err < 0) pause_accepting(l, err);
   return 0;
+}
+
+void listener_pause(struct listener *l, uint64_t ms) {
+  uv_poll_stop(&l->poll);
+  env_timer_start(l->env, &l->pause, ms);
+}
+
+void listener_flush(struct listener *l) {
+  for (unsigned i = 0; i < SOMAXCONN && l->open; i++)
+    if (accept_one(l) < 0) break;
 }
 
 static void on_closed(uv_handle_t *handle) {

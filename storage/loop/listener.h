@@ -34,6 +34,10 @@ struct listener {
 
 /* Listens on "hostname:port" with SO_REUSEPORT. After an error there is nothing to close. */
 _must_check_ int listener_start(struct listener *l, struct env_uv *env, const char *address);
+/* Leaves new connections in the kernel's backlog for so long, in place of an earlier pause. */
+void listener_pause(struct listener *l, uint64_t ms);
+/* Accepts what waits in the backlog, which a close would reset. */
+void listener_flush(struct listener *l);
 /* Gives up the port at once. Further calls do nothing. */
 void listener_close(struct listener *l);
 /* Returns the port that the listener is bound to, or -errno. */
