@@ -133,6 +133,8 @@ def run(_arguments, directory):
         c.start().make_bucket(B)
         c.put_whole(B, "k", bytes(1 << 20))
         expect(c.head(B, "k", host=0), 200)
+        c.wait_whole()
+        assert c.hosts[0].request_admin("PUT", f"/admin/v1/quota?bucket={B}&bytes=1TB")[0] == 200
         subprocess.run(["promtool", "check", "metrics"], input=c.hosts[0].request_admin("GET", "/metrics")[1],
                        check=True)
         eventually("three hosts", lambda: len(p.query("count_over_time(kofn_build_info[1m]) > 3")) == 3)
