@@ -8,6 +8,7 @@ import json
 import signal
 
 import release
+from quota_bed import holds
 from stock import POOLS, Probe, Stock
 from wire import eventually, expect, running
 
@@ -86,6 +87,7 @@ def main():
             assert heal_queue(host) == (set() if host is n3 else set(degraded)), heal_queue(host)
             for probe in degraded.values():
                 probe.check(c, host)
+        holds(n1, 200_001, 2, "degraded")  # The drives have counted what the release stored.
 
 
 if __name__ == "__main__":
