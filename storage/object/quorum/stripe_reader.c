@@ -4,7 +4,7 @@
  *                        ^      | failed, overdue                    | bad CRC
  *                        +------+------------------------------------+
  *
- * A drive is asked at most once in a window, so every read ends. The buffer is decoded into only
+ * A drive answers at most once in a window, so every read ends. The buffer is decoded into only
  * when no call refers to it: a hedge's loser is cancelled and waited for; where it does not come
  * back (a stuck disk) the load is orphaned and the window is read again without that slot. */
 #include "storage/object/quorum/stripe_reader.h"
@@ -238,6 +238,9 @@ static void fetch_note(struct stripe_load *l, unsigned slot, int err) {
     r->bad |= bit;
   } else if (err != ERR_CANCELLED) {
     r->lost |= bit;
+  } else if (l->settled) { /* It has lost a hedge, and is needed if a winner has a bad CRC. */
+    l->asked &= ~bit;
+    l->overdue &= ~bit;
   }
 }
 

@@ -109,6 +109,16 @@ Test(object_get, a_slow_drive_is_hedged) {
   get_bed_close(&b);
 }
 
+Test(object_get, the_loser_of_a_hedge_is_asked_again_if_a_winner_is_damaged) {
+  struct get_bed b;
+  get_bed_open(&b, 2, 1, "xor", 40 * STRIPE);
+  get_bed_store(&b);
+  cr_assert(fake_drive_corrupt_unit(&get_bed_slot(&b, 0)->drive, &b.object.data_id, 0));
+  get_bed_slot(&b, 1)->delay_ms = 80;
+  get_bed_ok(&b);
+  get_bed_close(&b);
+}
+
 Test(object_get, a_drive_that_looks_down_is_not_asked_first) {
   struct get_bed b;
   get_bed_open(&b, 4, 2, "reed_sol_van", 40 * STRIPE);
