@@ -21,6 +21,9 @@ def main():
         start_waiting(new)
         eventually("it says what it waits for", lambda: "waits for `kofn cluster apply" in new.log_text())
         assert not list(new.drives[0].iterdir())
+        c.write_config(n1)
+        assert 'the file has "host a4' in restart(n1)
+        all_see([n1, n2, n3])
 
         n2.kill(signal.SIGTERM)
         apply(c, hosts=staying)

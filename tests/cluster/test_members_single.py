@@ -2,6 +2,7 @@
 import random
 import shutil
 import signal
+import subprocess
 
 from growing import all_see, apply, drives, restart
 from replacing import fill, reads
@@ -53,6 +54,9 @@ def main():
         assert "differs" not in restart(host)
         reads(c, host)
         assert expect(c.get("large", "key"), 200).body == BODY
+        host.kill(signal.SIGTERM)
+        subprocess.run([c.binary, "rescue", host.drives[0], *host.drives[2:], "--to", c.dir / "saved"], check=True)
+        assert (c.dir / "saved/large/key").read_bytes() == BODY
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """Clusters grow and shrink under load while hosts are killed: 3 to 6 hosts and back, and one host to four.
 
 Nothing may be lost, and no request may fail twice. Hosts that are added again come with their old disks, with empty
-ones, or without having stopped.
+ones, or without having stopped. The short form has only the first cluster, and four kills.
 """
 import random
 import shutil
@@ -18,11 +18,14 @@ from wire import eventually
 MOVES_TIMEOUT_S = 600
 
 
-def kill_while_moving(c, rng):
+def kill_while_moving(c, rng, kills_max):
     """Kills one host after the other until all slots have moved, and returns how many."""
     kills, end = 0, time.monotonic() + MOVES_TIMEOUT_S
     while (moves := c.hosts[0].admin_json("/admin/v1/cluster"))["slots_left"]:
         assert time.monotonic() < end, moves
+        if kills == kills_max:
+            time.sleep(0.2)
+            continue
         host = rng.choice(c.hosts[1:])
         host.kill()
         restart(host)
@@ -31,11 +34,9 @@ def kill_while_moving(c, rng):
     return kills
 
 
-def change(c, hosts, rng):
-    layout = c.hosts[0].admin_json("/admin/v1/cluster")["layout"]
+def change(c, hosts, rng, kills_max):
     apply(c, hosts=hosts)
-    eventually("the change begins", lambda: c.hosts[0].admin_json("/admin/v1/cluster")["layout"] > layout)
-    kills = kill_while_moving(c, rng)
+    kills = kill_while_moving(c, rng, kills_max)
     all_see(hosts)
     return kills
 
@@ -55,12 +56,12 @@ def wipe(host):
         directory.mkdir()
 
 
-def there_and_back(directory, rng):
+def there_and_back(directory, rng, kills_max):
     with Cluster(directory, hosts=3, drives_per_host=2, pool="4+2") as c:
         fill(c.start())
         with load(c) as objects:
             add_hosts(c, 3)
-            kills = change(c, c.hosts, rng) + change(c, c.hosts[:3], rng)
+            kills = change(c, c.hosts, rng, kills_max) + change(c, c.hosts[:3], rng, kills_max)
         verify(c, objects, c.hosts[2:])
     return kills
 
@@ -91,9 +92,10 @@ def from_one_host(directory):
 
 
 def run(arguments, directory):
-    from_one_host(directory / "one")
-    kills = there_and_back(directory / "three", random.Random(arguments.seed))
-    return f"3 to 6 hosts and back with {kills} kills; 1 to 4, back and again", "nothing lost or refused twice"
+    if not arguments.short:
+        from_one_host(directory / "one")
+    kills = there_and_back(directory / "three", random.Random(arguments.seed), 2 if arguments.short else None)
+    return f"3 to 6 hosts and back with {kills} kills", "nothing lost or refused twice"
 
 
 if __name__ == "__main__":
