@@ -4,7 +4,7 @@
 
 #include "server/host/host.h"
 
-/* Runs on the worker's loop. The first call opens its object layer. A failed call may be repeated. */
+/* Runs on the loop. The first call opens the object layer. A failed one may be repeated. */
 _must_check_ int worker_adopt(struct worker *w);
 /* Does the same for a worker that serves, and logs a failure. */
 void worker_follow(struct worker *w);

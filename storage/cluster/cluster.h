@@ -36,8 +36,8 @@ const struct cluster_map *cluster_members(const struct cluster *c);
 const struct placement *cluster_layout(struct cluster *c, const struct cluster_map **ret_map);
 /* Takes the bytes of a chosen layout without blocking. Returns true if it is new to this host. */
 bool cluster_offer_layout(struct cluster *c, struct slice layout);
-/* Calls `adopted` now, and on another thread whenever cluster_layout has a newer result. It must not
- * call the cluster. NULL ends the calls. */
+/* Calls `adopted` now, and on another thread whenever cluster_layout has a newer result. It must
+ * not call the cluster. NULL ends the calls. */
 void cluster_watch(struct cluster *c, void (*adopted)(void *arg), void *arg);
 
 struct hello_policy *cluster_policy(struct cluster *c);

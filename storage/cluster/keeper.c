@@ -231,7 +231,7 @@ static void keeper_release(struct own_drive *o) {
   state_unlock(o->cluster->dir);
 }
 
-/* A drive that is added again before it was closed just goes on. The caller holds the state's lock. */
+/* A drive that is added again before it was closed just goes on. The caller holds the lock. */
 static void keeper_admit(struct own_drive *o, struct tenure *t) {
   if (o->idle.released) own_say_joining(o);
   memset(&o->idle, 0, sizeof o->idle);

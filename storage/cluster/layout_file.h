@@ -2,7 +2,7 @@
  *
  *   format u8 | cluster id | the first membership text with its NUL, str32 | layout str32 | CRC32C
  *
- * The text never changes. A joining host needs it, because drives and HELLO know the cluster by it. */
+ * The text never changes. A joining host needs it, for drives and HELLO know the cluster by it. */
 #ifndef KOFN_STORAGE_CLUSTER_LAYOUT_FILE_H
 #define KOFN_STORAGE_CLUSTER_LAYOUT_FILE_H
 

@@ -206,7 +206,7 @@ static int peek_canonical(void *arg, struct drive *d) {
   return ERR_CANCELLED;
 }
 
-/* Sets the cluster's id, and returns its first membership text unless that is unknown or the file's. */
+/* Sets the cluster's id, and returns its first membership, unless that is unknown or the file's. */
 static char *recall_first(struct cluster *c) {
   const struct state *s = state_lock(c->dir);
   c->id = s->cluster_id;

@@ -104,7 +104,7 @@ def stopped(c):
     leads_to("kofn config fields server.access_log", *start, KOFN_SERVER_ACCESS_LOG=c.dir / "gone/log")
     leads_to("kofn config fields state_dir", *start, KOFN_CLUSTER_NAME="other")
     leads_to("lsblk -f", *start, KOFN_CLUSTER_NAME="other", KOFN_SERVER_STATE_DIR=c.dir / "third")
-    leads_to("kofn config print FILE", *start, KOFN_POOLS_0_K="1")
+    leads_to("kofn cluster apply FILE", *start, KOFN_POOLS_0_K="1")
     for old, new in ((first, c.dir / "aside"), (second, first), (c.dir / "aside", second)):
         old.rename(new)
     leads_to("lsblk -f", *start)

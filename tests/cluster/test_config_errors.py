@@ -323,6 +323,14 @@ def every_field(cfg, text, table):
             cfg.write("\n".join([*lines[:at], "  " + form % value, *lines[at:]])).refused(at + 1, f".{field}", words)
             count += 1
         seen.add((section, field))
+    for section, field, after in (("CLUSTER", "second_secret", "  secret:"), ("HOSTS", "formerly", "    zone:"),
+                                  ("CLUSTER", "second_secret_file", "  secret:")):
+        at = next(i for i, line in enumerate(lines) if line.startswith(after)) + 1
+        for value, words in wrong_values(*[table[section, field][i] for i in (0, 2, 3)]):
+            added = f"{' ' * after.count(' ')}{field}: {value}"
+            cfg.write("\n".join([*lines[:at], added, *lines[at:]])).refused(at + 1, f".{field}", words)
+            count += 1
+        seen.add((section, field))
     for field in (f for s, f in table if s == "WEBHOOKS"):
         kind, _, low, high = table["WEBHOOKS", field]
         for value, words in wrong_values(kind, low, high):
