@@ -395,7 +395,7 @@ struct sim {
   size_t heap_count, heap_cap;
   unsigned events;
   bool failed;
-  char why[512];
+  char why[2048];
 
   struct sim_layout *layout;
   const struct placement *placements[SIM_LAYOUTS_MAX], *placement; /* by number, and the newest */
@@ -418,6 +418,7 @@ struct sim {
   uint64_t inline_max, trash_delay_ms;
   uint64_t purge_after_ms;
   struct repair_options repair;
+  unsigned page_entries; /* A drive ends a page of WORK after so many; 0: as it is asked. */
   double late; /* the share of requests that arrive after purge_after_ms */
 
   double loss, dup, slow;
@@ -426,7 +427,7 @@ struct sim {
   bool calm;                              /* no more faults */
 
   unsigned key_count;
-  char keys[SIM_KEYS_MAX][40];
+  char keys[SIM_KEYS_MAX][OBJECT_KEY_BYTES_MAX + 1];
   struct history hist[SIM_KEYS_MAX];
   struct sim_op *ops[SIM_OPS_MAX];
   bool uploads; /* some PUTs come in parts */
@@ -565,7 +566,7 @@ bool repair_can_finish(const struct sim *s);
 void plan_seed(struct sim *s);
 struct sim_result {
   bool failed;
-  char why[512];
+  char why[2048];
   uint64_t hash;
   unsigned ops, acked, reads, unavailable, events, crashes, cuts, broken, unjudged;
 };

@@ -24,7 +24,7 @@ struct totals {
   uint64_t seeds, ops, acked, reads, unavailable, events, crashes, cuts, broken, unjudged;
   uint64_t failed_seed;
   bool failed;
-  char why[512];
+  char why[2048];
 };
 
 static struct {

@@ -79,6 +79,7 @@ static void read_fire(struct sim_event *e) {
     return;
   }
   sim_at = d->host;
+  if (f->req.verb == PEER_WORK && d->sim->page_entries) f->req.limit = d->sim->page_entries;
   drive_read(d->drive, &f->req, &f->reply);
   if (d->disk->dead) {
     free(TAKE(f->reply.body));

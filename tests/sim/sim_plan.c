@@ -357,14 +357,25 @@ static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_cou
   }
 }
 
+/* Long keys share their contexts. Some end at the edge of one, or their registers do. */
+static void plan_keys(struct sim *s) {
+  static const size_t fronts[] = {441, 473, 480, 953, 1017};
+  size_t front = s->seed % 7 == 0 || biased("long") ? fronts[s->seed / 7 % ARRAY_LEN(fronts)] : 0;
+  s->key_count = biased("race") ? 1 : (unsigned)sim_between(s, 1, SIM_KEYS_MAX);
+  for (unsigned i = 0; i < s->key_count; i++) {
+    memset(s->keys[i], 'k', front);
+    snprintf(s->keys[i] + front, sizeof s->keys[i] - front, "k%u/%x", i,
+             (unsigned)sim_below(s, 0x10000));
+  }
+}
+
 void plan_seed(struct sim *s) {
   uint64_t bursts[16];
   plan_network(s);
   plan_breakable(s);
   plan_repair(s);
-  s->key_count = biased("race") ? 1 : (unsigned)sim_between(s, 1, SIM_KEYS_MAX);
-  for (unsigned i = 0; i < s->key_count; i++)
-    snprintf(s->keys[i], sizeof s->keys[i], "k%u/%x", i, (unsigned)sim_below(s, 0x10000));
+  plan_keys(s);
+  if (s->seed % 5 == 0 || biased("pages")) s->page_entries = 1 + (unsigned)(s->seed / 5 % 3);
   if (sim_chance(s, 0.25) || biased("version")) {
     s->versioned = true;
     s->kills = sim_chance(s, 0.7) || biased("kill");
