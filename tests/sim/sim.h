@@ -9,7 +9,7 @@
  *   sim_uploads.c    PUTs in parts            sim_rivals.c             several at one upload
  *   sim_plan.c    what happens in a seed         sim_run.c                the run and the end
  *   sim_repair.c  drives that forget, and what must be whole and gone in the end
- *   sim_scripts.c single histories, step by step     sim_moves.c  plans and layouts
+ *   sim_play.h    single histories, step by step     sim_moves.c  plans and layouts
  *
  * Nothing here may depend on an address, on real time, or on whether a trace is written: a seed
  * replays identically. */
@@ -419,7 +419,7 @@ struct sim {
   uint64_t purge_after_ms;
   struct repair_options repair;
   unsigned page_entries; /* A drive ends a page of WORK after so many; 0: as it is asked. */
-  double late; /* the share of requests that arrive after purge_after_ms */
+  double late;           /* the share of requests that arrive after purge_after_ms */
 
   double loss, dup, slow;
   uint64_t delay_us;
@@ -535,7 +535,7 @@ void version_current(struct sim_op *op, unsigned value);
 void versions_start(struct sim_event *e);
 bool versions_killed(const struct sim *s, unsigned key);
 
-/* sim_scripts.c */
+/* sim_play.c */
 /* Sets the seed up for a script if the bias names one, or is "scripts". */
 bool script_choose(struct sim *s);
 void script_play(struct sim *s);

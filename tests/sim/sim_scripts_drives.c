@@ -1,0 +1,136 @@
+/* sim_scripts_drives.c: scripts about drives that return and slots that move. See sim_play.h. */
+#include "storage/protocol/layout.h"
+#include "tests/sim/sim_play.h"
+
+/* ---- a drive that has lost its votes ---- */
+
+static void ack_of_former_life(void) {
+  ask(OP_PUT, A);
+  fail(PEER_ACCEPT, A);
+  gate(GATE_HOLD, PEER_ACCEPT, A, B);
+  ask(OP_PUT, A);
+  ungate(2);
+  rejoin(C);
+  fail(PEER_REPAIR, ALL);
+  release(A);
+  get_without(B);
+}
+
+static void chosen_without_flag(void) {
+  ask(OP_PUT, A);
+  fail(PEER_UNDECIDED, ALL);
+  fail(PEER_COMMIT, ALL);
+  fail(PEER_ACCEPT, A);
+  ask(OP_PUT, A);
+  ungate(2);
+  rejoin(C);
+  get_without(B);
+}
+
+/* The writer at `at` has promises of its own drive and of C, and sleeps before its ACCEPT. */
+static void sleep_with_promises(const char *condition, unsigned at) {
+  gate(GATE_HOLD_REPLY, PEER_PROMISE, at, at);
+  fail(PEER_PROMISE, (A | B) & ~at);
+  put_if(condition, at);
+  ungate(2);
+}
+
+static void dead_row_is_copied(void) {
+  ask(OP_PUT, A);
+  fail(PEER_UNDECIDED, ALL);
+  fail(PEER_ACCEPT, A | C);
+  ask(OP_PUT, B);
+  ungate(1);
+  sleep_with_promises("v1", A);
+  rejoin(C);
+  get_without(A);
+}
+
+static void promise_of_former_life(void) {
+  play.s->inline_max = 65536; /* A staged chunk would not outlast the crash. */
+  layer(A)->inline_max_bytes = layer(B)->inline_max_bytes = play.s->inline_max;
+  sleep_with_promises("!", B);
+  sleep_with_promises("!", A);
+  rejoin(C);
+  release(B);
+}
+
+/* ---- moves ---- */
+
+/* Gives A's slot to another host. */
+static void move_to(unsigned name) {
+  struct sim *s = play.s;
+  struct placement *next = layout_next(layer(C)->placement);
+  SIM_CHECK(next);
+  moves_aim(next, s->bucket.pool, placement_partition(&s->bucket.uuid, slice_str(s->keys[0])), 0,
+            drive(name)->index);
+  moves_propose(host(C), next);
+  pass(4000);
+}
+
+/* B has the old layout, and reads from itself and A. */
+static void write_behind_b(void) {
+  fail(PEER_ACCEPT, B);
+  fail(PEER_REPAIR, B);
+  ask(OP_PUT, C);
+  fail(PEER_READ, C | D);
+  ask(OP_GET, B);
+}
+
+static void old_layout_reads(void) {
+  ask(OP_PUT, A);
+  host(B)->deaf = true;
+  fail(PEER_REPAIR, A);
+  move_to(D);
+  write_behind_b();
+}
+
+/* 2+2: W is three, and R is two. */
+static void former_drive_is_cut_off(void) {
+  ask(OP_PUT, A);
+  host(B)->deaf = true;
+  fail(PEER_INSTALL, A | B);
+  move_to(E);
+  write_behind_b();
+}
+
+static void list_before_arrival(void) {
+  fail(PEER_ACCEPT, B);
+  fail(PEER_REPAIR, B | D);
+  ask(OP_PUT, A);
+  move_to(D);
+  fail(PEER_LIST, C);
+  ask(OP_LIST, B);
+}
+
+/* 2+1: only A and C have a chunk. */
+static void chunk_stays_behind(void) {
+  fail(PEER_FETCH, A);
+  fail(PEER_STAGE, B);
+  ask(OP_PUT, A);
+  ungate(1);
+  move_to(D);
+  pass(2 * play.s->trash_delay_ms);
+  ungate(1);
+  expect(ask(OP_GET, C)->err == 0, "the former drive's chunk is not read");
+}
+
+static void former_drive_forgets(void) {
+  ask(OP_PUT, A);
+  gate(GATE_FAIL, PEER_INSTALL, D, ALL);
+  move_to(D);
+  rejoin(A);
+}
+
+const struct sim_script scripts_of_drives[] = {
+    SCRIPT(ack_of_former_life, "1+2", 60000),
+    SCRIPT(chosen_without_flag, "1+2", 60000),
+    SCRIPT(dead_row_is_copied, "1+2", 60000),
+    SCRIPT(promise_of_former_life, "1+2", 60000),
+    SCRIPT(old_layout_reads, "1+2 of 4", 60000),
+    SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
+    SCRIPT(list_before_arrival, "1+2 of 4", 60000),
+    SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
+    SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
+    {0},
+};
