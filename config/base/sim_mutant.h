@@ -91,6 +91,12 @@ enum sim_mutant {
   MUTANT_USAGE_COUNTS_TWICE,      /* a version that was proposed again counts twice */
   MUTANT_QUOTA_IGNORES_CLAIMS,    /* a loop takes room that another has claimed */
   MUTANT_QUOTA_IGNORES_UNDECIDED, /* a write is forgotten between its ack and its flag */
+  MUTANT_DIGEST_UNCOMPARED,       /* a rebuilt chunk counts before its digest was compared */
+  MUTANT_OLDER_CHUNK,             /* the chunk of an older version stands for the new one */
+  MUTANT_PEERS_WORD,              /* a peer's word is enough to call a chunk damaged */
+  MUTANT_PURGE_ON_ONE_WORD,       /* one quiet drive speaks for all */
+  MUTANT_REGISTER_FIRST,          /* a version's register goes before its mark is stored */
+  MUTANT_PURGE_BELOW_LEVEL,       /* drives purge while a gateway of the first level runs */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

@@ -172,7 +172,7 @@ static int stage_take(struct drive *d, const struct peer_request *req, const str
 static int chunk_take(struct drive *d, const struct peer_request *req, const struct row *row,
                       bool replaces) {
   if (req->unit_count == 0) return stage_take(d, req, row, replaces);
-  int err = inline_check(req, row);
+  int err = MUTANT(DIGEST_UNCOMPARED) ? 0 : inline_check(req, row);
   if (err == 0 && !replaces && drive_below_reserve(d)) err = ERR_NO_SPACE;
   if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
   return err < 0 ? err : inline_store(d, req, row);

@@ -66,6 +66,20 @@ static int repair_refusal(struct drive *d, const struct peer_request *req, const
   return 0;
 }
 
+/* Only a mutant looks for a chunk by its key, and not by its data_id. */
+static bool older_chunk_is_here(struct store_txn *txn, const struct peer_request *req,
+                                const struct place_view *view) {
+  struct key_rows it = {0};
+  struct key_row at;
+  struct row older;
+  bool here = view->known && key_rows_from(txn, &view->prefix, &req->ver, &it) == 0 &&
+              key_rows_next(&it, &at) > 0 &&
+              row_decode(at.value, &req->bucket, req->key, &older) == 0 &&
+              chunk_present(txn, &older.data_id, req->slot) == 0;
+  key_rows_close(&it);
+  return here;
+}
+
 static int repair_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct key_record rec = key_record_of(req);
   struct place_view view;
@@ -86,7 +100,9 @@ static int repair_row(struct drive *d, const struct peer_request *req, struct pe
   if (grows && drive_index_full_for_heal(d)) return ERR_NO_SPACE;
   if (!stored) err = repair_refusal(d, req, &row, &view);
   if (err == 0 && !stored && !view.unreadable) err = accept_check_killed(d, req, &row);
-  if (err == 0) err = repair_chunk(d, req, &row, &missing);
+  if (err == 0 &&
+      !(MUTANT(OLDER_CHUNK) && !stored && older_chunk_is_here(d->batch.txn, req, &view)))
+    err = repair_chunk(d, req, &row, &missing);
   if (err == 0 && view.unreadable) {
     missing |= (uint32_t)heal_entry(d->batch.txn, &view.row_key);
     err = unreadable_drop(d, &view);

@@ -3,6 +3,7 @@
 #define KOFN_STORAGE_OBJECT_LAYER_H
 
 #include "codec/codec.h"
+#include "config/base/sim_mutant.h"
 #include "storage/object/env.h"
 #include "storage/protocol/level.h"
 #include "storage/protocol/mend.h"
@@ -122,6 +123,7 @@ void object_layer_request(struct object_layer *o, const struct key_place *place,
 
 /* Returns the level that every host of the cluster understands. It only rises. */
 static inline unsigned object_layer_level(const struct object_layer *o) {
+  if (MUTANT(PURGE_BELOW_LEVEL)) return LEVEL_NEWEST;
   return o->level ? __atomic_load_n(o->level, __ATOMIC_RELAXED) : LEVEL_NEWEST;
 }
 

@@ -400,6 +400,7 @@ struct sim {
   struct sim_layout *layout;
   const struct placement *placements[SIM_LAYOUTS_MAX], *placement; /* by number, and the newest */
   bool moves;
+  unsigned level;
   const struct sim_script *script; /* NULL: the seed decides what happens */
   uint64_t end_us;                 /* of the faults */
   struct sim_nemesis nemeses[SIM_NEMESES_MAX];

@@ -17,7 +17,9 @@ enum sim_gate script_gate(struct sim_flight *f) {
   if (!f->gw->sim->script) return GATE_OPEN;
   unsigned from = name_of(f->gw->host), to = name_of(f->drive->host);
   for (struct gate *g = play.gates; !f->gated && g < play.gates + play.gate_count; g++)
-    if ((g->verb == ANY_VERB || g->verb == f->req.verb) && (g->from & from) && (g->to & to))
+    if ((g->verb == ANY_VERB || g->verb == f->req.verb) && (g->from & from) && (g->to & to) &&
+        !(g->spares_system && f->req.pool == MAP_POOL_SYSTEM) &&
+        ++g->seen % (g->lets_pass + 1) == 0)
       f->gate = g->does;
   f->gated = true;
   bool released = f->started_us < play.released_us[slots_first(from) % ARRAY_LEN(play.hosts)];
@@ -26,7 +28,7 @@ enum sim_gate script_gate(struct sim_flight *f) {
 
 void gate(enum sim_gate does, unsigned verb, unsigned from, unsigned to) {
   SIM_CHECK(play.gate_count < GATES_MAX);
-  play.gates[play.gate_count++] = (struct gate){does, verb, from, to};
+  play.gates[play.gate_count++] = (struct gate){.does = does, .verb = verb, .from = from, .to = to};
 }
 
 void fail(unsigned verb, unsigned to) {
@@ -151,6 +153,7 @@ bool script_choose(struct sim *s) {
   play = (struct play){.s = s};
   s->moves = s->layout->hosts > s->layout->k + s->layout->m;
   s->purge_after_ms = s->script->purge_after_ms;
+  if (s->script->first_level) s->level = LEVEL_FIRST;
   s->repair.bandwidth = BANDWIDTH_AUTO;
   s->trash_delay_ms = 60000;
   s->delay_us = 200;

@@ -20,6 +20,8 @@ extern struct play {
   struct gate {
     enum sim_gate does;
     unsigned verb, from, to;
+    bool spares_system;       /* It lets the requests of the system pool through. */
+    unsigned lets_pass, seen; /* It lets so many through before each that it takes. */
   } gates[GATES_MAX];
   unsigned gate_count;
   uint64_t released_us[6];
@@ -33,6 +35,7 @@ struct sim_script {
   void (*play)(void);
   const char *layout;
   uint64_t purge_after_ms;
+  bool first_level; /* The level rises only after the script. */
 };
 
 #define SCRIPT(name, layout, age_ms) \

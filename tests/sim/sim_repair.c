@@ -6,7 +6,6 @@
 
 #include "config/base/err.h"
 #include "storage/drive/upkeep.h"
-#include "storage/object/doc/doc.h"
 #include "storage/object/quota/limits.h"
 #include "tests/sim/sim.h"
 
@@ -31,8 +30,7 @@ static void rows_each(struct sim_drive *d,
   SIM_CHECK(reply.err == 0);
   struct byte_reader r = byte_reader_of(slice_of(reply.body, reply.body_len));
   while (peer_work_next(&r, &e) > 0) {
-    bool system = id128_eq(&e.bucket, &bucket_system_uuid) ||
-                  id128_eq(&e.bucket, &doc_layout_set) || id128_eq(&e.bucket, &quota_set);
+    bool system = e.bucket.bytes[sizeof e.bucket - 1] != space_of(&e.bucket);
     e.pool = (uint8_t)(system ? MAP_POOL_SYSTEM : d->sim->bucket.pool);
     if (!(e.place & (PLACE_BUCKET | PLACE_UPLOAD))) each(d, &e, arg);
   }

@@ -97,6 +97,7 @@ static struct sim_layout *layout_pick(struct sim *s) {
 /* ---- the start ---- */
 
 static void sim_open(struct sim *s) {
+  s->level = LEVEL_NEWEST;
   if (!script_choose(s)) s->layout = layout_pick(s);
   s->placement = s->layout->placement;
   s->host_count = s->layout->hosts;
@@ -143,6 +144,7 @@ static void calm_drive(struct sim_drive *d) {
 static void calm_down(struct sim *s) {
   SIM_TRACE(s, "all faults stop");
   s->calm = true;
+  s->level = LEVEL_NEWEST;
   s->loss = s->dup = s->slow = 0;
   s->delay_us = 500;
   s->wall_offset_ms += 2 * 3600 * 1000; /* behind every clock that ran ahead */

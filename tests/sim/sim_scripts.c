@@ -1,5 +1,8 @@
 /* sim_scripts.c: scripts about the heal and the purge of a key. See sim_play.h. */
+#include "codec/sum/crc32c.h"
 #include "storage/drive/chunk_file.h"
+#include "storage/object/doc/doc.h"
+#include "storage/object/quorum/settle.h"
 #include "storage/object/upload/trace.h"
 #include "tests/sim/sim_play.h"
 
@@ -43,6 +46,59 @@ static void two_damaged_chunks(void) {
   }
 }
 
+/* ---- heal ---- */
+
+static void keep_chunks_inline(void) {
+  play.s->inline_max = 65536;
+  for (unsigned name = A; name <= C; name <<= 1) layer(name)->inline_max_bytes = play.s->inline_max;
+}
+
+/* Flips a bit of the drive's only chunk, and makes the unit's CRC fit. */
+static void forge_chunk(unsigned name) {
+  const struct disk_table *chunks = &drive(name)->disk->tables[STORE_INLINE];
+  struct id128 data_id;
+  SIM_CHECK(chunks->count == 1);
+  const struct disk_entry *e = chunks->entries;
+  uint8_t *unit = e->value + 1 + 8 * (size_t)e->value[0];
+  memcpy(data_id.bytes, e->key, sizeof data_id);
+  unit[0] ^= 1;
+  store_be32(e->value + 5,
+             unit_crc(&data_id, e->key[sizeof data_id], 0, unit, load_be32(e->value + 1)));
+}
+
+static void source_is_forged(void) {
+  keep_chunks_inline();
+  fail(ANY_VERB, C);
+  ask(OP_PUT, A);
+  forge_chunk(A);
+  ungate(1);
+  pass(10000);
+  expect(drive(C)->disk->tables[STORE_INLINE].count == 1, "the sound source is not found");
+  forge_chunk(A);
+}
+
+static void overwrite_is_missed(void) {
+  keep_chunks_inline();
+  ask(OP_PUT, A);
+  fail(PEER_ACCEPT, C);
+  ask(OP_PUT, A);
+}
+
+/* 2+1: a reader reports B's sound chunk while nothing could be rebuilt. */
+static void false_report_of_damage(void) {
+  struct sim *s = play.s;
+  struct slice key = slice_str(s->keys[0]);
+  ask(OP_PUT, A);
+  host_crash(host(C), false, UINT64_MAX);
+  const struct disk_table *tables = drive(B)->disk->tables;
+  const struct disk_entry *row = tables[STORE_ROWS].entries;
+  struct version ver = keys_get_version(row->key + row->key_len - KEYS_VERSION_BYTES);
+  struct key_place place = object_layer_place(layer(A), s->bucket.pool, &s->bucket.uuid, key);
+  commit_send_damage(layer(A), &place, key, &ver, B);
+  pass(10000);
+  expect(tables[STORE_HEAL].count == 0, "a sound chunk counts as lost");
+}
+
 /* ---- purge ---- */
 
 static void hold_repair_of_put(void) {
@@ -61,10 +117,8 @@ static void repair_after_purge(void) {
   get_without(A);
 }
 
-/* C misses the tombstone too, and no queue says so, as after a gateway of the first level. */
-static void repair_after_survey(void) {
-  hold_repair_of_put();
-  fail(PEER_PURGE, C);
+/* C misses the tombstone, and no queue says so, as after a gateway of the first level. */
+static void delete_behind_c(void) {
   fail(PEER_SURVEY, ALL);
   fail(PEER_ACCEPT, C);
   ask(OP_DELETE, A);
@@ -76,7 +130,20 @@ static void repair_after_survey(void) {
   }
   ungate(1);
   pass(PURGE_MS);
+}
+
+static void repair_after_survey(void) {
+  hold_repair_of_put();
+  fail(PEER_PURGE, C);
+  delete_behind_c();
   release(C);
+  get_without(A);
+}
+
+static void tombstone_is_unqueued(void) {
+  ask(OP_PUT, A);
+  fail(PEER_REPAIR, C);
+  delete_behind_c();
   get_without(A);
 }
 
@@ -137,6 +204,12 @@ static void read_across_purge(void) {
   round_across_purge(PEER_READ);
 }
 
+/* A gateway of the first level puts no limit on a round. */
+static void old_gateway_reads(void) {
+  layer(C)->purge_after_ms = 0;
+  read_across_purge();
+}
+
 /* The floors must stop a writer by themselves, also one that waits for any time. */
 static void promise_across_purge(void) {
   layer(C)->purge_after_ms = 0;
@@ -145,6 +218,39 @@ static void promise_across_purge(void) {
   put_if("v1", C); /* Its first look finds the object. */
   ungate(1);
   round_across_purge(PEER_PROMISE);
+}
+
+static void register_found(void *arg, int err, struct slice text, const char *etag) {
+  told(arg, err);
+}
+
+static void kill_first_version(void) {
+  struct sim_op *kill = prepare(OP_KILL, 0, "");
+  kill->marker = play.s->versions[0].id;
+  (void)run(kill, A);
+}
+
+/* The first kill fails, because no drive gets the mark. */
+static void kill_of_locked_version(void) {
+  struct sim *s = play.s;
+  struct id128 set = version_registers_of(&s->bucket.uuid);
+  uint8_t bytes[KEY_BYTES_MAX];
+  s->versioned = s->kills = true;
+  s->bucket.versioning = VERSIONING_ENABLED;
+  ask(OP_PUT, A);
+  struct slice key = slice_of(bytes, upload_key(slice_str(s->keys[0]), &s->versions[0].id, bytes));
+  (void)outcome(doc_write_start(layer(A), &set, key, SLICE_LIT("lock"), NULL, told, NULL));
+  fail(PEER_ACCEPT, ALL);
+  play.gates[0].spares_system = true;
+  kill_first_version();
+  ungate(1);
+  pass(PURGE_MS);
+  expect(outcome(doc_read_start(layer(A), &set, key, register_found, NULL)) == 0,
+         "a version that lives has lost its lock");
+  kill_first_version();
+  pass(PURGE_MS);
+  expect(outcome(doc_read_start(layer(A), &set, key, register_found, NULL)) == ERR_NO_SUCH_KEY,
+         "the register of a killed version stays");
 }
 
 /* ---- uploads and buckets ---- */
@@ -216,5 +322,11 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(part_after_purge, "1+2", 1000),
     SCRIPT(trace_after_rejoin, "1+2", 1000),
     SCRIPT(deleting_is_forgotten, "2+2", 60000),
+    SCRIPT(source_is_forged, "1+2", 1000),
+    SCRIPT(overwrite_is_missed, "1+2", 1000),
+    SCRIPT(false_report_of_damage, "2+1", 1000),
+    SCRIPT(tombstone_is_unqueued, "1+2", 1000),
+    SCRIPT(kill_of_locked_version, "1+2", 1000),
+    {"old_gateway_reads", old_gateway_reads, "1+2", 1000, .first_level = true},
     {0},
 };

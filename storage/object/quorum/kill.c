@@ -9,9 +9,11 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/object/quorum/gather.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/object/quorum/settle.h"
+#include "storage/protocol/upload_key.h"
 
 #define KILL_LIFT_MIN 6 /* killed versions above what the key holds: RESOLVE lifts that */
 
@@ -102,6 +104,19 @@ static void kill_read(void *arg, int err, const struct row *row) {
   kill_end(k);
 }
 
+static void mutant_deleted(void *arg, int err) {}
+
+/* Only a mutant deletes the version's register here. A kill that fails must leave the lock. */
+static void mutant_delete_register(struct object_kill *k) {
+  uint8_t bytes[KEY_BYTES_MAX];
+  struct slice key = slice_of(bytes, upload_key(kill_key(k), &k->version.op_id, bytes));
+  struct id128 set = version_registers_of(&k->place.bucket);
+  struct key_place place = object_layer_place(k->o, MAP_POOL_SYSTEM, &set, key);
+  struct row tomb = {.kind = ROW_TOMB, .ver = object_layer_mint(k->o, &(struct version){0})};
+  tomb.op_id = version_as_id(&tomb.ver);
+  if (settle_start(k->o, &place, key, &tomb, &tomb.ver, 0, 0, mutant_deleted, NULL) < 0) abort();
+}
+
 int object_kill_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                       const struct object_version *version, object_kill_cb cb, void *arg) {
   struct object_kill *k = calloc(1, sizeof *k);
@@ -119,6 +134,7 @@ int object_kill_start(struct object_layer *o, const struct bucket_info *bucket, 
   memcpy(k->key, key.data, key.len);
   k->key_len = key.len;
   k->place = object_layer_place(o, bucket->pool, &bucket->uuid, kill_key(k));
+  if (MUTANT(REGISTER_FIRST)) mutant_delete_register(k);
   o->running++;
   return 0;
 }

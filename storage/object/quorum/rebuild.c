@@ -11,6 +11,7 @@
 #include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/object/quorum/oneway.h"
 #include "storage/protocol/slots.h"
 
@@ -69,7 +70,7 @@ static uint32_t rebuild_verify(struct rebuild *rb) {
   slots_foreach(i, rb->alive) {
     struct id128 digest;
     chunk_digest_end(&rb->slots[i].digest, &digest);
-    if (id128_eq(&digest, &rb->row->digests[i])) ready |= 1u << i;
+    if (id128_eq(&digest, &rb->row->digests[i]) || MUTANT(DIGEST_UNCOMPARED)) ready |= 1u << i;
   }
   rebuild_drop(rb, rb->want & ~ready);
   return ready;

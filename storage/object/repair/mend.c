@@ -422,6 +422,7 @@ static void mend_looked(void *arg) {
     return;
   }
   m->has_row = mend_take_row(m, &m->own);
+  if (MUTANT(PEERS_WORD) && !scrub) m->own.has_chunk = false;
   bool reads = !MUTANT(HEAL_UNVERIFIED) && (!scrub || (m->scrub_flags & SCRUB_CHUNKS));
   bool chosen = m->has_row && m->own.chosen;
   if (scrub ? !m->own.unreadable && (!chosen || m->own.ended)

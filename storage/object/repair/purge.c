@@ -108,6 +108,7 @@ static void one_surveyed(void *arg) {
     quiet += (reply->flags & SURVEY_QUIET) != 0;
     if (reply->flags & SURVEY_LACKS) lacking |= 1u << i;
   }
+  if (MUTANT(PURGE_ON_ONE_WORD) && quiet) quiet = p->place.n;
   p->floor = version_as_id(&floor);
   bool disputed = (p->found & SURVEY_NAMED) && (p->found & SURVEY_OVER);
   if (quiet < p->place.n && lacking)
