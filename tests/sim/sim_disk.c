@@ -164,6 +164,8 @@ static bool flip_value(struct disk *d, enum store_table table) {
   struct disk_table *t = &d->tables[table];
   if (t->count == 0) return false;
   struct disk_entry *e = &t->entries[sim_below(d->sim, t->count)];
+  /* The link to the context of long keys has no checksum, like the keys of the index. */
+  if (table == STORE_ROWS && e->value_len == KEYS_CTX_BYTES) return false;
   /* The head of an inline chunk says how long its units are: it is checked, not summed. */
   return flip_in(d, e->value, e->value_len);
 }
