@@ -348,6 +348,7 @@ struct sim_layout {
   const char *name;
   unsigned hosts, drives_per_host, k, m;
   const char *technique;
+  bool two_pools; /* of the same code; the bucket is in the second, and needs a register */
   struct config *config;
   struct cluster_map *map;
   struct placement *placement;
@@ -487,6 +488,7 @@ void node_serve(struct sim_flight *f);
 void node_drop_stage(struct sim_drive *d, const struct id128 *data_id, unsigned slot);
 void host_start(struct sim_host *h);
 void host_crash(struct sim_host *h, bool power, uint64_t down_us);
+void drive_start(struct sim_drive *d);
 void drive_shut(struct sim_drive *d);
 void drive_format_in(struct sim_drive *d, bool newcomer);
 void gateway_die(struct sim_gateway *gw);

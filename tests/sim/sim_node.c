@@ -303,7 +303,7 @@ static void drive_after_crash(struct sim_drive *d) {
   }
 }
 
-static void drive_start(struct sim_drive *d) {
+void drive_start(struct sim_drive *d) {
   struct drive_options opt = {.inline_max_bytes = d->sim->inline_max,
                               .reserve_bytes = 1u << 20,
                               .trash_delay_ms = d->sim->trash_delay_ms,

@@ -34,6 +34,7 @@ static struct sim_layout layouts[] = {
     {"1+2 of 4", 4, 1, 1, 2, .technique = "reed_sol_van"},
     {"4+2 of 8", 8, 1, 4, 2, .technique = "reed_sol_van"},
     {"1+1 of 3", 3, 1, 1, 1, .technique = "xor"},
+    {"1+2 of 4, twice", 4, 1, 1, 2, .technique = "reed_sol_van", .two_pools = true},
 };
 
 /* ---- layouts: built once ---- */
@@ -65,13 +66,15 @@ static void layout_build(struct sim_layout *l) {
       host->drives[d].path = text("/data/d%02u", d);
     }
   }
-  s->pool_count = 1;
-  s->pools = calloc(1, sizeof *s->pools);
-  s->pools[0] = (struct config_pool){.name = text("default", 0),
-                                     .technique = strdup(l->technique),
-                                     .k = l->k,
-                                     .m = l->m,
-                                     .stripe_unit_bytes = UNIT_BYTES};
+  s->pool_count = 1 + l->two_pools;
+  s->pools = calloc(s->pool_count, sizeof *s->pools);
+  for (unsigned i = 0; i < s->pool_count; i++)
+    s->pools[i] =
+        (struct config_pool){.name = text(i + 1 < s->pool_count ? "another" : "default", 0),
+                             .technique = strdup(l->technique),
+                             .k = l->k,
+                             .m = l->m,
+                             .stripe_unit_bytes = UNIT_BYTES};
   s->default_pool = text("default", 0);
   s->server.host = text("n%02u", 0);
   if (cluster_map_build(s, &l->map, &error) < 0) fprintf(stderr, "%s\n", error.text);

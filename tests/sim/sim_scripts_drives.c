@@ -1,4 +1,5 @@
 /* sim_scripts_drives.c: scripts about drives that return and slots that move. See sim_play.h. */
+#include "storage/drive/chunk_file.h"
 #include "storage/protocol/layout.h"
 #include "tests/sim/sim_play.h"
 
@@ -122,6 +123,21 @@ static void former_drive_forgets(void) {
   rejoin(A);
 }
 
+/* Only the list of buckets tells the pool of these rows. The slot leaves A and comes back. */
+static void moves_in_second_pool(void) {
+  make_bucket();
+  name_hosts();
+  ask(OP_PUT, A);
+  put_other_key();
+  move_to(D);
+  ask(OP_DELETE, B);
+  pass(PURGE_MS);
+  move_to(A);
+  get_without(B);
+  ask(OP_PUT, A);
+  rejoin(C);
+}
+
 const struct sim_script scripts_of_drives[] = {
     SCRIPT(ack_of_former_life, "1+2", 60000),
     SCRIPT(chosen_without_flag, "1+2", 60000),
@@ -132,5 +148,6 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),
     SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
+    SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),
     {0},
 };

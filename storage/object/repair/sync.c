@@ -269,8 +269,14 @@ static void sync_retire(void *arg) {
 
 static void sync_opened(void *arg) {
   struct sync *s = arg;
-  if (sync_installed(s))
-    round_sleep(&s->walk.round, s->walk.round.repair->options.epoch_grace_ms, sync_retire);
+  struct round *rd = &s->walk.round;
+  if (!sync_installed(s)) return;
+  /* This run lists the buckets in the new epochs, whether or not a PONG has told of them. */
+  for (unsigned d = 0; d < rd->count; d++) {
+    struct peer *peer = rd->repair->o->peers[d];
+    if (s->sources[d]) peer->epoch = (uint32_t)round_reply(rd, d)->ver.nonce;
+  }
+  round_sleep(rd, rd->repair->options.epoch_grace_ms, sync_retire);
 }
 
 /* A drive that has lost its index has forgotten which waves it has retired. */
