@@ -56,6 +56,29 @@ static void promise_of_former_life(void) {
   release(B);
 }
 
+/* The host's repair goes on, as after `kofn drive check`. */
+static void renew_index(unsigned name) {
+  struct sim_drive *d = drive(name);
+  drive_shut(d);
+  for (enum store_table t = 0; t < STORE_TABLE_COUNT; t++) disk_lose_table(d->disk, t);
+  drive_format_in(d, true);
+  drive_start(d);
+  pass(15000);
+}
+
+/* A new index numbers its scrubs anew. The owed one must still know the newest buckets. */
+static void scrub_number_repeats(void) {
+  struct sim *s = play.s;
+  for (unsigned name = A; name <= D; name <<= 1) renew_index(name);
+  make_bucket();
+  name_hosts();
+  ask(OP_PUT, A);
+  SIM_CHECK(s->failed || disk_file_count(drive(C)->disk) == 1);
+  container_of(drive(C)->disk->files.next, struct disk_file, link)
+      ->data[chunk_unit_offset(0, 4096)] ^= 1;
+  renew_index(C);
+}
+
 /* ---- moves ---- */
 
 /* Gives A's slot to another host. */
@@ -149,5 +172,6 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),
+    SCRIPT(scrub_number_repeats, "1+2 of 4, twice", 60000),
     {0},
 };

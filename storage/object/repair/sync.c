@@ -213,6 +213,7 @@ static void sync_copy(struct sync *s) {
 static void sync_wiped(void *arg) {
   struct sync *s = arg;
   if (!sync_was_tended(s)) return;
+  s->walk.own->scrub_number = 0; /* Another index may give a later scrub the same number. */
   log_info("heal", "%s is copying its rows from its peers", s->walk.own->name);
   sync_copy(s);
 }
