@@ -56,6 +56,16 @@ static void promise_of_former_life(void) {
   release(B);
 }
 
+/* C needs both others, and A fails every third page. */
+static void source_stumbles(void) {
+  play.s->page_entries = 1;
+  ask(OP_PUT, A);
+  put_other_key();
+  gate(GATE_FAIL, PEER_WORK, C, A);
+  play.gates[0].lets_pass = 2;
+  rejoin(C);
+}
+
 /* The host's repair goes on, as after `kofn drive check`. */
 static void renew_index(unsigned name) {
   struct sim_drive *d = drive(name);
@@ -173,5 +183,6 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),
     SCRIPT(scrub_number_repeats, "1+2 of 4, twice", 60000),
+    SCRIPT(source_stumbles, "1+2", 60000),
     {0},
 };

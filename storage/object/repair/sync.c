@@ -18,6 +18,7 @@
 #include "storage/object/repair/impl.h"
 
 #define SYNC_RETRY_MS 1000
+#define SYNC_PAGE_RETRIES 10
 #define SYNC_WIDTH 512
 
 struct sync {
@@ -31,7 +32,7 @@ struct sync {
   bool owes;                     /* it owes a compare */
   bool sources[MAP_DRIVES_MAX];  /* the drives that have taken part in every step */
   bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this wave */
-  unsigned source;
+  unsigned source, page_retries;
   struct version highest;
   uint8_t partitions[PARTITION_COUNT];
 };
@@ -182,13 +183,35 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
   return (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) && walk_repair(w, e, req);
 }
 
+static void sync_page_again(void *arg) {
+  struct walk *w = arg;
+  w->cursor_len = w->req.from.len;
+  walk_page(w);
+}
+
+/* A copy can take hours, so one silent moment of a source that it needs must not undo it. Returns
+ * true if the run goes on without that source. */
+static bool sync_page_failed(struct sync *s) {
+  struct walk *w = &s->walk;
+  bool *is_source = &s->sources[w->source->drive];
+  bool may_pass = *is_source && (w->err == ERR_TIMEOUT || w->err == ERR_PEER_DOWN);
+  *is_source = false;
+  if (!may_pass || s->page_retries == SYNC_PAGE_RETRIES || sync_is_covered(s))
+    return sync_has_sources(s);
+  *is_source = true;
+  s->page_retries++;
+  round_sleep(&w->round, SYNC_RETRY_MS, sync_page_again);
+  return false;
+}
+
 static void sync_copy_next(struct walk *w) {
   struct sync *s = container_of(w, struct sync, walk);
   if (w->failed) {
     sync_end(s, "it could not store a row");
     return;
   }
-  if (w->err < 0) s->sources[w->source->drive] = false;
+  if (w->err < 0 && !sync_page_failed(s)) return;
+  s->page_retries = 0;
   if (!w->cursor_len) {
     while (s->source < w->round.count && !sync_aim(s, s->source)) s->source++;
     if (s->source == w->round.count) {
