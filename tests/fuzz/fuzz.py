@@ -90,6 +90,8 @@ TARGETS = {
                                                      "bucket_name_fits"],
                      "config/base/bytes.c": None}),
     "members": (1024, {"config/cluster_members_form.c": None}),
+    "mend": (4096, {"storage/protocol/mend.c": None}),
+    "layout": (256, {"storage/protocol/layout.c": ["table_get", "pool_get", "layout_read", "layout_get"]}),
     "placement": (512, {"storage/protocol/placement.c": KEYS_PLACE}),
     "keys": (2048, {"storage/drive/keys.c": None}),
     "drive_files": (20000, {"storage/drive/format.c": DRIVE_ID, "storage/drive/chunk_file.c": None,

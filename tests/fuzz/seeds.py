@@ -10,6 +10,7 @@ import os
 import struct
 import sys
 
+import seeds_repair
 import seeds_rescue
 import seeds_storage as storage
 
@@ -542,16 +543,6 @@ def aws_chunked_seeds():
     }
 
 
-def members_seeds():
-    text = storage.str16
-    pool = b"\0\1\0\1" + b"\0\1\0\0" + b"\0\1\0\0"
-    code = b"technique none k 1 m 0 unit 65536 write_quorum 1 drives"
-    return {"bytes": b"\1" + text(b"c") + b"\0\1" + b"".join(map(text, (b"new", b"old", b"a:1", b"z"))) + b"\0\1\0\0"
-            + text(b"d") + text(b"/d") + b"\0\0\1\1\2" + text(b"system") + pool + text(b"p") + pool,
-            "text": b"cluster c\nhost h zone z\ndrive h/a\ndrive h/b\npool system %s all\npool p %s 1\n"
-            b"pool-drive p h/b\n" % (code, code)}
-
-
 SEEDS = {
     "s3_form": form_seeds,
     "policy": policy_seeds,
@@ -566,7 +557,9 @@ SEEDS = {
     "frame": storage.frame_seeds,
     "stream": storage.stream_seeds,
     "rows": storage.rows_seeds,
-    "members": members_seeds,
+    "members": seeds_repair.members_seeds,
+    "mend": seeds_repair.mend_seeds,
+    "layout": seeds_repair.layout_seeds,
     "placement": storage.placement_seeds,
     "keys": storage.keys_seeds,
     "drive_files": storage.drive_seeds,
