@@ -49,6 +49,12 @@ static json_t *status_host(struct worker *w, const struct protection *safe, unsi
       admin_text(self ? "" : peer_host_trouble(w->peer_hosts[h])), "drives", drives);
   if (!self)
     json_object_set_new(out, "encrypted", json_boolean(peer_host_encrypted(w->peer_hosts[h])));
+  static const struct peer_release own = {KOFN_VERSION, LEVEL_NEWEST};
+  const struct peer_release *runs = self ? &own : peer_host_release(w->peer_hosts[h]);
+  if (runs->level) {
+    json_object_set_new(out, "version", admin_text(runs->version));
+    json_object_set_new(out, "level", json_integer(runs->level));
+  }
   return out;
 }
 

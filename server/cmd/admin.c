@@ -63,6 +63,27 @@ static void status_certificates(const json_t *doc) {
   }
 }
 
+static bool same_release(const json_t *a, const json_t *b) {
+  return strcmp(text_of(a, "version"), text_of(b, "version")) == 0 &&
+         number_of(a, "level") == number_of(b, "level");
+}
+
+/* Prints one line for each release that hosts were last seen with. */
+static void status_print_releases(const json_t *hosts) {
+  size_t i, j;
+  json_t *host, *other;
+  json_array_foreach(hosts, i, host) {
+    size_t first = 0;
+    while (!same_release(json_array_get(hosts, first), host)) first++;
+    if (first < i || !number_of(host, "level")) continue;
+    printf("kofn %s (level %lld) runs on", text_of(host, "version"), number_of(host, "level"));
+    json_array_foreach(hosts, j, other) {
+      if (same_release(other, host)) printf(" %s", text_of(other, "id"));
+    }
+    putchar('\n');
+  }
+}
+
 static void status_print(const json_t *doc) {
   size_t i, j;
   json_t *host, *drive, *pool;
@@ -90,6 +111,7 @@ static void status_print(const json_t *doc) {
       if (risk[0]) printf("    WARNING: this drive is on %s\n", risk);
     }
   }
+  status_print_releases(json_object_get(doc, "hosts"));
   if (json_is_true(json_object_get(doc, "removed")))
     printf("this host has been removed and its data has moved: it may be stopped\n");
   if (json_is_true(json_object_get(doc, "drives_share_disk")))
