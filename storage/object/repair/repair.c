@@ -9,6 +9,14 @@
  * looks again soon. */
 #define TICK_MS_FIRST 125u
 #define TICK_MS_MAX 2000u
+/* Beyond this the pauses grow with the drives, so that a host's calls in a second do not. */
+#define TICK_DRIVES 128u
+
+static uint64_t repair_pause_ms(const struct repair *r) {
+  const unsigned drives = r->o->map->drive_count;
+  if (drives <= TICK_DRIVES || r->stopping) return r->woken ? 0 : r->tick_ms;
+  return (r->woken ? TICK_MS_FIRST / 4 : r->tick_ms) * drives / TICK_DRIVES;
+}
 
 unsigned own_slot(const struct own *own, unsigned pool, unsigned partition) {
   int slot = placement_slot_of(own->repair->o->placement, pool, partition, own->peer->drive);
@@ -66,7 +74,7 @@ static void repair_counted(void *arg, struct census *c) {
   r->layout_seen = c->placement->number;
   bool moving = false;
   for (unsigned i = 0; i < c->map->pool_count; i++) moving = moving || c->placement->moves[i];
-  env_timer_start(r->o->env, &r->tick, r->woken ? 0 : r->tick_ms);
+  env_timer_start(r->o->env, &r->tick, repair_pause_ms(r));
   r->tick_ms = MIN(r->tick_ms + r->tick_ms / (moving ? 8 : 1), TICK_MS_MAX);
 }
 
@@ -97,8 +105,9 @@ static void repair_tick(struct env_timer *t) {
 }
 
 void repair_wake(struct repair *r) {
+  bool due = r->woken && repair_pause_ms(r) > 0; /* A second wake must not put it off. */
   r->woken = true;
-  if (!r->counting) env_timer_start(r->o->env, &r->tick, 0);
+  if (!r->counting && !due) env_timer_start(r->o->env, &r->tick, repair_pause_ms(r));
 }
 
 int repair_start(struct object_layer *o, const struct repair_options *options,
