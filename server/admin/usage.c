@@ -77,6 +77,7 @@ static void polled_has_catalogue(void *arg, int err, struct catalogue *c) {
   env_timer_stop(r->worker->objects.env, &r->patience);
   free(r->worker->catalogue);
   r->worker->catalogue = c;
+  r->worker->reads_catalogue = false;
   polled_go_on(&r->patience);
   free(r);
 }
@@ -92,13 +93,14 @@ void use_report_polled(struct worker *w, bool healing, use_report_cb cb, void *a
   uint64_t lasts_ms = kept ? (uint64_t)kept->buckets * CATALOGUE_MS_PER_BUCKET : 0;
   if (healing) lasts_ms += CATALOGUE_HEALING_MS;
   bool recent = kept && env_now_ms(o->env) - kept->read_ms < lasts_ms;
-  struct reporting *r = recent ? NULL : malloc(sizeof *r);
+  struct reporting *r = recent || w->reads_catalogue ? NULL : malloc(sizeof *r);
   if (!r) {
     report_from_kept(w, cb, arg);
     return;
   }
   *r = (struct reporting){.worker = w, .cb = cb, .arg = arg, .patience.fire = polled_go_on};
   env_timer_start(o->env, &r->patience, CATALOGUE_WAIT_MS);
+  w->reads_catalogue = true;
   int err = catalogue_read_start(o, NULL, polled_has_catalogue, r);
   if (err < 0) polled_has_catalogue(r, err, NULL);
 }

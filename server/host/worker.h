@@ -30,9 +30,10 @@ struct worker {
   struct object_sweep *sweep;
   struct repair *repair;
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
-  struct env_timer refresh;    /* of the local peers */
-  struct mail news;            /* of a layout */
-  bool news_posted;            /* atomic */
+  bool reads_catalogue;
+  struct env_timer refresh; /* of the local peers */
+  struct mail news;         /* of a layout */
+  bool news_posted;         /* atomic */
   struct lifecycle *lifecycle;
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };
