@@ -91,6 +91,7 @@ static void draft_drives(struct draft *d, const struct config *wanted) {
       placed->fate = FATE_KEPT;
       placed->size_mib = 0;
     }
+    if (census_votes(d->census, i)) placed->fate = FATE_KEPT; /* The mover may not know yet. */
     if (state && state->total_bytes) placed->size_mib = mib_of(state->total_bytes);
     if (!state && used[i] && d->map->drives[i].removed && placed->fate == FATE_KEPT)
       placed->fate = FATE_AWAY;

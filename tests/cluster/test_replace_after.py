@@ -1,0 +1,40 @@
+"""test_replace_after.py: the slots of a host that stays away move by themselves, and its old rows never count again."""
+import signal
+
+from heal_bed import SIZES, B, logs, metric, start, stored
+from plan_bed import apply, file_of, slots
+from wire import eventually
+
+
+def main():
+    with stored("3 hosts", hosts=4, repair="purge_after: 2s") as (c, store):
+        mover, second, _, absent = c.hosts
+        paths = store.fill("k", 60, SIZES[:4])
+        c.wait_whole(mover)
+        absent.kill()
+        mover.kill(signal.SIGTERM)
+        start(c, mover, env={"KOFN_CLUSTER_REPLACE_AFTER": "4s"})
+        logs(mover, "n4/d1 is away for long")
+        c.wait_whole(mover)
+        assert slots(c)["n4/d1"] == 0
+        second.kill()
+        store.check()
+        start(c, second)
+        print("ok protection is whole again without new hardware")
+
+        for path in paths[::2]:
+            store.delete(path)
+        eventually("the deletions are purged", lambda: metric(mover, "kofn_purge_rows_total") >= 30)
+        start(c, absent)
+        eventually("the mover hears the drive", lambda: metric(mover, "kofn_drive_up", "n4/d1"))
+        apply(c, file_of(c), "--wait")
+        c.wait_whole(mover)
+        assert slots(c)["n4/d1"] > 0
+        second.kill()
+        store.check()
+        assert len(c.list_keys(B)) == 30
+        print("ok the host returns and gets its share, and what was deleted meanwhile stays deleted")
+
+
+if __name__ == "__main__":
+    main()
