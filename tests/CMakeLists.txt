@@ -101,11 +101,12 @@ add_test(NAME sim.build COMMAND ${CMAKE_COMMAND} --build ${CMAKE_BINARY_DIR} --t
 set_tests_properties(sim.build PROPERTIES LABELS sim FIXTURES_SETUP sim TIMEOUT 600)
 add_test(NAME sim.short COMMAND $<TARGET_FILE:kofn-sim> --seeds 1500)
 add_test(NAME sim.races COMMAND $<TARGET_FILE:kofn-sim> --seeds 700 --bias "race clock")
+add_test(NAME sim.moves COMMAND $<TARGET_FILE:kofn-sim> --seeds 300 --bias move)
 add_test(NAME sim.scripts COMMAND $<TARGET_FILE:kofn-sim> --seeds 90 --bias scripts)
 add_test(NAME sim.twice COMMAND $<TARGET_FILE:kofn-sim> --seed 4711 --twice)
 # A mutant that is caught shows that the checks of the simulator can fail.
 add_test(NAME sim.mutant COMMAND $<TARGET_FILE:kofn-sim> --mutants --mutant accept_below_promise)
-set_tests_properties(sim.short sim.races sim.scripts sim.twice sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
+set_tests_properties(sim.short sim.races sim.moves sim.scripts sim.twice sim.mutant PROPERTIES LABELS sim FIXTURES_REQUIRED sim TIMEOUT 600
   FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}")
 
 add_executable(kofn-scale bench/kofn-scale.c)

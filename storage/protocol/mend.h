@@ -58,8 +58,8 @@ enum tend_mode {
   TEND_SCRUB_START, /* begins a scrub with the SCRUB_ flags in `limit` */
   TEND_SCRUB_NOTE,  /* moves scrub number age_ms to `from`: `limit` rows, `missing` findings */
   TEND_BANDWIDTH,   /* overrides repair.bandwidth with age_ms until the drive's next start */
-  TEND_ARRIVE, /* works like TEND_JOIN for the slots of the wave in `epoch`; `limit` owes a compare */
-  TEND_SHED,   /* records that it has nothing of the slots that it lost up to that wave */
+  TEND_ARRIVE,      /* is TEND_JOIN for the new slots of a wave; with `limit` it owes a compare */
+  TEND_SHED,        /* records that it has nothing of the slots that it lost up to that wave */
 };
 
 /* reply.flags */
