@@ -6,9 +6,6 @@
 #include "storage/object/quota/weight.h"
 #include "storage/protocol/layout.h"
 
-#define ADMIN_PLAN_PATH "/admin/v1/cluster/plan"
-#define ADMIN_APPLY_PATH "/admin/v1/cluster/apply"
-
 void admin_cluster(struct worker *w, struct http_request *req);
 void admin_cluster_plan(struct worker *w, struct http_request *req);
 void admin_drive_destroyed(struct worker *w, struct http_request *req);

@@ -290,7 +290,7 @@ static struct plan *plan_new(struct worker *w, struct http_request *req, bool st
 }
 
 void admin_cluster_plan(struct worker *w, struct http_request *req) {
-  struct plan *p = plan_new(w, req, slice_eq(req->path, SLICE_LIT(ADMIN_APPLY_PATH)));
+  struct plan *p = plan_new(w, req, slice_eq(req->path, SLICE_LIT("/admin/v1/cluster/apply")));
   if (!p) return;
   p->force = is_set(req, "force");
   if (is_set(req, "own")) {

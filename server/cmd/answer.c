@@ -28,10 +28,11 @@ bool cmd_take_flag(int *argc, char **argv, const char *flag) {
 }
 
 bool cmd_confirmed(const char *command) {
-  char line[16];
+  char line[16] = "";
   printf("Type yes to go on: ");
   fflush(stdout);
-  const char *word = fgets(line, sizeof line, stdin) ? line + strspn(line, " ") : "";
+  if (!fgets(line, sizeof line, stdin)) line[0] = 0;
+  const char *word = line + strspn(line, " ");
   if (strncasecmp(word, "yes", 3) == 0 && !word[3 + strspn(word + 3, " \r\n")]) return true;
   fprintf(stderr, "\nkofn %s: nothing was changed; --yes answers in advance\n", command);
   return false;

@@ -14,7 +14,7 @@ from wire import Wire, head, running
 SOURCE = pathlib.Path(__file__).resolve().parents[2] / "server/admin/admin.c"
 ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', SOURCE.read_text()))
 MONITOR = {("GET", "/health/live"), ("GET", "/health/ready"), ("GET", "/metrics")}
-PRIVATE = ("/users", "/keys", "/support")
+PRIVATE = ("/users", "/keys", "/support", "/destroyed")
 READS = {(method, path) for method, path in ROUTES if method == "GET" and not path.endswith(PRIVATE)}
 FAR = b"PROXY TCP4 192.0.2.7 127.0.0.1 4000 9002\r\n"
 PROXIES = "trusted_proxies: [127.0.0.1]\n"
@@ -51,6 +51,8 @@ def routes(c):
                  "Authorization: AWS4-HMAC-SHA256 x", "X-Forwarded-For: 127.0.0.1"):
         assert admitted(c, line) == MONITOR, line
     assert ("POST", "/admin/v1/keys") not in admitted(c, root, "Origin: https://page.test")
+    file = c.hosts[0].config.read_bytes() + b"#" * 100_000
+    assert send(c, head("POST", "/admin/v1/cluster/plan", root, f"Content-Length: {len(file)}") + file) == 200
 
 
 def signatures(c):
