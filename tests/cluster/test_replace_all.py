@@ -9,6 +9,8 @@ import time
 from replacing import OBJECTS, fill, kofn, reads, swap
 from wire import expect, running
 
+OUTAGE = threading.Lock()  # A test holds it while the pool cannot write, and a repeated request waits for it.
+
 
 def client(c, objects, stop):
     """Keeps `objects` equal to the bucket. Each request may be repeated once. Returns how many were."""
@@ -20,8 +22,9 @@ def client(c, objects, stop):
         if answer.status != 503:
             return answer
         repeated += 1
-        time.sleep(int(answer.headers["Retry-After"]))
-        return c.request(method, f"/bucket/{key}", body)
+        with OUTAGE:
+            time.sleep(int(answer.headers["Retry-After"]))
+            return c.request(method, f"/bucket/{key}", body)
 
     while not stop.wait(0.1):
         key = f"load-{rng.randrange(20)}"

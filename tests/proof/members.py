@@ -11,9 +11,10 @@ import time
 
 import suite
 from cluster import Cluster
-from growing import add_hosts, all_see, apply, load, restart, start_waiting
+from growing import add_hosts, all_see, apply, drives, load, restart, start_waiting
 from replacing import fill, kofn, reads
-from wire import eventually
+from test_replace_all import OUTAGE
+from wire import eventually, expect
 
 MOVES_TIMEOUT_S = 600
 
@@ -27,8 +28,10 @@ def kill_while_moving(c, rng, kills_max):
             time.sleep(0.2)
             continue
         host = rng.choice(c.hosts[1:])
-        host.kill()
-        restart(host)
+        with OUTAGE:  # At 4+2 no write succeeds without a host that has two slots.
+            host.kill()
+            restart(host)
+            eventually("the host is back", lambda: all(drives(c.hosts[0]).values()))
         kills += 1
         time.sleep(rng.uniform(3, 6))
     return kills
@@ -60,6 +63,9 @@ def there_and_back(directory, rng, kills_max):
     with Cluster(directory, hosts=3, drives_per_host=2, pool="4+2") as c:
         fill(c.start())
         with load(c) as objects:
+            for key in map(str, range(200)):
+                objects[key] = rng.randbytes(rng.choice([100, 600_000]))
+                expect(c.put("bucket", key, objects[key]), 200)
             add_hosts(c, 3)
             kills = change(c, c.hosts, rng, kills_max) + change(c, c.hosts[:3], rng, kills_max)
         verify(c, objects, c.hosts[2:])
