@@ -5,6 +5,7 @@
 #include "storage/object/quorum/settle.h"
 #include "storage/object/upload/trace.h"
 #include "tests/sim/sim_play.h"
+#include "tests/sim/sim_quota.h"
 
 /* ---- the queue ---- */
 
@@ -328,5 +329,6 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(tombstone_is_unqueued, "1+2", 1000),
     SCRIPT(kill_of_locked_version, "1+2", 1000),
     {"old_gateway_reads", old_gateway_reads, "1+2", 1000, .first_level = true},
+    SCRIPT(quota_race, "2+1", 60000),
     {0},
 };
