@@ -59,7 +59,7 @@ static void abort_found(void *arg, int err, const struct row *row) {
     struct object_put_args args = {.bucket = &a->uploads,
                                    .key = a->register_key,
                                    .kind = ROW_TOMB,
-                                   .conditions.if_match = row->etag};
+                                   .conditions.if_match = slice_str(open ? UPLOAD_OPEN : "*")};
     err = object_put_start(a->o, &args, abort_put, a, &put);
   } else if (err == 0) {
     struct upload_complete_args args = {.bucket = &a->bucket, .key = a->key, .upload = &a->upload};
