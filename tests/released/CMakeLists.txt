@@ -16,3 +16,10 @@ add_test(NAME released.rescue COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOUR
 add_test(NAME released.level COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_level.py)
 set_tests_properties(released.rescue released.level PROPERTIES
   LABELS released TIMEOUT 900 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}" FIXTURES_REQUIRED released)
+
+# The upgrade also starts from the second released commit.
+add_test(NAME released.load COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_upgrade_load.py)
+add_test(NAME released.load_second COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_upgrade_load.py)
+set_tests_properties(released.load released.load_second PROPERTIES
+  LABELS released TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}" FIXTURES_REQUIRED released)
+set_property(TEST released.load_second APPEND PROPERTY ENVIRONMENT KOFN_RELEASED_COMMIT=661c1bf)

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import sys
 
-COMMIT = "f969d0a"
+COMMIT = os.environ.get("KOFN_RELEASED_COMMIT", "f969d0a")
 SKIPPED = 77
 TODAY_SOURCE = pathlib.Path(__file__).resolve().parents[2]
 TODAY = pathlib.Path(os.environ["KOFN_BIN"])

@@ -1,0 +1,44 @@
+"""test_upgrade_load.py: clients work while the hosts are upgraded, and while one goes back before the last.
+
+Nothing heals until the end, so the pool has two chunks to spare: one for the host that missed a write, and one for the
+host that is away."""
+import re
+
+import release
+from replacing import OBJECTS, reads
+from rolling import Load
+from test_level import install
+from test_upgrade import start
+from wire import running
+
+
+def says_what_runs(c, upgraded):
+    version = release.kofn(release.TODAY, "version").stdout.split()[1]
+    text = release.kofn(release.TODAY, "status", c.hosts[0].admin).stdout
+    said = {host: runs for runs, hosts in re.findall(r"(?m)^kofn (.*) runs on (.*)$", text) for host in hosts.split()}
+    assert said == {h.id: f"{version} (level 2)" if h in upgraded else "0.1.0 (level 1)" for h in c.hosts}, text
+
+
+def main():
+    release.build()
+    with running(binary=release.BINARY, hosts=5, pool="3+2", server="workers: 1\npeer_timeout: 30s") as c:
+        c.make_bucket("bucket")
+        for key, body in OBJECTS.items():
+            c.put_whole("bucket", key, body)
+        upgraded = set()
+        with Load(c, clients=2) as load:
+            for host in (*c.hosts[:-1], c.hosts[1], c.hosts[1], c.hosts[-1]):
+                upgraded ^= {host}
+                install(c, host, release.TODAY if host in upgraded else release.BINARY)
+                load.wait(40)
+                start(c, host)
+                says_what_runs(c, upgraded)
+                for reader in c.hosts:
+                    reads(c, reader)
+        assert not load.failures(retries=1), load.failures(retries=1)
+        c.wait_whole()
+        print(f"{len(load.failures(retries=0))} of {load.requests} requests needed a retry")
+
+
+if __name__ == "__main__":
+    main()
