@@ -13,9 +13,9 @@
 #include "config/base/ip.h"
 #include "config/base/log.h"
 
-#define CONFIG_HOSTS_MAX 64
-#define CONFIG_DRIVES_MAX 256 /* of all hosts together */
-#define CONFIG_POOLS_MAX 15   /* the system pool is the 16th */
+#define CONFIG_HOSTS_MAX 128
+#define CONFIG_DRIVES_MAX 1024 /* of all hosts together */
+#define CONFIG_POOLS_MAX 15    /* the system pool is the 16th */
 #define CONFIG_USERS_MAX 64
 #define CONFIG_USER_KEYS_MAX 16 /* in addition to the first */
 #define CONFIG_BANDWIDTH_MAX (UINT64_C(1) << 40)

@@ -13,12 +13,12 @@
 #ifndef KOFN_STORAGE_LOOP_WALL_CLOCK_H
 #define KOFN_STORAGE_LOOP_WALL_CLOCK_H
 
-#include "config/base/base.h"
+#include "config/config.h"
 
 /* This is half of VERSION_FUTURE_MS_MAX, so two hosts that err by this much in opposite directions
  * still accept each other's stamps. It is far above the age of a PONG. */
 #define WALL_CLOCK_TRUST_MS 30000
-#define WALL_CLOCK_PEERS_MAX 64
+#define WALL_CLOCK_PEERS_MAX CONFIG_HOSTS_MAX
 
 /* Returns the clock that this host reports to peers: CLOCK_REALTIME, shifted by
  * KOFN_TEST_CLOCK_OFFSET_MS in builds with test switches. */

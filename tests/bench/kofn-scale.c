@@ -105,12 +105,20 @@ static bool print_row(unsigned hosts, unsigned each) {
          grown.layout_bytes >> 10, lookup_ns(p));
   placement_free(first);
   placement_free(p);
-  return MAX(MAX(equal, mixed), extra) <= EXCESS_PERCENT_MAX;
+  /* A drive gets whole slots, and beyond 300 drives one slot is more than the goal allows. */
+  double one_slot = 100.0 * map.drive_count / SLOTS * 14 / 12; /* of the smallest drive */
+  return extra <= EXCESS_PERCENT_MAX &&
+         MAX(equal, mixed) <= MAX(one_slot, (double)EXCESS_PERCENT_MAX);
 }
 
 int main(void) {
-  static const unsigned shapes[][2] = {
-      {4, 2}, {7, 2}, {12, 4}, {10, 12}, {25, 10}, {MAP_HOSTS_MAX, MAP_DRIVES_MAX / MAP_HOSTS_MAX}};
+  static const unsigned shapes[][2] = {{4, 2},
+                                       {7, 2},
+                                       {12, 4},
+                                       {10, 12},
+                                       {25, 10},
+                                       {100, 10},
+                                       {MAP_HOSTS_MAX, MAP_DRIVES_MAX / MAP_HOSTS_MAX}};
   bool good = true;
   printf(
       "A 4+2 pool. The fullest drive is so many %% above its share: at the first start, after a\n"

@@ -12,8 +12,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 import subjects  # noqa: E402
 from cluster import Cluster  # noqa: E402
 
-DRIVES_PER_HOST = 4
-IDLE_SECONDS = 5
+DRIVES_PER_HOST = 10
+WORKERS = 2
+IDLE_SECONDS = 16  # the longest pause of a census
 REQUESTS = 2000
 
 
@@ -39,7 +40,7 @@ def request_us(c: Cluster, pid: int, method: str, paths: list[str]) -> float:
 
 def row(hosts: int) -> list[float]:
     with tempfile.TemporaryDirectory(prefix="kofn-scale-") as directory, \
-            Cluster(directory, hosts, DRIVES_PER_HOST, "4+2", server="workers: 1") as c:
+            Cluster(directory, hosts, DRIVES_PER_HOST, "4+2", server=f"workers: {WORKERS}") as c:
         c.start().wait_whole()
         c.make_bucket("scale")
         pid = c.hosts[0].pid
@@ -56,11 +57,11 @@ def row(hosts: int) -> list[float]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="./run scale", description="Says what grows with a cluster.")
-    parser.add_argument("--hosts", type=int, nargs="*", default=[4, 16, 64], choices=range(3, 65), metavar="N",
-                        help="sizes of the real clusters, from 3 to 64")
+    parser.add_argument("--hosts", type=int, nargs="*", default=[4, 25, 100], choices=range(3, 103), metavar="N",
+                        help="sizes of the real clusters, from 3 to 102")
     args = parser.parse_args()
     plans = subprocess.run([pathlib.Path(os.environ["KOFN_BIN"]).parent / "tests/kofn-scale"], check=False)
-    print("\nOne real host with one worker: what it holds, and its CPU time. Objects have 4 KiB, and lists 10 keys.\n\n"
+    print("\nOne real host with two workers: what it holds, and its CPU time. Objects have 4 KiB, and lists 10 keys.\n\n"
           "| hosts | drives | sockets | MiB | ms an idle second | µs a PUT | µs a GET | µs a list |\n" +
           "| --- " * 8 + "|", flush=True)
     for hosts in args.hosts:
