@@ -1,9 +1,10 @@
 /* usage.c: counts what the flagged rows of a drive hold, by bucket and partition (docs/quota.md).
  *
- *   a row is flagged or dropped -> STORE_USAGE_LOG -> every LOG_ENTRIES_MAX changes -> STORE_USAGE
+ *   a row is flagged or dropped -> SYS_RECENT -> a block of STORE_USAGE_LOG -> STORE_USAGE
  *
  * The keys of a batch fall into as many partitions, and their counters would dirty as many pages.
- * A batch therefore appends to the log, and a reader adds the log to the counters.
+ * A change therefore goes to a page that every transaction writes anyway, and moves on with many
+ * others. A reader adds up all three places.
  *
  * A drive without counters walks its rows once, some in each transaction. Meanwhile a change counts
  * only if the walk has passed its row. The walk waits for LEVEL_REPAIR, because until then a
@@ -18,7 +19,10 @@
 #include "storage/drive/upkeep.h"
 
 #define COUNTER_KEY_BYTES (16 + 2)
-#define LOG_ENTRIES_MAX 512
+#define CHANGE_BYTES (COUNTER_KEY_BYTES + USAGE_BYTES)
+#define BLOCK_BYTES ((size_t)16 * CHANGE_BYTES)
+#define LOG_BLOCKS_MAX 64
+#define SYS_RECENT SLICE_LIT("life.use") /* in STORE_SYS, right behind the drive's life */
 /* This record of STORE_USAGE names the last row that the walk has counted. It is missing before the
  * walk and empty after it. */
 #define WALK_KEY SLICE_LIT("walk")
@@ -54,7 +58,6 @@ static bool row_counts(const struct row *row) {
 static int counter_add(struct drive *d, struct slice entry) {
   uint8_t key[COUNTER_KEY_BYTES] = {0}, value[USAGE_BYTES];
   struct slice k = slice_of(key, sizeof key), v;
-  if (entry.len != sizeof key + sizeof value) return 0;
   struct byte_reader r = byte_reader_of(entry);
   memcpy(key, get_bytes(&r, sizeof key).data, sizeof key);
   struct usage sum = usage_get(&r);
@@ -75,25 +78,37 @@ static int log_fold(struct drive *d) {
   struct slice v;
   int err;
   while ((err = keys_seek(d->batch.txn, STORE_USAGE_LOG, &k, &v)) == 0) {
-    err = counter_add(d, v);
+    uint8_t block[BLOCK_BYTES] = {0};
+    memcpy(block, v.data, MIN(v.len, sizeof block));
+    for (size_t at = 0; err == 0 && at < sizeof block; at += CHANGE_BYTES)
+      err = counter_add(d, slice_of(block + at, CHANGE_BYTES));
     if (err < 0) return err;
     k.bytes[k.len++] = 0;
   }
   return err == ERR_NOT_FOUND ? d->store->ops->clear(d->batch.txn, STORE_USAGE_LOG) : err;
 }
 
+static int log_add_block(struct drive *d, struct slice block) {
+  uint8_t number = (uint8_t)store_count(d->batch.txn, STORE_USAGE_LOG);
+  int err = batch_put(d, STORE_USAGE_LOG, slice_of(&number, 1), block);
+  if (err == 0) err = batch_del(d, STORE_SYS, SYS_RECENT);
+  return err == 0 && number + 1 >= LOG_BLOCKS_MAX ? batch_break(d, log_fold(d)) : err;
+}
+
 static int log_append(struct drive *d, const struct id128 *space, unsigned partition,
                       const struct usage *change) {
-  uint8_t key[2], entry[COUNTER_KEY_BYTES + USAGE_BYTES];
-  uint64_t count = store_count(d->batch.txn, STORE_USAGE_LOG);
   struct id128 bucket = space_uuid(space, SPACE_OBJECTS);
-  store_be16(key, (uint16_t)count);
-  memcpy(entry, bucket.bytes, sizeof bucket);
-  store_be16(entry + sizeof bucket, (uint16_t)partition);
-  usage_store(entry + COUNTER_KEY_BYTES, change);
-  int err = batch_put(d, STORE_USAGE_LOG, slice_of(key, sizeof key), slice_of(entry, sizeof entry));
-  if (err == 0 && count + 1 >= LOG_ENTRIES_MAX) err = log_fold(d);
-  return batch_break(d, err);
+  uint8_t block[BLOCK_BYTES];
+  struct slice v;
+  int err = store_get(d->batch.txn, STORE_SYS, SYS_RECENT, &v);
+  if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
+  size_t len = err == 0 ? MIN(v.len, sizeof block - CHANGE_BYTES) : 0;
+  if (len) memcpy(block, v.data, len);
+  memcpy(block + len, bucket.bytes, sizeof bucket);
+  store_be16(block + len + sizeof bucket, (uint16_t)partition);
+  usage_store(block + len + COUNTER_KEY_BYTES, change);
+  v = slice_of(block, len + CHANGE_BYTES);
+  return v.len < sizeof block ? batch_put(d, STORE_SYS, SYS_RECENT, v) : log_add_block(d, v);
 }
 
 /* ---- the walk ---- */
@@ -185,6 +200,7 @@ void usage_walk(struct drive *d) {
 int usage_forget(struct drive *d) {
   d->batch.dirty = true;
   int err = d->store->ops->clear(d->batch.txn, STORE_USAGE);
+  if (err == 0) err = batch_del(d, STORE_SYS, SYS_RECENT);
   return batch_break(d, err < 0 ? err : d->store->ops->clear(d->batch.txn, STORE_USAGE_LOG));
 }
 
@@ -235,8 +251,9 @@ static void report_counter(struct report *r, struct slice k, struct slice v) {
 }
 
 static void report_logged(struct report *r, struct slice k, struct slice v) {
-  if (v.len == COUNTER_KEY_BYTES + USAGE_BYTES)
-    report_counter(r, v, slice_of(v.data + COUNTER_KEY_BYTES, USAGE_BYTES));
+  for (size_t at = 0; at + CHANGE_BYTES <= v.len; at += CHANGE_BYTES)
+    report_counter(r, slice_of(v.data + at, COUNTER_KEY_BYTES),
+                   slice_of(v.data + at + COUNTER_KEY_BYTES, USAGE_BYTES));
 }
 
 /* Takes an entry of STORE_UNDECIDED, or one of STORE_DROP, under whose key no row stands. */
@@ -280,6 +297,7 @@ int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_reques
 
   int err = report_table(&r, STORE_UNDECIDED, all, report_change);
   if (err == 0) err = report_table(&r, STORE_DROP, all, report_change);
+  if (err == 0 && adds) err = report_table(&r, STORE_SYS, SYS_RECENT, report_logged);
   if (err == 0 && adds) err = report_table(&r, STORE_USAGE_LOG, all, report_logged);
   for (size_t i = 0; err == 0 && adds && i < r.count; i++)
     err = report_table(&r, STORE_USAGE, slice_of(req->row.data + i * each, each), report_counter);

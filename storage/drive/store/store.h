@@ -32,7 +32,7 @@ enum store_table {
   STORE_PURGE, /* row key, upload or bucket -> a record that waits for the purge */
   STORE_ASIDE, /* data_id, index -> nothing: a chunk that no row of the drive's new life names */
   STORE_USAGE, /* bucket uuid, partition -> struct usage */
-  STORE_USAGE_LOG, /* number -> a change that STORE_USAGE does not have yet */
+  STORE_USAGE_LOG, /* number -> changes that STORE_USAGE does not have yet */
   STORE_TABLE_COUNT
 };
 
