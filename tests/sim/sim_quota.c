@@ -75,6 +75,29 @@ void usage_check(struct sim_drive *d) {
   }
 }
 
+static void summed(void *done) {
+  *(bool *)done = true;
+}
+
+void usage_check_sum(struct sim *s) {
+  const unsigned pool = s->bucket.pool, last = s->placement->n[pool] - 1;
+  struct measured sum = {.uuid = s->bucket.uuid, .pool = pool};
+  struct usage rows = {0};
+  bool done = false;
+  if (!repair_can_finish(s) || s->bucket_touched) return;
+  SIM_CHECK(measure_start(&s->hosts[0].gateway->o, &sum, 1, summed, &done) == 0);
+  while (!done && sim_next(s)) continue;
+  for (unsigned d = 0; d < s->drive_count; d++) {
+    uint8_t partitions[PARTITION_COUNT];
+    for (unsigned i = 0; i < PARTITION_COUNT; i++)
+      partitions[i] = placement_slots(s->placement, pool, i)[last] == d ? 0 : WORK_NO_SLOT;
+    if (s->drives[d].drive && !recount(&s->drives[d], SPACE_OBJECTS, partitions, &rows)) return;
+  }
+  if (sum.exact && !sum.changing && sum.used.objects != rows.objects)
+    sim_fail(s, "a gateway counts %u objects of %u", (unsigned)sum.used.objects,
+             (unsigned)rows.objects);
+}
+
 /* ---- the race ---- */
 
 #define RACE_OWNER "racer"

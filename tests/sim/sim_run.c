@@ -349,6 +349,7 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
   if (!s->failed) repair_check_whole(s);
   list_foreach(it, &s->gateways) container_of(it, struct sim_gateway, link)->o.layout_chosen = NULL;
   if (!s->failed) repair_check_purged(s);
+  if (!s->failed) usage_check_sum(s);
   if (!s->failed) read_back(s);
   if (!s->failed) read_with_fewer(s);
   if (!s->failed) check_left(s);
