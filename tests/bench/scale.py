@@ -9,8 +9,8 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
-import subjects  # noqa: E402
-from cluster import Cluster  # noqa: E402
+import subjects
+from cluster import Cluster
 
 DRIVES_PER_HOST = 10
 WORKERS = 2
