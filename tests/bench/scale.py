@@ -61,7 +61,7 @@ def main() -> int:
                         help="sizes of the real clusters, from 3 to 102")
     args = parser.parse_args()
     plans = subprocess.run([pathlib.Path(os.environ["KOFN_BIN"]).parent / "tests/kofn-scale"], check=False)
-    print("\nOne real host with two workers: what it holds, and its CPU time. Objects have 4 KiB, and lists 10 keys.\n\n"
+    print("\nOne real host with two workers: its needs and its CPU time. Objects have 4 KiB, and lists 10 keys.\n\n"
           "| hosts | drives | sockets | MiB | ms an idle second | µs a PUT | µs a GET | µs a list |\n" +
           "| --- " * 8 + "|", flush=True)
     for hosts in args.hosts:

@@ -82,4 +82,5 @@ def refusals(c):
 if __name__ == "__main__":
     with stored(hosts=4, drives_per_host=2, pool="4+2") as (cluster, store):
         store.fill("k", 8, (1 << 20,))
+        cluster.wait_whole()  # Drives count an object once it is decided.
         run([growth, unchanged, environment, secrets, refusals], cluster)

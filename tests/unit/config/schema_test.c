@@ -254,6 +254,7 @@ Test(config_schema, every_number_takes_its_ends_and_its_default) {
       struct config *s = accept_settings(d.text);
       const void *base = f->section == SECTION_POOLS ? (void *)&s->pools[0] : (void *)s;
       if (f->section == SECTION_WEBHOOKS) base = &s->webhooks[0];
+      if (f->section == SECTION_HOST_DRIVES) base = &s->hosts[0].drives[0];
       const void *at = (const char *)base + f->offset;
       uint64_t got = f->type == FIELD_UINT     ? *(const unsigned *)at
                      : f->type == FIELD_SIZE32 ? *(const uint32_t *)at
