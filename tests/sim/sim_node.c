@@ -232,7 +232,8 @@ void node_drop_stage(struct sim_drive *d, const struct id128 *data_id, unsigned 
   /* Behind what is queued: the last STAGE of the connection may be among it. */
   list_foreach_safe(it, &d->stages) {
     struct sim_flight *f = flight_of_lane(it);
-    if (f->req.verb != PEER_STAGE || f->req.slot != slot || !id128_eq(&f->req.data_id, data_id))
+    if (f->local || f->req.verb != PEER_STAGE || f->req.slot != slot ||
+        !id128_eq(&f->req.data_id, data_id))
       continue;
     list_remove(it);
     net_drop(f);
