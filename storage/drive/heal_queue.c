@@ -20,7 +20,7 @@ static struct heal_tally *tally_find(struct heal_tallies *part, const struct hea
   for (unsigned i = 0; i < part->count; i++) {
     struct heal_tally *t = &part->at[i];
     if (t->pool == like->pool && t->missing == like->missing && t->has_data == like->has_data &&
-        t->aside == like->aside)
+        t->aside == like->aside && t->not_at_former == like->not_at_former)
       return t;
   }
   struct heal_tally *grown = realloc(part->at, (part->count + 1) * sizeof *grown);
@@ -37,6 +37,7 @@ static void tally_count(struct drive *d, const struct key_record *rec, uint64_t 
                             .pool = rec->pool,
                             .has_data = !(number & HEAL_NO_DATA),
                             .aside = number >> HEAL_REASON_SHIFT,
+                            .not_at_former = number >> HEAL_REASON_SHIFT == HEAL_NOT_AT_FORMER,
                             .missing = (uint32_t)number};
   if (!d->heal.tallies) d->heal.tallies = calloc(PARTITION_COUNT, sizeof *d->heal.tallies);
   struct heal_tallies *part = d->heal.tallies ? &d->heal.tallies[rec->partition] : NULL;

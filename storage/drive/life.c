@@ -278,7 +278,7 @@ int drive_tend(struct drive *d, const struct peer_request *req, struct peer_repl
       return tend_level(d);
     case TEND_TIDY:
       if (life->standing != STANDING_VOTES || life->level < LEVEL_REPAIR) return ERR_NO_VOTE;
-      return drive_tidy(d, reply);
+      return drive_tidy(d, req->limit, reply);
     case TEND_WIPE:
       return tend_wipe(d);
     case TEND_JOIN:

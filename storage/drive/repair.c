@@ -11,7 +11,7 @@
 
 static bool repair_copies(const struct peer_request *req) {
   return req->mode == REPAIR_COPY || req->mode == REPAIR_DOUBT || req->mode == REPAIR_VOTE ||
-         req->mode == REPAIR_BUCKET || req->mode == REPAIR_UPLOAD;
+         req->mode == REPAIR_BUCKET || req->mode == REPAIR_UPLOAD || req->mode == REPAIR_BLANK;
 }
 
 /* Removes an unreadable row. Its chunk stays, because the row's successor will name it. */
@@ -126,6 +126,25 @@ static int repair_place(struct drive *d, const struct peer_request *req) {
   return view.unreadable ? unreadable_drop(d, &view) : 0;
 }
 
+/* The copy of another source takes the blank's place, as it does that of any unreadable row. */
+static int repair_blank(struct drive *d, const struct peer_request *req) {
+  static const uint8_t blank[ROW_FIXED_BYTES + 1];
+  struct index_key prefix, row_key;
+  struct key_row at;
+  int err = keys_make(d->batch.txn, &req->bucket, req->key, &prefix);
+  if (err < 0) return batch_break(d, err);
+  keys_row(&prefix, &req->ver, &row_key);
+  err = key_row_get(d->batch.txn, &row_key, &at);
+  if (err == 0 && req->limit && at.value.len != ROW_FIXED_BYTES) return ERR_INVALID;
+  if (err != ERR_NOT_FOUND) return err;
+  err = purge_exhume(d, &prefix);
+  if (err < 0) return err;
+  d->batch.counters.rows++;
+  d->batch.counters_changed = true;
+  return batch_put(d, STORE_ROWS, index_key_slice(&row_key),
+                   slice_of(blank, ROW_FIXED_BYTES + !req->limit));
+}
+
 static int repair_bucket(struct drive *d, const struct peer_request *req) {
   struct peer_request state = {.bucket = req->bucket, .ver = req->ver};
   struct peer_reply reply = {0};
@@ -148,6 +167,7 @@ int drive_repair(struct drive *d, const struct peer_request *req, struct peer_re
       life->standing == STANDING_SYNCING || (votes && life->waves.arrived < epoch_wave(req->epoch));
   if (repair_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
   if (req->mode == REPAIR_SHED) return drive_shed(d, req);
+  if (req->mode == REPAIR_BLANK) return repair_blank(d, req);
   if (req->mode == REPAIR_UPLOAD) return repair_upload(d, req);
   if (req->mode == REPAIR_BUCKET) return repair_bucket(d, req);
   if (req->mode == REPAIR_FORGET || req->mode == REPAIR_ASIDE) return repair_place(d, req);

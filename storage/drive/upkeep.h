@@ -108,7 +108,7 @@ _must_check_ int drive_purge(struct drive *d, const struct peer_request *req);
 
 /* ---- tidy.c ---- */
 
-_must_check_ int drive_tidy(struct drive *d, struct peer_reply *reply);
+_must_check_ int drive_tidy(struct drive *d, bool keeps_chunks, struct peer_reply *reply);
 /* Drops the record of a chunk, and its file after the commit. */
 _must_check_ int chunk_forget(struct drive *d, const struct id128 *data_id, unsigned slot);
 

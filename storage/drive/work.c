@@ -38,7 +38,7 @@ static unsigned page_slot(const struct work_page *p, unsigned partition) {
 static void page_add_row(struct work_page *p, struct peer_work *e,
                          const struct index_key *row_key) {
   struct row_peek peek;
-  struct key_row at;
+  struct key_row at = {0};
   uint64_t queued = heal_entry(p->txn, row_key);
   e->ver = keys_get_version(row_key->bytes + row_key->len - KEYS_VERSION_BYTES);
   e->missing = (uint32_t)queued;
@@ -50,6 +50,8 @@ static void page_add_row(struct work_page *p, struct peer_work *e,
     e->op_id = peek.op_id;
     e->place = (peek.keep ? PLACE_KEEP : 0) | (peek.kind == ROW_KILLED ? PLACE_MARK : 0);
     if (p->req->mode == WORK_ALL) e->row = at.value;
+  } else {
+    e->doubted = at.value.len == ROW_FIXED_BYTES;
   }
   page_add(p, e);
 }

@@ -107,6 +107,8 @@ struct key_place object_layer_place(struct object_layer *o, unsigned pool,
   if (MUTANT(W_IS_K)) place.w = place.d;
   for (unsigned i = 0; i < place.n; i++) place.peers[i] = o->peers[slots[i]];
   object_layer_epochs(o, &place, place.epochs);
+  const struct slot_move *move = placement_move(o->placement, pool, place.partition);
+  place.moving = move ? 1u << move->slot : 0;
   place.slow = place_slow(&place, env_now_ms(o->env)) |
                placement_arriving(o->placement, pool, place.partition);
   return place;

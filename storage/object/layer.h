@@ -105,7 +105,8 @@ void object_layer_saw(struct object_layer *o, const struct version *seen);
 struct key_place {
   unsigned pool, partition;
   unsigned n, d, w, r;
-  uint32_t slow; /* slots that answer reads much later than the others: asked last */
+  uint32_t slow;   /* slots that answer reads much later than the others: asked last */
+  uint32_t moving; /* the slot whose chunks may still be at its former drive */
   struct id128 bucket;
   struct id128 reading; /* the upload whose parts are read one after the other; zero: none */
   struct peer *peers[MAP_SLOTS_MAX]; /* by slot */

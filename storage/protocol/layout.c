@@ -135,7 +135,7 @@ static int layout_read(struct byte_reader *r, struct placement *p) {
   }
   p->pools_open = get_u8(r);
   p->pool_count = get_u8(r);
-  if (p->pool_count > MAP_POOLS_MAX) return ERR_CORRUPT;
+  if (p->pool_count > MAP_POOLS_MAX || p->pools_open > p->pool_count) return ERR_CORRUPT;
   int err = failed ? -ENOMEM : 0;
   for (unsigned i = 0; err == 0 && i < p->pool_count; i++) err = pool_get(r, p, i);
   return err == 0 && (r->failed || byte_reader_left(r)) ? ERR_CORRUPT : err;

@@ -12,6 +12,8 @@ const char *heal_reason_words(unsigned reason) {
       [HEAL_NO_SPACE] = "the drive or its index is full",
       [HEAL_UNDECIDED] = "a write of this key is undecided",
       [HEAL_FAILED] = "the drive could not store the chunk",
+      [HEAL_NOT_AT_FORMER] =
+          "too few intact chunks are in reach, and the slot's former drive has none",
   };
   return words[reason < HEAL_REASONS ? reason : HEAL_FAILED];
 }
@@ -124,7 +126,7 @@ void heal_tally_put(struct byte_writer *w, const struct heal_tally *t) {
   put_u16(w, t->partition);
   put_u8(w, t->pool);
   put_u8(w, t->has_data);
-  put_u8(w, t->aside);
+  put_u8(w, t->aside + t->not_at_former);
   put_u32(w, t->missing);
   put_u32(w, t->count);
 }
@@ -134,10 +136,12 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *t) {
   t->partition = get_u16(r);
   t->pool = get_u8(r);
   t->has_data = get_bool(r);
-  t->aside = get_bool(r);
+  uint8_t aside = get_u8(r);
+  t->aside = aside > 0;
+  t->not_at_former = aside == 2;
   t->missing = get_u32(r);
   t->count = get_u32(r);
-  if (t->partition >= PARTITION_COUNT || t->pool >= MAP_POOLS_MAX) r->failed = true;
+  if (aside > 2 || t->partition >= PARTITION_COUNT || t->pool >= MAP_POOLS_MAX) r->failed = true;
   return !r->failed;
 }
 

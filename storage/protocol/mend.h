@@ -36,7 +36,8 @@ enum repair_mode {
   REPAIR_ASIDE,  /* records the enum heal_reason in `limit` with the queue's entry for `ver` */
   REPAIR_BUCKET, /* copies the bucket state in `limit` to a drive that syncs */
   REPAIR_UPLOAD, /* copies the purge queue's reminder of an upload */
-  REPAIR_SHED,   /* drops what the drive has of a key whose slot it has given away */
+  REPAIR_BLANK, /* stores an unreadable row, so that the drive abstains; `limit`: it may be a mark */
+  REPAIR_SHED,  /* drops what the drive has of a key whose slot it has given away */
 };
 
 enum work_list {
@@ -52,7 +53,8 @@ enum work_list {
 
 enum tend_mode {
   TEND_LEVEL,       /* takes the drive to LEVEL_REPAIR */
-  TEND_TIDY,        /* drops some of what the drive may drop alone; PEER_MORE asks for another */
+  TEND_TIDY,        /* drops some of what the drive may drop alone; PEER_MORE asks for another.
+ * With `limit` it keeps the chunks of its former life. */
   TEND_WIPE,        /* makes a drive that lost something forget its rows */
   TEND_JOIN,        /* makes a drive that has synced vote again, with `ver` as its floor */
   TEND_SCRUB_START, /* begins a scrub with the SCRUB_ flags in `limit` */
@@ -79,6 +81,7 @@ enum heal_reason {
   HEAL_NO_SPACE,
   HEAL_UNDECIDED,
   HEAL_FAILED,
+  HEAL_NOT_AT_FORMER, /* the slot is moving, and its former drive cannot help */
   HEAL_REASONS
 };
 const char *heal_reason_words(unsigned reason);
@@ -115,7 +118,8 @@ struct peer_work {
   uint8_t place;      /* PLACE_ bits */
   uint8_t pool;
   uint8_t bucket_state;
-  bool chosen, doubted;
+  bool chosen;
+  bool doubted; /* as in struct peer_row; of an unreadable row: it may be a mark */
   bool aside;   /* the drive has set this entry of its heal queue aside */
   bool overdue; /* it could have been purged a while ago */
   uint32_t missing;
@@ -150,6 +154,7 @@ struct heal_tally {
   uint16_t partition;
   uint8_t pool;
   bool has_data, aside;
+  bool not_at_former; /* that is why it is set aside */
   uint32_t missing, count;
 };
 void heal_tally_put(struct byte_writer *w, const struct heal_tally *t);

@@ -89,6 +89,14 @@ static void scrub_number_repeats(void) {
   renew_index(C);
 }
 
+static void rotten_source(void) {
+  ask(OP_PUT, A);
+  drive(A)->disk->tables[STORE_ROWS].entries[0].value[50] ^= 1;
+  drive(A)->rotten = true;
+  drive(C)->loses_index = true;
+  host_crash(host(C), false, 100 * SIM_MS);
+}
+
 /* ---- moves ---- */
 
 /* Gives A's slot to another host. */
@@ -171,6 +179,32 @@ static void moves_in_second_pool(void) {
   rejoin(C);
 }
 
+/* The last chunk of an acknowledged write is at the former drive, and no drive has its flag. */
+static void vote_without_chunk(void) {
+  play.s->inline_max = PEER_INLINE_BYTES_MAX; /* B loses its chunk with its index. */
+  for (unsigned name = A; name <= D; name *= 2)
+    layer(name)->inline_max_bytes = drive(name)->drive->inline_max_bytes = play.s->inline_max;
+  fail(PEER_COMMIT, ALL);
+  fail(PEER_ACCEPT, C);
+  ask(OP_PUT, A);
+  ungate(1);
+  move_to(D);
+  rejoin(B);
+  ask(OP_GET, C);
+}
+
+/* 2+1: two chunks are damaged in one stripe. */
+static void lost_in_wave(void) {
+  ask(OP_PUT, A);
+  for (unsigned name = A; name <= B; name++)
+    container_of(drive(name)->disk->files.next, struct disk_file, link)->data[CHUNK_HEADER_BYTES] ^=
+        1;
+  move_to(D);
+  pass(20000);
+  expect(!layout_slots_left(play.s->placement), "a lost object holds up the wave");
+  ask(OP_DELETE, C);
+}
+
 const struct sim_script scripts_of_drives[] = {
     SCRIPT(ack_of_former_life, "1+2", 60000),
     SCRIPT(chosen_without_flag, "1+2", 60000),
@@ -184,5 +218,8 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),
     SCRIPT(scrub_number_repeats, "1+2 of 4, twice", 60000),
     SCRIPT(source_stumbles, "1+2", 60000),
+    SCRIPT(rotten_source, "1+2", 60000),
+    SCRIPT(vote_without_chunk, "1+2 of 4", 60000),
+    SCRIPT(lost_in_wave, "2+1 of 5", 60000),
     {0},
 };

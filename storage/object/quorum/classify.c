@@ -243,7 +243,8 @@ static unsigned may_accept(const struct walk *w, uint32_t acked) {
  * decoded, it was never chosen or is lost. A drive without its chunk then counts as a refusal,
  * because nothing else could ever decide the key. */
 static unsigned may_have_voted(const struct walk *w, const struct classification *c) {
-  bool hopeless = c->replies == w->place->n && slots_count(c->healthy) < w->place->d;
+  uint32_t chunks = c->healthy | (w->place->moving & (c->acked | c->doubted));
+  bool hopeless = c->replies == w->place->n && slots_count(chunks) < w->place->d;
   unsigned count = 0;
   slots_foreach(s, c->doubted) {
     const struct peer_row *row = find_row(&w->replies->rows[s], &w->ver);

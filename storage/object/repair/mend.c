@@ -31,6 +31,7 @@ struct mend {
   struct permit_wait permit;
   bool has_permit;
   int result;
+  enum heal_reason reason;
 
   struct peer_look own;
   bool has_row, whole; /* on the own drive */
@@ -99,8 +100,7 @@ static void mend_healed(struct mend *m) {
            mend_end);
 }
 
-static void mend_set_aside(struct mend *m, enum heal_reason reason) {
-  if (reason == HEAL_UNDECIDED) m->walk->own->heal.met_undecided = true;
+static void mend_note_aside(struct mend *m, enum heal_reason reason) {
   /* A row that the scrub cannot mend is a finding, and must not hold up the rest. */
   m->result = m->role == MEND_SCRUB && m->own.unreadable ? 1 : ERR_UNAVAILABLE;
   if (m->role == MEND_CHUNK && !m->repair->stopping)
@@ -110,6 +110,48 @@ static void mend_set_aside(struct mend *m, enum heal_reason reason) {
                 heal_reason_words(reason));
   struct peer_request req = {.verb = PEER_REPAIR, .mode = REPAIR_ASIDE, .limit = reason};
   mend_ask(m, m->role == MEND_CHUNK ? 1u << m->slot : 0, req, mend_end);
+}
+
+static void mend_former_verified(void *arg);
+
+static void mend_verify_former(struct mend *m, uint64_t unit) {
+  struct peer *former = object_layer_other(m->repair->o, &m->place, m->slot);
+  struct peer_request req = {.verb = PEER_VERIFY,
+                             .mode = PEER_BACKGROUND,
+                             .slot = (uint8_t)m->slot,
+                             .bucket = m->place.bucket,
+                             .key = m->entry.key,
+                             .row = m->bytes,
+                             .unit_first = unit};
+  if (!former) {
+    mend_note_aside(m, m->reason);
+    return;
+  }
+  round_ask(&m->calls, m->slot, former, &req);
+  round_wait(&m->calls, mend_former_verified);
+}
+
+static void mend_former_verified(void *arg) {
+  struct mend *m = arg;
+  const struct peer_reply *reply = round_reply(&m->calls, m->slot);
+  /* A damaged chunk may have the very units that a silent drive lacks. */
+  bool useless = reply->err == ERR_NOT_FOUND || (reply->err == ERR_CORRUPT && !m->silent);
+  (void)pace_spend(m->repair, reply->ver.nonce);
+  if (reply->err == 0 && (reply->flags & PEER_MORE))
+    mend_verify_former(m, reply->ver.hlc);
+  else
+    mend_note_aside(m, useless ? HEAL_NOT_AT_FORMER : m->reason);
+}
+
+/* A wave waits for a chunk only while the slot's former drive may have it. */
+static void mend_set_aside(struct mend *m, enum heal_reason reason) {
+  if (reason == HEAL_UNDECIDED) m->walk->own->heal.met_undecided = true;
+  m->reason = reason;
+  if (m->role == MEND_CHUNK && m->has_row && m->place.moving >> m->slot & 1 &&
+      (reason == HEAL_FEW_CHUNKS || reason == HEAL_UNDECIDED))
+    mend_verify_former(m, 0);
+  else
+    mend_note_aside(m, reason);
 }
 
 /* ---- REPAIR ---- */
@@ -324,8 +366,7 @@ static void mend_heal(struct mend *m) {
   m->whole = m->whole || !row_has_data(&m->row);
   if (m->whole || (m->role != MEND_CHUNK && mend_is_file(m)))
     mend_store(m);
-  else if (!codec_decodable(m->repair->o->codecs[m->place.pool], m->healthy) &&
-           !placement_move(m->repair->o->placement, m->place.pool, m->place.partition))
+  else if (!codec_decodable(m->repair->o->codecs[m->place.pool], m->healthy) && !m->place.moving)
     mend_without_chunk(m, HEAL_FEW_CHUNKS);
   else
     mend_with_permit(m, mend_rebuild);

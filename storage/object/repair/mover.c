@@ -59,8 +59,8 @@ static bool wave_is_settled(struct repair *r, const struct placement *p) {
     while (census_votes(c, d) && heal_tally_next(&tallies, &t)) {
       const struct slot_move *m = placement_move(p, t.pool, t.partition);
       if (m && placement_slot_of(p, t.pool, t.partition, d) == m->slot &&
-          t.missing >> m->slot & 1 && p->drives[m->former].fate != FATE_DESTROYED &&
-          !MUTANT(SHED_EARLY))
+          t.missing >> m->slot & 1 && !t.not_at_former &&
+          p->drives[m->former].fate != FATE_DESTROYED && !MUTANT(SHED_EARLY))
         lacking[t.partition] |= 1u << t.pool;
     }
   }

@@ -131,7 +131,7 @@ static void bucket_ask_all(struct purge_one *p, struct peer_request req, void (*
   const struct object_layer *o = p->round.repair->o;
   req.bucket = p->entry.bucket;
   for (unsigned d = 0; d < p->round.count; d++) {
-    if (!o->used[d]) continue;
+    if (!o->used[d] && o->peers[d] != p->walk->own->peer) continue;
     req.epoch = object_layer_epoch(o, o->peers[d]);
     round_ask(&p->round, d, o->peers[d], &req);
   }
@@ -192,11 +192,19 @@ static void purge_page_done(struct walk *w) {
   walk_end(w, MIN(w->own->repair->o->purge_after_ms / 4 + 1, PURGE_REST_MS_MAX));
 }
 
+/* A former drive that has lost its index has no rows for the chunks that the wave still needs. */
+static struct peer_request purge_tidy(const struct own *own) {
+  const struct placement *p = own->repair->o->placement;
+  struct peer_request req = {.mode = TEND_TIDY};
+  for (unsigned i = 0; i < p->pool_count; i++) req.limit |= p->moves[i] != NULL;
+  return req;
+}
+
 static void purge_tidied(void *arg) {
   struct walk *w = arg;
   const struct peer_reply *reply = round_reply(&w->round, 0);
   if (reply->err == 0 && (reply->flags & PEER_MORE))
-    walk_tend(w, (struct peer_request){.mode = TEND_TIDY}, purge_tidied);
+    walk_tend(w, purge_tidy(w->own), purge_tidied);
   else
     walk_page(w);
 }
@@ -209,5 +217,5 @@ void purge_consider(struct own *own, const struct peer_state *state) {
   w->width = DIV_UP(PURGE_WIDTH, own->repair->own_count);
   w->entry = purge_entry;
   w->page_done = purge_page_done;
-  walk_tend(w, (struct peer_request){.mode = TEND_TIDY}, purge_tidied);
+  walk_tend(w, purge_tidy(w->own), purge_tidied);
 }

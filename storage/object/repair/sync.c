@@ -174,10 +174,12 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
   req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
   req.mode = REPAIR_UPLOAD;
   if (e->place == PLACE_UPLOAD) return walk_repair(w, e, req);
-  if (!e->row.len) { /* A drive that cannot read a row is no source. */
+  if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
     s->sources[w->source->drive] = false;
     if (s->clones) w->own->wave_spoiled = s->placement->wave;
-    return false;
+    if (s->clones || sync_is_covered(s)) return false;
+    s->sources[w->source->drive] = true;
+    return walk_repair(w, e, (struct peer_request){.mode = REPAIR_BLANK, .limit = e->doubted});
   }
   req.mode = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
   return (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) && walk_repair(w, e, req);
