@@ -14,6 +14,8 @@ from cluster import Cluster
 
 DRIVES_PER_HOST = 10
 WORKERS = 2
+SETTINGS = "index_map_bytes: 16MiB"  # Each drive allocates a quarter of this ahead: 4 GiB for 1,000 drives.
+START_SECONDS = 600
 IDLE_SECONDS = 16  # the longest pause of a census
 REQUESTS = 2000
 
@@ -40,8 +42,9 @@ def request_us(c: Cluster, pid: int, method: str, paths: list[str]) -> float:
 
 def row(hosts: int) -> list[float]:
     with tempfile.TemporaryDirectory(prefix="kofn-scale-") as directory, \
-            Cluster(directory, hosts, DRIVES_PER_HOST, "4+2", server=f"workers: {WORKERS}") as c:
-        c.start().wait_whole()
+            Cluster(directory, hosts, DRIVES_PER_HOST, "4+2", server=f"workers: {WORKERS}", settings=SETTINGS) as c:
+        c.start(wait=None).wait_ready(what="read", timeout=START_SECONDS)
+        c.wait_whole(timeout=START_SECONDS)
         c.make_bucket("scale")
         pid = c.hosts[0].pid
         assert pid
