@@ -18,17 +18,15 @@ static struct cluster *cluster_of(struct hello_policy *p) {
 
 static void policy_fill(struct hello_policy *p, struct hello *out) {
   struct cluster *c = cluster_of(p);
-  *out = (struct hello){
-      .protocol_min = HELLO_PROTOCOL_MIN,
-      .protocol_max = HELLO_PROTOCOL_MAX,
-      .level_max = LEVEL_NEWEST,
-      .heard_count = c->map->drive_count,
-      .wall_ms = wall_clock_own_ms(),
-      .drive_count = c->own_count,
-      .canonical = c->canonical,
-      .release = KOFN_VERSION,
-      .layout_number = hello_layout_number(p),
-  };
+  out->protocol_min = HELLO_PROTOCOL_MIN;
+  out->protocol_max = HELLO_PROTOCOL_MAX;
+  out->level_max = LEVEL_NEWEST;
+  out->heard_count = c->map->drive_count;
+  out->wall_ms = wall_clock_own_ms();
+  out->drive_count = c->own_count;
+  out->canonical = c->canonical;
+  out->layout_number = hello_layout_number(p);
+  snprintf(out->release, sizeof out->release, "%s", KOFN_VERSION);
   snprintf(out->cluster_name, sizeof out->cluster_name, "%s", c->map->name);
   snprintf(out->host_id, sizeof out->host_id, "%s", self_first_id(c));
   memcpy(out->map_digest, c->map_digest, SHA256_LEN);
@@ -44,7 +42,7 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   }
   for (unsigned i = 0; i < out->drive_count; i++) {
     struct own_drive *o = &c->own[i];
-    out->drives[i].drive = o->drive;
+    out->drives[i] = (struct hello_drive){.drive = o->drive};
     const struct state_drive *known = state_drive(s, own_first_name(o), false);
     if (known) out->drives[i].drive_id = known->id;
     if (!o->lanes) continue;

@@ -62,7 +62,7 @@ static void pong_shorten(struct chunk_conn *c, struct hello *h) {
 }
 
 int chunk_server_pong(struct chunk_conn *c) {
-  struct hello *hello = calloc(1, sizeof *hello);
+  struct hello *hello = hello_new();
   if (!hello) return -ENOMEM;
   c->server->policy->fill(c->server->policy, hello);
   pong_shorten(c, hello);

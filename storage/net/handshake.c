@@ -9,7 +9,7 @@
 #include "config/base/err.h"
 
 static int compose_hello(struct handshake *hs) {
-  struct hello *hello = calloc(1, sizeof *hello);
+  struct hello *hello = hello_new();
   if (!hello) return -ENOMEM;
   hs->policy->fill(hs->policy, hello);
   hello->protocol_min = HELLO_PROTOCOL_MIN;
@@ -64,7 +64,7 @@ int handshake_hello(struct handshake *hs, struct slice bytes) {
     return ERR_REFUSED;
   }
   hs->theirs = malloc(bytes.len);
-  hs->remote = calloc(1, sizeof *hs->remote);
+  hs->remote = hello_new();
   if (!hs->theirs || !hs->remote) return refuse(hs, -ENOMEM, "no memory");
   memcpy(hs->theirs, bytes.data, bytes.len);
   hs->theirs_len = bytes.len;

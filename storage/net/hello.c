@@ -10,6 +10,16 @@
 #define HELLO_PURPOSE_KEY 'k' /* differs from every enum hello_role */
 #define HELLO_FLAG_USABLE 1u
 
+static void hello_clear(struct hello *h) {
+  memset(h, 0, offsetof(struct hello, drives));
+}
+
+struct hello *hello_new(void) {
+  struct hello *h = malloc(sizeof *h);
+  if (h) hello_clear(h);
+  return h;
+}
+
 void hello_put_drives(struct byte_writer *w, const struct hello *h) {
   put_u16(w, (uint16_t)h->drive_count);
   for (unsigned i = 0; i < h->drive_count; i++) {
@@ -71,7 +81,7 @@ static bool get_tenures(struct byte_reader *r, struct hello *h) {
     if (!tenure_is_valid(t)) return false;
   }
   for (struct host_move *m = h->moves; m < h->moves + h->move_count; m++) {
-    m->ordered_ms = get_u64(r);
+    *m = (struct host_move){.ordered_ms = get_u64(r)};
     struct slice address = get_str16(r);
     if (r->failed || m->ordered_ms > TERM_MAX || address.len > MOVE_ADDRESS_BYTES_MAX) return false;
     if (address.len) memcpy(m->address, address.data, address.len);
@@ -181,6 +191,7 @@ static void get_fixed(struct byte_reader *r, uint8_t *out, size_t len) {
 static int get_hello(struct slice bytes, struct hello *h,
                      uint8_t challenge[HELLO_CHALLENGE_BYTES]) {
   struct byte_reader r = byte_reader_of(bytes);
+  hello_clear(h);
   h->protocol_min = get_u16(&r);
   h->protocol_max = get_u16(&r);
   get_fixed(&r, challenge, HELLO_CHALLENGE_BYTES);
@@ -208,14 +219,10 @@ static int get_hello(struct slice bytes, struct hello *h,
 int hello_get(struct slice bytes, struct hello *ret_hello,
               uint8_t ret_challenge[HELLO_CHALLENGE_BYTES]) {
   uint8_t challenge[HELLO_CHALLENGE_BYTES];
-  struct hello *h = calloc(1, sizeof *h); /* too large for a stack */
-  int err = h ? get_hello(bytes, h, challenge) : -ENOMEM;
-  if (err == 0) {
-    *ret_hello = *h;
-    memcpy(ret_challenge, challenge, sizeof challenge);
-  }
-  free(h);
-  return err;
+  struct hello *trial = hello_new(); /* A failure leaves the results untouched. */
+  int err = trial ? get_hello(bytes, trial, challenge) : -ENOMEM;
+  free(trial);
+  return err < 0 ? err : get_hello(bytes, ret_hello, ret_challenge);
 }
 
 int hello_version_agree(uint16_t their_min, uint16_t their_max, uint16_t *ret_version) {

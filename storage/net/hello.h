@@ -51,21 +51,26 @@ struct hello {
   uint8_t map_digest[SHA256_LEN], table_digest[SHA256_LEN];
   uint64_t wall_ms;
   unsigned drive_count;
-  struct hello_drive drives[MAP_DRIVES_MAX];
   const char *canonical; /* membership text; borrowed */
   /* Older hosts do not send the following members, which are 0 then. */
   uint8_t tls;              /* enum hello_tls */
   uint8_t level, level_max; /* enum cluster_level: of the cluster, and the newest that it knows */
   /* The last transaction that it remembers of each drive of the map. A PONG has none. */
   unsigned heard_count;
-  struct drive_serial heard[MAP_DRIVES_MAX];
-  /* These are indexed like the map's drives and hosts. */
+  /* Tenures and moves are indexed like the map's drives and hosts. */
   unsigned tenure_count, move_count;
-  struct tenure tenures[MAP_DRIVES_MAX];
-  struct host_move moves[MAP_HOSTS_MAX];
   uint32_t layout_number;
   char release[CONFIG_NAME_BYTES_MAX + 1]; /* as `kofn version` prints it. A PONG has none. */
+
+  /* Entries beyond the counts are not initialised, so a small cluster never touches their pages. */
+  struct hello_drive drives[MAP_DRIVES_MAX];
+  struct drive_serial heard[MAP_DRIVES_MAX];
+  struct tenure tenures[MAP_DRIVES_MAX];
+  struct host_move moves[MAP_HOSTS_MAX];
 };
+
+/* Returns an empty one for the caller to free, or NULL. It is too large for a stack. */
+struct hello *hello_new(void);
 
 /* What the scout (peer_tcp.h) sees of a drive. */
 struct drive_sight {
@@ -80,7 +85,7 @@ struct drive_sight {
 /* The connection code calls the process through this table. Every loop uses it, so its functions
  * must be thread-safe. */
 struct hello_policy {
-  /* Fills every member of `out`. The policy keeps ownership of `canonical`. */
+  /* Fills `out`, which is empty. The policy keeps ownership of `canonical`. */
   void (*fill)(struct hello_policy *p, struct hello *out);
   /* Returns 0, or ERR_REFUSED with a message that names the difference. `host` is the map index of
    * the remote host, or -1 for an unknown host, which only the result HELLO_STRANGER lets in. */

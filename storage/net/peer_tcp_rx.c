@@ -118,7 +118,7 @@ static int rx_control_reply(struct stream *s, const struct frame_header *head, s
 
 static int rx_pong(struct stream *s, struct slice meta) {
   struct peer_host *h = host_of(s);
-  struct hello *now = calloc(1, sizeof *now);
+  struct hello *now = hello_new();
   if (!now) return 0; /* wait for the next PONG */
   struct byte_reader r = byte_reader_of(meta);
   int err = hello_get_pong(&r, now);
