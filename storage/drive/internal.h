@@ -14,8 +14,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "storage/drive/chunk_cache.h"
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_cache.h"
+#include "storage/drive/chunk/chunk_file.h"
 #include "storage/drive/drive.h"
 #include "storage/drive/keys.h"
 #include "storage/drive/stage.h"

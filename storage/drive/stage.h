@@ -10,7 +10,7 @@
 #include <pthread.h>
 
 #include "config/base/list.h"
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_file.h"
 
 #define STAGES_MAX 1024 /* per drive; each holds a file descriptor */
 #define STAGE_BUCKETS 1024

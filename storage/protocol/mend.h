@@ -36,8 +36,8 @@ enum repair_mode {
   REPAIR_ASIDE,  /* records the enum heal_reason in `limit` with the queue's entry for `ver` */
   REPAIR_BUCKET, /* copies the bucket state in `limit` to a drive that syncs */
   REPAIR_UPLOAD, /* copies the purge queue's reminder of an upload */
-  REPAIR_BLANK, /* stores an unreadable row, so that the drive abstains; `limit`: it may be a mark */
-  REPAIR_SHED,  /* drops what the drive has of a key whose slot it has given away */
+  REPAIR_BLANK,  /* stores a row that cannot be read; with `limit` it may be a mark */
+  REPAIR_SHED,   /* drops what the drive has of a key whose slot it has given away */
 };
 
 enum work_list {

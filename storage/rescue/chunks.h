@@ -2,7 +2,7 @@
 #ifndef KOFN_STORAGE_RESCUE_CHUNKS_H
 #define KOFN_STORAGE_RESCUE_CHUNKS_H
 
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_file.h"
 #include "storage/rescue/catalog.h"
 
 struct rescue_chunk {

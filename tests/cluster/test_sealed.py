@@ -38,7 +38,7 @@ def files_of(c, key):
 
 
 def forge(path, at=20):
-    """Changes a byte of the first unit, its CRC and that of the trailer (storage/drive/chunk_file.h)."""
+    """Changes a byte of the first unit, its CRC and that of the trailer (storage/drive/chunk/chunk_file.h)."""
     b = bytearray(path.read_bytes())
     trailer = len(b) - int.from_bytes(b[-16:-12])
     crc = slice(trailer + 52, trailer + 56)

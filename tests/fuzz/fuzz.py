@@ -94,7 +94,7 @@ TARGETS = {
     "layout": (256, {"storage/protocol/layout.c": ["table_get", "pool_get", "layout_read", "layout_get"]}),
     "placement": (512, {"storage/protocol/placement.c": KEYS_PLACE}),
     "keys": (2048, {"storage/drive/keys.c": None}),
-    "drive_files": (20000, {"storage/drive/format.c": DRIVE_ID, "storage/drive/chunk_file.c": None,
+    "drive_files": (20000, {"storage/drive/format.c": DRIVE_ID, "storage/drive/chunk/chunk_file.c": None,
                             "storage/drive/store/store_files.c": ["chunk_name_print", "chunk_name_parse"]}),
     "rescue_index": (12000, {"storage/rescue/index_file.c": None, "storage/rescue/rows.c": None}),
     "state_json": (8192, {"storage/cluster/state_dir.c": STATE}),

@@ -3,7 +3,7 @@
  *
  * format.c and store_files.c are compiled in, for what parses is private there. The first byte says
  * which part, and whether CRCs are made right first. */
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_file.h"
 /* NOLINTNEXTLINE(bugprone-suspicious-include): its parsers are static. */
 #include "storage/drive/format.c"
 /* NOLINTNEXTLINE(bugprone-suspicious-include): its parsers are static. */

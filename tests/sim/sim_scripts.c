@@ -1,6 +1,6 @@
 /* sim_scripts.c: scripts about the heal and the purge of a key. See sim_play.h. */
 #include "codec/sum/crc32c.h"
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_file.h"
 #include "storage/object/doc/doc.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/object/upload/trace.h"

@@ -1,5 +1,5 @@
 /* sim_scripts_drives.c: scripts about drives that return and slots that move. See sim_play.h. */
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_file.h"
 #include "storage/protocol/layout.h"
 #include "tests/sim/sim_play.h"
 

@@ -1,5 +1,5 @@
 /* chunk_file.c: encodes and decodes the header and trailer of a chunk file (see chunk_file.h). */
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_file.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -2,13 +2,13 @@
  *
  * An entry that is in use outlives its eviction, and the unlinking of its file: a running GET
  * finishes on the file that it began with. */
-#ifndef KOFN_STORAGE_DRIVE_CHUNK_CACHE_H
-#define KOFN_STORAGE_DRIVE_CHUNK_CACHE_H
+#ifndef KOFN_STORAGE_DRIVE_CHUNK_CHUNK_CACHE_H
+#define KOFN_STORAGE_DRIVE_CHUNK_CHUNK_CACHE_H
 
 #include <pthread.h>
 
 #include "config/base/list.h"
-#include "storage/drive/chunk_file.h"
+#include "storage/drive/chunk/chunk_file.h"
 
 #define CHUNK_CACHE_FILES_MAX 256
 #define CHUNK_CACHE_CRC_BYTES_MAX (16u << 20)

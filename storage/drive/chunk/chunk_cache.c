@@ -1,5 +1,5 @@
 /* chunk_cache.c: keeps open chunk files in a hash table with an LRU list (see chunk_cache.h). */
-#include "storage/drive/chunk_cache.h"
+#include "storage/drive/chunk/chunk_cache.h"
 
 #include <stdlib.h>
 

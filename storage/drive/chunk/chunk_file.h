@@ -7,8 +7,8 @@
  *
  * Each unit's CRC is seeded with the blob id, the chunk index and the unit number. Integers are
  * big-endian. A file without a trailer was never sealed. */
-#ifndef KOFN_STORAGE_DRIVE_CHUNK_FILE_H
-#define KOFN_STORAGE_DRIVE_CHUNK_FILE_H
+#ifndef KOFN_STORAGE_DRIVE_CHUNK_CHUNK_FILE_H
+#define KOFN_STORAGE_DRIVE_CHUNK_CHUNK_FILE_H
 
 #include "config/base/bytes.h"
 #include "config/cluster_map.h"
