@@ -411,8 +411,8 @@ def meanings(cfg, text):
         assert content != text, words
         cfg.write(content).refused(line, *words)
     huge = text.replace("hosts:\n", "hosts:\n" + "".join(
-        f'  - {{id: x{i}, address: "10.0.0.1:{i + 1}", drives: [/x{i}/{{}}]}}\n'.replace("{}", "d") for i in range(64)))
-    cfg.write(huge).refused(None, "hosts", "64")
+        f'  - {{id: x{i}, address: "10.0.0.1:{i + 1}", drives: [/x{i}/d]}}\n' for i in range(128)))
+    cfg.write(huge).refused(None, "hosts", "128")
     # Techniques within their proven limits: on one host with enough drives.
     many = "hosts:\n  - {id: n1, address: \"127.0.0.1:9001\", drives: [" + ", ".join(f"/d{i}"
                                                                                      for i in range(32)) + "]}\n" \

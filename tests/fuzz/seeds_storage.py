@@ -303,7 +303,7 @@ def state_seeds():
     out["tenures"] = {**base, "tenures": [tenure], "moves": [{"host": 1, "ordered_ms": 6, "address": "n2:9001"}]}
     out["tenures-wrong"] = {**base, "tenures": [{**tenure, "drive": 99999}], "moves": [{"address": 5}]}
     out["drive-twice"] = {**base, "drives": [drive, drive]}
-    out["drive-many"] = {**base, "drives": [{"name": "d%d" % i, "boot_counter": 1} for i in range(257)]}
+    out["drive-many"] = {**base, "drives": [{"name": "d%d" % i, "boot_counter": 1} for i in range(1025)]}
     out["long-name"] = {**base, "cluster_name": "c" * 64}
     out["hex"] = {**base, "cluster_name": "hex:c3", "host_id": "hex:hex", "canonical": "hex:00ff"}
     out["nul"] = {**base, "cluster_name": "a\0b"}

@@ -34,8 +34,8 @@
 {{- end }}
 
 {{- $pods := add $v.hosts $v.leaving }}
-{{- if or (gt $pods 64) (gt (mul $pods $v.drives.count) 256) }}
-  {{- fail "hosts: a cluster has at most 64 hosts and 256 drives" }}
+{{- if or (gt $pods 128) (gt (mul $pods $v.drives.count) 1024) }}
+  {{- fail "hosts: a cluster has at most 128 hosts and 1024 drives" }}
 {{- end }}
 {{- range $v.pools }}
   {{- $n := add .k .m }}

@@ -1,5 +1,7 @@
 /* peer_tcp_sight_main_test.c: what a loop learns from the others, and connections on demand. One
  * loop plays all parts here. */
+#include <signal.h>
+
 #include "config/base/err.h"
 #include "storage/net/peer_tcp_impl.h"
 #include "tests/unit/storage/net/tcp_client.h"
@@ -105,6 +107,7 @@ static void test_close_ends_a_waiting_call(void) {
 }
 
 int main(void) {
+  signal(SIGPIPE, SIG_IGN); /* as the server does */
   test_replaced_disk_is_down_before_the_next_pong();
   test_greeting_ends_the_pause();
   test_first_call_connects();
