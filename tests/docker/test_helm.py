@@ -66,7 +66,7 @@ def check_lint(work):
     assert options
     for setting, words in (("image.repository=", "image.repository"), ("image.repository=kofn:1", "image.tag"),
                            ("replicas=4", "replicas"), ("hosts=0", "hosts"), ("hosts=2", "k + m is 3"),
-                           ("hosts=2,drives.count=2", "would lose data"), ("hosts=64,leaving=1", "at most 64"),
+                           ("hosts=2,drives.count=2", "would lose data"), ("hosts=128,leaving=1", "at most 128"),
                            ("drives.size=10GB", "size"), ("secrets.clusterSecret=short", "at least 16"),
                            ("secrets.existing=mine", "either"), ("encryption.secret=keys", "encryption.keys"),
                            ("console.expose=true", "tls.secret"), ("config.pools=x", "config.pools"),
