@@ -32,7 +32,7 @@ struct world {
 
 static void work_step(struct world *w);
 
-static void log_line(struct world *w, const char *what, uint64_t value) {
+static void note_line(struct world *w, const char *what, uint64_t value) {
   char line[96];
   int n = snprintf(line, sizeof line, "%s %llu\n", what, (unsigned long long)value);
   put_bytes(w->log, slice_of(line, (size_t)n));
@@ -65,11 +65,11 @@ static void on_body(void *arg, int err, size_t n) {
       k->ready = true;
       return;
     }
-    log_line(w, "body", k->got);
-    log_line(w, "crc", k->crc);
+    note_line(w, "body", k->got);
+    note_line(w, "crc", k->crc);
     if (!k->req->chunked) FUZZ_CHECK(k->got == k->req->body.length);
   } else {
-    log_line(w, "body broken", 0);
+    note_line(w, "body broken", 0);
     http_close_after(k->req);
   }
   k->mode |= 8; /* read to its end */
@@ -169,14 +169,14 @@ static void handle(void *arg, struct http_request *req) {
     put_bytes(w->log, req->headers[i].value);
     put_u8(w->log, '\n');
   }
-  log_line(w, "length", req->body.length);
+  note_line(w, "length", req->body.length);
   if (fuzz_below(&w->rand, 2)) work_step(w);
 }
 
 static void describe(void *arg, int status, const char *code, const char *message,
                      const char *request_id, struct byte_writer *body) {
   struct world *w = arg;
-  log_line(w, "refused", 1);
+  note_line(w, "refused", 1);
   put_bytes(body, slice_str(message));
 }
 
