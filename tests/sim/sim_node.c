@@ -232,11 +232,11 @@ void node_drop_stage(struct sim_drive *d, const struct id128 *data_id, unsigned 
   /* Behind what is queued: the last STAGE of the connection may be among it. */
   list_foreach_safe(it, &d->stages) {
     struct sim_flight *f = flight_of_lane(it);
-    if (f->local || f->req.verb != PEER_STAGE || f->req.slot != slot ||
-        !id128_eq(&f->req.data_id, data_id))
+    if (f->req.verb != PEER_STAGE || f->req.slot != slot || !id128_eq(&f->req.data_id, data_id))
       continue;
     list_remove(it);
-    net_drop(f);
+    f->reply.err = ERR_NO_CHUNK;
+    (f->local ? net_answer : net_drop)(f); /* A local call has no deadline. */
   }
   if (list_empty(&d->stages)) sim_stop(d->sim, &d->stage_event);
   sim_at = d->host;
