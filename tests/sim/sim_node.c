@@ -425,6 +425,7 @@ void host_crash(struct sim_host *h, bool power, uint64_t down_us) {
     drive_after_crash(d);
   }
   net_host_gone(h);
+  sim_stop(s, &h->adopt); /* It may be waiting for the end of a pause. */
   sim_stop(s, &h->restart);
   if (down_us != UINT64_MAX) sim_after(s, &h->restart, NULL, down_us, restart_fire);
 }
