@@ -225,10 +225,12 @@ static const char *op_parse(struct quota_op *op) {
       if (!param_text(value, op->user, sizeof op->user)) return "no user can have that name";
     } else if (sets && slice_eq(name, SLICE_LIT("bytes"))) {
       if (!param_limit(op, QUOTA_BYTES, value))
-        return "the quota of bytes is a size such as 500GiB or 1.5TB, up to 4096PiB, or none";
+        return "the quota of bytes is a size such as 500GiB or 1.5TB, up to 4096PiB, or none; see "
+               "`kofn help quota`";
     } else if (sets && slice_eq(name, SLICE_LIT("objects"))) {
       if (!param_limit(op, QUOTA_OBJECTS, value))
-        return "the quota of objects is a whole number such as 100000, or none";
+        return "the quota of objects is a whole number such as 100000, or none; see `kofn help "
+               "quota`";
     } else if (name.len) {
       return "the parameters are bucket or user, and with PUT also bytes and objects";
     }

@@ -27,7 +27,8 @@ static bool replace_subject(struct worker *w, struct http_request *req, struct r
   if (!*ret_is_host) return true;
   int host = err < 0 ? err : cluster_map_find_host(map, id);
   if (host < 0 || map->hosts[host].gone)
-    return replace_refuse(req, 404, "the cluster has no host of that name");
+    return replace_refuse(req, 404,
+                          "the cluster has no host of that name; `kofn status` shows the names");
   for (uint16_t d = 0; d < map->drive_count; d++)
     if (map->drives[d].host == host && !map->drives[d].gone) r->drives[r->drive_count++] = d;
   return true;

@@ -21,7 +21,8 @@ int admin_drive_param(struct worker *w, struct http_request *req) {
     if (!map->drives[d].gone && (strcmp(map->drives[d].name, name) == 0 ||
                                  (w->local[d] && strcmp(map->drives[d].path, name) == 0)))
       return (int)d;
-  admin_answer_words(req, 404, "the cluster has no drive of that name");
+  admin_answer_words(req, 404,
+                     "the cluster has no drive of that name; `kofn status` shows the names");
   return ERR_NOT_FOUND;
 }
 

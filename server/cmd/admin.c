@@ -1,5 +1,6 @@
 /* admin.c: `kofn status`, `kofn ready`, `kofn where`: ask a host's admin port
  * and say the answer in words. */
+#include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -165,6 +166,10 @@ bool cmd_path_append(char *path, size_t cap, const char *text) {
   size_t at = strlen(path);
   for (const uint8_t *c = (const uint8_t *)text; *c; c++) {
     if (at + 4 > cap) return false;
+    if (isalnum(*c) || strchr("-._/", *c)) { /* People read these paths in the audit. */
+      path[at++] = (char)*c;
+      continue;
+    }
     path[at++] = '%';
     hex_byte(*c, HEX_UPPER, path + at);
     at += 2;

@@ -209,6 +209,10 @@ int cmd_ask(const char *address, const char *method, const char *path, const cha
   call.length = call.body.len;
   int status = t.tls ? sign(t.address, &call, headers) : 0;
   if (status == 0) status = target_call(&t, &call);
+  if (status >= 0 && slice_starts_with(slice_of(answer.data, answer.len), SLICE_LIT("<?xml"))) {
+    advice_print(ADVICE_ADMIN, "kofn: %s is an S3 port, not an admin port such as 9002", address);
+    status = ERR_INVALID;
+  }
   if (status >= 0) *ret_doc = json_loadb((const char *)answer.data, answer.len, 0, NULL);
   if (answer.data) explicit_bzero(answer.data, answer.len); /* It may hold a secret key. */
   byte_writer_free(&answer);

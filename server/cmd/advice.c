@@ -20,6 +20,9 @@ static const struct {
      "`findmnt -T @` shows its mount; the service needs ReadWritePaths (`systemctl edit kofn`)"},
     {": Read-only file system",
      "`findmnt -T @` shows its mount; the service needs ReadWritePaths (`systemctl edit kofn`)"},
+    {"}: no such directory", "kofn expands no braces, but bash does with two dots: `d{1..4}`"},
+    {".yaml: not a directory", "a configuration needs `kofn server --config FILE`"},
+    {".yml: not a directory", "a configuration needs `kofn server --config FILE`"},
     {": no such directory", "`mkdir -p @` makes it"},
     {": No such file", "`namei -l @` shows which part is missing"},
     {": permission denied", "`namei -l @` shows who may use it"},
@@ -42,7 +45,8 @@ static const struct {
      "give each host a state directory of its own (`kofn config fields state_dir`)"},
     {"membership", "put the layout back, and compare `kofn config print FILE` on all hosts"},
     {"slot table", "`kofn help rescue` says how to get objects from damaged drives"},
-    {": Connection refused", "`systemctl status kofn` on that machine says whether a host runs"},
+    {": Connection refused",
+     "`systemctl status kofn` on that machine says whether a host runs, or waits for others"},
 };
 
 /* A message with one of these has a next step of its own. */

@@ -17,7 +17,8 @@ const char cmd_cluster_help[] =
     "with the new file first. Only its hosts and pools are read, with the overrides of the\n"
     "environment, and none of its secrets. FILE may be - for standard input.\n\n"
     "plan     says what would move, how long that takes, and which losses are survived before,\n"
-    "         during and after. It exits 2 if apply would refuse the file.\n"
+    "         during and after. It exits 2 if apply would refuse the file. Unlike apply, it\n"
+    "         accepts new hosts that do not answer.\n"
     "apply    begins the change, which goes on after any restart. The old file turns it round.\n"
     "status   says how far the slots are, and what they wait for.\n"
     "--own    takes the configuration that the asked host was started with.\n"
@@ -49,9 +50,8 @@ static const char *plural(long long count) {
 static struct words losses_words(const json_t *l, bool has_zones) {
   long long drives = number_of(l, "drives"), hosts = number_of(l, "hosts"),
             zones = number_of(l, "zones");
-  struct words w;
-  snprintf(w.text, sizeof w.text, "%s", drives < 0 ? "SOME FAIL" : "no loss");
-  if (drives <= 0) return w;
+  struct words w = {"SOME FAIL"};
+  if (drives < 0) return w;
   int len = snprintf(w.text, sizeof w.text, "%d drive%s, %d host%s", (int)drives, plural(drives),
                      (int)hosts, plural(hosts));
   if (has_zones)
@@ -222,7 +222,8 @@ static int cluster_change(const struct order *o) {
   if (o->file && !cmd_path_append(path, sizeof path, o->file))
     return cmd_misused("cluster", "the file's name is too long");
   if (o->file && topology_load(o->file, &body, &error) < 0) {
-    advice_print(ADVICE_FIELDS, "kofn: %s", error.text);
+    fputs("kofn: ", stderr); /* The advice looks for a relative path at the start of its text. */
+    advice_print(ADVICE_FIELDS, "%s", error.text);
     return CMD_REFUSED;
   }
   int result = ask_plan(o->address, "POST", path, body, &plan);

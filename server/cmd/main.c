@@ -49,8 +49,8 @@ static const struct cmd cmds[] = {
      "pair is\n"
      "               generated at the first start and printed once. S3 on 127.0.0.1:9000, admin "
      "on\n"
-     "               127.0.0.1:9002; KOFN_SERVER_S3_LISTEN and other KOFN_SECTION_FIELD variables "
-     "change that.\n\n"
+     "               127.0.0.1:9002, the console on 127.0.0.1:9003; KOFN_SERVER_S3_LISTEN and\n"
+     "               other KOFN_SECTION_FIELD variables change that.\n\n"
      "SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits 0.\n"
      "With server.tls, SIGHUP reads the certificates again.\n"
      "Exit status: 0 stopped, 1 failed while running, 2 refused to start.\n",
@@ -84,7 +84,7 @@ static const struct cmd cmds[] = {
      cmd_ready},
     {"heal", "list, watch and pace what is being healed", cmd_heal_help, cmd_heal},
     {"scrub", "read every chunk again, or say how far that is", cmd_scrub_help, cmd_scrub},
-    {"drive", "check or replace a drive, or compact its index", cmd_drive_help, cmd_drive},
+    {"drive", "check, replace or give up a drive, or compact its index", cmd_drive_help, cmd_drive},
     {"host", "put a new machine in a lost one's place", cmd_host_help, cmd_replace},
     {"cluster", "add, drain and remove hosts and drives", cmd_cluster_help, cmd_cluster},
     {"lost", "list and give up what can never be read again", cmd_lost_help, cmd_lost},

@@ -58,6 +58,7 @@ def misuse(work):
         leads_to(f"kofn help {command}", command, "--frob")
     leads_to("kofn config fields", "config", "fields", "frob")
     assert kofn("config", "fields", "SHUTDOWN").stdout.startswith("server.shutdown_grace: 30s\n")
+    leads_to("namei -l missing.yaml", "cluster", "plan", "missing.yaml")
     leads_to("kofn help rescue", "rescue", work, "--to", work / "to")
     leads_to("kofn help bench", "bench", "codec", "--technique", "frob")
     assert kofn("cert", "self-signed", "--dir", work).returncode == 0
@@ -93,6 +94,12 @@ def running(c):
     leads_to("kofn key list", "key", "rm", "FROB", host.admin)
     leads_to("kofn status", "where", "frob", "key", host.admin)
     leads_to("kofn help status", "status", "--host", host.admin[7:])
+    for command in ("status", "ready read", "user list"):
+        assert "is an S3 port" in kofn(*command.split(), host.s3).stderr, command
+    leads_to("kofn help quota", "quota", "set", "--user", "root", "--bytes", "1,5G", host.admin)
+    leads_to("kofn status", "drive", "check", "n9/a&b", host.admin)
+    log = kofn("support", "--output", "-", host.admin).stdout
+    assert "drive=n9/a%26b" in log, "the audit names the drive readably"
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         leads_to("systemctl status kofn", "status", f"127.0.0.1:{closed.getsockname()[1]}")
@@ -101,6 +108,10 @@ def running(c):
 def stopped(c):
     host = c.hosts[0]
     start, (first, second, third) = host.command[1:], map(pathlib.Path, host.drives)
+    env = {"KOFN_SERVER_STATE_DIR": c.dir / "typo", "KOFN_SERVER_S3_LISTEN": host.s3[7:],
+           "KOFN_SERVER_ADMIN_LISTEN": host.admin[7:]}
+    leads_to("d{1..4}", "server", c.dir / "d{1...4}", **env)
+    leads_to("kofn server --config FILE", "server", start[-1], **env)
     leads_to("kofn config fields server.access_log", *start, KOFN_SERVER_ACCESS_LOG=c.dir / "gone/log")
     leads_to("kofn config fields state_dir", *start, KOFN_CLUSTER_NAME="other")
     leads_to("lsblk -f", *start, KOFN_CLUSTER_NAME="other", KOFN_SERVER_STATE_DIR=c.dir / "third")

@@ -303,7 +303,7 @@ export const words = {
     slots: (n, all) => `${figure(n)} of ${count(all, 'slot')} move`,
     when: 'When',
     times: { before: 'Before', during: 'During', after: 'After' },
-    losses: ({ drives, hosts, zones }, zoned) => drives < 0 ? 'some fail' : !drives ? 'no loss'
+    losses: ({ drives, hosts, zones }, zoned) => drives < 0 ? 'some fail'
       : `${count(drives, 'drive')}, ${count(hosts, 'host')}${zoned ? `, ${count(zones, 'zone')}` : ''}`,
     during: '“During” is the worst moment: a moving slot has no vote while its rows are copied.',
     apply: 'To make this change, put it into the hosts’ file and run “kofn cluster apply FILE”.',
