@@ -85,7 +85,7 @@ const struct field schema_fields[] = {
      "time after which the slots of an absent drive move to other drives; 0s: never"},
 
     {SECTION_HOSTS, "id", FIELD_NAME, IN_HOST(id), true, 1, NAME_MAX_, NULL, 0,
-     "permanent name of the host"},
+     "name of the host; a new one needs formerly"},
     {SECTION_HOSTS, "address", FIELD_ADDRESS, IN_HOST(address), true, 1, 65535, NULL, 0,
      "where peers connect to"},
     {SECTION_HOSTS, "formerly", FIELD_NAME, IN_HOST(formerly), false, 1, NAME_MAX_, NULL, 0,
@@ -93,7 +93,7 @@ const struct field schema_fields[] = {
     {SECTION_HOSTS, "zone", FIELD_NAME, IN_HOST(zone), false, 1, NAME_MAX_, NULL, 0,
      "rack or room that fails together; the id unless given"},
     {SECTION_HOSTS, "drives", FIELD_LIST, 0, true, 1, CONFIG_DRIVES_MAX, NULL, SECTION_HOST_DRIVES,
-     "paths, or {name, path}"},
+     "paths, or {name, path, size}"},
 
     {SECTION_HOST_DRIVES, "name", FIELD_NAME, IN_DRIVE(name), false, 1, NAME_MAX_, NULL, 0,
      "permanent name of the drive; the path unless given"},
@@ -155,7 +155,7 @@ const struct field schema_fields[] = {
     {SECTION_SERVER, "s3_tls_listen", FIELD_LISTEN, IN_CONFIG(server.s3_tls_listen), false, 1,
      65535, NULL, 0, "S3 over HTTPS, while s3_listen stays plain"},
     {SECTION_SERVER, "tls", FIELD_LIST, 0, false, 1, CONFIG_TLS_PAIRS_MAX, NULL, SECTION_TLS,
-     "certificates of the S3 and admin ports; the first is the default"},
+     "certificates of S3, admin and console; the first is the default"},
     {SECTION_SERVER, "kernel_tls", FIELD_BOOL, IN_CONFIG(server.kernel_tls), false, 0, 1, "true", 0,
      "let the kernel encrypt HTTPS where it can"},
     {SECTION_SERVER, "admin_listen", FIELD_LISTEN, IN_CONFIG(server.admin_listen), false, 1, 65535,

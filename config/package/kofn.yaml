@@ -4,7 +4,8 @@
 #   kofn config check /etc/kofn/kofn.yaml     checks this file, and says which losses the layout survives
 #   systemctl enable --now kofn               starts the host, now and at every boot
 #
-# The first start formats the drives for these hosts and pools, so choose them before it.
+# A pool keeps its k and m, so choose them before the first start. To change hosts or drives or add a pool after it,
+# edit this file and run `kofn cluster apply /etc/kofn/kofn.yaml`.
 
 cluster:
   name: kofn

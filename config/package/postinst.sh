@@ -1,5 +1,5 @@
 #!/bin/sh
-# postinst: a new installation does not start the service, because the first start fixes the layout of the drives.
+# postinst: a new installation does not start the service, because the first start fixes each pool's k and m.
 set -e
 # This loads the question that a purge asks.
 # shellcheck source=/dev/null
