@@ -22,6 +22,10 @@ void listener_close(struct listener *l) {
   l->closed(l); /* The server outlives this call, because its waker is still open. */
 }
 
+void listener_pause(struct listener *l, uint64_t ms) {}
+
+void listener_flush(struct listener *l) {}
+
 int listener_port(const struct listener *l) {
   return 0;
 }
