@@ -110,7 +110,9 @@ void use_report_polled(struct worker *w, bool healing, use_report_cb cb, void *a
 int64_t admin_pool_whole(const struct protection *p, unsigned pool) {
   const struct pool_health *h = &p->pools[pool];
   uint64_t all = 0, degraded = h->unreadable;
-  if (!p->use || h->unknown || pool == MAP_POOL_SYSTEM) return -1;
+  const struct map_pool *mp = &p->census->map->pools[pool];
+  bool away = h->layout_spare < (int)(mp->n - mp->d); /* That drive may have lost its chunks. */
+  if (!p->use || h->unknown || away || pool == MAP_POOL_SYSTEM) return -1;
   for (unsigned i = 0; i < p->use->catalogue->buckets; i++) {
     const struct measured *b = &p->use->of[i];
     if (b->pool == pool && !b->known) return -1;
