@@ -56,17 +56,9 @@ enum sigv4_fault sigv2_parse_header(const struct sigv4_request *r, struct slice 
   return SIGV4_OK;
 }
 
-/* Decodes the one value of a query parameter into a->text; data == NULL: not exactly one. */
 static struct slice query_field(const struct sigv4_request *r, struct sigv2 *a, size_t *used,
                                 const char *name) {
-  unsigned count;
-  struct slice raw = http_query_find(r->query, name, &count);
-  if (count != 1 || !raw.data) return (struct slice){NULL, 0};
-  int len = http_percent_decode(raw, a->text + *used, sizeof a->text - *used);
-  if (len < 0) return (struct slice){NULL, 0};
-  struct slice value = slice_of(a->text + *used, (size_t)len);
-  *used += (size_t)len;
-  return value;
+  return http_query_sole(r->query, name, a->text, sizeof a->text, used);
 }
 
 enum sigv4_fault sigv2_parse_query(const struct sigv4_request *r,

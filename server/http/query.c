@@ -29,6 +29,18 @@ struct slice http_query_find(struct slice query, const char *wanted, unsigned *r
   return found;
 }
 
+struct slice http_query_sole(struct slice query, const char *wanted, uint8_t *out, size_t cap,
+                             size_t *used) {
+  unsigned count;
+  struct slice raw = http_query_find(query, wanted, &count);
+  if (count != 1 || !raw.data) return (struct slice){NULL, 0};
+  int len = http_percent_decode(raw, out + *used, cap - *used);
+  if (len < 0) return (struct slice){NULL, 0};
+  struct slice value = slice_of(out + *used, (size_t)len);
+  *used += (size_t)len;
+  return value;
+}
+
 int http_query_decode(struct slice raw, uint8_t *out, size_t cap) {
   int len = http_percent_decode(raw, out, cap);
   if (len < 0) return len;

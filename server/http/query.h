@@ -15,6 +15,10 @@ bool http_query_next(struct slice *left, struct slice *ret_name, struct slice *r
 /* Returns the encoded value of the first pair whose decoded name is `wanted`; data is NULL if there
  * is no such pair or it has no '='. *ret_count is the number of pairs with that name. */
 struct slice http_query_find(struct slice query, const char *wanted, unsigned *ret_count);
+/* Percent-decodes the value of the only pair named `wanted` to out + *used, and advances *used.
+ * data is NULL unless there is exactly one such value, well formed and within `cap`. */
+struct slice http_query_sole(struct slice query, const char *wanted, uint8_t *out, size_t cap,
+                             size_t *used);
 /* Decodes percent escapes, and '+' as a space. Returns the length, ERR_INVALID for a malformed
  * escape, or ERR_TOO_LARGE. `out` must not overlap `raw`. */
 _must_check_ int http_query_decode(struct slice raw, uint8_t *out, size_t cap);
