@@ -330,6 +330,7 @@ static int accept_mark(struct drive *d, const struct peer_request *req, const st
 
 int accept_check_killed(struct drive *d, const struct peer_request *req, const struct row *row) {
   struct key_state ks;
+  assert(row);
   int err = key_state_get(d->batch.txn, req, &row->ver, row, &ks);
   return err == 0 && ks.killed ? ERR_CONFLICT : err;
 }

@@ -210,9 +210,9 @@ static int survey_row(struct drive *d, const struct peer_request *req, const str
   }
   if (has) {
     err = purge_note_row(d, &view.prefix, &rec, &req->ver);
-    quiet =
-        quiet && entry_is_ripe(d, &view.row_key) &&
-        (!heal_entry(txn, &view.row_key) || MUTANT(PURGE_WITHOUT_ONE) || MUTANT(PURGE_OVER_NULL));
+    quiet = quiet && entry_is_ripe(d, &view.row_key);
+    if (quiet && !MUTANT(PURGE_WITHOUT_ONE))
+      quiet = !heal_entry(txn, &view.row_key) || MUTANT(PURGE_OVER_NULL);
   }
   if (quiet && !completing && version_cmp(&promised, floor) <= 0) *ret_flags = SURVEY_QUIET;
   return err;

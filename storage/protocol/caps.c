@@ -24,6 +24,7 @@ struct caps caps_of(const struct cluster_map *map, const struct map_pool *pool) 
     zone_count += !zones[zone];
     hosts[host] = zones[zone] = true;
   }
+  assert(host_count > 0 && zone_count > 0);
   /* Zones first, with hosts unbounded; then hosts under the zones' cap. */
   struct caps caps = {.zone = DIV_UP(pool->n, zone_count), .host = pool->n};
   while (caps_reach(map, pool, caps) < pool->n) caps.zone++;

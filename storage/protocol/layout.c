@@ -38,7 +38,7 @@ struct placement *layout_next(const struct placement *p) {
     next->moves[i] = copy_of(p->moves[i], PARTITION_COUNT * sizeof(struct slot_move), &failed);
   }
   if (!failed) return next;
-  placement_free(next);
+  placement_discard(next);
   return NULL;
 }
 
@@ -146,7 +146,7 @@ int layout_get(struct slice bytes, struct placement **ret_placement) {
   struct placement *p = calloc(1, sizeof *p);
   int err = p ? layout_read(&r, p) : -ENOMEM;
   if (err < 0)
-    placement_free(p);
+    placement_discard(p);
   else
     *ret_placement = p;
   return err;

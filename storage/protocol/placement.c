@@ -82,7 +82,7 @@ static int placement_new(const struct cluster_map *map, struct placement **ret_p
     p->n[i] = map->pools[i].n;
     p->slots[i] = calloc((size_t)PARTITION_COUNT * p->n[i], sizeof p->slots[i][0]);
     if (!p->slots[i]) {
-      placement_free(p);
+      placement_discard(p);
       return -ENOMEM;
     }
   }
@@ -118,7 +118,11 @@ const struct placement *placement_hold(const struct placement *p) {
 
 void placement_free(const struct placement *shared) {
   struct placement *p = (struct placement *)shared;
-  if (!p || __atomic_fetch_sub(&p->holds, 1, __ATOMIC_ACQ_REL) > 0) return;
+  if (p && __atomic_fetch_sub(&p->holds, 1, __ATOMIC_ACQ_REL) == 0) placement_discard(p);
+}
+
+void placement_discard(struct placement *p) {
+  if (!p) return;
   for (unsigned i = 0; i < MAP_POOLS_MAX; i++) {
     free(p->slots[i]);
     free(p->target[i]);
@@ -225,7 +229,7 @@ int placement_decode(struct slice bytes, const struct cluster_map *map,
   p->epoch = epoch;
   err = decode_pools(&r, map, index, drive_count, p);
   if (err < 0) {
-    placement_free(p);
+    placement_discard(p);
     return err;
   }
   *ret_placement = p;

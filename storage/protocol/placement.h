@@ -58,6 +58,8 @@ _must_check_ int placement_build(const struct cluster_map *map, struct placement
 /* Each hold, and the maker, end with one placement_free. */
 const struct placement *placement_hold(const struct placement *p);
 void placement_free(const struct placement *p);
+/* Frees a placement that was never shared, such as a half-made one. */
+void placement_discard(struct placement *p);
 
 /* Encodes the table for storage. It names drives by their stable names, not by their numbers. */
 _must_check_ int placement_encode(const struct placement *p, const struct cluster_map *map,

@@ -150,6 +150,7 @@ bool script_choose(struct sim *s) {
   if (!s->script) return false;
   for (unsigned i = 0; (s->layout = sim_layout_at(i)); i++)
     if (strcmp(s->layout->name, s->script->layout) == 0) break;
+  assert(s->layout);
   play = (struct play){.s = s};
   s->moves = s->layout->hosts > s->layout->k + s->layout->m;
   s->purge_after_ms = s->script->purge_after_ms;

@@ -539,7 +539,7 @@ static int table_walk(struct store_txn *txn, enum store_table table) {
   struct slice k = {0}, v, last = {0};
   uint64_t count = 0;
   int err = lmdb_cursor_open(txn, table, &c);
-  if (err != 0) return err;
+  if (!c) return err;
   err = lmdb_cursor_seek(c, last, &k, &v);
   for (; err == 0 && slice_cmp(last, k) < 0; count++) {
     last = k;

@@ -97,8 +97,9 @@ static int claim_read(struct claims *c, const struct object_list_item *item) {
 }
 
 static int claims_list(struct claims *c, struct slice from, object_list_cb cb) {
-  struct slice prefix = slice_of(c->key, strlen(c->key) - ID128_HEX_LEN);
+  struct slice prefix = slice_str(c->key);
   struct object_list *list;
+  prefix.len -= ID128_HEX_LEN;
   return doc_list_start(c->o, &quota_set, prefix, from, CLAIMS_PAGE, cb, c, &list);
 }
 
