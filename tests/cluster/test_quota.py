@@ -5,9 +5,14 @@ import re
 
 from heal_bed import VERSIONING, B, each, kofn, metric, run, says, stored
 from quota_bed import announced, holds, limit, refused
-from wire import expect
+from wire import eventually, expect
 
 TAGS = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
+
+
+def shows(host, name, value, label=""):
+    """Waits for a metric: while anything heals, a host keeps its list of buckets and quotas for ten seconds."""
+    eventually(f"{name} is {value}", lambda: metric(host, name, label) == value)
 
 
 def counting(c, store):
@@ -28,7 +33,8 @@ def counting(c, store):
     expect(dropped.abort(), 204)
     store.delete(version)
     holds(host, 3100, 2, "kept")
-    assert [metric(host, f"kofn_bucket_{name}", '"kept"') for name in ("used_bytes", "objects")] == [3100, 2]
+    shows(host, "kofn_bucket_used_bytes", 3100, '"kept"')
+    shows(host, "kofn_bucket_objects", 2, '"kept"')
 
 
 def every_write(c, store):
@@ -54,7 +60,7 @@ def every_write(c, store):
     store.complete(upload, body)
     expect(store.ask("PUT", first + "?tagging", TAGS), 200)
     says(c, r"1000 B +1000 B +3 +3  full", "quota", "list")
-    assert metric(c.hosts[2], "kofn_bucket_quota_bytes") == 1000
+    shows(c.hosts[2], "kofn_bucket_quota_bytes", 1000)
     store.delete(first)
     expect(c.put(B, "again", bytes(600), host=2), 200)
     assert re.search(r"1000 B +3 +-", limit(c, "--objects", "none"))
@@ -75,7 +81,7 @@ def of_user(c, store):
     assert len(c.list_keys("ann0") + c.list_keys("ann1")) == 60
     for answer in sorted(answers, key=lambda a: a.status)[59:]:
         refused(answer, "owner.")
-    assert metric(c.hosts[1], "kofn_user_used_bytes", 'user="ann"') == 6000
+    shows(c.hosts[1], "kofn_user_used_bytes", 6000, 'user="ann"')
     store.put("not hers", 7000)
 
 
