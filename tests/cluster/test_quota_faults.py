@@ -31,6 +31,7 @@ def death():
         first.kill()
         c.wait_sight(victim, [first], up=False)
         holds(victim, 99900, 70)
+        assert not metric(victim, "kofn_pool_objects_whole"), "objects are called whole while a drive is away"
         expect(c.put(B, "last", bytes(100), host=victim), 200)
         refused(c.put(B, "more", bytes(1), host=second))
 
