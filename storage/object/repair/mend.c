@@ -361,7 +361,8 @@ static void mend_identify(struct mend *m, const struct others *o) {
 static void mend_heal(struct mend *m) {
   if (row_has_data(&m->row)) {
     struct stripe_geometry g = row_geometry(&m->row);
-    m->whole = m->whole || (!m->has_row && stripe_chunk_len(&g, m->slot) == 0);
+    m->whole =
+        m->whole || (!m->has_row && !m->own.unreadable && stripe_chunk_len(&g, m->slot) == 0);
   }
   m->whole = m->whole || !row_has_data(&m->row);
   if (m->whole || (m->role != MEND_CHUNK && mend_is_file(m)))
