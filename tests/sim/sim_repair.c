@@ -42,6 +42,28 @@ static bool row_is_held(const struct sim_drive *d, const struct peer_work *e) {
                            d->index) >= 0;
 }
 
+static bool upload_is_needed(struct sim_drive *d, struct slice part, bool while_completing) {
+  struct sim *s = d->sim;
+  struct store_txn *txn;
+  struct id128 upload;
+  unsigned partition, number;
+  bool needed = false;
+  SIM_CHECK(part_key_parse(part, &partition, &upload, &number) == 0);
+  SIM_CHECK(store_begin(d->drive->store, false, &txn) == 0);
+  for (unsigned k = 0; k < s->key_count; k++) {
+    uint8_t key[KEY_BYTES_MAX];
+    struct key_record reg = {.bucket = space_uuid(&s->bucket.uuid, SPACE_UPLOADS),
+                             .key = slice_of(key, upload_key(slice_str(s->keys[k]), &upload, key))};
+    struct upload_view u;
+    SIM_CHECK(upload_view(txn, &reg, &u) == 0);
+    bool completing = false;
+    SIM_CHECK(while_completing || uploads_completing(txn, &u.object, &completing) == 0);
+    needed = needed || u.named || (u.has_register && !completing);
+  }
+  store_abort(txn);
+  return needed;
+}
+
 /* ---- whole ---- */
 
 /* A flagged version that nothing has ended must be on all its drives, with intact chunks. */
@@ -50,6 +72,9 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
   struct row row;
   if (!e->chosen || row_decode(e->row, &e->bucket, e->key, &row) < 0 || row_is_purged(&row)) return;
   if (!row_is_held(d, e)) return;
+  /* The end of an upload does not move with its slot, so a stray part waits for the purge. */
+  if (s->moves && space_of(&e->bucket) == SPACE_PARTS && !upload_is_needed(d, e->key, false))
+    return;
   const struct placement *p = s->placement;
   const uint16_t *drives = placement_slots(p, e->pool, placement_partition(&e->bucket, e->key));
   int lacks = -1;
@@ -132,26 +157,6 @@ struct leftover {
   bool completing; /* an upload was left in the middle of its complete, and records wait for it */
 };
 
-static bool upload_is_needed(struct sim_drive *d, struct slice part) {
-  struct sim *s = d->sim;
-  struct store_txn *txn;
-  struct id128 upload;
-  unsigned partition, number;
-  bool needed = false;
-  SIM_CHECK(part_key_parse(part, &partition, &upload, &number) == 0);
-  SIM_CHECK(store_begin(d->drive->store, false, &txn) == 0);
-  for (unsigned k = 0; k < s->key_count; k++) {
-    uint8_t key[KEY_BYTES_MAX];
-    struct key_record reg = {.bucket = space_uuid(&s->bucket.uuid, SPACE_UPLOADS),
-                             .key = slice_of(key, upload_key(slice_str(s->keys[k]), &upload, key))};
-    struct upload_view u;
-    SIM_CHECK(upload_view(txn, &reg, &u) == 0);
-    needed = needed || u.named || u.has_register;
-  }
-  store_abort(txn);
-  return needed;
-}
-
 static void row_check_purged(struct sim_drive *d, const struct peer_work *e, void *arg) {
   struct leftover *left = arg;
   enum key_space space = space_of(&e->bucket);
@@ -164,7 +169,7 @@ static void row_check_purged(struct sim_drive *d, const struct peer_work *e, voi
     left->what = row.kind == ROW_KILLED ? "a mark" : "a tombstone";
   else if (d->sim->bucket_gone && e->pool != MAP_POOL_SYSTEM)
     left->what = "a row of a deleted bucket";
-  else if (space == SPACE_PARTS && !upload_is_needed(d, e->key))
+  else if (space == SPACE_PARTS && !upload_is_needed(d, e->key, true))
     left->what = "a part";
   else if (space == SPACE_UPLOADS && !slice_eq(row.etag, SLICE_LIT(UPLOAD_OPEN)))
     left->completing = true;
@@ -182,7 +187,7 @@ static const char *drive_leftover(struct sim_drive *d) {
     const struct disk_entry *e = &tables[STORE_PROMISED].entries[i];
     if (load_be64(e->value) != UINT64_MAX) return "a promise";
     if (d->sim->late > 0 && !tables[STORE_PURGE].count) continue; /* MUTANTS.md, known limits */
-    if (!upload_is_needed(d, slice_of(e->key + KEYS_CTX_BYTES, PARTS_PREFIX_LEN)))
+    if (!upload_is_needed(d, slice_of(e->key + KEYS_CTX_BYTES, PARTS_PREFIX_LEN), true))
       return "the end or trace of an upload";
   }
   return !d->sim->uploads && tables[STORE_PURGE].count ? "an entry of the purge queue" : NULL;
