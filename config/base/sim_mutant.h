@@ -40,6 +40,7 @@ enum sim_mutant {
   MUTANT_RECOVER_BELOW,          /* a PUT asks what became of it under a promise below its row */
   MUTANT_KILL_ENDS_REPLY,        /* a reply that ended with a killed version counts below it */
   MUTANT_DEAD_UNPROMISED,        /* a row counts as dead while a drive can still accept it */
+  MUTANT_STORED_IS_ACKED,        /* a drive acks a row that it has, below its promise */
   MUTANT_KEEP_DROPPED,           /* a later write drops versions that were to be kept */
   MUTANT_PARTS_WITH_DEAD,        /* an object's row that was never chosen takes its parts along */
   MUTANT_PARTS_LATE,             /* a drive takes parts of an upload that is over */

@@ -392,9 +392,12 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
     if (ks.stored && !ks.doubted) return accept_chunk(d, req, &row);
   }
   if (ks.stored && !ks.doubted) {
-    /* The drive has already acknowledged this row, so it may do so again despite later promises.
-     * The request may restore a chunk that has been lost since. */
+    /* BELOW or a heal may have stored the row after a promise whose holder found it dead. The ack
+     * would then be a new vote. Otherwise the request may restore a chunk that has been lost. */
+    bool overtaken =
+        version_cmp(&row.ver, &ks.promised) < 0 || version_cmp(&row.ver, &ks.floor) <= 0;
     err = accept_same(req, &row, &ks);
+    if (err == 0 && overtaken && !MUTANT(STORED_IS_ACKED)) err = ERR_CONFLICT;
     return err < 0 ? err : accept_chunk(d, req, &row);
   }
   err = accept_refusal(d, req, &row, &ks);

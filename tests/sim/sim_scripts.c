@@ -184,6 +184,56 @@ static void null_killed_behind_a_drive(void) {
   expect(get_without(A)->err != 0, "an overwritten null version is back");
 }
 
+/* B lacks the older version, and C's reply ends above it because C has missed the kill. */
+static void version_below_a_kill(void) {
+  struct sim *s = play.s;
+  s->versioned = s->kills = true;
+  s->bucket.versioning = VERSIONING_ENABLED;
+  fail(PEER_REPAIR, ALL);
+  fail(PEER_ACCEPT, B);
+  ask(OP_PUT, A);
+  ungate(1);
+  ask(OP_PUT, A);
+  fail(PEER_ACCEPT, C);
+  struct sim_op *kill = prepare(OP_KILL, 0, "");
+  kill->marker = s->versions[1].id;
+  (void)run(kill, A);
+  ungate(1);
+  expect(get_without(A)->err == 0, "the version below a killed one is not found");
+}
+
+/* Only A has this version, and its ACCEPT to B is on its way. */
+static void version_hangs(void) {
+  play.s->versioned = true;
+  play.s->bucket.versioning = VERSIONING_ENABLED;
+  gate(GATE_HOLD, PEER_ACCEPT, ALL, B);
+  fail(PEER_ACCEPT, C);
+  ask(OP_PUT, A);
+  ungate(2);
+}
+
+/* A conditional write proves the version dead. The sweep sees less, and stores it below that
+ * write. */
+static void accept_of_revived_row(void) {
+  version_hangs();
+  fail(PEER_PROMISE, A);
+  put_if("!", C);
+  ungate(1);
+  fail(PEER_READ, C);
+  pass(20000);
+}
+
+static void accept_without_promise(void) {
+  version_hangs();
+  ask(OP_PUT, C);
+  fail(PEER_PROMISE, B);
+  fail(PEER_REPAIR, ALL);
+  pass(20000);
+  release(A);
+  fail(PEER_LIST, B);
+  ask(OP_LISTV, C);
+}
+
 /* C answers with the deleted row at once, and B only after the purge. */
 static void round_across_purge(enum peer_verb verb) {
   fail(PEER_REPAIR, C);
@@ -317,6 +367,9 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(repair_after_survey, "1+2", 1000),
     SCRIPT(accepts_after_tidy, "1+2", 60000),
     SCRIPT(clock_runs_ahead, "1+2", 8000),
+    SCRIPT(version_below_a_kill, "1+2", 60000),
+    SCRIPT(accept_of_revived_row, "1+2", 60000),
+    SCRIPT(accept_without_promise, "1+2", 60000),
     SCRIPT(null_killed_behind_a_drive, "1+2", 1000),
     SCRIPT(read_across_purge, "1+2", 1000),
     SCRIPT(promise_across_purge, "1+2", 1000),

@@ -70,13 +70,13 @@ Test(rules, accept_stores_and_survives_a_restart) {
   expect_rows("other", 0, NULL, -1);
 }
 
-Test(rules, accept_again_is_an_ack) {
+Test(rules, accept_again_is_an_ack_until_a_promise) {
   cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, 0);
   cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, 0);
   struct peer_reply reply = bed_promise(&bed, "k", 20);
   cr_assert_eq(reply.err, 0);
   free(reply.body);
-  cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, 0, "acked before the promise");
+  cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, ERR_CONFLICT);
   expect_rows("k", VERS(10), -1);
 }
 
