@@ -166,6 +166,9 @@ static void mend_stored(void *arg) {
     mend_healed(m);
   } else if (reply->err == ERR_TICKET && m->tries < MEND_TRIES) {
     mend_look(m);
+  } else if (reply->err == ERR_TICKET && m->role == MEND_SCRUB) {
+    m->result = ERR_TICKET; /* No queue knows of this row, so the scrub must read its page again. */
+    mend_end(m);
   } else if (reply->err < 0) {
     mend_set_aside(m, reply->err == ERR_NO_SPACE ? HEAL_NO_SPACE : HEAL_FAILED);
   } else {
