@@ -234,6 +234,55 @@ static void accept_without_promise(void) {
   ask(OP_LISTV, C);
 }
 
+/* 2+4: a promise at B sends the PUT into recovery, after all clocks have been put back. */
+static void clock_goes_back_in_put(void) {
+  struct sim *s = play.s;
+  s->versioned = true;
+  s->bucket.versioning = VERSIONING_ENABLED;
+  for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = 3600000;
+  gate(GATE_HOLD, PEER_ACCEPT, ALL, B);
+  fail(PEER_ACCEPT, C | D | E | F);
+  gate(GATE_HOLD, PEER_ACCEPT, ALL, C | D);
+  ask(OP_PUT, A);
+  ungate(3);
+  fail(PEER_PROMISE, ALL & ~B);
+  put_if("!", B);
+  ungate(1);
+  for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = 0;
+  fail(PEER_PROMISE, A | B);
+  release(A);
+  fail(PEER_READ, A | B);
+  ask(OP_PUT, C);
+}
+
+static bool object_is_proposed(void) {
+  list_foreach(it, &host(A)->gateway->flights) {
+    const struct peer_request *req = &container_of(it, struct sim_flight, link)->req;
+    if (req->verb == PEER_ACCEPT && id128_eq(&req->bucket, &play.s->bucket.uuid)) return true;
+  }
+  return false;
+}
+
+static void completed_again(void *arg, const struct upload_complete_result *result) {
+  told(NULL, result->err);
+}
+
+/* The register stays, and no drive drops the parts. The client asks again after a later write. */
+static void complete_after_overwrite(void) {
+  struct sim_op *op = prepare(OP_PUT, 0, "");
+  play.s->uploads = op->in_parts = true;
+  fail(PEER_COMMIT, ALL);
+  client_start(op, host(A));
+  while (!op->ended && !object_is_proposed() && sim_next(play.s)) continue;
+  pass(1);
+  gate(GATE_FAIL, PEER_ACCEPT, A, ALL);
+  pass(1000);
+  ask(OP_GET, B);
+  ask(OP_PUT, B);
+  ungate(1);
+  (void)outcome(upload_complete_by(op, op, completed_again));
+}
+
 /* C answers with the deleted row at once, and B only after the purge. */
 static void round_across_purge(enum peer_verb verb) {
   fail(PEER_REPAIR, C);
@@ -370,6 +419,8 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(version_below_a_kill, "1+2", 60000),
     SCRIPT(accept_of_revived_row, "1+2", 60000),
     SCRIPT(accept_without_promise, "1+2", 60000),
+    SCRIPT(clock_goes_back_in_put, "2+4", 60000),
+    SCRIPT(complete_after_overwrite, "1+2", 60000),
     SCRIPT(null_killed_behind_a_drive, "1+2", 1000),
     SCRIPT(read_across_purge, "1+2", 1000),
     SCRIPT(promise_across_purge, "1+2", 1000),
