@@ -31,11 +31,6 @@
 
 /* ---- one row ---- */
 
-/* The uuids of kofn's own documents end otherwise. */
-static bool space_counts(const struct id128 *space) {
-  return space->bytes[sizeof space->bytes - 1] == space_of(space);
-}
-
 /* An object in parts has its bytes in the rows of its parts. */
 static struct usage usage_of(const struct id128 *space, const struct row *row) {
   enum key_space kind = space_of(space);
@@ -172,7 +167,8 @@ static int walk_rows(struct drive *d, struct byte_writer *record, unsigned budge
   if (k.len) memcpy(k.bytes, record->data, k.len);
   while ((err = keys_seek(d->batch.txn, STORE_CTX, &k, &v)) == 0) {
     memcpy(space.bytes, k.bytes, sizeof space);
-    while (k.len == sizeof space && space_counts(&space) && (err = walk_row(d, &space, record)) > 0)
+    while (k.len == sizeof space && space_is_of_bucket(&space) &&
+           (err = walk_row(d, &space, record)) > 0)
       if (--budget == 0) return 1;
     if (err < 0) return err;
     k.bytes[k.len++] = 0;
@@ -208,7 +204,7 @@ int usage_forget(struct drive *d) {
 
 int usage_note(struct drive *d, const struct key_record *rec, const struct row *row, bool gained) {
   struct slice v;
-  if (!space_counts(&rec->bucket) || !row_counts(row)) return 0;
+  if (!space_is_of_bucket(&rec->bucket) || !row_counts(row)) return 0;
   int err = store_get(d->batch.txn, STORE_USAGE, WALK_KEY, &v);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
   if (!walk_has_passed(v, rec, &row->ver)) return 0;
@@ -237,7 +233,7 @@ static int uuid_cmp(const void *a, const void *b) {
 static struct peer_usage *report_find(struct report *r, const struct id128 *space) {
   struct id128 bucket = space_uuid(space, SPACE_OBJECTS);
   const uint8_t *at = bsearch(&bucket, r->req->row.data, r->count, sizeof bucket, uuid_cmp);
-  if (!at || !space_counts(space)) return NULL;
+  if (!at || !space_is_of_bucket(space)) return NULL;
   return &r->buckets[(size_t)(at - r->req->row.data) / sizeof bucket];
 }
 

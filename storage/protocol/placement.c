@@ -253,17 +253,18 @@ static unsigned hash_partition(const struct id128 *bucket, struct slice key) {
   return (unsigned)(load_be64(hash) % PARTITION_COUNT);
 }
 
-/* What belongs to an object's upload stands on the object's drives. */
+/* What belongs to an object's upload stands on the object's drives. A key has the same partition
+ * in every home. */
 unsigned placement_partition(const struct id128 *bucket, struct slice key) {
   enum key_space space = space_of(bucket);
-  struct id128 upload, objects = space_uuid(bucket, SPACE_OBJECTS);
+  struct id128 upload, objects = bucket_identity(bucket), first = home_uuid(bucket, 0);
   struct slice object_key;
   unsigned partition, number;
   if (space == SPACE_UPLOADS && upload_key_parse(key, &object_key, &upload) == 0)
     return hash_partition(&objects, object_key);
   if (space == SPACE_PARTS && part_key_parse(key, &partition, &upload, &number) == 0)
     return partition % PARTITION_COUNT;
-  return hash_partition(bucket, key);
+  return hash_partition(&first, key);
 }
 
 bool placement_covered(const struct placement *p, unsigned pool, const bool have[MAP_DRIVES_MAX],

@@ -10,17 +10,6 @@
 #define REGISTER_END 0x01
 #define SPACE_VERSION_REGISTERS 0xf3
 
-enum key_space space_of(const struct id128 *bucket) {
-  uint8_t last = bucket->bytes[sizeof bucket->bytes - 1];
-  return last == SPACE_UPLOADS || last == SPACE_PARTS ? (enum key_space)last : SPACE_OBJECTS;
-}
-
-struct id128 space_uuid(const struct id128 *bucket, enum key_space space) {
-  struct id128 id = *bucket;
-  id.bytes[sizeof id.bytes - 1] = (uint8_t)space;
-  return id;
-}
-
 /* Without the NUL that hex_encode adds. */
 static void put_hex(const uint8_t *bytes, size_t len, uint8_t *out) {
   char text[ID128_HEX_LEN + 1];

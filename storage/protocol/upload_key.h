@@ -1,15 +1,15 @@
 /* upload_key.h: where the uploads of a bucket and their parts stand in the index (docs/protocol.md
  * 6).
  *
- * A bucket's uuid ends with a zero byte. With another last byte it names a separate space, whose
- * keys lie on the same drives as the object that they are for:
+ * The last byte of a bucket's uuid names one of three separate spaces (home.h), whose keys
+ * lie on the same drives as the object that they are for:
  *
  *   objects   K
  *   uploads   K 01 UPLOAD          one register for each upload that is not over
  *   parts     PPPP UPLOAD NNNNN    one row for each part; PPPP is the partition of K in hex
  *
  * With f3 as that byte it names the registers of the bucket's versions, which are documents of the
- * system pool (doc.h).
+ * system pool (doc.h) and serve every home.
  *
  * UPLOAD has 32 hex digits. The first 12 are its start in milliseconds, which orders the uploads of
  * a key. The last 8 are zero. With a manifest's CRC32C in their place, it is that manifest's
@@ -18,6 +18,7 @@
 #ifndef KOFN_STORAGE_PROTOCOL_UPLOAD_KEY_H
 #define KOFN_STORAGE_PROTOCOL_UPLOAD_KEY_H
 
+#include "storage/protocol/home.h"
 #include "storage/protocol/row.h"
 #include "storage/protocol/version.h"
 
@@ -36,13 +37,6 @@
 #define UPLOAD_FIRST_ATTR "upload-first"
 _Static_assert(OBJECT_KEY_BYTES_MAX + UPLOAD_KEY_TAIL_LEN <= KEY_BYTES_MAX, "a register's key");
 
-enum key_space { SPACE_OBJECTS = 0x00, SPACE_UPLOADS = 0xf1, SPACE_PARTS = 0xf2 };
-
-/* Returns the space of a uuid. Any that is not of uploads or parts is SPACE_OBJECTS. */
-enum key_space space_of(const struct id128 *bucket);
-/* The same bucket's uuid in another space. */
-struct id128 space_uuid(const struct id128 *bucket, enum key_space space);
-
 /* Writes the key of an upload's register and returns its length. `out` has room for KEY_BYTES_MAX,
  * and `key` has 1 to OBJECT_KEY_BYTES_MAX bytes. */
 size_t upload_key(struct slice key, const struct id128 *upload, uint8_t *out);
@@ -50,7 +44,7 @@ size_t upload_key(struct slice key, const struct id128 *upload, uint8_t *out);
 _must_check_ int upload_key_parse(struct slice register_key, struct slice *ret_key,
                                   struct id128 *ret_upload);
 
-/* The data_id of an object in parts, and the upload that such a data_id names. */
+/* The logical data_id of an object in parts, and the upload that a logical or stored one names. */
 struct id128 manifest_data_id(const struct id128 *upload, struct slice manifest);
 struct id128 upload_of_data(const struct id128 *data_id);
 

@@ -30,7 +30,7 @@ static void rows_each(struct sim_drive *d,
   SIM_CHECK(reply.err == 0);
   struct byte_reader r = byte_reader_of(slice_of(reply.body, reply.body_len));
   while (peer_work_next(&r, &e) > 0) {
-    bool system = e.bucket.bytes[sizeof e.bucket - 1] != space_of(&e.bucket);
+    bool system = !space_is_of_bucket(&e.bucket);
     e.pool = (uint8_t)(system ? MAP_POOL_SYSTEM : d->sim->bucket.pool);
     if (!(e.place & (PLACE_BUCKET | PLACE_UPLOAD))) each(d, &e, arg);
   }
