@@ -56,7 +56,8 @@
   X(ERR_TICKET, "refused: a purge may have run since the healer looked")                      \
   X(ERR_NO_REGISTER, "refused: the drive knows no such upload")                               \
   X(ERR_BUCKET_QUOTA, "the quota of the bucket is reached")                                   \
-  X(ERR_USER_QUOTA, "the quota of the bucket's owner is reached")
+  X(ERR_USER_QUOTA, "the quota of the bucket's owner is reached")                             \
+  X(ERR_BUCKET_MOVING, "refused: the bucket is changing its pool")
 
 enum err {
   ERR_FIRST_ = ERR_BASE - 1000,

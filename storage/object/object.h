@@ -22,6 +22,20 @@ _Static_assert(CHECKSUM_TEXT_MAX <= PART_NOTE_HEAD_BYTES_MAX + ATTR_CLASS_BYTES_
 
 enum bucket_versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
+/* The steps of a move to another pool (docs/moves.md). Registers store these values. */
+enum move_phase {
+  MOVE_NONE,
+  MOVE_COPYING,  /* The other home is the new one. */
+  MOVE_PAUSED,   /* It has nearly everything, and writes wait. */
+  MOVE_SWITCHED, /* The other home is the old one now. Writes still wait. */
+  MOVE_CLEARING, /* The other home is old or cancelled, and not every drive knows yet. */
+};
+
+struct bucket_move {
+  uint8_t phase;
+  uint8_t home, pool; /* of the other home; they stay after the move, so no home is used twice */
+};
+
 /* A bucket as the object layer needs it. */
 struct bucket_info {
   char name[64];
@@ -33,6 +47,7 @@ struct bucket_info {
   char owner[CONFIG_CANONICAL_ID_LEN + 1];  /* the owner's canonical id */
   struct id128 settings;                    /* the id of its settings document, or zero */
   char location[CONFIG_NAME_BYTES_MAX + 1]; /* its LocationConstraint, or empty */
+  struct bucket_move move;
 };
 
 /* The conditions of a write. The slices are borrowed until the callback. */
@@ -310,7 +325,7 @@ void object_versions_cancel(struct object_versions *list);
 typedef void (*bucket_cb)(void *arg, int err, const struct bucket_info *info);
 /* Finds an ACTIVE bucket, or reports ERR_NO_SUCH_BUCKET, ERR_BUCKET_DELETING or ERR_UNAVAILABLE.
  * The answer may be a second old, or 60 s without a quorum unless `for_write` is set. The name need
- * not be valid. */
+ * not be valid. With `for_write` it waits while the bucket changes its pool. */
 void bucket_lookup(struct object_layer *o, struct slice name, bool for_write, bucket_cb cb,
                    void *arg);
 /* Works like bucket_lookup for a read, but asks the drives even if the cache is fresh. */
@@ -320,7 +335,7 @@ void bucket_lookup_anew(struct object_layer *o, struct slice name, bucket_cb cb,
 void bucket_create(struct object_layer *o, struct slice name, unsigned pool, struct slice owner,
                    struct slice location, bucket_cb cb, void *arg);
 /* Deletes a bucket. The errors are ERR_NO_SUCH_BUCKET, ERR_BUCKET_NOT_EMPTY, ERR_UNAVAILABLE and
- * ERR_CONFLICT. */
+ * ERR_CONFLICT, which a bucket that moves gets too. */
 void bucket_delete(struct object_layer *o, struct slice name, bucket_cb cb, void *arg);
 /* Changes a bucket's versioning, and reports when no gateway caches the old state any more. If
  * `settings` is not NULL, the bucket must still have that document, or the result is ERR_CONFLICT.

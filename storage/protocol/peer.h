@@ -131,7 +131,17 @@ static inline uint64_t epoch_in_wave(uint32_t epoch, uint32_t wave) {
 
 #define PEER_KILLED 2u /* It did so because this version was killed. */
 
-enum bucket_state { BUCKET_ACTIVE = 1, BUCKET_DELETING = 2, BUCKET_DELETED = 3 };
+/* Drives store these values, for each home of a bucket. */
+enum bucket_state {
+  BUCKET_ACTIVE = 1,
+  BUCKET_DELETING,
+  BUCKET_DELETED,
+  /* The rest belongs to a move to another pool, and needs LEVEL_REPAIR. */
+  BUCKET_LEAVING, /* It serves as usual, but nothing is purged. */
+  BUCKET_FROZEN,  /* It takes no writes either. */
+  BUCKET_FILLING, /* It takes imports alone, and nothing is purged. */
+  BUCKET_MOVED,   /* It is as if deleted, but the registers of its versions stay. */
+};
 
 struct peer_unit {
   uint8_t *data; /* STAGE/ACCEPT: read only. FETCH: room of `len` bytes */

@@ -247,6 +247,7 @@ enum s3_error s3_error_of(int err, bool for_bucket) {
     case ERR_TIMEOUT:
       return S3E_REQUEST_TIMEOUT;
     case ERR_UNAVAILABLE:
+    case ERR_BUCKET_MOVING:
     case ERR_SHUTDOWN:
     case ERR_PEER_DOWN:
       return S3E_UNAVAILABLE;

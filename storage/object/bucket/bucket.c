@@ -16,6 +16,8 @@
 
 #define BUCKET_CREATE_TRIES 4
 #define BUCKET_BACKOFF_MS 40
+#define BUCKET_HOLD_MS 100 /* between two looks of a write that waits for a move */
+#define BUCKET_HOLDS_MAX 100
 
 /* ---- lookup ---- */
 
@@ -28,6 +30,7 @@ struct bucket_lookup {
   struct env_timer soon;
   struct key_read *read;
   uint64_t began_ms;
+  unsigned holds;
   int err; /* what `soon` reports */
   struct bucket_info info;
 };
@@ -43,11 +46,37 @@ static void lookup_soon(struct env_timer *timer) {
   lookup_report(l, l->err, l->err == 0 ? &l->info : NULL);
 }
 
+static void lookup_read(void *arg, int err, const struct row *row);
+
+static void lookup_again(struct env_timer *timer) {
+  struct bucket_lookup *l = container_of(timer, struct bucket_lookup, soon);
+  l->began_ms = env_now_ms(l->o->env);
+  if (++l->holds == BUCKET_HOLDS_MAX ||
+      key_read_start(l->o, MAP_POOL_SYSTEM, &bucket_system_uuid, slice_str(l->name), lookup_read, l,
+                     &l->read) < 0)
+    lookup_report(l, ERR_SLOW_DOWN, NULL);
+}
+
+/* Around the switch of its home a bucket is not cached, so that reads follow the switch at once. */
+static void lookup_paused(struct bucket_lookup *l, const struct bucket_info *info) {
+  bucket_cache_drop(l->o->buckets, slice_str(l->name));
+  l->soon.fire = lookup_again;
+  if (l->for_write)
+    env_timer_start(l->o->env, &l->soon, BUCKET_HOLD_MS);
+  else
+    lookup_report(l, 0, info);
+}
+
 static void lookup_read(void *arg, int err, const struct row *row) {
   struct bucket_lookup *l = arg;
   struct bucket_row bucket;
   struct slice name = slice_str(l->name);
   if (err == 0) err = bucket_row_parse(l->o, name, row, &bucket);
+  if (err == 0 &&
+      (bucket.info.move.phase == MOVE_PAUSED || bucket.info.move.phase == MOVE_SWITCHED)) {
+    lookup_paused(l, &bucket.info);
+    return;
+  }
   if (err == 0 && bucket.info.state == BUCKET_ACTIVE) {
     bucket_cache_store(l->o->buckets, &bucket.info, l->began_ms);
     if (bucket.revived) bucket_revive(l->o, &bucket);

@@ -28,6 +28,7 @@
 #include "storage/object/bucket/uploads.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quorum/key_read.h"
+#include "storage/protocol/home.h"
 
 #define BUCKET_DELETE_TRIES 6
 #define BUCKET_BACKOFF_MS 40
@@ -212,12 +213,12 @@ static void delete_read(void *arg, int err, const struct row *row) {
     delete_report(d, ERR_UNAVAILABLE);
     return;
   }
-  if (d->was_ours && !id128_eq(&found.info.uuid, &d->row.info.uuid)) {
+  if (d->was_ours && !bucket_is_same(&found.info.uuid, &d->row.info.uuid)) {
     delete_report(d, 0); /* gone, and the name is taken again */
     return;
   }
   bool active = found.info.state == BUCKET_ACTIVE;
-  if (active && (d->resume_only || d->was_ours)) {
+  if (active && (d->resume_only || d->was_ours || found.info.move.phase != MOVE_NONE)) {
     delete_report(d, ERR_CONFLICT);
     return;
   }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "storage/protocol/home.h"
 
 const struct id128 bucket_system_uuid = {
     {'k', 'o', 'f', 'n', ' ', 'b', 'u', 'c', 'k', 'e', 't', ' ', 'n', 'a', 'm', 'e'}};
@@ -18,6 +19,15 @@ static const char *const versioning_names[] = {
 struct bucket_info bucket_system(void) {
   return (struct bucket_info){
       .name = "", .uuid = bucket_system_uuid, .pool = MAP_POOL_SYSTEM, .state = BUCKET_ACTIVE};
+}
+
+struct bucket_info bucket_other_home(const struct bucket_info *info) {
+  struct bucket_info other = *info;
+  other.uuid = home_uuid(&info->uuid, info->move.home);
+  other.pool = info->move.pool;
+  other.move.home = (uint8_t)home_of(&info->uuid);
+  other.move.pool = (uint8_t)info->pool;
+  return other;
 }
 
 bool bucket_name_fits(struct slice name) {
@@ -61,6 +71,14 @@ static bool parse_decimal(struct slice text, uint64_t *ret_value) {
   return true;
 }
 
+static bool parse_move(const struct cluster_map *map, const struct row *row, struct bucket_row *b) {
+  struct slice text = row_attr_find(row, "move"), waits = row_attr_find(row, "move-waits");
+  struct bucket_move *move = &b->info.move;
+  if (waits.len) memcpy(b->move_waits, waits.data, MIN(waits.len, BUCKET_WAITS_BYTES_MAX));
+  if (text.data && hex_decode(text, (uint8_t *)move, sizeof *move) < 0) return false;
+  return move->phase <= MOVE_CLEARING && move->home <= HOMES_MAX && move->pool < map->pool_count;
+}
+
 int bucket_row_parse(const struct object_layer *o, struct slice name, const struct row *row,
                      struct bucket_row *ret_bucket) {
   struct bucket_row b = {.ver = row->ver};
@@ -84,6 +102,7 @@ int bucket_row_parse(const struct object_layer *o, struct slice name, const stru
   if (settings.data &&
       hex_decode(settings, b.info.settings.bytes, sizeof b.info.settings.bytes) < 0)
     return ERR_CORRUPT;
+  if (!parse_move(o->map, row, &b)) return ERR_CORRUPT;
   b.revived = row_attr_find(row, "revived").data != NULL;
   *ret_bucket = b;
   return 0;
@@ -113,6 +132,10 @@ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t k
     id128_hex(&info->settings, w->settings);
     w->attrs[count++] = (struct attr){SLICE_LIT("config"), slice_str(w->settings)};
   }
+  hex_encode((const uint8_t *)&info->move, sizeof info->move, w->move);
+  if (info->move.pool) w->attrs[count++] = (struct attr){SLICE_LIT("move"), slice_str(w->move)};
+  if (w->row.move_waits[0])
+    w->attrs[count++] = (struct attr){SLICE_LIT("move-waits"), slice_str(w->row.move_waits)};
   if (w->row.revived) w->attrs[count++] = (struct attr){SLICE_LIT("revived"), SLICE_LIT("1")};
   struct object_put_args args = {.bucket = &system,
                                  .key = slice_str(info->name),

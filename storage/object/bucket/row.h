@@ -3,18 +3,21 @@
  * Every state of a bucket has an ETag of its own, so that If-Match is a compare-and-swap. The row's
  * attributes: uuid, pool, state, created, owner, `location` where one was asked for, `versioning`
  * once that was set, `config` where there is a document (settings.h), and `revived` on an
- * ACTIVE row that follows a DELETING one until all drives have been told (push.h). */
+ * ACTIVE row that follows a DELETING one until all drives have been told (push.h). A bucket that has
+ * been ordered to move has `move`, and `move-waits` while something holds it up. */
 #ifndef KOFN_STORAGE_OBJECT_BUCKET_ROW_H
 #define KOFN_STORAGE_OBJECT_BUCKET_ROW_H
 
 #include "storage/object/object.h"
 
-#define BUCKET_ATTRS 9
+#define BUCKET_ATTRS 11
+#define BUCKET_WAITS_BYTES_MAX 400
 #define BUCKET_NAME_BYTES_MAX (sizeof((struct bucket_info *)0)->name - 1)
 
 struct bucket_row {
   struct bucket_info info;
   bool revived;
+  char move_waits[BUCKET_WAITS_BYTES_MAX + 1]; /* a sentence, which may quote a key; or empty */
   char etag[ETAG_BYTES_MAX + 1];
   struct version ver;
 };
@@ -28,7 +31,7 @@ _must_check_ int bucket_row_parse(const struct object_layer *o, struct slice nam
 struct bucket_write {
   struct bucket_row row; /* what is being written; ver is filled by the caller from the result */
   char uuid[ID128_HEX_LEN + 1], settings[ID128_HEX_LEN + 1], created[24],
-      if_match[ETAG_BYTES_MAX + 1];
+      move[2 * sizeof(struct bucket_move) + 1], if_match[ETAG_BYTES_MAX + 1];
   struct attr attrs[BUCKET_ATTRS];
 };
 
@@ -37,6 +40,8 @@ struct bucket_write {
 _must_check_ int bucket_write_start(struct object_layer *o, struct bucket_write *w, uint8_t kind,
                                     const char *if_match, object_put_cb cb, void *arg);
 
+/* Returns the bucket with its two homes swapped. */
+struct bucket_info bucket_other_home(const struct bucket_info *info);
 /* Returns the system pool in the form of a bucket. */
 struct bucket_info bucket_system(void);
 /* Returns false for a name that no bucket can have. */

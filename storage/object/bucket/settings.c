@@ -14,6 +14,7 @@
 #include "storage/object/bucket_cache.h"
 #include "storage/object/memory_io.h"
 #include "storage/object/quorum/key_read.h"
+#include "storage/protocol/home.h"
 
 #define SETTINGS_CHANGE_TRIES 6
 #define SETTINGS_BACKOFF_MS 40
@@ -245,7 +246,7 @@ static void change_read(void *arg, int err, const struct row *row) {
   struct settings_change *c = arg;
   c->read = NULL;
   if (err == 0) err = bucket_row_parse(c->o, slice_str(c->bucket.name), row, &c->old);
-  if (err == 0 && !id128_eq(&c->old.info.uuid, &c->bucket.uuid)) err = ERR_NO_SUCH_KEY;
+  if (err == 0 && !bucket_is_same(&c->old.info.uuid, &c->bucket.uuid)) err = ERR_NO_SUCH_KEY;
   if (err == 0 && c->old.info.state != BUCKET_ACTIVE) err = ERR_BUCKET_DELETING;
   if (err < 0) {
     change_report(c, err == ERR_NO_SUCH_KEY ? ERR_NO_SUCH_BUCKET : err);
