@@ -13,6 +13,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_spread.h"
+#include "config/partitions.h"
 
 #define SYSTEM_POOL_NAME "system"
 #define SYSTEM_POOL_UNIT_BYTES (64u << 10)
@@ -308,7 +309,8 @@ static int add_pools(struct cluster_map *map, const struct config *s, struct con
                                       : "give it, or name one of the pools \"default\"");
   }
   map->pool_default = (unsigned)found;
-  return 0;
+  map->partitions = s->cluster.partitions ? s->cluster.partitions : partitions_choose(map);
+  return partitions_check(map, s, e);
 }
 
 int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
@@ -367,6 +369,7 @@ char *cluster_map_canonical(const struct cluster_map *map) {
   FILE *f = open_memstream(&text, &len);
   if (!f) return NULL;
   fprintf(f, "cluster %s\n", map->name ? map->name : "");
+  if (map->partitions != PARTITIONS_USUAL) fprintf(f, "partitions %u\n", map->partitions);
   for (unsigned i = 0; i < map->host_count; i++) {
     fprintf(f, "host %s zone %s\n", map->hosts[i].id, map->hosts[i].zone);
   }

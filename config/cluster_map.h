@@ -89,6 +89,7 @@ struct cluster_map {
   struct map_pool pools[MAP_POOLS_MAX];
   unsigned pool_count;
   unsigned pool_default;
+  unsigned partitions; /* of each pool */
   unsigned zone_count;
   unsigned self; /* index of this host */
 };

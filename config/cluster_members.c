@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/partitions.h"
 
 struct merge {
   const struct cluster_map *current;
@@ -136,7 +137,7 @@ static int merge_all(struct merge *m) {
   int err = 0;
   for (unsigned h = 0; err == 0 && h < m->file->host_count; h++) err = merge_host(m, h);
   for (unsigned p = 0; err == 0 && p < m->file->pool_count; p++) err = merge_pool(m, p);
-  return err;
+  return err < 0 ? err : partitions_check(map, m->wanted, m->e);
 }
 
 int cluster_map_merge(const struct cluster_map *current, const struct config *wanted,
@@ -161,9 +162,9 @@ int cluster_map_merge(const struct cluster_map *current, const struct config *wa
 }
 
 bool cluster_map_follows(const struct cluster_map *later, const struct cluster_map *earlier) {
-  bool same = later->host_count >= earlier->host_count &&
-              later->drive_count >= earlier->drive_count &&
-              later->pool_count >= earlier->pool_count;
+  bool same =
+      later->partitions == earlier->partitions && later->host_count >= earlier->host_count &&
+      later->drive_count >= earlier->drive_count && later->pool_count >= earlier->pool_count;
   for (unsigned h = 0; same && h < earlier->host_count; h++)
     same = strcmp(host_first_id(&later->hosts[h]), host_first_id(&earlier->hosts[h])) == 0;
   for (unsigned d = 0; same && d < earlier->drive_count; d++)

@@ -1,6 +1,6 @@
 /* cluster_members_form.c: the two stored forms of a map (see cluster_members.h). Texts are str16.
  *
- *   format u8 | name | hosts u16; each: id, first id, address, zone
+ *   format u8 | partitions u16 | name | hosts u16; each: id, first id, address, zone
  *   drives u16; each: host u16, name after the slash, path, removed u8, admission u16
  *   default pool u8
  *   pools u8; each: name, technique, k, m, W u8, unit u32, drives u16; each: u16 */
@@ -10,12 +10,14 @@
 #include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/cluster_members.h"
+#include "config/partitions.h"
 
 #define MEMBERS_FORMAT 1
 
 int cluster_map_encode(const struct cluster_map *map, uint8_t **ret_bytes, size_t *ret_len) {
   struct byte_writer w = {.max = MEMBERS_BYTES_MAX};
   put_u8(&w, MEMBERS_FORMAT);
+  put_u16(&w, (uint16_t)map->partitions);
   put_str16(&w, slice_str(map->name));
   put_u16(&w, (uint16_t)map->host_count);
   for (const struct map_host *h = map->hosts; h < map->hosts + map->host_count; h++) {
@@ -66,7 +68,8 @@ static bool pool_complete(const struct cluster_map *map, struct map_pool *p) {
 
 /* Fills in what follows from the stored members, and frees the map if they make no sense. */
 static int map_complete(struct cluster_map *map, bool ok, struct cluster_map **ret_map) {
-  ok = ok && map->pool_default > MAP_POOL_SYSTEM && map->pool_default < map->pool_count;
+  ok = ok && partitions_valid(map->partitions) && map->pool_default > MAP_POOL_SYSTEM &&
+       map->pool_default < map->pool_count;
   for (unsigned i = 0; ok && i < map->pool_count; i++) ok = pool_complete(map, &map->pools[i]);
   for (unsigned d = 0; ok && d < map->drive_count; d++)
     map->hosts[map->drives[d].host].drive_count++;
@@ -114,6 +117,7 @@ int cluster_map_decode(struct slice bytes, struct cluster_map **ret_map) {
   if (get_u8(&r) != MEMBERS_FORMAT) return ERR_CORRUPT;
   struct cluster_map *map = cluster_map_new();
   if (!map) return -ENOMEM;
+  map->partitions = get_u16(&r);
   map->name = name_get(&r, map);
   map->host_count = below(&r, get_u16(&r), MAP_HOSTS_MAX + 1);
   for (struct map_host *h = map->hosts; h < map->hosts + map->host_count; h++) {
@@ -196,6 +200,9 @@ int cluster_map_parse(const char *canonical, struct cluster_map **ret_map) {
   struct parse p = {map, canonical};
   bool ok = true;
   map->name = parse_text(&p, "cluster ", '\n');
+  map->partitions = PARTITIONS_USUAL;
+  if (parse_skip(&p, "partitions "))
+    map->partitions = (unsigned)strtoul(parse_text(&p, "", '\n'), NULL, 10);
   while (map->host_count < MAP_HOSTS_MAX && parse_skip(&p, "host ")) {
     struct map_host *h = &map->hosts[map->host_count++];
     h->id = parse_text(&p, "", ' ');

@@ -16,6 +16,8 @@
 #define CONFIG_HOSTS_MAX 128
 #define CONFIG_DRIVES_MAX 1024 /* of all hosts together */
 #define CONFIG_POOLS_MAX 15    /* the system pool is the 16th */
+#define PARTITIONS_USUAL 1024
+#define PARTITIONS_MAX 16384
 #define CONFIG_USERS_MAX 64
 #define CONFIG_USER_KEYS_MAX 16 /* in addition to the first */
 #define CONFIG_BANDWIDTH_MAX (UINT64_C(1) << 40)
@@ -118,6 +120,7 @@ struct config {
     enum config_switch encrypt;
     bool allow_unsafe_layout, auto_replace;
     uint64_t replace_after_ms;
+    unsigned partitions; /* 0: automatic */
   } cluster;
   struct config_host *hosts;
   unsigned host_count;

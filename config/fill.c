@@ -57,7 +57,7 @@ static int fill_number(struct fill *fl, const struct field *f, const struct plac
   uint64_t value = 0;
   int err;
   const char *what;
-  if (f->type == FIELD_UINT) {
+  if (f->type == FIELD_UINT || f->type == FIELD_POWER) {
     err = value_parse_uint(text, &value);
     what = "is not a whole number";
   } else if (f->type == FIELD_TIME) {
@@ -71,12 +71,18 @@ static int fill_number(struct fill *fl, const struct field *f, const struct plac
     *(uint64_t *)at = UINT64_MAX;
     return 0;
   }
+  if (f->type == FIELD_POWER && strcmp(text, "auto") == 0) {
+    *(unsigned *)at = 0;
+    return 0;
+  }
   if (err < 0) return refuse_value(fl, f, p, text, what);
   if (value < f->min || value > f->max) return refuse_number(fl, f, p, text);
+  if (f->type == FIELD_POWER && (value & (value - 1)))
+    return refuse_value(fl, f, p, text, "is not a power of two");
   if (f->type == FIELD_SIZE32 && value % 64 != 0) {
     return refuse_value(fl, f, p, text, "is not a multiple of 64");
   }
-  if (f->type == FIELD_UINT) {
+  if (f->type == FIELD_UINT || f->type == FIELD_POWER) {
     *(unsigned *)at = (unsigned)value;
   } else if (f->type == FIELD_SIZE32) {
     *(uint32_t *)at = (uint32_t)value;
@@ -180,6 +186,7 @@ static int fill_field(struct fill *fl, const struct field *f, const struct place
       }
       return 0;
     case FIELD_UINT:
+    case FIELD_POWER:
     case FIELD_SIZE:
     case FIELD_SIZE32:
     case FIELD_SIZE_AUTO:

@@ -27,7 +27,11 @@ static bool print_value(FILE *f, const struct field *fd, const void *base) {
   char text[32];
   switch (fd->type) {
     case FIELD_UINT:
-      fprintf(f, "%u", *(const unsigned *)at);
+    case FIELD_POWER:
+      if (fd->type == FIELD_POWER && !*(const unsigned *)at)
+        fputs("auto", f);
+      else
+        fprintf(f, "%u", *(const unsigned *)at);
       return true;
     case FIELD_BOOL:
       fputs(*(const bool *)at ? "true" : "false", f);

@@ -78,6 +78,9 @@ const struct field schema_fields[] = {
      "TLS between hosts; auto: between machines, if both hosts can"},
     {SECTION_CLUSTER, "allow_unsafe_layout", FIELD_BOOL, IN_CONFIG(cluster.allow_unsafe_layout),
      false, 0, 1, "false", 0, "accept that the loss of one host may lose data"},
+    {SECTION_CLUSTER, "partitions", FIELD_POWER, IN_CONFIG(cluster.partitions), false,
+     PARTITIONS_USUAL, PARTITIONS_MAX, "auto", 0,
+     "fixed at the first start; set it if the cluster will grow beyond 300 drives"},
     {SECTION_CLUSTER, "auto_replace", FIELD_BOOL, IN_CONFIG(cluster.auto_replace), false, 0, 1,
      "false", 0, "take an empty file system in a dead drive's place without being told"},
     {SECTION_CLUSTER, "replace_after", FIELD_TIME, IN_CONFIG(cluster.replace_after_ms), false, 0,
@@ -352,6 +355,9 @@ void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {
       return;
     case FIELD_BOOL:
       snprintf(out, cap, "true or false");
+      return;
+    case FIELD_POWER:
+      snprintf(out, cap, "auto, or a power of two from %" PRIu64 " to %" PRIu64, f->min, f->max);
       return;
     case FIELD_UINT:
       snprintf(out, cap, "%" PRIu64 " to %" PRIu64, f->min, f->max);

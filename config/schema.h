@@ -58,6 +58,7 @@ enum field_type {
   FIELD_BOOL,
   FIELD_SWITCH,    /* enum config_switch */
   FIELD_UINT,      /* unsigned */
+  FIELD_POWER,     /* unsigned, a power of two, or "auto": 0 */
   FIELD_SIZE,      /* uint64_t bytes */
   FIELD_SIZE32,    /* uint32_t bytes, a multiple of 64 */
   FIELD_SIZE_AUTO, /* as FIELD_SIZE, or "auto": UINT64_MAX */

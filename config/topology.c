@@ -15,6 +15,7 @@ static const struct {
   const char *name;
 } kept_fields[] = {{SECTION_TOP, "default_pool"},
                    {SECTION_CLUSTER, "name"},
+                   {SECTION_CLUSTER, "partitions"},
                    {SECTION_CLUSTER, "allow_unsafe_layout"}};
 static const enum section kept_lists[][2] = {{SECTION_HOSTS, SECTION_HOST_DRIVES},
                                              {SECTION_POOLS, SECTION_POOL_DRIVES}};

@@ -71,7 +71,7 @@ unsigned admin_pool_up(const struct worker *w, unsigned pool) {
   bool up[MAP_DRIVES_MAX];
   for (unsigned d = 0; d < w->objects.map->drive_count; d++) up[d] = admin_drive_up(w, d);
   unsigned worst = p->n[pool];
-  for (unsigned partition = 0; partition < PARTITION_COUNT; partition++) {
+  for (unsigned partition = 0; partition < partition_count; partition++) {
     const uint16_t *slots = placement_slots(p, pool, partition);
     unsigned count = 0;
     for (unsigned i = 0; i < p->n[pool]; i++) count += up[slots[i]];

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "config/partitions.h"
 #include "server/admin/layout.h"
 #include "storage/protocol/outlook.h"
 
@@ -38,11 +39,11 @@ json_t *admin_words(const char *fmt, ...) {
 static void weigh_slots(struct forecast *f) {
   const struct placement *p = f->draft->next;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < f->now->pool_count; pool++)
-    for (unsigned at = 0; at < PARTITION_COUNT * p->n[pool]; at++)
+    for (unsigned at = 0; at < partition_count * p->n[pool]; at++)
       f->drives[p->slots[pool][at]].before++;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < f->now->pool_count; pool++) {
     double sum = 0, count = 0;
-    for (unsigned at = 0; at < PARTITION_COUNT * p->n[pool]; at++) {
+    for (unsigned at = 0; at < partition_count * p->n[pool]; at++) {
       const struct peer_state *s = state_of(f->draft->census, p->slots[pool][at]);
       if (!s) continue;
       sum += (double)(s->total_bytes - s->free_bytes) / f->drives[p->slots[pool][at]].before;
@@ -57,7 +58,7 @@ static void weigh_drives(struct forecast *f) {
   const struct placement *p = f->draft->next;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < p->pool_count; pool++) {
     const uint16_t *target = p->target[pool] ? p->target[pool] : p->slots[pool];
-    for (unsigned at = 0; at < PARTITION_COUNT * p->n[pool]; at++) {
+    for (unsigned at = 0; at < partition_count * p->n[pool]; at++) {
       struct load *from = &f->drives[p->slots[pool][at]], *to = &f->drives[target[at]];
       from->bytes_before += f->slot_bytes[pool];
       to->after++;
@@ -122,6 +123,22 @@ static json_t *changes_json(const struct cluster_map *now, const struct cluster_
   return list;
 }
 
+static json_t *warnings_json(const struct draft *d) {
+  json_t *list = json_array();
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < d->map->pool_count; i++) {
+    const struct map_pool *mp = &d->map->pools[i];
+    double each = (double)partition_count * mp->n / mp->drive_count,
+           excess = outlook_excess(d->map, d->next, i);
+    if (each * EVEN_PERCENT >= 100 || excess <= EVEN_PERCENT) continue;
+    json_array_append_new(
+        list, admin_words("the fullest drive of pool %s ends %.1f %% above its share: a drive gets "
+                          "whole slots, and %u partitions give it only %.1f on average. "
+                          "cluster.partitions is fixed at the first start",
+                          mp->name, excess, partition_count, each));
+  }
+  return list;
+}
+
 static json_t *survived_json(struct survived s) {
   return json_pack("{s:{s:i, s:i, s:i}, s:{s:i, s:i, s:i}}", "reads", "drives", s.reads.drives,
                    "hosts", s.reads.hosts, "zones", s.reads.zones, "writes", "drives",
@@ -135,7 +152,7 @@ static json_t *pool_json(const struct forecast *f, unsigned pool) {
     o.before = outlook_of(f->now, f->draft->census->placement, pool, f->absent).before;
   return json_pack("{s:s, s:b, s:i, s:i, s:i, s:i, s:I, s:o, s:o, s:o}", "name", mp->name, "system",
                    pool == MAP_POOL_SYSTEM, "k", mp->profile.k, "m", mp->profile.m, "slots",
-                   PARTITION_COUNT * (int)mp->n, "moves", (int)o.moves, "bytes",
+                   (int)(partition_count * mp->n), "moves", (int)o.moves, "bytes",
                    (json_int_t)(o.moves * f->slot_bytes[pool]), "before", survived_json(o.before),
                    "during", survived_json(o.during), "after", survived_json(o.after));
 }
@@ -168,9 +185,10 @@ json_t *draft_forecast(const struct draft *d) {
     most = MAX(most, of_host[f.map->drives[i].host]);
   }
   for (unsigned i = 0; i < f.map->pool_count; i++) json_array_append_new(pools, pool_json(&f, i));
-  return json_pack("{s:o, s:o, s:o, s:b, s:i, s:I, s:I, s:I, s:o*}", "changes",
+  return json_pack("{s:o, s:o, s:o, s:b, s:i, s:I, s:I, s:I, s:o, s:o*}", "changes",
                    changes_json(f.now, f.map), "pools", pools, "drives", drives, "has_zones",
                    f.map->zone_count < f.map->host_count, "moves", (int)layout_slots_left(d->next),
                    "bytes", (json_int_t)bytes, "bytes_per_second", (json_int_t)rate, "seconds",
-                   rate ? (json_int_t)(most / (double)rate) + 1 : 0, "refusal", refusal);
+                   rate ? (json_int_t)(most / (double)rate) + 1 : 0, "warnings", warnings_json(d),
+                   "refusal", refusal);
 }

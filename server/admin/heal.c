@@ -109,7 +109,7 @@ static void heal_entry(struct heal_op *op, const struct peer_key_entry *e) {
       hex[2 * KEY_BYTES_MAX + 1], ver[40];
   const struct object_layer *o = &op->worker->objects;
   if (e->key.len > KEY_BYTES_MAX || e->pool >= o->map->pool_count ||
-      e->partition >= PARTITION_COUNT)
+      e->partition >= partition_count)
     return;
   id128_hex(&e->bucket, uuid);
   hex_encode(e->key.data, e->key.len, hex);

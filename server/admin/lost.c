@@ -28,11 +28,13 @@ struct lost {
   unsigned unread; /* partitions in which no drive votes */
 
   unsigned pool, drive;
-  uint8_t cursor[WORK_CURSOR_BYTES_MAX], partitions[PARTITION_COUNT];
+  uint8_t cursor[WORK_CURSOR_BYTES_MAX];
   size_t cursor_len;
   struct peer_call call;
   struct byte_reader page;
   struct inquest inquest;
+  uint8_t *partitions; /* behind `lacking` */
+  uint32_t lacking[];  /* slots, by partition */
 };
 
 static void lost_next_row(struct lost *l);
@@ -145,14 +147,15 @@ static bool lost_inquire(struct lost *l, const struct peer_work *e) {
 static bool lost_aim(struct lost *l) {
   const struct census *c = l->census;
   const struct map_pool *mp = &c->map->pools[l->pool];
-  uint32_t lacking[PARTITION_COUNT] = {0};
+  uint32_t *lacking = memset(l->lacking, 0, partition_count * sizeof *lacking);
+  l->partitions = (uint8_t *)(lacking + partition_count);
   bool any = false;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     for (struct heal_tally t; census_votes(c, d) && heal_tally_next(&r, &t);)
       if (t.pool == l->pool && t.has_data) lacking[t.partition] |= t.missing;
   }
-  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+  for (unsigned part = 0; part < partition_count; part++) {
     const uint16_t *slots = placement_slots(c->placement, l->pool, part);
     uint32_t votes = 0;
     for (unsigned s = 0; s < mp->n; s++) votes |= (uint32_t)census_votes(c, slots[s]) << s;
@@ -196,7 +199,7 @@ static void lost_next_page(struct lost *l) {
   l->call.req = (struct peer_request){.verb = PEER_WORK,
                                       .mode = WORK_ALL,
                                       .timeout_ms = l->o->peer_timeout_ms,
-                                      .prefix = slice_of(l->partitions, sizeof l->partitions),
+                                      .prefix = slice_of(l->partitions, partition_count),
                                       .from = slice_of(l->cursor, l->cursor_len),
                                       .limit = LOST_PAGE};
   peer_send(l->o->peers[l->drive], &l->call);
@@ -245,7 +248,7 @@ void admin_lost(struct worker *w, struct http_request *req) {
     admin_answer_words(req, 400, "`from` is the `next` of an earlier answer");
   else if (object_layer_level(&w->objects) < LEVEL_REPAIR)
     admin_answer_words(req, 409, "this works once every host has been seen to run this release");
-  else if (!(l = calloc(1, sizeof *l)))
+  else if (!(l = calloc(1, sizeof *l + partition_count * (sizeof *l->lacking + 1))))
     admin_answer_words(req, 503, "out of memory");
   if (!l) return;
   l->o = &w->objects;

@@ -53,7 +53,7 @@ static void moves_count(struct moves *m, const struct census *c) {
   *m = (struct moves){c, c->map, c->placement};
   layout_drives_used(m->p, m->used);
   for (unsigned pool = 0; pool < m->p->pool_count; pool++)
-    for (unsigned part = 0; part < PARTITION_COUNT; part++) count_partition(m, pool, part);
+    for (unsigned part = 0; part < partition_count; part++) count_partition(m, pool, part);
   for (unsigned d = 0; d < m->map->drive_count; d++) {
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     for (struct heal_tally t; census_votes(c, d) && heal_tally_next(&r, &t);) {
@@ -204,7 +204,9 @@ static json_t *topology_json(const struct config *own, const struct moves *m) {
   size_t len = 0;
   FILE *f = open_memstream(&text, &len);
   if (!f) return NULL;
-  fprintf(f, "cluster: {name: '%s'%s}\ndefault_pool: '%s'\npools:\n", m->map->name,
+  fprintf(f, "cluster: {name: '%s'", m->map->name);
+  if (partition_count != PARTITIONS_USUAL) fprintf(f, ", partitions: %u", partition_count);
+  fprintf(f, "%s}\ndefault_pool: '%s'\npools:\n",
           own->cluster.allow_unsafe_layout ? ", allow_unsafe_layout: true" : "",
           m->map->pools[m->map->pool_default].name);
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < m->map->pool_count; i++)

@@ -109,6 +109,7 @@ static void print_plan(const json_t *plan) {
   json_array_foreach(json_object_get(plan, "pools"), i, item) {
     print_plan_pool(item, flag_of(plan, "has_zones"));
   }
+  print_each(plan, "warnings", "\nWARNING: ");
   if (!number_of(plan, "moves")) {
     printf("\nNothing moves.\n");
     return;

@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/partitions.h"
 #include "storage/cluster/impl.h"
 
 #define DIFFERENCE_BYTES_MAX 640
@@ -242,6 +243,9 @@ static int check_file_systems(struct cluster *c, struct drive_error *e) {
 
 int cluster_check(struct cluster *c, bool *ret_first_start, struct drive_error *e) {
   struct tally t = {0};
+  struct config_error why;
+  if (partitions_check(c->map, c->config, &why) < 0)
+    return error_words(e, ERR_CONFIG, "%s", why.text);
   int err = check_state(c, e);
   if (err == 0) err = probe_drives(c, &t, e);
   if (err < 0) return err;

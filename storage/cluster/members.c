@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/cluster_members.h"
+#include "config/partitions.h"
 #include "storage/cluster/impl.h"
 
 #define DIFFERENCE_BYTES_MAX 640
@@ -96,6 +97,7 @@ static void say_file_difference(const struct cluster *c) {
   struct cluster_map *wanted = NULL;
   struct config_error why;
   char words[DIFFERENCE_BYTES_MAX];
+  if (partitions_check(c->map, c->config, &why) < 0) return; /* The host will not start. */
   int err = cluster_map_merge(c->map, c->config, &wanted, &why);
   char *file = err < 0 ? NULL : cluster_map_describe(wanted), *runs = cluster_map_describe(c->map);
   bool differs = file && runs && strcmp(file, runs) != 0;
@@ -141,6 +143,7 @@ static int settle(struct cluster *c, const struct cluster_map *first, const stru
   c->canonical = canonical;
   map_digest(canonical, c->map_digest);
   c->first = first;
+  if (partition_count != first->partitions) partition_count = first->partitions;
   c->own_count = 0;
   memset(c->level_of, 0, sizeof c->level_of);
   c->level_of[map->self] = LEVEL_NEWEST;
@@ -168,7 +171,10 @@ int members_settle(struct cluster *c) {
 static bool file_only_adds(const struct cluster *c, const struct cluster_map *first) {
   struct cluster_map *wanted = NULL;
   struct config_error why;
-  bool adds = c->config->file && cluster_map_merge(first, c->config, &wanted, &why) == 0;
+  const bool grows =
+      c->file->drive_count > first->drive_count || c->file->pool_count > first->pool_count;
+  bool adds =
+      (c->config->file || !grows) && cluster_map_merge(first, c->config, &wanted, &why) == 0;
   for (unsigned h = 0; adds && h < first->host_count; h++) /* A zone may follow a new name. */
     adds = strcmp(first->hosts[h].zone, wanted->hosts[h].zone) == 0 || wanted->hosts[h].first_id;
   for (unsigned i = 0; adds && i < first->pool_count; i++) {
@@ -190,6 +196,8 @@ static int settle_first(struct cluster *c, const char *canonical) {
   if (!canonical || strcmp(canonical, c->canonical) == 0) return settle(c, c->file, c->file, p);
   int err = cluster_map_parse(canonical, &first);
   if (err == 0) err = map_keep(c, first, cluster_map_match_host(first, config_self(c->config)));
+  struct config_error why; /* cluster_check says it */
+  if (err == 0 && partitions_check(first, c->config, &why) < 0) return settle(c, first, first, p);
   if (err < 0 || !file_only_adds(c, first)) return ERR_NOT_FOUND;
   for (unsigned h = 0; h < first->host_count; h++)
     first->hosts[h].address = members_file_address(c, first, h);

@@ -32,14 +32,14 @@ static struct heal_tally *tally_find(struct heal_tallies *part, const struct hea
 
 /* Counts an entry in or out. The caller holds the mutex. */
 static void tally_count(struct drive *d, const struct key_record *rec, uint64_t number, bool in) {
-  if (!(uint32_t)number || rec->partition >= PARTITION_COUNT || rec->pool >= MAP_POOLS_MAX) return;
+  if (!(uint32_t)number || rec->partition >= partition_count || rec->pool >= MAP_POOLS_MAX) return;
   struct heal_tally like = {.partition = rec->partition,
                             .pool = rec->pool,
                             .has_data = !(number & HEAL_NO_DATA),
                             .aside = number >> HEAL_REASON_SHIFT,
                             .not_at_former = number >> HEAL_REASON_SHIFT == HEAL_NOT_AT_FORMER,
                             .missing = (uint32_t)number};
-  if (!d->heal.tallies) d->heal.tallies = calloc(PARTITION_COUNT, sizeof *d->heal.tallies);
+  if (!d->heal.tallies) d->heal.tallies = calloc(partition_count, sizeof *d->heal.tallies);
   struct heal_tallies *part = d->heal.tallies ? &d->heal.tallies[rec->partition] : NULL;
   struct heal_tally *t = part ? tally_find(part, &like) : NULL;
   if (!t || (!in && t->count == 0)) {
@@ -60,7 +60,7 @@ static void tally_move(struct drive *d, const struct key_record *rec, uint64_t f
 
 void heal_tallies_free(struct drive *d) {
   pthread_mutex_lock(&d->heal.mutex);
-  for (unsigned i = 0; d->heal.tallies && i < PARTITION_COUNT; i++)
+  for (unsigned i = 0; d->heal.tallies && i < partition_count; i++)
     if (d->heal.tallies[i].at) free(d->heal.tallies[i].at);
   free(TAKE(d->heal.tallies));
   d->heal.counted = 0;
@@ -87,7 +87,7 @@ int heal_recount(struct drive *d, struct store_txn *txn) {
 int heal_tallies_put(struct drive *d, struct byte_writer *w) {
   pthread_mutex_lock(&d->heal.mutex);
   int err = d->heal.miscounted || d->heal.counting ? -ENOMEM : 0;
-  for (unsigned i = 0; d->heal.counted && i < PARTITION_COUNT; i++)
+  for (unsigned i = 0; d->heal.counted && i < partition_count; i++)
     for (unsigned j = 0; j < d->heal.tallies[i].count; j++)
       heal_tally_put(w, &d->heal.tallies[i].at[j]);
   pthread_mutex_unlock(&d->heal.mutex);

@@ -133,7 +133,7 @@ struct drive {
   } shown;
   _Atomic uint64_t boot_serial; /* no earlier boot may have got further */
   _Atomic uint64_t lost_serial; /* one has, and no transaction has recorded that yet; or 0 */
-  _Atomic uint32_t tickets[PARTITION_COUNT];
+  _Atomic uint32_t tickets[PARTITIONS_USUAL]; /* Further partitions share them. */
   _Atomic uint64_t bandwidth;
   atomic_bool buckets_deleted; /* a deleted bucket may have something left here */
   struct {

@@ -240,7 +240,7 @@ static int tend_wipe(struct drive *d) {
   if (err == 0) err = chunks_set_aside(d, STORE_BLOB);
   if (err == 0) err = chunks_set_aside(d, STORE_INLINE);
   heal_tallies_free(d);
-  for (unsigned i = 0; i < PARTITION_COUNT; i++) tickets_end(d, i);
+  for (unsigned i = 0; i < partition_count; i++) tickets_end(d, i);
   return err < 0 ? batch_break(d, err) : 0;
 }
 

@@ -24,11 +24,11 @@ int reply_take(struct peer_reply *reply, struct byte_writer *w, int err) {
 }
 
 uint64_t ticket_of(struct drive *d, unsigned partition) {
-  return d->identity.boot_nonce + atomic_load(&d->tickets[partition % PARTITION_COUNT]);
+  return d->identity.boot_nonce + atomic_load(&d->tickets[partition % ARRAY_LEN(d->tickets)]);
 }
 
 void tickets_end(struct drive *d, unsigned partition) {
-  atomic_fetch_add(&d->tickets[partition % PARTITION_COUNT], 1);
+  atomic_fetch_add(&d->tickets[partition % ARRAY_LEN(d->tickets)], 1);
 }
 
 /* ---- a place ---- */

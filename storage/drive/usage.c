@@ -240,7 +240,7 @@ static struct peer_usage *report_find(struct report *r, const struct id128 *spac
 static void report_counter(struct report *r, struct slice k, struct slice v) {
   struct byte_reader key = byte_reader_of(k), value = byte_reader_of(v);
   struct id128 bucket = get_id(&key);
-  if (r->req->prefix.data[get_u16(&key) % PARTITION_COUNT] == WORK_NO_SLOT) return;
+  if (r->req->prefix.data[get_u16(&key) % partition_count] == WORK_NO_SLOT) return;
   struct peer_usage *to = report_find(r, &bucket);
   struct usage u = usage_get(&value);
   if (to) usage_add(&to->counted, &u);
@@ -271,6 +271,7 @@ static int report_table(struct report *r, enum store_table table, struct slice p
   struct slice k = {0}, v = {0};
   int err = store_cursor_open(r->txn, table, &c);
   if (err == 0) err = store_cursor_seek(c, prefix, &k, &v);
+  _Static_assert(PARTITIONS_MAX <= DRIVE_PAGE_SCAN_MAX, "a bucket has a counter for each");
   for (unsigned seen = 0; err == 0 && seen < DRIVE_PAGE_SCAN_MAX && slice_starts_with(k, prefix);
        seen++) {
     add(r, k, v);
@@ -288,7 +289,7 @@ int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_reques
   struct slice all = SLICE_LIT(""), v;
   bool adds = req->prefix.len;
   if (r.count == 0 || r.count > USAGE_BUCKETS_MAX) return ERR_INVALID;
-  if (adds && req->prefix.len != PARTITION_COUNT) return ERR_INVALID;
+  if (adds && req->prefix.len != partition_count) return ERR_INVALID;
   if (store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX) return ERR_TOO_LARGE;
 
   int err = report_table(&r, STORE_UNDECIDED, all, report_change);

@@ -32,7 +32,7 @@ static void page_add(struct work_page *p, const struct peer_work *e) {
 }
 
 static unsigned page_slot(const struct work_page *p, unsigned partition) {
-  return p->req->prefix.len ? p->req->prefix.data[partition % PARTITION_COUNT] : 0;
+  return p->req->prefix.len ? p->req->prefix.data[partition % partition_count] : 0;
 }
 
 static void page_add_row(struct work_page *p, struct peer_work *e,
@@ -176,7 +176,7 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
   struct work_page p = {.d = d, .txn = txn, .req = req};
   struct slice from = req->from.len ? slice_of(req->from.data + 1, req->from.len - 1) : req->from;
   int err = ERR_INVALID;
-  if (req->prefix.len && req->prefix.len != PARTITION_COUNT) return err;
+  if (req->prefix.len && req->prefix.len != partition_count) return err;
   p.body.max = PEER_BODY_BYTES_MAX;
   p.cursor.max = WORK_CURSOR_BYTES_MAX;
   if (req->mode == WORK_HEAL) err = page_table(&p, STORE_HEAL, from, page_heal);

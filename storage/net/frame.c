@@ -222,12 +222,13 @@ int frame_get_request(struct slice meta, uint16_t *ret_drive, struct peer_reques
 static const char *check_ranges(const struct peer_request *req) {
   if (req->pool >= MAP_POOLS_MAX) return "a pool that cannot exist";
   if (req->slot >= MAP_SLOTS_MAX) return "a slot that cannot exist";
-  if (req->partition >= PARTITION_COUNT) return "a partition that cannot exist";
+  if (req->partition >= partition_count) return "a partition that cannot exist";
   if (req->timeout_ms == 0 || req->timeout_ms > FRAME_TIMEOUT_MS_MAX) return "a wrong deadline";
   if (req->key.len > KEY_BYTES_MAX) return "a key that is too long";
   if (req->row.len > ROW_BYTES_MAX) return "a row that is too long";
   if (req->from.len > FRAME_CURSOR_BYTES_MAX) return "a cursor that is too long";
-  if (req->prefix.len > KEY_BYTES_MAX) return "a prefix that is too long";
+  if (req->prefix.len > (req->verb == PEER_WORK ? partition_count : KEY_BYTES_MAX))
+    return "a prefix that is too long";
   if (req->delimiter.len > KEY_BYTES_MAX) return "a delimiter that is too long";
   if (req->limit > PEER_LIST_ENTRIES_MAX) return "a limit that is too high";
   if (req->unit_first > FRAME_UNIT_NUMBER_MAX) return "a unit number that is too high";

@@ -24,7 +24,7 @@ int object_layer_adopt(struct object_layer *o, const struct cluster_map *map,
   for (unsigned i = 0; i < map->pool_count; i++) {
     bool holds[MAP_DRIVES_MAX] = {0};
     struct pool_holders *h = &o->holders[i];
-    for (unsigned s = 0; s < PARTITION_COUNT * placement->n[i]; s++)
+    for (unsigned s = 0; s < partition_count * placement->n[i]; s++)
       holds[placement->slots[i][s]] = true;
     h->count = 0;
     for (uint16_t d = 0; d < map->drive_count; d++)

@@ -4,7 +4,7 @@
  *   drives above their quota to drives below it -> do the rest along chains of drives
  *
  * Hosts lie within zones, so the sets of drives that the caps allow form a matroid. Two things
- * follow: a table exists for any quotas within PARTITION_COUNT times the caps, and a shortest chain
+ * follow: a table exists for any quotas within the caps of all partitions, and a shortest chain
  * keeps the caps even if it passes through one partition twice. */
 #include "storage/protocol/assign.h"
 
@@ -33,7 +33,8 @@ struct assign {
 
 /* Counts slots by drive, host and zone. */
 struct crowd {
-  uint16_t drives[MAP_DRIVES_MAX], hosts[MAP_HOSTS_MAX], zones[MAP_HOSTS_MAX];
+  uint16_t drives[MAP_DRIVES_MAX];
+  uint32_t hosts[MAP_HOSTS_MAX], zones[MAP_HOSTS_MAX];
 };
 
 static unsigned host_of(const struct assign *a, unsigned drive) {
@@ -92,7 +93,7 @@ static int64_t fuller(const struct share *x, int x_slots, const struct share *y,
 static struct assign *assign_open(const struct cluster_map *map, const struct placement *p,
                                   unsigned pool, const uint16_t *from) {
   const struct map_pool *mp = &map->pools[pool];
-  const unsigned total = PARTITION_COUNT * mp->n;
+  const unsigned total = p->partitions * mp->n;
   struct assign *a = malloc(sizeof *a);
   uint16_t *table = a ? malloc(total * sizeof *table) : NULL;
   if (!table) {
@@ -138,7 +139,7 @@ static void set_quotas(struct assign *a) {
       struct share *s = &a->drives[a->pool->drives[i]];
       int64_t more = best ? fuller(s, s->quota, best, best->quota) : -1;
       if (more > 0 || (more == 0 && s->count - s->quota <= best->count - best->quota)) continue;
-      if (crowd_admits(a, &all, a->pool->drives[i], PARTITION_COUNT)) best = s;
+      if (crowd_admits(a, &all, a->pool->drives[i], a->map->partitions)) best = s;
     }
     assert(best);
     best->quota++;

@@ -1,7 +1,7 @@
 /* layout.c: see layout.h.
  *
- *   format u8 | number u32 | wave u32 | members u32 + bytes | drive count u16, struct placed_drive
- *   pools open u8 | pool count u8
+ *   format u8 | partitions u16 | number u32 | wave u32 | members u32 + bytes
+ *   drive count u16, struct placed_drive | pools open u8 | pool count u8
  *   each pool: N u8 | table | u8, target | u8, for each partition slot + 1 u8 and former u16 */
 #include "storage/protocol/layout.h"
 
@@ -10,11 +10,12 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/partitions.h"
 
 #define LAYOUT_FORMAT 1
 
 static size_t table_count(const struct placement *p, unsigned pool) {
-  return (size_t)PARTITION_COUNT * p->n[pool];
+  return (size_t)p->partitions * p->n[pool];
 }
 
 static void *copy_of(const void *from, size_t len, bool *failed) {
@@ -35,7 +36,7 @@ struct placement *layout_next(const struct placement *p) {
   for (unsigned i = 0; i < p->pool_count; i++) {
     next->slots[i] = copy_of(p->slots[i], table_count(p, i) * sizeof(uint16_t), &failed);
     next->target[i] = copy_of(p->target[i], table_count(p, i) * sizeof(uint16_t), &failed);
-    next->moves[i] = copy_of(p->moves[i], PARTITION_COUNT * sizeof(struct slot_move), &failed);
+    next->moves[i] = copy_of(p->moves[i], p->partitions * sizeof(struct slot_move), &failed);
   }
   if (!failed) return next;
   placement_discard(next);
@@ -54,6 +55,7 @@ void layout_put(struct byte_writer *w, const struct placement *p) {
   uint16_t count = MAP_DRIVES_MAX;
   while (count > 0 && drive_is_plain(&p->drives[count - 1])) count--;
   put_u8(w, LAYOUT_FORMAT);
+  put_u16(w, (uint16_t)p->partitions);
   put_u32(w, p->number);
   put_u32(w, p->wave);
   put_u32(w, (uint32_t)p->members_len);
@@ -73,7 +75,7 @@ void layout_put(struct byte_writer *w, const struct placement *p) {
     put_u8(w, p->target[i] != NULL);
     table_put(w, p->target[i], table_count(p, i));
     put_u8(w, p->moves[i] != NULL);
-    for (unsigned part = 0; p->moves[i] && part < PARTITION_COUNT; part++) {
+    for (unsigned part = 0; p->moves[i] && part < p->partitions; part++) {
       const struct slot_move *m = &p->moves[i][part];
       put_u8(w, m->runs ? m->slot + 1 : 0);
       put_u16(w, m->former);
@@ -82,10 +84,11 @@ void layout_put(struct byte_writer *w, const struct placement *p) {
 }
 
 /* Reads a table in which no drive has a second slot, or another one than in `beside`. */
-static int table_get(struct byte_reader *r, unsigned n, const uint16_t *beside, uint16_t **table) {
-  uint16_t *t = *table = calloc((size_t)PARTITION_COUNT * n, sizeof *t);
+static int table_get(struct byte_reader *r, size_t count, unsigned n, const uint16_t *beside,
+                     uint16_t **table) {
+  uint16_t *t = *table = calloc(count, sizeof *t);
   if (!t) return -ENOMEM;
-  for (size_t at = 0; at < (size_t)PARTITION_COUNT * n; at += n) {
+  for (size_t at = 0; at < count; at += n) {
     for (unsigned s = 0; s < n; s++) {
       uint16_t drive = t[at + s] = get_u16(r);
       if (r->failed || drive >= MAP_DRIVES_MAX) return ERR_CORRUPT;
@@ -101,12 +104,13 @@ static int table_get(struct byte_reader *r, unsigned n, const uint16_t *beside, 
 static int pool_get(struct byte_reader *r, struct placement *p, unsigned pool) {
   unsigned n = p->n[pool] = get_u8(r);
   if (n == 0 || n > MAP_SLOTS_MAX) return ERR_CORRUPT;
-  int err = table_get(r, n, NULL, &p->slots[pool]);
-  if (err == 0 && get_u8(r)) err = table_get(r, n, p->slots[pool], &p->target[pool]);
+  int err = table_get(r, table_count(p, pool), n, NULL, &p->slots[pool]);
+  if (err == 0 && get_u8(r))
+    err = table_get(r, table_count(p, pool), n, p->slots[pool], &p->target[pool]);
   if (err < 0 || !get_u8(r)) return err;
-  p->moves[pool] = calloc(PARTITION_COUNT, sizeof(struct slot_move));
+  p->moves[pool] = calloc(p->partitions, sizeof(struct slot_move));
   if (!p->moves[pool]) return -ENOMEM;
-  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+  for (unsigned part = 0; part < p->partitions; part++) {
     uint8_t slot = get_u8(r);
     uint16_t former = get_u16(r);
     if (slot > n || former >= MAP_DRIVES_MAX) return ERR_CORRUPT;
@@ -119,11 +123,12 @@ static int layout_read(struct byte_reader *r, struct placement *p) {
   bool failed = false;
   if (get_u8(r) != LAYOUT_FORMAT) return ERR_CORRUPT;
   p->epoch = PLACEMENT_EPOCH_FIRST;
+  p->partitions = get_u16(r);
   p->number = get_u32(r);
   p->wave = get_u32(r);
   struct slice members = get_bytes(r, get_u32(r));
   unsigned count = get_u16(r);
-  if (r->failed || count > MAP_DRIVES_MAX) return ERR_CORRUPT;
+  if (r->failed || !partitions_valid(p->partitions) || count > MAP_DRIVES_MAX) return ERR_CORRUPT;
   p->members = copy_of(members.data, members.len, &failed);
   p->members_len = members.len;
   for (struct placed_drive *d = p->drives; d < p->drives + count; d++) {
@@ -158,13 +163,14 @@ void layout_drives_used(const struct placement *p, bool ret_used[MAP_DRIVES_MAX]
     const uint16_t *target = p->target[i] ? p->target[i] : p->slots[i];
     for (size_t s = 0; s < table_count(p, i); s++)
       ret_used[p->slots[i][s]] = ret_used[target[s]] = true;
-    for (unsigned part = 0; p->moves[i] && part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; p->moves[i] && part < p->partitions; part++)
       if (p->moves[i][part].runs) ret_used[p->moves[i][part].former] = true;
   }
 }
 
 bool layout_fits(const struct placement *p, const struct cluster_map *map) {
-  bool used[MAP_DRIVES_MAX], fits = p->pool_count == map->pool_count;
+  bool used[MAP_DRIVES_MAX],
+      fits = p->partitions == map->partitions && p->pool_count == map->pool_count;
   layout_drives_used(p, used);
   for (unsigned i = 0; fits && i < p->pool_count; i++) fits = p->n[i] == map->pools[i].n;
   for (unsigned d = map->drive_count; fits && d < MAP_DRIVES_MAX; d++) fits = !used[d];
@@ -177,7 +183,7 @@ unsigned layout_slots_left(const struct placement *p) {
     left += !placement_is_open(p, i);
     for (size_t s = 0; p->target[i] && s < table_count(p, i); s++)
       left += p->slots[i][s] != p->target[i][s];
-    for (unsigned part = 0; p->moves[i] && part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; p->moves[i] && part < p->partitions; part++)
       left += p->moves[i][part].runs;
   }
   return left;

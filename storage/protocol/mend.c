@@ -141,7 +141,7 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *t) {
   t->not_at_former = aside == 2;
   t->missing = get_u32(r);
   t->count = get_u32(r);
-  if (aside > 2 || t->partition >= PARTITION_COUNT || t->pool >= MAP_POOLS_MAX) r->failed = true;
+  if (aside > 2 || t->partition >= partition_count || t->pool >= MAP_POOLS_MAX) r->failed = true;
   return !r->failed;
 }
 

@@ -52,7 +52,7 @@ struct outlook outlook_of(const struct cluster_map *map, const struct placement 
   const struct map_pool *mp = &map->pools[pool];
   const uint16_t *target = p->target[pool] ? p->target[pool] : p->slots[pool];
   struct outlook o = {.before = all, .during = all, .after = all};
-  for (unsigned part = 0; part < PARTITION_COUNT; part++, target += mp->n) {
+  for (unsigned part = 0; part < p->partitions; part++, target += mp->n) {
     uint16_t slots[MAP_SLOTS_MAX];
     memcpy(slots, placement_slots(p, pool, part), mp->n * sizeof *slots);
     uint32_t lost = slots_absent(slots, mp->n, absent);
@@ -66,4 +66,21 @@ struct outlook outlook_of(const struct cluster_map *map, const struct placement 
     survived_lower(&o.after, map, mp, slots, lost);
   }
   return o;
+}
+
+double outlook_excess(const struct cluster_map *map, const struct placement *p, unsigned pool) {
+  const struct map_pool *mp = &map->pools[pool];
+  const uint16_t *target = p->target[pool] ? p->target[pool] : p->slots[pool];
+  unsigned counts[MAP_DRIVES_MAX] = {0}, total = p->partitions * mp->n, known = 0;
+  double sum = 0, fullest = 0;
+  for (unsigned at = 0; at < total; at++) counts[target[at]]++;
+  for (const uint16_t *d = mp->drives; d < mp->drives + mp->drive_count; d++) {
+    sum += p->drives[*d].size_mib;
+    known += p->drives[*d].size_mib > 0;
+  }
+  for (const uint16_t *d = mp->drives; d < mp->drives + mp->drive_count; d++) {
+    double size = p->drives[*d].size_mib;
+    fullest = MAX(fullest, counts[*d] * (size > 0 ? sum / known / size : 1));
+  }
+  return 100 * (fullest * mp->drive_count / total - 1);
 }

@@ -1,7 +1,7 @@
 /* placement.c: the first slot table, its stored form, and the partition of a key.
  *
  *   stored: format u8 | epoch u32 | drive count u16, names str16 | pool count u8
- *           each pool: name str16 | N u8 | PARTITION_COUNT * N indexes u16 into the names
+ *           each pool: name str16 | N u8 | partitions * N indexes u16 into the names
  *
  * Taking drives in rank order under caps per zone and per host is greedy on a laminar matroid
  * (hosts lie within zones), so it reaches N whenever the caps allow N at all: no backtracking. */
@@ -19,6 +19,8 @@
 
 #define PLACEMENT_FORMAT 1
 #define ZONES_MAX MAP_HOSTS_MAX
+
+unsigned partition_count = PARTITIONS_USUAL;
 
 struct ranked {
   uint64_t score;
@@ -77,10 +79,12 @@ static int placement_new(const struct cluster_map *map, struct placement **ret_p
   struct placement *p = calloc(1, sizeof *p);
   if (!p) return -ENOMEM;
   p->epoch = PLACEMENT_EPOCH_FIRST;
+  assert(map->partitions > 0);
+  p->partitions = map->partitions;
   p->pool_count = map->pool_count;
   for (unsigned i = 0; i < map->pool_count; i++) {
     p->n[i] = map->pools[i].n;
-    p->slots[i] = calloc((size_t)PARTITION_COUNT * p->n[i], sizeof p->slots[i][0]);
+    p->slots[i] = calloc((size_t)p->partitions * p->n[i], sizeof p->slots[i][0]);
     if (!p->slots[i]) {
       placement_discard(p);
       return -ENOMEM;
@@ -104,7 +108,7 @@ int placement_build(const struct cluster_map *map, struct placement **ret_placem
     for (unsigned d = 0; d < pool->drive_count; d++)
       seeds[d] = drive_seed(pool->name, map->drives[pool->drives[d]].name);
     struct caps caps = caps_of(map, pool);
-    for (unsigned part = 0; part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; part < p->partitions; part++)
       place_partition(map, pool, caps, seeds, part, p->slots[i] + (size_t)part * pool->n);
   }
   *ret_placement = p;
@@ -143,7 +147,7 @@ int placement_encode(const struct placement *p, const struct cluster_map *map, u
   for (unsigned i = 0; i < p->pool_count; i++) {
     put_str16(&w, slice_str(map->pools[i].name));
     put_u8(&w, (uint8_t)p->n[i]);
-    size_t count = (size_t)PARTITION_COUNT * p->n[i];
+    size_t count = (size_t)p->partitions * p->n[i];
     for (size_t s = 0; s < count; s++) put_u16(&w, p->slots[i][s]);
   }
   if (w.failed) {
@@ -179,14 +183,15 @@ static int decode_names(struct byte_reader *r, const struct cluster_map *map,
 
 /* All N drives of each partition are different ones. */
 static int decode_slots(struct byte_reader *r, const uint16_t *index, unsigned drive_count,
-                        unsigned n, uint16_t *slots) {
-  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+                        struct placement *p, unsigned pool) {
+  const unsigned n = p->n[pool];
+  for (unsigned part = 0; part < p->partitions; part++) {
     bool used[MAP_DRIVES_MAX] = {0};
     for (unsigned s = 0; s < n; s++) {
       unsigned at = get_u16(r);
       if (r->failed || at >= drive_count || used[index[at]]) return ERR_CORRUPT;
       used[index[at]] = true;
-      slots[(size_t)part * n + s] = index[at];
+      p->slots[pool][(size_t)part * n + s] = index[at];
     }
   }
   return 0;
@@ -206,7 +211,7 @@ static int decode_pools(struct byte_reader *r, const struct cluster_map *map, co
     if (pool == pool_count || n != p->n[pool]) return ERR_REFUSED;
     if (seen[pool]) return ERR_CORRUPT;
     seen[pool] = true;
-    int err = decode_slots(r, index, drive_count, n, p->slots[pool]);
+    int err = decode_slots(r, index, drive_count, p, pool);
     if (err < 0) return err;
   }
   return byte_reader_left(r) == 0 ? 0 : ERR_CORRUPT;
@@ -244,13 +249,13 @@ void map_digest(const char *canonical, uint8_t out[SHA256_LEN]) {
   sha256(canonical, strlen(canonical), out);
 }
 
-static unsigned hash_partition(const struct id128 *bucket, struct slice key) {
+unsigned partition_of(const struct id128 *bucket, struct slice key, unsigned count) {
   uint8_t text[sizeof bucket->bytes + KEY_BYTES_MAX], hash[SHA256_LEN];
   assert(key.len <= KEY_BYTES_MAX);
   memcpy(text, bucket->bytes, sizeof bucket->bytes);
   if (key.len) memcpy(text + sizeof bucket->bytes, key.data, key.len);
   sha256(text, sizeof bucket->bytes + key.len, hash);
-  return (unsigned)(load_be64(hash) % PARTITION_COUNT);
+  return (unsigned)(load_be64(hash) & (count - 1));
 }
 
 /* What belongs to an object's upload stands on the object's drives. A key has the same partition
@@ -261,15 +266,15 @@ unsigned placement_partition(const struct id128 *bucket, struct slice key) {
   struct slice object_key;
   unsigned partition, number;
   if (space == SPACE_UPLOADS && upload_key_parse(key, &object_key, &upload) == 0)
-    return hash_partition(&objects, object_key);
+    return partition_of(&objects, object_key, partition_count);
   if (space == SPACE_PARTS && part_key_parse(key, &partition, &upload, &number) == 0)
-    return partition % PARTITION_COUNT;
-  return hash_partition(&first, key);
+    return partition % partition_count;
+  return partition_of(&first, key, partition_count);
 }
 
 bool placement_covered(const struct placement *p, unsigned pool, const bool have[MAP_DRIVES_MAX],
                        unsigned count) {
-  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+  for (unsigned part = 0; part < p->partitions; part++) {
     const uint16_t *slots = placement_slots(p, pool, part);
     uint32_t arriving = MUTANT(ARRIVING_LISTS) ? 0 : placement_arriving(p, pool, part);
     unsigned found = 0;

@@ -10,9 +10,12 @@
 #include "codec/sum/digest.h"
 #include "config/cluster_map.h"
 
-#define PARTITION_COUNT 1024
 #define PLACEMENT_EPOCH_FIRST 1
 #define PLACEMENT_BYTES_MAX (4u << 20)
+
+/* The partitions of the cluster that this process serves, a power of two. A host sets it before it
+ * uses a drive. Maps and placements have the number too, because a joining host reads them first. */
+extern unsigned partition_count;
 
 /* A slot on its way. The table names its new drive already. */
 struct slot_move {
@@ -39,7 +42,7 @@ struct placed_drive {
 /* A placement does not change once it is shared. Threads share it by placement_hold. */
 struct placement {
   uint32_t epoch;
-  unsigned pool_count;
+  unsigned partitions, pool_count;
   unsigned n[MAP_POOLS_MAX];
   uint16_t *slots[MAP_POOLS_MAX]; /* [partition * n + slot] = drive index */
 
@@ -71,7 +74,9 @@ void placement_digest(struct slice encoded, uint8_t out[SHA256_LEN]);
 /* SHA-256 of cluster_map_canonical(). */
 void map_digest(const char *canonical, uint8_t out[SHA256_LEN]);
 
-/* First 8 bytes of SHA-256(bucket uuid, key) mod PARTITION_COUNT. */
+/* First 8 bytes of SHA-256(bucket uuid, key) mod `count`, which is a power of two. */
+unsigned partition_of(const struct id128 *bucket, struct slice key, unsigned count);
+/* Returns a key's partition in this cluster. */
 unsigned placement_partition(const struct id128 *bucket, struct slice key);
 
 /* Returns whether every partition of the pool has at least `count` drives with have[drive]. A

@@ -19,16 +19,35 @@ struct part_list {
   struct upload_part parts[PART_NUMBER_MAX];
 };
 
-/* Walks the rows of one part of the version, or of all parts if `number` is 0. */
+struct parts_walk {
+  rescue_version_cb cb;
+  void *arg;
+  bool found;
+};
+
+static int parts_walk_row(void *arg, const struct rescue_version *v) {
+  struct parts_walk *w = arg;
+  w->found = true;
+  return w->cb(w->arg, v);
+}
+
+/* Walks the rows of one part of the version, or of all parts if `number` is 0. Their keys depend on
+ * the number of partitions. The record of that may be damaged, so it tries each in turn. */
 static int parts_walk(struct rescue_reader *r, const struct rescue_version *v, unsigned number,
                       rescue_version_cb cb, void *arg) {
   struct id128 space = space_uuid(&v->bucket, SPACE_PARTS);
   struct id128 upload = upload_of_data(&v->row.data_id);
-  uint8_t key[PART_KEY_LEN];
+  const struct id128 identity = bucket_identity(&v->bucket);
+  uint8_t key[PART_KEY_LEN] = {0};
   if (number > PART_NUMBER_MAX) return 0;
-  part_key(placement_partition(&v->bucket, v->key), &upload, number, key);
   struct slice prefix = slice_of(key, number ? PART_KEY_LEN : PARTS_PREFIX_LEN);
-  return rescue_versions_walk(r->drives, &space, prefix, cb, arg);
+  struct parts_walk w = {cb, arg};
+  int err = 0;
+  for (unsigned n = PARTITIONS_USUAL; err == 0 && !w.found && n <= PARTITIONS_MAX; n *= 2) {
+    part_key(partition_of(&identity, v->key, n), &upload, number, key);
+    err = rescue_versions_walk(r->drives, &space, prefix, parts_walk_row, &w);
+  }
+  return err;
 }
 
 /* A part's ETag is its MD5, its data_id and its note. Manifests leave out a note with a tail. */

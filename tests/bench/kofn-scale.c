@@ -1,16 +1,18 @@
 /* kofn-scale.c: plans clusters up to the limits of the map, and prints what grows how.
  *
  * It runs the code that hosts run for placement, but no host. It exits 1 if a plan leaves a drive
- * more than 5 % above its share, or moves 5 % more than the new host takes. */
+ * more than 5 % above its share with automatic partitions, or moves 5 % more than the new host
+ * takes. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
+#include "config/partitions.h"
 #include "storage/protocol/assign.h"
-#include "storage/protocol/layout.h"
+#include "storage/protocol/outlook.h"
 
 #define POOL 1
-#define SLOTS (PARTITION_COUNT * 6)
+#define SLOTS (partition_count * 6)
 #define LOOKUPS 200000
 #define EXCESS_PERCENT_MAX 5
 
@@ -35,19 +37,6 @@ static void add_host(unsigned drives) {
     for (unsigned p = 0; p < map.pool_count; p++)
       map.pools[p].drives[map.pools[p].drive_count++] = d;
   }
-}
-
-/* Returns by how many per cent the fullest drive is above its share. */
-static double excess(const struct placement *p) {
-  unsigned counts[MAP_DRIVES_MAX] = {0};
-  double sum = 0, fullest = 0;
-  for (unsigned at = 0; at < SLOTS; at++) counts[p->slots[POOL][at]]++;
-  for (unsigned d = 0; d < map.drive_count; d++) {
-    double size = MAX(p->drives[d].size_mib, 1);
-    sum += size;
-    fullest = MAX(fullest, counts[d] / size);
-  }
-  return 100 * (fullest * sum / SLOTS - 1);
 }
 
 struct step {
@@ -85,49 +74,55 @@ static double lookup_ns(const struct placement *p) {
   return (cpu_ms() - began) * 1e6 / LOOKUPS;
 }
 
-static bool print_row(unsigned hosts, unsigned each) {
+/* With 0 partitions it takes as many as the first start would, before the last host is added. */
+static bool print_row(unsigned hosts, unsigned each, unsigned partitions) {
   struct placement *p = NULL, *first = NULL;
   map = (struct cluster_map){
+
       .pool_count = 2,
       .pools = {{.name = "system", .n = 5, .d = 1}, {.name = "default", .n = 6, .d = 4}}};
   while (map.host_count < hosts - 1) add_host(each);
+  partition_count = map.partitions = partitions ? partitions : partitions_choose(&map);
   check(placement_build(&map, &p) == 0);
   plan(p);
   add_host(each);
   check(placement_build(&map, &first) == 0);
   struct step grown = plan(p);
-  double equal = excess(p), extra = 100.0 * grown.moved / grown.to_last_host - 100;
+  double equal = outlook_excess(&map, p, POOL),
+         extra = 100.0 * grown.moved / grown.to_last_host - 100;
   for (unsigned d = 0; d < map.drive_count; d++) p->drives[d].size_mib = (12 + d % 3 * 2) << 20;
   plan(p);
-  double mixed = excess(p);
-  printf("| %u | %u | %.1f | %.1f | %.1f | %.1f | %.1f | %.0f | %zu | %.0f |\n", hosts,
-         map.drive_count, excess(first), equal, mixed, 100.0 * grown.moved / SLOTS, extra, grown.ms,
-         grown.layout_bytes >> 10, lookup_ns(p));
+  double mixed = outlook_excess(&map, p, POOL);
+  printf("| %u | %u | %u%s | %.1f | %.1f | %.1f | %.1f | %.1f | %.0f | %zu | %.0f |\n", hosts,
+         map.drive_count, map.partitions, partitions ? " (set)" : "",
+         outlook_excess(&map, first, POOL), equal, mixed, 100.0 * grown.moved / SLOTS, extra,
+         grown.ms, grown.layout_bytes >> 10, lookup_ns(p));
   placement_free(first);
   placement_free(p);
-  /* A drive gets whole slots, and beyond 300 drives one slot is more than the goal allows. */
-  double one_slot = 100.0 * map.drive_count / SLOTS * 14 / 12; /* of the smallest drive */
-  return extra <= EXCESS_PERCENT_MAX &&
-         MAX(equal, mixed) <= MAX(one_slot, (double)EXCESS_PERCENT_MAX);
+  return extra <= EXCESS_PERCENT_MAX && (partitions || MAX(equal, mixed) <= EXCESS_PERCENT_MAX);
 }
 
 int main(void) {
-  static const unsigned shapes[][2] = {{4, 2},
+  static const unsigned shapes[][3] = {{4, 2},
                                        {7, 2},
                                        {12, 4},
                                        {10, 12},
                                        {25, 10},
+                                       {50, 10},
                                        {100, 10},
+                                       {100, 10, PARTITIONS_USUAL},
+                                       {100, 10, PARTITIONS_MAX},
                                        {MAP_HOSTS_MAX, MAP_DRIVES_MAX / MAP_HOSTS_MAX}};
   bool good = true;
   printf(
       "A 4+2 pool. The fullest drive is so many %% above its share: at the first start, after a\n"
       "plan, and after a plan for mixed sizes. Adding the last host moves so many %% of the\n"
       "data, which is so many %% more than that host takes.\n\n"
-      "| hosts | drives | first | planned | mixed | moved | more | ms to plan | KiB of tables | ns "
+      "| hosts | drives | partitions | first | planned | mixed | moved | more | ms to plan | KiB "
+      "of tables | ns "
       "to place a key |\n"
-      "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n");
+      "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n");
   for (size_t i = 0; i < ARRAY_LEN(shapes); i++)
-    good = print_row(shapes[i][0], shapes[i][1]) && good;
+    good = print_row(shapes[i][0], shapes[i][1], shapes[i][2]) && good;
   return !good;
 }

@@ -35,7 +35,7 @@ static void header(struct slice in) {
 static void check_request(const struct peer_request *r) {
   FUZZ_CHECK(r->verb > 0 && r->verb < PEER_VERB_END &&
              strcmp(peer_verb_name(r->verb), "unknown verb") != 0);
-  FUZZ_CHECK(r->pool < MAP_POOLS_MAX && r->slot < MAP_SLOTS_MAX && r->partition < PARTITION_COUNT);
+  FUZZ_CHECK(r->pool < MAP_POOLS_MAX && r->slot < MAP_SLOTS_MAX && r->partition < PARTITIONS_USUAL);
   FUZZ_CHECK(r->key.len <= KEY_BYTES_MAX && r->row.len <= ROW_BYTES_MAX);
   FUZZ_CHECK(r->prefix.len <= KEY_BYTES_MAX && r->delimiter.len <= KEY_BYTES_MAX);
   FUZZ_CHECK(r->from.len <= FRAME_CURSOR_BYTES_MAX && r->limit <= PEER_LIST_ENTRIES_MAX);

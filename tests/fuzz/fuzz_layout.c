@@ -31,7 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   for (struct slice in = slice_of(data, len); in.len;) {
     uint8_t head = fuzz_u8(&in);
     struct slice piece = fuzz_take(&in, head & ~REPEATED);
-    for (unsigned i = head & REPEATED ? PARTITION_COUNT : 1; piece.len && i > 0; i--)
+    for (unsigned i = head & REPEATED ? PARTITIONS_USUAL : 1; piece.len && i > 0; i--)
       put_bytes(&w, piece);
   }
   uint8_t *bytes = fuzz_copy(slice_of(w.data, w.len));
@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len) {
   free(bytes);
   if (err < 0) return 0;
   for (unsigned pool = 0; pool < p->pool_count; pool++)
-    for (unsigned part = 0; part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; part < p->partitions; part++)
       FUZZ_CHECK(placement_arriving(p, pool, part) < 1ull << p->n[pool]);
   check_copy(p);
   placement_free(p);

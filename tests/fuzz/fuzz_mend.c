@@ -34,7 +34,7 @@ static void check_state(struct slice in) {
   peer_state_put(&w, &state);
   struct byte_reader r = byte_reader_of(state.tallies);
   while (heal_tally_next(&r, &tally)) {
-    FUZZ_CHECK(tally.partition < PARTITION_COUNT && tally.pool < MAP_POOLS_MAX);
+    FUZZ_CHECK(tally.partition < PARTITIONS_USUAL && tally.pool < MAP_POOLS_MAX);
     heal_tally_put(&w, &tally);
   }
   FUZZ_CHECK(!w.failed && slice_eq(in, slice_of(w.data, w.len)));

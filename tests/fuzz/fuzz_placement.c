@@ -32,6 +32,7 @@ static void prepare(void) {
     map.hosts[i] = (struct map_host){hosts[i], "a:1", hosts[i], (uint16_t)i, 1};
     map.drives[i] = (struct map_drive){names[i], "/d", (uint16_t)i};
   }
+  map.partitions = PARTITIONS_USUAL;
   map.pool_count = 2;
   set_pool(0, "system", 1, 2);
   set_pool(1, "default", 2, 1);
@@ -44,7 +45,7 @@ static void check_table(const struct placement *p) {
   FUZZ_CHECK(p->epoch > 0 && p->pool_count == map.pool_count);
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
     FUZZ_CHECK(p->n[pool] == map.pools[pool].n);
-    for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+    for (unsigned part = 0; part < PARTITIONS_USUAL; part++) {
       const uint16_t *slots = placement_slots(p, pool, part);
       for (unsigned i = 0; i < p->n[pool]; i++) {
         FUZZ_CHECK(slots[i] < map.drive_count);
@@ -63,7 +64,7 @@ static void check_again(const struct placement *p) {
   FUZZ_CHECK(second->epoch == p->epoch);
   for (unsigned pool = 0; pool < p->pool_count; pool++)
     FUZZ_CHECK(memcmp(second->slots[pool], p->slots[pool],
-                      PARTITION_COUNT * p->n[pool] * sizeof p->slots[pool][0]) == 0);
+                      PARTITIONS_USUAL * p->n[pool] * sizeof p->slots[pool][0]) == 0);
   placement_free(second);
   free(bytes);
 }

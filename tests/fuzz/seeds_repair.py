@@ -21,10 +21,10 @@ def members_seeds() -> dict[str, bytes]:
     text = str16
     pool = b"\0\1\0\1" + b"\0\1\0\0" + b"\0\1\0\0"
     code = b"technique none k 1 m 0 unit 65536 write_quorum 1 drives"
-    return {"bytes": b"\1" + text(b"c") + b"\0\1" + b"".join(map(text, (b"new", b"old", b"a:1", b"z"))) + b"\0\1\0\0"
-            + text(b"d") + text(b"/d") + b"\0\0\1\1\2" + text(b"system") + pool + text(b"p") + pool,
-            "text": b"cluster c\nhost h zone z\ndrive h/a\ndrive h/b\npool system %s all\npool p %s 1\n"
-            b"pool-drive p h/b\n" % (code, code)}
+    return {"bytes": b"\1\4\0" + text(b"c") + b"\0\1" + b"".join(map(text, (b"new", b"old", b"a:1", b"z")))
+            + b"\0\1\0\0" + text(b"d") + text(b"/d") + b"\0\0\1\1\2" + text(b"system") + pool + text(b"p") + pool,
+            "text": b"cluster c\npartitions 2048\nhost h zone z\ndrive h/a\ndrive h/b\npool system %s all\n"
+            b"pool p %s 1\npool-drive p h/b\n" % (code, code)}
 
 
 def once(data: bytes) -> bytes:
@@ -36,7 +36,7 @@ def table(form: str, *values: int) -> bytes:
 
 
 def layout(target: tuple[int, int] = (0, 2), slot: int = 2, pools_open: int = 2) -> bytes:
-    head = struct.pack(">B3I3sH2I4B", 1, 5, 2, 3, b"map", 1, 1000, 1, 1, 1, pools_open, 2)
+    head = struct.pack(">BH3I3sH2I4B", 1, 1024, 5, 2, 3, b"map", 1, 1000, 1, 1, 1, pools_open, 2)
     system = once(b"\1") + table(">H", 0) + once(b"\0\0")
     return (once(head) + system + once(b"\2") + table(">2H", 0, 1) + once(b"\1") + table(">2H", *target) +
             once(b"\1") + table(">BH", slot, 3))

@@ -5,7 +5,7 @@
 #include "config/schema.h"
 
 static bool has_bounds(enum field_type type) {
-  return type == FIELD_UINT || type == FIELD_SIZE || type == FIELD_SIZE32 ||
+  return type == FIELD_UINT || type == FIELD_POWER || type == FIELD_SIZE || type == FIELD_SIZE32 ||
          type == FIELD_SIZE_AUTO || type == FIELD_TIME || type == FIELD_LEVEL ||
          type == FIELD_SWITCH || type == FIELD_SECRET;
 }

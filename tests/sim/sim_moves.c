@@ -53,7 +53,7 @@ void moves_chosen(struct object_layer *o, struct slice bytes) {
 
 void moves_aim(struct placement *next, unsigned pool, unsigned partition, unsigned slot,
                unsigned drive) {
-  size_t n = next->n[pool], bytes = PARTITION_COUNT * n * sizeof(uint16_t);
+  size_t n = next->n[pool], bytes = partition_count * n * sizeof(uint16_t);
   if (!next->target[pool]) {
     next->target[pool] = malloc(bytes);
     SIM_CHECK(next->target[pool]);

@@ -14,8 +14,8 @@
 
 /* Counts each flagged version once, by its name and not by its place as the drive does. Returns
  * false if a row is unreadable. */
-static bool recount(struct sim_drive *d, enum key_space space,
-                    const uint8_t partitions[PARTITION_COUNT], struct usage *sum) {
+static bool recount(struct sim_drive *d, enum key_space space, const uint8_t *partitions,
+                    struct usage *sum) {
   struct id128 uuid = space_uuid(&d->sim->bucket.uuid, space);
   struct byte_writer seen = {.max = 1u << 20};
   struct store_txn *txn;
@@ -50,15 +50,15 @@ void usage_check(struct sim_drive *d) {
   if (!d->drive || d->out || !drive_votes(d->drive) || drive_level(d->drive) < LEVEL_REPAIR) return;
   sim_at = d->host;
   for (unsigned odd = 0; odd < 2; odd++) {
-    uint8_t partitions[PARTITION_COUNT];
+    uint8_t partitions[PARTITIONS_USUAL];
     struct usage rows = {0};
-    for (unsigned i = 0; i < PARTITION_COUNT; i++) partitions[i] = i % 2 == odd ? 0 : WORK_NO_SLOT;
+    for (unsigned i = 0; i < partition_count; i++) partitions[i] = i % 2 == odd ? 0 : WORK_NO_SLOT;
     if (!recount(d, SPACE_OBJECTS, partitions, &rows) ||
         !recount(d, SPACE_UPLOADS, partitions, &rows) ||
         !recount(d, SPACE_PARTS, partitions, &rows))
       return;
     struct peer_request req = {.row = slice_of(&s->bucket.uuid, sizeof s->bucket.uuid),
-                               .prefix = slice_of(partitions, sizeof partitions)};
+                               .prefix = slice_of(partitions, partition_count)};
     struct peer_reply reply = {0};
     struct store_txn *txn;
     SIM_CHECK(store_begin(d->drive->store, false, &txn) == 0);
@@ -88,8 +88,8 @@ void usage_check_sum(struct sim *s) {
   SIM_CHECK(measure_start(&s->hosts[0].gateway->o, &sum, 1, summed, &done) == 0);
   while (!done && sim_next(s)) continue;
   for (unsigned d = 0; d < s->drive_count; d++) {
-    uint8_t partitions[PARTITION_COUNT];
-    for (unsigned i = 0; i < PARTITION_COUNT; i++)
+    uint8_t partitions[PARTITIONS_USUAL];
+    for (unsigned i = 0; i < partition_count; i++)
       partitions[i] = placement_slots(s->placement, pool, i)[last] == d ? 0 : WORK_NO_SLOT;
     if (s->drives[d].drive && !recount(&s->drives[d], SPACE_OBJECTS, partitions, &rows)) return;
   }

@@ -17,7 +17,7 @@ struct poll_drive {
   bool asked, pending, heard;
   uint8_t flags;
   struct byte_reader tallies;
-  uint8_t partitions[PARTITION_COUNT];
+  uint8_t *partitions; /* in the round that adds; they lie behind the poll's drives */
 };
 
 /* One round. It may outlive its measure, for a local drive that hangs keeps its call. */
@@ -85,14 +85,15 @@ static void poll_heard(struct peer_call *call) {
   d->tallies = r;
 }
 
-static struct poll *poll_new(struct measure *m) {
+static struct poll *poll_new(struct measure *m, size_t partitions) {
   unsigned drives = m->o->map->drive_count;
-  struct poll *p = calloc(1, sizeof *p + drives * sizeof *p->drives);
+  struct poll *p = calloc(1, sizeof *p + drives * (sizeof *p->drives + partitions));
   if (!p) return NULL;
   *p = (struct poll){.o = m->o, .measure = m, .drive_count = drives};
   for (unsigned i = 0; i < m->group.count; i++) p->uuids[i] = m->sorted[m->group.first + i]->uuid;
   for (unsigned d = 0; d < drives; d++)
-    memset(p->drives[d].partitions, WORK_NO_SLOT, PARTITION_COUNT);
+    p->drives[d].partitions =
+        memset((uint8_t *)(p->drives + drives) + d * partitions, WORK_NO_SLOT, partitions);
   m->o->running++;
   return p;
 }
@@ -114,7 +115,7 @@ static void poll_send(struct measure *m, bool adds, void (*next)(struct env_time
         .timeout_ms = m->o->peer_timeout_ms,
         .limit = m->group.count,
         .row = slice_of(p->uuids, m->group.count * sizeof *p->uuids),
-        .prefix = slice_of(d->partitions, adds ? PARTITION_COUNT : 0),
+        .prefix = slice_of(d->partitions, adds ? partition_count : 0),
     };
     peer_send(m->o->peers[i], &d->call);
   }
@@ -193,9 +194,9 @@ static void group_added(struct env_timer *t) {
 static void group_surveyed(struct env_timer *t) {
   struct measure *m = container_of(t, struct measure, timer);
   struct poll *first = m->poll;
-  m->poll = poll_new(m);
+  m->poll = poll_new(m, partition_count);
   bool covered = first && m->poll && m->group.layout == m->o->placement->number;
-  for (unsigned i = 0; covered && i < PARTITION_COUNT; i++) covered = partition_assign(m, first, i);
+  for (unsigned i = 0; covered && i < partition_count; i++) covered = partition_assign(m, first, i);
   poll_close(first);
   if (covered)
     poll_send(m, true, group_added);
@@ -221,7 +222,7 @@ static void group_begin(struct env_timer *t) {
   m->group.pool = pool;
   m->group.layout = o->placement->number;
   m->group.exact = true;
-  if (object_layer_level(o) >= LEVEL_REPAIR && pool < o->map->pool_count) m->poll = poll_new(m);
+  if (object_layer_level(o) >= LEVEL_REPAIR && pool < o->map->pool_count) m->poll = poll_new(m, 0);
   for (unsigned i = 0; m->poll && i < o->holders[pool].count; i++) {
     const struct peer *peer = o->peers[o->holders[pool].drives[i]];
     m->poll->drives[peer->drive].asked = (peer->up || peer->local) && !peer->suspect;

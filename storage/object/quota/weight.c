@@ -32,7 +32,7 @@ static void weight_measured(void *arg) {
              files = MIN(m->used.blobs, chunks / (w->o->inline_max_bytes + 1)),
              rows = MAX(m->used.objects, m->used.blobs);
     w->slot_bytes[m->pool] +=
-        (double)(chunks + files * FILE_BYTES_EXTRA + rows * ROW_BYTES_TYPICAL) / PARTITION_COUNT;
+        (double)(chunks + files * FILE_BYTES_EXTRA + rows * ROW_BYTES_TYPICAL) / partition_count;
   }
   if (w->known && w->after[0])
     weight_list(w);

@@ -174,7 +174,7 @@ void census_pool(const struct census *c, unsigned pool, const bool up[MAP_DRIVES
   *h = (struct pool_health){.reads_survive = (int)mp->n, .layout_spare = (int)mp->n};
   for (unsigned d = 0; d < c->map->drive_count; d++)
     if (census_votes(c, d)) tallies[d] = byte_reader_of(c->drives[d].state.tallies);
-  for (unsigned partition = 0; partition < PARTITION_COUNT; partition++) {
+  for (unsigned partition = 0; partition < partition_count; partition++) {
     const uint16_t *drives = placement_slots(c->placement, pool, partition);
     unsigned unread = 0;
     p.count = 0;

@@ -20,7 +20,7 @@ struct heal {
   bool retries, chunks;
   unsigned worst, missing; /* the most slots that an entry misses, and those of this step */
   unsigned step;           /* counts through the drives and pools */
-  uint8_t slots[PARTITION_COUNT];
+  uint8_t slots[];         /* by partition */
 };
 
 /* Returns the own drive's slot if a holder's tally names it, or WORK_NO_SLOT. */
@@ -42,7 +42,7 @@ static bool heal_aim(struct heal *h, unsigned drive, unsigned pool) {
   struct heal_tally t;
   bool any = false;
   if (h->chunks != (drive == own->peer->drive) || !census_votes(c, drive)) return false;
-  memset(h->slots, WORK_NO_SLOT, sizeof h->slots);
+  memset(h->slots, WORK_NO_SLOT, partition_count);
   struct byte_reader r = byte_reader_of(c->drives[drive].state.tallies);
   while (heal_tally_next(&r, &t)) {
     unsigned slot =
@@ -53,7 +53,7 @@ static bool heal_aim(struct heal *h, unsigned drive, unsigned pool) {
   }
   /* The rows of this pass have brought entries that the census has not seen. */
   if (!h->chunks || !h->walk.changed) return any;
-  for (unsigned p = 0; p < PARTITION_COUNT; p++) h->slots[p] = (uint8_t)own_slot(own, pool, p);
+  for (unsigned p = 0; p < partition_count; p++) h->slots[p] = (uint8_t)own_slot(own, pool, p);
   return true;
 }
 
@@ -116,14 +116,14 @@ void heal_consider(struct own *own, const struct peer_state *state) {
   bool retries = env_now_ms(c->o->env) >= own->heal.retry_ms;
   if (!worst || !own->repair->pace.bandwidth || (!retries && added == own->heal.added)) return;
 
-  struct heal *h = walk_new(own, TASK_HEAL, sizeof *h);
+  struct heal *h = walk_new(own, TASK_HEAL, sizeof *h + partition_count);
   if (!h) return;
   own->heal.added = added;
   own->heal.heard = heard;
   h->retries = retries;
   h->worst = h->missing = worst;
   h->walk.req.mode = WORK_HEAL;
-  h->walk.req.prefix = slice_of(h->slots, sizeof h->slots);
+  h->walk.req.prefix = slice_of(h->slots, partition_count);
   h->walk.entry = heal_entry;
   h->walk.page_done = heal_next;
   heal_next(&h->walk);

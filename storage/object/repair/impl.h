@@ -150,8 +150,12 @@ int walk_place(const struct walk *w, const struct peer_work *e, struct key_place
 struct mover {
   bool busy, confirmed;
   uint32_t wave;
-  uint32_t
-      settled[PARTITION_COUNT]; /* a bit for each pool whose move of that wave has all its chunks */
+  /* Each mask has a bit for each pool. The array lies behind struct repair. */
+  struct mover_partition {
+    uint16_t settled; /* its move of that wave has had all its chunks */
+    uint16_t lacking; /* during a step: it lacks some now */
+    uint16_t stuck;   /* during a step: it has a chunk that cannot be healed */
+  } * partitions;
   uint64_t absent_ms[MAP_DRIVES_MAX]; /* since when, or 0 */
   bool said_away[MAP_DRIVES_MAX];
 };

@@ -15,7 +15,7 @@
 
 #define WAVE_SHARE 16
 #define UNDECIDED_MS_MAX 30000
-_Static_assert(MAP_POOLS_MAX <= 32, "a mask has a bit for each pool");
+_Static_assert(MAP_POOLS_MAX <= 16, "a mask has a bit for each pool");
 
 /* ---- drives that are away ---- */
 
@@ -49,10 +49,11 @@ static bool mover_fates(struct repair *r, struct placement *next) {
 /* Under load a queue is never empty. It is enough that each slot was whole at some time. */
 static bool wave_is_settled(struct repair *r, const struct placement *p) {
   const struct census *c = r->census;
-  uint32_t lacking[PARTITION_COUNT] = {0};
+  struct mover_partition *parts = r->mover.partitions;
   struct heal_tally t;
   bool all = true;
-  if (r->mover.wave != p->wave) memset(r->mover.settled, 0, sizeof r->mover.settled);
+  for (unsigned part = 0; part < partition_count; part++)
+    parts[part] = (struct mover_partition){r->mover.wave == p->wave ? parts[part].settled : 0};
   r->mover.wave = p->wave;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     struct byte_reader tallies = byte_reader_of(c->drives[d].state.tallies);
@@ -61,16 +62,16 @@ static bool wave_is_settled(struct repair *r, const struct placement *p) {
       if (m && placement_slot_of(p, t.pool, t.partition, d) == m->slot &&
           t.missing >> m->slot & 1 && !t.not_at_former &&
           p->drives[m->former].fate != FATE_DESTROYED && !MUTANT(SHED_EARLY))
-        lacking[t.partition] |= 1u << t.pool;
+        parts[t.partition].lacking |= 1u << t.pool;
     }
   }
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
-    for (unsigned part = 0; p->moves[pool] && part < PARTITION_COUNT; part++) {
+    for (unsigned part = 0; p->moves[pool] && part < partition_count; part++) {
       if (!p->moves[pool][part].runs) continue;
       unsigned d = placement_slots(p, pool, part)[p->moves[pool][part].slot];
       if (!p->drives[d].arriving && census_votes(c, d))
-        r->mover.settled[part] |= ~lacking[part] & 1u << pool;
-      all = all && r->mover.settled[part] >> pool & 1 && !p->drives[d].arriving;
+        parts[part].settled |= ~parts[part].lacking & 1u << pool;
+      all = all && parts[part].settled >> pool & 1 && !p->drives[d].arriving;
     }
   }
   return all;
@@ -87,7 +88,7 @@ static bool wave_advance(struct repair *r, struct placement *next) {
   }
   if (!wave_is_settled(r, next)) return changed;
   for (unsigned pool = 0; pool < next->pool_count; pool++) {
-    for (unsigned part = 0; next->moves[pool] && part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; next->moves[pool] && part < partition_count; part++)
       if (next->moves[pool][part].runs)
         next->drives[next->moves[pool][part].former].left = next->wave;
     free(TAKE(next->moves[pool]));
@@ -100,8 +101,7 @@ static bool wave_advance(struct repair *r, struct placement *next) {
 struct wave {
   struct repair *repair;
   struct placement *next;
-  uint32_t stuck[PARTITION_COUNT]; /* a bit for each pool with a chunk that cannot be healed */
-  unsigned held[MAP_DRIVES_MAX];   /* slots outside the system pool */
+  unsigned held[MAP_DRIVES_MAX]; /* slots outside the system pool */
   /* A drive gets slots of one other drive only. It never waits for a second one, which could in
    * turn be waiting for it. */
   struct {
@@ -137,7 +137,8 @@ static bool wave_is_safe(const struct wave *w, unsigned pool, unsigned part, uns
   }
   if (census_votes(c, former)) return others >= MIN(mp->w, mp->n - 1);
   if (w->next->drives[former].fate == FATE_DESTROYED) return others >= mp->r;
-  return others >= mp->w && !(w->stuck[part] >> pool & 1) && (mp->w > mp->d || !undecided);
+  return others >= mp->w && !(w->repair->mover.partitions[part].stuck >> pool & 1) &&
+         (mp->w > mp->d || !undecided);
 }
 
 static bool wave_has_room(const struct wave *w, unsigned pool, unsigned former, unsigned to) {
@@ -167,7 +168,7 @@ static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
   if (slot < 0 || !wave_has_room(w, pool, slots[slot], target[slot]) ||
       !wave_is_safe(w, pool, part, slots[slot]))
     return false;
-  if (!p->moves[pool]) p->moves[pool] = calloc(PARTITION_COUNT, sizeof(struct slot_move));
+  if (!p->moves[pool]) p->moves[pool] = calloc(partition_count, sizeof(struct slot_move));
   if (!p->moves[pool]) return false;
   p->moves[pool][part] = (struct slot_move){true, (uint8_t)slot, slots[slot]};
   w->gets[target[slot]].former = slots[slot];
@@ -182,18 +183,19 @@ static bool wave_begin(struct repair *r, struct placement *next) {
   struct wave w = {.repair = r, .next = next};
   struct heal_tally t;
   bool any = false, reached = false;
+  for (unsigned part = 0; part < partition_count; part++) r->mover.partitions[part].stuck = 0;
   for (unsigned d = 0; d < r->o->map->drive_count; d++) {
     struct byte_reader tallies = byte_reader_of(r->census->drives[d].state.tallies);
     while (census_votes(r->census, d) && heal_tally_next(&tallies, &t))
-      w.stuck[t.partition] |= (uint32_t)t.aside << t.pool;
+      r->mover.partitions[t.partition].stuck |= (uint32_t)t.aside << t.pool;
   }
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < next->pool_count; pool++)
-    for (unsigned i = 0; i < PARTITION_COUNT * next->n[pool]; i++) w.held[next->slots[pool][i]]++;
+    for (unsigned i = 0; i < partition_count * next->n[pool]; i++) w.held[next->slots[pool][i]]++;
   for (unsigned pool = 0; pool < next->pools_open && !next->moves[MAP_POOL_SYSTEM]; pool++) {
     if (!next->target[pool]) continue;
-    for (unsigned part = 0; part < PARTITION_COUNT; part++) any = wave_add(&w, pool, part) || any;
+    for (unsigned part = 0; part < partition_count; part++) any = wave_add(&w, pool, part) || any;
     if (memcmp(next->slots[pool], next->target[pool],
-               sizeof(uint16_t) * PARTITION_COUNT * next->n[pool]) != 0)
+               sizeof(uint16_t) * partition_count * next->n[pool]) != 0)
       continue;
     free(TAKE(next->target[pool]));
     reached = true;

@@ -112,9 +112,10 @@ void repair_wake(struct repair *r) {
 
 int repair_start(struct object_layer *o, const struct repair_options *options,
                  struct repair **ret_repair) {
-  struct repair *r = calloc(1, sizeof *r);
+  struct repair *r = calloc(1, sizeof *r + partition_count * sizeof *r->mover.partitions);
   if (!r) return -ENOMEM;
   r->o = o;
+  r->mover.partitions = (struct mover_partition *)(r + 1);
   r->options = *options;
   r->tick.fire = repair_tick;
   r->tick_ms = TICK_MS_FIRST;

@@ -34,7 +34,7 @@ struct sync {
   bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this wave */
   unsigned source, page_retries;
   struct version highest;
-  uint8_t partitions[PARTITION_COUNT];
+  uint8_t partitions[];
 };
 
 /* ---- who gives what ---- */
@@ -77,7 +77,7 @@ static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
 static bool sync_is_covered(const struct sync *s) {
   if (s->clones) return s->sources[s->former];
   for (unsigned pool = 0; pool < s->placement->pool_count; pool++)
-    for (unsigned part = 0; part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; part < partition_count; part++)
       if (sync_wants(s, pool, part) && !sync_covers(s, pool, part)) return false;
   return true;
 }
@@ -85,9 +85,9 @@ static bool sync_is_covered(const struct sync *s) {
 /* Notes the partitions to read from a drive. Returns false if there are none. */
 static bool sync_aim(struct sync *s, unsigned drive) {
   bool any = false;
-  memset(s->partitions, WORK_NO_SLOT, sizeof s->partitions);
+  memset(s->partitions, WORK_NO_SLOT, partition_count);
   for (unsigned pool = 0; s->sources[drive] && pool < s->placement->pool_count; pool++) {
-    for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+    for (unsigned part = 0; part < partition_count; part++) {
       if (!sync_wants(s, pool, part) || !sync_gives(s, pool, part, drive)) continue;
       s->partitions[part] = 0;
       any = true;
@@ -228,7 +228,7 @@ static void sync_copy_next(struct walk *w) {
 static void sync_copy(struct sync *s) {
   struct walk *w = &s->walk;
   w->req.mode = WORK_ALL;
-  w->req.prefix = slice_of(s->partitions, sizeof s->partitions);
+  w->req.prefix = slice_of(s->partitions, partition_count);
   w->width = SYNC_WIDTH;
   w->entry = sync_entry;
   w->page_done = sync_copy_next;
@@ -331,7 +331,7 @@ static void sync_survey(struct sync *s, const struct census *c) {
     s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->wave;
   }
   for (unsigned pool = 0; pool < p->pool_count; pool++)
-    for (unsigned part = 0; p->moves[pool] && part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; p->moves[pool] && part < partition_count; part++)
       if (sync_gains(p, pool, part, s->self)) s->former = p->moves[pool][part].former;
   s->owes = s->former >= 0 && (c->drives[s->former].state.scrub.flags & SCRUB_OWED);
 }
@@ -345,7 +345,7 @@ void sync_consider(struct own *own, const struct peer_state *state) {
     if (state->shed < placed->left) shed_start(own);
     return;
   }
-  struct sync *s = walk_new(own, TASK_SYNC, sizeof *s);
+  struct sync *s = walk_new(own, TASK_SYNC, sizeof *s + partition_count);
   if (!s) return;
   s->placement = placement_hold(p);
   s->self = own->peer->drive;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/cluster_members.h"
 #include "config/cluster_spread.h"
 
 #define DRIVES_PER_HOST_MAX 16
@@ -294,4 +295,29 @@ Test(cluster_map, names_of_techniques) {
     cr_assert_eq(technique_find(technique_name(t)), (int)t);
   cr_assert_eq(technique_find("RS"), ERR_NOT_FOUND);
   cr_assert_str_eq(technique_name(200), "unknown");
+}
+
+Test(cluster_map, partitions_follow_the_drives_and_only_an_unusual_number_is_in_the_text) {
+  static const unsigned cases[][5] = {{64, 4, 1, 1, 1024},   {30, 10, 4, 2, 1024},
+                                      {31, 10, 4, 2, 2048},  {100, 10, 4, 2, 4096},
+                                      {100, 10, 2, 1, 8192}, {128, 8, 1, 1, 16384}};
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    struct bed *b = bed_new(cases[i][0], cases[i][1], cases[i][2], cases[i][3]);
+    struct cluster_map *map = build(b), *parsed = NULL;
+    char *text = cluster_map_canonical(map);
+    cr_assert_eq(!strstr(text, "partitions"), cases[i][4] == 1024);
+    cr_assert_eq(cluster_map_parse(text, &parsed), 0);
+    cr_assert_eq(parsed->partitions, cases[i][4]);
+    cluster_map_free(parsed);
+    cluster_map_free(map);
+    free(text);
+    free(b);
+  }
+}
+
+Test(cluster_map, tables_that_no_frame_can_carry_are_refused) {
+  struct bed *b = bed_new(32, 1, 16, 16);
+  b->s.cluster.partitions = PARTITIONS_MAX;
+  cr_assert(strstr(refusal(b), "with 16384 partitions"));
+  free(b);
 }

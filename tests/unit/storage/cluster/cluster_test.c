@@ -92,7 +92,7 @@ Test(cluster, drives_of_one_host_agree_on_the_table_that_was_built) {
   for (unsigned p = 0; p < n.map->pool_count; p++) {
     cr_assert_eq(stored->n[p], built->n[p]);
     cr_assert_arr_eq(stored->slots[p], built->slots[p],
-                     sizeof(uint16_t) * PARTITION_COUNT * built->n[p]);
+                     sizeof(uint16_t) * PARTITIONS_USUAL * built->n[p]);
   }
   placement_free(built);
   node_close(&n);

@@ -41,7 +41,7 @@ static void key_write(unsigned i, uint64_t size) {
 
 /* Returns false while the drive is counting. */
 static bool counted(struct usage ret[2]) {
-  static const uint8_t all[PARTITION_COUNT];
+  static const uint8_t all[PARTITIONS_USUAL];
   struct peer_request req = bed_request(PEER_WORK, "");
   struct peer_reply reply;
   req.mode = WORK_USAGE;

@@ -145,7 +145,7 @@ static void trash_sweep(struct fake_drive *d) {
 }
 
 static struct version floor_of(const struct fake_drive *d, const struct peer_request *req) {
-  FAKE_CHECK(req->pool < MAP_POOLS_MAX && req->partition < PARTITION_COUNT);
+  FAKE_CHECK(req->pool < MAP_POOLS_MAX && req->partition < PARTITIONS_USUAL);
   const struct version *floors = d->floors[req->pool];
   return floors ? floors[req->partition] : (struct version){0};
 }
@@ -521,7 +521,7 @@ void fake_drive_crash(struct fake_drive *d) {
 
 void fake_drive_floor(struct fake_drive *d, unsigned pool, unsigned partition,
                       const struct version *floor) {
-  if (!d->floors[pool]) d->floors[pool] = calloc(PARTITION_COUNT, sizeof *d->floors[pool]);
+  if (!d->floors[pool]) d->floors[pool] = calloc(PARTITIONS_USUAL, sizeof *d->floors[pool]);
   FAKE_CHECK(d->floors[pool]);
   version_raise(&d->floors[pool][partition], floor);
 }

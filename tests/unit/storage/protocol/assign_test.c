@@ -6,10 +6,10 @@
 #include <stdlib.h>
 
 #include "storage/protocol/caps.h"
-#include "storage/protocol/layout.h"
+#include "storage/protocol/outlook.h"
 
 #define N 6
-#define TOTAL (PARTITION_COUNT * N)
+#define TOTAL (partition_count * N)
 
 static struct cluster_map map;
 static struct placement *p;
@@ -41,7 +41,8 @@ static void remove_at(unsigned index) {
 
 static void begin(unsigned hosts, unsigned each) {
   finish();
-  map = (struct cluster_map){.pool_count = 1, .pools = {{.name = "p", .n = N, .d = 4}}};
+  map = (struct cluster_map){
+      .partitions = partition_count, .pool_count = 1, .pools = {{.name = "p", .n = N, .d = 4}}};
   for (unsigned h = 0; h < hosts; h++) add_drives(h, h, each);
   cr_assert_eq(placement_build(&map, &p), 0);
 }
@@ -174,4 +175,23 @@ Test(assign, without_crowds_a_host_up_to_m) {
 
   begin(1, 7);
   cr_assert_gt(assign_without(&map, p, 0), 800);
+}
+
+Test(assign, a_thousand_drives_are_even_with_4096_partitions_and_not_with_1024) {
+  for (partition_count = 1024; partition_count <= 4096; partition_count *= 4) {
+    begin(100, 10);
+    cr_assert_eq(assign_all(&map, p), 0);
+    arrive((struct caps){1, 1});
+    cr_assert_float_eq(outlook_excess(&map, p, 0), partition_count == 1024 ? 13.9 : 1.7, 0.1);
+  }
+}
+
+Test(assign, a_host_keeps_its_cap_beyond_65535_slots) {
+  partition_count = PARTITIONS_MAX;
+  begin(1, 1 + N);
+  add_drives(1, 1, 1);
+  cr_assert_eq(assign_all(&map, p), 0);
+  arrive((struct caps){N - 1, N - 1});
+  for (unsigned d = 0; d <= N; d++)
+    cr_assert_leq(counts[d], PARTITIONS_MAX * (N - 1) / (N + 1) + 1);
 }

@@ -32,6 +32,7 @@ static struct bed *bed_new(unsigned hosts, const unsigned *drives_of, const unsi
     }
   }
   map->host_count = hosts;
+  map->partitions = PARTITIONS_USUAL;
   map->pool_count = 2;
   for (unsigned p = 0; p < 2; p++) {
     map->pools[p].name = p ? "default" : "system";
@@ -52,7 +53,7 @@ static struct placement *build(const struct bed *b) {
 /* The most drives that any partition takes of one host and of one zone. */
 static void worst(const struct bed *b, const struct placement *p, unsigned *host, unsigned *zone) {
   *host = *zone = 0;
-  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+  for (unsigned part = 0; part < PARTITIONS_USUAL; part++) {
     unsigned hosts[MAP_HOSTS_MAX] = {0}, zones[MAP_HOSTS_MAX] = {0};
     bool used[MAP_DRIVES_MAX] = {0};
     const uint16_t *slots = placement_slots(p, 1, part);
@@ -116,7 +117,7 @@ Test(placement, every_drive_gets_a_fair_share_of_every_slot) {
   struct bed *b = bed_new(12, (unsigned[]){1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}, NULL, 4, 2, false);
   struct placement *p = build(b);
   unsigned total[12] = {0}, first[12] = {0};
-  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+  for (unsigned part = 0; part < PARTITIONS_USUAL; part++) {
     for (unsigned s = 0; s < 6; s++) total[placement_slots(p, 1, part)[s]]++;
     first[placement_slots(p, 1, part)[0]]++;
   }
@@ -132,7 +133,7 @@ Test(placement, one_more_drive_moves_at_most_one_slot_of_a_partition) {
   unsigned drives[8] = {1, 1, 1, 1, 1, 1, 1, 1}, moved = 0;
   struct bed *a = bed_new(7, drives, NULL, 2, 2, false), *b = bed_new(8, drives, NULL, 2, 2, false);
   struct placement *pa = build(a), *pb = build(b);
-  for (unsigned part = 0; part < PARTITION_COUNT; part++) {
+  for (unsigned part = 0; part < PARTITIONS_USUAL; part++) {
     uint32_t was = 0, is = 0;
     for (unsigned s = 0; s < 4; s++) {
       was |= 1u << placement_slots(pa, 1, part)[s];
@@ -154,7 +155,7 @@ Test(placement, the_table_depends_on_names_and_not_on_numbers) {
   struct bed *a = bed_new(4, drives, NULL, 3, 2, false), *b = bed_new(4, drives, NULL, 3, 2, true);
   struct placement *pa = build(a), *pb = build(b);
   for (unsigned pool = 0; pool < 2; pool++)
-    for (unsigned part = 0; part < PARTITION_COUNT; part++)
+    for (unsigned part = 0; part < PARTITIONS_USUAL; part++)
       for (unsigned s = 0; s < pa->n[pool]; s++)
         cr_assert_str_eq(a->map.drives[placement_slots(pa, pool, part)[s]].name,
                          b->map.drives[placement_slots(pb, pool, part)[s]].name);
@@ -167,9 +168,9 @@ Test(placement, the_table_depends_on_names_and_not_on_numbers) {
   cr_assert_leq(len, PLACEMENT_BYTES_MAX);
   cr_assert_eq(placement_decode(slice_of(bytes, len), &b->map, &got), 0);
   for (unsigned pool = 0; pool < 2; pool++)
-    cr_assert_eq(
-        memcmp(got->slots[pool], pb->slots[pool], sizeof(uint16_t) * PARTITION_COUNT * pb->n[pool]),
-        0);
+    cr_assert_eq(memcmp(got->slots[pool], pb->slots[pool],
+                        sizeof(uint16_t) * PARTITIONS_USUAL * pb->n[pool]),
+                 0);
   placement_free(got);
   free(bytes);
   placement_free(pa);
@@ -218,11 +219,11 @@ Test(placement, the_partition_of_a_key_is_fixed) {
   struct id128 bucket = {{0}};
   /* sha256 of 16 zero bytes: 374708fff7719dd5... ; with "a" appended it differs */
   cr_assert_eq(placement_partition(&bucket, slice_of("", 0)), 0x374708fff7719dd5ull % 1024);
-  unsigned hit[PARTITION_COUNT] = {0};
+  unsigned hit[PARTITIONS_USUAL] = {0};
   for (unsigned i = 0; i < 20000; i++) {
     char key[16];
     int len = snprintf(key, sizeof key, "k%u", i);
     hit[placement_partition(&bucket, slice_of(key, (size_t)len))]++;
   }
-  for (unsigned i = 0; i < PARTITION_COUNT; i++) cr_assert(hit[i] > 0 && hit[i] < 60);
+  for (unsigned i = 0; i < PARTITIONS_USUAL; i++) cr_assert(hit[i] > 0 && hit[i] < 60);
 }

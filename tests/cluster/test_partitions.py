@@ -1,0 +1,78 @@
+"""test_partitions.py: a cluster keeps the number of partitions of its first start, and everything works with 8,192."""
+import shutil
+import signal
+import tempfile
+
+from cluster import Cluster, free_ports
+from heal_bed import SIZES, B, Store, away, run, start, stored, whole
+from plan_bed import add_host, apply, file_of, moves, slots, typed
+from quota_bed import holds, limit, refused
+from test_rescue import Rescue
+
+FIELD = "KOFN_CLUSTER_PARTITIONS"
+
+
+def healed(c, store):
+    """a host that starts again without the number knows it, and is healed"""
+    with away(c, c.hosts[2]):
+        store.fill("k", 40, SIZES[:4])
+        for key in "abc":
+            store.complete(*store.begin(key, (200_000,)))
+    assert max(c.hosts[0].admin_json(f"/admin/v1/where?bucket={B}&key=k{i}")["partition"] for i in range(40)) >= 4096
+    store.check_without(c.hosts[1])
+
+
+def contradicted(c, store):
+    """a plan and a start refuse another number, also if only the drives remember theirs"""
+    words, host = "has had 8192 since its first start", c.hosts[2]
+    for value, why in (("1024", words), ("5000", "not a power of two"), ("512", "from 1024 to 16384")):
+        assert why in typed(c, "cluster", "plan", "-", text=file_of(c), env={FIELD: value}, ends=2)
+    host.kill(signal.SIGTERM)
+    for count in (1, 2):
+        assert host.start({FIELD: "1024"}).process.wait(60) == 2 and host.log_text().count(words) == count
+        shutil.rmtree(host.dir / "state")
+    start(c, host)
+    whole(c)
+
+
+def grown(c, store):
+    """a new host learns the number, and gets its share"""
+    new = add_host(c).start()
+    assert "WARNING" not in apply(c, file_of(c), "--wait")
+    assert list(slots(c).values()) == [8192 * 3 // 4] * 4 and "partitions: 8192" in moves(c)["topology"]
+    c.wait_ready([new])
+    assert len(c.list_keys(B, host=new)) == len(store.bodies)
+    store.check_without(c.hosts[1])
+
+
+def counted(c, store):
+    """a quota counts every partition"""
+    limit(c, "--objects", str(len(store.bodies)))
+    holds(c.hosts[-1], sum(map(len, store.bodies.values())), len(store.bodies))
+    refused(c.put(B, "more", b"x"))
+
+
+def rescued(c, store):
+    """a rescue finds the parts of an upload"""
+    c.stop()
+    Rescue([h.drives[0] for h in c.hosts[1:]]).has({p.split("/")[2]: body for p, body in store.bodies.items()})
+
+
+def outgrown():
+    """a plan says when the partitions are too few for its drives"""
+    with stored(hosts=1, pool="1+0") as (c, _):
+        drives = ", ".join(f"{{path: /d{i}, size: 1TiB}}" for i in range(199))
+        text = file_of(c).replace("/d1}", "/d1, size: 1TiB}")
+        text = text.replace("name: test", "name: test, allow_unsafe_layout: true")
+        host = f'  - {{id: n2, address: "127.0.0.1:{free_ports(1)[0]}", drives: [{drives}]}}\n'
+        said = typed(c, "cluster", "plan", "-", text=text.replace("pools:", host + "pools:"))
+        assert "pool default ends 17.2 % above its share" in said and "1024 partitions give it only 5.1" in said, said
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory(prefix="kofn-test-") as top, Cluster(top, server="workers: 1") as cluster:
+        start(cluster, *cluster.hosts, env={FIELD: "8192"})
+        whole(cluster)
+        cluster.make_bucket(B)
+        run([healed, contradicted, grown, counted, rescued], cluster, Store(cluster))
+    run([outgrown])
