@@ -1,6 +1,8 @@
 /* stripe.c: see stripe.h. */
 #include "codec/stripe.h"
 
+#include "config/base/bytes.h"
+
 struct stripe_geometry stripe_geometry_of(const struct profile *p, uint64_t size) {
   uint64_t full = stripe_data_bytes(p);
   /* Not DIV_UP: size may be close to UINT64_MAX. */
@@ -51,4 +53,24 @@ uint32_t stripe_sealed_unit_len(const struct profile *p, uint64_t r) {
 uint64_t stripe_sealed_len(const struct profile *p, uint64_t size) {
   uint64_t full = stripe_sealed_bytes(p), r = size % full;
   return (size / full * p->unit_bytes + (r ? stripe_sealed_unit_len(p, r) : 0)) * p->k;
+}
+
+/* Drives spread blobs by the bytes before these, and the last byte tells homes apart. */
+#define ID_K_AT 12
+#define ID_UNIT_AT 13
+
+void stripe_shape_note(struct id128 *id, const struct profile *p) {
+  assert(stripe_sealable(p));
+  id->bytes[ID_K_AT] = p->k;
+  store_be16(id->bytes + ID_UNIT_AT, (uint16_t)(p->unit_bytes / STRIPE_ALIGN));
+}
+
+struct profile stripe_shape_of(const struct id128 *id) {
+  return (struct profile){.k = id->bytes[ID_K_AT],
+                          .unit_bytes = (uint32_t)load_be16(id->bytes + ID_UNIT_AT) * STRIPE_ALIGN};
+}
+
+struct seal_blob stripe_seal_blob(const struct id128 *id, unsigned part) {
+  const struct profile shape = stripe_shape_of(id);
+  return (struct seal_blob){*id, part, shape.k, shape.unit_bytes};
 }

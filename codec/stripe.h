@@ -18,6 +18,7 @@ struct stripe_geometry {
 };
 
 #define STRIPE_ALIGN 64
+#define STRIPE_UNIT_BYTES_MAX (1u << 20)
 
 struct stripe_geometry stripe_geometry_of(const struct profile *p, uint64_t size);
 static inline uint64_t stripe_data_bytes(const struct profile *p) {
@@ -42,7 +43,8 @@ uint32_t stripe_tail_unit_len(const struct profile *p, uint64_t r);
 
 /* Returns whether the profile's units can hold tags. That of every pool can. */
 static inline bool stripe_sealable(const struct profile *p) {
-  return p->unit_bytes > 0 && p->unit_bytes % STRIPE_ALIGN == 0;
+  return p->k > 0 && p->k <= MAP_SLOTS_MAX && p->unit_bytes > 0 &&
+         p->unit_bytes <= STRIPE_UNIT_BYTES_MAX && p->unit_bytes % STRIPE_ALIGN == 0;
 }
 /* Returns the plain bytes of a full stripe. */
 static inline uint64_t stripe_sealed_bytes(const struct profile *p) {
@@ -52,5 +54,12 @@ static inline uint64_t stripe_sealed_bytes(const struct profile *p) {
 uint32_t stripe_sealed_unit_len(const struct profile *p, uint64_t r);
 /* Returns the length of the blob that holds `size` plain bytes. */
 uint64_t stripe_sealed_len(const struct profile *p, uint64_t size);
+
+/* The *shape* of a sealed blob is the k and unit_bytes that it was sealed with. A move to another
+ * pool has no key and cannot change it, so three bytes of the blob's id say it. */
+void stripe_shape_note(struct id128 *id, const struct profile *p);
+/* The caller checks the shape of a foreign id with stripe_sealable. */
+struct profile stripe_shape_of(const struct id128 *id);
+struct seal_blob stripe_seal_blob(const struct id128 *id, unsigned part);
 
 #endif

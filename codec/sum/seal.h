@@ -6,8 +6,8 @@
  *   nonce  stripe u64 | index of the unit u32
  *   AAD    the number of plain bytes in the stripe, u64
  *
- * A unit therefore opens only at its own place in its own blob. Blob ids are random and never used
- * again, so no nonce seals two texts under one key. Parity is computed from sealed units, so that
+ * A unit therefore opens only at its own place in its own blob. Blob ids have 104 random bits, so
+ * no nonce seals two texts under one key. Parity is computed from sealed units, so that
  * repair needs no key. Integers are big-endian. */
 #ifndef KOFN_CODEC_SUM_SEAL_H
 #define KOFN_CODEC_SUM_SEAL_H

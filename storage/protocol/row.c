@@ -42,9 +42,10 @@ static bool row_profile_ok(const struct row *row) {
   return p->unit_bytes > 0;
 }
 
-static bool row_may_be_sealed(const struct row *row) {
+bool row_may_be_sealed(const struct row *row) {
+  const struct profile shape = stripe_shape_of(&row->data_id);
   return row_has_data(row) && row->size <= OBJECT_BYTES_MAX && row->manifest_len == 0 &&
-         stripe_sealable(&row->profile);
+         stripe_sealable(&row->profile) && stripe_sealable(&shape);
 }
 
 static bool row_fields_ok(const struct row *row) {
@@ -255,4 +256,16 @@ struct slice row_listed_attrs(const struct row *row) {
 struct stripe_geometry row_geometry(const struct row *row) {
   assert(row->kind == ROW_PUT);
   return stripe_geometry_of(&row->profile, row_blob_len(row));
+}
+
+uint64_t row_blob_len(const struct row *row) {
+  if (!row->sealed) return row->manifest_len ? row->manifest_len : row->size;
+  const struct profile shape = stripe_shape_of(&row->data_id);
+  return stripe_sealed_len(&shape, row->size);
+}
+
+bool row_is_recoded(const struct row *row) {
+  if (!row->sealed) return false;
+  const struct profile shape = stripe_shape_of(&row->data_id);
+  return shape.k != row->profile.k || shape.unit_bytes != row->profile.unit_bytes;
 }

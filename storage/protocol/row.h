@@ -94,11 +94,12 @@ static inline bool row_has_data(const struct row *row) {
   return row->kind == ROW_PUT && row->size > 0;
 }
 /* Returns the length of the blob under data_id. */
-static inline uint64_t row_blob_len(const struct row *row) {
-  if (row->sealed) return stripe_sealed_len(&row->profile, row->size);
-  return row->manifest_len ? row->manifest_len : row->size;
-}
+uint64_t row_blob_len(const struct row *row);
 struct stripe_geometry row_geometry(const struct row *row);
+/* Returns whether size, profile and data_id can be a sealed blob's. row_decode checks that. */
+bool row_may_be_sealed(const struct row *row);
+/* Returns whether the blob was sealed in another shape than its chunks have (codec/stripe.h). */
+bool row_is_recoded(const struct row *row);
 
 /* Returns whether the row only takes something away, so that the purge drops it in the end. */
 static inline bool row_is_purged(const struct row *row) {

@@ -8,9 +8,9 @@
 
 #include "codec/codec.h"
 #include "codec/unseal.h"
+#include "codec/unseal_range.h"
+#include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
-
-#define UNIT_BYTES_MAX (1u << 20) /* the largest stripe_unit */
 
 struct blob {
   struct rescue_reader *reader;
@@ -19,6 +19,8 @@ struct blob {
   struct rescue_chunks chunks;
   struct cipher cipher;
   struct seal seal;
+  struct unseal_range range; /* in place of `seal`, if the row is recoded */
+  uint32_t avoid;            /* chunks that are left out on suspicion */
 };
 
 /* The units lie side by side in the reader's buffer. */
@@ -46,8 +48,7 @@ static int reader_prepare(struct rescue_reader *r, const struct profile *p) {
     return 0;
   rescue_reader_close(r);
   if (codec_check(p, r->why, sizeof r->why) < 0) return ERR_UNAVAILABLE;
-  if (p->unit_bytes > UNIT_BYTES_MAX || !stripe_sealable(p))
-    return rescue_lose(r, "its stripe unit is not one of a pool");
+  if (!stripe_sealable(p)) return rescue_lose(r, "its stripe unit is not one of a pool");
   r->stripe = calloc(profile_n(p), p->unit_bytes);
   return r->stripe ? codec_new(p, &r->codec) : -ENOMEM;
 }
@@ -61,6 +62,7 @@ static void stripe_load(struct blob *b, struct stripe *s, bool all) {
     uint32_t len = stripe_unit_len(&b->geometry, s->number, i);
     s->units[i] = b->reader->stripe + (size_t)i * s->coded_len;
     if (!all && i >= p->k && codec_decodable(b->reader->codec, s->have)) continue;
+    if (len > 0 && b->avoid >> i & 1) continue;
     if (len > 0 && !rescue_chunks_read(&b->chunks, i, s->number, s->units[i])) continue;
     memset(s->units[i] + len, 0, s->coded_len - len);
     s->have |= 1u << i;
@@ -89,7 +91,7 @@ static int stripe_unseal(struct blob *b, struct stripe *s) {
   return err == ERR_CORRUPT ? rescue_lose(b->reader, "its data fail authentication") : err;
 }
 
-/* Leaves the stripe's plain bytes at the front of the reader's buffer. */
+/* Leaves the stripe's bytes at the front of the reader's buffer: plain, unless it is recoded. */
 static int stripe_rebuild(struct blob *b, struct stripe *s) {
   struct rescue_reader *r = b->reader;
   stripe_load(b, s, false);
@@ -99,34 +101,81 @@ static int stripe_rebuild(struct blob *b, struct stripe *s) {
              slots_count(s->have), profile_n(&b->row->profile), s->offset, codec_d(r->codec));
     return ERR_UNAVAILABLE;
   }
-  if (b->row->sealed) return stripe_unseal(b, s);
+  if (b->seal.evp) return stripe_unseal(b, s);
   uint32_t lost = slots_all(b->row->profile.k) & ~s->have;
   int err = lost ? codec_decode(r->codec, s->have, lost, s->units, s->coded_len) : 0;
   if (b->cipher.evp) cipher_apply(&b->cipher, s->offset, r->stripe, s->len);
   return err;
 }
 
+/* Sends the rest of a recoded blob. ERR_CORRUPT means that a sealed unit does not open. */
+static int recoded_send(struct blob *b, rescue_sink sink, void *arg) {
+  const uint64_t full = stripe_data_bytes(&b->row->profile);
+  uint64_t at, len;
+  int err = 0;
+  unseal_range_rewind(&b->range, &at, &len);
+  while (err == 0 && b->range.at < b->range.end) {
+    struct stripe s = {.number = at / full, .offset = b->range.at};
+    struct slice plain, stored = slice_of(b->reader->stripe + at % full,
+                                          stripe_len(&b->geometry, s.number) - at % full);
+    at += stored.len;
+    err = stripe_rebuild(b, &s);
+    while (err == 0 && stored.len > 0) {
+      err = unseal_range_take(&b->range, &stored, &plain);
+      if (plain.len > 0) err = sink(arg, plain);
+    }
+  }
+  return err;
+}
+
+/* Looks for forged chunks as storage/object/get/recoded.h does. */
+static int recoded_read(struct blob *b, rescue_sink sink, void *arg) {
+  const struct profile *p = &b->row->profile;
+  for (unsigned tries = 0; tries < UNSEAL_TRIES_MAX && slots_count(b->avoid) <= p->m; tries++) {
+    const uint64_t before = b->range.at;
+    int err = recoded_send(b, sink, arg);
+    const bool helped = b->avoid && b->range.at > before;
+    if (helped) {
+      rescue_chunks_blame(&b->chunks, b->avoid);
+      tries = 0;
+    }
+    if (err != ERR_CORRUPT && !(err == ERR_UNAVAILABLE && b->avoid)) return err;
+    b->avoid = helped ? 0 : unseal_next_suspects(b->avoid, profile_n(p));
+  }
+  return rescue_lose(b->reader, "its data fail authentication");
+}
+
+static int blob_key(struct blob *b, const struct id128 *bucket, const struct object_key *key,
+                    unsigned part) {
+  const struct id128 id = home_blob(bucket, &b->row->data_id);
+  if (!b->row->sealed) return cipher_begin(&b->cipher, key->bytes, &id);
+  if (!row_may_be_sealed(b->row)) return rescue_lose(b->reader, "its data are not sealed");
+  const struct seal_blob place = stripe_seal_blob(&id, part);
+  if (!row_is_recoded(b->row)) return seal_begin(&b->seal, key->bytes, &place);
+  b->range.size = b->range.end = b->row->size;
+  return unseal_range_begin(&b->range, key->bytes, &place);
+}
+
 static void blob_close(struct blob *b) {
+  unseal_range_end(&b->range);
   rescue_chunks_close(&b->chunks);
   cipher_end(&b->cipher);
   seal_end(&b->seal);
 }
 
-int rescue_blob_read(struct rescue_reader *r, const struct row *row, const struct object_key *key,
-                     unsigned part, rescue_sink sink, void *arg) {
+int rescue_blob_read(struct rescue_reader *r, const struct id128 *bucket, const struct row *row,
+                     const struct object_key *key, unsigned part, rescue_sink sink, void *arg) {
   _cleanup_(blob_close) struct blob b = {.reader = r, .row = row};
   const struct profile *p = &row->profile;
-  struct seal_blob place = {row->data_id, part, p->k, p->unit_bytes};
   assert(key || !row->sealed);
   if (!row_has_data(row)) return 0;
   int err = reader_prepare(r, p);
   if (err == 0) err = rescue_chunks_open(&b.chunks, r->drives, r->catalog, &row->data_id);
-  if (err == 0 && key)
-    err = row->sealed ? seal_begin(&b.seal, key->bytes, &place)
-                      : cipher_begin(&b.cipher, key->bytes, &row->data_id);
+  if (err == 0 && key) err = blob_key(&b, bucket, key, part);
   if (err < 0) return err;
   b.geometry = row_geometry(row);
   rescue_chunks_check(&b.chunks, row, r->stripe);
+  if (row_is_recoded(row)) return recoded_read(&b, sink, arg);
   uint64_t size = row->sealed ? row->size : b.geometry.size;
   uint64_t full = row->sealed ? stripe_sealed_bytes(p) : stripe_data_bytes(p);
   for (struct stripe s = {0}; s.offset < size && err == 0; s.number++, s.offset += s.len) {

@@ -23,9 +23,9 @@ typedef int (*rescue_sink)(void *arg, struct slice bytes);
 /* Sends the plain bytes of the row's blob to the sink. `key` is NULL for data in clear, and `part`
  * is 0 unless the blob is a part. ERR_UNAVAILABLE means that this blob is lost. Any other error
  * comes from the sink or the machine. */
-_must_check_ int rescue_blob_read(struct rescue_reader *r, const struct row *row,
-                                  const struct object_key *key, unsigned part, rescue_sink sink,
-                                  void *arg);
+_must_check_ int rescue_blob_read(struct rescue_reader *r, const struct id128 *bucket,
+                                  const struct row *row, const struct object_key *key,
+                                  unsigned part, rescue_sink sink, void *arg);
 /* Sets the reason and returns ERR_UNAVAILABLE. */
 int rescue_lose(struct rescue_reader *r, const char *why);
 void rescue_reader_close(struct rescue_reader *r);

@@ -53,7 +53,9 @@ static int parts_walk(struct rescue_reader *r, const struct rescue_version *v, u
 /* A part's ETag is its MD5, its data_id and its note. Manifests leave out a note with a tail. */
 static int part_list_add(void *arg, const struct rescue_version *v) {
   struct part_list *list = arg;
-  struct upload_part part = {.size = v->row.size, .data_id = v->row.data_id, .op_id = v->row.op_id};
+  struct upload_part part = {.size = v->row.size,
+                             .data_id = home_blob(&v->bucket, &v->row.data_id),
+                             .op_id = v->row.op_id};
   struct slice etag = v->row.etag;
   const size_t note_at = 2 * MD5_LEN + ID128_HEX_LEN;
   struct id128 upload;
@@ -88,23 +90,23 @@ static int manifest_sink(void *arg, struct slice bytes) {
   return w->failed ? -ENOMEM : 0;
 }
 
-static bool manifest_fits(const struct byte_writer *manifest, const struct row *row,
+static bool manifest_fits(const struct byte_writer *manifest, const struct rescue_version *v,
                           const struct object_key *key) {
   struct slice bytes = slice_of(manifest->data, manifest->len);
-  if (bytes.len != row->manifest_len) return false;
-  struct id128 id = manifest_data_id(&row->data_id, bytes), digest = manifest_digest(bytes);
-  return id128_eq(&id, &row->data_id) &&
-         (!key || !key->sealed || id128_eq(&digest, &key->manifest));
+  if (bytes.len != v->row.manifest_len) return false;
+  const struct id128 logical = home_blob(&v->bucket, &v->row.data_id);
+  struct id128 id = manifest_data_id(&logical, bytes), digest = manifest_digest(bytes);
+  return id128_eq(&id, &logical) && (!key || !key->sealed || id128_eq(&digest, &key->manifest));
 }
 
 static int parts_find(struct rescue_reader *r, const struct rescue_version *v,
                       const struct object_key *key, struct upload_part **ret_parts,
                       unsigned *ret_count) {
   _cleanup_(byte_writer_free) struct byte_writer manifest = {.max = MANIFEST_BYTES_MAX};
-  int err = rescue_blob_read(r, &v->row, NULL, 0, manifest_sink, &manifest);
+  int err = rescue_blob_read(r, &v->bucket, &v->row, NULL, 0, manifest_sink, &manifest);
   if (err < 0 && err != ERR_UNAVAILABLE) return err;
-  if (!manifest_fits(&manifest, &v->row, key)) err = manifest_from_rows(r, v, &manifest);
-  if (err == 0 && !manifest_fits(&manifest, &v->row, key)) err = ERR_CORRUPT;
+  if (!manifest_fits(&manifest, v, key)) err = manifest_from_rows(r, v, &manifest);
+  if (err == 0 && !manifest_fits(&manifest, v, key)) err = ERR_CORRUPT;
   if (err == 0)
     err = manifest_decode(slice_of(manifest.data, manifest.len), v->row.size, ret_parts, ret_count);
   return err == ERR_CORRUPT ? rescue_lose(r, "the list of its parts cannot be rebuilt") : err;
@@ -120,18 +122,18 @@ static int part_digests(void *arg, const struct rescue_version *v) {
 
 int rescue_object_read(struct rescue_reader *r, const struct rescue_version *v,
                        const struct object_key *key, rescue_sink sink, void *arg) {
-  if (!v->row.manifest_len) return rescue_blob_read(r, &v->row, key, 0, sink, arg);
+  if (!v->row.manifest_len) return rescue_blob_read(r, &v->bucket, &v->row, key, 0, sink, arg);
   struct upload_part *parts = NULL;
   unsigned count = 0;
   int err = parts_find(r, v, key, &parts, &count);
   for (unsigned i = 0; i < count && err == 0; i++) {
     struct row part = {.kind = ROW_PUT,
                        .sealed = key && key->sealed,
-                       .data_id = parts[i].data_id,
+                       .data_id = home_blob(&v->bucket, &parts[i].data_id),
                        .profile = v->row.profile,
                        .size = parts[i].size};
     err = parts_walk(r, v, parts[i].number, part_digests, &part);
-    if (err == 0) err = rescue_blob_read(r, &part, key, parts[i].number, sink, arg);
+    if (err == 0) err = rescue_blob_read(r, &v->bucket, &part, key, parts[i].number, sink, arg);
     size_t len = strlen(r->why);
     if (err == ERR_UNAVAILABLE)
       snprintf(r->why + len, sizeof r->why - len, " (in part %u)", parts[i].number);

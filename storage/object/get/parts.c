@@ -148,7 +148,7 @@ static int parts_next(struct parts_stream *s) {
   const struct upload_part *part = &s->parts[s->at];
   struct row row = {.kind = ROW_PUT,
                     .sealed = s->cipher_key.sealed,
-                    .data_id = part->data_id,
+                    .data_id = home_blob(&s->place.bucket, &part->data_id),
                     .profile = s->profile,
                     .size = part->size};
   s->taken = MIN(part->size - s->skip, s->left);

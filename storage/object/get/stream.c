@@ -6,12 +6,15 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/object/get/recoded.h"
+#include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
 
 #define WINDOWS_MAX 2
 #define CIPHER_COST_PART 4 /* AES is that much quicker than the hashes that env_work counts in */
 
 struct get_stream {
+  struct recoded *recoded; /* If this is set, it does the work, and only cb and arg are used. */
   struct object_layer *o;
   struct stripe_geometry geometry;
   uint32_t tag_len;    /* at the end of each unit */
@@ -177,6 +180,10 @@ static void stream_kick(struct env_timer *t) {
 }
 
 void get_stream_cancel(struct get_stream *s) {
+  if (s->recoded) {
+    recoded_cancel(s->recoded);
+    return;
+  }
   if (s->err == 0) s->err = ERR_CANCELLED;
   if (!s->writing) env_timer_start(s->o->env, &s->kick, 0);
 }
@@ -196,14 +203,38 @@ static int stream_key(struct get_stream *s, const struct get_stream_args *args) 
   const struct object_key *key = args->cipher_key;
   if (key->sealed) return stripe_reader_unseal(s->reader, key->bytes, args->part, args->row->size);
   s->ciphered = true;
-  return cipher_begin(&s->cipher, key->bytes, &args->row->data_id);
+  const struct id128 id = home_blob(&args->place->bucket, &args->row->data_id);
+  return cipher_begin(&s->cipher, key->bytes, &id);
+}
+
+static void stream_recoded_ended(void *arg, int err, bool sent_any, uint32_t bad) {
+  struct get_stream *s = arg;
+  s->cb(s->arg, err, sent_any, bad);
+  free(s);
+}
+
+static int stream_recoded(struct object_layer *o, struct get_stream_args args,
+                          struct get_stream **ret_stream) {
+  struct get_stream *s = calloc(1, sizeof *s);
+  if (!s) return -ENOMEM;
+  s->cb = args.cb;
+  s->arg = args.arg;
+  args.cb = stream_recoded_ended;
+  args.arg = s;
+  int err = recoded_start(o, &args, &s->recoded);
+  if (err < 0)
+    free(s);
+  else
+    *ret_stream = s;
+  return err;
 }
 
 int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                      struct get_stream **ret_stream) {
   bool sealed = args->cipher_key && args->cipher_key->sealed;
   if (sealed != args->row->sealed) return ERR_INVALID;
-  if (sealed && !stripe_sealable(&args->row->profile)) return ERR_INVALID;
+  if (sealed && !row_may_be_sealed(args->row)) return ERR_INVALID;
+  if (row_is_recoded(args->row)) return stream_recoded(o, *args, ret_stream);
   struct stripe_geometry g = row_geometry(args->row);
   assert(args->len > 0 && args->offset < g.size && args->len <= g.size - args->offset);
   struct get_stream *s = calloc(1, sizeof *s);

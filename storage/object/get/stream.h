@@ -3,7 +3,8 @@
  *   reader -> window [-> decrypted] -> write to the sink (one write at a time)
  *                 \-> meanwhile the next window is read, where a buffer is free
  *
- * The reader itself opens sealed units, because it must replace those that fail.
+ * The reader itself opens sealed units, because it must replace those that fail. A blob that
+ * was sealed in another shape takes the way of recoded.h.
  * A stream holds at most two windows, and never waits for a buffer while it holds one. */
 #ifndef KOFN_STORAGE_OBJECT_GET_STREAM_H
 #define KOFN_STORAGE_OBJECT_GET_STREAM_H

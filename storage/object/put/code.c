@@ -8,12 +8,13 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/object/put/put.h"
+#include "storage/protocol/home.h"
 
 static int put_cipher_begin(struct object_put *put) {
   struct put_code *c = &put->code;
-  if (!c->key.sealed) return cipher_begin(&c->cipher, c->key.bytes, &put->data_id);
-  struct seal_blob blob = {put->data_id, put->args.upload.number, put->profile.k,
-                           put->profile.unit_bytes};
+  const struct id128 id = home_blob(&put->place.bucket, &put->data_id);
+  if (!c->key.sealed) return cipher_begin(&c->cipher, c->key.bytes, &id);
+  const struct seal_blob blob = stripe_seal_blob(&id, put->args.upload.number);
   return seal_begin(&c->seal, c->key.bytes, &blob);
 }
 

@@ -319,6 +319,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   for (unsigned i = 0; i < n; i++) put->slots[i].put = put;
   env_random(o->env, put->op_id.bytes, sizeof put->op_id.bytes);
   env_random(o->env, put->data_id.bytes, sizeof put->data_id.bytes);
+  if (put->code.key.sealed) stripe_shape_note(&put->data_id, &put->profile);
   if (args->upload) {
     put->args.upload = *args->upload;
     if (reg.len) put->args.upload.register_key.data = memcpy(put->slots + n, reg.data, reg.len);

@@ -16,6 +16,7 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/quorum/stripe_load.h"
+#include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
 
 #define HEDGE_MS_MIN 50
@@ -519,10 +520,11 @@ int stripe_reader_open(struct object_layer *o, const struct key_place *place, co
 
 int stripe_reader_unseal(struct stripe_reader *r, const uint8_t key[CIPHER_KEY_LEN], unsigned part,
                          uint64_t size) {
-  const struct profile *p = &r->geometry.profile;
-  assert(stripe_sealed_len(p, size) == r->geometry.size);
+  const struct id128 id = home_blob(&r->place.bucket, &r->data_id);
+  const struct seal_blob blob = stripe_seal_blob(&id, part);
+  assert(stripe_sealed_len(&r->geometry.profile, size) == r->geometry.size);
   r->sealed_size = size;
-  return seal_begin(&r->seal, key, &(struct seal_blob){r->data_id, part, p->k, p->unit_bytes});
+  return seal_begin(&r->seal, key, &blob);
 }
 
 void stripe_reader_avoid(struct stripe_reader *r, uint32_t slots) {

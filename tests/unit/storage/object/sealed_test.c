@@ -3,6 +3,9 @@
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
+#include "storage/object/get/stream.h"
+#include "storage/object/put/put.h"
+#include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
 #include "tests/unit/storage/object/fake_drive_pages.h"
 #include "tests/unit/storage/object/put_bed.h"
@@ -21,6 +24,7 @@ static void begin(unsigned k, unsigned m, const char *technique, size_t len, boo
   struct put_run r;
   fake_bed_open(&bed, 78);
   cluster = fake_cluster_open(&bed, k + m, 1, k, m, technique, UNIT);
+  cluster->bucket.uuid = bucket_identity(&cluster->bucket.uuid);
   data = bed_bytes(len, 3);
   put_run_open(&r, cluster, KEY, data, len);
   r.args.cipher_key = &key;
@@ -161,4 +165,93 @@ Test(sealed, a_unit_opens_only_at_its_place) {
   cr_assert(reads(&key, 0, 80 * ROOM));
   cr_assert_eq(reported(), 3);
   end();
+}
+
+/* ---- in another home, and another shape ---- */
+
+/* Stores the sealed bytes anew as a move does, in a cluster of k+2 with this unit. */
+static void recode(unsigned k, uint32_t unit, size_t len) {
+  const struct profile old = stripe_shape_of(&data_id);
+  struct byte_writer blob = {.max = stripe_sealed_len(&old, len)};
+  struct put_run r;
+  for (unsigned i = 0; blob.len < blob.max; i++) {
+    const struct fake_unit *u = unit_at(i % old.k, i / old.k);
+    put_bytes(&blob, slice_of(u->data, u->len));
+  }
+  fake_cluster_close(cluster);
+  cluster = fake_cluster_open(&bed, k + 2, 1, k, 2, "cauchy", unit);
+  cluster->bucket.uuid = bucket_identity(&cluster->bucket.uuid);
+  cluster->bucket.uuid = home_uuid(&cluster->bucket.uuid, 5);
+  put_run_open(&r, cluster, KEY, blob.data, blob.len);
+  put_run_start(&r);
+  r.put->data_id = data_id = home_blob(&cluster->bucket.uuid, &data_id);
+  cr_assert_eq(put_run_wait(&r), 0);
+  fake_run(&bed);
+  byte_writer_free(&blob);
+}
+
+static uint32_t recoded_bad;
+
+static void on_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
+  recoded_bad = bad;
+  on_done(arg, err, sent_any);
+}
+
+static bool reads_recoded(size_t size, uint64_t at, uint64_t len) {
+  const struct map_pool *pool = &cluster->objects.map->pools[cluster->bucket.pool];
+  struct bed_look *look = bed_look(cluster, KEY, slots_all(pool->n));
+  struct range r = {0};
+  struct get_stream *stream;
+  look->c.row.sealed = true;
+  look->c.row.size = size;
+  fake_sink_open(&r.sink, &bed);
+  struct get_stream_args args = {.place = &look->place,
+                                 .row = &look->c.row,
+                                 .offset = at,
+                                 .len = len,
+                                 .cipher_key = &key,
+                                 .sink = &r.sink.sink,
+                                 .cb = on_streamed,
+                                 .arg = &r};
+  cr_assert_eq(get_stream_start(&cluster->objects, &args, &stream), 0);
+  bed_look_free(look);
+  cr_assert(fake_run_while_not(&bed, &r.done));
+  cr_assert_eq(r.err, r.sink.len == len ? 0 : ERR_UNAVAILABLE);
+  cr_assert(r.sink.len == 0 || memcmp(r.sink.data, data + at, r.sink.len) == 0);
+  fake_sink_close(&r.sink);
+  fake_run(&bed);
+  return r.err == 0;
+}
+
+Test(sealed, ranges_around_every_border_after_a_move) {
+  const size_t borders[] = {2, 48, 4 * 48, ROOM, 3 * UNIT, 4 * ROOM, 64 * ROOM, 300 * ROOM};
+  const unsigned shapes[][2] = {{3, UNIT}, {4, 16 * UNIT}, {1, 2 * UNIT}, {4, UNIT}};
+  for (size_t i = 0; i < 12 * ARRAY_LEN(borders); i++) {
+    size_t len = borders[i / 12] + i % 3 - 1;
+    begin(4, 2, "reed_sol_van", len, true);
+    recode(shapes[i % 4][0], shapes[i % 4][1], len);
+    cr_assert(reads_recoded(len, 0, len));
+    bed_slot(cluster, KEY, 0)->peer.up = false;
+    for (size_t j = 0; j < ARRAY_LEN(borders) && borders[j] < len; j++) {
+      cr_assert(reads_recoded(len, borders[j] - 1, 2));
+      cr_assert(reads_recoded(len, borders[j], len - borders[j]));
+    }
+    cr_assert_eq(cluster->objects.stats.crc_failures, 0);
+    end();
+  }
+}
+
+Test(sealed, forged_chunks_are_found_after_a_move) {
+  const size_t len = 150 * ROOM;
+  for (uint32_t forged = 0; forged <= slots_all(5); forged++) {
+    begin(4, 2, "reed_sol_van", len, true);
+    recode(3, 2 * UNIT, len);
+    forge(2, 0, NULL); /* in an earlier batch */
+    slots_foreach(i, forged) forge(i, 15, NULL);
+    const bool whole = reads_recoded(len, 0, len);
+    cr_assert_eq(whole, slots_count(forged) <= 2, "%x", forged);
+    cr_assert_eq(recoded_bad & ~forged & ~4u, 0, "%x: a sound chunk was blamed", forged);
+    if (whole) cr_assert_eq(recoded_bad & 7, (forged | 4) & 7);
+    end();
+  }
 }
