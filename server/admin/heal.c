@@ -18,7 +18,7 @@ struct heal_op {
   struct http_request *req;
   json_t *entries; /* "bucket uuid hex/key hex" -> entry */
   json_t *silent;  /* names of drives that did not answer */
-  json_t *buckets; /* uuid hex -> name */
+  json_t *buckets; /* identity in hex -> name */
   char after[64];  /* bucket_list cursor */
   unsigned drive;
   uint8_t cursor[HEAL_CURSOR_BYTES_MAX];
@@ -29,13 +29,24 @@ struct heal_op {
 
 static void heal_advance(struct heal_op *op);
 
+/* Returns NULL unless the uuid, in hex, is a space in some home of a known bucket. */
+static const char *heal_bucket_name(const struct heal_op *op, const char *hex) {
+  char identity[ID128_HEX_LEN + 1];
+  struct id128 uuid;
+  if (!hex || hex_decode(slice_str(hex), uuid.bytes, sizeof uuid) < 0 || !space_is_of_bucket(&uuid))
+    return NULL;
+  uuid = bucket_identity(&uuid);
+  id128_hex(&uuid, identity);
+  return json_string_value(json_object_get(op->buckets, identity));
+}
+
 static void heal_finish(struct heal_op *op) {
   json_t *list = json_array();
   const char *id;
   json_t *entry;
   json_object_foreach(op->entries, id, entry) {
     const char *uuid = json_string_value(json_object_get(entry, "bucket_uuid"));
-    const char *name = json_string_value(json_object_get(op->buckets, uuid));
+    const char *name = heal_bucket_name(op, uuid);
     json_object_set_new(entry, "bucket", json_string(name ? name : ""));
     json_array_append(list, entry);
   }
@@ -59,12 +70,9 @@ static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, 
   struct heal_op *op = arg;
   char uuid[ID128_HEX_LEN + 1];
   for (unsigned i = 0; err == 0 && i < count; i++) {
-    const struct id128 spaces[] = {buckets[i].uuid, space_uuid(&buckets[i].uuid, SPACE_UPLOADS),
-                                   space_uuid(&buckets[i].uuid, SPACE_PARTS)};
-    for (size_t s = 0; s < ARRAY_LEN(spaces); s++) {
-      id128_hex(&spaces[s], uuid);
-      json_object_set_new(op->buckets, uuid, json_string(buckets[i].name));
-    }
+    const struct id128 identity = bucket_identity(&buckets[i].uuid);
+    id128_hex(&identity, uuid);
+    json_object_set_new(op->buckets, uuid, json_string(buckets[i].name));
     memcpy(op->after, buckets[i].name, sizeof op->after);
   }
   if (err == 0 && truncated && count > 0)

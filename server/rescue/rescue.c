@@ -109,13 +109,13 @@ static int leftover_write(struct rescue *r, const struct id128 *data_id) {
   bool described = err == 0 && rescue_chunks_describe(&chunks, &left);
   rescue_chunks_close(&chunks);
   if (!described) return err;
-  uint8_t space = left.bucket.bytes[sizeof left.bucket - 1];
+  if (!space_is_of_bucket(&left.bucket) || space_of(&left.bucket) == SPACE_UPLOADS) return 0;
   struct rescue_version v = {.bucket = space_uuid(&left.bucket, SPACE_OBJECTS),
                              .key = slice_of(left.key, left.key_len),
                              .row = left.row,
                              .decided = true};
   struct rescue_bucket bucket = rescue_bucket_of(&r->buckets, &v.bucket);
-  if ((space != SPACE_OBJECTS && space != SPACE_PARTS) || !bucket_wanted(r, bucket.name) ||
+  if (!id128_eq(&bucket.uuid, &v.bucket) || !bucket_wanted(r, bucket.name) ||
       !slice_starts_with(v.key, slice_str(r->opt->prefix)))
     return 0;
   struct report_line line = {

@@ -10,17 +10,24 @@
 #include "storage/protocol/upload_key.h"
 #include "storage/rescue/versions.h"
 
+/* Without its register, nothing says which home of a bucket counts, so each stands for itself. */
+static bool bucket_stands_for(const struct rescue_bucket *bucket, const struct id128 *uuid) {
+  return bucket->name[0] == '_' ? id128_eq(&bucket->uuid, uuid)
+                                : bucket_is_same(&bucket->uuid, uuid);
+}
+
 /* Returns whether the uuid is listed. *at is its place, or the place that it would get. */
 static bool buckets_find(const struct rescue_buckets *b, const struct id128 *uuid, size_t *at) {
   *at = 0;
   for (size_t end = b->count; *at < end;) {
     size_t middle = *at + (end - *at) / 2;
-    if (memcmp(b->all[middle].uuid.bytes, uuid->bytes, sizeof uuid->bytes) < 0)
+    if (!bucket_stands_for(&b->all[middle], uuid) &&
+        memcmp(b->all[middle].uuid.bytes, uuid->bytes, sizeof uuid->bytes) < 0)
       *at = middle + 1;
     else
       end = middle;
   }
-  return *at < b->count && id128_eq(&b->all[*at].uuid, uuid);
+  return *at < b->count && bucket_stands_for(&b->all[*at], uuid);
 }
 
 struct rescue_bucket rescue_bucket_of(const struct rescue_buckets *buckets,
@@ -46,6 +53,7 @@ static int buckets_add(struct rescue_buckets *b, struct rescue_bucket bucket) {
   return 0;
 }
 
+/* The newest row of a register comes first, and names the home. */
 static int register_found(void *arg, const struct rescue_version *v) {
   struct rescue_bucket bucket;
   if (v->row.kind != ROW_PUT || !bucket_name_fits(v->key) ||
@@ -65,8 +73,9 @@ int rescue_buckets_read(struct rescue_buckets *buckets, struct rescue_drives *dr
     struct id128 uuid;
     index_seek(&c, &drives->all[i].index, INDEX_CTX, SLICE_LIT(""));
     while (err == 0 && index_next(&c, &e)) {
-      if (e.key.len != sizeof uuid || e.key.data[sizeof uuid - 1] != SPACE_OBJECTS) continue;
+      if (e.key.len != sizeof uuid) continue;
       memcpy(uuid.bytes, e.key.data, sizeof uuid);
+      if (!space_is_of_bucket(&uuid) || space_of(&uuid) != SPACE_OBJECTS) continue;
       err = buckets_add(buckets, rescue_bucket_of(buckets, &uuid));
     }
   }

@@ -1,6 +1,6 @@
 /* list.c: ListObjects, versions 1 and 2.
  *
- * A continuation token is hex(HMAC-SHA256(cluster secret, bucket uuid, key) cut to 16 bytes, key).
+ * A continuation token is hex(HMAC-SHA256(cluster secret, bucket id, key) cut to 16 bytes, key).
  * Any host can check it, and a client cannot forge one. Source: S3 API reference, ListObjectsV2 and
  * ListObjects. */
 #include "server/s3/request/list.h"
@@ -9,6 +9,7 @@
 
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/request/answer.h"
+#include "storage/protocol/home.h"
 
 #define TOKEN_MAC_LEN 16
 #define TOKEN_BYTES_MAX (TOKEN_MAC_LEN + OBJECT_KEY_BYTES_MAX)
@@ -35,7 +36,8 @@ static struct slice token_secret(const struct s3_op *op) {
 static void token_mac(const struct s3_op *op, struct slice secret, struct slice key,
                       uint8_t mac[SHA256_LEN]) {
   uint8_t text[sizeof op->bucket.uuid.bytes + OBJECT_KEY_BYTES_MAX];
-  memcpy(text, op->bucket.uuid.bytes, sizeof op->bucket.uuid.bytes);
+  const struct id128 identity = bucket_identity(&op->bucket.uuid);
+  memcpy(text, identity.bytes, sizeof identity.bytes);
   memcpy(text + sizeof op->bucket.uuid.bytes, key.data, key.len);
   hmac_sha256(secret, slice_of(text, sizeof op->bucket.uuid.bytes + key.len), mac);
 }

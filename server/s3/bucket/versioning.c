@@ -5,6 +5,7 @@
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
 #include "server/xml/read.h"
+#include "storage/protocol/home.h"
 
 #define VERSIONING_BODY_BYTES_MAX 4096
 #define VERSIONING_ELEMENTS_MAX 16
@@ -31,7 +32,7 @@ static void versioning_set(struct s3_op *op);
 
 static void versioning_anew(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  if (err == 0 && !id128_eq(&info->uuid, &op->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
+  if (err == 0 && !bucket_is_same(&info->uuid, &op->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
   if (err < 0 || op->gone) {
     s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, true));
     return;

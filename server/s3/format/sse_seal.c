@@ -5,6 +5,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "storage/protocol/home.h"
 
 #define WORD_LEN ID128_HEX_LEN
 #define SALT_AT (sizeof S3_SSE_SEALED - 1)
@@ -31,7 +32,8 @@ void s3_seal_key(const struct s3_sse *sse, const struct id128 *bucket, struct sl
     return;
   }
   memcpy(all, text.data + SALT_AT, WORD_LEN);
-  memcpy(all + WORD_LEN, bucket->bytes, sizeof *bucket);
+  const struct id128 identity = bucket_identity(bucket);
+  memcpy(all + WORD_LEN, identity.bytes, sizeof *bucket);
   sha256(name.data, name.len, hashes);
   sha256(text.data + S3_SSE_SEAL_LEN, text.len - S3_SSE_SEAL_LEN, hashes + SHA256_LEN);
   hmac_sha256(slice_of(sse->key, sizeof sse->key), slice_of(all, sizeof all), ret_key->bytes);

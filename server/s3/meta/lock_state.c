@@ -15,6 +15,7 @@
 
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
+#include "storage/protocol/home.h"
 
 #define KILL_ROUNDS_MAX 6
 
@@ -175,7 +176,7 @@ static void kill_configured(void *arg, int err, struct s3_settings *settings) {
 /* The bucket is looked up again, because it may have got object lock since the caller looked. */
 static void kill_bucket(void *arg, int err, const struct bucket_info *info) {
   struct version_kill *k = arg;
-  if (err == 0 && !id128_eq(&info->uuid, &k->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
+  if (err == 0 && !bucket_is_same(&info->uuid, &k->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
   if (err < 0) {
     kill_fail(k, err);
     return;

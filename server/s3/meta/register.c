@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
+#include "storage/protocol/home.h"
 #include "storage/protocol/upload_key.h"
 
 bool s3_register_raced(int err) {
@@ -182,7 +183,7 @@ void s3_version_now(struct s3 *s3, const struct bucket_info *bucket, struct slic
 
 static void now_found_bucket(void *arg, int err, const struct bucket_info *info) {
   struct version_now *n = arg;
-  if (err == 0 && !id128_eq(&info->uuid, &n->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
+  if (err == 0 && !bucket_is_same(&info->uuid, &n->bucket.uuid)) err = ERR_NO_SUCH_BUCKET;
   if (err < 0) {
     now_end(n, err);
     return;

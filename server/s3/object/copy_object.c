@@ -16,6 +16,7 @@
 #include "server/s3/request/conditions.h"
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/slow_answer.h"
+#include "storage/protocol/home.h"
 
 struct copy_op {
   struct s3_copy_source source;
@@ -44,7 +45,7 @@ static enum s3_error copy_directive(struct s3_op *op, const char *header, unsign
 
 static enum s3_error copy_itself_check(struct s3_op *op, const struct copy_op *c) {
   bool itself =
-      id128_eq(&c->source.info.uuid, &op->bucket.uuid) && slice_eq(c->source.key, op->key);
+      bucket_is_same(&c->source.info.uuid, &op->bucket.uuid) && slice_eq(c->source.key, op->key);
   bool changes = (c->replaced & ~(unsigned)S3_ATTRS_ACL) || c->sums ||
                  http_header_find(op->req, "x-amz-storage-class").data ||
                  http_header_find(op->req, S3_SSE).data ||

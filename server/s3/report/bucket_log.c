@@ -9,6 +9,7 @@
 #include "server/s3/format/logging.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/settings_document.h"
+#include "storage/protocol/home.h"
 
 #define DAY_MS 86400000u
 #define STOP_WAIT_MS 3000 /* A host that stops begins no PUT after this time. */
@@ -177,7 +178,7 @@ static struct batch *batch_for(struct s3_bucket_logs *logs, const struct s3_op *
   struct list *chain = &logs->open[op->bucket.uuid.bytes[0] % S3_BUCKET_LOG_CHAINS];
   list_foreach(it, chain) {
     struct batch *b = container_of(it, struct batch, link);
-    if (!id128_eq(&b->source.uuid, &op->bucket.uuid)) continue;
+    if (!bucket_is_same(&b->source.uuid, &op->bucket.uuid)) continue;
     if (id128_eq(&b->source.settings, &op->bucket.settings) &&
         b->opened_wall_ms / DAY_MS == now_ms / DAY_MS)
       return b;

@@ -6,9 +6,15 @@
 
 #include "config/base/err.h"
 #include "storage/object/bucket/row.h"
+#include "storage/protocol/home.h"
 
 #define NAMES_PAGE 1000
 #define NAMES_BYTES_MAX (64u << 20)
+
+struct sighting {
+  struct bucket_info info;
+  struct version ver; /* of the register on one drive; zero if a quorum has given it */
+};
 
 static void names_next(struct bucket_names *n);
 
@@ -17,9 +23,25 @@ static int by_uuid(const void *a, const void *b) {
   return memcmp(&x->uuid, &y->uuid, sizeof x->uuid);
 }
 
+static int by_bucket_newest_first(const void *a, const void *b) {
+  const struct sighting *x = a, *y = b;
+  return bucket_is_same(&x->info.uuid, &y->info.uuid) ? version_cmp(&y->ver, &x->ver)
+                                                      : by_uuid(a, b);
+}
+
+static void names_add(struct bucket_names *n, const struct bucket_info *info, struct version ver) {
+  const struct sighting seen = {*info, ver};
+  put_bytes(&n->sorted, slice_of(&seen, sizeof seen));
+}
+
+/* Only the newest register of a bucket stays, because an older one may name a former home. */
 static void names_finish(struct bucket_names *n, int err) {
-  const size_t size = sizeof(struct bucket_info);
-  if (n->sorted.len) qsort(n->sorted.data, n->sorted.len / size, size, by_uuid);
+  struct sighting *all = (void *)n->sorted.data;
+  size_t count = n->sorted.len / sizeof *all, kept = 0;
+  if (count) qsort(all, count, sizeof *all, by_bucket_newest_first);
+  for (size_t i = 0; i < count; i++)
+    if (!kept || !bucket_is_same(&all[kept - 1].info.uuid, &all[i].info.uuid)) all[kept++] = all[i];
+  n->sorted.len = kept * sizeof *all;
   n->done(n, n->sorted.failed ? -ENOMEM : err);
 }
 
@@ -45,7 +67,7 @@ static void names_row_read(struct peer_call *call) {
               peer_rows_decode(body, &bucket_system_uuid, call->req.key, &rows) == 0;
   for (unsigned i = 0; read && i < rows.count; i++)
     if (bucket_row_parse(n->census->o, call->req.key, &rows.rows[i].row, &bucket) == 0)
-      put_bytes(&n->sorted, slice_of(&bucket.info, sizeof bucket.info));
+      names_add(n, &bucket.info, rows.rows[i].row.ver);
   names_next(n);
 }
 
@@ -84,7 +106,7 @@ static void names_next(struct bucket_names *n) {
 static void names_listed(void *arg, int err, const struct bucket_info *buckets, unsigned count,
                          bool truncated) {
   struct bucket_names *n = arg;
-  if (err == 0) put_bytes(&n->sorted, slice_of(buckets, count * sizeof *buckets));
+  for (unsigned i = 0; err == 0 && i < count; i++) names_add(n, &buckets[i], (struct version){0});
   if (err < 0)
     names_next(n);
   else if (truncated && count > 0)
@@ -101,7 +123,7 @@ void bucket_names_load(struct bucket_names *n, const struct census *census,
 
 const struct bucket_info *bucket_names_find(const struct bucket_names *n,
                                             const struct id128 *uuid) {
-  const struct bucket_info like = {.uuid = *uuid};
+  const struct sighting like = {.info.uuid = *uuid};
   if (!n->sorted.len) return NULL;
   return bsearch(&like, n->sorted.data, n->sorted.len / sizeof like, sizeof like, by_uuid);
 }

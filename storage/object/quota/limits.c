@@ -33,7 +33,7 @@ static struct slice limits_key(const char *owner, char out[KEY_BYTES]) {
 
 const struct bucket_limit *limits_find(const struct limits *limits, const struct id128 *uuid) {
   for (unsigned i = 0; i < limits->count; i++)
-    if (id128_eq(&limits->buckets[i].uuid, uuid)) return &limits->buckets[i];
+    if (bucket_is_same(&limits->buckets[i].uuid, uuid)) return &limits->buckets[i];
   return NULL;
 }
 
@@ -135,7 +135,7 @@ static void change_written(void *arg, int err) {
 static struct quota_amount change_applied(const struct change *c, const struct id128 *bucket,
                                           struct quota_amount most) {
   for (unsigned i = 0; c->edits && i < QUOTA_KINDS; i++)
-    if (c->edit.sets[i] && id128_eq(bucket, &c->edit.bucket)) most.of[i] = c->edit.most.of[i];
+    if (c->edit.sets[i] && bucket_is_same(bucket, &c->edit.bucket)) most.of[i] = c->edit.most.of[i];
   return most;
 }
 
@@ -166,7 +166,7 @@ static void change_listed(void *arg, int err, const struct bucket_info *buckets,
     const struct bucket_limit *old = limits_find(c->old, &b->uuid);
     struct quota_amount most = change_applied(c, &b->uuid, old ? old->most : QUOTA_UNLIMITED);
     if (!c->names_all && !quota_is_set(&most)) continue;
-    c->adds = c->adds || !old;
+    c->adds = c->adds || !old || !limit_names_home(old, b);
     put_id(&c->text, &b->uuid);
     put_u8(&c->text, (uint8_t)b->pool);
     amount_put(&c->text, &most);
@@ -183,7 +183,7 @@ static void change_read(void *arg, int err, struct limits *old) {
   struct change *c = arg;
   free(c->old);
   c->old = old;
-  if (err < 0 || (!c->edits && !quota_is_set(&old->most))) {
+  if (err < 0 || (!c->edits && !quota_is_set(&old->most) && !old->count)) {
     change_report(c, err);
     return;
   }

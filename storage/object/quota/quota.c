@@ -162,7 +162,7 @@ static void allowance_end(struct allowance *a) {
 /* Finds the quotas of a write. Returns 1 once its holds are open or it needs none. */
 static int allowance_open(struct quota *q, const struct bucket_info *bucket, struct env_timer *wake,
                           struct allowance **allowance) {
-  struct id128 uuid = space_uuid(&bucket->uuid, SPACE_OBJECTS);
+  struct id128 uuid = bucket_identity(&bucket->uuid);
   struct allowance *a = *allowance;
   uint64_t now = env_now_ms(q->o->env), began_ms = a ? a->began_ms : now;
   struct owner *w = owner_of(q, bucket, now);
@@ -179,7 +179,8 @@ static int allowance_open(struct quota *q, const struct bucket_info *bucket, str
   if (!a) a = *allowance = malloc(sizeof *a);
   if (!a) return ERR_SLOW_DOWN;
   *a = (struct allowance){.wake = wake, .began_ms = began_ms};
-  if (named) {
+  /* If the homes still differ after entering, the write has the old one, and drives refuse it. */
+  if (named && (limit_names_home(named, bucket) || w->entered_ms > began_ms)) {
     owner_hold(w, &uuid, &named->most, a, &a->of_bucket);
     owner_hold(w, &(struct id128){{0}}, &w->limits->most, a, &a->of_owner);
     return a->err < 0 ? a->err : 1;
