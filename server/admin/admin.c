@@ -207,6 +207,8 @@ static const struct {
     {HTTP_M_GET, "/admin/v1/log", admin_log},
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change},
     {HTTP_M_GET, "/admin/v1/support", admin_support},
+    {HTTP_M_GET, "/admin/v1/buckets", admin_buckets},
+    {HTTP_M_POST, "/admin/v1/buckets/move", admin_buckets},
     {HTTP_M_GET, "/admin/v1/quota", admin_quota},
     {HTTP_M_PUT, "/admin/v1/quota", admin_quota},
     {HTTP_M_DELETE, "/admin/v1/quota", admin_quota},

@@ -9,7 +9,6 @@
 #include "storage/protocol/outlook.h"
 
 #define HOST_BYTES_PER_S (100u << 20) /* assumed where the bandwidth has no lower limit */
-#define FILL_MAX 0.95                 /* The slots of a pool differ a little. */
 #define MIB 0x1p20
 
 struct forecast {

@@ -6,9 +6,13 @@
 #include "storage/object/quota/weight.h"
 #include "storage/protocol/layout.h"
 
+#define FILL_MAX 0.95 /* The slots of a pool differ a little. */
+
 void admin_cluster(struct worker *w, struct http_request *req);
 void admin_cluster_plan(struct worker *w, struct http_request *req);
 void admin_drive_destroyed(struct worker *w, struct http_request *req);
+/* Says where buckets are, and with POST orders one into another pool. */
+void admin_buckets(struct worker *w, struct http_request *req);
 /* Lists what is lost, and with DELETE gives it up. */
 void admin_lost(struct worker *w, struct http_request *req);
 

@@ -42,3 +42,13 @@ void print_text(const char *text) {
   for (const uint8_t *c = (const uint8_t *)text; *c; c++)
     printf(*c < ' ' || *c == 0x7f ? "\\x%02x" : "%c", *c);
 }
+
+struct words bytes_words(long long bytes) {
+  static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
+  struct words w;
+  double value = (double)bytes;
+  size_t unit = 0;
+  for (; value >= 1024 && unit + 1 < ARRAY_LEN(units); unit++) value /= 1024;
+  snprintf(w.text, sizeof w.text, "%.*f %s", unit > 0, value, units[unit]);
+  return w;
+}

@@ -12,6 +12,11 @@ bool cmd_take_flag(int *argc, char **argv, const char *flag);
 /* Asks for "yes" on standard input. It prints the refusal if it gets anything else. */
 bool cmd_confirmed(const char *command);
 
+struct words {
+  char text[80];
+};
+struct words bytes_words(long long bytes);
+
 void print_json(json_t *doc);
 /* Prints a user's text with its control characters escaped. */
 void print_text(const char *text);

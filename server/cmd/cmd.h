@@ -29,6 +29,7 @@ int cmd_drive(int argc, char **argv);
 int cmd_replace(int argc, char **argv);
 int cmd_cluster(int argc, char **argv);
 int cmd_destroyed(int argc, char **argv);
+int cmd_bucket(int argc, char **argv);
 int cmd_lost(int argc, char **argv);
 int cmd_where(int argc, char **argv);
 int cmd_rescue(int argc, char **argv);
@@ -41,7 +42,7 @@ int cmd_support(int argc, char **argv);
 int cmd_cert(int argc, char **argv);
 
 extern const char cmd_bench_help[], cmd_user_help[], cmd_key_help[], cmd_cert_help[];
-extern const char cmd_log_help[], cmd_support_help[];
+extern const char cmd_log_help[], cmd_support_help[], cmd_bucket_help[];
 extern const char cmd_heal_help[], cmd_scrub_help[], cmd_drive_help[], cmd_host_help[];
 extern const char cmd_rescue_help[], cmd_quota_help[], cmd_cluster_help[], cmd_lost_help[];
 

@@ -100,6 +100,7 @@ static const struct cmd cmds[] = {
     {"rescue", "rebuild objects from drives, without a cluster", cmd_rescue_help, cmd_rescue},
     {"user", "add, list, disable, enable and remove users", cmd_user_help, cmd_user},
     {"key", "make, list, disable, enable and remove access keys", cmd_key_help, cmd_key},
+    {"bucket", "move a bucket to another pool, and say where it is", cmd_bucket_help, cmd_bucket},
     {"quota", "say what buckets and users hold, and limit it", cmd_quota_help, cmd_quota},
     {"cert", "make a certificate for trying TLS out", cmd_cert_help, cmd_cert},
     {"bench", "measure the erasure code, or a whole cluster", cmd_bench_help, cmd_bench},

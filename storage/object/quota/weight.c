@@ -28,16 +28,19 @@ static void weight_measured(void *arg) {
   for (const struct measured *m = w->page; w->known && m < w->page + w->count; m++) {
     w->known = m->known;
     if (!m->known) break;
-    uint64_t chunks = m->used.bytes / w->o->map->pools[m->pool].profile.k,
-             files = MIN(m->used.blobs, chunks / (w->o->inline_max_bytes + 1)),
-             rows = MAX(m->used.objects, m->used.blobs);
-    w->slot_bytes[m->pool] +=
-        (double)(chunks + files * FILE_BYTES_EXTRA + rows * ROW_BYTES_TYPICAL) / partition_count;
+    w->slot_bytes[m->pool] += weight_per_slot(w->o, m->pool, &m->used);
   }
   if (w->known && w->after[0])
     weight_list(w);
   else
     w->done(w);
+}
+
+double weight_per_slot(const struct object_layer *o, unsigned pool, const struct usage *used) {
+  uint64_t chunks = used->bytes / o->map->pools[pool].profile.k,
+           files = MIN(used->blobs, chunks / (o->inline_max_bytes + 1)),
+           rows = MAX(used->objects, used->blobs);
+  return (double)(chunks + files * FILE_BYTES_EXTRA + rows * ROW_BYTES_TYPICAL) / partition_count;
 }
 
 void weight_start(struct weight *w, struct object_layer *o, void (*done)(struct weight *w)) {

@@ -16,6 +16,9 @@ struct weight {
   struct measured page[USAGE_BUCKETS_MAX];
 };
 
+/* Returns the bytes that a bucket of this use would take of each slot of the pool. */
+double weight_per_slot(const struct object_layer *o, unsigned pool, const struct usage *used);
+
 /* `done` runs once, later. */
 void weight_start(struct weight *w, struct object_layer *o, void (*done)(struct weight *w));
 

@@ -1,0 +1,265 @@
+/* buckets.c: GET /admin/v1/buckets and POST /admin/v1/buckets/move (docs/grow.md).
+ *
+ *   report:  one register or a page of them -> measure their homes -> answer
+ *   move:    the register -> measure -> census -> does the copy fit? -> order -> report */
+#include <stdlib.h>
+
+#include "server/admin/layout.h"
+#include "storage/object/bucket/move.h"
+#include "storage/protocol/home.h"
+
+#define PAGE USAGE_BUCKETS_MAX
+#define MIB 1048576.0
+
+struct buckets_op {
+  struct worker *worker;
+  struct object_layer *o;
+  struct http_request *req;
+  struct {
+    bool pending, force;
+    unsigned pool;
+  } order;
+  bool truncated;
+  unsigned count, next; /* `next` is the bucket whose register is being read */
+  struct bucket_row rows[PAGE];
+  struct measured homes[2 * PAGE]; /* each bucket's own, followed by its copy if it has one */
+};
+
+static void op_has_bucket(void *arg, int err, const struct bucket_row *row);
+
+static void op_refuse(struct buckets_op *op, int status, json_t *words) {
+  admin_answer_words(op->req, status, words ? json_string_value(words) : "out of memory");
+  json_decref(words);
+  free(op);
+}
+
+static void op_fail(struct buckets_op *op, int err) {
+  const struct bucket_info *b = &op->rows[0].info;
+  if (err == ERR_NO_SUCH_BUCKET)
+    op_refuse(op, 404, admin_words("no such bucket; `kofn bucket status` names them"));
+  else if (err == ERR_BUCKET_MOVING)
+    op_refuse(op, 409,
+              admin_words("another move of this bucket must end first; `kofn bucket status %s "
+                          "--wait` waits for it",
+                          b->name));
+  else if (err == ERR_TOO_LARGE)
+    op_refuse(
+        op, 409,
+        admin_words(
+            "a bucket can begin %d moves, and this one has; copy its objects into a new bucket",
+            HOMES_MAX));
+  else
+    op_refuse(op, err == ERR_BUCKET_DELETING ? 409 : 503, admin_text(err_words(err)));
+}
+
+static bool is_copied(const struct bucket_info *b) {
+  return b->move.phase == MOVE_COPYING || b->move.phase == MOVE_PAUSED;
+}
+
+/* ---- the order ---- */
+
+static void order_send(struct buckets_op *op) {
+  op->order.pending = false;
+  int err =
+      bucket_move_order(op->o, slice_str(op->rows[0].info.name), op->order.pool, op_has_bucket, op);
+  if (err < 0) op_fail(op, err);
+}
+
+/* Returns why the copy would not fit, or NULL. A drive that is away gets its share by heal. */
+static json_t *order_refusal(const struct buckets_op *op, const struct census *c) {
+  const unsigned pool = op->order.pool;
+  const uint64_t reserve = op->worker->host->config->drive.reserve_bytes;
+  const double slot_bytes = weight_per_slot(op->o, pool, &op->homes[0].used);
+  unsigned slots[MAP_DRIVES_MAX] = {0};
+  for (size_t i = 0; i < (size_t)c->placement->partitions * c->placement->n[pool]; i++)
+    slots[c->placement->slots[pool][i]]++;
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    const struct peer_state *s = state_of(c, d);
+    if (!slots[d] || !s || !s->total_bytes) continue;
+    double kept =
+        MAX(reserve == UINT64_MAX ? 0 : (double)reserve, (double)s->total_bytes * (1 - FILL_MAX));
+    double room = s->full || s->index_full ? 0 : MAX((double)s->free_bytes - kept, 0);
+    if (slots[d] * slot_bytes > room)
+      return admin_words(
+          "the copy would not fit: %s would get about %.1f MiB, and has room for %.1f MiB%s; add "
+          "drives or delete objects first, or use `kofn bucket move --force`",
+          c->map->drives[d].name, slots[d] * slot_bytes / MIB, room / MIB,
+          s->index_full ? " because its index is full" : "");
+  }
+  return NULL;
+}
+
+static void order_has_census(void *arg, struct census *c) {
+  struct buckets_op *op = arg;
+  json_t *refusal = order_refusal(op, c);
+  census_close(c);
+  if (refusal)
+    op_refuse(op, 409, refusal);
+  else
+    order_send(op);
+}
+
+static void order_measured(void *arg) {
+  struct buckets_op *op = arg;
+  if (!op->homes[0].known) {
+    op_refuse(op, 503,
+              admin_words("the bucket's size is not known, because drives are away or still "
+                          "counting; `kofn bucket move --force` does not need it"));
+    return;
+  }
+  int err = census_start(op->o, CENSUS_QUICK, order_has_census, op);
+  if (err < 0) op_fail(op, err);
+}
+
+/* Returns why no bucket can move to the pool of this name, or NULL. */
+static json_t *order_aim(struct buckets_op *op, const char *name) {
+  const int pool = cluster_map_find_pool(op->o->map, slice_str(name));
+  if (object_layer_level(op->o) < LEVEL_REPAIR)
+    return admin_words(
+        "buckets can move when every host has been seen to run this release; `kofn status` shows "
+        "the versions");
+  if (strcmp(name, op->o->map->pools[MAP_POOL_SYSTEM].name) == 0)
+    return admin_words("that pool holds kofn's own records only; `kofn status` names the others");
+  if (pool < 0)
+    return admin_words("no such pool; `kofn status` names them, and `kofn cluster apply` adds one");
+  if (!placement_is_open(op->o->placement, (unsigned)pool))
+    return admin_words(
+        "the pool is new, and opens when all its drives vote; `kofn cluster status` says what it "
+        "waits for");
+  op->order.pool = (unsigned)pool;
+  op->order.pending = true;
+  return NULL;
+}
+
+/* ---- the report ---- */
+
+static json_t *use_json(const struct measured *m) {
+  if (!m || !m->known) return json_null();
+  const uint64_t objects = m->used.objects + m->used.uploads;
+  return json_pack("{s:I, s:I}", "bytes", (json_int_t)m->used.bytes, "objects",
+                   (json_int_t)objects);
+}
+
+static void report_measured(void *arg) {
+  static const char *const phases[] = {[MOVE_NONE] = "none",
+                                       [MOVE_COPYING] = "copying",
+                                       [MOVE_PAUSED] = "switching",
+                                       [MOVE_SWITCHED] = "switching",
+                                       [MOVE_CLEARING] = "clearing"};
+  struct buckets_op *op = arg;
+  const struct map_pool *pools = op->o->map->pools;
+  const struct measured *home = op->homes;
+  json_t *list = json_array();
+  for (const struct bucket_row *row = op->rows; row < op->rows + op->count; row++) {
+    const struct bucket_info *b = &row->info;
+    const struct measured *own = home++, *copy = is_copied(b) ? home++ : NULL;
+    json_array_append_new(
+        list, json_pack("{s:o, s:s, s:s, s:s, s:o, s:o, s:o}", "name", admin_text(b->name), "pool",
+                        pools[b->pool].name, "target", pools[copy ? b->move.pool : b->pool].name,
+                        "phase", phases[b->move.phase], "holds", use_json(own), "copied",
+                        use_json(copy), "waits", admin_text(row->move_waits)));
+  }
+  const char *next = op->truncated ? op->rows[op->count - 1].info.name : "";
+  admin_answer_json(op->req, 200,
+                    json_pack("{s:o, s:o}", "buckets", list, "next", admin_text(next)));
+  free(op);
+}
+
+/* ---- the registers ---- */
+
+static void op_measure(struct buckets_op *op, void (*measured)(void *arg)) {
+  unsigned count = 0;
+  for (unsigned i = 0; i < op->count; i++) {
+    const struct bucket_info *b = &op->rows[i].info, other = bucket_other_home(b);
+    op->homes[count++] = (struct measured){.uuid = b->uuid, .pool = b->pool};
+    if (is_copied(b))
+      op->homes[count++] = (struct measured){.uuid = other.uuid, .pool = other.pool};
+  }
+  int err = measure_start(op->o, op->homes, count, measured, op);
+  if (err < 0) op_fail(op, err);
+}
+
+static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
+  struct buckets_op *op = arg;
+  if (err < 0) {
+    op_fail(op, err);
+    return;
+  }
+  op->rows[0] = *row;
+  op->count = 1;
+  if (!op->order.pending)
+    op_measure(op, report_measured);
+  else if (op->order.force || row->info.pool == op->order.pool || is_copied(&row->info))
+    order_send(op);
+  else
+    op_measure(op, order_measured);
+}
+
+/* A list does not say what a move waits for. If the register cannot be read, the list's word stays. */
+static void op_read_next(void *arg, int err, const struct bucket_row *row) {
+  struct buckets_op *op = arg;
+  if (row) op->rows[op->next - 1] = *row;
+  while (op->next < op->count) {
+    const struct bucket_info *b = &op->rows[op->next++].info;
+    if (b->move.phase != MOVE_NONE &&
+        bucket_move_read(op->o, slice_str(b->name), op_read_next, op) == 0)
+      return;
+  }
+  op_measure(op, report_measured);
+}
+
+static void op_has_page(void *arg, int err, const struct bucket_info *buckets, unsigned count,
+                        bool truncated) {
+  struct buckets_op *op = arg;
+  if (err < 0) {
+    op_fail(op, err);
+    return;
+  }
+  for (; op->count < count; op->count++) op->rows[op->count].info = buckets[op->count];
+  op->truncated = truncated && count > 0;
+  op_read_next(op, 0, NULL);
+}
+
+/* ---- the request ---- */
+
+struct name {
+  bool given;
+  char text[BUCKET_NAME_BYTES_MAX + 1]; /* empty if nothing can have that name */
+};
+
+static struct name name_param(const struct http_request *req, const char *param) {
+  struct name n;
+  size_t len = 0;
+  int err = admin_param(req, param, (uint8_t *)n.text, sizeof n.text, &len);
+  n.given = err != ERR_NOT_FOUND;
+  if (err < 0 || strlen(n.text) != len) n.text[0] = 0;
+  return n;
+}
+
+void admin_buckets(struct worker *w, struct http_request *req) {
+  const struct name bucket = name_param(req, "bucket"), pool = name_param(req, "pool"),
+                    from = name_param(req, "from"), force = name_param(req, "force");
+  const bool orders = req->method == HTTP_M_POST;
+  struct buckets_op *op = calloc(1, sizeof *op);
+  if (!op) {
+    admin_answer_words(req, 503, "out of memory");
+    return;
+  }
+  op->worker = w;
+  op->o = &w->objects;
+  op->req = req;
+  op->order.force = strcmp(force.text, "true") == 0;
+  if (orders && (!bucket.given || !pool.given)) {
+    op_refuse(op, 400, admin_words("the parameters are bucket, pool and perhaps force=true"));
+    return;
+  }
+  json_t *refusal = orders ? order_aim(op, pool.text) : NULL;
+  if (orders && !op->order.pending) {
+    op_refuse(op, 409, refusal);
+  } else if (bucket.given) {
+    int err = bucket_move_read(op->o, slice_str(bucket.text), op_has_bucket, op);
+    if (err < 0) op_fail(op, err);
+  } else {
+    bucket_list(op->o, slice_str(from.text), (struct slice){0}, PAGE, op_has_page, op);
+  }
+}
