@@ -2,14 +2,14 @@
  *
  *   WAITING (others run) -> FINDING (object_get) -> COPYING (object_put reads from it) -> done
  *
- * Callbacks record; copy_pump moves bytes and calls back; it runs from a timer only, so that no
- * callback runs inside the call that asked for it. A copy ends when both operations have. */
+ * A pipe joins the two operations, and the copy ends when both have. */
 #include "server/s3/object/copy.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 #include "server/s3/meta/register.h"
+#include "storage/object/pipe.h"
 
 struct s3_copy {
   struct s3 *s3;
@@ -18,39 +18,21 @@ struct s3_copy {
   uint8_t key[OBJECT_KEY_BYTES_MAX];
   struct object_version version;
   struct list link; /* in s3->copies_waiting */
-  bool admitted, cancelled, pumping;
-  struct env_timer kick;
+  bool admitted, cancelled;
+  struct pipe pipe;
   struct env_timer patience;
 
   struct object_get *get;
-  bool found, streaming;
-  int get_err;
+  bool found;
   uint64_t offset, len;
-  struct sink sink; /* what the get writes to */
-  const struct slice *slices;
-  unsigned slice_count;
-  size_t slice_at; /* bytes of the first slice that are copied */
-  sink_cb write_cb;
-  void *write_arg;
 
   struct object_put *put;
   struct object_put_result result;
-  bool put_started;
   enum s3_error refused;
-  struct body body; /* what the put reads from */
-  uint8_t *dst;
-  size_t want, got;
-  body_cb read_cb; /* NULL: no read goes on */
-  void *read_arg;
-  bool read_cancelled;
 };
 
 static struct env *copy_env(const struct s3_copy *c) {
   return c->s3->objects->env;
-}
-
-static void copy_kick(struct s3_copy *c) {
-  env_timer_start(copy_env(c), &c->kick, 0);
 }
 
 /* ---- how many at once ---- */
@@ -83,13 +65,12 @@ static void copies_admit(struct s3 *s3) {
 
 /* ---- the end ---- */
 
-static void copy_end(struct s3_copy *c) {
-  if (c->pumping || c->get || c->put || c->read_cb || c->write_cb) return;
+static void copy_end(struct pipe *p) {
+  struct s3_copy *c = container_of(p, struct s3_copy, pipe);
   struct s3 *s3 = c->s3;
   struct s3_copy_args args = c->args;
   struct object_put_result result = c->result;
   enum s3_error refused = c->refused;
-  env_timer_stop(copy_env(c), &c->kick);
   env_timer_stop(copy_env(c), &c->patience);
   if (c->admitted) s3->copies_running--;
   free(c);
@@ -99,106 +80,25 @@ static void copy_end(struct s3_copy *c) {
 
 static void copy_refuse(struct s3_copy *c, enum s3_error refused) {
   if (!c->refused) c->refused = refused;
-  copy_end(c);
+  c->cancelled = true;
+  pipe_writer_ended(&c->pipe, 0);
+  pipe_reader_ended(&c->pipe);
 }
-
-/* ---- moving bytes ---- */
-
-static void copy_move(struct s3_copy *c) {
-  while (c->write_cb && c->slice_count > 0 && c->got < c->want) {
-    struct slice s = c->slices[0];
-    size_t n = MIN(s.len - c->slice_at, c->want - c->got);
-    memcpy(c->dst + c->got, s.data + c->slice_at, n);
-    c->got += n;
-    c->slice_at += n;
-    if (c->slice_at < s.len) continue;
-    c->slices++;
-    c->slice_count--;
-    c->slice_at = 0;
-  }
-}
-
-static void copy_written(struct s3_copy *c, int err) {
-  sink_cb cb = TAKE(c->write_cb);
-  cb(c->write_arg, err);
-}
-
-static void copy_was_read(struct s3_copy *c, int err) {
-  body_cb cb = TAKE(c->read_cb);
-  cb(c->read_arg, err, err < 0 ? 0 : c->got);
-}
-
-/* Runs one callback that is due. Returns false if none is. */
-static bool copy_step(struct s3_copy *c) {
-  if (c->read_cb && c->read_cancelled) {
-    copy_was_read(c, ERR_CANCELLED);
-    return true;
-  }
-  if (c->read_cb) copy_move(c);
-  if (c->write_cb && (c->slice_count == 0 || (c->put_started && !c->put))) {
-    copy_written(c, c->slice_count == 0 ? 0 : ERR_CANCELLED);
-    return true;
-  }
-  bool over = !c->get;
-  if (!c->read_cb || (c->got < c->want && !over)) return false;
-  copy_was_read(c, c->got < c->want ? c->get_err : 0);
-  return true;
-}
-
-static void copy_pump(struct env_timer *t) {
-  struct s3_copy *c = container_of(t, struct s3_copy, kick);
-  c->pumping = true;
-  while (copy_step(c)) continue;
-  c->pumping = false;
-  copy_end(c);
-}
-
-static void copy_sink_write(struct sink *sink, const struct slice *slices, unsigned count,
-                            sink_cb cb, void *arg) {
-  struct s3_copy *c = container_of(sink, struct s3_copy, sink);
-  c->slices = slices;
-  c->slice_count = count;
-  c->slice_at = 0;
-  c->write_cb = cb;
-  c->write_arg = arg;
-  copy_kick(c);
-}
-
-static const struct sink_ops copy_sink_ops = {.write = copy_sink_write};
-
-/* The get begins to read here: by now the put has its buffer. */
-static void copy_body_read(struct body *b, uint8_t *dst, size_t len, body_cb cb, void *arg) {
-  struct s3_copy *c = container_of(b, struct s3_copy, body);
-  c->dst = dst;
-  c->want = len;
-  c->got = 0;
-  c->read_cb = cb;
-  c->read_arg = arg;
-  c->read_cancelled = false;
-  if (!c->streaming && c->get) {
-    c->streaming = true;
-    object_get_read(c->get, c->offset, c->len, &c->sink);
-  }
-  copy_kick(c);
-}
-
-static void copy_body_cancel(struct body *b) {
-  struct s3_copy *c = container_of(b, struct s3_copy, body);
-  if (!c->read_cb) return;
-  c->read_cancelled = true;
-  copy_kick(c);
-}
-
-static const struct body_ops copy_body_ops = {.read = copy_body_read, .cancel = copy_body_cancel};
 
 /* ---- the two operations ---- */
 
+static void copy_get_read(struct pipe *p) {
+  struct s3_copy *c = container_of(p, struct s3_copy, pipe);
+  object_get_read(c->get, c->offset, c->len, &p->sink);
+}
+
 static void copy_get_close(struct s3_copy *c) {
-  if (!c->get) return;
-  if (c->streaming)
+  if (c->get && c->pipe.opened) {
     object_get_cancel(c->get);
-  else
+  } else if (c->get) {
     object_get_close(TAKE(c->get));
+    pipe_writer_ended(&c->pipe, 0);
+  }
 }
 
 static void copy_put_done(void *arg, const struct object_put_result *r) {
@@ -206,7 +106,7 @@ static void copy_put_done(void *arg, const struct object_put_result *r) {
   c->put = NULL;
   c->result = *r;
   copy_get_close(c);
-  copy_kick(c);
+  pipe_reader_ended(&c->pipe);
 }
 
 static int copy_ended(void *arg, const struct object_put_sums *sums) {
@@ -216,7 +116,7 @@ static int copy_ended(void *arg, const struct object_put_sums *sums) {
 
 static int copy_put_start(struct s3_copy *c, struct object_put_args *put) {
   const struct s3_copy_part *part = c->args.part;
-  put->body = c->len > 0 ? &c->body : NULL;
+  put->body = c->len > 0 ? &c->pipe.body : NULL;
   put->body_ended = copy_ended;
   if (!part) return object_put_start(c->s3->objects, put, copy_put_done, c, &c->put);
   struct upload_part_args args = {.bucket = put->bucket,
@@ -243,10 +143,9 @@ static void copy_known(void *arg, struct object_get *get, int err, const struct 
   c->len = row->size;
   enum s3_error refused =
       c->cancelled ? S3E_INTERNAL : c->args.found(c->args.arg, get, row, &put, &c->offset, &c->len);
-  if (!refused && c->len == 0) object_get_close(TAKE(c->get));
+  if (!refused && c->len == 0) copy_get_close(c);
   if (!refused) {
-    c->body = (struct body){.ops = &copy_body_ops, .length = c->len};
-    c->put_started = true;
+    c->pipe.body.length = c->len;
     if (copy_put_start(c, &put) == 0) return;
     refused = S3E_SLOW_DOWN;
   }
@@ -264,8 +163,7 @@ static void copy_found(void *arg, struct object_get *get, int err, const struct 
 static void copy_get_done(void *arg, int err, bool sent_any) {
   struct s3_copy *c = arg;
   c->get = NULL;
-  c->get_err = err;
-  copy_kick(c);
+  pipe_writer_ended(&c->pipe, err);
 }
 
 static const struct object_get_ops copy_get_ops = {copy_found, copy_get_done};
@@ -278,9 +176,7 @@ static void copy_begin(struct s3_copy *c) {
   int err = object_get_version_start(c->s3->objects, &c->source, key,
                                      c->args.version ? &c->version : NULL, true, &copy_get_ops, c,
                                      &c->get);
-  if (err == 0) return;
-  c->refused = S3E_SLOW_DOWN;
-  copy_kick(c);
+  if (err < 0) copy_refuse(c, S3E_SLOW_DOWN);
 }
 
 static void copy_impatient(struct env_timer *t) {
@@ -291,6 +187,7 @@ static void copy_impatient(struct env_timer *t) {
 }
 
 int s3_copy_start(struct s3 *s3, const struct s3_copy_args *args, struct s3_copy **ret_copy) {
+  static const struct pipe_ops ops = {.open = copy_get_read, .closed = copy_end};
   if (!s3->copies_waiting.next) list_init(&s3->copies_waiting);
   if (s3->copies_queued == S3_COPY_WAITING_MAX) return ERR_SLOW_DOWN;
   struct s3_copy *c = calloc(1, sizeof *c);
@@ -300,8 +197,7 @@ int s3_copy_start(struct s3 *s3, const struct s3_copy_args *args, struct s3_copy
   c->source = *args->source;
   if (args->version) c->version = *args->version;
   memcpy(c->key, args->source_key.data, args->source_key.len);
-  c->sink.ops = &copy_sink_ops;
-  c->kick.fire = copy_pump;
+  pipe_init(&c->pipe, copy_env(c), &ops);
   c->patience.fire = copy_impatient;
   *ret_copy = c;
   list_push_back(&s3->copies_waiting, &c->link);
