@@ -98,6 +98,14 @@ enum sim_mutant {
   MUTANT_PURGE_ON_ONE_WORD,       /* one quiet drive speaks for all */
   MUTANT_REGISTER_FIRST,          /* a version's register goes before its mark is stored */
   MUTANT_PURGE_BELOW_LEVEL,       /* drives purge while a gateway of the first level runs */
+  MUTANT_NO_JOURNAL,              /* a mirror misses what is written behind its scan */
+  MUTANT_JOURNAL_GAP,             /* a mirror goes on after a drive has lost its journal */
+  MUTANT_ONE_READER,              /* a mirror reads one drive of each partition */
+  MUTANT_IMPORT_UNCHOSEN,         /* a mirror copies rows that are only accepted */
+  MUTANT_SWITCH_UNDECIDED,        /* a bucket changes its home while a row is undecided */
+  MUTANT_NO_FREEZE,               /* a frozen home takes writes */
+  MUTANT_OLD_HOME_ANSWERS,        /* the old home answers reads after the switch */
+  MUTANT_PURGE_IN_MOVE,           /* tombstones are purged while a bucket moves */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

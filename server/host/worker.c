@@ -11,6 +11,7 @@
 #include "server/notify/sender.h"
 #include "server/s3/dispatch.h"
 #include "storage/cluster/founding.h"
+#include "storage/object/bucket_cache.h"
 #include "storage/object/quota/quota.h"
 
 #define WORKER_POLL_MS 10
@@ -124,12 +125,14 @@ static int worker_open_servers(struct worker *w) {
     if (err < 0) return err;
   }
   err = object_sweep_start(&w->objects, &w->sweep);
-  struct repair_options repair = {s->repair.bandwidth_bytes,
-                                  s->repair.scrub_every_ms,
-                                  EPOCH_GRACE_MS,
-                                  .wave_grace_ms = WAVE_GRACE_MS,
-                                  .replace_after_ms = s->cluster.replace_after_ms,
-                                  .wave_rows = WAVE_ROWS};
+  struct repair_options repair = {
+      s->repair.bandwidth_bytes,
+      s->repair.scrub_every_ms,
+      EPOCH_GRACE_MS,
+      .wave_grace_ms = WAVE_GRACE_MS,
+      .bucket_grace_ms = BUCKET_CACHE_FRESH_MS + BUCKET_CACHE_FRESH_MS / 4,
+      .replace_after_ms = s->cluster.replace_after_ms,
+      .wave_rows = WAVE_ROWS};
   if (err == 0) err = repair_start(&w->objects, &repair, &w->repair);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);

@@ -18,6 +18,7 @@ struct key_state {
   bool doubted;          /* that row is no vote of this drive, or the incoming one will be none */
   struct slice stored_bytes; /* that row; valid until the next put */
   bool killed;               /* the version of the incoming row has been killed */
+  bool deleting;             /* its bucket takes no new objects */
 };
 
 /* Returns true if the chosen row `above` supersedes this one: either it is a later proposal of the
@@ -233,10 +234,7 @@ static int accept_refusal(struct drive *d, const struct peer_request *req, const
   if (version_cmp(&row->ver, &ks->promised) < 0 && !blind) return ERR_PROMISED;
   bool floored = !(req->flags & PEER_BELOW) || MUTANT(BELOW_BY_ROW);
   if (floored && version_cmp(&row->ver, &ks->floor) <= 0) return ERR_FLOOR;
-  if (row->kind == ROW_PUT || row->marker) {
-    int err = bucket_check(d->batch.txn, &req->bucket);
-    if (err < 0) return err;
-  }
+  if (ks->deleting && (row->kind == ROW_PUT || row->marker)) return ERR_BUCKET_DELETING;
   int err = parts_check(d->batch.txn, &req->bucket, req->key);
   if (err == 0) err = upload_fence(d->batch.txn, req, &ks->floor);
   return err < 0 ? err : drive_clock_check(d, &row->ver);
@@ -370,15 +368,44 @@ static int accept_below(struct drive *d, const struct peer_request *req, struct 
                    slice_of(id.bytes, sizeof id.bytes));
 }
 
+/* An import is chosen already, so it ignores promises and the floor. It cannot come too late,
+ * because nothing is purged while any holder still takes imports. */
+static int accept_import(struct drive *d, const struct peer_request *req, const struct row *row,
+                         struct peer_reply *reply) {
+  struct store_txn *txn = d->batch.txn;
+  struct key_record rec = key_record_of(req);
+  struct key_state ks;
+  bool mark = row->kind == ROW_KILLED;
+  if (bucket_state_get(txn, &req->bucket, NULL) != BUCKET_FILLING) return ERR_BUCKET_MOVING;
+  int err = key_state_get(txn, req, &row->ver, row, &ks);
+  if (err == 0) err = parts_check(txn, &req->bucket, req->key);
+  if (err == ERR_UPLOAD_OVER ||
+      (err == 0 && !mark && (ks.killed || (ks.superseded && !ks.stored)))) {
+    reply->flags |= PEER_SUPERSEDED;
+    return accept_needless(d, req, row, &ks);
+  }
+  if (err == 0 && accept_lacks_room(d, req, row)) err = ERR_NO_SPACE;
+  if (err == 0) err = accept_chunk(d, req, row);
+  if (err == 0 && mark && !ks.killed) err = mark_store(d, req, row, &ks);
+  if (err == 0 && !mark && !ks.stored) err = accept_store(d, req, row, &ks);
+  if (err == 0 && space_of(&req->bucket) == SPACE_UPLOADS && row_has_data(row))
+    err = drive_register_imported(d, &rec);
+  return err < 0 ? err : drive_choose(d, &ks.prefix, &rec, &row->ver, 0);
+}
+
 static int accept(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct row row;
   struct key_state ks;
   if (!keys_valid(req->key)) return ERR_INVALID;
   int err = row_decode(req->row, &req->bucket, req->key, &row);
   if (err < 0) return err;
-  err = bucket_check_exists(d->batch.txn, &req->bucket);
+  if (req->mode == ACCEPT_IMPORT) return accept_import(d, req, &row, reply);
+  err = bucket_check(d->batch.txn, &req->bucket);
+  bool deleting = err == ERR_BUCKET_DELETING;
+  if (deleting) err = bucket_check_exists(d->batch.txn, &req->bucket);
   if (err == 0) err = key_state_get(d->batch.txn, req, &row.ver, &row, &ks);
   if (err != 0) return err;
+  ks.deleting = deleting;
   if (row.kind == ROW_KILLED) return accept_mark(d, req, &row, &ks);
   if (ks.killed && !MUTANT(KILLED_COMES_BACK)) {
     reply->flags |= PEER_SUPERSEDED | PEER_KILLED;

@@ -246,6 +246,7 @@ void drive_let_go(struct drive *d, const char *why) {
   stage_table_close(&d->stages, d->store);
   chunk_cache_close(&d->cache);
   heal_tallies_free(d);
+  watch_end(d);
   d->store->ops->close(d->store);
   d->store = NULL;
 }

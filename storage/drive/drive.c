@@ -93,7 +93,8 @@ bool drive_index_full_for_heal(struct drive *d) {
 }
 
 void drive_note_load(struct drive *d, const struct peer_request *req) {
-  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->mode != PEER_BACKGROUND)
+  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->mode != PEER_BACKGROUND &&
+      req->mode != ACCEPT_IMPORT)
     atomic_fetch_add_explicit(&d->stats.client_ops, 1, memory_order_relaxed);
 }
 
@@ -107,6 +108,7 @@ static bool is_refusal(int err) {
     case ERR_CLOCK:
     case ERR_STALE_EPOCH:
     case ERR_BUCKET_DELETING:
+    case ERR_BUCKET_MOVING:
     case ERR_UPLOAD_OVER:
     case ERR_VER_REUSED:
     case ERR_NO_CHUNK:
@@ -276,6 +278,9 @@ static void apply_run(void *arg) {
       return;
     case PEER_INSTALL:
       c->reply->err = drive_install(c->d, c->req, c->reply);
+      return;
+    case PEER_WATCH:
+      c->reply->err = drive_watch(c->d, c->req, c->reply);
       return;
     case PEER_TEND:
       c->reply->err = drive_tend(c->d, c->req, c->reply);

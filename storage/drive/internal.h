@@ -135,6 +135,7 @@ struct drive {
   _Atomic uint64_t lost_serial; /* one has, and no transaction has recorded that yet; or 0 */
   _Atomic uint32_t tickets[PARTITIONS_USUAL]; /* Further partitions share them. */
   _Atomic uint64_t bandwidth;
+  _Atomic uint32_t home_changes;
   atomic_bool buckets_deleted; /* a deleted bucket may have something left here */
   struct {
     pthread_mutex_t mutex;
@@ -155,6 +156,11 @@ struct drive {
   /* State of the writer lane. */
   struct drive_batch batch;
   struct drive_life life;
+  struct {
+    struct id128 bucket;        /* zero: none */
+    uint64_t number, dropped;   /* counts the watches, and the bytes that have left a journal */
+    struct byte_writer journal; /* a version and a key record for each entry */
+  } watch;
   struct index_key tidy_at; /* the next promise to look at */
   struct drive_counters counters;
   struct early_commit early[DRIVE_EARLY_COMMITS];
@@ -248,9 +254,14 @@ bool row_is_doubted(struct store_txn *txn, const struct id128 *bucket, struct sl
                     const struct version *ver);
 /* Returns the bucket whose state applies. Uploads and parts follow the bucket of their object. */
 struct id128 bucket_home(const struct id128 *bucket);
-/* Returns ERR_BUCKET_DELETING if the bucket takes no new objects. */
+/* Returns the enum bucket_state of a space's home, or an error. `ret_ver` may be NULL. */
+_must_check_ int bucket_state_get(struct store_txn *txn, const struct id128 *space,
+                                  struct version *ret_ver);
+/* Returns whether the purge must leave this home alone. */
+bool bucket_moves(struct store_txn *txn, const struct id128 *space);
+/* Returns ERR_BUCKET_DELETING or ERR_BUCKET_MOVING if the home takes no new objects. */
 _must_check_ int bucket_check(struct store_txn *txn, const struct id128 *bucket);
-/* Returns ERR_BUCKET_DELETING if the bucket is gone for good. */
+/* Returns ERR_BUCKET_DELETING or ERR_BUCKET_MOVING if the home is gone for good. */
 _must_check_ int bucket_check_exists(struct store_txn *txn, const struct id128 *bucket);
 /* Builds the reply to a READ or a granted PROMISE. */
 _must_check_ int rows_reply(struct store_txn *txn, const struct peer_request *req,

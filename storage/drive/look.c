@@ -78,7 +78,7 @@ int place_view(struct store_txn *txn, const struct peer_request *req, const stru
   if (!keys_valid(req->key)) return ERR_INVALID;
   int err = bucket_check_exists(txn, &req->bucket);
   if (err == 0) err = parts_check(txn, &req->bucket, req->key);
-  view->ended = err == ERR_BUCKET_DELETING || err == ERR_UPLOAD_OVER;
+  view->ended = err == ERR_BUCKET_DELETING || err == ERR_BUCKET_MOVING || err == ERR_UPLOAD_OVER;
   if (err < 0 && !view->ended) return err;
 
   err = keys_find(txn, &req->bucket, req->key, &view->prefix);

@@ -231,6 +231,15 @@ int drive_register_chosen(struct drive *d, const struct key_record *rec,
   return over ? parts_end(d, &parts, !named) : 0;
 }
 
+int drive_register_imported(struct drive *d, const struct key_record *reg) {
+  uint8_t key[PARTS_PREFIX_LEN];
+  struct upload_view u;
+  int err = upload_view(d->batch.txn, reg, &u);
+  if (err < 0 || u.has_record) return err;
+  struct key_record parts = parts_record(reg, &u.upload, key);
+  return parts_hold(d, &parts);
+}
+
 int drive_parts_told(struct drive *d, const struct peer_request *req) {
   struct key_record parts = {0, req->pool, req->partition, req->bucket, req->key};
   struct id128 upload;

@@ -94,6 +94,7 @@ int purge_note_upload(struct drive *d, const struct key_record *rec, const struc
   if (d->batch.life.level < LEVEL_REPAIR || rec->key.len > OBJECT_KEY_BYTES_MAX) return 0;
   reg.bucket = space_uuid(&rec->bucket, SPACE_UPLOADS);
   reg.key = slice_of(register_key, upload_key(rec->key, upload, register_key));
+  watch_note(d, &reg, &(struct version){0});
   int err = keys_make(d->batch.txn, &parts.bucket, parts.key, &prefix);
   return err < 0 ? batch_break(d, err) : entry_add(d, &prefix, &reg, PLACE_UPLOAD);
 }
@@ -271,10 +272,22 @@ static int purge_upload(struct drive *d, const struct peer_request *req) {
   return err < 0 ? err : batch_del(d, STORE_PURGE, index_key_slice(&u.prefix));
 }
 
+/* A home that moves is never quiet. The new one takes the survey of an upload as its reminder. */
+static int survey_moving(struct drive *d, const struct peer_request *req) {
+  struct key_record reg = key_record_of(req);
+  struct upload_view u;
+  if (!(req->mode & PLACE_UPLOAD) ||
+      bucket_state_get(d->batch.txn, &req->bucket, NULL) != BUCKET_FILLING)
+    return 0;
+  int err = upload_view(d->batch.txn, &reg, &u);
+  return err < 0 ? err : purge_note_upload(d, &u.object, &u.upload);
+}
+
 /* ---- the verbs ---- */
 
 int drive_survey(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   if (d->batch.life.level < LEVEL_REPAIR) return 0;
+  if (bucket_moves(d->batch.txn, &req->bucket)) return survey_moving(d, req);
   int err = floor_advance(d, &reply->ver);
   if (err < 0) return err;
   err = req->mode & PLACE_UPLOAD ? survey_upload(d, req, &reply->ver, &reply->flags)

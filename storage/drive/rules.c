@@ -48,6 +48,7 @@ int drive_choose(struct drive *d, const struct index_key *prefix, const struct k
 
   struct row row;
   bool readable = row_decode(at.value, &rec->bucket, rec->key, &row) == 0;
+  watch_note(d, rec, ver);
   err = has_older(d->batch.txn, prefix, ver, &older, &kind);
   if (err == 0) err = drive_register_chosen(d, rec, &row_key);
   if (err == 0 && kind == ROW_KILLED) err = drive_parts_killed(d, prefix, rec, &row_key);
@@ -159,7 +160,7 @@ void drive_discard(struct drive *d, const struct peer_request *req, struct peer_
 static int bucket_state(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct id128 bucket = bucket_home(&req->bucket);
   struct slice key = slice_of(bucket.bytes, 16), v;
-  if (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_DELETED) return ERR_INVALID;
+  if (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_MOVED) return ERR_INVALID;
   int err = store_get(d->batch.txn, STORE_BUCKET, key, &v);
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   if (err == 0) {
@@ -172,11 +173,18 @@ static int bucket_state(struct drive *d, const struct peer_request *req, struct 
       return ERR_PROMISED;
     }
   }
+  bool leaves = req->bucket_state == BUCKET_LEAVING || req->bucket_state == BUCKET_FROZEN;
+  if (!leaves && watch_covers(d, &bucket)) watch_end(d);
+  if (req->bucket_state >= BUCKET_FILLING) atomic_fetch_add(&d->home_changes, 1);
   if (req->bucket_state != BUCKET_ACTIVE) atomic_store(&d->buckets_deleted, true);
   uint8_t value[17] = {req->bucket_state};
   store_be64(value + 1, req->ver.hlc);
   store_be64(value + 9, req->ver.nonce);
-  return batch_put(d, STORE_BUCKET, key, slice_of(value, sizeof value));
+  err = batch_put(d, STORE_BUCKET, key, slice_of(value, sizeof value));
+  if (err < 0 || req->bucket_state != BUCKET_DELETED || home_of(&bucket) == 0) return err;
+  /* The registers of its versions go with the first home. */
+  struct id128 first = bucket_identity(&bucket);
+  return batch_put(d, STORE_BUCKET, slice_of(first.bytes, 16), slice_of(value, sizeof value));
 }
 
 void drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {

@@ -136,8 +136,9 @@ static int tidy_buckets(struct drive *d, unsigned *budget) {
   if (!atomic_load(&d->buckets_deleted)) return 0;
   while (err == 0 && *budget > 0 && (err = keys_seek(txn, STORE_CTX, &k, &v)) == 0) {
     memcpy(space.bytes, k.bytes, sizeof space);
+    int gone = bucket_check_exists(txn, &space);
     if (k.len == sizeof space && v.len == KEYS_CTX_BYTES &&
-        bucket_check_exists(txn, &space) == ERR_BUCKET_DELETING) {
+        (gone == ERR_BUCKET_DELETING || gone == ERR_BUCKET_MOVING)) {
       found = true;
       err = space_drop(d, &space, load_be64(v.data), budget);
     }

@@ -134,4 +134,20 @@ _must_check_ int drive_install(struct drive *d, const struct peer_request *req,
 _must_check_ int drive_tend(struct drive *d, const struct peer_request *req,
                             struct peer_reply *reply);
 
+/* ---- a bucket that moves: watch.c, and its part of work.c ---- */
+
+_must_check_ int drive_watch(struct drive *d, const struct peer_request *req,
+                             struct peer_reply *reply);
+bool watch_covers(const struct drive *d, const struct id128 *space);
+/* Enters a row that is being flagged. With a zero version it enters the reminder of an upload. */
+void watch_note(struct drive *d, const struct key_record *rec, const struct version *ver);
+void watch_end(struct drive *d);
+/* Returns whether the request's filter lets the partition through. */
+bool work_wants(const struct peer_request *req, unsigned partition);
+/* Reads up to a page of a journal, and appends it as entries of WORK_HOME. */
+_must_check_ int work_put_journal(struct drive *d, const struct peer_request *req,
+                                  struct byte_reader *journal, struct byte_writer *body);
+/* Leaves the trace of an upload whose claimed register is imported, since traces do not move. */
+_must_check_ int drive_register_imported(struct drive *d, const struct key_record *reg);
+
 #endif

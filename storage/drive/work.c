@@ -35,6 +35,15 @@ static unsigned page_slot(const struct work_page *p, unsigned partition) {
   return p->req->prefix.len ? p->req->prefix.data[partition % partition_count] : 0;
 }
 
+bool work_wants(const struct peer_request *req, unsigned partition) {
+  return partition >= req->prefix.len || req->prefix.data[partition] != WORK_NO_SLOT;
+}
+
+static bool page_covers(const struct work_page *p, const struct id128 *space) {
+  struct id128 home = bucket_home(space);
+  return p->req->mode != WORK_HOME || id128_eq(&home, &p->req->bucket);
+}
+
 static void page_add_row(struct work_page *p, struct peer_work *e,
                          const struct index_key *row_key) {
   struct row_peek peek;
@@ -49,7 +58,7 @@ static void page_add_row(struct work_page *p, struct peer_work *e,
     e->doubted = !at.chosen && row_is_doubted(p->txn, &e->bucket, e->key, &e->ver);
     e->op_id = peek.op_id;
     e->place = (peek.keep ? PLACE_KEEP : 0) | (peek.kind == ROW_KILLED ? PLACE_MARK : 0);
-    if (p->req->mode == WORK_ALL) e->row = at.value;
+    if (p->req->mode == WORK_ALL || p->req->mode == WORK_HOME) e->row = at.value;
   } else {
     e->doubted = at.value.len == ROW_FIXED_BYTES;
   }
@@ -69,7 +78,7 @@ static void page_heal(struct work_page *p, const struct index_key *k, struct sli
 
 static void page_purge(struct work_page *p, const struct index_key *k, struct slice v) {
   struct purge_entry entry;
-  if (purge_entry_decode(v, &entry) < 0) return;
+  if (purge_entry_decode(v, &entry) < 0 || !page_covers(p, &entry.rec.bucket)) return;
   struct peer_work e = {.bucket = entry.rec.bucket, .pool = entry.rec.pool, .place = entry.place};
   uint64_t age = purge_entry_age_ms(p->d, &entry), after = p->d->purge_after_ms;
   if (entry.place == PLACE_BUCKET)
@@ -78,9 +87,10 @@ static void page_purge(struct work_page *p, const struct index_key *k, struct sl
     e.key = entry.rec.key;
   e.overdue = age >= 2 * after;
   if (p->req->mode == WORK_PURGE ? age < after : entry.place == PLACE_BUCKET) return;
+  if (p->req->mode == WORK_PURGE && e.key.len && bucket_moves(p->txn, &e.bucket)) return;
   if (entry.place)
     page_add(p, &e);
-  else if (page_slot(p, entry.rec.partition) != WORK_NO_SLOT)
+  else if (work_wants(p->req, entry.rec.partition))
     page_add_row(p, &e, k);
 }
 
@@ -130,7 +140,7 @@ static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, str
     err = keys_find(p->txn, bucket, walk.key, &prefix);
     if (err < 0) break;
     keys_row(&prefix, &at.ver, &row_key);
-    if (!p->req->prefix.len || page_slot(p, placement_partition(bucket, walk.key)) != WORK_NO_SLOT)
+    if (!p->req->prefix.len || work_wants(p->req, placement_partition(bucket, walk.key)))
       page_add_row(p, &e, &row_key);
     if (!page_is_full(p)) continue;
     put_u8(&p->cursor, STORE_ROWS);
@@ -153,7 +163,7 @@ static int page_rows(struct work_page *p, struct slice from) {
       struct slice inside = {0};
       if (slice_eq(k, first)) inside = slice_of(from.data + k.len, from.len - k.len);
       memcpy(bucket.bytes, k.data, k.len);
-      err = page_bucket_rows(p, &bucket, inside);
+      if (page_covers(p, &bucket)) err = page_bucket_rows(p, &bucket, inside);
     }
     if (err == 0) err = store_cursor_next(c, &k, &v);
   }
@@ -183,10 +193,46 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
   if (req->mode == WORK_PURGE) err = page_table(&p, STORE_PURGE, from, page_purge);
   if (req->mode == WORK_ALL)
     err = page_all(&p, req->from.len ? req->from.data[0] : STORE_BUCKET, from);
+  if (req->mode == WORK_HOME)
+    err = page_all(&p, req->from.len ? req->from.data[0] : STORE_ROWS, from);
   if (err == 0 && p.cursor.failed) err = -ENOMEM;
   peer_keys_put_end(&p.body, slice_of(p.cursor.data, p.cursor.len));
   byte_writer_free(&p.cursor);
   return reply_take(reply, &p.body, err);
+}
+
+/* A row that is gone has made way for another, which is in the journal too or still undecided. */
+static int page_journal(struct work_page *p, const struct key_record *rec,
+                        const struct version *ver) {
+  struct peer_work e = {.bucket = rec->bucket, .key = rec->key, .pool = rec->pool};
+  struct index_key prefix, row_key;
+  struct key_row at;
+  if (version_is_zero(ver)) {
+    e.place = PLACE_UPLOAD;
+    page_add(p, &e);
+    return 0;
+  }
+  int err = keys_find(p->txn, &rec->bucket, rec->key, &prefix);
+  if (err == 0) {
+    keys_row(&prefix, ver, &row_key);
+    err = key_row_get(p->txn, &row_key, &at);
+  }
+  if (err == 0) page_add_row(p, &e, &row_key);
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+int work_put_journal(struct drive *d, const struct peer_request *req, struct byte_reader *journal,
+                     struct byte_writer *body) {
+  struct work_page p = {.d = d, .txn = d->batch.txn, .req = req, .body = *body};
+  int err = 0;
+  while (err == 0 && byte_reader_left(journal) && !page_is_full(&p)) {
+    struct version ver = get_version(journal);
+    struct key_record rec;
+    err = key_record_decode(get_str16(journal), &rec);
+    if (err == 0 && work_wants(req, rec.partition)) err = page_journal(&p, &rec, &ver);
+  }
+  *body = p.body;
+  return err;
 }
 
 /* ---- STATE ---- */
@@ -209,23 +255,24 @@ static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_m
 int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct drive_life life = life_published(d);
-  struct peer_state s = {.level = life.level,
-                         .standing = atomic_load(&d->lost_serial) ? STANDING_LOST : life.standing,
-                         .full = drive_below_reserve(d),
-                         .index_full = drive_index_full(d),
-                         .untidy = atomic_load(&d->buckets_deleted) ||
-                                   store_count(txn, STORE_PROMISED) ||
-                                   store_count(txn, STORE_ASIDE),
-                         .wall_ms = d->wall_ms(),
-                         .rows = atomic_load(&d->stats.rows),
-                         .purge_entries = store_count(txn, STORE_PURGE),
-                         .heal_added = d->identity.boot_nonce + atomic_load(&d->stats.heal_added),
-                         .healed_per_hour = heal_rate_per_hour(d),
-                         .bandwidth = atomic_load(&d->bandwidth),
-                         .client_ops = atomic_load(&d->stats.client_ops),
-                         .arrived = life.waves.arrived,
-                         .shed = life.waves.shed,
-                         .scrub = scrub_get(txn)};
+  struct peer_state s = {
+      .level = life.level,
+      .standing = atomic_load(&d->lost_serial) ? STANDING_LOST : life.standing,
+      .full = drive_below_reserve(d),
+      .index_full = drive_index_full(d),
+      .untidy = atomic_load(&d->buckets_deleted) || store_count(txn, STORE_PROMISED) ||
+                store_count(txn, STORE_ASIDE),
+      .wall_ms = d->wall_ms(),
+      .rows = atomic_load(&d->stats.rows),
+      .purge_entries = store_count(txn, STORE_PURGE),
+      .heal_added = d->identity.boot_nonce + atomic_load(&d->stats.heal_added),
+      .healed_per_hour = heal_rate_per_hour(d),
+      .bandwidth = atomic_load(&d->bandwidth),
+      .client_ops = atomic_load(&d->stats.client_ops),
+      .arrived = life.waves.arrived,
+      .shed = life.waves.shed,
+      .home_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->home_changes),
+      .scrub = scrub_get(txn)};
   struct store_space space;
   if (d->store->ops->space(d->store, &space) == 0) {
     s.free_bytes = space.free_bytes;

@@ -266,7 +266,7 @@ int frame_request_check(const struct peer_request *req, const char **ret_why) {
   if (!why && !(rules & MAY_UNITS) && req->unit_count != 0) why = "units without use";
   if (!why && (rules & NEEDS_CHUNK)) why = check_chunk(req);
   if (!why && (rules & NEEDS_STATE) &&
-      (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_DELETED))
+      (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_MOVED))
     why = "an unknown bucket state";
   if (!why && req->verb == PEER_ACCEPT &&
       frame_units_bytes(req->units, req->unit_count) > PEER_INLINE_BYTES_MAX)

@@ -128,6 +128,9 @@ struct object_put_args {
   char *proof;
   /* Only storage/object/upload sets this, for a part or a manifest. */
   const struct put_upload *upload;
+  /* If not NULL, the PUT imports this chosen row, with the body as its blob (docs/moves.md). The
+   * row is borrowed until the callback. */
+  const struct row *import;
 };
 
 struct object_put_result {

@@ -14,6 +14,9 @@
 /* STAGE, FETCH and VERIFY of repair work do not count as a client's load. */
 #define PEER_BACKGROUND 1
 
+/* An ACCEPT with this mode brings a chosen row from the other home of a bucket that moves. */
+#define ACCEPT_IMPORT 2
+
 /* A COMMIT with this mode enters its missing slots only if it is the one that sets the flag. */
 #define COMMIT_IF_FIRST 1
 
@@ -44,12 +47,14 @@ enum work_list {
   WORK_HEAL,  /* entries of the heal queue of `pool` that miss at least `missing` slots */
   WORK_PURGE, /* records that have waited long enough to be purged */
   WORK_ALL,   /* all bucket states, rows and reminders of uploads */
+  WORK_HOME,  /* the rows and reminders of the home `bucket` */
 };
 
-/* For WORK_HEAL and WORK_ALL, `prefix` may hold one byte for each partition: the asker's slot
+/* Except for WORK_PURGE, `prefix` may hold one byte for each partition: the asker's slot
  * there, or WORK_NO_SLOT to leave the partition out. */
 #define WORK_NO_SLOT 0xff
 #define WORK_CURSOR_BYTES_MAX (1 + 16 + 16 + KEY_BYTES_MAX)
+#define WATCH_CURSOR_BYTES 16
 
 enum tend_mode {
   TEND_LEVEL,       /* takes the drive to LEVEL_REPAIR */
@@ -65,8 +70,10 @@ enum tend_mode {
 };
 
 /* reply.flags */
-#define PEER_MORE 4u         /* TEND, VERIFY: there is more to do */
+#define PEER_MORE 4u         /* TEND, VERIFY, WATCH: there is more to do */
 #define INSTALL_INTACT 4u    /* the drive has kept the rows of the slots that this wave takes */
+#define WATCH_UNDECIDED 8u   /* a row of the home has been undecided for age_ms or longer */
+#define WATCH_FROZEN 16u     /* the home is FROZEN, at `ver` or higher */
 #define SURVEY_QUIET 8u      /* nothing on this drive needs the record */
 #define SURVEY_LACKS 16u     /* the drive must get the record before it can be quiet */
 #define SURVEY_NAMED 32u     /* an object on this drive is made of the upload's parts */
@@ -185,6 +192,7 @@ struct peer_state {
   uint64_t bandwidth;
   uint64_t client_ops;    /* as in struct peer_look */
   uint32_t arrived, shed; /* as in struct drive_waves */
+  uint32_t home_changes;  /* changes when it hears that a bucket moves */
   struct scrub_state scrub;
   struct slice tallies; /* They follow what peer_state_put writes, ordered by partition. */
 };

@@ -51,6 +51,7 @@ static const struct {
     [PEER_PURGE] = {"PURGE", VERB_WRITES | VERB_VOTES | VERB_FENCED},
     [PEER_INSTALL] = {"INSTALL", VERB_WRITES | VERB_VOTES},
     [PEER_TEND] = {"TEND", VERB_WRITES},
+    [PEER_WATCH] = {"WATCH", VERB_WRITES | VERB_VOTES | VERB_FENCED},
 };
 
 unsigned peer_verb_traits(unsigned verb) {

@@ -12,8 +12,16 @@
 #include "config/base/sim_mutant.h"
 #include "storage/object/put/put.h"
 
+static int put_import_encode(struct object_put *put, uint8_t **ret_bytes, size_t *ret_len) {
+  struct row row = *put->args.import;
+  if (row.kind != ROW_KILLED) row.profile = put->profile;
+  memcpy(row.digests, put->code.digests, sizeof row.digests);
+  return row_encode(&row, NULL, 0, &put->place.bucket, put->args.key, ret_bytes, ret_len);
+}
+
 int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **ret_bytes,
                    size_t *ret_len) {
+  if (put->args.import) return put_import_encode(put, ret_bytes, ret_len);
   struct row row = {
       .ver = *ver,
       .kind = put->args.kind,
@@ -117,6 +125,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     return;
   }
   put->accept.round.upload = put->args.upload.register_key;
+  put->accept.round.imports = put->args.import != NULL;
   put->state = PUT_ACCEPT;
   put->accept.waited = false;
   env_timer_stop(put->env, &put->timer);
@@ -171,7 +180,7 @@ static bool put_accept_lost(struct object_put *put) {
     return true;
   }
   put->accept.maybe = true;
-  bool may_recover = put->recover.rounds < PUT_RECOVER_ROUNDS;
+  bool may_recover = put->recover.rounds < PUT_RECOVER_ROUNDS && !a->imports;
   if (a->promised && may_recover) {
     put_recover_begin(put, 0);
     return true;

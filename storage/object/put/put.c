@@ -27,8 +27,20 @@ static void put_free(struct object_put *put) {
   o->running--;
 }
 
-void put_answer(struct object_put *put, int err) {
+static void put_count(struct object_put *put, int err) {
   struct object_layer_stats *stats = &put->o->stats;
+  STAT_ADD(stats->bytes_in, put->body.size);
+  if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(stats->unavailable, 1);
+  if (err == 0) {
+    if (put->args.kind == ROW_TOMB)
+      STAT_ADD(stats->deletes, 1);
+    else
+      STAT_ADD(stats->puts, 1);
+    if (put->result.missing) STAT_ADD(stats->degraded_writes, 1);
+  }
+}
+
+void put_answer(struct object_put *put, int err) {
   if (MUTANT(UNKNOWN_IS_NOTHING) && err == ERR_UNKNOWN_OUTCOME) err = ERR_UNAVAILABLE;
   put->state = PUT_DONE;
   put->answered = true;
@@ -44,15 +56,7 @@ void put_answer(struct object_put *put, int err) {
   memcpy(r->etag, put->etag, sizeof r->etag);
   /* Only the list of parts needs the rest. */
   if (put->args.upload.is_part) r->etag[2 * MD5_LEN] = 0;
-  STAT_ADD(stats->bytes_in, put->body.size);
-  if (err == ERR_UNAVAILABLE || err == ERR_UNKNOWN_OUTCOME) STAT_ADD(stats->unavailable, 1);
-  if (err == 0) {
-    if (put->args.kind == ROW_TOMB)
-      STAT_ADD(stats->deletes, 1);
-    else
-      STAT_ADD(stats->puts, 1);
-    if (r->missing) STAT_ADD(stats->degraded_writes, 1);
-  }
+  if (!put->args.import) put_count(put, err);
   put->args.body = NULL; /* the caller's again, like the attributes */
   put->args.attrs = NULL;
   put->args.cb(put->args.arg, r);
@@ -122,7 +126,8 @@ static int put_check_args(struct object_put *put) {
   unsigned up = 0;
   uint8_t *bytes;
   size_t len;
-  if (put->body.length != BODY_LENGTH_UNKNOWN && put->body.length > OBJECT_BYTES_MAX)
+  if (put->body.length != BODY_LENGTH_UNKNOWN && put->body.length > OBJECT_BYTES_MAX &&
+      !put->args.import)
     return ERR_BODY_LONG;
   int err = put_row_encode(put, &put->query.seen, &bytes, &len);
   if (err < 0) return err;
@@ -152,7 +157,8 @@ static bool put_start_step(struct object_put *put) {
     put_fail(put, err);
     return true;
   }
-  put_query_start(put);
+  put->query.done = put->args.import != NULL;
+  if (!put->query.done) put_query_start(put);
   if (put->conditional)
     put->state = PUT_CHECK;
   else
@@ -192,6 +198,8 @@ static bool put_body_then(struct object_put *put) {
   int err = put_code_end(put);
   if (err < 0) {
     put_fail(put, err);
+  } else if (put->args.import) {
+    put_accept_start(put, &put->args.import->ver);
   } else if (put_takes_promise(put)) {
     put->state = PUT_TURN;
   } else {
@@ -320,6 +328,11 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   env_random(o->env, put->op_id.bytes, sizeof put->op_id.bytes);
   env_random(o->env, put->data_id.bytes, sizeof put->data_id.bytes);
   if (put->code.key.sealed) stripe_shape_note(&put->data_id, &put->profile);
+  if (args->import) {
+    put->args.import = args->import;
+    put->data_id = args->import->data_id;
+    put->place.background = true;
+  }
   if (args->upload) {
     put->args.upload = *args->upload;
     if (reg.len) put->args.upload.register_key.data = memcpy(put->slots + n, reg.data, reg.len);

@@ -112,6 +112,7 @@ struct put_args {
   uint8_t md5_wanted[MD5_LEN];
   bool has_md5_wanted, has_etag;
   struct put_upload upload;
+  const struct row *import;
   void (*want_body)(void *arg);
   int (*body_ended)(void *arg, const struct object_put_sums *sums);
   object_put_cb cb;

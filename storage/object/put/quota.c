@@ -7,7 +7,8 @@
 #include "storage/protocol/upload_key.h"
 
 static bool put_adds(const struct object_put *put) {
-  if (put->args.kind != ROW_PUT || put->place.pool == MAP_POOL_SYSTEM || put->in_parts)
+  if (put->args.kind != ROW_PUT || put->place.pool == MAP_POOL_SYSTEM || put->in_parts ||
+      put->args.import)
     return false;
   return space_of(&put->place.bucket) != SPACE_UPLOADS || !put->conditional;
 }

@@ -46,6 +46,7 @@ static bool accept_is_refusal(int err) {
     case ERR_NO_REGISTER:
     case ERR_VER_REUSED:
     case ERR_BUCKET_DELETING:
+    case ERR_BUCKET_MOVING:
     case ERR_UPLOAD_OVER:
     case ERR_NO_SPACE:
     case ERR_NO_CHUNK:
@@ -96,6 +97,7 @@ void accept_send(struct accept *a, unsigned slot, const struct peer_unit *units,
   object_layer_request(a->o, a->place, slot, a->key, PEER_ACCEPT, &s->call);
   struct peer_request *req = &s->call.req;
   req->flags = a->flags;
+  if (a->imports) req->mode = ACCEPT_IMPORT;
   req->epoch = a->epochs[slot];
   req->prefix = a->upload;
   if (a->flags & PEER_BELOW) req->from = slice_of(a->below, sizeof a->below);

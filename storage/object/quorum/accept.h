@@ -35,6 +35,7 @@ struct accept {
   struct slice upload; /* the key of the register that the row belongs to; the owner's */
   uint8_t flags;       /* of the requests */
   uint8_t below[16];   /* PEER_BELOW: the promised version */
+  bool imports;
   bool promised;       /* some refusal was by a promise or a floor */
   struct version nack; /* the highest version that refusals named */
   void (*changed)(void *arg);

@@ -4,7 +4,7 @@
  *   heal.c, scrub.c, purge.c, sync.c,    walk.c   a page of WORK, its entries side by side
  *   shed.c and buckets.c are the tasks   pace.c   the budget
  *   mend.c    one place of one key       pools.c  the pool of a row
- *   mover.c   the next layout
+ *   mover.c   the next layout            relocate.c  buckets that change their pool
  *
  * A task is a chain of callbacks. Once the repair stops, every call fails at once, and the chains
  * run to their ends. */
@@ -103,7 +103,7 @@ bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e);
 /* One run of a task for one drive. The task's own struct begins with it. */
 struct walk {
   struct own *own;
-  enum task { TASK_SYNC, TASK_HEAL, TASK_SCRUB, TASK_PURGE, TASK_BUCKETS, TASKS } task;
+  enum task { TASK_SYNC, TASK_HEAL, TASK_SCRUB, TASK_PURGE, TASK_BUCKETS, TASK_MIRROR, TASKS } task;
   struct round round; /* has a call for each drive; free for the task between pages */
 
   /* The task sets these before walk_page. */
@@ -160,6 +160,18 @@ struct mover {
   bool said_away[MAP_DRIVES_MAX];
 };
 void mover_consider(struct repair *r);
+/* Returns the first drive that votes, whose host is the mover, or NULL. */
+const struct peer *mover_drive(const struct repair *r);
+
+/* ---- relocate.c ---- */
+
+struct relocations {
+  struct list all;
+  struct own *leader;   /* the mover's drive, if it is on this host */
+  bool stale, searches; /* a bucket may be missing from `all`, and the buckets are being listed */
+  uint64_t changes, search_at_ms;
+};
+void relocations_consider(struct repair *r);
 
 /* ---- repair.c ---- */
 
@@ -199,6 +211,7 @@ struct repair {
   unsigned drives_seen; /* of the map */
   uint32_t layout_seen;
   struct mover mover;
+  struct relocations relocations;
 };
 
 /* Returns the drive's slot in a partition, or WORK_NO_SLOT. */

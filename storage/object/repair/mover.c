@@ -232,10 +232,16 @@ static void mover_done(void *arg, int err) {
   if (r->stopping) repair_wake(r);
 }
 
+const struct peer *mover_drive(const struct repair *r) {
+  for (unsigned d = 0; d < r->o->map->drive_count; d++)
+    if (r->o->used[d] && census_votes(r->census, d)) return r->o->peers[d];
+  return NULL;
+}
+
 /* Notes who is absent, and returns whether this host may have a step to take. */
 static bool mover_is_due(struct repair *r) {
   const struct placement *p = r->o->placement;
-  const struct peer *first = NULL;
+  const struct peer *first = mover_drive(r);
   bool due = false;
   for (unsigned d = 0; d < r->o->map->drive_count; d++) {
     bool votes = census_votes(r->census, d);
@@ -244,7 +250,6 @@ static bool mover_is_due(struct repair *r) {
       *since = 0;
     else if (!*since)
       *since = env_now_ms(r->o->env);
-    if (votes && r->o->used[d] && !first) first = r->o->peers[d];
     due = due || mover_is_overdue(r, d) || (votes && p->drives[d].fate != FATE_KEPT);
     if (p->drives[d].fate == FATE_AWAY && !r->mover.said_away[d] && r->o->used[d])
       log_warn("move",

@@ -25,6 +25,9 @@ static void pools_page(void *arg, int err, const struct bucket_info *buckets, un
   for (unsigned i = 0; i < count; i++) {
     struct bucket_pool one = {buckets[i].uuid, (uint8_t)buckets[i].pool};
     put_bytes(&p->sorted, slice_of(&one, sizeof one));
+    if (buckets[i].move.phase == MOVE_NONE) continue;
+    one = (struct bucket_pool){home_uuid(&one.uuid, buckets[i].move.home), buckets[i].move.pool};
+    put_bytes(&p->sorted, slice_of(&one, sizeof one));
   }
   if (err == 0 && truncated && count > 0) {
     bucket_list_any(p->o, slice_str(buckets[count - 1].name), POOLS_PAGE, pools_page, p);

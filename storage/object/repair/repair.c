@@ -45,7 +45,7 @@ static void own_consider(struct own *own, const struct peer_state *state) {
   uint64_t now = env_now_ms(own->repair->o->env);
   own->name = own->repair->o->map->drives[own->peer->drive].name;
   for (enum task t = 0; t < TASKS; t++)
-    if ((member || t == TASK_SYNC) && !own->runs[t] && now >= own->rests_until_ms[t])
+    if (consider[t] && (member || t == TASK_SYNC) && !own->runs[t] && now >= own->rests_until_ms[t])
       consider[t](own, state);
 }
 
@@ -70,6 +70,7 @@ static void repair_counted(void *arg, struct census *c) {
     if (d->heard) own_consider(r->own[i], &d->state);
   }
   if (acts) mover_consider(r);
+  if (acts) relocations_consider(r);
   if (r->layout_seen != c->placement->number) r->tick_ms = TICK_MS_FIRST;
   r->layout_seen = c->placement->number;
   bool moving = false;
@@ -121,6 +122,7 @@ int repair_start(struct object_layer *o, const struct repair_options *options,
   r->tick_ms = TICK_MS_FIRST;
   list_init(&r->rounds);
   list_init(&r->mends);
+  list_init(&r->relocations.all);
   pace_open(r);
   o->running++;
   repair_wake(r);

@@ -21,7 +21,8 @@ struct repair_options {
   uint64_t scrub_every_ms; /* 0: only when asked or owed */
   /* Gateways get this long to hear of a new epoch. One that has not fails a request and learns. */
   uint64_t epoch_grace_ms;
-  uint64_t wave_grace_ms; /* the same for a wave, which hosts tell each other at once */
+  uint64_t wave_grace_ms;   /* the same for a wave, which hosts tell each other at once */
+  uint64_t bucket_grace_ms; /* the same for the pause of a bucket, which gateways cache */
   uint64_t wave_rows; /* A wave gives a drive about so many rows, or a sixteenth of the giver's. */
   uint64_t replace_after_ms; /* 0: the slots of an absent drive stay */
 };
