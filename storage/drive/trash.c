@@ -23,6 +23,7 @@
 #define DROP_MOVED_MAX 8 /* further re-proposals keep their old rows, but are listed once */
 #define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
 #define TRASH_BUDGET_MAX 256
+#define TRASH_AGAIN_MS_MIN 100  /* A chunk that is put back must not be due again at once. */
 #define HOUSEKEEP_RETRY_MS 1000 /* after a transient error: no memory, a full index */
 
 /* ---- rows ---- */
@@ -32,9 +33,9 @@ static bool row_names_data(const struct row *row, const struct id128 *data_id) {
 }
 
 static int trash_put(struct drive *d, const struct key_record *rec, struct slice blob_key,
-                     uint64_t gen) {
+                     uint64_t gen, uint64_t delay_ms_min) {
   uint8_t key[TRASH_KEY_BYTES], buf[KEY_RECORD_BYTES_MAX];
-  uint64_t deadline = d->wall_ms() + d->trash_delay_ms;
+  uint64_t deadline = d->wall_ms() + MAX(d->trash_delay_ms, delay_ms_min);
   store_be64(key, deadline);
   memcpy(key + 8, blob_key.data, BLOB_KEY_BYTES);
   store_be64(key + 8 + BLOB_KEY_BYTES, gen);
@@ -61,7 +62,7 @@ static int trash_chunks(struct drive *d, enum store_table table, const struct ke
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = 0;
   for (unsigned i = 0; i < count && err == 0; i++)
-    err = trash_put(d, rec, blob_key_slice(&found[i]), gens[i]);
+    err = trash_put(d, rec, blob_key_slice(&found[i]), gens[i], 0);
   return err;
 }
 
@@ -291,12 +292,14 @@ static int trash_entry(struct trash_run *t, struct slice k, const struct key_rec
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = batch_del(d, STORE_TRASH, k);
   if (err < 0 || named) return err;
-  if (!t->full && parts_are_read(d, rec)) return trash_put(d, rec, blob_key, name.gen);
+  if (!t->full && parts_are_read(d, rec))
+    return trash_put(d, rec, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
   if (name.gen == 0) return batch_del(d, STORE_INLINE, blob_key);
   struct blob blob;
   err = blob_get(d->batch.txn, &name.data_id, name.index, &blob);
   if (err == 0 && blob.gen == name.gen) {
-    if (!t->full && trash_is_read(d, &name)) return trash_put(d, rec, blob_key, name.gen);
+    if (!t->full && trash_is_read(d, &name))
+      return trash_put(d, rec, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
     t->unlink[t->unlink_count++] = name;
     return batch_del(d, STORE_BLOB, blob_key);
   }

@@ -277,6 +277,24 @@ Test(chunk, trash_waits_for_a_get_that_still_reads_it) {
   bed_object_free(&next);
 }
 
+Test(chunk, trash_that_is_being_read_lets_the_drive_rest_without_a_delay_too) {
+  struct bed_object next;
+  bed.drive->trash_delay_ms = 0;
+  bed_object(&next, "big", ROW_PUT, 20, BIG_BYTES, 2, 2);
+  cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
+  cr_assert_eq(bed_accept_staged(&bed, &next).err, 0);
+  cr_assert_eq(bed_fetch(&bed, &big), 0);
+  atomic_fetch_sub(&bed_now_ms, 5); /* The clock steps back. */
+  bed_commit(&bed, "big", 20, 0);
+  uint64_t rest_ms = 0;
+  for (int i = 0; i < 10 && !rest_ms; i++) rest_ms = drive_housekeep(bed.drive, 10);
+  cr_assert(rest_ms > 0 && bed_files(&bed) == 2);
+  atomic_fetch_add(&bed_now_ms, rest_ms);
+  bed_housekeep(&bed);
+  cr_assert_eq(bed_files(&bed), 1);
+  bed_object_free(&next);
+}
+
 Test(chunk, below_the_reserve_trash_goes_at_once) {
   struct bed_object next;
   bed_object(&next, "big", ROW_PUT, 20, BIG_BYTES, 2, 2);
