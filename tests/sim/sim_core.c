@@ -37,8 +37,9 @@ void sim_note(struct sim *s, uint64_t what) {
 
 /* ---- the queue: a heap by time, then by order of arming ---- */
 
+/* It has no branch, because none could be predicted. */
 static bool before(const struct sim_event *a, const struct sim_event *b) {
-  return a->due_us != b->due_us ? a->due_us < b->due_us : a->seq < b->seq;
+  return a->due_us < b->due_us + (a->seq < b->seq);
 }
 
 static void heap_set(struct sim *s, size_t i, struct sim_event *e) {
@@ -56,7 +57,7 @@ static void heap_down(struct sim *s, size_t i, struct sim_event *e) {
   for (;;) {
     size_t child = 2 * i + 1;
     if (child >= s->heap_count) break;
-    if (child + 1 < s->heap_count && before(s->heap[child + 1], s->heap[child])) child++;
+    if (child + 1 < s->heap_count) child += before(s->heap[child + 1], s->heap[child]);
     if (!before(s->heap[child], e)) break;
     heap_set(s, i, s->heap[child]);
     i = child;

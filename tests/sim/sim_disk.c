@@ -93,18 +93,22 @@ int disk_step(struct disk *d, enum disk_fault kind) {
 
 int table_find(const struct disk_table *t, struct slice key, size_t *ret_at) {
   size_t from = 0, to = t->count;
-  int found = 0;
   while (from < to) {
     size_t at = (from + to) / 2;
-    int c = slice_cmp(slice_of(t->entries[at].key, t->entries[at].key_len), key);
-    if (c == 0) found = 1;
+    const struct disk_entry *e = &t->entries[at];
+    int c = key.len && e->key_len ? e->key[0] - key.data[0] : 0; /* This often saves the call. */
+    if (c == 0) c = slice_cmp(slice_of(e->key, e->key_len), key);
+    if (c == 0) {
+      *ret_at = at;
+      return 1;
+    }
     if (c < 0)
       from = at + 1;
     else
       to = at;
   }
   *ret_at = from;
-  return found;
+  return 0;
 }
 
 /* ---- crashes ---- */

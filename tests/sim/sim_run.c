@@ -9,6 +9,7 @@
 #define CALM_TICK_US (1000 * SIM_MS)
 #define CALM_TICKS_MAX 240
 #define UNIT_BYTES 4096
+#define PARTITIONS 16 /* A seed has few keys, and tables cost time. */
 
 static struct sim_layout layouts[] = {
     {.name = "2+2", .hosts = 4, .drives_per_host = 1, .k = 2, .m = 2, .technique = "reed_sol_van"},
@@ -52,6 +53,7 @@ static void layout_build(struct sim_layout *l) {
   l->config = s; /* the map borrows from it */
   s->cluster.name = text("sim", 0);
   s->cluster.allow_unsafe_layout = true;
+  partition_count = s->cluster.partitions = PARTITIONS;
   s->host_count = l->hosts;
   s->hosts = calloc(l->hosts, sizeof *s->hosts);
   for (unsigned h = 0; h < l->hosts; h++) {
