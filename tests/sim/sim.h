@@ -349,6 +349,7 @@ struct sim_layout {
   unsigned hosts, drives_per_host, k, m;
   const char *technique;
   bool two_pools; /* of the same code; the bucket is in the second, and needs a register */
+  unsigned other_k, other_m; /* If k is not 0, the first pool has this code instead. */
   struct config *config;
   struct cluster_map *map;
   struct placement *placement;
@@ -374,7 +375,8 @@ enum nemesis_kind {
   NEMESIS_INDEX, /* the host stops, and the drive comes back without its index */
   NEMESIS_SNAPSHOT,
   NEMESIS_KINDS,
-  NEMESIS_PLAN, /* no fault, and planned apart from them */
+  NEMESIS_PLAN,   /* no fault, and planned apart from them */
+  NEMESIS_REHOME, /* the same */
 };
 struct sim_nemesis {
   struct sim_event event;
@@ -413,6 +415,9 @@ struct sim {
   struct list gateways, sessions;
   unsigned gateway_count;
   struct bucket_info bucket;
+  bool rehomes; /* The bucket changes its pool. */
+  struct bucket_info last_home;
+  struct version bucket_ver;
   /* In some seeds the bucket is a real one, and is deleted while others write into it. */
   bool bucket_real, bucket_touched;
   uint64_t bucket_gone; /* the stamp of the first delete that was acknowledged */
@@ -556,7 +561,15 @@ void moves_plan(struct sim_host *h);
 /* Runs until the layout has stopped changing. */
 void moves_settle(struct sim *s);
 
+/* sim_rehome.c */
+void rehome_open(struct sim *s);
+void rehome_order(struct sim_host *h);
+void rehome_settle(struct sim *s);
+/* Returns the bucket as the next request knows it. */
+const struct bucket_info *client_bucket(struct sim *s);
+
 /* sim_repair.c */
+void repair_scrub_rotten(struct sim *s, bool first);
 bool repair_says_whole(struct sim *s);
 /* Runs until a census says that all is whole, and checks on the disks that this is true. */
 void repair_check_whole(struct sim *s);

@@ -51,7 +51,7 @@ void amend_start(struct sim_op *op, const struct sim_version *v) {
   char number[16];
   snprintf(number, sizeof number, "%u", op->id);
   struct attr attr = {SLICE_LIT(AMEND_ATTR), slice_str(number)};
-  struct object_amend_args args = {.bucket = &op->sim->bucket,
+  struct object_amend_args args = {.bucket = client_bucket(op->sim),
                                    .key = slice_str(op->sim->keys[op->key]),
                                    .op_id = v->id,
                                    .attrs = &attr,

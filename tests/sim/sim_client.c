@@ -197,7 +197,7 @@ const struct object_key *client_cipher_key(const struct sim *s) {
 
 static void write_start(struct sim_op *op) {
   struct sim *s = op->sim;
-  struct bucket_info bucket = s->bucket;
+  struct bucket_info bucket = *client_bucket(s);
   op->null = op->null && !op->in_parts;
   if (op->null) bucket.versioning = VERSIONING_SUSPENDED;
   struct object_put_args args = {.bucket = &bucket,
@@ -372,11 +372,11 @@ static void read_start(struct sim_op *op) {
     return;
   }
   if (op->kind == OP_LIST) {
-    struct object_list_args args = {.bucket = &s->bucket, .limit = op->list_limit};
+    struct object_list_args args = {.bucket = client_bucket(s), .limit = op->list_limit};
     SIM_CHECK(object_list_start(&op->gw->o, &args, list_done, op, &op->list) == 0);
     return;
   }
-  SIM_CHECK(object_get_start(&op->gw->o, &s->bucket, slice_str(s->keys[op->key]),
+  SIM_CHECK(object_get_start(&op->gw->o, client_bucket(s), slice_str(s->keys[op->key]),
                              op->kind == OP_GET, &ops, op, &op->get) == 0);
 }
 

@@ -24,8 +24,11 @@ static void plan_network(struct sim *s) {
 
 /* Chunks may be lost on so many drives that what W drives acknowledged can still be read. */
 static void plan_breakable(struct sim *s) {
-  const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
-  unsigned budget = MIN(pool->w - pool->d, pool->n - pool->w);
+  const struct cluster_map *map = s->layout->map;
+  unsigned budget = MAP_SLOTS_MAX;
+  for (const struct map_pool *pool = map->pools + 1; pool < map->pools + map->pool_count; pool++)
+    budget =
+        MIN(budget, pool->w - pool->d < pool->n - pool->w ? pool->w - pool->d : pool->n - pool->w);
   for (unsigned i = 0; i < budget; i++) s->drives[sim_below(s, s->drive_count)].may_break = true;
   /* Where no chunk may be lost, a drive can still lose an index that holds none. */
   if (budget == 0 && (sim_chance(s, 0.3) || biased("forget"))) {
@@ -254,6 +257,9 @@ static void nemesis_fire(struct sim_event *e) {
     case NEMESIS_PLAN:
       moves_plan(h);
       return;
+    case NEMESIS_REHOME:
+      rehome_order(h);
+      return;
     case NEMESIS_CLOCK:
       h->skew_ms = (int64_t)n->length_us;
       SIM_TRACE(s, "n%u: the clock is %lld ms off", h->index, (long long)h->skew_ms);
@@ -347,13 +353,23 @@ static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_cou
   const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
   s->repair.wave_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
   s->repair.wave_rows = 10000;
-  if (pool->w > pool->d && sim_chance(s, 0.15)) s->repair.replace_after_ms = 3000;
+  if (pool->w > pool->d && !s->rehomes && sim_chance(s, 0.15)) s->repair.replace_after_ms = 3000;
   if (sim_chance(s, 0.25)) s->hosts[sim_between(s, 1, s->host_count - 1)].deaf = true;
   for (unsigned b = 0; b < burst_count; b++) {
     for (uint64_t count = sim_below(s, 3); count > 0; count--) {
       uint64_t ahead = sim_below(s, sim_chance(s, 0.7) ? 60 * s->delay_us : 1000 * SIM_MS);
       plan_nemesis(s, NEMESIS_PLAN, bursts[b] - ahead, (unsigned)sim_below(s, s->host_count), 0);
     }
+  }
+}
+
+static void plan_rehomes(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
+  s->repair.bucket_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
+  for (unsigned b = 1; b < burst_count; b++) {
+    uint64_t ahead =
+        sim_below(s, MIN(sim_chance(s, 0.8) ? 150 * s->delay_us : UINT64_MAX, 1400 * SIM_MS));
+    if (b == 1 || sim_chance(s, 0.6))
+      plan_nemesis(s, NEMESIS_REHOME, bursts[b] - ahead, (unsigned)sim_below(s, s->host_count), 0);
   }
 }
 
@@ -397,7 +413,9 @@ void plan_seed(struct sim *s) {
     for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);
   plan_faults(s, bursts, burst_count);
   if (s->moves) plan_moves(s, bursts, burst_count);
-  if (!s->versioned && (sim_chance(s, 0.15) || biased("bucket")))
+  if (s->rehomes)
+    plan_rehomes(s, bursts, burst_count);
+  else if (!s->versioned && (sim_chance(s, 0.15) || biased("bucket")))
     plan_bucket(s, bursts, burst_count);
   if (biased("snapshot")) plan_restore(s, bursts, burst_count);
 }

@@ -38,6 +38,8 @@ static void rows_each(struct sim_drive *d,
 }
 
 static bool row_is_held(const struct sim_drive *d, const struct peer_work *e) {
+  if (e->pool != MAP_POOL_SYSTEM && home_of(&e->bucket) != home_of(&d->sim->bucket.uuid))
+    return false;
   return placement_slot_of(d->sim->placement, e->pool, placement_partition(&e->bucket, e->key),
                            d->index) >= 0;
 }
@@ -73,7 +75,8 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
   if (!e->chosen || row_decode(e->row, &e->bucket, e->key, &row) < 0 || row_is_purged(&row)) return;
   if (!row_is_held(d, e)) return;
   /* The end of an upload does not move with its slot, so a stray part waits for the purge. */
-  if (s->moves && space_of(&e->bucket) == SPACE_PARTS && !upload_is_needed(d, e->key, false))
+  if ((s->moves || s->rehomes) && space_of(&e->bucket) == SPACE_PARTS &&
+      !upload_is_needed(d, e->key, false))
     return;
   const struct placement *p = s->placement;
   const uint16_t *drives = placement_slots(p, e->pool, placement_partition(&e->bucket, e->key));
@@ -122,7 +125,7 @@ static void row_count_unreadable(struct sim_drive *d, const struct peer_work *e,
 }
 
 /* Starts a scrub where a bit has flipped, and again while a row stays unreadable. */
-static void scrub_rotten(struct sim *s, bool first) {
+void repair_scrub_rotten(struct sim *s, bool first) {
   for (struct sim_drive *d = s->drives; d < s->drives + s->drive_count; d++) {
     struct peer_request req = {
         .verb = PEER_TEND, .mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES};
@@ -140,10 +143,10 @@ static void scrub_rotten(struct sim *s, bool first) {
 
 void repair_check_whole(struct sim *s) {
   if (!repair_can_finish(s)) return;
-  scrub_rotten(s, true);
+  repair_scrub_rotten(s, true);
   for (unsigned ticks = 0; !s->failed && !repair_says_whole(s); ticks++) {
     if (ticks > REPAIR_TICKS_MAX) sim_fail(s, "the heal never ends");
-    if (ticks % 16 == 15) scrub_rotten(s, false);
+    if (ticks % 16 == 15) repair_scrub_rotten(s, false);
     sim_run_until(s, s->now_us + REPAIR_TICK_US);
   }
   for (unsigned i = 0; i < s->drive_count && !s->failed; i++)
@@ -162,7 +165,7 @@ static void row_check_purged(struct sim_drive *d, const struct peer_work *e, voi
   enum key_space space = space_of(&e->bucket);
   struct row row;
   if (!row_is_held(d, e))
-    left->what = "a row of a slot that has moved";
+    left->what = "a row of a slot or home that has moved";
   else if (!e->row.len || row_decode(e->row, &e->bucket, e->key, &row) < 0)
     left->what = "an unreadable row";
   else if (row_is_purged(&row))
@@ -203,7 +206,7 @@ void repair_check_purged(struct sim *s) {
       continue;
     }
     if (ticks > REPAIR_TICKS_MAX) sim_fail(s, "d%u keeps %s", i, left);
-    if (ticks % 16 == 15) scrub_rotten(s, false);
+    if (ticks % 16 == 15) repair_scrub_rotten(s, false);
     sim_run_until(s, s->now_us + REPAIR_TICK_US);
   }
 }

@@ -102,9 +102,9 @@ void rival_start(struct sim_op *op) {
   if (op->kind == OP_COMPLETE)
     err = upload_complete_by(op, owner, rival_completed);
   else if (op->kind == OP_ABORT)
-    err = upload_abort_start(&op->gw->o, &s->bucket, key, &owner->upload, rival_aborted, op);
+    err = upload_abort_start(&op->gw->o, client_bucket(s), key, &owner->upload, rival_aborted, op);
   else
-    err = upload_find_start(&op->gw->o, &s->bucket, key, &owner->upload, rival_found, op);
+    err = upload_find_start(&op->gw->o, client_bucket(s), key, &owner->upload, rival_found, op);
   SIM_CHECK(err == 0);
 }
 

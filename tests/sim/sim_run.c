@@ -36,6 +36,9 @@ static struct sim_layout layouts[] = {
     {"4+2 of 8", 8, 1, 4, 2, .technique = "reed_sol_van"},
     {"1+1 of 3", 3, 1, 1, 1, .technique = "xor"},
     {"1+2 of 4, twice", 4, 1, 1, 2, .technique = "reed_sol_van", .two_pools = true},
+    {"1+2 to 2+2", 4, 1, 1, 2, "reed_sol_van", true, .other_k = 2, .other_m = 2},
+    {"2+1 to 1+2", 4, 1, 2, 1, "reed_sol_van", true, .other_k = 1, .other_m = 2},
+    {"2+2 to 3+2", 6, 1, 2, 2, "cauchy", true, .other_k = 3, .other_m = 2},
 };
 
 /* ---- layouts: built once ---- */
@@ -77,6 +80,10 @@ static void layout_build(struct sim_layout *l) {
                              .k = l->k,
                              .m = l->m,
                              .stripe_unit_bytes = UNIT_BYTES};
+  if (l->other_k) {
+    s->pools[0].k = l->other_k;
+    s->pools[0].m = l->other_m;
+  }
   s->default_pool = text("default", 0);
   s->server.host = text("n%02u", 0);
   if (cluster_map_build(s, &l->map, &error) < 0) fprintf(stderr, "%s\n", error.text);
@@ -95,6 +102,8 @@ static struct sim_layout *layout_pick(struct sim *s) {
   static const unsigned often[] = {0, 0, 0, 1, 1, 2, 2, 3, 3, 4, 5, 6, 7, 8};
   static const unsigned roomy[] = {5, 5, 9, 9, 9, 10, 10, 10, 11, 12};
   s->moves = sim_bias[0] ? strstr(sim_bias, "move") != NULL : sim_chance(s, 0.15);
+  s->rehomes = sim_bias[0] ? strstr(sim_bias, "rehome") != NULL : sim_chance(s, 0.1);
+  if (s->rehomes) return sim_layout_at((unsigned)sim_between(s, 13, 16));
   if (s->moves) return sim_layout_at(roomy[sim_below(s, ARRAY_LEN(roomy))]);
   return sim_layout_at(often[sim_below(s, ARRAY_LEN(often))]);
 }
@@ -136,6 +145,7 @@ static void sim_open(struct sim *s) {
             (unsigned long long)s->seed, s->layout->name, s->loss, (unsigned long long)s->delay_us,
             s->key_count, s->op_count, s->nemesis_count);
   for (unsigned i = 0; i < s->host_count; i++) host_start(&s->hosts[i]);
+  if (s->rehomes) rehome_open(s);
 }
 
 /* ---- the end of the faults ---- */
@@ -348,6 +358,7 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
   if (!s->failed) calm_down(s);
   if (!s->failed) settle_down(s);
   if (!s->failed) moves_settle(s);
+  if (!s->failed && s->rehomes) rehome_settle(s);
   if (!s->failed) repair_check_whole(s);
   list_foreach(it, &s->gateways) container_of(it, struct sim_gateway, link)->o.layout_chosen = NULL;
   if (!s->failed) repair_check_purged(s);

@@ -78,7 +78,7 @@ static void completed(void *arg, const struct upload_complete_result *r) {
 
 int upload_complete_by(struct sim_op *op, struct sim_op *owner, upload_complete_cb cb) {
   struct sim *s = op->sim;
-  struct upload_complete_args args = {.bucket = &s->bucket,
+  struct upload_complete_args args = {.bucket = client_bucket(s),
                                       .key = slice_str(s->keys[op->key]),
                                       .upload = &owner->upload,
                                       .choose = choose};
@@ -117,7 +117,7 @@ static void part_done(void *arg, const struct object_put_result *r) {
 
 static int part_by(struct sim_op *op, const struct sim_op *owner, unsigned part, object_put_cb cb) {
   struct sim *s = op->sim;
-  struct upload_part_args args = {.bucket = &s->bucket,
+  struct upload_part_args args = {.bucket = client_bucket(s),
                                   .key = slice_str(s->keys[op->key]),
                                   .upload = &owner->upload,
                                   .number = part * 7 + 1,
@@ -154,6 +154,6 @@ void upload_op_start(struct sim_op *op) {
   op->part_count = 1 + (unsigned)sim_below(s, SIM_PARTS_MAX);
   for (unsigned i = 0; i < op->part_count; i++)
     op->part_ends[i] = i + 1 == op->part_count ? size : size * (i + 1) / op->part_count;
-  SIM_CHECK(upload_create_start(&op->gw->o, &s->bucket, slice_str(s->keys[op->key]), &attr, 1,
+  SIM_CHECK(upload_create_start(&op->gw->o, client_bucket(s), slice_str(s->keys[op->key]), &attr, 1,
                                 created, op) == 0);
 }

@@ -181,7 +181,7 @@ static void versions_done(void *arg, const struct object_versions_result *r) {
 void versions_start(struct sim_event *e) {
   struct sim_op *op = container_of(e, struct sim_op, page_event);
   struct slice key = slice_str(op->sim->keys[op->key]);
-  struct object_versions_args args = {.bucket = &op->sim->bucket,
+  struct object_versions_args args = {.bucket = client_bucket(op->sim),
                                       .prefix = key,
                                       .key_marker = op->pages ? key : (struct slice){0},
                                       .has_id_marker = op->pages > 0 && !op->null,
@@ -300,10 +300,11 @@ void version_op_start(struct sim_op *op, const struct object_get_ops *get_ops) {
     if (!v->kill_inv) v->kill_inv = op->inv;
   }
   if (op->kind == OP_KILL) {
-    SIM_CHECK(object_kill_start(&op->gw->o, &s->bucket, key, &version, version_killed, op) == 0);
+    SIM_CHECK(object_kill_start(&op->gw->o, client_bucket(s), key, &version, version_killed, op) ==
+              0);
     return;
   }
-  SIM_CHECK(object_get_version_start(&op->gw->o, &s->bucket, key, &version, true, get_ops, op,
+  SIM_CHECK(object_get_version_start(&op->gw->o, client_bucket(s), key, &version, true, get_ops, op,
                                      &op->get) == 0);
 }
 

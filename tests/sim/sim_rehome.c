@@ -1,0 +1,105 @@
+/* sim_rehome.c: orders that move the bucket to the other pool, or cancel that, while everything
+ * else goes on. See sim.h. Clients do not wait for a pause, and some still mean the last home, so
+ * the drives alone must keep them from harm. */
+#include "storage/drive/upkeep.h"
+#include "storage/object/bucket/move.h"
+#include "tests/sim/sim.h"
+
+#define REHOME_TICKS_MAX 900
+
+/* The register must be there before the first fault, so it is written straight to its drives. */
+void rehome_open(struct sim *s) {
+  const struct map_pool *pools = s->layout->map->pools;
+  char uuid[ID128_HEX_LEN + 1];
+  id128_hex(&s->bucket.uuid, uuid);
+  const struct attr attrs[] = {{SLICE_LIT("uuid"), slice_str(uuid)},
+                               {SLICE_LIT("pool"), slice_str(pools[s->bucket.pool].name)},
+                               {SLICE_LIT("state"), SLICE_LIT("active")},
+                               {SLICE_LIT("created"), SLICE_LIT("1")},
+                               {SLICE_LIT("versioning"), SLICE_LIT("enabled")}};
+  struct peer_request req = {
+      .bucket = bucket_system_uuid, .key = slice_str(s->bucket.name), .ver = {1, 1}, .epoch = 1};
+  struct row row = {.ver = req.ver,
+                    .op_id = version_as_id(&req.ver),
+                    .kind = ROW_PUT,
+                    .profile = pools[MAP_POOL_SYSTEM].profile,
+                    .etag = SLICE_LIT("first")};
+  struct peer_reply reply;
+  uint8_t *bytes;
+  SIM_CHECK(row_encode(&row, attrs, 4 + s->versioned, &req.bucket, req.key, &bytes, &req.row.len) ==
+            0);
+  req.row.data = bytes;
+  req.partition = (uint16_t)placement_partition(&req.bucket, req.key);
+  for (; req.slot < pools[MAP_POOL_SYSTEM].n; req.slot++) {
+    struct sim_drive *d =
+        &s->drives[placement_slots(s->placement, MAP_POOL_SYSTEM, req.partition)[req.slot]];
+    sim_at = d->host;
+    SIM_CHECK(drive_batch_begin(d->drive) == 0);
+    req.verb = PEER_ACCEPT;
+    drive_batch_apply(d->drive, &req, &reply);
+    SIM_CHECK(reply.err == 0);
+    req.verb = PEER_COMMIT;
+    drive_batch_apply(d->drive, &req, &reply);
+    SIM_CHECK(drive_batch_commit(d->drive) == 0);
+  }
+  free(bytes);
+  s->last_home = s->bucket;
+}
+
+/* Takes the newest register that a disk has flagged. */
+static void rehome_look(struct sim *s) {
+  static struct object_layer parser;
+  struct slice name = SLICE_LIT("bucket");
+  parser.map = s->layout->map;
+  for (unsigned d = 0; d < s->drive_count; d++) {
+    const struct disk_table *t = &s->drives[d].disk->tables[STORE_ROWS];
+    for (size_t i = 0; i + 1 < t->count; i++) {
+      const struct disk_entry *e = &t->entries[i];
+      struct bucket_row found;
+      struct row row;
+      if (e->key[KEYS_CTX_BYTES] != name.data[0] || e[1].value_len ||
+          row_decode(slice_of(e->value, e->value_len), &bucket_system_uuid, name, &row) < 0 ||
+          version_cmp(&row.ver, &s->bucket_ver) <= 0)
+        continue;
+      SIM_CHECK(bucket_row_parse(&parser, name, &row, &found) == 0);
+      SIM_TRACE(s, "the bucket is in home %u, phase %u: %s", home_of(&found.info.uuid),
+                found.info.move.phase, found.move_waits);
+      if (found.info.pool != s->bucket.pool) s->last_home = s->bucket;
+      s->bucket = found.info;
+      s->bucket_ver = row.ver;
+    }
+  }
+}
+
+const struct bucket_info *client_bucket(struct sim *s) {
+  if (!s->rehomes) return &s->bucket;
+  rehome_look(s);
+  return !s->calm && sim_chance(s, 0.2) ? &s->last_home : &s->bucket;
+}
+
+static void ordered(void *arg, int err, const struct bucket_row *row) {
+  struct sim *s = arg;
+  SIM_TRACE(s, "an order to move the bucket ends with %s", err_name(err));
+  if (s->hosts[0].gateway && !s->hosts[0].gateway->dead) repair_wake(s->hosts[0].gateway->repair);
+}
+
+void rehome_order(struct sim_host *h) {
+  struct sim *s = h->sim;
+  rehome_look(s);
+  unsigned pool = !s->script && sim_chance(s, 0.15) ? s->bucket.pool : 3 - s->bucket.pool;
+  if (h->gateway)
+    SIM_CHECK(bucket_move_order(&h->gateway->o, slice_str(s->bucket.name), pool, ordered, s) == 0);
+}
+
+/* Only a drive that is out for good can keep the move from ending, and then not the writes. */
+void rehome_settle(struct sim *s) {
+  for (unsigned ticks = 0; !s->failed; ticks++) {
+    rehome_look(s);
+    unsigned phase = s->bucket.move.phase;
+    if (phase == MOVE_NONE || (phase == MOVE_CLEARING && !repair_can_finish(s))) break;
+    if (ticks > REHOME_TICKS_MAX) sim_fail(s, "the move of the bucket stays in phase %u", phase);
+    if (ticks % 16 == 15 && repair_can_finish(s)) repair_scrub_rotten(s, false);
+    sim_run_until(s, s->now_us + 1000 * SIM_MS);
+  }
+  sim_run_until(s, s->now_us + 4000 * SIM_MS);
+}
