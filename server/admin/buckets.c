@@ -195,7 +195,7 @@ static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
     op_measure(op, order_measured);
 }
 
-/* A list does not say what a move waits for. If the register cannot be read, the list's word stays. */
+/* A list does not say what a move waits for. After a failed read the list's entry stays. */
 static void op_read_next(void *arg, int err, const struct bucket_row *row) {
   struct buckets_op *op = arg;
   if (row) op->rows[op->next - 1] = *row;

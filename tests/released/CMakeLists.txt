@@ -14,7 +14,8 @@ set_tests_properties(released.sse released.tls released.interface released.check
   FIXTURES_REQUIRED released)
 add_test(NAME released.rescue COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_rescue_released.py)
 add_test(NAME released.level COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_level.py)
-set_tests_properties(released.rescue released.level PROPERTIES
+add_test(NAME released.move COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_move.py)
+set_tests_properties(released.move released.rescue released.level PROPERTIES
   LABELS released TIMEOUT 900 SKIP_RETURN_CODE 77 ENVIRONMENT "${environment}" FIXTURES_REQUIRED released)
 
 # The upgrade also starts from the second released commit.

@@ -3,8 +3,9 @@
  *   "sealed" SALT MANIFEST PROOF KIND...        three words of 32 hex digits, then sse.h's text
  *
  * The object's key is HMAC-SHA256(the server's or client's key, SALT | bucket_identity | SHA-256 of
- * the object's name | SHA-256 of KIND...). Nothing opens if one of these is changed. PROOF (seal_proof)
- * adds the size and the digest of the MANIFEST, and lets a reader tell before it reads any data.
+ * the object's name | SHA-256 of KIND...). Nothing opens if one of these is changed. PROOF
+ * (seal_proof) adds the size and the digest of the MANIFEST, and lets a reader tell before it
+ * reads any data.
  *
  * Until the object is whole, PROOF says "unfinished". An SSE-C upload in parts keeps that proof,
  * because clients may complete it without the key. */

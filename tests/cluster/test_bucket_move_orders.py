@@ -1,0 +1,64 @@
+"""test_bucket_move_orders.py: what `kofn bucket` refuses and says, and how a move is cancelled."""
+import subprocess
+
+from heal_bed import SIZES, B, away, command, each, kofn, run, says, whole
+from move_bed import begin_slowly, blobs, move, pooled, state
+from plan_bed import apply, file_of
+from wire import eventually
+
+
+def cancel(c, store):
+    """The present pool cancels a move, whose copy then leaves the drives"""
+    before = blobs(c)
+    begin_slowly(c, "wide")
+    kofn(c, "heal", "bandwidth", "0")
+    says(c, "copying to wide, which has .*\n  waiting: .*kofn heal bandwidth", "bucket", "status")
+    assert "must end first" in kofn(c, "bucket", "move", B, "copies", ends=2)
+    with subprocess.Popen(command(c, "bucket", "move", B, "wide", "--wait"), text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT) as waiter:
+        assert "copying to wide" in waiter.stdout.readline()
+        move(c, "default")
+        assert "was cancelled" in waiter.stdout.read() and waiter.wait() == 1
+    kofn(c, "heal", "bandwidth", "auto")
+    eventually("the copy is gone", lambda: blobs(c) == before)
+    store.put("after", 1)
+    store.check()
+
+
+def pages(c, _):
+    """The status names every bucket, also beyond one page"""
+    names = [f"bucket{i:03}" for i in range(130)]
+    each(c.make_bucket, names)
+    assert [line.partition(":")[0] for line in kofn(c, "bucket", "status").splitlines()] == [*names, B]
+
+
+def refusals(c, _):
+    """Each refusal has its reason and a next step"""
+    def refuses(words, *args, host=0):
+        said = kofn(c, "bucket", *args, host=host, ends=2)
+        assert words in said and "`kofn " in said, said
+    for name in ("nothing", "", "x" * 300, "a&pool=wide"):
+        refuses("no such bucket", "move", name, "wide")
+        refuses("no such bucket", "status", name)
+        refuses("no such pool", "move", B, name)
+    refuses("own records", "move", B, "system")
+    refuses("move BUCKET POOL", "move", B)
+    refuses("wants a BUCKET", "status", "--wait")
+    refuses("no option", "status", "--quick")
+    assert c.hosts[0].request_admin("POST", f"/admin/v1/buckets/move?bucket={B}")[0] == 400
+    n3 = c.hosts[2]
+    with away(c, n3):
+        n3.config.write_text(n3.config.read_text().replace("reserve_bytes: 64MiB", "reserve_bytes: 1000TiB"))
+    whole(c)
+    refuses("would not fit: n3/", "move", B, "copies")
+    assert state(c)["phase"] == "none"
+    assert "copying to copies" in kofn(c, "bucket", "move", B, "copies", "--force")
+    n3.kill()
+    apply(c, file_of(c).replace("pools:\n", "pools:\n  - {name: new, k: 2, m: 1}\n"), "--force")
+    refuses("the pool is new", "move", B, "new")
+
+
+if __name__ == "__main__":
+    with pooled() as (cluster, contents):
+        contents.fill("k", 100, SIZES)
+        run((cancel, pages, refusals), cluster, contents)

@@ -1,0 +1,39 @@
+"""test_move.py: what the release stored, in counter mode too, moves to another pool once all hosts are upgraded."""
+import release
+from move_bed import POOLS, move, rescued
+from test_encryption import S3, of, reads, stored
+from test_level import level
+from test_multipart import Upload, code_of
+from test_plain_sse_c import B
+from test_upgrade import start
+from wire import eventually, running
+
+
+def main():
+    release.build()
+    with running(binary=release.BINARY, drives_per_host=2, pools=POOLS, cipher_keys=("k1", "k2")) as c:
+        c.make_bucket(B)
+        objects = stored(c)
+        upload = Upload(c, B, "open", S3)
+        upload.put(1, of(5 << 20))
+        c.binary = release.TODAY
+        for host in c.hosts:
+            if host.index:
+                said = release.kofn(c.binary, "bucket", "move", B, "wide", c.hosts[0].admin[7:])
+                assert said.returncode == 2 and "this release" in said.stderr, said
+            host.kill()
+            c.write_config(host)
+            start(c, host)
+        eventually("level 2", lambda: all(level(h) == 2 for h in c.hosts))
+        eventually("the count", lambda: c.hosts[0].admin_json("/admin/v1/buckets")["buckets"][0]["holds"])
+        move(c, "wide", B)
+        upload.put(2, b"today")
+        assert code_of(upload.complete()) is None
+        objects["open"] = of(5 << 20) + b"today", {}
+        reads(c, objects)
+        c.stop()
+        assert rescued(c, "--prefix", "open") == {f"/{B}/open": objects["open"][0]}
+
+
+if __name__ == "__main__":
+    main()
