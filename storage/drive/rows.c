@@ -355,8 +355,14 @@ static bool page_entry(struct store_txn *txn, struct byte_writer *w, const struc
   return true;
 }
 
-/* The page's cursor is the index key of the next entry. For an undecided key, the page lists only
- * the newest row. */
+static bool row_is_kept(struct store_txn *txn, struct slice row_key) {
+  struct row_peek peek;
+  struct slice row;
+  return store_get(txn, STORE_ROWS, row_key, &row) == 0 && row_peek(row, &peek) == 0 && peek.keep;
+}
+
+/* The page's cursor is the index key of the next entry. For an undecided key, the page lists the
+ * newest row and each kept version, so that one which cannot be decided yet hides no other. */
 static int page_fill(struct drive *d, struct store_txn *txn, struct store_cursor *c,
                      const struct peer_request *req, struct byte_writer *w) {
   unsigned limit = req->limit ? MIN(req->limit, PEER_LIST_ENTRIES_MAX) : PEER_LIST_ENTRIES_MAX;
@@ -366,7 +372,8 @@ static int page_fill(struct drive *d, struct store_txn *txn, struct store_cursor
   int err = store_cursor_seek(c, req->from, &k, &v);
   for (; err == 0; err = store_cursor_next(c, &k, &v)) {
     struct slice prefix = slice_of(k.data, k.len - MIN(k.len, (size_t)KEYS_VERSION_BYTES));
-    if (req->verb == PEER_UNDECIDED && last.data && slice_eq(prefix, last)) continue;
+    if (req->verb == PEER_UNDECIDED && last.data && slice_eq(prefix, last) && !row_is_kept(txn, k))
+      continue;
     if (count == limit || w->len >= DRIVE_PAGE_BODY_BYTES || seen++ == DRIVE_PAGE_SCAN_MAX) {
       peer_keys_put_end(w, k);
       return 0;

@@ -130,7 +130,10 @@ static void sweep_ask(struct object_sweep *w) {
 
 static void sweep_resolve_some(struct object_sweep *w) {
   while (w->resolving < SWEEP_RESOLVES_MAX && w->key_next < w->key_count) {
-    const struct sweep_key *k = &w->keys[w->key_next++];
+    const struct sweep_key *k = &w->keys[w->key_next];
+    /* Two resolvers of one key would refuse each other's promises. */
+    if (w->resolving && slice_eq(slice_of(k->key, k->len), slice_of(k[-1].key, k[-1].len))) return;
+    w->key_next++;
     int err = object_resolve_version_start(w->o, k->pool, &k->bucket, slice_of(k->key, k->len),
                                            id128_is_zero(&k->op_id) ? NULL : &k->op_id,
                                            sweep_resolved, w);

@@ -386,6 +386,21 @@ Test(rules, undecided_lists_what_waits_long_enough) {
   cr_assert_eq(keys_page(PEER_UNDECIDED, 5001, e, 64, 7), 0);
 }
 
+Test(rules, undecided_lists_each_kept_version) {
+  struct peer_key_entry e[8];
+  for (unsigned ver = 10; ver < 12; ver++) {
+    struct bed_object o;
+    bed_object(&o, "k", ROW_PUT, ver, 100, ver, ver);
+    o.row.keep = true;
+    uint8_t *plain = o.bytes;
+    cr_assert_eq(row_encode(&o.row, NULL, 0, &o.bucket, SLICE_LIT("k"), &o.bytes, &o.len), 0);
+    cr_assert_eq(bed_accept(&bed, &o).err, 0);
+    free(plain);
+    bed_object_free(&o);
+  }
+  cr_assert_eq(keys_page(PEER_UNDECIDED, 0, e, 8, 8), 2);
+}
+
 Test(rules, superseded_rows_go_after_the_flag_is_durable) {
   cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, 0);
   cr_assert_eq(accept_put("k", 20, 100, 2, 2).err, 0);
