@@ -120,7 +120,7 @@ static void sim_open(struct sim *s) {
   list_init(&s->sessions);
   snprintf(s->bucket.name, sizeof s->bucket.name, "bucket");
   for (unsigned i = 0; i < 16; i++) s->bucket.uuid.bytes[i] = (uint8_t)sim_random(s);
-  s->bucket.uuid = space_uuid(&s->bucket.uuid, SPACE_OBJECTS);
+  s->bucket.uuid = bucket_identity(&s->bucket.uuid);
   s->bucket.pool = s->layout->map->pool_default;
   s->bucket.state = BUCKET_ACTIVE;
   for (unsigned i = 0; i < s->host_count; i++) {

@@ -212,7 +212,7 @@ static void create_read(void *arg, int err, const struct row *row) {
     create_report(c, err, NULL);
     return;
   }
-  if (id128_eq(&bucket.info.uuid, &c->write.row.info.uuid)) {
+  if (bucket_is_same(&bucket.info.uuid, &c->write.row.info.uuid)) {
     create_made(c, &bucket.info); /* our own write, whose answer was lost */
     return;
   }
@@ -267,7 +267,7 @@ void bucket_create(struct object_layer *o, struct slice name, unsigned pool, str
     info->state = BUCKET_ACTIVE;
     info->created_ms = env_wall_ms(o->env);
     env_random(o->env, info->uuid.bytes, sizeof info->uuid.bytes);
-    info->uuid = space_uuid(&info->uuid, SPACE_OBJECTS);
+    info->uuid = bucket_identity(&info->uuid);
   }
   create_look(c);
 }

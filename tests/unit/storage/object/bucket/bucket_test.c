@@ -150,6 +150,13 @@ Test(bucket, create_lookup_and_a_second_create, .init = setup, .fini = teardown)
   cr_assert(id128_eq(&again.info.uuid, &made.info.uuid), "it says whose");
 }
 
+Test(bucket, every_bucket_begins_in_the_home_that_releases_know, .init = setup, .fini = teardown) {
+  for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
+    struct answer made = create(&cluster->objects, name);
+    cr_assert(made.err == 0 && made.info.uuid.bytes[sizeof made.info.uuid - 1] == 0);
+  }
+}
+
 Test(bucket, names_that_fit_no_bucket_are_answered_later_too, .init = setup, .fini = teardown) {
   char name[80];
   memset(name, 'a', sizeof name);
