@@ -96,7 +96,8 @@ void rehome_settle(struct sim *s) {
   for (unsigned ticks = 0; !s->failed; ticks++) {
     rehome_look(s);
     unsigned phase = s->bucket.move.phase;
-    if (phase == MOVE_NONE || (phase == MOVE_CLEARING && !repair_can_finish(s))) break;
+    bool waits = phase == MOVE_CLEARING || (phase == MOVE_COPYING && ticks > 12);
+    if (phase == MOVE_NONE || (waits && !repair_can_finish(s))) break;
     if (ticks > REHOME_TICKS_MAX) sim_fail(s, "the move of the bucket stays in phase %u", phase);
     if (ticks % 16 == 15 && repair_can_finish(s)) repair_scrub_rotten(s, false);
     sim_run_until(s, s->now_us + 1000 * SIM_MS);

@@ -283,6 +283,19 @@ static void complete_after_overwrite(void) {
   (void)outcome(upload_complete_by(op, op, completed_again));
 }
 
+/* Only A accepts the object, and the sweep discards it. */
+static void dead_object_keeps_parts(void) {
+  struct sim_op *op = prepare(OP_PUT, 0, "");
+  play.s->uploads = op->in_parts = true;
+  op->tries = 3; /* The client does not ask again. */
+  client_start(op, host(A));
+  while (!op->ended && !object_is_proposed() && sim_next(play.s)) continue;
+  fail(PEER_ACCEPT, B | C);
+  pass(PURGE_MS);
+  expect(drive(A)->disk->tables[STORE_ROWS].count == drive(B)->disk->tables[STORE_ROWS].count,
+         "a drive has dropped the parts of an upload that can still be completed");
+}
+
 /* C answers with the deleted row at once, and B only after the purge. */
 static void round_across_purge(enum peer_verb verb) {
   fail(PEER_REPAIR, C);
@@ -407,6 +420,35 @@ static void deleting_is_forgotten(void) {
   ask(OP_PUT, A);
 }
 
+static void move_bucket(void) {
+  play.s->rehomes = play.s->calm = true; /* Clients know the newest home. */
+  rehome_open(play.s);
+  rehome_order(host(A));
+}
+
+/* The copy begins while A has a row that the sweep will discard. */
+static void dead_row_in_move(void) {
+  fail(PEER_ACCEPT, B | C);
+  ask(OP_PUT, A);
+  ungate(1);
+  move_bucket();
+  rehome_settle(play.s);
+  pass(PURGE_MS);
+  expect(ask(OP_GET, A)->err == ERR_NO_SUCH_KEY, "a write that was discarded is back");
+}
+
+static void read_of_old_home(void) {
+  struct sim *s = play.s;
+  ask(OP_PUT, A);
+  move_bucket();
+  pass(PURGE_MS);
+  ask(OP_PUT, A);
+  struct bucket_info present = s->bucket;
+  s->bucket = s->last_home;
+  expect(ask(OP_GET, A)->err == ERR_UNAVAILABLE, "a read of the old home misses a later write");
+  s->bucket = present;
+}
+
 const struct sim_script scripts_of_keys[] = {
     SCRIPT(gateway_dies_before_straggler, "1+2", 1000),
     SCRIPT(only_flag_is_lost, "1+2", 1000),
@@ -433,6 +475,9 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(tombstone_is_unqueued, "1+2", 1000),
     SCRIPT(kill_of_locked_version, "1+2", 1000),
     {"old_gateway_reads", old_gateway_reads, "1+2", 1000, .first_level = true},
+    SCRIPT(dead_object_keeps_parts, "1+2", 60000),
+    SCRIPT(dead_row_in_move, "1+2 to 2+2", 1000),
+    SCRIPT(read_of_old_home, "1+2 to 2+2", 1000),
     SCRIPT(quota_race, "2+1", 60000),
     {0},
 };
