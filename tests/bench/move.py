@@ -13,6 +13,8 @@ from subjects import Kofn
 if TYPE_CHECKING:
     from bench import Bench
 
+LOAD_SECONDS_MAX = 30  # Moves give way to clients, so under full load they would take many minutes.
+
 
 def moves(subject: Kofn) -> Any:
     return subject.cluster.hosts[0].admin_json("/admin/v1/cluster")
@@ -44,7 +46,7 @@ def under_load(bench: "Bench", subject: Kofn, method: str, text: str, words: str
     apply(subject, text)
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         watch, rounds = thread.submit(voteless_seconds, subject), [bench.step(subject, method, SMALL, 16)]
-        while not watch.done():
+        while not watch.done() and time.monotonic() < began + LOAD_SECONDS_MAX:
             rounds.append(bench.step(subject, method, SMALL, 16))
     waves, ratios = watch.result(), [r["p99_ms"] / usual for r in rounds]
     return [[f"{words}: p99 of a {method} of 4 KiB beside the usual, in the median and the worst round",
