@@ -1,5 +1,5 @@
 /* watch.c: serves WATCH, which tells a mover the rows that a leaving bucket has gained since the
- * mover began to read it (docs/moves.md).
+ * mover began to read it (docs/homes.md).
  *
  * The journal is in memory, for one bucket, and belongs to the writer lane. A restart or an
  * overflow ends the watch, and the mover then reads the whole bucket again. */

@@ -22,7 +22,7 @@ _Static_assert(CHECKSUM_TEXT_MAX <= PART_NOTE_HEAD_BYTES_MAX + ATTR_CLASS_BYTES_
 
 enum bucket_versioning { VERSIONING_OFF, VERSIONING_ENABLED, VERSIONING_SUSPENDED };
 
-/* The steps of a move to another pool (docs/moves.md). Registers store these values. */
+/* The steps of a move to another pool (docs/homes.md). Registers store these values. */
 enum move_phase {
   MOVE_NONE,
   MOVE_COPYING,  /* The other home is the new one. */
@@ -128,7 +128,7 @@ struct object_put_args {
   char *proof;
   /* Only storage/object/upload sets this, for a part or a manifest. */
   const struct put_upload *upload;
-  /* If not NULL, the PUT imports this chosen row, with the body as its blob (docs/moves.md). The
+  /* If not NULL, the PUT imports this chosen row, with the body as its blob (docs/homes.md). The
    * row is borrowed until the callback. */
   const struct row *import;
 };

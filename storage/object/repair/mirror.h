@@ -1,4 +1,4 @@
-/* mirror.h: copies the chosen rows of a bucket into its other home (docs/moves.md).
+/* mirror.h: copies the chosen rows of a bucket into its other home (docs/homes.md).
  *
  * mirror.c finds the rows, and import.c copies one. A mirror works in runs, and remembers between
  * them how far it has read each drive. */

@@ -1,4 +1,4 @@
-/* relocate.c: takes buckets through the phases of their move to another pool (docs/moves.md).
+/* relocate.c: takes buckets through the phases of their move to another pool (docs/homes.md).
  *
  *   read the register -> tell the drives its states -> copy, or change the register -> rest
  *
@@ -11,6 +11,7 @@
 #include "config/base/log.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/bucket/move.h"
+#include "storage/object/quota/limits.h"
 #include "storage/object/repair/mirror.h"
 #include "storage/protocol/layout.h"
 
@@ -32,6 +33,7 @@ struct relocation {
   uint64_t pause_at_ms, backoff_ms, run_at_ms;
   const struct placement *placement; /* of the last push */
   bool other_has_w, other_has_all;
+  bool quota_follows; /* The owner's quota measures the present home. */
 };
 
 static void relocation_read(void *arg);
@@ -143,7 +145,7 @@ static void relocation_told_own(void *arg) {
   struct relocation *l = arg;
   enum move_phase phase = l->row.info.move.phase;
   bool all, has_w = relocation_pushed(l, l->row.info.pool, &all) && l->other_has_w;
-  if (phase == MOVE_CLEARING && all && l->other_has_all) {
+  if (phase == MOVE_CLEARING && all && l->other_has_all && l->quota_follows) {
     relocation_write(l, MOVE_NONE, "");
   } else if (phase == MOVE_CLEARING) {
     relocation_write(l, phase, "a drive that is away has yet to hear that the move is over");
@@ -153,12 +155,11 @@ static void relocation_told_own(void *arg) {
     relocation_write(l, MOVE_CLEARING, "");
   } else if (!l->round.repair->pace.bandwidth && phase == MOVE_COPYING) {
     relocation_write(l, phase, "the bandwidth is 0; see `kofn heal bandwidth`");
+  } else if (l->mirror) {
+    mirror_run(l->mirror, phase == MOVE_PAUSED ? &l->row.ver : NULL);
+    relocation_rest(l);
   } else {
-    if (l->mirror) mirror_run(l->mirror, phase == MOVE_PAUSED ? &l->row.ver : NULL);
-    if (l->mirror)
-      relocation_rest(l);
-    else
-      relocation_end(l);
+    relocation_end(l); /* It waits for its turn. */
   }
 }
 
@@ -185,6 +186,26 @@ static void relocation_tell(struct relocation *l) {
 
 /* ---- the phases ---- */
 
+static void relocation_counted(void *arg, int err) {
+  struct relocation *l = arg;
+  l->quota_follows = err == 0 || err == ERR_TOO_LARGE;
+  relocation_tell(l);
+}
+
+static void relocation_clear(struct relocation *l) {
+  if (l->quota_follows ||
+      limits_change_start(l->round.repair->o, l->row.info.owner, NULL, relocation_counted, l) < 0)
+    relocation_tell(l);
+}
+
+/* A copy that lacks a drive would give up protection that the old home has. */
+static bool pool_votes(const struct repair *r, unsigned pool) {
+  const struct pool_holders *h = &r->o->holders[pool];
+  for (unsigned i = 0; i < h->count; i++)
+    if (!census_votes(r->census, h->drives[i])) return false;
+  return true;
+}
+
 static bool relocations_copy(const struct repair *r) {
   list_foreach(it, &r->relocations.all) {
     if (container_of(it, struct relocation, link)->mirror) return true;
@@ -204,11 +225,13 @@ static void relocation_copy(struct relocation *l) {
     l->paused_ms = l->run_at_ms = 0;
   }
   if (m && m->runs && !r->pace.bandwidth) mirror_stop(m);
-  if (m && m->caught_up && now >= l->pause_at_ms) {
+  bool whole = pool_votes(r, l->row.info.move.pool);
+  l->quota_follows = false;
+  if (m && m->caught_up && whole && now >= l->pause_at_ms) {
     m->caught_up = false;
     relocation_write(l, MOVE_PAUSED, "");
   } else if (m && (m->runs || now < l->run_at_ms)) {
-    relocation_write(l, MOVE_COPYING, m->waits);
+    relocation_write(l, MOVE_COPYING, whole ? m->waits : "a drive of the new pool is away");
   } else {
     l->run_at_ms = now + RELOCATE_REST_MS;
     relocation_tell(l);
@@ -252,7 +275,7 @@ static void relocation_step(void *arg, int err, const struct bucket_row *row) {
   else if (phase == MOVE_PAUSED)
     relocation_finish(l);
   else
-    relocation_tell(l);
+    relocation_clear(l);
 }
 
 static void relocation_read(void *arg) {
