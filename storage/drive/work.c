@@ -137,11 +137,13 @@ static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, str
   }
   while (err == 0 && !p->cursor.len && (err = key_walk_next(&walk, &at)) > 0) {
     struct peer_work e = {.bucket = *bucket, .key = walk.key, .pool = WORK_POOL_UNKNOWN};
-    err = keys_find(p->txn, bucket, walk.key, &prefix);
-    if (err < 0) break;
-    keys_row(&prefix, &at.ver, &row_key);
-    if (!p->req->prefix.len || work_wants(p->req, placement_partition(bucket, walk.key)))
+    err = 0;
+    if (!p->req->prefix.len || work_wants(p->req, placement_partition(bucket, walk.key))) {
+      err = keys_find(p->txn, bucket, walk.key, &prefix);
+      if (err < 0) break;
+      keys_row(&prefix, &at.ver, &row_key);
       page_add_row(p, &e, &row_key);
+    }
     if (!page_is_full(p)) continue;
     put_u8(&p->cursor, STORE_ROWS);
     put_id(&p->cursor, bucket);
