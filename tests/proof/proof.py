@@ -133,7 +133,8 @@ def version():
 
 
 def write_results(outcomes, short):
-    sections = {s.split()[0]: "### " + s.strip() for s in blocks.read("evidence.md", "proof").split("### ")[1:]}
+    old = blocks.read("evidence.md", "proof").split("### ")[1:]
+    sections = {s.split()[0].strip("`"): "### " + s.strip() for s in old}
     where = (f"{datetime.datetime.now(datetime.timezone.utc):%Y-%m-%d}, kofn {version()} at commit {commit()}; "
              f"{machine()}, {file_system(os.environ.get('TMPDIR', '/tmp'))}")
     for o in outcomes:
@@ -144,7 +145,7 @@ def write_results(outcomes, short):
         else:
             items = [f"{o.state}: {o.words}"]
         items.append(f"Run: the {'short' if short else 'whole'} form, {o.seconds:.0f} s, {where}")
-        sections[o.suite] = "\n".join([f"### {o.suite}", "", *(blocks.wrap(f"- {item}.") for item in items)])
+        sections[o.suite] = "\n".join([f"### `{o.suite}`", "", *(blocks.wrap(f"- {item}.") for item in items)])
     blocks.write("evidence.md", "proof", "\n\n".join(sections[s] for s in SUITES if s in sections))
     print("docs/evidence.md is written")
 
