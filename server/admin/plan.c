@@ -195,14 +195,14 @@ static void plan_assigned(struct env_work *work) {
   if (err < 0) plan_refuse(p, 503, err_words(err));
 }
 
-/* A drive whose host is silent can be planned with, and be added if the file gives its size. */
+/* A silent host's drive is part of the plan, but is added only if the file gives its size. */
 static void plan_surveyed(void *arg, const struct surveyed_drive *found) {
   struct plan *p = arg;
   struct draft *d = &p->try.draft;
   bool awaited = false;
   for (unsigned i = 0; i < d->map->drive_count; i++) {
     uint32_t *size_mib = &d->next->drives[i].size_mib;
-    if (!draft_adds(d, i) || (!found[i].heard && (*size_mib || !p->stores))) continue;
+    if (!draft_adds(d, i) || (!found[i].heard && *size_mib)) continue;
     if (!*size_mib) *size_mib = mib_of(found[i].size_bytes);
     d->surveyed[i] = found[i].usable;
     d->free_bytes[i] = found[i].free_bytes;

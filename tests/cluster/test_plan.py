@@ -13,7 +13,7 @@ FIFTH = '  - {id: n5, address: "127.0.0.1:1", drives: ["/it\'s/d1", /d2]}\npools
 def growth(c):
     """a fifth host gets a fifth of the slots, and only those move"""
     text = file_of(c).replace("pools:", FIFTH)
-    said = plan(c, text)
+    said = json.loads(c.hosts[0].request_admin("POST", "/admin/v1/cluster/plan", text)[1])
     assert said["changes"] == ["drive n5/d2 is added", "drive n5/it's/d1 is added"], said["changes"]
     assert {d["slots_after"] for d in said["drives"]} == {614, 615}, said["drives"]
     system, pool = said["pools"]
@@ -23,7 +23,8 @@ def growth(c):
         then = pool[when]
         assert (then["reads"]["drives"], then["reads"]["hosts"], then["writes"]["drives"]) == (*reads, writes), pool
     assert [system[when]["reads"]["hosts"] for when in ("before", "after")] == [1, 2], system
-    words = typed(c, "cluster", "plan", "-", text=text)
+    words = typed(c, "cluster", "plan", "-", text=text, ends=2)
+    assert "would refuse this: -: drive n5/" in words and "start new hosts" in words, words
     assert "counts as an average one" in words and "during  1 drive, 0 hosts" in words
 
 

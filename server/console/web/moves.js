@@ -33,6 +33,7 @@ function planView(plan) {
   const summary = plan.moves ? say.bytes(bytes(plan.bytes), time) : say.none;
   return [
     plan.refusal ? fault({ message: plan.refusal }) : h('p', summary),
+    plan.warnings.map(text => h('p', text)),
     plan.changes.length > 0 && h('ul', plan.changes.map(text => h('li', text))),
     table(say.columns.map(title => [title]), plan.drives.map(driveRow)),
     plan.pools.sort((a, b) => a.system - b.system).map(pool => poolPlan(pool, plan.has_zones)),
