@@ -91,6 +91,7 @@ static void boot_finish(struct boot *b, int result) {
   if (b->finished) return;
   b->finished = true;
   b->result = result;
+  b->c->policy.starting = result == 0 || result == -EAGAIN;
   for (unsigned i = 0; i < b->c->map->host_count; i++)
     if (b->hosts[i].peer) peer_host_close(TAKE(b->hosts[i].peer), boot_part_closed, b);
   if (b->server) chunk_server_stop(b->server, boot_part_closed, b);
@@ -332,6 +333,7 @@ static int boot_run(struct boot *b) {
   if (err < 0) boot_finish(b, err);
   uv_run(&b->loop, UV_RUN_DEFAULT);
   uv_loop_close(&b->loop);
+  b->c->policy.starting = false;
   return b->result;
 }
 

@@ -86,7 +86,8 @@ static void conn_advance(struct chunk_conn *c) {
   struct chunk_server *s = c->server;
   if (c->draining && !c->gone && c->call_count == 0) {
     c->gone = true;
-    stream_bye(c->stream, ERR_SHUTDOWN, err_words(ERR_SHUTDOWN));
+    stream_bye(c->stream, ERR_SHUTDOWN,
+               s->policy->starting ? "the host is still starting" : err_words(ERR_SHUTDOWN));
   }
   if (!c->gone || c->call_count > 0) return;
   if (!c->swept) { /* only now, or a running STAGE could follow its DROP */

@@ -118,6 +118,7 @@ struct hello_policy {
   struct slice secret;            /* cluster secret */
   struct slice second_secret;     /* a listener accepts this one too */
   enum config_switch encrypt;
+  bool starting; /* The listener of the first start closes, and another will follow. */
 };
 
 static inline void hello_stir(struct hello_policy *p) {
