@@ -264,8 +264,7 @@ const struct field schema_fields[] = {
      3650 * DAY, "30d", 0,
      "time within which every chunk and row is read again; 0s: only when asked"},
     {SECTION_REPAIR, "purge_after", FIELD_TIME, IN_CONFIG(repair.purge_after_ms), false, SECOND,
-     30 * DAY, "10m", 0,
-     "time for which drives remember a deletion at least; the same on all hosts"},
+     30 * DAY, "10m", 0, "time for which drives remember a deletion at least"},
     {SECTION_REPAIR, "check_after", FIELD_TIME, IN_CONFIG(repair.check_after_ms), false, 0, DAY,
      "10s", 0, "first pause before a failed drive is checked; 0s: only when asked"},
 

@@ -114,7 +114,9 @@ struct cluster {
   /* Handshakes read these concurrently, so change them only under the state's lock. */
   enum boot_state boot;
   unsigned level;
-  uint8_t level_of[MAP_HOSTS_MAX]; /* the newest that each host knew at its last HELLO, or 0 */
+  uint8_t level_of[MAP_HOSTS_MAX];     /* the newest that each host knew at its last HELLO, or 0 */
+  uint32_t round_ms_of[MAP_HOSTS_MAX]; /* from each host's last HELLO, or 0 */
+  _Atomic uint32_t round_ms;           /* the longest of them, for the drives */
   struct id128 id;
   uint32_t epoch;
   uint8_t table_digest[SHA256_LEN];
@@ -259,6 +261,8 @@ _must_check_ int replace_join(struct cluster *c, const struct hello *member, str
 
 /* policy.c */
 void cluster_policy_init(struct cluster *c);
+/* Sets c->round_ms. The caller holds the state's lock. */
+void cluster_bound_rounds(struct cluster *c);
 /* Raises the level to `known`, or to what all hosts know. The caller holds the state's lock. */
 void cluster_raise_level(struct cluster *c, struct state *s, unsigned known);
 

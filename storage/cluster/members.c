@@ -75,6 +75,7 @@ static void publish(struct cluster *c, const struct cluster_map *map, const stru
   state_lock(c->dir);
   c->serials.map = map;
   c->map = map;
+  cluster_bound_rounds(c);
   placement_free(c->placement);
   c->placement = p ? placement_hold(p) : NULL;
   for (unsigned d = 0; d < map->drive_count; d++) {

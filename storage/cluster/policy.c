@@ -24,6 +24,7 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   out->heard_count = c->map->drive_count;
   out->wall_ms = wall_clock_own_ms();
   out->drive_count = c->own_count;
+  out->round_ms = (uint32_t)MIN(c->config->repair.purge_after_ms, PEER_ROUND_MS_MAX);
   out->canonical = c->canonical;
   out->layout_number = hello_layout_number(p);
   snprintf(out->release, sizeof out->release, "%s", KOFN_VERSION);
@@ -70,6 +71,25 @@ void cluster_raise_level(struct cluster *c, struct state *s, unsigned known) {
   __atomic_store_n(&c->level, level, __ATOMIC_RELAXED);
   s->level = level;
   state_touch(c->dir);
+}
+
+/* A host that has not greeted this run may be asleep, with a reply of the one before. */
+void cluster_bound_rounds(struct cluster *c) {
+  uint32_t longest = 0;
+  for (unsigned h = 0; h < c->map->host_count; h++) {
+    bool unknown = !c->round_ms_of[h] && h != c->map->self && !c->map->hosts[h].gone;
+    longest = MAX(longest, unknown ? PEER_ROUND_MS_MAX : c->round_ms_of[h]);
+  }
+  c->round_ms = longest;
+}
+
+static void take_round(struct cluster *c, int host, const struct hello *remote) {
+  if (remote->round_ms != c->round_ms_of[host] &&
+      remote->round_ms > c->config->repair.purge_after_ms)
+    log_info("cluster", "host %s has a longer repair.purge_after, so the drives here wait %u s",
+             c->map->hosts[host].id, remote->round_ms / 1000);
+  c->round_ms_of[host] = remote->round_ms;
+  cluster_bound_rounds(c);
 }
 
 static void policy_heard(struct hello_policy *p, unsigned drive, struct drive_serial serial) {
@@ -316,6 +336,7 @@ static int policy_check(struct hello_policy *p, int host, const struct hello *re
   int err = check_membership(c, host, remote, r); /* first: it says why a host is unknown */
   r.advice = "mount the right disks, or see `kofn help host` for how to start that host anew";
   if (err == 0) err = check_locked(c, s, host, remote, r);
+  if (err == 0 && c->boot == BOOT_FORMATTED) take_round(c, host, remote);
   state_unlock(c->dir);
   if (err == 0) wall_clock_heard((unsigned)host, remote->wall_ms);
   return err;

@@ -276,6 +276,7 @@ int drive_attach(const struct drive_options *opt, struct store *store, struct dr
   d->now_ms = opt->now_ms ? opt->now_ms : now_ms_system;
   d->started_ms = d->now_ms();
   d->purge_after_ms = opt->purge_after_ms;
+  d->round_ms = opt->round_ms;
   d->committed = opt->committed;
   d->committed_arg = opt->committed_arg;
   d->bandwidth = BANDWIDTH_UNSET;

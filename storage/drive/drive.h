@@ -69,6 +69,7 @@ struct drive_options {
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
   uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */
   uint64_t purge_after_ms;
+  const _Atomic uint32_t *round_ms; /* the longest that another host allows a round, or NULL */
   /* The last transaction that the host remembers. A drive that lacks it opens without its vote. */
   uint64_t serial_known;
   /* A person has said that a drive which lost something shall vote with what it has. */

@@ -121,6 +121,7 @@ struct drive {
   uint64_t (*wall_ms)(void);
   uint64_t (*now_ms)(void);
   uint64_t started_ms, purge_after_ms;
+  const _Atomic uint32_t *round_ms;
   void (*committed)(void *arg, const struct drive *d);
   void *committed_arg;
   atomic_uint visitors; /* threads that are reading the store */

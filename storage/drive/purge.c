@@ -28,6 +28,11 @@ uint64_t purge_entry_age_ms(const struct drive *d, const struct purge_entry *e) 
   return now - (e->rec.number > now ? d->started_ms : MAX(e->rec.number, d->started_ms));
 }
 
+uint64_t purge_ripe_ms(const struct drive *d) {
+  uint64_t round_ms = d->round_ms ? *d->round_ms : 0;
+  return MAX(d->purge_after_ms, round_ms);
+}
+
 static int entry_get(struct drive *d, const struct index_key *k, struct purge_entry *ret_entry) {
   struct slice v;
   int err = store_get(d->batch.txn, STORE_PURGE, index_key_slice(k), &v);
@@ -55,7 +60,7 @@ static int entry_add(struct drive *d, const struct index_key *k, const struct ke
 
 static bool entry_is_ripe(struct drive *d, const struct index_key *k) {
   struct purge_entry e = {0};
-  return entry_get(d, k, &e) == 0 && purge_entry_age_ms(d, &e) >= d->purge_after_ms;
+  return entry_get(d, k, &e) == 0 && purge_entry_age_ms(d, &e) >= purge_ripe_ms(d);
 }
 
 /* Reminders of deleted buckets stand in context 0, which no bucket has. */

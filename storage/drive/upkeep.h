@@ -89,6 +89,8 @@ struct purge_entry {
 _must_check_ int purge_entry_decode(struct slice value, struct purge_entry *ret_entry);
 /* Returns a time that has surely passed since the entry was made. */
 uint64_t purge_entry_age_ms(const struct drive *d, const struct purge_entry *e);
+/* Returns the age from which an entry may be purged. */
+uint64_t purge_ripe_ms(const struct drive *d);
 /* Queues a flagged row for the purge if it is a tombstone or a mark. */
 _must_check_ int purge_note_row(struct drive *d, const struct index_key *prefix,
                                 const struct key_record *rec, const struct version *ver);

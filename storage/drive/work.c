@@ -80,7 +80,7 @@ static void page_purge(struct work_page *p, const struct index_key *k, struct sl
   struct purge_entry entry;
   if (purge_entry_decode(v, &entry) < 0 || !page_covers(p, &entry.rec.bucket)) return;
   struct peer_work e = {.bucket = entry.rec.bucket, .pool = entry.rec.pool, .place = entry.place};
-  uint64_t age = purge_entry_age_ms(p->d, &entry), after = p->d->purge_after_ms;
+  uint64_t age = purge_entry_age_ms(p->d, &entry), after = purge_ripe_ms(p->d);
   if (entry.place == PLACE_BUCKET)
     after = MIN(after, (uint64_t)BUCKET_GONE_AFTER_MS);
   else

@@ -162,6 +162,7 @@ void hello_put(struct byte_writer *w, const struct hello *h,
   put_u8(w, h->tls);
   put_levels(w, h, h->heard_count);
   if (h->level_max) put_str16(w, slice_str(h->release));
+  if (h->level_max) put_u32(w, h->round_ms);
 }
 
 int hello_get_versions(struct slice bytes, uint16_t *ret_min, uint16_t *ret_max) {
@@ -213,6 +214,7 @@ static int get_hello(struct slice bytes, struct hello *h,
   if (byte_reader_left(&r) > 0) h->tls = get_u8(&r);
   get_levels(&r, h);
   if (h->level_max && byte_reader_left(&r) > 0) (void)get_name(&r, h->release);
+  if (h->level_max && byte_reader_left(&r) > 0) h->round_ms = get_u32(&r);
   return r.failed ? ERR_PROTOCOL : 0;
 }
 

@@ -61,6 +61,7 @@ struct hello {
   unsigned tenure_count, move_count;
   uint32_t layout_number;
   char release[CONFIG_NAME_BYTES_MAX + 1]; /* as `kofn version` prints it. A PONG has none. */
+  uint32_t round_ms;                       /* how long its rounds may last. A PONG has none. */
 
   /* Entries beyond the counts are not initialised, so a small cluster never touches their pages. */
   struct hello_drive drives[MAP_DRIVES_MAX];

@@ -157,6 +157,7 @@ bool object_layer_decodable(const struct object_layer *o, const struct key_place
 }
 
 bool object_layer_outlasted(struct object_layer *o, uint64_t began_ms) {
-  return o->purge_after_ms && env_now_ms(o->env) - began_ms >= o->purge_after_ms &&
+  return o->purge_after_ms &&
+         env_now_ms(o->env) - began_ms >= MIN(o->purge_after_ms, PEER_ROUND_MS_MAX) &&
          !MUTANT(SLOW_ROUND);
 }

@@ -22,6 +22,7 @@
 #define PEER_ROWS_MAX 8                   /* rows of one key in a reply */
 #define PEER_KILLED_MAX 2048              /* marks of killed versions above them */
 #define PEER_KILLED_BYTES 17
+#define PEER_ROUND_MS_MAX 600000u /* whatever repair.purge_after allows */
 #define PEER_LIST_ENTRIES_MAX 1000
 #define PEER_LATENCY_HALF_MS 2000
 

@@ -11,20 +11,21 @@ def main():
         mover, second, _, absent = c.hosts
         paths = store.fill("k", 60, SIZES[:4])
         c.wait_whole(mover)
-        absent.kill()
         mover.kill(signal.SIGTERM)
         start(c, mover, env={"KOFN_CLUSTER_REPLACE_AFTER": "4s"})
+        c.wait_whole(mover)  # Its purges would wait 10 minutes for a host that it has not met.
+        absent.kill()
         logs(mover, "n4/d1 is away for long")
         c.wait_whole(mover)
         assert slots(c)["n4/d1"] == 0
+        for path in paths[::2]:
+            store.delete(path)
+        eventually("the deletions are purged", lambda: metric(mover, "kofn_purge_rows_total") >= 30)
         second.kill()
         store.check()
         start(c, second)
         print("ok protection is whole again without new hardware")
 
-        for path in paths[::2]:
-            store.delete(path)
-        eventually("the deletions are purged", lambda: metric(mover, "kofn_purge_rows_total") >= 30)
         start(c, absent)
         eventually("the mover hears the drive", lambda: metric(mover, "kofn_drive_up", "n4/d1"))
         apply(c, file_of(c), "--wait")
