@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "codec/codec.h"
-#include "codec/sum/digest.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
@@ -18,6 +17,7 @@
 #include "server/admin/admin.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
+#include "server/cmd/state_place.h"
 #include "server/console/console.h"
 #include "server/host/host.h"
 #include "server/host/supervisor.h"
@@ -63,45 +63,6 @@ static void server_raise_files(void) {
   if (err < 0)
     log_warn("server", "cannot raise the limit of %llu file descriptors: %s",
              (unsigned long long)fd_limit(), err_words(err));
-}
-
-/* Without a file, the state stands under the user's own state directory, one for each set of
- * directories. */
-static int server_dirs_state(struct config *s, struct config_error *err) {
-  if (getenv("KOFN_SERVER_STATE_DIR")) return 0;
-  uint8_t hash[SHA256_LEN];
-  char hex[2 * SHA256_LEN + 1], path[CONFIG_PATH_BYTES_MAX + 1];
-  const struct config_host *self = config_self(s);
-  struct digest d;
-  if (digest_begin(&d, DIGEST_SHA256) < 0) return -ENOMEM;
-  for (unsigned i = 0; i < self->drive_count; i++)
-    digest_update(&d, self->drives[i].path, strlen(self->drives[i].path) + 1);
-  digest_end(&d, hash);
-  hex_encode(hash, 8, hex);
-  const char *xdg = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
-  int len;
-  if (geteuid() == 0)
-    len = snprintf(path, sizeof path, "/var/lib/kofn/%s", hex);
-  else if (xdg && xdg[0] == '/')
-    len = snprintf(path, sizeof path, "%s/kofn/%s", xdg, hex);
-  else if (home && home[0] == '/')
-    len = snprintf(path, sizeof path, "%s/.local/state/kofn/%s", home, hex);
-  else {
-    snprintf(
-        err->text, sizeof err->text,
-        "neither KOFN_SERVER_STATE_DIR, XDG_STATE_HOME nor HOME says where the state is to stand");
-    return ERR_CONFIG;
-  }
-  if (len < 0 || (size_t)len >= sizeof path) {
-    snprintf(err->text, sizeof err->text, "the state directory's path is longer than %d bytes",
-             CONFIG_PATH_BYTES_MAX);
-    return ERR_CONFIG;
-  }
-  char *copy = strdup(path);
-  if (!copy) return -ENOMEM;
-  free(s->server.state_dir);
-  s->server.state_dir = copy;
-  return 0;
 }
 
 static int key_random(const char *alphabet, unsigned letters, char *out, size_t len) {
@@ -286,7 +247,7 @@ int cmd_server(int argc, char **argv) {
     for (int i = 1; i < argc; i++)
       if (argv[i][0] == '-') return cmd_misused("server", "there is no option `%s`", argv[i]);
     ret = config_for_dirs(argv + 1, (unsigned)argc - 1, &s, &err);
-    if (ret == 0) ret = server_dirs_state(s, &err);
+    if (ret == 0) ret = state_place_choose(s, &err);
   }
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) ret = cmd_check_pools(s, &err);

@@ -478,6 +478,17 @@ int state_dir_open(const char *path, struct state_dir **ret_dir, struct drive_er
   return 0;
 }
 
+bool state_dir_is_of(const char *path, const struct id128 *cluster_id) {
+  char file[CONFIG_PATH_BYTES_MAX + sizeof "/" STATE_FILE], hex[ID128_HEX_LEN + 1];
+  snprintf(file, sizeof file, "%s/" STATE_FILE, path);
+  id128_hex(cluster_id, hex);
+  json_t *root = json_load_file(file, 0, NULL);
+  const char *named = json_string_value(json_object_get(root, "cluster_id"));
+  bool same = named && strcmp(named, hex) == 0;
+  json_decref(root);
+  return same;
+}
+
 void state_dir_close(struct state_dir *dir) {
   if (!dir) return;
   if (dir->thread_runs) {

@@ -52,6 +52,8 @@ struct state_dir;
  * with ERR_BUSY, ERR_CONFIG or -errno, each with a message. */
 _must_check_ int state_dir_open(const char *path, struct state_dir **ret_dir,
                                 struct drive_error *ret_error);
+/* Returns whether the state in `path` names this cluster. It takes no lock. */
+bool state_dir_is_of(const char *path, const struct id128 *cluster_id);
 /* Writes pending changes, stops the thread and unlocks. NULL is allowed. */
 void state_dir_close(struct state_dir *dir);
 
