@@ -14,7 +14,7 @@
 #define PLACEMENT_BYTES_MAX (4u << 20)
 
 /* The partitions of the cluster that this process serves, a power of two. A host sets it before it
- * uses a drive. Maps and placements have the number too, because a joining host reads them first. */
+ * uses a drive. Maps and placements have the number too, since a joining host reads them first. */
 extern unsigned partition_count;
 
 /* A slot on its way. The table names its new drive already. */

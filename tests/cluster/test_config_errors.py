@@ -91,6 +91,9 @@ def wrong_values(kind, low, high):
         bad = (plain + ["30", "30sx", "-5s", '""', "s", "1.5s", "30 s", "30S", "99999999999999999999s", f"{high + 1}ms",
                         "64KiB"])
         return [(v, words) for v in bad + ([f"{low - 1}ms"] if low else [])]
+    if kind == "POWER":
+        return [(v, f"a power of two from {low} to {high}")
+                for v in plain + ['""', "0", "4k", str(low // 2), str(low * 3), str(high * 2)]]
     if kind == "BOOL":
         return [(v, "true or false") for v in plain + ["yes", "1", '""', "True", "on", "truex"]]
     if kind == "SWITCH":
