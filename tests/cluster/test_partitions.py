@@ -4,7 +4,7 @@ import signal
 import tempfile
 
 from cluster import Cluster, free_ports
-from heal_bed import SIZES, B, Store, away, run, start, stored, whole
+from heal_bed import SIZES, B, Store, away, chunks_of, run, start, stored, whole
 from plan_bed import add_host, apply, file_of, moves, slots, typed
 from quota_bed import holds, limit, refused
 from test_rescue import Rescue
@@ -53,8 +53,11 @@ def counted(c, store):
 
 
 def rescued(c, store):
-    """a rescue finds the parts of an upload"""
+    """a rescue finds the parts of uploads whose lists of parts are gone"""
+    names = {path.name.split(".")[0] for key in "abc" for _, path in chunks_of(c, key)}
     c.stop()
+    for path in [path for name in names for path in c.dir.glob(f"n*/d1/data/*/{name}.*")]:
+        path.unlink()
     Rescue([h.drives[0] for h in c.hosts[1:]]).has({p.split("/")[2]: body for p, body in store.bodies.items()})
 
 
@@ -70,7 +73,8 @@ def outgrown():
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="kofn-test-") as top, Cluster(top, server="workers: 1") as cluster:
+    with tempfile.TemporaryDirectory(prefix="kofn-test-") as top, \
+            Cluster(top, server="workers: 1", settings="inline_max: 0") as cluster:
         start(cluster, *cluster.hosts, env={FIELD: "8192"})
         whole(cluster)
         cluster.make_bucket(B)
