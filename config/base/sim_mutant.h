@@ -87,6 +87,8 @@ enum sim_mutant {
   MUTANT_ARRIVING_LISTS,          /* a list counts a drive in a slot where it has not arrived */
   MUTANT_SHED_EARLY,              /* a wave ends before its new drives have the chunks */
   MUTANT_CLONE_OF_LOST,           /* a former drive that has lost its rows is taken at its word */
+  MUTANT_LOSS_UNASKED,            /* an empty drive is written off without a person's word */
+  MUTANT_AWAY_IS_LOST,            /* a drive that is only away counts as written off */
   MUTANT_NO_SHED,                 /* a drive keeps the rows of slots that it has given away */
   MUTANT_USAGE_DROPS_UNFLAGGED,   /* a row that was never counted is taken off the counters */
   MUTANT_USAGE_COUNTS_TWICE,      /* a version that was proposed again counts twice */

@@ -15,6 +15,9 @@ void admin_drive_destroyed(struct worker *w, struct http_request *req);
 void admin_buckets(struct worker *w, struct http_request *req);
 /* Lists what is lost, and with DELETE gives it up. */
 void admin_lost(struct worker *w, struct http_request *req);
+void admin_lost_accept(struct worker *w, struct http_request *req);
+/* Returns the next step for partitions with fewer than R drives, or "". */
+json_t *admin_stranded(const struct census *c);
 
 /* These make parts of the status and of the metrics. */
 json_t *admin_moves_status(const struct worker *w, const struct census *c);

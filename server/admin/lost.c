@@ -1,16 +1,20 @@
 /* lost.c: lists the versions and uploads that cannot be decoded, and gives up those that never can.
  *
- *   census -> buckets -> for each pool and drive, pages of rows -> an inquest for each -> delete
+ *   census -> buckets -> their settings
+ *     -> for each pool and drive, pages of rows -> an inquest for each -> delete
  *
  * The heal queues and the absent drives say which partitions are in danger. Each of those is read
  * from its first drive that votes. The queues' own entries would not do, because they name a part
  * without its object, and nothing of a slot that has not moved. An answer may end with `next`,
- * which ?from= takes: pool, drive and the drive's cursor, in hex. */
+ * which ?from= takes: pool, drive and the drive's cursor, in hex. In the system pool the cursor is
+ * a bucket's uuid. */
 #include <stdlib.h>
 
 #include "server/admin/layout.h"
 #include "storage/object/lost/inquest.h"
-#include "storage/object/lost/names.h"
+#include "storage/object/lost/settings.h"
+#include "storage/object/repair/names.h"
+#include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
 
 #define LOST_PAGE 32
@@ -22,6 +26,7 @@ struct lost {
   struct object_layer *o;
   struct http_request *req;
   struct census *census;
+  bool votes[MAP_DRIVES_MAX];
   struct bucket_names buckets;
   uint64_t began_ms;
   json_t *entries;
@@ -33,11 +38,15 @@ struct lost {
   struct peer_call call;
   struct byte_reader page;
   struct inquest inquest;
+  struct bucket_info nameless;
+  struct settings_inquest settings;
+  size_t bucket_next;
   uint8_t *partitions; /* behind `lacking` */
   uint32_t lacking[];  /* slots, by partition */
 };
 
 static void lost_next_row(struct lost *l);
+static void lost_next_page(struct lost *l);
 
 static void lost_finish(struct lost *l, const char *failure) {
   uint8_t next[LOST_NEXT_BYTES_MAX] = {(uint8_t)l->pool};
@@ -122,6 +131,26 @@ static void lost_judged(struct inquest *q) {
   lost_next_row(l);
 }
 
+/* Stands in for a bucket whose record is lost, if the row's code tells the pool. It has the name
+ * that `kofn rescue` gives it. */
+static const struct bucket_info *lost_nameless(struct lost *l, const struct id128 *uuid,
+                                               const struct row *row) {
+  const struct cluster_map *map = l->census->map;
+  const struct id128 objects = space_uuid(uuid, SPACE_OBJECTS);
+  if (!id128_eq(&objects, uuid)) return NULL;
+  for (size_t i = 0; bucket_names_at(&l->buckets, i); i++) /* It may be a bucket's other home. */
+    if (bucket_is_same(&bucket_names_at(&l->buckets, i)->uuid, uuid)) return NULL;
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++)
+    if (profile_eq(&map->pools[i].profile, &row->profile) != (i == l->pool)) return NULL;
+  l->nameless = (struct bucket_info){.name = "_",
+                                     .uuid = *uuid,
+                                     .pool = l->pool,
+                                     .state = BUCKET_ACTIVE,
+                                     .versioning = VERSIONING_SUSPENDED};
+  id128_hex(uuid, l->nameless.name + 1);
+  return &l->nameless;
+}
+
 /* Returns false for a row that has nothing to lose, or is not of this pool. */
 static bool lost_inquire(struct lost *l, const struct peer_work *e) {
   struct inquest *q = &l->inquest;
@@ -133,12 +162,44 @@ static bool lost_inquire(struct lost *l, const struct peer_work *e) {
   q->census = l->census;
   q->key = e->key;
   q->done = lost_judged;
-  if (!q->bucket || q->bucket->pool != l->pool) return false;
   if (row_decode(e->row, &e->bucket, e->key, &q->row) < 0 || q->row.kind != ROW_PUT) return false;
+  if (!q->bucket) q->bucket = lost_nameless(l, &uuid, &q->row);
+  if (!q->bucket || q->bucket->pool != l->pool) return false;
   if (upload ? upload_key_parse(e->key, &q->key, &q->upload) < 0 : !row_has_data(&q->row))
     return false;
   inquest_start(q);
   return true;
+}
+
+/* ---- the settings of buckets ---- */
+
+static void lost_settings_judged(struct settings_inquest *q) {
+  struct lost *l = container_of(q, struct lost, settings);
+  const bool forgotten = q->lost && q->forgets && q->err == 0;
+  if (forgotten)
+    log_warn("admin", "the settings of bucket %s were lost, and are given up", q->bucket->name);
+  if (q->lost)
+    json_array_append_new(
+        l->entries, json_pack("{s:s, s:s, s:b, s:s, s:s*}", "bucket", q->bucket->name, "key", "",
+                              "settings", true, "state", forgotten ? "forgotten" : "lost", "error",
+                              q->err < 0 ? err_words(q->err) : NULL));
+  lost_next_page(l);
+}
+
+/* Returns false after the last bucket, and turns to the next pool. */
+static bool lost_next_settings(struct lost *l) {
+  for (const struct bucket_info *b; (b = bucket_names_at(&l->buckets, l->bucket_next++));) {
+    if (id128_is_zero(&b->settings) || memcmp(&b->uuid, l->cursor, sizeof b->uuid) <= 0) continue;
+    l->cursor_len = sizeof b->uuid;
+    memcpy(l->cursor, &b->uuid, l->cursor_len);
+    l->settings =
+        (struct settings_inquest){l->o, b, l->req->method == HTTP_M_DELETE, lost_settings_judged};
+    settings_inquest_start(&l->settings);
+    return true;
+  }
+  l->cursor_len = 0;
+  l->pool++;
+  return false;
 }
 
 /* ---- the walk ---- */
@@ -189,6 +250,7 @@ static void lost_next_page(struct lost *l) {
   const unsigned pools = l->census->map->pool_count;
   const bool enough = env_now_ms(l->o->env) - l->began_ms > LOST_ANSWER_MS ||
                       json_array_size(l->entries) >= LOST_ANSWER_ENTRIES;
+  if (!enough && l->pool == MAP_POOL_SYSTEM && lost_next_settings(l)) return;
   while (!enough && l->pool < pools && !lost_aim(l)) lost_next_drive(l);
   if (enough || l->pool >= pools) {
     lost_finish(l, NULL);
@@ -235,11 +297,12 @@ static void lost_named(struct bucket_names *names, int err) {
 static void lost_counted(void *arg, struct census *c) {
   struct lost *l = arg;
   l->census = c;
-  bucket_names_load(&l->buckets, c, lost_named);
+  for (unsigned d = 0; d < c->map->drive_count; d++) l->votes[d] = census_votes(c, d);
+  bucket_names_load(&l->buckets, l->o, l->votes, lost_named);
 }
 
 void admin_lost(struct worker *w, struct http_request *req) {
-  uint8_t from[LOST_NEXT_BYTES_MAX] = {MAP_POOL_SYSTEM + 1}, hex[2 * sizeof from + 1];
+  uint8_t from[LOST_NEXT_BYTES_MAX] = {MAP_POOL_SYSTEM}, hex[2 * sizeof from + 1];
   size_t len = 6;
   struct lost *l = NULL;
   int err = admin_param(req, "from", hex, sizeof hex, &len);

@@ -7,6 +7,7 @@
 
 #include "server/admin/layout.h"
 #include "server/admin/prometheus.h"
+#include "storage/object/doc/layout.h"
 
 struct moves {
   const struct census *c;
@@ -14,6 +15,7 @@ struct moves {
   const struct placement *p;
   bool used[MAP_DRIVES_MAX];
   unsigned running;
+  bool frozen;     /* too few drives of the register vote for a layout to change */
   bool abandons;   /* a slot is to move without its drive, which may yet return */
   uint64_t chunks; /* that the running wave has yet to bring */
   struct moving_drive {
@@ -31,8 +33,11 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   const struct slot_move *move = placement_move(m->p, pool, part);
   const uint16_t *slots = placement_slots(m->p, pool, part),
                  *target = m->p->target[pool] ? m->p->target[pool] + (size_t)part * mp->n : slots;
-  unsigned votes = 0;
-  for (unsigned s = 0; s < mp->n; s++) votes += census_votes(m->c, slots[s]);
+  unsigned votes = 0, written_off = 0;
+  for (unsigned s = 0; s < mp->n; s++) {
+    votes += census_votes(m->c, slots[s]);
+    written_off += census_written_off(m->c, slots[s]);
+  }
   for (unsigned s = 0; s < mp->n; s++) {
     struct moving_drive *from = &m->drives[slots[s]], *to = &m->drives[target[s]];
     unsigned needed = m->p->drives[slots[s]].fate == FATE_DESTROYED ? mp->r : mp->w;
@@ -41,8 +46,8 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
     to->kept++;
     m->abandons = m->abandons || (from != to && m->p->drives[slots[s]].fate == FATE_AWAY);
     to->will_get += from != to;
-    from->stuck +=
-        !state_of(m->c, slots[s]) && votes < needed && (from != to || mp->drive_count > mp->n);
+    from->stuck += !state_of(m->c, slots[s]) && votes < needed && votes + written_off < mp->n &&
+                   (from != to || mp->drive_count > mp->n);
   }
   if (!move) return;
   m->running++;
@@ -51,6 +56,10 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
 
 static void moves_count(struct moves *m, const struct census *c) {
   *m = (struct moves){c, c->map, c->placement};
+  const struct key_place place = layout_place(c->o);
+  unsigned votes = 0;
+  for (unsigned s = 0; s < place.n; s++) votes += census_votes(c, place.peers[s]->drive);
+  m->frozen = votes < place.w;
   layout_drives_used(m->p, m->used);
   for (unsigned pool = 0; pool < m->p->pool_count; pool++)
     for (unsigned part = 0; part < partition_count; part++) count_partition(m, pool, part);
@@ -100,10 +109,15 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
   const char *name = m->map->drives[d].name;
   const struct moving_drive *md = &m->drives[d];
   const bool destroyed = m->p->drives[d].fate == FATE_DESTROYED;
+  if (m->frozen && (md->stuck || (destroyed && m->used[d] && !state_of(m->c, d))))
+    return admin_words(
+        "the slots of %s cannot move, because too few drives of the layout's own record answer; "
+        "bring drives back, or see `kofn drive replace %s`",
+        name, name);
   if (md->stuck && destroyed)
     return admin_words(
-        "%u slots of %s cannot move, because too few drives are left to copy their "
-        "rows from; `kofn rescue` reads what the drives still have",
+        "%u slots of %s cannot move until the other drives of their partitions are back or "
+        "declared destroyed too",
         md->stuck, name);
   if (md->stuck)
     return admin_words(
@@ -131,11 +145,11 @@ static json_t *moves_json(const struct worker *w, const struct moves *m) {
     if (warning) json_array_append_new(warnings, warning);
     if (m->p->drives[d].arriving) arriving += m->drives[d].gets;
   }
-  return json_pack("{s:I, s:I, s:i, s:i, s:i, s:I, s:o, s:o}", "layout", (json_int_t)m->p->number,
-                   "wave", (json_int_t)m->p->wave, "slots_left", (int)layout_slots_left(m->p),
-                   "slots_moving", (int)m->running, "slots_without_vote", (int)arriving,
-                   "chunks_left", (json_int_t)m->chunks, "waits", waits_json(w, m), "warnings",
-                   warnings);
+  return json_pack(
+      "{s:I, s:I, s:i, s:i, s:i, s:I, s:o, s:o, s:o}", "layout", (json_int_t)m->p->number, "wave",
+      (json_int_t)m->p->wave, "slots_left", (int)layout_slots_left(m->p), "slots_moving",
+      (int)m->running, "slots_without_vote", (int)arriving, "chunks_left", (json_int_t)m->chunks,
+      "waits", waits_json(w, m), "warnings", warnings, "stranded", admin_stranded(m->c));
 }
 
 json_t *admin_moves_status(const struct worker *w, const struct census *c) {

@@ -60,6 +60,8 @@ void admin_where(struct worker *w, struct http_request *req);
  * answered. */
 int admin_drive_param(struct worker *w, struct http_request *req);
 void admin_replace(struct worker *w, struct http_request *req);
+/* Sends TEND to the drive of the request, or to all, and answers with those that took it. */
+void admin_tend(struct worker *w, struct http_request *req, struct peer_request order);
 void admin_scrub(struct worker *w, struct http_request *req);
 void admin_bandwidth(struct worker *w, struct http_request *req);
 void admin_drive_job(struct worker *w, struct http_request *req);

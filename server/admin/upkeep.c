@@ -52,7 +52,7 @@ static void tended(struct peer_call *call) {
   free(op);
 }
 
-static void tend(struct worker *w, struct http_request *req, struct peer_request order) {
+void admin_tend(struct worker *w, struct http_request *req, struct peer_request order) {
   int drive = admin_drive_param(w, req);
   if (drive < 0) return;
   unsigned count = drive == ALL_DRIVES ? w->objects.map->drive_count : 1;
@@ -72,8 +72,9 @@ static void tend(struct worker *w, struct http_request *req, struct peer_request
 }
 
 void admin_scrub(struct worker *w, struct http_request *req) {
-  tend(w, req,
-       (struct peer_request){.mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES});
+  admin_tend(
+      w, req,
+      (struct peer_request){.mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES});
 }
 
 void admin_bandwidth(struct worker *w, struct http_request *req) {
@@ -89,7 +90,7 @@ void admin_bandwidth(struct worker *w, struct http_request *req) {
   if (err < 0)
     admin_answer_words(req, 400, "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB");
   else
-    tend(w, req, (struct peer_request){.mode = TEND_BANDWIDTH, .age_ms = bytes});
+    admin_tend(w, req, (struct peer_request){.mode = TEND_BANDWIDTH, .age_ms = bytes});
 }
 
 /* ---- jobs of a drive's own host ---- */

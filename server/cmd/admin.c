@@ -17,7 +17,9 @@ static void status_spares(const json_t *p) {
   long long others = number_of(p, "spare_of_others"), degraded = number_of(p, "unreadable");
   size_t spare;
   json_t *count;
-  if (degraded) printf("%s%lld objects have too few intact chunks in sight\n", indent, degraded);
+  if (degraded)
+    printf("%s%lld objects have too few intact chunks in sight; see `kofn lost list`\n", indent,
+           degraded);
   json_array_foreach(json_object_get(p, "degraded_by_spare"), spare, count) {
     long long objects = json_integer_value(count);
     degraded += objects;

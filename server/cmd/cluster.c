@@ -141,6 +141,7 @@ void print_moves(const json_t *moves) {
   }
   print_each(moves, "waits", "  waiting: ");
   print_each(moves, "warnings", "WARNING: ");
+  if (text_of(moves, "stranded")[0]) printf("WARNING: %s\n", text_of(moves, "stranded"));
 }
 
 static int wait_for_moves(const char *address, long long layout, bool quiet) {
@@ -270,6 +271,8 @@ int cmd_destroyed(int argc, char **argv) {
   printf(
       "\nDeclare %s destroyed only if it will never answer again. The risks:\n"
       "  - Objects that need its chunks are lost for good; `kofn lost list` will name them.\n"
+      "  - Where only destroyed drives have seen a change, it is undone: keys, buckets and\n"
+      "    users can vanish, come back or have an older state.\n"
       "  - If it still runs, cut off with its host, clients there may read outdated objects.\n",
       argv[2]);
   if (!yes && !cmd_confirmed("drive")) return CMD_REFUSED;

@@ -26,6 +26,10 @@ const char cmd_heal_help[] =
 static void print_obstacle(const json_t *status) {
   size_t i, j;
   json_t *host, *drive, *pool;
+  if (text_of(json_object_get(status, "moves"), "stranded")[0]) {
+    printf("; too few drives are left, see `kofn cluster status`");
+    return;
+  }
   json_array_foreach(json_object_get(status, "hosts"), i, host) {
     json_array_foreach(json_object_get(host, "drives"), j, drive) {
       if (flag_of(drive, "up")) continue;
@@ -36,6 +40,11 @@ static void print_obstacle(const json_t *status) {
   json_array_foreach(json_object_get(status, "pools"), i, pool) {
     if (!text_of(pool, "not_known")[0]) continue;
     printf("; %s", text_of(pool, "not_known"));
+    return;
+  }
+  json_array_foreach(json_object_get(status, "pools"), i, pool) {
+    if (!number_of(pool, "unreadable")) continue;
+    printf("; see `kofn lost list`");
     return;
   }
 }

@@ -1,16 +1,19 @@
-/* lost.c: `kofn lost list` and `kofn lost forget`. */
+/* lost.c: `kofn lost list`, `kofn lost forget` and `kofn lost accept`. */
 #include <stdio.h>
 
 #include "server/cmd/answer.h"
 
 const char cmd_lost_help[] =
     "usage: kofn lost list [--json] [ADMIN]\n"
-    "       kofn lost forget [--yes] [ADMIN]\n\n"
+    "       kofn lost forget [--yes] [ADMIN]\n"
+    "       kofn lost accept [--yes] [ADMIN]\n\n"
     "list    names the objects, versions and open uploads that have too few chunks. One is `lost`\n"
     "        if it can never be read again, and `waiting` while a drive that is away and not\n"
     "        declared destroyed may have what it lacks. With --json each is one line of JSON.\n"
     "forget  deletes those that are lost, and none that are waiting. It lists them and asks\n"
-    "        first, unless --yes is given.\n\n"
+    "        first, unless --yes is given.\n"
+    "accept  lets new disks serve although too few drives are left to fill them with everything.\n"
+    "        Replace all destroyed drives before. It names the risks and asks first, too.\n\n"
     "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
 
 struct tally {
@@ -20,7 +23,9 @@ struct tally {
 static void print_entry(const json_t *e) {
   printf("%-9s  %s/", text_of(e, "state"), text_of(e, "bucket"));
   print_text(text_of(e, "key"));
-  if (text_of(e, "upload")[0])
+  if (flag_of(e, "settings"))
+    printf("  (the bucket's policy, object lock, encryption and other settings)");
+  else if (text_of(e, "upload")[0])
     printf("  (open upload %s)", text_of(e, "upload"));
   else
     printf("  (%lld bytes%s%s)", number_of(e, "size"), text_of(e, "version")[0] ? ", version " : "",
@@ -61,17 +66,62 @@ static bool lost_walk(const char *address, const char *method, bool json, struct
   return true;
 }
 
+static bool accept_for(const char *address, const char *drive) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/lost/accept?drive=";
+  json_t *doc =
+      drive && cmd_path_append(path, sizeof path, drive) ? cmd_ask_ok(address, "POST", path) : NULL;
+  const bool taken = json_array_size(json_object_get(doc, "drives"));
+  if (doc && !taken)
+    fprintf(stderr, "kofn lost: %s has not answered; run `kofn lost accept` again\n", drive);
+  json_decref(doc);
+  return taken;
+}
+
+/* The word goes only to the drives that the person has seen. */
+static int accept_all(const char *address, const json_t *doc, bool yes) {
+  size_t i;
+  json_t *drives = json_object_get(doc, "drives"), *drive;
+  if (!json_array_size(drives)) {
+    printf("No drive waits for this.\n");
+    return CMD_OK;
+  }
+  printf("%lld partitions have too few drives left. This gives up what these drives had:\n",
+         number_of(doc, "partitions"));
+  json_array_foreach(drives, i, drive) printf("  %s\n", json_string_value(drive));
+  printf(
+      "The risks:\n"
+      "  - A change that only they have seen is undone, and no list names it: keys, buckets\n"
+      "    and users can vanish, come back or have an older state.\n"
+      "  - They delete the chunk files that no other drive knows of.\n"
+      "  - If their old machines still run, cut off, what clients write there is lost.\n");
+  if (!yes && !cmd_confirmed("lost")) return CMD_REFUSED;
+  json_array_foreach(drives, i, drive) {
+    if (!accept_for(address, json_string_value(drive))) return CMD_FAILED;
+  }
+  printf("They copy what is left. When `kofn status` shows them up, run `kofn lost list`.\n");
+  return CMD_OK;
+}
+
+static int lost_accept(const char *address, bool yes) {
+  json_t *doc = cmd_ask_ok(address, "GET", "/admin/v1/lost/accept");
+  int result = doc ? accept_all(address, doc, yes) : CMD_FAILED;
+  json_decref(doc);
+  return result;
+}
+
 int cmd_lost(int argc, char **argv) {
   const bool json = cmd_take_flag(&argc, argv, "--json"), yes = cmd_take_flag(&argc, argv, "--yes");
   const char *verb = argc > 1 ? argv[1] : "";
-  const bool forget = strcmp(verb, "forget") == 0;
+  const bool forget = strcmp(verb, "forget") == 0, accept = strcmp(verb, "accept") == 0;
   struct tally t;
-  if (forget ? json : yes || strcmp(verb, "list") != 0)
-    return cmd_misused("lost", "wants `list [--json]` or `forget [--yes]`");
+  if (forget || accept ? json : yes || strcmp(verb, "list") != 0)
+    return cmd_misused("lost", "wants `list [--json]`, `forget [--yes]` or `accept [--yes]`");
   const char *address = cmd_last_address(argc, argv, 1);
   if (!address) return CMD_REFUSED;
+  if (accept) return lost_accept(address, yes);
   if (!yes) {
     if (!lost_walk(address, "GET", json, &t)) return CMD_FAILED;
+    if (!forget && !json && t.lost) printf("`kofn lost forget` gives up what is lost\n");
     if (!forget || !t.lost) return CMD_OK;
     printf(
         "What is lost will be deleted with all that is left of it, even under an object lock.\n"

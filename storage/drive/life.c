@@ -73,6 +73,7 @@ void life_publish(struct drive *d) {
   atomic_store(&d->shown.level, d->life.level);
   atomic_store(&d->shown.standing, d->life.standing);
   atomic_store(&d->shown.serial, d->life.serial);
+  if (d->life.standing == STANDING_VOTES) atomic_store(&d->written_off, false);
   if (leapt) atomic_store(&d->boot_serial, d->life.serial);
   if (leapt && lost < d->life.serial) atomic_compare_exchange_strong(&d->lost_serial, &lost, 0);
   if (d->committed) d->committed(d->committed_arg, d);
@@ -271,6 +272,14 @@ static int tend_join(struct drive *d, const struct peer_request *req) {
   return tend_vote(d, req, SCRUB_CHUNKS | SCRUB_OWED);
 }
 
+/* The rows of a restored drive may be the last ones, and a rejoin would wipe them. */
+static int tend_write_off(struct drive *d) {
+  const unsigned standing = d->batch.life.standing;
+  if (standing == STANDING_LOST && d->batch.counters.rows) return ERR_CONFLICT;
+  atomic_store(&d->written_off, standing != STANDING_VOTES);
+  return 0;
+}
+
 int drive_tend(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct drive_life *life = &d->batch.life;
   switch (req->mode) {
@@ -283,6 +292,8 @@ int drive_tend(struct drive *d, const struct peer_request *req, struct peer_repl
       return tend_wipe(d);
     case TEND_JOIN:
       return tend_join(d, req);
+    case TEND_WRITE_OFF:
+      return tend_write_off(d);
     case TEND_ARRIVE:
       if (life->standing != STANDING_VOTES) return ERR_NO_VOTE;
       return tend_vote(d, req, req->limit ? SCRUB_OWED : 0);

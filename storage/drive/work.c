@@ -275,6 +275,8 @@ int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply
       .shed = life.waves.shed,
       .home_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->home_changes),
       .scrub = scrub_get(txn)};
+  if (s.standing != STANDING_VOTES && atomic_load(&d->written_off))
+    s.standing = STANDING_WRITTEN_OFF;
   struct store_space space;
   if (d->store->ops->space(d->store, &space) == 0) {
     s.free_bytes = space.free_bytes;

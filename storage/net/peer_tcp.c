@@ -13,6 +13,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/peer_tcp_impl.h"
+#include "storage/protocol/mend.h"
 
 #define SLOT_NONE UINT32_MAX
 #define SLOT_INDEX(stream) ((stream)&0xffffu)
@@ -246,7 +247,7 @@ static void tcp_send(struct peer *peer, struct peer_call *call) {
     call_finish(h, call, ERR_PEER_DOWN);
     return;
   }
-  if (!d->usable) {
+  if (!d->usable && !peer_needs_no_vote(&call->req)) {
     call_finish(h, call, ERR_DRIVE_FAILED);
     return;
   }

@@ -191,7 +191,7 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.scrub = scrub_state_get(&r);
   s.tallies = slice_of(r.at, byte_reader_left(&r));
   while (heal_tally_next(&r, &tally)) continue;
-  if (r.failed || s.standing > STANDING_SYNCING) return ERR_PROTOCOL;
+  if (r.failed || s.standing > STANDING_WRITTEN_OFF) return ERR_PROTOCOL;
   *ret_state = s;
   return 0;
 }

@@ -67,7 +67,13 @@ enum tend_mode {
   TEND_BANDWIDTH,   /* overrides repair.bandwidth with age_ms until the drive's next start */
   TEND_ARRIVE,      /* is TEND_JOIN for the new slots of a wave; with `limit` it owes a compare */
   TEND_SHED,        /* records that it has nothing of the slots that it lost up to that wave */
+  TEND_WRITE_OFF,   /* see STANDING_WRITTEN_OFF; it holds until the drive votes or starts again */
 };
+
+/* Returns true for the requests that other hosts send to a drive that is not `up`. */
+static inline bool peer_needs_no_vote(const struct peer_request *req) {
+  return req->verb == PEER_STATE || (req->verb == PEER_TEND && req->mode == TEND_WRITE_OFF);
+}
 
 /* reply.flags */
 #define PEER_MORE 4u         /* TEND, VERIFY, WATCH: there is more to do */
@@ -138,8 +144,13 @@ _must_check_ int peer_work_next(struct byte_reader *r, struct peer_work *ret_ent
 
 /* ---- STATE ---- */
 
-/* Drives store these values. */
-enum drive_standing { STANDING_VOTES, STANDING_LOST, STANDING_SYNCING };
+/* Drives store these values, except the last. */
+enum drive_standing {
+  STANDING_VOTES,
+  STANDING_LOST,
+  STANDING_SYNCING,
+  STANDING_WRITTEN_OFF, /* it has no vote, and a person has given up what it had */
+};
 
 #define SCRUB_RUNS 1u
 #define SCRUB_CHUNKS 2u /* it reads the chunks, besides comparing the rows */

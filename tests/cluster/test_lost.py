@@ -31,9 +31,9 @@ def doomed_key(c, prefix):
 
 
 def main():
-    # Some partitions of the system pool lose their quorum, unless the second pool gives them seven copies.
-    wide = [("wide", "1+3", ", drives: [n1/d4, n1/d5, n1/d6, n1/d7]")] if LONG else []
-    with stored("1 host", drives_per_host=10, pools=[("default", "4+2", ""), *wide],
+    # With a second pool, a move needs the list of buckets, which has lost its quorum.
+    second = [("second", "4+2", "")] if LONG else []
+    with stored("1 host", drives_per_host=10, pools=[("default", "4+2", ""), *second],
                 repair="" if LONG else "bandwidth: 0") as (c, store):
         c.make_bucket("kept")
         expect(store.ask("PUT", "/kept?versioning", VERSIONING), 200)
@@ -56,6 +56,7 @@ def main():
         assert "lost for good" in said and "nothing was changed" in said, said
         for drive in DEAD[:2]:
             typed(c, "drive", "destroyed", drive, text="yes\n")
+        says(c, "cannot move until the other drives", "status")
         assert in_parts in listed(c, "waiting") and not listed(c, "lost")
         assert "forgotten" not in typed(c, "lost", "forget", "--yes")
         print("ok nothing is lost while a drive that is not declared destroyed may have it")
@@ -74,7 +75,6 @@ def main():
         assert "nothing was changed" in typed(c, "lost", "forget", ends=2)
         if not LONG:
             assert "a delete needs W drives" in typed(c, "lost", "forget", "--yes", ends=1)
-            says(c, "too few drives are left to copy", "status")
             return
         assert not any(slots(c)[drive] for drive in DEAD)
         store.bodies |= dict.fromkeys(lost)

@@ -330,7 +330,8 @@ static void sim_peer_send(struct peer *peer, struct peer_call *call) {
   list_push_back(&gw->flights, &f->link);
   p->outstanding++;
   bool connected = gw->conns[p->drive->host->index].up && !gw->dead;
-  int err = !connected ? ERR_PEER_DOWN : !p->usable && !f->local ? ERR_DRIVE_FAILED : 0;
+  bool usable = p->usable || f->local || peer_needs_no_vote(&call->req);
+  int err = !connected ? ERR_PEER_DOWN : usable ? 0 : ERR_DRIVE_FAILED;
   struct slice key = call->req.key;
   SIM_TRACE(s, "gw%u -> d%u %s %.*s %llx-%04llx%s%s", gw->id, p->drive->index,
             peer_verb_name(call->req.verb), (int)key.len, (const char *)key.data,

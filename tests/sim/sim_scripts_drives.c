@@ -1,6 +1,7 @@
 /* sim_scripts_drives.c: scripts about drives that return and slots that move. See sim_play.h. */
 #include "storage/drive/chunk/chunk_file.h"
 #include "storage/protocol/layout.h"
+#include "storage/protocol/slots.h"
 #include "tests/sim/sim_play.h"
 
 /* ---- a drive that has lost its votes ---- */
@@ -205,6 +206,92 @@ static void lost_in_wave(void) {
   ask(OP_DELETE, C);
 }
 
+/* ---- fewer than R drives are left ---- */
+
+static void lose(unsigned names) {
+  slots_foreach(i, names) {
+    drive(1u << i)->loses_index = true;
+    host_crash(host(1u << i), false, 100 * SIM_MS);
+  }
+  pass(8000);
+}
+
+static void written_off(struct peer_call *call) {
+  told(NULL, call->reply.err);
+  peer_call_release(call);
+}
+
+static void write_off(unsigned names) {
+  static struct peer_call call;
+  slots_foreach(i, names) {
+    if (play.s->failed) return;
+    call =
+        (struct peer_call){.req = {.verb = PEER_TEND, .mode = TEND_WRITE_OFF, .timeout_ms = 1000},
+                           .done = written_off};
+    peer_send(layer(1u << i)->peers[drive(1u << i)->index], &call);
+    expect(outcome(0) == 0, "the drive is not written off");
+  }
+  pass(15000);
+}
+
+static bool votes(unsigned name) {
+  return drive(name)->drive && drive_votes(drive(name)->drive);
+}
+
+/* A alone has the acknowledged write, and no flag. */
+static void two_of_three_lost(void) {
+  ask(OP_PUT, A);
+  fail(PEER_UNDECIDED, ALL);
+  fail(PEER_COMMIT, ALL);
+  ask(OP_PUT, A);
+  lose(B | C);
+  ungate(2);
+  write_off(B);
+  expect(!votes(B) && !votes(C), "a drive rejoins below R without a person's word");
+  write_off(C);
+  expect(get_without(A)->err == 0, "the survivor's object is not read");
+}
+
+/* Only A and C have the second write. */
+static void survivor_is_away(void) {
+  ask(OP_PUT, A);
+  fail(PEER_REPAIR, B);
+  fail(PEER_ACCEPT, B);
+  ask(OP_PUT, A);
+  ungate(1);
+  fail(ANY_VERB, A);
+  lose(C);
+  write_off(C);
+  ask(OP_GET, C);
+}
+
+/* Two holders are lost while the slot of the third moves, and the buckets cannot be listed. */
+static void loss_in_wave(void) {
+  make_bucket();
+  name_hosts();
+  ask(OP_PUT, A);
+  gate(GATE_FAIL, PEER_INSTALL, D, ALL);
+  move_to(D);
+  lose(B | C);
+  ungate(1);
+  write_off(B | C);
+  pass(20000);
+  expect(get_without(D)->err == 0, "the former drive's object is not read");
+}
+
+/* Only the former drive of a slot is left. */
+static void former_drive_is_last(void) {
+  ask(OP_PUT, A);
+  gate(GATE_FAIL, PEER_INSTALL, D, ALL);
+  move_to(D);
+  lose(B | C | D);
+  write_off(B | C | D);
+  ask(OP_GET, C);
+  ungate(1);
+  pass(20000);
+  expect(get_without(D)->err == 0, "the former drive's object is not read");
+}
+
 const struct sim_script scripts_of_drives[] = {
     SCRIPT(ack_of_former_life, "1+2", 60000),
     SCRIPT(chosen_without_flag, "1+2", 60000),
@@ -221,5 +308,9 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(rotten_source, "1+2", 60000),
     SCRIPT(vote_without_chunk, "1+2 of 4", 60000),
     SCRIPT(lost_in_wave, "2+1 of 5", 60000),
+    SCRIPT(two_of_three_lost, "1+2", 60000),
+    SCRIPT(survivor_is_away, "1+2", 60000),
+    SCRIPT(loss_in_wave, "1+2 of 4, twice", 60000),
+    SCRIPT(former_drive_is_last, "1+2 of 4", 60000),
     {0},
 };

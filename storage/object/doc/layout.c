@@ -77,9 +77,13 @@ int layout_change_start(struct object_layer *o, const struct placement *next, do
   return err;
 }
 
+struct key_place layout_place(struct object_layer *o) {
+  return object_layer_place(o, MAP_POOL_SYSTEM, &doc_layout_set, LAYOUT_KEY);
+}
+
 int layout_confirm_start(struct object_layer *o, doc_write_cb cb, void *arg) {
   /* A host that has just started has no peers yet. The read would count as a 503. */
-  struct key_place place = object_layer_place(o, MAP_POOL_SYSTEM, &doc_layout_set, LAYOUT_KEY);
+  struct key_place place = layout_place(o);
   unsigned up = 0;
   for (unsigned i = 0; i < place.n; i++) up += place.peers[i]->up;
   return up < place.r ? ERR_UNAVAILABLE : layout_change_start(o, NULL, cb, arg);

@@ -8,6 +8,8 @@
 #include "storage/object/doc/doc.h"
 #include "storage/protocol/layout.h"
 
+/* Returns the drives and quorums of the register. */
+struct key_place layout_place(struct object_layer *o);
 /* Reports 0 if the layer had the newest layout at this call, and ERR_CONFLICT if not. */
 _must_check_ int layout_confirm_start(struct object_layer *o, doc_write_cb cb, void *arg);
 /* Makes a copy of `next` the cluster's layout. ERR_CONFLICT means that its number is taken. After

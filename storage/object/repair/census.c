@@ -47,6 +47,9 @@ static void census_heard(struct peer_call *call) {
     return;
   }
   d->heard = call->reply.err == 0 && peer_state_get(reply_body(call), &d->state) == 0;
+  /* A vote that requests do not reach is none. */
+  if (!call->peer->local && !call->peer->up && d->state.standing == STANDING_VOTES)
+    d->heard = false;
   if (!d->first_wall_ms) d->first_wall_ms = d->state.wall_ms;
   d->undecided =
       d->heard && d->state.undecided_ms <= d->first_wall_ms && !MUTANT(UNDECIDED_IS_WHOLE);
@@ -96,7 +99,8 @@ int census_start(struct object_layer *o, enum census_kind kind, census_cb cb, vo
   for (unsigned d = 0; d < o->map->drive_count; d++) {
     const struct peer *peer = o->peers[d];
     if (peer->suspect && (peer->local || kind != CENSUS_PROBING)) continue;
-    if (peer->local || (peer->up && object_layer_level(o) >= LEVEL_REPAIR)) census_ask(c, d);
+    if (peer->local || ((peer->up || o->used[d]) && object_layer_level(o) >= LEVEL_REPAIR))
+      census_ask(c, d);
   }
   env_timer_start(o->env, &c->timer, c->pending ? CENSUS_MS : 0);
   return 0;

@@ -54,6 +54,21 @@ static inline bool census_votes(const struct census *c, unsigned drive) {
          c->drives[drive].state.standing == STANDING_VOTES;
 }
 
+/* Returns true if the drive has no vote, but still has the rows from before its loss. */
+static inline bool census_restored(const struct census *c, unsigned drive) {
+  const struct census_drive *d = &c->drives[drive];
+  return d->heard && d->state.standing == STANDING_LOST && d->state.rows;
+}
+
+/* Returns true if a person has given up what the drive had (docs/repair.md). */
+static inline bool census_written_off(const struct census *c, unsigned drive) {
+  const struct census_drive *d = &c->drives[drive];
+  if (census_votes(c, drive) || census_restored(c, drive)) return false;
+  if (!d->heard && MUTANT(AWAY_IS_LOST)) return true;
+  return (d->heard && (d->state.standing == STANDING_WRITTEN_OFF || MUTANT(LOSS_UNASKED))) ||
+         c->placement->drives[drive].fate == FATE_DESTROYED;
+}
+
 struct pool_health {
   /* The least protected object can be read after the loss of so many more drives. With `unknown`
    * this is a lower bound. */

@@ -5,12 +5,14 @@
  *   shed.c and buckets.c are the tasks   pace.c   the budget
  *   mend.c    one place of one key       pools.c  the pool of a row
  *   mover.c   the next layout            relocate.c  buckets that change their pool
+ *   names.c   the buckets, even without a quorum
  *
  * A task is a chain of callbacks. Once the repair stops, every call fails at once, and the chains
  * run to their ends. */
 #ifndef KOFN_STORAGE_OBJECT_REPAIR_IMPL_H
 #define KOFN_STORAGE_OBJECT_REPAIR_IMPL_H
 
+#include "storage/object/repair/names.h"
 #include "storage/object/repair/repair.h"
 #include "storage/protocol/slots.h"
 
@@ -95,6 +97,9 @@ struct bucket_pools {
  * later, when `p` knows every bucket that exists now. */
 bool bucket_pools_load(struct bucket_pools *p, struct object_layer *o,
                        void (*done)(void *arg, int err), void *arg);
+/* Goes on after a load has failed, with the buckets that were found without a quorum. It calls
+ * `done` at once. */
+void bucket_pools_take(struct bucket_pools *p, const struct bucket_names *names, int err);
 /* Fills e->pool. Returns false for a row of a bucket that is gone, or newer than the list. */
 bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e);
 

@@ -19,16 +19,18 @@ static int by_uuid(const void *a, const void *b) {
   return memcmp(a, b, sizeof(struct id128));
 }
 
+static void pools_add(struct bucket_pools *p, const struct bucket_info *b) {
+  struct bucket_pool one = {b->uuid, (uint8_t)b->pool};
+  put_bytes(&p->sorted, slice_of(&one, sizeof one));
+  if (b->move.phase == MOVE_NONE) return;
+  one = (struct bucket_pool){home_uuid(&one.uuid, b->move.home), b->move.pool};
+  put_bytes(&p->sorted, slice_of(&one, sizeof one));
+}
+
 static void pools_page(void *arg, int err, const struct bucket_info *buckets, unsigned count,
                        bool truncated) {
   struct bucket_pools *p = arg;
-  for (unsigned i = 0; i < count; i++) {
-    struct bucket_pool one = {buckets[i].uuid, (uint8_t)buckets[i].pool};
-    put_bytes(&p->sorted, slice_of(&one, sizeof one));
-    if (buckets[i].move.phase == MOVE_NONE) continue;
-    one = (struct bucket_pool){home_uuid(&one.uuid, buckets[i].move.home), buckets[i].move.pool};
-    put_bytes(&p->sorted, slice_of(&one, sizeof one));
-  }
+  for (unsigned i = 0; i < count; i++) pools_add(p, &buckets[i]);
   if (err == 0 && truncated && count > 0) {
     bucket_list_any(p->o, slice_str(buckets[count - 1].name), POOLS_PAGE, pools_page, p);
     return;
@@ -46,6 +48,11 @@ bool bucket_pools_load(struct bucket_pools *p, struct object_layer *o,
   if (o->map->pool_count <= 2) return false;
   bucket_list_any(o, (struct slice){0}, POOLS_PAGE, pools_page, p);
   return true;
+}
+
+void bucket_pools_take(struct bucket_pools *p, const struct bucket_names *names, int err) {
+  for (size_t i = 0; bucket_names_at(names, i); i++) pools_add(p, bucket_names_at(names, i));
+  pools_page(p, err, NULL, 0, false);
 }
 
 /* The rows of a bucket that an earlier release deleted have only their code to go by. */

@@ -5,6 +5,8 @@
  *   arrive:  pause -> INSTALL retires the older waves -> it copies the rows of the slots' former
  *              drive, or else those of R others -> it votes in the new slots
  *
+ * Fewer than R are enough where a person has written off all the rest.
+ *
  * A sleeping gateway may still count a vote of the slot's earlier holder, so the sources must
  * refuse that round before they are read (docs/repair.md, docs/moves.md). A run that loses its
  * sources begins again. The steps stand here from the last to the first. */
@@ -25,6 +27,8 @@ struct sync {
   struct walk walk;
   const struct placement *placement;
   struct bucket_pools pools;
+  struct bucket_names names;
+  bool named; /* the buckets were looked for without a quorum */
   unsigned self;
   bool rejoins;
   int former;                    /* the drive whose slots this wave gives it, or -1 */
@@ -32,6 +36,7 @@ struct sync {
   bool owes;                     /* it owes a compare */
   bool sources[MAP_DRIVES_MAX];  /* the drives that have taken part in every step */
   bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this wave */
+  bool written_off[MAP_DRIVES_MAX];
   unsigned source, page_retries;
   struct version highest;
   uint8_t partitions[];
@@ -51,20 +56,65 @@ static bool sync_wants(const struct sync *s, unsigned pool, unsigned part) {
                     : sync_gains(p, pool, part, s->self);
 }
 
-static bool sync_gives(const struct sync *s, unsigned pool, unsigned part, unsigned drive) {
+static bool sync_holds(const struct sync *s, unsigned pool, unsigned part, unsigned drive) {
   if (drive == s->self || !s->sources[drive]) return false;
-  if (s->clones) return (int)drive == s->former;
   return placement_slot_of(s->placement, pool, part, drive) >= 0 &&
          !(s->arriving[drive] && sync_gains(s->placement, pool, part, drive));
+}
+
+static unsigned sync_holders(const struct sync *s, unsigned pool, unsigned part) {
+  unsigned count = 0;
+  for (unsigned i = 0; i < s->placement->n[pool]; i++)
+    count += sync_holds(s, pool, part, placement_slots(s->placement, pool, part)[i]);
+  return count;
+}
+
+/* Returns the former drive of a slot whose new drive cannot give its rows, or -1. */
+static int sync_stand_in(const struct sync *s, unsigned pool, unsigned part) {
+  const struct placement *p = s->placement;
+  const struct slot_move *move = placement_move(p, pool, part);
+  if (!move || !placement_arriving(p, pool, part)) return -1;
+  return sync_holds(s, pool, part, placement_slots(p, pool, part)[move->slot]) ? -1 : move->former;
+}
+
+static bool sync_gives(const struct sync *s, unsigned pool, unsigned part, unsigned drive) {
+  if (!s->sources[drive]) return false;
+  if (s->clones) return (int)drive == s->former;
+  return sync_holds(s, pool, part, drive) ||
+         ((int)drive == sync_stand_in(s, pool, part) &&
+          sync_holders(s, pool, part) < s->walk.own->repair->o->map->pools[pool].r);
+}
+
+/* Returns true if the partition has lost drives for good, and all the rest are sources. */
+static bool sync_has_remains(const struct sync *s, unsigned pool, unsigned part) {
+  const int former = sync_stand_in(s, pool, part);
+  bool any = former >= 0 && s->written_off[former];
+  if (former >= 0 && !any && !s->sources[former]) return false;
+  for (unsigned i = 0; i < s->placement->n[pool]; i++) {
+    unsigned d = placement_slots(s->placement, pool, part)[i];
+    if (!s->written_off[d] && !s->sources[d]) return false;
+    any = any || s->written_off[d];
+  }
+  return any;
+}
+
+/* Says the same of the whole cluster. */
+static bool sync_has_all_remains(const struct sync *s) {
+  bool used[MAP_DRIVES_MAX], any = false;
+  layout_drives_used(s->placement, used);
+  for (unsigned d = 0; d < s->walk.round.count; d++) {
+    if (used[d] && !s->written_off[d] && !s->sources[d]) return false;
+    any = any || (used[d] && s->written_off[d]);
+  }
+  return any;
 }
 
 /* R - 1 others and a former drive that has not heard of the wave could still answer old reads. */
 static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
   const struct placement *p = s->placement;
   const struct map_pool *mp = &s->walk.own->repair->o->map->pools[pool];
-  unsigned count = 0;
-  for (unsigned i = 0; i < mp->n; i++)
-    count += sync_gives(s, pool, part, placement_slots(p, pool, part)[i]);
+  unsigned count = sync_holders(s, pool, part);
+  if (sync_has_remains(s, pool, part)) return true;
   if (count < mp->r) return false;
   if (!sync_gains(p, pool, part, s->self) || !p->drives[s->self].arriving) return true;
   unsigned fate = p->drives[s->former].fate;
@@ -104,6 +154,7 @@ static void sync_end(struct sync *s, const char *why) {
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
                 own->name, s->rejoins ? "what it has lost" : "its new slots", why);
   byte_writer_free(&s->pools.sorted);
+  bucket_names_close(&s->names);
   placement_free(s->placement);
   s->walk.changed = !why;
   walk_end(&s->walk, why ? SYNC_RETRY_MS : 0);
@@ -243,8 +294,17 @@ static void sync_wiped(void *arg) {
   sync_copy(s);
 }
 
+static void sync_named(struct bucket_names *names, int err) {
+  bucket_pools_take(&container_of(names, struct sync, names)->pools, names, err);
+}
+
 static void sync_loaded(void *arg, int err) {
   struct sync *s = arg;
+  if (err < 0 && !s->named && sync_has_all_remains(s)) {
+    s->named = true;
+    bucket_names_load(&s->names, s->walk.own->repair->o, s->sources, sync_named);
+    return;
+  }
   if (err < 0)
     sync_end(s, "the buckets cannot be listed");
   else if (s->rejoins)
@@ -305,14 +365,16 @@ static void sync_opened(void *arg) {
   round_sleep(rd, rd->repair->options.epoch_grace_ms, sync_retire);
 }
 
-/* A drive that has lost its index has forgotten which waves it has retired. */
+/* A drive that has lost its index has forgotten which waves it has retired. If the register is
+ * among what is lost, the layout that the remaining hosts have told each other stands for it. */
 static void sync_confirmed(void *arg, int err) {
   struct sync *s = arg;
   bool any = false;
   for (unsigned d = 0; !any && d < s->walk.round.count; d++) any = sync_aim(s, d);
-  if (err < 0)
+  const bool remains = s->written_off[s->self] && sync_has_all_remains(s);
+  if (err < 0 && (err == ERR_CONFLICT || !remains))
     sync_end(s, "the newest layout is not known");
-  else if (!any) /* It has no slot. */
+  else if (!any && !remains) /* It has no slot. */
     sync_loaded(s, 0);
   else
     sync_install(s, 0, sync_opened);
@@ -328,6 +390,7 @@ static void sync_survey(struct sync *s, const struct census *c) {
   const struct placement *p = s->placement;
   for (unsigned d = 0; d < s->walk.round.count; d++) {
     s->sources[d] = census_votes(c, d);
+    s->written_off[d] = census_written_off(c, d);
     s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->wave;
   }
   for (unsigned pool = 0; pool < p->pool_count; pool++)

@@ -1,5 +1,5 @@
 /* names.c: see names.h. */
-#include "storage/object/lost/names.h"
+#include "storage/object/repair/names.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -49,7 +49,7 @@ static void names_finish(struct bucket_names *n, int err) {
 
 static void names_ask(struct bucket_names *n, struct peer_request req,
                       void (*done)(struct peer_call *)) {
-  struct object_layer *o = n->census->o;
+  struct object_layer *o = n->o;
   req.bucket = bucket_system_uuid;
   req.epoch = object_layer_epoch(o, o->peers[n->drive]);
   req.timeout_ms = o->peer_timeout_ms;
@@ -66,9 +66,12 @@ static void names_row_read(struct peer_call *call) {
   bool read = call->reply.err == 0 &&
               peer_rows_decode(body, &bucket_system_uuid, call->req.key, &rows) == 0;
   for (unsigned i = 0; read && i < rows.count; i++)
-    if (bucket_row_parse(n->census->o, call->req.key, &rows.rows[i].row, &bucket) == 0)
+    if (bucket_row_parse(n->o, call->req.key, &rows.rows[i].row, &bucket) == 0)
       names_add(n, &bucket.info, rows.rows[i].row.ver);
-  names_next(n);
+  if (read || call->reply.err == ERR_CORRUPT)
+    names_next(n);
+  else
+    names_finish(n, ERR_UNAVAILABLE);
 }
 
 static void names_found(struct peer_call *call) {
@@ -94,8 +97,8 @@ static void names_found(struct peer_call *call) {
 static void names_next(struct bucket_names *n) {
   struct peer_request req = {
       .verb = PEER_LIST, .flags = PEER_FROM_AFTER, .from = slice_str(n->name), .limit = 1};
-  while (n->drive < n->census->map->drive_count && !census_votes(n->census, n->drive)) n->drive++;
-  if (n->drive < n->census->map->drive_count)
+  while (n->drive < n->o->map->drive_count && !n->drives[n->drive]) n->drive++;
+  if (n->drive < n->o->map->drive_count)
     names_ask(n, req, names_found);
   else
     names_finish(n, 0);
@@ -110,15 +113,16 @@ static void names_listed(void *arg, int err, const struct bucket_info *buckets, 
   if (err < 0)
     names_next(n);
   else if (truncated && count > 0)
-    bucket_list_any(n->census->o, slice_str(buckets[count - 1].name), NAMES_PAGE, names_listed, n);
+    bucket_list_any(n->o, slice_str(buckets[count - 1].name), NAMES_PAGE, names_listed, n);
   else
     names_finish(n, 0);
 }
 
-void bucket_names_load(struct bucket_names *n, const struct census *census,
+void bucket_names_load(struct bucket_names *n, struct object_layer *o,
+                       const bool drives[MAP_DRIVES_MAX],
                        void (*done)(struct bucket_names *n, int err)) {
-  *n = (struct bucket_names){census, done, {.max = NAMES_BYTES_MAX}};
-  bucket_list_any(census->o, (struct slice){0}, NAMES_PAGE, names_listed, n);
+  *n = (struct bucket_names){o, drives, done, {.max = NAMES_BYTES_MAX}};
+  bucket_list_any(o, (struct slice){0}, NAMES_PAGE, names_listed, n);
 }
 
 const struct bucket_info *bucket_names_find(const struct bucket_names *n,
@@ -126,6 +130,11 @@ const struct bucket_info *bucket_names_find(const struct bucket_names *n,
   const struct sighting like = {.info.uuid = *uuid};
   if (!n->sorted.len) return NULL;
   return bsearch(&like, n->sorted.data, n->sorted.len / sizeof like, sizeof like, by_uuid);
+}
+
+const struct bucket_info *bucket_names_at(const struct bucket_names *n, size_t index) {
+  const struct sighting *all = (const struct sighting *)n->sorted.data;
+  return index < n->sorted.len / sizeof *all ? &all[index].info : NULL;
 }
 
 void bucket_names_close(struct bucket_names *n) {

@@ -2,15 +2,15 @@
  *
  * The loss of more than m drives takes the majority of some registers too. Each drive's own rows
  * are then read instead, so a bucket's settings may be outdated, and it may have been deleted. */
-#ifndef KOFN_STORAGE_OBJECT_LOST_NAMES_H
-#define KOFN_STORAGE_OBJECT_LOST_NAMES_H
+#ifndef KOFN_STORAGE_OBJECT_REPAIR_NAMES_H
+#define KOFN_STORAGE_OBJECT_REPAIR_NAMES_H
 
 #include "storage/object/object.h"
-#include "storage/object/repair/census.h"
 
 /* The members are private to names.c. */
 struct bucket_names {
-  const struct census *census;
+  struct object_layer *o;
+  const bool *drives;
   void (*done)(struct bucket_names *n, int err);
   struct byte_writer sorted;
   unsigned drive;
@@ -18,11 +18,14 @@ struct bucket_names {
   struct peer_call call;
 };
 
-/* `done` runs once, later. */
-void bucket_names_load(struct bucket_names *n, const struct census *census,
+/* `done` runs once, later. `drives` marks those to read without a quorum, and lives until then. */
+void bucket_names_load(struct bucket_names *n, struct object_layer *o,
+                       const bool drives[MAP_DRIVES_MAX],
                        void (*done)(struct bucket_names *n, int err));
 /* Returns NULL for a uuid that no bucket has. */
 const struct bucket_info *bucket_names_find(const struct bucket_names *n, const struct id128 *uuid);
+/* Returns the buckets in the order of their uuids, and NULL after the last. */
+const struct bucket_info *bucket_names_at(const struct bucket_names *n, size_t index);
 void bucket_names_close(struct bucket_names *n);
 
 #endif
