@@ -3,8 +3,8 @@
  * Every state of a bucket has an ETag of its own, so that If-Match is a compare-and-swap. The row's
  * attributes: uuid, pool, state, created, owner, `location` where one was asked for, `versioning`
  * once that was set, `config` where there is a document (settings.h), and `revived` on an
- * ACTIVE row that follows a DELETING one until all drives have been told (push.h). A bucket that has
- * been ordered to move has `move`, and `move-waits` while something holds it up. */
+ * ACTIVE row that follows a DELETING one until all drives have been told (push.h). A bucket that
+ * has been ordered to move has `move`, and `move-waits` while something holds it up. */
 #ifndef KOFN_STORAGE_OBJECT_BUCKET_ROW_H
 #define KOFN_STORAGE_OBJECT_BUCKET_ROW_H
 

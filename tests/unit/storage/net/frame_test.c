@@ -247,7 +247,7 @@ Test(frame, requests_beyond_a_limit_are_refused) {
   REFUSED(fetch, r.unit_count = 0, "no units");
   REFUSED(fetch, r.slot = 6, "a slot beyond its profile");
   REFUSED(full_request(PEER_BUCKET), r.bucket_state = 0, "an unknown bucket state");
-  REFUSED(full_request(PEER_BUCKET), r.bucket_state = 4, "an unknown bucket state");
+  REFUSED(full_request(PEER_BUCKET), r.bucket_state = BUCKET_MOVED + 1, "an unknown bucket state");
 #undef REFUSED
 }
 
