@@ -98,6 +98,8 @@ static int repair_row(struct drive *d, const struct peer_request *req, struct pe
   bool stored = view.at.value.data && !view.unreadable && view.row.kind == row.kind;
   bool grows = row.kind == ROW_PUT && (!stored || req->mode == REPAIR_CHUNK);
   if (grows && drive_index_full_for_heal(d)) return ERR_NO_SPACE;
+  if (req->mode == REPAIR_CHUNK && req->limit)
+    return stored ? repair_chunk(d, req, &row, &missing) : ERR_CONFLICT;
   if (!stored) err = repair_refusal(d, req, &row, &view);
   if (err == 0 && !stored && !view.unreadable) err = accept_check_killed(d, req, &row);
   if (err == 0 &&

@@ -31,7 +31,8 @@
 
 enum repair_mode {
   REPAIR_ROW,    /* stores a chosen row under the ticket in age_ms */
-  REPAIR_CHUNK,  /* does the same, and takes the rebuilt chunk in place of any other */
+  REPAIR_CHUNK,  /* does the same, and takes the rebuilt chunk in place of any other.
+                  * With `limit` it only adds the chunk to a row that is there, and sets no flag. */
   REPAIR_COPY,   /* stores a chosen row on a drive that syncs */
   REPAIR_DOUBT,  /* stores a row that this drive may have accepted in its former life */
   REPAIR_VOTE,   /* stores a row that the slot's former drive has accepted */

@@ -146,6 +146,17 @@ static void list_before_arrival(void) {
   ask(OP_LIST, B);
 }
 
+/* A newer row of the key may need the wave's end to be decided, and this one must wait for it. */
+static void undecided_row_moves(void) {
+  fail(PEER_COMMIT, ALL);
+  play.gates[0].spares_system = true;
+  ask(OP_PUT, A);
+  move_to(D);
+  pass(PURGE_MS);
+  expect(!play.s->placement->moves[play.s->bucket.pool], "a wave waits for a row to be decided");
+  expect(drive(D)->disk->tables[STORE_UNDECIDED].count, "a heal has flagged an undecided row");
+}
+
 /* 2+1: only A and C have a chunk. */
 static void chunk_stays_behind(void) {
   fail(PEER_FETCH, A);
@@ -300,6 +311,7 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(old_layout_reads, "1+2 of 4", 60000),
     SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),
+    SCRIPT(undecided_row_moves, "2+1 of 5", 60000),
     SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),

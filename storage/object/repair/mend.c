@@ -35,6 +35,7 @@ struct mend {
 
   struct peer_look own;
   bool has_row, whole; /* on the own drive */
+  bool undecided;      /* the row gets its chunk, but no flag */
   uint64_t unit;       /* the next to verify */
   struct slice bytes;
   struct row row;
@@ -96,8 +97,8 @@ static void mend_end(void *arg) {
 /* Tells all holders that this drive needs nothing more of the place. */
 static void mend_healed(struct mend *m) {
   m->result = 1;
-  mend_ask(m, UINT32_MAX, (struct peer_request){.verb = PEER_HEALED, .missing = 1u << m->slot},
-           mend_end);
+  mend_ask(m, m->undecided ? 1u << m->slot : UINT32_MAX,
+           (struct peer_request){.verb = PEER_HEALED, .missing = 1u << m->slot}, mend_end);
 }
 
 static void mend_note_aside(struct mend *m, enum heal_reason reason) {
@@ -136,6 +137,8 @@ static void mend_former_verified(void *arg) {
   const struct peer_reply *reply = round_reply(&m->calls, m->slot);
   /* A damaged chunk may have the very units that a silent drive lacks. */
   bool useless = reply->err == ERR_NOT_FOUND || (reply->err == ERR_CORRUPT && !m->silent);
+  if (m->undecided && !m->silent && !object_layer_decodable(m->repair->o, &m->place, m->healthy))
+    useless = true; /* Even with that chunk, the row cannot be what a client was promised. */
   (void)pace_spend(m->repair, reply->ver.nonce);
   if (reply->err == 0 && (reply->flags & PEER_MORE))
     mend_verify_former(m, reply->ver.hlc);
@@ -182,6 +185,7 @@ static void mend_store(struct mend *m) {
                              .mode = m->rebuilt ? REPAIR_CHUNK : REPAIR_ROW,
                              .row = m->bytes,
                              .data_id = m->row.data_id,
+                             .limit = m->undecided,
                              .age_ms = m->own.ticket,
                              .missing = m->lacking | (m->silent & m->entry.missing)};
   const struct peer_unit *units =
@@ -195,7 +199,7 @@ static void mend_store(struct mend *m) {
 
 /* The row alone is worth storing. The drive's own queue then keeps the chunk and its reason. */
 static void mend_without_chunk(struct mend *m, enum heal_reason reason) {
-  if (m->role == MEND_CHUNK && m->has_row && m->own.chosen)
+  if (m->role == MEND_CHUNK && m->has_row && (m->own.chosen || m->undecided))
     mend_set_aside(m, reason);
   else
     mend_store(m);
@@ -376,6 +380,18 @@ static void mend_heal(struct mend *m) {
     mend_with_permit(m, mend_rebuild);
 }
 
+/* A wave must not wait until a row is decided, because that may in turn need the wave's end. */
+static void mend_undecided(struct mend *m) {
+  m->undecided = m->role == MEND_CHUNK && m->has_row && row_has_data(&m->row) &&
+                 m->place.moving >> m->slot & 1;
+  if (!m->undecided)
+    mend_set_aside(m, HEAL_UNDECIDED);
+  else if (m->whole)
+    mend_healed(m);
+  else
+    mend_with_permit(m, mend_rebuild);
+}
+
 static void mend_judge(void *arg) {
   struct mend *m = arg;
   struct others o = mend_read_others(m);
@@ -390,7 +406,7 @@ static void mend_judge(void *arg) {
   else if (!flagged_here && o.replies < m->place.r)
     mend_set_aside(m, HEAL_FEW_DRIVES);
   else if (!flagged_here && (!o.chosen || o.ending))
-    mend_set_aside(m, HEAL_UNDECIDED);
+    mend_undecided(m);
   else
     mend_heal(m);
 }
@@ -489,7 +505,7 @@ static void mend_looked(void *arg) {
 
 static void mend_look(struct mend *m) {
   m->tries++;
-  m->whole = m->rebuilt = false;
+  m->whole = m->rebuilt = m->undecided = false;
   m->unit = m->avoided = m->suspected = 0;
   m->bytes = (struct slice){0};
   mend_look_at(m, 1u << m->slot, 0, mend_looked);
