@@ -16,9 +16,10 @@ static void register_written(void *arg, const struct object_put_result *result) 
 
 static void register_read(void *arg, int err, const struct row *row) {
   struct settings_inquest *q = arg;
+  const struct id128 absent = q->bucket->settings;
   struct bucket_row now;
   q->lost = err == 0 && bucket_row_parse(q->o, slice_str(q->bucket->name), row, &now) == 0 &&
-            now.info.state == BUCKET_ACTIVE && id128_eq(&now.info.settings, &q->bucket->settings);
+            now.info.state == BUCKET_ACTIVE && id128_eq(&now.info.settings, &absent);
   if (q->lost && q->forgets) {
     q->write.row = now;
     q->write.row.info.settings = (struct id128){{0}};
