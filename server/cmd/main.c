@@ -51,6 +51,12 @@ static const struct cmd cmds[] = {
      "on\n"
      "               127.0.0.1:9002, the console on 127.0.0.1:9003; KOFN_SERVER_S3_LISTEN and\n"
      "               other KOFN_SECTION_FIELD variables change that.\n\n"
+     "To add a directory to such a host, start it from now on with a FILE like this, which has\n"
+     "its present directories and pool. Then add the new one, and run `kofn cluster apply FILE`.\n"
+     "  hosts: [{id: local, address: \"127.0.0.1:9001\", drives: [/data/d1, /data/d2, /data/d3]}]\n"
+     "  pools: [{name: default, k: 2, m: 1}]\n"
+     "  server: {state_dir: STATE, s3_listen: \"127.0.0.1:9000\"}\n"
+     "STATE is the directory of the file `keys`, which each start names.\n\n"
      "SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits 0.\n"
      "With server.tls, SIGHUP reads the certificates again.\n"
      "Exit status: 0 stopped, 1 failed while running, 2 refused to start.\n",

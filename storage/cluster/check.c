@@ -60,11 +60,14 @@ static int membership_differs(struct cluster *c, const char *stored, const char 
   char words[DIFFERENCE_BYTES_MAX];
   canonical_difference(stored, c->canonical, "stored is", DIFFERENCE_LINES_MAX, words,
                        sizeof words);
-  return error_words(
-      e, ERR_CONFIG,
-      "the membership of cluster %s differs from the one stored in %s: %s. Start with the old "
-      "file, and change it by `kofn cluster apply FILE`; addresses may change freely",
-      c->map->name, where, words);
+  const char *advice =
+      c->config->file
+          ? "Start with the old file, and change it by `kofn cluster apply FILE`; addresses may "
+            "change freely"
+          : "Start with the same directories as before; `kofn help server` says how to add one";
+  return error_words(e, ERR_CONFIG,
+                     "the membership of cluster %s differs from the one stored in %s: %s. %s",
+                     c->map->name, where, words, advice);
 }
 
 /* ---- the state ---- */

@@ -53,11 +53,16 @@ def purge_after_differs():
         eventually("the purge", purged)
 
 
+def environment(top):
+    s3, admin = (f"127.0.0.1:{port}" for port in free_ports(2))
+    return {"XDG_STATE_HOME": top, "KOFN_SERVER_S3_LISTEN": s3, "KOFN_SERVER_ADMIN_LISTEN": admin,
+            "KOFN_SERVER_CONSOLE_LISTEN": "off", "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true"}
+
+
 def serve(top, *names):
     """Starts and stops a host without a file. Root would keep its state outside `top`."""
-    s3, admin = (f"127.0.0.1:{port}" for port in free_ports(2))
-    env = {"XDG_STATE_HOME": top, "KOFN_SERVER_S3_LISTEN": s3, "KOFN_SERVER_ADMIN_LISTEN": admin,
-           "KOFN_SERVER_CONSOLE_LISTEN": "off", "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true"}
+    env = environment(top)
+    admin = env["KOFN_SERVER_ADMIN_LISTEN"]
     with subprocess.Popen([top / "program", "server", *names], cwd=top, env=env, user=os.geteuid() or NOBODY) as host:
         try:
             eventually("the start", lambda: not subprocess.run([top / "program", "ready", "read", admin],
@@ -77,6 +82,9 @@ def directories_in_any_order():
             os.chown(path, os.geteuid() or NOBODY, -1)
         keys = serve(top, *"cab")
         assert serve(top, *"bac") == keys
+        more = subprocess.run([top / "program", "server", *"abcd"], cwd=top, env=environment(top), timeout=60,
+                              user=os.geteuid() or NOBODY, capture_output=True, text=True)
+        assert more.returncode == 2 and "`kofn help server`" in more.stderr, more
         [path] = keys
         released = hashlib.sha256("".join(f"{top}/{d}\0" for d in "bca").encode()).hexdigest()[:16]
         path.parent.rename(top / "kofn" / released)
