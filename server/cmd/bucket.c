@@ -122,6 +122,9 @@ static int bucket_one(const struct order *o) {
     print_bucket(first_of(doc));
   if (o->pool && !o->json && !has_phase(first_of(doc), "none"))
     printf("The order is stored; `kofn bucket status %s` says how far it is.\n", o->bucket);
+  if (o->pool && !o->json && has_phase(first_of(doc), "copying"))
+    printf("Buckets are copied one at a time. `kofn bucket move %s %s` cancels this move.\n",
+           o->bucket, text_of(first_of(doc), "pool"));
   if (strcmp(target, text_of(first_of(doc), "target")) != 0) {
     fprintf(stderr, "kofn: the move was cancelled; `kofn bucket move %s %s` begins it again\n",
             o->bucket, target);

@@ -14,6 +14,9 @@ def cancel(c, store):
     kofn(c, "heal", "bandwidth", "0")
     says(c, "copying to wide, which has .*\n  waiting: .*kofn heal bandwidth", "bucket", "status")
     assert "must end first" in kofn(c, "bucket", "move", B, "copies", ends=2)
+    refusal = store.ask("DELETE", f"/{B}")
+    assert refusal.status == 409 and b"kofn bucket status" in refusal.body, refusal.body
+    assert "one at a time" in kofn(c, "bucket", "move", B, "wide")
     with subprocess.Popen(command(c, "bucket", "move", B, "wide", "--wait"), text=True, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as waiter:
         assert "copying to wide" in waiter.stdout.readline()

@@ -275,7 +275,11 @@ void s3_bucket_head(struct s3_op *op) {
 
 static void bucket_delete_done(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  if (err < 0)
+  if (err == ERR_CONFLICT && op->bucket.move.phase != MOVE_NONE)
+    s3_answer_error_words(op, S3E_OPERATION_ABORTED,
+                          "The bucket cannot be deleted until its move to another pool has ended; "
+                          "see `kofn bucket status`.");
+  else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
   else
     s3_answer(op, 204, (struct slice){NULL, 0});
