@@ -626,7 +626,7 @@ Test(bucket, list_arguments_out_of_range, .init = setup, .fini = teardown) {
   cr_assert_eq(list("", "", 1001)->err, ERR_INVALID);
 }
 
-/* ---- rows and cache ---- */
+/* ---- rows ---- */
 
 Test(bucket, a_row_with_a_field_missing_or_senseless_is_corrupt, .init = setup, .fini = teardown) {
   struct attr good[] = {{SLICE_LIT("uuid"), SLICE_LIT("00112233445566778899aabbccddeeff")},
@@ -653,51 +653,4 @@ Test(bucket, a_row_with_a_field_missing_or_senseless_is_corrupt, .init = setup, 
       free(bytes);
     }
   }
-}
-
-Test(bucket, the_cache_is_bounded_and_keeps_the_newest) {
-  struct bucket_cache *cache = NULL;
-  struct bucket_info info = {.created_ms = 1}, got;
-  cr_assert_eq(bucket_cache_new(NULL, &cache), 0);
-  for (unsigned i = 0; i < 5000; i++) {
-    snprintf(info.name, sizeof info.name, "n%u", i);
-    bucket_cache_store(cache, &info, 100 + i);
-    cr_assert(bucket_cache_find(cache, slice_str(info.name), 100 + i, 0, &got));
-  }
-  unsigned found = 0;
-  for (unsigned i = 0; i < 5000; i++) {
-    snprintf(info.name, sizeof info.name, "n%u", i);
-    found += bucket_cache_find(cache, slice_str(info.name), 6000, 6000, &got);
-  }
-  cr_assert_leq(found, BUCKET_CACHE_SETS * BUCKET_CACHE_WAYS);
-  cr_assert_gt(found, 500);
-  snprintf(info.name, sizeof info.name, "n4999");
-  info.created_ms = 2;
-  bucket_cache_store(cache, &info, 50); /* a slow read that began earlier */
-  cr_assert(bucket_cache_find(cache, SLICE_LIT("n4999"), 6000, 6000, &got) && got.created_ms == 1);
-  cr_assert(!bucket_cache_find(cache, SLICE_LIT("n4999"), 6000, 900, &got), "too old");
-  bucket_cache_drop(cache, SLICE_LIT("n4999"));
-  cr_assert(!bucket_cache_find(cache, SLICE_LIT("n4999"), 6000, 6000, &got));
-  bucket_cache_free(cache);
-}
-
-/* A bucket that was deleted through one connection is gone for the next one, whichever loop of the
- * host has it. */
-Test(bucket, what_a_loop_changed_no_other_of_its_host_believes) {
-  struct bucket_cache *mine, *other;
-  struct bucket_info info = {.name = "b"}, found;
-  uint32_t changes = 0;
-  cr_assert_eq(bucket_cache_new(&changes, &mine), 0);
-  cr_assert_eq(bucket_cache_new(&changes, &other), 0);
-  bucket_cache_store(other, &info, 1000);
-  bucket_cache_drop(mine, slice_str("unknown"));
-  cr_assert(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_FRESH_MS, &found));
-  bucket_cache_changed(mine, slice_str("b"));
-  cr_assert_not(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_FRESH_MS, &found));
-  cr_assert(bucket_cache_find(other, slice_str("b"), 1001, BUCKET_CACHE_STALE_MS, &found),
-            "better than nothing while no quorum answers");
-  bucket_cache_store(other, &info, 1002);
-  cr_assert(bucket_cache_find(other, slice_str("b"), 1003, BUCKET_CACHE_FRESH_MS, &found));
-  bucket_cache_free(mine);
-  bucket_cache_free(other);
 }
