@@ -227,7 +227,8 @@ static const char *check_ranges(const struct peer_request *req) {
   if (req->key.len > KEY_BYTES_MAX) return "a key that is too long";
   if (req->row.len > ROW_BYTES_MAX) return "a row that is too long";
   if (req->from.len > FRAME_CURSOR_BYTES_MAX) return "a cursor that is too long";
-  if (req->prefix.len > (req->verb == PEER_WORK ? partition_count : KEY_BYTES_MAX))
+  const bool filters = req->verb == PEER_WORK || req->verb == PEER_WATCH;
+  if (req->prefix.len > (filters ? partition_count : KEY_BYTES_MAX))
     return "a prefix that is too long";
   if (req->delimiter.len > KEY_BYTES_MAX) return "a delimiter that is too long";
   if (req->limit > PEER_LIST_ENTRIES_MAX) return "a limit that is too high";

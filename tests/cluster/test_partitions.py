@@ -5,6 +5,7 @@ import tempfile
 
 from cluster import Cluster, free_ports
 from heal_bed import SIZES, B, Store, away, chunks_of, run, start, stored, whole
+from move_bed import move
 from plan_bed import add_host, apply, file_of, moves, slots, typed
 from quota_bed import holds, limit, refused
 from test_rescue import Rescue
@@ -52,6 +53,13 @@ def counted(c, store):
     refused(c.put(B, "more", b"x"))
 
 
+def moved(c, store):
+    """a bucket moves to another pool"""
+    apply(c, file_of(c).replace("pools:\n", "pools:\n  - {name: other, k: 1, m: 1}\n"), "--wait")
+    move(c, "other")
+    store.check_without(c.hosts[1])
+
+
 def rescued(c, store):
     """a rescue finds the parts of uploads whose lists of parts are gone"""
     names = {path.name.split(".")[0] for key in "abc" for _, path in chunks_of(c, key)}
@@ -78,5 +86,5 @@ if __name__ == "__main__":
         start(cluster, *cluster.hosts, env={FIELD: "8192"})
         whole(cluster)
         cluster.make_bucket(B)
-        run([healed, contradicted, grown, counted, rescued], cluster, Store(cluster))
+        run([healed, contradicted, grown, counted, moved, rescued], cluster, Store(cluster))
     run([outgrown])
