@@ -3,7 +3,7 @@ import random
 import signal
 
 from heal_bed import FILE, SIZES, B, away, kofn, run, start, whole
-from move_bed import begin_slowly, move, pooled, rescued, state
+from move_bed import begin_slowly, blobs, move, pooled, rescued, state
 from test_encryption import S3
 from test_multipart import Upload
 from test_sealed import forge
@@ -45,5 +45,21 @@ def crashes():
         assert rescued(c) == {path: body for path, body in store.bodies.items() if body is not None}
 
 
+def stops():
+    """All hosts stop while large blobs wait for bandwidth, and the move goes on later"""
+    with pooled() as (c, store):
+        store.fill("k", 12, (1, 3 << 20))
+        old = blobs(c)
+        kofn(c, "heal", "bandwidth", "256KiB")
+        kofn(c, "bucket", "move", B, "wide")
+        eventually("a blob is on its way", lambda: blobs(c) - old)
+        assert c.stop() == [0] * len(c.hosts)
+        start(c, *c.hosts)
+        c.wait_ready()
+        kofn(c, "heal", "bandwidth", "auto")
+        kofn(c, "bucket", "status", B, "--wait")
+        store.check()
+
+
 if __name__ == "__main__":
-    run((crashes,))
+    run((crashes, stops))
