@@ -50,5 +50,18 @@ def other_drives():
         store.check()
 
 
+def missed_states():
+    """A drive that was away is told the states of both homes while the copy runs, and not only after it"""
+    def states(host):
+        return [len(remains.index_of(d)["bkt"]) for d in host.drives]
+    with pooled() as (c, store):
+        store.fill("k", 100, (FILE,))
+        kofn(c, "heal", "bandwidth", "64KiB")
+        with away(c, c.hosts[2]):
+            kofn(c, "bucket", "move", B, "copies")
+            says(c, "which has [1-9].*\n  waiting: a drive of the new pool is away", "bucket", "status")
+        eventually("it has the states", lambda: states(c.hosts[2]) == states(c.hosts[0]))
+
+
 if __name__ == "__main__":
-    run((slow_clients, other_drives))
+    run((slow_clients, other_drives, missed_states))

@@ -33,6 +33,7 @@ struct relocation {
   uint64_t pause_at_ms, backoff_ms, run_at_ms;
   const struct placement *placement; /* of the last push */
   bool other_has_w, other_has_all;
+  bool all_know;      /* A drive that has missed the last push may still be FROZEN. */
   bool quota_follows; /* The owner's quota measures the present home. */
 };
 
@@ -113,6 +114,19 @@ static void relocation_write(struct relocation *l, enum move_phase phase, const 
     relocation_rest(l);
 }
 
+/* A copy that lacks a drive would give up protection that the old home has. */
+static bool pool_votes(const struct repair *r, unsigned pool) {
+  const struct pool_holders *h = &r->o->holders[pool];
+  for (unsigned i = 0; i < h->count; i++)
+    if (!census_votes(r->census, h->drives[i])) return false;
+  return true;
+}
+
+static void relocation_say_waits(struct relocation *l) {
+  bool whole = pool_votes(l->round.repair, l->row.info.move.pool);
+  relocation_write(l, MOVE_COPYING, whole ? l->mirror->waits : "a drive of the new pool is away");
+}
+
 /* ---- the states on the drives ---- */
 
 /* Every drive is told, because a drive that syncs copies the states of all buckets. */
@@ -145,7 +159,8 @@ static void relocation_told_own(void *arg) {
   struct relocation *l = arg;
   enum move_phase phase = l->row.info.move.phase;
   bool all, has_w = relocation_pushed(l, l->row.info.pool, &all) && l->other_has_w;
-  if (phase == MOVE_CLEARING && all && l->other_has_all && l->quota_follows) {
+  l->all_know = all && l->other_has_all;
+  if (phase == MOVE_CLEARING && l->all_know && l->quota_follows) {
     relocation_write(l, MOVE_NONE, "");
   } else if (phase == MOVE_CLEARING) {
     relocation_write(l, phase, "a drive that is away has yet to hear that the move is over");
@@ -155,11 +170,15 @@ static void relocation_told_own(void *arg) {
     relocation_write(l, MOVE_CLEARING, "");
   } else if (!l->round.repair->pace.bandwidth && phase == MOVE_COPYING) {
     relocation_write(l, phase, "the bandwidth is 0; see `kofn heal bandwidth`");
+  } else if (l->mirror && l->mirror->runs) {
+    relocation_say_waits(l);
   } else if (l->mirror) {
     mirror_run(l->mirror, phase == MOVE_PAUSED ? &l->row.ver : NULL);
     relocation_rest(l);
-  } else {
+  } else if (l->all_know) {
     relocation_end(l); /* It waits for its turn. */
+  } else {
+    relocation_rest(l);
   }
 }
 
@@ -198,14 +217,6 @@ static void relocation_clear(struct relocation *l) {
     relocation_tell(l);
 }
 
-/* A copy that lacks a drive would give up protection that the old home has. */
-static bool pool_votes(const struct repair *r, unsigned pool) {
-  const struct pool_holders *h = &r->o->holders[pool];
-  for (unsigned i = 0; i < h->count; i++)
-    if (!census_votes(r->census, h->drives[i])) return false;
-  return true;
-}
-
 static bool relocations_copy(const struct repair *r) {
   list_foreach(it, &r->relocations.all) {
     if (container_of(it, struct relocation, link)->mirror) return true;
@@ -223,6 +234,7 @@ static void relocation_copy(struct relocation *l) {
     l->backoff_ms = MIN(2 * l->backoff_ms + RELOCATE_PAUSE_MS_MAX, RELOCATE_BACKOFF_MS_MAX);
     l->pause_at_ms = now + l->backoff_ms;
     l->paused_ms = l->run_at_ms = 0;
+    l->all_know = false;
   }
   if (m && m->runs && !r->pace.bandwidth) mirror_stop(m);
   bool whole = pool_votes(r, l->row.info.move.pool);
@@ -230,8 +242,8 @@ static void relocation_copy(struct relocation *l) {
   if (m && m->caught_up && whole && now >= l->pause_at_ms) {
     m->caught_up = false;
     relocation_write(l, MOVE_PAUSED, "");
-  } else if (m && (m->runs || now < l->run_at_ms)) {
-    relocation_write(l, MOVE_COPYING, whole ? m->waits : "a drive of the new pool is away");
+  } else if (m && ((m->runs && l->all_know) || now < l->run_at_ms)) {
+    relocation_say_waits(l);
   } else {
     l->run_at_ms = now + RELOCATE_REST_MS;
     relocation_tell(l);
