@@ -17,6 +17,7 @@
 
 #define MEND_ROW_COST_BYTES 512 /* what a look counts for in the budget */
 #define MEND_TRIES 3
+#define MEND_TWIN_MS 200
 
 struct mend {
   struct list link;
@@ -48,7 +49,7 @@ struct mend {
   uint32_t inline_crcs[][PEER_UNITS_MAX];
 };
 
-static void mend_look(struct mend *m);
+static void mend_look(void *arg);
 static void mend_rebuild(struct permit_wait *permit);
 static void mend_verify(void *arg);
 
@@ -258,10 +259,9 @@ static void mend_rebuild(struct permit_wait *permit) {
                               .pause_ms = mend_pause_ms,
                               .cb = mend_rebuilt,
                               .arg = m};
-  if (m->has_permit && mend_has_twin(m) &&
-      !MUTANT(TWO_HEALERS)) { /* The next pass finds the chunk in place. */
+  if (m->has_permit && mend_has_twin(m) && !MUTANT(TWO_HEALERS)) {
     mend_give_permit(m);
-    mend_end(m);
+    round_sleep(&m->calls, MEND_TWIN_MS, mend_look);
     return;
   }
   if (!m->repair->stopping && rebuild_start(m->repair->o, &args, &m->rebuild) == 0) return;
@@ -503,7 +503,8 @@ static void mend_looked(void *arg) {
   }
 }
 
-static void mend_look(struct mend *m) {
+static void mend_look(void *arg) {
+  struct mend *m = arg;
   m->tries++;
   m->whole = m->rebuilt = m->undecided = false;
   m->unit = m->avoided = m->suspected = 0;
