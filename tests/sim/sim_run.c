@@ -209,6 +209,16 @@ static void settle_down(struct sim *s) {
   }
 }
 
+/* A row that one drive doubts cannot always be decided while another is out (MUTANTS.md). */
+static bool doubt_stays(const struct sim *s) {
+  for (unsigned d = 0; d < s->drive_count && !repair_can_finish(s); d++) {
+    const struct disk_table *t = &s->drives[d].disk->tables[STORE_UNDECIDED];
+    for (size_t i = 0; i < t->count && !s->drives[d].out; i++)
+      if (load_be64(t->entries[i].value) == UNDECIDED_DOUBTED) return true;
+  }
+  return false;
+}
+
 /* One operation, to its end; it must have been answered with an object or its absence. */
 static void final_op_of(struct sim *s, enum op_kind kind, unsigned key, const struct id128 *id,
                         struct sim_host *at, bool must_succeed, const char *when) {
@@ -226,6 +236,7 @@ static void final_op_of(struct sim *s, enum op_kind kind, unsigned key, const st
   bool rotten = false;
   for (unsigned i = 0; i < s->drive_count; i++) rotten = rotten || s->drives[i].rotten;
   if (kind == OP_LISTV && rotten) return;
+  if (op->err == ERR_UNAVAILABLE && doubt_stays(s)) return;
   if (must_succeed && !s->bucket_touched && op->err != 0 && op->err != ERR_NO_SUCH_KEY &&
       op->err != ERR_NO_SUCH_VERSION)
     sim_fail(s, "%s of %s at n%u: %s %s", op_name(kind), s->keys[key], at->index, err_name(op->err),

@@ -157,6 +157,24 @@ static void undecided_row_moves(void) {
   expect(drive(D)->disk->tables[STORE_UNDECIDED].count, "a heal has flagged an undecided row");
 }
 
+/* 2+1: only B has the row. D doubts it, and must assume that A has a chunk while the wave runs. */
+static void dead_row_in_wave(void) {
+  fail(PEER_STAGE, C);
+  fail(PEER_ACCEPT, A);
+  ask(OP_PUT, B);
+  ungate(2);
+  fail(PEER_VERIFY, A);
+  fail(PEER_PROMISE, ALL);
+  play.gates[1].spares_system = true;
+  fail(PEER_WORK, A);
+  move_to(D);
+  renew_index(A);
+  ungate(2);
+  size_t rows = drive(B)->disk->tables[STORE_UNDECIDED].count;
+  pass(60000);
+  expect(drive(B)->disk->tables[STORE_UNDECIDED].count <= rows, "every sweep adds a row");
+}
+
 /* 2+1: only A and C have a chunk. */
 static void chunk_stays_behind(void) {
   fail(PEER_FETCH, A);
@@ -312,6 +330,7 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(former_drive_is_cut_off, "2+2 of 6", 60000),
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),
     SCRIPT(undecided_row_moves, "2+1 of 5", 60000),
+    SCRIPT(dead_row_in_wave, "2+1 of 5", 60000),
     SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),

@@ -25,6 +25,7 @@ struct settle {
   struct accept accept;
   bool roll_forward; /* at the row's own version, not under a promise */
   uint32_t preacked, healthy;
+  uint32_t held;           /* are asked only once another slot has acked */
   uint32_t lacking;        /* said that they have no chunk; not rebuilt yet */
   uint32_t tried;          /* were rebuilt, or it was tried: once each */
   struct rebuild *rebuild; /* of `rebuilding`, until its units are not needed any more */
@@ -112,6 +113,10 @@ static void settle_advance(struct settle *s) {
   s->advancing = true;
   struct accept *a = &s->accept;
   settle_rebuild(s);
+  if (a->acked) {
+    slots_foreach(i, s->held) accept_send(a, i, NULL, 0);
+    s->held = 0;
+  }
   if (a->killed && a->row.kind != ROW_KILLED) {
     settle_answer(s, ERR_CONFLICT);
   } else if (accept_chosen(a)) {
@@ -119,7 +124,7 @@ static void settle_advance(struct settle *s) {
     settle_answer(s, 0);
   } else if (s->cb) {
     uint32_t hope = a->acked | a->pending | s->lacking | (s->rebuild_running ? s->rebuilding : 0);
-    if (slots_count(hope) < s->place.w)
+    if (slots_count(hope | s->held) < s->place.w || !hope)
       settle_answer(s, a->promised ? ERR_PROMISED : ERR_UNAVAILABLE);
   }
   s->advancing = false;
@@ -153,7 +158,13 @@ static void settle_timer(struct env_timer *t) {
     s->batched = true;
   } else {
     s->started = true;
-    slots_foreach(i, slots_all(s->place.n) & ~s->preacked) accept_send(&s->accept, i, NULL, 0);
+    /* Only a slot's former drive can make up the chunks. If it cannot, the drives that have one
+     * would gain a row with every try. */
+    if (s->place.moving && row_has_data(&s->accept.row) &&
+        !codec_decodable(s->o->codecs[s->place.pool], s->healthy))
+      s->held = s->healthy & ~s->preacked;
+    slots_foreach(i, slots_all(s->place.n) & ~s->preacked & ~s->held)
+        accept_send(&s->accept, i, NULL, 0);
   }
   settle_advance(s);
 }
