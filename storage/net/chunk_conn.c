@@ -266,8 +266,9 @@ static int check_request(struct chunk_conn *c, struct chunk_call *call) {
   const struct peer_request *req = &call->call.req;
   const char *why = NULL;
   int err = frame_request_check(req, &why);
-  if (err == 0 &&
-      (call->drive >= s->map->drive_count || s->map->drives[call->drive].host != s->map->self)) {
+  /* The sender may have a newer layout, so this is not worth a line in the log. */
+  if (err == 0 && call->drive >= s->map->drive_count) return ERR_PROTOCOL;
+  if (err == 0 && s->map->drives[call->drive].host != s->map->self) {
     why = "a drive of another host";
     err = ERR_PROTOCOL;
   }
