@@ -1,6 +1,7 @@
 """test_bucket_move_faults.py: a move outlives its hosts, and a rescue finds each object once."""
 import random
 import signal
+import time
 
 from heal_bed import FILE, SIZES, B, away, kofn, run, start, whole
 from move_bed import begin_slowly, blobs, move, pooled, rescued, state
@@ -61,5 +62,18 @@ def stops():
         store.check()
 
 
+def hurried():
+    """A higher bandwidth holds at once, also for blobs that would have waited for many minutes"""
+    with pooled() as (c, store):
+        store.fill("k", 4, (3 << 20,))
+        whole(c)
+        kofn(c, "heal", "bandwidth", "1KiB")
+        kofn(c, "bucket", "move", B, "wide")
+        time.sleep(4)  # Nothing outside shows that a blob waits.
+        kofn(c, "heal", "bandwidth", "auto")
+        eventually("the move has ended", lambda: state(c)["phase"] == "none")
+        store.check()
+
+
 if __name__ == "__main__":
-    run((crashes, stops))
+    run((crashes, stops, hurried))

@@ -29,6 +29,7 @@ struct relocation {
   struct bucket_row row;
   struct bucket_write write;
   struct mirror *mirror;
+  uint64_t bandwidth; /* when the mirror's run began */
   uint64_t paused_ms; /* when this mover paused the writes, or 0 */
   uint64_t pause_at_ms, backoff_ms, run_at_ms;
   const struct placement *placement; /* of the last push */
@@ -173,6 +174,7 @@ static void relocation_told_own(void *arg) {
   } else if (l->mirror && l->mirror->runs) {
     relocation_say_waits(l);
   } else if (l->mirror) {
+    l->bandwidth = l->round.repair->pace.bandwidth;
     mirror_run(l->mirror, phase == MOVE_PAUSED ? &l->row.ver : NULL);
     relocation_rest(l);
   } else if (l->all_know) {
@@ -236,7 +238,8 @@ static void relocation_copy(struct relocation *l) {
     l->paused_ms = l->run_at_ms = 0;
     l->all_know = false;
   }
-  if (m && m->runs && !r->pace.bandwidth) mirror_stop(m);
+  /* Its imports sleep for as long as the former bandwidth asked. */
+  if (m && m->runs && r->pace.bandwidth != l->bandwidth) mirror_stop(m);
   bool whole = pool_votes(r, l->row.info.move.pool);
   l->quota_follows = false;
   if (m && m->caught_up && whole && now >= l->pause_at_ms) {
