@@ -93,7 +93,7 @@ static void import_closed(struct pipe *p) {
   if (i->write_err == 0)
     import_queue(i);
   else if (i->read_err < 0 && i->read_err != ERR_CANCELLED)
-    import_end(i, "cannot be read; see `kofn lost list` and `kofn heal list`");
+    import_end(i, "cannot be read; see `kofn lost list`, or `kofn heal list` after a scrub");
   else
     import_end(i, import_unwritten(i->write_err));
 }
