@@ -174,6 +174,7 @@ struct relocations {
   struct list all;
   struct own *leader;   /* the mover's drive, if it is on this host */
   bool stale, searches; /* a bucket may be missing from `all`, and the buckets are being listed */
+  bool settled;         /* they have been listed since this host became the mover */
   uint64_t changes, search_at_ms;
 };
 void relocations_consider(struct repair *r);

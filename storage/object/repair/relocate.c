@@ -302,12 +302,15 @@ static void relocation_read(void *arg) {
 
 /* ---- which buckets move ---- */
 
-/* A bucket that has yet to be copied waits while another one is. */
+/* A bucket that has yet to be copied waits while another one is. A new mover still tells the drives
+ * of each, because the last one may have left it FROZEN. */
 static void relocation_start(struct repair *r, const struct bucket_info *bucket) {
   list_foreach(it, &r->relocations.all) {
     const struct bucket_info *other = &container_of(it, struct relocation, link)->row.info;
     if (strcmp(other->name, bucket->name) == 0) return;
-    if (bucket->move.phase == MOVE_COPYING && other->move.phase <= MOVE_PAUSED) return;
+    if (bucket->move.phase == MOVE_COPYING && other->move.phase <= MOVE_PAUSED &&
+        r->relocations.settled)
+      return;
   }
   struct relocation *l = calloc(1, sizeof *l);
   if (!l || round_open(&l->round, r, r->o->map->drive_count, l) < 0) {
@@ -331,6 +334,7 @@ static void relocations_listed(void *arg, int err, const struct bucket_info *buc
     return;
   }
   r->relocations.stale |= err < 0;
+  r->relocations.settled |= err == 0;
   r->relocations.searches = false;
   r->tasks--;
   if (r->stopping) repair_wake(r);
@@ -349,6 +353,7 @@ void relocations_consider(struct repair *r) {
     if (c->drives[d].heard) changes += c->drives[d].state.home_changes;
   all->stale |= !all->leader || changes != all->changes || now >= all->search_at_ms;
   all->changes = changes;
+  if (!all->leader) all->settled = false;
   if (!all->leader || !all->stale || all->searches) return;
   all->stale = false;
   all->searches = true;
