@@ -355,10 +355,21 @@ static bool page_entry(struct store_txn *txn, struct byte_writer *w, const struc
   return true;
 }
 
-static bool row_is_kept(struct store_txn *txn, struct slice row_key) {
+static struct id128 kept_version_of(struct store_txn *txn, struct slice row_key) {
   struct row_peek peek;
   struct slice row;
-  return store_get(txn, STORE_ROWS, row_key, &row) == 0 && row_peek(row, &peek) == 0 && peek.keep;
+  bool kept =
+      store_get(txn, STORE_ROWS, row_key, &row) == 0 && row_peek(row, &peek) == 0 && peek.keep;
+  return kept ? peek.op_id : (struct id128){{0}};
+}
+
+/* Returns whether the sweep decides this row together with the last one that it was given. */
+static bool row_is_covered(struct store_txn *txn, struct slice row_key, struct slice last) {
+  if (row_key.len != last.len ||
+      memcmp(row_key.data, last.data, last.len - KEYS_VERSION_BYTES) != 0)
+    return false;
+  struct id128 version = kept_version_of(txn, row_key), before = kept_version_of(txn, last);
+  return id128_eq(&version, &before);
 }
 
 /* The page's cursor is the index key of the next entry. For an undecided key, the page lists the
@@ -371,15 +382,13 @@ static int page_fill(struct drive *d, struct store_txn *txn, struct store_cursor
   struct slice k, v, last = {0};
   int err = store_cursor_seek(c, req->from, &k, &v);
   for (; err == 0; err = store_cursor_next(c, &k, &v)) {
-    struct slice prefix = slice_of(k.data, k.len - MIN(k.len, (size_t)KEYS_VERSION_BYTES));
-    if (req->verb == PEER_UNDECIDED && last.data && slice_eq(prefix, last) && !row_is_kept(txn, k))
-      continue;
+    if (req->verb == PEER_UNDECIDED && last.data && row_is_covered(txn, k, last)) continue;
     if (count == limit || w->len >= DRIVE_PAGE_BODY_BYTES || seen++ == DRIVE_PAGE_SCAN_MAX) {
       peer_keys_put_end(w, k);
       return 0;
     }
     if (!page_entry(txn, w, req, now, k, v)) continue;
-    last = prefix;
+    last = k;
     count++;
   }
   if (err != ERR_NOT_FOUND) return err;

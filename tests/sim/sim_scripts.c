@@ -283,6 +283,18 @@ static void complete_after_overwrite(void) {
   (void)outcome(upload_complete_by(op, op, completed_again));
 }
 
+/* 2+1: B has the only chunk in reach, and A, which may have another, is silent. */
+static void undecodable_row_waits(void) {
+  play.s->versioned = true;
+  play.s->bucket.versioning = VERSIONING_ENABLED;
+  fail(PEER_STAGE, C);
+  fail(PEER_ACCEPT, A);
+  ask(OP_PUT, B);
+  fail(ANY_VERB, A);
+  pass(30000);
+  expect(drive(B)->disk->tables[STORE_UNDECIDED].count == 1, "every sweep adds a row");
+}
+
 /* Only A accepts the object, and the sweep discards it. */
 static void dead_object_keeps_parts(void) {
   struct sim_op *op = prepare(OP_PUT, 0, "");
@@ -475,6 +487,7 @@ const struct sim_script scripts_of_keys[] = {
     SCRIPT(tombstone_is_unqueued, "1+2", 1000),
     SCRIPT(kill_of_locked_version, "1+2", 1000),
     {"old_gateway_reads", old_gateway_reads, "1+2", 1000, .first_level = true},
+    SCRIPT(undecodable_row_waits, "2+1", 60000),
     SCRIPT(dead_object_keeps_parts, "1+2", 60000),
     SCRIPT(dead_row_in_move, "1+2 to 2+2", 1000),
     SCRIPT(read_of_old_home, "1+2 to 2+2", 1000),

@@ -158,9 +158,9 @@ static void settle_timer(struct env_timer *t) {
     s->batched = true;
   } else {
     s->started = true;
-    /* Only a slot's former drive can make up the chunks. If it cannot, the drives that have one
-     * would gain a row with every try. */
-    if (s->place.moving && row_has_data(&s->accept.row) &&
+    /* The known chunks are too few. Unless another drive makes up for that, the drives that have
+     * one would only gain a row with every try. */
+    if (!s->roll_forward && row_has_data(&s->accept.row) &&
         !codec_decodable(s->o->codecs[s->place.pool], s->healthy))
       s->held = s->healthy & ~s->preacked;
     slots_foreach(i, slots_all(s->place.n) & ~s->preacked & ~s->held)

@@ -388,9 +388,9 @@ Test(rules, undecided_lists_what_waits_long_enough) {
 
 Test(rules, undecided_lists_each_kept_version) {
   struct peer_key_entry e[8];
-  for (unsigned ver = 10; ver < 12; ver++) {
+  for (unsigned ver = 10; ver < 14; ver++) { /* two versions, each proposed twice */
     struct bed_object o;
-    bed_object(&o, "k", ROW_PUT, ver, 100, ver, ver);
+    bed_object(&o, "k", ROW_PUT, ver, 100, ver / 2, ver / 2);
     o.row.keep = true;
     uint8_t *plain = o.bytes;
     cr_assert_eq(row_encode(&o.row, NULL, 0, &o.bucket, SLICE_LIT("k"), &o.bytes, &o.len), 0);
