@@ -6,6 +6,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "storage/object/get/manifest.h"
+#include "storage/protocol/home.h"
 #include "storage/protocol/upload_key.h"
 #include "tests/unit/storage/object/get_bed.h"
 
@@ -48,7 +49,7 @@ static void manifest_store(struct get_bed *b) {
 
 /* Gives the data drives the one stripe of a part that starts at `offset` of the object. */
 static void stripe_store(struct get_bed *b, uint64_t offset) {
-  const struct id128 *id = &parts[offset / OBJECT_BYTES_MAX].data_id;
+  const struct id128 id = home_blob(&b->c->bucket.uuid, &parts[offset / OBJECT_BYTES_MAX].data_id);
   uint64_t stripe = offset % OBJECT_BYTES_MAX / STRIPE;
   for (unsigned slot = 0; slot < 4; slot++) {
     struct fake_blob *blob = malloc(sizeof *blob);
@@ -56,9 +57,9 @@ static void stripe_store(struct get_bed *b, uint64_t offset) {
     uint8_t *data = malloc(UNIT);
     FAKE_CHECK(blob && units && data);
     for (unsigned i = 0; i < UNIT; i++) data[i] = byte_at(offset++);
-    units[stripe] = (struct fake_unit){data, UNIT, unit_crc(id, slot, stripe, data, UNIT)};
+    units[stripe] = (struct fake_unit){data, UNIT, unit_crc(&id, slot, stripe, data, UNIT)};
     *blob = (struct fake_blob){
-        .data_id = *id, .slot = slot, .units = units, .unit_count = PART_STRIPES, .whole = true};
+        .data_id = id, .slot = slot, .units = units, .unit_count = PART_STRIPES, .whole = true};
     list_push_back(&get_bed_slot(b, slot)->drive.blobs, &blob->link);
   }
 }
