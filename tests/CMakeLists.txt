@@ -102,7 +102,7 @@ set_tests_properties(sim.build PROPERTIES LABELS sim FIXTURES_SETUP sim TIMEOUT 
 add_test(NAME sim.short COMMAND $<TARGET_FILE:kofn-sim> --seeds 1500)
 add_test(NAME sim.races COMMAND $<TARGET_FILE:kofn-sim> --seeds 700 --bias "race clock")
 add_test(NAME sim.moves COMMAND $<TARGET_FILE:kofn-sim> --seeds 300 --bias move)
-add_test(NAME sim.scripts COMMAND $<TARGET_FILE:kofn-sim> --seeds 90 --bias scripts)
+add_test(NAME sim.scripts COMMAND $<TARGET_FILE:kofn-sim> --seeds 150 --bias scripts)
 add_test(NAME sim.twice COMMAND $<TARGET_FILE:kofn-sim> --seed 4711 --twice)
 # A mutant that is caught shows that the checks of the simulator can fail.
 add_test(NAME sim.mutant COMMAND $<TARGET_FILE:kofn-sim> --mutants --mutant accept_below_promise)

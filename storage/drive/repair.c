@@ -159,6 +159,7 @@ static int repair_upload(struct drive *d, const struct peer_request *req) {
   struct key_record reg = key_record_of(req);
   struct upload_view u;
   int err = upload_view(d->batch.txn, &reg, &u);
+  if (err == 0 && req->limit && !u.named) return drive_upload_end(d, &u.object, &u.upload);
   return err < 0 ? err : purge_note_upload(d, &u.object, &u.upload);
 }
 

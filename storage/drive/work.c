@@ -88,6 +88,9 @@ static void page_purge(struct work_page *p, const struct index_key *k, struct sl
   e.overdue = age >= 2 * after;
   if (p->req->mode == WORK_PURGE ? age < after : entry.place == PLACE_BUCKET) return;
   if (p->req->mode == WORK_PURGE && e.key.len && bucket_moves(p->txn, &e.bucket)) return;
+  struct upload_view u;
+  if (p->req->mode == WORK_ALL && entry.place == PLACE_UPLOAD)
+    e.chosen = upload_view(p->txn, &entry.rec, &u) == 0 && u.over;
   if (entry.place)
     page_add(p, &e);
   else if (work_wants(p->req, entry.rec.partition))

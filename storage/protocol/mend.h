@@ -39,7 +39,7 @@ enum repair_mode {
   REPAIR_FORGET, /* drops the unreadable row at `ver` */
   REPAIR_ASIDE,  /* records the enum heal_reason in `limit` with the queue's entry for `ver` */
   REPAIR_BUCKET, /* copies the bucket state in `limit` to a drive that syncs */
-  REPAIR_UPLOAD, /* copies the purge queue's reminder of an upload */
+  REPAIR_UPLOAD, /* copies the purge queue's reminder of an upload, and with `limit` its end */
   REPAIR_BLANK,  /* stores a row that cannot be read; with `limit` it may be a mark */
   REPAIR_SHED,   /* drops what the drive has of a key whose slot it has given away */
 };
@@ -132,7 +132,7 @@ struct peer_work {
   uint8_t place;      /* PLACE_ bits */
   uint8_t pool;
   uint8_t bucket_state;
-  bool chosen;
+  bool chosen;  /* of an upload in WORK_ALL: it is over */
   bool doubted; /* as in struct peer_row; of an unreadable row: it may be a mark */
   bool aside;   /* the drive has set this entry of its heal queue aside */
   bool overdue; /* it could have been purged a while ago */

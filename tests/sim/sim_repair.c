@@ -74,7 +74,7 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
   struct row row;
   if (!e->chosen || row_decode(e->row, &e->bucket, e->key, &row) < 0 || row_is_purged(&row)) return;
   if (!row_is_held(d, e)) return;
-  /* The end of an upload does not move with its slot, so a stray part waits for the purge. */
+  /* The end of an upload moves only with its reminder, so a stray part waits for the purge. */
   if ((s->moves || s->rehomes) && space_of(&e->bucket) == SPACE_PARTS &&
       !upload_is_needed(d, e->key, false))
     return;
@@ -131,9 +131,9 @@ void repair_scrub_rotten(struct sim *s, bool first) {
         .verb = PEER_TEND, .mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES};
     struct peer_reply reply;
     unsigned unreadable = 0;
-    if (!d->rotten || !drive_votes(d->drive)) continue;
+    if (!drive_votes(d->drive)) continue;
     rows_each(d, row_count_unreadable, &unreadable);
-    if (!first && !unreadable) continue;
+    if (!(first && d->rotten) && !unreadable) continue;
     SIM_CHECK(drive_batch_begin(d->drive) == 0);
     drive_batch_apply(d->drive, &req, &reply);
     SIM_CHECK(drive_batch_commit(d->drive) == 0);

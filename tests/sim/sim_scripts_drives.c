@@ -98,6 +98,16 @@ static void rotten_source(void) {
   host_crash(host(C), false, 100 * SIM_MS);
 }
 
+/* 2+2: two drives cannot read a row that has been superseded. */
+static void rotten_twice(void) {
+  ask(OP_PUT, A);
+  for (unsigned name = A; name <= B; name <<= 1) {
+    drive(name)->disk->tables[STORE_ROWS].entries[0].value[50] ^= 1;
+    drive(name)->rotten = true;
+  }
+  ask(OP_PUT, C);
+}
+
 /* ---- moves ---- */
 
 /* Gives A's slot to another host. */
@@ -173,6 +183,21 @@ static void dead_row_in_wave(void) {
   size_t rows = drive(B)->disk->tables[STORE_UNDECIDED].count;
   pass(60000);
   expect(drive(B)->disk->tables[STORE_UNDECIDED].count <= rows, "every sweep adds a row");
+}
+
+/* The register has been purged, so no row says that the upload is over. */
+static void upload_end_moves(void) {
+  struct sim_op *op = prepare(OP_PUT, 0, "");
+  play.s->uploads = op->in_parts = true;
+  run(op, A);
+  pass(PURGE_MS);
+  fail(PEER_SURVEY, ALL);
+  ask(OP_PUT, A);
+  move_to(D);
+  const struct disk_table *t = &drive(D)->disk->tables[STORE_PROMISED];
+  bool over = false;
+  for (size_t i = 0; i < t->count; i++) over = over || load_be64(t->entries[i].value) == UINT64_MAX;
+  expect(over, "a new drive would take stray parts of an upload that is over");
 }
 
 /* 2+1: only A and C have a chunk. */
@@ -331,6 +356,8 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(list_before_arrival, "1+2 of 4", 60000),
     SCRIPT(undecided_row_moves, "2+1 of 5", 60000),
     SCRIPT(dead_row_in_wave, "2+1 of 5", 60000),
+    SCRIPT(rotten_twice, "2+2", 1000),
+    SCRIPT(upload_end_moves, "1+2 of 4", 1000),
     SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),

@@ -276,7 +276,7 @@ struct others {
   unsigned replies;
   bool ended, ending;
   bool chosen; /* one has the wanted row with its flag */
-  bool vacant; /* none has anything there, long after its write */
+  bool vacant; /* none can read a row there, long after its write */
 };
 
 /* Takes a drive's row if it is the wanted one: a row and its mark share their place. */
@@ -303,6 +303,7 @@ static struct others mend_read_others(struct mend *m) {
   bool old =
       (m->entry.ver.hlc >> VERSION_HLC_SHIFT) + layer->purge_after_ms < env_wall_ms(layer->env);
   struct others o = {.replies = !m->own.unreadable, .vacant = old && m->place.n > 1};
+  unsigned unreadable = 1; /* A version that lives has W rows, readable or not. */
   m->healthy = m->lacking = m->silent = 0;
   m->inline_chunks = (struct stripe_reader_inline){0};
   slots_foreach(i, slots_all(m->place.n) & ~(1u << m->slot)) {
@@ -317,7 +318,7 @@ static struct others mend_read_others(struct mend *m) {
     o.ended = o.ended || look.ended;
     o.ending = o.ending || look.ending;
     o.chosen = o.chosen || (has && (look.chosen || MUTANT(HEAL_UNCHOSEN)));
-    o.vacant = o.vacant && !look.bytes.len && !look.unreadable;
+    o.vacant = o.vacant && !look.bytes.len && (!look.unreadable || ++unreadable < m->place.w);
     if (!has || !look.has_chunk || look.queued) m->lacking |= 1u << i;
     if (look.unreadable || (has && look.has_chunk)) m->healthy |= 1u << i;
     if (!has || !row_has_data(&m->row) ||

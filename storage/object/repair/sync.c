@@ -224,6 +224,7 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
     return false;
   req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
   req.mode = REPAIR_UPLOAD;
+  req.limit = e->chosen;
   if (e->place == PLACE_UPLOAD) return walk_repair(w, e, req);
   if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
     s->sources[w->source->drive] = false;
