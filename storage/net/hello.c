@@ -213,7 +213,9 @@ static int get_hello(struct slice bytes, struct hello *h,
   h->canonical = (const char *)canonical.data;
   if (byte_reader_left(&r) > 0) h->tls = get_u8(&r);
   get_levels(&r, h);
-  if (h->level_max && byte_reader_left(&r) > 0) (void)get_name(&r, h->release);
+  size_t left = h->level_max ? byte_reader_left(&r) : 0;
+  if (left && !get_name(&r, h->release) && byte_reader_left(&r) != left - sizeof(uint16_t))
+    return ERR_PROTOCOL; /* The release may be empty, but not malformed. */
   if (h->level_max && byte_reader_left(&r) > 0) h->round_ms = get_u32(&r);
   return r.failed ? ERR_PROTOCOL : 0;
 }
