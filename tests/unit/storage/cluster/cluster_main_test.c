@@ -344,6 +344,15 @@ static void test_stop_while_waiting(void) {
   printf("ok a host that waits for the others can be stopped\n");
 }
 
+/* TSan sees neither libuv's close nor openat, so it takes the state file for the descriptor that
+ * had its number before. */
+#ifdef __SANITIZE_THREAD__
+const char *__tsan_default_suppressions(void);
+const char *__tsan_default_suppressions(void) {
+  return "race:^state_write$";
+}
+#endif
+
 int main(void) {
   struct cluster_bed b;
   setvbuf(stdout, NULL, _IONBF, 0);
