@@ -232,7 +232,7 @@ def too_few(c, before):
 
 def one_down(c):
     """With one host down the old versions are read and refused requests still leave nothing"""
-    eventually("the heal has ended", lambda: c.hosts[0].admin_json("/admin/v1/status")["heal"]["whole"], 60)
+    c.wait_whole()
     c.hosts[2].kill()
     c.wait_sight(c.hosts[0], [c.hosts[2]], up=False)
     drives = [d for h in c.hosts[:2] for d in h.drives]

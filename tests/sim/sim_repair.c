@@ -131,9 +131,9 @@ void repair_scrub_rotten(struct sim *s, bool first) {
         .verb = PEER_TEND, .mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES};
     struct peer_reply reply;
     unsigned unreadable = 0;
-    if (!drive_votes(d->drive)) continue;
+    if (!drive_votes(d->drive) || (first && !d->rotten)) continue;
     rows_each(d, row_count_unreadable, &unreadable);
-    if (!(first && d->rotten) && !unreadable) continue;
+    if (!first && !unreadable) continue;
     SIM_CHECK(drive_batch_begin(d->drive) == 0);
     drive_batch_apply(d->drive, &req, &reply);
     SIM_CHECK(drive_batch_commit(d->drive) == 0);
