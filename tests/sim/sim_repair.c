@@ -27,7 +27,10 @@ static void rows_each(struct sim_drive *d,
   struct peer_work e;
   sim_at = d->host;
   drive_read(d->drive, &req, &reply);
-  SIM_CHECK(reply.err == 0);
+  if (reply.err < 0) {
+    sim_fail(d->sim, "d%u cannot walk its rows", d->index);
+    return;
+  }
   struct byte_reader r = byte_reader_of(slice_of(reply.body, reply.body_len));
   while (peer_work_next(&r, &e) > 0) {
     bool system = !space_is_of_bucket(&e.bucket);
