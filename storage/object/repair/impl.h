@@ -165,6 +165,8 @@ struct mover {
   bool said_away[MAP_DRIVES_MAX];
 };
 void mover_consider(struct repair *r);
+/* Returns whether every drive with a slot in the pool votes. */
+bool pool_votes(const struct repair *r, unsigned pool);
 /* Returns the first drive that votes, whose host is the mover, or NULL. */
 const struct peer *mover_drive(const struct repair *r);
 

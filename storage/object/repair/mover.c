@@ -206,12 +206,16 @@ static bool wave_begin(struct repair *r, struct placement *next) {
   return any || reached;
 }
 
-/* The drives of a new pool may all be new, and then none could copy from the others. */
-static bool pool_open_next(const struct repair *r, struct placement *next) {
-  if (next->pools_open >= next->pool_count) return false;
-  const struct pool_holders *h = &r->o->holders[next->pools_open];
+bool pool_votes(const struct repair *r, unsigned pool) {
+  const struct pool_holders *h = &r->o->holders[pool];
   for (unsigned i = 0; i < h->count; i++)
     if (!census_votes(r->census, h->drives[i])) return false;
+  return true;
+}
+
+/* The drives of a new pool may all be new, and then none could copy from the others. */
+static bool pool_open_next(const struct repair *r, struct placement *next) {
+  if (next->pools_open >= next->pool_count || !pool_votes(r, next->pools_open)) return false;
   next->pools_open++;
   return true;
 }

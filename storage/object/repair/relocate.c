@@ -115,15 +115,8 @@ static void relocation_write(struct relocation *l, enum move_phase phase, const 
     relocation_rest(l);
 }
 
-/* A copy that lacks a drive would give up protection that the old home has. */
-static bool pool_votes(const struct repair *r, unsigned pool) {
-  const struct pool_holders *h = &r->o->holders[pool];
-  for (unsigned i = 0; i < h->count; i++)
-    if (!census_votes(r->census, h->drives[i])) return false;
-  return true;
-}
-
 static void relocation_say_waits(struct relocation *l) {
+  /* A copy that lacks a drive would give up protection that the old home has. */
   bool whole = pool_votes(l->round.repair, l->row.info.move.pool);
   relocation_write(l, MOVE_COPYING, whole ? l->mirror->waits : "a drive of the new pool is away");
 }
@@ -240,6 +233,7 @@ static void relocation_copy(struct relocation *l) {
   }
   /* Its imports sleep for as long as the former bandwidth asked. */
   if (m && m->runs && r->pace.bandwidth != l->bandwidth) mirror_stop(m);
+  /* A copy that lacks a drive would give up protection that the old home has. */
   bool whole = pool_votes(r, l->row.info.move.pool);
   l->quota_follows = false;
   if (m && m->caught_up && whole && now >= l->pause_at_ms) {
