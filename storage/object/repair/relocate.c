@@ -116,7 +116,6 @@ static void relocation_write(struct relocation *l, enum move_phase phase, const 
 }
 
 static void relocation_say_waits(struct relocation *l) {
-  /* A copy that lacks a drive would give up protection that the old home has. */
   bool whole = pool_votes(l->round.repair, l->row.info.move.pool);
   relocation_write(l, MOVE_COPYING, whole ? l->mirror->waits : "a drive of the new pool is away");
 }
