@@ -39,14 +39,20 @@ def delete_two(c):
 
 
 def refuses_a_snapshot(c, host):
-    """Nothing can repair a restored host yet, so its peers of both builds refuse it."""
+    """Nothing can repair a restored host yet, so its peers of both builds refuse it. If it hears of its loss from the
+    newer one, it withdraws its drive and serves from theirs."""
     c.make_bucket("bucket")
     c.put_whole("bucket", "key", BODY)
     stop(c, host, signal.SIGTERM)
     marks = start_from_snapshot(c, host)
-    for h in c.hosts:
-        marks.wait(h, "refused", "restored snapshot", "boot counter")
-    expect(c.get("bucket", "later", host=host), 503)
+    marks.wait(host, "restored")
+    for peer in c.hosts:
+        if peer is not host:
+            c.wait_sight(peer, [host], up=False)
+    answer = c.get("bucket", "later", host=host)
+    if answer.status != 503:
+        assert expect(answer, 200).body == BODY
+        marks.wait(host, "does not vote")
     stop(c, host, signal.SIGTERM)
     back(c, host, "now")
     whole_again(c, host)
