@@ -13,7 +13,7 @@
 #include "storage/object/repair/impl.h"
 #include "storage/protocol/assign.h"
 
-#define WAVE_SHARE 16
+#define WAVE_SHARE 128 /* Smaller waves would spend their time on skipping the other rows. */
 #define UNDECIDED_MS_MAX 30000
 _Static_assert(MAP_POOLS_MAX <= 16, "a mask has a bit for each pool");
 
