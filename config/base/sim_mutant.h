@@ -86,6 +86,11 @@ enum sim_mutant {
   MUTANT_FENCE_WITH_NEWCOMER,     /* the new drive counts among the W that fence the former one */
   MUTANT_ARRIVING_LISTS,          /* a list counts a drive in a slot where it has not arrived */
   MUTANT_SHED_EARLY,              /* a wave ends before its new drives have the chunks */
+  MUTANT_SHED_KEEPS_ENDS,         /* a former drive keeps the ends that it was told of */
+  MUTANT_END_IN_GONE_HOME,        /* an upload's end is copied into a home that is gone */
+  MUTANT_TRASH_TRUSTED,           /* a slot that comes back takes its old chunk unread */
+  MUTANT_ROT_COPIED_EARLY,        /* a move copies an unreadable row without waiting */
+  MUTANT_ROT_OUTLIVES_PUT,        /* W unreadable rows stay below a newer write */
   MUTANT_CLONE_OF_LOST,           /* a former drive that has lost its rows is taken at its word */
   MUTANT_LOSS_UNASKED,            /* an empty drive is written off without a person's word */
   MUTANT_AWAY_IS_LOST,            /* a drive that is only away counts as written off */

@@ -88,7 +88,12 @@ int place_view(struct store_txn *txn, const struct peer_request *req, const stru
   err = key_row_get(txn, &view->row_key, &view->at);
   if (err < 0 && err != ERR_NOT_FOUND) return err;
   view->unreadable = err == 0 && row_decode(view->at.value, &req->bucket, req->key, &view->row) < 0;
-  return id128_is_zero(&want->op_id) ? 0 : view_others(txn, req, want, view);
+  if (!id128_is_zero(&want->op_id)) return view_others(txn, req, want, view);
+  if (!view->unreadable || view->ended) return 0;
+  err = view_others(txn, req, want, view);
+  view->ending = view->ended; /* The row may have had KEEP. */
+  view->ended = false;
+  return err;
 }
 
 /* ---- LOOK ---- */

@@ -49,7 +49,11 @@ static int repair_chunk(struct drive *d, const struct peer_request *req, const s
   }
   int err = chunk_claim(d, req, row);
   if (err == 0) err = row_chunk_state(d->batch.txn, row, req->slot, &state);
-  if (state != CHUNK_WHOLE || (req->mode == REPAIR_ROW && (req->missing & own)))
+  /* The trash may still have a chunk of a slot that comes back. No scrub has read it there, so the
+   * heal does, while the former drive has its copy. */
+  bool unread =
+      repair_copies(req) && d->batch.life.standing == STANDING_VOTES && !MUTANT(TRASH_TRUSTED);
+  if (state != CHUNK_WHOLE || unread || (req->mode == REPAIR_ROW && (req->missing & own)))
     *ret_missing |= own;
   return err;
 }
@@ -163,6 +167,13 @@ static int repair_upload(struct drive *d, const struct peer_request *req) {
   return err < 0 ? err : purge_note_upload(d, &u.object, &u.upload);
 }
 
+/* The drive may have emptied a bucket or home that is gone, and would not look at it again. */
+static int repair_record(struct drive *d, const struct peer_request *req) {
+  int err = MUTANT(END_IN_GONE_HOME) ? 0 : bucket_check_exists(d->batch.txn, &req->bucket);
+  if (err < 0) return err == ERR_BUCKET_DELETING || err == ERR_BUCKET_MOVING ? 0 : err;
+  return req->mode == REPAIR_BLANK ? repair_blank(d, req) : repair_upload(d, req);
+}
+
 int drive_repair(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   const struct drive_life *life = &d->batch.life;
   bool votes = life->standing == STANDING_VOTES;
@@ -170,8 +181,7 @@ int drive_repair(struct drive *d, const struct peer_request *req, struct peer_re
       life->standing == STANDING_SYNCING || (votes && life->waves.arrived < epoch_wave(req->epoch));
   if (repair_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
   if (req->mode == REPAIR_SHED) return drive_shed(d, req);
-  if (req->mode == REPAIR_BLANK) return repair_blank(d, req);
-  if (req->mode == REPAIR_UPLOAD) return repair_upload(d, req);
+  if (req->mode == REPAIR_BLANK || req->mode == REPAIR_UPLOAD) return repair_record(d, req);
   if (req->mode == REPAIR_BUCKET) return repair_bucket(d, req);
   if (req->mode == REPAIR_FORGET || req->mode == REPAIR_ASIDE) return repair_place(d, req);
   return req->mode <= REPAIR_VOTE ? repair_row(d, req, reply) : ERR_INVALID;

@@ -157,7 +157,32 @@ static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, str
   return err == ERR_NOT_FOUND ? ERR_CORRUPT : err;
 }
 
-static int page_rows(struct work_page *p, struct slice from) {
+/* Adds the ends and traces of a space of parts, from the prefix `from` on. */
+static int page_bucket_ends(struct work_page *p, const struct id128 *bucket, struct slice from) {
+  struct index_key k;
+  struct slice v;
+  if (space_of(bucket) != SPACE_PARTS) return 0;
+  if (from.len > PARTS_PREFIX_LEN) return ERR_INVALID;
+  int err = keys_find(p->txn, bucket, from.len ? from : SLICE_LIT("0"), &k);
+  const uint64_t ctx = err == 0 ? load_be64(k.bytes) : 0;
+  while (err == 0 && !p->cursor.len && (err = keys_seek(p->txn, STORE_PROMISED, &k, &v)) == 0 &&
+         load_be64(k.bytes) == ctx) {
+    struct slice key = slice_of(k.bytes + KEYS_CTX_BYTES, PARTS_PREFIX_LEN);
+    bool is_end = k.len == KEYS_CTX_BYTES + PARTS_PREFIX_LEN + 1;
+    if (is_end && page_is_full(p)) {
+      put_u8(&p->cursor, STORE_PROMISED);
+      put_id(&p->cursor, bucket);
+      put_bytes(&p->cursor, key);
+    } else if (is_end) {
+      page_add(p, &(struct peer_work){.bucket = *bucket, .key = key, .pool = WORK_POOL_UNKNOWN});
+    }
+    k.bytes[k.len++] = 0;
+  }
+  return err == ERR_NOT_FOUND ? 0 : err;
+}
+
+static int page_spaces(struct work_page *p, struct slice from,
+                       int (*add)(struct work_page *, const struct id128 *, struct slice)) {
   struct store_cursor *c = NULL;
   struct id128 bucket;
   struct slice k, v, first = slice_of(from.data, MIN(from.len, sizeof bucket));
@@ -168,7 +193,7 @@ static int page_rows(struct work_page *p, struct slice from) {
       struct slice inside = {0};
       if (slice_eq(k, first)) inside = slice_of(from.data + k.len, from.len - k.len);
       memcpy(bucket.bytes, k.data, k.len);
-      if (page_covers(p, &bucket)) err = page_bucket_rows(p, &bucket, inside);
+      if (page_covers(p, &bucket)) err = add(p, &bucket, inside);
     }
     if (err == 0) err = store_cursor_next(c, &k, &v);
   }
@@ -180,7 +205,7 @@ static int page_all(struct work_page *p, unsigned table, struct slice from) {
   const struct slice front = {0};
   int err = table == STORE_BUCKET ? page_table(p, STORE_BUCKET, from, page_bucket) : 0;
   if (err == 0 && !p->cursor.len && table != STORE_PURGE)
-    err = page_rows(p, table == STORE_ROWS ? from : front);
+    err = page_spaces(p, table == STORE_ROWS ? from : front, page_bucket_rows);
   if (err == 0 && !p->cursor.len)
     err = page_table(p, STORE_PURGE, table == STORE_PURGE ? from : front, page_purge);
   return err;
@@ -196,6 +221,7 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
   p.cursor.max = WORK_CURSOR_BYTES_MAX;
   if (req->mode == WORK_HEAL) err = page_table(&p, STORE_HEAL, from, page_heal);
   if (req->mode == WORK_PURGE) err = page_table(&p, STORE_PURGE, from, page_purge);
+  if (req->mode == WORK_ENDS) err = page_spaces(&p, from, page_bucket_ends);
   if (req->mode == WORK_ALL)
     err = page_all(&p, req->from.len ? req->from.data[0] : STORE_BUCKET, from);
   if (req->mode == WORK_HOME)

@@ -49,6 +49,7 @@ enum work_list {
   WORK_PURGE, /* records that have waited long enough to be purged */
   WORK_ALL,   /* all bucket states, rows and reminders of uploads */
   WORK_HOME,  /* the rows and reminders of the home `bucket` */
+  WORK_ENDS,  /* the ends and traces of uploads, each by the prefix of its parts */
 };
 
 /* Except for WORK_PURGE, `prefix` may hold one byte for each partition: the asker's slot
@@ -111,7 +112,8 @@ struct peer_look {
   bool queued;   /* the drive's own queue names its slot */
   bool unlisted; /* the row is to be purged one day, but the purge queue lacks it */
   bool ended;    /* a flagged row, the end of its upload or that of its bucket makes it needless */
-  bool ending;   /* an unflagged tombstone or mark would do so */
+  bool ending;   /* an unflagged tombstone or mark would do so; of an unreadable row whose op_id is
+                    unknown: a flagged row without KEEP stands above it */
   struct slice bytes; /* the row, or empty */
   struct slice inline_chunk;
   unsigned inline_unit_count;

@@ -278,6 +278,21 @@ static void disk_replace(struct sim_drive *d, struct disk *by) {
   d->disk = by;
 }
 
+/* A drive drops a chunk as soon as it accepts its version's mark. To lose that mark before it is
+ * chosen is to lose the chunk, which a drive that may only forget must not. */
+static bool has_unflagged_mark(const struct disk *disk) {
+  const struct disk_table *t = &disk->tables[STORE_ROWS];
+  struct row_peek peek;
+  for (size_t i = 0; i < t->count; i++) {
+    const struct disk_entry *e = &t->entries[i];
+    bool flagged = i + 1 < t->count && !e[1].value_len;
+    if (!flagged && row_peek(slice_of(e->value, e->value_len), &peek) == 0 &&
+        peek.kind == ROW_KILLED)
+      return true;
+  }
+  return false;
+}
+
 /* What happens to a disk while its host is down. */
 static void drive_after_crash(struct sim_drive *d) {
   struct sim *s = d->sim;
@@ -288,7 +303,7 @@ static void drive_after_crash(struct sim_drive *d) {
     d->serial = 0;
   }
   if (s->calm) return;
-  if (d->loses_index) {
+  if (d->loses_index && !(d->may_forget && has_unflagged_mark(d->disk))) {
     SIM_TRACE(s, "d%u loses its index", d->index);
     d->loses_index = false;
     if (d->host->placement == s->hosts[(d->host->index + 1) % s->host_count].placement)

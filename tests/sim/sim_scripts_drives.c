@@ -2,6 +2,7 @@
 #include "storage/drive/chunk/chunk_file.h"
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
+#include "storage/protocol/upload_key.h"
 #include "tests/sim/sim_play.h"
 
 /* ---- a drive that has lost its votes ---- */
@@ -90,10 +91,14 @@ static void scrub_number_repeats(void) {
   renew_index(C);
 }
 
+static void rot_row(unsigned name) {
+  drive(name)->disk->tables[STORE_ROWS].entries[0].value[50] ^= 1;
+  drive(name)->rotten = true;
+}
+
 static void rotten_source(void) {
   ask(OP_PUT, A);
-  drive(A)->disk->tables[STORE_ROWS].entries[0].value[50] ^= 1;
-  drive(A)->rotten = true;
+  rot_row(A);
   drive(C)->loses_index = true;
   host_crash(host(C), false, 100 * SIM_MS);
 }
@@ -101,11 +106,17 @@ static void rotten_source(void) {
 /* 2+2: two drives cannot read a row that has been superseded. */
 static void rotten_twice(void) {
   ask(OP_PUT, A);
-  for (unsigned name = A; name <= B; name <<= 1) {
-    drive(name)->disk->tables[STORE_ROWS].entries[0].value[50] ^= 1;
-    drive(name)->rotten = true;
-  }
+  rot_row(A);
+  rot_row(B);
   ask(OP_PUT, C);
+}
+
+/* 1+2: B copies such a row as unreadable, so W drives have one. */
+static void rot_is_overwritten(void) {
+  ask(OP_PUT, A);
+  rot_row(A);
+  ask(OP_PUT, C);
+  rejoin(B);
 }
 
 /* ---- moves ---- */
@@ -186,18 +197,84 @@ static void dead_row_in_wave(void) {
 }
 
 /* The register has been purged, so no row says that the upload is over. */
-static void upload_end_moves(void) {
+static void end_upload(void) {
   struct sim_op *op = prepare(OP_PUT, 0, "");
   play.s->uploads = op->in_parts = true;
   run(op, A);
   pass(PURGE_MS);
   fail(PEER_SURVEY, ALL);
   ask(OP_PUT, A);
+}
+
+static void upload_end_moves(void) {
+  end_upload();
   move_to(D);
   const struct disk_table *t = &drive(D)->disk->tables[STORE_PROMISED];
   bool over = false;
   for (size_t i = 0; i < t->count; i++) over = over || load_be64(t->entries[i].value) == UINT64_MAX;
   expect(over, "a new drive would take stray parts of an upload that is over");
+}
+
+/* A has the end without a reminder, as after a DISCARD with OVER. */
+static void told_end_is_shed(void) {
+  play.s->page_entries = 1;
+  end_upload();
+  disk_lose_table(drive(A)->disk, STORE_PURGE);
+  move_to(D);
+}
+
+static void apply(unsigned name, const struct peer_request *req) {
+  struct peer_reply reply;
+  sim_at = host(name);
+  SIM_CHECK(drive_batch_begin(drive(name)->drive) == 0);
+  drive_batch_apply(drive(name)->drive, req, &reply);
+  SIM_CHECK(drive_batch_commit(drive(name)->drive) == 0 && reply.err == 0);
+  pass(PURGE_MS);
+}
+
+/* D has emptied a home when a wave brings it the end of an upload there. */
+static void end_comes_late(void) {
+  uint8_t key[KEY_BYTES_MAX];
+  const struct id128 upload = {{1}}, home = home_uuid(&play.s->bucket.uuid, 1);
+  apply(D, &(struct peer_request){.verb = PEER_BUCKET,
+                                  .epoch = PLACEMENT_EPOCH_FIRST,
+                                  .bucket = home,
+                                  .bucket_state = BUCKET_MOVED,
+                                  .ver = {1, 1}});
+  apply(D, &(struct peer_request){.verb = PEER_REPAIR,
+                                  .mode = REPAIR_UPLOAD,
+                                  .limit = true,
+                                  .epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, 1),
+                                  .bucket = space_uuid(&home, SPACE_UPLOADS),
+                                  .key = slice_of(key, upload_key(SLICE_LIT("k0"), &upload, key))});
+}
+
+static void keep_chunks_in_index(void) {
+  play.s->inline_max = PEER_INLINE_BYTES_MAX;
+  for (unsigned name = A; name <= D; name *= 2)
+    layer(name)->inline_max_bytes = drive(name)->drive->inline_max_bytes = play.s->inline_max;
+}
+
+/* A's chunk rots in the trash. */
+static void slot_returns_to_rot(void) {
+  keep_chunks_in_index();
+  ask(OP_PUT, A);
+  move_to(D);
+  const struct disk_table *t = &drive(A)->disk->tables[STORE_INLINE];
+  for (struct disk_entry *e = t->entries; e < t->entries + t->count; e++)
+    if (e->value_len > play.s->values[1].size) e->value[e->value_len / 2] ^= 1;
+  move_to(A);
+}
+
+/* Only B has the row, and cannot read it. A could say that it was never acknowledged. */
+static void rot_beside_silent_former(void) {
+  fail(PEER_UNDECIDED, ALL);
+  fail(PEER_ACCEPT, A | C);
+  ask(OP_PUT, B);
+  ungate(1);
+  rot_row(B);
+  fail(PEER_INSTALL, A);
+  move_to(D);
 }
 
 /* 2+1: only A and C have a chunk. */
@@ -236,9 +313,7 @@ static void moves_in_second_pool(void) {
 
 /* The last chunk of an acknowledged write is at the former drive, and no drive has its flag. */
 static void vote_without_chunk(void) {
-  play.s->inline_max = PEER_INLINE_BYTES_MAX; /* B loses its chunk with its index. */
-  for (unsigned name = A; name <= D; name *= 2)
-    layer(name)->inline_max_bytes = drive(name)->drive->inline_max_bytes = play.s->inline_max;
+  keep_chunks_in_index(); /* B loses its chunk with its index. */
   fail(PEER_COMMIT, ALL);
   fail(PEER_ACCEPT, C);
   ask(OP_PUT, A);
@@ -358,6 +433,11 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(dead_row_in_wave, "2+1 of 5", 60000),
     SCRIPT(rotten_twice, "2+2", 1000),
     SCRIPT(upload_end_moves, "1+2 of 4", 1000),
+    SCRIPT(told_end_is_shed, "1+2 of 4", 1000),
+    SCRIPT(end_comes_late, "1+2 of 4", 1000),
+    SCRIPT(slot_returns_to_rot, "1+2 of 4", 1000),
+    SCRIPT(rot_beside_silent_former, "1+2 of 4", 1000),
+    SCRIPT(rot_is_overwritten, "1+2 of 4", 1000),
     SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),

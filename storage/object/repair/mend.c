@@ -261,6 +261,7 @@ static void mend_rebuild(struct permit_wait *permit) {
                               .arg = m};
   if (m->has_permit && mend_has_twin(m) && !MUTANT(TWO_HEALERS)) {
     mend_give_permit(m);
+    m->tries--;
     round_sleep(&m->calls, MEND_TWIN_MS, mend_look);
     return;
   }
@@ -304,6 +305,7 @@ static struct others mend_read_others(struct mend *m) {
       (m->entry.ver.hlc >> VERSION_HLC_SHIFT) + layer->purge_after_ms < env_wall_ms(layer->env);
   struct others o = {.replies = !m->own.unreadable, .vacant = old && m->place.n > 1};
   unsigned unreadable = 1; /* A version that lives has W rows, readable or not. */
+  bool overwritten = m->own.ending && !MUTANT(ROT_OUTLIVES_PUT);
   m->healthy = m->lacking = m->silent = 0;
   m->inline_chunks = (struct stripe_reader_inline){0};
   slots_foreach(i, slots_all(m->place.n) & ~(1u << m->slot)) {
@@ -318,7 +320,8 @@ static struct others mend_read_others(struct mend *m) {
     o.ended = o.ended || look.ended;
     o.ending = o.ending || look.ending;
     o.chosen = o.chosen || (has && (look.chosen || MUTANT(HEAL_UNCHOSEN)));
-    o.vacant = o.vacant && !look.bytes.len && (!look.unreadable || ++unreadable < m->place.w);
+    o.vacant = o.vacant && !look.bytes.len &&
+               (!look.unreadable || overwritten || ++unreadable < m->place.w);
     if (!has || !look.has_chunk || look.queued) m->lacking |= 1u << i;
     if (look.unreadable || (has && look.has_chunk)) m->healthy |= 1u << i;
     if (!has || !row_has_data(&m->row) ||

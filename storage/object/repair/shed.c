@@ -1,6 +1,6 @@
 /* shed.c: drops a drive's rows of the slots that finished waves have taken from it (docs/moves.md).
  *
- *   INSTALL here, so that no late write brings one back -> every row -> TEND_SHED
+ *   INSTALL here, so that no late write brings one back -> every row -> ends of uploads -> TEND_SHED
  *
  * A drive gets no new slot before this has ended. */
 #include "config/base/err.h"
@@ -31,9 +31,12 @@ static void shed_noted(void *arg) {
 
 static void shed_page_done(struct walk *w) {
   struct shed *s = container_of(w, struct shed, walk);
+  /* A drive that was only told of an upload's end has no row and no reminder that names it. */
+  bool rows_done = !w->cursor_len && w->req.mode == WORK_ALL && !MUTANT(SHED_KEEPS_ENDS);
+  if (rows_done) w->req.mode = WORK_ENDS;
   if (w->err < 0 || w->failed)
     shed_end(s, false);
-  else if (w->cursor_len)
+  else if (w->cursor_len || rows_done)
     walk_page(w);
   else
     walk_tend(w, (struct peer_request){.mode = TEND_SHED, .epoch = s->left}, shed_noted);

@@ -31,7 +31,8 @@ struct sync {
   bool named; /* the buckets were looked for without a quorum */
   unsigned self;
   bool rejoins;
-  int former;                    /* the drive whose slots this wave gives it, or -1 */
+  int former; /* the drive whose slots this wave gives it, or -1 */
+  bool former_answered;
   bool clones;                   /* that drive is the only source */
   bool owes;                     /* it owes a compare */
   bool sources[MAP_DRIVES_MAX];  /* the drives that have taken part in every step */
@@ -213,6 +214,13 @@ static void sync_copied(struct sync *s) {
 
 /* ---- copying ---- */
 
+/* A copy of an unreadable row counts as a second row that may have been acknowledged, and may never
+ * be cleared up. A former drive that is only silent can still tell. */
+static bool sync_awaits_former(const struct sync *s) {
+  if (MUTANT(ROT_COPIED_EARLY)) return false;
+  return !s->rejoins && !s->former_answered && s->placement->drives[s->former].fate == FATE_KEPT;
+}
+
 static bool sync_entry(struct walk *w, struct peer_work *e) {
   struct sync *s = container_of(w, struct sync, walk);
   struct peer_request req = {
@@ -229,7 +237,7 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
   if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
     s->sources[w->source->drive] = false;
     if (s->clones) w->own->wave_spoiled = s->placement->wave;
-    if (s->clones || sync_is_covered(s)) return false;
+    if (s->clones || sync_is_covered(s) || sync_awaits_former(s)) return false;
     s->sources[w->source->drive] = true;
     return walk_repair(w, e, (struct peer_request){.mode = REPAIR_BLANK, .limit = e->doubted});
   }
@@ -319,8 +327,8 @@ static void sync_loaded(void *arg, int err) {
 static bool sync_installed(struct sync *s) {
   for (unsigned d = 0; d < s->walk.round.count; d++)
     s->sources[d] = s->sources[d] && round_reply(&s->walk.round, d)->err == 0;
-  s->clones = !s->rejoins && s->sources[s->former] &&
-              s->walk.own->wave_spoiled != s->placement->wave &&
+  s->former_answered = !s->rejoins && s->sources[s->former];
+  s->clones = s->former_answered && s->walk.own->wave_spoiled != s->placement->wave &&
               (round_reply(&s->walk.round, (unsigned)s->former)->flags & INSTALL_INTACT);
   return sync_has_sources(s);
 }
