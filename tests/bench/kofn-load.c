@@ -7,7 +7,8 @@
  * read and drop what comes. An answer that is not 2xx, a broken connection and a body of another
  * length than --size are errors: they are counted, and never part of a figure. With --rate each
  * connection moves at most so many bytes a second: a slow client. Several --url: hosts of a cluster
- * that take the connections in turn. With --reconnect each request has a new connection. */
+ * that take the connections in turn. With --reconnect each request has a new connection. With
+ * --sign the --user signs each request instead of sending Basic. Keys count from --first. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>
@@ -28,6 +29,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tests/bench/load_sign.h"
 #include "tests/bench/load_tls.h"
 
 #define CONNECTIONS_MAX 4096
@@ -45,6 +47,11 @@
 #define TICK_MS 10 /* of --rate */
 #define RATE_SOCKET_BYTES (64 << 10)
 
+/* Some stores compress blocks of 1 MiB, or keep equal ones once. So the bodies are consecutive
+ * pieces of a random pattern whose period is a prime above that size. */
+#define PATTERN_PERIOD_BYTES 1048583u
+#define HOST "127.0.0.1" /* A store could take a name for that of a bucket. */
+
 /* Latencies in microseconds: 32 steps for each power of two, an error of 3 %. */
 #define HIST_SUB_BITS 5
 #define HIST_SUB (1u << HIST_SUB_BITS)
@@ -61,12 +68,12 @@ struct options {
   unsigned address_count;
   char path[512]; /* "/bucket/prefix" */
   char auth[512]; /* a whole header line, or empty */
-  const char *method;
+  const char *method, *user;
   bool is_put;
-  uint64_t size, bytes_max, keys, rate;
+  uint64_t size, bytes_max, keys, first_key, rate;
   double seconds;
   unsigned connections, threads;
-  bool each_key_once, reconnect;
+  bool each_key_once, reconnect, sign;
   SSL_CTX *tls; /* NULL: plain HTTP */
 };
 
@@ -82,7 +89,7 @@ struct conn {
   bool busy;
   char head[HEAD_BYTES_MAX]; /* the request's; then the answer's */
   size_t head_len, head_sent, answer_len;
-  uint64_t body_left;
+  uint64_t body_left, pattern_start;
   uint64_t started_us, first_us;
   uint64_t allowance; /* bytes it may move now; UINT64_MAX without --rate */
   int status;
@@ -97,6 +104,7 @@ struct load_thread {
   int epoll;
   uint8_t *buffer;
   const uint8_t *pattern;
+  struct load_signer signer;
   struct histogram hist;
   uint64_t requests, bytes, errors, reconnects, unfinished;
   char error[160];
@@ -198,7 +206,7 @@ static bool take_key(const struct options *opt, uint64_t *ret_key) {
   uint64_t n = next_key++;
   if (opt->each_key_once && n >= opt->keys) return false;
   bytes_taken += opt->size;
-  *ret_key = n % opt->keys;
+  *ret_key = opt->first_key + n % opt->keys;
   return true;
 }
 
@@ -214,12 +222,17 @@ static void conn_next(struct conn *c) {
   if (c->fd < 0) conn_open(c);
   char length[64] = "";
   if (opt->is_put) snprintf(length, sizeof length, "Content-Length: %" PRIu64 "\r\n", opt->size);
-  int n = snprintf(c->head, sizeof c->head, "%s %s%" PRIu64 " HTTP/1.1\r\nHost: bench\r\n%s%s\r\n",
-                   opt->method, opt->path, key, opt->auth, length);
+  char path[sizeof opt->path + 20];
+  snprintf(path, sizeof path, "%s%" PRIu64, opt->path, key);
+  const char *auth = opt->sign ? load_sign(&c->thread->signer, opt->method, HOST, path) : opt->auth;
+  if (!auth) die("request", "cannot be signed");
+  int n = snprintf(c->head, sizeof c->head, "%s %s HTTP/1.1\r\nHost: " HOST "\r\n%s%s\r\n",
+                   opt->method, path, auth, length);
   if (n < 0 || (size_t)n >= sizeof c->head) die("request", "too long");
   c->head_len = (size_t)n;
   c->head_sent = c->answer_len = 0;
   c->body_left = opt->is_put ? opt->size : 0;
+  c->pattern_start = key * opt->size + opt->size / 3; /* Other sizes get other blocks. */
   c->state = CONN_SENDING;
   c->started_us = now_us();
   c->busy = true;
@@ -264,8 +277,8 @@ static void conn_send(struct conn *c) {
       conn_watch(c, EPOLLRDHUP);
       return;
     }
-    struct iovec iov[2] = {{c->head + c->head_sent, head},
-                           {(void *)(uintptr_t)(t->pattern + offset % IO_BYTES), body}};
+    const uint8_t *from = t->pattern + (c->pattern_start + offset) % PATTERN_PERIOD_BYTES;
+    struct iovec iov[2] = {{c->head + c->head_sent, head}, {(void *)(uintptr_t)from, body}};
     struct msghdr msg = {.msg_iov = iov, .msg_iovlen = body ? 2 : 1};
     ssize_t n = c->ssl ? load_tls_send(c->ssl, iov[head ? 0 : 1])
                        : sendmsg(c->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT);
@@ -412,15 +425,16 @@ static void *thread_main(void *arg) {
 }
 
 static uint8_t *pattern_new(void) {
-  uint8_t *p = malloc(IO_BYTES);
+  uint8_t *p = malloc(PATTERN_PERIOD_BYTES + IO_BYTES);
   if (!p) die("memory", strerror(ENOMEM));
   uint64_t x = UINT64_C(0x9e3779b97f4a7c15);
-  for (size_t i = 0; i < IO_BYTES; i += 8) {
+  for (size_t i = 0; i < PATTERN_PERIOD_BYTES; i += 8) {
     x ^= x << 13;
     x ^= x >> 7;
     x ^= x << 17;
     memcpy(p + i, &x, 8);
   }
+  memcpy(p + PATTERN_PERIOD_BYTES, p, IO_BYTES);
   return p;
 }
 
@@ -433,6 +447,8 @@ static void thread_start(struct load_thread *t, const struct options *opt, unsig
   t->pattern = pattern;
   t->epoll = epoll_create1(EPOLL_CLOEXEC);
   if (!t->conns || !t->buffer || t->epoll < 0) die("start", strerror(errno));
+  if (opt->sign && !load_sign_open(&t->signer, opt->user))
+    die("--sign", "needs --user ACCESS:SECRET");
   memset(t->buffer, 0, IO_BYTES);
   for (unsigned i = 0; i < conns; i++) {
     t->conns[i].thread = t;
@@ -454,6 +470,15 @@ static uint64_t parse_number(const char *name, const char *text, uint64_t min, u
     exit(2);
   }
   return v;
+}
+
+static double parse_seconds(const char *text) {
+  char *end;
+  double seconds = strtod(text, &end);
+  if (!*end && seconds > 0 && seconds <= LOAD_SECONDS_MAX) return seconds;
+  fprintf(stderr, "kofn-load: --seconds: `%s` is not above 0 and at most %g\n", text,
+          LOAD_SECONDS_MAX);
+  exit(2);
 }
 
 static void parse_url(struct options *opt, const char *url) {
@@ -480,6 +505,7 @@ static void parse_basic(struct options *opt, const char *pair) {
   static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   size_t len = strlen(pair), out = 0;
   if (len > 256) die("--user", "too long");
+  opt->user = pair;
   out += (size_t)snprintf(opt->auth, sizeof opt->auth, "Authorization: Basic ");
   for (size_t i = 0; i < len; i += 3) {
     uint32_t v = 0;
@@ -496,7 +522,7 @@ static void parse(struct options *opt, int argc, char **argv) {
       {"bytes", 1, NULL, 'b'},   {"connections", 1, NULL, 'c'}, {"threads", 1, NULL, 't'},
       {"seconds", 1, NULL, 'S'}, {"keys", 1, NULL, 'k'},        {"user", 1, NULL, 'U'},
       {"rate", 1, NULL, 'r'},    {"once", 0, NULL, 'o'},        {"reconnect", 0, NULL, 'R'},
-      {NULL, 0, NULL, 0}};
+      {"sign", 0, NULL, 'g'},    {"first", 1, NULL, 'f'},       {NULL, 0, NULL, 0}};
   *opt = (struct options){.method = "GET",
                           .size = 4096,
                           .bytes_max = LOAD_BYTES_MAX,
@@ -512,13 +538,14 @@ static void parse(struct options *opt, int argc, char **argv) {
     if (o == 'c')
       opt->connections = (unsigned)parse_number("connections", optarg, 1, CONNECTIONS_MAX);
     if (o == 't') opt->threads = (unsigned)parse_number("threads", optarg, 1, THREADS_MAX);
-    if (o == 'S')
-      opt->seconds = (double)parse_number("seconds", optarg, 1, (uint64_t)LOAD_SECONDS_MAX);
+    if (o == 'S') opt->seconds = parse_seconds(optarg);
     if (o == 'k') opt->keys = parse_number("keys", optarg, 1, UINT32_MAX);
     if (o == 'r') opt->rate = parse_number("rate", optarg, 1000, UINT32_MAX);
     if (o == 'U') parse_basic(opt, optarg);
     if (o == 'o') opt->each_key_once = true;
     if (o == 'R') opt->reconnect = true;
+    if (o == 'g') opt->sign = true;
+    if (o == 'f') opt->first_key = parse_number("first", optarg, 0, UINT32_MAX);
     if (o == '?') exit(2);
   }
   opt->is_put = strcmp(opt->method, "PUT") == 0;
