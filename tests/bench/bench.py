@@ -1,4 +1,4 @@
-"""bench.py: kofn beside nginx on the same disk, in one run: `./run bench`.
+"""bench.py: kofn beside nginx and other S3 stores on the same disk, in one run: `./run bench`.
 
   start all -> for each cell (method, size, connections): rounds of every subject in turn -> figures
   -> with drives gone -> slow clients, a stopped and a slowed host -> pages of large listings -> JSON, page, table
@@ -24,6 +24,8 @@ import time
 from collections.abc import Sequence
 from typing import Any, Self, TypeVar
 
+import compare
+import compare_page
 import counting
 import https
 import lists
@@ -35,6 +37,7 @@ import peer_tls
 import quota
 import repair
 import restart
+import stores
 import subjects
 from page import Figures
 from subjects import Subject
@@ -63,7 +66,7 @@ MODULES = {
     "move": move.move,
     "restart": restart.measure,
 }
-PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", *MODULES]
+PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", *MODULES]
 SLOW_STREAMS = 64
 SLOW_RATE = 512 * KIB
 
@@ -77,8 +80,8 @@ def load_keys(size: int, connections: int, method: str) -> int:
 class Load:
     """One run of kofn-load."""
 
-    def __init__(self, tool: pathlib.Path, subject: Subject, method: str, size: int, connections: int, seconds: int,
-                 prefix: str, keys: int, rate: int | None = None, once: bool = False,
+    def __init__(self, tool: pathlib.Path, subject: Subject | stores.Store, method: str, size: int, connections: int,
+                 seconds: float, prefix: str, keys: int, rate: int | None = None, once: bool = False,
                  urls: list[str] | None = None, reconnect: bool = False) -> None:
         self.command = [str(tool), "--method", method, "--size", str(size), "--connections", str(connections),
                         "--seconds", str(seconds), "--keys", str(keys), "--bytes", str(STEP_BYTES_MAX)]
@@ -302,13 +305,15 @@ class Bench:
 
     def run(self) -> Figures:
         compile_tool(self.tool)
+        if "stores" in self.args.parts:
+            self.result["stores"] = compare.measure(self)
         if "lists" in self.args.parts:
             self.lists()
         for name, measure in MODULES.items():
             if name in self.args.parts:
                 self.result["tables"][name] = measure(self)
                 self.stop_all()
-        if set(self.args.parts) <= {"lists", *MODULES}:
+        if set(self.args.parts) <= {"lists", "stores", *MODULES}:
             return self.result
         layouts = [name for name in subjects.LAYOUTS if not self.args.layouts or name in self.args.layouts]
         those: list[Subject] = [self.start(subjects.Nginx(self.dir))]
@@ -413,13 +418,32 @@ def compile_tool(path: pathlib.Path) -> None:
                     f"-I{HERE.parents[1]}", str(HERE / "kofn-load.c"), "-lssl", "-lcrypto"], check=True)
 
 
-def main() -> int:
+def seconds_of(text: str) -> float:
+    try:
+        if float(text) >= 0:
+            return int(text) if text.isdigit() else float(text)
+    except ValueError:
+        pass
+    raise argparse.ArgumentTypeError(f"`{text}` is not a number of seconds")
+
+
+def saved(path: str) -> Figures:
+    try:
+        result = json.loads(pathlib.Path(path).read_text())
+    except (OSError, ValueError) as e:
+        raise argparse.ArgumentTypeError(f"{path}: {e}") from e
+    if not isinstance(result, dict) or not {"machine", "cells", "lists"} <= result.keys():
+        raise argparse.ArgumentTypeError(f"{path} holds no figures of ./run bench")
+    return {"tables": {}} | result
+
+
+def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./run bench", description=__doc__.splitlines()[0])
     parser.add_argument("--quick", action="store_true", help="two rounds of few cells")
-    parser.add_argument("--rounds", type=int, help="5 unless given, with --quick 2")
-    parser.add_argument("--seconds", type=int,
+    parser.add_argument("--rounds", type=int, help="5 unless given, with --quick 2; for the part `stores` 3 and 1")
+    parser.add_argument("--seconds", type=seconds_of,
                         help=f"of a step, at most {STEP_SECONDS_MAX}; 5 unless given, with --quick 2; half of it with "
-                        f"drives gone")
+                        f"drives gone; for the part `stores` 2")
     parser.add_argument("--sizes", type=int, nargs="*", help="only these sizes, in bytes")
     parser.add_argument("--layouts", nargs="*", choices=list(subjects.LAYOUTS), help="only these layouts")
     parser.add_argument("--parts", "--only", nargs="*", default=PARTS, choices=PARTS, help="only these parts")
@@ -430,30 +454,50 @@ def main() -> int:
     parser.add_argument("--json", metavar="FILE")
     parser.add_argument("--html", metavar="FILE")
     parser.add_argument("--markdown", metavar="FILE")
-    args = parser.parse_args()
+    names = [title.lower() for title in stores.KINDS]
+    parser.add_argument("--stores", nargs="*", type=str.lower, default=names, choices=names,
+                        help="only these other stores")
+    parser.add_argument("--manual", action="store_true", help="write the part `stores` into docs/performance.md")
+    parser.add_argument("--from", dest="saved", type=saved, metavar="FILE",
+                        help="measure nothing, and take the figures from the JSON of an earlier run")
+    return parser.parse_args()
+
+
+def measured(args: argparse.Namespace) -> Figures:
     directory = pathlib.Path(tempfile.mkdtemp(prefix="kofn-bench-", dir=args.dir))
     bench = Bench(args, directory)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
-        result = bench.run()
+        return bench.run()
     finally:
         bench.stop_all()
         shutil.rmtree(directory, ignore_errors=True)
+
+
+def main() -> int:
+    args = arguments()
+    result = args.saved or measured(args)
     if args.json:
         pathlib.Path(args.json).write_text(json.dumps(result, indent=1) + "\n")
+    beside = compare_page.section(result)
     if args.html:
-        pathlib.Path(args.html).write_text(page.html(result))
-    text = page.markdown(result)
+        pathlib.Path(args.html).write_text(page.html(result, beside))
+    text = page.markdown(result, beside)
     if args.markdown:
         pathlib.Path(args.markdown).write_text(text)
     print(text)
+    if args.manual:
+        if not beside[1]:
+            sys.exit("--manual: this run has no figures of the part `stores`")
+        page.write_manual(beside)
+    troubled = any(p["product"] == "kofn" for p in result.get("stores", {}).get("problems", []))
     failed = [c for c in result["cells"] if c["errors"]]
     for c in failed:
         print(f"errors: {page.line(c)}", file=sys.stderr)
     steep = [e for e in result["lists"] if e["ratio"] >= e["ratio_max"]]
     for e in steep:
         print(f"a page of a large bucket costs {e['ratio']:.2f} times that of a small one: {e}", file=sys.stderr)
-    return 1 if failed or steep else 0
+    return 1 if failed or steep or troubled else 0
 
 
 if __name__ == "__main__":

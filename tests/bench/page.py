@@ -1,9 +1,15 @@
 """page.py: the figures of a run as lines, as a table in Markdown, and as one self-contained page with plots."""
 import html as escape
+import pathlib
+import sys
 from collections.abc import Iterator
 from typing import Any
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "manual"))
+import blocks
+
 Table = tuple[str, list[str], list[list[str]]]  # title, heads, rows
+Section = tuple[list[str], list[Table]]  # notes, tables
 Figures = dict[str, Any]  # an object of the JSON that `./run bench --json` writes
 
 COLOURS = {"nginx": "#7a7a7a", "one": "#1f6fb4", "three": "#2a9d5c", "six": "#c2571a"}
@@ -26,7 +32,7 @@ def number(value: float | None) -> str:
 
 
 def rate_words(bytes_s: float) -> str:
-    return f"{bytes_s / 1e9:.2f} GB/s" if bytes_s >= 1e9 else f"{bytes_s / 1e6:.3g} MB/s"
+    return f"{bytes_s / 1e9:.2f} GB/s" if bytes_s >= 999.5e6 else f"{bytes_s / 1e6:.3g} MB/s"
 
 
 def line(cell: Figures) -> str:
@@ -39,11 +45,14 @@ def line(cell: Figures) -> str:
             + (f", {cell['errors']} ERRORS ({cell['error']})" if cell["errors"] else ""))
 
 
-def machine_words(result: Figures) -> str:
+def hardware_words(result: Figures) -> str:
     m = result["machine"]
     return (f"{m['cores']} cores ({m['cpu']}), {m['memory_gib']} GiB of memory, {m['file_system']}, Debian "
-            f"{m['debian']}, "
-            f"Linux {m['kernel']}; {result['rounds']} interleaved rounds of {result['step_seconds']} s, "
+            f"{m['debian']}, Linux {m['kernel']}")
+
+
+def machine_words(result: Figures) -> str:
+    return (f"{hardware_words(result)}; {result['rounds']} interleaved rounds of {result['step_seconds']:g} s, "
             f"{result['begun']}")
 
 
@@ -140,7 +149,20 @@ def compact(cells: list[Figures]) -> str:
     return table(["load"] + names + ["CPU-s/GB of each"], rows)
 
 
-def markdown(result: Figures) -> str:
+def section_markdown(section: Section) -> str:
+    notes, tables = section
+    return "\n\n".join(["\n".join(blocks.wrap(f"- {note}") for note in notes),
+                        *(f"**{title}**\n\n{table(heads, rows)}" for title, heads, rows in tables)])
+
+
+def write_manual(stores: Section) -> None:
+    blocks.write("performance.md", "stores", section_markdown(stores))
+
+
+def markdown(result: Figures, stores: Section) -> str:
+    beside = ["", "## Beside other stores", "", section_markdown(stores)] if any(stores) else []
+    if beside and not result["cells"] and not extra_tables(result):
+        return "\n".join(beside[1:]) + "\n"
     parts = [f"Machine: {machine_words(result)}.", ""]
     for name, s in result["subjects"].items():
         parts.append(f"- `{name}`: {s['words']}")
@@ -151,7 +173,7 @@ def markdown(result: Figures) -> str:
         parts += ["", f"**{title}**", "", table(HEADS, [row(c) for c in cells])]
     for title, heads, rows in extra_tables(result):
         parts += ["", f"**{title}**", "", table(heads, rows)]
-    return "\n".join(parts) + "\n"
+    return "\n".join(parts + beside) + "\n"
 
 
 # ---- the page ----
@@ -214,7 +236,7 @@ def html_table(heads: list[str], rows: list[list[str]]) -> str:
     return f"<table><tr>{cells}</tr>{body}</table>"
 
 
-def html(result: Figures) -> str:
+def html(result: Figures, stores: Section) -> str:
     parts = [f"<!doctype html><html lang=en><meta charset=utf-8><title>kofn bench</title><style>{STYLE}</style>",
              "<h1>kofn beside nginx</h1>", f"<p>{escape.escape(machine_words(result))}.</p><ul>"]
     for name, s in result["subjects"].items():
@@ -237,4 +259,7 @@ def html(result: Figures) -> str:
         parts.append(html_table(HEADS, [row(c) for c in cells]))
     for title, heads, rows in extra_tables(result):
         parts.append(f"<h2>{escape.escape(title)}</h2>" + html_table(heads, rows))
+    if any(stores):
+        parts += ["<h2>Beside other stores</h2>", *(f"<p>{escape.escape(note)}</p>" for note in stores[0])]
+        parts += [f"<h3>{escape.escape(title)}</h3>" + html_table(heads, rows) for title, heads, rows in stores[1]]
     return "\n".join(parts) + "</html>\n"

@@ -1,0 +1,166 @@
+"""compare_page.py: the figures of the part `stores` as notes and tables for page.py, with a verdict on each goal."""
+import math
+import statistics
+from collections.abc import Iterator
+
+import limits
+import stores
+import subjects
+from page import MIB, Figures, Section, Table, hardware_words, number, rate_words
+
+LIST, DEGRADED = "list page of 1,000", ", drives gone"
+PUT_MIDDLE, PUT_MIB, PUT_LARGE = "PUT 64 KiB x16", "PUT 1 MiB x16", "PUT 64 MiB x4"
+GET_MIB, GET_LARGE = "GET 1 MiB x16", "GET 64 MiB x4"
+GETS = ["GET 4 KiB x64", "GET 64 KiB x16", GET_MIB, GET_LARGE]
+LOADS = ["PUT 4 KiB x64", PUT_MIDDLE, PUT_MIB, PUT_LARGE, *GETS, "DELETE 4 KiB x16", LIST]
+BYTES = {PUT_MIB: MIB, PUT_LARGE: 64 * MIB, GET_MIB: MIB, GET_LARGE: 64 * MIB}  # of the loads that count in bytes
+COMPARED = ("one", "three")
+CPU_S_PER_GB_MAX = {PUT_MIB: (3.0, 3.0), PUT_LARGE: (2.0, 2.0), GET_MIB: (0.5, 0.9), GET_LARGE: (0.35, 0.6)}
+REQUESTS_S_MIN = {PUT_MIDDLE: 3000, PUT_MIB: 400e6 / MIB}
+HOLDS, MISSED, UNKNOWN = "holds", "MISSED", "not measured"
+
+
+def others(run: Figures, layout: str) -> list[str]:
+    return [title for title in run["programs"] if layout in stores.KINDS[title].layouts]
+
+
+def values(run: Figures, product: str, layout: str, load: str, figure: str = "requests_s") -> list[float]:
+    """Another store gets credit for what it answered in a step with errors, and kofn does not."""
+    return [s[figure] for s in run["steps"] if (s["product"], s["layout"], s["load"]) == (product, layout, load)
+            and s.get(figure) is not None and not (product == "kofn" and s.get("errors"))]
+
+
+def median(run: Figures, product: str, layout: str, load: str, figure: str = "requests_s") -> float | None:
+    found = values(run, product, layout, load, figure)
+    return statistics.median(found) if found else None
+
+
+def ratio(ours: float | None, theirs: float | None) -> float | None:
+    """Rounds down, so that a missed goal never reads as reached."""
+    return math.floor(ours * 100 / theirs) / 100 if ours and theirs else None
+
+
+def lead(run: Figures, layout: str, load: str) -> float | None:
+    best = max((median(run, other, layout, load) or 0 for other in others(run, layout)), default=0)
+    return ratio(median(run, "kofn", layout, load), best)
+
+
+def speed_words(load: str, requests_s: float | None) -> str:
+    if not requests_s:
+        return "-"
+    if load == LIST:
+        return f"{number(1000 / requests_s)} ms"
+    size = BYTES.get(load.removesuffix(DEGRADED))
+    return rate_words(requests_s * size) if size else f"{number(requests_s)}/s"
+
+
+def comparison(run: Figures, layout: str) -> Table:
+    columns = [(product, layout) for product in ("kofn", *others(run, layout))] + [("nginx", "one")]
+    rows = [[load, *(speed_words(load, median(run, *c, load)) for c in columns), number(lead(run, layout, load))]
+            for load in LOADS]
+    for load in BYTES:
+        costs = [median(run, *c, load, "cpu_s_per_gb") for c in columns]
+        least = min(filter(None, costs[1:-1]), default=None)
+        rows.append([f"CPU-s/GB of {load}", *map(number, costs), number(ratio(least, costs[0]))])
+    return (f"{subjects.LAYOUTS[layout][0].capitalize()} ({layout})",
+            ["load", *(product for product, _ in columns), "kofn's lead over the best other store"], rows)
+
+
+# ---- the goals ----
+
+def verdict(value: float | None, least: float = 0, most: float = math.inf, words: str = "") -> str:
+    if value is None:
+        return UNKNOWN
+    return f"{words or number(value)} {HOLDS if least <= value <= most else MISSED}"
+
+
+def goal(title: str, layouts: tuple[str, str], rows: list[list[str]]) -> Table:
+    held, missed, unknown = (sum(cell.endswith(word) for row in rows for cell in row[2:])
+                             for word in (HOLDS, MISSED, UNKNOWN))
+    outcome = "is missed" if missed else "is not decided" if unknown else "holds"
+    return f"{title} {outcome}: {held} of {2 * len(rows)} figures reach it", ["figure", "goal", *layouts], rows
+
+
+def speed_rows(run: Figures) -> Iterator[list[str]]:
+    def row(figure: str, least: float, ratios: list[float | None]) -> list[str]:
+        return [figure, f">= {least}", *(verdict(r, least) for r in ratios)]
+
+    for load in LOADS:
+        if load != GET_LARGE:
+            yield row(f"{load}, to the best other store", 2, [lead(run, layout, load) for layout in COMPARED])
+    large = {layout: median(run, "kofn", layout, GET_LARGE) for layout in COMPARED}
+    yield row(f"{GET_LARGE}, to MinIO", 1.2,
+              [ratio(ours, median(run, "MinIO", layout, GET_LARGE)) for layout, ours in large.items()])
+    yield row(f"{GET_LARGE}, to nginx", 0.9,
+              [ratio(ours, median(run, "nginx", "one", GET_LARGE)) for ours in large.values()])
+    for load in GETS:
+        yield row(f"{load} with m drives gone, to whole", 0.9,
+                  [ratio(median(run, "kofn", layout, load + DEGRADED), median(run, "kofn", layout, load))
+                   for layout in COMPARED])
+
+
+def cpu_rows(run: Figures) -> Iterator[list[str]]:
+    for load, bounds in CPU_S_PER_GB_MAX.items():
+        yield [f"CPU-s/GB of {load}", "<= " + " and ".join(map(str, dict.fromkeys(bounds))),
+               *(verdict(median(run, "kofn", layout, load, "cpu_s_per_gb"), most=most)
+                 for layout, most in zip(COMPARED, bounds, strict=True))]
+
+
+def put_rows(run: Figures) -> Iterator[list[str]]:
+    for load, least in REQUESTS_S_MIN.items():
+        rates = [median(run, "kofn", layout, load) for layout in ("three", "six")]
+        yield [load, f">= {speed_words(load, least)}", *(verdict(r, least, words=speed_words(load, r)) for r in rates)]
+
+
+# ---- what explains them ----
+
+def machine_limits(run: Figures) -> Table:
+    rows = []
+    for name in run["limits"][0]:
+        found = [of_round[name] for of_round in run["limits"]]
+        rows.append([name, *(number(v or None) for v in (statistics.median(found), min(found), max(found)))])
+    return "The machine's limits, measured before each round", ["limit", "median", "least", "most"], rows
+
+
+def usage(run: Figures) -> Table:
+    rows = []
+    for layout in run["layouts"]:
+        for load in LOADS:
+            if load != LIST and (rates := values(run, "kofn", layout, load)):
+                *cores, disk = (median(run, "kofn", layout, load, figure)
+                                for figure in ("server_cores", "client_cores", "busy_cores", "disk_mb_s"))
+                rows.append([load, layout, f"{speed_words(load, min(rates))} to {speed_words(load, max(rates))}",
+                             *(f"{c:.2f}" for c in cores), f"{disk:,.0f}"])
+    return ("What kofn's steps took of the machine",
+            ["load", "hosts", "all rounds", "kofn's cores", "load generator's", "all busy cores", "MB/s to disk"], rows)
+
+
+def notes(result: Figures) -> Iterator[str]:
+    run = result["stores"]
+    if run["steps"]:
+        disk = statistics.median(of_round[limits.DISK] for of_round in run["limits"])
+        yield (f"The run of {result['begun'][:10]} had {hardware_words(result)}. Each figure is the median of the "
+               f"rounds, of which there were {len(run['limits'])}. A step took {run['seconds']:g} s for PUTs and half "
+               f"of that for GETs and DELETEs. Goal 3 assumes a disk that takes 1 GB/s; this one took {number(disk)}.")
+        yield "kofn answers a PUT or DELETE when five of six drives, or two of three, have synced it."
+        yield "nginx keeps one copy in plain files, checks no signature and syncs nothing. It counts as no store."
+    for title, program in run["programs"].items():
+        yield " ".join(filter(None, (title, program["version"], stores.KINDS[title].words)))
+    for title, why in run["skipped"].items():
+        yield f"{title} was skipped: {why}."
+    for p in run["problems"]:
+        yield f"{p['product']} ({p['layout']}) had a problem in round {p['round']}: {p['text'].splitlines()[0][:200]}"
+
+
+def section(result: Figures) -> Section:
+    run = result.get("stores")
+    if not run:
+        return [], []
+    if not run["steps"]:
+        return list(notes(result)), []
+    return list(notes(result)), [
+        *(comparison(run, layout) for layout in COMPARED if layout in run["layouts"]),
+        goal("Goal 1, speed,", COMPARED, list(speed_rows(run))),
+        goal("Goal 2, CPU time,", COMPARED, list(cpu_rows(run))),
+        goal("Goal 3, PUTs on several hosts,", ("three", "six"), list(put_rows(run))),
+        machine_limits(run), usage(run)]
