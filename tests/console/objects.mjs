@@ -88,6 +88,7 @@ export async function largeUpload(person, page) {
   await person.choose('Upload files', file('film.bin', bytes.subarray(8 << 20)));
   await person.press('Replace existing');
   await person.sees('9 MiB', page.getByRole('table'));
+  await person.sees('Uploaded 1 file'); // Until then, the panel would add the next file to this one.
 
   secondPart = hold;
   await person.choose('Upload files', file('other.bin', bytes));
