@@ -41,7 +41,9 @@ static int unseal_from(const struct unseal *u, uint32_t sources) {
   return ERR_CORRUPT;
 }
 
-uint32_t unseal_next_suspects(uint32_t set, unsigned n) {
+/* Steps through the subsets of the lowest `n` bits, smaller sets first. It starts from 0, and
+ * returns 0 after the last. */
+static uint32_t unseal_next_suspects(uint32_t set, unsigned n) {
   unsigned count = (unsigned)__builtin_popcount(set);
   if (set) {
     /* The top bit of the lowest run of ones moves up, and the rest of the run drops to bit 0. */
@@ -69,4 +71,14 @@ int unseal_stripe(const struct unseal *u, uint32_t have, uint32_t *forged) {
     if (err != ERR_CORRUPT || suspects == 0) break;
   }
   return err;
+}
+
+bool unseal_search_next(struct unseal_search *s, const struct profile *p, uint64_t now_ms,
+                        uint64_t patience_ms) {
+  const bool first = s->tries++ == 0;
+  if (first) s->began_ms = now_ms;
+  /* Chunks that were forged in an earlier place may be sound in this one. */
+  s->avoid = first && s->avoid ? 0 : unseal_next_suspects(s->avoid, profile_n(p));
+  return __builtin_popcount(s->avoid) <= p->m && s->tries <= UNSEAL_TRIES_MAX &&
+         now_ms - s->began_ms < patience_ms;
 }

@@ -29,8 +29,15 @@ _must_check_ int unseal_stripe(const struct unseal *u, uint32_t have, uint32_t *
 /* Seals opened units again. */
 void unseal_undo(const struct unseal *u, uint32_t units);
 
-/* Steps through the subsets of the lowest `n` bits, smaller sets first. It starts from 0, and
- * returns 0 after the last. */
-uint32_t unseal_next_suspects(uint32_t set, unsigned n);
+/* A manifest or a recoded blob does not show which of its chunks is forged. Its reader therefore
+ * tries again without each chunk, then without each pair, and so on. It begins with zeros. */
+struct unseal_search {
+  uint32_t avoid; /* the chunks to leave out */
+  unsigned tries; /* The reader zeroes this when it gets further, and the search begins anew. */
+  uint64_t began_ms;
+};
+/* Chooses `avoid` after a failed read. Returns false when sets, tries or time have run out. */
+bool unseal_search_next(struct unseal_search *s, const struct profile *p, uint64_t now_ms,
+                        uint64_t patience_ms);
 
 #endif

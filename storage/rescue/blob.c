@@ -20,7 +20,7 @@ struct blob {
   struct cipher cipher;
   struct seal seal;
   struct unseal_range range; /* in place of `seal`, if the row is recoded */
-  uint32_t avoid;            /* chunks that are left out on suspicion */
+  struct unseal_search search;
 };
 
 /* The units lie side by side in the reader's buffer. */
@@ -62,7 +62,7 @@ static void stripe_load(struct blob *b, struct stripe *s, bool all) {
     uint32_t len = stripe_unit_len(&b->geometry, s->number, i);
     s->units[i] = b->reader->stripe + (size_t)i * s->coded_len;
     if (!all && i >= p->k && codec_decodable(b->reader->codec, s->have)) continue;
-    if (len > 0 && b->avoid >> i & 1) continue;
+    if (len > 0 && b->search.avoid >> i & 1) continue;
     if (len > 0 && !rescue_chunks_read(&b->chunks, i, s->number, s->units[i])) continue;
     memset(s->units[i] + len, 0, s->coded_len - len);
     s->have |= 1u << i;
@@ -128,20 +128,17 @@ static int recoded_send(struct blob *b, rescue_sink sink, void *arg) {
   return err;
 }
 
-/* Looks for forged chunks as storage/object/get/recoded.h does. */
+/* No client waits for a rescue, so its search has no clock. */
 static int recoded_read(struct blob *b, rescue_sink sink, void *arg) {
-  const struct profile *p = &b->row->profile;
-  for (unsigned tries = 0; tries < UNSEAL_TRIES_MAX && slots_count(b->avoid) <= p->m; tries++) {
+  do {
     const uint64_t before = b->range.at;
     int err = recoded_send(b, sink, arg);
-    const bool helped = b->avoid && b->range.at > before;
-    if (helped) {
-      rescue_chunks_blame(&b->chunks, b->avoid);
-      tries = 0;
+    if (b->range.at > before) {
+      rescue_chunks_blame(&b->chunks, b->search.avoid);
+      b->search.tries = 0;
     }
-    if (err != ERR_CORRUPT && !(err == ERR_UNAVAILABLE && b->avoid)) return err;
-    b->avoid = helped ? 0 : unseal_next_suspects(b->avoid, profile_n(p));
-  }
+    if (err != ERR_CORRUPT && !(err == ERR_UNAVAILABLE && b->search.avoid)) return err;
+  } while (unseal_search_next(&b->search, &b->row->profile, 0, UINT64_MAX));
   return rescue_lose(b->reader, "its data fail authentication");
 }
 

@@ -14,15 +14,12 @@
 
 /* ---- the manifest ---- */
 
-/* A manifest has no tags, so a wrong digest does not say which chunk was changed. The read is then
- * repeated without each chunk, each pair and so on, for at most one peer timeout. */
 struct manifest_read {
   struct object_layer *o;
   struct get_stream_args args;
   struct memory_sink sink;
   struct id128 digest; /* zero: any */
-  unsigned tries;
-  uint64_t deadline_ms; /* of the repeats */
+  struct unseal_search search;
   manifest_read_cb cb;
   void *arg;
 };
@@ -31,20 +28,17 @@ static int manifest_stream(struct manifest_read *m) {
   struct get_stream *stream;
   byte_writer_free(&m->sink.bytes);
   memory_sink_init(&m->sink, m->o->env, m->args.len);
+  m->args.avoid = m->search.avoid;
   int err = get_stream_start(m->o, &m->args, &stream);
   m->args.inline_chunks = NULL; /* The caller lends them to the start only. */
   return err;
 }
 
 static bool manifest_stream_again(struct manifest_read *m) {
-  uint64_t now = env_now_ms(m->o->env);
-  if (m->tries++ == 0) {
-    STAT_ADD(m->o->stats.crc_failures, 1);
-    m->deadline_ms = now + m->o->peer_timeout_ms;
-  }
-  m->args.avoid = unseal_next_suspects(m->args.avoid, m->args.place->n);
-  return slots_count(m->args.avoid) <= m->args.row->profile.m && m->tries <= UNSEAL_TRIES_MAX &&
-         now < m->deadline_ms && manifest_stream(m) == 0;
+  if (!m->search.tries) STAT_ADD(m->o->stats.crc_failures, 1);
+  return unseal_search_next(&m->search, &m->args.row->profile, env_now_ms(m->o->env),
+                            m->o->peer_timeout_ms) &&
+         manifest_stream(m) == 0;
 }
 
 static bool manifest_is_forged(const struct manifest_read *m, struct slice bytes) {
@@ -59,7 +53,7 @@ static void manifest_streamed(void *arg, int err, bool sent_any, uint32_t bad) {
   struct upload_part *parts = NULL;
   unsigned count = 0;
   (void)sent_any;
-  if (err == 0 ? manifest_is_forged(m, bytes) : m->tries > 0) {
+  if (err == 0 ? manifest_is_forged(m, bytes) : m->search.tries > 0) {
     bad &= ~m->args.avoid;
     if (manifest_stream_again(m)) return;
     err = ERR_UNAVAILABLE;

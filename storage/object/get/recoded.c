@@ -9,7 +9,6 @@
 #include "codec/unseal_range.h"
 #include "config/base/err.h"
 #include "storage/protocol/home.h"
-#include "storage/protocol/slots.h"
 
 #define OPEN_COST_PART 4 /* AES is that much quicker than the hashes that env_work counts in */
 
@@ -38,10 +37,7 @@ struct recoded {
     struct slice plain;
     int err;
   } write; /* of the inner stream */
-  struct {
-    unsigned tries; /* since a batch has last opened */
-    uint64_t deadline_ms;
-  } search;
+  struct unseal_search search;
 };
 
 static bool write_has_more(const struct recoded *r) {
@@ -94,24 +90,18 @@ static void write_begin(struct sink *sink, const struct slice *slices, unsigned 
 
 static int inner_start(struct recoded *r) {
   struct get_stream_args *args = &r->inner.args;
+  args->avoid = r->search.avoid;
   unseal_range_rewind(&r->range, &args->offset, &args->len);
   int err = get_stream_start(r->o, args, &r->inner.stream);
   args->inline_chunks = NULL; /* The caller lends them to the start only. */
   return err;
 }
 
-/* Chunks that were bad in an earlier batch may be sound in this one, so each search begins anew. */
 static bool inner_start_again(struct recoded *r) {
-  const uint64_t now = env_now_ms(r->o->env);
-  const bool first = r->search.tries++ == 0;
-  uint32_t *avoid = &r->inner.args.avoid;
-  if (first) {
-    STAT_ADD(r->o->stats.crc_failures, 1);
-    r->search.deadline_ms = now + r->o->peer_timeout_ms;
-  }
-  *avoid = first && *avoid ? 0 : unseal_next_suspects(*avoid, r->inner.place.n);
-  return slots_count(*avoid) <= r->inner.row.profile.m && r->search.tries <= UNSEAL_TRIES_MAX &&
-         now < r->search.deadline_ms && inner_start(r) == 0;
+  if (!r->search.tries) STAT_ADD(r->o->stats.crc_failures, 1);
+  return unseal_search_next(&r->search, &r->inner.row.profile, env_now_ms(r->o->env),
+                            r->o->peer_timeout_ms) &&
+         inner_start(r) == 0;
 }
 
 static void recoded_free(struct recoded *r) {
