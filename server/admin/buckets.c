@@ -7,6 +7,7 @@
 #include "server/admin/layout.h"
 #include "storage/object/bucket/move.h"
 #include "storage/protocol/home.h"
+#include "storage/protocol/outlook.h"
 
 #define PAGE USAGE_BUCKETS_MAX
 #define MIB 1048576.0
@@ -140,6 +141,33 @@ static json_t *use_json(const struct measured *m) {
                    (json_int_t)objects);
 }
 
+/* Names each kind of loss that the new pool survives less of, when all drives are there. */
+static json_t *warnings_json(const struct object_layer *o, const struct bucket_info *b) {
+  static const bool absent[MAP_DRIVES_MAX];
+  json_t *list = json_array();
+  if (!is_copied(b)) return list;
+  const struct survived from = outlook_of(o->map, o->placement, b->pool, absent).after,
+                        to = outlook_of(o->map, o->placement, b->move.pool, absent).after;
+  for (unsigned writes = 0; writes < 2; writes++) {
+    const struct losses was = writes ? from.writes : from.reads, is = writes ? to.writes : to.reads;
+    const struct {
+      const char *noun;
+      int was, is;
+    } kinds[] = {{"drive", was.drives, is.drives},
+                 {"host", was.hosts, is.hosts},
+                 {"zone", was.zones, is.zones}};
+    const bool zones_repeat = was.zones == was.hosts && is.zones == is.hosts;
+    for (size_t i = 0; i < ARRAY_LEN(kinds) - zones_repeat; i++)
+      if (kinds[i].is < kinds[i].was)
+        json_array_append_new(
+            list, admin_words("%s in pool %s survive the loss of %d %s%s, and in pool %s of %d",
+                              writes ? "writes" : "reads", o->map->pools[b->move.pool].name,
+                              kinds[i].is, kinds[i].noun, kinds[i].is == 1 ? "" : "s",
+                              o->map->pools[b->pool].name, kinds[i].was));
+  }
+  return list;
+}
+
 static void report_measured(void *arg) {
   static const char *const phases[] = {[MOVE_NONE] = "none",
                                        [MOVE_COPYING] = "copying",
@@ -160,8 +188,10 @@ static void report_measured(void *arg) {
                         use_json(copy), "waits", admin_text(row->move_waits)));
   }
   const char *next = op->truncated ? op->rows[op->count - 1].info.name : "";
-  admin_answer_json(op->req, 200,
-                    json_pack("{s:o, s:o}", "buckets", list, "next", admin_text(next)));
+  json_t *doc = json_pack("{s:o, s:o}", "buckets", list, "next", admin_text(next));
+  if (op->req->method == HTTP_M_POST)
+    json_object_set_new(doc, "warnings", warnings_json(op->o, &op->rows[0].info));
+  admin_answer_json(op->req, 200, doc);
   free(op);
 }
 

@@ -6,6 +6,7 @@
 #include "codec/xor/blocks.h"
 #include "server/admin/layout.h"
 #include "server/admin/op.h"
+#include "server/admin/usage.h"
 
 static json_t *status_drive(struct worker *w, const struct protection *safe, unsigned d) {
   const struct cluster_map *map = w->objects.map;
@@ -71,6 +72,20 @@ static json_t *status_pool(struct worker *w, unsigned i) {
                    "whole_layout", words, "system", (int)(i == MAP_POOL_SYSTEM));
 }
 
+/* Returns null while the buckets cannot be listed. */
+static json_t *status_bucket_moves(const struct cluster_map *map, const struct use_report *use) {
+  json_t *list = use ? json_array() : json_null();
+  for (unsigned i = 0; use && i < use->catalogue->buckets; i++) {
+    const struct catalogue_entry *e = &use->catalogue->entries[i];
+    const unsigned target = e->move.phase <= MOVE_PAUSED ? e->move.pool : e->pool;
+    if (e->move.phase != MOVE_NONE)
+      json_array_append_new(list,
+                            json_pack("{s:o, s:s, s:s}", "name", admin_text(e->name), "pool",
+                                      map->pools[e->pool].name, "target", map->pools[target].name));
+  }
+  return list;
+}
+
 static void status_answer(struct worker *w, struct http_request *req,
                           const struct protection *safe) {
   const struct cluster_map *map = w->objects.map;
@@ -95,6 +110,7 @@ static void status_answer(struct worker *w, struct http_request *req,
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
   json_object_set_new(doc, "heal", admin_protection_heal(w, safe));
   json_object_set_new(doc, "moves", admin_moves_status(w, safe->census));
+  json_object_set_new(doc, "bucket_moves", status_bucket_moves(map, safe->use));
   admin_answer_json(req, 200, doc);
 }
 

@@ -11,6 +11,7 @@
 #include "server/cmd/answer.h"
 
 #define ADMIN_DEFAULT CMD_ADMIN_DEFAULT
+#define STATUS_BUCKETS_MAX 10
 
 static void status_spares(const json_t *p) {
   const char *indent = "                  ";
@@ -64,6 +65,20 @@ static void status_certificates(const json_t *doc) {
     if (text_of(c, "refusal")[0])
       printf("  WARNING: the new files are refused: %s\n", text_of(c, "refusal"));
   }
+}
+
+static void status_bucket_moves(const json_t *moves) {
+  const size_t count = json_array_size(moves);
+  for (size_t i = 0; i < count && i < STATUS_BUCKETS_MAX; i++) {
+    const json_t *b = json_array_get(moves, i);
+    const char *name = text_of(b, "name"), *pool = text_of(b, "pool");
+    if (strcmp(pool, text_of(b, "target")) == 0)
+      printf("bucket %s is in pool %s, and its other copy is being cleared\n", name, pool);
+    else
+      printf("bucket %s moves from pool %s to %s\n", name, pool, text_of(b, "target"));
+  }
+  if (count > STATUS_BUCKETS_MAX) printf("  and %zu more\n", count - STATUS_BUCKETS_MAX);
+  if (count) printf("  `kofn bucket status` says how far each move is, and what it waits for\n");
 }
 
 static bool same_release(const json_t *a, const json_t *b) {
@@ -132,6 +147,7 @@ static void status_print(const json_t *doc) {
     putchar('\n');
   }
   print_moves(json_object_get(doc, "moves"));
+  status_bucket_moves(json_object_get(doc, "bucket_moves"));
   status_certificates(doc);
 }
 

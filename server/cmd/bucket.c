@@ -114,6 +114,10 @@ static int bucket_one(const struct order *o) {
   int result = bucket_ask(o, o->pool, 1, &doc);
   if (result != CMD_OK) return result;
   snprintf(target, sizeof target, "%s", text_of(first_of(doc), "target"));
+  const json_t *warnings = json_object_get(doc, "warnings");
+  for (size_t i = 0; i < json_array_size(warnings); i++)
+    fprintf(o->json ? stderr : stdout, "WARNING: %s\n",
+            json_string_value(json_array_get(warnings, i)));
   if (o->wait) bucket_wait(o, &doc);
   if (!doc) return CMD_FAILED;
   if (o->json)

@@ -19,13 +19,29 @@ def cancel(c, store):
     assert "one at a time" in kofn(c, "bucket", "move", B, "wide")
     with subprocess.Popen(command(c, "bucket", "move", B, "wide", "--wait"), text=True, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as waiter:
-        assert "copying to wide" in waiter.stdout.readline()
+        assert any("copying to wide" in line for line in waiter.stdout)
         move(c, "default")
         assert "was cancelled" in waiter.stdout.read() and waiter.wait() == 1
     kofn(c, "heal", "bandwidth", "auto")
     eventually("the copy is gone", lambda: blobs(c) == before)
     store.put("after", 1)
     store.check()
+
+
+def turns(c, _):
+    """The status names the buckets that move, one says that it waits for its turn, and orders warn"""
+    c.make_bucket("next")
+    begin_slowly(c, "wide")
+    said = kofn(c, "bucket", "move", "next", "wide")
+    assert said.count("WARNING") == 1 and "writes in pool wide survive the loss of 0 hosts" in said, said
+    says(c, f"bucket {B} moves from pool default to wide\nbucket next moves from pool default to wide", "status")
+    eventually("only the second waits", lambda: not state(c)["waits"] and "its turn" in state(c, "next")["waits"])
+    move(c, "default")
+    kofn(c, "heal", "bandwidth", "auto")
+    assert "waiting" not in kofn(c, "bucket", "status", "next", "--wait").splitlines()[-1]
+    eventually("no move is shown", lambda: "kofn bucket status" not in kofn(c, "status"))
+    said = kofn(c, "bucket", "move", "next", "default")
+    assert "WARNING: reads in pool default survive the loss of 1 drive, and in pool wide of 2" in said, said
 
 
 def pages(c, _):
@@ -64,4 +80,4 @@ def refusals(c, _):
 if __name__ == "__main__":
     with pooled() as (cluster, contents):
         contents.fill("k", 100, SIZES)
-        run((cancel, pages, refusals), cluster, contents)
+        run((cancel, pages, turns, refusals), cluster, contents)

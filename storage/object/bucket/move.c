@@ -2,6 +2,7 @@
 #include "storage/object/bucket/move.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
@@ -68,7 +69,7 @@ static int order_apply(struct bucket_row *row, unsigned pool) {
     if (last == HOMES_MAX) return ERR_TOO_LARGE;
     *move = (struct bucket_move){MOVE_COPYING, (uint8_t)(last + 1), (uint8_t)pool};
   }
-  row->move_waits[0] = 0;
+  snprintf(row->move_waits, sizeof row->move_waits, "%s", copies ? "" : MOVE_WAITS_TURN);
   return 1;
 }
 

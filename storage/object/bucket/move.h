@@ -6,6 +6,9 @@
 
 #include "storage/object/bucket/row.h"
 
+/* A new order has this reason until the mover takes it up. */
+#define MOVE_WAITS_TURN "its turn has not come"
+
 /* It runs once, later. On success `row` is valid until it returns. */
 typedef void (*bucket_move_cb)(void *arg, int err, const struct bucket_row *row);
 

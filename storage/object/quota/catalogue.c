@@ -91,7 +91,8 @@ static void reading_has_buckets(void *arg, int err, const struct bucket_info *bu
   for (unsigned i = 0; err == 0 && i < count; i++) {
     const struct bucket_info *b = &buckets[i];
     if (r->owner && strcmp(b->owner, r->owner) != 0) continue;
-    struct catalogue_entry e = {.uuid = b->uuid, .pool = b->pool, .most = QUOTA_UNLIMITED};
+    struct catalogue_entry e = {
+        .uuid = b->uuid, .pool = b->pool, .move = b->move, .most = QUOTA_UNLIMITED};
     _Static_assert(sizeof e.name >= sizeof b->name, "an entry holds a bucket's name");
     memcpy(e.name, b->name, sizeof b->name);
     memcpy(e.owner, b->owner, sizeof e.owner);

@@ -11,6 +11,7 @@ struct catalogue_entry {
   char owner[CONFIG_CANONICAL_ID_LEN + 1];
   struct id128 uuid;
   unsigned pool;
+  struct bucket_move move;
   struct quota_amount most;
 };
 

@@ -169,10 +169,10 @@ static void relocation_told_own(void *arg) {
     l->bandwidth = l->round.repair->pace.bandwidth;
     mirror_run(l->mirror, phase == MOVE_PAUSED ? &l->row.ver : NULL);
     relocation_rest(l);
-  } else if (l->all_know) {
-    relocation_end(l); /* It waits for its turn. */
+  } else if (l->all_know && strcmp(l->row.move_waits, MOVE_WAITS_TURN) == 0) {
+    relocation_end(l);
   } else {
-    relocation_rest(l);
+    relocation_write(l, phase, MOVE_WAITS_TURN);
   }
 }
 
