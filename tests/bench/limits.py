@@ -28,7 +28,8 @@ def rate(step: Callable[[], object], seconds: float) -> float:
 
 
 def copy_gb_s(size: int, seconds: float) -> float:
-    source, target = (memoryview(bytearray(b"x") * size) for _ in range(2))
+    source, target = (memoryview(mmap.mmap(-1, size, mmap.MAP_PRIVATE)) for _ in range(2))  # aligned
+    source[:] = target[:] = b"x" * size
 
     def step() -> None:
         target[:] = source

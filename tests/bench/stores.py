@@ -71,9 +71,11 @@ class Store:
         return {"PATH": os.defpath, "HOME": str(self.dir), "TMPDIR": str(self.dir)}
 
     def spawn(self, *args: str, **env: str) -> None:
+        """Each process gets a session, as kofn's hosts do, because Linux may share the CPU out by sessions."""
         with open(self.dir / "log", "ab") as log:
             self.processes.append(subprocess.Popen([self.program, *args], stdin=subprocess.DEVNULL, stdout=log,
-                                                   stderr=log, cwd=self.dir, env=self.environment() | env))
+                                                   stderr=log, cwd=self.dir, env=self.environment() | env,
+                                                   start_new_session=True))
 
     def call(self, *args: str) -> str:
         done = subprocess.run([self.program, *args], stdin=subprocess.DEVNULL, capture_output=True, text=True,
