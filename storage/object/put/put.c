@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
+#include "storage/object/quorum/rebuild.h"
 
 static void put_free(struct object_put *put) {
   struct object_layer *o = put->o;
@@ -306,6 +307,20 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   return 0;
 }
 
+/* Drives sort their small chunks by this id. If it begins with the time, the chunks of a batch
+ * share their index pages, and 88 random bits still tell the blobs of a millisecond apart. Files
+ * are spread over directories by the first byte, and a cipher's key needs all the random bits. */
+static void put_name_blob(struct object_put *put) {
+  env_random(put->env, put->data_id.bytes, sizeof put->data_id.bytes);
+  if (put->code.key.sealed) stripe_shape_note(&put->data_id, &put->profile);
+  if (put->code.ciphered || put->body.length == 0 || put->body.length > OBJECT_BYTES_MAX) return;
+  struct stripe_geometry g = stripe_geometry_of(&put->profile, put->body.length);
+  if (!object_is_inline(put->o, &g)) return;
+  uint64_t now_ms = env_wall_ms(put->env);
+  put->data_id.bytes[0] = (uint8_t)(now_ms >> 32);
+  store_be32(put->data_id.bytes + 1, (uint32_t)now_ms);
+}
+
 int object_put_start(struct object_layer *o, const struct object_put_args *args, object_put_cb cb,
                      void *arg, struct object_put **ret_put) {
   unsigned n = o->map->pools[args->bucket->pool].n;
@@ -326,8 +341,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   put->live = slots_all(n);
   for (unsigned i = 0; i < n; i++) put->slots[i].put = put;
   env_random(o->env, put->op_id.bytes, sizeof put->op_id.bytes);
-  env_random(o->env, put->data_id.bytes, sizeof put->data_id.bytes);
-  if (put->code.key.sealed) stripe_shape_note(&put->data_id, &put->profile);
+  put_name_blob(put);
   if (args->import) {
     put->args.import = args->import;
     put->data_id = args->import->data_id;
