@@ -29,6 +29,7 @@ import compare_page
 import counting
 import https
 import lists
+import many_keys
 import move
 import notify
 import options
@@ -65,8 +66,10 @@ MODULES = {
     "purge": repair.purge,
     "move": move.move,
     "restart": restart.measure,
+    "keys": many_keys.measure,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", *MODULES]
+IDLE_SECONDS = 20
 SLOW_STREAMS = 64
 SLOW_RATE = 512 * KIB
 
@@ -138,6 +141,9 @@ class Bench:
             subject.stop()
         self.running = []
 
+    def load(self, *args: Any, **kw: Any) -> Load:
+        return Load(self.tool, *args, **kw)
+
     def fill(self, subject: Subject, size: int) -> None:
         """The objects that GETs of this size read."""
         if (subject.name, size) in self.filled:
@@ -205,13 +211,14 @@ class Bench:
 
     # ---- the parts ----
     def idle(self, those: Sequence[Subject]) -> None:
-        time.sleep(3)
-        for s in those:
+        time.sleep(5)
+        before = [subjects.cpu_s(s.pids()) for s in those]
+        time.sleep(IDLE_SECONDS)
+        for s, cpu_s in zip(those, before, strict=True):
             seen = [subjects.memory(p) for p in s.pids()]
-            before = subjects.cpu_s(s.pids())
-            time.sleep(2)
             self.result["idle"][s.name] = {"memory_own": max(m[0] for m in seen), "memory_rss": max(m[1] for m in seen),
-                                           "processes": len(seen), "cpu": (subjects.cpu_s(s.pids()) - before) / 2}
+                                           "processes": len(seen),
+                                           "cpu": (subjects.cpu_s(s.pids()) - cpu_s) / IDLE_SECONDS / len(seen)}
             self.say(f"idle {s.name}: {self.result['idle'][s.name]}")
 
     def healthy(self, those: Sequence[Subject]) -> None:
@@ -246,7 +253,7 @@ class Bench:
             whole.stop()
             shutil.rmtree(whole.cluster.dir, ignore_errors=True)
 
-    def slow_clients(self, subject: Subject) -> None:
+    def slow_clients(self, subject: subjects.Kofn) -> None:
         """64 streams each way, of several sizes at full speed; then with clients that read and send slowly."""
         full, slow = (5, 15) if self.args.quick else (20, 60)
         for size, rate, seconds in ((64 * KIB, None, full), (MIB, None, full), (64 * MIB, None, full),
@@ -259,6 +266,7 @@ class Bench:
                 got = [b.result() for b in both]
             entry = {"subject": subject.name, "streams_each_way": SLOW_STREAMS, "size": size, "rate": rate,
                      "seconds": seconds, "memory_own": peak.own, "memory_rss": peak.rss,
+                     "memory_buffers": subject.buffer_bytes(),
                      "errors": sum(g["errors"] for g in got), "error": " ".join(g["error"] for g in got if g["error"])}
             self.result["slow_clients"].append(entry)
             self.say(f"streams: {entry}")
@@ -324,7 +332,7 @@ class Bench:
         if "healthy" in parts:
             self.healthy(those)
         for s in those[1:]:
-            if "streams" in parts and s.name in ("one", "six"):
+            if "streams" in parts and isinstance(s, subjects.Kofn) and s.name in ("one", "six"):
                 self.slow_clients(s)
             if "slow" in parts and isinstance(s, subjects.Kofn) and s.name == "six":
                 self.slow_hosts(s)
@@ -449,6 +457,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--parts", "--only", nargs="*", default=PARTS, choices=PARTS, help="only these parts")
     parser.add_argument("--list-keys", type=int,
                         help="of the large bucket; 1,000,000 unless given, with --quick 100,000")
+    parser.add_argument("--objects", type=int, help="of the part `keys`; 5,000,000 unless given, with --quick 100,000")
     parser.add_argument("--dir", help="where the drives and nginx's files lie; a new directory below it is used")
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--json", metavar="FILE")

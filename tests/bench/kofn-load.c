@@ -8,7 +8,8 @@
  * length than --size are errors: they are counted, and never part of a figure. With --rate each
  * connection moves at most so many bytes a second: a slow client. Several --url: hosts of a cluster
  * that take the connections in turn. With --reconnect each request has a new connection. With
- * --sign the --user signs each request instead of sending Basic. Keys count from --first. */
+ * --sign the --user signs each request instead of sending Basic. Keys count from --first.
+ * --scatter N spreads them over all numbers below N; --folder-keys N gives every N a folder. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>
@@ -50,7 +51,8 @@
 /* Some stores compress blocks of 1 MiB, or keep equal ones once. So the bodies are consecutive
  * pieces of a random pattern whose period is a prime above that size. */
 #define PATTERN_PERIOD_BYTES 1048583u
-#define HOST "127.0.0.1" /* A store could take a name for that of a bucket. */
+#define SCATTER_PRIME 2654435761u /* It is above any --scatter, so it permutes the keys. */
+#define HOST "127.0.0.1"          /* A store could take a name for that of a bucket. */
 
 /* Latencies in microseconds: 32 steps for each power of two, an error of 3 %. */
 #define HIST_SUB_BITS 5
@@ -70,7 +72,7 @@ struct options {
   char auth[512]; /* a whole header line, or empty */
   const char *method, *user;
   bool is_put;
-  uint64_t size, bytes_max, keys, first_key, rate;
+  uint64_t size, bytes_max, keys, first_key, scatter, folder_keys, rate;
   double seconds;
   unsigned connections, threads;
   bool each_key_once, reconnect, sign;
@@ -207,6 +209,7 @@ static bool take_key(const struct options *opt, uint64_t *ret_key) {
   if (opt->each_key_once && n >= opt->keys) return false;
   bytes_taken += opt->size;
   *ret_key = opt->first_key + n % opt->keys;
+  if (opt->scatter) *ret_key = *ret_key % opt->scatter * SCATTER_PRIME % opt->scatter;
   return true;
 }
 
@@ -222,8 +225,12 @@ static void conn_next(struct conn *c) {
   if (c->fd < 0) conn_open(c);
   char length[64] = "";
   if (opt->is_put) snprintf(length, sizeof length, "Content-Length: %" PRIu64 "\r\n", opt->size);
-  char path[sizeof opt->path + 20];
-  snprintf(path, sizeof path, "%s%" PRIu64, opt->path, key);
+  char path[sizeof opt->path + 48];
+  if (opt->folder_keys)
+    snprintf(path, sizeof path, "%s%06" PRIu64 "/%010" PRIu64, opt->path, key / opt->folder_keys,
+             key);
+  else
+    snprintf(path, sizeof path, "%s%" PRIu64, opt->path, key);
   const char *auth = opt->sign ? load_sign(&c->thread->signer, opt->method, HOST, path) : opt->auth;
   if (!auth) die("request", "cannot be signed");
   int n = snprintf(c->head, sizeof c->head, "%s %s HTTP/1.1\r\nHost: " HOST "\r\n%s%s\r\n",
@@ -517,12 +524,23 @@ static void parse_basic(struct options *opt, const char *pair) {
 }
 
 static void parse(struct options *opt, int argc, char **argv) {
-  static const struct option longs[] = {
-      {"url", 1, NULL, 'u'},     {"method", 1, NULL, 'm'},      {"size", 1, NULL, 's'},
-      {"bytes", 1, NULL, 'b'},   {"connections", 1, NULL, 'c'}, {"threads", 1, NULL, 't'},
-      {"seconds", 1, NULL, 'S'}, {"keys", 1, NULL, 'k'},        {"user", 1, NULL, 'U'},
-      {"rate", 1, NULL, 'r'},    {"once", 0, NULL, 'o'},        {"reconnect", 0, NULL, 'R'},
-      {"sign", 0, NULL, 'g'},    {"first", 1, NULL, 'f'},       {NULL, 0, NULL, 0}};
+  static const struct option longs[] = {{"url", 1, NULL, 'u'},
+                                        {"method", 1, NULL, 'm'},
+                                        {"size", 1, NULL, 's'},
+                                        {"bytes", 1, NULL, 'b'},
+                                        {"connections", 1, NULL, 'c'},
+                                        {"threads", 1, NULL, 't'},
+                                        {"seconds", 1, NULL, 'S'},
+                                        {"keys", 1, NULL, 'k'},
+                                        {"user", 1, NULL, 'U'},
+                                        {"rate", 1, NULL, 'r'},
+                                        {"once", 0, NULL, 'o'},
+                                        {"reconnect", 0, NULL, 'R'},
+                                        {"sign", 0, NULL, 'g'},
+                                        {"first", 1, NULL, 'f'},
+                                        {"scatter", 1, NULL, 'x'},
+                                        {"folder-keys", 1, NULL, 'F'},
+                                        {NULL, 0, NULL, 0}};
   *opt = (struct options){.method = "GET",
                           .size = 4096,
                           .bytes_max = LOAD_BYTES_MAX,
@@ -544,6 +562,8 @@ static void parse(struct options *opt, int argc, char **argv) {
     if (o == 'U') parse_basic(opt, optarg);
     if (o == 'o') opt->each_key_once = true;
     if (o == 'R') opt->reconnect = true;
+    if (o == 'x') opt->scatter = parse_number("scatter", optarg, 1, INT32_MAX);
+    if (o == 'F') opt->folder_keys = parse_number("folder-keys", optarg, 1, UINT32_MAX);
     if (o == 'g') opt->sign = true;
     if (o == 'f') opt->first_key = parse_number("first", optarg, 0, UINT32_MAX);
     if (o == '?') exit(2);

@@ -82,15 +82,16 @@ def extra_tables(result: Figures) -> list[Table]:
     """(title, heads, rows) of what is no cell."""
     found: list[Table] = list(result["tables"].values())
     if result["idle"]:
-        found.append(("Idle, the largest process", ["subject", "processes", "own MB", "RSS MB", "CPU of one core"],
+        found.append(("Idle, the largest process", ["subject", "processes", "own MB", "RSS MB", "mean CPU of a core"],
                       [[n, str(v["processes"]), f"{v['memory_own'] / 1e6:.1f}", f"{v['memory_rss'] / 1e6:.1f}",
-                        f"{v['cpu'] * 100:.1f} %"] for n, v in result["idle"].items()]))
+                        f"{v['cpu'] * 100:.3f} %"] for n, v in result["idle"].items()]))
     if result["slow_clients"]:
         found.append(("64 streams each way through one host, the largest process",
-                      ["subject", "objects", "clients", "seconds", "own MB", "RSS MB", "errors"],
+                      ["subject", "objects", "clients", "seconds", "own MB", "buffers MB", "RSS MB", "errors"],
                       [[e["subject"], size_words(e["size"]), f"{e['rate'] >> 10} KiB/s each" if e["rate"]
                         else "full speed", str(e["seconds"]),
-                        f"{e['memory_own'] / 1e6:.0f}", f"{e['memory_rss'] / 1e6:.0f}", str(e["errors"])]
+                        f"{e['memory_own'] / 1e6:.0f}", f"{e.get('memory_buffers', 0) / 1e6:.0f}",
+                        f"{e['memory_rss'] / 1e6:.0f}", str(e["errors"])]
                        for e in result["slow_clients"]]))
     if result["slow_hosts"]:
         rows = [[f"{e['method']} {size_words(e['size'])}", e["subject"]]

@@ -38,14 +38,13 @@ http {{
 
 def cpu_s(pids: list[int]) -> float:
     """CPU seconds that these processes have used, all threads, user and system."""
-    ticks = 0
+    seconds = 0.0
     for pid in pids:
-        try:
-            fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        try:  # This is the id of clock_getcpuclockid. The ticks of /proc are too coarse for an idle host.
+            seconds += time.clock_gettime(~pid << 3 | 2)
         except OSError:
             continue
-        ticks += int(fields[11]) + int(fields[12])
-    return ticks / TICKS
+    return seconds
 
 
 def memory(pid: int) -> tuple[int, int]:
@@ -156,6 +155,11 @@ class Kofn:
 
     def urls(self) -> list[str]:
         return [f"{h.s3}/{BUCKET}/" for h in self.alive()]
+
+    def buffer_bytes(self) -> int:
+        """The most that the stripe buffers of the first host have taken."""
+        page = self.cluster.hosts[0].request_admin("GET", "/metrics")[1]
+        return int(page.partition(b"\nkofn_buffer_bytes_peak ")[2].split()[0])
 
     def lose(self, count: int) -> None:
         hosts = self.cluster.hosts
