@@ -87,5 +87,4 @@ def measure(bench: "Bench") -> Figures:
     directory.mkdir()
     subprocess.run(isolated(sys.executable, "-B", str(HERE / "compare_run.py"), str(file), str(directory),
                             str(bench.tool), str(bench.binary)), check=True)
-    shutil.rmtree(directory)
     return dict(json.loads(file.read_text())["stores"])

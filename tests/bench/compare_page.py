@@ -143,7 +143,7 @@ def notes(result: Figures) -> Iterator[str]:
                f"rounds, of which there were {len(run['limits'])}. A step took {run['seconds']:g} s for PUTs and half "
                f"of that for GETs and DELETEs. Goal 3 assumes a disk that takes 1 GB/s; this one took {number(disk)}.")
         yield "kofn answers a PUT or DELETE when five of six drives, or two of three, have synced it."
-        yield "nginx keeps one copy in plain files, checks no signature and syncs nothing. It counts as no store."
+        yield "nginx keeps one copy in plain files, checks no signature and syncs nothing. Leads leave it out."
     for title, program in run["programs"].items():
         yield " ".join(filter(None, (title, program["version"], stores.KINDS[title].words)))
     for title, why in run["skipped"].items():

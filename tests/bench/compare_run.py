@@ -6,10 +6,12 @@
 A product is ended and not paused, because the hosts of a paused cluster wake up taking each other for dead. A failure
 costs the rest of one turn.
 """
+import concurrent.futures
 import json
 import os
 import pathlib
 import re
+import shutil
 import statistics
 import sys
 import time
@@ -25,9 +27,11 @@ SMALL, PAGE_KEYS = 4 * KIB, 1000
 # size: connections, and the objects that GETs read
 LOADS = {SMALL: (64, PAGE_KEYS), 64 * KIB: (16, 256), MIB: (16, 128), 64 * MIB: (4, 4)}
 SIZES_OF_SIX = (64 * KIB, MIB)
+SIZES_OF_NGINX = (MIB, 64 * MIB)  # The part `healthy` has the others.
 DELETE_CONNECTIONS = 16
 PUT_BYTES_MAX = 2 * GIB
 FILL_SECONDS_MAX = 40
+CLEANERS = 16  # threads: a file system that discards freed blocks waits for the disk with each file
 
 
 def machine_busy_s() -> float:
@@ -45,9 +49,16 @@ def disk_written_bytes(directory: pathlib.Path) -> int:
 def free_space(directory: pathlib.Path) -> None:
     """Empties large files and removes none: ext4 can be slow to create files where it has just removed many, and the
     next product would pay for that."""
-    for path in directory.rglob("*"):
-        if not path.is_symlink() and path.is_file() and path.stat().st_size >= 64 * KIB:
-            os.truncate(path, 0)
+    with concurrent.futures.ThreadPoolExecutor(CLEANERS) as pool:
+        for path in directory.rglob("*"):
+            if not path.is_symlink() and path.is_file() and path.stat().st_size >= 64 * KIB:
+                pool.submit(os.truncate, path, 0)
+
+
+def remove_drives(directory: pathlib.Path) -> None:
+    with concurrent.futures.ThreadPoolExecutor(CLEANERS) as pool:
+        for path in directory.glob("*/*"):
+            pool.submit(shutil.rmtree, path, ignore_errors=True)
 
 
 class Turn:
@@ -126,7 +137,8 @@ class Turn:
 
     def measure(self) -> None:
         subject, six = self.subject, self.label["layout"] == "six"
-        sizes = [s for s in (SIZES_OF_SIX if six else LOADS) if s in (self.run["sizes"] or LOADS)]
+        offered = SIZES_OF_SIX if six else SIZES_OF_NGINX if isinstance(subject, subjects.Nginx) else tuple(LOADS)
+        sizes = [s for s in offered if s in (self.run["sizes"] or LOADS)]
         subject.start()
         self.send("PUT", MIB // 2, 16, self.seconds / 8, 64)  # warms up connections and buffers
         for size in sizes:
@@ -136,9 +148,8 @@ class Turn:
         for size in sizes:
             self.fill(size)
             self.get(size)
-        if SMALL in sizes:
-            if subject.user:
-                self.list_page(subject.user)
+        if SMALL in sizes and subject.user:
+            self.list_page(subject.user)
             self.step("DELETE", SMALL, DELETE_CONNECTIONS, self.stored[SMALL])
             self.stored[SMALL] = 0
         if isinstance(subject, subjects.Kofn):
@@ -193,6 +204,8 @@ def main() -> None:
             Turn(run, label, place, tool, subject_of(run, product, layout, place, kofn)).take()
             file.with_suffix(".new").write_text(json.dumps(result, indent=1) + "\n")
             file.with_suffix(".new").replace(file)
+    print(f"all is measured and kept in {file}; removing the drives", file=sys.stderr, flush=True)
+    remove_drives(directory)
 
 
 if __name__ == "__main__":

@@ -159,6 +159,7 @@ class Seaweed(Store):
     words = ("keeps two copies on three volume servers. The first process is also the only master, filer and gateway. "
              "It syncs nothing.")
     version_option = "version"
+    VOLUME_FILES = 6 * 2  # A new bucket gets six volumes.
     GRPC_ABOVE = 10000  # Each of its servers also takes the port that lies so far above its own.
 
     def __init__(self, directory: pathlib.Path, program: str, layout: str) -> None:
@@ -182,6 +183,15 @@ class Seaweed(Store):
         for drive, port in zip(drives[1:], volumes[1:], strict=True):
             self.spawn("-logtostderr", "volume", ip, f"-dir={drive}", f"-port={port}", "-max=40",
                        f"-master={self.address}:{master}")
+
+    def check_volumes(self) -> None:
+        if len(list(self.dir.glob(f"d?/{BUCKET}_*.dat"))) < self.VOLUME_FILES:
+            raise RuntimeError("the bucket lacks volumes")
+
+    def start(self) -> None:
+        """A new master holds most volumes back for some 15 s, and PUTs that come together fail meanwhile."""
+        super().start()
+        self.insist(self.check_volumes)
 
     def stop(self) -> None:
         super().stop()
