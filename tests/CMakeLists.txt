@@ -128,7 +128,7 @@ add_subdirectory(proof)
 
 # These tests have a long form, which KOFN_TEST_LONG=1 selects.
 set_property(TEST cluster.chaos cluster.heal_outage cluster.memory cluster.mid_get cluster.race APPEND PROPERTY LABELS long)
-set_property(TEST cluster.apply cluster.lost cluster.stranded APPEND PROPERTY LABELS long)
+set_property(TEST cluster.apply cluster.lost cluster.lost_records cluster.stranded APPEND PROPERTY LABELS long)
 
 # Most tests wait more than they compute, so `./run test` gives CTest four slots for each core. The slow tests start
 # first (COST), so that the run does not end with one of them alone. CTest passes over a test of several slots as long

@@ -204,6 +204,7 @@ static const struct {
     {HTTP_M_GET, "/admin/v1/lost/accept", admin_lost_accept},
     {HTTP_M_POST, "/admin/v1/lost/accept", admin_lost_accept},
     {HTTP_M_GET, "/admin/v1/lost", admin_lost},
+    {HTTP_M_POST, "/admin/v1/lost", admin_lost},
     {HTTP_M_DELETE, "/admin/v1/lost", admin_lost},
     {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel},
     {HTTP_M_GET, "/admin/v1/log", admin_log},

@@ -1,11 +1,12 @@
 /* buckets.c: GET /admin/v1/buckets and POST /admin/v1/buckets/move (docs/grow.md).
  *
  *   report:  one register or a page of them -> measure their homes -> answer
- *   move:    the register -> measure -> census -> does the copy fit? -> order -> report */
+ *   move:    the register -> its homes -> measure -> census -> does it fit? -> order -> report */
 #include <stdlib.h>
 
 #include "server/admin/layout.h"
 #include "storage/object/bucket/move.h"
+#include "storage/object/lost/homes.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/outlook.h"
 
@@ -27,6 +28,7 @@ struct buckets_op {
 };
 
 static void op_has_bucket(void *arg, int err, const struct bucket_row *row);
+static void op_measure(struct buckets_op *op, void (*measured)(void *arg));
 
 static void op_refuse(struct buckets_op *op, int status, json_t *words) {
   admin_answer_words(op->req, status, words ? json_string_value(words) : "out of memory");
@@ -110,6 +112,18 @@ static void order_measured(void *arg) {
   }
   int err = census_start(op->o, CENSUS_QUICK, order_has_census, op);
   if (err < 0) op_fail(op, err);
+}
+
+/* An order from an outdated register could drop or fill the home that has the objects. */
+static void order_has_homes(void *arg, bool outdated, int err) {
+  struct buckets_op *op = arg;
+  const struct bucket_info *b = &op->rows[0].info;
+  if (outdated)
+    op_refuse(op, 409, admin_text(MOVE_WAITS_MEND));
+  else if (op->order.force || b->pool == op->order.pool || is_copied(b))
+    order_send(op);
+  else
+    op_measure(op, order_measured);
 }
 
 /* Returns why no bucket can move to the pool of this name, or NULL. */
@@ -219,10 +233,9 @@ static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
   op->count = 1;
   if (!op->order.pending)
     op_measure(op, report_measured);
-  else if (op->order.force || row->info.pool == op->order.pool || is_copied(&row->info))
-    order_send(op);
   else
-    op_measure(op, order_measured);
+    err = homes_inquest_start(op->o, &row->info, false, order_has_homes, op);
+  if (err < 0) op_fail(op, err);
 }
 
 /* A list does not say what a move waits for. After a failed read the list's entry stays. */

@@ -13,7 +13,7 @@ void admin_cluster_plan(struct worker *w, struct http_request *req);
 void admin_drive_destroyed(struct worker *w, struct http_request *req);
 /* Says where buckets are, and with POST orders one into another pool. */
 void admin_buckets(struct worker *w, struct http_request *req);
-/* Lists what is lost, and with DELETE gives it up. */
+/* Lists what is lost, and with DELETE gives it up. POST mends the records of buckets. */
 void admin_lost(struct worker *w, struct http_request *req);
 void admin_lost_accept(struct worker *w, struct http_request *req);
 /* Returns the next step for partitions with fewer than R drives, or "". */

@@ -1,26 +1,39 @@
 /* lost.c: lists the versions and uploads that cannot be decoded, and gives up those that never can.
  *
- *   census -> buckets -> their settings
- *     -> for each pool and drive, pages of rows -> an inquest for each -> delete
+ *   census -> buckets -> for each pool and drive, pages of rows -> an inquest for each -> delete
+ *
+ * The rows of a page are judged side by side. The buckets' homes and settings follow the rows of
+ * the system pool, because those may give up a document of settings.
  *
  * The heal queues and the absent drives say which partitions are in danger. Each of those is read
  * from its first drive that votes. The queues' own entries would not do, because they name a part
  * without its object, and nothing of a slot that has not moved. An answer may end with `next`,
- * which ?from= takes: pool, drive and the drive's cursor, in hex. In the system pool the cursor is
- * a bucket's uuid. */
+ * which ?from= takes: pool, drive and the drive's cursor, in hex. With LOST_BUCKETS as its drive,
+ * the cursor is a bucket's identity. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/admin/layout.h"
+#include "storage/object/bucket/settings.h"
+#include "storage/object/lost/homes.h"
 #include "storage/object/lost/inquest.h"
 #include "storage/object/lost/settings.h"
 #include "storage/object/repair/names.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
 
-#define LOST_PAGE 32
+#define LOST_PAGE 64
+#define LOST_BUCKETS 0xffff
 #define LOST_ANSWER_MS 2000
-#define LOST_ANSWER_ENTRIES 200
+#define LOST_ANSWER_ENTRIES 2000
 #define LOST_NEXT_BYTES_MAX (3 + WORK_CURSOR_BYTES_MAX)
+
+struct lost_row {
+  struct inquest inquest;
+  struct lost *lost;
+  struct bucket_info stand_in; /* for a row that no bucket of the list has */
+  json_t *entry;
+};
 
 struct lost {
   struct object_layer *o;
@@ -36,16 +49,16 @@ struct lost {
   uint8_t cursor[WORK_CURSOR_BYTES_MAX];
   size_t cursor_len;
   struct peer_call call;
-  struct byte_reader page;
-  struct inquest inquest;
-  struct bucket_info nameless;
+  struct lost_row rows[LOST_PAGE];
+  unsigned pending; /* rows, and one while the page is being read */
+  bool garbled;
   struct settings_inquest settings;
   size_t bucket_next;
   uint8_t *partitions; /* behind `lacking` */
   uint32_t lacking[];  /* slots, by partition */
 };
 
-static void lost_next_row(struct lost *l);
+static void lost_row_done(struct lost *l);
 static void lost_next_page(struct lost *l);
 
 static void lost_finish(struct lost *l, const char *failure) {
@@ -70,30 +83,52 @@ static void lost_finish(struct lost *l, const char *failure) {
 
 /* ---- one version ---- */
 
-static void lost_report(struct lost *l, const char *state, int err) {
-  const struct inquest *q = &l->inquest;
+static json_t *bucket_entry(const struct bucket_info *b, const char *what, const char *state,
+                            int err) {
+  return json_pack("{s:s, s:s, s:b, s:s, s:s*}", "bucket", b->name, "key", "", what, true, "state",
+                   state, "error", err < 0 ? err_words(err) : NULL);
+}
+
+/* Returns the bucket whose settings the row holds, or NULL. */
+static const struct bucket_info *lost_settings_owner(const struct lost_row *r) {
+  const struct inquest *q = &r->inquest;
+  const struct bucket_info *b;
+  struct id128 id;
+  if (!id128_eq(&q->bucket->uuid, &bucket_settings_set) ||
+      hex_decode(q->key, id.bytes, sizeof id.bytes) < 0)
+    return NULL;
+  for (size_t i = 0; (b = bucket_names_at(&r->lost->buckets, i)); i++)
+    if (id128_eq(&b->settings, &id)) break;
+  return b;
+}
+
+static json_t *row_entry(const struct lost_row *r, const char *state, int err) {
+  const struct inquest *q = &r->inquest;
+  const struct bucket_info *owner = lost_settings_owner(r);
+  if (owner) return bucket_entry(owner, "settings", state, err);
   const bool upload = !id128_is_zero(&q->upload);
   char key[KEY_BYTES_MAX + 1] = "", hex[2 * KEY_BYTES_MAX + 1], id[ID128_HEX_LEN + 1];
   memcpy(key, q->key.data, q->key.len);
   hex_encode(q->key.data, q->key.len, hex);
   id128_hex(upload ? &q->upload : &q->row.op_id, id);
-  json_array_append_new(
-      l->entries, json_pack("{s:s, s:o, s:s, s:s*, s:I, s:s, s:s*}", "bucket", q->bucket->name,
-                            "key", admin_text(key), "key_hex", hex, upload ? "upload" : "version",
-                            upload || q->row.keep ? id : NULL, "size", (json_int_t)q->row.size,
-                            "state", state, "error", err < 0 ? err_words(err) : NULL));
+  return json_pack("{s:o, s:o, s:s, s:s*, s:I, s:s, s:s*}", "bucket", admin_text(q->bucket->name),
+                   "key", admin_text(key), "key_hex", hex, upload ? "upload" : "version",
+                   upload || q->row.keep ? id : NULL, "size", (json_int_t)q->row.size, "state",
+                   state, "error", err < 0 ? err_words(err) : NULL);
 }
 
 static void lost_forgotten(void *arg, int err) {
-  struct lost *l = arg;
-  const struct inquest *q = &l->inquest;
+  struct lost_row *r = arg;
+  const struct inquest *q = &r->inquest;
   if (err == 0)
     log_warn("admin", "%s/%.*s could never be read again, and is given up", q->bucket->name,
              (int)q->key.len, (const char *)q->key.data);
-  /* After these errors a client has been faster. */
-  if (err != ERR_PRECONDITION && err != ERR_NO_SUCH_KEY && err != ERR_NO_SUCH_VERSION)
-    lost_report(l, err == 0 ? "forgotten" : "lost", err);
-  lost_next_row(l);
+  const bool client_was_faster =
+      err == ERR_PRECONDITION || err == ERR_NO_SUCH_KEY || err == ERR_NO_SUCH_VERSION;
+  const bool reported_later = err == 0 && lost_settings_owner(r);
+  if (!client_was_faster && !reported_later)
+    r->entry = row_entry(r, err == 0 ? "forgotten" : "lost", err);
+  lost_row_done(r->lost);
 }
 
 static void lost_deleted(void *arg, const struct object_put_result *result) {
@@ -105,36 +140,53 @@ static void lost_killed(void *arg, const struct object_kill_result *result) {
 }
 
 /* Each way spares what a client has written since. */
-static int lost_forget(struct lost *l) {
-  const struct inquest *q = &l->inquest;
+static int lost_forget(struct lost_row *r) {
+  const struct lost *l = r->lost;
+  const struct inquest *q = &r->inquest;
   const struct object_version version = {!q->row.keep, q->row.op_id};
   if (!id128_is_zero(&q->upload))
-    return upload_abort_start(l->o, q->bucket, q->key, &q->upload, lost_forgotten, l);
+    return upload_abort_start(l->o, q->bucket, q->key, &q->upload, lost_forgotten, r);
   if (q->row.keep || q->bucket->versioning != VERSIONING_OFF)
-    return object_kill_start(l->o, q->bucket, q->key, &version, lost_killed, l);
+    return object_kill_start(l->o, q->bucket, q->key, &version, lost_killed, r);
   struct object_put_args args = {.bucket = q->bucket, .key = q->key, .kind = ROW_TOMB};
   struct object_put *put;
   args.conditions = (struct write_conditions){
       .if_match = q->row.etag, .has_if_mtime = true, .if_mtime_ms = q->row.mtime_ms};
-  return object_put_start(l->o, &args, lost_deleted, l, &put);
+  return object_put_start(l->o, &args, lost_deleted, r, &put);
 }
 
 static void lost_judged(struct inquest *q) {
-  struct lost *l = container_of(q, struct lost, inquest);
-  if (q->finding == FOUND_LOST && l->req->method == HTTP_M_DELETE) {
-    int err = lost_forget(l);
-    if (err < 0) lost_forgotten(l, err);
+  struct lost_row *r = container_of(q, struct lost_row, inquest);
+  if (q->finding == FOUND_LOST && r->lost->req->method == HTTP_M_DELETE) {
+    int err = lost_forget(r);
+    if (err < 0) lost_forgotten(r, err);
     return;
   }
   if (q->finding != FOUND_READABLE)
-    lost_report(l, q->finding == FOUND_LOST ? "lost" : "waiting", 0);
-  lost_next_row(l);
+    r->entry = row_entry(r, q->finding == FOUND_LOST ? "lost" : "waiting", 0);
+  lost_row_done(r->lost);
+}
+
+/* Stands in for a set of kofn's own documents. The uuid of most sets spells their name. */
+static const struct bucket_info *lost_set(struct lost_row *r, const struct id128 *uuid) {
+  const struct id128 registers = version_registers_of(uuid);
+  const struct bucket_info *b;
+  struct bucket_info *set = &r->stand_in;
+  *set = bucket_system();
+  set->uuid = *uuid;
+  memcpy(set->name, uuid, sizeof *uuid);
+  if (!id128_eq(uuid, &registers)) return set;
+  for (size_t i = 0; (b = bucket_names_at(&r->lost->buckets, i)); i++)
+    if (bucket_is_same(&b->uuid, uuid)) break;
+  snprintf(set->name, sizeof set->name, "kofn locks, tags of %.43s", b ? b->name : "no bucket");
+  return set;
 }
 
 /* Stands in for a bucket whose record is lost, if the row's code tells the pool. It has the name
  * that `kofn rescue` gives it. */
-static const struct bucket_info *lost_nameless(struct lost *l, const struct id128 *uuid,
+static const struct bucket_info *lost_nameless(struct lost_row *r, const struct id128 *uuid,
                                                const struct row *row) {
+  const struct lost *l = r->lost;
   const struct cluster_map *map = l->census->map;
   const struct id128 objects = space_uuid(uuid, SPACE_OBJECTS);
   if (!id128_eq(&objects, uuid)) return NULL;
@@ -142,28 +194,30 @@ static const struct bucket_info *lost_nameless(struct lost *l, const struct id12
     if (bucket_is_same(&bucket_names_at(&l->buckets, i)->uuid, uuid)) return NULL;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++)
     if (profile_eq(&map->pools[i].profile, &row->profile) != (i == l->pool)) return NULL;
-  l->nameless = (struct bucket_info){.name = "_",
+  r->stand_in = (struct bucket_info){.name = "_",
                                      .uuid = *uuid,
                                      .pool = l->pool,
                                      .state = BUCKET_ACTIVE,
                                      .versioning = VERSIONING_SUSPENDED};
-  id128_hex(uuid, l->nameless.name + 1);
-  return &l->nameless;
+  id128_hex(uuid, r->stand_in.name + 1);
+  return &r->stand_in;
 }
 
 /* Returns false for a row that has nothing to lose, or is not of this pool. */
-static bool lost_inquire(struct lost *l, const struct peer_work *e) {
-  struct inquest *q = &l->inquest;
+static bool lost_inquire(struct lost *l, struct lost_row *r, const struct peer_work *e) {
+  struct inquest *q = &r->inquest;
   const bool upload = space_of(&e->bucket) == SPACE_UPLOADS;
   const struct id128 uuid = upload ? space_uuid(&e->bucket, SPACE_OBJECTS) : e->bucket;
   if (!e->chosen) return false;
-  memset(q, 0, sizeof *q);
-  q->bucket = bucket_names_find(&l->buckets, &uuid);
+  memset(r, 0, sizeof *r);
+  r->lost = l;
+  q->bucket =
+      space_is_of_bucket(&uuid) ? bucket_names_find(&l->buckets, &uuid) : lost_set(r, &uuid);
   q->census = l->census;
   q->key = e->key;
   q->done = lost_judged;
   if (row_decode(e->row, &e->bucket, e->key, &q->row) < 0 || q->row.kind != ROW_PUT) return false;
-  if (!q->bucket) q->bucket = lost_nameless(l, &uuid, &q->row);
+  if (!q->bucket && l->pool != MAP_POOL_SYSTEM) q->bucket = lost_nameless(r, &uuid, &q->row);
   if (!q->bucket || q->bucket->pool != l->pool) return false;
   if (upload ? upload_key_parse(e->key, &q->key, &q->upload) < 0 : !row_has_data(&q->row))
     return false;
@@ -171,7 +225,7 @@ static bool lost_inquire(struct lost *l, const struct peer_work *e) {
   return true;
 }
 
-/* ---- the settings of buckets ---- */
+/* ---- the homes and settings of buckets ---- */
 
 static void lost_settings_judged(struct settings_inquest *q) {
   struct lost *l = container_of(q, struct lost, settings);
@@ -180,25 +234,46 @@ static void lost_settings_judged(struct settings_inquest *q) {
     log_warn("admin", "the settings of bucket %s were lost, and are given up", q->bucket->name);
   if (q->lost)
     json_array_append_new(
-        l->entries, json_pack("{s:s, s:s, s:b, s:s, s:s*}", "bucket", q->bucket->name, "key", "",
-                              "settings", true, "state", forgotten ? "forgotten" : "lost", "error",
-                              q->err < 0 ? err_words(q->err) : NULL));
+        l->entries, bucket_entry(q->bucket, "settings", forgotten ? "forgotten" : "lost", q->err));
   lost_next_page(l);
 }
 
-/* Returns false after the last bucket, and turns to the next pool. */
-static bool lost_next_settings(struct lost *l) {
+static bool lost_asks_settings(const struct lost *l) {
+  return l->req->method != HTTP_M_POST && !id128_is_zero(&l->settings.bucket->settings);
+}
+
+static void lost_homes_judged(void *arg, bool outdated, int err) {
+  struct lost *l = arg;
+  const struct bucket_info *b = l->settings.bucket;
+  const bool mended = outdated && l->req->method == HTTP_M_POST && err == 0;
+  if (mended) log_warn("admin", "the record of bucket %s had lost a move, and is mended", b->name);
+  if (outdated)
+    json_array_append_new(l->entries,
+                          bucket_entry(b, "record", mended ? "mended" : "outdated", err));
+  if (lost_asks_settings(l))
+    settings_inquest_start(&l->settings);
+  else
+    lost_next_page(l);
+}
+
+/* Returns false after the last bucket, and turns to the next pool. A POST ends there. */
+static bool lost_next_bucket(struct lost *l) {
+  const unsigned pools = l->census->map->pool_count;
+  const bool mends = l->req->method == HTTP_M_POST;
   for (const struct bucket_info *b; (b = bucket_names_at(&l->buckets, l->bucket_next++));) {
-    if (id128_is_zero(&b->settings) || memcmp(&b->uuid, l->cursor, sizeof b->uuid) <= 0) continue;
-    l->cursor_len = sizeof b->uuid;
-    memcpy(l->cursor, &b->uuid, l->cursor_len);
+    const struct id128 identity = bucket_identity(&b->uuid);
+    if (l->cursor_len && memcmp(&identity, l->cursor, sizeof identity) <= 0) continue;
+    l->cursor_len = sizeof identity;
+    memcpy(l->cursor, &identity, l->cursor_len);
     l->settings =
         (struct settings_inquest){l->o, b, l->req->method == HTTP_M_DELETE, lost_settings_judged};
+    if (pools > 2 && homes_inquest_start(l->o, b, mends, lost_homes_judged, l) == 0) return true;
+    if (!lost_asks_settings(l)) continue;
     settings_inquest_start(&l->settings);
     return true;
   }
-  l->cursor_len = 0;
-  l->pool++;
+  l->cursor_len = l->drive = 0;
+  l->pool = mends ? pools : l->pool + 1;
   return false;
 }
 
@@ -233,25 +308,51 @@ static bool lost_aim(struct lost *l) {
 static void lost_next_drive(struct lost *l) {
   l->cursor_len = 0;
   if (++l->drive < l->census->map->drive_count) return;
-  l->drive = 0;
-  l->pool++;
+  l->drive = l->pool == MAP_POOL_SYSTEM ? LOST_BUCKETS : 0;
+  l->pool += l->pool != MAP_POOL_SYSTEM;
+}
+
+static void lost_row_done(struct lost *l) {
+  if (--l->pending > 0) return;
+  for (struct lost_row *r = l->rows; r < l->rows + LOST_PAGE; r++)
+    if (r->entry) json_array_append_new(l->entries, TAKE(r->entry));
+  if (!l->cursor_len) lost_next_drive(l);
+  if (l->garbled)
+    lost_finish(l, err_words(ERR_PROTOCOL));
+  else
+    lost_next_page(l);
 }
 
 static void lost_page_read(struct peer_call *call) {
   struct lost *l = container_of(call, struct lost, call);
-  l->page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
-  if (call->reply.err < 0)
+  struct byte_reader page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
+  struct peer_work e;
+  unsigned count = 0;
+  int more;
+  if (call->reply.err < 0) {
     lost_finish(l, "a drive has stopped answering; try again");
-  else
-    lost_next_row(l);
+    return;
+  }
+  while ((more = peer_work_next(&page, &e)) == 1 && count < LOST_PAGE)
+    count += lost_inquire(l, &l->rows[count], &e);
+  const struct slice cursor = peer_keys_cursor(&page);
+  l->garbled = more != 0 || cursor.len > sizeof l->cursor;
+  l->cursor_len = l->garbled ? 0 : cursor.len;
+  if (l->cursor_len) memcpy(l->cursor, cursor.data, cursor.len);
+  l->pending = count + 1;
+  lost_row_done(l);
 }
 
 static void lost_next_page(struct lost *l) {
   const unsigned pools = l->census->map->pool_count;
   const bool enough = env_now_ms(l->o->env) - l->began_ms > LOST_ANSWER_MS ||
                       json_array_size(l->entries) >= LOST_ANSWER_ENTRIES;
-  if (!enough && l->pool == MAP_POOL_SYSTEM && lost_next_settings(l)) return;
-  while (!enough && l->pool < pools && !lost_aim(l)) lost_next_drive(l);
+  while (!enough && l->pool < pools && (l->drive == LOST_BUCKETS || !lost_aim(l))) {
+    if (l->drive != LOST_BUCKETS)
+      lost_next_drive(l);
+    else if (lost_next_bucket(l))
+      return;
+  }
   if (enough || l->pool >= pools) {
     lost_finish(l, NULL);
     return;
@@ -265,24 +366,6 @@ static void lost_next_page(struct lost *l) {
                                       .from = slice_of(l->cursor, l->cursor_len),
                                       .limit = LOST_PAGE};
   peer_send(l->o->peers[l->drive], &l->call);
-}
-
-static void lost_next_row(struct lost *l) {
-  struct peer_work e;
-  int more;
-  while ((more = peer_work_next(&l->page, &e)) == 1)
-    if (lost_inquire(l, &e)) return;
-  struct slice cursor = peer_keys_cursor(&l->page);
-  if (more < 0 || cursor.len > sizeof l->cursor) {
-    lost_finish(l, err_words(ERR_PROTOCOL));
-    return;
-  }
-  l->cursor_len = cursor.len;
-  if (cursor.len)
-    memcpy(l->cursor, cursor.data, cursor.len);
-  else
-    lost_next_drive(l);
-  lost_next_page(l);
 }
 
 static void lost_named(struct bucket_names *names, int err) {
@@ -318,7 +401,7 @@ void admin_lost(struct worker *w, struct http_request *req) {
   l->req = req;
   l->entries = json_array();
   l->pool = from[0];
-  l->drive = load_be16(from + 1);
+  l->drive = req->method == HTTP_M_POST ? LOST_BUCKETS : load_be16(from + 1);
   l->cursor_len = len / 2 - 3;
   memcpy(l->cursor, from + 3, l->cursor_len);
   if (census_start(l->o, CENSUS_PROBING, lost_counted, l) < 0) lost_finish(l, "out of memory");

@@ -1,4 +1,4 @@
-/* lost.c: `kofn lost list`, `kofn lost forget` and `kofn lost accept`. */
+/* lost.c: `kofn lost list`, `forget`, `accept` and `mend`. */
 #include <stdio.h>
 
 #include "server/cmd/answer.h"
@@ -6,18 +6,21 @@
 const char cmd_lost_help[] =
     "usage: kofn lost list [--json] [ADMIN]\n"
     "       kofn lost forget [--yes] [ADMIN]\n"
-    "       kofn lost accept [--yes] [ADMIN]\n\n"
+    "       kofn lost accept [--yes] [ADMIN]\n"
+    "       kofn lost mend [ADMIN]\n\n"
     "list    names the objects, versions and open uploads that have too few chunks. One is `lost`\n"
     "        if it can never be read again, and `waiting` while a drive that is away and not\n"
     "        declared destroyed may have what it lacks. With --json each is one line of JSON.\n"
     "forget  deletes those that are lost, and none that are waiting. It lists them and asks\n"
     "        first, unless --yes is given.\n"
     "accept  lets new disks serve although too few drives are left to fill them with everything.\n"
-    "        Replace all destroyed drives before. It names the risks and asks first, too.\n\n"
+    "        Replace all destroyed drives before. It names the risks and asks first, too.\n"
+    "mend    corrects the records that the list calls `outdated`, which have lost a move of their\n"
+    "        bucket to another pool. It deletes no object.\n\n"
     "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
 
 struct tally {
-  long long lost, waiting, forgotten, not_heard;
+  long long lost, waiting, forgotten, outdated, mended, not_heard;
 };
 
 static void print_entry(const json_t *e) {
@@ -25,6 +28,8 @@ static void print_entry(const json_t *e) {
   print_text(text_of(e, "key"));
   if (flag_of(e, "settings"))
     printf("  (the bucket's policy, object lock, encryption and other settings)");
+  else if (flag_of(e, "record"))
+    printf("  (the record of the bucket's move to another pool)");
   else if (text_of(e, "upload")[0])
     printf("  (open upload %s)", text_of(e, "upload"));
   else
@@ -45,6 +50,8 @@ static bool lost_walk(const char *address, const char *method, bool json, struct
       t->lost += strcmp(text_of(e, "state"), "lost") == 0;
       t->waiting += strcmp(text_of(e, "state"), "waiting") == 0;
       t->forgotten += strcmp(text_of(e, "state"), "forgotten") == 0;
+      t->outdated += strcmp(text_of(e, "state"), "outdated") == 0;
+      t->mended += strcmp(text_of(e, "state"), "mended") == 0;
       if (json)
         json_dumpf(e, stdout, JSON_SORT_KEYS);
       else
@@ -56,8 +63,11 @@ static bool lost_walk(const char *address, const char *method, bool json, struct
     snprintf(path, sizeof path, "/admin/v1/lost?from=%s", text_of(page, "next"));
     json_decref(page);
   }
+  if (strcmp(method, "POST") == 0) return true;
   if (t->forgotten) printf("%lld forgotten, ", t->forgotten);
   if (!json) printf("%lld lost, %lld waiting for drives that are away\n", t->lost, t->waiting);
+  if (t->outdated && !json)
+    printf("`kofn lost mend` corrects what is outdated; list again after that\n");
   if (t->not_heard)
     fprintf(stderr,
             "kofn lost: the keys of %lld partitions are not known, because none of their drives "
@@ -109,16 +119,27 @@ static int lost_accept(const char *address, bool yes) {
   return result;
 }
 
+static int lost_mend(const char *address) {
+  struct tally t;
+  if (!lost_walk(address, "POST", false, &t)) return CMD_FAILED;
+  printf("%lld mended, %lld outdated\n", t.mended, t.outdated);
+  if (t.outdated) fprintf(stderr, "kofn lost: try again when `kofn status` shows every drive up\n");
+  return t.outdated ? CMD_FAILED : CMD_OK;
+}
+
 int cmd_lost(int argc, char **argv) {
   const bool json = cmd_take_flag(&argc, argv, "--json"), yes = cmd_take_flag(&argc, argv, "--yes");
   const char *verb = argc > 1 ? argv[1] : "";
   const bool forget = strcmp(verb, "forget") == 0, accept = strcmp(verb, "accept") == 0;
+  const bool mend = strcmp(verb, "mend") == 0;
   struct tally t;
-  if (forget || accept ? json : yes || strcmp(verb, "list") != 0)
-    return cmd_misused("lost", "wants `list [--json]`, `forget [--yes]` or `accept [--yes]`");
+  if (forget || accept ? json : yes || (mend ? json : strcmp(verb, "list") != 0))
+    return cmd_misused("lost",
+                       "wants `list [--json]`, `forget [--yes]`, `accept [--yes]` or `mend`");
   const char *address = cmd_last_address(argc, argv, 1);
   if (!address) return CMD_REFUSED;
   if (accept) return lost_accept(address, yes);
+  if (mend) return lost_mend(address);
   if (!yes) {
     if (!lost_walk(address, "GET", json, &t)) return CMD_FAILED;
     if (!forget && !json && t.lost) printf("`kofn lost forget` gives up what is lost\n");

@@ -152,11 +152,11 @@ static int repair_blank(struct drive *d, const struct peer_request *req) {
 }
 
 static int repair_bucket(struct drive *d, const struct peer_request *req) {
-  struct peer_request state = {.bucket = req->bucket, .ver = req->ver};
+  struct peer_request state = {.pool = req->pool, .bucket = req->bucket, .ver = req->ver};
   struct peer_reply reply = {0};
   state.bucket_state = (uint8_t)req->limit;
   drive_bucket(d, &state, &reply);
-  return reply.err == ERR_PROMISED ? 0 : reply.err;
+  return reply.err == ERR_PROMISED || reply.err == ERR_BUCKET_MOVING ? 0 : reply.err;
 }
 
 static int repair_upload(struct drive *d, const struct peer_request *req) {

@@ -130,7 +130,7 @@ int bucket_state_get(struct store_txn *txn, const struct id128 *space, struct ve
   struct slice v;
   int err = store_get(txn, STORE_BUCKET, slice_of(home.bytes, 16), &v);
   if (err < 0) return err == ERR_NOT_FOUND ? BUCKET_ACTIVE : err;
-  if (v.len != 17) return ERR_CORRUPT;
+  if (v.len < 17) return ERR_CORRUPT;
   if (ret_ver) *ret_ver = (struct version){load_be64(v.data + 1), load_be64(v.data + 9)};
   /* The registers of a bucket's versions share only its end. */
   return space_is_of_bucket(space) || v.data[0] == BUCKET_DELETED ? v.data[0] : BUCKET_ACTIVE;

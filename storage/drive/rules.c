@@ -3,6 +3,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
+#include "config/base/sim_mutant.h"
 #include "storage/drive/upkeep.h"
 
 /* ---- COMMIT ---- */
@@ -157,6 +158,12 @@ void drive_discard(struct drive *d, const struct peer_request *req, struct peer_
 
 /* ---- BUCKET ---- */
 
+/* Only a register that has lost writes would revive a home, or fill one that has served. */
+static bool bucket_goes_back(enum bucket_state from, enum bucket_state to) {
+  if (to == from || to == BUCKET_DELETED || MUTANT(OLD_HOME_ANSWERS)) return false;
+  return from == BUCKET_MOVED || to == BUCKET_FILLING;
+}
+
 static int bucket_state(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct id128 bucket = bucket_home(&req->bucket);
   struct slice key = slice_of(bucket.bytes, 16), v;
@@ -164,7 +171,7 @@ static int bucket_state(struct drive *d, const struct peer_request *req, struct 
   int err = store_get(d->batch.txn, STORE_BUCKET, key, &v);
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   if (err == 0) {
-    if (v.len != 17) return ERR_CORRUPT;
+    if (v.len < 17) return ERR_CORRUPT;
     struct version stored = {load_be64(v.data + 1), load_be64(v.data + 9)};
     int c = version_cmp(&req->ver, &stored);
     if (c == 0) return v.data[0] == req->bucket_state ? 0 : ERR_VER_REUSED;
@@ -172,19 +179,21 @@ static int bucket_state(struct drive *d, const struct peer_request *req, struct 
       reply->ver = stored;
       return ERR_PROMISED;
     }
+    if (bucket_goes_back(v.data[0], req->bucket_state)) return ERR_BUCKET_MOVING;
   }
   bool leaves = req->bucket_state == BUCKET_LEAVING || req->bucket_state == BUCKET_FROZEN;
   if (!leaves && watch_covers(d, &bucket)) watch_end(d);
   if (req->bucket_state >= BUCKET_FILLING) atomic_fetch_add(&d->home_changes, 1);
   if (req->bucket_state != BUCKET_ACTIVE) atomic_store(&d->buckets_deleted, true);
-  uint8_t value[17] = {req->bucket_state};
+  uint8_t value[18] = {req->bucket_state, [17] = req->pool};
   store_be64(value + 1, req->ver.hlc);
   store_be64(value + 9, req->ver.nonce);
-  err = batch_put(d, STORE_BUCKET, key, slice_of(value, sizeof value));
+  /* Earlier releases read the state of a first home, so only a later one names its pool. */
+  err = batch_put(d, STORE_BUCKET, key, slice_of(value, home_of(&bucket) ? 18 : 17));
   if (err < 0 || req->bucket_state != BUCKET_DELETED || home_of(&bucket) == 0) return err;
   /* The registers of its versions go with the first home. */
   struct id128 first = bucket_identity(&bucket);
-  return batch_put(d, STORE_BUCKET, slice_of(first.bytes, 16), slice_of(value, sizeof value));
+  return batch_put(d, STORE_BUCKET, slice_of(first.bytes, 16), slice_of(value, 17));
 }
 
 void drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {

@@ -101,6 +101,7 @@ static void page_bucket(struct work_page *p, const struct index_key *k, struct s
   struct byte_reader r = byte_reader_of(v);
   struct peer_work e = {.place = PLACE_BUCKET, .bucket_state = get_u8(&r)};
   e.ver = get_version(&r);
+  if (byte_reader_left(&r)) e.pool = get_u8(&r);
   memcpy(e.bucket.bytes, k->bytes, sizeof e.bucket.bytes);
   if (!r.failed) page_add(p, &e);
 }
@@ -226,6 +227,8 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
     err = page_all(&p, req->from.len ? req->from.data[0] : STORE_BUCKET, from);
   if (req->mode == WORK_HOME)
     err = page_all(&p, req->from.len ? req->from.data[0] : STORE_ROWS, from);
+  if (req->mode == WORK_STATES)
+    err = page_table(&p, STORE_BUCKET, slice_of(&req->bucket, sizeof req->bucket), page_bucket);
   if (err == 0 && p.cursor.failed) err = -ENOMEM;
   peer_keys_put_end(&p.body, slice_of(p.cursor.data, p.cursor.len));
   byte_writer_free(&p.cursor);

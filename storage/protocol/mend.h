@@ -45,11 +45,12 @@ enum repair_mode {
 };
 
 enum work_list {
-  WORK_HEAL,  /* entries of the heal queue of `pool` that miss at least `missing` slots */
-  WORK_PURGE, /* records that have waited long enough to be purged */
-  WORK_ALL,   /* all bucket states, rows and reminders of uploads */
-  WORK_HOME,  /* the rows and reminders of the home `bucket` */
-  WORK_ENDS,  /* the ends and traces of uploads, each by the prefix of its parts */
+  WORK_HEAL,   /* entries of the heal queue of `pool` that miss at least `missing` slots */
+  WORK_PURGE,  /* records that have waited long enough to be purged */
+  WORK_ALL,    /* all bucket states, rows and reminders of uploads */
+  WORK_HOME,   /* the rows and reminders of the home `bucket` */
+  WORK_STATES, /* one page of bucket states, from `bucket` on */
+  WORK_ENDS,   /* the ends and traces of uploads, each by the prefix of its parts */
 };
 
 /* Except for WORK_PURGE, `prefix` may hold one byte for each partition: the asker's slot

@@ -8,6 +8,7 @@
 
 /* A new order has this reason until the mover takes it up. */
 #define MOVE_WAITS_TURN "its turn has not come"
+#define MOVE_WAITS_MEND "the bucket's record went back when drives were lost; run `kofn lost mend`"
 
 /* It runs once, later. On success `row` is valid until it returns. */
 typedef void (*bucket_move_cb)(void *arg, int err, const struct bucket_row *row);

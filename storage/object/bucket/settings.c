@@ -19,12 +19,12 @@
 #define SETTINGS_CHANGE_TRIES 6
 #define SETTINGS_BACKOFF_MS 40
 
-static const struct id128 settings_uuid = {
+const struct id128 bucket_settings_set = {
     {'k', 'o', 'f', 'n', ' ', 'b', 'u', 'c', 'k', 'e', 't', ' ', 'c', 'o', 'n', 'f'}};
 
 static struct bucket_info settings_bucket(void) {
   struct bucket_info info = bucket_system();
-  info.uuid = settings_uuid;
+  info.uuid = bucket_settings_set;
   return info;
 }
 

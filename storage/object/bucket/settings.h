@@ -10,6 +10,8 @@
 #include "storage/object/object.h"
 
 #define BUCKET_SETTINGS_BYTES_MAX (1u << 20)
+/* The key of a document in this set is its id in hex. */
+extern const struct id128 bucket_settings_set;
 
 typedef void (*bucket_settings_cb)(void *arg, int err, struct slice document);
 /* Reads a document. cb runs once, later, and may use the bytes until it returns. The errors are

@@ -109,7 +109,7 @@ static void blob_looked(struct env_timer *timer) {
 /* Without `part`, the version's own blob is meant. */
 static void blob_look(struct inquest *q, const struct upload_part *part) {
   struct inquest_blob *b = &q->blob;
-  const struct id128 space = space_uuid(&q->bucket->uuid, part ? SPACE_PARTS : SPACE_OBJECTS);
+  const struct id128 space = part ? space_uuid(&q->bucket->uuid, SPACE_PARTS) : q->bucket->uuid;
   memset(b, 0, sizeof *b);
   b->key = q->key;
   b->row = q->row;

@@ -55,6 +55,23 @@ void bucket_pools_take(struct bucket_pools *p, const struct bucket_names *names,
   pools_page(p, err, NULL, 0, false);
 }
 
+static const struct bucket_pool *pools_find(const struct bucket_pools *p,
+                                            const struct id128 *home) {
+  const size_t size = sizeof(struct bucket_pool);
+  return p->sorted.len ? bsearch(home, p->sorted.data, p->sorted.len / size, size, by_uuid) : NULL;
+}
+
+bool bucket_pools_learn(struct bucket_pools *p, const struct peer_work *state) {
+  const struct bucket_pool one = {state->bucket, state->pool};
+  const bool gone = state->bucket_state == BUCKET_MOVED || state->bucket_state == BUCKET_DELETED;
+  if (gone || one.pool == MAP_POOL_SYSTEM || one.pool >= p->count || pools_find(p, &one.uuid))
+    return true;
+  put_bytes(&p->sorted, slice_of(&one, sizeof one));
+  if (p->sorted.failed) return false;
+  qsort(p->sorted.data, p->sorted.len / sizeof one, sizeof one, by_uuid);
+  return true;
+}
+
 /* The rows of a bucket that an earlier release deleted have only their code to go by. */
 static bool pool_by_code(const struct cluster_map *map, struct peer_work *e) {
   unsigned found = 0;
@@ -69,7 +86,6 @@ static bool pool_by_code(const struct cluster_map *map, struct peer_work *e) {
 }
 
 bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e) {
-  const size_t size = sizeof(struct bucket_pool);
   struct id128 home = space_uuid(&e->bucket, SPACE_OBJECTS);
   bool of_kofn = space_of(&e->bucket) == SPACE_OBJECTS && !id128_eq(&home, &e->bucket);
   if (e->pool != WORK_POOL_UNKNOWN) return true;
@@ -77,8 +93,7 @@ bool bucket_pools_fill(const struct bucket_pools *p, struct peer_work *e) {
     e->pool = of_kofn ? MAP_POOL_SYSTEM : MAP_POOL_SYSTEM + 1;
     return true;
   }
-  const struct bucket_pool *found =
-      p->sorted.len ? bsearch(&home, p->sorted.data, p->sorted.len / size, size, by_uuid) : NULL;
+  const struct bucket_pool *found = pools_find(p, &home);
   if (found) e->pool = found->pool;
   return found || pool_by_code(p->o->map, e);
 }

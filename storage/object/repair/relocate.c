@@ -123,11 +123,14 @@ static void relocation_say_waits(struct relocation *l) {
 /* ---- the states on the drives ---- */
 
 /* Every drive is told, because a drive that syncs copies the states of all buckets. */
-static void relocation_push(struct relocation *l, struct id128 home, enum bucket_state state,
-                            void (*done)(void *)) {
+static void relocation_push(struct relocation *l, const struct bucket_info *home,
+                            enum bucket_state state, void (*done)(void *)) {
   const struct object_layer *o = l->round.repair->o;
-  struct peer_request req = {
-      .verb = PEER_BUCKET, .bucket = home, .bucket_state = (uint8_t)state, .ver = l->row.ver};
+  struct peer_request req = {.verb = PEER_BUCKET,
+                             .pool = (uint8_t)home->pool,
+                             .bucket = home->uuid,
+                             .bucket_state = (uint8_t)state,
+                             .ver = l->row.ver};
   placement_free(l->placement);
   l->placement = placement_hold(o->placement);
   for (unsigned d = 0; d < l->round.count; d++) {
@@ -148,12 +151,22 @@ static bool relocation_pushed(const struct relocation *l, unsigned pool, bool *r
   return placement_covered(l->placement, pool, have, l->round.repair->o->map->pools[pool].w);
 }
 
+/* Returns whether a drive has refused to take the home back to an earlier state. */
+static bool relocation_is_outdated(const struct relocation *l) {
+  for (unsigned d = 0; d < l->round.count; d++)
+    if (l->round.repair->o->used[d] && round_reply(&l->round, d)->err == ERR_BUCKET_MOVING)
+      return true;
+  return false;
+}
+
 static void relocation_told_own(void *arg) {
   struct relocation *l = arg;
   enum move_phase phase = l->row.info.move.phase;
   bool all, has_w = relocation_pushed(l, l->row.info.pool, &all) && l->other_has_w;
   l->all_know = all && l->other_has_all;
-  if (phase == MOVE_CLEARING && l->all_know && l->quota_follows) {
+  if (relocation_is_outdated(l)) {
+    relocation_write(l, phase, MOVE_WAITS_MEND);
+  } else if (phase == MOVE_CLEARING && l->all_know && l->quota_follows) {
     relocation_write(l, MOVE_NONE, "");
   } else if (phase == MOVE_CLEARING) {
     relocation_write(l, phase, "a drive that is away has yet to hear that the move is over");
@@ -184,17 +197,18 @@ static void relocation_told_other(void *arg) {
   struct relocation *l = arg;
   const struct bucket_info *info = &l->row.info;
   l->other_has_w = relocation_pushed(l, info->move.pool, &l->other_has_all);
+  if (relocation_is_outdated(l)) relocation_write(l, info->move.phase, MOVE_WAITS_MEND);
   /* The new home takes no write while the old one can still answer a read. */
-  if (info->move.phase == MOVE_SWITCHED && !l->other_has_w)
+  else if (info->move.phase == MOVE_SWITCHED && !l->other_has_w)
     relocation_write(l, MOVE_SWITCHED, "too few drives of the old pool answer");
   else
-    relocation_push(l, info->uuid, states[info->move.phase], relocation_told_own);
+    relocation_push(l, info, states[info->move.phase], relocation_told_own);
 }
 
 static void relocation_tell(struct relocation *l) {
   bool copies = l->row.info.move.phase <= MOVE_PAUSED || MUTANT(OLD_HOME_ANSWERS);
-  relocation_push(l, bucket_other_home(&l->row.info).uuid, copies ? BUCKET_FILLING : BUCKET_MOVED,
-                  relocation_told_other);
+  const struct bucket_info other = bucket_other_home(&l->row.info);
+  relocation_push(l, &other, copies ? BUCKET_FILLING : BUCKET_MOVED, relocation_told_other);
 }
 
 /* ---- the phases ---- */

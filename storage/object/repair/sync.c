@@ -225,7 +225,10 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
   struct sync *s = container_of(w, struct sync, walk);
   struct peer_request req = {
       .mode = REPAIR_BUCKET, .row = e->row, .missing = e->missing, .limit = e->bucket_state};
-  if (e->place == PLACE_BUCKET) return walk_repair(w, e, req);
+  if (e->place == PLACE_BUCKET) {
+    w->failed += !bucket_pools_learn(&s->pools, e);
+    return walk_repair(w, e, req);
+  }
   req.partition = (uint16_t)placement_partition(&e->bucket, e->key);
   if (!bucket_pools_fill(&s->pools, e) || !sync_wants(s, e->pool, req.partition) ||
       !sync_gives(s, e->pool, req.partition, w->source->drive))
