@@ -2,8 +2,12 @@
  *
  * LMDB runs with its durable defaults (no NOSYNC, NOMETASYNC, WRITEMAP or MAPASYNC), so a commit is
  * two syncs and needs nothing else. MDB_NOTLS lets read transactions move between threads. The
- * store keeps finished ones and renews them, which costs LMDB no lock and no malloc. The map never
- * grows. LMDB does not keep out a second opener; the drive's lock file does (format.c). */
+ * store keeps finished ones, and until the next commit their snapshots too, because a new snapshot
+ * must find each table again. The map never grows. LMDB does not keep out a second opener; the
+ * drive's lock file does (format.c).
+ *
+ * A request comes back to the same leaf many times. A transaction therefore keeps a *finger* in
+ * each table: the cursor of its last access, which LMDB tries before it descends from the root. */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -30,7 +34,9 @@
 #define INDEX_AHEAD_BYTES (64ull << 20)
 #define INDEX_AHEAD_RETRY 64  /* commits before allocation is retried on a full disk */
 #define INDEX_PAGE_BYTES 4096 /* for estimating the growth since the last sample */
-#define INDEX_ENTRY_BYTES 16  /* estimated overhead of an entry */
+#define INDEX_SCAN_STEPS 8    /* A cursor that has gone so far will read whole pages. */
+#define CACHE_LINE_BYTES 64
+#define INDEX_ENTRY_BYTES 16 /* estimated overhead of an entry */
 
 static const char *const table_names[STORE_TABLE_COUNT] = {
     [STORE_SYS] = "sys",          [STORE_CTX] = "ctx",       [STORE_ROWS] = "row",
@@ -44,7 +50,10 @@ static const char *const table_names[STORE_TABLE_COUNT] = {
 struct lmdb_txn {
   struct store_txn txn;
   MDB_txn *mdb;
-  bool write;
+  MDB_cursor *fingers[STORE_TABLE_COUNT];
+  uint64_t era;     /* the store's, from before the snapshot was taken */
+  uint64_t changes; /* counts the calls that may have moved an open cursor */
+  bool write, has_snapshot;
   struct list live;      /* in the store's list of all transactions */
   struct lmdb_txn *next; /* in the list of reusable transactions */
 };
@@ -52,6 +61,11 @@ struct lmdb_txn {
 struct lmdb_cursor {
   struct store_cursor cursor;
   MDB_cursor *mdb;
+  struct lmdb_txn *txn;
+  enum store_table table;
+  uint64_t changes; /* the transaction's, when the cursor was opened */
+  unsigned steps;   /* since the last seek */
+  uintptr_t page;   /* the last one that was prefetched */
 };
 
 struct store_lmdb {
@@ -66,6 +80,7 @@ struct store_lmdb {
   struct list live; /* all transactions, including those that a fault interrupted */
   struct lmdb_txn *kept;
   unsigned kept_count;
+  _Atomic uint64_t era; /* rises before and after each commit, so it is odd during one */
   uint64_t ahead_bytes, allocated_bytes; /* writer only */
   unsigned ahead_wait;                   /* commits until it is tried again */
   _Atomic uint64_t index_free, index_total;
@@ -104,6 +119,34 @@ static int lmdb_err(int rc) {
 
 /* ---- transactions ---- */
 
+static int finger_open(struct lmdb_txn *t, enum store_table table) {
+  if (t->fingers[table]) return 0;
+  return mdb_cursor_open(t->mdb, lmdb_of(t->txn.store)->tables[table], &t->fingers[table]);
+}
+
+static void finger_close(struct lmdb_txn *t, enum store_table table) {
+  if (t->fingers[table]) mdb_cursor_close(TAKE(t->fingers[table]));
+}
+
+static void fingers_close(struct lmdb_txn *t) {
+  for (unsigned i = 0; i < STORE_TABLE_COUNT; i++) finger_close(t, i);
+}
+
+static void snapshot_end(struct lmdb_txn *t) {
+  if (!t->has_snapshot) return;
+  fingers_close(t);
+  mdb_txn_reset(t->mdb);
+  t->has_snapshot = false;
+}
+
+/* Kept snapshots end before a commit, so that no reader sees less than an earlier reader did. */
+static void era_end(struct store_lmdb *s) {
+  pthread_mutex_lock(&s->txn_mutex);
+  s->era++;
+  for (struct lmdb_txn *t = s->kept; t; t = t->next) snapshot_end(t);
+  pthread_mutex_unlock(&s->txn_mutex);
+}
+
 static struct lmdb_txn *kept_take(struct store_lmdb *s) {
   pthread_mutex_lock(&s->txn_mutex);
   struct lmdb_txn *t = s->kept;
@@ -136,6 +179,11 @@ static void txn_free(struct store_lmdb *s, struct lmdb_txn *t) {
 static int lmdb_begin(struct store *store, bool write, struct store_txn **ret_txn) {
   struct store_lmdb *s = lmdb_of(store);
   struct lmdb_txn *t = write ? NULL : kept_take(s);
+  if (t && t->has_snapshot) {
+    *ret_txn = &t->txn;
+    return 0;
+  }
+  uint64_t era = s->era;
   int rc;
   if (t) {
     rc = mdb_txn_renew(t->mdb);
@@ -149,6 +197,8 @@ static int lmdb_begin(struct store *store, bool write, struct store_txn **ret_tx
     txn_free(s, t);
     return rc == MDB_READERS_FULL ? -ENOMEM : lmdb_err(rc);
   }
+  t->era = era;
+  t->has_snapshot = true;
   *ret_txn = &t->txn;
   return 0;
 }
@@ -157,8 +207,8 @@ static void lmdb_abort(struct store_txn *txn) {
   struct lmdb_txn *t = txn_of(txn);
   struct store_lmdb *s = lmdb_of(txn->store);
   if (!t->write) {
-    mdb_txn_reset(t->mdb);
     pthread_mutex_lock(&s->txn_mutex);
+    if (t->era != s->era || t->era % 2) snapshot_end(t);
     bool keep = s->kept_count < INDEX_READERS_KEPT;
     if (keep) {
       t->next = s->kept;
@@ -168,6 +218,7 @@ static void lmdb_abort(struct store_txn *txn) {
     pthread_mutex_unlock(&s->txn_mutex);
     if (keep) return;
   }
+  fingers_close(t);
   mdb_txn_abort(t->mdb);
   txn_free(s, t);
 }
@@ -198,7 +249,10 @@ static int lmdb_commit(struct store_txn *txn) {
     lmdb_abort(txn);
     return 0;
   }
+  fingers_close(t);
+  era_end(s);
   int rc = mdb_txn_commit(t->mdb);
+  era_end(s);
   txn_free(s, t);
   /* A commit also records the pages that it frees, so it can find the map full. That happens before
    * it writes any page. After ENOSPC, in contrast, the state of the disk is unknown. */
@@ -213,7 +267,8 @@ static int lmdb_commit(struct store_txn *txn) {
 static int lmdb_get(struct store_txn *txn, enum store_table table, struct slice key,
                     struct slice *ret_value) {
   MDB_val k = val_of(key), v;
-  int rc = mdb_get(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], &k, &v);
+  int rc = finger_open(txn_of(txn), table);
+  if (rc == 0) rc = mdb_cursor_get(txn_of(txn)->fingers[table], &k, &v, MDB_SET);
   if (rc != 0) return lmdb_err(rc);
   *ret_value = slice_of_val(v);
   return 0;
@@ -228,29 +283,42 @@ static void lmdb_note_written(struct store_lmdb *s, size_t key_len, size_t value
   atomic_fetch_add_explicit(&s->index_written, bytes, memory_order_relaxed);
 }
 
+static int finger_put(struct lmdb_txn *t, enum store_table table, MDB_val k, MDB_val *v,
+                      unsigned flags) {
+  lmdb_note_written(lmdb_of(t->txn.store), k.mv_size, v->mv_size);
+  t->changes++;
+  int rc = finger_open(t, table);
+  return lmdb_err(rc != 0 ? rc : mdb_cursor_put(t->fingers[table], &k, v, flags));
+}
+
 static int lmdb_put(struct store_txn *txn, enum store_table table, struct slice key,
                     struct slice value) {
-  MDB_val k = val_of(key), v = val_of(value);
-  lmdb_note_written(lmdb_of(txn->store), key.len, value.len);
-  return lmdb_err(mdb_put(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], &k, &v, 0));
+  MDB_val v = val_of(value);
+  return finger_put(txn_of(txn), table, val_of(key), &v, 0);
 }
 
 static int lmdb_reserve(struct store_txn *txn, enum store_table table, struct slice key, size_t len,
                         uint8_t **ret_value) {
-  MDB_val k = val_of(key), v = {len, NULL};
-  lmdb_note_written(lmdb_of(txn->store), key.len, len);
-  int rc = mdb_put(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], &k, &v, MDB_RESERVE);
-  if (rc != 0) return lmdb_err(rc);
-  *ret_value = v.mv_data;
-  return 0;
+  MDB_val v = {len, NULL};
+  int err = finger_put(txn_of(txn), table, val_of(key), &v, MDB_RESERVE);
+  if (err == 0) *ret_value = v.mv_data;
+  return err;
 }
 
 static int lmdb_del(struct store_txn *txn, enum store_table table, struct slice key) {
-  MDB_val k = val_of(key);
-  return lmdb_err(mdb_del(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], &k, NULL));
+  struct lmdb_txn *t = txn_of(txn);
+  struct slice v;
+  int err = lmdb_get(txn, table, key, &v);
+  if (err < 0) return err;
+  t->changes++;
+  int rc = mdb_cursor_del(t->fingers[table], 0);
+  finger_close(t, table); /* Its next step would stay in place, even after a seek. */
+  return lmdb_err(rc);
 }
 
 static int lmdb_clear(struct store_txn *txn, enum store_table table) {
+  txn_of(txn)->changes++;
+  finger_close(txn_of(txn), table);
   return lmdb_err(mdb_drop(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], 0));
 }
 
@@ -260,45 +328,58 @@ static uint64_t lmdb_count(struct store_txn *txn, enum store_table table) {
   return rc == 0 ? stat.ms_entries : 0;
 }
 
+/* A cursor takes the table's finger, and becomes the finger again if nothing has changed. */
 static int lmdb_cursor_open(struct store_txn *txn, enum store_table table,
                             struct store_cursor **ret_cursor) {
+  struct lmdb_txn *t = txn_of(txn);
+  int rc = finger_open(t, table);
+  if (rc != 0) return lmdb_err(rc);
   struct lmdb_cursor *c = malloc(sizeof *c);
   if (!c) return -ENOMEM;
-  int rc = mdb_cursor_open(txn_of(txn)->mdb, lmdb_of(txn->store)->tables[table], &c->mdb);
-  if (rc != 0) {
-    free(c);
-    return lmdb_err(rc);
-  }
-  c->cursor.store = txn->store;
+  *c =
+      (struct lmdb_cursor){.cursor = {txn->store}, .txn = t, .table = table, .changes = t->changes};
+  c->mdb = TAKE(t->fingers[table]);
   *ret_cursor = &c->cursor;
   return 0;
 }
 
 static void lmdb_cursor_close(struct store_cursor *cursor) {
   struct lmdb_cursor *c = container_of(cursor, struct lmdb_cursor, cursor);
-  mdb_cursor_close(c->mdb);
+  if (c->changes == c->txn->changes && !c->txn->fingers[c->table])
+    c->txn->fingers[c->table] = c->mdb;
+  else
+    mdb_cursor_close(c->mdb);
   free(c);
+}
+
+static int cursor_move(struct lmdb_cursor *c, MDB_val k, MDB_cursor_op op, struct slice *ret_key,
+                       struct slice *ret_value) {
+  MDB_val v;
+  int rc = mdb_cursor_get(c->mdb, &k, &v, op);
+  if (rc != 0) return lmdb_err(rc);
+  /* The entries of a page lie in no order, so the processor cannot foresee a scan's next one. */
+  uintptr_t page = (uintptr_t)k.mv_data / INDEX_PAGE_BYTES * INDEX_PAGE_BYTES;
+  c->steps = op == MDB_NEXT ? c->steps + 1 : 0;
+  if (c->steps >= INDEX_SCAN_STEPS && page != c->page) {
+    c->page = page;
+    for (unsigned at = 0; at < INDEX_PAGE_BYTES; at += CACHE_LINE_BYTES)
+      __builtin_prefetch((const void *)(page + at));
+  }
+  *ret_key = slice_of_val(k);
+  *ret_value = slice_of_val(v);
+  return 0;
 }
 
 static int lmdb_cursor_seek(struct store_cursor *cursor, struct slice key, struct slice *ret_key,
                             struct slice *ret_value) {
-  MDB_val k = val_of(key), v;
-  MDB_cursor_op op = key.len == 0 ? MDB_FIRST : MDB_SET_RANGE;
-  int rc = mdb_cursor_get(container_of(cursor, struct lmdb_cursor, cursor)->mdb, &k, &v, op);
-  if (rc != 0) return lmdb_err(rc);
-  *ret_key = slice_of_val(k);
-  *ret_value = slice_of_val(v);
-  return 0;
+  struct lmdb_cursor *c = container_of(cursor, struct lmdb_cursor, cursor);
+  return cursor_move(c, val_of(key), key.len ? MDB_SET_RANGE : MDB_FIRST, ret_key, ret_value);
 }
 
 static int lmdb_cursor_next(struct store_cursor *cursor, struct slice *ret_key,
                             struct slice *ret_value) {
-  MDB_val k, v;
-  int rc = mdb_cursor_get(container_of(cursor, struct lmdb_cursor, cursor)->mdb, &k, &v, MDB_NEXT);
-  if (rc != 0) return lmdb_err(rc);
-  *ret_key = slice_of_val(k);
-  *ret_value = slice_of_val(v);
-  return 0;
+  struct lmdb_cursor *c = container_of(cursor, struct lmdb_cursor, cursor);
+  return cursor_move(c, (MDB_val){0}, MDB_NEXT, ret_key, ret_value);
 }
 
 /* ---- space ---- */
@@ -360,6 +441,7 @@ static void lmdb_close(struct store *store) {
   }
   for (struct lmdb_txn *t; (t = s->kept);) {
     s->kept = t->next;
+    fingers_close(t);
     mdb_txn_abort(t->mdb);
     txn_free(s, t);
   }

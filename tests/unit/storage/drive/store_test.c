@@ -1,0 +1,110 @@
+/* store_test.c: the real index beside a model, because it reuses cursors and snapshots. */
+#include <criterion/criterion.h>
+
+#include "tests/unit/storage/drive/drive_bed.h"
+
+#define KEYS 600
+#define KEY_BYTES 300 /* Long keys make a deep tree of few entries. */
+#define VALUE_BYTES_MAX 5000
+#define TABLE STORE_ASIDE
+#define CHECK(ok) \
+  if (!(ok)) cr_assert_fail(#ok) /* A passed assertion costs a message. */
+
+struct model {
+  unsigned len[KEYS]; /* of the value; 0: no entry */
+};
+
+static unsigned draw(unsigned below) {
+  static uint64_t state = 1;
+  state = state * 6364136223846793005ull + 1442695040888963407ull;
+  return (unsigned)(state >> 33) % below;
+}
+
+static struct slice key_of(unsigned number) {
+  static uint8_t key[KEY_BYTES];
+  store_be32(key, number);
+  return slice_of(key, sizeof key);
+}
+
+/* Mostly stays near the last key, where the reused cursor stands. */
+static unsigned draw_key(void) {
+  static unsigned last;
+  last = draw(8) ? (last + KEYS + draw(7) - 3) % KEYS : draw(KEYS);
+  return last;
+}
+
+static void check_read(struct store_txn *txn, const struct model *m) {
+  struct store_cursor *c = NULL;
+  struct slice k = {0}, v = {0};
+  unsigned at = draw_key();
+  if (draw(2)) {
+    CHECK(store_get(txn, TABLE, key_of(at), &v) == (m->len[at] ? 0 : ERR_NOT_FOUND));
+    CHECK(v.len == m->len[at]);
+    return;
+  }
+  CHECK(store_cursor_open(txn, TABLE, &c) == 0);
+  int err = store_cursor_seek(c, at ? key_of(at) : k, &k, &v);
+  for (unsigned steps = draw(12);; steps--, at++) {
+    while (at < KEYS && !m->len[at]) at++;
+    CHECK(err == (at < KEYS ? 0 : ERR_NOT_FOUND));
+    if (at == KEYS) break;
+    CHECK(slice_eq(k, key_of(at)) && v.len == m->len[at]);
+    if (steps == 0) break;
+    err = store_cursor_next(c, &k, &v);
+  }
+  store_cursor_close(c);
+}
+
+static void change(struct store_txn *txn, struct model *m, unsigned puts_in_ten) {
+  static const uint8_t value[VALUE_BYTES_MAX];
+  struct store_cursor *held = NULL;
+  unsigned at = draw_key();
+  if (draw(8) == 0) CHECK(store_cursor_open(txn, TABLE, &held) == 0);
+  if (draw(20000) == 0) {
+    CHECK(txn->store->ops->clear(txn, TABLE) == 0);
+    *m = (struct model){{0}};
+  } else if (draw(10) < puts_in_ten) {
+    m->len[at] = 1 + draw(draw(4) ? 100 : VALUE_BYTES_MAX);
+    CHECK(store_put(txn, TABLE, key_of(at), slice_of(value, m->len[at])) == 0);
+  } else {
+    CHECK(store_del(txn, TABLE, key_of(at)) == (m->len[at] ? 0 : ERR_NOT_FOUND));
+    m->len[at] = 0;
+  }
+  store_cursor_close(held);
+}
+
+static struct store_txn *check_snapshot(struct store *store, const struct model *m) {
+  struct store_txn *txn = NULL;
+  CHECK(store_begin(store, false, &txn) == 0);
+  for (unsigned i = 0; i < 50; i++) check_read(txn, m);
+  return txn;
+}
+
+Test(store, agrees_with_a_model_while_a_table_grows_and_empties) {
+  struct bed b;
+  struct store *store = NULL;
+  struct model durable = {{0}};
+  bed_format(&b);
+  cr_assert_eq(store_lmdb_open(b.path, BED_MAP_BYTES, false, &store), 0);
+  for (unsigned round = 0; round < 120; round++) {
+    struct model before = durable, open = durable;
+    struct store_txn *txn = NULL, *early = check_snapshot(store, &durable);
+    CHECK(store_begin(store, true, &txn) == 0);
+    for (unsigned i = 0; i < 1500; i++) {
+      change(txn, &open, round % 12 < 6 ? 1 + draw(9) : 0);
+      while (draw(2)) check_read(txn, &open);
+    }
+    store_abort(check_snapshot(store, &durable));
+    if (draw(5)) {
+      CHECK(store_commit(txn) == 0);
+      durable = open;
+    } else {
+      store_abort(txn);
+    }
+    store_abort(check_snapshot(store, &durable));
+    check_read(early, &before);
+    store_abort(early);
+  }
+  store->ops->close(store);
+  bed_end(&b);
+}
