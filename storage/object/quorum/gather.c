@@ -114,7 +114,8 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   if (!g) return -ENOMEM;
   uint8_t *key = malloc(args->key.len);
   g->calls = calloc(args->place->n, sizeof *g->calls);
-  g->replies = malloc(sizeof *g->replies); /* untouched pages cost nothing */
+  g->replies =
+      malloc(offsetof(struct key_replies, rows) + args->place->n * sizeof(struct peer_rows));
   if (!key || !g->calls || !g->replies) {
     free(key);
     free(g->calls);

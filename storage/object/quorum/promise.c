@@ -64,7 +64,7 @@ static const struct key_replies *promise_mixed(const struct promise *p, const st
                                                unsigned *granted) {
   static struct key_replies mixed;
   if (!p->stale) return g->replies;
-  mixed = *g->replies;
+  memcpy(&mixed, g->replies, offsetof(struct key_replies, rows) + g->place.n * sizeof *mixed.rows);
   slots_foreach(i, p->stale->replied & ~g->replied) {
     mixed.replied[i] = true;
     mixed.rows[i] = p->stale->replies->rows[i];
