@@ -88,6 +88,10 @@ static void xml_escape(struct byte_writer *w, struct slice s, bool references) {
   size_t plain = 0; /* bytes at the front that go out as they are */
   while (plain < s.len) {
     const uint8_t *at = s.data + plain;
+    if (*at > '&' && *at < 0x80 && *at != '<' && *at != '>') { /* nearly every byte of a list */
+      plain++;
+      continue;
+    }
     unsigned n = utf8_sequence(slice_of(at, s.len - plain));
     bool allowed = n > 0 && xml_char_allowed(at, n);
     const char *instead = !allowed ? "\xef\xbf\xbd" : n == 1 ? xml_escape_of(*at) : NULL;

@@ -63,13 +63,20 @@ static bool list_is_last(const struct peer_list_entry *e, const struct key_row *
   return true;
 }
 
+/* Leaves the unused rows as they are, because clearing them would cost as much as the rest. */
+static void list_entry_begin(const struct key_walk *w, uint8_t key[KEY_BYTES_MAX],
+                             struct peer_list_entry *e) {
+  e->key = slice_of(memcpy(key, w->key.data, w->key.len), w->key.len);
+  e->row_count = 0;
+  e->more = e->skipped = e->corrupt = false;
+}
+
 /* Collects as many rows of one key as fit, in the order of versions. *at holds the first on entry
  * and the next row, of this key or another, on return. Returns 1 if there is a next row, or 0 at
  * the end. */
 static int list_entry_versions(struct key_walk *w, const struct id128 *bucket, struct key_row *at,
                                uint8_t key[KEY_BYTES_MAX], struct peer_list_entry *e) {
-  memcpy(key, w->key.data, w->key.len);
-  *e = (struct peer_list_entry){.key = slice_of(key, w->key.len)};
+  list_entry_begin(w, key, e);
   int more = 1;
   while (more > 0 && slice_eq(w->key, e->key) && !e->corrupt && e->row_count < PEER_ROWS_MAX) {
     list_add_row(e, bucket, at);
@@ -87,8 +94,7 @@ static int list_entry_versions(struct key_walk *w, const struct id128 *bucket, s
  * there is a next key, or 0 at the end. */
 static int list_entry(struct key_walk *w, const struct id128 *bucket, struct key_row *at,
                       uint8_t key[KEY_BYTES_MAX], struct peer_list_entry *e) {
-  memcpy(key, w->key.data, w->key.len);
-  *e = (struct peer_list_entry){.key = slice_of(key, w->key.len)};
+  list_entry_begin(w, key, e);
   int more = 1;
   while (more > 0 && slice_eq(w->key, e->key)) {
     if (e->row_count == PEER_ROWS_MAX) e->more = true;

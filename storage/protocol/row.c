@@ -188,7 +188,8 @@ int row_decode(struct slice bytes, const struct id128 *bucket, struct slice key,
   row_get_fields(&r, &row);
   if (r.failed || !row_fields_ok(&row)) return ERR_CORRUPT;
   unsigned digest_count = row_has_data(&row) ? profile_n(&row.profile) : 0;
-  for (unsigned i = 0; i < digest_count; i++) row.digests[i] = get_id(&r);
+  struct slice digests = get_bytes(&r, digest_count * sizeof *row.digests);
+  if (digests.len) memcpy(row.digests, digests.data, digests.len);
   row.attr_count = get_u16(&r);
   row.attrs_raw = get_str16(&r);
   if (r.failed || byte_reader_left(&r) != 0) return ERR_CORRUPT;

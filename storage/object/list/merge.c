@@ -76,7 +76,10 @@ void list_reply_row(const struct peer_list_row *from, struct peer_rows *rows) {
     return;
   }
   struct peer_row *to = &rows->rows[rows->count++];
-  *to = (struct peer_row){.chosen = from->chosen, .doubted = from->doubted};
+  to->bytes = (struct slice){0};
+  to->chosen = from->chosen;
+  to->doubted = from->doubted;
+  to->chunk_state = 0;
   to->row = (struct row){.ver = from->ver,
                          .kind = from->kind,
                          .keep = from->keep,
