@@ -1,6 +1,6 @@
 /* shed.c: drops a drive's rows of the slots that finished waves have taken from it (docs/moves.md).
  *
- *   INSTALL here, so that no late write brings one back -> every row -> ends of uploads -> TEND_SHED
+ *   INSTALL here, so that no late write brings one back -> rows -> ends of uploads -> TEND_SHED
  *
  * A drive gets no new slot before this has ended. */
 #include "config/base/err.h"
