@@ -111,6 +111,8 @@ set_tests_properties(sim.short sim.races sim.moves sim.scripts sim.twice sim.mut
 
 add_executable(kofn-scale bench/kofn-scale.c)
 target_link_libraries(kofn-scale PRIVATE kofn_storage)
+add_executable(kofn-fill bench/kofn-fill.c)
+target_link_libraries(kofn-fill PRIVATE kofn_storage)
 add_executable(kofn-count-cost bench/kofn-count-cost.c)
 target_link_libraries(kofn-count-cost PRIVATE kofn_server)
 

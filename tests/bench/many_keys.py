@@ -1,6 +1,6 @@
 """many_keys.py: what small requests cost among millions of objects, beside the same among 10,000.
 
-  fill two hosts through S3 -> rounds of each load on both in turn -> medians, and the ratios within a round
+  fill two hosts -> rounds of each load on both in turn -> medians, and the ratios within a round
 
 Each bucket has 1,000 folders, and each drive has a row and a chunk of every object. The objects are tiny, so that the
 index weighs as much as it can. A round takes away what it adds. Keys in order share their index pages. Scattered keys
@@ -10,7 +10,9 @@ import collections
 import http.client
 import pathlib
 import shutil
+import signal
 import statistics
+import subprocess
 import time
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
@@ -23,10 +25,9 @@ if TYPE_CHECKING:
 
 FEW = 10_000
 FOLDERS = 1000
-SIZE = 64
-BYTES_PER_OBJECT = 2000  # on three drives
-FILL_KEYS = 200_000  # of one run of the load generator, which ends after two minutes
-FILL_CONNECTIONS = 512  # They keep the drives' batches full.
+SIZE = 128
+BYTES_PER_OBJECT = 2500  # on three drives
+S3_OBJECTS = 25_000  # These reach every partition. kofn-fill adds the others, several times as fast.
 WRITES, READS, PAGES = 3000, 20_000, 30  # of a step
 TRASH_S = 1.5  # What a DELETE leaves for later must not burden the next step.
 
@@ -49,10 +50,31 @@ class Bucket:
         return got
 
     def fill(self) -> None:
-        for first in range(0, self.objects, FILL_KEYS):
-            count = min(FILL_KEYS, self.objects - first)
-            got = self.load("PUT", FILL_CONNECTIONS, first, count)
-            self.bench.say(f"keys: {first + count:,} of {self.objects:,} objects, {count / got['seconds']:,.0f}/s")
+        cluster, host = self.subject.cluster, self.subject.cluster.hosts[0]
+        assert cluster.put(subjects.BUCKET, "000000/0000000000", bytes(SIZE)).status == 200
+        self.load("PUT", 256, 1, min(self.objects, S3_OBJECTS) - 1)
+        if self.objects > S3_OBJECTS:
+            cluster.wait_whole()
+            host.kill(signal.SIGTERM)
+            self.fill_drives(host.drives)
+            host.start()
+            cluster.wait_ready()
+        cluster.wait_whole()
+        # A host that has run for a while has mapped its index. Each fault of these reads maps many pages.
+        self.load("GET", 64, self.objects // 2, self.objects // 25, scattered=True)
+
+    def fill_drives(self, drives: list[pathlib.Path]) -> None:
+        started = time.monotonic()
+        numbers = [str(n) for n in (S3_OBJECTS, self.objects, self.objects // FOLDERS)]
+        fills = [subprocess.Popen([self.bench.binary.parent / "tests/kofn-fill", d, *numbers]) for d in drives]
+        try:
+            if any(fill.wait() for fill in fills):
+                raise RuntimeError("kofn-fill has failed")
+        finally:
+            for fill in fills:
+                fill.kill()
+        size = sum((d / "index/data.mdb").stat().st_size for d in drives)
+        self.bench.say(f"keys: {self.objects:,} objects, {size / 1e9:.2f} GB, in {time.monotonic() - started:.0f} s")
 
     def written_bytes(self) -> int:
         words = pathlib.Path(f"/proc/{self.subject.pids()[0]}/io").read_text().split()
