@@ -9,6 +9,7 @@
 #include "config/base/list.h"
 
 struct env;
+struct md5_job;
 
 /* A timer fires once. The caller zeroes it first, and `priv` belongs to the env. */
 struct env_timer {
@@ -26,8 +27,13 @@ struct env_work {
   void (*run)(struct env_work *w);
   void (*done)(struct env_work *w);
   size_t cost_bytes; /* about how many bytes are hashed or coded: decides lane or loop */
+  /* If this is set, `run` does nothing but this job. The env may then skip `run`, and do the job
+   * side by side with others. */
+  struct md5_job *md5;
+  /* The following members belong to the env. */
   struct list link;
   struct env *env;
+  uint64_t due_us;
 };
 
 /* A stripe buffer: `size` bytes at `data`, 4096-aligned, contents undefined. */

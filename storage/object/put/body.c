@@ -2,7 +2,7 @@
  *
  * A window's buffer: the data units of its stripes one after the other, so that the body is read
  * straight into place, then the parity units. Window `seq` stands in windows[seq % 2]; a window is
- * read, coded and staged in the order of seq, so each of the three has one counter.
+ * read, hashed, coded and staged in the order of seq, so each of the four has one counter.
  *
  * Buffers: the first is waited for; the second is only taken where it is free right now, because a
  * PUT that waits for it while it holds the first could be one of many that wait for each other. A
@@ -13,6 +13,8 @@
 #include "storage/object/quorum/rebuild.h"
 
 void put_window_release(struct object_put *put, struct put_window *w) {
+  /* A PUT that fails does not wait for its MD5. That window follows when the PUT is freed. */
+  if (put->hash.working && w == put_window_of(put, put->hash.seq)) return;
   if (w->buf.data) env_buf_put(put->env, &w->buf);
 }
 
@@ -173,6 +175,7 @@ static void put_body_read(struct object_put *put) {
 static void put_body_code(struct object_put *put) {
   struct put_window *w = put_window_of(put, put->code.seq);
   if (put->code.working || put->code.seq == put->body.seq || w->state != WINDOW_READ) return;
+  if (put->code.ciphered && put->hash.seq <= put->code.seq) return;
   put->code.seq++;
   put_code_start(put, w);
 }
@@ -185,6 +188,7 @@ static void put_body_stage(struct object_put *put) {
     put_stage_start(put, w);
   }
   if (w->state != WINDOW_STAGING || !put_stage_step(put)) return;
+  if (put->hash.seq <= put->stage.seq) return;
   w->state = WINDOW_FREE;
   put->stage.seq++;
   if (put->stage.pending) return; /* a slot that trails still sends from it */
@@ -199,12 +203,14 @@ bool put_body_step(struct object_put *put) {
       put_fail(put, put->body.err);
       return false;
     }
+    put_hash_step(put);
     put_body_stage(put);
     if (put->state != PUT_BODY) return false;
     put_body_code(put);
     put_body_read(put);
   } while (staged != put->stage.seq);
   if (!put->body.ended || put->code.working || put->code.seq < put->body.seq) return false;
+  if (put->hash.seq < put->body.seq) return false;
   return put->shape.is_inline || put->stage.seq == put->body.seq;
 }
 

@@ -1,14 +1,16 @@
 /* code.c: a window of the body into units; see put.h.
  *
- * One piece of CPU work per window, and one at a time, so that the running MD5 and the running
- * chunk digests see the windows in order. Inside, stripe after stripe: each is hashed, encrypted
- * where that is wanted, encoded and summed while it is in the cache. */
+ * One piece of CPU work per window, and one at a time, so that the running sums and the running
+ * chunk digests see the windows in order. Inside, stripe after stripe: each is summed, encrypted
+ * where that is wanted, encoded and given its CRCs while it is in the cache. */
 #include <assert.h>
 
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "storage/object/put/put.h"
 #include "storage/protocol/home.h"
+
+#define CODE_PARITY_CHEAPER 16 /* One parity chunk with CRCs is that much quicker than a hash. */
 
 static int put_cipher_begin(struct object_put *put) {
   struct put_code *c = &put->code;
@@ -19,12 +21,7 @@ static int put_cipher_begin(struct object_put *put) {
 }
 
 int put_code_begin(struct object_put *put) {
-  put->code.hashing =
-      put->args.kind == ROW_PUT && (!put->args.has_etag || put->args.has_md5_wanted);
-  if (put->code.hashing) {
-    int err = digest_begin(&put->code.md5, DIGEST_MD5);
-    if (err < 0) return err;
-  }
+  put_hash_begin(put);
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) {
     if (!(put->code.sum_kinds >> kind & 1)) continue;
     int err = checksum_begin(&put->code.sums[kind], (enum checksum_kind)kind);
@@ -67,8 +64,7 @@ static struct put_stripe put_stripe_of(const struct object_put *put, const struc
   return s;
 }
 
-static void put_hash(struct object_put *put, const uint8_t *data, size_t len) {
-  if (put->code.hashing) digest_update(&put->code.md5, data, len);
+static void put_sum(struct object_put *put, const uint8_t *data, size_t len) {
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++)
     if (put->code.sum_kinds >> kind & 1) checksum_update(&put->code.sums[kind], data, len);
 }
@@ -101,7 +97,7 @@ static void put_seal(struct object_put *put, const struct put_stripe *s, uint64_
                              .index = i,
                              .stripe = stripe,
                              .stripe_bytes = s->plain};
-    put_hash(put, unit.data, put_unit_plain(s, i));
+    put_sum(put, unit.data, put_unit_plain(s, i));
     seal_close(&put->code.seal, &unit);
   }
 }
@@ -115,7 +111,7 @@ static void put_code_stripe(struct object_put *put, struct put_window *w, unsign
   if (put->code.key.sealed) {
     put_seal(put, &s, stripe);
   } else {
-    put_hash(put, s.data[0], s.r);
+    put_sum(put, s.data[0], s.r);
     if (put->code.ciphered)
       cipher_apply(&put->code.cipher, stripe * stripe_data_bytes(p), s.data[0], s.r);
   }
@@ -147,11 +143,17 @@ static void put_code_done(struct env_work *work) {
   put_unref_advance(put);
 }
 
+/* Returns the cost in the env's unit, which is bytes hashed. */
+static size_t put_code_cost(const struct object_put *put, const struct put_window *w) {
+  if (put->code.sum_kinds || put->code.ciphered) return w->len;
+  return w->len * MAX(put->profile.m, 2u) / CODE_PARITY_CHEAPER;
+}
+
 void put_code_start(struct object_put *put, struct put_window *w) {
   w->state = WINDOW_CODING;
   put->code.working = true;
-  put->code.work =
-      (struct env_work){.run = put_code_run, .done = put_code_done, .cost_bytes = w->len};
+  put->code.work = (struct env_work){
+      .run = put_code_run, .done = put_code_done, .cost_bytes = put_code_cost(put, w)};
   put_ref(put);
   env_work(put->env, &put->code.work);
 }
@@ -166,9 +168,8 @@ static int put_body_verdict(struct object_put *put) {
 
 int put_code_end(struct object_put *put) {
   uint8_t md5[MD5_LEN];
-  if (put->code.hashing) {
-    digest_end(&put->code.md5, md5);
-    put->code.hashing = false;
+  if (put->hash.wanted) {
+    md5_end(&put->hash.md5, md5);
     if (put->args.has_md5_wanted && !digest_equal(md5, put->args.md5_wanted, MD5_LEN)) {
       put->result.wrong_md5 = true;
       memcpy(put->result.md5, md5, MD5_LEN);
@@ -195,7 +196,6 @@ int put_code_end(struct object_put *put) {
 void put_code_abort(struct object_put *put) {
   seal_end(&put->code.seal);
   cipher_end(&put->code.cipher);
-  digest_abort(&put->code.md5);
   for (int kind = 0; kind < CHECKSUM_KINDS; kind++) checksum_abort(&put->code.sums[kind]);
   for (unsigned i = 0; i < put->place.n; i++) chunk_digest_abort(&put->code.chunk_digests[i]);
 }

@@ -2,7 +2,8 @@
  *
  *   put.c        start, cancel, put_advance, the end of an operation
  *   body.c       the body -> windows: buffers, reading
- *   code.c       a window -> units: MD5, encode, CRCs, chunk digests (CPU work)
+ *   hash.c       windows -> the MD5 (CPU work)
+ *   code.c       a window -> units: encode, CRCs, chunk digests (CPU work)
  *   stage.c      units -> STAGE at the slots; which slots are left out; DROP
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
  *   condition.c  READ, the queue of conditional writers, promise, settle, recovery
@@ -19,6 +20,7 @@
 #ifndef KOFN_STORAGE_OBJECT_PUT_PUT_H
 #define KOFN_STORAGE_OBJECT_PUT_PUT_H
 
+#include "codec/md5/md5.h"
 #include "codec/sum/cipher.h"
 #include "codec/sum/digest.h"
 #include "storage/object/quorum/accept.h"
@@ -149,14 +151,21 @@ struct put_body {
   int err;
 };
 
-/* PUT_BODY, second step: hashing, encrypting and encoding a window. */
+/* PUT_BODY, beside the next two steps: the MD5. */
+struct put_hash {
+  uint64_t seq; /* windows that it no longer needs */
+  bool wanted, working;
+  struct md5 md5;
+  struct md5_job job;
+  struct env_work work;
+};
+
+/* PUT_BODY, second step: summing, encrypting and encoding a window. */
 struct put_code {
   uint64_t seq; /* windows whose coding has started */
   struct codec *codec;
   struct env_work work;
   bool working;
-  bool hashing; /* `md5` is in use */
-  struct digest md5;
   unsigned sum_kinds; /* one bit for each of `sums` that is in use */
   struct checksum sums[CHECKSUM_KINDS];
   bool ciphered;
@@ -269,6 +278,7 @@ struct object_put {
   /* The phases, in their order. */
   struct put_query query;
   struct put_body body;
+  struct put_hash hash;
   struct put_code code;
   struct put_stage stage;
   struct put_turn turn;
@@ -301,6 +311,11 @@ void put_window_release(struct object_put *put, struct put_window *w);
 static inline struct put_window *put_window_of(struct object_put *put, uint64_t seq) {
   return &put->windows[seq % PUT_WINDOWS];
 }
+
+/* hash.c */
+void put_hash_begin(struct object_put *put);
+/* Starts on the next window, if it has been read and the one before it is hashed. */
+void put_hash_step(struct object_put *put);
 
 /* code.c */
 _must_check_ int put_code_begin(struct object_put *put);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "codec/md5/md5.h"
 #include "storage/loop/env_uv.h"
 
 #define CHECK(cond)                                                      \
@@ -175,7 +176,62 @@ static void test_works(void) {
   printf("ok lanes: %d works of %d loops, 5 steps each\n", LOOPS * WORKS, LOOPS);
 }
 
+/* An upload hashes windows of a length of its own, one after the other. */
+enum { UPLOADS = 20, UPLOAD_WINDOWS = 4, UPLOAD_BYTES_MAX = 1 << 20 };
+
+struct upload {
+  struct env_work work;
+  struct loop_run *run;
+  struct md5 md5;
+  struct md5_job job;
+  const uint8_t *body;
+};
+
+static void upload_next(struct env_work *w) {
+  struct upload *u = container_of(w, struct upload, work);
+  size_t len = u->md5.length;
+  if (len < UPLOAD_WINDOWS * w->cost_bytes) {
+    u->job = (struct md5_job){&u->md5, u->body + len, w->cost_bytes};
+    env_work(env_uv_env(u->run->uv), w);
+    return;
+  }
+  uint8_t ours[MD5_LEN], theirs[MD5_LEN];
+  struct digest d;
+  CHECK(digest_begin(&d, DIGEST_MD5) == 0);
+  digest_update(&d, u->body, len);
+  digest_end(&d, theirs);
+  md5_end(&u->md5, ours);
+  CHECK(memcmp(ours, theirs, MD5_LEN) == 0);
+  u->run->done++;
+}
+
+static void test_uploads(unsigned threads) {
+  static uint8_t bytes[UPLOAD_BYTES_MAX];
+  struct upload uploads[UPLOADS];
+  struct loop_run run = {0};
+  uv_loop_t loop;
+  CHECK(uv_loop_init(&loop) == 0);
+  CHECK(cpu_lanes_start(threads, &run.lanes) == 0);
+  CHECK(env_uv_open(&loop, run.lanes, 1 << 20, &run.uv) == 0);
+  env_random(env_uv_env(run.uv), bytes, sizeof bytes);
+  for (size_t i = 0; i < UPLOADS; i++) {
+    struct upload *u = &uploads[i];
+    *u = (struct upload){.run = &run, .body = bytes + i};
+    u->work =
+        (struct env_work){.done = upload_next, .cost_bytes = 40000 + 7001 * i, .md5 = &u->job};
+    md5_begin(&u->md5);
+    upload_next(&u->work);
+  }
+  while (run.done < UPLOADS) uv_run(&loop, UV_RUN_ONCE);
+  env_uv_close(run.uv);
+  uv_run(&loop, UV_RUN_DEFAULT);
+  CHECK(uv_loop_close(&loop) == 0);
+  cpu_lanes_stop(run.lanes);
+  printf("ok MD5: %d uploads on %u threads\n", UPLOADS, threads);
+}
+
 int main(void) {
+  for (unsigned threads = 1; threads <= 8; threads *= 2) test_uploads(threads);
   test_mailbox_order();
   test_mailbox_close_at_once();
   test_works();

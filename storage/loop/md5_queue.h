@@ -1,0 +1,48 @@
+/* md5_queue.h: decides which MD5 works a CPU thread hashes side by side, and when.
+ *
+ * A thread takes a batch, advances it a little and brings it back, so a new work joins those that
+ * have begun. That alone fills few lanes, because uploads take turns with their windows. The queue
+ * therefore remembers how many works it lately held at once, and a work waits a bounded time for
+ * that many. The works of a lone upload never meet another, and so they never wait.
+ *
+ * A stream is fastest on a core of its own. The works are therefore spread over half of the
+ * threads, and the other half join in only for full batches.
+ *
+ * The queue has no lock and no clock. The caller brings both. */
+#ifndef KOFN_STORAGE_LOOP_MD5_QUEUE_H
+#define KOFN_STORAGE_LOOP_MD5_QUEUE_H
+
+#include "codec/md5/md5.h"
+#include "storage/object/env.h"
+
+#define MD5_QUEUE_NEVER UINT64_MAX
+#define MD5_QUEUE_WAIT_US_MAX 4000
+#define MD5_QUEUE_MEMORY_US 100000 /* After so long without a work, the next one counts as lone. */
+
+struct md5_queue {
+  unsigned width, spread; /* works in a full batch; batches that may run without being full */
+  struct list waiting;    /* env_work */
+  unsigned waiting_count;
+  unsigned held;    /* works that wait or are in a batch */
+  unsigned crowd;   /* what `held` has lately reached */
+  unsigned batches; /* taken and not brought back */
+  uint64_t added_us;
+};
+
+struct md5_batch {
+  unsigned count;
+  struct env_work *works[MD5_WIDTH_MAX];
+};
+
+void md5_queue_init(struct md5_queue *q, unsigned width, unsigned threads);
+void md5_queue_add(struct md5_queue *q, struct env_work *w, uint64_t now_us);
+/* Returns the time from which a thread should take a batch, or MD5_QUEUE_NEVER. */
+uint64_t md5_queue_due_us(const struct md5_queue *q);
+/* Takes the batch that is due. */
+void md5_queue_take(struct md5_queue *q, struct md5_batch *ret_batch);
+/* Advances a batch for a fraction of a millisecond. This needs no lock. */
+void md5_batch_run(const struct md5_batch *batch);
+/* Queues the unfinished works again, and leaves the finished ones in the batch. */
+void md5_queue_bring_back(struct md5_queue *q, struct md5_batch *batch);
+
+#endif
