@@ -173,6 +173,7 @@ struct config {
   } server;
   struct {
     uint64_t inline_max_bytes; /* largest chunk that is stored in the index */
+    uint64_t append_max_bytes; /* largest chunk that is appended to a segment */
     uint64_t reserve_bytes;    /* UINT64_MAX: max(1 %, 1 GiB) */
     uint64_t index_map_bytes;  /* UINT64_MAX: the size of the file system */
     uint64_t trash_delay_ms;

@@ -26,6 +26,11 @@ enum sim_mutant {
   MUTANT_UNKNOWN_IS_NOTHING,     /* "nothing happened" after some drive accepted */
   MUTANT_NO_FILE_SYNC,           /* the chunk file is not synced before its row */
   MUTANT_NO_DIR_SYNC,            /* the file's directory is not synced before its row */
+  MUTANT_NO_SEGMENT_SYNC,        /* a segment is not synced before its rows */
+  MUTANT_NO_SEGMENT_NAME,        /* a new segment's directory is not synced */
+  MUTANT_FULL_SEGMENT_UNSYNCED,  /* a batch syncs only the last of its segments */
+  MUTANT_SEGMENT_GOES_EARLY,     /* a segment is unlinked with its hindmost entry */
+  MUTANT_GAPS_STAY,              /* a start leaves the entries that no record names */
   MUTANT_DROP_ACCEPTED,          /* an accepted row, not chosen, drops the older ones */
   MUTANT_SUPERSEDED_BY_ACCEPTED, /* "superseded" by a row that is only accepted */
   MUTANT_CORRUPT_IS_ABSENT,      /* a row that cannot be read is no row */
@@ -121,7 +126,7 @@ enum sim_mutant {
 };
 
 /* This bit travels in a request's flags. */
-#define MUTANT_FLAG_BLIND 0x80
+#define MUTANT_FLAG_BLIND 0x20
 
 #ifdef KOFN_SIM_MUTANTS
 extern enum sim_mutant sim_mutant;

@@ -147,6 +147,7 @@ static int worker_open(struct worker *w) {
   o->env = env_uv_env(w->env);
   o->bucket_changes = &w->host->bucket_changes;
   o->inline_max_bytes = s->drive.inline_max_bytes;
+  o->append_max_bytes = s->drive.append_max_bytes;
   o->peer_timeout_ms = (uint32_t)s->server.peer_timeout_ms;
   o->buffer_wait_ms = s->server.buffer_wait_ms;
   o->level = cluster_level(w->host->cluster);

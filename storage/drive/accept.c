@@ -108,7 +108,7 @@ int inline_check(const struct peer_request *req, const struct row *row) {
   struct id128 got;
   unsigned slot = req->slot;
   if (req->unit_count > PEER_UNITS_MAX || req->unit_count != g.stripe_count) return ERR_INVALID;
-  if (stripe_chunk_len(&g, slot) > PEER_INLINE_BYTES_MAX) return ERR_TOO_LARGE;
+  if (stripe_chunk_len(&g, slot) > peer_carried_bytes_max(req)) return ERR_TOO_LARGE;
   for (unsigned i = 0; i < req->unit_count; i++) {
     const struct peer_unit *u = &req->units[i];
     if (u->len != stripe_unit_len(&g, i, slot)) return ERR_INVALID;
@@ -161,12 +161,21 @@ static int stage_take(struct drive *d, const struct peer_request *req, const str
   list_push_back(&d->batch.taken, &stage->batch_link);
   int err = replaces ? chunk_forget(d, &row->data_id, req->slot) : 0;
   if (err < 0) return err;
-  struct blob_key k = blob_key_of(&row->data_id, req->slot);
-  uint8_t value[16];
-  store_be64(value, stage->name.gen);
-  store_be64(value + 8, stage->info.len);
   d->batch.dirs |= 1u << chunk_name_dir(&stage->name);
-  return batch_put(d, STORE_BLOB, blob_key_slice(&k), slice_of(value, sizeof value));
+  return blob_put(d, &stage->name, stage->info.len);
+}
+
+/* The append comes first, because a full disk refuses it without breaking the batch. */
+static int segment_take(struct drive *d, const struct peer_request *req, const struct row *row,
+                        bool replaces) {
+  struct stripe_geometry g = row_geometry(row);
+  uint64_t len = stripe_chunk_len(&g, req->slot);
+  struct chunk_name name;
+  int err = segment_append(d, req, row, &name);
+  if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
+  if (err < 0) return err;
+  atomic_fetch_add_explicit(&d->stats.bytes_written, len, memory_order_relaxed);
+  return blob_put(d, &name, len);
 }
 
 /* One transaction swaps the records, so a damaged chunk stays until its successor is durable. */
@@ -175,6 +184,7 @@ static int chunk_take(struct drive *d, const struct peer_request *req, const str
   if (req->unit_count == 0) return stage_take(d, req, row, replaces);
   int err = MUTANT(DIGEST_UNCOMPARED) ? 0 : inline_check(req, row);
   if (err == 0 && !replaces && drive_below_reserve(d)) err = ERR_NO_SPACE;
+  if (err == 0 && (req->flags & PEER_SEGMENT)) return segment_take(d, req, row, replaces);
   if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
   return err < 0 ? err : inline_store(d, req, row);
 }

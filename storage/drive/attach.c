@@ -1,8 +1,7 @@
 /* attach.c: opens a drive on a formatted store and loads its identity and counters.
  *
- * Before the drive serves any request, it increments its boot counter durably and removes the chunk
- * files that no blob record names. No acknowledged write depends on those files, unless the drive
- * has lost transactions or its index. Such a drive gives each file a record instead. */
+ * Before the drive serves any request, it increments its boot counter durably and sweeps the chunks
+ * that no record names (blobs.c). */
 #include <errno.h>
 #include <sched.h>
 #include <stdio.h>
@@ -144,49 +143,6 @@ static int sys_load(struct drive *d, struct store_txn *txn) {
   return 0;
 }
 
-struct sweep {
-  struct drive *d;
-  struct store_txn *txn;
-  int err;
-};
-
-/* Gives a file a record, unless the one that has it can be opened. */
-static bool sweep_adopts(struct sweep *s, const struct chunk_name *name, const struct blob *other) {
-  struct blob_key k = blob_key_of(&name->data_id, name->index);
-  struct chunk_name rival = {name->data_id, other ? other->gen : 0, name->index};
-  struct store_file *file;
-  struct chunk_info info;
-  uint8_t value[16] = {0};
-  if (other && chunk_file_open(s->d->store, &rival, &file, &info) == 0) {
-    store_file_close(file);
-    free(info.crcs);
-    return false;
-  }
-  if (other) (void)s->d->store->ops->file_unlink(s->d->store, &rival);
-  store_be64(value, name->gen);
-  s->err = store_put(s->txn, STORE_BLOB, blob_key_slice(&k), slice_of(value, sizeof value));
-  return true;
-}
-
-/* A file that no blob record names was never acknowledged, or is trash whose record is already
- * deleted. */
-static void sweep_file(void *arg, const struct chunk_name *name) {
-  struct sweep *s = arg;
-  struct blob blob;
-  if (s->err < 0) return;
-  int err = blob_get(s->txn, &name->data_id, name->index, &blob);
-  if (err == 0 && blob.gen == name->gen) return;
-  if (err < 0 && err != ERR_NOT_FOUND) {
-    s->err = err;
-    return;
-  }
-  bool lost = s->d->batch.life.standing == STANDING_LOST && !MUTANT(SWEEP_EMPTY_INDEX);
-  if (lost && sweep_adopts(s, name, err == 0 ? &blob : NULL)) return;
-  s->err = s->d->store->ops->file_unlink(s->d->store, name);
-  if (s->err == -ENOENT) s->err = 0;
-  atomic_fetch_add_explicit(&s->d->stats.orphans_swept, 1, memory_order_relaxed);
-}
-
 struct attach_call {
   struct drive *d;
   bool trusted, checked;
@@ -213,9 +169,7 @@ static void attach_run(void *arg) {
   d->batch.txn = txn;
   d->batch.life = d->life;
   life_note_loss(d);
-  struct sweep sweep = {d, txn, 0};
-  c->err = d->store->ops->file_list(d->store, sweep_file, &sweep);
-  if (c->err == 0) c->err = sweep.err;
+  c->err = blobs_sweep(d);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_BOOT, d->identity.boot_counter);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_CLEAN, 0);
   if (c->err == 0) c->err = heal_recount(d, txn);
@@ -281,7 +235,8 @@ int drive_attach(const struct drive_options *opt, struct store *store, struct dr
   d->committed_arg = opt->committed_arg;
   d->bandwidth = BANDWIDTH_UNSET;
   d->buckets_deleted = true;
-  d->batch.unlinks.max = PEER_BODY_BYTES_MAX;
+  d->batch.unlinks.max = d->segment.undone.max = PEER_BODY_BYTES_MAX;
+  d->segment.bytes_max = opt->segment_bytes ? opt->segment_bytes : SEGMENT_BYTES_MAX;
   pthread_mutex_init(&d->heal.mutex, NULL);
   pthread_mutex_init(&d->failure_mutex, NULL);
   stage_table_init(&d->stages);

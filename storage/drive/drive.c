@@ -339,7 +339,7 @@ void batch_note_counts(struct drive *d) {
   if (store_count(txn, STORE_DROP) > 0) d->drops_waiting = true;
 }
 
-/* Syncs the directories first, then commits the transaction that relies on their entries. */
+/* Syncs the segment and the directories first, then commits the transaction that relies on them. */
 static void batch_commit_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
@@ -350,6 +350,7 @@ static void batch_commit_run(void *arg) {
     store_abort(TAKE(b->txn));
     return;
   }
+  segment_sync(d);
   for (unsigned dir = 0; dir < STORE_CHUNK_DIRS && b->err == 0; dir++) {
     if (!(b->dirs & 1u << dir)) continue;
     int err = d->store->ops->dir_sync(d->store, dir);
@@ -374,13 +375,8 @@ enum batch_end { BATCH_COMMITTED, BATCH_ABORTED, BATCH_FAILED };
 
 static void batch_let_go(struct drive *d, enum batch_end end) {
   struct drive_batch *b = &d->batch;
-  for (size_t at = 0; end == BATCH_COMMITTED && at < b->unlinks.len;
-       at += sizeof(struct chunk_name)) {
-    struct chunk_name name;
-    memcpy(&name, b->unlinks.data + at, sizeof name);
-    (void)d->store->ops->file_unlink(d->store, &name); /* on failure, the next open sweeps it */
-    chunk_cache_forget(&d->cache, &name.data_id, name.index);
-  }
+  segment_batch_end(d, end == BATCH_ABORTED);
+  if (end == BATCH_COMMITTED) chunks_free(d, &b->unlinks);
   byte_writer_free(&b->unlinks);
   b->unlinks = (struct byte_writer){.max = PEER_BODY_BYTES_MAX};
   for (struct list *it; (it = list_pop_front(&b->taken));) {

@@ -10,6 +10,8 @@
  *
  *   write units -> fdatasync(chunk) -> fsync(directory) -> index commit (full sync) -> reply
  *
+ * The chunks of a batch that go into a segment share one fdatasync (segments.c).
+ *
  * A failed sync or commit, or a SIGBUS in the index map, takes the drive out of service. The host
  * records that in its state directory. */
 #ifndef KOFN_STORAGE_DRIVE_DRIVE_H
@@ -69,6 +71,7 @@ struct drive_options {
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
   uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */
   uint64_t purge_after_ms;
+  uint32_t segment_bytes; /* for tests: the length of a full segment; 0: SEGMENT_BYTES_MAX */
   const _Atomic uint32_t *round_ms; /* the longest that another host allows a round, or NULL */
   /* The last transaction that the host remembers. A drive that lacks it opens without its vote. */
   uint64_t serial_known;

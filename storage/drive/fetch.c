@@ -5,6 +5,8 @@
 #include "config/base/err.h"
 #include "storage/drive/internal.h"
 
+#define FETCH_TRIES_MAX 2
+
 static int fetch_check(const struct peer_request *req, uint64_t unit_count) {
   if (req->unit_count == 0 || req->unit_count > PEER_UNITS_MAX) return ERR_INVALID;
   if (req->unit_first >= unit_count || req->unit_count > unit_count - req->unit_first)
@@ -26,7 +28,7 @@ static int fetch_file(struct drive *d, struct cached_chunk *chunk, struct peer_r
     bytes += len;
   }
   err = d->store->ops->file_read(chunk->file, iov, req->unit_count,
-                                 chunk_unit_offset(req->unit_first, info->profile.unit_bytes));
+                                 chunk_unit_at(info, req->unit_first));
   if (err < 0) return ERR_CORRUPT; /* a bad sector is a lost unit, not a lost drive */
   for (unsigned i = 0; i < req->unit_count; i++) {
     req->units[i].len = chunk_unit_len(info, req->unit_first + i);
@@ -60,13 +62,10 @@ static int fetch_inline(struct drive *d, const struct inline_chunk *chunk,
 static int fetch_lookup(struct drive *d, struct peer_request *req, struct chunk_name *ret_name) {
   struct store_txn *txn;
   struct inline_chunk chunk;
-  struct blob blob;
   int err = store_begin(d->store, false, &txn);
   if (err < 0) return drive_store_err(d, "reading the index", err);
-  err = blob_get(txn, &req->data_id, req->slot, &blob);
-  if (err == 0) {
-    *ret_name = (struct chunk_name){req->data_id, blob.gen, req->slot};
-  } else if (err == ERR_NOT_FOUND) {
+  err = blob_get(txn, &req->data_id, req->slot, ret_name);
+  if (err == ERR_NOT_FOUND) {
     err = inline_get(txn, &req->data_id, req->slot, &chunk);
     if (err == 0) err = fetch_inline(d, &chunk, req);
     if (err == 0) err = 1;
@@ -83,24 +82,34 @@ static int fetch_open(struct drive *d, const struct chunk_name *name,
   int err = chunk_file_open(d->store, name, &file, &info);
   if (err == -EMFILE || err == -ENFILE || err == -ENOMEM) return err;
   if (err < 0) return ERR_NO_CHUNK; /* gone, or unreadable: an erasure */
-  struct cached_chunk *chunk = chunk_cache_add(&d->cache, file, &info, d->wall_ms());
+  struct cached_chunk *chunk = chunk_cache_add(&d->cache, name, file, &info, d->wall_ms());
   if (!chunk) return -ENOMEM;
   *ret_chunk = chunk;
   return 0;
 }
 
-void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *reply) {
-  parts_note_read(d, req->key);
+/* Fills *name if the chunk lies outside the index. */
+static int fetch_chunk(struct drive *d, struct peer_request *req, struct chunk_name *name) {
   struct cached_chunk *chunk = chunk_cache_get(&d->cache, &req->data_id, req->slot, d->wall_ms());
   if (!chunk) {
-    struct chunk_name name;
-    int err = fetch_lookup(d, req, &name);
-    if (err == 0) err = fetch_open(d, &name, &chunk);
-    if (err != 0) {
-      reply->err = MIN(err, 0);
-      return;
-    }
+    int err = fetch_lookup(d, req, name);
+    if (err == 0) err = fetch_open(d, name, &chunk);
+    if (err != 0) return MIN(err, 0);
   }
-  reply->err = fetch_file(d, chunk, req);
+  *name = chunk->name;
+  int err = fetch_file(d, chunk, req);
   chunk_cache_put(&d->cache, chunk);
+  return err;
+}
+
+/* An open file outlives its name, but an entry of a segment turns into zeros under its reader. */
+void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *reply) {
+  parts_note_read(d, req->key);
+  for (unsigned tries = 0; tries < FETCH_TRIES_MAX; tries++) {
+    struct chunk_name name = {0};
+    reply->err = fetch_chunk(d, req, &name);
+    if (!blob_has_left(d, &name)) return;
+    chunk_cache_forget(&d->cache, &req->data_id, req->slot);
+  }
+  reply->err = ERR_NO_CHUNK;
 }

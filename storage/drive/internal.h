@@ -6,6 +6,7 @@
  *   rows.c, list.c, fetch.c  serve reads
  *   trash.c, parts.c         delete superseded rows, chunks and the parts of uploads
  *   stage.c, chunk_cache.c   manage chunk files
+ *   segments.c, blobs.c      append chunks to segments, and record where chunks lie
  *   usage.c                  counts what each bucket holds
  *   upkeep.h                 names the files that heal, purge and rejoin */
 #ifndef KOFN_STORAGE_DRIVE_INTERNAL_H
@@ -16,6 +17,7 @@
 
 #include "storage/drive/chunk/chunk_cache.h"
 #include "storage/drive/chunk/chunk_file.h"
+#include "storage/drive/chunk/segment_file.h"
 #include "storage/drive/drive.h"
 #include "storage/drive/keys.h"
 #include "storage/drive/stage.h"
@@ -107,7 +109,16 @@ struct drive_batch {
   bool dirty;   /* it has written something */
   bool tallied; /* it has changed the tally of the heal queue */
   unsigned heal_added;
-  struct byte_writer unlinks; /* struct chunk_name of the files to unlink after the commit */
+  struct byte_writer unlinks; /* struct chunk_name of what to free after the commit */
+};
+
+struct segment_writer {
+  uint64_t id;               /* of the segment that takes the next entry; 0: a new one does */
+  uint32_t end, flushed;     /* its length, and how much of that is on its way to the disk */
+  uint32_t bytes_max;        /* at this length the next segment begins */
+  bool has_holes;            /* the file system can make them */
+  struct store_file *file;   /* open from a batch's first entry to its sync */
+  struct byte_writer undone; /* struct chunk_name of what to free if the batch is aborted */
 };
 
 struct drive {
@@ -157,6 +168,7 @@ struct drive {
 
   /* State of the writer lane. */
   struct drive_batch batch;
+  struct segment_writer segment;
   struct drive_life life;
   struct {
     struct id128 bucket;        /* zero: none */
@@ -223,11 +235,11 @@ struct blob_key blob_key_of(const struct id128 *data_id, unsigned index);
 static inline struct slice blob_key_slice(const struct blob_key *k) {
   return (struct slice){k->bytes, sizeof k->bytes};
 }
-struct blob {
-  uint64_t gen, len;
-};
 _must_check_ int blob_get(struct store_txn *txn, const struct id128 *data_id, unsigned index,
-                          struct blob *ret_blob);
+                          struct chunk_name *ret_name);
+/* Returns true if an entry of a segment has lost its record by now. What was read of it may then
+ * have been a hole. This begins a transaction of its own. */
+bool blob_has_left(struct drive *d, const struct chunk_name *name);
 
 /* An inline chunk: borrowed views of its index value. */
 struct inline_chunk {
@@ -277,6 +289,11 @@ void drive_keys_page(struct drive *d, struct store_txn *txn, const struct peer_r
 void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *reply);
 
 /* ---- mutations (the open batch) ---- */
+_must_check_ int blob_put(struct drive *d, const struct chunk_name *name, uint64_t len);
+/* Drops the record, if there is one, and frees the chunk after the commit. */
+_must_check_ int blob_drop(struct drive *d, const struct id128 *data_id, unsigned index);
+/* Makes records and files agree, at the start. */
+_must_check_ int blobs_sweep(struct drive *d);
 void drive_accept(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
 void drive_promise(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
 void drive_commit_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
@@ -320,6 +337,27 @@ _must_check_ int drive_erase_row(struct drive *d, const struct index_key *row_ke
 /* Drops the rows that durable C flags supersede, for at most `budget` keys. Returns the number of
  * keys handled, or an error. */
 _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);
+
+/* ---- segments (segments.c) ---- */
+/* Writes the request's units, which the caller has checked, and gives them their extent. */
+_must_check_ int segment_append(struct drive *d, const struct peer_request *req,
+                                const struct row *row, struct chunk_name *ret_name);
+/* Makes the batch's entries durable, or breaks the batch. */
+void segment_sync(struct drive *d);
+void segment_batch_end(struct drive *d, bool aborted);
+
+/* These change the open batch. If extent_drop takes a segment's last extent, the segment goes after
+ * the commit. */
+_must_check_ int extent_put(struct drive *d, const struct chunk_name *entry);
+_must_check_ int extent_forget(struct drive *d, const struct chunk_name *entry);
+_must_check_ int extent_drop(struct drive *d, const struct chunk_name *entry);
+/* Finds the first extent of a segment at or behind `offset`. Returns ERR_NOT_FOUND if there is
+ * none, and ERR_CORRUPT if that cannot be known. */
+_must_check_ int extent_next(struct store_txn *txn, uint64_t id, uint32_t offset,
+                             struct chunk_name *ret_entry);
+
+/* Frees the files, entries and segments in a list of struct chunk_name. No record may name them. */
+void chunks_free(struct drive *d, struct byte_writer *names);
 
 /* ---- what each bucket holds (usage.c) ---- */
 /* Counts a row that gains its flag, or a flagged row that goes. */

@@ -147,14 +147,16 @@ static int verify_inline(const struct inline_chunk *chunk, const struct row *row
 }
 
 /* Checks the header, and that the table of CRCs is the one that the row's digest covers. */
-static int verify_frame(struct store_file *file, const struct chunk_info *info,
-                        const struct row *row) {
+static int verify_frame(struct store_file *file, struct chunk_name name,
+                        const struct chunk_info *info, const struct row *row) {
   uint8_t header[CHUNK_HEADER_BYTES];
   struct iovec iov = {header, sizeof header};
-  struct chunk_info said;
+  struct chunk_info said = {0};
   struct id128 digest;
-  int err = file->store->ops->file_read(file, &iov, 1, 0);
-  if (err == 0) err = chunk_header_decode(header, &said);
+  int err = name.in_segment ? segment_entry_read(file, &name, &said)
+                            : file->store->ops->file_read(file, &iov, 1, 0);
+  if (err == 0 && !name.in_segment) err = chunk_header_decode(header, &said);
+  free(said.crcs);
   if (err == 0) err = chunk_info_digest(info, &digest);
   if (err != 0) return err;
   return id128_eq(&digest, &row->digests[info->index]) ? 0 : ERR_CORRUPT;
@@ -169,7 +171,7 @@ static int verify_units(struct store_file *file, const struct chunk_info *info, 
   uint8_t *bytes = malloc(len + 1);
   if (!bytes) return -ENOMEM;
   struct iovec iov = {bytes, len};
-  int err = file->store->ops->file_read(file, &iov, 1, chunk_unit_offset(first, unit_bytes));
+  int err = file->store->ops->file_read(file, &iov, 1, chunk_unit_at(info, first));
   for (uint64_t u = first; err == 0 && u < end; u++) {
     const uint8_t *unit = bytes + (u - first) * unit_bytes;
     if (unit_crc(&info->data_id, info->index, u, unit, chunk_unit_len(info, u)) != info->crcs[u])
@@ -189,12 +191,12 @@ static int verify_file(struct drive *d, const struct chunk_name *name, const str
   int err = chunk_file_open(d->store, name, &file, &info);
   if (err < 0) return err;
   if (first == 0) {
-    d->store->ops->file_evict(file);
-    err = verify_frame(file, &info, row);
+    d->store->ops->file_evict(file, name->offset, name->span);
+    err = verify_frame(file, *name, &info, row);
   }
   if (err == 0) err = verify_units(file, &info, first, reply);
   if (err == 0 && !(reply->flags & PEER_MORE)) {
-    d->store->ops->file_evict(file);
+    d->store->ops->file_evict(file, name->offset, name->span);
     /* A reader may have cached the file that this one has replaced. */
     chunk_cache_forget(&d->cache, &name->data_id, name->index);
   }
@@ -206,16 +208,16 @@ static int verify_file(struct drive *d, const struct chunk_name *name, const str
 int drive_verify(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                  struct peer_reply *reply) {
   struct inline_chunk chunk;
-  struct blob blob;
+  struct chunk_name name;
   struct row row;
   if (row_decode(req->row, &req->bucket, req->key, &row) < 0) return ERR_INVALID;
   if (!row_has_data(&row)) return 0;
   if (req->slot >= profile_n(&row.profile)) return ERR_INVALID;
   struct stripe_geometry g = row_geometry(&row);
-  int err = blob_get(txn, &row.data_id, req->slot, &blob);
+  int err = blob_get(txn, &row.data_id, req->slot, &name);
   if (err == 0) {
-    struct chunk_name name = {row.data_id, blob.gen, req->slot};
     err = verify_file(d, &name, &row, req->unit_first, reply);
+    if (err < 0 && blob_has_left(d, &name)) err = -ENOENT;
   } else if (err == ERR_NOT_FOUND) {
     err = inline_get(txn, &row.data_id, req->slot, &chunk);
     if (err == 0) err = verify_inline(&chunk, &row, req->slot);

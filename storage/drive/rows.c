@@ -58,17 +58,6 @@ struct blob_key blob_key_of(const struct id128 *data_id, unsigned index) {
   return k;
 }
 
-int blob_get(struct store_txn *txn, const struct id128 *data_id, unsigned index,
-             struct blob *ret_blob) {
-  struct blob_key k = blob_key_of(data_id, index);
-  struct slice v;
-  int err = store_get(txn, STORE_BLOB, blob_key_slice(&k), &v);
-  if (err < 0) return err;
-  if (v.len != 16) return ERR_CORRUPT;
-  *ret_blob = (struct blob){load_be64(v.data), load_be64(v.data + 8)};
-  return 0;
-}
-
 int inline_get(struct store_txn *txn, const struct id128 *data_id, unsigned index,
                struct inline_chunk *ret_chunk) {
   struct blob_key k = blob_key_of(data_id, index);

@@ -89,7 +89,8 @@ unsigned stage_count(struct stage_table *t) {
 static int stage_new(struct drive *d, const struct peer_request *req, struct stage **ret_stage) {
   struct stage *stage = calloc(1, sizeof *stage);
   if (!stage) return -ENOMEM;
-  stage->name = (struct chunk_name){req->data_id, d->store->ops->random(d->store), req->slot};
+  stage->name = (struct chunk_name){
+      .data_id = req->data_id, .gen = d->store->ops->random(d->store), .index = req->slot};
   stage->info =
       (struct chunk_info){.data_id = req->data_id, .index = req->slot, .profile = req->profile};
   stage->busy = true;

@@ -13,13 +13,7 @@
 
 int chunk_forget(struct drive *d, const struct id128 *data_id, unsigned slot) {
   struct blob_key k = blob_key_of(data_id, slot);
-  struct blob blob;
-  if (blob_get(d->batch.txn, data_id, slot, &blob) == 0) {
-    struct chunk_name name = {*data_id, blob.gen, (uint8_t)slot};
-    /* If memory runs out here, the next start sweeps the file. */
-    put_bytes(&d->batch.unlinks, slice_of(&name, sizeof name));
-  }
-  int err = batch_del(d, STORE_BLOB, blob_key_slice(&k));
+  int err = blob_drop(d, data_id, slot);
   if (err == 0) err = batch_del(d, STORE_INLINE, blob_key_slice(&k));
   return err < 0 ? err : batch_del(d, STORE_ASIDE, blob_key_slice(&k));
 }

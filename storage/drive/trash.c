@@ -55,7 +55,7 @@ static int trash_chunks(struct drive *d, enum store_table table, const struct ke
   if (err == 0) err = store_cursor_seek(c, id, &k, &v);
   while (err == 0 && count < MAP_SLOTS_MAX && slice_starts_with(k, id) && k.len == BLOB_KEY_BYTES) {
     memcpy(found[count].bytes, k.data, BLOB_KEY_BYTES);
-    gens[count++] = table == STORE_BLOB && v.len == 16 ? load_be64(v.data) : 0;
+    gens[count++] = table == STORE_BLOB && v.len >= 8 ? load_be64(v.data) : 0;
     err = store_cursor_next(c, &k, &v);
   }
   store_cursor_close(c);
@@ -265,8 +265,6 @@ struct trash_run {
   struct drive *d;
   unsigned budget, count;
   bool full; /* free space is below the reserve: ignore deadlines */
-  unsigned unlink_count;
-  struct chunk_name unlink[TRASH_BUDGET_MAX]; /* after the commit */
   uint64_t next_due_ms;
 };
 
@@ -295,15 +293,13 @@ static int trash_entry(struct trash_run *t, struct slice k, const struct key_rec
   if (!t->full && parts_are_read(d, rec))
     return trash_put(d, rec, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
   if (name.gen == 0) return batch_del(d, STORE_INLINE, blob_key);
-  struct blob blob;
-  err = blob_get(d->batch.txn, &name.data_id, name.index, &blob);
-  if (err == 0 && blob.gen == name.gen) {
-    if (!t->full && trash_is_read(d, &name))
-      return trash_put(d, rec, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
-    t->unlink[t->unlink_count++] = name;
-    return batch_del(d, STORE_BLOB, blob_key);
-  }
-  return err == ERR_NOT_FOUND ? 0 : MIN(err, 0);
+  struct chunk_name now = {0};
+  err = blob_get(d->batch.txn, &name.data_id, name.index, &now);
+  if (err == ERR_NOT_FOUND || (err == 0 && now.gen != name.gen)) return 0;
+  if (err < 0 && err != ERR_CORRUPT) return err;
+  if (!t->full && trash_is_read(d, &name))
+    return trash_put(d, rec, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
+  return blob_drop(d, &name.data_id, name.index);
 }
 
 static void trash_run(void *arg) {
@@ -332,15 +328,6 @@ static void trash_run(void *arg) {
   }
 }
 
-static void trash_unlink(struct trash_run *t) {
-  struct drive *d = t->d;
-  for (unsigned i = 0; i < t->unlink_count; i++) {
-    int err = d->store->ops->file_unlink(d->store, &t->unlink[i]);
-    chunk_cache_forget(&d->cache, &t->unlink[i].data_id, t->unlink[i].index);
-    if (err < 0 && err != -ENOENT) (void)drive_store_err(d, "removing a chunk file", err);
-  }
-}
-
 static uint64_t housekeep_delay(struct drive *d) {
   if (d->drops_waiting || (!d->usage_rests && d->life.level >= LEVEL_REPAIR)) return 0;
   if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
@@ -361,6 +348,5 @@ uint64_t drive_housekeep(struct drive *d, unsigned budget) {
   }
   if (err < 0) return drive_failed(d) ? UINT64_MAX : HOUSEKEEP_RETRY_MS;
   d->trash_due_ms = t.next_due_ms;
-  trash_unlink(&t);
   return housekeep_delay(d);
 }

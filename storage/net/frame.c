@@ -40,9 +40,6 @@ static const struct frame_type_info types[FRAME_TYPE_END] = {
 #define NEEDS_ROW 16u
 #define NEEDS_STATE 32u
 
-#define REQUEST_FLAGS                                                                         \
-  (PEER_WANT_INLINE | PEER_FROM_AFTER | PEER_BY_OP | PEER_BELOW | PEER_VERSIONS | PEER_MARK | \
-   PEER_OVER)
 #define REPLY_HEAD_BYTES 256
 
 static const uint8_t verb_rules[PEER_VERB_END] = {
@@ -257,7 +254,7 @@ int frame_request_check(const struct peer_request *req, const char **ret_why) {
   const char *why = NULL;
   if (!known)
     why = "an unknown verb";
-  else if (req->flags & ~REQUEST_FLAGS)
+  else if ((req->flags & PEER_SEGMENT) && req->verb != PEER_ACCEPT)
     why = "unknown request flags";
   else
     why = check_ranges(req);
@@ -270,7 +267,7 @@ int frame_request_check(const struct peer_request *req, const char **ret_why) {
       (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_MOVED))
     why = "an unknown bucket state";
   if (!why && req->verb == PEER_ACCEPT &&
-      frame_units_bytes(req->units, req->unit_count) > PEER_INLINE_BYTES_MAX)
+      frame_units_bytes(req->units, req->unit_count) > peer_carried_bytes_max(req))
     why = "an inline chunk that is too long";
   if (!why) return 0;
   *ret_why = why;

@@ -59,7 +59,7 @@ struct object_layer {
   struct pool_holders holders[MAP_POOLS_MAX];
   struct peer *peers[MAP_DRIVES_MAX];  /* by drive index */
   struct codec *codecs[MAP_POOLS_MAX]; /* by pool */
-  uint64_t inline_max_bytes;
+  uint64_t inline_max_bytes, append_max_bytes;
   uint32_t peer_timeout_ms;
   uint64_t buffer_wait_ms;
   struct version hlc_last;  /* highest version seen or minted by this loop */

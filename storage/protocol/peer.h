@@ -18,6 +18,7 @@
 #define PEER_UNITS_MAX 16
 #define PEER_UNIT_BYTES_MAX (1u << 20)
 #define PEER_INLINE_BYTES_MAX (64u << 10) /* largest chunk that an ACCEPT may carry */
+#define PEER_SEGMENT_BYTES_MAX (1u << 20) /* the same, with PEER_SEGMENT */
 #define PEER_BODY_BYTES_MAX (4u << 20)    /* encoded reply body */
 #define PEER_ROWS_MAX 8                   /* rows of one key in a reply */
 #define PEER_KILLED_MAX 2048              /* marks of killed versions above them */
@@ -129,6 +130,8 @@ static inline uint64_t epoch_in_wave(uint32_t epoch, uint32_t wave) {
 #define PEER_VERSIONS 32u
 /* The COMMIT is for the mark of a killed version, which stands in its row's place. */
 #define PEER_MARK 64u
+/* The units of an ACCEPT or REPAIR go into a segment, not the index. This needs LEVEL_REPAIR. */
+#define PEER_SEGMENT 128u
 /* reply.flags */
 /* The drive acked an ACCEPT without storing it, because it has a chosen higher row. */
 #define PEER_SUPERSEDED 1u
@@ -179,6 +182,10 @@ struct peer_request {
   uint32_t limit;
   uint64_t age_ms;
 };
+
+static inline uint32_t peer_carried_bytes_max(const struct peer_request *req) {
+  return req->flags & PEER_SEGMENT ? PEER_SEGMENT_BYTES_MAX : PEER_INLINE_BYTES_MAX;
+}
 
 struct peer_reply {
   int err;

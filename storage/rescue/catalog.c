@@ -4,16 +4,55 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "codec/sum/crc32c.h"
-#include "config/base/hex.h"
-#include "storage/drive/store/store.h"
+#include "storage/drive/chunk/segment_file.h"
+#include "storage/drive/store/store_files.h"
 
 #define PATH_BYTES_MAX 80
+
+static int lone_open(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
+                     uint64_t *ret_size) {
+  struct lone_file *lone = container_of(s, struct lone_file, store);
+  struct stat st;
+  if (fstat(lone->fd, &st) != 0) return -errno;
+  *ret_file = &lone->file;
+  *ret_size = (uint64_t)st.st_size;
+  return 0;
+}
+
+static int lone_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
+  assert(count == 1);
+  int fd = container_of(f, struct lone_file, file)->fd;
+  return rescue_read_at(fd, iov->iov_base, iov->iov_len, offset) ? 0 : ERR_CORRUPT;
+}
+
+static void lone_close(struct store_file *f) {}
+
+static uint64_t lone_seek_data(struct store_file *f, uint64_t offset) {
+  off_t at = lseek(container_of(f, struct lone_file, file)->fd, (off_t)offset, SEEK_DATA);
+  if (at >= 0) return (uint64_t)at;
+  return errno == ENXIO ? UINT64_MAX : offset;
+}
+
+void lone_file_init(struct lone_file *lone, int fd) {
+  static const struct store_ops ops = {.file_open = lone_open,
+                                       .file_read = lone_read,
+                                       .file_seek_data = lone_seek_data,
+                                       .file_close = lone_close};
+  *lone = (struct lone_file){.store.ops = &ops, .file.store = &lone->store, .fd = fd};
+}
+
+static int name_open(const struct rescue_drive *d, const struct chunk_name *name) {
+  char path[PATH_BYTES_MAX], text[CHUNK_NAME_BYTES_MAX];
+  chunk_name_print(name, text);
+  snprintf(path, sizeof path, "data/%02x/%s", chunk_name_dir(name), text);
+  int fd = openat(d->dir_fd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  return fd < 0 ? -errno : fd;
+}
 
 static uint64_t place_first(const struct catalog *c, const struct id128 *data_id) {
   return crc32c(0, data_id->bytes, sizeof data_id->bytes);
@@ -40,15 +79,28 @@ static int catalog_add(struct catalog *c, const struct catalog_file *f) {
   }
 }
 
-static bool name_parse(const char *name, struct catalog_file *f) {
-  char *end;
-  struct slice id = slice_of(name, strcspn(name, "."));
-  if (!name[id.len] || hex_decode(id, f->data_id.bytes, sizeof f->data_id) < 0) return false;
-  unsigned long index = strtoul(name + id.len + 1, &end, 10);
-  if (*end != '.' || index >= MAP_SLOTS_MAX) return false;
-  f->index = (uint16_t)index;
-  f->gen = strtoull(end + 1, &end, 16);
-  return !*end && f->gen != 0;
+static int list_chunk(struct catalog *c, unsigned drive, const struct chunk_name *name) {
+  if (name->gen == 0 || name->index >= MAP_SLOTS_MAX) return 0;
+  return catalog_add(c, &(struct catalog_file){.data_id = name->data_id,
+                                               .gen = name->gen,
+                                               .offset = name->offset,
+                                               .span = name->span,
+                                               .drive = drive,
+                                               .index = name->index});
+}
+
+static int list_segment(struct catalog *c, struct rescue_drive *d, unsigned drive,
+                        struct chunk_name name) {
+  struct lone_file lone;
+  struct segment_scan scan = {.id = name.gen};
+  int err = 0;
+  lone_file_init(&lone, name_open(d, &name));
+  if (lone.fd < 0 || lone_open(&lone.store, &name, &scan.file, &scan.end) < 0)
+    d->damaged_chunks += c->place_count > 0; /* once, in the second pass */
+  while (scan.file && err == 0 && (err = segment_scan_next(&scan, &name)) > 0)
+    err = list_chunk(c, drive, &name);
+  if (lone.fd >= 0) close(lone.fd);
+  return err;
 }
 
 static int list_dir(struct catalog *c, struct rescue_drive *d, unsigned drive, unsigned number) {
@@ -63,8 +115,9 @@ static int list_dir(struct catalog *c, struct rescue_drive *d, unsigned drive, u
   }
   struct dirent *entry;
   for (errno = 0; err == 0 && (entry = readdir(dir)); errno = 0) {
-    struct catalog_file f = {.drive = drive};
-    if (name_parse(entry->d_name, &f)) err = catalog_add(c, &f);
+    struct chunk_name name;
+    if (!chunk_name_parse(entry->d_name, &name)) continue;
+    err = name.in_segment ? list_segment(c, d, drive, name) : list_chunk(c, drive, &name);
   }
   if (errno) d->unlisted_dirs++;
   closedir(dir);
@@ -120,12 +173,12 @@ int catalog_next_left(struct catalog *c, uint64_t *at, struct id128 *ret_data_id
   return 0;
 }
 
+struct chunk_name catalog_file_name(const struct catalog_file *f) {
+  return (struct chunk_name){f->data_id,  f->gen,    (uint8_t)f->index,
+                             f->span > 0, f->offset, f->span};
+}
+
 int catalog_file_open(const struct rescue_drives *drives, const struct catalog_file *f) {
-  char path[PATH_BYTES_MAX], hex[ID128_HEX_LEN + 1];
-  struct chunk_name name = {.data_id = f->data_id};
-  id128_hex(&f->data_id, hex);
-  snprintf(path, sizeof path, "data/%02x/%s.%u.%016" PRIx64, chunk_name_dir(&name), hex, f->index,
-           f->gen);
-  int fd = openat(drives->all[f->drive].dir_fd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  return fd < 0 ? -errno : fd;
+  struct chunk_name name = catalog_file_name(f);
+  return name_open(&drives->all[f->drive], &name);
 }

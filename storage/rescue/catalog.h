@@ -1,18 +1,20 @@
-/* catalog.h: finds the chunk files of a blob without any index.
+/* catalog.h: finds the chunks of a blob without any index.
  *
  * A file's name ends with a random generation, so only a directory's listing reveals it. The
- * catalog lists all directories into a hash table. The table lies in a scratch file and takes 64
- * bytes for each chunk file, so memory does not grow with the drives. */
+ * catalog lists all directories and scans all segments into a hash table. The table lies in a
+ * scratch file and takes 80 bytes for each chunk, so memory does not grow with the drives. */
 #ifndef KOFN_STORAGE_RESCUE_CATALOG_H
 #define KOFN_STORAGE_RESCUE_CATALOG_H
 
+#include "storage/drive/store/store.h"
 #include "storage/rescue/drives.h"
 
 #define CATALOG_FILES_MAX (2 * MAP_SLOTS_MAX) /* of one blob; a chunk may have several copies */
 
 struct catalog_file {
   struct id128 data_id;
-  uint64_t gen; /* 0: a free place of the table */
+  uint64_t gen;          /* 0: a free place of the table */
+  uint32_t offset, span; /* of an entry of the segment `gen`; a span of 0: a chunk file */
   uint32_t drive;
   uint16_t index;
   uint16_t taken;
@@ -34,5 +36,14 @@ _must_check_ int catalog_next_left(struct catalog *c, uint64_t *at, struct id128
 /* Opens a chunk file for reading, and returns its descriptor or the drive's error. */
 _must_check_ int catalog_file_open(const struct rescue_drives *drives,
                                    const struct catalog_file *f);
+struct chunk_name catalog_file_name(const struct catalog_file *f);
+
+/* This is as much of a store as the readers of chunks need: one file that is already open. */
+struct lone_file {
+  struct store store;
+  struct store_file file;
+  int fd;
+};
+void lone_file_init(struct lone_file *lone, int fd);
 
 #endif

@@ -6,38 +6,10 @@
 #include <unistd.h>
 
 #include "codec/sum/crc32c.h"
+#include "storage/drive/chunk/segment_file.h"
 
 #define INLINE_VALUE_BYTES_MAX (1 + 8 * PEER_UNITS_MAX + PEER_INLINE_BYTES_MAX)
 #define TRAILER_HEAD_BYTES 52 /* in front of the CRCs */
-
-/* This is as much of a store as chunk_file_open needs: one file that is already open. */
-struct lone_file {
-  struct store store;
-  struct store_file file;
-  int fd;
-};
-
-static int lone_open(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
-                     uint64_t *ret_size) {
-  struct lone_file *lone = container_of(s, struct lone_file, store);
-  struct stat st;
-  if (fstat(lone->fd, &st) != 0) return -errno;
-  lone->file.store = s;
-  *ret_file = &lone->file;
-  *ret_size = (uint64_t)st.st_size;
-  return 0;
-}
-
-static int lone_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
-  assert(count == 1);
-  int fd = container_of(f, struct lone_file, file)->fd;
-  return rescue_read_at(fd, iov->iov_base, iov->iov_len, offset) ? 0 : ERR_CORRUPT;
-}
-
-static void lone_close(struct store_file *f) {}
-
-static const struct store_ops lone_ops = {
-    .file_open = lone_open, .file_read = lone_read, .file_close = lone_close};
 
 static void chunk_blame(struct rescue_chunk *c) {
   if (!c->blamed) c->drive->damaged_chunks++;
@@ -47,13 +19,17 @@ static void chunk_blame(struct rescue_chunk *c) {
 static int file_add(struct rescue_chunks *chunks, struct rescue_drives *drives,
                     const struct catalog_file *f) {
   struct rescue_chunk *c = &chunks->all[chunks->count++];
-  struct chunk_name name = {f->data_id, f->gen, (uint8_t)f->index};
-  struct lone_file lone = {.store.ops = &lone_ops, .fd = catalog_file_open(drives, f)};
+  struct chunk_name name = catalog_file_name(f);
+  struct lone_file lone;
   struct store_file *file;
-  *c = (struct rescue_chunk){.drive = &drives->all[f->drive],
-                             .info = {.data_id = name.data_id, .index = name.index},
-                             .fd = lone.fd};
+  lone_file_init(&lone, catalog_file_open(drives, f));
+  *c = (struct rescue_chunk){
+      .drive = &drives->all[f->drive],
+      .info = {.data_id = name.data_id, .index = name.index, .units_at = CHUNK_HEADER_BYTES},
+      .fd = lone.fd};
   int err = lone.fd < 0 ? lone.fd : chunk_file_open(&lone.store, &name, &file, &c->info);
+  c->trailer_at =
+      name.in_segment ? name.offset + SEGMENT_HEAD_BYTES : CHUNK_HEADER_BYTES + c->info.len;
   return err == -ENOMEM || err == -EMFILE || err == -ENFILE ? err : 0;
 }
 
@@ -116,7 +92,7 @@ static bool unit_load(const struct rescue_chunk *c, uint64_t unit, uint8_t *out,
   uint32_t len = chunk_unit_len(&c->info, unit), unit_bytes = c->info.profile.unit_bytes;
   if (c->bytes)
     memcpy(out, c->bytes + unit * unit_bytes, len);
-  else if (!rescue_read_at(c->fd, out, len, chunk_unit_offset(unit, unit_bytes)))
+  else if (!rescue_read_at(c->fd, out, len, chunk_unit_at(&c->info, unit)))
     return false;
   *ret_crc = unit_crc(&c->info.data_id, c->info.index, unit, out, len);
   return true;
@@ -182,7 +158,7 @@ void rescue_chunks_blame(struct rescue_chunks *chunks, uint32_t slots) {
 
 /* Reads bucket and key from a trailer that chunk_file_open has verified. */
 static bool trailer_names(const struct rescue_chunk *c, struct rescue_leftover *ret) {
-  uint64_t at = CHUNK_HEADER_BYTES + c->info.len + TRAILER_HEAD_BYTES + 4 * c->info.unit_count;
+  uint64_t at = c->trailer_at + TRAILER_HEAD_BYTES + 4 * c->info.unit_count;
   uint8_t head[sizeof ret->bucket + 2];
   if (!c->info.crcs || !rescue_read_at(c->fd, head, sizeof head, at)) return false;
   memcpy(ret->bucket.bytes, head, sizeof ret->bucket);

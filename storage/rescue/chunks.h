@@ -1,4 +1,4 @@
-/* chunks.h: the chunks of one blob, wherever they lie: in files, or inline in an index. */
+/* chunks.h: the chunks of one blob, wherever they lie: in files, in segments or in an index. */
 #ifndef KOFN_STORAGE_RESCUE_CHUNKS_H
 #define KOFN_STORAGE_RESCUE_CHUNKS_H
 
@@ -10,6 +10,7 @@ struct rescue_chunk {
   struct chunk_info info; /* crcs is NULL while the units cannot be verified */
   int fd;                 /* negative for an inline chunk */
   uint8_t *bytes;         /* the units of an inline chunk */
+  uint64_t trailer_at;
   bool blamed;
 };
 

@@ -96,6 +96,7 @@ TARGETS = {
     "keys": (2048, {"storage/drive/keys.c": None}),
     "drive_files": (20000, {"storage/drive/format.c": DRIVE_ID, "storage/drive/chunk/chunk_file.c": None,
                             "storage/drive/store/store_files.c": ["chunk_name_print", "chunk_name_parse"]}),
+    "segment": (2049, {"storage/drive/chunk/segment_file.c": None}),
     "rescue_index": (12000, {"storage/rescue/index_file.c": None, "storage/rescue/rows.c": None}),
     "state_json": (8192, {"storage/cluster/state_dir.c": STATE}),
     "config": (8192, {"config/yaml.c": None, "config/env.c": None, "config/fill.c": None,

@@ -47,7 +47,7 @@ static void check_request(const struct peer_request *r) {
   if (r->verb == PEER_STAGE || r->verb == PEER_FETCH)
     FUZZ_CHECK(r->unit_count > 0 && r->profile.k > 0 && r->slot < profile_n(&r->profile) &&
                r->profile.unit_bytes > 0 && r->profile.unit_bytes <= PEER_UNIT_BYTES_MAX);
-  if (r->verb == PEER_ACCEPT) FUZZ_CHECK(frame_request_bulk(r) <= PEER_INLINE_BYTES_MAX);
+  if (r->verb == PEER_ACCEPT) FUZZ_CHECK(frame_request_bulk(r) <= peer_carried_bytes_max(r));
 }
 
 static void request(struct slice in) {

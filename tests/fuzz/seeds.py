@@ -563,6 +563,7 @@ SEEDS = {
     "placement": storage.placement_seeds,
     "keys": storage.keys_seeds,
     "drive_files": storage.drive_seeds,
+    "segment": storage.segment_seeds,
     "rescue_index": seeds_rescue.index_seeds,
     "state_json": storage.state_seeds,
     "config": config_seeds,

@@ -263,7 +263,7 @@ def drive_seeds():
            "id-nul": bytes([f]) + ident(name="a\0b")}
     for i, n in enumerate(["ab" * 16 + ".3.0123456789abcdef", "ab" * 16 + ".03.0123456789abcdef",
                            "AB" * 16 + ".3.0123456789abcdef", "ab" * 16 + ".256.0123456789abcdef",
-                           "ab" * 16 + ". 3.123", "short", "zz" * 16 + ".1.1",
+                           "ab" * 16 + ". 3.123", "short", "zz" * 16 + ".1.1", "segment.0123456789abcdef",
                             "ab" * 16 + ".3.0123456789abcdef.x", "ab" * 16 + ".-3.0123456789abcdef"]):
         out["name-%d" % i] = b"\1" + n.encode()
 
@@ -286,6 +286,17 @@ def drive_seeds():
     out.update({"header": bytes([f | 3]) + b"\0" * 12 + b"\0\0\x10\0" + b"D" * 16 + b"\2\1\2\1\0\1\0\0",
                 "header-crc": b"\3" + b"kofnchnk" + b"\0" * 60})
     return out
+
+
+def segment_seeds():
+    def entry(block, span=4096, length=64, segment=1, cut=0):
+        label = (b"kofntrlr" + struct.pack(">I16s4BIQQ", 1, b"D" * 16, 2, 1, 2, 1, 4096, 1, length) + b"crcc"
+                 + b"B" * 16 + str16(b"k") + b"G" * 16 + b"len!crc!kofnends")
+        head = struct.pack(">8sQIII4x", b"kofnseg1", segment, block * 4096, span, len(label) - cut)
+        return (head + label).ljust(256, b"u")
+    out = {"three": entry(0, 8192, 4096) + entry(1) + entry(2), "copy": entry(1) + entry(1, segment=2),
+           "span": entry(0, 0), "label": entry(0, cut=100) + entry(1, cut=-5000) + entry(2, cut=9)}
+    return {name: b"\1" + data for name, data in out.items()} | {"crc": b"\0" + entry(0)}
 
 
 def state_seeds():

@@ -72,6 +72,7 @@ struct disk_file {
   struct chunk_name name;
   uint8_t *data;
   size_t len, cap, synced;
+  uint64_t holes, holes_synced; /* Bit i stands for block i of a segment. */
   unsigned handles;
   bool name_durable, unlinked;
 };
@@ -85,7 +86,7 @@ struct disk {
   size_t undo_count, undo_cap;
   bool writing;
   struct list files;
-  bool full;
+  bool full, no_holes;
   bool erred;                   /* some call has failed */
   bool dead;                    /* the machine has stopped in the middle of a call */
   unsigned crash_in;            /* store calls until then; 0: not */
@@ -103,6 +104,8 @@ bool disk_flip(struct disk *d);
 void disk_lose_rows(struct disk *d);
 void disk_lose_table(struct disk *d, enum store_table table);
 unsigned disk_file_count(const struct disk *d);
+/* Returns NULL if files, holes and records agree, and otherwise what the disk has. */
+const char *disk_waste(const struct disk *d);
 struct store *disk_open(struct disk *d);
 int disk_step(struct disk *d, enum disk_fault kind);
 int table_find(const struct disk_table *t, struct slice key, size_t *ret_at);
@@ -422,7 +425,7 @@ struct sim {
   bool bucket_real, bucket_touched;
   uint64_t bucket_gone; /* the stamp of the first delete that was acknowledged */
   struct sim_event bucket_event;
-  uint64_t inline_max, trash_delay_ms;
+  uint64_t inline_max, append_max, trash_delay_ms;
   uint64_t purge_after_ms;
   struct repair_options repair;
   unsigned page_entries; /* A drive ends a page of WORK after so many; 0: as it is asked. */

@@ -111,6 +111,29 @@ int table_find(const struct disk_table *t, struct slice key, size_t *ret_at) {
   return 0;
 }
 
+const char *disk_waste(const struct disk *d) {
+  const struct disk_table *blobs = &d->tables[STORE_BLOB];
+  size_t named = 0, entries = 0;
+  list_foreach(it, &d->files) {
+    const struct disk_file *f = container_of(it, struct disk_file, link);
+    uint64_t blocks = (uint64_t)__builtin_popcountll(f->holes);
+    size_t before = named;
+    if (f->unlinked) continue;
+    for (size_t i = 0; i < blobs->count; i++) {
+      const uint8_t *value = blobs->entries[i].value;
+      if (load_be64(value) != f->name.gen) continue;
+      named++;
+      entries += f->name.in_segment;
+      if (f->name.in_segment) blocks += load_be32(value + 20) / SEGMENT_BLOCK_BYTES;
+    }
+    if (named == before) return "a file that no record names";
+    if (f->name.in_segment && blocks != DIV_UP(f->len, SEGMENT_BLOCK_BYTES))
+      return "a segment whose holes are not its dead entries";
+  }
+  if (named != blobs->count) return "a record without its file";
+  return entries == d->tables[STORE_EXTENT].count ? NULL : "extents that differ from its records";
+}
+
 /* ---- crashes ---- */
 
 /* A name that was not synced may be gone, one that was unlinked may be back. */
@@ -127,6 +150,7 @@ static void file_crash(struct disk *d, struct disk_file *f) {
     return;
   }
   f->name_durable = true;
+  if (f->holes != f->holes_synced) f->holes = f->holes_synced |= f->holes & sim_random(s);
   if (f->synced < f->len) {
     size_t keep = f->synced + (size_t)sim_below(s, f->len - f->synced + 1);
     if (sim_chance(s, 0.3)) keep = f->synced;

@@ -322,6 +322,7 @@ static void drive_after_crash(struct sim_drive *d) {
 void drive_start(struct sim_drive *d) {
   struct drive_options opt = {.inline_max_bytes = d->sim->inline_max,
                               .reserve_bytes = 1u << 20,
+                              .segment_bytes = 40u << 10,
                               .trash_delay_ms = d->sim->trash_delay_ms,
                               .purge_after_ms = d->sim->purge_after_ms,
                               .serial_known = d->serial,
@@ -361,6 +362,7 @@ struct sim_gateway *gateway_new(struct sim_host *h) {
                                 .level = &s->level,
                                 .layout_chosen = s->moves ? moves_chosen : NULL,
                                 .inline_max_bytes = s->inline_max,
+                                .append_max_bytes = s->append_max,
                                 .purge_after_ms = s->purge_after_ms,
                                 .peer_timeout_ms = s->script ? 60000 : 3000,
                                 .buffer_wait_ms = 1000};

@@ -20,6 +20,8 @@ static void plan_network(struct sim *s) {
   if (biased("contest")) s->delay_us = 6000;
   s->trash_delay_ms = trash_delays[sim_below(s, ARRAY_LEN(trash_delays))];
   s->inline_max = sim_chance(s, 0.5) ? 16384 : 1024;
+  s->append_max = s->seed & 2 ? PEER_SEGMENT_BYTES_MAX : 0;
+  s->drives[0].disk->no_holes = s->seed % 5 == 0;
 }
 
 /* Chunks may be lost on so many drives that what W drives acknowledged can still be read. */

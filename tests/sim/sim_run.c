@@ -314,10 +314,8 @@ static void check_drive_left(struct sim_drive *d) {
   if (stats.stages_open > 0)
     sim_fail(d->sim, "drive %u is left with %llu stages", d->index,
              (unsigned long long)stats.stages_open);
-  size_t named = d->disk->tables[STORE_BLOB].count;
-  if (disk_file_count(d->disk) != named)
-    sim_fail(d->sim, "drive %u has %u chunk files, %zu are named", d->index,
-             disk_file_count(d->disk), named);
+  const char *waste = disk_waste(d->disk);
+  if (waste) sim_fail(d->sim, "drive %u has %s", d->index, waste);
 }
 
 static void check_left(struct sim *s) {

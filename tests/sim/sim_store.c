@@ -257,6 +257,7 @@ static int store_sim_cursor_next(struct store_cursor *cursor, struct slice *ret_
 /* ---- files ---- */
 
 static bool names_eq(const struct chunk_name *a, const struct chunk_name *b) {
+  if (a->in_segment || b->in_segment) return a->gen == b->gen;
   return a->gen == b->gen && a->index == b->index && id128_eq(&a->data_id, &b->data_id);
 }
 
@@ -326,6 +327,28 @@ static int store_sim_file_write(struct store_file *file, struct iovec *iov, unsi
   return 0;
 }
 
+static bool is_hole(const struct disk_file *f, uint64_t offset) {
+  return offset / SEGMENT_BLOCK_BYTES < 64 && f->holes >> offset / SEGMENT_BLOCK_BYTES & 1;
+}
+
+/* The bytes stay, because a hole that was not synced may be gone after a power cut. */
+static int store_sim_file_punch(struct store_file *file, uint64_t offset, uint64_t len) {
+  struct disk_file *f = container_of(file, struct sim_file, file)->f;
+  struct disk *d = disk_of(file->store);
+  int err = d->no_holes ? -EOPNOTSUPP : disk_step(d, DISK_WRITE);
+  SIM_CHECK(offset % SEGMENT_BLOCK_BYTES == 0 && len % SEGMENT_BLOCK_BYTES == 0);
+  SIM_CHECK(f->len / SEGMENT_BLOCK_BYTES < 64);
+  for (uint64_t at = offset; err == 0 && at < MIN(offset + len, f->len); at += SEGMENT_BLOCK_BYTES)
+    f->holes |= 1ull << at / SEGMENT_BLOCK_BYTES;
+  return err;
+}
+
+static uint64_t store_sim_file_seek_data(struct store_file *file, uint64_t offset) {
+  const struct disk_file *f = container_of(file, struct sim_file, file)->f;
+  while (is_hole(f, offset)) offset += SEGMENT_BLOCK_BYTES;
+  return offset < f->len ? offset : UINT64_MAX;
+}
+
 static int store_sim_file_read(struct store_file *file, struct iovec *iov, unsigned count,
                                uint64_t offset) {
   struct disk_file *f = container_of(file, struct sim_file, file)->f;
@@ -335,27 +358,28 @@ static int store_sim_file_read(struct store_file *file, struct iovec *iov, unsig
   for (unsigned i = 0; i < count; i++) len += iov[i].iov_len;
   if (offset > f->len || len > f->len - offset) return ERR_CORRUPT;
   for (unsigned i = 0; i < count; i++) {
-    if (iov[i].iov_len) memcpy(iov[i].iov_base, f->data + offset, iov[i].iov_len);
-    offset += iov[i].iov_len;
+    uint8_t *to = iov[i].iov_base;
+    for (size_t left = iov[i].iov_len, n; left > 0; left -= n, to += n, offset += n) {
+      n = MIN(left, SEGMENT_BLOCK_BYTES - offset % SEGMENT_BLOCK_BYTES);
+      memcpy(to, f->data + offset, n);
+      if (is_hole(f, offset)) memset(to, 0, n);
+    }
   }
   return 0;
 }
 
-static void store_sim_file_flush(struct store_file *file, uint64_t offset, uint64_t len) {
+static void store_sim_file_hint(struct store_file *file, uint64_t offset, uint64_t len) {
   (void)file;
   (void)offset;
   (void)len;
 }
 
-static void store_sim_file_evict(struct store_file *file) {
-  (void)file;
-}
-
 static int store_sim_file_sync(struct store_file *file) {
   struct disk_file *f = container_of(file, struct sim_file, file)->f;
-  if (MUTANT(NO_FILE_SYNC)) return 0;
+  if (MUTANT(NO_FILE_SYNC) && !f->name.in_segment) return 0;
   int err = disk_step(disk_of(file->store), DISK_SYNC);
   if (err == 0) f->synced = f->len;
+  if (err == 0) f->holes_synced = f->holes;
   return err;
 }
 
@@ -443,8 +467,11 @@ static const struct store_ops sim_store_ops = {
     .file_open = store_sim_file_open,
     .file_write = store_sim_file_write,
     .file_read = store_sim_file_read,
-    .file_flush = store_sim_file_flush,
-    .file_evict = store_sim_file_evict,
+    .file_flush = store_sim_file_hint,
+    .file_evict = store_sim_file_hint,
+    .file_edit = store_sim_file_open,
+    .file_punch = store_sim_file_punch,
+    .file_seek_data = store_sim_file_seek_data,
     .file_sync = store_sim_file_sync,
     .file_close = store_sim_file_close,
     .file_unlink = store_sim_file_unlink,

@@ -72,8 +72,9 @@ bool chunk_cache_used(struct chunk_cache *c, const struct id128 *data_id, unsign
   return used;
 }
 
-struct cached_chunk *chunk_cache_add(struct chunk_cache *c, struct store_file *file,
-                                     const struct chunk_info *info, uint64_t now_ms) {
+struct cached_chunk *chunk_cache_add(struct chunk_cache *c, const struct chunk_name *name,
+                                     struct store_file *file, const struct chunk_info *info,
+                                     uint64_t now_ms) {
   struct list gone;
   list_init(&gone);
   struct cached_chunk *chunk = calloc(1, sizeof *chunk);
@@ -82,6 +83,7 @@ struct cached_chunk *chunk_cache_add(struct chunk_cache *c, struct store_file *f
     free(info->crcs);
     return NULL;
   }
+  chunk->name = *name;
   chunk->file = file;
   chunk->info = *info;
 

@@ -16,6 +16,7 @@
 
 struct cached_chunk {
   struct list bucket_link, lru_link; /* not linked: evicted */
+  struct chunk_name name;
   struct store_file *file;
   struct chunk_info info;
   unsigned refs;
@@ -40,8 +41,9 @@ bool chunk_cache_used(struct chunk_cache *c, const struct id128 *data_id, unsign
                       uint64_t since_ms);
 /* Takes ownership of `file` and info.crcs, even on failure. If another thread added the chunk
  * first, returns that entry. Returns NULL if memory runs out. */
-struct cached_chunk *chunk_cache_add(struct chunk_cache *c, struct store_file *file,
-                                     const struct chunk_info *info, uint64_t now_ms);
+struct cached_chunk *chunk_cache_add(struct chunk_cache *c, const struct chunk_name *name,
+                                     struct store_file *file, const struct chunk_info *info,
+                                     uint64_t now_ms);
 void chunk_cache_put(struct chunk_cache *c, struct cached_chunk *chunk);
 /* Evicts a chunk whose file is about to be unlinked. */
 void chunk_cache_forget(struct chunk_cache *c, const struct id128 *data_id, unsigned index);

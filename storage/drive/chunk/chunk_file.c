@@ -8,6 +8,7 @@
 #include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "storage/drive/chunk/segment_file.h"
 
 static const uint8_t header_magic[8] = "kofnchnk";
 static const uint8_t trailer_magic[8] = "kofntrlr";
@@ -82,9 +83,9 @@ void chunk_trailer_put(struct byte_writer *w, const struct chunk_info *info,
   put_bytes(w, slice_of(end_magic, sizeof end_magic));
 }
 
-/* `bytes` is the whole trailer. */
-static int chunk_trailer_decode(struct slice bytes, struct chunk_info *ret_info) {
-  struct chunk_info info = {0};
+int chunk_trailer_decode(struct slice bytes, struct chunk_info *ret_info) {
+  struct chunk_info info = {.units_at = CHUNK_HEADER_BYTES};
+  if (bytes.len < TRAILER_END_BYTES) return ERR_CORRUPT;
   struct slice body = slice_of(bytes.data, bytes.len - 4 - sizeof end_magic);
   if (load_be32(body.data + body.len) != crc32c(0, body.data, body.len)) return ERR_CORRUPT;
   struct byte_reader r = byte_reader_of(body);
@@ -159,7 +160,9 @@ int chunk_file_open(struct store *s, const struct chunk_name *name, struct store
   int err = s->ops->file_open(s, name, &file, &size);
   if (err < 0) return err;
   struct chunk_info info = {0};
-  err = chunk_trailer_read(file, size, &info);
+  struct chunk_name entry = *name;
+  err = name->in_segment ? segment_entry_read(file, &entry, &info)
+                         : chunk_trailer_read(file, size, &info);
   if (err == 0 && (!id128_eq(&info.data_id, &name->data_id) || info.index != name->index)) {
     free(info.crcs);
     err = ERR_CORRUPT;

@@ -32,10 +32,14 @@ struct chunk_info {
   uint64_t len;   /* of all units together */
   uint32_t *crcs; /* unit_count entries, owned by the struct */
   struct id128 digest;
+  uint64_t units_at; /* where the first unit lies in the file, once that was opened */
 };
 
 static inline uint64_t chunk_unit_offset(uint64_t unit, uint32_t unit_bytes) {
   return CHUNK_HEADER_BYTES + unit * unit_bytes;
+}
+static inline uint64_t chunk_unit_at(const struct chunk_info *info, uint64_t unit) {
+  return info->units_at + unit * info->profile.unit_bytes;
 }
 /* Returns the length of a unit. Only the last one may be short. */
 uint32_t chunk_unit_len(const struct chunk_info *info, uint64_t unit);
@@ -50,8 +54,10 @@ _must_check_ int chunk_header_decode(const uint8_t in[CHUNK_HEADER_BYTES],
 /* Appends the trailer to a writer. */
 void chunk_trailer_put(struct byte_writer *w, const struct chunk_info *info,
                        const struct id128 *bucket, struct slice key);
+/* Decodes a whole trailer. The caller frees ret_info->crcs. */
+_must_check_ int chunk_trailer_decode(struct slice bytes, struct chunk_info *ret_info);
 
-/* Opens a sealed file and reads its trailer, which must match `name`. The caller frees
+/* Opens a sealed file or an entry and reads its trailer, which must match `name`. The caller frees
  * ret_info->crcs. Returns ERR_CORRUPT if the trailer is missing or damaged. The header is not read,
  * because it only repeats information. */
 _must_check_ int chunk_file_open(struct store *s, const struct chunk_name *name,

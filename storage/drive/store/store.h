@@ -23,7 +23,7 @@ enum store_table {
   STORE_PROMISED,  /* key prefix -> highest promised version */
   STORE_PARTITION, /* "floor" -> the floor */
   STORE_BUCKET,    /* bucket uuid -> state, version */
-  STORE_BLOB,      /* data_id, index -> generation and length of a chunk file */
+  STORE_BLOB,      /* data_id, index -> where the chunk lies (blobs.c) */
   STORE_INLINE,    /* data_id, index -> a small chunk */
   STORE_HEAL,      /* row key -> slots without a chunk */
   STORE_DROP,      /* key prefix -> key with superseded rows to drop */
@@ -33,20 +33,28 @@ enum store_table {
   STORE_ASIDE, /* data_id, index -> nothing: a chunk that no row of the drive's new life names */
   STORE_USAGE, /* bucket uuid, partition -> struct usage */
   STORE_USAGE_LOG, /* number -> changes that STORE_USAGE does not have yet */
+  STORE_EXTENT,    /* segment, offset -> span of a live entry (segments.c) */
   STORE_TABLE_COUNT
 };
 
 #define STORE_KEY_BYTES_MAX 511
 #define STORE_CHUNK_DIRS 32
 
+/* A chunk file, or an entry of the segment `gen`. The store takes the latter for that segment. */
 struct chunk_name {
   struct id128 data_id;
   uint64_t gen; /* random; never 0 */
   uint8_t index;
+  bool in_segment;
+  uint32_t offset, span; /* A span of 0 stands for the whole file. */
 };
 
+static inline struct chunk_name segment_name(uint64_t id) {
+  return (struct chunk_name){.gen = id, .in_segment = true};
+}
+
 static inline unsigned chunk_name_dir(const struct chunk_name *name) {
-  return name->data_id.bytes[0] % STORE_CHUNK_DIRS;
+  return (name->in_segment ? (uint8_t)name->gen : name->data_id.bytes[0]) % STORE_CHUNK_DIRS;
 }
 
 struct store_space {
@@ -88,15 +96,23 @@ struct store_ops {
   int (*file_create)(struct store *s, const struct chunk_name *name, struct store_file **ret_file);
   int (*file_open)(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
                    uint64_t *ret_size);
+  /* Works like file_open, but the file can be changed too. */
+  int (*file_edit)(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
+                   uint64_t *ret_size);
   int (*file_write)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   int (*file_read)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   void (*file_flush)(struct store_file *f, uint64_t offset, uint64_t len); /* a hint: write early */
-  void (*file_evict)(struct store_file *f); /* makes the next read go to the disk */
-  int (*file_sync)(struct store_file *f);   /* data and length are durable */
+  /* Makes the next read of these bytes go to the disk. A length of 0 means all. */
+  void (*file_evict)(struct store_file *f, uint64_t offset, uint64_t len);
+  /* Makes a hole, which reads as zeros. The file keeps its length. */
+  int (*file_punch)(struct store_file *f, uint64_t offset, uint64_t len);
+  /* Returns the first place from `offset` on that may be no hole, or UINT64_MAX. */
+  uint64_t (*file_seek_data)(struct store_file *f, uint64_t offset);
+  int (*file_sync)(struct store_file *f); /* data and length are durable */
   void (*file_close)(struct store_file *f);
   int (*file_unlink)(struct store *s, const struct chunk_name *name);
   int (*dir_sync)(struct store *s, unsigned dir); /* names of chunk_name_dir() == dir are durable */
-  /* Calls `each` for every chunk file and skips files with other names. */
+  /* Calls `each` for every chunk file and segment, and skips files with other names. */
   int (*file_list)(struct store *s, void (*each)(void *arg, const struct chunk_name *name),
                    void *arg);
 

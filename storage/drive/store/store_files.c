@@ -1,6 +1,7 @@
 /* store_files.c: chunk files on a POSIX file system.
  *
  *   data/<xx>/<data_id>.<index>.<generation>
+ *   data/<xx>/segment.<id>
  *
  * Formatting creates and syncs 32 directories, and the store keeps them open. A file is created
  * under its final name with O_EXCL and never renamed. */
@@ -24,7 +25,7 @@
 #include "config/base/hex.h"
 #include "config/config.h"
 
-#define CHUNK_NAME_BYTES_MAX 64
+#define FOLIO_BYTES_MAX (2u << 20)
 
 struct posix_file {
   struct store_file file;
@@ -39,23 +40,24 @@ static struct store_files *files_of(struct store *s) {
   return container_of(s, struct store_files, store);
 }
 
-static void chunk_name_print(const struct chunk_name *name, char out[CHUNK_NAME_BYTES_MAX]) {
+void chunk_name_print(const struct chunk_name *name, char out[CHUNK_NAME_BYTES_MAX]) {
   char hex[ID128_HEX_LEN + 1];
   id128_hex(&name->data_id, hex);
-  snprintf(out, CHUNK_NAME_BYTES_MAX, "%s.%u.%016" PRIx64, hex, name->index, name->gen);
+  if (name->in_segment)
+    snprintf(out, CHUNK_NAME_BYTES_MAX, "segment.%016" PRIx64, name->gen);
+  else
+    snprintf(out, CHUNK_NAME_BYTES_MAX, "%s.%u.%016" PRIx64, hex, name->index, name->gen);
 }
 
-static bool chunk_name_parse(const char *text, struct chunk_name *ret_name) {
-  struct chunk_name name;
-  unsigned index;
-  int end = 0;
-  if (strlen(text) < ID128_HEX_LEN) return false;
-  if (hex_decode(slice_of(text, ID128_HEX_LEN), name.data_id.bytes, 16) < 0) return false;
-  /* NOLINTNEXTLINE(cert-err34-c): the field widths rule out an overflow. */
-  if (sscanf(text + ID128_HEX_LEN, ".%3u.%16" SCNx64 "%n", &index, &name.gen, &end) != 2)
-    return false;
-  if (index > UINT8_MAX) return false;
-  name.index = (uint8_t)index;
+bool chunk_name_parse(const char *text, struct chunk_name *ret_name) {
+  const char *first = strchr(text, '.'), *last = strrchr(text, '.');
+  if (!first || !last) return false;
+  struct chunk_name name = {.gen = strtoull(last + 1, NULL, 16), .in_segment = first == last};
+  if (!name.in_segment) {
+    name.index = (uint8_t)strtoul(first + 1, NULL, 10);
+    if (hex_decode(slice_of(text, (size_t)(first - text)), name.data_id.bytes, 16) < 0)
+      return false;
+  }
   char back[CHUNK_NAME_BYTES_MAX]; /* there is one spelling only */
   chunk_name_print(&name, back);
   if (strcmp(back, text) != 0) return false;
@@ -133,13 +135,12 @@ int store_files_create(struct store *s, const struct chunk_name *name,
   return posix_file_new(s, fd, ret_file);
 }
 
-int store_files_open_file(struct store *s, const struct chunk_name *name,
-                          struct store_file **ret_file, uint64_t *ret_size) {
+static int posix_file_open(struct store *s, const struct chunk_name *name, int mode,
+                           struct store_file **ret_file, uint64_t *ret_size) {
   char text[CHUNK_NAME_BYTES_MAX];
   struct stat st;
   chunk_name_print(name, text);
-  int fd =
-      openat(files_of(s)->dir_fds[chunk_name_dir(name)], text, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+  int fd = openat(files_of(s)->dir_fds[chunk_name_dir(name)], text, mode | O_NOFOLLOW | O_CLOEXEC);
   if (fd < 0) return fd_limit_note(-errno, "open a chunk file");
   if (fstat(fd, &st) != 0) {
     int err = -errno;
@@ -149,6 +150,16 @@ int store_files_open_file(struct store *s, const struct chunk_name *name,
   int err = posix_file_new(s, fd, ret_file);
   if (err == 0) *ret_size = (uint64_t)st.st_size;
   return err;
+}
+
+int store_files_open_file(struct store *s, const struct chunk_name *name,
+                          struct store_file **ret_file, uint64_t *ret_size) {
+  return posix_file_open(s, name, O_RDONLY, ret_file, ret_size);
+}
+
+int store_files_edit(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
+                     uint64_t *ret_size) {
+  return posix_file_open(s, name, O_RDWR, ret_file, ret_size);
 }
 
 /* Removes `done` bytes from the front of the vector. Returns the number of entries used up. */
@@ -198,8 +209,22 @@ void store_files_flush(struct store_file *f, uint64_t offset, uint64_t len) {
   (void)sync_file_range(fd_of(f), (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE);
 }
 
-void store_files_evict(struct store_file *f) {
-  (void)posix_fadvise(fd_of(f), 0, 0, POSIX_FADV_DONTNEED);
+/* The kernel keeps a large folio that lies only in part within the range. */
+void store_files_evict(struct store_file *f, uint64_t offset, uint64_t len) {
+  uint64_t before = offset % FOLIO_BYTES_MAX;
+  uint64_t whole = DIV_UP(before + len, FOLIO_BYTES_MAX) * FOLIO_BYTES_MAX;
+  (void)posix_fadvise(fd_of(f), (off_t)(offset - before), (off_t)whole, POSIX_FADV_DONTNEED);
+}
+
+int store_files_punch(struct store_file *f, uint64_t offset, uint64_t len) {
+  int mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+  return fallocate(fd_of(f), mode, (off_t)offset, (off_t)len) == 0 ? 0 : -errno;
+}
+
+uint64_t store_files_seek_data(struct store_file *f, uint64_t offset) {
+  off_t at = lseek(fd_of(f), (off_t)offset, SEEK_DATA);
+  if (at >= 0) return (uint64_t)at;
+  return errno == ENXIO ? UINT64_MAX : offset;
 }
 
 int store_files_sync(struct store_file *f) {

@@ -8,6 +8,10 @@
 
 #define STORE_SPACE_AGE_MS 1000 /* how old the figures of the file system may be */
 
+#define CHUNK_NAME_BYTES_MAX 64
+void chunk_name_print(const struct chunk_name *name, char out[CHUNK_NAME_BYTES_MAX]);
+bool chunk_name_parse(const char *text, struct chunk_name *ret_name);
+
 struct store_files {
   struct store store; /* first: the vtable's argument */
   int data_fd;        /* `path`/data */
@@ -28,10 +32,14 @@ int store_files_create(struct store *s, const struct chunk_name *name,
                        struct store_file **ret_file);
 int store_files_open_file(struct store *s, const struct chunk_name *name,
                           struct store_file **ret_file, uint64_t *ret_size);
+int store_files_edit(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
+                     uint64_t *ret_size);
 int store_files_write(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
 int store_files_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
 void store_files_flush(struct store_file *f, uint64_t offset, uint64_t len);
-void store_files_evict(struct store_file *f);
+void store_files_evict(struct store_file *f, uint64_t offset, uint64_t len);
+int store_files_punch(struct store_file *f, uint64_t offset, uint64_t len);
+uint64_t store_files_seek_data(struct store_file *f, uint64_t offset);
 int store_files_sync(struct store_file *f);
 void store_files_close_file(struct store_file *f);
 int store_files_unlink(struct store *s, const struct chunk_name *name);

@@ -44,7 +44,7 @@ static const char *const table_names[STORE_TABLE_COUNT] = {
     [STORE_BUCKET] = "bkt",       [STORE_BLOB] = "blob",     [STORE_INLINE] = "inline",
     [STORE_HEAL] = "heal",        [STORE_DROP] = "drop",     [STORE_TRASH] = "trash",
     [STORE_PURGE] = "purge",      [STORE_ASIDE] = "aside",   [STORE_USAGE] = "use",
-    [STORE_USAGE_LOG] = "uselog",
+    [STORE_USAGE_LOG] = "uselog", [STORE_EXTENT] = "extent",
 };
 
 struct lmdb_txn {
@@ -470,6 +470,9 @@ static const struct store_ops lmdb_ops = {
     .file_read = store_files_read,
     .file_flush = store_files_flush,
     .file_evict = store_files_evict,
+    .file_edit = store_files_edit,
+    .file_punch = store_files_punch,
+    .file_seek_data = store_files_seek_data,
     .file_sync = store_files_sync,
     .file_close = store_files_close_file,
     .file_unlink = store_files_unlink,

@@ -53,6 +53,11 @@ bool object_is_inline(const struct object_layer *o, const struct stripe_geometry
   return g->stripe_count <= PEER_UNITS_MAX && stripe_chunk_len_max(g) <= max;
 }
 
+bool object_is_appended(const struct object_layer *o, const struct stripe_geometry *g) {
+  return g->stripe_count <= PEER_UNITS_MAX && stripe_chunk_len_max(g) <= o->append_max_bytes &&
+         !object_is_inline(o, g) && object_layer_level(o) >= LEVEL_REPAIR;
+}
+
 static void rebuild_window_put(struct rebuild *rb) {
   if (rb->window.buf.data) env_buf_put(rb->o->env, &rb->window.buf);
 }
@@ -225,7 +230,7 @@ int rebuild_start(struct object_layer *o, const struct rebuild_args *args,
   rb->key = args->key;
   rb->row = row;
   rb->g = row_geometry(row);
-  rb->is_inline = object_is_inline(o, &rb->g);
+  rb->is_inline = object_is_inline(o, &rb->g) || (args->appends && object_is_appended(o, &rb->g));
   rb->want = rb->alive = want;
   rb->pause_ms = args->pause_ms;
   rb->cb = args->cb;

@@ -7,8 +7,9 @@
 
 #include "storage/object/quorum/stripe_reader.h"
 
-/* True where chunks of this geometry travel inside the ACCEPT. */
+/* Chunks travel inside the ACCEPT if one of these is true, into the index or into a segment. */
 bool object_is_inline(const struct object_layer *o, const struct stripe_geometry *g);
+bool object_is_appended(const struct object_layer *o, const struct stripe_geometry *g);
 
 struct rebuild;
 /* Runs once, later, and the receiver then calls rebuild_close. On success each slot in `ready` has
@@ -24,6 +25,7 @@ struct rebuild_args {
   const struct stripe_reader_inline *inline_chunks; /* or NULL */
   /* Returns how long to pause after a window of so many bytes of data. It may be NULL. */
   uint64_t (*pause_ms)(void *arg, uint64_t bytes);
+  bool appends; /* It keeps a chunk for a segment in memory too. The caller limits how many. */
   rebuild_cb cb;
   void *arg;
 };

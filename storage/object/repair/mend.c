@@ -66,7 +66,7 @@ static bool mend_is_file(const struct mend *m) {
   return !object_is_inline(m->repair->o, &g);
 }
 
-/* Runs `step`, with a permit first if the chunk is a file. */
+/* Runs `step`, with a permit first if the chunk lies outside the index. */
 static void mend_with_permit(struct mend *m, void (*step)(struct permit_wait *)) {
   m->permit.granted = step;
   m->has_permit = mend_is_file(m);
@@ -166,6 +166,7 @@ static void mend_stored(void *arg) {
   bool needless = reply->flags & PEER_SUPERSEDED;
   if (m->rebuilt && (reply->err < 0 || needless)) rebuild_discard(m->rebuild);
   rebuild_close(TAKE(m->rebuild));
+  mend_give_permit(m);
   if (MUTANT(HEALED_EARLY) || (reply->err == 0 && (needless || m->whole || m->rebuilt))) {
     mend_healed(m);
   } else if (reply->err == ERR_TICKET && m->tries < MEND_TRIES) {
@@ -192,6 +193,7 @@ static void mend_store(struct mend *m) {
   const struct peer_unit *units =
       m->rebuilt ? rebuild_units(m->rebuild, m->slot, &req.unit_count) : NULL;
   if (units) memcpy(req.units, units, req.unit_count * sizeof *units);
+  if (units && mend_is_file(m)) req.flags = PEER_SEGMENT;
   if (!m->whole) req.missing |= 1u << m->slot;
   mend_ask(m, 1u << m->slot, req, mend_stored);
 }
@@ -225,8 +227,12 @@ static void mend_rebuilt(void *arg, int err, uint32_t ready) {
     mend_rebuild(&m->permit);
     return;
   }
-  if (!m->has_permit) (void)pace_spend(m->repair, row_blob_len(&m->row));
-  mend_give_permit(m);
+  unsigned count;
+  uint64_t len = row_blob_len(&m->row);
+  bool in_memory = m->rebuilt && rebuild_units(m->rebuild, m->slot, &count);
+  if (!m->has_permit || in_memory) (void)pace_spend(m->repair, len);
+  /* The permits also limit the memory of the larger chunks that wait for their segment. */
+  if (!in_memory || len / m->row.profile.k <= PEER_INLINE_BYTES_MAX) mend_give_permit(m);
   if (err == 0)
     mend_store(m);
   else
@@ -257,6 +263,7 @@ static void mend_rebuild(struct permit_wait *permit) {
                               .avoid = m->avoided,
                               .inline_chunks = &m->inline_chunks,
                               .pause_ms = mend_pause_ms,
+                              .appends = true,
                               .cb = mend_rebuilt,
                               .arg = m};
   if (m->has_permit && mend_has_twin(m) && !MUTANT(TWO_HEALERS)) {

@@ -1,0 +1,234 @@
+/* segments.c: appends the chunks that requests carry to a segment, and gives their space back.
+ *
+ *   ACCEPT... -> append -> one fdatasync for the batch -> commit of the blob records and extents
+ *   trash     -> commit without record and extent -> hole, or unlink with the segment's last entry
+ *
+ * An entry never moves, and its place is never used again, so nothing is ever compacted. Each live
+ * entry has an *extent* in the index. What lies between the extents is dead, and the sweep at the
+ * next start makes the holes that a crash has prevented. Where the file system makes no holes, each
+ * chunk gets a segment of its own.
+ *
+ * Only the writer lane and the start call these functions. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "codec/sum/crc32c.h"
+#include "config/base/sim_mutant.h"
+#include "storage/drive/internal.h"
+
+#define EXTENT_KEY_BYTES 12  /* segment, offset */
+#define EXTENT_VALUE_BYTES 8 /* span, CRC */
+/* Write-back starts after this much, so that the disk works while the batch is being applied. */
+#define SEGMENT_FLUSH_BYTES (256u << 10)
+
+/* ---- extents ---- */
+
+struct extent {
+  uint8_t bytes[EXTENT_KEY_BYTES + EXTENT_VALUE_BYTES];
+};
+
+/* The CRC keeps a flipped bit in the index from making a hole of other chunks. */
+static struct extent extent_of(const struct chunk_name *entry) {
+  struct extent e;
+  store_be64(e.bytes, entry->gen);
+  store_be32(e.bytes + 8, entry->offset);
+  store_be32(e.bytes + 12, entry->span);
+  store_be32(e.bytes + 16, crc32c(0, e.bytes, 16));
+  return e;
+}
+
+static struct slice extent_key(const struct extent *e) {
+  return slice_of(e->bytes, EXTENT_KEY_BYTES);
+}
+
+static struct slice extent_value(const struct extent *e) {
+  return slice_of(e->bytes + EXTENT_KEY_BYTES, EXTENT_VALUE_BYTES);
+}
+
+int extent_put(struct drive *d, const struct chunk_name *entry) {
+  struct extent e = extent_of(entry);
+  return batch_put(d, STORE_EXTENT, extent_key(&e), extent_value(&e));
+}
+
+int extent_next(struct store_txn *txn, uint64_t id, uint32_t offset, struct chunk_name *ret_entry) {
+  struct index_key k = {.len = EXTENT_KEY_BYTES};
+  struct slice v;
+  store_be64(k.bytes, id);
+  store_be32(k.bytes + 8, offset);
+  int err = keys_seek(txn, STORE_EXTENT, &k, &v);
+  if (err != 0) return err;
+  if (k.len != EXTENT_KEY_BYTES || v.len != EXTENT_VALUE_BYTES) return ERR_CORRUPT;
+  struct chunk_name entry = segment_name(load_be64(k.bytes));
+  entry.offset = load_be32(k.bytes + 8);
+  entry.span = load_be32(v.data);
+  struct extent e = extent_of(&entry);
+  if (!slice_eq(v, extent_value(&e))) return ERR_CORRUPT;
+  if (entry.gen != id) return ERR_NOT_FOUND;
+  *ret_entry = entry;
+  return 0;
+}
+
+int extent_forget(struct drive *d, const struct chunk_name *entry) {
+  struct extent e = extent_of(entry);
+  return batch_del(d, STORE_EXTENT, extent_key(&e));
+}
+
+int extent_drop(struct drive *d, const struct chunk_name *entry) {
+  struct chunk_name other, whole = segment_name(entry->gen);
+  int err = extent_forget(d, entry);
+  if (err < 0) return err;
+  err =
+      extent_next(d->batch.txn, entry->gen, MUTANT(SEGMENT_GOES_EARLY) ? entry->offset : 0, &other);
+  if (err == 0 || err == ERR_CORRUPT) return 0;
+  if (err != ERR_NOT_FOUND) return batch_break(d, err);
+  if (d->segment.id == entry->gen) d->segment.id = 0;
+  put_bytes(&d->batch.unlinks, slice_of(&whole, sizeof whole));
+  return 0;
+}
+
+/* ---- freeing ---- */
+
+/* A whole segment sorts before its entries. */
+static int name_order(const void *left, const void *right) {
+  const struct chunk_name *a = left, *b = right;
+  if (a->gen != b->gen) return a->gen < b->gen ? -1 : 1;
+  if (a->offset != b->offset) return a->offset < b->offset ? -1 : 1;
+  return (a->span > b->span) - (a->span < b->span);
+}
+
+/* What cannot be freed now is left to the sweep at the next start. */
+static void chunk_free(struct drive *d, const struct chunk_name *name) {
+  const struct store_ops *ops = d->store->ops;
+  struct store_file *file;
+  uint64_t size;
+  if (name->span == 0) {
+    int err = ops->file_unlink(d->store, name);
+    if (err < 0 && err != -ENOENT) (void)drive_store_err(d, "removing a chunk file", err);
+  } else if (ops->file_edit(d->store, name, &file, &size) == 0) {
+    (void)ops->file_punch(file, name->offset, name->span);
+    store_file_close(file);
+  }
+}
+
+/* Neighbours become one hole, because each hole costs the file system a transaction. */
+void chunks_free(struct drive *d, struct byte_writer *names) {
+  struct chunk_name *all = (void *)names->data;
+  size_t count = names->len / sizeof *all;
+  if (count > 1) qsort(all, count, sizeof *all, name_order);
+  for (size_t i = 0; i < count;) {
+    struct chunk_name run = all[i++];
+    for (; i < count && run.in_segment && all[i].gen == run.gen; i++) {
+      if (run.span == 0) continue;
+      if (all[i].offset != run.offset + run.span) break;
+      run.span += all[i].span;
+    }
+    chunk_free(d, &run);
+  }
+  for (size_t i = 0; i < count; i++) chunk_cache_forget(&d->cache, &all[i].data_id, all[i].index);
+}
+
+/* ---- appending ---- */
+
+void segment_sync(struct drive *d) {
+  struct segment_writer *s = &d->segment;
+  if (!s->file) return;
+  int err = MUTANT(NO_SEGMENT_SYNC) ? 0 : d->store->ops->file_sync(s->file);
+  store_file_close(TAKE(s->file));
+  if (err < 0) (void)batch_break(d, drive_store_err(d, "syncing a segment", err));
+}
+
+static int segment_create(struct drive *d) {
+  struct segment_writer *s = &d->segment;
+  struct chunk_name name = segment_name(d->store->ops->random(d->store));
+  int err = d->store->ops->file_create(d->store, &name, &s->file);
+  if (err < 0) return drive_store_err(d, "creating a segment", err);
+  s->id = name.gen;
+  s->end = s->flushed = 0;
+  s->has_holes = d->store->ops->file_punch(s->file, 0, SEGMENT_BLOCK_BYTES) == 0;
+  if (!MUTANT(NO_SEGMENT_NAME)) d->batch.dirs |= 1u << chunk_name_dir(&name);
+  return 0;
+}
+
+/* Each batch opens the segment by its name. If the file has been removed or cut, a kept descriptor
+ * would go on taking entries that no reader can find. */
+static int segment_open(struct drive *d) {
+  struct segment_writer *s = &d->segment;
+  if (s->id && !s->file) {
+    struct chunk_name name = segment_name(s->id);
+    uint64_t size = 0;
+    if (d->store->ops->file_edit(d->store, &name, &s->file, &size) < 0 || size != s->end) s->id = 0;
+    s->flushed = s->end;
+  }
+  if (s->id) return 0;
+  if (MUTANT(FULL_SEGMENT_UNSYNCED)) store_file_close(TAKE(s->file));
+  segment_sync(d);
+  return d->batch.err < 0 ? d->batch.err : segment_create(d);
+}
+
+static int entry_write(struct store_file *file, const struct peer_request *req,
+                       const struct row *row, struct chunk_name *name) {
+  static uint8_t zeros[SEGMENT_BLOCK_BYTES];
+  uint32_t crcs[PEER_UNITS_MAX];
+  struct iovec iov[PEER_UNITS_MAX + 2];
+  struct byte_writer head = {.max = SEGMENT_BLOCK_BYTES};
+  struct chunk_info info = {.data_id = row->data_id,
+                            .index = req->slot,
+                            .profile = row->profile,
+                            .unit_count = req->unit_count,
+                            .crcs = crcs,
+                            .digest = row->digests[req->slot]};
+  for (unsigned i = 0; i < req->unit_count; i++) {
+    iov[1 + i] = (struct iovec){req->units[i].data, req->units[i].len};
+    crcs[i] = req->units[i].crc;
+    info.len += req->units[i].len;
+  }
+  segment_entry_put(&head, name, &info, &req->bucket, req->key);
+  iov[0] = (struct iovec){head.data, head.len};
+  iov[1 + req->unit_count] = (struct iovec){zeros, (size_t)(name->span - head.len - info.len)};
+  int err = -ENOMEM;
+  if (!head.failed)
+    err = file->store->ops->file_write(file, iov, req->unit_count + 2, name->offset);
+  byte_writer_free(&head);
+  return err;
+}
+
+int segment_append(struct drive *d, const struct peer_request *req, const struct row *row,
+                   struct chunk_name *ret_name) {
+  struct segment_writer *s = &d->segment;
+  /* The sender knows that every host has the level. This drive may not have been told yet. */
+  int err = d->batch.life.level < LEVEL_REPAIR ? drive_format_raise(d) : 0;
+  if (err == 0) err = segment_open(d);
+  if (err < 0) return err;
+  struct chunk_name name = {.data_id = row->data_id,
+                            .index = req->slot,
+                            .in_segment = true,
+                            .gen = s->id,
+                            .offset = s->end};
+  err = entry_write(s->file, req, row, &name);
+  /* A segment's first entry takes the segment with it. */
+  struct chunk_name undo = name.offset ? name : segment_name(name.gen);
+  if (err < 0) {
+    s->id = 0;
+    err = drive_store_err(d, "writing a segment", err);
+    if (name.span || !name.offset) chunk_free(d, &undo);
+    return err;
+  }
+  put_bytes(&s->undone, slice_of(&undo, sizeof undo));
+  s->end += name.span;
+  if (s->end - s->flushed >= SEGMENT_FLUSH_BYTES) {
+    d->store->ops->file_flush(s->file, s->flushed, s->end - s->flushed);
+    s->flushed = s->end;
+  }
+  if (s->end >= s->bytes_max || !s->has_holes) s->id = 0;
+  *ret_name = name;
+  return extent_put(d, &name);
+}
+
+void segment_batch_end(struct drive *d, bool aborted) {
+  struct segment_writer *s = &d->segment;
+  store_file_close(TAKE(s->file));
+  if (aborted) chunks_free(d, &s->undone);
+  if (aborted) s->id = 0; /* Its name may not be durable. */
+  byte_writer_free(&s->undone);
+  s->undone = (struct byte_writer){.max = PEER_BODY_BYTES_MAX};
+}
