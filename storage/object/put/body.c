@@ -12,6 +12,9 @@
 #include "storage/object/put/put.h"
 #include "storage/object/quorum/rebuild.h"
 
+/* A body for segments is one window. It may be as large as the two of a body that is staged. */
+#define PUT_APPENDED_BYTES_MAX ((uint64_t)PUT_WINDOWS * PUT_WINDOW_DATA_BYTES)
+
 void put_window_release(struct object_put *put, struct put_window *w) {
   /* A PUT that fails does not wait for its MD5. That window follows when the PUT is freed. */
   if (put->hash.working && w == put_window_of(put, put->hash.seq)) return;
@@ -48,9 +51,12 @@ void put_body_shape(struct object_put *put) {
   if (!put->args.body) put->body.ended = true;
   if (!put_length_known(put)) return;
   struct stripe_geometry g = put_geometry(put, put->body.length);
-  put->shape.is_inline = object_is_inline(put->o, &g);
+  put->shape.appended =
+      put->body.length <= PUT_APPENDED_BYTES_MAX && object_is_appended(put->o, &g);
+  put->shape.is_inline = put->shape.appended || object_is_inline(put->o, &g);
   put->shape.decided = true;
   put->shape.stripes = (unsigned)MIN(put->shape.stripes, MAX(g.stripe_count, 1));
+  if (put->shape.appended) put->shape.stripes = (unsigned)g.stripe_count;
   if (g.stripe_count == 1) put->shape.stride = stripe_unit_coded_len(&g, 0);
 }
 
@@ -86,6 +92,8 @@ static bool put_window_buffer(struct object_put *put, struct put_window *w) {
    * one shape, so only the first may choose it. */
   if (put->body.seq == 0) {
     if (env_buf_try(put->env, put_buffer_size(put), &w->buf)) return true;
+    if (put->shape.appended && put->shape.stripes > 1)
+      put->shape.appended = put->shape.is_inline = false;
     if (!put->shape.is_inline) put->shape.stripes = 1;
   }
   put->body.buf_wait = (struct env_buf_wait){
@@ -124,7 +132,8 @@ static void put_body_took(struct object_put *put, size_t n) {
   put->body.ended = ended;
   if (!put->shape.decided) {
     struct stripe_geometry g = put_geometry(put, put->body.size);
-    put->shape.is_inline = ended && object_is_inline(put->o, &g);
+    put->shape.appended = ended && object_is_appended(put->o, &g);
+    put->shape.is_inline = put->shape.appended || (ended && object_is_inline(put->o, &g));
     put->shape.decided = true;
   }
   if (n == 0) {

@@ -133,6 +133,7 @@ struct put_query {
 struct put_shape {
   bool decided;     /* `is_inline` is known */
   bool is_inline;   /* the units travel inside the ACCEPTs, without a STAGE */
+  bool appended;    /* they do, and the drives append them to segments */
   unsigned stripes; /* per window */
   uint32_t stride;  /* bytes from one unit to the next */
 };
