@@ -113,6 +113,11 @@ static void fake_work(struct env *env, struct env_work *w) {
   FAKE_CHECK(w->run && w->done);
   FAKE_CHECK(!list_linked(&w->link)); /* one work is started once */
   w->env = env;
+  if (w->md5 && bed->holds_md5) {
+    FAKE_CHECK(!bed->md5_held);
+    bed->md5_held = w;
+    return;
+  }
   bed->works_running++;
   bed->works_ever++;
   list_push_back(&bed->works, &w->link);

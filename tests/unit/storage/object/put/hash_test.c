@@ -1,0 +1,75 @@
+/* hash_test.c: an MD5 that is slower than everything else still sees the bytes of the body. */
+#include <criterion/criterion.h>
+#include <stdlib.h>
+
+#include "codec/md5/md5.h"
+#include "config/base/err.h"
+#include "tests/unit/storage/object/put_bed.h"
+
+#define KEY "a/key"
+#define BODY_BYTES 1200000
+
+static struct fake_bed bed;
+static struct fake_cluster *c;
+static struct put_run r;
+static uint8_t *body;
+
+static void open_all(void) {
+  fake_bed_open(&bed, 5);
+  c = fake_cluster_open(&bed, 6, 1, 4, 2, "reed_sol_van", 4096);
+  bed.holds_md5 = true;
+  body = bed_bytes(BODY_BYTES, 1);
+  put_run_open(&r, c, KEY, body, BODY_BYTES);
+}
+
+static void close_all(void) {
+  free(body);
+  fake_cluster_close(c);
+  fake_bed_close(&bed);
+}
+
+/* Runs each MD5 work only when nothing else is left to do. */
+static void hash_last(void) {
+  fake_run(&bed);
+  cr_assert(bed.md5_held);
+  for (struct env_work *w; (w = TAKE(bed.md5_held)); fake_run(&bed)) {
+    cr_assert_gt(bed.buffer_count, 0);
+    w->run(w);
+    w->done(w);
+  }
+}
+
+static void put_with_content_md5(const struct object_key *key) {
+  uint8_t wanted[MD5_LEN];
+  struct md5 m;
+  open_all();
+  md5_begin(&m);
+  md5_update(&m, body, BODY_BYTES);
+  md5_end(&m, wanted);
+  r.args.content_md5 = wanted;
+  r.args.cipher_key = key;
+  put_run_start(&r);
+  hash_last();
+  cr_assert_eq(put_run_wait(&r), 0);
+  close_all();
+}
+
+Test(put_hash, a_staged_window_is_not_read_into_before_it_is_hashed) {
+  put_with_content_md5(NULL);
+}
+
+Test(put_hash, a_cipher_waits_for_the_hash) {
+  put_with_content_md5(&(struct object_key){.sealed = false});
+  put_with_content_md5(&(struct object_key){.sealed = true});
+}
+
+Test(put_hash, a_cancelled_put_keeps_the_window_that_is_being_hashed) {
+  open_all();
+  put_run_start(&r);
+  fake_run(&bed);
+  object_put_cancel(r.put);
+  cr_assert_eq(put_run_wait(&r), ERR_CANCELLED);
+  hash_last();
+  cr_assert(bed_is_empty(c));
+  close_all();
+}
