@@ -18,6 +18,7 @@
 #define KOFN_STORAGE_DRIVE_DRIVE_H
 
 #include "codec/sum/digest.h"
+#include "storage/drive/store/span.h"
 #include "storage/protocol/mend.h"
 #include "storage/protocol/peer.h"
 
@@ -117,6 +118,10 @@ struct slice drive_table(const struct drive *d);
 
 /* Serves the verbs that only read, on any thread. Errors go into `reply`. */
 void drive_read(struct drive *d, struct peer_request *req, struct peer_reply *reply);
+/* Serves a FETCH of a chunk that is open already, without touching index or disk. It fills in the
+ * units' CRCs and shows `take` where their bytes lie. If it returns false, drive_read must serve
+ * the request. An entry that is freed meanwhile turns into zeros, which fail the gateway's CRC. */
+bool drive_fetch_span(struct drive *d, struct peer_request *req, span_taker take, void *arg);
 /* Serves STAGE and DROP on any thread. Calls for one (data_id, slot) must come one at a time, in
  * order of unit_first. */
 void drive_stage(struct drive *d, const struct peer_request *req, struct peer_reply *reply);

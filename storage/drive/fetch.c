@@ -113,3 +113,30 @@ void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *r
   }
   reply->err = ERR_NO_CHUNK;
 }
+
+static bool fetch_span(struct drive *d, const struct cached_chunk *chunk, struct peer_request *req,
+                       span_taker take, void *arg) {
+  const struct chunk_info *info = &chunk->info;
+  if (!d->store->ops->file_fd || fetch_check(req, info->unit_count) < 0) return false;
+  struct span span = {d->store->ops->file_fd(chunk->file), chunk_unit_at(info, req->unit_first), 0};
+  for (unsigned i = 0; i < req->unit_count; i++) {
+    if (req->units[i].len != chunk_unit_len(info, req->unit_first + i)) return false;
+    req->units[i].crc = info->crcs[req->unit_first + i];
+    span.len += req->units[i].len;
+  }
+  if (span.len == 0 || span.len > SPAN_BYTES_MAX || !take(arg, &span)) return false;
+  drive_note_load(d, req);
+  parts_note_read(d, req->key);
+  atomic_fetch_add_explicit(&d->stats.bytes_read, span.len, memory_order_relaxed);
+  return true;
+}
+
+bool drive_fetch_span(struct drive *d, struct peer_request *req, span_taker take, void *arg) {
+  atomic_fetch_add(&d->visitors, 1);
+  struct cached_chunk *chunk =
+      drive_failed(d) ? NULL : chunk_cache_get(&d->cache, &req->data_id, req->slot, d->wall_ms());
+  bool served = chunk && fetch_span(d, chunk, req, take, arg);
+  if (chunk) chunk_cache_put(&d->cache, chunk);
+  atomic_fetch_sub(&d->visitors, 1);
+  return served;
+}

@@ -115,6 +115,9 @@ void chunks_free(struct drive *d, struct byte_writer *names) {
   struct chunk_name *all = (void *)names->data;
   size_t count = names->len / sizeof *all;
   if (count > 1) qsort(all, count, sizeof *all, name_order);
+  /* drive_fetch_span trusts the cache, so an entry must leave it before it becomes a hole. */
+  for (size_t i = 0; i < count; i++)
+    if (all[i].in_segment) chunk_cache_forget(&d->cache, &all[i].data_id, all[i].index);
   for (size_t i = 0; i < count;) {
     struct chunk_name run = all[i++];
     for (; i < count && run.in_segment && all[i].gen == run.gen; i++) {

@@ -14,6 +14,9 @@
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
+#include "storage/net/peer_local.h"
+
+#define SPAN_BYTES_MIN (64u << 10) /* Less is cheaper to copy into the write of the whole turn. */
 
 static const char *conn_host(const struct chunk_conn *c) {
   const struct handshake *hs = &c->stream->hs;
@@ -238,6 +241,19 @@ static void reply(struct chunk_call *call) {
   stream_write(c->stream, &call->tx, bufs, count);
 }
 
+/* Answers a FETCH straight from the file. The gateway verifies the units, as it always does. */
+static bool reply_span(void *arg, const struct span *span) {
+  struct chunk_call *call = arg;
+  struct frame_reply r = {.unit_count = call->call.req.unit_count};
+  memcpy(r.units, call->call.req.units, r.unit_count * sizeof r.units[0]);
+  size_t len = reply_encode(call, &r);
+  struct slice head = slice_of(call->reply_bytes, len);
+  call->tx.done = reply_written;
+  bool ok = len && stream_write_span(call->conn->stream, &call->tx, head, span, call->block->data);
+  if (!ok) free(TAKE(call->reply_bytes));
+  return ok;
+}
+
 /* ---- requests ---- */
 
 static void call_done(struct peer_call *pc) {
@@ -253,11 +269,14 @@ static void call_done(struct peer_call *pc) {
 
 static void submit(struct chunk_call *call) {
   struct chunk_conn *c = call->conn;
-  const struct peer_request *req = &call->call.req;
+  struct peer_request *req = &call->call.req;
+  struct peer *peer = c->server->local[call->drive];
+  if (call->block_bytes >= SPAN_BYTES_MIN && peer_local_fetch_span(peer, req, reply_span, call))
+    return;
   if (req->verb == PEER_DROP) stage_forget(c, stage_find(c, call->drive, req->slot, &req->data_id));
   call->running = true;
   call->call.done = call_done;
-  peer_send(c->server->local[call->drive], &call->call);
+  peer_send(peer, &call->call);
 }
 
 /* Runs the checks that need no drive. Returns 0 or the error to reply with. */

@@ -3,7 +3,8 @@
  *   peer_call on the loop -> drive_job on a lane -> mail -> done on the loop
  *
  * While the drive's index is warm and its lanes respond, the loop runs READs itself at the end of
- * the turn. A limit per millisecond leaves it time for other work.
+ * the turn. A limit per millisecond leaves it time for other work. It also runs FETCHes whose bytes
+ * are in the page cache, so that one core reads, verifies and sends them.
  *
  * A reusable local_op holds the job and the mail of a call. A deadline cannot take a buffer away
  * from a lane, so a call ends only when the lane has finished, with its true result. `suspect`
@@ -143,9 +144,27 @@ static struct local_op *op_new(struct peer_local *p) {
   return container_of(l, struct local_op, job.link);
 }
 
+static bool may_hang(const struct peer_local *p, uint64_t now) {
+  return !list_empty(&p->outstanding) &&
+         now - MIN(silent_since_ms(p), now) >= READS_HERE_SILENCE_MS;
+}
+
+static bool fetch_here(struct peer_local *p, struct peer_request *req, span_taker take, void *arg) {
+  if (req->verb != PEER_FETCH || !p->lanes || may_hang(p, local_now_ms(p))) return false;
+  return drive_fetch_span(lanes_drive(p->lanes), req, take, arg);
+}
+
+static bool read_units(void *arg, const struct span *span) {
+  const struct peer_request *req = arg;
+  struct iovec iov[PEER_UNITS_MAX];
+  for (unsigned i = 0; i < req->unit_count; i++)
+    iov[i] = (struct iovec){req->units[i].data, req->units[i].len};
+  return span_read_warm(span, iov, req->unit_count);
+}
+
 static bool may_read_here(struct peer_local *p, const struct local_op *op, uint64_t now) {
   if (op->call->req.verb != PEER_READ && op->call->req.verb != PEER_LOOK) return false;
-  if (now - MIN(silent_since_ms(p), now) >= READS_HERE_SILENCE_MS) return false;
+  if (may_hang(p, now)) return false;
   if (now != p->reads_here_ms) p->reads_here = 0;
   p->reads_here_ms = now;
   return p->reads_here++ < READS_HERE_PER_MS_MAX;
@@ -162,7 +181,8 @@ static void submit_turn(struct env_uv_turn *t) {
   for (struct list *l; (l = list_pop_front(&asked));) {
     struct local_op *op = container_of(l, struct local_op, job.link);
     struct peer_call *call = op->call;
-    if (may_read_here(p, op, now) && lanes_read_here(p->lanes, &call->req, &call->reply))
+    if (fetch_here(p, &call->req, read_units, &call->req) ||
+        (may_read_here(p, op, now) && lanes_read_here(p->lanes, &call->req, &call->reply)))
       op_deliver(&op->mail);
     else
       list_push_back(&lanes, l);
@@ -229,6 +249,17 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
   p->suspect_timer.fire = suspect_fire;
   *ret_peer = &p->peer;
   return 0;
+}
+
+bool peer_local_fetch_span(struct peer *peer, struct peer_request *req, span_taker take,
+                           void *arg) {
+  if (peer->ops != &peer_local_ops) return false;
+  struct peer_local *p = container_of(peer, struct peer_local, peer);
+  uint64_t started_ns = uv_hrtime();
+  if (!fetch_here(p, req, take, arg)) return false;
+  call_stats_begin(&p->stats);
+  call_stats_end(&p->stats, req->verb, uv_hrtime() - started_ns);
+  return true;
 }
 
 const struct call_stats *peer_local_stats(struct peer *peer) {

@@ -10,6 +10,7 @@
 
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
+#include "storage/drive/store/span.h"
 #include "storage/net/stream_rx.h"
 #include "storage/net/stream_tls.h"
 
@@ -219,7 +220,7 @@ static bool outbox_write(struct stream *s, struct list *written) {
     memcpy(bufs + count, tx->bufs, tx->buf_count * sizeof bufs[0]);
     count += tx->buf_count;
   }
-  int n = uv_try_write((uv_stream_t *)&s->tcp, bufs, count);
+  int n = s->outbox_bytes ? uv_try_write((uv_stream_t *)&s->tcp, bufs, count) : 0;
   size_t left = n > 0 ? (size_t)n : 0; /* uv_write will report any error again */
   struct stream_tx *tx;
   while (count > 0 && (tx = outbox_first(s)) && left >= tx->bytes) {
@@ -269,6 +270,26 @@ void stream_write(struct stream *s, struct stream_tx *tx, const uv_buf_t *bufs, 
   list_push_back(&s->outbox, &tx->link);
   s->outbox_bytes += tx->bytes;
   s->tx_bytes += tx->bytes;
+}
+
+bool stream_write_span(struct stream *s, struct stream_tx *tx, struct slice head,
+                       const struct span *bulk, uint8_t *copy) {
+  uv_os_fd_t fd;
+  if (s->state != STREAM_OPEN || s->tls || !list_empty(&s->unsent)) return false;
+  if (uv_stream_get_write_queue_size((uv_stream_t *)&s->tcp) > 0) return false;
+  if (uv_fileno((uv_handle_t *)&s->tcp, &fd) < 0) return false;
+  size_t sent = span_send_warm(bulk, fd, head, copy);
+  if (sent == 0) return false;
+  s->tx_bytes += sent;
+  size_t of_head = MIN(sent, head.len), of_bulk = sent - of_head;
+  const uv_buf_t rest[] = {uv_buf_init((char *)head.data + of_head, (unsigned)(head.len - of_head)),
+                           uv_buf_init((char *)copy + of_bulk, (unsigned)(bulk->len - of_bulk))};
+  unsigned skip = of_head == head.len;
+  stream_write(s, tx, rest + skip, ARRAY_LEN(rest) - skip);
+  list_remove(&tx->link);
+  list_push_front(&s->outbox, &tx->link);
+  if (tx->bytes > 0) outbox_hand_over(s); /* No other frame may come between the two parts. */
+  return true;
 }
 
 static void post_done(struct stream_tx *tx, int err) {

@@ -109,6 +109,7 @@ struct store_ops {
   /* Returns the first place from `offset` on that may be no hole, or UINT64_MAX. */
   uint64_t (*file_seek_data)(struct store_file *f, uint64_t offset);
   int (*file_sync)(struct store_file *f); /* data and length are durable */
+  int (*file_fd)(struct store_file *f);   /* for span.h; NULL if files have no descriptor */
   void (*file_close)(struct store_file *f);
   int (*file_unlink)(struct store *s, const struct chunk_name *name);
   int (*dir_sync)(struct store *s, unsigned dir); /* names of chunk_name_dir() == dir are durable */

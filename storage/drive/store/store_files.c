@@ -227,6 +227,10 @@ uint64_t store_files_seek_data(struct store_file *f, uint64_t offset) {
   return errno == ENXIO ? UINT64_MAX : offset;
 }
 
+int store_files_fd(struct store_file *f) {
+  return fd_of(f);
+}
+
 int store_files_sync(struct store_file *f) {
   if (fdatasync(fd_of(f)) == 0) return 0;
   return errno == ENOSPC || errno == EDQUOT ? ERR_NO_SPACE : -errno;

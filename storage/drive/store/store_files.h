@@ -41,6 +41,7 @@ void store_files_evict(struct store_file *f, uint64_t offset, uint64_t len);
 int store_files_punch(struct store_file *f, uint64_t offset, uint64_t len);
 uint64_t store_files_seek_data(struct store_file *f, uint64_t offset);
 int store_files_sync(struct store_file *f);
+int store_files_fd(struct store_file *f);
 void store_files_close_file(struct store_file *f);
 int store_files_unlink(struct store *s, const struct chunk_name *name);
 int store_files_dir_sync(struct store *s, unsigned dir);

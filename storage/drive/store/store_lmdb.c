@@ -474,6 +474,7 @@ static const struct store_ops lmdb_ops = {
     .file_punch = store_files_punch,
     .file_seek_data = store_files_seek_data,
     .file_sync = store_files_sync,
+    .file_fd = store_files_fd,
     .file_close = store_files_close_file,
     .file_unlink = store_files_unlink,
     .dir_sync = store_files_dir_sync,

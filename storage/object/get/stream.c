@@ -71,8 +71,7 @@ static unsigned stream_slices(struct get_stream *s, uint64_t *ret_bytes) {
     uint32_t unit_len = stripe_unit_coded_len(&s->geometry, stripe) - s->tag_len;
     uint64_t unit = within / unit_len, skip = within % unit_len;
     size_t len = (size_t)MIN(unit_len - skip, s->end - at);
-    const uint8_t *data =
-        w->buf.data + ((size_t)(stripe - w->first) * w->n + unit) * w->stride + skip;
+    const uint8_t *data = stripe_window_unit(w, stripe - w->first, unit) + skip;
     if (count > 0 && s->slices[count - 1].data + s->slices[count - 1].len == data) {
       s->slices[count - 1].len += len;
     } else {

@@ -108,7 +108,7 @@ static void rebuild_read_next(struct rebuild *rb) {
 }
 
 static uint8_t *rebuild_unit(const struct rebuild *rb, unsigned at, unsigned slot) {
-  return rb->window.buf.data + ((size_t)at * rb->window.n + slot) * rb->window.stride;
+  return stripe_window_unit(&rb->window, at, slot);
 }
 
 /* Runs on a CPU lane: touches the window, the digests and the inline chunks. */

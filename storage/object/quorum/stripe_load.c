@@ -7,7 +7,8 @@
 #include "config/base/sim_mutant.h"
 #include "storage/protocol/slots.h"
 
-#define LOAD_VERIFY_CHEAPER 8
+#define LOAD_VERIFY_CHEAPER 32
+#define LOAD_CHEAP_DECODES 2 /* So many lost units a stripe cost about as much as its CRCs. */
 #define LOAD_UNSEAL_CHEAPER 4
 
 unsigned stripe_load_stripes_max(const struct profile *p) {
@@ -59,12 +60,21 @@ uint32_t stripe_load_sources(const struct stripe_load *l, uint32_t got, uint32_t
   return err < 0 ? 0 : sources & ~got & ~empty;
 }
 
-static bool unit_verify(struct stripe_load *l, unsigned s, unsigned slot) {
+static bool unit_is_good(const struct stripe_load *l, unsigned s, unsigned slot) {
   const struct peer_unit *u = &l->fetch[slot].call.req.units[s];
-  bool good = u->len == unit_len(l, s, slot) &&
-              (MUTANT(UNIT_UNCHECKED) ||
-               unit_crc(&l->data_id, slot, l->window.first + s, u->data, u->len) == u->crc);
-  if (good) {
+  return u->len == unit_len(l, s, slot) &&
+         (MUTANT(UNIT_UNCHECKED) ||
+          unit_crc(&l->data_id, slot, l->window.first + s, u->data, u->len) == u->crc);
+}
+
+void stripe_load_arrived(struct stripe_load *l, unsigned slot) {
+  if (!(l->want >> slot & 1)) return;
+  for (unsigned s = 0; s < stripe_load_unit_count(l, slot); s++)
+    if (unit_is_good(l, s, slot)) l->good[s] |= 1u << slot;
+}
+
+static bool unit_verify(struct stripe_load *l, unsigned s, unsigned slot) {
+  if (unit_is_good(l, s, slot)) {
     l->good[s] |= 1u << slot;
     return true;
   }
@@ -172,11 +182,11 @@ void stripe_load_run(struct env_work *w) {
   }
 }
 
-/* Returns the cost in the env's unit, which is bytes hashed. CRCs alone run ten times as fast, and
- * those of a small object are done before a lane would wake. */
+/* Returns the cost in the env's unit, which is bytes hashed. The CRCs of a whole window cost less
+ * than moving its bytes to another core and back. */
 size_t stripe_load_cost(const struct stripe_load *l) {
   unsigned units = (unsigned)__builtin_popcount(l->got) * l->window.count;
   size_t bytes = (size_t)units * l->window.stride;
-  if (l->want & ~l->got) return bytes;
+  if (slots_count(l->want & ~l->got) > LOAD_CHEAP_DECODES) return bytes;
   return bytes / (l->sealed_size ? LOAD_UNSEAL_CHEAPER : LOAD_VERIFY_CHEAPER);
 }

@@ -45,7 +45,7 @@ struct stripe_load {
 };
 
 static inline uint8_t *stripe_load_unit(const struct stripe_load *l, unsigned s, unsigned slot) {
-  return l->window.buf.data + ((size_t)s * l->window.n + slot) * l->window.stride;
+  return stripe_window_unit(&l->window, s, slot);
 }
 
 /* How many stripes fit a window, and the bytes of a buffer for `count` of them from `first`. */
@@ -63,6 +63,10 @@ bool stripe_load_ready(const struct stripe_load *l, uint32_t have);
  * fewest, then the cheapest. Returns 0 if `have` is not enough. */
 uint32_t stripe_load_sources(const struct stripe_load *l, uint32_t got, uint32_t have,
                              const uint32_t cost[MAP_SLOTS_MAX]);
+
+/* Notes which units of a wanted chunk are good, while the CPU's cache still holds them. It leaves
+ * bad units for stripe_load_run to find. */
+void stripe_load_arrived(struct stripe_load *l, unsigned slot);
 
 /* Checks the needed CRCs, decodes the wanted units and pads them. It sets `complete`, or marks the
  * bad units. It may run on any thread and touches only the load. */

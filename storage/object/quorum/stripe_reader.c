@@ -228,6 +228,7 @@ static void fetch_note(struct stripe_load *l, unsigned slot, int err) {
   struct peer *other = may_turn ? object_layer_other(r->o, &r->place, slot) : NULL;
   if (err == 0) {
     l->got |= bit;
+    stripe_load_arrived(l, slot);
     r->lost &= ~bit;
   } else if (other) {
     r->place.peers[slot] = other;

@@ -12,7 +12,7 @@
 /* Bytes of data that a window aims at; fewer where buffers are short. */
 #define STRIPE_WINDOW_DATA_BYTES (1u << 20)
 
-/* Unit i of stripe s of the window stands at buf.data + ((s - first) * n + i) * coded_stride.
+/* The units of one chunk follow each other in the buffer, so that one read of a socket fills them.
  * Wanted units are filled and zero-padded to the coded length. */
 struct stripe_window {
   struct env_buf buf; /* the receiver's: env_buf_put when done */
@@ -21,6 +21,11 @@ struct stripe_window {
   unsigned n;
   uint32_t stride; /* bytes from one unit to the next */
 };
+
+/* Returns a slot's unit of stripe w->first + at. */
+static inline uint8_t *stripe_window_unit(const struct stripe_window *w, size_t at, size_t slot) {
+  return w->buf.data + (slot * w->count + at) * w->stride;
+}
 
 struct stripe_reader;
 /* On success the receiver owns *window. ERR_UNAVAILABLE means that fewer than k chunks are left;

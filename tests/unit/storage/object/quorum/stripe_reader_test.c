@@ -36,7 +36,7 @@ static void window_take(struct bed *b, const struct stripe_window *w) {
   for (unsigned s = 0; s < w->count; s++)
     for (unsigned i = 0; i < b->row.profile.k; i++) {
       uint32_t len = stripe_unit_len(&g, w->first + s, i);
-      const uint8_t *unit = w->buf.data + ((size_t)s * w->n + i) * w->stride;
+      const uint8_t *unit = stripe_window_unit(w, s, i);
       for (uint32_t at = len; at < stripe_unit_coded_len(&g, w->first + s); at++)
         cr_assert_eq(unit[at], 0, "the wanted units are zero-padded");
       if (b->want >> i & 1) memcpy(b->got + b->got_len, unit, len);
@@ -397,8 +397,8 @@ Test(stripe_reader, wanted_parity_is_rebuilt) {
   struct fake_blob *chunk = container_of(d->blobs.prev, struct fake_blob, link);
   cr_assert_eq(b.held.count, 6);
   for (unsigned s = 0; s < b.held.count; s++)
-    cr_assert(memcmp(b.held.buf.data + ((size_t)s * 6 + 5) * b.held.stride, chunk->units[s].data,
-                     chunk->units[s].len) == 0);
+    cr_assert(
+        memcmp(stripe_window_unit(&b.held, s, 5), chunk->units[s].data, chunk->units[s].len) == 0);
   env_buf_put(&b.bed.env, &b.held.buf);
   bed_stop(&b);
   bed_close(&b);
