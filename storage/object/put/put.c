@@ -315,7 +315,8 @@ static void put_name_blob(struct object_put *put) {
   if (put->code.key.sealed) stripe_shape_note(&put->data_id, &put->profile);
   if (put->code.ciphered || put->body.length == 0 || put->body.length > OBJECT_BYTES_MAX) return;
   struct stripe_geometry g = stripe_geometry_of(&put->profile, put->body.length);
-  if (!object_is_inline(put->o, &g)) return;
+  bool appended = g.stripe_count == 1 && object_is_appended(put->o, &g);
+  if (!appended && !object_is_inline(put->o, &g)) return;
   uint64_t now_ms = env_wall_ms(put->env);
   put->data_id.bytes[0] = (uint8_t)(now_ms >> 32);
   store_be32(put->data_id.bytes + 1, (uint32_t)now_ms);

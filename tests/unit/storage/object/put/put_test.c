@@ -34,6 +34,22 @@ static void md5_hex(const void *data, size_t len, char out[2 * MD5_LEN + 1]) {
   hex_encode(md5, sizeof md5, out);
 }
 
+Test(object_put, ids_of_small_blobs_rise_with_the_time) {
+  struct fake_cluster *c = open_cluster(2, 1);
+  struct id128 last = {{0}};
+  for (unsigned i = 0; i < 20; i++) {
+    struct put_run r;
+    put_run_open(&r, c, KEY, "small", 5);
+    bed_slot(c, KEY, 0)->delay_ms = bed_slot(c, KEY, 1)->delay_ms = 2;
+    cr_assert_eq(put_run_all(&r), 0);
+    struct bed_look *look = bed_look(c, KEY, slots_all(3));
+    cr_assert_lt(memcmp(&last, &look->c.row.data_id, sizeof last), 0);
+    last = look->c.row.data_id;
+    bed_look_free(look);
+  }
+  close_cluster(c);
+}
+
 /* Every size at which something changes: stripes, units, inline, windows. */
 static const size_t sizes[] = {0,
                                1,
