@@ -11,6 +11,7 @@
 #include "storage/drive/upkeep.h"
 #include "storage/protocol/usage.h"
 
+#define BATCH_BUSY_OPS 4
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
 #define RESERVE_PART 100      /* the default reserve: 1 % of the file system, */
 #define RESERVE_BYTES_MIN (1ull << 30) /* at least 1 GiB */
@@ -326,6 +327,14 @@ static int batch_put_counters(struct drive *d) {
   return batch_put(d, STORE_SYS, slice_str(SYS_COUNTERS), slice_of(value, sizeof value));
 }
 
+/* A busy drive drops what the batch's flags supersede while their pages are dirty anyway. Flag and
+ * drop then become durable together. A quiet drive answers first and drops when it is idle. */
+static void batch_drop_early(struct drive *d) {
+  if (d->batch.ops < BATCH_BUSY_OPS || d->drops_waiting) return;
+  int done = drive_drop_superseded(d, d->batch.ops);
+  if (done < 0) batch_break(d, done);
+}
+
 void batch_note_counts(struct drive *d) {
   struct store_txn *txn = d->batch.txn;
   atomic_store_explicit(&d->stats.rows, d->batch.counters.rows, memory_order_relaxed);
@@ -343,6 +352,7 @@ void batch_note_counts(struct drive *d) {
 static void batch_commit_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
+  if (b->err == 0) batch_drop_early(d);
   if (b->err == 0) usage_walk(d);
   if (b->err == 0) (void)batch_put_counters(d);
   if (b->err == 0 && b->dirty) (void)batch_break(d, life_store(d));

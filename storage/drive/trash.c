@@ -4,8 +4,8 @@
  *
  * A chosen row without KEEP supersedes older rows without KEEP. A chosen re-proposal supersedes the
  * older rows of its own version, except at the original stamp: listings sort by that stamp, so the
- * drive keeps a chosen row there too. A row is dropped only in a transaction after the one that
- * made the higher row's flag durable.
+ * drive keeps a chosen row there too. A row is dropped in the transaction that makes the higher
+ * row's flag durable, or in a later one.
  *
  * When a chunk's last row is dropped, the chunk waits in the trash for GETs that have just read the
  * row. If it was fetched within trash_delay, it waits for another period. At the deadline the drive

@@ -424,6 +424,26 @@ Test(rules, superseded_rows_go_after_the_flag_is_durable) {
   expect_rows("k", VERS(20), 0);
 }
 
+Test(rules, a_busy_batch_drops_what_its_own_flags_supersede) {
+  static const char *const keys[] = {"a", "b", "c", "d", "undecided"};
+  struct drive_stats stats;
+  for (unsigned i = 0; i < 2 * ARRAY_LEN(keys); i++)
+    cr_assert_eq(accept_put(keys[i / 2], i % 2 ? 20 : 10, 100, i + 1, i + 1).err, 0);
+  cr_assert_eq(drive_batch_begin(bed.drive), 0);
+  for (unsigned i = 0; i < 4; i++) {
+    struct peer_request req = bed_request(PEER_COMMIT, keys[i]);
+    struct peer_reply reply;
+    req.ver = bed_ver(20);
+    drive_batch_apply(bed.drive, &req, &reply);
+  }
+  cr_assert_eq(drive_batch_commit(bed.drive), 0);
+  bed_reopen(&bed);
+  drive_stats_get(bed.drive, &stats);
+  cr_assert_eq(stats.rows, 4 + 2);
+  cr_assert_eq(stats.trash_waiting, 4);
+  expect_rows("a", VERS(20), 0);
+}
+
 Test(rules, a_batch_takes_superseded_rows_along) {
   struct drive_stats stats;
   cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, 0);
