@@ -12,7 +12,8 @@ from test_multipart import Upload, code_of
 from wire import eventually, expect, running
 
 B = "heal"
-FILE = 100_000  # An object of this size has chunk files in every pool of these tests.
+FILE = 100_000  # An object of this size has its chunks outside the index in every pool of these tests.
+FILES_ONLY = "append_max: 0"  # With this setting they are files, and not entries of segments.
 SIZES = (0, 1, 3000, FILE, 700_000)
 VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 

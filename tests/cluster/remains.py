@@ -4,9 +4,12 @@ The reader of LMDB's format knows only what is needed: it walks the trees from t
 starts again when the writer moved on meanwhile. So a test sees what is durable, not what the program says about it.
 Source: LMDB 0.9's mdb.c (MDB_meta, MDB_page, MDB_node), 64 bit, little-endian.
 """
+import contextlib
 import os
 import struct
 import time
+
+import segment_file
 
 MAGIC = 0xBEEFC0DE
 PAGE_HEADER = 16
@@ -96,13 +99,16 @@ def index_of(drive, tries=200):
 
 
 def chunk_files(drive):
+    """{name: size} of all chunks. An entry of a segment counts like a file, and so does a segment without any."""
     out = {}
-    for entry in (drive / "data").rglob("*"):
-        if entry.is_file():
-            try:
-                out[str(entry.relative_to(drive))] = entry.stat().st_size
-            except FileNotFoundError:
-                pass
+    for path in (p for p in (drive / "data").rglob("*") if p.is_file()):
+        with contextlib.suppress(FileNotFoundError):
+            entries = list(segment_file.entries(path)) if segment_file.is_segment(path) else []
+            for entry in entries:
+                name = f"{path.parent.relative_to(drive)}/{entry.name}"
+                out[f"{name}.{entry.offset}" if name in out else name] = entry.span
+            if not entries:
+                out[str(path.relative_to(drive))] = path.stat().st_size
     return out
 
 

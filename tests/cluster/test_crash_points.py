@@ -33,7 +33,7 @@ N = 6
 WAIT_S = 60
 ATTEMPTS = 3
 LATE_S = 0.3
-SMALL, LARGE = 700, 200_000  # chunks in the index, chunks in files
+SMALL, LARGE = 700, 200_000  # chunks in the index, chunks outside it
 FIRST = (("GET", SMALL), ("GET", LARGE), ("HEAD", LARGE), ("LIST", SMALL), ("IF-MATCH", LARGE),
          ("IF-NONE-MATCH", SMALL))
 UP, NO_ROW, ROW = "all six up", "one down without the row", "one down with the row"
@@ -254,7 +254,8 @@ def undecided(cluster):
 
 
 def one_pool(base, pool, k, w):
-    with Cluster(base / pool, hosts=7, pool=pool, binary=os.environ["KOFN_SWITCHES_BIN"]) as c:
+    settings = "append_max: 56KiB"  # LARGE goes into segments with k = 4, and is staged with a smaller k.
+    with Cluster(base / pool, hosts=7, pool=pool, settings=settings, binary=os.environ["KOFN_SWITCHES_BIN"]) as c:
         c.start()
         c.make_bucket(BUCKET)
         crash = Crash(c, k, w)

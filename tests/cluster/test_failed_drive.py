@@ -81,7 +81,7 @@ class Objects:
     def put(self, host):
         self.serial += 1
         key = f"k{self.serial}"
-        body = self.rng.randbytes(self.rng.choice([0, 10, 5_000, 70_000, 300_000, 1_200_000]))
+        body = self.rng.randbytes(self.rng.choice([0, 10, 5_000, 70_000, 300_000, 2_200_000]))
         a = self.c.put(BUCKET, key, body, host=host)
         assert a.status in (200, 503), a
         if a.status == 200:

@@ -2,6 +2,7 @@
 import shutil
 
 import remains
+import segment_file
 from heal_bed import FILE, SIZES, VERSIONING, B, away, kofn, run, stored, whole
 from test_encryption import KMS, S3, client_key
 from wire import eventually, expect
@@ -55,7 +56,9 @@ def kinds():
 
 
 def chunk_bytes(host):
-    return {p.name.rpartition(".")[0]: p.read_bytes() for d in host.drives for p in d.glob("data/*/*")}
+    found = {p.name: p.read_bytes()[4096:] for d in host.drives for p in d.glob("data/*/*.*.*")}
+    found |= {entry.name: entry.read() for d in host.drives for entry in segment_file.of_drive(d)}
+    return {name.rpartition(".")[0]: units[:16_000] for name, units in found.items()}
 
 
 def pools():
@@ -80,7 +83,7 @@ def pools():
             whole(c)
             after = chunk_bytes(host)
             assert before and before.keys() == after.keys(), before.keys() ^ after.keys()
-            assert all(before[name][4096:20_000] == after[name][4096:20_000] for name in before)
+            assert before == after
         store.check_without(c.hosts[3])
 
 

@@ -7,6 +7,7 @@ import subprocess
 import time
 
 import remains
+import segment_file
 from cluster import LONG
 from heal_bed import FILE, SIZES, B, away, command, kofn, metric, pool, run, says, start, status, stored, whole
 from wire import eventually, expect
@@ -112,8 +113,8 @@ def order():
         assert metric(late, "kofn_drive_rows") >= 60
         eventually("all chunks", lambda: pool(late)["degraded_by_spare"][:2] == [0, 0] and
                    len(remains.chunk_files(late.drives[0])) == 60)
-        files = sorted((p.stat().st_mtime_ns, p.stat().st_size) for p in late.drives[0].glob("data/*/*"))
-        assert all(size > FILE for _, size in files[:22]), files
+        spans = [entry.span for entry in segment_file.of_drive(late.drives[0])]
+        assert len(spans) == 60 and min(spans[:22]) > FILE, spans
 
 
 def refusals():

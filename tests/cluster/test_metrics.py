@@ -53,6 +53,7 @@ def under_way(c, host):
 
 def calls(c, host):
     """Each host times its own drives and its peers, and a stopped peer stands out"""
+    c.put_whole(B, "staged", bytes(3 << 20))
     for h in c.hosts:
         assert total(h, "kofn_drive_operation_duration_seconds_sum", operation="stage") > 0
         assert [labels[0][1].split("/")[0] for labels in page(h)["kofn_drive_operations_in_flight"]] == [h.id]

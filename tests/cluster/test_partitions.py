@@ -82,7 +82,7 @@ def outgrown():
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="kofn-test-") as top, \
-            Cluster(top, server="workers: 1", settings="inline_max: 0") as cluster:
+            Cluster(top, server="workers: 1", settings="inline_max: 0\nappend_max: 0") as cluster:
         start(cluster, *cluster.hosts, env={FIELD: "8192"})
         whole(cluster)
         cluster.make_bucket(B)

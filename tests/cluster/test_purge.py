@@ -8,7 +8,7 @@ from heal_bed import FILE, SIZES, VERSIONING, B, away, drives, each, kofn, logs,
 from test_heal_kinds import TAGS
 from wire import eventually, expect
 
-TABLES = ("row", "und", "prom", "blob", "inline", "heal", "drop", "trash", "purge", "aside")
+TABLES = ("row", "und", "prom", "blob", "inline", "heal", "drop", "trash", "purge", "aside", "extent")
 
 
 def counts(c):

@@ -155,7 +155,7 @@ class Stored:
 
 
 def chunk_of(drive, key):
-    return next(p for p in drive.glob("data/*/*") if key.encode() in p.read_bytes()[-100:])
+    return next(p for p in drive.glob("data/*/*.*.*") if key.encode() in p.read_bytes()[-100:])
 
 
 def overwrite(path, at, data):
@@ -260,7 +260,7 @@ def damaged_chunks(s):
         assert "at byte 524288" in Rescue(drives, "--prefix", key, status=1).has({}).lost[key]
     with s.copies(4) as drives:
         chunk = chunk_of(drives[0], key)
-        for path in drives[0].glob("data/*/*"):
+        for path in drives[0].glob("data/*/*.*.*"):
             overwrite(path, 0, bytes(HEADER))
             os.truncate(path, path.stat().st_size - 30)
         for bucket in ("default", "parts", "vault"):
@@ -351,7 +351,8 @@ def memory(s):
 
 
 def main():
-    with running(**SHAPE, settings="trash_delay: 1h") as c:
+    # The chunks that are damaged here are files, and smaller ones lie in segments.
+    with running(**SHAPE, settings="trash_delay: 1h\nappend_max: 64KiB") as c:
         s = Stored(c)
         for check in (whole, any_k, names, versions, undecided, keys, damaged_chunks, without_index, damaged_index,
                       forged, doubted, refusals, memory):

@@ -1,9 +1,9 @@
-"""test_scrub.py: reads and scrubs find damage, say so, and have it rebuilt."""
+"""test_scrub.py: reads and scrubs find damage, say so, and have it rebuilt. See also test_segments.py."""
 import json
 import os
 import signal
 
-from heal_bed import FILE, B, away, chunks_of, drives, flip, kofn, logs, metric, run, says, stored, whole
+from heal_bed import FILE, FILES_ONLY, B, away, chunks_of, drives, flip, kofn, logs, metric, run, says, stored, whole
 from test_encryption import S3
 from test_sealed import UNIT, forge
 from wire import eventually, expect
@@ -138,7 +138,7 @@ def in_index(c, store):
 
 def unasked():
     """The scrub runs by itself within repair.scrub_every"""
-    with stored(repair="scrub_every: 3s") as (c, store):
+    with stored(repair="scrub_every: 3s", settings=FILES_ONLY) as (c, store):
         flip(written(store, "k")[2])
         logs(chunks_of(c, "k")[2][0], "key k is damaged")
         says(c, r"(?s)(whole.*){3}", "where", B, "k")
@@ -164,6 +164,7 @@ def resumed():
 
 
 if __name__ == "__main__":
-    with stored(drives_per_host=2, pools=[("default", "4+2", f", stripe_unit: {UNIT}")], cipher_keys=("k1",)) as bed:
+    with stored(drives_per_host=2, pools=[("default", "4+2", f", stripe_unit: {UNIT}")], cipher_keys=("k1",),
+                settings=FILES_ONLY) as bed:
         run((on_read, on_scrub, forged, scattered, beyond, in_parts, in_index), *bed)
     run((unasked, resumed))

@@ -114,7 +114,7 @@ def rows(c):
 
 def main():
     with running("1 host", drives_per_host=6, pools=[("default", "4+2", f", stripe_unit: {UNIT}")],
-                 settings="inline_max: 0", cipher_keys=("k1", "k2")) as c:
+                 settings="inline_max: 0\nappend_max: 0", cipher_keys=("k1", "k2")) as c:
         c.make_bucket(B)
         for check in (erasures, parts, rows):
             check(c)

@@ -27,7 +27,7 @@ SKIPPED = 77
 PAGE_HEADER_BYTES = 16
 PAGE_LEAF = 0x02
 LAYOUTS = {3: ("2+1", 2), 6: ("4+2", 5)}  # directories -> what `kofn server DIR...` makes of them, W
-CHUNK_NAME = re.compile(r"/data/([0-9a-f]{2})/[0-9a-f]{32}\.\d+\.[0-9a-f]{16}$")
+CHUNK_NAME = re.compile(r"/data/([0-9a-f]{2})/([0-9a-f]{32}\.\d+|segment)\.[0-9a-f]{16}$")
 WRITES = {"write", "writev", "pwrite64", "pwritev", "pwritev2"}
 SYNCS = {"fsync", "fdatasync"}
 COMMIT_STEPS = ("row page", "index sync", "meta page")
@@ -315,7 +315,8 @@ def main():
     base = pathlib.Path(tempfile.mkdtemp(prefix="kofn-syscalls."))
     try:
         for count in LAYOUTS:
-            one_put(base.resolve(), count, 1_000_001, large=True)
+            one_put(base.resolve(), count, 2_100_001, large=True)
+            one_put(base.resolve(), count, 200_001, large=True)  # Its chunk file is a new segment.
             one_put(base.resolve(), count, 999, large=False)
     finally:
         shutil.rmtree(base, ignore_errors=True)

@@ -38,18 +38,21 @@
 #include <unistd.h>
 
 enum cut_class {
-  CUT_CREATE,      /* a chunk file gets its name */
-  CUT_CHUNK_WRITE, /* its bytes are written */
-  CUT_FLUSH,       /* its write-back is started */
-  CUT_CHUNK_SYNC,  /* it is synced */
-  CUT_DIR_SYNC,    /* a directory is synced */
-  CUT_INDEX_WRITE, /* LMDB writes pages */
-  CUT_INDEX_SYNC,  /* LMDB syncs them */
-  CUT_META,        /* LMDB writes a meta page, through a descriptor that syncs by itself */
-  CUT_ALLOCATE,    /* blocks are allocated ahead */
-  CUT_UNLINK,      /* a file goes */
-  CUT_REPLY,       /* see above */
-  CUT_OTHER,       /* drive.id, the lock files, the state directory: create, write, sync, rename */
+  CUT_CREATE,       /* a chunk file or a segment gets its name */
+  CUT_CHUNK_WRITE,  /* a chunk file's bytes are written */
+  CUT_FLUSH,        /* its write-back is started */
+  CUT_CHUNK_SYNC,   /* it is synced */
+  CUT_DIR_SYNC,     /* a directory is synced */
+  CUT_INDEX_WRITE,  /* LMDB writes pages */
+  CUT_INDEX_SYNC,   /* LMDB syncs them */
+  CUT_META,         /* LMDB writes a meta page, through a descriptor that syncs by itself */
+  CUT_ALLOCATE,     /* blocks are allocated ahead */
+  CUT_UNLINK,       /* a file goes */
+  CUT_REPLY,        /* see above */
+  CUT_OTHER,        /* drive.id, lock files, the state directory: create, write, sync, rename */
+  CUT_APPEND,       /* an entry is written to a segment */
+  CUT_SEGMENT_SYNC, /* the segment is synced */
+  CUT_HOLE,         /* an entry becomes a hole */
   CUT_CLASSES,
 };
 #define CUT_FILE_SYSTEMS_MAX 8
@@ -81,7 +84,7 @@ static atomic_bool committed; /* a meta page was written, nothing was sent since
 static atomic_bool dead;      /* the cut has come: no thread gets any further */
 
 #define FDS_MAX 4096
-enum { FD_UNKNOWN, FD_CHUNK, FD_INDEX, FD_META, FD_OTHER };
+enum { FD_UNKNOWN, FD_CHUNK, FD_SEGMENT, FD_INDEX, FD_META, FD_OTHER };
 static _Atomic uint8_t fd_kinds[FDS_MAX];
 
 static void __attribute__((constructor)) cut_at_start(void) {
@@ -150,6 +153,7 @@ static bool path_is_ours(int dir_fd, const char *path) {
 static uint8_t kind_of_path(const char *path, int flags) {
   const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
   if (strcmp(name, "data.mdb") == 0) return flags & O_DSYNC ? FD_META : FD_INDEX;
+  if (strncmp(name, "segment.", 8) == 0) return FD_SEGMENT;
   return strlen(name) > 32 && name[32] == '.' ? FD_CHUNK : FD_OTHER;
 }
 
@@ -167,6 +171,9 @@ static bool write_class(int fd, enum cut_class *ret_class) {
   switch (fd_kind(fd)) {
     case FD_CHUNK:
       *ret_class = CUT_CHUNK_WRITE;
+      return true;
+    case FD_SEGMENT:
+      *ret_class = CUT_APPEND;
       return true;
     case FD_INDEX:
       *ret_class = CUT_INDEX_WRITE;
@@ -191,6 +198,9 @@ static bool sync_class(int fd, enum cut_class *ret_class) {
   switch (fd_kind(fd)) {
     case FD_CHUNK:
       *ret_class = CUT_CHUNK_SYNC;
+      return true;
+    case FD_SEGMENT:
+      *ret_class = CUT_SEGMENT_SYNC;
       return true;
     case FD_INDEX:
     case FD_META:
@@ -232,13 +242,13 @@ static uint8_t open_kind(int dir_fd, const char *path, int *flags) {
   return *flags & O_DIRECTORY ? FD_UNKNOWN : kind;
 }
 
-#define OPEN(call)                                                             \
-  uint8_t kind = open_kind(dir_fd, path, &flags);                              \
-  enum cut_class what = kind == FD_CHUNK ? CUT_CREATE : CUT_OTHER;             \
-  bool cuts = kind != FD_UNKNOWN && flags & O_CREAT ? cut_comes(what) : false; \
-  int fd = call;                                                               \
-  if (fd >= 0) fd_kind_set(fd, kind);                                          \
-  AFTER(cuts, what);                                                           \
+#define OPEN(call)                                                                       \
+  uint8_t kind = open_kind(dir_fd, path, &flags);                                        \
+  enum cut_class what = kind == FD_CHUNK || kind == FD_SEGMENT ? CUT_CREATE : CUT_OTHER; \
+  bool cuts = kind != FD_UNKNOWN && flags & O_CREAT ? cut_comes(what) : false;           \
+  int fd = call;                                                                         \
+  if (fd >= 0) fd_kind_set(fd, kind);                                                    \
+  AFTER(cuts, what);                                                                     \
   return fd
 
 int open(const char *path, int flags, ...) {
@@ -335,7 +345,8 @@ int sync_file_range(int fd, off_t offset, off_t len, unsigned flags) {
 
 int fallocate(int fd, int mode, off_t offset, off_t len) {
   REAL(fallocate)
-  CALL(fd_kind(fd) != FD_UNKNOWN, CUT_ALLOCATE, real(fd, mode, offset, len));
+  enum cut_class what = fd_kind(fd) == FD_SEGMENT ? CUT_HOLE : CUT_ALLOCATE;
+  CALL(fd_kind(fd) != FD_UNKNOWN, what, real(fd, mode, offset, len));
 }
 
 int ftruncate(int fd, off_t len) {

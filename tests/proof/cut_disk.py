@@ -177,7 +177,7 @@ def probe(kind, path, images):
 
 
 CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
-           "meta page", "allocate", "unlink", "reply", "other")
+           "meta page", "allocate", "unlink", "reply", "other", "append", "segment sync", "hole")
 MAGIC = 0x3130746174756321
 FILE_SYSTEMS_MAX, PATH_BYTES = 8, 256
 SEEN_AT = 8 * (8 + FILE_SYSTEMS_MAX)

@@ -186,7 +186,7 @@ class Suite:
         o.put(f"{k}/file", 260_000, host)
         o.get(f"{k}/file", host)
         o.delete(f"{k}/inline", host)
-        o.put(f"{k}/large", 1_500_000, host)
+        o.put(f"{k}/large", 2_200_000, host)
         o.get(f"{k}/large", host)
 
     def load(self):

@@ -6,7 +6,8 @@ condition; then a cut: the file system is shut down without a flush of its log (
 what was not synced is lost), the host is killed with it, the file system is mounted again, the host starts again.
 
     at a call    the host's n-th call of one class (create, chunk write, write-back, chunk sync, directory sync, index
-                 write, index sync, meta page, unlink, the reply behind a commit), before or after it: libkofn_cut_at.so
+                 write, index sync, meta page, unlink, the reply behind a commit; append, sync and hole in a segment),
+                 before or after it: libkofn_cut_at.so
     at random    some time under load, killed first and cut then or the other way round
     in a start   any call of a start, which opens, recovers and sweeps
     in a format  any call of a first start on an empty file system
@@ -54,10 +55,10 @@ POOLS = {"cuts42": ("default", "4+2", 5), "cuts60": ("plain", "6+0", 6)}
 KINDS = ("ext4", "xfs")
 HOSTS = 6
 STATE_ELSEWHERE = (2, 3)  # one on ext4, one on XFS
-SETTINGS = "trash_delay: 300ms"
-BREAKS = {"chunk sync": 60, "index sync": 60, "meta page": 30}  # cuts within which it must show
+SETTINGS = "trash_delay: 300ms\nappend_max: 64KiB"  # The load then makes both files and entries of segments.
+BREAKS = {"chunk sync": 60, "segment sync": 60, "index sync": 60, "meta page": 30}  # cuts within which it must show
 LOAD_CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
-                "meta page", "unlink", "reply")
+                "meta page", "unlink", "reply", "append", "segment sync", "hole")
 FIRES_S = 2.5  # a call that has not come by then: cut anyway
 START_CALLS = 24
 OLD_KEYS = 15
@@ -369,13 +370,10 @@ def check_drive(drive):
     if not (drive / "drive.id").exists():
         return
     tables = remains.index_of(drive)
+    there = {name.rsplit("/", 1)[1]: size for name, size in remains.chunk_files(drive).items()}
     for key, value in tables["blob"].items():
-        if len(value) != 16:
-            continue  # a chunk that is known to be missing
-        data_id, index = key[:16], key[16]
-        generation, length = int.from_bytes(value[:8], "big"), int.from_bytes(value[8:], "big")
-        name = f"data/{data_id[0] % 32:02x}/{data_id.hex()}.{index}.{generation:016x}"
-        size = (drive / name).stat().st_size if (drive / name).exists() else -1
+        name, length = f"{key[:16].hex()}.{key[16]}.{value[:8].hex()}", int.from_bytes(value[8:16], "big")
+        size = there.get(name, -1)
         if size < length:
             raise Broken(f"{drive}: {name} has {size} of {length} bytes, and a row names it")
 

@@ -4,6 +4,7 @@ import signal
 import time
 
 import release
+import segment_file
 from cluster import tree
 from test_peer_refusals import BODY, back, start_from_snapshot, whole_again
 from test_upgrade import heal_queue, start, stop, write_degraded
@@ -64,6 +65,8 @@ def waits_for_the_last(c, degraded):
     for host, binary in ((n1, release.TODAY), (n2, release.TODAY), (n2, release.BINARY), (n2, release.TODAY)):
         install(c, host, binary)
         start(c, host)
+        c.put_whole("deleted", "middle", b"m" * 200_000)
+    assert not any(segment_file.of_drive(h.drives[0]) for h in c.hosts)
     refuses_a_snapshot(c, n2)
     time.sleep(2 * PURGE_AFTER_S)
     assert heal_queue(n1) == set(degraded) and rows(c, "everywhere") == [1, 1, 1]
@@ -76,6 +79,9 @@ def repairs(c, degraded):
     start(c, n3)
     eventually("level 2", lambda: all(level(h) == 2 for h in c.hosts))
     c.wait_whole()
+    before = set(c.dir.glob("n*/d*/data/*/*.*.*"))
+    c.put_whole("deleted", "appended", b"a" * 200_000)
+    assert all(segment_file.of_drive(h.drives[0]) for h in c.hosts) and set(c.dir.glob("n*/d*/data/*/*.*.*")) <= before
     for key in ("everywhere", "missed"):
         eventually(f"the purge of {key}", lambda key=key: rows(c, key) == [0, 0, 0])
         expect(c.get("deleted", key), 404)

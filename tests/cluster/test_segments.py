@@ -1,0 +1,117 @@
+"""test_segments.py: chunks in segments are written, freed, scrubbed, healed and rescued."""
+import os
+import shutil
+import signal
+
+import remains
+import segment_file
+from heal_bed import FILE, B, away, each, flip, kofn, logs, run, stored, whole
+from test_encryption import S3
+from test_rescue import Rescue
+from wire import eventually, expect
+
+
+def files(host):
+    return list(host.drives[0].glob("data/*/*"))
+
+
+def blocks(host):
+    return sum(path.stat().st_blocks for path in files(host))
+
+
+def entry_of(c, key, slot):
+    said = c.hosts[0].admin_json(f"/admin/v1/where?bucket={B}&key={key}")["slots"][slot]
+    return next(e for e in segment_file.of_drive(c.dir / said["drive"]) if said["rows"][0]["data_id"] in e.name)
+
+
+def living(store):
+    return {path.split("/")[2]: body for path, body in store.bodies.items() if body is not None}
+
+
+def sizes(c, store):
+    """Chunks above 16 KiB and up to 1 MiB share a segment, which goes with the last of them"""
+    for size in (32 << 10, (32 << 10) + 1, 1 << 20, 2 << 20, (2 << 20) + 1):
+        store.put(f"size{size}", size)
+    store.put("sealed" + "k" * 1000, 1 << 20, headers=S3)
+    store.check_without(c.hosts[0])
+    assert all((len(segment_file.of_drive(h.drives[0])), len(files(h))) == (4, 2) for h in c.hosts)
+    each(store.delete, list(store.bodies))
+    eventually("no file", lambda: not any(map(files, c.hosts)))
+
+
+def space(c, store):
+    """Deleted chunks give their blocks back, and a start makes the holes again that a copy has filled"""
+    host, paths = c.hosts[1], store.fill("k", 40, (FILE,))
+    whole(c)
+    before = blocks(host)
+    each(store.delete, paths[::2])
+    eventually("half the blocks", lambda: blocks(host) < 0.52 * before)
+    with away(c, host):
+        for path in files(host):
+            path.write_bytes(path.read_bytes())
+        assert blocks(host) > 0.9 * before
+    assert blocks(host) < 0.52 * before
+    store.check_without(c.hosts[2])
+
+
+def damage(c, store):
+    """Reads and scrubs find damage in an entry's units, head and label, and in a cut or removed segment"""
+    def mended():
+        kofn(c, "scrub", "start", "--wait")
+        whole(c)
+        assert all(kofn(c, "where", B, key).count("chunk whole") == 3 for key in living(store))
+        eventually("nothing but the living entries", lambda: all(
+            len(remains.chunk_files(h.drives[0])) == len(living(store)) for h in c.hosts))
+        assert all(segment_file.is_segment(path) for h in c.hosts for path in files(h))
+
+    def read():
+        assert expect(c.get(B, "read"), 200).body == store.bodies[f"/{B}/read"]
+        return "damaged" not in kofn(c, "where", B, "read")
+
+    for key, slot, at in (("read", 0, 9000), ("head", 2, 3), ("label", 2, 70), ("units", 2, 9000)):
+        store.put(key, FILE)
+        whole(c)
+        entry = entry_of(c, key, slot)
+        flip(entry.path, entry.offset + at)
+        assert "damaged" in kofn(c, "where", B, key)
+    eventually("a read has it rebuilt", read)
+    mended()
+    for harm in (lambda path: os.truncate(path, path.stat().st_size // 2), os.unlink):
+        each(harm, files(c.hosts[0]))
+        store.put("after", FILE)
+        mended()
+    store.check_without(c.hosts[1])
+
+
+def lost_index(c, store):
+    """A drive that has lost its index keeps its entries where they are"""
+    drive = c.hosts[2].drives[0]
+    store.put("kept", FILE)
+    whole(c)
+    before = remains.chunk_files(drive)
+    with away(c, c.hosts[2], sig=signal.SIGTERM):
+        shutil.rmtree(drive / "index")
+    logs(c.hosts[2], "gets a new index")
+    store.check_without(c.hosts[0])
+    assert remains.chunk_files(drive) == before
+
+
+def rescue(c, store):
+    """A rescue reads past holes and a damaged head, and needs no index to name what it finds"""
+    for key in ("first", "second"):
+        store.put(key, FILE)
+    whole(c)
+    entry, drives = entry_of(c, "first", 2), [h.drives[0] for h in c.hosts]
+    c.stop()
+    Rescue(drives[1:]).has(living(store))
+    flip(entry.path, entry.offset)
+    pair = [entry.path.parents[2], next(d for d in drives if d != entry.path.parents[2])]
+    assert list(Rescue(pair, status=1).lost) == ["first"]
+    for drive in drives:
+        shutil.rmtree(drive / "index")
+    assert Rescue(drives, status=1).leftovers == living(store)
+
+
+if __name__ == "__main__":
+    with stored(settings="trash_delay: 0s", repair="check_after: 200ms", cipher_keys=("k1",)) as bed:
+        run((sizes, space, damage, lost_index, rescue), *bed)
