@@ -1,17 +1,21 @@
 /* kernel.c: the shapes of steps.h that are worth having, and which CPU runs them. */
 #include "codec/md5/steps.h"
 
-MD5_KERNEL(scalar_1, 1, 1, MD5_PIN_WORD)
-MD5_KERNEL(scalar_2, 1, 2, MD5_PIN_WORD)
+/* Sanitizers would make every PUT up to twenty times slower. They see the unit test's shapes. */
+#define KERNEL(...) \
+  __attribute__((no_sanitize("address", "thread", "undefined"))) MD5_KERNEL(__VA_ARGS__)
+
+KERNEL(scalar_1, 1, 1, MD5_PIN_WORD)
+KERNEL(scalar_2, 1, 2, MD5_PIN_WORD)
 /* These two are SSE2 on x86-64 and NEON on arm64. */
-MD5_KERNEL(vector_4, 4, 1, MD5_PIN_VECTOR)
-MD5_KERNEL(vector_8, 4, 2, MD5_PIN_VECTOR)
+KERNEL(vector_4, 4, 1, MD5_PIN_VECTOR)
+KERNEL(vector_8, 4, 2, MD5_PIN_VECTOR)
 
 #if defined(__x86_64__)
 
-#define AVX2_KERNEL(...) __attribute__((target("avx2"))) MD5_KERNEL(__VA_ARGS__)
+#define AVX2_KERNEL(...) __attribute__((target("avx2"))) KERNEL(__VA_ARGS__)
 /* AVX-512 rotates in one instruction, which helps narrower vectors too. */
-#define AVX512_KERNEL(...) __attribute__((target("avx512f,avx512vl"))) MD5_KERNEL(__VA_ARGS__)
+#define AVX512_KERNEL(...) __attribute__((target("avx512f,avx512vl"))) KERNEL(__VA_ARGS__)
 
 AVX2_KERNEL(avx2_8, 8, 1, MD5_PIN_VECTOR)
 AVX2_KERNEL(avx2_16, 8, 2, MD5_PIN_VECTOR)
