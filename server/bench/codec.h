@@ -149,6 +149,7 @@ json_t *bench_row_json(const struct bench_cell *cell, const struct bench_figures
 /* Each adds to `doc` and prints; 0 or the command's exit status. */
 int bench_codec_grid(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_crc(const struct bench_codec_options *o, json_t *doc);
+int bench_codec_md5(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_passes(const struct bench_codec_options *o, json_t *doc);
 int bench_codec_xor(const struct bench_codec_options *o, json_t *doc);
 /* Runs `kofn bench codec` with parsed options, and returns the exit status. */

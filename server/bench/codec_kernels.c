@@ -1,11 +1,12 @@
 /* codec_kernels.c: below the codec: CRC32C by length, checksums in the encoder's pass or
- * behind it, and every XOR kernel beside ISA-L's and memcpy.
+ * behind it, MD5 by the number of streams, and every XOR kernel beside ISA-L's and memcpy.
  *
  * Nanoseconds are of the CPU clock, medians of rounds in rotating order. */
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "codec/md5/md5.h"
 #include "codec/sum/crc32c.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
@@ -233,6 +234,45 @@ int bench_codec_passes(const struct bench_codec_options *o, json_t *doc) {
   free(r);
   if (err < 0) fprintf(stderr, "kofn bench codec: %s\n", err_words(err));
   return err < 0 ? BENCH_FAILED : BENCH_OK;
+}
+
+/* ---- MD5 ---- */
+
+#define MD5_STREAM_BYTES ((size_t)16384)
+
+/* Variant v hashes 2^v streams. */
+static void md5_once(void *arg, unsigned v, uint64_t i) {
+  struct md5 sums[MD5_WIDTH_MAX];
+  struct md5_job jobs[MD5_WIDTH_MAX], *batch[MD5_WIDTH_MAX];
+  for (unsigned s = 0; s < 1u << v; s++) {
+    md5_begin(&sums[s]);
+    jobs[s] = (struct md5_job){&sums[s], (uint8_t *)arg + s * MD5_STREAM_BYTES, MD5_STREAM_BYTES};
+    batch[s] = &jobs[s];
+  }
+  md5_advance(batch, 1u << v, SIZE_MAX);
+}
+
+int bench_codec_md5(const struct bench_codec_options *o, json_t *doc) {
+  uint8_t *bytes = malloc(MD5_WIDTH_MAX * MD5_STREAM_BYTES);
+  unsigned variants = 1 + (unsigned)__builtin_ctz(md5_width());
+  struct race *r = bytes ? race_new(o, md5_once, bytes, variants) : NULL;
+  if (!r) {
+    free(bytes);
+    return BENCH_FAILED;
+  }
+  memset(bytes, 1, MD5_WIDTH_MAX * MD5_STREAM_BYTES);
+  race_run(r);
+  json_t *rows = json_array();
+  json_object_set_new(doc, "md5", rows);
+  printf("\nMD5 on one core (warm)\nstreams\tGB/s\n");
+  for (unsigned v = 0; v < variants && !bench_stop; v++) {
+    double rate = (double)(MD5_STREAM_BYTES << v) / race_median(r, v);
+    printf("%u\t%.2f\n", 1u << v, rate);
+    json_array_append_new(rows, json_pack("{s:i, s:f}", "streams", 1 << v, "gb_s", rate));
+  }
+  free(r);
+  free(bytes);
+  return BENCH_OK;
 }
 
 /* ---- XOR ---- */

@@ -132,7 +132,7 @@ static int options_check_shape(const struct bench_codec_options *o, char *why) {
 }
 
 static int options_check(const struct bench_codec_options *o, char *why) {
-  static const char *const parts[] = {"table", "crc", "passes", "xor", NULL};
+  static const char *const parts[] = {"table", "crc", "passes", "xor", "md5", NULL};
   static const char *const techniques[] = {"reed_sol_van", "cauchy", "xor", "xor3p", NULL};
   for (unsigned i = 0; i < o->plugins.count; i++) {
     if (!bench_plugin_find(o->plugins.at[i]))
@@ -145,7 +145,7 @@ static int options_check(const struct bench_codec_options *o, char *why) {
   }
   const char *stranger = bench_texts_stranger(&o->only, parts);
   if (stranger)
-    return bench_refuse(why, "--only: `%.40s` is none of table, crc, passes, xor", stranger);
+    return bench_refuse(why, "--only: `%.40s` is none of table, crc, passes, xor, md5", stranger);
   if (strcmp(o->workload, "encode") != 0 && strcmp(o->workload, "decode") != 0)
     return bench_refuse(why, "--workload is encode or decode, not `%.40s`", o->workload);
   if (strcmp(o->generation, "random") != 0 && strcmp(o->generation, "exhaustive") != 0)

@@ -27,7 +27,7 @@ const char cmd_bench_help[] =
     "  --grid                 the table of Ceph's xor_gen change with 4 KiB to 64 MiB, threads, "
     "warm\n"
     "                         and cold, beside every plugin; CRC32C by length; checksums in the\n"
-    "                         encoder's pass; every XOR kernel. --only table,crc,passes,xor;\n"
+    "                         encoder's pass; XOR kernels; MD5. --only table,crc,passes,xor,md5;\n"
     "                         --seconds N bounds the table (600; 20 with --quick, which is "
     "smaller)\n"
     "system  puts a cluster under PUT, GET and degraded GET, once for each XOR kernel and pool, "

@@ -98,6 +98,7 @@ def check_grid(directory):
         assert c["gb_s"]["min"] <= c["gb_s"]["median"] <= c["gb_s"]["max"] and c["gb_s"]["min"] > 0, c
         assert ("isa_over_this" in c) == (c["plugin"] == "isal-direct"), c
     assert [r["bytes"] for r in doc["crc32c"]][0] == 64 and doc["crc32c"][-1]["bytes"] == 4096
+    assert [r["streams"] for r in doc["md5"]][:4] == [1, 2, 4, 8]
     assert {"isal", "encode", "passes", "blocks", "codec_encode_crc"} == set(doc["encode_crc"][0]["ns"])
     assert all({"isal", "chosen", "memcpy"} <= set(r["gb_s"]) for r in doc["xor"])
     r = bench("codec", "--grid", "--quick", "--seconds", "200", "--only", "table", "--size", "4096", "-k", "4", "-m",
