@@ -18,7 +18,8 @@ void md5_queue_add(struct md5_queue *q, struct env_work *w, uint64_t now_us) {
   if (now_us - q->added_us >= MD5_QUEUE_MEMORY_US) q->crowd = 0;
   q->added_us = now_us;
   q->held++;
-  q->crowd = MAX(q->crowd, q->held);
+  q->wave = MAX(q->wave, q->held);
+  q->crowd = MAX(q->crowd, q->wave);
   /* The work waits no longer than it would behind the others if each were hashed by itself. */
   uint64_t wait_us = (queue_share(q) - 1) * (w->md5->len / HASHED_BYTES_PER_US);
   w->due_us = now_us + MIN(wait_us, (uint64_t)MD5_QUEUE_WAIT_US_MAX);
@@ -51,6 +52,16 @@ void md5_batch_run(const struct md5_batch *batch) {
   md5_advance(jobs, batch->count, BATCH_BLOCKS);
 }
 
+/* When a wave has left, the queue stops expecting half of the works that did not come with it. */
+static void queue_release(struct md5_queue *q, unsigned count) {
+  q->held -= count;
+  q->wave_left += count;
+  if (q->wave_left < q->wave) return;
+  q->crowd = (q->crowd + q->wave) / 2;
+  q->wave = q->held;
+  q->wave_left = 0;
+}
+
 void md5_queue_bring_back(struct md5_queue *q, struct md5_batch *batch) {
   unsigned finished = 0;
   for (unsigned i = 0; i < batch->count; i++) {
@@ -62,9 +73,7 @@ void md5_queue_bring_back(struct md5_queue *q, struct md5_batch *batch) {
       q->waiting_count++;
     }
   }
-  /* The queue stops expecting half of the works that did not come. */
-  if (finished > 0) q->crowd = (q->crowd + q->held) / 2;
-  q->held -= finished;
+  queue_release(q, finished);
   q->batches--;
   batch->count = finished;
 }

@@ -23,8 +23,10 @@ struct md5_queue {
   unsigned width, spread; /* works in a full batch; batches that may run without being full */
   struct list waiting;    /* env_work */
   unsigned waiting_count;
-  unsigned held;    /* works that wait or are in a batch */
-  unsigned crowd;   /* what `held` has lately reached */
+  unsigned held; /* works that wait or are in a batch */
+  unsigned wave; /* what `held` has reached; a wave ends when as many works have left */
+  unsigned wave_left;
+  unsigned crowd;   /* the size that the next wave is expected to have */
   unsigned batches; /* taken and not brought back */
   uint64_t added_us;
 };

@@ -82,6 +82,19 @@ Test(md5_queue, the_last_of_a_crowd_waits_a_bounded_time_and_soon_not_at_all) {
   }
 }
 
+Test(md5_queue, works_that_end_one_by_one_still_count_as_a_crowd) {
+  md5_queue_init(&q, WIDTH, 2);
+  add(4);
+  now_us += MD5_QUEUE_WAIT_US_MAX;
+  for (unsigned i = 0; i < 4; i++) {
+    struct md5_batch batch = take();
+    jobs[i].len = 0;
+    md5_queue_bring_back(&q, &batch);
+  }
+  add(3);
+  cr_assert_not(due());
+}
+
 Test(md5_queue, a_pause_ends_the_memory_of_a_crowd) {
   after_a_crowd_of(WIDTH);
   now_us += MD5_QUEUE_MEMORY_US;
