@@ -45,6 +45,10 @@ bool lanes_read_here(struct drive_lanes *lanes, struct peer_request *req,
 struct drive *lanes_drive(struct drive_lanes *lanes) {
   return (struct drive *)(void *)lanes;
 }
+bool drive_fetch_span(struct drive *d, struct peer_request *req, span_taker take, void *arg) {
+  return false;
+}
+
 bool drive_failed(const struct drive *d) {
   return __atomic_load_n(&((const struct drive_lanes *)(const void *)d)->failed, __ATOMIC_ACQUIRE);
 }
