@@ -209,6 +209,7 @@ static void drive_free(struct drive *d) {
   drive_let_go(d, "");
   pthread_mutex_destroy(&d->heal.mutex);
   pthread_mutex_destroy(&d->failure_mutex);
+  byte_writer_free(&d->segment.owed);
   free(d->canonical);
   free(d->table);
   free(d);

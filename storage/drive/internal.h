@@ -119,6 +119,7 @@ struct segment_writer {
   bool has_holes;            /* the file system can make them */
   struct store_file *file;   /* open from a batch's first entry to its sync */
   struct byte_writer undone; /* struct chunk_name of what to free if the batch is aborted */
+  struct byte_writer owed;   /* the same, of holes that a full file system has refused */
 };
 
 struct drive {

@@ -18,6 +18,7 @@
 
 #define EXTENT_KEY_BYTES 12  /* segment, offset */
 #define EXTENT_VALUE_BYTES 8 /* span, CRC */
+#define HOLES_OWED_MAX 4096
 /* Write-back starts after this much, so that the disk works while the batch is being applied. */
 #define SEGMENT_FLUSH_BYTES (256u << 10)
 
@@ -96,7 +97,8 @@ static int name_order(const void *left, const void *right) {
   return (a->span > b->span) - (a->span < b->span);
 }
 
-/* What cannot be freed now is left to the sweep at the next start. */
+/* A full file system may need a block to make a hole, so such a hole is tried again with the next.
+ * What else cannot be freed is left to the sweep at the next start. */
 static void chunk_free(struct drive *d, const struct chunk_name *name) {
   const struct store_ops *ops = d->store->ops;
   struct store_file *file;
@@ -105,16 +107,26 @@ static void chunk_free(struct drive *d, const struct chunk_name *name) {
     int err = ops->file_unlink(d->store, name);
     if (err < 0 && err != -ENOENT) (void)drive_store_err(d, "removing a chunk file", err);
   } else if (ops->file_edit(d->store, name, &file, &size) == 0) {
-    (void)ops->file_punch(file, name->offset, name->span);
+    if (ops->file_punch(file, name->offset, name->span) == -ENOSPC)
+      put_bytes(&d->segment.owed, slice_of(name, sizeof *name));
     store_file_close(file);
   }
 }
 
 /* Neighbours become one hole, because each hole costs the file system a transaction. */
 void chunks_free(struct drive *d, struct byte_writer *names) {
+  struct byte_writer *owed = &d->segment.owed;
+  if (names->len == 0) return;
+  if (owed->len) put_bytes(names, slice_of(owed->data, owed->len));
+  byte_writer_free(owed);
+  *owed = (struct byte_writer){.max = HOLES_OWED_MAX * sizeof(struct chunk_name)};
+
   struct chunk_name *all = (void *)names->data;
   size_t count = names->len / sizeof *all;
-  if (count > 1) qsort(all, count, sizeof *all, name_order);
+  /* The loops read from cached entries without a look at the index. */
+  for (size_t i = 0; i < count; i++)
+    if (all[i].span) chunk_cache_forget(&d->cache, &all[i].data_id, all[i].index);
+  qsort(all, count, sizeof *all, name_order);
   /* drive_fetch_span trusts the cache, so an entry must leave it before it becomes a hole. */
   for (size_t i = 0; i < count; i++)
     if (all[i].in_segment) chunk_cache_forget(&d->cache, &all[i].data_id, all[i].index);

@@ -238,6 +238,19 @@ Test(segment, space_comes_back_without_holes) {
   cr_assert(check() == 3 && bed_files(&bed) == 3);
 }
 
+static int punch_when_full(struct store_file *f, uint64_t offset, uint64_t len) {
+  ops.file_punch = on_punch;
+  return -ENOSPC;
+}
+
+Test(segment, a_refused_hole_is_made_with_the_next) {
+  append(0, 4);
+  ops.file_punch = punch_when_full;
+  erase(0, 1);
+  erase(2, 3);
+  cr_assert_eq(check(), 2);
+}
+
 Test(segment, a_removed_or_cut_segment_takes_no_more) {
   append(0, 1);
   cr_assert_eq(unlink(path_of(&disk.files[0])), 0);
