@@ -96,6 +96,7 @@ enum sim_mutant {
   MUTANT_TRASH_TRUSTED,           /* a slot that comes back takes its old chunk unread */
   MUTANT_ROT_COPIED_EARLY,        /* a move copies an unreadable row without waiting */
   MUTANT_ROT_OUTLIVES_PUT,        /* W unreadable rows stay below a newer write */
+  MUTANT_HOME_REVIVED,            /* a newer state revives a home that was dropped */
   MUTANT_CLONE_OF_LOST,           /* a former drive that has lost its rows is taken at its word */
   MUTANT_LOSS_UNASKED,            /* an empty drive is written off without a person's word */
   MUTANT_AWAY_IS_LOST,            /* a drive that is only away counts as written off */

@@ -161,7 +161,7 @@ void drive_discard(struct drive *d, const struct peer_request *req, struct peer_
 /* Only a register that has lost writes would revive a home, or fill one that has served. */
 static bool bucket_goes_back(enum bucket_state from, enum bucket_state to) {
   if (to == from || to == BUCKET_DELETED || MUTANT(OLD_HOME_ANSWERS)) return false;
-  return from == BUCKET_MOVED || to == BUCKET_FILLING;
+  return (from == BUCKET_MOVED && !MUTANT(HOME_REVIVED)) || to == BUCKET_FILLING;
 }
 
 static int bucket_state(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {

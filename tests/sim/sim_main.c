@@ -152,6 +152,8 @@ static const struct {
       "a move copies an unreadable row without waiting"),
     M(ROT_OUTLIVES_PUT, "rot_outlives_put", "rot_is_overwritten",
       "W unreadable rows stay below a newer write"),
+    M(HOME_REVIVED, "home_revived", "register_goes_back",
+      "a newer state revives a home that was dropped"),
     M(CLONE_OF_LOST, "clone_of_lost", "former_drive_forgets",
       "a former drive that has lost its rows is taken at its word"),
     M(LOSS_UNASKED, "loss_unasked", "two_of_three_lost",

@@ -223,30 +223,43 @@ static void told_end_is_shed(void) {
   move_to(D);
 }
 
-static void apply(unsigned name, const struct peer_request *req) {
+static int apply(unsigned name, const struct peer_request *req) {
   struct peer_reply reply;
   sim_at = host(name);
   SIM_CHECK(drive_batch_begin(drive(name)->drive) == 0);
   drive_batch_apply(drive(name)->drive, req, &reply);
-  SIM_CHECK(drive_batch_commit(drive(name)->drive) == 0 && reply.err == 0);
+  SIM_CHECK(drive_batch_commit(drive(name)->drive) == 0);
   pass(PURGE_MS);
+  return reply.err;
+}
+
+static int tell_second_home(unsigned name, enum bucket_state state, uint64_t hlc) {
+  return apply(name, &(struct peer_request){.verb = PEER_BUCKET,
+                                            .epoch = PLACEMENT_EPOCH_FIRST,
+                                            .bucket = home_uuid(&play.s->bucket.uuid, 1),
+                                            .bucket_state = state,
+                                            .ver = {hlc, 1}});
+}
+
+/* A register that has lost writes sends old states under new versions. */
+static void register_goes_back(void) {
+  SIM_CHECK(tell_second_home(A, BUCKET_ACTIVE, 1) == 0);
+  expect(tell_second_home(A, BUCKET_FILLING, 2) < 0, "a home that has served is filled again");
+  SIM_CHECK(tell_second_home(A, BUCKET_MOVED, 3) == 0);
+  expect(tell_second_home(A, BUCKET_ACTIVE, 4) < 0, "an emptied home answers again");
 }
 
 /* D has emptied a home when a wave brings it the end of an upload there. */
 static void end_comes_late(void) {
   uint8_t key[KEY_BYTES_MAX];
   const struct id128 upload = {{1}}, home = home_uuid(&play.s->bucket.uuid, 1);
-  apply(D, &(struct peer_request){.verb = PEER_BUCKET,
-                                  .epoch = PLACEMENT_EPOCH_FIRST,
-                                  .bucket = home,
-                                  .bucket_state = BUCKET_MOVED,
-                                  .ver = {1, 1}});
-  apply(D, &(struct peer_request){.verb = PEER_REPAIR,
-                                  .mode = REPAIR_UPLOAD,
-                                  .limit = true,
-                                  .epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, 1),
-                                  .bucket = space_uuid(&home, SPACE_UPLOADS),
-                                  .key = slice_of(key, upload_key(SLICE_LIT("k0"), &upload, key))});
+  const struct peer_request end = {.verb = PEER_REPAIR,
+                                   .mode = REPAIR_UPLOAD,
+                                   .limit = true,
+                                   .epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, 1),
+                                   .bucket = space_uuid(&home, SPACE_UPLOADS),
+                                   .key = slice_of(key, upload_key(SLICE_LIT("k0"), &upload, key))};
+  SIM_CHECK(tell_second_home(D, BUCKET_MOVED, 1) == 0 && apply(D, &end) == 0);
 }
 
 static void keep_chunks_in_index(void) {
@@ -438,6 +451,7 @@ const struct sim_script scripts_of_drives[] = {
     SCRIPT(slot_returns_to_rot, "1+2 of 4", 1000),
     SCRIPT(rot_beside_silent_former, "1+2 of 4", 1000),
     SCRIPT(rot_is_overwritten, "1+2 of 4", 1000),
+    SCRIPT(register_goes_back, "1+2", 1000),
     SCRIPT(chunk_stays_behind, "2+1 of 5", 60000),
     SCRIPT(former_drive_forgets, "1+2 of 4", 60000),
     SCRIPT(moves_in_second_pool, "1+2 of 4, twice", 1000),
