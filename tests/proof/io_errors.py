@@ -182,6 +182,7 @@ class Suite:
             o.get(key, host)
         o.put(f"{k}/small", 100, host)
         o.put(f"{k}/inline", 40_000, host, headers={"If-None-Match": "*"})
+        o.put(f"{k}/file", 2_200_000, host)  # The next PUT has a file unlinked, and the one after it a hole made.
         o.put(f"{k}/file", 300_000, host)
         o.put(f"{k}/file", 260_000, host)
         o.get(f"{k}/file", host)
