@@ -54,6 +54,7 @@ struct lmdb_txn {
   uint64_t era;     /* the store's, from before the snapshot was taken */
   uint64_t changes; /* counts the calls that may have moved an open cursor */
   bool write, has_snapshot;
+  struct list cursors;   /* the open ones, which a fault leaves here */
   struct list live;      /* in the store's list of all transactions */
   struct lmdb_txn *next; /* in the list of reusable transactions */
 };
@@ -62,6 +63,7 @@ struct lmdb_cursor {
   struct store_cursor cursor;
   MDB_cursor *mdb;
   struct lmdb_txn *txn;
+  struct list link;
   enum store_table table;
   uint64_t changes; /* the transaction's, when the cursor was opened */
   unsigned steps;   /* since the last seek */
@@ -121,7 +123,10 @@ static int lmdb_err(int rc) {
 
 static int finger_open(struct lmdb_txn *t, enum store_table table) {
   if (t->fingers[table]) return 0;
-  return mdb_cursor_open(t->mdb, lmdb_of(t->txn.store)->tables[table], &t->fingers[table]);
+  MDB_dbi dbi = lmdb_of(t->txn.store)->tables[table];
+  MDB_stat stat; /* Find the table first: a fault in the open would leak the cursor. */
+  int rc = mdb_stat(t->mdb, dbi, &stat);
+  return rc != 0 ? rc : mdb_cursor_open(t->mdb, dbi, &t->fingers[table]);
 }
 
 static void finger_close(struct lmdb_txn *t, enum store_table table) {
@@ -163,6 +168,7 @@ static struct lmdb_txn *txn_new(struct store_lmdb *s, bool write) {
   if (!t) return NULL;
   t->txn.store = &s->files.store;
   t->write = write;
+  list_init(&t->cursors);
   pthread_mutex_lock(&s->txn_mutex);
   list_push_back(&s->live, &t->live);
   pthread_mutex_unlock(&s->txn_mutex);
@@ -274,18 +280,11 @@ static int lmdb_get(struct store_txn *txn, enum store_table table, struct slice 
   return 0;
 }
 
-/* Estimates the growth of the index between two samples. A value with its own pages counts in whole
- * pages. */
-static void lmdb_note_written(struct store_lmdb *s, size_t key_len, size_t value_len) {
-  uint64_t bytes = key_len + value_len + INDEX_ENTRY_BYTES;
-  if (value_len > INDEX_PAGE_BYTES / 2)
-    bytes = (bytes + INDEX_PAGE_BYTES - 1) / INDEX_PAGE_BYTES * INDEX_PAGE_BYTES;
-  atomic_fetch_add_explicit(&s->index_written, bytes, memory_order_relaxed);
-}
-
 static int finger_put(struct lmdb_txn *t, enum store_table table, MDB_val k, MDB_val *v,
                       unsigned flags) {
-  lmdb_note_written(lmdb_of(t->txn.store), k.mv_size, v->mv_size);
+  uint64_t bytes = k.mv_size + v->mv_size + INDEX_ENTRY_BYTES; /* an estimate of the growth */
+  if (v->mv_size > INDEX_PAGE_BYTES / 2) bytes = DIV_UP(bytes, INDEX_PAGE_BYTES) * INDEX_PAGE_BYTES;
+  atomic_fetch_add_explicit(&lmdb_of(t->txn.store)->index_written, bytes, memory_order_relaxed);
   t->changes++;
   int rc = finger_open(t, table);
   return lmdb_err(rc != 0 ? rc : mdb_cursor_put(t->fingers[table], &k, v, flags));
@@ -339,6 +338,7 @@ static int lmdb_cursor_open(struct store_txn *txn, enum store_table table,
   *c =
       (struct lmdb_cursor){.cursor = {txn->store}, .txn = t, .table = table, .changes = t->changes};
   c->mdb = TAKE(t->fingers[table]);
+  list_push_back(&t->cursors, &c->link);
   *ret_cursor = &c->cursor;
   return 0;
 }
@@ -349,6 +349,7 @@ static void lmdb_cursor_close(struct store_cursor *cursor) {
     c->txn->fingers[c->table] = c->mdb;
   else
     mdb_cursor_close(c->mdb);
+  list_remove(&c->link);
   free(c);
 }
 
