@@ -9,7 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
-
+#define HUGE_PAGE_BYTES (2u << 20)
 #define WAIT_PENDING ((void *)(intptr_t)1)
 
 struct cached {
@@ -101,6 +101,33 @@ void buf_pool_clear(struct buf_pool *p) {
   env_timer_stop(p->env, &p->idle_timer);
 }
 
+static void cache_add(struct buf_pool *p, void *data, unsigned class) {
+  struct cached *c = data;
+  c->since_ms = env_now_ms(p->env);
+  c->bytes = class_bytes(class);
+  list_push_front(&p->free[class], &c->class_link);
+  list_push_back(&p->lru, &c->lru_link);
+  idle_arm(p);
+}
+
+/* Adds several large buffers to the cache at once, so that they fill huge pages. The pool does this
+ * only while it is busy and has plenty of room. */
+static void cache_add_huge(struct buf_pool *p, unsigned class) {
+  uint64_t each = class_bytes(class), bytes = each;
+  if (each < HUGE_PAGE_BYTES / 2 || p->out < each) return;
+  while (bytes % HUGE_PAGE_BYTES) bytes += each;
+  if (p->held + 2 * bytes > p->budget) return;
+  uint8_t *map = mmap(NULL, bytes + HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE,
+                      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (map == MAP_FAILED) return;
+  size_t before = -(uintptr_t)map % HUGE_PAGE_BYTES;
+  if (before) munmap(map, before);
+  munmap(map + before + bytes, HUGE_PAGE_BYTES - before);
+  madvise(map + before, bytes, MADV_HUGEPAGE);
+  held_add(p, (int64_t)bytes);
+  for (uint64_t at = 0; at < bytes; at += each) cache_add(p, map + before + at, class);
+}
+
 /* Returns ERR_SLOW_DOWN if the size can never be served, and ERR_UNAVAILABLE if it cannot now. */
 static int pool_take(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
   if (size == 0 || size > p->budget) return ERR_SLOW_DOWN;
@@ -108,6 +135,7 @@ static int pool_take(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
   uint64_t charge = charge_of(p, size, &class);
   if (charge > p->budget) return ERR_SLOW_DOWN; /* the budget ends within its last page */
   void *data;
+  if (class < BUF_CLASS_COUNT && list_empty(&p->free[class])) cache_add_huge(p, class);
   if (class < BUF_CLASS_COUNT && !list_empty(&p->free[class])) {
     struct cached *c = container_of(p->free[class].next, struct cached, class_link);
     cached_unlink(c);
@@ -201,12 +229,7 @@ void buf_pool_put(struct buf_pool *p, struct env_buf *buf) {
     munmap(buf->data, charge);
     held_add(p, -(int64_t)charge);
   } else {
-    struct cached *c = (struct cached *)(void *)buf->data;
-    c->since_ms = env_now_ms(p->env);
-    c->bytes = charge;
-    list_push_front(&p->free[class], &c->class_link);
-    list_push_back(&p->lru, &c->lru_link);
-    idle_arm(p);
+    cache_add(p, buf->data, class);
   }
   *buf = (struct env_buf){0};
   serve_waiters(p);

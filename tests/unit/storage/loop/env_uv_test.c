@@ -461,3 +461,27 @@ Test(buf_pool, idle_buffers_are_given_back) {
   cr_assert_null(c.armed, "an empty cache keeps a timer");
   buf_pool_clear(&pool);
 }
+
+Test(buf_pool, a_busy_pool_fills_huge_pages_within_its_budget) {
+  enum { WINDOW = 3 << 19, COUNT = 11 };
+  static const struct env_ops ops = {
+      .now_ms = clock_now, .timer_start = clock_start, .timer_stop = clock_stop};
+  struct clock_env c = {.env = {&ops}, .now = 1000};
+  struct buf_pool pool;
+  struct env_buf_wait waits[COUNT] = {0};
+  buf_pool_init(&pool, &c.env, (uint64_t)COUNT * WINDOW, NULL);
+  for (int i = 0; i < COUNT; i++) {
+    waits[i].size = WINDOW;
+    cr_assert(buf_pool_get(&pool, &waits[i]));
+    memset(waits[i].buf.data, i, WINDOW);
+    cr_assert_eq(pool.held / WINDOW, (uint64_t)(i == 0 ? 1 : MAX(i + 1, 5)));
+  }
+  cr_assert_eq((uintptr_t)waits[4].buf.data % (2 << 20), 0);
+  for (int i = 0; i < COUNT; i++) { /* Each is unmapped while its neighbours are in use. */
+    cr_assert(waits[i].buf.data[0] == i && waits[i].buf.data[WINDOW - 1] == i);
+    buf_pool_put(&pool, &waits[i].buf);
+    clock_go(&c, BUF_IDLE_MS);
+  }
+  cr_assert_eq(pool.held, 0);
+  buf_pool_clear(&pool);
+}
