@@ -13,14 +13,20 @@ static bool put_has_spare(const struct object_put *put) {
   return put->args.kind == ROW_TOMB || put->place.w > put->place.d;
 }
 
+/* A STAGE to a suspect drive is cancelled. An ACCEPT is not, so the bodies for its segments would
+ * take all buffers. A body of unknown length may turn out to be one of those. */
+static bool put_lag_is_too_much(const struct object_put *put, const struct peer *peer) {
+  if (peer->suspect && peer->lag_bytes && (put->shape.appended || !put->shape.decided)) return true;
+  return put_has_spare(put) &&
+         (peer->lag_ops >= OBJECT_LAG_OPS_MAX || peer->lag_bytes >= OBJECT_LAG_BYTES_MAX);
+}
+
 void put_lag_leave_out(struct object_put *put) {
-  if (!put_has_spare(put)) return;
   unsigned live = 0;
   for (unsigned i = 0; i < put->place.n; i++) live += put->place.peers[i]->up;
   slots_foreach(i, put->live) {
     const struct peer *peer = put->place.peers[i];
-    if (!peer->up || live <= put->place.w) continue;
-    if (peer->lag_ops < OBJECT_LAG_OPS_MAX && peer->lag_bytes < OBJECT_LAG_BYTES_MAX) continue;
+    if (!peer->up || live <= put->place.w || !put_lag_is_too_much(put, peer)) continue;
     put->live &= ~(1u << i);
     live--;
   }

@@ -327,7 +327,7 @@ _must_check_ int put_code_end(struct object_put *put);
 void put_code_abort(struct object_put *put);
 
 /* lag.c */
-/* Leaves out drives that lag, as far as W and a spare chunk allow. */
+/* Leaves out drives that lag, as far as W allows. */
 void put_lag_leave_out(struct object_put *put);
 /* Updates each peer's count of the operations and bytes that it lags behind. */
 void put_lag_update(struct object_put *put);

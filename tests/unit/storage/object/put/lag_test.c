@@ -214,6 +214,31 @@ Test(put_lag, a_drive_that_lags_is_left_out) {
   }
 }
 
+/* An ACCEPT that carries its chunk holds the whole body until its deadline. */
+Test(put_lag, a_silent_drive_holds_one_body_for_a_segment) {
+  for (unsigned m = 1; m <= 2; m++) {
+    struct fake_cluster *c = open_pool(2 * m, m);
+    struct fake_peer *p = bed_slot(c, KEY, SLOW);
+    const size_t len = 100000;
+    struct put_run r;
+    c->objects.append_max_bytes = PEER_SEGMENT_BYTES_MAX;
+    p->delay_ms = SLOW_MS;
+    p->peer.suspect = true;
+    for (unsigned i = 0; i < 5; i++) {
+      put_run_open(&r, c, KEY, big, len);
+      cr_assert_eq(put_run_all(&r), 0);
+      cr_assert_eq(r.result.missing, 1u << SLOW);
+      cr_assert_eq(p->peer.lag_ops, 1);
+    }
+    fake_run(&bed);
+    p->delay_ms = 1;
+    put_run_open(&r, c, KEY, big, len);
+    cr_assert_eq(put_run_all(&r), 0);
+    check_whole(c, &r, len);
+    close_pool(c);
+  }
+}
+
 /* One may be left out of 4+2, not two: W = 5 are needed. */
 Test(put_lag, no_more_than_can_be_spared_are_left_out) {
   struct fake_cluster *c = open_pool(4, 2);
