@@ -97,8 +97,8 @@ static int name_order(const void *left, const void *right) {
   return (a->span > b->span) - (a->span < b->span);
 }
 
-/* A full file system may need a block to make a hole, so such a hole is tried again with the next.
- * What else cannot be freed is left to the sweep at the next start. */
+/* A hole needs a descriptor and perhaps a free block. If one lacks, it is tried again with the
+ * next. What else cannot be freed is left to the sweep at the next start. */
 static void chunk_free(struct drive *d, const struct chunk_name *name) {
   const struct store_ops *ops = d->store->ops;
   struct store_file *file;
@@ -106,11 +106,15 @@ static void chunk_free(struct drive *d, const struct chunk_name *name) {
   if (name->span == 0) {
     int err = ops->file_unlink(d->store, name);
     if (err < 0 && err != -ENOENT) (void)drive_store_err(d, "removing a chunk file", err);
-  } else if (ops->file_edit(d->store, name, &file, &size) == 0) {
-    if (ops->file_punch(file, name->offset, name->span) == -ENOSPC)
-      put_bytes(&d->segment.owed, slice_of(name, sizeof *name));
+    return;
+  }
+  int err = ops->file_edit(d->store, name, &file, &size);
+  if (err == 0) {
+    err = ops->file_punch(file, name->offset, name->span);
     store_file_close(file);
   }
+  if (err == -ENOSPC || err == -EDQUOT || err == -EMFILE || err == -ENFILE || err == -ENOMEM)
+    put_bytes(&d->segment.owed, slice_of(name, sizeof *name));
 }
 
 /* Neighbours become one hole, because each hole costs the file system a transaction. */
@@ -123,9 +127,6 @@ void chunks_free(struct drive *d, struct byte_writer *names) {
 
   struct chunk_name *all = (void *)names->data;
   size_t count = names->len / sizeof *all;
-  /* The loops read from cached entries without a look at the index. */
-  for (size_t i = 0; i < count; i++)
-    if (all[i].span) chunk_cache_forget(&d->cache, &all[i].data_id, all[i].index);
   qsort(all, count, sizeof *all, name_order);
   /* drive_fetch_span trusts the cache, so an entry must leave it before it becomes a hole. */
   for (size_t i = 0; i < count; i++)

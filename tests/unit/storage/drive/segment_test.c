@@ -251,6 +251,20 @@ Test(segment, a_refused_hole_is_made_with_the_next) {
   cr_assert_eq(check(), 2);
 }
 
+static int edit_without_descriptors(struct store *s, const struct chunk_name *name,
+                                    struct store_file **ret_file, uint64_t *ret_size) {
+  ops.file_edit = real->file_edit;
+  return -EMFILE;
+}
+
+Test(segment, a_hole_that_found_no_descriptor_is_made_with_the_next) {
+  append(0, 4);
+  ops.file_edit = edit_without_descriptors;
+  erase(0, 1);
+  erase(2, 3);
+  cr_assert_eq(check(), 2);
+}
+
 Test(segment, a_removed_or_cut_segment_takes_no_more) {
   append(0, 1);
   cr_assert_eq(unlink(path_of(&disk.files[0])), 0);
