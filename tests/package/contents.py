@@ -1,4 +1,4 @@
-"""contents.py: checks the man pages, the completion and the SBOM of a package with the programs that read them."""
+"""contents.py: checks the man pages, completion, SBOM and sandbox of a package with the programs that read them."""
 import gzip
 import hashlib
 import json
@@ -53,8 +53,28 @@ def sbom(deb, usr):
     assert any("llhttp" in name for name in parts) and all(p["versionInfo"] for p in parts.values())
 
 
+def system_calls(names):
+    calls = {name for name in names if name[0] != "@"}
+    for group in set(names) - calls:
+        calls |= system_calls(re.findall(r"^ +([@\w-]+)$", run("systemd-analyze", "syscall-filter", group), re.M))
+    return calls
+
+
+def sandbox(unit, binary):
+    """A call that the unit forbids only fails, and kofn may then take a slower way without a word."""
+    if not at_hand("systemd-analyze") or not at_hand("nm"):
+        return
+    allowed = {"gethostname", "getpagesize"}  # The C library makes no call of these names.
+    for forbids, names in re.findall(r"^SystemCallFilter=(~?)(.*)", unit.read_text(), re.M):
+        calls = system_calls(names.split())
+        allowed = allowed - calls if forbids else allowed | calls
+    used = set(re.findall(r" U (\w+)", run("nm", "-D", binary))) & system_calls(["@known"])
+    assert "fdatasync" in used and used <= allowed, used - allowed
+
+
 def check(deb, folder):
     run("dpkg-deb", "-x", deb, folder)
     man_pages(folder / "usr/share")
     completion(folder / "usr/share")
     sbom(deb, folder / "usr")
+    sandbox(next(folder.rglob("kofn.service")), folder / "usr/bin/kofn")
