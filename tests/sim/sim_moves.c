@@ -109,5 +109,9 @@ void moves_settle(struct sim *s) {
   while (!s->failed && seen != s->placement) {
     seen = s->placement;
     sim_run_until(s, s->now_us + (s->repair.replace_after_ms + 8000) * SIM_MS);
+    /* A new drive may be waiting out a request that was lost before the faults stopped. */
+    bool arriving = false;
+    for (unsigned d = 0; d < s->drive_count; d++) arriving = arriving || seen->drives[d].arriving;
+    if (arriving && seen == s->placement) sim_run_until(s, s->now_us + 30000 * SIM_MS);
   }
 }

@@ -360,9 +360,19 @@ static const struct peer_ops sim_peer_ops = {.send = sim_peer_send, .cancel = si
 
 /* ---- connections ---- */
 
+static void session_lose_frames(struct sim_session *se, uint64_t after_us) {
+  struct sim *s = se->sim;
+  for (size_t i = 0; i < s->heap_count; i++) {
+    if (s->heap[i]->fire != arrive_fire) continue;
+    struct sim_flight *f = container_of(s->heap[i], struct sim_flight, arrive);
+    if (f->session == se && s->heap[i]->due_us > after_us) f->incarnation = UINT64_MAX;
+  }
+}
+
 static void session_sweep(struct sim_event *e) {
   struct sim_session *se = container_of(e, struct sim_session, sweep);
   bool same = se->host->up && se->host->incarnation == se->incarnation;
+  session_lose_frames(se, 0); /* A pause of the host may have put one behind the end. */
   for (struct list *l; (l = list_pop_front(&se->stages));) {
     struct session_stage *st = container_of(l, struct session_stage, link);
     if (same) node_drop_stage(st->drive, &st->data_id, st->slot);
@@ -385,11 +395,7 @@ static void session_end(struct sim_conn *c) {
   struct sim_session *se = TAKE(c->session);
   if (!se) return;
   uint64_t grace = sim_chance(s, 0.5) ? 0 : sim_below(s, 30 * SIM_MS);
-  for (size_t i = 0; i < s->heap_count; i++) {
-    if (s->heap[i]->fire != arrive_fire) continue;
-    struct sim_flight *f = container_of(s->heap[i], struct sim_flight, arrive);
-    if (f->session == se && s->heap[i]->due_us > s->now_us + grace) f->incarnation = UINT64_MAX;
-  }
+  session_lose_frames(se, s->now_us + grace);
   /* The frames that are lost say so when they would have come: the session lives as long. */
   sim_after(s, &se->sweep, c->host, grace + 1, session_sweep);
 }
