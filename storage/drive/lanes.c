@@ -29,6 +29,9 @@
 /* Each housekeeping run is a transaction with its own syncs. A pause between runs lets more work
  * share one. */
 #define LANES_HOUSEKEEP_PAUSE_MS 100
+#define LANES_LINGER_US_MAX 3000
+#define LANES_LINGER_WRITES_MAX 16u /* Waiting for more saves CPU time but lowers the rate. */
+#define LANES_LINGER_BYTES_MAX (256u << 10)
 #define LANES_NEVER UINT64_MAX
 
 struct lane_reader {
@@ -49,6 +52,8 @@ struct drive_lanes {
   pthread_mutex_t mutex;
   struct list shared;
   struct list writes;
+  unsigned write_count;
+  unsigned writes_awaited; /* so many wake the writer */
   struct list lazy;
   uint64_t lazy_due_ms; /* of the oldest; LANES_NEVER: none waits */
   pthread_cond_t writer_wake;
@@ -61,10 +66,14 @@ struct drive_lanes {
   struct lane_reader readers[];
 };
 
-static uint64_t lanes_now_ms(void) {
+static uint64_t lanes_now_us(void) {
   struct timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);
-  return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+  return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+static uint64_t lanes_now_ms(void) {
+  return lanes_now_us() / 1000;
 }
 
 static uint64_t lanes_later(uint64_t now_ms, uint64_t delay_ms) {
@@ -90,6 +99,12 @@ static void lanes_end_job(struct drive_job *job, int err) {
   job->done(job);
 }
 
+/* The caller holds the mutex. */
+static void submit_write(struct drive_lanes *l, struct drive_job *job) {
+  list_push_back(&l->writes, &job->link);
+  if (++l->write_count == MAX(l->writes_awaited, 1u)) pthread_cond_signal(&l->writer_wake);
+}
+
 /* ---- readers ---- */
 
 static void reader_run(struct drive_lanes *l, struct drive_job *job) {
@@ -106,8 +121,7 @@ static void reader_run(struct drive_lanes *l, struct drive_job *job) {
         break;
       }
       pthread_mutex_lock(&l->mutex);
-      list_push_back(&l->writes, &job->link);
-      pthread_cond_signal(&l->writer_wake);
+      submit_write(l, job);
       pthread_mutex_unlock(&l->mutex);
       return;
     }
@@ -181,6 +195,7 @@ static void writer_take(struct drive_lanes *l, struct list *jobs) {
     list_push_back(jobs, item);
     count++;
   }
+  l->write_count -= count;
   if (!list_empty(&l->writes)) return; /* a COMMIT may refer to a write that still waits */
   while (count < DRIVE_BATCH_OPS_MAX && (item = list_pop_front(&l->lazy))) {
     list_push_back(jobs, item);
@@ -199,13 +214,39 @@ static void writer_wait(struct drive_lanes *l, uint64_t until_ms) {
   pthread_cond_timedwait(&l->writer_wake, &l->mutex, &until);
 }
 
+/* Returns the number of waiting writes, or 0 if their bytes cost more than a transaction does. */
+static unsigned writer_small_writes(struct drive_lanes *l) {
+  size_t bytes = 0;
+  if (l->write_count > DRIVE_BATCH_OPS_MAX) return 0;
+  list_foreach(it, &l->writes) {
+    const struct peer_request *req = job_of(it)->req;
+    for (unsigned i = 0; i < MIN(req->unit_count, PEER_UNITS_MAX); i++) bytes += req->units[i].len;
+  }
+  return bytes <= LANES_LINGER_BYTES_MAX ? l->write_count : 0;
+}
+
+/* Clients that were just answered often write again at once, and would just miss the next batch.
+ * The writer waits for as many new writes as it has answered, but no longer than that batch took.
+ * A lone client therefore never waits. */
+static void writer_linger(struct drive_lanes *l, unsigned answered, uint64_t began_us) {
+  uint64_t now_us = lanes_now_us();
+  uint64_t until_us = now_us + MIN(now_us - began_us, (uint64_t)LANES_LINGER_US_MAX);
+  struct timespec until = {.tv_sec = (time_t)(until_us / 1000000),
+                           .tv_nsec = (long)(until_us % 1000000) * 1000};
+  l->writes_awaited = MIN(l->write_count + answered, LANES_LINGER_WRITES_MAX);
+  while (l->write_count < l->writes_awaited)
+    if (pthread_cond_timedwait(&l->writer_wake, &l->mutex, &until) != 0) break;
+  l->writes_awaited = 0;
+}
+
 static void *writer_main(void *arg) {
   struct drive_lanes *l = arg;
   struct list jobs;
   list_init(&jobs);
   pthread_mutex_lock(&l->mutex);
   for (;;) {
-    uint64_t now = lanes_now_ms();
+    uint64_t began_us = lanes_now_us(), now = began_us / 1000;
+    unsigned small = writer_small_writes(l);
     bool busy = !list_empty(&l->writes);
     if (busy || now >= l->lazy_due_ms || (l->readers_gone && !list_empty(&l->lazy)))
       writer_take(l, &jobs);
@@ -225,6 +266,7 @@ static void *writer_main(void *arg) {
     }
     if (housekeep) writer_housekeep(l);
     pthread_mutex_lock(&l->mutex);
+    if (small > 1) writer_linger(l, small, began_us);
   }
   pthread_mutex_unlock(&l->mutex);
   return NULL;
@@ -263,13 +305,12 @@ static void submit_shared(struct drive_lanes *l, struct drive_job *job) {
 static void submit(struct drive_lanes *l, struct drive_job *job) {
   switch (job->lane) {
     case LANE_WRITES:
-      if (list_empty(&l->writes)) pthread_cond_signal(&l->writer_wake);
-      list_push_back(&l->writes, &job->link);
+      submit_write(l, job);
       return;
     case LANE_LAZY:
       if (list_empty(&l->lazy)) {
         l->lazy_due_ms = lanes_now_ms() + LANES_COMMIT_DELAY_MS;
-        pthread_cond_signal(&l->writer_wake);
+        if (!l->writes_awaited) pthread_cond_signal(&l->writer_wake);
       }
       list_push_back(&l->lazy, &job->link);
       return;
