@@ -438,6 +438,7 @@ static void test_stop_finishes_calls(void) {
   CHECK(hello_get_pong(&bytes, &pong) == 0 && pong.drive_count > 0 && !pong.drives[0].usable);
   free(meta);
   CHECK(!__atomic_load_n(&n.stopped, __ATOMIC_SEQ_CST));
+  toy_host_stop_begin(&n); /* toy_host_stop may ask again at such a moment */
   toy_hold(toy, false);
   CHECK(reply_err(&r, &stream) == 0 && stream == 5);
   CHECK(raw_bye(&r, why) && strcmp(why, err_words(ERR_SHUTDOWN)) == 0);

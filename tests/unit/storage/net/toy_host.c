@@ -209,18 +209,19 @@ void toy_host_start(struct toy_host *n, unsigned self, const char *address) {
   if (n->canonical) n->policy.canonical = n->canonical;
   if (n->host_id) n->policy.host_id = n->host_id;
   memcpy(n->policy.unusable, n->unusable, sizeof n->unusable);
-  n->stopped = false;
+  n->stop_sent = n->stopped = false;
   CHECK(pthread_barrier_init(&n->ready, NULL, 2) == 0);
   CHECK(pthread_create(&n->thread, NULL, toy_host_main, n) == 0);
   pthread_barrier_wait(&n->ready);
 }
 
 void toy_host_stop_begin(struct toy_host *n) {
-  uv_async_send(&n->stop);
+  if (!n->stop_sent) uv_async_send(&n->stop);
+  n->stop_sent = true;
 }
 
 void toy_host_stop(struct toy_host *n) {
-  if (!__atomic_load_n(&n->stopped, __ATOMIC_SEQ_CST)) toy_host_stop_begin(n);
+  toy_host_stop_begin(n);
   pthread_join(n->thread, NULL);
   pthread_barrier_destroy(&n->ready);
   for (unsigned i = 0; i < 4; i++) {

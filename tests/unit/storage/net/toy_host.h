@@ -45,7 +45,8 @@ struct toy_host {
   struct env_uv *env;
   struct chunk_server *server;
   uv_async_t stop;
-  bool stopped; /* atomic */
+  bool stop_sent; /* only the test's thread uses it */
+  bool stopped;   /* atomic */
   pthread_t thread;
   pthread_barrier_t ready;
 };
