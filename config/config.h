@@ -178,7 +178,7 @@ struct config {
     uint64_t index_map_bytes;  /* UINT64_MAX: the size of the file system */
     uint64_t trash_delay_ms;
     unsigned reader_threads; /* per drive */
-    bool allow_any_filesystem;
+    bool direct_writes, allow_any_filesystem;
   } drive;
   struct {
     uint64_t bandwidth_bytes; /* UINT64_MAX: what clients leave */

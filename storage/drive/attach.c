@@ -226,6 +226,7 @@ int drive_attach(const struct drive_options *opt, struct store *store, struct dr
   d->lock_fd = -1;
   d->reserve_bytes = opt->reserve_bytes;
   d->inline_max_bytes = opt->inline_max_bytes;
+  d->direct_writes = opt->direct_writes;
   d->trash_delay_ms = opt->trash_delay_ms;
   d->wall_ms = opt->wall_ms ? opt->wall_ms : wall_ms_system;
   d->now_ms = opt->now_ms ? opt->now_ms : now_ms_system;

@@ -130,6 +130,7 @@ struct drive {
   size_t table_len;
   int lock_fd; /* format.c; -1: none */
   uint64_t reserve_bytes, inline_max_bytes, trash_delay_ms;
+  bool direct_writes;
   uint64_t (*wall_ms)(void);
   uint64_t (*now_ms)(void);
   uint64_t started_ms, purge_after_ms;

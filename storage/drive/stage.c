@@ -115,6 +115,7 @@ static int stage_new(struct drive *d, const struct peer_request *req, struct sta
     stage_end(&d->stages, d->store, stage, false);
     return drive_store_err(d, "creating a chunk file", err);
   }
+  if (d->direct_writes) d->store->ops->file_allow_direct(stage->file);
   *ret_stage = stage;
   return 0;
 }
@@ -158,7 +159,7 @@ static int stage_append(struct drive *d, struct stage *stage, const struct peer_
   if (err == 0) err = stage_grow(stage, req->unit_count);
   if (err < 0) return err;
 
-  uint8_t header[CHUNK_HEADER_BYTES];
+  _Alignas(STORE_DIRECT_ALIGN) uint8_t header[CHUNK_HEADER_BYTES];
   struct iovec iov[PEER_UNITS_MAX + 1];
   unsigned count = 0;
   uint64_t offset = chunk_unit_offset(info->unit_count, info->profile.unit_bytes);

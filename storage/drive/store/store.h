@@ -39,6 +39,7 @@ enum store_table {
 
 #define STORE_KEY_BYTES_MAX 511
 #define STORE_CHUNK_DIRS 32
+#define STORE_DIRECT_ALIGN 4096
 
 /* A chunk file, or an entry of the segment `gen`. The store takes the latter for that segment. */
 struct chunk_name {
@@ -100,6 +101,9 @@ struct store_ops {
   int (*file_edit)(struct store *s, const struct chunk_name *name, struct store_file **ret_file,
                    uint64_t *ret_size);
   int (*file_write)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
+  /* Lets later writes go past the page cache if they are large and their memory, offset and length
+   * are multiples of STORE_DIRECT_ALIGN. They still need file_sync. The file must not be read. */
+  void (*file_allow_direct)(struct store_file *f);
   int (*file_read)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   void (*file_flush)(struct store_file *f, uint64_t offset, uint64_t len); /* a hint: write early */
   /* Makes the next read of these bytes go to the disk. A length of 0 means all. */

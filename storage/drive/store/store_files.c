@@ -26,10 +26,13 @@
 #include "config/config.h"
 
 #define FOLIO_BYTES_MAX (2u << 20)
+/* A direct write waits for the disk. Below this size the wait costs more than the copy it saves. */
+#define DIRECT_BYTES_MIN (128u << 10)
 
 struct posix_file {
   struct store_file file;
   int fd;
+  bool direct_allowed, direct; /* `direct`: the descriptor has O_DIRECT now */
 };
 
 static int fd_of(struct store_file *f) {
@@ -119,8 +122,7 @@ static int posix_file_new(struct store *s, int fd, struct store_file **ret_file)
     close(fd);
     return -ENOMEM;
   }
-  p->file.store = s;
-  p->fd = fd;
+  *p = (struct posix_file){.file.store = s, .fd = fd};
   *ret_file = &p->file;
   return 0;
 }
@@ -173,10 +175,43 @@ static unsigned iov_skip(struct iovec *iov, unsigned count, size_t done) {
   return i;
 }
 
+void store_files_allow_direct(struct store_file *f) {
+  container_of(f, struct posix_file, file)->direct_allowed = true;
+}
+
+static bool suits_direct(const struct iovec *iov, unsigned count, uint64_t offset) {
+  uint64_t bytes = 0, low_bits = offset;
+  for (unsigned i = 0; i < count; i++) {
+    bytes += iov[i].iov_len;
+    low_bits |= (uintptr_t)iov[i].iov_base | iov[i].iov_len;
+  }
+  return bytes >= DIRECT_BYTES_MIN && low_bits % STORE_DIRECT_ALIGN == 0;
+}
+
+static ssize_t write_as(struct posix_file *p, bool direct, const struct iovec *iov, unsigned count,
+                        uint64_t offset) {
+  if (direct != p->direct && fcntl(p->fd, F_SETFL, direct ? O_DIRECT : 0) != 0) return -1;
+  p->direct = direct;
+  return pwritev(p->fd, iov, (int)count, (off_t)offset);
+}
+
+/* Works like pwritev. A file system that has no O_DIRECT, or wants a larger alignment, answers
+ * EINVAL. The file then goes through the page cache. */
+static ssize_t write_once(struct store_file *f, const struct iovec *iov, unsigned count,
+                          uint64_t offset) {
+  struct posix_file *p = container_of(f, struct posix_file, file);
+  if (p->direct_allowed && suits_direct(iov, count, offset)) {
+    ssize_t n = write_as(p, true, iov, count, offset);
+    if (n >= 0 || errno != EINVAL) return n;
+    p->direct_allowed = false;
+  }
+  return write_as(p, false, iov, count, offset);
+}
+
 int store_files_write(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
   struct store_files *files = files_of(f->store);
   for (unsigned skip = iov_skip(iov, count, 0); iov += skip, count -= skip, count > 0;) {
-    ssize_t n = pwritev(fd_of(f), iov, (int)count, (off_t)offset);
+    ssize_t n = write_once(f, iov, count, offset);
     if (n < 0 && errno == EINTR) {
       skip = 0;
       continue;

@@ -468,6 +468,7 @@ static const struct store_ops lmdb_ops = {
     .file_create = store_files_create,
     .file_open = store_files_open_file,
     .file_write = store_files_write,
+    .file_allow_direct = store_files_allow_direct,
     .file_read = store_files_read,
     .file_flush = store_files_flush,
     .file_evict = store_files_evict,

@@ -1,0 +1,58 @@
+"""test_direct_writes.py: large chunks go past the page cache, on the gateway's own drive and on the others."""
+import mmap
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import tempfile
+
+from cluster import Cluster
+
+SKIPPED = 77
+MIB = 1 << 20
+SIZES = (16 * MIB, 16 * MIB + 1, 17 * MIB - 1)  # The last window of two of them cannot be written directly.
+
+
+def cached_share(path):
+    said = subprocess.check_output(["fincore", "--bytes", "--noheadings", "--output", "RES", path])
+    return int(said) / path.stat().st_size
+
+
+def has_direct_writes(directory):
+    path = pathlib.Path(directory) / "probe"
+    try:
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_DIRECT), "wb", buffering=0) as file:
+            file.write(mmap.mmap(-1, MIB))
+        return cached_share(path) == 0
+    except OSError:
+        return False
+
+
+def shares(directory, settings):
+    """Returns for each drive the cached share of its least cached file, because a heal may have read the others."""
+    bodies = {f"k{size}": random.randbytes(size) for size in SIZES}
+    with Cluster(pathlib.Path(directory) / str(len(settings)), settings=settings) as c:
+        c.start().make_bucket("direct")
+        for key, body in bodies.items():
+            assert c.put("direct", key, body, host=0).status == 200
+        c.wait_whole()  # put_whole would have the chunks verified, which takes them out of the cache.
+        found = [min(map(cached_share, host.drives[0].glob("data/*/*"))) for host in c.hosts]
+        c.hosts[0].kill()
+        for key, body in bodies.items():
+            assert c.get("direct", key, host=1).body == body, key
+        return found
+
+
+def main():
+    with tempfile.TemporaryDirectory(prefix="kofn-direct-") as directory:
+        if not has_direct_writes(directory):
+            print(f"SKIPPED: there is no fincore, or {tempfile.gettempdir()} keeps direct writes in memory")
+            return SKIPPED
+        direct, cached = shares(directory, ""), shares(directory, "direct_writes: false")
+        assert max(direct) < 0.1 and min(cached) > 0.5, (direct, cached)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
