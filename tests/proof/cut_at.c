@@ -8,7 +8,8 @@
  * cut: before it is made, or when it has returned, the threads of this process stand still, the
  * other hosts of the cut are killed, the file systems of all of them are shut down without a flush
  * of their logs, and this process kills itself. Classes in `skip` report success and do nothing: a
- * kofn that forgets this step, to show that the suite notices.
+ * kofn that forgets this step, to show that the suite notices. If `awaited` is set, the count
+ * begins with the next call of that class.
  *
  * CUT_REPLY is the first bytes that leave through a socket after a transaction was committed: what
  * tells a peer that an ACCEPT, a PROMISE or a whole request is durable. */
@@ -38,7 +39,7 @@
 #include <unistd.h>
 
 enum cut_class {
-  CUT_CREATE,       /* a chunk file or a segment gets its name */
+  CUT_CREATE,       /* a chunk file gets its name */
   CUT_CHUNK_WRITE,  /* a chunk file's bytes are written */
   CUT_FLUSH,        /* its write-back is started */
   CUT_CHUNK_SYNC,   /* it is synced */
@@ -47,12 +48,14 @@ enum cut_class {
   CUT_INDEX_SYNC,   /* LMDB syncs them */
   CUT_META,         /* LMDB writes a meta page, through a descriptor that syncs by itself */
   CUT_ALLOCATE,     /* blocks are allocated ahead */
-  CUT_UNLINK,       /* a file goes */
+  CUT_UNLINK,       /* a file other than a segment goes */
   CUT_REPLY,        /* see above */
   CUT_OTHER,        /* drive.id, lock files, the state directory: create, write, sync, rename */
   CUT_APPEND,       /* an entry is written to a segment */
   CUT_SEGMENT_SYNC, /* the segment is synced */
   CUT_HOLE,         /* an entry becomes a hole */
+  CUT_SEGMENT_NEW,  /* a segment gets its name */
+  CUT_SEGMENT_GONE, /* it is unlinked */
   CUT_CLASSES,
 };
 #define CUT_FILE_SYSTEMS_MAX 8
@@ -71,11 +74,12 @@ struct cut_at {
   uint64_t skip;
   _Atomic uint64_t fired; /* 1 + the class */
   uint64_t root_count;
+  _Atomic uint64_t awaited;            /* 1 + a class, or 0 */
   uint64_t pids[CUT_FILE_SYSTEMS_MAX]; /* of the other hosts; 0: none */
   _Atomic uint64_t seen[CUT_CLASSES];
   char roots[CUT_FILE_SYSTEMS_MAX][CUT_PATH_BYTES];
 };
-_Static_assert(sizeof(struct cut_at) == 8 * (8 + 8 + CUT_CLASSES) + 8 * 256, "power_cuts.py knows");
+_Static_assert(sizeof(struct cut_at) == 8 * (9 + 8 + CUT_CLASSES) + 8 * 256, "power_cuts.py knows");
 
 static struct cut_at *control;
 static dev_t cut_device;
@@ -130,7 +134,12 @@ static void cut(enum cut_class what) {
 static bool cut_comes(enum cut_class what) {
   if (!control) return false;
   atomic_fetch_add_explicit(&control->seen[what], 1, memory_order_relaxed);
-  if (!atomic_load(&control->armed) || !(control->classes >> what & 1)) return false;
+  if (!atomic_load(&control->armed)) return false;
+  if (atomic_load(&control->awaited) == 1u + (uint64_t)what) {
+    atomic_store(&committed, false); /* A reply counts only after the next commit. */
+    atomic_store(&control->awaited, 0);
+  }
+  if (atomic_load(&control->awaited) || !(control->classes >> what & 1)) return false;
   if (atomic_fetch_sub(&control->countdown, 1) != 1) return false;
   if (control->before) cut(what);
   return true;
@@ -242,13 +251,18 @@ static uint8_t open_kind(int dir_fd, const char *path, int *flags) {
   return *flags & O_DIRECTORY ? FD_UNKNOWN : kind;
 }
 
-#define OPEN(call)                                                                       \
-  uint8_t kind = open_kind(dir_fd, path, &flags);                                        \
-  enum cut_class what = kind == FD_CHUNK || kind == FD_SEGMENT ? CUT_CREATE : CUT_OTHER; \
-  bool cuts = kind != FD_UNKNOWN && flags & O_CREAT ? cut_comes(what) : false;           \
-  int fd = call;                                                                         \
-  if (fd >= 0) fd_kind_set(fd, kind);                                                    \
-  AFTER(cuts, what);                                                                     \
+static enum cut_class create_class(uint8_t kind) {
+  if (kind == FD_SEGMENT) return CUT_SEGMENT_NEW;
+  return kind == FD_CHUNK ? CUT_CREATE : CUT_OTHER;
+}
+
+#define OPEN(call)                                                             \
+  uint8_t kind = open_kind(dir_fd, path, &flags);                              \
+  enum cut_class what = create_class(kind);                                    \
+  bool cuts = kind != FD_UNKNOWN && flags & O_CREAT ? cut_comes(what) : false; \
+  int fd = call;                                                               \
+  if (fd >= 0) fd_kind_set(fd, kind);                                          \
+  AFTER(cuts, what);                                                           \
   return fd
 
 int open(const char *path, int flags, ...) {
@@ -356,7 +370,8 @@ int ftruncate(int fd, off_t len) {
 
 int unlinkat(int dir_fd, const char *path, int flags) {
   REAL(unlinkat)
-  CALL(path_is_ours(dir_fd, path), CUT_UNLINK, real(dir_fd, path, flags));
+  enum cut_class what = kind_of_path(path, 0) == FD_SEGMENT ? CUT_SEGMENT_GONE : CUT_UNLINK;
+  CALL(path_is_ours(dir_fd, path), what, real(dir_fd, path, flags));
 }
 
 int renameat(int from_fd, const char *from, int to_fd, const char *to) {

@@ -177,10 +177,11 @@ def probe(kind, path, images):
 
 
 CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
-           "meta page", "allocate", "unlink", "reply", "other", "append", "segment sync", "hole")
+           "meta page", "allocate", "unlink", "reply", "other", "append", "segment sync", "hole", "segment create",
+           "segment unlink")
 MAGIC = 0x3130746174756321
 FILE_SYSTEMS_MAX, PATH_BYTES = 8, 256
-SEEN_AT = 8 * (8 + FILE_SYSTEMS_MAX)
+SEEN_AT = 8 * (9 + FILE_SYSTEMS_MAX)
 ROOTS_AT = SEEN_AT + 8 * len(CLASSES)
 
 
@@ -213,16 +214,18 @@ class CutAt:
     def skip(self, classes):
         self.put(5, sum(1 << CLASSES.index(c) for c in classes))
 
-    def arm(self, classes, before, countdown, roots, pids=()):
-        """At the countdown-th call of these classes: cut. roots[0] is the host's own."""
+    def arm(self, classes, before, countdown, roots, pids=(), awaited=None):
+        """At the countdown-th call of these classes: cut. roots[0] is the host's own. With `awaited`, the count begins
+        at the next call of that class."""
         self.put(1, 0)
         self.put(2, sum(1 << CLASSES.index(c) for c in classes))
         self.put(3, int(before))
         self.put(4, countdown)
         self.put(6, 0)
         self.roots(roots)
+        self.put(8, 1 + CLASSES.index(awaited) if awaited else 0)
         for i in range(FILE_SYSTEMS_MAX):
-            self.put(8 + i, pids[i] if i < len(pids) else 0)
+            self.put(9 + i, pids[i] if i < len(pids) else 0)
         self.put(1, 1)
 
     def disarm(self):

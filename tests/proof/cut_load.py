@@ -19,6 +19,7 @@ SIZES = (0, 24, 700, 5_000, 60_000, 66_000, 200_000, 600_000, 1_500_000, 3_500_0
 WEIGHTS = (2, 3, 12, 12, 8, 12, 12, 6, 2, 1)
 ONCE_SIZES = (24, 700, 70_000)
 LARGE = 4_700_000  # more than 1 MiB on a drive: kofn starts the write-back before the sync
+LONE = 200_000     # an entry of a segment on every drive
 LARGE_KEYS = 2     # of each client
 ANSWER_S = 30
 RETRY_S = 40
@@ -175,6 +176,19 @@ class Load:
         if a and a[0] not in (204, 500, 503):
             self.fault(f"DELETE {key} at {host.id}: {a[0]} {a[2][:200]!r}")
         self.count("DELETE acknowledged" if effect else "DELETE unknown" if effect is None else "DELETE refused")
+
+    def put_lone(self, rng, bucket, host):
+        """Makes a key that no client knows, and returns it."""
+        key, value = Key(bucket, f"lone/{len(self.keys):05}"), self.new_value(rng, (LONE,), (1,))
+        self.keys.append(key)
+        self.touched.add(key)
+        self.local.round = None  # The host may have been restarted, so `ask` must connect anew.
+        effect = self.had_effect(self.ask("PUT", bucket, key.name, host, value.body()))
+        if effect:
+            key.set(value, True)
+        elif effect is None:
+            key.maybe.append(value)
+        return key
 
     def race(self, rng, once, host):
         value = self.new_value(rng, ONCE_SIZES, (1, 2, 1))

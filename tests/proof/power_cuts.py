@@ -8,6 +8,8 @@ what was not synced is lost), the host is killed with it, the file system is mou
     at a call    the host's n-th call of one class (create, chunk write, write-back, chunk sync, directory sync, index
                  write, index sync, meta page, unlink, the reply behind a commit; append, sync and hole in a segment),
                  before or after it: libkofn_cut_at.so
+    in a segment each call of the batch that begins a segment, and the unlink that ends one. Both are too rare to be met
+                 under load, so the host is restarted first: each start begins a new segment
     at random    some time under load, killed first and cut then or the other way round
     in a start   any call of a start, which opens, recovers and sweeps
     in a format  any call of a first start on an empty file system
@@ -59,6 +61,10 @@ SETTINGS = "trash_delay: 300ms\nappend_max: 64KiB"  # The load then makes both f
 BREAKS = {"chunk sync": 60, "segment sync": 60, "index sync": 60, "meta page": 30}  # cuts within which it must show
 LOAD_CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
                 "meta page", "unlink", "reply", "append", "segment sync", "hole")
+SEGMENT_STEPS = ("segment create", "hole", "append", "segment sync", "directory sync", "index write", "index sync",
+                 "meta page", "reply", "segment unlink")  # the first hole tests the file system
+SEGMENT_STEPS_SHORT = (("segment create", False), ("directory sync", True), ("reply", False), ("segment unlink", True))
+SEGMENT_FIRES_S = 30  # These calls must come.
 FIRES_S = 2.5  # a call that has not come by then: cut anyway
 START_CALLS = 24
 OLD_KEYS = 15
@@ -71,6 +77,12 @@ def say(words):
     print(words, flush=True)
 
 
+def wait_end(host, seconds):
+    end = time.monotonic() + seconds
+    while host.alive() and time.monotonic() < end:
+        time.sleep(0.002)
+
+
 class Broken(Exception):
     pass
 
@@ -78,9 +90,9 @@ class Broken(Exception):
 class Cut:
     """What one round does."""
 
-    def __init__(self, how, kind=None, scope=1, before=True, countdown=1, through=False):
+    def __init__(self, how, kind=None, scope=1, before=True, countdown=1, through=False, fresh=False):
         self.how, self.kind, self.scope, self.before = how, kind, scope, before
-        self.countdown, self.through = countdown, through
+        self.countdown, self.through, self.fresh = countdown, through, fresh
 
     def __repr__(self):
         where = {1: "one drive", 2: "two drives", 6: "all six drives"}[self.scope]
@@ -89,6 +101,7 @@ class Cut:
             when = "in a start"
         elif self.how in CLASSES:
             when = f"{'before' if self.before else 'after'} the {self.countdown}. {self.how}"
+            when += " of a new segment" if self.fresh else ""
         return f"{where}, {self.kind}, {when}{', load goes on' if self.through else ''}"
 
 
@@ -108,6 +121,12 @@ def plan(rng, short, kinds):
     for cut in cuts:
         cut.countdown = rng.choice([1, 1, 2, 3, 5, 8, 13, 21])
         cut.through = cut.how != "start" and rng.random() < 0.25
+    if short:
+        cuts += [Cut(name, kinds[i % len(kinds)], scopes[i % 3], before, fresh=True)
+                 for i, (name, before) in enumerate(SEGMENT_STEPS_SHORT)]
+    else:
+        cuts += [Cut(name, kind, rng.choice(scopes), before, fresh=True) for name in SEGMENT_STEPS for kind in kinds
+                 for before in (False, True)]
     rng.shuffle(cuts)
     return cuts
 
@@ -182,14 +201,16 @@ class PowerCuts:
             if not self.disks[h.id].is_cut():
                 raise Broken(f"the file system of {h.id} is not shut down")
 
-    def cut_at_call(self, cut, hosts):
-        """Until the host has come to the call; where it does not, the cut comes anyway."""
+    def arm(self, cut, hosts, awaited=None):
         control = self.cuts_of[hosts[0].id]
         control.arm([cut.how], cut.before, cut.countdown, [self.disks[h.id].path for h in hosts],
-                    [h.pid for h in hosts[1:]])
-        end = time.monotonic() + FIRES_S
-        while hosts[0].alive() and time.monotonic() < end:
-            time.sleep(0.002)
+                    [h.pid for h in hosts[1:]], awaited)
+        return control
+
+    def cut_at_call(self, cut, hosts):
+        """Until the host has come to the call; where it does not, the cut comes anyway."""
+        control = self.arm(cut, hosts)
+        wait_end(hosts[0], FIRES_S)
         if hosts[0].alive():
             control.disarm()
             if not control.fired():
@@ -214,6 +235,44 @@ class PowerCuts:
         self.wait_exit(hosts)
         if not cut.through:
             self.load.end()
+
+    def segment_begins(self, cut, hosts, number):
+        """The cut is armed before the start, because a heal may begin the segment before any client does."""
+        hosts[0].kill(signal.SIGTERM)
+        self.arm(cut, hosts, "segment create")
+        self.start_host(hosts[0])
+        self.load.begin(number)
+        wait_end(hosts[0], SEGMENT_FIRES_S)
+
+    def segment_ends(self, cut, hosts):
+        """Deletes the only entry of a new segment. If a heal has put another one there, it tries again."""
+        first, control = hosts[0], self.cuts_of[hosts[0].id]
+        end = time.monotonic() + SEGMENT_FIRES_S
+        while first.alive() and time.monotonic() < end:
+            first.kill(signal.SIGTERM)
+            self.start_host(first)
+            self.c.wait_ready([first])
+            key = self.load.put_lone(self.rng, "cuts42", first)
+            self.arm(cut, hosts)
+            self.load.delete(key, first)
+            wait_end(first, FIRES_S)
+            control.disarm()
+            if control.fired():
+                return
+
+    def cut_in_new_segment(self, cut, hosts, number):
+        for h in hosts:
+            self.disks[h.id].canary_write(number)
+        if cut.how == "segment unlink":
+            self.segment_ends(cut, hosts)
+        else:
+            self.segment_begins(cut, hosts, number)
+        if self.cuts_of[hosts[0].id].fired() != cut.how:
+            raise Broken(f"{hosts[0].id} has not come to the call")
+        self.wait_exit(hosts)
+        self.load.end()
+        name = f"{cut.how} of a new segment"
+        self.at[name] = self.at.get(name, 0) + 1
 
     def cut_in_start(self, cut, hosts, number):
         """A clean or sudden end, then a start that is cut at its n-th call. Each drive at one of its own."""
@@ -295,7 +354,10 @@ class PowerCuts:
     def round(self, cut, number, everything=False):
         hosts = self.victims(cut)
         try:
-            (self.cut_in_start if cut.how == "start" else self.cut_under_load)(cut, hosts, number)
+            if cut.fresh:
+                self.cut_in_new_segment(cut, hosts, number)
+            else:
+                (self.cut_in_start if cut.how == "start" else self.cut_under_load)(cut, hosts, number)
             self.cuts += 1
             self.drives_cut += len(hosts)
             self.recover(cut, hosts)
@@ -490,6 +552,9 @@ def run(args, base, library):
             suite.round(cut, number, not args.short and number % FULL_CHECK_EVERY == 0)
             if number % (10 if args.short else 25) == 0:
                 say(f"{number} cuts of {len(cuts)}, {time.monotonic() - started:.0f} s: {suite.words()}")
+        unmet = [name for name in LOAD_CLASSES if name not in suite.at]
+        if unmet and not args.short and not args.cuts:
+            raise Broken(f"no cut came at these calls: {unmet}")
         suite.finish(1 if args.short else HOSTS // 2)
     except Broken as e:
         say(f"FAILED, seed {args.seed}: {e}")
