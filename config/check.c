@@ -208,15 +208,16 @@ static int fill_self(struct raw *raw, struct config *s) {
 }
 
 /* By default a host listens for peers on the port of its own address. It binds every interface
- * unless that address is a loopback address. */
+ * unless that address is a loopback address, which it then binds alone. */
 static int fill_peer_listen(struct raw *raw, struct config *s) {
   char hostname[256];
   uint16_t port;
   if (s->server.peer_listen) return 0;
   int err = config_parse_address(config_self(s)->address, hostname, &port);
   if (err < 0) return err; /* fill_text has parsed it before */
-  const char *on =
-      value_is_loopback(hostname) ? (strchr(hostname, ':') ? "[::1]" : "127.0.0.1") : "0.0.0.0";
+  const char *on = value_is_loopback(hostname) ? hostname : "0.0.0.0";
+  if (strcmp(on, "localhost") == 0) on = "127.0.0.1";
+  if (strcmp(on, "::1") == 0) on = "[::1]";
   if (asprintf(&s->server.peer_listen, "%s:%u", on, (unsigned)port) < 0) {
     s->server.peer_listen = NULL;
     return schema_no_memory(raw);

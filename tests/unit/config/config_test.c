@@ -237,6 +237,21 @@ Test(config, this_host_must_be_one_of_the_hosts) {
   config_free(s);
 }
 
+Test(config, a_host_on_loopback_listens_where_its_peers_call) {
+  static const char *const rows[][2] = {{"127.0.0.2:9001", "127.0.0.2:9001"},
+                                        {"[::1]:9001", "[::1]:9001"},
+                                        {"localhost:9001", "127.0.0.1:9001"}};
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    char text[256];
+    snprintf(text, sizeof text,
+             "hosts: [{id: a, address: \"%s\", drives: [/d]}]\npools: [{name: x, k: 1, m: 0}]\n",
+             rows[i][0]);
+    struct config *s = accept_settings(text);
+    cr_assert_str_eq(s->server.peer_listen, rows[i][1]);
+    config_free(s);
+  }
+}
+
 Test(config, secrets_come_from_files) {
   char text[512];
   write_file("secret", "0123456789abcdefXYZ\r\n");
