@@ -88,7 +88,9 @@ void admin_bandwidth(struct worker *w, struct http_request *req) {
     if (bytes > CONFIG_BANDWIDTH_MAX) err = ERR_TOO_LARGE;
   }
   if (err < 0)
-    admin_answer_words(req, 400, "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB");
+    admin_answer_words(req, 400,
+                       "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB; see "
+                       "`kofn help heal`");
   else
     admin_tend(w, req, (struct peer_request){.mode = TEND_BANDWIDTH, .age_ms = bytes});
 }

@@ -97,6 +97,7 @@ def running(c):
     for command in ("status", "ready read", "user list"):
         assert "is an S3 port" in kofn(*command.split(), host.s3).stderr, command
     leads_to("kofn help quota", "quota", "set", "--user", "root", "--bytes", "1,5G", host.admin)
+    leads_to("kofn help heal", "heal", "bandwidth", "fast", host.admin)
     leads_to("kofn status", "drive", "check", "n9/a&b", host.admin)
     log = kofn("support", "--output", "-", host.admin).stdout
     assert "drive=n9/a%26b" in log, "the audit names the drive readably"
