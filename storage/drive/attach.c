@@ -210,6 +210,7 @@ static void drive_free(struct drive *d) {
   pthread_mutex_destroy(&d->heal.mutex);
   pthread_mutex_destroy(&d->failure_mutex);
   byte_writer_free(&d->segment.owed);
+  free(TAKE(d->segment.aligned));
   free(d->canonical);
   free(d->table);
   free(d);

@@ -69,7 +69,7 @@ struct drive;
 struct drive_options {
   const char *path;
   uint64_t index_map_bytes, reserve_bytes, inline_max_bytes, trash_delay_ms;
-  bool direct_writes;        /* of chunk files: see file_allow_direct in store.h */
+  bool direct_writes;        /* see file_allow_direct in store.h */
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
   uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */
   uint64_t purge_after_ms;

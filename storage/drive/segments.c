@@ -18,6 +18,7 @@
 
 #define EXTENT_KEY_BYTES 12  /* segment, offset */
 #define EXTENT_VALUE_BYTES 8 /* span, CRC */
+#define ENTRY_BYTES_MAX (PEER_SEGMENT_BYTES_MAX + SEGMENT_BLOCK_BYTES)
 #define HOLES_OWED_MAX 4096
 /* Write-back starts after this much, so that the disk works while the batch is being applied. */
 #define SEGMENT_FLUSH_BYTES (256u << 10)
@@ -181,8 +182,23 @@ static int segment_open(struct drive *d) {
   return d->batch.err < 0 ? d->batch.err : segment_create(d);
 }
 
-static int entry_write(struct store_file *file, const struct peer_request *req,
-                       const struct row *row, struct chunk_name *name) {
+/* Copies the pieces of a large entry into aligned memory, so that it can go past the page cache.
+ * The copy costs less than fresh pages of the cache do. Returns the new number of pieces. */
+static unsigned entry_align(struct drive *d, struct iovec *iov, unsigned count, uint32_t span) {
+  struct segment_writer *s = &d->segment;
+  if (!d->direct_writes || span < STORE_DIRECT_BYTES_MIN || span > ENTRY_BYTES_MAX) return count;
+  if (!s->aligned) s->aligned = aligned_alloc(STORE_DIRECT_ALIGN, ENTRY_BYTES_MAX);
+  if (!s->aligned) return count;
+  uint8_t *at = s->aligned;
+  for (unsigned i = 0; i < count; i++)
+    if (iov[i].iov_len) at = mempcpy(at, iov[i].iov_base, iov[i].iov_len);
+  iov[0] = (struct iovec){s->aligned, span};
+  d->store->ops->file_allow_direct(s->file);
+  return 1;
+}
+
+static int entry_write(struct drive *d, const struct peer_request *req, const struct row *row,
+                       struct chunk_name *name) {
   static uint8_t zeros[SEGMENT_BLOCK_BYTES];
   uint32_t crcs[PEER_UNITS_MAX];
   struct iovec iov[PEER_UNITS_MAX + 2];
@@ -202,8 +218,10 @@ static int entry_write(struct store_file *file, const struct peer_request *req,
   iov[0] = (struct iovec){head.data, head.len};
   iov[1 + req->unit_count] = (struct iovec){zeros, (size_t)(name->span - head.len - info.len)};
   int err = -ENOMEM;
-  if (!head.failed)
-    err = file->store->ops->file_write(file, iov, req->unit_count + 2, name->offset);
+  if (!head.failed) {
+    unsigned count = entry_align(d, iov, req->unit_count + 2, name->span);
+    err = d->store->ops->file_write(d->segment.file, iov, count, name->offset);
+  }
   byte_writer_free(&head);
   return err;
 }
@@ -220,7 +238,7 @@ int segment_append(struct drive *d, const struct peer_request *req, const struct
                             .in_segment = true,
                             .gen = s->id,
                             .offset = s->end};
-  err = entry_write(s->file, req, row, &name);
+  err = entry_write(d, req, row, &name);
   /* A segment's first entry takes the segment with it. */
   struct chunk_name undo = name.offset ? name : segment_name(name.gen);
   if (err < 0) {

@@ -337,6 +337,7 @@ static uint64_t housekeep_delay(struct drive *d) {
 }
 
 uint64_t drive_housekeep(struct drive *d, unsigned budget) {
+  free(TAKE(d->segment.aligned));
   if (drive_failed(d)) return UINT64_MAX;
   uint64_t delay = housekeep_delay(d);
   if (delay > 0) return delay;

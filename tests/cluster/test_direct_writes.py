@@ -11,7 +11,9 @@ from cluster import Cluster
 
 SKIPPED = 77
 MIB = 1 << 20
-SIZES = (16 * MIB, 16 * MIB + 1, 17 * MIB - 1)  # The last window of two of them cannot be written directly.
+# Two of the files end with a window that cannot be written directly. The segment has a small entry between large ones.
+FILES = (16 * MIB, 16 * MIB + 1, 17 * MIB - 1)
+ENTRIES = (2 * MIB, 40_000, MIB + 1, 300_001)
 
 
 def cached_share(path):
@@ -29,10 +31,10 @@ def has_direct_writes(directory):
         return False
 
 
-def shares(directory, settings):
+def shares(directory, sizes, settings):
     """Returns for each drive the cached share of its least cached file, because a heal may have read the others."""
-    bodies = {f"k{size}": random.randbytes(size) for size in SIZES}
-    with Cluster(pathlib.Path(directory) / str(len(settings)), settings=settings) as c:
+    bodies = {f"k{size}": random.randbytes(size) for size in sizes}
+    with Cluster(tempfile.mkdtemp(dir=directory), settings=settings) as c:
         c.start().make_bucket("direct")
         for key, body in bodies.items():
             assert c.put("direct", key, body, host=0).status == 200
@@ -49,8 +51,9 @@ def main():
         if not has_direct_writes(directory):
             print(f"SKIPPED: there is no fincore, or {tempfile.gettempdir()} keeps direct writes in memory")
             return SKIPPED
-        direct, cached = shares(directory, ""), shares(directory, "direct_writes: false")
-        assert max(direct) < 0.1 and min(cached) > 0.5, (direct, cached)
+        for sizes in (FILES, ENTRIES):
+            direct, cached = shares(directory, sizes, ""), shares(directory, sizes, "direct_writes: false")
+            assert max(direct) < 0.1 and min(cached) > 0.5, (sizes, direct, cached)
     return 0
 
 

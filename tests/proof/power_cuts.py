@@ -57,7 +57,8 @@ POOLS = {"cuts42": ("default", "4+2", 5), "cuts60": ("plain", "6+0", 6)}
 KINDS = ("ext4", "xfs")
 HOSTS = 6
 STATE_ELSEWHERE = (2, 3)  # one on ext4, one on XFS
-SETTINGS = "trash_delay: 300ms\nappend_max: 64KiB"  # The load then makes both files and entries of segments.
+# The load then makes files and entries of segments, and some of each go past the page cache.
+SETTINGS = "trash_delay: 300ms\nappend_max: 192KiB"
 BREAKS = {"chunk sync": 60, "segment sync": 60, "index sync": 60, "meta page": 30}  # cuts within which it must show
 LOAD_CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
                 "meta page", "unlink", "reply", "append", "segment sync", "hole")

@@ -40,6 +40,8 @@ enum store_table {
 #define STORE_KEY_BYTES_MAX 511
 #define STORE_CHUNK_DIRS 32
 #define STORE_DIRECT_ALIGN 4096
+/* A direct write waits for the disk. Below this size the wait costs more than the page cache. */
+#define STORE_DIRECT_BYTES_MIN (128u << 10)
 
 /* A chunk file, or an entry of the segment `gen`. The store takes the latter for that segment. */
 struct chunk_name {

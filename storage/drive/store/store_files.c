@@ -26,8 +26,6 @@
 #include "config/config.h"
 
 #define FOLIO_BYTES_MAX (2u << 20)
-/* A direct write waits for the disk. Below this size the wait costs more than the copy it saves. */
-#define DIRECT_BYTES_MIN (128u << 10)
 
 struct posix_file {
   struct store_file file;
@@ -185,7 +183,7 @@ static bool suits_direct(const struct iovec *iov, unsigned count, uint64_t offse
     bytes += iov[i].iov_len;
     low_bits |= (uintptr_t)iov[i].iov_base | iov[i].iov_len;
   }
-  return bytes >= DIRECT_BYTES_MIN && low_bits % STORE_DIRECT_ALIGN == 0;
+  return bytes >= STORE_DIRECT_BYTES_MIN && low_bits % STORE_DIRECT_ALIGN == 0;
 }
 
 static ssize_t write_as(struct posix_file *p, bool direct, const struct iovec *iov, unsigned count,
