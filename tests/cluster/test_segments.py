@@ -1,11 +1,12 @@
-"""test_segments.py: chunks in segments are written, freed, scrubbed, healed and rescued."""
+"""test_segments.py: chunks in segments are written, freed, scrubbed, healed, moved and rescued."""
 import os
 import shutil
 import signal
 
 import remains
 import segment_file
-from heal_bed import FILE, B, away, each, flip, kofn, logs, run, stored, whole
+from heal_bed import FILE, B, away, each, flip, kofn, logs, run, says, stored, whole
+from plan_bed import add_host, apply, file_of
 from test_encryption import S3
 from test_rescue import Rescue
 from wire import eventually, expect
@@ -26,6 +27,11 @@ def entry_of(c, key, slot):
 
 def living(store):
     return {path.split("/")[2]: body for path, body in store.bodies.items() if body is not None}
+
+
+def only_living(c, store):
+    eventually("three entries of each living object", lambda: sum(
+        len(remains.chunk_files(h.drives[0])) for h in c.hosts) == 3 * len(living(store)))
 
 
 def sizes(c, store):
@@ -96,6 +102,18 @@ def lost_index(c, store):
     assert remains.chunk_files(drive) == before
 
 
+def compacted(c, store):
+    """A compacted index knows its entries, and frees them later"""
+    host, paths = c.hosts[1], store.fill("compacted", 4, (FILE,))
+    whole(c)
+    before = remains.chunk_files(host.drives[0])
+    kofn(c, "drive", "compact", "n2/d1")
+    store.check_without(c.hosts[0])
+    assert remains.chunk_files(host.drives[0]) == before
+    each(store.delete, paths)
+    only_living(c, store)
+
+
 def rescue(c, store):
     """A rescue reads past holes and a damaged head, and needs no index to name what it finds"""
     for key in ("first", "second"):
@@ -112,6 +130,33 @@ def rescue(c, store):
     assert Rescue(drives, status=1).leftovers == living(store)
 
 
+def moved():
+    """Entries follow their slots to a new drive, and leave holes at the former one"""
+    with stored(settings="trash_delay: 0s") as (c, store):
+        store.fill("moved", 20, (FILE,))
+        new = add_host(c).start()
+        apply(c, file_of(c), "--wait", "--force")
+        c.wait_ready([new])
+        only_living(c, store)
+        assert segment_file.of_drive(new.drives[0]) and all(map(segment_file.is_segment, files(new)))
+        store.check_without(c.hosts[0])
+
+
+def scattered():
+    """Three of six entries that are damaged in different stripes are read and rebuilt"""
+    with stored(drives_per_host=2, pools=[("default", "4+2", ", stripe_unit: 4096")]) as (c, store):
+        store.put("k", FILE)
+        whole(c)
+        for slot in range(3):
+            entry = entry_of(c, "k", slot)
+            flip(entry.path, entry.units_at + slot * 4096)
+        assert kofn(c, "where", B, "k").count("damaged") == 3
+        store.check()
+        kofn(c, "scrub", "start", "--wait")
+        says(c, r"(?s)(chunk whole.*){6}", "where", B, "k")
+
+
 if __name__ == "__main__":
     with stored(settings="trash_delay: 0s", repair="check_after: 200ms", cipher_keys=("k1",)) as bed:
-        run((sizes, space, damage, lost_index, rescue), *bed)
+        run((sizes, space, damage, lost_index, compacted, rescue), *bed)
+    run((moved, scattered))
