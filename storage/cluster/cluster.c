@@ -293,6 +293,7 @@ static int cluster_new(const struct config *s, const struct cluster_map *map,
   c->file = map;
   c->own = own;
   c->level = LEVEL_FIRST;
+  c->bandwidth = BANDWIDTH_UNSET;
   serials_init(&c->serials, map);
   cluster_policy_init(c);
   *ret_cluster = c;

@@ -117,6 +117,7 @@ struct cluster {
   uint8_t level_of[MAP_HOSTS_MAX];     /* the newest that each host knew at its last HELLO, or 0 */
   uint32_t round_ms_of[MAP_HOSTS_MAX]; /* from each host's last HELLO, or 0 */
   _Atomic uint32_t round_ms;           /* the longest of them, for the drives */
+  _Atomic uint64_t bandwidth;          /* the last order that any own drive has heard */
   struct id128 id;
   uint32_t epoch;
   uint8_t table_digest[SHA256_LEN];

@@ -149,7 +149,7 @@ struct drive {
   _Atomic uint64_t boot_serial; /* no earlier boot may have got further */
   _Atomic uint64_t lost_serial; /* one has, and no transaction has recorded that yet; or 0 */
   _Atomic uint32_t tickets[PARTITIONS_USUAL]; /* Further partitions share them. */
-  _Atomic uint64_t bandwidth;
+  _Atomic uint64_t *bandwidth, own_bandwidth; /* the latter where no host keeps one */
   _Atomic bool written_off;
   _Atomic uint32_t home_changes;
   atomic_bool buckets_deleted; /* a deleted bucket may have something left here */

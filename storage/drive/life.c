@@ -306,7 +306,7 @@ int drive_tend(struct drive *d, const struct peer_request *req, struct peer_repl
     case TEND_SCRUB_NOTE:
       return scrub_note(d, req);
     case TEND_BANDWIDTH:
-      atomic_store(&d->bandwidth, req->age_ms);
+      atomic_store(d->bandwidth, req->age_ms);
       return 0;
     default:
       return ERR_INVALID;

@@ -301,7 +301,7 @@ int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply
       .purge_entries = store_count(txn, STORE_PURGE),
       .heal_added = d->identity.boot_nonce + atomic_load(&d->stats.heal_added),
       .healed_per_hour = heal_rate_per_hour(d),
-      .bandwidth = atomic_load(&d->bandwidth),
+      .bandwidth = atomic_load(d->bandwidth),
       .client_ops = atomic_load(&d->stats.client_ops),
       .arrived = life.waves.arrived,
       .shed = life.waves.shed,

@@ -9,7 +9,7 @@ import time
 import remains
 import segment_file
 from cluster import LONG
-from heal_bed import FILE, SIZES, B, away, command, kofn, metric, pool, run, says, start, status, stored, whole
+from heal_bed import FILE, SIZES, B, away, command, drives, kofn, metric, pool, run, says, start, status, stored, whole
 from wire import eventually, expect
 
 COUNT = 2000 if LONG else 120
@@ -117,6 +117,19 @@ def order():
         assert len(spans) == 60 and min(spans[:22]) > FILE, spans
 
 
+def paused():
+    """An ordered bandwidth outlasts the compaction and the check of a host's only drive"""
+    with stored() as (c, _):
+        for job in ("compact", "check"):
+            kofn(c, "heal", "bandwidth", "0")
+            kofn(c, "drive", job, "n2/d1")
+            eventually("the drive is up", lambda: drives(c.hosts[1])["n2/d1"]["up"])
+            kofn(c, "scrub", "start", "--drive", "n2/d1", host=1)
+            time.sleep(0.5)
+            assert status(c.hosts[1])["heal"]["bandwidth"] == 0, job
+            assert drives(c.hosts[1])["n2/d1"]["scrub"]["runs"], job
+
+
 def refusals():
     """Commands and routes name what is wrong with their input"""
     with stored("1 host") as (c, store):
@@ -139,4 +152,4 @@ def refusals():
 
 
 if __name__ == "__main__":
-    run((rolling, six, queue, order, refusals))
+    run((rolling, six, queue, order, paused, refusals))

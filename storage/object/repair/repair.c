@@ -51,7 +51,7 @@ static void own_consider(struct own *own, const struct peer_state *state) {
 
 static void repair_counted(void *arg, struct census *c) {
   struct repair *r = arg;
-  uint64_t bandwidth = r->options.bandwidth;
+  uint64_t bandwidth = r->pace.bandwidth; /* An order holds while no own drive answers. */
   census_close(r->census);
   r->census = c;
   r->counting = false;
