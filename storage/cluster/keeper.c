@@ -51,6 +51,19 @@ static int job_renew(struct own_drive *o, const struct drive_options *opt, struc
   return err;
 }
 
+/* A missing directory may be a mount that comes back, so only a person has it made again. The scrub
+ * that follows every check finds the chunks that went with it. */
+static int job_renew_dirs(struct own_drive *o, const struct drive_options *opt,
+                          struct drive_error *e) {
+  if (o->job.action != DRIVE_REBUILD)
+    return error_words(e, -ENOENT,
+                       "%s/data or a directory in it is missing: put it back, or run `kofn drive "
+                       "check %s --rebuild`",
+                       own_path(o), own_name(o));
+  int err = drive_dirs_renew(opt, e);
+  return err < 0 ? err : drive_index_check(opt, e);
+}
+
 static int job_check(struct own_drive *o, struct drive_options opt, struct drive_error *e) {
   bool conflict = false;
   opt.checked = true;
@@ -60,6 +73,7 @@ static int job_check(struct own_drive *o, struct drive_options opt, struct drive
   int err = cluster_check_again(o, e);
   if (err < 0) return err;
   err = drive_index_check(&opt, e);
+  if (err == -ENOENT) err = job_renew_dirs(o, &opt, e);
   /* Bad sectors look like a passing error, so only a person gives up an index for them. */
   if (err == -EIO && o->job.action == DRIVE_REBUILD) err = ERR_CORRUPT;
   if (err == 0) err = own_open(o, opt, &conflict, e);

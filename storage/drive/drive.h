@@ -114,6 +114,9 @@ _must_check_ int drive_index_compact(const struct drive_options *opt,
                                      struct drive_error *ret_error);
 _must_check_ int drive_index_renew(const struct drive_options *opt, const char *canonical,
                                    struct slice table, struct drive_error *ret_error);
+/* Makes the directories of chunks that a drive which is not open has lost. Without them,
+ * drive_index_check returns -ENOENT. */
+_must_check_ int drive_dirs_renew(const struct drive_options *opt, struct drive_error *ret_error);
 const struct drive_identity *drive_identity_of(const struct drive *d);
 /* These return the stored membership text and slot table, borrowed from the drive. */
 const char *drive_canonical(const struct drive *d);

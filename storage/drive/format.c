@@ -422,6 +422,20 @@ int drive_index_compact(const struct drive_options *opt, struct drive_error *ret
   return index_work(opt, store_lmdb_compact, "compacting the index", ret_error);
 }
 
+static int dirs_make(const char *path, uint64_t index_map_bytes) {
+  (void)index_map_bytes;
+  int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0) return -errno;
+  int err = store_files_make_dirs(path);
+  if (err == 0 && fsync(fd) != 0) err = -errno;
+  close(fd);
+  return err;
+}
+
+int drive_dirs_renew(const struct drive_options *opt, struct drive_error *ret_error) {
+  return index_work(opt, dirs_make, "making the directories of chunks", ret_error);
+}
+
 /* Keeps the larger of two damaged indexes, because an interrupted renewal leaves an empty one. */
 static int index_set_aside(int fd) {
   struct stat now, kept;

@@ -77,6 +77,21 @@ def indexes():
         store.check_without(c.hosts[2])
 
 
+def directories():
+    """A drive that has lost directories of chunks says so, and --rebuild makes them again and heals their chunks"""
+    with stored(repair="check_after: 200ms") as (c, store):
+        host = c.hosts[2]
+        store.fill("k", 6, (FILE, 3 << 20))
+        whole(c)
+        with away(c, host):
+            for directory in {path.parent for path in host.drives[0].glob("data/*/*")}:
+                shutil.rmtree(directory)
+        assert "`kofn drive check n3/d1 --rebuild`" in kofn(c, "drive", "check", "n3/d1", ends=1)
+        kofn(c, "drive", "check", "n3/d1", "--rebuild")
+        store.check_without(c.hosts[0])
+        assert not (host.drives[0] / "index.damaged").exists()
+
+
 def snapshot(host):
     """Copies the drive and the state directory of a running host, as the snapshot of a virtual machine does."""
     host.kill(signal.SIGSTOP)
@@ -135,4 +150,4 @@ def trust():
 
 
 if __name__ == "__main__":
-    run((failures, indexes, snapshots, trust))
+    run((failures, indexes, directories, snapshots, trust))
