@@ -44,7 +44,7 @@ static void print_obstacle(const json_t *status) {
   }
   json_array_foreach(json_object_get(status, "pools"), i, pool) {
     if (!number_of(pool, "unreadable")) continue;
-    printf("; see `kofn lost list`");
+    printf("; see `kofn lost list`, and `kofn heal list` for damaged chunks");
     return;
   }
 }

@@ -95,6 +95,7 @@ def beyond(c, store):
     logs(chunks_of(c, "beyond")[0][0], "is set aside")
     eventually("an unreadable object", lambda: metric(c.hosts[0], "kofn_pool_objects_unreadable") == 1)
     eventually("what is stuck", lambda: metric(c.hosts[0], "kofn_heal_set_aside"))
+    says(c, "`kofn heal list` for damaged chunks", "status")
     kofn(c, "heal", "watch", "--timeout", "0s", ends=1)
     flip(files[0])
     wait_mended(c, "beyond")
