@@ -160,6 +160,8 @@ static void file_crash(struct disk *d, struct disk_file *f) {
       if (keep > f->synced) f->data[keep - 1] ^= 0x55;
     } else {
       f->len = keep;
+      size_t blocks = DIV_UP(keep, SEGMENT_BLOCK_BYTES); /* No hole lies behind the end. */
+      if (blocks < 64) f->holes = f->holes_synced &= (1ull << blocks) - 1;
     }
   }
   f->synced = f->len;
