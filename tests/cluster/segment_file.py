@@ -35,7 +35,7 @@ def entries(path):
                 yield Entry(path, at, there, at + HEAD.size + label, f"{block[44:60].hex()}.{block[60]}.{segment:016x}")
                 at += span
                 continue
-            if any(block):  # A segment that was cut can end within a block.
+            if block != bytes(len(block)):  # A segment that was cut can end within a block.
                 yield Entry(path, at, len(block), at, f"stray.{at}.{path.name}")
             at += BLOCK
 
