@@ -36,7 +36,7 @@ class Bucket:
     def __init__(self, bench: "Bench", name: str, objects: int) -> None:
         self.bench, self.objects = bench, objects
         self.subject = bench.start(subjects.Kofn(bench.dir, bench.binary, name, "one host, three drives, 2+1", 1, 3,
-                                                 "2+1"))
+                                                 "2+1", settings="index_map_bytes: auto"))
         self.subject.cluster.wait_whole()
 
     def load(self, method: str, connections: int, first: int, count: int, scattered: bool = False) -> Figures:
