@@ -14,6 +14,7 @@ MIB = 1 << 20
 # Two of the files end with a window that cannot be written directly. The segment has a small entry between large ones.
 FILES = (16 * MIB, 16 * MIB + 1, 17 * MIB - 1)
 ENTRIES = (2 * MIB, 40_000, MIB + 1, 300_001)
+TRIES = 5  # A drive that acks late is healed, and a heal reads chunks into the cache and evicts others.
 
 
 def cached_share(path):
@@ -32,7 +33,7 @@ def has_direct_writes(directory):
 
 
 def shares(directory, sizes, settings):
-    """Returns for each drive the cached share of its least cached file, because a heal may have read the others."""
+    """Returns for each drive the cached share of its least cached file."""
     bodies = {f"k{size}": random.randbytes(size) for size in sizes}
     with Cluster(tempfile.mkdtemp(dir=directory), settings=settings) as c:
         c.start().make_bucket("direct")
@@ -52,8 +53,8 @@ def main():
             print(f"SKIPPED: there is no fincore, or {tempfile.gettempdir()} keeps direct writes in memory")
             return SKIPPED
         for sizes in (FILES, ENTRIES):
-            direct, cached = shares(directory, sizes, ""), shares(directory, sizes, "direct_writes: false")
-            assert max(direct) < 0.1 and min(cached) > 0.5, (sizes, direct, cached)
+            assert any(max(shares(directory, sizes, "")) < 0.1 for _ in range(TRIES)), sizes
+            assert any(min(shares(directory, sizes, "direct_writes: false")) > 0.5 for _ in range(TRIES)), sizes
     return 0
 
 

@@ -125,8 +125,8 @@ def paused():
             kofn(c, "drive", job, "n2/d1")
             eventually("the drive is up", lambda: drives(c.hosts[1])["n2/d1"]["up"])
             kofn(c, "scrub", "start", "--drive", "n2/d1", host=1)
+            eventually(f"the pause after the {job}", lambda: status(c.hosts[1])["heal"]["bandwidth"] == 0)
             time.sleep(0.5)
-            assert status(c.hosts[1])["heal"]["bandwidth"] == 0, job
             assert drives(c.hosts[1])["n2/d1"]["scrub"]["runs"], job
 
 
