@@ -1,5 +1,6 @@
 """segment_file.py: reads a segment as storage/drive/chunk/segment_file.h describes it."""
 import dataclasses
+import errno
 import os
 import pathlib
 import struct
@@ -25,10 +26,20 @@ def is_segment(path):
     return path.name.startswith("segment.")
 
 
+def past_holes(fd, at):
+    try:
+        return max(at, os.lseek(fd, at, os.SEEK_DATA) // BLOCK * BLOCK)
+    except OSError as e:
+        if e.errno != errno.ENXIO:
+            raise
+        return None
+
+
 def entries(path):
     at = 0
     with open(path, "rb", buffering=0) as f:
-        while block := os.pread(f.fileno(), BLOCK, at):
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_RANDOM)  # Only the heads are read.
+        while (at := past_holes(f.fileno(), at)) is not None and (block := os.pread(f.fileno(), BLOCK, at)):
             magic, segment, offset, span, label = HEAD.unpack_from(block.ljust(BLOCK))
             if (magic, f"segment.{segment:016x}", offset) == (b"kofnseg1", path.name, at):
                 there = min(span, os.fstat(f.fileno()).st_size - at)
