@@ -88,8 +88,9 @@ class Bed:
     @contextlib.contextmanager
     def compact(self, host):
         yield WRITES, 8
-        assert self.c.hosts[host.index - 1].request_admin(
-            "POST", f"/admin/v1/drive?action=compact&drive={host.id}/d1")[0] in (200, 503)
+        with contextlib.suppress(ConnectionError):  # The cut may end the host that is asked before it answers.
+            assert self.c.hosts[host.index - 1].request_admin(
+                "POST", f"/admin/v1/drive?action=compact&drive={host.id}/d1")[0] in (200, 503)
 
     def interrupt(self, work, hosts, cuts):
         """Ends `hosts` during the work of the first. Returns whether the chosen call came."""
