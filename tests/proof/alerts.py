@@ -91,6 +91,15 @@ def fill(c, size, count):
         list(pool.map(write, range(4)))
 
 
+def top_up(c):
+    """A drive overestimates its index between two samples, so its first refusal may come just below the limit."""
+    for i in range(20):
+        time.sleep(1.2)
+        if c.put(B, f"top-up-{i}", bytes(8 << 10)).status == 507:
+            return
+        fill(c, (100 - i) << 10, 40)
+
+
 def faults(c, p):
     with p.raises("KofnSlowRequests"), concurrent.futures.ThreadPoolExecutor(1) as pool:
         for host in c.hosts[1:]:
@@ -113,6 +122,7 @@ def faults(c, p):
         pathlib.Path(f"/proc/{host.pid}/root{host.drives[0]}/other").unlink()
     with p.raises("KofnIndexFilling", "KofnDriveFull", "KofnServerErrors"):
         fill(c, 120 << 10, 400)
+        top_up(c)
         for _ in range(10):
             c.put(B, "k", "x")
     with p.raises("KofnCertificateExpiring"):
