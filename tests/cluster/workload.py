@@ -322,9 +322,10 @@ class Workload:
         self.processes = []
 
     # ---- the end ----
-    def _read_everywhere(self, key, hosts, tries):
+    @staticmethod
+    def _read_round(client, key, hosts, tries):
         """Reads one key at each host until it answers; what it saw: {value, "small" or None}."""
-        client = Client(self, f"end {key}")
+        first = len(client.ops[key])
         for host in hosts:
             for _ in range(tries):
                 before = len(client.ops[key])
@@ -334,7 +335,15 @@ class Workload:
                 time.sleep(0.1)
             else:
                 client.fault(f"{key} cannot be read at {host.id} with all hosts up")
-        seen = {"small" if op.kind == "exists" else op.value for op in client.ops[key]}
+        return {"small" if op.kind == "exists" else op.value for op in client.ops[key][first:]}
+
+    def _read_everywhere(self, key, hosts, tries):
+        """A write of unknown outcome may take effect between two hosts' reads. A second round must then agree, and the
+        history, which has both, must allow the change."""
+        client = Client(self, f"end {key}")
+        seen = self._read_round(client, key, hosts, tries)
+        if len(seen) > 1:
+            seen = self._read_round(client, key, hosts, tries)
         if len(seen) != 1:
             client.fault(f"{key} is not the same at all hosts: {seen}")
         return client, seen
