@@ -373,27 +373,26 @@ class Workload:
                 self.hard += 1
         return len(self.histories) - self.hard
 
-    def check_lists(self, present, hosts=None):
-        for host in hosts or self.c.hosts:
-            listed = set(self.c.list_keys(self.bucket, host=host))
+    def check_lists(self, found, unsure=frozenset()):
+        present = {key for key, value in found.items() if value is not None} - unsure
+        for host in self.c.hosts:
+            listed = set(self.c.list_keys(self.bucket, host=host)) - unsure
             assert listed == present, f"{host.id} lists only: {listed - present}; reads only: {present - listed}"
 
     def judge_all(self, say=print, without=()):
         """Everything that must hold once all faults have stopped, in the order in which it can be seen. `without`:
         hosts whose drives are out of service."""
-        found = self.final_reads()
-        present = {key for key, value in found.items() if value is not None}
-        self.check_lists(present)
-        say(f"ok: {len(present)} of {len(found)} keys are there, byte for byte, at every host and in every list")
+        # A write of unknown outcome may take effect until its row is decided. The histories judge such a change.
+        unsure = {key for key, history in self.histories.items() if not all(op.sure for op in history)}
+        self.check_lists(self.final_reads(), unsure)
+        wait_for_rest(self.c, without)
+        found = self.final_reads(hosts=[self.c.hosts[-1]])
+        self.check_lists(found)
+        say(f"ok: no undecided row and no connection is left, and {len(found)} keys agree at every host and in lists")
         judged = self.judge()
         assert not self.faults, self.faults[:10]
         assert self.hard <= len(self.histories) // 4, f"{self.hard} histories could not be judged"
         say(f"ok: {judged} histories are linearizable ({self.hard} were too hard to judge)")
-        wait_for_rest(self.c, without)
-        again = self.final_reads(hosts=[self.c.hosts[-1]])
-        flipped = [key for key in found if found[key] != again[key]]
-        assert not flipped, f"changed without a write: {[(k, found[k], again[k]) for k in flipped[:5]]}"
-        say("ok: no undecided row and no connection is left, and what was unknown stays as it was seen")
         return found
 
     def delete_all(self, say=print, without=()):
