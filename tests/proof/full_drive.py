@@ -44,6 +44,7 @@ from object_load import BUCKET, FULL, Objects, Violation, together  # noqa: E402
 SKIP = 77
 MIB = 1 << 20
 DISK_MIB, BALLAST_MIB, RESERVE_MIB = 96, 40, 8
+ONE_CYCLE_MIB = 6  # more than the cycle `one` writes to a drive
 DRIVES, CLIENTS = 6, 3
 SIZES = [4_000, 60_000, 300_000, 1_500_000, 4_000_000]
 INDEX_SIZES = [3_000, 20_000, 60_000]
@@ -126,8 +127,11 @@ class Full:
         self.c.make_bucket(BUCKET)
 
     # ---- what must always hold ----
+    def drives(self):
+        return self.host.admin_json("/admin/v1/status")["hosts"][0]["drives"]
+
     def check_drives(self, where):
-        for d in self.c.hosts[0].admin_json("/admin/v1/status")["hosts"][0]["drives"]:
+        for d in self.drives():
             if not d["up"] or d["trouble"]:
                 raise Violation(f"{where}: {d['name']} is out of service: {d}\n{self.host.log_text()[-2000:]}")
 
@@ -245,8 +249,11 @@ class Full:
 
     def cycle_one(self, where, restart):
         drive = self.rng.choice(self.host.drives)
-        wait_for(lambda: not any(d["full"] for d in self.host.admin_json("/admin/v1/status")["hosts"][0]["drives"]),
-                 f"{where}: no drive is full (the figures are a second old)", RETURNS_S)
+        # A drive frees its trash at once only until it is above the reserve, and its figures are a second old. So
+        # "not full" does not yet mean that these PUTs fit.
+        room = (RESERVE_MIB + ONE_CYCLE_MIB) * MIB
+        wait_for(lambda: all(d["free_bytes"] >= room for d in self.drives()), f"{where}: deleted space is back",
+                 RETURNS_S)
 
         def puts():
             for i in range(8):
