@@ -572,6 +572,9 @@ void rehome_settle(struct sim *s);
 const struct bucket_info *client_bucket(struct sim *s);
 
 /* sim_repair.c */
+#define SIM_EPOCH_GRACE_MS 1500 /* longer than any gateway waits for a connection's next tick */
+/* From now on, gateways have the time to hear of a new epoch before the old one is retired. */
+void repair_calm(struct sim *s);
 void repair_scrub_rotten(struct sim *s, bool first);
 bool repair_says_whole(struct sim *s);
 /* Runs until a census says that all is whole, and checks on the disks that this is true. */

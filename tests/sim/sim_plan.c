@@ -46,7 +46,7 @@ static void plan_repair(struct sim *s) {
   s->late = sim_chance(s, 0.15) || biased("late") ? 0.02 : 0;
   s->repair.bandwidth = sim_chance(s, 0.8) ? BANDWIDTH_AUTO : 200000;
   s->repair.scrub_every_ms = sim_chance(s, 0.15) ? 20000 : 0;
-  s->repair.epoch_grace_ms = sim_chance(s, 0.5) ? 0 : 1500;
+  s->repair.epoch_grace_ms = sim_chance(s, 0.5) ? 0 : SIM_EPOCH_GRACE_MS;
 }
 
 /* ---- operations ---- */

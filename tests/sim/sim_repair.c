@@ -7,6 +7,7 @@
 #include "config/base/err.h"
 #include "storage/drive/upkeep.h"
 #include "storage/object/quota/limits.h"
+#include "storage/object/repair/impl.h"
 #include "tests/sim/sim.h"
 
 #define REPAIR_TICK_US (1000 * SIM_MS)
@@ -16,6 +17,15 @@ bool repair_can_finish(const struct sim *s) {
   for (unsigned i = 0; i < s->drive_count; i++)
     if (s->drives[i].out) return false;
   return true;
+}
+
+/* An epoch without grace is a fault, and a drive may still be rejoining during the last reads. */
+void repair_calm(struct sim *s) {
+  s->repair.epoch_grace_ms = SIM_EPOCH_GRACE_MS;
+  list_foreach(it, &s->gateways) {
+    struct sim_gateway *gw = container_of(it, struct sim_gateway, link);
+    if (gw->repair) gw->repair->options.epoch_grace_ms = SIM_EPOCH_GRACE_MS;
+  }
 }
 
 /* Calls `each` for every row of a drive. The entry has its pool. */

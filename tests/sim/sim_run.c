@@ -166,6 +166,7 @@ static void calm_down(struct sim *s) {
   memset(s->cut, 0, sizeof s->cut);
   for (unsigned i = 0; i < s->nemesis_count; i++) sim_stop(s, &s->nemeses[i].event);
   sim_stop(s, &s->bucket_event);
+  repair_calm(s);
   for (unsigned i = 0; i < s->drive_count; i++) calm_drive(&s->drives[i]);
   for (unsigned i = 0; i < s->host_count; i++) {
     struct sim_host *h = &s->hosts[i];
