@@ -29,6 +29,7 @@ enum sim_mutant {
   MUTANT_NO_SEGMENT_SYNC,        /* a segment is not synced before its rows */
   MUTANT_NO_SEGMENT_NAME,        /* a new segment's directory is not synced */
   MUTANT_FULL_SEGMENT_UNSYNCED,  /* a batch syncs only the last of its segments */
+  MUTANT_GATHERED_AFTER_SYNC,    /* gathered entries are written after the sync */
   MUTANT_SEGMENT_GOES_EARLY,     /* a segment is unlinked with its hindmost entry */
   MUTANT_GAPS_STAY,              /* a start leaves the entries that no record names */
   MUTANT_DROP_ACCEPTED,          /* an accepted row, not chosen, drops the older ones */

@@ -118,7 +118,8 @@ struct segment_writer {
   uint32_t bytes_max;        /* at this length the next segment begins */
   bool has_holes;            /* the file system can make them */
   struct store_file *file;   /* open from a batch's first entry to its sync */
-  uint8_t *aligned;          /* room for a direct write of one entry; housekeeping frees it */
+  uint8_t *aligned;          /* room for a direct write; housekeeping frees it */
+  uint32_t gathered;         /* bytes in it that are the segment's last, and not yet written */
   struct byte_writer undone; /* struct chunk_name of what to free if the batch is aborted */
   struct byte_writer owed;   /* the same, of holes that a full file system has refused */
 };

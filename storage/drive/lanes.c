@@ -31,7 +31,7 @@
 #define LANES_HOUSEKEEP_PAUSE_MS 100
 #define LANES_LINGER_US_MAX 3000
 #define LANES_LINGER_WRITES_MAX 16u /* Waiting for more saves CPU time but lowers the rate. */
-#define LANES_LINGER_BYTES_MAX (256u << 10)
+#define LANES_LINGER_BYTES_MAX (1u << 20)
 #define LANES_NEVER UINT64_MAX
 
 struct lane_reader {

@@ -8,6 +8,8 @@
  * next start makes the holes that a crash has prevented. Where the file system makes no holes, each
  * chunk gets a segment of its own.
  *
+ * With direct writes, a batch gathers its small entries and writes them together.
+ *
  * Only the writer lane and the start call these functions. */
 #include <errno.h>
 #include <stdlib.h>
@@ -20,6 +22,7 @@
 #define EXTENT_VALUE_BYTES 8 /* span, CRC */
 #define ENTRY_BYTES_MAX (PEER_SEGMENT_BYTES_MAX + SEGMENT_BLOCK_BYTES)
 #define HOLES_OWED_MAX 4096
+#define GATHER_FREE_BYTES_MIN (64u << 20)
 /* Write-back starts after this much, so that the disk works while the batch is being applied. */
 #define SEGMENT_FLUSH_BYTES (256u << 10)
 
@@ -146,10 +149,27 @@ void chunks_free(struct drive *d, struct byte_writer *names) {
 
 /* ---- appending ---- */
 
+static int aligned_write(struct drive *d, uint32_t offset, uint32_t len) {
+  struct segment_writer *s = &d->segment;
+  d->store->ops->file_allow_direct(s->file);
+  return d->store->ops->file_write(s->file, &(struct iovec){s->aligned, len}, 1, offset);
+}
+
+/* The requests of these entries have been applied, so an error breaks the batch. */
+static int gathered_write(struct drive *d) {
+  struct segment_writer *s = &d->segment;
+  uint32_t len = s->gathered;
+  s->gathered = 0;
+  int err = len ? aligned_write(d, s->end - len, len) : 0;
+  return err < 0 ? batch_break(d, drive_store_err(d, "writing a segment", err)) : 0;
+}
+
 void segment_sync(struct drive *d) {
   struct segment_writer *s = &d->segment;
   if (!s->file) return;
-  int err = MUTANT(NO_SEGMENT_SYNC) ? 0 : d->store->ops->file_sync(s->file);
+  int err = MUTANT(GATHERED_AFTER_SYNC) ? 0 : gathered_write(d);
+  if (err == 0 && !MUTANT(NO_SEGMENT_SYNC)) err = d->store->ops->file_sync(s->file);
+  if (MUTANT(GATHERED_AFTER_SYNC)) (void)gathered_write(d);
   store_file_close(TAKE(s->file));
   if (err < 0) (void)batch_break(d, drive_store_err(d, "syncing a segment", err));
 }
@@ -177,24 +197,35 @@ static int segment_open(struct drive *d) {
     s->flushed = s->end;
   }
   if (s->id) return 0;
-  if (MUTANT(FULL_SEGMENT_UNSYNCED)) store_file_close(TAKE(s->file));
+  if (MUTANT(FULL_SEGMENT_UNSYNCED) && gathered_write(d) == 0) store_file_close(TAKE(s->file));
   segment_sync(d);
   return d->batch.err < 0 ? d->batch.err : segment_create(d);
 }
 
-/* Copies the pieces of a large entry into aligned memory, so that it can go past the page cache.
- * The copy costs less than fresh pages of the cache do. Returns the new number of pieces. */
-static unsigned entry_align(struct drive *d, struct iovec *iov, unsigned count, uint32_t span) {
+/* A nearly full disk must refuse each entry by itself, so that the batch's deletes go on. */
+static bool has_room_to_gather(struct drive *d) {
+  struct store_space space;
+  return d->store->ops->space(d->store, &space) == 0 && space.free_bytes >= GATHER_FREE_BYTES_MIN;
+}
+
+/* Only aligned memory can go past the page cache. The copy costs less than fresh pages do. */
+static int pieces_write(struct drive *d, struct iovec *iov, unsigned count, uint32_t span) {
   struct segment_writer *s = &d->segment;
-  if (!d->direct_writes || span < STORE_DIRECT_BYTES_MIN || span > ENTRY_BYTES_MAX) return count;
-  if (!s->aligned) s->aligned = aligned_alloc(STORE_DIRECT_ALIGN, ENTRY_BYTES_MAX);
-  if (!s->aligned) return count;
-  uint8_t *at = s->aligned;
+  bool large = span >= STORE_DIRECT_BYTES_MIN;
+  bool copies = d->direct_writes && span <= ENTRY_BYTES_MAX && (large || has_room_to_gather(d));
+  if (copies && !s->aligned) s->aligned = aligned_alloc(STORE_DIRECT_ALIGN, ENTRY_BYTES_MAX);
+  copies = copies && s->aligned;
+  if (!copies || large || s->gathered + span > ENTRY_BYTES_MAX) {
+    int err = gathered_write(d);
+    if (err < 0) return err;
+  }
+  if (!copies) return d->store->ops->file_write(s->file, iov, count, s->end);
+  uint8_t *at = s->aligned + s->gathered;
   for (unsigned i = 0; i < count; i++)
     if (iov[i].iov_len) at = mempcpy(at, iov[i].iov_base, iov[i].iov_len);
-  iov[0] = (struct iovec){s->aligned, span};
-  d->store->ops->file_allow_direct(s->file);
-  return 1;
+  if (large) return aligned_write(d, s->end, span);
+  s->gathered += span;
+  return 0;
 }
 
 static int entry_write(struct drive *d, const struct peer_request *req, const struct row *row,
@@ -217,11 +248,7 @@ static int entry_write(struct drive *d, const struct peer_request *req, const st
   segment_entry_put(&head, name, &info, &req->bucket, req->key);
   iov[0] = (struct iovec){head.data, head.len};
   iov[1 + req->unit_count] = (struct iovec){zeros, (size_t)(name->span - head.len - info.len)};
-  int err = -ENOMEM;
-  if (!head.failed) {
-    unsigned count = entry_align(d, iov, req->unit_count + 2, name->span);
-    err = d->store->ops->file_write(d->segment.file, iov, count, name->offset);
-  }
+  int err = head.failed ? -ENOMEM : pieces_write(d, iov, req->unit_count + 2, name->span);
   byte_writer_free(&head);
   return err;
 }
@@ -249,7 +276,7 @@ int segment_append(struct drive *d, const struct peer_request *req, const struct
   }
   put_bytes(&s->undone, slice_of(&undo, sizeof undo));
   s->end += name.span;
-  if (s->end - s->flushed >= SEGMENT_FLUSH_BYTES) {
+  if (!s->gathered && s->end - s->flushed >= SEGMENT_FLUSH_BYTES) {
     d->store->ops->file_flush(s->file, s->flushed, s->end - s->flushed);
     s->flushed = s->end;
   }
@@ -261,6 +288,7 @@ int segment_append(struct drive *d, const struct peer_request *req, const struct
 void segment_batch_end(struct drive *d, bool aborted) {
   struct segment_writer *s = &d->segment;
   store_file_close(TAKE(s->file));
+  s->gathered = 0;
   if (aborted) chunks_free(d, &s->undone);
   if (aborted) s->id = 0; /* Its name may not be durable. */
   byte_writer_free(&s->undone);

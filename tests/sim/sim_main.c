@@ -62,6 +62,8 @@ static const struct {
     M(NO_SEGMENT_NAME, "no_segment_name", "power", "a new segment's directory is not synced"),
     M(FULL_SEGMENT_UNSYNCED, "full_segment_unsynced", "power",
       "a batch syncs only the last of its segments"),
+    M(GATHERED_AFTER_SYNC, "gathered_after_sync", "power",
+      "gathered entries are written after the sync"),
     M(SEGMENT_GOES_EARLY, "segment_goes_early", "power", "a segment goes with its hindmost entry"),
     M(GAPS_STAY, "gaps_stay", "power", "a start leaves the entries that no record names"),
     M(DROP_ACCEPTED, "drop_accepted", "", "an accepted row drops the older ones"),

@@ -323,6 +323,7 @@ void drive_start(struct sim_drive *d) {
   struct drive_options opt = {.inline_max_bytes = d->sim->inline_max,
                               .reserve_bytes = 1u << 20,
                               .segment_bytes = 40u << 10,
+                              .direct_writes = d->sim->seed % 3 == 0,
                               .trash_delay_ms = d->sim->trash_delay_ms,
                               .purge_after_ms = d->sim->purge_after_ms,
                               .serial_known = d->serial,

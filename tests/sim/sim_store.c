@@ -368,6 +368,10 @@ static int store_sim_file_read(struct store_file *file, struct iovec *iov, unsig
   return 0;
 }
 
+static void store_sim_file_allow_direct(struct store_file *file) {
+  (void)file;
+}
+
 static void store_sim_file_hint(struct store_file *file, uint64_t offset, uint64_t len) {
   (void)file;
   (void)offset;
@@ -466,6 +470,7 @@ static const struct store_ops sim_store_ops = {
     .file_create = store_sim_file_create,
     .file_open = store_sim_file_open,
     .file_write = store_sim_file_write,
+    .file_allow_direct = store_sim_file_allow_direct,
     .file_read = store_sim_file_read,
     .file_flush = store_sim_file_hint,
     .file_evict = store_sim_file_hint,

@@ -13,6 +13,8 @@
 static struct bed bed;
 static struct bed_object objects[OBJECTS];
 static bool promised[OBJECTS]; /* acknowledged, and not deleted since */
+static bool gathers;
+static uint64_t free_bytes = 1u << 30;
 
 /* ---- a store that knows what is durable ---- */
 
@@ -44,9 +46,15 @@ static int on_create(struct store *s, const struct chunk_name *name, struct stor
   return real->file_create(s, name, ret);
 }
 
-/* A write that fails leaves the entry's head and first unit. */
+/* A write that fails leaves a part: an entry's head and first unit, or half of those gathered. */
 static int on_write(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset) {
   int err = step('w');
+  if (count == 1) {
+    disk.files[disk.count - 1].len = offset + iov->iov_len;
+    if (err < 0) iov->iov_len /= 2;
+    cr_assert_eq(real->file_write(f, iov, 1, offset), 0);
+    return err;
+  }
   disk.files[disk.count - 1].len = offset + SPAN;
   cr_assert_eq(real->file_write(f, iov, err < 0 ? 2 : count, offset), 0);
   return err;
@@ -79,6 +87,12 @@ static int on_unlink(struct store *s, const struct chunk_name *name) {
   return step('u') < 0 ? -EIO : real->file_unlink(s, name);
 }
 
+static int on_space(struct store *s, struct store_space *ret_space) {
+  int err = real->space(s, ret_space);
+  ret_space->free_bytes = free_bytes;
+  return err;
+}
+
 static void setup(void) {
   atomic_store(&bed_now_ms, BED_NOW_MS);
   memset(&disk, 0, sizeof disk);
@@ -87,6 +101,7 @@ static void setup(void) {
     bed_object(&objects[i], (char[]){(char)('a' + i), 0}, ROW_PUT, 1, 40000, 1 + i, 1 + i);
   bed_start(&bed);
   bed.drive->segment.bytes_max = 4 * SPAN;
+  bed.drive->direct_writes = gathers;
   real = bed.drive->store->ops;
   ops = *real;
   ops.file_create = on_create;
@@ -96,6 +111,7 @@ static void setup(void) {
   ops.commit = on_commit;
   ops.file_punch = on_punch;
   ops.file_unlink = on_unlink;
+  ops.space = on_space;
   bed.drive->store->ops = &ops;
 }
 
@@ -105,6 +121,10 @@ static void teardown(void) {
 }
 
 TestSuite(segment, .init = setup, .fini = teardown);
+
+static void gather(void) {
+  bed.drive->direct_writes = gathers = true;
+}
 
 static const char *path_of(const struct written *f) {
   static char path[160];
@@ -192,7 +212,17 @@ Test(segment, a_batch_has_one_sync_and_neighbours_make_one_hole) {
   cr_assert_eq(check(), 2);
 }
 
-Test(segment, the_power_goes_at_every_step) {
+Test(segment, gathered_entries_share_a_write_unless_the_disk_is_nearly_full) {
+  gather();
+  append(0, 2);
+  cr_assert_str_eq(disk.trace, "nhwsdc");
+  free_bytes = 1u << 20;
+  append(2, 4);
+  cr_assert_str_eq(disk.trace, "nhwsdcwwsc");
+  cr_assert_eq(check(), 4);
+}
+
+static void cut_at_every_step(void) {
   enum { KEPT, LOST, TORN, ENDS };
   story();
   cr_assert(check() == 3 && bed_files(&bed) == 1);
@@ -215,7 +245,16 @@ Test(segment, the_power_goes_at_every_step) {
   }
 }
 
-Test(segment, the_disk_is_full_at_every_step) {
+Test(segment, the_power_goes_at_every_step) {
+  cut_at_every_step();
+}
+
+Test(segment, the_power_goes_at_every_step_of_gathered_entries) {
+  gather();
+  cut_at_every_step();
+}
+
+static void fill_at_every_step(void) {
   story();
   for (unsigned at = disk.steps; at > 0; at--) {
     teardown();
@@ -226,6 +265,15 @@ Test(segment, the_disk_is_full_at_every_step) {
     cr_assert_not(drive_failed(bed.drive));
     check();
   }
+}
+
+Test(segment, the_disk_is_full_at_every_step) {
+  fill_at_every_step();
+}
+
+Test(segment, the_disk_is_full_at_every_step_of_gathered_entries) {
+  gather();
+  fill_at_every_step();
 }
 
 static int no_punch(struct store_file *f, uint64_t offset, uint64_t len) {
