@@ -4,7 +4,8 @@
 
 Each bucket has 1,000 folders, and each drive has a row and a chunk of every object. The objects are tiny, so that the
 index weighs as much as it can. A round takes away what it adds. Keys in order share their index pages. Scattered keys
-come from all over the bucket, so each needs a page of its own.
+come from all over the bucket, so each needs a page of its own. The machine may have dropped that page from its cache,
+so a round reads its scattered keys once before it uses them, and gives that first read a row of its own.
 """
 import collections
 import http.client
@@ -76,9 +77,12 @@ class Bucket:
         size = sum((d / "index/data.mdb").stat().st_size for d in drives)
         self.bench.say(f"keys: {self.objects:,} objects, {size / 1e9:.2f} GB, in {time.monotonic() - started:.0f} s")
 
-    def written_bytes(self) -> int:
-        words = pathlib.Path(f"/proc/{self.subject.pids()[0]}/io").read_text().split()
-        return int(words[words.index("wchar:") + 1])
+    def counters(self) -> Figures:
+        """Returns the host's CPU time, the bytes that it wrote, and the pages that it had to fetch from the disk."""
+        process = pathlib.Path(f"/proc/{self.subject.pids()[0]}")
+        words = (process / "io").read_text().split()
+        return {"cpu_us": subjects.cpu_s(self.subject.pids()) * 1e6, "kib": int(words[words.index("wchar:") + 1]) / 1024,
+                "faults": int((process / "stat").read_text().rpartition(")")[2].split()[9])}
 
     def pages(self) -> Figures:
         host = self.subject.cluster.hosts[0]
@@ -94,8 +98,9 @@ class Bucket:
         return {"requests": PAGES, "seconds": time.perf_counter() - started}
 
     def steps(self, number: int) -> Iterator[tuple[str, Figures]]:
-        first = number * WRITES
-        yield "GET x64, scattered", self.load("GET", 64, number * READS, READS, scattered=True)
+        first = number * READS
+        yield "GET x64, scattered, first read", self.load("GET", 64, first, READS, scattered=True)
+        yield "GET x64, scattered", self.load("GET", 64, first, READS, scattered=True)
         yield "page of 1,000 prefixes", self.pages()
         yield "PUT x64, in order", self.load("PUT", 64, self.objects + first, WRITES)
         yield "DELETE x16, in order", self.load("DELETE", 16, self.objects + first, WRITES)
@@ -103,19 +108,17 @@ class Bucket:
         yield "PUT x64, scattered", self.load("PUT", 64, first, WRITES, scattered=True)
 
     def measured_steps(self, number: int) -> Iterator[tuple[str, Figures]]:
-        pids = self.subject.pids()
-        cpu_s, written = subjects.cpu_s(pids), self.written_bytes()
+        before = self.counters()
         for name, got in self.steps(number):
             if name.startswith("DELETE"):
                 time.sleep(TRASH_S)
-            yield name, {"rate": got["requests"] / got["seconds"],
-                         "cpu_us": (subjects.cpu_s(pids) - cpu_s) * 1e6 / got["requests"],
-                         "kib": (self.written_bytes() - written) / 1024 / got["requests"]}
-            cpu_s, written = subjects.cpu_s(pids), self.written_bytes()
+            each = {figure: (value - before[figure]) / got["requests"] for figure, value in self.counters().items()}
+            yield name, each | {"rate": got["requests"] / got["seconds"]}
+            before = self.counters()
 
 
-def medians(rounds: list[tuple[Figures, Figures]], figure: str) -> str:
-    return " and ".join(f"{statistics.median(pair[side][figure] for pair in rounds):,.0f}" for side in (0, 1))
+def medians(rounds: list[tuple[Figures, Figures]], figure: str, digits: int = 0) -> str:
+    return " and ".join(f"{statistics.median(pair[side][figure] for pair in rounds):,.{digits}f}" for side in (0, 1))
 
 
 def measure(bench: "Bench") -> Table:
@@ -135,7 +138,8 @@ def measure(bench: "Bench") -> Table:
         bucket.subject.stop()
         shutil.rmtree(bucket.subject.cluster.dir, ignore_errors=True)
     rows = [[name, medians(rounds, "rate"), f"{statistics.median(b['rate'] / a['rate'] for a, b in rounds):.2f}",
-             medians(rounds, "cpu_us"), medians(rounds, "kib") if name.startswith(("PUT", "DELETE")) else ""]
+             medians(rounds, "cpu_us"), medians(rounds, "kib") if name.startswith(("PUT", "DELETE")) else "",
+             medians(rounds, "faults", 2)]
             for name, rounds in results.items()]
     return (f"Among {FEW:,} and among {many:,} objects of {SIZE} bytes; one host, 2+1",
-            ["load", "requests/s", "ratio", "µs of CPU for each", "KiB written for each"], rows)
+            ["load", "requests/s", "ratio", "µs of CPU for each", "KiB written for each", "pages from the disk"], rows)
