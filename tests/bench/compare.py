@@ -5,12 +5,14 @@
 The network namespace has loopback alone. The process namespace ends every store with the run. Plan and figures share
 one file below .cache/bench, which `./run bench --from` reads, also after a run that was broken off.
 """
+import contextlib
 import json
 import os
 import pathlib
 import shutil
 import subprocess
 import sys
+import tempfile
 from typing import TYPE_CHECKING
 
 import stores
@@ -22,6 +24,7 @@ if TYPE_CHECKING:
 
 HERE = pathlib.Path(__file__).resolve().parent
 CACHE = HERE.parents[1] / ".cache/bench"
+MEMORY, MEMORY_BYTES_MIN = pathlib.Path("/dev/shm"), 5 << 30
 
 
 def isolated(*command: str) -> list[str]:
@@ -80,11 +83,16 @@ def measure(bench: "Bench") -> Figures:
             bench.say(f"skipped {title}: {e}")
     if why:
         return run
+    has_memory = MEMORY.is_dir() and shutil.disk_usage(MEMORY).free >= MEMORY_BYTES_MIN
+    if not has_memory:
+        run["skipped"]["kofn with its drives in memory"] = f"{MEMORY} lacks {MEMORY_BYTES_MIN >> 30} GiB"
     file = CACHE / f"stores-{bench.result['begun'].replace(':', '')}.json"
     file.write_text(json.dumps(bench.result | {"stores": run}))
     bench.say(f"the figures are kept in {file}")
     directory = bench.dir.resolve() / "stores"
     directory.mkdir()
-    subprocess.run(isolated(sys.executable, "-B", str(HERE / "compare_run.py"), str(file), str(directory),
-                            str(bench.tool), str(bench.binary)), check=True)
+    with contextlib.ExitStack() as stack:
+        memory = [stack.enter_context(tempfile.TemporaryDirectory(prefix="kofn-", dir=MEMORY))] if has_memory else []
+        subprocess.run(isolated(sys.executable, "-B", str(HERE / "compare_run.py"), str(file), str(directory),
+                                str(bench.tool), str(bench.binary), *memory), check=True)
     return dict(json.loads(file.read_text())["stores"])

@@ -8,11 +8,13 @@ import stores
 import subjects
 from page import MIB, Figures, Section, Table, hardware_words, number, rate_words
 
-LIST, DEGRADED = "list page of 1,000", ", drives gone"
+LIST, DELETE = "list page of 1,000", "DELETE 4 KiB x16"
+WHOLE, DEGRADED = ", before drives go", ", drives gone"
+IN_MEMORY = "kofn in memory"
 PUT_MIDDLE, PUT_MIB, PUT_LARGE = "PUT 64 KiB x16", "PUT 1 MiB x16", "PUT 64 MiB x4"
 GET_MIB, GET_LARGE = "GET 1 MiB x16", "GET 64 MiB x4"
 GETS = ["GET 4 KiB x64", "GET 64 KiB x16", GET_MIB, GET_LARGE]
-LOADS = ["PUT 4 KiB x64", PUT_MIDDLE, PUT_MIB, PUT_LARGE, *GETS, "DELETE 4 KiB x16", LIST]
+LOADS = ["PUT 4 KiB x64", PUT_MIDDLE, PUT_MIB, PUT_LARGE, *GETS, DELETE, LIST]
 BYTES = {PUT_MIB: MIB, PUT_LARGE: 64 * MIB, GET_MIB: MIB, GET_LARGE: 64 * MIB}  # of the loads that count in bytes
 COMPARED = ("one", "three")
 CPU_S_PER_GB_MAX = {PUT_MIB: (3.0, 3.0), PUT_LARGE: (2.0, 2.0), GET_MIB: (0.5, 0.9), GET_LARGE: (0.35, 0.6)}
@@ -27,7 +29,7 @@ def others(run: Figures, layout: str) -> list[str]:
 def values(run: Figures, product: str, layout: str, load: str, figure: str = "requests_s") -> list[float]:
     """Another store gets credit for what it answered in a step with errors, and kofn does not."""
     return [s[figure] for s in run["steps"] if (s["product"], s["layout"], s["load"]) == (product, layout, load)
-            and s.get(figure) is not None and not (product == "kofn" and s.get("errors"))]
+            and s.get(figure) is not None and not (product in ("kofn", IN_MEMORY) and s.get("errors"))]
 
 
 def median(run: Figures, product: str, layout: str, load: str, figure: str = "requests_s") -> float | None:
@@ -45,12 +47,20 @@ def lead(run: Figures, layout: str, load: str) -> float | None:
     return ratio(median(run, "kofn", layout, load), best)
 
 
+def degraded_share(run: Figures, layout: str, load: str) -> float | None:
+    """Pairs each round's rate with the whole one just before it, because a shared machine changes its speed."""
+    whole, degraded = (values(run, "kofn", layout, load + state) for state in (WHOLE, DEGRADED))
+    if not whole or len(whole) != len(degraded):
+        return None
+    return ratio(statistics.median(d / w for w, d in zip(whole, degraded, strict=True)), 1)
+
+
 def speed_words(load: str, requests_s: float | None) -> str:
     if not requests_s:
         return "-"
     if load == LIST:
         return f"{number(1000 / requests_s)} ms"
-    size = BYTES.get(load.removesuffix(DEGRADED))
+    size = BYTES.get(load.removesuffix(DEGRADED).removesuffix(WHOLE))
     return rate_words(requests_s * size) if size else f"{number(requests_s)}/s"
 
 
@@ -95,8 +105,7 @@ def speed_rows(run: Figures) -> Iterator[list[str]]:
               [ratio(ours, median(run, "nginx", "one", GET_LARGE)) for ours in large.values()])
     for load in GETS:
         yield row(f"{load} with m drives gone, to whole", 0.9,
-                  [ratio(median(run, "kofn", layout, load + DEGRADED), median(run, "kofn", layout, load))
-                   for layout in COMPARED])
+                  [degraded_share(run, layout, load) for layout in COMPARED])
 
 
 def cpu_rows(run: Figures) -> Iterator[list[str]]:
@@ -135,6 +144,15 @@ def usage(run: Figures) -> Table:
             ["load", "hosts", "all rounds", "kofn's cores", "load generator's", "all busy cores", "MB/s to disk"], rows)
 
 
+def without_disk(run: Figures) -> Iterator[Table]:
+    rows = [[load, layout, *(speed_words(load, median(run, p, layout, load)) for p in ("kofn", IN_MEMORY)),
+             f"{median(run, IN_MEMORY, layout, load, 'busy_cores'):.2f}"]
+            for layout in run["layouts"] for load in (PUT_MIDDLE, DELETE) if values(run, IN_MEMORY, layout, load)]
+    if rows:
+        yield ("kofn with its drives in memory, where a sync costs nothing",
+               ["load", "hosts", "on the disk", "in memory", "all busy cores in memory"], rows)
+
+
 def notes(result: Figures) -> Iterator[str]:
     run = result["stores"]
     if run["steps"]:
@@ -163,4 +181,4 @@ def section(result: Figures) -> Section:
         goal("Goal 1, speed,", COMPARED, list(speed_rows(run))),
         goal("Goal 2, CPU time,", COMPARED, list(cpu_rows(run))),
         goal("Goal 3, PUTs on several hosts,", ("three", "six"), list(put_rows(run))),
-        machine_limits(run), usage(run)]
+        machine_limits(run), usage(run), *without_disk(run)]

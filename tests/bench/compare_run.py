@@ -1,6 +1,6 @@
-"""compare_run.py FILE DIRECTORY LOAD_TOOL KOFN: measures what compare.py has planned in FILE, and adds the figures.
+"""compare_run.py FILE DIRECTORY LOAD_TOOL KOFN [MEMORY]: measures what compare.py has planned in FILE.
 
-  each round: the machine's limits -> a turn for each product
+  each round: the machine's limits -> a turn for each product, and for kofn with its drives below MEMORY
   a turn:     start it empty -> warm up -> PUTs -> GETs -> list -> DELETEs -> kofn: GETs with drives gone -> end it
 
 A product is ended and not paused, because the hosts of a paused cluster wake up taking each other for dead. A failure
@@ -138,12 +138,15 @@ class Turn:
     def measure(self) -> None:
         subject, six = self.subject, self.label["layout"] == "six"
         offered = SIZES_OF_SIX if six else SIZES_OF_NGINX if isinstance(subject, subjects.Nginx) else tuple(LOADS)
-        sizes = [s for s in offered if s in (self.run["sizes"] or LOADS)]
+        in_memory = self.label["product"] == compare_page.IN_MEMORY
+        sizes = [s for s in offered if s in (self.run["sizes"] or LOADS) and not (in_memory and s >= MIB)]
         subject.start()
         self.send("PUT", MIB // 2, 16, self.seconds / 8, 64)  # warms up connections and buffers
         for size in sizes:
             self.put(size)
-        if six:
+        if in_memory and SMALL in sizes:
+            self.step("DELETE", SMALL, DELETE_CONNECTIONS, self.stored[SMALL])
+        if six or in_memory:
             return
         for size in sizes:
             self.fill(size)
@@ -156,6 +159,8 @@ class Turn:
             for size in sizes:
                 self.fill(size)
             subject.cluster.wait_whole(timeout=FILL_SECONDS_MAX)
+            for size in sizes:
+                self.get(size, compare_page.WHOLE)
             subject.lose(subjects.losses(subject.pool)[0])
             for size in sizes:
                 self.get(size, compare_page.DEGRADED)
@@ -183,25 +188,29 @@ def subject_of(run: Figures, product: str, layout: str, directory: pathlib.Path,
                kofn: pathlib.Path) -> subjects.Subject | stores.Store:
     if product == "nginx":
         return subjects.Nginx(directory)
-    if product == "kofn":
+    if product in ("kofn", compare_page.IN_MEMORY):
         return subjects.kofn(directory, kofn, layout)
     return stores.KINDS[product](directory, run["programs"][product]["program"], layout)
 
 
 def main() -> None:
-    file, directory, tool, kofn = map(pathlib.Path, sys.argv[1:])
+    file, directory, tool, kofn, *memory = map(pathlib.Path, sys.argv[1:])
     result = json.loads(file.read_text())
     run = result["stores"]
     turns = [("nginx", "one")]
     turns += [(product, layout) for layout in dict.fromkeys(run["layouts"])
               for product in ("kofn", *compare_page.others(run, layout))]
+    turns += [(compare_page.IN_MEMORY, layout) for layout in ("three", "six") if memory and layout in run["layouts"]]
     for number in range(1, run["rounds"] + 1):
         run["limits"].append(limits.measure(directory, run["seconds"] / 2))
         for product, layout in turns if number % 2 else reversed(turns):
-            place = directory / f"{product}-{layout}-{number}"
+            in_memory = product == compare_page.IN_MEMORY
+            place = memory[0] / layout if in_memory else directory / f"{product}-{layout}-{number}"
             place.mkdir()
             label = {"round": number, "product": product, "layout": layout}
             Turn(run, label, place, tool, subject_of(run, product, layout, place, kofn)).take()
+            if in_memory:
+                shutil.rmtree(place)
             file.with_suffix(".new").write_text(json.dumps(result, indent=1) + "\n")
             file.with_suffix(".new").replace(file)
     print(f"all is measured and kept in {file}; removing the drives", file=sys.stderr, flush=True)
