@@ -117,6 +117,7 @@ struct segment_writer {
   uint32_t end, flushed;     /* its length, and how much of that is on its way to the disk */
   uint32_t bytes_max;        /* at this length the next segment begins */
   bool has_holes;            /* the file system can make them */
+  bool refused;              /* the last write has failed */
   struct store_file *file;   /* open from a batch's first entry to its sync */
   uint8_t *aligned;          /* room for a direct write; housekeeping frees it */
   uint32_t gathered;         /* bytes in it that are the segment's last, and not yet written */

@@ -161,7 +161,9 @@ static int gathered_write(struct drive *d) {
   uint32_t len = s->gathered;
   s->gathered = 0;
   int err = len ? aligned_write(d, s->end - len, len) : 0;
-  return err < 0 ? batch_break(d, drive_store_err(d, "writing a segment", err)) : 0;
+  if (err == 0) return 0;
+  s->refused = true;
+  return batch_break(d, drive_store_err(d, "writing a segment", err));
 }
 
 void segment_sync(struct drive *d) {
@@ -202,9 +204,11 @@ static int segment_open(struct drive *d) {
   return d->batch.err < 0 ? d->batch.err : segment_create(d);
 }
 
-/* A nearly full disk must refuse each entry by itself, so that the batch's deletes go on. */
+/* A nearly full disk must refuse each entry by itself, so that the batch's deletes go on. A quota
+ * does not show in the free space, but only by a refusal. */
 static bool has_room_to_gather(struct drive *d) {
   struct store_space space;
+  if (d->segment.refused) return false;
   return d->store->ops->space(d->store, &space) == 0 && space.free_bytes >= GATHER_FREE_BYTES_MIN;
 }
 
@@ -266,6 +270,7 @@ int segment_append(struct drive *d, const struct peer_request *req, const struct
                             .gen = s->id,
                             .offset = s->end};
   err = entry_write(d, req, row, &name);
+  s->refused = err < 0;
   /* A segment's first entry takes the segment with it. */
   struct chunk_name undo = name.offset ? name : segment_name(name.gen);
   if (err < 0) {

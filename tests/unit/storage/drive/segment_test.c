@@ -222,6 +222,43 @@ Test(segment, gathered_entries_share_a_write_unless_the_disk_is_nearly_full) {
   cr_assert_eq(check(), 4);
 }
 
+Test(segment, after_a_refused_write_entries_go_singly_until_one_fits) {
+  gather();
+  disk.fills = true;
+  disk.fault_at = 3;
+  append(0, 2);
+  cr_assert_not(promised[0] || promised[1]);
+  unsigned from = disk.steps;
+  disk.fault_at = from + 3;
+  append(0, 4);
+  cr_assert(!promised[0] && promised[1] && promised[2] && promised[3], "%s", disk.trace);
+  cr_assert(strstr(disk.trace + from, "nhwwsd"), "%s", disk.trace); /* one alone, two together */
+  cr_assert_eq(check(), 3);
+}
+
+Test(segment, gathered_entries_keep_their_place_beside_a_full_buffer_and_single_writes) {
+  enum { COUNT = 20, SINGLE = 18 }; /* The buffer takes 15. */
+  static struct bed_object many[COUNT];
+  gather();
+  bed.drive->segment.bytes_max = UINT32_MAX;
+  cr_assert_eq(drive_batch_begin(bed.drive), 0);
+  for (unsigned i = 0; i < COUNT; i++) {
+    struct peer_reply reply;
+    bed_object(&many[i], (char[]){(char)('A' + i), 0}, ROW_PUT, 1, 256u << 10, 100 + i, 100 + i);
+    struct peer_request req = bed_accept_request(&many[i]);
+    req.flags = PEER_SEGMENT;
+    free_bytes = i == SINGLE ? 1u << 20 : 1u << 30;
+    drive_batch_apply(bed.drive, &req, &reply);
+    cr_assert_eq(reply.err, 0);
+  }
+  cr_assert_eq(drive_batch_commit(bed.drive), 0);
+  cr_assert_str_eq(disk.trace, "nhwwwwsdc");
+  for (unsigned i = 0; i < COUNT; i++) {
+    cr_assert_eq(bed_fetch(&bed, &many[i]), 0, "%u", i);
+    bed_object_free(&many[i]);
+  }
+}
+
 static void cut_at_every_step(void) {
   enum { KEPT, LOST, TORN, ENDS };
   story();
