@@ -499,7 +499,7 @@ def main() -> int:
         if not beside[1]:
             sys.exit("--manual: this run has no figures of the part `stores`")
         page.write_manual(beside)
-    troubled = any(p["product"] == "kofn" for p in result.get("stores", {}).get("problems", []))
+    troubled = any(p["product"].startswith("kofn") for p in result.get("stores", {}).get("problems", []))
     failed = [c for c in result["cells"] if c["errors"]]
     for c in failed:
         print(f"errors: {page.line(c)}", file=sys.stderr)

@@ -48,11 +48,12 @@ def lead(run: Figures, layout: str, load: str) -> float | None:
 
 
 def degraded_share(run: Figures, layout: str, load: str) -> float | None:
-    """Pairs each round's rate with the whole one just before it, because a shared machine changes its speed."""
-    whole, degraded = (values(run, "kofn", layout, load + state) for state in (WHOLE, DEGRADED))
-    if not whole or len(whole) != len(degraded):
-        return None
-    return ratio(statistics.median(d / w for w, d in zip(whole, degraded, strict=True)), 1)
+    """Pairs the rates of one turn, which lie seconds apart, because a shared machine changes its speed."""
+    rates = {(s["round"], s["load"]): s["requests_s"] for s in run["steps"]
+             if (s["product"], s["layout"]) == ("kofn", layout) and not s.get("errors")}
+    shares = [rate / rates[turn, load + WHOLE] for (turn, name), rate in rates.items()
+              if name == load + DEGRADED and (turn, load + WHOLE) in rates]
+    return ratio(statistics.median(shares), 1) if shares else None
 
 
 def speed_words(load: str, requests_s: float | None) -> str:

@@ -81,7 +81,8 @@ class Bucket:
         """Returns the host's CPU time, the bytes that it wrote, and the pages that it had to fetch from the disk."""
         process = pathlib.Path(f"/proc/{self.subject.pids()[0]}")
         words = (process / "io").read_text().split()
-        return {"cpu_us": subjects.cpu_s(self.subject.pids()) * 1e6, "kib": int(words[words.index("wchar:") + 1]) / 1024,
+        return {"cpu_us": subjects.cpu_s(self.subject.pids()) * 1e6,
+                "kib": int(words[words.index("wchar:") + 1]) / 1024,
                 "faults": int((process / "stat").read_text().rpartition(")")[2].split()[9])}
 
     def pages(self) -> Figures:
@@ -100,7 +101,7 @@ class Bucket:
     def steps(self, number: int) -> Iterator[tuple[str, Figures]]:
         first = number * READS
         yield "GET x64, scattered, first read", self.load("GET", 64, first, READS, scattered=True)
-        yield "GET x64, scattered", self.load("GET", 64, first, READS, scattered=True)
+        yield "GET x64, the same keys again", self.load("GET", 64, first, READS, scattered=True)
         yield "page of 1,000 prefixes", self.pages()
         yield "PUT x64, in order", self.load("PUT", 64, self.objects + first, WRITES)
         yield "DELETE x16, in order", self.load("DELETE", 16, self.objects + first, WRITES)
