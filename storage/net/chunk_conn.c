@@ -171,6 +171,8 @@ static void stage_answered(struct chunk_conn *c, const struct chunk_call *call) 
   if (!st) return;
   st->refused = refused;
   st->refused_on = call->stream;
+  st->refused_until_ms =
+      uv_now(c->server->loop) + (uint64_t)req->timeout_ms * CHUNK_CONN_REFUSED_TIMEOUTS;
   if ((call->call.reply.flags & PEER_SUPERSEDED) || (refused && call->given_up))
     stage_drop(c, st);
   else if (!refused)
@@ -183,6 +185,16 @@ static void stages_given_up(struct chunk_conn *c, uint32_t stream) {
     list_foreach_safe(l, &c->stages[i]) {
       struct chunk_stage *st = container_of(l, struct chunk_stage, link);
       if (st->refused && st->refused_on == stream) stage_drop(c, st);
+    }
+  }
+}
+
+/* A connection can live for months, and each forgotten stage would hold a descriptor so long. */
+static void stages_expire(struct chunk_conn *c, uint64_t now) {
+  for (unsigned i = 0; i < CHUNK_CONN_STAGE_HASH && c->stage_count > 0; i++) {
+    list_foreach_safe(l, &c->stages[i]) {
+      struct chunk_stage *st = container_of(l, struct chunk_stage, link);
+      if (st->refused && now >= st->refused_until_ms) stage_drop(c, st);
     }
   }
 }
@@ -555,6 +567,7 @@ static void conn_give_up(struct chunk_conn *c, const char *why) {
 
 void chunk_conn_tick(struct chunk_conn *c, uint64_t now) {
   if (c->gone || !c->open) return;
+  stages_expire(c, now);
   uint64_t unsent = stream_unsent_bytes(c->stream);
   uint64_t handed = c->stream->tx_bytes - MIN(unsent, c->stream->tx_bytes);
   if (unsent == 0 || handed > c->handed) c->write_ms = now;

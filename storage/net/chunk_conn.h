@@ -11,9 +11,10 @@
 #define CHUNK_CONN_CALLS_MAX 256   /* in flight; beyond it the connection is not read */
 #define CHUNK_CONN_STAGES_MAX 4096 /* chunks staged and not yet accepted */
 #define CHUNK_CONN_STAGE_HASH 64
-#define CHUNK_CONN_SILENCE_MS 30000 /* a living peer sends PING every two seconds */
-#define CHUNK_CONN_BULK_MS 5000     /* silence in the middle of a bulk, which holds memory */
-#define CHUNK_CONN_WRITE_MS 10000   /* a peer that reads nothing this long is dropped */
+#define CHUNK_CONN_REFUSED_TIMEOUTS 12 /* A refused stage stays for so many of its timeouts. */
+#define CHUNK_CONN_SILENCE_MS 30000    /* a living peer sends PING every two seconds */
+#define CHUNK_CONN_BULK_MS 5000        /* silence in the middle of a bulk, which holds memory */
+#define CHUNK_CONN_WRITE_MS 10000      /* a peer that reads nothing this long is dropped */
 #define CHUNK_CONN_FULL_PONG_EVERY 30
 #define CHUNK_SERVER_HANDSHAKES_MAX 64 /* concurrent handshakes; each may buffer a HELLO */
 #define CHUNK_SERVER_TICK_MS 500
@@ -50,9 +51,10 @@ struct chunk_stage {
   struct id128 data_id;
   uint16_t drive;
   uint8_t slot;
-  bool
-      refused; /* The ACCEPT on stream refused_on was refused; the gateway may not know that yet. */
+  /* The ACCEPT on stream refused_on was refused; the gateway may not know that yet. */
+  bool refused;
   uint32_t refused_on;
+  uint64_t refused_until_ms; /* Then the gateway is no longer expected to offer it again. */
 };
 
 struct chunk_conn;

@@ -131,8 +131,8 @@ static void put_stage_dropped(void *arg) {
 unsigned put_stage_drop(struct object_put *put, uint32_t slots) {
   /* Where an ACCEPT is under way, or ended without an answer, the stage may be turning into the
    * row's chunk: it is not ours to take away. */
-  slots &= put->stage.held & ~put->stage.pending &
-           ~(put->accept.round.pending | put->accept.round.failed);
+  const struct accept *a = &put->accept.round;
+  slots &= put->stage.held & ~put->stage.pending & ~(a->pending | (a->failed & ~a->overtaken));
   put->stage.held &= ~slots;
   struct oneway drop = {.verb = PEER_DROP, .data_id = put->data_id, .profile = put->profile};
   unsigned sent =

@@ -76,7 +76,10 @@ static void accept_done(struct peer_call *call) {
     object_layer_saw(a->o, &a->nack);
   } else {
     a->failed |= bit;
-    if (s->err == ERR_CONFLICT) a->promised = true; /* It has the row, and has promised more. */
+    if (s->err == ERR_CONFLICT) {
+      a->overtaken |= bit;
+      a->promised = true;
+    }
   }
   peer_call_release(call);
   a->changed(a->arg);

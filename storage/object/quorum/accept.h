@@ -30,6 +30,7 @@ struct accept {
   uint32_t killed;     /* of those: because the version itself was killed */
   uint32_t refused;
   uint32_t failed;
+  uint32_t overtaken; /* of the failed: they had the row, have promised more, and took no chunk */
   uint32_t committed;
   uint64_t epochs[MAP_SLOTS_MAX];
   struct slice upload; /* the key of the register that the row belongs to; the owner's */

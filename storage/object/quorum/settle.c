@@ -46,8 +46,8 @@ static struct slice settle_key(const struct settle *s) {
 static void settle_free(struct settle *s) {
   const struct row *row = &s->accept.row;
   struct oneway drop = {.verb = PEER_DROP, .data_id = row->data_id, .profile = row->profile};
-  (void)oneway_send(s->o, &s->place, settle_key(s), &drop, s->restaged & s->accept.refused, NULL,
-                    NULL);
+  uint32_t untaken = s->restaged & (s->accept.refused | s->accept.overtaken);
+  (void)oneway_send(s->o, &s->place, settle_key(s), &drop, untaken, NULL, NULL);
   env_timer_stop(s->o->env, &s->timer);
   accept_close(&s->accept);
   rebuild_close(s->rebuild);

@@ -241,6 +241,27 @@ static void test_stages_of_refused_accepts(struct toy_host *n) {
   CHECK(toy_wait(&toy->counts.drops, drops + 3));
 }
 
+static void test_a_refused_stage_expires(struct toy_host *n) {
+  TEST("a stage goes when nobody comes back for it after a refusal, and a slow upload's stays");
+  struct toy *toy = &n->toys[2];
+  unsigned drops = toy_get(&toy->counts.drops);
+  struct raw r = shaken(n);
+  struct peer_request req;
+  uint8_t *row;
+  for (uint8_t id = 70; id < 72; id++) {
+    uint8_t *data = stage_of(&req, id, 2, 6000);
+    CHECK(ask(&r, id, 2, &req) == 0);
+    free(data);
+  }
+  accept_of(&req, 70, "err", &row);
+  req.timeout_ms = 100;
+  CHECK(ask(&r, 170, 2, &req) == ERR_PROMISED);
+  free(row);
+  CHECK(toy_wait(&toy->counts.drops, drops + 1));
+  raw_close(&r);
+  CHECK(toy_wait(&toy->counts.drops, drops + 2));
+}
+
 static void test_death_in_mid_frame(struct toy_host *n) {
   TEST("a connection that dies in the middle of a STAGE leaves nothing behind");
   struct toy *toy = &n->toys[2];
@@ -527,6 +548,7 @@ int main(void) {
   test_requests_are_checked(&n);
   test_stages_die_with_their_connection(&n);
   test_stages_of_refused_accepts(&n);
+  test_a_refused_stage_expires(&n);
   test_death_in_mid_frame(&n);
   test_memory_is_bounded(&n);
   test_calls_are_bounded(&n);

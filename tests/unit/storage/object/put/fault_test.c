@@ -79,6 +79,7 @@ Test(put_fault, each_drive_fails_each_step_once) {
 Test(put_fault, each_drive_fails_the_accept_of_a_staged_chunk) {
   one_failure(PEER_ACCEPT, 1, BIG, ERR_NO_CHUNK, false);
   one_failure(PEER_ACCEPT, 1, BIG, ERR_STALE_EPOCH, false);
+  one_failure(PEER_ACCEPT, 1, BIG, ERR_CONFLICT, false);
 }
 
 /* The drive did it, the answer is lost: counted as missing, and yet it holds the row. */

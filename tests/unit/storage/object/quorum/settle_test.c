@@ -187,6 +187,20 @@ Test(settle, a_silent_drive) {
   close_cluster(c);
 }
 
+Test(settle, a_rebuilt_chunk_goes_where_the_drive_has_the_row_and_a_later_promise) {
+  struct fake_cluster *c = open_cluster(4, 2);
+  uint8_t *data = bed_bytes(500000, 3);
+  struct version ver;
+  fake_object_store(c, slice_str(KEY), data, 500000, 0x0f, 0);
+  for (unsigned slot = 4; slot < 6; slot++)
+    fake_peer_fail(bed_slot(c, KEY, slot), PEER_ACCEPT, 2, ERR_CONFLICT);
+  cr_assert_lt(settle(c, 0x1f, true, &ver), 0);
+  fake_run(&bed);
+  cr_assert_eq(fake_stages_open(c), 0);
+  free(data);
+  close_cluster(c);
+}
+
 /* Each call of each drive fails once: never a wrong verdict, nothing left behind. */
 Test(settle, every_call_fails_once) {
   static const enum peer_verb verbs[] = {PEER_FETCH, PEER_STAGE, PEER_ACCEPT};
