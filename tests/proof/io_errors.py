@@ -390,6 +390,10 @@ class Suite:
                 raise Violation(f"{where}: state.json has no FAILED mark; status says {said}")
             self.check_stays_out(where)
             self.gone += 1
+        elif reached and path == "index/data.mdb" and mark_of(self.n1):  # A short read looks like a damaged index.
+            self.check_stays_out(where)
+            self.check_returns(where)
+            self.gone += 1
         elif said["trouble"]:
             self.restart(15)
             self.wait_all_up()
