@@ -102,6 +102,12 @@ class Store:
             path.mkdir()
         return paths
 
+    def drives_of_all(self) -> list[str]:
+        """Makes the drives, and names them as MinIO and RustFS want it."""
+        if self.layout == "one":
+            return [str(d) for d in self.drives(6)]
+        return [f"http://{self.address}:{port}{d}" for port, d in zip(self.ports, self.drives(3), strict=True)]
+
     def launch(self) -> None:
         raise NotImplementedError
 
@@ -130,10 +136,7 @@ class Minio(Store):
     address = SECOND_ADDRESS
 
     def launch(self) -> None:
-        if self.layout == "one":
-            drives = [str(d) for d in self.drives(6)]
-        else:
-            drives = [f"http://{self.address}:{port}{d}" for port, d in zip(self.ports, self.drives(3), strict=True)]
+        drives = self.drives_of_all()
         for port in self.ports:  # MINIO_CI_CD allows drives on the system's disk.
             self.spawn("server", "--address", f"{self.address}:{port}", *drives, MINIO_CI_CD="1", MINIO_UPDATE="off",
                        MINIO_BROWSER="off", MINIO_ROOT_USER=ACCESS_KEY, MINIO_ROOT_PASSWORD=SECRET_KEY,
@@ -141,17 +144,20 @@ class Minio(Store):
 
 
 class Rustfs(Store):
-    title, program_name, layouts = "RustFS", "rustfs", ("one",)
-    words = "runs as one process, with 4+2. By its source it syncs data, metadata and directories on four drives."
+    title, program_name, layouts = "RustFS", "rustfs", ("one", "three")
+    words = "has the same drives and codes as kofn. By its source it syncs data, metadata and directories."
+    address = SECOND_ADDRESS
 
     def launch(self) -> None:
-        self.drives(6)
+        drives = self.drives_of_all()
         off = ["CHECK_UPDATE", "CONSOLE_ENABLE",
                *(f"OBS_{kind}_EXPORT_ENABLED" for kind in ("TRACES", "METRICS", "LOGS", "PROFILING"))]
-        self.spawn("server", f"{self.dir}/d{{1...6}}", RUSTFS_ADDRESS=f"{self.address}:{self.ports[0]}",
-                   RUSTFS_ACCESS_KEY=ACCESS_KEY, RUSTFS_SECRET_KEY=SECRET_KEY, RUSTFS_REGION="us-east-1",
-                   RUSTFS_UNSAFE_BYPASS_DISK_CHECK="true",  # Its setting for tests whose drives share a disk.
-                   RUSTFS_STORAGE_CLASS_STANDARD="EC:2", **{f"RUSTFS_{name}": "false" for name in off})
+        for port in self.ports:
+            self.spawn("server", *drives, RUSTFS_ADDRESS=f"{self.address}:{port}", RUSTFS_REGION="us-east-1",
+                       RUSTFS_ACCESS_KEY=ACCESS_KEY, RUSTFS_SECRET_KEY=SECRET_KEY,
+                       RUSTFS_UNSAFE_BYPASS_DISK_CHECK="true",  # Its setting for tests whose drives share a disk.
+                       RUSTFS_STORAGE_CLASS_STANDARD=f"EC:{len(drives) // 3}",
+                       **{f"RUSTFS_{name}": "false" for name in off})
 
 
 class Seaweed(Store):
