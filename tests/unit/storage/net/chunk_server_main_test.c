@@ -242,7 +242,7 @@ static void test_stages_of_refused_accepts(struct toy_host *n) {
 }
 
 static void test_a_refused_stage_expires(struct toy_host *n) {
-  TEST("a stage goes when nobody comes back for it after a refusal, and a slow upload's stays");
+  TEST("a refused stage goes when its gateway leaves it alone, and a stage in use stays");
   struct toy *toy = &n->toys[2];
   unsigned drops = toy_get(&toy->counts.drops);
   struct raw r = shaken(n);
