@@ -11,7 +11,7 @@ BENCH = pathlib.Path(__file__).resolve().parents[1] / "bench/bench.py"
 def steps(product, load, rates, layout="three", errors=0):
     rest = dict.fromkeys(("server_cores", "client_cores", "busy_cores", "disk_mb_s"), 1)
     return [{"product": product, "layout": layout, "load": load, "requests_s": rate, "errors": errors,
-             "cpu_s_per_gb": 0.7, **rest} for rate in rates]
+             "round": turn, "cpu_s_per_gb": 0.7, **rest} for turn, rate in enumerate(rates, 1)]
 
 
 def bench(text):
