@@ -44,6 +44,8 @@ def main():
                   "speed, is missed: 1 of 30", "hosts, is not decided: 1 of 4", "RustFS was skipped: not there",
                   "Garage (three) had a problem in round 2: it ended"):
         assert words in text, (words, text)
+    paired = steps("kofn", f"{get}, before drives go", [100, 200, 400]) + steps("kofn", f"{get}, drives gone", [95, 1])
+    assert f"| {get} with m drives gone, to whole | >= 0.9 | not measured | 0.47 MISSED |" in page(paired)
     fast = [s for load in (middle, large) for layout in ("three", "six") for s in steps("kofn", load, [3000], layout)]
     assert "hosts, holds: 4 of 4" in page(fast, troubled="kofn")
     for bad in ("", "[]", "{}"):

@@ -180,6 +180,13 @@ static void accept_of(struct peer_request *req, uint8_t id, const char *key, uin
   req->row = slice_of(*ret_row, len);
 }
 
+static void stage_chunk(struct raw *r, uint8_t id) {
+  struct peer_request req;
+  uint8_t *data = stage_of(&req, id, 2, 6000);
+  CHECK(ask(r, id, 2, &req) == 0);
+  free(data);
+}
+
 static void test_stages_die_with_their_connection(struct toy_host *n) {
   TEST("stages that no ACCEPT took are dropped when their connection closes");
   struct toy *toy = &n->toys[2];
@@ -187,11 +194,7 @@ static void test_stages_die_with_their_connection(struct toy_host *n) {
   struct raw r = shaken(n);
   struct peer_request req;
   uint8_t *row;
-  for (uint8_t id = 10; id < 15; id++) {
-    uint8_t *data = stage_of(&req, id, 2, 6000);
-    CHECK(ask(&r, id, 2, &req) == 0);
-    free(data);
-  }
+  for (uint8_t id = 10; id < 15; id++) stage_chunk(&r, id);
   accept_of(&req, 10, "k", &row);
   CHECK(ask(&r, 20, 2, &req) == 0);
   free(row);
@@ -215,9 +218,7 @@ static void test_stages_of_refused_accepts(struct toy_host *n) {
   uint8_t *row;
   uint32_t stream;
   for (uint8_t id = 60; id < 64; id++) {
-    uint8_t *data = stage_of(&req, id, 2, 6000);
-    CHECK(ask(&r, id, 2, &req) == 0);
-    free(data);
+    stage_chunk(&r, id);
     accept_of(&req, id, id == 63 ? "k" : "err", &row);
     if (id == 60) toy_hold(toy, true);
     send_request(&r, 100u + id, 2, &req);
@@ -248,11 +249,8 @@ static void test_a_refused_stage_expires(struct toy_host *n) {
   struct raw r = shaken(n);
   struct peer_request req;
   uint8_t *row;
-  for (uint8_t id = 70; id < 72; id++) {
-    uint8_t *data = stage_of(&req, id, 2, 6000);
-    CHECK(ask(&r, id, 2, &req) == 0);
-    free(data);
-  }
+  stage_chunk(&r, 70);
+  stage_chunk(&r, 71);
   accept_of(&req, 70, "err", &row);
   req.timeout_ms = 100;
   CHECK(ask(&r, 170, 2, &req) == ERR_PROMISED);
