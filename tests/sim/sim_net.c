@@ -171,7 +171,8 @@ void net_answer(struct sim_flight *f) {
   bool takes =
       f->req.verb == PEER_ACCEPT || (f->req.verb == PEER_REPAIR && f->req.mode == REPAIR_CHUNK);
   if (f->session && takes && f->reply.err == 0) session_note(f);
-  if (f->req.verb == PEER_ACCEPT && f->reply.err == 0) pull_note_accept(s, &f->req);
+  if ((f->req.verb == PEER_ACCEPT || f->req.verb == PEER_STAGE) && f->reply.err == 0)
+    pull_note_write(s, &f->req);
   SIM_TRACE(s, "     d%u %s of gw%u: %s", f->drive->index, peer_verb_name(f->req.verb), f->gw->id,
             f->reply.err     ? err_name(f->reply.err)
             : f->reply.flags ? "ok, with flags"

@@ -210,6 +210,7 @@ static void nemesis_drive(struct sim *s, const struct sim_nemesis *n) {
       if (d->may_break && !pull_left_thin(s) && disk_flip(d->disk)) {
         SIM_TRACE(s, "d%u: a bit flips", d->index);
         d->rotten = true;
+        pull_note_flip(s);
         s->broken++;
       }
       break;

@@ -35,22 +35,35 @@ void pull_host(struct sim_host *h) {
   }
 }
 
-void pull_note_accept(struct sim *s, const struct peer_request *req) {
+void pull_note_write(struct sim *s, const struct peer_request *req) {
   if (req->mode == ACCEPT_IMPORT || req->pool == MAP_POOL_SYSTEM || id128_is_zero(&req->data_id))
     return;
   struct sim_blob *b = s->blobs;
   while (b < s->blobs + s->blob_count && !id128_eq(&b->data_id, &req->data_id)) b++;
   if (b == s->blobs + ARRAY_LEN(s->blobs)) return;
   if (b == s->blobs + s->blob_count)
-    s->blobs[s->blob_count++] = (struct sim_blob){req->data_id, req->pool};
-  b->slots |= 1u << req->slot;
+    s->blobs[s->blob_count++] = (struct sim_blob){.data_id = req->data_id, .pool = req->pool};
+  if (req->verb == PEER_ACCEPT) b->slots |= 1u << req->slot;
+}
+
+static bool blob_is_thin(const struct sim *s, const struct sim_blob *b) {
+  const struct map_pool *p = &s->layout->map->pools[b->pool];
+  return slots_count(b->slots) >= p->q && slots_count(b->slots) < p->w;
 }
 
 bool pull_left_thin(const struct sim *s) {
-  for (const struct sim_blob *b = s->blobs; b < s->blobs + s->blob_count; b++) {
-    const struct map_pool *p = &s->layout->map->pools[b->pool];
-    if (slots_count(b->slots) >= p->q && slots_count(b->slots) < p->w) return true;
-  }
+  for (unsigned i = 0; i < s->blob_count; i++)
+    if (blob_is_thin(s, &s->blobs[i])) return true;
+  return false;
+}
+
+void pull_note_flip(struct sim *s) {
+  for (unsigned i = 0; i < s->blob_count; i++) s->blobs[i].exposed = true;
+}
+
+bool pull_thin_may_rot(const struct sim *s) {
+  for (unsigned i = 0; i < s->blob_count; i++)
+    if (s->blobs[i].exposed && blob_is_thin(s, &s->blobs[i])) return true;
   return false;
 }
 

@@ -16,7 +16,7 @@
 bool repair_can_finish(const struct sim *s) {
   for (unsigned i = 0; i < s->drive_count; i++)
     if (s->drives[i].out) return false;
-  return true;
+  return !pull_thin_may_rot(s);
 }
 
 /* An epoch without grace is a fault, and a drive may still be rejoining during the last reads. */
