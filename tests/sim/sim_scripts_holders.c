@@ -247,6 +247,61 @@ static void lower_version_is_outbid(void) {
   expect(list->ended && list->err == 0, "a list fails because another host resolves its key");
 }
 
+/* 1+2: A and B have an acknowledged row without its flag. B's reply to a list comes only after a
+ * newer row is chosen without B, and after a RESOLVE. */
+static void slow_list_counts_older_row(void) {
+  ask(OP_PUT, A);
+  fail(PEER_UNDECIDED, ALL);
+  fail(PEER_WORK, ALL);
+  fail(PEER_COMMIT, ALL);
+  fail(PEER_ACCEPT, C);
+  ask(OP_PUT, A);
+  ungate(1);
+  gate(GATE_HOLD, PEER_LIST, C, B);
+  client_start(prepare(OP_LIST, 0, ""), host(C));
+  pass(10);
+  fail(PEER_ACCEPT, B);
+  client_start(prepare(OP_PUT, 0, ""), host(A));
+  pass(100);
+  resolve_at(A);
+  release(C);
+}
+
+/* 4+2: A has the chunk of a row that was proposed again without it, and F has none. Then B goes. */
+static void older_row_holds_chunk(void) {
+  struct sim_op *put = put_dies(F);
+  fail(PEER_WORK, ALL);
+  fail(PEER_PROMISE, F);
+  fail(PEER_ACCEPT, A | F);
+  resolve_at(C);
+  ungate(1);
+  resolve_at(C);
+  host_crash(host(B), false, 20000 * SIM_MS);
+  expect_value(ask(OP_GET, C), put);
+}
+
+/* 4+2: F refuses a chunk under a rival's promise, and misses the PUT's own promise round. Two other
+ * hosts go before the heal. */
+static void outbid_put_keeps_chunks(void) {
+  play.s->inline_max = PEER_INLINE_BYTES_MAX;
+  for (unsigned name = A; name <= F; name <<= 1)
+    layer(name)->inline_max_bytes = drive(name)->drive->inline_max_bytes = play.s->inline_max;
+  struct sim_op *put = prepare(OP_PUT, 0, "");
+  fail(PEER_WORK, ALL);
+  gate(GATE_HOLD, PEER_ACCEPT, A, F);
+  client_start(put, host(A));
+  pass(100);
+  ungate(1);
+  gate(GATE_FAIL, PEER_PROMISE, F, ALL & ~F);
+  gate(GATE_FAIL, PEER_PROMISE, A, F);
+  resolve_at(F);
+  release(A);
+  expect(put->ended && put->err == 0, "a PUT fails that one drive has refused once");
+  host_crash(host(B), false, 20000 * SIM_MS);
+  host_crash(host(C), false, 20000 * SIM_MS);
+  expect_value(ask(OP_GET, D), put);
+}
+
 const struct sim_script scripts_of_holders[] = {
     SCRIPT(write_reaches_q, "4+2", 60000),
     SCRIPT(slow_holder_lacks_row, "2+1", 60000),
@@ -264,5 +319,8 @@ const struct sim_script scripts_of_holders[] = {
     SCRIPT(old_row_on_q, "4+2, W lowered to 4", 60000),
     SCRIPT(old_row_on_survivors, "4+2", 60000),
     SCRIPT(lower_version_is_outbid, "2+1", 60000),
+    SCRIPT(slow_list_counts_older_row, "1+2", 60000),
+    SCRIPT(older_row_holds_chunk, "4+2", 60000),
+    SCRIPT(outbid_put_keeps_chunks, "4+2, W lowered to 4", 60000),
     {0},
 };

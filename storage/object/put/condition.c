@@ -142,6 +142,13 @@ void put_promise_begin(struct object_put *put, enum put_state state) {
   promise_start(&put->promise.round, put->promise.rounds++);
 }
 
+/* Proposes this PUT's row at the promised version, and closes the promise. */
+static void put_propose(struct object_put *put) {
+  struct version ver = put->promise.round.ver;
+  promise_close(&put->promise.round);
+  put_accept_start(put, &ver);
+}
+
 static void put_settled(void *arg, int err) {
   struct object_put *put = arg;
   put->settle.running = false;
@@ -200,10 +207,8 @@ bool put_promise_step(struct object_put *put) {
   if (put->name.given && put_upload_look(put, base)) return true;
   int err = put_condition(put, base);
   if (err == 0) {
-    struct version ver = put->promise.round.ver;
     put->result.over_marker = base->verdict != VERDICT_ABSENT && base->row.kind == ROW_TOMB;
-    promise_close(&put->promise.round);
-    put_accept_start(put, &ver);
+    put_propose(put);
   } else if ((base->verdict == VERDICT_UNDETERMINED && !MUTANT(UNSETTLED_412)) ||
              (err == ERR_DONE && !put_base_is_on_w(put)) || put_upload_gives_up(put, err)) {
     /* The base is settled first, because a failed condition would be wrong if the base rolled back
@@ -268,9 +273,7 @@ static void put_recover_dead(struct object_put *put) {
              ((put->conditional || put->in_parts) && put_condition(put, &p->base) < 0)) {
     put_answer(put, ERR_UNKNOWN_OUTCOME);
   } else if (put->recover.err == 0) {
-    struct version ver = p->ver;
-    promise_close(&put->promise.round);
-    put_accept_start(put, &ver);
+    put_propose(put);
   } else {
     put->recover.settled = true;
     put_settle_base(put);
@@ -295,6 +298,19 @@ void put_recover_begin(struct object_put *put, int err) {
   put_promise_begin(put, PUT_RECOVER);
 }
 
+/* Returns whether this PUT should propose its undetermined row itself, with its chunks. A settle
+ * sends none, so a drive that has refused its chunk would lack it until the heal. The last round
+ * settles all the same, because a settle does not fail when a single holder refuses. */
+static bool put_recover_resends(const struct object_put *put) {
+  const struct classification *c = &put->promise.round.base;
+  const struct accept *a = &put->accept.round;
+  if (c->verdict != VERDICT_UNDETERMINED || version_cmp(&c->row.ver, &a->row.ver) != 0)
+    return false;
+  if (a->pending || put->recover.err < 0 || put->recover.rounds >= PUT_RECOVER_ROUNDS) return false;
+  return row_has_data(&c->row) && (a->refused & key_place_awake(&put->place) & ~c->healthy) &&
+         !MUTANT(RECOVER_THIN);
+}
+
 bool put_recover_step(struct object_put *put) {
   const struct classification *c = &put->promise.round.base;
   if (!put->promise.done || put->settle.running) return false;
@@ -316,6 +332,8 @@ bool put_recover_step(struct object_put *put) {
   bool absent = c->verdict == VERDICT_ABSENT;
   if (!absent && c->row.kind == ROW_KILLED && id128_eq(&c->row.op_id, &put->op_id)) {
     put_answer(put, 0); /* It was chosen, because a client saw it and deleted it. */
+  } else if (put_recover_resends(put)) {
+    put_propose(put);
   } else if (!absent && id128_eq(&c->row.op_id, &put->op_id)) {
     put->recover.err = 0;
     if (c->verdict == VERDICT_CHOSEN && put_base_is_on_w(put)) {

@@ -2,8 +2,7 @@
  *
  *   promise round -> CLASSIFY -> undetermined: settle at the promised version; the mark of a killed
  *                                version goes to its own place, and the round begins again
- *                             -> chosen: flag the rows that lack the C flag; discard the dead ones,
- *                                and the older ones where the chosen one is missing
+ *                             -> chosen: flag the rows that lack the C flag; discard the dead ones
  *                             -> absent: discard the dead ones
  *
  * Where several killed versions stand above what the key holds, that is proposed again above them:
@@ -101,25 +100,8 @@ static bool resolve_is_cut(const struct object_resolve *r, int err) {
   return err == ERR_UNAVAILABLE && c->verdict == VERDICT_TOO_FEW && c->dead_count > 0;
 }
 
-/* Discards unflagged rows below the chosen version on drives that missed it. Nothing else would
- * decide them, and every sweep would take promises for them again. They no longer matter, because
- * every reader meets the chosen version. */
-static void resolve_discard_older(struct object_resolve *r) {
-  const struct classification *c = &r->promise.base;
-  slots_foreach(i, r->promise.gather->replied & ~c->acked) {
-    const struct peer_rows *rows = &r->promise.gather->replies->rows[i];
-    for (unsigned j = 0; j < rows->count; j++) {
-      const struct version *ver = &rows->rows[j].row.ver;
-      if (rows->rows[j].chosen || version_cmp(ver, &c->row.ver) >= 0) continue;
-      if (rows->rows[j].row.keep || c->row.keep) continue; /* a version of its own */
-      struct oneway discard = {.verb = PEER_DISCARD, .ver = *ver, .promised = r->promise.ver};
-      STAT_ADD(r->o->stats.discards, 1);
-      if (oneway_send(r->o, &r->place, resolve_key(r), &discard, 1u << i, resolve_discarded, r))
-        r->discarding++;
-    }
-  }
-}
-
+/* Rows below the chosen version are left to the heal, even on a drive that lacks that version. Such
+ * a row may be a vote that a slow reader still counts, or hold the chosen version's chunk. */
 static void resolve_decided(struct object_resolve *r) {
   struct classification *c = &r->promise.base;
   uint32_t silent = gather_all(&r->place) & ~r->promise.gather->replied;
@@ -127,6 +109,10 @@ static void resolve_decided(struct object_resolve *r) {
   if (c->verdict == VERDICT_CHOSEN) /* ignored where the row is not */
     commit_send_seen(r->o, &r->place, resolve_key(r), &c->row, whole,
                      (c->acked & ~c->flagged) | c->doubted | silent);
+  slots_foreach(i, MUTANT(DISCARD_OLDER) ? r->promise.gather->replied & ~c->acked : 0) {
+    const struct peer_rows *rows = &r->promise.gather->replies->rows[i];
+    if (rows->count && c->dead_count == 0) c->dead[c->dead_count++] = rows->rows[0].row.ver;
+  }
   r->discarding = 1; /* held until all are sent */
   for (unsigned i = 0; i < c->dead_count; i++) {
     struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
@@ -138,7 +124,6 @@ static void resolve_decided(struct object_resolve *r) {
                     resolve_discarded, r))
       r->discarding++;
   }
-  if (c->verdict == VERDICT_CHOSEN) resolve_discard_older(r);
   resolve_discarded(r);
 }
 

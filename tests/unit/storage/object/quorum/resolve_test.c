@@ -90,8 +90,8 @@ Test(object_resolve, decided_by_counting) {
   }
 }
 
-/* A drive missed the chosen version and has an older row that was never flagged there: it goes,
- * or every sweep would find it again. An older row with its flag waits for heal. */
+/* A drive missed the chosen version and has an older row. That waits for the heal, with or without
+ * its flag, because a slow reader may still count it. */
 Test(object_resolve, older_row_where_the_chosen_one_is_missing) {
   for (unsigned flagged = 0; flagged <= 1; flagged++) {
     struct fake_cluster *c = open_cluster();
@@ -103,7 +103,7 @@ Test(object_resolve, older_row_where_the_chosen_one_is_missing) {
     struct fake_object newer = fake_object_store(c, key, data, 5000, 0x1f, 0x1f);
     cr_assert_eq(resolve(c), 0);
     fake_run(&bed);
-    cr_assert_eq(fake_slots_with_row(c, key, &old.ver) & 0x20, flagged ? 0x20 : 0);
+    cr_assert_eq(fake_slots_with_row(c, key, &old.ver) & 0x20, 0x20);
     cr_assert_eq(fake_slots_chosen(c, key, &newer.ver), 0x1f);
     cr_assert(bed_reads_as(c, KEY, data, 5000));
     free(data);
