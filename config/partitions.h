@@ -1,4 +1,4 @@
-/* partitions.h: how many partitions a cluster has (docs/grow.md).
+/* partitions.h: how many partitions a cluster has (docs/plan/sizing.md).
  *
  * The first start fixes the number, because the partition of a key is stored with its rows. */
 #ifndef KOFN_CONFIG_PARTITIONS_H

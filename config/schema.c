@@ -86,7 +86,7 @@ const struct field schema_fields[] = {
      "false", 0, "take an empty file system in a dead drive's place without being told"},
     {SECTION_CLUSTER, "replace_after", FIELD_TIME, IN_CONFIG(cluster.replace_after_ms), false, 0,
      3650 * DAY, "1h", 0,
-     "time after which the slots of an absent drive move to other drives; 0s: never"},
+     "time after which the chunks of an absent drive move to other drives; 0s: never"},
 
     {SECTION_HOSTS, "id", FIELD_NAME, IN_HOST(id), true, 1, NAME_MAX_, NULL, 0,
      "name of the host; a new one needs formerly"},
@@ -269,7 +269,7 @@ const struct field schema_fields[] = {
      "bytes a second for a host's heal and scrub; auto: what clients leave; 0: paused"},
     {SECTION_REPAIR, "scrub_every", FIELD_TIME, IN_CONFIG(repair.scrub_every_ms), false, 0,
      3650 * DAY, "30d", 0,
-     "time within which every chunk and row is read again; 0s: only when asked"},
+     "time within which all chunks and metadata are read again; 0s: only when asked"},
     {SECTION_REPAIR, "purge_after", FIELD_TIME, IN_CONFIG(repair.purge_after_ms), false, SECOND,
      30 * DAY, "10m", 0, "time for which drives remember a deletion at least"},
     {SECTION_REPAIR, "check_after", FIELD_TIME, IN_CONFIG(repair.check_after_ms), false, 0, DAY,

@@ -1,5 +1,5 @@
 # kofn in a container: the program and the libraries it needs, run by a user without rights.
-# docs/docker.md has the commands that build it. The classic builder (no BuildKit) builds it for its own machine.
+# docs/deploy/docker.md has the commands that build it. The classic builder (no BuildKit) builds it for its own machine.
 ARG BASE=debian:trixie-slim
 FROM $BASE AS base
 

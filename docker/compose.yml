@@ -1,6 +1,6 @@
 # Three hosts and a 2+1 XOR pool: any one host may be lost, for reads and for writes.
 #
-# It needs the image and a file .env with the secrets below; docs/docker.md makes both. docker/roll.sh brings a change
+# docs/deploy/docker.md makes the image, and a file .env with the secrets below. docker/roll.sh brings a change
 # of that file to the hosts, which `restart` does not. For docker-compose 1.27 and newer and for docker compose.
 x-environment: &environment
   KOFN_CLUSTER_SECRET: ${KOFN_CLUSTER_SECRET:?set KOFN_CLUSTER_SECRET to what the hosts know each other by (at least 16 characters)}

@@ -1,4 +1,4 @@
-# The values of the chart. docs/kubernetes.md says how to install and change a cluster.
+# The values of the chart. docs/deploy/kubernetes.md says how to install and change a cluster.
 
 image:
   repository: "" # Required: where you have pushed the image.

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. They take one job for one cluster. docs/monitor.md says what to do about each.
+# Alert rules for Prometheus. They take one job for one cluster. docs/run/monitoring.md says what to do about each.
 groups:
   - name: kofn
     rules:

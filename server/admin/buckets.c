@@ -1,4 +1,4 @@
-/* buckets.c: GET /admin/v1/buckets and POST /admin/v1/buckets/move (docs/grow.md).
+/* buckets.c: GET /admin/v1/buckets and POST /admin/v1/buckets/move.
  *
  *   report:  one register or a page of them -> measure their homes -> answer
  *   move:    the register -> its homes -> measure -> census -> does it fit? -> order -> report */

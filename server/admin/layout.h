@@ -1,4 +1,4 @@
-/* layout.h: the routes that show and change the layout (docs/grow.md). */
+/* layout.h: the routes that show and change the layout (docs/run/grow.md). */
 #ifndef KOFN_SERVER_ADMIN_LAYOUT_H
 #define KOFN_SERVER_ADMIN_LAYOUT_H
 

@@ -1,4 +1,4 @@
-/* quota.c: GET, PUT and DELETE of /admin/v1/quota (docs/quota.md).
+/* quota.c: GET, PUT and DELETE of /admin/v1/quota (docs/reference/admin.md).
  *
  *   parse -> find the bucket or user -> [change the limits] -> catalogue -> measure -> answer */
 #include <ctype.h>

@@ -1,5 +1,5 @@
 /* replace.c: takes the order to replace a drive or a host, and says how far it is. Any host takes
- * it, also for one that is away (docs/replace.md). */
+ * it, also for one that is away (docs/recover/disk.md). */
 #include "server/admin/op.h"
 #include "server/host/host.h"
 

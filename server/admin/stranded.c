@@ -1,5 +1,5 @@
 /* stranded.c: says what to do about partitions with fewer than R drives, and takes a person's word
- * that what the empty drives had is lost (docs/lost.md). The drives check the rule again. */
+ * that what the empty drives had is lost (docs/repair.md). The drives check the rule again. */
 #include "server/admin/layout.h"
 
 static unsigned stranded_count(const struct census *c) {

@@ -1,4 +1,4 @@
-/* rescue.h: rebuilds objects from drives' directories into files (docs/rescue.md).
+/* rescue.h: rebuilds objects from drives' directories into files (docs/recover/rescue.md).
  *
  *   indexes -> buckets -> versions -> chunks -> stripes -> file, and a line of the report
  *

@@ -1,4 +1,4 @@
-/* tenure.h: which disk holds a drive's place, and whether it is to be replaced (docs/replace.md).
+/* tenure.h: which disk holds a drive's place, and whether it is to be replaced (docs/members.md).
  *
  * A disk's term says when it took its place. It is 0 for the disks of the first start, and stands
  * in the id of any later one, so a disk knows it without a state directory. Terms and orders are

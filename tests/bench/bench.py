@@ -453,7 +453,7 @@ def arguments() -> argparse.Namespace:
     names = [title.lower() for title in stores.KINDS]
     parser.add_argument("--stores", nargs="*", type=str.lower, default=names, choices=names,
                         help="only these other stores")
-    parser.add_argument("--manual", action="store_true", help="write the part `stores` into docs/performance.md")
+    parser.add_argument("--manual", action="store_true", help="write the part `stores` into the manual")
     parser.add_argument("--from", dest="saved", type=saved, metavar="FILE",
                         help="measure nothing, and take the figures from the JSON of an earlier run")
     return parser.parse_args()
@@ -485,7 +485,7 @@ def main() -> int:
     if args.manual:
         if not beside[1]:
             sys.exit("--manual: this run has no figures of the part `stores`")
-        page.write_manual(beside)
+        page.write_manual(compare_page.manual_section(result))
     troubled = any(p["product"].startswith("kofn") for p in result.get("stores", {}).get("problems", []))
     failed = [c for c in result["cells"] if c["errors"]]
     for c in failed:

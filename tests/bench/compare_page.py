@@ -1,4 +1,7 @@
-"""compare_page.py: the figures of the part `stores` as notes and tables for page.py, with a verdict on each goal."""
+"""compare_page.py: the figures of the part `stores` as notes and tables for page.py.
+
+The report of a run has every table, with a verdict on each goal. The manual gets the figures and their method alone.
+"""
 import math
 import statistics
 from collections.abc import Iterator
@@ -66,15 +69,11 @@ def speed_words(load: str, requests_s: float | None) -> str:
 
 
 def comparison(run: Figures, layout: str) -> Table:
-    columns = [(product, layout) for product in ("kofn", *others(run, layout))] + [("nginx", "one")]
-    rows = [[load, *(speed_words(load, median(run, *c, load)) for c in columns), number(lead(run, layout, load))]
-            for load in LOADS]
-    for load in BYTES:
-        costs = [median(run, *c, load, "cpu_s_per_gb") for c in columns]
-        least = min(filter(None, costs[1:-1]), default=None)
-        rows.append([f"CPU-s/GB of {load}", *map(number, costs), number(ratio(least, costs[0]))])
-    return (f"{subjects.LAYOUTS[layout][0].capitalize()} ({layout})",
-            ["load", *(product for product, _ in columns), "kofn's lead over the best other store"], rows)
+    products = ["kofn", *others(run, layout), *(["nginx"] if layout == "one" else [])]
+    rows = [[load, *(speed_words(load, median(run, p, layout, load)) for p in products)] for load in LOADS]
+    rows += [[f"CPU-s/GB of {load}", *(number(median(run, p, layout, load, "cpu_s_per_gb")) for p in products)]
+             for load in BYTES]
+    return subjects.LAYOUTS[layout][0].capitalize(), ["load", *products], rows
 
 
 # ---- the goals ----
@@ -159,12 +158,10 @@ def without_disk(run: Figures) -> Iterator[Table]:
 def notes(result: Figures) -> Iterator[str]:
     run = result["stores"]
     if run["steps"]:
-        disk = statistics.median(of_round[limits.DISK] for of_round in run["limits"])
-        yield (f"The run of {result['begun'][:10]} had {hardware_words(result)}. Each figure is the median of the "
-               f"rounds, of which there were {len(run['limits'])}. A step took {run['seconds']:g} s for PUTs and half "
-               f"of that for GETs and DELETEs. Goal 3 assumes a disk that takes 1 GB/s; this one took {number(disk)}.")
+        yield (f"The machine has {hardware_words(result)}. Each figure is the median of {len(run['limits'])} rounds, "
+               f"of {run['seconds']:g} s for PUTs and half of that for the rest.")
         yield "kofn answers a PUT or DELETE when five of six drives, or two of three, have synced it."
-        yield "nginx keeps one copy in plain files, checks no signature and syncs nothing. Leads leave it out."
+        yield "nginx keeps one copy in plain files, checks no signature and syncs nothing."
     for title, program in run["programs"].items():
         yield " ".join(filter(None, (title, program["version"], stores.KINDS[title].words)))
     for title, why in run["skipped"].items():
@@ -179,9 +176,37 @@ def section(result: Figures) -> Section:
         return [], []
     if not run["steps"]:
         return list(notes(result)), []
-    return list(notes(result)), [
+    disk = statistics.median(of_round[limits.DISK] for of_round in run["limits"])
+    return [*notes(result), f"Goal 3 assumes a disk that takes 1 GB/s; this one took {number(disk)}."], [
         *(comparison(run, layout) for layout in COMPARED if layout in run["layouts"]),
         goal("Goal 1, speed,", COMPARED, list(speed_rows(run))),
         goal("Goal 2, CPU time,", COMPARED, list(cpu_rows(run))),
         goal("Goal 3, PUTs on several hosts,", ("three", "six"), list(put_rows(run))),
         machine_limits(run), usage(run), *without_disk(run)]
+
+
+# ---- the manual ----
+
+def other_conditions(run: Figures) -> Table:
+    """kofn's figures that have no column in a comparison."""
+    rows = [[f"{subjects.LAYOUTS[layout][0]}: the four GETs with m drives gone, beside whole",
+             ", ".join(number(degraded_share(run, layout, load)) for load in GETS)]
+            for layout in COMPARED if layout in run["layouts"]]
+    for product, layout, loads in (("kofn", "six", (PUT_MIDDLE, PUT_MIB)), (IN_MEMORY, "six", (PUT_MIDDLE,)),
+                                   (IN_MEMORY, "three", (PUT_MIDDLE, DELETE))):
+        rates = [median(run, product, layout, load) for load in loads]
+        if any(rates):
+            where = subjects.LAYOUTS[layout][0] + (", drives in memory" if product == IN_MEMORY else "")
+            rows.append([f"{where}: {', '.join(loads)}", ", ".join(map(speed_words, loads, rates))])
+    shares = [rate / statistics.median(rates_of_load) for layout in run["layouts"] for load in LOADS
+              for rates_of_load in [values(run, "kofn", layout, load)] for rate in rates_of_load if rate]
+    if shares:
+        rows.append(["single rounds, beside their median", f"{min(shares):.2f} to {max(shares):.2f}"])
+    return "More of kofn", ["case", "figure"], rows
+
+
+def manual_section(result: Figures) -> Section:
+    run = result["stores"]
+    title, heads, rows = machine_limits(run)
+    return list(notes(result)), [*(comparison(run, layout) for layout in COMPARED if layout in run["layouts"]),
+                                 other_conditions(run), (title, heads[:2], [row[:2] for row in rows])]

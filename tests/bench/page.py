@@ -157,7 +157,7 @@ def section_markdown(section: Section) -> str:
 
 
 def write_manual(stores: Section) -> None:
-    blocks.write("performance.md", "stores", section_markdown(stores))
+    blocks.write("reference/performance.md", "stores", section_markdown(stores))
 
 
 def markdown(result: Figures, stores: Section) -> str:

@@ -1,4 +1,4 @@
-// first_day.mjs: the story of docs/first-day.md, which makes its pictures.
+// first_day.mjs: the story of docs/start/first-bucket.md, which makes its pictures.
 import assert from 'node:assert/strict';
 import { photograph } from './media.mjs';
 import { bed, file, order, s3, setBandwidth } from './person.mjs';

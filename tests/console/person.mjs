@@ -15,7 +15,7 @@ export const [host] = bed.hosts;
 
 const DESK = { width: 1280, height: 720 };
 const PHONE = { width: 360, height: 740 };
-const PICTURES = bed.pictures ? fileURLToPath(new URL('../../docs/first-day', import.meta.url)) : bed.work;
+const PICTURES = bed.pictures ? fileURLToPath(new URL('../../docs/pictures', import.meta.url)) : bed.work;
 
 // Asks the S3 port as root. Unlike fetch, this sends the path as it is.
 export async function s3(method, path, body, headers) {

@@ -1,4 +1,4 @@
-"""life.py: the steps of docs/docker.md that change a running cluster, each while a client works."""
+"""life.py: the steps of docs/deploy/docker.md that change a running cluster, each while a client works."""
 from client import Client
 from engine import docker, say
 

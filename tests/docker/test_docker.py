@@ -1,6 +1,6 @@
 """test_docker.py: the image and both compose files, on a real engine, by the commands of the manual.
 
-Every block of docs/docker.md is run as it stands there, in a new shell and a copy of the tree, with checks in
+Every block of docs/deploy/docker.md is run as it stands there, in a new shell and a copy of the tree, with checks in
 between. Exit status 0 passed, 77 skipped (with the reason), anything else failed.
 """
 import argparse
@@ -33,7 +33,7 @@ SIZES = {"empty": 0, "one": 1, "inline": 9_000, "files": 5_000_017}  # in the in
 
 
 def manual_blocks():
-    return re.findall(r"^```\n(.*?)^```$", (SOURCE / "docs" / "docker.md").read_text(), re.M | re.S)
+    return re.findall(r"^```\n(.*?)^```$", (SOURCE / "docs/deploy/docker.md").read_text(), re.M | re.S)
 
 
 class Tree:

@@ -62,7 +62,7 @@ def check_lint(work):
         (work / "values.json").write_text(json.dumps(values))
         run("helm", "lint", "--strict", CHART, "-f", work / "values.json")
     options = []
-    for line in re.findall(r"^helm (?:install|upgrade) .*", (SOURCE / "docs/kubernetes.md").read_text(), re.M):
+    for line in re.findall(r"^helm (?:install|upgrade) .*", (SOURCE / "docs/deploy/kubernetes.md").read_text(), re.M):
         options += shlex.split(line[line.index("--set "):])
         render({}, *options)
     assert options

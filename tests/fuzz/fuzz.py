@@ -385,26 +385,18 @@ def ranges(lines):
 
 
 def write_results(c):
-    out = [blocks.wrap(f"`./run fuzz --seconds {c.args.seconds} --seed {c.args.seed}` gives these figures, with two "
-                       f"targets at a time on {os.cpu_count()} cores and no failure. Lines are those of the parsers "
-                       "that fuzz.py names."),
-           "", "| target | executions | per second | slowest input | corpus | lines |",
-           "| --- | --- | --- | --- | --- | --- |"]
-    for t in c.targets:
-        parts = c.coverage.get(t, {}).values()
-        seen, total = sum(p[0] for p in parts), sum(p[1] for p in parts)
-        r = c.results.get(t, {})
-        out.append("| %s | %s | %s | %s | %d | %.1f %% of %d |" %
-                   (t, format(r.get("executions", 0), ","), format(r.get("per_second", 0), ","),
-                    "< 1 s" if not r.get("slowest") else "%d s" % r["slowest"], r.get("corpus", 0),
-                    100.0 * seen / max(total, 1), total))
+    def share(parts):
+        return f"{100 * sum(p[0] for p in parts) / max(sum(p[1] for p in parts), 1):.1f} %"
+
+    out = [f"No target fails in {c.args.seconds} s."]
     if c.coverage:
-        seen, total = sum(u[0] for u in c.union.values()), sum(u[1] for u in c.union.values())
-        out += ["", "All parsers: %.1f %% of %d lines." % (100.0 * seen / max(total, 1), total)]
+        each = ", ".join(f"{t} {share(c.coverage.get(t, {}).values())}" for t in c.targets)
+        out += [f"The inputs reach {share(c.union.values())} of the {sum(u[1] for u in c.union.values()):,} lines of "
+                f"the parsers that fuzz.py names: {each}."]
     if c.growth:
-        out += ["", f"The slowest of {len(c.growth)} shapes of input, grown to eight times its size, takes "
-                    f"{max(g[3] for g in c.growth):.2f} CPU seconds."]
-    blocks.write("evidence.md", "fuzz", "\n".join(out))
+        out += [f"The slowest of {len(c.growth)} shapes of input, grown to eight times its size, takes "
+                f"{max(g[3] for g in c.growth):.2f} CPU seconds."]
+    blocks.write("evidence.md", "fuzz", blocks.wrap(" ".join(out)))
 
 
 def main():

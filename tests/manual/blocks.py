@@ -1,10 +1,20 @@
-"""blocks.py: the parts of the manual that a program writes, between `<!-- begin NAME: ... -->` and its end."""
+"""blocks.py: the manual's examples, and the parts that a program writes between `<!-- begin NAME` and its end."""
 import pathlib
 import re
 import textwrap
 
 DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 COLUMNS_MAX = 120
+
+
+def examples(page, title=None):
+    """Returns the text of each fenced block that names its language, of the page or of one of its sections."""
+    text = (DOCS / page).read_text()
+    if title:
+        text = text.split(f"\n## {title}\n")[1].split("\n## ")[0]
+    found = [body for language, body in re.findall(r"^```(\w*)\n(.*?)^```$", text, re.M | re.S) if language]
+    assert found or not title, f"docs/{page} has no example under {title}"
+    return found
 
 
 def split(page, name):

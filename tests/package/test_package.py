@@ -1,4 +1,4 @@
-"""test_package.py: follows docs/install.md word for word on clean Debian systems, and then the life of the package.
+"""test_package.py: follows the pages that install kofn on clean Debian systems, and then the life of the package.
 
 It tests what cpack makes of build/. With --all, each release clones the last commit and runs `./run install`,
 builds it a second time for comparison, and runs the package for arm64 under emulation.
@@ -18,21 +18,18 @@ from machines import SUITES, Machine, Root, Skip, minimal_system, run, workplace
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(SOURCE / "tests/proof"))
+sys.path.append(str(SOURCE / "tests/manual"))
 import netns  # noqa: E402
+from blocks import examples  # noqa: E402
 
-PAGE = (SOURCE / "docs/install.md").read_text()
+INSTALL, = examples("start/install.md", "One machine")
+FIRST_BUCKET, = examples("start/first-bucket.md", "With curl")
 BUILD_S = 3600
-READ = 'curl -fsS -u "KOFNROOT:$(cat /etc/kofn/root.key)" http://127.0.0.1:9000/photos/first | cmp - /usr/bin/kofn'
+READ = 'curl -fsS -u "KOFNROOT:$(cat /etc/kofn/root.key)" http://127.0.0.1:9000/photos/first | cmp - /usr/bin/curl'
 
 
 def say(release, text):
     print(f"Debian {release}: {text}", flush=True)
-
-
-def blocks(title, language="sh"):
-    found = re.findall(rf"```{language}\n(.*?)```", PAGE.split(f"\n## {title}\n")[1].split("\n## ")[0], re.S)
-    assert found, title
-    return found
 
 
 def unit(m, name):
@@ -137,20 +134,20 @@ def drives_elsewhere(m):
             systemctl reset-failed; ! systemctl start kofn""")
     assert (unit(m, "ActiveState"), unit(m, "ExecMainStatus")) == ("failed", "2")
     assert "`systemctl edit kofn`" in m.sh("journalctl --sync; journalctl -u kofn")
-    override(m, blocks("The service", "ini")[0])
+    override(m, examples("run/service.md", "The service")[0])
     m.sh("kofn ready write")
 
 
 def one_machine(m):
     """one machine; sandbox, watchdog, upgrade, removal and purge"""
-    m.sh("".join(blocks("One machine")))
+    m.sh(INSTALL + FIRST_BUCKET)
     for check in (service, watchdog, removal, drives_elsewhere):
         check(m)
 
 
 def three_machines(*machines):
     """three machines; the object is read with one off, which then boots and serves"""
-    for block in blocks("Three machines"):
+    for block in examples("deploy/three-hosts.md"):
         named = [m for m in machines if m.name in block.splitlines()[0]]
         assert named, block
         for m in named:
@@ -164,7 +161,7 @@ def three_machines(*machines):
 
 def installed_from_git(m):
     """one machine after ./run install, without its checkout"""
-    m.sh("".join(blocks("One machine")).partition("\n")[2])
+    m.sh(INSTALL.partition("\n")[2] + FIRST_BUCKET)
     service(m)
 
 
@@ -172,7 +169,7 @@ def without_package(m):
     """one machine after cmake --install"""
     m.sh('apt-get satisfy -y "$(dpkg-deb -f kofn.deb Depends)" curl')
     run("env", f"DESTDIR={m.path}", "cmake", "--install", SOURCE / "build")
-    steps = "".join(blocks("One machine")).partition("\n")[2].replace("/usr/bin", "/usr/local/bin")
+    steps = INSTALL.partition("\n")[2] + FIRST_BUCKET
     m.sh("/usr/local/share/kofn/setup.sh; test -s /usr/local/share/man/man1/kofn.1.gz\n" + steps)
 
 
@@ -182,7 +179,7 @@ def arm64(m):
     # The emulator writes code, and that of Debian 12 cannot map an index of the default size.
     override(m, "[Service]\nMemoryDenyWriteExecute=no\nEnvironment=KOFN_DRIVE_INDEX_MAP_BYTES=64MiB\nExecStart=\n"
                 "ExecStart=qemu-aarch64 /usr/bin/kofn server --config /etc/kofn/kofn.yaml")
-    m.sh('kofn() { qemu-aarch64 /usr/bin/kofn "$@"; }\n' + blocks("One machine")[1])
+    m.sh('kofn() { qemu-aarch64 /usr/bin/kofn "$@"; }\n' + FIRST_BUCKET + "kofn status")
 
 
 def play(work, plans):

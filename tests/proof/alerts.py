@@ -1,7 +1,7 @@
 """alerts.py: a real Prometheus watches real hosts, and each rule of docker/monitoring fires on its fault.
 
 The rules run as they are shipped, except that their windows and waits are cut to seconds. Each drive is a small tmpfs
-in its host's own mount namespace. The queries of the dashboard and of docs/monitor.md must all return data.
+in its host's own mount namespace. The queries of the dashboard and of docs/run/monitoring.md must all return data.
 """
 import concurrent.futures
 import contextlib
@@ -75,7 +75,7 @@ class Prometheus:
 def queries(p):
     panels = json.loads((SHIPPED / "dashboard.json").read_text())["panels"]
     found = [t["expr"].replace("$job", "kofn").replace("$__rate_interval", "1m") for x in panels for t in x["targets"]]
-    found += re.findall(r"```promql\n(.*?)```", (ROOT / "docs/monitor.md").read_text(), re.S)
+    found += re.findall(r"```promql\n(.*?)```", (ROOT / "docs/run/monitoring.md").read_text(), re.S)
     for expression in found:
         eventually(expression, lambda expression=expression: p.query(expression))
     return len(found)

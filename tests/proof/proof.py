@@ -7,13 +7,13 @@ KOFN_SOURCE_DIR, KOFN_TOOLS_DIR), takes `--short` (the form that CI runs) and `-
     exit 77, the last line on stdout being the reason:                                               skipped
     anything else:                                                                                   failed
 
-`--write` puts the results into docs/evidence.md; suites that did not run now keep their section there.
+`--write` puts the results into docs/evidence.md; suites that did not run now keep their item there.
 """
 import argparse
 import json
 import os
 import pathlib
-import platform
+import re
 import signal
 import subprocess
 import sys
@@ -93,52 +93,15 @@ class Runner:
         return Outcome(suite, "passed", seconds, result=result)
 
 
-def text_of(command, otherwise="unknown"):
-    try:
-        done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
-    except OSError:
-        return otherwise
-    return done.stdout.strip() if done.returncode == 0 and done.stdout.strip() else otherwise
-
-
-def file_system(path):
-    return text_of(["df", "--output=fstype", str(path)]).split()[-1]
-
-
-def machine():
-    try:
-        lines = pathlib.Path("/proc/cpuinfo").read_text().splitlines()
-        memory = pathlib.Path("/proc/meminfo").read_text().split()[1]
-    except OSError:
-        lines, memory = [], "0"
-    names = [x.partition(":")[2].strip() for x in lines if x.startswith("model name")]
-    system = "unknown"
-    for line in pathlib.Path("/etc/os-release").read_text().splitlines():
-        if line.startswith("PRETTY_NAME="):
-            system = line.partition("=")[2].strip('"')
-    return f"{os.cpu_count()} x {names[0] if names else platform.machine()}, {int(memory) / 1048576:.0f} GiB, " \
-           f"{system}, Linux {platform.release()}"
-
-
-def version():
-    words = text_of([os.environ.get("KOFN_BIN", "kofn"), "version"]).split()
-    return words[-1] if words else "unknown"
-
-
 def write_results(outcomes, short):
-    old = blocks.read("evidence.md", "proof").split("### ")[1:]
-    sections = {s.split()[0].strip("`"): "### " + s.strip() for s in old}
-    where = f"kofn {version()}; {machine()}, {file_system(os.environ.get('TMPDIR', '/tmp'))}"
+    items = {item.split("`")[1]: item for item in re.split(r"\n(?=- )", blocks.read("evidence.md", "proof"))}
     for o in outcomes:
-        if o.state == "passed":
-            items = [f"Done: {o.result['done']}", f"Violations: {o.result['found']}", f"Figures: {o.result['figures']}"]
-        elif o.state == "skipped" and o.suite in sections:
+        if o.state == "skipped" and o.suite in items:
             continue
-        else:
-            items = [f"{o.state}: {o.words}"]
-        items.append(f"Method: the {'short' if short else 'whole'} form, {o.seconds:.0f} s, {where}")
-        sections[o.suite] = "\n".join([f"### `{o.suite}`", "", *(blocks.wrap(f"- {item}.") for item in items)])
-    blocks.write("evidence.md", "proof", "\n\n".join(sections[s] for s in SUITES if s in sections))
+        words = f"{o.result['done']}. Violations: {o.result['found']}" if o.state == "passed" else \
+            f"{o.state}: {o.words}"
+        items[o.suite] = blocks.wrap(f"- `{o.suite}`{', short form' if short else ''}: {words}.")
+    blocks.write("evidence.md", "proof", "\n".join(items[s] for s in SUITES if s in items))
     print("docs/evidence.md is written")
 
 

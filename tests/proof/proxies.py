@@ -1,4 +1,4 @@
-"""proxies.py: runs each example of docs/proxies.md in front of a host, with the page's policy.
+"""proxies.py: runs each example of docs/deploy/proxies.md in front of a host, with the page's policy.
 
 The suite has a network of its own, whose loopback carries the page's addresses and ports. It changes nothing in the
 page's texts but /etc/, which becomes its own directory. An example whose program is missing is skipped by name.
@@ -23,7 +23,7 @@ from routes import SOURCE
 from sign import Signed
 from wire import eventually, expect, xml_of
 
-PAGE = (SOURCE / "docs" / "proxies.md").read_text()
+PAGE = (SOURCE / "docs/deploy/proxies.md").read_text()
 NAME, PROXY, HOST, INSIDER, OUTSIDER = "s3.example.com", "10.0.0.2", "10.0.0.11", "192.0.2.7", "198.51.100.7"
 FORGED = ({}, {"x-forwarded-for": INSIDER, "x-forwarded-proto": "https"}, {"forwarded": f"for={INSIDER};proto=https"})
 COMMANDS = {"nginx": "-e stderr -p {etc} -c nginx.conf", "haproxy": "-db -n 100 -f {etc}/haproxy/haproxy.cfg",
@@ -114,7 +114,7 @@ def proxy(c, program, section):
 
 
 def make_cluster(directory):
-    server = re.findall(r"# kofn.yaml\nserver:\n +(.*?)```", PAGE, re.S)[0]
+    server = re.findall(r"# in the section `server`\n +(.*?)```", PAGE, re.S)[0]
     server += f"s3_tls_listen: {HOST}:9443\ntls: [{{cert_file: {directory}/cert.pem, key_file: {directory}/key.pem}}]"
     c = Cluster(directory, hosts=1, pool="1+0", addresses=[HOST], server=server)
     c.hosts[0].s3_port = 9000
