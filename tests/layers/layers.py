@@ -5,6 +5,7 @@
   layers.py --self-test              the first half only
 
 Calls are read from the object files in BUILD_DIR, because a low header may declare what a higher room defines.
+They also show the files of a room that call each other in a circle.
 """
 import collections
 import glob
@@ -142,6 +143,22 @@ def call_faults(table):
             if not defines and symbol in homes and not may_use(path, homes[symbol])]
 
 
+def circle_faults(table, folders):
+    """Names each set of more than CIRCLE_FILES_MAX files in `folders` in which every file reaches every other."""
+    homes = {symbol: path for path, symbol, defines in table if defines}
+    calls = collections.defaultdict(set)
+    for path, symbol, defines in table:
+        if not defines and symbol in homes:
+            calls[path].add(homes[symbol])
+    reach = {path: rooms.below(path, calls) for path in set(homes.values()) if inside(path, folders)}
+    circles = {tuple(sorted(other for other in reached if path in reach.get(other, ())))
+               for path, reached in reach.items()}
+    return [f"{len(circle)} files call each other in a circle: {' '.join(circle)}"
+            for circle in sorted(circles) if len(circle) > rooms.CIRCLE_FILES_MAX] + [
+        f"{folder}: is in SMALL_CIRCLES, but has no C file"
+        for folder in folders if not any(inside(path, [folder]) for path in reach)]
+
+
 def self_test():
     """Each violation alone, in a tree that is clean without it, must be found."""
     clean = {
@@ -202,6 +219,11 @@ def self_test():
     assert rooms.in_circles({"a": ["b"], "b": ["c"], "c": ["a"], "d": ["a"]}) == ["a", "b", "c"]
     assert not call_faults([("config/a.c", "f", True), ("codec/a.c", "f", False)])
     assert call_faults([("config/a.c", "f", False), ("codec/a.c", "f", True)])
+    for size in (rooms.CIRCLE_FILES_MAX, rooms.CIRCLE_FILES_MAX + 1):
+        ring = [(f"codec/xor/{i}.c", f"f{(i + step) % size}", not step) for i in range(size) for step in (0, 1)]
+        ring += [("codec/caller.c", "g", True), ("codec/caller.c", "f0", False), ("config/a.c", "h", True)]
+        assert len(circle_faults(ring, ["codec"])) == (size > rooms.CIRCLE_FILES_MAX)
+        assert not circle_faults(ring, ["config"]) and circle_faults(ring, ["server"])
     print("self-test: %d violations found, the clean tree passes" % len(violations))
 
 
@@ -215,7 +237,8 @@ def main():
     if count == 0:
         sys.exit("no source file under %s" % sys.argv[1])
     if len(sys.argv) == 3:
-        faults += call_faults(symbols(sys.argv[1], sys.argv[2]))
+        table = symbols(sys.argv[1], sys.argv[2])
+        faults += call_faults(table) + circle_faults(table, rooms.SMALL_CIRCLES)
     for fault in faults:
         print(fault)
     print("%d files, %d faults" % (count, len(faults)))

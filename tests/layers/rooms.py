@@ -6,6 +6,12 @@ those may use in turn. A new folder needs a row here and a line in docs/architec
 
 FILES_MAX = 32  # in one room
 
+# In these folders and their subfolders, at most CIRCLE_FILES_MAX files may call each other in a circle.
+CIRCLE_FILES_MAX = 6
+SMALL_CIRCLES = [
+    "server/lost",
+]
+
 USES = {
     "config/base": [],
     "config": ["config/base"],
