@@ -1,37 +1,27 @@
 """pages.py SHARE_DIR [EMULATOR] KOFN: writes the man pages and the completion for bash, zsh and fish.
 
-All of it follows from what `kofn help` and `kofn config fields` print, so a new command or field needs no change here.
+All of it follows from `kofn help --json` and `kofn config fields --json`, so a new command needs no change here.
 """
 import gzip
+import json
 import os
 import pathlib
 import re
 import subprocess
 import sys
 import time
+import types
 
 OPTION = r"(?<![\w-])--[a-z][\w-]*"
-FILES = """/etc/kofn/kofn.yaml  the configuration of the service
-/var/lib/kofn  the state of the host
-/usr/share/doc/kofn/docs  the manual; README.md is its index"""
+FILES = [("/etc/kofn/kofn.yaml", "the configuration of the service"), ("/var/lib/kofn", "the state of the host"),
+         ("/usr/share/doc/kofn/docs", "the manual; README.md is its index")]
 CONFIGURATION = """One YAML file describes the cluster. It is the same on every host except for server.host.
 A variable KOFN_SECTION_FIELD overrides a field. Below, each field has its default, and [0] is an item of a list.
 `kofn config check FILE` checks a file."""
 
 
 def kofn(*args):
-    return subprocess.check_output([*sys.argv[2:], *args], text=True)
-
-
-class Command:
-    def __init__(self, name, summary):
-        self.name, self.summary = name, summary
-        text = kofn("help", name)
-        usage, _, self.body = text.removeprefix("usage: ").partition("\n\n")
-        self.usages = [" ".join(form.split()) for form in re.split(r"\n +(?=kofn )", usage)]
-        self.options = sorted({"--help", *re.findall(OPTION, re.sub(r"`kofn [^`]*`", "", text))})
-        choices = re.findall(rf"kofn {name} \[?([a-z][a-z|-]*)", usage)
-        self.verbs = sorted({verb for choice in choices for verb in choice.split("|")})
+    return json.loads(subprocess.check_output([*sys.argv[2:], *args, "--json"]))
 
 
 def roff(text):
@@ -40,22 +30,21 @@ def roff(text):
     return r"\&" + text.replace("-", r"\-").replace("'", r"\(aq")
 
 
-def paragraphs(text):
-    """A term that is followed by two spaces, or an indented option, becomes an item. Other lines are prose."""
-    out = []
-    for block in text.strip().split("\n\n"):
-        prose = False
-        for line in block.splitlines():
-            item = re.fullmatch(r" {0,2}(\S.*?) {2,}(\S.*)", line) or re.fullmatch(r"  (-.*)()", line)
-            if item:
-                out += [".TP", *(roff(part) for part in item.groups() if part)]
-                prose = False
-                continue
-            if not prose and not line.startswith(" "):
-                out += [".PP"] if out else []
-                prose = True
-            out.append(roff(line.strip()))
-    return "\n".join(out)
+def items(pairs):
+    return "\n".join(f".TP\n{roff(term.strip())}\n{roff(text)}" for term, text in pairs)
+
+
+def description(c):
+    parts = [roff(c.about)] if c.about else []
+    parts += [items((item["term"], item["text"]) for item in c.items)] if c.items else []
+    parts += [f".PP\n{roff(note)}" for note in c.notes]
+    parts += [".PP", ".nf", *map(roff, c.example.splitlines()), ".fi"] if c.example else []
+    return "\n".join(parts)
+
+
+def field_item(field):
+    default = f": {field['default']}" if "default" in field else ""
+    return f"`{field['name']}`{default}{' (required)' * field['required']}", f"{field['meaning']} ({field['range']})"
 
 
 def page(name, section, summary, parts):
@@ -68,16 +57,16 @@ def page(name, section, summary, parts):
 def man_pages(commands):
     page("kofn", 1, "an erasure-coded S3 object store", {
         "SYNOPSIS": roff("`kofn` COMMAND [ARGUMENT...]"),
-        "COMMANDS": paragraphs("\n".join(f"`kofn-{c.name}`(1)  {c.summary}" for c in commands)),
-        "FILES": paragraphs(FILES),
+        "COMMANDS": items((f"`kofn-{c.name}`(1)", c.summary) for c in commands),
+        "FILES": items(FILES),
         "EXIT STATUS": "0 means done, 1 failed, and 2 refused or misused.",
         "SEE ALSO": roff("`kofn.yaml`(5)")})
     for c in commands:
-        page(f"kofn-{c.name}", 1, c.summary, {"SYNOPSIS": "\n.br\n".join(map(roff, c.usages)),
-                                              "DESCRIPTION": paragraphs(c.body), "SEE ALSO": roff("`kofn`(1)")})
-    fields = re.sub(r"^([^\s:]+)(.*)\n +", r"`\1`\2  ", kofn("config", "fields"), flags=re.M)
+        page(f"kofn-{c.name}", 1, c.summary, {"SYNOPSIS": "\n.br\n".join(map(roff, c.usage)),
+                                              "DESCRIPTION": description(c), "SEE ALSO": roff("`kofn`(1)")})
     page("kofn.yaml", 5, "the configuration of kofn", {
-        "DESCRIPTION": paragraphs(CONFIGURATION), "FIELDS": paragraphs(fields), "SEE ALSO": roff("`kofn`(1)")})
+        "DESCRIPTION": roff(CONFIGURATION), "FIELDS": items(map(field_item, kofn("config", "fields"))),
+        "SEE ALSO": roff("`kofn`(1)")})
 
 
 def shell_cases(commands):
@@ -133,7 +122,7 @@ def write(name, data):
 
 
 def main():
-    commands = [Command(*row) for row in re.findall(r"^  ([a-z][\w-]*) +(\S.*)", kofn("help"), re.M)]
+    commands = [types.SimpleNamespace(**{"about": "", "example": "", **c}) for c in kofn("help")]
     next(c for c in commands if c.name == "help").verbs = [c.name for c in commands]
     man_pages(commands)
     write("bash-completion/completions/kofn", bash(commands).encode())

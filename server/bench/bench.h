@@ -48,6 +48,7 @@ struct bench_option {
   enum bench_option_kind kind;
   size_t offset; /* in the struct that is filled */
   uint64_t min, max;
+  const char *value, *help; /* for `kofn help bench`; a flag has no value */
 };
 
 /* Fills `into` from argv[1..]; the table ends with a NULL name. What is given replaces what

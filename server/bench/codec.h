@@ -25,6 +25,7 @@ struct bench_codec_options {
   uint64_t packet_size; /* 0: as Ceph's bench.sh computes it */
 };
 
+extern const struct bench_option bench_codec_table[];
 /* Applies the defaults and argv, and checks them. Returns ERR_INVALID with a message. */
 _must_check_ int bench_codec_options(int argc, char **argv, struct bench_codec_options *ret_o,
                                      char why[BENCH_WHY_BYTES]);

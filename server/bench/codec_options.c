@@ -11,30 +11,43 @@
 #define ROUNDS_GRID 5
 
 #define AT(field) offsetof(struct bench_codec_options, field)
-static const struct bench_option codec_options[] = {
-    {"plugin", 'p', BENCH_TEXTS, AT(plugins), 0, 0},
-    {"technique", 0, BENCH_TEXTS, AT(techniques), 0, 0},
-    {"k", 'k', BENCH_NUMBER, AT(k), 1, MAP_SLOTS_MAX - 1},
-    {"m", 'm', BENCH_NUMBER, AT(m), 1, MAP_SLOTS_MAX - 1},
-    {"size", 's', BENCH_SIZES, AT(sizes), 64, BENCH_SIZE_MAX},
-    {"iterations", 'i', BENCH_NUMBER, AT(iterations), 1, ITERATIONS_MAX},
-    {"workload", 'w', BENCH_TEXT, AT(workload), 0, 0},
-    {"erasures", 'e', BENCH_NUMBER, AT(erasures), 0, MAP_SLOTS_MAX - 1},
-    {"erased", 0, BENCH_NUMBERS, AT(erased), 0, MAP_SLOTS_MAX - 1},
-    {"erasures-generation", 'E', BENCH_TEXT, AT(generation), 0, 0},
-    {"parameter", 'P', BENCH_TEXTS, AT(parameters), 0, 0},
-    {"verify", 0, BENCH_FLAG, AT(verify), 0, 0},
-    {"verbose", 'v', BENCH_FLAG, AT(verbose), 0, 0},
-    {"threads", 't', BENCH_NUMBERS, AT(threads), 1, BENCH_THREADS_MAX},
-    {"cold", 0, BENCH_FLAG, AT(cold), 0, 0},
-    {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX},
-    {"grid", 0, BENCH_FLAG, AT(grid), 0, 0},
-    {"only", 0, BENCH_TEXTS, AT(only), 0, 0},
-    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0},
-    {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 86400},
-    {"json", 0, BENCH_TEXT, AT(json), 0, 0},
-    {"html", 0, BENCH_TEXT, AT(html), 0, 0},
-    {"against", 0, BENCH_TEXT, AT(against), 0, 0},
+const struct bench_option bench_codec_table[] = {
+    {"plugin", 'p', BENCH_TEXTS, AT(plugins), 0, 0, "LIST",
+     "isa (kofn's own), isal-direct (ISA-L without kofn), liberasurecode, jerasure (where their "
+     "Debian packages are installed)"},
+    {"technique", 0, BENCH_TEXTS, AT(techniques), 0, 0, "LIST", "reed_sol_van, cauchy, xor, xor3p"},
+    {"k", 'k', BENCH_NUMBER, AT(k), 1, MAP_SLOTS_MAX - 1, "N", "data chunks (4)"},
+    {"m", 'm', BENCH_NUMBER, AT(m), 1, MAP_SLOTS_MAX - 1, "N", "parity chunks (2)"},
+    {"size", 's', BENCH_SIZES, AT(sizes), 64, BENCH_SIZE_MAX, "LIST", "of the object (1MiB)"},
+    {"iterations", 'i', BENCH_NUMBER, AT(iterations), 1, ITERATIONS_MAX, "N",
+     "objects in a round (1)"},
+    {"workload", 'w', BENCH_TEXT, AT(workload), 0, 0, "WHAT", "encode or decode"},
+    {"erasures", 'e', BENCH_NUMBER, AT(erasures), 0, MAP_SLOTS_MAX - 1, "N", "lost chunks (1)"},
+    {"erased", 0, BENCH_NUMBERS, AT(erased), 0, MAP_SLOTS_MAX - 1, "LIST",
+     "loses just these chunks"},
+    {"erasures-generation", 'E', BENCH_TEXT, AT(generation), 0, 0, "HOW", "random or exhaustive"},
+    {"parameter", 'P', BENCH_TEXTS, AT(parameters), 0, 0, "N=V",
+     "as Ceph's: k, m, technique, packetsize; others are ignored"},
+    {"verify", 0, BENCH_FLAG, AT(verify), 0, 0, NULL, "compares what was rebuilt"},
+    {"verbose", 'v', BENCH_FLAG, AT(verbose), 0, 0, NULL, "says so"},
+    {"threads", 't', BENCH_NUMBERS, AT(threads), 1, BENCH_THREADS_MAX, "LIST",
+     "that code side by side (1)"},
+    {"cold", 0, BENCH_FLAG, AT(cold), 0, 0, NULL, "on buffers that are not in the caches"},
+    {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX, "N",
+     "paired rounds in rotating order (1; 5 with --grid)"},
+    {"grid", 0, BENCH_FLAG, AT(grid), 0, 0, NULL,
+     "the table of Ceph's xor_gen change with 4 KiB to 64 MiB, threads, warm and cold, beside "
+     "every plugin; CRC32C by length; checksums in the encoder's pass; XOR kernels; MD5"},
+    {"only", 0, BENCH_TEXTS, AT(only), 0, 0, "LIST",
+     "parts of the grid: table, crc, passes, xor, md5"},
+    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "less work"},
+    {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 86400, "N",
+     "bounds the table (600; 20 with --quick)"},
+    {"json", 0, BENCH_TEXT, AT(json), 0, 0, "FILE", "writes the results as JSON"},
+    {"html", 0, BENCH_TEXT, AT(html), 0, 0, "FILE",
+     "writes them as one page, which needs nothing outside it"},
+    {"against", 0, BENCH_TEXT, AT(against), 0, 0, "FILE",
+     "on that page, shows them beside the JSON of another run"},
     {NULL, 0, BENCH_FLAG, 0, 0, 0},
 };
 
@@ -165,7 +178,7 @@ static int options_check(const struct bench_codec_options *o, char *why) {
 int bench_codec_options(int argc, char **argv, struct bench_codec_options *ret_o,
                         char why[BENCH_WHY_BYTES]) {
   struct bench_codec_options o = {.erasures = 1};
-  int err = bench_options_parse(codec_options, argc, argv, &o, why);
+  int err = bench_options_parse(bench_codec_table, argc, argv, &o, why);
   if (err == 0) err = options_parameters(&o, why);
   if (err < 0) return err;
   options_defaults(&o);

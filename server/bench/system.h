@@ -27,6 +27,7 @@ struct bench_system_options {
   bool quick;
 };
 
+extern const struct bench_option bench_system_table[];
 _must_check_ int bench_system_options(int argc, char **argv, struct bench_system_options *ret_o,
                                       char why[BENCH_WHY_BYTES]);
 int bench_system_run(const struct bench_system_options *o);

@@ -6,27 +6,35 @@
 #include "server/bench/system.h"
 
 #define AT(field) offsetof(struct bench_system_options, field)
-static const struct bench_option system_options[] = {
-    {"url", 'u', BENCH_TEXTS, AT(urls), 0, 0},
-    {"admin", 'a', BENCH_TEXTS, AT(admins), 0, 0},
-    {"user", 0, BENCH_TEXT, AT(user), 0, 0},
-    {"pid", 0, BENCH_NUMBERS, AT(pids), 1, 1u << 22},
-    {"hosts", 0, BENCH_NUMBER, AT(hosts), 1, BENCH_HOSTS_MAX},
-    {"drives", 0, BENCH_NUMBER, AT(drives), 1, 16},
-    {"dir", 0, BENCH_TEXT, AT(dir), 0, 0},
-    {"pool", 0, BENCH_TEXTS, AT(pools), 0, 0},
-    {"kernels", 0, BENCH_TEXTS, AT(kernels), 0, 0},
-    {"workload", 'w', BENCH_TEXTS, AT(workloads), 0, 0},
-    {"size", 's', BENCH_SIZE, AT(size), 1, UINT64_C(1) << 30},
-    {"objects", 'n', BENCH_NUMBER, AT(objects), 1, 1000000},
-    {"passes", 0, BENCH_NUMBER, AT(passes), 1, 1000},
-    {"connections", 'c', BENCH_NUMBER, AT(connections), 1, BENCH_CONNECTIONS_MAX},
-    {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX},
-    {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 3600},
-    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0},
-    {"json", 0, BENCH_TEXT, AT(json), 0, 0},
-    {"html", 0, BENCH_TEXT, AT(html), 0, 0},
-    {"against", 0, BENCH_TEXT, AT(against), 0, 0},
+const struct bench_option bench_system_table[] = {
+    {"url", 'u', BENCH_TEXTS, AT(urls), 0, 0, "URL",
+     "each host's, of a running cluster; without it a cluster is started on loopback and removed "
+     "again"},
+    {"admin", 'a', BENCH_TEXTS, AT(admins), 0, 0, "ADDRESS", "each host's, of a running cluster"},
+    {"user", 0, BENCH_TEXT, AT(user), 0, 0, "KEY:SECRET", "of a running cluster"},
+    {"pid", 0, BENCH_NUMBERS, AT(pids), 1, 1u << 22, "PID",
+     "each host's, of a running cluster; optional"},
+    {"hosts", 0, BENCH_NUMBER, AT(hosts), 1, BENCH_HOSTS_MAX, "N",
+     "of the cluster that is started (3)"},
+    {"drives", 0, BENCH_NUMBER, AT(drives), 1, 16, "N", "of each of its hosts (2)"},
+    {"dir", 0, BENCH_TEXT, AT(dir), 0, 0, "DIR", "holds its drives"},
+    {"pool", 0, BENCH_TEXTS, AT(pools), 0, 0, "LIST", "running: names; started: TECHNIQUE:K+M"},
+    {"kernels", 0, BENCH_TEXTS, AT(kernels), 0, 0, "LIST",
+     "all unless given; none: only the pools"},
+    {"workload", 'w', BENCH_TEXTS, AT(workloads), 0, 0, "LIST", "put, get, degraded"},
+    {"size", 's', BENCH_SIZE, AT(size), 1, UINT64_C(1) << 30, "N", "of an object (1MiB)"},
+    {"objects", 'n', BENCH_NUMBER, AT(objects), 1, 1000000, "N", "how many (128)"},
+    {"passes", 0, BENCH_NUMBER, AT(passes), 1, 1000, "N", "a step is every object so often (4)"},
+    {"connections", 'c', BENCH_NUMBER, AT(connections), 1, BENCH_CONNECTIONS_MAX, "N",
+     "side by side (8)"},
+    {"rounds", 'r', BENCH_NUMBER, AT(rounds), 1, BENCH_ROUNDS_MAX, "N", "paired rounds (6)"},
+    {"seconds", 0, BENCH_NUMBER, AT(seconds), 1, 3600, "N", "of a step at most (30)"},
+    {"quick", 0, BENCH_FLAG, AT(quick), 0, 0, NULL, "less work"},
+    {"json", 0, BENCH_TEXT, AT(json), 0, 0, "FILE", "writes the results as JSON"},
+    {"html", 0, BENCH_TEXT, AT(html), 0, 0, "FILE",
+     "writes them as one page, which needs nothing outside it"},
+    {"against", 0, BENCH_TEXT, AT(against), 0, 0, "FILE",
+     "on that page, shows them beside the JSON of another run"},
     {NULL, 0, BENCH_FLAG, 0, 0, 0},
 };
 
@@ -93,7 +101,7 @@ static int options_check(struct bench_system_options *o, char *why) {
 int bench_system_options(int argc, char **argv, struct bench_system_options *ret_o,
                          char why[BENCH_WHY_BYTES]) {
   struct bench_system_options o = {.rounds = BENCH_ROUNDS_TO_JUDGE};
-  int err = bench_options_parse(system_options, argc, argv, &o, why);
+  int err = bench_options_parse(bench_system_table, argc, argv, &o, why);
   if (err == 0) err = options_check(&o, why);
   if (err < 0) return err;
   if (!o.size) o.size = 1 << 20;

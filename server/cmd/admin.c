@@ -10,7 +10,6 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
 
-#define ADMIN_DEFAULT CMD_ADMIN_DEFAULT
 #define STATUS_BUCKETS_MAX 10
 
 static void status_spares(const json_t *p) {
@@ -172,15 +171,10 @@ static void status_print(const json_t *doc) {
   status_clocks(doc);
 }
 
-int cmd_status(int argc, char **argv) {
-  bool json = cmd_take_flag(&argc, argv, "--json");
-  if (argc > 2 || (argc == 2 && argv[1][0] == '-'))
-    return cmd_misused("status", "wants one admin address at most");
-  const char *address = argc == 2 ? argv[1] : ADMIN_DEFAULT;
-  if (!cmd_address_ok("status", address)) return CMD_REFUSED;
-  json_t *doc = cmd_ask_ok(address, "GET", "/admin/v1/status");
+int cmd_status(const struct cmd_args *a) {
+  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
   if (!doc) return CMD_FAILED;
-  if (json)
+  if (a->json)
     print_json(doc);
   else
     status_print(doc);
@@ -188,17 +182,11 @@ int cmd_status(int argc, char **argv) {
   return CMD_OK;
 }
 
-int cmd_ready(int argc, char **argv) {
+int cmd_ready(const struct cmd_args *a) {
   char path[64];
   json_t *doc = NULL;
-  if (argc < 2 || argc > 3 ||
-      (strcmp(argv[1], "read") != 0 && strcmp(argv[1], "write") != 0 &&
-       strcmp(argv[1], "stop") != 0))
-    return cmd_misused("ready", "wants read, write or stop, and one admin address at most");
-  snprintf(path, sizeof path, "/health/ready?for=%s", argv[1]);
-  const char *address = argc == 3 ? argv[2] : ADMIN_DEFAULT;
-  if (!cmd_address_ok("ready", address)) return CMD_REFUSED;
-  int status = cmd_ask(address, "GET", path, NULL, &doc);
+  snprintf(path, sizeof path, "/health/ready?for=%s", a->verb);
+  int status = cmd_ask(a->address, "GET", path, NULL, &doc);
   if (status < 0) return CMD_FAILED;
   printf("%s\n", text_of(doc, status == 200 ? "status" : "error"));
   json_decref(doc);
@@ -242,19 +230,15 @@ static void where_print(const json_t *doc) {
   }
 }
 
-int cmd_where(int argc, char **argv) {
-  bool json = cmd_take_flag(&argc, argv, "--json");
+int cmd_where(const struct cmd_args *a) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/where?bucket=";
-  if (argc < 3 || argc > 4) return cmd_misused("where", "wants a bucket and a key");
-  bool fits = cmd_path_append(path, sizeof path - 8, argv[1]);
+  bool fits = cmd_path_append(path, sizeof path - 8, a->words[0]);
   if (fits) memcpy(path + strlen(path), "&key=", sizeof "&key=");
-  if (!fits || !cmd_path_append(path, sizeof path, argv[2]))
+  if (!fits || !cmd_path_append(path, sizeof path, a->words[1]))
     return cmd_misused("where", "the key is too long");
-  const char *address = argc == 4 ? argv[3] : ADMIN_DEFAULT;
-  if (!cmd_address_ok("where", address)) return CMD_REFUSED;
-  json_t *doc = cmd_ask_ok(address, "GET", path);
+  json_t *doc = cmd_ask_ok(a->address, "GET", path);
   if (!doc) return CMD_FAILED;
-  if (json)
+  if (a->json)
     print_json(doc);
   else
     where_print(doc);

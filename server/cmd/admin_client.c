@@ -14,20 +14,10 @@
 #include "server/cmd/cmd.h"
 #include "server/http/client.h"
 
-#define ADMIN_PORT "9002"
-#define ADMIN_LOCAL "127.0.0.1:" ADMIN_PORT
 #define ADMIN_REPLY_BYTES_MAX (64u << 20)
 #define HEADERS_BYTES_MAX 1024
 #define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
 #define SIGNED_REGION "us-east-1" /* The admin port takes any. */
-
-const char cmd_admin_help[] =
-    "\nTo ask a host on another machine, in place of ADMIN:\n"
-    "--host H       NAME or NAME:PORT of its admin port (" ADMIN_PORT
-    " unless given), over TLS\n"
-    "--cacert FILE  the certificates to trust (AWS_CA_BUNDLE, or the system's, unless given)\n"
-    "A key of root comes from KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY, or else from\n"
-    "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n";
 
 static struct { const char *host, *ca_file; /* NULL: not given */ } options;
 
@@ -53,31 +43,24 @@ static bool target_parse(const char *text, struct target *t) {
   const bool has_port = colon && !bare_v6 && !strchr(colon, ']');
   if (len == 0 || (!has_port && !port_optional)) return false;
   len = snprintf(t->address, sizeof t->address, bare_v6 ? "[%.*s]%s" : "%.*s%s", len, text,
-                 has_port ? "" : ":" ADMIN_PORT);
+                 has_port ? "" : ":" CMD_ADMIN_PORT);
   return len < (int)sizeof t->address && config_parse_address(t->address, hostname, &port) == 0 &&
          port != 0 && (hostname[0] || !t->tls);
 }
 
-bool cmd_admin_options(int *argc, char **argv) {
-  return cmd_take_option(argc, argv, "--host", &options.host) &&
-         cmd_take_option(argc, argv, "--cacert", &options.ca_file);
-}
-
-const char *cmd_admin_default(void) {
-  return options.host ? options.host : ADMIN_LOCAL;
-}
-
-bool cmd_address_ok(const char *command, const char *address) {
+int cmd_address_choose(struct cmd_args *a, const char *typed) {
   struct target t;
-  if (options.host && address != options.host)
-    cmd_misused(command, "wants --host or the address `%s`, but not both", address);
-  else if (!target_parse(address, &t))
-    cmd_misused(command, "`%s` is not an admin address such as " ADMIN_LOCAL, address);
-  else if (options.ca_file && !t.tls)
-    cmd_misused(command, "--cacert needs --host, or an address with https://");
-  else
-    return true;
-  return false;
+  options.host = a->host;
+  options.ca_file = a->cacert;
+  a->address = a->host ? a->host : typed ? typed : CMD_ADMIN_LOCAL;
+  if (a->host && typed)
+    return cmd_misused(a->command, "wants --host or the address `%s`, but not both", typed);
+  if (!target_parse(a->address, &t))
+    return cmd_misused(a->command, "`%s` is not an admin address such as " CMD_ADMIN_LOCAL,
+                       a->address);
+  if (a->cacert && !t.tls)
+    return cmd_misused(a->command, "--cacert needs --host, or an address with https://");
+  return CMD_OK;
 }
 
 /* ---- the signature ---- */
@@ -235,15 +218,4 @@ json_t *cmd_ask_ok(const char *address, const char *method, const char *path) {
     doc = NULL;
   }
   return doc;
-}
-
-const char *cmd_last_address(int argc, char **argv, int words) {
-  const char *address = argc > words + 1 ? argv[words + 1] : cmd_admin_default();
-  if (address[0] == '-')
-    cmd_misused(argv[0], "there is no option `%s`", address);
-  else if (argc > words + 2)
-    cmd_misused(argv[0], "does not know what to do with `%s`", argv[words + 2]);
-  else if (cmd_address_ok(argv[0], address))
-    return address;
-  return NULL;
 }

@@ -117,6 +117,16 @@ int advice_help(const char *command) {
   return CMD_REFUSED;
 }
 
+int cmd_misused(const char *name, const char *fmt, ...) {
+  va_list ap;
+  va_start(ap, fmt);
+  fprintf(stderr, "kofn %s: ", name);
+  vfprintf(stderr, fmt, ap);
+  fputc('\n', stderr);
+  va_end(ap);
+  return advice_help(name);
+}
+
 void advice_log(const char *fmt, ...) {
   char text[LOG_LINE_BYTES_MAX], advice[LOG_LINE_BYTES_MAX] = "";
   va_list ap;

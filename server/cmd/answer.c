@@ -14,19 +14,6 @@ void print_json(json_t *doc) {
   putchar('\n');
 }
 
-bool cmd_take_flag(int *argc, char **argv, const char *flag) {
-  bool found = false;
-  int kept = 0;
-  for (int i = 0; i < *argc; i++) {
-    if (strcmp(argv[i], flag) == 0)
-      found = true;
-    else
-      argv[kept++] = argv[i];
-  }
-  *argc = kept;
-  return found;
-}
-
 bool cmd_confirmed(const char *command) {
   char line[16] = "";
   printf("Type yes to go on: ");

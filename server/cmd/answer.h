@@ -7,8 +7,6 @@
 #define ADMIN_PATH_BYTES_MAX 8192
 #define ANSWER_POLL_US 200000
 
-/* Takes a flag out of argv, and returns whether it was there. */
-bool cmd_take_flag(int *argc, char **argv, const char *flag);
 /* Asks for "yes" on standard input. It prints the refusal if it gets anything else. */
 bool cmd_confirmed(const char *command);
 

@@ -9,23 +9,9 @@
 #define WAIT_TRIES 50            /* while the cluster cannot read the bucket's register */
 #define WAIT_US_PER_BUCKET 10000 /* A list of all buckets measures each. */
 
-const char cmd_bucket_help[] =
-    "usage: kofn bucket move BUCKET POOL [--wait] [--force] [--json] [ADMIN]\n"
-    "       kofn bucket move --all POOL [--wait] [--force] [--json] [ADMIN]\n"
-    "       kofn bucket status [BUCKET] [--wait] [--json] [ADMIN]\n\n"
-    "A move writes a bucket anew in another pool while clients use it, with its versions, locks\n"
-    "and open uploads. At its end, writes wait for a few seconds. It goes on after any restart.\n\n"
-    "move     begins a move. Naming the bucket's present pool cancels one that still copies.\n"
-    "status   says where each bucket is, how far its move is, and what that waits for.\n"
-    "--all    moves every bucket, one after the other. It names those that it cannot move, and\n"
-    "         then exits 1. You can repeat it at any time.\n"
-    "--wait   returns when the move has ended. It exits 1 if that was cancelled.\n"
-    "--force  begins although the copy does not seem to fit.\n\n"
-    "ADMIN is any host's admin address, with its port (127.0.0.1:9002 unless given).\n";
-
 struct order {
   const char *address, *bucket, *pool; /* No pool means `status`. */
-  bool json, wait, force, all;
+  bool json, wait, force;
 };
 
 static json_t *first_of(const json_t *doc) {
@@ -314,27 +300,16 @@ static int buckets_move(const struct order *o) {
   return result;
 }
 
-/* ---- the command ---- */
+/* ---- the commands ---- */
 
-/* No bucket or pool has a colon in its name, as an address has, or begins like an option. */
-static const char *name_at(int argc, char **argv, int at) {
-  return at < argc && argv[at][0] != '-' && !strchr(argv[at], ':') ? argv[at] : NULL;
+int cmd_bucket_move(const struct cmd_args *a) {
+  const char *bucket = a->all ? NULL : a->words[0], *pool = a->words[a->word_count - 1];
+  const struct order o = {a->address, bucket, pool, a->json, a->wait, a->force};
+  return bucket ? bucket_one(&o) : buckets_move(&o);
 }
 
-int cmd_bucket(int argc, char **argv) {
-  struct order o = {.json = cmd_take_flag(&argc, argv, "--json")};
-  o.wait = cmd_take_flag(&argc, argv, "--wait");
-  o.force = cmd_take_flag(&argc, argv, "--force");
-  o.all = cmd_take_flag(&argc, argv, "--all");
-  const char *verb = argc > 1 ? argv[1] : "";
-  if (!o.all) o.bucket = name_at(argc, argv, 2);
-  if ((o.all || o.bucket) && strcmp(verb, "move") == 0) o.pool = name_at(argc, argv, 3 - o.all);
-  if (o.all ? !o.pool || name_at(argc, argv, 3) : !o.pool && strcmp(verb, "status") != 0)
-    return cmd_misused("bucket",
-                       "wants `move BUCKET POOL`, `move --all POOL` or `status [BUCKET]`");
-  if (o.force && !o.pool) return cmd_misused("bucket", "`status` does not take --force");
-  if (o.wait && !o.bucket && !o.all) return cmd_misused("bucket", "--wait wants a BUCKET");
-  o.address = cmd_last_address(argc, argv, 1 + !!o.bucket + !!o.pool);
-  if (!o.address) return CMD_REFUSED;
-  return o.bucket ? bucket_one(&o) : o.all ? buckets_move(&o) : buckets_status(&o);
+int cmd_bucket_status(const struct cmd_args *a) {
+  const struct order o = {a->address, a->words[0], NULL, a->json, a->wait};
+  if (o.wait && !o.bucket) return cmd_misused("bucket", "--wait wants a BUCKET");
+  return o.bucket ? bucket_one(&o) : buckets_status(&o);
 }

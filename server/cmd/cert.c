@@ -13,14 +13,6 @@
 #define DAYS_MAX 3650
 #define BACKDATE_S 3600 /* for clients whose clock is behind */
 
-const char cmd_cert_help[] =
-    "usage: kofn cert self-signed [--dir DIR] [--days N] [NAME...]\n\n"
-    "Writes cert.pem and key.pem for trying TLS out, and prints the lines that use them.\n\n"
-    "NAME       a hostname, a wildcard such as '*.s3.example.com', or an IP address; unless\n"
-    "           given: localhost, 127.0.0.1, ::1 and the name of this machine\n"
-    "--dir DIR  where the files go (the current directory unless given); none is overwritten\n"
-    "--days N   how long the certificate is valid: 1 to 3650 (365 unless given)\n";
-
 struct cert_args {
   const char *dir;
   long days;
@@ -29,23 +21,17 @@ struct cert_args {
   char machine[HOST_NAME_MAX + 1];
 };
 
-static int cert_parse(int argc, char **argv, struct cert_args *a) {
-  const char *days = "365";
+static int cert_parse(const struct cmd_args *typed, struct cert_args *a) {
+  const char *days = typed->days ? typed->days : "365";
   char *end;
-  if (!cmd_take_option(&argc, argv, "--dir", &a->dir) ||
-      !cmd_take_option(&argc, argv, "--days", &days))
-    return CMD_REFUSED;
-  if (argc < 2 || strcmp(argv[1], "self-signed") != 0)
-    return cmd_misused("cert", "wants `self-signed`");
   a->days = strtol(days, &end, 10);
   if (*end || a->days < 1 || a->days > DAYS_MAX)
     return cmd_misused("cert", "--days: `%s` is not a number from 1 to %d", days, DAYS_MAX);
-  for (int i = 2; i < argc; i++) {
-    if (argv[i][0] == '-') return cmd_misused("cert", "there is no option `%s`", argv[i]);
-    if (!tls_name_valid(argv[i]))
-      return cmd_misused("cert", "`%s` is not a hostname or an IP address", argv[i]);
+  for (char **name = typed->words; *name; name++) {
+    if (!tls_name_valid(*name))
+      return cmd_misused("cert", "`%s` is not a hostname or an IP address", *name);
     if (a->count == NAMES_MAX) return cmd_misused("cert", "takes %d names at most", NAMES_MAX);
-    a->names[a->count++] = argv[i];
+    a->names[a->count++] = *name;
   }
   if (a->count > 0) return CMD_OK;
   a->names[a->count++] = "localhost";
@@ -94,10 +80,10 @@ static int cert_fail(const char *what, const char *why) {
   return CMD_FAILED;
 }
 
-int cmd_cert(int argc, char **argv) {
-  struct cert_args a = {.dir = "."};
+int cmd_cert(const struct cmd_args *typed) {
+  struct cert_args a = {.dir = typed->dir ? typed->dir : "."};
   char dir[PATH_MAX], cert_file[PATH_MAX + 16], key_file[PATH_MAX + 16];
-  int refused = cert_parse(argc, argv, &a);
+  int refused = cert_parse(typed, &a);
   if (refused) return refused;
   if ((mkdir(a.dir, 0755) < 0 && errno != EEXIST) || !realpath(a.dir, dir))
     return cert_fail(a.dir, err_words(-errno));

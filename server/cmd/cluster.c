@@ -9,26 +9,6 @@
 
 #define WAIT_LINE_POLLS 10 /* between two lines of progress */
 
-const char cmd_cluster_help[] =
-    "usage: kofn cluster plan FILE|--own [--json] [ADMIN]\n"
-    "       kofn cluster apply FILE|--own [--wait] [--force] [--json] [ADMIN]\n"
-    "       kofn cluster status [--wait] [--json] [ADMIN]\n\n"
-    "Adds and removes hosts, drives and empty pools, and changes a pool's write_quorum, while\n"
-    "clients work. Start new hosts with the new file first. Only its hosts and pools are read,\n"
-    "with the overrides of the environment, and none of its secrets. FILE may be - for standard\n"
-    "input.\n\n"
-    "plan     says what would move, how long that takes, and which losses are survived before,\n"
-    "         during and after. It exits 2 if apply would refuse the file. A new host must\n"
-    "         answer, unless the file gives the sizes of its drives.\n"
-    "apply    begins the change, which goes on after any restart. The old file turns it round.\n"
-    "status   says how far the slots are, and what they wait for.\n"
-    "--own    takes the configuration that the asked host was started with.\n"
-    "--wait   returns when every slot has moved.\n"
-    "--force  applies the file although the data does not seem to fit, a new drive is missing,\n"
-    "         a host is away while a pool is removed, or too few drives are up for a higher\n"
-    "         write_quorum.\n\n"
-    "ADMIN is the admin address of a host that stays (127.0.0.1:9002 unless given).\n";
-
 /* ---- a plan ---- */
 
 static const char *plural(long long count) {
@@ -194,41 +174,37 @@ static int cluster_status(const char *address, bool json) {
 
 /* ---- the commands ---- */
 
-struct order {
-  const char *address, *verb, *file; /* No file means --own. */
-  bool json, wait, force;
-};
-
 /* Frees the plan that was stored. */
-static int follow(const struct order *o, json_t *plan) {
+static int follow(const struct cmd_args *a, json_t *plan) {
   long long layout = number_of(plan, "layout");
   json_decref(plan);
-  if (!o->json) printf("The change is stored; `kofn cluster status` says how far it is.\n");
-  int result = o->wait ? wait_for_moves(o->address, layout, o->json) : CMD_OK;
-  return result == CMD_OK && o->wait && !o->json ? cluster_status(o->address, false) : result;
+  if (!a->json) printf("The change is stored; `kofn cluster status` says how far it is.\n");
+  int result = a->wait ? wait_for_moves(a->address, layout, a->json) : CMD_OK;
+  return result == CMD_OK && a->wait && !a->json ? cluster_status(a->address, false) : result;
 }
 
-static int cluster_change(const struct order *o) {
+int cmd_cluster_change(const struct cmd_args *a) {
+  const char *file = a->words[0]; /* NULL with --own */
   char path[ADMIN_PATH_BYTES_MAX], *body = NULL;
   struct config_error error;
   json_t *plan = NULL;
-  snprintf(path, sizeof path, "/admin/v1/cluster/%s?%s%s", o->verb, o->force ? "force=true&" : "",
-           o->file ? "file=" : "own=true");
-  if (o->file && !cmd_path_append(path, sizeof path, o->file))
+  snprintf(path, sizeof path, "/admin/v1/cluster/%s?%s%s", a->verb, a->force ? "force=true&" : "",
+           file ? "file=" : "own=true");
+  if (file && !cmd_path_append(path, sizeof path, file))
     return cmd_misused("cluster", "the file's name is too long");
-  if (o->file && topology_load(o->file, &body, &error) < 0) {
+  if (file && topology_load(file, &body, &error) < 0) {
     fputs("kofn: ", stderr); /* The advice looks for a relative path at the start of its text. */
     advice_print(ADVICE_FIELDS, "%s", error.text);
     return CMD_REFUSED;
   }
-  int result = ask_plan(o->address, "POST", path, body, &plan);
+  int result = ask_plan(a->address, "POST", path, body, &plan);
   free(body);
   if (result != CMD_OK) return result;
-  if (o->json)
+  if (a->json)
     print_json(plan);
   else
     print_plan(plan);
-  if (number_of(plan, "layout")) return follow(o, plan);
+  if (number_of(plan, "layout")) return follow(a, plan);
   if (text_of(plan, "refusal")[0]) {
     fflush(stdout);
     fprintf(stderr, "kofn: `kofn cluster apply` would refuse this: %s\n", text_of(plan, "refusal"));
@@ -238,39 +214,17 @@ static int cluster_change(const struct order *o) {
   return result;
 }
 
-int cmd_cluster(int argc, char **argv) {
-  struct order o = {.json = cmd_take_flag(&argc, argv, "--json")};
-  o.wait = cmd_take_flag(&argc, argv, "--wait");
-  o.force = cmd_take_flag(&argc, argv, "--force");
-  const bool own = cmd_take_flag(&argc, argv, "--own");
-  o.verb = argc > 1 ? argv[1] : "";
-  const bool status = strcmp(o.verb, "status") == 0, plan = strcmp(o.verb, "plan") == 0;
-  if (!status && ((!plan && strcmp(o.verb, "apply") != 0) || (!own && argc < 3)))
-    return cmd_misused("cluster", "wants `plan FILE`, `apply FILE` or `status`");
-  if ((status && (own || o.force)) || (plan && (o.wait || o.force)))
-    return cmd_misused("cluster", "`%s` does not take %s", o.verb,
-                       o.force ? "--force"
-                       : plan  ? "--wait"
-                               : "--own");
-  o.file = status || own ? NULL : argv[2];
-  if (o.file && o.file[0] == '-' && o.file[1])
-    return cmd_misused("cluster", "there is no option `%s`", o.file);
-  o.address = cmd_last_address(argc, argv, o.file ? 2 : 1);
-  if (!o.address) return CMD_REFUSED;
-  if (!status) return cluster_change(&o);
-  if (o.wait && wait_for_moves(o.address, 0, o.json) != CMD_OK) return CMD_FAILED;
-  return cluster_status(o.address, o.json);
+int cmd_cluster_status(const struct cmd_args *a) {
+  if (a->wait && wait_for_moves(a->address, 0, a->json) != CMD_OK) return CMD_FAILED;
+  return cluster_status(a->address, a->json);
 }
 
-int cmd_destroyed(int argc, char **argv) {
+int cmd_drive_destroyed(const struct cmd_args *a) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/destroyed?drive=";
-  struct order o = {.wait = cmd_take_flag(&argc, argv, "--wait")};
-  const bool yes = cmd_take_flag(&argc, argv, "--yes");
   json_t *plan = NULL;
-  if (argc < 3 || !cmd_path_append(path, sizeof path, argv[2]))
-    return cmd_misused("drive", "`destroyed` wants the name of a drive");
-  o.address = cmd_last_address(argc, argv, 2);
-  int result = o.address ? ask_plan(o.address, "GET", path, NULL, &plan) : CMD_REFUSED;
+  if (!cmd_path_append(path, sizeof path, a->words[0]))
+    return cmd_misused("drive", "the drive's name is too long");
+  int result = ask_plan(a->address, "GET", path, NULL, &plan);
   if (result != CMD_OK) return result;
   print_plan(plan);
   if (text_of(plan, "refusal")[0]) printf("WARNING: %s\n", text_of(plan, "refusal"));
@@ -281,8 +235,8 @@ int cmd_destroyed(int argc, char **argv) {
       "  - Where only destroyed drives have seen a change, it is undone: keys, buckets and\n"
       "    users can vanish, come back or have an older state.\n"
       "  - If it still runs, cut off with its host, clients there may read outdated objects.\n",
-      argv[2]);
-  if (!yes && !cmd_confirmed("drive")) return CMD_REFUSED;
-  result = ask_plan(o.address, "POST", path, NULL, &plan);
-  return result == CMD_OK ? follow(&o, plan) : result;
+      a->words[0]);
+  if (!a->yes && !cmd_confirmed("drive")) return CMD_REFUSED;
+  result = ask_plan(a->address, "POST", path, NULL, &plan);
+  return result == CMD_OK ? follow(a, plan) : result;
 }

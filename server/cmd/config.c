@@ -16,7 +16,7 @@
 #include "config/schema.h"
 #include "server/access/users.h"
 #include "server/cmd/advice.h"
-#include "server/cmd/cmd.h"
+#include "server/cmd/answer.h"
 #include "server/cmd/preflight.h"
 #include "server/host/capacity.h"
 #include "server/tls/tls.h"
@@ -153,9 +153,10 @@ static void print_all(const struct config *s, const struct cluster_map *map) {
   if (capacity_warning(&capacity, &machine, words)) printf("# warning: %s\n", words);
 }
 
-/* config/package/pages.py makes the page kofn.yaml(5) of this list. */
-static int print_fields(const char *word) {
-  unsigned shown = 0;
+/* config/package/pages.py makes the page kofn.yaml(5) of the JSON. */
+int cmd_config_fields(const struct cmd_args *a) {
+  const char *word = a->words[0] ? a->words[0] : "";
+  json_t *found = json_array();
   for (unsigned i = 0; i < schema_field_count; i++) {
     const struct field *f = &schema_fields[i];
     char path[SCHEMA_PATH_BYTES_MAX], range[SCHEMA_RANGE_BYTES_MAX];
@@ -163,11 +164,17 @@ static int print_fields(const char *word) {
     place_path(&(struct place){.section = f->section, .index = index, .field = f->name}, path);
     if (!strcasestr(path, word)) continue;
     schema_range(f, range);
-    printf("%s%s%s%s\n    %s (%s)\n", path, f->def ? ": " : "", f->def ? f->def : "",
-           f->required ? " (required)" : "", f->words, range);
-    shown++;
+    json_array_append_new(
+        found, json_pack("{s:s, s:s*, s:b, s:s, s:s}", "name", path, "default", f->def, "required",
+                         f->required, "meaning", f->words, "range", range));
+    if (!a->json)
+      printf("%s%s%s%s\n    %s (%s)\n", path, f->def ? ": " : "", f->def ? f->def : "",
+             f->required ? " (required)" : "", f->words, range);
   }
-  if (shown > 0) return CMD_OK;
+  const bool any = json_array_size(found) > 0;
+  if (any && a->json) print_json(found);
+  json_decref(found);
+  if (any) return CMD_OK;
   fprintf(stderr, "kofn config: no field is named `%s`; `kofn config fields` lists all\n", word);
   return CMD_REFUSED;
 }
@@ -226,23 +233,16 @@ static int load_as_service(const char *path, const char *user, char who[WHO_BYTE
   return err;
 }
 
-int cmd_config(int argc, char **argv) {
-  const char *user = NULL;
-  if (argc > 1 && strcmp(argv[1], "check") == 0 && !cmd_take_option(&argc, argv, "--user", &user))
-    return CMD_REFUSED;
-  if ((argc == 2 || argc == 3) && strcmp(argv[1], "fields") == 0)
-    return print_fields(argc == 3 ? argv[2] : "");
-  if (argc != 3) return cmd_misused("config", "wants `check` or `print`, and a file; or `fields`");
-  bool check = strcmp(argv[1], "check") == 0;
-  if (!check && strcmp(argv[1], "print") != 0)
-    return cmd_misused("config", "there is no `%s`", argv[1]);
+int cmd_config(const struct cmd_args *a) {
+  const char *path = a->words[0];
+  const bool check = strcmp(a->verb, "check") == 0;
   struct config *s = NULL;
   struct cluster_map *map = NULL;
   struct tls *tls = NULL;
   struct config_error err = {""};
   char who[WHO_BYTES] = "";
   int result = CMD_REFUSED;
-  if ((check ? load_as_service(argv[2], user, who, &s, &err) : config_load(argv[2], &s, &err)) < 0)
+  if ((check ? load_as_service(path, a->user, who, &s, &err) : config_load(path, &s, &err)) < 0)
     goto out;
   if (cluster_map_build(s, &map, &err) < 0) goto out;
   if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;

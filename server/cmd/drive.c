@@ -1,48 +1,20 @@
-/* drive.c: `kofn drive check` and `kofn drive compact`. */
+/* drive.c: `kofn drive check`, `compact` and `replace`, and `kofn host replace`. */
 #include <stdio.h>
 #include <unistd.h>
 
 #include "server/cmd/answer.h"
 
-const char cmd_drive_help[] =
-    "usage: kofn drive check DRIVE [--rebuild|--trust] [ADMIN]\n"
-    "       kofn drive compact DRIVE [ADMIN]\n"
-    "       kofn drive replace DRIVE [--wait] [--force|--cancel] [ADMIN]\n"
-    "       kofn drive destroyed DRIVE [--wait] [--yes] [ADMIN]\n\n"
-    "DRIVE is a name that `kofn status` shows, such as n3/data/d1. The drive is out of service\n"
-    "during check and compact, and heals what it has missed afterwards.\n\n"
-    "check      reads the drive's index from its disk, takes the drive back into service and "
-    "scrubs it.\n"
-    "           A drive that has lost anything first copies its rows from its peers.\n"
-    "--rebuild  also replaces an index that cannot be read for bad sectors, and makes the\n"
-    "           missing directories of chunks.\n"
-    "--trust    lets a drive that has lost writes vote with what it has. Use it only if too many "
-    "drives\n"
-    "           were restored from copies to copy from the rest: deleted objects can come back.\n"
-    "compact    gives the free pages of the drive's index back to the file system. It needs room "
-    "for a\n"
-    "           copy of the pages that are in use.\n"
-    "replace    lets the drive's host format the empty directory that it finds in the drive's\n"
-    "           place within a day, and fill it from the other drives. The host may be down\n"
-    "           now. The old disk serves until then, and never afterwards.\n"
-    "--wait     returns when it is replaced and every drive has all its rows and chunks.\n"
-    "--force    takes the directory even if no disk is mounted where the old one was.\n"
-    "--cancel   takes the order back.\n"
-    "destroyed  declares that the drive will never answer again, so that its slots move to other\n"
-    "           drives even where too few answer for that to be safe by itself. It names the\n"
-    "           risks and asks first, unless --yes is given.\n\n"
-    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
-
-static int drive_job(const char *address, const char *drive, const char *action) {
+int cmd_drive_job(const struct cmd_args *a) {
+  const char *drive = a->words[0], *action = a->rebuild ? "rebuild" : a->trust ? "trust" : a->verb;
   char path[ADMIN_PATH_BYTES_MAX];
   snprintf(path, sizeof path, "/admin/v1/drive?action=%s&drive=", action);
   if (!cmd_path_append(path, sizeof path, drive))
     return cmd_misused("drive", "the drive's name is too long");
-  json_t *job = cmd_ask_ok(address, "POST", path);
+  json_t *job = cmd_ask_ok(a->address, "POST", path);
   while (flag_of(job, "runs")) {
     json_decref(job);
     usleep(ANSWER_POLL_US);
-    job = cmd_ask_ok(address, "GET", path);
+    job = cmd_ask_ok(a->address, "GET", path);
   }
   if (!job) return CMD_FAILED;
   bool failed = text_of(job, "failure")[0];
@@ -56,17 +28,56 @@ static int drive_job(const char *address, const char *drive, const char *action)
   return failed ? CMD_FAILED : CMD_OK;
 }
 
-int cmd_drive(int argc, char **argv) {
-  if (argc > 1 && strcmp(argv[1], "replace") == 0) return cmd_replace(argc, argv);
-  if (argc > 1 && strcmp(argv[1], "destroyed") == 0) return cmd_destroyed(argc, argv);
-  bool rebuild = cmd_take_flag(&argc, argv, "--rebuild"),
-       trust = cmd_take_flag(&argc, argv, "--trust");
-  bool check = argc > 2 && strcmp(argv[1], "check") == 0;
-  if (!check && (argc < 3 || strcmp(argv[1], "compact") != 0))
-    return cmd_misused("drive", "wants `check`, `compact`, `replace` or `destroyed`, and a drive");
-  if (rebuild + trust > check)
-    return cmd_misused("drive", "only `check` takes --rebuild or --trust, and not both");
-  const char *address = cmd_last_address(argc, argv, 2);
-  if (!address) return CMD_REFUSED;
-  return drive_job(address, argv[2], rebuild ? "rebuild" : trust ? "trust" : argv[1]);
+/* Prints the drives that differ from `before`. Returns how many wait, or -1 if an order is gone. */
+static int replace_print(const json_t *now, const json_t *before) {
+  size_t i;
+  json_t *drive;
+  int waiting = 0;
+  bool gone = false;
+  json_array_foreach(json_object_get(now, "drives"), i, drive) {
+    const char *name = text_of(drive, "name"), *obstacle = text_of(drive, "waits_for");
+    const bool replaced = flag_of(drive, "replaced");
+    waiting += !replaced;
+    gone = gone || (!replaced && !obstacle[0]);
+    if (json_equal(drive, json_array_get(json_object_get(before, "drives"), i))) continue;
+    if (obstacle[0])
+      printf("%s is to be replaced, and waits for %s\n", name, obstacle);
+    else
+      printf("%s %s\n", name, replaced ? "has its new disk" : "is not to be replaced");
+  }
+  fflush(stdout);
+  return gone ? -1 : waiting;
+}
+
+static int replace_run(const char *command, const char *address, const char *path, bool waits) {
+  json_t *doc = cmd_ask_ok(address, "POST", path);
+  int waiting = replace_print(doc, NULL);
+  while (waits && waiting > 0) {
+    json_t *before = doc;
+    usleep(ANSWER_POLL_US);
+    doc = cmd_ask_ok(address, "GET", path);
+    waiting = replace_print(doc, before);
+    json_decref(before);
+  }
+  if (!doc) return CMD_FAILED;
+  json_decref(doc);
+  if (waiting > 0) printf("`kofn heal watch` waits until the cluster is whole\n");
+  if (!waits) return CMD_OK;
+  if (waiting == 0) return heal_watch(address, UINT64_MAX);
+  fprintf(stderr, "kofn %s: the order was cancelled or has expired; `kofn %s replace` renews it\n",
+          command, command);
+  return CMD_FAILED;
+}
+
+int cmd_replace(const struct cmd_args *a) {
+  const char *command = a->command, *moved = a->peer_address;
+  char path[ADMIN_PATH_BYTES_MAX], move[ADMIN_PATH_BYTES_MAX / 2] = "&address=";
+  if (moved && !cmd_path_append(move, sizeof move, moved))
+    return cmd_misused(command, "the address is too long");
+  const char *action = a->force ? "force" : "replace";
+  snprintf(path, sizeof path, "/admin/v1/replace?action=%s%s&%s=", a->cancel ? "cancel" : action,
+           moved ? move : "", command);
+  if (!cmd_path_append(path, sizeof path, a->words[0]))
+    return cmd_misused(command, "the name is too long");
+  return replace_run(command, a->address, path, a->wait);
 }

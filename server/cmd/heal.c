@@ -8,20 +8,6 @@
 #define BAR_WIDTH 20
 #define WATCH_LINE_MS 5000 /* between two lines where the output is no terminal */
 
-const char cmd_heal_help[] =
-    "usage: kofn heal list [--json] [ADMIN]\n"
-    "       kofn heal watch [--timeout TIME] [ADMIN]\n"
-    "       kofn heal bandwidth SIZE|auto|0 [ADMIN]\n\n"
-    "Drives rebuild what they lack by themselves. These commands show and pace that work.\n\n"
-    "list       names every key that a drive lacks, and why it cannot be healed if it was set "
-    "aside.\n"
-    "watch      shows the progress, and exits 0 when every drive has all its rows and chunks. It\n"
-    "           exits 1 after --timeout, such as 90s or 2h.\n"
-    "bandwidth  limits heal and scrub on each host to SIZE a second, until that host starts "
-    "again.\n"
-    "           `auto` takes what clients leave, and 0 pauses both.\n\n"
-    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
-
 /* Prints what keeps a cluster from being whole, apart from the queues. */
 static void print_obstacle(const json_t *status) {
   size_t i, j;
@@ -123,15 +109,15 @@ static void list_print(const json_t *doc) {
   }
 }
 
-static int heal_list(const char *address, bool json) {
-  json_t *doc = list_all(address),
-         *status = doc ? cmd_ask_ok(address, "GET", "/admin/v1/status") : NULL;
+int cmd_heal_list(const struct cmd_args *a) {
+  json_t *doc = list_all(a->address),
+         *status = doc ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
   if (!doc) return CMD_FAILED;
   json_t *heal = json_object_get(status, "heal");
   if (heal) json_object_set(doc, "progress", heal);
-  if (json) print_json(doc);
-  if (!json) list_print(doc);
-  if (!json && heal && !flag_of(heal, "whole")) {
+  if (a->json) print_json(doc);
+  if (!a->json) list_print(doc);
+  if (!a->json && heal && !flag_of(heal, "whole")) {
     print_heal(status);
     putchar('\n');
   }
@@ -180,12 +166,20 @@ int heal_watch(const char *address, uint64_t timeout_ms) {
   return CMD_FAILED;
 }
 
-static int heal_bandwidth(const char *address, const char *size) {
+int cmd_heal_watch(const struct cmd_args *a) {
+  uint64_t timeout_ms = UINT64_MAX;
+  if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
+    return cmd_misused("heal", "--timeout wants a time such as 90s or 2h, not `%s`", a->timeout);
+  return heal_watch(a->address, timeout_ms);
+}
+
+int cmd_heal_bandwidth(const struct cmd_args *a) {
+  const char *size = a->words[0];
   char path[256] = "/admin/v1/repair-bandwidth?bytes=";
   size_t i;
   json_t *drive;
   if (!cmd_path_append(path, sizeof path, size)) return cmd_misused("heal", "that is no size");
-  json_t *doc = cmd_ask_ok(address, "PUT", path);
+  json_t *doc = cmd_ask_ok(a->address, "PUT", path);
   if (!doc) return CMD_FAILED;
   printf("the bandwidth of heal and scrub is now %s\n", size);
   json_array_foreach(json_object_get(doc, "drives_not_heard"), i, drive) {
@@ -193,22 +187,4 @@ static int heal_bandwidth(const char *address, const char *size) {
   }
   json_decref(doc);
   return CMD_OK;
-}
-
-int cmd_heal(int argc, char **argv) {
-  const char *timeout = NULL;
-  uint64_t timeout_ms = UINT64_MAX;
-  bool json = cmd_take_flag(&argc, argv, "--json");
-  if (!cmd_take_option(&argc, argv, "--timeout", &timeout)) return CMD_REFUSED;
-  if (timeout && config_parse_time(timeout, &timeout_ms) < 0)
-    return cmd_misused("heal", "--timeout wants a time such as 90s or 2h, not `%s`", timeout);
-  const char *verb = argc > 1 ? argv[1] : "";
-  bool list = strcmp(verb, "list") == 0 && !timeout, watch = strcmp(verb, "watch") == 0 && !json;
-  bool bandwidth = strcmp(verb, "bandwidth") == 0 && argc > 2 && !json && !timeout;
-  if (!list && !watch && !bandwidth)
-    return cmd_misused("heal", "wants `list`, `watch` or `bandwidth SIZE`");
-  const char *address = cmd_last_address(argc, argv, bandwidth ? 2 : 1);
-  if (!address) return CMD_REFUSED;
-  if (bandwidth) return heal_bandwidth(address, argv[2]);
-  return list ? heal_list(address, json) : heal_watch(address, timeout_ms);
 }

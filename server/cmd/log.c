@@ -4,13 +4,6 @@
 
 #include "server/cmd/cmd.h"
 
-const char cmd_log_help[] =
-    "usage: kofn log [--level LEVEL] [--format FORMAT] [--access-format FORMAT] [ADMIN]\n\n"
-    "Changes how one host logs until it stops, and prints what holds now.\n\n"
-    "--level LEVEL           debug, info, warn or error\n"
-    "--format FORMAT         text or json, for the log on standard error\n"
-    "--access-format FORMAT  text or json, for server.access_log\n";
-
 static const struct {
   const char *option, *param, *values[4], *words;
 } switches[] = {
@@ -27,23 +20,20 @@ static const char *switch_value(size_t index, const char *typed) {
   return NULL;
 }
 
-int cmd_log(int argc, char **argv) {
+int cmd_log(const struct cmd_args *a) {
+  const char *const typed[ARRAY_LEN(switches)] = {a->level, a->format, a->access_format};
   char path[128] = "/admin/v1/log";
   bool changes = false;
   for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
-    const char *typed = NULL;
-    if (!cmd_take_option(&argc, argv, switches[i].option, &typed)) return CMD_REFUSED;
-    if (!typed) continue;
-    const char *value = switch_value(i, typed);
+    if (!typed[i]) continue;
+    const char *value = switch_value(i, typed[i]);
     if (!value) return cmd_misused("log", "%s is %s", switches[i].option, switches[i].words);
     size_t len = strlen(path);
     snprintf(path + len, sizeof path - len, "%c%s=%s", changes ? '&' : '?', switches[i].param,
              value);
     changes = true;
   }
-  const char *address = cmd_last_address(argc, argv, 0);
-  if (!address) return CMD_REFUSED;
-  json_t *doc = cmd_ask_ok(address, changes ? "PUT" : "GET", path);
+  json_t *doc = cmd_ask_ok(a->address, changes ? "PUT" : "GET", path);
   if (!doc) return CMD_FAILED;
   for (size_t i = 0; i < ARRAY_LEN(switches); i++) {
     const char *value = json_string_value(json_object_get(doc, switches[i].param));

@@ -3,24 +3,6 @@
 
 #include "server/cmd/answer.h"
 
-const char cmd_lost_help[] =
-    "usage: kofn lost list [--json] [ADMIN]\n"
-    "       kofn lost forget [--yes] [ADMIN]\n"
-    "       kofn lost accept [--yes] [ADMIN]\n"
-    "       kofn lost mend [ADMIN]\n\n"
-    "list    names the objects, versions and open uploads that have too few chunks. One is `lost`\n"
-    "        if it can never be read again, and `waiting` while a drive that is away and not\n"
-    "        declared destroyed may have what it lacks. It also names keys whose last write\n"
-    "        cannot be decided now, and buckets and users whose records are gone. With --json\n"
-    "        each is one line of JSON.\n"
-    "forget  deletes those that are lost, and none that are waiting. It lists them and asks\n"
-    "        first, unless --yes is given.\n"
-    "accept  lets new disks serve although too few drives are left to fill them with everything.\n"
-    "        Replace all destroyed drives before. It names the risks and asks first, too.\n"
-    "mend    corrects the records that the list calls `outdated`, which have lost a move of their\n"
-    "        bucket to another pool. It deletes no object.\n\n"
-    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
-
 #define UNDECIDED_WORDS "a key with an undecided write answers 503 until one of its drives is back"
 
 struct tally {
@@ -178,45 +160,44 @@ static int accept_all(const char *address, const json_t *doc, bool yes) {
   return CMD_OK;
 }
 
-static int lost_accept(const char *address, bool yes) {
-  json_t *doc = cmd_ask_ok(address, "GET", "/admin/v1/lost/accept");
-  int result = doc ? accept_all(address, doc, yes) : CMD_FAILED;
+int cmd_lost_accept(const struct cmd_args *a) {
+  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/lost/accept");
+  int result = doc ? accept_all(a->address, doc, a->yes) : CMD_FAILED;
   json_decref(doc);
   return result;
 }
 
-static int lost_mend(const char *address) {
+int cmd_lost_mend(const struct cmd_args *a) {
   struct tally t;
-  if (!lost_walk(address, "POST", false, &t)) return CMD_FAILED;
+  if (!lost_walk(a->address, "POST", false, &t)) return CMD_FAILED;
   printf("%lld mended, %lld outdated\n", t.mended, t.outdated);
   if (t.outdated) fprintf(stderr, "kofn lost: try again when `kofn status` shows every drive up\n");
   return t.outdated ? CMD_FAILED : CMD_OK;
 }
 
-int cmd_lost(int argc, char **argv) {
-  const bool json = cmd_take_flag(&argc, argv, "--json"), yes = cmd_take_flag(&argc, argv, "--yes");
-  const char *verb = argc > 1 ? argv[1] : "";
-  const bool forget = strcmp(verb, "forget") == 0, accept = strcmp(verb, "accept") == 0;
-  const bool mend = strcmp(verb, "mend") == 0;
+/* What is left of a bucket or user without a record is intact, and stays. */
+static bool can_forget(const struct tally *t) {
+  return t->lost > t->no_record_lost;
+}
+
+int cmd_lost_list(const struct cmd_args *a) {
   struct tally t;
-  if (forget || accept ? json : yes || (mend ? json : strcmp(verb, "list") != 0))
-    return cmd_misused("lost",
-                       "wants `list [--json]`, `forget [--yes]`, `accept [--yes]` or `mend`");
-  const char *address = cmd_last_address(argc, argv, 1);
-  if (!address) return CMD_REFUSED;
-  if (accept) return lost_accept(address, yes);
-  if (mend) return lost_mend(address);
-  if (!yes) {
-    if (!lost_walk(address, "GET", json, &t)) return CMD_FAILED;
-    t.lost -= t.no_record_lost; /* What is left of those is intact, and stays. */
-    if (!forget && !json && t.lost) printf("`kofn lost forget` gives up what is lost\n");
-    if (!forget || !t.lost) return CMD_OK;
+  if (!lost_walk(a->address, "GET", a->json, &t)) return CMD_FAILED;
+  if (!a->json && can_forget(&t)) printf("`kofn lost forget` gives up what is lost\n");
+  return CMD_OK;
+}
+
+int cmd_lost_forget(const struct cmd_args *a) {
+  struct tally t;
+  if (!a->yes) {
+    if (!lost_walk(a->address, "GET", false, &t)) return CMD_FAILED;
+    if (!can_forget(&t)) return CMD_OK;
     printf(
         "What is lost will be deleted with all that is left of it, even under an object lock.\n"
         "Where a key has older versions, the newest of those becomes the current one.\n");
     if (!cmd_confirmed("lost")) return CMD_REFUSED;
   }
-  if (!lost_walk(address, "DELETE", false, &t)) return CMD_FAILED;
+  if (!lost_walk(a->address, "DELETE", false, &t)) return CMD_FAILED;
   if (t.lost)
     fprintf(stderr,
             "kofn lost: a delete needs W drives; `kofn cluster status` says whether the slots of "

@@ -3,17 +3,6 @@
 
 #include "server/cmd/answer.h"
 
-const char cmd_quota_help[] =
-    "usage: kofn quota set --bucket NAME|--user NAME [--bytes SIZE] [--objects N] [ADMIN]\n"
-    "       kofn quota clear --bucket NAME|--user NAME [ADMIN]\n"
-    "       kofn quota list [--bucket NAME|--user NAME] [--json] [ADMIN]\n\n"
-    "A write that would pass a quota gets 403 QuotaExceeded. The quota of a user covers all\n"
-    "buckets that the user owns. Older versions and open uploads count too.\n\n"
-    "set    sets a limit such as 500GiB or 1.5TB, or lifts it with `none`. The other stays.\n"
-    "clear  lifts both limits.\n"
-    "list   says what each bucket holds and may hold, and each user that has a quota.\n\n"
-    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
-
 static void print_figure(const json_t *entry, const char *name, bool is_size, const char *absent) {
   static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
   double size = (double)number_of(entry, name);
@@ -70,34 +59,19 @@ static int quota_ask(const char *address, const char *method, const char *path, 
   return CMD_OK;
 }
 
-int cmd_quota(int argc, char **argv) {
-  enum { BUCKET, USER, BYTES, OBJECTS, OPTIONS };
-  static const char *const options[OPTIONS] = {"--bucket", "--user", "--bytes", "--objects"};
-  const char *values[OPTIONS] = {0};
+int cmd_quota(const struct cmd_args *a) {
+  static const char *const names[] = {"bucket", "user", "bytes", "objects"};
+  const char *const values[ARRAY_LEN(names)] = {a->bucket, a->user, a->bytes, a->objects};
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/quota";
-  bool json = cmd_take_flag(&argc, argv, "--json");
-  for (unsigned i = 0; i < OPTIONS; i++) {
-    if (!cmd_take_option(&argc, argv, options[i], &values[i])) return CMD_REFUSED;
+  for (size_t i = 0; i < ARRAY_LEN(names); i++) {
     if (!values[i]) continue;
     size_t len = strlen(path);
-    snprintf(path + len, sizeof path - len, "%c%s=", strchr(path, '?') ? '&' : '?', options[i] + 2);
+    snprintf(path + len, sizeof path - len, "%c%s=", strchr(path, '?') ? '&' : '?', names[i]);
     if (!cmd_path_append(path, sizeof path, values[i]))
-      return cmd_misused("quota", "the value of %s is too long", options[i]);
+      return cmd_misused("quota", "the value of --%s is too long", names[i]);
   }
-  const char *verb = argc > 1 ? argv[1] : "";
-  bool set = strcmp(verb, "set") == 0, list = strcmp(verb, "list") == 0;
-  if (!set && !list && strcmp(verb, "clear") != 0)
-    return cmd_misused("quota", "wants `set`, `clear` or `list`");
-  if (values[BUCKET] ? values[USER] != NULL : !values[USER] && !list)
-    return cmd_misused("quota", "wants either --bucket NAME or --user NAME");
-  if (set != (values[BYTES] || values[OBJECTS]))
-    return cmd_misused("quota", set ? "`set` wants --bytes SIZE, --objects N or both"
-                                    : "only `set` takes --bytes and --objects");
-  const char *address = cmd_last_address(argc, argv, 1);
-  return address ? quota_ask(address,
-                             list  ? "GET"
-                             : set ? "PUT"
-                                   : "DELETE",
-                             path, json)
-                 : CMD_REFUSED;
+  const bool set = strcmp(a->verb, "set") == 0, list = strcmp(a->verb, "list") == 0;
+  if (set && !a->bytes && !a->objects)
+    return cmd_misused("quota", "`set` wants --bytes SIZE, --objects N or both");
+  return quota_ask(a->address, list ? "GET" : set ? "PUT" : "DELETE", path, a->json);
 }

@@ -5,19 +5,6 @@
 
 #include "server/cmd/answer.h"
 
-const char cmd_scrub_help[] =
-    "usage: kofn scrub start [--drive DRIVE] [--wait] [ADMIN]\n"
-    "       kofn scrub status [--json] [ADMIN]\n\n"
-    "A scrub reads every chunk and row of a drive again, compares the rows with the other drives, "
-    "and\n"
-    "has what is damaged or missing rebuilt. Each drive does so by itself within "
-    "repair.scrub_every.\n\n"
-    "start   scrubs all drives now, or the one that `kofn status` calls DRIVE. With --wait it "
-    "returns\n"
-    "        when they have finished. It exits 1 if a drive does not answer.\n"
-    "status  says how far each drive is, and what its latest scrub has found.\n\n"
-    "ADMIN is any host's admin address (127.0.0.1:9002 unless given).\n";
-
 /* Returns each drive's name with its scrub, which is null if the drive does not answer. */
 static json_t *scrubs_get(const char *address) {
   size_t i, j;
@@ -55,12 +42,12 @@ static void scrub_print(const char *name, const json_t *s) {
     printf("has not been scrubbed yet\n");
 }
 
-static int scrub_status(const char *address, bool json) {
-  json_t *scrubs = scrubs_get(address), *scrub;
+int cmd_scrub_status(const struct cmd_args *a) {
+  json_t *scrubs = scrubs_get(a->address), *scrub;
   const char *name;
   if (!scrubs) return CMD_FAILED;
-  if (json) print_json(scrubs);
-  json_object_foreach(json ? NULL : scrubs, name, scrub) scrub_print(name, scrub);
+  if (a->json) print_json(scrubs);
+  json_object_foreach(a->json ? NULL : scrubs, name, scrub) scrub_print(name, scrub);
   json_decref(scrubs);
   return CMD_OK;
 }
@@ -77,34 +64,22 @@ static bool scrub_wait(const char *address, const char *name) {
   return false;
 }
 
-static int scrub_start(const char *address, const char *only, bool wait) {
+int cmd_scrub_start(const struct cmd_args *a) {
   char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/scrub?drive=";
   size_t i;
   json_t *drive;
-  if (only && !cmd_path_append(path, sizeof path, only))
+  if (a->drive && !cmd_path_append(path, sizeof path, a->drive))
     return cmd_misused("scrub", "the drive's name is too long");
-  json_t *doc = cmd_ask_ok(address, "POST", only ? path : "/admin/v1/scrub");
+  json_t *doc = cmd_ask_ok(a->address, "POST", a->drive ? path : "/admin/v1/scrub");
   const json_t *silent = json_object_get(doc, "drives_not_heard"),
                *told = json_object_get(doc, "drives");
   bool good = doc && json_array_size(silent) == 0;
   json_array_foreach(silent, i, drive) scrub_print(json_string_value(drive), NULL);
-  json_array_foreach(wait ? told : NULL, i, drive) {
-    good = scrub_wait(address, json_string_value(drive)) && good;
+  json_array_foreach(a->wait ? told : NULL, i, drive) {
+    good = scrub_wait(a->address, json_string_value(drive)) && good;
   }
-  if (!wait && json_array_size(told))
+  if (!a->wait && json_array_size(told))
     printf("the scrub has begun; `kofn scrub status` says how far it is\n");
   json_decref(doc);
   return good ? CMD_OK : CMD_FAILED;
-}
-
-int cmd_scrub(int argc, char **argv) {
-  const char *drive = NULL;
-  bool json = cmd_take_flag(&argc, argv, "--json"), wait = cmd_take_flag(&argc, argv, "--wait");
-  if (!cmd_take_option(&argc, argv, "--drive", &drive)) return CMD_REFUSED;
-  bool start = argc > 1 && strcmp(argv[1], "start") == 0 && !json;
-  if (!start && (argc < 2 || strcmp(argv[1], "status") != 0 || wait || drive))
-    return cmd_misused("scrub", "wants `start` or `status`, each with its own options");
-  const char *address = cmd_last_address(argc, argv, 1);
-  if (!address) return CMD_REFUSED;
-  return start ? scrub_start(address, drive, wait) : scrub_status(address, json);
 }

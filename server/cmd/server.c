@@ -242,21 +242,17 @@ static void server_warn(const char *words) {
   log_warn("server", "%s", words);
 }
 
-int cmd_server(int argc, char **argv) {
+int cmd_server(const struct cmd_args *a) {
   struct config *s = NULL;
   struct cluster_map *map = NULL;
   struct config_error err = {""};
   struct capacity capacity;
   struct tls *tls = NULL;
   int result = CMD_REFUSED, ret;
-  if (argc < 2) return cmd_misused("server", "wants --config FILE, or directories");
-  if (strcmp(argv[1], "--config") == 0) {
-    if (argc != 3) return cmd_misused("server", "--config wants one file and nothing else");
-    ret = config_load(argv[2], &s, &err);
+  if (a->config) {
+    ret = config_load(a->config, &s, &err);
   } else {
-    for (int i = 1; i < argc; i++)
-      if (argv[i][0] == '-') return cmd_misused("server", "there is no option `%s`", argv[i]);
-    ret = config_for_dirs(argv + 1, (unsigned)argc - 1, &s, &err);
+    ret = config_for_dirs(a->words, a->word_count, &s, &err);
     if (ret == 0) ret = state_place_choose(s, &err);
   }
   if (ret == 0) ret = cluster_map_build(s, &map, &err);

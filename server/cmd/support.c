@@ -7,17 +7,10 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
-#include "server/cmd/cmd.h"
+#include "server/cmd/answer.h"
 
 #define TAR_BLOCK_BYTES 512
 #define FOLDER_BYTES 80
-
-const char cmd_support_help[] =
-    "usage: kofn support [--output FILE] [ADMIN]\n\n"
-    "Packs one host's status, settings, recent log and metrics into a tar file. It holds no\n"
-    "secrets, but it does name users, access keys, addresses, buckets and objects.\n\n"
-    "--output FILE  a new file, or - for standard output; kofn-support-HOST-TIME.tar unless "
-    "given\n";
 
 struct tar_head {
   char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], sum[8], type, link[100];
@@ -46,11 +39,6 @@ static void tar_add(FILE *f, const char *folder, const char *name, const char *t
   fwrite(zeros, 1, (TAR_BLOCK_BYTES - len % TAR_BLOCK_BYTES) % TAR_BLOCK_BYTES, f);
 }
 
-static const char *text_in(const json_t *doc, const char *name) {
-  const char *text = json_string_value(json_object_get(doc, name));
-  return text ? text : "";
-}
-
 /* Closes `fd`. */
 static int support_pack(int fd, const char *folder, const json_t *status, const json_t *texts) {
   char *status_text = json_dumps(status, JSON_INDENT(2) | JSON_SORT_KEYS);
@@ -61,9 +49,9 @@ static int support_pack(int fd, const char *folder, const json_t *status, const 
     return -ENOMEM;
   }
   tar_add(f, folder, "status.json", status_text);
-  tar_add(f, folder, "settings.yaml", text_in(texts, "settings"));
-  tar_add(f, folder, "log.txt", text_in(texts, "log"));
-  tar_add(f, folder, "metrics.txt", text_in(texts, "metrics"));
+  tar_add(f, folder, "settings.yaml", text_of(texts, "settings"));
+  tar_add(f, folder, "log.txt", text_of(texts, "log"));
+  tar_add(f, folder, "metrics.txt", text_of(texts, "metrics"));
   fwrite(zeros, sizeof zeros, 1, f);
   int err = ferror(f) ? -errno : 0;
   if (fclose(f) != 0) err = -errno;
@@ -84,7 +72,7 @@ static void support_folder(const char *host, char out[FOLDER_BYTES]) {
 
 static int support_write(const char *path, const json_t *status, const json_t *texts) {
   char folder[FOLDER_BYTES], name[FOLDER_BYTES + 4];
-  support_folder(text_in(status, "host"), folder);
+  support_folder(text_of(status, "host"), folder);
   snprintf(name, sizeof name, "%s.tar", folder);
   if (!path) path = name;
   bool to_file = strcmp(path, "-") != 0;
@@ -100,14 +88,10 @@ static int support_write(const char *path, const json_t *status, const json_t *t
   return CMD_OK;
 }
 
-int cmd_support(int argc, char **argv) {
-  const char *path = NULL;
-  if (!cmd_take_option(&argc, argv, "--output", &path)) return CMD_REFUSED;
-  const char *address = cmd_last_address(argc, argv, 0);
-  if (!address) return CMD_REFUSED;
-  json_t *texts = cmd_ask_ok(address, "GET", "/admin/v1/support");
-  json_t *status = texts ? cmd_ask_ok(address, "GET", "/admin/v1/status") : NULL;
-  int result = status ? support_write(path, status, texts) : CMD_FAILED;
+int cmd_support(const struct cmd_args *a) {
+  json_t *texts = cmd_ask_ok(a->address, "GET", "/admin/v1/support");
+  json_t *status = texts ? cmd_ask_ok(a->address, "GET", "/admin/v1/status") : NULL;
+  int result = status ? support_write(a->output, status, texts) : CMD_FAILED;
   json_decref(status);
   json_decref(texts);
   return result;

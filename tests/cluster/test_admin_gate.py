@@ -83,7 +83,7 @@ def commands(c):
     says(kofn("status", "--host", at, *trust, KOFN_ROOT_ACCESS_KEY="k"), 1, "KOFN_ROOT_SECRET_KEY")
     says(kofn("status", "--host", at, at), 2, "not both")
     says(kofn("status", at, *trust), 2, "--cacert needs")
-    says(kofn("status", at, "--host"), 2, "wants one value")
+    says(kofn("status", at, "--host"), 2, "needs a value")
     says(kofn("help", "where"), 0, "--host")
     other = Pair(c.dir / "other", "other.test")
     with running("1 host", server=f"tls: [{other.yaml}]") as misnamed:

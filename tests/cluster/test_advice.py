@@ -1,5 +1,6 @@
 """Every refusal ends with what to type next, and every command of kofn that a message names exists."""
 import functools
+import json
 import os
 import pathlib
 import re
@@ -21,9 +22,7 @@ def kofn(*args, **env):
 @functools.cache
 def verbs(command):
     """Returns the words that may follow a command, or None if there is no such command."""
-    done = kofn("help", command)
-    choices = re.findall(rf"kofn {command} \[?([a-z][a-z|-]*)", done.stdout.partition("\n\n")[0])
-    return None if done.returncode else {verb for choice in choices for verb in choice.split("|")}
+    return {c["name"]: c["verbs"] for c in json.loads(kofn("help", "--json").stdout)}.get(command)
 
 
 def exists(command, verb):

@@ -17,7 +17,7 @@ def refusals(c, _):
     for words, args in (("no such pool", ["nowhere"]), ("own records", ["system"]), ("--all POOL", []),
                         ("--all POOL", [B, "wide"])):
         assert kofn(c, "bucket", "move", "--all", *args, ends=2).count(words) == 1
-    assert "--all POOL" in kofn(c, "bucket", "status", "--all", ends=2)
+    assert "only `move`" in kofn(c, "bucket", "status", "--all", ends=2)
 
 
 def one_stays(c, store):

@@ -135,9 +135,9 @@ def refusals():
     with stored("1 host") as (c, store):
         for line, ends, words in (
                 ("heal mend", 2, "wants `list`"), ("heal watch --timeout soon", 2, "`soon`"),
-                ("heal list --timeout 1s", 2, "wants"), ("heal bandwidth fast", 1, "such as 50MiB"),
+                ("heal list --timeout 1s", 2, "only `watch`"), ("heal bandwidth fast", 1, "such as 50MiB"),
                 ("heal bandwidth 2TiB", 1, "up to 1TiB"), (f"heal bandwidth {'9' * 400}", 2, "no size"),
-                ("scrub stop", 2, "wants `start`"), ("scrub status --wait", 2, "its own options"),
+                ("scrub stop", 2, "wants `start`"), ("scrub status --wait", 2, "only `start`"),
                 ("scrub start --drive n9/d1", 1, "no drive"), ("drive check n1", 1, "no drive"),
                 ("drive eject n1/d1", 2, "wants `check`"), ("drive compact n1/d1 --trust", 2, "only `check`"),
                 ("drive check n1/d1 --trust --rebuild", 2, "not both"), (f"drive check {'x' * 9000}", 2, "too long")):

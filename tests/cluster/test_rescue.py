@@ -328,7 +328,7 @@ def refusals(s):
     (s.c.dir / "link").symlink_to(drive / "data")
     refused("--to DIR is missing", drive)
     refused("needs a value", drive, "--to")
-    refused("name the directories", "--to", to)
+    refused("DIR...", "--to", to)
     refused("not empty", drive, "--to", s.c.dir)
     refused("lies in this drive", drive, "--to", s.c.dir / "link/new")
     for words, *more in (("no option", "--all"), ("twice", "--to=x"), ("same directory", f"{drive}/."),

@@ -8,8 +8,8 @@ import shutil
 
 from machines import run
 
-TABLE = pathlib.Path(__file__).resolve().parents[2] / "server/cmd/main.c"
-COMMANDS = re.findall(r'^    \{"([a-z-]+)",', TABLE.read_text(), re.M)
+TABLE = pathlib.Path(__file__).resolve().parents[2] / "server/cmd/table.c"
+COMMANDS = re.findall(r'^  \{"([a-z-]+)",', TABLE.read_text(), re.M)
 OFFERS = {"kofn ": COMMANDS, "kofn help ": COMMANDS, "kofn ready ": ["read", "stop", "write"],
           "kofn key cr": ["create"], "kofn key create anna --pol": ["--policy"], "kofn status --ca": ["--cacert"]}
 # Each script prints what its shell offers for LINE. zsh completes only on a terminal, so its compadd is replaced.

@@ -1,0 +1,190 @@
+/* parse.c: checks a command line against its row of the table, and runs it.
+ *
+ *   take the options out -> choose the form -> --help? -> its options -> its words, ADMIN -> run */
+#include <stdlib.h>
+
+#include "server/cmd/advice.h"
+#include "server/cmd/table.h"
+
+static const char **member_of(struct cmd_args *a, size_t option) {
+  return (const char **)(void *)((char *)a + option);
+}
+
+/* Finds the option of "--flag", "--name" or "--name=VALUE". */
+static const struct cmd_option *option_named(const struct cmd_option *o, const char *arg) {
+  for (; o && o->name; o++) {
+    const size_t len = o->value ? strcspn(arg, "=") : strlen(arg);
+    if (slice_eq(slice_of(arg, len), slice_str(o->name))) return o;
+  }
+  return NULL;
+}
+
+/* Takes the options of `list` out of the words, or only the option `one` if that is not NULL. */
+static int take(const struct cmd_option *list, const struct cmd_option *one, struct cmd_args *a) {
+  a->word_count = 0;
+  for (char **arg = a->words; *arg; arg++) {
+    const struct cmd_option *o = option_named(list, *arg);
+    if (!o || (one && o != one)) {
+      a->words[a->word_count++] = *arg;
+      continue;
+    }
+    const char *equals = strchr(*arg, '=');
+    const char *value = !o->value ? o->name : equals ? equals + 1 : *++arg;
+    if (!value) return cmd_misused(a->command, "%s needs a value", o->name);
+    if (o->value && !o->repeats && *member_of(a, o->at))
+      return cmd_misused(a->command, "%s is given twice", o->name);
+    *member_of(a, o->at) = value;
+    a->given[a->given_count++] = (struct cmd_given){o->at, value};
+  }
+  a->words[a->word_count] = NULL;
+  return CMD_OK;
+}
+
+/* Flags go first, so that an option whose value was forgotten does not get a flag in its place. */
+static int take_options(const struct cmd *c, struct cmd_args *a) {
+  if (c->admin && take(cmd_admin_options, NULL, a) != CMD_OK) return CMD_REFUSED;
+  if (c->any_values) return take(c->options, NULL, a);
+  for (int valued = 0; valued < 2; valued++)
+    for (const struct cmd_option *o = c->options; o && o->name; o++)
+      if ((o->value != NULL) == valued && take(c->options, o, a) != CMD_OK) return CMD_REFUSED;
+  return CMD_OK;
+}
+
+static unsigned either_count(const struct cmd_form *f, struct cmd_args *a) {
+  unsigned count = 0;
+  for (const size_t *at = f->either; *at; at++) count += *member_of(a, *at) != NULL;
+  return count;
+}
+
+static bool same_verb(const struct cmd_form *f, const struct cmd_form *other) {
+  return strcmp(f->verb, other->verb) == 0;
+}
+
+/* Takes the verb out of the words. Returns NULL if no form has it. */
+static const struct cmd_form *choose_form(const struct cmd *c, struct cmd_args *a) {
+  const struct cmd_form *chosen = NULL;
+  for (const struct cmd_form *f = c->forms; f->verb; f++) {
+    if (f->verb[0] && (a->word_count == 0 || strcmp(f->verb, a->words[0]) != 0)) continue;
+    if (!chosen || (f->needed ? either_count(f, a) : !either_count(chosen, a))) chosen = f;
+  }
+  if (!chosen) return NULL;
+  a->verb = chosen->verb;
+  a->words += a->verb[0] != 0;
+  a->word_count -= a->verb[0] != 0;
+  return chosen;
+}
+
+/* Returns the traits of the word that the form expects at `index`. */
+static unsigned traits_at(const struct cmd_form *f, unsigned index) {
+  for (const struct cmd_word *w = f->words; w->name; w++)
+    if (w->traits & WORD_MANY || w == f->words + index) return w->traits;
+  return 0;
+}
+
+static bool asks_for_help(const struct cmd_form *f, const struct cmd_args *a) {
+  for (unsigned i = 0; i < a->word_count; i++)
+    if ((strcmp(a->words[i], "--help") == 0 || strcmp(a->words[i], "-h") == 0) &&
+        !(f && traits_at(f, i) & WORD_LITERAL))
+      return true;
+  return false;
+}
+
+/* Prints "`a`, `b` or `c`": the verbs, or only those that list `option` unless that is 0. */
+static void print_verbs(const struct cmd *c, size_t option) {
+  const struct cmd_form *held = NULL;
+  bool first = true;
+  for (const struct cmd_form *f = c->forms; f->verb; f++) {
+    if ((option && !cmd_form_lists(f, option)) || (held && same_verb(f, held))) continue;
+    if (held) fprintf(stderr, "%s`%s`", first ? "" : ", ", held->verb);
+    first = !held;
+    held = f;
+  }
+  if (held) fprintf(stderr, "%s`%s`", first ? "" : " or ", held->verb);
+}
+
+/* Names the forms of `like`'s verb, or all verbs without one. */
+static int refuse_form(const struct cmd *c, const struct cmd_form *like) {
+  const char *before = "`";
+  fprintf(stderr, "kofn %s: wants ", c->name);
+  if (!like) print_verbs(c, 0);
+  for (const struct cmd_form *f = c->forms; like && f->verb; f++) {
+    if (!same_verb(f, like)) continue;
+    fputs(before, stderr);
+    cmd_form_print(stderr, c, f, false);
+    fputc('`', stderr);
+    before = " or `";
+  }
+  fputc('\n', stderr);
+  return advice_help(c->name);
+}
+
+static int refuse_option(const struct cmd *c, const struct cmd_form *f,
+                         const struct cmd_option *o) {
+  for (const struct cmd_form *other = c->forms; other->verb; other++)
+    if (same_verb(other, f) && cmd_form_lists(other, o->at))
+      return cmd_misused(c->name, "%s takes no other option", cmd_option_of(c, f->either[0])->name);
+  fprintf(stderr, "kofn %s: `%s` does not take %s; only ", c->name, f->verb, o->name);
+  print_verbs(c, o->at);
+  fputs(" does\n", stderr);
+  return advice_help(c->name);
+}
+
+static int check_options(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
+  for (const struct cmd_option *o = c->options; !c->lenient && o && o->name; o++)
+    if (*member_of(a, o->at) && !cmd_form_lists(f, o->at)) return refuse_option(c, f, o);
+  for (unsigned i = 0; i < a->word_count; i++)
+    if (a->words[i][0] == '-' && a->words[i][1] &&
+        !(traits_at(f, i) & (WORD_DASHED | WORD_LITERAL)))
+      return cmd_misused(c->name, "there is no option `%s`", a->words[i]);
+  const unsigned count = either_count(f, a);
+  if (count == 1 || (count == 0 && !f->needed)) return CMD_OK;
+  const struct cmd_option *o = cmd_option_of(c, f->either[0]);
+  if (!f->either[1]) return cmd_misused(c->name, "%s %s is missing", o->name, o->value);
+  return cmd_misused(c->name, "wants either %s or %s%s", o->name,
+                     cmd_option_of(c, f->either[1])->name, count ? ", not both" : "");
+}
+
+/* Takes ADMIN out of the words. */
+static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
+  unsigned taken = 0;
+  for (const struct cmd_word *w = f->words; w->name; w++) {
+    const char *word = a->words[taken];
+    if (word && !(w->traits & WORD_NO_COLON && strchr(word, ':')))
+      taken = w->traits & WORD_MANY ? a->word_count : taken + 1;
+    else if (!(w->traits & WORD_OPTIONAL))
+      return refuse_form(c, f);
+  }
+  if (a->word_count > taken + (c->admin != NULL)) {
+    fprintf(stderr, "kofn %s: too many words for `%s ", c->name, c->name);
+    cmd_form_print(stderr, c, f, true);
+    fputs("`\n", stderr);
+    return advice_help(c->name);
+  }
+  const char *address = TAKE(a->words[taken]);
+  a->word_count = taken;
+  return c->admin ? cmd_address_choose(a, address) : CMD_OK;
+}
+
+static int check_and_run(const struct cmd *c, struct cmd_args *a) {
+  const struct cmd_form *f = choose_form(c, a);
+  if (asks_for_help(f, a)) {
+    cmd_help_print(c);
+    return CMD_OK;
+  }
+  if (!f) return refuse_form(c, NULL);
+  if (check_options(c, f, a) != CMD_OK || check_words(c, f, a) != CMD_OK) return CMD_REFUSED;
+  return f->run(a);
+}
+
+int cmd_run(const struct cmd *c, int argc, char **argv) {
+  struct cmd_args a = {.command = c->name, .words = argv, .word_count = (unsigned)argc};
+  a.given = calloc((size_t)argc + 1, sizeof *a.given);
+  if (!a.given) {
+    fprintf(stderr, "kofn: out of memory\n");
+    return CMD_FAILED;
+  }
+  int result = take_options(c, &a);
+  if (result == CMD_OK) result = check_and_run(c, &a);
+  free(a.given);
+  return result;
+}

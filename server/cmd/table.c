@@ -1,0 +1,358 @@
+/* table.c: every command of kofn, with its forms, options and help. See table.h. */
+#include "server/cmd/table.h"
+
+#include "server/bench/codec.h"
+#include "server/bench/system.h"
+
+#define AT CMD_AT
+#define FORMS(...) ((const struct cmd_form[]){__VA_ARGS__, {0}})
+#define OPTIONS(...) ((const struct cmd_option[]){__VA_ARGS__, {0}})
+#define NEEDS(...) .either = {__VA_ARGS__}, .needed = true
+#define JSON \
+  { AT(json), "--json", NULL, "prints JSON" }
+#define DRIVE \
+  { "DRIVE", WORD_DASHED, "a name that `kofn status` shows, such as n3/data/d1" }
+#define IGNORED \
+  { "", WORD_OPTIONAL | WORD_MANY | WORD_LITERAL }
+#define ANY_HOST "any host"
+#define OWN_HOST "a host on this machine; run the command as kofn's user or as root"
+
+const struct cmd_option cmd_admin_options[] = {
+    {AT(host), "--host", "H",
+     "in place of ADMIN, asks a host on another machine over TLS: NAME or NAME:PORT of its admin "
+     "port (" CMD_ADMIN_PORT " unless given)"},
+    {AT(cacert), "--cacert", "FILE",
+     "the certificates to trust (AWS_CA_BUNDLE, or the system's, unless given)"},
+    {0},
+};
+const char cmd_admin_note[] =
+    "Over TLS, a key of root comes from KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY, or else "
+    "from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
+
+static const struct cmd_option account_options[] = {
+    {AT(display_name), "--display-name", "TEXT", .repeats = true},
+    {AT(email), "--email", "TEXT", .repeats = true},
+    {AT(canonical_id), "--canonical-id", "HEX", .repeats = true},
+    {AT(policy), "--policy", "POLICY",
+     "readwrite (whatever the user may; the default), readonly, or buckets: "
+     "photos=readwrite,logs=readonly makes a key for these alone, of any owner. An IAM policy in "
+     "JSON, as \"$(cat FILE)\", takes away whatever it does not allow.",
+     true},
+    {AT(access_key), "--access-key", "KEY", "with --secret-file, stores a key that you have", true},
+    {AT(secret_file), "--secret-file", "FILE", .repeats = true},
+    {AT(user), "--user", "USER", .repeats = true},
+    JSON,
+    {0},
+};
+
+/* clang-format off */
+const struct cmd cmd_table[] = {
+  {"server", "run one host",
+   FORMS({"", cmd_server, NEEDS(AT(config))},
+         {"", cmd_server, {{"DIR", WORD_MANY,
+          "runs one host on these local drives, with no file: 1 directory has no redundancy, 2 are "
+          "1+1, 3 are 2+1, 4 are 2+2, 5 are 3+2, 6 and more are 4+2. An access key pair is "
+          "generated at the first start and printed once. S3 on 127.0.0.1:9000, admin on "
+          "127.0.0.1:9002, the console on 127.0.0.1:9003; KOFN_SERVER_S3_LISTEN and other "
+          "KOFN_SECTION_FIELD variables change that."}}}),
+   OPTIONS({AT(config), "--config", "FILE",
+            "runs the host that FILE (server.host) or KOFN_SERVER_HOST names."}),
+   .notes = {"SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits "
+             "0. With server.tls, SIGHUP reads the certificates again.",
+             "Exit status: 0 stopped, 1 failed while running, 2 refused to start.",
+             "To add a directory to a host without a file, start it from now on with a FILE like "
+             "this, which has its present directories and pool. Then add the new one, and run "
+             "`kofn cluster apply FILE`. STATE is the directory of the file `keys`, which each "
+             "start names."},
+   .example =
+     "  hosts: [{id: local, address: \"127.0.0.1:9001\", drives: [/data/d1, /data/d2, /data/d3]}]\n"
+     "  pools: [{name: default, k: 2, m: 1}]\n"
+     "  server: {state_dir: STATE, s3_listen: \"127.0.0.1:9000\"}\n"},
+
+  {"config", "check or print a configuration",
+   FORMS({"check", cmd_config, {{"FILE", WORD_DASHED}}, {AT(user)},
+          "reads FILE as `kofn server` would and says what it describes, with the losses that each "
+          "pool survives; or the first error with file, line, field and allowed range (exit status "
+          "2). The losses are those of the layout that this host has stored, or of a first start. "
+          "On the host's machine it also tries directories, logs and addresses."},
+         {"print", cmd_config, {{"FILE", WORD_DASHED}}, .help =
+          "writes the whole configuration with defaults filled in; secrets are shown as "
+          "\"(set)\"."},
+         {"fields", cmd_config_fields, {{"WORD", WORD_OPTIONAL}}, {AT(json)},
+          "lists the fields with default, range and meaning; with WORD, those named so."}),
+   OPTIONS({AT(user), "--user", "NAME",
+            "Root checks as the user NAME, or else as the owner of server.state_dir."}, JSON)},
+
+  {"status", "say how a cluster is",
+   FORMS({"", cmd_status, .options = {AT(json)}}), OPTIONS(JSON),
+   "Says which hosts and drives are in sight and how many more losses every pool survives.",
+   .admin = ANY_HOST},
+
+  {"ready", "say whether a host can serve now",
+   FORMS({"read", cmd_ready, .help =
+          "exits 0 if the host sees enough drives to read every object."},
+         {"write", cmd_ready, .help = "exits 0 if it sees enough drives to write every object."},
+         {"stop", cmd_ready, .help =
+          "exits 1 while drives of other hosts are away and writes could not do without this "
+          "one."}),
+   .about = "For health checks and scripts that wait. With exit status 1 it says what is lacking.",
+   .admin = "the host"},
+
+  {"heal", "list, watch and pace what is being healed",
+   FORMS({"list", cmd_heal_list, .options = {AT(json)},
+          "names every key that a drive lacks, and why it cannot be healed if it was set aside."},
+         {"watch", cmd_heal_watch, .options = {AT(timeout)},
+          "shows the progress, and exits 0 when every drive has all its rows and chunks."},
+         {"bandwidth", cmd_heal_bandwidth, {{"SIZE|auto|0", WORD_DASHED}}, .help =
+          "limits heal and scrub on each host to SIZE a second, until that host starts again. "
+          "`auto` takes what clients leave, and 0 pauses both."}),
+   OPTIONS({AT(timeout), "--timeout", "TIME", "exits 1 after this time, such as 90s or 2h."}, JSON),
+   "Drives rebuild what they lack by themselves. These commands show and pace that work.",
+   .admin = ANY_HOST},
+
+  {"scrub", "read every chunk again, or say how far that is",
+   FORMS({"start", cmd_scrub_start, .options = {AT(drive), AT(wait)},
+          "scrubs all drives now. It exits 1 if a drive does not answer."},
+         {"status", cmd_scrub_status, .options = {AT(json)},
+          "says how far each drive is, and what its latest scrub has found."}),
+   OPTIONS({AT(drive), "--drive", "DRIVE", "only the drive that `kofn status` calls DRIVE"},
+           {AT(wait), "--wait", NULL, "returns when the drives have finished."}, JSON),
+   "A scrub reads every chunk and row of a drive again, compares the rows with the other drives, "
+   "and has what is damaged or missing rebuilt. Each drive does so by itself within "
+   "repair.scrub_every.",
+   .admin = ANY_HOST},
+
+  {"drive", "check, replace or give up a drive, or compact its index",
+   FORMS({"check", cmd_drive_job, {DRIVE}, .either = {AT(rebuild), AT(trust)}, .help =
+          "reads the drive's index from its disk, takes the drive back into service and scrubs it. "
+          "A drive that has lost anything first copies its rows from its peers."},
+         {"compact", cmd_drive_job, {DRIVE}, .help =
+          "gives the free pages of the drive's index back to the file system. It needs room for a "
+          "copy of the pages that are in use."},
+         {"replace", cmd_replace, {{"DRIVE"}}, {AT(wait), AT(force)},
+          "lets the drive's host format the empty directory that it finds in the drive's place "
+          "within a day, and fill it from the other drives. The host may be down now. The old disk "
+          "serves until then, and never afterwards."},
+         {"replace", cmd_replace, {{"DRIVE"}}, NEEDS(AT(cancel))},
+         {"destroyed", cmd_drive_destroyed, {DRIVE}, {AT(wait), AT(yes)},
+          "declares that the drive will never answer again, so that its slots move to other drives "
+          "even where too few answer for that to be safe by itself. It names the risks and asks "
+          "first, unless --yes is given."}),
+   OPTIONS({AT(rebuild), "--rebuild", NULL,
+            "also replaces an index that cannot be read for bad sectors, and makes the missing "
+            "directories of chunks."},
+           {AT(trust), "--trust", NULL,
+            "lets a drive that has lost writes vote with what it has. Use it only if too many "
+            "drives were restored from copies to copy from the rest: deleted objects can come "
+            "back."},
+           {AT(wait), "--wait", NULL,
+            "returns when the drive is replaced and every drive has all its rows and chunks, or "
+            "when the slots of a destroyed drive have moved."},
+           {AT(force), "--force", NULL,
+            "takes the directory even if no disk is mounted where the old one was."},
+           {AT(cancel), "--cancel", NULL, "takes the order back."}, {AT(yes), "--yes"}),
+   "The drive is out of service during check and compact, and heals what it has missed afterwards.",
+   .admin = ANY_HOST},
+
+  {"host", "put a new machine in a lost one's place",
+   FORMS({"replace", cmd_replace, {{"HOST"}}, {AT(wait), AT(peer_address), AT(force)}},
+         {"replace", cmd_replace, {{"HOST"}}, NEEDS(AT(cancel))}),
+   OPTIONS({AT(wait), "--wait", NULL, "returns when every drive has all its rows and chunks."},
+           {AT(peer_address), "--address", "NAME:PORT",
+            "tells the running hosts the new machine's peer address, if it has another."},
+           {AT(force), "--force", NULL,
+            "takes its directories even if no disks are mounted where the old ones were."},
+           {AT(cancel), "--cancel", NULL, "takes the order back."}),
+   "Lets a new machine take the place of HOST, which must be out of service. Start it before this "
+   "command or within a day, with HOST's configuration, empty drives and an empty state directory. "
+   "The other hosts fill its drives, and the old machine's never serve again.",
+   .admin = "a host that runs"},
+
+  {"cluster", "add, drain and remove hosts and drives",
+   FORMS({"plan", cmd_cluster_change, {{"FILE"}}, {AT(json)},
+          "says what would move, how long that takes, and which losses are survived before, during "
+          "and after. It exits 2 if apply would refuse the file. A new host must answer, unless "
+          "the file gives the sizes of its drives."},
+         {"plan", cmd_cluster_change, .options = {AT(json)}, NEEDS(AT(own))},
+         {"apply", cmd_cluster_change, {{"FILE"}}, {AT(wait), AT(force), AT(json)},
+          "begins the change, which goes on after any restart. The old file turns it round."},
+         {"apply", cmd_cluster_change, .options = {AT(wait), AT(force), AT(json)}, NEEDS(AT(own))},
+         {"status", cmd_cluster_status, .options = {AT(wait), AT(json)},
+          "says how far the slots are, and what they wait for."}),
+   OPTIONS({AT(own), "--own", NULL,
+            "takes the configuration that the asked host was started with."},
+           {AT(wait), "--wait", NULL, "returns when every slot has moved."},
+           {AT(force), "--force", NULL,
+            "applies the file although the data does not seem to fit, a new drive is missing, a "
+            "host is away while a pool is removed, or too few drives are up for a higher "
+            "write_quorum."}, JSON),
+   "Adds and removes hosts, drives and empty pools, and changes a pool's write_quorum, while "
+   "clients work. Start new hosts with the new file first. Only its hosts and pools are read, with "
+   "the overrides of the environment, and none of its secrets. FILE may be - for standard input.",
+   .admin = "a host that stays"},
+
+  {"lost", "list and give up what can never be read again",
+   FORMS({"list", cmd_lost_list, .options = {AT(json)},
+          "names the objects, versions and open uploads that have too few chunks. One is `lost` if "
+          "it can never be read again, and `waiting` while a drive that is away and not declared "
+          "destroyed may have what it lacks. It also names keys whose last write cannot be decided "
+          "now, and buckets and users whose records are gone."},
+         {"forget", cmd_lost_forget, .options = {AT(yes)},
+          "deletes those that are lost, and none that are waiting. It lists them and asks first."},
+         {"accept", cmd_lost_accept, .options = {AT(yes)},
+          "lets new disks serve although too few drives are left to fill them with everything. "
+          "Replace all destroyed drives before. It names the risks and asks first, too."},
+         {"mend", cmd_lost_mend, .help =
+          "corrects the records that the list calls `outdated`, which have lost a move of their "
+          "bucket to another pool. It deletes no object."}),
+   OPTIONS({AT(json), "--json", NULL, "prints each entry as one line of JSON."},
+           {AT(yes), "--yes", NULL, "answers in advance."}),
+   .admin = ANY_HOST},
+
+  {"where", "show on which drives a key lies",
+   FORMS({"", cmd_where, {{"BUCKET"}, {"KEY", WORD_LITERAL}}, {AT(json)}}), OPTIONS(JSON),
+   "Shows the partition, and for every slot the drive, whether it holds the newest row, and the "
+   "state of its chunk.",
+   .admin = ANY_HOST},
+
+  {"log", "change the level and format of a running host's log",
+   FORMS({"", cmd_log, .options = {AT(level), AT(format), AT(access_format)}}),
+   OPTIONS({AT(level), "--level", "LEVEL", "debug, info, warn or error"},
+           {AT(format), "--format", "FORMAT", "text or json, for the log on standard error"},
+           {AT(access_format), "--access-format", "FORMAT", "text or json, for server.access_log"}),
+   "Changes how one host logs until it stops, and prints what holds now.",
+   .admin = "the host"},
+
+  {"support", "pack status, settings, log and metrics into one file",
+   FORMS({"", cmd_support, .options = {AT(output)}}),
+   OPTIONS({AT(output), "--output", "FILE",
+            "a new file, or - for standard output; kofn-support-HOST-TIME.tar unless given"}),
+   "Packs one host's status, settings, recent log and metrics into a tar file. It holds no "
+   "secrets, but it does name users, access keys, addresses, buckets and objects.",
+   .admin = "the host"},
+
+  {"rescue", "rebuild objects from drives, without a cluster",
+   FORMS({"", cmd_rescue, {{"DIR", WORD_MANY}},
+          {AT(bucket), AT(prefix), AT(versions), AT(leftovers), AT(config), AT(key_file)},
+          NEEDS(AT(to))}),
+   OPTIONS({AT(to), "--to", "DIR",
+            "a new or empty directory; it gets BUCKET/KEY and _report.jsonl"},
+           {AT(bucket), "--bucket", "NAME", "only this bucket"},
+           {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT"},
+           {AT(versions), "--versions", NULL, "older versions too, into _versions/"},
+           {AT(leftovers), "--leftovers", NULL,
+            "those, and the data of all other chunk files, into _leftovers/"},
+           {AT(config), "--config", "FILE",
+            "opens encrypted objects with the encryption.keys of a configuration", true},
+           {AT(key_file), "--key-file", "FILE",
+            "a key of the server or of a client (SSE-C), in hex or base64; repeatable", true}),
+   "Rebuilds objects from the directories of drives, with no cluster running. An object needs any "
+   "k of its drives. The drives are only read.",
+   {"Exit status: 0 nothing was lost, 1 something was or may be lost, 2 refused to start."},
+   .any_values = true},
+
+  {"user", "add, list, disable, enable and remove users",
+   FORMS({"add", cmd_user_add, {{"NAME"}},
+          {AT(display_name), AT(email), AT(canonical_id), AT(json)}},
+         {"list", cmd_user_list, .options = {AT(json)}},
+         {"disable", cmd_user_change, {{"NAME"}}, {AT(json)},
+          "stops the user's keys within about a second, at every host."},
+         {"enable", cmd_user_change, {{"NAME"}}, {AT(json)}},
+         {"rm", cmd_user_change, {{"NAME"}}, {AT(json)},
+          "removes the user's keys too; its buckets stay, and are root's to deal with."}),
+   account_options, "Users own buckets; `root` may do everything.",
+   .admin = OWN_HOST, .any_values = true, .lenient = true},
+
+  {"key", "make, list, disable, enable and remove access keys",
+   FORMS({"create", cmd_key_create, {{"USER"}},
+          {AT(policy), AT(access_key), AT(secret_file), AT(json)}, "prints the secret, this once."},
+         {"list", cmd_key_list, .options = {AT(user), AT(json)}},
+         {"disable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
+         {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
+         {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}}),
+   account_options, "A key that is disabled or removed stops within about a second, at every host.",
+   .admin = OWN_HOST, .any_values = true, .lenient = true},
+
+  {"bucket", "move a bucket to another pool, and say where it is",
+   FORMS({"move", cmd_bucket_move, {{"BUCKET", WORD_NO_COLON}, {"POOL", WORD_NO_COLON}},
+          {AT(wait), AT(force), AT(json)},
+          "begins a move. Naming the bucket's present pool cancels one that still copies."},
+         {"move", cmd_bucket_move, {{"POOL", WORD_NO_COLON}}, {AT(wait), AT(force), AT(json)},
+          NEEDS(AT(all))},
+         {"status", cmd_bucket_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
+          {AT(wait), AT(json)},
+          "says where each bucket is, how far its move is, and what that waits for."}),
+   OPTIONS({AT(all), "--all", NULL,
+            "moves every bucket, one after the other. It names those that it cannot move, and then "
+            "exits 1. You can repeat it at any time."},
+           {AT(wait), "--wait", NULL,
+            "returns when the move has ended. It exits 1 if that was cancelled."},
+           {AT(force), "--force", NULL, "begins although the copy does not seem to fit."}, JSON),
+   "A move writes a bucket anew in another pool while clients use it, with its versions, locks and "
+   "open uploads. At its end, writes wait for a few seconds. It goes on after any restart.",
+   .admin = "any host, with its port"},
+
+  {"quota", "say what buckets and users hold, and limit it",
+   FORMS({"set", cmd_quota, .options = {AT(bytes), AT(objects), AT(json)},
+          "sets a limit such as 500GiB or 1.5TB, or lifts it with `none`. The other stays.",
+          NEEDS(AT(bucket), AT(user))},
+         {"clear", cmd_quota, .options = {AT(json)}, "lifts both limits.",
+          NEEDS(AT(bucket), AT(user))},
+         {"list", cmd_quota, .options = {AT(json)},
+          "says what each bucket holds and may hold, and each user that has a quota.",
+          .either = {AT(bucket), AT(user)}}),
+   OPTIONS({AT(bucket), "--bucket", "NAME"}, {AT(user), "--user", "NAME"},
+           {AT(bytes), "--bytes", "SIZE"}, {AT(objects), "--objects", "N"}, JSON),
+   "A write that would pass a quota gets 403 QuotaExceeded. The quota of a user covers all buckets "
+   "that the user owns. Older versions and open uploads count too.",
+   .admin = ANY_HOST},
+
+  {"cert", "make a certificate for trying TLS out",
+   FORMS({"self-signed", cmd_cert, {{"NAME", WORD_OPTIONAL | WORD_MANY,
+          "a hostname, a wildcard such as '*.s3.example.com', or an IP address; unless given: "
+          "localhost, 127.0.0.1, ::1 and the name of this machine"}}, {AT(dir), AT(days)}}),
+   OPTIONS({AT(dir), "--dir", "DIR",
+            "where the files go (the current directory unless given); none is overwritten"},
+           {AT(days), "--days", "N",
+            "how long the certificate is valid: 1 to 3650 (365 unless given)"}),
+   "Writes cert.pem and key.pem for trying TLS out, and prints the lines that use them."},
+
+  {"bench", "measure the erasure code, or a whole cluster",
+   FORMS({"codec", cmd_bench_codec, {{"OPTION", WORD_OPTIONAL | WORD_MANY | WORD_DASHED}},
+          .help = "measures the erasure code, in the options and columns of Ceph's benchmark:",
+          .bench = bench_codec_table},
+         {"system", cmd_bench_system, {{"OPTION", WORD_OPTIONAL | WORD_MANY | WORD_DASHED}},
+          .help = "puts a cluster under PUT, GET and degraded GET, once for each XOR kernel and "
+                  "pool, and says which differences are more than noise:",
+          .bench = bench_system_table}),
+   .notes = {"Exit status: 0 done, 1 failed, 2 refused."}},
+
+  {"version", "print the version",
+   FORMS({"", cmd_version, {{"", WORD_OPTIONAL | WORD_DASHED}, IGNORED}}),
+   .about = "Prints the version."},
+
+  {"help", "say how a command is used",
+   FORMS({"", cmd_help, {{"COMMAND", WORD_OPTIONAL}, IGNORED}, {AT(json)}}),
+   OPTIONS({AT(json), "--json", NULL, "without COMMAND, describes all commands as JSON."}),
+   "Says how a command is used, as --help or -h after the command does."},
+  {0},
+};
+/* clang-format on */
+
+const struct cmd *cmd_find(const char *name) {
+  for (const struct cmd *c = cmd_table; c->name; c++)
+    if (strcmp(c->name, name) == 0) return c;
+  return NULL;
+}
+
+const struct cmd_option *cmd_option_of(const struct cmd *c, size_t at) {
+  for (const struct cmd_option *o = c->options; o && o->name; o++)
+    if (o->at == at) return o;
+  return NULL;
+}
+
+bool cmd_form_lists(const struct cmd_form *f, size_t at) {
+  for (const size_t *listed = f->options; *listed; listed++)
+    if (*listed == at) return true;
+  return f->either[0] == at || f->either[1] == at;
+}
