@@ -31,14 +31,25 @@ static bool row_supersedes(const struct peer_request *req, const struct key_row 
   return id128_eq(&peek.op_id, &row->op_id) || (!peek.keep && !row->keep);
 }
 
-static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
-                          const struct version *ver, const struct row *row, struct key_state *ks) {
+static int key_state_newest(struct store_txn *txn, struct key_state *ks) {
   struct key_rows it;
   struct key_row at;
   int err = key_rows_open(txn, &ks->prefix, &it);
-  while (err == 0 && (err = key_rows_next(&it, &at)) > 0) {
+  if (err == 0) err = key_rows_next(&it, &at);
+  if (err > 0) ks->newest = at.ver;
+  key_rows_close(&it);
+  return MIN(err, 0);
+}
+
+static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
+                          const struct version *ver, const struct row *row, struct key_state *ks) {
+  struct named_rows it;
+  struct key_row at;
+  int err = named_rows_open(txn, &ks->prefix, version_as_id(ver), &it);
+  if (row) named_rows_add(&it, row->op_id);
+  if (row && !row->keep) named_rows_add(&it, ALIAS_NULL);
+  while (err == 0 && (err = named_rows_next(&it, &at)) > 0) {
     err = 0;
-    version_raise(&ks->newest, &at.ver);
     int c = version_cmp(&at.ver, ver);
     if (c > 0 && row && !ks->superseded && (at.chosen || MUTANT(SUPERSEDED_BY_ACCEPTED)))
       ks->superseded = row_supersedes(req, &at, row);
@@ -51,7 +62,7 @@ static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
     }
     if (c <= 0) break;
   }
-  key_rows_close(&it);
+  named_rows_close(&it);
   return MIN(err, 0);
 }
 
@@ -82,7 +93,9 @@ static int key_state_get(struct store_txn *txn, const struct peer_request *req,
   ks->known = true;
   err = promised_get(txn, &ks->prefix, &ks->promised);
   if (err == 0 && row) err = key_state_killed(txn, req, row, ks);
-  return err < 0 ? err : key_state_rows(txn, req, ver, row, ks);
+  if (err == 0) err = key_state_newest(txn, ks);
+  if (err < 0 || version_cmp(ver, &ks->newest) > 0) return err;
+  return key_state_rows(txn, req, ver, row, ks);
 }
 
 static struct version key_state_highest(const struct key_state *ks) {
@@ -295,6 +308,7 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
   if (err < 0) return batch_break(d, err);
   keys_row(&ks->prefix, &row->ver, &row_key);
   err = accept_put_row(d, req, row, &row_key);
+  if (err == 0 && !version_is_zero(&ks->newest)) err = aliases_add(d, &row_key, &rec, row);
   if (err < 0) return err;
   if (!ks->stored) d->batch.counters.rows++;
   d->batch.counters_changed = true;
@@ -317,18 +331,18 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
 static int kill_rows(struct drive *d, const struct key_record *rec, const struct row *mark,
                      const struct index_key *prefix) {
   struct version vers[KILL_ROWS_MAX];
-  struct key_rows it;
+  struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   unsigned count = 0;
-  int err = key_rows_open(d->batch.txn, prefix, &it);
-  while (err == 0 && count < KILL_ROWS_MAX && (err = key_rows_next(&it, &at)) > 0) {
+  int err = named_rows_open(d->batch.txn, prefix, mark->op_id, &it);
+  while (err == 0 && count < KILL_ROWS_MAX && (err = named_rows_next(&it, &at)) > 0) {
     err = 0;
     if (version_cmp(&at.ver, &mark->ver) < 0) break;
     if (row_peek(at.value, &peek) == 0 && id128_eq(&peek.op_id, &mark->op_id))
       vers[count++] = at.ver;
   }
-  key_rows_close(&it);
+  named_rows_close(&it);
   if (err < 0) return err;
   for (unsigned i = 0; i < count; i++) {
     err = drive_drop_row(d, prefix, rec, &vers[i], DROP_KILLED);
@@ -502,7 +516,7 @@ static int promise(struct drive *d, const struct peer_request *req, struct peer_
     return err;
   }
   /* Build the reply first: a drive that cannot read a key's rows must not promise. */
-  err = rows_reply(txn, req, reply);
+  err = rows_reply(d, txn, req, reply);
   if (err < 0) return err;
   if (!ks.known) {
     err = keys_make(txn, &req->bucket, req->key, &ks.prefix);

@@ -174,6 +174,7 @@ static void attach_run(void *arg) {
   life_note_loss(d);
   c->err = blobs_sweep(d);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_BOOT, d->identity.boot_counter);
+  if (c->err == 0) c->err = aliases_boot(d, txn);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_CLEAN, 0);
   if (c->err == 0) c->err = heal_recount(d, txn);
   if (c->err == 0 && c->trusted && d->batch.life.standing == STANDING_LOST && d->counters.rows)
@@ -214,6 +215,7 @@ static void drive_free(struct drive *d) {
   pthread_mutex_destroy(&d->failure_mutex);
   byte_writer_free(&d->segment.owed);
   free(TAKE(d->segment.aligned));
+  free(atomic_load(&d->alias_wish));
   free(d->presence);
   free(d->canonical);
   free(d->table);

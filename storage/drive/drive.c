@@ -142,7 +142,7 @@ static int read_verb(struct drive *d, struct store_txn *txn, struct peer_request
                      struct peer_reply *reply) {
   switch (req->verb) {
     case PEER_READ:
-      return keys_valid(req->key) ? rows_reply(txn, req, reply) : ERR_INVALID;
+      return keys_valid(req->key) ? rows_reply(d, txn, req, reply) : ERR_INVALID;
     case PEER_LIST:
       drive_list(d, txn, req, reply);
       return reply->err;
@@ -229,7 +229,7 @@ static void batch_begin_run(void *arg) {
   b->heal_added = 0;
   life_note_loss(d);
   if (d->heal.miscounted) (void)batch_break(d, heal_recount(d, b->txn));
-  if (!d->drops_waiting) return;
+  if (aliases_grant(d) < 0 || !d->drops_waiting) return;
   int done = drive_drop_superseded(d, DRIVE_DROPS_PER_BATCH);
   if (done < 0)
     batch_break(d, done);

@@ -154,6 +154,8 @@ int drive_check_access(struct drive *d);
 /* Runs between batches. Drops superseded rows and unlinks expired trash, at most `budget` items.
  * Returns the milliseconds until the next call is due, or UINT64_MAX if no work is left. */
 uint64_t drive_housekeep(struct drive *d, unsigned budget);
+/* Returns true if a reader has left work for drive_housekeep since. */
+bool drive_housekeep_is_wished(struct drive *d);
 
 /* Any thread may call these. A drive votes unless it has failed or lost something. */
 bool drive_votes(const struct drive *d);

@@ -79,7 +79,7 @@ struct key_record {
 struct slice key_record_encode(const struct key_record *rec, uint8_t buf[KEY_RECORD_BYTES_MAX]);
 _must_check_ int key_record_decode(struct slice value, struct key_record *ret_rec);
 /* Sets *ret_named if `names` is true of any row of the key other than `except`, which may be NULL.
- * An unreadable row counts as a match. */
+ * `id` is a name of those rows (alias.h). An unreadable row that may have it counts as a match. */
 _must_check_ int key_rows_name(struct store_txn *txn, const struct index_key *prefix,
                                const struct key_record *rec, const struct version *except,
                                bool (*names)(const struct row *row, const struct id128 *id),
@@ -155,7 +155,8 @@ struct drive {
   _Atomic uint64_t *bandwidth, own_bandwidth; /* the latter where no host keeps one */
   _Atomic bool written_off;
   _Atomic uint32_t home_changes;
-  atomic_bool buckets_deleted; /* a deleted bucket may have something left here */
+  atomic_bool buckets_deleted;             /* a deleted bucket may have something left here */
+  _Atomic(struct alias_wish *) alias_wish; /* alias.c, or NULL */
   struct {
     pthread_mutex_t mutex;
     struct heal_tallies *tallies; /* by partition, or NULL */
@@ -287,7 +288,7 @@ _must_check_ int bucket_check(struct store_txn *txn, const struct id128 *bucket)
 /* Returns ERR_BUCKET_DELETING or ERR_BUCKET_MOVING if the home is gone for good. */
 _must_check_ int bucket_check_exists(struct store_txn *txn, const struct id128 *bucket);
 /* Builds the reply to a READ or a granted PROMISE. */
-_must_check_ int rows_reply(struct store_txn *txn, const struct peer_request *req,
+_must_check_ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                             struct peer_reply *reply);
 
 void drive_list(struct drive *d, struct store_txn *txn, const struct peer_request *req,
@@ -341,8 +342,10 @@ enum drop_reason {
 _must_check_ int drive_drop_row(struct drive *d, const struct index_key *prefix,
                                 const struct key_record *rec, const struct version *ver,
                                 enum drop_reason reason);
-/* Removes a row, its flag and its queue entries, and nothing else. */
-_must_check_ int drive_erase_row(struct drive *d, const struct index_key *row_key);
+/* Removes a row, its flag, its aliases and its queue entries, and nothing else. `row` is NULL if
+ * the caller could not read it. */
+_must_check_ int drive_erase_row(struct drive *d, const struct index_key *row_key,
+                                 const struct row *row);
 /* Drops the rows that durable C flags supersede, for at most `budget` keys. Returns the number of
  * keys handled, or an error. */
 _must_check_ int drive_drop_superseded(struct drive *d, unsigned budget);

@@ -208,6 +208,7 @@ static void writer_housekeep(struct drive_lanes *l) {
 static void writer_inspect(struct drive_lanes *l) {
   bool serves = drive_check_all(l->drive) == 0;
   drive_stats_sample(l->drive);
+  if (drive_housekeep_is_wished(l->drive)) l->housekeep_ms = 0;
   l->inspect_ms = serves ? lanes_now_ms() + LANES_INSPECT_MS : LANES_NEVER;
   lanes_check_failed(l);
 }

@@ -226,8 +226,9 @@ static int chunks_set_aside(struct drive *d, enum store_table table) {
 
 /* Old rows must go, because their tombstones may have been purged. The chunks stay. */
 static int tend_wipe(struct drive *d) {
-  static const enum store_table tables[] = {STORE_ROWS, STORE_UNDECIDED, STORE_PROMISED, STORE_HEAL,
-                                            STORE_DROP, STORE_TRASH,     STORE_PURGE};
+  static const enum store_table tables[] = {STORE_ROWS,  STORE_UNDECIDED, STORE_PROMISED,
+                                            STORE_HEAL,  STORE_DROP,      STORE_TRASH,
+                                            STORE_PURGE, STORE_ALIAS};
   struct drive_batch *b = &d->batch;
   int err = 0;
   if (b->life.standing != STANDING_LOST) return 0;

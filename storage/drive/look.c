@@ -52,14 +52,15 @@ static bool row_ends(const struct row_peek *other, const struct row_peek *want) 
 static int view_others(struct store_txn *txn, const struct peer_request *req,
                        const struct row_peek *want, struct place_view *view) {
   struct version named = version_of_id(&want->op_id);
-  struct key_rows it;
+  struct named_rows it;
   struct key_row at;
   struct row_peek peek;
+  int err = named_rows_open(txn, &view->prefix, want->op_id, &it);
+  if (!want->keep) named_rows_add(&it, ALIAS_NULL);
   /* Only its mark ends a kept version at its own place, so the versions above it need no look. */
-  bool placed = want->keep && version_cmp(&named, &want->ver) == 0;
-  int err = placed ? key_rows_from(txn, &view->prefix, &named, &it)
-                   : key_rows_open(txn, &view->prefix, &it);
-  while (err == 0 && !view->ended && (err = key_rows_next(&it, &at)) > 0) {
+  if (err == 0 && want->keep && version_cmp(&named, &want->ver) == 0)
+    err = named_rows_skip_to(&it, &named);
+  while (err == 0 && !view->ended && (err = named_rows_next(&it, &at)) > 0) {
     err = 0;
     if (version_cmp(&at.ver, &named) < 0 && version_cmp(&at.ver, &want->ver) < 0) break;
     if (row_peek_sound(at.value, &req->bucket, req->key, &peek) < 0) continue;
@@ -67,7 +68,7 @@ static int view_others(struct store_txn *txn, const struct peer_request *req,
     view->ended = at.chosen;
     view->ending = view->ending || peek.kind != ROW_PUT;
   }
-  key_rows_close(&it);
+  named_rows_close(&it);
   return MIN(err, 0);
 }
 

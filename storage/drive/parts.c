@@ -98,11 +98,12 @@ static int version_is_gone(struct store_txn *txn, const struct index_key *prefix
                            const struct row *tomb, bool *ret_gone) {
   bool kept = !slice_eq(row_attr_find(tomb, UPLOAD_DONE_ATTR), SLICE_LIT(UPLOAD_DONE_PLAIN));
   struct version first;
-  struct key_rows it;
+  struct named_rows it;
   struct key_row at;
   if (!row_name(tomb, &first)) return 0;
-  int err = key_rows_open(txn, prefix, &it);
-  while (err == 0 && !*ret_gone && (err = key_rows_next(&it, &at)) > 0) {
+  int err = named_rows_open(txn, prefix, version_as_id(&first), &it);
+  named_rows_add(&it, ALIAS_NULL);
+  while (err == 0 && !*ret_gone && (err = named_rows_next(&it, &at)) > 0) {
     struct row_peek peek;
     int c = version_cmp(&at.ver, &first);
     err = 0;
@@ -110,7 +111,7 @@ static int version_is_gone(struct store_txn *txn, const struct index_key *prefix
     if (row_peek(at.value, &peek) < 0 || !at.chosen) continue;
     *ret_gone = c == 0 ? peek.kind == ROW_KILLED : !kept && !peek.keep && peek.kind != ROW_KILLED;
   }
-  key_rows_close(&it);
+  named_rows_close(&it);
   return MIN(err, 0);
 }
 

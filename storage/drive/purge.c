@@ -168,15 +168,27 @@ int floor_advance(struct drive *d, struct version *ret_floor) {
 
 /* ---- tombstones and marks ---- */
 
+static int row_stands_below(struct store_txn *txn, const struct index_key *prefix,
+                            const struct version *ver, bool *ret_below) {
+  struct key_rows it;
+  struct key_row at;
+  int err = key_rows_from(txn, prefix, ver, &it);
+  while (err >= 0 && !*ret_below && (err = key_rows_next(&it, &at)) > 0)
+    *ret_below = version_cmp(&at.ver, ver) < 0;
+  key_rows_close(&it);
+  return MIN(err, 0);
+}
+
 /* Sets *ret_leans if the key has a row that only this tombstone or mark keeps from counting. */
 static int rows_lean(struct store_txn *txn, const struct peer_request *req,
                      const struct index_key *prefix, bool *ret_leans) {
-  struct key_rows it;
+  struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   bool mark = req->mode & PLACE_MARK, keep = req->mode & PLACE_KEEP, leans = false;
-  int err = key_rows_open(txn, prefix, &it);
-  while (err == 0 && !leans && (err = key_rows_next(&it, &at)) > 0) {
+  int err = named_rows_open(txn, prefix, req->data_id, &it);
+  if (!keep) named_rows_add(&it, ALIAS_NULL);
+  while (err == 0 && !leans && (err = named_rows_next(&it, &at)) > 0) {
     bool below = version_cmp(&at.ver, &req->ver) < 0;
     err = 0;
     if (below && keep) break;
@@ -187,7 +199,8 @@ static int rows_lean(struct store_txn *txn, const struct peer_request *req,
     else
       leans = mark && peek.kind != ROW_KILLED && id128_eq(&peek.op_id, &req->data_id);
   }
-  key_rows_close(&it);
+  named_rows_close(&it);
+  if (err >= 0 && !mark && !keep) err = row_stands_below(txn, prefix, &req->ver, &leans);
   *ret_leans = leans;
   return MIN(err, 0);
 }
@@ -236,7 +249,7 @@ static int purge_row(struct drive *d, const struct peer_request *req, const stru
   err = rows_lean(d->batch.txn, req, &view.prefix, &leans);
   if (err == 0) err = promised_get(d->batch.txn, &view.prefix, &promised);
   if (err < 0 || leans) return err;
-  err = drive_erase_row(d, &view.row_key);
+  err = drive_erase_row(d, &view.row_key, &view.row);
   if (err == 0 && version_cmp(&promised, floor) <= 0)
     err = batch_del(d, STORE_PROMISED, index_key_slice(&view.prefix));
   if (err == 0) err = drive_register_purged(d, &rec);

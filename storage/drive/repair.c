@@ -18,7 +18,7 @@ static bool repair_copies(const struct peer_request *req) {
 static int unreadable_drop(struct drive *d, const struct place_view *view) {
   int err = purge_exhume(d, &view->prefix);
   if (err == 0 && view->at.chosen) err = usage_forget(d);
-  return err < 0 ? err : drive_erase_row(d, &view->row_key);
+  return err < 0 ? err : drive_erase_row(d, &view->row_key, NULL);
 }
 
 /* Keeps a chunk from the drive's former life, now that a row names it. The scrub that follows the
@@ -147,8 +147,10 @@ static int repair_blank(struct drive *d, const struct peer_request *req) {
   if (err < 0) return err;
   d->batch.counters.rows++;
   d->batch.counters_changed = true;
-  return batch_put(d, STORE_ROWS, index_key_slice(&row_key),
-                   slice_of(blank, ROW_FIXED_BYTES + !req->limit));
+  err = batch_put(d, STORE_ROWS, index_key_slice(&row_key),
+                  slice_of(blank, ROW_FIXED_BYTES + !req->limit));
+  const struct key_record rec = key_record_of(req);
+  return err < 0 ? err : aliases_add(d, &row_key, &rec, NULL);
 }
 
 static int repair_bucket(struct drive *d, const struct peer_request *req) {

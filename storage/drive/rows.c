@@ -9,6 +9,7 @@
 #include "storage/protocol/upload_key.h"
 
 #define INLINE_ENTRY_BYTES 8 /* length and CRC of a unit */
+#define WALK_ROWS_LONG 32    /* A READ of one version that passes so many rows asks for aliases. */
 
 struct slice key_record_encode(const struct key_record *rec, uint8_t buf[KEY_RECORD_BYTES_MAX]) {
   assert(rec->key.len <= KEY_BYTES_MAX);
@@ -36,17 +37,17 @@ int key_rows_name(struct store_txn *txn, const struct index_key *prefix,
                   const struct key_record *rec, const struct version *except,
                   bool (*names)(const struct row *row, const struct id128 *id),
                   const struct id128 *id, bool *ret_named) {
-  struct key_rows it;
+  struct named_rows it;
   struct key_row at;
   bool named = false;
-  int err = key_rows_open(txn, prefix, &it);
-  while (err == 0 && !named && (err = key_rows_next(&it, &at)) > 0) {
+  int err = named_rows_open(txn, prefix, *id, &it);
+  while (err == 0 && !named && (err = named_rows_next(&it, &at)) > 0) {
     struct row row;
     err = 0;
     if (except && version_cmp(&at.ver, except) == 0) continue;
     named = row_decode(at.value, &rec->bucket, rec->key, &row) < 0 || names(&row, id);
   }
-  key_rows_close(&it);
+  named_rows_close(&it);
   *ret_named = named;
   return MIN(err, 0);
 }
@@ -176,6 +177,7 @@ int row_chunk_state(struct store_txn *txn, const struct row *row, unsigned slot,
 
 /* What a READ collects, and what it asks for. */
 struct rows_run {
+  struct drive *d;
   struct store_txn *txn;
   const struct peer_request *req;
   struct peer_rows *rows;
@@ -254,6 +256,28 @@ static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
   return err < 0 ? err : there;
 }
 
+/* Collects every row of one version, or the "null" rows down to the one that counts. */
+static int rows_of_version(struct rows_run *run, const struct index_key *prefix) {
+  const struct peer_request *req = run->req;
+  const bool null = id128_is_zero(&req->data_id);
+  struct version named = version_of_id(&req->data_id);
+  int err = null ? 0 : rows_mark(run, prefix);
+  if (err != 0) return MIN(err, 0);
+
+  struct named_rows it;
+  struct key_row at;
+  unsigned passed = 0;
+  err = named_rows_open(run->txn, prefix, null ? ALIAS_NULL : req->data_id, &it);
+  while (err == 0 && !run->done && (err = named_rows_next(&it, &at)) > 0) {
+    if (version_cmp(&at.ver, &named) < 0) break;
+    err = rows_add(run, &at);
+    if (!null && !run->rows->more) run->done = false;
+    if (++passed == WALK_ROWS_LONG) aliases_wish(run->d, &req->bucket, req->key);
+  }
+  named_rows_close(&it);
+  return MIN(err, 0);
+}
+
 static int rows_collect(struct rows_run *run) {
   const struct peer_request *req = run->req;
   struct peer_rows *rows = run->rows;
@@ -266,19 +290,12 @@ static int rows_collect(struct rows_run *run) {
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   err = promised_get(run->txn, &prefix, &rows->promised);
   if (err < 0) return err;
-  bool by_op = (req->flags & PEER_BY_OP) && !id128_is_zero(&req->data_id);
-  struct version named = version_of_id(&req->data_id);
-  if (by_op) err = rows_mark(run, &prefix);
-  if (err != 0) return MIN(err, 0);
+  if (req->flags & PEER_BY_OP) return rows_of_version(run, &prefix);
 
   struct key_rows it;
   struct key_row at;
   err = key_rows_open(run->txn, &prefix, &it);
-  while (err == 0 && !run->done && (err = key_rows_next(&it, &at)) > 0) {
-    if (by_op && version_cmp(&at.ver, &named) < 0) break;
-    err = rows_add(run, &at);
-    if (by_op && !rows->more) run->done = false; /* collect every row of the version */
-  }
+  while (err == 0 && !run->done && (err = key_rows_next(&it, &at)) > 0) err = rows_add(run, &at);
   key_rows_close(&it);
   return MIN(err, 0);
 }
@@ -295,9 +312,10 @@ static int rows_inline(struct store_txn *txn, const struct peer_request *req,
   return 0;
 }
 
-int rows_reply(struct store_txn *txn, const struct peer_request *req, struct peer_reply *reply) {
+int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+               struct peer_reply *reply) {
   struct peer_rows rows;
-  struct rows_run run = {.txn = txn, .req = req, .rows = &rows};
+  struct rows_run run = {.d = d, .txn = txn, .req = req, .rows = &rows};
   run.killed.max = (size_t)PEER_KILLED_MAX * PEER_KILLED_BYTES;
   rows.count = rows.inline_unit_count = rows.killed_count = 0;
   rows.more = false;

@@ -18,7 +18,7 @@ static int shed_row(struct drive *d, const struct index_key *prefix, const struc
   if (err <= 0) return err;
   keys_row(prefix, &at.ver, &row_key);
   err = drive_drop_row(d, prefix, rec, &at.ver, DROP_BUCKET);
-  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key);
+  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key, NULL);
   if (err == 0) err = batch_del(d, STORE_PROMISED, index_key_slice(&row_key));
   return err < 0 ? err : 1;
 }

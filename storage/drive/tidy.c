@@ -76,7 +76,7 @@ static int space_drop_row(struct drive *d, const struct id128 *space) {
   if (err < 0) return err;
   keys_row(&prefix, &at.ver, &row_key);
   err = drive_drop_row(d, &prefix, &rec, &at.ver, DROP_BUCKET);
-  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key);
+  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key, NULL);
   return err < 0 ? err : keys_release(d->batch.txn, space, rec.key);
 }
 
@@ -103,7 +103,7 @@ static int context_drop(struct drive *d, uint64_t root, unsigned *budget) {
       t = 0;
     } else if (err == 0) {
       bool buried = tables[t] == STORE_PURGE && v.len >= 2 && load_be16(v.data);
-      err = buried ? drive_erase_row(d, &k) : batch_del(d, tables[t], index_key_slice(&k));
+      err = buried ? drive_erase_row(d, &k, NULL) : batch_del(d, tables[t], index_key_slice(&k));
     }
     if (err < 0) return err;
   }

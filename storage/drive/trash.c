@@ -21,6 +21,7 @@
 
 #define DROP_ROWS_MAX 64 /* rows of one key dropped in one go; what is left comes next time */
 #define DROP_MOVED_MAX 8 /* further re-proposals keep their old rows, but are listed once */
+_Static_assert(DROP_MOVED_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows follows them all");
 #define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
 #define TRASH_BUDGET_MAX 256
 #define TRASH_AGAIN_MS_MIN 100  /* A chunk that is put back must not be due again at once. */
@@ -66,12 +67,13 @@ static int trash_chunks(struct drive *d, enum store_table table, const struct ke
   return err;
 }
 
-int drive_erase_row(struct drive *d, const struct index_key *row_key) {
+int drive_erase_row(struct drive *d, const struct index_key *row_key, const struct row *row) {
   struct index_key flag;
   keys_flag(row_key, &flag);
   if (d->batch.counters.rows > 0) d->batch.counters.rows--;
   d->batch.counters_changed = true;
-  int err = batch_del(d, STORE_ROWS, index_key_slice(row_key));
+  int err = aliases_remove(d, row_key, row);
+  if (err == 0) err = batch_del(d, STORE_ROWS, index_key_slice(row_key));
   if (err == 0) err = batch_del(d, STORE_ROWS, index_key_slice(&flag));
   if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(row_key));
   if (err == 0) err = batch_del(d, STORE_PURGE, index_key_slice(row_key));
@@ -101,7 +103,7 @@ int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct
   bool chosen = store_get(txn, STORE_ROWS, index_key_slice(&flag), &v) == 0;
   if (reason == DROP_SUPERSEDED && !chosen) fate = PARTS_UNSURE;
 
-  err = drive_erase_row(d, &row_key);
+  err = drive_erase_row(d, &row_key, &row);
   if (err == 0 && (chosen || MUTANT(USAGE_DROPS_UNFLAGGED))) err = usage_note(d, rec, &row, false);
   if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_BLOB, rec, &data_id);
   if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_INLINE, rec, &data_id);
@@ -142,13 +144,16 @@ static bool superseded_is(struct superseded_by *s, const struct row_peek *peek, 
   return false;
 }
 
-static void superseded_note(struct superseded_by *s, const struct row_peek *peek) {
+static void superseded_note(struct superseded_by *s, const struct row_peek *peek,
+                            struct named_rows *rows) {
   if (!peek->keep || MUTANT(KEEP_DROPPED)) s->null_chosen = true;
   if (is_placed(peek) || s->moved_count == DROP_MOVED_MAX) return;
   for (unsigned i = 0; i < s->moved_count; i++)
     if (id128_eq(&s->moved[i].op_id, &peek->op_id)) return;
   s->moved[s->moved_count++] =
       (struct moved){.at = peek->ver, .op_id = peek->op_id, .keep = peek->keep};
+  named_rows_add(rows, peek->op_id);
+  if (s->moved_count == DROP_MOVED_MAX) named_rows_remove(rows, ALIAS_MOVED);
 }
 
 /* Collects superseded rows in table order, and sets *ret_more if some did not fit. Unreadable rows
@@ -156,13 +161,14 @@ static void superseded_note(struct superseded_by *s, const struct row_peek *peek
 static int superseded_rows(struct store_txn *txn, const struct index_key *prefix,
                            const struct key_record *rec, struct version vers[DROP_ROWS_MAX],
                            unsigned *ret_count, bool *ret_more, struct superseded_by *by) {
-  struct key_rows it;
+  struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   unsigned count = 0;
   *ret_more = false;
-  int err = key_rows_open(txn, prefix, &it);
-  while (err == 0 && (err = key_rows_next(&it, &at)) > 0) {
+  int err = named_rows_open(txn, prefix, ALIAS_NULL, &it);
+  named_rows_add(&it, ALIAS_MOVED);
+  while (err == 0 && (err = named_rows_next(&it, &at)) > 0) {
     err = 0;
     if (row_peek_sound(at.value, &rec->bucket, rec->key, &peek) < 0) continue;
     bool goes = superseded_is(by, &peek, at.chosen);
@@ -171,9 +177,9 @@ static int superseded_rows(struct store_txn *txn, const struct index_key *prefix
       break;
     }
     if (goes) vers[count++] = at.ver;
-    if (at.chosen || MUTANT(DROP_ACCEPTED)) superseded_note(by, &peek);
+    if (at.chosen || MUTANT(DROP_ACCEPTED)) superseded_note(by, &peek, &it);
   }
-  key_rows_close(&it);
+  named_rows_close(&it);
   *ret_count = count;
   return MIN(err, 0);
 }
@@ -200,6 +206,7 @@ static int place_moved(struct drive *d, const struct index_key *prefix,
   err = row_encode(&row, NULL, 0, &rec->bucket, rec->key, &bytes, &len);
   if (err < 0) return err;
   err = batch_put(d, STORE_ROWS, index_key_slice(&to), slice_of(bytes, len));
+  if (err == 0) err = aliases_add(d, &to, rec, &row);
   free(bytes);
   if (err < 0) return err;
   d->batch.counters.rows++;
@@ -328,7 +335,12 @@ static void trash_run(void *arg) {
   }
 }
 
+bool drive_housekeep_is_wished(struct drive *d) {
+  return atomic_load(&d->alias_wish);
+}
+
 static uint64_t housekeep_delay(struct drive *d) {
+  if (drive_housekeep_is_wished(d)) return 0;
   if (d->drops_waiting || (!d->usage_rests && d->life.level >= LEVEL_REPAIR)) return 0;
   if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
   if (drive_below_reserve(d)) return 0;

@@ -73,20 +73,37 @@ int upload_trace_check(struct store_txn *txn, const struct peer_request *req) {
   return version_cmp(&start, &joined) <= 0 ? ERR_NO_VOTE : 0;
 }
 
+/* Sets *ret_any if STORE_UNDECIDED has a row of the key. */
+static int undecided_any(struct store_txn *txn, const struct index_key *prefix, bool *ret_any) {
+  struct index_key at = *prefix;
+  struct key_row row;
+  struct slice v;
+  while (!*ret_any) {
+    int err = keys_seek(txn, STORE_UNDECIDED, &at, &v);
+    if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+    if (!slice_starts_with(index_key_slice(&at), index_key_slice(prefix))) break;
+    err = key_row_get(txn, &at, &row);
+    if (err < 0 && err != ERR_NOT_FOUND) return err;
+    *ret_any = err == 0 && !row.chosen;
+    at.bytes[at.len++] = 0;
+  }
+  return 0;
+}
+
 static int view_object(struct store_txn *txn, struct upload_view *u) {
   struct index_key prefix;
-  struct key_rows it;
+  struct named_rows it;
   struct key_row at;
   int err = keys_find(txn, &u->object.bucket, u->object.key, &prefix);
   if (err == 0) err = promised_get(txn, &prefix, &u->promised);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   err = parts_named(txn, &prefix, &u->object, &u->upload, &u->named);
   if (err < 0) return err;
-  err = key_rows_open(txn, &prefix, &it);
-  while (err >= 0 && !u->undecided && (err = key_rows_next(&it, &at)) > 0)
+  err = named_rows_open(txn, &prefix, u->upload, &it);
+  while (err >= 0 && !u->undecided && (err = named_rows_next(&it, &at)) > 0)
     u->undecided = !at.chosen;
-  key_rows_close(&it);
-  return MIN(err, 0);
+  named_rows_close(&it);
+  return err < 0 ? err : undecided_any(txn, &prefix, &u->undecided);
 }
 
 int upload_view(struct store_txn *txn, const struct key_record *reg, struct upload_view *u) {

@@ -35,6 +35,7 @@ enum store_table {
   STORE_USAGE, /* bucket uuid, partition -> struct usage */
   STORE_USAGE_LOG, /* number -> changes that STORE_USAGE does not have yet */
   STORE_EXTENT,    /* segment, offset -> span of a live entry (segments.c) */
+  STORE_ALIAS,     /* key, name, version -> nothing: finds rows in a long history (alias.c) */
   STORE_TABLE_COUNT
 };
 

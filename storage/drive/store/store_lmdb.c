@@ -48,7 +48,7 @@ static const char *const table_names[STORE_TABLE_COUNT] = {
     [STORE_BUCKET] = "bkt",       [STORE_BLOB] = "blob",     [STORE_INLINE] = "inline",
     [STORE_HEAL] = "heal",        [STORE_DROP] = "drop",     [STORE_TRASH] = "trash",
     [STORE_PURGE] = "purge",      [STORE_ASIDE] = "aside",   [STORE_USAGE] = "use",
-    [STORE_USAGE_LOG] = "uselog", [STORE_EXTENT] = "extent",
+    [STORE_USAGE_LOG] = "uselog", [STORE_EXTENT] = "extent", [STORE_ALIAS] = "alias",
 };
 
 struct lmdb_txn {

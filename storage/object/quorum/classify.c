@@ -77,6 +77,22 @@ static bool walk_next(struct walk *w) {
   return true;
 }
 
+/* The marks of a reply are sorted, the highest first. */
+static bool find_mark(const struct peer_rows *rows, const struct id128 *op_id,
+                      struct peer_killed *ret_killed) {
+  for (unsigned low = 0, high = rows->killed_count; low < high;) {
+    unsigned middle = (low + high) / 2;
+    *ret_killed = peer_killed_at(rows, middle);
+    int c = memcmp(&ret_killed->op_id, op_id, sizeof *op_id);
+    if (c == 0) return true;
+    if (c > 0)
+      low = middle + 1;
+    else
+      high = middle;
+  }
+  return false;
+}
+
 /* Returns the slots that hold a killed version's mark, and tells whether one of them has its C
  * flag. */
 static uint32_t find_marks(const struct key_place *place, const struct key_replies *replies,
@@ -84,15 +100,10 @@ static uint32_t find_marks(const struct key_place *place, const struct key_repli
   uint32_t slots = 0;
   *ret_sure = false;
   for (unsigned s = 0; s < place->n; s++) {
-    const struct peer_rows *rows = &replies->rows[s];
-    unsigned count = replies->replied[s] ? rows->killed_count : 0;
-    for (unsigned i = 0; i < count; i++) {
-      struct peer_killed killed = peer_killed_at(rows, i);
-      if (!id128_eq(&killed.op_id, op_id)) continue;
-      slots |= 1u << s;
-      *ret_sure = *ret_sure || killed.chosen;
-      break;
-    }
+    struct peer_killed killed;
+    if (!replies->replied[s] || !find_mark(&replies->rows[s], op_id, &killed)) continue;
+    slots |= 1u << s;
+    *ret_sure = *ret_sure || killed.chosen;
   }
   if (slots_count(slots) >= key_place_quorum(place) || MUTANT(KILL_UNTOLD)) *ret_sure = true;
   return slots;

@@ -405,3 +405,133 @@ Test(versions, pages_go_on_inside_a_key) {
   }
   cr_assert_eq(want, 0);
 }
+
+/* ---- a long history ---- */
+
+static struct store_ops counting_ops;
+static int (*real_next)(struct store_cursor *c, struct slice *ret_key, struct slice *ret_value);
+static int (*real_seek)(struct store_cursor *c, struct slice key, struct slice *ret_key,
+                        struct slice *ret_value);
+static unsigned steps;
+
+static int counting_seek(struct store_cursor *c, struct slice key, struct slice *ret_key,
+                         struct slice *ret_value) {
+  steps++;
+  return real_seek(c, key, ret_key, ret_value);
+}
+
+static int counting_next(struct store_cursor *c, struct slice *ret_key, struct slice *ret_value) {
+  steps++;
+  return real_next(c, ret_key, ret_value);
+}
+
+static void kill_version(uint64_t op) {
+  cr_assert_eq(accept_as(ROW_KILLED, KEEP, op, op, 0).err, 0);
+  commit_mark(op);
+}
+
+static const struct store_ops *steps_begin(void) {
+  const struct store_ops *real = bed.drive->store->ops;
+  real_seek = real->cursor_seek;
+  counting_ops = *real;
+  real_next = real->cursor_next;
+  counting_ops.cursor_next = counting_next;
+  counting_ops.cursor_seek = counting_seek;
+  bed.drive->store->ops = &counting_ops;
+  steps = 0;
+  return real;
+}
+
+static uint64_t alias_count(void) {
+  struct store_txn *txn;
+  cr_assert_eq(store_begin(bed.drive->store, false, &txn), 0);
+  uint64_t count = store_count(txn, STORE_ALIAS);
+  store_abort(txn);
+  return count;
+}
+
+/* Stores a version and proposes it again, as new tags do. */
+static void put_amended(uint64_t op) {
+  put(KEEP, op);
+  cr_assert_eq(accept_as(ROW_PUT, KEEP, op + 1, op, 0).err, 0);
+  bed_commit(&bed, "k", op + 1, 0);
+}
+
+/* Counts the index entries that it takes to read, propose again, kill and free old versions. */
+static unsigned steps_for(uint64_t op, uint64_t top) {
+  bed_housekeep(&bed);
+  const struct store_ops *real = steps_begin();
+  cr_assert_eq(read_op_err(op), 0);
+  cr_assert_eq(read_op_err(0), 0);
+  cr_assert_eq(accept_as(ROW_PUT, KEEP, top, op, 0).err, 0);
+  bed_commit(&bed, "k", top, 0);
+  bed_housekeep(&bed);
+  kill_version(op);
+  atomic_fetch_add(&bed_now_ms, 2 * BED_TRASH_MS);
+  bed_housekeep(&bed);
+  bed.drive->store->ops = real;
+  cr_assert(!has_chunk(op));
+  return steps;
+}
+
+Test(versions, the_work_on_a_version_does_not_grow_with_the_history) {
+  for (uint64_t v = 2; v <= 20; v += 2) put_amended(v);
+  const unsigned few = steps_for(2, 25);
+  for (uint64_t v = 30; v < 230; v += 2) put_amended(v);
+  bed_reopen(&bed);
+  const unsigned many = steps_for(4, 300);
+  cr_assert_leq(many, few + 20, "%u steps among 110 versions, %u among 10", many, few);
+}
+
+Test(versions, null_and_moved_rows_are_found_in_a_long_history) {
+  put(0, 1);
+  for (uint64_t v = 2; v <= 8; v++) put(KEEP, v);
+  cr_assert_eq(accept_as(ROW_PUT, KEEP, 9, 3, 0).err, 0);
+  put(0, 10);
+  STORED("10 9? 8 7 6 5 4 3 2");
+  kill_version(3);
+  STORED("10 8 7 6 5 4 3x 2");
+}
+
+/* It has stored a row without its aliases. */
+Test(versions, a_start_under_an_older_release_voids_the_aliases) {
+  struct store_txn *txn;
+  struct index_key prefix, row_key;
+  struct bed_object o;
+  uint8_t boot[8];
+  for (uint64_t v = 1; v <= 8; v++) put(KEEP, v);
+  object(&o, ROW_PUT, KEEP, 9, 3);
+  store_be64(boot, drive_identity_of(bed.drive)->boot_counter + 1);
+  cr_assert_eq(store_begin(bed.drive->store, true, &txn), 0);
+  cr_assert_eq(keys_find(txn, &o.bucket, SLICE_LIT("k"), &prefix), 0);
+  keys_row(&prefix, &o.row.ver, &row_key);
+  cr_assert_eq(store_put(txn, STORE_ROWS, index_key_slice(&row_key), slice_of(o.bytes, o.len)), 0);
+  cr_assert_eq(store_put(txn, STORE_SYS, SLICE_LIT(SYS_BOOT), slice_of(boot, sizeof boot)), 0);
+  cr_assert_eq(store_commit(txn), 0);
+  bed_object_free(&o);
+  bed_reopen(&bed);
+  kill_version(3);
+  STORED("8 7 6 5 4 3x 2 1");
+}
+
+Test(versions, a_long_read_gives_an_old_key_its_aliases) {
+  struct store_txn *txn;
+  for (uint64_t v = 1; v <= 50; v++) put(KEEP, v);
+  cr_assert_eq(store_begin(bed.drive->store, true, &txn), 0);
+  cr_assert_eq(bed.drive->store->ops->clear(txn, STORE_ALIAS), 0);
+  cr_assert_eq(store_commit(txn), 0);
+  cr_assert_eq(read_op_err(1), 0);
+  bed_housekeep(&bed);
+  const struct store_ops *real = steps_begin();
+  cr_assert_eq(read_op_err(1), 0);
+  bed.drive->store->ops = real;
+  cr_assert_lt(steps, 20);
+}
+
+Test(versions, aliases_go_with_the_history) {
+  for (uint64_t v = 1; v <= 8; v++) cr_assert_eq(accept_as(ROW_PUT, 0, v, v, 0).err, 0);
+  cr_assert_gt(alias_count(), 8);
+  bed_commit(&bed, "k", 8, 0);
+  STORED("8");
+  cr_assert_eq(alias_count(), 0);
+}
