@@ -1,20 +1,15 @@
-/* admin.h: health, metrics and the JSON admin API, on their own port.
+/* admin.h: health checks, metrics and the JSON admin API, on their own port.
  *
- *   GET /health/live                    200 while the loop turns
- *   GET /health/ready?for=read|write    200 if every partition has that quorum in sight, else 503
- *   GET /metrics                        counters and gauges for Prometheus
- *   GET /admin/v1/status                hosts, drives, pools, survivable losses, XOR kernel
- *   GET /admin/v1/heal                  the heal queues of all reachable drives
- *   GET /admin/v1/where?bucket=B&key=K  the slots, drives and chunk states of a key
- *   PUT /admin/v1/xor-kernel            selects the kernel that the body names
+ *   request -> its row of admin_routes -> request/gate.h -> a handler of handlers.h
  *
- * users.c lists the routes for users and access keys, and gate.h says who may ask. */
+ * The handlers and metrics/ take their figures from health/. */
 #ifndef KOFN_SERVER_ADMIN_ADMIN_H
 #define KOFN_SERVER_ADMIN_ADMIN_H
 
-#include "server/access/identity.h"
-#include "server/host/host.h"
-#include "server/http/http.h"
+#include "server/admin/request/gate.h"
+
+/* The last row has no path. */
+extern const struct admin_route admin_routes[];
 
 /* `worker` outlives the server. */
 struct http_handler admin_handler(struct worker *worker);

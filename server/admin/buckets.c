@@ -4,7 +4,8 @@
  *   move:    the register -> its homes -> measure -> census -> does it fit? -> order -> report */
 #include <stdlib.h>
 
-#include "server/admin/layout.h"
+#include "server/admin/draft.h"
+#include "server/admin/handlers.h"
 #include "storage/object/bucket/move.h"
 #include "storage/object/lost/homes.h"
 #include "storage/protocol/home.h"

@@ -1,11 +1,10 @@
 /* forecast.c: says what a draft would move, how long that takes, and whether the data fits.
  *
  * Keys are hashed, so every slot of a pool is taken to hold the same number of bytes. */
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "config/partitions.h"
-#include "server/admin/layout.h"
+#include "server/admin/draft.h"
 #include "storage/protocol/survival.h"
 
 #define HOST_BYTES_PER_S (100u << 20) /* assumed where the bandwidth has no lower limit */
@@ -21,15 +20,6 @@ struct forecast {
     double bytes_before, bytes_after, bytes_in;
   } drives[MAP_DRIVES_MAX];
 };
-
-json_t *admin_words(const char *fmt, ...) {
-  char text[4 * CONFIG_PATH_BYTES_MAX];
-  va_list args;
-  va_start(args, fmt);
-  vsnprintf(text, sizeof text, fmt, args);
-  va_end(args);
-  return admin_text(text);
-}
 
 /* ---- bytes ---- */
 

@@ -7,9 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/admin/op.h"
+#include "server/admin/handlers.h"
 #include "storage/protocol/upload_key.h"
 
+#define ADMIN_HEAL_ENTRIES_MAX 10000
 #define HEAL_PAGE 500
 #define HEAL_CURSOR_BYTES_MAX 512
 

@@ -1,4 +1,4 @@
-/* logs.c: the admin port's audit lines, the switches of the log, and the texts for `kofn support`.
+/* logs.c: the switches of the log, and the texts for `kofn support`.
  *
  *   GET /admin/v1/log
  *   PUT /admin/v1/log?level=L&format=F&access_format=F    any of the three
@@ -6,24 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/admin/op.h"
+#include "server/admin/handlers.h"
+#include "server/admin/metrics/metrics.h"
 #include "server/http/query.h"
 #include "server/xml/write.h"
-
-void admin_audit(struct worker *w, const struct http_request *req, const char *message,
-                 const struct admin_change *change) {
-  char ip[IP_TEXT_BYTES];
-  const struct log_field fields[] = {{"request", slice_str(req->id)},
-                                     {"operation", slice_str(change->operation)},
-                                     {"caller", slice_str(req->caller)},
-                                     {"from", slice_str(ip_format(&req->origin.ip, ip))},
-                                     {"subject", change->subject},
-                                     {"of_user", slice_str(change->of_user)},
-                                     {"document", slice_str(change->document)}};
-  const struct log_event e = {LOG_AUDIT, "admin", message, fields, ARRAY_LEN(fields)};
-  log_write(&e);
-  s3_logs_audit(&w->host->logs, &e);
-}
 
 /* ---- level and format ---- */
 
@@ -104,19 +90,19 @@ static json_t *support_log(void) {
   return string;
 }
 
-static json_t *support_metrics(struct worker *w, const struct protection *safe) {
+static json_t *support_metrics(struct worker *w, const struct health *health) {
   _cleanup_(byte_writer_free) struct byte_writer page = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, safe, &page);
+  admin_metrics_write(w, health, &page);
   return page.failed ? NULL : json_stringn((const char *)page.data, page.len);
 }
 
 static void support_answer(struct worker *w, struct http_request *req,
-                           const struct protection *safe) {
+                           const struct health *health) {
   admin_answer_json(req, 200,
                     json_pack("{s:o, s:o, s:o}", "settings", support_settings(w->host->config),
-                              "log", support_log(), "metrics", support_metrics(w, safe)));
+                              "log", support_log(), "metrics", support_metrics(w, health)));
 }
 
 void admin_support(struct worker *w, struct http_request *req) {
-  admin_count(w, req, CENSUS_PATIENT, support_answer);
+  admin_health_query(w, req, CENSUS_PATIENT, support_answer);
 }

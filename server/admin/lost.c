@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/admin/layout.h"
+#include "server/admin/handlers.h"
 #include "server/lost/search.h"
 #include "storage/object/bucket/settings.h"
 #include "storage/object/lost/homes.h"

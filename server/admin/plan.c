@@ -1,15 +1,17 @@
 /* plan.c: makes the next layout from a topology or a destroyed drive, and stores it if asked to.
  *
- *   weight -> census -> survey of new drives -> draft and forecast, on a CPU thread
- *     -> the pools to remove are empty -> compare-and-swap -> this loop has it -> answer
+ *   read the file -> weigh the pools -> ask the drives -> draft -> survey new drives
+ *     -> assign the slots and forecast, on a CPU thread -> ask the hosts for their layouts
+ *     -> check that the pools to remove are empty -> compare-and-swap -> wait for it -> answer
  *
- * A conflict begins again at the census. */
+ * After a conflict, a new attempt begins by asking the drives. */
 #include <errno.h>
 #include <stdlib.h>
 
 #include "config/cluster_members.h"
 #include "config/topology.h"
-#include "server/admin/layout.h"
+#include "server/admin/draft.h"
+#include "server/admin/handlers.h"
 #include "storage/cluster/survey.h"
 #include "storage/object/doc/layout.h"
 #include "storage/object/repair/removal.h"
@@ -33,7 +35,7 @@ struct plan {
   struct weight weight;
   uint32_t stored; /* the number of the layout that it has stored */
 
-  struct plan_try {
+  struct plan_attempt {
     struct env_work work;
     struct census *census;
     struct cluster_map *merged;
@@ -43,23 +45,34 @@ struct plan {
     json_t *forecast;
     struct removal removal;
     unsigned asked; /* the host that is to say which layout it uses */
-  } try;
+  } attempt;
   uint8_t body[TOPOLOGY_BYTES_MAX + 1];
 };
 
-static void plan_count(struct env_timer *timer);
+static void plan_body_read(void *arg, int err, size_t len);
+static void plan_weighed(struct weight *weight);
+static void plan_ask_drives(struct env_timer *timer);
+static void plan_draft(void *arg, struct census *c);
+static void plan_surveyed(void *arg, const struct surveyed_drive *found);
+static void plan_assign(struct env_work *work);
+static void plan_assigned(struct env_work *work);
+static void plan_ask_hosts(struct plan *p);
+static void plan_host_answered(void *arg, int err, struct slice reply);
+static void plan_store(struct removal *r, enum removal_verdict verdict);
+static void plan_stored(void *arg, int err);
+static void plan_finish(struct env_timer *timer);
 
-static void plan_forget_try(struct plan *p) {
-  census_close(p->try.census);
-  cluster_map_free(p->try.merged);
-  placement_free(p->try.draft.next);
-  json_decref(p->try.forecast);
-  p->try = (struct plan_try){0};
+static void plan_forget_attempt(struct plan *p) {
+  census_close(p->attempt.census);
+  cluster_map_free(p->attempt.merged);
+  placement_free(p->attempt.draft.next);
+  json_decref(p->attempt.forecast);
+  p->attempt = (struct plan_attempt){0};
 }
 
 static void plan_answer(struct plan *p, int status, json_t *doc) {
   admin_answer_json(p->req, status, doc);
-  plan_forget_try(p);
+  plan_forget_attempt(p);
   config_free(p->parsed);
   p->worker->objects.running--;
   free(p);
@@ -123,12 +136,12 @@ static bool draft_adds_any(const struct draft *d) {
 }
 
 /* A gateway of an earlier release could not follow a change of N. */
-static int plan_copies(struct plan *p) {
-  const struct map_pool *system = &p->try.merged->pools[MAP_POOL_SYSTEM];
+static int draft_copies(struct plan *p) {
+  const struct map_pool *system = &p->attempt.merged->pools[MAP_POOL_SYSTEM];
   if (object_layer_level(&p->worker->objects) >= LEVEL_HOLDERS)
-    copies_aim(p->try.draft.next, cluster_map_copies_due(p->try.merged));
+    copies_aim(p->attempt.draft.next, cluster_map_copies_due(p->attempt.merged));
   else if (system->drive_count < system->n)
-    return map_refuse(&p->try.error, p->wanted, 0,
+    return map_refuse(&p->attempt.error, p->wanted, 0,
                       "hosts: %u drives are too few for the %u copies of buckets and users, whose "
                       "number can change once every host has been seen to run this release",
                       system->drive_count, system->n);
@@ -136,17 +149,17 @@ static int plan_copies(struct plan *p) {
 }
 
 /* Notes a refusal if a W rises beyond the drives that take writes now. */
-static void plan_quorums(struct plan *p) {
-  const struct census *c = p->try.census;
+static void draft_quorums(struct plan *p) {
+  const struct census *c = p->attempt.census;
   bool up[MAP_DRIVES_MAX];
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) up[d] = state_of(c, d) != NULL;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < c->map->pool_count; i++) {
-    const struct map_pool *pool = &p->try.merged->pools[i];
+    const struct map_pool *pool = &p->attempt.merged->pools[i];
     if (pool->w <= c->map->pools[i].w || !placement_is_open(c->placement, i)) continue;
     unsigned count = pool->w;
     while (!placement_covered(c->placement, i, up, count)) count--;
     if (count < pool->w)
-      map_refuse(&p->try.error, p->wanted, 0,
+      map_refuse(&p->attempt.error, p->wanted, 0,
                  "pools[%s].write_quorum: %u would stop writes, because some objects have only %u "
                  "of their %u "
                  "drives in service now; wait for the others, which `kofn cluster status` names, "
@@ -155,211 +168,48 @@ static void plan_quorums(struct plan *p) {
   }
 }
 
-static int plan_members(struct plan *p) {
-  struct draft *d = &p->try.draft;
-  int err = cluster_map_merge(d->map, p->wanted, &p->try.merged, &p->try.error);
+static int draft_members(struct plan *p) {
+  struct draft *d = &p->attempt.draft;
+  int err = cluster_map_merge(d->map, p->wanted, &p->attempt.merged, &p->attempt.error);
   if (err < 0) return err;
-  for (unsigned i = d->map->pool_count; i < p->try.merged->pool_count; i++) {
-    const struct map_pool *pool = &p->try.merged->pools[i];
+  for (unsigned i = d->map->pool_count; i < p->attempt.merged->pool_count; i++) {
+    const struct map_pool *pool = &p->attempt.merged->pools[i];
     char why[256];
     if (codec_check(&pool->profile, why, sizeof why) < 0)
-      return map_refuse(&p->try.error, p->wanted, 0, "pools[%s].technique: %s", pool->name, why);
+      return map_refuse(&p->attempt.error, p->wanted, 0, "pools[%s].technique: %s", pool->name,
+                        why);
   }
-  for (unsigned i = 0; i < p->try.merged->pool_count; i++)
-    if (pool_is_changed(&p->try.merged->pools[i]) &&
+  for (unsigned i = 0; i < p->attempt.merged->pool_count; i++)
+    if (pool_is_changed(&p->attempt.merged->pools[i]) &&
         object_layer_level(&p->worker->objects) < LEVEL_HOLDERS)
-      return map_refuse(
-          &p->try.error, p->wanted, 0,
-          "pools[%s]: %s once every host has been seen to run this release; "
-          "`kofn status` shows the versions",
-          p->try.merged->pools[i].name,
-          pool_is_removed(p->try.merged, i) ? "it can be removed" : "its write_quorum can change");
-  err = plan_copies(p);
+      return map_refuse(&p->attempt.error, p->wanted, 0,
+                        "pools[%s]: %s once every host has been seen to run this release; "
+                        "`kofn status` shows the versions",
+                        p->attempt.merged->pools[i].name,
+                        pool_is_removed(p->attempt.merged, i) ? "it can be removed"
+                                                              : "its write_quorum can change");
+  err = draft_copies(p);
   if (err < 0) return err;
-  plan_quorums(p);
-  d->map = p->try.merged;
+  draft_quorums(p);
+  d->map = p->attempt.merged;
   draft_drives(d, p->wanted);
   free(TAKE(d->next->members));
   return cluster_map_encode(d->map, &d->next->members, &d->next->members_len);
 }
 
-static int plan_destruction(struct plan *p) {
-  struct draft *d = &p->try.draft;
+static int draft_destruction(struct plan *p) {
+  struct draft *d = &p->attempt.draft;
   d->next->drives[p->destroyed].fate = FATE_DESTROYED;
   if (!state_of(d->census, p->destroyed) && !admin_drive_up(p->worker, p->destroyed)) return 0;
   snprintf(
-      p->try.error.text, sizeof p->try.error.text,
+      p->attempt.error.text, sizeof p->attempt.error.text,
       "%.700s answers, so it is not destroyed; to drain it, leave it out of the file for `kofn "
       "cluster apply`",
       d->map->drives[p->destroyed].name);
   return ERR_CONFIG;
 }
 
-static void plan_assign(struct env_work *work) {
-  struct plan *p = container_of(work, struct plan, try.work);
-  struct draft *d = &p->try.draft;
-  int err = p->wanted ? assign_all(d->map, d->next) : assign_without(d->map, d->next, p->destroyed);
-  if (err >= 0 && !(p->try.forecast = draft_forecast(d))) err = -ENOMEM;
-  if (p->try.error.text[0])
-    json_object_set_new(p->try.forecast, "refusal", admin_text(p->try.error.text));
-  p->try.err = err;
-}
-
-/* ---- the steps, from the last to the first ---- */
-
-/* The status that the caller asks for next must show the new layout. */
-static void plan_finish(struct env_timer *timer) {
-  struct plan *p = container_of(timer, struct plan, timer);
-  if (p->worker->objects.placement->number < p->stored && plan_age_ms(p) < PLAN_MS) {
-    plan_later(p, plan_finish);
-    return;
-  }
-  if (p->stores) json_object_set_new(p->try.forecast, "layout", json_integer(p->stored));
-  plan_answer(p, 200, TAKE(p->try.forecast));
-}
-
-static void plan_stored(void *arg, int err) {
-  struct plan *p = arg;
-  if (err == 0) p->stored = p->try.draft.next->number;
-  if (err == 0)
-    plan_finish(&p->timer);
-  else if (plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_QUORUM_MS : PLAN_MS))
-    plan_later(p, plan_count);
-  else
-    plan_refuse(p, 503,
-                "too few drives have confirmed the change; it may still take effect, and `kofn "
-                "cluster status` says whether it has");
-}
-
-static void plan_judged(struct removal *r, enum removal_verdict verdict) {
-  struct plan *p = container_of(r, struct plan, try.removal);
-  int err = 0;
-  if (verdict == REMOVAL_LATER && plan_age_ms(p) < PLAN_MS)
-    plan_later(p, plan_count);
-  else if (verdict != REMOVAL_SAFE)
-    plan_refuse(p, verdict == REMOVAL_REFUSED ? 409 : 503, r->why);
-  else if (!p->stores)
-    plan_finish(&p->timer);
-  else
-    err = layout_change_start(&p->worker->objects, p->try.draft.next, plan_stored, p);
-  if (err < 0) plan_refuse(p, 503, err_words(err));
-}
-
-static void plan_ask(struct plan *p);
-
-static void plan_told(void *arg, int err, struct slice reply) {
-  struct plan *p = arg;
-  struct byte_reader r = byte_reader_of(reply);
-  p->try.removal.layout_of[p->try.asked++] = err == 0 ? get_u32(&r) : 0;
-  plan_ask(p);
-}
-
-/* Asks one host after the other, if a closed pool makes their layouts matter. */
-static void plan_ask(struct plan *p) {
-  struct removal *r = &p->try.removal;
-  const struct cluster_map *map = r->census->map;
-  for (; p->try.asked < map->host_count; p->try.asked++) {
-    struct peer_host *peer = p->worker->peer_hosts[p->try.asked];
-    if (p->try.asked == map->self) {
-      r->layout_of[map->self] = cluster_layout_in_use(p->worker->host->cluster);
-    } else if (!peer || !peer_host_connected(peer)) {
-      r->layout_of[p->try.asked] = REMOVAL_SILENT;
-    } else if (removal_needs_layouts(r)) {
-      peer_host_control(peer, cluster_layout_in_use_request(), r->census->o->peer_timeout_ms,
-                        plan_told, p);
-      return;
-    }
-  }
-  removal_start(r);
-}
-
-static void plan_judge(struct plan *p) {
-  p->try.removal =
-      (struct removal){p->try.census, p->try.draft.map, p->stores, p->force, .done = plan_judged};
-  plan_ask(p);
-}
-
-static void plan_assigned(struct env_work *work) {
-  struct plan *p = container_of(work, struct plan, try.work);
-  const char *refusal = json_string_value(json_object_get(p->try.forecast, "refusal"));
-  if (p->try.err < 0)
-    plan_refuse(p, 503, err_words(p->try.err));
-  else if (p->stores && refusal && !p->force)
-    plan_refuse(p, 409, refusal);
-  else
-    plan_judge(p);
-}
-
-/* A silent host's drive is part of the plan, but is added only if the file gives its size. */
-static void plan_surveyed(void *arg, const struct surveyed_drive *found) {
-  struct plan *p = arg;
-  struct draft *d = &p->try.draft;
-  bool awaited = false;
-  for (unsigned i = 0; i < d->map->drive_count; i++) {
-    uint32_t *size_mib = &d->next->drives[i].size_mib;
-    if (!draft_adds(d, i) || (!found[i].heard && *size_mib)) continue;
-    if (!*size_mib) *size_mib = mib_of(found[i].size_bytes);
-    d->surveyed[i] = found[i].usable;
-    d->free_bytes[i] = found[i].free_bytes;
-    awaited = awaited || !found[i].heard;
-    if (!found[i].usable)
-      map_refuse(&p->try.error, p->wanted, 0, "drive %s cannot be added: %s%s",
-                 d->map->drives[i].name, found[i].trouble,
-                 found[i].heard ? "" : "; start new hosts with the new file first");
-  }
-  if (awaited && plan_age_ms(p) < PLAN_JOIN_MS)
-    plan_later(p, plan_count);
-  else
-    env_work(p->worker->objects.env, &p->try.work);
-}
-
-static void plan_counted(void *arg, struct census *c) {
-  struct plan *p = arg;
-  const struct worker *w = p->worker;
-  p->try.census = c;
-  p->try.work = (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
-  p->try.draft =
-      (struct draft){c,      w->host->config,           w->repair ? repair_bandwidth(w->repair) : 0,
-                     c->map, layout_next(c->placement), &p->weight};
-  int err = !p->try.draft.next ? -ENOMEM : p->wanted ? plan_members(p) : plan_destruction(p);
-  const bool surveys = err == 0 && draft_adds_any(&p->try.draft);
-  if (surveys)
-    err = survey_start(w->host->cluster, w->env, w->peer_hosts, p->try.merged, plan_surveyed, p);
-  if (err == ERR_CONFIG)
-    plan_refuse(p, 409, p->try.error.text);
-  else if (err < 0)
-    plan_refuse(p, 503, err_words(err));
-  else if (!surveys)
-    env_work(w->objects.env, &p->try.work);
-}
-
-static void plan_count(struct env_timer *timer) {
-  struct plan *p = container_of(timer, struct plan, timer);
-  plan_forget_try(p);
-  if (census_start(&p->worker->objects, CENSUS_PROBING, plan_counted, p) < 0)
-    plan_refuse(p, 503, "out of memory");
-}
-
-static void plan_weighed(struct weight *weight) {
-  plan_count(&container_of(weight, struct plan, weight)->timer);
-}
-
-static void plan_body_read(void *arg, int err, size_t len) {
-  struct plan *p = arg;
-  char name[CONFIG_PATH_BYTES_MAX + 1];
-  size_t name_len;
-  bool named = admin_param(p->req, "file", (uint8_t *)name, sizeof name, &name_len) == 0;
-  if (err < 0 || len > TOPOLOGY_BYTES_MAX) {
-    plan_refuse(p, 400, err < 0 ? err_words(err) : "the file is larger than 128 KiB");
-  } else if (topology_parse(named ? name : "file", slice_of(p->body, len), &p->parsed,
-                            &p->try.error) < 0) {
-    plan_refuse(p, 400, p->try.error.text);
-  } else {
-    p->wanted = p->parsed;
-    p->began_ms = env_now_ms(p->worker->objects.env);
-    weight_start(&p->weight, &p->worker->objects, plan_weighed);
-  }
-}
+/* ---- the steps ---- */
 
 static bool is_set(const struct http_request *req, const char *name) {
   char value[8];
@@ -384,8 +234,8 @@ static struct plan *plan_new(struct worker *w, struct http_request *req, bool st
   return p;
 }
 
-void admin_cluster_plan(struct worker *w, struct http_request *req) {
-  struct plan *p = plan_new(w, req, slice_eq(req->path, SLICE_LIT("/admin/v1/cluster/apply")));
+static void plan_topology(struct worker *w, struct http_request *req, bool stores) {
+  struct plan *p = plan_new(w, req, stores);
   if (!p) return;
   p->force = is_set(req, "force");
   if (is_set(req, "own")) {
@@ -398,6 +248,14 @@ void admin_cluster_plan(struct worker *w, struct http_request *req) {
   }
 }
 
+void admin_cluster_plan(struct worker *w, struct http_request *req) {
+  plan_topology(w, req, false);
+}
+
+void admin_cluster_apply(struct worker *w, struct http_request *req) {
+  plan_topology(w, req, true);
+}
+
 void admin_drive_destroyed(struct worker *w, struct http_request *req) {
   int drive = admin_drive_param(w, req);
   if (drive == ALL_DRIVES) admin_answer_words(req, 400, "wants ?drive=NAME");
@@ -407,4 +265,164 @@ void admin_drive_destroyed(struct worker *w, struct http_request *req) {
   p->destroyed = (unsigned)drive;
   p->force = true; /* Lack of room does not bring the drive back. */
   weight_start(&p->weight, &p->worker->objects, plan_weighed);
+}
+
+static void plan_body_read(void *arg, int err, size_t len) {
+  struct plan *p = arg;
+  char name[CONFIG_PATH_BYTES_MAX + 1];
+  size_t name_len;
+  bool named = admin_param(p->req, "file", (uint8_t *)name, sizeof name, &name_len) == 0;
+  if (err < 0 || len > TOPOLOGY_BYTES_MAX) {
+    plan_refuse(p, 400, err < 0 ? err_words(err) : "the file is larger than 128 KiB");
+  } else if (topology_parse(named ? name : "file", slice_of(p->body, len), &p->parsed,
+                            &p->attempt.error) < 0) {
+    plan_refuse(p, 400, p->attempt.error.text);
+  } else {
+    p->wanted = p->parsed;
+    p->began_ms = env_now_ms(p->worker->objects.env);
+    weight_start(&p->weight, &p->worker->objects, plan_weighed);
+  }
+}
+
+static void plan_weighed(struct weight *weight) {
+  plan_ask_drives(&container_of(weight, struct plan, weight)->timer);
+}
+
+static void plan_ask_drives(struct env_timer *timer) {
+  struct plan *p = container_of(timer, struct plan, timer);
+  plan_forget_attempt(p);
+  if (census_start(&p->worker->objects, CENSUS_PROBING, plan_draft, p) < 0)
+    plan_refuse(p, 503, "out of memory");
+}
+
+static void plan_draft(void *arg, struct census *c) {
+  struct plan *p = arg;
+  const struct worker *w = p->worker;
+  p->attempt.census = c;
+  p->attempt.work =
+      (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
+  p->attempt.draft =
+      (struct draft){c,      w->host->config,           w->repair ? repair_bandwidth(w->repair) : 0,
+                     c->map, layout_next(c->placement), &p->weight};
+  int err = !p->attempt.draft.next ? -ENOMEM : p->wanted ? draft_members(p) : draft_destruction(p);
+  const bool surveys = err == 0 && draft_adds_any(&p->attempt.draft);
+  if (surveys)
+    err =
+        survey_start(w->host->cluster, w->env, w->peer_hosts, p->attempt.merged, plan_surveyed, p);
+  if (err == ERR_CONFIG)
+    plan_refuse(p, 409, p->attempt.error.text);
+  else if (err < 0)
+    plan_refuse(p, 503, err_words(err));
+  else if (!surveys)
+    env_work(w->objects.env, &p->attempt.work);
+}
+
+/* A silent host's drive is part of the plan, but is added only if the file gives its size. */
+static void plan_surveyed(void *arg, const struct surveyed_drive *found) {
+  struct plan *p = arg;
+  struct draft *d = &p->attempt.draft;
+  bool awaited = false;
+  for (unsigned i = 0; i < d->map->drive_count; i++) {
+    uint32_t *size_mib = &d->next->drives[i].size_mib;
+    if (!draft_adds(d, i) || (!found[i].heard && *size_mib)) continue;
+    if (!*size_mib) *size_mib = mib_of(found[i].size_bytes);
+    d->surveyed[i] = found[i].usable;
+    d->free_bytes[i] = found[i].free_bytes;
+    awaited = awaited || !found[i].heard;
+    if (!found[i].usable)
+      map_refuse(&p->attempt.error, p->wanted, 0, "drive %s cannot be added: %s%s",
+                 d->map->drives[i].name, found[i].trouble,
+                 found[i].heard ? "" : "; start new hosts with the new file first");
+  }
+  if (awaited && plan_age_ms(p) < PLAN_JOIN_MS)
+    plan_later(p, plan_ask_drives);
+  else
+    env_work(p->worker->objects.env, &p->attempt.work);
+}
+
+static void plan_assign(struct env_work *work) {
+  struct plan *p = container_of(work, struct plan, attempt.work);
+  struct draft *d = &p->attempt.draft;
+  int err = p->wanted ? assign_all(d->map, d->next) : assign_without(d->map, d->next, p->destroyed);
+  if (err >= 0 && !(p->attempt.forecast = draft_forecast(d))) err = -ENOMEM;
+  if (p->attempt.error.text[0])
+    json_object_set_new(p->attempt.forecast, "refusal", admin_text(p->attempt.error.text));
+  p->attempt.err = err;
+}
+
+static void plan_assigned(struct env_work *work) {
+  struct plan *p = container_of(work, struct plan, attempt.work);
+  const char *refusal = json_string_value(json_object_get(p->attempt.forecast, "refusal"));
+  p->attempt.removal = (struct removal){p->attempt.census, p->attempt.draft.map, p->stores,
+                                        p->force, .done = plan_store};
+  if (p->attempt.err < 0)
+    plan_refuse(p, 503, err_words(p->attempt.err));
+  else if (p->stores && refusal && !p->force)
+    plan_refuse(p, 409, refusal);
+  else
+    plan_ask_hosts(p);
+}
+
+/* Asks one host after the other, if a closed pool makes their layouts matter. */
+static void plan_ask_hosts(struct plan *p) {
+  struct removal *r = &p->attempt.removal;
+  const struct cluster_map *map = r->census->map;
+  for (; p->attempt.asked < map->host_count; p->attempt.asked++) {
+    struct peer_host *peer = p->worker->peer_hosts[p->attempt.asked];
+    if (p->attempt.asked == map->self) {
+      r->layout_of[map->self] = cluster_layout_in_use(p->worker->host->cluster);
+    } else if (!peer || !peer_host_connected(peer)) {
+      r->layout_of[p->attempt.asked] = REMOVAL_SILENT;
+    } else if (removal_needs_layouts(r)) {
+      peer_host_control(peer, cluster_layout_in_use_request(), r->census->o->peer_timeout_ms,
+                        plan_host_answered, p);
+      return;
+    }
+  }
+  removal_start(r);
+}
+
+static void plan_host_answered(void *arg, int err, struct slice reply) {
+  struct plan *p = arg;
+  struct byte_reader r = byte_reader_of(reply);
+  p->attempt.removal.layout_of[p->attempt.asked++] = err == 0 ? get_u32(&r) : 0;
+  plan_ask_hosts(p);
+}
+
+static void plan_store(struct removal *r, enum removal_verdict verdict) {
+  struct plan *p = container_of(r, struct plan, attempt.removal);
+  int err = 0;
+  if (verdict == REMOVAL_LATER && plan_age_ms(p) < PLAN_MS)
+    plan_later(p, plan_ask_drives);
+  else if (verdict != REMOVAL_SAFE)
+    plan_refuse(p, verdict == REMOVAL_REFUSED ? 409 : 503, r->why);
+  else if (!p->stores)
+    plan_finish(&p->timer);
+  else
+    err = layout_change_start(&p->worker->objects, p->attempt.draft.next, plan_stored, p);
+  if (err < 0) plan_refuse(p, 503, err_words(err));
+}
+
+static void plan_stored(void *arg, int err) {
+  struct plan *p = arg;
+  if (err == 0) p->stored = p->attempt.draft.next->number;
+  if (err == 0)
+    plan_finish(&p->timer);
+  else if (plan_age_ms(p) < (err == ERR_UNAVAILABLE ? PLAN_QUORUM_MS : PLAN_MS))
+    plan_later(p, plan_ask_drives);
+  else
+    plan_refuse(p, 503,
+                "too few drives have confirmed the change; it may still take effect, and `kofn "
+                "cluster status` says whether it has");
+}
+
+/* The status that the caller asks for next must show the new layout. */
+static void plan_finish(struct env_timer *timer) {
+  struct plan *p = container_of(timer, struct plan, timer);
+  if (p->worker->objects.placement->number < p->stored && plan_age_ms(p) < PLAN_MS) {
+    plan_later(p, plan_finish);
+    return;
+  }
+  if (p->stores) json_object_set_new(p->attempt.forecast, "layout", json_integer(p->stored));
+  plan_answer(p, 200, TAKE(p->attempt.forecast));
 }

@@ -8,7 +8,8 @@
 
 #include "server/access/users.h"
 #include "server/access/users_record.h"
-#include "server/admin/usage.h"
+#include "server/admin/handlers.h"
+#include "server/admin/health/usage.h"
 #include "server/http/query.h"
 #include "storage/object/doc/doc.h"
 

@@ -5,20 +5,73 @@
 
 #include "codec/xor/blocks.h"
 #include "config/cluster_spread.h"
-#include "server/admin/layout.h"
-#include "server/admin/op.h"
-#include "server/admin/usage.h"
+#include "server/admin/handlers.h"
+#include "server/admin/health/moves.h"
+#include "server/admin/health/usage.h"
 #include "server/host/clock_watch.h"
 #include "storage/protocol/survival.h"
 
-static json_t *status_drive(struct worker *w, const struct protection *safe, unsigned d) {
+static json_t *count_json(uint64_t count) {
+  return json_integer((json_int_t)count);
+}
+
+static void status_drive_health(const struct health *p, unsigned drive, json_t *out) {
+  const struct peer_state *s = &p->census->drives[drive].state;
+  const struct scrub_state *scrub = &s->scrub;
+  if (!p->census->drives[drive].heard) return;
+  json_object_set_new(out, "full", json_boolean(s->full));
+  json_object_set_new(out, "index_full", json_boolean(s->index_full));
+  json_object_set_new(out, "free_bytes", count_json(s->free_bytes));
+  json_object_set_new(out, "total_bytes", count_json(s->total_bytes));
+  json_object_set_new(out, "purge_entries", count_json(s->purge_entries));
+  json_object_set_new(
+      out, "scrub",
+      json_pack("{s:b, s:o, s:o, s:o, s:o, s:o}", "runs", scrub->flags != 0, "rows_read",
+                count_json(scrub->rows), "rows", count_json(MAX(s->rows, scrub->rows)), "findings",
+                count_json(scrub->findings), "started_ms", count_json(scrub->started_ms),
+                "finished_ms", count_json(scrub->finished_ms)));
+}
+
+static void status_pool_health(const struct worker *w, const struct health *p, unsigned pool,
+                               json_t *out) {
+  const struct map_pool *mp = &w->objects.map->pools[pool];
+  const struct pool_health *h = &p->pools[pool];
+  int writable = (int)admin_pool_writable(w, p->census, pool);
+  /* Every request also reads its bucket and its user. */
+  const int records = p->pools[MAP_POOL_SYSTEM].reads_survive;
+  json_t *by_spare = json_array();
+  for (unsigned spare = 0; spare < mp->n - mp->d; spare++)
+    json_array_append_new(by_spare, count_json(h->with_spare[spare]));
+  json_object_set_new(out, "more_losses_reads", json_integer(MIN(h->reads_survive, records)));
+  json_object_set_new(out, "more_losses_writes", json_integer(MIN(writable - (int)mp->w, records)));
+  json_object_set_new(out, "not_known", json_string(h->unknown ? h->unknown : ""));
+  json_object_set_new(out, "degraded_by_spare", by_spare);
+  int64_t whole = admin_pool_whole(p, pool);
+  json_object_set_new(out, "whole", whole < 0 ? json_null() : json_integer(whole));
+  json_object_set_new(out, "unreadable", count_json(h->unreadable));
+  json_object_set_new(out, "spare_of_others", json_integer(h->layout_spare));
+  json_object_set_new(out, "spare_of_new", json_integer(writable - (int)mp->d));
+}
+
+static json_t *status_heal(const struct worker *w, const struct health *p) {
+  uint64_t bandwidth = w->repair ? repair_bandwidth(w->repair) : 0,
+           open = p->queued - MIN(p->aside, p->queued);
+  json_t *left = open && p->healed_per_hour ? count_json(DIV_UP(open * 3600, p->healed_per_hour))
+                                            : json_null();
+  return json_pack("{s:b, s:o, s:o, s:f, s:o, s:o}", "whole", p->whole, "queued",
+                   count_json(p->queued), "set_aside", count_json(p->aside), "per_second",
+                   (double)p->healed_per_hour / 3600, "seconds_left", left, "bandwidth",
+                   bandwidth == BANDWIDTH_AUTO ? json_string("auto") : count_json(bandwidth));
+}
+
+static json_t *status_drive(struct worker *w, const struct health *health, unsigned d) {
   const struct cluster_map *map = w->objects.map;
   const struct peer *peer = w->objects.peers[d];
   struct drive_lanes *lanes = cluster_lanes(w->host->cluster, (uint16_t)d);
   json_t *out = json_pack("{s:o, s:b, s:b, s:b}", "name", admin_text(map->drives[d].name), "up",
-                          (int)safe->up[d], "suspect", (int)admin_drive_suspect(w, d), "local",
+                          (int)health->up[d], "suspect", (int)admin_drive_suspect(w, d), "local",
                           (int)peer->local);
-  admin_protection_drive(safe, d, out);
+  status_drive_health(health, d, out);
   if (!out || map->drives[d].host != map->self) return out;
   json_object_set_new(out, "path", admin_text(map->drives[d].path));
   const char *trouble = cluster_drive_trouble(w->host->cluster, (uint16_t)d);
@@ -45,7 +98,7 @@ static json_t *status_drive(struct worker *w, const struct protection *safe, uns
   return out;
 }
 
-static json_t *status_host(struct worker *w, const struct protection *safe,
+static json_t *status_host(struct worker *w, const struct health *health,
                            const struct clocks *clocks, unsigned h) {
   const struct cluster_map *map = w->objects.map;
   const struct map_host *host = &map->hosts[h];
@@ -53,7 +106,7 @@ static json_t *status_host(struct worker *w, const struct protection *safe,
   json_t *drives = json_array();
   for (unsigned d = 0; d < map->drive_count; d++)
     if (map->drives[d].host == h && !map->drives[d].gone)
-      json_array_append_new(drives, status_drive(w, safe, d));
+      json_array_append_new(drives, status_drive(w, health, d));
   json_t *out = json_pack(
       "{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
       host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])), "trouble",
@@ -104,6 +157,20 @@ static json_t *status_pool(struct worker *w, unsigned i) {
                    "whole_layout", words, "system", (int)(i == MAP_POOL_SYSTEM));
 }
 
+static json_t *status_certificates(struct worker *w) {
+  const struct config *config = w->host->config;
+  json_t *list = json_array();
+  for (unsigned i = 0; i < config->server.tls_count; i++) {
+    const struct tls_cert_state s = admin_certificate(w, i);
+    json_t *one =
+        json_pack("{s:o, s:s, s:I, s:o, s:o}", "file", admin_text(config->server.tls[i].cert_file),
+                  "not_after", s.not_after, "days_left", (json_int_t)s.days_left, "warning",
+                  admin_text(s.warning), "refusal", admin_text(s.refusal));
+    json_array_append_new(list, one);
+  }
+  return list;
+}
+
 /* Returns null while the buckets cannot be listed. */
 static json_t *status_bucket_moves(const struct cluster_map *map, const struct use_report *use) {
   json_t *list = use ? json_array() : json_null();
@@ -118,8 +185,7 @@ static json_t *status_bucket_moves(const struct cluster_map *map, const struct u
   return list;
 }
 
-static void status_answer(struct worker *w, struct http_request *req,
-                          const struct protection *safe) {
+static void status_answer(struct worker *w, struct http_request *req, const struct health *health) {
   const struct cluster_map *map = w->objects.map;
   char id[ID128_HEX_LEN + 1];
   id128_hex(cluster_id(w->host->cluster), id);
@@ -127,11 +193,11 @@ static void status_answer(struct worker *w, struct http_request *req,
   wall_clock_get(&clocks);
   json_t *hosts = json_array(), *pools = json_array();
   for (unsigned h = 0; h < map->host_count; h++)
-    if (!map->hosts[h].gone) json_array_append_new(hosts, status_host(w, safe, &clocks, h));
+    if (!map->hosts[h].gone) json_array_append_new(hosts, status_host(w, health, &clocks, h));
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     json_t *pool = status_pool(w, i);
-    admin_protection_pool(w, safe, i, pool);
+    status_pool_health(w, health, i, pool);
     json_object_set_new(pool, "advice", status_advice(&w->objects, &map->pools[i]));
     json_array_append_new(pools, pool);
   }
@@ -141,16 +207,16 @@ static void status_answer(struct worker *w, struct http_request *req,
                 (int)w->objects.placement->epoch, "xor_kernel", xor_kernel_name(),
                 "xor_kernel_large", xor_kernel_large_name(), "drives_share_disk",
                 (int)cluster_drives_share_disk(w->host->cluster), "hosts", hosts, "pools", pools);
-  json_object_set_new(doc, "certificates", admin_tls_status(w));
+  json_object_set_new(doc, "certificates", status_certificates(w));
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
-  json_object_set_new(doc, "heal", admin_protection_heal(w, safe));
-  json_object_set_new(doc, "moves", admin_moves_status(w, safe->census));
-  json_object_set_new(doc, "bucket_moves", status_bucket_moves(map, safe->use));
-  admin_answer_with_undecided(w, req, safe->census, doc);
+  json_object_set_new(doc, "heal", status_heal(w, health));
+  json_object_set_new(doc, "moves", admin_moves_status(w, health->census));
+  json_object_set_new(doc, "bucket_moves", status_bucket_moves(map, health->use));
+  admin_answer_with_undecided(w, req, health->census, doc);
 }
 
 void admin_status(struct worker *w, struct http_request *req) {
-  admin_count(w, req, CENSUS_PATIENT, status_answer);
+  admin_health_query(w, req, CENSUS_PATIENT, status_answer);
 }

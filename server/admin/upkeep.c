@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/admin/op.h"
+#include "server/admin/handlers.h"
 #include "server/host/host.h"
 
 int admin_drive_param(struct worker *w, struct http_request *req) {

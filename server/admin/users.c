@@ -9,7 +9,7 @@
  *
  * A change reads the document, changes it and writes it where it is still what was read.
  * A secret is answered once, by the POST that made it. */
-#include "server/admin/users.h"
+#include "server/access/users.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -17,9 +17,8 @@
 
 #include "codec/sum/digest.h"
 #include "server/access/policy_flaw.h"
-#include "server/access/users.h"
 #include "server/access/users_root.h"
-#include "server/admin/op.h"
+#include "server/admin/handlers.h"
 #include "storage/object/doc/doc.h"
 
 enum change { CHANGE_CREATE, CHANGE_ENABLED, CHANGE_REMOVE };
@@ -332,7 +331,7 @@ static bool account_named(struct account_op *op) {
   return false;
 }
 
-void admin_account(struct worker *w, struct http_request *req, bool is_key) {
+static void account_serve(struct worker *w, struct http_request *req, bool is_key) {
   struct account_op *op = calloc(1, sizeof *op);
   if (!op) {
     admin_answer_words(req, 503, "out of memory");
@@ -351,4 +350,12 @@ void admin_account(struct worker *w, struct http_request *req, bool is_key) {
     account_words(op, 400, "the body is missing");
   else
     req->body.ops->read(&req->body, op->body, sizeof op->body, account_body, op);
+}
+
+void admin_user_change(struct worker *w, struct http_request *req) {
+  account_serve(w, req, false);
+}
+
+void admin_key_change(struct worker *w, struct http_request *req) {
+  account_serve(w, req, true);
 }

@@ -5,10 +5,10 @@
 
 #include "server/access/users.h"
 #include "server/access/users_record.h"
-#include "server/admin/op.h"
-#include "server/admin/users.h"
+#include "server/admin/handlers.h"
 #include "storage/object/doc/doc.h"
 
+#define ADMIN_USERS_MAX 10000 /* of a list */
 #define ACCOUNTS_PAGE 500
 
 struct accounts_op {
@@ -149,7 +149,7 @@ static void accounts_configured(struct accounts_op *op) {
   }
 }
 
-void admin_accounts(struct worker *w, struct http_request *req, bool keys) {
+static void accounts_list(struct worker *w, struct http_request *req, bool keys) {
   size_t len = 0;
   struct accounts_op *op = calloc(1, sizeof *op);
   if (op) op->page = calloc(ACCOUNTS_PAGE, sizeof *op->page);
@@ -174,4 +174,12 @@ void admin_accounts(struct worker *w, struct http_request *req, bool keys) {
   }
   accounts_configured(op);
   accounts_page(op);
+}
+
+void admin_users(struct worker *w, struct http_request *req) {
+  accounts_list(w, req, false);
+}
+
+void admin_keys(struct worker *w, struct http_request *req) {
+  accounts_list(w, req, true);
 }

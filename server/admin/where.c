@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/admin/op.h"
+#include "server/admin/handlers.h"
 #include "storage/protocol/mend.h"
 #include "storage/protocol/upload_key.h"
 

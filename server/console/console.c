@@ -4,7 +4,8 @@
 #include <stdlib.h>
 
 #include "config/url.h"
-#include "server/admin/usage.h"
+#include "server/admin/admin.h"
+#include "server/admin/handlers.h"
 #include "server/console/op.h"
 #include "server/s3/request/authenticate.h"
 

@@ -3,7 +3,7 @@
 #define KOFN_SERVER_CONSOLE_OP_H
 
 #include "server/access/users.h"
-#include "server/admin/op.h"
+#include "server/admin/request/request.h"
 #include "server/console/console.h"
 #include "server/console/sessions.h"
 

@@ -61,8 +61,8 @@ int http_peer_uid(const struct http_request *req) {
   struct sockaddr_storage peer = {0}, self = {0};
   int peer_len = sizeof peer, self_len = sizeof self;
   char local[40], remote[40];
-  const uv_tcp_t *tcp = &req->conn->transport.tcp;
   if (!req->origin.local || req->origin.proxied) return ERR_REFUSED;
+  const uv_tcp_t *tcp = &req->conn->transport.tcp;
   if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &peer_len) < 0 ||
       uv_tcp_getsockname(tcp, (struct sockaddr *)&self, &self_len) < 0)
     return ERR_NOT_FOUND;

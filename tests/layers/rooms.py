@@ -9,6 +9,7 @@ FILES_MAX = 32  # in one room
 # In these folders and their subfolders, at most CIRCLE_FILES_MAX files may call each other in a circle.
 CIRCLE_FILES_MAX = 6
 SMALL_CIRCLES = [
+    "server/admin",
     "server/lost",
 ]
 
@@ -57,7 +58,10 @@ USES = {
     "server/host": ["storage/object/repair", "storage/object/quota",
                     "server/tls", "server/s3", "server/lifecycle", "storage/cluster"],
     "server/lost": ["server/host", "storage/object/lost"],
-    "server/admin": ["server/lost"],
+    "server/admin/request": ["server/host"],
+    "server/admin/health": ["server/admin/request"],
+    "server/admin/metrics": ["server/admin/health"],
+    "server/admin": ["server/admin/metrics", "server/lost"],
     "server/console": ["server/admin"],
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/s3/format"],

@@ -1,8 +1,8 @@
 /* usage.h: what buckets and users hold and may hold, for the admin port and the console. */
-#ifndef KOFN_SERVER_ADMIN_USAGE_H
-#define KOFN_SERVER_ADMIN_USAGE_H
+#ifndef KOFN_SERVER_ADMIN_HEALTH_USAGE_H
+#define KOFN_SERVER_ADMIN_HEALTH_USAGE_H
 
-#include "server/admin/op.h"
+#include "server/host/worker.h"
 #include "storage/object/quota/catalogue.h"
 #include "storage/object/quota/measure.h"
 
@@ -20,15 +20,5 @@ void use_report_of(struct worker *w, struct catalogue *catalogue, use_report_cb 
 void use_report_polled(struct worker *w, bool healing, use_report_cb cb, void *arg);
 /* Adds up the buckets of one owner. */
 struct measured use_report_owner(const struct use_report *report, const char *owner);
-
-/* Returns how many objects and parts of a pool lack no chunk, or -1 if that is not known. */
-int64_t admin_pool_whole(const struct protection *p, unsigned pool);
-void admin_usage_metrics(const struct worker *w, const struct protection *p,
-                         struct byte_writer *out);
-
-/* Serves /admin/v1/quota. */
-void admin_quota(struct worker *w, struct http_request *req);
-/* Answers like its GET, but only about the key's own user and buckets. */
-void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key);
 
 #endif

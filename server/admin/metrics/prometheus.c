@@ -1,5 +1,5 @@
 /* prometheus.c: see prometheus.h. */
-#include "server/admin/prometheus.h"
+#include "server/admin/metrics/prometheus.h"
 
 #include <inttypes.h>
 #include <stdio.h>

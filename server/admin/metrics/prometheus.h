@@ -1,8 +1,8 @@
 /* prometheus.h: writes Prometheus' text format, version 0.0.4.
  *
  * All text goes through here, so that no name of a drive or a pool can end a line or a label. */
-#ifndef KOFN_SERVER_ADMIN_PROMETHEUS_H
-#define KOFN_SERVER_ADMIN_PROMETHEUS_H
+#ifndef KOFN_SERVER_ADMIN_METRICS_PROMETHEUS_H
+#define KOFN_SERVER_ADMIN_METRICS_PROMETHEUS_H
 
 #include "config/base/bytes.h"
 #include "config/base/histogram.h"

@@ -1,17 +1,15 @@
-/* usage.c: reports of what buckets hold, and their metrics; see usage.h. */
-#include "server/admin/usage.h"
+/* usage.c: reports of what buckets hold; see usage.h. */
+#include "server/admin/health/usage.h"
 
 #include <stdlib.h>
 
-#include "server/admin/prometheus.h"
+#include "server/admin/health/health.h"
 
 /* A catalogue costs a read for each bucket, and heal takes reads for clients that it must yield
  * to. */
 #define CATALOGUE_MS_PER_BUCKET 10
 #define CATALOGUE_HEALING_MS 10000
 #define CATALOGUE_WAIT_MS 1500 /* then the page goes on with the last one */
-
-/* ---- reports ---- */
 
 struct reporting {
   struct worker *worker;
@@ -103,61 +101,4 @@ void use_report_polled(struct worker *w, bool healing, use_report_cb cb, void *a
   w->reads_catalogue = true;
   int err = catalogue_read_start(o, NULL, polled_has_catalogue, r);
   if (err < 0) polled_has_catalogue(r, err, NULL);
-}
-
-/* ---- status and metrics ---- */
-
-int64_t admin_pool_whole(const struct protection *p, unsigned pool) {
-  const struct pool_health *h = &p->pools[pool];
-  uint64_t all = 0, degraded = h->unreadable;
-  const struct map_pool *mp = &p->census->map->pools[pool];
-  bool away = h->layout_spare < (int)(mp->n - mp->d); /* That drive may have lost its chunks. */
-  if (!p->use || h->unknown || away || pool == MAP_POOL_SYSTEM) return -1;
-  for (unsigned i = 0; i < p->use->catalogue->buckets; i++) {
-    const struct measured *b = &p->use->of[i];
-    if (b->pool == pool && !b->known) return -1;
-    if (b->pool == pool) all += b->used.blobs;
-  }
-  for (size_t spare = 0; spare < ARRAY_LEN(h->with_spare); spare++)
-    degraded += h->with_spare[spare];
-  return (int64_t)(all - MIN(all, degraded));
-}
-
-static void metrics_entries(const struct use_report *use, bool users, struct byte_writer *out) {
-  static const char *const rows[][3] = {
-      {"kofn_bucket_used_bytes", "kofn_user_used_bytes", "Bytes of all versions and parts"},
-      {"kofn_bucket_objects", "kofn_user_objects", "Versions of objects, and open uploads"},
-      {"kofn_bucket_quota_bytes", "kofn_user_quota_bytes", "The quota of bytes, if one is set"},
-      {"kofn_bucket_quota_objects", "kofn_user_quota_objects",
-       "The quota of objects, if one is set"},
-  };
-  const struct catalogue *c = use ? use->catalogue : NULL;
-  for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
-    metric_head(out, rows[r][users], "gauge", rows[r][2]);
-    for (unsigned i = 0; c && i < c->count; i++) {
-      const struct catalogue_entry *e = &c->entries[i];
-      const struct measured *m = &use->of[i];
-      const uint64_t values[] = {m->known ? m->used.bytes : QUOTA_NONE,
-                                 m->known ? m->used.objects + m->used.uploads : QUOTA_NONE,
-                                 e->most.of[QUOTA_BYTES], e->most.of[QUOTA_OBJECTS]};
-      if (users != (i >= c->buckets) || values[r] == QUOTA_NONE) continue;
-      /* The buckets and the quota of a removed user stay, and a new user may have that name. */
-      metric_labelled(out, rows[r][users],
-                      users ? LABELS("user", e->name, "id", e->owner) : LABELS("bucket", e->name),
-                      values[r]);
-    }
-  }
-}
-
-void admin_usage_metrics(const struct worker *w, const struct protection *p,
-                         struct byte_writer *out) {
-  const struct cluster_map *map = w->objects.map;
-  metric_head(out, "kofn_pool_objects_whole", "gauge", "Objects and parts that lack no chunk");
-  for (unsigned i = 0; i < map->pool_count; i++) {
-    int64_t whole = admin_pool_whole(p, i);
-    if (whole >= 0 && !pool_is_removed(map, i))
-      metric_sample(out, "kofn_pool_objects_whole", "pool", map->pools[i].name, (uint64_t)whole);
-  }
-  metrics_entries(p->use, false, out);
-  metrics_entries(p->use, true, out);
 }

@@ -1,4 +1,4 @@
-/* metrics_machine.c: the metrics of this host's process and disks, and of the hosts' clocks.
+/* machine.c: the metrics of this host's process and disks, and of the hosts' clocks.
  *
  * Those of the process have the names that Prometheus' own client libraries use. */
 #include <dirent.h>
@@ -9,8 +9,7 @@
 #include <unistd.h>
 
 #include "config/base/fd_limit.h"
-#include "server/admin/op.h"
-#include "server/admin/prometheus.h"
+#include "server/admin/metrics/metrics.h"
 #include "server/host/clock_watch.h"
 
 struct disk {

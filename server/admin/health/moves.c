@@ -2,32 +2,11 @@
  *
  * The reasons mirror the rules of storage/object/repair/mover.c. The mover may run on another host,
  * so they are read off the layout and a census. */
-#include <stdio.h>
-#include <stdlib.h>
+#include "server/admin/health/moves.h"
 
-#include "server/admin/layout.h"
-#include "server/admin/prometheus.h"
 #include "storage/object/doc/layout.h"
+#include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
-
-struct moves {
-  const struct census *c;
-  const struct cluster_map *map;
-  const struct placement *p;
-  bool used[MAP_DRIVES_MAX];
-  unsigned running;
-  bool frozen;     /* too few drives of the register vote for a layout to change */
-  bool abandons;   /* a slot is to move without its drive, which may yet return */
-  uint64_t chunks; /* that the running wave has yet to bring */
-  struct moving_drive {
-    unsigned slots, target; /* outside the system pool */
-    unsigned kept;          /* its slots in all targets */
-    unsigned gets;          /* in the running wave */
-    unsigned will_get;
-    unsigned stuck; /* it is absent, and too few others vote to take these slots from it */
-    uint64_t aside;
-  } drives[MAP_DRIVES_MAX];
-};
 
 static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   const struct map_pool *mp = &m->map->pools[pool];
@@ -58,7 +37,7 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   }
 }
 
-static void moves_count(struct moves *m, const struct census *c) {
+void admin_moves_count(struct moves *m, const struct census *c) {
   *m = (struct moves){c, c->map, c->placement};
   const struct key_place place = layout_place(c->o);
   unsigned votes = 0;
@@ -148,7 +127,7 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
   return NULL;
 }
 
-static json_t *moves_json(const struct worker *w, const struct moves *m) {
+json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
   json_t *warnings = json_array();
   unsigned arriving = 0;
   for (unsigned d = 0; d < m->map->drive_count; d++) {
@@ -175,109 +154,6 @@ static json_t *moves_json(const struct worker *w, const struct moves *m) {
 
 json_t *admin_moves_status(const struct worker *w, const struct census *c) {
   struct moves m;
-  moves_count(&m, c);
-  return moves_json(w, &m);
-}
-
-void admin_moves_metrics(const struct worker *w, const struct census *c, struct byte_writer *out) {
-  static const char *const rows[][3] = {
-      {"layout", "kofn_layout_number", "The number of the layout that this host has"},
-      {"slots_left", "kofn_move_slots_left", "Slots that are moving or still have to"},
-      {"slots_without_vote", "kofn_move_slots_without_vote", "Slots whose rows are being copied"},
-      {"chunks_left", "kofn_move_chunks_left", "Chunks that the running wave has yet to bring"},
-      {"waits", "kofn_move_waits", "Reasons that hold up the moves"},
-      {"warnings", "kofn_move_warnings", "Drives whose slots need a decision of the operator"},
-  };
-  json_t *doc = admin_moves_status(w, c);
-  for (size_t i = 0; doc && i < ARRAY_LEN(rows); i++) {
-    const json_t *v = json_object_get(doc, rows[i][0]);
-    metric_single(out, rows[i][1], "gauge", rows[i][2],
-                  json_is_array(v) ? json_array_size(v) : (uint64_t)json_integer_value(v));
-  }
-  json_decref(doc);
-}
-
-/* ---- the topology that runs, as a file ---- */
-
-static void print_quoted(FILE *f, const char *before, const char *text) {
-  fprintf(f, "%s'", before);
-  for (; *text; text++) fprintf(f, *text == '\'' ? "'%c" : "%c", *text);
-  fputc('\'', f);
-}
-
-static void print_host(FILE *f, const struct moves *m, unsigned host) {
-  const struct map_host *h = &m->map->hosts[host];
-  unsigned count = 0;
-  for (unsigned d = 0; d < m->map->drive_count; d++) {
-    const struct map_drive *drive = &m->map->drives[d];
-    if (drive->host != host || drive->removed) continue;
-    if (count++ == 0)
-      fprintf(f, "  - id: '%s'\n    address: '%s'\n    zone: '%s'\n    drives:\n", h->id,
-              h->address, h->zone);
-    const char *name = strchr(drive->name, '/');
-    const struct peer_state *s = state_of(m->c, d);
-    uint32_t mib = m->p->drives[d].size_mib;
-    print_quoted(f, "      - {path: ", drive->path);
-    if (strcmp(name, drive->path) != 0) print_quoted(f, ", name: ", name + 1);
-    if (mib && s && mib != s->total_bytes >> 20) fprintf(f, ", size: %uMiB", mib);
-    fputs("}\n", f);
-  }
-}
-
-static void print_pool(FILE *f, const struct cluster_map *map, const struct map_pool *p) {
-  const bool all = p->drive_count == map->pools[MAP_POOL_SYSTEM].drive_count;
-  fprintf(f, "  - {name: '%s', k: %u, m: %u, technique: %s, stripe_unit: %u, write_quorum: %u",
-          p->name, p->profile.k, p->profile.m, technique_name(p->profile.technique),
-          p->profile.unit_bytes, p->w);
-  for (unsigned i = 0; !all && i < p->drive_count; i++)
-    print_quoted(f, i ? ", " : ", drives: [", map->drives[p->drives[i]].name);
-  fputs(all ? "}\n" : "]}\n", f);
-}
-
-static json_t *topology_json(const struct config *own, const struct moves *m) {
-  char *text = NULL;
-  size_t len = 0;
-  FILE *f = open_memstream(&text, &len);
-  if (!f) return NULL;
-  fprintf(f, "cluster: {name: '%s'", m->map->name);
-  if (partition_count != PARTITIONS_USUAL) fprintf(f, ", partitions: %u", partition_count);
-  fprintf(f, "%s}\ndefault_pool: '%s'\npools:\n",
-          own->cluster.allow_unsafe_layout ? ", allow_unsafe_layout: true" : "",
-          m->map->pools[m->map->pool_default].name);
-  for (unsigned i = MAP_POOL_SYSTEM + 1; i < m->map->pool_count; i++)
-    if (!pool_is_removed(m->map, i)) print_pool(f, m->map, &m->map->pools[i]);
-  fputs("hosts:\n", f);
-  for (unsigned h = 0; h < m->map->host_count; h++) print_host(f, m, h);
-  json_t *doc = fclose(f) == 0 ? json_string(text) : NULL;
-  free(text);
-  return doc;
-}
-
-/* ---- the route ---- */
-
-static const char *standing_of(const struct moves *m, unsigned d) {
-  if (m->map->drives[d].removed && !m->used[d]) return "gone";
-  if (m->p->drives[d].fate == FATE_DESTROYED) return "destroyed";
-  if (!state_of(m->c, d)) return "away";
-  if (!census_votes(m->c, d)) return "joining";
-  return m->map->drives[d].removed ? "draining" : "in service";
-}
-
-static void cluster_answer(struct worker *w, struct http_request *req,
-                           const struct protection *safe) {
-  struct moves m;
-  moves_count(&m, safe->census);
-  json_t *doc = moves_json(w, &m), *drives = json_array();
-  for (unsigned d = 0; d < m.map->drive_count; d++)
-    json_array_append_new(
-        drives, json_pack("{s:o, s:s, s:i, s:i}", "name", admin_text(m.map->drives[d].name),
-                          "state", standing_of(&m, d), "slots", (int)m.drives[d].slots, "target",
-                          (int)m.drives[d].target));
-  json_object_set_new(doc, "drives", drives);
-  json_object_set_new(doc, "topology", topology_json(w->host->config, &m));
-  admin_answer_json(req, 200, doc);
-}
-
-void admin_cluster(struct worker *w, struct http_request *req) {
-  admin_count(w, req, CENSUS_QUICK, cluster_answer);
+  admin_moves_count(&m, c);
+  return admin_moves_json(w, &m);
 }

@@ -1,11 +1,10 @@
 /* metrics.c: the page of counters and gauges. Every figure is counted, none is assumed. */
+#include "server/admin/metrics/metrics.h"
+
 #include <stdio.h>
 
 #include "codec/xor/blocks.h"
 #include "config/base/fd_limit.h"
-#include "server/admin/layout.h"
-#include "server/admin/op.h"
-#include "server/admin/prometheus.h"
 
 static void metrics_process(struct worker *w, struct byte_writer *out) {
   struct object_layer_stats o;
@@ -174,30 +173,16 @@ static void metrics_codec(struct byte_writer *out) {
   metric_sample(out, "kofn_codec_plans_total", "cache", "miss", s.plan_misses);
 }
 
-void admin_metrics_write(struct worker *w, const struct protection *safe, struct byte_writer *out) {
+void admin_metrics_write(struct worker *w, const struct health *health, struct byte_writer *out) {
   metrics_process(w, out);
   metrics_drives(w, out);
   metrics_pools(w, out);
-  admin_protection_metrics(w, safe, out);
-  admin_moves_metrics(w, safe->census, out);
+  admin_health_metrics(w, health, out);
+  admin_moves_metrics(w, health->census, out);
   metrics_limits(w, out);
   metrics_codec(out);
   admin_tls_metrics(w, out);
   admin_webhook_metrics(w, out);
   admin_traffic_metrics(w, out);
   admin_machine_metrics(w, out);
-}
-
-static void metrics_answer(struct worker *w, struct http_request *req,
-                           const struct protection *safe) {
-  struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
-  admin_metrics_write(w, safe, &out);
-  http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
-  http_respond(req, out.failed ? 503 : 200,
-               out.failed ? (struct slice){NULL, 0} : slice_of(out.data, out.len));
-  byte_writer_free(&out);
-}
-
-void admin_metrics(struct worker *w, struct http_request *req) {
-  admin_count(w, req, CENSUS_PATIENT, metrics_answer);
 }

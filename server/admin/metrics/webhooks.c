@@ -1,6 +1,5 @@
 /* webhooks.c: the metrics of notifications. The senders run on the admin port's loop. */
-#include "server/admin/op.h"
-#include "server/admin/prometheus.h"
+#include "server/admin/metrics/metrics.h"
 #include "server/notify/sender.h"
 
 static const struct {

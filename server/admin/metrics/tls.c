@@ -1,27 +1,5 @@
-/* tls.c: the certificates and handshakes of this host, for the status and the metrics. */
-#include "server/admin/op.h"
-#include "server/admin/prometheus.h"
-
-static struct tls_cert_state state_of(struct worker *w, unsigned index) {
-  struct tls_cert_state state;
-  tls_certs_state(w->host->tls->certs, index, (int64_t)(env_wall_ms(w->objects.env) / 1000),
-                  &state);
-  return state;
-}
-
-json_t *admin_tls_status(struct worker *w) {
-  const struct config *config = w->host->config;
-  json_t *list = json_array();
-  for (unsigned i = 0; i < config->server.tls_count; i++) {
-    const struct tls_cert_state s = state_of(w, i);
-    json_t *one =
-        json_pack("{s:o, s:s, s:I, s:o, s:o}", "file", admin_text(config->server.tls[i].cert_file),
-                  "not_after", s.not_after, "days_left", (json_int_t)s.days_left, "warning",
-                  admin_text(s.warning), "refusal", admin_text(s.refusal));
-    json_array_append_new(list, one);
-  }
-  return list;
-}
+/* tls.c: the metrics of the certificates and handshakes of this host. */
+#include "server/admin/metrics/metrics.h"
 
 static void metrics_certificates(struct worker *w, struct byte_writer *out) {
   static const struct {
@@ -36,7 +14,7 @@ static void metrics_certificates(struct worker *w, struct byte_writer *out) {
   for (size_t row = 0; row < ARRAY_LEN(rows); row++) {
     metric_head(out, rows[row].name, "gauge", rows[row].help);
     for (unsigned i = 0; i < config->server.tls_count; i++) {
-      const struct tls_cert_state s = state_of(w, i);
+      const struct tls_cert_state s = admin_certificate(w, i);
       const int64_t values[ARRAY_LEN(rows)] = {s.days_left, s.not_after_s, s.refusal[0] != 0};
       metric_sample(out, rows[row].name, "file", config->server.tls[i].cert_file,
                     (uint64_t)MAX(values[row], 0));

@@ -1,9 +1,8 @@
-/* metrics_traffic.c: the metrics of requests, and of calls to drives and hosts, over all loops. */
+/* traffic.c: the metrics of requests, and of calls to drives and hosts, over all loops. */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/admin/op.h"
-#include "server/admin/prometheus.h"
+#include "server/admin/metrics/metrics.h"
 
 #define DURATION "kofn_s3_request_duration_seconds"
 #define ERRORS "kofn_s3_request_errors_total"

@@ -1,5 +1,5 @@
 /* prometheus_test.c: no text ends a label, a line or the page. */
-#include "server/admin/prometheus.h"
+#include "server/admin/metrics/prometheus.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,0 +1,91 @@
+/* cluster.c: answers with the slots and the state of each drive, and the topology that runs. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/admin/handlers.h"
+#include "server/admin/health/moves.h"
+
+/* ---- the topology that runs, as a file ---- */
+
+static void print_quoted(FILE *f, const char *before, const char *text) {
+  fprintf(f, "%s'", before);
+  for (; *text; text++) fprintf(f, *text == '\'' ? "'%c" : "%c", *text);
+  fputc('\'', f);
+}
+
+static void print_host(FILE *f, const struct moves *m, unsigned host) {
+  const struct map_host *h = &m->map->hosts[host];
+  unsigned count = 0;
+  for (unsigned d = 0; d < m->map->drive_count; d++) {
+    const struct map_drive *drive = &m->map->drives[d];
+    if (drive->host != host || drive->removed) continue;
+    if (count++ == 0)
+      fprintf(f, "  - id: '%s'\n    address: '%s'\n    zone: '%s'\n    drives:\n", h->id,
+              h->address, h->zone);
+    const char *name = strchr(drive->name, '/');
+    const struct peer_state *s = state_of(m->c, d);
+    uint32_t mib = m->p->drives[d].size_mib;
+    print_quoted(f, "      - {path: ", drive->path);
+    if (strcmp(name, drive->path) != 0) print_quoted(f, ", name: ", name + 1);
+    if (mib && s && mib != s->total_bytes >> 20) fprintf(f, ", size: %uMiB", mib);
+    fputs("}\n", f);
+  }
+}
+
+static void print_pool(FILE *f, const struct cluster_map *map, const struct map_pool *p) {
+  const bool all = p->drive_count == map->pools[MAP_POOL_SYSTEM].drive_count;
+  fprintf(f, "  - {name: '%s', k: %u, m: %u, technique: %s, stripe_unit: %u, write_quorum: %u",
+          p->name, p->profile.k, p->profile.m, technique_name(p->profile.technique),
+          p->profile.unit_bytes, p->w);
+  for (unsigned i = 0; !all && i < p->drive_count; i++)
+    print_quoted(f, i ? ", " : ", drives: [", map->drives[p->drives[i]].name);
+  fputs(all ? "}\n" : "]}\n", f);
+}
+
+static json_t *topology_json(const struct config *own, const struct moves *m) {
+  char *text = NULL;
+  size_t len = 0;
+  FILE *f = open_memstream(&text, &len);
+  if (!f) return NULL;
+  fprintf(f, "cluster: {name: '%s'", m->map->name);
+  if (partition_count != PARTITIONS_USUAL) fprintf(f, ", partitions: %u", partition_count);
+  fprintf(f, "%s}\ndefault_pool: '%s'\npools:\n",
+          own->cluster.allow_unsafe_layout ? ", allow_unsafe_layout: true" : "",
+          m->map->pools[m->map->pool_default].name);
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < m->map->pool_count; i++)
+    if (!pool_is_removed(m->map, i)) print_pool(f, m->map, &m->map->pools[i]);
+  fputs("hosts:\n", f);
+  for (unsigned h = 0; h < m->map->host_count; h++) print_host(f, m, h);
+  json_t *doc = fclose(f) == 0 ? json_string(text) : NULL;
+  free(text);
+  return doc;
+}
+
+/* ---- the route ---- */
+
+static const char *drive_state_name(const struct moves *m, unsigned d) {
+  if (m->map->drives[d].removed && !m->used[d]) return "gone";
+  if (m->p->drives[d].fate == FATE_DESTROYED) return "destroyed";
+  if (!state_of(m->c, d)) return "away";
+  if (!census_votes(m->c, d)) return "joining";
+  return m->map->drives[d].removed ? "draining" : "in service";
+}
+
+static void cluster_answer(struct worker *w, struct http_request *req,
+                           const struct health *health) {
+  struct moves m;
+  admin_moves_count(&m, health->census);
+  json_t *doc = admin_moves_json(w, &m), *drives = json_array();
+  for (unsigned d = 0; d < m.map->drive_count; d++)
+    json_array_append_new(
+        drives, json_pack("{s:o, s:s, s:i, s:i}", "name", admin_text(m.map->drives[d].name),
+                          "state", drive_state_name(&m, d), "slots", (int)m.drives[d].slots,
+                          "target", (int)m.drives[d].target));
+  json_object_set_new(doc, "drives", drives);
+  json_object_set_new(doc, "topology", topology_json(w->host->config, &m));
+  admin_answer_json(req, 200, doc);
+}
+
+void admin_cluster(struct worker *w, struct http_request *req) {
+  admin_health_query(w, req, CENSUS_QUICK, cluster_answer);
+}

@@ -1,0 +1,28 @@
+/* draft.h: a layout that is being planned, and the forecast of what it would bring. */
+#ifndef KOFN_SERVER_ADMIN_DRAFT_H
+#define KOFN_SERVER_ADMIN_DRAFT_H
+
+#include "server/admin/health/health.h"
+#include "storage/object/quota/weight.h"
+#include "storage/protocol/layout.h"
+
+#define FILL_MAX 0.95 /* The slots of a pool differ a little. */
+
+/* A layout that may follow the census' own. */
+struct draft {
+  const struct census *census;
+  const struct config *own; /* of this host */
+  uint64_t bandwidth;
+  const struct cluster_map *map;
+  struct placement *next;
+  const struct weight *weight;
+  /* The census does not know the drives that are being added. */
+  bool surveyed[MAP_DRIVES_MAX];
+  uint64_t free_bytes[MAP_DRIVES_MAX];
+};
+
+/* Says what a draft moves, survives and needs. It has "refusal" if the data would not fit. This
+ * reads nothing but the draft, and may run on any thread. */
+json_t *draft_forecast(const struct draft *d);
+
+#endif

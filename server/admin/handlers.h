@@ -1,0 +1,38 @@
+/* handlers.h: the functions that the rows of admin.c name, by their files. */
+#ifndef KOFN_SERVER_ADMIN_HANDLERS_H
+#define KOFN_SERVER_ADMIN_HANDLERS_H
+
+#include "server/admin/health/health.h"
+#include "server/admin/request/gate.h"
+
+admin_route_fn admin_live, admin_ready, admin_metrics;                         /* monitor.c */
+admin_route_fn admin_status;                                                   /* status.c */
+admin_route_fn admin_heal;                                                     /* heal.c */
+admin_route_fn admin_where;                                                    /* where.c */
+admin_route_fn admin_scrub, admin_bandwidth, admin_drive_job;                  /* upkeep.c */
+admin_route_fn admin_replace;                                                  /* replace.c */
+admin_route_fn admin_cluster;                                                  /* cluster.c */
+admin_route_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed; /* plan.c */
+admin_route_fn admin_lost;                                                     /* lost.c */
+admin_route_fn admin_lost_accept;                                              /* stranded.c */
+admin_route_fn admin_kernel;                                                   /* kernel.c */
+admin_route_fn admin_log, admin_log_change, admin_support;                     /* logs.c */
+admin_route_fn admin_buckets;                                                  /* buckets.c */
+admin_route_fn admin_quota;                                                    /* quota.c */
+admin_route_fn admin_users, admin_keys;                                        /* users_list.c */
+admin_route_fn admin_user_change, admin_key_change;                            /* users.c */
+
+/* Answers like a GET of admin_quota, but only about the key's own user and buckets. */
+void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key);
+/* Adds the keys that cannot be decided to a status, and answers with it, perhaps later. */
+void admin_answer_with_undecided(struct worker *w, struct http_request *req, const struct census *c,
+                                 json_t *status);
+
+#define ALL_DRIVES MAP_DRIVES_MAX
+/* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has
+ * answered. */
+int admin_drive_param(struct worker *w, struct http_request *req);
+/* Sends TEND to the drive of the request, or to all, and answers with those that took it. */
+void admin_tend(struct worker *w, struct http_request *req, struct peer_request order);
+
+#endif

@@ -1,0 +1,58 @@
+/* health.h: how the cluster is, as this host sees it: which drives answer, and how many losses the
+ * objects survive. The status, the health checks and the metrics all show these figures. */
+#ifndef KOFN_SERVER_ADMIN_HEALTH_HEALTH_H
+#define KOFN_SERVER_ADMIN_HEALTH_HEALTH_H
+
+#include "server/admin/request/request.h"
+#include "storage/object/repair/census.h"
+
+/* ---- local.c: what this host knows without asking ---- */
+
+/* Returns whether the drive answers every loop of this host. */
+bool admin_drive_up(const struct worker *w, unsigned drive);
+/* Returns whether some loop of this host has stopped waiting for the drive. */
+bool admin_drive_suspect(const struct worker *w, unsigned drive);
+/* Returns how many drives of the worst partition of a pool are up. */
+unsigned admin_pool_up(const struct worker *w, unsigned pool);
+/* Describes the certificate server.tls[index]. */
+struct tls_cert_state admin_certificate(const struct worker *w, unsigned index);
+
+/* ---- health.c: what the drives say ---- */
+
+struct health {
+  const struct census *census;  /* the state of each drive that has answered */
+  const struct use_report *use; /* only with CENSUS_PATIENT, and not always */
+  bool up[MAP_DRIVES_MAX];
+  bool whole; /* Every drive in use is up and lacks nothing. */
+  struct pool_health pools[MAP_POOLS_MAX];
+  uint64_t queued, aside; /* sums over the pools */
+  uint64_t healed_per_hour;
+};
+
+/* `health` is valid until the callback returns. */
+typedef void (*admin_health_cb)(struct worker *w, struct http_request *req,
+                                const struct health *health);
+/* Asks every drive for its state and calls `answer`, or answers 503 itself. */
+void admin_health_query(struct worker *w, struct http_request *req, enum census_kind kind,
+                        admin_health_cb answer);
+/* Returns how many drives of the worst partition of a pool take new objects. */
+unsigned admin_pool_writable(const struct worker *w, const struct census *c, unsigned pool);
+/* Returns how many objects and parts of a pool lack no chunk, or -1 if that is not known. */
+int64_t admin_pool_whole(const struct health *health, unsigned pool);
+
+/* Returns what a drive has answered, or NULL. The drive may be one of a later map. */
+static inline const struct peer_state *state_of(const struct census *c, unsigned drive) {
+  return drive < c->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : NULL;
+}
+
+/* ---- stranded.c: partitions that have too few drives left to rebuild a new one ---- */
+
+unsigned admin_stranded_count(const struct census *c);
+/* Returns the names of the drives in use that neither serve nor have been given up. */
+json_t *admin_stranded_drives(const struct census *c);
+/* Returns what to do about the first of those that may still have data, or NULL. */
+json_t *admin_stranded_obstacle(const struct census *c);
+/* Returns the operator's next step, or "" if no partition is stranded. */
+json_t *admin_stranded(const struct census *c);
+
+#endif

@@ -1,0 +1,57 @@
+/* stranded.c: finds the partitions with fewer than R drives, and says what to do about them. */
+#include "server/admin/health/health.h"
+
+unsigned admin_stranded_count(const struct census *c) {
+  const struct placement *p = c->placement;
+  unsigned count = 0;
+  for (unsigned pool = 0; pool < p->pool_count; pool++) {
+    for (unsigned part = 0; placement_is_open(p, pool) && part < partition_count; part++) {
+      const uint32_t arriving = placement_arriving(p, pool, part);
+      unsigned votes = 0;
+      for (unsigned s = 0; s < p->n[pool]; s++)
+        votes += census_votes(c, placement_slots(p, pool, part)[s]) && !(arriving >> s & 1);
+      count += votes < c->map->pools[pool].r;
+    }
+  }
+  return count;
+}
+
+static bool is_in_doubt(const struct census *c, unsigned d) {
+  return c->o->used[d] && !census_votes(c, d) && !census_written_off(c, d);
+}
+
+json_t *admin_stranded_obstacle(const struct census *c) {
+  for (unsigned d = 0; d < c->map->drive_count; d++) {
+    const struct map_drive *drive = &c->map->drives[d];
+    if (!is_in_doubt(c, d)) continue;
+    if (census_restored(c, d))
+      return admin_words("%s has older rows; `kofn drive check %s --trust` lets it vote with them",
+                         drive->name, drive->name);
+    if (!state_of(c, d))
+      return admin_words(
+          "%s is away; bring it back, or if it is destroyed, run `kofn drive replace %s` for a new "
+          "disk or `kofn host replace %s` for a new machine",
+          drive->name, drive->name, c->map->hosts[drive->host].id);
+  }
+  return NULL;
+}
+
+json_t *admin_stranded_drives(const struct census *c) {
+  json_t *names = json_array();
+  for (unsigned d = 0; d < c->map->drive_count; d++)
+    if (is_in_doubt(c, d)) json_array_append_new(names, admin_text(c->map->drives[d].name));
+  return names;
+}
+
+json_t *admin_stranded(const struct census *c) {
+  bool any = false;
+  for (unsigned d = 0; d < c->map->drive_count; d++) any = any || is_in_doubt(c, d);
+  unsigned count = any && object_layer_level(c->o) >= LEVEL_REPAIR ? admin_stranded_count(c) : 0;
+  if (!count) return json_string("");
+  json_t *obstacle = admin_stranded_obstacle(c);
+  json_t *words = admin_words(
+      "%u partitions have too few drives to fill a new one: %s", count,
+      obstacle ? json_string_value(obstacle) : "`kofn lost accept` goes on with what is left");
+  json_decref(obstacle);
+  return words;
+}

@@ -1,0 +1,122 @@
+/* health.c: the metrics of how safe the objects are, of what buckets hold, and of moves. */
+#include <stdio.h>
+
+#include "server/admin/health/moves.h"
+#include "server/admin/health/usage.h"
+#include "server/admin/metrics/metrics.h"
+
+static void metrics_entries(const struct use_report *use, bool users, struct byte_writer *out) {
+  static const char *const rows[][3] = {
+      {"kofn_bucket_used_bytes", "kofn_user_used_bytes", "Bytes of all versions and parts"},
+      {"kofn_bucket_objects", "kofn_user_objects", "Versions of objects, and open uploads"},
+      {"kofn_bucket_quota_bytes", "kofn_user_quota_bytes", "The quota of bytes, if one is set"},
+      {"kofn_bucket_quota_objects", "kofn_user_quota_objects",
+       "The quota of objects, if one is set"},
+  };
+  const struct catalogue *c = use ? use->catalogue : NULL;
+  for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
+    metric_head(out, rows[r][users], "gauge", rows[r][2]);
+    for (unsigned i = 0; c && i < c->count; i++) {
+      const struct catalogue_entry *e = &c->entries[i];
+      const struct measured *m = &use->of[i];
+      const uint64_t values[] = {m->known ? m->used.bytes : QUOTA_NONE,
+                                 m->known ? m->used.objects + m->used.uploads : QUOTA_NONE,
+                                 e->most.of[QUOTA_BYTES], e->most.of[QUOTA_OBJECTS]};
+      if (users != (i >= c->buckets) || values[r] == QUOTA_NONE) continue;
+      /* The buckets and the quota of a removed user stay, and a new user may have that name. */
+      metric_labelled(out, rows[r][users],
+                      users ? LABELS("user", e->name, "id", e->owner) : LABELS("bucket", e->name),
+                      values[r]);
+    }
+  }
+}
+
+static void metrics_usage(const struct worker *w, const struct health *p, struct byte_writer *out) {
+  const struct cluster_map *map = w->objects.map;
+  metric_head(out, "kofn_pool_objects_whole", "gauge", "Objects and parts that lack no chunk");
+  for (unsigned i = 0; i < map->pool_count; i++) {
+    int64_t whole = admin_pool_whole(p, i);
+    if (whole >= 0 && !pool_is_removed(map, i))
+      metric_sample(out, "kofn_pool_objects_whole", "pool", map->pools[i].name, (uint64_t)whole);
+  }
+  metrics_entries(p->use, false, out);
+  metrics_entries(p->use, true, out);
+}
+
+static void metrics_pools(const struct worker *w, const struct health *p, struct byte_writer *out) {
+  static const char *const rows[][2] = {
+      {"kofn_pool_reads_survive", "More drives that the least protected object can lose"},
+      {"kofn_pool_protection_known", "1 unless kofn_pool_reads_survive is only a lower bound"},
+      {"kofn_pool_objects_unreadable", "Queued objects and parts with too few chunks in sight"},
+      {"kofn_pool_new_object_spare", "Chunks that a new object has to spare, given full drives"},
+      {"kofn_heal_queued", "Rows and chunks that drives lack"},
+      {"kofn_heal_set_aside", "Those of them that cannot be healed now"},
+  };
+  const struct cluster_map *map = w->objects.map;
+  uint64_t values[MAP_POOLS_MAX][ARRAY_LEN(rows)] = {{0}};
+  const char *degraded = "kofn_pool_objects_degraded";
+  metric_head(out, degraded, "gauge", "Objects and parts that lack a chunk, by chunks to spare");
+  for (unsigned i = 0; i < map->pool_count; i++) {
+    if (pool_is_removed(map, i)) continue;
+    const struct pool_health *h = &p->pools[i];
+    unsigned writable = admin_pool_writable(w, p->census, i), d = map->pools[i].d;
+    const uint64_t of_pool[] = {(uint64_t)MAX(h->reads_survive, 0), !h->unknown, h->unreadable,
+                                writable - MIN(writable, d),        h->queued,   h->aside};
+    memcpy(values[i], of_pool, sizeof values[i]);
+    for (unsigned spare = 0; spare < map->pools[i].n - d; spare++) {
+      char text[12];
+      snprintf(text, sizeof text, "%u", spare);
+      metric_labelled(out, degraded, LABELS("pool", map->pools[i].name, "spare", text),
+                      h->with_spare[spare]);
+    }
+  }
+  for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
+    metric_head(out, rows[r][0], "gauge", rows[r][1]);
+    for (unsigned i = 0; i < map->pool_count; i++)
+      if (!pool_is_removed(map, i))
+        metric_sample(out, rows[r][0], "pool", map->pools[i].name, values[i][r]);
+  }
+}
+
+void admin_health_metrics(const struct worker *w, const struct health *p, struct byte_writer *out) {
+  static const char *const rows[][2] = {
+      {"kofn_drive_full", "1 while a drive of this host, or its index, takes no new objects"},
+      {"kofn_scrub_running", "1 while the drive is being scrubbed"},
+      {"kofn_scrub_rows", "Rows that its latest scrub has read"},
+      {"kofn_scrub_findings", "Rows of that scrub that had to be mended"},
+      {"kofn_scrub_finished_timestamp_seconds", "When its last scrub finished, or 0"},
+  };
+  const struct cluster_map *map = w->objects.map;
+  metrics_pools(w, p, out);
+  metrics_usage(w, p, out);
+  metric_head(out, "kofn_heal_whole", "gauge", "1 when every drive has all its rows and chunks");
+  metric_sample(out, "kofn_heal_whole", NULL, NULL, p->whole);
+  for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
+    metric_head(out, rows[r][0], "gauge", rows[r][1]);
+    for (unsigned d = 0; d < map->drive_count; d++) {
+      const struct peer_state *s = &p->census->drives[d].state;
+      const uint64_t values[] = {s->full || s->index_full, s->scrub.flags != 0, s->scrub.rows,
+                                 s->scrub.findings, s->scrub.finished_ms / 1000};
+      if (w->local[d] && !map->drives[d].gone && p->census->drives[d].heard)
+        metric_sample(out, rows[r][0], "drive", map->drives[d].name, values[r]);
+    }
+  }
+}
+
+void admin_moves_metrics(const struct worker *w, const struct census *c, struct byte_writer *out) {
+  static const char *const rows[][3] = {
+      {"layout", "kofn_layout_number", "The number of the layout that this host has"},
+      {"slots_left", "kofn_move_slots_left", "Slots that are moving or still have to"},
+      {"slots_without_vote", "kofn_move_slots_without_vote", "Slots whose rows are being copied"},
+      {"chunks_left", "kofn_move_chunks_left", "Chunks that the running wave has yet to bring"},
+      {"waits", "kofn_move_waits", "Reasons that hold up the moves"},
+      {"warnings", "kofn_move_warnings", "Drives whose slots need a decision of the operator"},
+  };
+  json_t *doc = admin_moves_status(w, c);
+  for (size_t i = 0; doc && i < ARRAY_LEN(rows); i++) {
+    const json_t *v = json_object_get(doc, rows[i][0]);
+    metric_single(out, rows[i][1], "gauge", rows[i][2],
+                  json_is_array(v) ? json_array_size(v) : (uint64_t)json_integer_value(v));
+  }
+  json_decref(doc);
+}

@@ -1,0 +1,104 @@
+/* monitor.c: the routes that monitors poll: whether this host lives, can read or write, and may
+ * stop; and its metrics. */
+#include <stdio.h>
+
+#include "server/admin/handlers.h"
+#include "server/admin/metrics/metrics.h"
+
+void admin_live(struct worker *w, struct http_request *req) {
+  admin_answer_words(req, 200, "live");
+}
+
+static void ready_for_room(struct worker *w, struct http_request *req, const struct health *p) {
+  const struct cluster_map *map = w->objects.map;
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
+    if (pool_is_removed(map, i)) continue;
+    unsigned writable = admin_pool_writable(w, p->census, i);
+    if (writable >= map->pools[i].w) continue;
+    char words[256];
+    snprintf(words, sizeof words,
+             "pool %s: drives or their indexes are full: %u of its worst partition have room, %u "
+             "are needed",
+             map->pools[i].name, writable, map->pools[i].w);
+    admin_answer_words(req, 503, words);
+    return;
+  }
+  admin_answer_words(req, 200, "ready");
+}
+
+/* Some pools need every host for a write, so only the absence of others forbids a stop. */
+static void ready_to_stop(struct worker *w, struct http_request *req) {
+  const struct cluster_map *map = w->objects.map;
+  const struct placement *p = w->objects.placement;
+  bool up[MAP_DRIVES_MAX];
+  for (unsigned d = 0; d < map->drive_count; d++) up[d] = admin_drive_up(w, d);
+  for (unsigned pool = 0; pool < map->pool_count; pool++) {
+    for (unsigned part = 0; !pool_is_removed(map, pool) && part < partition_count; part++) {
+      const uint16_t *slots = placement_slots(p, pool, part);
+      const char *away = NULL;
+      unsigned own = 0, left = 0;
+      for (unsigned i = 0; i < p->n[pool]; i++) {
+        if (map->drives[slots[i]].host == map->self)
+          own += up[slots[i]];
+        else if (up[slots[i]])
+          left++;
+        else
+          away = map->drives[slots[i]].name;
+      }
+      if (!own || !away || left >= map->pools[pool].w) continue;
+      json_t *words = admin_words(
+          "pool %s: drive %s is away; without this host %u drives are left, %u are needed",
+          map->pools[pool].name, away, left, map->pools[pool].w);
+      admin_answer_json(req, 503, json_pack("{s:o}", "error", words));
+      return;
+    }
+  }
+  admin_answer_words(req, 200, "ready");
+}
+
+void admin_ready(struct worker *w, struct http_request *req) {
+  uint8_t what[16] = "read";
+  size_t len = 4;
+  int err = admin_param(req, "for", what, sizeof what, &len);
+  if (err == 0 && strcmp((char *)what, "stop") == 0) {
+    ready_to_stop(w, req);
+    return;
+  }
+  bool for_write = strcmp((char *)what, "write") == 0;
+  if ((err < 0 && err != ERR_NOT_FOUND) || (!for_write && strcmp((char *)what, "read") != 0)) {
+    admin_answer_words(req, 400, "`for` is read, write or stop");
+    return;
+  }
+  const struct cluster_map *map = w->objects.map;
+  for (unsigned i = 0; i < map->pool_count; i++) {
+    if (pool_is_removed(map, i)) continue;
+    const struct map_pool *pool = &map->pools[i];
+    unsigned needed = for_write ? pool->w : MAX(pool->d, pool->r), up = admin_pool_up(w, i);
+    if (up >= needed) continue;
+    char words[256];
+    snprintf(words, sizeof words,
+             "pool %s: %u drives of its worst partition are in sight, %u are needed", pool->name,
+             up, needed);
+    http_header_add(req, "Retry-After", "1");
+    admin_answer_words(req, 503, words);
+    return;
+  }
+  if (for_write)
+    admin_health_query(w, req, CENSUS_QUICK, ready_for_room);
+  else
+    admin_answer_words(req, 200, "ready");
+}
+
+static void metrics_answer(struct worker *w, struct http_request *req,
+                           const struct health *health) {
+  struct byte_writer out = {.max = ADMIN_ANSWER_BYTES_MAX};
+  admin_metrics_write(w, health, &out);
+  http_header_add(req, "Content-Type", "text/plain; version=0.0.4");
+  http_respond(req, out.failed ? 503 : 200,
+               out.failed ? (struct slice){NULL, 0} : slice_of(out.data, out.len));
+  byte_writer_free(&out);
+}
+
+void admin_metrics(struct worker *w, struct http_request *req) {
+  admin_health_query(w, req, CENSUS_PATIENT, metrics_answer);
+}

@@ -1,0 +1,36 @@
+/* request.h: reads the parameters of an admin request, audits it and answers it. */
+#ifndef KOFN_SERVER_ADMIN_REQUEST_REQUEST_H
+#define KOFN_SERVER_ADMIN_REQUEST_REQUEST_H
+
+#include <jansson.h>
+
+#include "config/base/err.h"
+#include "server/host/host.h"
+#include "server/http/http.h"
+
+#define ADMIN_BODY_BYTES_MAX 16384
+#define ADMIN_ANSWER_BYTES_MAX (32u << 20)
+#define ADMIN_TEXT_BYTES_MAX 16384
+
+/* Answers with `doc` and frees it, or answers 503 without memory. */
+void admin_answer_json(struct http_request *req, int status, json_t *doc);
+void admin_answer_words(struct http_request *req, int status, const char *words);
+/* These make a JSON string of a text such as a path. They escape bytes that are not UTF-8, which
+ * jansson would refuse. */
+json_t *admin_text(const char *text);
+json_t *admin_words(const char *fmt, ...) _printf_(1, 2);
+/* Decodes a query parameter into `out`, with a NUL after it. Returns ERR_NOT_FOUND if the request
+ * lacks it, and ERR_INVALID if it is malformed or too long. */
+_must_check_ int admin_param(const struct http_request *req, const char *name, uint8_t *out,
+                             size_t cap, size_t *ret_len);
+
+struct admin_change {
+  const char *operation;
+  struct slice subject;
+  const char *of_user, *document; /* may be NULL */
+};
+/* Writes an audit line about a request that has passed the gate and is not yet answered. */
+void admin_audit(struct worker *w, const struct http_request *req, const char *message,
+                 const struct admin_change *change);
+
+#endif
