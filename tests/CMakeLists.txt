@@ -121,6 +121,11 @@ target_link_libraries(kofn-fill PRIVATE kofn_storage)
 add_executable(kofn-count-cost bench/kofn-count-cost.c)
 target_link_libraries(kofn-count-cost PRIVATE kofn_server)
 
+# The manual's examples run on machines that are made of namespaces.
+add_test(NAME manual.follow COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/manual/follow.py)
+set_tests_properties(manual.follow PROPERTIES LABELS manual TIMEOUT 600 SKIP_RETURN_CODE 77 COST 60
+  ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>")
+
 # The tree itself: its rooms, its tidiness and its manual.
 add_executable(kofn-fields manual/fields.c)
 target_link_libraries(kofn-fields PRIVATE kofn_config)

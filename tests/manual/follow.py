@@ -1,0 +1,235 @@
+"""follow.py: runs the examples of Start, Deploy and Recover word for word, and checks what each page promises.
+
+A machine is a network, a hostname and a set of mounts of its own, on which the real program runs as the user kofn.
+stand_ins.py takes the part of apt, systemctl and scp. The test does by itself only what a page says in prose, such as
+mounting a disk. An example that is neither run nor named as skipped fails the test.
+"""
+import concurrent.futures
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+from blocks import DOCS, examples
+
+sys.path.append(str(DOCS.parent / "tests/proof"))
+import netns
+
+PARTS = ("start", "deploy", "recover")
+ELSEWHERE = {"deploy/docker.md": "./run docker-test", "deploy/kubernetes.md": "./run helm-test",
+             "deploy/proxies.md": "./run proof --only proxies"}
+CLIENTS = {"aws cli": "aws --version", "rclone": "rclone version", "boto3": "python3 -c 'import boto3'",
+           "restic": "restic version", "mc": "mc --version | grep -i minio"}  # Midnight Commander is `mc` too.
+WAIT_S = 120
+OBJECTS = 'curl -fsS --retry 5 -u "KOFNROOT:$(cat /etc/kofn/root.key)" http://127.0.0.1:9000/photos'
+PUT, READ = f"{OBJECTS}/first -T /usr/bin/curl", f"{OBJECTS}/first | cmp - /usr/bin/curl"
+# The root disk is a tmpfs below overlays, because kofn formats no drive on a tmpfs itself.
+BOOT = """mount -t tmpfs -o size=2g none "$1"; cd "$1"; mkdir empty
+          for dir in etc var/lib var/log srv mnt; do
+            mkdir -p upper/$dir work/$dir
+            lower=$([ $dir = etc ] && echo /etc || echo empty)
+            mount -t overlay -o lowerdir=$lower,upperdir=upper/$dir,workdir=work/$dir none /$dir
+          done
+          rm -rf /etc/kofn /etc/hosts; echo "$3" >/etc/hosts; hostname "$2"; echo up; exec cat"""
+
+done = set()  # the examples that were run, or named as skipped
+
+
+class Machine:
+    def __init__(self, work, net, index):
+        self.name = f"n{index + 1}"
+        self.dir = pathlib.Path(tempfile.mkdtemp(dir=work))
+        self.dir.chmod(0o755)
+        (self.dir / "root-disk").mkdir()
+        hosts = "127.0.0.1 localhost\n" + "\n".join(f"{address} n{i + 1}" for i, address in enumerate(net.addresses))
+        self.holder = subprocess.Popen([*net.prefixes[index], "unshare", "--mount", "--uts", "sh", "-ec", BOOT, "sh",
+                                        self.dir / "root-disk", self.name, hosts],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        assert self.holder.stdout.readline() == b"up\n"
+        root = work / f"{self.name}.root"
+        root.unlink(missing_ok=True)
+        root.symlink_to(f"/proc/{self.holder.pid}/root")
+        self.env = {"PATH": f"{work}/bin:{os.environ['PATH']}", "HOME": self.dir, "AWS_EC2_METADATA_DISABLED": "true"}
+
+    def sh(self, script, typed="", check=True):
+        said = subprocess.run(["timeout", str(WAIT_S), "nsenter", "--mount", "--uts", "--net", f"-t{self.holder.pid}",
+                               "bash", "-euo", "pipefail", "-c", f"cd\n{script}"], env=self.env, input=typed, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        if said.returncode and check:
+            log = self.sh("tail -n 20 /var/log/journal", check=False)
+            raise AssertionError(f"on {self.name}:\n{script}\nstatus {said.returncode}:\n{said.stdout[-4000:]}\n{log}")
+        return None if said.returncode else said.stdout
+
+    def wait(self, condition):
+        self.sh(f"until {condition}; do sleep 0.2; done")
+
+    def new_disk(self, path="/srv/kofn"):
+        self.sh(f"mkdir -p {path}; mount --bind $(mktemp -d -p .) {path}; chmod 755 {path}")
+        return self
+
+
+def take(page, title=None, begins=""):
+    found = [text for text in examples(page, title) if text.startswith(begins)]
+    done.update((page, text) for text in found)
+    return found
+
+
+def follow(machines, *texts, typed=""):
+    """Runs each example on the machines that its first line names, and returns what the last one has printed."""
+    for text in texts:
+        names = re.findall(r"n\d", re.match(r"# on (.*)", text)[1])
+        said = [machines[name].sh(text, typed) for name in names]
+    return said[-1]
+
+
+def one_machine(m):
+    assert "heal:" in m.sh(*take("start/install.md", "One machine"))
+    assert "<Key>first</Key>" in m.sh(*take("start/first-bucket.md", "With curl"))
+    pull, put_back = take("start/first-bucket.md", "Pull a disk")
+    assert "DOWN" in m.sh(pull + "kofn status")
+    m.sh(put_back)
+    m.sh("".join(take("use/users.md") + take("use/buckets.md", "Quotas")))
+
+    variables, = take("start/clients.md", begins="export")
+    missing = {title for title, probe in CLIENTS.items() if m.sh(probe, check=False) is None}
+    for title in CLIENTS:
+        text, = take("start/clients.md", title)
+        if title in missing:
+            print(f"skipped: {title} is not installed")
+        else:
+            said = m.sh(variables + (f"python3 <<'END'\n{text}END" if title == "boto3" else text))
+            assert ("saved" if title == "restic" else "first") in said, said
+
+    m.sh(f"{OBJECTS}/first -X DELETE")
+    m.sh(*take("recover/deleted.md", "Without versioning"))
+    m.sh(f"cmp -n $(stat -Lc %s /usr/bin/curl) /usr/bin/curl /srv/undeleted/_leftovers/photos/first/*; {PUT}")
+    full_drive(m)
+    versioning, = take("recover/deleted.md", begins="aws")
+    undelete, = take("recover/deleted.md", "With versioning")
+    if "aws cli" in missing:
+        print("skipped: recover/deleted.md with versioning needs the aws cli")
+    else:
+        m.sh(f"{variables}{versioning}{OBJECTS}/first -X DELETE\nif {READ}; then exit 1; fi\n{undelete}{READ}")
+
+    trial, = take("start/install.md", "Without a service")
+    m.sh(f"""systemctl stop kofn; ({trial}) >printed 2>&1 &
+             until kofn ready write; do sleep 0.2; done; grep -i secret printed; kofn status | grep 2+1""")
+
+
+def full_drive(m):
+    """Shrinks the root disk until its free space is half of one object below the drives' reserve of 1 GiB."""
+    m.sh(f"""echo 'drive: {{trash_delay: 1s}}' >>/etc/kofn/kofn.yaml; systemctl restart kofn
+             head -c 64M /dev/zero >large; {OBJECTS}/large -T large
+             mount -o remount,size=$(($(df -m --output=used root-disk | tail -n 1) + 1024 - 32))m root-disk""")
+    m.wait("! kofn ready write")
+    assert "507" in m.sh(f"{PUT} || true")
+    look, make_room, compact = take("recover/full.md")
+    said = m.sh(look)
+    assert "full" in said.lower() and "photos" in said, said
+    m.sh(f"{make_room}{PUT}\nmount -o remount,size=2g root-disk\n{compact}{READ}")
+
+
+def has_its_chunks(machines, name):
+    """With n1 off, the object can be read only if the named host has its chunk."""
+    machines["n1"].sh("systemctl stop kofn")
+    machines[name].sh(READ)
+    machines["n1"].sh("systemctl start kofn; kofn heal watch")
+
+
+def cluster(new_machine):
+    machines = {m.name: m.new_disk() for m in map(new_machine, range(4))}
+    n1, n2 = machines["n1"], machines["n2"]
+    follow(machines, *take("deploy/three-hosts.md"))
+    n1.sh("systemctl start kofn; kofn heal watch")
+
+    machines["n3"].sh("mv /srv/kofn/d1 /srv/kofn/dead")
+    machines["n3"].wait("umount /srv/kofn")
+    machines["n3"].new_disk()
+    follow(machines, *take("recover/disk.md"))
+    has_its_chunks(machines, "n3")
+
+    machines["n3"].sh("systemctl poweroff")
+    n3 = machines["n3"] = new_machine(2).new_disk()
+    n3.sh(*examples("deploy/three-hosts.md", "Install"))
+    follow(machines, *take("recover/machine.md"))
+    has_its_chunks(machines, "n3")
+
+    for m in (n1, n2, n3):
+        m.sh("systemctl stop kofn")
+    n3.sh("mkdir /mnt/n3; cp -a --sparse=always /srv/kofn/d1 /mnt/n3; scp -r /mnt/n3 n1:/mnt")
+    n1.sh("mkdir /mnt/n1; mount --bind -o ro /srv/kofn /mnt/n1")
+    n1.sh("".join(take("recover/rescue.md")) + "cmp /srv/saved/photos/first /usr/bin/curl")
+
+    for m in (n2, n3):
+        m.sh("umount /srv/kofn")
+        m.new_disk()
+    directories, replace, accept, forget = take("recover/lost.md")
+    follow(machines, directories)
+    for m in (n1, n2, n3):
+        m.sh("systemctl start kofn")
+    follow(machines, replace)
+    n1.wait("kofn status | grep 'kofn lost accept'")
+    follow(machines, accept, typed="yes\n")
+    n1.wait("[ $(kofn status | grep -c 'drive .* up') = 3 ]")
+    assert re.search(r"lost +photos/first", follow(machines, forget, typed="yes\n"))
+    n1.sh(f"{OBJECTS} | grep -vz first; {PUT}")
+
+    n1.new_disk("/srv/kofn2")
+    follow(machines, *take("run/grow.md", "Add a host or a drive"))
+    machines["n4"].sh(f"{READ}; [ $(kofn status | grep -c 'drive .* up') = 5 ]")
+
+    assert "<Name>photos</Name>" in follow(machines, *take("deploy/tls.md", begins="# on"))
+    for page in ("deploy/tls.md", "deploy/limits.md", "deploy/proxies.md", "run/logs.md"):
+        lines, = take(page, begins="  # in the section `server`")
+        n1.sh("cat >>/etc/kofn/kofn.yaml; kofn config check /etc/kofn/kofn.yaml", typed=lines)
+    n1.sh(*take("run/service.md", "Restart host by host"))
+    n1.sh(READ)
+
+
+def play(work):
+    if why := netns.enter():
+        print(f"skipped: {why}")
+        return 77
+    net = netns.Net(5)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        scenes = [pool.submit(one_machine, Machine(work, net, 4)),
+                  pool.submit(cluster, lambda index: Machine(work, net, index))]
+    for scene in scenes:
+        scene.result()
+    for page, test in ELSEWHERE.items():
+        print(f"skipped: {page}, which `{test}` follows")
+    pages = {f"{part}/{file.name}" for part in PARTS for file in (DOCS / part).iterdir()} - set(ELSEWHERE)
+    left = {(page, text) for page in pages for text in examples(page)} - done
+    assert not left, f"no step runs {left}"
+    print(f"followed {len(pages)} pages")
+    return 0
+
+
+def main():
+    if sys.argv[1:]:
+        return play(pathlib.Path(sys.argv[1]))
+    # Every process and mount ends with these namespaces. The shell is their init, which reaps the hosts.
+    isolated = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", '"$@"; exit $?', "sh"]
+    if os.geteuid() or subprocess.run([*isolated, "grep", "-qw", "overlay", "/proc/filesystems"]).returncode:
+        print("skipped: it needs root, namespaces and overlayfs")
+        return 77
+    os.umask(0o022)
+    with tempfile.TemporaryDirectory(prefix="kofn-manual-", dir="/var/tmp") as directory:
+        work = pathlib.Path(directory)
+        work.chmod(0o755)
+        (work / "bin").mkdir()
+        shutil.copyfile(os.environ["KOFN_BIN"], work / "bin/kofn")
+        for file in ("config/package/setup.sh", "config/package/kofn.yaml", "tests/manual/stand_ins.py"):
+            shutil.copy(DOCS.parent / file, work)
+        for name in ("apt", "systemctl", "scp"):
+            (work / "bin" / name).write_text(f'#!/bin/sh\nexec {sys.executable} {work}/stand_ins.py {name} "$@"\n')
+        for file in (work / "setup.sh", *(work / "bin").iterdir()):
+            file.chmod(0o755)
+        return subprocess.run([*isolated, sys.executable, "-B", __file__, work]).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())
