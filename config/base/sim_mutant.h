@@ -161,9 +161,6 @@ enum sim_mutant {
   MUTANT_COUNT
 };
 
-/* This bit travels in a request's flags. */
-#define MUTANT_FLAG_BLIND 0x20
-
 #ifdef KOFN_SIM_MUTANTS
 extern enum sim_mutant sim_mutant;
 #define MUTANT(name) (sim_mutant == MUTANT_##name)

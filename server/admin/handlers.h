@@ -33,6 +33,6 @@ void admin_answer_with_undecided(struct worker *w, struct http_request *req, con
  * answered. */
 int admin_drive_param(struct worker *w, struct http_request *req);
 /* Sends TEND to the drive of the request, or to all, and answers with those that took it. */
-void admin_tend(struct worker *w, struct http_request *req, struct peer_request order);
+void admin_tend(struct worker *w, struct http_request *req, struct tend_request order);
 
 #endif

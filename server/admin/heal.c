@@ -170,11 +170,11 @@ static void heal_advance(struct heal_op *op) {
     return;
   }
   op->call = (struct peer_call){.done = heal_page};
-  op->call.req = (struct peer_request){.verb = PEER_HEAL_LIST,
-                                       .epoch = o->placement->epoch,
-                                       .timeout_ms = o->peer_timeout_ms,
-                                       .from = slice_of(op->cursor, op->cursor_len),
-                                       .limit = HEAL_PAGE};
+  op->call.req = (struct peer_request){
+      .verb = PEER_HEAL_LIST,
+      .epoch = o->placement->epoch,
+      .timeout_ms = o->peer_timeout_ms,
+      .keys = {.cursor = slice_of(op->cursor, op->cursor_len), .limit = HEAL_PAGE}};
   peer_send(o->peers[op->drive], &op->call);
 }
 

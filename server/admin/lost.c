@@ -399,11 +399,12 @@ static void lost_next_page(struct lost *l) {
   peer_call_release(&l->call);
   l->call = (struct peer_call){.done = lost_page_read};
   l->call.req = (struct peer_request){.verb = PEER_WORK,
-                                      .mode = WORK_ALL,
+
                                       .timeout_ms = l->o->peer_timeout_ms,
-                                      .prefix = slice_of(l->partitions, partition_count),
-                                      .from = slice_of(l->cursor, l->cursor_len),
-                                      .limit = LOST_PAGE};
+                                      .work = {.list = WORK_ALL,
+                                               .slots = slice_of(l->partitions, partition_count),
+                                               .cursor = slice_of(l->cursor, l->cursor_len),
+                                               .limit = LOST_PAGE}};
   peer_send(l->o->peers[l->drive], &l->call);
 }
 

@@ -52,7 +52,7 @@ static void tended(struct peer_call *call) {
   free(op);
 }
 
-void admin_tend(struct worker *w, struct http_request *req, struct peer_request order) {
+void admin_tend(struct worker *w, struct http_request *req, struct tend_request tend) {
   int drive = admin_drive_param(w, req);
   if (drive < 0) return;
   unsigned count = drive == ALL_DRIVES ? w->objects.map->drive_count : 1;
@@ -62,7 +62,7 @@ void admin_tend(struct worker *w, struct http_request *req, struct peer_request 
     return;
   }
   *op = (struct tending){w, req, json_array(), json_array(), count};
-  order.verb = PEER_TEND;
+  struct peer_request order = {.verb = PEER_TEND, .tend = tend};
   order.timeout_ms = w->objects.peer_timeout_ms;
   unsigned i = 0;
   do {
@@ -74,7 +74,7 @@ void admin_tend(struct worker *w, struct http_request *req, struct peer_request 
 void admin_scrub(struct worker *w, struct http_request *req) {
   admin_tend(
       w, req,
-      (struct peer_request){.mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES});
+      (struct tend_request){.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES});
 }
 
 void admin_bandwidth(struct worker *w, struct http_request *req) {
@@ -92,7 +92,7 @@ void admin_bandwidth(struct worker *w, struct http_request *req) {
                        "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB; see "
                        "`kofn help heal`");
   else
-    admin_tend(w, req, (struct peer_request){.mode = TEND_BANDWIDTH, .age_ms = bytes});
+    admin_tend(w, req, (struct tend_request){.op = TEND_BANDWIDTH, .bytes_per_second = bytes});
 }
 
 /* ---- jobs of a drive's own host ---- */

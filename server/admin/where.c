@@ -125,7 +125,7 @@ static void reading_send(struct reading *r, struct peer_call *call) {
 static void reading_verify(struct reading *r, const struct peer_request *found, struct slice row) {
   r->verify = (struct peer_call){.req = *found, .done = reading_verified};
   r->verify.req.verb = PEER_VERIFY;
-  r->verify.req.mode = 0;
+  r->verify.req.verify = (struct verify_request){0};
   r->verify.req.row = row;
   reading_send(r, &r->verify);
 }
@@ -150,11 +150,11 @@ static void reading_look(struct reading *r, const struct upload_part *part) {
   peer_call_release(&r->look);
   r->look = (struct peer_call){.req = op->calls[r - op->readings].req, .done = reading_looked};
   r->look.req.verb = PEER_LOOK;
-  r->look.req.mode = PLACE_KEEP;
+
   r->look.req.bucket = space_uuid(&op->place.bucket, SPACE_PARTS);
   r->look.req.key = slice_of(r->part_key, sizeof r->part_key);
   r->look.req.ver = version_of_id(&part->op_id);
-  r->look.req.data_id = part->op_id;
+  r->look.req.look = (struct look_request){.target = {PLACE_KEEP, part->op_id}};
   reading_send(r, &r->look);
 }
 
@@ -162,8 +162,8 @@ static void reading_verified(struct peer_call *call) {
   struct reading *r = container_of(call, struct reading, verify);
   const struct where_op *op = r->op;
   peer_call_release(call);
-  call->req.unit_first = call->reply.ver.hlc;
-  if (call->reply.err == 0 && (call->reply.flags & PEER_MORE))
+  call->req.verify.unit_first = call->reply.verify.unit_next;
+  if (call->reply.err == 0 && call->reply.verify.more)
     reading_send(r, call);
   else if (call->reply.err < 0 || !r->in_parts)
     reading_end(r, call->reply.err);

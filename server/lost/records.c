@@ -163,13 +163,14 @@ static void users_next(struct users_walk *w) {
   peer_call_release(&w->call);
   w->call = (struct peer_call){.done = users_listed};
   w->call.req = (struct peer_request){.verb = PEER_LIST,
-                                      .flags = PEER_FROM_AFTER,
+
                                       .epoch = object_layer_epoch(o, o->peers[s->drive]),
                                       .timeout_ms = o->peer_timeout_ms,
                                       .bucket = users_set,
-                                      .prefix = SLICE_LIT(ACCESS_KEY_PREFIX),
-                                      .from = slice_of(s->cursor, s->cursor_len),
-                                      .limit = 1};
+                                      .list = {.prefix = SLICE_LIT(ACCESS_KEY_PREFIX),
+                                               .from = slice_of(s->cursor, s->cursor_len),
+                                               .after = true,
+                                               .limit = 1}};
   peer_send(o->peers[s->drive], &w->call);
 }
 

@@ -200,7 +200,7 @@ static int chunk_take(struct drive *d, const struct peer_request *req, const str
   if (req->unit_count == 0) return stage_take(d, req, row, replaces);
   int err = MUTANT(DIGEST_UNCOMPARED) ? 0 : inline_check(req, row);
   if (err == 0 && !replaces && drive_below_reserve(d)) err = ERR_NO_SPACE;
-  if (err == 0 && (req->flags & PEER_SEGMENT)) return segment_take(d, req, row, replaces);
+  if (err == 0 && req->to_segment) return segment_take(d, req, row, replaces);
   if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
   return err < 0 ? err : inline_store(d, req, row);
 }
@@ -254,11 +254,10 @@ static int accept_same(const struct peer_request *req, const struct row *row,
 
 static int accept_refusal(struct drive *d, const struct peer_request *req, const struct row *row,
                           const struct key_state *ks) {
-  bool blind = MUTANT(ACCEPT_BELOW_PROMISE) ||
-               (MUTANT(ROLL_FORWARD_BLIND) && (req->flags & MUTANT_FLAG_BLIND));
-  if (req->flags & PEER_BELOW) blind = true; /* accept_below has checked the promise */
+  bool blind = MUTANT(ACCEPT_BELOW_PROMISE) || (MUTANT(ROLL_FORWARD_BLIND) && req->accept.blind);
+  if (req->accept.below) blind = true; /* accept_below has checked the promise */
   if (version_cmp(&row->ver, &ks->promised) < 0 && !blind) return ERR_PROMISED;
-  bool floored = !(req->flags & PEER_BELOW) || MUTANT(BELOW_BY_ROW);
+  bool floored = !req->accept.below || MUTANT(BELOW_BY_ROW);
   if (floored && version_cmp(&row->ver, &ks->floor) <= 0) return ERR_FLOOR;
   if (ks->deleting && (row->kind == ROW_PUT || row->marker)) return ERR_BUCKET_DELETING;
   int err = parts_check(d->batch.txn, &req->bucket, req->key);
@@ -394,10 +393,8 @@ int accept_repaired(struct drive *d, const struct peer_request *req, const struc
  * sender's promise. It refuses if it has given a later promise, whose holder may have counted and
  * discarded the row. Otherwise it records the sender's promise. */
 static int accept_below(struct drive *d, const struct peer_request *req, struct key_state *ks) {
-  struct id128 id;
-  if (req->from.len != sizeof id.bytes) return ERR_INVALID;
-  memcpy(id.bytes, req->from.data, sizeof id.bytes);
-  struct version promised = version_of_id(&id);
+  const struct version promised = req->accept.promised;
+  const struct id128 id = version_as_id(&promised);
   int c = version_cmp(&ks->promised, &promised);
   if (c > 0) return ERR_PROMISED;
   if (version_cmp(&promised, &ks->floor) <= 0) return ERR_FLOOR;
@@ -427,7 +424,7 @@ static int accept_import(struct drive *d, const struct peer_request *req, const 
   if (err == 0) err = parts_check(txn, &req->bucket, req->key);
   if (err == ERR_UPLOAD_OVER ||
       (err == 0 && !mark && (ks.killed || (ks.superseded && !ks.stored)))) {
-    reply->flags |= PEER_SUPERSEDED;
+    reply->accept.superseded = true;
     return accept_needless(d, req, row, &ks);
   }
   if (err == 0 && accept_lacks_room(d, req, row)) err = ERR_NO_SPACE;
@@ -439,13 +436,13 @@ static int accept_import(struct drive *d, const struct peer_request *req, const 
   return err < 0 ? err : drive_choose(d, &ks.prefix, &rec, &row->ver, 0);
 }
 
-static int accept(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+int drive_accept(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct row row;
   struct key_state ks;
   if (!keys_valid(req->key)) return ERR_INVALID;
   int err = row_decode(req->row, &req->bucket, req->key, &row);
   if (err < 0) return err;
-  if (req->mode == ACCEPT_IMPORT) return accept_import(d, req, &row, reply);
+  if (req->origin == ORIGIN_IMPORT) return accept_import(d, req, &row, reply);
   err = bucket_check(d->batch.txn, &req->bucket);
   bool deleting = err == ERR_BUCKET_DELETING;
   if (deleting) err = bucket_check_exists(d->batch.txn, &req->bucket);
@@ -454,13 +451,13 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
   ks.deleting = deleting;
   if (row.kind == ROW_KILLED) return accept_mark(d, req, &row, &ks);
   if (ks.killed && !MUTANT(KILLED_COMES_BACK)) {
-    reply->flags |= PEER_SUPERSEDED | PEER_KILLED;
+    reply->accept.superseded = reply->accept.killed = true;
     return accept_needless(d, req, &row, &ks);
   }
-  if (req->flags & PEER_BELOW) {
+  if (req->accept.below) {
     if (ks.stored) err = accept_same(req, &row, &ks); /* the next put invalidates stored_bytes */
     if (err == 0) err = accept_below(d, req, &ks);
-    if (err == ERR_PROMISED || err == ERR_FLOOR) reply->ver = key_state_highest(&ks);
+    if (err == ERR_PROMISED || err == ERR_FLOOR) reply->highest = key_state_highest(&ks);
     if (err < 0) return err;
     if (ks.stored && !ks.doubted) return accept_again(d, req, &row, &ks);
   }
@@ -471,16 +468,16 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
         version_cmp(&row.ver, &ks.promised) < 0 || version_cmp(&row.ver, &ks.floor) <= 0;
     err = accept_same(req, &row, &ks);
     if (MUTANT(CONFIRM_BELOW_PROMISE) && !ks.final && row.rule == RULE_CONFIRMED) overtaken = false;
-    if (MUTANT(ROLL_FORWARD_BLIND) && (req->flags & MUTANT_FLAG_BLIND)) overtaken = false;
+    if (MUTANT(ROLL_FORWARD_BLIND) && req->accept.blind) overtaken = false;
     if (err == 0 && overtaken && !MUTANT(STORED_IS_ACKED)) err = ERR_CONFLICT;
     return err < 0 ? err : accept_again(d, req, &row, &ks);
   }
   err = accept_refusal(d, req, &row, &ks);
   if (err == ERR_PROMISED || err == ERR_FLOOR || err == ERR_CLOCK)
-    reply->ver = key_state_highest(&ks);
+    reply->highest = key_state_highest(&ks);
   if (err < 0) return err;
   if (ks.superseded) {
-    reply->flags |= PEER_SUPERSEDED;
+    reply->accept.superseded = true;
     return accept_needless(d, req, &row, &ks);
   }
   ks.doubted = false;
@@ -491,13 +488,9 @@ static int accept(struct drive *d, const struct peer_request *req, struct peer_r
   return err < 0 ? err : accept_store(d, req, &row, &ks);
 }
 
-void drive_accept(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  reply->err = accept(d, req, reply);
-}
-
 /* ---- PROMISE ---- */
 
-static int promise(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+int drive_promise(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct store_txn *txn = d->batch.txn;
   struct key_state ks;
   uint8_t value[16];
@@ -512,7 +505,7 @@ static int promise(struct drive *d, const struct peer_request *req, struct peer_
   if (version_cmp(&req->ver, &highest) <= 0 && !MUTANT(PROMISE_BELOW_PROMISE))
     err = version_cmp(&req->ver, &ks.floor) <= 0 ? ERR_FLOOR : ERR_PROMISED;
   if (err < 0) {
-    reply->ver = highest;
+    reply->highest = highest;
     return err;
   }
   /* Build the reply first: a drive that cannot read a key's rows must not promise. */
@@ -527,8 +520,4 @@ static int promise(struct drive *d, const struct peer_request *req, struct peer_
   store_be64(value, req->ver.hlc);
   store_be64(value + 8, req->ver.nonce);
   return batch_put(d, STORE_PROMISED, index_key_slice(&ks.prefix), slice_of(value, sizeof value));
-}
-
-void drive_promise(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  reply->err = promise(d, req, reply);
 }

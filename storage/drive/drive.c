@@ -3,13 +3,13 @@
  * An error that indicates a broken disk fails the drive, and every later operation returns
  * ERR_DRIVE_FAILED. The drive retries nothing, because the state of the disk is unknown after a
  * failed sync. */
-#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "storage/drive/upkeep.h"
-#include "storage/protocol/usage.h"
+#include "storage/protocol/wire/wire.h"
 
 #define BATCH_BUSY_OPS 4
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
@@ -99,8 +99,7 @@ bool drive_index_full_for_heal(struct drive *d) {
 }
 
 void drive_note_load(struct drive *d, const struct peer_request *req) {
-  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->mode != PEER_BACKGROUND &&
-      req->mode != ACCEPT_IMPORT)
+  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->origin == ORIGIN_CLIENT)
     atomic_fetch_add_explicit(&d->stats.client_ops, 1, memory_order_relaxed);
 }
 
@@ -130,6 +129,27 @@ static bool is_refusal(int err) {
   }
 }
 
+/* ---- dispatch ---- */
+
+/* A reader works on a snapshot, and a writer in the batch. VERB_WRITES says which a verb has. The
+ * units of STAGE, DROP and FETCH take other ways. */
+static const struct {
+  int (*read)(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+              struct peer_reply *reply);
+  int (*write)(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
+} handlers[PEER_VERB_END] = {
+    [PEER_READ] = {.read = drive_rows},           [PEER_ACCEPT] = {.write = drive_accept},
+    [PEER_PROMISE] = {.write = drive_promise},    [PEER_COMMIT] = {.write = drive_commit_row},
+    [PEER_DISCARD] = {.write = drive_discard},    [PEER_LIST] = {.read = drive_list},
+    [PEER_BUCKET] = {.write = drive_bucket},      [PEER_HEAL_LIST] = {.read = drive_keys_page},
+    [PEER_UNDECIDED] = {.read = drive_keys_page}, [PEER_LOOK] = {.read = drive_look},
+    [PEER_VERIFY] = {.read = drive_verify},       [PEER_WORK] = {.read = drive_work},
+    [PEER_STATE] = {.read = drive_state},         [PEER_REPAIR] = {.write = drive_repair},
+    [PEER_HEALED] = {.write = drive_healed},      [PEER_SURVEY] = {.write = drive_survey},
+    [PEER_PURGE] = {.write = drive_purge},        [PEER_INSTALL] = {.write = drive_install},
+    [PEER_TEND] = {.write = drive_tend},          [PEER_WATCH] = {.write = drive_watch},
+};
+
 /* ---- reads ---- */
 
 struct read_call {
@@ -138,36 +158,11 @@ struct read_call {
   struct peer_reply *reply;
 };
 
-static int read_verb(struct drive *d, struct store_txn *txn, struct peer_request *req,
-                     struct peer_reply *reply) {
-  switch (req->verb) {
-    case PEER_READ:
-      return keys_valid(req->key) ? rows_reply(d, txn, req, reply) : ERR_INVALID;
-    case PEER_LIST:
-      drive_list(d, txn, req, reply);
-      return reply->err;
-    case PEER_HEAL_LIST:
-    case PEER_UNDECIDED:
-      drive_keys_page(d, txn, req, reply);
-      return reply->err;
-    case PEER_LOOK:
-      return drive_look(d, txn, req, reply);
-    case PEER_VERIFY:
-      return drive_verify(d, txn, req, reply);
-    case PEER_WORK:
-      if (req->mode == WORK_USAGE) return drive_usage(d, txn, req, reply);
-      return drive_work(d, txn, req, reply);
-    case PEER_STATE:
-      return drive_state(d, txn, reply);
-    default:
-      return ERR_INVALID;
-  }
-}
-
 static void read_run(void *arg) {
   struct read_call *c = arg;
   struct store_txn *txn = NULL;
-  if (c->req->verb == PEER_FETCH) {
+  const unsigned verb = c->req->verb;
+  if (verb == PEER_FETCH) {
     drive_fetch(c->d, c->req, c->reply);
     return;
   }
@@ -177,7 +172,8 @@ static void read_run(void *arg) {
   if (err == 0) err = store_begin(c->d->store, false, &txn);
   life = life_published(c->d);
   if (err == 0) err = life_admits(&life, c->d, c->req, c->reply);
-  if (err == 0) err = read_verb(c->d, txn, c->req, c->reply);
+  if (err == 0 && (verb >= PEER_VERB_END || !handlers[verb].read)) err = ERR_INVALID;
+  if (err == 0) err = handlers[verb].read(c->d, txn, c->req, c->reply);
   store_abort(txn);
   c->reply->err = is_refusal(err) ? err : drive_store_err(c->d, "reading the index", err);
 }
@@ -238,7 +234,7 @@ static void batch_begin_run(void *arg) {
 }
 
 int drive_batch_begin(struct drive *d) {
-  assert(!d->batch.txn);
+  INVARIANT(!d->batch.txn);
   if (drive_failed(d)) return ERR_DRIVE_FAILED;
   int err = drive_guarded(d, batch_begin_run, d);
   if (err < 0) return err;
@@ -254,46 +250,9 @@ struct apply_call {
 
 static void apply_run(void *arg) {
   struct apply_call *c = arg;
-  switch (c->req->verb) {
-    case PEER_ACCEPT:
-      drive_accept(c->d, c->req, c->reply);
-      return;
-    case PEER_PROMISE:
-      drive_promise(c->d, c->req, c->reply);
-      return;
-    case PEER_COMMIT:
-      drive_commit_row(c->d, c->req, c->reply);
-      return;
-    case PEER_DISCARD:
-      drive_discard(c->d, c->req, c->reply);
-      return;
-    case PEER_BUCKET:
-      drive_bucket(c->d, c->req, c->reply);
-      return;
-    case PEER_REPAIR:
-      c->reply->err = drive_repair(c->d, c->req, c->reply);
-      return;
-    case PEER_HEALED:
-      c->reply->err = drive_healed(c->d, c->req);
-      return;
-    case PEER_SURVEY:
-      c->reply->err = drive_survey(c->d, c->req, c->reply);
-      return;
-    case PEER_PURGE:
-      c->reply->err = drive_purge(c->d, c->req);
-      return;
-    case PEER_INSTALL:
-      c->reply->err = drive_install(c->d, c->req, c->reply);
-      return;
-    case PEER_WATCH:
-      c->reply->err = drive_watch(c->d, c->req, c->reply);
-      return;
-    case PEER_TEND:
-      c->reply->err = drive_tend(c->d, c->req, c->reply);
-      return;
-    default:
-      c->reply->err = ERR_INVALID;
-  }
+  const unsigned verb = c->req->verb;
+  const bool writes = peer_verb_traits(verb) & VERB_WRITES;
+  c->reply->err = writes ? handlers[verb].write(c->d, c->req, c->reply) : ERR_INVALID;
 }
 
 /* An error that is not a protocol refusal comes from the index. It breaks the batch, which must not
@@ -308,7 +267,7 @@ void drive_batch_apply(struct drive *d, const struct peer_request *req, struct p
     reply->err = ERR_DRIVE_FAILED;
     return;
   }
-  assert(d->batch.txn);
+  INVARIANT(d->batch.txn);
   drive_note_load(d, req);
   reply->err = life_admits(&d->batch.life, d, req, reply);
   if (reply->err < 0) return;
@@ -415,7 +374,7 @@ static void batch_let_go(struct drive *d, enum batch_end end) {
 int drive_batch_commit(struct drive *d) {
   struct drive_batch *b = &d->batch;
   if (!drive_failed(d)) {
-    assert(b->txn);
+    INVARIANT(b->txn);
     (void)drive_guarded(d, batch_commit_run, d);
   }
   if (drive_failed(d)) {

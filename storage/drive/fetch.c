@@ -9,7 +9,7 @@
 
 static int fetch_check(const struct peer_request *req, uint64_t unit_count) {
   if (req->unit_count == 0 || req->unit_count > PEER_UNITS_MAX) return ERR_INVALID;
-  if (req->unit_first >= unit_count || req->unit_count > unit_count - req->unit_first)
+  if (req->chunk.unit_first >= unit_count || req->unit_count > unit_count - req->chunk.unit_first)
     return ERR_INVALID;
   return 0;
 }
@@ -22,17 +22,17 @@ static int fetch_file(struct drive *d, struct cached_chunk *chunk, struct peer_r
   int err = fetch_check(req, info->unit_count);
   if (err < 0) return err;
   for (unsigned i = 0; i < req->unit_count; i++) {
-    uint32_t len = chunk_unit_len(info, req->unit_first + i);
+    uint32_t len = chunk_unit_len(info, req->chunk.unit_first + i);
     if (req->units[i].len < len) return ERR_INVALID;
     iov[i] = (struct iovec){req->units[i].data, len};
     bytes += len;
   }
   err = d->store->ops->file_read(chunk->file, iov, req->unit_count,
-                                 chunk_unit_at(info, req->unit_first));
+                                 chunk_unit_at(info, req->chunk.unit_first));
   if (err < 0) return ERR_CORRUPT; /* a bad sector is a lost unit, not a lost drive */
   for (unsigned i = 0; i < req->unit_count; i++) {
-    req->units[i].len = chunk_unit_len(info, req->unit_first + i);
-    req->units[i].crc = info->crcs[req->unit_first + i];
+    req->units[i].len = chunk_unit_len(info, req->chunk.unit_first + i);
+    req->units[i].crc = info->crcs[req->chunk.unit_first + i];
   }
   atomic_fetch_add_explicit(&d->stats.bytes_read, bytes, memory_order_relaxed);
   return 0;
@@ -43,15 +43,15 @@ static int fetch_inline(struct drive *d, const struct inline_chunk *chunk,
   int err = fetch_check(req, chunk->unit_count);
   if (err < 0) return err;
   size_t at = 0;
-  for (unsigned i = 0; i < req->unit_first; i++) at += inline_unit_len(chunk, i);
+  for (unsigned i = 0; i < req->chunk.unit_first; i++) at += inline_unit_len(chunk, i);
   size_t from = at;
   for (unsigned i = 0; i < req->unit_count; i++) {
     struct peer_unit *u = &req->units[i];
-    uint32_t len = inline_unit_len(chunk, (unsigned)req->unit_first + i);
+    uint32_t len = inline_unit_len(chunk, (unsigned)req->chunk.unit_first + i);
     if (u->len < len) return ERR_INVALID;
     if (len) memcpy(u->data, chunk->bytes.data + at, len);
     u->len = len;
-    u->crc = inline_unit_crc(chunk, (unsigned)req->unit_first + i);
+    u->crc = inline_unit_crc(chunk, (unsigned)req->chunk.unit_first + i);
     at += len;
   }
   atomic_fetch_add_explicit(&d->stats.bytes_read, at - from, memory_order_relaxed);
@@ -64,9 +64,9 @@ static int fetch_lookup(struct drive *d, struct peer_request *req, struct chunk_
   struct inline_chunk chunk;
   int err = store_begin(d->store, false, &txn);
   if (err < 0) return drive_store_err(d, "reading the index", err);
-  err = blob_get(txn, &req->data_id, req->slot, ret_name);
+  err = blob_get(txn, &req->chunk.data_id, req->slot, ret_name);
   if (err == ERR_NOT_FOUND) {
-    err = inline_get(txn, &req->data_id, req->slot, &chunk);
+    err = inline_get(txn, &req->chunk.data_id, req->slot, &chunk);
     if (err == 0) err = fetch_inline(d, &chunk, req);
     if (err == 0) err = 1;
   }
@@ -90,7 +90,8 @@ static int fetch_open(struct drive *d, const struct chunk_name *name,
 
 /* Fills *name if the chunk lies outside the index. */
 static int fetch_chunk(struct drive *d, struct peer_request *req, struct chunk_name *name) {
-  struct cached_chunk *chunk = chunk_cache_get(&d->cache, &req->data_id, req->slot, d->wall_ms());
+  struct cached_chunk *chunk =
+      chunk_cache_get(&d->cache, &req->chunk.data_id, req->slot, d->wall_ms());
   if (!chunk) {
     int err = fetch_lookup(d, req, name);
     if (err == 0) err = fetch_open(d, name, &chunk);
@@ -109,7 +110,7 @@ void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *r
     struct chunk_name name = {0};
     reply->err = fetch_chunk(d, req, &name);
     if (!blob_has_left(d, &name)) return;
-    chunk_cache_forget(&d->cache, &req->data_id, req->slot);
+    chunk_cache_forget(&d->cache, &req->chunk.data_id, req->slot);
   }
   reply->err = ERR_NO_CHUNK;
 }
@@ -118,10 +119,11 @@ static bool fetch_span(struct drive *d, const struct cached_chunk *chunk, struct
                        span_taker take, void *arg) {
   const struct chunk_info *info = &chunk->info;
   if (!d->store->ops->file_fd || fetch_check(req, info->unit_count) < 0) return false;
-  struct span span = {d->store->ops->file_fd(chunk->file), chunk_unit_at(info, req->unit_first), 0};
+  struct span span = {d->store->ops->file_fd(chunk->file),
+                      chunk_unit_at(info, req->chunk.unit_first), 0};
   for (unsigned i = 0; i < req->unit_count; i++) {
-    if (req->units[i].len != chunk_unit_len(info, req->unit_first + i)) return false;
-    req->units[i].crc = info->crcs[req->unit_first + i];
+    if (req->units[i].len != chunk_unit_len(info, req->chunk.unit_first + i)) return false;
+    req->units[i].crc = info->crcs[req->chunk.unit_first + i];
     span.len += req->units[i].len;
   }
   if (span.len == 0 || span.len > SPAN_BYTES_MAX || !take(arg, &span)) return false;
@@ -134,7 +136,8 @@ static bool fetch_span(struct drive *d, const struct cached_chunk *chunk, struct
 bool drive_fetch_span(struct drive *d, struct peer_request *req, span_taker take, void *arg) {
   atomic_fetch_add(&d->visitors, 1);
   struct cached_chunk *chunk =
-      drive_failed(d) ? NULL : chunk_cache_get(&d->cache, &req->data_id, req->slot, d->wall_ms());
+      drive_failed(d) ? NULL
+                      : chunk_cache_get(&d->cache, &req->chunk.data_id, req->slot, d->wall_ms());
   bool served = chunk && fetch_span(d, chunk, req, take, arg);
   if (chunk) chunk_cache_put(&d->cache, chunk);
   atomic_fetch_sub(&d->visitors, 1);

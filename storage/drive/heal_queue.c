@@ -182,11 +182,11 @@ int heal_set_aside(struct drive *d, const struct index_key *row_key, unsigned re
   return entry_change(d, row_key, rec, kept | (uint64_t)reason << HEAL_REASON_SHIFT);
 }
 
-int drive_healed(struct drive *d, const struct peer_request *req) {
+int drive_healed(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct index_key prefix, row_key;
   struct key_row at;
   struct row_peek peek;
-  if (req->missing == 1u << req->slot && req->mode != HEALED_LAZY) rate_note(d);
+  if (req->healed.slots == 1u << req->slot && !req->healed.lazy) rate_note(d);
   int err = keys_find(d->batch.txn, &req->bucket, req->key, &prefix);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   keys_row(&prefix, &req->ver, &row_key);
@@ -195,5 +195,5 @@ int drive_healed(struct drive *d, const struct peer_request *req) {
   /* A drive that has the row may still lack the mark that has taken its place. */
   bool mark = err == 0 && row_peek_sound(at.value, &req->bucket, req->key, &peek) == 0 &&
               peek.kind == ROW_KILLED;
-  return mark && !(req->flags & PEER_MARK) ? 0 : heal_clear(d, &row_key, req->missing);
+  return mark && !req->healed.of_mark ? 0 : heal_clear(d, &row_key, req->healed.slots);
 }

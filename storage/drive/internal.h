@@ -290,11 +290,13 @@ _must_check_ int bucket_check_exists(struct store_txn *txn, const struct id128 *
 /* Builds the reply to a READ or a granted PROMISE. */
 _must_check_ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                             struct peer_reply *reply);
+_must_check_ int drive_rows(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                            struct peer_reply *reply);
 
-void drive_list(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-                struct peer_reply *reply);
-void drive_keys_page(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-                     struct peer_reply *reply);
+_must_check_ int drive_list(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                            struct peer_reply *reply);
+_must_check_ int drive_keys_page(struct drive *d, struct store_txn *txn,
+                                 const struct peer_request *req, struct peer_reply *reply);
 /* FETCH begins its own transactions. */
 void drive_fetch(struct drive *d, struct peer_request *req, struct peer_reply *reply);
 
@@ -304,11 +306,16 @@ _must_check_ int blob_put(struct drive *d, const struct chunk_name *name, uint64
 _must_check_ int blob_drop(struct drive *d, const struct id128 *data_id, unsigned index);
 /* Makes records and files agree, at the start. */
 _must_check_ int blobs_sweep(struct drive *d);
-void drive_accept(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
-void drive_promise(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
-void drive_commit_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
-void drive_discard(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
-void drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
+_must_check_ int drive_accept(struct drive *d, const struct peer_request *req,
+                              struct peer_reply *reply);
+_must_check_ int drive_promise(struct drive *d, const struct peer_request *req,
+                               struct peer_reply *reply);
+_must_check_ int drive_commit_row(struct drive *d, const struct peer_request *req,
+                                  struct peer_reply *reply);
+_must_check_ int drive_discard(struct drive *d, const struct peer_request *req,
+                               struct peer_reply *reply);
+_must_check_ int drive_bucket(struct drive *d, const struct peer_request *req,
+                              struct peer_reply *reply);
 /* Checks that the request's units are exactly the row's chunk: order, lengths, CRCs and digest. */
 _must_check_ int inline_check(const struct peer_request *req, const struct row *row);
 /* Stores the chunk that the request carries or has staged, in place of any that the drive has. */

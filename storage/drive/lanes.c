@@ -22,6 +22,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "storage/protocol/wire/wire.h"
 
 #define LANES_READERS_MAX (STALL_LANES_MAX - 1) /* The writer is the last lane. */
 #define LANES_HOUSEKEEP_ITEMS 256
@@ -193,7 +194,7 @@ static void writer_run(struct drive_lanes *l, struct list *jobs) {
   for (struct list *it; (it = list_pop_front(jobs));) {
     struct drive_job *job = job_of(it);
     if (job->reply->err == 0 && (peer_verb_traits(job->req->verb) & VERB_SERIAL))
-      job->reply->ver = (struct version){serial.number, serial.boot_nonce};
+      job->reply->serial = serial;
     lanes_end_job(job, err);
   }
 }
@@ -306,10 +307,9 @@ static void *writer_main(void *arg) {
 /* ---- submitting ---- */
 
 static uint8_t job_lane(const struct drive_lanes *l, const struct drive_job *job) {
-  struct id128 data_id = job->req->data_id;
+  struct id128 data_id = job->req->chunk.data_id;
   uint8_t verb = job->req->verb;
-  if (verb == PEER_COMMIT || (verb == PEER_HEALED && job->req->mode == HEALED_LAZY))
-    return LANE_LAZY;
+  if (peer_is_lazy(job->req)) return LANE_LAZY;
   if (verb != PEER_STAGE && verb != PEER_DROP && !drive_needs_seal(job->req, &data_id))
     return peer_verb_traits(verb) & VERB_WRITES ? LANE_WRITES : LANE_SHARED;
   return (uint8_t)(load_be32(data_id.bytes + 8) % l->reader_count);

@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/upkeep.h"
+#include "storage/protocol/wire/wire.h"
 
 #define SYS_LIFE "life"
 #define SYS_SCRUB "scrub"
@@ -140,7 +141,7 @@ int life_admits(const struct drive_life *life, struct drive *d, const struct pee
     return ERR_NO_VOTE;
   bool open = !(traits & VERB_FENCED) || (epoch >= life->epoch_low && epoch <= life->epoch);
   if (open && wave >= life->waves.low) return 0;
-  reply->ver.nonce = life->epoch;
+  reply->epoch = life->epoch;
   return ERR_STALE_EPOCH;
 }
 
@@ -148,14 +149,14 @@ int drive_install(struct drive *d, const struct peer_request *req, struct peer_r
   struct drive_life *life = &d->batch.life;
   d->batch.dirty = true;
   if (req->epoch == 0) {
-    reply->ver.nonce = ++life->epoch;
+    reply->install.opened = ++life->epoch;
     return 0;
   }
   uint32_t epoch = (uint32_t)req->epoch, wave = epoch_wave(req->epoch);
   if (epoch <= life->epoch && !MUTANT(NO_EPOCH)) life->epoch_low = MAX(life->epoch_low, epoch);
   if (!MUTANT(NO_WAVE)) life->waves.low = MAX(life->waves.low, wave);
-  if (life->waves.joined < wave || MUTANT(CLONE_OF_LOST)) reply->flags |= INSTALL_INTACT;
-  reply->ver = d->batch.counters.highest;
+  reply->install.intact = life->waves.joined < wave || MUTANT(CLONE_OF_LOST);
+  reply->install.highest = d->batch.counters.highest;
   return 0;
 }
 
@@ -189,11 +190,11 @@ int scrub_start(struct drive *d, unsigned flags) {
 
 static int scrub_note(struct drive *d, const struct peer_request *req) {
   struct scrub_state s = scrub_get(d->batch.txn);
-  if (req->from.len > WORK_CURSOR_BYTES_MAX) return ERR_INVALID;
-  if (s.number != req->age_ms || !s.flags) return ERR_CONFLICT;
-  s.cursor = req->from;
-  s.rows += req->limit;
-  s.findings += req->missing;
+  if (req->tend.note.cursor.len > WORK_CURSOR_BYTES_MAX) return ERR_INVALID;
+  if (s.number != req->tend.note.scrub_number || !s.flags) return ERR_CONFLICT;
+  s.cursor = req->tend.note.cursor;
+  s.rows += req->tend.note.rows;
+  s.findings += req->tend.note.findings;
   if (s.cursor.len == 0) {
     if (s.flags & SCRUB_CHUNKS) s.finished_ms = d->wall_ms();
     s.flags = 0;
@@ -249,7 +250,7 @@ static int tend_wipe(struct drive *d) {
 /* The floor stands for every promise that the slots' earlier holder may have given. */
 static int tend_vote(struct drive *d, const struct peer_request *req, unsigned scrub_flags) {
   struct drive_waves *waves = &d->batch.life.waves;
-  struct version joined = req->ver;
+  struct version joined = req->tend.vote.floor;
   struct slice v;
   waves->arrived = MAX(waves->arrived, epoch_wave(req->epoch));
   if (!MUTANT(NO_WAVE)) waves->low = MAX(waves->low, waves->arrived);
@@ -259,7 +260,7 @@ static int tend_vote(struct drive *d, const struct peer_request *req, unsigned s
     version_raise(&joined, &earlier);
   }
   struct id128 value = version_as_id(&joined);
-  int err = MUTANT(SYNC_WITHOUT_FLOOR) ? 0 : floor_raise(d, &req->ver);
+  int err = MUTANT(SYNC_WITHOUT_FLOOR) ? 0 : floor_raise(d, &req->tend.vote.floor);
   if (err == 0)
     err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_JOINED), slice_of(&value, sizeof value));
   if (err == 0) err = progress_drop(d, NULL); /* Movers have passed over these slots. */
@@ -284,12 +285,12 @@ static int tend_write_off(struct drive *d) {
 
 int drive_tend(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct drive_life *life = &d->batch.life;
-  switch (req->mode) {
+  switch (req->tend.op) {
     case TEND_LEVEL:
       return tend_level(d);
     case TEND_TIDY:
       if (life->standing != STANDING_VOTES || life->level < LEVEL_REPAIR) return ERR_NO_VOTE;
-      return drive_tidy(d, req->limit, reply);
+      return drive_tidy(d, req->tend.keeps_chunks, &reply->tend);
     case TEND_WIPE:
       return tend_wipe(d);
     case TEND_JOIN:
@@ -298,17 +299,17 @@ int drive_tend(struct drive *d, const struct peer_request *req, struct peer_repl
       return tend_write_off(d);
     case TEND_ARRIVE:
       if (life->standing != STANDING_VOTES) return ERR_NO_VOTE;
-      return tend_vote(d, req, req->limit ? SCRUB_OWED : 0);
+      return tend_vote(d, req, req->tend.vote.owes_compare ? SCRUB_OWED : 0);
     case TEND_SHED:
       life->waves.shed = MAX(life->waves.shed, epoch_wave(req->epoch));
       d->batch.dirty = true;
       return 0;
     case TEND_SCRUB_START:
-      return scrub_start(d, SCRUB_RUNS | (req->limit & (SCRUB_CHUNKS | SCRUB_HURRIES)));
+      return scrub_start(d, SCRUB_RUNS | (req->tend.scrub_flags & (SCRUB_CHUNKS | SCRUB_HURRIES)));
     case TEND_SCRUB_NOTE:
       return scrub_note(d, req);
     case TEND_BANDWIDTH:
-      atomic_store(d->bandwidth, req->age_ms);
+      atomic_store(d->bandwidth, req->tend.bytes_per_second);
       return 0;
     default:
       return ERR_INVALID;

@@ -126,13 +126,13 @@ struct list_page {
 
 static int list_start(struct list_page *p, struct key_row *at) {
   const struct peer_request *req = p->req;
-  bool from_prefix = slice_cmp(req->prefix, req->from) > 0;
-  struct slice from = from_prefix ? req->prefix : req->from;
+  bool from_prefix = slice_cmp(req->list.prefix, req->list.from) > 0;
+  struct slice from = from_prefix ? req->list.prefix : req->list.from;
   int err;
-  if ((req->flags & PEER_VERSIONS) && !from_prefix && !version_is_zero(&req->ver))
-    err = key_walk_seek_below(&p->walk, from, &req->ver);
+  if (req->list.versions && !from_prefix && !version_is_zero(&req->list.below))
+    err = key_walk_seek_below(&p->walk, from, &req->list.below);
   else
-    err = key_walk_seek(&p->walk, from, !from_prefix && (req->flags & PEER_FROM_AFTER));
+    err = key_walk_seek(&p->walk, from, !from_prefix && req->list.after);
   return err < 0 ? err : key_walk_next(&p->walk, at);
 }
 
@@ -140,22 +140,23 @@ static int list_start(struct list_page *p, struct key_row *at) {
 static bool list_proves(const struct peer_request *req, const struct peer_list_entry *e) {
   const struct peer_list_row *row = &e->rows[0];
   if (e->row_count == 0 || !row->chosen) return false;
-  return row->kind == ROW_PUT || ((req->flags & PEER_VERSIONS) && row->marker);
+  return row->kind == ROW_PUT || (req->list.versions && row->marker);
 }
 
 static int list_fill(struct list_page *p) {
   const struct peer_request *req = p->req;
-  unsigned limit = req->limit ? MIN(req->limit, PEER_LIST_ENTRIES_MAX) : PEER_LIST_ENTRIES_MAX;
+  unsigned limit =
+      req->list.limit ? MIN(req->list.limit, PEER_LIST_ENTRIES_MAX) : PEER_LIST_ENTRIES_MAX;
   uint8_t key[KEY_BYTES_MAX], behind[KEY_BYTES_MAX];
   struct key_row at;
   int more = list_start(p, &at);
-  while (more > 0 && slice_starts_with(p->walk.key, req->prefix)) {
+  while (more > 0 && slice_starts_with(p->walk.key, req->list.prefix)) {
     if (p->count == limit || p->body.len >= DRIVE_PAGE_BODY_BYTES) return 0;
     struct peer_list_entry e;
-    more = (req->flags & PEER_VERSIONS) ? list_entry_versions(&p->walk, &req->bucket, &at, key, &e)
-                                        : list_entry(&p->walk, &req->bucket, &at, key, &e);
+    more = req->list.versions ? list_entry_versions(&p->walk, &req->bucket, &at, key, &e)
+                              : list_entry(&p->walk, &req->bucket, &at, key, &e);
     if (more < 0) return more;
-    struct slice common = list_common(e.key, req->prefix, req->delimiter), next;
+    struct slice common = list_common(e.key, req->list.prefix, req->list.delimiter), next;
     e.skipped = common.len > 0 && list_proves(req, &e);
     for (unsigned i = 0; i < e.row_count; i++)
       e.rows[i].doubted =
@@ -172,8 +173,8 @@ static int list_fill(struct list_page *p) {
   return MIN(more, 0);
 }
 
-void drive_list(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-                struct peer_reply *reply) {
+int drive_list(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+               struct peer_reply *reply) {
   struct list_page page = {.txn = txn, .req = req, .body = {.max = PEER_BODY_BYTES_MAX}};
   peer_list_put_header(&page.body, false, 0);
   int err = bucket_check_exists(txn, &req->bucket);
@@ -184,5 +185,5 @@ void drive_list(struct drive *d, struct store_txn *txn, const struct peer_reques
     page.end = true, err = 0; /* the drive never stored a key of this bucket */
   key_walk_close(&page.walk);
   peer_list_patch_header(&page.body, page.end, page.count);
-  reply->err = reply_take(reply, &page.body, err);
+  return reply_take(reply, &page.body, err);
 }

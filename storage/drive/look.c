@@ -33,11 +33,11 @@ void tickets_end(struct drive *d, unsigned partition) {
 
 /* ---- a place ---- */
 
-struct row_peek place_wanted(const struct peer_request *req) {
-  return (struct row_peek){.kind = req->mode & PLACE_MARK ? ROW_KILLED : ROW_PUT,
-                           .keep = req->mode & PLACE_KEEP,
-                           .ver = req->ver,
-                           .op_id = req->data_id};
+struct row_peek place_wanted(const struct version *ver, const struct row_target *target) {
+  return (struct row_peek){.kind = target->place & PLACE_MARK ? ROW_KILLED : ROW_PUT,
+                           .keep = target->place & PLACE_KEEP,
+                           .ver = *ver,
+                           .op_id = target->op_id};
 }
 
 /* Returns whether `other`, once it is flagged, makes the drive drop the wanted row. */
@@ -110,8 +110,7 @@ static int look_row(struct store_txn *txn, const struct peer_request *req,
   look->has_chunk = state == CHUNK_WHOLE;
   look->unlisted = row_is_purged(&view->row) &&
                    store_get(txn, STORE_PURGE, index_key_slice(&view->row_key), &v) < 0;
-  if (!(req->flags & PEER_WANT_INLINE) ||
-      inline_get(txn, &view->row.data_id, req->slot, &chunk) < 0)
+  if (!req->look.wants_inline || inline_get(txn, &view->row.data_id, req->slot, &chunk) < 0)
     return err;
   look->inline_chunk = chunk.bytes;
   look->inline_unit_count = chunk.unit_count;
@@ -124,7 +123,7 @@ int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct peer_look look = {.ticket = ticket_of(d, req->partition),
                            .client_ops = atomic_load(&d->stats.client_ops)};
-  struct row_peek want = place_wanted(req);
+  struct row_peek want = place_wanted(&req->ver, &req->look.target);
   struct place_view view;
   int err = place_view(txn, req, &want, &view);
   if (err != 0) return err;
@@ -164,7 +163,7 @@ static int verify_frame(struct store_file *file, struct chunk_name name,
 }
 
 static int verify_units(struct store_file *file, const struct chunk_info *info, uint64_t first,
-                        struct peer_reply *reply) {
+                        struct verify_reply *reply) {
   uint32_t unit_bytes = info->profile.unit_bytes;
   if (first >= info->unit_count || !unit_bytes || unit_bytes > VERIFY_BYTES) return ERR_CORRUPT;
   uint64_t end = MIN(first + VERIFY_BYTES / unit_bytes, info->unit_count);
@@ -179,14 +178,14 @@ static int verify_units(struct store_file *file, const struct chunk_info *info, 
       err = ERR_CORRUPT;
   }
   free(bytes);
-  reply->ver = (struct version){end, len};
-  if (end < info->unit_count) reply->flags |= PEER_MORE;
+  *reply =
+      (struct verify_reply){.more = end < info->unit_count, .unit_next = end, .bytes_read = len};
   return err;
 }
 
 /* Opens the file by its name and reads past the page cache, because either may hide a loss. */
 static int verify_file(struct drive *d, const struct chunk_name *name, const struct row *row,
-                       uint64_t first, struct peer_reply *reply) {
+                       uint64_t first, struct verify_reply *reply) {
   struct store_file *file;
   struct chunk_info info;
   int err = chunk_file_open(d->store, name, &file, &info);
@@ -196,7 +195,7 @@ static int verify_file(struct drive *d, const struct chunk_name *name, const str
     err = verify_frame(file, *name, &info, row);
   }
   if (err == 0) err = verify_units(file, &info, first, reply);
-  if (err == 0 && !(reply->flags & PEER_MORE)) {
+  if (err == 0 && !reply->more) {
     d->store->ops->file_evict(file, name->offset, name->span);
     /* A reader may have cached the file that this one has replaced. */
     chunk_cache_forget(&d->cache, &name->data_id, name->index);
@@ -217,12 +216,12 @@ int drive_verify(struct drive *d, struct store_txn *txn, const struct peer_reque
   struct stripe_geometry g = row_geometry(&row);
   int err = blob_get(txn, &row.data_id, req->slot, &name);
   if (err == 0) {
-    err = verify_file(d, &name, &row, req->unit_first, reply);
+    err = verify_file(d, &name, &row, req->verify.unit_first, &reply->verify);
     if (err < 0 && blob_has_left(d, &name)) err = -ENOENT;
   } else if (err == ERR_NOT_FOUND) {
     err = inline_get(txn, &row.data_id, req->slot, &chunk);
     if (err == 0) err = verify_inline(&chunk, &row, req->slot);
-    reply->ver.nonce = stripe_chunk_len(&g, req->slot);
+    reply->verify.bytes_read = stripe_chunk_len(&g, req->slot);
   }
   if (err == ERR_NOT_FOUND && stripe_chunk_len(&g, req->slot) == 0) return 0;
   if (err == ERR_NOT_FOUND || err == -ENOENT) return ERR_NOT_FOUND;

@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/upkeep.h"
 
@@ -181,12 +182,12 @@ static int row_stands_below(struct store_txn *txn, const struct index_key *prefi
 
 /* Sets *ret_leans if the key has a row that only this tombstone or mark keeps from counting. */
 static int rows_lean(struct store_txn *txn, const struct peer_request *req,
-                     const struct index_key *prefix, bool *ret_leans) {
+                     const struct row_peek *want, const struct index_key *prefix, bool *ret_leans) {
   struct named_rows it;
   struct key_row at;
   struct row_peek peek;
-  bool mark = req->mode & PLACE_MARK, keep = req->mode & PLACE_KEEP, leans = false;
-  int err = named_rows_open(txn, prefix, req->data_id, &it);
+  bool mark = want->kind == ROW_KILLED, keep = want->keep, leans = false;
+  int err = named_rows_open(txn, prefix, want->op_id, &it);
   if (!keep) named_rows_add(&it, ALIAS_NULL);
   while (err == 0 && !leans && (err = named_rows_next(&it, &at)) > 0) {
     bool below = version_cmp(&at.ver, &req->ver) < 0;
@@ -197,7 +198,7 @@ static int rows_lean(struct store_txn *txn, const struct peer_request *req,
     else if (below)
       leans = !mark || (!peek.keep && !MUTANT(PURGE_OVER_NULL));
     else
-      leans = mark && peek.kind != ROW_KILLED && id128_eq(&peek.op_id, &req->data_id);
+      leans = mark && peek.kind != ROW_KILLED && id128_eq(&peek.op_id, &want->op_id);
   }
   named_rows_close(&it);
   if (err >= 0 && !mark && !keep) err = row_stands_below(txn, prefix, &req->ver, &leans);
@@ -206,16 +207,16 @@ static int rows_lean(struct store_txn *txn, const struct peer_request *req,
 }
 
 static int survey_row(struct drive *d, const struct peer_request *req, const struct version *floor,
-                      uint8_t *ret_flags) {
+                      uint32_t *ret_found) {
   struct store_txn *txn = d->batch.txn;
   struct key_record rec = key_record_of(req);
-  struct row_peek want = place_wanted(req);
+  struct row_peek want = place_wanted(&req->ver, &req->survey.target);
   struct place_view view;
   struct version promised = {0};
   bool leans = false, completing = false;
   int err = place_view(txn, req, &want, &view);
   if (err != 0 || view.ended) return err;
-  if (view.known) err = rows_lean(txn, req, &view.prefix, &leans);
+  if (view.known) err = rows_lean(txn, req, &want, &view.prefix, &leans);
   if (err == 0 && view.known) err = promised_get(txn, &view.prefix, &promised);
   if (err == 0) err = uploads_completing(txn, &rec, &completing);
   if (err < 0) return err;
@@ -224,7 +225,7 @@ static int survey_row(struct drive *d, const struct peer_request *req, const str
   bool has = view.at.chosen && !view.unreadable &&
              (view.row.kind == ROW_KILLED) == (want.kind == ROW_KILLED);
   if (!has && (!quiet || view.at.value.data)) {
-    *ret_flags = SURVEY_LACKS;
+    *ret_found = SURVEY_LACKS;
     return 0;
   }
   if (has) {
@@ -233,20 +234,20 @@ static int survey_row(struct drive *d, const struct peer_request *req, const str
     if (quiet && !MUTANT(PURGE_WITHOUT_ONE))
       quiet = !heal_entry(txn, &view.row_key) || MUTANT(PURGE_OVER_NULL);
   }
-  if (quiet && !completing && version_cmp(&promised, floor) <= 0) *ret_flags = SURVEY_QUIET;
+  if (quiet && !completing && version_cmp(&promised, floor) <= 0) *ret_found = SURVEY_QUIET;
   return err;
 }
 
 static int purge_row(struct drive *d, const struct peer_request *req, const struct version *floor) {
   struct key_record rec = key_record_of(req);
-  struct row_peek want = place_wanted(req);
+  struct row_peek want = place_wanted(&req->ver, &req->purge.target);
   struct place_view view;
   struct version promised = {0};
   bool leans = false;
   int err = place_view(d->batch.txn, req, &want, &view);
   if (err != 0 || !view.at.chosen || view.unreadable) return err;
   if (!row_is_purged(&view.row) && !MUTANT(PURGE_MARKERS)) return 0;
-  err = rows_lean(d->batch.txn, req, &view.prefix, &leans);
+  err = rows_lean(d->batch.txn, req, &want, &view.prefix, &leans);
   if (err == 0) err = promised_get(d->batch.txn, &view.prefix, &promised);
   if (err < 0 || leans) return err;
   err = drive_erase_row(d, &view.row_key, &view.row);
@@ -261,7 +262,7 @@ static int purge_row(struct drive *d, const struct peer_request *req, const stru
 /* ---- what is left of an upload ---- */
 
 static int survey_upload(struct drive *d, const struct peer_request *req,
-                         const struct version *floor, uint8_t *ret_flags) {
+                         const struct version *floor, uint32_t *ret_found) {
   struct key_record reg = key_record_of(req);
   struct upload_view u;
   struct slice v;
@@ -273,8 +274,8 @@ static int survey_upload(struct drive *d, const struct peer_request *req,
   bool young = u.has_prefix && !entry_is_ripe(d, &u.prefix) &&
                store_get(d->batch.txn, STORE_PURGE, index_key_slice(&u.prefix), &v) == 0;
   bool quiet = !young && !u.has_register && !u.undecided && version_cmp(&u.promised, floor) <= 0;
-  *ret_flags = (uint8_t)((quiet ? SURVEY_QUIET : 0) | (u.named ? SURVEY_NAMED : 0) |
-                         (u.has_parts ? SURVEY_HAS_PARTS : 0) | (u.over ? SURVEY_OVER : 0));
+  *ret_found = (quiet ? SURVEY_QUIET : 0) | (u.named ? SURVEY_NAMED : 0) |
+               (u.has_parts ? SURVEY_HAS_PARTS : 0) | (u.over ? SURVEY_OVER : 0);
   return 0;
 }
 
@@ -283,9 +284,9 @@ static int purge_upload(struct drive *d, const struct peer_request *req) {
   struct upload_view u;
   int err = upload_view(d->batch.txn, &reg, &u);
   if (err < 0 || !u.has_prefix) return err;
-  if (req->flags & PEER_OVER) return u.named ? 0 : drive_upload_end(d, &u.object, &u.upload);
+  if (req->purge.ends_upload) return u.named ? 0 : drive_upload_end(d, &u.object, &u.upload);
   /* With `limit` the survey has found the object alive. An end that has come since must stay. */
-  if (req->limit ? u.over : u.has_parts) return 0;
+  if (req->purge.upload_is_named ? u.over : u.has_parts) return 0;
   err = batch_del(d, STORE_PROMISED, index_key_slice(&u.prefix));
   return err < 0 ? err : batch_del(d, STORE_PURGE, index_key_slice(&u.prefix));
 }
@@ -294,7 +295,7 @@ static int purge_upload(struct drive *d, const struct peer_request *req) {
 static int survey_moving(struct drive *d, const struct peer_request *req) {
   struct key_record reg = key_record_of(req);
   struct upload_view u;
-  if (!(req->mode & PLACE_UPLOAD) ||
+  if (!(req->survey.target.place & PLACE_UPLOAD) ||
       bucket_state_get(d->batch.txn, &req->bucket, NULL) != BUCKET_FILLING)
     return 0;
   int err = upload_view(d->batch.txn, &reg, &u);
@@ -304,27 +305,29 @@ static int survey_moving(struct drive *d, const struct peer_request *req) {
 /* ---- the verbs ---- */
 
 int drive_survey(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  struct survey_reply *survey = &reply->survey;
   if (d->batch.life.level < LEVEL_REPAIR) return 0;
   if (bucket_moves(d->batch.txn, &req->bucket)) return survey_moving(d, req);
-  int err = floor_advance(d, &reply->ver);
+  int err = floor_advance(d, &survey->floor);
   if (err < 0) return err;
-  err = req->mode & PLACE_UPLOAD ? survey_upload(d, req, &reply->ver, &reply->flags)
-                                 : survey_row(d, req, &reply->ver, &reply->flags);
-  if ((reply->flags & SURVEY_QUIET) && !MUTANT(SURVEY_KEEPS_TICKETS))
+  err = req->survey.target.place & PLACE_UPLOAD
+            ? survey_upload(d, req, &survey->floor, &survey->found)
+            : survey_row(d, req, &survey->floor, &survey->found);
+  if ((survey->found & SURVEY_QUIET) && !MUTANT(SURVEY_KEEPS_TICKETS))
     tickets_end(d, req->partition);
   return err;
 }
 
-int drive_purge(struct drive *d, const struct peer_request *req) {
-  if (req->mode & PLACE_BUCKET) {
+int drive_purge(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  INVARIANT(req->verb == PEER_PURGE);
+  if (req->purge.target.place & PLACE_BUCKET) {
     struct index_key k = reminder_key(&req->bucket);
     return batch_del(d, STORE_PURGE, index_key_slice(&k));
   }
-  if (req->from.len != KEYS_VERSION_BYTES || d->batch.life.level < LEVEL_REPAIR) return ERR_INVALID;
-  struct byte_reader r = byte_reader_of(req->from);
-  struct version floor = get_version(&r);
+  if (d->batch.life.level < LEVEL_REPAIR) return ERR_INVALID;
+  const struct version floor = req->purge.floor;
   int err = floor_raise(d, MUTANT(PURGE_LOW_FLOOR) ? &req->ver : &floor);
   if (err < 0) return err;
   tickets_end(d, req->partition);
-  return req->mode & PLACE_UPLOAD ? purge_upload(d, req) : purge_row(d, req, &floor);
+  return req->purge.target.place & PLACE_UPLOAD ? purge_upload(d, req) : purge_row(d, req, &floor);
 }

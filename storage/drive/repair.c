@@ -10,8 +10,9 @@
 #include "storage/drive/upkeep.h"
 
 static bool repair_copies(const struct peer_request *req) {
-  return req->mode == REPAIR_COPY || req->mode == REPAIR_DOUBT || req->mode == REPAIR_VOTE ||
-         req->mode == REPAIR_BUCKET || req->mode == REPAIR_UPLOAD || req->mode == REPAIR_BLANK;
+  const enum repair_op op = req->repair.op;
+  return op == REPAIR_COPY || op == REPAIR_DOUBT || op == REPAIR_VOTE || op == REPAIR_BUCKET ||
+         op == REPAIR_UPLOAD || op == REPAIR_BLANK;
 }
 
 /* Removes an unreadable row. Its chunk stays, because the row's successor will name it. */
@@ -25,10 +26,15 @@ static int unreadable_drop(struct drive *d, const struct place_view *view) {
  * sync reads it. It skips undecided rows, so their chunks get a first look here. */
 static int chunk_claim(struct drive *d, const struct peer_request *req, const struct row *row) {
   struct blob_key k = blob_key_of(&row->data_id, req->slot);
+  struct peer_request verify = {.verb = PEER_VERIFY,
+                                .slot = req->slot,
+                                .bucket = req->bucket,
+                                .key = req->key,
+                                .row = req->row};
   struct peer_reply unused = {0};
   struct slice v;
   if (store_get(d->batch.txn, STORE_ASIDE, blob_key_slice(&k), &v) < 0) return 0;
-  int err = req->mode == REPAIR_COPY ? 0 : drive_verify(d, d->batch.txn, req, &unused);
+  int err = req->repair.op == REPAIR_COPY ? 0 : drive_verify(d, d->batch.txn, &verify, &unused);
   if (err == ERR_CORRUPT || err == ERR_NOT_FOUND) return chunk_forget(d, &row->data_id, req->slot);
   return batch_del(d, STORE_ASIDE, blob_key_slice(&k));
 }
@@ -38,10 +44,10 @@ static int repair_chunk(struct drive *d, const struct peer_request *req, const s
                         uint32_t *ret_missing) {
   uint32_t own = 1u << req->slot;
   uint8_t state = CHUNK_WHOLE;
-  *ret_missing = req->missing & ~own;
+  *ret_missing = req->repair.missing & ~own;
   if (!row_has_data(row)) return 0;
   if (!profile_has_slot(&row->profile, req->slot)) return ERR_INVALID;
-  if (req->mode == REPAIR_CHUNK) {
+  if (req->repair.op == REPAIR_CHUNK) {
     struct stripe_geometry g = row_geometry(row);
     int err = accept_fresh_chunk(d, req, row);
     if (err == 0) atomic_fetch_add(&d->stats.healed_bytes, stripe_chunk_len(&g, req->slot));
@@ -53,7 +59,8 @@ static int repair_chunk(struct drive *d, const struct peer_request *req, const s
    * heal does, while the former drive has its copy. */
   bool unread =
       repair_copies(req) && d->batch.life.standing == STANDING_VOTES && !MUTANT(TRASH_TRUSTED);
-  if (state != CHUNK_WHOLE || unread || (req->mode == REPAIR_ROW && (req->missing & own)))
+  if (state != CHUNK_WHOLE || unread ||
+      (req->repair.op == REPAIR_ROW && (req->repair.missing & own)))
     *ret_missing |= own;
   return err;
 }
@@ -61,7 +68,8 @@ static int repair_chunk(struct drive *d, const struct peer_request *req, const s
 /* Returns an error if the row must not be added. */
 static int repair_refusal(struct drive *d, const struct peer_request *req, const struct row *row,
                           const struct place_view *view) {
-  if (!repair_copies(req) && req->age_ms != ticket_of(d, req->partition) && !MUTANT(NO_TICKET))
+  if (!repair_copies(req) && req->repair.ticket != ticket_of(d, req->partition) &&
+      !MUTANT(NO_TICKET))
     return ERR_TICKET;
   /* What is unreadable may be this version's mark, which is shorter than its row. */
   if (view->unreadable && row->kind != ROW_KILLED && view->at.value.len != req->row.len &&
@@ -95,14 +103,14 @@ static int repair_row(struct drive *d, const struct peer_request *req, struct pe
   if (err == 0) err = place_view(d->batch.txn, req, &want, &view);
   if (err != 0) return err;
   if (view.ended && !MUTANT(REPAIR_ENDED)) {
-    reply->flags |= PEER_SUPERSEDED;
+    reply->repair.needless = true;
     return 0;
   }
 
   bool stored = view.at.value.data && !view.unreadable && view.row.kind == row.kind;
-  bool grows = row.kind == ROW_PUT && (!stored || req->mode == REPAIR_CHUNK);
+  bool grows = row.kind == ROW_PUT && (!stored || req->repair.op == REPAIR_CHUNK);
   if (grows && drive_index_full_for_heal(d)) return ERR_NO_SPACE;
-  if (req->mode == REPAIR_CHUNK && req->limit)
+  if (req->repair.op == REPAIR_CHUNK && req->repair.chunk_only)
     return stored ? repair_chunk(d, req, &row, &missing) : ERR_CONFLICT;
   if (!stored) err = repair_refusal(d, req, &row, &view);
   if (err == 0 && !stored && !view.unreadable) err = accept_check_killed(d, req, &row);
@@ -113,11 +121,12 @@ static int repair_row(struct drive *d, const struct peer_request *req, struct pe
     missing |= (uint32_t)heal_entry(d->batch.txn, &view.row_key);
     err = unreadable_drop(d, &view);
   }
-  bool doubted = req->mode == REPAIR_DOUBT && row.kind != ROW_KILLED && !MUTANT(SYNC_TAKES_VOTES);
+  bool doubted =
+      req->repair.op == REPAIR_DOUBT && row.kind != ROW_KILLED && !MUTANT(SYNC_TAKES_VOTES);
   if (err == 0 && !stored) err = accept_repaired(d, req, &row, doubted, &view.prefix);
   if (err < 0) return err;
   keys_row(&view.prefix, &row.ver, &view.row_key);
-  if (req->mode == REPAIR_DOUBT || req->mode == REPAIR_VOTE)
+  if (req->repair.op == REPAIR_DOUBT || req->repair.op == REPAIR_VOTE)
     return heal_add(d, &view.row_key, &rec, missing);
   err = drive_choose(d, &view.prefix, &rec, &row.ver, missing);
   return err < 0 || !row_is_purged(&row) ? err : purge_note_row(d, &view.prefix, &rec, &row.ver);
@@ -128,7 +137,7 @@ static int repair_place(struct drive *d, const struct peer_request *req) {
   struct place_view view;
   int err = place_view(d->batch.txn, req, &want, &view);
   if (err != 0 || !view.known) return err;
-  if (req->mode == REPAIR_ASIDE) return heal_set_aside(d, &view.row_key, req->limit);
+  if (req->repair.op == REPAIR_ASIDE) return heal_set_aside(d, &view.row_key, req->repair.reason);
   return view.unreadable ? unreadable_drop(d, &view) : 0;
 }
 
@@ -141,31 +150,35 @@ static int repair_blank(struct drive *d, const struct peer_request *req) {
   if (err < 0) return batch_break(d, err);
   keys_row(&prefix, &req->ver, &row_key);
   err = key_row_get(d->batch.txn, &row_key, &at);
-  if (err == 0 && req->limit && at.value.len != ROW_FIXED_BYTES) return ERR_INVALID;
+  if (err == 0 && req->repair.may_be_mark && at.value.len != ROW_FIXED_BYTES) return ERR_INVALID;
   if (err != ERR_NOT_FOUND) return err;
   err = purge_exhume(d, &prefix);
   if (err < 0) return err;
   d->batch.counters.rows++;
   d->batch.counters_changed = true;
   err = batch_put(d, STORE_ROWS, index_key_slice(&row_key),
-                  slice_of(blank, ROW_FIXED_BYTES + !req->limit));
+                  slice_of(blank, ROW_FIXED_BYTES + !req->repair.may_be_mark));
   const struct key_record rec = key_record_of(req);
   return err < 0 ? err : aliases_add(d, &row_key, &rec, NULL);
 }
 
 static int repair_bucket(struct drive *d, const struct peer_request *req) {
-  struct peer_request state = {.pool = req->pool, .bucket = req->bucket, .ver = req->ver};
-  struct peer_reply reply = {0};
-  state.bucket_state = (uint8_t)req->limit;
-  drive_bucket(d, &state, &reply);
-  return reply.err == ERR_PROMISED || reply.err == ERR_BUCKET_MOVING ? 0 : reply.err;
+  struct peer_request state = {.verb = PEER_BUCKET,
+                               .pool = req->pool,
+                               .bucket = req->bucket,
+                               .ver = req->ver,
+                               .set_bucket.state = req->repair.bucket_state};
+  struct peer_reply unused = {0};
+  int err = drive_bucket(d, &state, &unused);
+  return err == ERR_PROMISED || err == ERR_BUCKET_MOVING ? 0 : err;
 }
 
 static int repair_upload(struct drive *d, const struct peer_request *req) {
   struct key_record reg = key_record_of(req);
   struct upload_view u;
   int err = upload_view(d->batch.txn, &reg, &u);
-  if (err == 0 && req->limit && !u.named) return drive_upload_end(d, &u.object, &u.upload);
+  if (err == 0 && req->repair.upload_is_over && !u.named)
+    return drive_upload_end(d, &u.object, &u.upload);
   return err < 0 ? err : purge_note_upload(d, &u.object, &u.upload);
 }
 
@@ -173,7 +186,7 @@ static int repair_upload(struct drive *d, const struct peer_request *req) {
 static int repair_record(struct drive *d, const struct peer_request *req) {
   int err = MUTANT(END_IN_GONE_HOME) ? 0 : bucket_check_exists(d->batch.txn, &req->bucket);
   if (err < 0) return err == ERR_BUCKET_DELETING || err == ERR_BUCKET_MOVING ? 0 : err;
-  return req->mode == REPAIR_BLANK ? repair_blank(d, req) : repair_upload(d, req);
+  return req->repair.op == REPAIR_BLANK ? repair_blank(d, req) : repair_upload(d, req);
 }
 
 int drive_repair(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
@@ -182,9 +195,11 @@ int drive_repair(struct drive *d, const struct peer_request *req, struct peer_re
   bool syncs =
       life->standing == STANDING_SYNCING || (votes && life->waves.arrived < epoch_wave(req->epoch));
   if (repair_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
-  if (req->mode == REPAIR_SHED) return drive_shed(d, req);
-  if (req->mode == REPAIR_BLANK || req->mode == REPAIR_UPLOAD) return repair_record(d, req);
-  if (req->mode == REPAIR_BUCKET) return repair_bucket(d, req);
-  if (req->mode == REPAIR_FORGET || req->mode == REPAIR_ASIDE) return repair_place(d, req);
-  return req->mode <= REPAIR_VOTE ? repair_row(d, req, reply) : ERR_INVALID;
+  if (req->repair.op == REPAIR_SHED) return drive_shed(d, req);
+  if (req->repair.op == REPAIR_BLANK || req->repair.op == REPAIR_UPLOAD)
+    return repair_record(d, req);
+  if (req->repair.op == REPAIR_BUCKET) return repair_bucket(d, req);
+  if (req->repair.op == REPAIR_FORGET || req->repair.op == REPAIR_ASIDE)
+    return repair_place(d, req);
+  return req->repair.op <= REPAIR_VOTE ? repair_row(d, req, reply) : ERR_INVALID;
 }

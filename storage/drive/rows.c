@@ -1,9 +1,9 @@
 /* rows.c: reads a key's index entries for READ, PROMISE and the mutation rules, and builds the
  * pages of the heal queue and of undecided keys. */
-#include <assert.h>
 #include <errno.h>
 
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/upkeep.h"
 #include "storage/protocol/upload_key.h"
@@ -12,7 +12,7 @@
 #define WALK_ROWS_LONG 32    /* A READ of one version that passes so many rows asks for aliases. */
 
 struct slice key_record_encode(const struct key_record *rec, uint8_t buf[KEY_RECORD_BYTES_MAX]) {
-  assert(rec->key.len <= KEY_BYTES_MAX);
+  INVARIANT(rec->key.len <= KEY_BYTES_MAX);
   store_be64(buf, rec->number);
   buf[8] = rec->pool;
   store_be16(buf + 9, rec->partition);
@@ -187,9 +187,9 @@ struct rows_run {
 };
 
 static bool rows_wanted(const struct peer_request *req, const struct row_peek *peek) {
-  if (!(req->flags & PEER_BY_OP)) return true;
-  if (id128_is_zero(&req->data_id)) return !peek->keep;
-  return id128_eq(&peek->op_id, &req->data_id);
+  if (!req->read.by_op) return true;
+  if (id128_is_zero(&req->read.op_id)) return !peek->keep;
+  return id128_eq(&peek->op_id, &req->read.op_id);
 }
 
 static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, bool chosen) {
@@ -242,7 +242,7 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
 /* Looks for the kill mark at the stamp that the op_id encodes, and returns 1 if it is there. A
  * killed version has no other rows. */
 static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
-  struct version named = version_of_id(&run->req->data_id);
+  struct version named = version_of_id(&run->req->read.op_id);
   struct key_rows it;
   struct key_row at = {0};
   struct row_peek peek;
@@ -259,15 +259,15 @@ static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
 /* Collects every row of one version, or the "null" rows down to the one that counts. */
 static int rows_of_version(struct rows_run *run, const struct index_key *prefix) {
   const struct peer_request *req = run->req;
-  const bool null = id128_is_zero(&req->data_id);
-  struct version named = version_of_id(&req->data_id);
+  const bool null = id128_is_zero(&req->read.op_id);
+  struct version named = version_of_id(&req->read.op_id);
   int err = null ? 0 : rows_mark(run, prefix);
   if (err != 0) return MIN(err, 0);
 
   struct named_rows it;
   struct key_row at;
   unsigned passed = 0;
-  err = named_rows_open(run->txn, prefix, null ? ALIAS_NULL : req->data_id, &it);
+  err = named_rows_open(run->txn, prefix, null ? ALIAS_NULL : req->read.op_id, &it);
   while (err == 0 && !run->done && (err = named_rows_next(&it, &at)) > 0) {
     if (version_cmp(&at.ver, &named) < 0) break;
     err = rows_add(run, &at);
@@ -290,7 +290,7 @@ static int rows_collect(struct rows_run *run) {
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
   err = promised_get(run->txn, &prefix, &rows->promised);
   if (err < 0) return err;
-  if (req->flags & PEER_BY_OP) return rows_of_version(run, &prefix);
+  if (req->read.by_op) return rows_of_version(run, &prefix);
 
   struct key_rows it;
   struct key_row at;
@@ -324,10 +324,15 @@ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request
   int err = rows_collect(&run);
   if (err == 0 && run.killed.failed) err = -ENOMEM;
   rows.killed = slice_of(run.killed.data, run.killed.len);
-  if (err == 0 && (req->flags & PEER_WANT_INLINE)) err = rows_inline(txn, req, &rows);
+  if (err == 0 && req->read.wants_inline) err = rows_inline(txn, req, &rows);
   if (err == 0) err = peer_rows_encode(&rows, &reply->body, &reply->body_len);
   byte_writer_free(&run.killed);
   return err;
+}
+
+int drive_rows(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+               struct peer_reply *reply) {
+  return keys_valid(req->key) ? rows_reply(d, txn, req, reply) : ERR_INVALID;
 }
 
 /* ---- HEAL_LIST and UNDECIDED ---- */
@@ -348,7 +353,7 @@ static bool page_entry(struct store_txn *txn, struct byte_writer *w, const struc
   struct key_record rec;
   if (key_record_decode(v, &rec) < 0 || k.len <= KEYS_VERSION_BYTES) return false;
   bool heal = req->verb == PEER_HEAL_LIST;
-  if (!heal && !is_older(now, rec.number, req->age_ms)) return false;
+  if (!heal && !is_older(now, rec.number, req->keys.age_ms)) return false;
   struct peer_key_entry e = {.bucket = rec.bucket,
                              .key = rec.key,
                              .ver = keys_get_version(k.data + k.len - KEYS_VERSION_BYTES),
@@ -383,11 +388,12 @@ static bool row_is_covered(struct store_txn *txn, struct slice row_key, struct s
  * newest row and each kept version, so that one which cannot be decided yet hides no other. */
 static int page_fill(struct drive *d, struct store_txn *txn, struct store_cursor *c,
                      const struct peer_request *req, struct byte_writer *w) {
-  unsigned limit = req->limit ? MIN(req->limit, PEER_LIST_ENTRIES_MAX) : PEER_LIST_ENTRIES_MAX;
+  unsigned limit =
+      req->keys.limit ? MIN(req->keys.limit, PEER_LIST_ENTRIES_MAX) : PEER_LIST_ENTRIES_MAX;
   unsigned count = 0, seen = 0;
   uint64_t now = d->wall_ms();
   struct slice k, v, last = {0};
-  int err = store_cursor_seek(c, req->from, &k, &v);
+  int err = store_cursor_seek(c, req->keys.cursor, &k, &v);
   for (; err == 0; err = store_cursor_next(c, &k, &v)) {
     if (req->verb == PEER_UNDECIDED && last.data && row_is_covered(txn, k, last)) continue;
     if (count == limit || w->len >= DRIVE_PAGE_BODY_BYTES || seen++ == DRIVE_PAGE_SCAN_MAX) {
@@ -403,13 +409,14 @@ static int page_fill(struct drive *d, struct store_txn *txn, struct store_cursor
   return 0;
 }
 
-void drive_keys_page(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-                     struct peer_reply *reply) {
+int drive_keys_page(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                    struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct store_cursor *c = NULL;
   enum store_table table = req->verb == PEER_HEAL_LIST ? STORE_HEAL : STORE_UNDECIDED;
-  int err = req->from.len > STORE_KEY_BYTES_MAX ? ERR_INVALID : store_cursor_open(txn, table, &c);
+  int err =
+      req->keys.cursor.len > STORE_KEY_BYTES_MAX ? ERR_INVALID : store_cursor_open(txn, table, &c);
   if (err == 0) err = page_fill(d, txn, c, req, &w);
   store_cursor_close(c);
-  reply->err = reply_take(reply, &w, err);
+  return reply_take(reply, &w, err);
 }

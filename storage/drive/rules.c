@@ -80,7 +80,7 @@ static void early_note(struct drive *d, const struct peer_request *req) {
       .ver = req->ver,
       .bucket = req->bucket,
       .key_crc = crc32c(0, req->key.data, req->key.len),
-      .missing = req->missing | before,
+      .missing = req->commit.missing | before,
   };
 }
 
@@ -92,7 +92,7 @@ bool drive_early_take(struct drive *d, const struct peer_request *req, const str
   return true;
 }
 
-static int commit_row(struct drive *d, const struct peer_request *req) {
+int drive_commit_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct store_txn *txn = d->batch.txn;
   struct index_key prefix, row_key;
   struct key_row at = {0};
@@ -102,7 +102,7 @@ static int commit_row(struct drive *d, const struct peer_request *req) {
     keys_row(&prefix, &req->ver, &row_key);
     err = key_row_get(txn, &row_key, &at);
   }
-  bool mark = req->flags & PEER_MARK;
+  bool mark = req->commit.of_mark;
   if (err == ERR_NOT_FOUND) {
     if (!mark) early_note(d, req);
     return 0;
@@ -112,34 +112,30 @@ static int commit_row(struct drive *d, const struct peer_request *req) {
    * other. */
   struct row_peek peek;
   if (row_peek(at.value, &peek) < 0 || (peek.kind == ROW_KILLED) != mark) return 0;
-  if (at.chosen && req->mode == COMMIT_IF_FIRST) return 0;
+  if (at.chosen && req->commit.if_first) return 0;
   struct key_record rec = key_record_of(req);
-  return drive_choose(d, &prefix, &rec, &req->ver, req->missing);
-}
-
-void drive_commit_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  reply->err = commit_row(d, req);
+  return drive_choose(d, &prefix, &rec, &req->ver, req->commit.missing);
 }
 
 /* ---- DISCARD ---- */
 
 /* Discards a row only if it is accepted, not chosen, and below a promise. The gateway has proved
  * the row dead, but its message may be stale. */
-static int discard(struct drive *d, const struct peer_request *req) {
+int drive_discard(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct store_txn *txn = d->batch.txn;
   struct index_key prefix, row_key, flag;
   struct version promised;
   struct slice v;
   if (!keys_valid(req->key)) return ERR_INVALID;
-  if (req->flags & PEER_OVER) return drive_parts_told(d, req);
+  if (req->discard.ends_upload) return drive_parts_told(d, req);
   int err = keys_find(txn, &req->bucket, req->key, &prefix);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
   err = promised_get(txn, &prefix, &promised);
   if (err < 0) return batch_break(d, err);
   if (version_cmp(&promised, &req->ver) <= 0) return 0;
   /* A gateway with a later promise may have counted this row in the meantime. */
-  struct id128 now = version_as_id(&promised);
-  if (req->from.len && !slice_eq(req->from, slice_of(now.bytes, sizeof now.bytes))) return 0;
+  const struct version *told = &req->discard.promised;
+  if (!version_is_zero(told) && version_cmp(told, &promised) != 0) return 0;
   keys_row(&prefix, &req->ver, &row_key);
   keys_flag(&row_key, &flag);
   err = store_get(txn, STORE_ROWS, index_key_slice(&flag), &v);
@@ -152,10 +148,6 @@ static int discard(struct drive *d, const struct peer_request *req) {
   return drive_drop_row(d, &prefix, &rec, &req->ver, DROP_DEAD);
 }
 
-void drive_discard(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  reply->err = discard(d, req);
-}
-
 /* ---- BUCKET ---- */
 
 /* Only a register that has lost writes would revive a home, or fill one that has served. */
@@ -164,40 +156,37 @@ static bool bucket_goes_back(enum bucket_state from, enum bucket_state to) {
   return (from == BUCKET_MOVED && !MUTANT(HOME_REVIVED)) || to == BUCKET_FILLING;
 }
 
-static int bucket_state(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+int drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  const enum bucket_state state = req->set_bucket.state;
   struct id128 bucket = bucket_home(&req->bucket);
   struct slice key = slice_of(bucket.bytes, 16), v;
-  if (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_MOVED) return ERR_INVALID;
+  if (state < BUCKET_ACTIVE || state > BUCKET_MOVED) return ERR_INVALID;
   int err = store_get(d->batch.txn, STORE_BUCKET, key, &v);
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   if (err == 0) {
     if (v.len < 17) return ERR_CORRUPT;
     struct version stored = {load_be64(v.data + 1), load_be64(v.data + 9)};
     int c = version_cmp(&req->ver, &stored);
-    if (c == 0) return v.data[0] == req->bucket_state ? 0 : ERR_VER_REUSED;
+    if (c == 0) return v.data[0] == state ? 0 : ERR_VER_REUSED;
     if (c < 0) { /* the request is stale, and an ack would count for its state */
-      reply->ver = stored;
+      reply->highest = stored;
       return ERR_PROMISED;
     }
-    if (bucket_goes_back(v.data[0], req->bucket_state)) return ERR_BUCKET_MOVING;
+    if (bucket_goes_back(v.data[0], state)) return ERR_BUCKET_MOVING;
   }
-  bool leaves = req->bucket_state == BUCKET_LEAVING || req->bucket_state == BUCKET_FROZEN;
+  bool leaves = state == BUCKET_LEAVING || state == BUCKET_FROZEN;
   if (!leaves && watch_covers(d, &bucket)) watch_end(d);
   err = leaves ? 0 : progress_drop(d, &bucket);
   if (err < 0) return err;
-  if (req->bucket_state >= BUCKET_FILLING) atomic_fetch_add(&d->home_changes, 1);
-  if (req->bucket_state != BUCKET_ACTIVE) atomic_store(&d->buckets_deleted, true);
-  uint8_t value[18] = {req->bucket_state, [17] = req->pool};
+  if (state >= BUCKET_FILLING) atomic_fetch_add(&d->home_changes, 1);
+  if (state != BUCKET_ACTIVE) atomic_store(&d->buckets_deleted, true);
+  uint8_t value[18] = {(uint8_t)state, [17] = req->pool};
   store_be64(value + 1, req->ver.hlc);
   store_be64(value + 9, req->ver.nonce);
   /* Earlier releases read the state of a first home, so only a later one names its pool. */
   err = batch_put(d, STORE_BUCKET, key, slice_of(value, home_of(&bucket) ? 18 : 17));
-  if (err < 0 || req->bucket_state != BUCKET_DELETED || home_of(&bucket) == 0) return err;
+  if (err < 0 || state != BUCKET_DELETED || home_of(&bucket) == 0) return err;
   /* The registers of its versions go with the first home. */
   struct id128 first = bucket_identity(&bucket);
   return batch_put(d, STORE_BUCKET, slice_of(first.bytes, 16), slice_of(value, 17));
-}
-
-void drive_bucket(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  reply->err = bucket_state(d, req, reply);
 }

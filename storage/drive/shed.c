@@ -3,6 +3,7 @@
  * Nothing may stay, because the slot can come back after the key's tombstone has been purged.
  * Chunks go through the trash, so that readers can finish. */
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "storage/drive/upkeep.h"
 
 #define SHED_ROWS_MAX 64 /* The host asks once for each row, so the rest follows. */
@@ -48,6 +49,7 @@ static int shed_upload(struct drive *d, const struct key_record *rec) {
 }
 
 int drive_shed(struct drive *d, const struct peer_request *req) {
+  INVARIANT(req->verb == PEER_REPAIR && req->repair.op == REPAIR_SHED);
   struct key_record rec = key_record_of(req);
   struct index_key prefix;
   int err = shed_upload(d, &rec);

@@ -1,13 +1,13 @@
 /* stage.c: serves STAGE and DROP, and seals staged chunk files (see stage.h). */
 #include "storage/drive/stage.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "storage/drive/internal.h"
 
 #define STAGE_CRCS_FIRST 64
@@ -42,7 +42,7 @@ void stage_table_close(struct stage_table *t, struct store *s) {
   for (unsigned i = 0; i < STAGE_BUCKETS; i++) {
     list_foreach_safe(it, &t->buckets[i]) {
       struct stage *stage = container_of(it, struct stage, link);
-      assert(!stage->busy);
+      INVARIANT(!stage->busy);
       (void)s->ops->file_unlink(s, &stage->name); /* on failure, the next open sweeps it */
       stage_free(stage);
     }
@@ -90,19 +90,19 @@ static int stage_new(struct drive *d, const struct peer_request *req, struct sta
   struct stage *stage = calloc(1, sizeof *stage);
   if (!stage) return -ENOMEM;
   stage->name = (struct chunk_name){
-      .data_id = req->data_id, .gen = d->store->ops->random(d->store), .index = req->slot};
-  stage->info =
-      (struct chunk_info){.data_id = req->data_id, .index = req->slot, .profile = req->profile};
+      .data_id = req->chunk.data_id, .gen = d->store->ops->random(d->store), .index = req->slot};
+  stage->info = (struct chunk_info){
+      .data_id = req->chunk.data_id, .index = req->slot, .profile = req->chunk.profile};
   stage->busy = true;
 
   pthread_mutex_lock(&d->stages.mutex);
   int err = 0;
-  if (stage_find(&d->stages, &req->data_id, req->slot))
+  if (stage_find(&d->stages, &req->chunk.data_id, req->slot))
     err = ERR_INVALID; /* held by another thread, or not at its first unit */
   else if (d->stages.count == STAGES_MAX)
     err = ERR_SLOW_DOWN;
   if (err == 0) {
-    list_push_back(stage_bucket(&d->stages, &req->data_id), &stage->link);
+    list_push_back(stage_bucket(&d->stages, &req->chunk.data_id), &stage->link);
     d->stages.count++;
   }
   pthread_mutex_unlock(&d->stages.mutex);
@@ -137,14 +137,14 @@ static int stage_check_units(const struct stage *stage, const struct peer_reques
                              uint64_t *ret_len) {
   const struct chunk_info *info = &stage->info;
   uint32_t unit_bytes = info->profile.unit_bytes;
-  if (stage->state != STAGE_OPEN || req->unit_first != info->unit_count) return ERR_INVALID;
+  if (stage->state != STAGE_OPEN || req->chunk.unit_first != info->unit_count) return ERR_INVALID;
   if (info->len != info->unit_count * unit_bytes) return ERR_INVALID; /* a short one was the last */
   uint64_t len = 0;
   for (unsigned i = 0; i < req->unit_count; i++) {
     const struct peer_unit *u = &req->units[i];
     bool last = i + 1 == req->unit_count;
     if (u->len > unit_bytes || (u->len < unit_bytes && !last)) return ERR_INVALID;
-    if (unit_crc(&info->data_id, info->index, req->unit_first + i, u->data, u->len) != u->crc)
+    if (unit_crc(&info->data_id, info->index, req->chunk.unit_first + i, u->data, u->len) != u->crc)
       return ERR_CORRUPT;
     len += u->len;
   }
@@ -185,19 +185,19 @@ static int stage_append(struct drive *d, struct stage *stage, const struct peer_
 }
 
 static bool stage_request_ok(const struct peer_request *req) {
-  const struct profile *p = &req->profile;
+  const struct profile *p = &req->chunk.profile;
   return req->unit_count > 0 && req->unit_count <= PEER_UNITS_MAX && p->k > 0 &&
          profile_n(p) <= MAP_SLOTS_MAX && profile_has_slot(p, req->slot) &&
          p->unit_bytes >= CHUNK_UNIT_BYTES_MIN && p->unit_bytes <= PEER_UNIT_BYTES_MAX &&
-         !id128_is_zero(&req->data_id);
+         !id128_is_zero(&req->chunk.data_id);
 }
 
 static int stage_units(struct drive *d, const struct peer_request *req) {
   if (!stage_request_ok(req)) return ERR_INVALID;
   if (drive_below_reserve(d)) return ERR_NO_SPACE;
-  struct stage *stage = stage_hold(&d->stages, &req->data_id, req->slot);
+  struct stage *stage = stage_hold(&d->stages, &req->chunk.data_id, req->slot);
   if (!stage) {
-    if (req->unit_first != 0) return ERR_INVALID;
+    if (req->chunk.unit_first != 0) return ERR_INVALID;
     int err = stage_new(d, req, &stage);
     if (err < 0) return err;
   }
@@ -213,7 +213,7 @@ static int stage_units(struct drive *d, const struct peer_request *req) {
 static int stage_drop(struct drive *d, const struct peer_request *req) {
   struct stage_table *t = &d->stages;
   pthread_mutex_lock(&t->mutex);
-  struct stage *stage = stage_find(t, &req->data_id, req->slot);
+  struct stage *stage = stage_find(t, &req->chunk.data_id, req->slot);
   if (stage && stage->busy) {
     stage->dropped = true;
     stage = NULL;
@@ -280,7 +280,7 @@ static int stage_seal(struct drive *d, struct stage *stage, const struct peer_re
 
 bool drive_needs_seal(const struct peer_request *req, struct id128 *ret_data_id) {
   struct row row;
-  if (req->verb != PEER_ACCEPT && !(req->verb == PEER_REPAIR && req->mode == REPAIR_CHUNK))
+  if (req->verb != PEER_ACCEPT && !(req->verb == PEER_REPAIR && req->repair.op == REPAIR_CHUNK))
     return false;
   if (req->unit_count > 0) return false;
   if (row_decode(req->row, &req->bucket, req->key, &row) < 0) return false; /* refused by apply */

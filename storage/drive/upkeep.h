@@ -33,7 +33,8 @@ _must_check_ int heal_add(struct drive *d, const struct index_key *row_key,
 /* Takes slots off a row's entry. The entry goes with its last slot. */
 _must_check_ int heal_clear(struct drive *d, const struct index_key *row_key, uint32_t slots);
 _must_check_ int heal_set_aside(struct drive *d, const struct index_key *row_key, unsigned reason);
-_must_check_ int drive_healed(struct drive *d, const struct peer_request *req);
+_must_check_ int drive_healed(struct drive *d, const struct peer_request *req,
+                              struct peer_reply *reply);
 /* Counts the queue anew, at the start and after a batch that was aborted. */
 _must_check_ int heal_recount(struct drive *d, struct store_txn *txn);
 /* Appends the tallies, or returns -ENOMEM if they are not to be trusted. */
@@ -56,7 +57,7 @@ struct place_view {
 _must_check_ int place_view(struct store_txn *txn, const struct peer_request *req,
                             const struct row_peek *want, struct place_view *ret_view);
 /* Returns the row that a LOOK, SURVEY or PURGE describes. */
-struct row_peek place_wanted(const struct peer_request *req);
+struct row_peek place_wanted(const struct version *ver, const struct row_target *target);
 uint64_t ticket_of(struct drive *d, unsigned partition);
 void tickets_end(struct drive *d, unsigned partition);
 _must_check_ int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request *req,
@@ -77,7 +78,8 @@ _must_check_ int drive_shed(struct drive *d, const struct peer_request *req);
 
 _must_check_ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                             struct peer_reply *reply);
-_must_check_ int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply);
+_must_check_ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                             struct peer_reply *reply);
 
 /* ---- purge.c ---- */
 
@@ -106,11 +108,12 @@ _must_check_ int floor_raise(struct drive *d, const struct version *to);
 _must_check_ int floor_advance(struct drive *d, struct version *ret_floor);
 _must_check_ int drive_survey(struct drive *d, const struct peer_request *req,
                               struct peer_reply *reply);
-_must_check_ int drive_purge(struct drive *d, const struct peer_request *req);
+_must_check_ int drive_purge(struct drive *d, const struct peer_request *req,
+                             struct peer_reply *reply);
 
 /* ---- tidy.c ---- */
 
-_must_check_ int drive_tidy(struct drive *d, bool keeps_chunks, struct peer_reply *reply);
+_must_check_ int drive_tidy(struct drive *d, bool keeps_chunks, struct tend_reply *reply);
 /* Drops the record of a chunk, and its file after the commit. */
 _must_check_ int chunk_forget(struct drive *d, const struct id128 *data_id, unsigned slot);
 
@@ -147,7 +150,7 @@ void watch_end(struct drive *d);
 /* Forgets what movers have copied of a home, or of all homes if that is NULL. */
 _must_check_ int progress_drop(struct drive *d, const struct id128 *home);
 /* Returns whether the request's filter lets the partition through. */
-bool work_wants(const struct peer_request *req, unsigned partition);
+bool work_wants(const struct work_request *work, unsigned partition);
 /* Reads up to a page of a journal, and appends it as entries of WORK_HOME. */
 _must_check_ int work_put_journal(struct drive *d, const struct peer_request *req,
                                   struct byte_reader *journal, struct byte_writer *body);

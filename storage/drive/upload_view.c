@@ -53,10 +53,11 @@ int upload_fence(struct store_txn *txn, const struct peer_request *req,
   struct id128 uploads = space_uuid(&req->bucket, SPACE_UPLOADS), upload;
   struct slice key;
   bool lives = false;
-  if (upload_key_parse(req->prefix, &key, &upload) < 0 || MUTANT(NO_FENCE)) return 0;
+  if (upload_key_parse(req->accept.upload, &key, &upload) < 0 || MUTANT(NO_FENCE)) return 0;
   struct version start = upload_start(&upload);
   if (version_cmp(&start, floor) > 0) return 0;
-  int err = rows_any(txn, &uploads, req->prefix, req->prefix.len, register_lives, &lives);
+  int err =
+      rows_any(txn, &uploads, req->accept.upload, req->accept.upload.len, register_lives, &lives);
   return err < 0 || lives ? err : ERR_NO_REGISTER;
 }
 

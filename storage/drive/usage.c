@@ -232,15 +232,16 @@ static int uuid_cmp(const void *a, const void *b) {
 /* Returns NULL for a bucket that the request does not name. */
 static struct peer_usage *report_find(struct report *r, const struct id128 *space) {
   struct id128 bucket = space_uuid(space, SPACE_OBJECTS);
-  const uint8_t *at = bsearch(&bucket, r->req->row.data, r->count, sizeof bucket, uuid_cmp);
+  const uint8_t *at =
+      bsearch(&bucket, r->req->work.buckets.data, r->count, sizeof bucket, uuid_cmp);
   if (!at || !space_is_of_bucket(space)) return NULL;
-  return &r->buckets[(size_t)(at - r->req->row.data) / sizeof bucket];
+  return &r->buckets[(size_t)(at - r->req->work.buckets.data) / sizeof bucket];
 }
 
 static void report_counter(struct report *r, struct slice k, struct slice v) {
   struct byte_reader key = byte_reader_of(k), value = byte_reader_of(v);
   struct id128 bucket = get_id(&key);
-  if (r->req->prefix.data[get_u16(&key) % partition_count] == WORK_NO_SLOT) return;
+  if (r->req->work.slots.data[get_u16(&key) % partition_count] == WORK_NO_SLOT) return;
   struct peer_usage *to = report_find(r, &bucket);
   struct usage u = usage_get(&value);
   if (to) usage_add(&to->counted, &u);
@@ -284,12 +285,12 @@ static int report_table(struct report *r, enum store_table table, struct slice p
 int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                 struct peer_reply *reply) {
   const size_t each = sizeof(struct id128);
-  struct report r = {.txn = txn, .req = req, .count = req->row.len / each};
+  struct report r = {.txn = txn, .req = req, .count = req->work.buckets.len / each};
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct slice all = SLICE_LIT(""), v;
-  bool adds = req->prefix.len;
+  bool adds = req->work.slots.len;
   if (r.count == 0 || r.count > USAGE_BUCKETS_MAX) return ERR_INVALID;
-  if (adds && req->prefix.len != partition_count) return ERR_INVALID;
+  if (adds && req->work.slots.len != partition_count) return ERR_INVALID;
   if (store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX) return ERR_TOO_LARGE;
 
   int err = report_table(&r, STORE_UNDECIDED, all, report_change);
@@ -297,7 +298,8 @@ int drive_usage(struct drive *d, struct store_txn *txn, const struct peer_reques
   if (err == 0 && adds) err = report_table(&r, STORE_SYS, SYS_RECENT, report_logged);
   if (err == 0 && adds) err = report_table(&r, STORE_USAGE_LOG, all, report_logged);
   for (size_t i = 0; err == 0 && adds && i < r.count; i++)
-    err = report_table(&r, STORE_USAGE, slice_of(req->row.data + i * each, each), report_counter);
+    err = report_table(&r, STORE_USAGE, slice_of(req->work.buckets.data + i * each, each),
+                       report_counter);
 
   bool counted = store_get(txn, STORE_USAGE, WALK_KEY, &v) == 0 && v.len == 0;
   bool owes = scrub_get(txn).flags & SCRUB_OWED;

@@ -128,7 +128,7 @@ static uint64_t progress_ticket(const struct drive *d, const struct progress *p)
 static int progress_begin(struct drive *d, const struct peer_request *req, struct progress *p) {
   p->id = d->store->ops->random(d->store);
   p->first = p->next = p->scan_len = 0;
-  p->target = req->data_id;
+  p->target = req->watch.filled_home;
   p->wave = epoch_wave(req->epoch);
   int err = drive_format_raise(d, LEVEL_HOLDERS); /* Older releases keep no journal. */
   if (err == 0) err = progress_drop(d, &req->bucket);
@@ -137,7 +137,7 @@ static int progress_begin(struct drive *d, const struct peer_request *req, struc
 
 /* Records that everything before the request's cursor is copied. */
 static int progress_advance(struct drive *d, const struct peer_request *req, struct progress *p) {
-  struct byte_reader r = byte_reader_of(req->from);
+  struct byte_reader r = byte_reader_of(req->watch.page.cursor);
   const uint64_t ticket = get_u64(&r), read = get_u64(&r);
   const struct slice scan = get_bytes(&r, byte_reader_left(&r));
   if (r.failed || scan.len > sizeof p->scan) return ERR_INVALID;
@@ -154,7 +154,7 @@ static int progress_advance(struct drive *d, const struct peer_request *req, str
 static int progress_page(struct drive *d, const struct peer_request *req, struct progress *p,
                          struct byte_writer *body) {
   uint8_t cursor[WATCH_CURSOR_BYTES_MAX];
-  const uint64_t end = MIN(p->next, p->first + MAX(req->limit, 1u));
+  const uint64_t end = MIN(p->next, p->first + MAX(req->watch.page.limit, 1u));
   uint64_t at = p->first;
   for (; at < end && body->len < DRIVE_PAGE_BODY_BYTES; at++) {
     struct slice entry;
@@ -176,12 +176,12 @@ static int progress_watch(struct drive *d, const struct peer_request *req,
                           struct byte_writer *body) {
   struct progress p;
   int err = progress_get(d, &req->bucket, &p);
-  if (err == 0 && !id128_eq(&p.target, &req->data_id)) err = ERR_NOT_FOUND;
+  if (err == 0 && !id128_eq(&p.target, &req->watch.filled_home)) err = ERR_NOT_FOUND;
   if (err == 0 && epoch_wave(req->epoch) < p.wave) return ERR_TICKET;
-  if (err == 0 && !req->from.len && MUTANT(JOURNAL_GAP)) p.first = p.next;
+  if (err == 0 && !req->watch.page.cursor.len && MUTANT(JOURNAL_GAP)) p.first = p.next;
   if (err == ERR_NOT_FOUND)
-    err = req->from.len ? ERR_TICKET : progress_begin(d, req, &p);
-  else if (err == 0 && req->from.len)
+    err = req->watch.page.cursor.len ? ERR_TICKET : progress_begin(d, req, &p);
+  else if (err == 0 && req->watch.page.cursor.len)
     err = progress_advance(d, req, &p);
   if (err == 0) err = progress_page(d, req, &p, body);
   if (err != ERR_CORRUPT && err != ERR_NOT_FOUND) return err;
@@ -206,10 +206,10 @@ bool watch_covers(const struct drive *d, const struct id128 *space) {
 /* Begins a watch, or drops the entries before the request's cursor. */
 static int watch_advance(struct drive *d, const struct peer_request *req) {
   struct byte_writer *journal = &d->watch.journal;
-  struct byte_reader r = byte_reader_of(req->from);
+  struct byte_reader r = byte_reader_of(req->watch.page.cursor);
   uint64_t number = get_u64(&r) - d->identity.boot_nonce, read = get_u64(&r) - d->watch.dropped;
   bool lost = r.failed || number != d->watch.number || read > journal->len;
-  if (lost && req->from.len && !MUTANT(JOURNAL_GAP)) return ERR_TICKET;
+  if (lost && req->watch.page.cursor.len && !MUTANT(JOURNAL_GAP)) return ERR_TICKET;
   if (lost) {
     watch_end(d);
     d->watch.bucket = req->bucket;
@@ -246,7 +246,7 @@ void watch_note(struct drive *d, const struct key_record *rec, const struct vers
   if (d->watch.journal.failed) watch_end(d);
 }
 
-/* Returns 1 if the bucket has had an undecided row for req->age_ms or longer. */
+/* Returns 1 if the bucket has had an undecided row for `undecided_ms` or longer. */
 static int watch_undecided(struct drive *d, const struct peer_request *req) {
   struct store_cursor *c = NULL;
   struct key_record rec;
@@ -257,8 +257,8 @@ static int watch_undecided(struct drive *d, const struct peer_request *req) {
   for (; err == 0; err = store_cursor_next(c, &k, &v)) {
     if (key_record_decode(v, &rec) < 0) continue;
     const struct id128 home = bucket_home(&rec.bucket);
-    if (id128_eq(&home, &req->bucket) && work_wants(req, rec.partition) &&
-        now - rec.number >= req->age_ms)
+    if (id128_eq(&home, &req->bucket) && work_wants(&req->watch.page, rec.partition) &&
+        now - rec.number >= req->watch.undecided_ms)
       break;
   }
   store_cursor_close(c);
@@ -272,11 +272,11 @@ int drive_watch(struct drive *d, const struct peer_request *req, struct peer_rep
   if (state != BUCKET_LEAVING && state != BUCKET_FROZEN) return ERR_BUCKET_MOVING;
   int err = watch_undecided(d, req);
   if (err < 0) return err;
-  if (err > 0) reply->flags |= WATCH_UNDECIDED;
-  if (state == BUCKET_FROZEN && version_cmp(&since, &req->ver) >= 0) reply->flags |= WATCH_FROZEN;
+  reply->watch.undecided = err > 0;
+  reply->watch.frozen = state == BUCKET_FROZEN && version_cmp(&since, &req->watch.frozen) >= 0;
 
-  const bool keeps = !id128_is_zero(&req->data_id);
+  const bool keeps = !id128_is_zero(&req->watch.filled_home);
   err = keeps ? progress_watch(d, req, &body) : watch_page(d, req, &body);
-  if (err > 0) reply->flags |= PEER_MORE;
+  reply->watch.more = err > 0;
   return reply_take(reply, &body, MIN(err, 0));
 }

@@ -19,12 +19,13 @@ struct work_page {
   struct drive *d;
   struct store_txn *txn;
   const struct peer_request *req;
+  const struct work_request *work; /* of a WORK or a WATCH */
   struct byte_writer body, cursor;
   unsigned count, seen;
 };
 
 static bool page_is_full(struct work_page *p) {
-  return p->count >= MAX(p->req->limit, 1u) || p->body.len >= DRIVE_PAGE_BODY_BYTES ||
+  return p->count >= MAX(p->work->limit, 1u) || p->body.len >= DRIVE_PAGE_BODY_BYTES ||
          p->seen++ >= DRIVE_PAGE_SCAN_MAX;
 }
 
@@ -34,16 +35,16 @@ static void page_add(struct work_page *p, const struct peer_work *e) {
 }
 
 static unsigned page_slot(const struct work_page *p, unsigned partition) {
-  return p->req->prefix.len ? p->req->prefix.data[partition % partition_count] : 0;
+  return p->work->slots.len ? p->work->slots.data[partition % partition_count] : 0;
 }
 
-bool work_wants(const struct peer_request *req, unsigned partition) {
-  return partition >= req->prefix.len || req->prefix.data[partition] != WORK_NO_SLOT;
+bool work_wants(const struct work_request *work, unsigned partition) {
+  return partition >= work->slots.len || work->slots.data[partition] != WORK_NO_SLOT;
 }
 
 static bool page_covers(const struct work_page *p, const struct id128 *space) {
   struct id128 home = bucket_home(space);
-  return p->req->mode != WORK_HOME || id128_eq(&home, &p->req->bucket);
+  return p->work->list != WORK_HOME || id128_eq(&home, &p->req->bucket);
 }
 
 static void page_add_row(struct work_page *p, struct peer_work *e,
@@ -60,7 +61,7 @@ static void page_add_row(struct work_page *p, struct peer_work *e,
     e->doubted = !at.chosen && row_is_doubted(p->txn, &e->bucket, e->key, &e->ver);
     e->op_id = peek.op_id;
     e->place = (peek.keep ? PLACE_KEEP : 0) | (peek.kind == ROW_KILLED ? PLACE_MARK : 0);
-    if (p->req->mode == WORK_ALL || p->req->mode == WORK_HOME) e->row = at.value;
+    if (p->work->list == WORK_ALL || p->work->list == WORK_HOME) e->row = at.value;
   } else {
     e->doubted = at.value.len == ROW_FIXED_BYTES;
   }
@@ -74,7 +75,7 @@ static void page_heal(struct work_page *p, const struct index_key *k, struct sli
   if (key_record_decode(v, &rec) < 0 || rec.pool != p->req->pool) return;
   unsigned slot = page_slot(p, rec.partition);
   if (slot >= MAP_SLOTS_MAX || !(rec.number >> slot & 1)) return;
-  if (slots_count((uint32_t)rec.number) < p->req->missing) return;
+  if (slots_count((uint32_t)rec.number) < p->work->missing_min) return;
   page_add_row(p, &(struct peer_work){.bucket = rec.bucket, .key = rec.key, .pool = rec.pool}, k);
 }
 
@@ -88,14 +89,14 @@ static void page_purge(struct work_page *p, const struct index_key *k, struct sl
   else
     e.key = entry.rec.key;
   e.overdue = age >= 2 * after;
-  if (p->req->mode == WORK_PURGE ? age < after : entry.place == PLACE_BUCKET) return;
-  if (p->req->mode == WORK_PURGE && e.key.len && bucket_moves(p->txn, &e.bucket)) return;
+  if (p->work->list == WORK_PURGE ? age < after : entry.place == PLACE_BUCKET) return;
+  if (p->work->list == WORK_PURGE && e.key.len && bucket_moves(p->txn, &e.bucket)) return;
   struct upload_view u;
-  if (p->req->mode == WORK_ALL && entry.place == PLACE_UPLOAD)
+  if (p->work->list == WORK_ALL && entry.place == PLACE_UPLOAD)
     e.chosen = upload_view(p->txn, &entry.rec, &u) == 0 && u.over;
   if (entry.place)
     page_add(p, &e);
-  else if (work_wants(p->req, entry.rec.partition))
+  else if (work_wants(p->work, entry.rec.partition))
     page_add_row(p, &e, k);
 }
 
@@ -144,7 +145,7 @@ static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, str
   while (err == 0 && !p->cursor.len && (err = key_walk_next(&walk, &at)) > 0) {
     struct peer_work e = {.bucket = *bucket, .key = walk.key, .pool = WORK_POOL_UNKNOWN};
     err = 0;
-    if (!p->req->prefix.len || work_wants(p->req, placement_partition(bucket, walk.key))) {
+    if (!p->work->slots.len || work_wants(p->work, placement_partition(bucket, walk.key))) {
       err = keys_find(p->txn, bucket, walk.key, &prefix);
       if (err < 0) break;
       keys_row(&prefix, &at.ver, &row_key);
@@ -216,21 +217,25 @@ static int page_all(struct work_page *p, unsigned table, struct slice from) {
 
 int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                struct peer_reply *reply) {
-  struct work_page p = {.d = d, .txn = txn, .req = req};
-  struct slice from = req->from.len ? slice_of(req->from.data + 1, req->from.len - 1) : req->from;
+  const struct work_request *work = &req->work;
+  if (work->list == WORK_USAGE) return drive_usage(d, txn, req, reply);
+  struct work_page p = {.d = d, .txn = txn, .req = req, .work = work};
+  struct slice from =
+      work->cursor.len ? slice_of(work->cursor.data + 1, work->cursor.len - 1) : work->cursor;
   int err = ERR_INVALID;
-  if (req->prefix.len && req->prefix.len != partition_count) return err;
+  if (work->slots.len && work->slots.len != partition_count) return err;
   p.body.max = PEER_BODY_BYTES_MAX;
   p.cursor.max = WORK_CURSOR_BYTES_MAX;
-  if (req->mode == WORK_HEAL) err = page_table(&p, STORE_HEAL, from, page_heal);
-  if (req->mode == WORK_PURGE) err = page_table(&p, STORE_PURGE, from, page_purge);
-  if (req->mode == WORK_ENDS) err = page_spaces(&p, from, page_bucket_ends);
-  if (req->mode == WORK_ALL)
-    err = page_all(&p, req->from.len ? req->from.data[0] : STORE_BUCKET, from);
-  if (req->mode == WORK_HOME)
-    err = page_all(&p, req->from.len ? req->from.data[0] : STORE_ROWS, from);
-  if (req->mode == WORK_STATES)
-    err = page_table(&p, STORE_BUCKET, slice_of(&req->bucket, sizeof req->bucket), page_bucket);
+  if (work->list == WORK_HEAL) err = page_table(&p, STORE_HEAL, from, page_heal);
+  if (work->list == WORK_PURGE) err = page_table(&p, STORE_PURGE, from, page_purge);
+  if (work->list == WORK_ENDS) err = page_spaces(&p, from, page_bucket_ends);
+  if (work->list == WORK_ALL)
+    err = page_all(&p, work->cursor.len ? work->cursor.data[0] : STORE_BUCKET, from);
+  if (work->list == WORK_HOME)
+    err = page_all(&p, work->cursor.len ? work->cursor.data[0] : STORE_ROWS, from);
+  if (work->list == WORK_STATES)
+    err = page_table(&p, STORE_BUCKET, slice_of(&work->first_bucket, sizeof work->first_bucket),
+                     page_bucket);
   if (err == 0 && p.cursor.failed) err = -ENOMEM;
   peer_keys_put_end(&p.body, slice_of(p.cursor.data, p.cursor.len));
   byte_writer_free(&p.cursor);
@@ -259,13 +264,14 @@ static int page_journal(struct work_page *p, const struct key_record *rec,
 
 int work_put_journal(struct drive *d, const struct peer_request *req, struct byte_reader *journal,
                      struct byte_writer *body) {
-  struct work_page p = {.d = d, .txn = d->batch.txn, .req = req, .body = *body};
+  struct work_page p = {
+      .d = d, .txn = d->batch.txn, .req = req, .work = &req->watch.page, .body = *body};
   int err = 0;
   while (err == 0 && byte_reader_left(journal) && !page_is_full(&p)) {
     struct version ver = get_version(journal);
     struct key_record rec;
     err = key_record_decode(get_str16(journal), &rec);
-    if (err == 0 && work_wants(req, rec.partition)) err = page_journal(&p, &rec, &ver);
+    if (err == 0 && work_wants(p.work, rec.partition)) err = page_journal(&p, &rec, &ver);
   }
   *body = p.body;
   return err;
@@ -288,7 +294,8 @@ static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_m
   return err == ERR_NOT_FOUND ? 0 : err;
 }
 
-int drive_state(struct drive *d, struct store_txn *txn, struct peer_reply *reply) {
+int drive_state(struct drive *d, struct store_txn *txn, const struct peer_request *req,
+                struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct drive_life life = life_published(d);
   struct peer_state s = {

@@ -68,7 +68,7 @@ static void stage_drop(struct chunk_conn *c, struct chunk_stage *stage) {
     drop->conn = c;
     drop->call.req.verb = PEER_DROP;
     drop->call.req.timeout_ms = CHUNK_SERVER_DROP_MS;
-    drop->call.req.data_id = stage->data_id;
+    drop->call.req.chunk.data_id = stage->data_id;
     drop->call.req.slot = stage->slot;
     drop->call.done = drop_done;
     c->drops++;
@@ -142,12 +142,13 @@ static struct chunk_stage *stage_find(struct chunk_conn *c, uint16_t drive, uint
 
 static int stage_note(struct chunk_conn *c, const struct chunk_call *call) {
   const struct peer_request *req = &call->call.req;
-  if (stage_find(c, call->drive, req->slot, &req->data_id)) return 0;
+  if (stage_find(c, call->drive, req->slot, &req->chunk.data_id)) return 0;
   if (c->stage_count >= CHUNK_CONN_STAGES_MAX) return ERR_SLOW_DOWN;
   struct chunk_stage *st = malloc(sizeof *st);
   if (!st) return -ENOMEM;
-  *st = (struct chunk_stage){.data_id = req->data_id, .drive = call->drive, .slot = req->slot};
-  list_push_back(stage_bucket(c, &req->data_id), &st->link);
+  *st =
+      (struct chunk_stage){.data_id = req->chunk.data_id, .drive = call->drive, .slot = req->slot};
+  list_push_back(stage_bucket(c, &req->chunk.data_id), &st->link);
   c->stage_count++;
   return 0;
 }
@@ -173,7 +174,7 @@ static void stage_answered(struct chunk_conn *c, const struct chunk_call *call) 
   st->refused_on = call->stream;
   st->refused_until_ms =
       uv_now(c->server->loop) + (uint64_t)req->timeout_ms * CHUNK_CONN_REFUSED_TIMEOUTS;
-  if ((call->call.reply.flags & PEER_SUPERSEDED) || (refused && call->given_up))
+  if (call->call.reply.accept.superseded || (refused && call->given_up))
     stage_drop(c, st);
   else if (!refused)
     stage_forget(c, st);
@@ -224,8 +225,7 @@ static void reply(struct chunk_call *call) {
   struct chunk_conn *c = call->conn;
   const struct peer_reply *from = &call->call.reply;
   struct frame_reply r = {.err = call->refused ? call->refused : from->err,
-                          .flags = from->flags,
-                          .ver = from->ver,
+                          .columns = wire_pack_reply(&call->call.req, from),
                           .body = slice_of(from->body, from->body_len)};
   if (r.err == 0 && call->call.req.verb == PEER_FETCH) {
     r.unit_count = call->call.req.unit_count;
@@ -286,7 +286,7 @@ static void submit(struct chunk_call *call) {
   if (call->block_bytes >= SPAN_BYTES_MIN && peer_local_fetch_span(peer, req, reply_span, call))
     return;
   if (req->verb == PEER_DROP) {
-    struct chunk_stage *st = stage_find(c, call->drive, req->slot, &req->data_id);
+    struct chunk_stage *st = stage_find(c, call->drive, req->slot, &req->chunk.data_id);
     if (peer->suspect) { /* Waiting DROPs would take all of the connection's calls. */
       if (st) stage_drop(c, st);
       reply(call);

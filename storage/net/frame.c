@@ -1,7 +1,7 @@
-/* frame.c: encodes and decodes frames, driven by one table of types and one of verbs.
+/* frame.c: encodes and decodes frames, driven by the table of types here and that of wire.c.
  *
- * Every request carries every field of struct peer_request, whatever its verb, so a verb can start
- * to use a field without a new layout. That costs about 100 bytes next to a unit of 64 KiB. */
+ * Every request carries every column of struct wire_request, whatever its verb, so a verb can get
+ * a new field without a new layout. That costs about 100 bytes next to a unit of 64 KiB. */
 #include "storage/net/frame.h"
 
 #include <errno.h>
@@ -32,30 +32,7 @@ static const struct frame_type_info types[FRAME_TYPE_END] = {
     [FRAME_PONG] = {"PONG", HELLO_BYTES_MAX, 0, FRAME_WHEN_OPEN, FRAME_BY_LISTENER},
 };
 
-/* What a verb's request must and may carry. */
-#define NEEDS_KEY 1u
-#define NEEDS_CHUNK 2u /* data_id, profile, slot of that profile */
-#define NEEDS_UNITS 4u
-#define MAY_UNITS 8u
-#define NEEDS_ROW 16u
-#define NEEDS_STATE 32u
-
 #define REPLY_HEAD_BYTES 256
-
-static const uint8_t verb_rules[PEER_VERB_END] = {
-    [PEER_READ] = NEEDS_KEY,
-    [PEER_STAGE] = NEEDS_CHUNK | NEEDS_UNITS | MAY_UNITS,
-    [PEER_ACCEPT] = NEEDS_KEY | NEEDS_ROW | MAY_UNITS,
-    [PEER_PROMISE] = NEEDS_KEY,
-    [PEER_COMMIT] = NEEDS_KEY,
-    [PEER_DISCARD] = NEEDS_KEY,
-    [PEER_FETCH] = NEEDS_CHUNK | NEEDS_UNITS | MAY_UNITS,
-    [PEER_BUCKET] = NEEDS_STATE,
-    [PEER_LOOK] = NEEDS_KEY,
-    [PEER_VERIFY] = NEEDS_KEY | NEEDS_ROW,
-    [PEER_HEALED] = NEEDS_KEY,
-    [PEER_SURVEY] = NEEDS_KEY,
-};
 
 const struct frame_type_info *frame_type_info(uint8_t type) {
   return type < FRAME_TYPE_END && types[type].name ? &types[type] : NULL;
@@ -149,31 +126,33 @@ uint64_t frame_units_bytes(const struct peer_unit *units, unsigned count) {
 }
 
 void frame_put_request(struct byte_writer *w, uint16_t drive, const struct peer_request *req) {
+  struct wire_request wire;
+  wire_pack_request(req, &wire);
   put_u8(w, req->verb);
-  put_u8(w, req->flags);
+  put_u8(w, (uint8_t)wire.flags);
   put_u8(w, req->pool);
   put_u8(w, req->slot);
-  put_u8(w, req->bucket_state);
+  put_u8(w, (uint8_t)wire.mode);
   put_u16(w, drive);
   put_u16(w, req->partition);
   put_u32(w, (uint32_t)req->epoch);
   put_u32(w, req->timeout_ms);
-  put_id(w, &req->bucket);
-  put_version(w, &req->ver);
-  put_id(w, &req->data_id);
-  put_u8(w, req->profile.technique);
-  put_u8(w, req->profile.k);
-  put_u8(w, req->profile.m);
-  put_u32(w, req->profile.unit_bytes);
-  put_u64(w, req->unit_first);
-  put_u32(w, req->missing);
-  put_u32(w, req->limit);
-  put_u64(w, req->age_ms);
+  put_id(w, &wire.bucket);
+  put_version(w, &wire.ver);
+  put_id(w, &wire.id);
+  put_u8(w, wire.profile.technique);
+  put_u8(w, wire.profile.k);
+  put_u8(w, wire.profile.m);
+  put_u32(w, wire.profile.unit_bytes);
+  put_u64(w, wire.unit);
+  put_u32(w, wire.slots);
+  put_u32(w, wire.small);
+  put_u64(w, wire.large);
   put_str16(w, req->key);
-  put_str16(w, req->row);
-  put_str16(w, req->from);
-  put_str16(w, req->prefix);
-  put_str16(w, req->delimiter);
+  put_str16(w, wire.row);
+  put_str16(w, wire.from);
+  put_str16(w, wire.prefix);
+  put_str16(w, wire.delimiter);
   put_units(w, req->units, req->unit_count);
   if (req->epoch >> 32) put_u32(w, (uint32_t)(req->epoch >> 32)); /* only once a slot has moved */
 }
@@ -181,34 +160,36 @@ void frame_put_request(struct byte_writer *w, uint16_t drive, const struct peer_
 int frame_get_request(struct slice meta, uint16_t *ret_drive, struct peer_request *ret_req) {
   struct byte_reader r = byte_reader_of(meta);
   struct peer_request req = {0};
+  struct wire_request wire;
   req.verb = get_u8(&r);
-  req.flags = get_u8(&r);
+  wire.flags = get_u8(&r);
   req.pool = get_u8(&r);
   req.slot = get_u8(&r);
-  req.bucket_state = get_u8(&r);
+  wire.mode = get_u8(&r);
   uint16_t drive = get_u16(&r);
   req.partition = get_u16(&r);
   req.epoch = get_u32(&r);
   req.timeout_ms = get_u32(&r);
-  req.bucket = get_id(&r);
-  req.ver = get_version(&r);
-  req.data_id = get_id(&r);
-  req.profile.technique = get_u8(&r);
-  req.profile.k = get_u8(&r);
-  req.profile.m = get_u8(&r);
-  req.profile.unit_bytes = get_u32(&r);
-  req.unit_first = get_u64(&r);
-  req.missing = get_u32(&r);
-  req.limit = get_u32(&r);
-  req.age_ms = get_u64(&r);
+  wire.bucket = get_id(&r);
+  wire.ver = get_version(&r);
+  wire.id = get_id(&r);
+  wire.profile.technique = get_u8(&r);
+  wire.profile.k = get_u8(&r);
+  wire.profile.m = get_u8(&r);
+  wire.profile.unit_bytes = get_u32(&r);
+  wire.unit = get_u64(&r);
+  wire.slots = get_u32(&r);
+  wire.small = get_u32(&r);
+  wire.large = get_u64(&r);
   req.key = get_str16(&r);
-  req.row = get_str16(&r);
-  req.from = get_str16(&r);
-  req.prefix = get_str16(&r);
-  req.delimiter = get_str16(&r);
+  wire.row = get_str16(&r);
+  wire.from = get_str16(&r);
+  wire.prefix = get_str16(&r);
+  wire.delimiter = get_str16(&r);
   req.unit_count = get_units(&r, req.units);
   if (byte_reader_left(&r) == 4 && load_be32(r.at)) req.epoch |= (uint64_t)get_u32(&r) << 32;
   if (r.failed || byte_reader_left(&r) != 0) return ERR_PROTOCOL;
+  if (wire_unpack_request(&wire, &req) < 0) return ERR_PROTOCOL;
   *ret_drive = drive;
   *ret_req = req;
   return 0;
@@ -217,19 +198,21 @@ int frame_get_request(struct slice meta, uint16_t *ret_drive, struct peer_reques
 /* Checks the lengths and ranges common to all verbs. Returns a description of the fault, or
  * NULL. */
 static const char *check_ranges(const struct peer_request *req) {
+  struct wire_request wire;
+  wire_pack_request(req, &wire);
   if (req->pool >= MAP_POOLS_MAX) return "a pool that cannot exist";
   if (req->slot >= MAP_SLOTS_MAX) return "a slot that cannot exist";
   if (req->partition >= partition_count) return "a partition that cannot exist";
   if (req->timeout_ms == 0 || req->timeout_ms > FRAME_TIMEOUT_MS_MAX) return "a wrong deadline";
   if (req->key.len > KEY_BYTES_MAX) return "a key that is too long";
-  if (req->row.len > ROW_BYTES_MAX) return "a row that is too long";
-  if (req->from.len > FRAME_CURSOR_BYTES_MAX) return "a cursor that is too long";
+  if (wire.row.len > ROW_BYTES_MAX) return "a row that is too long";
+  if (wire.from.len > FRAME_CURSOR_BYTES_MAX) return "a cursor that is too long";
   const bool filters = req->verb == PEER_WORK || req->verb == PEER_WATCH;
-  if (req->prefix.len > (filters ? partition_count : KEY_BYTES_MAX))
+  if (wire.prefix.len > (filters ? partition_count : KEY_BYTES_MAX))
     return "a prefix that is too long";
-  if (req->delimiter.len > KEY_BYTES_MAX) return "a delimiter that is too long";
-  if (req->limit > PEER_LIST_ENTRIES_MAX) return "a limit that is too high";
-  if (req->unit_first > FRAME_UNIT_NUMBER_MAX) return "a unit number that is too high";
+  if (wire.delimiter.len > KEY_BYTES_MAX) return "a delimiter that is too long";
+  if (wire.small > PEER_LIST_ENTRIES_MAX) return "a limit that is too high";
+  if (wire.unit > FRAME_UNIT_NUMBER_MAX) return "a unit number that is too high";
   if (req->unit_count > PEER_UNITS_MAX) return "too many units";
   for (unsigned i = 0; i < req->unit_count; i++)
     if (req->units[i].len > PEER_UNIT_BYTES_MAX) return "a unit that is too long";
@@ -237,7 +220,7 @@ static const char *check_ranges(const struct peer_request *req) {
 }
 
 static const char *check_chunk(const struct peer_request *req) {
-  const struct profile *p = &req->profile;
+  const struct profile *p = &req->chunk.profile;
   if (p->technique >= TECHNIQUE_COUNT) return "an unknown technique";
   if (p->k == 0 || profile_n(p) > MAP_SLOTS_MAX) return "a profile that cannot exist";
   if (p->unit_bytes == 0 || p->unit_bytes > PEER_UNIT_BYTES_MAX) return "a wrong stripe unit";
@@ -250,21 +233,22 @@ static const char *check_chunk(const struct peer_request *req) {
 int frame_request_check(const struct peer_request *req, const char **ret_why) {
   /* A drive takes REPAIR from its own host alone. */
   bool known = req->verb > 0 && req->verb < PEER_VERB_END && req->verb != PEER_REPAIR;
-  unsigned rules = known ? verb_rules[req->verb] : 0;
+  unsigned traits = peer_verb_traits(req->verb);
+  bool may_have_units = (traits & VERB_CHUNK) || req->verb == PEER_ACCEPT;
   const char *why = NULL;
   if (!known)
     why = "an unknown verb";
-  else if ((req->flags & PEER_SEGMENT) && req->verb != PEER_ACCEPT)
+  else if (req->to_segment && req->verb != PEER_ACCEPT)
     why = "unknown request flags";
   else
     why = check_ranges(req);
-  if (!why && (rules & NEEDS_KEY) && req->key.len == 0) why = "no key";
-  if (!why && (rules & NEEDS_ROW) && req->row.len == 0) why = "no row";
-  if (!why && (rules & NEEDS_UNITS) && req->unit_count == 0) why = "no units";
-  if (!why && !(rules & MAY_UNITS) && req->unit_count != 0) why = "units without use";
-  if (!why && (rules & NEEDS_CHUNK)) why = check_chunk(req);
-  if (!why && (rules & NEEDS_STATE) &&
-      (req->bucket_state < BUCKET_ACTIVE || req->bucket_state > BUCKET_MOVED))
+  if (!why && (traits & VERB_KEY) && req->key.len == 0) why = "no key";
+  if (!why && (traits & VERB_ROW) && req->row.len == 0) why = "no row";
+  if (!why && (traits & VERB_CHUNK) && req->unit_count == 0) why = "no units";
+  if (!why && !may_have_units && req->unit_count != 0) why = "units without use";
+  if (!why && (traits & VERB_CHUNK)) why = check_chunk(req);
+  if (!why && req->verb == PEER_BUCKET &&
+      (req->set_bucket.state < BUCKET_ACTIVE || req->set_bucket.state > BUCKET_MOVED))
     why = "an unknown bucket state";
   if (!why && req->verb == PEER_ACCEPT &&
       frame_units_bytes(req->units, req->unit_count) > peer_carried_bytes_max(req))
@@ -282,8 +266,8 @@ uint32_t frame_request_bulk(const struct peer_request *req) {
 void frame_put_reply(struct byte_writer *w, const struct frame_reply *reply) {
   byte_writer_reserve(w, reply->body.len + REPLY_HEAD_BYTES); /* it is not copied as it grows */
   put_u32(w, (uint32_t)reply->err);
-  put_u8(w, reply->flags);
-  put_version(w, &reply->ver);
+  put_u8(w, (uint8_t)reply->columns.flags);
+  put_version(w, &reply->columns.ver);
   put_units(w, reply->units, reply->unit_count);
   put_str32(w, reply->body);
 }
@@ -292,8 +276,8 @@ int frame_get_reply(struct slice meta, struct frame_reply *ret_reply) {
   struct byte_reader r = byte_reader_of(meta);
   struct frame_reply reply = {0};
   reply.err = (int)get_u32(&r);
-  reply.flags = get_u8(&r);
-  reply.ver = get_version(&r);
+  reply.columns.flags = get_u8(&r);
+  reply.columns.ver = get_version(&r);
   reply.unit_count = get_units(&r, reply.units);
   reply.body = get_str32(&r);
   if (r.failed || byte_reader_left(&r) != 0) return ERR_PROTOCOL;

@@ -16,6 +16,7 @@
 
 #include "config/base/bytes.h"
 #include "storage/protocol/peer.h"
+#include "storage/protocol/wire/wire.h"
 
 #define FRAME_MAGIC 0x6b666e31u /* "kfn1" */
 #define FRAME_HEADER_BYTES 28
@@ -86,8 +87,7 @@ uint32_t frame_request_bulk(const struct peer_request *req);
 /* A reply in its wire form. */
 struct frame_reply {
   int err;
-  uint8_t flags;
-  struct version ver;
+  struct wire_reply columns;
   unsigned unit_count;
   struct peer_unit units[PEER_UNITS_MAX]; /* data == NULL after decoding */
   struct slice body;                      /* borrowed */

@@ -20,8 +20,8 @@ static void note_answer(struct flight *f) {
   peer_set_suspect(&d->peer, d->stalls);
 }
 
-/* Copies the reply's body and plain fields into the call. */
-static int take_reply(struct flight *f, const struct frame_reply *r) {
+/* Copies the reply's body into the call. */
+static int take_body(struct flight *f, const struct frame_reply *r) {
   struct peer_reply *reply = &f->call->reply;
   if (r->body.len) {
     reply->body = malloc(r->body.len);
@@ -29,8 +29,7 @@ static int take_reply(struct flight *f, const struct frame_reply *r) {
     memcpy(reply->body, r->body.data, r->body.len);
   }
   reply->body_len = r->body.len;
-  reply->flags = r->flags;
-  reply->ver = r->ver;
+
   return 0;
 }
 
@@ -84,14 +83,17 @@ static int rx_reply(struct stream *s, const struct frame_header *head, struct sl
   /* The connection may be older than the news that this disk was replaced. */
   if (hello_term_is_over(h->policy, peer->drive, drive_peer_of(peer)->term))
     r = (struct frame_reply){.err = ERR_DRIVE_FAILED};
-  if (r.err == ERR_STALE_EPOCH) peer->epoch = (uint32_t)r.ver.nonce;
+  struct peer_reply *reply = &f->call->reply;
+  reply->err = r.err;
+  wire_unpack_reply(&f->call->req, r.columns, reply);
+  if (r.err == ERR_STALE_EPOCH) peer->epoch = (uint32_t)reply->epoch;
   if (r.err == 0 && (peer_verb_traits(f->call->req.verb) & VERB_SERIAL) && h->policy->heard)
-    h->policy->heard(h->policy, peer->drive, (struct drive_serial){r.ver.hlc, r.ver.nonce});
+    h->policy->heard(h->policy, peer->drive, reply->serial);
   if (r.err == ERR_DRIVE_FAILED) {
     drive_peer_of(f->call->peer)->usable = false; /* until a PONG says otherwise */
     host_update_up(h);
   }
-  int err = take_reply(f, &r);
+  int err = take_body(f, &r);
   if (err == 0 && r.err == 0 && r.unit_count > 0) return take_fetch(s, f, &r);
   flight_end(f, err < 0 ? err : r.err);
   return 0;

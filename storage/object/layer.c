@@ -188,7 +188,7 @@ void object_layer_request(struct object_layer *o, const struct key_place *place,
   req->slot = (uint8_t)slot;
   req->partition = (uint16_t)place->partition;
   req->epoch = place->epochs[slot];
-  req->mode = place->background ? PEER_BACKGROUND : 0;
+  req->origin = place->background ? ORIGIN_BACKGROUND : ORIGIN_CLIENT;
   req->timeout_ms = o->peer_timeout_ms;
   req->bucket = place->bucket;
   req->key = key;

@@ -1,7 +1,7 @@
 /* home.c: see home.h. */
 #include "storage/protocol/home.h"
 
-#include <assert.h>
+#include "config/base/invariant.h"
 
 #define LAST (sizeof(struct id128) - 1)
 #define HOME_BYTE_FIRST 0x80u
@@ -11,7 +11,7 @@ _Static_assert(HOME_BYTE_FIRST + SPACE_COUNT * HOMES_MAX <= 0xf0, "below the spa
 static struct id128 uuid_of(const struct id128 *bucket, unsigned home, enum key_space space) {
   const unsigned place = space == SPACE_OBJECTS ? 0 : 1 + (unsigned)(space - SPACE_UPLOADS);
   struct id128 id = *bucket;
-  assert(home <= HOMES_MAX);
+  INVARIANT(home <= HOMES_MAX);
   id.bytes[LAST] = (uint8_t)(home ? HOME_BYTE_FIRST + SPACE_COUNT * (home - 1) + place : space);
   return id;
 }

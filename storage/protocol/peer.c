@@ -27,43 +27,6 @@
 #define ENTRY_SKIPPED 2u
 #define ENTRY_CORRUPT 4u
 
-static const struct {
-  const char *name;
-  uint8_t traits;
-} verbs[PEER_VERB_END] = {
-    [PEER_READ] = {"READ", VERB_VOTES | VERB_FENCED | VERB_CLIENT},
-    [PEER_STAGE] = {"STAGE", VERB_CLIENT},
-    [PEER_DROP] = {"DROP", 0},
-    [PEER_ACCEPT] = {"ACCEPT", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL | VERB_CLIENT},
-    [PEER_PROMISE] = {"PROMISE", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL},
-    [PEER_COMMIT] = {"COMMIT", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL},
-    [PEER_DISCARD] = {"DISCARD", VERB_WRITES | VERB_VOTES | VERB_FENCED},
-    [PEER_FETCH] = {"FETCH", VERB_CLIENT},
-    [PEER_LIST] = {"LIST", VERB_VOTES | VERB_FENCED | VERB_CLIENT},
-    [PEER_BUCKET] = {"BUCKET", VERB_WRITES | VERB_VOTES | VERB_FENCED | VERB_SERIAL},
-    [PEER_HEAL_LIST] = {"HEAL_LIST", VERB_VOTES},
-    [PEER_UNDECIDED] = {"UNDECIDED", VERB_VOTES},
-    [PEER_LOOK] = {"LOOK", VERB_VOTES | VERB_PLACED},
-    [PEER_VERIFY] = {"VERIFY", 0},
-    [PEER_WORK] = {"WORK", VERB_VOTES | VERB_PLACED},
-    [PEER_STATE] = {"STATE", 0},
-    [PEER_REPAIR] = {"REPAIR", VERB_WRITES | VERB_PLACED},
-    [PEER_HEALED] = {"HEALED", VERB_WRITES | VERB_VOTES | VERB_FENCED},
-    [PEER_SURVEY] = {"SURVEY", VERB_WRITES | VERB_VOTES | VERB_FENCED},
-    [PEER_PURGE] = {"PURGE", VERB_WRITES | VERB_VOTES | VERB_FENCED},
-    [PEER_INSTALL] = {"INSTALL", VERB_WRITES | VERB_VOTES},
-    [PEER_TEND] = {"TEND", VERB_WRITES},
-    [PEER_WATCH] = {"WATCH", VERB_WRITES | VERB_VOTES | VERB_FENCED},
-};
-
-unsigned peer_verb_traits(unsigned verb) {
-  return verb < PEER_VERB_END ? verbs[verb].traits : 0;
-}
-
-const char *peer_verb_name(unsigned verb) {
-  return verb > 0 && verb < PEER_VERB_END ? verbs[verb].name : "unknown verb";
-}
-
 void peer_send(struct peer *peer, struct peer_call *call) {
   assert(call->done && call->req.verb > 0 && call->req.verb < PEER_VERB_END);
   call->reply = (struct peer_reply){0};

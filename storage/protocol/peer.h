@@ -13,188 +13,15 @@
 
 #include "config/base/list.h"
 #include "config/cluster_map.h"
-#include "storage/protocol/row.h"
+#include "storage/protocol/message.h"
 
-#define PEER_UNITS_MAX 16
-#define PEER_UNIT_BYTES_MAX (1u << 20)
-#define PEER_INLINE_BYTES_MAX (64u << 10) /* largest chunk that an ACCEPT may carry */
-#define PEER_SEGMENT_BYTES_MAX (1u << 20) /* the same, with PEER_SEGMENT */
-#define PEER_BODY_BYTES_MAX (4u << 20)    /* encoded reply body */
-#define PEER_ROWS_MAX 8                   /* rows of one key in a reply */
-#define PEER_KILLED_MAX 2048              /* marks of killed versions above them */
+#define PEER_BODY_BYTES_MAX (4u << 20) /* encoded reply body */
+#define PEER_ROWS_MAX 8                /* rows of one key in a reply */
+#define PEER_KILLED_MAX 2048           /* marks of killed versions above them */
 #define PEER_KILLED_BYTES 17
 #define PEER_ROUND_MS_MAX 600000u /* whatever repair.purge_after allows */
 #define PEER_LIST_ENTRIES_MAX 1000
 #define PEER_LATENCY_HALF_MS 2000
-
-enum peer_verb {
-  /* READ takes bucket and key and returns struct peer_rows. PEER_WANT_INLINE adds the newest row's
-   * inline chunk. */
-  PEER_READ = 1,
-  /* STAGE takes data_id, slot, profile, unit_first and units. It appends consecutive units, not yet
-   * durably. */
-  PEER_STAGE,
-  /* DROP takes data_id and slot, and removes that staged chunk. It succeeds also if there is
-   * none. */
-  PEER_DROP,
-  /* ACCEPT takes bucket, key, slot, row, and the units of an inline chunk. They are durable before
-   * the reply. For a part or a manifest, `prefix` holds the key of the upload's register. */
-  PEER_ACCEPT,
-  /* PROMISE takes bucket, key and ver. It returns struct peer_rows, or ERR_PROMISED or ERR_FLOOR
-   * with reply.ver. */
-  PEER_PROMISE,
-  /* COMMIT takes bucket, key, ver and missing. It sets the C flag within 100 ms, if the drive has
-   * the row. */
-  PEER_COMMIT,
-  /* DISCARD takes bucket, key and ver of a dead row. The drive drops it if it is unflagged and
-   * below the promise, which must equal `from` if that is given. */
-  PEER_DISCARD,
-  /* FETCH takes data_id, slot, profile, unit_first and unit_count, and fills the buffers, lengths
-   * and CRCs in `units`. `key` may name the upload whose parts the sender is reading. */
-  PEER_FETCH,
-  /* LIST takes bucket, from, prefix, delimiter and limit, and returns a page as struct
-   * peer_list. */
-  PEER_LIST,
-  /* BUCKET takes bucket, bucket_state and ver and stores them durably. DELETING refuses ACCEPT and
-   * PROMISE. */
-  PEER_BUCKET,
-  /* HEAL_LIST takes an opaque cursor in `from` and a limit, and returns entries of the heal
-   * queue. */
-  PEER_HEAL_LIST,
-  /* UNDECIDED takes limit and age_ms, and returns the keys whose rows have been unflagged for
-   * longer. */
-  PEER_UNDECIDED,
-  /* The rest needs LEVEL_REPAIR. mend.h has their modes and bodies. */
-  PEER_LOOK,
-  /* VERIFY takes bucket, key, slot, row and unit_first, and reads a piece of the chunk from the
-   * disk. It fails with ERR_CORRUPT or ERR_NOT_FOUND. reply.ver holds the next unit and the bytes
-   * read. */
-  PEER_VERIFY,
-  PEER_WORK,
-  PEER_STATE,
-  /* REPAIR takes what an ACCEPT does, and the slots to queue in `missing`. */
-  PEER_REPAIR,
-  /* HEALED takes the slots in `missing` off the heal queue's entry for bucket, key and ver. */
-  PEER_HEALED,
-  /* SURVEY answers with SURVEY_ flags, and with the drive's floor in reply.ver. */
-  PEER_SURVEY,
-  /* PURGE raises the floor to `from` (16 bytes), and drops the record that was surveyed. */
-  PEER_PURGE,
-  /* INSTALL with epoch 0 opens a new epoch, and returns it in reply.ver.nonce. INSTALL with that
-   * epoch retires all older epochs and waves, and returns the highest version that the drive has
-   * seen. */
-  PEER_INSTALL,
-  PEER_TEND,
-  /* WATCH takes what WORK_HOME does, and returns the rows that were flagged since its cursor.
-   * Without a cursor it begins or resumes. ERR_TICKET means that the watch has ended. */
-  PEER_WATCH,
-  PEER_VERB_END
-};
-
-#define VERB_WRITES 1u  /* the writer lane applies it */
-#define VERB_VOTES 2u   /* a drive that has lost something refuses it */
-#define VERB_FENCED 4u  /* a drive refuses a retired epoch, and names its own in reply.ver.nonce */
-#define VERB_SERIAL 8u  /* on success reply.ver holds the drive's struct drive_serial */
-#define VERB_CLIENT 16u /* it counts as a client's load */
-#define VERB_PLACED 32u /* if it names an epoch at all, a drive refuses a retired wave */
-unsigned peer_verb_traits(unsigned verb);
-const char *peer_verb_name(unsigned verb);
-
-/* A drive has committed the transaction with this number during the boot with this nonce. */
-struct drive_serial {
-  uint64_t number, boot_nonce;
-};
-
-/* Above the drive's epoch, req.epoch holds this bit and the sender's wave (docs/moves.md). The bit
- * says that the drive may serve the request only if it has arrived in that wave. */
-#define EPOCH_ARRIVING (1ull << 32)
-#define EPOCH_LEAVING (~0ull << 32) /* It asks for an arrival in a wave that never comes. */
-#define EPOCH_WAVE_SHIFT 33
-static inline uint32_t epoch_wave(uint64_t epoch) {
-  return (uint32_t)(epoch >> EPOCH_WAVE_SHIFT);
-}
-static inline uint64_t epoch_in_wave(uint32_t epoch, uint32_t wave) {
-  return (uint64_t)wave << EPOCH_WAVE_SHIFT | epoch;
-}
-
-/* req.flags */
-#define PEER_WANT_INLINE 1u
-#define PEER_FROM_AFTER 2u /* LIST: start strictly after `from` */
-#define PEER_OVER 4u       /* DISCARD: the upload of this part is over, with all its parts */
-/* READ returns only the rows whose op_id is in data_id, or those of the "null" version if that is
- * zero. */
-#define PEER_BY_OP 8u
-/* The sender of an ACCEPT knows a chosen higher row and has promises at `from` (16 bytes). The
- * drive stores the row, whatever its version, unless it has promised more. */
-#define PEER_BELOW 16u
-/* LIST returns all rows of every key, and begins below `ver` if that is set. */
-#define PEER_VERSIONS 32u
-/* The COMMIT is for the mark of a killed version, which stands in its row's place. */
-#define PEER_MARK 64u
-/* The units of an ACCEPT or REPAIR go into a segment, not the index. This needs LEVEL_REPAIR. */
-#define PEER_SEGMENT 128u
-/* reply.flags */
-/* The drive acked an ACCEPT without storing it, because it has a chosen higher row. */
-#define PEER_SUPERSEDED 1u
-
-#define PEER_KILLED 2u /* It did so because this version was killed. */
-
-/* Drives store these values, for each home of a bucket. */
-enum bucket_state {
-  BUCKET_ACTIVE = 1,
-  BUCKET_DELETING,
-  BUCKET_DELETED,
-  /* The rest belongs to a move to another pool, and needs LEVEL_REPAIR. */
-  BUCKET_LEAVING, /* It serves as usual, but nothing is purged. */
-  BUCKET_FROZEN,  /* It takes no writes either. */
-  BUCKET_FILLING, /* It takes imports alone, and nothing is purged. */
-  BUCKET_MOVED,   /* It is as if deleted, but the registers of its versions stay. */
-};
-
-struct peer_unit {
-  uint8_t *data; /* STAGE/ACCEPT: read only. FETCH: room of `len` bytes */
-  uint32_t len;
-  uint32_t crc; /* unit_crc() */
-};
-
-struct peer_request {
-  uint8_t verb;
-  uint8_t flags;
-  uint8_t pool;
-  uint8_t slot; /* = chunk index */
-  union {
-    uint8_t bucket_state;
-    uint8_t mode; /* of the other verbs (mend.h) */
-  };
-  uint16_t partition;
-  uint64_t epoch; /* the drive's own in the low 32 bits; see EPOCH_ARRIVING */
-  uint32_t timeout_ms;
-  struct id128 bucket;
-  struct slice key;
-  struct version ver;
-  struct slice row; /* encoded */
-  struct id128 data_id;
-  struct profile profile;
-  uint64_t unit_first;
-  unsigned unit_count;
-  struct peer_unit units[PEER_UNITS_MAX];
-  uint32_t missing; /* COMMIT: bit i = slot i has no chunk */
-  struct slice from, prefix, delimiter;
-  uint32_t limit;
-  uint64_t age_ms;
-};
-
-static inline uint32_t peer_carried_bytes_max(const struct peer_request *req) {
-  return req->flags & PEER_SEGMENT ? PEER_SEGMENT_BYTES_MAX : PEER_INLINE_BYTES_MAX;
-}
-
-struct peer_reply {
-  int err;
-  uint8_t flags;
-  struct version ver; /* highest promised/row/floor, with ERR_PROMISED, ERR_FLOOR, ERR_CLOCK */
-  uint8_t *body;      /* malloc'ed, owned by the call */
-  size_t body_len;
-};
 
 struct peer;
 
@@ -312,7 +139,7 @@ struct peer_list_row {
   struct slice attrs; /* row_listed_attrs */
   struct slice sum;   /* row_listed_sum; the receiver finds it at the end of `attrs` */
 };
-/* With PEER_VERSIONS a key with more rows than fit comes again, in the next entry. */
+/* With `versions` a key with more rows than fit comes again, in the next entry. */
 struct peer_list_entry {
   struct slice key;
   unsigned row_count; /* newest first, down to the newest C row */

@@ -7,12 +7,12 @@
  * (hosts lie within zones), so it reaches N whenever the caps allow N at all: no backtracking. */
 #include "storage/protocol/placement.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
 #include "config/base/bytes.h"
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/protocol/caps.h"
 #include "storage/protocol/upload_key.h"
@@ -72,14 +72,14 @@ static void place_partition(const struct cluster_map *map, const struct map_pool
     zones[zone]++;
     slots[taken++] = (uint16_t)drive;
   }
-  assert(taken == pool->n);
+  INVARIANT(taken == pool->n);
 }
 
 static int placement_new(const struct cluster_map *map, struct placement **ret_placement) {
   struct placement *p = calloc(1, sizeof *p);
   if (!p) return -ENOMEM;
   p->epoch = PLACEMENT_EPOCH_FIRST;
-  assert(map->partitions > 0);
+  INVARIANT(map->partitions > 0);
   p->partitions = map->partitions;
   p->pool_count = map->pool_count;
   for (unsigned i = 0; i < map->pool_count; i++) {
@@ -251,7 +251,7 @@ void map_digest(const char *canonical, uint8_t out[SHA256_LEN]) {
 
 unsigned partition_of(const struct id128 *bucket, struct slice key, unsigned count) {
   uint8_t text[sizeof bucket->bytes + KEY_BYTES_MAX], hash[SHA256_LEN];
-  assert(key.len <= KEY_BYTES_MAX);
+  INVARIANT(key.len <= KEY_BYTES_MAX);
   memcpy(text, bucket->bytes, sizeof bucket->bytes);
   if (key.len) memcpy(text + sizeof bucket->bytes, key.data, key.len);
   sha256(text, sizeof bucket->bytes + key.len, hash);

@@ -1,11 +1,10 @@
 /* upload_key.c: see upload_key.h. */
 #include "storage/protocol/upload_key.h"
 
-#include <assert.h>
-
 #include "codec/sum/crc32c.h"
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 
 #define REGISTER_END 0x01
 #define SPACE_VERSION_REGISTERS 0xf3
@@ -13,13 +12,13 @@
 /* Without the NUL that hex_encode adds. */
 static void put_hex(const uint8_t *bytes, size_t len, uint8_t *out) {
   char text[ID128_HEX_LEN + 1];
-  assert(2 * len < sizeof text);
+  INVARIANT(2 * len < sizeof text);
   hex_encode(bytes, len, text);
   memcpy(out, text, 2 * len);
 }
 
 size_t upload_key(struct slice key, const struct id128 *upload, uint8_t *out) {
-  assert(key.len > 0 && key.len <= OBJECT_KEY_BYTES_MAX);
+  INVARIANT(key.len > 0 && key.len <= OBJECT_KEY_BYTES_MAX);
   memcpy(out, key.data, key.len);
   out[key.len] = REGISTER_END;
   put_hex(upload->bytes, sizeof upload->bytes, out + key.len + 1);
@@ -59,7 +58,7 @@ void parts_prefix(unsigned partition, const struct id128 *upload, uint8_t out[PA
 
 void part_key(unsigned partition, const struct id128 *upload, unsigned number,
               uint8_t out[PART_KEY_LEN]) {
-  assert(number <= PART_NUMBER_MAX);
+  INVARIANT(number <= PART_NUMBER_MAX);
   parts_prefix(partition, upload, out);
   for (unsigned i = PART_KEY_LEN; i-- > PARTS_PREFIX_LEN; number /= 10)
     out[i] = (uint8_t)('0' + number % 10);

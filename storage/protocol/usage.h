@@ -1,15 +1,13 @@
 /* usage.h: what a bucket holds, and how a drive reports it (docs/quota.md).
  *
- * WORK with the mode WORK_USAGE takes the uuids of some buckets in `row`, in byte order, and in
- * `prefix` the partitions to add up. The reply has one byte of USAGE_ flags and a struct peer_usage
- * for each bucket. Without `prefix` the drive adds up no partition, and appends its heal
- * tallies. */
+ * WORK_USAGE names some buckets, and in `slots` the partitions to add up. The reply has one byte of
+ * USAGE_ flags and a struct peer_usage for each bucket. Without `slots` the drive adds up no
+ * partition, and appends its heal tallies. */
 #ifndef KOFN_STORAGE_PROTOCOL_USAGE_H
 #define KOFN_STORAGE_PROTOCOL_USAGE_H
 
 #include "config/base/bytes.h"
 
-#define WORK_USAGE 0x40 /* outside enum work_list, because the reply is no page */
 #define USAGE_BUCKETS_MAX 128
 #define USAGE_BYTES 32
 

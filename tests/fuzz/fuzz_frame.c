@@ -37,17 +37,20 @@ static void check_request(const struct peer_request *r) {
              strcmp(peer_verb_name(r->verb), "unknown verb") != 0);
   FUZZ_CHECK(r->pool < MAP_POOLS_MAX && r->slot < MAP_SLOTS_MAX && r->partition < PARTITIONS_USUAL);
   FUZZ_CHECK(r->key.len <= KEY_BYTES_MAX && r->row.len <= ROW_BYTES_MAX);
-  FUZZ_CHECK(r->prefix.len <= KEY_BYTES_MAX && r->delimiter.len <= KEY_BYTES_MAX);
-  FUZZ_CHECK(r->from.len <= FRAME_CURSOR_BYTES_MAX && r->limit <= PEER_LIST_ENTRIES_MAX);
+  struct wire_request wire;
+  wire_pack_request(r, &wire);
+  FUZZ_CHECK(wire.prefix.len <= KEY_BYTES_MAX && wire.delimiter.len <= KEY_BYTES_MAX);
+  FUZZ_CHECK(wire.from.len <= FRAME_CURSOR_BYTES_MAX && wire.small <= PEER_LIST_ENTRIES_MAX);
   FUZZ_CHECK(r->timeout_ms > 0 && r->timeout_ms <= FRAME_TIMEOUT_MS_MAX);
   FUZZ_CHECK(r->unit_count <= PEER_UNITS_MAX);
   for (unsigned i = 0; i < r->unit_count; i++)
     FUZZ_CHECK(r->units[i].len <= PEER_UNIT_BYTES_MAX && !r->units[i].data);
   FUZZ_CHECK(frame_request_bulk(r) <= FRAME_BULK_BYTES_MAX);
   if (r->verb == PEER_STAGE || r->verb == PEER_FETCH)
-    FUZZ_CHECK(r->unit_count > 0 && r->profile.k > 0 &&
-               (r->profile.k == 1 || r->slot < profile_n(&r->profile)) &&
-               r->profile.unit_bytes > 0 && r->profile.unit_bytes <= PEER_UNIT_BYTES_MAX);
+    FUZZ_CHECK(r->unit_count > 0 && r->chunk.profile.k > 0 &&
+               (r->chunk.profile.k == 1 || r->slot < profile_n(&r->chunk.profile)) &&
+               r->chunk.profile.unit_bytes > 0 &&
+               r->chunk.profile.unit_bytes <= PEER_UNIT_BYTES_MAX);
   if (r->verb == PEER_ACCEPT) FUZZ_CHECK(frame_request_bulk(r) <= peer_carried_bytes_max(r));
 }
 
@@ -57,13 +60,16 @@ static void request(struct slice in) {
   uint16_t drive = 4711;
   const char *why = NULL;
   if (frame_get_request(slice_of(meta, in.len), &drive, &req) == 0) {
-    struct byte_writer w = {0};
-    frame_begin(&w, FRAME_REQUEST);
+    /* The first pass drops the columns that the verb does not use, and the second nothing. */
+    struct byte_writer w = {.max = in.len + sizeof(struct id128)}, again = w;
+    struct peer_request back;
     frame_put_request(&w, drive, &req);
-    FUZZ_CHECK(w.failed == (in.len > FRAME_REQUEST_META_BYTES_MAX));
-    if (!w.failed)
-      FUZZ_CHECK(slice_eq(slice_of(w.data + FRAME_HEADER_BYTES, w.len - FRAME_HEADER_BYTES), in));
+    FUZZ_CHECK(!w.failed && frame_get_request(slice_of(w.data, w.len), &drive, &back) == 0);
+    frame_put_request(&again, drive, &back);
+    FUZZ_CHECK(slice_eq(slice_of(w.data, w.len), slice_of(again.data, again.len)));
+    FUZZ_CHECK(back.verb == meta[0] && back.epoch == req.epoch && slice_eq(back.key, req.key));
     byte_writer_free(&w);
+    byte_writer_free(&again);
     if (frame_request_check(&req, &why) == 0)
       check_request(&req);
     else
@@ -76,7 +82,7 @@ static void request(struct slice in) {
 
 static void reply(struct slice in) {
   uint8_t *meta = fuzz_copy(in);
-  struct frame_reply r = {.flags = 77};
+  struct frame_reply r = {.columns.flags = 77};
   if (frame_get_reply(slice_of(meta, in.len), &r) == 0) {
     FUZZ_CHECK(r.err <= 0 && r.unit_count <= PEER_UNITS_MAX && r.body.len <= in.len);
     FUZZ_CHECK(frame_units_bytes(r.units, r.unit_count) <= FRAME_BULK_BYTES_MAX);
@@ -88,7 +94,7 @@ static void reply(struct slice in) {
     FUZZ_CHECK(load_be32(meta) == (uint32_t)r.err || r.err == ERR_PROTOCOL);
     byte_writer_free(&w);
   } else {
-    FUZZ_CHECK(r.flags == 77);
+    FUZZ_CHECK(r.columns.flags == 77);
   }
   free(meta);
 }

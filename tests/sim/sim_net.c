@@ -6,6 +6,7 @@
  * STAGE, DROP and ACCEPT of one connection keep their order, as TCP keeps it, and when one of them
  * is lost so is the connection; everything else may overtake anything. */
 #include "config/base/sim_mutant.h"
+#include "storage/protocol/wire/wire.h"
 #include "tests/sim/sim.h"
 
 #define CONN_TICK_US (900 * SIM_MS)
@@ -88,6 +89,11 @@ static void flight_end_later(struct sim_flight *f, int err, uint64_t delay_us) {
 static void take_reply(struct sim_flight *f) {
   struct peer_call *call = f->call;
   call->reply = f->reply;
+  if (f->req.verb != PEER_REPAIR) { /* The gateway gets only what the wire would carry. */
+    call->reply = (struct peer_reply){
+        .err = f->reply.err, .body = f->reply.body, .body_len = f->reply.body_len};
+    wire_unpack_reply(&call->req, wire_pack_reply(&f->req, &f->reply), &call->reply);
+  }
   f->reply.body = NULL;
   if (f->req.verb != PEER_FETCH || call->reply.err < 0) return;
   for (unsigned i = 0; i < f->req.unit_count; i++) {
@@ -120,7 +126,7 @@ static void answer_fire(struct sim_event *e) {
   p->answered_us = s->now_us;
   p->peer.suspect = false;
   take_reply(f);
-  if (f->call->reply.err == ERR_STALE_EPOCH) p->peer.epoch = (uint32_t)f->call->reply.ver.nonce;
+  if (f->call->reply.err == ERR_STALE_EPOCH) p->peer.epoch = (uint32_t)f->call->reply.epoch;
   if (f->call->reply.err == ERR_DRIVE_FAILED) {
     p->usable = false;
     p->peer.up = false;
@@ -144,16 +150,23 @@ void net_drop(struct sim_flight *f) {
   flight_release(f);
 }
 
+static bool reply_has_flags(const struct sim_flight *f) {
+  if (f->req.verb == PEER_REPAIR) return f->reply.repair.needless;
+  return wire_pack_reply(&f->req, &f->reply).flags;
+}
+
 static void session_note(struct sim_flight *f) {
+  const bool stages = f->req.verb == PEER_STAGE || f->req.verb == PEER_DROP;
+  struct row row = {0};
+  if (!stages) SIM_CHECK(row_decode(f->req.row, &f->req.bucket, f->req.key, &row) == 0);
+  const struct id128 data_id = stages ? f->req.chunk.data_id : row.data_id;
   struct sim_session *se = f->session;
   list_foreach_safe(it, &se->stages) {
     struct session_stage *st = container_of(it, struct session_stage, link);
-    if (st->drive != f->drive || st->slot != f->req.slot ||
-        !id128_eq(&st->data_id, &f->req.data_id))
+    if (st->drive != f->drive || st->slot != f->req.slot || !id128_eq(&st->data_id, &data_id))
       continue;
     if (f->req.verb == PEER_STAGE) return;
-    if (f->req.verb != PEER_DROP && (f->reply.flags & PEER_SUPERSEDED))
-      node_drop_stage(st->drive, &st->data_id, st->slot);
+    if (!stages && reply_has_flags(f)) node_drop_stage(st->drive, &st->data_id, st->slot);
     list_remove(&st->link);
     free(st);
     return;
@@ -161,22 +174,22 @@ static void session_note(struct sim_flight *f) {
   if (f->req.verb != PEER_STAGE) return;
   struct session_stage *st = calloc(1, sizeof *st);
   SIM_CHECK(st);
-  *st = (struct session_stage){.drive = f->drive, .data_id = f->req.data_id, .slot = f->req.slot};
+  *st = (struct session_stage){.drive = f->drive, .data_id = data_id, .slot = f->req.slot};
   list_push_back(&se->stages, &st->link);
 }
 
 void net_answer(struct sim_flight *f) {
   struct sim *s = f->gw->sim;
   f->served = true;
-  bool takes =
-      f->req.verb == PEER_ACCEPT || (f->req.verb == PEER_REPAIR && f->req.mode == REPAIR_CHUNK);
+  bool takes = f->req.verb == PEER_ACCEPT ||
+               (f->req.verb == PEER_REPAIR && f->req.repair.op == REPAIR_CHUNK);
   if (f->session && takes && f->reply.err == 0) session_note(f);
   if ((f->req.verb == PEER_ACCEPT || f->req.verb == PEER_STAGE) && f->reply.err == 0)
     pull_note_write(s, &f->req);
   SIM_TRACE(s, "     d%u %s of gw%u: %s", f->drive->index, peer_verb_name(f->req.verb), f->gw->id,
-            f->reply.err     ? err_name(f->reply.err)
-            : f->reply.flags ? "ok, with flags"
-                             : "ok");
+            f->reply.err         ? err_name(f->reply.err)
+            : reply_has_flags(f) ? "ok, with flags"
+                                 : "ok");
   if (!f->call || (!f->local && sim_chance(s, s->loss))) {
     flight_release(f);
     return;
@@ -238,18 +251,24 @@ static uint8_t *copy_slice(struct slice *s, uint8_t *at) {
   return at + s->len;
 }
 
+/* The drive gets only what the wire would carry, so a field without a row in wire.c shows here. */
 static void flight_copy(struct sim_flight *f, const struct peer_request *req) {
   bool fetch = req->verb == PEER_FETCH;
-  size_t len = req->key.len + req->row.len + req->from.len + req->prefix.len + req->delimiter.len;
+  struct wire_request wire;
+  wire_pack_request(req, &wire);
+  size_t len = req->key.len + wire.row.len + wire.from.len + wire.prefix.len + wire.delimiter.len;
   for (unsigned i = 0; i < req->unit_count; i++) len += req->units[i].len;
   f->req = *req;
   f->bytes = malloc(len + 1);
   SIM_CHECK(f->bytes);
   uint8_t *at = copy_slice(&f->req.key, f->bytes);
-  at = copy_slice(&f->req.row, at);
-  at = copy_slice(&f->req.from, at);
-  at = copy_slice(&f->req.prefix, at);
-  at = copy_slice(&f->req.delimiter, at);
+  at = copy_slice(&wire.row, at);
+  at = copy_slice(&wire.from, at);
+  at = copy_slice(&wire.prefix, at);
+  at = copy_slice(&wire.delimiter, at);
+  f->req.origin = ORIGIN_CLIENT;
+  if (req->verb != PEER_REPAIR) memset(&f->req.watch, 0, sizeof f->req.watch);
+  SIM_CHECK(wire_unpack_request(&wire, &f->req) == 0);
   for (unsigned i = 0; i < req->unit_count; i++) {
     struct peer_unit *u = &f->req.units[i];
     if (u->len && fetch) memset(at, 0x3c, u->len);
@@ -335,9 +354,11 @@ static void sim_peer_send(struct peer *peer, struct peer_call *call) {
   bool usable = p->usable || f->local || peer_needs_no_vote(&call->req);
   int err = !connected ? ERR_PEER_DOWN : usable ? 0 : ERR_DRIVE_FAILED;
   struct slice key = call->req.key;
+  struct wire_request wire;
+  wire_pack_request(&call->req, &wire);
   SIM_TRACE(s, "gw%u -> d%u %s %.*s %llx-%04llx%s%s", gw->id, p->drive->index,
             peer_verb_name(call->req.verb), (int)key.len, (const char *)key.data,
-            (unsigned long long)call->req.ver.hlc, (unsigned long long)call->req.ver.nonce & 0xffff,
+            (unsigned long long)wire.ver.hlc, (unsigned long long)wire.ver.nonce & 0xffff,
             err ? ": " : "", err ? err_name(err) : "");
   if (err < 0) {
     f->served = true;

@@ -6,6 +6,7 @@
  *   writes     a batch at a time; COMMITs wait for company and go behind the ACCEPTs */
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quota/quota.h"
+#include "storage/protocol/wire/wire.h"
 #include "tests/sim/sim.h"
 
 #define LAZY_US (100 * SIM_MS)
@@ -79,7 +80,7 @@ static void read_fire(struct sim_event *e) {
     return;
   }
   sim_at = d->host;
-  if (f->req.verb == PEER_WORK && d->sim->page_entries) f->req.limit = d->sim->page_entries;
+  if (f->req.verb == PEER_WORK && d->sim->page_entries) f->req.work.limit = d->sim->page_entries;
   drive_read(d->drive, &f->req, &f->reply);
   if (d->disk->dead) {
     free(TAKE(f->reply.body));
@@ -200,7 +201,7 @@ static void write_arm(struct sim_drive *d) {
 }
 
 static void write_push(struct sim_drive *d, struct sim_flight *f) {
-  if (f->req.verb == PEER_COMMIT || (f->req.verb == PEER_HEALED && f->req.mode == HEALED_LAZY)) {
+  if (peer_is_lazy(&f->req)) {
     if (list_empty(&d->lazy)) d->lazy_due_us = d->sim->now_us + sim_below(d->sim, LAZY_US);
     list_push_back(&d->lazy, &f->lane);
   } else {
@@ -226,13 +227,14 @@ void node_serve(struct sim_flight *f) {
 }
 
 void node_drop_stage(struct sim_drive *d, const struct id128 *data_id, unsigned slot) {
-  struct peer_request req = {.verb = PEER_DROP, .slot = (uint8_t)slot, .data_id = *data_id};
+  struct peer_request req = {.verb = PEER_DROP, .slot = (uint8_t)slot, .chunk.data_id = *data_id};
   struct peer_reply reply;
   if (!d->drive) return;
   /* Behind what is queued: the last STAGE of the connection may be among it. */
   list_foreach_safe(it, &d->stages) {
     struct sim_flight *f = flight_of_lane(it);
-    if (f->req.verb != PEER_STAGE || f->req.slot != slot || !id128_eq(&f->req.data_id, data_id))
+    if (f->req.verb != PEER_STAGE || f->req.slot != slot ||
+        !id128_eq(&f->req.chunk.data_id, data_id))
       continue;
     list_remove(it);
     f->reply.err = ERR_NO_CHUNK;

@@ -36,13 +36,15 @@ void pull_host(struct sim_host *h) {
 }
 
 void pull_note_write(struct sim *s, const struct peer_request *req) {
-  if (req->mode == ACCEPT_IMPORT || req->pool == MAP_POOL_SYSTEM || id128_is_zero(&req->data_id))
+  if (req->origin == ORIGIN_IMPORT || req->pool == MAP_POOL_SYSTEM ||
+      id128_is_zero(&req->accept.data_id))
     return;
   struct sim_blob *b = s->blobs;
-  while (b < s->blobs + s->blob_count && !id128_eq(&b->data_id, &req->data_id)) b++;
+  while (b < s->blobs + s->blob_count && !id128_eq(&b->data_id, &req->accept.data_id)) b++;
   if (b == s->blobs + ARRAY_LEN(s->blobs)) return;
   if (b == s->blobs + s->blob_count)
-    s->blobs[s->blob_count++] = (struct sim_blob){.data_id = req->data_id, .pool = req->pool};
+    s->blobs[s->blob_count++] =
+        (struct sim_blob){.data_id = req->accept.data_id, .pool = req->pool};
   if (req->verb == PEER_ACCEPT) b->slots |= 1u << req->slot;
 }
 

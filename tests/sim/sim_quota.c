@@ -58,8 +58,8 @@ void usage_check(struct sim_drive *d) {
         !recount(d, SPACE_UPLOADS, partitions, &rows) ||
         !recount(d, SPACE_PARTS, partitions, &rows))
       return;
-    struct peer_request req = {.row = slice_of(&s->bucket.uuid, sizeof s->bucket.uuid),
-                               .prefix = slice_of(partitions, partition_count)};
+    struct peer_request req = {.work = {.buckets = slice_of(&s->bucket.uuid, sizeof s->bucket.uuid),
+                                        .slots = slice_of(partitions, partition_count)}};
     struct peer_reply reply = {0};
     struct store_txn *txn;
     SIM_CHECK(store_begin(d->drive->store, false, &txn) == 0);

@@ -32,7 +32,8 @@ void repair_calm(struct sim *s) {
 static void rows_each(struct sim_drive *d,
                       void (*each)(struct sim_drive *, const struct peer_work *, void *),
                       void *arg) {
-  struct peer_request req = {.verb = PEER_WORK, .mode = WORK_ALL, .limit = PEER_LIST_ENTRIES_MAX};
+  struct peer_request req = {.verb = PEER_WORK,
+                             .work = {.list = WORK_ALL, .limit = PEER_LIST_ENTRIES_MAX}};
   struct peer_reply reply;
   struct peer_work e;
   sim_at = d->host;
@@ -96,12 +97,12 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
   int lacks = -1;
   for (unsigned slot = 0; slot < p->n[e->pool]; slot++) {
     struct peer_request req = {.verb = PEER_LOOK,
-                               .mode = e->place,
+
                                .slot = (uint8_t)slot,
                                .bucket = e->bucket,
                                .key = e->key,
                                .ver = e->ver,
-                               .data_id = e->op_id,
+                               .look.target = work_target(e),
                                .row = e->row};
     struct peer_reply reply, verified = {0};
     struct peer_look look;
@@ -110,6 +111,7 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
     free(reply.body);
     if (look.ended) return;
     req.verb = PEER_VERIFY;
+    req.verify = (struct verify_request){0};
     if (drives[slot] == d->index) drive_read(d->drive, &req, &verified);
     /* A drive makes the row at a version's own place by itself, right after a higher one. */
     bool placing = row.keep && s->drives[drives[slot]].disk->tables[STORE_DROP].count;
@@ -141,7 +143,8 @@ static void row_count_unreadable(struct sim_drive *d, const struct peer_work *e,
 void repair_scrub_rotten(struct sim *s, bool first) {
   for (struct sim_drive *d = s->drives; d < s->drives + s->drive_count; d++) {
     struct peer_request req = {
-        .verb = PEER_TEND, .mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS | SCRUB_HURRIES};
+        .verb = PEER_TEND,
+        .tend = {.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES}};
     struct peer_reply reply;
     unsigned unreadable = 0;
     if (!drive_votes(d->drive) || (first && !d->rotten)) continue;

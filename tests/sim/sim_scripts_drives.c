@@ -237,7 +237,7 @@ static int tell_second_home(unsigned name, enum bucket_state state, uint64_t hlc
   return apply(name, &(struct peer_request){.verb = PEER_BUCKET,
                                             .epoch = PLACEMENT_EPOCH_FIRST,
                                             .bucket = home_uuid(&play.s->bucket.uuid, 1),
-                                            .bucket_state = state,
+                                            .set_bucket.state = state,
                                             .ver = {hlc, 1}});
 }
 
@@ -254,8 +254,7 @@ static void end_comes_late(void) {
   uint8_t key[KEY_BYTES_MAX];
   const struct id128 upload = {{1}}, home = home_uuid(&play.s->bucket.uuid, 1);
   const struct peer_request end = {.verb = PEER_REPAIR,
-                                   .mode = REPAIR_UPLOAD,
-                                   .limit = true,
+                                   .repair = {.op = REPAIR_UPLOAD, .upload_is_over = true},
                                    .epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, 1),
                                    .bucket = space_uuid(&home, SPACE_UPLOADS),
                                    .key = slice_of(key, upload_key(SLICE_LIT("k0"), &upload, key))};
@@ -367,9 +366,9 @@ static void write_off(unsigned names) {
   static struct peer_call call;
   slots_foreach(i, names) {
     if (play.s->failed) return;
-    call =
-        (struct peer_call){.req = {.verb = PEER_TEND, .mode = TEND_WRITE_OFF, .timeout_ms = 1000},
-                           .done = written_off};
+    call = (struct peer_call){
+        .req = {.verb = PEER_TEND, .tend.op = TEND_WRITE_OFF, .timeout_ms = 1000},
+        .done = written_off};
     peer_send(layer(1u << i)->peers[drive(1u << i)->index], &call);
     expect(outcome(0) == 0, "the drive is not written off");
   }

@@ -89,7 +89,7 @@ int bucket_push_start(struct object_layer *o, const struct bucket_row *row, unsi
                                         .epoch = object_layer_epoch(o, o->peers[c->drive]),
                                         .timeout_ms = o->peer_timeout_ms,
                                         .bucket = row->info.uuid,
-                                        .bucket_state = (uint8_t)row->info.state,
+                                        .set_bucket.state = row->info.state,
                                         .ver = row->ver};
     peer_send(o->peers[pool->drives[i]], &c->call);
   }

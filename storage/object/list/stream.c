@@ -112,22 +112,23 @@ void list_stream_ask(struct list_stream *s) {
   s->call.done = stream_page;
   struct peer_request *req = &s->call.req;
   *req = (struct peer_request){.verb = PEER_LIST,
-                               .flags = s->from_after ? PEER_FROM_AFTER : 0,
+
                                .pool = (uint8_t)s->query->pool,
                                .epoch = s->epoch,
                                .timeout_ms = s->o->peer_timeout_ms,
                                .bucket = s->query->bucket,
-                               .from = stream_from(s),
-                               .prefix = s->query->prefix,
-                               .delimiter = s->query->delimiter,
-                               .limit = s->query->page_entries};
+                               .list = {.from = stream_from(s),
+                                        .after = s->from_after,
+                                        .prefix = s->query->prefix,
+                                        .delimiter = s->query->delimiter,
+                                        .limit = s->query->page_entries}};
   if (s->query->versions) {
-    req->flags |= PEER_VERSIONS;
-    req->ver = s->from_ver;
+    req->list.versions = true;
+    req->list.below = s->from_ver;
   }
   if (s->page_is_rewound) {
-    req->delimiter = (struct slice){0};
-    req->limit = MIN(req->limit, LIST_REWIND_ENTRIES);
+    req->list.delimiter = (struct slice){0};
+    req->list.limit = MIN(req->list.limit, LIST_REWIND_ENTRIES);
   }
   s->state = LIST_STREAM_ASKING;
   s->pending = true;

@@ -132,10 +132,11 @@ int homes_inquest_start(struct object_layer *o, const struct bucket_info *bucket
     struct homes_call *c = &h->calls[h->pending++];
     *c = (struct homes_call){.call.done = homes_answered, .homes = h};
     c->call.req = (struct peer_request){.verb = PEER_WORK,
-                                        .mode = WORK_STATES,
+
                                         .timeout_ms = o->peer_timeout_ms,
-                                        .bucket = bucket_identity(&bucket->uuid),
-                                        .limit = HOMES_MAX + 1};
+                                        .work = {.list = WORK_STATES,
+                                                 .first_bucket = bucket_identity(&bucket->uuid),
+                                                 .limit = HOMES_MAX + 1}};
     peer_send(o->peers[d], &c->call);
   }
   if (!h->pending) {

@@ -45,9 +45,10 @@ static void blob_ask(struct inquest *q, struct inquest_call *c, enum peer_verb v
   object_layer_request(census->o, &b->place, slot, b->key, verb, &c->call);
   c->q = q;
   c->call.done = blob_answered;
-  c->call.req.mode = verb == PEER_LOOK && b->row.keep ? PLACE_KEEP : 0;
+
   c->call.req.ver = b->row.ver;
-  c->call.req.data_id = b->row.op_id;
+  if (verb == PEER_LOOK)
+    c->call.req.look.target = (struct row_target){b->row.keep ? PLACE_KEEP : 0, b->row.op_id};
   c->call.req.row = b->bytes;
   b->pending++;
   peer_send(census->o->peers[drive], &c->call);

@@ -106,11 +106,12 @@ static void reader_ask(struct reader *r, size_t cursor_len) {
   const struct search *s = r->search;
   peer_call_release(&r->call);
   r->call = (struct peer_call){.done = reader_read};
-  r->call.req = (struct peer_request){.verb = PEER_WORK,
-                                      .mode = WORK_ALL,
-                                      .timeout_ms = s->o->peer_timeout_ms,
-                                      .from = slice_of(r->cursor, cursor_len),
-                                      .limit = NAMELESS_PAGE};
+  r->call.req = (struct peer_request){
+      .verb = PEER_WORK,
+
+      .timeout_ms = s->o->peer_timeout_ms,
+      .work = {
+          .list = WORK_ALL, .cursor = slice_of(r->cursor, cursor_len), .limit = NAMELESS_PAGE}};
   peer_send(s->o->peers[r - s->readers], &r->call);
 }
 

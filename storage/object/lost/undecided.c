@@ -91,12 +91,11 @@ void undecided_page_start(struct undecided_page *p, unsigned drive, struct slice
   p->next = (struct slice){0};
   p->drive = drive;
   p->call = (struct peer_call){.done = page_read};
-  p->call.req = (struct peer_request){.verb = PEER_UNDECIDED,
-                                      .epoch = p->o->placement->epoch,
-                                      .timeout_ms = p->o->peer_timeout_ms,
-                                      .from = from,
-                                      .limit = UNDECIDED_PAGE,
-                                      .age_ms = UNDECIDED_AGE_MS};
+  p->call.req = (struct peer_request){
+      .verb = PEER_UNDECIDED,
+      .epoch = p->o->placement->epoch,
+      .timeout_ms = p->o->peer_timeout_ms,
+      .keys = {.cursor = from, .limit = UNDECIDED_PAGE, .age_ms = UNDECIDED_AGE_MS}};
   peer_send(p->o->peers[drive], &p->call);
 }
 

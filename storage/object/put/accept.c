@@ -142,7 +142,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     return;
   }
   put->accept.round.upload = put->args.upload.register_key;
-  if (put->shape.appended) put->accept.round.flags = PEER_SEGMENT;
+  put->accept.round.to_segment = put->shape.appended;
   put->accept.round.imports = put->args.import != NULL;
   put->state = PUT_ACCEPT;
   put->accept.waited = false;

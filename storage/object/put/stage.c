@@ -84,9 +84,9 @@ static void put_stage_send(struct object_put *put, struct put_window *w, unsigne
   struct peer_call *call = &put->slots[slot].call;
   *call = (struct peer_call){.done = put_stage_done};
   object_layer_request(put->o, &put->place, slot, put->args.key, PEER_STAGE, call);
-  call->req.data_id = put->data_id;
-  call->req.profile = put->profile;
-  call->req.unit_first = w->stripe_first;
+  call->req.chunk.data_id = put->data_id;
+  call->req.chunk.profile = put->profile;
+  call->req.chunk.unit_first = w->stripe_first;
   call->req.unit_count = w->stripe_count;
   memcpy(call->req.units, w->units[slot], w->stripe_count * sizeof w->units[slot][0]);
   put->stage.held |= bit;
@@ -160,7 +160,8 @@ unsigned put_stage_drop(struct object_put *put, uint32_t slots) {
   slots &= put->stage.held & ~put->stage.pending & ~put->stage.abandoned &
            ~(a->pending | (a->failed & ~a->overtaken));
   put->stage.held &= ~slots;
-  struct oneway drop = {.verb = PEER_DROP, .data_id = put->data_id, .profile = put->profile};
+  struct peer_request drop = {.verb = PEER_DROP,
+                              .chunk = {.data_id = put->data_id, .profile = put->profile}};
   unsigned sent =
       oneway_send(put->o, &put->place, put->args.key, &drop, slots, put_stage_dropped, put);
   if (sent) {

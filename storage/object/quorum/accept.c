@@ -69,14 +69,14 @@ static void accept_done(struct peer_call *call) {
   if (s->err == 0) {
     a->confirm.acked |= bit & a->confirm.asked;
     a->acked |= bit;
-    if (call->reply.flags & PEER_SUPERSEDED) a->superseded |= bit;
-    if (call->reply.flags & PEER_KILLED) a->killed |= bit;
+    if (call->reply.accept.superseded) a->superseded |= bit;
+    if (call->reply.accept.killed) a->killed |= bit;
   } else if (a->confirm.asked & bit) { /* The drive keeps the row that it has acked. */
     if (s->err == ERR_CONFLICT || s->err == ERR_PROMISED || s->err == ERR_FLOOR) a->promised = true;
   } else if (accept_is_refusal(s->err)) {
     a->refused |= bit;
     if (s->err == ERR_PROMISED || s->err == ERR_FLOOR) a->promised = true;
-    version_raise(&a->nack, &call->reply.ver);
+    version_raise(&a->nack, &call->reply.highest);
     object_layer_saw(a->o, &a->nack);
   } else {
     a->failed |= bit;
@@ -95,15 +95,15 @@ static void accept_call(struct accept *a, unsigned slot, struct slice row,
   s->call = (struct peer_call){.done = accept_done};
   object_layer_request(a->o, a->place, slot, a->key, PEER_ACCEPT, &s->call);
   struct peer_request *req = &s->call.req;
-  req->flags = unit_count ? a->flags : a->flags & ~PEER_SEGMENT;
-  if (a->imports) req->mode = ACCEPT_IMPORT;
+  req->to_segment = unit_count && a->to_segment;
+  if (a->imports) req->origin = ORIGIN_IMPORT;
   req->epoch = a->epochs[slot];
-  req->prefix = a->upload;
-  if (a->flags & PEER_BELOW) req->from = slice_of(a->below, sizeof a->below);
+  req->accept = a->ask;
+  req->accept.upload = a->upload;
   req->row = row;
   req->ver = a->row.ver;
-  req->data_id = a->row.data_id;
-  req->profile = a->row.profile;
+  req->accept.data_id = a->row.data_id;
+  req->accept.profile = a->row.profile;
   req->unit_count = unit_count;
   for (unsigned i = 0; i < unit_count; i++) req->units[i] = units[i];
   a->pending |= 1u << slot;
@@ -164,19 +164,16 @@ void accept_commit(struct accept *a, uint32_t missing) {
    * this version is worth healing. */
   if (a->superseded & ~a->killed) missing = 0;
   if (MUTANT(PENDING_UNNAMED)) missing &= ~a->pending;
-  struct oneway commit = {.verb = PEER_COMMIT,
-                          .flags = a->row.kind == ROW_KILLED ? PEER_MARK : 0,
-                          .ver = a->row.ver,
-                          .missing = missing};
-  struct oneway healed = commit;
+  const bool of_mark = a->row.kind == ROW_KILLED;
+  struct peer_request commit = {
+      .verb = PEER_COMMIT, .ver = a->row.ver, .commit = {.missing = missing, .of_mark = of_mark}};
+  struct peer_request healed = {
+      .verb = PEER_HEALED, .ver = a->row.ver, .healed = {.of_mark = of_mark, .lazy = true}};
   uint32_t to = a->acked & ~a->superseded & ~a->committed, stale = 0;
-  healed.verb = PEER_HEALED;
-  healed.mode = HEALED_LAZY;
-  healed.missing = 0;
   slots_foreach(i, a->pending ? 0 : a->committed) {
     if (missing & ~a->slots[i].told) to |= 1u << i;
     if (a->slots[i].told & ~missing) stale |= 1u << i;
-    healed.missing |= a->slots[i].told & ~missing;
+    healed.healed.slots |= a->slots[i].told & ~missing;
   }
   slots_foreach(i, to | stale) a->slots[i].told = missing;
   a->committed |= to;

@@ -41,9 +41,9 @@ struct accept {
     uint32_t asked, acked;
   } confirm;
   uint64_t epochs[MAP_SLOTS_MAX];
-  struct slice upload; /* the key of the register that the row belongs to; the owner's */
-  uint8_t flags;       /* of the requests */
-  uint8_t below[16];   /* PEER_BELOW: the promised version */
+  struct slice upload;       /* the key of the register that the row belongs to; the owner's */
+  bool to_segment;           /* the units that travel with the row go there */
+  struct accept_request ask; /* the owner may set `below` and `promised` */
   bool imports;
   bool promised;       /* some refusal was by a promise or a floor */
   struct version nack; /* the highest version that refusals named */

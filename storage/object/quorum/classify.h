@@ -46,7 +46,7 @@ struct classification {
   struct version dead[PEER_ROWS_MAX];
 };
 
-/* Classifies a key, or one version if the replies are of a READ with PEER_BY_OP. `replies` must
+/* Classifies a key, or one version if the replies are of a READ with `by_op`. `replies` must
  * outlive the result. If the walk would pass the end of a reply with `more`, the verdict is
  * TOO_FEW. */
 void classify(const struct key_place *place, const struct key_replies *replies,

@@ -58,8 +58,8 @@ static void gather_note_rows(struct gather *g, unsigned slot) {
   }
   if (err == ERR_PROMISED || err == ERR_FLOOR || err == ERR_CLOCK) {
     g->nacked |= 1u << slot;
-    version_raise(&g->nack_ver, &reply->ver);
-    object_layer_saw(g->o, &reply->ver);
+    version_raise(&g->nack_ver, &reply->highest);
+    object_layer_saw(g->o, &reply->highest);
     return;
   }
   g->failed |= 1u << slot;
@@ -94,10 +94,10 @@ static void gather_ask(struct gather *g, unsigned slot) {
   gc->call.done = gather_reply;
   object_layer_request(g->o, &g->place, slot, g->key, g->args.verb, &gc->call);
   gc->call.req.ver = g->args.ver;
-  if (g->args.want_inline >> slot & 1) gc->call.req.flags |= PEER_WANT_INLINE;
+  gc->call.req.read.wants_inline = g->args.want_inline >> slot & 1;
   if (g->args.by_op) {
-    gc->call.req.flags |= PEER_BY_OP;
-    gc->call.req.data_id = g->args.op_id;
+    gc->call.req.read.by_op = true;
+    gc->call.req.read.op_id = g->args.op_id;
   }
   g->pending |= 1u << slot;
   g->holds++;

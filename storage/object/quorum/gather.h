@@ -25,7 +25,7 @@ struct gather_args {
   uint32_t ask;                  /* slots asked at once; not 0 */
   uint32_t spare;                /* asked by itself: one after each failure, all after hedge_ms */
   uint32_t hedge_ms;             /* 0: no hedge */
-  uint32_t want_inline;          /* slots asked with PEER_WANT_INLINE */
+  uint32_t want_inline;          /* slots that are asked for their inline chunk */
   bool by_op; /* READ: only of the version op_id; a zero one: the "null" version */
   struct id128 op_id;
   gather_step step;

@@ -15,7 +15,6 @@ struct oneway_slot {
 struct oneway_op {
   struct object_layer *o;
   uint8_t *key;
-  struct id128 promised;
   unsigned pending;
   void (*done)(void *arg);
   void *arg;
@@ -33,7 +32,8 @@ static void oneway_done(struct peer_call *call) {
 }
 
 unsigned oneway_send(struct object_layer *o, const struct key_place *place, struct slice key,
-                     const struct oneway *what, uint32_t to, void (*done)(void *arg), void *arg) {
+                     const struct peer_request *what, uint32_t to, void (*done)(void *arg),
+                     void *arg) {
   uint32_t up = 0;
   slots_foreach(i, to & slots_all(place->n)) {
     /* No connection ends that would take the stage from a local drive that has hung. */
@@ -51,22 +51,15 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
   }
   memcpy(copy, key.data, key.len);
   *op = (struct oneway_op){.o = o, .key = copy, .pending = count, .done = done, .arg = arg};
-  op->promised = version_as_id(&what->promised);
   o->running++;
   struct oneway_slot *s = op->slots;
   uint64_t epochs[MAP_SLOTS_MAX];
   object_layer_epochs(o, place, epochs);
   slots_foreach(i, up) {
     s->op = op;
+    s->call.req = *what;
     object_layer_request(o, place, i, slice_of(copy, key.len), what->verb, &s->call);
-    s->call.req.flags = what->flags;
-    s->call.req.mode = what->mode;
     if (what->verb == PEER_COMMIT) s->call.req.epoch = epochs[i];
-    s->call.req.ver = what->ver;
-    s->call.req.missing = what->missing;
-    if (what->verb == PEER_DISCARD) s->call.req.from = slice_of(op->promised.bytes, 16);
-    s->call.req.data_id = what->data_id;
-    s->call.req.profile = what->profile;
     s->call.done = oneway_done;
     peer_send(place->peers[i], &s->call);
     s++;
@@ -77,17 +70,17 @@ unsigned oneway_send(struct object_layer *o, const struct key_place *place, stru
 
 void commit_send(struct object_layer *o, const struct key_place *place, struct slice key,
                  const struct version *ver, uint32_t missing, uint32_t to) {
-  struct oneway commit = {.verb = PEER_COMMIT, .ver = *ver, .missing = missing};
+  struct peer_request commit = {.verb = PEER_COMMIT, .ver = *ver, .commit.missing = missing};
   (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
 }
 
 void commit_send_seen(struct object_layer *o, const struct key_place *place, struct slice key,
                       const struct row *row, uint32_t whole, uint32_t to) {
-  struct oneway commit = {.verb = PEER_COMMIT,
-                          .flags = row->kind == ROW_KILLED ? PEER_MARK : 0,
-                          .mode = COMMIT_IF_FIRST,
-                          .ver = row->ver,
-                          .missing = slots_all(place->n) & ~whole};
+  struct peer_request commit = {.verb = PEER_COMMIT,
+                                .ver = row->ver,
+                                .commit = {.missing = slots_all(place->n) & ~whole,
+                                           .of_mark = row->kind == ROW_KILLED,
+                                           .if_first = true}};
   (void)oneway_send(o, place, key, &commit, to, NULL, NULL);
 }
 

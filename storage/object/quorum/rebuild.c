@@ -63,8 +63,8 @@ static void rebuild_window_put(struct rebuild *rb) {
 }
 
 static void rebuild_drop(struct rebuild *rb, uint32_t slots) {
-  struct oneway drop = {
-      .verb = PEER_DROP, .data_id = rb->row->data_id, .profile = rb->row->profile};
+  struct peer_request drop = {.verb = PEER_DROP,
+                              .chunk = {.data_id = rb->row->data_id, .profile = rb->row->profile}};
   (void)oneway_send(rb->o, rb->place, rb->key, &drop, slots & rb->staged, NULL, NULL);
   rb->staged &= ~slots;
 }
@@ -166,9 +166,9 @@ static void rebuild_stage(struct rebuild *rb, unsigned slot) {
   s->call = (struct peer_call){.done = rebuild_stage_done};
   object_layer_request(rb->o, rb->place, slot, rb->key, PEER_STAGE, &s->call);
   struct peer_request *req = &s->call.req;
-  req->data_id = rb->row->data_id;
-  req->profile = rb->row->profile;
-  req->unit_first = rb->window.first;
+  req->chunk.data_id = rb->row->data_id;
+  req->chunk.profile = rb->row->profile;
+  req->chunk.unit_first = rb->window.first;
   req->unit_count = rb->window.count;
   for (unsigned at = 0; at < rb->window.count; at++)
     req->units[at] = (struct peer_unit){.data = rebuild_unit(rb, at, slot),

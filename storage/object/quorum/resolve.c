@@ -115,7 +115,8 @@ static void resolve_decided(struct object_resolve *r) {
   }
   r->discarding = 1; /* held until all are sent */
   for (unsigned i = 0; i < c->dead_count; i++) {
-    struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
+    struct peer_request discard = {
+        .verb = PEER_DISCARD, .ver = c->dead[i], .discard.promised = r->promise.ver};
     STAT_ADD(r->o->stats.discards, 1);
     /* All drives get the DISCARD, and one that has not promised ignores it. We wait only for the
      * repliers. */
@@ -146,7 +147,7 @@ static int resolve_raise(struct object_resolve *r) {
 /* Tells the drives that missed the end of an upload. The end is final, and nothing else would
  * decide their parts. */
 static void resolve_over(struct object_resolve *r) {
-  struct oneway over = {.verb = PEER_DISCARD, .flags = PEER_OVER};
+  struct peer_request over = {.verb = PEER_DISCARD, .discard.ends_upload = true};
   STAT_ADD(r->o->stats.discards, 1);
   (void)oneway_send(r->o, &r->place, resolve_key(r), &over, gather_all(&r->place), NULL, NULL);
   resolve_end(r, 0);
@@ -222,7 +223,8 @@ static void version_settled(void *arg, int err) {
  * it. */
 static void version_discard(struct object_resolve *r, const struct classification *c) {
   for (unsigned i = 0; i < c->dead_count; i++) {
-    struct oneway discard = {.verb = PEER_DISCARD, .ver = c->dead[i], .promised = r->promise.ver};
+    struct peer_request discard = {
+        .verb = PEER_DISCARD, .ver = c->dead[i], .discard.promised = r->promise.ver};
     STAT_ADD(r->o->stats.discards, 1);
     (void)oneway_send(r->o, &r->place, resolve_key(r), &discard, gather_all(&r->place), NULL, NULL);
   }

@@ -46,7 +46,8 @@ static struct slice settle_key(const struct settle *s) {
 
 static void settle_free(struct settle *s) {
   const struct row *row = &s->accept.row;
-  struct oneway drop = {.verb = PEER_DROP, .data_id = row->data_id, .profile = row->profile};
+  struct peer_request drop = {.verb = PEER_DROP,
+                              .chunk = {.data_id = row->data_id, .profile = row->profile}};
   uint32_t untaken = s->restaged & (s->accept.refused | s->accept.overtaken);
   (void)oneway_send(s->o, &s->place, settle_key(s), &drop, untaken, NULL, NULL);
   env_timer_stop(s->o->env, &s->timer);
@@ -217,12 +218,9 @@ static int settle_begin(struct object_layer *o, const struct key_place *place, s
   }
   /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): `s` owns the copy. */
   s->roll_forward = roll_forward;
-  if (MUTANT(ROLL_FORWARD_BLIND) && s->roll_forward) s->accept.flags = MUTANT_FLAG_BLIND;
-  if (args.below) {
-    struct id128 promised = version_as_id(args.below);
-    s->accept.flags |= PEER_BELOW;
-    memcpy(s->accept.below, promised.bytes, sizeof s->accept.below);
-  }
+  s->accept.ask.blind = MUTANT(ROLL_FORWARD_BLIND) && s->roll_forward;
+  s->accept.ask.below = args.below != NULL;
+  if (args.below) s->accept.ask.promised = *args.below;
   /* Earlier votes make this a part of the round that has counted them. */
   if (args.acked) memcpy(s->accept.epochs, place->epochs, sizeof place->epochs);
   s->preacked = s->accept.acked = args.acked;

@@ -293,9 +293,9 @@ static void fetch_start(struct stripe_load *l, unsigned slot) {
   struct slice reading = slice_of(r->place.reading.bytes, sizeof r->place.reading.bytes);
   if (id128_is_zero(&r->place.reading)) reading.len = 0;
   object_layer_request(r->o, &r->place, slot, reading, PEER_FETCH, &f->call);
-  req->data_id = l->data_id;
-  req->profile = l->geometry.profile;
-  req->unit_first = l->window.first;
+  req->chunk.data_id = l->data_id;
+  req->chunk.profile = l->geometry.profile;
+  req->chunk.unit_first = l->window.first;
   req->unit_count = stripe_load_unit_count(l, slot);
   for (unsigned s = 0; s < req->unit_count; s++) {
     uint32_t len = stripe_unit_len(&l->geometry, l->window.first + s, slot);

@@ -121,9 +121,9 @@ static void sweep_ask(struct object_sweep *w) {
   w->call.req = (struct peer_request){.verb = PEER_UNDECIDED,
                                       .epoch = w->o->placement->epoch,
                                       .timeout_ms = w->o->peer_timeout_ms,
-                                      .from = slice_of(w->cursor, w->cursor_len),
-                                      .limit = SWEEP_KEYS_MAX,
-                                      .age_ms = w->first_round ? 0 : SWEEP_AGE_MS};
+                                      .keys = {.cursor = slice_of(w->cursor, w->cursor_len),
+                                               .limit = SWEEP_KEYS_MAX,
+                                               .age_ms = w->first_round ? 0 : SWEEP_AGE_MS}};
   w->asking = true;
   peer_send(w->o->peers[w->drive], &w->call);
 }

@@ -109,13 +109,14 @@ static void poll_send(struct measure *m, bool adds, void (*next)(struct env_time
     d->call.done = poll_heard;
     d->call.req = (struct peer_request){
         .verb = PEER_WORK,
-        .mode = WORK_USAGE,
+
         .pool = (uint8_t)m->group.pool,
         .epoch = object_layer_epoch(m->o, m->o->peers[i]),
         .timeout_ms = m->o->peer_timeout_ms,
-        .limit = m->group.count,
-        .row = slice_of(p->uuids, m->group.count * sizeof *p->uuids),
-        .prefix = slice_of(d->partitions, adds ? partition_count : 0),
+        .work = {.list = WORK_USAGE,
+                 .limit = m->group.count,
+                 .buckets = slice_of(p->uuids, m->group.count * sizeof *p->uuids),
+                 .slots = slice_of(d->partitions, adds ? partition_count : 0)},
     };
     peer_send(m->o->peers[i], &d->call);
   }

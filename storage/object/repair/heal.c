@@ -90,7 +90,7 @@ static void heal_next(struct walk *w) {
     if (!heal_aim(h, drive, pool)) continue;
     w->source = o->peers[drive];
     w->req.pool = (uint8_t)pool;
-    w->req.missing = h->missing;
+    w->req.work.missing_min = h->missing;
     break;
   }
   walk_page(w);
@@ -128,8 +128,8 @@ void heal_consider(struct own *own, const struct peer_state *state) {
   own->heal.heard = heard;
   h->retries = retries;
   h->worst = h->missing = worst;
-  h->walk.req.mode = WORK_HEAL;
-  h->walk.req.prefix = slice_of(h->slots, partition_count);
+  h->walk.req.work.list = WORK_HEAL;
+  h->walk.req.work.slots = slice_of(h->slots, partition_count);
   h->walk.entry = heal_entry;
   h->walk.page_done = heal_next;
   heal_next(&h->walk);

@@ -79,7 +79,7 @@ static const char *import_unwritten(int err) {
 static void import_ask(struct import *i, const struct key_place *place, uint32_t slots,
                        struct peer_request req, void (*done)(void *)) {
   req.ver = i->entry.ver;
-  req.data_id = i->entry.op_id;
+
   round_ask_slots(&i->round, place, i->entry.key, slots, req);
   round_wait(&i->round, done);
 }
@@ -95,8 +95,9 @@ static void import_acked(void *arg) {
 
 /* An import is flagged at once, so no sweep would make up for a COMMIT that is lost. */
 static void import_queue(struct import *i) {
-  struct peer_request req = {.verb = PEER_COMMIT, .missing = i->missing};
-  if (i->entry.place & PLACE_MARK) req.flags = PEER_MARK;
+  struct peer_request req = {
+      .verb = PEER_COMMIT,
+      .commit = {.missing = i->missing, .of_mark = i->entry.place & PLACE_MARK}};
   if (i->missing)
     import_ask(i, &i->to, ~i->missing, req, import_acked);
   else
@@ -241,7 +242,7 @@ static void import_looked(void *arg) {
     import_queue(i);
   else
     import_ask(i, &i->from, UINT32_MAX,
-               (struct peer_request){.verb = PEER_LOOK, .mode = i->entry.place},
+               (struct peer_request){.verb = PEER_LOOK, .look.target = work_target(&i->entry)},
                import_looked_back);
 }
 
@@ -249,8 +250,10 @@ static void import_looked(void *arg) {
 static void import_look(void *arg) {
   struct import *i = arg;
   bool reminder = i->entry.place == PLACE_UPLOAD;
-  struct peer_request req = {.verb = reminder ? PEER_SURVEY : PEER_LOOK, .mode = i->entry.place};
-  import_ask(i, &i->to, UINT32_MAX, req, reminder ? import_acked : import_looked);
+  struct peer_request survey = {.verb = PEER_SURVEY, .survey.target = work_target(&i->entry)};
+  struct peer_request look = {.verb = PEER_LOOK, .look.target = work_target(&i->entry)};
+  import_ask(i, &i->to, UINT32_MAX, reminder ? survey : look,
+             reminder ? import_acked : import_looked);
 }
 
 bool import_start(struct mirror *m, const struct peer_work *e) {

@@ -60,9 +60,14 @@ static void mend_verify(void *arg);
 static void mend_ask(struct mend *m, uint32_t slots, struct peer_request req,
                      void (*done)(void *)) {
   req.ver = m->entry.ver;
-  if (m->entry.place & PLACE_MARK) req.flags |= PEER_MARK;
+
   round_ask_slots(&m->calls, &m->place, m->entry.key, slots, req);
   round_wait(&m->calls, done);
+}
+
+static struct peer_request mend_healed_request(const struct mend *m, uint32_t slots) {
+  return (struct peer_request){.verb = PEER_HEALED,
+                               .healed = {.slots = slots, .of_mark = m->entry.place & PLACE_MARK}};
 }
 
 static bool mend_is_file(const struct mend *m) {
@@ -102,8 +107,8 @@ static void mend_end(void *arg) {
 /* Tells all holders that this drive needs nothing more of the place. */
 static void mend_healed(struct mend *m) {
   m->result = 1;
-  mend_ask(m, m->undecided ? 1u << m->slot : UINT32_MAX,
-           (struct peer_request){.verb = PEER_HEALED, .missing = 1u << m->slot}, mend_end);
+  mend_ask(m, m->undecided ? 1u << m->slot : UINT32_MAX, mend_healed_request(m, 1u << m->slot),
+           mend_end);
 }
 
 static void mend_note_aside(struct mend *m, enum heal_reason reason) {
@@ -114,7 +119,7 @@ static void mend_note_aside(struct mend *m, enum heal_reason reason) {
                 "%s: key %.*s is set aside, because %s; `kofn heal list` names all such keys",
                 m->walk->own->name, (int)m->entry.key.len, (const char *)m->entry.key.data,
                 heal_reason_words(reason));
-  struct peer_request req = {.verb = PEER_REPAIR, .mode = REPAIR_ASIDE, .limit = reason};
+  struct peer_request req = {.verb = PEER_REPAIR, .repair = {.op = REPAIR_ASIDE, .reason = reason}};
   mend_ask(m, m->role == MEND_CHUNK ? 1u << m->slot : 0, req, mend_end);
 }
 
@@ -128,12 +133,12 @@ static void mend_verify_former(struct mend *m, uint64_t unit) {
   const unsigned slot = slots_first(m->formers);
   struct peer *former = object_layer_other(m->repair->o, &m->place, slot);
   struct peer_request req = {.verb = PEER_VERIFY,
-                             .mode = PEER_BACKGROUND,
+                             .origin = ORIGIN_BACKGROUND,
                              .slot = (uint8_t)slot,
                              .bucket = m->place.bucket,
                              .key = m->entry.key,
                              .row = m->bytes,
-                             .unit_first = unit};
+                             .verify.unit_first = unit};
   if (!former) {
     mend_note_aside(m, m->reason);
     return;
@@ -149,9 +154,9 @@ static void mend_former_verified(void *arg) {
   bool useless = reply->err == ERR_NOT_FOUND || (reply->err == ERR_CORRUPT && !m->silent);
   if (m->undecided && !m->silent && !object_layer_decodable(m->repair->o, &m->place, m->healthy))
     useless = true; /* Even with that chunk, the row cannot be what a client was promised. */
-  (void)pace_spend(m->repair, reply->ver.nonce);
-  if (reply->err == 0 && (reply->flags & PEER_MORE)) {
-    mend_verify_former(m, reply->ver.hlc);
+  (void)pace_spend(m->repair, reply->verify.bytes_read);
+  if (reply->err == 0 && reply->verify.more) {
+    mend_verify_former(m, reply->verify.unit_next);
   } else if (useless) {
     m->formers &= m->formers - 1;
     mend_verify_former(m, 0);
@@ -179,7 +184,7 @@ static void mend_set_aside(struct mend *m, enum heal_reason reason) {
 static void mend_stored(void *arg) {
   struct mend *m = arg;
   const struct peer_reply *reply = round_reply(&m->calls, m->slot);
-  bool needless = reply->flags & PEER_SUPERSEDED;
+  bool needless = reply->repair.needless;
   if (m->rebuilt && (reply->err < 0 || needless)) rebuild_discard(m->rebuild);
   rebuild_close(TAKE(m->rebuild));
   mend_give_permit(m);
@@ -200,17 +205,16 @@ static void mend_stored(void *arg) {
 
 static void mend_store(struct mend *m) {
   struct peer_request req = {.verb = PEER_REPAIR,
-                             .mode = m->rebuilt ? REPAIR_CHUNK : REPAIR_ROW,
                              .row = m->bytes,
-                             .data_id = m->row.data_id,
-                             .limit = m->undecided,
-                             .age_ms = m->own.ticket,
-                             .missing = m->lacking | (m->silent & m->entry.missing)};
+                             .repair = {.op = m->rebuilt ? REPAIR_CHUNK : REPAIR_ROW,
+                                        .missing = m->lacking | (m->silent & m->entry.missing),
+                                        .ticket = m->own.ticket,
+                                        .chunk_only = m->undecided}};
   const struct peer_unit *units =
       m->rebuilt ? rebuild_units(m->rebuild, m->slot, &req.unit_count) : NULL;
   if (units) memcpy(req.units, units, req.unit_count * sizeof *units);
-  if (units && mend_is_file(m)) req.flags = PEER_SEGMENT;
-  if (!m->whole) req.missing |= 1u << m->slot;
+  req.to_segment = units && mend_is_file(m);
+  if (!m->whole) req.repair.missing |= 1u << m->slot;
   mend_ask(m, 1u << m->slot, req, mend_stored);
 }
 
@@ -375,8 +379,9 @@ static void mend_compared(struct mend *m, const struct others *o) {
     return;
   }
   m->result = (missing & ~m->entry.missing) != 0;
-  mend_ask(m, UINT32_MAX, (struct peer_request){.verb = PEER_COMMIT, .missing = missing},
-           mend_queued);
+  struct peer_request req = {
+      .verb = PEER_COMMIT, .commit = {.missing = missing, .of_mark = m->entry.place & PLACE_MARK}};
+  mend_ask(m, UINT32_MAX, req, mend_queued);
 }
 
 /* Learns what an unreadable row was, and begins again. If no other drive has it, it was superseded
@@ -388,8 +393,8 @@ static void mend_identify(struct mend *m, const struct others *o) {
     mend_look(m);
   } else if (m->own.unreadable && (o->vacant || o->ended)) {
     m->result = 1;
-    mend_ask(m, 1u << m->slot, (struct peer_request){.verb = PEER_REPAIR, .mode = REPAIR_FORGET},
-             mend_end);
+    mend_ask(m, 1u << m->slot,
+             (struct peer_request){.verb = PEER_REPAIR, .repair.op = REPAIR_FORGET}, mend_end);
   } else {
     mend_set_aside(m, HEAL_FEW_DRIVES);
   }
@@ -440,12 +445,9 @@ static void mend_judge(void *arg) {
     mend_heal(m);
 }
 
-static void mend_look_at(struct mend *m, uint32_t slots, uint8_t flags, void (*done)(void *)) {
-  struct peer_request req = {.verb = PEER_LOOK,
-                             .flags = flags,
-                             .mode = m->entry.place,
-                             .ver = m->entry.ver,
-                             .data_id = m->entry.op_id};
+static void mend_look_at(struct mend *m, uint32_t slots, bool wants_inline, void (*done)(void *)) {
+  struct peer_request req = {
+      .verb = PEER_LOOK, .ver = m->entry.ver, .look = {work_target(&m->entry), wants_inline}};
   round_ask_slots(&m->looks, &m->place, m->entry.key, slots, req);
   round_wait(&m->looks, done);
 }
@@ -456,15 +458,15 @@ static void mend_checked(struct mend *m) {
   if (m->role != MEND_SCRUB && m->whole && m->own.chosen)
     mend_healed(m);
   else
-    mend_look_at(m, ~(1u << m->slot), m->role == MEND_SCRUB ? 0 : PEER_WANT_INLINE, mend_judge);
+    mend_look_at(m, ~(1u << m->slot), m->role != MEND_SCRUB, mend_judge);
 }
 
 static void mend_verified(void *arg) {
   struct mend *m = arg;
   const struct peer_reply *reply = round_reply(&m->calls, m->slot);
-  uint64_t pause_ms = pace_spend(m->repair, reply->ver.nonce);
-  if (reply->err == 0 && (reply->flags & PEER_MORE)) {
-    m->unit = reply->ver.hlc;
+  uint64_t pause_ms = pace_spend(m->repair, reply->verify.bytes_read);
+  if (reply->err == 0 && reply->verify.more) {
+    m->unit = reply->verify.unit_next;
     round_sleep(&m->calls, pause_ms, mend_verify);
     return;
   }
@@ -488,7 +490,7 @@ static void mend_verified(void *arg) {
 
 static void mend_verify(void *arg) {
   struct mend *m = arg;
-  struct peer_request req = {.verb = PEER_VERIFY, .row = m->bytes, .unit_first = m->unit};
+  struct peer_request req = {.verb = PEER_VERIFY, .row = m->bytes, .verify.unit_first = m->unit};
   mend_ask(m, 1u << m->slot, req, mend_verified);
 }
 
@@ -499,7 +501,8 @@ static void mend_verify_first(struct permit_wait *permit) {
 /* Tombstones and marks are compared by their purge. Those of an earlier release enter its queue
  * here. */
 static void mend_list_for_purge(struct mend *m) {
-  struct peer_request req = {.verb = PEER_REPAIR, .row = m->bytes, .age_ms = m->own.ticket};
+  struct peer_request req = {
+      .verb = PEER_REPAIR, .row = m->bytes, .repair = {.op = REPAIR_ROW, .ticket = m->own.ticket}};
   mend_ask(m, 1u << m->slot, req, mend_queued);
 }
 
@@ -538,7 +541,7 @@ static void mend_look(void *arg) {
   m->whole = m->rebuilt = m->undecided = false;
   m->unit = m->avoided = m->suspected = 0;
   m->bytes = (struct slice){0};
-  mend_look_at(m, 1u << m->slot, 0, mend_looked);
+  mend_look_at(m, 1u << m->slot, false, mend_looked);
 }
 
 static void mend_note_wave(struct mend *m) {
@@ -578,8 +581,7 @@ bool mend_start(struct walk *w, const struct peer_work *e, enum mend_role role,
   const uint32_t dropped = role == MEND_CHUNK ? e->missing & ~slots_all(place.n) : 0;
   m->result = dropped != 0;
   if (dropped)
-    mend_ask(m, 1u << slot, (struct peer_request){.verb = PEER_HEALED, .missing = dropped},
-             mend_end);
+    mend_ask(m, 1u << slot, mend_healed_request(m, dropped), mend_end);
   else
     mend_look(m);
   return true;

@@ -137,16 +137,21 @@ static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice curs
   m->paced = verb == PEER_WORK;
   w->width = m->paced && r->pace.clients ? MIRROR_WIDTH_BUSY : MIRROR_WIDTH;
   w->source = r->o->peers[m->drive];
+  const struct work_request page = {.list = WORK_HOME,
+                                    .slots = slice_of(m->filter, partition_count),
+                                    .limit = m->paced ? MIRROR_PAGE : PEER_LIST_ENTRIES_MAX};
   w->req = (struct peer_request){
       .verb = verb,
-      .mode = WORK_HOME,
       .epoch = epoch_in_wave((uint32_t)object_layer_epoch(r->o, w->source), m->placement->wave),
-      .bucket = m->from.uuid,
-      .data_id = m->drives[m->drive].keeps ? m->to.uuid : (struct id128){{0}},
-      .ver = m->frozen,
-      .age_ms = version_is_zero(&m->frozen) ? MIRROR_UNDECIDED_MS : 0,
-      .prefix = slice_of(m->filter, partition_count),
-      .limit = m->paced ? MIRROR_PAGE : PEER_LIST_ENTRIES_MAX};
+      .bucket = m->from.uuid};
+  if (verb == PEER_WORK)
+    w->req.work = page;
+  else
+    w->req.watch = (struct watch_request){
+        .page = page,
+        .filled_home = m->drives[m->drive].keeps ? m->to.uuid : (struct id128){{0}},
+        .frozen = m->frozen,
+        .undecided_ms = version_is_zero(&m->frozen) ? MIRROR_UNDECIDED_MS : 0};
   memcpy(w->cursor, cursor.data, cursor.len);
   w->cursor_len = cursor.len;
   w->failed = 0;
@@ -194,14 +199,14 @@ static void mirror_scanned(struct walk *w) {
 static void mirror_watched(struct walk *w) {
   struct mirror *m = container_of(w, struct mirror, walk);
   struct mirror_drive *d = &m->drives[m->drive];
-  const unsigned flags = round_reply(&w->round, 0)->flags;
+  const struct watch_reply said = round_reply(&w->round, 0)->watch;
   if (w->err == 0 && w->cursor_len < WATCH_CURSOR_BYTES) w->err = ERR_PROTOCOL;
   if (!mirror_page_passed(m)) return;
   memcpy(d->cursor, w->cursor, WATCH_CURSOR_BYTES);
   if (d->state == READER_UNKNOWN)
     reader_scan_set(d,
                     slice_of(w->cursor + WATCH_CURSOR_BYTES, w->cursor_len - WATCH_CURSOR_BYTES));
-  if (flags & PEER_MORE) {
+  if (said.more) {
     mirror_next(m);
     return;
   }
@@ -209,8 +214,8 @@ static void mirror_watched(struct walk *w) {
     mirror_page(m, PEER_WORK, reader_scan(d), mirror_scanned);
     return;
   }
-  if (((flags & WATCH_UNDECIDED) && !MUTANT(SWITCH_UNDECIDED)) ||
-      (!version_is_zero(&m->frozen) && !(flags & WATCH_FROZEN)))
+  if ((said.undecided && !MUTANT(SWITCH_UNDECIDED)) ||
+      (!version_is_zero(&m->frozen) && !said.frozen))
     m->undecided = true;
   else
     d->state = READER_QUIET;

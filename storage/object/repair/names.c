@@ -95,8 +95,8 @@ static void names_found(struct peer_call *call) {
 }
 
 static void names_next(struct bucket_names *n) {
-  struct peer_request req = {
-      .verb = PEER_LIST, .flags = PEER_FROM_AFTER, .from = slice_str(n->name), .limit = 1};
+  struct peer_request req = {.verb = PEER_LIST,
+                             .list = {.from = slice_str(n->name), .after = true, .limit = 1}};
   while (n->drive < n->o->map->drive_count && !n->drives[n->drive]) n->drive++;
   if (n->drive < n->o->map->drive_count)
     names_ask(n, req, names_found);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/object.h"
 #include "storage/object/quorum/key_read.h"
@@ -24,8 +25,9 @@ struct purge_one {
   struct peer_work entry;
   struct key_place place;
   struct round round;
-  struct id128 floor;
-  uint8_t found; /* the SURVEY_ flags of any drive */
+  struct version floor;
+  unsigned quiet; /* counts the quiet drives */
+  uint32_t found; /* the SURVEY_ flags of any drive */
   int result;
 };
 
@@ -40,18 +42,19 @@ static void one_end(void *arg) {
 
 static void one_ask(struct purge_one *p, struct peer_request req, void (*done)(void *)) {
   req.ver = p->entry.ver;
-  req.data_id = p->entry.op_id;
+
   round_ask_slots(&p->round, &p->place, p->entry.key, UINT32_MAX, req);
   round_wait(&p->round, done);
 }
 
 static void one_purge(struct purge_one *p) {
   bool named = p->found & SURVEY_NAMED;
+  INVARIANT(p->quiet >= p->place.n);
   struct peer_request req = {.verb = PEER_PURGE,
-                             .flags = !named && (p->found & SURVEY_HAS_PARTS) ? PEER_OVER : 0,
-                             .mode = p->entry.place,
-                             .limit = named,
-                             .from = slice_of(&p->floor, sizeof p->floor)};
+                             .purge = {.target = work_target(&p->entry),
+                                       .floor = p->floor,
+                                       .upload_is_named = named,
+                                       .ends_upload = !named && (p->found & SURVEY_HAS_PARTS)}};
   p->result = 1;
   one_ask(p, req, one_end);
 }
@@ -96,26 +99,26 @@ static void register_look(struct purge_one *p) {
 
 static void one_surveyed(void *arg) {
   struct purge_one *p = arg;
-  struct version floor = {0};
+
   unsigned quiet = MUTANT(PURGE_WITHOUT_ONE);
   uint32_t lacking = 0;
   bool mark = p->entry.place & PLACE_MARK;
   for (unsigned i = 0; i < p->place.n; i++) {
     const struct peer_reply *reply = round_reply(&p->round, i);
     if (reply->err < 0) continue;
-    version_raise(&floor, &reply->ver);
-    p->found |= reply->flags;
-    quiet += (reply->flags & SURVEY_QUIET) != 0;
-    if (reply->flags & SURVEY_LACKS) lacking |= 1u << i;
+    version_raise(&p->floor, &reply->survey.floor);
+    p->found |= reply->survey.found;
+    quiet += (reply->survey.found & SURVEY_QUIET) != 0;
+    if (reply->survey.found & SURVEY_LACKS) lacking |= 1u << i;
   }
   if (MUTANT(PURGE_ON_ONE_WORD) && quiet) quiet = p->place.n;
-  p->floor = version_as_id(&floor);
+  p->quiet = quiet;
   bool disputed = (p->found & SURVEY_NAMED) && (p->found & SURVEY_OVER);
   if (quiet < p->place.n && lacking)
-    one_ask(p,
-            (struct peer_request){
-                .verb = PEER_COMMIT, .flags = mark ? PEER_MARK : 0, .missing = lacking},
-            one_end);
+    one_ask(
+        p,
+        (struct peer_request){.verb = PEER_COMMIT, .commit = {.missing = lacking, .of_mark = mark}},
+        one_end);
   else if (quiet < p->place.n || disputed)
     one_end(p);
   else if (mark && space_of(&p->entry.bucket) == SPACE_OBJECTS &&
@@ -146,7 +149,8 @@ static void bucket_told(void *arg) {
     return;
   }
   p->result = 1;
-  bucket_ask_all(p, (struct peer_request){.verb = PEER_PURGE, .mode = PLACE_BUCKET}, one_end);
+  bucket_ask_all(p, (struct peer_request){.verb = PEER_PURGE, .purge.target.place = PLACE_BUCKET},
+                 one_end);
 }
 
 /* ---- the pass ---- */
@@ -175,11 +179,12 @@ static bool purge_entry(struct walk *w, struct peer_work *e) {
   p->place = place;
   /* No push of another state can follow the highest version. */
   struct peer_request deleted = {
-      .verb = PEER_BUCKET, .bucket_state = BUCKET_DELETED, .ver = {UINT64_MAX, UINT64_MAX}};
+      .verb = PEER_BUCKET, .set_bucket.state = BUCKET_DELETED, .ver = {UINT64_MAX, UINT64_MAX}};
   if (e->place == PLACE_BUCKET)
     bucket_ask_all(p, deleted, bucket_told);
   else
-    one_ask(p, (struct peer_request){.verb = PEER_SURVEY, .mode = e->place}, one_surveyed);
+    one_ask(p, (struct peer_request){.verb = PEER_SURVEY, .survey.target = work_target(e)},
+            one_surveyed);
   return true;
 }
 
@@ -193,17 +198,17 @@ static void purge_page_done(struct walk *w) {
 }
 
 /* A former drive that has lost its index has no rows for the chunks that the wave still needs. */
-static struct peer_request purge_tidy(const struct own *own) {
+static struct tend_request purge_tidy(const struct own *own) {
   const struct placement *p = own->repair->o->placement;
-  struct peer_request req = {.mode = TEND_TIDY};
-  for (unsigned i = 0; i < p->pool_count; i++) req.limit |= p->moves[i] != NULL;
-  return req;
+  struct tend_request tidy = {.op = TEND_TIDY};
+  for (unsigned i = 0; i < p->pool_count; i++) tidy.keeps_chunks |= p->moves[i] != NULL;
+  return tidy;
 }
 
 static void purge_tidied(void *arg) {
   struct walk *w = arg;
   const struct peer_reply *reply = round_reply(&w->round, 0);
-  if (reply->err == 0 && (reply->flags & PEER_MORE))
+  if (reply->err == 0 && reply->tend.more)
     walk_tend(w, purge_tidy(w->own), purge_tidied);
   else
     walk_page(w);
@@ -213,7 +218,7 @@ void purge_consider(struct own *own, const struct peer_state *state) {
   struct walk *w =
       state->untidy || state->purge_entries ? walk_new(own, TASK_PURGE, sizeof *w) : NULL;
   if (!w) return;
-  w->req.mode = WORK_PURGE;
+  w->req.work.list = WORK_PURGE;
   w->width = DIV_UP(PURGE_WIDTH, own->repair->own_count);
   w->entry = purge_entry;
   w->page_done = purge_page_done;

@@ -129,7 +129,7 @@ static void relocation_push(struct relocation *l, const struct bucket_info *home
   struct peer_request req = {.verb = PEER_BUCKET,
                              .pool = (uint8_t)home->pool,
                              .bucket = home->uuid,
-                             .bucket_state = (uint8_t)state,
+                             .set_bucket.state = state,
                              .ver = l->row.ver};
   placement_free(l->placement);
   l->placement = placement_hold(o->placement);

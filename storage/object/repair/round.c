@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/repair/impl.h"
 
@@ -21,7 +22,7 @@ int round_open(struct round *rd, struct repair *r, unsigned count, void *arg) {
 }
 
 void round_close(struct round *rd) {
-  assert(rd->pending == 0);
+  INVARIANT(rd->pending == 0);
   for (unsigned i = 0; i < rd->count; i++) peer_call_release(&rd->calls[i].call);
   free(rd->calls);
 }

@@ -51,15 +51,15 @@ static void scrub_page_done(struct walk *w) {
     walk_end(w, SCRUB_RETRY_MS);
     return;
   }
-  struct peer_request note = {.mode = TEND_SCRUB_NOTE,
-                              .age_ms = s->state.number,
-                              .from = slice_of(w->cursor, w->cursor_len),
-                              .limit = w->entries,
-                              .missing = (uint32_t)(w->changed - s->noted_findings)};
+  struct tend_request tend = {.op = TEND_SCRUB_NOTE,
+                              .note = {.scrub_number = s->state.number,
+                                       .cursor = slice_of(w->cursor, w->cursor_len),
+                                       .rows = w->entries,
+                                       .findings = (uint32_t)(w->changed - s->noted_findings)}};
   s->noted_findings = w->changed;
-  s->state.rows += note.limit;
-  s->state.findings += note.missing;
-  walk_tend(w, note, scrub_noted);
+  s->state.rows += tend.note.rows;
+  s->state.findings += tend.note.findings;
+  walk_tend(w, tend, scrub_noted);
 }
 
 static bool scrub_entry(struct walk *w, struct peer_work *e) {
@@ -96,7 +96,7 @@ void scrub_consider(struct own *own, const struct peer_state *state) {
   if (!s) return;
   struct walk *w = &s->walk;
   if (!now->flags) {
-    walk_tend(w, (struct peer_request){.mode = TEND_SCRUB_START, .limit = SCRUB_CHUNKS},
+    walk_tend(w, (struct tend_request){.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
               scrub_begun);
     return;
   }
@@ -104,8 +104,8 @@ void scrub_consider(struct own *own, const struct peer_state *state) {
   s->drive_rows = state->rows;
   w->cursor_len = now->cursor.len;
   if (w->cursor_len) memcpy(w->cursor, now->cursor.data, w->cursor_len);
-  w->req.mode = WORK_ALL;
-  w->req.limit = SCRUB_PAGE_ROWS;
+  w->req.work.list = WORK_ALL;
+  w->req.work.limit = SCRUB_PAGE_ROWS;
   w->entry = scrub_entry;
   w->page_done = scrub_page_done;
   if ((own->scrub_number == now->number && own->scrub_pools.count == r->o->map->pool_count) ||

@@ -32,14 +32,14 @@ static void shed_noted(void *arg) {
 static void shed_page_done(struct walk *w) {
   struct shed *s = container_of(w, struct shed, walk);
   /* A drive that was only told of an upload's end has no row and no reminder that names it. */
-  bool rows_done = !w->cursor_len && w->req.mode == WORK_ALL && !MUTANT(SHED_KEEPS_ENDS);
-  if (rows_done) w->req.mode = WORK_ENDS;
+  bool rows_done = !w->cursor_len && w->req.work.list == WORK_ALL && !MUTANT(SHED_KEEPS_ENDS);
+  if (rows_done) w->req.work.list = WORK_ENDS;
   if (w->err < 0 || w->failed)
     shed_end(s, false);
   else if (w->cursor_len || rows_done)
     walk_page(w);
   else
-    walk_tend(w, (struct peer_request){.mode = TEND_SHED, .epoch = s->left}, shed_noted);
+    walk_tend_wave(w, s->left, (struct tend_request){.op = TEND_SHED}, shed_noted);
 }
 
 static bool shed_keeps(const struct shed *s, unsigned pool, unsigned part) {
@@ -59,7 +59,8 @@ static bool shed_entry(struct walk *w, struct peer_work *e) {
     e->pool = MAP_POOL_SYSTEM;
   }
   return !shed_keeps(s, e->pool, part) &&
-         walk_repair(w, e, (struct peer_request){.mode = REPAIR_SHED, .partition = (uint16_t)part});
+         walk_repair(w, e,
+                     (struct peer_request){.repair.op = REPAIR_SHED, .partition = (uint16_t)part});
 }
 
 static void shed_loaded(void *arg, int err) {
@@ -90,7 +91,7 @@ void shed_start(struct own *own) {
   struct walk *w = &s->walk;
   s->placement = placement_hold(own->repair->o->placement);
   s->left = epoch_in_wave(0, s->placement->drives[own->peer->drive].left);
-  w->req.mode = WORK_ALL;
+  w->req.work.list = WORK_ALL;
   w->req.epoch = epoch_in_wave(0, s->placement->wave);
   w->width = SHED_WIDTH;
   w->entry = shed_entry;

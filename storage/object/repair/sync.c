@@ -199,19 +199,18 @@ static void sync_voted(void *arg) {
 }
 
 static void sync_vote(struct sync *s) {
-  struct peer_request req = {.mode = s->rejoins ? TEND_JOIN : TEND_ARRIVE,
-                             .epoch = s->walk.req.epoch,
-                             .ver = s->highest,
-                             .limit = s->owes || (!s->clones && s->former >= 0)};
+  struct tend_request tend = {
+      .op = s->rejoins ? TEND_JOIN : TEND_ARRIVE,
+      .vote = {.floor = s->highest, .owes_compare = s->owes || (!s->clones && s->former >= 0)}};
   /* A drive that stays in a drop has all its promises. */
-  if (!s->rejoins && s->placement->resize == RESIZE_DROP) req.ver = (struct version){0};
-  if (sync_has_sources(s)) walk_tend(&s->walk, req, sync_voted);
+  if (!s->rejoins && s->placement->resize == RESIZE_DROP) tend.vote.floor = (struct version){0};
+  if (sync_has_sources(s)) walk_tend_wave(&s->walk, s->walk.req.epoch, tend, sync_voted);
 }
 
 static void sync_cloned(void *arg) {
   struct sync *s = arg;
   const struct peer_reply *reply = round_reply(&s->walk.round, 0);
-  if (reply->err < 0 || !(reply->flags & INSTALL_INTACT)) s->sources[s->former] = false;
+  if (reply->err < 0 || !reply->install.intact) s->sources[s->former] = false;
   sync_vote(s);
 }
 
@@ -241,7 +240,8 @@ static bool sync_awaits_former(const struct sync *s) {
 static bool sync_entry(struct walk *w, struct peer_work *e) {
   struct sync *s = container_of(w, struct sync, walk);
   struct peer_request req = {
-      .mode = REPAIR_BUCKET, .row = e->row, .missing = e->missing, .limit = e->bucket_state};
+      .row = e->row,
+      .repair = {.op = REPAIR_BUCKET, .missing = e->missing, .bucket_state = e->bucket_state}};
   if (e->place == PLACE_BUCKET) {
     w->failed += !bucket_pools_learn(&s->pools, e);
     return walk_repair(w, e, req);
@@ -251,24 +251,25 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
       !sync_gives(s, e->pool, req.partition, w->source->drive))
     return false;
   req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
-  req.mode = REPAIR_UPLOAD;
-  req.limit = e->chosen;
+  req.repair.op = REPAIR_UPLOAD;
+  req.repair.upload_is_over = e->chosen;
   if (e->place == PLACE_UPLOAD) return walk_repair(w, e, req);
   if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
     s->sources[w->source->drive] = false;
     if (s->clones) w->own->wave_spoiled = s->placement->wave;
     if (s->clones || sync_is_covered(s) || sync_awaits_former(s)) return false;
     s->sources[w->source->drive] = true;
-    return walk_repair(w, e, (struct peer_request){.mode = REPAIR_BLANK, .limit = e->doubted});
+    return walk_repair(
+        w, e, (struct peer_request){.repair = {.op = REPAIR_BLANK, .may_be_mark = e->doubted}});
   }
   if (!s->rejoins && s->placement->resize && MUTANT(RESIZE_UNCOPIED)) return false;
-  req.mode = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
+  req.repair.op = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
   return (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) && walk_repair(w, e, req);
 }
 
 static void sync_page_again(void *arg) {
   struct walk *w = arg;
-  w->cursor_len = w->req.from.len;
+  w->cursor_len = w->req.work.cursor.len;
   walk_page(w);
 }
 
@@ -296,7 +297,7 @@ static void sync_copy_next(struct walk *w) {
   if (w->failed) {
     /* A drive that stays in a drop has rows of its own. An unreadable one may be in the way. */
     if (s->may_scrub)
-      walk_tend(w, (struct peer_request){.mode = TEND_SCRUB_START, .limit = SCRUB_HURRIES},
+      walk_tend(w, (struct tend_request){.op = TEND_SCRUB_START, .scrub_flags = SCRUB_HURRIES},
                 sync_unstored);
     else
       sync_unstored(s);
@@ -317,8 +318,8 @@ static void sync_copy_next(struct walk *w) {
 
 static void sync_copy(struct sync *s) {
   struct walk *w = &s->walk;
-  w->req.mode = WORK_ALL;
-  w->req.prefix = slice_of(s->partitions, partition_count);
+  w->req.work.list = WORK_ALL;
+  w->req.work.slots = slice_of(s->partitions, partition_count);
   w->width = SYNC_WIDTH;
   w->entry = sync_entry;
   w->page_done = sync_copy_next;
@@ -347,7 +348,7 @@ static void sync_loaded(void *arg, int err) {
   if (err < 0)
     sync_end(s, "the buckets cannot be listed");
   else if (s->rejoins)
-    walk_tend(&s->walk, (struct peer_request){.mode = TEND_WIPE}, sync_wiped);
+    walk_tend(&s->walk, (struct tend_request){.op = TEND_WIPE}, sync_wiped);
   else
     sync_copy(s);
 }
@@ -362,7 +363,7 @@ static bool sync_installed(struct sync *s) {
   }
   s->former_answered = !s->rejoins && s->former >= 0 && s->sources[s->former];
   s->clones = s->former_answered && s->walk.own->wave_spoiled != s->placement->wave &&
-              (round_reply(&s->walk.round, (unsigned)s->former)->flags & INSTALL_INTACT);
+              round_reply(&s->walk.round, (unsigned)s->former)->install.intact;
   return sync_has_sources(s);
 }
 
@@ -372,7 +373,7 @@ static void sync_install(struct sync *s, uint32_t wave, void (*done)(void *)) {
   for (unsigned d = 0; d < rd->count; d++) {
     struct peer_request req = {
         .verb = PEER_INSTALL,
-        .epoch = epoch_in_wave((uint32_t)round_reply(rd, d)->ver.nonce, wave)};
+        .epoch = epoch_in_wave((uint32_t)round_reply(rd, d)->install.opened, wave)};
     if (s->sources[d]) round_ask(rd, d, rd->repair->o->peers[d], &req);
   }
   round_wait(rd, done);
@@ -384,7 +385,7 @@ static void sync_retired(void *arg) {
   if (!sync_installed(s)) return;
   for (unsigned d = 0; d < rd->count; d++)
     if (s->clones ? (int)d == s->former : s->sources[d])
-      version_raise(&s->highest, &round_reply(rd, d)->ver);
+      version_raise(&s->highest, &round_reply(rd, d)->install.highest);
   /* The list of buckets may need the very slots that a wave of the system pool moves. */
   bool system = !s->rejoins && s->placement->moves[MAP_POOL_SYSTEM];
   if (system || !bucket_pools_load(&s->pools, rd->repair->o, sync_loaded, s)) sync_loaded(s, 0);
@@ -402,7 +403,7 @@ static void sync_opened(void *arg) {
   /* This run lists the buckets in the new epochs, whether or not a PONG has told of them. */
   for (unsigned d = 0; d < rd->count; d++) {
     struct peer *peer = rd->repair->o->peers[d];
-    if (s->sources[d]) peer->epoch = (uint32_t)round_reply(rd, d)->ver.nonce;
+    if (s->sources[d]) peer->epoch = (uint32_t)round_reply(rd, d)->install.opened;
   }
   round_sleep(rd, rd->repair->options.epoch_grace_ms, sync_retire);
 }
@@ -462,7 +463,7 @@ void sync_consider(struct own *own, const struct peer_state *state) {
   s->walk.req.epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, p->wave);
   sync_survey(s, r->census);
   if (state->level < LEVEL_REPAIR) {
-    walk_tend(&s->walk, (struct peer_request){.mode = TEND_LEVEL}, sync_levelled);
+    walk_tend(&s->walk, (struct tend_request){.op = TEND_LEVEL}, sync_levelled);
   } else if (!rejoins && s->former < 0 && !p->resize) {
     sync_vote(s);
   } else if (!rejoins) {

@@ -18,7 +18,7 @@ void *walk_new(struct own *own, enum task task, size_t size) {
   w->own = own;
   w->task = task;
   w->source = own->peer;
-  w->req = (struct peer_request){.verb = PEER_WORK, .limit = PEER_LIST_ENTRIES_MAX};
+  w->req = (struct peer_request){.verb = PEER_WORK, .work.limit = PEER_LIST_ENTRIES_MAX};
   w->began_ms = env_now_ms(r->o->env);
   own->runs[task] = true;
   r->tasks++;
@@ -91,7 +91,8 @@ static void walk_paged(void *arg) {
 }
 
 void walk_page(struct walk *w) {
-  w->req.from = slice_of(w->cursor, w->cursor_len);
+  struct work_request *page = w->req.verb == PEER_WATCH ? &w->req.watch.page : &w->req.work;
+  page->cursor = slice_of(w->cursor, w->cursor_len);
   round_ask(&w->round, 0, w->source, &w->req);
   round_wait(&w->round, walk_paged);
 }
@@ -126,8 +127,9 @@ bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request 
   return true;
 }
 
-void walk_tend(struct walk *w, struct peer_request req, void (*done)(void *walk)) {
-  req.verb = PEER_TEND;
+void walk_tend_wave(struct walk *w, uint64_t epoch, struct tend_request tend,
+                    void (*done)(void *walk)) {
+  struct peer_request req = {.verb = PEER_TEND, .epoch = epoch, .tend = tend};
   round_ask(&w->round, 0, w->own->peer, &req);
   round_wait(&w->round, done);
 }

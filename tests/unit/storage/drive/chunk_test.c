@@ -38,7 +38,7 @@ static int stage(const struct bed_object *o, uint64_t first, unsigned count) {
 static int drop(const struct bed_object *o) {
   struct peer_request req = bed_request(PEER_DROP, "");
   struct peer_reply reply;
-  req.data_id = o->data_id;
+  req.chunk.data_id = o->data_id;
   drive_stage(bed.drive, &req, &reply);
   return reply.err;
 }
@@ -76,7 +76,7 @@ Test(chunk, staged_sealed_accepted_fetched_and_still_there_after_a_restart) {
   cr_assert_eq(bed_fetch(&bed, &big), 0);
   struct peer_rows rows;
   uint8_t *body;
-  cr_assert_eq(bed_read(&bed, "big", PEER_WANT_INLINE, &rows, &body), 0);
+  cr_assert_eq(bed_read(&bed, "big", true, &rows, &body), 0);
   cr_assert_eq(rows.rows[0].chunk_state, CHUNK_WHOLE);
   cr_assert_null(rows.inline_chunk.data, "it is a file");
   free(body);
@@ -172,7 +172,7 @@ Test(chunk, an_unfinished_or_unsealed_stage_is_no_chunk) {
   struct peer_request more = bed_request(PEER_STAGE, "");
   struct peer_reply reply;
   bed_units(&more, &big, 0, 1);
-  more.unit_first = big.unit_count;
+  more.chunk.unit_first = big.unit_count;
   drive_stage(bed.drive, &more, &reply);
   cr_assert_eq(reply.err, ERR_INVALID, "closed");
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
@@ -316,7 +316,7 @@ Test(chunk, a_superseded_accept_leaves_no_file) {
   bed_commit(&bed, "big", 20, 0);
   struct peer_reply reply = bed_accept_staged(&bed, &big);
   cr_assert_eq(reply.err, 0);
-  cr_assert_eq(reply.flags, PEER_SUPERSEDED);
+  cr_assert(reply.accept.superseded);
   cr_assert_eq(stages_open(), 0);
   cr_assert_eq(bed_files(&bed), 0);
   bed_object_free(&tomb);
@@ -348,7 +348,7 @@ Test(chunk, fetch_refuses_what_is_not_there) {
   static uint8_t room[BED_UNIT_BYTES];
   struct peer_request req = bed_request(PEER_FETCH, "");
   struct peer_reply reply;
-  req.data_id = big.data_id;
+  req.chunk.data_id = big.data_id;
   req.unit_count = 1;
   req.units[0] = (struct peer_unit){.data = room, .len = sizeof room};
   drive_read(bed.drive, &req, &reply);
@@ -365,13 +365,13 @@ Test(chunk, fetch_refuses_what_is_not_there) {
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, ERR_INVALID, "no room");
   req.units[0].len = sizeof room;
-  req.unit_first = big.unit_count;
+  req.chunk.unit_first = big.unit_count;
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, ERR_INVALID);
-  req.unit_first = UINT64_MAX;
+  req.chunk.unit_first = UINT64_MAX;
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, ERR_INVALID);
-  req.unit_first = 0;
+  req.chunk.unit_first = 0;
   req.slot = BED_SLOT + 1;
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, ERR_NO_CHUNK);

@@ -193,9 +193,8 @@ struct peer_request bed_request(enum peer_verb verb, const char *key) {
 void bed_units(struct peer_request *req, const struct bed_object *o, uint64_t first,
                unsigned count) {
   struct stripe_geometry g = row_geometry(&o->row);
-  req->data_id = o->data_id;
-  req->profile = o->row.profile;
-  req->unit_first = first;
+  if (req->verb != PEER_ACCEPT)
+    req->chunk = (struct chunk_request){o->data_id, o->row.profile, first};
   req->unit_count = count;
   for (unsigned i = 0; i < count; i++)
     req->units[i] =
@@ -248,7 +247,7 @@ struct peer_reply bed_accept_staged(struct bed *b, const struct bed_object *o) {
 void bed_commit(struct bed *b, const char *key, uint64_t ver, uint32_t missing) {
   struct peer_request req = bed_request(PEER_COMMIT, key);
   req.ver = bed_ver(ver);
-  req.missing = missing;
+  req.commit.missing = missing;
   BED_CHECK(bed_apply(b, &req).err == 0);
 }
 
@@ -262,11 +261,11 @@ void bed_housekeep(struct bed *b) {
   for (unsigned i = 0; i < 100 && drive_housekeep(b->drive, 256) == 0; i++) continue;
 }
 
-int bed_read(struct bed *b, const char *key, uint8_t flags, struct peer_rows *ret_rows,
+int bed_read(struct bed *b, const char *key, bool wants_inline, struct peer_rows *ret_rows,
              uint8_t **ret_body) {
   struct peer_request req = bed_request(PEER_READ, key);
   struct peer_reply reply;
-  req.flags = flags;
+  req.read.wants_inline = wants_inline;
   drive_read(b->drive, &req, &reply);
   *ret_body = reply.body;
   if (reply.err < 0) return reply.err;

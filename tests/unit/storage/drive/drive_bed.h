@@ -74,7 +74,7 @@ void bed_commit(struct bed *b, const char *key, uint64_t ver, uint32_t missing);
 struct peer_reply bed_promise(struct bed *b, const char *key, uint64_t ver);
 void bed_housekeep(struct bed *b);
 /* Decoded; views stand in *body, which the caller frees. */
-int bed_read(struct bed *b, const char *key, uint8_t flags, struct peer_rows *ret_rows,
+int bed_read(struct bed *b, const char *key, bool wants_inline, struct peer_rows *ret_rows,
              uint8_t **ret_body);
 /* FETCH of the whole chunk, checked against the object's: 0 or the error. */
 int bed_fetch(struct bed *b, const struct bed_object *o);

@@ -209,7 +209,7 @@ Test(fault, a_full_disk_fails_the_request_only) {
     cr_assert_eq(reply.err, ERR_NO_SPACE, "call %u: %s", fail_at, err_name(reply.err));
     cr_assert(!drive_failed(bed.drive));
     struct peer_request drop = bed_request(PEER_DROP, "");
-    drop.data_id = o.data_id;
+    drop.chunk.data_id = o.data_id;
     drive_stage(bed.drive, &drop, &reply);
     cr_assert_eq(bed_files(&bed), 0);
   }

@@ -141,7 +141,7 @@ static void *worker_main(void *arg) {
     waiting_init(&commits[i]);
     commits[i].req = bed_request(PEER_COMMIT, keys[i]);
     commits[i].req.ver = o.row.ver;
-    commits[i].req.missing = i % 10 == 0;
+    commits[i].req.commit.missing = i % 10 == 0;
     waiting_submit(wk->lanes, &commits[i]); /* lazily: the test does not wait */
     read_back(wk, w, &o);
     bed_object_free(&o);
@@ -343,7 +343,7 @@ static void check_refused_seal(void) {
   w.req.unit_count = 0;
   BED_CHECK(run(lanes, &w) == ERR_NO_CHUNK);
   w.req = bed_request(PEER_DROP, "");
-  w.req.data_id = o.data_id;
+  w.req.chunk.data_id = o.data_id;
   BED_CHECK(run(lanes, &w) == 0);
   lanes_stop(lanes);
   BED_CHECK(bed_files(&b) == 0);

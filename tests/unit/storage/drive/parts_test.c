@@ -45,7 +45,7 @@ static int commit(const struct bed_object *o) {
   struct peer_request req = bed_request(PEER_COMMIT, o->key);
   req.bucket = o->bucket;
   req.ver = o->row.ver;
-  if (o->row.kind == ROW_KILLED) req.flags = PEER_MARK;
+  req.commit.of_mark = o->row.kind == ROW_KILLED;
   return bed_apply(&bed, &req).err;
 }
 
@@ -85,8 +85,8 @@ static unsigned parts_left_of(const struct id128 *of) {
   unsigned count = 0;
   parts_prefix(PARTITION, of, prefix);
   req.bucket = bucket_of(SPACE_PARTS);
-  req.prefix = slice_of(prefix, sizeof prefix);
-  req.flags = PEER_VERSIONS;
+  req.list.prefix = slice_of(prefix, sizeof prefix);
+  req.list.versions = true;
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
   cr_assert_eq(peer_list_open(slice_of(reply.body, reply.body_len), &pages), 0);
@@ -407,7 +407,7 @@ Test(parts, a_bucket_that_is_being_deleted_refuses_them) {
   struct peer_request req = bed_request(PEER_BUCKET, "");
   put_register(ROW_PUT, 1, NULL);
   req.bucket = bucket_of(SPACE_OBJECTS);
-  req.bucket_state = BUCKET_DELETING;
+  req.set_bucket.state = BUCKET_DELETING;
   req.ver = bed_ver(3);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
   cr_assert_eq(put_part_of(&upload, 1, 4), ERR_BUCKET_DELETING);
@@ -419,7 +419,7 @@ Test(parts, a_bucket_that_is_being_deleted_refuses_them) {
   bed_object_free(&tomb);
 
   req.bucket = bucket_of(SPACE_PARTS); /* whatever space it is said of */
-  req.bucket_state = BUCKET_ACTIVE;
+  req.set_bucket.state = BUCKET_ACTIVE;
   req.ver = bed_ver(6);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
   cr_assert_eq(put_part_of(&upload, 1, 7), 0);

@@ -135,7 +135,7 @@ Test(rules, accept_below_a_promise_is_refused_at_it_allowed) {
   free(reply.body);
   reply = accept_put("k", 49, 100, 1, 1);
   cr_assert_eq(reply.err, ERR_PROMISED);
-  expect_ver(&reply.ver, 50);
+  expect_ver(&reply.highest, 50);
   bed_reopen(&bed);
   cr_assert_eq(accept_put("k", 49, 100, 1, 1).err, ERR_PROMISED, "the promise is durable");
   cr_assert_eq(accept_put("k", 50, 100, 1, 1).err, 0);
@@ -154,7 +154,7 @@ Test(rules, accept_at_or_below_the_floor_is_refused) {
   cr_assert_eq(store_commit(txn), 0);
   struct peer_reply reply = accept_put("k", 30, 100, 1, 1);
   cr_assert_eq(reply.err, ERR_FLOOR);
-  expect_ver(&reply.ver, 30);
+  expect_ver(&reply.highest, 30);
   cr_assert_eq(bed_promise(&bed, "k", 30).err, ERR_FLOOR);
   reply = bed_promise(&bed, "k", 31);
   cr_assert_eq(reply.err, 0);
@@ -196,12 +196,12 @@ Test(rules, a_chosen_higher_row_supersedes) {
   cr_assert_eq(accept_put("k", 20, 100, 1, 1).err, 0);
   struct peer_reply reply = accept_put("k", 10, 100, 2, 2);
   cr_assert_eq(reply.err, 0);
-  cr_assert_eq(reply.flags, 0, "a lower version than an undecided one is stored");
+  cr_assert(!reply.accept.superseded, "a lower version than an undecided one is stored");
   expect_rows("k", VERS(20, 10), -1);
   bed_commit(&bed, "k", 20, 0);
   reply = accept_put("k", 15, 100, 3, 3);
   cr_assert_eq(reply.err, 0);
-  cr_assert_eq(reply.flags, PEER_SUPERSEDED);
+  cr_assert(reply.accept.superseded);
   expect_rows("k", VERS(20), 0);
   struct store_txn *txn;
   struct id128 dropped = bed_id(3);
@@ -212,7 +212,7 @@ Test(rules, a_chosen_higher_row_supersedes) {
 
 Test(rules, a_deleting_bucket_takes_tombstones_only) {
   struct peer_request req = bed_request(PEER_BUCKET, "");
-  req.bucket_state = BUCKET_DELETING;
+  req.set_bucket.state = BUCKET_DELETING;
   req.ver = bed_ver(5);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
   cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, ERR_BUCKET_DELETING);
@@ -220,18 +220,18 @@ Test(rules, a_deleting_bucket_takes_tombstones_only) {
   cr_assert_eq(accept_tomb("k", 10, 1).err, 0);
   bed_reopen(&bed);
   cr_assert_eq(accept_put("k", 11, 100, 1, 1).err, ERR_BUCKET_DELETING, "durable");
-  req.bucket_state = BUCKET_ACTIVE;
+  req.set_bucket.state = BUCKET_ACTIVE;
   req.ver = bed_ver(4);
   struct peer_reply reply = bed_apply(&bed, &req);
   cr_assert_eq(reply.err, ERR_PROMISED, "an older push changes nothing");
-  expect_ver(&reply.ver, 5);
+  expect_ver(&reply.highest, 5);
   req.ver = bed_ver(5);
   cr_assert_eq(bed_apply(&bed, &req).err, ERR_VER_REUSED);
   cr_assert_eq(accept_put("k", 12, 100, 1, 1).err, ERR_BUCKET_DELETING);
   req.ver = bed_ver(6);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
   cr_assert_eq(accept_put("k", 12, 100, 1, 1).err, 0);
-  req.bucket_state = 9;
+  req.set_bucket.state = 9;
   cr_assert_eq(bed_apply(&bed, &req).err, ERR_INVALID);
 }
 
@@ -313,7 +313,7 @@ Test(rules, promise_is_granted_above_everything_only) {
   cr_assert_eq(accept_put("k", 10, 100, 1, 1).err, 0);
   struct peer_reply reply = bed_promise(&bed, "k", 10);
   cr_assert_eq(reply.err, ERR_PROMISED);
-  expect_ver(&reply.ver, 10);
+  expect_ver(&reply.highest, 10);
   reply = bed_promise(&bed, "k", 20);
   cr_assert_eq(reply.err, 0);
   struct id128 bucket = bed_id(1);
@@ -324,7 +324,7 @@ Test(rules, promise_is_granted_above_everything_only) {
   free(reply.body);
   reply = bed_promise(&bed, "k", 20);
   cr_assert_eq(reply.err, ERR_PROMISED);
-  expect_ver(&reply.ver, 20);
+  expect_ver(&reply.highest, 20);
   cr_assert_null(reply.body);
   bed_reopen(&bed);
   cr_assert_eq(bed_promise(&bed, "k", 19).err, ERR_PROMISED);
@@ -364,9 +364,9 @@ static unsigned keys_page(enum peer_verb verb, uint64_t age_ms, struct peer_key_
   do {
     struct peer_request req = bed_request(verb, "");
     struct peer_reply reply;
-    req.age_ms = age_ms;
-    req.limit = limit;
-    req.from = cursor;
+    req.keys.age_ms = age_ms;
+    req.keys.limit = limit;
+    req.keys.cursor = cursor;
     drive_read(bed.drive, &req, &reply);
     cr_assert_eq(reply.err, 0);
     struct byte_reader r = byte_reader_of(slice_of(reply.body, reply.body_len));
@@ -578,7 +578,7 @@ Test(rules, read_stops_at_the_newest_chosen_row_and_says_more) {
   cr_assert(rows.more);
   free(body);
   bed_commit(&bed, "k", 50, 0);
-  cr_assert_eq(bed_read(&bed, "k", PEER_WANT_INLINE, &rows, &body), 0);
+  cr_assert_eq(bed_read(&bed, "k", true, &rows, &body), 0);
   cr_assert(!rows.more);
   cr_assert_eq(rows.count, 6);
   cr_assert(rows.rows[5].chosen);
@@ -673,7 +673,7 @@ Test(rules, several_operations_of_one_key_in_one_batch) {
   cr_assert_eq(reply[1].err, ERR_PROMISED);
   cr_assert_eq(reply[2].err, 0);
   cr_assert_eq(reply[3].err, 0);
-  cr_assert_eq(reply[3].flags, PEER_SUPERSEDED);
+  cr_assert(reply[3].accept.superseded);
   expect_rows("k", VERS(20), 0);
   bed_object_free(&a);
   bed_object_free(&b);

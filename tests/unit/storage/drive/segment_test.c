@@ -141,7 +141,7 @@ static void append(unsigned from, unsigned to) {
   if (drive_batch_begin(bed.drive) < 0) return;
   for (unsigned i = from; i < to; i++) {
     struct peer_request req = bed_accept_request(&objects[i]);
-    req.flags = PEER_SEGMENT;
+    req.to_segment = true;
     drive_batch_apply(bed.drive, &req, &replies[i]);
   }
   if (drive_batch_commit(bed.drive) < 0) return;
@@ -246,7 +246,7 @@ Test(segment, gathered_entries_keep_their_place_beside_a_full_buffer_and_single_
     struct peer_reply reply;
     bed_object(&many[i], (char[]){(char)('A' + i), 0}, ROW_PUT, 1, 256u << 10, 100 + i, 100 + i);
     struct peer_request req = bed_accept_request(&many[i]);
-    req.flags = PEER_SEGMENT;
+    req.to_segment = true;
     free_bytes = i == SINGLE ? 1u << 20 : 1u << 30;
     drive_batch_apply(bed.drive, &req, &reply);
     cr_assert_eq(reply.err, 0);

@@ -44,9 +44,9 @@ static bool counted(struct usage ret[2]) {
   static const uint8_t all[PARTITIONS_USUAL];
   struct peer_request req = bed_request(PEER_WORK, "");
   struct peer_reply reply;
-  req.mode = WORK_USAGE;
-  req.row = slice_of(buckets, sizeof buckets);
-  req.prefix = slice_of(all, sizeof all);
+  req.work.list = WORK_USAGE;
+  req.work.buckets = slice_of(buckets, sizeof buckets);
+  req.work.slots = slice_of(all, sizeof all);
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
   struct byte_reader r = byte_reader_of(slice_of(reply.body, reply.body_len));
@@ -57,7 +57,7 @@ static bool counted(struct usage ret[2]) {
 }
 
 static void setup(void) {
-  struct peer_request level = {.verb = PEER_TEND, .mode = TEND_LEVEL};
+  struct peer_request level = {.verb = PEER_TEND, .tend.op = TEND_LEVEL};
   struct usage unused[2];
   atomic_store(&bed_now_ms, BED_NOW_MS);
   bed_start(&bed);

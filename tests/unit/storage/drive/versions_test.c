@@ -35,15 +35,12 @@ static void object(struct bed_object *o, unsigned kind, unsigned how, uint64_t v
 }
 
 static struct peer_reply accept_as(unsigned kind, unsigned how, uint64_t ver, uint64_t op,
-                                   uint8_t flags) {
+                                   bool below) {
   struct bed_object o;
   object(&o, kind, how, ver, op);
   struct peer_request req = bed_accept_request(&o);
-  struct version promised = bed_ver(60);
-  struct id128 from = version_as_id(&promised);
   if (kind == ROW_KILLED) req.unit_count = 0;
-  req.flags = flags;
-  if (flags & PEER_BELOW) req.from = slice_of(from.bytes, sizeof from.bytes);
+  req.accept = (struct accept_request){.below = below, .promised = bed_ver(60)};
   struct peer_reply reply = bed_apply(&bed, &req);
   bed_object_free(&o);
   return reply;
@@ -56,7 +53,7 @@ static void put(unsigned how, uint64_t ver) {
 
 static void commit_mark(uint64_t op) {
   struct peer_request req = bed_request(PEER_COMMIT, "k");
-  req.flags = PEER_MARK;
+  req.commit.of_mark = true;
   req.ver = bed_ver(op);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
 }
@@ -78,8 +75,8 @@ static const char *stored(void) {
   struct peer_list_entry e;
   size_t at = 0;
   bed_housekeep(&bed);
-  req.flags = PEER_VERSIONS;
-  req.limit = 100;
+  req.list.versions = true;
+  req.list.limit = 100;
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
   cr_assert_eq(peer_list_open(slice_of(reply.body, reply.body_len), &pages), 0);
@@ -113,13 +110,15 @@ Test(versions, a_kept_version_drops_nothing_and_is_not_dropped) {
 Test(versions, a_lower_kept_version_is_stored_below_a_chosen_one) {
   put(KEEP, 30);
   struct peer_reply reply = accept_as(ROW_PUT, KEEP, 20, 20, 0);
-  cr_assert(reply.err == 0 && reply.flags == 0);
+  cr_assert(reply.err == 0 && !reply.accept.superseded);
   reply = accept_as(ROW_PUT, 0, 10, 10, 0);
-  cr_assert(reply.err == 0 && reply.flags == 0, "a kept version supersedes no null version");
+  cr_assert(reply.err == 0 && !reply.accept.superseded,
+            "a kept version supersedes no null version");
   STORED("30 20? 10?");
   put(0, 25);
   reply = accept_as(ROW_PUT, 0, 15, 15, 0);
-  cr_assert(reply.err == 0 && reply.flags == PEER_SUPERSEDED, "a later null version does");
+  cr_assert(reply.err == 0 && reply.accept.superseded && !reply.accept.killed,
+            "a later null version does");
 }
 
 Test(versions, a_version_that_was_proposed_again_stands_once) {
@@ -132,7 +131,7 @@ Test(versions, a_version_that_was_proposed_again_stands_once) {
   bed_commit(&bed, "k", 40, 0);
   STORED("40 10");
   cr_assert(has_chunk(10));
-  cr_assert_eq(accept_as(ROW_PUT, KEEP, 30, 10, 0).flags, PEER_SUPERSEDED, "a late message");
+  cr_assert(accept_as(ROW_PUT, KEEP, 30, 10, 0).accept.superseded, "a late message");
   STORED("40 10");
 }
 
@@ -165,11 +164,9 @@ static void promise(uint64_t ver, int want) {
 }
 
 static void discard(uint64_t ver, uint64_t promised) {
-  struct version under = bed_ver(promised);
-  struct id128 from = version_as_id(&under);
   struct peer_request req = bed_request(PEER_DISCARD, "k");
   req.ver = bed_ver(ver);
-  req.from = slice_of(from.bytes, sizeof from.bytes);
+  req.discard.promised = bed_ver(promised);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
 }
 
@@ -177,14 +174,14 @@ Test(versions, a_row_below_a_chosen_one_is_stored_under_the_newest_promise_alone
   put(KEEP, 30);
   promise(50, 0);
   cr_assert_eq(accept_as(ROW_PUT, KEEP, 20, 20, 0).err, ERR_PROMISED);
-  cr_assert_eq(accept_as(ROW_PUT, KEEP, 20, 20, PEER_BELOW).err, 0, "under 60");
+  cr_assert_eq(accept_as(ROW_PUT, KEEP, 20, 20, true).err, 0, "under 60");
   STORED("30 20?");
   promise(55, ERR_PROMISED);
   discard(20, 50); /* a gateway with promises at 50 has counted before */
   STORED("30 20?");
   promise(70, 0);
-  cr_assert_eq(accept_as(ROW_PUT, KEEP, 20, 20, PEER_BELOW).err, ERR_PROMISED, "also if stored");
-  cr_assert_eq(accept_as(ROW_PUT, KEEP, 10, 10, PEER_BELOW).err, ERR_PROMISED);
+  cr_assert_eq(accept_as(ROW_PUT, KEEP, 20, 20, true).err, ERR_PROMISED, "also if stored");
+  cr_assert_eq(accept_as(ROW_PUT, KEEP, 10, 10, true).err, ERR_PROMISED);
   discard(20, 70);
   STORED("30");
 }
@@ -207,7 +204,7 @@ Test(versions, a_killed_version_goes_and_stays_away) {
   bed_reopen(&bed);
   for (uint64_t ver = 10; ver <= 60; ver += 50) {
     reply = accept_as(ROW_PUT, KEEP, ver, 10, 0);
-    cr_assert(reply.err == 0 && reply.flags == (PEER_SUPERSEDED | PEER_KILLED), "at %d", (int)ver);
+    cr_assert(reply.err == 0 && reply.accept.superseded && reply.accept.killed, "at %d", (int)ver);
   }
   cr_assert_eq(accept_as(ROW_KILLED, KEEP, 0, 10, 0).err, 0, "again");
   STORED("20 10x");
@@ -227,7 +224,7 @@ Test(versions, a_kill_takes_all_places_of_the_version_and_is_remembered_where_th
   STORED("10x?");
   cr_assert_eq(accept_as(ROW_KILLED, KEEP, 0, 40, 0).err, 0);
   STORED("40x? 10x?");
-  cr_assert_eq(accept_as(ROW_PUT, KEEP, 40, 40, 0).flags, PEER_SUPERSEDED | PEER_KILLED);
+  cr_assert(accept_as(ROW_PUT, KEEP, 40, 40, 0).accept.killed);
   struct drive_stats stats;
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.undecided, 2, "they are to be decided, like rows");
@@ -240,7 +237,7 @@ Test(versions, a_killed_null_version_takes_the_older_ones_along) {
   STORED("30x? 20 10?");
   commit_mark(30);
   STORED("30x 20");
-  cr_assert_eq(accept_as(ROW_PUT, 0, 15, 15, 0).flags, PEER_SUPERSEDED);
+  cr_assert(accept_as(ROW_PUT, 0, 15, 15, 0).accept.superseded);
 }
 
 Test(versions, an_older_null_version_does_not_end_a_reply_below_a_killed_one) {
@@ -259,7 +256,7 @@ Test(versions, an_older_null_version_does_not_end_a_reply_below_a_killed_one) {
   struct peer_reply reply;
   struct peer_list pages;
   struct peer_list_entry e;
-  req.limit = 10;
+  req.list.limit = 10;
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
   cr_assert_eq(peer_list_open(slice_of(reply.body, reply.body_len), &pages), 0);
@@ -274,8 +271,8 @@ static void read_op(uint64_t op, struct peer_rows *rows, uint8_t **ret_body) {
   struct peer_request req = bed_request(PEER_READ, "k");
   struct peer_reply reply;
   struct version named = bed_ver(op);
-  req.flags = PEER_BY_OP;
-  if (op) req.data_id = version_as_id(&named);
+  req.read.by_op = true;
+  if (op) req.read.op_id = version_as_id(&named);
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
   cr_assert_eq(peer_rows_decode(slice_of(reply.body, reply.body_len), &req.bucket, req.key, rows),
@@ -335,8 +332,8 @@ static int read_op_err(uint64_t op) {
   struct peer_request req = bed_request(PEER_READ, "k");
   struct peer_reply reply;
   struct version named = bed_ver(op);
-  req.flags = PEER_BY_OP;
-  if (op) req.data_id = version_as_id(&named);
+  req.read.by_op = true;
+  if (op) req.read.op_id = version_as_id(&named);
   drive_read(bed.drive, &req, &reply);
   free(reply.body);
   return reply.err;
@@ -382,8 +379,8 @@ Test(versions, pages_go_on_inside_a_key) {
   struct peer_request req = bed_request(PEER_LIST, "");
   uint8_t from[] = "k";
   uint64_t want = 200;
-  req.flags = PEER_VERSIONS;
-  req.limit = 1;
+  req.list.versions = true;
+  req.list.limit = 1;
   for (bool end = false; !end;) {
     struct peer_reply reply;
     struct peer_list pages;
@@ -399,8 +396,8 @@ Test(versions, pages_go_on_inside_a_key) {
     }
     cr_assert_eq(e.more, want > 0);
     end = pages.end;
-    req.from = slice_of(from, 1);
-    req.ver = e.rows[e.row_count - 1].ver;
+    req.list.from = slice_of(from, 1);
+    req.list.below = e.rows[e.row_count - 1].ver;
     free(reply.body);
   }
   cr_assert_eq(want, 0);

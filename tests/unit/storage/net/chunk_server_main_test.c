@@ -32,15 +32,15 @@ static uint8_t *stage_of(struct peer_request *req, uint8_t id, unsigned units, u
   *req = (struct peer_request){.verb = PEER_STAGE,
                                .timeout_ms = 20000,
                                .slot = 1,
-                               .data_id = {{id, 9}},
-                               .profile = {TECHNIQUE_CAUCHY, 4, 2, PEER_UNIT_BYTES_MAX},
+                               .chunk.data_id = {{id, 9}},
+                               .chunk.profile = {TECHNIQUE_CAUCHY, 4, 2, PEER_UNIT_BYTES_MAX},
                                .unit_count = units};
   uint8_t *data = malloc((size_t)units * len + 1);
   CHECK(data);
   for (size_t i = 0; i < (size_t)units * len; i++) data[i] = (uint8_t)(i * 31 + id + i / 4096);
   for (unsigned i = 0; i < units; i++) {
     uint8_t *at = data + (size_t)i * len;
-    req->units[i] = (struct peer_unit){at, len, unit_crc(&req->data_id, 1, i, at, len)};
+    req->units[i] = (struct peer_unit){at, len, unit_crc(&req->chunk.data_id, 1, i, at, len)};
   }
   return data;
 }
@@ -199,7 +199,7 @@ static void test_stages_die_with_their_connection(struct toy_host *n) {
   CHECK(ask(&r, 20, 2, &req) == 0);
   free(row);
   req = (struct peer_request){
-      .verb = PEER_DROP, .timeout_ms = 20000, .slot = 1, .data_id = {{11, 9}}};
+      .verb = PEER_DROP, .timeout_ms = 20000, .slot = 1, .chunk.data_id = {{11, 9}}};
   CHECK(ask(&r, 21, 2, &req) == 0);
   CHECK(toy_get(&toy->counts.drops) == drops + 1); /* the one that was asked for */
   raw_close(&r);

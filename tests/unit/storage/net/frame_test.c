@@ -19,33 +19,22 @@ static struct slice exact(struct slice s) {
   return slice_of(copy, s.len);
 }
 
-/* Every field has a value of its own. */
+/* A request with all that the verbs share. golden_test.c has their own fields. */
 static struct peer_request full_request(uint8_t verb) {
   struct peer_request req = {
       .verb = verb,
-      .flags = PEER_WANT_INLINE,
       .pool = 3,
       .slot = 2,
-      .bucket_state = BUCKET_DELETING,
       .partition = 1023,
       .epoch = 0x01020304,
       .timeout_ms = 5000,
+      .bucket = {{1, [15] = 16}},
       .key = SLICE_LIT("a//b\xc3\xa9"),
-      .ver = {0x1122334455667788ull, 0x99aabbccddeeff00ull},
       .row = SLICE_LIT("row bytes \0 with a NUL"),
-      .profile = {TECHNIQUE_CAUCHY, 4, 2, 65536},
-      .unit_first = 0x0102030405ull,
-      .missing = 0x80000001u,
-      .from = SLICE_LIT("from"),
-      .prefix = SLICE_LIT("prefix/"),
-      .delimiter = SLICE_LIT("/"),
-      .limit = 1000,
-      .age_ms = 0x0a0b0c0d0e0full,
   };
-  for (unsigned i = 0; i < 16; i++) {
-    req.bucket.bytes[i] = (uint8_t)(i + 1);
-    req.data_id.bytes[i] = (uint8_t)(0xf0 + i);
-  }
+  if (verb == PEER_BUCKET) req.set_bucket.state = BUCKET_DELETING;
+  if (peer_verb_traits(verb) & VERB_CHUNK)
+    req.chunk = (struct chunk_request){{{0xf0}}, {TECHNIQUE_CAUCHY, 4, 2, 65536}, 0x0102030405ull};
   if (verb == PEER_STAGE || verb == PEER_ACCEPT || verb == PEER_FETCH) {
     req.unit_count = 3;
     for (unsigned i = 0; i < 3; i++)
@@ -56,29 +45,14 @@ static struct peer_request full_request(uint8_t verb) {
 
 static void assert_same(const struct peer_request *a, const struct peer_request *b) {
   cr_assert_eq(a->verb, b->verb);
-  cr_assert_eq(a->flags, b->flags);
   cr_assert_eq(a->pool, b->pool);
   cr_assert_eq(a->slot, b->slot);
-  cr_assert_eq(a->bucket_state, b->bucket_state);
   cr_assert_eq(a->partition, b->partition);
   cr_assert_eq(a->epoch, b->epoch);
   cr_assert_eq(a->timeout_ms, b->timeout_ms);
   cr_assert(id128_eq(&a->bucket, &b->bucket));
-  cr_assert(id128_eq(&a->data_id, &b->data_id));
   cr_assert(slice_eq(a->key, b->key));
   cr_assert(slice_eq(a->row, b->row));
-  cr_assert(slice_eq(a->from, b->from));
-  cr_assert(slice_eq(a->prefix, b->prefix));
-  cr_assert(slice_eq(a->delimiter, b->delimiter));
-  cr_assert_eq(version_cmp(&a->ver, &b->ver), 0);
-  cr_assert_eq(a->profile.technique, b->profile.technique);
-  cr_assert_eq(a->profile.k, b->profile.k);
-  cr_assert_eq(a->profile.m, b->profile.m);
-  cr_assert_eq(a->profile.unit_bytes, b->profile.unit_bytes);
-  cr_assert_eq(a->unit_first, b->unit_first);
-  cr_assert_eq(a->missing, b->missing);
-  cr_assert_eq(a->limit, b->limit);
-  cr_assert_eq(a->age_ms, b->age_ms);
   cr_assert_eq(a->unit_count, b->unit_count);
   for (unsigned i = 0; i < a->unit_count; i++) {
     cr_assert_eq(a->units[i].len, b->units[i].len);
@@ -129,6 +103,24 @@ Test(frame, a_request_cut_anywhere_is_refused) {
   cr_assert_eq(frame_get_request(meta_of(&w), &drive, &back), ERR_PROTOCOL);
   cr_assert(drive == 4711 && back.verb == 99, "results were touched");
   byte_writer_free(&w);
+}
+
+/* Released programs leave values in columns that the verb does not use. */
+Test(frame, an_unused_column_is_ignored_and_a_cut_version_is_refused) {
+  const struct wire_request sent = {
+      .flags = 0x40, .id = {{7}}, .slots = 5, .small = 1, .from = SLICE_LIT("short")};
+  struct wire_request wire = sent;
+  struct peer_request req = {.verb = PEER_COMMIT};
+  cr_assert_eq(wire_unpack_request(&wire, &req), 0);
+  cr_assert(req.commit.of_mark && req.commit.missing == 5 && !req.commit.if_first);
+  for (size_t len = 0; len <= sent.from.len; len++) {
+    wire = sent;
+    wire.from.len = len;
+    req = (struct peer_request){.verb = PEER_PURGE};
+    cr_assert_eq(wire_unpack_request(&wire, &req), ERR_PROTOCOL);
+    req = (struct peer_request){.verb = PEER_DISCARD};
+    cr_assert_eq(wire_unpack_request(&wire, &req), len ? ERR_PROTOCOL : 0);
+  }
 }
 
 Test(frame, flipped_bytes_never_read_beyond_the_end) {
@@ -217,7 +209,7 @@ Test(frame, requests_beyond_a_limit_are_refused) {
   REFUSED(read, r.verb = 0, "an unknown verb");
   REFUSED(read, r.verb = PEER_VERB_END, "an unknown verb");
   REFUSED(read, r.verb = 255, "an unknown verb");
-  REFUSED(read, r.flags = 0x80, "unknown request flags");
+  REFUSED(read, r.to_segment = true, "unknown request flags");
   REFUSED(read, r.pool = MAP_POOLS_MAX, "a pool that cannot exist");
   REFUSED(read, r.slot = MAP_SLOTS_MAX, "a slot that cannot exist");
   REFUSED(read, r.partition = 1024, "a partition that cannot exist");
@@ -226,10 +218,14 @@ Test(frame, requests_beyond_a_limit_are_refused) {
   REFUSED(read, r.key.len = 0, "no key");
   REFUSED(read, r.key = slice_of(big, KEY_BYTES_MAX + 1), "a key that is too long");
   REFUSED(read, r.row = slice_of(big, ROW_BYTES_MAX + 1), "a row that is too long");
-  REFUSED(read, r.from = slice_of(big, FRAME_CURSOR_BYTES_MAX + 1), "a cursor that is too long");
-  REFUSED(read, r.prefix = slice_of(big, KEY_BYTES_MAX + 1), "a prefix that is too long");
-  REFUSED(read, r.delimiter = slice_of(big, KEY_BYTES_MAX + 1), "a delimiter that is too long");
-  REFUSED(read, r.limit = PEER_LIST_ENTRIES_MAX + 1, "a limit that is too high");
+  REFUSED(full_request(PEER_LIST), r.list.from = slice_of(big, FRAME_CURSOR_BYTES_MAX + 1),
+          "a cursor that is too long");
+  REFUSED(full_request(PEER_LIST), r.list.prefix = slice_of(big, KEY_BYTES_MAX + 1),
+          "a prefix that is too long");
+  REFUSED(full_request(PEER_LIST), r.list.delimiter = slice_of(big, KEY_BYTES_MAX + 1),
+          "a delimiter that is too long");
+  REFUSED(full_request(PEER_LIST), r.list.limit = PEER_LIST_ENTRIES_MAX + 1,
+          "a limit that is too high");
   REFUSED(read, r.unit_count = 1, "units without use");
   REFUSED(accept, r.row.len = 0, "no row");
   REFUSED(accept, r.units[0].len = PEER_INLINE_BYTES_MAX, "an inline chunk that is too long");
@@ -237,28 +233,28 @@ Test(frame, requests_beyond_a_limit_are_refused) {
   REFUSED(stage, r.unit_count = PEER_UNITS_MAX + 1, "too many units");
   REFUSED(stage, r.units[1].len = PEER_UNIT_BYTES_MAX + 1, "a unit that is too long");
   REFUSED(stage, r.units[1].len = 65537, "a unit longer than its profile's");
-  REFUSED(stage, r.unit_first = FRAME_UNIT_NUMBER_MAX + 1, "a unit number that is too high");
-  REFUSED(stage, r.profile.technique = TECHNIQUE_COUNT, "an unknown technique");
-  REFUSED(stage, r.profile.k = 0, "a profile that cannot exist");
-  REFUSED(stage, r.profile.k = 31, "a profile that cannot exist");
-  REFUSED(stage, r.profile.unit_bytes = 0, "a wrong stripe unit");
-  REFUSED(stage, r.profile.unit_bytes = PEER_UNIT_BYTES_MAX + 1, "a wrong stripe unit");
+  REFUSED(stage, r.chunk.unit_first = FRAME_UNIT_NUMBER_MAX + 1, "a unit number that is too high");
+  REFUSED(stage, r.chunk.profile.technique = TECHNIQUE_COUNT, "an unknown technique");
+  REFUSED(stage, r.chunk.profile.k = 0, "a profile that cannot exist");
+  REFUSED(stage, r.chunk.profile.k = 31, "a profile that cannot exist");
+  REFUSED(stage, r.chunk.profile.unit_bytes = 0, "a wrong stripe unit");
+  REFUSED(stage, r.chunk.profile.unit_bytes = PEER_UNIT_BYTES_MAX + 1, "a wrong stripe unit");
   REFUSED(stage, r.slot = 6, "a slot beyond its profile");
   REFUSED(fetch, r.unit_count = 0, "no units");
   REFUSED(fetch, r.slot = 6, "a slot beyond its profile");
-  REFUSED(full_request(PEER_BUCKET), r.bucket_state = 0, "an unknown bucket state");
-  REFUSED(full_request(PEER_BUCKET), r.bucket_state = BUCKET_MOVED + 1, "an unknown bucket state");
+  REFUSED(full_request(PEER_BUCKET), r.set_bucket.state = 0, "an unknown bucket state");
+  REFUSED(full_request(PEER_BUCKET), r.set_bucket.state = BUCKET_MOVED + 1,
+          "an unknown bucket state");
 #undef REFUSED
 }
 
 Test(frame, replies_go_there_and_back_and_refuse_every_cut) {
   struct frame_reply r = {.err = ERR_PROMISED,
-                          .flags = PEER_SUPERSEDED,
-                          .ver = {1, 2},
+                          .columns = {3, {1, 2}},
                           .unit_count = 2,
                           .units = {{NULL, 10, 11}, {NULL, 12, 13}},
                           .body = SLICE_LIT("a body")},
-                     back = {.flags = 77};
+                     back = {.columns.flags = 77};
   struct byte_writer w = {0};
   frame_begin(&w, FRAME_REPLY);
   frame_put_reply(&w, &r);
@@ -268,9 +264,10 @@ Test(frame, replies_go_there_and_back_and_refuse_every_cut) {
     cr_assert_eq(frame_get_reply(cut, &back), ERR_PROTOCOL, "at %zu", len);
     free((void *)cut.data);
   }
-  cr_assert_eq(back.flags, 77);
+  cr_assert_eq(back.columns.flags, 77);
   cr_assert_eq(frame_get_reply(whole, &back), 0);
-  cr_assert(back.err == r.err && back.flags == r.flags && back.ver.hlc == 1 && back.ver.nonce == 2);
+  cr_assert(back.err == r.err && back.columns.flags == 3 && back.columns.ver.hlc == 1 &&
+            back.columns.ver.nonce == 2);
   cr_assert(back.unit_count == 2 && back.units[1].len == 12 && back.units[1].crc == 13);
   cr_assert(slice_eq(back.body, r.body));
   byte_writer_free(&w);

@@ -11,7 +11,6 @@
 #include "config/base/hex.h"
 #include "storage/net/frame.h"
 #include "storage/protocol/mend.h"
-#include "storage/protocol/usage.h"
 
 #define DRIVE 0x0102
 #define LINE_BYTES_MAX 512
@@ -19,7 +18,7 @@
 /* clang-format off */
 #define ID {{0xd1, [15] = 0xdf}}
 #define VER {0x1112131415161718, 0x2122232425262728}
-#define OTHER_BYTES SLICE_LIT("ABCDEFGHIJKLMNOP")
+#define OTHER {0x4142434445464748, 0x494a4b4c4d4e4f50}
 #define PROFILE {TECHNIQUE_CAUCHY, 4, 2, 65536}
 #define LARGE 0x0a0b0c0d0e0f1011
 #define KEY SLICE_LIT("key")
@@ -64,10 +63,13 @@ static void request(const char *name, struct peer_request req) {
 
 static void reply(const char *name, struct peer_request req, struct peer_reply sent) {
   struct byte_writer w = {.max = LINE_BYTES_MAX}, again = w;
-  struct frame_reply r = {.err = sent.err, .flags = sent.flags, .ver = sent.ver};
+  struct frame_reply r = {.err = sent.err, .columns = wire_pack_reply(&req, &sent)};
   frame_put_reply(&w, &r);
   assert_golden(name, &w);
   cr_assert_eq(frame_get_reply(slice_of(w.data, w.len), &r), 0);
+  struct peer_reply got = {.err = r.err};
+  wire_unpack_reply(&req, r.columns, &got);
+  r.columns = wire_pack_reply(&req, &got);
   frame_put_reply(&again, &r);
   assert_golden(name, &again);
   byte_writer_free(&w);
@@ -80,115 +82,123 @@ static void reply(const char *name, struct peer_request req, struct peer_reply s
 
 Test(golden, requests_of_a_key) {
   REQUEST("read", PEER_READ, AT_KEY);
-  REQUEST("read-inline", PEER_READ, AT_KEY, .flags = PEER_WANT_INLINE);
-  REQUEST("read-by-op", PEER_READ, AT_KEY, .flags = PEER_BY_OP, .data_id = ID);
-  REQUEST("read-background", PEER_READ, AT_KEY, .mode = PEER_BACKGROUND);
+  REQUEST("read-inline", PEER_READ, AT_KEY, .read.wants_inline = true);
+  REQUEST("read-by-op", PEER_READ, AT_KEY, .read = {.by_op = true, .op_id = ID});
+  REQUEST("read-background", PEER_READ, AT_KEY, .origin = ORIGIN_BACKGROUND);
   REQUEST("read-arriving", PEER_READ, .key = KEY,
           .epoch = 5ull << EPOCH_WAVE_SHIFT | EPOCH_ARRIVING | 6);
-  REQUEST("stage", PEER_STAGE, AT_KEY, UNITS, .data_id = ID, .profile = PROFILE, .unit_first = 9);
-  REQUEST("stage-background", PEER_STAGE, AT_KEY, UNITS, .data_id = ID, .profile = PROFILE,
-          .mode = PEER_BACKGROUND);
-  REQUEST("drop", PEER_DROP, AT_KEY, .data_id = ID, .profile = PROFILE);
-  REQUEST("accept", PEER_ACCEPT, AT_KEY, .ver = VER, .row = ROW, UNITS, .data_id = ID,
-          .profile = PROFILE);
-  REQUEST("accept-segment", PEER_ACCEPT, AT_KEY, .row = ROW, UNITS, .flags = PEER_SEGMENT);
-  REQUEST("accept-part", PEER_ACCEPT, AT_KEY, .row = ROW, .prefix = SLICE_LIT("upload"));
-  REQUEST("accept-below", PEER_ACCEPT, AT_KEY, .ver = VER, .row = ROW, .flags = PEER_BELOW,
-          .from = OTHER_BYTES);
-  REQUEST("accept-background", PEER_ACCEPT, AT_KEY, .row = ROW, .mode = PEER_BACKGROUND);
-  REQUEST("accept-import", PEER_ACCEPT, AT_KEY, .row = ROW, .mode = ACCEPT_IMPORT);
+  REQUEST("stage", PEER_STAGE, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 9});
+  REQUEST("stage-background", PEER_STAGE, AT_KEY, UNITS, .chunk = {ID, PROFILE, 0},
+          .origin = ORIGIN_BACKGROUND);
+  REQUEST("drop", PEER_DROP, AT_KEY, .chunk = {ID, PROFILE, 0});
+  REQUEST("accept", PEER_ACCEPT, AT_KEY, .ver = VER, .row = ROW, UNITS,
+          .accept = {.data_id = ID, .profile = PROFILE});
+  REQUEST("accept-segment", PEER_ACCEPT, AT_KEY, .row = ROW, UNITS, .to_segment = true);
+  REQUEST("accept-part", PEER_ACCEPT, AT_KEY, .row = ROW, .accept.upload = SLICE_LIT("upload"));
+  REQUEST("accept-below", PEER_ACCEPT, AT_KEY, .ver = VER, .row = ROW,
+          .accept = {.below = true, .promised = OTHER});
+  REQUEST("accept-background", PEER_ACCEPT, AT_KEY, .row = ROW, .origin = ORIGIN_BACKGROUND);
+  REQUEST("accept-import", PEER_ACCEPT, AT_KEY, .row = ROW, .origin = ORIGIN_IMPORT);
   REQUEST("promise", PEER_PROMISE, AT_KEY, .ver = VER);
-  REQUEST("promise-background", PEER_PROMISE, AT_KEY, .ver = VER, .mode = PEER_BACKGROUND);
-  REQUEST("commit", PEER_COMMIT, AT_KEY, .ver = VER, .missing = 0x21);
-  REQUEST("commit-mark", PEER_COMMIT, AT_KEY, .ver = VER, .flags = PEER_MARK);
-  REQUEST("commit-if-first", PEER_COMMIT, AT_KEY, .ver = VER, .mode = COMMIT_IF_FIRST);
-  REQUEST("discard", PEER_DISCARD, AT_KEY, .ver = VER, .from = OTHER_BYTES);
-  REQUEST("discard-upload", PEER_DISCARD, AT_KEY, .flags = PEER_OVER,
-          .from = slice_of((uint8_t[16]){0}, 16));
-  REQUEST("fetch", PEER_FETCH, AT_KEY, UNITS, .data_id = ID, .profile = PROFILE, .unit_first = 9);
-  REQUEST("fetch-background", PEER_FETCH, AT_KEY, UNITS, .data_id = ID, .profile = PROFILE,
-          .mode = PEER_BACKGROUND);
-  REQUEST("list", PEER_LIST, AT_BUCKET, .from = KEY, .prefix = SLICE_LIT("p"),
-          .delimiter = SLICE_LIT("/"), .limit = 77);
-  REQUEST("list-after", PEER_LIST, AT_BUCKET, .flags = PEER_FROM_AFTER);
-  REQUEST("list-versions", PEER_LIST, AT_BUCKET, .flags = PEER_VERSIONS, .ver = VER);
-  REQUEST("bucket", PEER_BUCKET, AT_BUCKET, .ver = VER, .bucket_state = BUCKET_FROZEN);
+  REQUEST("promise-background", PEER_PROMISE, AT_KEY, .ver = VER, .origin = ORIGIN_BACKGROUND);
+  REQUEST("commit", PEER_COMMIT, AT_KEY, .ver = VER, .commit.missing = 0x21);
+  REQUEST("commit-mark", PEER_COMMIT, AT_KEY, .ver = VER, .commit.of_mark = true);
+  REQUEST("commit-if-first", PEER_COMMIT, AT_KEY, .ver = VER, .commit.if_first = true);
+  REQUEST("discard", PEER_DISCARD, AT_KEY, .ver = VER, .discard.promised = OTHER);
+  REQUEST("discard-upload", PEER_DISCARD, AT_KEY, .discard.ends_upload = true);
+  REQUEST("fetch", PEER_FETCH, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 9});
+  REQUEST("fetch-background", PEER_FETCH, AT_KEY, UNITS, .chunk = {ID, PROFILE, 0},
+          .origin = ORIGIN_BACKGROUND);
+  REQUEST(
+      "list", PEER_LIST, AT_BUCKET,
+      .list = {.from = KEY, .prefix = SLICE_LIT("p"), .delimiter = SLICE_LIT("/"), .limit = 77});
+  REQUEST("list-after", PEER_LIST, AT_BUCKET, .list.after = true);
+  REQUEST("list-versions", PEER_LIST, AT_BUCKET, .list = {.versions = true, .below = VER});
+  REQUEST("bucket", PEER_BUCKET, AT_BUCKET, .ver = VER, .set_bucket.state = BUCKET_FROZEN);
 }
 
 Test(golden, requests_of_repair) {
-  REQUEST("heal-list", PEER_HEAL_LIST, .from = CURSOR, .limit = 77);
-  REQUEST("undecided", PEER_UNDECIDED, .from = CURSOR, .limit = 77, .age_ms = LARGE);
-  REQUEST("look", PEER_LOOK, AT_KEY, .ver = VER, .mode = PLACE_KEEP | PLACE_MARK, .data_id = ID);
-  REQUEST("look-inline", PEER_LOOK, AT_KEY, .ver = VER, .flags = PEER_WANT_INLINE);
-  REQUEST("verify", PEER_VERIFY, AT_KEY, .ver = VER, .row = ROW, .unit_first = 9);
-  REQUEST("verify-background", PEER_VERIFY, AT_KEY, .row = ROW, .mode = PEER_BACKGROUND);
-  REQUEST("work-heal", PEER_WORK, .pool = 3, .mode = WORK_HEAL, .missing = 2, .prefix = SLOTS,
-          .from = CURSOR, .limit = 77);
-  REQUEST("work-purge", PEER_WORK, .mode = WORK_PURGE);
-  REQUEST("work-all", PEER_WORK, .mode = WORK_ALL);
-  REQUEST("work-home", PEER_WORK, AT_BUCKET, .mode = WORK_HOME);
-  REQUEST("work-states", PEER_WORK, .mode = WORK_STATES, .bucket = ID);
-  REQUEST("work-ends", PEER_WORK, .mode = WORK_ENDS);
-  REQUEST("work-usage", PEER_WORK, .mode = WORK_USAGE, .row = SLICE_LIT("uuids"), .prefix = SLOTS,
-          .limit = 1);
+  REQUEST("heal-list", PEER_HEAL_LIST, .keys = {.cursor = CURSOR, .limit = 77});
+  REQUEST("undecided", PEER_UNDECIDED, .keys = {.cursor = CURSOR, .limit = 77, .age_ms = LARGE});
+  REQUEST("look", PEER_LOOK, AT_KEY, .ver = VER, .look.target = {PLACE_KEEP | PLACE_MARK, ID});
+  REQUEST("look-inline", PEER_LOOK, AT_KEY, .ver = VER, .look.wants_inline = true);
+  REQUEST("verify", PEER_VERIFY, AT_KEY, .ver = VER, .row = ROW, .verify.unit_first = 9);
+  REQUEST("verify-background", PEER_VERIFY, AT_KEY, .row = ROW, .origin = ORIGIN_BACKGROUND);
+  REQUEST(
+      "work-heal", PEER_WORK, .pool = 3,
+      .work = {.list = WORK_HEAL, .missing_min = 2, .slots = SLOTS, .cursor = CURSOR, .limit = 77});
+  REQUEST("work-purge", PEER_WORK, .work.list = WORK_PURGE);
+  REQUEST("work-all", PEER_WORK, .work.list = WORK_ALL);
+  REQUEST("work-home", PEER_WORK, AT_BUCKET, .work.list = WORK_HOME);
+  REQUEST("work-states", PEER_WORK, .work = {.list = WORK_STATES, .first_bucket = ID});
+  REQUEST("work-ends", PEER_WORK, .work.list = WORK_ENDS);
+  REQUEST("work-usage", PEER_WORK,
+          .work = {.list = WORK_USAGE, .buckets = SLICE_LIT("uuids"), .slots = SLOTS, .limit = 1});
   REQUEST("state", PEER_STATE);
-  REQUEST("healed", PEER_HEALED, AT_KEY, .ver = VER, .missing = 0x21);
-  REQUEST("healed-mark", PEER_HEALED, AT_KEY, .ver = VER, .flags = PEER_MARK);
-  REQUEST("healed-lazy", PEER_HEALED, AT_KEY, .ver = VER, .mode = HEALED_LAZY);
-  REQUEST("survey", PEER_SURVEY, AT_KEY, .ver = VER, .mode = PLACE_MARK, .data_id = ID);
-  REQUEST("purge", PEER_PURGE, AT_KEY, .ver = VER, .mode = PLACE_KEEP, .data_id = ID,
-          .from = OTHER_BYTES);
-  REQUEST("purge-upload-parts", PEER_PURGE, AT_KEY, .mode = PLACE_UPLOAD, .flags = PEER_OVER,
-          .from = OTHER_BYTES);
-  REQUEST("purge-upload-named", PEER_PURGE, AT_KEY, .mode = PLACE_UPLOAD, .limit = 1,
-          .from = OTHER_BYTES);
-  REQUEST("purge-bucket", PEER_PURGE, AT_BUCKET, .mode = PLACE_BUCKET);
+  REQUEST("healed", PEER_HEALED, AT_KEY, .ver = VER, .healed.slots = 0x21);
+  REQUEST("healed-mark", PEER_HEALED, AT_KEY, .ver = VER, .healed.of_mark = true);
+  REQUEST("healed-lazy", PEER_HEALED, AT_KEY, .ver = VER, .healed.lazy = true);
+  REQUEST("survey", PEER_SURVEY, AT_KEY, .ver = VER, .survey.target = {PLACE_MARK, ID});
+  REQUEST("purge", PEER_PURGE, AT_KEY, .ver = VER,
+          .purge = {.target = {PLACE_KEEP, ID}, .floor = OTHER});
+  REQUEST("purge-upload-parts", PEER_PURGE, AT_KEY,
+          .purge = {.target.place = PLACE_UPLOAD, .floor = OTHER, .ends_upload = true});
+  REQUEST("purge-upload-named", PEER_PURGE, AT_KEY,
+          .purge = {.target.place = PLACE_UPLOAD, .floor = OTHER, .upload_is_named = true});
+  REQUEST("purge-bucket", PEER_PURGE, AT_BUCKET, .purge.target.place = PLACE_BUCKET);
 }
 
 Test(golden, requests_of_a_drive) {
   REQUEST("install-open", PEER_INSTALL);
   REQUEST("install-retire", PEER_INSTALL, .epoch = 5ull << EPOCH_WAVE_SHIFT | 6);
-  REQUEST("tend-level", PEER_TEND, .mode = TEND_LEVEL);
-  REQUEST("tend-tidy", PEER_TEND, .mode = TEND_TIDY, .limit = 1);
-  REQUEST("tend-wipe", PEER_TEND, .mode = TEND_WIPE);
-  REQUEST("tend-join", PEER_TEND, .mode = TEND_JOIN, .ver = VER);
-  REQUEST("tend-scrub-start", PEER_TEND, .mode = TEND_SCRUB_START,
-          .limit = SCRUB_CHUNKS | SCRUB_HURRIES);
-  REQUEST("tend-scrub-note", PEER_TEND, .mode = TEND_SCRUB_NOTE, .age_ms = LARGE, .from = CURSOR,
-          .limit = 77, .missing = 2);
-  REQUEST("tend-bandwidth", PEER_TEND, .mode = TEND_BANDWIDTH, .age_ms = LARGE);
-  REQUEST("tend-arrive", PEER_TEND, .mode = TEND_ARRIVE, .ver = VER, .limit = 1);
-  REQUEST("tend-shed", PEER_TEND, .epoch = 5ull << EPOCH_WAVE_SHIFT, .mode = TEND_SHED);
-  REQUEST("tend-write-off", PEER_TEND, .mode = TEND_WRITE_OFF);
-  REQUEST("watch", PEER_WATCH, AT_BUCKET, .mode = WORK_HOME, .prefix = SLOTS, .from = CURSOR,
-          .limit = 77, .data_id = ID, .ver = VER, .age_ms = LARGE);
+  REQUEST("tend-level", PEER_TEND, .tend.op = TEND_LEVEL);
+  REQUEST("tend-tidy", PEER_TEND, .tend = {.op = TEND_TIDY, .keeps_chunks = true});
+  REQUEST("tend-wipe", PEER_TEND, .tend.op = TEND_WIPE);
+  REQUEST("tend-join", PEER_TEND, .tend = {.op = TEND_JOIN, .vote.floor = VER});
+  REQUEST("tend-scrub-start", PEER_TEND,
+          .tend = {.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES});
+  REQUEST("tend-scrub-note", PEER_TEND,
+          .tend = {.op = TEND_SCRUB_NOTE,
+                   .note = {.scrub_number = LARGE, .cursor = CURSOR, .rows = 77, .findings = 2}});
+  REQUEST("tend-bandwidth", PEER_TEND, .tend = {.op = TEND_BANDWIDTH, .bytes_per_second = LARGE});
+  REQUEST("tend-arrive", PEER_TEND,
+          .tend = {.op = TEND_ARRIVE, .vote = {.floor = VER, .owes_compare = true}});
+  REQUEST("tend-shed", PEER_TEND, .epoch = 5ull << EPOCH_WAVE_SHIFT, .tend.op = TEND_SHED);
+  REQUEST("tend-write-off", PEER_TEND, .tend.op = TEND_WRITE_OFF);
+  REQUEST("watch", PEER_WATCH, AT_BUCKET,
+          .watch = {.page = {.list = WORK_HOME, .slots = SLOTS, .cursor = CURSOR, .limit = 77},
+                    .filled_home = ID,
+                    .frozen = VER,
+                    .undecided_ms = LARGE});
 }
 
 Test(golden, replies) {
   REPLY("done", TO(PEER_DROP), .err = 0);
-  REPLY("stale-epoch", TO(PEER_READ), .err = ERR_STALE_EPOCH, .ver.nonce = 6);
-  REPLY("survey-stale-epoch", TO(PEER_SURVEY), .err = ERR_STALE_EPOCH, .ver.nonce = 6);
-  REPLY("accept-stale-epoch", TO(PEER_ACCEPT), .err = ERR_STALE_EPOCH, .ver.nonce = 6);
-  REPLY("accepted", TO(PEER_ACCEPT), .ver = {LARGE, 8});
-  REPLY("accept-superseded", TO(PEER_ACCEPT), .flags = PEER_SUPERSEDED);
-  REPLY("accept-killed", TO(PEER_ACCEPT), .flags = PEER_SUPERSEDED | PEER_KILLED);
-  REPLY("accept-refused", TO(PEER_ACCEPT), .err = ERR_FLOOR, .ver = VER);
-  REPLY("promised", TO(PEER_PROMISE), .ver = {LARGE, 8});
-  REPLY("promise-refused", TO(PEER_PROMISE), .err = ERR_PROMISED, .ver = VER);
-  REPLY("committed", TO(PEER_COMMIT), .ver = {LARGE, 8});
-  REPLY("bucket-stored", TO(PEER_BUCKET), .ver = {LARGE, 8});
-  REPLY("bucket-refused", TO(PEER_BUCKET), .err = ERR_PROMISED, .ver = VER);
-  REPLY("verified", TO(PEER_VERIFY), .flags = PEER_MORE, .ver = {9, LARGE});
-  REPLY("verify-corrupt", TO(PEER_VERIFY), .err = ERR_CORRUPT, .ver = {9, LARGE});
-  REPLY("surveyed", TO(PEER_SURVEY), .flags = SURVEY_QUIET | SURVEY_NAMED | SURVEY_OVER,
-        .ver = VER);
-  REPLY("survey-lacks", TO(PEER_SURVEY), .flags = SURVEY_LACKS | SURVEY_HAS_PARTS);
-  REPLY("install-opened", TO(PEER_INSTALL), .ver.nonce = 6);
-  REPLY("install-retired", TO(PEER_INSTALL, .epoch = 6), .flags = INSTALL_INTACT, .ver = VER);
-  REPLY("tend-more", TO(PEER_TEND), .flags = PEER_MORE);
-  REPLY("watch-more", TO(PEER_WATCH), .flags = PEER_MORE);
-  REPLY("watch-undecided", TO(PEER_WATCH), .flags = WATCH_UNDECIDED);
-  REPLY("watch-frozen", TO(PEER_WATCH), .flags = WATCH_FROZEN);
+  REPLY("stale-epoch", TO(PEER_READ), .err = ERR_STALE_EPOCH, .epoch = 6);
+  REPLY("survey-stale-epoch", TO(PEER_SURVEY), .err = ERR_STALE_EPOCH, .epoch = 6);
+  REPLY("accept-stale-epoch", TO(PEER_ACCEPT), .err = ERR_STALE_EPOCH, .epoch = 6);
+  REPLY("accepted", TO(PEER_ACCEPT), .serial = {LARGE, 8});
+  REPLY("accept-superseded", TO(PEER_ACCEPT), .accept.superseded = true);
+  REPLY("accept-killed", TO(PEER_ACCEPT), .accept = {.superseded = true, .killed = true});
+  REPLY("accept-refused", TO(PEER_ACCEPT), .err = ERR_FLOOR, .highest = VER);
+  REPLY("promised", TO(PEER_PROMISE), .serial = {LARGE, 8});
+  REPLY("promise-refused", TO(PEER_PROMISE), .err = ERR_PROMISED, .highest = VER);
+  REPLY("committed", TO(PEER_COMMIT), .serial = {LARGE, 8});
+  REPLY("bucket-stored", TO(PEER_BUCKET), .serial = {LARGE, 8});
+  REPLY("bucket-refused", TO(PEER_BUCKET), .err = ERR_PROMISED, .highest = VER);
+  REPLY("verified", TO(PEER_VERIFY), .verify = {.more = true, .unit_next = 9, .bytes_read = LARGE});
+  REPLY("verify-corrupt", TO(PEER_VERIFY), .err = ERR_CORRUPT,
+        .verify = {.unit_next = 9, .bytes_read = LARGE});
+  REPLY("surveyed", TO(PEER_SURVEY),
+        .survey = {.found = SURVEY_QUIET | SURVEY_NAMED | SURVEY_OVER, .floor = VER});
+  REPLY("survey-lacks", TO(PEER_SURVEY), .survey.found = SURVEY_LACKS | SURVEY_HAS_PARTS);
+  REPLY("install-opened", TO(PEER_INSTALL), .install.opened = 6);
+  REPLY("install-retired", TO(PEER_INSTALL, .epoch = 6),
+        .install = {.intact = true, .highest = VER});
+  REPLY("tend-more", TO(PEER_TEND), .tend.more = true);
+  REPLY("watch-more", TO(PEER_WATCH), .watch.more = true);
+  REPLY("watch-undecided", TO(PEER_WATCH), .watch.undecided = true);
+  REPLY("watch-frozen", TO(PEER_WATCH), .watch.frozen = true);
 }
 
 Test(golden, a_reply_with_units_and_a_body) {

@@ -50,7 +50,7 @@ bool lanes_read_here(struct drive_lanes *lanes, struct peer_request *req,
                      struct peer_reply *reply) {
   if (!lanes->warm) return false;
   CHECK(req->verb == PEER_READ);
-  reply->ver.hlc = req->limit;
+  reply->highest.hlc = req->ver.hlc;
   lanes->here++;
   return true;
 }
@@ -84,7 +84,7 @@ static void *lane_main(void *arg) {
     struct drive_job *job = container_of(l, struct drive_job, link);
     /* The reply tells which request it belongs to. */
     job->reply->err = drive_failed(lanes_drive(lanes)) ? ERR_DRIVE_FAILED : 0;
-    job->reply->ver.hlc = job->req->limit;
+    job->reply->highest.hlc = job->req->ver.hlc;
     job->reply->body = malloc(8);
     job->reply->body_len = 8;
     lanes->jobs++;
@@ -144,11 +144,11 @@ struct ask {
 static void ask_done(struct peer_call *call) {
   struct ask *a = container_of(call, struct ask, call);
   CHECK(!a->done);
-  if (call->reply.err == 0) CHECK(call->reply.ver.hlc == call->req.limit);
+  if (call->reply.err == 0) CHECK(call->reply.highest.hlc == call->req.ver.hlc);
   peer_call_release(call);
   if (bed->again > 0) { /* the embedded call is free again inside `done` */
     bed->again--;
-    call->req.limit++;
+    call->req.ver.hlc++;
     peer_send(bed->peer, call);
     return;
   }
@@ -158,7 +158,7 @@ static void ask_done(struct peer_call *call) {
 
 static void ask_send(struct bed *b, struct ask *a, uint8_t verb, uint32_t mark) {
   *a = (struct ask){
-      .call = {.req = {.verb = verb, .limit = mark, .timeout_ms = 1000}, .done = ask_done}};
+      .call = {.req = {.verb = verb, .ver.hlc = mark, .timeout_ms = 1000}, .done = ask_done}};
   peer_send(b->peer, &a->call);
   CHECK(!a->done); /* never inside the call */
 }

@@ -16,16 +16,11 @@ static void test_every_verb(struct client *c) {
     if (verb == PEER_FETCH || verb == PEER_REPAIR) continue; /* REPAIR never leaves its host */
     struct peer_request req = stage_of(1, 3, 0), seen;
     req.verb = verb;
+    if (verb != PEER_STAGE) req.chunk = (struct chunk_request){0};
     req.key = SLICE_LIT("k/\xc3\xa9");
     req.ver = (struct version){11, 12};
     req.row = SLICE_LIT("row");
-    req.bucket_state = BUCKET_DELETING;
-    req.missing = 5;
-    req.from = SLICE_LIT("f");
-    req.prefix = SLICE_LIT("p");
-    req.delimiter = SLICE_LIT("/");
-    req.limit = 10;
-    req.age_ms = 99;
+    if (verb == PEER_BUCKET) req.set_bucket.state = BUCKET_DELETING;
     req.partition = 77;
     req.epoch = 3;
     const uint32_t lens[] = {100, 0, 33};
@@ -36,12 +31,13 @@ static void test_every_verb(struct client *c) {
     CHECK(ask_wait(c, &a, 2, &req) == 0);
     struct slice body = slice_of(a.call.reply.body, a.call.reply.body_len);
     CHECK(frame_get_request(body, &drive, &seen) == 0);
-    CHECK(drive == 2 && seen.verb == verb && seen.missing == 5 && seen.age_ms == 99);
-    CHECK(seen.ver.hlc == 11 && seen.ver.nonce == 12 && seen.limit == 10 && seen.epoch == 3);
-    CHECK(seen.partition == 77 && seen.unit_first == 3 && seen.bucket_state == BUCKET_DELETING);
+    struct byte_writer sent = {.max = PEER_BODY_BYTES_MAX};
+    frame_put_request(&sent, 2, &req);
+    CHECK(slice_eq(body, slice_of(sent.data, sent.len)));
+    byte_writer_free(&sent);
+    CHECK(drive == 2 && seen.verb == verb && seen.epoch == 3 && seen.partition == 77);
     CHECK(slice_eq(seen.key, req.key) && slice_eq(seen.row, req.row));
-    CHECK(slice_eq(seen.from, req.from) && slice_eq(seen.prefix, req.prefix));
-    CHECK(slice_eq(seen.delimiter, req.delimiter) && seen.unit_count == req.unit_count);
+    CHECK(seen.unit_count == req.unit_count);
     for (unsigned i = 0; i < req.unit_count && i < ARRAY_LEN(lens); i++)
       CHECK(seen.units[i].len == lens[i] && seen.units[i].crc == req.units[i].crc);
     peer_call_release(&a.call);
@@ -53,8 +49,9 @@ static void test_errors_and_bodies(struct client *c) {
   TEST("errors with their version, and long bodies");
   struct asked a;
   struct peer_request req = read_of("err", 5000);
+  req.verb = PEER_PROMISE;
   CHECK(ask_wait(c, &a, 2, &req) == ERR_PROMISED);
-  CHECK(a.call.reply.ver.hlc == 7 && a.call.reply.ver.nonce == 8);
+  CHECK(a.call.reply.highest.hlc == 7 && a.call.reply.highest.nonce == 8);
   req = read_of("big", 20000);
   CHECK(ask_wait(c, &a, 2, &req) == 0);
   CHECK(a.call.reply.body_len == TOY_BIG_BYTES);

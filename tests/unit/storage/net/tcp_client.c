@@ -92,9 +92,9 @@ struct peer_request stage_of(uint8_t id, uint64_t first, unsigned units) {
   return (struct peer_request){.verb = PEER_STAGE,
                                .timeout_ms = 20000,
                                .slot = 1,
-                               .data_id = {{id, 1, 2}},
-                               .profile = profile,
-                               .unit_first = first,
+                               .chunk.data_id = {{id, 1, 2}},
+                               .chunk.profile = profile,
+                               .chunk.unit_first = first,
                                .unit_count = units};
 }
 
@@ -105,8 +105,8 @@ void units_fill(struct peer_request *req, const uint32_t *lens) {
     u->data = malloc(u->len + 1);
     CHECK(u->data);
     for (uint32_t at = 0; at < u->len; at++)
-      u->data[at] = pattern(req->data_id.bytes[0], req->unit_first + i, at);
-    u->crc = unit_crc(&req->data_id, req->slot, req->unit_first + i, u->data, u->len);
+      u->data[at] = pattern(req->chunk.data_id.bytes[0], req->chunk.unit_first + i, at);
+    u->crc = unit_crc(&req->chunk.data_id, req->slot, req->chunk.unit_first + i, u->data, u->len);
   }
 }
 
@@ -117,7 +117,8 @@ void units_free(struct peer_request *req) {
 void unit_check(const struct peer_request *req, unsigned i, uint32_t len) {
   const struct peer_unit *u = &req->units[i];
   CHECK(u->len == len);
-  CHECK(u->crc == unit_crc(&req->data_id, req->slot, req->unit_first + i, u->data, u->len));
+  CHECK(u->crc ==
+        unit_crc(&req->chunk.data_id, req->slot, req->chunk.unit_first + i, u->data, u->len));
   for (uint32_t at = 0; at < len; at++)
-    CHECK(u->data[at] == pattern(req->data_id.bytes[0], req->unit_first + i, at));
+    CHECK(u->data[at] == pattern(req->chunk.data_id.bytes[0], req->chunk.unit_first + i, at));
 }

@@ -43,7 +43,7 @@ void toy_hold(struct toy *t, bool hold) {
 static struct toy_unit *unit_find(struct toy *t, const struct peer_request *req, uint64_t number) {
   list_foreach(l, &t->chunks) {
     struct toy_unit *u = container_of(l, struct toy_unit, link);
-    if (u->number == number && u->slot == req->slot && id128_eq(&u->data_id, &req->data_id))
+    if (u->number == number && u->slot == req->slot && id128_eq(&u->data_id, &req->chunk.data_id))
       return u;
   }
   return NULL;
@@ -52,16 +52,16 @@ static struct toy_unit *unit_find(struct toy *t, const struct peer_request *req,
 static int toy_stage(struct toy *t, const struct peer_request *req) {
   for (unsigned i = 0; i < req->unit_count; i++) {
     const struct peer_unit *from = &req->units[i];
-    if (unit_crc(&req->data_id, req->slot, req->unit_first + i, from->data, from->len) !=
-        from->crc) {
+    if (unit_crc(&req->chunk.data_id, req->slot, req->chunk.unit_first + i, from->data,
+                 from->len) != from->crc) {
       count(&t->counts.crc_errors, 1);
       return ERR_CORRUPT;
     }
     struct toy_unit *u = malloc(sizeof *u + from->len);
     CHECK(u);
-    *u = (struct toy_unit){.data_id = req->data_id,
+    *u = (struct toy_unit){.data_id = req->chunk.data_id,
                            .slot = req->slot,
-                           .number = req->unit_first + i,
+                           .number = req->chunk.unit_first + i,
                            .len = from->len,
                            .crc = from->crc};
     if (from->len) memcpy(u->data, from->data, from->len);
@@ -73,7 +73,7 @@ static int toy_stage(struct toy *t, const struct peer_request *req) {
 
 static int toy_fetch(struct toy *t, struct peer_request *req) {
   for (unsigned i = 0; i < req->unit_count; i++) {
-    struct toy_unit *u = unit_find(t, req, req->unit_first + i);
+    struct toy_unit *u = unit_find(t, req, req->chunk.unit_first + i);
     if (!u || u->len > req->units[i].len) return ERR_NO_CHUNK;
     if (u->len) memcpy(req->units[i].data, u->data, u->len);
     req->units[i].len = u->len;
@@ -106,7 +106,7 @@ static void toy_serve(struct toy *t, struct peer_call *call) {
   if (req->verb == PEER_ACCEPT) count(&t->counts.accepts, 1);
   if (slice_eq(req->key, SLICE_LIT("err"))) {
     call->reply.err = ERR_PROMISED;
-    call->reply.ver = (struct version){7, 8};
+    call->reply.highest = (struct version){7, 8};
   }
   if (slice_eq(req->key, SLICE_LIT("failed"))) call->reply.err = ERR_DRIVE_FAILED;
   if (call->reply.err == 0 && req->verb != PEER_FETCH) toy_body(call);

@@ -255,12 +255,12 @@ static void slot_store(struct fake_cluster *c, struct slice key, unsigned slot,
   struct peer_call *call = calloc(1, sizeof *call);
   FAKE_CHECK(call);
   object_layer_request(&c->objects, &place, slot, key, PEER_STAGE, call);
-  call->req.data_id = row->data_id;
-  call->req.profile = row->profile;
+  call->req.chunk.data_id = row->data_id;
+  call->req.chunk.profile = row->profile;
   bool is_inline = e && stripe_chunk_len_max(&e->g) <= c->objects.inline_max_bytes &&
                    e->g.stripe_count <= PEER_UNITS_MAX;
   for (uint64_t s = 0; e && s < e->g.stripe_count; s += PEER_UNITS_MAX) {
-    call->req.unit_first = s;
+    call->req.chunk.unit_first = s;
     call->req.unit_count = (unsigned)MIN(e->g.stripe_count - s, PEER_UNITS_MAX);
     for (unsigned i = 0; i < call->req.unit_count; i++)
       call->req.units[i] =
@@ -271,7 +271,7 @@ static void slot_store(struct fake_cluster *c, struct slice key, unsigned slot,
   }
   call->req.verb = PEER_ACCEPT;
   if (!is_inline) call->req.unit_count = 0;
-  call->req.unit_first = 0;
+  call->req.chunk = (struct chunk_request){0};
   call->req.row = bytes;
   fake_drive_serve(d, &call->req, &call->reply);
   FAKE_CHECK(call->reply.err == 0);

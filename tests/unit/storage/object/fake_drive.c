@@ -98,7 +98,8 @@ static struct fake_blob *blob_make(struct fake_drive *d, const struct peer_reque
 }
 
 static int blob_append(struct fake_blob *b, const struct peer_request *req) {
-  if (req->unit_count > PEER_UNITS_MAX || req->unit_first != b->unit_count) return ERR_PROTOCOL;
+  if (req->unit_count > PEER_UNITS_MAX || req->chunk.unit_first != b->unit_count)
+    return ERR_PROTOCOL;
   for (unsigned i = 0; i < req->unit_count; i++) {
     const struct peer_unit *u = &req->units[i];
     if (u->len > b->profile.unit_bytes) return ERR_PROTOCOL;
@@ -174,12 +175,12 @@ static bool too_far_ahead(struct fake_drive *d, const struct version *ver) {
 
 static void serve_stage(struct fake_drive *d, const struct peer_request *req,
                         struct peer_reply *reply) {
-  struct fake_blob *b = blob_find(d, &req->data_id, false);
+  struct fake_blob *b = blob_find(d, &req->chunk.data_id, false);
   if (d->full) {
     reply->err = ERR_NO_SPACE;
     return;
   }
-  if (!b) b = blob_make(d, req, &req->data_id, &req->profile);
+  if (!b) b = blob_make(d, req, &req->chunk.data_id, &req->chunk.profile);
   if (b->slot != req->slot)
     reply->err = ERR_PROTOCOL;
   else
@@ -234,7 +235,7 @@ static int accept_chunk(struct fake_drive *d, const struct peer_request *req,
 
 static void refuse(struct peer_reply *reply, int err, const struct version *highest) {
   reply->err = err;
-  reply->ver = *highest;
+  reply->highest = *highest;
 }
 
 static void row_store(struct fake_drive *d, struct fake_key *k, const struct peer_request *req,
@@ -289,7 +290,7 @@ static int accept_check(struct fake_drive *d, const struct peer_request *req, co
     list_foreach(it, &k->rows) {
       struct fake_row *r = container_of(it, struct fake_row, link);
       if (!r->chosen || version_cmp(&r->ver, &row->ver) <= 0) continue;
-      reply->flags |= PEER_SUPERSEDED;
+      reply->accept.superseded = true;
       return 1;
     }
   }
@@ -351,7 +352,7 @@ static void heal_add(struct fake_drive *d, const struct peer_request *req) {
     if (!id128_eq(&h->bucket, &req->bucket) || version_cmp(&h->ver, &req->ver) != 0 ||
         !slice_eq(slice_of(h->key, h->len), req->key))
       continue;
-    h->missing |= req->missing;
+    h->missing |= req->commit.missing;
     return;
   }
   struct fake_heal *h = calloc(1, sizeof *h);
@@ -360,7 +361,7 @@ static void heal_add(struct fake_drive *d, const struct peer_request *req) {
   h->key = copy_of(req->key.data, req->key.len);
   h->len = req->key.len;
   h->ver = req->ver;
-  h->missing = req->missing;
+  h->missing = req->commit.missing;
   h->pool = req->pool;
   h->partition = req->partition;
   list_push_back(&d->heals, &h->link);
@@ -368,10 +369,10 @@ static void heal_add(struct fake_drive *d, const struct peer_request *req) {
 
 static void serve_commit(struct fake_drive *d, const struct peer_request *req) {
   struct fake_row *row = fake_drive_row(d, &req->bucket, req->key, &req->ver);
-  if (!row || (row->chosen && req->mode == COMMIT_IF_FIRST)) return;
+  if (!row || (row->chosen && req->commit.if_first)) return;
   struct fake_key *k = fake_drive_key(d, &req->bucket, req->key);
   row->chosen = true;
-  if (req->missing) heal_add(d, req);
+  if (req->commit.missing) heal_add(d, req);
   list_foreach_safe(it, &k->rows) {
     struct fake_row *r = container_of(it, struct fake_row, link);
     if (version_cmp(&r->ver, &req->ver) < 0) row_drop(d, r);
@@ -384,7 +385,7 @@ static void serve_healed(struct fake_drive *d, const struct peer_request *req) {
     if (!id128_eq(&h->bucket, &req->bucket) || version_cmp(&h->ver, &req->ver) != 0 ||
         !slice_eq(slice_of(h->key, h->len), req->key))
       continue;
-    h->missing &= ~req->missing;
+    h->missing &= ~req->healed.slots;
     if (h->missing) continue;
     list_remove(&h->link);
     free(h->key);
@@ -415,23 +416,23 @@ static void serve_bucket(struct fake_drive *d, const struct peer_request *req,
     found->bucket = req->bucket;
     list_push_back(&d->buckets, &found->link);
   }
-  found->state = req->bucket_state;
+  found->state = req->set_bucket.state;
   found->ver = req->ver;
 }
 
 static void serve_fetch(struct fake_drive *d, struct peer_request *req, struct peer_reply *reply) {
-  struct fake_blob *b = fake_drive_chunk(d, &req->data_id);
+  struct fake_blob *b = fake_drive_chunk(d, &req->chunk.data_id);
   if (!b || b->slot != req->slot) {
     reply->err = ERR_NO_CHUNK;
     return;
   }
   if (req->unit_count == 0 || req->unit_count > PEER_UNITS_MAX ||
-      req->unit_first + req->unit_count > b->unit_count) {
+      req->chunk.unit_first + req->unit_count > b->unit_count) {
     reply->err = ERR_PROTOCOL;
     return;
   }
   for (unsigned i = 0; i < req->unit_count; i++) {
-    const struct fake_unit *u = &b->units[req->unit_first + i];
+    const struct fake_unit *u = &b->units[req->chunk.unit_first + i];
     if (req->units[i].len < u->len) {
       reply->err = ERR_PROTOCOL;
       return;
@@ -457,7 +458,7 @@ void fake_drive_serve(struct fake_drive *d, struct peer_request *req, struct pee
       serve_stage(d, req, reply);
       return;
     case PEER_DROP:
-      blob_free(blob_find(d, &req->data_id, false));
+      blob_free(blob_find(d, &req->chunk.data_id, false));
       return;
     case PEER_ACCEPT:
       serve_accept(d, req, reply);

@@ -58,7 +58,7 @@ void fake_drive_read_page(struct fake_drive *d, const struct peer_request *req,
     rows->promised = k->promised;
     reply->err = rows_fill(d, k, rows);
   }
-  if (reply->err == 0 && (req->flags & PEER_WANT_INLINE)) inline_bytes = inline_fill(d, rows);
+  if (reply->err == 0 && req->read.wants_inline) inline_bytes = inline_fill(d, rows);
   if (reply->err == 0) reply->err = peer_rows_encode(rows, &reply->body, &reply->body_len);
   free(inline_bytes);
   free(rows);
@@ -104,9 +104,9 @@ static struct slice common_prefix(struct slice key, struct slice prefix, struct 
 
 static bool list_wants(const struct fake_key *k, const struct peer_request *req) {
   struct slice key = slice_of(k->key, k->len);
-  int c = slice_cmp(key, req->from);
-  bool behind = (req->flags & PEER_FROM_AFTER) ? c > 0 : c >= 0;
-  return id128_eq(&k->bucket, &req->bucket) && behind && slice_starts_with(key, req->prefix) &&
+  int c = slice_cmp(key, req->list.from);
+  bool behind = req->list.after ? c > 0 : c >= 0;
+  return id128_eq(&k->bucket, &req->bucket) && behind && slice_starts_with(key, req->list.prefix) &&
          k->pool == req->pool && !list_empty(&k->rows);
 }
 
@@ -115,7 +115,7 @@ static bool list_wants(const struct fake_key *k, const struct peer_request *req)
 void fake_drive_list_page(struct fake_drive *d, const struct peer_request *req,
                           struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
-  unsigned count = 0, limit = MIN(req->limit, PEER_LIST_ENTRIES_MAX);
+  unsigned count = 0, limit = MIN(req->list.limit, PEER_LIST_ENTRIES_MAX);
   struct slice skip = {0};
   bool end = true;
   FAKE_CHECK(limit > 0);
@@ -130,7 +130,7 @@ void fake_drive_list_page(struct fake_drive *d, const struct peer_request *req,
     }
     struct peer_list_entry e = {.key = key};
     list_rows(k, &e);
-    struct slice common = common_prefix(key, req->prefix, req->delimiter);
+    struct slice common = common_prefix(key, req->list.prefix, req->list.delimiter);
     bool there = e.row_count > 0 && e.rows[0].kind == ROW_PUT && e.rows[0].chosen;
     e.skipped = common.len > 0 && there;
     skip = e.skipped ? common : (struct slice){0};
@@ -165,12 +165,12 @@ static void page_end(struct byte_writer *w, bool more, unsigned passed, struct p
 void fake_drive_heal_page(struct fake_drive *d, const struct peer_request *req,
                           struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
-  unsigned first = cursor_read(req->from), at = 0, count = 0;
+  unsigned first = cursor_read(req->keys.cursor), at = 0, count = 0;
   bool more = false;
   list_foreach(it, &d->heals) {
     struct fake_heal *h = container_of(it, struct fake_heal, link);
     if (at++ < first) continue;
-    if (count == req->limit) {
+    if (count == req->keys.limit) {
       more = true;
       break;
     }
@@ -198,12 +198,12 @@ static bool undecided(const struct fake_drive *d, const struct fake_key *k, uint
 void fake_drive_undecided_page(struct fake_drive *d, const struct peer_request *req,
                                struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
-  unsigned first = cursor_read(req->from), at = 0, count = 0;
+  unsigned first = cursor_read(req->keys.cursor), at = 0, count = 0;
   bool more = false;
   list_foreach(it, &d->keys) {
     struct fake_key *k = container_of(it, struct fake_key, link);
-    if (!undecided(d, k, req->age_ms) || at++ < first) continue;
-    if (count == req->limit) {
+    if (!undecided(d, k, req->keys.age_ms) || at++ < first) continue;
+    if (count == req->keys.limit) {
       more = true;
       break;
     }

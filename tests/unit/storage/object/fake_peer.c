@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
+#include "storage/protocol/wire/wire.h"
 
 #define ROOM_PATTERN 0x5a
 #define LATE_PATTERN 0xee
@@ -30,11 +31,14 @@ static uint32_t sum_slice(uint32_t crc, struct slice s) {
 
 /* Everything that the caller promised to leave alone. */
 static uint32_t request_sum(const struct peer_request *req) {
+  struct wire_request wire;
+  wire_pack_request(req, &wire);
   uint32_t crc = sum_slice(0, req->key);
-  crc = sum_slice(crc, req->row);
-  crc = sum_slice(crc, req->from);
-  crc = sum_slice(crc, req->prefix);
-  crc = sum_slice(crc, req->delimiter);
+  crc = sum_slice(crc, wire.row);
+  const bool is_copy = wire.from.data == wire.from_room.bytes; /* It has no fixed address. */
+  crc = is_copy ? crc32c(crc, wire.from.data, wire.from.len) : sum_slice(crc, wire.from);
+  crc = sum_slice(crc, wire.prefix);
+  crc = sum_slice(crc, wire.delimiter);
   crc = crc32c(crc, &req->verb, 1);
   for (unsigned i = 0; i < req->unit_count; i++)
     crc = sum_slice(crc, slice_of(req->units[i].data, req->units[i].len));
@@ -180,16 +184,16 @@ static void trace_add(struct fake_flight *f) {
   struct row row;
   if (req->verb == PEER_ACCEPT && row_decode(req->row, &req->bucket, req->key, &row) == 0)
     ver = row.ver;
-  c->trace[f->trace] = (struct fake_trace){.ms = f->peer->bed->now_ms,
-                                           .drive = (uint8_t)f->peer->drive.index,
-                                           .verb = req->verb,
-                                           .slot = req->slot,
-                                           .flags = req->flags,
-                                           .unit_first = req->unit_first,
-                                           .unit_count = req->unit_count,
-                                           .ver = ver,
-                                           .missing = req->missing,
-                                           .err = 1};
+  c->trace[f->trace] =
+      (struct fake_trace){.ms = f->peer->bed->now_ms,
+                          .drive = (uint8_t)f->peer->drive.index,
+                          .verb = req->verb,
+                          .slot = req->slot,
+
+                          .unit_count = req->unit_count,
+                          .ver = ver,
+                          .missing = req->verb == PEER_COMMIT ? req->commit.missing : 0,
+                          .err = 1};
 }
 
 static void fake_send(struct peer *peer, struct peer_call *call) {

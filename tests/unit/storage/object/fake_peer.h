@@ -28,8 +28,7 @@ struct fake_fault {
 
 struct fake_trace {
   uint64_t ms;
-  uint8_t drive, verb, slot, flags;
-  uint64_t unit_first;
+  uint8_t drive, verb, slot;
   unsigned unit_count;
   struct version ver; /* of the request; an ACCEPT's row */
   uint32_t missing;

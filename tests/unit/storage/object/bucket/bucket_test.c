@@ -254,7 +254,7 @@ static bool sneaked;
 /* A PUT whose row one drive took before it heard of DELETING, and is on its way to another that has
  * not heard of it: the list of the deletion must not take the other's word. */
 static void half_put(struct fake_cluster *c, struct fake_peer *p, const struct peer_request *req) {
-  if (req->verb != PEER_BUCKET || req->bucket_state != BUCKET_DELETING || sneaked) return;
+  if (req->verb != PEER_BUCKET || req->set_bucket.state != BUCKET_DELETING || sneaked) return;
   sneaked = true;
   struct bucket_info own = c->bucket;
   c->bucket = sneaky_bucket;
@@ -287,7 +287,7 @@ Test(bucket, what_may_still_be_accepted_elsewhere_keeps_the_bucket) {
 
 /* An object that is written between the first look and the push. */
 static void sneak(struct fake_cluster *c, struct fake_peer *p, const struct peer_request *req) {
-  if (req->verb != PEER_BUCKET || req->bucket_state != BUCKET_DELETING || sneaked) return;
+  if (req->verb != PEER_BUCKET || req->set_bucket.state != BUCKET_DELETING || sneaked) return;
   sneaked = true;
   struct bucket_info own = c->bucket;
   c->bucket = sneaky_bucket;

@@ -228,7 +228,7 @@ Test(put_condition, a_bucket_that_is_being_deleted) {
     struct peer_call call = {0};
     call.req = (struct peer_request){.verb = PEER_BUCKET,
                                      .bucket = c->bucket.uuid,
-                                     .bucket_state = BUCKET_DELETING,
+                                     .set_bucket.state = BUCKET_DELETING,
                                      .epoch = 1,
                                      .ver = {1, 1}};
     fake_drive_serve(&c->drives[i].drive, &call.req, &call.reply);

@@ -37,7 +37,7 @@ static void close_pool(struct fake_cluster *c) {
 /* From its last STAGE on the drive is slow: the answer to the one before is on its way by now. */
 static void slow_after_two(struct fake_cluster *c, struct fake_peer *p,
                            const struct peer_request *req) {
-  if (req->verb == PEER_STAGE && p == bed_slot(c, KEY, 5) && req->unit_first == 16)
+  if (req->verb == PEER_STAGE && p == bed_slot(c, KEY, 5) && req->chunk.unit_first == 16)
     bed_slot(c, KEY, SLOW)->delay_ms = SLOW_MS;
 }
 
