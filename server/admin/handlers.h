@@ -4,12 +4,13 @@
 
 #include "server/admin/health/health.h"
 #include "server/admin/request/gate.h"
+#include "storage/maintain/operator/order.h"
 
 admin_route_fn admin_live, admin_ready, admin_metrics;                         /* monitor.c */
 admin_route_fn admin_status;                                                   /* status.c */
 admin_route_fn admin_heal;                                                     /* heal.c */
 admin_route_fn admin_where;                                                    /* where.c */
-admin_route_fn admin_scrub, admin_bandwidth, admin_drive_job;                  /* upkeep.c */
+admin_route_fn admin_scrub, admin_bandwidth, admin_drive_job;                  /* drives.c */
 admin_route_fn admin_replace;                                                  /* replace.c */
 admin_route_fn admin_cluster;                                                  /* cluster.c */
 admin_route_fn admin_cluster_plan, admin_cluster_apply, admin_drive_destroyed; /* plan.c */
@@ -28,11 +29,10 @@ void admin_quota_own(struct worker *w, struct http_request *req, const struct s3
 void admin_answer_with_undecided(struct worker *w, struct http_request *req, const struct census *c,
                                  json_t *status);
 
-#define ALL_DRIVES MAP_DRIVES_MAX
 /* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has
  * answered. */
 int admin_drive_param(struct worker *w, struct http_request *req);
-/* Sends TEND to the drive of the request, or to all, and answers with those that took it. */
-void admin_tend(struct worker *w, struct http_request *req, struct tend_request order);
+/* Sends an order to the drive of the request, or to all, and answers with those that took it. */
+void admin_order(struct worker *w, struct http_request *req, struct operator_order order);
 
 #endif

@@ -8,11 +8,10 @@
 #include <stdlib.h>
 
 #include "server/admin/handlers.h"
+#include "storage/maintain/operator/browse.h"
 #include "storage/protocol/upload_key.h"
 
 #define ADMIN_HEAL_ENTRIES_MAX 10000
-#define HEAL_PAGE 500
-#define HEAL_CURSOR_BYTES_MAX 512
 
 struct heal_op {
   struct worker *worker;
@@ -22,13 +21,15 @@ struct heal_op {
   json_t *buckets; /* identity in hex -> name */
   char after[64];  /* bucket_list cursor */
   unsigned drive;
-  uint8_t cursor[HEAL_CURSOR_BYTES_MAX];
-  size_t cursor_len;
+  struct heal_page page;
   bool truncated;
-  struct peer_call call;
 };
 
 static void heal_advance(struct heal_op *op);
+static void heal_page_done(struct heal_page *page, int err);
+static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, unsigned count,
+                         bool truncated);
+static void heal_finish(struct heal_op *op);
 
 /* Returns NULL unless the uuid, in hex, is a space in some home of a known bucket. */
 static const char *heal_bucket_name(const struct heal_op *op, const char *hex) {
@@ -39,49 +40,6 @@ static const char *heal_bucket_name(const struct heal_op *op, const char *hex) {
   uuid = bucket_identity(&uuid);
   id128_hex(&uuid, identity);
   return json_string_value(json_object_get(op->buckets, identity));
-}
-
-static void heal_finish(struct heal_op *op) {
-  json_t *list = json_array();
-  const char *id;
-  json_t *entry;
-  json_object_foreach(op->entries, id, entry) {
-    const char *uuid = json_string_value(json_object_get(entry, "bucket_uuid"));
-    const char *name = heal_bucket_name(op, uuid);
-    json_object_set_new(entry, "bucket", json_string(name ? name : ""));
-    json_array_append(list, entry);
-  }
-  json_t *doc = json_pack("{s:o, s:O, s:b}", "entries", list, "drives_not_heard", op->silent,
-                          "truncated", (int)op->truncated);
-  if (op->truncated) {
-    char next[4 + 2 * HEAL_CURSOR_BYTES_MAX + 1];
-    snprintf(next, sizeof next, "%04x", (uint16_t)op->drive);
-    hex_encode(op->cursor, op->cursor_len, next + 4);
-    json_object_set_new(doc, "next", json_string(next));
-  }
-  json_decref(op->entries);
-  json_decref(op->silent);
-  json_decref(op->buckets);
-  admin_answer_json(op->req, 200, doc);
-  free(op);
-}
-
-static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, unsigned count,
-                         bool truncated) {
-  struct heal_op *op = arg;
-  char uuid[ID128_HEX_LEN + 1];
-  for (unsigned i = 0; err == 0 && i < count; i++) {
-    const struct id128 identity = bucket_identity(&buckets[i].uuid);
-    id128_hex(&identity, uuid);
-    json_object_set_new(op->buckets, uuid, json_string(buckets[i].name));
-    memcpy(op->after, buckets[i].name, sizeof op->after);
-  }
-  if (err == 0 && truncated && count > 0)
-    bucket_list(&op->worker->objects, slice_str(op->after), (struct slice){NULL, 0}, 1000,
-                heal_buckets, op);
-  /* Without bucket names the answer shows uuids. */
-  else
-    heal_finish(op);
 }
 
 static json_t *heal_entry_new(const struct heal_op *op, const struct peer_key_entry *e,
@@ -113,7 +71,8 @@ static void heal_entry_slots(const struct heal_op *op, const struct peer_key_ent
 
 /* A key is there once, with its newest version in any queue: a drive that was away when the key was
  * written again still has the older one in its own. */
-static void heal_entry(struct heal_op *op, const struct peer_key_entry *e) {
+static void heal_entry(struct heal_page *page, const struct peer_key_entry *e) {
+  struct heal_op *op = container_of(page, struct heal_op, page);
   char uuid[ID128_HEX_LEN + 1], id[ID128_HEX_LEN + 2 * KEY_BYTES_MAX + 2],
       hex[2 * KEY_BYTES_MAX + 1], ver[40];
   const struct object_layer *o = &op->worker->objects;
@@ -136,48 +95,6 @@ static void heal_entry(struct heal_op *op, const struct peer_key_entry *e) {
   heal_entry_slots(op, e, json_object_get(entry, "slots"));
 }
 
-static void heal_page(struct peer_call *call) {
-  struct heal_op *op = container_of(call, struct heal_op, call);
-  struct byte_reader r = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
-  struct peer_key_entry e;
-  int err = call->reply.err, more = 0;
-  struct slice cursor = {NULL, 0};
-  while (err == 0 && (more = peer_keys_next(&r, &e)) == 1) heal_entry(op, &e);
-  if (err == 0 && more < 0) err = more;
-  if (err == 0) cursor = peer_keys_cursor(&r);
-  if (err < 0 || cursor.len > sizeof op->cursor)
-    json_array_append_new(op->silent, admin_text(op->worker->objects.map->drives[op->drive].name));
-  op->cursor_len = 0;
-  if (err == 0 && cursor.len > 0 && cursor.len <= sizeof op->cursor) {
-    memcpy(op->cursor, cursor.data, cursor.len);
-    op->cursor_len = cursor.len;
-  }
-  if (op->cursor_len == 0) op->drive++;
-  peer_call_release(call);
-  heal_advance(op);
-}
-
-static void heal_advance(struct heal_op *op) {
-  struct object_layer *o = &op->worker->objects;
-  while (op->drive < o->map->drive_count && o->map->drives[op->drive].gone) {
-    op->drive++;
-    op->cursor_len = 0;
-  }
-  op->truncated =
-      op->drive < o->map->drive_count && json_object_size(op->entries) >= ADMIN_HEAL_ENTRIES_MAX;
-  if (op->truncated || op->drive >= o->map->drive_count) {
-    bucket_list(o, (struct slice){NULL, 0}, (struct slice){NULL, 0}, 1000, heal_buckets, op);
-    return;
-  }
-  op->call = (struct peer_call){.done = heal_page};
-  op->call.req = (struct peer_request){
-      .verb = PEER_HEAL_LIST,
-      .epoch = o->placement->epoch,
-      .timeout_ms = o->peer_timeout_ms,
-      .keys = {.cursor = slice_of(op->cursor, op->cursor_len), .limit = HEAL_PAGE}};
-  peer_send(o->peers[op->drive], &op->call);
-}
-
 static bool heal_resume(struct heal_op *op, const struct http_request *req) {
   uint8_t text[4 + 2 * HEAL_CURSOR_BYTES_MAX + 1], bytes[2 + HEAL_CURSOR_BYTES_MAX];
   size_t len = 0;
@@ -185,8 +102,8 @@ static bool heal_resume(struct heal_op *op, const struct http_request *req) {
   if (err < 0 || len < 4 || hex_decode(slice_of(text, len), bytes, len / 2) < 0)
     return err == ERR_NOT_FOUND;
   op->drive = load_be16(bytes);
-  op->cursor_len = len / 2 - 2;
-  memcpy(op->cursor, bytes + 2, op->cursor_len);
+  op->page.cursor_len = len / 2 - 2;
+  memcpy(op->page.cursor, bytes + 2, op->page.cursor_len);
   return true;
 }
 
@@ -203,8 +120,76 @@ void admin_heal(struct worker *w, struct http_request *req) {
   }
   op->worker = w;
   op->req = req;
+  op->page.entry = heal_entry;
+  op->page.done = heal_page_done;
   op->entries = json_object();
   op->silent = json_array();
   op->buckets = json_object();
   heal_advance(op);
+}
+
+static void heal_advance(struct heal_op *op) {
+  struct object_layer *o = &op->worker->objects;
+  while (op->drive < o->map->drive_count && o->map->drives[op->drive].gone) {
+    op->drive++;
+    op->page.cursor_len = 0;
+  }
+  op->truncated =
+      op->drive < o->map->drive_count && json_object_size(op->entries) >= ADMIN_HEAL_ENTRIES_MAX;
+  if (op->truncated || op->drive >= o->map->drive_count) {
+    bucket_list(o, (struct slice){NULL, 0}, (struct slice){NULL, 0}, 1000, heal_buckets, op);
+    return;
+  }
+  heal_page_read(&op->page, o, op->drive);
+}
+
+static void heal_page_done(struct heal_page *page, int err) {
+  struct heal_op *op = container_of(page, struct heal_op, page);
+  if (err < 0)
+    json_array_append_new(op->silent, admin_text(op->worker->objects.map->drives[op->drive].name));
+  if (page->cursor_len == 0) op->drive++;
+  heal_advance(op);
+}
+
+static void heal_buckets(void *arg, int err, const struct bucket_info *buckets, unsigned count,
+                         bool truncated) {
+  struct heal_op *op = arg;
+  char uuid[ID128_HEX_LEN + 1];
+  for (unsigned i = 0; err == 0 && i < count; i++) {
+    const struct id128 identity = bucket_identity(&buckets[i].uuid);
+    id128_hex(&identity, uuid);
+    json_object_set_new(op->buckets, uuid, json_string(buckets[i].name));
+    memcpy(op->after, buckets[i].name, sizeof op->after);
+  }
+  if (err == 0 && truncated && count > 0)
+    bucket_list(&op->worker->objects, slice_str(op->after), (struct slice){NULL, 0}, 1000,
+                heal_buckets, op);
+  /* Without bucket names the answer shows uuids. */
+  else
+    heal_finish(op);
+}
+
+static void heal_finish(struct heal_op *op) {
+  json_t *list = json_array();
+  const char *id;
+  json_t *entry;
+  json_object_foreach(op->entries, id, entry) {
+    const char *uuid = json_string_value(json_object_get(entry, "bucket_uuid"));
+    const char *name = heal_bucket_name(op, uuid);
+    json_object_set_new(entry, "bucket", json_string(name ? name : ""));
+    json_array_append(list, entry);
+  }
+  json_t *doc = json_pack("{s:o, s:O, s:b}", "entries", list, "drives_not_heard", op->silent,
+                          "truncated", (int)op->truncated);
+  if (op->truncated) {
+    char next[4 + 2 * HEAL_CURSOR_BYTES_MAX + 1];
+    snprintf(next, sizeof next, "%04x", (uint16_t)op->drive);
+    hex_encode(op->page.cursor, op->page.cursor_len, next + 4);
+    json_object_set_new(doc, "next", json_string(next));
+  }
+  json_decref(op->entries);
+  json_decref(op->silent);
+  json_decref(op->buckets);
+  admin_answer_json(op->req, 200, doc);
+  free(op);
 }

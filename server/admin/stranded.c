@@ -7,7 +7,7 @@ static void accept_answer(struct worker *w, struct http_request *req, const stru
   if (obstacle)
     admin_answer_words(req, 409, json_string_value(obstacle));
   else if (req->method == HTTP_M_POST)
-    admin_tend(w, req, (struct tend_request){.op = TEND_WRITE_OFF});
+    admin_order(w, req, (struct operator_order){OPERATOR_WRITE_OFF});
   else
     admin_answer_json(req, 200,
                       json_pack("{s:O, s:i}", "drives", names, "partitions",

@@ -1,30 +1,10 @@
-/* entry.c: the names in the entries of `kofn lost list` (see search.h). */
-#include <stdio.h>
-
+/* entry.c: the entries of `kofn lost list` (see search.h). */
 #include "config/base/hex.h"
 #include "server/lost/search.h"
 #include "server/xml/write.h"
 #include "storage/protocol/upload_key.h"
 
 #define ESCAPED_BYTES_MAX (4 * KEY_BYTES_MAX)
-
-/* The uuid of most sets spells their name. `kofn rescue` calls a nameless bucket the same. */
-struct lost_name lost_name_of(const struct bucket_names *buckets, const struct id128 *space) {
-  const struct id128 registers = version_registers_of(space);
-  const struct bucket_info *b = bucket_names_find_any(buckets, space);
-  struct lost_name name = {"_"};
-  if (id128_eq(space, &registers)) {
-    snprintf(name.text, sizeof name.text, "kofn locks, tags of %.43s", b ? b->name : "no bucket");
-  } else if (!space_is_of_bucket(space)) {
-    memcpy(name.text, space, sizeof *space);
-  } else if (b) {
-    memcpy(name.text, b->name, sizeof name.text);
-  } else {
-    const struct id128 objects = space_uuid(space, SPACE_OBJECTS);
-    id128_hex(&objects, name.text + 1);
-  }
-  return name;
-}
 
 json_t *lost_text(struct slice key) {
   char text[KEY_BYTES_MAX + 1] = "";

@@ -9,6 +9,7 @@
 #include "server/access/users.h"
 #include "server/access/users_record.h"
 #include "server/lost/search.h"
+#include "storage/maintain/operator/browse.h"
 #include "storage/object/doc/doc.h"
 #include "storage/object/lost/nameless.h"
 #include "storage/object/quorum/key_read.h"
@@ -75,7 +76,7 @@ void lost_search_buckets(struct lost_search *s) {
 
 struct users_walk {
   struct lost_search *search;
-  struct peer_call call;
+  struct next_key next;
   char user[USERS_KEY_BYTES_MAX];
   struct key_record key; /* without its secret */
 };
@@ -85,7 +86,6 @@ static void users_next(struct users_walk *w);
 static void users_end(struct users_walk *w, int err) {
   struct lost_search *s = w->search;
   s->more = s->drive < s->census->map->drive_count;
-  peer_call_release(&w->call);
   free(w);
   s->done(s, err);
 }
@@ -131,23 +131,18 @@ static bool users_has_turn(const struct lost_search *s, struct slice key) {
   return !sight.too_few && drives[slots_first(sight.votes)] == s->drive;
 }
 
-static void users_listed(struct peer_call *call) {
-  struct users_walk *w = container_of(call, struct users_walk, call);
+static void users_listed(struct next_key *next, int err, struct slice key) {
+  struct users_walk *w = container_of(next, struct users_walk, next);
   struct lost_search *s = w->search;
-  struct peer_list list;
-  struct peer_list_entry e = {0};
-  int got = call->reply.err;
-  if (got == 0) got = peer_list_open(slice_of(call->reply.body, call->reply.body_len), &list);
-  if (got == 0) got = peer_list_next(&list, &e);
-  if (got < 0 || e.key.len > sizeof s->cursor) {
-    users_end(w, got < 0 ? got : ERR_PROTOCOL);
+  if (err < 0) {
+    users_end(w, err);
     return;
   }
-  s->cursor_len = got ? e.key.len : 0;
-  if (s->cursor_len) memcpy(s->cursor, e.key.data, s->cursor_len);
-  s->drive += !got;
-  if (!got || !users_has_turn(s, e.key) ||
-      doc_read_start(&s->worker->objects, &users_set, e.key, key_record_read, w) < 0)
+  s->cursor_len = key.len;
+  memcpy(s->cursor, key.data, key.len);
+  s->drive += !key.len;
+  if (!key.len || !users_has_turn(s, key) ||
+      doc_read_start(&s->worker->objects, &users_set, key, key_record_read, w) < 0)
     users_next(w);
 }
 
@@ -160,18 +155,9 @@ static void users_next(struct users_walk *w) {
     users_end(w, 0);
     return;
   }
-  peer_call_release(&w->call);
-  w->call = (struct peer_call){.done = users_listed};
-  w->call.req = (struct peer_request){.verb = PEER_LIST,
-
-                                      .epoch = object_layer_epoch(o, o->peers[s->drive]),
-                                      .timeout_ms = o->peer_timeout_ms,
-                                      .bucket = users_set,
-                                      .list = {.prefix = SLICE_LIT(ACCESS_KEY_PREFIX),
-                                               .from = slice_of(s->cursor, s->cursor_len),
-                                               .after = true,
-                                               .limit = 1}};
-  peer_send(o->peers[s->drive], &w->call);
+  w->next.done = users_listed;
+  next_key_read(&w->next, o, s->drive, &users_set, SLICE_LIT(ACCESS_KEY_PREFIX),
+                slice_of(s->cursor, s->cursor_len));
 }
 
 void lost_search_users(struct lost_search *s) {

@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "server/host/host.h"
+#include "storage/maintain/lost/label.h"
 #include "storage/object/repair/census.h"
 #include "storage/object/repair/names.h"
 
@@ -34,11 +35,6 @@ void lost_search_users(struct lost_search *s);
 /* Counts the partitions of the system pool that have fewer than R drives. */
 unsigned lost_record_partitions(const struct census *c);
 
-struct lost_name {
-  char text[sizeof((struct bucket_info *)0)->name];
-};
-/* Returns what the lists call the bucket or set of documents that has this space. */
-struct lost_name lost_name_of(const struct bucket_names *buckets, const struct id128 *space);
 /* Makes a JSON string of a key, and escapes the bytes that are not UTF-8. */
 json_t *lost_text(struct slice key);
 /* Makes an entry with its bucket, key and state. */

@@ -31,7 +31,7 @@ IMPURE = re.compile(
 IMPURE_CALLS = re.compile(
     r"\b(clock_gettime|gettimeofday|time|clock|rand|rand_r|random|drand48|getrandom|getentropy|arc4random"
     r"|open|openat|socket|pthread_create|usleep|nanosleep|sleep)\s*\(")
-SIMULATED = ("storage/object", "storage/protocol")
+SIMULATED = ("storage/object", "storage/maintain", "storage/protocol")
 PURE = {("codec",): re.compile(IMPURE.pattern.replace("|pthread", "")), SIMULATED: IMPURE}
 PURE_EXCEPTIONS = {"codec/xor/calibrate.c"}  # It needs a clock to measure the kernels.
 
@@ -140,7 +140,9 @@ def symbols(root, build):
 def call_faults(table):
     homes = {symbol: path for path, symbol, defines in table if defines}
     return [f"{path}: uses {symbol} of {homes[symbol]} against the arrows" for path, symbol, defines in table
-            if not defines and symbol in homes and not may_use(path, homes[symbol])]
+            if not defines and symbol in homes and not may_use(path, homes[symbol])] + [
+        f"{path}: sends a request to a drive, which only storage/ may"
+        for path, symbol, _ in table if symbol == "peer_send" and inside(path, ["server"])]
 
 
 def circle_faults(table, folders):
@@ -219,6 +221,7 @@ def self_test():
     assert rooms.in_circles({"a": ["b"], "b": ["c"], "c": ["a"], "d": ["a"]}) == ["a", "b", "c"]
     assert not call_faults([("config/a.c", "f", True), ("codec/a.c", "f", False)])
     assert call_faults([("config/a.c", "f", False), ("codec/a.c", "f", True)])
+    assert call_faults([("server/admin/a.c", "peer_send", False)])
     for size in (rooms.CIRCLE_FILES_MAX, rooms.CIRCLE_FILES_MAX + 1):
         ring = [(f"codec/xor/{i}.c", f"f{(i + step) % size}", not step) for i in range(size) for step in (0, 1)]
         ring += [("codec/caller.c", "g", True), ("codec/caller.c", "f0", False), ("config/a.c", "h", True)]

@@ -9,6 +9,7 @@ FILES_MAX = 32  # in one room
 # In these folders and their subfolders, at most CIRCLE_FILES_MAX files may call each other in a circle.
 CIRCLE_FILES_MAX = 6
 SMALL_CIRCLES = [
+    "storage/maintain",
     "server/admin",
     "server/lost",
 ]
@@ -37,6 +38,8 @@ USES = {
     "storage/object/quota": ["storage/object/bucket", "storage/object/doc"],
     "storage/object/repair": ["storage/object/quota"],
     "storage/object/lost": ["storage/object/repair", "storage/object/upload"],
+    "storage/maintain/lost": ["storage/object/lost"],
+    "storage/maintain/operator": ["storage/object/get"],
     "storage/loop": ["storage/object"],
     "storage/net": ["storage/loop", "storage/drive"],
     "storage/cluster": ["storage/net"],
@@ -58,7 +61,7 @@ USES = {
     "server/lifecycle": ["server/s3/meta"],
     "server/host": ["storage/object/repair", "storage/object/quota",
                     "server/tls", "server/s3", "server/lifecycle", "storage/cluster"],
-    "server/lost": ["server/host", "storage/object/lost"],
+    "server/lost": ["server/host", "storage/maintain/lost", "storage/maintain/operator"],
     "server/admin/request": ["server/host"],
     "server/admin/health": ["server/admin/request"],
     "server/admin/metrics": ["server/admin/health"],

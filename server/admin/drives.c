@@ -1,4 +1,4 @@
-/* upkeep.c: an operator's orders to drives: scrub, bandwidth, check and compact. Any host takes
+/* drives.c: an operator's orders to drives: scrub, bandwidth, check and compact. Any host takes
  * them for any drive. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,55 +26,39 @@ int admin_drive_param(struct worker *w, struct http_request *req) {
   return ERR_NOT_FOUND;
 }
 
-/* ---- TEND to some drives ---- */
+/* ---- orders that each drive takes itself ---- */
 
-struct tending {
+struct order_op {
   struct worker *worker;
   struct http_request *req;
-  json_t *told, *silent;
-  unsigned pending;
-  struct tend_call {
-    struct peer_call call;
-    struct tending *op;
-  } calls[];
+  json_t *told, *silent; /* names of drives */
 };
 
-static void tended(struct peer_call *call) {
-  struct tending *op = container_of(call, struct tend_call, call)->op;
-  const struct map_drive *d = &op->worker->objects.map->drives[call->peer->drive];
-  if (!d->gone)
-    json_array_append_new(call->reply.err == 0 ? op->told : op->silent, admin_text(d->name));
-  peer_call_release(call);
-  if (--op->pending) return;
+static void order_answered(void *arg, unsigned drive, int err, bool last) {
+  struct order_op *op = arg;
+  const struct map_drive *d = &op->worker->objects.map->drives[drive];
+  if (!d->gone) json_array_append_new(err == 0 ? op->told : op->silent, admin_text(d->name));
+  if (!last) return;
   if (op->worker->repair) repair_wake(op->worker->repair);
   admin_answer_json(op->req, 200,
                     json_pack("{s:o, s:o}", "drives", op->told, "drives_not_heard", op->silent));
   free(op);
 }
 
-void admin_tend(struct worker *w, struct http_request *req, struct tend_request tend) {
+void admin_order(struct worker *w, struct http_request *req, struct operator_order order) {
   int drive = admin_drive_param(w, req);
   if (drive < 0) return;
-  unsigned count = drive == ALL_DRIVES ? w->objects.map->drive_count : 1;
-  struct tending *op = malloc(sizeof *op + count * sizeof *op->calls);
-  if (!op) {
+  struct order_op *op = malloc(sizeof *op);
+  if (!op || operator_order_send(&w->objects, (unsigned)drive, order, order_answered, op) < 0) {
+    free(op);
     admin_answer_words(req, 503, "out of memory");
     return;
   }
-  *op = (struct tending){w, req, json_array(), json_array(), count};
-  struct peer_request order = {.verb = PEER_TEND, .tend = tend};
-  order.timeout_ms = w->objects.peer_timeout_ms;
-  unsigned i = 0;
-  do {
-    op->calls[i] = (struct tend_call){{.req = order, .done = tended}, op};
-    peer_send(w->objects.peers[drive == ALL_DRIVES ? i : (unsigned)drive], &op->calls[i].call);
-  } while (++i < count);
+  *op = (struct order_op){w, req, json_array(), json_array()};
 }
 
 void admin_scrub(struct worker *w, struct http_request *req) {
-  admin_tend(
-      w, req,
-      (struct tend_request){.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES});
+  admin_order(w, req, (struct operator_order){OPERATOR_SCRUB});
 }
 
 void admin_bandwidth(struct worker *w, struct http_request *req) {
@@ -92,7 +76,7 @@ void admin_bandwidth(struct worker *w, struct http_request *req) {
                        "the bandwidth is auto, 0, or a size up to 1TiB such as 50MiB; see "
                        "`kofn help heal`");
   else
-    admin_tend(w, req, (struct tend_request){.op = TEND_BANDWIDTH, .bytes_per_second = bytes});
+    admin_order(w, req, (struct operator_order){OPERATOR_BANDWIDTH, bytes});
 }
 
 /* ---- jobs of a drive's own host ---- */

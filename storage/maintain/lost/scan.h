@@ -1,0 +1,60 @@
+/* scan.h: finds the versions, uploads and settings that cannot be decoded, and gives up those that
+ * never can. It also finds and repairs the records of buckets that have lost a move.
+ *
+ * A scan is long, so it runs in pieces. Each goes on from the position where the last one ended. */
+#ifndef KOFN_STORAGE_MAINTAIN_LOST_SCAN_H
+#define KOFN_STORAGE_MAINTAIN_LOST_SCAN_H
+
+#include "storage/object/repair/census.h"
+#include "storage/object/repair/names.h"
+
+#define SCAN_BUCKETS 0xffff /* as a drive: the buckets' records, which follow the system pool */
+#define SCAN_POOL_END 0xff
+
+struct scan_position {
+  unsigned pool; /* The scan is over when the map has no such pool. */
+  unsigned drive;
+  size_t cursor_len;
+  uint8_t cursor[WORK_CURSOR_BYTES_MAX]; /* the drive's, or with SCAN_BUCKETS a bucket's identity */
+};
+
+struct loss {
+  enum loss_kind { LOSS_VERSION, LOSS_UPLOAD, LOSS_SETTINGS, LOSS_RECORD } kind;
+  enum loss_state {
+    LOSS_WAITING, /* for a drive that is away */
+    LOSS_FINAL,
+    LOSS_FORGOTTEN,
+    LOSS_OUTDATED, /* These two are of a record. */
+    LOSS_REPAIRED,
+  } state;
+  const char *bucket;
+  int err; /* why it could not be forgotten or repaired */
+  /* The rest is of a version or an upload. */
+  struct slice key;
+  const struct id128 *id; /* NULL for the null version */
+  uint64_t size;
+};
+
+struct lost_scan {
+  /* The caller fills these, and keeps what they point to until `done`. */
+  const struct census *census;
+  const struct bucket_names *buckets;
+  enum scan_action {
+    SCAN_LIST,
+    SCAN_FORGET,
+    SCAN_REPAIR, /* begins at SCAN_BUCKETS, and ends after them at SCAN_POOL_END */
+  } action;
+  uint64_t until_ms; /* The piece ends soon after this time, */
+  size_t losses_max; /* or after so many losses. */
+  void (*found)(struct lost_scan *s, const struct loss *loss);
+  /* The error is ERR_PEER_DOWN if a drive has stopped answering, or else ERR_PROTOCOL. */
+  void (*done)(struct lost_scan *s, int err);
+
+  struct scan_position at;
+  unsigned partitions_unread; /* none of their drives serves */
+};
+
+/* If this returns 0, `done` runs once, perhaps inside this call. It needs LEVEL_REPAIR. */
+_must_check_ int lost_scan_start(struct lost_scan *s);
+
+#endif

@@ -1,0 +1,31 @@
+/* inspect.h: finds out what each drive of a key has of it.
+ *
+ * Each drive reads the chunks of its newest version again, so that "whole" is more than a record of
+ * its index. */
+#ifndef KOFN_STORAGE_MAINTAIN_OPERATOR_INSPECT_H
+#define KOFN_STORAGE_MAINTAIN_OPERATOR_INSPECT_H
+
+#include "storage/object/object.h"
+
+struct key_report {
+  unsigned pool, partition, slot_count;
+  struct slot_report {
+    unsigned drive;
+    int err; /* The drive has not answered, and the rest is not valid. */
+    struct peer_rows rows;
+    /* For the newest row: ERR_CORRUPT or ERR_NOT_FOUND if a chunk is damaged or missing, and
+     * another error if the drive did not get to the end of its chunks. */
+    int verify_err;
+  } slots[MAP_SLOTS_MAX];
+};
+
+/* The report is valid until the callback returns. */
+typedef void (*key_report_cb)(void *arg, const struct key_report *report);
+
+/* If this returns 0, cb runs once, later, and `key` must live until then. No read of chunks begins
+ * later than `verify_ms` after the first. */
+_must_check_ int key_inspect_start(struct object_layer *o, const struct bucket_info *bucket,
+                                   struct slice key, uint64_t verify_ms, key_report_cb cb,
+                                   void *arg);
+
+#endif
