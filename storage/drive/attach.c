@@ -10,7 +10,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 /* An index has the second format from the moment at which it may bury tombstones. */
 #define SYS_IDENTITY_FORMAT 1

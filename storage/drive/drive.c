@@ -8,7 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/invariant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 #include "storage/protocol/wire/wire.h"
 
 #define BATCH_BUSY_OPS 4

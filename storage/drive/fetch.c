@@ -3,7 +3,7 @@
 #include <errno.h>
 
 #include "config/base/err.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/index/index.h"
 
 #define FETCH_TRIES_MAX 2
 

@@ -1,6 +1,4 @@
 /* stage.c: serves STAGE and DROP, and seals staged chunk files (see stage.h). */
-#include "storage/drive/stage.h"
-
 #include <errno.h>
 #include <stdlib.h>
 
@@ -8,7 +6,8 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/invariant.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/chunk/stage_table.h"
+#include "storage/drive/index/index.h"
 
 #define STAGE_CRCS_FIRST 64
 

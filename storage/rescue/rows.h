@@ -1,10 +1,10 @@
 /* rows.h: the sound rows of one bucket on one drive, in key order and newest first within a key.
  *
- * It reads the layout of storage/drive/keys.h. Unlike key_walk it goes on behind damage. */
+ * It reads the layout of storage/drive/index/keys.h. Unlike key_walk it goes on behind damage. */
 #ifndef KOFN_STORAGE_RESCUE_ROWS_H
 #define KOFN_STORAGE_RESCUE_ROWS_H
 
-#include "storage/drive/keys.h"
+#include "storage/drive/index/keys.h"
 #include "storage/rescue/index_file.h"
 
 struct rescue_context {

@@ -4,7 +4,7 @@
  * damaged or foreign index). Without such entries every look must equal a plain model: rows of a
  * key newest first, all keys of the bucket in byte order, seeks that land where a sorted list says.
  * With them nothing may happen but ERR_CORRUPT and an end. */
-#include "storage/drive/keys.h"
+#include "storage/drive/index/keys.h"
 #include "tests/fuzz/fuzz.h"
 
 #define ENTRIES_MAX 400

@@ -26,7 +26,7 @@
 #include "config/base/err.h"
 #include "config/base/list.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/index/index.h"
 #include "storage/object/repair/repair.h"
 #include "storage/object/upload/upload.h"
 

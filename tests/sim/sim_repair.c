@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 #include "storage/object/quota/limits.h"
 #include "storage/object/repair/impl.h"
 #include "tests/sim/sim.h"

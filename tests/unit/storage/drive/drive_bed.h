@@ -4,7 +4,7 @@
 #define KOFN_TESTS_UNIT_STORAGE_DRIVE_DRIVE_BED_H
 
 #include "codec/stripe.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/index/index.h"
 #include "storage/drive/lanes.h"
 
 #define BED_MAP_BYTES (64ull << 20)

@@ -10,7 +10,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define BLOB_FILE_BYTES 16
 #define BLOB_ENTRY_BYTES 28

@@ -5,7 +5,7 @@
 #ifndef KOFN_STORAGE_DRIVE_ALIAS_H
 #define KOFN_STORAGE_DRIVE_ALIAS_H
 
-#include "storage/drive/internal.h"
+#include "storage/drive/index/index.h"
 
 #define ALIAS_NULL ((struct id128){{0}})         /* rows without KEEP */
 #define ALIAS_MOVED ((struct id128){{[15] = 1}}) /* rows that were proposed again */

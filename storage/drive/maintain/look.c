@@ -8,7 +8,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define VERIFY_BYTES (1u << 20) /* of one request */
 

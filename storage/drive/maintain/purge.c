@@ -9,7 +9,7 @@
 #include "config/base/hex.h"
 #include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define ENTRY_BYTES_MAX (2 + KEYS_BURIED_BYTES_MAX + 1 + KEY_RECORD_BYTES_MAX)
 

@@ -16,7 +16,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 #include "storage/protocol/upload_key.h"
 
 #define DROP_ROWS_MAX 64 /* rows of one key dropped in one go; what is left comes next time */

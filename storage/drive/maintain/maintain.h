@@ -11,7 +11,7 @@
 #ifndef KOFN_STORAGE_DRIVE_UPKEEP_H
 #define KOFN_STORAGE_DRIVE_UPKEEP_H
 
-#include "storage/drive/alias.h"
+#include "storage/drive/index/alias.h"
 
 /* Hands the writer's bytes to the reply if `err` is 0, and frees them otherwise. */
 _must_check_ int reply_take(struct peer_reply *reply, struct byte_writer *w, int err);

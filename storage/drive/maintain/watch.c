@@ -13,7 +13,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define SYS_WATCH "watch"
 #define NAME_BYTES (sizeof SYS_WATCH - 1)

@@ -1,5 +1,5 @@
 /* keys.c: builds index keys and iterates over the rows of a key or a bucket (see keys.h). */
-#include "storage/drive/keys.h"
+#include "storage/drive/index/keys.h"
 
 #include <assert.h>
 

@@ -7,7 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 static bool repair_copies(const struct peer_request *req) {
   const enum repair_op op = req->repair.op;

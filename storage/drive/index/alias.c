@@ -6,7 +6,7 @@
  * The values are empty, and key_id is a hash of the key's prefix. A row that stands at the version
  * which its op_id names needs no alias for that. An alias may outlive a row that had become
  * unreadable, so those without a row are skipped. A key without aliases is walked whole. */
-#include "storage/drive/alias.h"
+#include "storage/drive/index/alias.h"
 
 #include <assert.h>
 #include <stdlib.h>

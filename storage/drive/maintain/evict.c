@@ -4,7 +4,7 @@
  * Chunks go through the trash, so that readers can finish. */
 #include "config/base/err.h"
 #include "config/base/invariant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define SHED_ROWS_MAX 64 /* The host asks once for each row, so the rest follows. */
 

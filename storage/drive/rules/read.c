@@ -5,7 +5,7 @@
 #include "config/base/err.h"
 #include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 #include "storage/protocol/upload_key.h"
 
 #define INLINE_ENTRY_BYTES 8 /* length and CRC of a unit */

@@ -5,7 +5,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 /* The state of a key that ACCEPT and PROMISE depend on. */
 struct key_state {

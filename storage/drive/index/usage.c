@@ -16,7 +16,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define COUNTER_KEY_BYTES (16 + 2)
 #define CHANGE_BYTES (COUNTER_KEY_BYTES + USAGE_BYTES)

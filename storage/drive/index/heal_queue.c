@@ -8,7 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define RATE_WINDOW_MS 10000
 #define RATE_BURST_MS 1000

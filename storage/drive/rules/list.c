@@ -7,7 +7,7 @@
 #include <errno.h>
 
 #include "config/base/err.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 /* Returns `key` up to and including the first delimiter after `prefix`, or an empty slice. */
 static struct slice list_common(struct slice key, struct slice prefix, struct slice delimiter) {

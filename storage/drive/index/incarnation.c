@@ -9,7 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 #include "storage/protocol/wire/wire.h"
 
 #define SYS_LIFE "life"

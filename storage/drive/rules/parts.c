@@ -11,7 +11,7 @@
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 #include "storage/protocol/upload_key.h"
 
 #define DROP_PARTS_MAX 64 /* rows dropped in one go */

@@ -4,7 +4,7 @@
  * upload, so its end and its traces can go too. */
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 /* Sets *ret_any if `counts` is true of a row whose key has this prefix and length. An unreadable
  * row counts, and so does every row if `counts` is NULL. */

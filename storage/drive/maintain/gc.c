@@ -7,7 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 #define TIDY_BUDGET 512
 

@@ -4,7 +4,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 /* ---- COMMIT ---- */
 

@@ -8,7 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/upkeep.h"
+#include "storage/drive/maintain/maintain.h"
 
 /* Gateways cache a bucket for a second, and drives refuse to be asked about a deleted one. */
 #define BUCKET_GONE_AFTER_MS 5000u

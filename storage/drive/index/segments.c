@@ -17,7 +17,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/internal.h"
+#include "storage/drive/index/index.h"
 
 #define EXTENT_KEY_BYTES 12  /* segment, offset */
 #define EXTENT_VALUE_BYTES 8 /* span, CRC */
