@@ -65,7 +65,7 @@ static json_t *topology_json(const struct config *own, const struct moves *m) {
 
 static const char *drive_state_name(const struct moves *m, unsigned d) {
   if (m->map->drives[d].removed && !m->used[d]) return "gone";
-  if (m->p->drives[d].fate == FATE_DESTROYED) return "destroyed";
+  if (m->p->drives[d].status == PLACED_DESTROYED) return "destroyed";
   if (!state_of(m->c, d)) return "away";
   if (!census_votes(m->c, d)) return "joining";
   return m->map->drives[d].removed ? "draining" : "in service";

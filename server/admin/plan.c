@@ -105,13 +105,13 @@ static void draft_drives(struct draft *d, const struct config *wanted) {
     const struct peer_state *state = state_of(d->census, i);
     struct placed_drive *placed = &d->next->drives[i];
     if (now->drives[i].removed && !used[i]) { /* Another disk may take its name. */
-      placed->fate = FATE_KEPT;
+      placed->status = PLACED_IN;
       placed->size_mib = 0;
     }
-    if (census_votes(d->census, i)) placed->fate = FATE_KEPT; /* The mover may not know yet. */
+    if (census_votes(d->census, i)) placed->status = PLACED_IN; /* The mover may not know yet. */
     if (state && state->total_bytes) placed->size_mib = mib_of(state->total_bytes);
-    if (!state && used[i] && d->map->drives[i].removed && placed->fate == FATE_KEPT)
-      placed->fate = FATE_AWAY;
+    if (!state && used[i] && d->map->drives[i].removed && placed->status == PLACED_IN)
+      placed->status = PLACED_OUT;
   }
   for (const struct config_host *h = wanted->hosts; h < wanted->hosts + wanted->host_count; h++) {
     unsigned host = (unsigned)cluster_map_find_host(d->map, h->id);
@@ -199,7 +199,7 @@ static int draft_members(struct plan *p) {
 
 static int draft_destruction(struct plan *p) {
   struct draft *d = &p->attempt.draft;
-  d->next->drives[p->destroyed].fate = FATE_DESTROYED;
+  d->next->drives[p->destroyed].status = PLACED_DESTROYED;
   if (!state_of(d->census, p->destroyed) && !admin_drive_up(p->worker, p->destroyed)) return 0;
   snprintf(
       p->attempt.error.text, sizeof p->attempt.error.text,

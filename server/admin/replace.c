@@ -64,10 +64,10 @@ static json_t *replace_progress(struct worker *w, unsigned drive) {
       [OBSTACLE_NOT_MOUNTED] = "a disk to be mounted; --force takes the bare directory",
       [OBSTACLE_UNUSABLE] = "a directory that can be used; its host's log says what is wrong",
   };
-  const struct tenure t = cluster_tenure(w->host->cluster, drive);
+  const struct incarnation t = cluster_incarnation(w->host->cluster, drive);
   return json_pack("{s:o, s:b, s:s}", "name", admin_text(w->objects.map->drives[drive].name),
                    "replaced", t.term && t.term >= t.ordered_ms, "waits_for",
-                   tenure_is_ordered(&t) ? obstacles[t.obstacle] : "");
+                   incarnation_is_ordered(&t) ? obstacles[t.obstacle] : "");
 }
 
 void admin_replace(struct worker *w, struct http_request *req) {

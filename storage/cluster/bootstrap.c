@@ -109,9 +109,9 @@ static bool boot_joins(struct boot *b) {
     const struct hello *hello = peer_host_hello(h->peer);
     if (hello->boot != BOOT_FORMATTED ||
         hello->layout_number > hello_layout_number(&b->c->policy) ||
-        hello->tenure_count < map->drive_count ||
+        hello->incarnation_count < map->drive_count ||
         memcmp(hello->map_digest, b->c->map_digest, SHA256_LEN) != 0 ||
-        !tenures_order_host(hello->tenures, map, map->self))
+        !incarnations_order_host(hello->incarnations, map, map->self))
       continue;
     boot_finish(b, replace_join(b->c, hello, b->e));
     return true;
@@ -141,7 +141,7 @@ static bool boot_refused(struct boot *b, const struct id128 *init_id) {
     /* A member that has met this host's drives may have got the order to replace them just after
      * its HELLO. The other members get a moment to tell. */
     const unsigned own = b->c->own->drive;
-    if (hello->tenure_count > own && hello->tenures[own].mount_depth &&
+    if (hello->incarnation_count > own && hello->incarnations[own].mount_depth &&
         ++b->ticks * BOOT_TICK_MS < BOOT_ASK_MS)
       continue;
     char hex[ID128_HEX_LEN + 1];

@@ -128,7 +128,7 @@ static int check_id(struct own_drive *o, const struct state *s, const struct id1
   }
   const struct state_drive *known = state_drive((struct state *)s, own_first_name(o), false);
   const uint64_t term = term_of(&o->identity.drive_id);
-  if (term < s->tenures[o->drive].term ||
+  if (term < s->incarnations[o->drive].term ||
       (known && !id128_is_zero(&known->id) && !id128_eq(&known->id, &o->identity.drive_id) &&
        term <= term_of(&known->id)))
     own_say_replaced(o, &o->trouble);

@@ -164,7 +164,7 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   if (!id128_is_zero(&s->init_id)) s->initialising = c->map->self != COORDINATOR_HOST;
   /* A host that has lost its state cannot tell a joining drive from a disk that is not mounted. */
   for (unsigned i = 0; id128_is_zero(&s->cluster_id) && i < c->own_count; i++)
-    s->tenures[c->own[i].drive].admission = c->map->drives[c->own[i].drive].admission;
+    s->incarnations[c->own[i].drive].admission = c->map->drives[c->own[i].drive].admission;
   announce_address(c, s);
   s->cluster_id = c->id;
   s->init_id = (struct id128){{0}};
@@ -207,7 +207,7 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
 static void start_without(struct own_drive *o) {
   const struct drive_error why = o->trouble;
   if (own_is_gone(o)) return;
-  if (own_is_joining(o, cluster_tenure(o->cluster, o->drive))) {
+  if (own_is_joining(o, cluster_incarnation(o->cluster, o->drive))) {
     own_say_joining(o);
     return;
   }
@@ -223,7 +223,7 @@ int cluster_serve(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
   c->level = MAX(c->level, MIN(s->level, (unsigned)LEVEL_NEWEST));
   c->id = s->cluster_id;
-  for (unsigned d = 0; d < c->map->drive_count; d++) tenure_raise(c, s, d, 0);
+  for (unsigned d = 0; d < c->map->drive_count; d++) incarnation_raise(c, s, d, 0);
   state_unlock(c->dir);
   int err = open_drives(c, e);
   if (err == 0) err = remember_drives(c, e);

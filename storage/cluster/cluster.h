@@ -91,9 +91,9 @@ struct replacement {
 /* Records the order, and blocks until the state directory has synced it. */
 _must_check_ int cluster_replace(struct cluster *c, const struct replacement *r,
                                  struct drive_error *ret_error);
-struct tenure cluster_tenure(struct cluster *c, unsigned drive);
+struct incarnation cluster_incarnation(struct cluster *c, unsigned drive);
 /* Returns true if there is an order that is neither used, cancelled nor expired. */
-bool tenure_is_ordered(const struct tenure *t);
+bool incarnation_is_ordered(const struct incarnation *t);
 
 /* Stops the lanes, marks a clean shutdown, unlocks. */
 void cluster_close(struct cluster *c);

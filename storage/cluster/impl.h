@@ -146,7 +146,7 @@ static inline bool own_is_gone(const struct own_drive *o) {
   return o->cluster->map->drives[o->drive].gone;
 }
 /* Returns true if a plan has added the drive, and no disk has served in its place since. */
-static inline bool own_is_joining(const struct own_drive *o, struct tenure t) {
+static inline bool own_is_joining(const struct own_drive *o, struct incarnation t) {
   return t.admission < o->cluster->map->drives[o->drive].admission;
 }
 static inline const char *self_first_id(const struct cluster *c) {
@@ -249,15 +249,16 @@ void keeper_stop(struct cluster *c);
 void keeper_postpone(struct own_drive *o, uint64_t pause_ms);
 void keeper_command(struct own_drive *o, enum drive_action action, struct drive_job_state *ret);
 
-/* tenures.c and replace.c. A caller that passes the state holds its lock. */
+/* incarnations.c and replace.c. A caller that passes the state holds its lock. */
 
 /* Returns true if all drives of the host are to be replaced or to join. */
-bool tenures_order_host(const struct tenure *tenures, const struct cluster_map *map, unsigned host);
+bool incarnations_order_host(const struct incarnation *incarnations, const struct cluster_map *map,
+                             unsigned host);
 /* Raises a drive's term to at least `term`, and shows it to the connections. */
-void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term);
-void tenures_tell(const struct cluster *c, const struct state *s, struct hello *out);
+void incarnation_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term);
+void incarnations_tell(const struct cluster *c, const struct state *s, struct hello *out);
 /* When this returns, no drive of this host votes that the remote one knows to be replaced. */
-void tenures_take(struct cluster *c, struct state *s, const struct hello *remote);
+void incarnations_take(struct cluster *c, struct state *s, const struct hello *remote);
 
 /* Returns true if every pool of the drive has other drives that hold its rows too. */
 bool drive_is_replaceable(const struct cluster_map *map, unsigned drive);

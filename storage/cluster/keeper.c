@@ -145,7 +145,7 @@ static bool job_finds_old_disk(struct own_drive *o) {
   struct drive_identity identity;
   struct drive_error why;
   enum drive_state state;
-  if (!own_is_joining(o, cluster_tenure(o->cluster, o->drive)) ||
+  if (!own_is_joining(o, cluster_incarnation(o->cluster, o->drive)) ||
       drive_probe(own_path(o), &state, &identity, &why) < 0 || state != DRIVE_FORMATTED)
     return false;
   state_lock(o->cluster->dir);
@@ -246,7 +246,7 @@ static void keeper_release(struct own_drive *o) {
 }
 
 /* A drive that is added again before it was closed just goes on. The caller holds the lock. */
-static void keeper_admit(struct own_drive *o, struct tenure *t) {
+static void keeper_admit(struct own_drive *o, struct incarnation *t) {
   if (o->idle.released) own_say_joining(o);
   memset(&o->idle, 0, sizeof o->idle);
   if (o->trouble.text[0] || !own_is_joining(o, *t)) return;
@@ -259,8 +259,8 @@ static void keeper_consider(struct own_drive *o) {
   const uint64_t now = keeper_now_ms();
   struct state *s = state_lock(c->dir);
   const struct state_drive *known = state_drive(s, own_first_name(o), false);
-  keeper_admit(o, &s->tenures[o->drive]);
-  bool may = !own_is_joining(o, s->tenures[o->drive]) && c->level >= LEVEL_REPAIR &&
+  keeper_admit(o, &s->incarnations[o->drive]);
+  bool may = !own_is_joining(o, s->incarnations[o->drive]) && c->level >= LEVEL_REPAIR &&
              c->config->repair.check_after_ms && !(known && known->failures >= OWN_FAILURES_MAX);
   if (may && o->trouble.text[0] && o->job.action == DRIVE_ASK && now >= o->job.due_ms)
     job_start(o, DRIVE_CHECK);

@@ -155,10 +155,10 @@ int own_remember(struct own_drive *o, struct state *s) {
   known->boot_counter = o->identity.boot_counter;
   known->boot_nonce = o->identity.boot_nonce;
   known->failed[0] = 0;
-  s->tenures[o->drive].admission =
-      MAX(s->tenures[o->drive].admission, o->cluster->map->drives[o->drive].admission);
-  s->tenures[o->drive].mount_depth = o->mount_depth;
-  tenure_raise(o->cluster, s, o->drive, term_of(&known->id));
+  s->incarnations[o->drive].admission =
+      MAX(s->incarnations[o->drive].admission, o->cluster->map->drives[o->drive].admission);
+  s->incarnations[o->drive].mount_depth = o->mount_depth;
+  incarnation_raise(o->cluster, s, o->drive, term_of(&known->id));
   cluster_raise_level(o->cluster, s, drive_level(o->open));
   return 0;
 }

@@ -35,7 +35,7 @@ static void policy_fill(struct hello_policy *p, struct hello *out) {
   snprintf(out->host_id, sizeof out->host_id, "%s", self_first_id(c));
   memcpy(out->map_digest, c->map_digest, SHA256_LEN);
   struct state *s = state_lock(c->dir);
-  if (c->boot == BOOT_FORMATTED) tenures_tell(c, s, out); /* A file may have other numbers. */
+  if (c->boot == BOOT_FORMATTED) incarnations_tell(c, s, out); /* A file may have other numbers. */
   out->boot = (uint8_t)c->boot;
   out->level = (uint8_t)c->level;
   for (unsigned d = 0; d < out->heard_count; d++) out->heard[d] = serials_get(&c->serials, d);
@@ -118,7 +118,7 @@ static void policy_pong(struct hello_policy *p, const struct hello *remote) {
   struct cluster *c = cluster_of(p);
   struct state *s = state_lock(c->dir);
   if (c->boot == BOOT_FORMATTED) {
-    tenures_take(c, s, remote);
+    incarnations_take(c, s, remote);
     take_news(c, s, remote);
   }
   state_unlock(c->dir);
@@ -278,7 +278,7 @@ static int check_formatted(struct cluster *c, struct state *s, int host, const s
     return refuse(r, "slot table differs between host %s and host %s at epoch %u", remote->host_id,
                   c->map->hosts[c->map->self].id, c->epoch);
   cluster_raise_level(c, s, remote->level);
-  tenures_take(c, s, remote);
+  incarnations_take(c, s, remote);
   for (unsigned i = 0; i < remote->drive_count; i++) {
     int err = check_drive(c, s, host, remote, &remote->drives[i], r);
     if (err < 0) return err;
@@ -297,7 +297,7 @@ static bool met_with_drives(const struct cluster *c, struct state *s, int host) 
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     if (c->map->drives[d].host != host) continue;
     const struct state_drive *known = state_drive(s, drive_first_name(&c->map->drives[d]), false);
-    if (s->tenures[d].mount_depth || (known && !id128_is_zero(&known->id))) return true;
+    if (s->incarnations[d].mount_depth || (known && !id128_is_zero(&known->id))) return true;
   }
   return false;
 }
@@ -321,7 +321,7 @@ static int check_locked(struct cluster *c, struct state *s, int host, const stru
   /* During the first start a host may be formatted before it serves. It announces its drives
    * later. */
   if (s->initialising || !met_with_drives(c, s, host)) return 0;
-  if (tenures_order_host(s->tenures, c->map, (unsigned)host)) return 0;
+  if (incarnations_order_host(s->incarnations, c->map, (unsigned)host)) return 0;
   char id[ID128_HEX_LEN + 1];
   id128_hex(&c->id, id);
   return refuse(r,

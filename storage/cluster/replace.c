@@ -25,7 +25,7 @@ int own_say_replaced(const struct own_drive *o, struct drive_error *e) {
 }
 
 void own_dismiss_replaced(struct own_drive *o, const struct state *s, struct drive *d) {
-  if (drive_failed(d) || term_of(&drive_identity_of(d)->drive_id) >= s->tenures[o->drive].term)
+  if (drive_failed(d) || term_of(&drive_identity_of(d)->drive_id) >= s->incarnations[o->drive].term)
     return;
   drive_dismiss(d, "its disk was replaced");
   own_say_replaced(o, &o->trouble);
@@ -34,9 +34,9 @@ void own_dismiss_replaced(struct own_drive *o, const struct state *s, struct dri
 
 bool replace_is_wanted(const struct own_drive *o, struct state *s) {
   const struct cluster *c = o->cluster;
-  const struct tenure *t = &s->tenures[o->drive];
+  const struct incarnation *t = &s->incarnations[o->drive];
   if (c->level < LEVEL_REPAIR) return false;
-  if (tenure_is_ordered(t) || own_is_joining(o, *t)) return true;
+  if (incarnation_is_ordered(t) || own_is_joining(o, *t)) return true;
   if (!c->config->cluster.auto_replace || !o->trouble.text[0]) return false;
   /* No person has said that the old disk is gone, so only the host that had it may give it up. */
   const struct state_drive *known = state_drive(s, own_first_name(o), false);
@@ -47,7 +47,7 @@ bool replace_is_wanted(const struct own_drive *o, struct state *s) {
 /* Records an obstacle, and logs it if it is new. `why` may be NULL. */
 static bool replace_waits(struct own_drive *o, enum replace_obstacle obstacle,
                           const struct drive_error *why) {
-  struct tenure *t = &state_lock(o->cluster->dir)->tenures[o->drive];
+  struct incarnation *t = &state_lock(o->cluster->dir)->incarnations[o->drive];
   if (why && t->obstacle != obstacle)
     log_warn("drive", "%s is not replaced yet: %s", own_name(o), why->text);
   t->obstacle = (uint8_t)obstacle;
@@ -56,14 +56,14 @@ static bool replace_waits(struct own_drive *o, enum replace_obstacle obstacle,
 }
 
 bool replace_finds_disk(struct own_drive *o) {
-  const struct tenure t = cluster_tenure(o->cluster, o->drive);
+  const struct incarnation t = cluster_incarnation(o->cluster, o->drive);
   struct drive_error why = {""};
   struct drive_identity identity;
   enum drive_state state;
   if (drive_probe(own_path(o), &state, &identity, &why) < 0)
     return replace_waits(o, OBSTACLE_UNUSABLE, &why);
   if (state != DRIVE_EMPTY) return replace_waits(o, OBSTACLE_NOT_EMPTY, NULL);
-  bool forced = tenure_is_ordered(&t) && t.order == ORDER_FORCE;
+  bool forced = incarnation_is_ordered(&t) && t.order == ORDER_FORCE;
   if (!forced && t.mount_depth && file_system_mount_depth(own_path(o)) > t.mount_depth) {
     error_words(&why, 0,
                 "no file system is mounted for %s, as one was for the old disk: mount the new "
@@ -77,7 +77,7 @@ bool replace_finds_disk(struct own_drive *o) {
 
 int replace_format(struct own_drive *o, struct drive_error *e) {
   struct cluster *c = o->cluster;
-  const struct tenure t = cluster_tenure(c, o->drive);
+  const struct incarnation t = cluster_incarnation(c, o->drive);
   const uint64_t now = wall_clock_ms(), least = MAX(t.term + 1, t.ordered_ms);
   uint8_t *table = NULL;
   size_t len = 0;
@@ -98,13 +98,13 @@ int replace_format(struct own_drive *o, struct drive_error *e) {
 }
 
 int replace_join(struct cluster *c, const struct hello *member, struct drive_error *e) {
-  const bool added = own_is_joining(c->own, member->tenures[c->own->drive]);
+  const bool added = own_is_joining(c->own, member->incarnations[c->own->drive]);
   int err = layouts_store(c, c->layouts.newest);
   if (err < 0)
     return error_words(e, err, "cannot write state directory %s: %s", c->config->server.state_dir,
                        err_words(err));
   struct state *s = state_lock(c->dir);
-  tenures_take(c, s, member);
+  incarnations_take(c, s, member);
   err = cluster_name_state(c, s);
   if (err == 0) s->cluster_id = member->cluster_id;
   s->init_id = (struct id128){{0}};

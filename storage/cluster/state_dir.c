@@ -124,16 +124,17 @@ static json_t *drive_to_json(const struct state_drive *d) {
   return j;
 }
 
-static bool tenures_to_json(const struct state *s, json_t *root) {
-  json_t *tenures = json_array(), *moves = json_array();
+static bool incarnations_to_json(const struct state *s, json_t *root) {
+  json_t *incarnations = json_array(), *moves = json_array();
   int failed = 0;
   for (int d = 0; d < MAP_DRIVES_MAX; d++) {
-    const struct tenure *t = &s->tenures[d];
+    const struct incarnation *t = &s->incarnations[d];
     if (!t->term && !t->ordered_ms && !t->mount_depth && !t->admission) continue;
     failed |= json_array_append_new(
-        tenures, json_pack("{s:i, s:I, s:I, s:i, s:i, s:i}", "drive", d, "term",
-                           (json_int_t)t->term, "ordered_ms", (json_int_t)t->ordered_ms, "order",
-                           t->order, "mount_depth", t->mount_depth, "admission", t->admission));
+        incarnations,
+        json_pack("{s:i, s:I, s:I, s:i, s:i, s:i}", "drive", d, "term", (json_int_t)t->term,
+                  "ordered_ms", (json_int_t)t->ordered_ms, "order", t->order, "mount_depth",
+                  t->mount_depth, "admission", t->admission));
   }
   for (int h = 0; h < MAP_HOSTS_MAX; h++) {
     const struct host_move *m = &s->moves[h];
@@ -142,7 +143,7 @@ static bool tenures_to_json(const struct state *s, json_t *root) {
         moves, json_pack("{s:i, s:I, s:o}", "host", h, "ordered_ms", (json_int_t)m->ordered_ms,
                          "address", json_text(m->address)));
   }
-  failed |= json_object_set_new(root, "tenures", tenures);
+  failed |= json_object_set_new(root, "tenures", incarnations);
   failed |= json_object_set_new(root, "moves", moves);
   return !failed;
 }
@@ -155,12 +156,12 @@ static uint64_t number_get(const json_t *j, const char *name, uint64_t max, bool
   return *ok ? number : 0;
 }
 
-static bool tenures_from_json(const json_t *root, struct state *s) {
+static bool incarnations_from_json(const json_t *root, struct state *s) {
   const json_t *j;
   bool ok = true;
   size_t i;
   json_array_foreach(json_object_get(root, "tenures"), i, j) {
-    struct tenure *t = &s->tenures[number_get(j, "drive", MAP_DRIVES_MAX - 1, &ok)];
+    struct incarnation *t = &s->incarnations[number_get(j, "drive", MAP_DRIVES_MAX - 1, &ok)];
     t->term = number_get(j, "term", TERM_MAX, &ok);
     t->ordered_ms = number_get(j, "ordered_ms", TERM_MAX, &ok);
     t->order = (uint8_t)number_get(j, "order", ORDERS - 1, &ok);
@@ -201,7 +202,7 @@ static char *state_to_json(const struct state *s) {
     json_array_append_new(drives, drive_to_json(&s->drives[i]));
   unsigned written = (unsigned)json_array_size(drives);
   json_object_set_new(root, "drives", drives);
-  bool whole = written == s->drive_count && tenures_to_json(s, root);
+  bool whole = written == s->drive_count && incarnations_to_json(s, root);
   char *text = whole ? json_dumps(root, JSON_INDENT(2)) : NULL;
   json_decref(root);
   return text;
@@ -266,7 +267,7 @@ static const char *state_from_json(const json_t *root, struct state *s) {
   json_array_foreach(drives, i, drive) {
     if (!drive_from_json(drive, s)) return "an entry of drives";
   }
-  return tenures_from_json(root, s) ? NULL : "an entry of tenures or moves";
+  return incarnations_from_json(root, s) ? NULL : "an entry of tenures or moves";
 }
 
 /* ---- the state ---- */

@@ -8,7 +8,7 @@
 #define KOFN_STORAGE_CLUSTER_STATE_DIR_H
 
 #include "storage/drive/drive.h"
-#include "storage/protocol/tenure.h"
+#include "storage/protocol/incarnation.h"
 
 #define STATE_WORDS_BYTES_MAX 256
 #define STATE_FILE_BYTES_MAX (4u << 20)
@@ -39,7 +39,7 @@ struct state {
   unsigned drive_count;
   struct state_drive drives[MAP_DRIVES_MAX];
   /* These are indexed like the drives and hosts of the membership. */
-  struct tenure tenures[MAP_DRIVES_MAX];
+  struct incarnation incarnations[MAP_DRIVES_MAX];
   struct host_move moves[MAP_HOSTS_MAX];
 };
 

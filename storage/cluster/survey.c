@@ -52,7 +52,7 @@ static void measure(struct cluster *c, const char *name, const char *path, struc
   struct drive_stats stats = {0};
   struct drive_error e = {""};
   int err = 0;
-  if (!o || own_is_gone(o) || (!o->lanes && own_is_joining(o, cluster_tenure(c, o->drive))))
+  if (!o || own_is_gone(o) || (!o->lanes && own_is_joining(o, cluster_incarnation(c, o->drive))))
     err = measure_directory(c, name, path, &stats, &e);
   else if (o->lanes && !drive_failed(lanes_drive(o->lanes)))
     drive_stats_get(lanes_drive(o->lanes), &stats);

@@ -147,7 +147,7 @@ static const struct {
     [PEER_STATE] = {.read = drive_state},         [PEER_REPAIR] = {.write = drive_repair},
     [PEER_HEALED] = {.write = drive_healed},      [PEER_SURVEY] = {.write = drive_survey},
     [PEER_PURGE] = {.write = drive_purge},        [PEER_INSTALL] = {.write = drive_install},
-    [PEER_TEND] = {.write = drive_tend},          [PEER_WATCH] = {.write = drive_watch},
+    [PEER_MAINTAIN] = {.write = drive_tend},      [PEER_WATCH] = {.write = drive_watch},
 };
 
 /* ---- reads ---- */

@@ -20,7 +20,7 @@
 
 #include "codec/sum/digest.h"
 #include "storage/drive/store/span.h"
-#include "storage/protocol/mend.h"
+#include "storage/protocol/maintain.h"
 #include "storage/protocol/peer.h"
 
 #define DRIVE_BATCH_OPS_MAX 256

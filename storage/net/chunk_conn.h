@@ -97,7 +97,7 @@ struct chunk_conn {
   uint64_t write_ms;                       /* when bytes last left */
   uint64_t handed;                         /* bytes that the kernel took */
   char host_id[CONFIG_NAME_BYTES_MAX + 1]; /* once it is open */
-  uint32_t pongs, tenures_crc;
+  uint32_t pongs, incarnations_crc;
 };
 
 /* chunk_conn.c */

@@ -54,11 +54,11 @@ void chunk_server_greeted(struct chunk_server *s, unsigned host) {
 
 /* Tenures grow with the cluster and seldom change, so most PONGs leave them out. */
 static void pong_shorten(struct chunk_conn *c, struct hello *h) {
-  uint32_t crc = crc32c(0, h->tenures, h->tenure_count * sizeof *h->tenures);
+  uint32_t crc = crc32c(0, h->incarnations, h->incarnation_count * sizeof *h->incarnations);
   crc = crc32c(crc, h->moves, h->move_count * sizeof *h->moves);
-  if (c->pongs++ % CHUNK_CONN_FULL_PONG_EVERY && crc == c->tenures_crc)
-    h->tenure_count = h->move_count = 0;
-  c->tenures_crc = crc;
+  if (c->pongs++ % CHUNK_CONN_FULL_PONG_EVERY && crc == c->incarnations_crc)
+    h->incarnation_count = h->move_count = 0;
+  c->incarnations_crc = crc;
 }
 
 int chunk_server_pong(struct chunk_conn *c) {

@@ -51,10 +51,11 @@ int hello_get_drives(struct byte_reader *r, struct hello *ret_hello) {
   return 0;
 }
 
-static void put_tenures(struct byte_writer *w, const struct hello *h) {
-  put_u16(w, (uint16_t)h->tenure_count);
+static void put_incarnations(struct byte_writer *w, const struct hello *h) {
+  put_u16(w, (uint16_t)h->incarnation_count);
   put_u16(w, (uint16_t)h->move_count);
-  for (const struct tenure *t = h->tenures; t < h->tenures + h->tenure_count; t++) {
+  for (const struct incarnation *t = h->incarnations; t < h->incarnations + h->incarnation_count;
+       t++) {
     put_u64(w, t->term);
     put_u64(w, t->ordered_ms);
     put_u8(w, t->order);
@@ -68,18 +69,18 @@ static void put_tenures(struct byte_writer *w, const struct hello *h) {
   }
 }
 
-static bool get_tenures(struct byte_reader *r, struct hello *h) {
-  h->tenure_count = get_u16(r);
+static bool get_incarnations(struct byte_reader *r, struct hello *h) {
+  h->incarnation_count = get_u16(r);
   h->move_count = get_u16(r);
-  if (h->tenure_count > MAP_DRIVES_MAX || h->move_count > MAP_HOSTS_MAX) return false;
-  for (struct tenure *t = h->tenures; t < h->tenures + h->tenure_count; t++) {
+  if (h->incarnation_count > MAP_DRIVES_MAX || h->move_count > MAP_HOSTS_MAX) return false;
+  for (struct incarnation *t = h->incarnations; t < h->incarnations + h->incarnation_count; t++) {
     t->term = get_u64(r);
     t->ordered_ms = get_u64(r);
     t->order = get_u8(r);
     t->obstacle = get_u8(r);
     t->mount_depth = get_u8(r);
     t->admission = get_u16(r);
-    if (!tenure_is_valid(t)) return false;
+    if (!incarnation_is_valid(t)) return false;
   }
   for (struct host_move *m = h->moves; m < h->moves + h->move_count; m++) {
     *m = (struct host_move){.ordered_ms = get_u64(r)};
@@ -106,7 +107,7 @@ static void put_levels(struct byte_writer *w, const struct hello *h, unsigned he
     put_u64(w, h->heard[i].number);
     put_u64(w, h->heard[i].boot_nonce);
   }
-  put_tenures(w, h);
+  put_incarnations(w, h);
   put_u32(w, h->layout_number);
 }
 
@@ -124,7 +125,7 @@ static void get_levels(struct byte_reader *r, struct hello *h) {
     h->heard[i].number = get_u64(r);
     h->heard[i].boot_nonce = get_u64(r);
   }
-  if (!get_tenures(r, h)) r->failed = true;
+  if (!get_incarnations(r, h)) r->failed = true;
   h->layout_number = get_u32(r);
 }
 

@@ -11,8 +11,8 @@
 #include "codec/sum/digest.h"
 #include "config/base/bytes.h"
 #include "config/cluster_map.h"
+#include "storage/protocol/incarnation.h"
 #include "storage/protocol/peer.h"
-#include "storage/protocol/tenure.h"
 
 #define HELLO_BYTES_MAX (256u << 10)
 /* A longer membership text is not sent. It only serves to name a difference. */
@@ -59,7 +59,7 @@ struct hello {
   /* The last transaction that it remembers of each drive of the map. A PONG has none. */
   unsigned heard_count;
   /* Tenures and moves are indexed like the map's drives and hosts. */
-  unsigned tenure_count, move_count;
+  unsigned incarnation_count, move_count;
   uint32_t layout_number;
   char release[CONFIG_NAME_BYTES_MAX + 1]; /* as `kofn version` prints it. A PONG has none. */
   uint32_t round_ms;                       /* how long its rounds may last. A PONG has none. */
@@ -68,7 +68,7 @@ struct hello {
   /* Entries beyond the counts are not initialised, so a small cluster never touches their pages. */
   struct hello_drive drives[MAP_DRIVES_MAX];
   struct drive_serial heard[MAP_DRIVES_MAX];
-  struct tenure tenures[MAP_DRIVES_MAX];
+  struct incarnation incarnations[MAP_DRIVES_MAX];
   struct host_move moves[MAP_HOSTS_MAX];
 };
 

@@ -13,7 +13,7 @@
 
 #include "config/base/err.h"
 #include "storage/net/peer_tcp_impl.h"
-#include "storage/protocol/mend.h"
+#include "storage/protocol/maintain.h"
 
 #define SLOT_NONE UINT32_MAX
 #define SLOT_INDEX(stream) ((stream)&0xffffu)

@@ -6,7 +6,7 @@
 #include "config/base/sim_mutant.h"
 #include "storage/object/env.h"
 #include "storage/protocol/level.h"
-#include "storage/protocol/mend.h"
+#include "storage/protocol/maintain.h"
 #include "storage/protocol/peer.h"
 #include "storage/protocol/placement.h"
 

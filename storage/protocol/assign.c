@@ -111,7 +111,7 @@ static struct assign *assign_open(const struct cluster_map *map, const struct ma
   }
   for (unsigned i = 0; i < mp->drive_count; i++) {
     const struct placed_drive *d = &p->drives[mp->drives[i]];
-    if (d->fate != FATE_KEPT || map->drives[mp->drives[i]].removed) continue;
+    if (d->status != PLACED_IN || map->drives[mp->drives[i]].removed) continue;
     a->drives[mp->drives[i]].weight = d->size_mib ? d->size_mib : known ? sum / known : 1;
   }
   return a;
@@ -304,7 +304,7 @@ int assign_all(const struct cluster_map *map, struct placement *next) {
   }
   next->pool_count = map->pool_count;
   for (unsigned drive = 0; drive < map->drive_count; drive++)
-    if (next->drives[drive].fate != FATE_KEPT && assign_without(map, next, drive) < 0)
+    if (next->drives[drive].status != PLACED_IN && assign_without(map, next, drive) < 0)
       return -ENOMEM;
   return 0;
 }
@@ -374,7 +374,7 @@ int assign_system(const struct cluster_map *map, struct placement *next) {
     assign_close(a, next, pool);
   }
   for (unsigned drive = 0; drive < map->drive_count; drive++)
-    if (next->drives[drive].fate != FATE_KEPT && pool_without(map, &mp, next, pool, drive) < 0)
+    if (next->drives[drive].status != PLACED_IN && pool_without(map, &mp, next, pool, drive) < 0)
       return -ENOMEM;
   return 0;
 }

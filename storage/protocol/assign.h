@@ -10,12 +10,12 @@
 #include "storage/protocol/placement.h"
 
 /* Sets the target of each pool, as near to its table as it can be, and makes the table of each pool
- * that `next` lacks. A drive whose fate is not FATE_KEPT gets only the slots that no other can
+ * that `next` lacks. A drive whose status is not PLACED_IN gets only the slots that no other can
  * take. Returns ERR_INVALID if a pool has fewer than N drives. After an error the caller frees
  * `next`. A system pool that has yet to change its N is spread after that, by assign_system. */
 _must_check_ int assign_all(const struct cluster_map *map, struct placement *next);
 
-/* Changes the targets so that just the slots of `drive` go to drives of FATE_KEPT. It leaves a slot
+/* Changes the targets so that just the slots of `drive` go to drives of PLACED_IN. It leaves a slot
  * alone if a host would get more than m of its partition, and more than any has now. Returns how
  * many slots it has redirected, or -ENOMEM. */
 int assign_without(const struct cluster_map *map, struct placement *next, unsigned drive);

@@ -122,7 +122,7 @@ int copies_end(const struct cluster_map *map, struct placement *next) {
   if (next->resize == RESIZE_DROP) {
     const size_t n = --next->n[pool];
     uint16_t *table = next->slots[pool];
-    /* A leaving slot may have taken writes. Its drive must refuse them before it sheds. */
+    /* A leaving slot may have taken writes. Its drive must refuse them before it evicts. */
     if (!MUTANT(DROP_KEEPS_WAVE)) next->wave++;
     for (unsigned part = 0; part < next->partitions; part++) {
       next->drives[next->moves[pool][part].former].left = next->wave;

@@ -50,7 +50,7 @@ struct placement *layout_next(const struct placement *p) {
 }
 
 static bool drive_is_plain(const struct placed_drive *d) {
-  return !d->size_mib && !d->left && !d->arriving && d->fate == FATE_KEPT;
+  return !d->size_mib && !d->left && !d->arriving && d->status == PLACED_IN;
 }
 
 static void table_put(struct byte_writer *w, const uint16_t *table, size_t count) {
@@ -71,7 +71,7 @@ void layout_put(struct byte_writer *w, const struct placement *p) {
     put_u32(w, d->size_mib);
     put_u32(w, d->left);
     put_u8(w, d->arriving);
-    put_u8(w, d->fate);
+    put_u8(w, d->status);
   }
   put_u8(w, (uint8_t)p->pools_open);
   put_u8(w, (uint8_t)p->pool_count);
@@ -164,8 +164,8 @@ static int layout_read(struct byte_reader *r, struct placement *p) {
     d->size_mib = get_u32(r);
     d->left = get_u32(r);
     d->arriving = get_u8(r);
-    d->fate = get_u8(r);
-    if (d->fate >= FATES) return ERR_CORRUPT;
+    d->status = get_u8(r);
+    if (d->status >= PLACED_STATUSES) return ERR_CORRUPT;
   }
   p->pools_open = get_u8(r);
   p->pool_count = get_u8(r);

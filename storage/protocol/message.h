@@ -2,7 +2,7 @@
  *
  * A request begins with the fields that mean the same for every verb. The rest is a union, of which
  * only the verb's own member counts, and a reply is built likewise. The table in wire/wire.c says
- * where each field travels. peer.h and mend.h have the bodies of replies.
+ * where each field travels. peer.h and maintain.h have the bodies of replies.
  *
  * To add a field, give it a name here and a row there. A new meaning never takes an old name. */
 #ifndef KOFN_STORAGE_PROTOCOL_MESSAGE_H
@@ -30,17 +30,17 @@ enum peer_verb {
   PEER_HEAL_LIST, /* keys; the body has entries of the heal queue */
   PEER_UNDECIDED, /* keys; the body has keys whose rows are unflagged */
   /* The rest needs LEVEL_REPAIR. */
-  PEER_LOOK,    /* look; the body is a struct peer_look */
-  PEER_VERIFY,  /* verify -> verify; fails with ERR_CORRUPT or ERR_NOT_FOUND */
-  PEER_WORK,    /* work; the body is a page of struct peer_work */
-  PEER_STATE,   /* the body is a struct peer_state */
-  PEER_REPAIR,  /* repair -> repair; a drive takes it from its own host alone */
-  PEER_HEALED,  /* healed */
-  PEER_SURVEY,  /* survey -> survey */
-  PEER_PURGE,   /* purge; raises the floor, and drops the record that was surveyed */
-  PEER_INSTALL, /* -> install; without `epoch` it opens a new one, else it retires all older */
-  PEER_TEND,    /* tend -> tend */
-  PEER_WATCH,   /* watch -> watch; the body is as WORK's; ERR_TICKET says that the watch is over */
+  PEER_LOOK,     /* look; the body is a struct peer_look */
+  PEER_VERIFY,   /* verify -> verify; fails with ERR_CORRUPT or ERR_NOT_FOUND */
+  PEER_WORK,     /* work; the body is a page of struct peer_work */
+  PEER_STATE,    /* the body is a struct peer_state */
+  PEER_REPAIR,   /* repair -> repair; a drive takes it from its own host alone */
+  PEER_HEALED,   /* healed */
+  PEER_SURVEY,   /* survey -> survey */
+  PEER_PURGE,    /* purge; raises the floor, and drops the record that was surveyed */
+  PEER_INSTALL,  /* -> install; without `epoch` it opens a new one, else it retires all older */
+  PEER_MAINTAIN, /* maintain -> maintain */
+  PEER_WATCH,    /* watch -> watch; the body is as WORK's; ERR_TICKET says that the watch is over */
   PEER_VERB_END
 };
 
@@ -153,14 +153,14 @@ struct keys_request {
 
 /* ---- the requests of repair ---- */
 
-#define PLACE_KEEP 1u
-#define PLACE_MARK 2u
-#define PLACE_UPLOAD 4u /* not a row, but what is left of the upload whose register `key` names */
-#define PLACE_BUCKET 8u /* not a row, but the reminder that `bucket` was deleted */
+#define RECORD_KEEP 1u
+#define RECORD_MARK 2u
+#define RECORD_UPLOAD 4u /* not a row, but what is left of the upload whose register `key` names */
+#define RECORD_BUCKET 8u /* not a row, but the reminder that `bucket` was deleted */
 
 /* What is meant at `key` and `ver`, where a row and its mark take turns. */
 struct row_target {
-  uint32_t place; /* PLACE_ bits */
+  uint32_t type; /* RECORD_ bits */
   struct id128 op_id;
 };
 
@@ -210,14 +210,14 @@ enum repair_op {
   REPAIR_ROW,    /* stores a chosen row under a ticket */
   REPAIR_CHUNK,  /* does the same, and takes the rebuilt chunk in place of any other */
   REPAIR_COPY,   /* stores a chosen row on a drive that syncs */
-  REPAIR_DOUBT,  /* stores a row that this drive may have accepted in its former life */
+  REPAIR_DOUBT,  /* stores a row that this drive may have accepted in its earlier incarnation */
   REPAIR_VOTE,   /* stores a row that the slot's former drive has accepted */
   REPAIR_FORGET, /* drops the unreadable row at `ver` */
   REPAIR_ASIDE,  /* sets the queue's entry for `ver` aside */
   REPAIR_BUCKET, /* copies a bucket's state to a drive that syncs */
   REPAIR_UPLOAD, /* copies the purge queue's reminder of an upload */
   REPAIR_BLANK,  /* stores a row that cannot be read */
-  REPAIR_SHED,   /* drops what the drive has of a key whose slot it has given away */
+  REPAIR_EVICT,  /* drops what the drive has of a key whose slot it has given away */
 };
 
 struct repair_request {
@@ -243,27 +243,27 @@ struct survey_request {
 
 struct purge_request {
   struct row_target target;
-  struct version floor; /* the highest of the survey; PLACE_BUCKET needs none */
+  struct version floor; /* the highest of the survey; RECORD_BUCKET needs none */
   bool upload_is_named; /* some holder has an object that is made of the upload's parts */
   bool ends_upload;     /* none has, but there are parts: they go now, and the rest later */
 };
 
-enum tend_op {
-  TEND_LEVEL,       /* takes the drive to LEVEL_REPAIR */
-  TEND_TIDY,        /* drops some of what the drive may drop alone */
-  TEND_WIPE,        /* makes a drive that lost something forget its rows */
-  TEND_JOIN,        /* makes a drive that has synced vote again */
-  TEND_SCRUB_START, /* begins a scrub */
-  TEND_SCRUB_NOTE,  /* records the scrub's progress */
-  TEND_BANDWIDTH,   /* overrides repair.bandwidth until the drive's next start */
-  TEND_ARRIVE,      /* is TEND_JOIN for the new slots of the wave in `epoch` */
-  TEND_SHED,        /* records that it has nothing of the slots that it lost up to that wave */
-  TEND_WRITE_OFF,   /* see STANDING_WRITTEN_OFF; it holds until the drive votes or starts again */
+enum maintain_op {
+  MAINTAIN_LEVEL,       /* takes the drive to LEVEL_REPAIR */
+  MAINTAIN_GC,          /* drops some of what the drive may drop alone */
+  MAINTAIN_WIPE,        /* makes a drive that lost something forget its rows */
+  MAINTAIN_JOIN,        /* makes a drive that has synced vote again */
+  MAINTAIN_SCRUB_START, /* begins a scrub */
+  MAINTAIN_SCRUB_NOTE,  /* records the scrub's progress */
+  MAINTAIN_BANDWIDTH,   /* overrides repair.bandwidth until the drive's next start */
+  MAINTAIN_ARRIVE,      /* is MAINTAIN_JOIN for the new slots of the wave in `epoch` */
+  MAINTAIN_EVICTED,     /* records that it has nothing of the slots that it lost up to that wave */
+  MAINTAIN_WRITE_OFF, /* see STANDING_WRITTEN_OFF; it holds until the drive votes or starts again */
 };
 
-struct tend_request {
-  enum tend_op op;
-  bool keeps_chunks;         /* TIDY leaves the chunks of the drive's former life */
+struct maintain_request {
+  enum maintain_op op;
+  bool keeps_chunks;         /* GC leaves the chunks of the drive's earlier incarnation */
   uint32_t scrub_flags;      /* SCRUB_START */
   uint64_t bytes_per_second; /* BANDWIDTH */
   struct {
@@ -307,7 +307,7 @@ struct peer_request {
     struct healed_request healed;
     struct survey_request survey;
     struct purge_request purge;
-    struct tend_request tend;
+    struct maintain_request maintain;
   };
   unsigned unit_count;
   struct peer_unit units[PEER_UNITS_MAX];
@@ -319,7 +319,8 @@ static inline uint32_t peer_carried_bytes_max(const struct peer_request *req) {
 
 /* Returns true for the requests that other hosts send to a drive that is not `up`. */
 static inline bool peer_needs_no_vote(const struct peer_request *req) {
-  return req->verb == PEER_STATE || (req->verb == PEER_TEND && req->tend.op == TEND_WRITE_OFF);
+  return req->verb == PEER_STATE ||
+         (req->verb == PEER_MAINTAIN && req->maintain.op == MAINTAIN_WRITE_OFF);
 }
 
 /* Returns true for the requests that wait for other writes, and begin no batch at once. */
@@ -361,8 +362,8 @@ struct install_reply {
   bool intact; /* the drive has kept the rows of the slots that this wave takes */
 };
 
-struct tend_reply {
-  bool more; /* another TEND_TIDY would find work */
+struct maintain_reply {
+  bool more; /* another MAINTAIN_GC would find work */
 };
 
 struct watch_reply {
@@ -382,7 +383,7 @@ struct peer_reply {
     struct verify_reply verify;
     struct repair_reply repair;
     struct survey_reply survey;
-    struct tend_reply tend;
+    struct maintain_reply maintain;
     struct watch_reply watch;
   };
   uint8_t *body; /* malloc'ed, owned by the call */

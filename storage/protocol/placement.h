@@ -29,18 +29,18 @@ struct slot_move {
 enum resize { RESIZE_NONE, RESIZE_GAIN, RESIZE_DROP, RESIZES };
 
 /* Layouts store these values. */
-enum drive_fate {
-  FATE_KEPT,
-  FATE_AWAY,      /* its slots may move without it, where W other drives answer */
-  FATE_DESTROYED, /* a person has said so, and R others are enough */
-  FATES
+enum placed_status {
+  PLACED_IN,
+  PLACED_OUT,       /* its slots may move without it, where W other drives answer */
+  PLACED_DESTROYED, /* a person has said so, and R others are enough */
+  PLACED_STATUSES
 };
 
 struct placed_drive {
   uint32_t size_mib; /* as the last plan knew it, or 0 */
   uint32_t left;     /* the last finished wave that took slots from it */
   bool arriving;     /* it is not known to vote in the slots that this wave gives it */
-  uint8_t fate;      /* enum drive_fate */
+  uint8_t status;    /* enum placed_status */
 };
 
 /* A placement does not change once it is shared. Threads share it by placement_hold. */

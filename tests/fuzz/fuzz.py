@@ -90,7 +90,7 @@ TARGETS = {
                                                      "bucket_name_fits"],
                      "config/base/bytes.c": None}),
     "members": (1024, {"config/cluster_members_form.c": None}),
-    "mend": (4096, {"storage/protocol/mend.c": None}),
+    "maintain": (4096, {"storage/protocol/maintain.c": None}),
     "layout": (256, {"storage/protocol/layout.c": ["table_get", "pool_get", "layout_read", "layout_get"]}),
     "placement": (512, {"storage/protocol/placement.c": KEYS_PLACE}),
     "keys": (2048, {"storage/drive/index/keys.c": None}),

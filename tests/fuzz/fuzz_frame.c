@@ -129,7 +129,7 @@ static void hello(struct slice in) {
   free(again);
 }
 
-/* A PONG holds the drives, the clock, and from a newer host its levels and tenures. */
+/* A PONG holds the drives, the clock, and from a newer host its levels and incarnations. */
 static void pong(struct slice bytes, struct hello *h, size_t drives_len) {
   struct byte_reader r = byte_reader_of(bytes);
   struct byte_writer w = {.max = bytes.len + 8};

@@ -558,7 +558,7 @@ SEEDS = {
     "stream": storage.stream_seeds,
     "rows": storage.rows_seeds,
     "members": seeds_repair.members_seeds,
-    "mend": seeds_repair.mend_seeds,
+    "maintain": seeds_repair.maintain_seeds,
     "layout": seeds_repair.layout_seeds,
     "placement": storage.placement_seeds,
     "keys": storage.keys_seeds,

@@ -1,4 +1,4 @@
-"""seeds_repair.py: inputs for fuzz_mend.c, fuzz_members.c and fuzz_layout.c."""
+"""seeds_repair.py: inputs for fuzz_maintain.c, fuzz_members.c and fuzz_layout.c."""
 import struct
 
 
@@ -10,7 +10,7 @@ def work(key: bytes, place: int) -> bytes:
     return b"\1" + b"B" * 16 + str16(key) + b"V" * 32 + struct.pack(">7BI", place, 1, 1, 1, 0, 0, 1, 5) + str16(b"row")
 
 
-def mend_seeds() -> dict[str, bytes]:
+def maintain_seeds() -> dict[str, bytes]:
     look = struct.pack(">2Q7B", 7, 9, 0, 1, 1, 0, 0, 0, 1) + str16(b"row") + struct.pack(">B3I", 2, 1, 2, 4) + b"data"
     state = struct.pack(">5B10Q2I5QB", 2, 0, 0, 1, 1, *range(18)) + str16(b"cursor")
     return {"look": look, "work": work(b"key", 1) + work(b"", 8) + b"\0" + str16(b"cursor"),

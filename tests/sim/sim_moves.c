@@ -102,9 +102,9 @@ void moves_plan(struct sim_host *h) {
     aim_anywhere(s, next, MAP_POOL_SYSTEM, &bucket_system_uuid, "bucket");
   }
   for (unsigned d = 0; d < s->drive_count; d++) {
-    if (!s->drives[d].out || s->drives[d].failed || next->drives[d].fate == FATE_DESTROYED)
+    if (!s->drives[d].out || s->drives[d].failed || next->drives[d].status == PLACED_DESTROYED)
       continue;
-    next->drives[d].fate = FATE_DESTROYED;
+    next->drives[d].status = PLACED_DESTROYED;
     SIM_CHECK(assign_without(copies_map(s, next), next, d) >= 0);
   }
   moves_propose(h, next);

@@ -46,7 +46,7 @@ static void rows_each(struct sim_drive *d,
   while (peer_work_next(&r, &e) > 0) {
     bool system = !space_is_of_bucket(&e.bucket);
     e.pool = (uint8_t)(system ? MAP_POOL_SYSTEM : d->sim->bucket.pool);
-    if (!(e.place & (PLACE_BUCKET | PLACE_UPLOAD))) each(d, &e, arg);
+    if (!(e.type & (RECORD_BUCKET | RECORD_UPLOAD))) each(d, &e, arg);
   }
   free(reply.body);
 }
@@ -143,8 +143,8 @@ static void row_count_unreadable(struct sim_drive *d, const struct peer_work *e,
 void repair_scrub_rotten(struct sim *s, bool first) {
   for (struct sim_drive *d = s->drives; d < s->drives + s->drive_count; d++) {
     struct peer_request req = {
-        .verb = PEER_TEND,
-        .tend = {.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES}};
+        .verb = PEER_MAINTAIN,
+        .maintain = {.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES}};
     struct peer_reply reply;
     unsigned unreadable = 0;
     if (!drive_votes(d->drive) || (first && !d->rotten)) continue;

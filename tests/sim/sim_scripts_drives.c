@@ -367,7 +367,7 @@ static void write_off(unsigned names) {
   slots_foreach(i, names) {
     if (play.s->failed) return;
     call = (struct peer_call){
-        .req = {.verb = PEER_TEND, .tend.op = TEND_WRITE_OFF, .timeout_ms = 1000},
+        .req = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_WRITE_OFF, .timeout_ms = 1000},
         .done = written_off};
     peer_send(layer(1u << i)->peers[drive(1u << i)->index], &call);
     expect(outcome(0) == 0, "the drive is not written off");

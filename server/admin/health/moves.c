@@ -20,12 +20,12 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   }
   for (unsigned s = 0; s < mp->n; s++) {
     struct moving_drive *from = &m->drives[slots[s]], *to = &m->drives[target[s]];
-    bool destroyed = m->p->drives[slots[s]].fate == FATE_DESTROYED;
+    bool destroyed = m->p->drives[slots[s]].status == PLACED_DESTROYED;
     unsigned needed = destroyed ? mp->r : object_layer_quorum(m->c->o, pool);
     from->slots += pool != MAP_POOL_SYSTEM;
     to->target += pool != MAP_POOL_SYSTEM;
     to->kept++;
-    m->abandons = m->abandons || (from != to && m->p->drives[slots[s]].fate == FATE_AWAY);
+    m->abandons = m->abandons || (from != to && m->p->drives[slots[s]].status == PLACED_OUT);
     to->will_get += from != to;
     from->stuck += !state_of(m->c, slots[s]) && votes < needed && votes + written_off < mp->n &&
                    (from != to || mp->drive_count > mp->n);
@@ -55,8 +55,8 @@ void admin_moves_count(struct moves *m, const struct census *c) {
       bool brings = move && slot >= 0 &&
                     (placement_filling(m->p, t.pool, t.partition) & t.missing) >> slot & 1;
       if (brings) m->chunks += t.count;
-      if (t.aside &&
-          (brings ? m->p->drives[move->former].fate != FATE_DESTROYED : !m->running && m->abandons))
+      if (t.aside && (brings ? m->p->drives[move->former].status != PLACED_DESTROYED
+                             : !m->running && m->abandons))
         m->drives[d].aside += t.count;
     }
   }
@@ -66,7 +66,7 @@ void admin_moves_count(struct moves *m, const struct census *c) {
 static const char *obstacle_of(const struct moves *m, unsigned d) {
   const struct moving_drive *md = &m->drives[d];
   const struct peer_state *s = state_of(m->c, d);
-  const bool kept = m->p->drives[d].fate == FATE_KEPT;
+  const bool kept = m->p->drives[d].status == PLACED_IN;
   const bool changes_n = m->p->copies && !m->running && !m->map->drives[d].removed;
   if (changes_n && !s && !(m->used[d] && kept))
     return "does not answer, and the pool system may need it for its copies";
@@ -98,7 +98,7 @@ static json_t *waits_json(const struct worker *w, const struct moves *m) {
 static json_t *warning_of(const struct moves *m, unsigned d) {
   const char *name = m->map->drives[d].name;
   const struct moving_drive *md = &m->drives[d];
-  const bool destroyed = m->p->drives[d].fate == FATE_DESTROYED;
+  const bool destroyed = m->p->drives[d].status == PLACED_DESTROYED;
   if (m->frozen && (md->stuck || (destroyed && m->used[d] && !state_of(m->c, d))))
     return admin_words(
         "the slots of %s cannot move, because too few drives of the layout's own record answer; "
@@ -118,7 +118,7 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
   if (md->kept && m->map->drives[d].removed)
     return admin_words(
         "%s is removed, but no move is planned for it; run `kofn cluster apply` again", name);
-  if (md->kept && m->p->drives[d].fate != FATE_KEPT)
+  if (md->kept && m->p->drives[d].status != PLACED_IN)
     return admin_words(
         "no other drive can take %u slots of %s; add one, or see `kofn drive replace %s`", md->kept,
         name, name);

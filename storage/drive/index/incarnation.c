@@ -1,6 +1,6 @@
 /* life.c: whether a drive may vote, and in which epochs (docs/repair.md, a drive that returns).
  *
- *   VOTES -> a host remembers a later transaction -> LOST -> TEND_WIPE -> SYNCING -> TEND_JOIN
+ *   VOTES -> a host remembers a later transaction -> LOST -> WIPE -> SYNCING -> JOIN
  *
  * A LOST drive keeps all that it has until its peers have proven that they can replace it. This
  * file also keeps the record of the drive's scrub, because each return owes one. */
@@ -38,7 +38,7 @@ int life_load(struct drive *d, struct store_txn *txn) {
   d->life.standing = get_u8(&r);
   d->life.waves.low = get_u32(&r);
   d->life.waves.arrived = get_u32(&r);
-  d->life.waves.shed = get_u32(&r);
+  d->life.waves.evicted = get_u32(&r);
   d->life.waves.joined = get_u32(&r);
   atomic_store(&d->boot_serial, d->life.serial);
   atomic_store(&d->shown.serial, d->life.serial);
@@ -58,7 +58,7 @@ int life_store(struct drive *d) {
   value[17] = life->standing;
   store_be32(value + 18, life->waves.low);
   store_be32(value + 22, life->waves.arrived);
-  store_be32(value + 26, life->waves.shed);
+  store_be32(value + 26, life->waves.evicted);
   store_be32(value + 30, life->waves.joined);
   return batch_put(d, STORE_SYS, SLICE_LIT(SYS_LIFE), slice_of(value, sizeof value));
 }
@@ -70,7 +70,7 @@ void life_publish(struct drive *d) {
   atomic_store(&d->shown.epochs, (uint64_t)d->life.epoch_low << 32 | d->life.epoch);
   atomic_store(&d->shown.wave_low, d->life.waves.low);
   atomic_store(&d->shown.arrived, d->life.waves.arrived);
-  atomic_store(&d->shown.shed, d->life.waves.shed);
+  atomic_store(&d->shown.evicted, d->life.waves.evicted);
   atomic_store(&d->shown.level, d->life.level);
   atomic_store(&d->shown.standing, d->life.standing);
   atomic_store(&d->shown.serial, d->life.serial);
@@ -86,7 +86,7 @@ struct drive_life life_published(struct drive *d) {
                              .epoch = (uint32_t)epochs,
                              .waves = {.low = atomic_load(&d->shown.wave_low),
                                        .arrived = atomic_load(&d->shown.arrived),
-                                       .shed = atomic_load(&d->shown.shed)},
+                                       .evicted = atomic_load(&d->shown.evicted)},
                              .level = atomic_load(&d->shown.level),
                              .standing = atomic_load(&d->shown.standing)};
 }
@@ -190,11 +190,11 @@ int scrub_start(struct drive *d, unsigned flags) {
 
 static int scrub_note(struct drive *d, const struct peer_request *req) {
   struct scrub_state s = scrub_get(d->batch.txn);
-  if (req->tend.note.cursor.len > WORK_CURSOR_BYTES_MAX) return ERR_INVALID;
-  if (s.number != req->tend.note.scrub_number || !s.flags) return ERR_CONFLICT;
-  s.cursor = req->tend.note.cursor;
-  s.rows += req->tend.note.rows;
-  s.findings += req->tend.note.findings;
+  if (req->maintain.note.cursor.len > WORK_CURSOR_BYTES_MAX) return ERR_INVALID;
+  if (s.number != req->maintain.note.scrub_number || !s.flags) return ERR_CONFLICT;
+  s.cursor = req->maintain.note.cursor;
+  s.rows += req->maintain.note.rows;
+  s.findings += req->maintain.note.findings;
   if (s.cursor.len == 0) {
     if (s.flags & SCRUB_CHUNKS) s.finished_ms = d->wall_ms();
     s.flags = 0;
@@ -250,7 +250,7 @@ static int tend_wipe(struct drive *d) {
 /* The floor stands for every promise that the slots' earlier holder may have given. */
 static int tend_vote(struct drive *d, const struct peer_request *req, unsigned scrub_flags) {
   struct drive_waves *waves = &d->batch.life.waves;
-  struct version joined = req->tend.vote.floor;
+  struct version joined = req->maintain.vote.floor;
   struct slice v;
   waves->arrived = MAX(waves->arrived, epoch_wave(req->epoch));
   if (!MUTANT(NO_WAVE)) waves->low = MAX(waves->low, waves->arrived);
@@ -260,7 +260,7 @@ static int tend_vote(struct drive *d, const struct peer_request *req, unsigned s
     version_raise(&joined, &earlier);
   }
   struct id128 value = version_as_id(&joined);
-  int err = MUTANT(SYNC_WITHOUT_FLOOR) ? 0 : floor_raise(d, &req->tend.vote.floor);
+  int err = MUTANT(SYNC_WITHOUT_FLOOR) ? 0 : floor_raise(d, &req->maintain.vote.floor);
   if (err == 0)
     err = batch_put(d, STORE_SYS, SLICE_LIT(SYS_JOINED), slice_of(&value, sizeof value));
   if (err == 0) err = progress_drop(d, NULL); /* Movers have passed over these slots. */
@@ -285,31 +285,32 @@ static int tend_write_off(struct drive *d) {
 
 int drive_tend(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct drive_life *life = &d->batch.life;
-  switch (req->tend.op) {
-    case TEND_LEVEL:
+  switch (req->maintain.op) {
+    case MAINTAIN_LEVEL:
       return tend_level(d);
-    case TEND_TIDY:
+    case MAINTAIN_GC:
       if (life->standing != STANDING_VOTES || life->level < LEVEL_REPAIR) return ERR_NO_VOTE;
-      return drive_tidy(d, req->tend.keeps_chunks, &reply->tend);
-    case TEND_WIPE:
+      return drive_tidy(d, req->maintain.keeps_chunks, &reply->maintain);
+    case MAINTAIN_WIPE:
       return tend_wipe(d);
-    case TEND_JOIN:
+    case MAINTAIN_JOIN:
       return tend_join(d, req);
-    case TEND_WRITE_OFF:
+    case MAINTAIN_WRITE_OFF:
       return tend_write_off(d);
-    case TEND_ARRIVE:
+    case MAINTAIN_ARRIVE:
       if (life->standing != STANDING_VOTES) return ERR_NO_VOTE;
-      return tend_vote(d, req, req->tend.vote.owes_compare ? SCRUB_OWED : 0);
-    case TEND_SHED:
-      life->waves.shed = MAX(life->waves.shed, epoch_wave(req->epoch));
+      return tend_vote(d, req, req->maintain.vote.owes_compare ? SCRUB_OWED : 0);
+    case MAINTAIN_EVICTED:
+      life->waves.evicted = MAX(life->waves.evicted, epoch_wave(req->epoch));
       d->batch.dirty = true;
       return 0;
-    case TEND_SCRUB_START:
-      return scrub_start(d, SCRUB_RUNS | (req->tend.scrub_flags & (SCRUB_CHUNKS | SCRUB_HURRIES)));
-    case TEND_SCRUB_NOTE:
+    case MAINTAIN_SCRUB_START:
+      return scrub_start(d,
+                         SCRUB_RUNS | (req->maintain.scrub_flags & (SCRUB_CHUNKS | SCRUB_HURRIES)));
+    case MAINTAIN_SCRUB_NOTE:
       return scrub_note(d, req);
-    case TEND_BANDWIDTH:
-      atomic_store(d->bandwidth, req->tend.bytes_per_second);
+    case MAINTAIN_BANDWIDTH:
+      atomic_store(d->bandwidth, req->maintain.bytes_per_second);
       return 0;
     default:
       return ERR_INVALID;

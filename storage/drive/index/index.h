@@ -146,7 +146,7 @@ struct drive {
   /* The last commit of `life`, for other threads. */
   struct {
     _Atomic uint64_t serial, epochs;
-    _Atomic uint32_t wave_low, arrived, shed;
+    _Atomic uint32_t wave_low, arrived, evicted;
     _Atomic uint8_t level, standing;
   } shown;
   _Atomic uint64_t boot_serial; /* no earlier boot may have got further */

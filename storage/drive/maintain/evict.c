@@ -49,7 +49,7 @@ static int shed_upload(struct drive *d, const struct key_record *rec) {
 }
 
 int drive_shed(struct drive *d, const struct peer_request *req) {
-  INVARIANT(req->verb == PEER_REPAIR && req->repair.op == REPAIR_SHED);
+  INVARIANT(req->verb == PEER_REPAIR && req->repair.op == REPAIR_EVICT);
   struct key_record rec = key_record_of(req);
   struct index_key prefix;
   int err = shed_upload(d, &rec);

@@ -143,7 +143,7 @@ static int tidy_buckets(struct drive *d, unsigned *budget) {
   return 0;
 }
 
-int drive_tidy(struct drive *d, bool keeps_chunks, struct tend_reply *reply) {
+int drive_tidy(struct drive *d, bool keeps_chunks, struct maintain_reply *reply) {
   unsigned budget = TIDY_BUDGET;
   int err = tidy_buckets(d, &budget);
   if (err == 0 && !keeps_chunks) err = tidy_aside(d, &budget);

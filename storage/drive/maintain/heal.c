@@ -195,7 +195,7 @@ int drive_repair(struct drive *d, const struct peer_request *req, struct peer_re
   bool syncs =
       life->standing == STANDING_SYNCING || (votes && life->waves.arrived < epoch_wave(req->epoch));
   if (repair_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
-  if (req->repair.op == REPAIR_SHED) return drive_shed(d, req);
+  if (req->repair.op == REPAIR_EVICT) return drive_shed(d, req);
   if (req->repair.op == REPAIR_BLANK || req->repair.op == REPAIR_UPLOAD)
     return repair_record(d, req);
   if (req->repair.op == REPAIR_BUCKET) return repair_bucket(d, req);

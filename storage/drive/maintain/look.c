@@ -34,8 +34,8 @@ void tickets_end(struct drive *d, unsigned partition) {
 /* ---- a place ---- */
 
 struct row_peek place_wanted(const struct version *ver, const struct row_target *target) {
-  return (struct row_peek){.kind = target->place & PLACE_MARK ? ROW_KILLED : ROW_PUT,
-                           .keep = target->place & PLACE_KEEP,
+  return (struct row_peek){.kind = target->type & RECORD_MARK ? ROW_KILLED : ROW_PUT,
+                           .keep = target->type & RECORD_KEEP,
                            .ver = *ver,
                            .op_id = target->op_id};
 }

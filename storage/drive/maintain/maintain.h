@@ -85,7 +85,7 @@ _must_check_ int drive_state(struct drive *d, struct store_txn *txn, const struc
 
 struct purge_entry {
   struct slice buried;   /* the row, if it has left STORE_ROWS (keys.h) */
-  uint8_t place;         /* 0 for a row, or PLACE_UPLOAD or PLACE_BUCKET */
+  uint8_t place;         /* 0 for a row, or RECORD_UPLOAD or RECORD_BUCKET */
   struct key_record rec; /* its number is the monotonic time of the entry */
 };
 _must_check_ int purge_entry_decode(struct slice value, struct purge_entry *ret_entry);
@@ -113,7 +113,7 @@ _must_check_ int drive_purge(struct drive *d, const struct peer_request *req,
 
 /* ---- tidy.c ---- */
 
-_must_check_ int drive_tidy(struct drive *d, bool keeps_chunks, struct tend_reply *reply);
+_must_check_ int drive_tidy(struct drive *d, bool keeps_chunks, struct maintain_reply *reply);
 /* Drops the record of a chunk, and its file after the commit. */
 _must_check_ int chunk_forget(struct drive *d, const struct id128 *data_id, unsigned slot);
 

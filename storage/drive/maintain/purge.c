@@ -87,7 +87,7 @@ int purge_note_row(struct drive *d, const struct index_key *prefix, const struct
   if (rec->pool == MAP_POOL_SYSTEM && hex_decode(row_attr_find(&row, BUCKET_GONE_ATTR),
                                                  gone.bucket.bytes, sizeof gone.bucket) == 0) {
     struct index_key k = reminder_key(&gone.bucket);
-    err = entry_add(d, &k, &gone, PLACE_BUCKET);
+    err = entry_add(d, &k, &gone, RECORD_BUCKET);
   }
   if (err == 0) err = entry_add(d, &row_key, rec, 0);
   return err < 0 ? err : purge_bury(d, prefix);
@@ -102,7 +102,7 @@ int purge_note_upload(struct drive *d, const struct key_record *rec, const struc
   reg.key = slice_of(register_key, upload_key(rec->key, upload, register_key));
   watch_note(d, &reg, &(struct version){0});
   int err = keys_make(d->batch.txn, &parts.bucket, parts.key, &prefix);
-  return err < 0 ? batch_break(d, err) : entry_add(d, &prefix, &reg, PLACE_UPLOAD);
+  return err < 0 ? batch_break(d, err) : entry_add(d, &prefix, &reg, RECORD_UPLOAD);
 }
 
 /* ---- buried tombstones ---- */
@@ -295,7 +295,7 @@ static int purge_upload(struct drive *d, const struct peer_request *req) {
 static int survey_moving(struct drive *d, const struct peer_request *req) {
   struct key_record reg = key_record_of(req);
   struct upload_view u;
-  if (!(req->survey.target.place & PLACE_UPLOAD) ||
+  if (!(req->survey.target.type & RECORD_UPLOAD) ||
       bucket_state_get(d->batch.txn, &req->bucket, NULL) != BUCKET_FILLING)
     return 0;
   int err = upload_view(d->batch.txn, &reg, &u);
@@ -310,7 +310,7 @@ int drive_survey(struct drive *d, const struct peer_request *req, struct peer_re
   if (bucket_moves(d->batch.txn, &req->bucket)) return survey_moving(d, req);
   int err = floor_advance(d, &survey->floor);
   if (err < 0) return err;
-  err = req->survey.target.place & PLACE_UPLOAD
+  err = req->survey.target.type & RECORD_UPLOAD
             ? survey_upload(d, req, &survey->floor, &survey->found)
             : survey_row(d, req, &survey->floor, &survey->found);
   if ((survey->found & SURVEY_QUIET) && !MUTANT(SURVEY_KEEPS_TICKETS))
@@ -320,7 +320,7 @@ int drive_survey(struct drive *d, const struct peer_request *req, struct peer_re
 
 int drive_purge(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   INVARIANT(req->verb == PEER_PURGE);
-  if (req->purge.target.place & PLACE_BUCKET) {
+  if (req->purge.target.type & RECORD_BUCKET) {
     struct index_key k = reminder_key(&req->bucket);
     return batch_del(d, STORE_PURGE, index_key_slice(&k));
   }
@@ -329,5 +329,5 @@ int drive_purge(struct drive *d, const struct peer_request *req, struct peer_rep
   int err = floor_raise(d, MUTANT(PURGE_LOW_FLOOR) ? &req->ver : &floor);
   if (err < 0) return err;
   tickets_end(d, req->partition);
-  return req->purge.target.place & PLACE_UPLOAD ? purge_upload(d, req) : purge_row(d, req, &floor);
+  return req->purge.target.type & RECORD_UPLOAD ? purge_upload(d, req) : purge_row(d, req, &floor);
 }

@@ -60,7 +60,7 @@ static void page_add_row(struct work_page *p, struct peer_work *e,
     e->chosen = at.chosen;
     e->doubted = !at.chosen && row_is_doubted(p->txn, &e->bucket, e->key, &e->ver);
     e->op_id = peek.op_id;
-    e->place = (peek.keep ? PLACE_KEEP : 0) | (peek.kind == ROW_KILLED ? PLACE_MARK : 0);
+    e->type = (peek.keep ? RECORD_KEEP : 0) | (peek.kind == ROW_KILLED ? RECORD_MARK : 0);
     if (p->work->list == WORK_ALL || p->work->list == WORK_HOME) e->row = at.value;
   } else {
     e->doubted = at.value.len == ROW_FIXED_BYTES;
@@ -82,17 +82,17 @@ static void page_heal(struct work_page *p, const struct index_key *k, struct sli
 static void page_purge(struct work_page *p, const struct index_key *k, struct slice v) {
   struct purge_entry entry;
   if (purge_entry_decode(v, &entry) < 0 || !page_covers(p, &entry.rec.bucket)) return;
-  struct peer_work e = {.bucket = entry.rec.bucket, .pool = entry.rec.pool, .place = entry.place};
+  struct peer_work e = {.bucket = entry.rec.bucket, .pool = entry.rec.pool, .type = entry.place};
   uint64_t age = purge_entry_age_ms(p->d, &entry), after = purge_ripe_ms(p->d);
-  if (entry.place == PLACE_BUCKET)
+  if (entry.place == RECORD_BUCKET)
     after = MIN(after, (uint64_t)BUCKET_GONE_AFTER_MS);
   else
     e.key = entry.rec.key;
   e.overdue = age >= 2 * after;
-  if (p->work->list == WORK_PURGE ? age < after : entry.place == PLACE_BUCKET) return;
+  if (p->work->list == WORK_PURGE ? age < after : entry.place == RECORD_BUCKET) return;
   if (p->work->list == WORK_PURGE && e.key.len && bucket_moves(p->txn, &e.bucket)) return;
   struct upload_view u;
-  if (p->work->list == WORK_ALL && entry.place == PLACE_UPLOAD)
+  if (p->work->list == WORK_ALL && entry.place == RECORD_UPLOAD)
     e.chosen = upload_view(p->txn, &entry.rec, &u) == 0 && u.over;
   if (entry.place)
     page_add(p, &e);
@@ -102,7 +102,7 @@ static void page_purge(struct work_page *p, const struct index_key *k, struct sl
 
 static void page_bucket(struct work_page *p, const struct index_key *k, struct slice v) {
   struct byte_reader r = byte_reader_of(v);
-  struct peer_work e = {.place = PLACE_BUCKET, .bucket_state = get_u8(&r)};
+  struct peer_work e = {.type = RECORD_BUCKET, .bucket_state = get_u8(&r)};
   e.ver = get_version(&r);
   if (byte_reader_left(&r)) e.pool = get_u8(&r);
   memcpy(e.bucket.bytes, k->bytes, sizeof e.bucket.bytes);
@@ -249,7 +249,7 @@ static int page_journal(struct work_page *p, const struct key_record *rec,
   struct index_key prefix, row_key;
   struct key_row at;
   if (version_is_zero(ver)) {
-    e.place = PLACE_UPLOAD;
+    e.type = RECORD_UPLOAD;
     page_add(p, &e);
     return 0;
   }
@@ -303,8 +303,8 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .standing = atomic_load(&d->lost_serial) ? STANDING_LOST : life.standing,
       .full = drive_below_reserve(d),
       .index_full = drive_index_full(d),
-      .untidy = atomic_load(&d->buckets_deleted) || store_count(txn, STORE_PROMISED) ||
-                store_count(txn, STORE_ASIDE),
+      .has_garbage = atomic_load(&d->buckets_deleted) || store_count(txn, STORE_PROMISED) ||
+                     store_count(txn, STORE_ASIDE),
       .wall_ms = d->wall_ms(),
       .rows = atomic_load(&d->stats.rows),
       .purge_entries = store_count(txn, STORE_PURGE),
@@ -313,7 +313,7 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .bandwidth = atomic_load(d->bandwidth),
       .client_ops = atomic_load(&d->stats.client_ops),
       .arrived = life.waves.arrived,
-      .shed = life.waves.shed,
+      .evicted = life.waves.evicted,
       .home_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->home_changes),
       .scrub = scrub_get(txn)};
   if (s.standing != STANDING_VOTES && atomic_load(&d->written_off))

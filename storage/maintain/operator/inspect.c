@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/protocol/mend.h"
+#include "storage/protocol/maintain.h"
 #include "storage/protocol/upload_key.h"
 
 struct inspection {
@@ -167,7 +167,7 @@ static void slot_find_part(struct slot *s, const struct upload_part *part) {
   s->look.req.bucket = space_uuid(&s->in->place.bucket, SPACE_PARTS);
   s->look.req.key = slice_of(s->part_key, sizeof s->part_key);
   s->look.req.ver = version_of_id(&part->op_id);
-  s->look.req.look = (struct look_request){.target = {PLACE_KEEP, part->op_id}};
+  s->look.req.look = (struct look_request){.target = {RECORD_KEEP, part->op_id}};
   slot_send(s, &s->look);
 }
 

@@ -14,13 +14,14 @@ struct sending {
   } calls[];
 };
 
-static struct tend_request request_of(struct operator_order order) {
+static struct maintain_request request_of(struct operator_order order) {
   if (order.kind == OPERATOR_SCRUB)
-    return (struct tend_request){.op = TEND_SCRUB_START,
-                                 .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES};
+    return (struct maintain_request){.op = MAINTAIN_SCRUB_START,
+                                     .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES};
   if (order.kind == OPERATOR_BANDWIDTH)
-    return (struct tend_request){.op = TEND_BANDWIDTH, .bytes_per_second = order.bytes_per_second};
-  return (struct tend_request){.op = TEND_WRITE_OFF};
+    return (struct maintain_request){.op = MAINTAIN_BANDWIDTH,
+                                     .bytes_per_second = order.bytes_per_second};
+  return (struct maintain_request){.op = MAINTAIN_WRITE_OFF};
 }
 
 static void order_answered(struct peer_call *call) {
@@ -34,7 +35,7 @@ int operator_order_send(struct object_layer *o, unsigned drive, struct operator_
                         operator_order_cb cb, void *arg) {
   const unsigned count = drive == ALL_DRIVES ? o->map->drive_count : 1;
   const struct peer_request req = {
-      .verb = PEER_TEND, .timeout_ms = o->peer_timeout_ms, .tend = request_of(order)};
+      .verb = PEER_MAINTAIN, .timeout_ms = o->peer_timeout_ms, .maintain = request_of(order)};
   struct sending *s = malloc(sizeof *s + count * sizeof *s->calls);
   if (!s) return -ENOMEM;
   *s = (struct sending){cb, arg, count};

@@ -39,7 +39,7 @@ static void blob_ask(struct inquest *q, struct inquest_call *c, enum peer_verb v
   struct inquest_blob *b = &q->blob;
   const struct census *census = q->census;
   if (!census_votes(census, drive) || census->o->peers[drive]->suspect) {
-    if (census->placement->drives[drive].fate != FATE_DESTROYED) b->hoped |= 1u << slot;
+    if (census->placement->drives[drive].status != PLACED_DESTROYED) b->hoped |= 1u << slot;
     return;
   }
   object_layer_request(census->o, &b->place, slot, b->key, verb, &c->call);
@@ -48,7 +48,7 @@ static void blob_ask(struct inquest *q, struct inquest_call *c, enum peer_verb v
 
   c->call.req.ver = b->row.ver;
   if (verb == PEER_LOOK)
-    c->call.req.look.target = (struct row_target){b->row.keep ? PLACE_KEEP : 0, b->row.op_id};
+    c->call.req.look.target = (struct row_target){b->row.keep ? RECORD_KEEP : 0, b->row.op_id};
   c->call.req.row = b->bytes;
   b->pending++;
   peer_send(census->o->peers[drive], &c->call);

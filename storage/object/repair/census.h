@@ -66,7 +66,7 @@ static inline bool census_written_off(const struct census *c, unsigned drive) {
   if (census_votes(c, drive) || census_restored(c, drive)) return false;
   if (!d->heard && MUTANT(AWAY_IS_LOST)) return true;
   return (d->heard && (d->state.standing == STANDING_WRITTEN_OFF || MUTANT(LOSS_UNASKED))) ||
-         c->placement->drives[drive].fate == FATE_DESTROYED;
+         c->placement->drives[drive].status == PLACED_DESTROYED;
 }
 
 struct pool_health {

@@ -149,10 +149,11 @@ void walk_entry_done(struct walk *w, int result);
 /* Sends REPAIR for an entry to the walk's own drive. It works as walk.entry does. */
 bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request req);
 /* Sends TEND to the walk's own drive, as call 0, and waits. `epoch` names the wave. */
-void walk_tend_wave(struct walk *w, uint64_t epoch, struct tend_request tend,
+void walk_tend_wave(struct walk *w, uint64_t epoch, struct maintain_request maintain,
                     void (*done)(void *walk));
-static inline void walk_tend(struct walk *w, struct tend_request tend, void (*done)(void *walk)) {
-  walk_tend_wave(w, 0, tend, done);
+static inline void walk_tend(struct walk *w, struct maintain_request maintain,
+                             void (*done)(void *walk)) {
+  walk_tend_wave(w, 0, maintain, done);
 }
 /* Finds the entry's drives. Returns the slot of the walk's own drive, or ERR_NOT_FOUND. */
 int walk_place(const struct walk *w, const struct peer_work *e, struct key_place *ret_place);

@@ -45,7 +45,7 @@ static struct id128 entry_digest(const struct peer_work *e) {
   const size_t key_len = MIN(e->key.len, KEY_BYTES_MAX);
   struct id128 digest;
   memcpy(bytes, ids, sizeof ids);
-  bytes[sizeof ids] = e->place;
+  bytes[sizeof ids] = e->type;
   memcpy(bytes + sizeof ids + 1, e->key.data, key_len);
   sha256(bytes, sizeof ids + 1 + key_len, sum);
   memcpy(digest.bytes, sum, sizeof digest.bytes);
@@ -63,7 +63,7 @@ static void import_end(struct import *i, const char *why) {
     snprintf(m->waits, sizeof m->waits, "%s %.*s %s",
              space_of(&i->entry.bucket) == SPACE_PARTS ? "part" : "key",
              (int)MIN(i->entry.key.len, IMPORT_KEY_SHOWN), (const char *)i->entry.key.data, why);
-  if (!why && i->entry.place != PLACE_UPLOAD) *copied_place(m, &i->digest) = i->digest;
+  if (!why && i->entry.type != RECORD_UPLOAD) *copied_place(m, &i->digest) = i->digest;
   list_remove(&i->link);
   round_close(&i->round);
   free(i);
@@ -97,7 +97,7 @@ static void import_acked(void *arg) {
 static void import_queue(struct import *i) {
   struct peer_request req = {
       .verb = PEER_COMMIT,
-      .commit = {.missing = i->missing, .of_mark = i->entry.place & PLACE_MARK}};
+      .commit = {.missing = i->missing, .of_mark = i->entry.type & RECORD_MARK}};
   if (i->missing)
     import_ask(i, &i->to, ~i->missing, req, import_acked);
   else
@@ -249,7 +249,7 @@ static void import_looked(void *arg) {
 /* In a home that is being filled, the survey of an upload only leaves the reminder to purge it. */
 static void import_look(void *arg) {
   struct import *i = arg;
-  bool reminder = i->entry.place == PLACE_UPLOAD;
+  bool reminder = i->entry.type == RECORD_UPLOAD;
   struct peer_request survey = {.verb = PEER_SURVEY, .survey.target = work_target(&i->entry)};
   struct peer_request look = {.verb = PEER_LOOK, .look.target = work_target(&i->entry)};
   import_ask(i, &i->to, UINT32_MAX, reminder ? survey : look,

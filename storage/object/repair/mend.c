@@ -67,7 +67,7 @@ static void mend_ask(struct mend *m, uint32_t slots, struct peer_request req,
 
 static struct peer_request mend_healed_request(const struct mend *m, uint32_t slots) {
   return (struct peer_request){.verb = PEER_HEALED,
-                               .healed = {.slots = slots, .of_mark = m->entry.place & PLACE_MARK}};
+                               .healed = {.slots = slots, .of_mark = m->entry.type & RECORD_MARK}};
 }
 
 static bool mend_is_file(const struct mend *m) {
@@ -312,7 +312,7 @@ static bool mend_take_row(struct mend *m, const struct peer_look *look) {
   struct row row;
   if (!look->bytes.len || row_decode(look->bytes, &m->place.bucket, m->entry.key, &row) < 0)
     return false;
-  bool mark = row.kind == ROW_KILLED, wants_mark = m->entry.place & PLACE_MARK;
+  bool mark = row.kind == ROW_KILLED, wants_mark = m->entry.type & RECORD_MARK;
   if (id128_is_zero(&m->entry.op_id) ? m->bytes.len && !mark : mark != wants_mark) return false;
   m->row = row;
   m->bytes = look->bytes;
@@ -380,7 +380,7 @@ static void mend_compared(struct mend *m, const struct others *o) {
   }
   m->result = (missing & ~m->entry.missing) != 0;
   struct peer_request req = {
-      .verb = PEER_COMMIT, .commit = {.missing = missing, .of_mark = m->entry.place & PLACE_MARK}};
+      .verb = PEER_COMMIT, .commit = {.missing = missing, .of_mark = m->entry.type & RECORD_MARK}};
   mend_ask(m, UINT32_MAX, req, mend_queued);
 }
 
@@ -389,7 +389,7 @@ static void mend_compared(struct mend *m, const struct others *o) {
 static void mend_identify(struct mend *m, const struct others *o) {
   if (m->bytes.len) {
     m->entry.op_id = m->row.op_id;
-    m->entry.place = (m->row.keep ? PLACE_KEEP : 0) | (m->row.kind == ROW_KILLED ? PLACE_MARK : 0);
+    m->entry.type = (m->row.keep ? RECORD_KEEP : 0) | (m->row.kind == ROW_KILLED ? RECORD_MARK : 0);
     mend_look(m);
   } else if (m->own.unreadable && (o->vacant || o->ended)) {
     m->result = 1;

@@ -120,13 +120,13 @@ static bool mirror_entry(struct walk *w, struct peer_work *e) {
   struct mirror *m = container_of(w, struct mirror, walk);
   unsigned part = placement_partition(&e->bucket, e->key);
   if (m->stopped || w->failed || m->filter[part] == WORK_NO_SLOT) return false;
-  if (e->place != PLACE_UPLOAD && !e->row.len) {
+  if (e->type != RECORD_UPLOAD && !e->row.len) {
     m->parts[part].spoiled |= 1u << m->filter[part];
     snprintf(m->waits, sizeof m->waits, "a drive cannot read a row; run `kofn scrub start`");
     w->failed++;
     return false;
   }
-  return (e->chosen || e->place == PLACE_UPLOAD || MUTANT(IMPORT_UNCHOSEN)) && import_start(m, e);
+  return (e->chosen || e->type == RECORD_UPLOAD || MUTANT(IMPORT_UNCHOSEN)) && import_start(m, e);
 }
 
 static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice cursor,

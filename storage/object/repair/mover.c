@@ -30,15 +30,15 @@ static bool mover_fates(struct repair *r, struct placement *next) {
   bool changed = false;
   for (unsigned d = 0; d < map->drive_count; d++) {
     struct placed_drive *placed = &next->drives[d];
-    if (placed->fate != FATE_KEPT && census_votes(r->census, d)) {
-      placed->fate = FATE_KEPT;
+    if (placed->status != PLACED_IN && census_votes(r->census, d)) {
+      placed->status = PLACED_IN;
       changed = true;
-    } else if (placed->fate == FATE_KEPT && mover_is_overdue(r, d)) {
-      placed->fate = FATE_AWAY;
+    } else if (placed->status == PLACED_IN && mover_is_overdue(r, d)) {
+      placed->status = PLACED_OUT;
       bool matters = assign_without(map, next, d) > 0 || layout_slots_left(next) > 0;
       changed = changed || matters;
       if (matters) continue;
-      placed->fate = FATE_KEPT; /* No other drive can take its slots. */
+      placed->status = PLACED_IN; /* No other drive can take its slots. */
       r->mover.absent_ms[d] = 0;
     }
   }
@@ -55,7 +55,7 @@ static bool wave_awaits(const struct placement *p, unsigned drive, const struct 
     return false;
   if (t->not_at_former || MUTANT(SHED_EARLY)) return false;
   /* With the former drive, no chunk goes out of reach that a new N could still get. */
-  const bool hopeless = p->resize == RESIZE_GAIN || p->drives[m->former].fate == FATE_DESTROYED;
+  const bool hopeless = p->resize == RESIZE_GAIN || p->drives[m->former].status == PLACED_DESTROYED;
   return !hopeless || (p->resize && !t->aside);
 }
 
@@ -80,7 +80,7 @@ static bool wave_is_settled(struct repair *r, const struct placement *p) {
       bool arrived = true, heard = true;
       slots_foreach(i, placement_filling(p, pool, part)) {
         const unsigned d = placement_slots(p, pool, part)[i];
-        const bool given_up = p->resize == RESIZE_DROP && p->drives[d].fate != FATE_KEPT;
+        const bool given_up = p->resize == RESIZE_DROP && p->drives[d].status != PLACED_IN;
         arrived = arrived && !p->drives[d].arriving;
         heard = heard && (census_votes(c, d) || given_up);
       }
@@ -131,8 +131,8 @@ static bool wave_may_begin(const struct repair *r, const struct placement *p) {
   const struct census *c = r->census;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct placed_drive *placed = &p->drives[d];
-    bool ready =
-        census_votes(c, d) ? c->drives[d].state.shed >= placed->left : placed->fate != FATE_KEPT;
+    bool ready = census_votes(c, d) ? c->drives[d].state.evicted >= placed->left
+                                    : placed->status != PLACED_IN;
     if (r->o->used[d] && !ready) return false;
   }
   return true;
@@ -153,7 +153,7 @@ static bool wave_is_safe(const struct wave *w, unsigned pool, unsigned part, uns
                 c->drives[d].state.undecided_ms < c->drives[d].state.wall_ms - UNDECIDED_MS_MAX;
   }
   if (census_votes(c, former)) return others >= MIN(mp->w, mp->n - 1);
-  if (w->next->drives[former].fate == FATE_DESTROYED)
+  if (w->next->drives[former].status == PLACED_DESTROYED)
     return others >= mp->r || others + written_off == mp->n;
   return others >= quorum && !(w->repair->mover.partitions[part].stuck >> pool & 1) &&
          (quorum > mp->d || !undecided);
@@ -178,10 +178,11 @@ static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
   const uint16_t *target = p->target[pool] + (size_t)part * n;
   uint32_t absent = 0;
   if (memcmp(slots, target, n * sizeof *slots) == 0) return false;
-  for (unsigned i = 0; i < n; i++) absent |= (uint32_t)(p->drives[slots[i]].fate != FATE_KEPT) << i;
+  for (unsigned i = 0; i < n; i++)
+    absent |= (uint32_t)(p->drives[slots[i]].status != PLACED_IN) << i;
   uint32_t destroyed = 0;
   slots_foreach(i, absent) destroyed |=
-      (uint32_t)(p->drives[slots[i]].fate == FATE_DESTROYED && slots[i] != target[i]) << i;
+      (uint32_t)(p->drives[slots[i]].status == PLACED_DESTROYED && slots[i] != target[i]) << i;
   int slot = layout_next_slot(w->repair->o->map, slots, target, n, destroyed ? destroyed : absent);
   if (slot < 0 || !wave_has_room(w, pool, slots[slot], target[slot]) ||
       !wave_is_safe(w, pool, part, slots[slot]))
@@ -201,7 +202,7 @@ static bool wave_resize(const struct repair *r, struct placement *next) {
   enum drive_part parts[MAP_DRIVES_MAX] = {PART_NONE};
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct peer_state *state = &c->drives[d].state;
-    const bool takes = !state->full && !state->index_full && state->shed >= next->drives[d].left;
+    const bool takes = !state->full && !state->index_full && state->evicted >= next->drives[d].left;
     if (census_votes(c, d)) parts[d] = takes ? PART_TAKES : PART_VOTES;
   }
   return next->copies && copies_begin(c->map, next, parts);
@@ -287,16 +288,16 @@ static bool mover_is_due(struct repair *r) {
   for (unsigned d = 0; d < r->o->map->drive_count; d++) {
     bool votes = census_votes(r->census, d);
     uint64_t *since = &r->mover.absent_ms[d];
-    if (votes || !r->o->used[d] || p->drives[d].fate != FATE_KEPT)
+    if (votes || !r->o->used[d] || p->drives[d].status != PLACED_IN)
       *since = 0;
     else if (!*since)
       *since = env_now_ms(r->o->env);
-    due = due || mover_is_overdue(r, d) || (votes && p->drives[d].fate != FATE_KEPT);
-    if (p->drives[d].fate == FATE_AWAY && !r->mover.said_away[d] && r->o->used[d])
+    due = due || mover_is_overdue(r, d) || (votes && p->drives[d].status != PLACED_IN);
+    if (p->drives[d].status == PLACED_OUT && !r->mover.said_away[d] && r->o->used[d])
       log_warn("move",
                "%s is away for long, and its slots move to other drives; see `kofn cluster status`",
                r->o->map->drives[d].name);
-    r->mover.said_away[d] = p->drives[d].fate == FATE_AWAY;
+    r->mover.said_away[d] = p->drives[d].status == PLACED_OUT;
   }
   for (unsigned i = 0; i < p->pool_count; i++)
     due = due || p->target[i] || p->moves[i] || placement_is_opening(p, i);

@@ -102,7 +102,7 @@ static void one_surveyed(void *arg) {
 
   unsigned quiet = MUTANT(PURGE_WITHOUT_ONE);
   uint32_t lacking = 0;
-  bool mark = p->entry.place & PLACE_MARK;
+  bool mark = p->entry.type & RECORD_MARK;
   for (unsigned i = 0; i < p->place.n; i++) {
     const struct peer_reply *reply = round_reply(&p->round, i);
     if (reply->err < 0) continue;
@@ -149,7 +149,7 @@ static void bucket_told(void *arg) {
     return;
   }
   p->result = 1;
-  bucket_ask_all(p, (struct peer_request){.verb = PEER_PURGE, .purge.target.place = PLACE_BUCKET},
+  bucket_ask_all(p, (struct peer_request){.verb = PEER_PURGE, .purge.target.type = RECORD_BUCKET},
                  one_end);
 }
 
@@ -162,13 +162,13 @@ static bool purge_is_ours(const struct walk *w, const struct peer_work *e,
   if (MUTANT(PURGE_WITHOUT_ONE)) return true;
   for (unsigned i = 0; i < ret_place->n; i++)
     if (!ret_place->peers[i]->up) return false;
-  return e->place == PLACE_UPLOAD || (e->chosen && (!e->missing || MUTANT(PURGE_OVER_NULL)));
+  return e->type == RECORD_UPLOAD || (e->chosen && (!e->missing || MUTANT(PURGE_OVER_NULL)));
 }
 
 static bool purge_entry(struct walk *w, struct peer_work *e) {
   struct repair *r = w->own->repair;
   struct key_place place = {.n = r->o->map->drive_count};
-  if (e->place != PLACE_BUCKET && !purge_is_ours(w, e, &place)) return false;
+  if (e->type != RECORD_BUCKET && !purge_is_ours(w, e, &place)) return false;
   struct purge_one *p = calloc(1, sizeof *p);
   if (!p || round_open(&p->round, r, place.n, p) < 0) {
     free(p);
@@ -180,7 +180,7 @@ static bool purge_entry(struct walk *w, struct peer_work *e) {
   /* No push of another state can follow the highest version. */
   struct peer_request deleted = {
       .verb = PEER_BUCKET, .set_bucket.state = BUCKET_DELETED, .ver = {UINT64_MAX, UINT64_MAX}};
-  if (e->place == PLACE_BUCKET)
+  if (e->type == RECORD_BUCKET)
     bucket_ask_all(p, deleted, bucket_told);
   else
     one_ask(p, (struct peer_request){.verb = PEER_SURVEY, .survey.target = work_target(e)},
@@ -198,9 +198,9 @@ static void purge_page_done(struct walk *w) {
 }
 
 /* A former drive that has lost its index has no rows for the chunks that the wave still needs. */
-static struct tend_request purge_tidy(const struct own *own) {
+static struct maintain_request purge_tidy(const struct own *own) {
   const struct placement *p = own->repair->o->placement;
-  struct tend_request tidy = {.op = TEND_TIDY};
+  struct maintain_request tidy = {.op = MAINTAIN_GC};
   for (unsigned i = 0; i < p->pool_count; i++) tidy.keeps_chunks |= p->moves[i] != NULL;
   return tidy;
 }
@@ -208,7 +208,7 @@ static struct tend_request purge_tidy(const struct own *own) {
 static void purge_tidied(void *arg) {
   struct walk *w = arg;
   const struct peer_reply *reply = round_reply(&w->round, 0);
-  if (reply->err == 0 && reply->tend.more)
+  if (reply->err == 0 && reply->maintain.more)
     walk_tend(w, purge_tidy(w->own), purge_tidied);
   else
     walk_page(w);
@@ -216,7 +216,7 @@ static void purge_tidied(void *arg) {
 
 void purge_consider(struct own *own, const struct peer_state *state) {
   struct walk *w =
-      state->untidy || state->purge_entries ? walk_new(own, TASK_PURGE, sizeof *w) : NULL;
+      state->has_garbage || state->purge_entries ? walk_new(own, TASK_PURGE, sizeof *w) : NULL;
   if (!w) return;
   w->req.work.list = WORK_PURGE;
   w->width = DIV_UP(PURGE_WIDTH, own->repair->own_count);

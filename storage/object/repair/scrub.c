@@ -51,22 +51,23 @@ static void scrub_page_done(struct walk *w) {
     walk_end(w, SCRUB_RETRY_MS);
     return;
   }
-  struct tend_request tend = {.op = TEND_SCRUB_NOTE,
-                              .note = {.scrub_number = s->state.number,
-                                       .cursor = slice_of(w->cursor, w->cursor_len),
-                                       .rows = w->entries,
-                                       .findings = (uint32_t)(w->changed - s->noted_findings)}};
+  struct maintain_request maintain = {
+      .op = MAINTAIN_SCRUB_NOTE,
+      .note = {.scrub_number = s->state.number,
+               .cursor = slice_of(w->cursor, w->cursor_len),
+               .rows = w->entries,
+               .findings = (uint32_t)(w->changed - s->noted_findings)}};
   s->noted_findings = w->changed;
-  s->state.rows += tend.note.rows;
-  s->state.findings += tend.note.findings;
-  walk_tend(w, tend, scrub_noted);
+  s->state.rows += maintain.note.rows;
+  s->state.findings += maintain.note.findings;
+  walk_tend(w, maintain, scrub_noted);
 }
 
 static bool scrub_entry(struct walk *w, struct peer_work *e) {
   const struct scrub *s = container_of(w, struct scrub, walk);
   bool outdated = w->own->scrub_pools.count != w->own->repair->o->map->pool_count;
   w->failed += outdated;
-  if (outdated || (e->place & (PLACE_BUCKET | PLACE_UPLOAD)) ||
+  if (outdated || (e->type & (RECORD_BUCKET | RECORD_UPLOAD)) ||
       !bucket_pools_fill(&w->own->scrub_pools, e))
     return false;
   return mend_start(w, e, MEND_SCRUB, s->state.flags);
@@ -96,7 +97,7 @@ void scrub_consider(struct own *own, const struct peer_state *state) {
   if (!s) return;
   struct walk *w = &s->walk;
   if (!now->flags) {
-    walk_tend(w, (struct tend_request){.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
+    walk_tend(w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
               scrub_begun);
     return;
   }

@@ -1,6 +1,6 @@
 /* shed.c: drops a drive's rows of the slots that finished waves have taken from it (docs/moves.md).
  *
- *   INSTALL here, so that no late write brings one back -> rows -> ends of uploads -> TEND_SHED
+ *   INSTALL here, so that no late write brings one back -> rows -> ends of uploads -> EVICTED
  *
  * A drive gets no new slot before this has ended. */
 #include "config/base/err.h"
@@ -39,7 +39,7 @@ static void shed_page_done(struct walk *w) {
   else if (w->cursor_len || rows_done)
     walk_page(w);
   else
-    walk_tend_wave(w, s->left, (struct tend_request){.op = TEND_SHED}, shed_noted);
+    walk_tend_wave(w, s->left, (struct maintain_request){.op = MAINTAIN_EVICTED}, shed_noted);
 }
 
 static bool shed_keeps(const struct shed *s, unsigned pool, unsigned part) {
@@ -51,7 +51,7 @@ static bool shed_keeps(const struct shed *s, unsigned pool, unsigned part) {
 
 static bool shed_entry(struct walk *w, struct peer_work *e) {
   struct shed *s = container_of(w, struct shed, walk);
-  if (e->place == PLACE_BUCKET) return false;
+  if (e->type == RECORD_BUCKET) return false;
   unsigned part = placement_partition(&e->bucket, e->key);
   if (!bucket_pools_fill(&s->pools, e)) { /* The row stays if any pool could need it. */
     for (unsigned pool = 0; pool < s->placement->pool_count; pool++)
@@ -60,7 +60,7 @@ static bool shed_entry(struct walk *w, struct peer_work *e) {
   }
   return !shed_keeps(s, e->pool, part) &&
          walk_repair(w, e,
-                     (struct peer_request){.repair.op = REPAIR_SHED, .partition = (uint16_t)part});
+                     (struct peer_request){.repair.op = REPAIR_EVICT, .partition = (uint16_t)part});
 }
 
 static void shed_loaded(void *arg, int err) {

@@ -130,12 +130,12 @@ static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
   /* Only a majority stops the reads of the old N. In a gain, R is that many already. */
   if (p->resize == RESIZE_DROP) return count + s->rejoins >= mp->q || MUTANT(DROP_ON_R);
   if (p->resize) return true;
-  unsigned fate = p->drives[s->former].fate;
-  if (s->sources[s->former] || fate == FATE_DESTROYED || MUTANT(FENCE_ON_R)) return true;
+  unsigned status = p->drives[s->former].status;
+  if (s->sources[s->former] || status == PLACED_DESTROYED || MUTANT(FENCE_ON_R)) return true;
   /* Where Q chunks leave no spare, only the former drive can tell whether a write was chosen. */
   const unsigned quorum = object_layer_quorum(o, pool);
   return count + MUTANT(FENCE_WITH_NEWCOMER) >= quorum &&
-         (quorum > mp->d || fate == FATE_AWAY || s->rejoins);
+         (quorum > mp->d || status == PLACED_OUT || s->rejoins);
 }
 
 static bool sync_is_covered(const struct sync *s) {
@@ -199,12 +199,12 @@ static void sync_voted(void *arg) {
 }
 
 static void sync_vote(struct sync *s) {
-  struct tend_request tend = {
-      .op = s->rejoins ? TEND_JOIN : TEND_ARRIVE,
+  struct maintain_request maintain = {
+      .op = s->rejoins ? MAINTAIN_JOIN : MAINTAIN_ARRIVE,
       .vote = {.floor = s->highest, .owes_compare = s->owes || (!s->clones && s->former >= 0)}};
   /* A drive that stays in a drop has all its promises. */
-  if (!s->rejoins && s->placement->resize == RESIZE_DROP) tend.vote.floor = (struct version){0};
-  if (sync_has_sources(s)) walk_tend_wave(&s->walk, s->walk.req.epoch, tend, sync_voted);
+  if (!s->rejoins && s->placement->resize == RESIZE_DROP) maintain.vote.floor = (struct version){0};
+  if (sync_has_sources(s)) walk_tend_wave(&s->walk, s->walk.req.epoch, maintain, sync_voted);
 }
 
 static void sync_cloned(void *arg) {
@@ -234,7 +234,7 @@ static void sync_copied(struct sync *s) {
 static bool sync_awaits_former(const struct sync *s) {
   if (MUTANT(ROT_COPIED_EARLY)) return false;
   if (s->rejoins || s->former_answered) return false;
-  return s->former < 0 ? s->misses_one : s->placement->drives[s->former].fate == FATE_KEPT;
+  return s->former < 0 ? s->misses_one : s->placement->drives[s->former].status == PLACED_IN;
 }
 
 static bool sync_entry(struct walk *w, struct peer_work *e) {
@@ -242,7 +242,7 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
   struct peer_request req = {
       .row = e->row,
       .repair = {.op = REPAIR_BUCKET, .missing = e->missing, .bucket_state = e->bucket_state}};
-  if (e->place == PLACE_BUCKET) {
+  if (e->type == RECORD_BUCKET) {
     w->failed += !bucket_pools_learn(&s->pools, e);
     return walk_repair(w, e, req);
   }
@@ -253,7 +253,7 @@ static bool sync_entry(struct walk *w, struct peer_work *e) {
   req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
   req.repair.op = REPAIR_UPLOAD;
   req.repair.upload_is_over = e->chosen;
-  if (e->place == PLACE_UPLOAD) return walk_repair(w, e, req);
+  if (e->type == RECORD_UPLOAD) return walk_repair(w, e, req);
   if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
     s->sources[w->source->drive] = false;
     if (s->clones) w->own->wave_spoiled = s->placement->wave;
@@ -297,7 +297,8 @@ static void sync_copy_next(struct walk *w) {
   if (w->failed) {
     /* A drive that stays in a drop has rows of its own. An unreadable one may be in the way. */
     if (s->may_scrub)
-      walk_tend(w, (struct tend_request){.op = TEND_SCRUB_START, .scrub_flags = SCRUB_HURRIES},
+      walk_tend(w,
+                (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_HURRIES},
                 sync_unstored);
     else
       sync_unstored(s);
@@ -348,7 +349,7 @@ static void sync_loaded(void *arg, int err) {
   if (err < 0)
     sync_end(s, "the buckets cannot be listed");
   else if (s->rejoins)
-    walk_tend(&s->walk, (struct tend_request){.op = TEND_WIPE}, sync_wiped);
+    walk_tend(&s->walk, (struct maintain_request){.op = MAINTAIN_WIPE}, sync_wiped);
   else
     sync_copy(s);
 }
@@ -359,7 +360,7 @@ static bool sync_installed(struct sync *s) {
   for (unsigned d = 0; d < s->walk.round.count; d++) {
     s->sources[d] = s->sources[d] && round_reply(&s->walk.round, d)->err == 0;
     s->misses_one |= !s->sources[d] && s->walk.own->repair->o->used[d] &&
-                     s->placement->drives[d].fate == FATE_KEPT;
+                     s->placement->drives[d].status == PLACED_IN;
   }
   s->former_answered = !s->rejoins && s->former >= 0 && s->sources[s->former];
   s->clones = s->former_answered && s->walk.own->wave_spoiled != s->placement->wave &&
@@ -448,7 +449,7 @@ void sync_consider(struct own *own, const struct peer_state *state) {
   const struct placed_drive *placed = &p->drives[own->peer->drive];
   bool rejoins = state->standing != STANDING_VOTES || state->level < LEVEL_REPAIR;
   if (!rejoins && (!placed->arriving || state->arrived >= p->wave)) {
-    if (state->shed < placed->left) shed_start(own);
+    if (state->evicted < placed->left) shed_start(own);
     return;
   }
   struct sync *s = walk_new(own, TASK_SYNC, sizeof *s + partition_count);
@@ -463,7 +464,7 @@ void sync_consider(struct own *own, const struct peer_state *state) {
   s->walk.req.epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, p->wave);
   sync_survey(s, r->census);
   if (state->level < LEVEL_REPAIR) {
-    walk_tend(&s->walk, (struct tend_request){.op = TEND_LEVEL}, sync_levelled);
+    walk_tend(&s->walk, (struct maintain_request){.op = MAINTAIN_LEVEL}, sync_levelled);
   } else if (!rejoins && s->former < 0 && !p->resize) {
     sync_vote(s);
   } else if (!rejoins) {

@@ -127,9 +127,9 @@ bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request 
   return true;
 }
 
-void walk_tend_wave(struct walk *w, uint64_t epoch, struct tend_request tend,
+void walk_tend_wave(struct walk *w, uint64_t epoch, struct maintain_request maintain,
                     void (*done)(void *walk)) {
-  struct peer_request req = {.verb = PEER_TEND, .epoch = epoch, .tend = tend};
+  struct peer_request req = {.verb = PEER_MAINTAIN, .epoch = epoch, .maintain = maintain};
   round_ask(&w->round, 0, w->own->peer, &req);
   round_wait(&w->round, done);
 }

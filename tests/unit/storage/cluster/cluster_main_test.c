@@ -266,7 +266,7 @@ static void test_empty_host_is_refused(struct cluster_bed *b) {
 
 static void edit_init(struct state *s, const void *arg) {
   s->init_id = s->cluster_id;
-  memset(s->tenures, 0, sizeof s->tenures);
+  memset(s->incarnations, 0, sizeof s->incarnations);
   s->cluster_id = (struct id128){{0}};
   while (s->drive_count > 0) free(s->drives[--s->drive_count].name);
 }

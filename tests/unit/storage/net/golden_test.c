@@ -10,7 +10,7 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "storage/net/frame.h"
-#include "storage/protocol/mend.h"
+#include "storage/protocol/maintain.h"
 
 #define DRIVE 0x0102
 #define LINE_BYTES_MAX 512
@@ -120,7 +120,7 @@ Test(golden, requests_of_a_key) {
 Test(golden, requests_of_repair) {
   REQUEST("heal-list", PEER_HEAL_LIST, .keys = {.cursor = CURSOR, .limit = 77});
   REQUEST("undecided", PEER_UNDECIDED, .keys = {.cursor = CURSOR, .limit = 77, .age_ms = LARGE});
-  REQUEST("look", PEER_LOOK, AT_KEY, .ver = VER, .look.target = {PLACE_KEEP | PLACE_MARK, ID});
+  REQUEST("look", PEER_LOOK, AT_KEY, .ver = VER, .look.target = {RECORD_KEEP | RECORD_MARK, ID});
   REQUEST("look-inline", PEER_LOOK, AT_KEY, .ver = VER, .look.wants_inline = true);
   REQUEST("verify", PEER_VERIFY, AT_KEY, .ver = VER, .row = ROW, .verify.unit_first = 9);
   REQUEST("verify-background", PEER_VERIFY, AT_KEY, .row = ROW, .origin = ORIGIN_BACKGROUND);
@@ -138,33 +138,36 @@ Test(golden, requests_of_repair) {
   REQUEST("healed", PEER_HEALED, AT_KEY, .ver = VER, .healed.slots = 0x21);
   REQUEST("healed-mark", PEER_HEALED, AT_KEY, .ver = VER, .healed.of_mark = true);
   REQUEST("healed-lazy", PEER_HEALED, AT_KEY, .ver = VER, .healed.lazy = true);
-  REQUEST("survey", PEER_SURVEY, AT_KEY, .ver = VER, .survey.target = {PLACE_MARK, ID});
+  REQUEST("survey", PEER_SURVEY, AT_KEY, .ver = VER, .survey.target = {RECORD_MARK, ID});
   REQUEST("purge", PEER_PURGE, AT_KEY, .ver = VER,
-          .purge = {.target = {PLACE_KEEP, ID}, .floor = OTHER});
+          .purge = {.target = {RECORD_KEEP, ID}, .floor = OTHER});
   REQUEST("purge-upload-parts", PEER_PURGE, AT_KEY,
-          .purge = {.target.place = PLACE_UPLOAD, .floor = OTHER, .ends_upload = true});
+          .purge = {.target.type = RECORD_UPLOAD, .floor = OTHER, .ends_upload = true});
   REQUEST("purge-upload-named", PEER_PURGE, AT_KEY,
-          .purge = {.target.place = PLACE_UPLOAD, .floor = OTHER, .upload_is_named = true});
-  REQUEST("purge-bucket", PEER_PURGE, AT_BUCKET, .purge.target.place = PLACE_BUCKET);
+          .purge = {.target.type = RECORD_UPLOAD, .floor = OTHER, .upload_is_named = true});
+  REQUEST("purge-bucket", PEER_PURGE, AT_BUCKET, .purge.target.type = RECORD_BUCKET);
 }
 
 Test(golden, requests_of_a_drive) {
   REQUEST("install-open", PEER_INSTALL);
   REQUEST("install-retire", PEER_INSTALL, .epoch = 5ull << EPOCH_WAVE_SHIFT | 6);
-  REQUEST("tend-level", PEER_TEND, .tend.op = TEND_LEVEL);
-  REQUEST("tend-tidy", PEER_TEND, .tend = {.op = TEND_TIDY, .keeps_chunks = true});
-  REQUEST("tend-wipe", PEER_TEND, .tend.op = TEND_WIPE);
-  REQUEST("tend-join", PEER_TEND, .tend = {.op = TEND_JOIN, .vote.floor = VER});
-  REQUEST("tend-scrub-start", PEER_TEND,
-          .tend = {.op = TEND_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES});
-  REQUEST("tend-scrub-note", PEER_TEND,
-          .tend = {.op = TEND_SCRUB_NOTE,
+  REQUEST("tend-level", PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL);
+  REQUEST("tend-tidy", PEER_MAINTAIN, .maintain = {.op = MAINTAIN_GC, .keeps_chunks = true});
+  REQUEST("tend-wipe", PEER_MAINTAIN, .maintain.op = MAINTAIN_WIPE);
+  REQUEST("tend-join", PEER_MAINTAIN, .maintain = {.op = MAINTAIN_JOIN, .vote.floor = VER});
+  REQUEST("tend-scrub-start", PEER_MAINTAIN,
+          .maintain = {.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS | SCRUB_HURRIES});
+  REQUEST(
+      "tend-scrub-note", PEER_MAINTAIN,
+      .maintain = {.op = MAINTAIN_SCRUB_NOTE,
                    .note = {.scrub_number = LARGE, .cursor = CURSOR, .rows = 77, .findings = 2}});
-  REQUEST("tend-bandwidth", PEER_TEND, .tend = {.op = TEND_BANDWIDTH, .bytes_per_second = LARGE});
-  REQUEST("tend-arrive", PEER_TEND,
-          .tend = {.op = TEND_ARRIVE, .vote = {.floor = VER, .owes_compare = true}});
-  REQUEST("tend-shed", PEER_TEND, .epoch = 5ull << EPOCH_WAVE_SHIFT, .tend.op = TEND_SHED);
-  REQUEST("tend-write-off", PEER_TEND, .tend.op = TEND_WRITE_OFF);
+  REQUEST("tend-bandwidth", PEER_MAINTAIN,
+          .maintain = {.op = MAINTAIN_BANDWIDTH, .bytes_per_second = LARGE});
+  REQUEST("tend-arrive", PEER_MAINTAIN,
+          .maintain = {.op = MAINTAIN_ARRIVE, .vote = {.floor = VER, .owes_compare = true}});
+  REQUEST("tend-shed", PEER_MAINTAIN, .epoch = 5ull << EPOCH_WAVE_SHIFT,
+          .maintain.op = MAINTAIN_EVICTED);
+  REQUEST("tend-write-off", PEER_MAINTAIN, .maintain.op = MAINTAIN_WRITE_OFF);
   REQUEST("watch", PEER_WATCH, AT_BUCKET,
           .watch = {.page = {.list = WORK_HOME, .slots = SLOTS, .cursor = CURSOR, .limit = 77},
                     .filled_home = ID,
@@ -195,7 +198,7 @@ Test(golden, replies) {
   REPLY("install-opened", TO(PEER_INSTALL), .install.opened = 6);
   REPLY("install-retired", TO(PEER_INSTALL, .epoch = 6),
         .install = {.intact = true, .highest = VER});
-  REPLY("tend-more", TO(PEER_TEND), .tend.more = true);
+  REPLY("tend-more", TO(PEER_MAINTAIN), .maintain.more = true);
   REPLY("watch-more", TO(PEER_WATCH), .watch.more = true);
   REPLY("watch-undecided", TO(PEER_WATCH), .watch.undecided = true);
   REPLY("watch-frozen", TO(PEER_WATCH), .watch.frozen = true);

@@ -153,7 +153,7 @@ Test(assign, random_changes_keep_the_caps_and_come_to_rest) {
 Test(assign, without_moves_just_one_drive_and_only_to_kept_ones) {
   begin(4, 3);
   replan();
-  p->drives[1].fate = FATE_AWAY;
+  p->drives[1].status = PLACED_OUT;
   cr_assert_eq(assign_without(&map, p, 0), 512);
   cr_assert_eq(layout_slots_left(p), 512);
   cr_assert_eq(assign_without(&map, p, 0), 0);
@@ -164,12 +164,12 @@ Test(assign, without_moves_just_one_drive_and_only_to_kept_ones) {
 
 Test(assign, without_crowds_a_host_up_to_m) {
   begin(6, 2);
-  p->drives[0].fate = p->drives[1].fate = FATE_AWAY;
+  p->drives[0].status = p->drives[1].status = PLACED_OUT;
   cr_assert_eq(assign_without(&map, p, 0) + assign_without(&map, p, 1), 1024);
   arrive((struct caps){2, 2});
 
   begin(3, 3);
-  for (unsigned d = 0; d < 3; d++) p->drives[d].fate = FATE_AWAY;
+  for (unsigned d = 0; d < 3; d++) p->drives[d].status = PLACED_OUT;
   cr_assert_eq(assign_without(&map, p, 0), 0);
   cr_assert_null(p->target[0]);
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "storage/protocol/mend.h"
+#include "storage/protocol/maintain.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define KEYS 1500
@@ -57,7 +57,7 @@ static bool counted(struct usage ret[2]) {
 }
 
 static void setup(void) {
-  struct peer_request level = {.verb = PEER_TEND, .tend.op = TEND_LEVEL};
+  struct peer_request level = {.verb = PEER_MAINTAIN, .maintain.op = MAINTAIN_LEVEL};
   struct usage unused[2];
   atomic_store(&bed_now_ms, BED_NOW_MS);
   bed_start(&bed);

@@ -1,4 +1,5 @@
-/* tenures.c: keeps, tells and merges the tenures of all drives (storage/protocol/tenure.h).
+/* incarnations.c: keeps, tells and merges the incarnations of all drives
+ * (storage/protocol/incarnation.h).
  *
  *   an order at any host -> HELLO and PONG -> the drive's host formats (replace.c)
  *     -> its new term -> HELLO and PONG -> no host counts the old disk */
@@ -14,24 +15,24 @@
 /* An order that is repeated within this time is the same one, which may just have been used. */
 #define ORDER_SAME_MS 600000
 
-bool tenure_is_ordered(const struct tenure *t) {
+bool incarnation_is_ordered(const struct incarnation *t) {
   return t->order != ORDER_NONE && t->ordered_ms > t->term &&
          wall_clock_ms() < t->ordered_ms + ORDER_LASTS_MS;
 }
 
-bool tenures_order_host(const struct tenure *tenures, const struct cluster_map *map,
-                        unsigned host) {
+bool incarnations_order_host(const struct incarnation *incarnations, const struct cluster_map *map,
+                             unsigned host) {
   for (unsigned i = 0; i < map->drive_count; i++) {
     const struct map_drive *d = &map->drives[i];
-    if (d->host == host && !d->gone && tenures[i].admission >= d->admission &&
-        !tenure_is_ordered(&tenures[i]))
+    if (d->host == host && !d->gone && incarnations[i].admission >= d->admission &&
+        !incarnation_is_ordered(&incarnations[i]))
       return false;
   }
   return !map->hosts[host].gone;
 }
 
-void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term) {
-  struct tenure *t = &s->tenures[drive];
+void incarnation_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t term) {
+  struct incarnation *t = &s->incarnations[drive];
   if (term > t->term) {
     t->term = term;
     state_touch(c->dir);
@@ -40,17 +41,17 @@ void tenure_raise(struct cluster *c, struct state *s, unsigned drive, uint64_t t
     hello_stir(&c->policy);
 }
 
-void tenures_tell(const struct cluster *c, const struct state *s, struct hello *out) {
-  out->tenure_count = c->map->drive_count;
+void incarnations_tell(const struct cluster *c, const struct state *s, struct hello *out) {
+  out->incarnation_count = c->map->drive_count;
   out->move_count = c->map->host_count;
-  memcpy(out->tenures, s->tenures, out->tenure_count * sizeof *out->tenures);
+  memcpy(out->incarnations, s->incarnations, out->incarnation_count * sizeof *out->incarnations);
   memcpy(out->moves, s->moves, out->move_count * sizeof *out->moves);
 }
 
-static void tenure_take(struct cluster *c, struct state *s, unsigned drive,
-                        const struct tenure *told, bool by_holder) {
-  struct tenure *t = &s->tenures[drive];
-  tenure_raise(c, s, drive, told->term);
+static void incarnation_take(struct cluster *c, struct state *s, unsigned drive,
+                             const struct incarnation *told, bool by_holder) {
+  struct incarnation *t = &s->incarnations[drive];
+  incarnation_raise(c, s, drive, told->term);
   if (told->ordered_ms > t->ordered_ms) {
     t->ordered_ms = told->ordered_ms;
     t->order = told->order;
@@ -68,12 +69,12 @@ static void tenure_take(struct cluster *c, struct state *s, unsigned drive,
   }
 }
 
-void tenures_take(struct cluster *c, struct state *s, const struct hello *remote) {
+void incarnations_take(struct cluster *c, struct state *s, const struct hello *remote) {
   bool holds[MAP_DRIVES_MAX] = {0};
   for (const struct hello_drive *d = remote->drives; d < remote->drives + remote->drive_count; d++)
     holds[d->drive] = !hello_drive_is_replaced(&c->policy, d);
-  for (unsigned d = 0; d < remote->tenure_count; d++)
-    tenure_take(c, s, d, &remote->tenures[d], holds[d]);
+  for (unsigned d = 0; d < remote->incarnation_count; d++)
+    incarnation_take(c, s, d, &remote->incarnations[d], holds[d]);
   for (unsigned h = 0; h < remote->move_count; h++) {
     if (remote->moves[h].ordered_ms <= s->moves[h].ordered_ms) continue;
     s->moves[h] = remote->moves[h];
@@ -85,8 +86,8 @@ void tenures_take(struct cluster *c, struct state *s, const struct hello *remote
 
 /* ---- an operator's orders ---- */
 
-static void tenure_order(struct tenure *t, enum replace_order order, uint64_t now) {
-  if (tenure_is_ordered(t) && t->order == order && now < t->ordered_ms + ORDER_SAME_MS) return;
+static void incarnation_order(struct incarnation *t, enum replace_order order, uint64_t now) {
+  if (incarnation_is_ordered(t) && t->order == order && now < t->ordered_ms + ORDER_SAME_MS) return;
   uint64_t last = MAX(t->term, t->ordered_ms);
   t->ordered_ms = MAX(now, last + 1);
   t->order = (uint8_t)order;
@@ -104,7 +105,8 @@ int cluster_replace(struct cluster *c, const struct replacement *r, struct drive
                          "has, `kofn help rescue` says how to save what is left",
                          c->map->drives[*d].name);
   struct state *s = state_lock(c->dir);
-  for (const uint16_t *d = r->drives; d < end; d++) tenure_order(&s->tenures[*d], r->order, now);
+  for (const uint16_t *d = r->drives; d < end; d++)
+    incarnation_order(&s->incarnations[*d], r->order, now);
   if (r->address[0]) {
     struct host_move *move = &s->moves[c->map->drives[r->drives[0]].host];
     move->ordered_ms = MAX(now, move->ordered_ms + 1);
@@ -117,8 +119,8 @@ int cluster_replace(struct cluster *c, const struct replacement *r, struct drive
                      c->config->server.state_dir, err_words(err));
 }
 
-struct tenure cluster_tenure(struct cluster *c, unsigned drive) {
-  struct tenure t = state_lock(c->dir)->tenures[drive];
+struct incarnation cluster_incarnation(struct cluster *c, unsigned drive) {
+  struct incarnation t = state_lock(c->dir)->incarnations[drive];
   state_unlock(c->dir);
   return t;
 }

@@ -1,7 +1,7 @@
-/* fuzz_mend.c: the reply bodies of LOOK, WORK and STATE.
+/* fuzz_maintain.c: the reply bodies of LOOK, WORK and STATE.
  *
  * The input is read as each of them. Bytes that are taken encode to themselves. */
-#include "storage/protocol/mend.h"
+#include "storage/protocol/maintain.h"
 #include "storage/protocol/placement.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,8 +1,8 @@
-/* mend.h: the cursors and reply bodies of the verbs that heal, scrub, purge and rejoin use
+/* maintain.h: the cursors and reply bodies of the verbs that heal, scrub, purge and rejoin use
  * (docs/repair.md). Decoded structs borrow from the body, and decoders return ERR_PROTOCOL for
  * anything that an encoder would not have written. */
-#ifndef KOFN_STORAGE_PROTOCOL_MEND_H
-#define KOFN_STORAGE_PROTOCOL_MEND_H
+#ifndef KOFN_STORAGE_PROTOCOL_MAINTAIN_H
+#define KOFN_STORAGE_PROTOCOL_MAINTAIN_H
 
 #include "storage/protocol/peer.h"
 
@@ -10,21 +10,22 @@
 #define BUCKET_GONE_ATTR "deleted-bucket"
 
 #define WORK_CURSOR_BYTES_MAX (1 + 16 + 16 + KEY_BYTES_MAX)
-/* A cursor among the rows is this byte, a bucket's uuid and a place in it, which may be empty. */
+/* A cursor among the rows is this byte, a bucket's uuid and a position in it, which may be
+ * empty. */
 #define WORK_CURSOR_ROWS 2
 /* A WATCH with a `filled_home` asks the drive to keep the mover's progress.
- * Its cursors then go on with the place of the mover's scan, which the drive only stores. */
+ * Its cursors then go on with the position of the mover's scan, which the drive only stores. */
 #define WATCH_CURSOR_BYTES 16
 #define WATCH_CURSOR_BYTES_MAX (WATCH_CURSOR_BYTES + WORK_CURSOR_BYTES_MAX)
 
 const char *heal_reason_words(unsigned reason);
 
-/* ---- LOOK: one place of one key ---- */
+/* ---- LOOK: one row of one key ---- */
 
 struct peer_look {
   uint64_t ticket;
   uint64_t client_ops; /* counts the requests that the drive has served for clients */
-  bool unreadable;     /* the row at this place fails its CRC */
+  bool unreadable;     /* the row fails its CRC */
   bool chosen;
   bool has_chunk;
   bool queued;   /* the drive's own queue names its slot */
@@ -46,10 +47,10 @@ _must_check_ int peer_look_get(struct slice body, struct peer_look *ret_look);
 
 struct peer_work {
   struct id128 bucket;
-  struct slice key; /* empty with PLACE_BUCKET */
+  struct slice key; /* empty with RECORD_BUCKET */
   struct version ver;
   struct id128 op_id; /* zero if the row is unreadable */
-  uint8_t place;      /* PLACE_ bits */
+  uint8_t type;       /* RECORD_ bits */
   uint8_t pool;
   uint8_t bucket_state;
   bool chosen;  /* of an upload in WORK_ALL: it is over */
@@ -60,7 +61,7 @@ struct peer_work {
   struct slice row; /* WORK_ALL */
 };
 static inline struct row_target work_target(const struct peer_work *e) {
-  return (struct row_target){e->place, e->op_id};
+  return (struct row_target){e->type, e->op_id};
 }
 void peer_work_put(struct byte_writer *w, const struct peer_work *e);
 /* Returns 1 for an entry, and 0 at the end. */
@@ -110,14 +111,14 @@ bool heal_tally_next(struct byte_reader *r, struct heal_tally *ret_tally);
 struct drive_waves {
   uint32_t low;     /* the drive refuses older ones */
   uint32_t arrived; /* it has the rows of all slots that it has got up to this one */
-  uint32_t shed;    /* it has no rows of the slots that it has lost up to this one */
+  uint32_t evicted; /* it has no rows of the slots that it has lost up to this one */
   uint32_t joined;  /* it last came back from a loss in this one */
 };
 
 struct peer_state {
   uint8_t level, standing;
   bool full, index_full;
-  bool untidy; /* TEND_TIDY may find work */
+  bool has_garbage; /* MAINTAIN_GC may find work */
   uint64_t wall_ms;
   uint64_t undecided_ms; /* when it accepted its oldest undecided row, or UINT64_MAX */
   uint64_t rows, purge_entries;
@@ -125,9 +126,9 @@ struct peer_state {
   uint64_t heal_added;              /* counts the slots that were entered into its queue */
   uint64_t healed_per_hour;         /* its recent rate, in entries */
   uint64_t bandwidth;
-  uint64_t client_ops;    /* as in struct peer_look */
-  uint32_t arrived, shed; /* as in struct drive_waves */
-  uint32_t home_changes;  /* changes when it hears that a bucket moves */
+  uint64_t client_ops;       /* as in struct peer_look */
+  uint32_t arrived, evicted; /* as in struct drive_waves */
+  uint32_t home_changes;     /* changes when it hears that a bucket moves */
   struct scrub_state scrub;
   struct slice tallies; /* They follow what peer_state_put writes, ordered by partition. */
 };

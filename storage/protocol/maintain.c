@@ -1,5 +1,5 @@
-/* mend.c: the bytes of the bodies in mend.h. */
-#include "storage/protocol/mend.h"
+/* maintain.c: the bytes of the bodies in maintain.h. */
+#include "storage/protocol/maintain.h"
 
 #include "config/base/err.h"
 #include "storage/protocol/placement.h"
@@ -68,7 +68,7 @@ void peer_work_put(struct byte_writer *w, const struct peer_work *e) {
   put_str16(w, e->key);
   put_version(w, &e->ver);
   put_id(w, &e->op_id);
-  put_u8(w, e->place);
+  put_u8(w, e->type);
   put_u8(w, e->pool);
   put_u8(w, e->bucket_state);
   put_u8(w, e->chosen);
@@ -85,7 +85,7 @@ int peer_work_next(struct byte_reader *r, struct peer_work *ret_entry) {
   e.key = get_str16(r);
   e.ver = get_version(r);
   e.op_id = get_id(r);
-  e.place = get_u8(r);
+  e.type = get_u8(r);
   e.pool = get_u8(r);
   e.bucket_state = get_u8(r);
   e.chosen = get_bool(r);
@@ -95,7 +95,7 @@ int peer_work_next(struct byte_reader *r, struct peer_work *ret_entry) {
   e.missing = get_u32(r);
   e.row = get_str16(r);
   if (r->failed || e.key.len > KEY_BYTES_MAX || e.row.len > ROW_BYTES_MAX) return ERR_PROTOCOL;
-  if ((e.key.len == 0) != (e.place == PLACE_BUCKET)) return ERR_PROTOCOL;
+  if ((e.key.len == 0) != (e.type == RECORD_BUCKET)) return ERR_PROTOCOL;
   *ret_entry = e;
   return 1;
 }
@@ -150,7 +150,7 @@ void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
   put_u8(w, s->standing);
   put_u8(w, s->full);
   put_u8(w, s->index_full);
-  put_u8(w, s->untidy);
+  put_u8(w, s->has_garbage);
   put_u64(w, s->wall_ms);
   put_u64(w, s->undecided_ms);
   put_u64(w, s->rows);
@@ -162,7 +162,7 @@ void peer_state_put(struct byte_writer *w, const struct peer_state *s) {
   put_u64(w, s->bandwidth);
   put_u64(w, s->client_ops);
   put_u32(w, s->arrived);
-  put_u32(w, s->shed);
+  put_u32(w, s->evicted);
   put_u32(w, s->home_changes);
   scrub_state_put(w, &s->scrub);
 }
@@ -174,7 +174,7 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.standing = get_u8(&r);
   s.full = get_bool(&r);
   s.index_full = get_bool(&r);
-  s.untidy = get_bool(&r);
+  s.has_garbage = get_bool(&r);
   s.wall_ms = get_u64(&r);
   s.undecided_ms = get_u64(&r);
   s.rows = get_u64(&r);
@@ -186,7 +186,7 @@ int peer_state_get(struct slice body, struct peer_state *ret_state) {
   s.bandwidth = get_u64(&r);
   s.client_ops = get_u64(&r);
   s.arrived = get_u32(&r);
-  s.shed = get_u32(&r);
+  s.evicted = get_u32(&r);
   s.home_changes = get_u32(&r);
   s.scrub = scrub_state_get(&r);
   s.tallies = slice_of(r.at, byte_reader_left(&r));

@@ -1,11 +1,12 @@
-/* tenure.h: which disk holds a drive's place, and whether it is to be replaced (docs/members.md).
+/* incarnation.h: which disk serves as a drive now, and whether it is to be replaced
+ * (docs/members.md).
  *
- * A disk's term says when it took its place. It is 0 for the disks of the first start, and stands
- * in the id of any later one, so a disk knows it without a state directory. Terms and orders are
- * times in milliseconds, raised where needed to exceed those before them. Hosts tell each other all
- * tenures in every HELLO and PONG, and keep the highest term and the latest order. */
-#ifndef KOFN_STORAGE_PROTOCOL_TENURE_H
-#define KOFN_STORAGE_PROTOCOL_TENURE_H
+ * A disk's term says when it became that drive. It is 0 for the disks of the first start, and
+ * stands in the id of any later one, so a disk knows it without a state directory. Terms and orders
+ * are times in milliseconds, raised where needed to exceed those before them. Hosts tell each other
+ * all incarnations in every HELLO and PONG, and keep the highest term and the latest order. */
+#ifndef KOFN_STORAGE_PROTOCOL_INCARNATION_H
+#define KOFN_STORAGE_PROTOCOL_INCARNATION_H
 
 #include "config/base/base.h"
 
@@ -29,7 +30,7 @@ enum replace_obstacle {
   OBSTACLES
 };
 
-struct tenure {
+struct incarnation {
   uint64_t term;
   uint64_t ordered_ms; /* A term from this time on has used the order up. */
   uint8_t order;       /* enum replace_order */
@@ -38,7 +39,7 @@ struct tenure {
   uint16_t admission;  /* the last map_drive.admission under which a disk has served */
 };
 
-static inline bool tenure_is_valid(const struct tenure *t) {
+static inline bool incarnation_is_valid(const struct incarnation *t) {
   return t->term <= TERM_MAX && t->ordered_ms <= TERM_MAX && t->order < ORDERS &&
          t->obstacle < OBSTACLES;
 }
