@@ -3,7 +3,7 @@
  *   READ the version by its name -> READ the traces -> count
  *
  * If a drive drops an object's row, or acks it without storing it, and does not know whether it was
- * chosen, it leaves a trace under the prefix of the upload's parts (drive/rules/parts.c). The row goes
+ * chosen, it leaves a trace under the prefix of the upload's parts (rules/parts.c). The row goes
  * and the trace comes in one transaction, so this order of reads misses nothing.
  *
  * A count below Q is not enough to say "never". A conditional write takes a row on 2Q - N drives as
