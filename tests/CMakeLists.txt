@@ -1,7 +1,9 @@
+set(Python3_ROOT_DIR /usr CACHE PATH "where the Python is that has pytest")
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 pkg_check_modules(CRITERION IMPORTED_TARGET criterion)
 
 set(SANITIZER_WORDS "ERROR: AddressSanitizer|ERROR: LeakSanitizer|runtime error:|WARNING: ThreadSanitizer")
+set(PYCACHE PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache PYTHONDONTWRITEBYTECODE=)
 
 # Optimising test code takes far longer than running it. The libraries under test keep the flags of the build type.
 add_compile_options(-O0)
@@ -77,15 +79,22 @@ if(TARGET codec.foreign_main_test)
   set_tests_properties(unit.codec.foreign_main_test PROPERTIES SKIP_RETURN_CODE 77)
 endif()
 
-# The cluster tests run whole programs, with real processes, sockets and clients.
-file(GLOB cluster_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/cluster/test_*.py)
+# The cluster tests run whole programs, with real processes, sockets and clients. The file cluster/heal/test_scrub.py is
+# the test cluster.scrub with the label heal. It has the label long if KOFN_TEST_LONG=1 changes what it does.
+set(environment KOFN_BIN=$<TARGET_FILE:kofn> KOFN_SWITCHES_BIN=$<TARGET_FILE:kofn-switches> ${PYCACHE}
+  PYTEST_DISABLE_PLUGIN_AUTOLOAD=1)
+file(GLOB cluster_tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} cluster/*/test_*.py)
 foreach(test ${cluster_tests})
-  get_filename_component(name ${test} NAME_WE)
-  string(REGEX REPLACE "^test_" "" name ${name})
-  add_test(NAME cluster.${name} COMMAND ${Python3_EXECUTABLE} ${test})
-  set_tests_properties(cluster.${name} PROPERTIES
-    LABELS cluster TIMEOUT 600 SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}"
-    ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;KOFN_SWITCHES_BIN=$<TARGET_FILE:kofn-switches>;KOFN_SOURCE_DIR=${CMAKE_SOURCE_DIR};PYTHONDONTWRITEBYTECODE=1")
+  string(REGEX MATCH "([^/]+)/test_(.+)\\.py$" _ ${test})
+  set(name cluster.${CMAKE_MATCH_2})
+  set(labels cluster ${CMAKE_MATCH_1})
+  file(STRINGS ${CMAKE_SOURCE_DIR}/${test} long REGEX "import .*LONG|mark\\.long")
+  if(long)
+    list(APPEND labels long)
+  endif()
+  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -m pytest ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 600 SKIP_RETURN_CODE 77
+    FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}" ENVIRONMENT "${environment}")
 endforeach()
 
 # The simulator compiles the object layer and the drives' rules once more, with the mutants and with assertions.
@@ -131,16 +140,13 @@ add_executable(kofn-fields manual/fields.c)
 target_link_libraries(kofn-fields PRIVATE kofn_config)
 add_test(NAME tree.layers COMMAND ${Python3_EXECUTABLE} layers/layers.py ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 add_test(NAME tree.tidy COMMAND ${Python3_EXECUTABLE} tidy/tidy.py ${CMAKE_SOURCE_DIR})
+add_test(NAME tree.imports COMMAND ${Python3_EXECUTABLE} tidy/imports.py)
 add_test(NAME tree.manual COMMAND ${Python3_EXECUTABLE} manual/manual.py $<TARGET_FILE:kofn-fields>)
-set_tests_properties(tree.layers tree.tidy tree.manual PROPERTIES LABELS tree
+set_tests_properties(tree.layers tree.tidy tree.imports tree.manual PROPERTIES LABELS tree
   WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR} ENVIRONMENT "KOFN_BIN=$<TARGET_FILE:kofn>;PYTHONDONTWRITEBYTECODE=1")
 
 add_subdirectory(released)
 add_subdirectory(proof)
-
-# These tests have a long form, which KOFN_TEST_LONG=1 selects.
-set_property(TEST cluster.chaos cluster.heal_outage cluster.memory cluster.mid_get cluster.race APPEND PROPERTY LABELS long)
-set_property(TEST cluster.apply cluster.lost cluster.lost_records cluster.stranded APPEND PROPERTY LABELS long)
 
 # Most tests wait more than they compute, so `./run test` gives CTest four slots for each core. The slow tests start
 # first (COST), so that the run does not end with one of them alone. CTest passes over a test of several slots as long

@@ -1,4 +1,4 @@
-/* policy_actions.c: see policy_actions.h. tests/cluster/test_s3_rights.py holds the tables against
+/* policy_actions.c: see policy_actions.h. The test cluster.s3_rights holds the tables against
  * the actions that server/s3 names. */
 #include "server/access/policy_actions.h"
 

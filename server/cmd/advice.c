@@ -1,4 +1,4 @@
-/* advice.c: the table of causes and next steps. tests/cluster/test_advice.py provokes the causes,
+/* advice.c: the table of causes and next steps. The test cluster.advice provokes the causes,
  * so it notices when a message no longer has the words of its row. No advice changes a drive. */
 #include "server/cmd/advice.h"
 

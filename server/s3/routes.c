@@ -1,6 +1,6 @@
 /* routes.c: the routing table: S3's operations by method, resource and sub-resource, each with its
  * name and the IAM action that it needs. The routes of bucket settings are made from
- * meta/settings_table.c. tests/cluster/routes.py reads both tables.
+ * meta/settings_table.c. tests/cluster/bed/routes.py reads both tables.
  *
  * A row without a handler is an operation that kofn lacks; it is refused by name with 501. The
  * first match wins, so rows with more conditions come first. Source: Amazon S3 API reference;

@@ -6,7 +6,7 @@
  * only `struct store` (store.h). This folder implements it with LMDB and files, and the simulator
  * has its own implementation.
  *
- * A drive acknowledges a write only after these steps (tests/cluster/test_syscall_order.py):
+ * A drive acknowledges a write only after these steps (the test cluster.syscall_order):
  *
  *   write units -> fdatasync(chunk) -> fsync(directory) -> index commit (full sync) ->
  *   the files still have their names (format.c) -> reply

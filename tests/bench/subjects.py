@@ -9,7 +9,7 @@ import threading
 import time
 from typing import Self
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster/bed"))
 import cluster as clusters
 
 BUCKET = "bench"

@@ -14,7 +14,7 @@ import sys
 import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "cluster"))
+sys.path.insert(0, str(HERE.parent / "cluster/bed"))
 from wire import running  # noqa: E402
 
 WORK = HERE.parents[1] / "build/console-test"

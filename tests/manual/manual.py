@@ -12,7 +12,7 @@ import sys
 
 import blocks
 
-sys.path.extend(str(blocks.DOCS.parent / "tests" / folder) for folder in ("cluster", "layers"))
+sys.path.extend(str(blocks.DOCS.parent / "tests" / folder) for folder in ("cluster/bed", "layers"))
 import rooms
 import routes
 

@@ -33,7 +33,7 @@ import tempfile
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "cluster"))
+sys.path.insert(0, str(HERE.parent / "cluster/bed"))
 sys.path.insert(0, str(HERE))
 
 import remains  # noqa: E402

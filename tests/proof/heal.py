@@ -21,10 +21,11 @@ import time
 import suite
 from cluster import Cluster
 from cut_disk import CLASSES, CutAt, Disk, Impossible, private_mounts, probe
-from heal_bed import SIZES, B, Store, each, kofn, whole
+from heal_bed import SIZES, B, Store, each, whole
+from program import kofn
+from purge_bed import counts, wait_counts
 from remains import chunk_files
 from suite import say
-from test_purge import counts, wait_counts
 from wire import eventually
 
 ROUNDS, ROUNDS_SHORT = 120, 6

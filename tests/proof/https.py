@@ -15,11 +15,12 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster/bed"))
 import netns
 import suite
 from cluster import Cluster
-from tls_bed import VERSIONS, Pair, TlsWire, client, client_hello, kofn, metric, says, served
+from program import kofn
+from tls_bed import VERSIONS, Pair, TlsWire, client, client_hello, metric, says, served
 from wire import Wire, auth_line, eventually, expect, head, running
 
 CONNECTIONS_MAX = 500
@@ -162,7 +163,7 @@ def other_keys_and_versions(directory):
                             (make("locked", curve, lock="-passout pass:secret"), "passphrase")):
             c.server = f"tls: [{pair}]"
             c.write_config(host)
-            says(kofn("config", "check", host.config), 2, words)
+            says(kofn("config", "check", host.config, ends=None), 2, words)
 
 
 def another_machine(directory):
@@ -175,15 +176,16 @@ def another_machine(directory):
         c.make_bucket("far")
         at = ("--host", host.address, "--cacert", c.ca_file)
         root = {"KOFN_ROOT_ACCESS_KEY": c.access_key, "KOFN_ROOT_SECRET_KEY": c.secret_key}
-        says(kofn("status", host.admin, **root), 1, "403", "--host")
-        says(kofn("status", *at), 1, "401", "KOFN_ROOT_ACCESS_KEY")
-        says(kofn("status", *at, **{**root, "KOFN_ROOT_SECRET_KEY": "wrong"}), 1, "secret is wrong")
+        says(kofn("status", host.admin, env=root, ends=None), 1, "403", "--host")
+        says(kofn("status", *at, ends=None), 1, "401", "KOFN_ROOT_ACCESS_KEY")
+        says(kofn("status", *at, env={**root, "KOFN_ROOT_SECRET_KEY": "wrong"}, ends=None), 1, "secret is wrong")
         for words in (["status"], ["heal", "list"], ["where", "far", "a b/ü+&="], ["user", "add", "ann"]):
-            says(kofn(*words, *at, **root), 0)
-        ann = json.loads(says(kofn("key", "create", "ann", "--json", *at, **root), 0))
-        says(kofn("status", *at, AWS_ACCESS_KEY_ID=ann["access_key"], AWS_SECRET_ACCESS_KEY=ann["secret_key"]), 1,
+            says(kofn(*words, *at, env=root, ends=None), 0)
+        ann = json.loads(says(kofn("key", "create", "ann", "--json", *at, env=root, ends=None), 0))
+        as_ann = {"AWS_ACCESS_KEY_ID": ann["access_key"], "AWS_SECRET_ACCESS_KEY": ann["secret_key"]}
+        says(kofn("status", *at, env=as_ann, ends=None), 1,
              "user root")
-        says(kofn("user", "rm", "ann", *at, **root), 0)
+        says(kofn("user", "rm", "ann", *at, env=root, ends=None), 0)
 
 
 def run(arguments, directory):

@@ -34,14 +34,15 @@ import tempfile
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "cluster"))
+sys.path.insert(0, str(HERE.parent / "cluster/bed"))
 sys.path.insert(0, str(HERE))
 
 import remains  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from heal_bed import kofn, whole  # noqa: E402
+from heal_bed import whole  # noqa: E402
 from io_fault import HALF, IoFault, error_name, preload_path, wait_for  # noqa: E402
 from object_load import Objects, Violation, together  # noqa: E402
+from program import kofn  # noqa: E402
 
 SKIP = 77
 LEAVES_WITHIN_S = 1.0

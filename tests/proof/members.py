@@ -12,8 +12,8 @@ import time
 import suite
 from cluster import Cluster
 from growing import add_hosts, all_see, apply, drives, load, restart, start_waiting
-from replacing import fill, kofn, reads
-from test_replace_all import OUTAGE
+from program import kofn
+from replacing import OUTAGE, fill, reads
 from wire import eventually, expect
 
 MOVES_TIMEOUT_S = 600

@@ -44,7 +44,7 @@ import tempfile
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "cluster")]
+sys.path[:0] = [str(HERE), str(HERE.parent / "cluster/bed")]
 
 import remains  # noqa: E402
 from cluster import Cluster  # noqa: E402

@@ -17,7 +17,7 @@ import sys
 import netns
 import suite
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster", "bed"))
 from cluster import Answer, Cluster
 from routes import SOURCE
 from sign import Signed

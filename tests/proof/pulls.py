@@ -1,6 +1,6 @@
 """pulls.py: as many hosts as a pool survives are pulled in the middle of writes, by kill, pause or cut.
 
-Clients overwrite keys through all hosts in every way (tests/cluster/overwriting.py). Each host has a network namespace
+Clients overwrite keys through all hosts in every way (cluster/bed/overwriting.py). Each host has a network namespace
 and a cable of 1 Gbit/s. From the moment of the pull, the other hosts are asked for every key and every kind of list,
 once. A violation would be: an answer that is neither the old nor the new value, a request without an answer, an answer
 later than `peer_timeout` + 2 s after the pull, or a write that fails although only one host is away.

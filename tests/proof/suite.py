@@ -9,7 +9,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "cluster/bed"))
 
 SKIPPED = 77
 

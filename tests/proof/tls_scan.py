@@ -13,7 +13,7 @@ import sys
 import threading
 from xml.etree import ElementTree
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster", "bed"))
 import suite
 from cluster import Cluster
 

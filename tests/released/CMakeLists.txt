@@ -1,6 +1,6 @@
 # These tests hold today's build against released commits, which are built from the repository's history.
 set(environment KOFN_BIN=$<TARGET_FILE:kofn> KOFN_SWITCHES_BIN=$<TARGET_FILE:kofn-switches>
-  KOFN_RELEASED_DIR=${CMAKE_BINARY_DIR}/released PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/cluster PYTHONDONTWRITEBYTECODE=1)
+  KOFN_RELEASED_DIR=${CMAKE_BINARY_DIR}/released PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/cluster/bed ${PYCACHE})
 
 # Each further argument is NAME:FILE, and makes the test released.NAME with the suffix.
 function(kofn_released_tests commit suffix)

@@ -43,9 +43,5 @@ def source(path):
     return (SOURCE / path).read_text()
 
 
-def kofn(binary, *args):
-    return subprocess.run([binary, *args], capture_output=True, text=True, timeout=120, check=False)
-
-
 if __name__ == "__main__":
     build()

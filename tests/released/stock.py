@@ -7,9 +7,9 @@ import random
 import xml.etree.ElementTree
 import zlib
 
-from test_encryption import AES, KMS, S3, client_key
-from test_multipart import Upload, code_of
-from test_users import basic
+from sse import AES, KMS, S3, client_key
+from uploads import Upload, code_of
+from user_keys import basic
 from wire import expect
 
 POOLS = [("default", "2+1", ""), ("rs", "4+2", ""), ("cauchy", "4+2:cauchy", ""), ("xor3p", "3+3:xor3p", "")]

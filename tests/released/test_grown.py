@@ -3,8 +3,9 @@ import signal
 
 import release
 from growing import all_see, apply
-from replacing import kofn, start
-from test_copies import copies, has_records, make_records
+from program import kofn
+from record_copies import copies, has_records, make_records
+from replacing import start
 from wire import eventually, running
 
 FIRST = ("default", "1+1", ", drives: [n1/d1, n2/d1]")

@@ -12,6 +12,7 @@ import unittest.mock
 
 import release
 import routes
+from program import kofn
 from wire import expect, running
 
 # Each line runs as it stands, with the admin address behind it. {secret} is a file that holds a secret.
@@ -110,12 +111,12 @@ def commands(c):
     host, found = c.hosts[0], set()
     for line in ADMIN_COMMANDS + LOCAL_COMMANDS + MISUSED_COMMANDS:
         args = shlex.split(line.format(secret=c.dir / "secret_key", config=host.config))
-        done = release.kofn(c.binary, *args, *[host.admin[7:]] * (line in ADMIN_COMMANDS))
+        done = kofn(*args, *[host.admin[7:]] * (line in ADMIN_COMMANDS), binary=c.binary, ends=None)
         assert done.returncode == (2 if line in MISUSED_COMMANDS else 0), (c.binary, line, done)
         found |= shape(json.loads(done.stdout), line) if "--json" in args else {line}
     for line in LATER_COMMANDS + LATER_LOCAL_COMMANDS:
         args = shlex.split(line.format(secret=c.dir / "secret_key", config=host.config, dir=c.dir))
-        done = release.kofn(c.binary, *args, *[host.admin[7:]] * (line in LATER_COMMANDS))
+        done = kofn(*args, *[host.admin[7:]] * (line in LATER_COMMANDS), binary=c.binary, ends=None)
         assert "usage:" not in done.stderr and (done.returncode == 0 or "none" in line), (c.binary, line, done)
         found.add(f"{line}: exit {done.returncode}")
         if "--json" in args and done.stdout:
@@ -140,7 +141,7 @@ def bench_flags(binary):
         for name, letter, kind in listed(r"""^ +\{"([\w-]+)", (?:0|'(\w)'), BENCH_(\w+)""", table, 20):
             value = [] if kind == "FLAG" else ["4096" if "SIZE" in kind else "1"]
             for flag in [f"--{name}"] + [f"-{letter}"] * bool(letter):
-                done = release.kofn(binary, "bench", what, flag, *value, "--no-such-flag")
+                done = kofn("bench", what, flag, *value, "--no-such-flag", binary=binary, ends=None)
                 assert done.returncode == 2 and "--no-such-flag" in done.stderr, (binary, what, flag, done)
                 found.add(f"bench {what} {flag}")
     return found
@@ -167,7 +168,7 @@ def fields(c):
     """The release prints a configuration with every field. Today's build reads it and prints the same values."""
     def printed(binary, text):
         (c.dir / "all.yaml").write_text(text)
-        done = release.kofn(binary, "config", "print", c.dir / "all.yaml")
+        done = kofn("config", "print", c.dir / "all.yaml", binary=binary, ends=None)
         assert done.returncode == 0, (binary, done.stderr)
         return re.sub(r" +#.*", "", done.stdout).replace("(set)", "a-secret-of-sixteen-bytes")
 
@@ -175,7 +176,7 @@ def fields(c):
     whole = printed(release.BINARY, given)
     # The fields of level 2 that need further files or exclude others are in the list of all fields.
     if release.LEVEL > 1:
-        names = [set(listed(r"^([a-z][\w.\[\]]*)", release.kofn(binary, "config", "fields").stdout, 90))
+        names = [set(listed(r"^([a-z][\w.\[\]]*)", kofn("config", "fields", binary=binary, ends=None).stdout, 90))
                  for binary in (release.BINARY, release.TODAY)]
         assert names[0] <= names[1], names[0] - names[1]
         given_too = " ".join(name + ":" for name in names[0])

@@ -6,31 +6,16 @@ import time
 import release
 import segment_file
 from cluster import tree
+from program import kofn
+from snapshots import BODY, back, start_from_snapshot, whole_again
 from stock import Probe
-from test_peer_refusals import BODY, back, start_from_snapshot, whole_again
-from test_upgrade import heal_queue, start, stop, write_degraded
+from upgrading import PURGE_AFTER_S, heal_queue, install, level, start, stop, wait_for_todays_level, write_degraded
 from wire import eventually, expect, running
-
-PURGE_AFTER_S = 2
-
-
-def level(host):
-    return host.admin_json("/admin/v1/status")["level"]
-
-
-def wait_for_todays_level(c):
-    eventually("today's level", lambda: all(level(h) == release.TODAY_LEVEL for h in c.hosts if h.alive()))
 
 
 def rows(c, key):
     """Returns how many rows each drive has of a key."""
     return [len(s["rows"]) for s in c.hosts[0].admin_json(f"/admin/v1/where?bucket=deleted&key={key}")["slots"]]
-
-
-def install(c, host, binary):
-    stop(c, host, signal.SIGTERM)
-    c.binary, c.repair = binary, f"purge_after: {PURGE_AFTER_S}s" if binary == release.TODAY else ""
-    c.write_config(host)
 
 
 def delete_two(c):
@@ -101,7 +86,7 @@ def bars_the_release(c, degraded, backup):
     install(c, n3, release.BINARY)
     index = n3.drives[0] / "index/data.mdb"
     before = index.read_bytes(), tree(n3.drives[0])
-    done = release.kofn(*n3.command)
+    done = kofn(*n3.command[1:], binary=release.BINARY, ends=None)
     assert done.returncode > 0 and f"{n3.drives[0]}: the drive's index cannot be read" in done.stderr, done
     assert (index.read_bytes(), tree(n3.drives[0])) == before
 

@@ -6,9 +6,9 @@ import itertools
 import signal
 
 import release
-from test_checksums import BUCKET, PARTS, WHOLE, composite, copy, full, header, listing, sent, stored
-from test_multipart import Upload
-from test_upgrade import start, stop
+from checksums import BUCKET, PARTS, WHOLE, composite, copy, full, header, listing, sent, stored
+from upgrading import start, stop
+from uploads import Upload
 from wire import expect, running
 
 NEW, OLD = 0, 1

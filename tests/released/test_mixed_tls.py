@@ -3,7 +3,7 @@ import os
 import signal
 
 import release
-from test_peer_tls import encrypted, others, set_encrypt, wait_logged, wait_whole
+from peer_tls_bed import encrypted, others, set_encrypt, wait_logged, wait_whole
 from wire import expect, running
 
 

@@ -1,11 +1,11 @@
 """test_move.py: what the release stored, in counter mode too, moves to another pool once all hosts are upgraded."""
 import release
 from move_bed import POOLS, move, rescued
-from test_encryption import S3, of, reads, stored
-from test_level import wait_for_todays_level
-from test_multipart import Upload, code_of
-from test_plain_sse_c import B
-from test_upgrade import start
+from plain_sse import B
+from program import kofn
+from sse import S3, of, reads, stored
+from upgrading import start, wait_for_todays_level
+from uploads import Upload, code_of
 from wire import eventually, running
 
 
@@ -19,7 +19,7 @@ def main():
         c.binary = release.TODAY
         for host in c.hosts:
             if host.index:
-                said = release.kofn(c.binary, "bucket", "move", B, "wide", c.hosts[0].admin[7:])
+                said = kofn("bucket", "move", B, "wide", c.hosts[0].admin[7:], binary=c.binary, ends=None)
                 assert said.returncode == 2 and "this release" in said.stderr, said
             host.kill()
             c.write_config(host)

@@ -3,7 +3,7 @@ import json
 import signal
 
 import release
-from test_s3_rights import allow, deny, key, policy
+from policies import allow, deny, key, policy
 from wire import expect, running
 
 

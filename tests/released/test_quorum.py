@@ -6,8 +6,9 @@ import tempfile
 import release
 from cluster import Cluster
 from growing import all_see, apply
-from replacing import fill, kofn, reads, start
-from test_write_quorum import all_have, pools, put_without_a_host, quorum
+from program import kofn
+from quorum_bed import all_have, pools, put_without_a_host, quorum
+from replacing import fill, reads, start
 from wire import eventually, running
 
 

@@ -1,6 +1,6 @@
 """test_rescue_released.py: today's `kofn rescue` reads the drives that the release wrote."""
 import release
-from test_rescue import SHAPE, Stored, any_k, versions, whole
+from rescue_bed import SHAPE, Stored, any_k, versions, whole
 from wire import running
 
 if __name__ == "__main__":

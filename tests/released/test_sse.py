@@ -5,10 +5,10 @@ A released host obeys a bucket's rule that today's build has stored with Blocked
 import signal
 
 import release
-from test_encryption import KMS, S3, blocking, of, reads, stored
-from test_multipart import Upload, code_of
-from test_plain_sse_c import KEY, PROXIED, REMOTE, B, every_way, restart
-from test_upgrade import start, stop
+from plain_sse import KEY, PROXIED, REMOTE, B, every_way, restart
+from sse import KMS, S3, blocking, of, reads, stored
+from upgrading import start, stop
+from uploads import Upload, code_of
 from wire import expect, running
 
 

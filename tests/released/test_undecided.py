@@ -16,7 +16,7 @@ import tempfile
 import release
 from cluster import Cluster
 from growing import apply
-from test_level import wait_for_todays_level
+from upgrading import wait_for_todays_level
 from wire import eventually, expect
 
 BUCKET = "undecided"

@@ -4,47 +4,14 @@ Three released hosts store everything (stock.py). Each host is then stopped and 
 running host reads everything back, both while that host is away and after it has returned. The first upgraded host
 stores everything once more, so that the released hosts have to store and serve today's rows as well.
 """
-import json
 import signal
 
 import release
 from move_bed import move
 from quota_bed import holds, limit
 from stock import POOLS, Probe, Stock
-from wire import eventually, expect, running
-
-
-def heal_queue(host, planned=True):
-    """Returns the keys that write_degraded left in the queue, or all the others."""
-    doc = json.loads(release.kofn(release.TODAY, "heal", "list", "--json", host.admin[7:]).stdout)
-    return {e["key"] for e in doc["entries"] if (e.get("bucket") == "degraded") == planned}
-
-
-def stop(c, host, sig):
-    status = host.kill(sig)
-    assert sig == signal.SIGKILL or status == 0, (host.id, status)
-    for other in c.hosts:
-        if other is not host:
-            c.wait_sight(other, [host], up=False)
-
-
-def start(c, host):
-    host.start()
-    c.wait_ready()
-    c.wait_same_sight()
-
-
-def write_degraded(c):
-    """Writes while the last host is away. Returns the probes of what was written, by key."""
-    c.make_bucket("degraded")
-    stop(c, c.hosts[-1], signal.SIGTERM)
-    probes = {}
-    for key, data in (("small", b"s"), ("large", b"l" * 200_000)):
-        expect(c.put("degraded", key, data), 200)
-        probes[key] = Probe(f"/degraded/{key}", data)
-    eventually("the heal queue", lambda: heal_queue(c.hosts[0]) == set(probes))
-    start(c, c.hosts[-1])
-    return probes
+from upgrading import heal_queue, start, stop, write_degraded
+from wire import eventually, running
 
 
 def move_and_limit(c):

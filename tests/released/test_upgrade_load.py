@@ -5,16 +5,16 @@ one for the host that is away."""
 import re
 
 import release
+from program import kofn
 from replacing import OBJECTS, reads
 from rolling import Load
-from test_level import install
-from test_upgrade import start
+from upgrading import install, start
 from wire import running
 
 
 def says_what_runs(c, upgraded):
-    version = release.kofn(release.TODAY, "version").stdout.split()[1]
-    text = release.kofn(release.TODAY, "status", c.hosts[0].admin).stdout
+    version = kofn("version", ends=None).stdout.split()[1]
+    text = kofn("status", c.hosts[0].admin, ends=None).stdout
     said = {host: runs for runs, hosts in re.findall(r"(?m)^kofn (.*) runs on (.*)$", text) for host in hosts.split()}
     new, old = f"{version} (level {release.TODAY_LEVEL})", f"{release.VERSION} (level {release.LEVEL})"
     assert said == {h.id: new if h in upgraded else old for h in c.hosts}, text

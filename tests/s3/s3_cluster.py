@@ -12,7 +12,7 @@ import threading
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE.parent / "cluster"))
+sys.path.insert(0, str(HERE.parent / "cluster/bed"))
 
 from cluster import SANITIZER_WORDS, Cluster  # noqa: E402
 

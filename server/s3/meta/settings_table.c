@@ -271,7 +271,7 @@ static void notification_write(const struct s3_op *op, struct slice text, struct
     empty_write(w, "NotificationConfiguration");
 }
 
-/* ---- the table; tests/cluster/routes.py reads it too ---- */
+/* ---- the table; tests/cluster/bed/routes.py reads it too ---- */
 
 const struct s3_setting s3_settings_table[] = {
     [S3_SECTION_ACL] = {.sub_resource = "acl",

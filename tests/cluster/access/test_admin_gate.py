@@ -1,0 +1,119 @@
+"""Who may use the admin port, for every route of its table, and the commands with --host.
+
+A PROXY protocol header makes a client count as another machine. tests/proof/https.py uses a real network."""
+import base64
+import datetime
+import json
+import re
+
+import pytest
+
+from cluster import SOURCE
+from program import kofn
+from sign import UNSIGNED, Signed
+from tls_bed import Pair, TlsWire, client, says
+from wire import Wire, head, running
+
+ADMIN_C = SOURCE / "server/admin/admin.c"
+ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', ADMIN_C.read_text()))
+MONITOR = {("GET", "/health/live"), ("GET", "/health/ready"), ("GET", "/metrics")}
+PRIVATE = ("/users", "/keys", "/support", "/destroyed")
+READS = {(method, path) for method, path in ROUTES if method == "GET" and not path.endswith(PRIVATE)}
+FAR = b"PROXY TCP4 192.0.2.7 127.0.0.1 4000 9002\r\n"
+PROXIES = "trusted_proxies: [127.0.0.1]\n"
+
+
+def send(c, request, tls=True, preface=FAR):
+    port = c.hosts[0].admin_port
+    with TlsWire(port, client(), preface=preface) if tls else Wire(port) as w:
+        w.send(request if tls else preface + request)
+        return int(w.line().split()[1])
+
+
+def admitted(c, *lines, **how):
+    return {route for route in ROUTES if send(c, head(*route, *lines), **how) not in (401, 403)}
+
+
+def basic(access_key, secret):
+    return "Authorization: Basic " + base64.b64encode(f"{access_key}:{secret}".encode()).decode()
+
+
+def root_key(c, policy):
+    made = json.loads(says(kofn("key", "create", "root", "--policy", policy, "--json", c.hosts[0].admin, ends=None), 0))
+    return basic(made["access_key"], made["secret_key"])
+
+
+@pytest.fixture(scope="module")
+def c():
+    with running("1 host", tls=True, server=PROXIES, users=["bob"]) as c:
+        yield c
+
+
+def test_routes(c):
+    root = basic(c.access_key, c.secret_key)
+    assert MONITOR < READS < ROUTES
+    assert admitted(c, root) == admitted(c, root_key(c, "readwrite")) == admitted(c, tls=False, preface=b"") == ROUTES
+    assert admitted(c, root_key(c, "readonly")) == READS
+    assert admitted(c) == admitted(c, root, tls=False) == MONITOR
+    for line in (basic(c.access_key, "wrong"), basic(c.access_key, ""), basic("", ""), basic("k" * 300, "s"),
+                 basic(*c.key_of("bob")), root_key(c, "photos=readwrite"), "Authorization: Basic !",
+                 "Authorization: AWS4-HMAC-SHA256 x", "X-Forwarded-For: 127.0.0.1"):
+        assert admitted(c, line) == MONITOR, line
+    assert ("POST", "/admin/v1/keys") not in admitted(c, root, "Origin: https://page.test")
+    file = c.hosts[0].config.read_bytes() + b"#" * 100_000
+    assert send(c, head("POST", "/admin/v1/cluster/plan", root, f"Content-Length: {len(file)}") + file) == 200
+
+
+def test_signatures(c):
+    def request(body=b'{"name": "ann"}'):
+        return Signed(c, "POST", "/admin/v1/users", body=body)
+
+    late = request()
+    late.now -= datetime.timedelta(hours=1)
+    for refused in (late.sign().bytes(), request().sign(UNSIGNED).bytes(), request().presign().bytes(),
+                    request().sign().bytes().replace(b'"ann"', b'"eve"')):
+        assert send(c, refused) == 401, refused
+    assert send(c, request(b" " * 20000).sign().bytes()) == 400
+    with TlsWire(c.hosts[0].admin_port, client(), preface=FAR) as w:
+        w.send(request().sign().bytes()[:-1])
+    assert send(c, request().sign().bytes()) == 200
+    assert f"CreateUser caller=key:{c.access_key} from=192.0.2.7" in c.hosts[0].log_text()
+
+
+@pytest.mark.after("test_signatures")
+def test_commands(c):
+    port = c.hosts[0].admin_port
+    at, trust = f"localhost:{port}", ("--cacert", c.ca_file)
+    says(kofn("status", "--host", at, *trust, ends=None), 0, "days left")
+    says(kofn("user", f"--host={at}", "list", env={"AWS_CA_BUNDLE": c.ca_file}, ends=None), 0, "ann")
+    says(kofn("ready", "write", f"https://127.0.0.1:{port}/", *trust, ends=None), 0, "ready")
+    says(kofn("status", "--host", at, ends=None), 1, "not trusted")
+    says(kofn("status", "--host", at, "--cacert", c.key_file, ends=None), 1, "holds no certificate")
+    says(kofn("status", "--host", at, "--cacert", c.dir / "none", ends=None), 1, "No such file")
+    says(kofn("status", "--host", at, *trust, env={"KOFN_ROOT_ACCESS_KEY": "k"}, ends=None), 1, "KOFN_ROOT_SECRET_KEY")
+    says(kofn("status", "--host", at, at, ends=None), 2, "not both")
+    says(kofn("status", at, *trust, ends=None), 2, "--cacert needs")
+    says(kofn("status", at, "--host", ends=None), 2, "needs a value")
+    says(kofn("help", "where", ends=None), 0, "--host")
+    other = Pair(c.dir / "other", "other.test")
+    with running("1 host", server=f"tls: [{other.yaml}]") as misnamed:
+        for name in ("localhost", "127.0.0.1"):
+            port = misnamed.hosts[0].admin_port
+            says(kofn("status", f"--host={name}:{port}", "--cacert", other.cert, ends=None), 1, "mismatch")
+
+
+def test_metrics_auth():
+    with running("1 host", tls=True, server=PROXIES + "metrics_auth: true\nfailed_sign_ins_per_minute: 2",
+                 users=["bob"]) as c:
+        bob = basic(*c.key_of("bob"))
+        assert admitted(c) == admitted(c, bob, tls=False) == set()
+        assert [send(c, head("GET", "/metrics", basic(c.access_key, "wrong"))) for _ in range(3)] == [401, 401, 503]
+        assert [send(c, head("GET", "/metrics", basic(f"GUESS{i}", "x"))) for i in range(3)] == [401, 401, 503]
+        assert send(c, head("GET", "/metrics", basic(c.key_of("bob")[0], "wrong"))) == 503  # as an unknown key
+        assert admitted(c, bob) == MONITOR
+
+
+def test_without_tls():
+    with running("1 host", server=PROXIES) as c:
+        assert admitted(c, tls=False) == READS | {("PUT", "/admin/v1/xor-kernel")}
+        says(kofn("status", "--host", f"127.0.0.1:{c.hosts[0].admin_port}", ends=None), 1, "server.tls")

@@ -1,0 +1,192 @@
+"""The console's server: its files, sessions, rights, harmless answers, share links and port.
+
+tests/console drives its pages in a browser."""
+import contextlib
+import http.client
+import json
+import signal
+import socket
+import time
+
+import pytest
+
+from cluster import SOURCE, Answer
+from program import kofn
+from tls_bed import says
+from wire import running
+
+WEB = SOURCE / "server/console/web"
+
+
+class Visitor:
+    def __init__(self, c, *pair):
+        self.c, self.cookie, self.api = c, "", ""
+        if pair:
+            assert self.sign_in(*pair).status == 200
+
+    def send(self, method, path, body=None, headers=None):
+        address = "127.0.0.1", self.c.hosts[0].console_port
+        with contextlib.closing(http.client.HTTPSConnection(*address, context=self.c.trust()) if self.c.tls
+                                else http.client.HTTPConnection(*address)) as connection:
+            connection.request(method, path if path[0] == "/" else self.api + path, body,
+                               {"Cookie": self.cookie, **(headers or {})})
+            r = connection.getresponse()
+            return Answer(r.status, r.headers, r.read())
+
+    def sign_in(self, key, secret, headers=None):
+        a = self.send("PUT", "/api/session", json.dumps({"access_key": key, "secret_key": secret}), headers)
+        if a.status == 200:
+            self.cookie, self.api = a.headers["Set-Cookie"].split(";")[0], f"/api/{json.loads(a.body)['pass']}/"
+        return a
+
+    def signed_in(self):
+        return {200: True, 401: False}[self.send("GET", "s3/!").status]
+
+
+def until(condition):
+    end = time.monotonic() + 30
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.1)
+
+
+@pytest.fixture(scope="module")
+def c():
+    server = "trusted_proxies: [127.0.0.1]\nfailed_sign_ins_per_minute: 4\naccess_log: stderr"
+    with running("1 host", console=True, users=["bob"], server=server) as c:
+        c.make_bucket("box")
+        yield c
+
+
+@pytest.fixture(scope="module")
+def root(c):
+    root = Visitor(c, c.access_key, c.secret_key)
+    yield root
+    log = c.hosts[0].log_text()
+    assert "ConsoleSignIn" in log and root.api[5:-1] not in log and c.secret_key not in log
+
+
+def test_files(c):
+    assert sum(path.stat().st_size for path in WEB.iterdir()) < 300_000
+    for path in WEB.iterdir():
+        a = Visitor(c).send("GET", f"/{path.name}")
+        assert a.body == path.read_bytes(), path
+        assert "default-src 'none'" in a.headers["Content-Security-Policy"]
+        assert "unsafe" not in a.headers["Content-Security-Policy"]
+    for path in ("/../files.c", "/api/", "/api/" + "0" * 32, "/metrics"):
+        assert Visitor(c).send("GET", path).status == 404, path
+
+
+def test_sessions(c, root):
+    v, bob = Visitor(c), c.key_of("bob")
+    for body in (None, "[]", '{"access_key": 1}', "x" * 5000, json.dumps({"access_key": "k" * 200, "secret_key": ""})):
+        assert v.send("PUT", "/api/session", body).status == 400, body
+    assert v.sign_in("", "").status == v.sign_in("UNKNOWN", "secret").status == 403
+    assert v.sign_in(*bob, {"X-Forwarded-For": "192.0.2.7"}).status == 403
+    assert v.send("POST", "/api/session", "{}").status == v.send("OPTIONS", "/api/session").status == 405
+    assert v.sign_in(*bob).headers["Set-Cookie"].endswith("; Max-Age=43200; HttpOnly; SameSite=Strict")
+    assert v.send("GET", "s3/!", headers={"Cookie": f"a=b; ;{v.cookie}; c"}).status == 200
+    for cookie in ("", root.cookie, v.cookie[:-1], f"{v.cookie}; {v.cookie}"):
+        assert v.send("GET", "s3/!", headers={"Cookie": cookie}).status == 401, cookie
+    v.send("DELETE", "/api/session")
+    assert not v.signed_in()
+    many = [Visitor(c, *bob) for _ in range(34)]
+    assert sum(one.signed_in() for one in many) == 32 and root.signed_in()
+
+
+def test_rights(c, root):
+    bob = Visitor(c, *c.key_of("bob"))
+    for path in ("s3/box!", "host/admin/v1/status", "host/admin/v1/keys", "host/metrics"):
+        assert (root.send("GET", path).status, bob.send("GET", path).status) == (200, 403), path
+    key = {"user": "root", "policy": "readonly", "access_key": "READER", "secret_key": "first-secret"}
+    assert root.send("POST", "host/admin/v1/keys", json.dumps(key)).status == 200
+    reader = Visitor(c, "READER", "first-secret")
+    assert reader.send("GET", "host/admin/v1/status").status == 200
+    assert reader.send("PUT", "s3/box/k!", "x").status == reader.send("POST", "host/admin/v1/keys", "{}").status == 403
+    assert root.send("DELETE", "host/admin/v1/keys?access_key=READER").status == 200
+    assert root.send("POST", "host/admin/v1/keys", json.dumps({**key, "secret_key": "other-secret"})).status == 200
+    until(lambda: not reader.signed_in())
+    assert [bob.sign_in("KEYOFBOB", "wrong").status for _ in range(5)] == [403] * 4 + [503]
+    root.send("POST", "host/admin/v1/scrub")  # The audit quotes its target, which must not hold the pass.
+
+
+def test_breaks(c, root):
+    """A session ends with its key, even if the key works again before the session's next request."""
+    def change(method, path, body=None):
+        assert root.send(method, f"host/admin/v1/{path}", body and json.dumps(body)).status == 200
+
+    names = ("KEY", "USER", "REMADE", "KEPT")
+    keys = {name: {"user": name, "access_key": name, "secret_key": "the-secret"} for name in names}
+    for name in names:
+        change("POST", "users", {"name": name})
+        change("POST", "keys", keys[name])
+    visitors = [Visitor(c, name, "the-secret") for name in names]
+    for enabled in (False, True):
+        change("PUT", "keys?access_key=KEY", {"enabled": enabled})
+        change("PUT", "users?name=USER", {"enabled": enabled})
+    change("DELETE", "keys?access_key=REMADE")
+    change("POST", "keys", keys["REMADE"])
+    change("PUT", "keys?access_key=KEPT", {"enabled": True})
+    time.sleep(1.1)  # A host may use what it has read of a key for a second.
+    assert [v.signed_in() for v in visitors] == [False, False, False, True]
+    assert all(Visitor(c, name, "the-secret").signed_in() for name in names)
+
+
+@pytest.mark.after("test_breaks")
+def test_unknown_keys(c, root):
+    assert 503 in [Visitor(c).sign_in(f"GUESS{i}", "secret").status for i in range(8)]
+    assert Visitor(c, c.access_key, c.secret_key).signed_in() and Visitor(c, "KEPT", "the-secret").signed_in()
+
+
+def test_answers(c, root):
+    c.put("box", "page", "<p>hello", headers={"Content-Type": "text/html", "Cache-Control": "public"})
+    for end, kind in (("!", "application/octet-stream"), ("!png?response-content-type=text/html", "image/png")):
+        got = root.send("GET", f"s3/box/page{end}").headers
+        assert got.get_all("Content-Type") == [kind] and got["X-Stored-Content-Type"] == "text/html"
+        assert got.get_all("Cache-Control") == ["no-store"] and got["X-Content-Type-Options"] == "nosniff"
+        assert "sandbox" in got["Content-Security-Policy"]
+    for path in ("s3", "s3!", "s3/box/page", "s3/box/page!html", "s3/box/page!svg"):
+        assert root.send("GET", path).status == 400, path
+    assert root.send("GET", "s3/box/page!", headers={"Host": "console.localhost"}).body == b"<p>hello"
+
+
+@pytest.mark.after("test_answers")
+def test_links(c, root):
+    def share(seconds):
+        return root.send("GET", f"share/box/page?host=127.0.0.1:{c.hosts[0].s3_port}&seconds={seconds}")
+
+    query, brief = (json.loads(share(seconds).body)["query"] for seconds in (604800, 1))
+    assert c.request("GET", f"/box/page?{query}", auth=False).body == b"<p>hello"
+    assert c.request("DELETE", f"/box/page?{query}", auth=False).status == 403
+    until(lambda: c.request("GET", f"/box/page?{brief}", auth=False).status == 403)
+    assert {share(seconds).status for seconds in (604801, -1, "", "1%26a", "9" * 30)} == {400}
+    # S3 explains a wrong signature by quoting the signed headers, but never the console's cookie.
+    for cookie, quoted in (("a=b", True), (root.cookie, False)):
+        a = c.request("GET", "/box/page?" + query.replace("=host", "=cookie%3Bhost"), None, {"Cookie": cookie},
+                      auth=False)
+        assert a.code() == "SignatureDoesNotMatch" and (b"CanonicalRequest" in a.body) == quoted, a
+
+
+def test_ports(c):
+    host = c.hosts[0]
+    host.kill(signal.SIGTERM)
+    with socket.create_server(("127.0.0.1", host.console_port)):
+        says(kofn(*host.command[1:], ends=None), 2, "server.console_listen")
+    line, config = f'console_listen: "127.0.0.1:{host.console_port}"', host.config.read_text()
+    for wrong in ("console_listen: yes", "console_share_url: s3.example.org", "console_share_url: http://a/b"):
+        host.config.write_text(config.replace(line, wrong))
+        says(kofn("config", "check", host.config, ends=None), 2, wrong.split(":")[0])
+    host.config.write_text(config)
+
+
+def test_secure_cookie_expires():
+    with running("1 host", console=True, tls=True, server="console_session: 1s") as c:
+        v = Visitor(c)
+        assert v.sign_in(c.access_key, c.secret_key).headers["Set-Cookie"].endswith("; Secure")
+        until(lambda: not v.signed_in())
+
+
+def test_anonymous():
+    with running("1 host", console=True, server="anonymous: true") as c:
+        v = Visitor(c, "", "")
+        assert v.send("PUT", "s3/box!").status == 200 and v.send("GET", "host/admin/v1/keys").status == 403

@@ -1,0 +1,61 @@
+"""test_ready.py: `kofn ready` says in words and in its exit status what a host can serve, for health checks."""
+import signal
+import subprocess
+import time
+
+from cluster import Cluster
+from wire import running
+
+
+def ready(cluster, *args):
+    r = subprocess.run([str(cluster.binary), "ready", *args], capture_output=True, text=True, timeout=60)
+    return r.returncode, r.stdout.strip(), r.stderr.strip()
+
+
+def becomes(cluster, host, what, code):
+    """Connections that end are seen in a moment, not at once."""
+    end = time.monotonic() + 30
+    while True:
+        last = ready(cluster, what, host.admin[7:])
+        if last[0] == code:
+            return last[1]
+        assert time.monotonic() < end, f"ready {what} {host.id}: {last}, expected exit status {code}"
+        time.sleep(0.1)
+
+
+def test_spare_hosts(work):
+    with Cluster(work / "wide", hosts=5, pools=[("default", "3+2", ", write_quorum: 3")]) as cluster:
+        n1, n2, n3 = cluster.start().hosts[:3]
+        n2.kill(signal.SIGKILL)
+        cluster.wait_sight(n1, [n2], up=False)
+        becomes(cluster, n1, "stop", 0)
+        n3.kill(signal.SIGKILL)
+        becomes(cluster, n1, "stop", 1)
+    with Cluster(work / "pair", hosts=2, pool="1+1") as cluster:
+        becomes(cluster, cluster.start().hosts[0], "stop", 0)
+    print("a host may stop if writes can spare it, or if no other is away")
+
+
+def test_levels():
+    with running() as cluster:
+        n1, n2, n3 = cluster.hosts
+        for what in ("read", "write", "stop"):
+            assert becomes(cluster, n1, what, 0) == "ready"
+        print("2+1, all there: ready for all")
+        n3.kill(signal.SIGKILL)
+        for what in ("read", "write"):
+            assert becomes(cluster, n1, what, 0) == "ready"
+        assert "n3/d1 is away" in becomes(cluster, n1, "stop", 1)
+        print("one of three gone: ready for both, as W = k = 2, but not for a stop")
+        n2.kill(signal.SIGKILL)
+        for what in ("read", "write"):
+            words = becomes(cluster, n1, what, 1)
+            assert "pool" in words and "are needed" in words, words
+        print(f"two of three gone: exit status 1, {words!r}")
+        code, out, err = ready(cluster, "read", n2.admin[7:])
+        assert (code, out) == (1, "") and "cannot reach the admin port" in err, (code, out, err)
+        print(f"a dead host: exit status 1, {err!r}")
+        for args in ((), ("everything",), ("read", "a:1", "b:2")):
+            code, out, err = ready(cluster, *args)
+            assert code == 2 and "kofn ready:" in err, (args, code, out, err)
+        print("misuse: exit status 2")

@@ -1,0 +1,167 @@
+"""test_saved_input.py: input as editors, shells and Kubernetes save it, and `config check` against a real start."""
+import base64
+import json
+import os
+import pwd
+import shutil
+import subprocess
+
+from cluster import Cluster
+from program import kofn
+from tls_bed import Pair, TlsWire, client, says
+from wire import expect, running
+
+BOM, NOBODY = "\ufeff", 65534
+
+
+def single(work, name, **more):
+    c = Cluster(work / name, hosts=1, drives_per_host=3, **more)
+    return c, c.hosts[0]
+
+
+def signs_in(c, key, secret):
+    pair = base64.b64encode(f"{key}:{secret}".encode()).decode()
+    connection = c.connection(c.hosts[0])
+    connection.request("GET", "/", headers={"Authorization": f"Basic {pair}"})
+    return connection.getresponse().status == 200
+
+
+def test_values(work):
+    """Switches take any case, and values lose the line breaks and blanks that cannot be meant"""
+    _, host = single(work, "values", server="kernel_tls: FALSE\nacls: Yes\nlog_level: WARNING\naccess_log: false")
+    policy = '{"Statement":\n\t{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}}'
+    says(kofn("config", "print", host.config, env={
+        "KOFN_SERVER_ANONYMOUS": "1", "KOFN_CLUSTER_ENCRYPT": "Off", "KOFN_SERVER_WORKERS": " 3\r",
+        "KOFN_ROOT_ACCESS_KEY": f"{BOM}ROOT \n", "KOFN_SERVER_STATE_DIR": "/a b \n",
+        "KOFN_SERVER_CONSOLE_LISTEN": "False", "KOFN_ROOT_POLICY": "\none = readonly, two=readwrite\n"}),
+         0, "kernel_tls: false", "acls: true", "log_level: warn", "anonymous: true", "encrypt: off", "workers: 3",
+         'access_key: "ROOT"', 'state_dir: "/a b "', 'console_listen: "off"', '"one=readonly,two=readwrite"')
+    says(kofn("config", "print", host.config, env={"KOFN_ROOT_POLICY": f"{BOM}\n{policy}\n"}), 0,
+         r'"{\"Statement\":\x0a\x09{')
+
+
+def test_secrets(work):
+    """A secret keeps its meaning, and whatever is invisible in it is named"""
+    c, host = single(work, "secrets", cipher_keys=["k"])
+    file, key = c.dir / "secret_key", c.cipher_key("k")
+    for content, words in ((b"open-sesame \r\n", "ends with a blank"), (b"open-sesame\t", "holds a tab"),
+                           (f"{BOM}open-sesame".encode(), "begins with a byte order mark"), (b"\n", "is empty"),
+                           ("open-sesame".encode("utf-16"), "UTF-16"), (b"open-sesame\nsecond", "line break")):
+        file.write_bytes(content)
+        assert "sesame" not in repr(done := kofn("config", "check", host.config, ends=None))
+        says(done, 2, "secret_key", words)
+    file.write_text("open-sesame \n")
+    (c.dir / "secret").write_text(f"{BOM}0123456789abcdef")
+    sse = {"x-amz-server-side-encryption": "AES256"}
+    with c:
+        c.secret_key = "open-sesame "
+        c.start().make_bucket("box")
+        expect(c.put("box", "k", b"sealed", headers=sse), 200)
+        warnings = f"{c.access_key} ends with a blank", "cluster.secret begins with a byte order mark"
+        assert all(words in host.log_text() for words in warnings) and not signs_in(c, c.access_key, "open-sesame")
+        says(kofn("config", "check", host.config, ends=None), 0, *warnings)
+        c.stop()
+        key.write_text(f"{BOM} {key.read_text().strip()} \r\n\r\n")
+        c.secret_key = "from-kubernetes"
+        c.wait_ready([host.start({"KOFN_ROOT_SECRET_KEY": "from-kubernetes\n"})])
+        assert c.get("box", "k").body == b"sealed"
+
+
+def test_keys(work):
+    """A new key takes a pasted policy and secret, and a bucket that does not exist gets a warning"""
+    with running("1 host") as c:
+        def create(*args):
+            return kofn("key", "create", "root", "--json", *args, c.hosts[0].admin, ends=None)
+
+        c.make_bucket("photos")
+        arns = [f"arn:aws:s3:::{name}" for name in ("photos/*", "fotos", "fotos/*", "logs-*", "${aws:username}/*")]
+        policy = json.dumps({"Version": "2012-10-17",
+                             "Statement": {"Effect": "Allow", "Action": "s3:*", "Resource": arns}}, indent=1)
+        for typed, stored, warnings in ((f"{BOM}\r\n{policy}\n", policy, 1), ("photos=readonly ", "photos=readonly", 0),
+                                        ("photos=readonly, fotos=readonly", "photos=readonly,fotos=readonly", 1)):
+            done = create("--policy", typed)
+            assert json.loads(says(done, 0))["policy"] == stored
+            assert done.stderr.count("`fotos`, which does not exist") == done.stderr.count("\n") == warnings, done
+        for typed, status, words in (("", 2, "empty"), (b"\xff\xfe{".decode(errors="surrogateescape"), 2, "UTF-8"),
+                                     (" \n", 1, "policy")):
+            says(create("--policy", typed), status, words)
+        (work / "pasted").write_text(f"{BOM}open-sesame \r\n")
+        says(create("--access-key", "PASTED", "--secret-file", work / "pasted"), 0)
+        assert signs_in(c, "PASTED", "open-sesame")
+        (work / "pasted").write_text("open-sesame", encoding="utf-16")
+        says(create("--access-key", "WIDE", "--secret-file", work / "pasted"), 2, "not in UTF-8")
+
+
+def test_certificates(work):
+    """Every certificate of a pasted file is served or trusted, or the file is refused"""
+    own, *others = (Pair(work / f"pair{i}") for i in range(5))
+    a, b, d, e = (pair.cert.read_text() for pair in others)
+    chain = ("".join(f"    {line}\r\n\r\n" for line in own.cert.read_text().splitlines())
+             + " " + a + BOM + b.rstrip() + d + "subject=some words\n" + e.replace("\n", "\r"))
+    c, host = single(work, "tls", tls=True)
+    c.key_file.write_text("  " + own.key.read_text().replace("\n", "\n  "))
+    for slip in ("----BEGIN CERTIFICATE-----", "-----BEGIN CERTIFICATE----", "\u2014BEGIN CERTIFICATE\u2014", ""):
+        c.cert_file.write_text(own.cert.read_text() + a.replace("-----BEGIN CERTIFICATE-----", slip))
+        says(kofn("config", "check", host.config, ends=None), 2, "cert.pem", "lacks its line")
+    c.cert_file.write_text(chain, newline="")
+    (work / "trusted").write_text(a + " " + own.cert.read_text())
+    with c:
+        c.ca_file = own.cert
+        c.start()
+        with TlsWire(host.s3_port, client(own.cert)) as wire:
+            assert len(wire.sock._sslobj.get_unverified_chain()) == 5
+        says(kofn("status", "--host", f"127.0.0.1:{host.admin_port}", "--cacert", work / "trusted",
+                  env={"KOFN_ROOT_ACCESS_KEY": c.access_key + "\n", "KOFN_ROOT_SECRET_KEY": c.secret_key + "\n"}), 0)
+
+
+def test_and_start(work):
+    """`config check` fails where the start does"""
+    c, host = single(work, "check")
+    good = host.config.read_text()
+    (work / "full").mkdir()
+    (work / "full/file").touch()
+
+    def server(line):
+        field = line.split(":")[0]
+        others = "".join(x for x in good.splitlines(True) if f" {field}:" not in x)
+        return others.replace("server:", f"server:\n  {line}")
+
+    for text, words in ((good.replace(str(host.drives[1]), f"{work}/typo"), "typo: no such directory"),
+                        (good.replace(str(host.drives[1]), f"{work}/full"), "is not empty"),
+                        (server(f"state_dir: {work}/full/file/state"), "Not a directory"),
+                        (server("s3_listen: 192.0.2.1:9000"), "cannot listen on 192.0.2.1:9000"),
+                        (server(f"s3_listen: 127.0.0.1:{host.admin_port}"), "taken by server.s3_listen"),
+                        (server(f"console_listen: 0.0.0.0:{host.s3_port}"), "taken by server.s3_listen"),
+                        (good + f"webhooks: [{{name: a, url: 'https://localhost', ca_file: {work}/no}}]", "No such"),
+                        (server(f"access_log: {work}/typo/log"), "No such file"),
+                        (server(f"audit_log: {work}/full"), "Is a directory")):
+        host.config.write_text(text)
+        says(kofn("config", "check", host.config, ends=None), 2, words)
+        done = kofn("server", "--config", host.config, ends=None)
+        assert done.returncode > 0 and words in done.stderr, done
+    host.config.write_text(good)
+    shutil.rmtree(host.drives[1])
+    says(kofn("config", "check", host.config, ends=None), 0, f"warning: {host.drives[1]}: no such directory")
+    c, host = single(work, "elsewhere")
+    for drive in host.drives:
+        drive.rmdir()
+    says(kofn("config", "check", host.config, ends=None), 0, "would not start here")
+
+
+def test_service_user(work):
+    """Root checks the files as the user that the host runs as"""
+    if os.geteuid():
+        return
+    work.chmod(0o755)
+    c, host = single(work, "service", tls=True, cipher_keys=["k"])
+    (host.dir / "state").mkdir()
+    subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", c.dir], check=True)
+    says(kofn("config", "check", host.config, ends=None), 0, f"uid {NOBODY}")
+    for path in (c.dir / "secret", c.key_file, c.cipher_key("k"), host.drives[0]):
+        os.chown(path, 0, 0)
+        says(kofn("config", "check", host.config, ends=None), 2, f"{path}: ", "ermission denied", f"uid {NOBODY}")
+        says(kofn("config", "check", "--user", "root", host.config, ends=None), 0)
+        os.chown(path, NOBODY, NOBODY)
+    os.chown(host.dir / "state", 0, 0)
+    says(kofn("config", "check", "--user", pwd.getpwuid(NOBODY).pw_name, host.config, ends=None), 2, "server.state_dir")
+    says(kofn("config", "check", "--user", "no-such-user", host.config, ends=None), 2, "no user")

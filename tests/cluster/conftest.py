@@ -1,0 +1,106 @@
+"""conftest.py: the fixtures and markers that all cluster tests share, and the report of a failure.
+
+The tests of a file share the cluster `c` and run in their order. Each must also pass when it is run by name, so one
+that builds on another says so with the marker `after`. A file that needs another cluster than three plain hosts
+overrides `c`, or `store` if it writes through a Store.
+"""
+import os
+import subprocess
+import sys
+
+import pytest
+
+import scratch as scratches
+from cluster import LONG, Cluster
+from heal_bed import stored
+from wire import CLUSTERS
+
+SKIPPED = 77  # the exit status if every test was skipped
+INSIDE = "KOFN_TEST_IN_NAMESPACE"
+
+
+@pytest.fixture
+def work():
+    """An empty directory."""
+    with scratches.scratch() as directory:
+        yield directory
+
+
+@pytest.fixture(scope="module", params=CLUSTERS, ids=lambda shape: shape.replace(" ", "_"))
+def shape(request):
+    """Runs a file's tests on one host with three drives, and again on three hosts."""
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def store():
+    with stored() as (_, store):
+        yield store
+
+
+@pytest.fixture(scope="module")
+def c(store):
+    return store.c
+
+
+def needed_by(item):
+    """Yields the tests that the marker `after` names, with the same parameters, and first those that they need."""
+    def parameters(test):
+        return getattr(test, "callspec", None) and test.callspec.id
+    for name in (name for marker in item.iter_markers("after") for name in marker.args):
+        found = [test for test in item.parent.collect()
+                 if test.originalname == name and parameters(test) in (None, parameters(item))]
+        if not found:
+            raise pytest.UsageError(f"{item.nodeid} comes after {name}, but its file has no such test")
+        yield from needed_by(found[0])
+        yield found[0]
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    named = any("::" in argument for argument in config.args)
+    chosen = {}
+    for item in items:
+        if LONG or named or not item.get_closest_marker("long"):
+            for test in (*needed_by(item), item):
+                chosen.setdefault(test.nodeid, test)
+    items[:] = chosen.values()
+
+
+def pytest_pyfunc_call(pyfuncitem):
+    marker = pyfuncitem.get_closest_marker("unshare")
+    if not marker or INSIDE in os.environ:
+        return None
+    unshare = ["unshare", *["--map-root-user"] * bool(os.geteuid()), *marker.args]
+    if subprocess.run([*unshare, "true"]).returncode:
+        pytest.skip(f"this machine refuses `{' '.join(unshare)}`")
+    again = [sys.executable, "-m", "pytest", "-s", f"{pyfuncitem.path}::{pyfuncitem.name}"]
+    done = subprocess.run([*unshare, *again], env={**os.environ, INSIDE: "1"}, stdout=subprocess.PIPE, text=True)
+    if done.returncode == SKIPPED:
+        pytest.skip(done.stdout.partition(f"{pyfuncitem.name}: ")[2].splitlines()[0])
+    if done.returncode:
+        pytest.fail(done.stdout, pytrace=False)
+    return True
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    """pytest does not tell a fixture that its test has failed, so this hook does the work of Cluster.__exit__."""
+    report = (yield).get_result()
+    if report.failed:
+        scratches.keep()
+        for cluster in Cluster.entered:
+            report.sections.append((f"the cluster in {cluster.dir}", cluster.explain()))
+
+
+def pytest_terminal_summary(terminalreporter):
+    for report in terminalreporter.stats.get("skipped", ()):
+        terminalreporter.line(f"skipped: {report.nodeid}: {report.longrepr[2].removeprefix('Skipped: ')}")
+    for directory in scratches.existing:
+        terminalreporter.line(f"kept: {directory} has the files and logs of the failure")
+
+
+def pytest_sessionfinish(session, exitstatus):
+    outcomes = session.config.pluginmanager.get_plugin("terminalreporter").stats
+    if exitstatus == 0 and "skipped" in outcomes and "passed" not in outcomes:
+        session.exitstatus = SKIPPED

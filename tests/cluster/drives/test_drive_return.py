@@ -1,0 +1,150 @@
+"""test_drive_return.py: a drive that has failed, lost its index or been restored from a copy returns by itself."""
+import os
+import shutil
+import signal
+import time
+
+import remains
+from failing_disk import build_preload
+from heal_bed import FILE, SIZES, B, away, drives, logs, says, start, status, stored, whole
+from program import kofn
+from wire import eventually
+
+LOST = "lacks transactions that it has acknowledged"
+
+
+def test_failures():
+    """A drive returns after a pause and at a start, and after its third failure only when a person says so"""
+    with stored(repair="check_after: 200ms") as (c, store):
+        host, trigger = c.hosts[2], c.dir / "trigger"
+        env = {"LD_PRELOAD": str(build_preload(c.dir)), "FAILING_DIRECTORY": str(host.drives[0]),
+               "FAILING_TRIGGER": str(trigger),
+               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
+        def fail(prefix):
+            whole(c)
+            trigger.touch()
+            store.fill(prefix, 5, SIZES)
+            eventually("the drive goes", lambda: drives(host)["n3/d1"]["trouble"])
+
+        host.kill()
+        start(c, host, env=env)
+        fail("first")
+        logs(host, "stays out of service")
+        trigger.unlink()
+        says(c, "n3/d1 +was scrubbed", "scrub", "status")
+        fail("second")
+        host.kill(signal.SIGTERM)
+        trigger.unlink()
+        start(c, host, env=env)
+        fail("third")
+        with away(c, host, sig=signal.SIGTERM):
+            trigger.unlink()
+        time.sleep(4.5)  # The third pause would be 3.2 s.
+        said = drives(host)["n3/d1"]
+        assert not said["up"] and "kofn drive check n3/d1" in said["trouble"], said
+        assert "out of service" in kofn(c, "drive", "compact", "n3/d1", ends=1)
+        kofn(c, "drive", "check", "n3/d1")
+        store.check_without(c.hosts[0])
+
+
+def zero(index, keep):
+    size = index.stat().st_size
+    os.truncate(index, keep)
+    os.truncate(index, size)
+
+
+def test_indexes():
+    """A zeroed, cut or missing index is rebuilt from the peers, and the drive keeps its good chunk files"""
+    harms = (lambda p: zero(p, 0), lambda p: zero(p, 8192), lambda p: os.truncate(p, 16384),
+             lambda p: os.truncate(p, 0), os.unlink)
+    with stored(repair="check_after: 200ms", settings="trash_delay: 0s") as (c, store):
+        store.fill("k", 15, SIZES)
+        for i, harm in enumerate(harms):
+            host = c.hosts[i % 3]
+            drive = host.drives[0]
+            whole(c)
+            good = remains.chunk_files(drive)
+            doomed = store.put("doomed", FILE)
+            with away(c, host):
+                store.check()
+                harm(drive / "index" / "data.mdb")
+                store.delete(doomed)
+            whole(c)
+            assert (drive / "index.damaged").exists() and "gets a new index" in host.log_text()
+            eventually("only the chunks of living objects",
+                       lambda: all(len(remains.chunk_files(h.drives[0])) == 6 for h in c.hosts))
+            assert remains.chunk_files(drive) == good
+        store.check_without(c.hosts[2])
+
+
+def test_directories():
+    """A drive that has lost directories of chunks says so, and --rebuild makes them again and heals their chunks"""
+    with stored(repair="check_after: 200ms") as (c, store):
+        host = c.hosts[2]
+        store.fill("k", 6, (FILE, 3 << 20))
+        whole(c)
+        with away(c, host):
+            for directory in {path.parent for path in host.drives[0].glob("data/*/*")}:
+                shutil.rmtree(directory)
+        assert "`kofn drive check n3/d1 --rebuild`" in kofn(c, "drive", "check", "n3/d1", ends=1)
+        kofn(c, "drive", "check", "n3/d1", "--rebuild")
+        store.check_without(c.hosts[0])
+        assert not (host.drives[0] / "index.damaged").exists()
+
+
+def snapshot(host):
+    """Copies the drive and the state directory of a running host, as the snapshot of a virtual machine does."""
+    host.kill(signal.SIGSTOP)
+    os.waitid(os.P_PID, host.pid, os.WSTOPPED)
+    shutil.copytree(host.dir, host.dir.with_suffix(".copy"))
+    host.kill(signal.SIGCONT)
+
+
+def restore(host, *names):
+    for name in names:
+        shutil.rmtree(host.dir / name)
+        (host.dir.with_suffix(".copy") / name).rename(host.dir / name)
+
+
+def test_snapshots():
+    """A snapshot of the latest boot is noticed by the state directory or by peers, and brings no purged key back"""
+    with stored(repair="purge_after: 3s") as (c, store):
+        doomed = store.fill("old", 5, SIZES)
+        for host in c.hosts[1:]:
+            snapshot(host)
+        for path in doomed:
+            store.delete(path)
+        store.fill("new", 5, SIZES)
+        whole(c)
+        eventually("the purge", lambda: all(d.get("purge_entries") == 0 for d in drives(c.hosts[0]).values()))
+        for host, names in ((c.hosts[1], ["d1"]), (c.hosts[2], ["d1", "state"])):
+            with away(c, host):
+                restore(host, *names)
+            logs(host, LOST)
+            store.check()
+            store.check_without(c.hosts[0])
+            assert c.list_keys(B, host=host) == [f"new{i}" for i in range(5)]
+
+
+def test_trust():
+    """Two restored drives of three keep their data and wait, until --trust lets one of them vote"""
+    with stored() as (c, store):
+        store.fill("k", 5, SIZES)
+        whole(c)
+        restored = c.hosts[1:]
+        for host in restored:
+            snapshot(host)
+        store.put("later", 0)
+        whole(c)
+        for host in restored:
+            host.kill()
+            restore(host, "d1")
+        for host in restored:
+            logs(host.start(), LOST)
+        time.sleep(2)
+        assert not c.hosts[0].ready("read") and not status(c.hosts[0])["heal"]["whole"]
+        assert all(len(remains.chunk_files(h.drives[0])) == 2 for h in restored)
+        eventually("n2 is in reach", lambda: status(c.hosts[0])["hosts"][1]["connected"])
+        assert "is in service" in kofn(c, "drive", "check", "n2/d1", "--trust")
+        store.check_without(c.hosts[0])

@@ -1,0 +1,97 @@
+"""test_sealed.py: what is changed on the drives of an encrypted object is never an answer, even if every CRC fits."""
+import random
+import re
+
+import pytest
+
+from forging import HEADER, POLYNOMIAL, UNIT, forge
+from sse import KMS, S3, client_key, source_key
+from uploads import Upload, code_of
+from wire import eventually, expect, running
+
+B = "vault"
+DATA = random.Random(1).randbytes(100_000)
+KINDS = (("s3", S3, {}), ("kms", KMS, {}), ("client", client_key("a"), client_key("a")))
+
+
+def chunks(c, data_id):
+    """The six files of a blob, by slot."""
+    def whole():
+        found = [p for d in c.hosts[0].drives for p in d.rglob(f"*{data_id[4:]}*") if p.parent.name != "tmp"]
+        return len(found) == 6 and sorted(found, key=lambda p: p.read_bytes()[32])
+    return eventually("six chunks", whole)
+
+
+def files_of(c, key):
+    slots = c.hosts[0].admin_json(f"/admin/v1/where?bucket={B}&key={key}")["slots"]
+    return chunks(c, next(s["rows"][0]["data_id"] for s in slots if s.get("rows")))
+
+
+def failures(c):
+    metrics = c.hosts[0].request_admin("GET", "/metrics")[1]
+    return int(re.findall(rb"^kofn_unit_crc_failures_total (\d+)", metrics, re.M)[0])
+
+
+@pytest.fixture(scope="module")
+def c():
+    with running("1 host", drives_per_host=6, pools=[("default", "4+2", f", stripe_unit: {UNIT}")],
+                 settings="inline_max: 0\nappend_max: 0", cipher_keys=("k1", "k2")) as c:
+        c.make_bucket(B)
+        yield c
+
+
+def test_erasures(c):
+    """Forged data and parity are erasures for a GET, a range and a copy, and one too many is an error"""
+    for name, headers, read in KINDS:
+        for how, slots in (("get", (0, 4)), ("range", (0, 2)), ("copy", (1, 3)), ("lost", (0, 1, 5))):
+            key, before = f"{name}-{how}", failures(c)
+            c.put_whole(B, key, DATA, headers=headers)
+            for slot in slots:
+                forge(files_of(c, key)[slot], 20 + slot)
+            if how == "lost":
+                expect(c.get(B, key, headers=read), 503)
+            elif how == "range":
+                assert expect(c.get(B, key, headers={"Range": "bytes=10-29", **read}), 206).body == DATA[10:30]
+            elif how == "copy":
+                source = {"x-amz-copy-source": f"{B}/{key}", **(source_key("a") if read else {})}
+                assert code_of(c.put(B, f"{key}2", b"", headers=source)) is None
+                assert expect(c.get(B, f"{key}2"), 200).body == DATA
+            else:
+                assert expect(c.get(B, key, headers=read), 200).body == DATA
+            assert failures(c) > before, key
+
+
+def test_parts(c):
+    """So are forged chunks of a part and of the list of parts"""
+    for name, headers, read in KINDS:
+        for query in ("", "?partNumber=1"):
+            up, before = Upload(c, B, f"{name}-parts{len(query)}", headers), failures(c)
+            up.put(3, DATA, read)
+            assert code_of(up.complete()) is None
+            manifest = files_of(c, up.key)
+            forge(chunks(c, manifest[0].read_bytes()[HEADER + 15:HEADER + 31].hex())[1])
+            forge(manifest[0])
+            forge(manifest[4], 21)
+            assert c.request("GET", f"/{B}/{up.key}{query}", headers=read).body == DATA
+            assert failures(c) >= before + 2
+        empty = Upload(c, B, f"{name}-empty", headers)
+        empty.put(1, b"", read)
+        assert code_of(empty.complete()) is None
+        assert expect(c.get(B, empty.key, headers=read), 200).body == b""
+
+
+@pytest.mark.after("test_erasures")
+def test_rows(c):
+    """An attribute that is changed in every index opens nothing"""
+    def changed(m):  # Adding the CRC's polynomial leaves the CRC as it is.
+        return (int.from_bytes(m[0], "little") ^ (POLYNOMIAL << 1 | 1)).to_bytes(5, "little")
+    host = c.hosts[0]
+    host.kill(15)
+    for path in (p for d in host.drives for p in d.rglob("*.mdb")):
+        path.write_bytes(re.sub(rb"(?<=sealed )[0-9a-f]{5}", changed, path.read_bytes()))
+    c.start()
+    for name, _, read in KINDS:
+        for key in (f"{name}-get", f"{name}-parts0", f"{name}-empty"):
+            assert b"fail authentication" in expect(c.get(B, key, headers=read), 500).body
+            expect(c.head(B, key, headers=read), 500)
+    assert "row was changed" in host.log_text()

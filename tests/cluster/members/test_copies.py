@@ -1,0 +1,129 @@
+"""The pool system gains and drops copies while clients work, and buckets and users survive what the pools do."""
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import signal
+import subprocess
+import threading
+
+from growing import add_hosts, all_see, apply, file_of
+from program import kofn
+from record_copies import NAMES, copies, has_records, make, make_records
+from replacing import fill, reads, start, swap
+from wire import eventually, expect, running
+
+
+@contextlib.contextmanager
+def creating(c, prefix):
+    """A client makes buckets for as long as N changes, and repeats no request. Yields their names."""
+    made, stop = [], threading.Event()
+
+    def client():
+        for i in itertools.takewhile(lambda _: not stop.wait(0.1), itertools.count()):
+            make(c, f"{prefix}-{i}")
+            made.append(f"{prefix}-{i}")
+
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        working = threads.submit(client)
+        try:
+            yield made
+        finally:
+            stop.set()
+        working.result()
+
+
+def reaches(c, count):
+    eventually(f"the pool system has {count} copies", lambda: copies(c.hosts[0]) == (count, count), timeout=120)
+
+
+def grows_to_five(c):
+    """The pool of the objects stays on the first hosts, so that only the pool system has to move."""
+    first = c.hosts[0]
+    c.pools = [*c.pools, ("wide", "4+2", "")]
+    add_hosts(c, 3)
+    kofn(first, "heal", "bandwidth", "0")
+    after = json.loads(kofn(first, "cluster", "plan", file_of(c), "--json"))["pools"][0]["after"]
+    assert after["reads"]["hosts"] == after["writes"]["hosts"] == 2, after
+    said = apply(c)
+    assert "the copies of buckets and users change from 3 to 5" in said and "pool system, 1+4" in said, said
+    assert "the copies of buckets and users go from 3 to 5" in kofn(first, "cluster", "status")
+    all_see(c.hosts)
+    with creating(c, "grown") as made:
+        kofn(first, "heal", "bandwidth", "auto")
+        reaches(c, 5)
+    assert "Buckets and users have 5 copies" in kofn(first, "cluster", "status", "--wait")
+    c.wait_whole()
+    for lost, asked in ((c.hosts[:2], c.hosts[5]), (c.hosts[1:3], c.hosts[4])):
+        for host in lost:
+            host.kill()
+        has_records(c, asked, NAMES + made)
+        for host in lost:
+            start(host)
+        all_see(c.hosts)
+
+
+def shrinks_to_three(c):
+    """One of the hosts that leave is dead, and the mover is killed on the way."""
+    first, staying = c.hosts[0], c.hosts[:3]
+    c.hosts[-1].kill()
+    c.wait_sight(first, c.hosts[-1:], up=False)
+    c.pools = c.pools[:1]
+    assert "the copies of buckets and users change from 5 to 3" in apply(c, hosts=staying)
+    eventually("a copy leaves", lambda: (moves := first.admin_json("/admin/v1/cluster"))["slots_moving"]
+               or moves["copies"] < 5)
+    first.kill()
+    start(first)
+    assert "Buckets and users have 3 copies" in kofn(first, "cluster", "status", "--wait")
+    c.wait_whole()
+    for host in (*c.hosts[3:], first):
+        host.kill()
+    has_records(c, staying[1])
+    reads(c, staying[1])
+
+
+def test_one_directory_and_back():
+    with running(hosts=1, pool="1+0") as c:
+        host = c.hosts[0]
+        make_records(c)
+        host.drives += [host.dir / "d2", host.dir / "d3"]
+        for directory in host.drives:
+            directory.mkdir(exist_ok=True)
+        c.pools = [("default", "1+0", ", drives: [n1/d3]"), ("safe", "2+1", "")]
+        with creating(c, "grown") as made:
+            assert "the copies of buckets and users change from 1 to 3" in apply(c)
+            reaches(c, 3)
+        kofn(host, "cluster", "status", "--wait")
+        c.make_bucket("objects", headers={"x-kofn-pool": "safe"})
+        expect(c.put("objects", "key", b"kept"), 200)
+        c.wait_whole()
+
+        host.kill(signal.SIGTERM)
+        swap(host.drives[0])
+        subprocess.run([c.binary, "rescue", *host.drives[1:], "--to", c.dir / "saved"], check=True)
+        assert (c.dir / "saved/objects/key").read_bytes() == b"kept"
+        c.write_config(host)
+        start(host)
+        c.wait_ready([host], "read")
+        has_records(c, host, NAMES + made)
+        kofn(host, "drive", "replace", "n1/d1", "--wait")
+
+        expect(c.delete("objects", "key"), 204)
+        expect(c.request("DELETE", "/objects"), 204)
+        c.pools, host.drives = [("default", "1+0", "")], host.drives[2:]
+        with creating(c, "shrunk") as more:
+            assert "the copies of buckets and users change from 3 to 1" in apply(c, "--wait")
+        c.wait_whole()
+        host.kill(signal.SIGTERM)
+        c.write_config(host)
+        start(host)
+        c.wait_ready([host])
+        has_records(c, host, NAMES + made + more)
+
+
+def test_grows_to_five_and_shrinks_to_three():
+    with running(pools=[("default", "2+1", ", drives: [n1/d1, n2/d1, n3/d1]")]) as c:
+        fill(c)
+        make_records(c)
+        grows_to_five(c)
+        shrinks_to_three(c)
