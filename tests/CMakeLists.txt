@@ -92,7 +92,7 @@ foreach(test ${cluster_tests})
   if(long)
     list(APPEND labels long)
   endif()
-  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -m pytest ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} -m pytest -sv ${test} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 600 SKIP_RETURN_CODE 77
     FAIL_REGULAR_EXPRESSION "${SANITIZER_WORDS}" ENVIRONMENT "${environment}")
 endforeach()
@@ -148,17 +148,25 @@ set_tests_properties(tree.layers tree.tidy tree.imports tree.manual PROPERTIES L
 add_subdirectory(released)
 add_subdirectory(proof)
 
-# Most tests wait more than they compute, so `./run test` gives CTest four slots for each core. The slow tests start
-# first (COST), so that the run does not end with one of them alone. CTest passes over a test of several slots as long
-# as smaller ones are left, so only the simulator, which keeps every core busy, asks for more than one.
+# These tests sweep many cases or faults and take more than a third of the processor time. `./run test` leaves them and
+# the released tests to `./run test --all`, which CI runs.
+set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_errors cluster.crash_points cluster.degraded
+  cluster.drive_faults cluster.heal_outage cluster.list cluster.notify_order cluster.proxies cluster.pull cluster.purge
+  cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
+  APPEND PROPERTY LABELS slow)
+
+# Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start
+# first (COST is about their seconds), so that the run does not end with one of them alone. CTest passes over a test of
+# several slots as long as smaller ones are left, so only the simulator, which keeps every core busy, asks for more.
 set_tests_properties(sim.races sim.short PROPERTIES PROCESSORS 2)
-set_tests_properties(cluster.bench_cmd cluster.chaos cluster.crash_points cluster.http_lists cluster.memory
-  cluster.mid_get cluster.race cluster.s3_copy PROPERTIES COST 30)
-set_tests_properties(cluster.drive_return cluster.heal_kinds cluster.heal_outage cluster.purge cluster.scrub
-  PROPERTIES COST 90)
-set_tests_properties(cluster.degraded cluster.lifecycle cluster.proxies cluster.s3_settings sim.build
-  PROPERTIES COST 60)
-set_tests_properties(cluster.hung cluster.multipart cluster.object_lock cluster.older_versions cluster.s3_acls
-  cluster.s3_auth cluster.shutdown PROPERTIES COST 30)
-set_tests_properties(cluster.encryption cluster.list cluster.nothing_left cluster.peer_refusals cluster.versions
-  unit.server.http.life_main_test unit.storage.net.chunk_server_main_test PROPERTIES COST 15)
+set_tests_properties(cluster.crash_points cluster.drive_return cluster.s3_auth sim.build PROPERTIES COST 90)
+set_tests_properties(cluster.config_errors cluster.copies cluster.http_lists cluster.lifecycle cluster.purge
+  cluster.replace_all cluster.rescue cluster.s3_copy cluster.s3_settings cluster.shutdown PROPERTIES COST 60)
+set_tests_properties(cluster.admin_gate cluster.bench_cmd cluster.bucket_move_faults cluster.bucket_move_kills
+  cluster.degraded cluster.drive_faults cluster.heal_kinds cluster.heal_outage cluster.lost_names cluster.multipart
+  cluster.notify_order cluster.notify_receivers cluster.older_versions cluster.pools cluster.proxies cluster.pull
+  cluster.scrub cluster.segments cluster.syscall_order unit.storage.cluster.cluster_main_test PROPERTIES COST 40)
+set_tests_properties(cluster.bucket_move cluster.bucket_move_late cluster.bucket_move_load cluster.bucket_move_orders
+  cluster.clock_doubt cluster.drive_files cluster.hung cluster.memory cluster.mid_get cluster.notify_events
+  cluster.object_lock cluster.s3_acls unit.server.http.life_main_test unit.storage.net.chunk_server_main_test
+  PROPERTIES COST 25)

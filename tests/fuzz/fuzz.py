@@ -128,7 +128,8 @@ def build(directory, flags, programs):
     launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
     with open(log, "w", encoding="utf-8") as f:
         for command in (["cmake", "-S", SOURCE, "-B", directory, "-G", "Ninja", "-DCMAKE_C_COMPILER=clang",
-                         "-DCMAKE_BUILD_TYPE=RelWithDebInfo"] + launcher + flags,
+                         "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
+                         "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1 -gline-tables-only -DNDEBUG"] + launcher + flags,
                         ["nice", "ninja", "-C", directory, "-j2"] + programs):
             if subprocess.run(command, stdout=f, stderr=subprocess.STDOUT, check=False).returncode:
                 with open(log, encoding="utf-8", errors="replace") as text:

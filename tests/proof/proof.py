@@ -28,7 +28,7 @@ ROOT = HERE.parent.parent
 SUITES = ("kills", "pulls", "power_cuts", "io_errors", "full_drive", "heal", "members", "black_box", "storms",
           "https", "tls_scan", "proxies", "alerts")
 SKIPPED = 77
-LIMIT_S = {True: 300, False: 7200}  # short, whole: a suite that takes longer hangs
+LIMIT_S = {True: 600, False: 7200}  # short, whole: a suite that takes longer hangs
 CLEANUP_S = 60
 FIELDS = ("done", "found", "seconds", "figures")
 

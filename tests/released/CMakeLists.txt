@@ -8,7 +8,7 @@ function(kofn_released_tests commit suffix)
     string(REGEX MATCH "(.*):(.*)" test ${test})
     set(name released.${CMAKE_MATCH_1}${suffix})
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${CMAKE_MATCH_2}.py)
-    set_tests_properties(${name} PROPERTIES LABELS released TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77
+    set_tests_properties(${name} PROPERTIES LABELS "released;slow" TIMEOUT 900 COST 100 SKIP_RETURN_CODE 77
       ENVIRONMENT "${environment};KOFN_RELEASED_COMMIT=${commit}")
     if(CMAKE_MATCH_1 STREQUAL build)
       set_tests_properties(${name} PROPERTIES FIXTURES_SETUP ${commit})
