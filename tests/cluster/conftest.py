@@ -47,7 +47,7 @@ def needed_by(item):
     """Yields the tests that the marker `after` names, with the same parameters, and first those that they need."""
     def parameters(test):
         return getattr(test, "callspec", None) and test.callspec.id
-    for name in (name for marker in item.iter_markers("after") for name in marker.args):
+    for name in (name for marker in item.iter_markers("after") for name in marker.args if name != item.originalname):
         found = [test for test in item.parent.collect()
                  if test.originalname == name and parameters(test) in (None, parameters(item))]
         if not found:

@@ -19,6 +19,8 @@ from scratch import scratch
 from sign import EMPTY, UNSIGNED, Signed
 from wire import Wire, expect, head, running
 
+pytestmark = pytest.mark.after("test_header_and_query")  # It makes the bucket and its objects.
+
 BUCKET = "signed"
 DATA = random.Random(1).randbytes(300007)
 AWKWARD = "a b+c=&?#/\u00e4/~'()*!,;:@$/../x"
@@ -89,7 +91,6 @@ def test_header_and_query(c):
     expect(once(c, Signed(c, "GET", "/").sign()), 200)
 
 
-@pytest.mark.after("test_header_and_query")
 def test_times(c):
     """A clock beyond 15 minutes, an expired URL, and seconds that may not be asked for"""
     def shifted(method, seconds, path=None):
@@ -106,7 +107,6 @@ def test_times(c):
         expect(once(c, Signed(c, "GET", key_path("plain")).sign_v2(expires)), 403, "AccessDenied")
 
 
-@pytest.mark.after("test_header_and_query")
 def test_answers(c):
     """The errors have S3's codes, and a mismatch says what was signed"""
     r = Signed(c, "GET", key_path("plain"))
@@ -211,7 +211,6 @@ def header_mutations(rand):
     return found
 
 
-@pytest.mark.after("test_header_and_query")
 def test_header_is_refused(c):
     """More than a hundred changes of a signed request, on every route: each is refused, and nothing happens"""
     mutations = header_mutations(random.Random(3))
@@ -243,7 +242,6 @@ def listing(c):
     return sorted(expect(c.request("GET", "/"), 200).body.decode().split("<Name>")[1:])
 
 
-@pytest.mark.after("test_header_and_query")
 def test_query_is_refused(c):
     """The same of presigned URLs"""
     def mutations(r):
@@ -328,7 +326,6 @@ def http_chunked(data, sizes=(1, 10007, 64, 100, 65536)):
     return out + b"0\r\n\r\n"
 
 
-@pytest.mark.after("test_header_and_query")
 def test_dialects(c):
     """Every way of sending a body, of every size, with a length and chunked"""
     for size in (0, 1, 5, 4096, 65536, 65537, 300007, 2500001):
@@ -347,7 +344,6 @@ def test_dialects(c):
                 assert got.headers["x-amz-checksum-type"] == "FULL_OBJECT"
 
 
-@pytest.mark.after("test_header_and_query")
 def test_checksums(c):
     """Checksums: only when asked for, only of the whole, one at a time; those of the query are ignored"""
     expect(once(c, Signed(c, "PUT", key_path("sum"), headers={"x-amz-checksum-crc32": crc32(DATA)}, body=DATA).sign()),
@@ -366,7 +362,6 @@ def test_checksums(c):
     get_is(c, "sum3", DATA)
 
 
-@pytest.mark.after("test_header_and_query")
 def test_wrong_bodies(c):
     """A body that is not what was said of it: S3's error, and nothing stored"""
     other = bytes([DATA[0] ^ 1]) + DATA[1:]
@@ -420,7 +415,6 @@ def test_wrong_bodies(c):
                                        body=b"x").sign("STREAMING-AWS4-ECDSA-P256-SHA256-PAYLOAD")).body)
 
 
-@pytest.mark.after("test_header_and_query")
 def test_cut_everywhere(c):
     """Chunk framing cut at every byte (the length of the request says so): refused, nothing stored"""
     data = b"hello world, framed"
@@ -443,7 +437,6 @@ def test_cut_everywhere(c):
     print(f"{tried} refused")
 
 
-@pytest.mark.after("test_header_and_query")
 def test_before_the_body(c):
     """Expect: 100-continue: who may not write is told so before the body is sent"""
     r = Signed(c, "PUT", key_path("later"), headers={"expect": "100-continue", "content-length": "1000000"})
@@ -466,7 +459,6 @@ def test_before_the_body(c):
         expect(w.answer("PUT"), 200)
 
 
-@pytest.mark.after("test_header_and_query")
 def test_headers_in_the_query(c):
     """x-amz-* headers that an SDK moved into a presigned query mean what they say; of checksums there nothing is
     believed"""
@@ -523,7 +515,6 @@ def test_any_region(c):
     expect(once(c, Signed(c, "DELETE", "/anywhere").sign()), 204)
 
 
-@pytest.mark.after("test_header_and_query")
 def test_hash_beside_a_url(c):
     """An unsigned x-amz-content-sha256 beside a presigned URL is held against the body"""
     digest = hashlib.sha256(DATA).hexdigest()
@@ -538,7 +529,6 @@ def test_hash_beside_a_url(c):
     assert expect(once(c, r), 200).body == DATA
 
 
-@pytest.mark.after("test_header_and_query")
 def test_headers_in_a_query_of_version_2(c):
     """boto3 presigns with version 2 unless told otherwise, and puts metadata, ACL and type into the query"""
     sent = {"x-amz-meta-colour": "dark blue+", "x-amz-storage-class": "STANDARD_IA", "content-type": "text/plain"}
@@ -563,7 +553,6 @@ def test_headers_in_a_query_of_version_2(c):
 
 # ---- virtual-host style ----
 
-@pytest.mark.after("test_header_and_query")
 def test_virtual_host(c):
     """BUCKET.domain in the Host header, in every signature; names that are no bucket; path style beside it"""
     def hosted(method, path, host, query=(), body=b""):
@@ -592,7 +581,6 @@ def test_virtual_host(c):
 
 # ---- clients ----
 
-@pytest.mark.after("test_header_and_query")
 def test_curl(c):
     """curl as people use it: --aws-sigv4 with -T, --data-binary, a query; presigned"""
     if not shutil.which("curl"):
@@ -664,7 +652,6 @@ print("ok")
 """
 
 
-@pytest.mark.after("test_header_and_query")
 def test_boto3(c):
     """boto3: put, get, list, checksums, presigned in both versions"""
     args = {"url": c.hosts[0].s3, "key": c.access_key, "secret": c.secret_key, "bucket": BUCKET,
