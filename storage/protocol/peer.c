@@ -12,6 +12,7 @@
 
 #define ROWS_MORE 1u
 #define ROWS_INLINE 2u
+#define ROWS_THINNED 4u /* A release that does not know it takes the drive for no replier. */
 #define ROW_CHOSEN 1u
 #define ROW_DOUBTED 2u
 #define ROWS_HEAD_BYTES 256 /* all but rows and chunk */
@@ -111,7 +112,8 @@ int peer_rows_encode(const struct peer_rows *rows, uint8_t **ret_body, size_t *r
   size_t killed_len = (size_t)rows->killed_count * PEER_KILLED_BYTES;
   bytes += killed_len;
   byte_writer_reserve(&w, bytes); /* a chunk is not copied as the writer grows */
-  put_u8(&w, (uint8_t)((rows->more ? ROWS_MORE : 0) | (has_inline ? ROWS_INLINE : 0)));
+  put_u8(&w, (uint8_t)((rows->more ? ROWS_MORE : 0) | (rows->thinned ? ROWS_THINNED : 0) |
+                       (has_inline ? ROWS_INLINE : 0)));
   put_version(&w, &rows->promised);
   put_version(&w, &rows->floor);
   put_u8(&w, (uint8_t)rows->count);
@@ -158,12 +160,14 @@ int peer_rows_decode(struct slice body, const struct id128 *bucket, struct slice
   struct byte_reader r = byte_reader_of(body);
   uint8_t flags = get_u8(&r);
   rows->more = flags & ROWS_MORE;
+  rows->thinned = flags & ROWS_THINNED;
   rows->promised = get_version(&r);
   rows->floor = get_version(&r);
   rows->count = get_u8(&r);
   rows->inline_chunk = (struct slice){0};
   rows->inline_unit_count = 0;
-  if (r.failed || rows->count > PEER_ROWS_MAX || (flags & ~(ROWS_MORE | ROWS_INLINE)))
+  if (r.failed || rows->count > PEER_ROWS_MAX ||
+      (flags & ~(ROWS_MORE | ROWS_INLINE | ROWS_THINNED)))
     return ERR_PROTOCOL;
   for (unsigned i = 0; i < rows->count; i++) {
     int err = rows_get_row(&r, bucket, key, &rows->rows[i]);

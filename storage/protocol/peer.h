@@ -99,6 +99,7 @@ struct peer_rows {
   struct version promised, floor;
   unsigned count;
   bool more;
+  bool thinned; /* Below the first mark, flagged marks with KEEP are left out. */
   struct peer_row rows[PEER_ROWS_MAX];
   struct slice killed; /* killed_count records, newest first: of versions above the last row */
   unsigned killed_count;

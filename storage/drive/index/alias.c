@@ -17,7 +17,7 @@
 #define ALIAS_UNKNOWN ((struct id128){{[15] = 2}}) /* rows that came unreadable */
 #define SYS_ALIASED "aliased"                      /* the last boot that kept the aliases */
 #define HISTORY_ROWS_MIN 6                         /* A key gets its aliases with so many rows. */
-#define ROW_NAMES_MAX 5
+#define ROW_NAMES_MAX 6
 #define ALIAS_NAMED_BYTES (2 * sizeof(struct id128))
 
 struct alias_wish {
@@ -152,6 +152,7 @@ static unsigned row_names(const struct row *row, const struct version *ver,
     names[count++] = row->op_id;
     names[count++] = ALIAS_MOVED;
   }
+  names[count++] = ALIAS_LIVE;
   if (!row->keep) names[count++] = ALIAS_NULL;
   if (row_has_data(row)) names[count++] = row->data_id;
   if (row->manifest_len) names[count++] = upload_of_data(&row->data_id);
@@ -169,6 +170,14 @@ static int row_aliases_set(struct drive *d, const struct id128 *key_id, const st
                   : batch_del(d, STORE_ALIAS, index_key_slice(&k));
   }
   return err;
+}
+
+static int row_aliases_flag(struct drive *d, const struct id128 *key_id, const struct version *ver,
+                            const struct row *row) {
+  struct index_key k;
+  if (row->kind != ROW_KILLED || !row->keep) return 0;
+  alias_key(key_id, &ALIAS_LIVE, ver, &k);
+  return batch_del(d, STORE_ALIAS, index_key_slice(&k));
 }
 
 /* Gives a long history its aliases, unless deletes need the room. A key whose rows cannot all be
@@ -192,6 +201,7 @@ static int key_aliases_make(struct drive *d, const struct index_key *prefix,
     if (more < 0) return 0;
     bool readable = row_decode(at.value, bucket, key, &row) == 0;
     int err = row_aliases_set(d, &key_id, &at.ver, readable ? &row : NULL, true);
+    if (err == 0 && readable && at.chosen) err = row_aliases_flag(d, &key_id, &at.ver, &row);
     if (err < 0) return err;
     if (more && version_cmp(&next.ver, &from) >= 0) return 0; /* a damaged page */
     from = next.ver;
@@ -232,6 +242,16 @@ int aliases_add(struct drive *d, const struct index_key *row_key, const struct k
   int err = row_key_split(d, row_key, &prefix, &ver, &key_id);
   if (err == ERR_NOT_FOUND) return key_aliases_make(d, &prefix, &rec->bucket, rec->key);
   return err < 0 ? err : row_aliases_set(d, &key_id, &ver, row, true);
+}
+
+int aliases_flag(struct drive *d, const struct index_key *row_key, const struct row *row) {
+  struct index_key prefix;
+  struct version ver;
+  struct id128 key_id;
+  int err =
+      row->kind == ROW_KILLED ? row_key_split(d, row_key, &prefix, &ver, &key_id) : ERR_NOT_FOUND;
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  return row_aliases_flag(d, &key_id, &ver, row);
 }
 
 /* The aliases go before the last row but one, since a lone tombstone may be buried. */

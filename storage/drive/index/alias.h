@@ -9,6 +9,7 @@
 
 #define ALIAS_NULL ((struct id128){{0}})         /* rows without KEEP */
 #define ALIAS_MOVED ((struct id128){{[15] = 1}}) /* rows that were proposed again */
+#define ALIAS_LIVE ((struct id128){{[15] = 3}})  /* all but flagged marks with KEEP */
 #define NAMED_ROWS_NAMES_MAX 12
 
 /* Iterates like key_rows, but may leave out rows that have none of the names that were added. It
@@ -40,6 +41,9 @@ _must_check_ int aliases_add(struct drive *d, const struct index_key *row_key,
                              const struct key_record *rec, const struct row *row);
 _must_check_ int aliases_remove(struct drive *d, const struct index_key *row_key,
                                 const struct row *row);
+/* It calls this one after it has flagged a row. */
+_must_check_ int aliases_flag(struct drive *d, const struct index_key *row_key,
+                              const struct row *row);
 
 /* A reader that had to walk a long history leaves the wish for its aliases, and the writer grants
  * it in its next batch. Only the latest wish is kept. */

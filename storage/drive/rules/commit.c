@@ -55,6 +55,7 @@ int drive_choose(struct drive *d, const struct index_key *prefix, const struct k
   if (err == 0 && kind == ROW_KILLED) err = drive_parts_killed(d, prefix, rec, &row_key);
   if (err == 0) err = batch_put(d, STORE_ROWS, index_key_slice(&flag), (struct slice){0});
   if (err == 0 && readable) err = usage_note(d, rec, &row, true);
+  if (err == 0 && readable) err = aliases_flag(d, &row_key, &row);
   if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(&row_key));
   if (err == 0 && older)
     err = batch_put(d, STORE_DROP, index_key_slice(prefix), key_record_encode(rec, buf));

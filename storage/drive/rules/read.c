@@ -182,6 +182,7 @@ struct rows_run {
   const struct peer_request *req;
   struct peer_rows *rows;
   struct byte_writer killed;
+  struct id128 first_killed;
   bool null_killed; /* older rows without KEEP do not end the reply */
   bool done;        /* nothing below this row matters */
 };
@@ -194,6 +195,9 @@ static bool rows_wanted(const struct peer_request *req, const struct row_peek *p
 
 static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, bool chosen) {
   struct peer_killed killed = {.op_id = peek->op_id, .keep = peek->keep, .chosen = chosen};
+  if (run->rows->thinned && ((chosen && peek->keep) || id128_eq(&peek->op_id, &run->first_killed)))
+    return;
+  if (run->rows->killed_count == 0) run->first_killed = peek->op_id;
   if (run->rows->killed_count == PEER_KILLED_MAX) {
     run->rows->more = run->done = true;
     return;
@@ -278,6 +282,21 @@ static int rows_of_version(struct rows_run *run, const struct index_key *prefix)
   return MIN(err, 0);
 }
 
+/* Starts a reply again that has too many marks, and keeps only its first. */
+static int rows_thinned(struct rows_run *run, const struct index_key *prefix) {
+  struct named_rows it;
+  struct key_row at;
+  run->rows->thinned = true;
+  run->rows->count = 0;
+  run->rows->killed_count = 1;
+  run->killed.len = PEER_KILLED_BYTES;
+  run->null_killed = false;
+  int err = named_rows_open(run->txn, prefix, ALIAS_LIVE, &it);
+  while (err == 0 && !run->done && (err = named_rows_next(&it, &at)) > 0) err = rows_add(run, &at);
+  named_rows_close(&it);
+  return MIN(err, 0);
+}
+
 static int rows_collect(struct rows_run *run) {
   const struct peer_request *req = run->req;
   struct peer_rows *rows = run->rows;
@@ -295,9 +314,12 @@ static int rows_collect(struct rows_run *run) {
   struct key_rows it;
   struct key_row at;
   err = key_rows_open(run->txn, &prefix, &it);
-  while (err == 0 && !run->done && (err = key_rows_next(&it, &at)) > 0) err = rows_add(run, &at);
+  while (err == 0 && !run->done && (err = key_rows_next(&it, &at)) > 0) {
+    if (rows->killed_count == PEER_KILLED_MAX) break;
+    err = rows_add(run, &at);
+  }
   key_rows_close(&it);
-  return MIN(err, 0);
+  return err > 0 ? rows_thinned(run, &prefix) : err;
 }
 
 static int rows_inline(struct store_txn *txn, const struct peer_request *req,
@@ -318,7 +340,7 @@ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request
   struct rows_run run = {.d = d, .txn = txn, .req = req, .rows = &rows};
   run.killed.max = (size_t)PEER_KILLED_MAX * PEER_KILLED_BYTES;
   rows.count = rows.inline_unit_count = rows.killed_count = 0;
-  rows.more = false;
+  rows.more = rows.thinned = false;
   rows.promised = rows.floor = (struct version){0};
   rows.inline_chunk = (struct slice){0};
   int err = rows_collect(&run);

@@ -98,7 +98,7 @@ bool list_reply_begin(const struct list_stream *s, struct slice key, struct peer
   bool here = list_is_at_key(s, key);
   rows->promised = rows->floor = (struct version){0};
   rows->count = rows->killed_count = 0;
-  rows->more = false;
+  rows->more = rows->thinned = false;
   rows->killed = slice_of(rows->killed_room, 0);
   return s->state != LIST_STREAM_FAILED && !(here && s->entry.corrupt);
 }

@@ -77,11 +77,12 @@ static bool walk_next(struct walk *w) {
   return true;
 }
 
-/* The marks of a reply are sorted, the highest first. */
-static bool find_mark(const struct peer_rows *rows, const struct id128 *op_id,
+/* The marks of a reply are sorted, the highest first. The walk has passed `passed` of them, and
+ * the last of those is usually the one. */
+static bool find_mark(const struct peer_rows *rows, unsigned passed, const struct id128 *op_id,
                       struct peer_killed *ret_killed) {
-  for (unsigned low = 0, high = rows->killed_count; low < high;) {
-    unsigned middle = (low + high) / 2;
+  unsigned low = 0, high = rows->killed_count;
+  for (unsigned middle = passed - (passed > 0); low < high; middle = (low + high) / 2) {
     *ret_killed = peer_killed_at(rows, middle);
     int c = memcmp(&ret_killed->op_id, op_id, sizeof *op_id);
     if (c == 0) return true;
@@ -95,13 +96,15 @@ static bool find_mark(const struct peer_rows *rows, const struct id128 *op_id,
 
 /* Returns the slots that hold a killed version's mark, and tells whether one of them has its C
  * flag. */
-static uint32_t find_marks(const struct key_place *place, const struct key_replies *replies,
-                           const struct id128 *op_id, bool *ret_sure) {
+static uint32_t find_marks(const struct walk *w, const struct id128 *op_id, bool *ret_sure) {
+  const struct key_place *place = w->place;
+  const struct key_replies *replies = w->replies;
   uint32_t slots = 0;
   *ret_sure = false;
   for (unsigned s = 0; s < place->n; s++) {
     struct peer_killed killed;
-    if (!replies->replied[s] || !find_mark(&replies->rows[s], op_id, &killed)) continue;
+    if (!replies->replied[s] || !find_mark(&replies->rows[s], w->mark_at[s], op_id, &killed))
+      continue;
     slots |= 1u << s;
     *ret_sure = *ret_sure || killed.chosen;
   }
@@ -118,6 +121,24 @@ static bool beyond_a_cut(const struct key_place *place, const struct key_replies
     if (!replies->replied[s] || !rows->more) continue;
     if (!ver || rows->count == 0) return true;
     if (version_cmp(ver, &rows->rows[rows->count - 1].row.ver) < 0) return true;
+  }
+  return false;
+}
+
+/* Returns true if a reply may have left out the mark of the version at the current place. A drive
+ * that has a row of the version has no mark of it. */
+static bool mark_may_be_unsaid(const struct walk *w) {
+  for (unsigned s = 0; s < w->place->n && w->keep; s++) {
+    const struct peer_rows *rows = &w->replies->rows[s];
+    if (!w->replies->replied[s] || !rows->thinned) continue;
+    bool lives = false;
+    if (rows->killed_count > 0) {
+      struct peer_killed first = peer_killed_at(rows, 0);
+      lives = memcmp(&w->op_id, &first.op_id, sizeof first.op_id) > 0;
+    }
+    for (unsigned i = 0; i < rows->count; i++)
+      lives = lives || id128_eq(&rows->rows[i].row.op_id, &w->op_id);
+    if (!lives) return true;
   }
   return false;
 }
@@ -172,6 +193,7 @@ static void note_seen(const struct key_place *place, const struct key_replies *r
     const struct peer_rows *rows = &replies->rows[s];
     if (!replies->replied[s]) continue;
     c->replies++;
+    if (rows->thinned) c->buried = PEER_KILLED_MAX;
     version_raise(&c->seen, &rows->promised);
     version_raise(&c->seen, &rows->floor);
     if (rows->count > 0) version_raise(&c->seen, &rows->rows[0].row.ver);
@@ -213,7 +235,7 @@ static bool tell_first(const struct walk *w, const struct id128 *killed, bool ke
                        struct classification *c) {
   bool sure;
   c->verdict = VERDICT_UNDETERMINED;
-  c->acked = c->healthy = find_marks(w->place, w->replies, killed, &sure);
+  c->acked = c->healthy = find_marks(w, killed, &sure);
   c->flagged = c->confirmed = 0;
   c->row = row_killed(killed, keep, 0);
   c->bytes = (struct slice){0};
@@ -225,7 +247,7 @@ static bool tell_first(const struct walk *w, const struct id128 *killed, bool ke
 static bool judge_killed(struct walk *w, const struct id128 *killed, struct classification *c) {
   bool sure;
   unsigned before = slots_count(w->silent);
-  find_marks(w->place, w->replies, killed, &sure);
+  find_marks(w, killed, &sure);
   w->silent = silent_below(w);
   if (slots_count(w->silent) > before) {
     w->untold = *killed;
@@ -239,7 +261,7 @@ static bool judge_killed(struct walk *w, const struct id128 *killed, struct clas
 static void note_untold(const struct walk *w, const struct id128 *killed,
                         struct classification *c) {
   bool sure;
-  uint32_t marks = find_marks(w->place, w->replies, killed, &sure);
+  uint32_t marks = find_marks(w, killed, &sure);
   for (unsigned s = 0; s < w->place->n; s++) {
     if (!w->replies->replied[s] || marks >> s & 1) continue;
     const struct peer_row *row = find_row(&w->replies->rows[s], &w->ver);
@@ -331,14 +353,14 @@ void classify(const struct key_place *place, const struct key_replies *replies,
   while (walk_next(&w)) {
     bool sure;
     if (beyond_a_cut(place, replies, &w.ver)) return;
-    if (find_marks(place, replies, &w.op_id, &sure)) {
+    if (find_marks(&w, &w.op_id, &sure)) {
       if (judge_killed(&w, &w.op_id, c)) return;
       c->buried++;
       if (!w.keep) null_gone = w.op_id;
     } else if (!w.keep && !id128_is_zero(&null_gone)) {
       if (judge_killed(&w, &null_gone, c)) return;
       note_untold(&w, &null_gone, c);
-    } else if (judge(place, &w, c)) {
+    } else if (mark_may_be_unsaid(&w) || judge(place, &w, c)) {
       return;
     }
   }

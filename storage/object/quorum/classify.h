@@ -47,8 +47,8 @@ struct classification {
 };
 
 /* Classifies a key, or one version if the replies are of a READ with `by_op`. `replies` must
- * outlive the result. If the walk would pass the end of a reply with `more`, the verdict is
- * TOO_FEW. */
+ * outlive the result. If the walk would pass the end of a reply with `more`, or judge a version
+ * whose mark a thinned reply may lack, the verdict is TOO_FEW. */
 void classify(const struct key_place *place, const struct key_replies *replies,
               struct classification *ret);
 

@@ -51,10 +51,15 @@ static void put(unsigned how, uint64_t ver) {
   bed_commit(&bed, "k", ver, 0);
 }
 
-static void commit_mark(uint64_t op) {
+static struct peer_request mark_commit(uint64_t op) {
   struct peer_request req = bed_request(PEER_COMMIT, "k");
   req.commit.of_mark = true;
   req.ver = bed_ver(op);
+  return req;
+}
+
+static void commit_mark(uint64_t op) {
+  struct peer_request req = mark_commit(op);
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
 }
 
@@ -531,4 +536,36 @@ Test(versions, aliases_go_with_the_history) {
   bed_commit(&bed, "k", 8, 0);
   STORED("8");
   cr_assert_eq(alias_count(), 0);
+}
+
+/* Kills `count` versions from `from` on in one batch, and reads the key. */
+static unsigned steps_below_marks(uint64_t from, unsigned count) {
+  struct peer_rows rows;
+  uint8_t *body;
+  cr_assert_eq(drive_batch_begin(bed.drive), 0);
+  for (uint64_t op = from; op < from + count; op++) {
+    struct bed_object o;
+    struct peer_reply reply;
+    object(&o, ROW_KILLED, KEEP, op, op);
+    struct peer_request mark = bed_accept_request(&o), flag = mark_commit(op);
+    mark.unit_count = 0;
+    drive_batch_apply(bed.drive, &mark, &reply);
+    cr_assert_eq(reply.err, 0);
+    if (op != 100) drive_batch_apply(bed.drive, &flag, &reply);
+    bed_object_free(&o);
+  }
+  cr_assert_eq(drive_batch_commit(bed.drive), 0);
+  const struct store_ops *real = steps_begin();
+  cr_assert_eq(bed_read(&bed, "k", 0, &rows, &body), 0);
+  bed.drive->store->ops = real;
+  cr_assert(rows.thinned && !rows.more && rows.count == 1);
+  cr_assert(rows.killed_count == 2 && !peer_killed_at(&rows, 1).chosen, "the first, and 100");
+  free(body);
+  return steps;
+}
+
+Test(versions, more_marks_than_a_reply_holds_do_not_hide_what_the_key_holds) {
+  put(KEEP, 10);
+  const unsigned few = steps_below_marks(20, PEER_KILLED_MAX + 10);
+  cr_assert_leq(steps_below_marks(3000, 1000), few + 10);
 }

@@ -327,3 +327,36 @@ Test(classify, who_holds_an_older_null_version_has_to_hear_of_the_kill) {
   add_killed(&h.rows[0], 5);
   cr_assert_eq(said(&h, 7).untold, 0);
 }
+
+static void add_version(struct peer_rows *rows, unsigned ver) {
+  add_row(rows, ver, true, CHUNK_WHOLE);
+  struct row *row = &rows->rows[rows->count - 1].row;
+  row->keep = true;
+  row->op_id = version_as_id(&row->ver);
+}
+
+/* The first drive says that version 7 is killed, and leaves out the marks below that. */
+Test(classify, a_thinned_reply_vouches_only_for_its_own_and_for_newer_versions) {
+  static const struct {
+    unsigned other;
+    enum verdict verdict;
+  } cases[] = {{1, VERDICT_CHOSEN}, {4, VERDICT_TOO_FEW}, {10, VERDICT_CHOSEN}};
+  static struct history h;
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    struct classification c;
+    h = (struct history){.place = place_of(1)};
+    struct peer_rows *thin = &h.rows[0];
+    struct peer_killed first = {version_as_id(&(struct version){7, 1}), true, true};
+    peer_killed_put(thin->killed_room, &first);
+    thin->killed = slice_of(thin->killed_room, PEER_KILLED_BYTES);
+    thin->killed_count = 1;
+    thin->thinned = true;
+    add_version(thin, 1);
+    add_version(&h.rows[1], cases[i].other);
+    struct key_replies *replies = ask(&h, 3);
+    classify(&h.place, replies, &c);
+    cr_assert_eq(c.verdict, cases[i].verdict, "version %u", cases[i].other);
+    cr_assert(c.verdict != VERDICT_CHOSEN || c.row.ver.hlc == cases[i].other);
+    free(replies);
+  }
+}
