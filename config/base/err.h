@@ -25,7 +25,7 @@
   X(ERR_VER_REUSED, "refused: the version is stored with another operation")                  \
   X(ERR_BUCKET_DELETING, "refused: the bucket is being deleted")                              \
   X(ERR_UPLOAD_OVER, "refused: the multipart upload was aborted or its object is gone")       \
-  X(ERR_NO_SPACE, "the drive is below its reserve")                                           \
+  X(ERR_NO_SPACE, "the drive is full: it lacks space, inodes or index room")                  \
   X(ERR_NO_CHUNK, "the drive has no whole chunk of this blob")                                \
   X(ERR_DRIVE_FAILED, "the drive is out of service after an I/O error")                       \
   X(ERR_TOO_LARGE, "a limit was exceeded")                                                    \
