@@ -10,6 +10,7 @@
 #include "config/base/log.h"
 #include "config/partitions.h"
 #include "storage/cluster/impl.h"
+#include "storage/cluster/knock.h"
 
 #define DIFFERENCE_BYTES_MAX 640
 #define DIFFERENCE_LINES_MAX 6
@@ -167,8 +168,16 @@ struct tally {
 static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *e) {
   for (unsigned i = 0; i < c->own_count; i++) {
     struct own_drive *o = &c->own[i];
-    if (own_is_gone(o)) own_say_gone(o);
-    int err = own_is_gone(o) ? 0 : probe_drive(o, e);
+    int err = 0;
+    if (own_is_gone(o))
+      own_say_gone(o);
+    else if (own_is_silent(o))
+      error_words(&o->trouble, 0,
+                  "drive directory %s has not answered in %u s: its disk hangs, or its file system "
+                  "is frozen. Once it answers, it comes back by itself or by `kofn drive check %s`",
+                  own_path(o), KNOCK_PATIENCE_S, own_name(o));
+    else
+      err = probe_drive(o, e);
     if (err < 0) return err;
     if (o->trouble.text[0]) {
       if (!t->first_troubled && !c->map->drives[o->drive].removed) t->first_troubled = o;
@@ -181,14 +190,17 @@ static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *
   return 0;
 }
 
+static bool own_stat(const struct own_drive *o, struct stat *ret_stat) {
+  return !own_is_gone(o) && !own_is_silent(o) && stat(own_path(o), ret_stat) == 0;
+}
+
 /* Returns true if two drives of this host share a file system. */
 static bool drives_share_disk(const struct cluster *c) {
   struct stat a, b;
   for (unsigned i = 0; i < c->own_count; i++) {
-    if (own_is_gone(&c->own[i]) || stat(own_path(&c->own[i]), &a) < 0) continue;
+    if (!own_stat(&c->own[i], &a)) continue;
     for (unsigned j = 0; j < i; j++)
-      if (!own_is_gone(&c->own[j]) && stat(own_path(&c->own[j]), &b) == 0 && a.st_dev == b.st_dev)
-        return true;
+      if (own_stat(&c->own[j], &b) && a.st_dev == b.st_dev) return true;
   }
   return false;
 }

@@ -11,6 +11,7 @@
 #include "config/base/log.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
+#include "storage/cluster/knock.h"
 #include "storage/loop/env_uv.h"
 
 /* ---- the first start of this host's own drives ---- */
@@ -312,6 +313,7 @@ int cluster_open(const struct config *s, const struct cluster_map *map,
   assert(c);
   if (!s->server.state_dir) err = error_words(ret_error, ERR_CONFIG, "server.state_dir is not set");
   if (err == 0) err = state_dir_open(s->server.state_dir, &c->dir, ret_error);
+  if (err == 0) knock_drives(config_self(s), c->silent);
   if (err == 0 && members_open(c) < 0) err = error_words(ret_error, -ENOMEM, "out of memory");
   if (err == 0) err = cluster_check(c, &first_start, ret_error);
   if (err == 0 && !first_start) err = cluster_serve(c, ret_error);

@@ -1,6 +1,7 @@
 /* impl.h: private declarations shared by the files of this folder.
  *
- *   cluster_open:  members_open -> cluster_check (read-only) -> first start? -> cluster_serve
+ *   cluster_open:  knock -> members_open -> cluster_check (read-only)
+ *                  -> first start? -> cluster_serve
  *   first start:   bootstrap (one host: cluster_format_own; several: INIT by the coordinator)
  *   cluster_serve: opens, compares, remembers durably, starts the lanes */
 #ifndef KOFN_STORAGE_CLUSTER_IMPL_H
@@ -112,6 +113,7 @@ struct cluster {
   struct state_dir *dir;
   struct own_drive *own; /* has room for MAP_DRIVES_MAX */
   bool share_disk;
+  bool silent[MAP_DRIVES_MAX]; /* at the start, by the file's order of this host's drives */
   struct hello_policy policy;
   struct serials serials;
   struct {
@@ -232,6 +234,8 @@ void own_close(struct own_drive *o);
 void own_record_failed(struct own_drive *o, const char *why);
 /* Sets the trouble of a drive that has failed. The caller holds the state's lock. */
 void own_say_failed(struct own_drive *o, const struct state_drive *known);
+/* Returns true if the start must not touch the drive, because its disk does not answer. */
+bool own_is_silent(const struct own_drive *o);
 void own_say_lost(const struct own_drive *o);
 void own_say_joining(struct own_drive *o);
 void own_say_gone(struct own_drive *o);

@@ -256,6 +256,7 @@ static char *recall_first(struct cluster *c) {
     struct drive_error why;
     enum drive_state state;
     struct drive *d = NULL;
+    if (own_is_silent(o)) continue;
     if (drive_probe(own_path(o), &state, &id, &why) < 0 || state != DRIVE_FORMATTED) continue;
     c->id = id.cluster_id;
     if (memcmp(id.map_digest, c->map_digest, SHA256_LEN) == 0) break;
@@ -294,7 +295,7 @@ int members_open(struct cluster *c) {
     recall_layout(c, c->config->server.state_dir);
     c->layouts.stored = hello_layout_number(&c->policy);
     for (struct own_drive *o = c->own; o < c->own + c->own_count; o++)
-      recall_layout(c, own_path(o));
+      if (!own_is_silent(o)) recall_layout(c, own_path(o));
   }
   err = members_settle(c);
   if (err == ERR_NOT_FOUND)

@@ -101,6 +101,13 @@ static void own_went(void *arg, struct drive *d) {
   own_record_failed(o, drive_failure(d));
 }
 
+bool own_is_silent(const struct own_drive *o) {
+  const struct config_host *self = config_self(o->cluster->config);
+  for (unsigned i = 0; i < MIN(self->drive_count, MAP_DRIVES_MAX); i++)
+    if (o->cluster->silent[i] && strcmp(self->drives[i].path, own_path(o)) == 0) return true;
+  return false;
+}
+
 void own_say_lost(const struct own_drive *o) {
   log_warn(
       "drive",

@@ -109,6 +109,26 @@ def test_filled(kind):
         deletes_make_room(c, store, drive, FILE)
 
 
+@as_root
+@pytest.mark.unshare("--mount")
+def test_frozen_at_start():
+    """A host starts without a drive whose file system is frozen, and takes it back after the thaw"""
+    with first_drive_on("ext4") as (c, store, drive):
+        host = c.hosts[0]
+        host.kill()
+        subprocess.run(["fsfreeze", "-f", drive], check=True)
+        try:
+            host.start()
+            logs(host, "starting without n1/d1: .* has not answered")
+            eventually("it serves", host.ready)
+            store.check()
+            store.put("frozen", 100)
+        finally:
+            subprocess.run(["fsfreeze", "-u", drive], check=True)
+        whole(c)
+        store.check()
+
+
 def free_bytes(drive):
     subprocess.run(["sync", "-f", drive], check=True)
     return shutil.disk_usage(drive).free
