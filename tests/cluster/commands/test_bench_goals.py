@@ -15,13 +15,13 @@ def steps(product, load, rates, layout="three", errors=0):
              "round": turn, "cpu_s_per_gb": 0.7, **rest} for turn, rate in enumerate(rates, 1)]
 
 
-def bench(text):
+def bench(text, program=(BENCH,)):
     with tempfile.NamedTemporaryFile("w") as file:
         print(text, file=file, flush=True)
-        return subprocess.run([sys.executable, "-B", BENCH, "--from", file.name], capture_output=True, text=True)
+        return subprocess.run([sys.executable, "-B", *program, "--from", file.name], capture_output=True, text=True)
 
 
-def page(found, troubled="Garage"):
+def page(found, troubled="Garage", program=(BENCH,)):
     run = {"seconds": 2, "layouts": ["one", "three", "six"], "steps": found, "skipped": {"RustFS": "not there"},
            "programs": {"MinIO": {"version": "1"}, "Garage": {"version": "2"}},
            "limits": [{"disk, 6 writers of 1 MiB with O_DIRECT, GB/s": 1}],
@@ -29,7 +29,7 @@ def page(found, troubled="Garage"):
     done = bench(json.dumps({
         "machine": dict.fromkeys(("cores", "cpu", "memory_gib", "file_system", "debian", "kernel"), "x"),
         "begun": "2026-01-01", "cells": [], "idle": {}, "slow_clients": [], "slow_hosts": [], "lists": [],
-        "stores": run}))
+        "stores": run}), program)
     assert (done.returncode, done.stderr) == (int(troubled == "kofn"), ""), done
     return done.stdout
 
@@ -52,3 +52,18 @@ def test_goals():
     for bad in ("", "[]", "{}"):
         done = bench(bad)
         assert done.returncode == 2 and "argument --from" in done.stderr, done
+
+
+def test_the_manual_gets_figures_and_no_goals(work):
+    copy = work / "reference/performance.md"
+    copy.parent.mkdir()
+    copy.write_text((SOURCE / "docs/reference/performance.md").read_text())
+    in_work = (f"import sys; sys.path.insert(0, {str(BENCH.parent)!r}); import bench, blocks; "
+               f"blocks.DOCS = blocks.DOCS / {str(work)!r}; sys.exit(bench.main())")
+    load = "PUT 64 KiB x16"
+    page(steps("kofn", load, [50, 100, 120]) + steps("MinIO", load, [70]) + steps("kofn", load, [9], "six"),
+         program=("-c", in_work, "--manual"))
+    text = copy.read_text()
+    for words in (f"| {load} | 100/s | 70/s | - |", "| 9/s, - |", "| 0.50 to 1.20 |", "## Many keys"):
+        assert words in text, (words, text)
+    assert "goal" not in text.lower() and "MISSED" not in text, text
