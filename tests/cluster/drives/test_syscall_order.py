@@ -270,7 +270,8 @@ def record(work, drives, key, data):
     env |= {"KOFN_SERVER_STATE_DIR": str(work / "state"), "KOFN_SERVER_ANONYMOUS": "true",
             "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true",
             "KOFN_SERVER_S3_LISTEN": f"127.0.0.1:{s3}", "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{admin}",
-            "KOFN_DRIVE_RESERVE_BYTES": "64MiB", "KOFN_DRIVE_INDEX_MAP_BYTES": "256MiB"}
+            "KOFN_DRIVE_RESERVE_BYTES": "64MiB", "KOFN_DRIVE_INDEX_MAP_BYTES": "256MiB",
+            "KOFN_REPAIR_BANDWIDTH": "0"}
     args = strace.command(trace, [BINARY, "server", *map(str, drives)])
     with open(log, "wb") as out:
         process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=env)
@@ -293,6 +294,8 @@ def one_put(base, count, size, large):
         d.mkdir(parents=True)
     data = random.Random(size).randbytes(size)
     events, ours = record(work, drives, f"{size}-bytes", data)
+    # A PUT that has its quorum gives up on a slow drive, which then removes its chunk file and acknowledges nothing.
+    drives = [d for d in drives if not any(e.call == "unlinkat" and e.path().startswith(f"{d}/data/") for e in events)]
     put = Put(events, drives, hashlib.md5(data).hexdigest(), ours, os.sysconf("SC_PAGESIZE"))
     in_time = put.check(w, large)
     what = "chunk sync, directory sync, row" if large else "row with its chunk"

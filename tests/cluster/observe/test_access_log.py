@@ -125,10 +125,9 @@ def test_rotation(c, log):
     assert all(text.count(one) == 1 for one in ids)
 
 
-@pytest.mark.usefixtures("log")
-def test_trouble(c):
+def test_trouble(c, work):
     """A file that hangs or is full costs lines, which are counted; a bad setting is named"""
-    host, fifo = c.hosts[0], c.dir / "fifo"
+    host, fifo = c.hosts[0], work / "fifo"
     os.mkfifo(fifo)
     reader = os.open(fifo, os.O_RDONLY | os.O_NONBLOCK)
     for path, count in ((fifo, 400), ("/dev/full", 1)):
