@@ -1,7 +1,7 @@
 """proof.py: `./run proof`: the suites that try to make kofn lose data on a real machine, one after another.
 
 A suite is tests/proof/<name>.py. It is told what to test through the environment (KOFN_BIN, KOFN_SWITCHES_BIN,
-KOFN_SOURCE_DIR, KOFN_TOOLS_DIR), takes `--short` (the form that CI runs) and `--seed`, and ends with
+KOFN_TOOLS_DIR), takes `--short` (the form that CI runs) and `--seed`, and ends with
 
     exit 0, the last line on stdout being `RESULT {"suite", "done", "found", "seconds", "figures"}`: passed
     exit 77, the last line on stdout being the reason:                                               skipped
@@ -123,7 +123,6 @@ def main():
     for name in names:
         if name not in SUITES:
             parser.error(f"there is no suite `{name}`: {', '.join(SUITES)}")
-    os.environ.setdefault("KOFN_SOURCE_DIR", str(ROOT))
     runner, outcomes = Runner(arguments), []
     for sig in (signal.SIGINT, signal.SIGTERM):
         signal.signal(sig, runner.stop)

@@ -210,7 +210,9 @@ def run_commands(root):
         found.add(f"./run {name}")
     for script in ("cluster/cluster", "cluster/demo", "bench/bench", "proof/proof", "fuzz/fuzz", "s3/suite",
                    "s3/clients"):
-        text = (root / "tests" / f"{script}.py").read_text()
+        folder, name = script.split("/")
+        (path,) = (root / "tests" / folder).rglob(f"{name}.py")  # A release may have it in another subfolder.
+        text = path.read_text()
         found |= {f"{script} {flag}" for flag in listed(r'add_argument\(\s*"(-[\w-]+)"', text, 1)}
     return found
 

@@ -32,12 +32,12 @@ def names_in(path):
 
 
 def fault_of(path, module, names):
-    found = [file for file in FILES if file.stem == module]
-    found = [file for file in found if file.parent == path.parent and file != path] or found
     if module.startswith("test_"):
         return f"imports the test {module}; move what both need to the test bed"
     if module.partition(".")[0] in FOREIGN:
         return None
+    found = [file for file in FILES if file.name == f"{module}.py"]
+    found = [file for file in found if file.parent == path.parent and file != path] or found
     if not found:
         return f"there is no module {module}"
     missing = min(([name for name in names if name not in names_in(file)] for file in found), key=len)
@@ -46,13 +46,13 @@ def fault_of(path, module, names):
 
 def faults_in(path):
     nodes = nodes_of(path)
+    attributes = [node for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name)]
     for node in nodes:
         if isinstance(node, ast.ImportFrom):
             yield node.lineno, fault_of(path, node.module, [alias.name for alias in node.names])
         elif isinstance(node, ast.Import):
             for alias in node.names:
-                used = [n.attr for n in nodes if isinstance(n, ast.Attribute) and isinstance(n.value, ast.Name)
-                        and n.value.id == (alias.asname or alias.name)]
+                used = [n.attr for n in attributes if n.value.id == (alias.asname or alias.name)]
                 yield node.lineno, fault_of(path, alias.name, used)
 
 
