@@ -7,7 +7,7 @@
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
 #include "storage/object/bucket/move.h"
-#include "storage/object/lost/homes.h"
+#include "storage/maintain/lost/homes.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/outlook.h"
 

@@ -14,7 +14,7 @@
 #include "server/admin/handlers.h"
 #include "storage/cluster/survey.h"
 #include "storage/object/doc/layout.h"
-#include "storage/object/repair/removal.h"
+#include "storage/maintain/rebalance/removal.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 

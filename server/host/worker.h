@@ -8,7 +8,7 @@
 #include "storage/net/chunk_server.h"
 #include "storage/net/peer_local.h"
 #include "storage/net/peer_tcp.h"
-#include "storage/object/repair/repair.h"
+#include "storage/maintain/maintain.h"
 
 struct users_root;
 struct host; /* host.h */

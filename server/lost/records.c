@@ -11,7 +11,7 @@
 #include "server/lost/search.h"
 #include "storage/maintain/operator/browse.h"
 #include "storage/object/doc/doc.h"
-#include "storage/object/lost/nameless.h"
+#include "storage/maintain/lost/nameless.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/protocol/slots.h"
 

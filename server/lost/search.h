@@ -6,8 +6,8 @@
 
 #include "server/host/host.h"
 #include "storage/maintain/lost/label.h"
-#include "storage/object/repair/census.h"
-#include "storage/object/repair/names.h"
+#include "storage/maintain/state/poll.h"
+#include "storage/maintain/state/names.h"
 
 /* A search appends entries until it has no more, or it is `until_ms`. It calls `done` once, perhaps
  * at once. The next answer goes on with `drive` and `cursor`, which begin zeroed. */

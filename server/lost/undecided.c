@@ -1,7 +1,7 @@
 /* undecided.c: names the keys that cannot be decided now, in the status and in `kofn lost list`.
  *
  *   each drive with undecided rows: a page -> the buckets' names, at the first find -> entries */
-#include "storage/object/lost/undecided.h"
+#include "storage/maintain/lost/undecided.h"
 
 #include <errno.h>
 #include <stdlib.h>

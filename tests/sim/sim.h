@@ -27,7 +27,7 @@
 #include "config/base/list.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/index.h"
-#include "storage/object/repair/repair.h"
+#include "storage/maintain/maintain.h"
 #include "storage/object/upload/upload.h"
 
 #define SIM_HOSTS_MAX 8

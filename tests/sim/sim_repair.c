@@ -7,7 +7,7 @@
 #include "config/base/err.h"
 #include "storage/drive/maintain/maintain.h"
 #include "storage/object/quota/limits.h"
-#include "storage/object/repair/impl.h"
+#include "storage/maintain/task/task.h"
 #include "tests/sim/sim.h"
 
 #define REPAIR_TICK_US (1000 * SIM_MS)

@@ -4,7 +4,7 @@
 #define KOFN_SERVER_ADMIN_HEALTH_HEALTH_H
 
 #include "server/admin/request/request.h"
-#include "storage/object/repair/census.h"
+#include "storage/maintain/state/poll.h"
 
 /* ---- local.c: what this host knows without asking ---- */
 

@@ -1,6 +1,6 @@
 /* moves.c: says how far the slots are on their way, and what they wait for.
  *
- * The reasons mirror the rules of storage/object/repair/mover.c. The mover may run on another host,
+ * The reasons mirror the rules of storage/maintain/rebalance/rebalance.c. The mover may run on another host,
  * so they are read off the layout and a census. */
 #include "server/admin/health/moves.h"
 

@@ -2,7 +2,7 @@
 #ifndef KOFN_STORAGE_MAINTAIN_LOST_LABEL_H
 #define KOFN_STORAGE_MAINTAIN_LOST_LABEL_H
 
-#include "storage/object/repair/names.h"
+#include "storage/maintain/state/names.h"
 
 struct lost_name {
   char text[sizeof((struct bucket_info *)0)->name];

@@ -19,9 +19,9 @@
 #include "config/base/log.h"
 #include "storage/maintain/lost/label.h"
 #include "storage/object/bucket/settings.h"
-#include "storage/object/lost/homes.h"
-#include "storage/object/lost/inquest.h"
-#include "storage/object/lost/settings.h"
+#include "storage/maintain/lost/homes.h"
+#include "storage/maintain/lost/check.h"
+#include "storage/maintain/lost/settings.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
 

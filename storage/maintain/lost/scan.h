@@ -5,8 +5,8 @@
 #ifndef KOFN_STORAGE_MAINTAIN_LOST_SCAN_H
 #define KOFN_STORAGE_MAINTAIN_LOST_SCAN_H
 
-#include "storage/object/repair/census.h"
-#include "storage/object/repair/names.h"
+#include "storage/maintain/state/poll.h"
+#include "storage/maintain/state/names.h"
 
 #define SCAN_BUCKETS 0xffff /* as a drive: the buckets' records, which follow the system pool */
 #define SCAN_POOL_END 0xff

@@ -1,0 +1,115 @@
+/* scrub.c: reads every row and chunk of a drive again (docs/repair.md).
+ *
+ * Disks lose sectors that no client reads, and such a loss would show only when another drive has
+ * gone too. A scrub finds it while the others can still make up for it. It also asks the other
+ * holders about each row, so that nothing depends on the queues having been complete.
+ *
+ * A regular scrub begins every four fifths of repair.scrub_every and spreads its pages over one
+ * fifth, so no chunk waits longer than the whole. The drive stores the cursor after each page. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+#include "storage/maintain/task/task.h"
+
+#define SCRUB_PAGE_ROWS 256
+#define SCRUB_RETRY_MS 1000
+
+struct scrub {
+  struct walk walk;
+  struct scrub_state state; /* without its cursor */
+  uint64_t drive_rows, noted_findings;
+};
+
+static bool scrub_is_ahead(const struct repair *r, const struct scrub_state *s,
+                           uint64_t drive_rows) {
+  uint64_t now = env_wall_ms(r->o->env);
+  if ((s->flags & SCRUB_HURRIES) || now < s->started_ms) return false;
+  double share = (double)MIN(s->rows, drive_rows) / (double)(drive_rows + 1);
+  return share * (double)r->options.scrub_every_ms / 5 > (double)(now - s->started_ms);
+}
+
+static void scrub_noted(void *arg) {
+  struct scrub *s = arg;
+  struct walk *w = &s->walk;
+  bool noted = round_reply(&w->round, 0)->err == 0;
+  if (noted && w->cursor_len && !scrub_is_ahead(w->own->repair, &s->state, s->drive_rows)) {
+    walk_page(w);
+    return;
+  }
+  if (noted && !w->cursor_len)
+    log_info("scrub", "%s: the %s has finished: %llu rows, of which %llu had to be mended",
+             w->own->name, s->state.flags & SCRUB_CHUNKS ? "scrub" : "compare",
+             (unsigned long long)s->state.rows, (unsigned long long)s->state.findings);
+  walk_end(w, 0);
+}
+
+static void scrub_page_done(struct walk *w) {
+  struct scrub *s = container_of(w, struct scrub, walk);
+  if (w->err < 0 || w->failed) { /* The next run reads this page again. */
+    walk_end(w, SCRUB_RETRY_MS);
+    return;
+  }
+  struct maintain_request maintain = {
+      .op = MAINTAIN_SCRUB_NOTE,
+      .note = {.scrub_number = s->state.number,
+               .cursor = slice_of(w->cursor, w->cursor_len),
+               .rows = w->entries,
+               .findings = (uint32_t)(w->changed - s->noted_findings)}};
+  s->noted_findings = w->changed;
+  s->state.rows += maintain.note.rows;
+  s->state.findings += maintain.note.findings;
+  walk_tend(w, maintain, scrub_noted);
+}
+
+static bool scrub_entry(struct walk *w, struct peer_work *e) {
+  const struct scrub *s = container_of(w, struct scrub, walk);
+  bool outdated = w->own->scrub_pools.count != w->own->repair->o->map->pool_count;
+  w->failed += outdated;
+  if (outdated || (e->type & (RECORD_BUCKET | RECORD_UPLOAD)) ||
+      !bucket_pools_fill(&w->own->scrub_pools, e))
+    return false;
+  return mend_start(w, e, MEND_SCRUB, s->state.flags);
+}
+
+static void scrub_loaded(void *arg, int err) {
+  struct scrub *s = arg;
+  s->walk.own->scrub_number = err < 0 ? 0 : s->state.number;
+  if (err < 0)
+    walk_end(&s->walk, SCRUB_RETRY_MS);
+  else
+    walk_page(&s->walk);
+}
+
+static void scrub_begun(void *arg) {
+  walk_end(arg, 0);
+}
+
+void scrub_consider(struct own *own, const struct peer_state *state) {
+  struct repair *r = own->repair;
+  const struct scrub_state *now = &state->scrub;
+  uint64_t period = r->options.scrub_every_ms / 5 * 4;
+  /* A start far in the future was dated by a wrong clock. */
+  uint64_t since = MAX(state->wall_ms, now->started_ms) - MIN(state->wall_ms, now->started_ms);
+  bool due = now->flags ? !scrub_is_ahead(r, now, state->rows) : period && since >= period;
+  struct scrub *s = due && r->pace.bandwidth ? walk_new(own, TASK_SCRUB, sizeof *s) : NULL;
+  if (!s) return;
+  struct walk *w = &s->walk;
+  if (!now->flags) {
+    walk_tend(w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
+              scrub_begun);
+    return;
+  }
+  s->state = *now;
+  s->drive_rows = state->rows;
+  w->cursor_len = now->cursor.len;
+  if (w->cursor_len) memcpy(w->cursor, now->cursor.data, w->cursor_len);
+  w->req.work.list = WORK_ALL;
+  w->req.work.limit = SCRUB_PAGE_ROWS;
+  w->entry = scrub_entry;
+  w->page_done = scrub_page_done;
+  if ((own->scrub_number == now->number && own->scrub_pools.count == r->o->map->pool_count) ||
+      !bucket_pools_load(&own->scrub_pools, r->o, scrub_loaded, s))
+    scrub_loaded(s, 0);
+}

@@ -1,0 +1,148 @@
+/* homes.c: see homes.h.
+ *
+ *   every drive's states of the homes -> the register -> compare-and-swap -> wake the mover
+ *
+ * Drives hear only of what the register has said before. It is read after them, so it can be behind
+ * them only if it has lost a write. */
+#include "storage/maintain/lost/homes.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/bucket/move.h"
+#include "storage/object/bucket/push.h"
+#include "storage/object/bucket_cache.h"
+#include "storage/protocol/home.h"
+
+struct homes {
+  struct object_layer *o;
+  struct bucket_info bucket;
+  bool mends;
+  homes_cb cb;
+  void *arg;
+  /* These have a bit for each home of which some drive says so. */
+  uint64_t serving, filling, moved;
+  uint8_t pools[HOMES_MAX + 1];
+  bool deleted;
+  unsigned pending, unheard;
+  struct bucket_write write;
+  struct homes_call {
+    struct peer_call call;
+    struct homes *homes;
+  } calls[];
+};
+
+static uint64_t home_bit(unsigned home) {
+  return UINT64_C(1) << home;
+}
+
+static unsigned home_highest(uint64_t set) {
+  return 63 - (unsigned)__builtin_clzll(set);
+}
+
+static void homes_end(struct homes *h, bool outdated, int err) {
+  h->o->running--;
+  h->cb(h->arg, outdated, err);
+  free(h);
+}
+
+/* Returns false if the register knows all that the drives do, or if no home is left. */
+static bool homes_correct(struct homes *h, struct bucket_info *b) {
+  const unsigned own = home_of(&b->uuid);
+  const bool copies = b->move.phase == MOVE_COPYING || b->move.phase == MOVE_PAUSED;
+  const uint64_t served = h->serving | home_bit(own), kept = served | h->filling;
+  if (h->deleted || !(kept & ~h->moved)) return false;
+  /* In the middle of a switch, the old home is gone and the new one does not serve yet. */
+  const unsigned living = home_highest((served & ~h->moved ? served : kept) & ~h->moved);
+  const unsigned last = MAX(home_highest(kept | h->moved), (unsigned)b->move.home);
+  const bool cancelled = copies && (h->moved & home_bit(b->move.home));
+  if (living < own) return false;
+  if (living == own && (last == own || last == b->move.home) && !cancelled) return false;
+  h->pools[b->move.home] = b->move.pool;
+  h->pools[own] = (uint8_t)b->pool;
+  const unsigned other = last > living ? last : home_highest(served & (home_bit(living) - 1));
+  b->uuid = home_uuid(&b->uuid, living);
+  b->pool = h->pools[living];
+  b->move = (struct bucket_move){other > living ? MOVE_CLEARING : MOVE_SWITCHED, (uint8_t)other,
+                                 h->pools[other]};
+  return b->pool != MAP_POOL_SYSTEM && b->move.pool != MAP_POOL_SYSTEM;
+}
+
+static void homes_pushed(void *arg, int err, const bool *have) {
+  homes_end(arg, true, 0);
+}
+
+/* A drive that hears of a home's end says so in its STATE, and the mover does the rest. */
+static void homes_written(void *arg, const struct object_put_result *result) {
+  struct homes *h = arg;
+  struct bucket_row other = {.info = bucket_other_home(&h->write.row.info), .ver = result->ver};
+  other.info.state = BUCKET_MOVED;
+  bucket_cache_changed(h->o->buckets, slice_str(h->bucket.name));
+  if (result->err < 0 || bucket_push_start(h->o, &other, 1, homes_pushed, h) < 0)
+    homes_end(h, true, result->err);
+}
+
+static void homes_read(void *arg, int err, const struct bucket_row *row) {
+  struct homes *h = arg;
+  struct bucket_info *next = &h->write.row.info;
+  if (err == 0) *next = row->info;
+  const bool outdated = err == 0 && next->state == BUCKET_ACTIVE &&
+                        bucket_is_same(&next->uuid, &h->bucket.uuid) && homes_correct(h, next);
+  if (!outdated || !h->mends) {
+    homes_end(h, outdated, 0);
+    return;
+  }
+  err = h->unheard ? ERR_PEER_DOWN
+                   : bucket_write_start(h->o, &h->write, ROW_PUT, row->etag, homes_written, h);
+  if (err < 0) homes_end(h, true, err);
+}
+
+static void homes_note(struct homes *h, const struct peer_work *e) {
+  const unsigned home = home_of(&e->bucket);
+  uint64_t *set = e->bucket_state == BUCKET_MOVED     ? &h->moved
+                  : e->bucket_state == BUCKET_FILLING ? &h->filling
+                                                      : &h->serving;
+  *set |= home_bit(home);
+  h->deleted |= e->bucket_state == BUCKET_DELETED;
+  if (e->pool < h->o->map->pool_count) h->pools[home] = e->pool;
+}
+
+static void homes_answered(struct peer_call *call) {
+  struct homes *h = container_of(call, struct homes_call, call)->homes;
+  struct byte_reader page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
+  struct peer_work e;
+  int more = call->reply.err;
+  while (more >= 0 && (more = peer_work_next(&page, &e)) == 1)
+    if (bucket_is_same(&e.bucket, &h->bucket.uuid)) homes_note(h, &e);
+  h->unheard -= more == 0;
+  peer_call_release(call);
+  if (--h->pending == 0 && bucket_move_read(h->o, slice_str(h->bucket.name), homes_read, h) < 0)
+    homes_end(h, false, 0);
+}
+
+int homes_inquest_start(struct object_layer *o, const struct bucket_info *bucket, bool mends,
+                        homes_cb cb, void *arg) {
+  struct homes *h = calloc(1, sizeof *h + o->map->drive_count * sizeof *h->calls);
+  if (!h) return -ENOMEM;
+  *h = (struct homes){.o = o, .bucket = *bucket, .mends = mends, .cb = cb, .arg = arg};
+  for (unsigned d = 0; d < o->map->drive_count; d++) {
+    h->unheard += o->used[d];
+    if (!o->used[d] || o->peers[d]->suspect) continue;
+    struct homes_call *c = &h->calls[h->pending++];
+    *c = (struct homes_call){.call.done = homes_answered, .homes = h};
+    c->call.req = (struct peer_request){.verb = PEER_WORK,
+
+                                        .timeout_ms = o->peer_timeout_ms,
+                                        .work = {.list = WORK_STATES,
+                                                 .first_bucket = bucket_identity(&bucket->uuid),
+                                                 .limit = HOMES_MAX + 1}};
+    peer_send(o->peers[d], &c->call);
+  }
+  if (!h->pending) {
+    free(h);
+    return ERR_UNAVAILABLE;
+  }
+  o->running++;
+  return 0;
+}

@@ -1,0 +1,36 @@
+/* undecided.h: finds the keys whose write cannot be decided with the drives that are left.
+ *
+ * Such a write may be chosen, and fewer than Q drives or too few of its chunks are in reach. A GET
+ * of its key answers 503. The search only reads. */
+#ifndef KOFN_STORAGE_MAINTAIN_LOST_UNDECIDED_H
+#define KOFN_STORAGE_MAINTAIN_LOST_UNDECIDED_H
+
+#include "storage/object/layer.h"
+
+#define UNDECIDED_PAGE 32
+#define UNDECIDED_AGE_MS 250 /* A younger write may still be under way. */
+
+struct undecided_page {
+  /* The caller fills these and zeroes the rest. */
+  struct object_layer *o;
+  const bool *votes; /* by drive: those to ask */
+  void (*done)(struct undecided_page *p, int err);
+
+  /* These hold until the next start or the close. Each key is found on one drive only. */
+  struct undecided_key {
+    bool found;
+    struct peer_key_entry entry; /* op_id is zero unless the row is a kept version */
+    struct undecided_page *page;
+  } keys[UNDECIDED_PAGE];
+  struct slice next; /* the cursor; empty after the last page */
+
+  /* The rest is private to undecided.c. */
+  struct peer_call call;
+  unsigned drive, pending;
+};
+
+/* Judges a page of a drive's undecided rows. `from` lives until `done`, which runs once, later. */
+void undecided_page_start(struct undecided_page *p, unsigned drive, struct slice from);
+void undecided_page_close(struct undecided_page *p);
+
+#endif

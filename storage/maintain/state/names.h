@@ -1,0 +1,34 @@
+/* names.h: finds buckets by their uuid, also where their registers have lost their quorum.
+ *
+ * The loss of more than m drives takes the majority of some registers too. Each drive's own rows
+ * are then read instead, so a bucket's settings may be outdated, and it may have been deleted. */
+#ifndef KOFN_STORAGE_MAINTAIN_STATE_NAMES_H
+#define KOFN_STORAGE_MAINTAIN_STATE_NAMES_H
+
+#include "storage/object/object.h"
+
+/* The members are private to names.c. */
+struct bucket_names {
+  struct object_layer *o;
+  const bool *drives;
+  void (*done)(struct bucket_names *n, int err);
+  struct byte_writer sorted;
+  unsigned drive;
+  char name[CONFIG_NAME_BYTES_MAX + 1];
+  struct peer_call call;
+};
+
+/* `done` runs once, later. `drives` marks those to read without a quorum, and lives until then. */
+void bucket_names_load(struct bucket_names *n, struct object_layer *o,
+                       const bool drives[MAP_DRIVES_MAX],
+                       void (*done)(struct bucket_names *n, int err));
+/* Returns NULL for a uuid that no bucket has. */
+const struct bucket_info *bucket_names_find(const struct bucket_names *n, const struct id128 *uuid);
+/* Returns the bucket that has this space in any of its homes, or NULL. */
+const struct bucket_info *bucket_names_find_any(const struct bucket_names *n,
+                                                const struct id128 *space);
+/* Returns the buckets in the order of their uuids, and NULL after the last. */
+const struct bucket_info *bucket_names_at(const struct bucket_names *n, size_t index);
+void bucket_names_close(struct bucket_names *n);
+
+#endif

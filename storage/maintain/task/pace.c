@@ -1,0 +1,99 @@
+/* pace.c: the budget that heal and scrub share on one host.
+ *
+ * With a fixed bandwidth, each byte moves the time at which work may go on. With `auto`, the work
+ * runs at full width while the drives serve few clients. Otherwise it runs narrow, and rests
+ * several times as long as it has worked. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/maintain/task/task.h"
+
+#define PACE_WINDOW_MS 50
+#define PACE_CLIENT_OPS_PER_S 100 /* at all drives together: a few dozen S3 requests */
+#define PACE_REST_TIMES 9
+#define PACE_WORK_MS_MAX 200u
+#define PACE_CREDIT_US 50000u /* A fixed bandwidth may catch up with this much lost time. */
+
+static const unsigned permits_idle[PERMITS] = {128, 8}, permits_busy[PERMITS] = {4, 1};
+
+static uint64_t pace_pause_ms(const struct repair *r) {
+  uint64_t now = env_now_ms(r->o->env), resume = r->pace.resume_us / 1000;
+  return r->stopping || resume <= now ? 0 : resume - now;
+}
+
+static bool pace_has_permit(const struct repair *r, enum permit kind) {
+  const struct pace *p = &r->pace;
+  bool narrow = p->bandwidth == BANDWIDTH_AUTO && p->clients;
+  if (list_empty(&p->waiting[kind])) return false;
+  return r->stopping ||
+         (p->bandwidth && p->held[kind] < (narrow ? permits_busy : permits_idle)[kind]);
+}
+
+static void pace_arm(struct repair *r) {
+  if (pace_has_permit(r, PERMIT_PLACE) || pace_has_permit(r, PERMIT_FILE))
+    env_timer_start(r->o->env, &r->pace.timer, pace_pause_ms(r));
+}
+
+static void pace_grant(struct env_timer *t) {
+  struct repair *r = container_of(t, struct repair, pace.timer);
+  for (enum permit kind = 0; kind < PERMITS; kind++) {
+    while (pace_has_permit(r, kind) && pace_pause_ms(r) == 0) {
+      struct list *first = list_pop_front(&r->pace.waiting[kind]);
+      struct permit_wait *w = container_of(first, struct permit_wait, link);
+      r->pace.held[kind]++;
+      w->granted(w);
+    }
+  }
+  pace_arm(r);
+}
+
+void pace_open(struct repair *r) {
+  r->pace.bandwidth = r->options.bandwidth;
+  r->pace.timer.fire = pace_grant;
+  for (enum permit kind = 0; kind < PERMITS; kind++) list_init(&r->pace.waiting[kind]);
+}
+
+void pace_take(struct repair *r, enum permit kind, struct permit_wait *w) {
+  list_push_back(&r->pace.waiting[kind], &w->link);
+  pace_arm(r);
+}
+
+void pace_give(struct repair *r, enum permit kind) {
+  r->pace.held[kind]--;
+  pace_arm(r);
+}
+
+uint64_t pace_spend(struct repair *r, uint64_t bytes) {
+  struct pace *p = &r->pace;
+  uint64_t now_us = env_now_ms(r->o->env) * 1000;
+  if (p->bandwidth != BANDWIDTH_AUTO) {
+    p->resume_us = MAX(p->resume_us, now_us - MIN(now_us, PACE_CREDIT_US));
+    if (p->bandwidth) p->resume_us += bytes * 1000000 / p->bandwidth;
+  } else if (now_us > p->resume_us) {
+    uint64_t worked_us = MIN(now_us - p->resume_us, PACE_WORK_MS_MAX * 1000);
+    p->resume_us = now_us + (p->clients ? worked_us * PACE_REST_TIMES : 0);
+  }
+  return pace_pause_ms(r);
+}
+
+void pace_heard(struct repair *r, unsigned drive, uint64_t client_ops) {
+  struct pace *p = &r->pace;
+  uint64_t now = env_now_ms(r->o->env), before = p->client_ops[drive];
+  /* The count is stored plus one, so that zero means "never heard". Replies overtake each other,
+   * and a drive that starts again counts from zero. */
+  if (before && client_ops >= before) p->window_ops += client_ops + 1 - before;
+  if (client_ops >= before || client_ops < before / 2) p->client_ops[drive] = client_ops + 1;
+  if (now - p->window_ms < PACE_WINDOW_MS) return;
+  p->clients = p->window_ops * 1000 >= (now - p->window_ms) * PACE_CLIENT_OPS_PER_S;
+  p->window_ops = 0;
+  p->window_ms = now;
+}
+
+void pace_set(struct repair *r, uint64_t bandwidth) {
+  struct pace *p = &r->pace;
+  bool idle = p->bandwidth == BANDWIDTH_AUTO && r->tasks == 0;
+  if (bandwidth != p->bandwidth || idle) p->resume_us = env_now_ms(r->o->env) * 1000;
+  p->bandwidth = bandwidth;
+  pace_arm(r);
+}
