@@ -106,7 +106,7 @@ enum sim_mutant {
   MUTANT_SYNC_WITHOUT_FLOOR,     /* a drive that has synced has forgotten its promises */
   MUTANT_SWEEP_EMPTY_INDEX,      /* a drive that lost its index deletes its chunk files */
   MUTANT_NO_TRACE, /* a drive that has synced says that it has no trace of an older upload */
-  MUTANT_UNDECIDED_IS_WHOLE,      /* the census takes undecided rows for whole ones */
+  MUTANT_UNDECIDED_IS_WHOLE,      /* the poll takes undecided rows for whole ones */
   MUTANT_MOVE_WITHOUT_SYNC,       /* a slot's new drive votes before it has the rows */
   MUTANT_NO_WAVE,                 /* INSTALL retires no wave */
   MUTANT_FENCE_ON_R,              /* R others fence a former drive that lives */

@@ -1,13 +1,13 @@
 /* buckets.c: GET /admin/v1/buckets and POST /admin/v1/buckets/move.
  *
  *   report:  one register or a page of them -> measure their homes -> answer
- *   move:    the register -> its homes -> measure -> census -> does it fit? -> order -> report */
+ *   move:    the register -> its homes -> measure -> poll -> does it fit? -> order -> report */
 #include <stdlib.h>
 
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
-#include "storage/object/bucket/move.h"
 #include "storage/maintain/lost/homes.h"
+#include "storage/object/bucket/move.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/outlook.h"
 
@@ -70,7 +70,7 @@ static void order_send(struct buckets_op *op) {
 }
 
 /* Returns why the copy would not fit, or NULL. A drive that is away gets its share by heal. */
-static json_t *order_refusal(const struct buckets_op *op, const struct census *c) {
+static json_t *order_refusal(const struct buckets_op *op, const struct state_poll *c) {
   const unsigned pool = op->order.pool;
   const uint64_t reserve = op->worker->host->config->drive.reserve_bytes;
   const double slot_bytes = weight_per_slot(op->o, pool, &op->homes[0].used);
@@ -93,10 +93,10 @@ static json_t *order_refusal(const struct buckets_op *op, const struct census *c
   return NULL;
 }
 
-static void order_has_census(void *arg, struct census *c) {
+static void order_has_poll(void *arg, struct state_poll *c) {
   struct buckets_op *op = arg;
   json_t *refusal = order_refusal(op, c);
-  census_close(c);
+  state_poll_close(c);
   if (refusal)
     op_refuse(op, 409, refusal);
   else
@@ -111,7 +111,7 @@ static void order_measured(void *arg) {
                           "counting; `kofn bucket move --force` does not need it"));
     return;
   }
-  int err = census_start(op->o, CENSUS_QUICK, order_has_census, op);
+  int err = state_poll_start(op->o, POLL_QUICK, order_has_poll, op);
   if (err < 0) op_fail(op, err);
 }
 
@@ -238,7 +238,7 @@ static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
   if (!op->order.pending)
     op_measure(op, report_measured);
   else
-    err = homes_inquest_start(op->o, &row->info, false, order_has_homes, op);
+    err = homes_check_start(op->o, &row->info, false, order_has_homes, op);
   if (err < 0) op_fail(op, err);
 }
 

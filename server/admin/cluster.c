@@ -67,14 +67,14 @@ static const char *drive_state_name(const struct moves *m, unsigned d) {
   if (m->map->drives[d].removed && !m->used[d]) return "gone";
   if (m->p->drives[d].status == PLACED_DESTROYED) return "destroyed";
   if (!state_of(m->c, d)) return "away";
-  if (!census_votes(m->c, d)) return "joining";
+  if (!state_poll_votes(m->c, d)) return "joining";
   return m->map->drives[d].removed ? "draining" : "in service";
 }
 
 static void cluster_answer(struct worker *w, struct http_request *req,
                            const struct health *health) {
   struct moves m;
-  admin_moves_count(&m, health->census);
+  admin_moves_count(&m, health->poll);
   json_t *doc = admin_moves_json(w, &m), *drives = json_array();
   for (unsigned d = 0; d < m.map->drive_count; d++)
     json_array_append_new(
@@ -87,5 +87,5 @@ static void cluster_answer(struct worker *w, struct http_request *req,
 }
 
 void admin_cluster(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, CENSUS_QUICK, cluster_answer);
+  admin_health_query(w, req, POLL_QUICK, cluster_answer);
 }

@@ -8,15 +8,15 @@
 
 #define FILL_MAX 0.95 /* The slots of a pool differ a little. */
 
-/* A layout that may follow the census' own. */
+/* A layout that may follow the poll' own. */
 struct draft {
-  const struct census *census;
+  const struct state_poll *poll;
   const struct config *own; /* of this host */
   uint64_t bandwidth;
   const struct cluster_map *map;
   struct placement *next;
   const struct weight *weight;
-  /* The census does not know the drives that are being added. */
+  /* The poll does not know the drives that are being added. */
   bool surveyed[MAP_DRIVES_MAX];
   uint64_t free_bytes[MAP_DRIVES_MAX];
 };

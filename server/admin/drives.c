@@ -39,7 +39,7 @@ static void order_answered(void *arg, unsigned drive, int err, bool last) {
   const struct map_drive *d = &op->worker->objects.map->drives[drive];
   if (!d->gone) json_array_append_new(err == 0 ? op->told : op->silent, admin_text(d->name));
   if (!last) return;
-  if (op->worker->repair) repair_wake(op->worker->repair);
+  if (op->worker->maintenance) runner_wake(op->worker->maintenance);
   admin_answer_json(op->req, 200,
                     json_pack("{s:o, s:o}", "drives", op->told, "drives_not_heard", op->silent));
   free(op);

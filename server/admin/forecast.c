@@ -34,7 +34,7 @@ static void weigh_slots(struct forecast *f) {
     if (pool_is_removed(f->map, pool)) continue;
     double sum = 0, count = 0;
     for (unsigned at = 0; at < partition_count * p->n[pool]; at++) {
-      const struct peer_state *s = state_of(f->draft->census, p->slots[pool][at]);
+      const struct peer_state *s = state_of(f->draft->poll, p->slots[pool][at]);
       if (!s) continue;
       sum += (double)(s->total_bytes - s->free_bytes) / f->drives[p->slots[pool][at]].before;
       count++;
@@ -62,7 +62,7 @@ static void weigh_drives(struct forecast *f) {
 /* Returns the reason why a drive cannot take what it would get, or NULL. */
 static json_t *refusal_of(const struct forecast *f, unsigned drive) {
   const struct load *l = &f->drives[drive];
-  const struct peer_state *s = state_of(f->draft->census, drive);
+  const struct peer_state *s = state_of(f->draft->poll, drive);
   uint64_t reserve = f->draft->own->drive.reserve_bytes;
   double size = f->draft->next->drives[drive].size_mib * MIB, room = size * FILL_MAX;
   if (l->bytes_in == 0 || size == 0) return NULL;
@@ -151,7 +151,7 @@ static json_t *survived_json(struct survived s) {
 static struct outlook pool_outlook(const struct forecast *f, unsigned pool) {
   struct outlook o = outlook_of(f->map, f->draft->next, pool, f->absent);
   if (pool < f->now->pool_count) /* The draft may have other zones. */
-    o.before = outlook_now(f->now, f->draft->census->placement, pool, f->absent);
+    o.before = outlook_now(f->now, f->draft->poll->placement, pool, f->absent);
   return o;
 }
 
@@ -182,16 +182,16 @@ static json_t *drive_json(const struct forecast *f, unsigned drive) {
 }
 
 json_t *draft_forecast(const struct draft *d) {
-  struct forecast f = {d, d->census->map, d->map};
+  struct forecast f = {d, d->poll->map, d->map};
   json_t *pools = json_array(), *drives = json_array(), *refusal = NULL;
   double of_host[MAP_HOSTS_MAX] = {0}, bytes = 0, most = 0;
   uint64_t rate = MIN(d->bandwidth, HOST_BYTES_PER_S);
   weigh_slots(&f);
   weigh_drives(&f);
-  layout_drives_used(d->census->placement, f.absent);
+  layout_drives_used(d->poll->placement, f.absent);
   for (unsigned i = 0; i < f.map->drive_count; i++) {
     bool listed = f.absent[i] || is_member(f.map, i);
-    f.absent[i] = f.absent[i] && !state_of(d->census, i);
+    f.absent[i] = f.absent[i] && !state_of(d->poll, i);
     if (listed) json_array_append_new(drives, drive_json(&f, i));
     if (!refusal) refusal = refusal_of(&f, i);
     bytes += f.drives[i].bytes_in;

@@ -26,8 +26,8 @@ admin_route_fn admin_user_change, admin_key_change;                            /
 /* Answers like a GET of admin_quota, but only about the key's own user and buckets. */
 void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key);
 /* Adds the keys that cannot be decided to a status, and answers with it, perhaps later. */
-void admin_answer_with_undecided(struct worker *w, struct http_request *req, const struct census *c,
-                                 json_t *status);
+void admin_answer_with_undecided(struct worker *w, struct http_request *req,
+                                 const struct state_poll *c, json_t *status);
 
 /* Returns the drive that ?drive= names, ALL_DRIVES without one, or an error that it has
  * answered. */

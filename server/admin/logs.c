@@ -104,5 +104,5 @@ static void support_answer(struct worker *w, struct http_request *req,
 }
 
 void admin_support(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, CENSUS_PATIENT, support_answer);
+  admin_health_query(w, req, POLL_PATIENT, support_answer);
 }

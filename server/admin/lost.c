@@ -25,7 +25,7 @@ _Static_assert(SCAN_POOL_END >= SEARCHES_OVER, "no search follows a repair");
 struct lost {
   struct worker *worker;
   struct http_request *req;
-  struct census *census;
+  struct state_poll *poll;
   bool serving[MAP_DRIVES_MAX];
   struct bucket_names buckets;
   json_t *entries;
@@ -33,7 +33,7 @@ struct lost {
   struct lost_search search;
 };
 
-static void lost_name_buckets(void *arg, struct census *c);
+static void lost_name_buckets(void *arg, struct state_poll *c);
 static void lost_scan(struct bucket_names *names, int err);
 static void lost_scanned(struct lost_scan *scan, int err);
 static void lost_search(struct lost *l);
@@ -92,14 +92,14 @@ void admin_lost(struct worker *w, struct http_request *req) {
       .done = lost_scanned,
       .at = {from[0], repairs ? SCAN_BUCKETS : load_be16(from + 1), len / 2 - 3}};
   memcpy(l->scan.at.cursor, from + 3, l->scan.at.cursor_len);
-  if (census_start(&w->objects, CENSUS_PROBING, lost_name_buckets, l) < 0)
+  if (state_poll_start(&w->objects, POLL_PROBING, lost_name_buckets, l) < 0)
     lost_finish(l, "out of memory");
 }
 
-static void lost_name_buckets(void *arg, struct census *c) {
+static void lost_name_buckets(void *arg, struct state_poll *c) {
   struct lost *l = arg;
-  l->scan.census = l->census = c;
-  for (unsigned d = 0; d < c->map->drive_count; d++) l->serving[d] = census_votes(c, d);
+  l->scan.poll = l->poll = c;
+  for (unsigned d = 0; d < c->map->drive_count; d++) l->serving[d] = state_poll_votes(c, d);
   bucket_names_load(&l->buckets, c->o, l->serving, lost_scan);
 }
 
@@ -116,7 +116,7 @@ static void lost_scanned(struct lost_scan *scan, int err) {
   struct lost *l = container_of(scan, struct lost, scan);
   if (err < 0) {
     lost_finish(l, err == ERR_PEER_DOWN ? DRIVE_SILENT : err_words(err));
-  } else if (scan->at.pool < l->census->map->pool_count) {
+  } else if (scan->at.pool < l->poll->map->pool_count) {
     lost_finish(l, NULL);
   } else {
     scan->at.pool = MAX(scan->at.pool, (unsigned)SEARCH_UNDECIDED);
@@ -134,7 +134,7 @@ static void lost_search(struct lost *l) {
     return;
   }
   l->search = (struct lost_search){
-      l->worker,        l->census,     &l->buckets,        l->entries,
+      l->worker,        l->poll,       &l->buckets,        l->entries,
       l->scan.until_ms, lost_searched, .drive = at->drive, .cursor_len = at->cursor_len};
   memcpy(l->search.cursor, at->cursor, at->cursor_len);
   searches[at->pool - SEARCH_UNDECIDED](&l->search);
@@ -168,11 +168,11 @@ static void lost_finish(struct lost *l, const char *failure) {
         l->req, 200,
         json_pack("{s:O, s:i, s:i, s:i, s:s*}", "entries", l->entries, "partitions_not_heard",
                   (int)l->scan.partitions_unread, "partitions", (int)partition_count,
-                  "record_partitions_unread", (int)lost_record_partitions(l->census), "next",
+                  "record_partitions_unread", (int)lost_record_partitions(l->poll), "next",
                   at->pool < SEARCHES_OVER ? hex : NULL));
   json_decref(l->entries);
   bucket_names_close(&l->buckets);
-  census_close(l->census);
+  state_poll_close(l->poll);
   free(l);
 }
 
@@ -194,8 +194,8 @@ static void status_searched(struct lost_search *s, int err) {
   free(op);
 }
 
-void admin_answer_with_undecided(struct worker *w, struct http_request *req, const struct census *c,
-                                 json_t *status) {
+void admin_answer_with_undecided(struct worker *w, struct http_request *req,
+                                 const struct state_poll *c, json_t *status) {
   struct status_search *op = malloc(sizeof *op);
   if (!op) {
     admin_answer_json(req, 200, status);
@@ -203,7 +203,7 @@ void admin_answer_with_undecided(struct worker *w, struct http_request *req, con
   }
   *op = (struct status_search){.req = req, .doc = status};
   op->search = (struct lost_search){.worker = w,
-                                    .census = c,
+                                    .poll = c,
                                     .entries = json_array(),
                                     .until_ms = env_now_ms(c->o->env) + STATUS_MS,
                                     .done = status_searched};

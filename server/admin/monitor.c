@@ -13,7 +13,7 @@ static void ready_for_room(struct worker *w, struct http_request *req, const str
   const struct cluster_map *map = w->objects.map;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
-    unsigned writable = admin_pool_writable(w, p->census, i);
+    unsigned writable = admin_pool_writable(w, p->poll, i);
     if (writable >= map->pools[i].w) continue;
     char words[256];
     snprintf(words, sizeof words,
@@ -84,7 +84,7 @@ void admin_ready(struct worker *w, struct http_request *req) {
     return;
   }
   if (for_write)
-    admin_health_query(w, req, CENSUS_QUICK, ready_for_room);
+    admin_health_query(w, req, POLL_QUICK, ready_for_room);
   else
     admin_answer_words(req, 200, "ready");
 }
@@ -100,5 +100,5 @@ static void metrics_answer(struct worker *w, struct http_request *req,
 }
 
 void admin_metrics(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, CENSUS_PATIENT, metrics_answer);
+  admin_health_query(w, req, POLL_PATIENT, metrics_answer);
 }

@@ -13,8 +13,8 @@
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
 #include "storage/cluster/survey.h"
-#include "storage/object/doc/layout.h"
 #include "storage/maintain/rebalance/removal.h"
+#include "storage/object/doc/layout.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
 
@@ -37,7 +37,7 @@ struct plan {
 
   struct plan_attempt {
     struct env_work work;
-    struct census *census;
+    struct state_poll *poll;
     struct cluster_map *merged;
     struct draft draft;
     int err;
@@ -52,7 +52,7 @@ struct plan {
 static void plan_body_read(void *arg, int err, size_t len);
 static void plan_weighed(struct weight *weight);
 static void plan_ask_drives(struct env_timer *timer);
-static void plan_draft(void *arg, struct census *c);
+static void plan_draft(void *arg, struct state_poll *c);
 static void plan_surveyed(void *arg, const struct surveyed_drive *found);
 static void plan_assign(struct env_work *work);
 static void plan_assigned(struct env_work *work);
@@ -63,7 +63,7 @@ static void plan_stored(void *arg, int err);
 static void plan_finish(struct env_timer *timer);
 
 static void plan_forget_attempt(struct plan *p) {
-  census_close(p->attempt.census);
+  state_poll_close(p->attempt.poll);
   cluster_map_free(p->attempt.merged);
   placement_free(p->attempt.draft.next);
   json_decref(p->attempt.forecast);
@@ -98,17 +98,17 @@ static uint32_t mib_of(uint64_t bytes) {
 }
 
 static void draft_drives(struct draft *d, const struct config *wanted) {
-  const struct cluster_map *now = d->census->map;
+  const struct cluster_map *now = d->poll->map;
   bool used[MAP_DRIVES_MAX];
   layout_drives_used(d->next, used);
   for (unsigned i = 0; i < d->map->drive_count; i++) {
-    const struct peer_state *state = state_of(d->census, i);
+    const struct peer_state *state = state_of(d->poll, i);
     struct placed_drive *placed = &d->next->drives[i];
     if (now->drives[i].removed && !used[i]) { /* Another disk may take its name. */
       placed->status = PLACED_IN;
       placed->size_mib = 0;
     }
-    if (census_votes(d->census, i)) placed->status = PLACED_IN; /* The mover may not know yet. */
+    if (state_poll_votes(d->poll, i)) placed->status = PLACED_IN; /* The mover may not know yet. */
     if (state && state->total_bytes) placed->size_mib = mib_of(state->total_bytes);
     if (!state && used[i] && d->map->drives[i].removed && placed->status == PLACED_IN)
       placed->status = PLACED_OUT;
@@ -125,7 +125,7 @@ static void draft_drives(struct draft *d, const struct config *wanted) {
 }
 
 static bool draft_adds(const struct draft *d, unsigned drive) {
-  const struct cluster_map *now = d->census->map;
+  const struct cluster_map *now = d->poll->map;
   return !d->map->drives[drive].removed && (drive >= now->drive_count || now->drives[drive].gone);
 }
 
@@ -150,7 +150,7 @@ static int draft_copies(struct plan *p) {
 
 /* Notes a refusal if a W rises beyond the drives that take writes now. */
 static void draft_quorums(struct plan *p) {
-  const struct census *c = p->attempt.census;
+  const struct state_poll *c = p->attempt.poll;
   bool up[MAP_DRIVES_MAX];
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++) up[d] = state_of(c, d) != NULL;
   for (unsigned i = MAP_POOL_SYSTEM + 1; i < c->map->pool_count; i++) {
@@ -200,7 +200,7 @@ static int draft_members(struct plan *p) {
 static int draft_destruction(struct plan *p) {
   struct draft *d = &p->attempt.draft;
   d->next->drives[p->destroyed].status = PLACED_DESTROYED;
-  if (!state_of(d->census, p->destroyed) && !admin_drive_up(p->worker, p->destroyed)) return 0;
+  if (!state_of(d->poll, p->destroyed) && !admin_drive_up(p->worker, p->destroyed)) return 0;
   snprintf(
       p->attempt.error.text, sizeof p->attempt.error.text,
       "%.700s answers, so it is not destroyed; to drain it, leave it out of the file for `kofn "
@@ -291,19 +291,19 @@ static void plan_weighed(struct weight *weight) {
 static void plan_ask_drives(struct env_timer *timer) {
   struct plan *p = container_of(timer, struct plan, timer);
   plan_forget_attempt(p);
-  if (census_start(&p->worker->objects, CENSUS_PROBING, plan_draft, p) < 0)
+  if (state_poll_start(&p->worker->objects, POLL_PROBING, plan_draft, p) < 0)
     plan_refuse(p, 503, "out of memory");
 }
 
-static void plan_draft(void *arg, struct census *c) {
+static void plan_draft(void *arg, struct state_poll *c) {
   struct plan *p = arg;
   const struct worker *w = p->worker;
-  p->attempt.census = c;
+  p->attempt.poll = c;
   p->attempt.work =
       (struct env_work){plan_assign, plan_assigned, .cost_bytes = PLACEMENT_BYTES_MAX};
-  p->attempt.draft =
-      (struct draft){c,      w->host->config,           w->repair ? repair_bandwidth(w->repair) : 0,
-                     c->map, layout_next(c->placement), &p->weight};
+  p->attempt.draft = (struct draft){
+      c,      w->host->config,           w->maintenance ? runner_bandwidth(w->maintenance) : 0,
+      c->map, layout_next(c->placement), &p->weight};
   int err = !p->attempt.draft.next ? -ENOMEM : p->wanted ? draft_members(p) : draft_destruction(p);
   const bool surveys = err == 0 && draft_adds_any(&p->attempt.draft);
   if (surveys)
@@ -353,8 +353,8 @@ static void plan_assign(struct env_work *work) {
 static void plan_assigned(struct env_work *work) {
   struct plan *p = container_of(work, struct plan, attempt.work);
   const char *refusal = json_string_value(json_object_get(p->attempt.forecast, "refusal"));
-  p->attempt.removal = (struct removal){p->attempt.census, p->attempt.draft.map, p->stores,
-                                        p->force, .done = plan_store};
+  p->attempt.removal = (struct removal){p->attempt.poll, p->attempt.draft.map, p->stores, p->force,
+                                        .done = plan_store};
   if (p->attempt.err < 0)
     plan_refuse(p, 503, err_words(p->attempt.err));
   else if (p->stores && refusal && !p->force)
@@ -366,7 +366,7 @@ static void plan_assigned(struct env_work *work) {
 /* Asks one host after the other, if a closed pool makes their layouts matter. */
 static void plan_ask_hosts(struct plan *p) {
   struct removal *r = &p->attempt.removal;
-  const struct cluster_map *map = r->census->map;
+  const struct cluster_map *map = r->poll->map;
   for (; p->attempt.asked < map->host_count; p->attempt.asked++) {
     struct peer_host *peer = p->worker->peer_hosts[p->attempt.asked];
     if (p->attempt.asked == map->self) {
@@ -374,7 +374,7 @@ static void plan_ask_hosts(struct plan *p) {
     } else if (!peer || !peer_host_connected(peer)) {
       r->layout_of[p->attempt.asked] = REMOVAL_SILENT;
     } else if (removal_needs_layouts(r)) {
-      peer_host_control(peer, cluster_layout_in_use_request(), r->census->o->peer_timeout_ms,
+      peer_host_control(peer, cluster_layout_in_use_request(), r->poll->o->peer_timeout_ms,
                         plan_host_answered, p);
       return;
     }

@@ -16,9 +16,9 @@ static json_t *count_json(uint64_t count) {
 }
 
 static void status_drive_health(const struct health *p, unsigned drive, json_t *out) {
-  const struct peer_state *s = &p->census->drives[drive].state;
+  const struct peer_state *s = &p->poll->drives[drive].state;
   const struct scrub_state *scrub = &s->scrub;
-  if (!p->census->drives[drive].heard) return;
+  if (!p->poll->drives[drive].heard) return;
   json_object_set_new(out, "full", json_boolean(s->full));
   json_object_set_new(out, "index_full", json_boolean(s->index_full));
   json_object_set_new(out, "free_bytes", count_json(s->free_bytes));
@@ -36,7 +36,7 @@ static void status_pool_health(const struct worker *w, const struct health *p, u
                                json_t *out) {
   const struct map_pool *mp = &w->objects.map->pools[pool];
   const struct pool_health *h = &p->pools[pool];
-  int writable = (int)admin_pool_writable(w, p->census, pool);
+  int writable = (int)admin_pool_writable(w, p->poll, pool);
   /* Every request also reads its bucket and its user. */
   const int records = p->pools[MAP_POOL_SYSTEM].reads_survive;
   json_t *by_spare = json_array();
@@ -54,7 +54,7 @@ static void status_pool_health(const struct worker *w, const struct health *p, u
 }
 
 static json_t *status_heal(const struct worker *w, const struct health *p) {
-  uint64_t bandwidth = w->repair ? repair_bandwidth(w->repair) : 0,
+  uint64_t bandwidth = w->maintenance ? runner_bandwidth(w->maintenance) : 0,
            open = p->queued - MIN(p->aside, p->queued);
   json_t *left = open && p->healed_per_hour ? count_json(DIV_UP(open * 3600, p->healed_per_hour))
                                             : json_null();
@@ -212,11 +212,11 @@ static void status_answer(struct worker *w, struct http_request *req, const stru
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
   json_object_set_new(doc, "heal", status_heal(w, health));
-  json_object_set_new(doc, "moves", admin_moves_status(w, health->census));
+  json_object_set_new(doc, "moves", admin_moves_status(w, health->poll));
   json_object_set_new(doc, "bucket_moves", status_bucket_moves(map, health->use));
-  admin_answer_with_undecided(w, req, health->census, doc);
+  admin_answer_with_undecided(w, req, health->poll, doc);
 }
 
 void admin_status(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, CENSUS_PATIENT, status_answer);
+  admin_health_query(w, req, POLL_PATIENT, status_answer);
 }

@@ -74,7 +74,7 @@ int worker_adopt(struct worker *w) {
     err = object_layer_open(o);
   } else if (err == 0 && p != o->placement) {
     err = object_layer_adopt(o, map, p);
-    if (w->repair) repair_wake(w->repair);
+    if (w->maintenance) runner_wake(w->maintenance);
   }
   if (err == 0 && w->layout_number != p->number) adopt_report(w);
   placement_free(p);

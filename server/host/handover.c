@@ -12,24 +12,25 @@
 
 /* Returns true if these objects need this host now, and will not once they are healed. Of this
  * host's drives, only the first holder counts them. */
-static bool tally_needs_us(const struct census *c, unsigned drive, const struct heal_tally *t) {
+static bool tally_needs_us(const struct state_poll *c, unsigned drive, const struct heal_tally *t) {
   if (!t->has_data || t->pool >= c->map->pool_count) return false;
   const struct map_pool *pool = &c->map->pools[t->pool];
   const uint16_t *drives = placement_slots(c->placement, t->pool, t->partition);
   uint32_t ours = 0, theirs = 0;
   for (unsigned s = 0; s < pool->n; s++)
-    if (census_votes(c, drives[s])) *(c->o->peers[drives[s]]->local ? &ours : &theirs) |= 1u << s;
+    if (state_poll_votes(c, drives[s]))
+      *(c->o->peers[drives[s]]->local ? &ours : &theirs) |= 1u << s;
   ours &= ~t->missing;
   return ours && drives[__builtin_ctz(ours)] == drive && slots_count(theirs) >= pool->d &&
          slots_count(theirs & ~t->missing) < pool->d &&
          slots_count((ours | theirs) & ~t->missing) >= pool->d;
 }
 
-static uint64_t objects_needing_us(const struct census *c) {
+static uint64_t objects_needing_us(const struct state_poll *c) {
   uint64_t count = 0;
   struct heal_tally t;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
-    if (!c->o->peers[d]->local || !census_votes(c, d)) continue;
+    if (!c->o->peers[d]->local || !state_poll_votes(c, d)) continue;
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     while (heal_tally_next(&r, &t))
       if (tally_needs_us(c, d, &t)) count += t.count;
@@ -41,12 +42,12 @@ static void handover_end(struct handover *h) {
   __atomic_store_n(&h->worker->host->handed_over, true, __ATOMIC_RELAXED);
 }
 
-static void handover_counted(void *arg, struct census *c) {
+static void handover_counted(void *arg, struct state_poll *c) {
   struct handover *h = arg;
   struct env *env = h->worker->objects.env;
   const uint64_t now = env_now_ms(env);
   const unsigned long long count = objects_needing_us(c);
-  census_close(c);
+  state_poll_close(c);
   if (count && h->least == UINT64_MAX)
     log_info("server", "waiting for the heal of %llu objects and parts that need this host", count);
   if (count < h->least) {
@@ -68,7 +69,7 @@ static void handover_counted(void *arg, struct census *c) {
 static void handover_count(struct env_timer *t) {
   struct handover *h = container_of(t, struct handover, timer);
   struct object_layer *o = &h->worker->objects;
-  if (census_start(o, CENSUS_PATIENT, handover_counted, h) < 0) handover_end(h);
+  if (state_poll_start(o, POLL_PATIENT, handover_counted, h) < 0) handover_end(h);
 }
 
 void handover_start(struct handover *h, struct worker *w, uint64_t deadline_ms) {

@@ -129,7 +129,7 @@ static int worker_open_servers(struct worker *w) {
   sweeps = !getenv("KOFN_TEST_NO_SWEEP");
 #endif
   if (sweeps) err = object_sweep_start(&w->objects, &w->sweep);
-  struct repair_options repair = {
+  struct runner_options options = {
       s->repair.bandwidth_bytes,
       s->repair.scrub_every_ms,
       EPOCH_GRACE_MS,
@@ -137,7 +137,7 @@ static int worker_open_servers(struct worker *w) {
       .bucket_grace_ms = BUCKET_CACHE_FRESH_MS + BUCKET_CACHE_FRESH_MS / 4,
       .replace_after_ms = s->cluster.replace_after_ms,
       .wave_rows = WAVE_ROWS};
-  if (err == 0) err = repair_start(&w->objects, &repair, &w->repair);
+  if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);
   return err < 0 ? err : lifecycle_start(&w->s3, &w->lifecycle);
@@ -281,9 +281,9 @@ static void worker_advance(struct worker_run *run) {
           lifecycle_stop(TAKE(w->lifecycle), worker_one_closed, run);
         }
         env_timer_stop(w->objects.env, &w->refresh);
-        if (w->repair) {
+        if (w->maintenance) {
           run->closing++;
-          repair_stop(TAKE(w->repair), worker_one_closed, run);
+          runner_stop(TAKE(w->maintenance), worker_one_closed, run);
         }
         if (!w->sweep) break;
         run->closing++;

@@ -5,10 +5,10 @@
 
 #include "server/s3/report/report.h"
 #include "storage/cluster/cluster.h"
+#include "storage/maintain/maintain.h"
 #include "storage/net/chunk_server.h"
 #include "storage/net/peer_local.h"
 #include "storage/net/peer_tcp.h"
-#include "storage/maintain/maintain.h"
 
 struct users_root;
 struct host; /* host.h */
@@ -28,7 +28,7 @@ struct worker {
   struct http_server *s3_server, *admin_server, *console_server;
   struct chunk_server *chunk_server;
   struct object_sweep *sweep;
-  struct repair *repair;
+  struct runner *maintenance;
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
   bool reads_catalogue;
   struct env_timer refresh; /* of the local peers */

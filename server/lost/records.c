@@ -9,9 +9,9 @@
 #include "server/access/users.h"
 #include "server/access/users_record.h"
 #include "server/lost/search.h"
+#include "storage/maintain/lost/nameless.h"
 #include "storage/maintain/operator/browse.h"
 #include "storage/object/doc/doc.h"
-#include "storage/maintain/lost/nameless.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/protocol/slots.h"
 
@@ -21,21 +21,21 @@ struct sight {
   bool hopes;     /* A drive that is away and not given up may have more. */
 };
 
-static struct sight sight_of(const struct census *c, unsigned partition) {
+static struct sight sight_of(const struct state_poll *c, unsigned partition) {
   const uint16_t *drives = placement_slots(c->placement, MAP_POOL_SYSTEM, partition);
   const uint32_t arriving = placement_arriving(c->placement, MAP_POOL_SYSTEM, partition);
   struct sight s = {.hopes = arriving};
   for (unsigned i = 0; i < c->placement->n[MAP_POOL_SYSTEM]; i++) {
-    if (census_votes(c, drives[i]))
+    if (state_poll_votes(c, drives[i]))
       s.votes |= 1u << i & ~arriving;
-    else if (!census_written_off(c, drives[i]))
+    else if (!state_poll_written_off(c, drives[i]))
       s.hopes = true;
   }
   s.too_few = slots_count(s.votes) < c->map->pools[MAP_POOL_SYSTEM].r;
   return s;
 }
 
-unsigned lost_record_partitions(const struct census *c) {
+unsigned lost_record_partitions(const struct state_poll *c) {
   unsigned count = 0;
   for (unsigned part = 0; part < partition_count; part++) count += sight_of(c, part).too_few;
   return count;
@@ -48,7 +48,7 @@ static void buckets_found(void *arg, const struct nameless_result *result) {
   struct lost_search *s = arg;
   bool waits = false;
   for (unsigned part = 0; part < partition_count; part++) {
-    const struct sight sight = sight_of(s->census, part);
+    const struct sight sight = sight_of(s->poll, part);
     waits = waits || (sight.too_few && sight.hopes);
   }
   for (size_t i = 0; i < result->count; i++) {
@@ -68,7 +68,7 @@ static void buckets_found(void *arg, const struct nameless_result *result) {
 void lost_search_buckets(struct lost_search *s) {
   struct id128 from = {{0}};
   memcpy(&from, s->cursor, MIN(s->cursor_len, sizeof from));
-  int err = nameless_search_start(s->census, s->buckets, &from, s->until_ms, buckets_found, s);
+  int err = nameless_search_start(s->poll, s->buckets, &from, s->until_ms, buckets_found, s);
   if (err < 0) s->done(s, err);
 }
 
@@ -85,7 +85,7 @@ static void users_next(struct users_walk *w);
 
 static void users_end(struct users_walk *w, int err) {
   struct lost_search *s = w->search;
-  s->more = s->drive < s->census->map->drive_count;
+  s->more = s->drive < s->poll->map->drive_count;
   free(w);
   s->done(s, err);
 }
@@ -94,8 +94,7 @@ static void users_end(struct users_walk *w, int err) {
 static void user_read(void *arg, int err, const struct row *row) {
   struct users_walk *w = arg;
   const struct lost_search *s = w->search;
-  const struct sight sight =
-      sight_of(s->census, placement_partition(&users_set, slice_str(w->user)));
+  const struct sight sight = sight_of(s->poll, placement_partition(&users_set, slice_str(w->user)));
   if (err == ERR_NO_SUCH_KEY || (err < 0 && sight.too_few)) {
     const bool waits = err != ERR_NO_SUCH_KEY && (sight.hopes || sight.votes);
     json_t *entry = lost_entry(lost_name_of(s->buckets, &users_set).text, slice_str(w->user),
@@ -126,8 +125,8 @@ static void key_record_read(void *arg, int err, struct slice text, const char *e
 /* The first drive of a key that votes speaks for it. */
 static bool users_has_turn(const struct lost_search *s, struct slice key) {
   const unsigned part = placement_partition(&users_set, key);
-  const uint16_t *drives = placement_slots(s->census->placement, MAP_POOL_SYSTEM, part);
-  const struct sight sight = sight_of(s->census, part);
+  const uint16_t *drives = placement_slots(s->poll->placement, MAP_POOL_SYSTEM, part);
+  const struct sight sight = sight_of(s->poll, part);
   return !sight.too_few && drives[slots_first(sight.votes)] == s->drive;
 }
 
@@ -149,8 +148,8 @@ static void users_listed(struct next_key *next, int err, struct slice key) {
 static void users_next(struct users_walk *w) {
   struct lost_search *s = w->search;
   struct object_layer *o = &s->worker->objects;
-  const unsigned count = s->census->map->drive_count;
-  for (; s->drive < count && !census_votes(s->census, s->drive); s->drive++) s->cursor_len = 0;
+  const unsigned count = s->poll->map->drive_count;
+  for (; s->drive < count && !state_poll_votes(s->poll, s->drive); s->drive++) s->cursor_len = 0;
   if (s->drive >= count || env_now_ms(o->env) > s->until_ms) {
     users_end(w, 0);
     return;

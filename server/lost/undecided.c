@@ -86,7 +86,7 @@ static void walk_judged(struct undecided_page *p, int err) {
 }
 
 void lost_search_undecided(struct lost_search *s) {
-  const struct census *c = s->census;
+  const struct state_poll *c = s->poll;
   uint64_t age_ms = SWEPT_MS;
   struct walk *w = calloc(1, sizeof *w);
   if (!w) {
@@ -97,7 +97,7 @@ void lost_search_undecided(struct lost_search *s) {
   w->page = (struct undecided_page){.o = c->o, .votes = w->votes, .done = walk_judged};
   w->drive_count = object_layer_level(c->o) >= LEVEL_REPAIR ? c->map->drive_count : 0;
   for (unsigned d = 0; d < w->drive_count; d++) {
-    w->votes[d] = census_votes(c, d);
+    w->votes[d] = state_poll_votes(c, d);
     if (c->o->used[d] && !w->votes[d]) age_ms = 0;
   }
   for (unsigned d = 0; d < w->drive_count; d++)

@@ -2,7 +2,7 @@
  *
  * An empty directory may also be the mount point of a disk that is not mounted. The hosts therefore
  * remember how far each drive lay below its mount point, and take no directory that lies deeper.
- * The new disk has no vote until storage/object/repair/rejoin.c has filled it. */
+ * The new disk has no vote until storage/maintain/heal/sync.c has filled it. */
 #include <stdlib.h>
 
 #include "config/base/err.h"

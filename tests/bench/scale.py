@@ -16,7 +16,7 @@ DRIVES_PER_HOST = 10
 WORKERS = 2
 SETTINGS = "index_map_bytes: 16MiB"  # Each drive allocates a quarter of this ahead: 4 GiB for 1,000 drives.
 START_SECONDS = 600
-IDLE_SECONDS = 16  # the longest pause of a census
+IDLE_SECONDS = 16  # the longest pause between two polls of the drives
 REQUESTS = 2000
 
 

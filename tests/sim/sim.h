@@ -206,7 +206,7 @@ struct sim_gateway {
   struct sim_conn conns[SIM_HOSTS_MAX];
   struct list flights;
   struct object_sweep *sweep;
-  struct repair *repair;
+  struct runner *maintenance;
   bool sweep_stopped;
 };
 
@@ -445,7 +445,7 @@ struct sim {
   struct sim_event bucket_event;
   uint64_t inline_max, append_max, trash_delay_ms;
   uint64_t purge_after_ms;
-  struct repair_options repair;
+  struct runner_options maintenance;
   unsigned page_entries; /* A drive ends a page of WORK after so many; 0: as it is asked. */
   double late;           /* the share of requests that arrive after purge_after_ms */
 
@@ -622,7 +622,7 @@ const struct bucket_info *client_bucket(struct sim *s);
 void repair_calm(struct sim *s);
 void repair_scrub_rotten(struct sim *s, bool first);
 bool repair_says_whole(struct sim *s);
-/* Runs until a census says that all is whole, and checks on the disks that this is true. */
+/* Runs until a poll says that all is whole, and checks on the disks that this is true. */
 void repair_check_whole(struct sim *s);
 /* Runs until nothing is left that should have been purged. */
 void repair_check_purged(struct sim *s);

@@ -236,7 +236,7 @@ static const struct {
     M(QUOTA_IGNORES_UNDECIDED, "quota_ignores_undecided", "quota_race",
       "a write is forgotten between its ack and its flag"),
     M(UNDECIDED_IS_WHOLE, "undecided_is_whole", "census_before_commit",
-      "the census takes undecided rows for whole ones"),
+      "the poll takes undecided rows for whole ones"),
     M(DAMAGED_IS_GONE, "damaged_is_gone", "two_damaged_chunks",
       "a damaged chunk is given up before it is rebuilt"),
     M(TWO_HEALERS, "two_healers", "version amend rot", "two rebuilds of one chunk run at once"),

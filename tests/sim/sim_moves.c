@@ -12,7 +12,7 @@ static void adopt_fire(struct sim_event *e) {
   if (!gw || gw->dead || gw->o.placement == h->placement) return;
   SIM_TRACE(s, "n%u adopts number %u, wave %u", h->index, h->placement->number, h->placement->wave);
   SIM_CHECK(object_layer_adopt(&gw->o, copies_map(s, h->placement), h->placement) == 0);
-  repair_wake(gw->repair);
+  runner_wake(gw->maintenance);
   for (unsigned i = 0; i < s->host_count; i++)
     if (!s->cut[h->index][i] && (s->calm || sim_chance(s, 0.8)))
       moves_hear(&s->hosts[i], h->placement);
@@ -114,7 +114,7 @@ void moves_settle(struct sim *s) {
   const struct placement *seen = s->layout->placement;
   while (!s->failed && seen != s->placement) {
     seen = s->placement;
-    sim_run_until(s, s->now_us + (s->repair.replace_after_ms + 8000) * SIM_MS);
+    sim_run_until(s, s->now_us + (s->maintenance.replace_after_ms + 8000) * SIM_MS);
     /* A new drive may be waiting out a request that was lost before the faults stopped. */
     bool arriving = false;
     for (unsigned d = 0; d < s->drive_count; d++) arriving = arriving || seen->drives[d].arriving;

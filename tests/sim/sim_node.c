@@ -374,7 +374,7 @@ struct sim_gateway *gateway_new(struct sim_host *h) {
   SIM_CHECK(object_layer_adopt(&gw->o, copies_map(s, h->placement), h->placement) == 0);
   net_gateway_open(gw);
   SIM_CHECK(object_sweep_start(&gw->o, &gw->sweep) == 0);
-  SIM_CHECK(repair_start(&gw->o, &s->repair, &gw->repair) == 0);
+  SIM_CHECK(maintenance_start(&gw->o, &s->maintenance, &gw->maintenance) == 0);
   SIM_TRACE(s, "gw%u starts at n%u", gw->id, h->index);
   return gw;
 }
@@ -390,7 +390,7 @@ void gateway_die(struct sim_gateway *gw) {
   net_gateway_dies(gw);
   client_gateway_died(gw);
   object_sweep_stop(TAKE(gw->sweep), sweep_stopped, gw);
-  repair_stop(TAKE(gw->repair), sweep_stopped, gw);
+  runner_stop(TAKE(gw->maintenance), sweep_stopped, gw);
 }
 
 void gateway_free(struct sim_gateway *gw) {

@@ -44,9 +44,9 @@ static void plan_repair(struct sim *s) {
   static const uint64_t ages[] = {500, 1000, 1000, 4000};
   s->purge_after_ms = ages[sim_below(s, ARRAY_LEN(ages))];
   s->late = sim_chance(s, 0.15) || biased("late") ? 0.02 : 0;
-  s->repair.bandwidth = sim_chance(s, 0.8) ? BANDWIDTH_AUTO : 200000;
-  s->repair.scrub_every_ms = sim_chance(s, 0.15) ? 20000 : 0;
-  s->repair.epoch_grace_ms = sim_chance(s, 0.5) ? 0 : SIM_EPOCH_GRACE_MS;
+  s->maintenance.bandwidth = sim_chance(s, 0.8) ? BANDWIDTH_AUTO : 200000;
+  s->maintenance.scrub_every_ms = sim_chance(s, 0.15) ? 20000 : 0;
+  s->maintenance.epoch_grace_ms = sim_chance(s, 0.5) ? 0 : SIM_EPOCH_GRACE_MS;
 }
 
 /* ---- operations ---- */
@@ -361,10 +361,10 @@ static void plan_restore(struct sim *s, const uint64_t *bursts, unsigned burst_c
 /* Plans come just before the operations, so that these meet every step of a wave. */
 static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
   const struct map_pool *pool = &s->layout->map->pools[s->bucket.pool];
-  s->repair.wave_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
-  s->repair.wave_rows = 10000;
+  s->maintenance.wave_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
+  s->maintenance.wave_rows = 10000;
   if (pool->w > pool->d && !s->rehomes && s->copies_min != 1 && sim_chance(s, 0.15))
-    s->repair.replace_after_ms = 3000;
+    s->maintenance.replace_after_ms = 3000;
   if (sim_chance(s, 0.25)) s->hosts[sim_between(s, 1, s->host_count - 1)].deaf = true;
   for (unsigned b = 0; b < burst_count; b++) {
     for (uint64_t count = sim_below(s, 3); count > 0; count--) {
@@ -375,7 +375,7 @@ static void plan_moves(struct sim *s, const uint64_t *bursts, unsigned burst_cou
 }
 
 static void plan_rehomes(struct sim *s, const uint64_t *bursts, unsigned burst_count) {
-  s->repair.bucket_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
+  s->maintenance.bucket_grace_ms = sim_chance(s, 0.7) ? 0 : 300;
   for (unsigned b = 1; b < burst_count; b++) {
     uint64_t ahead =
         sim_below(s, MIN(sim_chance(s, 0.8) ? 150 * s->delay_us : UINT64_MAX, 1400 * SIM_MS));

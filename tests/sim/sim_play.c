@@ -162,7 +162,7 @@ bool script_choose(struct sim *s) {
   s->purge_after_ms = s->script->purge_after_ms;
   for (unsigned i = 0; s->script->first_level && i < SIM_HOSTS_MAX; i++)
     s->hosts[i].level = LEVEL_FIRST;
-  s->repair.bandwidth = BANDWIDTH_AUTO;
+  s->maintenance.bandwidth = BANDWIDTH_AUTO;
   s->trash_delay_ms = 60000;
   s->delay_us = 200;
   s->key_count = 2;

@@ -80,7 +80,8 @@ const struct bucket_info *client_bucket(struct sim *s) {
 static void ordered(void *arg, int err, const struct bucket_row *row) {
   struct sim *s = arg;
   SIM_TRACE(s, "an order to move the bucket ends with %s", err_name(err));
-  if (s->hosts[0].gateway && !s->hosts[0].gateway->dead) repair_wake(s->hosts[0].gateway->repair);
+  if (s->hosts[0].gateway && !s->hosts[0].gateway->dead)
+    runner_wake(s->hosts[0].gateway->maintenance);
 }
 
 void rehome_order(struct sim_host *h) {

@@ -7,7 +7,6 @@
 #include "config/base/err.h"
 #include "storage/drive/maintain/maintain.h"
 #include "storage/object/quota/limits.h"
-#include "storage/maintain/task/task.h"
 #include "tests/sim/sim.h"
 
 #define REPAIR_TICK_US (1000 * SIM_MS)
@@ -21,10 +20,10 @@ bool repair_can_finish(const struct sim *s) {
 
 /* An epoch without grace is a fault, and a drive may still be rejoining during the last reads. */
 void repair_calm(struct sim *s) {
-  s->repair.epoch_grace_ms = SIM_EPOCH_GRACE_MS;
+  s->maintenance.epoch_grace_ms = SIM_EPOCH_GRACE_MS;
   list_foreach(it, &s->gateways) {
     struct sim_gateway *gw = container_of(it, struct sim_gateway, link);
-    if (gw->repair) gw->repair->options.epoch_grace_ms = SIM_EPOCH_GRACE_MS;
+    if (gw->maintenance) gw->maintenance->options.epoch_grace_ms = SIM_EPOCH_GRACE_MS;
   }
 }
 
@@ -118,19 +117,19 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
     if ((!look.bytes.len && !placing) || verified.err < 0) lacks = drives[slot];
   }
   if (lacks >= 0)
-    sim_fail(s, "the census says whole, but d%d lacks %.*s %llx", lacks, (int)e->key.len,
+    sim_fail(s, "the poll says whole, but d%d lacks %.*s %llx", lacks, (int)e->key.len,
              e->key.data, (unsigned long long)e->ver.hlc);
 }
 
-static void counted(void *arg, struct census *c) {
-  *(int *)arg = census_whole(c) ? 1 : -1;
-  census_close(c);
+static void counted(void *arg, struct state_poll *c) {
+  *(int *)arg = state_poll_whole(c) ? 1 : -1;
+  state_poll_close(c);
 }
 
 bool repair_says_whole(struct sim *s) {
   static int answer;
   answer = 0;
-  SIM_CHECK(census_start(&s->hosts[0].gateway->o, CENSUS_PATIENT, counted, &answer) == 0);
+  SIM_CHECK(state_poll_start(&s->hosts[0].gateway->o, POLL_PATIENT, counted, &answer) == 0);
   while (!answer && sim_next(s)) continue;
   return answer > 0;
 }

@@ -33,7 +33,7 @@ static void census_before_commit(void) {
   fail(PEER_ACCEPT, C);
   fail(PEER_COMMIT, ALL);
   ask(OP_PUT, A);
-  expect(!repair_says_whole(play.s), "the census says whole while a drive lacks a chunk");
+  expect(!repair_says_whole(play.s), "the poll says whole while a drive lacks a chunk");
 }
 
 /* 2+1: two chunks are damaged in different stripes, so each needs the other's intact units. */

@@ -11,61 +11,61 @@ struct query {
   struct worker *worker;
   struct http_request *req;
   admin_health_cb answer;
-  enum census_kind kind;
-  struct census *census;
+  enum state_poll_kind kind;
+  struct state_poll *poll;
 };
 
-static void query_usage(void *arg, struct census *c);
+static void query_usage(void *arg, struct state_poll *c);
 static void query_answer(void *arg, const struct use_report *use);
 
-void admin_health_query(struct worker *w, struct http_request *req, enum census_kind kind,
+void admin_health_query(struct worker *w, struct http_request *req, enum state_poll_kind kind,
                         admin_health_cb answer) {
   struct query *op = malloc(sizeof *op);
   if (op) *op = (struct query){w, req, answer, kind, NULL};
-  if (op && census_start(&w->objects, kind, query_usage, op) == 0) return;
+  if (op && state_poll_start(&w->objects, kind, query_usage, op) == 0) return;
   free(op);
   admin_answer_words(req, 503, "out of memory");
 }
 
-static void query_usage(void *arg, struct census *c) {
+static void query_usage(void *arg, struct state_poll *c) {
   struct query *op = arg;
-  op->census = c;
-  if (op->kind == CENSUS_PATIENT)
-    use_report_polled(op->worker, !census_whole(c), query_answer, op);
+  op->poll = c;
+  if (op->kind == POLL_PATIENT)
+    use_report_polled(op->worker, !state_poll_whole(c), query_answer, op);
   else
     query_answer(op, NULL);
 }
 
 static void query_answer(void *arg, const struct use_report *use) {
   struct query op = *(struct query *)arg;
-  struct census *c = op.census;
-  struct health p = {.census = c, .use = use, .whole = census_whole(c)};
+  struct state_poll *c = op.poll;
+  struct health p = {.poll = c, .use = use, .whole = state_poll_whole(c)};
   free(arg);
   if (c->map != c->o->map) { /* The answer looks up every drive and pool of the newer map. */
-    census_close(c);
+    state_poll_close(c);
     admin_health_query(op.worker, op.req, op.kind, op.answer);
     return;
   }
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     p.up[d] = admin_drive_up(op.worker, d);
     p.whole = p.whole && (p.up[d] || !c->o->used[d]);
-    if (census_votes(c, d)) p.healed_per_hour += c->drives[d].state.healed_per_hour;
+    if (state_poll_votes(c, d)) p.healed_per_hour += c->drives[d].state.healed_per_hour;
   }
   for (unsigned i = 0; i < c->map->pool_count; i++) {
     if (pool_is_removed(c->map, i)) continue;
-    census_pool(c, i, p.up, &p.pools[i]);
+    state_poll_pool(c, i, p.up, &p.pools[i]);
     p.queued += p.pools[i].queued;
     p.aside += p.pools[i].aside;
   }
   op.answer(op.worker, op.req, &p);
-  census_close(c);
+  state_poll_close(c);
 }
 
-unsigned admin_pool_writable(const struct worker *w, const struct census *c, unsigned pool) {
+unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool) {
   bool writable[MAP_DRIVES_MAX];
   unsigned count = w->objects.map->pools[pool].n;
   for (unsigned d = 0; d < w->objects.map->drive_count; d++) {
-    const struct census_drive *of = &c->drives[d];
+    const struct polled_drive *of = &c->drives[d];
     writable[d] = admin_drive_up(w, d) && !(of->heard && (of->state.full || of->state.index_full));
   }
   while (!placement_covered(w->objects.placement, pool, writable, count)) count--;
@@ -74,7 +74,7 @@ unsigned admin_pool_writable(const struct worker *w, const struct census *c, uns
 int64_t admin_pool_whole(const struct health *p, unsigned pool) {
   const struct pool_health *h = &p->pools[pool];
   uint64_t all = 0, degraded = h->unreadable;
-  const struct map_pool *mp = &p->census->map->pools[pool];
+  const struct map_pool *mp = &p->poll->map->pools[pool];
   bool away = h->layout_spare < (int)(mp->n - mp->d); /* That drive may have lost its chunks. */
   if (!p->use || h->unknown || away || pool == MAP_POOL_SYSTEM) return -1;
   for (unsigned i = 0; i < p->use->catalogue->buckets; i++) {

@@ -20,8 +20,8 @@ struct tls_cert_state admin_certificate(const struct worker *w, unsigned index);
 /* ---- health.c: what the drives say ---- */
 
 struct health {
-  const struct census *census;  /* the state of each drive that has answered */
-  const struct use_report *use; /* only with CENSUS_PATIENT, and not always */
+  const struct state_poll *poll; /* the state of each drive that has answered */
+  const struct use_report *use;  /* only with POLL_PATIENT, and not always */
   bool up[MAP_DRIVES_MAX];
   bool whole; /* Every drive in use is up and lacks nothing. */
   struct pool_health pools[MAP_POOLS_MAX];
@@ -33,26 +33,26 @@ struct health {
 typedef void (*admin_health_cb)(struct worker *w, struct http_request *req,
                                 const struct health *health);
 /* Asks every drive for its state and calls `answer`, or answers 503 itself. */
-void admin_health_query(struct worker *w, struct http_request *req, enum census_kind kind,
+void admin_health_query(struct worker *w, struct http_request *req, enum state_poll_kind kind,
                         admin_health_cb answer);
 /* Returns how many drives of the worst partition of a pool take new objects. */
-unsigned admin_pool_writable(const struct worker *w, const struct census *c, unsigned pool);
+unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool);
 /* Returns how many objects and parts of a pool lack no chunk, or -1 if that is not known. */
 int64_t admin_pool_whole(const struct health *health, unsigned pool);
 
 /* Returns what a drive has answered, or NULL. The drive may be one of a later map. */
-static inline const struct peer_state *state_of(const struct census *c, unsigned drive) {
+static inline const struct peer_state *state_of(const struct state_poll *c, unsigned drive) {
   return drive < c->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : NULL;
 }
 
 /* ---- stranded.c: partitions that have too few drives left to rebuild a new one ---- */
 
-unsigned admin_stranded_count(const struct census *c);
+unsigned admin_stranded_count(const struct state_poll *c);
 /* Returns the names of the drives in use that neither serve nor have been given up. */
-json_t *admin_stranded_drives(const struct census *c);
+json_t *admin_stranded_drives(const struct state_poll *c);
 /* Returns what to do about the first of those that may still have data, or NULL. */
-json_t *admin_stranded_obstacle(const struct census *c);
+json_t *admin_stranded_obstacle(const struct state_poll *c);
 /* Returns the operator's next step, or "" if no partition is stranded. */
-json_t *admin_stranded(const struct census *c);
+json_t *admin_stranded(const struct state_poll *c);
 
 #endif

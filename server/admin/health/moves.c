@@ -1,7 +1,7 @@
 /* moves.c: says how far the slots are on their way, and what they wait for.
  *
- * The reasons mirror the rules of storage/maintain/rebalance/rebalance.c. The mover may run on another host,
- * so they are read off the layout and a census. */
+ * The reasons mirror the rules of storage/maintain/rebalance/rebalance.c. The mover may run on
+ * another host, so they are read off the layout and a poll. */
 #include "server/admin/health/moves.h"
 
 #include "storage/object/doc/layout.h"
@@ -15,8 +15,8 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
                  *target = m->p->target[pool] ? m->p->target[pool] + (size_t)part * mp->n : slots;
   unsigned votes = 0, written_off = 0;
   for (unsigned s = 0; s < mp->n; s++) {
-    votes += census_votes(m->c, slots[s]);
-    written_off += census_written_off(m->c, slots[s]);
+    votes += state_poll_votes(m->c, slots[s]);
+    written_off += state_poll_written_off(m->c, slots[s]);
   }
   for (unsigned s = 0; s < mp->n; s++) {
     struct moving_drive *from = &m->drives[slots[s]], *to = &m->drives[target[s]];
@@ -37,11 +37,11 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
   }
 }
 
-void admin_moves_count(struct moves *m, const struct census *c) {
+void admin_moves_count(struct moves *m, const struct state_poll *c) {
   *m = (struct moves){c, c->map, c->placement};
   const struct key_place place = layout_place(c->o);
   unsigned votes = 0;
-  for (unsigned s = 0; s < place.n; s++) votes += census_votes(c, place.peers[s]->drive);
+  for (unsigned s = 0; s < place.n; s++) votes += state_poll_votes(c, place.peers[s]->drive);
   m->frozen = votes < place.w;
   layout_drives_used(m->p, m->used);
   for (unsigned pool = 0; pool < m->p->pool_count; pool++)
@@ -49,7 +49,7 @@ void admin_moves_count(struct moves *m, const struct census *c) {
       count_partition(m, pool, part);
   for (unsigned d = 0; d < m->map->drive_count; d++) {
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
-    for (struct heal_tally t; census_votes(c, d) && heal_tally_next(&r, &t);) {
+    for (struct heal_tally t; state_poll_votes(c, d) && heal_tally_next(&r, &t);) {
       const struct slot_move *move = placement_move(m->p, t.pool, t.partition);
       const int slot = placement_slot_of(m->p, t.pool, t.partition, d);
       bool brings = move && slot >= 0 &&
@@ -85,7 +85,7 @@ static const char *obstacle_of(const struct moves *m, unsigned d) {
 static json_t *waits_json(const struct worker *w, const struct moves *m) {
   json_t *list = json_array();
   if (!layout_slots_left(m->p)) return list;
-  if (w->repair && repair_bandwidth(w->repair) == 0)
+  if (w->maintenance && runner_bandwidth(w->maintenance) == 0)
     json_array_append_new(list, json_string("moves are paused until `kofn heal bandwidth auto`"));
   for (unsigned d = 0; d < m->map->drive_count; d++) {
     const char *words = obstacle_of(m, d), *name = m->map->drives[d].name;
@@ -131,7 +131,7 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
   json_t *warnings = json_array();
   unsigned arriving = 0;
   for (unsigned d = 0; d < m->map->drive_count; d++) {
-    /* Below this level a census does not hear other hosts. */
+    /* Below this level a poll does not hear other hosts. */
     json_t *warning = object_layer_level(&w->objects) < LEVEL_REPAIR ? NULL : warning_of(m, d);
     if (warning) json_array_append_new(warnings, warning);
     if (m->p->drives[d].arriving) arriving += m->drives[d].gets;
@@ -152,7 +152,7 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
                    admin_stranded(m->c));
 }
 
-json_t *admin_moves_status(const struct worker *w, const struct census *c) {
+json_t *admin_moves_status(const struct worker *w, const struct state_poll *c) {
   struct moves m;
   admin_moves_count(&m, c);
   return admin_moves_json(w, &m);

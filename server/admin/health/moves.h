@@ -6,7 +6,7 @@
 #include "server/admin/health/health.h"
 
 struct moves {
-  const struct census *c;
+  const struct state_poll *c;
   const struct cluster_map *map;
   const struct placement *p;
   bool used[MAP_DRIVES_MAX];
@@ -24,9 +24,9 @@ struct moves {
   } drives[MAP_DRIVES_MAX];
 };
 
-void admin_moves_count(struct moves *m, const struct census *c);
+void admin_moves_count(struct moves *m, const struct state_poll *c);
 json_t *admin_moves_json(const struct worker *w, const struct moves *m);
 /* Does both. */
-json_t *admin_moves_status(const struct worker *w, const struct census *c);
+json_t *admin_moves_status(const struct worker *w, const struct state_poll *c);
 
 #endif

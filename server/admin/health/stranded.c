@@ -1,7 +1,7 @@
 /* stranded.c: finds the partitions with fewer than R drives, and says what to do about them. */
 #include "server/admin/health/health.h"
 
-unsigned admin_stranded_count(const struct census *c) {
+unsigned admin_stranded_count(const struct state_poll *c) {
   const struct placement *p = c->placement;
   unsigned count = 0;
   for (unsigned pool = 0; pool < p->pool_count; pool++) {
@@ -9,22 +9,22 @@ unsigned admin_stranded_count(const struct census *c) {
       const uint32_t arriving = placement_arriving(p, pool, part);
       unsigned votes = 0;
       for (unsigned s = 0; s < p->n[pool]; s++)
-        votes += census_votes(c, placement_slots(p, pool, part)[s]) && !(arriving >> s & 1);
+        votes += state_poll_votes(c, placement_slots(p, pool, part)[s]) && !(arriving >> s & 1);
       count += votes < c->map->pools[pool].r;
     }
   }
   return count;
 }
 
-static bool is_in_doubt(const struct census *c, unsigned d) {
-  return c->o->used[d] && !census_votes(c, d) && !census_written_off(c, d);
+static bool is_in_doubt(const struct state_poll *c, unsigned d) {
+  return c->o->used[d] && !state_poll_votes(c, d) && !state_poll_written_off(c, d);
 }
 
-json_t *admin_stranded_obstacle(const struct census *c) {
+json_t *admin_stranded_obstacle(const struct state_poll *c) {
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct map_drive *drive = &c->map->drives[d];
     if (!is_in_doubt(c, d)) continue;
-    if (census_restored(c, d))
+    if (state_poll_restored(c, d))
       return admin_words("%s has older rows; `kofn drive check %s --trust` lets it vote with them",
                          drive->name, drive->name);
     if (!state_of(c, d))
@@ -36,14 +36,14 @@ json_t *admin_stranded_obstacle(const struct census *c) {
   return NULL;
 }
 
-json_t *admin_stranded_drives(const struct census *c) {
+json_t *admin_stranded_drives(const struct state_poll *c) {
   json_t *names = json_array();
   for (unsigned d = 0; d < c->map->drive_count; d++)
     if (is_in_doubt(c, d)) json_array_append_new(names, admin_text(c->map->drives[d].name));
   return names;
 }
 
-json_t *admin_stranded(const struct census *c) {
+json_t *admin_stranded(const struct state_poll *c) {
   bool any = false;
   for (unsigned d = 0; d < c->map->drive_count; d++) any = any || is_in_doubt(c, d);
   unsigned count = any && object_layer_level(c->o) >= LEVEL_REPAIR ? admin_stranded_count(c) : 0;

@@ -59,7 +59,7 @@ static void metrics_pools(const struct worker *w, const struct health *p, struct
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     const struct pool_health *h = &p->pools[i];
-    unsigned writable = admin_pool_writable(w, p->census, i), d = map->pools[i].d;
+    unsigned writable = admin_pool_writable(w, p->poll, i), d = map->pools[i].d;
     const uint64_t of_pool[] = {(uint64_t)MAX(h->reads_survive, 0), !h->unknown, h->unreadable,
                                 writable - MIN(writable, d),        h->queued,   h->aside};
     memcpy(values[i], of_pool, sizeof values[i]);
@@ -94,16 +94,17 @@ void admin_health_metrics(const struct worker *w, const struct health *p, struct
   for (size_t r = 0; r < ARRAY_LEN(rows); r++) {
     metric_head(out, rows[r][0], "gauge", rows[r][1]);
     for (unsigned d = 0; d < map->drive_count; d++) {
-      const struct peer_state *s = &p->census->drives[d].state;
+      const struct peer_state *s = &p->poll->drives[d].state;
       const uint64_t values[] = {s->full || s->index_full, s->scrub.flags != 0, s->scrub.rows,
                                  s->scrub.findings, s->scrub.finished_ms / 1000};
-      if (w->local[d] && !map->drives[d].gone && p->census->drives[d].heard)
+      if (w->local[d] && !map->drives[d].gone && p->poll->drives[d].heard)
         metric_sample(out, rows[r][0], "drive", map->drives[d].name, values[r]);
     }
   }
 }
 
-void admin_moves_metrics(const struct worker *w, const struct census *c, struct byte_writer *out) {
+void admin_moves_metrics(const struct worker *w, const struct state_poll *c,
+                         struct byte_writer *out) {
   static const char *const rows[][3] = {
       {"layout", "kofn_layout_number", "The number of the layout that this host has"},
       {"slots_left", "kofn_move_slots_left", "Slots that are moving or still have to"},

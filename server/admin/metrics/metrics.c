@@ -178,7 +178,7 @@ void admin_metrics_write(struct worker *w, const struct health *health, struct b
   metrics_drives(w, out);
   metrics_pools(w, out);
   admin_health_metrics(w, health, out);
-  admin_moves_metrics(w, health->census, out);
+  admin_moves_metrics(w, health->poll, out);
   metrics_limits(w, out);
   metrics_codec(out);
   admin_tls_metrics(w, out);

@@ -10,7 +10,8 @@ void admin_metrics_write(struct worker *w, const struct health *health, struct b
 
 /* These write its parts. */
 void admin_health_metrics(const struct worker *w, const struct health *p, struct byte_writer *out);
-void admin_moves_metrics(const struct worker *w, const struct census *c, struct byte_writer *out);
+void admin_moves_metrics(const struct worker *w, const struct state_poll *c,
+                         struct byte_writer *out);
 void admin_tls_metrics(struct worker *w, struct byte_writer *out);
 void admin_webhook_metrics(struct worker *w, struct byte_writer *out);
 void admin_traffic_metrics(struct worker *w, struct byte_writer *out);

@@ -3,8 +3,8 @@
  * Drives that were told DELETING refuse promises, so the others cannot decide their rows of that
  * bucket, and the cluster would never be whole. A drive that waits for such a row therefore has all
  * buckets looked at. That is rare, since the sweep decides any other row within seconds. */
+#include "storage/maintain/heal/heal.h"
 #include "storage/object/bucket/delete.h"
-#include "storage/maintain/task/task.h"
 
 #define BUCKETS_AFTER_MS 30000
 
@@ -18,13 +18,13 @@ static void buckets_listed(void *arg, int err, const struct bucket_info *found, 
 
 static void buckets_next(void *arg, int err, const struct bucket_info *info) {
   struct buckets *b = arg;
-  bucket_list_any(b->walk.own->repair->o, slice_str(b->last.name), 1, buckets_listed, b);
+  bucket_list_any(b->walk.local->runner->o, slice_str(b->last.name), 1, buckets_listed, b);
 }
 
 static void buckets_listed(void *arg, int err, const struct bucket_info *found, unsigned count,
                            bool truncated) {
   struct buckets *b = arg;
-  struct repair *r = b->walk.own->repair;
+  struct runner *r = b->walk.local->runner;
   if (count == 0 || r->stopping) {
     walk_end(&b->walk, BUCKETS_AFTER_MS);
     return;
@@ -36,13 +36,19 @@ static void buckets_listed(void *arg, int err, const struct bucket_info *found, 
     bucket_lookup_anew(r->o, slice_str(b->last.name), buckets_next, b);
 }
 
-void buckets_consider(struct own *own, const struct peer_state *state) {
-  const struct census *c = own->repair->census;
-  bool heal_waits = own->heal.retry_pause_ms > BUCKETS_AFTER_MS && own->heal.met_undecided;
+static void buckets_consider(struct task *task, const struct peer_state *state) {
+  struct heal_task *heal = heal_task_of(task->local);
+  const struct state_poll *c = task->runner->poll;
+  bool heal_waits = heal->retry_pause_ms > BUCKETS_AFTER_MS && heal->met_undecided;
   if (state->undecided_ms > state->wall_ms - BUCKETS_AFTER_MS && !heal_waits) return;
   for (unsigned d = 0; d < c->o->map->drive_count; d++)
-    if (c->o->used[d] && !census_votes(c, d)) return;
-  struct buckets *b = walk_new(own, TASK_BUCKETS, sizeof *b);
-  own->heal.met_undecided = false;
+    if (c->o->used[d] && !state_poll_votes(c, d)) return;
+  struct buckets *b = walk_new(task, sizeof *b);
+  heal->met_undecided = false;
   if (b) buckets_next(b, 0, NULL);
 }
+
+const struct task_type task_buckets = {.name = "buckets",
+                                       .backs_off = true,
+                                       .size = sizeof(struct task),
+                                       .consider = buckets_consider};

@@ -3,15 +3,12 @@
  *   rows:   the other drives' queues -> the row, with its chunk if that is small
  *   chunks: its own queue            -> the chunk file
  *
- * Each half takes the entries that miss the most slots first. The tallies of the census say which
- * queues are worth reading. A pass leaves out what was set aside, unless a pause that grows is over
- * or a drive has come back. */
-#include <errno.h>
-#include <stdlib.h>
+ * Each half takes the entries that miss the most slots first. The tallies of the poll say which
+ * queues are worth reading. A pass leaves out what was set aside, unless a drive has come back or
+ * it is time to retry, for which the pause doubles each time. */
+#include "storage/maintain/heal/heal.h"
 
-#include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/maintain/task/task.h"
 
 #define RETRY_MS_FIRST 2000u
 #define RETRY_MS_MAX 600000u
@@ -24,14 +21,15 @@ struct heal {
   uint8_t slots[];         /* by partition */
 };
 
-/* Returns the own drive's slot if a holder's tally names it, or WORK_NO_SLOT. A dropped slot has no
- * drive that could take it off the queues, so each holder answers for it in its own. */
-static unsigned tally_slot(const struct own *own, unsigned drive, const struct heal_tally *t) {
-  if (placement_slot_of(own->repair->o->placement, t->pool, t->partition, drive) < 0)
+/* Returns the local drive's slot if a holder's tally names it, or WORK_NO_SLOT. A dropped slot has
+ * no drive that could take it off the queues, so each holder answers for it in its own. */
+static unsigned tally_slot(const struct local_drive *local, unsigned drive,
+                           const struct heal_tally *t) {
+  if (placement_slot_of(local->runner->o->placement, t->pool, t->partition, drive) < 0)
     return WORK_NO_SLOT;
-  unsigned slot = own_slot(own, t->pool, t->partition);
-  const uint32_t dropped = t->missing & ~slots_all(own->repair->o->placement->n[t->pool]);
-  if (dropped && drive == own->peer->drive && !MUTANT(DROPPED_STAYS_QUEUED))
+  unsigned slot = local_slot(local, t->pool, t->partition);
+  const uint32_t dropped = t->missing & ~slots_all(local->runner->o->placement->n[t->pool]);
+  if (dropped && drive == local->peer->drive && !MUTANT(DROPPED_STAYS_QUEUED))
     return slots_first(dropped);
   return slot != WORK_NO_SLOT && t->missing >> slot & 1 ? slot : WORK_NO_SLOT;
 }
@@ -42,39 +40,39 @@ static bool heal_is_turn(const struct heal *h, uint32_t missing) {
 
 /* Chooses the partitions to read in one drive's queue. Returns false if there are none. */
 static bool heal_aim(struct heal *h, unsigned drive, unsigned pool) {
-  const struct own *own = h->walk.own;
-  const struct census *c = own->repair->census;
+  const struct local_drive *local = h->walk.local;
+  const struct state_poll *c = local->runner->poll;
   struct heal_tally t;
   bool any = false;
-  if (h->chunks != (drive == own->peer->drive) || !census_votes(c, drive)) return false;
+  if (h->chunks != (drive == local->peer->drive) || !state_poll_votes(c, drive)) return false;
   memset(h->slots, WORK_NO_SLOT, partition_count);
   struct byte_reader r = byte_reader_of(c->drives[drive].state.tallies);
   while (heal_tally_next(&r, &t)) {
     unsigned slot =
-        t.pool == pool && heal_is_turn(h, t.missing) ? tally_slot(own, drive, &t) : WORK_NO_SLOT;
+        t.pool == pool && heal_is_turn(h, t.missing) ? tally_slot(local, drive, &t) : WORK_NO_SLOT;
     if (slot == WORK_NO_SLOT) continue;
     uint8_t *aimed = &h->slots[t.partition];
     if (*aimed == WORK_NO_SLOT || slot > *aimed) *aimed = (uint8_t)slot;
     any = true;
   }
-  /* The rows of this pass have brought entries that the census has not seen. */
+  /* The rows of this pass have brought entries that the poll has not seen. */
   if (!h->chunks || !h->walk.changed) return any;
-  for (unsigned p = 0; p < partition_count; p++) h->slots[p] = (uint8_t)own_slot(own, pool, p);
+  for (unsigned p = 0; p < partition_count; p++) h->slots[p] = (uint8_t)local_slot(local, pool, p);
   return true;
 }
 
 static void heal_end(struct heal *h) {
-  struct own *own = h->walk.own;
+  struct heal_task *kept = heal_task_of(h->walk.local);
   if (h->retries) {
-    own->heal.retry_pause_ms = MIN(MAX(2 * own->heal.retry_pause_ms, RETRY_MS_FIRST), RETRY_MS_MAX);
-    own->heal.retry_ms = env_now_ms(own->repair->o->env) + own->heal.retry_pause_ms;
+    kept->retry_pause_ms = MIN(MAX(2 * kept->retry_pause_ms, RETRY_MS_FIRST), RETRY_MS_MAX);
+    kept->retry_ms = env_now_ms(kept->task.runner->o->env) + kept->retry_pause_ms;
   }
   walk_end(&h->walk, 0);
 }
 
 static void heal_next(struct walk *w) {
   struct heal *h = container_of(w, struct heal, walk);
-  const struct object_layer *o = w->own->repair->o;
+  const struct object_layer *o = w->local->runner->o;
   while (!w->cursor_len) {
     if (h->step == o->map->drive_count * o->map->pool_count) {
       h->step = 0;
@@ -99,33 +97,35 @@ static void heal_next(struct walk *w) {
 static bool heal_entry(struct walk *w, struct peer_work *e) {
   struct heal *h = container_of(w, struct heal, walk);
   if (!heal_is_turn(h, e->missing) || (h->chunks && e->aside && !h->retries)) return false;
-  return mend_start(w, e, h->chunks ? MEND_CHUNK : MEND_ROW, 0);
+  return row_heal_start(w, e, h->chunks ? ROLE_CHUNK : ROLE_ROW, 0);
 }
 
-void heal_consider(struct own *own, const struct peer_state *state) {
-  const struct census *c = own->repair->census;
+static void heal_consider(struct task *task, const struct peer_state *state) {
+  const struct local_drive *local = task->local;
+  struct heal_task *kept = heal_task_of(local);
+  const struct state_poll *c = local->runner->poll;
   uint64_t added = 0, heard = state->full + 2u * state->index_full + 4ull * c->placement->number;
   unsigned worst = 0;
   struct heal_tally t;
   for (unsigned d = 0; d < c->o->map->drive_count; d++) {
-    heard = heard * 31 + (census_votes(c, d) ? 1 + c->drives[d].state.arrived : 0);
-    if (!census_votes(c, d)) continue;
+    heard = heard * 31 + (state_poll_votes(c, d) ? 1 + c->drives[d].state.arrived : 0);
+    if (!state_poll_votes(c, d)) continue;
     added += c->drives[d].state.heal_added;
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     while (heal_tally_next(&r, &t)) {
-      if (tally_slot(own, d, &t) == WORK_NO_SLOT) continue;
+      if (tally_slot(local, d, &t) == WORK_NO_SLOT) continue;
       worst = MAX(worst, slots_count(t.missing));
       added += (uint64_t)t.count * t.missing; /* This changes when another drive has healed. */
     }
   }
-  if (!worst || heard != own->heal.heard) own->heal.retry_ms = own->heal.retry_pause_ms = 0;
-  bool retries = env_now_ms(c->o->env) >= own->heal.retry_ms;
-  if (!worst || !own->repair->pace.bandwidth || (!retries && added == own->heal.added)) return;
+  if (!worst || heard != kept->heard) kept->retry_ms = kept->retry_pause_ms = 0;
+  bool retries = env_now_ms(c->o->env) >= kept->retry_ms;
+  if (!worst || !local->runner->pace.bandwidth || (!retries && added == kept->added)) return;
 
-  struct heal *h = walk_new(own, TASK_HEAL, sizeof *h + partition_count);
+  struct heal *h = walk_new(task, sizeof *h + partition_count);
   if (!h) return;
-  own->heal.added = added;
-  own->heal.heard = heard;
+  kept->added = added;
+  kept->heard = heard;
   h->retries = retries;
   h->worst = h->missing = worst;
   h->walk.req.work.list = WORK_HEAL;
@@ -134,3 +134,9 @@ void heal_consider(struct own *own, const struct peer_state *state) {
   h->walk.page_done = heal_next;
   heal_next(&h->walk);
 }
+
+const struct task_type task_heal = {.name = "heal",
+                                    .backs_off = true,
+                                    .size = sizeof(struct heal_task),
+                                    .cancel = row_heals_cancel,
+                                    .consider = heal_consider};

@@ -6,15 +6,17 @@
  *
  * A regular scrub begins every four fifths of repair.scrub_every and spreads its pages over one
  * fifth, so no chunk waits longer than the whole. The drive stores the cursor after each page. */
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
 #include "config/base/log_limit.h"
-#include "storage/maintain/task/task.h"
+#include "storage/maintain/heal/heal.h"
 
 #define SCRUB_PAGE_ROWS 256
 #define SCRUB_RETRY_MS 1000
+
+struct scrub_task {
+  struct task task;
+  struct bucket_pools pools;
+  uint64_t number; /* of the scrub that they were loaded for */
+};
 
 struct scrub {
   struct walk walk;
@@ -22,7 +24,11 @@ struct scrub {
   uint64_t drive_rows, noted_findings;
 };
 
-static bool scrub_is_ahead(const struct repair *r, const struct scrub_state *s,
+static struct scrub_task *scrub_task_of(struct task *task) {
+  return container_of(task, struct scrub_task, task);
+}
+
+static bool scrub_is_ahead(const struct runner *r, const struct scrub_state *s,
                            uint64_t drive_rows) {
   uint64_t now = env_wall_ms(r->o->env);
   if ((s->flags & SCRUB_HURRIES) || now < s->started_ms) return false;
@@ -34,13 +40,13 @@ static void scrub_noted(void *arg) {
   struct scrub *s = arg;
   struct walk *w = &s->walk;
   bool noted = round_reply(&w->round, 0)->err == 0;
-  if (noted && w->cursor_len && !scrub_is_ahead(w->own->repair, &s->state, s->drive_rows)) {
+  if (noted && w->cursor_len && !scrub_is_ahead(w->local->runner, &s->state, s->drive_rows)) {
     walk_page(w);
     return;
   }
   if (noted && !w->cursor_len)
     log_info("scrub", "%s: the %s has finished: %llu rows, of which %llu had to be mended",
-             w->own->name, s->state.flags & SCRUB_CHUNKS ? "scrub" : "compare",
+             w->local->name, s->state.flags & SCRUB_CHUNKS ? "scrub" : "compare",
              (unsigned long long)s->state.rows, (unsigned long long)s->state.findings);
   walk_end(w, 0);
 }
@@ -60,22 +66,22 @@ static void scrub_page_done(struct walk *w) {
   s->noted_findings = w->changed;
   s->state.rows += maintain.note.rows;
   s->state.findings += maintain.note.findings;
-  walk_tend(w, maintain, scrub_noted);
+  walk_maintain(w, maintain, scrub_noted);
 }
 
 static bool scrub_entry(struct walk *w, struct peer_work *e) {
   const struct scrub *s = container_of(w, struct scrub, walk);
-  bool outdated = w->own->scrub_pools.count != w->own->repair->o->map->pool_count;
+  const struct bucket_pools *pools = &scrub_task_of(w->task)->pools;
+  bool outdated = pools->count != w->local->runner->o->map->pool_count;
   w->failed += outdated;
-  if (outdated || (e->type & (RECORD_BUCKET | RECORD_UPLOAD)) ||
-      !bucket_pools_fill(&w->own->scrub_pools, e))
+  if (outdated || (e->type & (RECORD_BUCKET | RECORD_UPLOAD)) || !bucket_pools_fill(pools, e))
     return false;
-  return mend_start(w, e, MEND_SCRUB, s->state.flags);
+  return row_heal_start(w, e, ROLE_SCRUB, s->state.flags);
 }
 
 static void scrub_loaded(void *arg, int err) {
   struct scrub *s = arg;
-  s->walk.own->scrub_number = err < 0 ? 0 : s->state.number;
+  scrub_task_of(s->walk.task)->number = err < 0 ? 0 : s->state.number;
   if (err < 0)
     walk_end(&s->walk, SCRUB_RETRY_MS);
   else
@@ -86,19 +92,21 @@ static void scrub_begun(void *arg) {
   walk_end(arg, 0);
 }
 
-void scrub_consider(struct own *own, const struct peer_state *state) {
-  struct repair *r = own->repair;
+static void scrub_consider(struct task *task, const struct peer_state *state) {
+  struct scrub_task *kept = scrub_task_of(task);
+  struct runner *r = task->runner;
   const struct scrub_state *now = &state->scrub;
   uint64_t period = r->options.scrub_every_ms / 5 * 4;
   /* A start far in the future was dated by a wrong clock. */
   uint64_t since = MAX(state->wall_ms, now->started_ms) - MIN(state->wall_ms, now->started_ms);
   bool due = now->flags ? !scrub_is_ahead(r, now, state->rows) : period && since >= period;
-  struct scrub *s = due && r->pace.bandwidth ? walk_new(own, TASK_SCRUB, sizeof *s) : NULL;
+  struct scrub *s = due && r->pace.bandwidth ? walk_new(task, sizeof *s) : NULL;
   if (!s) return;
   struct walk *w = &s->walk;
   if (!now->flags) {
-    walk_tend(w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
-              scrub_begun);
+    walk_maintain(
+        w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_CHUNKS},
+        scrub_begun);
     return;
   }
   s->state = *now;
@@ -109,7 +117,20 @@ void scrub_consider(struct own *own, const struct peer_state *state) {
   w->req.work.limit = SCRUB_PAGE_ROWS;
   w->entry = scrub_entry;
   w->page_done = scrub_page_done;
-  if ((own->scrub_number == now->number && own->scrub_pools.count == r->o->map->pool_count) ||
-      !bucket_pools_load(&own->scrub_pools, r->o, scrub_loaded, s))
+  if ((kept->number == now->number && kept->pools.count == r->o->map->pool_count) ||
+      !bucket_pools_load(&kept->pools, r->o, scrub_loaded, s))
     scrub_loaded(s, 0);
 }
+
+void scrub_forget_pools(const struct local_drive *local) {
+  scrub_task_of(task_of(local, &task_scrub))->number = 0;
+}
+
+static void scrub_close(struct task *task) {
+  byte_writer_free(&scrub_task_of(task)->pools.sorted);
+}
+
+const struct task_type task_scrub = {.name = "scrub",
+                                     .size = sizeof(struct scrub_task),
+                                     .close = scrub_close,
+                                     .consider = scrub_consider};

@@ -12,22 +12,28 @@
  *
  * A sleeping gateway may still count a vote of the slot's earlier holder, so the sources must
  * refuse that round before they are read (docs/repair.md, docs/moves.md). A run that loses its
- * sources begins again. The steps stand here from the last to the first. */
+ * sources begins again. */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "config/base/sim_mutant.h"
+#include "storage/maintain/heal/heal.h"
 #include "storage/object/doc/layout.h"
-#include "storage/maintain/task/task.h"
 
 #define SYNC_RETRY_MS 1000
 #define SYNC_PAGE_RETRIES 10
 #define SYNC_WIDTH 512
 
+struct sync_task {
+  struct task task;
+  uint32_t wave_awaited; /* the gateways have had their time to hear of this wave */
+  uint32_t wave_spoiled; /* the former drive of this wave has an unreadable row */
+};
+
 struct sync {
   struct walk walk;
+  struct sync_task *kept;
   const struct cluster_map *map;
   const struct placement *placement;
   struct bucket_pools pools;
@@ -39,8 +45,8 @@ struct sync {
   bool may_scrub; /* it stays in a drop, and has not been scrubbed lately */
   bool former_answered;
   bool misses_one;               /* a drive in use has not answered, and is not given up */
-  bool clones;                   /* that drive is the only source */
-  bool owes;                     /* it owes a compare */
+  bool clones;                   /* the former drive is the only source */
+  bool owes;                     /* the former drive owes a compare, which this one inherits */
   bool sources[MAP_DRIVES_MAX];  /* the drives that have taken part in every step */
   bool arriving[MAP_DRIVES_MAX]; /* no source for the slots of this wave */
   bool written_off[MAP_DRIVES_MAX];
@@ -49,7 +55,7 @@ struct sync {
   uint8_t partitions[];
 };
 
-/* ---- who gives what ---- */
+/* ---- which drive is a source of which partition ---- */
 
 static bool sync_gains(const struct placement *p, unsigned pool, unsigned part, unsigned drive) {
   slots_foreach(i, placement_filling(p, pool, part)) {
@@ -95,7 +101,7 @@ static bool sync_gives(const struct sync *s, unsigned pool, unsigned part, unsig
 }
 
 /* Returns true if the partition has lost drives for good, and all the rest are sources. */
-static bool sync_has_remains(const struct sync *s, unsigned pool, unsigned part) {
+static bool sync_has_survivors(const struct sync *s, unsigned pool, unsigned part) {
   const int former = sync_stand_in(s, pool, part);
   bool any = former >= 0 && s->written_off[former];
   if (former >= 0 && !any && !s->sources[former]) return false;
@@ -107,8 +113,8 @@ static bool sync_has_remains(const struct sync *s, unsigned pool, unsigned part)
   return any;
 }
 
-/* Says the same of the whole cluster. */
-static bool sync_has_all_remains(const struct sync *s) {
+/* Returns true if the cluster has lost drives for good, and all the rest are sources. */
+static bool sync_has_all_survivors(const struct sync *s) {
   bool used[MAP_DRIVES_MAX], any = false;
   layout_drives_used(s->placement, used);
   for (unsigned d = 0; d < s->walk.round.count; d++) {
@@ -121,10 +127,10 @@ static bool sync_has_all_remains(const struct sync *s) {
 /* R - 1 others and a former drive that has not heard of the wave could still answer old reads. */
 static bool sync_covers(const struct sync *s, unsigned pool, unsigned part) {
   const struct placement *p = s->placement;
-  const struct object_layer *o = s->walk.own->repair->o;
+  const struct object_layer *o = s->walk.local->runner->o;
   const struct map_pool *mp = &s->map->pools[pool];
   unsigned count = sync_holders(s, pool, part);
-  if (sync_has_remains(s, pool, part)) return true;
+  if (sync_has_survivors(s, pool, part)) return true;
   if (count + (p->resize == RESIZE_GAIN && MUTANT(GAIN_ON_OLD_R)) < mp->r) return false;
   if (!sync_gains(p, pool, part, s->self) || !p->drives[s->self].arriving) return true;
   /* Only a majority stops the reads of the old N. In a gain, R is that many already. */
@@ -160,111 +166,195 @@ static bool sync_aim(struct sync *s, unsigned drive) {
   return any;
 }
 
-/* ---- the end ---- */
+static void sync_confirmed(void *arg, int err);
+static void sync_opened(void *arg);
+static void sync_retire(void *arg);
+static void sync_retired(void *arg);
+static void sync_loaded(void *arg, int err);
+static void sync_named(struct bucket_names *names, int err);
+static void sync_wiped(void *arg);
+static void sync_copy(struct sync *s);
+static void sync_copy_next(struct walk *w);
+static bool sync_entry(struct walk *w, struct peer_work *e);
+static void sync_copied(struct sync *s);
+static void sync_cloned(void *arg);
+static void sync_vote(struct sync *s);
+static void sync_voted(void *arg);
+static void sync_end(struct sync *s, const char *why);
 
-static void sync_end(struct sync *s, const char *why) {
-  const struct own *own = s->walk.own;
-  if (why && !own->repair->stopping)
-    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
-                own->name, s->rejoins ? "what it has lost" : "its new slots", why);
-  byte_writer_free(&s->pools.sorted);
-  bucket_names_close(&s->names);
-  placement_free(s->placement);
-  s->walk.changed = !why;
-  walk_end(&s->walk, why ? SYNC_RETRY_MS : 0);
-}
+/* ---- the start ---- */
 
-/* These return true if the run goes on, and end it otherwise. */
+/* These two return true if the run goes on, and end it otherwise. */
 static bool sync_has_sources(struct sync *s) {
   if (sync_is_covered(s)) return true;
   sync_end(s, heal_reason_words(HEAL_FEW_DRIVES));
   return false;
 }
 
-static bool sync_was_tended(struct sync *s) {
+static bool sync_step_passed(struct sync *s) {
   int err = round_reply(&s->walk.round, 0)->err;
   if (err < 0) sync_end(s, err_words(err));
   return err >= 0;
 }
 
-static void sync_voted(void *arg) {
-  struct sync *s = arg;
-  if (!sync_was_tended(s)) return;
-  if (s->rejoins)
-    log_info("heal", "%s has all rows and votes again; its chunks follow", s->walk.own->name);
-  else
-    log_info("move", "%s votes in its slots of wave %u; their chunks follow", s->walk.own->name,
-             s->placement->wave);
-  sync_end(s, NULL);
+static void sync_levelled(void *arg) {
+  if (sync_step_passed(arg)) sync_end(arg, NULL);
 }
 
-static void sync_vote(struct sync *s) {
-  struct maintain_request maintain = {
-      .op = s->rejoins ? MAINTAIN_JOIN : MAINTAIN_ARRIVE,
-      .vote = {.floor = s->highest, .owes_compare = s->owes || (!s->clones && s->former >= 0)}};
-  /* A drive that stays in a drop has all its promises. */
-  if (!s->rejoins && s->placement->resize == RESIZE_DROP) maintain.vote.floor = (struct version){0};
-  if (sync_has_sources(s)) walk_tend_wave(&s->walk, s->walk.req.epoch, maintain, sync_voted);
+static void sync_read_poll(struct sync *s, const struct state_poll *c) {
+  const struct placement *p = s->placement;
+  for (unsigned d = 0; d < s->walk.round.count; d++) {
+    s->sources[d] = state_poll_votes(c, d);
+    s->written_off[d] = state_poll_written_off(c, d);
+    s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->wave;
+  }
+  for (unsigned pool = 0; pool < p->pool_count && !p->resize; pool++)
+    for (unsigned part = 0; p->moves[pool] && part < partition_count; part++)
+      if (sync_gains(p, pool, part, s->self)) s->former = p->moves[pool][part].former;
+  s->owes = s->former >= 0 && (c->drives[s->former].state.scrub.flags & SCRUB_OWED);
 }
 
-static void sync_cloned(void *arg) {
-  struct sync *s = arg;
-  const struct peer_reply *reply = round_reply(&s->walk.round, 0);
-  if (reply->err < 0 || !reply->install.intact) s->sources[s->former] = false;
-  sync_vote(s);
-}
-
-/* The former drive may have lost its rows, and have come back, between two pages. */
-static void sync_copied(struct sync *s) {
-  struct walk *w = &s->walk;
-  if (!s->clones) {
+static void sync_consider(struct task *task, const struct peer_state *state) {
+  const struct local_drive *local = task->local;
+  struct runner *r = local->runner;
+  const struct placement *p = r->o->placement;
+  const struct placed_drive *placed = &p->drives[local->peer->drive];
+  bool rejoins = state->standing != STANDING_VOTES || state->level < LEVEL_REPAIR;
+  if (!rejoins && (!placed->arriving || state->arrived >= p->wave)) return;
+  struct sync *s = walk_new(task, sizeof *s + partition_count);
+  if (!s) return;
+  s->kept = container_of(task, struct sync_task, task);
+  s->map = r->o->map;
+  s->placement = placement_hold(p);
+  s->self = local->peer->drive;
+  s->rejoins = rejoins;
+  s->former = -1;
+  s->may_scrub = !rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
+                 state->scrub.started_ms + r->o->purge_after_ms < state->wall_ms;
+  s->walk.req.epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, p->wave);
+  sync_read_poll(s, r->poll);
+  if (state->level < LEVEL_REPAIR) {
+    walk_maintain(&s->walk, (struct maintain_request){.op = MAINTAIN_LEVEL}, sync_levelled);
+  } else if (!rejoins && s->former < 0 && !p->resize) {
     sync_vote(s);
+  } else if (!rejoins) {
+    round_sleep(&s->walk.round, s->kept->wave_awaited == p->wave ? 0 : r->options.wave_grace_ms,
+                sync_retire);
+    s->kept->wave_awaited = p->wave;
+  } else if (sync_has_sources(s) && layout_confirm_start(r->o, sync_confirmed, s) < 0) {
+    sync_confirmed(s, -ENOMEM);
+  }
+}
+
+/* ---- the fence: the sources refuse older rounds ---- */
+
+/* Sends each source the epoch that it has answered with, which is 0 at first. */
+static void sync_install(struct sync *s, uint32_t wave, void (*done)(void *)) {
+  struct round *rd = &s->walk.round;
+  for (unsigned d = 0; d < rd->count; d++) {
+    struct peer_request req = {
+        .verb = PEER_INSTALL,
+        .epoch = epoch_in_wave((uint32_t)round_reply(rd, d)->install.opened, wave)};
+    if (s->sources[d]) round_ask(rd, d, rd->runner->o->peers[d], &req);
+  }
+  round_wait(rd, done);
+}
+
+static bool sync_installed(struct sync *s) {
+  for (unsigned d = 0; d < s->walk.round.count; d++) {
+    s->sources[d] = s->sources[d] && round_reply(&s->walk.round, d)->err == 0;
+    s->misses_one |= !s->sources[d] && s->walk.local->runner->o->used[d] &&
+                     s->placement->drives[d].status == PLACED_IN;
+  }
+  s->former_answered = !s->rejoins && s->former >= 0 && s->sources[s->former];
+  s->clones = s->former_answered && s->kept->wave_spoiled != s->placement->wave &&
+              round_reply(&s->walk.round, (unsigned)s->former)->install.intact;
+  return sync_has_sources(s);
+}
+
+/* A drive that has lost its index has forgotten which waves it has retired. If the register is
+ * among what is lost, the layout that the remaining hosts have told each other stands for it. */
+static void sync_confirmed(void *arg, int err) {
+  struct sync *s = arg;
+  bool any = false;
+  for (unsigned d = 0; !any && d < s->walk.round.count; d++) any = sync_aim(s, d);
+  const bool survivors = s->written_off[s->self] && sync_has_all_survivors(s);
+  if (err < 0 && (err == ERR_CONFLICT || !survivors))
+    sync_end(s, "the newest layout is not known");
+  else if (!any && !survivors) /* It has no slot. */
+    sync_loaded(s, 0);
+  else
+    sync_install(s, 0, sync_opened);
+}
+
+static void sync_opened(void *arg) {
+  struct sync *s = arg;
+  struct round *rd = &s->walk.round;
+  if (!sync_installed(s)) return;
+  /* This run lists the buckets in the new epochs, whether or not a PONG has told of them. */
+  for (unsigned d = 0; d < rd->count; d++) {
+    struct peer *peer = rd->runner->o->peers[d];
+    if (s->sources[d]) peer->epoch = (uint32_t)round_reply(rd, d)->install.opened;
+  }
+  round_sleep(rd, rd->runner->options.epoch_grace_ms, sync_retire);
+}
+
+static void sync_retire(void *arg) {
+  struct sync *s = arg;
+  sync_install(s, s->placement->wave, sync_retired);
+}
+
+static void sync_retired(void *arg) {
+  struct sync *s = arg;
+  struct round *rd = &s->walk.round;
+  if (!sync_installed(s)) return;
+  for (unsigned d = 0; d < rd->count; d++)
+    if (s->clones ? (int)d == s->former : s->sources[d])
+      version_raise(&s->highest, &round_reply(rd, d)->install.highest);
+  /* The list of buckets may need the very slots that a wave of the system pool moves. */
+  bool system = !s->rejoins && s->placement->moves[MAP_POOL_SYSTEM];
+  if (system || !bucket_pools_load(&s->pools, rd->runner->o, sync_loaded, s)) sync_loaded(s, 0);
+}
+
+/* ---- the list of buckets, and the wipe ---- */
+
+static void sync_loaded(void *arg, int err) {
+  struct sync *s = arg;
+  if (err < 0 && !s->named && sync_has_all_survivors(s)) {
+    s->named = true;
+    bucket_names_load(&s->names, s->walk.local->runner->o, s->sources, sync_named);
     return;
   }
-  round_ask(&w->round, 0, w->source,
-            &(struct peer_request){.verb = PEER_INSTALL, .epoch = w->req.epoch});
-  round_wait(&w->round, sync_cloned);
+  if (err < 0)
+    sync_end(s, "the buckets cannot be listed");
+  else if (s->rejoins)
+    walk_maintain(&s->walk, (struct maintain_request){.op = MAINTAIN_WIPE}, sync_wiped);
+  else
+    sync_copy(s);
 }
 
-/* ---- copying ---- */
-
-/* A copy of an unreadable row counts as a second row that may have been acknowledged, and may never
- * be cleared up. A former drive that is only silent can still tell, and while N changes any
- * holder can. */
-static bool sync_awaits_former(const struct sync *s) {
-  if (MUTANT(ROT_COPIED_EARLY)) return false;
-  if (s->rejoins || s->former_answered) return false;
-  return s->former < 0 ? s->misses_one : s->placement->drives[s->former].status == PLACED_IN;
+static void sync_named(struct bucket_names *names, int err) {
+  bucket_pools_take(&container_of(names, struct sync, names)->pools, names, err);
 }
 
-static bool sync_entry(struct walk *w, struct peer_work *e) {
-  struct sync *s = container_of(w, struct sync, walk);
-  struct peer_request req = {
-      .row = e->row,
-      .repair = {.op = REPAIR_BUCKET, .missing = e->missing, .bucket_state = e->bucket_state}};
-  if (e->type == RECORD_BUCKET) {
-    w->failed += !bucket_pools_learn(&s->pools, e);
-    return walk_repair(w, e, req);
-  }
-  req.partition = (uint16_t)placement_partition(&e->bucket, e->key);
-  if (!bucket_pools_fill(&s->pools, e) || !sync_wants(s, e->pool, req.partition) ||
-      !sync_gives(s, e->pool, req.partition, w->source->drive))
-    return false;
-  req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
-  req.repair.op = REPAIR_UPLOAD;
-  req.repair.upload_is_over = e->chosen;
-  if (e->type == RECORD_UPLOAD) return walk_repair(w, e, req);
-  if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
-    s->sources[w->source->drive] = false;
-    if (s->clones) w->own->wave_spoiled = s->placement->wave;
-    if (s->clones || sync_is_covered(s) || sync_awaits_former(s)) return false;
-    s->sources[w->source->drive] = true;
-    return walk_repair(
-        w, e, (struct peer_request){.repair = {.op = REPAIR_BLANK, .may_be_mark = e->doubted}});
-  }
-  if (!s->rejoins && s->placement->resize && MUTANT(RESIZE_UNCOPIED)) return false;
-  req.repair.op = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
-  return (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) && walk_repair(w, e, req);
+static void sync_wiped(void *arg) {
+  struct sync *s = arg;
+  if (!sync_step_passed(s)) return;
+  scrub_forget_pools(s->walk.local); /* The new index may give a scrub the same number again. */
+  log_info("heal", "%s is copying its rows from its peers", s->walk.local->name);
+  sync_copy(s);
+}
+
+/* ---- the copy ---- */
+
+static void sync_copy(struct sync *s) {
+  struct walk *w = &s->walk;
+  w->req.work.list = WORK_ALL;
+  w->req.work.slots = slice_of(s->partitions, partition_count);
+  w->width = SYNC_WIDTH;
+  w->entry = sync_entry;
+  w->page_done = sync_copy_next;
+  sync_copy_next(w);
 }
 
 static void sync_page_again(void *arg) {
@@ -297,9 +387,9 @@ static void sync_copy_next(struct walk *w) {
   if (w->failed) {
     /* A drive that stays in a drop has rows of its own. An unreadable one may be in the way. */
     if (s->may_scrub)
-      walk_tend(w,
-                (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_HURRIES},
-                sync_unstored);
+      walk_maintain(
+          w, (struct maintain_request){.op = MAINTAIN_SCRUB_START, .scrub_flags = SCRUB_HURRIES},
+          sync_unstored);
     else
       sync_unstored(s);
     return;
@@ -312,166 +402,106 @@ static void sync_copy_next(struct walk *w) {
       sync_copied(s);
       return;
     }
-    w->source = w->own->repair->o->peers[s->source++];
+    w->source = w->local->runner->o->peers[s->source++];
   }
   walk_page(w);
 }
 
-static void sync_copy(struct sync *s) {
+/* A copy of an unreadable row counts as a second row that may have been acknowledged, and may never
+ * be cleared up. A former drive that is only silent can still tell, and while N changes any
+ * holder can. */
+static bool sync_awaits_former(const struct sync *s) {
+  if (MUTANT(ROT_COPIED_EARLY)) return false;
+  if (s->rejoins || s->former_answered) return false;
+  return s->former < 0 ? s->misses_one : s->placement->drives[s->former].status == PLACED_IN;
+}
+
+static bool sync_entry(struct walk *w, struct peer_work *e) {
+  struct sync *s = container_of(w, struct sync, walk);
+  struct peer_request req = {
+      .row = e->row,
+      .repair = {.op = REPAIR_BUCKET, .missing = e->missing, .bucket_state = e->bucket_state}};
+  if (e->type == RECORD_BUCKET) {
+    w->failed += !bucket_pools_learn(&s->pools, e);
+    return walk_repair(w, e, req);
+  }
+  req.partition = (uint16_t)placement_partition(&e->bucket, e->key);
+  if (!bucket_pools_fill(&s->pools, e) || !sync_wants(s, e->pool, req.partition) ||
+      !sync_gives(s, e->pool, req.partition, w->source->drive))
+    return false;
+  req.slot = (uint8_t)placement_slot_of(s->placement, e->pool, req.partition, s->self);
+  req.repair.op = REPAIR_UPLOAD;
+  req.repair.upload_is_over = e->chosen;
+  if (e->type == RECORD_UPLOAD) return walk_repair(w, e, req);
+  if (!e->row.len) { /* A drive that cannot read a row is a source only if it must be. */
+    s->sources[w->source->drive] = false;
+    if (s->clones) s->kept->wave_spoiled = s->placement->wave;
+    if (s->clones || sync_is_covered(s) || sync_awaits_former(s)) return false;
+    s->sources[w->source->drive] = true;
+    return walk_repair(
+        w, e, (struct peer_request){.repair = {.op = REPAIR_BLANK, .may_be_mark = e->doubted}});
+  }
+  if (!s->rejoins && s->placement->resize && MUTANT(RESIZE_UNCOPIED)) return false;
+  req.repair.op = e->chosen ? REPAIR_COPY : s->clones && !e->doubted ? REPAIR_VOTE : REPAIR_DOUBT;
+  return (e->chosen || !MUTANT(SYNC_FLAGS_ONLY)) && walk_repair(w, e, req);
+}
+
+/* ---- the vote ---- */
+
+/* The former drive may have lost its rows, and have come back, between two pages. */
+static void sync_copied(struct sync *s) {
   struct walk *w = &s->walk;
-  w->req.work.list = WORK_ALL;
-  w->req.work.slots = slice_of(s->partitions, partition_count);
-  w->width = SYNC_WIDTH;
-  w->entry = sync_entry;
-  w->page_done = sync_copy_next;
-  sync_copy_next(w);
-}
-
-static void sync_wiped(void *arg) {
-  struct sync *s = arg;
-  if (!sync_was_tended(s)) return;
-  s->walk.own->scrub_number = 0; /* Another index may give a later scrub the same number. */
-  log_info("heal", "%s is copying its rows from its peers", s->walk.own->name);
-  sync_copy(s);
-}
-
-static void sync_named(struct bucket_names *names, int err) {
-  bucket_pools_take(&container_of(names, struct sync, names)->pools, names, err);
-}
-
-static void sync_loaded(void *arg, int err) {
-  struct sync *s = arg;
-  if (err < 0 && !s->named && sync_has_all_remains(s)) {
-    s->named = true;
-    bucket_names_load(&s->names, s->walk.own->repair->o, s->sources, sync_named);
-    return;
-  }
-  if (err < 0)
-    sync_end(s, "the buckets cannot be listed");
-  else if (s->rejoins)
-    walk_tend(&s->walk, (struct maintain_request){.op = MAINTAIN_WIPE}, sync_wiped);
-  else
-    sync_copy(s);
-}
-
-/* ---- the fence ---- */
-
-static bool sync_installed(struct sync *s) {
-  for (unsigned d = 0; d < s->walk.round.count; d++) {
-    s->sources[d] = s->sources[d] && round_reply(&s->walk.round, d)->err == 0;
-    s->misses_one |= !s->sources[d] && s->walk.own->repair->o->used[d] &&
-                     s->placement->drives[d].status == PLACED_IN;
-  }
-  s->former_answered = !s->rejoins && s->former >= 0 && s->sources[s->former];
-  s->clones = s->former_answered && s->walk.own->wave_spoiled != s->placement->wave &&
-              round_reply(&s->walk.round, (unsigned)s->former)->install.intact;
-  return sync_has_sources(s);
-}
-
-/* Sends each source the epoch that it has answered with, which is 0 at first. */
-static void sync_install(struct sync *s, uint32_t wave, void (*done)(void *)) {
-  struct round *rd = &s->walk.round;
-  for (unsigned d = 0; d < rd->count; d++) {
-    struct peer_request req = {
-        .verb = PEER_INSTALL,
-        .epoch = epoch_in_wave((uint32_t)round_reply(rd, d)->install.opened, wave)};
-    if (s->sources[d]) round_ask(rd, d, rd->repair->o->peers[d], &req);
-  }
-  round_wait(rd, done);
-}
-
-static void sync_retired(void *arg) {
-  struct sync *s = arg;
-  struct round *rd = &s->walk.round;
-  if (!sync_installed(s)) return;
-  for (unsigned d = 0; d < rd->count; d++)
-    if (s->clones ? (int)d == s->former : s->sources[d])
-      version_raise(&s->highest, &round_reply(rd, d)->install.highest);
-  /* The list of buckets may need the very slots that a wave of the system pool moves. */
-  bool system = !s->rejoins && s->placement->moves[MAP_POOL_SYSTEM];
-  if (system || !bucket_pools_load(&s->pools, rd->repair->o, sync_loaded, s)) sync_loaded(s, 0);
-}
-
-static void sync_retire(void *arg) {
-  struct sync *s = arg;
-  sync_install(s, s->placement->wave, sync_retired);
-}
-
-static void sync_opened(void *arg) {
-  struct sync *s = arg;
-  struct round *rd = &s->walk.round;
-  if (!sync_installed(s)) return;
-  /* This run lists the buckets in the new epochs, whether or not a PONG has told of them. */
-  for (unsigned d = 0; d < rd->count; d++) {
-    struct peer *peer = rd->repair->o->peers[d];
-    if (s->sources[d]) peer->epoch = (uint32_t)round_reply(rd, d)->install.opened;
-  }
-  round_sleep(rd, rd->repair->options.epoch_grace_ms, sync_retire);
-}
-
-/* A drive that has lost its index has forgotten which waves it has retired. If the register is
- * among what is lost, the layout that the remaining hosts have told each other stands for it. */
-static void sync_confirmed(void *arg, int err) {
-  struct sync *s = arg;
-  bool any = false;
-  for (unsigned d = 0; !any && d < s->walk.round.count; d++) any = sync_aim(s, d);
-  const bool remains = s->written_off[s->self] && sync_has_all_remains(s);
-  if (err < 0 && (err == ERR_CONFLICT || !remains))
-    sync_end(s, "the newest layout is not known");
-  else if (!any && !remains) /* It has no slot. */
-    sync_loaded(s, 0);
-  else
-    sync_install(s, 0, sync_opened);
-}
-
-/* ---- the start ---- */
-
-static void sync_levelled(void *arg) {
-  if (sync_was_tended(arg)) sync_end(arg, NULL);
-}
-
-static void sync_survey(struct sync *s, const struct census *c) {
-  const struct placement *p = s->placement;
-  for (unsigned d = 0; d < s->walk.round.count; d++) {
-    s->sources[d] = census_votes(c, d);
-    s->written_off[d] = census_written_off(c, d);
-    s->arriving[d] = p->drives[d].arriving && c->drives[d].state.arrived < p->wave;
-  }
-  for (unsigned pool = 0; pool < p->pool_count && !p->resize; pool++)
-    for (unsigned part = 0; p->moves[pool] && part < partition_count; part++)
-      if (sync_gains(p, pool, part, s->self)) s->former = p->moves[pool][part].former;
-  s->owes = s->former >= 0 && (c->drives[s->former].state.scrub.flags & SCRUB_OWED);
-}
-
-void sync_consider(struct own *own, const struct peer_state *state) {
-  struct repair *r = own->repair;
-  const struct placement *p = r->o->placement;
-  const struct placed_drive *placed = &p->drives[own->peer->drive];
-  bool rejoins = state->standing != STANDING_VOTES || state->level < LEVEL_REPAIR;
-  if (!rejoins && (!placed->arriving || state->arrived >= p->wave)) {
-    if (state->evicted < placed->left) shed_start(own);
-    return;
-  }
-  struct sync *s = walk_new(own, TASK_SYNC, sizeof *s + partition_count);
-  if (!s) return;
-  s->map = r->o->map;
-  s->placement = placement_hold(p);
-  s->self = own->peer->drive;
-  s->rejoins = rejoins;
-  s->former = -1;
-  s->may_scrub = !rejoins && p->resize == RESIZE_DROP && !(state->scrub.flags & SCRUB_HURRIES) &&
-                 state->scrub.started_ms + r->o->purge_after_ms < state->wall_ms;
-  s->walk.req.epoch = epoch_in_wave(PLACEMENT_EPOCH_FIRST, p->wave);
-  sync_survey(s, r->census);
-  if (state->level < LEVEL_REPAIR) {
-    walk_tend(&s->walk, (struct maintain_request){.op = MAINTAIN_LEVEL}, sync_levelled);
-  } else if (!rejoins && s->former < 0 && !p->resize) {
+  if (!s->clones) {
     sync_vote(s);
-  } else if (!rejoins) {
-    round_sleep(&s->walk.round, own->wave_awaited == p->wave ? 0 : r->options.wave_grace_ms,
-                sync_retire);
-    own->wave_awaited = p->wave;
-  } else if (sync_has_sources(s) && layout_confirm_start(r->o, sync_confirmed, s) < 0) {
-    sync_confirmed(s, -ENOMEM);
+    return;
   }
+  round_ask(&w->round, 0, w->source,
+            &(struct peer_request){.verb = PEER_INSTALL, .epoch = w->req.epoch});
+  round_wait(&w->round, sync_cloned);
 }
+
+static void sync_cloned(void *arg) {
+  struct sync *s = arg;
+  const struct peer_reply *reply = round_reply(&s->walk.round, 0);
+  if (reply->err < 0 || !reply->install.intact) s->sources[s->former] = false;
+  sync_vote(s);
+}
+
+static void sync_vote(struct sync *s) {
+  struct maintain_request maintain = {
+      .op = s->rejoins ? MAINTAIN_JOIN : MAINTAIN_ARRIVE,
+      .vote = {.floor = s->highest, .owes_compare = s->owes || (!s->clones && s->former >= 0)}};
+  /* A drive that stays in a drop has all its promises. */
+  if (!s->rejoins && s->placement->resize == RESIZE_DROP) maintain.vote.floor = (struct version){0};
+  if (sync_has_sources(s)) walk_maintain_wave(&s->walk, s->walk.req.epoch, maintain, sync_voted);
+}
+
+static void sync_voted(void *arg) {
+  struct sync *s = arg;
+  if (!sync_step_passed(s)) return;
+  if (s->rejoins)
+    log_info("heal", "%s has all rows and votes again; its chunks follow", s->walk.local->name);
+  else
+    log_info("move", "%s votes in its slots of wave %u; their chunks follow", s->walk.local->name,
+             s->placement->wave);
+  sync_end(s, NULL);
+}
+
+static void sync_end(struct sync *s, const char *why) {
+  const struct local_drive *local = s->walk.local;
+  if (why && !local->runner->stopping)
+    log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "heal", "%s cannot copy %s yet: %s",
+                local->name, s->rejoins ? "what it has lost" : "its new slots", why);
+  byte_writer_free(&s->pools.sorted);
+  bucket_names_close(&s->names);
+  placement_free(s->placement);
+  s->walk.changed = !why;
+  s->walk.error = why;
+  walk_end(&s->walk, why ? SYNC_RETRY_MS : 0);
+}
+
+const struct task_type task_sync = {.name = "sync",
+                                    .scope = TASK_OF_DRIVE,
+                                    .exclusive = true,
+                                    .size = sizeof(struct sync_task),
+                                    .consider = sync_consider};

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/maintain/state/poll.h"
 #include "storage/object/bucket/move.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket_cache.h"
@@ -18,7 +19,7 @@
 struct homes {
   struct object_layer *o;
   struct bucket_info bucket;
-  bool mends;
+  bool corrects;
   homes_cb cb;
   void *arg;
   /* These have a bit for each home of which some drive says so. */
@@ -89,7 +90,7 @@ static void homes_read(void *arg, int err, const struct bucket_row *row) {
   if (err == 0) *next = row->info;
   const bool outdated = err == 0 && next->state == BUCKET_ACTIVE &&
                         bucket_is_same(&next->uuid, &h->bucket.uuid) && homes_correct(h, next);
-  if (!outdated || !h->mends) {
+  if (!outdated || !h->corrects) {
     homes_end(h, outdated, 0);
     return;
   }
@@ -110,7 +111,7 @@ static void homes_note(struct homes *h, const struct peer_work *e) {
 
 static void homes_answered(struct peer_call *call) {
   struct homes *h = container_of(call, struct homes_call, call)->homes;
-  struct byte_reader page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
+  struct byte_reader page = byte_reader_of(reply_body(call));
   struct peer_work e;
   int more = call->reply.err;
   while (more >= 0 && (more = peer_work_next(&page, &e)) == 1)
@@ -121,18 +122,17 @@ static void homes_answered(struct peer_call *call) {
     homes_end(h, false, 0);
 }
 
-int homes_inquest_start(struct object_layer *o, const struct bucket_info *bucket, bool mends,
-                        homes_cb cb, void *arg) {
+int homes_check_start(struct object_layer *o, const struct bucket_info *bucket, bool corrects,
+                      homes_cb cb, void *arg) {
   struct homes *h = calloc(1, sizeof *h + o->map->drive_count * sizeof *h->calls);
   if (!h) return -ENOMEM;
-  *h = (struct homes){.o = o, .bucket = *bucket, .mends = mends, .cb = cb, .arg = arg};
+  *h = (struct homes){.o = o, .bucket = *bucket, .corrects = corrects, .cb = cb, .arg = arg};
   for (unsigned d = 0; d < o->map->drive_count; d++) {
     h->unheard += o->used[d];
     if (!o->used[d] || o->peers[d]->suspect) continue;
     struct homes_call *c = &h->calls[h->pending++];
     *c = (struct homes_call){.call.done = homes_answered, .homes = h};
     c->call.req = (struct peer_request){.verb = PEER_WORK,
-
                                         .timeout_ms = o->peer_timeout_ms,
                                         .work = {.list = WORK_STATES,
                                                  .first_bucket = bucket_identity(&bucket->uuid),

@@ -1,16 +1,16 @@
-/* homes.h: finds out whether a bucket's register has gone back behind a move, and mends it from
+/* homes.h: finds out whether a bucket's register has gone back behind a move, and corrects it from
  * what the drives know of the bucket's homes (docs/homes.md). */
 #ifndef KOFN_STORAGE_MAINTAIN_LOST_HOMES_H
 #define KOFN_STORAGE_MAINTAIN_LOST_HOMES_H
 
 #include "storage/object/bucket/row.h"
 
-/* What cannot be found out is not outdated. `err` says why an outdated register was not mended, and
- * ERR_PEER_DOWN means that not every drive in use has answered. */
+/* What cannot be found out is not outdated. `err` says why an outdated register was not corrected,
+ * and ERR_PEER_DOWN means that not every drive in use has answered. */
 typedef void (*homes_cb)(void *arg, bool outdated, int err);
 
 /* This needs LEVEL_REPAIR. `bucket` is copied. If it returns 0, cb runs once, later. */
-_must_check_ int homes_inquest_start(struct object_layer *o, const struct bucket_info *bucket,
-                                     bool mends, homes_cb cb, void *arg);
+_must_check_ int homes_check_start(struct object_layer *o, const struct bucket_info *bucket,
+                                   bool corrects, homes_cb cb, void *arg);
 
 #endif

@@ -108,7 +108,6 @@ static void reader_ask(struct reader *r, size_t cursor_len) {
   r->call = (struct peer_call){.done = reader_read};
   r->call.req = (struct peer_request){
       .verb = PEER_WORK,
-
       .timeout_ms = s->o->peer_timeout_ms,
       .work = {
           .list = WORK_ALL, .cursor = slice_of(r->cursor, cursor_len), .limit = NAMELESS_PAGE}};
@@ -124,7 +123,7 @@ static void reader_seek(struct reader *r, const struct id128 *uuid) {
 static void reader_read(struct peer_call *call) {
   struct reader *r = container_of(call, struct reader, call);
   struct search *s = r->search;
-  struct byte_reader page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
+  struct byte_reader page = byte_reader_of(reply_body(call));
   struct peer_work e;
   struct id128 at;
   int more = call->reply.err;
@@ -152,15 +151,15 @@ static void reader_read(struct peer_call *call) {
   }
 }
 
-int nameless_search_start(const struct census *census, const struct bucket_names *known,
+int nameless_search_start(const struct state_poll *poll, const struct bucket_names *known,
                           const struct id128 *from, uint64_t until_ms, nameless_cb cb, void *arg) {
-  const unsigned drives = census->map->drive_count;
+  const unsigned drives = poll->map->drive_count;
   struct search *s = calloc(1, sizeof *s + drives * sizeof *s->readers);
   if (!s) return -ENOMEM;
-  *s = (struct search){census->o, known, until_ms, cb, arg, .found.max = NAMELESS_BYTES_MAX};
+  *s = (struct search){poll->o, known, until_ms, cb, arg, .found.max = NAMELESS_BYTES_MAX};
   for (unsigned d = 0; d < drives; d++) {
     s->readers[d].search = s;
-    s->votes[d] = census_votes(census, d);
+    s->votes[d] = state_poll_votes(poll, d);
     s->pending += s->votes[d];
     if (s->votes[d]) reader_seek(&s->readers[d], from);
   }

@@ -17,18 +17,18 @@
 #include "config/base/err.h"
 #include "config/base/hex.h"
 #include "config/base/log.h"
-#include "storage/maintain/lost/label.h"
-#include "storage/object/bucket/settings.h"
-#include "storage/maintain/lost/homes.h"
 #include "storage/maintain/lost/check.h"
+#include "storage/maintain/lost/homes.h"
+#include "storage/maintain/lost/label.h"
 #include "storage/maintain/lost/settings.h"
+#include "storage/object/bucket/settings.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/slots.h"
 
 #define SCAN_PAGE_ROWS 64
 
 struct scan_row {
-  struct inquest check;
+  struct loss_check check;
   struct scan *scan;
   struct bucket_info stand_in; /* for a row that no bucket of the list has */
   bool is_loss;
@@ -39,7 +39,7 @@ struct scan_row {
 struct scan {
   struct lost_scan *caller;
   struct object_layer *o;
-  const struct census *census;
+  const struct state_poll *poll;
   struct scan_position *at;
   size_t losses;
   struct {
@@ -49,7 +49,7 @@ struct scan {
     unsigned pending; /* rows, and one while the page is being read */
     bool garbled;
   } page;
-  struct settings_inquest settings; /* of the bucket that has its turn */
+  struct settings_check settings; /* of the bucket that has its turn */
   size_t bucket_next;
   uint8_t *wanted;    /* by partition, 0 or WORK_NO_SLOT; behind `lacking` */
   uint32_t lacking[]; /* slots, by partition */
@@ -62,7 +62,7 @@ static void scan_end(struct scan *s, int err);
 static void page_read(struct scan *s);
 static void page_answered(struct peer_call *call);
 static bool row_check(struct scan *s, struct scan_row *r, const struct peer_work *e);
-static void row_checked(struct inquest *q);
+static void row_checked(struct loss_check *q);
 static int row_forget(struct scan_row *r);
 static void row_deleted(void *arg, const struct object_put_result *result);
 static void row_version_deleted(void *arg, const struct object_kill_result *result);
@@ -70,7 +70,7 @@ static void row_forgotten(void *arg, int err);
 static void page_release(struct scan *s);
 static bool bucket_check_next(struct scan *s);
 static void bucket_record_checked(void *arg, bool outdated, int err);
-static void bucket_settings_checked(struct settings_inquest *q);
+static void bucket_settings_checked(struct settings_check *q);
 
 static void report(struct scan *s, struct loss loss) {
   s->losses++;
@@ -83,8 +83,8 @@ int lost_scan_start(struct lost_scan *caller) {
   struct scan *s = calloc(1, sizeof *s + partition_count * (sizeof *s->lacking + 1));
   if (!s) return -ENOMEM;
   s->caller = caller;
-  s->census = caller->census;
-  s->o = caller->census->o;
+  s->poll = caller->poll;
+  s->o = caller->poll->o;
   s->at = &caller->at;
   s->wanted = (uint8_t *)(s->lacking + partition_count);
   scan_advance(s);
@@ -94,7 +94,7 @@ int lost_scan_start(struct lost_scan *caller) {
 static void scan_advance(struct scan *s) {
   const bool enough =
       env_now_ms(s->o->env) > s->caller->until_ms || s->losses >= s->caller->losses_max;
-  while (!enough && s->at->pool < s->census->map->pool_count) {
+  while (!enough && s->at->pool < s->poll->map->pool_count) {
     if (s->at->drive == SCAN_BUCKETS) {
       if (bucket_check_next(s)) return;
     } else if (scan_select_partitions(s)) {
@@ -109,20 +109,20 @@ static void scan_advance(struct scan *s) {
 
 /* Marks the partitions to read from the drive, and returns whether there are any. */
 static bool scan_select_partitions(struct scan *s) {
-  const struct census *c = s->census;
+  const struct state_poll *c = s->poll;
   const unsigned pool = s->at->pool;
   const struct map_pool *mp = &c->map->pools[pool];
   bool any = false;
   memset(s->lacking, 0, partition_count * sizeof *s->lacking);
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
-    for (struct heal_tally t; census_votes(c, d) && heal_tally_next(&r, &t);)
+    for (struct heal_tally t; state_poll_votes(c, d) && heal_tally_next(&r, &t);)
       if (t.pool == pool && t.has_data) s->lacking[t.partition] |= t.missing;
   }
   for (unsigned part = 0; part < partition_count; part++) {
     const uint16_t *drives = placement_slots(c->placement, pool, part);
     uint32_t serving = 0;
-    for (unsigned i = 0; i < mp->n; i++) serving |= (uint32_t)census_votes(c, drives[i]) << i;
+    for (unsigned i = 0; i < mp->n; i++) serving |= (uint32_t)state_poll_votes(c, drives[i]) << i;
     serving &= ~placement_arriving(c->placement, pool, part);
     const bool reads = serving && drives[slots_first(serving)] == s->at->drive &&
                        slots_count(serving & ~s->lacking[part]) < mp->d;
@@ -136,7 +136,7 @@ static bool scan_select_partitions(struct scan *s) {
 static void scan_next_drive(struct scan *s) {
   struct scan_position *at = s->at;
   at->cursor_len = 0;
-  if (++at->drive < s->census->map->drive_count) return;
+  if (++at->drive < s->poll->map->drive_count) return;
   at->drive = at->pool == MAP_POOL_SYSTEM ? SCAN_BUCKETS : 0;
   at->pool += at->pool != MAP_POOL_SYSTEM;
 }
@@ -163,7 +163,7 @@ static const struct bucket_info *stand_in_for_set(struct scan_row *r, const stru
  * name that `kofn rescue` gives it. */
 static const struct bucket_info *stand_in_for_bucket(struct scan_row *r, const struct id128 *uuid) {
   const struct scan *s = r->scan;
-  const struct cluster_map *map = s->census->map;
+  const struct cluster_map *map = s->poll->map;
   const struct id128 objects = space_uuid(uuid, SPACE_OBJECTS);
   if (!id128_eq(&objects, uuid)) return NULL;
   /* A bucket that moves has a second copy in another pool. */
@@ -182,7 +182,7 @@ static const struct bucket_info *stand_in_for_bucket(struct scan_row *r, const s
 
 /* Returns the bucket whose settings the row holds, or NULL. */
 static const struct bucket_info *settings_owner(const struct scan_row *r) {
-  const struct inquest *q = &r->check;
+  const struct loss_check *q = &r->check;
   const struct bucket_info *b;
   struct id128 id;
   if (!id128_eq(&q->bucket->uuid, &bucket_settings_set) ||
@@ -194,7 +194,7 @@ static const struct bucket_info *settings_owner(const struct scan_row *r) {
 }
 
 static struct loss loss_of(const struct scan_row *r) {
-  const struct inquest *q = &r->check;
+  const struct loss_check *q = &r->check;
   const struct bucket_info *owner = settings_owner(r);
   if (owner) return (struct loss){LOSS_SETTINGS, r->state, owner->name, r->err};
   const bool upload = !id128_is_zero(&q->upload);
@@ -221,7 +221,7 @@ static void page_read(struct scan *s) {
 
 static void page_answered(struct peer_call *call) {
   struct scan *s = container_of(call, struct scan, page.call);
-  struct byte_reader page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
+  struct byte_reader page = byte_reader_of(reply_body(call));
   struct peer_work e;
   int more;
   if (call->reply.err < 0) {
@@ -241,7 +241,7 @@ static void page_answered(struct peer_call *call) {
 
 /* Returns false for a row that has nothing to lose, or is not of this pool. */
 static bool row_check(struct scan *s, struct scan_row *r, const struct peer_work *e) {
-  struct inquest *q = &r->check;
+  struct loss_check *q = &r->check;
   const bool upload = space_of(&e->bucket) == SPACE_UPLOADS;
   const struct id128 uuid = upload ? space_uuid(&e->bucket, SPACE_OBJECTS) : e->bucket;
   if (!e->chosen) return false;
@@ -249,7 +249,7 @@ static bool row_check(struct scan *s, struct scan_row *r, const struct peer_work
   r->scan = s;
   q->bucket = space_is_of_bucket(&uuid) ? bucket_names_find(s->caller->buckets, &uuid)
                                         : stand_in_for_set(r, &uuid);
-  q->census = s->census;
+  q->poll = s->poll;
   q->key = e->key;
   q->done = row_checked;
   if (row_decode(e->row, &e->bucket, e->key, &q->row) < 0 || q->row.kind != ROW_PUT) return false;
@@ -257,11 +257,11 @@ static bool row_check(struct scan *s, struct scan_row *r, const struct peer_work
   if (!q->bucket || q->bucket->pool != s->at->pool) return false;
   if (upload ? upload_key_parse(e->key, &q->key, &q->upload) < 0 : !row_has_data(&q->row))
     return false;
-  inquest_start(q);
+  loss_check_start(q);
   return true;
 }
 
-static void row_checked(struct inquest *q) {
+static void row_checked(struct loss_check *q) {
   struct scan_row *r = container_of(q, struct scan_row, check);
   if (q->finding == FOUND_LOST && r->scan->caller->action == SCAN_FORGET) {
     int err = row_forget(r);
@@ -276,7 +276,7 @@ static void row_checked(struct inquest *q) {
 /* Each way spares what a client has written since. */
 static int row_forget(struct scan_row *r) {
   struct object_layer *o = r->scan->o;
-  const struct inquest *q = &r->check;
+  const struct loss_check *q = &r->check;
   const struct object_version version = {!q->row.keep, q->row.op_id};
   if (!id128_is_zero(&q->upload))
     return upload_abort_start(o, q->bucket, q->key, &q->upload, row_forgotten, r);
@@ -299,7 +299,7 @@ static void row_version_deleted(void *arg, const struct object_kill_result *resu
 
 static void row_forgotten(void *arg, int err) {
   struct scan_row *r = arg;
-  const struct inquest *q = &r->check;
+  const struct loss_check *q = &r->check;
   if (err == 0)
     log_warn("admin", "%s/%.*s could never be read again, and is given up", q->bucket->name,
              (int)q->key.len, (const char *)q->key.data);
@@ -334,17 +334,17 @@ static bool checks_settings(const struct scan *s) {
 static bool bucket_check_next(struct scan *s) {
   struct scan_position *at = s->at;
   const bool repairs = s->caller->action == SCAN_REPAIR, forgets = s->caller->action == SCAN_FORGET;
-  const bool buckets_can_move = s->census->map->pool_count > 2;
+  const bool buckets_can_move = s->poll->map->pool_count > 2;
   for (const struct bucket_info *b; (b = bucket_names_at(s->caller->buckets, s->bucket_next++));) {
     const struct id128 identity = bucket_identity(&b->uuid);
     if (at->cursor_len && memcmp(&identity, at->cursor, sizeof identity) <= 0) continue;
     at->cursor_len = sizeof identity;
     memcpy(at->cursor, &identity, at->cursor_len);
-    s->settings = (struct settings_inquest){s->o, b, forgets, bucket_settings_checked};
-    if (buckets_can_move && homes_inquest_start(s->o, b, repairs, bucket_record_checked, s) == 0)
+    s->settings = (struct settings_check){s->o, b, forgets, bucket_settings_checked};
+    if (buckets_can_move && homes_check_start(s->o, b, repairs, bucket_record_checked, s) == 0)
       return true;
     if (!checks_settings(s)) continue;
-    settings_inquest_start(&s->settings);
+    settings_check_start(&s->settings);
     return true;
   }
   at->cursor_len = at->drive = 0;
@@ -360,12 +360,12 @@ static void bucket_record_checked(void *arg, bool outdated, int err) {
   if (outdated)
     report(s, (struct loss){LOSS_RECORD, repaired ? LOSS_REPAIRED : LOSS_OUTDATED, name, err});
   if (checks_settings(s))
-    settings_inquest_start(&s->settings);
+    settings_check_start(&s->settings);
   else
     scan_advance(s);
 }
 
-static void bucket_settings_checked(struct settings_inquest *q) {
+static void bucket_settings_checked(struct settings_check *q) {
   struct scan *s = container_of(q, struct scan, settings);
   const char *name = q->bucket->name;
   const bool forgotten = q->lost && q->forgets && q->err == 0;

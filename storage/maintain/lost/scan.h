@@ -5,8 +5,8 @@
 #ifndef KOFN_STORAGE_MAINTAIN_LOST_SCAN_H
 #define KOFN_STORAGE_MAINTAIN_LOST_SCAN_H
 
-#include "storage/maintain/state/poll.h"
 #include "storage/maintain/state/names.h"
+#include "storage/maintain/state/poll.h"
 
 #define SCAN_BUCKETS 0xffff /* as a drive: the buckets' records, which follow the system pool */
 #define SCAN_POOL_END 0xff
@@ -37,7 +37,7 @@ struct loss {
 
 struct lost_scan {
   /* The caller fills these, and keeps what they point to until `done`. */
-  const struct census *census;
+  const struct state_poll *poll;
   const struct bucket_names *buckets;
   enum scan_action {
     SCAN_LIST,

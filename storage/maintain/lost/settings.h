@@ -5,12 +5,12 @@
 
 #include "storage/object/bucket/row.h"
 
-struct settings_inquest {
+struct settings_check {
   /* The caller fills these, zeroes the rest, and keeps the bucket until `done`. */
   struct object_layer *o;
   const struct bucket_info *bucket;
   bool forgets; /* the bucket goes on without settings if they are lost */
-  void (*done)(struct settings_inquest *q);
+  void (*done)(struct settings_check *q);
 
   bool lost;
   int err; /* of forgetting them */
@@ -21,6 +21,6 @@ struct settings_inquest {
 };
 
 /* `done` runs once. What cannot be found out is not lost. */
-void settings_inquest_start(struct settings_inquest *q);
+void settings_check_start(struct settings_check *q);
 
 #endif

@@ -6,6 +6,7 @@
 #include "storage/maintain/lost/undecided.h"
 
 #include "config/base/err.h"
+#include "storage/maintain/state/poll.h"
 #include "storage/object/quorum/gather.h"
 #include "storage/protocol/slots.h"
 
@@ -71,7 +72,7 @@ static void key_judge(struct undecided_key *k, bool by_op) {
 
 static void page_read(struct peer_call *call) {
   struct undecided_page *p = container_of(call, struct undecided_page, call);
-  struct byte_reader r = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
+  struct byte_reader r = byte_reader_of(reply_body(call));
   struct peer_key_entry e;
   int more = call->reply.err;
   p->pending = 1;

@@ -4,26 +4,41 @@
  *
  * The mover's host does this for each bucket that moves, and copies one at a time. Every change is
  * a compare-and-swap, and a new mover needs nothing but the register. */
+#include "storage/maintain/migrate/migrate.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/base/sim_mutant.h"
+#include "storage/maintain/migrate/mirror.h"
+#include "storage/maintain/rebalance/rebalance.h"
 #include "storage/object/bucket/move.h"
 #include "storage/object/quota/limits.h"
-#include "storage/maintain/migrate/mirror.h"
 #include "storage/protocol/layout.h"
 
-#define RELOCATE_REST_MS 1000
-#define RELOCATE_HURRY_MS 50
-#define RELOCATE_PAUSE_MS_MAX \
-  5000 /* Then writes go on in the old home, and it tries again later. */
-#define RELOCATE_BACKOFF_MS_MAX 120000u
-#define RELOCATE_SEARCH_MS 300000 /* for an order that no drive has heard of */
-#define RELOCATE_SEARCH_PAGE 1000
+#define MIGRATE_REST_MS 1000
+#define MIGRATE_HURRY_MS 50
+/* After so long a pause, writes go on in the old home, and the mover tries again later. */
+#define MIGRATE_PAUSE_MS_MAX 5000
+#define MIGRATE_BACKOFF_MS_MAX 120000u
+#define MIGRATE_SEARCH_MS 300000 /* for an order that no drive has heard of */
+#define MIGRATE_SEARCH_PAGE 1000
 
-struct relocation {
+/* A run of this task lists the buckets, and starts a migration for each that moves. */
+struct migrations {
+  struct task task;
+  struct list list;
+  struct local_drive *leader; /* the mover's drive, if it is on this host */
+  bool stale;                 /* a bucket may be missing from the list */
+  bool settled;               /* the buckets have been listed since this host became the mover */
+  uint64_t changes, search_at_ms;
+};
+
+struct migration {
+  struct migrations *all;
+  struct task task, mirror_task;
   struct list link;
   struct round round; /* has a call for each drive */
   struct bucket_row row;
@@ -38,349 +53,362 @@ struct relocation {
   bool quota_follows; /* The owner's quota measures the present home. */
 };
 
-static void relocation_read(void *arg);
+static void migration_read(void *arg);
 
-static uint64_t relocation_now(const struct relocation *l) {
-  return env_now_ms(l->round.repair->o->env);
+static uint64_t migration_now(const struct migration *mig) {
+  return env_now_ms(mig->round.runner->o->env);
 }
 
-static void relocation_rest(struct relocation *l) {
-  bool hurries = l->paused_ms && relocation_now(l) - l->paused_ms < RELOCATE_PAUSE_MS_MAX;
-  round_sleep(&l->round, hurries ? RELOCATE_HURRY_MS : RELOCATE_REST_MS, relocation_read);
+static void migration_rest(struct migration *mig) {
+  bool hurries = mig->paused_ms && migration_now(mig) - mig->paused_ms < MIGRATE_PAUSE_MS_MAX;
+  round_sleep(&mig->round, hurries ? MIGRATE_HURRY_MS : MIGRATE_REST_MS, migration_read);
 }
 
 /* Returns false while the mirror has yet to stop. */
-static bool relocation_let_go(struct relocation *l) {
-  if (l->mirror && l->mirror->runs) {
-    mirror_stop(l->mirror);
+static bool migration_let_go(struct migration *mig) {
+  if (mig->mirror && mig->mirror->runs) {
+    mirror_stop(mig->mirror);
     return false;
   }
-  l->round.repair->relocations.stale |= l->mirror != NULL; /* Another bucket may wait for it. */
-  mirror_free(TAKE(l->mirror));
+  mig->all->stale |= mig->mirror != NULL; /* Another bucket may wait for it. */
+  mirror_free(TAKE(mig->mirror));
   return true;
 }
 
-static void relocation_end(void *arg) {
-  struct relocation *l = arg;
-  struct repair *r = l->round.repair;
-  if (!relocation_let_go(l)) {
-    l->round.done = relocation_end; /* relocation_mirrored calls it. */
+static void migration_end(void *arg) {
+  struct migration *mig = arg;
+  if (!migration_let_go(mig)) {
+    mig->round.done = migration_end; /* migration_mirrored calls it. */
     return;
   }
-  list_remove(&l->link);
-  placement_free(l->placement);
-  round_close(&l->round);
-  free(l);
-  r->tasks--;
-  r->relocations.stale = true;
-  repair_wake(r);
+  list_remove(&mig->link);
+  placement_free(mig->placement);
+  round_close(&mig->round);
+  mig->all->stale = true;
+  task_end(&mig->task, (struct task_result){.changed = 1}, 0);
+  free(mig);
 }
 
-static void relocation_mirrored(void *arg) {
-  struct relocation *l = arg;
-  if (l->round.done == relocation_end)
-    round_wait(&l->round, relocation_end);
-  else if (l->round.timer.armed && !l->paused_ms)
-    round_cancel(&l->round);
+static void migration_mirrored(void *arg) {
+  struct migration *mig = arg;
+  if (mig->round.done == migration_end)
+    round_wait(&mig->round, migration_end);
+  else if (mig->round.timer.armed && !mig->paused_ms)
+    round_cancel(&mig->round);
 }
 
 /* ---- changes of the register ---- */
 
-static void relocation_written(void *arg, const struct object_put_result *result) {
-  struct relocation *l = arg;
-  const struct repair *r = l->round.repair;
-  const struct bucket_info *info = &l->write.row.info;
-  if (result->err < 0 || info->move.phase == l->row.info.move.phase) {
-    relocation_rest(l);
+static void migration_written(void *arg, const struct object_put_result *result) {
+  struct migration *mig = arg;
+  const struct runner *r = mig->round.runner;
+  const struct bucket_info *info = &mig->write.row.info;
+  if (result->err < 0 || info->move.phase == mig->row.info.move.phase) {
+    migration_rest(mig);
     return;
   }
-  if (info->move.phase == MOVE_PAUSED) l->paused_ms = relocation_now(l);
+  if (info->move.phase == MOVE_PAUSED) mig->paused_ms = migration_now(mig);
   if (info->move.phase == MOVE_NONE)
     log_info("move", "bucket %s is in pool %s", info->name, r->o->map->pools[info->pool].name);
   /* Reads that have just looked the old home up get a moment to reach it. */
-  round_sleep(&l->round, info->move.phase == MOVE_SWITCHED ? r->options.bucket_grace_ms / 4 : 0,
-              relocation_read);
+  round_sleep(&mig->round, info->move.phase == MOVE_SWITCHED ? r->options.bucket_grace_ms / 4 : 0,
+              migration_read);
 }
 
-static void relocation_write(struct relocation *l, enum move_phase phase, const char *waits) {
-  struct bucket_row *next = &l->write.row;
-  bool stays = phase == l->row.info.move.phase;
-  *next = l->row;
-  if (phase == MOVE_SWITCHED && !stays) next->info = bucket_other_home(&l->row.info);
+static void migration_write(struct migration *mig, enum move_phase phase, const char *waits) {
+  struct bucket_row *next = &mig->write.row;
+  bool stays = phase == mig->row.info.move.phase;
+  *next = mig->row;
+  if (phase == MOVE_SWITCHED && !stays) next->info = bucket_other_home(&mig->row.info);
   next->info.move.phase = (uint8_t)phase;
   snprintf(next->move_waits, sizeof next->move_waits, "%s", waits);
-  if ((stays && strcmp(waits, l->row.move_waits) == 0) ||
-      bucket_write_start(l->round.repair->o, &l->write, ROW_PUT, l->row.etag, relocation_written,
-                         l) < 0)
-    relocation_rest(l);
+  if ((stays && strcmp(waits, mig->row.move_waits) == 0) ||
+      bucket_write_start(mig->round.runner->o, &mig->write, ROW_PUT, mig->row.etag,
+                         migration_written, mig) < 0)
+    migration_rest(mig);
 }
 
-static void relocation_say_waits(struct relocation *l) {
-  bool whole = pool_votes(l->round.repair, l->row.info.move.pool);
-  relocation_write(l, MOVE_COPYING, whole ? l->mirror->waits : "a drive of the new pool is away");
+static void migration_say_waits(struct migration *mig) {
+  bool whole = pool_votes(mig->round.runner, mig->row.info.move.pool);
+  migration_write(mig, MOVE_COPYING,
+                  whole ? mig->mirror->waits : "a drive of the new pool is away");
 }
 
 /* ---- the states on the drives ---- */
 
 /* Every drive is told, because a drive that syncs copies the states of all buckets. */
-static void relocation_push(struct relocation *l, const struct bucket_info *home,
-                            enum bucket_state state, void (*done)(void *)) {
-  const struct object_layer *o = l->round.repair->o;
+static void migration_push(struct migration *mig, const struct bucket_info *home,
+                           enum bucket_state state, void (*done)(void *)) {
+  const struct object_layer *o = mig->round.runner->o;
   struct peer_request req = {.verb = PEER_BUCKET,
                              .pool = (uint8_t)home->pool,
                              .bucket = home->uuid,
                              .set_bucket.state = state,
-                             .ver = l->row.ver};
-  placement_free(l->placement);
-  l->placement = placement_hold(o->placement);
-  for (unsigned d = 0; d < l->round.count; d++) {
+                             .ver = mig->row.ver};
+  placement_free(mig->placement);
+  mig->placement = placement_hold(o->placement);
+  for (unsigned d = 0; d < mig->round.count; d++) {
     req.epoch = object_layer_epoch(o, o->peers[d]);
-    if (o->used[d]) round_ask(&l->round, d, o->peers[d], &req);
+    if (o->used[d]) round_ask(&mig->round, d, o->peers[d], &req);
   }
-  round_wait(&l->round, done);
+  round_wait(&mig->round, done);
 }
 
 /* Returns whether a deciding quorum of each partition has the state. */
-static bool relocation_pushed(const struct relocation *l, unsigned pool, bool *ret_all) {
+static bool migration_pushed(const struct migration *mig, unsigned pool, bool *ret_all) {
   bool have[MAP_DRIVES_MAX];
   *ret_all = true;
-  layout_drives_used(l->placement, have);
+  layout_drives_used(mig->placement, have);
   for (unsigned d = 0; d < MAP_DRIVES_MAX; d++)
-    if (have[d] && (d >= l->round.count || round_reply(&l->round, d)->err < 0))
+    if (have[d] && (d >= mig->round.count || round_reply(&mig->round, d)->err < 0))
       *ret_all = have[d] = false;
-  return placement_covered(l->placement, pool, have, object_layer_quorum(l->round.repair->o, pool));
+  return placement_covered(mig->placement, pool, have,
+                           object_layer_quorum(mig->round.runner->o, pool));
 }
 
 /* Returns whether a drive has refused to take the home back to an earlier state. */
-static bool relocation_is_outdated(const struct relocation *l) {
-  for (unsigned d = 0; d < l->round.count; d++)
-    if (l->round.repair->o->used[d] && round_reply(&l->round, d)->err == ERR_BUCKET_MOVING)
+static bool migration_is_outdated(const struct migration *mig) {
+  for (unsigned d = 0; d < mig->round.count; d++)
+    if (mig->round.runner->o->used[d] && round_reply(&mig->round, d)->err == ERR_BUCKET_MOVING)
       return true;
   return false;
 }
 
-static void relocation_told_own(void *arg) {
-  struct relocation *l = arg;
-  enum move_phase phase = l->row.info.move.phase;
-  bool all, has_quorum = relocation_pushed(l, l->row.info.pool, &all) && l->other_has_quorum;
-  l->all_know = all && l->other_has_all;
-  if (relocation_is_outdated(l)) {
-    relocation_write(l, phase, MOVE_WAITS_MEND);
-  } else if (phase == MOVE_CLEARING && l->all_know && l->quota_follows) {
-    relocation_write(l, MOVE_NONE, "");
+static void migration_told_own(void *arg) {
+  struct migration *mig = arg;
+  enum move_phase phase = mig->row.info.move.phase;
+  bool all, has_quorum = migration_pushed(mig, mig->row.info.pool, &all) && mig->other_has_quorum;
+  mig->all_know = all && mig->other_has_all;
+  if (migration_is_outdated(mig)) {
+    migration_write(mig, phase, MOVE_WAITS_MEND);
+  } else if (phase == MOVE_CLEARING && mig->all_know && mig->quota_follows) {
+    migration_write(mig, MOVE_NONE, "");
   } else if (phase == MOVE_CLEARING) {
-    relocation_write(l, phase, "a drive that is away has yet to hear that the move is over");
+    migration_write(mig, phase, "a drive that is away has yet to hear that the move is over");
   } else if (!has_quorum) {
-    relocation_write(l, phase, "too few drives of the two pools answer");
+    migration_write(mig, phase, "too few drives of the two pools answer");
   } else if (phase == MOVE_SWITCHED) {
-    relocation_write(l, MOVE_CLEARING, "");
-  } else if (!l->round.repair->pace.bandwidth && phase == MOVE_COPYING) {
-    relocation_write(l, phase, "the bandwidth is 0; see `kofn heal bandwidth`");
-  } else if (l->mirror && l->mirror->runs) {
-    relocation_say_waits(l);
-  } else if (l->mirror) {
-    l->bandwidth = l->round.repair->pace.bandwidth;
-    mirror_run(l->mirror, phase == MOVE_PAUSED ? &l->row.ver : NULL);
-    relocation_rest(l);
+    migration_write(mig, MOVE_CLEARING, "");
+  } else if (!mig->round.runner->pace.bandwidth && phase == MOVE_COPYING) {
+    migration_write(mig, phase, "the bandwidth is 0; see `kofn heal bandwidth`");
+  } else if (mig->mirror && mig->mirror->runs) {
+    migration_say_waits(mig);
+  } else if (mig->mirror) {
+    mig->bandwidth = mig->round.runner->pace.bandwidth;
+    mirror_run(mig->mirror, phase == MOVE_PAUSED ? &mig->row.ver : NULL);
+    migration_rest(mig);
   } else {
-    relocation_write(l, phase,
-                     l->all_know ? MOVE_WAITS_TURN : MOVE_WAITS_TURN ", and a drive is away");
+    migration_write(mig, phase,
+                    mig->all_know ? MOVE_WAITS_TURN : MOVE_WAITS_TURN ", and a drive is away");
   }
 }
 
-static void relocation_told_other(void *arg) {
+static void migration_told_other(void *arg) {
   static const enum bucket_state states[] = {[MOVE_COPYING] = BUCKET_LEAVING,
                                              [MOVE_PAUSED] = BUCKET_FROZEN,
                                              [MOVE_SWITCHED] = BUCKET_ACTIVE,
                                              [MOVE_CLEARING] = BUCKET_ACTIVE};
-  struct relocation *l = arg;
-  const struct bucket_info *info = &l->row.info;
-  l->other_has_quorum = relocation_pushed(l, info->move.pool, &l->other_has_all);
-  if (relocation_is_outdated(l)) relocation_write(l, info->move.phase, MOVE_WAITS_MEND);
+  struct migration *mig = arg;
+  const struct bucket_info *info = &mig->row.info;
+  mig->other_has_quorum = migration_pushed(mig, info->move.pool, &mig->other_has_all);
+  if (migration_is_outdated(mig)) migration_write(mig, info->move.phase, MOVE_WAITS_MEND);
   /* The new home takes no write while the old one can still answer a read. */
-  else if (info->move.phase == MOVE_SWITCHED && !l->other_has_quorum)
-    relocation_write(l, MOVE_SWITCHED, "too few drives of the old pool answer");
+  else if (info->move.phase == MOVE_SWITCHED && !mig->other_has_quorum)
+    migration_write(mig, MOVE_SWITCHED, "too few drives of the old pool answer");
   else
-    relocation_push(l, info, states[info->move.phase], relocation_told_own);
+    migration_push(mig, info, states[info->move.phase], migration_told_own);
 }
 
-static void relocation_tell(struct relocation *l) {
-  bool copies = l->row.info.move.phase <= MOVE_PAUSED || MUTANT(OLD_HOME_ANSWERS);
-  const struct bucket_info other = bucket_other_home(&l->row.info);
-  relocation_push(l, &other, copies ? BUCKET_FILLING : BUCKET_MOVED, relocation_told_other);
+static void migration_tell(struct migration *mig) {
+  bool copies = mig->row.info.move.phase <= MOVE_PAUSED || MUTANT(OLD_HOME_ANSWERS);
+  const struct bucket_info other = bucket_other_home(&mig->row.info);
+  migration_push(mig, &other, copies ? BUCKET_FILLING : BUCKET_MOVED, migration_told_other);
 }
 
 /* ---- the phases ---- */
 
-static void relocation_counted(void *arg, int err) {
-  struct relocation *l = arg;
-  l->quota_follows = err == 0 || err == ERR_TOO_LARGE;
-  relocation_tell(l);
+static void migration_counted(void *arg, int err) {
+  struct migration *mig = arg;
+  mig->quota_follows = err == 0 || err == ERR_TOO_LARGE;
+  migration_tell(mig);
 }
 
-static void relocation_clear(struct relocation *l) {
-  if (l->quota_follows ||
-      limits_change_start(l->round.repair->o, l->row.info.owner, NULL, relocation_counted, l) < 0)
-    relocation_tell(l);
+static void migration_clear(struct migration *mig) {
+  if (mig->quota_follows || limits_change_start(mig->round.runner->o, mig->row.info.owner, NULL,
+                                                migration_counted, mig) < 0)
+    migration_tell(mig);
 }
 
-static bool relocation_is_queued(const struct relocation *l) {
-  return strcmp(l->row.move_waits, MOVE_WAITS_TURN) == 0;
+static bool migration_is_queued(const struct migration *mig) {
+  return strcmp(mig->row.move_waits, MOVE_WAITS_TURN) == 0;
 }
 
 /* A copy that an earlier mover has begun goes before those that wait for their turn. */
-static bool relocation_has_turn(const struct relocation *l) {
-  list_foreach(it, &l->round.repair->relocations.all) {
-    const struct relocation *other = container_of(it, struct relocation, link);
-    bool begun = other->row.info.move.phase <= MOVE_PAUSED && !relocation_is_queued(other);
-    if (other->mirror || (begun && relocation_is_queued(l))) return false;
+static bool migration_has_turn(const struct migration *mig) {
+  list_foreach(it, &mig->all->list) {
+    const struct migration *other = container_of(it, struct migration, link);
+    bool begun = other->row.info.move.phase <= MOVE_PAUSED && !migration_is_queued(other);
+    if (other->mirror || (begun && migration_is_queued(mig))) return false;
   }
   return true;
 }
 
-static void relocation_copy(struct relocation *l) {
-  struct repair *r = l->round.repair;
-  uint64_t now = relocation_now(l);
-  if (!l->mirror && relocation_has_turn(l))
-    l->mirror = mirror_new(r->relocations.leader, &l->row.info, relocation_mirrored, l);
-  struct mirror *m = l->mirror;
-  if (!m && relocation_is_queued(l)) {
-    relocation_end(l);
+static void migration_copy(struct migration *mig) {
+  struct runner *r = mig->round.runner;
+  uint64_t now = migration_now(mig);
+  if (!mig->mirror && migration_has_turn(mig)) {
+    mig->mirror_task = (struct task){&task_migrate, r, mig->all->leader};
+    mig->mirror = mirror_new(&mig->mirror_task, &mig->row.info, migration_mirrored, mig);
+  }
+  struct mirror *m = mig->mirror;
+  if (!m && migration_is_queued(mig)) {
+    migration_end(mig);
     return;
   }
-  if (l->paused_ms) { /* The pause has failed, and the drives must hear of its end at once. */
-    l->backoff_ms = MIN(2 * l->backoff_ms + RELOCATE_PAUSE_MS_MAX, RELOCATE_BACKOFF_MS_MAX);
-    l->pause_at_ms = now + l->backoff_ms;
-    l->paused_ms = l->run_at_ms = 0;
-    l->all_know = false;
+  if (mig->paused_ms) { /* The pause has failed, and the drives must hear of its end at once. */
+    mig->backoff_ms = MIN(2 * mig->backoff_ms + MIGRATE_PAUSE_MS_MAX, MIGRATE_BACKOFF_MS_MAX);
+    mig->pause_at_ms = now + mig->backoff_ms;
+    mig->paused_ms = mig->run_at_ms = 0;
+    mig->all_know = false;
   }
-  /* Its imports sleep for as long as the former bandwidth asked. */
-  if (m && m->runs && r->pace.bandwidth != l->bandwidth) mirror_stop(m);
+  /* Restart the copy when the bandwidth changes, since its imports sleep by the old one. */
+  if (m && m->runs && r->pace.bandwidth != mig->bandwidth) mirror_stop(m);
   /* A copy that lacks a drive would give up protection that the old home has. */
-  bool whole = pool_votes(r, l->row.info.move.pool);
-  l->quota_follows = false;
-  if (m && m->caught_up && whole && now >= l->pause_at_ms) {
+  bool whole = pool_votes(r, mig->row.info.move.pool);
+  mig->quota_follows = false;
+  if (m && m->caught_up && whole && now >= mig->pause_at_ms) {
     m->caught_up = false;
-    relocation_write(l, MOVE_PAUSED, "");
-  } else if (m && ((m->runs && l->all_know) || now < l->run_at_ms)) {
-    relocation_say_waits(l);
+    migration_write(mig, MOVE_PAUSED, "");
+  } else if (m && ((m->runs && mig->all_know) || now < mig->run_at_ms)) {
+    migration_say_waits(mig);
   } else {
-    l->run_at_ms = now + RELOCATE_REST_MS;
-    relocation_tell(l);
+    mig->run_at_ms = now + MIGRATE_REST_MS;
+    migration_tell(mig);
   }
 }
 
 /* Gateways get a while to hear of the pause. What they write later, the drives refuse. */
-static void relocation_finish(struct relocation *l) {
-  struct mirror *m = l->mirror;
-  uint64_t paused_for = relocation_now(l) - l->paused_ms;
-  bool late = !m || !l->paused_ms || paused_for >= RELOCATE_PAUSE_MS_MAX;
-  if (m && m->caught_up && version_cmp(&m->frozen, &l->row.ver) == 0) {
-    relocation_write(l, MOVE_SWITCHED, "");
+static void migration_finish(struct migration *mig) {
+  struct mirror *m = mig->mirror;
+  uint64_t paused_for = migration_now(mig) - mig->paused_ms;
+  bool late = !m || !mig->paused_ms || paused_for >= MIGRATE_PAUSE_MS_MAX;
+  if (m && m->caught_up && version_cmp(&m->frozen, &mig->row.ver) == 0) {
+    migration_write(mig, MOVE_SWITCHED, "");
   } else if (m && m->runs) {
     if (late) mirror_stop(m);
-    round_sleep(&l->round, RELOCATE_HURRY_MS, relocation_read);
+    round_sleep(&mig->round, MIGRATE_HURRY_MS, migration_read);
   } else if (late) {
-    relocation_write(l, MOVE_COPYING, "");
-  } else if (paused_for < l->round.repair->options.bucket_grace_ms) {
+    migration_write(mig, MOVE_COPYING, "");
+  } else if (paused_for < mig->round.runner->options.bucket_grace_ms) {
     mirror_run(m, NULL);
-    relocation_rest(l);
+    migration_rest(mig);
   } else {
-    relocation_tell(l);
+    migration_tell(mig);
   }
 }
 
-static void relocation_step(void *arg, int err, const struct bucket_row *row) {
-  struct relocation *l = arg;
-  const struct repair *r = l->round.repair;
-  if (err == 0) l->row = *row;
-  enum move_phase phase = l->row.info.move.phase;
+static void migration_step(void *arg, int err, const struct bucket_row *row) {
+  struct migration *mig = arg;
+  const struct runner *r = mig->round.runner;
+  if (err == 0) mig->row = *row;
+  enum move_phase phase = mig->row.info.move.phase;
   /* An apply may have missed an order that was given while it closed the other pool. */
-  const uint8_t standing = r->o->map->pools[l->row.info.move.pool].standing;
-  struct id128 other = bucket_other_home(&l->row.info).uuid;
-  bool outdated = l->mirror && (phase > MOVE_PAUSED || !id128_eq(&other, &l->mirror->to.uuid));
-  if (err == ERR_NO_SUCH_BUCKET || phase == MOVE_NONE || r->stopping || !r->relocations.leader ||
-      l->round.count != r->o->map->drive_count)
-    relocation_end(l);
-  else if (err < 0 || (outdated && !relocation_let_go(l)) || r->census->map != r->o->map)
-    relocation_rest(l);
+  const uint8_t standing = r->o->map->pools[mig->row.info.move.pool].standing;
+  struct id128 other = bucket_other_home(&mig->row.info).uuid;
+  bool outdated = mig->mirror && (phase > MOVE_PAUSED || !id128_eq(&other, &mig->mirror->to.uuid));
+  if (err == ERR_NO_SUCH_BUCKET || phase == MOVE_NONE || r->stopping || !mig->all->leader ||
+      mig->round.count != r->o->map->drive_count)
+    migration_end(mig);
+  else if (err < 0 || (outdated && !migration_let_go(mig)) || r->poll->map != r->o->map)
+    migration_rest(mig);
   else if (phase <= MOVE_PAUSED && standing == POOL_REMOVED)
-    relocation_write(l, MOVE_CLEARING, "");
+    migration_write(mig, MOVE_CLEARING, "");
   else if (phase == MOVE_COPYING && standing == POOL_CLOSED)
-    relocation_write(l, phase, "an apply has closed the new pool; see `kofn status`");
+    migration_write(mig, phase, "an apply has closed the new pool; see `kofn status`");
   else if (phase == MOVE_COPYING)
-    relocation_copy(l);
+    migration_copy(mig);
   else if (phase == MOVE_PAUSED)
-    relocation_finish(l);
+    migration_finish(mig);
   else
-    relocation_clear(l);
+    migration_clear(mig);
 }
 
-static void relocation_read(void *arg) {
-  struct relocation *l = arg;
-  struct repair *r = l->round.repair;
-  if (r->stopping || bucket_move_read(r->o, slice_str(l->row.info.name), relocation_step, l) < 0)
-    relocation_end(l);
+static void migration_read(void *arg) {
+  struct migration *mig = arg;
+  struct runner *r = mig->round.runner;
+  if (r->stopping || bucket_move_read(r->o, slice_str(mig->row.info.name), migration_step, mig) < 0)
+    migration_end(mig);
 }
 
 /* ---- which buckets move ---- */
 
 /* A bucket that has yet to be copied waits while another one is. A new mover still reads each, and
  * tells the drives of one without MOVE_WAITS_TURN, which the last mover may have left FROZEN. */
-static void relocation_start(struct repair *r, const struct bucket_info *bucket) {
-  list_foreach(it, &r->relocations.all) {
-    const struct bucket_info *other = &container_of(it, struct relocation, link)->row.info;
+static void migration_start(struct migrations *all, const struct bucket_info *bucket) {
+  struct runner *r = all->task.runner;
+  list_foreach(it, &all->list) {
+    const struct bucket_info *other = &container_of(it, struct migration, link)->row.info;
     if (strcmp(other->name, bucket->name) == 0) return;
-    if (bucket->move.phase == MOVE_COPYING && other->move.phase <= MOVE_PAUSED &&
-        r->relocations.settled)
+    if (bucket->move.phase == MOVE_COPYING && other->move.phase <= MOVE_PAUSED && all->settled)
       return;
   }
-  struct relocation *l = calloc(1, sizeof *l);
-  if (!l || round_open(&l->round, r, r->o->map->drive_count, l) < 0) {
-    free(l);
+  struct migration *mig = calloc(1, sizeof *mig);
+  if (!mig || round_open(&mig->round, r, r->o->map->drive_count, mig) < 0) {
+    free(mig);
     return;
   }
-  l->row.info = *bucket;
-  list_push_back(&r->relocations.all, &l->link);
-  r->tasks++;
-  round_wait(&l->round, relocation_read);
+  mig->row.info = *bucket;
+  mig->all = all;
+  mig->task = (struct task){&task_migrate, r};
+  list_push_back(&all->list, &mig->link);
+  task_begin(&mig->task);
+  round_wait(&mig->round, migration_read);
 }
 
-static void relocations_listed(void *arg, int err, const struct bucket_info *buckets,
-                               unsigned count, bool truncated) {
-  struct repair *r = arg;
+static void migrations_listed(void *arg, int err, const struct bucket_info *buckets, unsigned count,
+                              bool truncated) {
+  struct migrations *all = arg;
+  const struct runner *r = all->task.runner;
   for (unsigned i = 0; i < count; i++)
-    if (buckets[i].move.phase != MOVE_NONE) relocation_start(r, &buckets[i]);
+    if (buckets[i].move.phase != MOVE_NONE) migration_start(all, &buckets[i]);
   if (truncated && count > 0 && !r->stopping) {
-    bucket_list_any(r->o, slice_str(buckets[count - 1].name), RELOCATE_SEARCH_PAGE,
-                    relocations_listed, r);
+    bucket_list_any(r->o, slice_str(buckets[count - 1].name), MIGRATE_SEARCH_PAGE,
+                    migrations_listed, all);
     return;
   }
-  r->relocations.stale |= err < 0;
-  r->relocations.settled |= err == 0;
-  r->relocations.searches = false;
-  r->tasks--;
-  if (r->stopping) repair_wake(r);
+  all->stale |= err < 0;
+  all->settled |= err == 0;
+  task_end(&all->task, (struct task_result){0, err < 0, err < 0 ? err_words(err) : NULL}, 0);
 }
 
-void relocations_consider(struct repair *r) {
-  struct relocations *all = &r->relocations;
-  const struct census *c = r->census;
+static void migrate_consider(struct task *task, const struct peer_state *unused) {
+  struct migrations *all = container_of(task, struct migrations, task);
+  const struct runner *r = task->runner;
+  const struct state_poll *c = r->poll;
   uint64_t now = env_now_ms(r->o->env), changes = 0;
   const struct peer *first = mover_drive(r);
   if (c->map->pool_count <= 2) return;
   all->leader = NULL;
-  for (unsigned i = 0; i < r->own_count; i++)
-    if (r->own[i]->peer == first) all->leader = r->own[i];
+  for (unsigned i = 0; i < r->local_count; i++)
+    if (r->local[i]->peer == first) all->leader = r->local[i];
   for (unsigned d = 0; d < c->map->drive_count; d++)
     if (c->drives[d].heard) changes += c->drives[d].state.home_changes;
   all->stale |= !all->leader || changes != all->changes || now >= all->search_at_ms;
   all->changes = changes;
   if (!all->leader) all->settled = false;
-  if (!all->leader || !all->stale || all->searches) return;
+  if (!all->leader || !all->stale || task->running) return;
   all->stale = false;
-  all->searches = true;
-  all->search_at_ms = now + RELOCATE_SEARCH_MS;
-  r->tasks++;
-  bucket_list_any(r->o, (struct slice){0}, RELOCATE_SEARCH_PAGE, relocations_listed, r);
+  all->search_at_ms = now + MIGRATE_SEARCH_MS;
+  task_begin(task);
+  bucket_list_any(r->o, (struct slice){0}, MIGRATE_SEARCH_PAGE, migrations_listed, all);
 }
+
+static void migrate_open(struct task *task) {
+  list_init(&container_of(task, struct migrations, task)->list);
+}
+
+const struct task_type task_migrate = {.name = "migrate",
+                                       .scope = TASK_OF_HOST,
+                                       .size = sizeof(struct migrations),
+                                       .open = migrate_open,
+                                       .consider = migrate_consider};

@@ -53,13 +53,13 @@ static void mirror_end(struct mirror *m, bool caught_up, const char *waits) {
 /* ---- the readers ---- */
 
 /* A drive that becomes a reader has passed over the partition so far, and begins again. */
-static bool mirror_plan_part(struct mirror *m, const struct census *c, unsigned part) {
+static bool mirror_plan_part(struct mirror *m, const struct state_poll *c, unsigned part) {
   const struct map_pool *pool = &c->map->pools[m->from.pool];
   const uint16_t *now = placement_slots(c->placement, m->from.pool, part);
   struct mirror_part *p = &m->parts[part];
   uint32_t voters = 0;
   for (unsigned i = 0; i < pool->n; i++) {
-    voters |= (uint32_t)census_votes(c, now[i]) << i;
+    voters |= (uint32_t)state_poll_votes(c, now[i]) << i;
     if (now[i] != placement_slots(m->placement, m->from.pool, part)[i]) p->readers &= ~(1u << i);
   }
   if (MUTANT(ONE_READER)) p->spoiled = voters & (voters - 1);
@@ -73,7 +73,7 @@ static bool mirror_plan_part(struct mirror *m, const struct census *c, unsigned 
 }
 
 static bool mirror_plan(struct mirror *m) {
-  const struct census *c = m->walk.own->repair->census;
+  const struct state_poll *c = m->walk.local->runner->poll;
   bool covered = true;
   for (unsigned part = 0; part < partition_count; part++)
     covered = mirror_plan_part(m, c, part) && covered;
@@ -84,13 +84,13 @@ static bool mirror_plan(struct mirror *m) {
 
 /* Returns whether R readers of each partition have come so far. */
 static bool mirror_covers(const struct mirror *m, enum reader_state state) {
-  const struct repair *r = m->walk.own->repair;
+  const struct runner *r = m->walk.local->runner;
   const unsigned need = MUTANT(ONE_READER) ? 1 : r->o->map->pools[m->from.pool].r;
   for (unsigned part = 0; part < partition_count; part++) {
     const uint16_t *drives = placement_slots(m->placement, m->from.pool, part);
     unsigned count = 0;
     slots_foreach(i, m->parts[part].readers) count +=
-        m->drives[drives[i]].state >= state && census_votes(r->census, drives[i]);
+        m->drives[drives[i]].state >= state && state_poll_votes(r->poll, drives[i]);
     if (count < need) return false;
   }
   return true;
@@ -99,10 +99,11 @@ static bool mirror_covers(const struct mirror *m, enum reader_state state) {
 /* Notes the partitions that the current drive reads. Returns false if this lap can do without it.
  * Kept progress speaks for all slots of a drive, so one with a spoiled slot keeps none. */
 static bool mirror_aim(struct mirror *m) {
-  const struct repair *r = m->walk.own->repair;
+  const struct runner *r = m->walk.local->runner;
   struct mirror_drive *d = &m->drives[m->drive];
   bool any = false, keeps = object_layer_level(r->o) >= LEVEL_HOLDERS;
-  if (!census_votes(r->census, m->drive) || (!m->scans && d->state < READER_SCANNED)) return false;
+  if (!state_poll_votes(r->poll, m->drive) || (!m->scans && d->state < READER_SCANNED))
+    return false;
   for (unsigned part = 0; part < partition_count; part++) {
     int slot = placement_slot_of(m->placement, m->from.pool, part, m->drive);
     bool spoiled = slot >= 0 && m->parts[part].spoiled >> slot & 1;
@@ -132,7 +133,7 @@ static bool mirror_entry(struct walk *w, struct peer_work *e) {
 static void mirror_page(struct mirror *m, enum peer_verb verb, struct slice cursor,
                         void (*done)(struct walk *)) {
   struct walk *w = &m->walk;
-  const struct repair *r = w->own->repair;
+  const struct runner *r = w->local->runner;
   /* The journal grows as fast as clients write, so a budget would keep it from ever ending. */
   m->paced = verb == PEER_WORK;
   w->width = m->paced && r->pace.clients ? MIRROR_WIDTH_BUSY : MIRROR_WIDTH;
@@ -227,7 +228,7 @@ static void mirror_watched(struct walk *w) {
 
 static void mirror_lap(void *arg) {
   struct mirror *m = arg;
-  const struct object_layer *o = m->walk.own->repair->o;
+  const struct object_layer *o = m->walk.local->runner->o;
   m->drive = 0;
   m->lap_ms = env_now_ms(o->env);
   m->lap_scanned = m->undecided = false;
@@ -242,7 +243,7 @@ static void mirror_lap(void *arg) {
 }
 
 static void mirror_next(struct mirror *m) {
-  const struct object_layer *o = m->walk.own->repair->o;
+  const struct object_layer *o = m->walk.local->runner->o;
   while (m->drive < o->map->drive_count && !mirror_aim(m)) m->drive++;
   if (m->drive < o->map->drive_count) {
     const struct mirror_drive *d = &m->drives[m->drive];
@@ -278,9 +279,9 @@ void mirror_stop(struct mirror *m) {
   imports_cancel(m);
 }
 
-struct mirror *mirror_new(struct own *own, const struct bucket_info *bucket,
+struct mirror *mirror_new(struct task *task, const struct bucket_info *bucket,
                           void (*ended)(void *arg), void *arg) {
-  struct mirror *m = walk_new(own, TASK_MIRROR, sizeof *m);
+  struct mirror *m = walk_new(task, sizeof *m);
   if (!m) return NULL;
   m->walk.entry = mirror_entry;
   m->from = *bucket;
@@ -288,12 +289,12 @@ struct mirror *mirror_new(struct own *own, const struct bucket_info *bucket,
   m->ended = ended;
   m->arg = arg;
   list_init(&m->imports);
-  m->placement = placement_hold(own->repair->census->placement);
+  m->placement = placement_hold(task->runner->poll->placement);
   m->parts = calloc(partition_count, sizeof *m->parts);
   m->drives = calloc(MAP_DRIVES_MAX, sizeof *m->drives);
   m->filter = malloc(partition_count);
   m->copied_count =
-      MIN(own->repair->o->map->drive_count * MIRROR_COPIED_PAGES * MIRROR_PAGE, MIRROR_COPIED_MAX);
+      MIN(task->runner->o->map->drive_count * MIRROR_COPIED_PAGES * MIRROR_PAGE, MIRROR_COPIED_MAX);
   m->copied = calloc(m->copied_count, sizeof *m->copied);
   if (m->parts && m->drives && m->filter && m->copied) return m;
   mirror_free(m);

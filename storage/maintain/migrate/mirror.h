@@ -1,12 +1,13 @@
 /* mirror.h: copies the chosen rows of a bucket into its other home (docs/homes.md).
  *
- * mirror.c finds the rows, and import.c copies one. A mirror works in runs. Each drive keeps how
- * far it has been read, so a new mirror goes on where the last one has stopped. */
+ * A home is one whole copy of a bucket, in one pool. mirror.c finds the rows, and import.c copies
+ * one. Each drive keeps how far it has been read, so a new mirror goes on where the last one has
+ * stopped. */
 #ifndef KOFN_STORAGE_MAINTAIN_MIGRATE_MIRROR_H
 #define KOFN_STORAGE_MAINTAIN_MIGRATE_MIRROR_H
 
+#include "storage/maintain/task/walk.h"
 #include "storage/object/bucket/row.h"
-#include "storage/maintain/task/task.h"
 
 struct mirror {
   struct walk walk;
@@ -35,8 +36,9 @@ struct mirror {
   size_t copied_count;
 };
 
-/* Returns a mirror of the bucket, or NULL. `ended` runs at the end of each run. */
-struct mirror *mirror_new(struct own *own, const struct bucket_info *bucket,
+/* Returns a mirror of the bucket, or NULL. `task` names a local drive, and runs until the mirror is
+ * freed. `ended` is called at the end of each mirror_run. */
+struct mirror *mirror_new(struct task *task, const struct bucket_info *bucket,
                           void (*ended)(void *arg), void *arg);
 /* Frees a mirror that does not run. NULL is allowed. */
 void mirror_free(struct mirror *m);

@@ -1,4 +1,4 @@
-/* purge.c: one pass over a drive's purge queue (docs/repair.md).
+/* purge.c: lets a drive collect its garbage, and then goes through its purge queue.
  *
  *   tombstone, mark:  SURVEY at all N -> all quiet -> (mark: its version's register) -> PURGE
  *   upload:           SURVEY at all N -> parts that no object names: end it; else -> PURGE
@@ -6,7 +6,8 @@
  *
  * Every holder has the entry. The one in the first slot acts, and the others take over when the
  * entry is overdue and they have nothing else to do. Two purgers do no harm. */
-#include <errno.h>
+#include "storage/maintain/purge/purge.h"
+
 #include <stdlib.h>
 
 #include "config/base/err.h"
@@ -14,7 +15,6 @@
 #include "config/base/sim_mutant.h"
 #include "storage/object/object.h"
 #include "storage/object/quorum/key_read.h"
-#include "storage/maintain/task/task.h"
 #include "storage/protocol/upload_key.h"
 
 #define PURGE_WIDTH 128 /* shared by the drives of a host */
@@ -42,7 +42,6 @@ static void one_end(void *arg) {
 
 static void one_ask(struct purge_one *p, struct peer_request req, void (*done)(void *)) {
   req.ver = p->entry.ver;
-
   round_ask_slots(&p->round, &p->place, p->entry.key, UINT32_MAX, req);
   round_wait(&p->round, done);
 }
@@ -81,7 +80,7 @@ static void register_read(void *arg, int err, const struct row *row) {
       .kind = ROW_TOMB};
   if (err == ERR_NO_SUCH_KEY)
     one_purge(p);
-  else if (err < 0 || object_put_start(p->round.repair->o, &args, register_deleted, p, &put) < 0)
+  else if (err < 0 || object_put_start(p->round.runner->o, &args, register_deleted, p, &put) < 0)
     one_end(p);
 }
 
@@ -90,7 +89,7 @@ static void register_look(struct purge_one *p) {
   struct key_read *read;
   struct id128 set = version_registers_of(&p->entry.bucket);
   size_t len = upload_key(p->entry.key, &p->entry.op_id, key);
-  if (key_read_start(p->round.repair->o, MAP_POOL_SYSTEM, &set, slice_of(key, len), register_read,
+  if (key_read_start(p->round.runner->o, MAP_POOL_SYSTEM, &set, slice_of(key, len), register_read,
                      p, &read) < 0)
     one_end(p);
 }
@@ -99,7 +98,6 @@ static void register_look(struct purge_one *p) {
 
 static void one_surveyed(void *arg) {
   struct purge_one *p = arg;
-
   unsigned quiet = MUTANT(PURGE_WITHOUT_ONE);
   uint32_t lacking = 0;
   bool mark = p->entry.type & RECORD_MARK;
@@ -131,10 +129,10 @@ static void one_surveyed(void *arg) {
 /* ---- a deleted bucket ---- */
 
 static void bucket_ask_all(struct purge_one *p, struct peer_request req, void (*done)(void *)) {
-  const struct object_layer *o = p->round.repair->o;
+  const struct object_layer *o = p->round.runner->o;
   req.bucket = p->entry.bucket;
   for (unsigned d = 0; d < p->round.count; d++) {
-    if (!o->used[d] && o->peers[d] != p->walk->own->peer) continue;
+    if (!o->used[d] && o->peers[d] != p->walk->local->peer) continue;
     req.epoch = object_layer_epoch(o, o->peers[d]);
     round_ask(&p->round, d, o->peers[d], &req);
   }
@@ -157,8 +155,9 @@ static void bucket_told(void *arg) {
 
 static bool purge_is_ours(const struct walk *w, const struct peer_work *e,
                           struct key_place *ret_place) {
-  int slot = walk_place(w, e, ret_place);
-  if (slot < 0 || (slot > 0 && !(e->overdue && w->own->purge_idle))) return false;
+  int slot = walk_key_place(w, e, ret_place);
+  const bool idle = w->task->runs_ended && w->task->last.changed < PURGE_WIDTH;
+  if (slot < 0 || (slot > 0 && !(e->overdue && idle))) return false;
   if (MUTANT(PURGE_WITHOUT_ONE)) return true;
   for (unsigned i = 0; i < ret_place->n; i++)
     if (!ret_place->peers[i]->up) return false;
@@ -166,7 +165,7 @@ static bool purge_is_ours(const struct walk *w, const struct peer_work *e,
 }
 
 static bool purge_entry(struct walk *w, struct peer_work *e) {
-  struct repair *r = w->own->repair;
+  struct runner *r = w->local->runner;
   struct key_place place = {.n = r->o->map->drive_count};
   if (e->type != RECORD_BUCKET && !purge_is_ours(w, e, &place)) return false;
   struct purge_one *p = calloc(1, sizeof *p);
@@ -177,7 +176,7 @@ static bool purge_entry(struct walk *w, struct peer_work *e) {
   p->walk = w;
   p->entry = *e;
   p->place = place;
-  /* No push of another state can follow the highest version. */
+  /* With the highest version, no later message can overwrite DELETED. */
   struct peer_request deleted = {
       .verb = PEER_BUCKET, .set_bucket.state = BUCKET_DELETED, .ver = {UINT64_MAX, UINT64_MAX}};
   if (e->type == RECORD_BUCKET)
@@ -193,34 +192,35 @@ static void purge_page_done(struct walk *w) {
     walk_page(w);
     return;
   }
-  w->own->purge_idle = w->changed < PURGE_WIDTH;
-  walk_end(w, MIN(w->own->repair->o->purge_after_ms / 4 + 1, PURGE_REST_MS_MAX));
+  walk_end(w, MIN(w->local->runner->o->purge_after_ms / 4 + 1, PURGE_REST_MS_MAX));
 }
 
 /* A former drive that has lost its index has no rows for the chunks that the wave still needs. */
-static struct maintain_request purge_tidy(const struct own *own) {
-  const struct placement *p = own->repair->o->placement;
-  struct maintain_request tidy = {.op = MAINTAIN_GC};
-  for (unsigned i = 0; i < p->pool_count; i++) tidy.keeps_chunks |= p->moves[i] != NULL;
-  return tidy;
+static struct maintain_request purge_gc_request(const struct local_drive *local) {
+  const struct placement *p = local->runner->o->placement;
+  struct maintain_request gc = {.op = MAINTAIN_GC};
+  for (unsigned i = 0; i < p->pool_count; i++) gc.keeps_chunks |= p->moves[i] != NULL;
+  return gc;
 }
 
-static void purge_tidied(void *arg) {
+static void purge_collected(void *arg) {
   struct walk *w = arg;
   const struct peer_reply *reply = round_reply(&w->round, 0);
   if (reply->err == 0 && reply->maintain.more)
-    walk_tend(w, purge_tidy(w->own), purge_tidied);
+    walk_maintain(w, purge_gc_request(w->local), purge_collected);
   else
     walk_page(w);
 }
 
-void purge_consider(struct own *own, const struct peer_state *state) {
-  struct walk *w =
-      state->has_garbage || state->purge_entries ? walk_new(own, TASK_PURGE, sizeof *w) : NULL;
+static void purge_consider(struct task *task, const struct peer_state *state) {
+  struct walk *w = state->has_garbage || state->purge_entries ? walk_new(task, sizeof *w) : NULL;
   if (!w) return;
   w->req.work.list = WORK_PURGE;
-  w->width = DIV_UP(PURGE_WIDTH, own->repair->own_count);
+  w->width = DIV_UP(PURGE_WIDTH, task->runner->local_count);
   w->entry = purge_entry;
   w->page_done = purge_page_done;
-  walk_tend(w, purge_tidy(w->own), purge_tidied);
+  walk_maintain(w, purge_gc_request(w->local), purge_collected);
 }
+
+const struct task_type task_purge = {
+    .name = "purge", .backs_off = true, .size = sizeof(struct task), .consider = purge_consider};

@@ -1,45 +1,64 @@
-/* rebalance.c: takes the layout a step towards its target, by what a census says (docs/moves.md).
+/* rebalance.c: takes the layout a step towards its target (docs/moves.md).
  *
  *   all are ready -> a wave begins -> its drives have arrived -> they have the chunks -> it ends
  *
- * The host of the first drive that votes does this. Each step is a compare-and-swap, so two movers
+ * A wave is a batch of slots that move together, at most one of each partition. The mover, which is
+ * the host of the first drive that votes, does this. Each step is a compare-and-swap, so two movers
  * do no harm, and a new one needs nothing but the layout. */
+#include "storage/maintain/rebalance/rebalance.h"
+
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/base/log.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/doc/layout.h"
-#include "storage/maintain/task/task.h"
 #include "storage/protocol/assign.h"
 #include "storage/protocol/copies.h"
+#include "storage/protocol/slots.h"
 
 #define WAVE_SHARE 128 /* Smaller waves would spend their time on skipping the other rows. */
 #define UNDECIDED_MS_MAX 30000
 _Static_assert(MAP_POOLS_MAX <= 16, "a mask has a bit for each pool");
 
+struct rebalance {
+  struct task task;
+  bool confirmed; /* this host knows that its layout is the one in the register */
+  uint32_t wave;
+  uint64_t absent_ms[MAP_DRIVES_MAX]; /* since when, or 0 */
+  bool said_away[MAP_DRIVES_MAX];
+  /* Each mask has a bit for each pool. */
+  struct rebalance_partition {
+    uint16_t settled; /* its move of that wave has had all its chunks */
+    uint16_t lacking; /* during a step: it lacks some now */
+    uint16_t stuck;   /* during a step: it has a chunk that cannot be healed */
+  } partitions[];
+};
+
 /* ---- drives that are away ---- */
 
-static bool mover_is_overdue(const struct repair *r, unsigned d) {
-  uint64_t since = r->mover.absent_ms[d], after = r->options.replace_after_ms;
+static bool rebalance_is_overdue(const struct rebalance *b, unsigned d) {
+  const struct runner *r = b->task.runner;
+  uint64_t since = b->absent_ms[d], after = r->options.replace_after_ms;
   return since && after && env_now_ms(r->o->env) - since >= after;
 }
 
-static bool mover_fates(struct repair *r, struct placement *next) {
+static bool rebalance_statuses(struct rebalance *b, struct placement *next) {
+  const struct runner *r = b->task.runner;
   const struct cluster_map *map = r->o->map;
   bool changed = false;
   for (unsigned d = 0; d < map->drive_count; d++) {
     struct placed_drive *placed = &next->drives[d];
-    if (placed->status != PLACED_IN && census_votes(r->census, d)) {
+    if (placed->status != PLACED_IN && state_poll_votes(r->poll, d)) {
       placed->status = PLACED_IN;
       changed = true;
-    } else if (placed->status == PLACED_IN && mover_is_overdue(r, d)) {
+    } else if (placed->status == PLACED_IN && rebalance_is_overdue(b, d)) {
       placed->status = PLACED_OUT;
       bool matters = assign_without(map, next, d) > 0 || layout_slots_left(next) > 0;
       changed = changed || matters;
       if (matters) continue;
       placed->status = PLACED_IN; /* No other drive can take its slots. */
-      r->mover.absent_ms[d] = 0;
+      b->absent_ms[d] = 0;
     }
   }
   return changed;
@@ -59,18 +78,20 @@ static bool wave_awaits(const struct placement *p, unsigned drive, const struct 
   return !hopeless || (p->resize && !t->aside);
 }
 
-/* Under load a queue is never empty. It is enough that each slot was whole at some time. */
-static bool wave_is_settled(struct repair *r, const struct placement *p) {
-  const struct census *c = r->census;
-  struct mover_partition *parts = r->mover.partitions;
+/* Returns whether each moved slot has had all its chunks at some time. Under load, the queues are
+ * never all empty at once. */
+static bool wave_is_settled(struct rebalance *b, const struct placement *p) {
+  const struct runner *r = b->task.runner;
+  const struct state_poll *c = r->poll;
+  struct rebalance_partition *parts = b->partitions;
   struct heal_tally t;
   bool all = true;
   for (unsigned part = 0; part < partition_count; part++)
-    parts[part] = (struct mover_partition){r->mover.wave == p->wave ? parts[part].settled : 0};
-  r->mover.wave = p->wave;
+    parts[part] = (struct rebalance_partition){b->wave == p->wave ? parts[part].settled : 0};
+  b->wave = p->wave;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     struct byte_reader tallies = byte_reader_of(c->drives[d].state.tallies);
-    while (census_votes(c, d) && heal_tally_next(&tallies, &t)) {
+    while (state_poll_votes(c, d) && heal_tally_next(&tallies, &t)) {
       if (wave_awaits(p, d, &t)) parts[t.partition].lacking |= 1u << t.pool;
     }
   }
@@ -82,7 +103,7 @@ static bool wave_is_settled(struct repair *r, const struct placement *p) {
         const unsigned d = placement_slots(p, pool, part)[i];
         const bool given_up = p->resize == RESIZE_DROP && p->drives[d].status != PLACED_IN;
         arrived = arrived && !p->drives[d].arriving;
-        heard = heard && (census_votes(c, d) || given_up);
+        heard = heard && (state_poll_votes(c, d) || given_up);
       }
       if (arrived && heard) parts[part].settled |= ~parts[part].lacking & 1u << pool;
       all = all && parts[part].settled >> pool & 1 && arrived;
@@ -91,16 +112,18 @@ static bool wave_is_settled(struct repair *r, const struct placement *p) {
   return all;
 }
 
-static bool wave_advance(struct repair *r, struct placement *next) {
-  const struct census *c = r->census;
+static bool wave_advance(struct rebalance *b, struct placement *next) {
+  const struct runner *r = b->task.runner;
+  const struct state_poll *c = r->poll;
   bool changed = false;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
-    if (!next->drives[d].arriving || !census_votes(c, d) || c->drives[d].state.arrived < next->wave)
+    if (!next->drives[d].arriving || !state_poll_votes(c, d) ||
+        c->drives[d].state.arrived < next->wave)
       continue;
     next->drives[d].arriving = false;
     changed = true;
   }
-  if (!wave_is_settled(r, next)) return changed;
+  if (!wave_is_settled(b, next)) return changed;
   if (next->resize) return copies_end(c->map, next) == 0;
   for (unsigned pool = 0; pool < next->pool_count; pool++) {
     for (unsigned part = 0; next->moves[pool] && part < partition_count; part++)
@@ -114,7 +137,7 @@ static bool wave_advance(struct repair *r, struct placement *next) {
 /* ---- the next wave ---- */
 
 struct wave {
-  struct repair *repair;
+  struct rebalance *b;
   struct placement *next;
   unsigned held[MAP_DRIVES_MAX]; /* slots outside the system pool */
   /* A drive gets slots of one other drive only. It never waits for a second one, which could in
@@ -127,48 +150,48 @@ struct wave {
 
 /* A wave takes a vote from its partitions for a moment, so it waits for any drive that may come
  * back. */
-static bool wave_may_begin(const struct repair *r, const struct placement *p) {
-  const struct census *c = r->census;
+static bool wave_may_begin(const struct runner *r, const struct placement *p) {
+  const struct state_poll *c = r->poll;
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct placed_drive *placed = &p->drives[d];
-    bool ready = census_votes(c, d) ? c->drives[d].state.evicted >= placed->left
-                                    : placed->status != PLACED_IN;
+    bool ready = state_poll_votes(c, d) ? c->drives[d].state.evicted >= placed->left
+                                        : placed->status != PLACED_IN;
     if (r->o->used[d] && !ready) return false;
   }
   return true;
 }
 
 static bool wave_is_safe(const struct wave *w, unsigned pool, unsigned part, unsigned former) {
-  const struct census *c = w->repair->census;
+  const struct state_poll *c = w->b->task.runner->poll;
   const struct map_pool *mp = &c->map->pools[pool];
   const unsigned quorum = object_layer_quorum(c->o, pool);
   unsigned others = 0, written_off = 0;
   bool undecided = false;
   for (unsigned i = 0; i < mp->n; i++) {
     unsigned d = placement_slots(w->next, pool, part)[i];
-    written_off += census_written_off(c, d);
-    if (d == former || !census_votes(c, d)) continue;
+    written_off += state_poll_written_off(c, d);
+    if (d == former || !state_poll_votes(c, d)) continue;
     others++;
     undecided = undecided ||
                 c->drives[d].state.undecided_ms < c->drives[d].state.wall_ms - UNDECIDED_MS_MAX;
   }
-  if (census_votes(c, former)) return others >= MIN(mp->w, mp->n - 1);
+  if (state_poll_votes(c, former)) return others >= MIN(mp->w, mp->n - 1);
   if (w->next->drives[former].status == PLACED_DESTROYED)
     return others >= mp->r || others + written_off == mp->n;
-  return others >= quorum && !(w->repair->mover.partitions[part].stuck >> pool & 1) &&
+  return others >= quorum && !(w->b->partitions[part].stuck >> pool & 1) &&
          (quorum > mp->d || !undecided);
 }
 
 static bool wave_has_room(const struct wave *w, unsigned pool, unsigned former, unsigned to) {
-  const struct census *c = w->repair->census;
+  const struct state_poll *c = w->b->task.runner->poll;
   const struct peer_state *state = &c->drives[to].state;
-  if (!census_votes(c, to) || state->full || state->index_full) return false;
+  if (!state_poll_votes(c, to) || state->full || state->index_full) return false;
   if (!w->gets[to].slots) return true;
   uint64_t rows =
-      pool != MAP_POOL_SYSTEM && census_votes(c, former) ? c->drives[former].state.rows : 0;
+      pool != MAP_POOL_SYSTEM && state_poll_votes(c, former) ? c->drives[former].state.rows : 0;
   return w->gets[to].former == former &&
          rows * w->gets[to].slots <=
-             MAX(w->repair->options.wave_rows, rows / WAVE_SHARE) * w->held[former];
+             MAX(w->b->task.runner->options.wave_rows, rows / WAVE_SHARE) * w->held[former];
 }
 
 static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
@@ -183,7 +206,8 @@ static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
   uint32_t destroyed = 0;
   slots_foreach(i, absent) destroyed |=
       (uint32_t)(p->drives[slots[i]].status == PLACED_DESTROYED && slots[i] != target[i]) << i;
-  int slot = layout_next_slot(w->repair->o->map, slots, target, n, destroyed ? destroyed : absent);
+  int slot =
+      layout_next_slot(w->b->task.runner->o->map, slots, target, n, destroyed ? destroyed : absent);
   if (slot < 0 || !wave_has_room(w, pool, slots[slot], target[slot]) ||
       !wave_is_safe(w, pool, part, slots[slot]))
     return false;
@@ -197,27 +221,28 @@ static bool wave_add(struct wave *w, unsigned pool, unsigned part) {
   return true;
 }
 
-static bool wave_resize(const struct repair *r, struct placement *next) {
-  const struct census *c = r->census;
+static bool wave_resize(const struct runner *r, struct placement *next) {
+  const struct state_poll *c = r->poll;
   enum drive_part parts[MAP_DRIVES_MAX] = {PART_NONE};
   for (unsigned d = 0; d < c->map->drive_count; d++) {
     const struct peer_state *state = &c->drives[d].state;
     const bool takes = !state->full && !state->index_full && state->evicted >= next->drives[d].left;
-    if (census_votes(c, d)) parts[d] = takes ? PART_TAKES : PART_VOTES;
+    if (state_poll_votes(c, d)) parts[d] = takes ? PART_TAKES : PART_VOTES;
   }
   return next->copies && copies_begin(c->map, next, parts);
 }
 
 /* A wave moves the system pool or the others, because these need its list of buckets. */
-static bool wave_begin(struct repair *r, struct placement *next) {
-  struct wave w = {.repair = r, .next = next};
+static bool wave_begin(struct rebalance *b, struct placement *next) {
+  const struct runner *r = b->task.runner;
+  struct wave w = {.b = b, .next = next};
   struct heal_tally t;
   bool any = false, reached = false;
-  for (unsigned part = 0; part < partition_count; part++) r->mover.partitions[part].stuck = 0;
+  for (unsigned part = 0; part < partition_count; part++) b->partitions[part].stuck = 0;
   for (unsigned d = 0; d < r->o->map->drive_count; d++) {
-    struct byte_reader tallies = byte_reader_of(r->census->drives[d].state.tallies);
-    while (census_votes(r->census, d) && heal_tally_next(&tallies, &t))
-      r->mover.partitions[t.partition].stuck |= (uint32_t)t.aside << t.pool;
+    struct byte_reader tallies = byte_reader_of(r->poll->drives[d].state.tallies);
+    while (state_poll_votes(r->poll, d) && heal_tally_next(&tallies, &t))
+      b->partitions[t.partition].stuck |= (uint32_t)t.aside << t.pool;
   }
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < next->pool_count; pool++)
     for (unsigned i = 0; i < partition_count * next->n[pool]; i++)
@@ -240,15 +265,15 @@ static bool wave_begin(struct repair *r, struct placement *next) {
   return any || reached;
 }
 
-bool pool_votes(const struct repair *r, unsigned pool) {
+bool pool_votes(const struct runner *r, unsigned pool) {
   const struct pool_holders *h = &r->o->holders[pool];
   for (unsigned i = 0; i < h->count; i++)
-    if (!census_votes(r->census, h->drives[i])) return false;
+    if (!state_poll_votes(r->poll, h->drives[i])) return false;
   return true;
 }
 
 /* The drives of a new pool may all be new, and then none could copy from the others. */
-static bool pool_open_next(const struct repair *r, struct placement *next) {
+static bool pool_open_next(const struct runner *r, struct placement *next) {
   unsigned pool = next->pools_open;
   while (pool < next->pool_count && placement_is_removed(next, pool)) pool++;
   if (pool >= next->pool_count || !pool_votes(r, pool)) return false;
@@ -258,64 +283,71 @@ static bool pool_open_next(const struct repair *r, struct placement *next) {
 
 /* ---- the step ---- */
 
-static bool mover_step(struct repair *r, struct placement *next) {
-  if (mover_fates(r, next)) return true;
+static bool rebalance_step(struct rebalance *b, struct placement *next) {
+  const struct runner *r = b->task.runner;
+  if (rebalance_statuses(b, next)) return true;
   for (unsigned pool = 0; pool < next->pool_count; pool++)
-    if (next->moves[pool]) return wave_advance(r, next);
+    if (next->moves[pool]) return wave_advance(b, next);
   return wave_may_begin(r, next) &&
-         (pool_open_next(r, next) || (r->pace.bandwidth && wave_begin(r, next)));
+         (pool_open_next(r, next) || (r->pace.bandwidth && wave_begin(b, next)));
 }
 
-static void mover_done(void *arg, int err) {
-  struct repair *r = arg;
-  r->mover.busy = false;
-  r->mover.confirmed = err == 0;
-  r->tasks--;
-  if (r->stopping) repair_wake(r);
+static void rebalance_done(void *arg, int err) {
+  struct rebalance *b = arg;
+  b->confirmed = err == 0;
+  task_end(&b->task, (struct task_result){0, err < 0, err < 0 ? err_words(err) : NULL}, 0);
 }
 
-const struct peer *mover_drive(const struct repair *r) {
+const struct peer *mover_drive(const struct runner *r) {
   for (unsigned d = 0; d < r->o->map->drive_count; d++)
-    if (r->o->used[d] && census_votes(r->census, d)) return r->o->peers[d];
+    if (r->o->used[d] && state_poll_votes(r->poll, d)) return r->o->peers[d];
   return NULL;
 }
 
-/* Notes who is absent, and returns whether this host may have a step to take. */
-static bool mover_is_due(struct repair *r) {
+/* Notes which drives are absent, and returns whether this host may have a step to take. */
+static bool rebalance_is_due(struct rebalance *b) {
+  const struct runner *r = b->task.runner;
   const struct placement *p = r->o->placement;
   const struct peer *first = mover_drive(r);
   bool due = p->copies;
   for (unsigned d = 0; d < r->o->map->drive_count; d++) {
-    bool votes = census_votes(r->census, d);
-    uint64_t *since = &r->mover.absent_ms[d];
+    bool votes = state_poll_votes(r->poll, d);
+    uint64_t *since = &b->absent_ms[d];
     if (votes || !r->o->used[d] || p->drives[d].status != PLACED_IN)
       *since = 0;
     else if (!*since)
       *since = env_now_ms(r->o->env);
-    due = due || mover_is_overdue(r, d) || (votes && p->drives[d].status != PLACED_IN);
-    if (p->drives[d].status == PLACED_OUT && !r->mover.said_away[d] && r->o->used[d])
+    due = due || rebalance_is_overdue(b, d) || (votes && p->drives[d].status != PLACED_IN);
+    if (p->drives[d].status == PLACED_OUT && !b->said_away[d] && r->o->used[d])
       log_warn("move",
                "%s is away for long, and its slots move to other drives; see `kofn cluster status`",
                r->o->map->drives[d].name);
-    r->mover.said_away[d] = p->drives[d].status == PLACED_OUT;
+    b->said_away[d] = p->drives[d].status == PLACED_OUT;
   }
   for (unsigned i = 0; i < p->pool_count; i++)
     due = due || p->target[i] || p->moves[i] || placement_is_opening(p, i);
   return due && first && first->local;
 }
 
-void mover_consider(struct repair *r) {
-  struct object_layer *o = r->o;
-  bool due = mover_is_due(r);
-  if (r->mover.busy || !o->layout_chosen) return;
+static void rebalance_consider(struct task *task, const struct peer_state *unused) {
+  struct rebalance *b = container_of(task, struct rebalance, task);
+  struct object_layer *o = task->runner->o;
+  const bool due = rebalance_is_due(b);
+  if (task->running || !o->layout_chosen) return;
   /* This host, or its earlier run, may have changed the register and not have learned so. */
-  if (!r->mover.confirmed || o->layout_unsure) {
-    o->layout_unsure = r->mover.confirmed = false;
-    r->mover.busy = layout_confirm_start(o, mover_done, r) == 0;
+  if (!b->confirmed || o->layout_unsure) {
+    o->layout_unsure = b->confirmed = false;
+    if (layout_confirm_start(o, rebalance_done, b) == 0) task_begin(task);
   } else if (due) {
     struct placement *next = layout_next(o->placement);
-    r->mover.busy = next && mover_step(r, next) && layout_change_start(o, next, mover_done, r) == 0;
+    if (next && rebalance_step(b, next) && layout_change_start(o, next, rebalance_done, b) == 0)
+      task_begin(task);
     placement_free(next);
   }
-  r->tasks += r->mover.busy;
 }
+
+const struct task_type task_rebalance = {.name = "rebalance",
+                                         .scope = TASK_OF_HOST,
+                                         .size = sizeof(struct rebalance),
+                                         .size_per_partition = sizeof(struct rebalance_partition),
+                                         .consider = rebalance_consider};

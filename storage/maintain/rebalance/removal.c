@@ -13,13 +13,13 @@
 #define REMOVAL_PAGE 1000
 
 static bool removal_takes(const struct removal *r, unsigned pool) {
-  const struct cluster_map *now = r->census->map;
+  const struct cluster_map *now = r->poll->map;
   return pool < now->pool_count && pool_is_removed(r->wanted, pool) && !pool_is_removed(now, pool);
 }
 
 /* Counts the pools to remove that have this standing now. */
 static unsigned removal_count(const struct removal *r, enum pool_standing standing) {
-  const struct cluster_map *now = r->census->map;
+  const struct cluster_map *now = r->poll->map;
   unsigned count = 0;
   for (unsigned i = 0; i < now->pool_count; i++)
     count += removal_takes(r, i) && now->pools[i].standing == standing;
@@ -36,7 +36,7 @@ static void removal_marked(void *arg, int err) {
 /* Stores the present members with another standing of the pools, and then gives the verdict. */
 static void removal_mark(struct removal *r, enum pool_standing standing,
                          enum removal_verdict verdict) {
-  const struct census *c = r->census;
+  const struct state_poll *c = r->poll;
   struct cluster_map *map = cluster_map_new();
   struct placement *next = layout_next(c->placement);
   int err = map && next ? 0 : -ENOMEM;
@@ -65,7 +65,7 @@ static void removal_give_up(struct removal *r, enum removal_verdict verdict) {
 /* ---- the buckets ---- */
 
 static bool bucket_is_in_the_way(struct removal *r, const struct bucket_info *b) {
-  const struct map_pool *pools = r->census->o->map->pools;
+  const struct map_pool *pools = r->poll->o->map->pools;
   const bool moves = b->move.phase != MOVE_NONE;
   if (moves && (removal_takes(r, b->pool) || removal_takes(r, b->move.pool)))
     snprintf(r->why, sizeof r->why,
@@ -95,7 +95,7 @@ static void removal_listed(void *arg, int err, const struct bucket_info *buckets
   } else if (used) {
     removal_give_up(r, REMOVAL_REFUSED);
   } else if (truncated && count > 0) {
-    bucket_list_any(r->census->o, slice_str(buckets[count - 1].name), REMOVAL_PAGE, removal_listed,
+    bucket_list_any(r->poll->o, slice_str(buckets[count - 1].name), REMOVAL_PAGE, removal_listed,
                     r);
   } else if (r->stores && removal_count(r, POOL_IN_USE)) {
     removal_mark(r, POOL_CLOSED, REMOVAL_LATER);
@@ -111,7 +111,7 @@ bool removal_needs_layouts(const struct removal *r) {
 }
 
 static enum removal_verdict removal_judge_hosts(struct removal *r) {
-  const struct census *c = r->census;
+  const struct state_poll *c = r->poll;
   const bool closed = removal_needs_layouts(r);
   enum removal_verdict verdict = REMOVAL_SAFE;
   for (unsigned h = 0; h < c->map->host_count; h++) {
@@ -130,9 +130,9 @@ static enum removal_verdict removal_judge_hosts(struct removal *r) {
   return verdict;
 }
 
-/* A wave is never taken back. */
+/* A wave cannot be cancelled, so a pool whose slots are moving must stay until it has ended. */
 static enum removal_verdict removal_judge_waves(struct removal *r) {
-  const struct census *c = r->census;
+  const struct state_poll *c = r->poll;
   for (unsigned i = 0; i < c->map->pool_count; i++) {
     if (!removal_takes(r, i) || !c->placement->moves[i]) continue;
     snprintf(r->why, sizeof r->why,
@@ -155,7 +155,7 @@ void removal_start(struct removal *r) {
   enum removal_verdict verdict = removal_judge_waves(r);
   if (verdict == REMOVAL_SAFE) verdict = removal_judge_hosts(r);
   if (verdict == REMOVAL_SAFE)
-    bucket_list_any(r->census->o, (struct slice){0}, REMOVAL_PAGE, removal_listed, r);
+    bucket_list_any(r->poll->o, (struct slice){0}, REMOVAL_PAGE, removal_listed, r);
   else if (verdict == REMOVAL_REFUSED)
     removal_give_up(r, verdict);
   else

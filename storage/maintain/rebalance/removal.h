@@ -20,7 +20,7 @@ enum removal_verdict {
 };
 
 struct removal {
-  const struct census *census;
+  const struct state_poll *poll;
   const struct cluster_map *wanted;
   bool stores; /* If it is false, nothing is changed. */
   bool force;  /* A person has said that silent hosts are stopped. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/maintain/state/poll.h"
 #include "storage/object/bucket/row.h"
 #include "storage/protocol/home.h"
 
@@ -60,7 +61,7 @@ static void names_ask(struct bucket_names *n, struct peer_request req,
 
 static void names_row_read(struct peer_call *call) {
   struct bucket_names *n = container_of(call, struct bucket_names, call);
-  struct slice body = slice_of(call->reply.body, call->reply.body_len);
+  struct slice body = reply_body(call);
   struct peer_rows rows;
   struct bucket_row bucket;
   bool read = call->reply.err == 0 &&
@@ -79,7 +80,7 @@ static void names_found(struct peer_call *call) {
   struct peer_list list;
   struct peer_list_entry e = {0};
   int got = call->reply.err;
-  if (got == 0) got = peer_list_open(slice_of(call->reply.body, call->reply.body_len), &list);
+  if (got == 0) got = peer_list_open(reply_body(call), &list);
   if (got == 0) got = peer_list_next(&list, &e);
   if (got == 0) {
     n->drive++;

@@ -1,53 +1,54 @@
-/* poll.c: see census.h. A census is freed when it is closed and no call is pending, for a local
+/* poll.c: see poll.h. A poll is freed when it is closed and no call is pending, for a local
  * drive that hangs keeps its call past any deadline. */
+#include "storage/maintain/state/poll.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/maintain/task/task.h"
 #include "storage/protocol/layout.h"
+#include "storage/protocol/slots.h"
 
-#define CENSUS_MS 1000
-#define CENSUS_AGAIN_MS 60 /* A COMMIT takes effect within 100 ms. */
-#define CENSUS_GROUPS_MAX 64
+#define POLL_MS 1000
+#define POLL_AGAIN_MS 60 /* A COMMIT takes effect within 100 ms. */
+#define POLL_GROUPS_MAX 64
 
-static void census_free(struct census *c) {
+static void poll_free(struct state_poll *c) {
   for (unsigned d = 0; d < c->map->drive_count; d++) peer_call_release(&c->drives[d].call);
   placement_free(c->placement);
   c->o->running--;
   free(c);
 }
 
-void census_close(struct census *c) {
+void state_poll_close(struct state_poll *c) {
   if (!c) return;
   c->closed = true;
-  if (!c->pending) census_free(c);
+  if (!c->pending) poll_free(c);
 }
 
-static bool census_asks_again(const struct census *c, const struct census_drive *d) {
+static bool poll_asks_again(const struct state_poll *c, const struct polled_drive *d) {
   return c->patient && d->heard && d->undecided &&
-         d->state.undecided_ms + CENSUS_MS > d->first_wall_ms;
+         d->state.undecided_ms + POLL_MS > d->first_wall_ms;
 }
 
-static void census_report(struct census *c) {
+static void poll_report(struct state_poll *c) {
   env_timer_stop(c->o->env, &c->timer);
   for (unsigned d = 0; d < c->map->drive_count; d++)
     if (c->drives[d].pending) peer_cancel(&c->drives[d].call);
   TAKE(c->cb)(c->arg, c);
 }
 
-static void census_heard(struct peer_call *call) {
-  struct census_drive *d = container_of(call, struct census_drive, call);
-  struct census *c = d->census;
+static void poll_heard(struct peer_call *call) {
+  struct polled_drive *d = container_of(call, struct polled_drive, call);
+  struct state_poll *c = d->poll;
   d->pending = false;
   c->pending--;
   if (!c->cb) {
-    if (c->closed) census_close(c);
+    if (c->closed) state_poll_close(c);
     return;
   }
   d->heard = call->reply.err == 0 && peer_state_get(reply_body(call), &d->state) == 0;
-  /* A vote that requests do not reach is none. */
+  /* A drive that says it votes counts as silent while requests do not reach it. */
   if (!call->peer->local && !call->peer->up && d->state.standing == STANDING_VOTES)
     d->heard = false;
   if (!d->first_wall_ms) d->first_wall_ms = d->state.wall_ms;
@@ -57,75 +58,76 @@ static void census_heard(struct peer_call *call) {
 
   bool again = false;
   for (unsigned i = 0; i < c->map->drive_count; i++)
-    again = again || census_asks_again(c, &c->drives[i]);
+    again = again || poll_asks_again(c, &c->drives[i]);
   if (again && env_now_ms(c->o->env) < c->deadline_ms)
-    env_timer_start(c->o->env, &c->timer, CENSUS_AGAIN_MS);
+    env_timer_start(c->o->env, &c->timer, POLL_AGAIN_MS);
   else
-    census_report(c);
+    poll_report(c);
 }
 
-static void census_ask(struct census *c, unsigned drive) {
-  struct census_drive *d = &c->drives[drive];
+static void poll_ask(struct state_poll *c, unsigned drive) {
+  struct polled_drive *d = &c->drives[drive];
   peer_call_release(&d->call);
-  d->census = c;
+  d->poll = c;
   d->heard = false;
   d->pending = true;
   c->pending++;
   d->call = (struct peer_call){.req = {.verb = PEER_STATE, .timeout_ms = c->o->peer_timeout_ms},
-                               .done = census_heard};
+                               .done = poll_heard};
   peer_send(c->o->peers[drive], &d->call);
 }
 
-static void census_timer(struct env_timer *t) {
-  struct census *c = container_of(t, struct census, timer);
+static void poll_timer(struct env_timer *t) {
+  struct state_poll *c = container_of(t, struct state_poll, timer);
   bool late = c->pending;
   for (unsigned d = 0; !late && d < c->map->drive_count; d++)
-    if (census_asks_again(c, &c->drives[d])) census_ask(c, d);
+    if (poll_asks_again(c, &c->drives[d])) poll_ask(c, d);
   if (late || !c->pending)
-    census_report(c);
+    poll_report(c);
   else
-    env_timer_start(c->o->env, &c->timer, CENSUS_MS);
+    env_timer_start(c->o->env, &c->timer, POLL_MS);
 }
 
-int census_start(struct object_layer *o, enum census_kind kind, census_cb cb, void *arg) {
-  struct census *c = calloc(1, sizeof *c + o->map->drive_count * sizeof *c->drives);
+int state_poll_start(struct object_layer *o, enum state_poll_kind kind, state_poll_cb cb,
+                     void *arg) {
+  struct state_poll *c = calloc(1, sizeof *c + o->map->drive_count * sizeof *c->drives);
   if (!c) return -ENOMEM;
-  *c = (struct census){
-      .o = o, .cb = cb, .arg = arg, .patient = kind == CENSUS_PATIENT, .timer.fire = census_timer};
+  *c = (struct state_poll){
+      .o = o, .cb = cb, .arg = arg, .patient = kind == POLL_PATIENT, .timer.fire = poll_timer};
   c->map = o->map;
   c->placement = placement_hold(o->placement);
-  c->deadline_ms = env_now_ms(o->env) + CENSUS_MS;
+  c->deadline_ms = env_now_ms(o->env) + POLL_MS;
   o->running++;
   for (unsigned d = 0; d < o->map->drive_count; d++) {
     const struct peer *peer = o->peers[d];
-    if (peer->suspect && (peer->local || kind != CENSUS_PROBING)) continue;
+    if (peer->suspect && (peer->local || kind != POLL_PROBING)) continue;
     if (peer->local || ((peer->up || o->used[d]) && object_layer_level(o) >= LEVEL_REPAIR))
-      census_ask(c, d);
+      poll_ask(c, d);
   }
-  env_timer_start(o->env, &c->timer, c->pending ? CENSUS_MS : 0);
+  env_timer_start(o->env, &c->timer, c->pending ? POLL_MS : 0);
   return 0;
 }
 
 /* ---- what the answers say ---- */
 
-static const char *drive_unknown(const struct census_drive *d) {
+static const char *drive_unknown(const struct polled_drive *d) {
   if (d->state.level < LEVEL_REPAIR) return "not every host has been seen to run this release";
   if (d->state.scrub.flags & SCRUB_OWED) return "a drive is being compared with its peers";
   return d->undecided ? "a write is undecided" : NULL;
 }
 
 /* What is queued for a removed pool belongs to deleted buckets, and is purged with them. */
-static bool drive_has_queue(const struct census *c, unsigned drive) {
+static bool drive_has_queue(const struct state_poll *c, unsigned drive) {
   struct byte_reader r = byte_reader_of(c->drives[drive].state.tallies);
   for (struct heal_tally t; byte_reader_left(&r);)
     if (!heal_tally_next(&r, &t) || !placement_is_removed(c->placement, t.pool)) return true;
   return false;
 }
 
-bool census_whole(const struct census *c) {
+bool state_poll_whole(const struct state_poll *c) {
   for (unsigned d = 0; d < c->map->drive_count; d++)
     if (c->o->used[d] &&
-        (!census_votes(c, d) || drive_unknown(&c->drives[d]) || drive_has_queue(c, d)))
+        (!state_poll_votes(c, d) || drive_unknown(&c->drives[d]) || drive_has_queue(c, d)))
       return false;
   return c->placement == c->o->placement && layout_slots_left(c->placement) == 0;
 }
@@ -140,7 +142,7 @@ struct group {
 struct partition_count {
   const struct map_pool *pool;
   uint32_t away; /* slots whose chunks do not count */
-  struct group groups[CENSUS_GROUPS_MAX];
+  struct group groups[POLL_GROUPS_MAX];
   unsigned count;
   struct pool_health *health;
 };
@@ -158,7 +160,7 @@ static void group_add(struct partition_count *p, const struct heal_tally *t) {
   struct group *g = p->groups, *end = g + p->count;
   if (t->aside) p->health->aside += t->count;
   while (g < end && (g->most.missing != t->missing || g->most.has_data != t->has_data)) g++;
-  if (g == end && p->count == CENSUS_GROUPS_MAX) {
+  if (g == end && p->count == POLL_GROUPS_MAX) {
     group_report(p, t); /* It may count twice, which errs on the safe side. */
     return;
   }
@@ -177,8 +179,8 @@ static void partition_read(struct partition_count *p, struct byte_reader *r, uns
     if (t.partition == partition && t.pool == pool) group_add(p, &t);
 }
 
-void census_pool(const struct census *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
-                 struct pool_health *h) {
+void state_poll_pool(const struct state_poll *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
+                     struct pool_health *h) {
   const struct map_pool *mp = &c->map->pools[pool];
   struct byte_reader tallies[MAP_DRIVES_MAX] = {0};
   struct partition_count p = {.pool = mp, .health = h};
@@ -187,19 +189,19 @@ void census_pool(const struct census *c, unsigned pool, const bool up[MAP_DRIVES
   int sure = (int)mp->n; /* what every object has to spare by that quorum alone */
   *h = (struct pool_health){.reads_survive = (int)mp->n, .layout_spare = (int)mp->n};
   for (unsigned d = 0; d < c->map->drive_count; d++)
-    if (census_votes(c, d)) tallies[d] = byte_reader_of(c->drives[d].state.tallies);
+    if (state_poll_votes(c, d)) tallies[d] = byte_reader_of(c->drives[d].state.tallies);
   for (unsigned partition = 0; partition < partition_count; partition++) {
     const uint16_t *drives = placement_slots(c->placement, pool, partition);
     unsigned unread = 0;
     p.count = 0;
     p.away = placement_arriving(c->placement, pool, partition);
     for (unsigned s = 0; s < mp->n; s++) {
-      const struct census_drive *d = &c->drives[drives[s]];
+      const struct polled_drive *d = &c->drives[drives[s]];
       const unsigned checking = SCRUB_OWED | SCRUB_CHUNKS;
-      if (!h->unknown && census_votes(c, drives[s])) h->unknown = drive_unknown(d);
+      if (!h->unknown && state_poll_votes(c, drives[s])) h->unknown = drive_unknown(d);
       if (!up[drives[s]])
         p.away |= 1u << s;
-      else if (!census_votes(c, drives[s]) && !h->unknown)
+      else if (!state_poll_votes(c, drives[s]) && !h->unknown)
         h->unknown = "a drive has not answered";
       else
         unread += (d->state.scrub.flags & checking) == checking;

@@ -7,63 +7,67 @@
 
 #include "storage/object/layer.h"
 
-struct census_drive {
+static inline struct slice reply_body(const struct peer_call *call) {
+  return call->reply.body ? slice_of(call->reply.body, call->reply.body_len) : SLICE_LIT("");
+}
+
+struct polled_drive {
   bool heard;
-  bool undecided; /* a row that it had accepted when the census began is still undecided */
+  bool undecided; /* a row that it had accepted when the poll began is still undecided */
   struct peer_state state;
 
-  /* The rest is private to census.c. */
-  struct census *census;
+  /* The rest is private to poll.c. */
+  struct state_poll *poll;
   struct peer_call call;
   uint64_t first_wall_ms;
   bool pending;
 };
 
-typedef void (*census_cb)(void *arg, struct census *c);
+typedef void (*state_poll_cb)(void *arg, struct state_poll *c);
 
-struct census {
+struct state_poll {
   struct object_layer *o;
   /* These are of the moment when it began. */
   const struct cluster_map *map;
   const struct placement *placement;
-  /* These are private to census.c. */
-  census_cb cb;
+  /* These are private to poll.c. */
+  state_poll_cb cb;
   void *arg;
   struct env_timer timer;
   uint64_t deadline_ms;
   unsigned pending;
   bool patient, closed;
 
-  struct census_drive drives[];
+  struct polled_drive drives[];
 };
 
-enum census_kind {
-  CENSUS_QUICK,
-  CENSUS_PATIENT, /* asks again until the writes that were under way are decided */
-  CENSUS_PROBING, /* asks suspect drives too, which stay suspect until they answer something */
+enum state_poll_kind {
+  POLL_QUICK,
+  POLL_PATIENT, /* asks again until the writes that were under way are decided */
+  POLL_PROBING, /* asks suspect drives too, which stay suspect until they answer something */
 };
 
-/* cb runs once, later, within two seconds, and its receiver calls census_close. Below LEVEL_REPAIR
- * a census hears only the drives of this host. */
-_must_check_ int census_start(struct object_layer *o, enum census_kind kind, census_cb cb,
-                              void *arg);
-void census_close(struct census *c);
+/* cb runs once, later, within two seconds, and its receiver calls state_poll_close. Below
+ * LEVEL_REPAIR a poll hears only the drives of this host. */
+_must_check_ int state_poll_start(struct object_layer *o, enum state_poll_kind kind,
+                                  state_poll_cb cb, void *arg);
+void state_poll_close(struct state_poll *c);
 
-static inline bool census_votes(const struct census *c, unsigned drive) {
+static inline bool state_poll_votes(const struct state_poll *c, unsigned drive) {
   return drive < c->map->drive_count && c->drives[drive].heard &&
          c->drives[drive].state.standing == STANDING_VOTES;
 }
 
 /* Returns true if the drive has no vote, but still has the rows from before its loss. */
-static inline bool census_restored(const struct census *c, unsigned drive) {
-  const struct census_drive *d = &c->drives[drive];
+static inline bool state_poll_restored(const struct state_poll *c, unsigned drive) {
+  const struct polled_drive *d = &c->drives[drive];
   return d->heard && d->state.standing == STANDING_LOST && d->state.rows;
 }
 
 /* Returns true if a person has given up what the drive had (docs/repair.md). */
-static inline bool census_written_off(const struct census *c, unsigned drive) {
-  const struct census_drive *d = &c->drives[drive];
-  if (census_votes(c, drive) || census_restored(c, drive)) return false;
+static inline bool state_poll_written_off(const struct state_poll *c, unsigned drive) {
+  const struct polled_drive *d = &c->drives[drive];
+  if (state_poll_votes(c, drive) || state_poll_restored(c, drive)) return false;
   if (!d->heard && MUTANT(AWAY_IS_LOST)) return true;
   return (d->heard && (d->state.standing == STANDING_WRITTEN_OFF || MUTANT(LOSS_UNASKED))) ||
          c->placement->drives[drive].status == PLACED_DESTROYED;
@@ -82,9 +86,9 @@ struct pool_health {
 };
 
 /* `up` says for each drive whether requests reach it. */
-void census_pool(const struct census *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
-                 struct pool_health *ret);
+void state_poll_pool(const struct state_poll *c, unsigned pool, const bool up[MAP_DRIVES_MAX],
+                     struct pool_health *ret);
 /* Returns true if every drive votes and has all its rows and chunks, and no slot is to move. */
-bool census_whole(const struct census *c);
+bool state_poll_whole(const struct state_poll *c);
 
 #endif

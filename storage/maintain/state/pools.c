@@ -1,10 +1,10 @@
-/* pools.c: finds the pool of a row, which the drives do not store with it. */
+/* pools.c: see pools.h. */
+#include "storage/maintain/state/pools.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
-#include "config/base/err.h"
 #include "storage/object/object.h"
-#include "storage/maintain/task/task.h"
 #include "storage/protocol/upload_key.h"
 
 #define POOLS_PAGE 1000

@@ -1,12 +1,4 @@
-/* pace.c: the budget that heal and scrub share on one host.
- *
- * With a fixed bandwidth, each byte moves the time at which work may go on. With `auto`, the work
- * runs at full width while the drives serve few clients. Otherwise it runs narrow, and rests
- * several times as long as it has worked. */
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
+/* pace.c: see pace.h. */
 #include "storage/maintain/task/task.h"
 
 #define PACE_WINDOW_MS 50
@@ -17,12 +9,12 @@
 
 static const unsigned permits_idle[PERMITS] = {128, 8}, permits_busy[PERMITS] = {4, 1};
 
-static uint64_t pace_pause_ms(const struct repair *r) {
+static uint64_t pace_pause_ms(const struct runner *r) {
   uint64_t now = env_now_ms(r->o->env), resume = r->pace.resume_us / 1000;
   return r->stopping || resume <= now ? 0 : resume - now;
 }
 
-static bool pace_has_permit(const struct repair *r, enum permit kind) {
+static bool pace_has_permit(const struct runner *r, enum permit kind) {
   const struct pace *p = &r->pace;
   bool narrow = p->bandwidth == BANDWIDTH_AUTO && p->clients;
   if (list_empty(&p->waiting[kind])) return false;
@@ -30,13 +22,13 @@ static bool pace_has_permit(const struct repair *r, enum permit kind) {
          (p->bandwidth && p->held[kind] < (narrow ? permits_busy : permits_idle)[kind]);
 }
 
-static void pace_arm(struct repair *r) {
-  if (pace_has_permit(r, PERMIT_PLACE) || pace_has_permit(r, PERMIT_FILE))
+static void pace_arm(struct runner *r) {
+  if (pace_has_permit(r, PERMIT_ROW) || pace_has_permit(r, PERMIT_FILE))
     env_timer_start(r->o->env, &r->pace.timer, pace_pause_ms(r));
 }
 
 static void pace_grant(struct env_timer *t) {
-  struct repair *r = container_of(t, struct repair, pace.timer);
+  struct runner *r = container_of(t, struct runner, pace.timer);
   for (enum permit kind = 0; kind < PERMITS; kind++) {
     while (pace_has_permit(r, kind) && pace_pause_ms(r) == 0) {
       struct list *first = list_pop_front(&r->pace.waiting[kind]);
@@ -48,23 +40,23 @@ static void pace_grant(struct env_timer *t) {
   pace_arm(r);
 }
 
-void pace_open(struct repair *r) {
+void pace_open(struct runner *r) {
   r->pace.bandwidth = r->options.bandwidth;
   r->pace.timer.fire = pace_grant;
   for (enum permit kind = 0; kind < PERMITS; kind++) list_init(&r->pace.waiting[kind]);
 }
 
-void pace_take(struct repair *r, enum permit kind, struct permit_wait *w) {
+void pace_take(struct runner *r, enum permit kind, struct permit_wait *w) {
   list_push_back(&r->pace.waiting[kind], &w->link);
   pace_arm(r);
 }
 
-void pace_give(struct repair *r, enum permit kind) {
+void pace_give(struct runner *r, enum permit kind) {
   r->pace.held[kind]--;
   pace_arm(r);
 }
 
-uint64_t pace_spend(struct repair *r, uint64_t bytes) {
+uint64_t pace_spend(struct runner *r, uint64_t bytes) {
   struct pace *p = &r->pace;
   uint64_t now_us = env_now_ms(r->o->env) * 1000;
   if (p->bandwidth != BANDWIDTH_AUTO) {
@@ -77,7 +69,7 @@ uint64_t pace_spend(struct repair *r, uint64_t bytes) {
   return pace_pause_ms(r);
 }
 
-void pace_heard(struct repair *r, unsigned drive, uint64_t client_ops) {
+void pace_heard(struct runner *r, unsigned drive, uint64_t client_ops) {
   struct pace *p = &r->pace;
   uint64_t now = env_now_ms(r->o->env), before = p->client_ops[drive];
   /* The count is stored plus one, so that zero means "never heard". Replies overtake each other,
@@ -90,9 +82,9 @@ void pace_heard(struct repair *r, unsigned drive, uint64_t client_ops) {
   p->window_ms = now;
 }
 
-void pace_set(struct repair *r, uint64_t bandwidth) {
+void pace_set(struct runner *r, uint64_t bandwidth) {
   struct pace *p = &r->pace;
-  bool idle = p->bandwidth == BANDWIDTH_AUTO && r->tasks == 0;
+  bool idle = p->bandwidth == BANDWIDTH_AUTO && r->running == 0;
   if (bandwidth != p->bandwidth || idle) p->resume_us = env_now_ms(r->o->env) * 1000;
   p->bandwidth = bandwidth;
   pace_arm(r);

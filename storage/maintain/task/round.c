@@ -1,11 +1,13 @@
-/* round.c: some calls that a task waits for together (see impl.h). */
+/* round.c: see round.h. */
+#include "storage/maintain/task/round.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/base/invariant.h"
 #include "config/base/sim_mutant.h"
-#include "storage/maintain/task/task.h"
+#include "storage/protocol/slots.h"
 
 static void round_over(struct env_timer *t) {
   struct round *rd = container_of(t, struct round, timer);
@@ -13,8 +15,8 @@ static void round_over(struct env_timer *t) {
   rd->done(rd->arg);
 }
 
-int round_open(struct round *rd, struct repair *r, unsigned count, void *arg) {
-  *rd = (struct round){.repair = r, .arg = arg, .timer.fire = round_over};
+int round_open(struct round *rd, struct runner *r, unsigned count, void *arg) {
+  *rd = (struct round){.runner = r, .arg = arg, .timer.fire = round_over};
   rd->calls = calloc(count, sizeof *rd->calls);
   if (!rd->calls) return -ENOMEM;
   rd->count = count;
@@ -37,9 +39,9 @@ void round_ask(struct round *rd, unsigned i, struct peer *peer, const struct pee
   struct round_call *c = &rd->calls[i];
   peer_call_release(&c->call);
   *c = (struct round_call){.call = {.req = *req, .done = round_answered}, .round = rd};
-  c->call.req.timeout_ms = rd->repair->o->peer_timeout_ms;
-  if (rd->repair->stopping || peer->suspect || (!peer->up && !peer->local)) {
-    c->call.reply.err = rd->repair->stopping ? ERR_SHUTDOWN : ERR_PEER_DOWN;
+  c->call.req.timeout_ms = rd->runner->o->peer_timeout_ms;
+  if (rd->runner->stopping || peer->suspect || (!peer->up && !peer->local)) {
+    c->call.reply.err = rd->runner->stopping ? ERR_SHUTDOWN : ERR_PEER_DOWN;
     return;
   }
   c->pending = true;
@@ -56,7 +58,7 @@ void round_ask_slots(struct round *rd, const struct key_place *place, struct sli
   slots_foreach(i, slots & slots_all(place->n)) {
     req.slot = (uint8_t)i;
     req.epoch = place->epochs[i];
-    /* A witness may lack what is chosen, and may have what is purged. */
+    /* Make a witness refuse, since it may lack chosen rows and may still have purged ones. */
     if (key_place_is_witness(place, i) && req.verb != PEER_HEALED && !MUTANT(WITNESS_MENDS))
       req.epoch |= place->resizing;
     round_ask(rd, i, place->peers[i], &req);
@@ -65,8 +67,8 @@ void round_ask_slots(struct round *rd, const struct key_place *place, struct sli
 
 void round_sleep(struct round *rd, uint64_t ms, void (*done)(void *arg)) {
   rd->done = done;
-  list_push_back(&rd->repair->rounds, &rd->link);
-  if (!rd->pending) env_timer_start(rd->repair->o->env, &rd->timer, rd->repair->stopping ? 0 : ms);
+  list_push_back(&rd->runner->rounds, &rd->link);
+  if (!rd->pending) env_timer_start(rd->runner->o->env, &rd->timer, rd->runner->stopping ? 0 : ms);
 }
 
 void round_wait(struct round *rd, void (*done)(void *arg)) {
@@ -74,7 +76,7 @@ void round_wait(struct round *rd, void (*done)(void *arg)) {
 }
 
 void round_cancel(struct round *rd) {
-  if (rd->timer.armed) env_timer_start(rd->repair->o->env, &rd->timer, 0);
+  if (rd->timer.armed) env_timer_start(rd->runner->o->env, &rd->timer, 0);
   for (unsigned i = 0; i < rd->count; i++)
     if (rd->calls[i].pending) peer_cancel(&rd->calls[i].call);
 }

@@ -1,39 +1,26 @@
-/* walk.c: works through a drive's list a page at a time, so that memory does not grow with the list
- * (see impl.h). */
-#include <errno.h>
+/* walk.c: see walk.h. */
+#include "storage/maintain/task/walk.h"
+
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/maintain/task/task.h"
 
-#define WALK_IDLE_REST_TIMES 4
-
-void *walk_new(struct own *own, enum task task, size_t size) {
-  struct repair *r = own->repair;
+void *walk_new(struct task *task, size_t size) {
   struct walk *w = calloc(1, size);
-  if (!w || round_open(&w->round, r, r->o->map->drive_count, w) < 0) {
+  if (!w || round_open(&w->round, task->runner, task->runner->o->map->drive_count, w) < 0) {
     free(w);
     return NULL;
   }
-  w->own = own;
+  w->local = task->local;
   w->task = task;
-  w->source = own->peer;
+  w->source = task->local->peer;
   w->req = (struct peer_request){.verb = PEER_WORK, .work.limit = PEER_LIST_ENTRIES_MAX};
-  w->began_ms = env_now_ms(r->o->env);
-  own->runs[task] = true;
-  r->tasks++;
+  task_begin(task);
   return w;
 }
 
 void walk_end(struct walk *w, uint64_t rest_ms) {
-  struct repair *r = w->own->repair;
-  uint64_t now = env_now_ms(r->o->env);
-  if (!w->changed && w->task != TASK_SCRUB && w->task != TASK_SYNC)
-    rest_ms = MAX(rest_ms, MIN((now - w->began_ms) * WALK_IDLE_REST_TIMES, 60000u));
-  w->own->rests_until_ms[w->task] = now + rest_ms;
-  w->own->runs[w->task] = false;
-  r->tasks--;
-  if ((w->changed && !rest_ms) || r->stopping) repair_wake(r);
+  task_end(w->task, (struct task_result){w->changed, w->failed, w->error}, rest_ms);
   round_close(&w->round);
   free(w);
 }
@@ -42,7 +29,7 @@ void walk_end(struct walk *w, uint64_t rest_ms) {
 static bool walk_next(struct walk *w) {
   struct peer_work e;
   int more = ERR_SHUTDOWN;
-  while (!w->own->repair->stopping && (more = peer_work_next(&w->page, &e)) > 0) {
+  while (!w->local->runner->stopping && (more = peer_work_next(&w->page, &e)) > 0) {
     w->entries++;
     if (!w->entry(w, &e)) continue;
     w->running++;
@@ -60,15 +47,16 @@ static void walk_advance(struct walk *w) {
   while (!w->read_out && w->running < w->width) (void)walk_next(w);
   if (!w->read_out && !w->width && !w->waits) {
     w->waits = true;
-    pace_take(w->own->repair, PERMIT_PLACE, &w->permit);
+    pace_take(w->local->runner, PERMIT_ROW, &w->permit);
   }
+  if (w->err < 0) w->error = err_words(w->err);
   if (w->read_out && !w->running) w->page_done(w);
 }
 
 static void walk_granted(struct permit_wait *permit) {
   struct walk *w = container_of(permit, struct walk, permit);
   w->waits = false;
-  if (!walk_next(w)) pace_give(w->own->repair, PERMIT_PLACE);
+  if (!walk_next(w)) pace_give(w->local->runner, PERMIT_ROW);
   walk_advance(w);
 }
 
@@ -76,7 +64,8 @@ void walk_entry_done(struct walk *w, int result) {
   w->running--;
   w->changed += result > 0;
   w->failed += result < 0;
-  if (!w->width) pace_give(w->own->repair, PERMIT_PLACE);
+  if (result < 0) w->error = err_words(result);
+  if (!w->width) pace_give(w->local->runner, PERMIT_ROW);
   walk_advance(w);
 }
 
@@ -123,22 +112,22 @@ bool walk_repair(struct walk *w, const struct peer_work *e, struct peer_request 
   req.key = e->key;
   req.ver = e->ver;
   *c = (struct walk_call){.call = {.req = req, .done = walk_repaired}, .walk = w};
-  peer_send(w->own->peer, &c->call);
+  peer_send(w->local->peer, &c->call);
   return true;
 }
 
-void walk_tend_wave(struct walk *w, uint64_t epoch, struct maintain_request maintain,
-                    void (*done)(void *walk)) {
+void walk_maintain_wave(struct walk *w, uint64_t epoch, struct maintain_request maintain,
+                        void (*done)(void *walk)) {
   struct peer_request req = {.verb = PEER_MAINTAIN, .epoch = epoch, .maintain = maintain};
-  round_ask(&w->round, 0, w->own->peer, &req);
+  round_ask(&w->round, 0, w->local->peer, &req);
   round_wait(&w->round, done);
 }
 
-int walk_place(const struct walk *w, const struct peer_work *e, struct key_place *ret_place) {
-  struct object_layer *o = w->own->repair->o;
+int walk_key_place(const struct walk *w, const struct peer_work *e, struct key_place *ret_place) {
+  struct object_layer *o = w->local->runner->o;
   if (e->pool >= o->map->pool_count) return ERR_NOT_FOUND;
   *ret_place = object_layer_place(o, e->pool, &e->bucket, e->key);
   ret_place->background = true;
-  unsigned slot = own_slot(w->own, e->pool, ret_place->partition);
+  unsigned slot = local_slot(w->local, e->pool, ret_place->partition);
   return slot == WORK_NO_SLOT ? ERR_NOT_FOUND : (int)slot;
 }

@@ -1,6 +1,7 @@
 /* move.h: orders the move of a bucket to another pool, and reads how far it is (docs/homes.md).
  *
- * The order only changes the bucket's register. storage/maintain/migrate/migrate.c carries it out. */
+ * The order only changes the bucket's register. storage/maintain/migrate/migrate.c carries it
+ * out. */
 #ifndef KOFN_STORAGE_OBJECT_BUCKET_MOVE_H
 #define KOFN_STORAGE_OBJECT_BUCKET_MOVE_H
 

@@ -1,0 +1,35 @@
+/* heal.h: the tasks that bring back the rows and chunks that a drive lacks (docs/repair.md). */
+#ifndef KOFN_STORAGE_MAINTAIN_HEAL_HEAL_H
+#define KOFN_STORAGE_MAINTAIN_HEAL_HEAL_H
+
+#include "storage/maintain/state/pools.h"
+#include "storage/maintain/task/walk.h"
+
+extern const struct task_type task_sync, task_heal, task_scrub, task_buckets;
+
+/* The rest is for the files of this folder. */
+
+struct heal_task {
+  struct task task;
+  uint64_t added, heard;             /* what the poll said when the last run began */
+  uint64_t retry_ms, retry_pause_ms; /* for the entries that were set aside */
+  bool met_undecided;                /* an entry has had to wait for a write to be decided */
+};
+static inline struct heal_task *heal_task_of(const struct local_drive *local) {
+  return container_of(task_of(local, &task_heal), struct heal_task, task);
+}
+
+/* Makes the drive's next scrub list the buckets again. */
+void scrub_forget_pools(const struct local_drive *local);
+
+enum heal_role {
+  ROLE_ROW,   /* another drive's queue names this one; a chunk file is left to ROLE_CHUNK */
+  ROLE_CHUNK, /* its own queue does */
+  ROLE_SCRUB, /* the scrub has come to this row, with these SCRUB_ flags */
+};
+/* Works as walk.entry does. */
+bool row_heal_start(struct walk *w, const struct peer_work *e, enum heal_role role,
+                    unsigned scrub_flags);
+void row_heals_cancel(struct runner *r);
+
+#endif

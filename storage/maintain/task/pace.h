@@ -1,0 +1,41 @@
+/* pace.h: the bandwidth that the tasks of one host share.
+ *
+ * With a fixed bandwidth, each byte moves the time at which work may go on. With `auto`, the work
+ * runs at full width while the drives serve few clients. Otherwise it runs narrow, and rests
+ * several times as long as it has worked. */
+#ifndef KOFN_STORAGE_MAINTAIN_TASK_PACE_H
+#define KOFN_STORAGE_MAINTAIN_TASK_PACE_H
+
+#include "storage/object/layer.h"
+
+struct runner;
+
+/* Heal and scrub take a permit for each row that they work on, and another for a chunk file. */
+enum permit { PERMIT_ROW, PERMIT_FILE, PERMITS };
+
+struct permit_wait {
+  struct list link;
+  void (*granted)(struct permit_wait *w);
+};
+
+struct pace {
+  uint64_t bandwidth;
+  unsigned held[PERMITS];
+  struct list waiting[PERMITS];
+  struct env_timer timer;
+  uint64_t resume_us; /* no work starts before this */
+  bool clients;       /* clients keep the drives busy */
+  uint64_t client_ops[MAP_DRIVES_MAX], window_ops, window_ms;
+};
+
+void pace_open(struct runner *r);
+/* `granted` runs later. Its receiver calls pace_give. */
+void pace_take(struct runner *r, enum permit kind, struct permit_wait *w);
+void pace_give(struct runner *r, enum permit kind);
+/* Counts bytes that were read, and returns how long to pause before reading more. */
+uint64_t pace_spend(struct runner *r, uint64_t bytes);
+/* Notes how many requests of clients a drive has served so far. */
+void pace_heard(struct runner *r, unsigned drive, uint64_t client_ops);
+void pace_set(struct runner *r, uint64_t bandwidth);
+
+#endif
