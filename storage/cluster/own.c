@@ -51,7 +51,6 @@ struct drive_options own_options(struct own_drive *o) {
   return (struct drive_options){.path = own_path(o),
                                 .index_map_bytes = index_limit(o),
                                 .reserve_bytes = config->drive.reserve_bytes,
-                                .inline_max_bytes = config->drive.inline_max_bytes,
                                 .direct_writes = config->drive.direct_writes,
                                 .trash_delay_ms = config->drive.trash_delay_ms,
                                 .purge_after_ms = config->repair.purge_after_ms,

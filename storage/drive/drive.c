@@ -1,107 +1,19 @@
-/* drive.c: dispatches a drive's requests, runs its write batch, and takes it out of service.
+/* drive.c: dispatches a drive's requests and runs its write batch.
  *
- * An error that indicates a broken disk fails the drive, and every later operation returns
- * ERR_DRIVE_FAILED. The drive retries nothing, because the state of the disk is unknown after a
- * failed sync. */
+ *   this folder      the directory, the threads, and the verbs that carry a chunk's bytes
+ *   maintain/        the verbs of heal, scrub, purge, rejoin, rebalance and migration
+ *   rules/           the verbs of reads and writes
+ *   index/           struct drive, and the records that all of these keep */
 #include <errno.h>
-#include <stdio.h>
+#include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/base/invariant.h"
-#include "storage/drive/maintain/maintain.h"
+#include "storage/drive/internal.h"
 #include "storage/protocol/wire/wire.h"
 
 #define BATCH_BUSY_OPS 4
-#define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
-#define RESERVE_PART 100      /* the default reserve: 1 % of the file system, */
-#define RESERVE_BYTES_MIN (1ull << 30) /* at least 1 GiB, */
-#define RESERVE_QUOTA_PART 4           /* and at most a quarter of a quota */
-
-/* ---- out of service ---- */
-
-void drive_dismiss(struct drive *d, const char *why) {
-  pthread_mutex_lock(&d->failure_mutex);
-  if (!atomic_load(&d->failed)) {
-    snprintf(d->failure, sizeof d->failure, "%s", why);
-    atomic_store(&d->failed, true);
-  }
-  pthread_mutex_unlock(&d->failure_mutex);
-}
-
-int drive_fail(struct drive *d, const char *what, int err) {
-  char why[sizeof d->failure];
-  snprintf(why, sizeof why, "%s: %s (%s)", what, err_words(err), err_name(err));
-  drive_dismiss(d, why);
-  return ERR_DRIVE_FAILED;
-}
-
-bool drive_failed(const struct drive *d) {
-  return atomic_load(&d->failed);
-}
-
-const char *drive_failure(const struct drive *d) {
-  return atomic_load(&d->failed) ? d->failure : "";
-}
-
-int drive_guarded(struct drive *d, void (*fn)(void *arg), void *arg) {
-  int err = d->store->ops->guarded(d->store, fn, arg);
-  if (err == 0) return 0;
-  atomic_store(&d->faulted, true);
-  return drive_fail(d, "reading the index's map", err);
-}
-
-int drive_store_err(struct drive *d, const char *what, int err) {
-  switch (err) {
-    case STORE_OVERWRITTEN:
-      drive_dismiss(d, "another program has overwritten `index/data.mdb`");
-      return ERR_DRIVE_FAILED;
-    case ERR_NOT_FOUND:
-    case ERR_NO_SPACE:
-    case ERR_CORRUPT:
-    case -EMFILE:
-    case -ENFILE:
-    case -ENOMEM:
-      return err;
-    case -ENOSPC:
-    case -EDQUOT:
-      return ERR_NO_SPACE;
-    default:
-      return err >= 0 ? err : drive_fail(d, what, err);
-  }
-}
-
-/* ---- space ---- */
-
-uint64_t drive_reserve(const struct drive *d, const struct store_space *space) {
-  if (d->reserve_bytes != UINT64_MAX) return d->reserve_bytes;
-  uint64_t bytes = MAX(space->total_bytes / RESERVE_PART, RESERVE_BYTES_MIN);
-  return space->has_quota ? MIN(bytes, space->total_bytes / RESERVE_QUOTA_PART) : bytes;
-}
-
-bool drive_below_reserve(struct drive *d) {
-  struct store_space space;
-  if (d->store->ops->space(d->store, &space) < 0) return true;
-  return space.lacks_inodes || space.free_bytes < drive_reserve(d, &space);
-}
-
-static bool index_has_less(struct drive *d, unsigned part) {
-  struct store_space space;
-  if (d->store->ops->space(d->store, &space) < 0) return true;
-  return space.index_free_bytes < space.index_total_bytes / part;
-}
-
-bool drive_index_full(struct drive *d) {
-  return index_has_less(d, INDEX_RESERVE_PART);
-}
-
-bool drive_index_full_for_heal(struct drive *d) {
-  return index_has_less(d, 2 * INDEX_RESERVE_PART);
-}
-
-void drive_note_load(struct drive *d, const struct peer_request *req) {
-  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->origin == ORIGIN_CLIENT)
-    atomic_fetch_add_explicit(&d->stats.client_ops, 1, memory_order_relaxed);
-}
+#define DROPS_PER_BATCH 64 /* keys whose superseded rows one batch drops */
+#define GC_RETRY_MS 1000   /* after a transient error: no memory, a full index */
 
 /* Returns true for an answer that the rules give. Any other error comes from the store. */
 static bool is_refusal(int err) {
@@ -131,12 +43,10 @@ static bool is_refusal(int err) {
 
 /* ---- dispatch ---- */
 
-/* A reader works on a snapshot, and a writer in the batch. VERB_WRITES says which a verb has. The
- * units of STAGE, DROP and FETCH take other ways. */
+/* VERB_WRITES says which handler a verb has. STAGE, DROP and FETCH are in stage.c and fetch.c. */
 static const struct {
-  int (*read)(struct drive *d, struct store_txn *txn, const struct peer_request *req,
-              struct peer_reply *reply);
-  int (*write)(struct drive *d, const struct peer_request *req, struct peer_reply *reply);
+  drive_reader *read;
+  drive_writer *write;
 } handlers[PEER_VERB_END] = {
     [PEER_READ] = {.read = drive_rows},           [PEER_ACCEPT] = {.write = drive_accept},
     [PEER_PROMISE] = {.write = drive_promise},    [PEER_COMMIT] = {.write = drive_commit_row},
@@ -147,7 +57,7 @@ static const struct {
     [PEER_STATE] = {.read = drive_state},         [PEER_REPAIR] = {.write = drive_repair},
     [PEER_HEALED] = {.write = drive_healed},      [PEER_SURVEY] = {.write = drive_survey},
     [PEER_PURGE] = {.write = drive_purge},        [PEER_INSTALL] = {.write = drive_install},
-    [PEER_MAINTAIN] = {.write = drive_tend},      [PEER_WATCH] = {.write = drive_watch},
+    [PEER_MAINTAIN] = {.write = drive_maintain},  [PEER_WATCH] = {.write = drive_watch},
 };
 
 /* ---- reads ---- */
@@ -167,11 +77,11 @@ static void read_run(void *arg) {
     return;
   }
   /* The drive must admit the request both before and after the moment of its snapshot. */
-  struct drive_life life = life_published(c->d);
-  int err = life_admits(&life, c->d, c->req, c->reply);
+  struct drive_incarnation inc = incarnation_published(c->d);
+  int err = incarnation_admits(&inc, c->d, c->req, c->reply);
   if (err == 0) err = store_begin(c->d->store, false, &txn);
-  life = life_published(c->d);
-  if (err == 0) err = life_admits(&life, c->d, c->req, c->reply);
+  inc = incarnation_published(c->d);
+  if (err == 0) err = incarnation_admits(&inc, c->d, c->req, c->reply);
   if (err == 0 && (verb >= PEER_VERB_END || !handlers[verb].read)) err = ERR_INVALID;
   if (err == 0) err = handlers[verb].read(c->d, txn, c->req, c->reply);
   store_abort(txn);
@@ -190,24 +100,6 @@ void drive_read(struct drive *d, struct peer_request *req, struct peer_reply *re
 
 /* ---- the batch ---- */
 
-int batch_break(struct drive *d, int err) {
-  if (d->batch.err == 0) d->batch.err = err;
-  return err;
-}
-
-int batch_put(struct drive *d, enum store_table table, struct slice key, struct slice value) {
-  d->batch.dirty = true;
-  int err = store_put(d->batch.txn, table, key, value);
-  return err < 0 ? batch_break(d, err) : 0;
-}
-
-int batch_del(struct drive *d, enum store_table table, struct slice key) {
-  int err = store_del(d->batch.txn, table, key);
-  if (err == ERR_NOT_FOUND) return 0;
-  d->batch.dirty = true;
-  return err < 0 ? batch_break(d, err) : 0;
-}
-
 static void batch_begin_run(void *arg) {
   struct drive *d = arg;
   struct drive_batch *b = &d->batch;
@@ -220,16 +112,16 @@ static void batch_begin_run(void *arg) {
   b->counters_changed = false;
   b->dirs = 0;
   b->ops = 0;
-  b->life = d->life;
+  b->incarnation = d->incarnation;
   b->dirty = b->tallied = false;
   b->heal_added = 0;
-  life_note_loss(d);
+  incarnation_note_loss(d);
   if (d->heal.miscounted) (void)batch_break(d, heal_recount(d, b->txn));
   if (aliases_grant(d) < 0 || !d->drops_waiting) return;
-  int done = drive_drop_superseded(d, DRIVE_DROPS_PER_BATCH);
+  int done = drive_drop_superseded(d, DROPS_PER_BATCH);
   if (done < 0)
     batch_break(d, done);
-  else if (done < DRIVE_DROPS_PER_BATCH)
+  else if (done < DROPS_PER_BATCH)
     d->drops_waiting = false;
 }
 
@@ -255,12 +147,6 @@ static void apply_run(void *arg) {
   c->reply->err = writes ? handlers[verb].write(c->d, c->req, c->reply) : ERR_INVALID;
 }
 
-/* An error that is not a protocol refusal comes from the index. It breaks the batch, which must not
- * be committed half done. */
-static int apply_err(struct drive *d, int err) {
-  return err == 0 || is_refusal(err) ? err : batch_break(d, err);
-}
-
 void drive_batch_apply(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   *reply = (struct peer_reply){0};
   if (drive_failed(d)) {
@@ -269,7 +155,7 @@ void drive_batch_apply(struct drive *d, const struct peer_request *req, struct p
   }
   INVARIANT(d->batch.txn);
   drive_note_load(d, req);
-  reply->err = life_admits(&d->batch.life, d, req, reply);
+  reply->err = incarnation_admits(&d->batch.incarnation, d, req, reply);
   if (reply->err < 0) return;
   if (d->batch.err < 0) {
     reply->err = d->batch.err;
@@ -277,7 +163,9 @@ void drive_batch_apply(struct drive *d, const struct peer_request *req, struct p
   }
   struct apply_call call = {d, req, reply};
   int err = drive_guarded(d, apply_run, &call);
-  reply->err = err < 0 ? err : apply_err(d, reply->err);
+  /* An error that is no refusal comes from the index, and a half-done batch must not commit. */
+  if (err == 0 && reply->err && !is_refusal(reply->err)) batch_break(d, reply->err);
+  if (err < 0) reply->err = err;
   d->batch.ops++;
 }
 
@@ -299,19 +187,6 @@ static void batch_drop_early(struct drive *d) {
   if (done < 0) batch_break(d, done);
 }
 
-void batch_note_counts(struct drive *d) {
-  struct store_txn *txn = d->batch.txn;
-  atomic_store_explicit(&d->stats.rows, d->batch.counters.rows, memory_order_relaxed);
-  atomic_store_explicit(&d->stats.undecided, store_count(txn, STORE_UNDECIDED),
-                        memory_order_relaxed);
-  atomic_store_explicit(&d->stats.heal_entries, store_count(txn, STORE_HEAL), memory_order_relaxed);
-  atomic_store_explicit(&d->stats.trash_waiting, store_count(txn, STORE_TRASH),
-                        memory_order_relaxed);
-  atomic_store_explicit(&d->stats.purge_entries, store_count(txn, STORE_PURGE),
-                        memory_order_relaxed);
-  if (store_count(txn, STORE_DROP) > 0) d->drops_waiting = true;
-}
-
 /* Syncs the segment and the directories first, then commits the transaction that relies on them. */
 static void batch_commit_run(void *arg) {
   struct drive *d = arg;
@@ -319,12 +194,8 @@ static void batch_commit_run(void *arg) {
   if (b->err == 0) batch_drop_early(d);
   if (b->err == 0) usage_walk(d);
   if (b->err == 0) (void)batch_put_counters(d);
-  if (b->err == 0 && b->dirty) (void)batch_break(d, life_store(d));
-  if (b->err < 0) {
-    store_abort(TAKE(b->txn));
-    return;
-  }
-  segment_sync(d);
+  if (b->err == 0 && b->dirty) (void)batch_break(d, incarnation_store(d));
+  if (b->err == 0) segment_sync(d);
   for (unsigned dir = 0; dir < STORE_CHUNK_DIRS && b->err == 0; dir++) {
     if (!(b->dirs & 1u << dir)) continue;
     int err = d->store->ops->dir_sync(d->store, dir);
@@ -391,9 +262,40 @@ int drive_batch_commit(struct drive *d) {
     return drive_store_err(d, "writing to the index", b->err);
   }
   if (b->counters_changed) d->counters = b->counters;
-  if (b->dirty) life_publish(d);
+  if (b->dirty) incarnation_publish(d);
   atomic_fetch_add(&d->stats.heal_added, b->heal_added);
   atomic_fetch_add_explicit(&d->stats.batches, 1, memory_order_relaxed);
   atomic_fetch_add_explicit(&d->stats.batch_ops, b->ops, memory_order_relaxed);
   return 0;
+}
+
+/* ---- garbage collection between batches ---- */
+
+bool drive_gc_is_wanted(struct drive *d) {
+  return atomic_load(&d->alias_wish);
+}
+
+static uint64_t gc_delay(struct drive *d) {
+  if (drive_gc_is_wanted(d)) return 0;
+  if (d->drops_waiting || (!d->usage_rests && d->incarnation.level >= LEVEL_REPAIR)) return 0;
+  if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
+  if (drive_below_reserve(d)) return 0;
+  uint64_t now = d->wall_ms();
+  return d->trash_due_ms > now ? d->trash_due_ms - now : 0;
+}
+
+uint64_t drive_gc(struct drive *d, unsigned budget) {
+  free(TAKE(d->segment.aligned));
+  if (drive_failed(d)) return UINT64_MAX;
+  uint64_t delay = gc_delay(d);
+  if (delay > 0) return delay;
+  uint64_t due_ms = 0;
+  int err = drive_batch_begin(d); /* also drops superseded rows */
+  if (err == 0) {
+    due_ms = trash_collect(d, budget);
+    err = drive_batch_commit(d);
+  }
+  if (err < 0) return drive_failed(d) ? UINT64_MAX : GC_RETRY_MS;
+  d->trash_due_ms = due_ms;
+  return gc_delay(d);
 }

@@ -3,7 +3,7 @@
  * All calls are synchronous and do not use libuv. Reads, and stages of different chunks, may run on
  * any number of threads at once. Mutations run in batches on one thread, the writer lane:
  * drive_batch_begin, drive_batch_apply for each request, then drive_batch_commit. The rules use
- * only `struct store` (store.h). This folder implements it with LMDB and files, and the simulator
+ * only `struct store` (store.h). store/ implements it with LMDB and files, and the simulator
  * has its own implementation.
  *
  * A drive acknowledges a write only after these steps (the test cluster.syscall_order):
@@ -11,17 +11,15 @@
  *   write units -> fdatasync(chunk) -> fsync(directory) -> index commit (full sync) ->
  *   the files still have their names (format.c) -> reply
  *
- * The chunks of a batch that go into a segment share one fdatasync (segments.c).
+ * The chunks of a batch that go into a segment share one fdatasync (index/segments.c).
  *
  * A failed sync or commit, or a SIGBUS in the index map, takes the drive out of service. The host
  * records that in its state directory. */
 #ifndef KOFN_STORAGE_DRIVE_DRIVE_H
 #define KOFN_STORAGE_DRIVE_DRIVE_H
 
-#include "codec/sum/digest.h"
+#include "storage/drive/index/status.h"
 #include "storage/drive/store/span.h"
-#include "storage/protocol/maintain.h"
-#include "storage/protocol/peer.h"
 
 #define DRIVE_BATCH_OPS_MAX 256
 
@@ -29,22 +27,6 @@ enum drive_state {
   DRIVE_EMPTY,     /* an existing, empty directory */
   DRIVE_FORMATTED, /* carries drive.id */
   DRIVE_FOREIGN,   /* not empty and not ours */
-};
-
-/* The identity from drive.id and the sys table. The struct contains its strings. */
-struct drive_identity {
-  struct id128 drive_id, cluster_id;
-  char cluster_name[CONFIG_NAME_BYTES_MAX + 1];
-  char host_id[CONFIG_NAME_BYTES_MAX + 1];
-  char drive_name[CONFIG_PATH_BYTES_MAX + 1]; /* stable name "host/drive" */
-  uint32_t epoch;
-  uint8_t map_digest[SHA256_LEN];
-  uint8_t table_digest[SHA256_LEN];
-  uint64_t boot_counter;
-  bool newcomer; /* for drive_format: the cluster has run without it, so it has no vote yet */
-  /* The nonce is random for each boot and is not stored. It exposes a restored snapshot, which
-   * repeats earlier boot counters. */
-  uint64_t boot_nonce;
 };
 
 struct drive_error {
@@ -65,11 +47,9 @@ _must_check_ int drive_format(const char *path, const struct drive_identity *ide
                               const char *canonical, struct slice table, uint64_t index_map_bytes,
                               struct drive_error *ret_error);
 
-struct drive;
-
 struct drive_options {
   const char *path;
-  uint64_t index_map_bytes, reserve_bytes, inline_max_bytes, trash_delay_ms;
+  uint64_t index_map_bytes, reserve_bytes, trash_delay_ms;
   bool direct_writes;        /* see file_allow_direct in store.h */
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
   uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */
@@ -151,26 +131,11 @@ _must_check_ int drive_batch_commit(struct drive *d);
 _must_check_ int drive_check_batch(struct drive *d);
 int drive_check_all(struct drive *d);
 int drive_check_access(struct drive *d);
-/* Runs between batches. Drops superseded rows and unlinks expired trash, at most `budget` items.
+/* Collects garbage between batches: superseded rows and expired trash, at most `budget` items.
  * Returns the milliseconds until the next call is due, or UINT64_MAX if no work is left. */
-uint64_t drive_housekeep(struct drive *d, unsigned budget);
-/* Returns true if a reader has left work for drive_housekeep since. */
-bool drive_housekeep_is_wished(struct drive *d);
-
-/* Any thread may call these. A drive votes unless it has failed or lost something. */
-bool drive_votes(const struct drive *d);
-uint32_t drive_epoch(const struct drive *d);
-unsigned drive_level(const struct drive *d);
-struct drive_serial drive_serial_of(const struct drive *d);
-/* Compares the drive with what a host remembers of it. Returns true if that shows a loss which was
- * not known; the drive has then stopped voting. */
-bool drive_doubt(struct drive *d, struct drive_serial heard);
-
-/* Takes the drive out of service at once, as a failure does. Any thread may call it. */
-void drive_dismiss(struct drive *d, const char *why);
-bool drive_failed(const struct drive *d);
-/* Returns why the drive failed, or "" while it is healthy. The drive owns the text. */
-const char *drive_failure(const struct drive *d);
+uint64_t drive_gc(struct drive *d, unsigned budget);
+/* Returns true if a reader has left work for drive_gc since. */
+bool drive_gc_is_wanted(struct drive *d);
 
 /* Any thread may read these counters; the drive keeps them in relaxed atomics. */
 struct drive_stats {

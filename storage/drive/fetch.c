@@ -2,8 +2,7 @@
  * straight into the caller's buffers and leaves verification to the gateway. */
 #include <errno.h>
 
-#include "config/base/err.h"
-#include "storage/drive/index/index.h"
+#include "storage/drive/internal.h"
 
 #define FETCH_TRIES_MAX 2
 

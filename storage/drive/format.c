@@ -24,8 +24,8 @@
 #include <unistd.h>
 
 #include "codec/sum/crc32c.h"
-#include "config/base/err.h"
-#include "storage/drive/index/index.h"
+#include "config/base/hex.h"
+#include "storage/drive/internal.h"
 #include "storage/drive/store/store_files.h"
 
 #define ID_FILE "drive.id"

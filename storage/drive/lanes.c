@@ -25,11 +25,11 @@
 #include "storage/protocol/wire/wire.h"
 
 #define LANES_READERS_MAX (STALL_LANES_MAX - 1) /* The writer is the last lane. */
-#define LANES_HOUSEKEEP_ITEMS 256
-#define LANES_HOUSEKEEP_BUSY_MS 1000 /* longest wait for an idle moment under load */
-/* Each housekeeping run is a transaction with its own syncs. A pause between runs lets more work
+#define LANES_GC_ITEMS 256
+#define LANES_GC_BUSY_MS 1000 /* longest wait for an idle moment under load */
+/* Each run of drive_gc is a transaction with its own syncs. A pause between runs lets more work
  * share one. */
-#define LANES_HOUSEKEEP_PAUSE_MS 100
+#define LANES_GC_PAUSE_MS 100
 #define LANES_INSPECT_MS 1000
 #define LANES_LINGER_US_MAX 3000
 #define LANES_LINGER_WRITES_MAX 16u /* Waiting for more saves CPU time but lowers the rate. */
@@ -67,8 +67,8 @@ struct drive_lanes {
   bool readers_gone; /* the writer ends when its queues are empty */
 
   pthread_t writer;
-  uint64_t housekeep_ms; /* when housekeeping is due; writer only */
-  uint64_t inspect_ms;   /* the same, of the next look at the drive's files and space */
+  uint64_t gc_ms;      /* when garbage collection is due; writer only */
+  uint64_t inspect_ms; /* the same, of the next look at the drive's files and space */
   unsigned reader_count;
   struct lane_reader readers[];
 };
@@ -199,17 +199,17 @@ static void writer_run(struct drive_lanes *l, struct list *jobs) {
   }
 }
 
-static void writer_housekeep(struct drive_lanes *l) {
-  uint64_t delay = drive_housekeep(l->drive, LANES_HOUSEKEEP_ITEMS);
-  if (delay > 0) delay = MAX(delay, (uint64_t)LANES_HOUSEKEEP_PAUSE_MS); /* 0: there is more */
-  l->housekeep_ms = lanes_later(lanes_now_ms(), delay);
+static void writer_gc(struct drive_lanes *l) {
+  uint64_t delay = drive_gc(l->drive, LANES_GC_ITEMS);
+  if (delay > 0) delay = MAX(delay, (uint64_t)LANES_GC_PAUSE_MS); /* 0: there is more */
+  l->gc_ms = lanes_later(lanes_now_ms(), delay);
   lanes_check_failed(l);
 }
 
 static void writer_inspect(struct drive_lanes *l) {
   bool serves = drive_check_all(l->drive) == 0;
   drive_stats_sample(l->drive);
-  if (drive_housekeep_is_wished(l->drive)) l->housekeep_ms = 0;
+  if (drive_gc_is_wanted(l->drive)) l->gc_ms = 0;
   l->inspect_ms = serves ? lanes_now_ms() + LANES_INSPECT_MS : LANES_NEVER;
   lanes_check_failed(l);
 }
@@ -280,10 +280,9 @@ static void *writer_main(void *arg) {
       writer_take(l, &jobs);
     else if (l->readers_gone)
       break;
-    bool housekeep =
-        now >= l->housekeep_ms && (!busy || now - l->housekeep_ms >= LANES_HOUSEKEEP_BUSY_MS);
-    if (list_empty(&jobs) && !housekeep && now < l->inspect_ms) {
-      writer_wait(l, MIN(MIN(l->lazy_due_ms, l->housekeep_ms), l->inspect_ms));
+    bool collects = now >= l->gc_ms && (!busy || now - l->gc_ms >= LANES_GC_BUSY_MS);
+    if (list_empty(&jobs) && !collects && now < l->inspect_ms) {
+      writer_wait(l, MIN(MIN(l->lazy_due_ms, l->gc_ms), l->inspect_ms));
       continue;
     }
     pthread_mutex_unlock(&l->mutex);
@@ -291,10 +290,10 @@ static void *writer_main(void *arg) {
     stall_begin(&l->stall, l->reader_count, now);
     if (writes) {
       writer_run(l, &jobs);
-      /* The batch may have left rows to drop or trash to unlink, so run housekeeping soon. */
-      l->housekeep_ms = MIN(l->housekeep_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
+      /* The batch may have left rows to drop or trash to unlink, so run drive_gc soon. */
+      l->gc_ms = MIN(l->gc_ms, lanes_later(now, LANES_COMMIT_DELAY_MS));
     }
-    if (housekeep) writer_housekeep(l);
+    if (collects) writer_gc(l);
     if (now >= l->inspect_ms) writer_inspect(l);
     stall_end(&l->stall, l->reader_count, writes, lanes_now_ms());
     pthread_mutex_lock(&l->mutex);

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
-#include "storage/drive/index/index.h"
+#include "storage/drive/internal.h"
 
 #define INDEX_BYTES (1ull << 40)
 #define GROUP_OBJECTS 64 /* Their COMMITs follow all their ACCEPTs, as under load. */

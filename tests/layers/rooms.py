@@ -9,6 +9,7 @@ FILES_MAX = 32  # in one room
 # In these folders and their subfolders, at most CIRCLE_FILES_MAX files may call each other in a circle.
 CIRCLE_FILES_MAX = 6
 SMALL_CIRCLES = [
+    "storage/drive",
     "storage/maintain",
     "server/admin",
     "server/lost",

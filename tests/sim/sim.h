@@ -26,7 +26,7 @@
 #include "config/base/err.h"
 #include "config/base/list.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/index/index.h"
+#include "storage/drive/internal.h"
 #include "storage/maintain/maintain.h"
 #include "storage/object/upload/upload.h"
 
@@ -132,7 +132,7 @@ struct sim_drive {
   struct list stages, writes, lazy; /* sim_flight */
   uint64_t lazy_due_us;
   uint64_t stall_us; /* its lanes do nothing until then */
-  struct sim_event stage_event, write_event, housekeep_event;
+  struct sim_event stage_event, write_event, gc_event;
 };
 
 struct sim_host {

@@ -10,7 +10,7 @@
 #include "tests/sim/sim.h"
 
 #define LAZY_US (100 * SIM_MS)
-#define HOUSEKEEP_US (150 * SIM_MS)
+#define GC_DELAY_US (150 * SIM_MS)
 
 struct sim_host *sim_at;
 
@@ -134,17 +134,17 @@ static void jobs_take(struct sim_drive *d, struct list *jobs) {
   for (; most > 0 && (l = list_pop_front(&d->lazy)); most--) list_push_back(jobs, l);
 }
 
-static void housekeep_fire(struct sim_event *e) {
-  struct sim_drive *d = container_of(e, struct sim_drive, housekeep_event);
+static void gc_fire(struct sim_event *e) {
+  struct sim_drive *d = container_of(e, struct sim_drive, gc_event);
   sim_at = d->host;
-  uint64_t delay = drive_housekeep(d->drive, DRIVE_BATCH_OPS_MAX);
+  uint64_t delay = drive_gc(d->drive, DRIVE_BATCH_OPS_MAX);
   if (drive_ended(d) || delay == UINT64_MAX || !d->drive) return;
-  sim_after(d->sim, e, d->host, MIN(delay + 1, 600000) * SIM_MS, housekeep_fire);
+  sim_after(d->sim, e, d->host, MIN(delay + 1, 600000) * SIM_MS, gc_fire);
 }
 
-static void housekeep_soon(struct sim_drive *d) {
-  sim_stop(d->sim, &d->housekeep_event);
-  sim_after(d->sim, &d->housekeep_event, d->host, sim_below(d->sim, HOUSEKEEP_US), housekeep_fire);
+static void gc_soon(struct sim_drive *d) {
+  sim_stop(d->sim, &d->gc_event);
+  sim_after(d->sim, &d->gc_event, d->host, sim_below(d->sim, GC_DELAY_US), gc_fire);
 }
 
 static void batch_run(struct sim_drive *d, struct list *jobs) {
@@ -169,7 +169,7 @@ static void batch_run(struct sim_drive *d, struct list *jobs) {
     else
       net_answer(f);
   }
-  if (!drive_ended(d)) housekeep_soon(d);
+  if (!drive_ended(d)) gc_soon(d);
 }
 
 static void write_fire(struct sim_event *e) {
@@ -259,7 +259,7 @@ void drive_shut(struct sim_drive *d) {
   lane_drop(&d->lazy);
   sim_stop(s, &d->stage_event);
   sim_stop(s, &d->write_event);
-  sim_stop(s, &d->housekeep_event);
+  sim_stop(s, &d->gc_event);
   d->lazy_due_us = UINT64_MAX;
   struct drive *drive = TAKE(d->drive);
   if (!drive) return;
@@ -322,8 +322,7 @@ static void drive_after_crash(struct sim_drive *d) {
 }
 
 void drive_start(struct sim_drive *d) {
-  struct drive_options opt = {.inline_max_bytes = d->sim->inline_max,
-                              .reserve_bytes = 1u << 20,
+  struct drive_options opt = {.reserve_bytes = 1u << 20,
                               .segment_bytes = 40u << 10,
                               .direct_writes = d->sim->seed % 3 == 0,
                               .trash_delay_ms = d->sim->trash_delay_ms,
@@ -348,7 +347,7 @@ void drive_start(struct sim_drive *d) {
   }
   d->out = d->failed = false;
   SIM_TRACE(d->sim, "d%u is up%s", d->index, drive_votes(d->drive) ? "" : ", without its vote");
-  housekeep_soon(d);
+  gc_soon(d);
 }
 
 struct sim_gateway *gateway_new(struct sim_host *h) {

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/drive/maintain/maintain.h"
 #include "storage/object/memory_io.h"
 #include "storage/object/quota/limits.h"
 #include "storage/object/quota/measure.h"

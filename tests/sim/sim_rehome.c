@@ -1,7 +1,6 @@
 /* sim_rehome.c: orders that move the bucket to the other pool, or cancel that, while everything
  * else goes on. See sim.h. Clients do not wait for a pause, and some still mean the last home, so
  * the drives alone must keep them from harm. */
-#include "storage/drive/maintain/maintain.h"
 #include "storage/object/bucket/move.h"
 #include "tests/sim/sim.h"
 

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "storage/drive/maintain/maintain.h"
 #include "storage/object/quota/limits.h"
 #include "tests/sim/sim.h"
 
@@ -67,8 +66,8 @@ static bool upload_is_needed(struct sim_drive *d, struct slice part, bool while_
   SIM_CHECK(store_begin(d->drive->store, false, &txn) == 0);
   for (unsigned k = 0; k < s->key_count; k++) {
     uint8_t key[KEY_BYTES_MAX];
-    struct key_record reg = {.bucket = space_uuid(&s->bucket.uuid, SPACE_UPLOADS),
-                             .key = slice_of(key, upload_key(slice_str(s->keys[k]), &upload, key))};
+    struct key_ref reg = {.bucket = space_uuid(&s->bucket.uuid, SPACE_UPLOADS),
+                          .key = slice_of(key, upload_key(slice_str(s->keys[k]), &upload, key))};
     struct upload_view u;
     SIM_CHECK(upload_view(txn, &reg, &u) == 0);
     bool completing = false;

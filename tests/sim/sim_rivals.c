@@ -144,7 +144,7 @@ void rivals_plan(struct sim_op *owner, uint64_t at_us) {
 
 /* Whether a row on this drive names the upload of a part. */
 static bool part_is_named(struct sim *s, struct store_txn *txn, struct slice part) {
-  struct key_record object = {.bucket = s->bucket.uuid};
+  struct key_ref object = {.bucket = s->bucket.uuid};
   struct index_key prefix;
   struct id128 upload;
   unsigned partition, number;

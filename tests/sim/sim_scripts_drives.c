@@ -263,8 +263,7 @@ static void end_comes_late(void) {
 
 static void keep_chunks_in_index(void) {
   play.s->inline_max = PEER_INLINE_BYTES_MAX;
-  for (unsigned name = A; name <= D; name *= 2)
-    layer(name)->inline_max_bytes = drive(name)->drive->inline_max_bytes = play.s->inline_max;
+  for (unsigned name = A; name <= D; name *= 2) layer(name)->inline_max_bytes = play.s->inline_max;
 }
 
 /* A's chunk rots in the trash. */

@@ -284,8 +284,7 @@ static void older_row_holds_chunk(void) {
  * hosts go before the heal. */
 static void outbid_put_keeps_chunks(void) {
   play.s->inline_max = PEER_INLINE_BYTES_MAX;
-  for (unsigned name = A; name <= F; name <<= 1)
-    layer(name)->inline_max_bytes = drive(name)->drive->inline_max_bytes = play.s->inline_max;
+  for (unsigned name = A; name <= F; name <<= 1) layer(name)->inline_max_bytes = play.s->inline_max;
   struct sim_op *put = prepare(OP_PUT, 0, "");
   fail(PEER_WORK, ALL);
   gate(GATE_HOLD, PEER_ACCEPT, A, F);

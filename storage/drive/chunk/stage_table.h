@@ -1,11 +1,11 @@
-/* stage.h: a stage is a chunk file that is being written. It is not durable, and no row names it.
+/* stage_table.h: a stage is a chunk file in the making. It is not durable, and no row names it.
  *
  *   STAGE... -> open -> drive_seal: trailer, fdatasync -> sealed -> taken by an ACCEPT's batch
  *
  * Each drive keeps its stages in a thread-safe table keyed by (data_id, index). A thread holds a
  * stage (`busy`) while it works on it. A DROP that arrives meanwhile takes effect on release. */
-#ifndef KOFN_STORAGE_DRIVE_STAGE_H
-#define KOFN_STORAGE_DRIVE_STAGE_H
+#ifndef KOFN_STORAGE_DRIVE_CHUNK_STAGE_TABLE_H
+#define KOFN_STORAGE_DRIVE_CHUNK_STAGE_TABLE_H
 
 #include <pthread.h>
 
@@ -14,8 +14,6 @@
 
 #define STAGES_MAX 1024 /* per drive; each holds a file descriptor */
 #define STAGE_BUCKETS 1024
-/* Write-back starts after this much, so that the sync at the end finds little left to do. */
-#define STAGE_FLUSH_BYTES (1u << 20)
 
 enum stage_state { STAGE_OPEN, STAGE_SEALED };
 
@@ -40,6 +38,10 @@ struct stage_table {
 void stage_table_init(struct stage_table *t);
 /* Closes and unlinks the remaining stages. None may be busy. */
 void stage_table_close(struct stage_table *t, struct store *s);
+
+/* The caller of these two holds the table's mutex. */
+struct list *stage_bucket(struct stage_table *t, const struct id128 *data_id);
+struct stage *stage_find(struct stage_table *t, const struct id128 *data_id, unsigned index);
 
 /* Returns NULL if the stage does not exist or another thread holds it. */
 struct stage *stage_hold(struct stage_table *t, const struct id128 *data_id, unsigned index);

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 
 #include "codec/sum/digest.h"
-#include "storage/protocol/upload_key.h"
 
 #define ALIAS_UNKNOWN ((struct id128){{[15] = 2}}) /* rows that came unreadable */
 #define SYS_ALIASED "aliased"                      /* the last boot that kept the aliases */
@@ -98,7 +97,7 @@ int named_rows_skip_to(struct named_rows *rows, const struct version *ver) {
   return key_rows_from(rows->txn, &prefix, ver, &rows->all);
 }
 
-/* Moves a head to the highest place below `last` where a row may have its name, or to zero. */
+/* Moves a head to the highest stamp below `last` where a row may have its name, or to zero. */
 static int head_advance(const struct named_rows *rows, struct named_rows_head *head) {
   struct index_key from, at;
   struct slice v;
@@ -135,6 +134,25 @@ int named_rows_next(struct named_rows *rows, struct key_row *ret_row) {
 
 void named_rows_close(struct named_rows *rows) {
   key_rows_close(&rows->all);
+}
+
+int key_rows_name(struct store_txn *txn, const struct index_key *prefix, const struct key_ref *ref,
+                  const struct version *except,
+                  bool (*names)(const struct row *row, const struct id128 *id),
+                  const struct id128 *id, bool *ret_named) {
+  struct named_rows it;
+  struct key_row at;
+  bool named = false;
+  int err = named_rows_open(txn, prefix, *id, &it);
+  while (err == 0 && !named && (err = named_rows_next(&it, &at)) > 0) {
+    struct row row;
+    err = 0;
+    if (except && version_cmp(&at.ver, except) == 0) continue;
+    named = row_decode(at.value, &ref->bucket, ref->key, &row) < 0 || names(&row, id);
+  }
+  named_rows_close(&it);
+  *ret_named = named;
+  return MIN(err, 0);
 }
 
 /* ---- writing ---- */
@@ -234,13 +252,13 @@ static int row_key_split(struct drive *d, const struct index_key *row_key,
   return err < 0 && err != ERR_NOT_FOUND ? batch_break(d, err) : err;
 }
 
-int aliases_add(struct drive *d, const struct index_key *row_key, const struct key_record *rec,
+int aliases_add(struct drive *d, const struct index_key *row_key, const struct key_ref *ref,
                 const struct row *row) {
   struct index_key prefix;
   struct version ver;
   struct id128 key_id;
   int err = row_key_split(d, row_key, &prefix, &ver, &key_id);
-  if (err == ERR_NOT_FOUND) return key_aliases_make(d, &prefix, &rec->bucket, rec->key);
+  if (err == ERR_NOT_FOUND) return key_aliases_make(d, &prefix, &ref->bucket, ref->key);
   return err < 0 ? err : row_aliases_set(d, &key_id, &ver, row, true);
 }
 
@@ -291,12 +309,9 @@ int aliases_grant(struct drive *d) {
 }
 
 int aliases_boot(struct drive *d, struct store_txn *txn) {
-  uint8_t value[8];
   struct slice v;
-  bool kept = store_get(txn, STORE_SYS, SLICE_LIT(SYS_ALIASED), &v) == 0 && v.len == sizeof value &&
+  bool kept = store_get(txn, STORE_SYS, SLICE_LIT(SYS_ALIASED), &v) == 0 && v.len == 8 &&
               load_be64(v.data) + 1 == d->identity.boot_counter;
   int err = kept || !store_count(txn, STORE_ALIAS) ? 0 : d->store->ops->clear(txn, STORE_ALIAS);
-  store_be64(value, d->identity.boot_counter);
-  if (err < 0) return err;
-  return store_put(txn, STORE_SYS, SLICE_LIT(SYS_ALIASED), slice_of(value, sizeof value));
+  return err < 0 ? err : sys_put_u64(txn, SYS_ALIASED, d->identity.boot_counter);
 }

@@ -2,8 +2,8 @@
  *
  * Rows stand in the order of their versions, but the rules also ask for them by *name*. A row has
  * the names of its op_id, its data_id and its upload, and those below that fit it. */
-#ifndef KOFN_STORAGE_DRIVE_ALIAS_H
-#define KOFN_STORAGE_DRIVE_ALIAS_H
+#ifndef KOFN_STORAGE_DRIVE_INDEX_ALIAS_H
+#define KOFN_STORAGE_DRIVE_INDEX_ALIAS_H
 
 #include "storage/drive/index/index.h"
 
@@ -34,11 +34,17 @@ void named_rows_remove(struct named_rows *rows, struct id128 name);
 _must_check_ int named_rows_skip_to(struct named_rows *rows, const struct version *ver);
 _must_check_ int named_rows_next(struct named_rows *rows, struct key_row *ret_row);
 void named_rows_close(struct named_rows *rows);
+/* Sets *ret_named if `names` is true of any row of the key other than `except`, which may be NULL.
+ * `id` is a name of those rows. An unreadable row that may have it counts as a match. */
+_must_check_ int key_rows_name(struct store_txn *txn, const struct index_key *prefix,
+                               const struct key_ref *ref, const struct version *except,
+                               bool (*names)(const struct row *row, const struct id128 *id),
+                               const struct id128 *id, bool *ret_named);
 
 /* The writer calls the first after it has stored a row, and the second before it erases one. `row`
  * is NULL for a row that cannot be read. */
 _must_check_ int aliases_add(struct drive *d, const struct index_key *row_key,
-                             const struct key_record *rec, const struct row *row);
+                             const struct key_ref *ref, const struct row *row);
 _must_check_ int aliases_remove(struct drive *d, const struct index_key *row_key,
                                 const struct row *row);
 /* It calls this one after it has flagged a row. */

@@ -10,10 +10,18 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
+#include "storage/drive/index/index.h"
 
 #define BLOB_FILE_BYTES 16
 #define BLOB_ENTRY_BYTES 28
+#define INLINE_ENTRY_BYTES 8 /* length and CRC of a unit */
+
+struct blob_key blob_key_of(const struct id128 *data_id, unsigned index) {
+  struct blob_key k;
+  memcpy(k.bytes, data_id->bytes, 16);
+  k.bytes[16] = (uint8_t)index;
+  return k;
+}
 
 int blob_get(struct store_txn *txn, const struct id128 *data_id, unsigned index,
              struct chunk_name *ret_name) {
@@ -62,6 +70,57 @@ bool blob_has_left(struct drive *d, const struct chunk_name *name) {
   int err = blob_get(txn, &name->data_id, name->index, &now);
   store_abort(txn);
   return err < 0 || now.gen != name->gen || now.offset != name->offset;
+}
+
+int inline_get(struct store_txn *txn, const struct id128 *data_id, unsigned index,
+               struct inline_chunk *ret_chunk) {
+  struct blob_key k = blob_key_of(data_id, index);
+  struct slice v;
+  int err = store_get(txn, STORE_INLINE, blob_key_slice(&k), &v);
+  if (err < 0) return err;
+  if (v.len == 0 || v.data[0] > PEER_UNITS_MAX) return ERR_CORRUPT;
+  struct inline_chunk chunk = {.unit_count = v.data[0], .table = v.data + 1};
+  size_t head = 1 + (size_t)chunk.unit_count * INLINE_ENTRY_BYTES;
+  if (v.len < head) return ERR_CORRUPT;
+  chunk.bytes = slice_of(v.data + head, v.len - head);
+  uint64_t len = 0;
+  for (unsigned i = 0; i < chunk.unit_count; i++) len += inline_unit_len(&chunk, i);
+  if (len != chunk.bytes.len) return ERR_CORRUPT;
+  *ret_chunk = chunk;
+  return 0;
+}
+
+int chunk_present(struct store_txn *txn, const struct id128 *data_id, unsigned index) {
+  struct blob_key k = blob_key_of(data_id, index);
+  struct slice v;
+  int err = store_get(txn, STORE_INLINE, blob_key_slice(&k), &v);
+  if (err == ERR_NOT_FOUND) err = store_get(txn, STORE_BLOB, blob_key_slice(&k), &v);
+  return err;
+}
+
+int row_chunk_state(struct store_txn *txn, const struct row *row, unsigned slot,
+                    uint8_t *ret_state) {
+  *ret_state = CHUNK_WHOLE;
+  if (!row_has_data(row)) return 0;
+  if (!profile_has_slot(&row->profile, slot)) {
+    *ret_state = CHUNK_NONE;
+    return 0;
+  }
+  struct stripe_geometry g = row_geometry(row);
+  if (stripe_chunk_len(&g, slot) == 0) return 0;
+  int err = chunk_present(txn, &row->data_id, slot);
+  if (err == ERR_NOT_FOUND) {
+    *ret_state = CHUNK_MISSING;
+    return 0;
+  }
+  return err;
+}
+
+int chunk_forget(struct drive *d, const struct id128 *data_id, unsigned slot) {
+  struct blob_key k = blob_key_of(data_id, slot);
+  int err = blob_drop(d, data_id, slot);
+  if (err == 0) err = batch_del(d, STORE_INLINE, blob_key_slice(&k));
+  return err < 0 ? err : batch_del(d, STORE_ASIDE, blob_key_slice(&k));
 }
 
 /* ---- the sweep ---- */
@@ -150,7 +209,7 @@ static void sweep_file(void *arg, const struct chunk_name *name) {
 /* A lost drive frees nothing in a segment before it has read them all. */
 int blobs_sweep(struct drive *d) {
   struct sweep s = {.d = d};
-  s.lost = d->batch.life.standing == STANDING_LOST && !MUTANT(SWEEP_EMPTY_INDEX);
+  s.lost = d->batch.incarnation.standing == STANDING_LOST && !MUTANT(SWEEP_EMPTY_INDEX);
   int err = d->store->ops->file_list(d->store, sweep_file, &s);
   if (err == 0 && s.lost && !s.unsure) {
     s.lost = false;

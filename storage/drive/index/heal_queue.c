@@ -6,13 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "config/base/err.h"
-#include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
-
-#define RATE_WINDOW_MS 10000
-#define RATE_BURST_MS 1000
-#define HOUR_MS 3600000
+#include "storage/drive/index/index.h"
 
 /* ---- the tally ---- */
 
@@ -31,16 +25,16 @@ static struct heal_tally *tally_find(struct heal_tallies *part, const struct hea
 }
 
 /* Counts an entry in or out. The caller holds the mutex. */
-static void tally_count(struct drive *d, const struct key_record *rec, uint64_t number, bool in) {
-  if (!(uint32_t)number || rec->partition >= partition_count || rec->pool >= MAP_POOLS_MAX) return;
-  struct heal_tally like = {.partition = rec->partition,
-                            .pool = rec->pool,
+static void tally_count(struct drive *d, const struct key_ref *ref, uint64_t number, bool in) {
+  if (!(uint32_t)number || ref->partition >= partition_count || ref->pool >= MAP_POOLS_MAX) return;
+  struct heal_tally like = {.partition = ref->partition,
+                            .pool = ref->pool,
                             .has_data = !(number & HEAL_NO_DATA),
                             .aside = number >> HEAL_REASON_SHIFT,
                             .not_at_former = number >> HEAL_REASON_SHIFT == HEAL_NOT_AT_FORMER,
                             .missing = (uint32_t)number};
   if (!d->heal.tallies) d->heal.tallies = calloc(partition_count, sizeof *d->heal.tallies);
-  struct heal_tallies *part = d->heal.tallies ? &d->heal.tallies[rec->partition] : NULL;
+  struct heal_tallies *part = d->heal.tallies ? &d->heal.tallies[ref->partition] : NULL;
   struct heal_tally *t = part ? tally_find(part, &like) : NULL;
   if (!t || (!in && t->count == 0)) {
     d->heal.miscounted = true;
@@ -51,10 +45,10 @@ static void tally_count(struct drive *d, const struct key_record *rec, uint64_t 
   if (t->count == 0) *t = part->at[--part->count];
 }
 
-static void tally_move(struct drive *d, const struct key_record *rec, uint64_t from, uint64_t to) {
+static void tally_move(struct drive *d, const struct key_ref *ref, uint64_t from, uint64_t to) {
   pthread_mutex_lock(&d->heal.mutex);
-  tally_count(d, rec, to, true);
-  tally_count(d, rec, from, false);
+  tally_count(d, ref, to, true);
+  tally_count(d, ref, from, false);
   pthread_mutex_unlock(&d->heal.mutex);
 }
 
@@ -69,7 +63,7 @@ void heal_tallies_free(struct drive *d) {
 
 int heal_recount(struct drive *d, struct store_txn *txn) {
   struct store_cursor *c = NULL;
-  struct key_record rec;
+  struct key_ref ref;
   struct slice k, v;
   d->heal.counting = true;
   d->heal.miscounted = false;
@@ -77,7 +71,7 @@ int heal_recount(struct drive *d, struct store_txn *txn) {
   int err = store_cursor_open(txn, STORE_HEAL, &c);
   if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
   for (; err == 0; err = store_cursor_next(c, &k, &v))
-    if (key_record_decode(v, &rec) == 0) tally_move(d, &rec, 0, rec.number);
+    if (key_ref_decode(v, &ref) == 0) tally_move(d, &ref, 0, ref.number);
   store_cursor_close(c);
   if (err != ERR_NOT_FOUND) d->heal.miscounted = true;
   d->heal.counting = false;
@@ -94,65 +88,35 @@ int heal_tallies_put(struct drive *d, struct byte_writer *w) {
   return err;
 }
 
-/* ---- the rate ---- */
-
-/* Counts one healed entry. Halving both count and time lets old work fade. The first burst does
- * not count: the pause that pays for its bytes has not passed yet. */
-static void rate_note(struct drive *d) {
-  uint64_t now = d->now_ms();
-  pthread_mutex_lock(&d->heal.mutex);
-  uint64_t span = d->heal.rate_last_ms - d->heal.rate_since_ms;
-  if (!d->heal.rate_last_ms || now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) {
-    d->heal.rate_since_ms = now;
-    d->heal.rate_count = 0;
-  } else if (span > 2 * RATE_WINDOW_MS && d->heal.rate_count % 2 == 0) {
-    d->heal.rate_since_ms += span / 2;
-    d->heal.rate_count /= 2;
-  }
-  d->heal.rate_last_ms = now;
-  if (now - d->heal.rate_since_ms >= RATE_BURST_MS) d->heal.rate_count++;
-  pthread_mutex_unlock(&d->heal.mutex);
-  atomic_fetch_add_explicit(&d->stats.healed, 1, memory_order_relaxed);
-}
-
-uint64_t heal_rate_per_hour(struct drive *d) {
-  pthread_mutex_lock(&d->heal.mutex);
-  uint64_t now = d->now_ms();
-  uint64_t rate = d->heal.rate_count * HOUR_MS / MAX(now - d->heal.rate_since_ms, 1000u);
-  if (now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) rate = 0;
-  pthread_mutex_unlock(&d->heal.mutex);
-  return rate;
-}
-
 /* ---- entries ---- */
 
 static int entry_get(struct store_txn *txn, const struct index_key *row_key,
-                     struct key_record *ret_rec) {
+                     struct key_ref *ret_ref) {
   struct slice v;
   int err = store_get(txn, STORE_HEAL, index_key_slice(row_key), &v);
-  return err < 0 ? err : key_record_decode(v, ret_rec);
+  return err < 0 ? err : key_ref_decode(v, ret_ref);
 }
 
 uint64_t heal_entry(struct store_txn *txn, const struct index_key *row_key) {
-  struct key_record rec;
-  return entry_get(txn, row_key, &rec) == 0 ? rec.number : 0;
+  struct key_ref ref;
+  return entry_get(txn, row_key, &ref) == 0 ? ref.number : 0;
 }
 
-/* Changes the entry from rec.number to `number`. */
-static int entry_change(struct drive *d, const struct index_key *row_key, struct key_record rec,
+/* Changes the entry from ref.number to `number`. */
+static int entry_change(struct drive *d, const struct index_key *row_key, struct key_ref ref,
                         uint64_t number) {
-  uint8_t buf[KEY_RECORD_BYTES_MAX];
-  if (number == rec.number) return 0;
-  tally_move(d, &rec, rec.number, number);
+  uint8_t buf[KEY_REF_BYTES_MAX];
+  if (number == ref.number) return 0;
+  tally_move(d, &ref, ref.number, number);
   d->batch.tallied = true;
-  rec.number = number;
+  ref.number = number;
   if (!(uint32_t)number) return batch_del(d, STORE_HEAL, index_key_slice(row_key));
-  return batch_put(d, STORE_HEAL, index_key_slice(row_key), key_record_encode(&rec, buf));
+  return batch_put(d, STORE_HEAL, index_key_slice(row_key), key_ref_encode(&ref, buf));
 }
 
-int heal_add(struct drive *d, const struct index_key *row_key, const struct key_record *rec,
+int heal_add(struct drive *d, const struct index_key *row_key, const struct key_ref *ref,
              uint32_t missing) {
-  struct key_record entry = *rec;
+  struct key_ref entry = *ref;
   struct key_row at;
   struct row row;
   if (!missing) return 0;
@@ -160,40 +124,24 @@ int heal_add(struct drive *d, const struct index_key *row_key, const struct key_
   if (!(missing & ~entry.number)) return 0;
   int err = key_row_get(d->batch.txn, row_key, &at);
   if (err < 0) return batch_break(d, err);
-  bool no_data = row_decode(at.value, &rec->bucket, rec->key, &row) == 0 && !row_has_data(&row);
+  bool no_data = row_decode(at.value, &ref->bucket, ref->key, &row) == 0 && !row_has_data(&row);
   d->batch.heal_added++;
   return entry_change(d, row_key, entry, entry.number | missing | (no_data ? HEAL_NO_DATA : 0));
 }
 
 int heal_clear(struct drive *d, const struct index_key *row_key, uint32_t slots) {
-  struct key_record rec = {0};
-  int err = entry_get(d->batch.txn, row_key, &rec);
+  struct key_ref ref = {0};
+  int err = entry_get(d->batch.txn, row_key, &ref);
   if (err == ERR_CORRUPT) return batch_del(d, STORE_HEAL, index_key_slice(row_key));
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
-  if (!(rec.number & slots)) return 0;
+  if (!(ref.number & slots)) return 0;
   /* One more chunk is a reason to try again what was set aside. */
-  return entry_change(d, row_key, rec, rec.number & (HEAL_NO_DATA | (uint32_t)~slots));
+  return entry_change(d, row_key, ref, ref.number & (HEAL_NO_DATA | (uint32_t)~slots));
 }
 
 int heal_set_aside(struct drive *d, const struct index_key *row_key, unsigned reason) {
-  struct key_record rec = {0};
-  if (entry_get(d->batch.txn, row_key, &rec) < 0) return 0;
-  uint64_t kept = rec.number & (HEAL_NO_DATA | UINT32_MAX);
-  return entry_change(d, row_key, rec, kept | (uint64_t)reason << HEAL_REASON_SHIFT);
-}
-
-int drive_healed(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  struct index_key prefix, row_key;
-  struct key_row at;
-  struct row_peek peek;
-  if (req->healed.slots == 1u << req->slot && !req->healed.lazy) rate_note(d);
-  int err = keys_find(d->batch.txn, &req->bucket, req->key, &prefix);
-  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
-  keys_row(&prefix, &req->ver, &row_key);
-  err = key_row_get(d->batch.txn, &row_key, &at);
-  if (err < 0 && err != ERR_NOT_FOUND) return err;
-  /* A drive that has the row may still lack the mark that has taken its place. */
-  bool mark = err == 0 && row_peek_sound(at.value, &req->bucket, req->key, &peek) == 0 &&
-              peek.kind == ROW_KILLED;
-  return mark && !req->healed.of_mark ? 0 : heal_clear(d, &row_key, req->healed.slots);
+  struct key_ref ref = {0};
+  if (entry_get(d->batch.txn, row_key, &ref) < 0) return 0;
+  uint64_t kept = ref.number & (HEAL_NO_DATA | UINT32_MAX);
+  return entry_change(d, row_key, ref, kept | (uint64_t)reason << HEAL_REASON_SHIFT);
 }

@@ -13,8 +13,8 @@
  * A flagged tombstone that is its key's only row is *buried*: it moves to the front of its entry in
  * STORE_PURGE, behind a 16-bit length. key_rows and key_row_get find it there. key_walk does not,
  * so deleted keys cost a list nothing. */
-#ifndef KOFN_STORAGE_DRIVE_KEYS_H
-#define KOFN_STORAGE_DRIVE_KEYS_H
+#ifndef KOFN_STORAGE_DRIVE_INDEX_KEYS_H
+#define KOFN_STORAGE_DRIVE_INDEX_KEYS_H
 
 #include "storage/drive/store/store.h"
 #include "storage/protocol/row.h"

@@ -3,7 +3,7 @@
  *   ACCEPT... -> append -> one fdatasync for the batch -> commit of the blob records and extents
  *   trash     -> commit without record and extent -> hole, or unlink with the segment's last entry
  *
- * An entry never moves, and its place is never used again, so nothing is ever compacted. Each live
+ * An entry never moves, and its range is never used again, so nothing is ever compacted. Each live
  * entry has an *extent* in the index. What lies between the extents is dead, and the sweep at the
  * next start makes the holes that a crash has prevented. Where the file system makes no holes, each
  * chunk gets a segment of its own.
@@ -262,7 +262,7 @@ int segment_append(struct drive *d, const struct peer_request *req, const struct
                    struct chunk_name *ret_name) {
   struct segment_writer *s = &d->segment;
   /* The sender knows that every host has the level. This drive may not have been told yet. */
-  int err = d->batch.life.level < LEVEL_REPAIR ? drive_format_raise(d, LEVEL_REPAIR) : 0;
+  int err = d->batch.incarnation.level < LEVEL_REPAIR ? drive_format_raise(d, LEVEL_REPAIR) : 0;
   if (err == 0) err = segment_open(d);
   if (err < 0) return err;
   struct chunk_name name = {.data_id = row->data_id,

@@ -14,15 +14,14 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
+#include "storage/drive/index/index.h"
 
 #define COUNTER_KEY_BYTES (16 + 2)
 #define CHANGE_BYTES (COUNTER_KEY_BYTES + USAGE_BYTES)
 #define BLOCK_BYTES ((size_t)16 * CHANGE_BYTES)
 #define LOG_BLOCKS_MAX 64
-#define SYS_RECENT SLICE_LIT("life.use") /* in STORE_SYS, right behind the drive's life */
+#define SYS_RECENT SLICE_LIT("life.use") /* in STORE_SYS, next to SYS_INCARNATION */
 /* This record of STORE_USAGE names the last row that the walk has counted. It is missing before the
  * walk and empty after it. */
 #define WALK_KEY SLICE_LIT("walk")
@@ -41,7 +40,7 @@ static struct usage usage_of(const struct id128 *space, const struct row *row) {
                         .blobs = row_has_data(row)};
 }
 
-/* A kept version that was proposed again has two rows, and counts at its own place. */
+/* A kept version that was proposed again has two rows, and counts at its original stamp. */
 static bool row_counts(const struct row *row) {
   struct version named = version_of_id(&row->op_id);
   return row->kind == ROW_PUT &&
@@ -108,37 +107,37 @@ static int log_append(struct drive *d, const struct id128 *space, unsigned parti
 
 /* ---- the walk ---- */
 
-struct walk_place {
+struct walk_cursor {
   struct id128 space;
   struct version ver;
   struct slice key;
 };
 
-static struct walk_place walk_place_of(struct slice record) {
+static struct walk_cursor walk_cursor_of(struct slice record) {
   struct byte_reader r = byte_reader_of(record);
-  struct walk_place p = {.space = get_id(&r)};
+  struct walk_cursor p = {.space = get_id(&r)};
   p.ver = get_version(&r);
   p.key = get_bytes(&r, byte_reader_left(&r));
   return p;
 }
 
-static bool walk_has_passed(struct slice record, const struct key_record *rec,
+static bool walk_has_passed(struct slice record, const struct key_ref *ref,
                             const struct version *ver) {
   if (record.len == 0) return true;
-  struct walk_place p = walk_place_of(record);
-  int c = memcmp(&rec->bucket, &p.space, sizeof p.space);
-  if (c == 0) c = slice_cmp(rec->key, p.key);
+  struct walk_cursor p = walk_cursor_of(record);
+  int c = memcmp(&ref->bucket, &p.space, sizeof p.space);
+  if (c == 0) c = slice_cmp(ref->key, p.key);
   return c == 0 ? version_cmp(ver, &p.ver) >= 0 : c < 0;
 }
 
-/* Counts the row of `space` that follows the place in `record`, and moves the place there. Returns
- * 1 for a row, and 0 at the end of the space. */
+/* Counts the row of `space` that follows the cursor in `record`, and moves the cursor to it.
+ * Returns 1 for a row, and 0 at the end of the space. */
 static int walk_row(struct drive *d, const struct id128 *space, struct byte_writer *record) {
-  struct walk_place p = {0};
+  struct walk_cursor p = {0};
   struct key_walk walk;
   struct key_row at = {0};
   struct row row;
-  if (record->len) p = walk_place_of(slice_of(record->data, record->len));
+  if (record->len) p = walk_cursor_of(slice_of(record->data, record->len));
   int err = key_walk_open(d->batch.txn, space, &walk);
   if (err == 0 && p.key.len && id128_eq(space, &p.space))
     err = key_walk_seek_below(&walk, p.key, &p.ver);
@@ -181,7 +180,7 @@ void usage_walk(struct drive *d) {
   struct byte_writer record = {.max = 2 * WORK_CURSOR_BYTES_MAX};
   struct slice v;
   d->usage_rests = true;
-  if (d->batch.life.level < LEVEL_REPAIR) return;
+  if (d->batch.incarnation.level < LEVEL_REPAIR) return;
   int err = store_get(d->batch.txn, STORE_USAGE, WALK_KEY, &v);
   if ((err == 0 ? v.len == 0 : err != ERR_NOT_FOUND) || drive_index_full_for_heal(d)) return;
   if (err == 0) put_bytes(&record, v);
@@ -202,18 +201,18 @@ int usage_forget(struct drive *d) {
 
 /* ---- changes ---- */
 
-int usage_note(struct drive *d, const struct key_record *rec, const struct row *row, bool gained) {
+int usage_note(struct drive *d, const struct key_ref *ref, const struct row *row, bool gained) {
   struct slice v;
-  if (!space_is_of_bucket(&rec->bucket) || !row_counts(row)) return 0;
+  if (!space_is_of_bucket(&ref->bucket) || !row_counts(row)) return 0;
   int err = store_get(d->batch.txn, STORE_USAGE, WALK_KEY, &v);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
-  if (!walk_has_passed(v, rec, &row->ver)) return 0;
-  struct usage u = usage_of(&rec->bucket, row);
+  if (!walk_has_passed(v, ref, &row->ver)) return 0;
+  struct usage u = usage_of(&ref->bucket, row);
   if (!gained) u = (struct usage){-u.objects, -u.bytes, -u.uploads, -u.blobs};
   /* A caller that has found the row by a walk does not know its partition. */
   unsigned partition =
-      rec->partition ? rec->partition : placement_partition(&rec->bucket, rec->key);
-  return log_append(d, &rec->bucket, partition, &u);
+      ref->partition ? ref->partition : placement_partition(&ref->bucket, ref->key);
+  return log_append(d, &ref->bucket, partition, &u);
 }
 
 /* ---- the reply ---- */
@@ -255,14 +254,14 @@ static void report_logged(struct report *r, struct slice k, struct slice v) {
 
 /* Takes an entry of STORE_UNDECIDED, or one of STORE_DROP, under whose key no row stands. */
 static void report_change(struct report *r, struct slice k, struct slice v) {
-  struct key_record rec;
+  struct key_ref ref;
   struct row row;
-  struct peer_usage *to = key_record_decode(v, &rec) < 0 ? NULL : report_find(r, &rec.bucket);
+  struct peer_usage *to = key_ref_decode(v, &ref) < 0 ? NULL : report_find(r, &ref.bucket);
   if (!to) return;
   to->changing = true;
-  if (store_get(r->txn, STORE_ROWS, k, &v) < 0 || row_decode(v, &rec.bucket, rec.key, &row) < 0)
+  if (store_get(r->txn, STORE_ROWS, k, &v) < 0 || row_decode(v, &ref.bucket, ref.key, &row) < 0)
     return;
-  struct usage u = usage_of(&rec.bucket, &row);
+  struct usage u = usage_of(&ref.bucket, &row);
   usage_add(&to->undecided, &u);
 }
 

@@ -1,24 +1,12 @@
-/* tidy.c: drops what a drive may drop without asking the others, a little in each transaction:
- * promises that the floor covers, everything of deleted buckets, and the chunks of its former life
- * that no row has claimed. Each step takes from a budget, and an empty budget means "call
- * again". */
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
+/* gc.c: collects the garbage that a drive may drop without asking the others: promises that the
+ * floor covers, everything of deleted buckets, and chunks from before a rejoin that no row has
+ * claimed. Each step takes from a budget, and an empty budget tells the host to ask again. */
 #include "config/base/sim_mutant.h"
 #include "storage/drive/maintain/maintain.h"
 
-#define TIDY_BUDGET 512
+#define GC_BUDGET 512
 
-int chunk_forget(struct drive *d, const struct id128 *data_id, unsigned slot) {
-  struct blob_key k = blob_key_of(data_id, slot);
-  int err = blob_drop(d, data_id, slot);
-  if (err == 0) err = batch_del(d, STORE_INLINE, blob_key_slice(&k));
-  return err < 0 ? err : batch_del(d, STORE_ASIDE, blob_key_slice(&k));
-}
-
-static int tidy_aside(struct drive *d, unsigned *budget) {
+static int gc_unclaimed_chunks(struct drive *d, unsigned *budget) {
   for (; *budget > 0; --*budget) {
     struct index_key k = {0};
     struct id128 data_id;
@@ -35,8 +23,8 @@ static int tidy_aside(struct drive *d, unsigned *budget) {
 
 /* The same table holds the ends and traces of uploads, which are above every floor, and uploads
  * that wait for a mark, whose keys go on behind the prefix. */
-static int tidy_promises(struct drive *d, unsigned *budget) {
-  struct index_key *k = &d->tidy_at;
+static int gc_promises(struct drive *d, unsigned *budget) {
+  struct index_key *k = &d->gc_at;
   struct version floor, promised;
   struct slice v;
   int err = floor_advance(d, &floor);
@@ -63,7 +51,7 @@ static int space_drop_row(struct drive *d, const struct id128 *space) {
   uint8_t key[KEY_BYTES_MAX];
   struct key_walk walk;
   struct key_row at = {0};
-  struct index_key prefix, row_key;
+  struct index_key prefix;
   int err = key_walk_open(d->batch.txn, space, &walk);
   if (err == 0) err = key_walk_seek(&walk, (struct slice){0}, false);
   if (err == 0) err = key_walk_next(&walk, &at);
@@ -71,13 +59,11 @@ static int space_drop_row(struct drive *d, const struct id128 *space) {
   if (err <= 0) return err < 0 ? err : ERR_NOT_FOUND;
   if (!keys_valid(walk.key)) return ERR_CORRUPT;
   memcpy(key, walk.key.data, walk.key.len);
-  struct key_record rec = {.bucket = *space, .key = slice_of(key, walk.key.len)};
-  err = keys_find(d->batch.txn, space, rec.key, &prefix);
+  struct key_ref ref = {.bucket = *space, .key = slice_of(key, walk.key.len)};
+  err = keys_find(d->batch.txn, space, ref.key, &prefix);
   if (err < 0) return err;
-  keys_row(&prefix, &at.ver, &row_key);
-  err = drive_drop_row(d, &prefix, &rec, &at.ver, DROP_BUCKET);
-  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key, NULL);
-  return err < 0 ? err : keys_release(d->batch.txn, space, rec.key);
+  err = drive_remove_row(d, &prefix, &ref, &at.ver);
+  return err < 0 ? err : keys_release(d->batch.txn, space, ref.key);
 }
 
 /* Empties a context that has no rows left, apart from buried ones. Where it meets the context of
@@ -120,7 +106,7 @@ static int space_drop(struct drive *d, const struct id128 *space, uint64_t ctx, 
   return err < 0 ? err : batch_del(d, STORE_CTX, slice_of(space->bytes, sizeof *space));
 }
 
-static int tidy_buckets(struct drive *d, unsigned *budget) {
+static int gc_buckets(struct drive *d, unsigned *budget) {
   struct store_txn *txn = d->batch.txn;
   struct index_key k = {0};
   struct id128 space;
@@ -143,11 +129,11 @@ static int tidy_buckets(struct drive *d, unsigned *budget) {
   return 0;
 }
 
-int drive_tidy(struct drive *d, bool keeps_chunks, struct maintain_reply *reply) {
-  unsigned budget = TIDY_BUDGET;
-  int err = tidy_buckets(d, &budget);
-  if (err == 0 && !keeps_chunks) err = tidy_aside(d, &budget);
-  if (err == 0) err = tidy_promises(d, &budget);
+int gc_step(struct drive *d, bool keeps_chunks, struct maintain_reply *reply) {
+  unsigned budget = GC_BUDGET;
+  int err = gc_buckets(d, &budget);
+  if (err == 0 && !keeps_chunks) err = gc_unclaimed_chunks(d, &budget);
+  if (err == 0) err = gc_promises(d, &budget);
   reply->more = budget == 0;
   return err;
 }

@@ -1,29 +1,27 @@
-/* repair.c: applies REPAIR, by which a drive's own host gives it what it lacks (docs/repair.md).
+/* heal.c: applies REPAIR, by which a drive's own host gives it a row or chunk that it lacks, and
+ * HEALED, which takes slots off the heal queue (docs/repair.md).
  *
  * REPAIR stores only what is chosen, so it ignores promises and the floor. That is why it needs a
- * ticket: without one, a late REPAIR could store a row whose tombstone has been purged. */
-#include <errno.h>
-#include <stdlib.h>
-
-#include "config/base/err.h"
+ * ticket (look.c): without one, a late REPAIR could store a row whose tombstone has been purged. */
 #include "config/base/sim_mutant.h"
 #include "storage/drive/maintain/maintain.h"
 
-static bool repair_copies(const struct peer_request *req) {
+/* Returns true if the request copies a slot onto a drive that is rejoining or taking it over. */
+static bool heal_copies(const struct peer_request *req) {
   const enum repair_op op = req->repair.op;
   return op == REPAIR_COPY || op == REPAIR_DOUBT || op == REPAIR_VOTE || op == REPAIR_BUCKET ||
          op == REPAIR_UPLOAD || op == REPAIR_BLANK;
 }
 
 /* Removes an unreadable row. Its chunk stays, because the row's successor will name it. */
-static int unreadable_drop(struct drive *d, const struct place_view *view) {
+static int unreadable_drop(struct drive *d, const struct row_view *view) {
   int err = purge_exhume(d, &view->prefix);
   if (err == 0 && view->at.chosen) err = usage_forget(d);
   return err < 0 ? err : drive_erase_row(d, &view->row_key, NULL);
 }
 
-/* Keeps a chunk from the drive's former life, now that a row names it. The scrub that follows the
- * sync reads it. It skips undecided rows, so their chunks get a first look here. */
+/* Keeps a chunk from before the drive's rejoin, now that a row names it. The scrub after the rejoin
+ * verifies it. That scrub skips undecided rows, so their chunks are verified here. */
 static int chunk_claim(struct drive *d, const struct peer_request *req, const struct row *row) {
   struct blob_key k = blob_key_of(&row->data_id, req->slot);
   struct peer_request verify = {.verb = PEER_VERIFY,
@@ -40,8 +38,8 @@ static int chunk_claim(struct drive *d, const struct peer_request *req, const st
 }
 
 /* Stores the chunk if the request brings one, and returns the slots to queue. */
-static int repair_chunk(struct drive *d, const struct peer_request *req, const struct row *row,
-                        uint32_t *ret_missing) {
+static int heal_chunk(struct drive *d, const struct peer_request *req, const struct row *row,
+                      uint32_t *ret_missing) {
   uint32_t own = 1u << req->slot;
   uint8_t state = CHUNK_WHOLE;
   *ret_missing = req->repair.missing & ~own;
@@ -55,10 +53,10 @@ static int repair_chunk(struct drive *d, const struct peer_request *req, const s
   }
   int err = chunk_claim(d, req, row);
   if (err == 0) err = row_chunk_state(d->batch.txn, row, req->slot, &state);
-  /* The trash may still have a chunk of a slot that comes back. No scrub has read it there, so the
-   * heal does, while the former drive has its copy. */
+  /* A slot that comes back may find its old chunk in the trash, where no scrub has verified it.
+   * Queue it, so that the heal verifies it while the former drive still has a copy. */
   bool unread =
-      repair_copies(req) && d->batch.life.standing == STANDING_VOTES && !MUTANT(TRASH_TRUSTED);
+      heal_copies(req) && d->batch.incarnation.standing == STANDING_VOTES && !MUTANT(TRASH_TRUSTED);
   if (state != CHUNK_WHOLE || unread ||
       (req->repair.op == REPAIR_ROW && (req->repair.missing & own)))
     *ret_missing |= own;
@@ -66,10 +64,9 @@ static int repair_chunk(struct drive *d, const struct peer_request *req, const s
 }
 
 /* Returns an error if the row must not be added. */
-static int repair_refusal(struct drive *d, const struct peer_request *req, const struct row *row,
-                          const struct place_view *view) {
-  if (!repair_copies(req) && req->repair.ticket != ticket_of(d, req->partition) &&
-      !MUTANT(NO_TICKET))
+static int heal_refusal(struct drive *d, const struct peer_request *req, const struct row *row,
+                        const struct row_view *view) {
+  if (!heal_copies(req) && req->repair.ticket != ticket_of(d, req->partition) && !MUTANT(NO_TICKET))
     return ERR_TICKET;
   /* What is unreadable may be this version's mark, which is shorter than its row. */
   if (view->unreadable && row->kind != ROW_KILLED && view->at.value.len != req->row.len &&
@@ -80,7 +77,7 @@ static int repair_refusal(struct drive *d, const struct peer_request *req, const
 
 /* Only a mutant looks for a chunk by its key, and not by its data_id. */
 static bool older_chunk_is_here(struct store_txn *txn, const struct peer_request *req,
-                                const struct place_view *view) {
+                                const struct row_view *view) {
   struct key_rows it = {0};
   struct key_row at;
   struct row older;
@@ -92,15 +89,15 @@ static bool older_chunk_is_here(struct store_txn *txn, const struct peer_request
   return here;
 }
 
-static int repair_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  struct key_record rec = key_record_of(req);
-  struct place_view view;
+static int heal_row(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  struct key_ref ref = key_ref_of(req);
+  struct row_view view;
   struct row_peek want;
   struct row row;
   uint32_t missing = 0;
   int err = row_decode(req->row, &req->bucket, req->key, &row);
   if (err == 0) err = row_peek(req->row, &want);
-  if (err == 0) err = place_view(d->batch.txn, req, &want, &view);
+  if (err == 0) err = row_view(d->batch.txn, req, &want, &view);
   if (err != 0) return err;
   if (view.ended && !MUTANT(REPAIR_ENDED)) {
     reply->repair.needless = true;
@@ -111,38 +108,40 @@ static int repair_row(struct drive *d, const struct peer_request *req, struct pe
   bool grows = row.kind == ROW_PUT && (!stored || req->repair.op == REPAIR_CHUNK);
   if (grows && drive_index_full_for_heal(d)) return ERR_NO_SPACE;
   if (req->repair.op == REPAIR_CHUNK && req->repair.chunk_only)
-    return stored ? repair_chunk(d, req, &row, &missing) : ERR_CONFLICT;
-  if (!stored) err = repair_refusal(d, req, &row, &view);
+    return stored ? heal_chunk(d, req, &row, &missing) : ERR_CONFLICT;
+  if (!stored) err = heal_refusal(d, req, &row, &view);
   if (err == 0 && !stored && !view.unreadable) err = accept_check_killed(d, req, &row);
   if (err == 0 &&
       !(MUTANT(OLDER_CHUNK) && !stored && older_chunk_is_here(d->batch.txn, req, &view)))
-    err = repair_chunk(d, req, &row, &missing);
+    err = heal_chunk(d, req, &row, &missing);
   if (err == 0 && view.unreadable) {
     missing |= (uint32_t)heal_entry(d->batch.txn, &view.row_key);
     err = unreadable_drop(d, &view);
   }
   bool doubted =
       req->repair.op == REPAIR_DOUBT && row.kind != ROW_KILLED && !MUTANT(SYNC_TAKES_VOTES);
-  if (err == 0 && !stored) err = accept_repaired(d, req, &row, doubted, &view.prefix);
+  if (err == 0 && !stored) err = accept_healed(d, req, &row, doubted, &view.prefix);
   if (err < 0) return err;
   keys_row(&view.prefix, &row.ver, &view.row_key);
   if (req->repair.op == REPAIR_DOUBT || req->repair.op == REPAIR_VOTE)
-    return heal_add(d, &view.row_key, &rec, missing);
-  err = drive_choose(d, &view.prefix, &rec, &row.ver, missing);
-  return err < 0 || !row_is_purged(&row) ? err : purge_note_row(d, &view.prefix, &rec, &row.ver);
+    return heal_add(d, &view.row_key, &ref, missing);
+  err = drive_choose(d, &view.prefix, &ref, &row.ver, missing);
+  return err < 0 || !row_is_purged(&row) ? err : purge_note_row(d, &view.prefix, &ref, &row.ver);
 }
 
-static int repair_place(struct drive *d, const struct peer_request *req) {
+/* Sets aside the queue entry of a row that cannot be healed now, or forgets an unreadable row. */
+static int heal_give_up(struct drive *d, const struct peer_request *req) {
   struct row_peek want = {.ver = req->ver};
-  struct place_view view;
-  int err = place_view(d->batch.txn, req, &want, &view);
+  struct row_view view;
+  int err = row_view(d->batch.txn, req, &want, &view);
   if (err != 0 || !view.known) return err;
   if (req->repair.op == REPAIR_ASIDE) return heal_set_aside(d, &view.row_key, req->repair.reason);
   return view.unreadable ? unreadable_drop(d, &view) : 0;
 }
 
-/* The copy of another source takes the blank's place, as it does that of any unreadable row. */
-static int repair_blank(struct drive *d, const struct peer_request *req) {
+/* Stores an unreadable stand-in for a row that its source could not read. A good copy from another
+ * source replaces it, like any unreadable row. */
+static int heal_blank(struct drive *d, const struct peer_request *req) {
   static const uint8_t blank[ROW_FIXED_BYTES + 1];
   struct index_key prefix, row_key;
   struct key_row at;
@@ -158,11 +157,11 @@ static int repair_blank(struct drive *d, const struct peer_request *req) {
   d->batch.counters_changed = true;
   err = batch_put(d, STORE_ROWS, index_key_slice(&row_key),
                   slice_of(blank, ROW_FIXED_BYTES + !req->repair.may_be_mark));
-  const struct key_record rec = key_record_of(req);
-  return err < 0 ? err : aliases_add(d, &row_key, &rec, NULL);
+  const struct key_ref ref = key_ref_of(req);
+  return err < 0 ? err : aliases_add(d, &row_key, &ref, NULL);
 }
 
-static int repair_bucket(struct drive *d, const struct peer_request *req) {
+static int heal_bucket(struct drive *d, const struct peer_request *req) {
   struct peer_request state = {.verb = PEER_BUCKET,
                                .pool = req->pool,
                                .bucket = req->bucket,
@@ -173,8 +172,8 @@ static int repair_bucket(struct drive *d, const struct peer_request *req) {
   return err == ERR_PROMISED || err == ERR_BUCKET_MOVING ? 0 : err;
 }
 
-static int repair_upload(struct drive *d, const struct peer_request *req) {
-  struct key_record reg = key_record_of(req);
+static int heal_upload(struct drive *d, const struct peer_request *req) {
+  struct key_ref reg = key_ref_of(req);
   struct upload_view u;
   int err = upload_view(d->batch.txn, &reg, &u);
   if (err == 0 && req->repair.upload_is_over && !u.named)
@@ -183,23 +182,72 @@ static int repair_upload(struct drive *d, const struct peer_request *req) {
 }
 
 /* The drive may have emptied a bucket or home that is gone, and would not look at it again. */
-static int repair_record(struct drive *d, const struct peer_request *req) {
+static int heal_record(struct drive *d, const struct peer_request *req) {
   int err = MUTANT(END_IN_GONE_HOME) ? 0 : bucket_check_exists(d->batch.txn, &req->bucket);
   if (err < 0) return err == ERR_BUCKET_DELETING || err == ERR_BUCKET_MOVING ? 0 : err;
-  return req->repair.op == REPAIR_BLANK ? repair_blank(d, req) : repair_upload(d, req);
+  return req->repair.op == REPAIR_BLANK ? heal_blank(d, req) : heal_upload(d, req);
 }
 
 int drive_repair(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
-  const struct drive_life *life = &d->batch.life;
-  bool votes = life->standing == STANDING_VOTES;
+  const struct drive_incarnation *inc = &d->batch.incarnation;
+  bool votes = inc->standing == STANDING_VOTES;
   bool syncs =
-      life->standing == STANDING_SYNCING || (votes && life->waves.arrived < epoch_wave(req->epoch));
-  if (repair_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
-  if (req->repair.op == REPAIR_EVICT) return drive_shed(d, req);
-  if (req->repair.op == REPAIR_BLANK || req->repair.op == REPAIR_UPLOAD)
-    return repair_record(d, req);
-  if (req->repair.op == REPAIR_BUCKET) return repair_bucket(d, req);
+      inc->standing == STANDING_SYNCING || (votes && inc->waves.arrived < epoch_wave(req->epoch));
+  if (heal_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
+  if (req->repair.op == REPAIR_EVICT) return evict_key(d, req);
+  if (req->repair.op == REPAIR_BLANK || req->repair.op == REPAIR_UPLOAD) return heal_record(d, req);
+  if (req->repair.op == REPAIR_BUCKET) return heal_bucket(d, req);
   if (req->repair.op == REPAIR_FORGET || req->repair.op == REPAIR_ASIDE)
-    return repair_place(d, req);
-  return req->repair.op <= REPAIR_VOTE ? repair_row(d, req, reply) : ERR_INVALID;
+    return heal_give_up(d, req);
+  return req->repair.op <= REPAIR_VOTE ? heal_row(d, req, reply) : ERR_INVALID;
+}
+
+/* ---- HEALED, and the rate of healing ---- */
+
+#define RATE_WINDOW_MS 10000
+#define RATE_BURST_MS 1000
+#define HOUR_MS 3600000
+
+/* Counts one healed entry. Halving both count and time lets old work fade. The first burst does
+ * not count: the pause that pays for its bytes has not passed yet. */
+static void rate_note(struct drive *d) {
+  uint64_t now = d->now_ms();
+  pthread_mutex_lock(&d->heal.mutex);
+  uint64_t span = d->heal.rate_last_ms - d->heal.rate_since_ms;
+  if (!d->heal.rate_last_ms || now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) {
+    d->heal.rate_since_ms = now;
+    d->heal.rate_count = 0;
+  } else if (span > 2 * RATE_WINDOW_MS && d->heal.rate_count % 2 == 0) {
+    d->heal.rate_since_ms += span / 2;
+    d->heal.rate_count /= 2;
+  }
+  d->heal.rate_last_ms = now;
+  if (now - d->heal.rate_since_ms >= RATE_BURST_MS) d->heal.rate_count++;
+  pthread_mutex_unlock(&d->heal.mutex);
+  atomic_fetch_add_explicit(&d->stats.healed, 1, memory_order_relaxed);
+}
+
+uint64_t heal_rate_per_hour(struct drive *d) {
+  pthread_mutex_lock(&d->heal.mutex);
+  uint64_t now = d->now_ms();
+  uint64_t rate = d->heal.rate_count * HOUR_MS / MAX(now - d->heal.rate_since_ms, 1000u);
+  if (now - d->heal.rate_last_ms > 6 * RATE_WINDOW_MS) rate = 0;
+  pthread_mutex_unlock(&d->heal.mutex);
+  return rate;
+}
+
+int drive_healed(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
+  struct index_key prefix, row_key;
+  struct key_row at;
+  struct row_peek peek;
+  if (req->healed.slots == 1u << req->slot && !req->healed.lazy) rate_note(d);
+  int err = keys_find(d->batch.txn, &req->bucket, req->key, &prefix);
+  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  keys_row(&prefix, &req->ver, &row_key);
+  err = key_row_get(d->batch.txn, &row_key, &at);
+  if (err < 0 && err != ERR_NOT_FOUND) return err;
+  /* A drive that has the row may still lack the mark that has taken its place. */
+  bool mark = err == 0 && row_peek_sound(at.value, &req->bucket, req->key, &peek) == 0 &&
+              peek.kind == ROW_KILLED;
+  return mark && !req->healed.of_mark ? 0 : heal_clear(d, &row_key, req->healed.slots);
 }

@@ -1,4 +1,4 @@
-/* look.c: serves LOOK, which describes one place of a key, and VERIFY, which reads its chunk again.
+/* look.c: serves LOOK, which describes one version of a key, and VERIFY, which reads its chunk.
  *
  * A healer takes a ticket with the LOOK at its own drive, before it asks the others. A survey or a
  * purge in that partition ends the ticket, and so does a restart. */
@@ -6,22 +6,9 @@
 #include <stdlib.h>
 
 #include "codec/sum/crc32c.h"
-#include "config/base/err.h"
-#include "config/base/sim_mutant.h"
 #include "storage/drive/maintain/maintain.h"
 
 #define VERIFY_BYTES (1u << 20) /* of one request */
-
-int reply_take(struct peer_reply *reply, struct byte_writer *w, int err) {
-  if (err == 0 && w->failed) err = -ENOMEM;
-  if (err < 0) {
-    byte_writer_free(w);
-    return err;
-  }
-  reply->body = w->data;
-  reply->body_len = w->len;
-  return 0;
-}
 
 uint64_t ticket_of(struct drive *d, unsigned partition) {
   return d->identity.boot_nonce + atomic_load(&d->tickets[partition % ARRAY_LEN(d->tickets)]);
@@ -31,9 +18,9 @@ void tickets_end(struct drive *d, unsigned partition) {
   atomic_fetch_add(&d->tickets[partition % ARRAY_LEN(d->tickets)], 1);
 }
 
-/* ---- a place ---- */
+/* ---- one version of a key ---- */
 
-struct row_peek place_wanted(const struct version *ver, const struct row_target *target) {
+struct row_peek row_wanted(const struct version *ver, const struct row_target *target) {
   return (struct row_peek){.kind = target->type & RECORD_MARK ? ROW_KILLED : ROW_PUT,
                            .keep = target->type & RECORD_KEEP,
                            .ver = *ver,
@@ -50,14 +37,14 @@ static bool row_ends(const struct row_peek *other, const struct row_peek *want) 
 }
 
 static int view_others(struct store_txn *txn, const struct peer_request *req,
-                       const struct row_peek *want, struct place_view *view) {
+                       const struct row_peek *want, struct row_view *view) {
   struct version named = version_of_id(&want->op_id);
   struct named_rows it;
   struct key_row at;
   struct row_peek peek;
   int err = named_rows_open(txn, &view->prefix, want->op_id, &it);
   if (!want->keep) named_rows_add(&it, ALIAS_NULL);
-  /* Only its mark ends a kept version at its own place, so the versions above it need no look. */
+  /* Only its mark ends a kept version at its original stamp, so skip the newer versions. */
   if (err == 0 && want->keep && version_cmp(&named, &want->ver) == 0)
     err = named_rows_skip_to(&it, &named);
   while (err == 0 && !view->ended && (err = named_rows_next(&it, &at)) > 0) {
@@ -72,8 +59,8 @@ static int view_others(struct store_txn *txn, const struct peer_request *req,
   return MIN(err, 0);
 }
 
-int place_view(struct store_txn *txn, const struct peer_request *req, const struct row_peek *want,
-               struct place_view *view) {
+int row_view(struct store_txn *txn, const struct peer_request *req, const struct row_peek *want,
+             struct row_view *view) {
   view->known = view->unreadable = view->ending = false;
   view->at = (struct key_row){0};
   if (!keys_valid(req->key)) return ERR_INVALID;
@@ -100,7 +87,7 @@ int place_view(struct store_txn *txn, const struct peer_request *req, const stru
 /* ---- LOOK ---- */
 
 static int look_row(struct store_txn *txn, const struct peer_request *req,
-                    const struct place_view *view, struct peer_look *look) {
+                    const struct row_view *view, struct peer_look *look) {
   struct inline_chunk chunk;
   struct slice v;
   uint8_t state;
@@ -123,9 +110,9 @@ int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
   struct peer_look look = {.ticket = ticket_of(d, req->partition),
                            .client_ops = atomic_load(&d->stats.client_ops)};
-  struct row_peek want = place_wanted(&req->ver, &req->look.target);
-  struct place_view view;
-  int err = place_view(txn, req, &want, &view);
+  struct row_peek want = row_wanted(&req->ver, &req->look.target);
+  struct row_view view;
+  int err = row_view(txn, req, &want, &view);
   if (err != 0) return err;
   look.unreadable = view.unreadable;
   look.ended = view.ended;

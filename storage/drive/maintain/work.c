@@ -4,10 +4,7 @@
  * and the purge queue, in this order. A tombstone can move between the last two, but it has its
  * entry in the queue before it does, so a reader of all pages cannot miss it. */
 #include <errno.h>
-#include <stdlib.h>
 
-#include "config/base/err.h"
-#include "config/base/sim_mutant.h"
 #include "storage/drive/maintain/maintain.h"
 
 /* Gateways cache a bucket for a second, and drives refuse to be asked about a deleted one. */
@@ -71,32 +68,32 @@ static void page_add_row(struct work_page *p, struct peer_work *e,
 /* ---- queues and bucket states ---- */
 
 static void page_heal(struct work_page *p, const struct index_key *k, struct slice v) {
-  struct key_record rec;
-  if (key_record_decode(v, &rec) < 0 || rec.pool != p->req->pool) return;
-  unsigned slot = page_slot(p, rec.partition);
-  if (slot >= MAP_SLOTS_MAX || !(rec.number >> slot & 1)) return;
-  if (slots_count((uint32_t)rec.number) < p->work->missing_min) return;
-  page_add_row(p, &(struct peer_work){.bucket = rec.bucket, .key = rec.key, .pool = rec.pool}, k);
+  struct key_ref ref;
+  if (key_ref_decode(v, &ref) < 0 || ref.pool != p->req->pool) return;
+  unsigned slot = page_slot(p, ref.partition);
+  if (slot >= MAP_SLOTS_MAX || !(ref.number >> slot & 1)) return;
+  if (slots_count((uint32_t)ref.number) < p->work->missing_min) return;
+  page_add_row(p, &(struct peer_work){.bucket = ref.bucket, .key = ref.key, .pool = ref.pool}, k);
 }
 
 static void page_purge(struct work_page *p, const struct index_key *k, struct slice v) {
   struct purge_entry entry;
-  if (purge_entry_decode(v, &entry) < 0 || !page_covers(p, &entry.rec.bucket)) return;
-  struct peer_work e = {.bucket = entry.rec.bucket, .pool = entry.rec.pool, .type = entry.place};
+  if (purge_entry_decode(v, &entry) < 0 || !page_covers(p, &entry.ref.bucket)) return;
+  struct peer_work e = {.bucket = entry.ref.bucket, .pool = entry.ref.pool, .type = entry.kind};
   uint64_t age = purge_entry_age_ms(p->d, &entry), after = purge_ripe_ms(p->d);
-  if (entry.place == RECORD_BUCKET)
+  if (entry.kind == RECORD_BUCKET)
     after = MIN(after, (uint64_t)BUCKET_GONE_AFTER_MS);
   else
-    e.key = entry.rec.key;
+    e.key = entry.ref.key;
   e.overdue = age >= 2 * after;
-  if (p->work->list == WORK_PURGE ? age < after : entry.place == RECORD_BUCKET) return;
-  if (p->work->list == WORK_PURGE && e.key.len && bucket_moves(p->txn, &e.bucket)) return;
+  if (p->work->list == WORK_PURGE ? age < after : entry.kind == RECORD_BUCKET) return;
+  if (p->work->list == WORK_PURGE && e.key.len && bucket_migrates(p->txn, &e.bucket)) return;
   struct upload_view u;
-  if (p->work->list == WORK_ALL && entry.place == RECORD_UPLOAD)
-    e.chosen = upload_view(p->txn, &entry.rec, &u) == 0 && u.over;
-  if (entry.place)
+  if (p->work->list == WORK_ALL && entry.kind == RECORD_UPLOAD)
+    e.chosen = upload_view(p->txn, &entry.ref, &u) == 0 && u.over;
+  if (entry.kind)
     page_add(p, &e);
-  else if (work_wants(p->work, entry.rec.partition))
+  else if (work_wants(p->work, entry.ref.partition))
     page_add_row(p, &e, k);
 }
 
@@ -129,7 +126,7 @@ static int page_table(struct work_page *p, enum store_table table, struct slice 
 
 /* ---- rows ---- */
 
-/* Adds a bucket's rows behind the place that `from` names: a version, then a key. */
+/* Adds a bucket's rows behind the position in `from`: a version, then a key. */
 static int page_bucket_rows(struct work_page *p, const struct id128 *bucket, struct slice from) {
   struct key_walk walk;
   struct key_row at;
@@ -243,9 +240,8 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
 }
 
 /* A row that is gone has made way for another, which is in the journal too or still undecided. */
-static int page_journal(struct work_page *p, const struct key_record *rec,
-                        const struct version *ver) {
-  struct peer_work e = {.bucket = rec->bucket, .key = rec->key, .pool = rec->pool};
+static int page_journal(struct work_page *p, const struct key_ref *ref, const struct version *ver) {
+  struct peer_work e = {.bucket = ref->bucket, .key = ref->key, .pool = ref->pool};
   struct index_key prefix, row_key;
   struct key_row at;
   if (version_is_zero(ver)) {
@@ -253,7 +249,7 @@ static int page_journal(struct work_page *p, const struct key_record *rec,
     page_add(p, &e);
     return 0;
   }
-  int err = keys_find(p->txn, &rec->bucket, rec->key, &prefix);
+  int err = keys_find(p->txn, &ref->bucket, ref->key, &prefix);
   if (err == 0) {
     keys_row(&prefix, ver, &row_key);
     err = key_row_get(p->txn, &row_key, &at);
@@ -269,9 +265,9 @@ int work_put_journal(struct drive *d, const struct peer_request *req, struct byt
   int err = 0;
   while (err == 0 && byte_reader_left(journal) && !page_is_full(&p)) {
     struct version ver = get_version(journal);
-    struct key_record rec;
-    err = key_record_decode(get_str16(journal), &rec);
-    if (err == 0 && work_wants(p.work, rec.partition)) err = page_journal(&p, &rec, &ver);
+    struct key_ref ref;
+    err = key_ref_decode(get_str16(journal), &ref);
+    if (err == 0 && work_wants(p.work, ref.partition)) err = page_journal(&p, &ref, &ver);
   }
   *body = p.body;
   return err;
@@ -282,14 +278,14 @@ int work_put_journal(struct drive *d, const struct peer_request *req, struct byt
 /* Rows of a bucket that is being deleted cannot be decided, and they protect nothing. */
 static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_ms) {
   struct store_cursor *c = NULL;
-  struct key_record rec;
+  struct key_ref ref;
   struct slice k, v;
   *ret_ms = store_count(txn, STORE_UNDECIDED) > DRIVE_PAGE_SCAN_MAX ? 0 : UINT64_MAX;
   int err = store_cursor_open(txn, STORE_UNDECIDED, &c);
   if (err == 0) err = store_cursor_seek(c, (struct slice){0}, &k, &v);
   for (; err == 0 && *ret_ms; err = store_cursor_next(c, &k, &v))
-    if (key_record_decode(v, &rec) == 0 && bucket_check(txn, &rec.bucket) != ERR_BUCKET_DELETING)
-      *ret_ms = rec.number > now ? 0 : MIN(*ret_ms, rec.number);
+    if (key_ref_decode(v, &ref) == 0 && bucket_check(txn, &ref.bucket) != ERR_BUCKET_DELETING)
+      *ret_ms = ref.number > now ? 0 : MIN(*ret_ms, ref.number);
   store_cursor_close(c);
   return err == ERR_NOT_FOUND ? 0 : err;
 }
@@ -297,10 +293,10 @@ static int oldest_undecided(struct store_txn *txn, uint64_t now, uint64_t *ret_m
 int drive_state(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                 struct peer_reply *reply) {
   struct byte_writer w = {.max = PEER_BODY_BYTES_MAX};
-  struct drive_life life = life_published(d);
+  struct drive_incarnation inc = incarnation_published(d);
   struct peer_state s = {
-      .level = life.level,
-      .standing = atomic_load(&d->lost_serial) ? STANDING_LOST : life.standing,
+      .level = inc.level,
+      .standing = atomic_load(&d->lost_serial) ? STANDING_LOST : inc.standing,
       .full = drive_below_reserve(d),
       .index_full = drive_index_full(d),
       .has_garbage = atomic_load(&d->buckets_deleted) || store_count(txn, STORE_PROMISED) ||
@@ -312,8 +308,8 @@ int drive_state(struct drive *d, struct store_txn *txn, const struct peer_reques
       .healed_per_hour = heal_rate_per_hour(d),
       .bandwidth = atomic_load(d->bandwidth),
       .client_ops = atomic_load(&d->stats.client_ops),
-      .arrived = life.waves.arrived,
-      .evicted = life.waves.evicted,
+      .arrived = inc.waves.arrived,
+      .evicted = inc.waves.evicted,
       .home_changes = (uint32_t)d->identity.boot_nonce + atomic_load(&d->home_changes),
       .scrub = scrub_get(txn)};
   if (s.standing != STANDING_VOTES && atomic_load(&d->written_off))

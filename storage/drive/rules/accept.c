@@ -1,11 +1,8 @@
 /* accept.c: applies ACCEPT and PROMISE (docs/protocol.md 4), and checks that a chunk matches the
  * row that names it. */
-#include <errno.h>
-
 #include "codec/sum/crc32c.h"
-#include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
+#include "storage/drive/rules/rules.h"
 
 /* The state of a key that ACCEPT and PROMISE depend on. */
 struct key_state {
@@ -29,16 +26,6 @@ static bool row_supersedes(const struct peer_request *req, const struct key_row 
   struct row_peek peek;
   if (row_peek_sound(above->value, &req->bucket, req->key, &peek) < 0) return false;
   return id128_eq(&peek.op_id, &row->op_id) || (!peek.keep && !row->keep);
-}
-
-static int key_state_newest(struct store_txn *txn, struct key_state *ks) {
-  struct key_rows it;
-  struct key_row at;
-  int err = key_rows_open(txn, &ks->prefix, &it);
-  if (err == 0) err = key_rows_next(&it, &at);
-  if (err > 0) ks->newest = at.ver;
-  key_rows_close(&it);
-  return MIN(err, 0);
 }
 
 static int key_state_rows(struct store_txn *txn, const struct peer_request *req,
@@ -93,8 +80,11 @@ static int key_state_get(struct store_txn *txn, const struct peer_request *req,
   ks->known = true;
   err = promised_get(txn, &ks->prefix, &ks->promised);
   if (err == 0 && row) err = key_state_killed(txn, req, row, ks);
-  if (err == 0) err = key_state_newest(txn, ks);
-  if (err < 0 || version_cmp(ver, &ks->newest) > 0) return err;
+  struct key_row newest = {0};
+  if (err == 0) err = key_row_newest(txn, &ks->prefix, &newest);
+  if (err < 0) return err;
+  if (err > 0) ks->newest = newest.ver;
+  if (version_cmp(ver, &ks->newest) > 0) return 0;
   return key_state_rows(txn, req, ver, row, ks);
 }
 
@@ -103,17 +93,6 @@ static struct version key_state_highest(const struct key_state *ks) {
   version_raise(&v, &ks->newest);
   version_raise(&v, &ks->floor);
   return v;
-}
-
-int drive_clock_check(struct drive *d, const struct version *ver) {
-  uint64_t known_ms = MAX(d->wall_ms(), d->batch.counters.highest.hlc >> VERSION_HLC_SHIFT);
-  return (ver->hlc >> VERSION_HLC_SHIFT) > known_ms + VERSION_FUTURE_MS_MAX ? ERR_CLOCK : 0;
-}
-
-void drive_note_version(struct drive *d, const struct version *ver) {
-  if (version_cmp(&d->batch.counters.highest, ver) >= 0) return;
-  d->batch.counters.highest = *ver;
-  d->batch.counters_changed = true;
 }
 
 /* ---- the chunk ---- */
@@ -222,7 +201,7 @@ static int accept_chunk(struct drive *d, const struct peer_request *req, const s
   if (!present && drive_index_full(d)) return ERR_NO_SPACE;
   err = chunk_take(d, req, row, present);
   if (err != ERR_NO_CHUNK) return err;
-  /* A chunk of the drive's former life does not count before it has been read. */
+  /* A chunk from before the drive's rejoin does not count until it has been read. */
   if (present && store_get(d->batch.txn, STORE_ASIDE, blob_key_slice(&k), &v) == ERR_NOT_FOUND) {
     stage_spend(d, &row->data_id, req->slot);
     return 0;
@@ -269,11 +248,11 @@ static int accept_refusal(struct drive *d, const struct peer_request *req, const
  * that it names. */
 static int accept_needless(struct drive *d, const struct peer_request *req, const struct row *row,
                            const struct key_state *ks) {
-  struct key_record rec = key_record_of(req);
+  struct key_ref ref = key_ref_of(req);
   if (!row_has_data(row)) return 0;
   stage_spend(d, &row->data_id, req->slot);
   if (!row->manifest_len) return 0;
-  return drive_parts_unnamed(d, &ks->prefix, &rec, row, ks->killed ? PARTS_KILLED : PARTS_UNSURE);
+  return drive_parts_unnamed(d, &ks->prefix, &ref, row, ks->killed ? PARTS_KILLED : PARTS_UNSURE);
 }
 
 static int accept_put_row(struct drive *d, const struct peer_request *req, const struct row *row,
@@ -299,35 +278,35 @@ static int accept_store(struct drive *d, const struct peer_request *req, const s
                         struct key_state *ks) {
   struct store_txn *txn = d->batch.txn;
   struct index_key row_key;
-  uint8_t buf[KEY_RECORD_BYTES_MAX];
-  struct key_record rec = {d->wall_ms(), req->pool, req->partition, req->bucket, req->key};
-  if (ks->doubted) rec.number = UNDECIDED_DOUBTED;
+  uint8_t buf[KEY_REF_BYTES_MAX];
+  struct key_ref ref = {d->wall_ms(), req->pool, req->partition, req->bucket, req->key};
+  if (ks->doubted) ref.number = UNDECIDED_DOUBTED;
   int err = ks->known ? 0 : keys_make(txn, &req->bucket, req->key, &ks->prefix);
   if (err == 0 && !version_is_zero(&ks->newest)) err = purge_exhume(d, &ks->prefix);
   if (err < 0) return batch_break(d, err);
   keys_row(&ks->prefix, &row->ver, &row_key);
   err = accept_put_row(d, req, row, &row_key);
-  if (err == 0 && !version_is_zero(&ks->newest)) err = aliases_add(d, &row_key, &rec, row);
+  if (err == 0 && !version_is_zero(&ks->newest)) err = aliases_add(d, &row_key, &ref, row);
   if (err < 0) return err;
   if (!ks->stored) d->batch.counters.rows++;
   d->batch.counters_changed = true;
   drive_note_version(d, &row->ver);
   uint32_t missing = 0;
-  if (MUTANT(FLAG_WITHOUT_COUNT)) return drive_choose(d, &ks->prefix, &rec, &row->ver, 0);
+  if (MUTANT(FLAG_WITHOUT_COUNT)) return drive_choose(d, &ks->prefix, &ref, &row->ver, 0);
   if (MUTANT(DROP_ACCEPTED)) {
-    err = batch_put(d, STORE_DROP, index_key_slice(&ks->prefix), key_record_encode(&rec, buf));
+    err = batch_put(d, STORE_DROP, index_key_slice(&ks->prefix), key_ref_encode(&ref, buf));
     if (err < 0) return err;
   }
   if (row->kind != ROW_KILLED && drive_early_take(d, req, &row->ver, &missing))
-    return drive_choose(d, &ks->prefix, &rec, &row->ver, missing);
-  return batch_put(d, STORE_UNDECIDED, index_key_slice(&row_key), key_record_encode(&rec, buf));
+    return drive_choose(d, &ks->prefix, &ref, &row->ver, missing);
+  return batch_put(d, STORE_UNDECIDED, index_key_slice(&row_key), key_ref_encode(&ref, buf));
 }
 
 /* ---- killing a version: the drive drops its rows and keeps a mark ---- */
 
 #define KILL_ROWS_MAX 64 /* a version has one row, plus one for each re-proposal */
 
-static int kill_rows(struct drive *d, const struct key_record *rec, const struct row *mark,
+static int kill_rows(struct drive *d, const struct key_ref *ref, const struct row *mark,
                      const struct index_key *prefix) {
   struct version vers[KILL_ROWS_MAX];
   struct named_rows it;
@@ -344,7 +323,7 @@ static int kill_rows(struct drive *d, const struct key_record *rec, const struct
   named_rows_close(&it);
   if (err < 0) return err;
   for (unsigned i = 0; i < count; i++) {
-    err = drive_drop_row(d, prefix, rec, &vers[i], DROP_KILLED);
+    err = drive_drop_row(d, prefix, ref, &vers[i], DROP_KILLED);
     if (err < 0) return err;
   }
   return 0;
@@ -352,10 +331,10 @@ static int kill_rows(struct drive *d, const struct key_record *rec, const struct
 
 static int mark_store(struct drive *d, const struct peer_request *req, const struct row *row,
                       struct key_state *ks) {
-  struct key_record rec = key_record_of(req);
+  struct key_ref ref = key_ref_of(req);
   int err = ks->known ? purge_exhume(d, &ks->prefix) : 0;
   if (err == 0 && ks->known && !MUTANT(KILL_LEAVES_ROWS))
-    err = kill_rows(d, &rec, row, &ks->prefix);
+    err = kill_rows(d, &ref, row, &ks->prefix);
   ks->stored = ks->doubted = false;
   return err < 0 ? err : accept_store(d, req, row, ks);
 }
@@ -378,8 +357,8 @@ int accept_check_killed(struct drive *d, const struct peer_request *req, const s
   return err == 0 && ks.killed ? ERR_CONFLICT : err;
 }
 
-int accept_repaired(struct drive *d, const struct peer_request *req, const struct row *row,
-                    bool doubted, struct index_key *ret_prefix) {
+int accept_healed(struct drive *d, const struct peer_request *req, const struct row *row,
+                  bool doubted, struct index_key *ret_prefix) {
   struct key_state ks;
   int err = key_state_get(d->batch.txn, req, &row->ver, NULL, &ks);
   if (err < 0) return err;
@@ -394,7 +373,6 @@ int accept_repaired(struct drive *d, const struct peer_request *req, const struc
  * discarded the row. Otherwise it records the sender's promise. */
 static int accept_below(struct drive *d, const struct peer_request *req, struct key_state *ks) {
   const struct version promised = req->accept.promised;
-  const struct id128 id = version_as_id(&promised);
   int c = version_cmp(&ks->promised, &promised);
   if (c > 0) return ERR_PROMISED;
   if (version_cmp(&promised, &ks->floor) <= 0) return ERR_FLOOR;
@@ -407,8 +385,7 @@ static int accept_below(struct drive *d, const struct peer_request *req, struct 
   }
   if (err < 0) return err;
   drive_note_version(d, &promised);
-  return batch_put(d, STORE_PROMISED, index_key_slice(&ks->prefix),
-                   slice_of(id.bytes, sizeof id.bytes));
+  return promised_put(d, &ks->prefix, &promised);
 }
 
 /* An import is chosen already, so it ignores promises and the floor. It cannot come too late,
@@ -416,7 +393,7 @@ static int accept_below(struct drive *d, const struct peer_request *req, struct 
 static int accept_import(struct drive *d, const struct peer_request *req, const struct row *row,
                          struct peer_reply *reply) {
   struct store_txn *txn = d->batch.txn;
-  struct key_record rec = key_record_of(req);
+  struct key_ref ref = key_ref_of(req);
   struct key_state ks;
   bool mark = row->kind == ROW_KILLED;
   if (bucket_state_get(txn, &req->bucket, NULL) != BUCKET_FILLING) return ERR_BUCKET_MOVING;
@@ -432,8 +409,8 @@ static int accept_import(struct drive *d, const struct peer_request *req, const 
   if (err == 0 && mark && !ks.killed) err = mark_store(d, req, row, &ks);
   if (err == 0 && !mark && !ks.stored) err = accept_store(d, req, row, &ks);
   if (err == 0 && space_of(&req->bucket) == SPACE_UPLOADS && row_has_data(row))
-    err = drive_register_imported(d, &rec);
-  return err < 0 ? err : drive_choose(d, &ks.prefix, &rec, &row->ver, 0);
+    err = drive_register_imported(d, &ref);
+  return err < 0 ? err : drive_choose(d, &ks.prefix, &ref, &row->ver, 0);
 }
 
 int drive_accept(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
@@ -493,7 +470,6 @@ int drive_accept(struct drive *d, const struct peer_request *req, struct peer_re
 int drive_promise(struct drive *d, const struct peer_request *req, struct peer_reply *reply) {
   struct store_txn *txn = d->batch.txn;
   struct key_state ks;
-  uint8_t value[16];
   if (!keys_valid(req->key)) return ERR_INVALID;
   int err = key_state_get(txn, req, &req->ver, NULL, &ks);
   if (err == 0) err = bucket_check(txn, &req->bucket);
@@ -516,8 +492,5 @@ int drive_promise(struct drive *d, const struct peer_request *req, struct peer_r
     if (err < 0) return batch_break(d, err);
   }
   drive_note_version(d, &req->ver);
-  if (MUTANT(PROMISE_FORGOTTEN)) return 0;
-  store_be64(value, req->ver.hlc);
-  store_be64(value + 8, req->ver.nonce);
-  return batch_put(d, STORE_PROMISED, index_key_slice(&ks.prefix), slice_of(value, sizeof value));
+  return MUTANT(PROMISE_FORGOTTEN) ? 0 : promised_put(d, &ks.prefix, &req->ver);
 }

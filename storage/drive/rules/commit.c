@@ -1,10 +1,7 @@
-/* rules.c: applies COMMIT, DISCARD and BUCKET (docs/protocol.md 4 and 12). */
-#include <errno.h>
-
+/* commit.c: applies COMMIT, DISCARD and BUCKET (docs/protocol.md 4 and 12). */
 #include "codec/sum/crc32c.h"
-#include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
+#include "storage/drive/rules/rules.h"
 
 /* ---- COMMIT ---- */
 
@@ -34,33 +31,33 @@ static int has_older(struct store_txn *txn, const struct index_key *prefix,
   return MIN(err, 0);
 }
 
-int drive_choose(struct drive *d, const struct index_key *prefix, const struct key_record *rec,
+int drive_choose(struct drive *d, const struct index_key *prefix, const struct key_ref *ref,
                  const struct version *ver, uint32_t missing) {
   struct index_key row_key, flag;
   struct key_row at;
-  uint8_t buf[KEY_RECORD_BYTES_MAX];
+  uint8_t buf[KEY_REF_BYTES_MAX];
   bool older = false;
   uint8_t kind = 0;
   keys_row(prefix, ver, &row_key);
   keys_flag(&row_key, &flag);
   int err = key_row_get(d->batch.txn, &row_key, &at);
   if (err < 0) return batch_break(d, err);
-  if (at.chosen) return heal_add(d, &row_key, rec, missing);
+  if (at.chosen) return heal_add(d, &row_key, ref, missing);
 
   struct row row;
-  bool readable = row_decode(at.value, &rec->bucket, rec->key, &row) == 0;
-  watch_note(d, rec, ver);
+  bool readable = row_decode(at.value, &ref->bucket, ref->key, &row) == 0;
+  journal_note(d, ref, ver);
   err = has_older(d->batch.txn, prefix, ver, &older, &kind);
-  if (err == 0) err = drive_register_chosen(d, rec, &row_key);
-  if (err == 0 && kind == ROW_KILLED) err = drive_parts_killed(d, prefix, rec, &row_key);
+  if (err == 0) err = drive_register_chosen(d, ref, &row_key);
+  if (err == 0 && kind == ROW_KILLED) err = drive_parts_killed(d, prefix, ref, &row_key);
   if (err == 0) err = batch_put(d, STORE_ROWS, index_key_slice(&flag), (struct slice){0});
-  if (err == 0 && readable) err = usage_note(d, rec, &row, true);
+  if (err == 0 && readable) err = usage_note(d, ref, &row, true);
   if (err == 0 && readable) err = aliases_flag(d, &row_key, &row);
   if (err == 0) err = batch_del(d, STORE_UNDECIDED, index_key_slice(&row_key));
   if (err == 0 && older)
-    err = batch_put(d, STORE_DROP, index_key_slice(prefix), key_record_encode(rec, buf));
-  if (err == 0) err = heal_add(d, &row_key, rec, missing);
-  return err < 0 || kind == ROW_PUT ? err : purge_note_row(d, prefix, rec, ver);
+    err = batch_put(d, STORE_DROP, index_key_slice(prefix), key_ref_encode(ref, buf));
+  if (err == 0) err = heal_add(d, &row_key, ref, missing);
+  return err < 0 || kind == ROW_PUT ? err : purge_note_row(d, prefix, ref, ver);
 }
 
 static struct early_commit *early_at(struct drive *d, const struct version *ver) {
@@ -114,8 +111,8 @@ int drive_commit_row(struct drive *d, const struct peer_request *req, struct pee
   struct row_peek peek;
   if (row_peek(at.value, &peek) < 0 || (peek.kind == ROW_KILLED) != mark) return 0;
   if (at.chosen && req->commit.if_first) return 0;
-  struct key_record rec = key_record_of(req);
-  return drive_choose(d, &prefix, &rec, &req->ver, req->commit.missing);
+  struct key_ref ref = key_ref_of(req);
+  return drive_choose(d, &prefix, &ref, &req->ver, req->commit.missing);
 }
 
 /* ---- DISCARD ---- */
@@ -145,8 +142,8 @@ int drive_discard(struct drive *d, const struct peer_request *req, struct peer_r
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : batch_break(d, err);
   struct row_peek peek;
   if (row_peek(v, &peek) == 0 && peek.kind == ROW_KILLED) return 0;
-  struct key_record rec = key_record_of(req);
-  return drive_drop_row(d, &prefix, &rec, &req->ver, DROP_DEAD);
+  struct key_ref ref = key_ref_of(req);
+  return drive_drop_row(d, &prefix, &ref, &req->ver, DROP_DEAD);
 }
 
 /* ---- BUCKET ---- */
@@ -177,7 +174,7 @@ int drive_bucket(struct drive *d, const struct peer_request *req, struct peer_re
   }
   bool leaves = state == BUCKET_LEAVING || state == BUCKET_FROZEN;
   if (!leaves && watch_covers(d, &bucket)) watch_end(d);
-  err = leaves ? 0 : progress_drop(d, &bucket);
+  err = leaves ? 0 : journal_drop(d, &bucket);
   if (err < 0) return err;
   if (state >= BUCKET_FILLING) atomic_fetch_add(&d->home_changes, 1);
   if (state != BUCKET_ACTIVE) atomic_store(&d->buckets_deleted, true);

@@ -4,10 +4,7 @@
  * compares drives to decide which rows are chosen. With a delimiter, the drive skips the rest of a
  * common prefix once it has listed a key that it knows to exist (the newest row is chosen and is
  * not a tombstone). A page of keys under one prefix costs one seek. */
-#include <errno.h>
-
-#include "config/base/err.h"
-#include "storage/drive/maintain/maintain.h"
+#include "storage/drive/rules/rules.h"
 
 /* Returns `key` up to and including the first delimiter after `prefix`, or an empty slice. */
 static struct slice list_common(struct slice key, struct slice prefix, struct slice delimiter) {

@@ -9,10 +9,9 @@
  * parts' keys, where no row is ever stored. A late part therefore cannot leak, and an object cannot
  * be chosen after its parts were dropped. */
 #include "codec/sum/digest.h"
-#include "config/base/err.h"
+#include "config/base/hex.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
-#include "storage/protocol/upload_key.h"
+#include "storage/drive/rules/rules.h"
 
 #define DROP_PARTS_MAX 64 /* rows dropped in one go */
 
@@ -49,37 +48,26 @@ static bool row_names_upload(const struct row *row, const struct id128 *upload) 
   return row->manifest_len && id128_eq(&its, upload);
 }
 
-int parts_named(struct store_txn *txn, const struct index_key *prefix, const struct key_record *rec,
+int parts_named(struct store_txn *txn, const struct index_key *prefix, const struct key_ref *ref,
                 const struct id128 *upload, bool *ret_named) {
-  return key_rows_name(txn, prefix, rec, NULL, row_names_upload, upload, ret_named);
+  return key_rows_name(txn, prefix, ref, NULL, row_names_upload, upload, ret_named);
 }
 
 /* Marks the upload as over. With `drop`, also queues its stored parts for deletion. */
-static int parts_end(struct drive *d, const struct key_record *parts, bool drop) {
-  uint8_t value[16], buf[KEY_RECORD_BYTES_MAX];
+static int parts_end(struct drive *d, const struct key_ref *parts, bool drop) {
+  uint8_t buf[KEY_REF_BYTES_MAX];
   struct index_key prefix;
   int err = keys_make(d->batch.txn, &parts->bucket, parts->key, &prefix);
   if (err < 0) return batch_break(d, err);
-  store_be64(value, ver_over.hlc);
-  store_be64(value + 8, ver_over.nonce);
-  err = batch_put(d, STORE_PROMISED, index_key_slice(&prefix), slice_of(value, sizeof value));
+  err = promised_put(d, &prefix, &ver_over);
   if (err < 0 || !drop) return err;
-  return batch_put(d, STORE_DROP, index_key_slice(&prefix), key_record_encode(parts, buf));
+  return batch_put(d, STORE_DROP, index_key_slice(&prefix), key_ref_encode(parts, buf));
 }
 
-struct key_record parts_record(const struct key_record *rec, const struct id128 *upload,
-                               uint8_t key[PARTS_PREFIX_LEN]) {
-  struct key_record parts = {.pool = rec->pool, .partition = rec->partition};
-  parts.bucket = space_uuid(&rec->bucket, SPACE_PARTS);
-  parts.key = slice_of(key, PARTS_PREFIX_LEN);
-  parts_prefix(rec->partition, upload, key);
-  return parts;
-}
-
-int drive_upload_end(struct drive *d, const struct key_record *rec, const struct id128 *upload) {
+int drive_upload_end(struct drive *d, const struct key_ref *ref, const struct id128 *upload) {
   uint8_t key[PARTS_PREFIX_LEN];
-  struct key_record parts = parts_record(rec, upload, key);
-  int err = purge_note_upload(d, rec, upload);
+  struct key_ref parts = parts_ref(ref, upload, key);
+  int err = purge_note_upload(d, ref, upload);
   return err < 0 ? err : parts_end(d, &parts, true);
 }
 
@@ -117,44 +105,35 @@ static int version_is_gone(struct store_txn *txn, const struct index_key *prefix
 
 /* Calls version_is_gone if this drive's copy of the register shows a completed upload. */
 static int upload_is_gone(struct store_txn *txn, const struct index_key *prefix,
-                          const struct key_record *rec, const struct id128 *upload,
-                          bool *ret_gone) {
-  struct id128 bucket = space_uuid(&rec->bucket, SPACE_UPLOADS);
+                          const struct key_ref *ref, const struct id128 *upload, bool *ret_gone) {
+  struct id128 bucket = space_uuid(&ref->bucket, SPACE_UPLOADS);
   uint8_t bytes[KEY_BYTES_MAX];
-  struct slice key = slice_of(bytes, upload_key(rec->key, upload, bytes));
+  struct slice key = slice_of(bytes, upload_key(ref->key, upload, bytes));
   struct index_key reg_prefix;
-  struct key_rows it;
   struct key_row at = {0};
   struct row reg;
   int err = keys_find(txn, &bucket, key, &reg_prefix);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
-  err = key_rows_open(txn, &reg_prefix, &it);
-  if (err == 0) err = key_rows_next(&it, &at);
+  err = key_row_newest(txn, &reg_prefix, &at);
   bool done = err > 0 && at.chosen && row_decode(at.value, &bucket, key, &reg) == 0 &&
               reg.kind == ROW_TOMB && row_attr_find(&reg, UPLOAD_DONE_ATTR).data;
-  if (done) err = version_is_gone(txn, prefix, &reg, ret_gone);
-  key_rows_close(&it);
-  return MIN(err, 0);
+  return done ? version_is_gone(txn, prefix, &reg, ret_gone) : MIN(err, 0);
 }
 
 /* Records that the drive dropped a row of the object, or acknowledged it without storing it, and
  * does not know whether it was chosen. A gateway needs this fact before it reopens the upload
  * (storage/object/upload/trace.c). */
-static int parts_hold(struct drive *d, const struct key_record *parts) {
-  uint8_t value[16];
+static int parts_hold(struct drive *d, const struct key_ref *parts) {
   struct index_key prefix;
   int err = keys_make(d->batch.txn, &parts->bucket, parts->key, &prefix);
-  if (err < 0) return batch_break(d, err);
-  store_be64(value, ver_held.hlc);
-  store_be64(value + 8, ver_held.nonce);
-  return batch_put(d, STORE_PROMISED, index_key_slice(&prefix), slice_of(value, sizeof value));
+  return err < 0 ? batch_break(d, err) : promised_put(d, &prefix, &ver_held);
 }
 
 /* A kill mark that is only accepted may be lost with this drive, and the version would survive. The
  * parts therefore stay until the mark is chosen. Meanwhile STORE_PROMISED holds the upload id under
  * the mark's row key, which no promise uses. */
 static int parts_await_mark(struct drive *d, const struct index_key *prefix, const struct row *row,
-                            const struct key_record *parts, const struct id128 *upload) {
+                            const struct key_ref *parts, const struct id128 *upload) {
   struct version named = version_of_id(&row->op_id);
   struct index_key mark, flag;
   struct slice v;
@@ -169,8 +148,8 @@ static int parts_await_mark(struct drive *d, const struct index_key *prefix, con
                    slice_of(upload->bytes, sizeof upload->bytes));
 }
 
-int drive_parts_killed(struct drive *d, const struct index_key *prefix,
-                       const struct key_record *rec, const struct index_key *mark_key) {
+int drive_parts_killed(struct drive *d, const struct index_key *prefix, const struct key_ref *ref,
+                       const struct index_key *mark_key) {
   uint8_t key[PARTS_PREFIX_LEN];
   struct id128 upload;
   struct slice v;
@@ -179,70 +158,71 @@ int drive_parts_killed(struct drive *d, const struct index_key *prefix,
   if (err == ERR_NOT_FOUND) return 0;
   if (err < 0 || v.len != sizeof upload.bytes) return batch_break(d, err < 0 ? err : ERR_CORRUPT);
   memcpy(upload.bytes, v.data, sizeof upload.bytes);
-  struct key_record parts = parts_record(rec, &upload, key);
-  err = parts_named(d->batch.txn, prefix, rec, &upload, &named);
+  struct key_ref parts = parts_ref(ref, &upload, key);
+  err = parts_named(d->batch.txn, prefix, ref, &upload, &named);
   if (err < 0) return batch_break(d, err);
   err = batch_del(d, STORE_PROMISED, index_key_slice(mark_key));
-  if (err == 0) err = purge_note_upload(d, rec, &upload);
+  if (err == 0) err = purge_note_upload(d, ref, &upload);
   return err < 0 ? err : parts_end(d, &parts, !named);
 }
 
-int drive_parts_unnamed(struct drive *d, const struct index_key *prefix,
-                        const struct key_record *rec, const struct row *row, enum parts_fate fate) {
+int drive_parts_unnamed(struct drive *d, const struct index_key *prefix, const struct key_ref *ref,
+                        const struct row *row, enum object_outcome outcome) {
   struct store_txn *txn = d->batch.txn;
   uint8_t key[PARTS_PREFIX_LEN];
   struct id128 upload = upload_of_data(&row->data_id);
-  struct key_record parts = parts_record(rec, &upload, key);
+  struct key_ref parts = parts_ref(ref, &upload, key);
   bool named = false, gone = false;
-  int err = parts_named(txn, prefix, rec, &upload, &named);
+  int err = parts_named(txn, prefix, ref, &upload, &named);
   if (err == 0 && named) return 0;
-  if (err == 0) err = purge_note_upload(d, rec, &upload);
+  if (err == 0) err = purge_note_upload(d, ref, &upload);
   if (err == 0) err = parts_over(txn, &parts.bucket, parts.key);
-  if (MUTANT(PARTS_WITH_DEAD)) fate = PARTS_OVER;
-  if (err == ERR_UPLOAD_OVER || (err == 0 && fate == PARTS_OVER)) return parts_end(d, &parts, true);
-  if (err == 0 && fate == PARTS_KILLED) return parts_await_mark(d, prefix, row, &parts, &upload);
-  if (err == 0 && fate == PARTS_UNSURE) err = upload_is_gone(txn, prefix, rec, &upload, &gone);
+  if (MUTANT(PARTS_WITH_DEAD)) outcome = PARTS_OVER;
+  if (err == ERR_UPLOAD_OVER || (err == 0 && outcome == PARTS_OVER))
+    return parts_end(d, &parts, true);
+  if (err == 0 && outcome == PARTS_KILLED) return parts_await_mark(d, prefix, row, &parts, &upload);
+  if (err == 0 && outcome == PARTS_UNSURE) err = upload_is_gone(txn, prefix, ref, &upload, &gone);
   if (err < 0) return batch_break(d, err);
-  if (fate == PARTS_DEAD) return 0;
+  if (outcome == PARTS_DEAD) return 0;
   return gone ? parts_end(d, &parts, true) : parts_hold(d, &parts);
 }
 
-int drive_register_chosen(struct drive *d, const struct key_record *rec,
+int drive_register_chosen(struct drive *d, const struct key_ref *ref,
                           const struct index_key *row_key) {
   struct store_txn *txn = d->batch.txn;
-  struct key_record object = *rec;
+  struct key_ref object = *ref;
   struct index_key prefix;
   struct id128 upload;
   uint8_t key[PARTS_PREFIX_LEN];
   struct slice v;
   struct row row = {0};
   bool named = false;
-  if (space_of(&rec->bucket) != SPACE_UPLOADS) return 0;
+  if (space_of(&ref->bucket) != SPACE_UPLOADS) return 0;
   int err = store_get(txn, STORE_ROWS, index_key_slice(row_key), &v);
-  if (err == 0) err = row_decode(v, &rec->bucket, rec->key, &row);
+  if (err == 0) err = row_decode(v, &ref->bucket, ref->key, &row);
   if (err < 0) return err;
-  if (row.kind != ROW_TOMB || upload_key_parse(rec->key, &object.key, &upload) < 0) return 0;
+  if (row.kind != ROW_TOMB || upload_key_parse(ref->key, &object.key, &upload) < 0) return 0;
   bool over = !row_attr_find(&row, UPLOAD_DONE_ATTR).data;
-  object.bucket = space_uuid(&rec->bucket, SPACE_OBJECTS);
+  object.bucket = space_uuid(&ref->bucket, SPACE_OBJECTS);
   err = keys_find(txn, &object.bucket, object.key, &prefix);
   if (err == 0) err = parts_named(txn, &prefix, &object, &upload, &named);
   if (err == 0 && !over && !named) err = version_is_gone(txn, &prefix, &row, &over);
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
-  struct key_record parts = parts_record(rec, &upload, key);
+  struct key_ref parts = parts_ref(ref, &upload, key);
   return over ? parts_end(d, &parts, !named) : 0;
 }
 
-int drive_register_imported(struct drive *d, const struct key_record *reg) {
+int drive_register_imported(struct drive *d, const struct key_ref *reg) {
   uint8_t key[PARTS_PREFIX_LEN];
   struct upload_view u;
   int err = upload_view(d->batch.txn, reg, &u);
   if (err < 0 || u.has_record) return err;
-  struct key_record parts = parts_record(reg, &u.upload, key);
+  struct key_ref parts = parts_ref(reg, &u.upload, key);
   return parts_hold(d, &parts);
 }
 
 int drive_parts_told(struct drive *d, const struct peer_request *req) {
-  struct key_record parts = {0, req->pool, req->partition, req->bucket, req->key};
+  struct key_ref parts = key_ref_of(req);
   struct id128 upload;
   unsigned partition, number;
   if (space_of(&req->bucket) != SPACE_PARTS ||
@@ -264,7 +244,7 @@ static uint32_t read_tag(const struct id128 *upload) {
   return load_be32(upload->bytes + 6);
 }
 
-static _Atomic uint64_t *read_place(struct drive *d, const struct id128 *upload) {
+static _Atomic uint64_t *read_entry(struct drive *d, const struct id128 *upload) {
   return &d->part_reads[load_be16(upload->bytes + 10) % DRIVE_PART_READS];
 }
 
@@ -274,16 +254,16 @@ void parts_note_read(struct drive *d, struct slice upload) {
   if (upload.len != sizeof id.bytes) return;
   memcpy(id.bytes, upload.data, sizeof id.bytes);
   uint64_t note = (uint64_t)read_tag(&id) << 32 | (uint32_t)(d->wall_ms() >> READ_TICK_SHIFT);
-  atomic_store_explicit(read_place(d, &id), note, memory_order_relaxed);
+  atomic_store_explicit(read_entry(d, &id), note, memory_order_relaxed);
 }
 
-bool parts_are_read(struct drive *d, const struct key_record *rec) {
+bool parts_are_read(struct drive *d, const struct key_ref *ref) {
   struct id128 upload;
   unsigned partition, number;
-  if (space_of(&rec->bucket) != SPACE_PARTS ||
-      part_key_parse(rec->key, &partition, &upload, &number) < 0)
+  if (space_of(&ref->bucket) != SPACE_PARTS ||
+      part_key_parse(ref->key, &partition, &upload, &number) < 0)
     return false;
-  uint64_t note = atomic_load_explicit(read_place(d, &upload), memory_order_relaxed);
+  uint64_t note = atomic_load_explicit(read_entry(d, &upload), memory_order_relaxed);
   uint32_t ticks = (uint32_t)(d->wall_ms() >> READ_TICK_SHIFT) - (uint32_t)note;
   return note && note >> 32 == read_tag(&upload) && ticks < d->trash_delay_ms >> READ_TICK_SHIFT;
 }
@@ -299,18 +279,18 @@ struct parts_page {
   } rows[DROP_PARTS_MAX];
 };
 
-/* Collects the next part rows, starting at part number rec->number. */
-static int parts_page_fill(struct store_txn *txn, const struct key_record *rec,
+/* Collects the next part rows, starting at part number ref->number. */
+static int parts_page_fill(struct store_txn *txn, const struct key_ref *ref,
                            const struct id128 *upload, struct parts_page *page) {
   uint8_t from[PART_KEY_LEN];
   struct key_walk walk;
   struct key_row at;
-  part_key(rec->partition, upload, (unsigned)rec->number, from);
-  int err = key_walk_open(txn, &rec->bucket, &walk);
+  part_key(ref->partition, upload, (unsigned)ref->number, from);
+  int err = key_walk_open(txn, &ref->bucket, &walk);
   if (err == 0) err = key_walk_seek(&walk, slice_of(from, sizeof from), false);
   while (err == 0 && !page->more && (err = key_walk_next(&walk, &at)) > 0) {
     err = 0;
-    if (!slice_starts_with(walk.key, rec->key)) break;
+    if (!slice_starts_with(walk.key, ref->key)) break;
     if (walk.key.len != PART_KEY_LEN) continue;
     page->more = page->count == DROP_PARTS_MAX;
     if (page->more) break;
@@ -322,11 +302,11 @@ static int parts_page_fill(struct store_txn *txn, const struct key_record *rec,
 }
 
 /* Rows that cannot be read stay for the scrub to find: *ret_dropped does not count them. */
-static int parts_page_drop(struct drive *d, const struct key_record *rec,
+static int parts_page_drop(struct drive *d, const struct key_ref *ref,
                            const struct parts_page *page, unsigned *ret_dropped) {
   unsigned dropped = 0;
   for (unsigned i = 0; i < page->count; i++) {
-    struct key_record part = *rec;
+    struct key_ref part = *ref;
     struct index_key prefix;
     part.key = slice_of(page->rows[i].key, PART_KEY_LEN);
     int err = keys_find(d->batch.txn, &part.bucket, part.key, &prefix);
@@ -339,19 +319,18 @@ static int parts_page_drop(struct drive *d, const struct key_record *rec,
   return 0;
 }
 
-int drive_drop_parts(struct drive *d, const struct index_key *queued,
-                     const struct key_record *rec) {
+int drive_drop_parts(struct drive *d, const struct index_key *queued, const struct key_ref *ref) {
   struct parts_page page = {0};
   struct id128 upload;
   unsigned partition, number, dropped = 0;
-  uint8_t buf[KEY_RECORD_BYTES_MAX];
-  bool valid = part_key_parse(rec->key, &partition, &upload, &number) == 0 &&
-               partition == rec->partition && rec->number <= PART_NUMBER_MAX;
-  int err = valid ? parts_page_fill(d->batch.txn, rec, &upload, &page) : 0;
+  uint8_t buf[KEY_REF_BYTES_MAX];
+  bool valid = part_key_parse(ref->key, &partition, &upload, &number) == 0 &&
+               partition == ref->partition && ref->number <= PART_NUMBER_MAX;
+  int err = valid ? parts_page_fill(d->batch.txn, ref, &upload, &page) : 0;
   if (err < 0) return err;
-  err = parts_page_drop(d, rec, &page, &dropped);
+  err = parts_page_drop(d, ref, &page, &dropped);
   if (err < 0) return err;
-  struct key_record rest = *rec;
+  struct key_ref rest = *ref;
   if (page.more) {
     struct slice last = slice_of(page.rows[page.count - 1].key, PART_KEY_LEN);
     err = part_key_parse(last, &partition, &upload, &number);
@@ -359,5 +338,5 @@ int drive_drop_parts(struct drive *d, const struct index_key *queued,
   }
   if (err < 0 || !page.more || rest.number > PART_NUMBER_MAX)
     return batch_del(d, STORE_DROP, index_key_slice(queued));
-  return batch_put(d, STORE_DROP, index_key_slice(queued), key_record_encode(&rest, buf));
+  return batch_put(d, STORE_DROP, index_key_slice(queued), key_ref_encode(&rest, buf));
 }

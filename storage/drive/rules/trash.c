@@ -11,21 +11,17 @@
  * row. If it was fetched within trash_delay, it waits for another period. At the deadline the drive
  * checks the key's rows again, because a new ACCEPT may have named the chunk. It deletes the record
  * before the file, so a crash in between leaves an orphan that the next open removes. */
-#include <errno.h>
 #include <stdlib.h>
 
-#include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
-#include "storage/protocol/upload_key.h"
+#include "storage/drive/rules/rules.h"
 
-#define DROP_ROWS_MAX 64 /* rows of one key dropped in one go; what is left comes next time */
-#define DROP_MOVED_MAX 8 /* further re-proposals keep their old rows, but are listed once */
-_Static_assert(DROP_MOVED_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows follows them all");
+#define DROP_ROWS_MAX 64  /* rows of one key dropped in one go; what is left comes next time */
+#define REPROPOSALS_MAX 8 /* further re-proposals keep their old rows, but are listed once */
+_Static_assert(REPROPOSALS_MAX + 3 <= NAMED_ROWS_NAMES_MAX, "superseded_rows follows them all");
 #define TRASH_KEY_BYTES (8 + BLOB_KEY_BYTES + 8)
 #define TRASH_BUDGET_MAX 256
-#define TRASH_AGAIN_MS_MIN 100  /* A chunk that is put back must not be due again at once. */
-#define HOUSEKEEP_RETRY_MS 1000 /* after a transient error: no memory, a full index */
+#define TRASH_AGAIN_MS_MIN 100 /* A chunk that is put back must not be due again at once. */
 
 /* ---- rows ---- */
 
@@ -33,19 +29,19 @@ static bool row_names_data(const struct row *row, const struct id128 *data_id) {
   return row_has_data(row) && id128_eq(&row->data_id, data_id);
 }
 
-static int trash_put(struct drive *d, const struct key_record *rec, struct slice blob_key,
+static int trash_put(struct drive *d, const struct key_ref *ref, struct slice blob_key,
                      uint64_t gen, uint64_t delay_ms_min) {
-  uint8_t key[TRASH_KEY_BYTES], buf[KEY_RECORD_BYTES_MAX];
+  uint8_t key[TRASH_KEY_BYTES], buf[KEY_REF_BYTES_MAX];
   uint64_t deadline = d->wall_ms() + MAX(d->trash_delay_ms, delay_ms_min);
   store_be64(key, deadline);
   memcpy(key + 8, blob_key.data, BLOB_KEY_BYTES);
   store_be64(key + 8 + BLOB_KEY_BYTES, gen);
   d->trash_due_ms = MIN(d->trash_due_ms, deadline);
-  return batch_put(d, STORE_TRASH, slice_of(key, sizeof key), key_record_encode(rec, buf));
+  return batch_put(d, STORE_TRASH, slice_of(key, sizeof key), key_ref_encode(ref, buf));
 }
 
 /* Moves this drive's chunks of the data, from STORE_BLOB or STORE_INLINE, to the trash. */
-static int trash_chunks(struct drive *d, enum store_table table, const struct key_record *rec,
+static int trash_chunks(struct drive *d, enum store_table table, const struct key_ref *ref,
                         const struct id128 *data_id) {
   struct store_cursor *c = NULL;
   struct slice k, v, id = slice_of(data_id->bytes, 16);
@@ -63,7 +59,7 @@ static int trash_chunks(struct drive *d, enum store_table table, const struct ke
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = 0;
   for (unsigned i = 0; i < count && err == 0; i++)
-    err = trash_put(d, rec, blob_key_slice(&found[i]), gens[i], 0);
+    err = trash_put(d, ref, blob_key_slice(&found[i]), gens[i], 0);
   return err;
 }
 
@@ -80,7 +76,7 @@ int drive_erase_row(struct drive *d, const struct index_key *row_key, const stru
   return err < 0 ? err : heal_clear(d, row_key, UINT32_MAX);
 }
 
-int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct key_record *rec,
+int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct key_ref *ref,
                    const struct version *ver, enum drop_reason reason) {
   struct store_txn *txn = d->batch.txn;
   struct index_key row_key, flag;
@@ -91,42 +87,51 @@ int drive_drop_row(struct drive *d, const struct index_key *prefix, const struct
   keys_flag(&row_key, &flag);
   int err = store_get(txn, STORE_ROWS, index_key_slice(&row_key), &v);
   if (err < 0) return batch_break(d, err);
-  err = row_decode(v, &rec->bucket, rec->key, &row);
+  err = row_decode(v, &ref->bucket, ref->key, &row);
   if (err < 0) return err; /* keep an unreadable row: its chunk is unknown */
   struct id128 data_id = row.data_id;
   bool has_data = row_has_data(&row);
   if (has_data && !MUTANT(TRASH_NAMED))
-    err = key_rows_name(txn, prefix, rec, ver, row_names_data, &data_id, &named);
+    err = key_rows_name(txn, prefix, ref, ver, row_names_data, &data_id, &named);
   if (err < 0) return batch_break(d, err);
-  enum parts_fate fate = reason == DROP_KILLED ? PARTS_KILLED : PARTS_OVER;
-  if (reason == DROP_DEAD) fate = PARTS_DEAD;
+  enum object_outcome outcome = reason == DROP_KILLED ? PARTS_KILLED : PARTS_OVER;
+  if (reason == DROP_DEAD) outcome = PARTS_DEAD;
   bool chosen = store_get(txn, STORE_ROWS, index_key_slice(&flag), &v) == 0;
-  if (reason == DROP_SUPERSEDED && !chosen) fate = PARTS_UNSURE;
+  if (reason == DROP_SUPERSEDED && !chosen) outcome = PARTS_UNSURE;
 
   err = drive_erase_row(d, &row_key, &row);
-  if (err == 0 && (chosen || MUTANT(USAGE_DROPS_UNFLAGGED))) err = usage_note(d, rec, &row, false);
-  if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_BLOB, rec, &data_id);
-  if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_INLINE, rec, &data_id);
+  if (err == 0 && (chosen || MUTANT(USAGE_DROPS_UNFLAGGED))) err = usage_note(d, ref, &row, false);
+  if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_BLOB, ref, &data_id);
+  if (err == 0 && has_data && !named) err = trash_chunks(d, STORE_INLINE, ref, &data_id);
   if (err == 0 && row.manifest_len && reason != DROP_BUCKET)
-    err = drive_parts_unnamed(d, prefix, rec, &row, fate);
+    err = drive_parts_unnamed(d, prefix, ref, &row, outcome);
+  return err;
+}
+
+int drive_remove_row(struct drive *d, const struct index_key *prefix, const struct key_ref *ref,
+                     const struct version *ver) {
+  struct index_key row_key;
+  keys_row(prefix, ver, &row_key);
+  int err = drive_drop_row(d, prefix, ref, ver, DROP_BUCKET);
+  if (err == ERR_CORRUPT && (err = usage_forget(d)) == 0) err = drive_erase_row(d, &row_key, NULL);
   return err;
 }
 
 /* A version that was proposed again and chosen at the higher stamp. */
-struct moved {
+struct reproposal {
   struct version at;
   struct id128 op_id;
-  bool keep, placed; /* placed: a chosen row exists at the original stamp */
+  bool keep, has_original; /* a chosen row exists at the original stamp */
 };
 
 /* A summary of the chosen rows seen so far, which decides whether a lower row is superseded. */
 struct superseded_by {
   bool null_chosen; /* a row without KEEP is chosen; it supersedes only such rows */
-  struct moved moved[DROP_MOVED_MAX];
-  unsigned moved_count;
+  struct reproposal reproposals[REPROPOSALS_MAX];
+  unsigned reproposal_count;
 };
 
-static bool is_placed(const struct row_peek *peek) {
+static bool is_original(const struct row_peek *peek) {
   struct version named = version_of_id(&peek->op_id);
   return version_cmp(&named, &peek->ver) == 0;
 }
@@ -135,11 +140,11 @@ static bool superseded_is(struct superseded_by *s, const struct row_peek *peek, 
   if (MUTANT(KEEP_DROPPED) && s->null_chosen) return peek->kind != ROW_KILLED;
   if (!peek->keep && s->null_chosen) return true;
   if (peek->kind == ROW_KILLED) return false;
-  for (unsigned i = 0; i < s->moved_count; i++) {
-    struct moved *m = &s->moved[i];
+  for (unsigned i = 0; i < s->reproposal_count; i++) {
+    struct reproposal *m = &s->reproposals[i];
     if (!id128_eq(&m->op_id, &peek->op_id)) continue;
-    m->placed = m->placed || (chosen && is_placed(peek));
-    return !peek->keep || !is_placed(peek);
+    m->has_original = m->has_original || (chosen && is_original(peek));
+    return !peek->keep || !is_original(peek);
   }
   return false;
 }
@@ -147,19 +152,19 @@ static bool superseded_is(struct superseded_by *s, const struct row_peek *peek, 
 static void superseded_note(struct superseded_by *s, const struct row_peek *peek,
                             struct named_rows *rows) {
   if (!peek->keep || MUTANT(KEEP_DROPPED)) s->null_chosen = true;
-  if (is_placed(peek) || s->moved_count == DROP_MOVED_MAX) return;
-  for (unsigned i = 0; i < s->moved_count; i++)
-    if (id128_eq(&s->moved[i].op_id, &peek->op_id)) return;
-  s->moved[s->moved_count++] =
-      (struct moved){.at = peek->ver, .op_id = peek->op_id, .keep = peek->keep};
+  if (is_original(peek) || s->reproposal_count == REPROPOSALS_MAX) return;
+  for (unsigned i = 0; i < s->reproposal_count; i++)
+    if (id128_eq(&s->reproposals[i].op_id, &peek->op_id)) return;
+  s->reproposals[s->reproposal_count++] =
+      (struct reproposal){.at = peek->ver, .op_id = peek->op_id, .keep = peek->keep};
   named_rows_add(rows, peek->op_id);
-  if (s->moved_count == DROP_MOVED_MAX) named_rows_remove(rows, ALIAS_MOVED);
+  if (s->reproposal_count == REPROPOSALS_MAX) named_rows_remove(rows, ALIAS_MOVED);
 }
 
 /* Collects superseded rows in table order, and sets *ret_more if some did not fit. Unreadable rows
  * are kept. */
 static int superseded_rows(struct store_txn *txn, const struct index_key *prefix,
-                           const struct key_record *rec, struct version vers[DROP_ROWS_MAX],
+                           const struct key_ref *ref, struct version vers[DROP_ROWS_MAX],
                            unsigned *ret_count, bool *ret_more, struct superseded_by *by) {
   struct named_rows it;
   struct key_row at;
@@ -170,7 +175,7 @@ static int superseded_rows(struct store_txn *txn, const struct index_key *prefix
   named_rows_add(&it, ALIAS_MOVED);
   while (err == 0 && (err = named_rows_next(&it, &at)) > 0) {
     err = 0;
-    if (row_peek_sound(at.value, &rec->bucket, rec->key, &peek) < 0) continue;
+    if (row_peek_sound(at.value, &ref->bucket, ref->key, &peek) < 0) continue;
     bool goes = superseded_is(by, &peek, at.chosen);
     if (goes && count == DROP_ROWS_MAX) {
       *ret_more = true;
@@ -186,8 +191,8 @@ static int superseded_rows(struct store_txn *txn, const struct index_key *prefix
 
 /* Ensures a chosen row at the version's original stamp: the existing row, or a copy of the later
  * proposal. */
-static int place_moved(struct drive *d, const struct index_key *prefix,
-                       const struct key_record *rec, const struct moved *m) {
+static int original_ensure(struct drive *d, const struct index_key *prefix,
+                           const struct key_ref *ref, const struct reproposal *m) {
   struct version named = version_of_id(&m->op_id);
   struct index_key to, from;
   struct slice v;
@@ -197,40 +202,41 @@ static int place_moved(struct drive *d, const struct index_key *prefix,
   keys_row(prefix, &named, &to);
   keys_row(prefix, &m->at, &from);
   int err = store_get(d->batch.txn, STORE_ROWS, index_key_slice(&to), &v);
-  if (err == 0) return drive_choose(d, prefix, rec, &named, 0);
+  if (err == 0) return drive_choose(d, prefix, ref, &named, 0);
   if (err == ERR_NOT_FOUND) err = store_get(d->batch.txn, STORE_ROWS, index_key_slice(&from), &v);
   if (err < 0) return batch_break(d, err);
-  err = row_decode(v, &rec->bucket, rec->key, &row);
+  err = row_decode(v, &ref->bucket, ref->key, &row);
   if (err < 0) return err;
   row.ver = named;
-  err = row_encode(&row, NULL, 0, &rec->bucket, rec->key, &bytes, &len);
+  err = row_encode(&row, NULL, 0, &ref->bucket, ref->key, &bytes, &len);
   if (err < 0) return err;
   err = batch_put(d, STORE_ROWS, index_key_slice(&to), slice_of(bytes, len));
-  if (err == 0) err = aliases_add(d, &to, rec, &row);
+  if (err == 0) err = aliases_add(d, &to, ref, &row);
   free(bytes);
   if (err < 0) return err;
   d->batch.counters.rows++;
   d->batch.counters_changed = true;
-  return drive_choose(d, prefix, rec, &named, 0);
+  return drive_choose(d, prefix, ref, &named, 0);
 }
 
 /* Processes one entry of STORE_DROP. */
-static int drop_key(struct drive *d, const struct index_key *prefix, const struct key_record *rec) {
+static int drop_key(struct drive *d, const struct index_key *prefix, const struct key_ref *ref) {
   struct version vers[DROP_ROWS_MAX];
   struct superseded_by by = {0};
   unsigned count;
   bool more;
-  if (rec->key.len == 0) return batch_del(d, STORE_DROP, index_key_slice(prefix));
-  if (space_of(&rec->bucket) == SPACE_PARTS && rec->key.len == PARTS_PREFIX_LEN)
-    return drive_drop_parts(d, prefix, rec);
-  int err = superseded_rows(d->batch.txn, prefix, rec, vers, &count, &more, &by);
+  if (ref->key.len == 0) return batch_del(d, STORE_DROP, index_key_slice(prefix));
+  if (space_of(&ref->bucket) == SPACE_PARTS && ref->key.len == PARTS_PREFIX_LEN)
+    return drive_drop_parts(d, prefix, ref);
+  int err = superseded_rows(d->batch.txn, prefix, ref, vers, &count, &more, &by);
   if (err < 0) return err;
   for (unsigned i = 0; i < count && err == 0; i++) {
-    err = drive_drop_row(d, prefix, rec, &vers[i], DROP_SUPERSEDED);
+    err = drive_drop_row(d, prefix, ref, &vers[i], DROP_SUPERSEDED);
     if (err == ERR_CORRUPT && d->batch.err == 0) err = 0; /* left for the scrub to find */
   }
-  for (unsigned i = 0; i < by.moved_count && err == 0 && !more; i++) {
-    if (by.moved[i].keep && !by.moved[i].placed) err = place_moved(d, prefix, rec, &by.moved[i]);
+  for (unsigned i = 0; i < by.reproposal_count && err == 0 && !more; i++) {
+    if (by.reproposals[i].keep && !by.reproposals[i].has_original)
+      err = original_ensure(d, prefix, ref, &by.reproposals[i]);
     if (err == ERR_CORRUPT && d->batch.err == 0) err = 0;
   }
   if (err == 0 && !more) err = batch_del(d, STORE_DROP, index_key_slice(prefix));
@@ -241,25 +247,25 @@ static int drop_key(struct drive *d, const struct index_key *prefix, const struc
 /* Copies the first queue entry at or after *at, because processing it changes the table. An
  * unreadable record has an empty key; the caller must delete it, or it would block the queue. */
 static int queue_next(struct drive *d, enum store_table table, struct index_key *at,
-                      struct key_record *ret_rec, uint8_t key[KEY_BYTES_MAX]) {
+                      struct key_ref *ret_ref, uint8_t key[KEY_BYTES_MAX]) {
   struct slice v;
   int err = keys_seek(d->batch.txn, table, at, &v);
   if (err != 0) return err;
-  if (key_record_decode(v, ret_rec) < 0) ret_rec->key = (struct slice){0};
-  if (ret_rec->key.len) memcpy(key, ret_rec->key.data, ret_rec->key.len);
-  ret_rec->key.data = key;
+  if (key_ref_decode(v, ret_ref) < 0) ret_ref->key = (struct slice){0};
+  if (ret_ref->key.len) memcpy(key, ret_ref->key.data, ret_ref->key.len);
+  ret_ref->key.data = key;
   return 0;
 }
 
 int drive_drop_superseded(struct drive *d, unsigned budget) {
   struct index_key at = {0};
-  struct key_record rec;
+  struct key_ref ref;
   uint8_t key[KEY_BYTES_MAX];
   unsigned done = 0;
   for (; done < budget; done++) {
-    int err = queue_next(d, STORE_DROP, &at, &rec, key);
+    int err = queue_next(d, STORE_DROP, &at, &ref, key);
     if (err == ERR_NOT_FOUND) break;
-    if (err == 0) err = drop_key(d, &at, &rec);
+    if (err == 0) err = drop_key(d, &at, &ref);
     if (err < 0) return err;
     at.bytes[at.len++] = 0; /* move on, even if the key has rows left to drop */
   }
@@ -283,29 +289,29 @@ static bool trash_is_read(struct drive *d, const struct chunk_name *name) {
 }
 
 /* Takes one due entry out of the trash, and with it the chunk unless it is named again. */
-static int trash_entry(struct trash_run *t, struct slice k, const struct key_record *rec) {
+static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref *ref) {
   struct drive *d = t->d;
-  if (k.len != TRASH_KEY_BYTES || rec->key.len == 0) return batch_del(d, STORE_TRASH, k);
+  if (k.len != TRASH_KEY_BYTES || ref->key.len == 0) return batch_del(d, STORE_TRASH, k);
   struct chunk_name name = {.index = k.data[8 + 16], .gen = load_be64(k.data + 8 + BLOB_KEY_BYTES)};
   struct slice blob_key = slice_of(k.data + 8, BLOB_KEY_BYTES);
   struct index_key prefix;
   bool named = false;
   memcpy(name.data_id.bytes, k.data + 8, 16);
-  int err = keys_find(d->batch.txn, &rec->bucket, rec->key, &prefix);
+  int err = keys_find(d->batch.txn, &ref->bucket, ref->key, &prefix);
   if (err == 0 && !MUTANT(TRASH_NAMED))
-    err = key_rows_name(d->batch.txn, &prefix, rec, NULL, row_names_data, &name.data_id, &named);
+    err = key_rows_name(d->batch.txn, &prefix, ref, NULL, row_names_data, &name.data_id, &named);
   if (err < 0 && err != ERR_NOT_FOUND) return batch_break(d, err);
   err = batch_del(d, STORE_TRASH, k);
   if (err < 0 || named) return err;
-  if (!t->full && parts_are_read(d, rec))
-    return trash_put(d, rec, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
+  if (!t->full && parts_are_read(d, ref))
+    return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
   if (name.gen == 0) return batch_del(d, STORE_INLINE, blob_key);
   struct chunk_name now = {0};
   err = blob_get(d->batch.txn, &name.data_id, name.index, &now);
   if (err == ERR_NOT_FOUND || (err == 0 && now.gen != name.gen)) return 0;
   if (err < 0 && err != ERR_CORRUPT) return err;
   if (!t->full && trash_is_read(d, &name))
-    return trash_put(d, rec, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
+    return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
   return blob_drop(d, &name.data_id, name.index);
 }
 
@@ -313,12 +319,12 @@ static void trash_run(void *arg) {
   struct trash_run *t = arg;
   struct drive *d = t->d;
   uint8_t key[KEY_BYTES_MAX];
-  struct key_record rec = {0};
+  struct key_ref ref = {0};
   t->full = drive_below_reserve(d);
   t->next_due_ms = UINT64_MAX;
   while (d->batch.err == 0) {
     struct index_key at = {0};
-    int err = queue_next(d, STORE_TRASH, &at, &rec, key);
+    int err = queue_next(d, STORE_TRASH, &at, &ref, key);
     if (err == ERR_NOT_FOUND) break;
     if (err < 0) {
       batch_break(d, err);
@@ -329,37 +335,14 @@ static void trash_run(void *arg) {
       t->next_due_ms = deadline;
       break;
     }
-    err = trash_entry(t, index_key_slice(&at), &rec);
+    err = trash_entry(t, index_key_slice(&at), &ref);
     if (err < 0) batch_break(d, err);
     t->count++;
   }
 }
 
-bool drive_housekeep_is_wished(struct drive *d) {
-  return atomic_load(&d->alias_wish);
-}
-
-static uint64_t housekeep_delay(struct drive *d) {
-  if (drive_housekeep_is_wished(d)) return 0;
-  if (d->drops_waiting || (!d->usage_rests && d->life.level >= LEVEL_REPAIR)) return 0;
-  if (d->trash_due_ms == UINT64_MAX) return UINT64_MAX;
-  if (drive_below_reserve(d)) return 0;
-  uint64_t now = d->wall_ms();
-  return d->trash_due_ms > now ? d->trash_due_ms - now : 0;
-}
-
-uint64_t drive_housekeep(struct drive *d, unsigned budget) {
-  free(TAKE(d->segment.aligned));
-  if (drive_failed(d)) return UINT64_MAX;
-  uint64_t delay = housekeep_delay(d);
-  if (delay > 0) return delay;
+uint64_t trash_collect(struct drive *d, unsigned budget) {
   struct trash_run t = {.d = d, .budget = MIN(MAX(budget, 1u), TRASH_BUDGET_MAX)};
-  int err = drive_batch_begin(d); /* also drops superseded rows */
-  if (err == 0) {
-    (void)drive_guarded(d, trash_run, &t);
-    err = drive_batch_commit(d);
-  }
-  if (err < 0) return drive_failed(d) ? UINT64_MAX : HOUSEKEEP_RETRY_MS;
-  d->trash_due_ms = t.next_due_ms;
-  return housekeep_delay(d);
+  (void)drive_guarded(d, trash_run, &t);
+  return t.next_due_ms;
 }

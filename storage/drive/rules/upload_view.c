@@ -2,9 +2,8 @@
  *
  * The register's tombstone goes first. From then on the fence refuses parts and objects of the
  * upload, so its end and its traces can go too. */
-#include "config/base/err.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/maintain/maintain.h"
+#include "storage/drive/rules/rules.h"
 
 /* Sets *ret_any if `counts` is true of a row whose key has this prefix and length. An unreadable
  * row counts, and so does every row if `counts` is NULL. */
@@ -26,7 +25,7 @@ static int rows_any(struct store_txn *txn, const struct id128 *space, struct sli
   return err == ERR_NOT_FOUND ? 0 : err;
 }
 
-int parts_any(struct store_txn *txn, const struct key_record *parts, bool *ret_any) {
+int parts_any(struct store_txn *txn, const struct key_ref *parts, bool *ret_any) {
   return rows_any(txn, &parts->bucket, parts->key, PART_KEY_LEN, NULL, ret_any);
 }
 
@@ -38,13 +37,13 @@ static bool register_is_claimed(const struct row *row) {
   return !slice_eq(row->etag, SLICE_LIT(UPLOAD_OPEN));
 }
 
-int uploads_completing(struct store_txn *txn, const struct key_record *rec, bool *ret_any) {
-  struct id128 uploads = space_uuid(&rec->bucket, SPACE_UPLOADS), any = {{0}};
+int uploads_completing(struct store_txn *txn, const struct key_ref *ref, bool *ret_any) {
+  struct id128 uploads = space_uuid(&ref->bucket, SPACE_UPLOADS), any = {{0}};
   uint8_t key[KEY_BYTES_MAX];
   *ret_any = false;
-  if (space_of(&rec->bucket) != SPACE_OBJECTS || rec->key.len > OBJECT_KEY_BYTES_MAX) return 0;
-  size_t len = upload_key(rec->key, &any, key);
-  return rows_any(txn, &uploads, slice_of(key, rec->key.len + 1), len, register_is_claimed,
+  if (space_of(&ref->bucket) != SPACE_OBJECTS || ref->key.len > OBJECT_KEY_BYTES_MAX) return 0;
+  size_t len = upload_key(ref->key, &any, key);
+  return rows_any(txn, &uploads, slice_of(key, ref->key.len + 1), len, register_is_claimed,
                   ret_any);
 }
 
@@ -107,7 +106,7 @@ static int view_object(struct store_txn *txn, struct upload_view *u) {
   return err < 0 ? err : undecided_any(txn, &prefix, &u->undecided);
 }
 
-int upload_view(struct store_txn *txn, const struct key_record *reg, struct upload_view *u) {
+int upload_view(struct store_txn *txn, const struct key_ref *reg, struct upload_view *u) {
   uint8_t key[PARTS_PREFIX_LEN];
   struct version record = {0};
   *u = (struct upload_view){.object = *reg};
@@ -117,7 +116,7 @@ int upload_view(struct store_txn *txn, const struct key_record *reg, struct uplo
   if (err == 0) err = rows_any(txn, &reg->bucket, reg->key, reg->key.len, NULL, &u->has_register);
   if (err < 0) return err;
 
-  struct key_record parts = parts_record(reg, &u->upload, key);
+  struct key_ref parts = parts_ref(reg, &u->upload, key);
   err = keys_find(txn, &parts.bucket, parts.key, &u->prefix);
   if (err == 0) err = promised_get(txn, &u->prefix, &record);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
@@ -127,10 +126,10 @@ int upload_view(struct store_txn *txn, const struct key_record *reg, struct uplo
   return parts_any(txn, &parts, &u->has_parts);
 }
 
-int drive_register_purged(struct drive *d, const struct key_record *rec) {
+int drive_register_purged(struct drive *d, const struct key_ref *ref) {
   struct upload_view u;
-  if (space_of(&rec->bucket) != SPACE_UPLOADS) return 0;
-  int err = upload_view(d->batch.txn, rec, &u);
+  if (space_of(&ref->bucket) != SPACE_UPLOADS) return 0;
+  int err = upload_view(d->batch.txn, ref, &u);
   if (err < 0 || (u.named && !u.undecided && !u.has_record)) return err;
   return purge_note_upload(d, &u.object, &u.upload);
 }

@@ -238,21 +238,21 @@ Test(chunk, trash_keeps_a_file_until_its_deadline_and_over_a_restart) {
   cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
   cr_assert_eq(bed_accept_staged(&bed, &next).err, 0);
   bed_commit(&bed, "big", 20, 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 2);
   cr_assert_eq(bed_fetch(&bed, &big), 0, "a GET that read the old row goes on");
-  cr_assert_eq(drive_housekeep(bed.drive, 10), BED_TRASH_MS);
+  cr_assert_eq(drive_gc(bed.drive, 10), BED_TRASH_MS);
   bed_reopen(&bed);
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.orphans_swept, 0);
   cr_assert_eq(stats.trash_waiting, 1);
   cr_assert_eq(bed_files(&bed), 2);
   atomic_fetch_add(&bed_now_ms, BED_TRASH_MS);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 1);
   cr_assert_eq(bed_fetch(&bed, &big), ERR_NO_CHUNK);
   cr_assert_eq(bed_fetch(&bed, &next), 0);
-  cr_assert_eq(drive_housekeep(bed.drive, 10), UINT64_MAX);
+  cr_assert_eq(drive_gc(bed.drive, 10), UINT64_MAX);
   bed_object_free(&next);
 }
 
@@ -262,16 +262,16 @@ Test(chunk, trash_waits_for_a_get_that_still_reads_it) {
   cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
   cr_assert_eq(bed_accept_staged(&bed, &next).err, 0);
   bed_commit(&bed, "big", 20, 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   for (int i = 0; i < 3; i++) { /* a slow client: three times the delay */
     atomic_fetch_add(&bed_now_ms, BED_TRASH_MS - 1);
     cr_assert_eq(bed_fetch(&bed, &big), 0, "turn %d", i);
     atomic_fetch_add(&bed_now_ms, 1);
-    bed_housekeep(&bed);
+    bed_gc(&bed);
     cr_assert_eq(bed_files(&bed), 2, "turn %d", i);
   }
   atomic_fetch_add(&bed_now_ms, BED_TRASH_MS);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 1);
   cr_assert_eq(bed_fetch(&bed, &big), ERR_NO_CHUNK);
   bed_object_free(&next);
@@ -287,10 +287,10 @@ Test(chunk, trash_that_is_being_read_lets_the_drive_rest_without_a_delay_too) {
   atomic_fetch_sub(&bed_now_ms, 5); /* The clock steps back. */
   bed_commit(&bed, "big", 20, 0);
   uint64_t rest_ms = 0;
-  for (int i = 0; i < 10 && !rest_ms; i++) rest_ms = drive_housekeep(bed.drive, 10);
+  for (int i = 0; i < 10 && !rest_ms; i++) rest_ms = drive_gc(bed.drive, 10);
   cr_assert(rest_ms > 0 && bed_files(&bed) == 2);
   atomic_fetch_add(&bed_now_ms, rest_ms);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 1);
   bed_object_free(&next);
 }
@@ -303,7 +303,7 @@ Test(chunk, below_the_reserve_trash_goes_at_once) {
   bed_commit(&bed, "big", 20, 0);
   bed.opt.reserve_bytes = UINT64_MAX - 1;
   bed_reopen(&bed);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 1);
   cr_assert_eq(bed_fetch(&bed, &next), 0);
   bed_object_free(&next);

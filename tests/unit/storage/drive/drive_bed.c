@@ -82,7 +82,6 @@ void bed_dir(struct bed *b) {
   b->opt = (struct drive_options){.path = b->path,
                                   .index_map_bytes = BED_MAP_BYTES,
                                   .reserve_bytes = 1,
-                                  .inline_max_bytes = 16384,
                                   .trash_delay_ms = BED_TRASH_MS,
                                   .wall_ms = bed_wall};
 }
@@ -257,8 +256,8 @@ struct peer_reply bed_promise(struct bed *b, const char *key, uint64_t ver) {
   return bed_apply(b, &req);
 }
 
-void bed_housekeep(struct bed *b) {
-  for (unsigned i = 0; i < 100 && drive_housekeep(b->drive, 256) == 0; i++) continue;
+void bed_gc(struct bed *b) {
+  for (unsigned i = 0; i < 100 && drive_gc(b->drive, 256) == 0; i++) continue;
 }
 
 int bed_read(struct bed *b, const char *key, bool wants_inline, struct peer_rows *ret_rows,

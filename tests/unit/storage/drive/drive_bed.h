@@ -4,7 +4,7 @@
 #define KOFN_TESTS_UNIT_STORAGE_DRIVE_DRIVE_BED_H
 
 #include "codec/stripe.h"
-#include "storage/drive/index/index.h"
+#include "storage/drive/internal.h"
 #include "storage/drive/lanes.h"
 
 #define BED_MAP_BYTES (64ull << 20)
@@ -72,7 +72,7 @@ int bed_stage(struct bed *b, const struct bed_object *o); /* all units, 16 at a 
 struct peer_reply bed_accept_staged(struct bed *b, const struct bed_object *o);
 void bed_commit(struct bed *b, const char *key, uint64_t ver, uint32_t missing);
 struct peer_reply bed_promise(struct bed *b, const char *key, uint64_t ver);
-void bed_housekeep(struct bed *b);
+void bed_gc(struct bed *b);
 /* Decoded; views stand in *body, which the caller frees. */
 int bed_read(struct bed *b, const char *key, bool wants_inline, struct peer_rows *ret_rows,
              uint8_t **ret_body);

@@ -143,7 +143,7 @@ Test(fault, any_failed_write_or_sync_is_the_end) {
       cr_assert_eq(bed_accept_staged(&bed, &o).err, ERR_DRIVE_FAILED);
       cr_assert_eq(bed_fetch(&bed, &before), ERR_DRIVE_FAILED, "no vote, no data");
       cr_assert_eq(calls, calls_then, "nothing is tried again");
-      cr_assert_eq(drive_housekeep(bed.drive, 1), UINT64_MAX);
+      cr_assert_eq(drive_gc(bed.drive, 1), UINT64_MAX);
     }
     faulty_remove();
     bed_reopen(&bed);
@@ -276,7 +276,7 @@ Test(fault, a_small_index_refuses_data_before_it_is_full) {
     bed_object_free(&tomb);
   }
   atomic_fetch_add(&bed_now_ms, BED_TRASH_MS + 1);
-  bed_housekeep(&small);
+  bed_gc(&small);
   container_of(small.drive->store, struct store_files, store)->space_at_ms = 0;
   struct bed_object o;
   bed_object(&o, "again", ROW_PUT, 10, 60000, 1, 1);

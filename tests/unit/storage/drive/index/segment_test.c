@@ -163,9 +163,9 @@ static void erase(unsigned from, unsigned to) {
     promised[i] = false;
   }
   if (drive_batch_commit(bed.drive) < 0) return;
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   atomic_fetch_add(&bed_now_ms, 2 * BED_TRASH_MS);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
 }
 
 /* Begins a segment, runs over its end, replaces an entry, makes a hole and empties the segment. */

@@ -64,7 +64,7 @@ static void setup(void) {
   cr_assert_eq(drive_batch_begin(bed.drive), 0);
   for (unsigned i = 0; i < KEYS; i++) key_write(i, 1 + i);
   cr_assert_eq(drive_batch_commit(bed.drive), 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(bed_apply(&bed, &level).err, 0);
   cr_assert(!counted(unused));
 }
@@ -76,7 +76,7 @@ TestSuite(usage, .init = setup, .fini = teardown);
 
 static void check_exact(void) {
   struct usage have[2], want[2] = {{0}};
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert(counted(have));
   for (unsigned i = 0; i < KEYS; i++)
     if (sizes[i])

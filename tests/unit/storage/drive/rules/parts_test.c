@@ -96,7 +96,7 @@ static unsigned parts_left_of(const struct id128 *of) {
 }
 
 static unsigned parts_left(void) {
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   return parts_left_of(&upload);
 }
 
@@ -204,7 +204,7 @@ Test(parts, an_aborted_upload_lets_them_go) {
 
   cr_assert(part_has_chunk(1, 1), "trash waits for readers");
   atomic_store(&bed_now_ms, BED_NOW_MS + 2 * BED_TRASH_MS);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert(!part_has_chunk(1, 1) && !part_has_chunk(2, 1) && !part_has_chunk(2, 2));
   cr_assert(part_has_chunk(4, 1) && part_has_chunk(5, 1));
   cr_assert_eq(parts_left_of(&before), 1);
@@ -226,11 +226,11 @@ Test(parts, trash_waits_for_a_get_that_will_come_to_them) {
     atomic_fetch_add(&bed_now_ms, BED_TRASH_MS - 1000);
     cr_assert_eq(bed_fetch_for(&bed, &first, slice_of(upload.bytes, 16)), 0, "turn %d", i);
     atomic_fetch_add(&bed_now_ms, 1000);
-    bed_housekeep(&bed);
+    bed_gc(&bed);
   }
   cr_assert(part_has_chunk(2, 1) && part_has_chunk(3, 1));
   atomic_fetch_add(&bed_now_ms, 2 * BED_TRASH_MS);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert(!part_has_chunk(2, 1) && !part_has_chunk(3, 1));
   bed_object_free(&first);
   bed_object_free(&tomb);
@@ -436,7 +436,7 @@ static bool has_trace(void) {
   parts_prefix(PARTITION, &upload, prefix);
   req.bucket = bucket_of(SPACE_PARTS);
   req.key = slice_of(prefix, sizeof prefix);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   drive_read(bed.drive, &req, &reply);
   cr_assert_eq(reply.err, 0);
   cr_assert_eq(peer_rows_decode(slice_of(reply.body, reply.body_len), &req.bucket, req.key, &rows),
@@ -494,7 +494,7 @@ Test(parts, a_large_drop_goes_on_after_a_restart) {
   bed_reopen(&bed);
   cr_assert_eq(parts_left_of(&upload), left);
   cr_assert_eq(parts_left(), 0);
-  cr_assert_neq(drive_housekeep(bed.drive, 256), 0, "there is an end to it");
+  cr_assert_neq(drive_gc(bed.drive, 256), 0, "there is an end to it");
 }
 
 /* More rows of one part than a page has cannot be read: what is behind them goes all the same. */
@@ -516,7 +516,7 @@ Test(parts, unreadable_rows_do_not_hold_up_the_others) {
   cr_assert_eq(drive_batch_commit(bed.drive), 0);
   put_register(ROW_TOMB, 80, NULL);
   cr_assert_eq(parts_left(), 1, "the part that cannot be read");
-  cr_assert_neq(drive_housekeep(bed.drive, 256), 0, "there is an end to it");
+  cr_assert_neq(drive_gc(bed.drive, 256), 0, "there is an end to it");
 }
 
 /* Opening sweeps files that no row names: parts and manifests are named. */
@@ -542,7 +542,7 @@ Test(parts, a_restart_sweeps_neither_parts_nor_manifests) {
   choose_object(ROW_TOMB, 9, 9);
   cr_assert_eq(parts_left(), 0);
   atomic_store(&bed_now_ms, BED_NOW_MS + 2 * BED_TRASH_MS);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(bed_files(&bed), 0);
   bed_object_free(&manifest);
   for (unsigned i = 0; i < 3; i++) bed_object_free(&parts[i]);

@@ -403,7 +403,7 @@ Test(rules, heal_queue_merges_survives_and_goes_with_the_row) {
   cr_assert_eq(e[0].partition, 77);
   cr_assert_eq(accept_put("k", 20, 100, 3, 3).err, 0);
   bed_commit(&bed, "k", 20, 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(keys_page(PEER_HEAL_LIST, 0, e, 8, 1), 0);
 }
 
@@ -421,7 +421,7 @@ Test(rules, undecided_lists_what_waits_long_enough) {
   bed_reopen(&bed);
   /* Of a key's two rows the newer speaks; of k05 the older is left until it is dropped. */
   cr_assert_eq(keys_page(PEER_UNDECIDED, 5000, e, 64, 20), 20);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   cr_assert_eq(keys_page(PEER_UNDECIDED, 5000, e, 64, 20), 19);
   expect_ver(&e[0].ver, 11);
   cr_assert_eq(keys_page(PEER_UNDECIDED, 0, e, 64, 7), 19);
@@ -458,7 +458,7 @@ Test(rules, superseded_rows_go_after_the_flag_is_durable) {
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.rows, 2);
   bed_reopen(&bed); /* the work is not forgotten */
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.rows, 1);
   cr_assert_eq(stats.undecided, 0);
@@ -531,9 +531,9 @@ Test(rules, a_blob_that_another_row_names_stays) {
   req.unit_count = 0;
   cr_assert_eq(bed_apply(&bed, &req).err, 0, "the chunk stands here already");
   bed_commit(&bed, "k", 20, 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   atomic_fetch_add(&bed_now_ms, BED_TRASH_MS + 1);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   expect_rows("k", VERS(20), 0);
   cr_assert_eq(bed_fetch(&bed, &b), 0);
   struct drive_stats stats;
@@ -560,7 +560,7 @@ Test(rules, an_accept_takes_its_blob_out_of_the_trash) {
   req.unit_count = 0;
   cr_assert_eq(bed_apply(&bed, &req).err, 0);
   atomic_fetch_add(&bed_now_ms, BED_TRASH_MS + 1);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.trash_waiting, 0);
   cr_assert_eq(bed_fetch(&bed, &b), 0);
@@ -628,11 +628,11 @@ Test(rules, a_superseded_row_that_cannot_be_read_keeps_its_chunk) {
   cr_assert_eq(accept_put("k", 20, 100, 2, 2).err, 0);
   spoil_row("k", 10);
   bed_commit(&bed, "k", 20, 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   drive_stats_get(bed.drive, &stats);
   cr_assert_eq(stats.rows, 2);
   cr_assert_eq(stats.trash_waiting, 0);
-  cr_assert_eq(drive_housekeep(bed.drive, 1), UINT64_MAX, "and is not tried for ever");
+  cr_assert_eq(drive_gc(bed.drive, 1), UINT64_MAX, "and is not tried for ever");
   expect_rows("k", VERS(20), 0);
 }
 

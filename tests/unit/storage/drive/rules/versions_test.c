@@ -79,7 +79,7 @@ static const char *stored(void) {
   struct peer_list pages;
   struct peer_list_entry e;
   size_t at = 0;
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   req.list.versions = true;
   req.list.limit = 100;
   drive_read(bed.drive, &req, &reply);
@@ -299,7 +299,7 @@ static void expect_op(uint64_t op, unsigned rows_want, uint64_t ver, unsigned ki
 Test(versions, read_finds_a_version_wherever_it_stands) {
   put(0, 10);
   for (unsigned i = 2; i < 20; i++) put(KEEP, i * 10);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   for (unsigned i = 2; i < 20; i++) expect_op(i * 10, 1, i * 10, 0);
   expect_op(0, 1, 10, 0);
   expect_op(25, 0, 0, 0);
@@ -461,16 +461,16 @@ static void put_amended(uint64_t op) {
 
 /* Counts the index entries that it takes to read, propose again, kill and free old versions. */
 static unsigned steps_for(uint64_t op, uint64_t top) {
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   const struct store_ops *real = steps_begin();
   cr_assert_eq(read_op_err(op), 0);
   cr_assert_eq(read_op_err(0), 0);
   cr_assert_eq(accept_as(ROW_PUT, KEEP, top, op, 0).err, 0);
   bed_commit(&bed, "k", top, 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   kill_version(op);
   atomic_fetch_add(&bed_now_ms, 2 * BED_TRASH_MS);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   bed.drive->store->ops = real;
   cr_assert(!has_chunk(op));
   return steps;
@@ -523,7 +523,7 @@ Test(versions, a_long_read_gives_an_old_key_its_aliases) {
   cr_assert_eq(bed.drive->store->ops->clear(txn, STORE_ALIAS), 0);
   cr_assert_eq(store_commit(txn), 0);
   cr_assert_eq(read_op_err(1), 0);
-  bed_housekeep(&bed);
+  bed_gc(&bed);
   const struct store_ops *real = steps_begin();
   cr_assert_eq(read_op_err(1), 0);
   bed.drive->store->ops = real;

@@ -1,0 +1,97 @@
+/* health.c: takes a drive out of service, and says whether it has room left.
+ *
+ * An error that indicates a broken disk fails the drive, and every later operation returns
+ * ERR_DRIVE_FAILED. The drive retries nothing, because the state of the disk is unknown after a
+ * failed sync. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "storage/drive/index/index.h"
+#include "storage/protocol/wire/wire.h"
+
+#define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
+#define RESERVE_PART 100      /* the default reserve: 1 % of the file system, */
+#define RESERVE_BYTES_MIN (1ull << 30) /* at least 1 GiB, */
+#define RESERVE_QUOTA_PART 4           /* and at most a quarter of a quota */
+
+void drive_dismiss(struct drive *d, const char *why) {
+  pthread_mutex_lock(&d->failure_mutex);
+  if (!atomic_load(&d->failed)) {
+    snprintf(d->failure, sizeof d->failure, "%s", why);
+    atomic_store(&d->failed, true);
+  }
+  pthread_mutex_unlock(&d->failure_mutex);
+}
+
+int drive_fail(struct drive *d, const char *what, int err) {
+  char why[sizeof d->failure];
+  snprintf(why, sizeof why, "%s: %s (%s)", what, err_words(err), err_name(err));
+  drive_dismiss(d, why);
+  return ERR_DRIVE_FAILED;
+}
+
+bool drive_failed(const struct drive *d) {
+  return atomic_load(&d->failed);
+}
+
+const char *drive_failure(const struct drive *d) {
+  return atomic_load(&d->failed) ? d->failure : "";
+}
+
+int drive_guarded(struct drive *d, void (*fn)(void *arg), void *arg) {
+  int err = d->store->ops->guarded(d->store, fn, arg);
+  if (err == 0) return 0;
+  atomic_store(&d->faulted, true);
+  return drive_fail(d, "reading the index's map", err);
+}
+
+int drive_store_err(struct drive *d, const char *what, int err) {
+  switch (err) {
+    case STORE_OVERWRITTEN:
+      drive_dismiss(d, "another program has overwritten `index/data.mdb`");
+      return ERR_DRIVE_FAILED;
+    case ERR_NOT_FOUND:
+    case ERR_NO_SPACE:
+    case ERR_CORRUPT:
+    case -EMFILE:
+    case -ENFILE:
+    case -ENOMEM:
+      return err;
+    case -ENOSPC:
+    case -EDQUOT:
+      return ERR_NO_SPACE;
+    default:
+      return err >= 0 ? err : drive_fail(d, what, err);
+  }
+}
+
+uint64_t drive_reserve(const struct drive *d, const struct store_space *space) {
+  if (d->reserve_bytes != UINT64_MAX) return d->reserve_bytes;
+  uint64_t bytes = MAX(space->total_bytes / RESERVE_PART, RESERVE_BYTES_MIN);
+  return space->has_quota ? MIN(bytes, space->total_bytes / RESERVE_QUOTA_PART) : bytes;
+}
+
+bool drive_below_reserve(struct drive *d) {
+  struct store_space space;
+  if (d->store->ops->space(d->store, &space) < 0) return true;
+  return space.lacks_inodes || space.free_bytes < drive_reserve(d, &space);
+}
+
+static bool index_has_less(struct drive *d, unsigned part) {
+  struct store_space space;
+  if (d->store->ops->space(d->store, &space) < 0) return true;
+  return space.index_free_bytes < space.index_total_bytes / part;
+}
+
+bool drive_index_full(struct drive *d) {
+  return index_has_less(d, INDEX_RESERVE_PART);
+}
+
+bool drive_index_full_for_heal(struct drive *d) {
+  return index_has_less(d, 2 * INDEX_RESERVE_PART);
+}
+
+void drive_note_load(struct drive *d, const struct peer_request *req) {
+  if ((peer_verb_traits(req->verb) & VERB_CLIENT) && req->origin == ORIGIN_CLIENT)
+    atomic_fetch_add_explicit(&d->stats.client_ops, 1, memory_order_relaxed);
+}

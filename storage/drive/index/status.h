@@ -1,0 +1,43 @@
+/* status.h: which drive this is, and whether it serves and votes. This is the part of drive.h that
+ * the drive's own rooms use too. */
+#ifndef KOFN_STORAGE_DRIVE_INDEX_STATUS_H
+#define KOFN_STORAGE_DRIVE_INDEX_STATUS_H
+
+#include "codec/sum/digest.h"
+#include "storage/protocol/maintain.h"
+#include "storage/protocol/peer.h"
+
+struct drive;
+
+/* The identity from drive.id and the sys table. The struct contains its strings. */
+struct drive_identity {
+  struct id128 drive_id, cluster_id;
+  char cluster_name[CONFIG_NAME_BYTES_MAX + 1];
+  char host_id[CONFIG_NAME_BYTES_MAX + 1];
+  char drive_name[CONFIG_PATH_BYTES_MAX + 1]; /* stable name "host/drive" */
+  uint32_t epoch;
+  uint8_t map_digest[SHA256_LEN];
+  uint8_t table_digest[SHA256_LEN];
+  uint64_t boot_counter;
+  bool newcomer; /* for drive_format: the cluster has run without it, so it has no vote yet */
+  /* The nonce is random for each boot and is not stored. It exposes a restored snapshot, which
+   * repeats earlier boot counters. */
+  uint64_t boot_nonce;
+};
+
+/* Any thread may call these. A drive votes unless it has failed or lost something. */
+bool drive_votes(const struct drive *d);
+uint32_t drive_epoch(const struct drive *d);
+unsigned drive_level(const struct drive *d);
+struct drive_serial drive_serial_of(const struct drive *d);
+/* Compares the drive with what a host remembers of it. Returns true if that shows a loss which was
+ * not known; the drive has then stopped voting. */
+bool drive_doubt(struct drive *d, struct drive_serial heard);
+
+/* Takes the drive out of service at once, as a failure does. Any thread may call it. */
+void drive_dismiss(struct drive *d, const char *why);
+bool drive_failed(const struct drive *d);
+/* Returns why the drive failed, or "" while it is healthy. The drive owns the text. */
+const char *drive_failure(const struct drive *d);
+
+#endif
