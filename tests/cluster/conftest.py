@@ -17,6 +17,7 @@ from wire import CLUSTERS
 
 SKIPPED = 77  # the exit status if every test was skipped
 INSIDE = "KOFN_TEST_IN_NAMESPACE"
+ALL_TESTS = pytest.StashKey()  # of a file, also those that were not selected
 
 
 @pytest.fixture
@@ -43,12 +44,17 @@ def c(store):
     return store.c
 
 
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report(collector):
+    collector.stash[ALL_TESTS] = (yield).get_result().result
+
+
 def needed_by(item):
     """Yields the tests that the marker `after` names, with the same parameters, and first those that they need."""
     def parameters(test):
         return getattr(test, "callspec", None) and test.callspec.id
     for name in (name for marker in item.iter_markers("after") for name in marker.args if name != item.originalname):
-        found = [test for test in item.parent.collect()
+        found = [test for test in item.parent.stash[ALL_TESTS]
                  if test.originalname == name and parameters(test) in (None, parameters(item))]
         if not found:
             raise pytest.UsageError(f"{item.nodeid} comes after {name}, but its file has no such test")

@@ -80,7 +80,7 @@ def test_parts(c):
         assert expect(c.get(B, empty.key, headers=read), 200).body == b""
 
 
-@pytest.mark.after("test_erasures")
+@pytest.mark.after("test_erasures", "test_parts")
 def test_rows(c):
     """An attribute that is changed in every index opens nothing"""
     def changed(m):  # Adding the CRC's polynomial leaves the CRC as it is.

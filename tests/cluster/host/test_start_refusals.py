@@ -186,6 +186,7 @@ def refused_or_without(c, host, drive, words):
     ok(f"one of several drives is missing, the host starts without it: {loud[0].strip()[:200]}")
 
 
+@pytest.mark.after("test_wrong_directories")
 def test_other_membership(c):
     """A configuration that names another membership than the one stored; a changed address is none."""
     a = c.hosts[0]
@@ -226,6 +227,7 @@ def test_other_membership(c):
     ok("a changed address alone is taken")
 
 
+@pytest.mark.after("test_wrong_directories")
 def test_other_cluster(c):
     """A drive that was formatted for another cluster, of another name and of the same name."""
     a = c.hosts[0]
@@ -245,6 +247,7 @@ def test_other_cluster(c):
                 os.rename(c.dir / "aside", a.drives[0])
 
 
+@pytest.mark.after("test_wrong_directories")
 def test_snapshots(c):
     """A drive put back to an earlier state, whole or only its index: it forgot what it acknowledged."""
     a, drive = c.hosts[0], c.hosts[0].drives[0]
@@ -291,6 +294,7 @@ def test_snapshots(c):
     shutil.copytree(state, a.dir / "state")
 
 
+@pytest.mark.after("test_wrong_directories")
 def test_no_drive(c):
     """A host none of whose drives can be used does not start, and says why."""
     a = c.hosts[0]

@@ -100,7 +100,7 @@ def test_kills(c, r):
         expect_in_order(r, "kills", key, acknowledged)
 
 
-@pytest.mark.after("test_outage")
+@pytest.mark.after("test_kills")
 def test_takeover(c, r):
     """Another host delivers when the sender dies with an event that it has just acknowledged"""
     c.wait_same_sight()
@@ -108,12 +108,12 @@ def test_takeover(c, r):
     answer = expect(c.put("kills", "last", b"x", host=sender), 200)
     sender.kill()
     expect_in_order(r, "kills", "last", [answer])
+    c.wait_ready([sender.start()])
 
 
-@pytest.mark.after("test_outage")
+@pytest.mark.after("test_kills")
 def test_handover(c, r):
     """A sender that cannot reach the receiver makes way for a host that can"""
-    c.wait_ready([h.start() for h in c.hosts if not h.alive()])
     sender = eventually("a sender", lambda: [h for h in c.hosts if metric(h, "sending")])[0]
     sender.kill(signal.SIGTERM)
     sender.start({"KOFN_WEBHOOKS_0_URL": Receiver().url, "KOFN_WEBHOOKS_0_PAUSE_MAX": "100ms"})

@@ -93,6 +93,7 @@ def test_delivery(c):
     assert (headers["x-amz-server-side-encryption"], headers["content-type"]) == ("AES256", "text/plain")
 
 
+@pytest.mark.after("test_refusals", "test_delivery")
 def test_other_objects(c):
     """The source of a copy, also a denied one, and each key of a DeleteObjects get a line"""
     c.make_bucket("copies")
@@ -110,6 +111,7 @@ def test_other_objects(c):
     eventually("the lines", lambda: want == sorted(tuple(line[f] for f in fields) for _, line in lines(c, "logs", ids)))
 
 
+@pytest.mark.after("test_delivery")
 def test_outage(c):
     """Lines wait while the drives are away"""
     for host in c.hosts[1:]:

@@ -69,6 +69,7 @@ def test_nothing_in_clear(c):
     assert "x-amz-server-side-encryption" not in expect(c.put(B, "clear/again", b"x"), 200).headers
 
 
+@pytest.mark.after("test_nothing_in_clear")
 def test_no_digest_unasked(c):
     """SSE-C and SSE-KMS objects get no default CRC, from which a reader of the drives could compute short contents"""
     for headers, read in ((S3, {}), (KMS, {}), (client_key("a"), client_key("a"))):
@@ -83,12 +84,14 @@ def test_no_digest_unasked(c):
             assert ("x-amz-checksum-crc64nvme" in a.headers) == (headers is S3), (key, headers)
 
 
+@pytest.mark.after("test_nothing_in_clear")
 def test_empty_key(c):
     """An empty key of the client, as an unset variable gives it, stores nothing in clear"""
     expect(c.put(B, "unset", MARK, headers=dict.fromkeys(client_key("a"), "")), 400)
     expect(c.get(B, "unset"), 404)
 
 
+@pytest.mark.after("test_nothing_in_clear")
 def test_wrong_ways(c):
     """A wrong key, none, half of it, one too many: S3's error, and nothing is stored or read"""
     a, b = client_key("a"), client_key("b")
@@ -134,6 +137,7 @@ def test_wrong_ways(c):
     expect(c.request("GET", f"/{B}?encryption"), 404, "ServerSideEncryptionConfigurationNotFoundError")
 
 
+@pytest.mark.after("test_nothing_in_clear")
 def test_policies(c):
     """A policy that forbids a kind of encryption sees it in the fields of a form, too"""
     deny = '{"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", ' \
@@ -163,6 +167,7 @@ def test_policies(c):
 NO_DEFAULT = "<ServerSideEncryptionConfiguration><Rule></Rule></ServerSideEncryptionConfiguration>"
 
 
+@pytest.mark.after("test_nothing_in_clear")
 def test_versions(c):
     """Each version has its own key and its own tags beside it"""
     expect(c.request("PUT", f"/{B}?versioning",
@@ -190,6 +195,7 @@ def test_blocks_nothing(c):
         assert expect(c.put("unblocked", "k", b"x"), 200).headers["x-amz-server-side-encryption"] == "AES256"
 
 
+@pytest.mark.after("test_nothing_in_clear")
 def test_keys_change(c):
     """A new first key: old objects are read, new ones get it, a copy onto itself moves to it; a host that lacks a key
     says so"""

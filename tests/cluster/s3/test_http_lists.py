@@ -271,6 +271,7 @@ def test_lists(c):
     assert [k for _, k in everything] == KEYS and len(sizes) > 5
 
 
+@pytest.mark.after("test_lists")
 def test_list_fields(c):
     """Sizes, ETags, dates, owners and unencoded keys of a list; version 1 as well"""
     root = xml_of(c.request("GET", f"/{BUCKET}?list-type=2&prefix=many/&max-keys=5&fetch-owner=true"))
