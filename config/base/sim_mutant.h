@@ -28,6 +28,8 @@ enum sim_mutant {
   MUTANT_ADMIT_AT_Q,             /* a write is answered before W drives have it */
   MUTANT_CONFIRM_AT_W,           /* a PUT confirms without waiting for its holders */
   MUTANT_CONFIRM_OUTBID,         /* a PUT confirms although a holder has promised more */
+  MUTANT_THINNED_IS_WHOLE,       /* a reply that leaves out marks is taken to have none there */
+  MUTANT_RAISE_OVER_DEAD,        /* RESOLVE proposes above marks and leaves dead rows below */
   MUTANT_DISCARD_OLDER,          /* RESOLVE discards an undecided row below the chosen one */
   MUTANT_RECOVER_THIN,           /* a PUT settles its row without the chunk that a drive refused */
   MUTANT_REFUSAL_IS_SILENCE,     /* RESOLVE settles a row without a holder that has refused */

@@ -108,6 +108,7 @@ int drive_attach(const struct drive_options *opt, struct store *store, struct dr
   d->reserve_bytes = opt->reserve_bytes;
   d->direct_writes = opt->direct_writes;
   d->trash_delay_ms = opt->trash_delay_ms;
+  d->marks_max = opt->marks_max ? opt->marks_max : PEER_KILLED_MAX;
   d->wall_ms = opt->wall_ms ? opt->wall_ms : wall_ms_system;
   d->now_ms = opt->now_ms ? opt->now_ms : now_ms_system;
   d->started_ms = d->now_ms();

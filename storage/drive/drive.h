@@ -50,6 +50,7 @@ _must_check_ int drive_format(const char *path, const struct drive_identity *ide
 struct drive_options {
   const char *path;
   uint64_t index_map_bytes, reserve_bytes, trash_delay_ms;
+  unsigned marks_max;        /* A reply with more marks is thinned. Zero means PEER_KILLED_MAX. */
   bool direct_writes;        /* see file_allow_direct in store.h */
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
   uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */

@@ -444,6 +444,7 @@ struct sim {
   uint64_t bucket_gone; /* the stamp of the first delete that was acknowledged */
   struct sim_event bucket_event;
   uint64_t inline_max, append_max, trash_delay_ms;
+  unsigned marks_max;
   uint64_t purge_after_ms;
   struct runner_options maintenance;
   unsigned page_entries; /* A drive ends a page of WORK after so many; 0: as it is asked. */

@@ -326,6 +326,7 @@ void drive_start(struct sim_drive *d) {
                               .segment_bytes = 40u << 10,
                               .direct_writes = d->sim->seed % 3 == 0,
                               .trash_delay_ms = d->sim->trash_delay_ms,
+                              .marks_max = d->sim->marks_max,
                               .purge_after_ms = d->sim->purge_after_ms,
                               .serial_known = d->serial,
                               .checked = d->failed,

@@ -116,8 +116,8 @@ static void row_check_whole(struct sim_drive *d, const struct peer_work *e, void
     if ((!look.bytes.len && !placing) || verified.err < 0) lacks = drives[slot];
   }
   if (lacks >= 0)
-    sim_fail(s, "the poll says whole, but d%d lacks %.*s %llx", lacks, (int)e->key.len,
-             e->key.data, (unsigned long long)e->ver.hlc);
+    sim_fail(s, "the poll says whole, but d%d lacks %.*s %llx", lacks, (int)e->key.len, e->key.data,
+             (unsigned long long)e->ver.hlc);
 }
 
 static void counted(void *arg, struct state_poll *c) {

@@ -87,6 +87,7 @@ struct drive {
   int lock_fd;               /* format.c; -1: none */
   struct presence *presence; /* format.c, or NULL */
   uint64_t reserve_bytes, trash_delay_ms;
+  unsigned marks_max;
   bool direct_writes;
   uint64_t (*wall_ms)(void);
   uint64_t (*now_ms)(void);

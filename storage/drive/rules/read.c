@@ -147,7 +147,7 @@ static int rows_collect(struct rows_run *run) {
   struct key_row at;
   err = key_rows_open(run->txn, &prefix, &it);
   while (err == 0 && !run->done && (err = key_rows_next(&it, &at)) > 0) {
-    if (rows->killed_count == PEER_KILLED_MAX) break;
+    if (rows->killed_count == run->d->marks_max) break;
     err = rows_add(run, &at);
   }
   key_rows_close(&it);

@@ -138,7 +138,7 @@ static bool mark_may_be_unsaid(const struct walk *w) {
     }
     for (unsigned i = 0; i < rows->count; i++)
       lives = lives || id128_eq(&rows->rows[i].row.op_id, &w->op_id);
-    if (!lives) return true;
+    if (!lives && !MUTANT(THINNED_IS_WHOLE)) return true;
   }
   return false;
 }

@@ -184,7 +184,9 @@ static void resolve_promised(struct promise *p, int err) {
     if (err < 0) resolve_end(r, err);
     return;
   }
-  if (!undetermined && c->buried >= RESOLVE_BURIED_MAX && resolve_raise(r) == 0) {
+  /* Dead rows go first. Below a new row, a reader with fewer replies could make one a version. */
+  bool raises = c->buried >= RESOLVE_BURIED_MAX && (!c->dead_count || MUTANT(RAISE_OVER_DEAD));
+  if (!undetermined && raises && resolve_raise(r) == 0) {
     promise_close(p);
     return;
   }
