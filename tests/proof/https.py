@@ -115,6 +115,7 @@ def slow_handshakes(host, hello, idle):
 
 
 def bad_handshakes(rounds):
+    began = time.monotonic()
     with running("1 host", tls=True, server=f"workers: 1\nconnections_max: {CONNECTIONS_MAX}\nheader_timeout: 2s") as c:
         host, hello, cut, peaks = c.hosts[0], client_hello(), 0, []
         good = TlsWire(host.s3_port, c.trust())
@@ -130,7 +131,10 @@ def bad_handshakes(rounds):
         assert most <= CONNECTIONS_MAX + 2 * OVERFLOW_MAX, most  # Those it refuses close in the loop's next turn.
         if b"libasan" not in pathlib.Path(f"/proc/{host.pid}/maps").read_bytes():
             assert max(grown) < CONNECTIONS_MAX * HANDSHAKE_KIB_MAX and grown[-1] < 1.5 * max(grown[:2]), grown
-        assert len(host.log_text().splitlines()) < 200, "the log is flooded"
+        # A busy host meets more connections than it allows, and logs up to 100 of these refusals in ten seconds.
+        refusals = host.log_text().count("code=SlowDown")
+        assert refusals <= 100 * (1 + (time.monotonic() - began) // 10), "refusals flood the log"
+        assert len(host.log_text().splitlines()) - refusals < 200, "the log is flooded"
     return cut, (f"with a limit of {CONNECTIONS_MAX} connections, at most {most} more descriptors; "
                  f"{grown[0] >> 10} MiB more memory in the first round and {grown[-1] >> 10} MiB in the last")
 
