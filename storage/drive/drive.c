@@ -126,8 +126,8 @@ static void batch_begin_run(void *arg) {
 }
 
 int drive_batch_begin(struct drive *d) {
+  if (drive_failed(d)) return ERR_DRIVE_FAILED; /* A fault may have left its transaction. */
   INVARIANT(!d->batch.txn);
-  if (drive_failed(d)) return ERR_DRIVE_FAILED;
   int err = drive_guarded(d, batch_begin_run, d);
   if (err < 0) return err;
   if (d->batch.txn) return 0; /* the commit reports any earlier error */

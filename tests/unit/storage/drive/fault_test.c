@@ -385,6 +385,16 @@ Test(fault, a_read_error_in_a_batch_fails_the_drive_only) {
   bed_object_free(&o);
 }
 
+/* The drops that begin a batch read the map while its transaction is open. */
+Test(fault, a_read_error_as_a_batch_begins_fails_the_drive_only) {
+  char path[128];
+  snprintf(path, sizeof path, "%s/index/data.mdb", bed.path);
+  bed.drive->drops_waiting = true;
+  cr_assert_eq(truncate(path, 8192), 0); /* the two meta pages are left */
+  cr_assert_eq(drive_batch_begin(bed.drive), ERR_DRIVE_FAILED);
+  cr_assert_eq(drive_batch_begin(bed.drive), ERR_DRIVE_FAILED, "the next write is refused");
+}
+
 /* A process that dies at any moment leaves a copy of the directory at that moment: what was acked
  * is in it. Copied between the steps of one ACCEPT. */
 Test(fault, a_crash_between_steps_keeps_what_was_acked) {
