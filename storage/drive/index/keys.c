@@ -371,7 +371,7 @@ int key_walk_next(struct key_walk *w, struct key_row *ret_row) {
   if (!end || (size_t)(row_key.data + row_key.len - end) != 1 + KEYS_VERSION_BYTES)
     return ERR_CORRUPT;
   size_t above = (size_t)w->depth * KEYS_TAIL_BYTES_MAX, tail_len = (size_t)(end - tail);
-  if (tail_len > KEYS_TAIL_BYTES_MAX) return ERR_CORRUPT;
+  if (tail_len > KEYS_TAIL_BYTES_MAX || above + tail_len > KEY_BYTES_MAX) return ERR_CORRUPT;
   memcpy(w->path + above, tail, tail_len);
   w->key = slice_of(w->path, above + tail_len);
   ret_row->ver = keys_get_version(end + 1);

@@ -208,6 +208,38 @@ Test(keys, refuses_what_is_no_key) {
   cr_assert(keys_valid(slice_of("\x01\xff", 2)));
 }
 
+/* A damaged link can lead the deepest context to the longer tails of another. */
+Test(keys, a_walk_returns_no_key_that_is_too_long) {
+  struct bed b;
+  struct store *store;
+  struct store_txn *txn;
+  struct index_key prefix, row;
+  struct key_walk w;
+  struct key_row at;
+  const struct id128 bucket = bed_id(1);
+  const struct version ver = bed_ver(5);
+  uint8_t big[KEY_BYTES_MAX];
+  memset(big, 'k', sizeof big);
+  bed_format(&b);
+  cr_assert_eq(store_lmdb_open(b.path, BED_MAP_BYTES, false, &store), 0);
+  cr_assert_eq(store_begin(store, true, &txn), 0);
+  put_row(txn, &bucket, slice_of(big, sizeof big), 5, false);
+  cr_assert_eq(keys_find(txn, &bucket, slice_of(big, sizeof big), &prefix), 0);
+  prefix.bytes[prefix.len - 1] = 'k';
+  prefix.bytes[prefix.len++] = KEYS_END;
+  keys_row(&prefix, &ver, &row);
+  cr_assert_eq(store_put(txn, STORE_ROWS, index_key_slice(&row), slice_str("row")), 0);
+  cr_assert_eq(key_walk_open(txn, &bucket, &w), 0);
+  cr_assert_eq(key_walk_seek(&w, slice_str(""), false), 0);
+  cr_assert_eq(key_walk_next(&w, &at), 1);
+  cr_assert_eq(w.key.len, KEY_BYTES_MAX);
+  cr_assert_eq(key_walk_next(&w, &at), ERR_CORRUPT);
+  key_walk_close(&w);
+  store_abort(txn);
+  store->ops->close(store);
+  bed_end(&b);
+}
+
 Test(keys, finds_nothing_before_it_is_made) {
   struct bed b;
   struct store *store;
