@@ -109,6 +109,19 @@ static bool is_domains(const struct field *f, const char *text) {
   return len >= f->min && len <= f->max && strspn(text, allowed) == len;
 }
 
+/* Word processors and web pages put U+2018 to U+201F in the place of quotes. */
+static bool has_curly_quote(const char *text) {
+  for (; (text = strstr(text, "\xe2\x80")); text += 2)
+    if ((uint8_t)text[2] >= 0x98 && (uint8_t)text[2] <= 0x9f) return true;
+  return false;
+}
+
+static const char *address_fault(const char *text) {
+  if (has_curly_quote(text)) return "has curly quotes; type straight ones";
+  return text[0] != '[' && strstr(text, "::") ? "needs brackets, as in \"[fd00::1]:9001\""
+                                              : "is not an address";
+}
+
 static const char *text_fault(const struct field *f, const char *text) {
   char hostname[256];
   uint16_t port;
@@ -133,9 +146,7 @@ static const char *text_fault(const struct field *f, const char *text) {
                  : "is not a drive";
     case FIELD_ADDRESS:
     case FIELD_LISTEN:
-      if (config_parse_address(text, hostname, &port) < 0)
-        return text[0] != '[' && strstr(text, "::") ? "needs brackets, as in \"[fd00::1]:9001\""
-                                                    : "is not an address";
+      if (config_parse_address(text, hostname, &port) < 0) return address_fault(text);
       if (port < f->min) return "has a port that is out of range";
       return f->type == FIELD_ADDRESS && !hostname[0] ? "names no host" : NULL;
     case FIELD_TECHNIQUE:

@@ -45,6 +45,21 @@ static int refuse_unknown(struct walk *w, const struct place *p) {
   return schema_refuse(w->raw, p, "unknown field (known: %s)", known);
 }
 
+/* Returns whether a text begins like `workers:1`. */
+static bool lacks_blank(const uint8_t *at, const uint8_t *end) {
+  while (at < end && (*at == ' ' || *at == '-')) at++;
+  if (at == end || !islower(*at)) return false;
+  while (at < end && (islower(*at) || isdigit(*at) || *at == '_')) at++;
+  return end - at >= 2 && at[0] == ':' && at[1] > ' ' && at[1] < 0x80;
+}
+
+static int refuse_no_mapping(struct walk *w, const struct place *p, const yaml_node_t *node) {
+  const uint8_t *text = node->type == YAML_SCALAR_NODE ? node->data.scalar.value : NULL;
+  const bool hint = text && lacks_blank(text, text + node->data.scalar.length);
+  return schema_refuse(w->raw, p, "must be a mapping, not %s%s", node_kind(node),
+                       hint ? " (a blank must follow the colon)" : "");
+}
+
 static int set_scalar(struct walk *w, const struct field *f, struct place p,
                       const yaml_node_t *node, struct raw_value *value) {
   char range[SCHEMA_RANGE_BYTES_MAX];
@@ -130,7 +145,7 @@ static int read_item(struct walk *w, struct place p, const yaml_node_t *node, st
     return set_scalar(w, schema_field_at(p.section, (unsigned)at), p, node, &item->values[at]);
   }
   p.line = node_line(node);
-  return schema_refuse(w->raw, &p, "must be a mapping, not %s", node_kind(node));
+  return refuse_no_mapping(w, &p, node);
 }
 
 static int list_check(struct walk *w, const struct place *p, const yaml_node_t *node) {
@@ -197,9 +212,7 @@ static int read_list(struct walk *w, enum section section, const yaml_node_t *no
 static int read_section(struct walk *w, enum section section, const yaml_node_t *node) {
   if (schema_sections[section].is_list) return read_list(w, section, node);
   struct place p = {section, -1, -1, NULL, node_line(node), NULL};
-  if (node->type != YAML_MAPPING_NODE) {
-    return schema_refuse(w->raw, &p, "must be a mapping, not %s", node_kind(node));
-  }
+  if (node->type != YAML_MAPPING_NODE) return refuse_no_mapping(w, &p, node);
   const yaml_node_t *list = NULL;
   w->raw->singles[section].line = p.line;
   int err = read_mapping(w, p, node, &w->raw->singles[section], &list);
@@ -258,11 +271,33 @@ static const char *line_hint(struct slice file, size_t number) {
   return memmem(file.data, file.len, "\xc2\xa0", 2) ? " (the file has no-break spaces)" : "";
 }
 
+/* YAML takes `workers:1` for a text, and fails only at the next line that has content. Returns the
+ * line's number, or 0 if neither the failing line nor the one with content before it is one. */
+static int line_without_blank(struct slice file, size_t failing) {
+  const uint8_t *at = file.data, *end = file.data + file.len;
+  int found = 0;
+  for (size_t line = 0; line <= failing && at < end; line++) {
+    while (at < end && *at == ' ') at++;
+    if (lacks_blank(at, end))
+      found = found ? found : (int)line + 1;
+    else if (line < failing && at < end && !strchr("#\r\n", *at))
+      found = 0;
+    while (at < end && *at++ != '\n') continue;
+  }
+  return found;
+}
+
 static int refuse_yaml(struct raw *raw, const yaml_parser_t *parser, struct slice file) {
   struct place p = {SECTION_TOP, -1, -1, NULL, (int)parser->problem_mark.line + 1, NULL};
   if (parser->error == YAML_MEMORY_ERROR) return schema_no_memory(raw);
+  const char *hint = line_hint(file, parser->problem_mark.line);
+  const int line = hint[0] ? 0 : line_without_blank(file, parser->problem_mark.line);
+  if (line) {
+    p.line = line;
+    return schema_refuse(raw, &p, "not YAML: a blank must follow the colon");
+  }
   return schema_refuse(raw, &p, "not YAML: %s%s", parser->problem ? parser->problem : "unreadable",
-                       line_hint(file, parser->problem_mark.line));
+                       hint);
 }
 
 static int read_documents(struct raw *raw, yaml_parser_t *parser, struct slice file) {
