@@ -397,6 +397,23 @@ static bool id_file_holds(const struct drive *d) {
   return err == 0 && state == DRIVE_FORMATTED && id128_eq(&id.drive_id, &d->identity.drive_id);
 }
 
+static int dismiss_denied(struct drive *d) {
+  char why[sizeof d->presence->path + DRIVE_FAILURE_BYTES_MAX];
+  snprintf(why, sizeof why,
+           "permission denied for uid %u on its files: run `chown -R %u:%u %s` as root",
+           (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), d->presence->path);
+  drive_dismiss(d, why);
+  return ERR_DRIVE_FAILED;
+}
+
+static bool id_file_is_denied(const struct presence *p) {
+  char path[sizeof p->path + NAME_BYTES_MAX + 1];
+  snprintf(path, sizeof path, "%s/" ID_FILE, p->path);
+  return (faccessat(AT_FDCWD, p->path, R_OK | W_OK | X_OK, AT_EACCESS) != 0 ||
+          faccessat(AT_FDCWD, path, R_OK, AT_EACCESS) != 0) &&
+         errno == EACCES;
+}
+
 static int file_check(struct drive *d, unsigned file) {
   struct presence *p = d->presence;
   struct file_id now = {0};
@@ -407,6 +424,8 @@ static int file_check(struct drive *d, unsigned file) {
     p->ids[file] = now;
     return 0;
   }
+  if (err == -EACCES || (err == 0 && file == FILE_ID && id_file_is_denied(p)))
+    return dismiss_denied(d);
   if (err == 0)
     snprintf(why, sizeof why, "`%s` was replaced, or the drive's path leads elsewhere now",
              p->names[file]);
@@ -434,13 +453,7 @@ int drive_check_batch(struct drive *d) {
 }
 
 int drive_check_access(struct drive *d) {
-  char why[sizeof d->presence->path + DRIVE_FAILURE_BYTES_MAX];
-  if (!d->presence || !d->store->denied) return 0;
-  snprintf(why, sizeof why,
-           "permission denied for uid %u on files in `data`: run `chown -R %u:%u %s` as root",
-           (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), d->presence->path);
-  drive_dismiss(d, why);
-  return ERR_DRIVE_FAILED;
+  return d->presence && d->store->denied ? dismiss_denied(d) : 0;
 }
 
 /* The store makes this check whenever a transaction begins. */

@@ -76,11 +76,28 @@ def test_idle():
         store.check_without(c.hosts[0])
 
 
+def unprivileged():
+    """Root may open any file unless it gives that up. Returns the words before a command, or None if it cannot."""
+    front = [] if os.geteuid() else ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    return None if subprocess.run([*front, "true"]).returncode else front
+
+
+def test_denied_while_running():
+    """The status names the chown for a drive that is taken away from a running host"""
+    if (front := unprivileged()) is None:
+        return
+    with scratch() as directory, Cluster(directory, hosts=1, drives_per_host=3, prefixes=[front]) as c:
+        host = c.start().hosts[0]
+        for name, path in (("n1/d1", host.drives[0] / "index"), ("n1/d2", host.drives[1] / "drive.id")):
+            path.chmod(0)
+            eventually("the drive is out", lambda n=name: drives(host)[n].get("trouble"))
+            assert "chown -R" in drives(host)[name]["trouble"], drives(host)[name]
+            path.chmod(0o700)
+
+
 def test_denied():
     """Files that the host may not open are named as such, and not as damaged"""
-    # Root may open any file unless it gives that up.
-    front = [] if os.geteuid() else ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
-    if subprocess.run([*front, "true"]).returncode:
+    if (front := unprivileged()) is None:
         return
     for settings, pattern in ((FILES_ONLY, "data/*/*"), ("", "data/*/*"), ("", "index/data.mdb")):
         with scratch() as directory, \
