@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "config/base/err.h"
@@ -13,7 +14,9 @@
 #include "server/notify/courier.h"
 #include "storage/cluster/file_system.h"
 #include "storage/drive/drive.h"
+#include "storage/drive/index/reserve.h"
 #include "storage/loop/listen.h"
+#include "storage/rescue/denied.h"
 
 _printf_(2, 3) static int say(struct config_error *e, const char *fmt, ...) {
   va_list args;
@@ -148,6 +151,25 @@ static int check_writable(const char *field, const char *path, int mode, unsigne
   return say(e, "%s: %s: %s", field, path, err_words(wants_dir ? -ENOTDIR : -EISDIR));
 }
 
+static int say_denied(struct config_error *e, const char *dir, const char *name) {
+  return say(e, "%s/%s: permission denied for uid %u: run `chown -R %u:%u %s` as root", dir, name,
+             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), dir);
+}
+
+static int check_state_files(const char *dir, struct config_error *e) {
+  static const struct {
+    const char *name;
+    int mode;
+  } files[] = {{"lock", R_OK | W_OK}, {"state.json", R_OK}, {"serials", R_OK | W_OK}};
+  char path[CONFIG_PATH_BYTES_MAX + 16];
+  for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+    snprintf(path, sizeof path, "%s/%s", dir, files[i].name);
+    if (access(path, files[i].mode) < 0 && errno == EACCES)
+      return say_denied(e, dir, files[i].name);
+  }
+  return 0;
+}
+
 static int check_drive(const struct config *s, const char *path, bool *ret_foreign,
                        struct config_error *e) {
   enum drive_state state;
@@ -160,10 +182,28 @@ static int check_drive(const struct config *s, const char *path, bool *ret_forei
   *ret_foreign = state == DRIVE_FORMATTED && strcmp(id.cluster_name, s->cluster.name) != 0;
   if (*ret_foreign)
     return say(e, "drive directory %s belongs to another cluster: %s", path, id.cluster_name);
+  char denied[DENIED_NAME_BYTES_MAX];
+  if (state == DRIVE_FORMATTED && denied_file_find(path, denied))
+    return say_denied(e, path, denied);
   const struct file_system_risk *risk = state == DRIVE_EMPTY ? file_system_risk_at(path) : NULL;
   if (!risk || !risk->refused || s->drive.allow_any_filesystem) return 0;
   return say(e, "drive directory %s is on %s: use a local disk, or set drive.allow_any_filesystem",
              path, risk->words);
+}
+
+static void check_reserve(const struct config *s, const char *path, preflight_warn_fn warn) {
+  const uint64_t set = s->drive.reserve_bytes;
+  const uint64_t reserve = set == UINT64_MAX ? RESERVE_BYTES_MIN : set;
+  struct config_error e;
+  struct statvfs fs;
+  if (statvfs(path, &fs) != 0 || fs.f_blocks == 0) return;
+  const uint64_t size = (uint64_t)fs.f_blocks * fs.f_frsize;
+  if (reserve < size) return;
+  say(&e,
+      "drive.reserve_bytes keeps %llu MiB free, but the file system of %s has only %llu MiB, so "
+      "the drive would always be full: lower the reserve",
+      (unsigned long long)(reserve >> 20), path, (unsigned long long)(size >> 20));
+  warn(e.text);
 }
 
 static int check_drives(const struct config *s, bool started, preflight_warn_fn warn,
@@ -173,6 +213,7 @@ static int check_drives(const struct config *s, bool started, preflight_warn_fn 
   for (unsigned i = 0; i < self->drive_count; i++) {
     bool foreign;
     int err = check_drive(s, self->drives[i].path, &foreign, e);
+    if (err == 0) check_reserve(s, self->drives[i].path, warn);
     if (err == 0) continue;
     if (!started || foreign || ++unusable == self->drive_count) return err;
     warn(e->text);
@@ -197,6 +238,7 @@ int preflight_machine(const struct config *s, bool started, preflight_warn_fn wa
   }
   int err = check_writable("server.state_dir", s->server.state_dir, R_OK | W_OK | X_OK,
                            CONFIG_PATH_BYTES_MAX, ret_error);
+  if (err == 0) err = check_state_files(s->server.state_dir, ret_error);
   if (err == 0) err = check_drives(s, started, warn, ret_error);
   if (err == 0) err = check_writable("server.access_log", s->server.access_log, W_OK, 1, ret_error);
   if (err == 0) err = check_writable("server.audit_log", s->server.audit_log, W_OK, 1, ret_error);

@@ -34,7 +34,7 @@
 
 static const char *const table_names[INDEX_TABLE_COUNT] = {
     [INDEX_CTX] = "ctx",     [INDEX_ROWS] = "row",      [INDEX_INLINE] = "inline",
-    [INDEX_PURGE] = "purge", [INDEX_UNDECIDED] = "und",
+    [INDEX_PURGE] = "purge", [INDEX_UNDECIDED] = "und", [INDEX_EXTENTS] = "extent",
 };
 
 struct meta {

@@ -7,12 +7,10 @@
 #include <stdio.h>
 
 #include "storage/drive/index/index.h"
+#include "storage/drive/index/reserve.h"
 #include "storage/protocol/wire/wire.h"
 
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
-#define RESERVE_PART 100      /* the default reserve: 1 % of the file system, */
-#define RESERVE_BYTES_MIN (1ull << 30) /* at least 1 GiB, */
-#define RESERVE_QUOTA_PART 4           /* and at most a quarter of a quota */
 
 void drive_dismiss(struct drive *d, const char *why) {
   pthread_mutex_lock(&d->failure_mutex);

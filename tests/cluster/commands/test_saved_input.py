@@ -4,6 +4,7 @@ import json
 import os
 import pwd
 import shutil
+import signal
 import subprocess
 
 from cluster import Cluster
@@ -148,6 +149,16 @@ def test_and_start(work):
     says(kofn("config", "check", host.config, ends=None), 0, "would not start here")
 
 
+def test_reserve(work):
+    """`config check` warns of a reserve that leaves a drive no room"""
+    c, host = single(work, "reserve")
+    size = shutil.disk_usage(host.drives[0]).total
+    for reserve in (size, size // 2):
+        done = kofn("config", "check", host.config, env={"KOFN_DRIVE_RESERVE_BYTES": str(reserve)}, ends=None)
+        says(done, 0)
+        assert (f"{host.drives[0]} has only {size >> 20} MiB" in done.stdout + done.stderr) == (reserve == size), done
+
+
 def test_service_user(work):
     """Root checks the files as the user that the host runs as"""
     if os.geteuid():
@@ -165,3 +176,30 @@ def test_service_user(work):
     os.chown(host.dir / "state", 0, 0)
     says(kofn("config", "check", "--user", pwd.getpwuid(NOBODY).pw_name, host.config, ends=None), 2, "server.state_dir")
     says(kofn("config", "check", "--user", "no-such-user", host.config, ends=None), 2, "no user")
+
+
+def test_files_of_root(work):
+    """One file that the service's user may not open fails the check as it fails the start"""
+    if os.geteuid():
+        return
+    work.chmod(0o755)
+    c = Cluster(work / "files", hosts=1, drives_per_host=1, pool="1+0")
+    host, drive, state = c.hosts[0], c.hosts[0].drives[0], c.hosts[0].dir / "state"
+    with c:
+        for start in range(3):  # Each start begins a new segment.
+            c.wait_ready([host.start()]) if start else c.start().make_bucket("box")
+            c.put_whole("box", f"k{start}", bytes(100_000))
+            host.kill(signal.SIGTERM)
+        subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", c.dir], check=True)
+        program = shutil.copy(c.binary, work)
+        segments = list(drive.glob("data/*/segment.*"))
+        assert len(segments) > 1, segments
+        for path in (*segments, drive / "index/data.mdb", drive / "index/lock.mdb", drive / "lock", drive / "data/1f",
+                     state / "state.json", state / "lock", state / "serials"):
+            os.chown(path, 0, 0)
+            says(kofn("config", "check", host.config, ends=None), 2, f"{path}: permission denied", "chown -R")
+            done = subprocess.run([program, "server", "--config", host.config], user=NOBODY, group=NOBODY,
+                                  capture_output=True, text=True, timeout=60)
+            assert done.returncode > 0 and "ermission denied" in done.stderr, (path, done)
+            os.chown(path, NOBODY, NOBODY)
+        says(kofn("config", "check", host.config, ends=None), 0)
