@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/ip.h"
 #include "server/access/policy_keys.h"
 #include "server/access/policy_parsed.h"
 #include "server/http/token.h"
@@ -437,6 +438,62 @@ bool policy_cond_truth_ok(const char *name, const json_t *values) {
     if (!yes && !http_slice_is(text, "false")) return false;
   }
   return true;
+}
+
+#define TRUTH {"true", "false"}, "is only ever true or false, in lower case, so it never matches"
+
+/* The keys that have one of a few words as their value, here or on AWS. */
+static const struct {
+  const char *key, *words[6], *why;
+} worded_keys[] = {
+    {"aws:securetransport", TRUTH},
+    {"aws:principalisawsservice", TRUTH},
+    {"s3:objectcreationoperation", TRUTH},
+    {"aws:principaltype",
+     {"User", "Anonymous", "Account", "AssumedRole", "FederatedUser"},
+     "is only ever User or Anonymous, so it never matches"},
+    {"s3:authtype",
+     {"REST-HEADER", "REST-QUERY-STRING", "POST"},
+     "is only ever REST-HEADER, REST-QUERY-STRING or POST, so it never matches"},
+    {"s3:signatureversion",
+     {"AWS", "AWS4-HMAC-SHA256", "AWS4-ECDSA-P256-SHA256"},
+     "is only ever AWS or AWS4-HMAC-SHA256, so it never matches"},
+};
+
+/* Other operators than IpAddress compare with the one text that ip_format gives an address. */
+static bool address_can_fit(const struct cond_op *op, struct slice want) {
+  char text[IP_TEXT_BYTES];
+  struct ip ip;
+  if (operators[op->index].fits == op_ip) return true;
+  if (ip_parse(want, &ip) == 0)
+    return operators[op->index].fits(want, slice_str(ip_format(&ip, text)), NULL);
+  bool wild = memchr(want.data, '*', want.len) || memchr(want.data, '?', want.len);
+  return operators[op->index].fits == op_like && wild && !memchr(want.data, '/', want.len);
+}
+
+static const char *value_mismatch(const struct cond_op *op, struct slice key, struct slice want) {
+  if (memmem(want.data, want.len, "${", 2)) return NULL;
+  if (http_slice_is(key, "aws:sourceip") && !address_can_fit(op, want))
+    return "needs the operator IpAddress or NotIpAddress to match";
+  for (size_t i = 0; i < ARRAY_LEN(worded_keys); i++) {
+    if (!http_slice_is(key, worded_keys[i].key)) continue;
+    for (const char *const *word = worded_keys[i].words; *word; word++)
+      if (operators[op->index].fits(want, slice_str(*word), NULL)) return NULL;
+    return worded_keys[i].why;
+  }
+  return NULL;
+}
+
+const char *policy_cond_mismatch(const char *name, const char *key, const json_t *value) {
+  struct cond_op op;
+  char room[32];
+  if (!cond_op_parse(name, &op) || op.is_null) return NULL;
+  return value_mismatch(&op, slice_str(key), value_text(value, room));
+}
+
+bool policy_cond_is_negated(const char *name) {
+  struct cond_op op;
+  return cond_op_parse(name, &op) && !op.is_null && operators[op.index].negated;
 }
 
 /* Returns whether the values have no wildcard and no network that covers all addresses. */

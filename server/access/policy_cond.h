@@ -22,6 +22,11 @@ unsigned policy_cond_key_traits(const char *key);
 bool policy_cond_holds_without(const char *name, const json_t *values);
 /* Returns false if the operator `name` takes true or false, and a value is neither. */
 bool policy_cond_truth_ok(const char *name, const json_t *values);
+/* If the key never has a value that matches `value` under the operator `name`, returns the words
+ * that stand between the two in a sentence. Otherwise returns NULL. */
+const char *policy_cond_mismatch(const char *name, const char *key, const json_t *value);
+/* Returns whether the operator `name` holds where its values do not match. */
+bool policy_cond_is_negated(const char *name);
 /* Returns whether ${name} can have a value. */
 bool policy_variable_known(struct slice name);
 

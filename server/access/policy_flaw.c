@@ -63,6 +63,24 @@ static struct flaw values_check(const struct policy *p, const struct statement *
   return no_flaw;
 }
 
+/* In an Allow, only a negated operator makes an exception. */
+static struct flaw values_can_match(const struct statement *s) {
+  const char *name, *key;
+  json_t *keys, *values;
+  json_object_foreach((json_t *)(uintptr_t)s->condition, name, keys) {
+    if (s->allow && !policy_cond_is_negated(name)) continue;
+    json_object_foreach(keys, key, values) {
+      const json_t *one;
+      for (size_t i = 0; (one = one_or_many(values, i)); i++) {
+        const char *why = policy_cond_mismatch(name, key, one);
+        struct slice text = json_is_string(one) ? json_slice(one) : SLICE_LIT("its value");
+        if (why) return (struct flaw){slice_str(key), why, text};
+      }
+    }
+  }
+  return no_flaw;
+}
+
 /* ---- actions against resources and condition keys ---- */
 
 /* Returns the kinds of resource that the statement can match, as POLICY_ON_ traits. */
@@ -154,6 +172,7 @@ static struct flaw deny_check(const struct policy *p, const struct statement *s)
   struct flaw f = principals_check(s);
   if (!f.why) f = variables_check(p, s->resource);
   if (!f.why) f = values_check(p, s);
+  if (!f.why) f = values_can_match(s);
   if (!f.why && s->not_action) f = action_can_be_denied(s, s->action);
   for (size_t i = 0; !f.why && !s->not_action && (one = one_or_many(s->action, i)); i++) {
     f = action_exists(one);
@@ -165,6 +184,7 @@ static struct flaw deny_check(const struct policy *p, const struct statement *s)
 static struct flaw allow_check(const struct policy *p, const struct statement *s) {
   const json_t *one;
   struct flaw f = s->not_resource ? variables_check(p, s->resource) : no_flaw;
+  if (!f.why) f = values_can_match(s);
   for (size_t i = 0; !f.why && s->not_action && (one = one_or_many(s->action, i)); i++)
     f = action_exists(one);
   return f.why ? f : conditions_can_fail(s);
@@ -179,18 +199,38 @@ static const char *quote(struct slice text, char out[QUOTE_BYTES_MAX + 1]) {
   return out;
 }
 
+static void flaw_print(const struct policy *p, unsigned statement, struct flaw f,
+                       char words[POLICY_FLAW_BYTES]) {
+  char name[QUOTE_BYTES_MAX + 1], what[sizeof name], more[sizeof name];
+  const json_t *json = one_or_many(json_object_get(p->json, "Statement"), statement);
+  struct slice sid = json_slice(json_object_get(json, "Sid"));
+  snprintf(words, POLICY_FLAW_BYTES, "Statement %u%s%s%s cannot work as written: %s %s%s%s",
+           statement + 1, sid.len ? " (" : "", quote(sid, name), sid.len ? ")" : "",
+           quote(f.what, what), f.why, f.more.len ? " " : "", quote(f.more, more));
+}
+
 bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
   for (unsigned i = 0; p && i < p->count; i++) {
     const struct statement *s = &p->statements[i];
     struct flaw f = s->allow ? allow_check(p, s) : deny_check(p, s);
     if (!f.why) continue;
-    char name[QUOTE_BYTES_MAX + 1], what[sizeof name], more[sizeof name];
-    const json_t *json = one_or_many(json_object_get(p->json, "Statement"), i);
-    struct slice sid = json_slice(json_object_get(json, "Sid"));
-    snprintf(words, POLICY_FLAW_BYTES, "Statement %u%s%s%s cannot work as written: %s %s%s%s",
-             i + 1, sid.len ? " (" : "", quote(sid, name), sid.len ? ")" : "", quote(f.what, what),
-             f.why, f.more.len ? " " : "", quote(f.more, more));
+    flaw_print(p, i, f, words);
     return true;
+  }
+  return false;
+}
+
+bool policy_flaw_next_user(const struct policy *p, struct policy_denied *d) {
+  for (; d->statement < p->count; d->statement++, d->next = 0) {
+    const struct statement *s = &p->statements[d->statement];
+    const json_t *names = json_object_get(s->principal, "AWS"), *one;
+    while (!s->allow && !s->not_principal && (one = one_or_many(names, d->next++))) {
+      d->user = policy_arn_user(json_slice(one));
+      if (!d->user.data) continue;
+      struct flaw f = {json_slice(one), "names no user that exists; `kofn user list` shows them"};
+      flaw_print(p, d->statement, f, d->words);
+      return true;
+    }
   }
   return false;
 }

@@ -13,6 +13,17 @@
 /* Returns whether the policy has a flaw, and then names the first with its statement in `words`,
  * which are printable ASCII. `p` may be NULL. */
 bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]);
+
+/* A user whom a Deny names by an ARN. The caller zeroes this before the first. */
+struct policy_denied {
+  struct slice user;             /* a name or canonical id; it points into the policy */
+  char words[POLICY_FLAW_BYTES]; /* the flaw, should there be no such user */
+  unsigned statement, next;
+};
+
+/* Moves on to the next such user, or returns false behind the last. */
+bool policy_flaw_next_user(const struct policy *p, struct policy_denied *d);
+
 /* Logs the flaw of a policy in use, once in the life of the process. `kind` is "bucket" or "key".
  * Any thread may call this, and `p` may be NULL. */
 void policy_flaw_warn(const struct policy *p, const char *kind, const char *name);

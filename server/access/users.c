@@ -287,3 +287,13 @@ void users_find(struct users *u, struct slice access_key, struct users_wait *w) 
   int err = room ? read_start(u, access_key, w) : ERR_SLOW_DOWN;
   if (err < 0) wait_answer(w, err, NULL);
 }
+
+int users_exists(struct users *u, struct slice name_or_id, doc_read_cb cb, void *arg) {
+  char name[CONFIG_CANONICAL_ID_LEN + 1] = "", key[USERS_KEY_BYTES_MAX];
+  if (name_or_id.len >= sizeof name) return ERR_NO_SUCH_KEY;
+  memcpy(name, name_or_id.data, name_or_id.len);
+  if (canonical_id_valid(name) || users_configured(u, name)) return 0;
+  if (!u->o || !user_name_valid(name)) return ERR_NO_SUCH_KEY;
+  users_key(USER_KEY_PREFIX, name, key);
+  return doc_read_start(u->o, &users_set, slice_str(key), cb, arg) < 0 ? ERR_SLOW_DOWN : 1;
+}

@@ -8,6 +8,7 @@
 #define KOFN_SERVER_ACCESS_USERS_H
 
 #include "server/access/identity.h"
+#include "storage/object/doc/doc.h"
 
 /* At most this many keys that are in no cache are read at once. */
 #define USERS_READS_MAX 64
@@ -34,6 +35,11 @@ _must_check_ int users_new(struct object_layer *o, const struct config *s,
 void users_free(struct users *u);
 
 void users_find(struct users *u, struct slice access_key, struct users_wait *w);
+
+/* Finds out whether a user exists. Returns 0 if so, or an error, such as ERR_NO_SUCH_KEY. If it
+ * returns 1, `cb` gets that answer later. Stored users cannot be found by their canonical id, so
+ * every such id passes. */
+_must_check_ int users_exists(struct users *u, struct slice name_or_id, doc_read_cb cb, void *arg);
 
 /* Returns whether the configuration has this access key. */
 bool users_configured_key(const struct users *u, struct slice access_key);

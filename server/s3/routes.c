@@ -7,6 +7,7 @@
  * service authorization reference, "Actions, resources, and condition keys for Amazon S3". */
 #include "server/s3/routes.h"
 
+#include "server/http/token.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/settings_table.h"
 #include "server/s3/object/handlers.h"
@@ -173,6 +174,41 @@ static const char *route_selected(const struct s3_op *op) {
   return NULL;
 }
 
+/* Compares two names but for case, '-' and '_'. */
+static bool names_alike(struct slice name, const char *right) {
+  for (size_t i = 0; right && i < name.len; i++) {
+    if (name.data[i] == '-' || name.data[i] == '_') continue;
+    right += *right == '-';
+    if (!*right || http_lower(name.data[i]) != http_lower((uint8_t)*right++)) return false;
+  }
+  return right && !*right;
+}
+
+/* Returns the parameter that `name` is or resembles, among those that select a route, a version or
+ * a part. Otherwise returns NULL. */
+static const char *route_param_like(struct slice name) {
+  if (names_alike(name, "versionId")) return "versionId";
+  if (names_alike(name, "partNumber")) return "partNumber";
+  for (size_t i = 0; i < ARRAY_LEN(routes); i++)
+    if (names_alike(name, routes[i].param)) return routes[i].param;
+  for (const struct s3_setting *s = s3_settings_table;
+       s < s3_settings_table + s3_settings_table_count; s++)
+    if (names_alike(name, s->sub_resource)) return s->sub_resource;
+  return NULL;
+}
+
+/* Without the parameter that was meant, a request would hit the whole bucket or current object. */
+static enum s3_error route_check_spelling(struct s3_op *op) {
+  for (unsigned i = 0; i < op->params.count; i++) {
+    const struct slice name = op->params.items[i].name;
+    const char *right = route_param_like(name);
+    if (right && !s3_param(op, right).data)
+      return s3_refuse(op, S3E_INVALID_ARGUMENT, "The parameter %.*s must be spelled %s.",
+                       (int)MIN(name.len, (size_t)64), (const char *)name.data, right);
+  }
+  return S3E_NONE;
+}
+
 static enum s3_error route_setting(struct s3_op *op, const struct s3_setting *s) {
   const char *sub = s->sub_resource;
   const struct s3_route made[] = {
@@ -186,6 +222,8 @@ static enum s3_error route_setting(struct s3_op *op, const struct s3_setting *s)
     op->setting_route.setting = s;
     if (s == &s3_settings_table[S3_SECTION_LOGGING] && made[i].method == PUT)
       op->setting_route.run = s3_bucket_logging_put;
+    if (s == &s3_settings_table[S3_SECTION_POLICY] && made[i].method == PUT)
+      op->setting_route.run = s3_bucket_policy_put;
     op->route = &op->setting_route;
     return S3E_NONE;
   }
@@ -194,6 +232,8 @@ static enum s3_error route_setting(struct s3_op *op, const struct s3_setting *s)
 
 enum s3_error s3_route_find(struct s3_op *op) {
   int on = op->key.len > 0 ? S3_ON_OBJECT : op->bucket_name[0] ? S3_ON_BUCKET : S3_ON_SERVICE;
+  enum s3_error misspelled = route_check_spelling(op);
+  if (misspelled) return misspelled;
   const char *sub = route_selected(op);
   bool other_method = false;
   const char *second = sub ? route_named(op, sub) : NULL;

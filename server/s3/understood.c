@@ -31,9 +31,6 @@ static const char *const list_params[] = {
 static const char *const harmless_params[] = {"AWSAccessKeyId", "Expires",  "Signature",      "_",
                                               "metadata",       "unsorted", "allow-unordered"};
 
-/* Without one of these, a request for a version or a part would hit the whole current object. */
-static const char *const narrowing_params[] = {"versionId", "uploadId", "partNumber"};
-
 /* An operation that ignored one of these headers would do something else than the client asks. */
 static const struct {
   const char *name;
@@ -92,12 +89,6 @@ static bool param_is_foreign(const struct s3_op *op, const struct s3_route *rout
 static enum s3_error params_check(struct s3_op *op, const struct s3_route *route) {
   for (unsigned i = 0; i < op->params.count; i++) {
     const struct s3_param *p = &op->params.items[i];
-    for (size_t j = 0; j < ARRAY_LEN(narrowing_params) && route->on == S3_ON_OBJECT; j++) {
-      const char *right = narrowing_params[j];
-      if (p->name.len == strlen(right) && starts_like(p->name, right) && !s3_param(op, right).data)
-        return s3_refuse(op, S3E_INVALID_ARGUMENT, "The parameter %.*s must be spelled %s.",
-                         NAME_SHOWN(p->name), right);
-    }
     if (!route->param && param_is_foreign(op, route, p))
       return s3_refuse(op, S3E_NOT_IMPLEMENTED, "The parameter %.*s is not offered by this server.",
                        NAME_SHOWN(p->name));

@@ -1,8 +1,8 @@
 /* understood.h: refuses a request that fits one of the routes but means something else.
  *
  * The routes look only at the method, the path and S3's sub-resources. An operation of another
- * store or of a later S3 would therefore pass for a list, a read or a write of the object, and so
- * would a misspelled parameter. Parameters that change nothing stay allowed, as they are in S3. */
+ * store or of a later S3 would therefore pass for a list, a read or a write of the object.
+ * Parameters that change nothing stay allowed, as they are in S3. */
 #ifndef KOFN_SERVER_S3_UNDERSTOOD_H
 #define KOFN_SERVER_S3_UNDERSTOOD_H
 

@@ -22,5 +22,6 @@ void s3_bucket_setting_put(struct s3_op *op);
 void s3_bucket_setting_delete(struct s3_op *op);
 /* Checks the target bucket, and goes on with s3_bucket_setting_put. */
 void s3_bucket_logging_put(struct s3_op *op);
+void s3_bucket_policy_put(struct s3_op *op);
 
 #endif

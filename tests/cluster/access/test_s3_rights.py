@@ -162,6 +162,24 @@ def test_flaws(c, ann, bob):
     assert judged == asked, judged ^ asked
 
 
+def test_denied_users(c, ann):
+    """A Deny must name users that exist, in the configuration or in the cluster"""
+    def put(*names, make=deny, field="Principal"):
+        who = {field: {"AWS": [f"arn:aws:iam:::user/{name}" for name in names]}}
+        return ann("PUT", "/box?policy", body=policy(allow(Principal={"AWS": "bob"}), make("s3:GetObject", **who)))
+
+    for name in ("anna", "dora"):
+        kofn(c, "user", "add", name)
+    for name in ("Anna", "ana", "an na", "a" * 70):
+        body = expect(put("bob", "dora", name), 400, "MalformedPolicy").body.decode()
+        assert f"Statement 2 cannot work as written: arn:aws:iam:::user/{name[:9]}" in body and "no user" in body, body
+    expect(ann("GET", "/box?policy"), 404)
+    expect(put("anna", "bob", "staff/dora", "0" * 64), 204)
+    expect(put("ana", make=allow), 204)
+    expect(put("ann", "ana", field="NotPrincipal"), 204)
+    expect(ann("DELETE", "/box?policy"), 204)
+
+
 def test_half_deleted(c, ann, bob):
     """Only who may delete a bucket may finish its deletion"""
     def delete():

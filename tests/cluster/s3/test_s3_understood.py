@@ -46,6 +46,14 @@ def test_foreign_queries(c):
     refused(c, "PUT", f"{OBJECT}?partnumber=1&uploadid=x", 400, "partNumber", b"part")
     for method in ("GET", "DELETE"):
         refused(c, method, f"{OBJECT}?VersionId=null", 400, "versionId")
+    for method, target, right in (("DELETE", f"{OBJECT}?version-id=abc", "versionId"), ("GET", f"{OBJECT}?ACL", "acl"),
+                                  ("DELETE", f"{OBJECT}?Tagging=1", "tagging"), ("DELETE", f"/{B}?Policy=1", "policy"),
+                                  ("DELETE", f"{OBJECT}?upload_id=1", "uploadId"),
+                                  ("PUT", f"{OBJECT}?legalHold=ON", "legal-hold"),
+                                  ("GET", f"{OBJECT}?part-number=1", "partNumber"),
+                                  ("GET", f"/{B}?prefix=&Versions", "versions"),
+                                  ("GET", f"{OBJECT}?tagging&version_id=1", "versionId")):
+        refused(c, method, target, 400, f"must be spelled {right}.")
     refused(c, "DELETE", f"/{B}?cors&policy", 400, "cors, policy")
     refused(c, "GET", f"{OBJECT}?tagging&acl", 400, "tagging, acl")
     for query in ("list-type=2&marker=k", "start-after=k", "continuation-token=00"):
@@ -123,7 +131,7 @@ def test_foreign_elements(c):
 
 def test_harmless(c):
     """What clients add without changing the meaning passes"""
-    for query in ("v2", "v=2&_=17", "x-id=GetObject", "events=1&append&Action=x", "utm_source=mail&version_id=3"):
+    for query in ("v2", "v=2&_=17", "x-id=GetObject", "events=1&append&Action=x", "utm_source=mail&version=3&acls&-"):
         assert expect(c.request("GET", f"{OBJECT}?{query}"), 200).body == b"kept"
         expect(c.request("HEAD", f"{OBJECT}?{query}"), 200)
     for query in ("", "x-id=ListObjects", "_=17", "x-user=ann", "allow-unordered=true", "prefix=&t=17&nocache",
