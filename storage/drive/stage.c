@@ -126,7 +126,7 @@ static int stage_units(struct drive *d, const struct peer_request *req) {
   if (!stage) {
     if (req->chunk.unit_first != 0) return ERR_INVALID;
     int err = stage_new(d, req, &stage);
-    if (err < 0) return err;
+    if (!stage) return err;
   }
   int err = stage_append(d, stage, req);
   /* A stage cannot continue after a failed write, and an empty file is useless. */

@@ -64,10 +64,11 @@ static bool task_may_run(const struct task *t, const struct peer_state *state) {
   return votes || t->type->scope == TASK_OF_DRIVE;
 }
 
+/* `state` is that of the tasks' drive, or NULL for the host's tasks. */
 static void tasks_consider(const struct list *tasks, const struct peer_state *state) {
   list_foreach(it, tasks) {
     struct task *t = container_of(it, struct task, link);
-    if (!t->local || task_may_run(t, state)) t->type->consider(t, state);
+    if (!state || task_may_run(t, state)) t->type->consider(t, state);
   }
 }
 
