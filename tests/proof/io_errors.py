@@ -385,7 +385,8 @@ class Suite:
         self.check_others(where)
         self.check_objects(where)
         index_write = "write" in call and path == "index/data.mdb"
-        a_sync = "sync" in call and not call.startswith("sync_file_range")
+        # The start syncs `lock`, which holds no data, only to learn whether the disk answers.
+        a_sync = "sync" in call and not call.startswith("sync_file_range") and path != "lock"
         if reached and (index_write or a_sync):
             if not mark_of(self.n1):
                 raise Violation(f"{where}: state.json has no FAILED mark; status says {said}")
