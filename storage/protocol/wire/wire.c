@@ -201,17 +201,17 @@ const char *peer_verb_name(unsigned verb) {
   return verb_of(verb)->name;
 }
 
-static void field_pack(const struct field *f, const void *message, void *wire) {
+/* Only a request sends a version as bytes, and has `room` for them. */
+static void field_pack(const struct field *f, const void *message, void *wire, struct id128 *room) {
   const void *member = (const uint8_t *)message + f->member;
   void *column = (uint8_t *)wire + f->column;
   if (f->kind == FIELD_VALUE) {
     memcpy(column, member, f->size);
   } else if (f->kind == FIELD_BIT) {
     if (*(const bool *)member) *(uint32_t *)column |= f->bit;
-  } else {
-    struct wire_request *w = wire;
-    w->from_room = version_as_id(member);
-    w->from = slice_of(&w->from_room, sizeof w->from_room);
+  } else if (room) {
+    *room = version_as_id(member);
+    *(struct slice *)column = slice_of(room, sizeof *room);
   }
 }
 
@@ -242,7 +242,8 @@ void wire_pack_request(const struct peer_request *req, struct wire_request *ret_
                                     .ver = req->ver,
                                     .row = req->row};
   for (const struct field *f = verb_of(req->verb)->request; f && f->kind; f++)
-    if ((request_form(ret_wire) & f->mask) == f->form) field_pack(f, req, ret_wire);
+    if ((request_form(ret_wire) & f->mask) == f->form)
+      field_pack(f, req, ret_wire, &ret_wire->from_room);
 }
 
 int wire_unpack_request(struct wire_request *wire, struct peer_request *req) {
@@ -265,7 +266,7 @@ struct wire_reply wire_pack_reply(const struct peer_request *req, const struct p
   const unsigned form = reply_form(req, reply->err);
   struct wire_reply wire = {0};
   for (const struct field *f = verb_of(req->verb)->reply; f && f->kind; f++)
-    if ((form & f->mask) == f->form) field_pack(f, reply, &wire);
+    if ((form & f->mask) == f->form) field_pack(f, reply, &wire, NULL);
   return wire;
 }
 
