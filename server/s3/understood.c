@@ -27,9 +27,11 @@ static const char *const list_params[] = {
     "max-keys",      "start-after",   "fetch-owner",       "max-buckets",
     "encoding-type", "bucket-region", "continuation-token"};
 
-/* Signatures of version 2, jQuery's cache buster, and the hints of MinIO's and Ceph's clients. */
-static const char *const harmless_params[] = {"AWSAccessKeyId", "Expires",  "Signature",      "_",
-                                              "metadata",       "unsorted", "allow-unordered"};
+/* Signatures of version 2, jQuery's cache buster, the hints of MinIO's and Ceph's clients, and what
+ * the redirect after a form's upload adds. */
+static const char *const harmless_params[] = {
+    "AWSAccessKeyId", "Expires",         "Signature", "_",   "metadata",
+    "unsorted",       "allow-unordered", "bucket",    "key", "etag"};
 
 /* An operation that ignored one of these headers would do something else than the client asks. */
 static const struct {

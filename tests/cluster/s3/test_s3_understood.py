@@ -136,7 +136,7 @@ def test_harmless(c):
         expect(c.request("HEAD", f"{OBJECT}?{query}"), 200)
     for query in ("", "x-id=ListObjects", "_=17", "x-user=ann", "allow-unordered=true", "prefix=&t=17&nocache",
                   "list-type=2&metadata=true&unsorted=true&marker=", "marker=a&start-after=a",
-                  "versions&metadata=true"):
+                  "versions&metadata=true", "bucket=b&key=k&etag=%221%22"):
         assert b"<Key>k</Key>" in expect(c.request("GET", f"/{B}?{query}"), 200).body
     expect(c.request("GET", "/?x-id=ListBuckets"), 200)
     expect(c.request("HEAD", f"/{B}?t=17"), 200)
