@@ -75,6 +75,7 @@ static void promise_at_slot_1(struct fake_cluster *c, struct fake_peer *p,
   struct peer_request promise = *req;
   struct peer_reply reply = {0};
   promise.verb = PEER_PROMISE;
+  promise.read = (struct read_request){0};
   promise.ver.hlc++;
   fake_drive_serve(&p->drive, &promise, &reply);
   free(reply.body);
