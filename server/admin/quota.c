@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "server/access/users.h"
-#include "server/access/users_record.h"
 #include "server/admin/handlers.h"
 #include "server/admin/health/usage.h"
 #include "server/http/query.h"
+#include "server/identity/users.h"
+#include "server/identity/users_record.h"
 #include "storage/object/doc/doc.h"
 
 #define LIMIT_MAX (1ull << 62)

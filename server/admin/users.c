@@ -9,16 +9,16 @@
  *
  * A change reads the document, changes it and writes it where it is still what was read.
  * A secret is answered once, by the POST that made it. */
-#include "server/access/users.h"
+#include "server/identity/users.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "codec/sum/digest.h"
-#include "server/access/policy_flaw.h"
-#include "server/access/users_root.h"
 #include "server/admin/handlers.h"
+#include "server/identity/users_root.h"
+#include "server/policy/policy_flaw.h"
 #include "storage/object/doc/doc.h"
 
 enum change { CHANGE_CREATE, CHANGE_ENABLED, CHANGE_REMOVE };

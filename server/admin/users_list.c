@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/access/users.h"
-#include "server/access/users_record.h"
 #include "server/admin/handlers.h"
+#include "server/identity/users.h"
+#include "server/identity/users_record.h"
 #include "storage/object/doc/doc.h"
 
 #define ADMIN_USERS_MAX 10000 /* of a list */

@@ -2,10 +2,10 @@
 #ifndef KOFN_SERVER_CONSOLE_OP_H
 #define KOFN_SERVER_CONSOLE_OP_H
 
-#include "server/access/users.h"
 #include "server/admin/request/request.h"
 #include "server/console/console.h"
 #include "server/console/sessions.h"
+#include "server/identity/users.h"
 
 struct console {
   struct host_console port;

@@ -7,7 +7,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/config.h"
-#include "server/access/identity.h"
+#include "server/identity/identity.h"
 
 #define SESSIONS_MAX 1024
 #define SESSIONS_OF_KEY_MAX 32 /* so that one key cannot push out the sessions of others */

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "server/access/users.h"
-#include "server/access/users_root.h"
 #include "server/host/adopt.h"
 #include "server/host/worker_run.h"
+#include "server/identity/users.h"
+#include "server/identity/users_root.h"
 #include "server/lifecycle/lifecycle.h"
 #include "server/notify/sender.h"
 #include "server/s3/dispatch.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "server/access/users.h"
-#include "server/access/users_record.h"
+#include "server/identity/users.h"
+#include "server/identity/users_record.h"
 #include "server/lost/search.h"
 #include "storage/maintain/lost/nameless.h"
 #include "storage/maintain/operator/browse.h"

@@ -6,7 +6,7 @@
 #ifndef KOFN_SERVER_S3_DISPATCH_H
 #define KOFN_SERVER_S3_DISPATCH_H
 
-#include "server/access/identity.h"
+#include "server/identity/identity.h"
 #include "server/s3/request/front.h"
 
 /* Returns the handler for http_server_start. `s3` must outlive the server. */

@@ -75,7 +75,7 @@ TARGETS = {
                   "server/s3/bucket/list.c": None, "server/s3/bucket/bucket.c": None,
                   "server/s3/bucket/region.c": None, "server/s3/bucket/list_buckets.c": None,
                   "server/s3/object/object.c": None, "server/s3/object/get.c": None, "server/xml/write.c": None}),
-    "policy": (20000, {"server/access/policy.c": None, "server/access/policy_cond.c": None}),
+    "policy": (20000, {"server/policy/policy.c": None, "server/policy/policy_cond.c": None}),
     "notification": (8000, {"server/s3/format/notification.c": None, "config/url.c": None}),
     "s3_xml": (20000, {"server/xml/read.c": None}),
     "frame": (40000, {"storage/net/frame.c": None, "storage/net/hello.c": None}),

@@ -2,7 +2,7 @@
  * twice; what was refused says why; a policy that is public admits all users or has a condition.
  */
 #include "config/base/err.h"
-#include "server/access/policy_flaw.h"
+#include "server/policy/policy_flaw.h"
 #include "tests/fuzz/fuzz.h"
 
 /* The policy ends at the first 0xff; the rest is asked of it. */

@@ -9,9 +9,9 @@
 
 #include "config/base/hex.h"
 #include "server/access/sigv4.h"
-#include "server/access/users.h"
 #include "server/http/local_user.h"
 #include "server/http/token.h"
+#include "server/identity/users.h"
 #include "server/throttle/throttle.h"
 
 #define WEAK_KEY "this needs a key of the user root with the policy readwrite"

@@ -10,8 +10,8 @@
 #ifndef KOFN_SERVER_ADMIN_REQUEST_GATE_H
 #define KOFN_SERVER_ADMIN_REQUEST_GATE_H
 
-#include "server/access/identity.h"
 #include "server/admin/request/request.h"
+#include "server/identity/identity.h"
 
 /* The strictest is zero, so that a row which says nothing opens nothing. */
 enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_MONITOR };

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/values.h"
 #include "server/s3/format/cors.h"

@@ -6,7 +6,7 @@
 #ifndef KOFN_SERVER_S3_AUTHORIZE_VALUES_H
 #define KOFN_SERVER_S3_AUTHORIZE_VALUES_H
 
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 #include "server/s3/request/op.h"
 
 /* What one decision is about. For the source of a copy and for each key of DeleteObjects, this

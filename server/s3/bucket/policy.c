@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "server/access/policy_flaw.h"
-#include "server/access/users.h"
+#include "server/identity/users.h"
+#include "server/policy/policy_flaw.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/meta/settings_table.h"
 #include "server/s3/request/answer.h"

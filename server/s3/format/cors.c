@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "server/access/policy.h"
 #include "server/http/token.h"
+#include "server/policy/policy.h"
 #include "server/xml/read.h"
 
 #define CORS_HEADERS_ASKED_MAX 64

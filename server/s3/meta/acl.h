@@ -7,9 +7,9 @@
 #ifndef KOFN_SERVER_S3_META_ACL_H
 #define KOFN_SERVER_S3_META_ACL_H
 
-#include "server/access/grants.h"
-#include "server/access/identity.h"
 #include "server/http/http.h"
+#include "server/identity/identity.h"
+#include "server/policy/grants.h"
 #include "server/s3/format/error.h"
 #include "server/s3/request/settings.h"
 

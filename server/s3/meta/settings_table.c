@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "server/access/policy_flaw.h"
+#include "server/policy/policy_flaw.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/logging.h"

@@ -10,7 +10,7 @@
 
 #include "server/access/sigv2.h"
 #include "server/access/sigv4.h"
-#include "server/access/users.h"
+#include "server/identity/users.h"
 #include "server/s3/format/error.h"
 #include "storage/object/memory_io.h"
 

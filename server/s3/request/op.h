@@ -10,7 +10,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
-#include "server/access/users.h"
+#include "server/identity/users.h"
 #include "server/s3/format/error.h"
 #include "server/s3/format/lock.h"
 #include "server/s3/format/sse.h"

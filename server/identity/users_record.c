@@ -1,5 +1,5 @@
 /* users_record.c: see users_record.h. */
-#include "server/access/users_record.h"
+#include "server/identity/users_record.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -8,10 +8,10 @@
  * that can never apply is worse than a refused policy.
  *
  * Source: AWS service authorization reference, "Condition keys for Amazon S3". */
-#ifndef KOFN_SERVER_ACCESS_POLICY_KEYS_H
-#define KOFN_SERVER_ACCESS_POLICY_KEYS_H
+#ifndef KOFN_SERVER_POLICY_POLICY_KEYS_H
+#define KOFN_SERVER_POLICY_POLICY_KEYS_H
 
-#include "server/access/policy_actions.h"
+#include "server/policy/policy_actions.h"
 
 #define POLICY_KEY_EXISTING_TAG "s3:existingobjecttag/"
 #define POLICY_HEADER_KEY(X, name, traits) X("s3:" name, header, name, traits)

@@ -1,5 +1,5 @@
 /* policy_test.c: access policies: what each says of requests, and what is refused as a policy. */
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

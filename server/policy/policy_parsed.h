@@ -1,10 +1,10 @@
 /* policy_parsed.h: a parsed policy, as policy.c and policy_flaw.c share it. */
-#ifndef KOFN_SERVER_ACCESS_POLICY_PARSED_H
-#define KOFN_SERVER_ACCESS_POLICY_PARSED_H
+#ifndef KOFN_SERVER_POLICY_POLICY_PARSED_H
+#define KOFN_SERVER_POLICY_POLICY_PARSED_H
 
 #include <jansson.h>
 
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 
 #define ARN_S3 "arn:aws:s3:::"
 

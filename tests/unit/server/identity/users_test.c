@@ -1,14 +1,14 @@
 /* users_test.c: users and keys as documents, what a key's policy lets its user do, and the tables
  * of keys that were read. */
-#include "server/access/users.h"
+#include "server/identity/users.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
 
 #include "config/base/err.h"
-#include "server/access/policy.h"
-#include "server/access/users_cache.h"
-#include "server/access/users_record.h"
+#include "server/identity/users_cache.h"
+#include "server/identity/users_record.h"
+#include "server/policy/policy.h"
 
 #define ID64 "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 

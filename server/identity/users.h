@@ -4,10 +4,10 @@
  *   users_find ─ configuration ─ cache (1 s) ─ key/ACCESS_KEY ─ user/NAME ─ identity
  *
  * Each loop has its own. Requests for the same key share one read. */
-#ifndef KOFN_SERVER_ACCESS_USERS_H
-#define KOFN_SERVER_ACCESS_USERS_H
+#ifndef KOFN_SERVER_IDENTITY_USERS_H
+#define KOFN_SERVER_IDENTITY_USERS_H
 
-#include "server/access/identity.h"
+#include "server/identity/identity.h"
 #include "storage/object/doc/doc.h"
 
 /* At most this many keys that are in no cache are read at once. */

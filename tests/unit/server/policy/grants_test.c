@@ -1,5 +1,5 @@
 /* grants_test.c: who is granted what by the text of an ACL. */
-#include "server/access/grants.h"
+#include "server/policy/grants.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* grants.c: see grants.h. */
-#include "server/access/grants.h"
+#include "server/policy/grants.h"
 
 static const struct {
   const char *name, *grants;

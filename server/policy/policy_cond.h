@@ -1,10 +1,10 @@
 /* policy_cond.h: the conditions of a policy's statement; part of policy.c's work. */
-#ifndef KOFN_SERVER_ACCESS_POLICY_COND_H
-#define KOFN_SERVER_ACCESS_POLICY_COND_H
+#ifndef KOFN_SERVER_POLICY_POLICY_COND_H
+#define KOFN_SERVER_POLICY_POLICY_COND_H
 
 #include <jansson.h>
 
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 
 /* Returns a message that says what is wrong with the conditions, or NULL. */
 const char *policy_cond_check(const json_t *conditions);

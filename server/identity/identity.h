@@ -2,8 +2,8 @@
  *
  * An identity belongs to one loop and is reference counted: the cache of users.h and each of its
  * requests hold it. An anonymous request has none (NULL). */
-#ifndef KOFN_SERVER_ACCESS_IDENTITY_H
-#define KOFN_SERVER_ACCESS_IDENTITY_H
+#ifndef KOFN_SERVER_IDENTITY_IDENTITY_H
+#define KOFN_SERVER_IDENTITY_IDENTITY_H
 
 #include "config/key_policy.h"
 #include "storage/object/object.h"

@@ -1,5 +1,5 @@
 /* users_cache.c: one cache of access keys that exist, and one of keys that do not. */
-#include "server/access/users_cache.h"
+#include "server/identity/users_cache.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
  *
  * A key belongs to the user whose canonical id it names as well: one of a deleted user does not
  * come back to life with a new user of that name. */
-#ifndef KOFN_SERVER_ACCESS_USERS_RECORD_H
-#define KOFN_SERVER_ACCESS_USERS_RECORD_H
+#ifndef KOFN_SERVER_IDENTITY_USERS_RECORD_H
+#define KOFN_SERVER_IDENTITY_USERS_RECORD_H
 
 #include "config/base/bytes.h"
 #include "config/config.h"

@@ -1,5 +1,5 @@
 /* identity.c: see identity.h. */
-#include "server/access/identity.h"
+#include "server/identity/identity.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 
 #define CANONICAL_SALT "kofn user "
 

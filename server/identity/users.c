@@ -1,14 +1,14 @@
 /* users.c: see users.h. */
-#include "server/access/users.h"
+#include "server/identity/users.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "server/access/policy_flaw.h"
-#include "server/access/users_cache.h"
-#include "server/access/users_record.h"
+#include "server/identity/users_cache.h"
+#include "server/identity/users_record.h"
+#include "server/policy/policy_flaw.h"
 #include "storage/object/doc/doc.h"
 
 struct users {

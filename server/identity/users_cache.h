@@ -4,10 +4,10 @@
  *
  * A flood of made-up keys fills the second table and uses up the second's reads; keys that are in
  * use stay in the first and are read again without asking the limit. */
-#ifndef KOFN_SERVER_ACCESS_USERS_CACHE_H
-#define KOFN_SERVER_ACCESS_USERS_CACHE_H
+#ifndef KOFN_SERVER_IDENTITY_USERS_CACHE_H
+#define KOFN_SERVER_IDENTITY_USERS_CACHE_H
 
-#include "server/access/identity.h"
+#include "server/identity/identity.h"
 
 #define USERS_CACHE_SETS 128
 #define USERS_ABSENT_SETS 256

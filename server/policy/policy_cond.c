@@ -1,5 +1,5 @@
 /* policy_cond.c: see policy_cond.h: operators, keys, values, and patterns. */
-#include "server/access/policy_cond.h"
+#include "server/policy/policy_cond.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -7,9 +7,9 @@
 
 #include "config/base/err.h"
 #include "config/base/ip.h"
-#include "server/access/policy_keys.h"
-#include "server/access/policy_parsed.h"
 #include "server/http/token.h"
+#include "server/policy/policy_keys.h"
+#include "server/policy/policy_parsed.h"
 #include "server/xml/read.h"
 
 #define LITERAL 0x100 /* in an expanded pattern: not a wild card */

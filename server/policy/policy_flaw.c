@@ -1,14 +1,14 @@
 /* policy_flaw.c: see policy_flaw.h. Each check returns its flaw, or one whose `why` is NULL. */
-#include "server/access/policy_flaw.h"
+#include "server/policy/policy_flaw.h"
 
 #include <stdio.h>
 
 #include "codec/sum/digest.h"
 #include "config/base/bytes.h"
 #include "config/base/log.h"
-#include "server/access/policy_actions.h"
-#include "server/access/policy_cond.h"
-#include "server/access/policy_parsed.h"
+#include "server/policy/policy_actions.h"
+#include "server/policy/policy_cond.h"
+#include "server/policy/policy_parsed.h"
 
 #define QUOTE_BYTES_MAX 80
 #define WARNED_BITS (1u << 20)

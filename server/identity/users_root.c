@@ -1,5 +1,5 @@
 /* users_root.c: see users_root.h. */
-#include "server/access/users_root.h"
+#include "server/identity/users_root.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -7,7 +7,7 @@
 
 #include "codec/sum/digest.h"
 #include "config/base/err.h"
-#include "server/access/identity.h"
+#include "server/identity/identity.h"
 #include "storage/object/doc/doc.h"
 
 #define ROOT_RETRY_MS 1000

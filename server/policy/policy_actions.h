@@ -1,8 +1,8 @@
 /* policy_actions.h: the actions that S3 has, and what the requests behind each are like.
  *
  * Source: AWS service authorization reference, "Actions defined by Amazon S3". */
-#ifndef KOFN_SERVER_ACCESS_POLICY_ACTIONS_H
-#define KOFN_SERVER_ACCESS_POLICY_ACTIONS_H
+#ifndef KOFN_SERVER_POLICY_POLICY_ACTIONS_H
+#define KOFN_SERVER_POLICY_POLICY_ACTIONS_H
 
 #include "config/base/base.h"
 

@@ -6,10 +6,10 @@
  *
  * The key has no user until the claim. If a host dies between the claim and the print, the secret
  * is never shown, and `kofn key create root` makes another. */
-#ifndef KOFN_SERVER_ACCESS_USERS_ROOT_H
-#define KOFN_SERVER_ACCESS_USERS_ROOT_H
+#ifndef KOFN_SERVER_IDENTITY_USERS_ROOT_H
+#define KOFN_SERVER_IDENTITY_USERS_ROOT_H
 
-#include "server/access/users_record.h"
+#include "server/identity/users_record.h"
 #include "storage/object/object.h"
 
 struct users_root;

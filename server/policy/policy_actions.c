@@ -1,8 +1,8 @@
 /* policy_actions.c: see policy_actions.h. The test cluster.s3_rights holds the tables against
  * the actions that server/s3 names. */
-#include "server/access/policy_actions.h"
+#include "server/policy/policy_actions.h"
 
-#include "server/access/policy_cond.h"
+#include "server/policy/policy_cond.h"
 
 #define BUCKET POLICY_ON_BUCKET
 #define OBJECT POLICY_ON_OBJECT

@@ -5,8 +5,8 @@
  * parser refuses a condition key that this server can never fill, because a Deny that can never
  * hold is worse than none. Source: AWS IAM user guide, "IAM JSON policy elements reference" and
  * "Policy evaluation logic"; S3 user guide, "Bucket policies". */
-#ifndef KOFN_SERVER_ACCESS_POLICY_H
-#define KOFN_SERVER_ACCESS_POLICY_H
+#ifndef KOFN_SERVER_POLICY_POLICY_H
+#define KOFN_SERVER_POLICY_POLICY_H
 
 #include "config/base/base.h"
 

@@ -3,10 +3,10 @@
  * That is a Deny with an action, resource, principal, variable or condition that no request can
  * match, or an Allow whose exception can never apply. An Allow that never holds opens no door
  * and is no flaw. New policies with a flaw are refused. Stored ones are judged as they stand. */
-#ifndef KOFN_SERVER_ACCESS_POLICY_FLAW_H
-#define KOFN_SERVER_ACCESS_POLICY_FLAW_H
+#ifndef KOFN_SERVER_POLICY_POLICY_FLAW_H
+#define KOFN_SERVER_POLICY_POLICY_FLAW_H
 
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 
 #define POLICY_FLAW_BYTES 400
 

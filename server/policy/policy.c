@@ -1,15 +1,15 @@
 /* policy.c: see policy.h. Statements; the conditions are policy_cond.c's. */
-#include "server/access/policy.h"
+#include "server/policy/policy.h"
 
 #include <errno.h>
 #include <jansson.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
-#include "server/access/policy_cond.h"
-#include "server/access/policy_keys.h"
-#include "server/access/policy_parsed.h"
 #include "server/http/token.h"
+#include "server/policy/policy_cond.h"
+#include "server/policy/policy_keys.h"
+#include "server/policy/policy_parsed.h"
 
 #define ARN_IAM "arn:aws:iam::"
 

@@ -7,8 +7,8 @@
  * A grantee is a canonical id, "." (the resource's owner), "^" (the bucket's owner), "*" (all
  * users) or "+" (authenticated users). With "." an ACL need not change when the owner does. Source:
  * Amazon S3 user guide, "Access control list overview". */
-#ifndef KOFN_SERVER_ACCESS_GRANTS_H
-#define KOFN_SERVER_ACCESS_GRANTS_H
+#ifndef KOFN_SERVER_POLICY_GRANTS_H
+#define KOFN_SERVER_POLICY_GRANTS_H
 
 #include "config/base/bytes.h"
 

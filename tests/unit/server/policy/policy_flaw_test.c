@@ -1,5 +1,5 @@
 /* policy_flaw_test.c: which statements cannot work as written, and what is said of them. */
-#include "server/access/policy_flaw.h"
+#include "server/policy/policy_flaw.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
