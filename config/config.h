@@ -144,6 +144,7 @@ struct config {
     bool pace_lan;
     bool metrics_auth; /* other machines need a key for health and metrics */
     char *state_dir;
+    char *catalog_file; /* or NULL */
     char *region;
     char *domain; /* comma-separated hostnames */
     enum log_level log_level;

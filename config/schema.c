@@ -178,6 +178,8 @@ const struct field schema_fields[] = {
      NULL, 0, "listener for peers; the port of this host's address unless given"},
     {SECTION_SERVER, "state_dir", FIELD_PATH, IN_CONFIG(server.state_dir), false, 1, PATH_MAX_,
      "/var/lib/kofn", 0, "directory for the state that this host keeps outside its drives"},
+    {SECTION_SERVER, "catalog_file", FIELD_PATH, IN_CONFIG(server.catalog_file), false, 1,
+     PATH_MAX_, NULL, 0, "users, policies and buckets that this host applies at its start"},
     {SECTION_SERVER, "region", FIELD_NAME, IN_CONFIG(server.region), false, 1, NAME_MAX_,
      "us-east-1", 0, "S3 region"},
     {SECTION_SERVER, "domain", FIELD_DOMAINS, IN_CONFIG(server.domain), false, 1, PATH_MAX_,
