@@ -2,6 +2,7 @@
 #include "server/admin/admin.h"
 
 #include "config/topology.h"
+#include "server/admin/bucket/handlers.h"
 #include "server/admin/handlers.h"
 
 /* A row without a permission is closed: it is ADMIN_MANAGE. */
@@ -35,6 +36,8 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_PUT, "/admin/v1/log", admin_log_change},
     {HTTP_M_GET, "/admin/v1/support", admin_support},
     {HTTP_M_GET, "/admin/v1/buckets", admin_buckets, ADMIN_INSPECT},
+    {HTTP_M_POST, "/admin/v1/buckets", admin_bucket_make, .audits_itself = true},
+    {HTTP_M_DELETE, "/admin/v1/buckets", admin_bucket_remove},
     {HTTP_M_POST, "/admin/v1/buckets/move", admin_buckets},
     {HTTP_M_GET, "/admin/v1/quota", admin_quota, ADMIN_INSPECT},
     {HTTP_M_PUT, "/admin/v1/quota", admin_quota},

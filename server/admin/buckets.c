@@ -1,11 +1,12 @@
 /* buckets.c: GET /admin/v1/buckets and POST /admin/v1/buckets/move.
  *
- *   report:  one register or a page of them -> measure their homes -> answer
+ *   report:  one register or a page of them -> their settings -> measure their homes -> answer
  *   move:    the register -> its homes -> measure -> poll -> does it fit? -> order -> report */
 #include <stdlib.h>
 
 #include "server/admin/draft.h"
 #include "server/admin/handlers.h"
+#include "server/s3/meta/settings_document.h"
 #include "storage/maintain/lost/homes.h"
 #include "storage/object/bucket/move.h"
 #include "storage/protocol/home.h"
@@ -25,6 +26,13 @@ struct buckets_op {
   bool truncated;
   unsigned count, next; /* `next` is the bucket whose register is being read */
   struct bucket_row rows[PAGE];
+  struct {
+    unsigned pending;
+    struct lock_read {
+      struct buckets_op *op;
+      bool known, on;
+    } of[PAGE];
+  } locks;
   struct measured homes[2 * PAGE]; /* each bucket's own, followed by its copy if it has one */
 };
 
@@ -189,6 +197,9 @@ static void report_measured(void *arg) {
                                        [MOVE_PAUSED] = "switching",
                                        [MOVE_SWITCHED] = "switching",
                                        [MOVE_CLEARING] = "clearing"};
+  static const char *const versioning[] = {[VERSIONING_OFF] = "off",
+                                           [VERSIONING_ENABLED] = "enabled",
+                                           [VERSIONING_SUSPENDED] = "suspended"};
   struct buckets_op *op = arg;
   const struct map_pool *pools = op->o->map->pools;
   const struct measured *home = op->homes;
@@ -196,13 +207,16 @@ static void report_measured(void *arg) {
   for (const struct bucket_row *row = op->rows; row < op->rows + op->count; row++) {
     const struct bucket_info *b = &row->info;
     const struct measured *own = home++, *copy = is_copied(b) ? home++ : NULL;
+    const struct lock_read *lock = &op->locks.of[row - op->rows];
     json_array_append_new(
-        list,
-        json_pack("{s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b}", "name", admin_text(b->name), "pool",
-                  pools[b->pool].name, "target", pools[copy ? b->move.pool : b->pool].name, "phase",
-                  phases[b->move.phase], "holds", use_json(own), "copied", use_json(copy), "waits",
-                  admin_text(row->move_waits), "queued",
-                  strcmp(row->move_waits, MOVE_WAITS_TURN) == 0));
+        list, json_pack("{s:o, s:o, s:I, s:s, s:o, s:s, s:s, s:s, s:o, s:o, s:o, s:b}", "name",
+                        admin_text(b->name), "owner", admin_text(b->owner), "created",
+                        (json_int_t)b->created_ms, "versioning", versioning[b->versioning], "lock",
+                        lock->known ? json_boolean(lock->on) : json_null(), "pool",
+                        pools[b->pool].name, "target", pools[copy ? b->move.pool : b->pool].name,
+                        "phase", phases[b->move.phase], "holds", use_json(own), "copied",
+                        use_json(copy), "waits", admin_text(row->move_waits), "queued",
+                        strcmp(row->move_waits, MOVE_WAITS_TURN) == 0));
   }
   const char *next = op->truncated ? op->rows[op->count - 1].info.name : "";
   json_t *doc = json_pack("{s:o, s:o, s:s}", "buckets", list, "next", admin_text(next),
@@ -211,6 +225,30 @@ static void report_measured(void *arg) {
     json_object_set_new(doc, "warnings", warnings_json(op->o, &op->rows[0].info));
   admin_answer_json(op->req, 200, doc);
   free(op);
+}
+
+static void report_lock_known(struct buckets_op *op) {
+  if (--op->locks.pending == 0) op_measure(op, report_measured);
+}
+
+static void report_has_settings(void *arg, int err, struct s3_settings *settings) {
+  struct lock_read *lock = arg;
+  lock->known = err == 0;
+  lock->on = err == 0 && settings->lock.on;
+  s3_settings_unref(settings);
+  report_lock_known(lock->op);
+}
+
+/* Only a bucket with versioning can have object lock, so the others' settings are not read. */
+static void report_begin(struct buckets_op *op) {
+  op->locks.pending = 1;
+  for (unsigned i = 0; i < op->count; i++) {
+    op->locks.of[i] = (struct lock_read){.op = op, .known = true};
+    if (op->rows[i].info.versioning == VERSIONING_OFF) continue;
+    op->locks.pending++;
+    s3_settings_get(&op->worker->s3, &op->rows[i].info, report_has_settings, &op->locks.of[i]);
+  }
+  report_lock_known(op);
 }
 
 /* ---- the registers ---- */
@@ -236,7 +274,7 @@ static void op_has_bucket(void *arg, int err, const struct bucket_row *row) {
   op->rows[0] = *row;
   op->count = 1;
   if (!op->order.pending)
-    op_measure(op, report_measured);
+    report_begin(op);
   else
     err = homes_check_start(op->o, &row->info, false, order_has_homes, op);
   if (err < 0) op_fail(op, err);
@@ -252,7 +290,7 @@ static void op_read_next(void *arg, int err, const struct bucket_row *row) {
         bucket_move_read(op->o, slice_str(b->name), op_read_next, op) == 0)
       return;
   }
-  op_measure(op, report_measured);
+  report_begin(op);
 }
 
 static void op_has_page(void *arg, int err, const struct bucket_info *buckets, unsigned count,

@@ -1,5 +1,4 @@
 /* bucket.c: CreateBucket, HeadBucket, DeleteBucket, GetBucketLocation. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -9,16 +8,12 @@
 #include "server/s3/bucket/region.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/new_bucket.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/request/answer.h"
 #include "server/xml/read.h"
 #include "storage/object/bucket/delete.h"
-#include "storage/object/bucket/settings.h"
-
-#define BUCKET_LOCKED                                                           \
-  "<ObjectLockConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">" \
-  "<ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>"
 
 /* What a CreateBucket request asks for. */
 struct bucket_put {
@@ -34,42 +29,6 @@ static void bucket_put_answer(struct s3_op *op) {
   memcpy(location + 1, op->bucket_name, strlen(op->bucket_name) + 1);
   http_header_add(op->req, "Location", location);
   s3_answer(op, 200, (struct slice){NULL, 0});
-}
-
-/* Sets all initial settings in one change, because the ACL may depend on the ownership controls. */
-static int bucket_put_edit(void *arg, struct slice document, struct byte_writer *ret) {
-  const struct s3_op *op = arg;
-  const struct bucket_put *put = op->state;
-  const struct slice none = {NULL, 0};
-  const struct {
-    enum s3_section section;
-    struct slice text;
-  } told[] = {{S3_SECTION_ACL, put->acl.len > 0 ? put->acl : none},
-              {S3_SECTION_OBJECT_LOCK, put->lock ? SLICE_LIT(BUCKET_LOCKED) : none},
-              {S3_SECTION_TAGGING, put->tags},
-              {S3_SECTION_OWNERSHIP, put->ownership}};
-  struct byte_writer steps[ARRAY_LEN(told)] = {{0}};
-  int err = 0;
-  for (size_t i = 0; i < ARRAY_LEN(told) && err == 0; i++) {
-    struct byte_writer *to = i + 1 < ARRAY_LEN(told) ? &steps[i] : ret;
-    if (to != ret) to->max = S3_ANSWER_BYTES_MAX;
-    err = s3_settings_edit(document, told[i].section, told[i].text, to);
-    if (err == 0 && to->failed) err = -ENOMEM;
-    document = slice_of(to->data, to->len);
-  }
-  for (size_t i = 0; i < ARRAY_LEN(told); i++) byte_writer_free(&steps[i]);
-  return err;
-}
-
-static void bucket_put_changed(void *arg, int err, const struct bucket_info *info) {
-  struct s3_op *op = arg;
-  const struct bucket_put *put = op->state;
-  bool suspended = err == 0 && put->lock && info->versioning != VERSIONING_ENABLED;
-  if (suspended) err = ERR_CONFLICT; /* A concurrent request suspended it. */
-  if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
-    bucket_put_answer(op);
 }
 
 /* Answers an owner that creates its bucket again. That succeeds only in us-east-1. The bucket does
@@ -95,28 +54,13 @@ static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *
          strcmp(info->owner, op->identity->name) == 0;
 }
 
-/* Versioning is enabled first, so that a bucket left half made can still get object lock. */
-static void bucket_put_versioned(void *arg, int err, const struct bucket_info *info) {
-  struct s3_op *op = arg;
-  if (err < 0)
-    s3_answer_error(op, s3_op_error(op, err, true));
-  else
-    bucket_settings_change(op->s3->objects, info, bucket_put_edit, bucket_put_changed, op);
-}
-
 static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
-  const struct bucket_put *put = op->state;
   if (info) op->bucket = *info;
   if (err == ERR_BUCKET_EXISTS && info && bucket_is_callers(op, info))
     s3_settings_need(op, bucket_put_again);
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, true));
-  else if (put->lock)
-    bucket_set_versioning(op->s3->objects, slice_str(op->bucket_name), VERSIONING_ENABLED, NULL,
-                          bucket_put_versioned, op);
-  else if (put->acl.len > 0 || put->ownership.data || put->tags.data)
-    bucket_settings_change(op->s3->objects, &op->bucket, bucket_put_edit, bucket_put_changed, op);
   else
     bucket_put_answer(op);
 }
@@ -178,8 +122,8 @@ static enum s3_error bucket_put_headers(struct s3_op *op) {
 /* The pool that LocationConstraint names, the default one for a region, or a negative number. */
 static int bucket_put_pool(struct s3_op *op, struct slice location) {
   const struct cluster_map *map = op->s3->objects->map;
-  int pool = cluster_map_find_pool(map, location);
-  if (pool > MAP_POOL_SYSTEM && !pool_is_removed(map, (unsigned)pool)) return pool;
+  int pool = s3_new_bucket_pool(map, location);
+  if (pool >= 0) return pool;
   bool here = location.len == 0 || s3_region_allowed(op, location);
   return here ? (int)map->pool_default : ERR_INVALID;
 }
@@ -248,8 +192,16 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
     return;
   }
   put->elsewhere = s3_region_elsewhere(op, location);
-  bucket_create(op->s3->objects, slice_str(op->bucket_name), (unsigned)pool,
-                slice_str(op->identity->canonical_id), location, bucket_put_done, op);
+  const struct s3_new_bucket wanted = {.name = slice_str(op->bucket_name),
+                                       .owner = slice_str(op->identity->canonical_id),
+                                       .pool = (unsigned)pool,
+                                       .lock = put->lock,
+                                       .location = location,
+                                       .acl = put->acl,
+                                       .ownership = put->ownership,
+                                       .tags = put->tags};
+  if (s3_new_bucket_start(op->s3->objects, &wanted, bucket_put_done, op) < 0)
+    s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
 void s3_bucket_put(struct s3_op *op) {

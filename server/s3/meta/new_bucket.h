@@ -1,0 +1,30 @@
+/* new_bucket.h: makes a bucket with its first settings, for CreateBucket and for kofn itself.
+ *
+ *   create -> enable versioning -> store the settings
+ *
+ * Versioning comes first, so that a bucket left half made can still get object lock. */
+#ifndef KOFN_SERVER_S3_META_NEW_BUCKET_H
+#define KOFN_SERVER_S3_META_NEW_BUCKET_H
+
+#include "storage/object/object.h"
+
+struct s3_new_bucket {
+  struct slice name;  /* has passed s3_bucket_name_valid; copied */
+  struct slice owner; /* a canonical id; copied */
+  unsigned pool;      /* map->pool_default, or what s3_new_bucket_pool returns */
+  bool versioning;
+  bool lock;             /* implies versioning */
+  struct slice location; /* its LocationConstraint, or empty; copied */
+  /* These sections of the settings are borrowed until the callback. data == NULL: not set. */
+  struct slice acl, ownership, tags;
+};
+
+/* Returns the pool of this name if it takes buckets, or else ERR_NOT_FOUND. */
+int s3_new_bucket_pool(const struct cluster_map *map, struct slice name);
+
+/* If this returns 0, cb runs once, later. The errors are those of bucket_create, whose
+ * ERR_BUCKET_EXISTS leaves that bucket as it is, and those of bucket_settings_change. */
+_must_check_ int s3_new_bucket_start(struct object_layer *o, const struct s3_new_bucket *wanted,
+                                     bucket_cb cb, void *arg);
+
+#endif
