@@ -333,6 +333,50 @@ static int check_webhooks(struct raw *raw, const struct config *s) {
   return 0;
 }
 
+static int check_provider_url(struct raw *raw, unsigned index, const char *field,
+                              const char *text) {
+  struct url url;
+  struct place p = item_place(raw, SECTION_OPENID, index, field);
+  const char *fault = text ? url_parse(text, &url) : NULL;
+  return fault ? schema_refuse(raw, &p, "%s", fault) : 0;
+}
+
+static int check_provider_rules(struct raw *raw, const struct config_provider *provider,
+                                unsigned index) {
+  const struct raw_item *item = &raw->lists[SECTION_OPENID].items[index];
+  struct place p = {SECTION_OPENID, (int)index, -1, NULL, item->line, NULL};
+  if (!provider->audiences && !provider->client_id)
+    return schema_refuse(
+        raw, &p, "needs audiences or client_id, or it would take tokens that are meant for others");
+  if (provider->client_secret && !provider->client_id)
+    return schema_refuse(raw, &p, "has a client_secret, but no client_id");
+  if (!provider->policy_claim && !provider->groups_claim && provider->rule_count == 0)
+    return schema_refuse(raw, &p,
+                         "needs policy_claim, groups_claim or rules, or its users may do nothing");
+  for (unsigned i = 0; i < provider->rule_count; i++) {
+    p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, NULL,
+                       item->sub.items[i].line, NULL};
+    if (!provider->rules[i].policies && !provider->rules[i].groups)
+      return schema_refuse(raw, &p, "needs policies or groups");
+  }
+  return 0;
+}
+
+static int check_providers(struct raw *raw, const struct config *s) {
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < s->provider_count; i++) {
+    const struct config_provider *provider = &s->providers[i];
+    for (unsigned j = 0; j < i; j++)
+      if (strcmp(provider->name, s->providers[j].name) == 0)
+        return refuse_taken(raw, SECTION_OPENID, i, j, "name", provider->name);
+    err = check_provider_url(raw, i, "issuer", provider->issuer);
+    if (err == 0) err = check_provider_url(raw, i, "discovery_url", provider->discovery_url);
+    if (err == 0) err = check_provider_url(raw, i, "jwks_url", provider->jwks_url);
+    if (err == 0) err = check_provider_rules(raw, provider, i);
+  }
+  return err;
+}
+
 static int check_log(struct raw *raw, struct config *s) {
   const char *audit = s->server.audit_log, *format = s->server.log_format;
   struct place p = single_place(raw, SECTION_SERVER, "audit_log");
@@ -364,5 +408,6 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);
   if (err == 0) err = check_webhooks(raw, s);
+  if (err == 0) err = check_providers(raw, s);
   return err;
 }

@@ -199,12 +199,19 @@ static void fields_free(enum section section, void *base) {
       case FIELD_LISTEN:
       case FIELD_TECHNIQUE:
       case FIELD_DOMAINS:
+      case FIELD_WORDS:
         free(*(char **)(void *)((char *)base + f->offset));
         break;
       default:
         break;
     }
   }
+}
+
+static void provider_free(struct config_provider *p) {
+  for (unsigned i = 0; i < p->rule_count; i++) fields_free(SECTION_CLAIM_RULES, &p->rules[i]);
+  free(p->rules);
+  fields_free(SECTION_OPENID, p);
 }
 
 void config_free(struct config *s) {
@@ -235,6 +242,8 @@ void config_free(struct config *s) {
   free(s->server.tls);
   for (unsigned i = 0; i < s->webhook_count; i++) fields_free(SECTION_WEBHOOKS, &s->webhooks[i]);
   free(s->webhooks);
+  for (unsigned i = 0; i < s->provider_count; i++) provider_free(&s->providers[i]);
+  free(s->providers);
   free(s->hosts);
   free(s->pools);
   free(s->users);

@@ -35,6 +35,8 @@
 #define CONFIG_TLS_PAIRS_MAX 64
 #define CONFIG_WEBHOOKS_MAX 32
 #define CONFIG_WEBHOOK_DELAY_MS_MAX 5000
+#define CONFIG_PROVIDERS_MAX 16
+#define CONFIG_CLAIM_RULES_MAX 256 /* of one provider */
 
 struct config_drive {
   char *name; /* unique within the host; the path unless given */
@@ -107,6 +109,25 @@ struct config_webhook {
   uint64_t timeout_ms, pause_max_ms, delay_ms;
 };
 
+/* What a token gets if one of its claims has a value. The lists are read with words.h. */
+struct config_claim_rule {
+  char *claim, *value;     /* The value may hold * and ?. */
+  char *policies, *groups; /* One of them may be NULL. */
+};
+
+/* An OpenID Connect provider. The texts without a default may be NULL. */
+struct config_provider {
+  char *name;
+  char *issuer, *discovery_url, *jwks_url; /* url.h accepts them */
+  char *audiences;                         /* words.h; NULL: client_id */
+  char *client_id, *client_secret, *scopes;
+  char *ca_file, *token_file;
+  char *user_claim, *policy_claim, *groups_claim;
+  struct config_claim_rule *rules;
+  unsigned rule_count;
+  uint64_t session_max_ms, refresh_ms, timeout_ms;
+};
+
 /* A setting that is on, off, or left to kofn. */
 enum config_switch { CONFIG_AUTO, CONFIG_ON, CONFIG_OFF };
 
@@ -131,6 +152,8 @@ struct config {
   unsigned user_count;
   struct config_webhook *webhooks;
   unsigned webhook_count;
+  struct config_provider *providers;
+  unsigned provider_count;
   struct {
     char *host; /* which of `hosts` this process is */
     char *s3_listen, *admin_listen, *peer_listen;

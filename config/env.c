@@ -148,6 +148,7 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
                          section == SECTION_USERS      ? "USERS"
                          : section == SECTION_HOSTS    ? "HOSTS"
                          : section == SECTION_WEBHOOKS ? "WEBHOOKS"
+                         : section == SECTION_OPENID   ? "OPENID"
                                                        : "POOLS");
   }
   if (index >= list->count) {
@@ -157,25 +158,27 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
   return env_set(raw, (enum section)section, &list->items[index], &p, field, text);
 }
 
-/* Adds list items for users that only the environment defines. */
-static int env_add_users(struct raw *raw, char *const *environment) {
-  struct raw_list *users = &raw->lists[SECTION_USERS];
-  unsigned count = users->count;
+/* Adds list items that only the environment defines. */
+static int env_add_items(struct raw *raw, enum section section, char *const *environment) {
+  struct raw_list *list = &raw->lists[section];
+  unsigned count = list->count;
   char name[ENV_NAME_BYTES_MAX];
   for (char *const *it = environment; *it; it++) {
     const char *field;
     unsigned index;
-    if (!env_name(*it, name) || env_section(name, &field) != SECTION_USERS) continue;
-    if (env_index(field, &index, &field) && index < CONFIG_USERS_MAX) count = MAX(count, index + 1);
+    if (!env_name(*it, name) || env_section(name, &field) != (int)section) continue;
+    if (env_index(field, &index, &field) && index < schema_sections[section].items_max)
+      count = MAX(count, index + 1);
   }
-  while (users->count < count) {
-    if (!raw_list_add(users, 0)) return schema_no_memory(raw);
+  while (list->count < count) {
+    if (!raw_list_add(list, 0)) return schema_no_memory(raw);
   }
   return 0;
 }
 
 int raw_read_env(struct raw *raw, char *const *environment) {
-  int err = env_add_users(raw, environment);
+  int err = env_add_items(raw, SECTION_USERS, environment);
+  if (err == 0) err = env_add_items(raw, SECTION_OPENID, environment);
   char name[ENV_NAME_BYTES_MAX];
   for (char *const *it = environment; err == 0 && *it; it++) {
     if (env_name(*it, name)) err = env_apply(raw, *it, name);

@@ -134,6 +134,7 @@ static const char *text_fault(const struct field *f, const char *text) {
     case FIELD_ACCESS_KEY:
       return is_access_key(f, text) ? NULL : "is not an access key";
     case FIELD_TEXT:
+    case FIELD_WORDS:
       return bytes_fault(f, slice_str(text));
     case FIELD_CANONICAL_ID:
       return strlen(text) == f->max && is_hex(text) ? NULL : "is not a canonical id";
@@ -470,6 +471,33 @@ static int fill_webhooks(struct fill *fl) {
   return err;
 }
 
+static int fill_provider(struct fill *fl, unsigned index, const struct raw_item *item) {
+  struct config_provider *provider = &fl->config->providers[index];
+  struct place p = {SECTION_OPENID, (int)index, -1, NULL, item->line, NULL};
+  provider->rules = calloc(item->sub.count + 1, sizeof *provider->rules);
+  if (!provider->rules) return schema_no_memory(fl->raw);
+  provider->rule_count = item->sub.count;
+  int err = fill_item(fl, p, item, provider);
+  for (unsigned i = 0; err == 0 && i < item->sub.count; i++) {
+    p = (struct place){SECTION_CLAIM_RULES,     (int)index, (int)i, NULL,
+                       item->sub.items[i].line, NULL};
+    err = fill_item(fl, p, &item->sub.items[i], &provider->rules[i]);
+  }
+  return err;
+}
+
+static int fill_providers(struct fill *fl) {
+  const struct raw_list *list = &fl->raw->lists[SECTION_OPENID];
+  struct config *s = fl->config;
+  s->providers = calloc(list->count + 1, sizeof *s->providers);
+  if (!s->providers) return schema_no_memory(fl->raw);
+  s->provider_count = list->count;
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < list->count; i++)
+    err = fill_provider(fl, i, &list->items[i]);
+  return err;
+}
+
 static int fill_lists(struct fill *fl) {
   struct config *s = fl->config;
   struct raw *raw = fl->raw;
@@ -497,6 +525,7 @@ static int fill_lists(struct fill *fl) {
   for (unsigned i = 0; err == 0 && i < users->count; i++) err = fill_user(fl, i, &users->items[i]);
   if (err == 0) err = fill_tls(fl);
   if (err == 0) err = fill_webhooks(fl);
+  if (err == 0) err = fill_providers(fl);
   return err < 0 ? err : fill_cipher_keys(fl);
 }
 

@@ -77,7 +77,7 @@ static bool is_secret_set(const struct config *s, const struct field *fd, const 
 /* An unset text is omitted, because the parser would refuse an empty one. */
 static bool is_optional_text(const struct field *fd, const void *base) {
   return (fd->type == FIELD_TEXT || fd->type == FIELD_CANONICAL_ID || fd->type == FIELD_PATH ||
-          fd->type == FIELD_LISTEN || fd->type == FIELD_NAME) &&
+          fd->type == FIELD_LISTEN || fd->type == FIELD_NAME || fd->type == FIELD_WORDS) &&
          !*(char *const *)(const void *)((const char *)base + fd->offset);
 }
 
@@ -143,6 +143,17 @@ static void print_pools(FILE *f, const struct config *s) {
   }
 }
 
+static void print_providers(FILE *f, const struct config *s) {
+  if (s->provider_count > 0) fputs("openid:\n", f);
+  for (unsigned i = 0; i < s->provider_count; i++) {
+    const struct config_provider *p = &s->providers[i];
+    print_fields(f, s, SECTION_OPENID, p, "  - ", "    ");
+    if (p->rule_count > 0) fputs("    rules:\n", f);
+    for (unsigned j = 0; j < p->rule_count; j++)
+      print_fields(f, s, SECTION_CLAIM_RULES, &p->rules[j], "      - ", "        ");
+  }
+}
+
 void config_print(const struct config *s, void *stdio_file) {
   FILE *f = stdio_file;
   fputs("cluster:\n", f);
@@ -172,6 +183,7 @@ void config_print(const struct config *s, void *stdio_file) {
   if (s->webhook_count > 0) fputs("webhooks:\n", f);
   for (unsigned i = 0; i < s->webhook_count; i++)
     print_fields(f, s, SECTION_WEBHOOKS, &s->webhooks[i], "  - ", "    ");
+  print_providers(f, s);
   fputs("codec:\n", f);
   print_fields(f, s, SECTION_CODEC, s, "  ", "  ");
 }

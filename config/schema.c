@@ -46,6 +46,8 @@ const struct section_row schema_sections[SECTION_COUNT] = {
     [SECTION_ENCRYPTION] = {"encryption", false, false, 0, SECTION_TOP, NULL},
     [SECTION_CIPHER_KEYS] = {"keys", true, false, CONFIG_CIPHER_KEYS_MAX, SECTION_ENCRYPTION, NULL},
     [SECTION_WEBHOOKS] = {"webhooks", true, false, CONFIG_WEBHOOKS_MAX, SECTION_TOP, NULL},
+    [SECTION_OPENID] = {"openid", true, false, CONFIG_PROVIDERS_MAX, SECTION_TOP, NULL},
+    [SECTION_CLAIM_RULES] = {"rules", true, false, CONFIG_CLAIM_RULES_MAX, SECTION_OPENID, NULL},
 };
 
 #define IN_CONFIG(member) offsetof(struct config, member)
@@ -57,6 +59,10 @@ const struct section_row schema_sections[SECTION_COUNT] = {
 #define IN_CIPHER_KEY(member) offsetof(struct config_cipher_key, member)
 #define IN_TLS(member) offsetof(struct config_tls, member)
 #define IN_WEBHOOK(member) offsetof(struct config_webhook, member)
+#define IN_PROVIDER(member) offsetof(struct config_provider, member)
+#define IN_RULE(member) offsetof(struct config_claim_rule, member)
+#define TEXT_MAX_ 255
+#define WORDS_MAX_ 2000
 #define NAME_MAX_ CONFIG_NAME_BYTES_MAX
 #define PATH_MAX_ CONFIG_PATH_BYTES_MAX
 #define SECRET_MAX_ CONFIG_SECRET_BYTES_MAX
@@ -306,6 +312,52 @@ const struct field schema_fields[] = {
      "longest pause after a failed POST"},
     {SECTION_WEBHOOKS, "delay", FIELD_TIME, IN_WEBHOOK(delay_ms), false, 0,
      CONFIG_WEBHOOK_DELAY_MS_MAX, "1s", 0, "how long an event waits for those of racing writes"},
+
+    {SECTION_OPENID, "name", FIELD_NAME, IN_PROVIDER(name), true, 1, NAME_MAX_, NULL, 0,
+     "name of the provider, in ARNs, logs and the console"},
+    {SECTION_OPENID, "issuer", FIELD_TEXT, IN_PROVIDER(issuer), true, 1, URL_BYTES_MAX, NULL, 0,
+     "URL that its tokens have in iss"},
+    {SECTION_OPENID, "audiences", FIELD_WORDS, IN_PROVIDER(audiences), false, 1, WORDS_MAX_, NULL,
+     0, "a token must have one of them in aud; client_id unless given"},
+    {SECTION_OPENID, "client_id", FIELD_TEXT, IN_PROVIDER(client_id), false, 1, TEXT_MAX_, NULL, 0,
+     "the console offers a sign-in as this client"},
+    {SECTION_OPENID, "client_secret", FIELD_SECRET, IN_PROVIDER(client_secret), false, 1,
+     SECRET_MAX_, NULL, 0, "that client's secret; a public client has none"},
+    {SECTION_OPENID, "client_secret_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, NULL, 0,
+     "file that holds the secret"},
+    {SECTION_OPENID, "scopes", FIELD_WORDS, IN_PROVIDER(scopes), false, 1, WORDS_MAX_,
+     "openid,profile,email", 0, "what the console's sign-in asks for"},
+    {SECTION_OPENID, "user_claim", FIELD_TEXT, IN_PROVIDER(user_claim), false, 1, TEXT_MAX_, "sub",
+     0, "claim that names the caller"},
+    {SECTION_OPENID, "policy_claim", FIELD_TEXT, IN_PROVIDER(policy_claim), false, 1, TEXT_MAX_,
+     NULL, 0, "claim that lists names of kofn's policies"},
+    {SECTION_OPENID, "groups_claim", FIELD_TEXT, IN_PROVIDER(groups_claim), false, 1, TEXT_MAX_,
+     NULL, 0, "claim that lists names of kofn's groups"},
+    {SECTION_OPENID, "rules", FIELD_LIST, 0, false, 1, CONFIG_CLAIM_RULES_MAX, NULL,
+     SECTION_CLAIM_RULES, "policies and groups for tokens with certain claims"},
+    {SECTION_OPENID, "session_max", FIELD_TIME, IN_PROVIDER(session_max_ms), false, SECOND, 7 * DAY,
+     "12h", 0, "longest life of the keys that a token is exchanged for"},
+    {SECTION_OPENID, "discovery_url", FIELD_TEXT, IN_PROVIDER(discovery_url), false, 1,
+     URL_BYTES_MAX, NULL, 0, "ISSUER/.well-known/openid-configuration unless given"},
+    {SECTION_OPENID, "jwks_url", FIELD_TEXT, IN_PROVIDER(jwks_url), false, 1, URL_BYTES_MAX, NULL,
+     0, "URL of its public keys; found by discovery unless given"},
+    {SECTION_OPENID, "ca_file", FIELD_PATH, IN_PROVIDER(ca_file), false, 1, PATH_MAX_, NULL, 0,
+     "certificates to trust in place of the system's"},
+    {SECTION_OPENID, "token_file", FIELD_PATH, IN_PROVIDER(token_file), false, 1, PATH_MAX_, NULL,
+     0, "file with a Bearer token for discovery and keys; read for each request"},
+    {SECTION_OPENID, "refresh", FIELD_TIME, IN_PROVIDER(refresh_ms), false, SECOND, DAY, "5m", 0,
+     "age at which its keys are fetched again"},
+    {SECTION_OPENID, "timeout", FIELD_TIME, IN_PROVIDER(timeout_ms), false, 100, 30 * SECOND, "5s",
+     0, "longest time for one request to it"},
+
+    {SECTION_CLAIM_RULES, "claim", FIELD_TEXT, IN_RULE(claim), true, 1, TEXT_MAX_, NULL, 0,
+     "name of a claim, or a path such as realm_access.roles"},
+    {SECTION_CLAIM_RULES, "value", FIELD_TEXT, IN_RULE(value), true, 1, TEXT_MAX_, NULL, 0,
+     "what the claim or one of its items must be; * and ? are wildcards"},
+    {SECTION_CLAIM_RULES, "policies", FIELD_WORDS, IN_RULE(policies), false, 1, WORDS_MAX_, NULL, 0,
+     "policies that the caller then gets"},
+    {SECTION_CLAIM_RULES, "groups", FIELD_WORDS, IN_RULE(groups), false, 1, WORDS_MAX_, NULL, 0,
+     "groups that the caller is then in"},
 };
 
 const unsigned schema_field_count = ARRAY_LEN(schema_fields);
@@ -397,6 +449,10 @@ void schema_range(const struct field *f, char out[SCHEMA_RANGE_BYTES_MAX]) {
       return;
     case FIELD_DOMAINS:
       snprintf(out, cap, "host names with commas between them, at most %" PRIu64 " bytes", f->max);
+      return;
+    case FIELD_WORDS:
+      snprintf(out, cap, "a list, or words with commas between them, at most %" PRIu64 " bytes",
+               f->max);
       return;
     case FIELD_LIST:
       snprintf(out, cap, "a list of %" PRIu64 " to %" PRIu64, f->min, f->max);

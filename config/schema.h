@@ -31,6 +31,8 @@ enum section {
   SECTION_ENCRYPTION,
   SECTION_CIPHER_KEYS,
   SECTION_WEBHOOKS,
+  SECTION_OPENID,
+  SECTION_CLAIM_RULES,
   SECTION_COUNT
 };
 
@@ -67,6 +69,7 @@ enum field_type {
   FIELD_TECHNIQUE,
   FIELD_DOMAINS,  /* comma-separated hostnames */
   FIELD_NETWORKS, /* struct ip_nets, from a list or from one text with commas */
+  FIELD_WORDS,    /* words.h, from a list or from one text with commas */
   FIELD_LIST,     /* `items` names the section of its items */
 };
 

@@ -1,4 +1,4 @@
-/* url.h: splits the URL of a webhook. Source: RFC 3986, 3. */
+/* url.h: splits the URL of a webhook or an OpenID provider. Source: RFC 3986, 3. */
 #ifndef KOFN_CONFIG_URL_H
 #define KOFN_CONFIG_URL_H
 

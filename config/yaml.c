@@ -100,6 +100,24 @@ static int set_networks(struct walk *w, const struct field *f, struct place p,
   return err < 0 ? schema_no_memory(w->raw) : 0;
 }
 
+/* Joins a list into the text that a variable would hold. */
+static int set_words(struct walk *w, const struct field *f, struct place p, const yaml_node_t *node,
+                     struct raw_value *value) {
+  if (node->type != YAML_SEQUENCE_NODE) return set_scalar(w, f, p, node, value);
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = CONFIG_FILE_BYTES_MAX};
+  for (yaml_node_item_t *it = node->data.sequence.items.start;
+       it < node->data.sequence.items.top && !text.failed; it++) {
+    int err = set_scalar(w, f, p, yaml_document_get_node(w->doc, *it), value);
+    if (err < 0) return err;
+    if (text.len > 0) put_u8(&text, ',');
+    put_bytes(&text, slice_str(value->text));
+  }
+  if (text.failed) return schema_refuse(w->raw, &p, "is too long");
+  int err =
+      raw_set(value, text.len ? (const char *)text.data : NULL, text.len, node_line(node), NULL);
+  return err < 0 ? schema_no_memory(w->raw) : 0;
+}
+
 /* Reads the fields of one mapping. The node of a list field goes to *ret_list for the caller to
  * read. `seen` holds the line of each field found. */
 static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
@@ -129,6 +147,7 @@ static int read_mapping(struct walk *w, struct place p, const yaml_node_t *node,
       continue;
     }
     int err = f->type == FIELD_NETWORKS ? set_networks(w, f, p, value, &item->values[at])
+              : f->type == FIELD_WORDS  ? set_words(w, f, p, value, &item->values[at])
                                         : set_scalar(w, f, p, value, &item->values[at]);
     if (err < 0) return err;
   }
@@ -182,6 +201,7 @@ static int read_sub_list(struct walk *w, struct place p, const yaml_node_t *node
 static enum section sub_section(enum section section) {
   return section == SECTION_HOSTS        ? SECTION_HOST_DRIVES
          : section == SECTION_POOLS      ? SECTION_POOL_DRIVES
+         : section == SECTION_OPENID     ? SECTION_CLAIM_RULES
          : section == SECTION_SERVER     ? SECTION_TLS
          : section == SECTION_ENCRYPTION ? SECTION_CIPHER_KEYS
                                          : SECTION_USER_KEYS;

@@ -24,6 +24,8 @@ static const char *good_value(const struct field *f) {
     return f->type == FIELD_PATH ? write_key("key", KEY_HEX) : "k1";
   if (f->section == SECTION_TLS) return "/etc/kofn/pair.pem";
   if (f->section == SECTION_WEBHOOKS) return f->type == FIELD_NAME ? "hook" : "https://localhost/";
+  if (f->section == SECTION_OPENID) return f->type == FIELD_NAME ? "sso" : "https://localhost/";
+  if (f->section == SECTION_CLAIM_RULES) return "sub";
   if (f->type == FIELD_DRIVE_REF) return "n1/data/d1";
   if (f->section == SECTION_POOLS && f->type == FIELD_NAME) return "main";
   if (f->section == SECTION_POOLS && f->type == FIELD_UINT) return f->name[0] == 'k' ? "1" : "0";
@@ -92,6 +94,14 @@ static bool is_broken_in(const struct document *d, enum section section) {
   return d->broken && d->broken->section == section;
 }
 
+static void add_provider(struct document *d) {
+  add_list(d, SECTION_OPENID, "openid:", "  - ", "    ");
+  if (strcmp(d->broken->name, "audiences") != 0) add_line(d, "    audiences: kofn");
+  if (strcmp(d->broken->name, "policy_claim") != 0) add_line(d, "    policy_claim: policy");
+  if (is_broken_in(d, SECTION_CLAIM_RULES) || d->broken->type == FIELD_LIST)
+    add_list(d, SECTION_CLAIM_RULES, "    rules:", "      - ", "        ");
+}
+
 /* One host, one drive, one pool; the other sections where the broken field is in them. */
 static void build(struct document *d) {
   d->len = 0;
@@ -127,6 +137,7 @@ static void build(struct document *d) {
       (is_broken_in(d, SECTION_SERVER) && d->broken->type == FIELD_LIST))
     add_list(d, SECTION_TLS, "  tls:", "    - ", "      ");
   if (is_broken_in(d, SECTION_WEBHOOKS)) add_list(d, SECTION_WEBHOOKS, "webhooks:", "  - ", "    ");
+  if (is_broken_in(d, SECTION_OPENID) || is_broken_in(d, SECTION_CLAIM_RULES)) add_provider(d);
   bool in_keys = is_broken_in(d, SECTION_CIPHER_KEYS);
   if (!in_keys && !is_broken_in(d, SECTION_ENCRYPTION)) return;
   add_line(d, "encryption:");
@@ -192,7 +203,7 @@ Test(config_schema, every_field_refuses_the_wrong_type) {
       expect_refusal(&d, 0, "word");
       continue;
     }
-    expect_refusal(&d, 0, "[a, b]");
+    expect_refusal(&d, 0, d.broken->type == FIELD_WORDS ? "[[a], b]" : "[a, b]");
     expect_refusal(&d, 0, ""); /* YAML's null */
     expect_refusal(&d, 0, "\"tab\\there \\x01\"");
   }
@@ -254,6 +265,7 @@ Test(config_schema, every_number_takes_its_ends_and_its_default) {
       struct config *s = accept_settings(d.text);
       const void *base = f->section == SECTION_POOLS ? (void *)&s->pools[0] : (void *)s;
       if (f->section == SECTION_WEBHOOKS) base = &s->webhooks[0];
+      if (f->section == SECTION_OPENID) base = &s->providers[0];
       if (f->section == SECTION_HOST_DRIVES) base = &s->hosts[0].drives[0];
       const void *at = (const char *)base + f->offset;
       uint64_t got = f->type == FIELD_UINT     ? *(const unsigned *)at
