@@ -329,6 +329,30 @@ static int check_webhooks(struct raw *raw, const struct config *s) {
     if (fault) return schema_refuse(raw, &p, "%s", fault);
     p = item_place(raw, SECTION_WEBHOOKS, i, "ca_file");
     if (hook->ca_file && !url.https) return schema_refuse(raw, &p, "needs an https URL");
+    p = item_place(raw, SECTION_WEBHOOKS, i, "format");
+    if (strcmp(hook->format, "s3") != 0 && strcmp(hook->format, "minio") != 0)
+      return schema_refuse(raw, &p, "must be s3 or minio");
+  }
+  return 0;
+}
+
+static int check_buckets(struct raw *raw, const struct config *s) {
+  static const char *const grants[] = {"none", "download", "upload", "public"};
+  for (unsigned i = 0; i < s->bucket_count; i++) {
+    const struct config_bucket *b = &s->buckets[i];
+    bool pool_known = !b->pool, grant_known = false;
+    for (unsigned j = 0; j < i; j++)
+      if (strcmp(b->name, s->buckets[j].name) == 0)
+        return refuse_taken(raw, SECTION_BUCKETS, i, j, "name", b->name);
+    for (unsigned j = 0; !pool_known && j < s->pool_count; j++)
+      pool_known = strcmp(b->pool, s->pools[j].name) == 0;
+    struct place p = item_place(raw, SECTION_BUCKETS, i, "pool");
+    if (!pool_known) return schema_refuse(raw, &p, "\"%s\" is none of the pools", b->pool);
+    for (size_t j = 0; j < ARRAY_LEN(grants); j++)
+      grant_known |= strcmp(b->anonymous, grants[j]) == 0;
+    p = item_place(raw, SECTION_BUCKETS, i, "anonymous");
+    if (!grant_known)
+      return schema_refuse(raw, &p, "\"%s\" is not none, download, upload or public", b->anonymous);
   }
   return 0;
 }
@@ -409,5 +433,6 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = check_tls_listen(raw, s);
   if (err == 0) err = check_webhooks(raw, s);
   if (err == 0) err = check_providers(raw, s);
+  if (err == 0) err = check_buckets(raw, s);
   return err;
 }

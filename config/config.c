@@ -244,6 +244,8 @@ void config_free(struct config *s) {
   free(s->webhooks);
   for (unsigned i = 0; i < s->provider_count; i++) provider_free(&s->providers[i]);
   free(s->providers);
+  for (unsigned i = 0; i < s->bucket_count; i++) fields_free(SECTION_BUCKETS, &s->buckets[i]);
+  free(s->buckets);
   free(s->hosts);
   free(s->pools);
   free(s->users);

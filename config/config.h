@@ -33,6 +33,7 @@
 #define CONFIG_CIPHER_KEY_LEN 32
 #define CONFIG_CONSOLE_LISTEN "127.0.0.1:9003" /* A host starts even if this port is taken. */
 #define CONFIG_TLS_PAIRS_MAX 64
+#define CONFIG_BUCKETS_MAX 256
 #define CONFIG_WEBHOOKS_MAX 32
 #define CONFIG_WEBHOOK_DELAY_MS_MAX 5000
 #define CONFIG_PROVIDERS_MAX 16
@@ -88,7 +89,7 @@ struct config_user {
 /* A key that objects are encrypted with. */
 struct config_cipher_key {
   char *name;
-  char *file;
+  char *file;                         /* NULL: the key was given in the environment */
   uint8_t key[CONFIG_CIPHER_KEY_LEN]; /* what the file holds */
   int line;
 };
@@ -105,6 +106,7 @@ struct config_webhook {
   char *url;     /* url.h accepts it */
   char *secret;  /* or NULL */
   char *ca_file; /* NULL: the system's certificates */
+  char *format;  /* "s3" or "minio" */
   unsigned connections;
   uint64_t timeout_ms, pause_max_ms, delay_ms;
 };
@@ -126,6 +128,14 @@ struct config_provider {
   struct config_claim_rule *rules;
   unsigned rule_count;
   uint64_t session_max_ms, refresh_ms, timeout_ms;
+};
+
+/* A bucket that the host makes at its start, unless it exists. */
+struct config_bucket {
+  char *name;
+  char *pool;      /* NULL: the default pool */
+  char *anonymous; /* "none", "download", "upload" or "public" */
+  bool versioning, lock;
 };
 
 /* A setting that is on, off, or left to kofn. */
@@ -154,6 +164,8 @@ struct config {
   unsigned webhook_count;
   struct config_provider *providers;
   unsigned provider_count;
+  struct config_bucket *buckets;
+  unsigned bucket_count;
   struct {
     char *host; /* which of `hosts` this process is */
     char *s3_listen, *admin_listen, *peer_listen;
@@ -169,7 +181,8 @@ struct config {
     char *state_dir;
     char *catalog_file; /* or NULL */
     char *region;
-    char *domain; /* comma-separated hostnames */
+    char *domain;       /* comma-separated hostnames */
+    char *cors_origins; /* comma-separated, for buckets without CORS rules; or NULL */
     enum log_level log_level;
     char *log_format; /* "text" or "json" */
     char *audit_log;  /* a path, or NULL */

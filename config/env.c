@@ -149,6 +149,7 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
                          : section == SECTION_HOSTS    ? "HOSTS"
                          : section == SECTION_WEBHOOKS ? "WEBHOOKS"
                          : section == SECTION_OPENID   ? "OPENID"
+                         : section == SECTION_BUCKETS  ? "BUCKETS"
                                                        : "POOLS");
   }
   if (index >= list->count) {

@@ -486,6 +486,20 @@ static int fill_provider(struct fill *fl, unsigned index, const struct raw_item 
   return err;
 }
 
+static int fill_buckets(struct fill *fl) {
+  const struct raw_list *buckets = &fl->raw->lists[SECTION_BUCKETS];
+  struct config *s = fl->config;
+  s->buckets = calloc(buckets->count + 1, sizeof *s->buckets); /* never of size 0 */
+  if (!s->buckets) return schema_no_memory(fl->raw);
+  s->bucket_count = buckets->count;
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < buckets->count; i++) {
+    struct place p = {SECTION_BUCKETS, (int)i, -1, NULL, buckets->items[i].line, NULL};
+    err = fill_item(fl, p, &buckets->items[i], &s->buckets[i]);
+  }
+  return err;
+}
+
 static int fill_providers(struct fill *fl) {
   const struct raw_list *list = &fl->raw->lists[SECTION_OPENID];
   struct config *s = fl->config;
@@ -526,6 +540,7 @@ static int fill_lists(struct fill *fl) {
   if (err == 0) err = fill_tls(fl);
   if (err == 0) err = fill_webhooks(fl);
   if (err == 0) err = fill_providers(fl);
+  if (err == 0) err = fill_buckets(fl);
   return err < 0 ? err : fill_cipher_keys(fl);
 }
 

@@ -184,6 +184,9 @@ void config_print(const struct config *s, void *stdio_file) {
   for (unsigned i = 0; i < s->webhook_count; i++)
     print_fields(f, s, SECTION_WEBHOOKS, &s->webhooks[i], "  - ", "    ");
   print_providers(f, s);
+  if (s->bucket_count > 0) fputs("buckets:\n", f);
+  for (unsigned i = 0; i < s->bucket_count; i++)
+    print_fields(f, s, SECTION_BUCKETS, &s->buckets[i], "  - ", "    ");
   fputs("codec:\n", f);
   print_fields(f, s, SECTION_CODEC, s, "  ", "  ");
 }

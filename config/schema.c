@@ -48,6 +48,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
     [SECTION_WEBHOOKS] = {"webhooks", true, false, CONFIG_WEBHOOKS_MAX, SECTION_TOP, NULL},
     [SECTION_OPENID] = {"openid", true, false, CONFIG_PROVIDERS_MAX, SECTION_TOP, NULL},
     [SECTION_CLAIM_RULES] = {"rules", true, false, CONFIG_CLAIM_RULES_MAX, SECTION_OPENID, NULL},
+    [SECTION_BUCKETS] = {"buckets", true, false, CONFIG_BUCKETS_MAX, SECTION_TOP, "name"},
 };
 
 #define IN_CONFIG(member) offsetof(struct config, member)
@@ -63,6 +64,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
 #define IN_RULE(member) offsetof(struct config_claim_rule, member)
 #define TEXT_MAX_ 255
 #define WORDS_MAX_ 2000
+#define IN_BUCKET(member) offsetof(struct config_bucket, member)
 #define NAME_MAX_ CONFIG_NAME_BYTES_MAX
 #define PATH_MAX_ CONFIG_PATH_BYTES_MAX
 #define SECRET_MAX_ CONFIG_SECRET_BYTES_MAX
@@ -190,6 +192,8 @@ const struct field schema_fields[] = {
      "us-east-1", 0, "S3 region"},
     {SECTION_SERVER, "domain", FIELD_DOMAINS, IN_CONFIG(server.domain), false, 1, PATH_MAX_,
      "localhost", 0, "comma-separated domains under which BUCKET.domain addresses a bucket"},
+    {SECTION_SERVER, "cors_origins", FIELD_TEXT, IN_CONFIG(server.cors_origins), false, 1,
+     PATH_MAX_, NULL, 0, "comma-separated origins that may use buckets without CORS rules; *: all"},
     {SECTION_SERVER, "log_level", FIELD_LEVEL, IN_CONFIG(server.log_level), false, 0, 0, "info", 0,
      "least important lines that are logged"},
     {SECTION_SERVER, "log_format", FIELD_NAME, IN_CONFIG(server.log_format), false, 1, NAME_MAX_,
@@ -298,12 +302,14 @@ const struct field schema_fields[] = {
      "name by which a bucket's notification rules choose it"},
     {SECTION_WEBHOOKS, "url", FIELD_TEXT, IN_WEBHOOK(url), true, 1, URL_BYTES_MAX, NULL, 0,
      "http or https URL that gets each event as a POST"},
-    {SECTION_WEBHOOKS, "secret", FIELD_SECRET, IN_WEBHOOK(secret), false, SECRET_KEY_BYTES_MIN,
-     SECRET_MAX_, NULL, 0, "Bearer token in the Authorization header"},
+    {SECTION_WEBHOOKS, "secret", FIELD_SECRET, IN_WEBHOOK(secret), false, 1, SECRET_MAX_, NULL, 0,
+     "Bearer token in the Authorization header"},
     {SECTION_WEBHOOKS, "secret_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, NULL, 0,
      "file that holds the secret"},
     {SECTION_WEBHOOKS, "ca_file", FIELD_PATH, IN_WEBHOOK(ca_file), false, 1, PATH_MAX_, NULL, 0,
      "certificates to trust in place of the system's"},
+    {SECTION_WEBHOOKS, "format", FIELD_NAME, IN_WEBHOOK(format), false, 1, NAME_MAX_, "s3", 0,
+     "s3, or minio for messages as MinIO sends them"},
     {SECTION_WEBHOOKS, "connections", FIELD_UINT, IN_WEBHOOK(connections), false, 1, 64, "4", 0,
      "most POSTs at a time"},
     {SECTION_WEBHOOKS, "timeout", FIELD_TIME, IN_WEBHOOK(timeout_ms), false, 100, 30 * SECOND,
@@ -358,6 +364,17 @@ const struct field schema_fields[] = {
      "policies that the caller then gets"},
     {SECTION_CLAIM_RULES, "groups", FIELD_WORDS, IN_RULE(groups), false, 1, WORDS_MAX_, NULL, 0,
      "groups that the caller is then in"},
+
+    {SECTION_BUCKETS, "name", FIELD_NAME, IN_BUCKET(name), true, 1, NAME_MAX_, NULL, 0,
+     "a bucket of root that each start makes, unless it exists"},
+    {SECTION_BUCKETS, "pool", FIELD_NAME, IN_BUCKET(pool), false, 1, NAME_MAX_, NULL, 0,
+     "its pool; the default pool unless given"},
+    {SECTION_BUCKETS, "versioning", FIELD_BOOL, IN_BUCKET(versioning), false, 0, 1, "false", 0,
+     "keep all versions"},
+    {SECTION_BUCKETS, "lock", FIELD_BOOL, IN_BUCKET(lock), false, 0, 1, "false", 0,
+     "allow Object Lock, which brings versioning"},
+    {SECTION_BUCKETS, "anonymous", FIELD_NAME, IN_BUCKET(anonymous), false, 1, NAME_MAX_, "none", 0,
+     "what its first policy allows without a key: none, download, upload or public (both)"},
 };
 
 const unsigned schema_field_count = ARRAY_LEN(schema_fields);

@@ -23,6 +23,10 @@ admin_route_fn admin_quota;                                                    /
 admin_route_fn admin_users, admin_keys;                                        /* users_list.c */
 admin_route_fn admin_user_change, admin_key_change;                            /* users.c */
 
+/* These return NULL, or in words why the host must not stop now, or lacks a quorum. */
+json_t *admin_stop_obstacle(const struct worker *w);
+json_t *admin_quorum_obstacle(const struct worker *w, bool for_write);
+
 /* Answers like a GET of admin_quota, but only about the key's own user and buckets. */
 void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key);
 /* Adds the keys that cannot be decided to a status, and answers with it, perhaps later. */

@@ -26,8 +26,13 @@ static void ready_for_room(struct worker *w, struct http_request *req, const str
   admin_answer_words(req, 200, "ready");
 }
 
+/* Without memory for the words, the obstacle must still count. */
+static json_t *obstacle_of(json_t *words) {
+  return words ? words : json_null();
+}
+
 /* Some pools need every host for a write, so only the absence of others forbids a stop. */
-static void ready_to_stop(struct worker *w, struct http_request *req) {
+json_t *admin_stop_obstacle(const struct worker *w) {
   const struct cluster_map *map = w->objects.map;
   const struct placement *p = w->objects.placement;
   bool up[MAP_DRIVES_MAX];
@@ -46,44 +51,44 @@ static void ready_to_stop(struct worker *w, struct http_request *req) {
           away = map->drives[slots[i]].name;
       }
       if (!own || !away || left >= map->pools[pool].w) continue;
-      json_t *words = admin_words(
+      return obstacle_of(admin_words(
           "pool %s: drive %s is away; without this host %u drives are left, %u are needed",
-          map->pools[pool].name, away, left, map->pools[pool].w);
-      admin_answer_json(req, 503, json_pack("{s:o}", "error", words));
-      return;
+          map->pools[pool].name, away, left, map->pools[pool].w));
     }
   }
-  admin_answer_words(req, 200, "ready");
+  return NULL;
 }
 
-void admin_ready(struct worker *w, struct http_request *req) {
-  uint8_t what[16] = "read";
-  size_t len = 4;
-  int err = admin_param(req, "for", what, sizeof what, &len);
-  if (err == 0 && strcmp((char *)what, "stop") == 0) {
-    ready_to_stop(w, req);
-    return;
-  }
-  bool for_write = strcmp((char *)what, "write") == 0;
-  if ((err < 0 && err != ERR_NOT_FOUND) || (!for_write && strcmp((char *)what, "read") != 0)) {
-    admin_answer_words(req, 400, "`for` is read, write or stop");
-    return;
-  }
+json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
   const struct cluster_map *map = w->objects.map;
   for (unsigned i = 0; i < map->pool_count; i++) {
     if (pool_is_removed(map, i)) continue;
     const struct map_pool *pool = &map->pools[i];
     unsigned needed = for_write ? pool->w : MAX(pool->d, pool->r), up = admin_pool_up(w, i);
     if (up >= needed) continue;
-    char words[256];
-    snprintf(words, sizeof words,
-             "pool %s: %u drives of its worst partition are in sight, %u are needed", pool->name,
-             up, needed);
-    http_header_add(req, "Retry-After", "1");
-    admin_answer_words(req, 503, words);
+    return obstacle_of(
+        admin_words("pool %s: %u drives of its worst partition are in sight, %u are needed",
+                    pool->name, up, needed));
+  }
+  return NULL;
+}
+
+void admin_ready(struct worker *w, struct http_request *req) {
+  uint8_t what[16] = "read";
+  size_t len = 4;
+  int err = admin_param(req, "for", what, sizeof what, &len);
+  const bool for_stop = strcmp((char *)what, "stop") == 0;
+  const bool for_write = strcmp((char *)what, "write") == 0;
+  if ((err < 0 && err != ERR_NOT_FOUND) ||
+      (!for_stop && !for_write && strcmp((char *)what, "read") != 0)) {
+    admin_answer_words(req, 400, "`for` is read, write or stop");
     return;
   }
-  if (for_write)
+  json_t *obstacle = for_stop ? admin_stop_obstacle(w) : admin_quorum_obstacle(w, for_write);
+  if (obstacle && !for_stop) http_header_add(req, "Retry-After", "1");
+  if (obstacle)
+    admin_answer_json(req, 503, json_pack("{s:o}", "error", obstacle));
+  else if (for_write)
     admin_health_query(w, req, POLL_QUICK, ready_for_room);
   else
     admin_answer_words(req, 200, "ready");

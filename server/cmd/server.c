@@ -22,6 +22,7 @@
 #include "server/host/host.h"
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
+#include "server/minio/minio.h"
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
 #include "storage/protocol/survival.h"
@@ -200,9 +201,10 @@ static int server_run(struct config *s, const struct cluster_map *map,
   result = CMD_FAILED;
   if (console_new(s, map, &console) < 0) goto out;
   if (cpu_lanes_start(capacity->cpu_threads, &cpu) < 0) goto out;
+  const struct host_fronts fronts = {admin_handler, minio_takes, console};
   server_hold_signals();
   if (__atomic_load_n(&server_stop, __ATOMIC_SEQ_CST) ||
-      host_run(s, cluster, cpu, capacity, tls, admin_handler, console) == 0)
+      host_run(s, cluster, cpu, capacity, tls, &fronts) == 0)
     result = CMD_OK;
 out:
   console_free(console);

@@ -97,7 +97,7 @@ static void host_say_ports(const struct host *h) {
     log_info("server", "HTTPS on %s",
              s->server.s3_tls_listen ? s->server.s3_tls_listen : s->server.s3_listen);
   if (h->workers[0].console_server)
-    log_info("server", "console on %s://%s", h->tls ? "https" : "http", h->console->address);
+    log_info("server", "console on %s://%s", h->tls ? "https" : "http", h->fronts.console->address);
   log_info("server", "serving S3 on %s, admin on %s, %u workers", s->server.s3_listen,
            s->server.admin_listen, h->worker_count);
 }
@@ -120,12 +120,10 @@ static void host_wait_signal(struct tls *tls, struct clock_watch *clocks) {
 }
 
 int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *cpu,
-             const struct capacity *capacity, struct tls *tls,
-             struct http_handler (*admin)(struct worker *worker), struct host_console *console) {
-  struct host host = {.config = s, .cluster = cluster, .cpu = cpu, .admin = admin};
+             const struct capacity *capacity, struct tls *tls, const struct host_fronts *fronts) {
+  struct host host = {.config = s, .cluster = cluster, .cpu = cpu, .fronts = *fronts};
   pthread_mutex_init(&host.look, NULL);
   host.tls = tls;
-  host.console = console;
   host.worker_count = capacity->workers;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;
   host.workers = calloc(host.worker_count, sizeof *host.workers);

@@ -15,6 +15,15 @@ struct host_console {
   struct http_handler (*handler)(struct host_console *console, struct worker *worker);
 };
 
+/* What stands above the host and answers on its ports. */
+struct host_fronts {
+  /* Makes the handler of the admin port for the worker that serves that port. */
+  struct http_handler (*admin)(struct worker *worker);
+  /* Sees each request on the S3 port first. If it returns true, it owes the answer. */
+  bool (*before_s3)(struct worker *worker, struct http_request *req);
+  struct host_console *console; /* may be NULL */
+};
+
 struct host {
   const struct config *config;
   struct cluster *cluster;
@@ -22,9 +31,7 @@ struct host {
   struct tls *tls; /* NULL without server.tls */
   struct s3_logs logs;
   struct throttle *throttle;
-  /* Makes the handler of the admin port for the worker that serves that port. */
-  struct http_handler (*admin)(struct worker *worker);
-  struct host_console *console; /* may be NULL */
+  struct host_fronts fronts;
   struct worker *workers;
   unsigned worker_count;
   uint64_t loop_buffer_bytes; /* stripe buffers of each worker */
@@ -51,7 +58,6 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
  * certificates. Returns 0 or an error that it has logged. */
 _must_check_ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *cpu,
                           const struct capacity *capacity, struct tls *tls,
-                          struct http_handler (*admin)(struct worker *worker),
-                          struct host_console *console);
+                          const struct host_fronts *fronts);
 
 #endif

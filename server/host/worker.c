@@ -59,10 +59,16 @@ static void worker_refresh(struct env_timer *t) {
   env_timer_start(w->objects.env, t, WORKER_REFRESH_MS);
 }
 
+static void worker_s3_handle(void *arg, struct http_request *req) {
+  struct worker *w = container_of((struct s3 *)arg, struct worker, s3);
+  if (!w->host->fronts.before_s3(w, req)) s3_handle(arg, req);
+}
+
 static int worker_open_s3(struct worker *w, const struct http_limits *limits) {
   const struct config *s = w->host->config;
   const struct transport_ops *best = w->host->tls ? &w->host->tls->required.ops : &transport_tcp;
-  const struct http_handler s3 = s3_handler(&w->s3);
+  struct http_handler s3 = s3_handler(&w->s3);
+  s3.handle = worker_s3_handle;
   const char *address = s->server.s3_listen;
   int err = http_server_start(w->env, address, s->server.s3_tls_listen ? &transport_tcp : best, &s3,
                               limits, &w->s3_server);
@@ -76,7 +82,7 @@ static int worker_open_s3(struct worker *w, const struct http_limits *limits) {
 
 /* It opens last, so that a default address gives way to the host's other ports. */
 static int worker_open_console(struct worker *w, struct http_limits limits) {
-  struct host_console *console = w->host->console;
+  struct host_console *console = w->host->fronts.console;
   if (!console) return 0;
   const struct http_handler handler = console->handler(console, w);
   limits.throttle = w->host->throttle;
@@ -109,7 +115,7 @@ static int worker_open_servers(struct worker *w) {
   int err = worker_open_s3(w, &limits);
   if (err < 0 || w->index != 0) return err;
   limits.throttle = NULL; /* Health checks must get through. */
-  struct http_handler admin = w->host->admin(w);
+  struct http_handler admin = w->host->fronts.admin(w);
   err = http_server_start(w->env, s->server.admin_listen,
                           w->host->tls ? &w->host->tls->optional.ops : &transport_tcp, &admin,
                           &limits, &w->admin_server);

@@ -167,7 +167,7 @@ void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *k
   route_authenticated(op);
 }
 
-static void s3_handle(void *arg, struct http_request *req) {
+void s3_handle(void *arg, struct http_request *req) {
   struct s3 *s3 = arg;
   struct s3_op *op = s3_op_begin(s3, req);
   if (!op) return;

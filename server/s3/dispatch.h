@@ -11,6 +11,8 @@
 
 /* Returns the handler for http_server_start. `s3` must outlive the server. */
 struct http_handler s3_handler(struct s3 *s3);
+/* The `handle` of that handler; `arg` is the struct s3. */
+void s3_handle(void *arg, struct http_request *req);
 /* Serves a request in path style whose sender has proven `key` to the caller. Policies and logs
  * see it as HTTP Basic. */
 void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *key);

@@ -79,9 +79,10 @@ USES = {
     "server/admin/bucket": ["server/admin/request"],
     "server/admin": ["server/admin/bucket", "server/admin/metrics", "server/lost"],
     "server/console": ["server/admin"],
+    "server/minio": ["server/admin"],
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/s3/format"],
-    "server/cmd": ["server/rescue", "server/console", "server/bench"],
+    "server/cmd": ["server/rescue", "server/console", "server/minio", "server/bench"],
 }
 
 # The folders, with their subfolders, that may include a library's headers.

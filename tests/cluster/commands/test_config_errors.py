@@ -323,6 +323,7 @@ def test_every_field(cfg, text, table):
     at = lines.index("server:") + 1
     for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
                                  *(("SERVER", f, f + ": %s") for f in ("access_log", "audit_log", "console_share_url")),
+                                 ("SERVER", "cors_origins", "cors_origins: %s"),
                                  ("TLS", "cert_file", "tls: [{key_file: /k, cert_file: %s}]"),
                                  ("TLS", "key_file", "tls: [{cert_file: /c, key_file: %s}]")):
         for value, words in wrong_values(*[table[section, field][i] for i in (0, 2, 3)]):
@@ -345,6 +346,15 @@ def test_every_field(cfg, text, table):
             cfg.refused(len(lines) + 1, f"webhooks[0].{field}: ", words)
             count += 1
         seen.add(("WEBHOOKS", field))
+    for field in (f for s, f in table if s == "BUCKETS"):
+        kind, _, low, high = table["BUCKETS", field]
+        unknown = [("other", '"other" is no')] if field in ("pool", "anonymous") else []
+        for value, words in [*wrong_values(kind, low, high), *unknown]:
+            bucket = ", ".join(f"{f}: {v}" for f, v in {"name": "photos", field: value}.items())
+            cfg.write("\n".join([*lines, f"buckets: [{{{bucket}}}]"]))
+            cfg.refused(len(lines) + 1, f"buckets[0].{field}: ", words)
+            count += 1
+        seen.add(("BUCKETS", field))
     assert set(table) <= seen, f"not tried: {set(table) - seen}"
     ok(f"{count} wrong values over all {len(seen)} fields: file, line, field and range")
 

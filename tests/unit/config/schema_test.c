@@ -26,6 +26,7 @@ static const char *good_value(const struct field *f) {
   if (f->section == SECTION_WEBHOOKS) return f->type == FIELD_NAME ? "hook" : "https://localhost/";
   if (f->section == SECTION_OPENID) return f->type == FIELD_NAME ? "sso" : "https://localhost/";
   if (f->section == SECTION_CLAIM_RULES) return "sub";
+  if (f->section == SECTION_BUCKETS) return "photos";
   if (f->type == FIELD_DRIVE_REF) return "n1/data/d1";
   if (f->section == SECTION_POOLS && f->type == FIELD_NAME) return "main";
   if (f->section == SECTION_POOLS && f->type == FIELD_UINT) return f->name[0] == 'k' ? "1" : "0";
@@ -138,6 +139,7 @@ static void build(struct document *d) {
     add_list(d, SECTION_TLS, "  tls:", "    - ", "      ");
   if (is_broken_in(d, SECTION_WEBHOOKS)) add_list(d, SECTION_WEBHOOKS, "webhooks:", "  - ", "    ");
   if (is_broken_in(d, SECTION_OPENID) || is_broken_in(d, SECTION_CLAIM_RULES)) add_provider(d);
+  if (is_broken_in(d, SECTION_BUCKETS)) add_list(d, SECTION_BUCKETS, "buckets:", "  - ", "    ");
   bool in_keys = is_broken_in(d, SECTION_CIPHER_KEYS);
   if (!in_keys && !is_broken_in(d, SECTION_ENCRYPTION)) return;
   add_line(d, "encryption:");
@@ -185,7 +187,7 @@ Test(config_schema, every_required_field_is_missed_by_name) {
     build(&d);
     int line = d.owner_line[d.broken->section];
     if (d.broken->section == SECTION_POOL_DRIVES) continue; /* its only field is the item */
-    if (d.broken->section == SECTION_HOST_DRIVES) {
+    if (d.broken->section == SECTION_HOST_DRIVES || d.broken->section == SECTION_BUCKETS) {
       expect_refusal(&d, 0, "\"\""); /* an item without its only field is no mapping */
     } else {
       expect_refusal(&d, line, NULL);

@@ -1,0 +1,43 @@
+/* health.c: see health.h. */
+#include "server/minio/health.h"
+
+#include "server/admin/handlers.h"
+#include "server/http/query.h"
+
+static bool has_credentials(const struct http_request *req) {
+  struct slice left = req->query, name, value;
+  while (http_query_next(&left, &name, &value))
+    if (slice_eq(name, SLICE_LIT("X-Amz-Signature")) || slice_eq(name, SLICE_LIT("Signature")))
+      return true;
+  return http_header_find(req, "authorization").data;
+}
+
+static bool asks_maintenance(const struct http_request *req) {
+  uint8_t value[8];
+  size_t len;
+  return admin_param(req, "maintenance", value, sizeof value, &len) == 0 &&
+         strcmp((const char *)value, "true") == 0;
+}
+
+static int cluster_status(struct worker *w, const struct http_request *req, bool for_write) {
+  json_t *obstacle = admin_quorum_obstacle(w, for_write);
+  const bool maintenance = asks_maintenance(req);
+  if (!obstacle && maintenance) obstacle = admin_stop_obstacle(w);
+  const int status = !obstacle ? 200 : maintenance ? 412 : 503;
+  json_decref(obstacle);
+  return status;
+}
+
+bool minio_health_takes(struct worker *w, struct http_request *req) {
+  const size_t skip = strlen(MINIO_HEALTH_PREFIX);
+  const struct slice check = slice_of(req->path.data + skip, req->path.len - skip);
+  const bool writes = slice_eq(check, SLICE_LIT("cluster"));
+  const bool cluster = writes || slice_eq(check, SLICE_LIT("cluster/read"));
+  if (!cluster && !slice_eq(check, SLICE_LIT("live")) && !slice_eq(check, SLICE_LIT("ready")))
+    return false;
+  if ((req->method != HTTP_M_GET && req->method != HTTP_M_HEAD) || has_credentials(req))
+    return false;
+  if (cluster && w->host->config->server.metrics_auth && !req->origin.local) return false;
+  http_respond(req, cluster ? cluster_status(w, req, writes) : 200, (struct slice){NULL, 0});
+  return true;
+}
