@@ -71,7 +71,7 @@ target_link_libraries(kofn_options INTERFACE Threads::Threads)
 # kofn_library(FOLDER DEPENDENCY...) makes the static library kofn_FOLDER of all C files below FOLDER.
 function(kofn_library folder)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.c)
-  list(REMOVE_ITEM sources ${CMAKE_SOURCE_DIR}/server/cmd/main.c)
+  list(REMOVE_ITEM sources ${CMAKE_SOURCE_DIR}/server/cmd/line/main.c)
   add_library(kofn_${folder} STATIC ${sources})
   target_link_libraries(kofn_${folder} PUBLIC kofn_options ${ARGN})
 endfunction()
@@ -82,7 +82,7 @@ kofn_library(storage kofn_codec PkgConfig::LMDB PkgConfig::UV PkgConfig::JANSSON
 kofn_library(server kofn_storage kofn_llhttp PkgConfig::EXPAT)
 include(server/console/embed.cmake)
 
-add_executable(kofn server/cmd/main.c)
+add_executable(kofn server/cmd/line/main.c)
 target_link_libraries(kofn PRIVATE kofn_server)
 install(TARGETS kofn RUNTIME DESTINATION bin)
 # The image is built without the manual, and holds the program alone.
@@ -93,7 +93,7 @@ endif()
 if(KOFN_TESTS)
   # kofn-switches is kofn with the test switches. Only the files that have a switch are compiled again, and the linker
   # takes them in the place of the libraries' own. A switch must therefore never change a header.
-  add_executable(kofn-switches server/cmd/main.c server/host/worker.c storage/loop/wall_clock.c
+  add_executable(kofn-switches server/cmd/line/main.c server/host/worker.c storage/loop/wall_clock.c
     storage/object/put/put.c storage/object/put/stage.c storage/object/put/accept.c)
   target_compile_definitions(kofn-switches PRIVATE KOFN_TEST_SWITCHES)
   target_link_libraries(kofn-switches PRIVATE kofn_server)

@@ -83,6 +83,7 @@ USES = {
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/s3/format"],
     "server/cmd": ["server/rescue", "server/console", "server/minio", "server/bench"],
+    "server/cmd/line": ["server/cmd"],
 }
 
 # The folders, with their subfolders, that may include a library's headers.

@@ -8,7 +8,7 @@ import shutil
 
 from machines import run
 
-TABLE = pathlib.Path(__file__).resolve().parents[2] / "server/cmd/table.c"
+TABLE = pathlib.Path(__file__).resolve().parents[2] / "server/cmd/line/table.c"
 COMMANDS = re.findall(r'^  \{"([a-z-]+)",', TABLE.read_text(), re.M)
 OFFERS = {"kofn ": COMMANDS, "kofn help ": COMMANDS, "kofn ready ": ["read", "stop", "write"],
           "kofn key cr": ["create"], "kofn key create anna --pol": ["--policy"], "kofn status --ca": ["--cacert"]}

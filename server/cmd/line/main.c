@@ -1,5 +1,5 @@
 /* main.c: the kofn program runs the command of table.c that its first argument names. */
-#include "server/cmd/table.h"
+#include "server/cmd/line/table.h"
 
 int main(int argc, char **argv) {
   if (argc < 2) {

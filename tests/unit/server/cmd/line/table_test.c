@@ -1,5 +1,5 @@
 /* table_test.c: the table of commands is whole, and the parser takes what the releases took. */
-#include "server/cmd/table.h"
+#include "server/cmd/line/table.h"
 
 #include <criterion/criterion.h>
 #include <unistd.h>

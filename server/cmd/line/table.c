@@ -1,5 +1,5 @@
 /* table.c: every command of kofn, with its forms, options and help. See table.h. */
-#include "server/cmd/table.h"
+#include "server/cmd/line/table.h"
 
 #include "server/bench/codec.h"
 #include "server/bench/system.h"

@@ -7,8 +7,8 @@
  * A form is one line of usage: kofn COMMAND [VERB] WORD... OPTION... [ADMIN]. Options may stand
  * anywhere after the command. Forms and options refer to an option by CMD_AT of its member. Every
  * list ends with a row of zeros. */
-#ifndef KOFN_SERVER_CMD_TABLE_H
-#define KOFN_SERVER_CMD_TABLE_H
+#ifndef KOFN_SERVER_CMD_LINE_TABLE_H
+#define KOFN_SERVER_CMD_LINE_TABLE_H
 
 #include <stdio.h>
 

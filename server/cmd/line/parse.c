@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "server/cmd/advice.h"
-#include "server/cmd/table.h"
+#include "server/cmd/line/table.h"
 
 static const char **member_of(struct cmd_args *a, size_t option) {
   return (const char **)(void *)((char *)a + option);

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "server/cmd/answer.h"
-#include "server/cmd/table.h"
+#include "server/cmd/line/table.h"
 
 #define HELP_COLUMNS 100
 #define HELP_TERM_COLUMNS_MAX 24 /* A longer term gets a line of its own. */
