@@ -6,7 +6,8 @@
 #include "codec/xor/blocks.h"
 #include "config/cluster_spread.h"
 #include "server/admin/handlers.h"
-#include "server/admin/health/moves.h"
+#include "server/admin/health/reports.h"
+#include "server/admin/health/summary.h"
 #include "server/admin/health/usage.h"
 #include "server/host/clock_watch.h"
 #include "storage/protocol/survival.h"
@@ -53,6 +54,22 @@ static void status_pool_health(const struct worker *w, const struct health *p, u
   json_object_set_new(out, "spare_of_new", json_integer(writable - (int)mp->d));
 }
 
+/* Adds how many objects lack a chunk, and about how many bytes they have. */
+static void status_heal_size(const struct health *p, const struct space *space, json_t *out) {
+  uint64_t objects = 0;
+  double bytes = 0;
+  for (unsigned i = MAP_POOL_SYSTEM + 1; i < p->poll->map->pool_count; i++) {
+    const struct usage *used = &space->pools[i].used;
+    uint64_t count = 0;
+    for (unsigned spare = 0; spare < MAP_SLOTS_MAX; spare++) count += p->pools[i].with_spare[spare];
+    objects += count;
+    if (used->blobs)
+      bytes += (double)used->bytes * (double)MIN(count, used->blobs) / (double)used->blobs;
+  }
+  json_object_set_new(out, "objects", count_json(objects));
+  json_object_set_new(out, "bytes_left", count_or_null(space->all.counted, (uint64_t)bytes));
+}
+
 static json_t *status_heal(const struct worker *w, const struct health *p) {
   uint64_t bandwidth = w->maintenance ? runner_bandwidth(w->maintenance) : 0,
            open = p->queued - MIN(p->aside, p->queued);
@@ -64,6 +81,29 @@ static json_t *status_heal(const struct worker *w, const struct health *p) {
                    bandwidth == BANDWIDTH_AUTO ? json_string("auto") : count_json(bandwidth));
 }
 
+static const char *status_drive_state(const struct worker *w, const struct health *health,
+                                      unsigned d) {
+  const struct peer_state *s = state_of(health->poll, d);
+  if (!health->up[d])
+    return health->poll->placement->drives[d].status == PLACED_DESTROYED ? "destroyed" : "down";
+  if (s && (s->full || s->index_full)) return "full";
+  if (health->reports->drives[d].slow || admin_drive_suspect(w, d)) return "slow";
+  return health->poll->map->drives[d].removed ? "draining" : "up";
+}
+
+static void status_drive_report(const struct worker *w, const struct health *health, unsigned d,
+                                json_t *out) {
+  const struct drive_report *r = &health->reports->drives[d];
+  json_object_set_new(out, "state", json_string(status_drive_state(w, health, d)));
+  json_object_set_new(out, "reason",
+                      health->up[d] ? json_string("") : admin_drive_reason(w, health, d));
+  if (!r->heard) return;
+  json_object_set_new(out, "shares_file_system", json_boolean(r->sharers > 1 && health->up[d]));
+  if (health->up[d] && !w->local[d]) return;
+  json_object_set_new(out, "trouble",
+                      admin_words("%.*s", (int)r->trouble.len, (const char *)r->trouble.data));
+}
+
 static json_t *status_drive(struct worker *w, const struct health *health, unsigned d) {
   const struct cluster_map *map = w->objects.map;
   const struct peer *peer = w->objects.peers[d];
@@ -72,19 +112,13 @@ static json_t *status_drive(struct worker *w, const struct health *health, unsig
                           (int)health->up[d], "suspect", (int)admin_drive_suspect(w, d), "local",
                           (int)peer->local);
   status_drive_health(health, d, out);
+  status_drive_report(w, health, d, out);
   if (!out || map->drives[d].host != map->self) return out;
   json_object_set_new(out, "path", admin_text(map->drives[d].path));
-  const char *trouble = cluster_drive_trouble(w->host->cluster, (uint16_t)d);
-  json_object_set_new(out, "trouble", admin_text(trouble));
   json_object_set_new(out, "filesystem_warning",
                       json_string(cluster_drive_risk(w->host->cluster, (uint16_t)d)));
   if (!lanes) return out;
-  const struct stall stall = lanes_stall(lanes);
-  if (stall.hangs && !trouble[0])
-    json_object_set_new(out, "trouble",
-                        admin_words("it hangs: an operation has not ended in %u s",
-                                    (unsigned)(stall.busy_ms / 1000)));
-  json_object_set_new(out, "slow", json_boolean(stall.slow));
+  json_object_set_new(out, "slow", json_boolean(lanes_stall(lanes).slow));
   struct drive_stats s;
   drive_stats_get(lanes_drive(lanes), &s);
   json_object_set_new(out, "rows", json_integer((json_int_t)s.rows));
@@ -111,6 +145,7 @@ static json_t *status_host(struct worker *w, const struct health *health,
       "{s:s, s:s, s:s, s:b, s:o, s:o}", "id", host->id, "zone", host->zone, "address",
       host->address, "connected", (int)(self || peer_host_connected(w->peer_hosts[h])), "trouble",
       admin_text(self ? "" : peer_host_trouble(w->peer_hosts[h])), "drives", drives);
+  json_object_set_new(out, "state", json_string(admin_host_is_down(w, health, h) ? "down" : "up"));
   if (!self)
     json_object_set_new(out, "encrypted", json_boolean(peer_host_encrypted(w->peer_hosts[h])));
   static const struct peer_release own = {KOFN_VERSION, LEVEL_NEWEST};
@@ -185,12 +220,51 @@ static json_t *status_bucket_moves(const struct cluster_map *map, const struct u
   return list;
 }
 
+static void status_tasks_add(json_t *list, const struct list *tasks) {
+  list_foreach(it, tasks) {
+    const struct task *t = container_of(it, struct task, link);
+    const struct object_layer *o = t->runner->o;
+    const uint64_t running_ms = t->running ? env_now_ms(o->env) - t->began_ms : 0;
+    json_array_append_new(
+        list,
+        json_pack("{s:s, s:o?, s:b, s:o, s:o, s:o, s:o, s:s?}", "name", t->type->name, "drive",
+                  t->local ? admin_text(o->map->drives[t->local->peer->drive].name) : NULL,
+                  "running", t->running, "running_seconds", count_json(running_ms / 1000), "runs",
+                  count_json(t->runs_ended), "changed", count_json(t->last.changed), "failed",
+                  count_json(t->last.failed), "error", t->last.error));
+  }
+}
+
+/* Lists the background tasks of this host, each with the result of its last run. */
+static json_t *status_tasks(const struct runner *r) {
+  json_t *list = json_array();
+  for (unsigned i = 0; r && i < r->local_count; i++) status_tasks_add(list, &r->local[i]->tasks);
+  if (r) status_tasks_add(list, &r->tasks);
+  return list;
+}
+
+static void status_work(struct worker *w, const struct health *health, const struct space *space,
+                        json_t *doc) {
+  struct moves m;
+  admin_moves_count(&m, health->poll);
+  json_t *heal = status_heal(w, health), *moves = admin_moves_json(w, &m);
+  status_heal_size(health, space, heal);
+  admin_moves_estimate(&m, health, space, moves);
+  json_object_set_new(doc, "summary", admin_summary(w, health, &m, space));
+  json_object_set_new(doc, "heal", heal);
+  json_object_set_new(doc, "moves", moves);
+  json_object_set_new(doc, "bucket_moves", status_bucket_moves(m.map, health->use));
+  json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
+}
+
 static void status_answer(struct worker *w, struct http_request *req, const struct health *health) {
   const struct cluster_map *map = w->objects.map;
   char id[ID128_HEX_LEN + 1];
   id128_hex(cluster_id(w->host->cluster), id);
   struct clocks clocks;
   wall_clock_get(&clocks);
+  struct space space;
+  space_count(health, &space);
   json_t *hosts = json_array(), *pools = json_array();
   for (unsigned h = 0; h < map->host_count; h++)
     if (!map->hosts[h].gone) json_array_append_new(hosts, status_host(w, health, &clocks, h));
@@ -198,6 +272,7 @@ static void status_answer(struct worker *w, struct http_request *req, const stru
     if (pool_is_removed(map, i)) continue;
     json_t *pool = status_pool(w, i);
     status_pool_health(w, health, i, pool);
+    if (i != MAP_POOL_SYSTEM) space_describe(health, &space.pools[i], pool);
     json_object_set_new(pool, "advice", status_advice(&w->objects, &map->pools[i]));
     json_array_append_new(pools, pool);
   }
@@ -211,12 +286,10 @@ static void status_answer(struct worker *w, struct http_request *req, const stru
   json_object_set_new(doc, "clock_doubt", json_string(clock_doubt_words(&clocks.verdict).text));
   json_object_set_new(doc, "removed", json_boolean(map->hosts[map->self].gone));
   json_object_set_new(doc, "level", json_integer(object_layer_level(&w->objects)));
-  json_object_set_new(doc, "heal", status_heal(w, health));
-  json_object_set_new(doc, "moves", admin_moves_status(w, health->poll));
-  json_object_set_new(doc, "bucket_moves", status_bucket_moves(map, health->use));
+  status_work(w, health, &space, doc);
   admin_answer_with_undecided(w, req, health->poll, doc);
 }
 
 void admin_status(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, POLL_PATIENT, status_answer);
+  admin_health_explain(w, req, status_answer);
 }

@@ -179,6 +179,7 @@ static int probe_drives(struct cluster *c, struct tally *t, struct drive_error *
     else
       err = probe_drive(o, e);
     if (err < 0) return err;
+    if (!own_is_gone(o) && !own_is_silent(o)) own_look_for_disk(o);
     if (o->trouble.text[0]) {
       if (!t->first_troubled && !c->map->drives[o->drive].removed) t->first_troubled = o;
     } else if (o->state == DRIVE_EMPTY) {

@@ -31,6 +31,7 @@
 #define CONTROL_LAYOUT 3 /* layouts_put, both ways */
 #define CONTROL_SURVEY 4 /* survey.c */
 #define CONTROL_IN_USE 5 /* The answer is a u32: cluster_layout_in_use. */
+#define CONTROL_REPORT 6 /* report.h */
 
 #define OWN_FAILURES_MAX 3 /* in a day; then a drive waits for a person */
 
@@ -50,8 +51,10 @@ struct own_drive {
   struct drive_lanes *_Atomic lanes; /* of the newest run */
   unsigned said_index_percent;       /* what the keeper has warned of */
   bool said_full;
-  _Atomic uint64_t index_limit_bytes;          /* its share of the address space, or 0 */
-  uint8_t mount_depth;                         /* at its last opening */
+  _Atomic uint64_t index_limit_bytes; /* its share of the address space, or 0 */
+  uint8_t mount_depth;                /* at its last opening */
+  _Atomic uint64_t device;            /* of its file system, at that opening */
+  _Atomic int disk_err; /* of a drive in trouble: -ENOENT or -EIO if its disk is not there, or 0 */
   const struct file_system_risk *_Atomic risk; /* NULL if none is known */
   struct {
     const struct drive_lanes *lanes;
@@ -275,6 +278,12 @@ bool replace_finds_disk(struct own_drive *o);
 _must_check_ int replace_format(struct own_drive *o, struct drive_error *e);
 /* Makes this empty host one of the member's cluster. The keeper formats its drives later. */
 _must_check_ int replace_join(struct cluster *c, const struct hello *member, struct drive_error *e);
+
+/* report.c */
+
+/* Sets o->disk_err. It uses the disk, so no loop calls it. */
+void own_look_for_disk(struct own_drive *o);
+_must_check_ int reports_answer(struct cluster *c, struct byte_writer *reply);
 
 /* policy.c */
 void cluster_policy_init(struct cluster *c);

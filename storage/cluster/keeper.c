@@ -113,6 +113,7 @@ static void *job_main(void *arg) {
     log_info("drive", "%s (%s) is in service again", own_name(o), own_path(o));
   else
     log_error("drive", "%s stays out of service: %s", own_name(o), e.text);
+  if (err < 0) own_look_for_disk(o);
 
   state_lock(c->dir);
   if (err < 0) {

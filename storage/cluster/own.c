@@ -98,6 +98,7 @@ static void own_went(void *arg, struct drive *d) {
   struct own_drive *o = arg;
   log_error("drive", "%s (%s) is out of service: %s", own_name(o), own_path(o), drive_failure(d));
   own_record_failed(o, drive_failure(d));
+  own_look_for_disk(o);
 }
 
 bool own_is_silent(const struct own_drive *o) {
@@ -140,6 +141,7 @@ static int open_check(void *arg, struct drive *d) {
 int own_open(struct own_drive *o, struct drive_options opt, bool *ret_conflict,
              struct drive_error *e) {
   struct open_check check = {.o = o};
+  struct stat st;
   opt.check = open_check;
   opt.check_arg = &check;
   e->text[0] = 0;
@@ -149,6 +151,7 @@ int own_open(struct own_drive *o, struct drive_options opt, bool *ret_conflict,
   if (err < 0 && !e->text[0])
     error_words(e, err, "cannot open drive directory %s: %s", own_path(o), err_words(err));
   if (err == 0) o->mount_depth = file_system_mount_depth(own_path(o));
+  if (err == 0 && stat(own_path(o), &st) == 0) o->device = st.st_dev;
   if (err == 0 && !drive_votes(o->open) && o->job.action != DRIVE_REPLACE) own_say_lost(o);
   return err;
 }
@@ -180,6 +183,7 @@ int own_serve(struct own_drive *o, struct drive_error *e) {
     /* A peer may have told of a later transaction while the drive was being opened. */
     if (drive_doubt(o->open, serials_get(&c->serials, o->drive))) own_say_lost(o);
     o->trouble.text[0] = 0;
+    o->disk_err = 0;
     own_dismiss_replaced(o, s, TAKE(o->open));
     run->earlier = o->runs;
     o->runs = run;

@@ -417,6 +417,7 @@ static int policy_control(struct hello_policy *p, int host, struct slice request
   uint8_t op = get_u8(&r);
   if (op == CONTROL_DRIVE) return control_drive(c, &r, reply);
   if (op == CONTROL_SURVEY) return survey_answer(c, &r, reply);
+  if (op == CONTROL_REPORT) return reports_answer(c, reply);
   if (op == CONTROL_IN_USE) {
     put_u32(reply, cluster_layout_in_use(c));
     return 0;

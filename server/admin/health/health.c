@@ -1,10 +1,12 @@
 /* health.c: see health.h. Each request asks the drives anew.
  *
- *   the state of every drive -> what the buckets hold -> the figures of each pool -> answer */
+ *   the state of every drive, and the hosts' reports -> what the buckets hold
+ *     -> the figures of each pool -> answer */
 #include "server/admin/health/health.h"
 
 #include <stdlib.h>
 
+#include "server/admin/health/reports.h"
 #include "server/admin/health/usage.h"
 
 struct query {
@@ -12,26 +14,52 @@ struct query {
   struct http_request *req;
   admin_health_cb answer;
   enum state_poll_kind kind;
+  bool explains;
+
+  unsigned pending; /* the poll and the reports */
   struct state_poll *poll;
+  struct reports *reports;
 };
 
-static void query_usage(void *arg, struct state_poll *c);
+static void query_polled(void *arg, struct state_poll *c);
+static void query_usage(void *arg);
 static void query_answer(void *arg, const struct use_report *use);
+
+static void query_start(struct query wanted) {
+  struct query *op = malloc(sizeof *op);
+  wanted.reports = wanted.explains ? calloc(1, sizeof *wanted.reports) : NULL;
+  wanted.pending = 1 + wanted.explains;
+  if (op) *op = wanted;
+  if (!op || (op->explains && !op->reports) ||
+      state_poll_start(&op->worker->objects, op->kind, query_polled, op) < 0) {
+    free(wanted.reports);
+    free(op);
+    admin_answer_words(wanted.req, 503, "out of memory");
+    return;
+  }
+  if (op->explains) reports_ask(op->reports, op->worker, query_usage, op);
+}
 
 void admin_health_query(struct worker *w, struct http_request *req, enum state_poll_kind kind,
                         admin_health_cb answer) {
-  struct query *op = malloc(sizeof *op);
-  if (op) *op = (struct query){w, req, answer, kind, NULL};
-  if (op && state_poll_start(&w->objects, kind, query_usage, op) == 0) return;
-  free(op);
-  admin_answer_words(req, 503, "out of memory");
+  query_start((struct query){w, req, answer, kind});
 }
 
-static void query_usage(void *arg, struct state_poll *c) {
+void admin_health_explain(struct worker *w, struct http_request *req, admin_health_cb answer) {
+  query_start((struct query){w, req, answer, POLL_PATIENT, .explains = true});
+}
+
+static void query_polled(void *arg, struct state_poll *c) {
   struct query *op = arg;
   op->poll = c;
+  query_usage(op);
+}
+
+static void query_usage(void *arg) {
+  struct query *op = arg;
+  if (--op->pending) return;
   if (op->kind == POLL_PATIENT)
-    use_report_polled(op->worker, !state_poll_whole(c), query_answer, op);
+    use_report_polled(op->worker, !state_poll_whole(op->poll), query_answer, op);
   else
     query_answer(op, NULL);
 }
@@ -39,11 +67,12 @@ static void query_usage(void *arg, struct state_poll *c) {
 static void query_answer(void *arg, const struct use_report *use) {
   struct query op = *(struct query *)arg;
   struct state_poll *c = op.poll;
-  struct health p = {.poll = c, .use = use, .whole = state_poll_whole(c)};
+  struct health p = {.poll = c, .use = use, .reports = op.reports, .whole = state_poll_whole(c)};
   free(arg);
   if (c->map != c->o->map) { /* The answer looks up every drive and pool of the newer map. */
     state_poll_close(c);
-    admin_health_query(op.worker, op.req, op.kind, op.answer);
+    reports_free(op.reports);
+    query_start(op);
     return;
   }
   for (unsigned d = 0; d < c->map->drive_count; d++) {
@@ -57,7 +86,9 @@ static void query_answer(void *arg, const struct use_report *use) {
     p.queued += p.pools[i].queued;
     p.aside += p.pools[i].aside;
   }
+  if (op.reports) reports_add_own(op.reports, op.worker);
   op.answer(op.worker, op.req, &p);
+  reports_free(op.reports);
   state_poll_close(c);
 }
 

@@ -22,6 +22,7 @@ struct tls_cert_state admin_certificate(const struct worker *w, unsigned index);
 struct health {
   const struct state_poll *poll; /* the state of each drive that has answered */
   const struct use_report *use;  /* only with POLL_PATIENT, and not always */
+  const struct reports *reports; /* only with admin_health_explain */
   bool up[MAP_DRIVES_MAX];
   bool whole; /* Every drive in use is up and lacks nothing. */
   struct pool_health pools[MAP_POOLS_MAX];
@@ -35,6 +36,8 @@ typedef void (*admin_health_cb)(struct worker *w, struct http_request *req,
 /* Asks every drive for its state and calls `answer`, or answers 503 itself. */
 void admin_health_query(struct worker *w, struct http_request *req, enum state_poll_kind kind,
                         admin_health_cb answer);
+/* Does so patiently, and asks the hosts for the reports on their drives too. */
+void admin_health_explain(struct worker *w, struct http_request *req, admin_health_cb answer);
 /* Returns how many drives of the worst partition of a pool take new objects. */
 unsigned admin_pool_writable(const struct worker *w, const struct state_poll *c, unsigned pool);
 /* Returns how many objects and parts of a pool lack no chunk, or -1 if that is not known. */
@@ -43,6 +46,10 @@ int64_t admin_pool_whole(const struct health *health, unsigned pool);
 /* Returns what a drive has answered, or NULL. The drive may be one of a later map. */
 static inline const struct peer_state *state_of(const struct state_poll *c, unsigned drive) {
   return drive < c->map->drive_count && c->drives[drive].heard ? &c->drives[drive].state : NULL;
+}
+
+static inline json_t *count_or_null(bool known, uint64_t count) {
+  return known ? json_integer((json_int_t)count) : json_null();
 }
 
 /* ---- stranded.c: partitions that have too few drives left to rebuild a new one ---- */

@@ -5,6 +5,7 @@
 #include "server/admin/health/moves.h"
 
 #include "storage/object/doc/layout.h"
+#include "storage/object/quota/weight.h"
 #include "storage/protocol/layout.h"
 #include "storage/protocol/slots.h"
 
@@ -27,11 +28,13 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
     to->kept++;
     m->abandons = m->abandons || (from != to && m->p->drives[slots[s]].status == PLACED_OUT);
     to->will_get += from != to;
+    m->left[pool] += from != to;
     from->stuck += !state_of(m->c, slots[s]) && votes < needed && votes + written_off < mp->n &&
                    (from != to || mp->drive_count > mp->n);
   }
   if (!move) return;
   m->running++;
+  m->left[pool]++;
   slots_foreach(s, placement_filling(m->p, pool, part)) {
     m->drives[slots[s]].gets += m->p->resize != RESIZE_DROP || m->p->drives[slots[s]].arriving;
   }
@@ -48,6 +51,7 @@ void admin_moves_count(struct moves *m, const struct state_poll *c) {
     for (unsigned part = 0; !pool_is_removed(m->map, pool) && part < partition_count; part++)
       count_partition(m, pool, part);
   for (unsigned d = 0; d < m->map->drive_count; d++) {
+    if (m->p->drives[d].arriving) m->arriving += m->drives[d].gets;
     struct byte_reader r = byte_reader_of(c->drives[d].state.tallies);
     for (struct heal_tally t; state_poll_votes(c, d) && heal_tally_next(&r, &t);) {
       const struct slot_move *move = placement_move(m->p, t.pool, t.partition);
@@ -129,12 +133,12 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
 
 json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
   json_t *warnings = json_array();
-  unsigned arriving = 0;
+  unsigned receivers = 0;
   for (unsigned d = 0; d < m->map->drive_count; d++) {
     /* Below this level a poll does not hear other hosts. */
     json_t *warning = object_layer_level(&w->objects) < LEVEL_REPAIR ? NULL : warning_of(m, d);
     if (warning) json_array_append_new(warnings, warning);
-    if (m->p->drives[d].arriving) arriving += m->drives[d].gets;
+    receivers += m->drives[d].gets || m->drives[d].will_get;
   }
   const unsigned copies = m->p->n[MAP_POOL_SYSTEM], due = cluster_map_copies_due(m->map);
   if (!m->p->copies && copies < due && object_layer_level(&w->objects) >= LEVEL_HOLDERS)
@@ -143,17 +147,34 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
                                                 copies, due));
   /* The count changes when the wave is over. */
   const unsigned whole = copies - (m->p->resize == RESIZE_GAIN);
-  return json_pack("{s:i, s:i, s:I, s:I, s:i, s:i, s:i, s:I, s:o, s:o, s:o}", "copies", (int)whole,
-                   "copies_target", (int)(m->p->copies ? m->p->copies : copies), "layout",
-                   (json_int_t)m->p->number, "wave", (json_int_t)m->p->wave, "slots_left",
+  return json_pack("{s:i, s:i, s:I, s:I, s:i, s:i, s:i, s:i, s:I, s:o, s:o, s:o}", "copies",
+                   (int)whole, "copies_target", (int)(m->p->copies ? m->p->copies : copies),
+                   "layout", (json_int_t)m->p->number, "wave", (json_int_t)m->p->wave, "slots_left",
                    (int)layout_slots_left(m->p), "slots_moving", (int)m->running,
-                   "slots_without_vote", (int)arriving, "chunks_left", (json_int_t)m->chunks,
-                   "waits", waits_json(w, m), "warnings", warnings, "stranded",
-                   admin_stranded(m->c));
+                   "slots_without_vote", (int)m->arriving, "drives_receiving", (int)receivers,
+                   "chunks_left", (json_int_t)m->chunks, "waits", waits_json(w, m), "warnings",
+                   warnings, "stranded", admin_stranded(m->c));
 }
 
-json_t *admin_moves_status(const struct worker *w, const struct state_poll *c) {
-  struct moves m;
-  admin_moves_count(&m, c);
-  return admin_moves_json(w, &m);
+void admin_moves_estimate(const struct moves *m, const struct health *health,
+                          const struct space *space, json_t *out) {
+  double bytes = 0, chunks = 0, running = 0;
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++) {
+    const struct usage *used = &space->pools[pool].used;
+    if (!m->left[pool]) continue;
+    const double share = (double)MAX(used->objects, used->blobs) / partition_count;
+    bytes += m->left[pool] * weight_per_slot(m->c->o, pool, used);
+    chunks += m->left[pool] * share;
+    for (unsigned part = 0; part < partition_count; part++)
+      running += placement_move(m->p, pool, part) ? share : 0;
+  }
+  /* Once the batch has its rows, the queues say how much of it is done. */
+  const double done = m->arriving ? 0 : MAX(running - (double)m->chunks, 0);
+  if (chunks > 0) bytes *= MAX(chunks - done, 0) / chunks;
+  chunks = MAX(chunks - done, 0);
+  const bool timed = space->all.counted && health->healed_per_hour && chunks >= 1;
+  json_object_set_new(out, "bytes_left", count_or_null(space->all.counted, (uint64_t)bytes));
+  json_object_set_new(
+      out, "seconds_left",
+      count_or_null(timed, timed ? (uint64_t)(chunks * 3600) / health->healed_per_hour + 1 : 0));
 }

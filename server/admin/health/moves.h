@@ -3,7 +3,7 @@
 #ifndef KOFN_SERVER_ADMIN_HEALTH_MOVES_H
 #define KOFN_SERVER_ADMIN_HEALTH_MOVES_H
 
-#include "server/admin/health/health.h"
+#include "server/admin/health/space.h"
 
 struct moves {
   const struct state_poll *c;
@@ -11,6 +11,8 @@ struct moves {
   const struct placement *p;
   bool used[MAP_DRIVES_MAX];
   unsigned running;
+  unsigned left[MAP_POOLS_MAX]; /* the slots that run or have yet to */
+  unsigned arriving;            /* the running slots that do not have their rows yet */
   bool frozen;     /* too few drives of the layout's own record serve for it to change */
   bool abandons;   /* a slot is to move without its drive, which may yet return */
   uint64_t chunks; /* that the running batch has yet to bring */
@@ -26,7 +28,8 @@ struct moves {
 
 void admin_moves_count(struct moves *m, const struct state_poll *c);
 json_t *admin_moves_json(const struct worker *w, const struct moves *m);
-/* Does both. */
-json_t *admin_moves_status(const struct worker *w, const struct state_poll *c);
+/* Adds the estimates bytes_left and seconds_left, which are null if they are not known. */
+void admin_moves_estimate(const struct moves *m, const struct health *health,
+                          const struct space *space, json_t *out);
 
 #endif

@@ -113,7 +113,9 @@ void admin_moves_metrics(const struct worker *w, const struct state_poll *c,
       {"waits", "kofn_move_waits", "Reasons that hold up the moves"},
       {"warnings", "kofn_move_warnings", "Drives whose slots need a decision of the operator"},
   };
-  json_t *doc = admin_moves_status(w, c);
+  struct moves m;
+  admin_moves_count(&m, c);
+  json_t *doc = admin_moves_json(w, &m);
   for (size_t i = 0; doc && i < ARRAY_LEN(rows); i++) {
     const json_t *v = json_object_get(doc, rows[i][0]);
     metric_single(out, rows[i][1], "gauge", rows[i][2],

@@ -1,0 +1,21 @@
+/* space.h: what the pools hold, and how many more bytes of objects they would take. */
+#ifndef KOFN_SERVER_ADMIN_HEALTH_SPACE_H
+#define KOFN_SERVER_ADMIN_HEALTH_SPACE_H
+
+#include "server/admin/health/health.h"
+#include "storage/protocol/usage.h"
+
+struct space {
+  struct pool_space {
+    bool counted; /* `used` is known */
+    struct usage used;
+    unsigned buckets;
+    uint64_t free_bytes;       /* an estimate, if only this pool were written to */
+  } pools[MAP_POOLS_MAX], all; /* `all` counts a drive once, also if several pools use it */
+};
+
+void space_count(const struct health *health, struct space *ret_space);
+/* Adds usable_bytes, used_bytes, free_bytes, objects and buckets. What is not known is null. */
+void space_describe(const struct health *health, const struct pool_space *s, json_t *out);
+
+#endif

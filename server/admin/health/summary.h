@@ -1,0 +1,23 @@
+/* summary.h: the cluster at one glance: a verdict, what may still fail, the most pressing problem
+ * and the one command to type next. Everything here needs a health that has its reports. */
+#ifndef KOFN_SERVER_ADMIN_HEALTH_SUMMARY_H
+#define KOFN_SERVER_ADMIN_HEALTH_SUMMARY_H
+
+#include "server/admin/health/moves.h"
+#include "server/admin/health/space.h"
+
+/* ---- summary.c ---- */
+
+json_t *admin_summary(const struct worker *w, const struct health *health, const struct moves *m,
+                      const struct space *space);
+
+/* ---- problem.c ---- */
+
+/* Returns the problem, action and next of the summary, or NULL if nothing is wrong. */
+json_t *admin_problem(const struct worker *w, const struct health *health, const struct moves *m);
+/* Returns whether a host is out of reach, or has stopped answering with all its drives. */
+bool admin_host_is_down(const struct worker *w, const struct health *health, unsigned host);
+/* Says in a few words why a drive is down. */
+json_t *admin_drive_reason(const struct worker *w, const struct health *health, unsigned drive);
+
+#endif

@@ -1,0 +1,111 @@
+/* report.c: see report.h. A loop makes the answer, so only own_look_for_disk touches a disk. */
+#include "storage/cluster/report.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "config/base/err.h"
+#include "storage/cluster/impl.h"
+
+void own_look_for_disk(struct own_drive *o) {
+  struct drive_identity identity;
+  struct drive_error why;
+  enum drive_state state;
+  struct stat st;
+  int err =
+      stat(own_path(o), &st) == 0 ? drive_probe(own_path(o), &state, &identity, &why) : -errno;
+  if (err == 0 && state == DRIVE_EMPTY) err = -ENOENT;
+  o->disk_err = err == -ENOENT || err == -EIO ? err : 0;
+}
+
+/* The caller holds the lock on `s`. */
+static enum drive_fault fault_of_trouble(const struct own_drive *o, struct state *s,
+                                         struct drive_error *cause) {
+  const struct state_drive *known = state_drive(s, own_first_name(o), false);
+  const int disk_err = o->disk_err;
+  const char *words = o->trouble.text;
+  if (known && known->failed[0]) words = known->failed;
+  if (o->job.outcome.text[0]) words = o->job.outcome.text;
+  if (disk_err == -ENOENT) words = "its directory is empty or gone";
+  if (disk_err == -EIO) words = "its disk cannot be read";
+  error_words(cause, 0, "%s", words);
+  if (own_is_joining(o, s->incarnations[o->drive])) return FAULT_JOINING;
+  return disk_err ? FAULT_MISSING : FAULT_FAILED;
+}
+
+static enum drive_fault fault_of(struct own_drive *o, struct drive_error *cause) {
+  struct drive_lanes *lanes = o->lanes;
+  struct state *s = state_lock(o->cluster->dir);
+  const bool has_job = o->job.action != DRIVE_ASK;
+  const enum drive_fault fault = o->trouble.text[0] ? fault_of_trouble(o, s, cause) : FAULT_NONE;
+  state_unlock(o->cluster->dir);
+  if (fault != FAULT_NONE || !lanes) return fault;
+
+  const struct drive *d = lanes_drive(lanes);
+  const struct stall stall = lanes_stall(lanes);
+  if (drive_failed(d)) {
+    error_words(cause, 0, "%s", drive_failure(d));
+    return has_job ? FAULT_BUSY : FAULT_FAILED;
+  }
+  if (stall.hangs) {
+    error_words(cause, 0, "it hangs: an operation has not ended in %u s",
+                (unsigned)(stall.busy_ms / 1000));
+    return FAULT_HANGS;
+  }
+  if (drive_votes(d)) return FAULT_NONE;
+  error_words(cause, 0, "it is copying its metadata from the other drives");
+  return FAULT_SYNCING;
+}
+
+static bool is_open(const struct own_drive *o) {
+  struct drive_lanes *lanes = o->lanes;
+  return lanes && !drive_failed(lanes_drive(lanes));
+}
+
+static uint16_t sharers_of(const struct own_drive *o) {
+  const struct cluster *c = o->cluster;
+  uint16_t count = 1;
+  for (const struct own_drive *other = c->own; other < c->own + c->own_count; other++)
+    count += other != o && is_open(other) && other->device == o->device;
+  return count;
+}
+
+int reports_answer(struct cluster *c, struct byte_writer *reply) {
+  if (!c->keeper.runs) return ERR_PROTOCOL;
+  for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
+    struct drive_lanes *lanes = o->lanes;
+    struct drive_error cause = {""};
+    struct drive_stats s = {0};
+    if (lanes) drive_stats_get(lanes_drive(lanes), &s);
+    put_u16(reply, o->drive);
+    put_u8(reply, (uint8_t)fault_of(o, &cause));
+    put_u8(reply, lanes && lanes_stall(lanes).slow);
+    put_u16(reply, sharers_of(o));
+    put_u64(reply, s.free_bytes - MIN(s.free_bytes, s.reserve_bytes));
+    put_str16(reply, slice_str(cause.text));
+    const char *trouble = cluster_drive_trouble(c, o->drive);
+    put_str16(reply, slice_str(trouble[0] ? trouble : cause.text));
+  }
+  return 0;
+}
+
+struct slice drive_reports_request(void) {
+  static const uint8_t request[] = {CONTROL_REPORT};
+  return slice_of(request, sizeof request);
+}
+
+bool drive_report_next(struct byte_reader *r, uint16_t *ret_drive,
+                       struct drive_report *ret_report) {
+  const uint16_t drive = get_u16(r);
+  struct drive_report report = {.heard = true, .fault = get_u8(r)};
+  report.slow = get_u8(r) != 0;
+  report.sharers = get_u16(r);
+  report.room_bytes = get_u64(r);
+  report.cause = get_str16(r);
+  report.trouble = get_str16(r);
+  if (r->failed || !report.sharers) return false;
+  if (report.fault >= FAULTS) report.fault = FAULT_FAILED; /* of a later release */
+  *ret_drive = drive;
+  *ret_report = report;
+  return true;
+}
