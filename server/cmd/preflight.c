@@ -11,7 +11,7 @@
 
 #include "config/base/err.h"
 #include "config/trim.h"
-#include "server/notify/courier.h"
+#include "server/fetch/fetch.h"
 #include "storage/cluster/file_system.h"
 #include "storage/drive/drive.h"
 #include "storage/drive/index/reserve.h"
@@ -76,7 +76,7 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
         return say(ret_error, "server.%s: the port of %s is taken by server.%s (%s)", a->field,
                    a->address, b->field, b->address);
   for (unsigned i = 0; i < s->webhook_count; i++) {
-    const char *fault = courier_check(&s->webhooks[i]);
+    const char *fault = fetch_check_ca(s->webhooks[i].ca_file);
     if (fault)
       return say(ret_error, "webhook %s: cannot read a certificate from its ca_file %s: %s",
                  s->webhooks[i].name, s->webhooks[i].ca_file, fault);

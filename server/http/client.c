@@ -10,7 +10,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/time.h>
@@ -26,9 +25,8 @@
 #define CLIENT_HEAD_BYTES_MAX 16384
 #define CLIENT_HEADS_MAX 32 /* of one answer */
 #define CLIENT_BUFFER_BYTES (256u << 10)
-#define CLIENT_CA_FILE_BYTES_MAX (16u << 20)
 #define CLIENT_HEAD_START_MS 250
-#define CLIENT_LOOK_MS 25 /* how soon a client that connects sees an abort */
+#define CLIENT_LOOK_MS 25 /* how soon a client that connects sees *stop */
 #define UNTIL_CLOSE UINT64_MAX
 
 struct http_client {
@@ -37,8 +35,6 @@ struct http_client {
   SSL_CTX *tls; /* NULL: plain HTTP */
   SSL *ssl;
   const char *tls_fault;
-  pthread_mutex_t lock; /* guards `aborted` and changes of `fd` */
-  bool aborted;
   int fd;                           /* -1 while there is no connection */
   char buffer[CLIENT_BUFFER_BYTES]; /* the request's head, then the answer */
 };
@@ -85,32 +81,20 @@ struct http_client *http_client_new(const struct http_address *to, const volatil
   c->tls = NULL;
   c->ssl = NULL;
   c->tls_fault = NULL;
-  c->aborted = false;
-  pthread_mutex_init(&c->lock, NULL);
   c->fd = -1;
   return c;
 }
 
 static void disconnect(struct http_client *c) {
   SSL_free(TAKE(c->ssl));
-  pthread_mutex_lock(&c->lock);
   if (c->fd >= 0) close(c->fd);
   c->fd = -1;
-  pthread_mutex_unlock(&c->lock);
-}
-
-void http_client_abort(struct http_client *c) {
-  pthread_mutex_lock(&c->lock);
-  c->aborted = true;
-  if (c->fd >= 0) shutdown(c->fd, SHUT_RDWR);
-  pthread_mutex_unlock(&c->lock);
 }
 
 void http_client_free(struct http_client *c) {
   if (!c) return;
   disconnect(c);
   SSL_CTX_free(c->tls);
-  pthread_mutex_destroy(&c->lock);
   explicit_bzero(c->buffer, sizeof c->buffer);
   free(c);
 }
@@ -174,29 +158,21 @@ static int race_collect(struct race *r) {
   return -EAGAIN;
 }
 
-static bool is_aborted(struct http_client *c) {
-  pthread_mutex_lock(&c->lock);
-  bool aborted = c->aborted;
-  pthread_mutex_unlock(&c->lock);
-  return aborted;
-}
-
-/* Returns a connected socket, or an error. */
-static int race_run(struct http_client *c) {
+int http_address_connect(const struct http_address *to, const volatile int *stop) {
   struct race r = {.err = -EHOSTUNREACH};
   const uint64_t end_ms = now_ms() + HTTP_CLIENT_TIMEOUT_S * UINT64_C(1000);
   int result = -EAGAIN;
   while (result == -EAGAIN) {
-    if (is_aborted(c)) {
-      result = -ECANCELED;
-    } else if (r.begun < c->to->choice_count && now_ms() >= r.next_ms) {
-      race_begin_try(&r, c->to);
+    if (stop && __atomic_load_n(stop, __ATOMIC_RELAXED)) {
+      result = -EINTR;
+    } else if (r.begun < to->choice_count && now_ms() >= r.next_ms) {
+      race_begin_try(&r, to);
     } else if (r.running == 0 || now_ms() >= end_ms) {
       result = r.running ? -ETIMEDOUT : r.err;
       break;
     } else if (poll(r.tries, r.begun, CLIENT_LOOK_MS) >= 0) {
       result = race_collect(&r);
-    } else if (!should_retry(c)) {
+    } else if (errno != EINTR) {
       result = -errno;
     }
   }
@@ -207,34 +183,13 @@ static int race_run(struct http_client *c) {
 
 static int tcp_connect(struct http_client *c) {
   const struct timeval limit = {.tv_sec = HTTP_CLIENT_TIMEOUT_S};
-  const int on = 1, fd = race_run(c);
+  const int on = 1, fd = http_address_connect(c->to, c->stop);
   if (fd < 0) return fd;
   setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  pthread_mutex_lock(&c->lock);
   c->fd = fd;
-  pthread_mutex_unlock(&c->lock);
-  if (fcntl(fd, F_SETFL, 0) < 0) return -errno; /* It blocks from here on. */
-  return is_aborted(c) ? -ECANCELED : 0;
-}
-
-/* Returns NULL, or what is wrong with the file. */
-static const char *trust_file(X509_STORE *store, const char *path) {
-  BIO *in = NULL;
-  const char *fault = pem_open(path, CLIENT_CA_FILE_BYTES_MAX, &in);
-  if (fault) return fault;
-  char no_passphrase[] = "";
-  STACK_OF(X509_INFO) *blocks = PEM_X509_INFO_read_bio(in, NULL, NULL, no_passphrase);
-  fault = blocks ? "holds no certificate in PEM form" : "a certificate is damaged or cut short";
-  for (int i = 0; i < sk_X509_INFO_num(blocks); i++) {
-    X509 *cert = sk_X509_INFO_value(blocks, i)->x509;
-    if (cert && X509_STORE_add_cert(store, cert)) fault = NULL;
-  }
-  sk_X509_INFO_pop_free(blocks, X509_INFO_free);
-  BIO_free(in);
-  ERR_clear_error();
-  return fault;
+  return fcntl(fd, F_SETFL, 0) < 0 ? -errno : 0; /* It blocks from here on. */
 }
 
 int http_client_use_tls(struct http_client *c, const char *ca_file) {
@@ -245,7 +200,7 @@ int http_client_use_tls(struct http_client *c, const char *ca_file) {
   /* As with curl, the file may hold any certificate of the chain. */
   X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c->tls), X509_V_FLAG_PARTIAL_CHAIN);
   if (ca_file)
-    c->tls_fault = trust_file(SSL_CTX_get_cert_store(c->tls), ca_file);
+    c->tls_fault = pem_trust(SSL_CTX_get_cert_store(c->tls), ca_file);
   else if (!SSL_CTX_set_default_verify_paths(c->tls))
     c->tls_fault = "holds no certificate in PEM form";
   return c->tls_fault ? ERR_INVALID : 0;
@@ -425,5 +380,5 @@ int http_client_call(struct http_client *c, struct http_call *call) {
   if (err == 0)
     err = head.chunked ? read_chunks(c, head.body_start, call) : read_body(c, &head, call);
   if (err < 0 || head.close_after) disconnect(c);
-  return err < 0 && !(call->status_suffices && head.status) ? err : head.status;
+  return err < 0 ? err : head.status;
 }

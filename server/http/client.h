@@ -1,4 +1,4 @@
-/* client.h: a small blocking HTTP/1.1 client for kofn's own commands and for webhooks.
+/* client.h: a small blocking HTTP/1.1 client for kofn's own commands.
  *
  * A client keeps one connection and sends one request at a time. Every wait ends after
  * HTTP_CLIENT_TIMEOUT_S. Never call it on an event loop. */
@@ -26,6 +26,9 @@ struct http_address {
 /* Resolves "http://hostname:port" or "hostname:port". Returns ERR_INVALID for any other text and
  * -EHOSTUNREACH for an unknown hostname. */
 _must_check_ int http_address_parse(const char *text, struct http_address *ret_address);
+/* Returns a connected socket that does not block, or an error: -EINTR once *stop is set, which
+ * another thread may do. `stop` may be NULL. */
+_must_check_ int http_address_connect(const struct http_address *to, const volatile int *stop);
 
 struct http_call {
   const char *method, *path;
@@ -35,7 +38,6 @@ struct http_call {
   uint64_t length;
   struct byte_writer *answer; /* receives the answer's body; NULL drops it */
   uint64_t answer_length;     /* set by the call */
-  bool status_suffices;       /* An error behind the head only ends the connection. */
 };
 
 struct http_client;
@@ -57,7 +59,5 @@ _must_check_ int http_client_connect(struct http_client *c);
 /* Connects if needed and returns the answer's status, or an error: ERR_INVALID for an answer that
  * is not HTTP, ERR_TOO_LARGE for a body that exceeds answer->max. It never repeats a request. */
 _must_check_ int http_client_call(struct http_client *c, struct http_call *call);
-/* Makes the call in progress and all later ones fail. Another thread may call this. */
-void http_client_abort(struct http_client *c);
 
 #endif

@@ -2,6 +2,8 @@
 #include "server/http/pem.h"
 
 #include <errno.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
@@ -71,4 +73,21 @@ const char *pem_open(const char *path, size_t bytes_max, BIO **ret_in) {
   BIO_set_mem_eof_return(in, 0);
   *ret_in = in;
   return NULL;
+}
+
+const char *pem_trust(X509_STORE *store, const char *path) {
+  BIO *in = NULL;
+  const char *fault = pem_open(path, PEM_CA_FILE_BYTES_MAX, &in);
+  if (fault) return fault;
+  char no_passphrase[] = "";
+  STACK_OF(X509_INFO) *blocks = PEM_X509_INFO_read_bio(in, NULL, NULL, no_passphrase);
+  fault = blocks ? "holds no certificate in PEM form" : "a certificate is damaged or cut short";
+  for (int i = 0; i < sk_X509_INFO_num(blocks); i++) {
+    X509 *cert = sk_X509_INFO_value(blocks, i)->x509;
+    if (cert && X509_STORE_add_cert(store, cert)) fault = NULL;
+  }
+  sk_X509_INFO_pop_free(blocks, X509_INFO_free);
+  BIO_free(in);
+  ERR_clear_error();
+  return fault;
 }

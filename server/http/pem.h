@@ -6,8 +6,13 @@
 #define KOFN_SERVER_HTTP_PEM_H
 
 #include <openssl/bio.h>
+#include <openssl/x509.h>
+
+#define PEM_CA_FILE_BYTES_MAX (16u << 20)
 
 /* Returns NULL, or what is wrong with the file. The caller frees *ret_in, which wipes it. */
 const char *pem_open(const char *path, size_t bytes_max, BIO **ret_in);
+/* Adds the certificates of a file to `store`. Returns NULL, or what is wrong with the file. */
+const char *pem_trust(X509_STORE *store, const char *path);
 
 #endif

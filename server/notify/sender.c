@@ -14,11 +14,12 @@
 #include "server/notify/sender.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
-#include "server/notify/courier.h"
+#include "server/fetch/fetch.h"
 #include "server/notify/lease.h"
 
 #define SENDER_TICK_MS 200
@@ -40,12 +41,13 @@ struct entry {
 };
 
 struct line {
-  struct courier *courier;
+  struct fetch *fetch;
   struct entry *entry; /* NULL: the line is free */
 };
 
 struct sender {
   const struct config_webhook *hook;
+  char authorization[sizeof "Bearer " + CONFIG_SECRET_BYTES_MAX];
   struct queue queue;
   struct lease lease;
   struct env_timer tick;
@@ -215,18 +217,18 @@ static void sender_failed(struct sender *s, bool refused_again, const char *word
               s->hook->name, words);
 }
 
-static void entry_posted(void *arg, int status, const char *words) {
+static void entry_posted(void *arg, const struct fetch_answer *answer) {
   struct line *line = arg;
   struct entry *e = TAKE(line->entry);
   struct sender *s = e->sender;
   s->posts--;
-  if (status >= 200 && status < 300) {
+  if (answer->status >= 200 && answer->status < 300) {
     s->stats.delivered++;
     s->failures = 0;
     s->resume_ms = 0;
     entry_remove(e);
   } else {
-    sender_failed(s, status > 0 && e->failures > 0, words);
+    sender_failed(s, answer->status > 0 && e->failures > 0, answer->words);
     entry_pause(e);
   }
   sender_advance(s);
@@ -235,7 +237,13 @@ static void entry_posted(void *arg, int status, const char *words) {
 static void entry_read(void *arg, int err, struct slice body, const char *etag) {
   struct line *line = arg;
   struct sender *s = line->entry->sender;
-  if (err == 0) err = courier_post(line->courier, body, entry_posted, line);
+  const struct fetch_request post = {.url = s->hook->url,
+                                     .ca_file = s->hook->ca_file,
+                                     .authorization = s->hook->secret ? s->authorization : NULL,
+                                     .content_type = "application/json",
+                                     .body = body,
+                                     .timeout_ms = s->hook->timeout_ms};
+  if (err == 0) err = fetch_start(line->fetch, &post, entry_posted, line);
   if (err == 0) return;
   s->posts--;
   if (err == ERR_NO_SUCH_KEY) { /* It was delivered since it was listed. */
@@ -285,8 +293,9 @@ static bool sender_wants_lease(const struct sender *s) {
 static void sender_free(struct sender *s) {
   env_timer_stop(s->queue.o->env, &s->tick);
   list_foreach_safe(it, &s->window) free(entry_of(it));
-  for (unsigned i = 0; i < s->hook->connections; i++) courier_free(s->lines[i].courier);
+  for (unsigned i = 0; i < s->hook->connections; i++) fetch_free(s->lines[i].fetch);
   s->queue.o->running--;
+  explicit_bzero(s->authorization, sizeof s->authorization);
   free(s);
 }
 
@@ -302,8 +311,15 @@ static void sender_tick(struct env_timer *t) {
   } else if (!s->posts && !s->removals && !s->list.pending && !s->lease.pending) {
     sender_free(s);
   } else if (sender_now(s) >= s->stop_ms) {
-    for (unsigned i = 0; i < s->hook->connections; i++) courier_cancel(s->lines[i].courier);
+    for (unsigned i = 0; i < s->hook->connections; i++) fetch_cancel(s->lines[i].fetch);
   }
+}
+
+/* A secret may be the header's whole value, such as "Bearer TOKEN". */
+static bool has_scheme(const char *secret) {
+  const char *blank = strchr(secret, ' ');
+  return strncasecmp(secret, "Bearer ", 7) == 0 ||
+         (strncmp(secret, "Basic ", 6) == 0 && blank == strrchr(secret, ' '));
 }
 
 int sender_start(struct env_uv *env, struct object_layer *o, const struct config_webhook *hook,
@@ -311,6 +327,9 @@ int sender_start(struct env_uv *env, struct object_layer *o, const struct config
   struct sender *s = calloc(1, sizeof *s + hook->connections * sizeof *s->lines);
   if (!s) return -ENOMEM;
   s->hook = hook;
+  if (hook->secret)
+    snprintf(s->authorization, sizeof s->authorization, "%s%s",
+             has_scheme(hook->secret) ? "" : "Bearer ", hook->secret);
   s->queue = (struct queue){o, hook->name};
   s->lease.queue = &s->queue;
   s->tick.fire = sender_tick;
@@ -318,8 +337,8 @@ int sender_start(struct env_uv *env, struct object_layer *o, const struct config
   list_init(&s->window);
   o->running++;
   for (unsigned i = 0; i < hook->connections; i++) {
-    s->lines[i].courier = courier_new(env, hook);
-    if (s->lines[i].courier) continue;
+    s->lines[i].fetch = fetch_new(env);
+    if (s->lines[i].fetch) continue;
     sender_free(s);
     return -ENOMEM;
   }

@@ -5,6 +5,7 @@
 #ifndef KOFN_SERVER_NOTIFY_SENDER_H
 #define KOFN_SERVER_NOTIFY_SENDER_H
 
+#include "config/config.h"
 #include "storage/loop/env_uv.h"
 #include "storage/object/layer.h"
 

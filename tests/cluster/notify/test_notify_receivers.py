@@ -92,6 +92,21 @@ def test_hanging(c, r):
     r.wait("hung", 2)
 
 
+def test_no_proxy(c, r, monkeypatch):
+    """Events go straight to their URL as it is written, whatever proxy the environment names"""
+    host, proxy = c.hosts[0], Receiver().listen()
+    assert c.stop() == [0]
+    for name in ("http_proxy", "ALL_PROXY"):
+        monkeypatch.setenv(name, proxy.url)
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+    c.write_config(host)
+    add_webhooks(host, f'name: hook, url: "{r.url}/a/../b?c=%2F", delay: 0s')
+    notifying(c.start(), "direct")
+    expect(c.put("direct", "k", b""), 200)
+    assert r.wait("direct", 1)[0].path == "/a/../b?c=%2F" and not proxy.tried
+
+
 def test_from_minio(c, r):
     """A webhook may be named _, and its secret may bring the scheme"""
     host, sent = c.hosts[0], {"_": "Bearer 0123456789", "basic": "Basic YW5uYTpwdw==", "words": "Basic words of mine"}
@@ -120,7 +135,7 @@ def test_https(c, r):
     secure.answer = lambda event: b"HTTP/1.0 200 OK\r\n\r\n"  # Python then closes without TLS's close_notify.
     notifying(c.start(), "tls", rule("good"), rule("untrusted"), rule("misnamed"))
     expect(c.put("tls", "k", b""), 200)
-    for words in ("untrusted: self-signed certificate", "misnamed: IP address mismatch"):
+    for words in ("untrusted: self-signed certificate", "misnamed: SSL: no alternative certificate subject name"):
         eventually(words, lambda words=words: words in host.log_text())
     assert [e.path for e in secure.wait("tls", 1)] == ["/good"]
     eventually("it counts as delivered", lambda: metric(host, "delivered_total", "good") > 0)
