@@ -339,6 +339,11 @@ static void worker_tell(struct worker_run *run, int err) {
   pthread_mutex_unlock(&run->lock);
 }
 
+static bool worker_is_done(void *arg) {
+  const struct worker_run *run = arg;
+  return run->phase == PHASE_DONE;
+}
+
 static void *worker_thread(void *arg) {
   struct worker_run *run = arg;
   struct worker *w = run->worker;
@@ -351,7 +356,7 @@ static void *worker_thread(void *arg) {
   if (err == 0) worker_meet_start(run);
   worker_tell(run, err);
   if (err < 0 && w->env) worker_advance(run); /* takes down what was set up */
-  while (w->env && run->phase < PHASE_DONE) uv_run(&w->loop, UV_RUN_ONCE);
+  if (w->env) env_uv_run(w->env, worker_is_done, run);
   worker_free(w);
   return NULL;
 }

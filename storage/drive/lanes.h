@@ -7,8 +7,7 @@
  * `done` runs on a lane thread, exactly once per job, and must be quick.
  *
  * Waking a thread costs several times as much as a READ of cached pages, so lanes_read_here runs
- * such a READ on the caller's thread. The price is that a disk that starts to hang can block an
- * event loop on a cold page. The other hosts then see this host as stopped and read elsewhere. */
+ * such a READ on the caller's thread, which a cold page can block. */
 #ifndef KOFN_STORAGE_DRIVE_LANES_H
 #define KOFN_STORAGE_DRIVE_LANES_H
 

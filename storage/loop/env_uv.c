@@ -3,7 +3,8 @@
  *   timers    one uv_timer over a heap; the check handle fires those that are already due
  *   work      small: `soon`, run by the check handle after this turn's I/O (an idle handle keeps
  *             the poll from blocking while something waits); large: CPU lane -> `ran` -> mailbox
- *   turn end  run by the check handle after timers and work
+ *   turn end  env_uv_run runs it outside libuv, where another thread can take over; under a plain
+ *             uv_run the check handle does
  *   buffers   buf_pool; its callbacks are delivered from the check handle too */
 #include "storage/loop/env_uv.h"
 
@@ -16,6 +17,7 @@
 #include "config/base/log.h"
 #include "storage/loop/buf_pool.h"
 #include "storage/loop/cpu_lanes.h"
+#include "storage/loop/standby.h"
 #include "storage/loop/timer_heap.h"
 
 #define ENV_RANDOM_BATCH_BYTES 1024
@@ -32,11 +34,13 @@ struct env_uv {
   uv_timer_t timer;
   uv_check_t check;
   uv_idle_t idle;
-  struct list soon;  /* env_work */
-  struct list turns; /* env_uv_turn */
-  bool timers_due;   /* the first timer is due: the check handle fires it */
-  bool deferred;     /* the idle handle runs */
-  unsigned handles;  /* libuv handles still open */
+  struct list soon;         /* env_work */
+  struct list turns;        /* env_uv_turn */
+  struct env_uv_turn *turn; /* the one that runs */
+  struct standby *standby;  /* NULL outside env_uv_run */
+  bool timers_due;          /* the first timer is due: the check handle fires it */
+  bool deferred;            /* the idle handle runs */
+  unsigned handles;         /* libuv handles still open */
   struct buf_pool pool;
   uint64_t works_lane, works_loop;
   pthread_mutex_t ran_lock;
@@ -165,6 +169,20 @@ static void pool_kick(struct buf_pool *p) {
   defer(container_of(p, struct env_uv, pool));
 }
 
+/* Returns false if another thread has taken the loop over. */
+static bool turns_run(struct env_uv *e) {
+  while (e->turn || !list_empty(&e->turns)) {
+    if (!e->turn) e->turn = container_of(list_pop_front(&e->turns), struct env_uv_turn, link);
+    if (!e->turn->run(e->turn)) return false;
+    e->turn = NULL;
+  }
+  if (e->deferred && !e->timers_due && list_empty(&e->soon) && list_empty(&e->pool.ready)) {
+    e->deferred = false;
+    uv_idle_stop(&e->idle);
+  }
+  return true;
+}
+
 static void run_deferred(uv_check_t *check) {
   struct env_uv *e = container_of(check, struct env_uv, check);
   if (e->timers_due) {
@@ -183,14 +201,34 @@ static void run_deferred(uv_check_t *check) {
       w->done(w);
     }
   }
-  for (struct list *l; (l = list_pop_front(&e->turns));) {
-    struct env_uv_turn *t = container_of(l, struct env_uv_turn, link);
-    t->run(t);
-  }
-  if (e->deferred && !e->timers_due && list_empty(&e->soon) && list_empty(&e->pool.ready)) {
-    e->deferred = false;
-    uv_idle_stop(&e->idle);
-  }
+  if (!e->standby) (void)turns_run(e);
+}
+
+struct env_run {
+  struct env_uv *env;
+  bool (*over)(void *arg);
+  void *arg;
+};
+
+static enum standby_turn run_turn(struct standby *s, void *arg) {
+  const struct env_run *run = arg;
+  struct env_uv *e = run->env;
+  e->standby = s;
+  if (!turns_run(e)) return STANDBY_REPLACED;
+  if (run->over(run->arg)) return STANDBY_OVER;
+  uv_run(e->loop, UV_RUN_ONCE);
+  return STANDBY_GO_ON;
+}
+
+void env_uv_run(struct env_uv *e, bool (*over)(void *arg), void *arg) {
+  standby_run(run_turn, &(struct env_run){e, over, arg});
+  e->standby = NULL;
+}
+
+bool env_uv_may_wait(struct env_uv *e, void (*call)(void *arg), void *arg) {
+  if (e->standby) return standby_call(e->standby, call, arg);
+  call(arg);
+  return true;
 }
 
 void env_uv_turn_end(struct env_uv *e, struct env_uv_turn *t) {

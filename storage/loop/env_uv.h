@@ -41,13 +41,19 @@ void env_uv_raise_buffers(struct env_uv *e, uint64_t buffer_bytes);
 struct env *env_uv_env(struct env_uv *e);
 struct mailbox *env_uv_mailbox(struct env_uv *e);
 uv_loop_t *env_uv_loop(struct env_uv *e);
+/* Runs the loop until `over` holds. The loop may move to another thread meanwhile (standby.h). */
+void env_uv_run(struct env_uv *e, bool (*over)(void *arg), void *arg);
 /* The loop calls `run` once at the end of this turn, before it waits for events. The caller embeds
  * the struct, zeroed except for `run`. Scheduling it again before it runs has no effect. */
 struct env_uv_turn {
-  void (*run)(struct env_uv_turn *t);
+  bool (*run)(struct env_uv_turn *t);
   struct list link;
 };
 void env_uv_turn_end(struct env_uv *e, struct env_uv_turn *t);
+/* Makes a call that may wait for a disk, inside such a `run`. Returns false if another thread has
+ * taken the loop over meanwhile, which begins by calling `run` again. The first `run` then may only
+ * post mail, and returns false; otherwise it returns true. */
+_must_check_ bool env_uv_may_wait(struct env_uv *e, void (*call)(void *arg), void *arg);
 /* Closes the env's handles; run the loop once more afterwards. No work, timer or buffer may be
  * outstanding. */
 void env_uv_close(struct env_uv *e);

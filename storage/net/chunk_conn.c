@@ -254,14 +254,13 @@ static void reply(struct chunk_call *call) {
 }
 
 /* Answers a FETCH straight from the file. The gateway verifies the units, as it always does. */
-static bool reply_span(void *arg, const struct span *span) {
-  struct chunk_call *call = arg;
+static bool reply_span(struct chunk_call *call) {
   struct frame_reply r = {.unit_count = call->call.req.unit_count};
   memcpy(r.units, call->call.req.units, r.unit_count * sizeof r.units[0]);
   size_t len = reply_encode(call, &r);
   struct slice head = slice_of(call->reply_bytes, len);
   call->tx.done = reply_written;
-  bool ok = len && stream_write_span(call->conn->stream, &call->tx, head, span, call->block->data);
+  bool ok = len && stream_write_span(call->conn->stream, &call->tx, head, &call->bulk);
   if (!ok) free(TAKE(call->reply_bytes));
   return ok;
 }
@@ -273,6 +272,8 @@ static void call_done(struct peer_call *pc) {
   struct chunk_conn *c = call->conn;
   call->running = false;
   if (pc->req.verb == PEER_ACCEPT) stage_answered(c, call);
+  if (call->bulk.piped && !c->gone && reply_span(call)) return;
+  span_unpipe(&call->bulk);
   if (c->gone)
     call_end(call);
   else
@@ -283,8 +284,6 @@ static void submit(struct chunk_call *call) {
   struct chunk_conn *c = call->conn;
   struct peer_request *req = &call->call.req;
   struct peer *peer = c->server->local[call->drive];
-  if (call->block_bytes >= SPAN_BYTES_MIN && peer_local_fetch_span(peer, req, reply_span, call))
-    return;
   if (req->verb == PEER_DROP) {
     struct chunk_stage *st = stage_find(c, call->drive, req->slot, &req->chunk.data_id);
     if (peer->suspect) { /* Waiting DROPs would take all of the connection's calls. */
@@ -297,6 +296,10 @@ static void submit(struct chunk_call *call) {
   call->running = true;
   call->call.done = call_done;
   peer_send(peer, &call->call);
+  if (req->verb == PEER_FETCH && call->block_bytes >= SPAN_BYTES_MIN && !c->stream->tls) {
+    call->bulk.copy = call->block->data;
+    peer_local_pipe(peer, &call->call, &call->bulk);
+  }
 }
 
 /* Runs the checks that need no drive. Returns 0 or the error to reply with. */

@@ -3,6 +3,7 @@
 #ifndef KOFN_STORAGE_NET_CHUNK_CONN_H
 #define KOFN_STORAGE_NET_CHUNK_CONN_H
 
+#include "storage/drive/store/span.h"
 #include "storage/loop/listener.h"
 #include "storage/net/block_pool.h"
 #include "storage/net/chunk_server.h"
@@ -72,6 +73,7 @@ struct chunk_call {
   int refused;   /* error to reply with, without asking the drive */
   size_t block_bytes;
   struct block *block;
+  struct span_bulk bulk; /* of a FETCH that the loop has served */
   uint8_t *reply_bytes;
   uint8_t meta[]; /* key, row... live here */
 };

@@ -4,7 +4,8 @@
  *
  * While the drive's index is warm and its lanes respond, the loop runs READs itself at the end of
  * the turn. A limit per millisecond leaves it time for other work. It also runs FETCHes whose bytes
- * are in the page cache, so that one core reads, verifies and sends them.
+ * are in the page cache, so that one core reads, verifies and sends them. If such a call waits for
+ * the disk after all, another thread takes the loop over, and the lanes get the other calls.
  *
  * A reusable local_op holds the job and the mail of a call. A deadline cannot take a buffer away
  * from a lane, so a call that a lane has begun ends only with its true result. One that still waits
@@ -28,8 +29,9 @@ struct peer_local {
   struct peer peer;
   struct env_uv *env;
   struct drive_lanes *lanes;
-  struct list outstanding; /* peer_call, longest waiting first */
-  struct list jobs;        /* drive_job: of this turn, not yet with the lanes */
+  struct list outstanding;            /* peer_call, longest waiting first */
+  struct list jobs, asked, for_lanes; /* drive_job: new, of this turn, and not for the loop */
+  struct local_op *here;              /* what the loop's thread runs itself, or a former one */
   struct env_uv_turn turn;
   uint64_t reads_here_ms; /* time of the last READ that ran on the loop */
   unsigned reads_here;    /* such READs in that millisecond */
@@ -48,8 +50,10 @@ struct local_op {
   struct drive_job job;
   struct mail mail;
   struct peer_local *local;
-  struct drive_lanes *lanes; /* that it was given to, or NULL */
+  struct drive_lanes *lanes; /* of the drive that it is for, from the end of its turn on */
   struct peer_call *call;
+  struct span_bulk *bulk;
+  bool served; /* without a lane */
   uint64_t started_ns;
 };
 
@@ -111,7 +115,7 @@ static void op_recycle(struct peer_local *p, struct local_op *op) {
 static void op_withdraw(struct local_op *op, int err) {
   struct peer_local *p = op->local;
   struct peer_call *call = op->call;
-  if (!op->lanes || !lanes_withdraw(op->lanes, &op->job)) return;
+  if (!op->lanes || op == p->here || !lanes_withdraw(op->lanes, &op->job)) return;
   call_stats_end(&p->stats, call->req.verb, uv_hrtime() - op->started_ns);
   list_remove(&call->link);
   op_recycle(p, op);
@@ -179,50 +183,75 @@ static bool may_hang(const struct peer_local *p, uint64_t now) {
          now - MIN(silent_since_ms(p), now) >= READS_HERE_SILENCE_MS;
 }
 
-static bool fetch_here(struct peer_local *p, struct peer_request *req, span_taker take, void *arg) {
-  if (req->verb != PEER_FETCH || !p->lanes || may_hang(p, local_now_ms(p))) return false;
-  return drive_fetch_span(lanes_drive(p->lanes), req, take, arg);
+static bool may_run_here(struct peer_local *p, const struct local_op *op, uint64_t now) {
+  const uint8_t verb = op->call->req.verb;
+  if (p->here || may_hang(p, now)) return false;
+  if (verb != PEER_READ && verb != PEER_LOOK) return verb == PEER_FETCH;
+  if (now != p->reads_here_ms) p->reads_here = 0;
+  p->reads_here_ms = now;
+  return p->reads_here++ < READS_HERE_PER_MS_MAX;
 }
 
-static bool read_units(void *arg, const struct span *span) {
-  const struct peer_request *req = arg;
+static bool here_take(void *arg, const struct span *span) {
+  const struct local_op *op = arg;
+  const struct peer_request *req = &op->call->req;
+  if (op->bulk) return span_take_warm(span, op->bulk);
   struct iovec iov[PEER_UNITS_MAX];
   for (unsigned i = 0; i < req->unit_count; i++)
     iov[i] = (struct iovec){req->units[i].data, req->units[i].len};
   return span_read_warm(span, iov, req->unit_count);
 }
 
-static bool may_read_here(struct peer_local *p, const struct local_op *op, uint64_t now) {
-  if (op->call->req.verb != PEER_READ && op->call->req.verb != PEER_LOOK) return false;
-  if (may_hang(p, now)) return false;
-  if (now != p->reads_here_ms) p->reads_here = 0;
-  p->reads_here_ms = now;
-  return p->reads_here++ < READS_HERE_PER_MS_MAX;
+/* This may outlast the thread's hold on the loop, so it touches only the op and its call. */
+static void here_run(void *arg) {
+  struct local_op *op = arg;
+  struct peer_call *call = op->call;
+  op->served = call->req.verb == PEER_FETCH
+                   ? drive_fetch_span(lanes_drive(op->lanes), &call->req, here_take, op)
+                   : lanes_read_here(op->lanes, &call->req, &call->reply);
 }
 
-static void op_queue(struct local_op *op, struct list *jobs) {
-  op->lanes = op->local->lanes;
-  list_push_back(jobs, &op->job.link);
+static void here_end(struct peer_local *p, struct local_op *op) {
+  p->here = NULL;
+  op->mail.deliver = op_deliver;
+  if (op->served)
+    op_deliver(&op->mail);
+  else
+    list_push_back(&p->for_lanes, &op->job.link);
+}
+
+static void here_end_late(struct mail *m) {
+  struct local_op *op = container_of(m, struct local_op, mail);
+  struct peer_local *p = op->local;
+  op->lanes = p->lanes;
+  env_uv_turn_end(p->env, &p->turn);
+  here_end(p, op);
 }
 
 /* The jobs of a turn go to the lanes together: a thread's wake-up costs more than a READ. */
-static void submit_turn(struct env_uv_turn *t) {
+static bool submit_turn(struct env_uv_turn *t) {
   struct peer_local *p = container_of(t, struct peer_local, turn);
   uint64_t now = local_now_ms(p);
-  struct list asked, lanes;
-  list_init(&asked);
-  list_init(&lanes);
-  list_splice_back(&asked, &p->jobs); /* an answer may lead to the next call */
-  for (struct list *l; (l = list_pop_front(&asked));) {
+  list_splice_back(&p->asked, &p->jobs); /* an answer may lead to the next call */
+  for (struct list *l; (l = list_pop_front(&p->asked));) {
     struct local_op *op = container_of(l, struct local_op, job.link);
-    struct peer_call *call = op->call;
-    if (fetch_here(p, &call->req, read_units, &call->req) ||
-        (may_read_here(p, op, now) && lanes_read_here(p->lanes, &call->req, &call->reply)))
-      op_deliver(&op->mail);
-    else
-      op_queue(op, &lanes);
+    op->lanes = p->lanes;
+    if (!may_run_here(p, op, now)) {
+      list_push_back(&p->for_lanes, l);
+      continue;
+    }
+    p->here = op;
+    if (env_uv_may_wait(p->env, here_run, op)) {
+      here_end(p, op);
+      continue;
+    }
+    if (op->bulk) span_unpipe(op->bulk);
+    op->mail.deliver = here_end_late;
+    op_done(&op->job);
+    return false;
   }
-  if (!list_empty(&lanes)) lanes_submit_all(p->lanes, &lanes);
+  if (!list_empty(&p->for_lanes)) lanes_submit_all(p->lanes, &p->for_lanes);
+  return true;
 }
 
 static void peer_local_send(struct peer *peer, struct peer_call *call) {
@@ -279,6 +308,8 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
   list_init(&p->outstanding);
   list_init(&p->refused);
   list_init(&p->jobs);
+  list_init(&p->asked);
+  list_init(&p->for_lanes);
   list_init(&p->spare);
   p->refused_mail.deliver = refused_deliver;
   p->turn.run = submit_turn;
@@ -287,15 +318,9 @@ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes
   return 0;
 }
 
-bool peer_local_fetch_span(struct peer *peer, struct peer_request *req, span_taker take,
-                           void *arg) {
-  if (peer->ops != &peer_local_ops) return false;
-  struct peer_local *p = container_of(peer, struct peer_local, peer);
-  uint64_t started_ns = uv_hrtime();
-  if (!fetch_here(p, req, take, arg)) return false;
-  call_stats_begin(&p->stats);
-  call_stats_end(&p->stats, req->verb, uv_hrtime() - started_ns);
-  return true;
+void peer_local_pipe(struct peer *peer, struct peer_call *call, struct span_bulk *bulk) {
+  struct local_op *op = peer->ops == &peer_local_ops ? call->priv[0] : NULL;
+  if (op) op->bulk = bulk;
 }
 
 const struct call_stats *peer_local_stats(struct peer *peer) {

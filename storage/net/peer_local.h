@@ -12,9 +12,10 @@
  * releases its buffers. A stuck disk therefore ends calls late; `suspect` is set after 1 s. */
 _must_check_ int peer_local_new(struct env_uv *env, uint16_t drive, struct drive_lanes *lanes,
                                 struct peer **ret_peer);
-/* Serves a FETCH inside this call, as drive_fetch_span does. If it returns false, as it does for a
- * peer of another kind, the caller sends the request as usual. */
-bool peer_local_fetch_span(struct peer *peer, struct peer_request *req, span_taker take, void *arg);
+/* Lets the bytes of a FETCH that was just sent stay in the page cache. Its units must lie together
+ * in bulk->copy. If bulk->piped is above 0 when `done` runs, `done` must send or unpipe them. A
+ * peer of another kind ignores this. */
+void peer_local_pipe(struct peer *peer, struct peer_call *call, struct span_bulk *bulk);
 /* Any thread may read the stats while the peer lives. */
 const struct call_stats *peer_local_stats(struct peer *peer);
 void peer_local_free(struct peer *peer); /* no call outstanding */

@@ -295,17 +295,18 @@ void stream_write(struct stream *s, struct stream_tx *tx, const uv_buf_t *bufs, 
 }
 
 bool stream_write_span(struct stream *s, struct stream_tx *tx, struct slice head,
-                       const struct span *bulk, uint8_t *copy) {
+                       struct span_bulk *bulk) {
   uv_os_fd_t fd;
   if (s->state != STREAM_OPEN || s->tls || !list_empty(&s->unsent)) return false;
   if (uv_stream_get_write_queue_size((uv_stream_t *)&s->tcp) > 0) return false;
   if (uv_fileno((uv_handle_t *)&s->tcp, &fd) < 0) return false;
-  size_t sent = span_send_warm(bulk, fd, head, copy);
+  size_t sent = span_send(bulk, fd, head);
   if (sent == 0) return false;
   s->tx_bytes += sent;
   size_t of_head = MIN(sent, head.len), of_bulk = sent - of_head;
-  const uv_buf_t rest[] = {uv_buf_init((char *)head.data + of_head, (unsigned)(head.len - of_head)),
-                           uv_buf_init((char *)copy + of_bulk, (unsigned)(bulk->len - of_bulk))};
+  const uv_buf_t rest[] = {
+      uv_buf_init((char *)head.data + of_head, (unsigned)(head.len - of_head)),
+      uv_buf_init((char *)bulk->copy + of_bulk, (unsigned)(bulk->len - of_bulk))};
   unsigned skip = of_head == head.len;
   stream_write(s, tx, rest + skip, ARRAY_LEN(rest) - skip);
   list_remove(&tx->link);

@@ -24,7 +24,7 @@
 #define STREAM_IOVECS_MAX (1 + PEER_UNITS_MAX)
 
 struct psk_tls;
-struct span;
+struct span_bulk;
 struct stream;
 
 enum stream_end {
@@ -126,10 +126,10 @@ void stream_resume(struct stream *s);
 /* Writes all bufs in order, before the loop waits for events the next time. */
 void stream_write(struct stream *s, struct stream_tx *tx, const uv_buf_t *bufs, unsigned count);
 /* Writes a frame whose bulk goes from the page cache to the socket, ahead of this turn's other
- * writes. `copy` is a buffer as long as the span, for what the socket does not take at once.
- * Returns false and does nothing under TLS, behind a write that waits, or if the span is cold. */
+ * writes. Returns false and sends nothing under TLS, behind a write that waits, or if the socket is
+ * full. */
 bool stream_write_span(struct stream *s, struct stream_tx *tx, struct slice head,
-                       const struct span *bulk, uint8_t *copy);
+                       struct span_bulk *bulk);
 /* Writes one small frame and takes ownership of `w`. If memory runs out, the stream ends. */
 void stream_post(struct stream *s, struct byte_writer *w);
 void stream_post_empty(struct stream *s, uint8_t type, uint32_t stream);

@@ -2,8 +2,10 @@
 #include "storage/drive/store/span.h"
 
 #include <assert.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -13,7 +15,7 @@ bool span_read_warm(const struct span *span, const struct iovec *iov, unsigned c
   return preadv2(span->fd, iov, (int)count, (off_t)span->offset, RWF_NOWAIT) == (ssize_t)span->len;
 }
 
-/* sendfile has no flag against waiting for the disk, so this asks first. It touches no page. */
+/* splice has no flag against waiting for the disk, so this asks first. It touches no page. */
 static bool span_is_warm(const struct span *span) {
   uint8_t resident[SPAN_BYTES_MAX / PAGE_BYTES_MIN + 1];
   size_t page = (size_t)getpagesize(), before = span->offset % page, len = before + span->len;
@@ -30,20 +32,67 @@ static size_t bytes_or_none(ssize_t result) {
   return result > 0 ? (size_t)result : 0;
 }
 
-static void span_copy_from(const struct span *span, size_t at, uint8_t *copy) {
-  for (size_t got = 1; got > 0 && at < span->len; at += got)
-    got = bytes_or_none(pread(span->fd, copy + at, span->len - at, (off_t)(span->offset + at)));
-  memset(copy + at, 0, span->len - at);
+/* ---- the pipe of this thread ---- */
+
+static _Thread_local int own_pipe[2] = {-1, -1};
+static pthread_key_t pipe_key;
+
+static void pipe_close(void *arg) {
+  const int *fds = arg;
+  close(fds[0]);
+  close(fds[1]);
 }
 
-size_t span_send_warm(const struct span *span, int socket_fd, struct slice head, uint8_t *copy) {
-  if (!span_is_warm(span)) return 0;
+static void pipe_key_create(void) {
+  if (pthread_key_create(&pipe_key, pipe_close) != 0) abort();
+}
+
+/* If the pipe may not grow, more of each span is copied. */
+static bool pipe_open(void) {
+  static pthread_once_t once = PTHREAD_ONCE_INIT;
+  if (own_pipe[0] >= 0) return true;
+  if (pipe2(own_pipe, O_CLOEXEC | O_NONBLOCK) < 0) return false;
+  (void)fcntl(own_pipe[1], F_SETPIPE_SZ, SPAN_BYTES_MAX);
+  pthread_once(&once, pipe_key_create);
+  (void)pthread_setspecific(pipe_key, own_pipe);
+  return true;
+}
+
+/* One read empties a pipe. If the file has shrunk under it, the receiver's CRC fails on zeros. */
+static void pipe_drain(struct span_bulk *bulk, size_t at) {
+  if (at < bulk->piped) at += bytes_or_none(read(own_pipe[0], bulk->copy + at, bulk->piped - at));
+  if (at < bulk->piped) {
+    memset(bulk->copy + at, 0, bulk->piped - at);
+    pipe_close(own_pipe);
+    (void)pthread_setspecific(pipe_key, NULL);
+    own_pipe[0] = own_pipe[1] = -1;
+  }
+  bulk->piped = 0;
+}
+
+void span_unpipe(struct span_bulk *bulk) {
+  pipe_drain(bulk, 0);
+}
+
+bool span_take_warm(const struct span *span, struct span_bulk *bulk) {
+  if (!span_is_warm(span) || !pipe_open()) return false;
+  loff_t offset = (loff_t)span->offset;
+  bulk->len = span->len;
+  bulk->piped =
+      bytes_or_none(splice(span->fd, &offset, own_pipe[1], NULL, span->len, SPLICE_F_NONBLOCK));
+  const size_t rest = span->len - bulk->piped;
+  if (rest == 0 || pread(span->fd, bulk->copy + bulk->piped, rest, offset) == (ssize_t)rest)
+    return true;
+  span_unpipe(bulk);
+  return false;
+}
+
+size_t span_send(struct span_bulk *bulk, int socket_fd, struct slice head) {
   size_t of_head = bytes_or_none(send(socket_fd, head.data, head.len, MSG_MORE | MSG_NOSIGNAL));
-  if (of_head == 0) return 0;
-  size_t of_span = 0;
-  off_t offset = (off_t)span->offset;
+  size_t of_bulk = 0;
   if (of_head == head.len)
-    of_span = bytes_or_none(sendfile(socket_fd, span->fd, &offset, span->len));
-  span_copy_from(span, of_span, copy);
-  return of_head + of_span;
+    of_bulk =
+        bytes_or_none(splice(own_pipe[0], NULL, socket_fd, NULL, bulk->piped, SPLICE_F_NONBLOCK));
+  pipe_drain(bulk, of_bulk);
+  return of_head + of_bulk;
 }

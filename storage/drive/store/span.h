@@ -1,6 +1,7 @@
 /* span.h: reads and sends bytes of an open file if they are in the page cache.
  *
- * An event loop may call these functions. Where they decline, a drive's thread does the reading. */
+ * Where they decline, a drive's thread does the reading. Even a cached read may wait for a lock of
+ * the file system, so bytes go to a socket in two steps. Only the first touches the file. */
 #ifndef KOFN_STORAGE_DRIVE_STORE_SPAN_H
 #define KOFN_STORAGE_DRIVE_STORE_SPAN_H
 
@@ -23,11 +24,20 @@ typedef bool (*span_taker)(void *arg, const struct span *span);
  * the read fails, or if the file system cannot read without waiting. */
 bool span_read_warm(const struct span *span, const struct iovec *iov, unsigned count);
 
-/* Sends `head` and then the span to a non-blocking socket, without copying the span. Returns the
- * number of bytes that the socket took, which is 0 if the span is not in the page cache.
- *
- * If the socket took only some, the rest of the span stands at its place in `copy`, which is as
- * long as the span. Bytes that cannot be read are zeros there, so the receiver must verify. */
-size_t span_send_warm(const struct span *span, int socket_fd, struct slice head, uint8_t *copy);
+/* The bytes of a span on their way to a socket. The first `piped` of them wait in a pipe of this
+ * thread, which refers to the page cache. The others stand at their place in `copy`. */
+struct span_bulk {
+  uint8_t *copy; /* as long as the span */
+  size_t len, piped;
+};
+
+/* Takes the span's bytes, or returns false if they are not in the page cache or cannot be read.
+ * This thread must then call span_send or span_unpipe before it takes another span. */
+bool span_take_warm(const struct span *span, struct span_bulk *bulk);
+/* Sends `head` and then what is piped to a non-blocking socket, and returns the number of bytes
+ * that it took. The rest stands in the copy afterwards. This never waits for a disk. */
+size_t span_send(struct span_bulk *bulk, int socket_fd, struct slice head);
+/* Moves what is piped to its place in the copy. This never waits for a disk either. */
+void span_unpipe(struct span_bulk *bulk);
 
 #endif

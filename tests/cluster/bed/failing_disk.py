@@ -1,4 +1,4 @@
-"""failing_disk.py: a preloaded library that makes the syncs of one drive fail."""
+"""failing_disk.py: a preloaded library that makes the syncs of one drive fail, or its cached reads hang."""
 import os
 import subprocess
 
@@ -12,8 +12,8 @@ PRELOAD = r"""
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-static int refused(int fd) {
-  const char *below = getenv("FAILING_DIRECTORY"), *trigger = getenv("FAILING_TRIGGER");
+static int struck(int fd, const char *variable) {
+  const char *below = getenv("FAILING_DIRECTORY"), *trigger = getenv(variable);
   char link[64], path[4096];
   if (!below || !trigger || access(trigger, F_OK) != 0) return 0;
   snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
@@ -26,12 +26,29 @@ static int refused(int fd) {
   int name(int fd) {                                             \
     static int (*real)(int);                                     \
     if (!real) real = (int (*)(int))dlsym(RTLD_NEXT, #name);     \
-    if (!refused(fd)) return real(fd);                           \
+    if (!struck(fd, "FAILING_TRIGGER")) return real(fd);         \
     errno = EIO;                                                 \
     return -1;                                                   \
   }
 IN_FRONT_OF(fdatasync)
 IN_FRONT_OF(fsync)
+#define HANGS(type, name, fd, parameters, arguments)               \
+  type name parameters {                                           \
+    type(*real) parameters = dlsym(RTLD_NEXT, #name);              \
+    if (struck(fd, "HANGING_" #name)) fputs(#name " hangs\n", stderr); \
+    while (struck(fd, "HANGING_" #name)) usleep(10000);            \
+    return real arguments;                                         \
+  }
+static int index_of(void *cursor) {
+  void *(*txn_of)(void *) = dlsym(RTLD_NEXT, "mdb_cursor_txn"), *(*env_of)(void *) = dlsym(RTLD_NEXT, "mdb_txn_env");
+  int (*fd_of)(void *, int *) = dlsym(RTLD_NEXT, "mdb_env_get_fd"), fd = -1;
+  fd_of(env_of(txn_of(cursor)), &fd);
+  return fd;
+}
+HANGS(int, mdb_cursor_get, index_of(at), (void *at, void *key, void *value, int step), (at, key, value, step))
+HANGS(ssize_t, preadv2, fd, (int fd, void *iov, int count, off_t at, int flags), (fd, iov, count, at, flags))
+HANGS(ssize_t, splice, fd, (int fd, void *at, int to, void *to_at, size_t len, unsigned flags),
+      (fd, at, to, to_at, len, flags))
 """
 
 

@@ -13,6 +13,7 @@ import subprocess
 import pytest
 
 from cluster import BINARY, Cluster
+from failing_disk import build_preload
 from heal_bed import FILE, B, Store, drives, each, logs, whole
 from scratch import scratch
 from wire import eventually, expect, running
@@ -37,6 +38,38 @@ def test_small_address_space():
     with running("1 host", drives_per_host=12, prefixes=[front], settings="index_map_bytes: 4TiB") as c:
         limits = [d.get("index_limit_bytes") for d in drives(c.hosts[0]).values()]
         assert limits == [(1 << 17) // 12 << 20] * 12, limits
+
+
+@pytest.mark.parametrize("call, gateway", [("mdb_cursor_get", 0), ("preadv2", 0), ("splice", 1)])
+def test_cached_read_hangs(work, call, gateway):
+    """A read of the index or of a cached chunk that begins to hang holds up none of the host's other drives"""
+    with Cluster(work / "c", hosts=3, drives_per_host=2, pool="4+2", server="workers: 1") as c:
+        host, trigger = c.hosts[0], work / "trigger"
+        env = {"LD_PRELOAD": str(build_preload(work)), "FAILING_DIRECTORY": str(host.drives[0]),
+               f"HANGING_{call}": str(trigger),
+               "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        for h in c.hosts:
+            h.start(env if h is host else None)
+        c.wait_ready()
+        c.make_bucket(B)
+        store = Store(c)
+        store.fill("k", 8, (1 << 20,))
+
+        def read_all(through):
+            for path, body in store.bodies.items():
+                assert expect(c.request("GET", path, host=through), 200).body == body
+            return f"{call} hangs" in host.log_text()
+
+        read_all(c.hosts[gateway])
+        trigger.touch()
+        try:
+            eventually("the call hangs", lambda: read_all(c.hosts[gateway]))
+            read_all(host)
+            store.put("meanwhile", 100)
+        finally:
+            trigger.unlink()
+        whole(c)
+        store.check()
 
 
 @contextlib.contextmanager

@@ -195,11 +195,12 @@ static void turn_timer(struct env_timer *t) {
   turn_timer_fired = true;
 }
 
-static void turn_run(struct env_uv_turn *t) {
+static bool turn_run(struct env_uv_turn *t) {
   struct turn *turn = container_of(t, struct turn, turn);
   turn->runs++;
   turn->timer_first = turn_timer_fired;
   if (turn->again && turn->again--) env_uv_turn_end(turn->uv, t);
+  return true;
 }
 
 /* The loop does not wait for events while a callback waits for the end of its turn. */

@@ -27,7 +27,8 @@ struct drive_lanes {
   bool warm; /* READs are answered without a lane; `here` counts them */
   unsigned here;
   struct stall stall;
-  bool begun; /* The jobs count as begun, so none can be withdrawn. */
+  bool cold_page; /* The next READ without a lane waits until the lanes are opened. */
+  bool begun;     /* The jobs count as begun, so none can be withdrawn. */
 };
 
 void lanes_submit_all(struct drive_lanes *lanes, struct list *jobs) {
@@ -50,6 +51,9 @@ bool lanes_read_here(struct drive_lanes *lanes, struct peer_request *req,
                      struct peer_reply *reply) {
   if (!lanes->warm) return false;
   CHECK(req->verb == PEER_READ);
+  pthread_mutex_lock(&lanes->lock);
+  while (lanes->cold_page && !lanes->open) pthread_cond_wait(&lanes->wake, &lanes->lock);
+  pthread_mutex_unlock(&lanes->lock);
   reply->highest.hlc = req->ver.hlc;
   lanes->here++;
   return true;
@@ -98,7 +102,7 @@ static void *lane_main(void *arg) {
 static void lanes_open(struct drive_lanes *lanes, bool open) {
   pthread_mutex_lock(&lanes->lock);
   lanes->open = open;
-  pthread_cond_signal(&lanes->wake);
+  pthread_cond_broadcast(&lanes->wake);
   pthread_mutex_unlock(&lanes->lock);
 }
 
@@ -314,7 +318,40 @@ static void test_warm(void) {
   printf("ok peer_local: READs of a warm drive without a lane, not of one that is silent\n");
 }
 
+static struct ask held, behind;
+
+/* Each step needs the loop, so the test hangs if the held READ keeps it. */
+static bool cold_page_over(void *arg) {
+  struct bed *b = arg;
+  if (b->done == 0 && b->peer->suspect) {
+    peer_cancel(&held.call);
+    peer_cancel(&behind.call);
+  }
+  if (b->done == 1) {
+    CHECK(behind.done && behind.call.reply.err != 0 && !held.done);
+    lanes_open(&b->lanes, true);
+  }
+  return b->done == 2;
+}
+
+static void test_cold_page(void) {
+  static struct bed b;
+  bed_open(&b, true);
+  b.lanes.warm = b.lanes.cold_page = true;
+  for (unsigned round = 1; round <= 2; round++) {
+    lanes_open(&b.lanes, false);
+    b.done = 0;
+    ask_send(&b, &held, PEER_READ, 1);
+    ask_send(&b, &behind, PEER_READ, 2);
+    env_uv_run(b.env, cold_page_over, &b);
+    CHECK(held.call.reply.err == 0 && b.lanes.here == round && !b.peer->suspect);
+  }
+  bed_close(&b);
+  printf("ok peer_local: the loop goes on while its thread waits for a page\n");
+}
+
 int main(void) {
+  test_cold_page();
   test_warm();
   test_many_calls();
   test_not_in_service();

@@ -28,6 +28,13 @@ static int open_stream(uv_loop_t *loop, struct stream *s) {
   return sockets[1];
 }
 
+static bool write_span(struct stream *s, struct stream_tx *tx, const char *head,
+                       const struct span *span) {
+  struct span_bulk bulk = {.copy = copy};
+  cr_assert(span_take_warm(span, &bulk));
+  return stream_write_span(s, tx, slice_str(head), &bulk);
+}
+
 Test(stream_span, a_frame_that_the_socket_takes_in_part_stays_whole) {
   uv_loop_t loop;
   struct stream s;
@@ -41,10 +48,10 @@ Test(stream_span, a_frame_that_the_socket_takes_in_part_stays_whole) {
   const struct span small = {file, 1, 3}, large = {file, 0, sizeof bytes};
 
   stream_write(&s, &tx[0], &(uv_buf_t){.base = plain, .len = 5}, 1);
-  cr_assert(stream_write_span(&s, &tx[1], SLICE_LIT("1"), &small, copy));
-  cr_assert(stream_write_span(&s, &tx[2], SLICE_LIT("2"), &large, copy));
+  cr_assert(write_span(&s, &tx[1], "1", &small));
+  cr_assert(write_span(&s, &tx[2], "2", &large));
   ssize_t len = read(other, got, sizeof got); /* The socket has room again. */
-  cr_assert_not(stream_write_span(&s, &tx[3], SLICE_LIT("3"), &small, copy));
+  cr_assert_not(write_span(&s, &tx[3], "3", &small));
   cr_assert_eq(written, 0);
   for (ssize_t n = 1; n > 0 || written < 3; len += MAX(n, (ssize_t)0)) {
     uv_run(&loop, UV_RUN_NOWAIT);

@@ -21,7 +21,9 @@ static void open_all(void) {
 TestSuite(span, .init = open_all);
 
 static size_t send_span(uint64_t offset, size_t len) {
-  return span_send_warm(&(struct span){file, offset, len}, sockets[0], SLICE_LIT("head"), copy);
+  struct span_bulk bulk = {.copy = copy};
+  if (!span_take_warm(&(struct span){file, offset, len}, &bulk)) return 0;
+  return span_send(&bulk, sockets[0], SLICE_LIT("head"));
 }
 
 static void expect_received(size_t sent) {
@@ -50,10 +52,21 @@ Test(span, pages_that_are_not_in_memory_are_declined) {
   cr_assert_eq(read(sockets[1], got, 1), -1);
 }
 
-Test(span, a_file_that_was_cut_gives_no_bytes_of_an_earlier_request) {
+Test(span, a_file_that_is_cut_under_the_pipe_leaves_nothing_for_the_next_request) {
+  struct span_bulk bulk = {.copy = copy};
   memset(copy, 0xff, sizeof copy);
-  cr_assert_eq(send_span(FILE_BYTES - 10, 30), HEAD_BYTES + 10);
-  for (size_t i = 10; i < 30; i++) cr_assert_eq(copy[i], 0);
+  cr_assert(span_take_warm(&(struct span){file, 100000, 30000}, &bulk));
+  cr_assert_eq(ftruncate(file, 20000), 0);
+  span_unpipe(&bulk);
+  cr_assert_null(memchr(copy, 0xff, 30000));
+  cr_assert_eq(send_span(OFFSET, 9000), HEAD_BYTES + 9000);
+  expect_received(HEAD_BYTES + 9000);
+}
+
+Test(span, a_file_that_was_cut_is_declined) {
+  cr_assert_eq(send_span(FILE_BYTES - 10, 30), 0);
+  cr_assert_eq(send_span(OFFSET, 9000), HEAD_BYTES + 9000);
+  expect_received(HEAD_BYTES + 9000);
   struct iovec iov = {got, 30};
   cr_assert_not(span_read_warm(&(struct span){file, FILE_BYTES - 10, 30}, &iov, 1));
 }
