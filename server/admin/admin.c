@@ -2,56 +2,92 @@
 #include "server/admin/admin.h"
 
 #include "config/topology.h"
+#include "server/admin/access/handlers.h"
 #include "server/admin/bucket/handlers.h"
 #include "server/admin/handlers.h"
+
+static admin_keyed_fn admin_me;
 
 /* A row without a permission is closed: it is ADMIN_MANAGE. */
 const struct admin_route admin_routes[] = {
     {HTTP_M_GET, "/health/live", admin_live, ADMIN_MONITOR},
     {HTTP_M_GET, "/health/ready", admin_ready, ADMIN_MONITOR},
     {HTTP_M_GET, "/metrics", admin_metrics, ADMIN_MONITOR},
-    {HTTP_M_GET, "/admin/v1/status", admin_status, ADMIN_INSPECT},
-    {HTTP_M_GET, "/admin/v1/heal", admin_heal, ADMIN_INSPECT},
-    {HTTP_M_GET, "/admin/v1/where", admin_where, ADMIN_INSPECT},
-    {HTTP_M_POST, "/admin/v1/scrub", admin_scrub},
-    {HTTP_M_PUT, "/admin/v1/repair-bandwidth", admin_bandwidth},
-    {HTTP_M_GET, "/admin/v1/drive", admin_drive_job, ADMIN_INSPECT},
-    {HTTP_M_POST, "/admin/v1/drive", admin_drive_job},
-    {HTTP_M_GET, "/admin/v1/replace", admin_replace, ADMIN_INSPECT},
-    {HTTP_M_POST, "/admin/v1/replace", admin_replace},
-    {HTTP_M_GET, "/admin/v1/cluster", admin_cluster, ADMIN_INSPECT},
+    {HTTP_M_GET, "/admin/v1/status", admin_status, ADMIN_INSPECT, .action = "admin:ServerInfo"},
+    {HTTP_M_GET, "/admin/v1/heal", admin_heal, ADMIN_INSPECT, .action = "admin:Heal"},
+    {HTTP_M_GET, "/admin/v1/where", admin_where, ADMIN_INSPECT, .action = "admin:InspectData"},
+    {HTTP_M_POST, "/admin/v1/scrub", admin_scrub, .action = "admin:Heal"},
+    {HTTP_M_PUT, "/admin/v1/repair-bandwidth", admin_bandwidth, .action = "admin:Heal"},
+    {HTTP_M_GET, "/admin/v1/drive", admin_drive_job, ADMIN_INSPECT, .action = "admin:Heal"},
+    {HTTP_M_POST, "/admin/v1/drive", admin_drive_job, .action = "admin:Heal"},
+    {HTTP_M_GET, "/admin/v1/replace", admin_replace, ADMIN_INSPECT, .action = "admin:Heal"},
+    {HTTP_M_POST, "/admin/v1/replace", admin_replace, .action = "admin:Heal"},
+    {HTTP_M_GET, "/admin/v1/cluster", admin_cluster, ADMIN_INSPECT, .action = "admin:ServerInfo"},
     {HTTP_M_POST, "/admin/v1/cluster/plan", admin_cluster_plan,
-     .body_bytes_max = TOPOLOGY_BYTES_MAX},
+     .body_bytes_max = TOPOLOGY_BYTES_MAX, .action = "admin:ConfigUpdate"},
     {HTTP_M_POST, "/admin/v1/cluster/apply", admin_cluster_apply,
-     .body_bytes_max = TOPOLOGY_BYTES_MAX},
-    {HTTP_M_GET, "/admin/v1/destroyed", admin_drive_destroyed},
-    {HTTP_M_POST, "/admin/v1/destroyed", admin_drive_destroyed},
-    {HTTP_M_GET, "/admin/v1/lost/accept", admin_lost_accept, ADMIN_INSPECT},
-    {HTTP_M_POST, "/admin/v1/lost/accept", admin_lost_accept},
-    {HTTP_M_GET, "/admin/v1/lost", admin_lost, ADMIN_INSPECT},
-    {HTTP_M_POST, "/admin/v1/lost", admin_lost},
-    {HTTP_M_DELETE, "/admin/v1/lost", admin_lost},
-    {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel, ADMIN_INSPECT},
-    {HTTP_M_GET, "/admin/v1/log", admin_log, ADMIN_INSPECT},
-    {HTTP_M_PUT, "/admin/v1/log", admin_log_change},
-    {HTTP_M_GET, "/admin/v1/support", admin_support},
-    {HTTP_M_GET, "/admin/v1/buckets", admin_buckets, ADMIN_INSPECT},
-    {HTTP_M_POST, "/admin/v1/buckets", admin_bucket_make, .audits_itself = true},
-    {HTTP_M_DELETE, "/admin/v1/buckets", admin_bucket_remove},
-    {HTTP_M_POST, "/admin/v1/buckets/move", admin_buckets},
-    {HTTP_M_GET, "/admin/v1/quota", admin_quota, ADMIN_INSPECT},
-    {HTTP_M_PUT, "/admin/v1/quota", admin_quota},
-    {HTTP_M_DELETE, "/admin/v1/quota", admin_quota},
-    {HTTP_M_GET, "/admin/v1/users", admin_users},
-    {HTTP_M_POST, "/admin/v1/users", admin_user_change, .audits_itself = true},
-    {HTTP_M_PUT, "/admin/v1/users", admin_user_change, .audits_itself = true},
-    {HTTP_M_DELETE, "/admin/v1/users", admin_user_change, .audits_itself = true},
-    {HTTP_M_GET, "/admin/v1/keys", admin_keys},
-    {HTTP_M_POST, "/admin/v1/keys", admin_key_change, .audits_itself = true},
-    {HTTP_M_PUT, "/admin/v1/keys", admin_key_change, .audits_itself = true},
-    {HTTP_M_DELETE, "/admin/v1/keys", admin_key_change, .audits_itself = true},
+     .body_bytes_max = TOPOLOGY_BYTES_MAX, .action = "admin:ConfigUpdate"},
+    {HTTP_M_GET, "/admin/v1/destroyed", admin_drive_destroyed, .action = "admin:Decommission"},
+    {HTTP_M_POST, "/admin/v1/destroyed", admin_drive_destroyed, .action = "admin:Decommission"},
+    {HTTP_M_GET, "/admin/v1/lost/accept", admin_lost_accept, ADMIN_INSPECT, .action = "admin:Heal"},
+    {HTTP_M_POST, "/admin/v1/lost/accept", admin_lost_accept, .action = "admin:Decommission"},
+    {HTTP_M_GET, "/admin/v1/lost", admin_lost, ADMIN_INSPECT, .action = "admin:Heal"},
+    {HTTP_M_POST, "/admin/v1/lost", admin_lost, .action = "admin:Heal"},
+    {HTTP_M_DELETE, "/admin/v1/lost", admin_lost, .action = "admin:Decommission"},
+    {HTTP_M_PUT, "/admin/v1/xor-kernel", admin_kernel, ADMIN_INSPECT,
+     .action = "admin:ConfigUpdate"},
+    {HTTP_M_GET, "/admin/v1/log", admin_log, ADMIN_INSPECT, .action = "admin:ConsoleLog"},
+    {HTTP_M_PUT, "/admin/v1/log", admin_log_change, .action = "admin:ConfigUpdate"},
+    {HTTP_M_GET, "/admin/v1/support", admin_support, .action = "admin:OBDInfo"},
+    {HTTP_M_GET, "/admin/v1/buckets", admin_buckets, ADMIN_INSPECT,
+     .action = "admin:DataUsageInfo"},
+    {HTTP_M_POST, "/admin/v1/buckets", admin_bucket_make, .audits_itself = true,
+     .action = "admin:ImportBucketMetadata"},
+    {HTTP_M_DELETE, "/admin/v1/buckets", admin_bucket_remove,
+     .action = "admin:ImportBucketMetadata"},
+    {HTTP_M_POST, "/admin/v1/buckets/move", admin_buckets, .action = "admin:Rebalance"},
+    {HTTP_M_GET, "/admin/v1/quota", admin_quota, ADMIN_INSPECT, .action = "admin:GetBucketQuota"},
+    {HTTP_M_PUT, "/admin/v1/quota", admin_quota, .action = "admin:SetBucketQuota"},
+    {HTTP_M_DELETE, "/admin/v1/quota", admin_quota, .action = "admin:SetBucketQuota"},
+    {HTTP_M_GET, "/admin/v1/users", .run_keyed = admin_users},
+    {HTTP_M_POST, "/admin/v1/users", .run_keyed = admin_users},
+    {HTTP_M_PUT, "/admin/v1/users", .run_keyed = admin_users},
+    {HTTP_M_DELETE, "/admin/v1/users", .run_keyed = admin_users},
+    {HTTP_M_GET, "/admin/v1/keys", .run_keyed = admin_keys},
+    {HTTP_M_POST, "/admin/v1/keys", .run_keyed = admin_keys},
+    {HTTP_M_PUT, "/admin/v1/keys", .run_keyed = admin_keys},
+    {HTTP_M_DELETE, "/admin/v1/keys", .run_keyed = admin_keys},
+    {HTTP_M_GET, "/admin/v1/groups", .run_keyed = admin_groups},
+    {HTTP_M_POST, "/admin/v1/groups", .run_keyed = admin_groups},
+    {HTTP_M_PUT, "/admin/v1/groups", .run_keyed = admin_groups},
+    {HTTP_M_DELETE, "/admin/v1/groups", .run_keyed = admin_groups},
+    {HTTP_M_GET, "/admin/v1/policies", .run_keyed = admin_policies},
+    {HTTP_M_PUT, "/admin/v1/policies", .run_keyed = admin_policies,
+     .body_bytes_max = ADMIN_POLICY_BODY_BYTES_MAX},
+    {HTTP_M_DELETE, "/admin/v1/policies", .run_keyed = admin_policies},
+    {HTTP_M_GET, "/admin/v1/explain", admin_explain, .action = "admin:GetPolicy"},
+    {HTTP_M_GET, "/admin/v1/me", .run_keyed = admin_me},
     {0},
 };
+
+/* Tells the caller who it is and what it may do here, so that a client can offer just that. */
+static void admin_me(struct worker *w, struct http_request *req, const struct s3_identity *key) {
+  const struct operator_asks asks = {key, req, env_wall_ms(w->objects.env)};
+  json_t *allowed = json_object(), *actions = json_array(), *value;
+  const char *action;
+  for (const struct admin_route *route = admin_routes; route->path; route++)
+    if (route->action && (!key || admin_route_takes_key(route, &asks, NULL)))
+      json_object_set_new(allowed, route->action, json_true());
+  for (const char *const *one = directory_actions; *one; one++)
+    if (!key || operator_judge(&asks, *one, false, NULL) == POLICY_ALLOW)
+      json_object_set_new(allowed, *one, json_true());
+  json_object_foreach(allowed, action, value) json_array_append_new(actions, json_string(action));
+  json_decref(allowed);
+  admin_answer_json(
+      req, 200,
+      json_pack("{s:s, s:o, s:b}", "user", key ? key->principal->name : S3_ROOT_NAME,
+                "admin_actions", actions, "own_keys", key && directory_serves_own_keys(key)));
+}
 
 void admin_handle_as(struct worker *w, struct http_request *req, const struct s3_identity *key) {
   bool path_known = false;

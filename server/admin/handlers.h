@@ -20,8 +20,6 @@ admin_route_fn admin_kernel;                                                   /
 admin_route_fn admin_log, admin_log_change, admin_support;                     /* logs.c */
 admin_route_fn admin_buckets;                                                  /* buckets.c */
 admin_route_fn admin_quota;                                                    /* quota.c */
-admin_route_fn admin_users, admin_keys;                                        /* users_list.c */
-admin_route_fn admin_user_change, admin_key_change;                            /* users.c */
 
 /* These return NULL, or in words why the host must not stop now, or lacks a quorum. */
 json_t *admin_stop_obstacle(const struct worker *w);

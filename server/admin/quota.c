@@ -151,7 +151,7 @@ static void op_has_user(void *arg, int err, struct slice text, const char *etag)
 }
 
 static void op_find_user(struct quota_op *op) {
-  const struct s3_identity *configured = users_configured(op->worker->users, op->user);
+  const struct principal *configured = users_configured(op->worker->users, op->user);
   char key[USERS_KEY_BYTES_MAX];
   if (configured) {
     op_has_owner(op, configured->canonical_id, configured->name);
@@ -272,12 +272,12 @@ void admin_quota(struct worker *w, struct http_request *req) {
 void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key) {
   struct quota_op *op = op_new(w, req);
   if (!op) return;
-  bool sees_all =
-      key->policy.kind == KEY_POLICY_READWRITE || key->policy.kind == KEY_POLICY_READONLY;
+  bool sees_all = !key->session && (key->policy.kind == KEY_POLICY_READWRITE ||
+                                    key->policy.kind == KEY_POLICY_READONLY);
   if (req->method != HTTP_M_GET || op->user[0] || !sees_all) {
     op_refuse(op, 403, "a key that may read all buckets of its user may read their quotas");
     return;
   }
-  snprintf(op->user, sizeof op->user, "%s", key->name);
-  op_has_owner(op, key->canonical_id, key->name);
+  snprintf(op->user, sizeof op->user, "%s", key->principal->name);
+  op_has_owner(op, key->principal->canonical_id, key->principal->name);
 }

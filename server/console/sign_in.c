@@ -77,9 +77,10 @@ static void answer_session(struct console *c, struct http_request *req, const st
   const char *tls_listen = config->server.s3_tls_listen;
   admin_answer_json(
       req, 200,
-      json_pack("{s:s, s:s, s:b, s:s, s:s, s:b, s:s?}", "pass", s->pass, "user", key->name, "root",
-                key->is_root && key->access_key[0], "cluster", c->worker->objects.map->name,
-                "s3_listen", tls_listen ? tls_listen : config->server.s3_listen, "s3_tls",
+      json_pack("{s:s, s:s, s:b, s:s, s:s, s:b, s:s?}", "pass", s->pass, "user",
+                key->principal->name, "root", key->principal->is_root && key->access_key[0],
+                "cluster", c->worker->objects.map->name, "s3_listen",
+                tls_listen ? tls_listen : config->server.s3_listen, "s3_tls",
                 config->server.tls_count > 0, "share_url", config->server.console_share_url));
 }
 
@@ -101,9 +102,9 @@ static void sign_in_accept(struct sign_in *op, const struct s3_identity *key) {
   random_token(c->worker->objects.env, s->pass);
   set_cookie(c, op->req, s->cookie, c->config->server.console_session_ms);
   snprintf(op->req->caller, sizeof op->req->caller, "key:%s", key->access_key);
-  admin_audit(
-      c->worker, op->req, "signed in",
-      &(struct admin_change){.operation = "ConsoleSignIn", .subject = slice_str(key->name)});
+  admin_audit(c->worker, op->req, "signed in",
+              &(struct admin_change){.operation = "ConsoleSignIn",
+                                     .subject = slice_str(key->principal->name)});
   answer_session(c, op->req, s, key);
 }
 

@@ -2,18 +2,27 @@
 #include "server/identity/identity.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 
-#include "codec/sum/digest.h"
 #include "config/base/err.h"
-#include "server/policy/policy.h"
 
-#define CANONICAL_SALT "kofn user "
-
-struct s3_identity *s3_identity_new(void) {
+struct s3_identity *s3_identity_new(struct principal *principal) {
   struct s3_identity *i = calloc(1, sizeof *i);
-  if (i) i->refs = 1;
+  if (!i) return NULL;
+  i->refs = 1;
+  i->principal = principal_ref(principal);
+  return i;
+}
+
+struct s3_identity *s3_identity_derive(const struct s3_identity *parent) {
+  struct s3_identity *i = s3_identity_new(parent->principal);
+  if (!i) return NULL;
+  i->life = parent->life;
+  i->expires_ms = parent->expires_ms;
+  i->is_temporary = true;
+  i->policy = parent->policy;
+  i->json = policy_ref(parent->json);
+  i->session = policy_ref(parent->session);
   return i;
 }
 
@@ -27,75 +36,105 @@ void s3_identity_unref(struct s3_identity *i) {
   if (!i) return;
   assert(i->refs > 0);
   if (--i->refs > 0) return;
+  principal_unref(i->principal);
   policy_free(i->json);
+  policy_free(i->session);
   explicit_bzero(i, sizeof *i);
   free(i);
 }
 
-int s3_identity_set_policy(struct s3_identity *i, const char *text, const char **ret_why) {
+int s3_key_policy_parse(const char *text, struct key_policy *ret_policy, struct policy **ret_json,
+                        const char **ret_why) {
   *ret_why = "it is readwrite, readonly, BUCKET=readwrite,BUCKET=readonly,... or a policy in JSON";
-  int err = key_policy_parse(text, &i->policy);
-  if (err == 0 && i->policy.kind == KEY_POLICY_JSON)
-    err = policy_parse_identity(slice_str(text), &i->json, ret_why);
+  int err = key_policy_parse(text, ret_policy);
+  if (err == 0 && ret_policy->kind == KEY_POLICY_JSON)
+    err = policy_parse_identity(slice_str(text), ret_json, ret_why);
   return err;
 }
 
-void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1]) {
-  char text[sizeof CANONICAL_SALT + CONFIG_NAME_BYTES_MAX];
-  uint8_t hash[SHA256_LEN];
-  _Static_assert(CONFIG_CANONICAL_ID_LEN == 2 * SHA256_LEN, "a canonical id is a hash in hex");
-  int len = snprintf(text, sizeof text, CANONICAL_SALT "%s", name);
-  sha256(text, MIN((size_t)len, sizeof text - 1), hash);
-  hex_encode(hash, sizeof hash, out);
-}
-
 struct s3_identity *s3_identity_unchecked(void) {
-  struct s3_identity *i = s3_identity_new();
-  if (!i) return NULL;
-  snprintf(i->name, sizeof i->name, "anonymous");
-  snprintf(i->display_name, sizeof i->display_name, "anonymous");
-  s3_canonical_id_of(i->name, i->canonical_id);
-  i->is_root = true;
+  struct principal *p = principal_new("anonymous", NULL);
+  if (!p) return NULL;
+  p->is_root = true;
+  struct s3_identity *i = s3_identity_new(p);
+  principal_unref(p);
   return i;
 }
 
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket) {
   if (!i) return false;
-  return i->is_root || strcmp(i->canonical_id, bucket->owner) == 0;
+  return i->principal->is_root || strcmp(i->principal->canonical_id, bucket->owner) == 0;
 }
 
-bool s3_action_reads(const char *action) {
+bool s3_identity_is_limited(const struct s3_identity *i) {
+  if (i->policy.kind != KEY_POLICY_READWRITE || i->session) return true;
+  return !i->principal->is_external && (i->expires_ms || i->is_temporary);
+}
+
+uint64_t s3_identity_keys_used(const struct s3_identity *i) {
+  if (!i) return 0;
+  return i->principal->condition_keys | policy_keys_used(i->json) | policy_keys_used(i->session);
+}
+
+bool s3_identity_wants_tags(const struct s3_identity *i) {
+  return i && (i->principal->wants_tags || (i->json && policy_wants_tags(i->json)) ||
+               (i->session && policy_wants_tags(i->session)));
+}
+
+bool s3_action_reads(struct slice action) {
   static const char *const words[] = {"s3:Get", "s3:List", "s3:Head"};
   for (size_t i = 0; i < ARRAY_LEN(words); i++)
-    if (strncmp(action, words[i], strlen(words[i])) == 0) return true;
+    if (slice_starts_with(action, slice_str(words[i]))) return true;
   return false;
 }
 
-enum s3_verdict s3_identity_verdict(const struct s3_identity *i, const char *action,
-                                    const char *bucket) {
-  const struct key_policy *p = &i->policy;
+/* Judges by the forms of a key's policy that are not JSON. */
+static enum policy_verdict words_verdict(const struct key_policy *p, struct slice action,
+                                         const char *bucket) {
+  if (p->kind == KEY_POLICY_READWRITE || p->kind == KEY_POLICY_JSON) return POLICY_NOTHING;
   bool reads = s3_action_reads(action);
-  switch (p->kind) {
-    case KEY_POLICY_READWRITE:
-      return S3_VERDICT_NONE;
-    case KEY_POLICY_READONLY:
-      return reads ? S3_VERDICT_NONE : S3_VERDICT_DENY;
-    case KEY_POLICY_JSON:
-      return S3_VERDICT_DENY;
-    case KEY_POLICY_BUCKETS:
-      break;
-  }
-  if (!bucket[0]) return reads ? S3_VERDICT_NONE : S3_VERDICT_DENY; /* ListBuckets */
-  for (unsigned b = 0; b < p->count; b++) {
-    if (strcmp(p->buckets[b].name, bucket) != 0) continue;
-    return reads || p->buckets[b].write ? S3_VERDICT_ALLOW : S3_VERDICT_DENY;
-  }
-  return S3_VERDICT_DENY;
+  if (p->kind == KEY_POLICY_READONLY || !bucket[0]) return reads ? POLICY_NOTHING : POLICY_DENY;
+  for (unsigned b = 0; b < p->count; b++)
+    if (strcmp(p->buckets[b].name, bucket) == 0)
+      return reads || p->buckets[b].write ? POLICY_ALLOW : POLICY_DENY;
+  return POLICY_DENY;
 }
 
-enum s3_verdict s3_identity_json_verdict(const struct s3_identity *i,
-                                         const struct policy_request *r) {
-  if (i->policy.kind != KEY_POLICY_JSON) return S3_VERDICT_NONE;
-  bool allowed = i->json && policy_eval(i->json, r) == POLICY_ALLOW;
-  return allowed ? S3_VERDICT_NONE : S3_VERDICT_DENY;
+/* Returns whether a limit in JSON, which may be NULL, stops the request. */
+static bool limit_stops(const struct policy *limit, enum reason_source source, bool only_by_deny,
+                        const struct policy_request *r, struct reason *reason) {
+  unsigned statement = 0;
+  enum policy_verdict verdict = limit ? policy_judge(limit, r, &statement) : POLICY_ALLOW;
+  if (verdict == POLICY_ALLOW || (verdict == POLICY_NOTHING && only_by_deny)) return false;
+  *reason = (struct reason){source, false, verdict == POLICY_DENY ? limit : NULL, statement};
+  return true;
+}
+
+static bool limits_stop(const struct s3_identity *i, bool only_by_deny,
+                        const struct policy_request *r, struct reason *reason) {
+  if (!i->json && !i->session) return false;
+  /* Keys with an Allow of "*" are older than the actions outside S3, and must not gain them. */
+  struct policy_request named = *r;
+  named.by_service = true;
+  return limit_stops(i->json, REASON_KEY_POLICY, only_by_deny, &named, reason) ||
+         limit_stops(i->session, REASON_SESSION_POLICY, only_by_deny, r, reason);
+}
+
+enum policy_verdict s3_identity_judge(const struct s3_identity *i, const struct policy_request *r,
+                                      const char *bucket, struct reason *reason) {
+  enum policy_verdict verdict = principal_judge(i->principal, r, reason);
+  if (verdict == POLICY_DENY || limits_stop(i, false, r, reason)) return POLICY_DENY;
+  enum policy_verdict words = words_verdict(&i->policy, r->action, bucket);
+  if (words == POLICY_NOTHING) return verdict;
+  *reason = (struct reason){REASON_KEY_POLICY, words == POLICY_ALLOW};
+  return words;
+}
+
+bool s3_identity_denies(const struct s3_identity *i, const struct policy_request *r,
+                        struct reason *reason) {
+  struct reason found;
+  if (principal_judge(i->principal, r, &found) != POLICY_DENY)
+    return limits_stop(i, true, r, reason);
+  *reason = found;
+  return true;
 }

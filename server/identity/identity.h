@@ -1,4 +1,7 @@
-/* identity.h: the caller behind an access key, and what that key permits.
+/* identity.h: the caller of a request: a principal, and the credential with which it comes.
+ *
+ *   principal (principal.h)   has the rights: by its policies, and as an owner
+ *   credential (here)         proves the principal, limits those rights, and may have an end
  *
  * An identity belongs to one loop and is reference counted: the cache of users.h and each of its
  * requests hold it. An anonymous request has none (NULL). */
@@ -6,12 +9,8 @@
 #define KOFN_SERVER_IDENTITY_IDENTITY_H
 
 #include "config/key_policy.h"
+#include "server/identity/principal.h"
 #include "storage/object/object.h"
-
-#define S3_ROOT_NAME "root"
-
-struct policy; /* policy.h */
-struct policy_request;
 
 /* One unbroken stretch in which a stored key and its user work. It changes when either is disabled
  * or made anew. */
@@ -22,53 +21,56 @@ struct s3_key_life {
 
 struct s3_identity {
   unsigned refs;
-  char name[CONFIG_NAME_BYTES_MAX + 1];
-  char canonical_id[CONFIG_CANONICAL_ID_LEN + 1]; /* the owner of what is made */
-  char display_name[CONFIG_DISPLAY_BYTES_MAX + 1];
-  char email[CONFIG_EMAIL_BYTES_MAX + 1]; /* "": none */
+  struct principal *principal;
   char access_key[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
   char secret_key[CONFIG_SECRET_BYTES_MAX + 1];
   struct s3_key_life life; /* zero for what the configuration defines */
-  bool is_root;            /* every bucket is as its own */
+  uint64_t expires_ms;     /* by the wall clock; 0: never */
+  bool is_temporary;       /* It is a token. */
   struct key_policy policy;
-  struct policy *json; /* of KEY_POLICY_JSON */
+  struct policy *json;    /* of KEY_POLICY_JSON */
+  struct policy *session; /* a token's further limit, or NULL; the identity frees it */
 };
 
-/* Returns a new identity with one reference, or NULL without memory. */
-struct s3_identity *s3_identity_new(void);
+/* Returns a new identity with one reference and no limit, or NULL without memory. It takes a
+ * reference to `principal`. */
+struct s3_identity *s3_identity_new(struct principal *principal);
+/* Returns a temporary identity with the principal, limit, life and end of `parent`, or NULL without
+ * memory. The caller gives it its keys, and may add an earlier end and a session policy. */
+struct s3_identity *s3_identity_derive(const struct s3_identity *parent);
 struct s3_identity *s3_identity_ref(struct s3_identity *i);
 /* Drops a reference, and wipes the secret with the last one. NULL is allowed. */
 void s3_identity_unref(struct s3_identity *i);
 
-/* Sets the key's policy from its text (key_policy.h). Returns -ENOMEM, or ERR_INVALID or
- * ERR_TOO_LARGE with a static message in *ret_why. */
-_must_check_ int s3_identity_set_policy(struct s3_identity *i, const char *text,
-                                        const char **ret_why);
+/* Parses a key's policy (key_policy.h). *ret_json is set only for KEY_POLICY_JSON. Returns -ENOMEM,
+ * or ERR_INVALID or ERR_TOO_LARGE with a static message in *ret_why. */
+_must_check_ int s3_key_policy_parse(const char *text, struct key_policy *ret_policy,
+                                     struct policy **ret_json, const char **ret_why);
 
-/* The canonical id of a user that was given none: the same on every host. */
-void s3_canonical_id_of(const char *name, char out[CONFIG_CANONICAL_ID_LEN + 1]);
 /* Returns a reference to the identity that all requests have under server.anonymous. It may do
  * everything. */
 struct s3_identity *s3_identity_unchecked(void);
 
 /* Returns whether this user owns the bucket. An anonymous caller (NULL) owns none. */
 bool s3_identity_owns(const struct s3_identity *i, const struct bucket_info *bucket);
+/* Returns whether the credential is worth less than a plain key of its principal, because it has a
+ * limit or an end. An external principal has no keys, so the end of its token does not count. */
+bool s3_identity_is_limited(const struct s3_identity *i);
+/* These work like policy_keys_used and policy_wants_tags for all its policies. `i` may be NULL. */
+uint64_t s3_identity_keys_used(const struct s3_identity *i);
+bool s3_identity_wants_tags(const struct s3_identity *i);
 
-enum s3_verdict {
-  S3_VERDICT_NONE,  /* The key leaves the decision to its user's rights. */
-  S3_VERDICT_ALLOW, /* The key allows it, whichever user owns the bucket. */
-  S3_VERDICT_DENY
-};
-/* Judges an IAM action ("s3:GetObject") on a bucket ("" for none) by the key's policy. A JSON
- * policy always denies here; call s3_identity_json_verdict for it. */
-enum s3_verdict s3_identity_verdict(const struct s3_identity *i, const char *action,
-                                    const char *bucket);
-/* Judges a request by the key's JSON policy, or returns S3_VERDICT_NONE if it has none. Such a
- * policy only takes rights away, because an Allow of everything would otherwise open other users'
- * buckets. */
-enum s3_verdict s3_identity_json_verdict(const struct s3_identity *i,
-                                         const struct policy_request *r);
+/* Judges a request about a bucket ("" for none) by the credential's limit and the principal's
+ * policies. POLICY_NOTHING leaves the decision to the bucket, and `reason` as it is.
+ *
+ * A limit in JSON only takes rights away, because an Allow of everything would otherwise open other
+ * users' buckets. A key's list of buckets also allows them, regardless of their owner. */
+enum policy_verdict s3_identity_judge(const struct s3_identity *i, const struct policy_request *r,
+                                      const char *bucket, struct reason *reason);
+/* Returns whether a statement of one of its policies denies the request. */
+bool s3_identity_denies(const struct s3_identity *i, const struct policy_request *r,
+                        struct reason *reason);
 /* Returns whether the action only reads. */
-bool s3_action_reads(const char *action);
+bool s3_action_reads(struct slice action);
 
 #endif

@@ -1,7 +1,7 @@
 /* users.h: finds the identity behind an access key, first in the configuration and then among the
  * users stored in the cluster (users_record.h).
  *
- *   users_find ─ configuration ─ cache (1 s) ─ key/ACCESS_KEY ─ user/NAME ─ identity
+ *   users_find ─ configuration ─ cache (1 s) ─ key/ACCESS_KEY ─ user/NAME ─ rights.h ─ identity
  *
  * Each loop has its own. Requests for the same key share one read. */
 #ifndef KOFN_SERVER_IDENTITY_USERS_H
@@ -17,8 +17,8 @@ struct users;
 
 struct users_wait {
   /* Runs once, inside users_find or later. On success the receiver owns a reference to `identity`.
-   * ERR_NOT_FOUND means that the key is unknown, or that it or its user is disabled. The other
-   * errors are ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
+   * ERR_NOT_FOUND means that the key is unknown or past its end, or that it or its user is
+   * disabled. The other errors are ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
   void (*found)(struct users_wait *w, int err, struct s3_identity *identity);
   bool stale_ok; /* while no quorum answers, what was read within USERS_CACHE_STALE_MS will do */
   struct list link;
@@ -28,13 +28,35 @@ struct users_wait {
  * line to print. */
 _must_check_ int users_check_config(const struct config *s, struct config_error *err);
 
-/* If `o` is NULL, only the users of the configuration are found. */
+/* If `o` is NULL, only the users of the configuration are found. `s` must outlive `u`. */
 _must_check_ int users_new(struct object_layer *o, const struct config *s,
                            struct users **ret_users);
 /* No wait may be pending. NULL is allowed. */
 void users_free(struct users *u);
 
+struct object_layer *users_layer(const struct users *u);
+const struct config *users_config(const struct users *u);
+
 void users_find(struct users *u, struct slice access_key, struct users_wait *w);
+
+/* Runs once, inside the call or later. On success the receiver owns a reference to the principal.
+ * Nothing caches it: a caller that keeps it drops it USERS_CACHE_FRESH_MS after its `read_ms`. */
+typedef void (*users_principal_cb)(void *arg, int err, struct principal *principal);
+/* Finds a user by name. The errors are those of users_wait. */
+void users_principal(struct users *u, const char *name, users_principal_cb cb, void *arg);
+
+/* A person or workload for which an identity provider vouches. */
+struct users_external {
+  const char *name;         /* for logs and ${aws:username}; a bucket's policy cannot name it */
+  const char *canonical_id; /* which no user may have */
+  const char *const *policies, *const *groups; /* Names that do not exist give nothing. */
+  unsigned policy_count, group_count;
+  struct json_t *claims; /* see principal.h; gets a reference; may be NULL */
+};
+/* Makes its principal, and copies `who`. More than USERS_LINKS_MAX policies or groups are
+ * ERR_TOO_LARGE. */
+void users_principal_external(struct users *u, const struct users_external *who,
+                              users_principal_cb cb, void *arg);
 
 /* Finds out whether a user exists. Returns 0 if so, or an error, such as ERR_NO_SUCH_KEY. If it
  * returns 1, `cb` gets that answer later. Stored users cannot be found by their canonical id, so
@@ -43,10 +65,9 @@ _must_check_ int users_exists(struct users *u, struct slice name_or_id, doc_read
 
 /* Returns whether the configuration has this access key. */
 bool users_configured_key(const struct users *u, struct slice access_key);
-/* Finds a user of the configuration by name or canonical id, or returns NULL. The identity has the
- * user's first key. */
-const struct s3_identity *users_configured(const struct users *u, const char *name_or_id);
+/* Finds a user of the configuration by name or canonical id, or returns NULL. */
+const struct principal *users_configured(const struct users *u, const char *name_or_id);
 /* Finds a user of the configuration by e-mail address, or returns NULL. */
-const struct s3_identity *users_configured_email(const struct users *u, struct slice email);
+const struct principal *users_configured_email(const struct users *u, struct slice email);
 
 #endif

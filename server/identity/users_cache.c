@@ -84,3 +84,7 @@ bool users_cache_may_read(struct users_cache *cache, uint64_t now_ms) {
   cache->reads++;
   return true;
 }
+
+void users_cache_read_found(struct users_cache *cache) {
+  if (cache->reads > 0) cache->reads--;
+}

@@ -9,7 +9,7 @@
 
 #include "server/identity/identity.h"
 
-#define USERS_CACHE_SETS 128
+#define USERS_CACHE_SETS 2048
 #define USERS_ABSENT_SETS 256
 #define USERS_CACHE_FRESH_MS 1000
 #define USERS_CACHE_STALE_MS 60000 /* for reads, while no quorum answers */
@@ -31,5 +31,7 @@ void users_cache_store(struct users_cache *cache, struct s3_identity *identity, 
 void users_cache_store_absent(struct users_cache *cache, struct slice access_key, uint64_t read_ms);
 /* True while the limit of reads for unseen keys is not used up; counts one. */
 bool users_cache_may_read(struct users_cache *cache, uint64_t now_ms);
+/* Takes one such read back, because it has found a key that works. */
+void users_cache_read_found(struct users_cache *cache);
 
 #endif

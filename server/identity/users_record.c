@@ -10,14 +10,26 @@
 const struct id128 users_set = {
     {'k', 'o', 'f', 'n', ' ', 'u', 's', 'e', 'r', 's', ',', ' ', 'k', 'e', 'y', 's'}};
 
-bool user_name_valid(const char *name) {
+static bool name_valid(const char *name, size_t len_max, const char *signs) {
   size_t len = strlen(name);
-  if (len == 0 || len > CONFIG_NAME_BYTES_MAX) return false;
+  if (len == 0 || len > len_max) return false;
   for (const char *c = name; *c; c++) {
     bool letter = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z');
-    if (!letter && (*c < '0' || *c > '9') && !strchr("._-", *c)) return false;
+    if (!letter && (*c < '0' || *c > '9') && !strchr(signs, *c)) return false;
   }
   return true;
+}
+
+bool user_name_valid(const char *name) {
+  return name_valid(name, CONFIG_NAME_BYTES_MAX, "._-@+");
+}
+
+bool user_name_suits_old_hosts(const char *name) {
+  return name_valid(name, CONFIG_NAME_BYTES_MAX, "._-");
+}
+
+bool link_name_valid(const char *name) {
+  return name_valid(name, USERS_LINK_NAME_BYTES_MAX, "._-@+=:");
 }
 
 bool access_key_valid(struct slice key) {
@@ -55,11 +67,29 @@ static bool take_text(const json_t *doc, const char *name, char *out, size_t cap
   return strlen(out) == len;
 }
 
+static bool take_number(const json_t *value, uint64_t *out) {
+  *out = (uint64_t)json_integer_value(value);
+  return json_is_integer(value) && json_integer_value(value) >= 0;
+}
+
 static bool take_common(const json_t *doc, bool *enabled, uint64_t *created_ms) {
-  const json_t *on = json_object_get(doc, "enabled"), *at = json_object_get(doc, "created");
-  if (!json_is_boolean(on) || !json_is_integer(at) || json_integer_value(at) < 0) return false;
+  const json_t *on = json_object_get(doc, "enabled");
   *enabled = json_is_true(on);
-  *created_ms = (uint64_t)json_integer_value(at);
+  return json_is_boolean(on) && take_number(json_object_get(doc, "created"), created_ms);
+}
+
+/* A field that is absent is empty. A malformed one must not count as empty: it may lead to a
+ * Deny. */
+static bool take_links(json_t *doc, const char *field, struct users_links *out) {
+  json_t *links = json_object_get(doc, field), *id;
+  const char *name;
+  out->count = 0;
+  if (links && (!json_is_object(links) || json_object_size(links) > USERS_LINKS_MAX)) return false;
+  json_object_foreach(links, name, id) {
+    struct users_link *link = &out->items[out->count++];
+    if (!link_name_valid(name) || !take_number(id, &link->id)) return false;
+    snprintf(link->name, sizeof link->name, "%s", name);
+  }
   return true;
 }
 
@@ -80,6 +110,9 @@ int user_record_parse(struct slice text, struct user_record *ret) {
             take_text(doc, "display_name", r.display_name, sizeof r.display_name) &&
             take_common(doc, &r.enabled, &r.created_ms);
   if (ok && json_object_get(doc, "email")) ok = take_text(doc, "email", r.email, sizeof r.email);
+  const json_t *creates = json_object_get(doc, "create_buckets");
+  r.needs_policy = creates && !json_is_true(creates);
+  ok = ok && take_links(doc, "policies", &r.policies) && take_links(doc, "groups", &r.groups);
   r.times_disabled = take_times_disabled(doc);
   json_decref(doc);
   if (!ok || !user_name_valid(r.name) || !canonical_id_valid(r.canonical_id)) return ERR_CORRUPT;
@@ -88,7 +121,7 @@ int user_record_parse(struct slice text, struct user_record *ret) {
 }
 
 int key_record_parse(struct slice text, struct key_record *ret) {
-  struct key_record r;
+  struct key_record r = {.name = ""};
   struct key_policy policy;
   json_t *doc = load(text);
   bool ok = json_is_object(doc) &&
@@ -98,6 +131,9 @@ int key_record_parse(struct slice text, struct key_record *ret) {
             take_text(doc, "canonical_id", r.canonical_id, sizeof r.canonical_id) &&
             take_text(doc, "policy", r.policy, sizeof r.policy) &&
             take_common(doc, &r.enabled, &r.created_ms);
+  const json_t *expires = json_object_get(doc, "expires");
+  if (ok && expires) ok = take_number(expires, &r.expires_ms) && r.expires_ms > 0;
+  if (ok && json_object_get(doc, "name")) ok = take_text(doc, "name", r.name, sizeof r.name);
   r.times_disabled = take_times_disabled(doc);
   json_decref(doc);
   ok = ok && access_key_valid(slice_str(r.access_key)) && user_name_valid(r.user) &&
@@ -108,10 +144,44 @@ int key_record_parse(struct slice text, struct key_record *ret) {
   return ok ? 0 : ERR_CORRUPT;
 }
 
+int group_record_parse(struct slice text, struct group_record *ret) {
+  struct group_record r = {0};
+  json_t *doc = load(text);
+  bool ok = take_number(json_object_get(doc, "id"), &r.id) &&
+            take_common(doc, &r.enabled, &r.created_ms) && take_links(doc, "policies", &r.policies);
+  json_decref(doc);
+  if (ok) *ret = r;
+  return ok ? 0 : ERR_CORRUPT;
+}
+
+int policy_record_parse(struct slice text, struct policy_record *ret) {
+  json_t *doc = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
+  uint64_t id, created_ms;
+  bool ok = take_number(json_object_get(doc, "id"), &id) &&
+            take_number(json_object_get(doc, "created"), &created_ms) &&
+            take_text(doc, "document", ret->document, sizeof ret->document);
+  json_decref(doc);
+  if (!ok) return ERR_CORRUPT;
+  ret->id = id;
+  ret->created_ms = created_ms;
+  return 0;
+}
+
+static void add(json_t *doc, const char *name, json_t *value, struct byte_writer *w) {
+  if (json_object_set_new(doc, name, value) < 0) w->failed = true;
+}
+
+static void add_links(json_t *doc, const char *field, const struct users_links *links,
+                      struct byte_writer *w) {
+  if (links->count == 0) return;
+  json_t *all = json_object();
+  for (unsigned i = 0; i < links->count; i++)
+    add(all, links->items[i].name, json_integer((json_int_t)links->items[i].id), w);
+  add(doc, field, all, w);
+}
+
 static void write_doc(json_t *doc, uint32_t times_disabled, struct byte_writer *w) {
-  if (times_disabled &&
-      json_object_set_new(doc, "times_disabled", json_integer(times_disabled)) < 0)
-    w->failed = true;
+  if (times_disabled) add(doc, "times_disabled", json_integer(times_disabled), w);
   char *text = doc ? json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
   json_decref(doc);
   if (!text) {
@@ -127,14 +197,32 @@ void user_record_write(const struct user_record *r, struct byte_writer *w) {
   json_t *doc = json_pack("{s:s, s:s, s:s, s:b, s:I}", "name", r->name, "canonical_id",
                           r->canonical_id, "display_name", r->display_name, "enabled",
                           (int)r->enabled, "created", (json_int_t)r->created_ms);
-  if (doc && r->email[0]) json_object_set_new(doc, "email", json_string(r->email));
+  if (r->email[0]) add(doc, "email", json_string(r->email), w);
+  if (r->needs_policy) add(doc, "create_buckets", json_false(), w);
+  add_links(doc, "policies", &r->policies, w);
+  add_links(doc, "groups", &r->groups, w);
   write_doc(doc, r->times_disabled, w);
 }
 
 void key_record_write(const struct key_record *r, struct byte_writer *w) {
-  write_doc(
+  json_t *doc =
       json_pack("{s:s, s:s, s:s, s:s, s:s, s:b, s:I}", "access_key", r->access_key, "secret_key",
                 r->secret_key, "user", r->user, "canonical_id", r->canonical_id, "policy",
-                r->policy, "enabled", (int)r->enabled, "created", (json_int_t)r->created_ms),
-      r->times_disabled, w);
+                r->policy, "enabled", (int)r->enabled, "created", (json_int_t)r->created_ms);
+  if (r->name[0]) add(doc, "name", json_string(r->name), w);
+  if (r->expires_ms) add(doc, "expires", json_integer((json_int_t)r->expires_ms), w);
+  write_doc(doc, r->times_disabled, w);
+}
+
+void group_record_write(const struct group_record *r, struct byte_writer *w) {
+  json_t *doc = json_pack("{s:I, s:b, s:I}", "id", (json_int_t)r->id, "enabled", (int)r->enabled,
+                          "created", (json_int_t)r->created_ms);
+  add_links(doc, "policies", &r->policies, w);
+  write_doc(doc, 0, w);
+}
+
+void policy_record_write(const struct policy_record *r, struct byte_writer *w) {
+  write_doc(json_pack("{s:I, s:I, s:s}", "id", (json_int_t)r->id, "created",
+                      (json_int_t)r->created_ms, "document", r->document),
+            0, w);
 }

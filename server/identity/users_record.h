@@ -1,10 +1,17 @@
-/* users_record.h: users and access keys as JSON documents, and back. Pure.
+/* users_record.h: users, access keys, groups and named policies as JSON documents, and back. Pure.
  *
  *   user/NAME        {"name", "canonical_id", "display_name", "email", "enabled", "created"}
  *   key/ACCESS_KEY   {"access_key", "secret_key", "user", "canonical_id", "policy", "enabled",
  *                     "created"}
+ *   group/NAME       {"id", "enabled", "created", "policies"}
+ *   policy/NAME      {"id", "created", "document"}
  *
- * Both may also have "times_disabled", which older hosts ignore.
+ * Older hosts ignore a user's and a key's "times_disabled" and a key's "name". They would also
+ * ignore a user's "policies", "groups" and "create_buckets" and a key's "expires", so these are
+ * written only from LEVEL_HOLDERS on.
+ *
+ * "policies" and "groups" map names to ids. A group or policy gets a random id when it is made, so
+ * one that is made anew does not get the members of a deleted one.
  *
  * A key belongs to the user whose canonical id it names as well: one of a deleted user does not
  * come back to life with a new user of that name. */
@@ -14,13 +21,28 @@
 #include "config/base/bytes.h"
 #include "config/config.h"
 #include "config/key_policy.h"
+#include "server/policy/policy.h"
 
 #define USERS_TEXT_BYTES_MAX 16384
 #define USER_KEY_PREFIX "user/"
 #define ACCESS_KEY_PREFIX "key/"
+#define GROUP_KEY_PREFIX "group/"
+#define POLICY_KEY_PREFIX "policy/"
+#define USERS_LINKS_MAX 32 /* policies of one user or group, and groups of one user */
+#define USERS_LINK_NAME_BYTES_MAX 128
+#define USERS_KEY_NAME_BYTES_MAX 128
 #define USERS_KEY_BYTES_MAX 160 /* the longest prefix and name, with a NUL */
 
 extern const struct id128 users_set; /* of documents (doc.h) */
+
+/* The policies or groups that a record names. A built-in policy has the id 0. */
+struct users_links {
+  unsigned count;
+  struct users_link {
+    char name[USERS_LINK_NAME_BYTES_MAX + 1];
+    uint64_t id;
+  } items[USERS_LINKS_MAX];
+};
 
 struct user_record {
   char name[CONFIG_NAME_BYTES_MAX + 1];
@@ -30,6 +52,8 @@ struct user_record {
   bool enabled;
   uint64_t created_ms;
   uint32_t times_disabled;
+  bool needs_policy; /* "create_buckets" is false: it makes buckets only where a policy allows */
+  struct users_links policies, groups;
 };
 
 struct key_record {
@@ -41,16 +65,35 @@ struct key_record {
   bool enabled;
   uint64_t created_ms;
   uint32_t times_disabled;
+  char name[USERS_KEY_NAME_BYTES_MAX + 1]; /* what people call it; may be empty */
+  uint64_t expires_ms;                     /* 0: never */
+};
+
+struct group_record {
+  uint64_t id, created_ms;
+  bool enabled;
+  struct users_links policies;
+};
+
+struct policy_record {
+  uint64_t id, created_ms;
+  char document[POLICY_BYTES_MAX + 1]; /* JSON, which these calls do not parse */
 };
 
 /* Parses a document, or returns ERR_CORRUPT if it is malformed or has an invalid field. */
 _must_check_ int user_record_parse(struct slice text, struct user_record *ret);
 _must_check_ int key_record_parse(struct slice text, struct key_record *ret);
+_must_check_ int group_record_parse(struct slice text, struct group_record *ret);
+_must_check_ int policy_record_parse(struct slice text, struct policy_record *ret);
 /* `w` fails without memory. */
 void user_record_write(const struct user_record *r, struct byte_writer *w);
 void key_record_write(const struct key_record *r, struct byte_writer *w);
+void group_record_write(const struct group_record *r, struct byte_writer *w);
+void policy_record_write(const struct policy_record *r, struct byte_writer *w);
 
 bool user_name_valid(const char *name);
+bool user_name_suits_old_hosts(const char *name);
+bool link_name_valid(const char *name); /* of a group or policy */
 bool access_key_valid(struct slice access_key);
 bool canonical_id_valid(const char *id);
 bool display_text_valid(const char *text, size_t max); /* 1 to max bytes, none of them control */

@@ -12,6 +12,8 @@
 #include "server/policy/policy_parsed.h"
 
 #define ARN_IAM "arn:aws:iam::"
+#define ARN_KMS "arn:minio:kms:::"
+#define ANY_RESOURCE "any" /* of an action outside S3: only "*" matches it */
 
 /* ---- reading ---- */
 
@@ -43,22 +45,44 @@ static const char *principal_check(const json_t *principal) {
   return NULL;
 }
 
-static const char *action_check(const json_t *action) {
+static bool is_of_service(struct slice action, const char *prefix) {
+  size_t len = strlen(prefix);
+  return action.len > len && http_slice_is(slice_of(action.data, len), prefix);
+}
+
+static bool is_outside_s3(struct slice action) {
+  return is_of_service(action, "admin:") || is_of_service(action, "kms:") ||
+         is_of_service(action, "sts:");
+}
+
+static size_t count_of(const json_t *value) {
+  return json_is_array(value) ? json_array_size(value) : value != NULL;
+}
+
+static size_t count_outside_s3(const json_t *action) {
+  const json_t *one;
+  size_t count = 0;
+  for (size_t i = 0; (one = one_or_many(action, i)); i++) count += is_outside_s3(json_slice(one));
+  return count;
+}
+
+static const char *action_check(const json_t *action, bool identity) {
   const json_t *one;
   if (!strings_ok(action)) return "Policy has invalid action";
   for (size_t i = 0; (one = one_or_many(action, i)); i++) {
     struct slice s = json_slice(one);
-    bool s3 = s.len > 3 && http_slice_is(slice_of(s.data, 3), "s3:");
-    if (!s3 && !slice_eq(s, SLICE_LIT("*"))) return "Policy has invalid action";
+    bool known = is_of_service(s, "s3:") || slice_eq(s, SLICE_LIT("*"));
+    if (!known && !(identity && is_outside_s3(s))) return "Policy has invalid action";
   }
   return NULL;
 }
 
-static const char *resource_check(const json_t *resource) {
+static const char *resource_check(const json_t *resource, bool identity) {
   const json_t *one;
   if (!strings_ok(resource)) return "Policy has invalid resource";
   for (size_t i = 0; (one = one_or_many(resource, i)); i++) {
     struct slice s = json_slice(one);
+    if (identity && slice_starts_with(s, SLICE_LIT(ARN_KMS))) continue;
     if (!slice_starts_with(s, SLICE_LIT(ARN_S3)) && !slice_eq(s, SLICE_LIT("*")))
       return "Policy has invalid resource";
   }
@@ -106,9 +130,11 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
     why = principal_check(s->principal);
   }
   if (!why && !s->action) why = "Missing required field Action";
-  if (!why && !s->resource) why = "Missing required field Resource";
-  if (!why) why = action_check(s->action);
-  if (!why) why = resource_check(s->resource);
+  bool needs_none = identity && !s->not_action && !s->not_resource &&
+                    count_outside_s3(s->action) == count_of(s->action);
+  if (!why && !s->resource && !needs_none) why = "Missing required field Resource";
+  if (!why) why = action_check(s->action, identity);
+  if (!why && s->resource) why = resource_check(s->resource, identity);
   if (!why && s->condition) why = policy_cond_check(s->condition);
   return why;
 }
@@ -116,11 +142,12 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
 /* Only this version of the policy language has variables. */
 #define VERSION_VARIABLES "2012-10-17"
 
-static const char *document_check(const json_t *json) {
+static const char *document_check(const json_t *json, bool identity) {
   const char *name;
   json_t *value;
   if (!json_is_object(json)) return "Policies must be valid JSON and the first byte must be '{'";
   json_object_foreach((json_t *)(uintptr_t)json, name, value) {
+    if (identity && strcmp(name, "ID") == 0) continue; /* as MinIO writes it */
     if (strcmp(name, "Version") != 0 && strcmp(name, "Id") != 0 && strcmp(name, "Statement") != 0)
       return "Unknown field in the policy";
   }
@@ -132,6 +159,33 @@ static const char *document_check(const json_t *json) {
   return NULL;
 }
 
+static bool some_fits(const json_t *patterns, struct slice action) {
+  const json_t *one;
+  for (size_t i = 0; (one = one_or_many(patterns, i)); i++)
+    if (policy_fits(json_slice(one), action, NULL, true)) return true;
+  return false;
+}
+
+/* Prepares what lets a request pass over most statements at a glance. Returns false without
+ * memory. */
+static bool policy_index(struct policy *p) {
+  size_t count = 1; /* never of size 0 */
+  for (unsigned i = 0; i < p->count; i++) count += count_of(p->statements[i].resource);
+  struct resource *next = p->resources = calloc(count, sizeof *next);
+  for (unsigned i = 0; next && i < p->count; i++) {
+    struct statement *s = &p->statements[i];
+    const json_t *one;
+    for (unsigned row = 1; policy_actions[row - 1].name; row++)
+      if (some_fits(s->action, slice_str(policy_actions[row - 1].name)) != s->not_action)
+        s->action_rows[row / 64] |= UINT64_C(1) << row % 64;
+    s->resources = next;
+    for (; (one = one_or_many(s->resource, s->resource_count)); s->resource_count++)
+      *next++ = (struct resource){json_slice(one), strcspn(json_string_value(one), "*?$")};
+    p->is_new |= count_outside_s3(s->action) > 0;
+  }
+  return next != NULL;
+}
+
 static int policy_read(struct slice text, bool identity, struct policy **ret_policy,
                        const char **ret_why) {
   *ret_why = "Policies must be valid JSON and the first byte must be '{'";
@@ -141,7 +195,7 @@ static int policy_read(struct slice text, bool identity, struct policy **ret_pol
   }
   json_t *json = json_loadb((const char *)text.data, text.len, JSON_REJECT_DUPLICATES, NULL);
   if (!json) return ERR_INVALID;
-  const char *why = document_check(json);
+  const char *why = document_check(json, identity);
   const json_t *list = json_object_get(json, "Statement"), *one;
   size_t count = json_is_array(list) ? json_array_size(list) : list ? 1 : 0;
   if (!why && (count == 0 || count > POLICY_STATEMENTS_MAX))
@@ -151,14 +205,19 @@ static int policy_read(struct slice text, bool identity, struct policy **ret_pol
     why = statement_read(one, identity, &p->statements[p->count++]);
   /* In this copy, no JSON escape hides the name of a key. */
   char *plain = p && !why ? json_dumps(json, JSON_COMPACT) : NULL;
-  if (!plain) {
+  if (!plain || !policy_index(p)) {
     json_decref(json);
+    free(plain);
     free(p);
     *ret_why = why;
     return why ? ERR_INVALID : -ENOMEM;
   }
   const char *version = json_string_value(json_object_get(json, "Version"));
+  p->refs = 1;
   p->json = json;
+  p->is_new |= json_object_get(json, "ID") || strstr(plain, ARN_KMS) ||
+               strcasestr(plain, "\"" POLICY_KEY_CLAIM) ||
+               strcasestr(plain, "\"" POLICY_KEY_GROUPS);
   p->keys = policy_cond_keys_in(plain);
   p->wants_tags = strcasestr(plain, POLICY_KEY_EXISTING_TAG) != NULL;
   free(plain);
@@ -175,8 +234,14 @@ int policy_parse_identity(struct slice json, struct policy **ret_policy, const c
   return policy_read(json, true, ret_policy, ret_why);
 }
 
+struct policy *policy_ref(struct policy *p) {
+  if (p) p->refs++;
+  return p;
+}
+
 void policy_free(struct policy *p) {
-  if (!p) return;
+  if (!p || --p->refs > 0) return;
+  free(p->resources);
   json_decref(p->json);
   free(p);
 }
@@ -223,34 +288,80 @@ static bool principal_fits(const json_t *principal, const struct policy_principa
   return false;
 }
 
-static bool some_fits(const json_t *patterns, struct slice text,
-                      const struct policy_request *variables, bool any_case) {
-  const json_t *one;
-  for (size_t i = 0; (one = one_or_many(patterns, i)); i++)
-    if (policy_fits(json_slice(one), text, variables, any_case)) return true;
+static bool resource_fits(const struct statement *s, struct slice arn,
+                          const struct policy_request *variables) {
+  for (unsigned i = 0; i < s->resource_count; i++) {
+    const struct slice pattern = s->resources[i].pattern;
+    const size_t plain = s->resources[i].plain_len;
+    if (arn.len < plain || (plain > 0 && memcmp(pattern.data, arn.data, plain) != 0)) continue;
+    if (pattern.len == plain + 1 && pattern.data[plain] == '*') return true;
+    if (policy_fits(slice_of(pattern.data + plain, pattern.len - plain),
+                    slice_of(plain > 0 ? arn.data + plain : arn.data, arn.len - plain), variables,
+                    false))
+      return true;
+  }
   return false;
 }
 
+/* An action outside S3 has no resource. A pattern that names its service therefore needs none, as
+ * in MinIO, while "*" and NotAction reach it only together with the Resource "*", as in AWS. */
+static bool covers_outside_s3(const struct statement *s, const struct policy_request *r) {
+  const json_t *one;
+  for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++)
+    if (is_outside_s3(json_slice(one)) && policy_fits(json_slice(one), r->action, NULL, true))
+      return true;
+  if ((s->allow && r->by_service) || some_fits(s->action, r->action) == s->not_action) return false;
+  return resource_fits(s, SLICE_LIT(ANY_RESOURCE), NULL) != s->not_resource;
+}
+
 /* Variables stand in resources and conditions; in an action they are text in every version. */
+static bool statement_covers(const struct statement *s, const struct policy_request *r,
+                             const struct policy_request *variables) {
+  if (r->action_row) {
+    if (!(s->action_rows[r->action_row / 64] >> r->action_row % 64 & 1)) return false;
+  } else if (is_outside_s3(r->action)) {
+    return covers_outside_s3(s, r);
+  } else if (some_fits(s->action, r->action) == s->not_action) {
+    return false;
+  }
+  return resource_fits(s, r->resource, variables) != s->not_resource;
+}
+
 static bool statement_speaks(const struct policy *p, const struct statement *s,
                              const struct policy_request *r) {
   const struct policy_request *variables = p->variables ? r : NULL;
+  if (!statement_covers(s, r, variables)) return false;
   if (s->principal &&
       principal_fits(s->principal, &r->principal, r->by_name && s->allow) == s->not_principal)
     return false;
-  if (some_fits(s->action, r->action, NULL, true) == s->not_action) return false;
-  if (some_fits(s->resource, r->resource, variables, false) == s->not_resource) return false;
-  return !s->condition || policy_cond_holds(s->condition, r, variables);
+  return !s->condition || policy_cond_holds(s->condition, s->allow, r, variables);
 }
 
-enum policy_verdict policy_eval(const struct policy *p, const struct policy_request *r) {
+enum policy_verdict policy_judge(const struct policy *p, const struct policy_request *r,
+                                 unsigned *ret_statement) {
   enum policy_verdict verdict = POLICY_NOTHING;
   for (unsigned i = 0; i < p->count; i++) {
-    if (!statement_speaks(p, &p->statements[i], r)) continue;
-    if (!p->statements[i].allow) return POLICY_DENY;
+    const struct statement *s = &p->statements[i];
+    if ((s->allow && verdict == POLICY_ALLOW) || !statement_speaks(p, s, r)) continue;
+    *ret_statement = i;
+    if (!s->allow) return POLICY_DENY;
     verdict = POLICY_ALLOW;
   }
   return verdict;
+}
+
+enum policy_verdict policy_eval(const struct policy *p, const struct policy_request *r) {
+  unsigned statement;
+  return policy_judge(p, r, &statement);
+}
+
+struct slice policy_sid(const struct policy *p, unsigned statement) {
+  const json_t *json = one_or_many(json_object_get(p->json, "Statement"), statement);
+  return json_slice(json_object_get(json, "Sid"));
+}
+
+bool policy_suits_old_hosts(const struct policy *p) {
+  return !p || !p->is_new;
 }
 
 static bool principal_is_all(const json_t *principal) {

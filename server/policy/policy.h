@@ -34,19 +34,35 @@ struct policy_request {
   struct slice resource; /* "arn:aws:s3:::bucket/key" */
   const struct policy_value *values;
   unsigned value_count;
-  bool by_name; /* An Allow counts only if it names the principal, and not through "*". */
+  unsigned action_row; /* policy_action_row(action), which saves time; or 0 */
+  bool by_name;        /* An Allow counts only if it names the principal, and not through "*". */
+  bool by_service;  /* An Allow counts only if it names the action's service, as "admin:*" does. */
+  bool any_listing; /* Asks whether some prefix, delimiter and max-keys would be allowed. */
 };
 
 struct policy;
 /* Parses a bucket's policy, in which every statement has a principal. Returns ERR_INVALID with a
  * static message in *ret_why, ERR_TOO_LARGE or -ENOMEM. */
 _must_check_ int policy_parse(struct slice json, struct policy **ret_policy, const char **ret_why);
-/* Parses the policy of a user or key, in which no statement has a principal. */
+/* Parses the policy of a user or key, in which no statement has a principal. It may also name
+ * actions of admin:, kms: and sts:, to which no Resource applies. */
 _must_check_ int policy_parse_identity(struct slice json, struct policy **ret_policy,
                                        const char **ret_why);
-void policy_free(struct policy *p); /* NULL is allowed */
+/* A policy belongs to one thread, which may share it. Both calls accept NULL. */
+struct policy *policy_ref(struct policy *p);
+void policy_free(struct policy *p); /* drops one reference */
 
+/* Returns the place of an action in policy_actions, counted from 1, or 0. */
+unsigned policy_action_row(struct slice action);
 enum policy_verdict policy_eval(const struct policy *p, const struct policy_request *r);
+/* Like policy_eval. Unless the verdict is POLICY_NOTHING, it gives the deciding statement's
+ * index. */
+enum policy_verdict policy_judge(const struct policy *p, const struct policy_request *r,
+                                 unsigned *ret_statement);
+/* Returns the Sid of a statement, which may be empty. */
+struct slice policy_sid(const struct policy *p, unsigned statement);
+/* Returns whether releases before LEVEL_HOLDERS can parse the policy. `p` may be NULL. */
+bool policy_suits_old_hosts(const struct policy *p);
 /* Returns whether the policy has an Allow for all principals that no condition ties to addresses or
  * users. */
 bool policy_is_public(const struct policy *p);

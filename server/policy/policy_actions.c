@@ -9,11 +9,15 @@
 #define NEW_BUCKET (POLICY_ON_BUCKET | POLICY_NEW_BUCKET)
 #define VERSION (POLICY_ON_OBJECT | POLICY_VERSION)
 
+/* The most frequent stand first, for policy_action_row. */
 const struct policy_action policy_actions[] = {
+    {"s3:GetObject", OBJECT | POLICY_READS},
+    {"s3:ListBucket", BUCKET | POLICY_LISTS},
+    {"s3:PutObject", OBJECT | POLICY_NEW_OBJECT},
+    {"s3:DeleteObject", OBJECT | POLICY_DELETES},
     {"s3:ListAllMyBuckets", POLICY_ON_SERVICE | POLICY_KEY_ONLY},
     {"s3:CreateBucket", NEW_BUCKET | POLICY_KEY_ONLY},
     {"s3:TagResource", NEW_BUCKET},
-    {"s3:ListBucket", BUCKET | POLICY_LISTS},
     {"s3:ListBucketVersions", BUCKET | POLICY_LISTS},
     {"s3:ListBucketMultipartUploads", BUCKET | POLICY_LISTS},
     {"s3:PutBucketAcl", NEW_BUCKET | POLICY_SETS_ACL},
@@ -53,7 +57,6 @@ const struct policy_action policy_actions[] = {
     {"s3:PutEncryptionConfiguration", BUCKET},
     {"s3:PutLifecycleConfiguration", BUCKET},
     {"s3:PutReplicationConfiguration", BUCKET},
-    {"s3:GetObject", OBJECT | POLICY_READS},
     {"s3:GetObjectVersion", VERSION | POLICY_READS},
     {"s3:GetObjectAttributes", VERSION | POLICY_READS},
     {"s3:GetObjectVersionAttributes", VERSION | POLICY_READS},
@@ -63,7 +66,6 @@ const struct policy_action policy_actions[] = {
     {"s3:GetObjectVersionTagging", VERSION | POLICY_READS},
     {"s3:GetObjectLegalHold", VERSION},
     {"s3:GetObjectRetention", VERSION},
-    {"s3:PutObject", OBJECT | POLICY_NEW_OBJECT},
     {"s3:PutObjectAcl", OBJECT | POLICY_NEW_OBJECT},
     {"s3:PutObjectVersionAcl", VERSION | POLICY_SETS_ACL},
     {"s3:PutObjectTagging", OBJECT | POLICY_NEW_OBJECT},
@@ -71,7 +73,6 @@ const struct policy_action policy_actions[] = {
     {"s3:PutObjectLegalHold", VERSION | POLICY_NEW_OBJECT},
     {"s3:PutObjectRetention", VERSION | POLICY_NEW_OBJECT},
     {"s3:BypassGovernanceRetention", VERSION | POLICY_DELETES | POLICY_SETS_LOCK},
-    {"s3:DeleteObject", OBJECT | POLICY_DELETES},
     {"s3:DeleteObjectVersion", VERSION | POLICY_DELETES},
     {"s3:DeleteObjectTagging", OBJECT},
     {"s3:DeleteObjectVersionTagging", VERSION},
@@ -79,6 +80,16 @@ const struct policy_action policy_actions[] = {
     {"s3:ListMultipartUploadParts", OBJECT},
     {NULL, 0},
 };
+_Static_assert(ARRAY_LEN(policy_actions) <= 128, "a set of rows is two uint64_t");
+
+unsigned policy_action_row(struct slice action) {
+  const size_t at = strlen("s3:");
+  for (unsigned i = 0; action.len > at && policy_actions[i].name; i++) {
+    const char *name = policy_actions[i].name;
+    if ((uint8_t)name[at] == action.data[at] && slice_eq(action, slice_str(name))) return i + 1;
+  }
+  return 0;
+}
 
 /* This server does none of these, so a Deny of them holds. Policies for S3 often have one. */
 static const char *const lacked[] = {
@@ -205,4 +216,88 @@ bool policy_action_is_lacked(struct slice pattern) {
   for (size_t i = 0; i < ARRAY_LEN(lacked); i++)
     if (policy_fits(pattern, slice_str(lacked[i]), NULL, true)) return true;
   return false;
+}
+
+static const char *const elsewhere[] = {
+    "admin:AddUserToGroup",
+    "admin:AttachUserOrGroupPolicy",
+    "admin:BandwidthMonitor",
+    "admin:CancelBatchJob",
+    "admin:ConfigUpdate",
+    "admin:ConsoleLog",
+    "admin:CreatePolicy",
+    "admin:CreateServiceAccount",
+    "admin:CreateUser",
+    "admin:DataUsageInfo",
+    "admin:Decommission",
+    "admin:DeletePolicy",
+    "admin:DeleteUser",
+    "admin:DescribeBatchJob",
+    "admin:DisableGroup",
+    "admin:DisableUser",
+    "admin:EnableGroup",
+    "admin:EnableUser",
+    "admin:ExportBucketMetadata",
+    "admin:ExportIAM",
+    "admin:ForceUnlock",
+    "admin:GenerateBatchJob",
+    "admin:GetBucketQuota",
+    "admin:GetBucketTarget",
+    "admin:GetGroup",
+    "admin:GetPolicy",
+    "admin:GetUser",
+    "admin:Heal",
+    "admin:ImportBucketMetadata",
+    "admin:ImportIAM",
+    "admin:InspectData",
+    "admin:KMSCreateKey",
+    "admin:KMSKeyStatus",
+    "admin:LicenseInfo",
+    "admin:ListBatchJobs",
+    "admin:ListGroups",
+    "admin:ListServiceAccounts",
+    "admin:ListTemporaryAccounts",
+    "admin:ListTier",
+    "admin:ListUserPolicies",
+    "admin:ListUsers",
+    "admin:OBDInfo",
+    "admin:Profiling",
+    "admin:Prometheus",
+    "admin:Rebalance",
+    "admin:RemoveServiceAccount",
+    "admin:RemoveUserFromGroup",
+    "admin:ReplicationDiff",
+    "admin:ServerInfo",
+    "admin:ServerTrace",
+    "admin:ServerUpdate",
+    "admin:ServiceFreeze",
+    "admin:ServiceRestart",
+    "admin:ServiceStop",
+    "admin:SetBucketQuota",
+    "admin:SetBucketTarget",
+    "admin:SetTier",
+    "admin:SiteReplicationAdd",
+    "admin:SiteReplicationDisable",
+    "admin:SiteReplicationInfo",
+    "admin:SiteReplicationOperation",
+    "admin:SiteReplicationRemove",
+    "admin:SiteReplicationResync",
+    "admin:StartBatchJob",
+    "admin:StorageInfo",
+    "admin:TopLocksInfo",
+    "admin:UpdatePolicyAssociation",
+    "admin:UpdateServiceAccount",
+    "s3:ForceDeleteBucket",
+    "s3:ListenBucketNotification",
+    "s3:ListenNotification",
+    "s3:ResetBucketReplicationState",
+    "sts:AssumeRole",
+    "sts:AssumeRoleWithWebIdentity",
+    "sts:GetCallerIdentity",
+};
+
+bool policy_action_is_elsewhere(struct slice pattern) {
+  for (size_t i = 0; i < ARRAY_LEN(elsewhere); i++)
+    if (policy_fits(pattern, slice_str(elsewhere[i]), NULL, true)) return true;
+  return policy_fits(SLICE_LIT("kms:*"), pattern, NULL, true); /* This server has no KMS. */
 }

@@ -20,7 +20,7 @@ enum policy_trait {
   POLICY_SETS_TAGS = 1 << 9,
   POLICY_SETS_LOCK = 1 << 10,
   POLICY_VERSION = 1 << 11,  /* it may name a version */
-  POLICY_KEY_ONLY = 1 << 12, /* no bucket exists yet, so only a key's policy judges it */
+  POLICY_KEY_ONLY = 1 << 12, /* no bucket exists yet, so no bucket's policy judges it */
   POLICY_ANY = POLICY_ON_SERVICE | POLICY_ON_BUCKET | POLICY_ON_OBJECT,
 };
 
@@ -34,5 +34,7 @@ extern const struct policy_action policy_actions[];
 
 /* Returns whether the pattern matches an action of S3 for something that this server lacks. */
 bool policy_action_is_lacked(struct slice pattern);
+/* Returns whether it matches an action that MinIO adds to S3, or one of admin:, kms: or sts:. */
+bool policy_action_is_elsewhere(struct slice pattern);
 
 #endif

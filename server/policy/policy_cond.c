@@ -299,8 +299,8 @@ static unsigned key_traits(struct slice written) {
   struct slice key = key_lower(written, room, sizeof room);
   for (size_t i = 0; i < ARRAY_LEN(known_keys); i++) {
     struct slice name = slice_str(known_keys[i].name);
-    if (name.data[name.len - 1] == '/' ? slice_starts_with(key, name) : slice_eq(key, name))
-      return known_keys[i].traits;
+    bool is_prefix = name.data[name.len - 1] == '/' || name.data[name.len - 1] == ':';
+    if (is_prefix ? slice_starts_with(key, name) : slice_eq(key, name)) return known_keys[i].traits;
   }
   return 0;
 }
@@ -403,7 +403,7 @@ static bool key_holds(const struct cond_op *op, struct slice key, const json_t *
   return negated ? fit == 0 : fit > 0;
 }
 
-bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
+bool policy_cond_holds(const json_t *conditions, bool allows, const struct policy_request *r,
                        const struct policy_request *variables) {
   const char *name, *key;
   json_t *keys, *values;
@@ -413,7 +413,8 @@ bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
     json_object_foreach(keys, key, values) {
       uint8_t room[KEY_MAX];
       struct slice lower = key_lower(slice_str(key), room, sizeof room);
-      if (!key_holds(&op, lower, values, r, variables)) return false;
+      bool open = r->any_listing && key_traits(lower) == POLICY_LISTS;
+      if (open ? !allows : !key_holds(&op, lower, values, r, variables)) return false;
     }
   }
   return true;

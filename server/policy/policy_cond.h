@@ -9,8 +9,8 @@
 /* Returns a message that says what is wrong with the conditions, or NULL. */
 const char *policy_cond_check(const json_t *conditions);
 /* Returns whether all conditions hold. `variables` gives the values for ${...}; with NULL that is
- * literal text. */
-bool policy_cond_holds(const json_t *conditions, const struct policy_request *r,
+ * literal text. `allows` tells which effect they belong to. */
+bool policy_cond_holds(const json_t *conditions, bool allows, const struct policy_request *r,
                        const struct policy_request *variables);
 /* Returns the set of the condition keys whose names occur in `text`. */
 uint64_t policy_cond_keys_in(const char *text);

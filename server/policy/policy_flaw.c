@@ -125,7 +125,9 @@ static struct flaw action_exists(const json_t *pattern) {
   for (const struct policy_action *a = policy_actions; a->name; a++)
     if (action_matches(pattern, a)) return no_flaw;
   if (policy_action_is_lacked(json_slice(pattern))) return no_flaw;
-  return (struct flaw){json_slice(pattern), "is no action of S3"};
+  if (policy_action_is_elsewhere(json_slice(pattern))) return no_flaw;
+  bool admin = strncasecmp(json_string_value(pattern), "admin:", strlen("admin:")) == 0;
+  return (struct flaw){json_slice(pattern), admin ? "is no admin action" : "is no action of S3"};
 }
 
 /* Checks that a Deny can hold for at least one of the actions that `patterns` select. If it holds
@@ -202,8 +204,7 @@ static const char *quote(struct slice text, char out[QUOTE_BYTES_MAX + 1]) {
 static void flaw_print(const struct policy *p, unsigned statement, struct flaw f,
                        char words[POLICY_FLAW_BYTES]) {
   char name[QUOTE_BYTES_MAX + 1], what[sizeof name], more[sizeof name];
-  const json_t *json = one_or_many(json_object_get(p->json, "Statement"), statement);
-  struct slice sid = json_slice(json_object_get(json, "Sid"));
+  struct slice sid = policy_sid(p, statement);
   snprintf(words, POLICY_FLAW_BYTES, "Statement %u%s%s%s cannot work as written: %s %s%s%s",
            statement + 1, sid.len ? " (" : "", quote(sid, name), sid.len ? ")" : "",
            quote(f.what, what), f.why, f.more.len ? " " : "", quote(f.more, more));

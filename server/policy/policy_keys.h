@@ -1,9 +1,11 @@
 /* policy_keys.h: the one table of the condition keys that a policy may use.
  *
- * The parser accepts exactly these names. s3/authorize/values.c gives each key its value by calling
- * from_SOURCE with the row's argument, so a row without such a function does not compile.
+ * The parser accepts exactly these names. identity/values.c and s3/authorize/values.c give each key
+ * its value by calling from_SOURCE with the row's argument, so a row without such a function does
+ * not compile.
  *
- * Names are in lower case. A name that ends in '/' is followed by the key of a tag. The keys of
+ * Names are in lower case. A name that ends in '/' is followed by the key of a tag, and "jwt:" by
+ * the name of a claim. That key and aws:groups are MinIO's. The keys of
  * features that kofn lacks (access points, grants, jobs, ABAC, VPCs) are missing on purpose: a Deny
  * that can never apply is worse than a refused policy.
  *
@@ -14,25 +16,34 @@
 #include "server/policy/policy_actions.h"
 
 #define POLICY_KEY_EXISTING_TAG "s3:existingobjecttag/"
+#define POLICY_KEY_GROUPS "aws:groups"
+#define POLICY_KEY_CLAIM "jwt:"
 #define POLICY_HEADER_KEY(X, name, traits) X("s3:" name, header, name, traits)
 #define POLICY_WITH_ACL (POLICY_NEW_OBJECT | POLICY_NEW_BUCKET | POLICY_SETS_ACL)
 
 /* X(name, SOURCE, argument, the traits of which an action needs one to have the key) */
-#define POLICY_KEYS(X)                                                                         \
-  X("aws:currenttime", clock, NULL, POLICY_ANY)                                                \
-  X("aws:epochtime", clock, NULL, POLICY_ANY)                                                  \
-  X("aws:principalaccount", user_id, NULL, POLICY_ANY)                                         \
-  X("aws:principalisawsservice", signed_constant, "false", POLICY_ANY)                         \
-  X("aws:principaltype", principal_type, NULL, POLICY_ANY)                                     \
-  X("aws:referer", http_header, "referer", POLICY_ANY)                                         \
+#define POLICY_KEYS(X) POLICY_CALLER_KEYS(X) POLICY_S3_KEYS(X)
+
+#define POLICY_CALLER_KEYS(X)                                          \
+  X("aws:currenttime", clock, NULL, POLICY_ANY)                        \
+  X("aws:epochtime", clock, NULL, POLICY_ANY)                          \
+  X(POLICY_KEY_GROUPS, groups, NULL, POLICY_ANY)                       \
+  X("aws:principalaccount", user_id, NULL, POLICY_ANY)                 \
+  X("aws:principalisawsservice", signed_constant, "false", POLICY_ANY) \
+  X("aws:principaltype", principal_type, NULL, POLICY_ANY)             \
+  X("aws:referer", http_header, "referer", POLICY_ANY)                 \
+  X("aws:securetransport", transport, NULL, POLICY_ANY)                \
+  X("aws:sourceip", address, NULL, POLICY_ANY)                         \
+  X("aws:useragent", http_header, "user-agent", POLICY_ANY)            \
+  X("aws:userid", user_id, NULL, POLICY_ANY)                           \
+  X("aws:username", user_name, NULL, POLICY_ANY)                       \
+  X(POLICY_KEY_CLAIM, claims, NULL, POLICY_ANY)                        \
+  X("s3:tlsversion", tls_version, NULL, POLICY_ANY)
+
+#define POLICY_S3_KEYS(X)                                                                      \
   X("aws:requesttag/", new_bucket, NULL, POLICY_NEW_BUCKET)                                    \
   X("aws:resourceaccount", bucket_owner, NULL, POLICY_ANY)                                     \
-  X("aws:securetransport", transport, NULL, POLICY_ANY)                                        \
-  X("aws:sourceip", address, NULL, POLICY_ANY)                                                 \
   X("aws:tagkeys", new_bucket, NULL, POLICY_NEW_BUCKET)                                        \
-  X("aws:useragent", http_header, "user-agent", POLICY_ANY)                                    \
-  X("aws:userid", user_id, NULL, POLICY_ANY)                                                   \
-  X("aws:username", user_name, NULL, POLICY_ANY)                                               \
   X("s3:authtype", auth_type, NULL, POLICY_ANY)                                                \
   X("s3:delimiter", param, "delimiter", POLICY_LISTS)                                          \
   X(POLICY_KEY_EXISTING_TAG, existing_tags, NULL, POLICY_ON_OBJECT)                            \
@@ -52,7 +63,6 @@
   X("s3:resourceaccount", bucket_owner, NULL, POLICY_ANY)                                      \
   X("s3:signatureage", signature_age, NULL, POLICY_ANY)                                        \
   X("s3:signatureversion", signature_version, NULL, POLICY_ANY)                                \
-  X("s3:tlsversion", tls_version, NULL, POLICY_ANY)                                            \
   X("s3:versionid", version, NULL, POLICY_VERSION)                                             \
   POLICY_HEADER_KEY(X, "x-amz-acl", POLICY_WITH_ACL)                                           \
   POLICY_HEADER_KEY(X, "x-amz-bucket-namespace", POLICY_NEW_BUCKET)                            \

@@ -8,15 +8,27 @@
 
 #define ARN_S3 "arn:aws:s3:::"
 
+/* One pattern of a statement's Resource. */
+struct resource {
+  struct slice pattern;
+  size_t plain_len; /* of its start, which has no wildcard and no variable */
+};
+
 struct statement {
+  uint64_t action_rows[2]; /* bit n: the statement is about the action whose row is n */
+  const struct resource *resources;
+  unsigned resource_count;
   bool allow;
   bool not_principal, not_action, not_resource;
   const json_t *principal, *action, *resource, *condition; /* parts of `json`; NULL: absent */
 };
 
 struct policy {
+  unsigned refs;
   json_t *json;
-  bool variables; /* ${...} is one; else it is text */
+  struct resource *resources; /* of all statements */
+  bool is_new;                /* see policy_suits_old_hosts */
+  bool variables;             /* ${...} is one; else it is text */
   bool wants_tags;
   uint64_t keys; /* see policy_keys_used */
   unsigned count;

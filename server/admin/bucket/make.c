@@ -76,7 +76,7 @@ static void make_find_owner(struct make_op *op) {
     return;
   }
   if (!op->owner[0]) op->owner = S3_ROOT_NAME;
-  const struct s3_identity *configured = users_configured(op->worker->users, op->owner);
+  const struct principal *configured = users_configured(op->worker->users, op->owner);
   if (configured) {
     make_for(op, configured->canonical_id);
     return;

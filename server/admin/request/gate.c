@@ -15,6 +15,7 @@
 #include "server/throttle/throttle.h"
 
 #define WEAK_KEY "this needs a key of the user root with the policy readwrite"
+#define FAULT_BYTES (REASON_BYTES + 128)
 #define WRONG_KEY "the access key or its secret is wrong"
 
 struct gate_op {
@@ -22,6 +23,7 @@ struct gate_op {
   struct http_request *req;
   const struct admin_route *route;
   struct users_wait wait;
+  const struct s3_identity *key;         /* once it has passed */
   struct slice access_key, basic_secret; /* A signed request has no secret. */
   uint8_t basic[CONFIG_ACCESS_KEY_BYTES_MAX + CONFIG_SECRET_BYTES_MAX + 4];
   struct sigv4 v4;
@@ -35,7 +37,8 @@ static void gate_body_read(void *arg, int err, size_t len);
 static void gate_key_found(struct users_wait *wait, int err, struct s3_identity *key);
 static void gate_judge(struct gate_op *op, const struct s3_identity *key);
 static void gate_finish(struct gate_op *op, int status, const char *words);
-static void gate_pass(struct worker *w, struct http_request *req, const struct admin_route *route);
+static void gate_pass(struct worker *w, struct http_request *req, const struct s3_identity *key,
+                      const struct admin_route *route);
 
 /* ---- the rules ---- */
 
@@ -55,12 +58,29 @@ bool admin_route_is_open(const struct admin_route *route, const struct config *c
          (route->permission == ADMIN_MONITOR || config->server.tls_count == 0);
 }
 
-bool admin_route_takes_key(const struct admin_route *route, const struct s3_identity *key) {
-  if (route->permission == ADMIN_MONITOR) return true;
-  if (!key->is_root) return false;
-  if (key->policy.kind == KEY_POLICY_READONLY)
-    return route->permission == ADMIN_INSPECT && only_reads(route);
-  return key->policy.kind == KEY_POLICY_READWRITE;
+bool admin_route_takes_key(const struct admin_route *route, const struct operator_asks *asks,
+                           struct reason *why) {
+  const struct s3_identity *key = asks->caller;
+  const bool inspects = route->permission == ADMIN_INSPECT && only_reads(route);
+  if (route->permission == ADMIN_MONITOR || route->run_keyed) return true;
+  if (route->action) return operator_judge(asks, route->action, inspects, why) == POLICY_ALLOW;
+  if (!operator_is_root(key) || key->session) return false;
+  return key->policy.kind == KEY_POLICY_READWRITE ||
+         (key->policy.kind == KEY_POLICY_READONLY && inspects);
+}
+
+/* Returns NULL if the key passes, and otherwise the words of the refusal. */
+static const char *key_fault(struct worker *w, const struct http_request *req,
+                             const struct s3_identity *key, const struct admin_route *route,
+                             char out[FAULT_BYTES]) {
+  const struct operator_asks asks = {key, req, env_wall_ms(w->objects.env)};
+  struct reason why = {REASON_NO_POLICY};
+  char words[REASON_BYTES];
+  if (admin_route_takes_key(route, &asks, &why)) return NULL;
+  if (!route->action) return WEAK_KEY;
+  reason_words(&why, route->action, words);
+  snprintf(out, FAULT_BYTES, WEAK_KEY ", or an operator's: %s", words);
+  return out;
 }
 
 /* ---- the credentials ---- */
@@ -126,10 +146,12 @@ static void refuse(struct http_request *req, int status, const char *words) {
 void admin_gate_as(struct worker *w, struct http_request *req, const struct s3_identity *key,
                    const struct admin_route *route) {
   snprintf(req->caller, sizeof req->caller, "key:%s", key->access_key);
-  if (admin_route_takes_key(route, key))
-    gate_pass(w, req, route);
+  char words[FAULT_BYTES];
+  const char *fault = key_fault(w, req, key, route, words);
+  if (fault)
+    refuse(req, 403, fault);
   else
-    refuse(req, 403, WEAK_KEY);
+    gate_pass(w, req, key, route);
 }
 
 void admin_gate(struct worker *w, struct http_request *req, const struct admin_route *route) {
@@ -138,7 +160,7 @@ void admin_gate(struct worker *w, struct http_request *req, const struct admin_r
   if (manages && http_header_find(req, "origin").data)
     refuse(req, 403, "a page in a browser may not manage kofn");
   else if (admin_route_is_open(route, w->host->config, req))
-    gate_pass(w, req, route);
+    gate_pass(w, req, NULL, route);
   else if (req->origin.secure)
     gate_ask_key(w, req, route);
   else if (manages)
@@ -206,11 +228,12 @@ static void gate_judge(struct gate_op *op, const struct s3_identity *key) {
       gate_finish(op, 503, throttle_message(THROTTLE_SIGN_INS));
     else
       gate_finish(op, 401, WRONG_KEY);
-  } else if (!admin_route_takes_key(op->route, key)) {
-    gate_finish(op, 403, WEAK_KEY);
   } else {
+    char words[FAULT_BYTES];
+    const char *fault = key_fault(op->worker, req, key, op->route, words);
+    op->key = key;
     snprintf(op->req->caller, sizeof op->req->caller, "key:%s", key->access_key);
-    gate_finish(op, 0, NULL);
+    gate_finish(op, fault ? 403 : 0, fault);
   }
 }
 
@@ -221,21 +244,25 @@ static void gate_finish(struct gate_op *op, int status, const char *words) {
   else if (http_body_put_back(op->req, slice_of(op->body, op->body_len)) < 0)
     refuse(op->req, 503, "out of memory");
   else
-    gate_pass(op->worker, op->req, op->route);
+    gate_pass(op->worker, op->req, op->key, op->route);
   explicit_bzero(op, sizeof *op + op->body_max + 1);
   free(op);
 }
 
-static void gate_pass(struct worker *w, struct http_request *req, const struct admin_route *route) {
-  if (!only_reads(route)) {
+static void gate_pass(struct worker *w, struct http_request *req, const struct s3_identity *key,
+                      const struct admin_route *route) {
+  if (!only_reads(route) || route->run_keyed) {
     char method[8];
     int uid = req->caller[0] ? -1 : http_peer_uid(req);
     if (uid >= 0) snprintf(req->caller, sizeof req->caller, "uid:%d", uid);
     snprintf(method, sizeof method, "%.*s", (int)req->method_name.len,
              (const char *)req->method_name.data);
-    if (!route->audits_itself)
+    if (!route->audits_itself && !route->run_keyed)
       admin_audit(w, req, "asked",
                   &(struct admin_change){.operation = method, .subject = req->target});
   }
-  route->run(w, req);
+  if (route->run_keyed)
+    route->run_keyed(w, req, key);
+  else
+    route->run(w, req);
 }

@@ -5,13 +5,14 @@
  *   ADMIN_INSPECT   this machine; without server.tls: all  that, or for a GET a readonly one
  *   ADMIN_MONITOR   all                                    any access key
  *
+ * A key also passes where its user's policies allow the row's `action`, within the key's limit.
  * With server.metrics_auth, "all" is only this machine. A key comes as HTTP Basic, or as a
  * signature of version 4 that covers the body. */
 #ifndef KOFN_SERVER_ADMIN_REQUEST_GATE_H
 #define KOFN_SERVER_ADMIN_REQUEST_GATE_H
 
 #include "server/admin/request/request.h"
-#include "server/identity/identity.h"
+#include "server/identity/operator.h"
 
 /* The strictest is zero, so that a row which says nothing opens nothing. */
 enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_MONITOR };
@@ -19,13 +20,19 @@ enum admin_permission { ADMIN_MANAGE, ADMIN_INSPECT, ADMIN_MONITOR };
 /* Answers the request, now or later. */
 typedef void admin_route_fn(struct worker *w, struct http_request *req);
 
+/* The same, for a route that judges the caller itself. `key` is NULL if the route is open to it. */
+typedef void admin_keyed_fn(struct worker *w, struct http_request *req,
+                            const struct s3_identity *key);
+
 struct admin_route {
   enum http_method method; /* A GET also serves HEAD. */
   const char *path;
   admin_route_fn *run;
   enum admin_permission permission;
-  size_t body_bytes_max; /* that the gate reads to check a key; 0 is ADMIN_BODY_BYTES_MAX */
-  bool audits_itself;    /* once it knows the outcome; the gate audits all other changes */
+  size_t body_bytes_max;     /* that the gate reads to check a key; 0 is ADMIN_BODY_BYTES_MAX */
+  bool audits_itself;        /* once it knows the outcome; the gate audits all other changes */
+  const char *action;        /* such as "admin:ServerInfo"; NULL: only root */
+  admin_keyed_fn *run_keyed; /* in place of `run`: every key passes, and it audits itself */
 };
 
 /* Runs the route, now or later, or answers with a refusal. */
@@ -36,6 +43,8 @@ void admin_gate_as(struct worker *w, struct http_request *req, const struct s3_i
 
 bool admin_route_is_open(const struct admin_route *route, const struct config *config,
                          const struct http_request *req);
-bool admin_route_takes_key(const struct admin_route *route, const struct s3_identity *key);
+/* `why` may be NULL. It is set only by a row with an action. */
+bool admin_route_takes_key(const struct admin_route *route, const struct operator_asks *asks,
+                           struct reason *why);
 
 #endif

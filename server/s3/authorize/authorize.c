@@ -3,9 +3,8 @@
 
 #include <stdlib.h>
 
-#include "server/policy/policy.h"
 #include "server/s3/authorize/actions.h"
-#include "server/s3/authorize/values.h"
+#include "server/s3/authorize/may.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
@@ -14,194 +13,13 @@
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 
-#define ARN_S3 "arn:aws:s3:::"
-#define MAY_ARN_BYTES_MAX (sizeof ARN_S3 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
-
-struct s3_may {
-  struct s3_op *op;
-  struct bucket_info bucket;
-  struct slice key;
-  struct object_version version;
-  bool named; /* one version is asked for */
-  const char *action;
-  bool deny_only; /* The action needs no Allow. */
-  bool is_target; /* This is the decision about the request's own action. */
-  void (*cb)(void *arg, int err);
-  void *arg;
-  struct s3_settings *settings;
-  struct slice item_etag, copied_tags;
-  struct s3_values values;
-  /* What the object itself says, once it was read. */
-  int missing;        /* the error that says so */
-  bool foreign, mine; /* The object is not the bucket owner's; it is the caller's. */
-  unsigned object_grants;
-};
-
-/* ---- the caller ---- */
-
-static bool asks_anonymous(const struct s3_op *op) {
-  return !op->identity;
-}
-
-static bool asks_as_owner(const struct s3_op *op, const struct bucket_info *bucket) {
-  return s3_identity_owns(op->identity, bucket);
-}
-
-static struct policy_principal principal_of(const struct s3_op *op) {
-  const struct s3_identity *i = op->identity;
-  if (!i) return (struct policy_principal){.anonymous = true};
-  return (struct policy_principal){.name = slice_str(i->name),
-                                   .canonical_id = slice_str(i->canonical_id),
-                                   .access_key = slice_str(i->access_key)};
-}
-
-/* ---- what conditions see ---- */
-
-/* Returns the keys that the bucket's policy or the access key's policy mentions. */
-static uint64_t keys_used(const struct s3_op *op, const struct s3_settings *settings) {
-  return policy_keys_used(settings ? settings->policy : NULL) |
-         policy_keys_used(op->identity ? op->identity->json : NULL);
-}
-
 static const struct slice no_tags = {NULL, 0};
 
-static void may_collect(struct s3_may *m, struct slice stored_tags) {
-  struct s3_subject subject = {.op = m->op,
-                               .bucket = &m->bucket,
-                               .version = m->named ? &m->version : NULL,
-                               .item_etag = m->item_etag,
-                               .stored_tags = stored_tags,
-                               .copied_tags = m->copied_tags};
-  s3_values_collect(&m->values, &subject, keys_used(m->op, m->settings));
-}
-
-/* ---- deciding ---- */
-
-/* The owner can always mend a policy that denies all users, and "*" never opens it to others. */
-static bool mends_policy(const char *action) {
-  return strcmp(action, "s3:GetBucketPolicy") == 0 || strcmp(action, "s3:PutBucketPolicy") == 0 ||
-         strcmp(action, "s3:DeleteBucketPolicy") == 0;
-}
-
-/* What policies are asked; the resource stands in `arn`. */
-static struct policy_request may_request(const struct s3_may *m, const char *action,
-                                         struct slice key, uint8_t arn[MAY_ARN_BYTES_MAX]) {
-  struct slice name = slice_str(m->bucket.name);
-  size_t len = strlen(ARN_S3);
-  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
-  memcpy(arn, ARN_S3, len);
-  if (name.len > 0) memcpy(arn + len, name.data, name.len);
-  len += name.len;
-  if (key.len > 0) {
-    arn[len++] = '/';
-    memcpy(arn + len, key.data, key.len);
-    len += key.len;
-  }
-  return (struct policy_request){.principal = principal_of(m->op),
-                                 .action = slice_str(action),
-                                 .resource = slice_of(arn, len),
-                                 .values = m->values.items,
-                                 .value_count = m->values.count,
-                                 .by_name = mends_policy(action)};
-}
-
-static enum s3_verdict key_verdict(const struct s3_may *m, const char *action, struct slice key) {
-  uint8_t arn[MAY_ARN_BYTES_MAX];
-  const struct s3_identity *i = m->op->identity;
-  if (!i) return S3_VERDICT_NONE;
-  if (!i->json) return s3_identity_verdict(i, action, m->bucket.name);
-  struct policy_request r = may_request(m, action, key, arn);
-  return s3_identity_json_verdict(i, &r);
-}
-
-static enum policy_verdict may_policy(struct s3_may *m, const char *action, struct slice key) {
-  uint8_t arn[MAY_ARN_BYTES_MAX];
-  const struct s3_settings *c = m->settings;
-  if (!c->policy) return POLICY_NOTHING;
-  struct policy_request r = may_request(m, action, key, arn);
-  enum policy_verdict verdict = policy_eval(c->policy, &r);
-  /* Under RestrictPublicBuckets a public policy admits only the owner. */
-  if (verdict == POLICY_ALLOW && c->restrict_public && policy_is_public(c->policy) &&
-      !asks_as_owner(m->op, &m->bucket))
-    return POLICY_NOTHING;
-  return verdict;
-}
-
-/* ---- ACLs ---- */
-
-/* Actions that a grant allows; the other ones are for owners and policies. */
-static const struct {
-  const char *action;
-  bool of_object; /* the object's ACL decides, not the bucket's */
-  unsigned permission;
-} grants[] = {{"s3:GetObject", true, S3_GRANT_READ},
-              {"s3:GetObjectVersion", true, S3_GRANT_READ},
-              {"s3:GetObjectAcl", true, S3_GRANT_READ_ACP},
-              {"s3:GetObjectVersionAcl", true, S3_GRANT_READ_ACP},
-              {"s3:PutObjectAcl", true, S3_GRANT_WRITE_ACP},
-              {"s3:PutObjectVersionAcl", true, S3_GRANT_WRITE_ACP},
-              {"s3:ListBucket", false, S3_GRANT_READ},
-              {"s3:ListBucketVersions", false, S3_GRANT_READ},
-              {"s3:ListBucketMultipartUploads", false, S3_GRANT_READ},
-              {"s3:PutObject", false, S3_GRANT_WRITE},
-              {"s3:DeleteObject", false, S3_GRANT_WRITE},
-              {"s3:AbortMultipartUpload", false, S3_GRANT_WRITE},
-              {"s3:ListMultipartUploadParts", false, S3_GRANT_WRITE},
-              {"s3:GetBucketAcl", false, S3_GRANT_READ_ACP},
-              {"s3:PutBucketAcl", false, S3_GRANT_WRITE_ACP}};
-
-/* Returns whether the object's own owner and ACL decide this action. */
-static bool is_of_object(const char *action) {
-  size_t len = strlen(action);
-  return strncmp(action, "s3:GetObject", strlen("s3:GetObject")) == 0 ||
-         (strstr(action, "Object") && len > 7 &&
-          (strcmp(action + len - 3, "Acl") == 0 || strcmp(action + len - 7, "Tagging") == 0));
-}
-
-static enum s3_acls may_acls(const struct s3_may *m) {
-  return s3_acls_in(m->op->s3, m->settings->text[S3_SECTION_OWNERSHIP]);
-}
-
-static unsigned acl_grants(const struct s3_may *m, struct slice acl, bool owner) {
-  const struct s3_identity *i = m->op->identity;
-  struct s3_grants_asker asker = {.canonical_id = i ? i->canonical_id : NULL,
-                                  .owner = owner,
-                                  .bucket_owner = asks_as_owner(m->op, &m->bucket),
-                                  .no_public = m->settings->ignore_acls};
-  return may_acls(m) == S3_ACLS_NONE ? 0 : s3_grants_of(acl, &asker);
-}
-
-static bool acl_allows(const struct s3_may *m, const char *action) {
-  for (size_t i = 0; i < ARRAY_LEN(grants); i++) {
-    if (strcmp(action, grants[i].action) != 0) continue;
-    struct slice acl = m->settings->text[S3_SECTION_ACL];
-    bool owner = asks_as_owner(m->op, &m->bucket);
-    unsigned granted = grants[i].of_object ? m->object_grants : acl_grants(m, acl, owner);
-    return granted & grants[i].permission;
-  }
-  return false;
-}
-
-static bool may_action(struct s3_may *m, const char *action, struct slice key) {
-  bool owner = asks_as_owner(m->op, &m->bucket);
-  if (m->foreign && is_of_object(action))
-    owner = m->mine || (m->op->identity && m->op->identity->is_root);
-  enum s3_verdict key_says = key_verdict(m, action, key);
-  if (key_says == S3_VERDICT_DENY) return false;
-  if (owner && mends_policy(action)) return true;
-  enum policy_verdict verdict = may_policy(m, action, key);
-  if (verdict == POLICY_DENY) return false;
-  bool allowed = verdict == POLICY_ALLOW || key_says == S3_VERDICT_ALLOW;
-  return allowed || owner || acl_allows(m, action);
-}
-
-/* Returns whether a statement of either policy denies the action. */
-static bool may_denied(struct s3_may *m, const char *action) {
-  uint8_t arn[MAY_ARN_BYTES_MAX];
-  const struct s3_identity *i = m->op->identity;
-  struct policy_request r = may_request(m, action, m->key, arn);
-  return (i && i->json && policy_eval(i->json, &r) == POLICY_DENY) ||
-         (m->settings && may_policy(m, action, m->key) == POLICY_DENY);
+/* Keeps the reason for the access log. Without memory the log has the error's message. */
+static void may_note(const struct s3_may *m, const char *action) {
+  char words[REASON_BYTES];
+  reason_words(&m->why, action, words);
+  s3_op_note_reason(m->op, words);
 }
 
 static bool may_passes(struct s3_may *m) {
@@ -211,38 +29,27 @@ static bool may_passes(struct s3_may *m) {
 /* A caller that may list a key may learn that it is missing. */
 static bool may_know(struct s3_may *m, struct slice key) {
   struct slice whole = {NULL, 0};
-  if (keys_used(m->op, m->settings)) s3_values_add(&m->values, "s3:prefix", key);
+  if (may_keys_used(m->op, m->settings)) s3_values_add(&m->values, "s3:prefix", key);
   return m->values.err == 0 && may_action(m, "s3:ListBucket", whole);
 }
 
-static void may_report(struct s3_may *m, int err) {
-  if (err == 0) err = m->values.err;
-  if (err == 0 && !may_passes(m)) {
-    /* A denied PUT or DELETE is denied whether or not the key exists. */
-    bool told = m->missing < 0 && is_of_object(m->action) && may_know(m, m->key);
-    err = told ? m->missing : ERR_REFUSED;
-  }
+static void may_end(struct s3_may *m, int err) {
+  if (m->explained && err == 0) *m->explained = m->why;
   m->cb(m->arg, err);
   s3_settings_unref(m->settings);
   s3_values_free(&m->values);
   free(m);
 }
 
-static bool may_wants_tags(const struct s3_may *m) {
-  const struct s3_identity *i = m->op->identity;
-  return (m->settings->policy && policy_wants_tags(m->settings->policy)) ||
-         (i && i->json && policy_wants_tags(i->json));
-}
-
-/* Takes the tags, ACL and owner from the object. */
-static void may_learn(struct s3_may *m, const struct row *row) {
-  struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
-  const struct s3_identity *i = m->op->identity;
-  m->foreign = owner.data && may_acls(m) == S3_ACLS_ALL;
-  m->mine = m->foreign ? i && slice_eq(owner, slice_str(i->canonical_id))
-                       : asks_as_owner(m->op, &m->bucket);
-  m->object_grants = acl_grants(m, row_attr_find(row, S3_ACL_ATTR), m->mine);
-  may_collect(m, row_attr_find(row, S3_TAGS_ATTR));
+static void may_report(struct s3_may *m, int err) {
+  if (err == 0) err = m->values.err;
+  if (err == 0 && !may_passes(m) && !m->explained) {
+    may_note(m, m->action);
+    /* A denied PUT or DELETE is denied whether or not the key exists. */
+    bool told = m->missing < 0 && may_is_of_object(m->action) && may_know(m, m->key);
+    err = told ? m->missing : ERR_REFUSED;
+  }
+  may_end(m, err);
 }
 
 static void may_known(void *arg, struct object_get *get, int err, const struct row *row) {
@@ -272,14 +79,6 @@ static void may_done(void *arg, int err, bool sent_any) {}
 
 static const struct object_get_ops may_get_ops = {may_found, may_done};
 
-/* The object is read only if it can change the verdict. */
-static bool may_wants_object(struct s3_may *m) {
-  if (m->key.len == 0) return false;
-  if (may_wants_tags(m)) return true;
-  return !m->deny_only && is_of_object(m->action) &&
-         (may_acls(m) == S3_ACLS_ALL || !may_action(m, m->action, m->key));
-}
-
 static void may_configured(void *arg, int err, struct s3_settings *settings) {
   struct s3_may *m = arg;
   struct object_get *get;
@@ -289,21 +88,26 @@ static void may_configured(void *arg, int err, struct s3_settings *settings) {
     return;
   }
   may_collect(m, no_tags);
-  if (!may_wants_object(m))
+  /* The object is read only if it can change the verdict. */
+  const bool tags = m->key.len > 0 && may_wants_tags(m);
+  const bool has_say = m->key.len > 0 && !m->deny_only && may_is_of_object(m->action);
+  if (!tags && !has_say)
     may_report(m, 0);
+  else if (!tags && may_acls(m) != S3_ACLS_ALL && may_action(m, m->action, m->key))
+    may_end(m, m->values.err);
   else if (object_get_version_start(m->op->s3->objects, &m->bucket, m->key,
                                     m->named ? &m->version : NULL, false, &may_get_ops, m,
                                     &get) < 0)
     may_report(m, ERR_SLOW_DOWN);
 }
 
-static void may_start(struct s3_may asked, const struct object_version *version) {
+void may_start(const struct s3_may *asked, const struct object_version *version) {
   struct s3_may *m = malloc(sizeof *m);
   if (!m) {
-    asked.cb(asked.arg, ERR_SLOW_DOWN);
+    asked->cb(asked->arg, ERR_SLOW_DOWN);
     return;
   }
-  *m = asked;
+  *m = *asked;
   m->named = version != NULL;
   if (version) m->version = *version;
   s3_settings_get(m->op->s3, &m->bucket, may_configured, m);
@@ -318,26 +122,26 @@ void s3_may(struct s3_op *op, const struct bucket_info *bucket, struct slice key
 void s3_may_if_match(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
                      const struct object_version *version, struct slice etag, const char *action,
                      void (*cb)(void *arg, int err), void *arg) {
-  may_start((struct s3_may){.op = op,
-                            .bucket = *bucket,
-                            .key = key,
-                            .item_etag = etag,
-                            .action = action,
-                            .cb = cb,
-                            .arg = arg},
+  may_start(&(struct s3_may){.op = op,
+                             .bucket = *bucket,
+                             .key = key,
+                             .item_etag = etag,
+                             .action = action,
+                             .cb = cb,
+                             .arg = arg},
             version);
 }
 
 void s3_may_unless_denied(struct s3_op *op, const struct bucket_info *bucket, struct slice key,
                           const struct object_version *version, const char *action,
                           void (*cb)(void *arg, int err), void *arg) {
-  may_start((struct s3_may){.op = op,
-                            .bucket = *bucket,
-                            .key = key,
-                            .action = action,
-                            .deny_only = true,
-                            .cb = cb,
-                            .arg = arg},
+  may_start(&(struct s3_may){.op = op,
+                             .bucket = *bucket,
+                             .key = key,
+                             .action = action,
+                             .deny_only = true,
+                             .cb = cb,
+                             .arg = arg},
             version);
 }
 
@@ -361,13 +165,15 @@ static bool authorize_may_know(struct s3_op *op) {
 /* Judges an action on what the request makes, so the owner and ACL of an object that it replaces
  * have no say. The grant WRITE includes the new object's ACL and tags, but not its lock. */
 static bool may_bring(struct s3_may *m, const char *action) {
-  if (key_verdict(m, action, m->key) == S3_VERDICT_DENY) return false;
+  if (may_caller(m, action, m->key) == POLICY_DENY) return false;
   if (!m->settings || may_action(m, action, m->key)) return true;
-  return is_of_object(action) && acl_allows(m, "s3:PutObject") && !may_denied(m, action);
+  return may_is_of_object(action) && may_acl_allows(m, "s3:PutObject") && !may_denied(m, action);
 }
 
 /* Clients read the action from these words: Terraform then sets a new bucket's tags another way. */
-static enum s3_error refuse_action(struct s3_op *op, const char *action) {
+static enum s3_error refuse_action(const struct s3_may *m, const char *action) {
+  struct s3_op *op = m->op;
+  may_note(m, action);
   STAT_ADD(op->s3->stats.unauthorized, 1);
   return s3_refuse(op, S3E_ACCESS_DENIED,
                    "The caller is not authorized to perform: %s on this resource.", action);
@@ -383,8 +189,8 @@ static enum s3_error authorize_more(struct s3_op *op, const char *const *needed,
   may_collect(&m, slice_of(stored->data, stored->len));
   enum s3_error refused = m.values.err < 0 ? s3_op_error(op, m.values.err, true) : S3E_NONE;
   for (unsigned i = 0; i < count && !refused; i++)
-    if (!may_bring(&m, needed[i])) refused = refuse_action(op, needed[i]);
-  if (!refused && undenied && may_denied(&m, undenied)) refused = refuse_action(op, undenied);
+    if (!may_bring(&m, needed[i])) refused = refuse_action(&m, needed[i]);
+  if (!refused && undenied && may_denied(&m, undenied)) refused = refuse_action(&m, undenied);
   s3_values_free(&m.values);
   return refused;
 }
@@ -403,6 +209,24 @@ bool s3_may_see(struct s3_op *op, const struct row *row, const char *action) {
   struct s3_may m = may_of_target(op);
   may_learn(&m, row);
   bool may = m.values.err == 0 && may_action(&m, s3_action_for_version(op, action), op->key);
+  s3_values_free(&m.values);
+  return may;
+}
+
+bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
+  static const char *const listing[] = {"s3:ListBucket", "s3:GetBucketLocation"};
+  const struct s3_identity *i = op->identity;
+  const bool by_list = i->policy.kind == KEY_POLICY_BUCKETS;
+  if (!by_list && s3_identity_owns(i, bucket)) return true;
+  if (!by_list && i->principal->grant_count == 0) return false;
+  struct s3_may m = {.op = op, .bucket = *bucket, .any_listing = true};
+  bool may = false;
+  may_collect(&m, no_tags);
+  for (size_t n = 0; n < ARRAY_LEN(listing) && !may; n++)
+    may = may_caller(&m, listing[n], m.key) == POLICY_ALLOW;
+  m.bucket.name[0] = 0;
+  may = may || (!by_list && may_caller(&m, "s3:ListAllMyBuckets", m.key) == POLICY_ALLOW);
+  may = may && m.values.err == 0;
   s3_values_free(&m.values);
   return may;
 }
@@ -436,6 +260,11 @@ static void authorize_done(void *arg, int err) {
   op->authorize.next(op);
 }
 
+static void authorize_refuse(struct s3_op *op, const char *reason) {
+  s3_op_note_reason(op, reason);
+  authorize_done(op, ERR_REFUSED);
+}
+
 /* The client names the owner that it expects, lest it writes to a stranger's bucket. */
 static bool is_expected_owner(const struct s3_op *op) {
   struct slice expected = http_header_find(op->req, "x-amz-expected-bucket-owner");
@@ -450,26 +279,27 @@ static void authorize_in_bucket(struct s3_op *op) {
   if (s3_version_asked(op, &version, &named) > 0) named = false;
   op->refusal = NULL;
   if (!is_expected_owner(op))
-    authorize_done(op, ERR_REFUSED);
+    authorize_refuse(op, "the bucket has another owner than x-amz-expected-bucket-owner names");
   else if (action)
-    may_start((struct s3_may){.op = op,
-                              .bucket = op->bucket,
-                              .key = op->key,
-                              .action = action,
-                              .is_target = true,
-                              .cb = authorize_done,
-                              .arg = op},
+    may_start(&(struct s3_may){.op = op,
+                               .bucket = op->bucket,
+                               .key = op->key,
+                               .action = action,
+                               .is_target = true,
+                               .cb = authorize_done,
+                               .arg = op},
               named ? &version : NULL);
+  else if (!op->identity && !op->settings->policy)
+    authorize_refuse(op, "the request has no key, and the bucket has no policy");
   else
-    authorize_done(op, asks_anonymous(op) && !op->settings->policy ? ERR_REFUSED : 0);
+    authorize_done(op, 0);
 }
 
-/* Without a bucket only the access key has a say. */
 static bool authorize_bare(struct s3_op *op) {
-  if (asks_anonymous(op)) return false;
   struct s3_may m = may_of_target(op);
   may_collect(&m, no_tags);
-  bool may = m.values.err == 0 && key_verdict(&m, op->route->action, m.key) != S3_VERDICT_DENY;
+  bool may = m.values.err == 0 && may_without_bucket(&m, op->route->action);
+  if (!may) may_note(&m, op->route->action);
   s3_values_free(&m.values);
   return may;
 }
@@ -485,7 +315,7 @@ static void authorize_decide(struct s3_op *op, struct slice body) {
  * largest of those operations, and the handler applies its own afterwards. */
 static void authorize_begin(struct s3_op *op) {
   if (op->settings && op->settings->cors) (void)s3_cors_answer(op->settings->cors, op->req, false);
-  if (s3_values_need_body(op, keys_used(op, op->settings)))
+  if (s3_values_need_body(op, may_keys_used(op, op->settings)))
     s3_body_read(op, S3_TAGS_XML_BYTES_MAX, authorize_decide);
   else
     authorize_decide(op, (struct slice){NULL, 0});

@@ -1,6 +1,6 @@
 /* authorize.h: decides whether the caller may do what it asks.
  *
- *   explicit deny (bucket policy, key) > allow (bucket policy, key) > owner > ACL > no
+ * may.h has the order in which policies, ownership and ACLs count.
  *
  * A handler that touches more than the request's own resource, such as the source of a copy or each
  * key of a DeleteObjects, asks for that here. Source: AWS IAM user guide, "Policy evaluation
@@ -27,6 +27,9 @@ void s3_may_unless_denied(struct s3_op *op, const struct bucket_info *bucket, st
                           void (*cb)(void *arg, int err), void *arg);
 /* Returns whether an answer about the request's own object, `row`, may show what `action` reads. */
 bool s3_may_see(struct s3_op *op, const struct row *row, const char *action);
+/* Returns whether ListBuckets shows this bucket: the caller owns it, or its key or a named policy
+ * lets it list this one or all. The caller is not anonymous. */
+bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket);
 
 /* Authorizes the request for its route's action and those of actions.h, after the bucket was looked
  * up. Calls `next`, now or later, or answers with the error. */

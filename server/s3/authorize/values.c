@@ -1,4 +1,4 @@
-/* values.c: see values.h. Each from_ function is a source in the table POLICY_KEYS. */
+/* values.c: see values.h. Each from_ function is a source in the table POLICY_S3_KEYS. */
 #include "server/s3/authorize/values.h"
 
 #include <errno.h>
@@ -20,34 +20,6 @@ struct lookup {
   const struct s3_subject *subject;
   struct s3_values *out;
 };
-
-/* Key, suffix and value share one allocation, which starts at the key. */
-static void values_append(struct s3_values *v, struct slice key, struct slice suffix,
-                          struct slice value) {
-  struct policy_value *items = realloc(v->items, (v->count + 1) * sizeof *items);
-  size_t key_len = key.len + suffix.len;
-  uint8_t *text = items ? malloc(key_len + value.len) : NULL;
-  if (items) v->items = items;
-  if (!text) {
-    v->err = ERR_SLOW_DOWN;
-    return;
-  }
-  memcpy(text, key.data, key.len);
-  if (suffix.len) memcpy(text + key.len, suffix.data, suffix.len);
-  if (value.len) memcpy(text + key_len, value.data, value.len);
-  items[v->count++] =
-      (struct policy_value){slice_of(text, key_len), slice_of(text + key_len, value.len)};
-}
-
-void s3_values_add(struct s3_values *v, const char *key, struct slice value) {
-  if (value.data) values_append(v, slice_str(key), SLICE_LIT(""), value);
-}
-
-void s3_values_free(struct s3_values *v) {
-  for (unsigned i = 0; i < v->count; i++) free((void *)(uintptr_t)v->items[i].key.data);
-  free(v->items);
-  *v = (struct s3_values){NULL};
-}
 
 static void give(const struct lookup *l, struct slice value) {
   s3_values_add(l->out, l->key, value);
@@ -83,48 +55,6 @@ struct slice s3_header_or_field(const struct s3_op *op, const char *name) {
     if (slice_eq(op->authorize.fields[i].name, slice_str(field)))
       return op->authorize.fields[i].value;
   return (struct slice){NULL, 0};
-}
-
-/* ---- the connection and the client ---- */
-
-/* The date operators also read seconds since 1970. */
-static void from_clock(const struct lookup *l) {
-  give_number(l, now_ms(l) / 1000);
-}
-
-static void from_address(const struct lookup *l) {
-  char text[IP_TEXT_BYTES];
-  if (ip_is_known(&l->op->req->origin.ip)) give_text(l, ip_format(&l->op->req->origin.ip, text));
-}
-
-static void from_transport(const struct lookup *l) {
-  give_text(l, l->op->req->origin.secure ? "true" : "false");
-}
-
-/* Plain HTTP has no TLS version, as on S3. A version that a proxy does not report counts as older
- * than any minimum that a policy demands. */
-static void from_tls_version(const struct lookup *l) {
-  const struct http_origin *origin = &l->op->req->origin;
-  char text[8];
-  snprintf(text, sizeof text, "%d.%d", origin->tls_version / 10, origin->tls_version % 10);
-  if (origin->secure) give_text(l, text);
-}
-
-static void from_principal_type(const struct lookup *l) {
-  give_text(l, l->op->identity ? "User" : "Anonymous");
-}
-
-static void from_user_name(const struct lookup *l) {
-  if (l->op->identity && l->op->identity->name[0]) give_text(l, l->op->identity->name);
-}
-
-/* Every user is an account, and the canonical id names both. */
-static void from_user_id(const struct lookup *l) {
-  if (l->op->identity) give_text(l, l->op->identity->canonical_id);
-}
-
-static void from_signed_constant(const struct lookup *l) {
-  if (l->op->identity) give_text(l, l->argument);
 }
 
 /* ---- the signature ---- */
@@ -168,10 +98,6 @@ static void from_signature_age(const struct lookup *l) {
 
 /* ---- the operation and its target ---- */
 
-static void from_http_header(const struct lookup *l) {
-  give(l, http_header_find(l->op->req, l->argument));
-}
-
 static void from_header(const struct lookup *l) {
   give(l, s3_header_or_field(l->op, l->argument));
 }
@@ -193,7 +119,8 @@ static void from_version(const struct lookup *l) {
 
 static void from_bucket_owner(const struct lookup *l) {
   if (!l->subject->bucket->owner[0]) {
-    from_user_id(l); /* CreateBucket and ListBuckets act on the client's own account. */
+    s3_values_add(l->out, l->key,
+                  slice_str(l->op->identity ? l->op->identity->principal->canonical_id : NULL));
     return;
   }
   give_text(l, l->subject->bucket->owner);
@@ -290,7 +217,7 @@ static void give_tags(const struct lookup *l, const struct s3_tags *tags) {
   struct slice key = slice_str(l->key);
   for (unsigned i = 0; i < tags->count; i++) {
     if (key.data[key.len - 1] == '/')
-      values_append(l->out, key, tags->tags[i].key, tags->tags[i].value);
+      s3_values_append(l->out, key, tags->tags[i].key, tags->tags[i].value);
     else
       give(l, tags->tags[i].key);
   }
@@ -347,7 +274,11 @@ static void from_new_bucket(const struct lookup *l) {
 static const struct {
   const char *key, *argument;
   void (*from)(const struct lookup *l);
-} sources[] = {POLICY_KEYS(SOURCE_ROW)};
+} sources[] = {POLICY_S3_KEYS(SOURCE_ROW)};
+
+/* In a set of keys, those of the caller come first. */
+#define ONE_ROW(name, source, argument, traits) 1,
+#define CALLER_ROWS sizeof((char[]){POLICY_CALLER_KEYS(ONE_ROW)})
 
 /* The sources that read the body, and the operation in which they do. */
 static const struct {
@@ -358,7 +289,7 @@ static const struct {
                     {from_request_tags, "PutObjectTagging"}, {from_new_bucket, "CreateBucket"}};
 
 bool s3_values_need_body(const struct s3_op *op, uint64_t keys) {
-  for (; keys; keys &= keys - 1)
+  for (keys >>= CALLER_ROWS; keys; keys &= keys - 1)
     for (size_t i = 0; i < ARRAY_LEN(body_readers); i++)
       if (body_readers[i].from == sources[__builtin_ctzll(keys)].from &&
           s3_operation_is(op, body_readers[i].operation))
@@ -368,8 +299,13 @@ bool s3_values_need_body(const struct s3_op *op, uint64_t keys) {
 
 void s3_values_collect(struct s3_values *v, const struct s3_subject *s, uint64_t keys) {
   s3_values_free(v);
-  for (; keys; keys &= keys - 1) {
+  if (!keys) return;
+  s3_values_of_caller(v, keys, s->op->identity, s->op->req, env_wall_ms(s->op->s3->objects->env));
+  for (keys >>= CALLER_ROWS; keys; keys &= keys - 1) {
     int row = __builtin_ctzll(keys);
+    bool is_stored =
+        sources[row].from == from_existing_tags || sources[row].from == from_bucket_owner;
+    if (!s->op->req && !is_stored) continue;
     sources[row].from(&(struct lookup){sources[row].key, sources[row].argument, s->op, s, v});
   }
 }

@@ -1,4 +1,4 @@
-/* values.h: the values that a request gives to the condition keys of access/policy_keys.h.
+/* values.h: the values that a request gives to the condition keys of policy/policy_keys.h.
  *
  * A value comes from the place where the operation's handler reads it: a header, a form's field or
  * the body. A client thus cannot satisfy a policy with a header that it contradicts in the body.
@@ -6,7 +6,7 @@
 #ifndef KOFN_SERVER_S3_AUTHORIZE_VALUES_H
 #define KOFN_SERVER_S3_AUTHORIZE_VALUES_H
 
-#include "server/policy/policy.h"
+#include "server/identity/values.h"
 #include "server/s3/request/op.h"
 
 /* What one decision is about. For the source of a copy and for each key of DeleteObjects, this
@@ -20,18 +20,9 @@ struct s3_subject {
   struct slice copied_tags;             /* the tags that a copy takes from its source */
 };
 
-/* A zeroed struct is empty. It owns copies of all keys and values. */
-struct s3_values {
-  struct policy_value *items;
-  unsigned count;
-  int err; /* If negative, a value is missing and the caller must not allow the request. */
-};
-
-/* Replaces the contents of `v` with the values of `keys`, a set from policy_keys_used. */
+/* Replaces the contents of `v` with the values of `keys`, a set from policy_keys_used. An op
+ * without a request gives only what the caller, the bucket and the object tell. */
 void s3_values_collect(struct s3_values *v, const struct s3_subject *s, uint64_t keys);
-/* Adds one value, unless value.data is NULL. */
-void s3_values_add(struct s3_values *v, const char *key, struct slice value);
-void s3_values_free(struct s3_values *v);
 /* Tells whether the op's body must be read (s3_body_read) before `keys` are collected. */
 bool s3_values_need_body(const struct s3_op *op, uint64_t keys);
 

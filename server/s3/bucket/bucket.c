@@ -50,8 +50,8 @@ static void bucket_put_again(struct s3_op *op) {
 }
 
 static bool bucket_is_callers(const struct s3_op *op, const struct bucket_info *info) {
-  return strcmp(info->owner, op->identity->canonical_id) == 0 ||
-         strcmp(info->owner, op->identity->name) == 0;
+  return strcmp(info->owner, op->identity->principal->canonical_id) == 0 ||
+         strcmp(info->owner, op->identity->principal->name) == 0;
 }
 
 static void bucket_put_done(void *arg, int err, const struct bucket_info *info) {
@@ -193,7 +193,7 @@ static void bucket_put_body(struct s3_op *op, struct slice body) {
   }
   put->elsewhere = s3_region_elsewhere(op, location);
   const struct s3_new_bucket wanted = {.name = slice_str(op->bucket_name),
-                                       .owner = slice_str(op->identity->canonical_id),
+                                       .owner = slice_str(op->identity->principal->canonical_id),
                                        .pool = (unsigned)pool,
                                        .lock = put->lock,
                                        .location = location,

@@ -1,6 +1,7 @@
 /* list_buckets.c: ListBuckets. */
 #include <stdlib.h>
 
+#include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/bucket/region.h"
 #include "server/s3/request/answer.h"
@@ -20,18 +21,10 @@ struct service_list {
   char after[S3_BUCKET_NAME_MAX + 1]; /* what was read so far */
 };
 
-/* Root sees every bucket; a key that is for certain buckets also those of others. */
-static bool service_may_see(const struct s3_op *op, const struct bucket_info *bucket) {
-  if (op->identity->json) return s3_identity_owns(op->identity, bucket);
-  enum s3_verdict v = s3_identity_verdict(op->identity, "s3:ListBucket", bucket->name);
-  if (v != S3_VERDICT_NONE) return v == S3_VERDICT_ALLOW;
-  return s3_identity_owns(op->identity, bucket);
-}
-
-static bool service_shows(const struct s3_op *op, const struct bucket_info *bucket) {
+static bool service_shows(struct s3_op *op, const struct bucket_info *bucket) {
   const struct service_list *l = op->state;
   if (l->region.len > 0 && !slice_eq(l->region, s3_region_of(op, bucket))) return false;
-  return service_may_see(op, bucket);
+  return s3_may_know_bucket(op, bucket);
 }
 
 static void service_list_answer(struct s3_op *op, bool truncated) {
@@ -118,9 +111,9 @@ void s3_service_list(struct s3_op *op) {
   l->out.max = S3_ANSWER_BYTES_MAX;
   xml_prolog(&l->out);
   xml_open(&l->out, "ListAllMyBucketsResult", XML_S3_NAMESPACE);
-  s3_owner_write(&l->out, op, "Owner", op->identity->canonical_id);
+  s3_owner_write(&l->out, op, "Owner", op->identity->principal->canonical_id);
   xml_open(&l->out, "Buckets", NULL);
-  bool sees_all = op->identity->is_root && region.len == 0;
+  bool sees_all = op->identity->principal->is_root && region.len == 0;
   bucket_list(op->s3->objects, token, prefix,
               sees_all ? MIN(limit + 1, S3_LIST_KEYS_MAX) : S3_LIST_KEYS_MAX, service_list_page,
               op);

@@ -50,7 +50,7 @@ static bool is_canonical_id(struct slice id) {
  * exists, because an unknown one grants nothing. */
 static enum s3_error grantee_find(struct s3_op *op, enum grantee kind, struct slice value,
                                   struct slice *ret_to) {
-  const struct s3_identity *who = NULL;
+  const struct principal *who = NULL;
   if (kind == GRANTEE_EMAIL) {
     if (op->s3->users) who = users_configured_email(op->s3->users, value);
     if (!who) return S3E_UNRESOLVABLE_EMAIL;
@@ -261,7 +261,7 @@ enum s3_error s3_acl_attach(struct s3_op *op, struct slice acl) {
     op->write.attrs[op->write.attr_count++] = (struct attr){SLICE_LIT(S3_ACL_ATTR), acl};
   if (foreign)
     op->write.attrs[op->write.attr_count++] =
-        (struct attr){SLICE_LIT(S3_OWNER_ATTR), slice_str(op->identity->canonical_id)};
+        (struct attr){SLICE_LIT(S3_OWNER_ATTR), slice_str(op->identity->principal->canonical_id)};
   return S3E_NONE;
 }
 

@@ -104,7 +104,7 @@ static void announce_stamped(void *arg, int err, const struct id128 *sequencer) 
                            .address = NO_CLIENT_ADDRESS,
                            .request_id = request_id};
   if (c->op) {
-    event.principal = c->op->identity ? c->op->identity->name : "kofn:anonymous";
+    event.principal = c->op->identity ? c->op->identity->principal->name : "kofn:anonymous";
     const struct ip *ip = &c->op->req->origin.ip;
     event.address = ip_is_known(ip) ? ip_format(ip, address) : UNKNOWN_ADDRESS;
     event.request_id = c->op->req->id;

@@ -64,7 +64,7 @@ static void entry_request(struct entry *e) {
   word(e, "bucket", e->subject ? e->subject->bucket->name : op->bucket_name);
   s3_log_time(e->line, "time", env_wall_ms(e->s3->objects->env) - e->total_ms);
   word(e, "remote_ip", ip_format(&req->origin.ip, ip));
-  word(e, "requester", op->log.signed_in && op->identity ? op->identity->name : NULL);
+  word(e, "requester", op->log.signed_in && op->identity ? op->identity->principal->name : NULL);
   word(e, "request_id", req->id);
   if (e->subject) {
     word(e, "operation", e->subject->operation);

@@ -35,7 +35,7 @@ static void line_begin(struct request_line *l, enum log_level level, const char 
   line_add(l, "operation", slice_str(o->op->route ? o->op->route->name : NULL));
   line_add(l, "status", slice_str(l->status));
   line_add(l, "code", slice_str(o->error_code));
-  line_add(l, "user", slice_str(signer ? signer->name : NULL));
+  line_add(l, "user", slice_str(signer ? signer->principal->name : NULL));
   line_add(l, "access_key", slice_str(signer ? signer->access_key : NULL));
   line_add(l, "from", slice_str(ip_format(&o->req->origin.ip, l->ip)));
   line_add(l, "bucket", slice_str(o->op->bucket_name));

@@ -24,6 +24,7 @@ static void op_free(struct s3_op *op) {
   free(op->auth.unnamed_bytes);
   explicit_bzero(&op->auth, sizeof op->auth); /* a password, or a key made of one */
   explicit_bzero(&op->sse, sizeof op->sse);
+  free(op->log.reason);
   free(op->state);
   free(op);
 }
@@ -73,11 +74,18 @@ void s3_answer_xml(struct s3_op *op, struct byte_writer *w) {
   byte_writer_free(w);
 }
 
+void s3_op_note_reason(struct s3_op *op, const char *reason) {
+  free(op->log.reason);
+  op->log.reason = strdup(reason);
+}
+
 void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, struct slice more) {
   if (e == S3E_NO_SUCH_KEY && op->authorize.hide_missing) {
     e = S3E_ACCESS_DENIED;
     words = s3_error_message(e);
+    s3_op_note_reason(op, "the object does not exist, and the caller may not do s3:ListBucket");
   }
+  if (e != S3E_ACCESS_DENIED) free(TAKE(op->log.reason));
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   int status = s3_error_status(e);
   op->log.error_code = s3_error_code(e);

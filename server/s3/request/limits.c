@@ -25,7 +25,7 @@ bool s3_limits_admit_address(struct s3_op *op) {
 
 bool s3_limits_admit_user(struct s3_op *op) {
   if (!op->identity || op->s3->config->server.anonymous) return true;
-  struct throttle_client client = {.name = op->identity->name};
+  struct throttle_client client = {.name = op->identity->principal->name};
   return throttle_enter(op->s3->throttle, THROTTLE_USER_REQUESTS, client, &op->user_ticket) ||
          slow_down(op, THROTTLE_USER_REQUESTS);
 }

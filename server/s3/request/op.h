@@ -72,6 +72,7 @@ struct s3_op_log {
   bool signed_in;             /* `identity` is proven, and not only claimed */
   enum s3_scheme form_scheme; /* how a form's policy is signed */
   const char *error_code;
+  char *reason; /* why it was denied, if the error's message does not tell; the op frees it */
   bool has_size;
   uint64_t size;                /* of the object or part */
   struct s3_log_subject source; /* of a copy, if `settings` is set; the op holds that reference */

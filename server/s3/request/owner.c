@@ -3,14 +3,14 @@
 
 #include "server/s3/request/op.h"
 
-static const struct s3_identity *owner_known(const struct s3_op *op, const char *owner) {
-  const struct s3_identity *i = op->identity;
+static const struct principal *owner_known(const struct s3_op *op, const char *owner) {
+  const struct principal *i = op->identity ? op->identity->principal : NULL;
   if (i && strcmp(i->canonical_id, owner) == 0) return i;
   return op->s3->users ? users_configured(op->s3->users, owner) : NULL;
 }
 
 void s3_owner_fields(struct byte_writer *w, const struct s3_op *op, const char *owner) {
-  const struct s3_identity *who = owner_known(op, owner);
+  const struct principal *who = owner_known(op, owner);
   xml_text(w, "ID", slice_str(owner));
   xml_text(w, "DisplayName", slice_str(who ? who->display_name : owner));
 }

@@ -130,7 +130,8 @@ static enum s3_error create_note(struct s3_op *op, const struct s3_upload *u) {
   const struct attr notes[] = {
       {SLICE_LIT(UPLOAD_ALGORITHM), slice_str(checksum_name(u->sum.kind))},
       {SLICE_LIT(UPLOAD_TYPE), slice_str(s3_upload_sum_type(&u->sum))},
-      {SLICE_LIT(UPLOAD_INITIATOR), slice_str(op->identity ? op->identity->canonical_id : "")}};
+      {SLICE_LIT(UPLOAD_INITIATOR),
+       slice_str(op->identity ? op->identity->principal->canonical_id : "")}};
   if (op->write.attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   for (size_t i = u->sum.on ? 0 : 2; i < ARRAY_LEN(notes); i++)
     op->write.attrs[op->write.attr_count++] = notes[i];

@@ -17,7 +17,8 @@ from wire import Wire, head, running
 ADMIN_C = SOURCE / "server/admin/admin.c"
 ROUTES = set(re.findall(r'\{HTTP_M_(\w+), "([^"]+)"', ADMIN_C.read_text()))
 MONITOR = {("GET", "/health/live"), ("GET", "/health/ready"), ("GET", "/metrics")}
-PRIVATE = ("/users", "/keys", "/support", "/destroyed")
+PRIVATE = ("/users", "/keys", "/support", "/destroyed", "/groups", "/policies", "/explain")
+ANY_KEY = MONITOR | {("GET", "/admin/v1/me")}
 READS = {(method, path) for method, path in ROUTES if method == "GET" and not path.endswith(PRIVATE)}
 FAR = b"PROXY TCP4 192.0.2.7 127.0.0.1 4000 9002\r\n"
 PROXIES = "trusted_proxies: [127.0.0.1]\n"
@@ -56,9 +57,11 @@ def test_routes(c):
     assert admitted(c, root_key(c, "readonly")) == READS
     assert admitted(c) == admitted(c, root, tls=False) == MONITOR
     for line in (basic(c.access_key, "wrong"), basic(c.access_key, ""), basic("", ""), basic("k" * 300, "s"),
-                 basic(*c.key_of("bob")), root_key(c, "photos=readwrite"), "Authorization: Basic !",
-                 "Authorization: AWS4-HMAC-SHA256 x", "X-Forwarded-For: 127.0.0.1"):
+                 "Authorization: Basic !", "Authorization: AWS4-HMAC-SHA256 x", "X-Forwarded-For: 127.0.0.1"):
         assert admitted(c, line) == MONITOR, line
+    everything = '{"Statement": {"Effect": "Allow", "Action": "*", "Resource": "*"}}'
+    for line in (basic(*c.key_of("bob")), root_key(c, "photos=readwrite"), root_key(c, everything)):
+        assert admitted(c, line) == ANY_KEY, line
     assert ("POST", "/admin/v1/keys") not in admitted(c, root, "Origin: https://page.test")
     file = c.hosts[0].config.read_bytes() + b"#" * 100_000
     assert send(c, head("POST", "/admin/v1/cluster/plan", root, f"Content-Length: {len(file)}") + file) == 200
@@ -110,7 +113,7 @@ def test_metrics_auth():
         assert [send(c, head("GET", "/metrics", basic(c.access_key, "wrong"))) for _ in range(3)] == [401, 401, 503]
         assert [send(c, head("GET", "/metrics", basic(f"GUESS{i}", "x"))) for i in range(3)] == [401, 401, 503]
         assert send(c, head("GET", "/metrics", basic(c.key_of("bob")[0], "wrong"))) == 503  # as an unknown key
-        assert admitted(c, bob) == MONITOR
+        assert admitted(c, bob) == ANY_KEY
 
 
 def test_without_tls():

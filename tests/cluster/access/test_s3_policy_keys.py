@@ -204,6 +204,7 @@ def test_new_buckets(c):
 def test_whole_table(c):
     """The checks above cover every row of the table, and other keys are refused"""
     rows = set(re.findall(r'"((?:aws|s3):[^"]+)"', TABLE.read_text())) | {f"s3:{n}" for n in HEADER_KEYS}
+    rows.remove("aws:groups")  # test_policies.py has users with groups.
     assert rows == tested, rows ^ tested
     for key in ("s3:DataAccessPointArn", "s3:BucketTag/a", "s3:if-matches"):
         expect(c.request("PUT", "/keys?policy", policy("Null", key, True, Principal="*")), 400, "MalformedPolicy")

@@ -17,9 +17,11 @@ static bool is_get_of(const struct admin_route *r, const char *const *paths) {
 static void expect(const struct admin_route *r, bool monitors, bool inspects) {
   static struct config plain, with_tls = {.server.tls_count = 1},
                               with_auth = {.server.metrics_auth = true};
-  static struct s3_identity user = {.policy.kind = KEY_POLICY_READWRITE},
-                            reader = {.is_root = true, .policy.kind = KEY_POLICY_READONLY},
-                            root = {.is_root = true, .policy.kind = KEY_POLICY_READWRITE};
+  static struct principal anna = {.name = "anna"}, boss = {.name = "root", .is_root = true};
+  static struct s3_identity user_key = {.principal = &anna}, root_key = {.principal = &boss},
+                            reader_key = {.principal = &boss, .policy.kind = KEY_POLICY_READONLY};
+  const struct operator_asks user = {&user_key}, reader = {&reader_key}, root = {&root_key};
+  const bool any_key = monitors || r->run_keyed; /* The directory judges for itself. */
   /* Behind a proxy, the user of a local connection is not known. */
   static struct http_request far, near = {.origin = {.local = true, .proxied = true}};
   const bool opened = monitors || inspects;
@@ -27,9 +29,10 @@ static void expect(const struct admin_route *r, bool monitors, bool inspects) {
   cr_assert_eq(admin_route_is_open(r, &with_tls, &far), monitors, "%s", r->path);
   cr_assert_not(admin_route_is_open(r, &with_auth, &far), "%s", r->path);
   cr_assert_eq(admin_route_is_open(r, &with_auth, &near), opened, "%s", r->path);
-  cr_assert_eq(admin_route_takes_key(r, &user), monitors, "%s", r->path);
-  cr_assert_eq(admin_route_takes_key(r, &reader), opened && r->method == HTTP_M_GET, "%s", r->path);
-  cr_assert(admin_route_takes_key(r, &root), "%s", r->path);
+  cr_assert_eq(admin_route_takes_key(r, &user, NULL), any_key, "%s", r->path);
+  cr_assert_eq(admin_route_takes_key(r, &reader, NULL),
+               any_key || (opened && r->method == HTTP_M_GET), "%s", r->path);
+  cr_assert(admin_route_takes_key(r, &root, NULL), "%s", r->path);
 }
 
 Test(admin_routes, a_new_row_is_closed) {

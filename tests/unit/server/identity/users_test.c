@@ -49,10 +49,13 @@ Test(key_policy, words_that_are_one_and_words_that_are_none) {
   cr_assert_lt(policy(name), 0, "a name of 64 bytes");
 }
 
-static enum s3_verdict verdict(const char *words, const char *action, const char *bucket) {
-  struct s3_identity i = {.refs = 1};
+static struct principal bare = {.refs = 1};
+
+static enum policy_verdict verdict(const char *words, const char *action, const char *bucket) {
+  struct s3_identity i = {.refs = 1, .principal = &bare};
+  struct reason why;
   cr_assert_eq(key_policy_parse(words, &i.policy), 0);
-  return s3_identity_verdict(&i, action, bucket);
+  return s3_identity_judge(&i, &(struct policy_request){.action = slice_str(action)}, bucket, &why);
 }
 
 Test(key_policy, what_each_lets_its_user_do) {
@@ -62,20 +65,20 @@ Test(key_policy, what_each_lets_its_user_do) {
                                        "s3:CreateBucket",    "s3:AbortMultipartUpload",
                                        "s3:PutBucketPolicy", "s3:DeleteBucket"};
   for (size_t i = 0; i < ARRAY_LEN(reads); i++) {
-    cr_assert_eq(verdict("readwrite", reads[i], "b"), S3_VERDICT_NONE);
-    cr_assert_eq(verdict("readonly", reads[i], "b"), S3_VERDICT_NONE);
-    cr_assert_eq(verdict("b=readonly", reads[i], "b"), S3_VERDICT_ALLOW);
-    cr_assert_eq(verdict("b=readwrite", reads[i], "b"), S3_VERDICT_ALLOW);
-    cr_assert_eq(verdict("b=readwrite", reads[i], "bb"), S3_VERDICT_DENY);
-    cr_assert_eq(verdict("bb=readwrite", reads[i], "b"), S3_VERDICT_DENY);
+    cr_assert_eq(verdict("readwrite", reads[i], "b"), POLICY_NOTHING);
+    cr_assert_eq(verdict("readonly", reads[i], "b"), POLICY_NOTHING);
+    cr_assert_eq(verdict("b=readonly", reads[i], "b"), POLICY_ALLOW);
+    cr_assert_eq(verdict("b=readwrite", reads[i], "b"), POLICY_ALLOW);
+    cr_assert_eq(verdict("b=readwrite", reads[i], "bb"), POLICY_DENY);
+    cr_assert_eq(verdict("bb=readwrite", reads[i], "b"), POLICY_DENY);
   }
   for (size_t i = 0; i < ARRAY_LEN(writes); i++) {
-    cr_assert_eq(verdict("readwrite", writes[i], "b"), S3_VERDICT_NONE);
-    cr_assert_eq(verdict("readonly", writes[i], "b"), S3_VERDICT_DENY);
-    cr_assert_eq(verdict("b=readonly", writes[i], "b"), S3_VERDICT_DENY);
-    cr_assert_eq(verdict("a=readonly,b=readwrite", writes[i], "b"), S3_VERDICT_ALLOW);
-    cr_assert_eq(verdict("a=readonly,b=readwrite", writes[i], "a"), S3_VERDICT_DENY);
-    cr_assert_eq(verdict("a=readwrite", writes[i], "b"), S3_VERDICT_DENY);
+    cr_assert_eq(verdict("readwrite", writes[i], "b"), POLICY_NOTHING);
+    cr_assert_eq(verdict("readonly", writes[i], "b"), POLICY_DENY);
+    cr_assert_eq(verdict("b=readonly", writes[i], "b"), POLICY_DENY);
+    cr_assert_eq(verdict("a=readonly,b=readwrite", writes[i], "b"), POLICY_ALLOW);
+    cr_assert_eq(verdict("a=readonly,b=readwrite", writes[i], "a"), POLICY_DENY);
+    cr_assert_eq(verdict("a=readwrite", writes[i], "b"), POLICY_DENY);
   }
 }
 
@@ -83,19 +86,18 @@ Test(key_policy, what_each_lets_its_user_do) {
   "{\"Effect\":\"" effect "\",\"Action\":\"" action "\",\"Resource\":\"" resource "\"" more "}"
 #define POLICY(statements) "{\"Version\":\"2012-10-17\",\"Statement\":[" statements "]}"
 
-static enum s3_verdict json_verdict(const char *text, const char *action, const char *resource,
-                                    const char *address) {
+static enum policy_verdict json_verdict(const char *text, const char *action, const char *resource,
+                                        const char *address) {
   const char *why = NULL;
-  struct s3_identity *i = s3_identity_new();
+  struct s3_identity *i = s3_identity_new(&bare);
   struct policy_value from = {SLICE_LIT("aws:sourceip"), slice_str(address)};
   struct policy_request r = {.action = slice_str(action),
                              .resource = slice_str(resource),
                              .values = &from,
                              .value_count = 1};
-  cr_assert_eq(s3_identity_set_policy(i, text, &why), 0, "%s", why);
-  /* Without the request's details it opens nothing. */
-  cr_assert_eq(s3_identity_verdict(i, action, "b"), S3_VERDICT_DENY);
-  enum s3_verdict v = s3_identity_json_verdict(i, &r);
+  struct reason reason;
+  cr_assert_eq(s3_key_policy_parse(text, &i->policy, &i->json, &why), 0, "%s", why);
+  enum policy_verdict v = s3_identity_judge(i, &r, "b", &reason);
   s3_identity_unref(i);
   return v;
 }
@@ -108,22 +110,19 @@ Test(key_policy, in_json_only_takes_away) {
                             ",\"Condition\":{\"IpAddress\":{\"aws:SourceIp\":\"10.0.0.0/8\"}}"));
   static const struct {
     const char *action, *resource, *address;
-    enum s3_verdict want;
+    enum policy_verdict want;
   } cases[] = {
-      {"s3:GetObject", "arn:aws:s3:::b/k", "127.0.0.1", S3_VERDICT_NONE},
-      {"s3:GetObject", "arn:aws:s3:::b/k", "10.1.2.3", S3_VERDICT_DENY},
-      {"s3:GetObject", "arn:aws:s3:::c/k", "127.0.0.1", S3_VERDICT_DENY},
-      {"s3:PutObject", "arn:aws:s3:::b/in/k", "127.0.0.1", S3_VERDICT_NONE},
-      {"s3:PutObject", "arn:aws:s3:::b/k", "127.0.0.1", S3_VERDICT_DENY},
-      {"s3:ListBucket", "arn:aws:s3:::b", "127.0.0.1", S3_VERDICT_DENY},
+      {"s3:GetObject", "arn:aws:s3:::b/k", "127.0.0.1", POLICY_NOTHING},
+      {"s3:GetObject", "arn:aws:s3:::b/k", "10.1.2.3", POLICY_DENY},
+      {"s3:GetObject", "arn:aws:s3:::c/k", "127.0.0.1", POLICY_DENY},
+      {"s3:PutObject", "arn:aws:s3:::b/in/k", "127.0.0.1", POLICY_NOTHING},
+      {"s3:PutObject", "arn:aws:s3:::b/k", "127.0.0.1", POLICY_DENY},
+      {"s3:ListBucket", "arn:aws:s3:::b", "127.0.0.1", POLICY_DENY},
   };
   for (size_t i = 0; i < ARRAY_LEN(cases); i++)
     cr_assert_eq(json_verdict(policy, cases[i].action, cases[i].resource, cases[i].address),
                  cases[i].want, "%s %s from %s", cases[i].action, cases[i].resource,
                  cases[i].address);
-  struct s3_identity plain = {.refs = 1};
-  struct policy_request r = {.action = SLICE_LIT("s3:GetObject")};
-  cr_assert_eq(s3_identity_json_verdict(&plain, &r), S3_VERDICT_NONE, "a key without one");
 }
 
 Test(key_policy, in_json_that_is_none) {
@@ -137,21 +136,22 @@ Test(key_policy, in_json_that_is_none) {
   };
   for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
     const char *why = NULL;
-    struct s3_identity *one = s3_identity_new();
-    cr_assert_lt(s3_identity_set_policy(one, bad[i], &why), 0, "%s", bad[i]);
+    struct s3_identity *one = s3_identity_new(&bare);
+    cr_assert_lt(s3_key_policy_parse(bad[i], &one->policy, &one->json, &why), 0, "%s", bad[i]);
     cr_assert(why && why[0]);
     s3_identity_unref(one);
   }
 }
 
 Test(s3_identity, whose_a_bucket_is) {
-  struct s3_identity i = {.refs = 1, .name = "anna", .canonical_id = ID64};
+  struct principal anna = {.name = "anna", .canonical_id = ID64};
+  struct s3_identity i = {.principal = &anna};
   struct bucket_info by_id = {.owner = ID64}, by_name = {.owner = "anna"}, other = {.owner = "bob"};
   cr_assert(s3_identity_owns(&i, &by_id));
   cr_assert_not(s3_identity_owns(&i, &by_name));
   cr_assert_not(s3_identity_owns(&i, &other));
   cr_assert_not(s3_identity_owns(NULL, &by_id));
-  i.is_root = true;
+  anna.is_root = true;
   cr_assert(s3_identity_owns(&i, &other));
   char one[65], same[65], two[65];
   s3_canonical_id_of("anna", one);
@@ -235,7 +235,7 @@ Test(users_record, fields_that_may_not_be_so) {
 /* ---- tables ---- */
 
 static struct s3_identity *identity(const char *access_key) {
-  struct s3_identity *i = s3_identity_new();
+  struct s3_identity *i = s3_identity_new(&bare);
   cr_assert(i);
   snprintf(i->access_key, sizeof i->access_key, "%s", access_key);
   return i;
@@ -321,15 +321,15 @@ Test(users, of_the_configuration) {
   cr_assert_eq(users_new(NULL, &s, &u), 0);
   find(u, "KEY2");
   cr_assert_eq(found_err, 0);
-  cr_assert_str_eq(found->name, "anna");
-  cr_assert_str_eq(found->display_name, "Anna A.");
-  cr_assert_str_eq(found->canonical_id, ID64);
+  cr_assert_str_eq(found->principal->name, "anna");
+  cr_assert_str_eq(found->principal->display_name, "Anna A.");
+  cr_assert_str_eq(found->principal->canonical_id, ID64);
   cr_assert_eq(found->policy.kind, KEY_POLICY_READONLY);
-  cr_assert_not(found->is_root);
+  cr_assert_not(found->principal->is_root);
   s3_identity_unref(found);
   find(u, "KEY3");
-  cr_assert(found->is_root);
-  cr_assert_str_eq(found->display_name, "root");
+  cr_assert(found->principal->is_root);
+  cr_assert_str_eq(found->principal->display_name, "root");
   s3_identity_unref(found);
   static const char *const unknown[] = {"KEY", "KEY11", "key1", "", "a:b"};
   for (size_t i = 0; i < ARRAY_LEN(unknown); i++) {

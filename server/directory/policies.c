@@ -1,0 +1,87 @@
+/* policies.c: the directory's handlers for named policies. See job.h. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "server/directory/job.h"
+#include "server/identity/builtin.h"
+
+static void list_one(struct job *j, const char *name, json_t *list) {
+  const int builtin = builtin_policy_find(name);
+  struct policy_record p;
+  const char *text = builtin >= 0 ? builtin_policies[builtin].document : NULL;
+  p.created_ms = 0;
+  if (builtin < 0) {
+    const struct slice stored = job_read(j, POLICY_KEY_PREFIX, name);
+    if (!stored.data) return;
+    if (policy_record_parse(stored, &p) == 0) text = p.document;
+  }
+  json_t *document = text ? json_loads(text, 0, NULL) : NULL;
+  json_t *entry =
+      json_pack("{s:s, s:b, s:o?}", "name", name, "builtin", builtin >= 0, "document", document);
+  if (p.created_ms) json_object_set_new(entry, "created", json_integer((json_int_t)p.created_ms));
+  if (!document) json_object_set_new(entry, "unreadable", json_true());
+  job_append(j, list, entry);
+}
+
+void policies_list(struct job *j) {
+  const char *name = j->r.name;
+  if (!job_needs_to_see(j, "admin:ListUserPolicies", "admin:GetPolicy")) return;
+  if (name && !job_has_link_name(j)) return;
+  const json_t *names = name ? NULL : job_names(j, POLICY_KEY_PREFIX);
+  json_t *list = json_array();
+  if (name) list_one(j, name, list);
+  for (int i = 0; !name && i < BUILTIN_POLICIES; i++) list_one(j, builtin_policies[i].name, list);
+  for (size_t i = 0; i < json_array_size(names); i++)
+    list_one(j, json_string_value(json_array_get(names, i)), list);
+  if (json_array_size(list) == 0) job_refuse(j, 404, "no such policy");
+  job_answer_list(j, "policies", list);
+}
+
+static bool has_own_name(struct job *j) {
+  return job_has_link_name(j) &&
+         (builtin_policy_find(j->r.name) < 0 ||
+          job_refuse(j, 409, "%s is built in and stays as it is; choose another name", j->r.name));
+}
+
+bool job_check_policy(struct job *j, int err, const char *why, const struct policy *parsed) {
+  char flaw[POLICY_FLAW_BYTES];
+  if (err == -ENOMEM) return job_refuse(j, 503, "out of memory");
+  if (err < 0) return job_refuse(j, 400, "policy: %s", why);
+  return !policy_flaw_find(parsed, flaw) || job_refuse(j, 400, "policy: %s", flaw);
+}
+
+static bool take_document(struct job *j, char out[POLICY_BYTES_MAX + 1]) {
+  const size_t len = json_dumpb(j->r.in, out, POLICY_BYTES_MAX, JSON_COMPACT);
+  struct policy *parsed = NULL;
+  const char *why = NULL;
+  if (len > POLICY_BYTES_MAX)
+    return job_refuse(j, 400, "policy: it has %zu bytes without white space, and at most %d fit",
+                      len, POLICY_BYTES_MAX);
+  out[len] = 0;
+  const int err = policy_parse_identity(slice_of(out, len), &parsed, &why);
+  const bool good = job_check_policy(j, err, why, parsed);
+  policy_free(parsed);
+  return good;
+}
+
+void policies_change(struct job *j) {
+  struct policy_record p = {job_new_id(j), env_wall_ms(j->o->env)};
+  if (!job_needs(j, "admin:CreatePolicy") || !has_own_name(j)) return;
+  if (!job_needs_level(j, "named policies")) return;
+  const struct slice text = job_read(j, POLICY_KEY_PREFIX, j->r.name);
+  if (text.data && j->r.verb == DIRECTORY_CREATE)
+    job_refuse(j, 409, "there is one of that name already");
+  else if (text.data && policy_record_parse(text, &p) < 0)
+    job_refuse(j, 409, "the policy cannot be read; remove it and make it anew");
+  if (j->status != 0 || !take_document(j, p.document)) return;
+  policy_record_write(&p, &j->text);
+  job_audit(j, text.data ? "ChangePolicy" : "CreatePolicy", j->r.name, NULL, p.document);
+  job_write(j, POLICY_KEY_PREFIX, j->r.name, text.data ? "changed" : "created", NULL);
+}
+
+void policies_remove(struct job *j) {
+  if (!job_needs(j, "admin:DeletePolicy") || !has_own_name(j)) return;
+  if (!job_read(j, POLICY_KEY_PREFIX, j->r.name).data) job_refuse(j, 404, "no such policy");
+  job_audit(j, "RemovePolicy", j->r.name, NULL, NULL);
+  job_write(j, POLICY_KEY_PREFIX, j->r.name, "removed", NULL);
+}

@@ -1,0 +1,203 @@
+/* may.c: see may.h. */
+#include "server/s3/authorize/may.h"
+
+#include "server/s3/format/tags.h"
+
+#define ARN_S3 "arn:aws:s3:::"
+#define MAY_ARN_BYTES_MAX (sizeof ARN_S3 + S3_BUCKET_NAME_MAX + 1 + OBJECT_KEY_BYTES_MAX)
+
+/* ---- the caller ---- */
+
+static bool asks_as_owner(const struct s3_may *m) {
+  return s3_identity_owns(m->op->identity, &m->bucket);
+}
+
+static struct policy_principal principal_of(const struct s3_identity *i) {
+  if (!i) return (struct policy_principal){.anonymous = true};
+  const struct principal *p = i->principal;
+  /* A provider chooses the names of its people, who must not pass for the user of that name. */
+  return (struct policy_principal){.name = slice_str(p->is_external ? NULL : p->name),
+                                   .canonical_id = slice_str(p->canonical_id),
+                                   .access_key = slice_str(i->access_key)};
+}
+
+/* ---- ACLs ---- */
+
+/* Actions that a grant allows; the other ones are for owners and policies. */
+static const struct {
+  const char *action;
+  bool of_object; /* the object's ACL decides, not the bucket's */
+  unsigned permission;
+} grants[] = {{"s3:GetObject", true, S3_GRANT_READ},
+              {"s3:GetObjectVersion", true, S3_GRANT_READ},
+              {"s3:GetObjectAcl", true, S3_GRANT_READ_ACP},
+              {"s3:GetObjectVersionAcl", true, S3_GRANT_READ_ACP},
+              {"s3:PutObjectAcl", true, S3_GRANT_WRITE_ACP},
+              {"s3:PutObjectVersionAcl", true, S3_GRANT_WRITE_ACP},
+              {"s3:ListBucket", false, S3_GRANT_READ},
+              {"s3:ListBucketVersions", false, S3_GRANT_READ},
+              {"s3:ListBucketMultipartUploads", false, S3_GRANT_READ},
+              {"s3:PutObject", false, S3_GRANT_WRITE},
+              {"s3:DeleteObject", false, S3_GRANT_WRITE},
+              {"s3:AbortMultipartUpload", false, S3_GRANT_WRITE},
+              {"s3:ListMultipartUploadParts", false, S3_GRANT_WRITE},
+              {"s3:GetBucketAcl", false, S3_GRANT_READ_ACP},
+              {"s3:PutBucketAcl", false, S3_GRANT_WRITE_ACP}};
+
+bool may_is_of_object(const char *action) {
+  size_t len = strlen(action);
+  return strncmp(action, "s3:GetObject", strlen("s3:GetObject")) == 0 ||
+         (strstr(action, "Object") && len > 7 &&
+          (strcmp(action + len - 3, "Acl") == 0 || strcmp(action + len - 7, "Tagging") == 0));
+}
+
+enum s3_acls may_acls(const struct s3_may *m) {
+  return s3_acls_in(m->op->s3, m->settings->text[S3_SECTION_OWNERSHIP]);
+}
+
+static unsigned acl_grants(const struct s3_may *m, struct slice acl, bool owner) {
+  const struct s3_identity *i = m->op->identity;
+  struct s3_grants_asker asker = {.canonical_id = i ? i->principal->canonical_id : NULL,
+                                  .owner = owner,
+                                  .bucket_owner = asks_as_owner(m),
+                                  .no_public = m->settings->ignore_acls};
+  return may_acls(m) == S3_ACLS_NONE ? 0 : s3_grants_of(acl, &asker);
+}
+
+bool may_acl_allows(const struct s3_may *m, const char *action) {
+  for (size_t i = 0; i < ARRAY_LEN(grants); i++) {
+    if (strcmp(action, grants[i].action) != 0) continue;
+    struct slice acl = m->settings->text[S3_SECTION_ACL];
+    bool owner = asks_as_owner(m);
+    unsigned granted = grants[i].of_object ? m->object_grants : acl_grants(m, acl, owner);
+    return granted & grants[i].permission;
+  }
+  return false;
+}
+
+/* ---- what conditions see ---- */
+
+uint64_t may_keys_used(const struct s3_op *op, const struct s3_settings *settings) {
+  return policy_keys_used(settings ? settings->policy : NULL) | s3_identity_keys_used(op->identity);
+}
+
+bool may_wants_tags(const struct s3_may *m) {
+  return (m->settings->policy && policy_wants_tags(m->settings->policy)) ||
+         s3_identity_wants_tags(m->op->identity);
+}
+
+void may_collect(struct s3_may *m, struct slice stored_tags) {
+  struct s3_subject subject = {.op = m->op,
+                               .bucket = &m->bucket,
+                               .version = m->named ? &m->version : NULL,
+                               .item_etag = m->item_etag,
+                               .stored_tags = stored_tags,
+                               .copied_tags = m->copied_tags};
+  s3_values_collect(&m->values, &subject, may_keys_used(m->op, m->settings));
+  if (m->given) s3_values_override(&m->values, m->given);
+}
+
+void may_learn(struct s3_may *m, const struct row *row) {
+  struct slice owner = row_attr_find(row, S3_OWNER_ATTR);
+  const struct s3_identity *i = m->op->identity;
+  m->foreign = owner.data && may_acls(m) == S3_ACLS_ALL;
+  m->mine =
+      m->foreign ? i && slice_eq(owner, slice_str(i->principal->canonical_id)) : asks_as_owner(m);
+  m->object_grants = acl_grants(m, row_attr_find(row, S3_ACL_ATTR), m->mine);
+  may_collect(m, row_attr_find(row, S3_TAGS_ATTR));
+}
+
+/* ---- deciding ---- */
+
+/* The owner can always mend a policy that denies all users, and "*" never opens it to others. */
+static bool mends_policy(const char *action) {
+  return strcmp(action, "s3:GetBucketPolicy") == 0 || strcmp(action, "s3:PutBucketPolicy") == 0 ||
+         strcmp(action, "s3:DeleteBucketPolicy") == 0;
+}
+
+/* What policies are asked; the resource stands in `arn`. */
+static struct policy_request may_request(const struct s3_may *m, const char *action,
+                                         struct slice key, uint8_t arn[MAY_ARN_BYTES_MAX]) {
+  struct slice name = slice_str(m->bucket.name);
+  size_t len = strlen(ARN_S3);
+  /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
+  memcpy(arn, ARN_S3, len);
+  if (name.len > 0) memcpy(arn + len, name.data, name.len);
+  len += name.len;
+  if (key.len > 0) {
+    arn[len++] = '/';
+    memcpy(arn + len, key.data, key.len);
+    len += key.len;
+  }
+  return (struct policy_request){.principal = principal_of(m->op->identity),
+                                 .action = slice_str(action),
+                                 .action_row = policy_action_row(slice_str(action)),
+                                 .resource = slice_of(arn, len),
+                                 .values = m->values.items,
+                                 .value_count = m->values.count,
+                                 .by_name = mends_policy(action),
+                                 .any_listing = m->any_listing};
+}
+
+static bool decided(struct s3_may *m, enum reason_source source, bool allowed) {
+  m->why = (struct reason){source, allowed};
+  return allowed;
+}
+
+static enum policy_verdict caller_verdict(struct s3_may *m, const struct policy_request *r) {
+  const struct s3_identity *i = m->op->identity;
+  decided(m, REASON_NO_ALLOW, false);
+  return i ? s3_identity_judge(i, r, m->bucket.name, &m->why) : POLICY_NOTHING;
+}
+
+enum policy_verdict may_caller(struct s3_may *m, const char *action, struct slice key) {
+  uint8_t arn[MAY_ARN_BYTES_MAX];
+  const struct policy_request r = may_request(m, action, key, arn);
+  return caller_verdict(m, &r);
+}
+
+/* `why` keeps an earlier Allow unless the bucket's policy denies. */
+static enum policy_verdict bucket_verdict(struct s3_may *m, const struct policy_request *r) {
+  const struct s3_settings *c = m->settings;
+  unsigned statement = 0;
+  enum policy_verdict verdict = c->policy ? policy_judge(c->policy, r, &statement) : POLICY_NOTHING;
+  if (verdict == POLICY_NOTHING || (verdict == POLICY_ALLOW && m->why.allowed)) return verdict;
+  /* Under RestrictPublicBuckets a public policy admits only the owner. */
+  if (verdict == POLICY_ALLOW && c->restrict_public && policy_is_public(c->policy) &&
+      !asks_as_owner(m)) {
+    decided(m, REASON_PUBLIC_BLOCKED, false);
+    return POLICY_NOTHING;
+  }
+  m->why = (struct reason){REASON_BUCKET_POLICY, verdict == POLICY_ALLOW, c->policy, statement};
+  return verdict;
+}
+
+bool may_action(struct s3_may *m, const char *action, struct slice key) {
+  uint8_t arn[MAY_ARN_BYTES_MAX];
+  const struct policy_request r = may_request(m, action, key, arn);
+  const bool root = m->op->identity && m->op->identity->principal->is_root;
+  const bool owner = m->foreign && may_is_of_object(action) ? m->mine || root : asks_as_owner(m);
+  if (caller_verdict(m, &r) == POLICY_DENY) return false;
+  if (!(owner && r.by_name) && bucket_verdict(m, &r) == POLICY_DENY) return false;
+  if (m->why.allowed) return true;
+  if (owner) return decided(m, root ? REASON_ROOT : REASON_OWNER, true);
+  return may_acl_allows(m, action) && decided(m, REASON_ACL, true);
+}
+
+bool may_without_bucket(struct s3_may *m, const char *action) {
+  if (!m->op->identity) return decided(m, REASON_ANONYMOUS, false);
+  const struct principal *p = m->op->identity->principal;
+  enum policy_verdict verdict = may_caller(m, action, m->key);
+  if (verdict != POLICY_NOTHING) return verdict == POLICY_ALLOW;
+  if (p->needs_policy && strcmp(action, "s3:ListAllMyBuckets") != 0)
+    return decided(m, REASON_NO_POLICY, false);
+  return decided(m, p->is_root ? REASON_ROOT : REASON_ANY_USER, true);
+}
+
+bool may_denied(struct s3_may *m, const char *action) {
+  uint8_t arn[MAY_ARN_BYTES_MAX];
+  const struct s3_identity *i = m->op->identity;
+  const struct policy_request r = may_request(m, action, m->key, arn);
+  return (i && s3_identity_denies(i, &r, &m->why)) ||
+         (m->settings && bucket_verdict(m, &r) == POLICY_DENY);
+}
