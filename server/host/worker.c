@@ -142,7 +142,8 @@ static int worker_open_servers(struct worker *w) {
       .wave_grace_ms = WAVE_GRACE_MS,
       .bucket_grace_ms = BUCKET_CACHE_FRESH_MS + BUCKET_CACHE_FRESH_MS / 4,
       .replace_after_ms = s->cluster.replace_after_ms,
-      .wave_rows = WAVE_ROWS};
+      .wave_rows = WAVE_ROWS,
+      .first_sizes = cluster_first_sizes(w->host->cluster)};
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);

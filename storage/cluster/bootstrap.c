@@ -237,6 +237,12 @@ static bool all_are_empty(const struct boot *b) {
   return true;
 }
 
+static bool all_know_even_table(const struct boot *b) {
+  for (const struct boot_host *h = b->hosts; h < b->hosts + b->c->map->host_count; h++)
+    if (h->peer && peer_host_hello(h->peer)->level_max < LEVEL_HOLDERS) return false;
+  return true;
+}
+
 static void coordinate(struct boot *b, struct id128 id) {
   uint64_t now = uv_now(&b->loop);
   if (id128_is_zero(&id)) {
@@ -247,7 +253,7 @@ static void coordinate(struct boot *b, struct id128 id) {
       return;
     }
     if (getrandom(id.bytes, sizeof id.bytes, 0) != (ssize_t)sizeof id.bytes) return;
-    founding_mark(&id);
+    founding_mark(&id, all_know_even_table(b));
     int err = cluster_record_init(b->c, &id, b->e);
     if (err < 0) {
       boot_finish(b, err);

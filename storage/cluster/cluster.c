@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/cluster_members.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/cluster/knock.h"
@@ -71,7 +72,7 @@ static int format_all(struct cluster *c, const struct id128 *id, struct drive_er
   struct placement *placement = NULL;
   uint8_t *table = NULL;
   size_t table_len = 0;
-  int err = placement_build(c->first, &placement);
+  int err = founding_table(id, c->first, &placement);
   if (err == 0) err = placement_encode(placement, c->map, &table, &table_len);
   placement_free(placement);
   if (err < 0) return error_words(e, err, "cannot build the slot table: %s", err_words(err));
@@ -82,12 +83,26 @@ static int format_all(struct cluster *c, const struct id128 *id, struct drive_er
   return err;
 }
 
+static void note_first_sizes(struct cluster *c) {
+  const struct config *s = c->config;
+  c->founder = true;
+  for (const struct config_host *h = s->hosts; h < s->hosts + s->host_count; h++) {
+    const int host = cluster_map_match_host(c->map, h);
+    for (unsigned i = 0; host >= 0 && i < h->drive_count; i++) {
+      const int d = cluster_map_match_drive(c->map, (unsigned)host, h->drives[i].name);
+      if (d >= 0 && h->drives[i].size_bytes != UINT64_MAX)
+        c->first_sizes[d] = h->drives[i].size_bytes;
+    }
+  }
+}
+
 int cluster_format_own(struct cluster *c, struct drive_error *e) {
   struct state *s = state_lock(c->dir);
   struct id128 id = s->init_id;
   state_unlock(c->dir);
   int err = format_all(c, &id, e);
   if (err < 0) return err;
+  if (founded_even(&id)) note_first_sizes(c);
   s = state_lock(c->dir);
   s->cluster_id = id;
   s->init_id = (struct id128){{0}};
@@ -136,7 +151,7 @@ static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error 
 static bool table_without_index(struct cluster *c, const struct own_drive *o) {
   uint8_t *table = NULL;
   size_t len = 0;
-  if (!c->table && placement_build(c->first, &c->table) < 0) return false;
+  if (!c->table && founding_table(&c->id, c->first, &c->table) < 0) return false;
   if (placement_encode(c->table, c->first, &table, &len) < 0) return false;
   placement_digest(slice_of(table, len), c->table_digest);
   free(table);
@@ -273,7 +288,7 @@ int cluster_first_start(struct cluster *c, const int *stop, struct drive_error *
     if (id128_is_zero(&id)) {
       err = id_random(&id);
       if (err < 0) return error_words(ret_error, err, "no randomness: %s", err_words(err));
-      founding_mark(&id);
+      founding_mark(&id, true);
       err = cluster_record_init(c, &id, ret_error);
     }
     if (err == 0) err = cluster_format_own(c, ret_error);
@@ -345,6 +360,9 @@ bool cluster_ready(const struct cluster *c) {
 }
 const struct placement *cluster_placement(const struct cluster *c) {
   return c->table;
+}
+const uint64_t *cluster_first_sizes(const struct cluster *c) {
+  return c->founder ? c->first_sizes : NULL;
 }
 struct hello_policy *cluster_policy(struct cluster *c) {
   return &c->policy;

@@ -30,6 +30,9 @@ _must_check_ int cluster_first_start(struct cluster *c, const int *stop,
 
 /* Returns the table of the first start. */
 const struct placement *cluster_placement(const struct cluster *c);
+/* Returns the size that the file gives each drive of the map, or 0; but NULL unless this process
+ * has made a first start with the even table. */
+const uint64_t *cluster_first_sizes(const struct cluster *c);
 /* Returns the newest map, which may differ from the file's. Every map lives until cluster_close. */
 const struct cluster_map *cluster_members(const struct cluster *c);
 /* Returns the newest stored layout, held for the caller, with its map. */

@@ -136,6 +136,8 @@ struct cluster {
   uint32_t epoch;
   uint8_t table_digest[SHA256_LEN];
   struct placement *table; /* of the first start */
+  bool founder;            /* see cluster_first_sizes */
+  uint64_t first_sizes[MAP_DRIVES_MAX];
 };
 
 static inline const char *own_path(const struct own_drive *o) {

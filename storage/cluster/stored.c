@@ -7,6 +7,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_members.h"
+#include "storage/cluster/founding.h"
 #include "storage/cluster/layout_file.h"
 #include "storage/cluster/state_dir.h"
 
@@ -71,6 +72,20 @@ static struct cluster_map *if_on_drives(struct cluster_map *map, const struct co
   return found ? map : NULL;
 }
 
+/* Without a drive that tells the cluster's id, this takes the older table. It has the same caps. */
+static int first_table(const struct config *s, const struct cluster_map *map,
+                       struct placement **ret_table) {
+  const struct config_host *self = config_self(s);
+  for (unsigned i = 0; i < self->drive_count; i++) {
+    struct drive_identity id;
+    struct drive_error why;
+    enum drive_state state;
+    if (drive_probe(self->drives[i].path, &state, &id, &why) == 0 && state == DRIVE_FORMATTED)
+      return founding_table(&id.cluster_id, map, ret_table);
+  }
+  return placement_build(map, ret_table);
+}
+
 int stored_layout(const struct config *s, const struct cluster_map *file,
                   struct cluster_map **ret_map, const struct placement **ret_layout) {
   const struct placement *layout = NULL;
@@ -79,7 +94,7 @@ int stored_layout(const struct config *s, const struct cluster_map *file,
   if (!map) map = from_state(s);
   if (!map) map = if_on_drives(cluster_map_as_founded(file, s, file), s);
   if (!map) map = if_on_drives(cluster_map_as_founded(file, s, NULL), s);
-  int err = !map ? ERR_NOT_FOUND : layout ? 0 : placement_build(map, &first);
+  int err = !map ? ERR_NOT_FOUND : layout ? 0 : first_table(s, map, &first);
   if (err < 0) {
     cluster_map_free(map);
     return err;

@@ -309,6 +309,23 @@ int assign_all(const struct cluster_map *map, struct placement *next) {
   return 0;
 }
 
+int assign_first(const struct cluster_map *map, struct placement **ret_table) {
+  struct placement *p = NULL;
+  int err = placement_build(map, &p);
+  if (err == 0) err = assign_all(map, p);
+  if (err < 0) {
+    placement_discard(p);
+    return err;
+  }
+  for (unsigned pool = 0; pool < p->pool_count; pool++) {
+    if (!p->target[pool]) continue;
+    free(p->slots[pool]);
+    p->slots[pool] = TAKE(p->target[pool]);
+  }
+  *ret_table = p;
+  return 0;
+}
+
 /* ---- the slots of one drive ---- */
 
 /* Returns the drive that exceeds the caps least, then one that has the slot still, then the

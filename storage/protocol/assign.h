@@ -15,6 +15,10 @@
  * `next`. A system pool that has yet to change its N is spread after that, by assign_system. */
 _must_check_ int assign_all(const struct cluster_map *map, struct placement *next);
 
+/* Makes the table of a first start: that of placement_build, evened for drives of one size. Hosts
+ * compute it again years later, so its result must never change. */
+_must_check_ int assign_first(const struct cluster_map *map, struct placement **ret_table);
+
 /* Changes the targets so that just the slots of `drive` go to drives of PLACED_IN. It leaves a slot
  * alone if a host would get more than m of its partition, and more than any has now. Returns how
  * many slots it has redirected, or -ENOMEM. */

@@ -2,8 +2,8 @@
  *
  * The first slot table is a pure function of the map. For every partition it ranks the drives by a
  * rendezvous hash of "host id/drive name", with equal weights, and takes N so that no zone and then
- * no host holds more than its fair share. The drives store that table, and only the stored one
- * counts. */
+ * no host holds more than its fair share. assign_first evens the result. The drives store that
+ * table, and only the stored one counts. */
 #ifndef KOFN_STORAGE_PROTOCOL_PLACEMENT_H
 #define KOFN_STORAGE_PROTOCOL_PLACEMENT_H
 

@@ -115,10 +115,10 @@ int main(void) {
                                        {MAP_HOSTS_MAX, MAP_DRIVES_MAX / MAP_HOSTS_MAX}};
   bool good = true;
   printf(
-      "A 4+2 pool. The fullest drive is so many %% above its share: at the first start, after a\n"
+      "A 4+2 pool. The fullest drive is so many %% above its share: by hashing alone, after a\n"
       "plan, and after a plan for mixed sizes. Adding the last host moves so many %% of the\n"
       "data, which is so many %% more than that host takes.\n\n"
-      "| hosts | drives | partitions | first | planned | mixed | moved | more | ms to plan | KiB "
+      "| hosts | drives | partitions | hashed | planned | mixed | moved | more | ms to plan | KiB "
       "of tables | ns "
       "to place a key |\n"
       "| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n");

@@ -4,7 +4,7 @@
 
 #include "storage/maintain/task/task.h"
 
-extern const struct task_type task_rebalance, task_evict;
+extern const struct task_type task_first_plan, task_rebalance, task_evict;
 
 /* Returns whether every drive with a slot in the pool votes. */
 bool pool_votes(const struct runner *r, unsigned pool);

@@ -72,6 +72,9 @@ struct runner_options {
   uint64_t bucket_grace_ms; /* the same for the pause of a bucket, which gateways cache */
   uint64_t wave_rows; /* A wave gives a drive about so many rows, or a sixteenth of the giver's. */
   uint64_t replace_after_ms; /* 0: the slots of an absent drive stay */
+  /* NULL unless this process has founded the cluster. Then it has the bytes that the file gives for
+   * each drive, or 0, and outlives the runner. */
+  const uint64_t *first_sizes;
 };
 
 struct runner {

@@ -40,11 +40,11 @@ def test_growth(c):
 
 
 def test_unchanged(c):
-    """the same file evens the table, from a path, from the host's own configuration or from its status"""
+    """a first start is even, so the same file moves nothing: from a path, from the host's own configuration or from its status"""
     for said in (json.loads(kofn(c, "cluster", "plan", c.hosts[2].config, "--json")),
                  json.loads(kofn(c, "cluster", "plan", "--own", "--json")), plan(c, moves(c)["topology"])):
         assert not said["changes"] and {d["slots_after"] for d in said["drives"]} == {768}, said
-        assert 0 < said["pools"][1]["moves"] < 100, said
+        assert said["moves"] == 0, said
 
 
 def test_environment(c):

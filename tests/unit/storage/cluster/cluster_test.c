@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "storage/protocol/assign.h"
 #include "tests/unit/storage/cluster/cluster_bed.h"
 #include "tests/unit/storage/net/net_bed.h"
 
@@ -87,7 +88,7 @@ Test(cluster, drives_of_one_host_agree_on_the_table_that_was_built) {
   cluster_bed_open(&b, 1, 3, 2, 1);
   form(&b);
   cr_assert_eq(node_open(&b, 0, &n, &e), 0, "%s", e.text);
-  cr_assert_eq(placement_build(n.map, &built), 0);
+  cr_assert_eq(assign_first(n.map, &built), 0);
   const struct placement *stored = cluster_placement(n.cluster);
   for (unsigned p = 0; p < n.map->pool_count; p++) {
     cr_assert_eq(stored->n[p], built->n[p]);

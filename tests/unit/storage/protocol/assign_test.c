@@ -195,3 +195,21 @@ Test(assign, a_host_keeps_its_cap_beyond_65535_slots) {
   for (unsigned d = 0; d <= N; d++)
     cr_assert_leq(counts[d], PARTITIONS_MAX * (N - 1) / (N + 1) + 1);
 }
+
+/* A host that has lost its drives computes this table again, and its peers compare the digest. */
+Test(assign, the_first_table_is_even_and_never_changes) {
+  uint8_t *bytes, digest[SHA256_LEN];
+  char hex[2 * SHA256_LEN + 1];
+  size_t len;
+  begin(12, 4);
+  finish();
+  cr_assert_eq(assign_first(&map, &p), 0);
+  cr_assert_eq(outlook_excess(&map, p, 0), 0);
+  cr_assert_eq(placement_encode(p, &map, &bytes, &len), 0);
+  placement_digest(slice_of(bytes, len), digest);
+  free(bytes);
+  hex_encode(digest, sizeof digest, hex);
+  cr_assert_str_eq(hex, "b061bc9c0163bf13ec71df3e4d08b3810657fd6792d5d276bc726a26989c5e5d");
+  cr_assert_eq(assign_all(&map, p), 0);
+  cr_assert_eq(layout_slots_left(p), 0);
+}
