@@ -6,6 +6,7 @@
 
 #include "config/base/err.h"
 #include "config/cluster_map.h"
+#include "config/machine.h"
 #include "config/schema.h"
 #include "config/url.h"
 
@@ -188,8 +189,11 @@ static int check_cipher_keys(struct raw *raw, const struct config *s) {
 
 static int fill_self(struct raw *raw, struct config *s) {
   struct place p = single_place(raw, SECTION_SERVER, "host");
-  if (!s->server.host && s->host_count == 1) {
-    s->server.host = strdup(s->hosts[0].id);
+  const struct config_host *found = s->server.host       ? NULL
+                                    : s->host_count == 1 ? s->hosts
+                                                         : config_host_of_machine(s);
+  if (found) {
+    s->server.host = strdup(found->id);
     return s->server.host ? 0 : schema_no_memory(raw);
   }
   char known[512] = "";
@@ -202,7 +206,10 @@ static int fill_self(struct raw *raw, struct config *s) {
     }
   }
   if (!s->server.host) {
-    return schema_refuse(raw, &p, "is missing (one of %s; or KOFN_SERVER_HOST)", known);
+    return schema_refuse(raw, &p,
+                         "is missing (one of %s; or KOFN_SERVER_HOST), and this machine's hostname "
+                         "and addresses do not tell",
+                         known);
   }
   return schema_refuse(raw, &p, "\"%s\" is none of the hosts (%s)", s->server.host, known);
 }

@@ -161,7 +161,7 @@ const struct field schema_fields[] = {
      "readwrite", 0, "permissions of the key pair"},
 
     {SECTION_SERVER, "host", FIELD_NAME, IN_CONFIG(server.host), false, 1, NAME_MAX_, NULL, 0,
-     "which of the hosts this is; the only one unless given"},
+     "which of the hosts this is; the one with this machine's address or hostname unless given"},
     {SECTION_SERVER, "s3_listen", FIELD_LISTEN, IN_CONFIG(server.s3_listen), false, 1, 65535,
      "0.0.0.0:9000", 0, "S3; it speaks HTTPS if tls is given and s3_tls_listen is not"},
     {SECTION_SERVER, "s3_tls_listen", FIELD_LISTEN, IN_CONFIG(server.s3_tls_listen), false, 1,
