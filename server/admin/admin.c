@@ -45,6 +45,8 @@ const struct admin_route admin_routes[] = {
      .action = "admin:ImportBucketMetadata"},
     {HTTP_M_DELETE, "/admin/v1/buckets", admin_bucket_remove,
      .action = "admin:ImportBucketMetadata"},
+    {HTTP_M_POST, "/admin/v1/buckets/restore", admin_bucket_restore,
+     .action = "admin:StartBatchJob"},
     {HTTP_M_POST, "/admin/v1/buckets/move", admin_buckets, .action = "admin:Rebalance"},
     {HTTP_M_GET, "/admin/v1/quota", admin_quota, ADMIN_INSPECT, .action = "admin:GetBucketQuota"},
     {HTTP_M_PUT, "/admin/v1/quota", admin_quota, .action = "admin:SetBucketQuota"},

@@ -48,7 +48,7 @@ static void op_refuse(struct buckets_op *op, int status, json_t *words) {
 static void op_fail(struct buckets_op *op, int err) {
   const struct bucket_info *b = &op->rows[0].info;
   if (err == ERR_NO_SUCH_BUCKET)
-    op_refuse(op, 404, admin_words("no such bucket; `kofn bucket status` names them"));
+    op_refuse(op, 404, admin_words("no such bucket; `kofn bucket list` names them"));
   else if (err == ERR_BUCKET_MOVING)
     op_refuse(op, 409,
               admin_words("another move of this bucket must end first; `kofn bucket status %s "

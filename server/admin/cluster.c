@@ -61,6 +61,24 @@ static json_t *topology_json(const struct config *own, const struct moves *m) {
   return doc;
 }
 
+/* ---- where clients reach S3 ---- */
+
+/* A host that listens on all addresses is known by the name that its peers use. */
+static json_t *s3_json(const struct config *s) {
+  const char *listen = s->server.s3_tls_listen ? s->server.s3_tls_listen : s->server.s3_listen;
+  const char *port = strrchr(listen, ':'), *named = listen;
+  char hostname[256] = "";
+  uint16_t number;
+  if (config_parse_address(listen, hostname, &number) < 0 || !hostname[0] ||
+      strcmp(hostname, "0.0.0.0") == 0 || strcmp(hostname, "::") == 0)
+    named = config_self(s)->address;
+  json_t *url = s->server.console_share_url
+                    ? admin_text(s->server.console_share_url)
+                    : admin_words("%s://%.*s%s", s->server.tls_count ? "https" : "http",
+                                  (int)(strrchr(named, ':') - named), named, port);
+  return json_pack("{s:o, s:o}", "url", url, "region", admin_text(s->server.region));
+}
+
 /* ---- the route ---- */
 
 static const char *drive_state_name(const struct moves *m, unsigned d) {
@@ -83,6 +101,7 @@ static void cluster_answer(struct worker *w, struct http_request *req,
                           "target", (int)m.drives[d].target));
   json_object_set_new(doc, "drives", drives);
   json_object_set_new(doc, "topology", topology_json(w->host->config, &m));
+  json_object_set_new(doc, "s3", s3_json(w->host->config));
   admin_answer_json(req, 200, doc);
 }
 

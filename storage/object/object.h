@@ -57,6 +57,8 @@ struct write_conditions {
   struct slice if_match;      /* ETag without quotes, or "*"; data == NULL: none */
   bool has_if_size, has_if_mtime;
   uint64_t if_size, if_mtime_ms; /* size, and Last-Modified to the second */
+  bool has_if_newest;
+  struct id128 if_newest; /* the op_id of the key's newest version, which may be a delete marker */
 };
 
 enum write_condition {

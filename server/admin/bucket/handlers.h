@@ -5,5 +5,6 @@
 #include "server/admin/request/gate.h"
 
 admin_route_fn admin_bucket_make, admin_bucket_remove; /* make.c */
+admin_route_fn admin_bucket_restore;                   /* restore.c */
 
 #endif

@@ -100,7 +100,7 @@ static void announce_stamped(void *arg, int err, const struct id128 *sequencer) 
                            .size = a->outcome.put.size,
                            .region = c->s3->config->server.region,
                            .host = o->map->hosts[o->map->self].id,
-                           .principal = "kofn:lifecycle",
+                           .principal = c->actor ? c->actor : "kofn:lifecycle",
                            .address = NO_CLIENT_ADDRESS,
                            .request_id = request_id};
   if (c->op) {

@@ -14,11 +14,12 @@
 /* What this points to must live until `next`. */
 struct s3_change {
   struct s3 *s3;
-  const struct s3_op *op; /* NULL: a lifecycle rule made the change */
+  const struct s3_op *op; /* NULL: kofn itself made the change */
   const struct bucket_info *bucket;
   const struct s3_notification *rules; /* NULL: none */
   struct slice key;
   enum s3_event_type type;
+  const char *actor; /* without an op, the event's principal; NULL: a lifecycle rule */
 };
 
 static inline struct s3_change s3_change_by(const struct s3_op *op, struct slice key,

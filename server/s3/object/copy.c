@@ -135,7 +135,8 @@ static void copy_known(void *arg, struct object_get *get, int err, const struct 
   struct s3_copy *c = arg;
   if (err < 0) {
     c->get = NULL;
-    copy_refuse(c, s3_op_error(c->args.op, err, false));
+    if (!c->args.op) c->result.err = err;
+    copy_refuse(c, c->args.op ? s3_op_error(c->args.op, err, false) : S3E_INTERNAL);
     return;
   }
   c->get = get;

@@ -26,7 +26,7 @@ struct s3_copy_part {
 };
 
 struct s3_copy_args {
-  struct s3_op *op;                 /* learns why the source cannot be read */
+  struct s3_op *op;                 /* learns why the source is unreadable; NULL: the result does */
   const struct bucket_info *source; /* copied, like the key */
   struct slice source_key;
   const struct object_version *version; /* copied; NULL: the newest */

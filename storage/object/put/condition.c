@@ -19,6 +19,9 @@ static int put_condition(struct object_put *put, const struct classification *c)
   bool exists = c->verdict != VERDICT_ABSENT && c->row.kind == ROW_PUT;
   int done = put->name.given ? put_upload_condition(put, c) : 0;
   if (done < 0) return done;
+  if (want->has_if_newest &&
+      (c->verdict == VERDICT_ABSENT || !id128_eq(&c->row.op_id, &want->if_newest)))
+    return ERR_PRECONDITION;
   if (!exists) return write_conditions_need_object(want) ? ERR_NO_SUCH_KEY : 0;
   put->result.unmet = write_conditions_unmet(want, &c->row);
   return put->result.unmet == CONDITION_NONE ? 0 : ERR_PRECONDITION;

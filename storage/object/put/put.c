@@ -287,7 +287,7 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   put->args.attr_count = args->attr_count;
   put->args.conditions = *c;
   put->conditional = c->if_none_match_any || c->if_match.data || c->if_none_match.data ||
-                     c->has_if_size || c->has_if_mtime;
+                     c->has_if_size || c->has_if_mtime || c->has_if_newest;
   put->args.want_body = args->want_body;
   put->code.sum_kinds = args->sums;
   put->args.body_ended = args->body_ended;

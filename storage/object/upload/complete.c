@@ -228,7 +228,7 @@ static void complete_overtaken(struct upload_complete *c) {
 static bool complete_has_conditions(const struct upload_complete *c) {
   const struct write_conditions *w = &c->args.conditions;
   return w->if_none_match_any || w->if_match.data || w->if_none_match.data || w->has_if_size ||
-         w->has_if_mtime;
+         w->has_if_mtime || w->has_if_newest;
 }
 
 /* An abort only looks for the version, and gives it up if it is missing. A versioned bucket does
