@@ -1,6 +1,7 @@
 /* answer.c: see answer.h. */
 #include "server/cmd/answer.h"
 
+#include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +29,15 @@ bool cmd_confirmed(const char *command) {
 void print_text(const char *text) {
   for (const uint8_t *c = (const uint8_t *)text; *c; c++)
     printf(*c < ' ' || *c == 0x7f ? "\\x%02x" : "%c", *c);
+}
+
+void print_shell_word(FILE *out, const char *text) {
+  bool plain = text[0];
+  for (const char *c = text; *c; c++)
+    plain = plain && (isalnum((unsigned char)*c) || strchr("/._-+:,@", *c));
+  if (!plain) fputc('\'', out);
+  for (; *text; text++) fprintf(out, *text == '\'' ? "'\\'%c" : "%c", *text);
+  if (!plain) fputc('\'', out);
 }
 
 struct words bytes_words(long long bytes) {

@@ -16,6 +16,8 @@ struct words {
 struct words bytes_words(long long bytes);
 
 void print_json(json_t *doc);
+/* Prints a text so that a shell reads it as one word. */
+void print_shell_word(FILE *out, const char *text);
 /* Prints a user's text with its control characters escaped. */
 void print_text(const char *text);
 /* Prints the status' "heal" as one line without its end. */

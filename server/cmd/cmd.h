@@ -23,6 +23,8 @@ struct cmd_args {
   const char *access_format, *access_key, *bucket, *bytes, *cacert, *canonical_id, *config, *days;
   const char *dir, *display_name, *drive, *email, *format, *host, *key_file, *level, *objects;
   const char *output, *peer_address, *policy, *prefix, *secret_file, *timeout, *to, *user;
+  const char *dry_run, *lock, *versioning; /* flags */
+  const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
 
   /* Every option as often as it is given, for those that may be repeated. */
   struct cmd_given {

@@ -10,6 +10,7 @@
 #include "config/trim.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
+#include "server/cmd/client_config.h"
 
 #define PATH_BYTES_MAX 1024
 #define SECRET_FILE_BYTES_MAX 4096
@@ -180,6 +181,7 @@ int cmd_key_create(const struct cmd_args *a) {
   const char *user = a->words[0];
   if (!a->access_key != !a->secret_file)
     return cmd_misused("key", "--access-key and --secret-file go together");
+  if (client_config_check(a) != CMD_OK) return CMD_REFUSED;
   json_t *body = json_pack("{s:s}", "user", user);
   /* Without its policy the key would get all the rights of its user. */
   if (a->policy &&
@@ -198,6 +200,8 @@ int cmd_key_create(const struct cmd_args *a) {
   if (!doc) return CMD_FAILED;
   if (a->json)
     print_json(doc);
+  else if (a->client)
+    client_config_print(a, text_of(doc, "access_key"), text_of(doc, "secret_key"));
   else
     printf("access key: %s\nsecret key: %s\n(of user %s, %s; the secret is shown this once)\n",
            text_of(doc, "access_key"), text_of(doc, "secret_key"), user, text_of(doc, "policy"));

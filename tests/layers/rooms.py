@@ -86,7 +86,9 @@ USES = {
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/s3/format"],
     "server/cmd": ["server/rescue", "server/console", "server/minio", "server/bench"],
-    "server/cmd/line": ["server/cmd"],
+    "server/cmd/bucket": ["server/cmd"],
+    "server/cmd/setup": ["server/cmd"],
+    "server/cmd/line": ["server/cmd/bucket", "server/cmd/setup"],
 }
 
 # The folders, with their subfolders, that may include a library's headers.

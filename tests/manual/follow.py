@@ -112,7 +112,8 @@ def one_machine(m):
     if "aws cli" in missing:
         print("skipped: recover/deleted.md with versioning needs the aws cli")
     else:
-        m.sh(f"{variables}{versioning}{OBJECTS}/first -X DELETE\nif {READ}; then exit 1; fi\n{undelete}{READ}")
+        m.sh(f"{variables}{versioning}then=$(date +%s.%N)\n{OBJECTS}/first -X DELETE\nif {READ}; then exit 1; fi\n"
+             + undelete.replace("2h ago", "@$then") + READ)  # The bucket is not two hours old.
 
     trial, = take("start/install.md", "Without a service")
     m.sh(f"""systemctl stop kofn; ({trial}) >printed 2>&1 &
@@ -224,6 +225,8 @@ def main():
         shutil.copyfile(os.environ["KOFN_BIN"], work / "bin/kofn")
         for file in ("config/package/setup.sh", "config/package/kofn.yaml", "tests/manual/stand_ins.py"):
             shutil.copy(DOCS.parent / file, work)
+        (work / "share/kofn").mkdir(parents=True)
+        shutil.copy(work / "kofn.yaml", work / "share/kofn")
         for name in ("apt", "systemctl", "scp"):
             (work / "bin" / name).write_text(f'#!/bin/sh\nexec {sys.executable} {work}/stand_ins.py {name} "$@"\n')
         for file in (work / "setup.sh", *(work / "bin").iterdir()):

@@ -3,6 +3,8 @@
 
 #include "server/bench/codec.h"
 #include "server/bench/system.h"
+#include "server/cmd/bucket/commands.h"
+#include "server/cmd/setup/commands.h"
 
 #define AT CMD_AT
 #define FORMS(...) ((const struct cmd_form[]){__VA_ARGS__, {0}})
@@ -41,6 +43,8 @@ static const struct cmd_option account_options[] = {
     {AT(access_key), "--access-key", "KEY", "with --secret-file, stores a key that you have", true},
     {AT(secret_file), "--secret-file", "FILE", .repeats = true},
     {AT(user), "--user", "USER", .repeats = true},
+    {AT(client), "--for", "CLIENT", "prints the key as the configuration for aws, rclone or env"},
+    {AT(endpoint), "--endpoint", "URL", "with --for, where clients reach S3, if not at this host"},
     JSON,
     {0},
 };
@@ -68,6 +72,24 @@ const struct cmd cmd_table[] = {
      "  hosts: [{id: local, address: \"127.0.0.1:9001\", drives: [/data/d1, /data/d2, /data/d3]}]\n"
      "  pools: [{name: default, k: 2, m: 1}]\n"
      "  server: {state_dir: STATE, s3_listen: \"127.0.0.1:9000\"}\n"},
+
+  {"init", "write the configuration and secrets of a new cluster",
+   FORMS({"", cmd_init, {{"HOST|DRIVE", WORD_OPTIONAL | WORD_MANY,
+          "A HOST is the name or address at which the others reach it, as [ID=]NAME[:PORT]. A "
+          "DRIVE is a path from /, which every host has. HOST:/PATH gives a host drives of its own "
+          "instead. Both may have a range such as {1..4}."}},
+          {AT(hosts), AT(drives), AT(pool), AT(cluster_name), AT(dir), AT(force), AT(dry_run)}}),
+   OPTIONS({AT(hosts), "--hosts", "LIST", "hosts, separated by commas; this machine unless given",
+            true},
+           {AT(drives), "--drives", "LIST", "drives, separated by commas", true},
+           {AT(pool), "--pool", "K+M", "takes this pool in place of the recommended one."},
+           {AT(cluster_name), "--name", "NAME", "the cluster's name (kofn unless given)"},
+           {AT(dir), "--dir", "DIR", "where the files go (/etc/kofn unless given)"},
+           {AT(force), "--force", NULL, "replaces a configuration, and keeps it as kofn.yaml.old."},
+           {AT(dry_run), "--dry-run", NULL, "prints the pools and the file, and writes nothing."}),
+   "Recommends a pool, and writes kofn.yaml, secret and root.key, which are the same for all "
+   "hosts. On a terminal it asks for what is missing. It keeps secrets that are there.",
+   .example = "  kofn init n1 n2 n3 /srv/kofn/d1\n"},
 
   {"config", "check or print a configuration",
    FORMS({"check", cmd_config, {{"FILE", WORD_DASHED}}, {AT(user)},
@@ -177,6 +199,8 @@ const struct cmd cmd_table[] = {
          {"apply", cmd_cluster_change, {{"FILE"}}, {AT(wait), AT(force), AT(json)},
           "begins the change, which goes on after any restart. The old file turns it round."},
          {"apply", cmd_cluster_change, .options = {AT(wait), AT(force), AT(json)}, NEEDS(AT(own))},
+         {"show", cmd_cluster_show, .help =
+          "prints the hosts and pools that run, as a FILE to change and apply."},
          {"status", cmd_cluster_status, .options = {AT(wait), AT(json)},
           "says how far the slots are, and what they wait for."}),
    OPTIONS({AT(own), "--own", NULL,
@@ -265,7 +289,8 @@ const struct cmd cmd_table[] = {
 
   {"key", "make, list, disable, enable and remove access keys",
    FORMS({"create", cmd_key_create, {{"USER"}},
-          {AT(policy), AT(access_key), AT(secret_file), AT(json)}, "prints the secret, this once."},
+          {AT(policy), AT(access_key), AT(secret_file), AT(client), AT(endpoint), AT(json)},
+          "prints the secret, this once."},
          {"list", cmd_key_list, .options = {AT(user), AT(json)}},
          {"disable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
@@ -273,8 +298,20 @@ const struct cmd cmd_table[] = {
    account_options, "A key that is disabled or removed stops within about a second, at every host.",
    .admin = OWN_HOST, .any_values = true, .lenient = true},
 
-  {"bucket", "move a bucket to another pool, and say where it is",
-   FORMS({"move", cmd_bucket_move, {{"BUCKET", WORD_NO_COLON}, {"POOL", WORD_NO_COLON}},
+  {"bucket", "list, make, remove, restore and move buckets",
+   FORMS({"list", cmd_bucket_list, .options = {AT(json)}},
+         {"create", cmd_bucket_create, {{"BUCKET", WORD_NO_COLON}},
+          {AT(owner), AT(pool), AT(versioning), AT(lock), AT(json)}},
+         {"info", cmd_bucket_info, {{"BUCKET", WORD_NO_COLON}}, {AT(json)}},
+         {"rm", cmd_bucket_remove, {{"BUCKET", WORD_NO_COLON}}, {AT(json)},
+          "removes a bucket that is empty."},
+         {"restore", cmd_bucket_restore,
+          {{"BUCKET", WORD_NO_COLON}, {"", WORD_OPTIONAL | WORD_MANY | WORD_NO_COLON}},
+          {AT(prefix), AT(dry_run), AT(json)},
+          "brings a bucket with versioning back to TIME. It only adds versions and delete markers, "
+          "so another restore undoes it. It names the keys that it cannot restore or that a client "
+          "writes meanwhile, and then exits 1. You can repeat it.", NEEDS(AT(at))},
+         {"move", cmd_bucket_move, {{"BUCKET", WORD_NO_COLON}, {"POOL", WORD_NO_COLON}},
           {AT(wait), AT(force), AT(json)},
           "begins a move. Naming the bucket's present pool cancels one that still copies."},
          {"move", cmd_bucket_move, {{"POOL", WORD_NO_COLON}}, {AT(wait), AT(force), AT(json)},
@@ -282,7 +319,16 @@ const struct cmd cmd_table[] = {
          {"status", cmd_bucket_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
           {AT(wait), AT(json)},
           "says where each bucket is, how far its move is, and what that waits for."}),
-   OPTIONS({AT(all), "--all", NULL,
+   OPTIONS({AT(owner), "--owner", "USER", "root unless given"},
+           {AT(pool), "--pool", "POOL", "the default pool unless given"},
+           {AT(versioning), "--versioning", NULL, "keeps what is overwritten or deleted."},
+           {AT(lock), "--lock", NULL, "turns on object lock, and with it versioning for good."},
+           {AT(at), "--at", "TIME",
+            "such as \"2h ago\", \"yesterday 18:00\", \"2026-03-01 14:30\" in local time, or "
+            "2026-03-01T13:30:00Z"},
+           {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
+           {AT(dry_run), "--dry-run", NULL, "says what it would do, and changes nothing."},
+           {AT(all), "--all", NULL,
             "moves every bucket, one after the other. It names those that it cannot move, and then "
             "exits 1. You can repeat it at any time."},
            {AT(wait), "--wait", NULL,

@@ -27,7 +27,7 @@ static int parse(const char *line) {
     if (*(argv[argc] = strsep(&rest, " "))) argc++;
   argv[argc] = NULL;
   struct cmd c = *cmd_find(argv[0]);
-  struct cmd_form forms[8] = {0};
+  struct cmd_form forms[16] = {0};
   for (size_t i = 0; c.forms[i].verb; i++) {
     forms[i] = c.forms[i];
     forms[i].run = record;

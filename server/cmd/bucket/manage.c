@@ -1,0 +1,213 @@
+/* manage.c: `kofn bucket list`, `info`, `create` and `rm`. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/cmd/advice.h"
+#include "server/cmd/bucket/commands.h"
+#include "server/cmd/bucket/moment.h"
+
+#define BUCKETS "/admin/v1/buckets"
+#define OWNER_ID_SHOWN 12
+#define COLUMNS 7
+
+static int ask(const struct cmd_args *a, const char *method, const char *path, const char *body,
+               json_t **ret_doc) {
+  json_t *doc = NULL;
+  const int status = cmd_ask(a->address, method, path, body, &doc);
+  const char *error = text_of(doc, "error");
+  if (status == 200 && doc && !error[0]) {
+    *ret_doc = doc;
+    return CMD_OK;
+  }
+  const bool refused = status == 400 || status == 404 || status == 409;
+  fflush(stdout);
+  if (status >= 0)
+    advice_print(refused                          ? "see `kofn help bucket`"
+                 : status == 401 || status == 403 ? ADVICE_ADMIN
+                                                  : ADVICE_STATUS,
+                 "kofn: %s", error[0] ? error : "the answer is not understood");
+  json_decref(doc);
+  return refused ? CMD_REFUSED : CMD_FAILED;
+}
+
+int bucket_request(const struct cmd_args *a, const char *method, const char *route,
+                   json_t **ret_doc) {
+  char path[2 * ADMIN_PATH_BYTES_MAX];
+  snprintf(path, sizeof path, BUCKETS "%sbucket=", route);
+  if (!cmd_path_append(path, sizeof path, a->words[0]))
+    return cmd_misused("bucket", "the name is too long");
+  return ask(a, method, path, NULL, ret_doc);
+}
+
+/* ---- list and info ---- */
+
+/* Gives each bucket its `owner_name`. That is null if the user is gone, or if the caller may not
+ * list the users. */
+static void name_owners(const struct cmd_args *a, json_t *buckets) {
+  json_t *users = NULL, *names = json_object(), *item;
+  size_t i;
+  if (cmd_ask(a->address, "GET", "/admin/v1/users", NULL, &users) == 200)
+    json_array_foreach(json_object_get(users, "users"), i, item) {
+      json_object_set(names, text_of(item, "canonical_id"), json_object_get(item, "name"));
+    }
+  json_array_foreach(buckets, i, item) {
+    json_t *name = json_object_get(names, text_of(item, "owner"));
+    json_object_set(item, "owner_name", name ? name : json_null());
+  }
+  json_decref(names);
+  json_decref(users);
+}
+
+static struct words count_words(const json_t *b, const char *what) {
+  const json_t *holds = json_object_get(b, "holds");
+  struct words w = {"?"};
+  if (!json_is_object(holds)) return w;
+  if (strcmp(what, "bytes") == 0) return bytes_words(number_of(holds, what));
+  snprintf(w.text, sizeof w.text, "%lld", number_of(holds, what));
+  return w;
+}
+
+/* Without a bucket it makes the heads. */
+static void row_of(const json_t *b, struct words row[COLUMNS]) {
+  static const struct words heads[COLUMNS] = {{"BUCKET"}, {"OWNER"},      {"POOL"},   {"OBJECTS"},
+                                              {"SIZE"},   {"VERSIONING"}, {"CREATED"}};
+  memcpy(row, heads, sizeof heads);
+  if (!b) return;
+  const char *owner = text_of(b, "owner_name");
+  snprintf(row[0].text, sizeof row->text, "%s", text_of(b, "name"));
+  snprintf(row[1].text, sizeof row->text, "%.*s", owner[0] ? CONFIG_NAME_BYTES_MAX : OWNER_ID_SHOWN,
+           owner[0] ? owner : text_of(b, "owner"));
+  snprintf(row[2].text, sizeof row->text, "%s", text_of(b, "pool"));
+  row[3] = count_words(b, "objects");
+  row[4] = count_words(b, "bytes");
+  snprintf(row[5].text, sizeof row->text, "%s%s", text_of(b, "versioning"),
+           flag_of(b, "lock") ? ", lock" : "");
+  snprintf(row[6].text, sizeof row->text, "%.16s", moment_local(number_of(b, "created")).text);
+}
+
+static void print_table(const json_t *buckets) {
+  struct words row[COLUMNS];
+  int widths[COLUMNS] = {0};
+  for (int prints = 0; prints < 2; prints++) {
+    for (size_t i = 0; i <= json_array_size(buckets); i++) {
+      row_of(i ? json_array_get(buckets, i - 1) : NULL, row);
+      for (int c = 0; c < COLUMNS - 1; c++) {
+        widths[c] = MAX(widths[c], (int)strlen(row[c].text));
+        if (prints) printf("%*s  ", c == 3 || c == 4 ? widths[c] : -widths[c], row[c].text);
+      }
+      if (prints) printf("%s\n", row[COLUMNS - 1].text);
+    }
+  }
+}
+
+int cmd_bucket_list(const struct cmd_args *a) {
+  json_t *all = json_pack("{s:[]}", "buckets"), *buckets = json_object_get(all, "buckets");
+  json_t *page = NULL;
+  int result = CMD_OK;
+  do {
+    char path[ADMIN_PATH_BYTES_MAX] = BUCKETS "?from=";
+    const bool fits = cmd_path_append(path, sizeof path, text_of(page, "next"));
+    json_decref(TAKE(page));
+    result = fits ? ask(a, "GET", path, NULL, &page) : CMD_FAILED;
+    json_array_extend(buckets, json_object_get(page, "buckets"));
+  } while (text_of(page, "next")[0]);
+  if (result == CMD_OK) name_owners(a, buckets);
+  if (result == CMD_OK && a->json)
+    print_json(all);
+  else if (result == CMD_OK && json_array_size(buckets))
+    print_table(buckets);
+  else if (result == CMD_OK)
+    printf("There are no buckets; `kofn bucket create NAME` makes one.\n");
+  json_decref(page);
+  json_decref(all);
+  return result;
+}
+
+/* Adds the limits as `kofn quota list` has them, unless the cluster cannot tell. */
+static void add_quota(const struct cmd_args *a, json_t *b) {
+  char path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/quota?bucket=";
+  json_t *doc = NULL;
+  if (cmd_path_append(path, sizeof path, a->words[0]) &&
+      cmd_ask(a->address, "GET", path, NULL, &doc) == 200) {
+    const json_t *entry = json_array_get(json_object_get(doc, "buckets"), 0);
+    json_object_set(b, "quota_bytes", json_object_get(entry, "quota_bytes"));
+    json_object_set(b, "quota_objects", json_object_get(entry, "quota_objects"));
+  }
+  json_decref(doc);
+}
+
+static void print_info(const json_t *b) {
+  const json_t *lock = json_object_get(b, "lock"), *bytes = json_object_get(b, "quota_bytes");
+  const json_t *objects = json_object_get(b, "quota_objects");
+  const char *owner = text_of(b, "owner_name");
+  const bool versions = strcmp(text_of(b, "versioning"), "off") != 0;
+  printf("bucket:      %s\n", text_of(b, "name"));
+  printf("owner:       %s\n", owner[0] ? owner : text_of(b, "owner"));
+  printf("created:     %s\n", moment_local(number_of(b, "created")).text);
+  printf("pool:        %s", text_of(b, "pool"));
+  if (strcmp(text_of(b, "phase"), "none") != 0)
+    printf(" (a move is under way; `kofn bucket status %s` says how far)", text_of(b, "name"));
+  printf("\nobjects:     %s%s\n", count_words(b, "objects").text,
+         versions ? ", with older versions" : "");
+  printf("size:        %s\n", count_words(b, "bytes").text);
+  printf("versioning:  %s\n", text_of(b, "versioning"));
+  printf("object lock: %s\n", !json_is_boolean(lock) ? "?" : json_is_true(lock) ? "on" : "off");
+  printf("quota:       %s", !bytes                                         ? "?"
+                            : json_is_null(bytes) && json_is_null(objects) ? "none"
+                                                                           : "");
+  if (json_is_integer(bytes))
+    printf("%s%s", bytes_words(json_integer_value(bytes)).text,
+           json_is_integer(objects) ? ", " : "");
+  if (json_is_integer(objects)) printf("%lld objects", (long long)json_integer_value(objects));
+  putchar('\n');
+}
+
+int cmd_bucket_info(const struct cmd_args *a) {
+  json_t *doc = NULL;
+  const int result = bucket_request(a, "GET", "?", &doc);
+  if (result != CMD_OK) return result;
+  json_t *buckets = json_object_get(doc, "buckets"), *b = json_array_get(buckets, 0);
+  name_owners(a, buckets);
+  add_quota(a, b);
+  if (a->json)
+    print_json(b);
+  else
+    print_info(b);
+  json_decref(doc);
+  return CMD_OK;
+}
+
+/* ---- create and rm ---- */
+
+int cmd_bucket_create(const struct cmd_args *a) {
+  /* An empty variable in a script must not give the bucket to root. */
+  if ((a->owner && !a->owner[0]) || (a->pool && !a->pool[0]))
+    return cmd_misused("bucket", "%s is empty", a->pool && !a->pool[0] ? "--pool" : "--owner");
+  json_t *doc = json_pack("{s:s, s:s, s:s, s:b, s:b}", "name", a->words[0], "owner",
+                          a->owner ? a->owner : "", "pool", a->pool ? a->pool : "", "versioning",
+                          a->versioning != NULL, "lock", a->lock != NULL);
+  char *body = doc ? json_dumps(doc, JSON_COMPACT) : NULL;
+  json_decref(TAKE(doc));
+  if (!body) return cmd_misused("bucket", "a name is not in UTF-8");
+  const int result = ask(a, "POST", BUCKETS, body, &doc);
+  free(body);
+  if (result != CMD_OK) return result;
+  if (a->json)
+    print_json(doc);
+  else
+    printf("Made bucket %s in pool %s%s.\n", text_of(doc, "name"), text_of(doc, "pool"),
+           a->lock         ? ", with versioning and object lock"
+           : a->versioning ? ", with versioning"
+                           : "");
+  json_decref(doc);
+  return CMD_OK;
+}
+
+int cmd_bucket_remove(const struct cmd_args *a) {
+  json_t *doc = NULL;
+  const int result = bucket_request(a, "DELETE", "?", &doc);
+  if (result == CMD_OK && a->json) print_json(doc);
+  if (result == CMD_OK && !a->json) printf("Removed bucket %s.\n", a->words[0]);
+  json_decref(doc);
+  return result;
+}

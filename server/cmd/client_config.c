@@ -1,0 +1,83 @@
+/* client_config.c: see client_config.h. */
+#include "server/cmd/client_config.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#include "config/url.h"
+#include "server/cmd/answer.h"
+
+#define USUAL_ENDPOINT "http://127.0.0.1:9000"
+#define USUAL_REGION "us-east-1"
+
+/* Each has what stands before the access key, the secret, the endpoint and the region. */
+static const struct client {
+  const char *name, *head, *before[4], *note;
+  bool shell;
+} clients[] = {
+    {"aws",
+     "[profile kofn]\n",
+     {"aws_access_key_id = ", "aws_secret_access_key = ", "endpoint_url = ", "region = "},
+     "Add it to ~/.aws/config, and try `aws --profile kofn s3 ls`; before 2.13, give "
+     "--endpoint-url "
+     "too."},
+    {"rclone",
+     "[kofn]\ntype = s3\nprovider = Other\n",
+     {"access_key_id = ", "secret_access_key = ", "endpoint = ", "region = "},
+     "Add it to the file that `rclone config file` names, and try `rclone lsd kofn:`."},
+    {"env",
+     "",
+     {"export AWS_ACCESS_KEY_ID=", "export AWS_SECRET_ACCESS_KEY=", "export AWS_ENDPOINT_URL=",
+      "export AWS_DEFAULT_REGION="},
+     "Run these lines in a shell; the SDKs and the aws cli read the variables.",
+     true},
+};
+
+static const struct client *client_find(const char *name) {
+  for (size_t i = 0; i < ARRAY_LEN(clients); i++)
+    if (strcasecmp(name, clients[i].name) == 0) return &clients[i];
+  return NULL;
+}
+
+int client_config_check(const struct cmd_args *a) {
+  struct url url;
+  if (!a->client) return a->endpoint ? cmd_misused("key", "--endpoint needs --for") : CMD_OK;
+  if (!client_find(a->client))
+    return cmd_misused("key", "--for takes aws, rclone or env, and not `%s`", a->client);
+  if (a->json) return cmd_misused("key", "wants either --for or --json, not both");
+  const char *fault = a->endpoint ? url_parse(a->endpoint, &url) : NULL;
+  if (fault) return cmd_misused("key", "--endpoint `%s`: %s", a->endpoint, fault);
+  return CMD_OK;
+}
+
+void client_config_print(const struct cmd_args *a, const char *access_key, const char *secret_key) {
+  const struct client *c = client_find(a->client);
+  json_t *doc = NULL;
+  const json_t *s3 = cmd_ask(a->address, "GET", "/admin/v1/cluster", NULL, &doc) == 200
+                         ? json_object_get(doc, "s3")
+                         : NULL;
+  const char *values[] = {access_key, secret_key,
+                          a->endpoint ? a->endpoint
+                          : s3        ? text_of(s3, "url")
+                                      : USUAL_ENDPOINT,
+                          s3 ? text_of(s3, "region") : USUAL_REGION};
+  fputs(c->head, stdout);
+  for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+    fputs(c->before[i], stdout);
+    if (c->shell)
+      print_shell_word(stdout, values[i]);
+    else
+      fputs(values[i], stdout);
+    putchar('\n');
+  }
+  if (c->shell) { /* The SDKs differ in which of the two they read. */
+    fputs("export AWS_REGION=", stdout);
+    print_shell_word(stdout, values[3]);
+    putchar('\n');
+  }
+  fflush(stdout);
+  if (!s3 && !a->endpoint)
+    fprintf(stderr, "kofn: the host does not tell its S3 address, so the endpoint is a guess.\n");
+  fprintf(stderr, "The secret is shown this once.\n%s\n", c->note);
+  json_decref(doc);
+}

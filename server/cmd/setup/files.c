@@ -1,0 +1,163 @@
+/* files.c: see files.h. */
+#include "server/cmd/setup/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "config/base/hex.h"
+#include "config/schema.h"
+#include "storage/cluster/state_dir.h"
+
+#define SERVICE_USER "kofn"
+#define SERVICE_STATE_DIR "/var/lib/kofn"
+#define SECRET_BYTES 20
+#define FORMER_MAX 1000
+
+static bool files_fail(struct files *f, const char *path, int err) {
+  const bool denied = (err == -EACCES || err == -EROFS) && strcmp(f->dir, FILES_DIR) == 0;
+  snprintf(f->error.text, sizeof f->error.text, "%.500s: %s%s", path, err_words(err),
+           denied ? "; run `kofn init` as root, or give --dir" : "");
+  return false;
+}
+
+bool files_name(struct files *f, const char *dir) {
+  char whole[2 * PATH_MAX], real[PATH_MAX];
+  if (!dir[0]) return files_fail(f, "--dir", -ENOENT);
+  if (dir[0] == '/')
+    snprintf(whole, sizeof whole, "%s", dir);
+  else if (realpath(dir, real))
+    snprintf(whole, sizeof whole, "%s", real);
+  else if (getcwd(real, sizeof real))
+    snprintf(whole, sizeof whole, "%s/%s", real, dir);
+  else
+    return files_fail(f, dir, -errno);
+  if (value_clean_path(whole, f->dir) < 0) {
+    snprintf(f->error.text, sizeof f->error.text, "--dir `%.300s` is too long, or has `..`", dir);
+    return false;
+  }
+  snprintf(f->config, sizeof f->config, "%s/kofn.yaml", f->dir);
+  snprintf(f->secret, sizeof f->secret, "%s/secret", f->dir);
+  snprintf(f->root_key, sizeof f->root_key, "%s/root.key", f->dir);
+  if (geteuid() != 0) snprintf(f->state_dir, sizeof f->state_dir, "%s/state", f->dir);
+  const struct passwd *service = geteuid() == 0 ? getpwnam(SERVICE_USER) : NULL;
+  f->for_service = service != NULL;
+  f->group = service ? service->pw_gid : getegid();
+  return true;
+}
+
+/* ---- what is there ---- */
+
+/* The package keeps its sample in share/kofn, beside the program's bin. */
+static bool is_sample(const char *path) {
+  char program[PATH_MAX], sample[PATH_MAX + 32], *texts[2] = {NULL, NULL};
+  size_t lens[2] = {0, 0};
+  if (!realpath("/proc/self/exe", program)) return false;
+  *strrchr(program, '/') = 0;
+  snprintf(sample, sizeof sample, "%s/../share/kofn/kofn.yaml", program);
+  const bool same = value_read_file(path, CONFIG_FILE_BYTES_MAX, &texts[0], &lens[0]) == 0 &&
+                    value_read_file(sample, CONFIG_FILE_BYTES_MAX, &texts[1], &lens[1]) == 0 &&
+                    slice_eq(slice_of(texts[0], lens[0]), slice_of(texts[1], lens[1]));
+  free(texts[0]);
+  free(texts[1]);
+  return same;
+}
+
+bool files_need_consent(struct files *f) {
+  const char *state_dir = f->state_dir[0] ? f->state_dir : SERVICE_STATE_DIR;
+  struct stat st;
+  char *members =
+      f->state_dir[0] || strcmp(f->dir, FILES_DIR) == 0 ? state_dir_canonical(state_dir) : NULL;
+  const bool has_run = members != NULL;
+  free(members);
+  if (has_run)
+    snprintf(
+        f->error.text, sizeof f->error.text,
+        "this machine has been a host already, as %.300s shows, and will not start as part of a "
+        "new cluster (`kofn help cluster` says how the present one changes)",
+        state_dir);
+  else
+    snprintf(f->error.text, sizeof f->error.text, "%.500s exists", f->config);
+  return has_run || (lstat(f->config, &st) == 0 && !is_sample(f->config));
+}
+
+/* ---- writing ---- */
+
+/* Makes a new file durably. It has its mode before it has any text. */
+static int file_make(const struct files *f, const char *path, const char *text, mode_t mode) {
+  const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (fd < 0) return -errno;
+  int err = (f->for_service && fchown(fd, 0, f->group) < 0) || fchmod(fd, mode) < 0 ? -errno : 0;
+  for (size_t left = strlen(text); err == 0 && left;) {
+    const ssize_t written = write(fd, text, left);
+    if (written < 0) err = -errno;
+    text += MAX(written, 0);
+    left -= (size_t)MAX(written, 0);
+  }
+  if (err == 0 && fsync(fd) < 0) err = -errno;
+  close(fd);
+  if (err < 0) unlink(path);
+  return err;
+}
+
+static bool secret_write(struct files *f, const char *path) {
+  uint8_t random[SECRET_BYTES];
+  char text[2 * SECRET_BYTES + 2] = "";
+  struct stat st;
+  if (stat(path, &st) == 0) {
+    printf("Kept %s, which was there.\n", path);
+    if (st.st_mode & (S_IROTH | S_IWOTH))
+      printf("WARNING: every user can use it; run `chmod o-rw` on it.\n");
+    return true;
+  }
+  if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random)
+    return files_fail(f, path, -EIO);
+  hex_encode(random, sizeof random, text);
+  text[2 * SECRET_BYTES] = '\n';
+  const int err = file_make(f, path, text, f->for_service ? 0640 : 0600);
+  explicit_bzero(random, sizeof random);
+  explicit_bzero(text, sizeof text);
+  if (err == 0) printf("Wrote %s.\n", path);
+  return err == 0 || files_fail(f, path, err);
+}
+
+bool files_write_secrets(struct files *f) {
+  if (mkdir(f->dir, 0700) < 0) {
+    if (errno != EEXIST) return files_fail(f, f->dir, -errno);
+  } else if (f->for_service && (chown(f->dir, 0, f->group) < 0 || chmod(f->dir, 0750) < 0)) {
+    return files_fail(f, f->dir, -errno);
+  }
+  return secret_write(f, f->secret) && secret_write(f, f->root_key);
+}
+
+/* Gives the present configuration a name that no file has. */
+static int config_set_aside(const struct files *f) {
+  char former[PATH_MAX + 16];
+  for (unsigned i = 1; i <= FORMER_MAX; i++) {
+    snprintf(former, sizeof former, i == 1 ? "%s.old" : "%s.old%u", f->config, i);
+    if (renameat2(AT_FDCWD, f->config, AT_FDCWD, former, RENAME_NOREPLACE) == 0) {
+      printf("Kept the former file as %s.\n", former);
+      return 0;
+    }
+    if (errno != EEXIST) break;
+  }
+  return errno == ENOENT ? 0 : -errno;
+}
+
+bool files_write_config(struct files *f, const char *text) {
+  char fresh[PATH_MAX + 32];
+  snprintf(fresh, sizeof fresh, "%s.new%ld", f->config, (long)getpid());
+  int err = file_make(f, fresh, text, 0644);
+  if (err < 0) return files_fail(f, f->config, err);
+  err = config_set_aside(f);
+  if (err == 0 && rename(fresh, f->config) < 0) err = -errno;
+  if (err < 0) unlink(fresh);
+  if (err == 0) printf("Wrote %s.\n", f->config);
+  return err == 0 || files_fail(f, f->config, err);
+}

@@ -1,0 +1,21 @@
+/* show.c: `kofn cluster show` prints the running hosts and pools as a file for plan and apply. */
+#include <stdio.h>
+
+#include "server/cmd/answer.h"
+#include "server/cmd/setup/commands.h"
+
+int cmd_cluster_show(const struct cmd_args *a) {
+  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/cluster");
+  if (!doc) return CMD_FAILED;
+  const char *topology = text_of(doc, "topology");
+  if (topology[0])
+    printf(
+        "# The hosts and pools that run, for `kofn cluster plan` and `kofn cluster apply`.\n"
+        "# The file that a host starts with also needs its secrets, users and `server`.\n%s",
+        topology);
+  else
+    fprintf(stderr, "kofn: the answer is not understood\n");
+  const bool written = topology[0] && fflush(stdout) == 0;
+  json_decref(doc);
+  return written ? CMD_OK : CMD_FAILED;
+}

@@ -1,0 +1,275 @@
+/* sketch.c: see sketch.h. */
+#include "server/cmd/setup/sketch.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/cluster_spread.h"
+#include "config/schema.h"
+#include "config/topology.h"
+#include "server/cmd/answer.h"
+
+#define PEER_PORT 9001
+#define ITEM_BYTES (CONFIG_PATH_BYTES_MAX + 1)
+#define SEPARATORS ", \t\r\n"
+#define HOST_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define FILE_NAME "init"
+
+_printf_(2, 3) static bool refuse(struct sketch *s, const char *fmt, ...) {
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(s->error.text, sizeof s->error.text, fmt, args);
+  va_end(args);
+  return false;
+}
+
+/* ---- reading ---- */
+
+/* Appends a text to `items`; one with {1..4}, or MinIO's {1...4}, once for each number. */
+static bool expand(struct sketch *s, const char *text, json_t *items) {
+  const char *open = strchr(text, '{');
+  char *dots = NULL, *close = NULL;
+  if (!open)
+    return json_array_append_new(items, json_string(text)) == 0 ||
+           refuse(s, "`%.300s` is not in UTF-8", text);
+  const long first = strtol(open + 1, &dots, 10);
+  const size_t dot_count = strspn(dots, ".");
+  const long last = strtol(dots + dot_count, &close, 10);
+  if (!isdigit((unsigned char)open[1]) || dot_count < 2 || *close != '}' || last < first ||
+      last - first >= CONFIG_DRIVES_MAX || strchr(close, '{'))
+    return refuse(s, "`%.300s`: braces hold one range, such as {1..4}", text);
+  const int width = open[1] == '0' ? (int)(dots - open - 1) : 0;
+  for (long i = 0; i <= last - first; i++)
+    if (json_array_append_new(items, json_sprintf("%.*s%0*ld%s", (int)(open - text), text, width,
+                                                  first + i, close + 1)) < 0)
+      return refuse(s, "`%.300s` is not in UTF-8", text);
+  return true;
+}
+
+static bool add_drive(struct sketch *s, json_t *drives, const char *path) {
+  char clean[CONFIG_PATH_BYTES_MAX + 1];
+  json_t *other;
+  size_t i;
+  if (value_clean_path(path, clean) < 0)
+    return refuse(s, "the drive `%.300s` is no path from /, such as /srv/kofn/d1", path);
+  json_array_foreach(drives, i, other) {
+    if (strcmp(json_string_value(other), clean) == 0)
+      return refuse(s, "the drive %.300s is named twice", clean);
+  }
+  return json_array_append_new(drives, json_string(clean)) == 0 || refuse(s, "out of memory");
+}
+
+static bool add_drives(struct sketch *s, json_t *drives, const char *item) {
+  json_t *paths = json_array();
+  bool ok = expand(s, item, paths);
+  for (size_t i = 0; ok && i < json_array_size(paths); i++)
+    ok = add_drive(s, drives, json_string_value(json_array_get(paths, i)));
+  json_decref(paths);
+  return ok;
+}
+
+bool sketch_add_drives(struct sketch *s, const char *text) {
+  char item[ITEM_BYTES];
+  while (*(text += strspn(text, SEPARATORS))) {
+    size_t len = strcspn(text, SEPARATORS);
+    /* A space belongs to the path unless another path follows. */
+    for (size_t gap; (gap = strspn(text + len, " ")) && !strchr("/" SEPARATORS, text[len + gap]);)
+      len += gap + strcspn(text + len + gap, SEPARATORS);
+    if (len >= sizeof item) return refuse(s, "the path of a drive is too long");
+    snprintf(item, sizeof item, "%.*s", (int)len, text);
+    if (!add_drives(s, s->drives, item)) return false;
+    text += len;
+  }
+  return true;
+}
+
+/* Reads [ID=]NAME[:PORT], or returns NULL. */
+static json_t *host_parse(const char *text) {
+  char address[ITEM_BYTES + 16], name[256];
+  uint16_t port;
+  struct ip ip;
+  const char *equals = strchr(text, '='), *given = equals ? equals + 1 : text;
+  const char *colon = strrchr(given, ':');
+  const bool bare_v6 = colon && ip_parse(slice_str(given), &ip) == 0;
+  if (colon && !bare_v6 && !strchr(colon, ']'))
+    snprintf(address, sizeof address, "%s", given);
+  else
+    snprintf(address, sizeof address, bare_v6 ? "[%s]:%d" : "%s:%d", given, PEER_PORT);
+  if (config_parse_address(address, name, &port) < 0 || !port) return NULL;
+  if (ip_parse(slice_str(name), &ip) < 0 &&
+      (!isalnum((unsigned char)name[0]) || name[strspn(name, HOST_LETTERS)] ||
+       !name[strspn(name, "0123456789.")]))
+    return NULL;
+  json_t *host = json_pack("{s:s, s:i, s:[]}", "name", name, "port", (int)port, "drives");
+  if (equals) json_object_set_new(host, "id", json_stringn(text, (size_t)(equals - text)));
+  return host;
+}
+
+/* A host may be named again to give it another drive. Appends its drives to `owners`. */
+static bool add_host(struct sketch *s, const char *text, bool has_drives, json_t *owners) {
+  json_t *host = host_parse(text), *other;
+  size_t i;
+  if (!host)
+    return refuse(s, "`%.300s` is no host, such as n1, n1.example.com or 10.0.0.1:9001%s", text,
+                  strchr(text, '/') && !strstr(text, "//") ? ", and a drive begins with /" : "");
+  json_array_foreach(s->hosts, i, other) {
+    if (strcasecmp(text_of(other, "name"), text_of(host, "name")) != 0 ||
+        number_of(other, "port") != number_of(host, "port"))
+      continue;
+    json_decref(host);
+    json_array_append(owners, json_object_get(other, "drives"));
+    return has_drives || refuse(s, "the host %.300s is named twice", text);
+  }
+  json_array_append(owners, json_object_get(host, "drives"));
+  json_array_append_new(s->hosts, host);
+  return json_array_size(s->hosts) <= CONFIG_HOSTS_MAX ||
+         refuse(s, "a cluster has %d hosts at most", CONFIG_HOSTS_MAX);
+}
+
+/* Takes HOST, HOST:/PATH or /PATH. `owners` holds the lists that a /PATH goes to. */
+static bool add_item(struct sketch *s, char *item, json_t *owners) {
+  char *path = item[0] == '/' ? item : strstr(item, "://") ? NULL : strstr(item, ":/");
+  bool ok = true;
+  if (path != item) {
+    json_t *names = json_array();
+    if (path) *path++ = 0;
+    json_array_clear(owners);
+    ok = expand(s, item, names);
+    for (size_t i = 0; ok && i < json_array_size(names); i++)
+      ok = add_host(s, json_string_value(json_array_get(names, i)), path != NULL, owners);
+    json_decref(names);
+    if (!path) json_array_clear(owners);
+  }
+  if (ok && path && !json_array_size(owners)) return add_drives(s, s->drives, path);
+  for (size_t i = 0; ok && i < json_array_size(owners); i++)
+    ok = add_drives(s, json_array_get(owners, i), path);
+  return ok;
+}
+
+bool sketch_add_hosts(struct sketch *s, const char *text) {
+  char item[ITEM_BYTES];
+  json_t *owners = json_array();
+  bool ok = true;
+  while (ok && *(text += strspn(text, SEPARATORS))) {
+    const size_t len = strcspn(text, SEPARATORS);
+    snprintf(item, sizeof item, "%.*s", (int)MIN(len, sizeof item - 1), text);
+    ok = len < sizeof item ? add_item(s, item, owners) : refuse(s, "a host's name is too long");
+    text += len;
+  }
+  json_decref(owners);
+  return ok;
+}
+
+static const json_t *drives_of(const struct sketch *s, const json_t *host) {
+  const json_t *own = json_object_get(host, "drives");
+  return json_array_size(own) ? own : s->drives;
+}
+
+const char *sketch_host_without_drives(const struct sketch *s) {
+  json_t *host;
+  size_t i;
+  json_array_foreach(s->hosts, i, host) {
+    if (!json_array_size(drives_of(s, host))) return text_of(host, "name");
+  }
+  return NULL;
+}
+
+/* ---- writing ---- */
+
+void sketch_print_text(const char *text, FILE *out) {
+  const bool plain = (isalpha((unsigned char)text[0]) || text[0] == '/') &&
+                     !text[strspn(text, HOST_LETTERS "/")] && strcasecmp(text, "null") != 0;
+  if (!plain) fputc('\'', out);
+  for (; *text; text++) fprintf(out, *text == '\'' ? "'%c" : "%c", *text);
+  if (!plain) fputc('\'', out);
+}
+
+/* An id is the first label of the host's name if that tells it from the others, and else n1, n2 and
+ * so on. */
+static struct words id_of(const struct sketch *s, size_t index) {
+  const json_t *host = json_array_get(s->hosts, index);
+  const char *name = text_of(host, "name");
+  const size_t len = strcspn(name, ".");
+  struct words w;
+  struct ip ip;
+  bool telling = ip_parse(slice_str(name), &ip) < 0 && len <= CONFIG_NAME_BYTES_MAX;
+  for (size_t i = 0; telling && i < json_array_size(s->hosts); i++) {
+    const char *other = text_of(json_array_get(s->hosts, i), "name");
+    telling = i == index || strcspn(other, ".") != len || strncasecmp(name, other, len) != 0;
+  }
+  if (json_object_get(host, "id"))
+    snprintf(w.text, sizeof w.text, "%s", text_of(host, "id"));
+  else if (telling)
+    snprintf(w.text, sizeof w.text, "%.*s", (int)len, name);
+  else
+    snprintf(w.text, sizeof w.text, "n%zu", index + 1);
+  return w;
+}
+
+void sketch_print(const struct sketch *s, struct shape pool, FILE *out) {
+  json_t *host, *drive;
+  size_t i, d;
+  fputs("hosts:\n", out);
+  json_array_foreach(s->hosts, i, host) {
+    const char *name = text_of(host, "name");
+    fputs("  - {id: ", out);
+    sketch_print_text(id_of(s, i).text, out);
+    fprintf(out, strchr(name, ':') ? ", address: \"[%s]:%lld\"" : ", address: \"%s:%lld\"", name,
+            number_of(host, "port"));
+    json_array_foreach(drives_of(s, host), d, drive) {
+      fputs(d ? ", " : ", drives: [", out);
+      sketch_print_text(json_string_value(drive), out);
+    }
+    fputs("]}\n", out);
+  }
+  fprintf(out, "pools:\n  - {name: default, k: %u, m: %u}\n", pool.k, pool.m);
+}
+
+static int check_reach(struct sketch *s) {
+  const char *local = NULL, *remote = NULL;
+  json_t *host;
+  size_t i;
+  json_array_foreach(s->hosts, i, host) {
+    *(value_is_loopback(text_of(host, "name")) ? &local : &remote) = text_of(host, "name");
+  }
+  if (!local || !remote) return 0;
+  refuse(s, "%.300s cannot reach a host at %.300s; name it as the other machines know it", remote,
+         local);
+  return ERR_CONFIG;
+}
+
+int sketch_build(struct sketch *s, struct shape pool, struct config **ret_config,
+                 struct cluster_map **ret_map) {
+  struct config *config = NULL;
+  struct cluster_map *map = NULL;
+  char *text = NULL;
+  size_t len = 0;
+  FILE *out = open_memstream(&text, &len);
+  refuse(s, "out of memory");
+  if (!out) return ERR_CONFIG;
+  fputs("cluster: {name: ", out);
+  sketch_print_text(s->cluster_name, out);
+  fputs("}\n", out);
+  sketch_print(s, pool, out);
+  int err = fclose(out) == 0 ? check_reach(s) : ERR_CONFIG;
+  if (err == 0) err = topology_parse(FILE_NAME, slice_of(text, len), &config, &s->error);
+  free(text);
+  if (err == 0 && !(config->server.host = strdup(config->hosts[0].id))) err = ERR_CONFIG;
+  if (err == 0) err = cluster_map_build(config, &map, &s->error);
+  if (err == 0) err = spread_check(map, NULL, config, &s->error);
+  if (err == 0) err = cmd_check_pools(config, &s->error);
+  if (err == 0) {
+    *ret_config = config;
+    *ret_map = map;
+    return 0;
+  }
+  /* There is no file yet in which to look up a line. */
+  const char *words = strstr(s->error.text, ": ");
+  if (words && strncmp(s->error.text, FILE_NAME ":", sizeof FILE_NAME) == 0)
+    memmove(s->error.text, words + 2, strlen(words + 2) + 1);
+  cluster_map_free(map);
+  config_free(config);
+  return ERR_CONFIG;
+}
