@@ -3,7 +3,6 @@
  * libyaml's yaml_parser_load makes a tree whose nodes keep their lines. The tree is
  * walked along the schema, at most four levels deep, so an alias that contains itself ends as a
  * value of the wrong type. */
-#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <yaml.h>
@@ -11,8 +10,8 @@
 #include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/schema.h"
+#include "config/yaml_text.h"
 
-#define YAML_DEPTH_MAX 16 /* a valid file has at most five levels */
 #define YAML_ANCHORS_MAX 64
 
 static const char *node_kind(const yaml_node_t *n) {
@@ -45,17 +44,9 @@ static int refuse_unknown(struct walk *w, const struct place *p) {
   return schema_refuse(w->raw, p, "unknown field (known: %s)", known);
 }
 
-/* Returns whether a text begins like `workers:1`. */
-static bool lacks_blank(const uint8_t *at, const uint8_t *end) {
-  while (at < end && (*at == ' ' || *at == '-')) at++;
-  if (at == end || !islower(*at)) return false;
-  while (at < end && (islower(*at) || isdigit(*at) || *at == '_')) at++;
-  return end - at >= 2 && at[0] == ':' && at[1] > ' ' && at[1] < 0x80;
-}
-
 static int refuse_no_mapping(struct walk *w, const struct place *p, const yaml_node_t *node) {
   const uint8_t *text = node->type == YAML_SCALAR_NODE ? node->data.scalar.value : NULL;
-  const bool hint = text && lacks_blank(text, text + node->data.scalar.length);
+  const bool hint = text && yaml_text_lacks_blank(text, text + node->data.scalar.length);
   return schema_refuse(w->raw, p, "must be a mapping, not %s%s", node_kind(node),
                        hint ? " (a blank must follow the colon)" : "");
 }
@@ -279,45 +270,14 @@ static int read_root(struct walk *w, const yaml_node_t *root) {
   return 0;
 }
 
-/* Names the usual cause of an error in a line, where libyaml's words do not. */
-static const char *line_hint(struct slice file, size_t number) {
-  const uint8_t *at = file.data, *end = file.data + file.len;
-  while (number > 0 && at < end) number -= *at++ == '\n';
-  for (; at + 2 < end && *at != '\n'; at++) {
-    if (at[0] == '\t') return " (indent with blanks, not with tabs)";
-    if (at[0] == ']' && at[1] == ':' && isdigit(at[2]))
-      return " (an IPv6 address needs quotes, as in \"[fd00::1]:9001\")";
-  }
-  return memmem(file.data, file.len, "\xc2\xa0", 2) ? " (the file has no-break spaces)" : "";
-}
-
-/* YAML takes `workers:1` for a text, and fails only at the next line that has content. Returns the
- * line's number, or 0 if neither the failing line nor the one with content before it is one. */
-static int line_without_blank(struct slice file, size_t failing) {
-  const uint8_t *at = file.data, *end = file.data + file.len;
-  int found = 0;
-  for (size_t line = 0; line <= failing && at < end; line++) {
-    while (at < end && *at == ' ') at++;
-    if (lacks_blank(at, end))
-      found = found ? found : (int)line + 1;
-    else if (line < failing && at < end && !strchr("#\r\n", *at))
-      found = 0;
-    while (at < end && *at++ != '\n') continue;
-  }
-  return found;
+static int refuse_fault(struct raw *raw, int err, const struct yaml_text_fault *fault) {
+  struct place p = {SECTION_TOP, -1, -1, NULL, fault->line, NULL};
+  return err == -ENOMEM ? schema_no_memory(raw) : schema_refuse(raw, &p, "%s", fault->words);
 }
 
 static int refuse_yaml(struct raw *raw, const yaml_parser_t *parser, struct slice file) {
-  struct place p = {SECTION_TOP, -1, -1, NULL, (int)parser->problem_mark.line + 1, NULL};
-  if (parser->error == YAML_MEMORY_ERROR) return schema_no_memory(raw);
-  const char *hint = line_hint(file, parser->problem_mark.line);
-  const int line = hint[0] ? 0 : line_without_blank(file, parser->problem_mark.line);
-  if (line) {
-    p.line = line;
-    return schema_refuse(raw, &p, "not YAML: a blank must follow the colon");
-  }
-  return schema_refuse(raw, &p, "not YAML: %s%s", parser->problem ? parser->problem : "unreadable",
-                       hint);
+  struct yaml_text_fault fault;
+  return refuse_fault(raw, yaml_text_explain(parser, file, &fault), &fault);
 }
 
 static int read_documents(struct raw *raw, yaml_parser_t *parser, struct slice file) {
@@ -344,54 +304,11 @@ static int read_documents(struct raw *raw, yaml_parser_t *parser, struct slice f
   return err;
 }
 
-/* Updates the nesting depth and returns the event's anchor, or NULL if it has none. */
-static const yaml_char_t *event_anchor(const yaml_event_t *event, unsigned *depth) {
-  switch (event->type) {
-    case YAML_SCALAR_EVENT:
-      return event->data.scalar.anchor;
-    case YAML_SEQUENCE_START_EVENT:
-      ++*depth;
-      return event->data.sequence_start.anchor;
-    case YAML_MAPPING_START_EVENT:
-      ++*depth;
-      return event->data.mapping_start.anchor;
-    case YAML_SEQUENCE_END_EVENT:
-    case YAML_MAPPING_END_EVENT:
-      --*depth;
-      return NULL;
-    default:
-      return NULL;
-  }
-}
-
-/* Limits nesting and anchors in a first pass, because libyaml 0.2.5 takes quadratic time in both:
- * minutes for a 1 MiB file. Syntax errors are left for the second pass to report. */
-static int check_shape(struct raw *raw, const char *text, size_t len) {
-  yaml_parser_t parser;
-  yaml_event_t event;
-  unsigned depth = 0, anchors = 0;
-  bool end = false;
-  int err = 0;
-  if (!yaml_parser_initialize(&parser)) return schema_no_memory(raw);
-  yaml_parser_set_input_string(&parser, (const unsigned char *)text, len);
-  while (err == 0 && !end && yaml_parser_parse(&parser, &event)) {
-    struct place p = {SECTION_TOP, -1, -1, NULL, (int)event.start_mark.line + 1, NULL};
-    if (event_anchor(&event, &depth)) anchors++;
-    if (depth > YAML_DEPTH_MAX)
-      err = schema_refuse(raw, &p, "nested deeper than %d levels", YAML_DEPTH_MAX);
-    else if (anchors > YAML_ANCHORS_MAX)
-      err = schema_refuse(raw, &p, "more than %d anchors", YAML_ANCHORS_MAX);
-    end = event.type == YAML_STREAM_END_EVENT;
-    yaml_event_delete(&event);
-  }
-  yaml_parser_delete(&parser);
-  return err;
-}
-
 int raw_read_yaml(struct raw *raw, const char *text, size_t len) {
   yaml_parser_t parser;
-  int err = check_shape(raw, text, len);
-  if (err < 0) return err;
+  struct yaml_text_fault fault;
+  int err = yaml_text_check(slice_of(text, len), YAML_ANCHORS_MAX, &fault);
+  if (err < 0) return refuse_fault(raw, err, &fault);
   if (!yaml_parser_initialize(&parser)) return schema_no_memory(raw);
   yaml_parser_set_input_string(&parser, (const unsigned char *)text, len);
   err = read_documents(raw, &parser, slice_of(text, len));

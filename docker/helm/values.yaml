@@ -39,6 +39,11 @@ encryption:
   secret: "" # A Secret with keys for encryption at rest.
   keys: [] # Their names in that Secret. New objects get the first.
 
+# Users, keys, policies and buckets that each pod applies when it starts; see docs/use/catalog.md.
+catalog:
+  content: {} # Such as {buckets: {photos: {}}}, or a whole file by --set-file. A change renews the pods.
+  secret: "" # A Secret for secret_key_file. Its key NAME is the file /run/kofn/secrets/NAME.
+
 # More of kofn's configuration, such as {server: {log_format: json}}. It lies in a ConfigMap, so put secrets into `env`.
 config: {}
 env: []

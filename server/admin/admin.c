@@ -4,6 +4,7 @@
 #include "config/topology.h"
 #include "server/admin/access/handlers.h"
 #include "server/admin/bucket/handlers.h"
+#include "server/admin/catalog/handlers.h"
 #include "server/admin/handlers.h"
 
 static admin_keyed_fn admin_me;
@@ -51,6 +52,12 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_GET, "/admin/v1/quota", admin_quota, ADMIN_INSPECT, .action = "admin:GetBucketQuota"},
     {HTTP_M_PUT, "/admin/v1/quota", admin_quota, .action = "admin:SetBucketQuota"},
     {HTTP_M_DELETE, "/admin/v1/quota", admin_quota, .action = "admin:SetBucketQuota"},
+    {HTTP_M_GET, "/admin/v1/catalog", admin_catalog_export},
+    {HTTP_M_POST, "/admin/v1/catalog/plan", admin_catalog_plan,
+     .body_bytes_max = CATALOG_BYTES_MAX},
+    {HTTP_M_POST, "/admin/v1/catalog/apply", admin_catalog_apply,
+     .body_bytes_max = CATALOG_BYTES_MAX},
+    {HTTP_M_GET, "/admin/v1/catalog/job", admin_catalog_job},
     {HTTP_M_GET, "/admin/v1/users", .run_keyed = admin_users},
     {HTTP_M_POST, "/admin/v1/users", .run_keyed = admin_users},
     {HTTP_M_PUT, "/admin/v1/users", .run_keyed = admin_users},

@@ -1,10 +1,8 @@
 /* quota.c: GET, PUT and DELETE of /admin/v1/quota (docs/reference/admin.md).
  *
  *   parse -> find the bucket or user -> [change the limits] -> catalogue -> measure -> answer */
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #include "server/admin/handlers.h"
 #include "server/admin/health/usage.h"
@@ -13,8 +11,6 @@
 #include "server/identity/users_record.h"
 #include "storage/object/doc/doc.h"
 
-#define LIMIT_MAX (1ull << 62)
-#define LIMIT_DIGITS_MAX 19
 /* Drives count a write within 100 ms and a delete within 200 ms. An answer waits so long for
  * them. */
 #define SETTLE_MS 150
@@ -164,42 +160,6 @@ static void op_find_user(struct quota_op *op) {
 
 /* ---- the request ---- */
 
-/* Returns the factor of a unit such as "GB", "gib" or "G", which is binary as in df; or 0. */
-static uint64_t unit_factor(const char *unit) {
-  static const char letters[] = "KMGTP";
-  if (!*unit || strcasecmp(unit, "B") == 0) return 1;
-  const char *letter = strchr(letters, toupper((unsigned char)*unit++));
-  bool decimal = strcasecmp(unit, "B") == 0;
-  if (!letter || !(decimal || !*unit || !strcasecmp(unit, "i") || !strcasecmp(unit, "iB")))
-    return 0;
-  uint64_t factor = 1;
-  for (const char *at = letters; at <= letter; at++) factor *= decimal ? 1000 : 1024;
-  return factor;
-}
-
-/* Unlike a size in the configuration, this is typed into forms too, and may be "1.5 tb". */
-static bool limit_parse(const char *text, bool is_size, uint64_t *ret_limit) {
-  uint64_t number = 0, divisor = 1;
-  unsigned digits = 0;
-  bool point = false;
-  if (strcmp(text, "none") == 0) {
-    *ret_limit = QUOTA_NONE;
-    return true;
-  }
-  for (; isdigit((unsigned char)*text) || (*text == '.' && !point); text++) {
-    point = point || *text == '.';
-    if (*text == '.') continue;
-    if (++digits > LIMIT_DIGITS_MAX) return false;
-    number = number * 10 + (uint64_t)(*text - '0');
-    if (point) divisor *= 10;
-  }
-  uint64_t factor = is_size ? unit_factor(text + strspn(text, " +")) : !*text;
-  if (!digits || !factor || (point && factor == 1)) return false;
-  if (__builtin_mul_overflow(number, factor, &number) || number / divisor > LIMIT_MAX) return false;
-  *ret_limit = number / divisor;
-  return true;
-}
-
 static bool param_text(struct slice value, char *out, size_t cap) {
   int len = value.len ? http_percent_decode(value, (uint8_t *)out, cap - 1) : -1;
   if (len < 0) return false;
@@ -211,7 +171,7 @@ static bool param_limit(struct quota_op *op, enum quota_kind kind, struct slice 
   char text[64];
   op->edit.sets[kind] = true;
   return param_text(value, text, sizeof text) &&
-         limit_parse(text, kind == QUOTA_BYTES, &op->edit.most.of[kind]);
+         quota_limit_parse(text, kind == QUOTA_BYTES, &op->edit.most.of[kind]);
 }
 
 /* Returns NULL, or what is wrong. */

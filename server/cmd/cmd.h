@@ -20,6 +20,7 @@ struct cmd_args {
   /* An option is NULL unless it is given. A flag then holds its own name. */
   const char *all, *cancel, *force, *json, *leftovers, *own, *rebuild, *trust, *versions, *wait;
   const char *yes;
+  const char *catalog_only, *prune, *secrets;
   const char *access_format, *access_key, *bucket, *bytes, *cacert, *canonical_id, *config, *days;
   const char *dir, *display_name, *drive, *email, *format, *host, *key_file, *level, *objects;
   const char *output, *peer_address, *policy, *prefix, *secret_file, *timeout, *to, *user;
@@ -42,6 +43,7 @@ cmd_fn cmd_drive_job, cmd_drive_destroyed, cmd_replace, cmd_cluster_change, cmd_
 cmd_fn cmd_lost_list, cmd_lost_forget, cmd_lost_accept, cmd_lost_mend;
 cmd_fn cmd_user_add, cmd_user_list, cmd_user_change, cmd_key_create, cmd_key_list, cmd_key_change;
 cmd_fn cmd_bucket_move, cmd_bucket_status, cmd_quota, cmd_log, cmd_support, cmd_rescue, cmd_cert;
+cmd_fn cmd_catalog_export, cmd_catalog_change;
 cmd_fn cmd_bench_codec, cmd_bench_system, cmd_version, cmd_help;
 
 #define CMD_ADMIN_PORT "9002"

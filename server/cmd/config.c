@@ -14,6 +14,7 @@
 #include "config/cluster_members.h"
 #include "config/cluster_spread.h"
 #include "config/schema.h"
+#include "server/catalog/cluster/file.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
 #include "server/cmd/preflight.h"
@@ -233,6 +234,17 @@ static int load_as_service(const char *path, const char *user, char who[WHO_BYTE
   return err;
 }
 
+static int catalog_check(const struct config *s, struct config_error *err) {
+  _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
+  const char *file = s->server.catalog_file;
+  if (!file || catalog_file_read(file, &parsed) == 0) return 0;
+  json_t *words = catalog_problem_words(json_array_get(parsed.problems, 0), file);
+  snprintf(err->text, sizeof err->text, "server.catalog_file: %.900s; see `kofn help catalog`",
+           words ? json_string_value(words) : file);
+  json_decref(words);
+  return ERR_CONFIG;
+}
+
 int cmd_config(const struct cmd_args *a) {
   const char *path = a->words[0];
   const bool check = strcmp(a->verb, "check") == 0;
@@ -248,7 +260,7 @@ int cmd_config(const struct cmd_args *a) {
   if (cmd_check_pools(s, &err) < 0 || users_check_config(s, &err) < 0) goto out;
   if (tls_new(s, &tls, &err) < 0) goto out;
   if (check) {
-    if (config_check(s, map, &err) < 0) goto out;
+    if (catalog_check(s, &err) < 0 || config_check(s, map, &err) < 0) goto out;
     config_describe_tls(s, tls);
     if (who[0]) printf("The files were %s.\n", who);
   } else {

@@ -47,7 +47,9 @@ int cmd_rescue(const struct cmd_args *a) {
                                .bucket = a->bucket,
                                .prefix = a->prefix,
                                .versions = a->versions || a->leftovers,
-                               .leftovers = a->leftovers};
+                               .leftovers = a->leftovers,
+                               .secrets = a->secrets,
+                               .catalog_only = a->catalog_only};
   if (!a->to[0]) return cmd_misused("rescue", "--to DIR is missing");
   if (a->word_count > ARRAY_LEN(opt.dirs))
     return cmd_misused("rescue", "more than %zu directories", ARRAY_LEN(opt.dirs));

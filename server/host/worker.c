@@ -147,6 +147,7 @@ static int worker_open_servers(struct worker *w) {
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);
+  if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
   return err < 0 ? err : lifecycle_start(&w->s3, &w->lifecycle);
 }
 
@@ -278,6 +279,7 @@ static void worker_advance(struct worker_run *run) {
         env_timer_stop(w->objects.env, &run->grace);
         quota_stop(&w->objects);
         users_root_stop(w->users_root);
+        catalog_jobs_stop(&w->catalog_jobs);
         if (w->s3.report) {
           run->closing++;
           s3_bucket_logs_stop(&w->report.bucket_logs, worker_one_closed, run);

@@ -3,6 +3,7 @@
 #ifndef KOFN_SERVER_HOST_WORKER_H
 #define KOFN_SERVER_HOST_WORKER_H
 
+#include "server/catalog/cluster/job.h"
 #include "server/s3/report/report.h"
 #include "storage/cluster/cluster.h"
 #include "storage/maintain/maintain.h"
@@ -31,11 +32,13 @@ struct worker {
   struct runner *maintenance;
   struct catalogue *catalogue; /* the last one that the admin port has read, or NULL */
   bool reads_catalogue;
+  size_t gate_bytes;        /* of the bodies that the admin port holds while it checks their keys */
   struct env_timer refresh; /* of the local peers */
   struct mail news;         /* of a layout */
   bool news_posted;         /* atomic */
   uint32_t layout_number;   /* of `objects`, for other workers to read under the host's `look` */
   struct lifecycle *lifecycle;
+  struct catalog_jobs catalog_jobs;            /* worker 0 */
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };
 

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "server/rescue/records.h"
 #include "server/rescue/report.h"
 #include "server/rescue/target.h"
 #include "server/s3/format/sse_seal.h"
@@ -18,10 +19,11 @@ struct rescue {
   struct rescue_options *opt;
   struct rescue_drives drives;
   struct rescue_buckets buckets;
-  struct catalog catalog;
+  struct inventory inventory;
   struct rescue_reader reader;
   struct target target;
   struct report report;
+  bool records_lost;  /* and they are all that was asked for */
   const char *bucket; /* that is being walked */
   struct {
     bool has_current; /* a higher version stands for the key */
@@ -105,7 +107,7 @@ static bool bucket_wanted(const struct rescue *r, const char *name) {
 static int leftover_write(struct rescue *r, const struct id128 *data_id) {
   struct rescue_chunks chunks = {0};
   struct rescue_leftover left;
-  int err = rescue_chunks_open(&chunks, &r->drives, &r->catalog, data_id);
+  int err = rescue_chunks_open(&chunks, &r->drives, &r->inventory, data_id);
   bool described = err == 0 && rescue_chunks_describe(&chunks, &left);
   rescue_chunks_close(&chunks);
   if (!described) return err;
@@ -132,7 +134,11 @@ static bool any_index_intact(const struct rescue *r) {
 }
 
 static int rescue_write(struct rescue *r) {
-  int err = catalog_build(&r->catalog, &r->drives, r->target.scratch_fd);
+  int err = inventory_build(&r->inventory, &r->drives, r->target.scratch_fd);
+  if (err == 0) err = records_rescue(&r->reader, &r->target, r->opt->secrets);
+  if (r->opt->catalog_only) r->records_lost = err > 0;
+  if (err > 0) err = 0;
+  if (r->opt->catalog_only) return err;
   for (size_t i = 0; i < r->buckets.count && err == 0; i++) {
     r->bucket = r->buckets.all[i].name;
     if (bucket_wanted(r, r->bucket))
@@ -141,17 +147,17 @@ static int rescue_write(struct rescue *r) {
   }
   if (!r->opt->leftovers && any_index_intact(r)) return err;
   struct id128 data_id;
-  for (uint64_t at = 0; err == 0 && (err = catalog_next_left(&r->catalog, &at, &data_id)) > 0;)
+  for (uint64_t at = 0; err == 0 && (err = inventory_next_left(&r->inventory, &at, &data_id)) > 0;)
     err = leftover_write(r, &data_id);
   return err;
 }
 
 static int rescue_fill(struct rescue *r) {
-  r->reader = (struct rescue_reader){.drives = &r->drives, .catalog = &r->catalog};
+  r->reader = (struct rescue_reader){.drives = &r->drives, .inventory = &r->inventory};
   r->report.file = r->target.report;
   int err = rescue_write(r), sync_err = target_sync(&r->target);
   rescue_reader_close(&r->reader);
-  report_summary(&r->report, &r->drives);
+  if (!r->opt->catalog_only) report_summary(&r->report, &r->drives);
   if (!any_index_intact(r))
     printf("No index is intact, so objects may be missing from these counts.\n");
   printf("report: %s/" TARGET_REPORT "\n", r->opt->to);
@@ -159,7 +165,9 @@ static int rescue_fill(struct rescue *r) {
   if (err < 0)
     fprintf(stderr, "kofn rescue: stopped before the end, while writing to %s: %s\n", r->opt->to,
             err_words(err));
-  return err == 0 && (r->report.lost > 0 || !any_index_intact(r)) ? ERR_UNAVAILABLE : err;
+  return err == 0 && (r->report.lost > 0 || r->records_lost || !any_index_intact(r))
+             ? ERR_UNAVAILABLE
+             : err;
 }
 
 static int refuse(const char *what, const char *words) {

@@ -12,7 +12,7 @@ struct rescue_options {
   const char *dirs[CONFIG_DRIVES_MAX];
   unsigned dir_count;
   const char *to, *bucket, *prefix; /* the last two may be NULL */
-  bool versions, leftovers;
+  bool versions, leftovers, secrets, catalog_only;
   struct config_cipher_key keys[2 * CONFIG_CIPHER_KEYS_MAX]; /* the server's and clients' alike */
   unsigned key_count;
 };

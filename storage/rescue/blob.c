@@ -167,7 +167,7 @@ int rescue_blob_read(struct rescue_reader *r, const struct id128 *bucket, const 
   assert(key || !row->sealed);
   if (!row_has_data(row)) return 0;
   int err = reader_prepare(r, p);
-  if (err == 0) err = rescue_chunks_open(&b.chunks, r->drives, r->catalog, &row->data_id);
+  if (err == 0) err = rescue_chunks_open(&b.chunks, r->drives, r->inventory, &row->data_id);
   if (err == 0 && key) err = blob_key(&b, bucket, key, part);
   if (err < 0) return err;
   b.geometry = row_geometry(row);

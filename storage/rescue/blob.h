@@ -12,7 +12,7 @@
 /* The caller zeroes a reader, sets the first two members, and closes it. */
 struct rescue_reader {
   struct rescue_drives *drives;
-  struct catalog *catalog;
+  struct inventory *inventory;
   struct codec *codec; /* of the last blob */
   uint8_t *stripe;     /* room for its N units */
   char why[200];       /* the reason of the last ERR_UNAVAILABLE */

@@ -17,12 +17,12 @@ static void chunk_blame(struct rescue_chunk *c) {
 }
 
 static int file_add(struct rescue_chunks *chunks, struct rescue_drives *drives,
-                    const struct catalog_file *f) {
+                    const struct inventory_file *f) {
   struct rescue_chunk *c = &chunks->all[chunks->count++];
-  struct chunk_name name = catalog_file_name(f);
+  struct chunk_name name = inventory_file_name(f);
   struct lone_file lone;
   struct store_file *file;
-  lone_file_init(&lone, catalog_file_open(drives, f));
+  lone_file_init(&lone, inventory_file_open(drives, f));
   *c = (struct rescue_chunk){
       .drive = &drives->all[f->drive],
       .info = {.data_id = name.data_id, .index = name.index, .units_at = CHUNK_HEADER_BYTES},
@@ -70,9 +70,9 @@ static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d,
 }
 
 int rescue_chunks_open(struct rescue_chunks *chunks, struct rescue_drives *drives,
-                       struct catalog *catalog, const struct id128 *data_id) {
-  struct catalog_file files[CATALOG_FILES_MAX];
-  int count = catalog_take(catalog, data_id, files), err = MIN(count, 0);
+                       struct inventory *inventory, const struct id128 *data_id) {
+  struct inventory_file files[INVENTORY_FILES_MAX];
+  int count = inventory_take(inventory, data_id, files), err = MIN(count, 0);
   for (int i = 0; i < count && err == 0; i++) err = file_add(chunks, drives, &files[i]);
   for (unsigned i = 0; i < drives->count && err == 0; i++)
     err = inline_add(chunks, &drives->all[i], data_id);

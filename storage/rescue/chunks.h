@@ -3,7 +3,7 @@
 #define KOFN_STORAGE_RESCUE_CHUNKS_H
 
 #include "storage/drive/chunk/chunk_file.h"
-#include "storage/rescue/catalog.h"
+#include "storage/rescue/inventory.h"
 
 struct rescue_chunk {
   struct rescue_drive *drive;
@@ -16,7 +16,7 @@ struct rescue_chunk {
 
 struct rescue_chunks {
   unsigned count;
-  struct rescue_chunk all[CATALOG_FILES_MAX];
+  struct rescue_chunk all[INVENTORY_FILES_MAX];
 };
 
 /* What chunk files say of a blob that no row describes. */
@@ -30,7 +30,7 @@ struct rescue_leftover {
 
 /* Finds the chunks of a blob. The caller zeroes `chunks`, and closes them even after an error. */
 _must_check_ int rescue_chunks_open(struct rescue_chunks *chunks, struct rescue_drives *drives,
-                                    struct catalog *catalog, const struct id128 *data_id);
+                                    struct inventory *inventory, const struct id128 *data_id);
 void rescue_chunks_close(struct rescue_chunks *chunks);
 /* Sets aside the chunks that are not the row's. Where the row has a digest, a file whose trailer is
  * lost becomes usable again if its units match that digest. `unit` has room for one unit. */

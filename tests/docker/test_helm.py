@@ -36,6 +36,8 @@ MOST = {"image": {"repository": "example.com:5000/kofn", "tag": 20261225, "pullS
         "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
         "config": {"server": {"connections_max": 1000000}}, "nodeSelector": {"disks": "many"},
         "tolerations": [{"operator": "Exists"}], "priorityClassName": "high", "podAnnotations": {"number": 1},
+        "catalog": {"secret": "app", "content": {
+            "keys": {"app-key": {"user": "root", "secret_key_file": "/run/kofn/secrets/key"}}, "buckets": {"photos": {}}}},
         "env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]}
 BARE = LEAST | {"hosts": 1, "pools": [{"name": "default", "k": 1, "m": 0}], "spreadBy": "", "resources": None,
                 "networkPolicy": {"enabled": False}, "disruptionBudget": {"enabled": False}}
@@ -304,6 +306,7 @@ def all_options(work):
     run(KOFN, "cert", "self-signed", "--dir", work / "tls", name)
     secrets = {"tls": {"tls.crt": (work / "tls/cert.pem").read_text(), "tls.key": (work / "tls/key.pem").read_text()},
                "keys": {"2026": base64.b64encode(os.urandom(32)).decode()},
+               "app": {"key": "app-secret"},
                "mine": {"cluster-secret": "a" * 16, "second-secret": "b" * 16, "root-access-key": KEY,
                         "root-secret-key": SECRET}}
     with pods.StatefulSet(work / "most", KOFN, render(MOST), secrets) as cluster:
@@ -317,11 +320,13 @@ def all_options(work):
         pod.exec("kofn", "heal", "watch")
         assert os.stat(f"/proc/{pod.process.pid}").st_uid == pods.OPENSHIFT_ID and pod.probe("liveness")
         assert b"kofn_build_info" in send((pod.address, 9002), "GET", "/metrics")[1]
+        wait("the catalog is applied", lambda: "catalog applied" in pod.log.read_text())
+        curl(0, "/photos", "-u", "app-key:app-secret")
         curl(0, "/box", "-X", "PUT")
         cluster.kill(2)
         curl(0, "/box/licence", "-T", SOURCE / "LICENSE", "-H", "x-amz-server-side-encryption: AES256")
         assert curl(1, "/box/licence").stdout == (SOURCE / "LICENSE").read_text()
-    say("two drives a pod, TLS, encryption and metrics work under a user id such as OpenShift gives")
+    say("two drives a pod, TLS, encryption, a catalog and metrics work under a user id such as OpenShift gives")
 
 
 def check_pods(work):

@@ -582,6 +582,9 @@ def growing():
         return s3("GET /photos?" + query + " HTTP/1.1")
     open_, close = b"<CreateBucketConfiguration>", b"</CreateBucketConfiguration>"
     return {
+        "catalog": (20000, {
+            "users": lambda n: b"users:\n" + b"".join(b"  u%d: {groups: a}\n" % i for i in range(n // 20)),
+            "buckets": lambda n: b"buckets:\n" + b"".join(b"  box%d: {tags: {a: b}}\n" % i for i in range(n // 25))}),
         "http_head": (4000, {
             "no-line-end": lambda n: b"G" * n, "long-value": lambda n: head("GET / HTTP/1.1", H, "A: " + "x" * n),
             "blanks": lambda n: head("GET / HTTP/1.1", H, "A:" + " " * n),

@@ -192,7 +192,7 @@ def self_test():
         ("codec/a.c", "#include <unistd.h>\n", "is pure of"),
         ("codec/a.c", "#include <time.h>\n", "is pure of"),
         ("server/cmd/a.c", "#include <lmdb.h>\n", "only storage/drive may"),
-        ("storage/net/a.c", "#include <yaml.h>\n", "only config may"),
+        ("storage/net/a.c", "#include <yaml.h>\n", "only config, server/catalog may"),
         ("storage/a.c", "", "is in no room"),
         ("storage/drive/a.c", '#include "storage/object/get.c"\n', "against the arrows"),
         ("server/s3/a.c", '#include "storage/net/peer.h"\n', "against the arrows"),

@@ -45,6 +45,11 @@ storageClassName: {{ quote . }}
 {{ dig "awaySeconds" 86400 .Values.stop | int }}
 {{- end }}
 
+{{/* Gives the catalog's file, or nothing. */}}
+{{- define "kofn.catalog" -}}
+{{ with (.Values.catalog | default dict).content }}{{ if kindIs "string" . }}{{ . }}{{ else }}{{ toPrettyJson . }}{{ end }}{{ end }}
+{{- end }}
+
 {{- define "kofn.metricsExposed" -}}
 {{ if or .Values.metrics.expose .Values.metrics.serviceMonitor.enabled }}true{{ end }}
 {{- end }}
@@ -76,6 +81,9 @@ pools: {{ toJson $top.Values.pools }}
   "shutdown_grace" (print (int .Values.stop.graceSeconds) "s") }}
 {{- if .Values.tls.secret }}
   {{- $_ := set $server "tls" (list (dict "cert_file" "/run/kofn/tls/tls.crt" "key_file" "/run/kofn/tls/tls.key")) }}
+{{- end }}
+{{- if include "kofn.catalog" . }}
+  {{- $_ := set $server "catalog_file" "/run/kofn/catalog/catalog.yml" }}
 {{- end }}
 {{- range $field, $_ := .Values.config.server }}
   {{- if hasKey $server $field }}

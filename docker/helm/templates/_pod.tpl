@@ -3,12 +3,14 @@
 {{- $v := .Values }}
 {{- $name := include "kofn.name" . }}
 {{- $secret := $v.secrets.existing | default $name | quote }}
+{{- $catalog := include "kofn.catalog" . }}
+{{- $catalogSecret := ($v.catalog | default dict).secret }}
 {{- $away := int (include "kofn.awaySeconds" .) }}
 {{- $stop := add $v.stop.healSeconds $v.stop.drainSeconds $v.stop.graceSeconds 10 -}}
 metadata:
   labels: {{- include "kofn.selector" . | nindent 4 }}
   annotations:
-    checksum/settings: {{ print (include "kofn.settings" .) (toJson $v.secrets) | sha256sum | quote }}
+    checksum/settings: {{ print (include "kofn.settings" .) (toJson $v.secrets) $catalog | sha256sum | quote }}
     {{- range $key, $text := $v.podAnnotations }}
     {{ quote $key }}: {{ quote $text }}
     {{- end }}
@@ -113,8 +115,20 @@ spec:
         {{- if $v.encryption.secret }}
         - {name: keys, mountPath: /run/kofn/keys, readOnly: true}
         {{- end }}
+        {{- if $catalog }}
+        - {name: catalog, mountPath: /run/kofn/catalog, readOnly: true}
+        {{- end }}
+        {{- if $catalogSecret }}
+        - {name: catalog-secrets, mountPath: /run/kofn/secrets, readOnly: true}
+        {{- end }}
   volumes:
     - {name: config, configMap: {name: {{ $name }}}}
+    {{- if $catalog }}
+    - {name: catalog, secret: {secretName: {{ $name }}-catalog}}
+    {{- end }}
+    {{- with $catalogSecret }}
+    - {name: catalog-secrets, secret: {secretName: {{ quote . }}}}
+    {{- end }}
     {{- with $v.tls.secret }}
     - {name: tls, secret: {secretName: {{ quote . }}}}
     {{- end }}

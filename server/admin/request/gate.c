@@ -16,6 +16,9 @@
 
 #define WEAK_KEY "this needs a key of the user root with the policy readwrite"
 #define FAULT_BYTES (REASON_BYTES + 128)
+/* A body is read before its sender is known, so the large ones share a bound. */
+#define SMALL_BODY_BYTES (256u << 10)
+#define UNPROVEN_BYTES_MAX (64u << 20)
 #define WRONG_KEY "the access key or its secret is wrong"
 
 struct gate_op {
@@ -65,8 +68,7 @@ bool admin_route_takes_key(const struct admin_route *route, const struct operato
   if (route->permission == ADMIN_MONITOR || route->run_keyed) return true;
   if (route->action) return operator_judge(asks, route->action, inspects, why) == POLICY_ALLOW;
   if (!operator_is_root(key) || key->session) return false;
-  return key->policy.kind == KEY_POLICY_READWRITE ||
-         (key->policy.kind == KEY_POLICY_READONLY && inspects);
+  return !s3_identity_is_limited(key) || (key->policy.kind == KEY_POLICY_READONLY && inspects);
 }
 
 /* Returns NULL if the key passes, and otherwise the words of the refusal. */
@@ -173,8 +175,10 @@ void admin_gate(struct worker *w, struct http_request *req, const struct admin_r
 
 static void gate_ask_key(struct worker *w, struct http_request *req,
                          const struct admin_route *route) {
-  const size_t body_max = route->body_bytes_max ? route->body_bytes_max : ADMIN_BODY_BYTES_MAX;
-  struct gate_op *op = calloc(1, sizeof *op + body_max + 1);
+  size_t body_max = route->body_bytes_max ? route->body_bytes_max : ADMIN_BODY_BYTES_MAX;
+  body_max = req->has_body ? (size_t)MIN(body_max, req->body.length) : 0;
+  const bool fits = body_max <= SMALL_BODY_BYTES || w->gate_bytes + body_max <= UNPROVEN_BYTES_MAX;
+  struct gate_op *op = fits ? calloc(1, sizeof *op + body_max + 1) : NULL;
   if (!op) {
     refuse(req, 503, "out of memory");
     return;
@@ -183,6 +187,7 @@ static void gate_ask_key(struct worker *w, struct http_request *req,
   op->req = req;
   op->route = route;
   op->body_max = body_max;
+  w->gate_bytes += body_max;
   const char *fault = gate_parse(op);
   if (fault)
     gate_finish(op, 401, fault);
@@ -245,6 +250,7 @@ static void gate_finish(struct gate_op *op, int status, const char *words) {
     refuse(op->req, 503, "out of memory");
   else
     gate_pass(op->worker, op->req, op->key, op->route);
+  op->worker->gate_bytes -= op->body_max;
   explicit_bzero(op, sizeof *op + op->body_max + 1);
   free(op);
 }

@@ -257,15 +257,19 @@ const struct cmd cmd_table[] = {
 
   {"rescue", "rebuild objects from drives, without a cluster",
    FORMS({"", cmd_rescue, {{"DIR", WORD_MANY}},
-          {AT(bucket), AT(prefix), AT(versions), AT(leftovers), AT(config), AT(key_file)},
+          {AT(bucket), AT(prefix), AT(versions), AT(leftovers), AT(config), AT(key_file),
+           AT(secrets), AT(catalog_only)},
           NEEDS(AT(to))}),
    OPTIONS({AT(to), "--to", "DIR",
-            "a new or empty directory; it gets BUCKET/KEY and _report.jsonl"},
+            "a new or empty directory; it gets BUCKET/KEY, _report.jsonl and _catalog.yaml"},
            {AT(bucket), "--bucket", "NAME", "only this bucket"},
            {AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT"},
            {AT(versions), "--versions", NULL, "older versions too, into _versions/"},
            {AT(leftovers), "--leftovers", NULL,
             "those, and the data of all other chunk files, into _leftovers/"},
+           {AT(secrets), "--secrets", NULL, "the secret keys too, into the catalog"},
+           {AT(catalog_only), "--catalog-only", NULL,
+            "no objects, but only the catalog of users and buckets"},
            {AT(config), "--config", "FILE",
             "opens encrypted objects with the encryption.keys of a configuration", true},
            {AT(key_file), "--key-file", "FILE",
@@ -352,6 +356,32 @@ const struct cmd cmd_table[] = {
    "A write that would pass a quota gets 403 QuotaExceeded. The quota of a user covers all buckets "
    "that the user owns. Older versions and open uploads count too.",
    .admin = ANY_HOST},
+
+  {"catalog", "back up and declare users, keys, policies and buckets",
+   FORMS({"export", cmd_catalog_export, .options = {AT(secrets), AT(output)},
+          "writes policies, groups, users, keys, and buckets with all their settings as YAML."},
+         {"plan", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(json)},
+          "says what apply would do. It exits 2 if apply would refuse the file."},
+         {"apply", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(json)},
+          "checks the whole file, and then makes the cluster so. You can repeat it at any time."}),
+   OPTIONS({AT(secrets), "--secrets", NULL, "writes the secret keys too."},
+           {AT(output), "--output", "FILE",
+            "in place of standard output, replaces FILE with one that only you may read."},
+           {AT(prune), "--prune", NULL,
+            "also deletes what FILE does not name, but never root or a bucket that holds objects."},
+           JSON),
+   "An entry says all about its subject: a setting that it leaves out goes back to its default. "
+   "Only what cannot go back stays, such as a secret, an owner, a pool, versioning and object "
+   "lock. FILE may be - for standard input. A host applies server.catalog_file at its start.",
+   {"An export shows the fields, and so does the error for an unknown one. A small file:"},
+   .example =
+     "  users:\n"
+     "    app: {policies: [readonly], quota: 500GiB}\n"
+     "  keys:\n"
+     "    app-key: {user: app, secret_key_file: app.secret}\n"
+     "  buckets:\n"
+     "    photos: {owner: app, versioning: enabled, lifecycle: [{noncurrent_days: 30}]}\n",
+   .admin = OWN_HOST},
 
   {"cert", "make a certificate for trying TLS out",
    FORMS({"self-signed", cmd_cert, {{"NAME", WORD_OPTIONAL | WORD_MANY,

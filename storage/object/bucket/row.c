@@ -76,7 +76,8 @@ static bool parse_move(const struct cluster_map *map, const struct row *row, str
   struct bucket_move *move = &b->info.move;
   if (waits.len) memcpy(b->move_waits, waits.data, MIN(waits.len, BUCKET_WAITS_BYTES_MAX));
   if (text.data && hex_decode(text, (uint8_t *)move, sizeof *move) < 0) return false;
-  return move->phase <= MOVE_CLEARING && move->home <= HOMES_MAX && move->pool < map->pool_count;
+  return move->phase <= MOVE_CLEARING && move->home <= HOMES_MAX &&
+         (!map || move->pool < map->pool_count);
 }
 
 static int first_pool_named(const struct cluster_map *map, struct slice name) {
@@ -101,7 +102,7 @@ int bucket_row_parse(const struct object_layer *o, struct slice name, const stru
   bucket_name_copy(b.info.name, name);
   int err = hex_decode(row_attr_find(row, "uuid"), b.info.uuid.bytes, sizeof b.info.uuid.bytes);
   if (err < 0) return ERR_CORRUPT;
-  int pool = parse_pool(o->map, row);
+  int pool = o ? parse_pool(o->map, row) : 0;
   if (pool < 0) return pool;
   if (!parse_state(row_attr_find(row, "state"), &b.info.state)) return ERR_CORRUPT;
   b.info.pool = (unsigned)pool;
@@ -118,7 +119,7 @@ int bucket_row_parse(const struct object_layer *o, struct slice name, const stru
   if (settings.data &&
       hex_decode(settings, b.info.settings.bytes, sizeof b.info.settings.bytes) < 0)
     return ERR_CORRUPT;
-  if (!parse_move(o->map, row, &b)) return ERR_CORRUPT;
+  if (!parse_move(o ? o->map : NULL, row, &b)) return ERR_CORRUPT;
   b.revived = row_attr_find(row, "revived").data != NULL;
   *ret_bucket = b;
   return 0;

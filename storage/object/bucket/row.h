@@ -24,7 +24,8 @@ struct bucket_row {
 };
 
 /* Parses a bucket's row. Returns ERR_CORRUPT if a field is missing or invalid, such as a pool that
- * is not in the map, and ERR_UNAVAILABLE if the pool's name has returned in a later layout. */
+ * is not in the map, and ERR_UNAVAILABLE if the pool's name has returned in a later layout. If
+ * `o` is NULL, as in a rescue, the pool is not looked up. */
 _must_check_ int bucket_row_parse(const struct object_layer *o, struct slice name,
                                   const struct row *row, struct bucket_row *ret_bucket);
 

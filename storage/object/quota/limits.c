@@ -45,8 +45,7 @@ static struct quota_amount amount_get(struct byte_reader *r) {
   return a;
 }
 
-/* An empty text stands for no document. */
-static int limits_decode(struct slice text, const char *etag, struct limits **ret_limits) {
+int limits_decode(struct slice text, const char *etag, struct limits **ret_limits) {
   unsigned count = text.len < HEAD_BYTES ? 0 : (unsigned)((text.len - HEAD_BYTES) / ENTRY_BYTES);
   if (text.len && (text.len != HEAD_BYTES + count * ENTRY_BYTES || text.data[0] != LIMITS_FORMAT))
     return ERR_CORRUPT;
@@ -97,7 +96,8 @@ struct change {
   struct object_layer *o;
   char owner[CONFIG_CANONICAL_ID_LEN + 1];
   struct limits_edit edit;
-  bool edits;
+  struct limits_batch batch; /* Its edits are `edit`, unless `listed` is set. */
+  bool listed, edits;
   void (*cb)(void *arg, int err);
   void *arg;
   struct env_timer timer;
@@ -124,7 +124,7 @@ static void change_written(void *arg, int err) {
   env_random(c->o->env, &dice, sizeof dice);
   if ((raced || err == ERR_UNKNOWN_OUTCOME) && ++c->tries < CHANGE_TRIES) {
     env_timer_start(c->o->env, &c->timer, dice % (CHANGE_BACKOFF_MS * c->tries));
-  } else if (err == 0 && c->edits) {
+  } else if (err == 0 && c->edits && !c->listed) {
     c->edits = false;
     env_timer_start(c->o->env, &c->timer, LIMITS_FRESH_MS);
   } else {
@@ -134,8 +134,11 @@ static void change_written(void *arg, int err) {
 
 static struct quota_amount change_applied(const struct change *c, const struct id128 *bucket,
                                           struct quota_amount most) {
-  for (unsigned i = 0; c->edits && i < QUOTA_KINDS; i++)
-    if (c->edit.sets[i] && bucket_is_same(bucket, &c->edit.bucket)) most.of[i] = c->edit.most.of[i];
+  for (unsigned n = 0; c->edits && n < c->batch.edit_count; n++) {
+    const struct limits_edit *edit = &c->batch.edits[n];
+    for (unsigned i = 0; i < QUOTA_KINDS; i++)
+      if (edit->sets[i] && bucket_is_same(bucket, &edit->bucket)) most.of[i] = edit->most.of[i];
+  }
   return most;
 }
 
@@ -179,6 +182,17 @@ static void change_listed(void *arg, int err, const struct bucket_info *buckets,
     change_write(c);
 }
 
+/* Returns whether the caller's list has every home that the document names. If not, the document
+ * may be newer than the list. */
+static bool change_list_suffices(const struct change *c) {
+  unsigned found = 0;
+  for (unsigned i = 0; i < c->batch.bucket_count; i++) {
+    const struct bucket_limit *old = limits_find(c->old, &c->batch.buckets[i].uuid);
+    found += old && limit_names_home(old, &c->batch.buckets[i]);
+  }
+  return c->listed && found == c->old->count;
+}
+
 static void change_read(void *arg, int err, struct limits *old) {
   struct change *c = arg;
   free(c->old);
@@ -192,9 +206,15 @@ static void change_read(void *arg, int err, struct limits *old) {
   c->adds = false;
   c->text.len = 0;
   put_u8(&c->text, LIMITS_FORMAT);
-  put_bytes(&c->text, slice_of(c->edit.name[0] ? c->edit.name : old->name, CONFIG_NAME_BYTES_MAX));
+  const char *name = old->name;
+  for (unsigned i = 0; i < c->batch.edit_count; i++)
+    if (c->batch.edits[i].name[0]) name = c->batch.edits[i].name;
+  put_bytes(&c->text, slice_of(name, CONFIG_NAME_BYTES_MAX));
   amount_put(&c->text, &most);
-  bucket_list_any(c->o, (struct slice){0}, CHANGE_PAGE, change_listed, c);
+  if (change_list_suffices(c))
+    change_listed(c, 0, c->batch.buckets, c->batch.bucket_count, false);
+  else
+    bucket_list_any(c->o, (struct slice){0}, CHANGE_PAGE, change_listed, c);
 }
 
 static void change_pass(struct env_timer *t) {
@@ -203,15 +223,34 @@ static void change_pass(struct env_timer *t) {
   if (err < 0) change_report(c, err);
 }
 
-int limits_change_start(struct object_layer *o, const char *owner, const struct limits_edit *edit,
-                        void (*cb)(void *arg, int err), void *arg) {
+static struct change *change_new(struct object_layer *o, const char *owner,
+                                 void (*cb)(void *arg, int err), void *arg) {
   struct change *c = malloc(sizeof *c);
-  if (!c) return -ENOMEM;
-  *c = (struct change){.o = o, .edits = edit, .cb = cb, .arg = arg, .timer.fire = change_pass};
+  if (!c) return NULL;
+  *c = (struct change){.o = o, .cb = cb, .arg = arg, .timer.fire = change_pass};
   c->text.max = LIMITS_BYTES_MAX;
-  if (edit) c->edit = *edit;
   snprintf(c->owner, sizeof c->owner, "%s", owner);
   o->running++;
   env_timer_start(o->env, &c->timer, 0);
+  return c;
+}
+
+int limits_change_start(struct object_layer *o, const char *owner, const struct limits_edit *edit,
+                        void (*cb)(void *arg, int err), void *arg) {
+  struct change *c = change_new(o, owner, cb, arg);
+  if (!c) return -ENOMEM;
+  if (edit) c->edit = *edit;
+  c->edits = edit;
+  c->batch = (struct limits_batch){.edits = &c->edit, .edit_count = c->edits};
+  return 0;
+}
+
+int limits_batch_start(struct object_layer *o, const char *owner, const struct limits_batch *batch,
+                       void (*cb)(void *arg, int err), void *arg) {
+  struct change *c = change_new(o, owner, cb, arg);
+  if (!c) return -ENOMEM;
+  c->batch = *batch;
+  c->edits = batch->edit_count > 0;
+  c->listed = true;
   return 0;
 }

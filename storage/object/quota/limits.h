@@ -14,6 +14,7 @@
 
 #define QUOTA_NONE UINT64_MAX
 #define QUOTA_UNLIMITED ((struct quota_amount){{QUOTA_NONE, QUOTA_NONE}})
+#define QUOTA_LIMIT_MAX (1ull << 62)
 #define LIMITS_BUCKETS_MAX 1900
 #define LIMITS_FRESH_MS 1000 /* a loop obeys what it has read for this long */
 
@@ -46,6 +47,13 @@ static inline bool limit_names_home(const struct bucket_limit *l, const struct b
 /* Returns NULL if the document names no home of the bucket. */
 const struct bucket_limit *limits_find(const struct limits *limits, const struct id128 *uuid);
 
+/* Parses a count, a size or "none". Unlike a size in the configuration, this is typed into forms
+ * too, and may be "1.5 tb". */
+bool quota_limit_parse(const char *text, bool is_size, uint64_t *ret_limit);
+
+/* Parses a document, which the caller frees. An empty text stands for none. */
+_must_check_ int limits_decode(struct slice text, const char *etag, struct limits **ret_limits);
+
 /* If this returns 0, cb runs exactly once, later. On success its receiver frees `limits`. */
 typedef void (*limits_cb)(void *arg, int err, struct limits *limits);
 _must_check_ int limits_read_start(struct object_layer *o, const char *owner, limits_cb cb,
@@ -63,5 +71,17 @@ struct limits_edit {
 _must_check_ int limits_change_start(struct object_layer *o, const char *owner,
                                      const struct limits_edit *edit, void (*cb)(void *arg, int err),
                                      void *arg);
+
+/* Many edits of one owner, for a caller that has listed the buckets once for many owners. */
+struct limits_batch {
+  const struct limits_edit *edits;
+  const struct bucket_info *buckets; /* all of that owner */
+  unsigned edit_count, bucket_count;
+};
+/* Works like limits_change_start, but makes one pass and does not wait for the gateways. The caller
+ * waits LIMITS_FRESH_MS, lists again, and sends a batch without edits. The arrays are borrowed. */
+_must_check_ int limits_batch_start(struct object_layer *o, const char *owner,
+                                    const struct limits_batch *batch,
+                                    void (*cb)(void *arg, int err), void *arg);
 
 #endif

@@ -45,6 +45,7 @@ def rescued(c, *options):
                            c.hosts[0].config, *options], capture_output=True, text=True, timeout=150)
     assert done.returncode == 0, done
     (to / "_report.jsonl").unlink()
+    (to / "_catalog.yaml").unlink()
     files = {f"/{p.relative_to(to)}": p.read_bytes() for p in to.rglob("*") if p.is_file()}
     shutil.rmtree(to)
     return files

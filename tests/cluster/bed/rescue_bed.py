@@ -39,13 +39,14 @@ class Rescue:
             done = kofn("rescue", *drives, "--to", to, *options, ends=status, **kw)
             self.said = done.stdout + done.stderr
             self.lines = [json.loads(line) for line in (to / "_report.jsonl").read_bytes().splitlines()]
+            self.catalog = (to / "_catalog.yaml").read_text()
             kept = [line for line in self.lines if line["state"] == "rescued"]
             for line in kept:
                 path = to / line["path"]
                 line["data"] = b"" if path.is_dir() else path.read_bytes()
                 assert path.is_dir() or "leftover" in line or path.stat().st_mtime_ns == line["modified_ms"] * 10**6
             files = [f"{d}/{name}" for d, _, names in os.walk(top) for name in names]
-            named = ["_report.jsonl"] + [line["path"] for line in kept if not line["path"].endswith("/")]
+            named = ["_report.jsonl", "_catalog.yaml"] + [line["path"] for line in kept if not line["path"].endswith("/")]
             assert sorted(files) == sorted(f"{to}/{name}" for name in named)
         self.current = {x["key"]: x["data"] for x in kept if "current" in x}
         self.older = [(x["key"], x["data"]) for x in kept if x["path"].startswith("_versions/")]

@@ -1,5 +1,5 @@
-/* catalog.c: see catalog.h. The table probes linearly and is at most half full. */
-#include "storage/rescue/catalog.h"
+/* inventory.c: see inventory.h. The table probes linearly and is at most half full. */
+#include "storage/rescue/inventory.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -54,42 +54,42 @@ static int name_open(const struct rescue_drive *d, const struct chunk_name *name
   return fd < 0 ? -errno : fd;
 }
 
-static uint64_t place_first(const struct catalog *c, const struct id128 *data_id) {
+static uint64_t place_first(const struct inventory *c, const struct id128 *data_id) {
   return crc32c(0, data_id->bytes, sizeof data_id->bytes);
 }
 
-static int place_read(const struct catalog *c, uint64_t at, struct catalog_file *f) {
+static int place_read(const struct inventory *c, uint64_t at, struct inventory_file *f) {
   return rescue_read_at(c->fd, f, sizeof *f, at % c->place_count * sizeof *f) ? 0 : -EIO;
 }
 
-static int place_write(const struct catalog *c, uint64_t at, const struct catalog_file *f) {
+static int place_write(const struct inventory *c, uint64_t at, const struct inventory_file *f) {
   return pwrite(c->fd, f, sizeof *f, (off_t)(at % c->place_count * sizeof *f)) < 0 ? -errno : 0;
 }
 
 /* Counts the file, and enters it once there is a table. */
-static int catalog_add(struct catalog *c, const struct catalog_file *f) {
+static int inventory_add(struct inventory *c, const struct inventory_file *f) {
   c->file_count++;
   if (c->place_count == 0) return 0;
   if (c->file_count == c->place_count) return ERR_BUSY; /* the drives are being written to */
   for (uint64_t at = place_first(c, &f->data_id);; at++) {
-    struct catalog_file there;
+    struct inventory_file there;
     int err = place_read(c, at, &there);
     if (err < 0) return err;
     if (there.gen == 0) return place_write(c, at, f);
   }
 }
 
-static int list_chunk(struct catalog *c, unsigned drive, const struct chunk_name *name) {
+static int list_chunk(struct inventory *c, unsigned drive, const struct chunk_name *name) {
   if (name->gen == 0 || name->index >= MAP_SLOTS_MAX) return 0;
-  return catalog_add(c, &(struct catalog_file){.data_id = name->data_id,
-                                               .gen = name->gen,
-                                               .offset = name->offset,
-                                               .span = name->span,
-                                               .drive = drive,
-                                               .index = name->index});
+  return inventory_add(c, &(struct inventory_file){.data_id = name->data_id,
+                                                   .gen = name->gen,
+                                                   .offset = name->offset,
+                                                   .span = name->span,
+                                                   .drive = drive,
+                                                   .index = name->index});
 }
 
-static int list_segment(struct catalog *c, struct rescue_drive *d, unsigned drive,
+static int list_segment(struct inventory *c, struct rescue_drive *d, unsigned drive,
                         struct chunk_name name) {
   struct lone_file lone;
   struct segment_scan scan = {.id = name.gen};
@@ -105,7 +105,7 @@ static int list_segment(struct catalog *c, struct rescue_drive *d, unsigned driv
   return err;
 }
 
-static int list_dir(struct catalog *c, struct rescue_drive *d, unsigned drive, unsigned number) {
+static int list_dir(struct inventory *c, struct rescue_drive *d, unsigned drive, unsigned number) {
   char path[PATH_BYTES_MAX];
   snprintf(path, sizeof path, "data/%02x", number);
   int fd = openat(d->dir_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), err = 0;
@@ -127,7 +127,7 @@ static int list_dir(struct catalog *c, struct rescue_drive *d, unsigned drive, u
   return err;
 }
 
-static int list_all(struct catalog *c, struct rescue_drives *drives) {
+static int list_all(struct inventory *c, struct rescue_drives *drives) {
   c->file_count = 0;
   for (unsigned i = 0; i < drives->count; i++) {
     drives->all[i].unlisted_dirs = 0;
@@ -139,34 +139,34 @@ static int list_all(struct catalog *c, struct rescue_drives *drives) {
   return 0;
 }
 
-int catalog_build(struct catalog *c, struct rescue_drives *drives, int fd) {
-  *c = (struct catalog){.fd = fd};
+int inventory_build(struct inventory *c, struct rescue_drives *drives, int fd) {
+  *c = (struct inventory){.fd = fd};
   int err = list_all(c, drives);
   if (err < 0) return err;
   c->place_count = 2 * c->file_count + 1;
-  if (ftruncate(fd, (off_t)(c->place_count * sizeof(struct catalog_file))) != 0) return -errno;
+  if (ftruncate(fd, (off_t)(c->place_count * sizeof(struct inventory_file))) != 0) return -errno;
   return list_all(c, drives);
 }
 
-int catalog_take(struct catalog *c, const struct id128 *data_id,
-                 struct catalog_file out[CATALOG_FILES_MAX]) {
+int inventory_take(struct inventory *c, const struct id128 *data_id,
+                   struct inventory_file out[INVENTORY_FILES_MAX]) {
   int count = 0;
   for (uint64_t at = place_first(c, data_id);; at++) {
-    struct catalog_file f;
+    struct inventory_file f;
     int err = place_read(c, at, &f);
     if (err < 0) return err;
     if (f.gen == 0) return count;
     if (!id128_eq(&f.data_id, data_id)) continue;
-    if (count < CATALOG_FILES_MAX) out[count++] = f;
+    if (count < INVENTORY_FILES_MAX) out[count++] = f;
     f.taken = 1;
     err = place_write(c, at, &f);
     if (err < 0) return err;
   }
 }
 
-int catalog_next_left(struct catalog *c, uint64_t *at, struct id128 *ret_data_id) {
+int inventory_next_left(struct inventory *c, uint64_t *at, struct id128 *ret_data_id) {
   while (*at < c->place_count) {
-    struct catalog_file f;
+    struct inventory_file f;
     int err = place_read(c, (*at)++, &f);
     if (err < 0) return err;
     if (f.gen == 0 || f.taken) continue;
@@ -176,12 +176,12 @@ int catalog_next_left(struct catalog *c, uint64_t *at, struct id128 *ret_data_id
   return 0;
 }
 
-struct chunk_name catalog_file_name(const struct catalog_file *f) {
+struct chunk_name inventory_file_name(const struct inventory_file *f) {
   return (struct chunk_name){f->data_id,  f->gen,    (uint8_t)f->index,
                              f->span > 0, f->offset, f->span};
 }
 
-int catalog_file_open(const struct rescue_drives *drives, const struct catalog_file *f) {
-  struct chunk_name name = catalog_file_name(f);
+int inventory_file_open(const struct rescue_drives *drives, const struct inventory_file *f) {
+  struct chunk_name name = inventory_file_name(f);
   return name_open(&drives->all[f->drive], &name);
 }

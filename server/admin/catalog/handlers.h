@@ -1,0 +1,9 @@
+/* handlers.h: the routes that export, plan and apply a catalog. */
+#ifndef KOFN_SERVER_ADMIN_CATALOG_HANDLERS_H
+#define KOFN_SERVER_ADMIN_CATALOG_HANDLERS_H
+
+#include "server/admin/request/gate.h"
+
+admin_route_fn admin_catalog_export, admin_catalog_plan, admin_catalog_apply, admin_catalog_job;
+
+#endif

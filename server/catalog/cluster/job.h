@@ -1,0 +1,60 @@
+/* job.h: exports, plans or applies a catalog on a host, while its loop serves clients.
+ *
+ *   parse -> read the cluster -> write the export, or plan -> change
+ *               ^                                              │ another host was faster
+ *               └──────────────────────────────────────────────┘
+ *
+ * Parsing, planning and writing run on a CPU thread. A job may last longer than a client waits for
+ * an answer, so it keeps its report until that is fetched. Hosts need no lock among them: every
+ * write is conditional, and the next plan no longer has what another host has done. */
+#ifndef KOFN_SERVER_CATALOG_CLUSTER_JOB_H
+#define KOFN_SERVER_CATALOG_CLUSTER_JOB_H
+
+#include "config/base/list.h"
+#include "server/catalog/model.h"
+#include "server/s3/report/logs.h"
+#include "server/s3/request/front.h"
+
+#define CATALOG_JOBS_MAX 8
+
+/* The jobs of one loop. A zeroed struct takes none. */
+struct catalog_jobs {
+  struct s3 *s3;
+  struct s3_logs *logs;
+  struct list all;
+  unsigned count;
+  bool stop;
+};
+
+enum catalog_verb { CATALOG_EXPORT, CATALOG_PLAN, CATALOG_APPLY };
+
+struct catalog_order {
+  enum catalog_verb verb;
+  bool prune, secrets;
+  struct byte_writer text; /* the catalog; the job takes it over, also after an error */
+  /* In place of a text. The job then waits for the cluster, and logs what it has done. */
+  const char *file;
+  /* These are for the audit lines. */
+  char request[sizeof((struct http_request *)0)->id], caller[HTTP_CALLER_BYTES];
+  struct ip from;
+};
+
+/* Opens `jobs`, and applies server.catalog_file if the configuration has one. */
+_must_check_ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *logs);
+/* Makes all jobs end. They have when objects->running is 0. */
+void catalog_jobs_stop(struct catalog_jobs *jobs);
+
+struct catalog_job;
+/* The errors are ERR_BUSY, ERR_SHUTDOWN and -ENOMEM. */
+_must_check_ int catalog_job_start(struct catalog_jobs *jobs, struct catalog_order *order,
+                                   struct catalog_job **ret_job);
+/* Returns NULL if there is no such job, or if a caller waits for it already. */
+struct catalog_job *catalog_job_find(struct catalog_jobs *jobs, const char *id);
+
+/* The receiver owns the report (docs/reference/admin.md), which is NULL without memory. Its "state"
+ * is "running", "done", "refused" or "failed". Only a job that is running can be found again. */
+typedef void (*catalog_report_cb)(void *arg, json_t *report);
+/* `cb` runs once, now or within `wait_ms`. */
+void catalog_job_wait(struct catalog_job *job, uint64_t wait_ms, catalog_report_cb cb, void *arg);
+
+#endif

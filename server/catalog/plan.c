@@ -1,0 +1,232 @@
+/* plan.c: see plan.h.
+ *
+ *   give new users their ids -> for each entry: fill in what it keeps, check it (rules.h), compare
+ *                            -> prune, from buckets back to policies */
+#include "server/catalog/plan.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "codec/sum/digest.h"
+#include "config/base/hex.h"
+#include "server/catalog/rules.h"
+#include "server/catalog/write.h"
+#include "server/identity/principal.h"
+
+struct planner {
+  struct catalog_case c;
+  unsigned random_secrets;
+  int err;
+};
+
+static void put(struct planner *p, json_t *into, const char *name, json_t *value) {
+  if (name ? json_object_set_new(into, name, value) : json_array_append_new(into, value))
+    p->err = -ENOMEM;
+}
+
+static void ids_give(struct planner *p) {
+  const char *name;
+  json_t *user, *ids = p->c.plan->ids;
+  json_object_foreach(catalog_entries(p->c.wanted, CATALOG_USERS), name, user) {
+    uint8_t sum[SHA256_LEN];
+    char made[CONFIG_CANONICAL_ID_LEN + 1];
+    const char *given = catalog_text(user, "canonical_id");
+    if (json_object_get(ids, name)) continue;
+    hmac_sha256(slice_of(&p->c.ground->seed, sizeof(struct id128)), slice_str(name), sum);
+    hex_encode(sum, sizeof sum, made);
+    put(p, ids, name, json_string(given[0] ? given : made));
+  }
+}
+
+/* ---- one entry ---- */
+
+static void keep(struct planner *p, json_t *to, const char *field) {
+  json_t *is = json_object_get(p->c.from, field);
+  if (is && !json_object_get(to, field)) put(p, to, field, json_incref(is));
+}
+
+static void bucket_fill(struct planner *p, json_t *to) {
+  static const char *const lasting[] = {"owner", "pool", "location", "versioning", "object_lock"};
+  const json_t *bound = json_object_get(p->c.ground->stored->moving, p->c.name);
+  if (json_equal(bound, json_object_get(to, "pool"))) json_object_del(to, "pool");
+  if (!json_object_get(to, "object_lock")) keep(p, to, "retention");
+  for (size_t i = 0; i < ARRAY_LEN(lasting); i++) keep(p, to, lasting[i]);
+  if (!p->c.from && !json_object_get(to, "owner"))
+    put(p, to, "owner", json_string(p->c.usual_owner));
+  if (strcmp(catalog_text(to, "versioning"), "off") == 0) json_object_del(to, "versioning");
+  if (json_is_false(json_object_get(to, "object_lock"))) json_object_del(to, "object_lock");
+}
+
+/* Taking a user's last policy away must not give it more. */
+static void user_fill(struct planner *p, json_t *to) {
+  const bool may = json_object_get(to, "create_buckets") || catalog_user_creates_buckets(p->c.from);
+  if (catalog_user_set_creates_buckets(to, may && catalog_user_creates_buckets(to)) < 0)
+    p->err = -ENOMEM;
+}
+
+static void field_add(struct planner *p, json_t *fields, const struct catalog_shape *shape,
+                      const char *name, const json_t *from, const json_t *to) {
+  put(p, fields, NULL,
+      json_pack("{s:s, s:o, s:o}", "field", name, "from",
+                from ? catalog_value_words(shape, from) : json_null(), "to",
+                to ? catalog_value_words(shape, to) : json_null()));
+}
+
+static json_t *fields_changed(struct planner *p) {
+  const struct catalog_case *c = &p->c;
+  const struct catalog_shape *shape = catalog_entry_shape(c->section);
+  json_t *fields = json_array();
+  if (shape->kind != CATALOG_RECORD) {
+    if (!json_equal(c->from, c->to)) field_add(p, fields, shape, "document", c->from, c->to);
+    return fields;
+  }
+  for (const struct catalog_shape *f = shape->of; f->name; f++) {
+    /* rules.c has compared an existing user's id, which the entry of root does not show. */
+    if (!catalog_case_changes(c, f->name) || (c->from && strcmp(f->name, "canonical_id") == 0))
+      continue;
+    const json_t *from = json_object_get(c->from, f->name), *to = json_object_get(c->to, f->name);
+    if (c->from && strcmp(f->name, "create_buckets") == 0) {
+      from = json_boolean(catalog_user_creates_buckets(c->from));
+      to = json_boolean(catalog_user_creates_buckets(c->to));
+    }
+    field_add(p, fields, f, f->name, from, to);
+  }
+  return fields;
+}
+
+static void change_add(struct planner *p, const char *action, json_t *fields) {
+  put(p, p->c.plan->changes, NULL,
+      json_pack("{s:s, s:s, s:s, s:o}", "action", action, "kind", catalog_entry_nouns[p->c.section],
+                "name", p->c.name, "fields", fields));
+}
+
+static void entry_plan(struct planner *p, const char *name, const json_t *wanted) {
+  struct catalog_case *c = &p->c;
+  _cleanup_(catalog_unrefp) json_t *plain = json_object();
+  _cleanup_(catalog_unrefp) json_t *to = json_copy((json_t *)wanted);
+  if (!plain || !to) p->err = -ENOMEM;
+  if (p->err < 0) return;
+  c->name = name;
+  c->from = catalog_entry(c->ground->stored->catalog, c->section, name);
+  c->to = to;
+  if (!c->from && c->section == CATALOG_USERS && catalog_user_stays(c->ground, name))
+    c->from = plain;
+  if (c->section == CATALOG_USERS) user_fill(p, to);
+  if (c->section == CATALOG_KEYS) keep(p, to, "secret_key");
+  if (c->section == CATALOG_BUCKETS) bucket_fill(p, to);
+  catalog_case_check(c);
+  json_t *fields = fields_changed(p);
+  if (!c->from || !fields || json_array_size(fields) > 0) {
+    change_add(p, c->from ? "change" : "create", TAKE(fields));
+    put(p, catalog_entries(c->plan->target, c->section), name, json_incref(to));
+    p->random_secrets += c->section == CATALOG_KEYS && !json_object_get(to, "secret_key");
+  }
+  json_decref(fields);
+  c->from = c->to = NULL;
+}
+
+/* ---- pruning ---- */
+
+static bool has_root_key(const json_t *catalog) {
+  const char *name;
+  json_t *key;
+  json_object_foreach(catalog_entries(catalog, CATALOG_KEYS), name, key) {
+    if (strcmp(catalog_text(key, "user"), S3_ROOT_NAME) == 0 && json_object_get(key, "secret_key"))
+      return true;
+  }
+  return false;
+}
+
+/* Returns why an entry that the catalog does not name is not deleted, or NULL. */
+static const char *why_kept(const struct catalog_case *c, const json_t *is, bool root_keys_go) {
+  const struct catalog_stored *stored = c->ground->stored;
+  if (c->section == CATALOG_BUCKETS && json_object_get(stored->filled, c->name))
+    return "it holds objects";
+  if (c->section == CATALOG_BUCKETS && json_object_get(stored->moving, c->name))
+    return "it is moving to another pool";
+  if (c->section == CATALOG_KEYS && !root_keys_go &&
+      strcmp(catalog_text(is, "user"), S3_ROOT_NAME) == 0)
+    return "it is root's, and the file has no key of root with a secret";
+  if (c->section == CATALOG_USERS && catalog_user_stays(c->ground, c->name))
+    return "it is root, or a user of the configuration";
+  return NULL;
+}
+
+static void section_prune(struct planner *p) {
+  struct catalog_case *c = &p->c;
+  const json_t *entries = catalog_entries(c->ground->stored->catalog, c->section);
+  const char **names = catalog_sorted_keys(entries);
+  const bool root_keys_go = c->section == CATALOG_KEYS && has_root_key(c->wanted);
+  if (!names) p->err = -ENOMEM;
+  for (const char **name = names; name && *name; name++) {
+    if (catalog_entry(c->wanted, c->section, *name)) continue;
+    c->name = *name;
+    const char *why = why_kept(c, json_object_get(entries, *name), root_keys_go);
+    if (why)
+      put(p, c->plan->notes, NULL,
+          catalog_words("the %s %s stays: %s", catalog_entry_nouns[c->section], *name, why));
+    else
+      change_add(p, "delete", json_array());
+  }
+  free(names);
+}
+
+static void section_plan(struct planner *p) {
+  const json_t *entries = catalog_entries(p->c.wanted, p->c.section);
+  const char **names = catalog_sorted_keys(entries);
+  if (!names) p->err = -ENOMEM;
+  for (const char **name = names; name && *name; name++)
+    entry_plan(p, *name, json_object_get(entries, *name));
+  free(names);
+}
+
+int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground, bool prune,
+                      struct catalog_plan *ret) {
+  struct planner p = {{wanted, ground, prune, ret, S3_ROOT_NAME}};
+  *ret = (struct catalog_plan){json_array(), catalog_new(), json_copy(ground->stored->ids),
+                               json_array(), json_array(),  true};
+  if (!ret->changes || !ret->target || !ret->ids || !ret->notes || !ret->problems) return -ENOMEM;
+  if (ground->config->server.anonymous) s3_canonical_id_of("anonymous", p.c.usual_owner);
+  ids_give(&p);
+  for (unsigned s = 0; s < CATALOG_SECTIONS; s++) {
+    p.c.section = (enum catalog_section)s;
+    section_plan(&p);
+  }
+  for (unsigned s = CATALOG_SECTIONS; prune && s-- > 0;) {
+    p.c.section = (enum catalog_section)s;
+    section_prune(&p);
+  }
+  if (p.random_secrets)
+    put(&p, ret->notes, NULL,
+        catalog_words("the file gives no secret for %u new key%s; kofn draws one%s, and `kofn "
+                      "catalog export --secrets` shows it",
+                      p.random_secrets, p.random_secrets == 1 ? "" : "s",
+                      p.random_secrets == 1 ? "" : " for each"));
+  return p.err;
+}
+
+void catalog_plan_free(struct catalog_plan *plan) {
+  json_t *all[] = {plan->changes, plan->target, plan->ids, plan->notes, plan->problems};
+  for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
+  *plan = (struct catalog_plan){0};
+}
+
+enum catalog_section catalog_change_section(const json_t *change) {
+  unsigned s = 0;
+  while (s < CATALOG_BUCKETS && strcmp(catalog_entry_nouns[s], catalog_text(change, "kind")) != 0)
+    s++;
+  return (enum catalog_section)s;
+}
+
+bool catalog_change_is(const json_t *change, const char *action) {
+  return strcmp(catalog_text(change, "action"), action) == 0;
+}
+
+bool catalog_change_has(const json_t *change, const char *field) {
+  const json_t *one;
+  size_t i;
+  json_array_foreach(json_object_get(change, "fields"), i, one) {
+    if (strcmp(catalog_text(one, "field"), field) == 0) return true;
+  }
+  return false;
+}

@@ -1,0 +1,41 @@
+/* plan.h: the difference between a catalog and a cluster, and whether the cluster can take it.
+ *
+ * An entry says all about its subject, so a field that it leaves out goes back to its default. The
+ * exceptions keep what the cluster has, because they cannot go back: a canonical id, a secret, and
+ * a bucket's owner, pool, location, versioning and object lock. What the catalog does not name
+ * stays, unless the plan prunes. A user that may not make buckets gets that right only by name. */
+#ifndef KOFN_SERVER_CATALOG_PLAN_H
+#define KOFN_SERVER_CATALOG_PLAN_H
+
+#include "server/catalog/stored.h"
+
+/* What a plan knows of the cluster. */
+struct catalog_ground {
+  const struct catalog_stored *stored;
+  const struct config *config;
+  const json_t *pools; /* the names of those in use, each with whether it takes buckets yet */
+  unsigned level;
+  struct id128 seed; /* random; new users get their canonical ids from it */
+};
+
+struct catalog_plan {
+  /* Each is {"action": "create", "change" or "delete", "kind": "user", "name", "fields"}, and each
+   * field {"field", "from", "to"} with lines of YAML or null. They stand in an order that works. */
+  json_t *changes;
+  json_t *target;   /* a catalog of what is created or changed, with the fields that it keeps */
+  json_t *ids;      /* of all users, the new ones too */
+  json_t *notes;    /* sentences */
+  json_t *problems; /* see catalog_problem_add; with any, nothing may be done */
+  bool only_early;  /* All problems may pass by themselves, as during a start or an upgrade. */
+};
+
+/* Fills `ret`, which the caller frees also after -ENOMEM. */
+_must_check_ int catalog_plan_make(const json_t *wanted, const struct catalog_ground *ground,
+                                   bool prune, struct catalog_plan *ret);
+void catalog_plan_free(struct catalog_plan *plan);
+
+enum catalog_section catalog_change_section(const json_t *change);
+bool catalog_change_is(const json_t *change, const char *action);
+bool catalog_change_has(const json_t *change, const char *field);
+
+#endif

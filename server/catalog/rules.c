@@ -1,0 +1,288 @@
+/* rules.c: see rules.h. */
+#include "server/catalog/rules.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "server/catalog/entry.h"
+#include "server/catalog/settings.h"
+#include "server/identity/builtin.h"
+#include "server/identity/principal.h"
+#include "server/policy/policy_flaw.h"
+#include "server/s3/format/sse.h"
+
+static void problem(const struct catalog_case *c, const char *field, const char *cause) {
+  char where[CATALOG_WORDS_BYTES];
+  snprintf(where, sizeof where, "%s.%s%s%s", catalog_section_names[c->section], c->name,
+           field ? "." : "", field ? field : "");
+  catalog_problem_add(c->plan->problems, where, 0, cause);
+}
+
+static _printf_(3, 4) void refuse(const struct catalog_case *c, const char *field, const char *fmt,
+                                  ...) {
+  char cause[CATALOG_WORDS_BYTES];
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(cause, sizeof cause, fmt, args);
+  va_end(args);
+  c->plan->only_early = false;
+  problem(c, field, cause);
+}
+
+bool catalog_user_stays(const struct catalog_ground *ground, const char *name) {
+  return json_object_get(ground->stored->ids, name) &&
+         (strcmp(name, S3_ROOT_NAME) == 0 || json_object_get(ground->stored->configured, name));
+}
+
+/* `user` is a name or a canonical id. */
+static const char *id_of(const struct catalog_case *c, const char *user) {
+  return json_object_get(c->plan->ids, user) ? catalog_text(c->plan->ids, user) : user;
+}
+
+static bool grants_differ(const struct catalog_case *c, const json_t *from, const json_t *to) {
+  bool same = from && to && json_array_size(from) == json_array_size(to);
+  for (size_t i = 0; same && i < json_array_size(to); i++) {
+    const json_t *a = json_array_get(from, i), *b = json_array_get(to, i);
+    same = strcmp(id_of(c, catalog_text(a, "user")), id_of(c, catalog_text(b, "user"))) == 0 &&
+           strcmp(catalog_text(a, "group"), catalog_text(b, "group")) == 0 &&
+           strcmp(catalog_text(a, "permission"), catalog_text(b, "permission")) == 0;
+  }
+  return !same;
+}
+
+bool catalog_case_changes(const struct catalog_case *c, const char *field) {
+  const json_t *from = json_object_get(c->from, field), *to = json_object_get(c->to, field);
+  if (c->from && strcmp(field, "create_buckets") == 0)
+    return catalog_user_creates_buckets(c->from) != catalog_user_creates_buckets(c->to);
+  if (from == to || json_equal(from, to)) return false;
+  if (strcmp(field, "grants") == 0) return grants_differ(c, from, to);
+  return strcmp(field, "owner") != 0 ||
+         strcmp(id_of(c, catalog_text(c->from, field)), id_of(c, catalog_text(c->to, field))) != 0;
+}
+
+static bool is_set_anew(const struct catalog_case *c, const char *field) {
+  return json_object_get(c->to, field) && catalog_case_changes(c, field);
+}
+
+static void level_check(const struct catalog_case *c, const char *field, unsigned level) {
+  if (c->ground->level < level && (field ? is_set_anew(c, field) : !c->from))
+    problem(c, field, "this begins when every host has been seen to run this release");
+}
+
+/* ---- references ---- */
+
+/* Returns the entry as it will be, if it exists afterwards. */
+static const json_t *entry_after(const struct catalog_case *c, enum catalog_section section,
+                                 const char *name) {
+  const json_t *entry = catalog_entry(c->wanted, section, name);
+  return entry || c->prune ? entry : catalog_entry(c->ground->stored->catalog, section, name);
+}
+
+static bool user_exists(const struct catalog_case *c, const char *name) {
+  return entry_after(c, CATALOG_USERS, name) || catalog_user_stays(c->ground, name);
+}
+
+static void reference_check(const struct catalog_case *c, const char *field,
+                            enum catalog_section to, const char *name) {
+  if (to == CATALOG_USERS ? user_exists(c, name) || canonical_id_valid(name)
+                          : entry_after(c, to, name) != NULL)
+    return;
+  if (to == CATALOG_POLICIES && builtin_policy_find(name) >= 0) return;
+  const bool pruned = catalog_entry(c->ground->stored->catalog, to, name);
+  refuse(c, field, "the %s `%s` is %s", catalog_entry_nouns[to], name,
+         pruned ? "not in the file, so --prune would delete it"
+                : "neither in the file nor in the cluster");
+}
+
+static void links_check(const struct catalog_case *c, enum catalog_section to) {
+  const char *field = catalog_section_names[to];
+  const json_t *name;
+  size_t i;
+  json_array_foreach(json_object_get(c->to, field), i, name) {
+    reference_check(c, field, to, json_string_value(name));
+  }
+  level_check(c, field, LEVEL_HOLDERS);
+}
+
+/* ---- policies ---- */
+
+static void bucket_policy_check(const struct catalog_case *c, const struct policy *policy) {
+  struct policy_denied denied = {.statement = 0};
+  if (!policy_within(policy, slice_str(c->name)))
+    refuse(c, "policy", "a resource is neither arn:aws:s3:::%s nor an object in it", c->name);
+  if (policy_allows_others(policy)) refuse(c, "policy", "Allow with NotPrincipal is not supported");
+  while (policy_flaw_next_user(policy, &denied)) {
+    char user[CONFIG_CANONICAL_ID_LEN + 2];
+    snprintf(user, sizeof user, "%.*s", (int)denied.user.len, (const char *)denied.user.data);
+    if (!user_exists(c, user) && !canonical_id_valid(user)) refuse(c, "policy", "%s", denied.words);
+  }
+}
+
+static void policy_check(const struct catalog_case *c, const char *field, const json_t *document) {
+  struct policy *policy = NULL;
+  char flaw[POLICY_FLAW_BYTES];
+  const char *why = NULL;
+  if (!json_is_object(document)) return;
+  if (catalog_policy_parse(c->section, document, &policy, &why) < 0)
+    refuse(c, field, "%s", why ? why : "out of memory");
+  else if (policy_flaw_find(policy, flaw))
+    refuse(c, field, "%s", flaw);
+  else if (c->section == CATALOG_BUCKETS)
+    bucket_policy_check(c, policy);
+  if (policy && field && !policy_suits_old_hosts(policy)) level_check(c, field, LEVEL_HOLDERS);
+  policy_free(policy);
+}
+
+/* ---- users and keys ---- */
+
+static void user_check(const struct catalog_case *c) {
+  const struct catalog_stored *stored = c->ground->stored;
+  const char *id = catalog_text(c->to, "canonical_id"), *is = catalog_text(stored->ids, c->name);
+  const bool configured = json_object_get(stored->configured, c->name);
+  const char *name;
+  const json_t *value;
+  if (id[0] && is[0] && strcmp(id, is) != 0)
+    refuse(c, "canonical_id", "it cannot change, and the cluster's user has %s", is);
+  json_object_foreach(stored->configured, name, value) {
+    if (!is[0] && strcmp(id, catalog_text(stored->ids, name)) == 0)
+      refuse(c, "canonical_id", "the user `%s` of the configuration has it", name);
+  }
+  json_object_foreach((json_t *)c->to, name, value) {
+    if (configured && strcmp(name, "quota") != 0 && strcmp(name, "canonical_id") != 0)
+      refuse(c, name, "the configuration defines this user, so a catalog can give it only a quota");
+  }
+  if (!configured && strcmp(c->name, S3_ROOT_NAME) == 0 &&
+      (json_object_get(c->to, "policies") || json_object_get(c->to, "groups") ||
+       !catalog_user_creates_buckets(c->to)))
+    refuse(c, NULL, "root may do everything, and takes no policies or groups");
+  if (!user_name_suits_old_hosts(c->name)) level_check(c, NULL, LEVEL_HOLDERS);
+  level_check(c, "create_buckets", LEVEL_HOLDERS);
+  level_check(c, "quota", LEVEL_REPAIR);
+  links_check(c, CATALOG_GROUPS);
+  links_check(c, CATALOG_POLICIES);
+}
+
+static bool key_is_configured(const struct config *config, const char *access_key) {
+  for (const struct config_user *u = config->users; u && u < config->users + config->user_count;
+       u++) {
+    if (strcmp(u->access_key, access_key) == 0) return true;
+    for (unsigned k = 0; k < u->key_count; k++)
+      if (strcmp(u->keys[k].access_key, access_key) == 0) return true;
+  }
+  return false;
+}
+
+static void key_check(const struct catalog_case *c) {
+  if (key_is_configured(c->ground->config, c->name))
+    refuse(c, NULL, "the configuration has this access key");
+  if (c->from && catalog_case_changes(c, "user"))
+    refuse(c, "user", "the key belongs to `%s`; to give it away, `kofn key rm` it first",
+           catalog_text(c->from, "user"));
+  else
+    reference_check(c, "user", CATALOG_USERS, catalog_text(c->to, "user"));
+  if (is_set_anew(c, "policy")) policy_check(c, "policy", json_object_get(c->to, "policy"));
+  level_check(c, "expires", LEVEL_HOLDERS);
+}
+
+/* ---- buckets ---- */
+
+static void pool_check(const struct catalog_case *c) {
+  const char *pool = catalog_text(c->to, "pool"), *name;
+  const json_t *open = json_object_get(c->ground->pools, pool);
+  char known[CATALOG_WORDS_BYTES / 2] = "";
+  size_t len = 0;
+  if (!is_set_anew(c, "pool")) return;
+  if (open && c->from)
+    refuse(c, "pool", "the bucket is in the pool `%s`; `kofn bucket move %s %s` moves it",
+           catalog_text(c->from, "pool"), c->name, pool);
+  else if (json_is_false(open))
+    problem(c, "pool", "the pool is new, and opens when all its drives vote");
+  if (open) return;
+  json_object_foreach((json_t *)c->ground->pools, name, open) {
+    if (len < sizeof known)
+      len += (size_t)snprintf(known + len, sizeof known - len, "%s%s", len ? ", " : "", name);
+  }
+  refuse(c, "pool", "the cluster has no pool `%s` (it has: %s)", pool, known);
+}
+
+static void lasting_check(const struct catalog_case *c) {
+  if (catalog_case_changes(c, "owner"))
+    refuse(c, "owner", "the bucket belongs to `%s`, and that cannot change",
+           catalog_text(c->from, "owner"));
+  if (catalog_case_changes(c, "location"))
+    refuse(c, "location", "it cannot change, and the bucket has `%s`",
+           catalog_text(c->from, "location"));
+  if (json_object_get(c->from, "object_lock") && !json_object_get(c->to, "object_lock"))
+    refuse(c, "object_lock", "it is on, and cannot be switched off");
+  if (json_object_get(c->from, "versioning") && !json_object_get(c->to, "versioning"))
+    refuse(c, "versioning", "once it has been enabled, it can only be `suspended`");
+  else if (json_object_get(c->to, "object_lock") && is_set_anew(c, "versioning") &&
+           strcmp(catalog_text(c->to, "versioning"), "enabled") != 0)
+    refuse(c, "versioning", "the bucket has object lock, which needs it to be enabled");
+}
+
+static void notifications_check(const struct catalog_case *c) {
+  const struct config *config = c->ground->config;
+  const json_t *rule;
+  size_t i;
+  json_array_foreach(json_object_get(c->to, "notifications"), i, rule) {
+    const struct slice name = catalog_rule_webhook(rule);
+    bool found = false;
+    for (unsigned n = 0; n < config->webhook_count; n++)
+      found = found || slice_eq(name, slice_str(config->webhooks[n].name));
+    if (!found)
+      refuse(c, "notifications", "the configuration has no webhook `%.*s`", (int)name.len,
+             (const char *)name.data);
+  }
+}
+
+static void logging_check(const struct catalog_case *c) {
+  const char *name = catalog_text(json_object_get(c->to, "logging"), "bucket");
+  const json_t *target = entry_after(c, CATALOG_BUCKETS, name);
+  const json_t *is = catalog_entry(c->ground->stored->catalog, CATALOG_BUCKETS, name);
+  reference_check(c, "logging", CATALOG_BUCKETS, name);
+  if (!target || !catalog_case_changes(c, "logging")) return;
+  const char *owner = catalog_text(is ? is : target, "owner");
+  if (strcmp(id_of(c, owner[0] ? owner : c->usual_owner), id_of(c, catalog_text(c->to, "owner"))) !=
+      0)
+    refuse(c, "logging", "the bucket `%s` has another owner", name);
+  if (json_object_get(json_object_get(target, "object_lock") ? target : is, "retention"))
+    refuse(c, "logging", "the bucket `%s` has a default retention", name);
+}
+
+static void bucket_check(const struct catalog_case *c) {
+  const char *key = catalog_text(json_object_get(c->to, "encryption"), "key");
+  const json_t *grant;
+  size_t i;
+  if (!c->from || json_object_get(catalog_entry(c->wanted, c->section, c->name), "owner"))
+    reference_check(c, "owner", CATALOG_USERS, catalog_text(c->to, "owner"));
+  json_array_foreach(json_object_get(c->to, "grants"), i, grant) {
+    if (json_object_get(grant, "user"))
+      reference_check(c, "grants", CATALOG_USERS, catalog_text(grant, "user"));
+  }
+  pool_check(c);
+  if (c->from) lasting_check(c);
+  if (is_set_anew(c, "encryption") && !s3_sse_key_find(c->ground->config, slice_str(key)))
+    refuse(c, "encryption", "encryption.keys of the configuration has no key%s%s",
+           key[0] ? " named " : "", key);
+  if (is_set_anew(c, "policy")) policy_check(c, "policy", json_object_get(c->to, "policy"));
+  if (is_set_anew(c, "notifications")) notifications_check(c);
+  if (json_object_get(c->to, "logging") && (c->prune || catalog_case_changes(c, "logging")))
+    logging_check(c);
+  level_check(c, "quota", LEVEL_REPAIR);
+  level_check(c, "notifications", LEVEL_REPAIR);
+  level_check(c, "logging", LEVEL_REPAIR);
+}
+
+void catalog_case_check(const struct catalog_case *c) {
+  char path[CATALOG_WORDS_BYTES];
+  snprintf(path, sizeof path, "%s.%s", catalog_section_names[c->section], c->name);
+  if (json_object_get(c->ground->stored->damaged, path))
+    refuse(c, NULL, "the cluster's record of it is damaged; remove that first");
+  if (c->section <= CATALOG_GROUPS) level_check(c, NULL, LEVEL_HOLDERS);
+  if (c->section == CATALOG_POLICIES && !json_equal(c->from, c->to)) policy_check(c, NULL, c->to);
+  if (c->section == CATALOG_GROUPS) links_check(c, CATALOG_POLICIES);
+  if (c->section == CATALOG_USERS) user_check(c);
+  if (c->section == CATALOG_KEYS) key_check(c);
+  if (c->section == CATALOG_BUCKETS) bucket_check(c);
+}

@@ -1,0 +1,189 @@
+/* catalog.c: `kofn catalog export`, `plan` and `apply`.
+ *
+ * The command parses the file, because only it can read the files of the secrets, and sends the
+ * catalog anew. The host names a problem by its path, and the command finds the line. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "server/catalog/cluster/file.h"
+#include "server/catalog/plan.h"
+#include "server/catalog/write.h"
+#include "server/cmd/advice.h"
+#include "server/cmd/answer.h"
+
+#define ADVICE_CATALOG "`kofn help catalog` shows the form of the file"
+
+/* Asks, and waits for the job's end. Returns its report, or NULL after a printed error. */
+static json_t *job_run(const char *address, const char *method, const char *path,
+                       const char *body) {
+  json_t *report = NULL;
+  int status = cmd_ask(address, method, path, body, &report);
+  while (status == 202) {
+    char again[128];
+    snprintf(again, sizeof again, "/admin/v1/catalog/job?id=%.32s", text_of(report, "job"));
+    if (number_of(report, "made") && isatty(STDERR_FILENO))
+      fprintf(stderr, "%lld changes so far\n", number_of(report, "made"));
+    json_decref(TAKE(report));
+    status = cmd_ask(address, "GET", again, NULL, &report);
+  }
+  if (status < 0 || text_of(report, "state")[0]) return report;
+  const bool old = status == 404 && strcmp(text_of(report, "error"), "no such page") == 0;
+  advice_print(status == 404 || status >= 500 ? ADVICE_STATUS : ADVICE_ADMIN,
+               "kofn: %s answers %d: %s", address, status,
+               old                           ? "that host runs a release without catalogs"
+               : text_of(report, "error")[0] ? text_of(report, "error")
+                                             : "not understood");
+  json_decref(report);
+  return NULL;
+}
+
+static bool report_is(const json_t *report, const char *state) {
+  return strcmp(text_of(report, "state"), state) == 0;
+}
+
+/* ---- export ---- */
+
+/* A backup that fails leaves the one before it. mkstemp lets only the owner read the file. */
+static int file_replace(const char *path, const char *text) {
+  char scratch[PATH_MAX];
+  struct stat is;
+  const bool direct = lstat(path, &is) == 0 && !S_ISREG(is.st_mode); /* such as /dev/stdout */
+  if (snprintf(scratch, sizeof scratch, "%s.XXXXXX", path) >= (int)sizeof scratch)
+    return -ENAMETOOLONG;
+  const int fd =
+      direct ? open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600) : mkstemp(scratch);
+  if (fd < 0) return -errno;
+  int err = dprintf(fd, "%s", text) < 0 || (!direct && fsync(fd) < 0) ? -errno : 0;
+  if (close(fd) < 0 && err == 0) err = -errno;
+  if (!direct && err == 0 && rename(scratch, path) < 0) err = -errno;
+  if (!direct && err < 0) unlink(scratch);
+  return err;
+}
+
+int cmd_catalog_export(const struct cmd_args *a) {
+  _cleanup_(catalog_unrefp) json_t *report = job_run(
+      a->address, "GET", a->secrets ? "/admin/v1/catalog?secrets=true" : "/admin/v1/catalog", NULL);
+  const bool to_file = a->output && strcmp(a->output, "-") != 0;
+  if (!report) return CMD_FAILED;
+  if (!report_is(report, "done")) {
+    advice_print(ADVICE_STATUS, "kofn: cannot read the catalog: %s", text_of(report, "error"));
+    return CMD_FAILED;
+  }
+  const char *text = text_of(report, "catalog");
+  const int err = to_file                                         ? file_replace(a->output, text)
+                  : fputs(text, stdout) < 0 || fflush(stdout) < 0 ? -errno
+                                                                  : 0;
+  if (err < 0)
+    advice_print(ADVICE_CATALOG, "kofn: cannot write %s: %s", to_file ? a->output : "the catalog",
+                 err_words(err));
+  else if (number_of(report, "damaged"))
+    advice_print("`kofn lost list` looks for lost records",
+                 "kofn: the catalog is incomplete; its first lines name what cannot be read");
+  return err < 0 || number_of(report, "damaged") ? CMD_FAILED : CMD_OK;
+}
+
+/* ---- plan and apply ---- */
+
+static void field_print(const json_t *field, const char *side, char sign) {
+  if (!json_is_string(json_object_get(field, side))) return;
+  printf("    %c %s: ", sign, text_of(field, "field"));
+  print_text(text_of(field, side));
+  putchar('\n');
+}
+
+static void report_print(const json_t *report, bool applied) {
+  static const char *const actions[] = {"create", "change", "delete"};
+  const json_t *changes = json_object_get(report, "changes"), *item, *field;
+  size_t counts[ARRAY_LEN(actions)] = {0}, i, n;
+  json_array_foreach(changes, i, item) {
+    for (n = 0; n < ARRAY_LEN(actions); n++) counts[n] += catalog_change_is(item, actions[n]);
+    printf("%s%s %s ", text_of(item, "action"), applied ? "d" : "", text_of(item, "kind"));
+    print_text(text_of(item, "name"));
+    putchar('\n');
+    if (applied && catalog_change_is(item, "create")) continue;
+    json_array_foreach(json_object_get(item, "fields"), n, field) {
+      field_print(field, "from", '-');
+      field_print(field, "to", '+');
+    }
+  }
+  json_array_foreach(json_object_get(report, "notes"), i, item) {
+    printf("note: ");
+    print_text(json_string_value(item));
+    putchar('\n');
+  }
+  if (json_array_size(changes))
+    printf(applied ? "%zu created, %zu changed, %zu deleted.\n"
+                   : "%zu to create, %zu to change, %zu to delete.\n",
+           counts[0], counts[1], counts[2]);
+  else if (report_is(report, "done"))
+    printf("Nothing to change.\n");
+}
+
+static void problems_print(const json_t *problems, const char *file) {
+  const json_t *problem;
+  size_t i;
+  json_array_foreach(problems, i, problem) {
+    _cleanup_(catalog_unrefp) json_t *words = catalog_problem_words(problem, file);
+    for (const char *c = words ? json_string_value(words) : file; *c; c++)
+      fputc((uint8_t)*c < ' ' || *c == 0x7f ? '?' : *c, stderr);
+    fputc('\n', stderr);
+  }
+}
+
+static int problems_refuse(const struct cmd_args *a, json_t *problems) {
+  const char *file = strcmp(a->words[0], "-") == 0 ? "(standard input)" : a->words[0];
+  if (a->json) {
+    _cleanup_(catalog_unrefp) json_t *report =
+        json_pack("{s:s, s:O}", "state", "refused", "problems", problems);
+    print_json(report);
+  }
+  problems_print(problems, file);
+  advice_print(
+      ADVICE_CATALOG, "kofn: the file is refused%s",
+      json_array_size(problems) < CATALOG_PROBLEMS_MAX ? "" : ", and may have more faults");
+  return CMD_REFUSED;
+}
+
+static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *parsed,
+                        const char *text) {
+  char path[64];
+  snprintf(path, sizeof path, "/admin/v1/catalog/%s%s", a->verb, a->prune ? "?prune=true" : "");
+  _cleanup_(catalog_unrefp) json_t *report = job_run(a->address, "POST", path, text);
+  json_t *problems = json_object_get(report, "problems");
+  if (!report) return CMD_FAILED;
+  if (!a->json) report_print(report, strcmp(a->verb, "apply") == 0);
+  fflush(stdout);
+  if (problems) {
+    catalog_problems_place(problems, parsed->lines);
+    return problems_refuse(a, problems);
+  }
+  if (a->json) print_json(report);
+  if (report_is(report, "done")) return CMD_OK;
+  advice_print("`kofn status` says how the cluster is; the same command then does the rest",
+               "kofn: %s", text_of(report, "error"));
+  return CMD_FAILED;
+}
+
+int cmd_catalog_change(const struct cmd_args *a) {
+  _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
+  int err = catalog_file_read(a->words[0], &parsed);
+  if (err == ERR_INVALID) return problems_refuse(a, parsed.problems);
+  if (err == 0) err = catalog_write(parsed.catalog, true, &text);
+  put_u8(&text, 0);
+  if (err < 0 || text.failed) {
+    advice_print(
+        ADVICE_CATALOG, "kofn: %s: %s", a->words[0],
+        text.failed ? "with its aliases written out it is larger than 32 MiB" : err_words(err));
+    return CMD_REFUSED;
+  }
+  const int status = catalog_send(a, &parsed, (const char *)text.data);
+  explicit_bzero(text.data, text.len);
+  return status;
+}

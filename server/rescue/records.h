@@ -1,0 +1,14 @@
+/* records.h: writes the catalog of the users and buckets that the drives know. */
+#ifndef KOFN_SERVER_RESCUE_RECORDS_H
+#define KOFN_SERVER_RESCUE_RECORDS_H
+
+#include "server/rescue/target.h"
+#include "storage/rescue/blob.h"
+
+#define RECORDS_FILE "_catalog.yaml"
+
+/* Writes RECORDS_FILE and prints what it holds. Returns how many records it cannot read, or an
+ * error of the target or the machine. */
+_must_check_ int records_rescue(struct rescue_reader *reader, struct target *target, bool secrets);
+
+#endif

@@ -1,0 +1,145 @@
+"""test_catalog.py: the catalog goes from a file into a cluster, and from there to another and out of dead drives."""
+import json
+import re
+import signal
+
+import pytest
+
+from cluster import SOURCE, Cluster
+from program import kofn
+from rescue_bed import Rescue
+from scratch import scratch
+from user_keys import basic
+from wire import eventually, expect
+
+EVERYTHING = (SOURCE / "tests/cluster/bed/catalog.yaml").read_text()
+SHAPE = {"pools": [("default", "2+1", ""), ("copies", "1+2", "")], "cipher_keys": ("k1",)}
+ALICE, BOB = basic("alice-key", "alice-secret"), basic("bob-key", "bob-secret")
+
+
+def with_webhook(c):
+    for h in c.hosts:
+        h.config.write_text(h.config.read_text() + f'webhooks: [{{name: hook, url: "{h.admin}/unused"}}]\n')
+    return c
+
+
+@pytest.fixture(scope="module")
+def c():
+    with scratch() as work, Cluster(work, hosts=1, drives_per_host=3, **SHAPE) as c:
+        yield with_webhook(c).start()
+
+
+def body_of(text):
+    return re.sub(r"\A(#.*\n)+\n", "", text)
+
+
+def export(c, *options, **kw):
+    return body_of(kofn(c, "catalog", "export", *options, **kw).stdout)
+
+
+def run(c, verb, text, *options, **kw):
+    return kofn(c, "catalog", verb, "-", *options, text=text, **kw)
+
+
+def test_a_fault_changes_nothing(c):
+    before = export(c)
+    wrong = EVERYTHING.replace("pool: copies", "pool: cheap").replace("[staff]", "[stuff]")
+    said = run(c, "apply", wrong, ends=2)
+    for word, where in (("cheap", "buckets.vault.pool"), ("stuff", "users.bob@example.com.groups")):
+        line = wrong[:wrong.index(word)].count("\n") + 1
+        assert re.search(rf":{line}: {where}: .*`{word}`", said), said
+    assert "12 to create, 1 to change, 0 to delete" in run(c, "plan", EVERYTHING)
+    assert export(c) == before
+    for path, body in (("apply", "keys: {abc: {user: root, secret_key_file: /etc/hostname}}"), ("apply?prnue=true", "{}")):
+        assert c.hosts[0].request_admin("POST", f"/admin/v1/catalog/{path}", body)[0] == 400
+
+
+def test_apply_makes_it_so(c):
+    said = run(c, "apply", EVERYTHING)
+    assert "12 created, 1 changed" in said
+    assert export(c, "--secrets") == EVERYTHING
+    assert export(c) == re.sub(r" +secret_key: .*\n", "", EVERYTHING)
+    assert run(c, "apply", EVERYTHING, "--prune") == run(c, "plan", export(c)) == "Nothing to change.\n"
+    log = c.hosts[0].log_text()
+    assert "catalog.key.create" in log and "secrets=true" in log and "alice-secret" not in log + said
+    put = expect(c.request("PUT", "/photos/tmp", b"x", ALICE, auth=False), 200)
+    assert put.headers["x-amz-server-side-encryption"] == "aws:kms"
+    for path, status in (("/photos/tmp", 200), ("/photos?acl", 200), ("/photos?policy", 403)):
+        expect(c.request("GET", path, None, BOB, auth=False), status)
+    expect(c.request("GET", "/logs", auth=False), 200)
+    expect(c.put("vault", "key", b"x"), 403, "QuotaExceeded")
+    for setting, part in (("lifecycle", "<And><Prefix>tmp/ </Prefix><Tag><Key>kind</Key>"), ("acl", "b" * 64),
+                          ("cors", "<AllowedMethod>PUT<"), ("notification", "<Queue>arn:aws:sqs:::hook<"),
+                          ("logging", "<TargetBucket>logs<"), ("tagging", "&lt;b&gt;"), ("versioning", "Suspended"),
+                          ("publicAccessBlock", "<BlockPublicPolicy>true"), ("ownershipControls", "ObjectWriter")):
+        assert part in expect(c.request("GET", f"/photos?{setting}"), 200).body.decode()
+
+
+@pytest.mark.after("test_apply_makes_it_so")
+def test_hosts_apply_one_file_at_their_start(c, work):
+    """Without ids and secrets in the file, the hosts draw different ones and must agree on one."""
+    file = work / "catalog.yaml"
+    file.write_text(export(c) + "".join(f"  many-{i}: {{owner: u{i}, quota: 1GiB}}\n" for i in range(20)))
+    file.write_text(file.read_text().replace("users:\n", "users:\n" + "".join(f"  u{i}:\n" for i in range(20)))
+                    .replace("    name: laptop\n", "    name: laptop\n    secret_key_file: alice\n"))
+    (work / "alice").write_bytes(b"\xef\xbb\xbfalice-secret\r\n")
+    with with_webhook(Cluster(work / "other", server=f"catalog_file: {file}", **SHAPE)) as other:
+        other.start()
+        for h in other.hosts:
+            eventually(f"{h.id} has applied it", lambda h=h: f"applied {file}:" in h.log_text())
+        assert re.sub(r"(?m)^  (u\d+|many-\d+):\n(    .*\n)+", "", export(other)) == export(c)
+        assert run(other, "plan", file.read_text()
+                   .replace("secret_key_file: alice", "secret_key: alice-secret"), "--prune") == "Nothing to change.\n"
+        expect(other.request("GET", "/photos", None, ALICE, auth=False), 200)
+        other.stop()
+
+        file.write_text("buckets:\n  late:\n")
+        first, *rest = other.hosts
+        for stops in (True, False):
+            first.log.unlink()
+            first.start()
+            eventually("it waits", lambda: f"{file} waits: " in first.log_text())
+            if stops:
+                assert first.kill(signal.SIGTERM) == 0 and "is not applied: the host is stopping" in first.log_text()
+        file.write_text("buckets:\n  late: {versoning: on}\n")
+        assert f"{file}:2: buckets.late.versoning" in kofn("config", "check", first.config, ends=2)
+        for h in rest:
+            h.start()
+        eventually("it is applied", lambda: f"applied {file}: 1 created" in first.log_text())
+        eventually("the fault is logged", lambda: f"{file}:2: buckets.late.versoning" in rest[0].log_text())
+        other.wait_ready()
+
+
+@pytest.mark.after("test_apply_makes_it_so")
+def test_rescue_writes_it(c):
+    c.stop()
+    drives = c.hosts[0].drives
+    assert body_of(Rescue(drives[1:], "--secrets", "--catalog-only").catalog) == EVERYTHING
+    assert "secret_key" not in Rescue(drives, "--bucket", "logs").catalog
+    c.start()
+
+
+@pytest.mark.after("test_apply_makes_it_so")
+def test_change_and_prune(c, work):
+    expect(c.request("PUT", "/logs?tagging", "<Tagging><TagSet><Tag><Key>by</Key><Value>s3</Value></Tag></TagSet></Tagging>"), 200)
+    kofn(c, "catalog", "export", "--output", work / "out")
+    assert "      by: s3\n" in (work / "out").read_text() and (work / "out").stat().st_mode & 0o777 == 0o600
+    kofn(c, "user", "rm", "no")
+    small = "users: {alice: , 'no': }\nkeys: {alice-key: {user: alice, secret_key: another-secret}, '0123': {user: 'no'}}\n"
+    small += "buckets: {logs: }\n"
+    said = run(c, "apply", small)
+    assert "    - acl: public-read\n" in said and "2 created, 3 changed, 0 deleted" in said, said
+    expect(c.request("GET", "/logs", auth=False), 403)
+    expect(c.request("GET", "/logs?tagging", None, basic("alice-key", "another-secret"), auth=False), 404)
+    report = json.loads(run(c, "apply", small, "--prune", "--json").stdout)
+    assert {x["name"] for x in report["changes"]} == {"vault", "bob-key", "bob@example.com", "gone", "staff", "photos-rw"}
+    assert "the bucket photos stays: it holds objects" in report["notes"]
+    expect(c.get("photos", "tmp"), 200)
+    assert "staff" not in export(c) and run(c, "plan", small, "--prune").endswith("Nothing to change.\n")
+
+
+def test_the_example_of_the_manual(c, work):
+    text = re.search(r"```yaml\n(.*?)```", (SOURCE / "docs/use/catalog.md").read_text(), re.S).group(1)
+    (work / "app").write_text("app-secret\n")
+    text = text.replace("/run/secrets", str(work)).replace("photos", "pictures")
+    assert "6 to create" in run(c, "plan", text)

@@ -1,0 +1,250 @@
+/* catalog_test.c: what a file means, why it is refused, and what a plan makes of it. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#include "config/base/err.h"
+#include "server/catalog/parse.h"
+#include "server/catalog/plan.h"
+#include "server/catalog/settings.h"
+#include "server/catalog/write.h"
+#include "server/identity/users_record.h"
+#include "server/s3/meta/settings_table.h"
+
+#define HEX16(c) c c c c c c c c c c c c c c c c
+#define ID(c) HEX16(c) HEX16(c) HEX16(c) HEX16(c)
+#define ALLOW "{Statement: {Effect: Allow, Action: 's3:*', Resource: '*'}}"
+
+static json_t *catalog_of(const char *text) {
+  _cleanup_(catalog_parsed_free) struct catalog_parsed p = {0};
+  const int err = catalog_parse(slice_str(text), NULL, &p);
+  cr_assert_eq(err, 0, "%s: %s", text, catalog_text(json_array_get(p.problems, 0), "cause"));
+  return TAKE(p.catalog);
+}
+
+static void problem_is(const json_t *problems, const char *text, const char *words) {
+  cr_assert(json_array_size(problems) > 0, "%s passes", text);
+  _cleanup_(catalog_unrefp) json_t *said = catalog_problem_words(json_array_get(problems, 0), "f");
+  cr_expect(strstr(json_string_value(said), words), "%s: %s", text, json_string_value(said));
+  cr_expect(!strstr(json_string_value(said), "hunter"), "%s", json_string_value(said));
+}
+
+Test(catalog, holds_every_setting_that_a_client_can_store) {
+  for (unsigned i = 0; i < s3_settings_table_count; i++) {
+    const struct s3_setting *s = &s3_settings_table[i];
+    if (s->section && s->sub_resource)
+      cr_expect(catalog_settings_cover(s->section), "%s", s->section);
+  }
+}
+
+Test(catalog, one_meaning_has_one_form) {
+  static const char *const same[][2] = {
+      {"users: {a: {}}", "\xef\xbb\xbfusers:\r\n  a:\r\ngroups:\r\n---\r\n"},
+      {"users: {a: {}}", "users: {a: {enabled: Yes, display_name: a, groups: [], quota: none}}"},
+      {"users: {a: {groups: [x, y]}}", "{\"users\": {\"a\": {\"groups\": [\"y\", \"x\", \"y\"]}}}"},
+      {"users: {a: {quota: {bytes: 1536}}}", "users: {a: {quota: 1.5 KiB}}"},
+      {"keys: {abc: {user: a, expires: 2030-01-02}}",
+       "keys: {abc: {user: a, policy: readwrite, expires: 2030-01-02 02:00:00+02:00}}"},
+      {"policies: {p: " ALLOW "}",
+       "policies:\n  p: |\n    {\"Statement\": {\"Resource\": \"*\", \"Effect\": \"Allow\",\n"
+       "    \"Action\": \"s3:*\"}}"},
+      {"buckets: {abc: {versioning: enabled, object_lock: true, retention: {mode: COMPLIANCE, "
+       "days: 1}}}",
+       "buckets: {abc: {retention: {mode: compliance, days: 1}}}"},
+      {"buckets: {abc: {lifecycle: [{id: rule-1, expire_days: 2}], versioning: enabled}}",
+       "x-a: &a {versioning: true, lifecycle: {expire_days: 9}}\n"
+       "buckets: {abc: {<<: *a, lifecycle: {expire_days: 2, prefix: ''}, acl: private}}"},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(same); i++) {
+    _cleanup_(catalog_unrefp) json_t *a = catalog_of(same[i][0]);
+    _cleanup_(catalog_unrefp) json_t *b = catalog_of(same[i][1]);
+    cr_expect(json_equal(a, b), "%s", same[i][1]);
+  }
+}
+
+Test(catalog, a_fault_has_its_line_and_cause) {
+  static const char *const cases[][2] = {
+      {"# nothing\n", "f:1: the file is empty"},
+      {"users: {}\n---\nkeys: {}", "f:2: a second YAML document"},
+      {"users:\n\ta: {}", "f:2: not YAML: found character that cannot start any token (indent"},
+      {"users:\n  a:\n    email: m\xfcller", "f:3: not YAML: invalid leading UTF-8 octet (save"},
+      {"\nuser: {}", "f:2: user: unknown field (known: policies, groups, users, keys, buckets)"},
+      {"users:\n- a", "f:2: users: must be a mapping of `name: value`, not a list"},
+      {"users:\n  a:\n  a:", "f:3: users: `a` is given twice (first in line 2)"},
+      {"users:\n  a b:", "f:2: users: `a b` is not a name"},
+      {"users:\n  a:\n    enabled: maybe", "f:3: users.a.enabled: `maybe` is not true or false"},
+      {"users:\n  a:\n    quota: 1,5GB", "f:3: users.a.quota: `1,5GB` is not a size"},
+      {"users: &a {<<: *a}", "an alias contains itself"},
+      {"users: {a: {email: \"a\\0b\"}}", "holds a NUL byte"},
+      {"keys:\n  abc: {}", "f:2: keys.abc: `user` is missing"},
+      {"keys: {abc: {user: a, secret_key: hunter}}", "secret_key: must be 8 to 256"},
+      {"keys: {abc: {user: a, secret_key: }}", "secret_key: must be 8 to 256"},
+      {"keys: {abc: {user: a, secret_key:hunter22}}", "a blank must follow the colon"},
+      {"keys: {abc: {user: a, secret_key_file: /etc/passwd}}", "a host reads no file"},
+      {"keys: {abc: {user: a, policy: writeonly}}", "`writeonly` is not readwrite, readonly"},
+      {"keys: {abc: {user: a, expires: 01/02/2030}}", "is not a date such as"},
+      {"policies:\n  readonly: " ALLOW, "f:2: policies.readonly: this policy is built in"},
+      {"policies:\n  p: {Statement: 1}", "f:2: policies.p: "},
+      {"policies:\n  p: '{\"a\"'", "f:2: policies.p: not JSON"},
+      {"buckets:\n  Photos:", "f:2: buckets: `Photos` is not a name"},
+      {"buckets:\n  abc:\n    lifecycle:\n    - expire_days: 0",
+       "f:4: buckets.abc.lifecycle.expire"},
+      {"buckets:\n  abc:\n    lifecycle: [{expire_days: 1}, {prefix: a}]",
+       "f:3: buckets.abc.lifecycle: rule 2: At least one action"},
+      {"buckets: {abc: {cors: {origins: a, methods: PATCH}}}", "GET, PUT, POST, DELETE or HEAD"},
+      {"buckets: {abc: {notifications: {webhook: a, events: put}}}", "'put' is not an event"},
+      {"buckets: {abc: {retention: {mode: GOVERNANCE}}}", "either days or years"},
+      {"buckets: {abc: {object_lock: true, versioning: off}}", "needs it to be enabled"},
+      {"buckets: {abc: {acl: public-read, ownership: BucketOwnerEnforced}}", "has no ACL"},
+      {"buckets: {abc: {grants: {permission: READ}}}", "either a user or a group"},
+      {"buckets: {abc: {encryption: {algorithm: AES256, key: a}}}", "needs the algorithm aws:kms"},
+  };
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    _cleanup_(catalog_parsed_free) struct catalog_parsed p = {0};
+    cr_expect_eq(catalog_parse(slice_str(cases[i][0]), NULL, &p), ERR_INVALID, "%s", cases[i][0]);
+    problem_is(p.problems, cases[i][0], cases[i][1]);
+  }
+}
+
+Test(catalog, a_change_leaves_other_sections_alone) {
+  static const char before[] =
+      "{\"later\":\"x\",\"ownershipControls\":\"ObjectWriter\",\"policy\":\"{ \\\"Id\\\": "
+      "\\\"a\\\" }\",\"versionRegisters\":\"on\"}";
+  _cleanup_(catalog_unrefp) json_t *bucket = json_pack("{s:{s:s}}", "policy", "Id", "a");
+  _cleanup_(byte_writer_free) struct byte_writer after = {.max = 1000};
+  cr_assert_eq(catalog_settings_store(bucket, slice_str(before), &after), 0);
+  cr_expect(slice_eq(slice_of(after.data, after.len),
+                     SLICE_LIT("{\"later\":\"x\",\"policy\":\"{ \\\"Id\\\": \\\"a\\\" "
+                               "}\",\"versionRegisters\":\"on\"}")));
+  const struct slice locked = SLICE_LIT("{\"objectLock\":\"<ObjectLockConfiguration/>\"}");
+  cr_expect_eq(catalog_settings_store(bucket, locked, &after), ERR_CONFLICT);
+}
+
+Test(catalog, what_has_no_effect_is_left_out_and_damage_is_named) {
+  _cleanup_(catalog_stored_close) struct catalog_stored s = {0};
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 10000};
+  const struct user_record user = {"a", ID("a"), "a", .enabled = true, .groups = {1, {{"g", 7}}}};
+  const struct key_record key = {"abc", "hunter22", "a", ID("b"), "readwrite", true};
+  cr_assert_eq(catalog_stored_open(&s), 0);
+  user_record_write(&user, &w);
+  cr_assert_eq(catalog_stored_add_document(&s, SLICE_LIT("user/a"), slice_of(w.data, w.len)), 0);
+  w.len = 0;
+  key_record_write(&key, &w);
+  cr_assert_eq(catalog_stored_add_document(&s, SLICE_LIT("key/abc"), slice_of(w.data, w.len)), 0);
+  w.len = 0;
+  group_record_write(&(struct group_record){.id = 8, .enabled = true}, &w);
+  cr_assert_eq(catalog_stored_add_document(&s, SLICE_LIT("group/g"), slice_of(w.data, w.len)), 0);
+  w.len = 0;
+  cr_assert_eq(catalog_stored_add_document(&s, SLICE_LIT("user/b"), SLICE_LIT("{")), 0);
+  cr_assert_eq(catalog_stored_finish(&s), 0);
+  cr_assert_eq(catalog_stored_write(&s, true, &w), 0);
+  put_u8(&w, 0);
+  _cleanup_(catalog_unrefp) json_t *is = catalog_of((const char *)w.data);
+  _cleanup_(catalog_unrefp) json_t *wanted =
+      catalog_of("{groups: {g: }, users: {a: {canonical_id: " ID("a") "}}}");
+  cr_expect(json_equal(is, wanted), "%s", w.data);
+  cr_expect(strstr((const char *)w.data, "# INCOMPLETE: a record cannot be read: users.b\n"));
+}
+
+/* ---- plans ---- */
+
+static const char cluster[] =
+    "policies: {p: " ALLOW "}\n"
+    "users: {a: {canonical_id: " ID("a") ", policies: [p]}}\n"
+    "keys: {a-key: {user: a, secret_key: hunter22}, root-key: {user: root, secret_key: hunter33}}\n"
+    "buckets:\n"
+    "  full: {owner: a, pool: one, retention: {mode: GOVERNANCE, days: 1}, tags: {k: v}}\n"
+    "  void: {owner: root, pool: one, versioning: suspended}\n";
+
+static void plan_of(const char *text, bool prune, unsigned level, struct catalog_plan *plan) {
+  static const struct config config;
+  _cleanup_(catalog_stored_close) struct catalog_stored s = {0};
+  _cleanup_(catalog_unrefp) json_t *pools = json_pack("{s:b, s:b}", "one", 1, "two", 1);
+  _cleanup_(catalog_unrefp) json_t *wanted = catalog_of(text);
+  cr_assert_eq(catalog_stored_open(&s), 0);
+  cr_assert_eq(catalog_stored_add_configured(&s, "root", ID("0")), 0);
+  json_decref(s.catalog);
+  s.catalog = catalog_of(cluster);
+  json_object_set_new(s.ids, "a", json_string(ID("a")));
+  json_object_set_new(s.filled, "full", json_true());
+  const struct catalog_ground ground = {&s, &config, pools, level};
+  cr_assert_eq(catalog_plan_make(wanted, &ground, prune, plan), 0);
+}
+
+static void plan_is(const char *text, bool prune, const char *expected) {
+  _cleanup_(catalog_plan_free) struct catalog_plan plan = {0};
+  char said[2000] = "";
+  FILE *out = fmemopen(said, sizeof said, "w");
+  json_t *change, *field;
+  size_t i, n;
+  plan_of(text, prune, LEVEL_HOLDERS, &plan);
+  json_array_foreach(plan.changes, i, change) {
+    fprintf(out, "%s %s", catalog_text(change, "action"), catalog_text(change, "name"));
+    json_array_foreach(json_object_get(change, "fields"), n, field) {
+      fprintf(out, " %s=%s", catalog_text(field, "field"), catalog_text(field, "to"));
+    }
+    fputc(';', out);
+  }
+  fclose(out);
+  cr_expect_eq(json_array_size(plan.problems), 0, "%s", text);
+  cr_expect_str_eq(said, expected);
+}
+
+Test(catalog, a_plan_changes_only_what_differs) {
+  plan_is(cluster, true, "");
+  plan_is("{}", false, "");
+  plan_is("{}", true, "delete void;delete a-key;delete a;delete p;");
+  plan_is("keys: {new: {user: root, secret_key: hunter44}}", true,
+          "create new user=root secret_key=(secret);delete void;delete a-key;delete root-key;"
+          "delete a;delete p;");
+  plan_is("{keys: {a-key: {user: a}}, buckets: {void: , full: {owner: " ID("a") "}}}", false,
+          "change full tags=;");
+  plan_is("buckets: {full: {object_lock: true, tags: {k: v}}}", false, "change full retention=;");
+  plan_is("users: {a: , root: {quota: 1GiB}}", false,
+          "change a policies=;change root quota={bytes: 1GiB};");
+  plan_is("users: {a: {policies: p, create_buckets: true}}", false,
+          "change a create_buckets=true;");
+  plan_is("buckets: {new: {versioning: off}}", false, "create new owner=root;");
+}
+
+Test(catalog, a_plan_refuses_what_the_cluster_cannot_take) {
+  static const char *const cases[][2] = {
+      {"users: {b: {groups: g}}", "users.b.groups: the group `g` is neither in the file nor"},
+      {"users: {a: {canonical_id: " ID("b") "}}", "it cannot change"},
+      {"users: {b: {canonical_id: '" ID("0") "'}}", "`root` of the configuration has it"},
+      {"users: {root: {email: a}}", "can give it only a quota"},
+      {"keys: {a-key: {user: root}}", "the key belongs to `a`"},
+      {"buckets: {new: {owner: b}}", "the user `b` is neither"},
+      {"buckets: {new: {grants: {user: b, permission: READ}}}", "the user `b` is neither"},
+      {"buckets: {new: {pool: three}}", "no pool `three` (it has: one, two)"},
+      {"buckets: {void: {pool: two}}", "`kofn bucket move void two`"},
+      {"buckets: {void: {owner: a}}", "belongs to `root`"},
+      {"buckets: {void: {versioning: off}}", "can only be `suspended`"},
+      {"buckets: {full: {versioning: suspended}}", "has object lock"},
+      {"buckets: {full: {object_lock: false}}", "cannot be switched off"},
+      {"buckets: {new: {encryption: AES256}}", "has no key"},
+      {"buckets: {new: {notifications: {webhook: w, events: 's3:ObjectCreated:*'}}}",
+       "webhook `w`"},
+      {"buckets: {new: {logging: full}}", "has another owner"},
+      {"buckets: {new: {owner: a, logging: full}}", "has a default retention"},
+      {"buckets: {new: {policy: {Statement: {Effect: Allow, Principal: '*', Action: 's3:*', "
+       "Resource: 'arn:aws:s3:::old'}}}}",
+       "neither arn:aws:s3:::new"},
+      {"buckets: {new: {policy: {Statement: {Effect: Deny, Principal: {AWS: "
+       "'arn:aws:iam:::user/b'}, Action: 's3:*', Resource: 'arn:aws:s3:::new'}}}}",
+       "buckets.new.policy: "},
+  };
+  struct catalog_plan plan;
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    plan_of(cases[i][0], false, LEVEL_HOLDERS, &plan);
+    problem_is(plan.problems, cases[i][0], cases[i][1]);
+    cr_expect_not(plan.only_early);
+    catalog_plan_free(&plan);
+  }
+  plan_of("users: {b: {policies: p}}", true, LEVEL_HOLDERS, &plan);
+  problem_is(plan.problems, "prune", "so --prune would delete it");
+  catalog_plan_free(&plan);
+  plan_of("groups: {g: }", false, LEVEL_REPAIR, &plan);
+  problem_is(plan.problems, "upgrade", "when every host has been seen");
+  cr_expect(plan.only_early);
+  catalog_plan_free(&plan);
+}
