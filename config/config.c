@@ -74,10 +74,10 @@ int config_load(const char *path, struct config **ret_config, struct config_erro
   return err;
 }
 
-static int raw_put(struct raw_item *item, enum section section, const char *field,
-                   const char *text) {
+int raw_put(struct raw_item *item, enum section section, const char *field, const char *text,
+            const char *env) {
   int at = schema_field_find(section, field, strlen(field));
-  return at < 0 ? at : raw_set(&item->values[at], text, strlen(text), 0, NULL);
+  return at < 0 ? at : raw_set(&item->values[at], text, strlen(text), 0, env);
 }
 
 /* Makes the path absolute and resolves it if it exists, so that two names of one directory compare
@@ -99,13 +99,13 @@ static int local_host(struct raw *raw, char *const *dirs, unsigned dir_count) {
   char path[PATH_MAX];
   struct raw_item *host = raw_list_add(&raw->lists[SECTION_HOSTS], 0);
   if (!host) return -ENOMEM;
-  int err = raw_put(host, SECTION_HOSTS, "id", LOCAL_HOST_ID);
-  if (err == 0) err = raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS);
+  int err = raw_put(host, SECTION_HOSTS, "id", LOCAL_HOST_ID, NULL);
+  if (err == 0) err = raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS, NULL);
   for (unsigned i = 0; err == 0 && i < dir_count; i++) {
     err = absolute_path(dirs[i], path);
     if (err < 0) return refuse_file(raw->error, dirs[i], err_words(err));
     struct raw_item *drive = raw_list_add(&host->sub, 0);
-    err = drive ? raw_put(drive, SECTION_HOST_DRIVES, "path", path) : -ENOMEM;
+    err = drive ? raw_put(drive, SECTION_HOST_DRIVES, "path", path, NULL) : -ENOMEM;
   }
   return err;
 }
@@ -116,14 +116,15 @@ static int local_pool(struct raw *raw, unsigned dir_count) {
   } shapes[] = {{"1", "0"}, {"1", "1"}, {"2", "1"}, {"2", "2"}, {"3", "2"}, {"4", "2"}};
   unsigned shape = MIN(dir_count, (unsigned)ARRAY_LEN(shapes)) - 1;
   struct raw_item *pool = raw_list_add(&raw->lists[SECTION_POOLS], 0);
-  int err = pool ? raw_put(pool, SECTION_POOLS, "name", LOCAL_POOL) : -ENOMEM;
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "k", shapes[shape].k);
-  if (err == 0) err = raw_put(pool, SECTION_POOLS, "m", shapes[shape].m);
+  int err = pool ? raw_put(pool, SECTION_POOLS, "name", LOCAL_POOL, NULL) : -ENOMEM;
+  if (err == 0) err = raw_put(pool, SECTION_POOLS, "k", shapes[shape].k, NULL);
+  if (err == 0) err = raw_put(pool, SECTION_POOLS, "m", shapes[shape].m, NULL);
   return err;
 }
 
-int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_config,
-                    struct config_error *ret_error) {
+int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
+                             int (*adjust)(struct raw *raw, void *arg), void *arg,
+                             struct config **ret_config, struct config_error *ret_error) {
   if (dir_count < 1 || dir_count > CONFIG_DRIVES_MAX) {
     snprintf(ret_error->text, sizeof ret_error->text, "%u directories are out of range (1 to %d)",
              dir_count, CONFIG_DRIVES_MAX);
@@ -139,13 +140,19 @@ int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_c
   if (err == 0) err = local_pool(raw, dir_count);
   if (err == 0) {
     struct raw_item *server = &raw->singles[SECTION_SERVER];
-    err = raw_put(server, SECTION_SERVER, "s3_listen", LOCAL_S3_LISTEN);
+    err = raw_put(server, SECTION_SERVER, "s3_listen", LOCAL_S3_LISTEN, NULL);
   }
+  if (err == 0 && adjust) err = adjust(raw, arg);
   if (err == -ENOMEM) schema_no_memory(raw);
   if (err == 0) err = config_from_raw(raw, ret_config);
   raw_free(raw);
   free(raw);
   return err < 0 ? ERR_CONFIG : 0;
+}
+
+int config_for_dirs(char *const *dirs, unsigned dir_count, struct config **ret_config,
+                    struct config_error *ret_error) {
+  return config_for_dirs_adjusted(dirs, dir_count, NULL, NULL, ret_config, ret_error);
 }
 
 int config_add_user(struct config *s, const char *name, const char *access_key,

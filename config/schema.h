@@ -1,4 +1,4 @@
-/* schema.h: the schema table and the untyped values of a file. Only config/ and its tests use it.
+/* schema.h: the schema table and the untyped values of a file. Few rooms but config/ use it.
  *
  *   YAML file -> raw_read_yaml -> raw_read_env -> raw_fill -> raw_check -> struct config
  *
@@ -130,6 +130,9 @@ struct raw_item *raw_list_add(struct raw_list *list, int line);
 /* Copies `text` into the value, or clears it if `text` is NULL. May return -ENOMEM. */
 _must_check_ int raw_set(struct raw_value *v, const char *text, size_t len, int line,
                          const char *env);
+/* Does the same for the field of an item that has this name. `env` may be NULL. */
+_must_check_ int raw_put(struct raw_item *item, enum section section, const char *field,
+                         const char *text, const char *env);
 /* Returns a value without what surrounds it and cannot be meant, such as a final line break. */
 struct slice field_trim(const struct field *f, struct slice text);
 
@@ -154,6 +157,11 @@ _must_check_ int config_read_text(const char *path, char **ret_text, size_t *ret
                                   struct config_error *ret_error);
 _must_check_ int config_from_text(const char *path, struct slice text, struct config **ret_config,
                                   struct config_error *ret_error);
+/* Works like config_for_dirs, but lets `adjust` change the values before the environment does. */
+_must_check_ int config_for_dirs_adjusted(char *const *dirs, unsigned dir_count,
+                                          int (*adjust)(struct raw *raw, void *arg), void *arg,
+                                          struct config **ret_config,
+                                          struct config_error *ret_error);
 /* Parses the text of a file into `raw` (yaml.c). */
 _must_check_ int raw_read_yaml(struct raw *raw, const char *text, size_t len);
 /* Applies the KOFN_* variables of `environment`, an array like environ, to `raw` (env.c). */
@@ -184,8 +192,9 @@ void value_print_time(uint64_t ms, char out[32]);
 bool value_is_loopback(const char *hostname);
 /* Reads a secret's file without its final newline. Returns the length, -errno or ERR_TOO_LARGE. */
 _must_check_ int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]);
-/* Reads a key file: 32 bytes as 64 hex digits or base64, and any white space around them. Fails
- * with -errno, ERR_INVALID, or ERR_REFUSED if users other than the owner can read the file. */
+/* Parses 32 bytes as 64 hex digits or base64, with any white space around them. */
+_must_check_ int value_parse_cipher_key(struct slice text, uint8_t out[CONFIG_CIPHER_KEY_LEN]);
+/* Reads a file with such a key. Fails with -errno, ERR_INVALID, or ERR_REFUSED if users other than the owner can read the file. */
 _must_check_ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]);
 /* Reads a file of at most `max` bytes and appends a NUL. The caller frees the text. Fails with
  * -errno or ERR_TOO_LARGE. */

@@ -226,6 +226,15 @@ static int key_decode(const char *text, size_t len, unsigned bits, int (*digit)(
   return held == 0 && at == CONFIG_CIPHER_KEY_LEN ? 0 : ERR_INVALID;
 }
 
+int value_parse_cipher_key(struct slice text, uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
+  const struct slice key = trim(text);
+  const char *digits = (const char *)key.data;
+  if (key.len == 2 * (size_t)CONFIG_CIPHER_KEY_LEN)
+    return key_decode(digits, key.len, 4, hex_value, out);
+  if (key.len != 44 || digits[43] != '=') return ERR_INVALID;
+  return key_decode(digits, 43, 6, base64_digit, out);
+}
+
 int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) {
   uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
   struct stat st;
@@ -233,13 +242,7 @@ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]) 
   if (!S_ISREG(st.st_mode)) return ERR_INVALID;
   if (st.st_mode & (S_IRGRP | S_IROTH)) return ERR_REFUSED;
   int len = value_read_secret(path, secret), err = len < 0 && len != ERR_TOO_LARGE ? len : 0;
-  const struct slice key = trim(slice_of(secret, (size_t)MAX(len, 0)));
-  const char *text = (const char *)key.data;
-  if (err == 0 && key.len == 2 * (size_t)CONFIG_CIPHER_KEY_LEN)
-    err = key_decode(text, key.len, 4, hex_value, out);
-  else if (err == 0) /* 43 digits and a '=' */
-    err =
-        key.len == 44 && text[43] == '=' ? key_decode(text, 43, 6, base64_digit, out) : ERR_INVALID;
+  if (err == 0) err = value_parse_cipher_key(slice_of(secret, (size_t)MAX(len, 0)), out);
   explicit_bzero(secret, sizeof secret);
   return err;
 }

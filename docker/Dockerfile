@@ -29,6 +29,11 @@ RUN mkdir -p /debs /out/var/lib/dpkg/status.d && apt-get update \
  && for deb in /debs/*.deb; do \
       dpkg-deb -x "$deb" /out && dpkg-deb -f "$deb" >"/out/var/lib/dpkg/status.d/$(dpkg-deb -f "$deb" Package)" || exit; \
     done \
+ # Only the target minio gets the program curl. Its library is one of the above.
+ && mkdir -p /minio/var/lib/dpkg/status.d && cd /tmp \
+ && apt-get download "curl:${TARGETARCH:-$(dpkg --print-architecture)}" \
+ && dpkg-deb -x curl_*.deb /minio && dpkg-deb -f curl_*.deb >/minio/var/lib/dpkg/status.d/curl \
+ && install -d -m 777 /minio/data /minio/bitnami/minio/data \
  && groupadd --gid 10001 kofn \
  && useradd --uid 10001 --gid kofn --home-dir /var/lib/kofn --no-create-home --shell /usr/sbin/nologin kofn \
  # Webhooks over HTTPS need the certificates.
@@ -48,10 +53,11 @@ RUN triplet=$(basename /usr/bin/*-linux-*-pkgconf -pkgconf) \
  && cmake --build /build -j "$(nproc)" \
  && DESTDIR=/out cmake --install /build --strip
 COPY docker/three.yml docker/six.yml docker/grown.yml /out/etc/kofn/
+COPY docker/minio /minio/usr/bin/
 # A checkout's umask must not decide who may read them.
-RUN chmod 755 /out/etc/kofn && chmod 644 /out/etc/kofn/*.yml
+RUN chmod 755 /out/etc/kofn /minio/usr/bin /minio/usr/bin/* && chmod 644 /out/etc/kofn/*.yml
 
-FROM base
+FROM base AS locked
 COPY --from=build /out/ /
 # A name is asked for again soon: that of a container that was down resolves as soon as it runs.
 ENV RES_OPTIONS="timeout:1 attempts:2"
@@ -65,4 +71,20 @@ EXPOSE 9000 9001 9003
 # Healthy: this host and those it sees can read every object. Nothing restarts because of it.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 CMD ["kofn", "ready", "read"]
 ENTRYPOINT ["kofn"]
-CMD ["help"]
+CMD ["server", "/data"]
+
+# `--target minio` takes the place of MinIO's or Bitnami's image in a Compose file (docs/deploy/from-minio.md).
+FROM locked AS minio
+LABEL kofn.stage=minio
+COPY --from=build /minio/ /
+# Compose files give the usual admin port to S3 or the console too often.
+ENV HOME=/root KOFN_SERVER_ADMIN_LISTEN=127.0.0.1:9902
+# Docker creates the directory of a bind mount for root.
+USER 0
+WORKDIR /
+VOLUME /data
+ENTRYPOINT ["docker-entrypoint.sh"]
+CMD []
+
+# The last stage is what a build without --target makes.
+FROM locked

@@ -20,7 +20,7 @@ static const struct {
      "`findmnt -T @` shows its mount; the service needs ReadWritePaths (`systemctl edit kofn`)"},
     {": Read-only file system",
      "`findmnt -T @` shows its mount; the service needs ReadWritePaths (`systemctl edit kofn`)"},
-    {"}: no such directory", "kofn expands no braces, but bash does with two dots: `d{1..4}`"},
+    {"}: no such directory", "kofn expands only ranges of numbers, such as `d{1...4}`"},
     {".yaml: not a directory", "a configuration needs `kofn server --config FILE`"},
     {".yml: not a directory", "a configuration needs `kofn server --config FILE`"},
     {": no such directory", "`mkdir -p @` makes it"},

@@ -26,6 +26,7 @@ struct cmd_args {
   const char *output, *peer_address, *policy, *prefix, *secret_file, *timeout, *to, *user;
   const char *dry_run, *lock, *versioning; /* flags */
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
+  const char *certs_dir, *console_address, *quiet, *s3_address;
 
   /* Every option as often as it is given, for those that may be repeated. */
   struct cmd_given {

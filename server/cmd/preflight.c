@@ -12,6 +12,7 @@
 #include "config/base/err.h"
 #include "config/trim.h"
 #include "server/fetch/fetch.h"
+#include "server/s3/request/params.h"
 #include "storage/cluster/file_system.h"
 #include "storage/drive/drive.h"
 #include "storage/drive/index/reserve.h"
@@ -81,6 +82,12 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
       return say(ret_error, "webhook %s: cannot read a certificate from its ca_file %s: %s",
                  s->webhooks[i].name, s->webhooks[i].ca_file, fault);
   }
+  for (const struct config_bucket *b = s->buckets; b < s->buckets + s->bucket_count; b++)
+    if (!s3_bucket_name_valid(slice_str(b->name)))
+      return say(ret_error,
+                 "buckets: no bucket can be called \"%s\": a name has 3 to 63 of a-z 0-9 . - with "
+                 "a letter or digit at each end, and is no IP address",
+                 b->name);
   return 0;
 }
 

@@ -17,12 +17,13 @@
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/cmd/preflight.h"
-#include "server/cmd/state_place.h"
 #include "server/console/console.h"
 #include "server/host/host.h"
 #include "server/host/supervisor.h"
 #include "server/identity/users.h"
 #include "server/minio/minio.h"
+#include "server/start/minio_env.h"
+#include "server/start/start.h"
 #include "storage/loop/listen.h"
 #include "storage/loop/pacing.h"
 #include "storage/protocol/survival.h"
@@ -244,23 +245,35 @@ static void server_warn(const char *words) {
   log_warn("server", "%s", words);
 }
 
+static int server_config(const struct cmd_args *a, struct start_notes *notes,
+                         struct config **ret_config, struct config_error *ret_error) {
+  if (a->config) {
+    minio_env_note_ignored("this host has a configuration file", notes);
+    return config_load(a->config, ret_config, ret_error);
+  }
+  const struct start_options options = {.dirs = a->words,
+                                        .dir_count = a->word_count,
+                                        .address = a->s3_address,
+                                        .console_address = a->console_address,
+                                        .certs_dir = a->certs_dir,
+                                        .quiet = a->quiet,
+                                        .json = a->json};
+  return start_config(&options, notes, ret_config, ret_error);
+}
+
 int cmd_server(const struct cmd_args *a) {
   struct config *s = NULL;
   struct cluster_map *map = NULL;
   struct config_error err = {""};
   struct capacity capacity;
   struct tls *tls = NULL;
-  int result = CMD_REFUSED, ret;
-  if (a->config) {
-    ret = config_load(a->config, &s, &err);
-  } else {
-    ret = config_for_dirs(a->words, a->word_count, &s, &err);
-    if (ret == 0) ret = state_place_choose(s, &err);
-  }
+  struct start_notes notes = {0};
+  int result = CMD_REFUSED, ret = server_config(a, &notes, &s, &err);
   if (ret == 0) ret = cluster_map_build(s, &map, &err);
   if (ret == 0) {
     log_json_set(strcmp(s->server.log_format, "json") == 0);
     log_setup(s->server.log_level, map->hosts[map->self].id);
+    start_notes_log(&notes);
     ret = cmd_check_pools(s, &err);
   }
   if (ret == 0) ret = users_check_config(s, &err);

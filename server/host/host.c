@@ -97,7 +97,8 @@ static void host_say_ports(const struct host *h) {
     log_info("server", "HTTPS on %s",
              s->server.s3_tls_listen ? s->server.s3_tls_listen : s->server.s3_listen);
   if (h->workers[0].console_server)
-    log_info("server", "console on %s://%s", h->tls ? "https" : "http", h->fronts.console->address);
+    log_info("server", "console on %s://%s%s", h->tls ? "https" : "http",
+             h->fronts.console->address[0] == ':' ? "localhost" : "", h->fronts.console->address);
   log_info("server", "serving S3 on %s, admin on %s, %u workers", s->server.s3_listen,
            s->server.admin_listen, h->worker_count);
 }

@@ -39,6 +39,7 @@ struct host {
   uint32_t bucket_changes;                  /* by any worker (bucket_cache.h) */
   _Atomic uint64_t full_ms[MAP_DRIVES_MAX]; /* see struct object_layer */
   bool scouted;                             /* atomic: worker 0 has tried to reach every host */
+  bool buckets_made;                        /* atomic: see first_buckets.h */
   bool handed_over;                         /* atomic: see handover.h */
   pthread_mutex_t look; /* held while one worker looks at all, so that none is freed meanwhile */
   bool serving;         /* under `look`: every worker is set up and none is being taken down */

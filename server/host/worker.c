@@ -4,6 +4,7 @@
 
 #include "config/base/err.h"
 #include "server/host/adopt.h"
+#include "server/host/first_buckets.h"
 #include "server/host/worker_run.h"
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
@@ -15,7 +16,8 @@
 #include "storage/object/quota/quota.h"
 
 #define WORKER_POLL_MS 10
-#define WORKER_MEET_MS 500 /* Clients wait no longer than this for a host that is silent. */
+#define WORKER_MEET_MS 500      /* Clients wait no longer than this for a host that is silent. */
+#define WORKER_BUCKETS_MS 10000 /* and no longer than this for the buckets of a single host */
 #define WORKER_REFRESH_MS 500
 #define EPOCH_GRACE_MS 3500 /* a little longer than any loop waits for its next PONG */
 #define WAVE_GRACE_MS 500   /* for a layout to reach every loop */
@@ -130,6 +132,8 @@ static int worker_open_servers(struct worker *w) {
     err = users_root_start(&w->objects, &w->users_root);
     if (err < 0) return err;
   }
+  if (s->bucket_count > 0) err = first_buckets_start(w, &w->first_buckets);
+  if (err < 0) return err;
   bool sweeps = true;
 #ifdef KOFN_TEST_SWITCHES
   sweeps = !getenv("KOFN_TEST_NO_SWEEP");
@@ -177,7 +181,8 @@ static int worker_open(struct worker *w) {
   return err;
 }
 
-/* A client that came before the first connections to the other hosts would get 503. */
+/* A client that came before the first connections to the other hosts would get 503, and one
+ * that came before the buckets of the configuration would get 404. */
 static void worker_meet(struct env_timer *t) {
   struct worker_run *run = container_of(t, struct worker_run, meet);
   struct worker *w = run->worker;
@@ -186,6 +191,8 @@ static void worker_meet(struct env_timer *t) {
   for (unsigned h = 0; h < w->objects.map->host_count; h++)
     if (w->peer_hosts[h] && peer_host_pending(w->peer_hosts[h])) met = false;
   if (met && w->index == 0) __atomic_store_n(&w->host->scouted, true, __ATOMIC_RELEASE);
+  if (w->host->config->bucket_count > 0)
+    met &= __atomic_load_n(&w->host->buckets_made, __ATOMIC_ACQUIRE);
   if (met)
     http_server_pause(w->s3_server, 0);
   else if (env_now_ms(w->objects.env) < run->deadline_ms)
@@ -194,10 +201,11 @@ static void worker_meet(struct env_timer *t) {
 
 static void worker_meet_start(struct worker_run *run) {
   struct worker *w = run->worker;
-  if (!w->chunk_server) return;
+  if (!w->chunk_server && w->host->config->bucket_count == 0) return;
+  const uint64_t wait_ms = w->chunk_server ? WORKER_MEET_MS : WORKER_BUCKETS_MS;
   uv_update_time(&w->loop);
-  http_server_pause(w->s3_server, WORKER_MEET_MS);
-  run->deadline_ms = env_now_ms(w->objects.env) + WORKER_MEET_MS;
+  http_server_pause(w->s3_server, wait_ms);
+  run->deadline_ms = env_now_ms(w->objects.env) + wait_ms;
   run->meet.fire = worker_meet;
   worker_meet(&run->meet);
 }
@@ -254,7 +262,8 @@ static void worker_close_peers(struct worker_run *run) {
 /* Returns true if the phase waits for something that has no callback. */
 static bool worker_phase_lasts(struct worker_run *run) {
   struct worker *w = run->worker;
-  if (run->phase == PHASE_WAIT_OBJECTS) return w->objects.running > 0 || w->s3.running > 0;
+  if (run->phase == PHASE_WAIT_OBJECTS)
+    return w->objects.running > 0 || w->s3.running > 0 || first_buckets_busy(w->first_buckets);
   if (run->phase != PHASE_HAND_OVER || !run->grace_ms) return false;
   worker_follow(w); /* No news is posted to a worker that stops. */
   return !__atomic_load_n(&w->host->handed_over, __ATOMIC_RELAXED);
@@ -280,6 +289,7 @@ static void worker_advance(struct worker_run *run) {
         quota_stop(&w->objects);
         users_root_stop(w->users_root);
         catalog_jobs_stop(&w->catalog_jobs);
+        first_buckets_stop(w->first_buckets);
         if (w->s3.report) {
           run->closing++;
           s3_bucket_logs_stop(&w->report.bucket_logs, worker_one_closed, run);
@@ -323,6 +333,7 @@ static void worker_free(struct worker *w) {
   http_server_free(TAKE(w->console_server));
   w->s3_server = w->admin_server = NULL;
   users_root_free(TAKE(w->users_root));
+  free(TAKE(w->first_buckets));
   users_free(TAKE(w->users));
   s3_close(&w->s3);
   quota_close(&w->objects);

@@ -39,6 +39,7 @@ struct worker {
   uint32_t layout_number;   /* of `objects`, for other workers to read under the host's `look` */
   struct lifecycle *lifecycle;
   struct catalog_jobs catalog_jobs;            /* worker 0 */
+  struct first_buckets *first_buckets;         /* worker 0, if the configuration has buckets */
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */
 };
 

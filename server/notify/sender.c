@@ -316,8 +316,9 @@ static void sender_tick(struct env_timer *t) {
 }
 
 /* A secret may be the header's whole value, such as "Bearer TOKEN". */
-static bool has_scheme(const char *secret) {
-  const char *blank = strchr(secret, ' ');
+static bool has_scheme(const struct config_webhook *hook) {
+  const char *secret = hook->secret, *blank = strchr(secret, ' ');
+  if (blank && strcmp(hook->format, "minio") == 0) return blank == strrchr(secret, ' ');
   return strncasecmp(secret, "Bearer ", 7) == 0 ||
          (strncmp(secret, "Basic ", 6) == 0 && blank == strrchr(secret, ' '));
 }
@@ -328,8 +329,8 @@ int sender_start(struct env_uv *env, struct object_layer *o, const struct config
   if (!s) return -ENOMEM;
   s->hook = hook;
   if (hook->secret)
-    snprintf(s->authorization, sizeof s->authorization, "%s%s",
-             has_scheme(hook->secret) ? "" : "Bearer ", hook->secret);
+    snprintf(s->authorization, sizeof s->authorization, "%s%s", has_scheme(hook) ? "" : "Bearer ",
+             hook->secret);
   s->queue = (struct queue){o, hook->name};
   s->lease.queue = &s->queue;
   s->tick.fire = sender_tick;

@@ -6,6 +6,7 @@
 
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/format/cors.h"
 #include "server/s3/format/empty_headers.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/limits.h"
@@ -169,6 +170,9 @@ void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *k
 
 void s3_handle(void *arg, struct http_request *req) {
   struct s3 *s3 = arg;
+  /* A page must be able to read errors too. A browser's cache needs the Vary on every answer. */
+  req->review_arg = s3->config->server.cors_origins;
+  if (req->review_arg) req->review = s3_cors_open_answer;
   struct s3_op *op = s3_op_begin(s3, req);
   if (!op) return;
   op->host_bucket =

@@ -14,6 +14,13 @@ static void check_message(const struct s3_notification_rule *rule, struct slice 
   char *json = s3_event_json(&event, rule->id);
   FUZZ_CHECK(json);
   free(json);
+  event.etag = "";
+  event.attrs = &(struct attr){key, key};
+  event.attr_count = 1;
+  event.user_agent = key;
+  json = s3_event_json_minio(&event, rule->id);
+  FUZZ_CHECK(json);
+  free(json);
 }
 
 static void check_rules(struct slice xml) {

@@ -58,12 +58,22 @@ const struct cmd cmd_table[] = {
           "1+1, 3 are 2+1, 4 are 2+2, 5 are 3+2, 6 and more are 4+2. An access key pair is "
           "generated at the first start and printed once. S3 on 127.0.0.1:9000, admin on "
           "127.0.0.1:9002, the console on 127.0.0.1:9003; KOFN_SERVER_S3_LISTEN and other "
-          "KOFN_SECTION_FIELD variables change that."}}}),
+          "KOFN_SECTION_FIELD variables change that. /data{1...4} stands for four directories."}},
+          {AT(s3_address), AT(console_address), AT(certs_dir), AT(quiet), AT(json)}}),
    OPTIONS({AT(config), "--config", "FILE",
-            "runs the host that FILE (server.host) or KOFN_SERVER_HOST names."}),
-   .notes = {"SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits "
-             "0. With server.tls, SIGHUP reads the certificates again.",
-             "Exit status: 0 stopped, 1 failed while running, 2 refused to start.",
+            "runs the host that FILE (server.host) or KOFN_SERVER_HOST names."},
+           {AT(s3_address), "--address", "ADDRESS", "of S3; :9000 means all addresses."},
+           {AT(console_address), "--console-address", "ADDRESS", "of the console."},
+           {AT(certs_dir), "--certs-dir", "DIR",
+            "serves HTTPS if DIR has public.crt and private.key."},
+           {AT(quiet), "--quiet", NULL, "logs only warnings and errors."},
+           {AT(json), "--json", NULL, "logs JSON."}),
+   .notes = {"In a container, S3 and the console listen on all addresses, and the host keeps its "
+             "state in a DIR. MINIO_ROOT_USER, MINIO_ROOT_PASSWORD and other variables of MinIO "
+             "work with DIR too.",
+             "SIGTERM stops accepting, finishes what runs within server.shutdown_grace, and exits "
+             "0. With server.tls, SIGHUP reads the certificates again. Exit status: 0 stopped, 1 "
+             "failed while running, 2 refused to start.",
              "To add a directory to a host without a file, start it from now on with a FILE like "
              "this, which has its present directories and pool. Then add the new one, and run "
              "`kofn cluster apply FILE`. STATE is the directory of the file `keys`, which each "

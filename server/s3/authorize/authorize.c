@@ -331,8 +331,16 @@ void s3_authorize(struct s3_op *op, void (*next)(struct s3_op *op)) {
 
 /* ---- OPTIONS, which clients do not sign ---- */
 
+/* Answers if server.cors_origins allows the request. */
+static bool preflight_open(struct s3_op *op) {
+  if (!s3_cors_open_to(op->s3->config->server.cors_origins, op->req)) return false;
+  s3_answer(op, 200, (struct slice){NULL, 0});
+  return true;
+}
+
 static void preflight_configured(struct s3_op *op) {
   struct slice none = {NULL, 0};
+  if (!op->settings->cors && preflight_open(op)) return;
   if (!op->settings->cors)
     s3_answer_error_words(op, S3E_ACCESS_FORBIDDEN,
                           "CORSResponse: CORS is not enabled for this bucket.");
@@ -349,6 +357,7 @@ static void preflight_configured(struct s3_op *op) {
 static void preflight_found_bucket(void *arg, int err, const struct bucket_info *info) {
   struct s3_op *op = arg;
   if (err == 0 && op->gone) err = ERR_CLIENT_GONE;
+  if (err == ERR_NO_SUCH_BUCKET && preflight_open(op)) return;
   if (err < 0) {
     s3_answer_error(op, s3_op_error(op, err, true));
     return;
@@ -364,8 +373,8 @@ void s3_preflight(struct s3_op *op) {
                           "Insufficient information. Origin request header needed.");
   else if (!method.data)
     s3_answer_error_words(op, S3E_BAD_REQUEST, "Invalid Access-Control-Request-Method: null");
-  else if (!op->bucket_name[0])
-    s3_answer_error(op, S3E_ACCESS_FORBIDDEN);
-  else
+  else if (op->bucket_name[0])
     bucket_lookup(op->s3->objects, slice_str(op->bucket_name), false, preflight_found_bucket, op);
+  else if (!preflight_open(op))
+    s3_answer_error(op, S3E_ACCESS_FORBIDDEN);
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/words.h"
 #include "server/http/token.h"
 #include "server/policy/policy.h"
 #include "server/xml/read.h"
@@ -147,13 +148,17 @@ static void add_asked(struct http_request *req, struct slice asked) {
   byte_writer_free(&w);
 }
 
-static void cors_headers(const struct xml_node *rule, const struct xml_node *origin,
-                         struct http_request *req, bool preflight) {
-  struct slice asked = http_header_find(req, "access-control-request-headers");
-  bool any = slice_eq(xml_trimmed(origin), SLICE_LIT("*"));
+static void add_origin(struct http_request *req, struct slice pattern) {
+  bool any = slice_eq(pattern, SLICE_LIT("*"));
   http_header_add_slice(req, SLICE_LIT("Access-Control-Allow-Origin"),
                         any ? SLICE_LIT("*") : http_header_find(req, "origin"));
   if (!any) http_header_add(req, "Access-Control-Allow-Credentials", "true");
+}
+
+static void cors_headers(const struct xml_node *rule, const struct xml_node *origin,
+                         struct http_request *req, bool preflight) {
+  struct slice asked = http_header_find(req, "access-control-request-headers");
+  add_origin(req, xml_trimmed(origin));
   add_joined(req, "Access-Control-Allow-Methods", rule, "AllowedMethod");
   if (preflight) add_asked(req, asked);
   add_joined(req, "Access-Control-Expose-Headers", rule, "ExposeHeader");
@@ -164,6 +169,7 @@ static void cors_headers(const struct xml_node *rule, const struct xml_node *ori
 bool s3_cors_answer(const struct s3_cors *cors, struct http_request *req, bool preflight) {
   struct slice origin = http_header_find(req, "origin");
   struct slice method = http_header_find(req, "access-control-request-method");
+  if (req->review == s3_cors_open_answer) req->review = NULL;
   if (!origin.data) return false;
   if (!method.data) method = req->method_name;
   http_header_add(req, "Vary",
@@ -178,4 +184,38 @@ bool s3_cors_answer(const struct s3_cors *cors, struct http_request *req, bool p
     return true;
   }
   return false;
+}
+
+/* ---- buckets without rules ---- */
+
+/* Returns the first pattern that matches, or an empty slice. */
+static struct slice open_pattern(const char *origins, const struct http_request *req) {
+  struct slice pattern, origin = {NULL, 0};
+  if (origins) origin = http_header_find(req, "origin");
+  while (origin.data && words_next(&origins, &pattern)) {
+    if (pattern.data[pattern.len - 1] == '/') pattern.len--; /* as copied from a browser */
+    if (lower_like(pattern, origin)) return pattern;
+  }
+  return (struct slice){NULL, 0};
+}
+
+bool s3_cors_open_to(const char *origins, const struct http_request *req) {
+  return open_pattern(origins, req).len > 0;
+}
+
+/* As with a rule, "*" does not let a page use what the browser remembers of a sign-in. */
+void s3_cors_open_answer(struct http_request *req, const void *origins) {
+  const struct slice pattern = open_pattern(origins, req);
+  http_header_add(req, "Vary", "Origin, Access-Control-Request-Headers");
+  if (pattern.len == 0) return;
+  add_origin(req, pattern);
+  if (req->method == HTTP_M_OPTIONS) {
+    http_header_add(req, "Access-Control-Allow-Methods", "GET, PUT, POST, DELETE, HEAD");
+    add_asked(req, http_header_find(req, "access-control-request-headers"));
+  } else {
+    /* With credentials, a browser takes "*" for a name. */
+    http_header_add(req, "Access-Control-Expose-Headers",
+                    "ETag, Location, Date, Accept-Ranges, Content-Range, Content-Encoding, "
+                    "Content-Disposition, x-amz-request-id, x-amz-version-id, *");
+  }
 }

@@ -18,7 +18,15 @@ void s3_cors_free(struct s3_cors *cors); /* NULL is allowed */
 void s3_cors_write(const struct s3_cors *cors, struct byte_writer *w);
 
 /* Adds the headers of the first rule that allows the origin and method; false where none does.
- * `preflight`: the headers that are asked for must be allowed as well. */
+ * `preflight`: the headers that are asked for must be allowed as well. The rules take the place of
+ * s3_cors_open_answer. */
 bool s3_cors_answer(const struct s3_cors *cors, struct http_request *req, bool preflight);
+
+/* Returns whether the request has an Origin that one of `origins` (server.cors_origins, or NULL)
+ * matches. */
+bool s3_cors_open_to(const char *origins, const struct http_request *req);
+/* Adds the headers that allow such a request everything. It suits http_request.review, with
+ * `origins` as its argument. */
+void s3_cors_open_answer(struct http_request *req, const void *origins);
 
 #endif

@@ -33,9 +33,15 @@ struct s3_event {
   const char *etag; /* of a new object; NULL: the event has neither ETag nor size */
   uint64_t size;
   const char *region, *host, *principal, *address, *request_id;
+  /* Only MinIO's form has these. */
+  const struct attr *attrs; /* of a new object */
+  unsigned attr_count;
+  struct slice access_key, user_agent;
 };
 
 /* Returns the message, which the caller frees, or NULL without memory. */
 char *s3_event_json(const struct s3_event *event, const char *rule_id);
+/* Does the same in MinIO's form, which has other names and more fields. */
+char *s3_event_json_minio(const struct s3_event *event, const char *rule_id);
 
 #endif

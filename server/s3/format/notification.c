@@ -54,6 +54,10 @@ static int refuse_element(struct parse *p, const struct xml_node *node) {
   return refuse(p, ERR_CORRUPT, node->name, "is not expected here");
 }
 
+static int refuse_event(struct parse *p, struct slice name) {
+  return refuse(p, ERR_INVALID, name, "is not an event that this server sends");
+}
+
 /* The name is the last field of the ARN. MinIO's clients put ":webhook" behind it. */
 static int parse_target(struct parse *p, struct slice arn) {
   struct slice name = arn;
@@ -95,8 +99,10 @@ static int parse_member(struct parse *p, const struct kind *kind, const struct x
   if (xml_is(node, kind->target) && !rule->webhook[0]) return parse_target(p, text);
   if (xml_is(node, "Event")) {
     unsigned types = s3_event_types(text);
+    const bool of_reads = slice_starts_with(text, SLICE_LIT("s3:ObjectAccessed:"));
     rule->types |= types;
-    return types ? 0 : refuse(p, ERR_INVALID, text, "is not an event that this server sends");
+    if (of_reads) rule->unsent = text;
+    return types || of_reads ? 0 : refuse_event(p, text);
   }
   if (!xml_is(node, "Id") || rule->id[0]) return refuse_element(p, node);
   if (text.len > S3_NOTIFICATION_ID_BYTES_MAX)
@@ -119,7 +125,8 @@ static int parse_rule(struct parse *p, const struct xml_node *node) {
       return refuse(p, ERR_INVALID, n->name, "is given more than 32 times");
   }
   if (!p->rule->webhook[0]) return refuse(p, ERR_CORRUPT, slice_str(kind->target), "is missing");
-  return events ? 0 : refuse(p, ERR_CORRUPT, SLICE_LIT("Event"), "is missing");
+  if (!events) return refuse(p, ERR_CORRUPT, SLICE_LIT("Event"), "is missing");
+  return p->rule->types ? 0 : refuse_event(p, p->rule->unsent);
 }
 
 static bool rules_overlap(const struct s3_notification_rule *a,
@@ -203,7 +210,7 @@ static void write_rule(struct byte_writer *w, const struct s3_notification_rule 
   xml_text(w, "Id", slice_str(rule->id));
   xml_text(w, kind->target, xml_child_text(rule->node, kind->target));
   for (const struct xml_node *n = xml_child(rule->node, "Event"); n; n = xml_next(n, "Event"))
-    xml_text(w, "Event", xml_trimmed(n));
+    if (s3_event_types(xml_trimmed(n))) xml_text(w, "Event", xml_trimmed(n));
   if (rule->prefix.data || rule->suffix.data) {
     xml_open(w, "Filter", NULL);
     xml_open(w, "S3Key", NULL);

@@ -18,6 +18,9 @@ struct s3_notification_rule {
   char id[S3_NOTIFICATION_ID_BYTES_MAX + 1];
   char webhook[CONFIG_NAME_BYTES_MAX + 1];
   unsigned types; /* 1u << enum s3_event_type */
+  /* An event of reads that stands beside others, as in the default of `mc event add`. It is not
+   * written back, because earlier releases could not read the rule then. */
+  struct slice unsent;
   struct slice prefix, suffix;
   const struct xml_node *node;
 };

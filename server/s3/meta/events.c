@@ -33,10 +33,10 @@ struct announcement {
   int err;
 };
 
-static bool webhook_exists(const struct config *config, const char *name) {
+static const struct config_webhook *webhook_find(const struct config *config, const char *name) {
   for (unsigned i = 0; i < config->webhook_count; i++)
-    if (strcmp(config->webhooks[i].name, name) == 0) return true;
-  return false;
+    if (strcmp(config->webhooks[i].name, name) == 0) return &config->webhooks[i];
+  return NULL;
 }
 
 static bool change_is_wanted(const struct s3_change *c) {
@@ -67,12 +67,14 @@ static void announce_queued(void *arg, int err) {
 static int announce_to(struct announcement *a, const struct s3_notification_rule *rule,
                        const struct s3_event *event) {
   const struct s3 *s3 = a->change.s3;
+  const struct config_webhook *hook = webhook_find(s3->config, rule->webhook);
   /* The event is kept all the same, because other hosts may have a newer configuration. */
-  if (!webhook_exists(s3->config, rule->webhook))
+  if (!hook)
     log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "notify",
                 "bucket %s queues events for webhook %s, which this host's configuration lacks",
                 event->bucket->name, rule->webhook);
-  char *json = s3_event_json(event, rule->id);
+  const bool minio = hook && strcmp(hook->format, "minio") == 0;
+  char *json = minio ? s3_event_json_minio(event, rule->id) : s3_event_json(event, rule->id);
   if (!json) return -ENOMEM;
   struct queue_event entry = {slice_str(event->bucket->name), event->key, event->sequencer,
                               slice_str(json)};
@@ -108,6 +110,10 @@ static void announce_stamped(void *arg, int err, const struct id128 *sequencer) 
     const struct ip *ip = &c->op->req->origin.ip;
     event.address = ip_is_known(ip) ? ip_format(ip, address) : UNKNOWN_ADDRESS;
     event.request_id = c->op->req->id;
+    event.attrs = c->op->write.attrs;
+    event.attr_count = c->op->write.attr_count;
+    event.access_key = slice_str(c->op->identity ? c->op->identity->access_key : NULL);
+    event.user_agent = http_header_find(c->op->req, "user-agent");
   }
   for (unsigned i = 0; err == 0 && i < c->rules->rule_count; i++)
     if (s3_notification_matches(&c->rules->rules[i], c->type, c->key))
@@ -167,7 +173,7 @@ void s3_announce_amend(struct s3_change change, const struct object_version *ver
 static enum s3_error notification_check(const struct s3 *s3, const struct s3_notification *n,
                                         char words[S3_NOTIFICATION_WORDS_BYTES]) {
   for (unsigned i = 0; i < n->rule_count; i++) {
-    if (webhook_exists(s3->config, n->rules[i].webhook)) continue;
+    if (webhook_find(s3->config, n->rules[i].webhook)) continue;
     snprintf(words, S3_NOTIFICATION_WORDS_BYTES,
              "Rule %u: the server's configuration has no webhook named '%s'.", i + 1,
              n->rules[i].webhook);
@@ -179,6 +185,14 @@ static enum s3_error notification_check(const struct s3 *s3, const struct s3_not
   return S3E_NOT_IMPLEMENTED;
 }
 
+static void notification_say_unsent(const struct s3_op *op, const struct s3_notification *n) {
+  for (const struct s3_notification_rule *r = n->rules; r < n->rules + n->rule_count; r++)
+    if (r->unsent.len > 0)
+      log_warn("notify",
+               "bucket %s: kofn sends no events of reads, so rule %s is kept without %.*s",
+               op->bucket_name, r->id, (int)r->unsent.len, (const char *)r->unsent.data);
+}
+
 enum s3_error s3_notification_take(struct s3_op *op, struct slice body, struct byte_writer *w) {
   struct s3_notification *n;
   char *words = op->state = calloc(1, S3_NOTIFICATION_WORDS_BYTES);
@@ -188,6 +202,7 @@ enum s3_error s3_notification_take(struct s3_op *op, struct slice body, struct b
   if (err == 0) {
     refused = notification_check(op->s3, n, words);
     if (!refused && n->rule_count > 0) s3_notification_write(n, w);
+    if (!refused) notification_say_unsent(op, n);
     s3_notification_free(n);
   }
   if (refused)

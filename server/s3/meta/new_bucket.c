@@ -36,6 +36,7 @@ static int making_edit(void *arg, struct slice document, struct byte_writer *ret
     struct slice text;
   } told[] = {{S3_SECTION_ACL, wanted->acl.len > 0 ? wanted->acl : none},
               {S3_SECTION_OBJECT_LOCK, wanted->lock ? SLICE_LIT(BUCKET_LOCKED) : none},
+              {S3_SECTION_POLICY, wanted->policy},
               {S3_SECTION_TAGGING, wanted->tags},
               {S3_SECTION_OWNERSHIP, wanted->ownership}};
   struct byte_writer steps[ARRAY_LEN(told)] = {{0}};
@@ -54,7 +55,8 @@ static int making_edit(void *arg, struct slice document, struct byte_writer *ret
 static void making_versioned(void *arg, int err, const struct bucket_info *info) {
   struct making *m = arg;
   const struct s3_new_bucket *w = &m->wanted;
-  if (err == 0 && (w->lock || w->acl.len > 0 || w->ownership.data || w->tags.data))
+  if (err == 0 &&
+      (w->lock || w->acl.len > 0 || w->ownership.data || w->tags.data || w->policy.data))
     bucket_settings_change(m->o, info, making_edit, making_report, m);
   else
     making_report(m, err, info);

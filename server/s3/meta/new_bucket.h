@@ -16,7 +16,7 @@ struct s3_new_bucket {
   bool lock;             /* implies versioning */
   struct slice location; /* its LocationConstraint, or empty; copied */
   /* These sections of the settings are borrowed until the callback. data == NULL: not set. */
-  struct slice acl, ownership, tags;
+  struct slice acl, ownership, tags, policy;
 };
 
 /* Returns the pool of this name if it takes buckets, or else ERR_NOT_FOUND. */

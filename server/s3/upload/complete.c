@@ -108,6 +108,9 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   c->refused = s3_parts_choose(&c->list, &c->claim, &upload.sum, parts, count, choice, c->words);
   if (c->refused) return ERR_INVALID;
   c->sum_element = NULL;
+  /* An event may tell the object's metadata, and is still right without it. */
+  op->write.attr_count = 0;
+  if (op->settings->notification) (void)!s3_attrs_copy(op, row, S3_ATTRS_META);
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
   int err = s3_sse_complete(op, row_attr_find(row, S3_SSE_ATTR), parts, choice);
   return err < 0 ? err : complete_retain(op, row, choice);

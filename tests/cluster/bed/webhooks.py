@@ -16,7 +16,8 @@ ALL = ("ObjectCreated:*", "ObjectRemoved:*", "ObjectTagging:*", "ObjectAcl:Put",
 
 class Event:
     def __init__(self, request):
-        (self.record,) = json.loads(request.rfile.read(int(request.headers["Content-Length"])))["Records"]
+        self.message = json.loads(request.rfile.read(int(request.headers["Content-Length"])))
+        (self.record,) = self.message["Records"]
         self.path, self.headers = request.path, request.headers
         self.name, self.bucket = self.record["eventName"], self.record["s3"]["bucket"]["name"]
         self.object = self.record["s3"]["object"]

@@ -102,7 +102,7 @@ def stopped(c):
     start, (first, second, third) = host.command[1:], map(pathlib.Path, host.drives)
     env = {"KOFN_SERVER_STATE_DIR": c.dir / "typo", "KOFN_SERVER_S3_LISTEN": host.s3[7:],
            "KOFN_SERVER_ADMIN_LISTEN": host.admin[7:]}
-    leads_to("d{1..4}", "server", c.dir / "d{1...4}", **env)
+    leads_to("d{1...4}", "server", c.dir / "d{1-4}", **env)
     leads_to("kofn server --config FILE", "server", start[-1], **env)
     leads_to("kofn config fields server.access_log", *start, KOFN_SERVER_ACCESS_LOG=c.dir / "gone/log")
     leads_to("kofn config fields state_dir", *start, KOFN_CLUSTER_NAME="other")

@@ -2,7 +2,7 @@
  *
  * The name is a hash of the sorted paths. Earlier releases hashed them in the order of the command
  * line, so a state that exists under such a name goes first. */
-#include "server/cmd/state_place.h"
+#include "server/start/state_place.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,8 +1,8 @@
 /* state_place.h: chooses the state directory of a host that has no configuration file.
  *
  * It lies below the user's own state directory, with one for each set of drive directories. */
-#ifndef KOFN_SERVER_CMD_STATE_PLACE_H
-#define KOFN_SERVER_CMD_STATE_PLACE_H
+#ifndef KOFN_SERVER_START_STATE_PLACE_H
+#define KOFN_SERVER_START_STATE_PLACE_H
 
 #include "config/config.h"
 

@@ -1,0 +1,27 @@
+/* notes.c: see notes.h. */
+#include "server/start/notes.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "config/base/err.h"
+
+void start_note(struct start_notes *notes, const char *fmt, ...) {
+  if (notes->count == START_NOTES_MAX) return;
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(notes->lines[notes->count++], START_NOTE_BYTES, fmt, args);
+  va_end(args);
+}
+
+void start_notes_log(const struct start_notes *notes) {
+  for (unsigned i = 0; i < notes->count; i++) log_warn("server", "%s", notes->lines[i]);
+}
+
+int start_refuse(struct config_error *e, const char *fmt, ...) {
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(e->text, sizeof e->text, fmt, args);
+  va_end(args);
+  return ERR_CONFIG;
+}

@@ -1,0 +1,21 @@
+/* notes.h: what a start has to say before the configuration has told how to log. */
+#ifndef KOFN_SERVER_START_NOTES_H
+#define KOFN_SERVER_START_NOTES_H
+
+#include "config/config.h"
+
+#define START_NOTES_MAX 16
+#define START_NOTE_BYTES 1536
+
+struct start_notes {
+  unsigned count;
+  char lines[START_NOTES_MAX][START_NOTE_BYTES];
+};
+
+/* Keeps a warning, unless there are too many. */
+void start_note(struct start_notes *notes, const char *fmt, ...) _printf_(2, 3);
+void start_notes_log(const struct start_notes *notes);
+/* Writes the reason for a refusal, and returns ERR_CONFIG. */
+int start_refuse(struct config_error *e, const char *fmt, ...) _printf_(2, 3);
+
+#endif

@@ -1,0 +1,167 @@
+/* start.c: see start.h. */
+#include "server/start/start.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "server/start/minio_env.h"
+#include "server/start/state_place.h"
+
+#define CONTAINER_S3 ":9000"
+#define CONTAINER_CONSOLE ":9003"
+#define MINIO_CONSOLE ":9001"
+#define SPARE_ADMIN "127.0.0.1:9902"
+
+struct start {
+  const struct start_options *options;
+  struct start_notes *notes;
+  struct config_error *error;
+  struct dirs dirs, drives; /* `drives` is empty unless `dirs` are volumes */
+  bool container, minio;
+};
+
+/* ---- the directories ---- */
+
+/* Drives that look new may be those of an earlier start, whose disks are not mounted. */
+static bool state_remembers(const struct dirs *dirs) {
+  struct config *s = NULL;
+  struct config_error unused;
+  char path[PATH_MAX] = "";
+  if (config_for_dirs(dirs->paths, dirs->count, &s, &unused) == 0 &&
+      state_place_choose(s, &unused) == 0)
+    snprintf(path, sizeof path, "%s/state.json", s->server.state_dir);
+  config_free(s);
+  return access(path, F_OK) == 0;
+}
+
+static int start_dirs(struct start *st) {
+  enum dirs_use use = DIRS_NEW;
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < st->options->dir_count; i++)
+    err = dirs_add(&st->dirs, st->options->dirs[i], st->error);
+  if (err == 0) err = dirs_probe(&st->dirs, &use, st->error);
+  if (err < 0) return err;
+  st->minio = minio_env_given();
+  if (use == DIRS_NEW && (st->container || st->minio))
+    use = state_remembers(&st->dirs) ? DIRS_DRIVES : DIRS_VOLUMES;
+  /* A shell may have these variables for its clients. They must not change an older store's key. */
+  const bool unmeant = st->minio && use == DIRS_DRIVES && !st->container;
+  minio_env_note_ignored(unmeant ? "these drives were first started without them" : NULL,
+                         st->notes);
+  st->minio &= !unmeant;
+  return use == DIRS_VOLUMES ? volumes_open(&st->dirs, &st->drives, st->error) : 0;
+}
+
+/* ---- before the KOFN_* variables ---- */
+
+static int server_put(struct raw *raw, const char *field, const char *text) {
+  return raw_put(&raw->singles[SECTION_SERVER], SECTION_SERVER, field, text, NULL);
+}
+
+static int put_certificate(struct raw *raw, const char *dir) {
+  static const char *const files[][2] = {{"cert_file", "public.crt"}, {"key_file", "private.key"}};
+  char path[PATH_MAX + 16], whole[PATH_MAX];
+  if (!realpath(dir, whole))
+    return start_refuse(raw->error, "--certs-dir %s: %s", dir, err_words(-errno));
+  struct raw_item *pair = NULL;
+  for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+    snprintf(path, sizeof path, "%s/%s", whole, files[i][1]);
+    if (i == 0 && access(path, F_OK) < 0 && errno == ENOENT) return 0;
+    if (!pair) pair = raw_list_add(&raw->lists[SECTION_TLS], 0);
+    if (!pair || raw_put(pair, SECTION_TLS, files[i][0], path, NULL) < 0) return -ENOMEM;
+  }
+  return 0;
+}
+
+/* A published port makes every client look as if it came from another machine. */
+static int put_container(struct raw *raw) {
+  const bool tls = raw->lists[SECTION_TLS].count > 0 || getenv("KOFN_SERVER_TLS_0_CERT_FILE");
+  int err = server_put(raw, "s3_listen", CONTAINER_S3);
+  return err < 0 || tls ? err : server_put(raw, "allow_plain_basic", "true");
+}
+
+static int start_adjust(struct raw *raw, void *arg) {
+  const struct start *st = arg;
+  const struct start_options *o = st->options;
+  int err = o->certs_dir ? put_certificate(raw, o->certs_dir) : 0;
+  if (err == 0 && st->container) err = put_container(raw);
+  if (err == 0 && st->drives.count > 0) {
+    char *state_dir = volumes_state_dir(&st->dirs);
+    err = state_dir ? server_put(raw, "state_dir", state_dir) : -ENOMEM;
+    free(state_dir);
+  }
+  if (err < 0 || !st->minio) return err;
+  return minio_env_translate(raw, st->drives.count > 0 ? &st->dirs : NULL, st->notes);
+}
+
+/* ---- after them ---- */
+
+static int replace(char **field, const char *text, struct config_error *e) {
+  char *copy = strdup(text);
+  if (!copy) return start_refuse(e, "out of memory");
+  free(*field);
+  *field = copy;
+  return 0;
+}
+
+static uint16_t port_of(const char *address) {
+  char hostname[256];
+  uint16_t port;
+  return config_parse_address(address, hostname, &port) == 0 ? port : 0;
+}
+
+static int take_address(char **field, const char *option, const char *address,
+                        struct config_error *e) {
+  if (port_of(address)) return replace(field, address, e);
+  return start_refuse(e, "%s: `%.100s` is not an address such as :9000; see `kofn help server`",
+                      option, address);
+}
+
+/* The defaults give way to the ports that were asked for. */
+static int start_listeners(const struct start *st, struct config *s) {
+  const struct start_options *o = st->options;
+  char **console = &s->server.console_listen;
+  int err = o->address ? take_address(&s->server.s3_listen, "--address", o->address, st->error) : 0;
+  const uint16_t s3 = port_of(s->server.s3_listen);
+  const bool minio_port =
+      st->minio ? s3 != port_of(MINIO_CONSOLE) : s3 == port_of(CONTAINER_CONSOLE);
+  const bool unset =
+      !strcmp(*console, CONFIG_CONSOLE_LISTEN) && !getenv("KOFN_SERVER_CONSOLE_LISTEN");
+  if (err == 0 && o->console_address && strcmp(*console, "off") != 0)
+    err = take_address(console, "--console-address", o->console_address, st->error);
+  else if (err == 0 && st->container && unset)
+    err = replace(console, minio_port ? MINIO_CONSOLE : CONTAINER_CONSOLE, st->error);
+  const uint16_t admin = port_of(s->server.admin_listen);
+  const bool asked = o->address || o->console_address || st->minio;
+  if (err < 0 || !asked || getenv("KOFN_SERVER_ADMIN_LISTEN")) return err;
+  if (admin != s3 && admin != port_of(*console)) return 0;
+  start_note(st->notes, "the admin port gives way: ask with `kofn status " SPARE_ADMIN "`");
+  return replace(&s->server.admin_listen, SPARE_ADMIN, st->error);
+}
+
+static int start_finish(const struct start *st, struct config *s) {
+  int err = start_listeners(st, s);
+  if (st->options->quiet) s->server.log_level = LOG_WARN;
+  if (err == 0 && st->options->json) err = replace(&s->server.log_format, "json", st->error);
+  if (err == 0 && st->minio) err = minio_env_add_keys(s, st->notes, st->error);
+  return err < 0 || st->drives.count > 0 ? err : state_place_choose(s, st->error);
+}
+
+int start_config(const struct start_options *options, struct start_notes *notes,
+                 struct config **ret_config, struct config_error *ret_error) {
+  const char *container = getenv("container");
+  struct start st = {options, notes, ret_error, .container = container && container[0]};
+  int err = start_dirs(&st);
+  const struct dirs *drives = st.drives.count > 0 ? &st.drives : &st.dirs;
+  if (err == 0)
+    err = config_for_dirs_adjusted(drives->paths, drives->count, start_adjust, &st, ret_config,
+                                   ret_error);
+  if (err == 0) err = start_finish(&st, *ret_config);
+  dirs_free(&st.dirs);
+  dirs_free(&st.drives);
+  return err;
+}

@@ -1,0 +1,23 @@
+/* start.h: the configuration of `kofn server DIR...`, a host without a file.
+ *
+ *   volumes.h: DIR... -> directories of drives
+ *   kofn's defaults -> those of a container -> minio_env.h -> KOFN_* variables -> options
+ *
+ * Each step overrides those before it. A container is where the variable `container` is set. */
+#ifndef KOFN_SERVER_START_START_H
+#define KOFN_SERVER_START_START_H
+
+#include "server/start/notes.h"
+
+struct start_options {
+  char *const *dirs;
+  unsigned dir_count;
+  const char *address, *console_address, *certs_dir; /* may be NULL */
+  bool quiet, json;
+};
+
+/* May create directories. The caller frees *ret_config, which can be set after a failure too. */
+_must_check_ int start_config(const struct start_options *options, struct start_notes *notes,
+                              struct config **ret_config, struct config_error *ret_error);
+
+#endif

@@ -1,0 +1,179 @@
+/* volumes.c: see volumes.h. */
+#include "server/start/volumes.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+
+#define DIGITS "0123456789"
+#define RANGE_DIGITS_MAX 6
+#define DRIVE_MARK "drive.id"
+#define MINIO_MARK ".minio.sys"
+
+/* ---- ranges ---- */
+
+struct range {
+  int before, width; /* the length of the text before it, and of its shortest number */
+  unsigned long first, last;
+  const char *after;
+};
+
+/* Finds the first {1...4} or {01..12}. */
+static bool range_find(const char *word, struct range *r) {
+  for (const char *open = strchr(word, '{'); open; open = strchr(open + 1, '{')) {
+    const size_t left = strspn(open + 1, DIGITS), dots = strspn(open + 1 + left, ".");
+    const char *last = open + 1 + left + dots;
+    const size_t right = strspn(last, DIGITS);
+    if (!left || !right || MAX(left, right) > RANGE_DIGITS_MAX) continue;
+    if (dots < 2 || dots > 3 || last[right] != '}') continue;
+    *r = (struct range){(int)(open - word), open[1] == '0' && left > 1 ? (int)MAX(left, right) : 1,
+                        strtoul(open + 1, NULL, 10), strtoul(last, NULL, 10), last + right + 1};
+    return true;
+  }
+  return false;
+}
+
+/* Takes `path`, which is NULL if there was no memory for it. */
+static int dirs_insert(struct dirs *dirs, unsigned at, char *path, struct config_error *e) {
+  if (!path) return start_refuse(e, "out of memory");
+  if (dirs->count == CONFIG_DRIVES_MAX) {
+    free(path);
+    return start_refuse(e, "that many directories are out of range (1 to %d)", CONFIG_DRIVES_MAX);
+  }
+  for (unsigned i = dirs->count++; i > at; i--) dirs->paths[i] = dirs->paths[i - 1];
+  dirs->paths[at] = path;
+  return 0;
+}
+
+/* Puts the paths that a range stands for in the place of the one that has it. */
+static int dirs_expand(struct dirs *dirs, unsigned at, const struct range *r,
+                       struct config_error *e) {
+  char *word = dirs->paths[at], *path;
+  if (r->first > r->last) return start_refuse(e, "%s: the range must go upwards", word);
+  dirs->count--;
+  for (unsigned i = at; i < dirs->count; i++) dirs->paths[i] = dirs->paths[i + 1];
+  int err = 0;
+  for (unsigned long n = r->first; err == 0 && n <= r->last; n++) {
+    if (asprintf(&path, "%.*s%0*lu%s", r->before, word, r->width, n, r->after) < 0) path = NULL;
+    err = dirs_insert(dirs, at++, path, e);
+  }
+  free(word);
+  return err;
+}
+
+int dirs_add(struct dirs *dirs, const char *word, struct config_error *ret_error) {
+  if (strncmp(word, "http://", 7) == 0 || strncmp(word, "https://", 8) == 0)
+    return start_refuse(ret_error,
+                        "%s: a cluster of several hosts needs a file, as in `kofn server --config "
+                        "FILE`; docs/deploy/docker.md has one for Compose",
+                        word);
+  unsigned at = dirs->count;
+  struct range r;
+  int err = dirs_insert(dirs, at, strdup(word), ret_error);
+  if (access(word, F_OK) == 0) return err;
+  while (err == 0 && at < dirs->count) {
+    if (range_find(dirs->paths[at], &r))
+      err = dirs_expand(dirs, at, &r, ret_error);
+    else
+      at++;
+  }
+  return err;
+}
+
+void dirs_free(struct dirs *dirs) {
+  while (dirs->count > 0) free(dirs->paths[--dirs->count]);
+}
+
+/* ---- what they hold ---- */
+
+static bool holds(const char *dir, const char *name, struct stat *ret_stat) {
+  char path[PATH_MAX];
+  const int len = snprintf(path, sizeof path, "%s/%s", dir, name);
+  return len < (int)sizeof path && stat(path, ret_stat) == 0;
+}
+
+static const char *first_holding(const struct dirs *dirs, const char *name) {
+  struct stat st;
+  for (unsigned i = 0; i < dirs->count; i++)
+    if (holds(dirs->paths[i], name, &st)) return dirs->paths[i];
+  return NULL;
+}
+
+int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_error *ret_error) {
+  const enum dirs_use use = first_holding(dirs, DRIVE_MARK)     ? DIRS_DRIVES
+                            : first_holding(dirs, VOLUME_DRIVE) ? DIRS_VOLUMES
+                                                                : DIRS_NEW;
+  struct stat st;
+  for (unsigned i = 0; use != DIRS_DRIVES && i < dirs->count; i++) {
+    const char *dir = dirs->paths[i];
+    if (holds(dir, MINIO_MARK, &st) && !holds(dir, VOLUME_DRIVE, &st))
+      return start_refuse(ret_error,
+                          "%s holds MinIO's data (" MINIO_MARK
+                          "), which kofn cannot read and has not touched. Give `kofn server` an "
+                          "empty directory or a new volume, run MinIO beside it on the old one, "
+                          "and copy the objects with `mc mirror --preserve OLD NEW`",
+                          dir);
+  }
+  *ret_use = use;
+  return 0;
+}
+
+/* ---- volumes ---- */
+
+/* Creates the drive's directory and its parents. Braces are left over from a mistyped range. */
+static int drive_dir_make(char *path) {
+  if (access(path, F_OK) == 0) return 0;
+  for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+    *slash = 0;
+    int err = 0;
+    if (access(path, F_OK) < 0) err = strchr(path, '}') ? -ENOENT : mkdir(path, 0755) ? -errno : 0;
+    *slash = '/';
+    if (err < 0) return err;
+  }
+  return mkdir(path, 0700) < 0 && errno != EEXIST ? -errno : 0;
+}
+
+static int refuse_volume(struct config_error *e, const char *dir, int err) {
+  if (err == -ENOENT) return start_refuse(e, "%s: no such directory", dir);
+  if (err != -EACCES) return start_refuse(e, "%s: %s", dir, err_words(err));
+  return start_refuse(e, "%s: permission denied for uid %u: run `chown -R %u:%u %s` as root", dir,
+                      (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), dir);
+}
+
+int volumes_open(const struct dirs *volumes, struct dirs *ret_drives,
+                 struct config_error *ret_error) {
+  /* A host that has data starts without a disk that has failed. */
+  const bool in_use = first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK);
+  for (unsigned i = 0; i < volumes->count; i++) {
+    char *path;
+    if (!volumes->paths[i][0]) return start_refuse(ret_error, "a directory's name is empty");
+    if (asprintf(&path, "%s/" VOLUME_DRIVE, volumes->paths[i]) < 0) path = NULL;
+    int err = path ? drive_dir_make(path) : 0;
+    if (dirs_insert(ret_drives, i, path, ret_error) < 0) return ERR_CONFIG;
+    if (err < 0 && !in_use) return refuse_volume(ret_error, volumes->paths[i], err);
+  }
+  return 0;
+}
+
+/* If the volume with the state is away, the host begins another beside a drive that has data.
+ * Should the first come back, the one that was written last is right. */
+char *volumes_state_dir(const struct dirs *volumes) {
+  const char *chosen = first_holding(volumes, VOLUME_STATE);
+  time_t newest = 0;
+  struct stat st;
+  for (unsigned i = 0; i < volumes->count; i++) {
+    if (!holds(volumes->paths[i], VOLUME_STATE "/lock", &st) || st.st_mtime <= newest) continue;
+    newest = st.st_mtime;
+    chosen = volumes->paths[i];
+  }
+  if (!chosen) chosen = first_holding(volumes, VOLUME_DRIVE "/" DRIVE_MARK);
+  char *dir = realpath(chosen ? chosen : volumes->paths[0], NULL), *path = NULL;
+  if (dir && asprintf(&path, "%s/" VOLUME_STATE, dir) < 0) path = NULL;
+  free(dir);
+  return path;
+}

@@ -1,0 +1,259 @@
+"""`kofn server DIR...` in a container, and with the options, variables and scripts that stand in for MinIO."""
+import base64
+import contextlib
+import http.client
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import types
+
+import pytest
+
+from cluster import BINARY, Answer, Cluster, free_ports, tree
+from program import kofn
+from scratch import scratch
+from sign import Signed
+from single import Single
+from webhooks import Receiver, rule
+from wire import Wire, eventually, expect
+
+SCRIPTS = pathlib.Path(__file__).resolve().parents[3] / "docker/minio"
+ROOT = {"MINIO_ROOT_USER": "minio", "MINIO_ROOT_PASSWORD": "minio123"}
+KMS_KEY = "my-key:" + base64.b64encode(bytes(range(32))).decode()
+PAGE = {"Origin": "https://app.example.com"}
+ASKS = {**PAGE, "Access-Control-Request-Method": "PUT", "Access-Control-Request-Headers": "Content-Type"}
+
+
+class Container(Single):
+    """A host with the environment of the image, whose only memory is its directories."""
+
+    def __init__(self, work, *words, key=("minio", "minio123"), **env):
+        super().__init__(work, [])
+        (self.console_port,) = free_ports(1)
+        self.words, self.key = [str(word) for word in words], key
+        (work / "bin").mkdir(exist_ok=True)
+        with contextlib.suppress(FileExistsError):
+            (work / "bin/kofn").symlink_to(BINARY)
+        self.env = {"container": "oci", "PATH": f"{SCRIPTS}:{work / 'bin'}:{os.environ['PATH']}", "HOME": str(work),
+                    "KOFN_SERVER_ADMIN_LISTEN": f"127.0.0.1:{self.admin_port}",
+                    "KOFN_DRIVE_ALLOW_ANY_FILESYSTEM": "true", **{name: str(value) for name, value in env.items()}}
+
+    @property
+    def command(self):
+        ports = ["--address", f"127.0.0.1:{self.s3_port}", f"--console-address=127.0.0.1:{self.console_port}"]
+        return [*self.words, *(ports if self.words[1:] else [])]
+
+    def bare(self, method, path, headers=None, body=None):
+        with contextlib.closing(http.client.HTTPConnection(self.address, self.s3_port, timeout=60)) as connection:
+            connection.request(method, path, body, headers or {})
+            answer = connection.getresponse()
+            return Answer(answer.status, answer.headers, answer.read())
+
+    def signed(self, method, path, body=b"", query=(), **headers):
+        holder = types.SimpleNamespace(hosts=[self], access_key=self.key[0], secret_key=self.key[1])
+        headers = {name.replace("_", "-"): value for name, value in headers.items()}
+        with Wire(self.s3_port) as wire:
+            return Signed(holder, method, path, query, headers, body).sign().send(wire)
+
+    def buckets(self):
+        return re.findall("<Name>(.*?)</Name>", expect(self.signed("GET", "/"), 200).body.decode())
+
+    def printed_key(self):
+        self.key = re.findall(r"access key: (\S+)\nsecret key: (\S+)", self.log_text())[-1]
+
+
+@pytest.fixture(scope="module")
+def receiver():
+    return Receiver().listen()
+
+
+@pytest.fixture(scope="module")
+def host(receiver):
+    with scratch() as work:
+        for name in ("index", "seeded", "Not_a_bucket"):
+            (work / "data1" / name).mkdir(parents=True)
+        (work / "data1/seeded/file").touch()
+        (work / "user").write_text("me:1/2 ü@example.com\r\n")
+        with Container(work, "docker-entrypoint.sh", "server", work / "data{1...4}",
+                       key=("me:1/2 ü@example.com".encode().decode("latin-1"), "pw"),
+                       MINIO_ROOT_USER_FILE=work / "user", MINIO_ACCESS_KEY="older", MINIO_SECRET_KEY="pw",
+                       MINIO_DOMAIN="s3.test", MINIO_REGION="eu-west-3", MINIO_KMS_SECRET_KEY=KMS_KEY,
+                       MINIO_DEFAULT_BUCKETS="minio, open:download;drop:upload,all:public,index",
+                       MINIO_NOTIFY_WEBHOOK_ENABLE_PRIMARY="on", MINIO_NOTIFY_WEBHOOK_ENDPOINT_PRIMARY=receiver.url,
+                       MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_PRIMARY="Token t", KOFN_WEBHOOKS_0_DELAY="0s",
+                       MINIO_NOTIFY_WEBHOOK_ENABLE="off", MINIO_SITE_REGION="",
+                       MINIO_PROMETHEUS_AUTH_TYPE="not-for-the-log").running() as started:
+            yield started
+
+
+def test_the_first_request_finds_the_buckets(host):
+    assert host.buckets() == ["all", "drop", "index", "minio", "open", "seeded"]
+    for bucket, read, write in (("minio", 403, 403), ("open", 200, 403), ("drop", 403, 200), ("all", 200, 200)):
+        expect(host.signed("PUT", f"/{bucket}/key", b"bytes"), 200)
+        expect(host.bare("GET", f"/{bucket}/key"), read)
+        expect(host.bare("PUT", f"/{bucket}/key", body=b"other"), write)
+
+
+def test_the_log_names_what_has_no_effect(host):
+    log = host.log_text()
+    assert "kofn does not know them: MINIO_PROMETHEUS_AUTH_TYPE\n" in log and "not-for-the-log" not in log
+    assert "data1/seeded are no objects" in log and "index are no" not in log
+    assert "pool default: 2+2" in log
+
+
+def test_domain_region_and_key(host):
+    expect(host.signed("PUT", "/key", b"secret", host="index.s3.test", x_amz_server_side_encryption="aws:kms",
+                       x_amz_server_side_encryption_aws_kms_key_id="my-key"), 200)
+    assert expect(host.signed("GET", "/index/key", host="minio.localhost"), 200).body == b"secret"
+    assert b"eu-west-3" in host.signed("GET", "/index", query=[("location", None)]).body
+
+
+def test_health_checks_beside_a_bucket_named_minio(host):
+    expect(host.signed("PUT", "/minio/health/live", b"mine"), 200)
+    assert host.signed("GET", "/minio/health/live").body == b"mine"
+    expect(host.signed("GET", "/minio/health/ready"), 404, "NoSuchKey")
+    expect(host.bare("GET", "/minio/health/live", {"Host": "index.s3.test"}), 403)
+    for check in ("live", "ready", "cluster", "cluster/read", "cluster?maintenance=true"):
+        for method in ("GET", "HEAD"):
+            assert not expect(host.bare(method, f"/minio/health/{check}"), 200).body
+    for words, status in ((["ready", "local"], 0), (["alias", "set", "local", "secret"], 2), (["ready", "other"], 2)):
+        done = subprocess.run([SCRIPTS / "mc", *words], env=host.env, capture_output=True, text=True, timeout=60)
+        assert done.returncode == status and "secret" not in done.stderr, done
+
+
+def test_pages_need_no_cors_rule(host):
+    for path in ("/index/key", "/missing/key", "/"):
+        allowed = expect(host.bare("OPTIONS", path, ASKS), 200).headers
+        assert (allowed["Access-Control-Allow-Origin"], allowed["Access-Control-Allow-Headers"]) == ("*", "content-type")
+        assert "Access-Control-Allow-Credentials" not in allowed
+    for path, status in (("/all/page", 200), ("/index/page", 403), ("/missing/page", 404)):
+        assert "ETag" in expect(host.bare("PUT", path, PAGE, b"x"), status).headers["Access-Control-Expose-Headers"]
+    rules = (b"<CORSConfiguration><CORSRule><AllowedOrigin>https://other.example.com</AllowedOrigin>"
+             b"<AllowedMethod>PUT</AllowedMethod></CORSRule></CORSConfiguration>")
+    expect(host.signed("PUT", "/drop", rules, [("cors", None)]), 200)
+    for answer in (expect(host.bare("OPTIONS", "/drop/key", ASKS), 403), host.bare("PUT", "/drop/key", PAGE, b"x")):
+        assert "Access-Control-Allow-Origin" not in answer.headers
+
+
+def test_events_as_minio_sends_them(host, receiver):
+    def set_rule(*events):
+        body = f"<NotificationConfiguration>{rule('arn:minio:sqs::PRIMARY:webhook', events)}</NotificationConfiguration>"
+        return host.signed("PUT", "/seeded", body.encode(), [("notification", None)])
+
+    expect(set_rule("ObjectAccessed:*"), 400, "InvalidArgument")
+    expect(set_rule("ObjectCreated:*", "ObjectRemoved:*", "ObjectAccessed:*"), 200)
+    assert "is kept without s3:ObjectAccessed:*" in host.log_text()
+    assert b"Accessed" not in host.signed("GET", "/seeded", query=[("notification", None)]).body
+    meta = {"content_type": "text/plain", "x_amz_meta_my_name": "v", "user_agent": "tester"}
+    expect(host.signed("PUT", "/seeded/a%20b/c", b"x", **meta), 200)
+    begun = host.signed("POST", "/seeded/a%20b/c", query=[("uploads", None)], **meta).body.decode()
+    upload = ("uploadId", re.findall("<UploadId>(.*)</UploadId>", begun)[0])
+    etag = host.signed("PUT", "/seeded/a%20b/c", b"x", [("partNumber", "1"), upload]).headers["etag"]
+    parts = f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>"
+    expect(host.signed("POST", "/seeded/a%20b/c", parts.encode(), [upload]), 200)
+    expect(host.signed("DELETE", "/seeded/a%20b/c"), 204)
+    put, completed, deleted = receiver.wait("seeded", 3)
+    assert (put.message["EventName"], put.name) == ("s3:ObjectCreated:Put",) * 2
+    assert (put.message["Key"], put.object["key"]) == ("seeded/a b/c", "a+b%2Fc")
+    assert (put.record["source"]["userAgent"], put.headers["Authorization"]) == ("tester", "Token t")
+    for event in (put, completed):
+        assert event.object["contentType"] == "text/plain"
+        assert event.object["userMetadata"] == {"X-Amz-Meta-My-Name": "v", "content-type": "text/plain"}
+    assert deleted.name == "s3:ObjectRemoved:Delete" and "userMetadata" not in deleted.object
+
+
+def test_a_new_container_finds_its_keys_and_has_kofns_defaults(work):
+    with Container(work, BINARY, "server", work / "d{1...3}").running() as first:
+        eventually("the key pair is printed", lambda: "secret key" in first.log_text())
+        first.printed_key()
+        expect(first.signed("PUT", "/photos"), 200)
+        expect(first.signed("PUT", "/photos/key", b"bytes"), 200)
+        expect(first.bare("OPTIONS", "/photos/key", ASKS), 403)
+    assert sorted(os.listdir(work / "d1")) == ["kofn_drive", "kofn_state"]
+    with Container(work, BINARY, "server", work / "d3", work / "d{1..2}", key=first.key, container="").running() as second:
+        assert second.signed("GET", "/photos/key").body == b"bytes"
+    shutil.rmtree(work / "d1")
+    third = Container(work, BINARY, "server", work / "d{1...3}", **ROOT)
+    third.start(third.env)
+    try:
+        eventually("the host serves without its first volume", lambda: third.ready("read"))
+        assert third.signed("GET", "/photos/key").body == b"bytes"
+    finally:
+        assert third.kill(signal.SIGTERM) == 0
+
+
+def test_drives_of_an_earlier_start_stay_as_they_are(work):
+    (work / "d").mkdir()
+    state = {"KOFN_SERVER_STATE_DIR": work / "state"}
+    with Container(work, BINARY, "server", work / "d", container="", **state).running() as first:
+        first.printed_key()
+    for env in ({"container": "", **ROOT}, {}):
+        with Container(work, BINARY, "server", work / "d", key=first.key, **env, **state).running() as later:
+            assert later.buckets() == []
+    assert "first started without them: MINIO_ROOT_" in later.log_text()
+    (work / "d").rename(work / "away")
+    (work / "d").mkdir()
+    assert "are the disks mounted" in kofn(*later.command[1:], env=later.env, ends=2)
+    assert not os.listdir(work / "d")
+
+
+def test_bitnamis_start_and_named_origins(work):
+    host = Container(work, "docker-entrypoint.sh", key=("minio", "miniosecret"), MINIO_DATA_DIR=work / "data",
+                     MINIO_BROWSER="off", MINIO_API_CORS_ALLOW_ORIGIN="http://a.test, https://*.example.com/")
+    host.env["MINIO_ADDRESS"] = f"127.0.0.1:{host.s3_port}"
+    with host.running():
+        assert host.buckets() == []
+        allowed = expect(host.bare("OPTIONS", "/any", ASKS), 200).headers
+        assert allowed["Access-Control-Allow-Origin"] == PAGE["Origin"]
+        assert "Access-Control-Allow-Origin" not in host.bare("OPTIONS", "/any", {**ASKS, "Origin": "http://b"}).headers
+    assert "default password" in host.log_text() and "console on" not in host.log_text()
+
+
+def test_minios_data_is_refused_untouched(work):
+    (work / "d2/.minio.sys").mkdir(parents=True)
+    (work / "d2/.minio.sys/format.json").write_text("{}")
+    (work / "d2/photos").mkdir()
+    before = tree(work), sorted(work.rglob("*"))
+    for env in ({}, {"container": "oci"}, ROOT):
+        said = kofn("server", work / "d{1...2}", env={"HOME": work, **env}, ends=2)
+        assert "d2 holds MinIO's data" in said and "mc mirror" in said
+    assert (tree(work), sorted(work.rglob("*"))) == before
+
+
+@pytest.mark.parametrize(("words", "env", "said"), [
+    (["http://minio{1...4}/data"], {}, "needs a file"),
+    (["d{4...1}"], {}, "must go upwards"),
+    (["d{1...40}/{1...40}"], {}, "out of range"),
+    (["d{1-4}"], {}, "only ranges of numbers"),
+    (["d", "--address", "9000"], {}, "--address: `9000` is not an address"),
+    (["d"], {"MINIO_ROOT_PASSWORD": ""}, "MINIO_ROOT_USER: MINIO_ROOT_PASSWORD is missing"),
+    (["d"], {"MINIO_ROOT_PASSWORD": "", "MINIO_ROOT_PASSWORD_FILE": "kofn-none"}, "/run/secrets/kofn-none: No such"),
+    (["d"], {"MINIO_KMS_SECRET_KEY": "name:c2hvcnQ="}, "MINIO_KMS_SECRET_KEY: must be NAME:KEY"),
+    (["d"], {"MINIO_DEFAULT_BUCKETS": "My_Bucket"}, 'no bucket can be called "My_Bucket"'),
+    (["d"], {"MINIO_DEFAULT_BUCKETS": "photos:open"}, 'MINIO_DEFAULT_BUCKETS: "open" is not none'),
+    (["d"], {"MINIO_NOTIFY_WEBHOOK_ENABLE_A": "on"}, "MINIO_NOTIFY_WEBHOOK_ENDPOINT_A is missing"),
+    (["d"], {"MINIO_CONFIG_ENV_FILE": __file__}, "env_file"),
+])
+def test_refusals_name_their_cause(work, words, env, said):
+    assert said in kofn("server", *words, env=ROOT | env, cwd=work, ends=2)
+
+
+def test_a_cluster_makes_its_buckets_and_tells_its_quorum(work):
+    with Cluster(work) as c:
+        for each in c.hosts:
+            each.config.write_text(each.config.read_text() + "buckets: [plain, {name: locked, lock: true}]\n")
+        c.start()
+        eventually("the lock", lambda: c.request("GET", "/locked?object-lock").status == 200)
+        eventually("the other bucket", lambda: c.request("HEAD", "/plain").status == 200)
+
+        def health():
+            return [c.request("GET", f"/minio/health/{check}", auth=False).status
+                    for check in ("live", "cluster", "cluster?maintenance=true")]
+
+        for lost, statuses in ((c.hosts[2], [200, 200, 412]), (c.hosts[1], [200, 503, 412])):
+            lost.kill()
+            eventually(json.dumps(statuses), lambda statuses=statuses: health() == statuses)
