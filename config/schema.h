@@ -194,7 +194,8 @@ bool value_is_loopback(const char *hostname);
 _must_check_ int value_read_secret(const char *path, uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]);
 /* Parses 32 bytes as 64 hex digits or base64, with any white space around them. */
 _must_check_ int value_parse_cipher_key(struct slice text, uint8_t out[CONFIG_CIPHER_KEY_LEN]);
-/* Reads a file with such a key. Fails with -errno, ERR_INVALID, or ERR_REFUSED if users other than the owner can read the file. */
+/* Reads a file with such a key. Fails with -errno, ERR_INVALID, or ERR_REFUSED if users other than
+ * the owner can read the file. */
 _must_check_ int value_read_cipher_key(const char *path, uint8_t out[CONFIG_CIPHER_KEY_LEN]);
 /* Reads a file of at most `max` bytes and appends a NUL. The caller frees the text. Fails with
  * -errno or ERR_TOO_LARGE. */

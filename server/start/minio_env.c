@@ -368,7 +368,7 @@ static int root_add(struct config *s, struct start_notes *notes, struct config_e
                         user.name);
   if (strcmp(secret.text, "minioadmin") == 0 || strcmp(secret.text, "miniosecret") == 0)
     start_note(notes,
-               "root has MinIO's default password, which everybody knows; set "
+               "root has MinIO's default password, which is public; set "
                "MINIO_ROOT_USER and MINIO_ROOT_PASSWORD");
   err = config_add_user(s, "root", user.text, secret.text);
   return err < 0 ? start_refuse(e, "cannot add root: %s", err_words(err)) : 0;

@@ -42,7 +42,7 @@ class Client:
         headers = {"Authorization": "Basic " + base64.b64encode(self.user.encode()).decode()}
         address = None
         for _ in range(2):
-            address = random.choice([other for other in self.addresses() if other != address])
+            address = random.choice([other for other in self.addresses() if other != address] or [address])
             status, answer = send(address, method, path, body, headers)
             if status == 200:
                 return answer

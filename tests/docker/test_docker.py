@@ -19,13 +19,15 @@ import tempfile
 import time
 
 import life
+import one_line
 from client import Client, sign_in
 from engine import BASE_IMAGE, PROJECTS, Engine, Skip, docker, need_arm64_base, need_base, need_clients, run, say, wait
+from minio_client import minio_client
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 COPIED = (".dockerignore", "CMakeLists.txt", "README.md", "LICENSE", "config", "codec", "storage", "server", "docker")
 ARM64_BASE = "kofn-test-base:arm64"
-IMAGES = ("kofn:latest", "kofn:new", "kofn:arm64", ARM64_BASE)
+IMAGES = ("kofn:latest", "kofn:new", "kofn:arm64", "kofn:minio", one_line.MC_IMAGE, ARM64_BASE)
 SECRETS = ("KOFN_CLUSTER_SECRET", "KOFN_ROOT_ACCESS_KEY", "KOFN_ROOT_SECRET_KEY")
 IMAGE_ADDS_BYTES_MAX = 60_000_000
 PORTS = (9000, 9010, 9020, 9030, 9040, 9050)
@@ -152,6 +154,7 @@ def build(tree, given):
         docker("tag", given, "kofn")
     else:
         before = set(docker("image", "ls", "-q").split())
+        one_line.build_minio(tree)  # first, because the next command removes the layers that both share
         tree.readme("docker build ")
         left = set(docker("image", "ls", "-q", "--filter", "dangling=true").split()) - before
         assert not left, f"the build has left these images behind: {left}"
@@ -185,6 +188,14 @@ def check_any_user(tree):
     finally:
         docker("rm", "-f", "-v", *made, check=False)
     say("the image runs as unknown users on a read-only root, and its advice on another user's files works")
+
+
+def check_from_minio(work, given):
+    mc = None if given else minio_client()
+    if mc:
+        one_line.check_compose_files(work, mc)
+    else:
+        say("skipped: Compose files for MinIO: they need MinIO's mc, and a build of the target minio")
 
 
 def check_arm64(tree, command, made_base):
@@ -417,6 +428,8 @@ def main():
             made_base[0] = need_base()
             build(tree, options.image)
             check_image(made_base[0])
+            one_line.check_default_start(tree, tree.blocks.pop(0))
+            check_from_minio(work, options.image)
             check_any_user(tree)
             check_refusals(tree)
             three(tree)

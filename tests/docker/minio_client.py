@@ -1,0 +1,17 @@
+"""minio_client.py: finds MinIO's mc, or installs it into the user's cache."""
+import os
+import pathlib
+import shutil
+
+from engine import run
+
+
+def minio_client():
+    """Returns its path, or None. The name mc may also be Midnight Commander's."""
+    cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "kofn-s3-mc"
+    for path in filter(None, map(shutil.which, (cache / "bin/mc", "mc", "mcli", "minio-client"))):
+        if "MinIO" in run(path, "--version", check=False).stdout:
+            return path
+    if shutil.which("micromamba"):
+        run("micromamba", "create", "-qy", "-p", cache, "-c", "conda-forge", "minio-client", check=False)
+    return shutil.which(cache / "bin/mc")
