@@ -13,5 +13,5 @@ def minio_client():
         if "MinIO" in run(path, "--version", check=False).stdout:
             return path
     if shutil.which("micromamba"):
-        run("micromamba", "create", "-qy", "-p", cache, "-c", "conda-forge", "minio-client", check=False)
+        run("micromamba", "create", "-qy", "-p", cache, "-c", "conda-forge", "minio-client=2025.08.13", check=False)
     return shutil.which(cache / "bin/mc")

@@ -136,5 +136,5 @@ def check_compose_files(work, mc):
         with concurrent.futures.ThreadPoolExecutor(len(CHECKS)) as pool:
             list(pool.map(check, sorted(directory.glob("*.yml"))))
     finally:  # The bind mount belongs to root.
-        docker("run", "--rm", "--network", "none", "-v", f"{directory}:/work", MC_IMAGE, "rm", "-rf", "/work/.data")
+        docker("run", "--rm", "--network", "none", "-v", f"{directory}:/mnt", MC_IMAGE, "rm", "-rf", "/mnt/.data")
     say(f"{len(CHECKS)} Compose files for MinIO work with their mc ({time.monotonic() - started:.0f} s)")
