@@ -188,8 +188,7 @@ static enum s3_error notification_check(const struct s3 *s3, const struct s3_not
 static void notification_say_unsent(const struct s3_op *op, const struct s3_notification *n) {
   for (const struct s3_notification_rule *r = n->rules; r < n->rules + n->rule_count; r++)
     if (r->unsent.len > 0)
-      log_warn("notify",
-               "bucket %s: kofn sends no events of reads, so rule %s is kept without %.*s",
+      log_warn("notify", "bucket %s: reads make no events, so rule %s is kept without %.*s",
                op->bucket_name, r->id, (int)r->unsent.len, (const char *)r->unsent.data);
 }
 
