@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "config/schema.h"
 
 #define LOCAL_HOST_ID "local"
@@ -38,7 +39,7 @@ static int config_from_raw(struct raw *raw, struct config **ret_config) {
 }
 
 static int refuse_file(struct config_error *e, const char *path, const char *words) {
-  snprintf(e->text, sizeof e->text, "%s: %s", path, words);
+  snprintf(e->text, sizeof e->text, "%s: %.700s", path, words);
   return ERR_CONFIG;
 }
 
@@ -60,7 +61,7 @@ int config_read_text(const char *path, char **ret_text, size_t *ret_len,
                      struct config_error *ret_error) {
   int err = value_read_file(path, CONFIG_FILE_BYTES_MAX, ret_text, ret_len);
   if (err == ERR_TOO_LARGE) return refuse_file(ret_error, path, "larger than 1 MiB");
-  return err < 0 ? refuse_file(ret_error, path, err_words(err)) : 0;
+  return err < 0 ? refuse_file(ret_error, path, next_file_error(err, path).text) : 0;
 }
 
 int config_load(const char *path, struct config **ret_config, struct config_error *ret_error) {
@@ -103,7 +104,7 @@ static int local_host(struct raw *raw, char *const *dirs, unsigned dir_count) {
   if (err == 0) err = raw_put(host, SECTION_HOSTS, "address", LOCAL_ADDRESS, NULL);
   for (unsigned i = 0; err == 0 && i < dir_count; i++) {
     err = absolute_path(dirs[i], path);
-    if (err < 0) return refuse_file(raw->error, dirs[i], err_words(err));
+    if (err < 0) return refuse_file(raw->error, dirs[i], next_file_error(err, dirs[i]).text);
     struct raw_item *drive = raw_list_add(&host->sub, 0);
     err = drive ? raw_put(drive, SECTION_HOST_DRIVES, "path", path, NULL) : -ENOMEM;
   }

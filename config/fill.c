@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "config/cluster_map.h"
 #include "config/key_policy.h"
 #include "config/schema.h"
@@ -249,7 +250,7 @@ static int fill_secret(struct fill *fl, const struct field *f, struct place p,
   }
   int len = value_read_secret(path, out);
   if (len < 0 && len != ERR_TOO_LARGE) {
-    return schema_refuse(fl->raw, &p, "%s: %s", path, err_words(len));
+    return schema_refuse(fl->raw, &p, "%s: %s", path, next_file_error(len, path).text);
   }
   const char *fault =
       len < 0 ? "has too many characters" : bytes_fault(f, slice_of(out, (size_t)len));
@@ -419,11 +420,13 @@ static int fill_cipher_key(struct fill *fl, struct config_cipher_key *k, unsigne
   p.line = item->values[schema_field_find(SECTION_CIPHER_KEYS, p.field, strlen(p.field))].line;
   err = value_read_cipher_key(k->file, k->key);
   if (err == ERR_REFUSED)
-    return schema_refuse(fl->raw, &p, "%s: others than its owner may read it (chmod 600)", k->file);
+    return schema_refuse(fl->raw, &p, "%s: others than its owner may read it%s", k->file,
+                         next_step_words(NEXT_MAKE_PRIVATE, k->file).text);
   if (err == ERR_INVALID)
     return schema_refuse(fl->raw, &p, "%s: holds no key (32 bytes, as base64 or 64 hex digits)",
                          k->file);
-  return err < 0 ? schema_refuse(fl->raw, &p, "%s: %s", k->file, err_words(err)) : 0;
+  return err < 0 ? schema_refuse(fl->raw, &p, "%s: %s", k->file, next_file_error(err, k->file).text)
+                 : 0;
 }
 
 static int fill_cipher_keys(struct fill *fl) {

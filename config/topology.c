@@ -8,6 +8,7 @@
 
 #include "config/base/bytes.h"
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "config/schema.h"
 
 static const struct {
@@ -111,7 +112,7 @@ static void put_topology(struct byte_writer *w, const struct raw *raw) {
 }
 
 static int refuse(struct config_error *e, const char *path, const char *words) {
-  snprintf(e->text, sizeof e->text, "%s: %s", path, words);
+  snprintf(e->text, sizeof e->text, "%s: %.700s", path, words);
   return ERR_CONFIG;
 }
 
@@ -134,7 +135,7 @@ int topology_load(const char *path, char **ret_text, struct config_error *ret_er
   struct config *checked = NULL;
   int err = read_whole(path, &in);
   if (err < 0 || in.failed)
-    return refuse(ret_error, path, err < 0 ? err_words(err) : "larger than 1 MiB");
+    return refuse(ret_error, path, err < 0 ? next_file_error(err, path).text : "larger than 1 MiB");
   err = topology_read(&raw, slice_of(in.data, in.len), environ, &checked);
   if (err == 0) put_topology(&out, &raw);
   config_free(checked);

@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/hex.h"
+#include "config/base/next_step.h"
 #include "config/trim.h"
 #include "server/access/sigv4.h"
 #include "server/cmd/advice.h"
@@ -151,7 +152,9 @@ static int target_connect(const struct target *t, struct http_address *to,
     err = ca_file && access(ca_file, R_OK) < 0 ? -errno : http_client_use_tls(*client, ca_file);
     if (err < 0) {
       advice_print(ADVICE_ADMIN, "kofn: %s: %s", ca_file ? ca_file : "the system's trust store",
-                   err == ERR_INVALID ? http_client_tls_fault(*client) : err_words(err));
+                   err == ERR_INVALID ? http_client_tls_fault(*client)
+                   : ca_file          ? next_file_error(err, ca_file).text
+                                      : err_words(err));
       return err;
     }
   }
@@ -163,8 +166,9 @@ static int target_connect(const struct target *t, struct http_address *to,
     advice_print(ADVICE_ADMIN, "kofn: no TLS with %s: %s (does that host have server.tls?)",
                  t->address, http_client_tls_fault(*client));
   else if (err < 0)
-    advice_print(ADVICE_ADMIN, "kofn: cannot reach the admin port at %s: %s", t->address,
-                 err_words(err));
+    advice_print(ADVICE_ADMIN, "kofn: cannot reach the admin port at %s: %s%s", t->address,
+                 err_words(err),
+                 next_step_words(err == -ECONNREFUSED ? NEXT_SERVICE : NEXT_NONE, NULL).text);
   return err;
 }
 

@@ -1,7 +1,7 @@
 /* advice.h: ends a refusal with what to type next.
  *
- * The rooms below say what is wrong, and know nothing of shells or services. The command line adds
- * the next step, on the same line, because the last line is what an operator gets to see. */
+ * The refusing code names the step for its cause (config/base/next_step.h). The command line
+ * gives every other refusal a pointer to its help. */
 #ifndef KOFN_SERVER_CMD_ADVICE_H
 #define KOFN_SERVER_CMD_ADVICE_H
 
@@ -11,8 +11,7 @@
 #define ADVICE_ADMIN "`kofn help status` says how to ask a host"
 #define ADVICE_STATUS "`kofn status` says how the cluster is"
 
-/* Prints a line on standard error. Unless it names a command already, it gets the advice for its
- * cause, or `otherwise` if that cause has none. */
+/* Prints a line on standard error. Unless it names a step already, it ends with `otherwise`. */
 void advice_print(const char *otherwise, const char *fmt, ...) _printf_(2, 3);
 /* Does the same for a refused start, as an error in the log. */
 void advice_log(const char *fmt, ...) _printf_(1, 2);

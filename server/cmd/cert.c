@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
 #include "server/tls/self_signed.h"
@@ -86,7 +87,7 @@ int cmd_cert(const struct cmd_args *typed) {
   int refused = cert_parse(typed, &a);
   if (refused) return refused;
   if ((mkdir(a.dir, 0755) < 0 && errno != EEXIST) || !realpath(a.dir, dir))
-    return cert_fail(a.dir, err_words(-errno));
+    return cert_fail(a.dir, next_file_error(-errno, a.dir).text);
   snprintf(cert_file, sizeof cert_file, "%s/cert.pem", dir);
   snprintf(key_file, sizeof key_file, "%s/key.pem", dir);
 
@@ -98,7 +99,7 @@ int cmd_cert(const struct cmd_args *typed) {
   const char *path;
   int err = tls_pair_store(&pair, &files, &path);
   tls_pair_free(&pair);
-  if (err < 0) return cert_fail(path, err_words(err));
+  if (err < 0) return cert_fail(path, next_file_error(err, path).text);
   cert_explain(&a, &files);
   return CMD_OK;
 }

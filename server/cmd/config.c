@@ -11,6 +11,7 @@
 #include "codec/codec.h"
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "config/cluster_members.h"
 #include "config/cluster_spread.h"
 #include "config/schema.h"
@@ -208,7 +209,7 @@ static int become_service(const struct config *s, const char *name, char who[WHO
 /* A draft may lie where only root reads it, but the service's own file may not. */
 static int check_readable(const char *path, const char *real_path, struct config_error *e) {
   if (access(real_path, R_OK) == 0) return 0;
-  snprintf(e->text, sizeof e->text, "%s: %s", path, err_words(-errno));
+  snprintf(e->text, sizeof e->text, "%s: %.700s", path, next_file_error(-errno, path).text);
   if (strncmp(real_path, SERVICE_DIR, strlen(SERVICE_DIR)) == 0) return ERR_CONFIG;
   printf("warning: the host's user cannot read %s\n", e->text);
   return 0;

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "config/trim.h"
 #include "server/fetch/fetch.h"
 #include "server/s3/request/params.h"
@@ -100,7 +101,8 @@ static int check_addresses(const struct config *s, struct config_error *e) {
              p->address);
     int err = listen_probe(any_port);
     if (err < 0)
-      return say(e, "server.%s: cannot listen on %s: %s", p->field, p->address, err_words(err));
+      return say(e, "server.%s: cannot listen on %s: %s", p->field, p->address,
+                 next_listen_error(err).text);
   }
   return 0;
 }
@@ -126,7 +128,8 @@ int preflight_secrets(const struct config *s, bool strict, preflight_warn_fn war
       const char *secret = k ? u->keys[k - 1].secret_key : u->secret_key;
       const char *key = k ? u->keys[k - 1].access_key : u->access_key;
       if (!is_padded(slice_str(secret), "the secret_key of access key ", key, &e)) continue;
-      if (strict) return say(ret_error, "%s", e.text);
+      if (strict)
+        return say(ret_error, "%s%s", e.text, next_step_words(NEXT_BYTES_OF_FILE, NULL).text);
       warn(e.text);
     }
   }
@@ -151,16 +154,18 @@ static int check_writable(const char *field, const char *path, int mode, unsigne
   snprintf(copy, sizeof copy, "%s", path);
   for (; access(at, mode) < 0; at = dirname(at), mode = W_OK | X_OK) {
     if (errno != ENOENT || levels-- == 0)
-      return say(e, "%s: %s: %s", field, path, err_words(-errno));
+      return say(e, "%s: %s: %s", field, path, next_file_error(-errno, path).text);
   }
   const bool wants_dir = mode & X_OK;
   if (stat(at, &st) < 0 || wants_dir == S_ISDIR(st.st_mode)) return 0;
-  return say(e, "%s: %s: %s", field, path, err_words(wants_dir ? -ENOTDIR : -EISDIR));
+  return say(e, "%s: %s: %s", field, path,
+             next_file_error(wants_dir ? -ENOTDIR : -EISDIR, path).text);
 }
 
 static int say_denied(struct config_error *e, const char *dir, const char *name) {
-  return say(e, "%s/%s: permission denied for uid %u: run `chown -R %u:%u %s` as root", dir, name,
-             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), dir);
+  return say(e, "%s/%s: permission denied for uid %u: run `chown -R %u:%u %s` as root%s", dir, name,
+             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), dir,
+             next_chown_in_container().text);
 }
 
 static int check_state_files(const char *dir, struct config_error *e) {
@@ -185,17 +190,20 @@ static int check_drive(const struct config *s, const char *path, bool *ret_forei
   *ret_foreign = false;
   if (drive_probe(path, &state, &id, &why) < 0) return say(e, "%s", why.text);
   if (state == DRIVE_FOREIGN)
-    return say(e, "drive directory %s is not empty and is no drive of kofn", path);
+    return say(e, "drive directory %s is not empty and is no drive of kofn%s", path,
+               next_step_words(NEXT_CONTENTS, path).text);
   *ret_foreign = state == DRIVE_FORMATTED && strcmp(id.cluster_name, s->cluster.name) != 0;
   if (*ret_foreign)
-    return say(e, "drive directory %s belongs to another cluster: %s", path, id.cluster_name);
+    return say(e, "drive directory %s belongs to another cluster: %s%s", path, id.cluster_name,
+               next_step_words(NEXT_DISKS, NULL).text);
   char denied[DENIED_NAME_BYTES_MAX];
   if (state == DRIVE_FORMATTED && denied_file_find(path, denied))
     return say_denied(e, path, denied);
   const struct file_system_risk *risk = state == DRIVE_EMPTY ? file_system_risk_at(path) : NULL;
   if (!risk || !risk->refused || s->drive.allow_any_filesystem) return 0;
-  return say(e, "drive directory %s is on %s: use a local disk, or set drive.allow_any_filesystem",
-             path, risk->words);
+  return say(e,
+             "drive directory %s is on %s: use a local disk, or set drive.allow_any_filesystem%s",
+             path, risk->words, next_step_words(NEXT_FILE_SYSTEMS, NULL).text);
 }
 
 static void check_reserve(const struct config *s, const char *path, preflight_warn_fn warn) {

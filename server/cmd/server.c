@@ -13,6 +13,7 @@
 #include "codec/xor/blocks.h"
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
+#include "config/base/next_step.h"
 #include "server/admin/admin.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/cmd.h"
@@ -110,7 +111,8 @@ static int server_local_keys(struct config *s) {
     bool ok = fgets(line, sizeof line, f) && sscanf(line, "%20s %40s", access_key, secret_key) == 2;
     fclose(f);
     if (!ok) {
-      advice_log("%s holds no key pair; move it away to have a new one made", path);
+      advice_log("%s holds no key pair; move it away to have a new one made%s", path,
+                 next_step_words(NEXT_SET_ASIDE, path).text);
       return ERR_CONFIG;
     }
     log_info("server", "access key %s (its secret is in %s)", access_key, path);
@@ -123,7 +125,7 @@ static int server_local_keys(struct config *s) {
   if (err == 0) err = key_random(any, sizeof any - 1, secret_key, SECRET_KEY_LEN);
   if (err == 0) err = keys_store(s->server.state_dir, path, access_key, secret_key);
   if (err < 0) {
-    advice_log("cannot write %s: %s", path, err_words(err));
+    advice_log("cannot write %s: %s", path, next_file_error(err, path).text);
     return err;
   }
   printf("access key: %s\nsecret key: %s\n(shown this once; kept in %s)\n", access_key, secret_key,
@@ -148,10 +150,11 @@ static int server_probe_ports(const struct config *s, bool peers) {
     int err = listen_probe(ports[i].address);
     if (err == 0) continue;
     if (err == -EADDRINUSE)
-      advice_log("%s: the port of %s is in use by another process", ports[i].name,
-                 ports[i].address);
+      advice_log("%s: the port of %s is in use by another process%s", ports[i].name,
+                 ports[i].address, next_step_words(NEXT_PORT_OWNER, NULL).text);
     else
-      advice_log("%s: cannot listen on %s: %s", ports[i].name, ports[i].address, err_words(err));
+      advice_log("%s: cannot listen on %s: %s", ports[i].name, ports[i].address,
+                 next_listen_error(err).text);
     return err;
   }
   return 0;

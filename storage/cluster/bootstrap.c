@@ -17,6 +17,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/base/next_step.h"
 #include "config/cluster_spread.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
@@ -318,9 +319,8 @@ static int boot_start(struct boot *b) {
   int err =
       b->asks ? 0 : chunk_server_start(b->env, map, b->no_peers, &b->c->policy, listen, &b->server);
   if (err < 0)
-    return error_words(
-        b->e, err, "server.peer_listen: cannot listen on %s: %s", listen,
-        err == -EADDRINUSE ? "the port is in use by another process" : err_words(err));
+    return error_words(b->e, err, "server.peer_listen: cannot listen on %s: %s", listen,
+                       next_listen_error(err).text);
   b->open += !b->asks;
   for (unsigned i = 0; i < map->host_count; i++) {
     struct boot_host *h = &b->hosts[i];

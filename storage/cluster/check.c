@@ -8,6 +8,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/base/next_step.h"
 #include "config/partitions.h"
 #include "storage/cluster/impl.h"
 #include "storage/cluster/knock.h"
@@ -80,11 +81,12 @@ static int check_state(struct cluster *c, struct drive_error *e) {
   if (id128_is_zero(&s->cluster_id) && id128_is_zero(&s->init_id)) {
     /* The state is empty, so there is nothing to compare. */
   } else if (strcmp(s->cluster_name, c->map->name) != 0) {
-    err = error_words(e, ERR_CONFIG, "state directory %s belongs to cluster %s, this is cluster %s",
-                      path, s->cluster_name, c->map->name);
+    err = error_words(e, ERR_CONFIG,
+                      "state directory %s belongs to cluster %s, this is cluster %s%s", path,
+                      s->cluster_name, c->map->name, next_step_words(NEXT_OWN_STATE, NULL).text);
   } else if (strcmp(s->host_id, host) != 0) {
-    err = error_words(e, ERR_CONFIG, "state directory %s belongs to host %s, this is host %s", path,
-                      s->host_id, host);
+    err = error_words(e, ERR_CONFIG, "state directory %s belongs to host %s, this is host %s%s",
+                      path, s->host_id, host, next_step_words(NEXT_OWN_STATE, NULL).text);
   } else if (strcmp(s->canonical, c->canonical) != 0) {
     err = membership_differs(c, s->canonical, path, e);
   }
@@ -100,18 +102,19 @@ static int check_formatted(struct own_drive *o, struct drive_error *e) {
   const struct cluster_map *map = o->cluster->map;
   const char *host = self_first_id(o->cluster);
   if (strcmp(id->cluster_name, map->name) != 0)
-    return error_words(e, ERR_CONFIG,
-                       "drive directory %s belongs to another cluster: %s; this is cluster %s",
-                       own_path(o), id->cluster_name, map->name);
+    return error_words(
+        e, ERR_CONFIG, "drive directory %s belongs to another cluster: %s; this is cluster %s%s",
+        own_path(o), id->cluster_name, map->name, next_step_words(NEXT_DISKS, NULL).text);
   if (strcmp(id->host_id, host) != 0)
-    return error_words(e, ERR_CONFIG,
-                       "drive directory %s is drive %s of host %s, not a drive of this host (%s)",
-                       own_path(o), id->drive_name, id->host_id, host);
+    return error_words(
+        e, ERR_CONFIG, "drive directory %s is drive %s of host %s, not a drive of this host (%s)%s",
+        own_path(o), id->drive_name, id->host_id, host, next_step_words(NEXT_DISKS, NULL).text);
   if (strcmp(id->drive_name, own_first_name(o)) != 0)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s is drive %s, but the configuration says that it is %s: "
-                       "directories are swapped",
-                       own_path(o), id->drive_name, own_name(o));
+                       "directories are swapped%s",
+                       own_path(o), id->drive_name, own_name(o),
+                       next_step_words(NEXT_DISKS, NULL).text);
   return 0;
 }
 
@@ -124,8 +127,9 @@ static int check_id(struct own_drive *o, const struct state *s, const struct id1
     id128_hex(id, ours);
     return error_words(e, ERR_CONFIG,
                        "drive directory %s belongs to another cluster of the name %s: its id is "
-                       "%s, this cluster's is %s",
-                       own_path(o), o->cluster->map->name, theirs, ours);
+                       "%s, this cluster's is %s%s",
+                       own_path(o), o->cluster->map->name, theirs, ours,
+                       next_step_words(NEXT_DISKS, NULL).text);
   }
   const struct state_drive *known = state_drive((struct state *)s, own_first_name(o), false);
   const uint64_t term = term_of(&o->identity.drive_id);
@@ -155,8 +159,8 @@ static int probe_drive(struct own_drive *o, struct drive_error *e) {
   if (o->state == DRIVE_FOREIGN)
     error_words(&o->trouble, ERR_CONFIG,
                 "drive directory %s is not empty and is no drive of kofn (it has no "
-                "drive.id): give %s a directory of its own",
-                own_path(o), own_name(o));
+                "drive.id): give %s a directory of its own%s",
+                own_path(o), own_name(o), next_step_words(NEXT_CONTENTS, own_path(o)).text);
   return o->state == DRIVE_FORMATTED ? check_formatted(o, e) : 0;
 }
 
@@ -240,8 +244,8 @@ int cluster_check_file_system(const struct cluster *c, const char *path, struct 
   if (!risk || !risk->refused || c->config->drive.allow_any_filesystem) return 0;
   return error_words(e, ERR_CONFIG,
                      "drive directory %s is on %s: use a local disk, or set "
-                     "drive.allow_any_filesystem (KOFN_DRIVE_ALLOW_ANY_FILESYSTEM=true)",
-                     path, risk->words);
+                     "drive.allow_any_filesystem (KOFN_DRIVE_ALLOW_ANY_FILESYSTEM=true)%s",
+                     path, risk->words, next_step_words(NEXT_FILE_SYSTEMS, NULL).text);
 }
 
 /* Runs before the first drive is formatted, so that a refusal leaves every directory empty. */
@@ -295,26 +299,26 @@ static int check_table(struct own_drive *o, const struct drive *d, struct drive_
   placement_digest(table, digest);
   if (memcmp(digest, id->table_digest, SHA256_LEN) != 0)
     return error_words(e, ERR_CONFIG,
-                       "drive directory %s: its slot table does not match its own digest",
-                       own_path(o));
+                       "drive directory %s: its slot table does not match its own digest%s",
+                       own_path(o), next_step_words(NEXT_RESCUE, NULL).text);
   if (!c->table) {
     int err = placement_decode(table, c->first, &c->table);
     if (err < 0)
-      return error_words(e, err, "drive directory %s: its slot table cannot be used: %s",
-                         own_path(o), err_words(err));
+      return error_words(e, err, "drive directory %s: its slot table cannot be used: %s%s",
+                         own_path(o), err_words(err), next_step_words(NEXT_RESCUE, NULL).text);
     memcpy(c->table_digest, digest, SHA256_LEN);
     c->epoch = id->epoch;
   }
   if (id->epoch != c->epoch || id->epoch != c->table->epoch)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s is at epoch %u of the slot table, another drive of this "
-                       "host at %u: it missed a change",
-                       own_path(o), id->epoch, c->epoch);
+                       "host at %u: it missed a change%s",
+                       own_path(o), id->epoch, c->epoch, next_step_words(NEXT_RESCUE, NULL).text);
   if (memcmp(digest, c->table_digest, SHA256_LEN) != 0)
     return error_words(e, ERR_CONFIG,
                        "drive directory %s holds another slot table than the other drives of this "
-                       "host, for the same epoch %u",
-                       own_path(o), c->epoch);
+                       "host, for the same epoch %u%s",
+                       own_path(o), c->epoch, next_step_words(NEXT_RESCUE, NULL).text);
   return 0;
 }
 

@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/base/log.h"
+#include "config/base/next_step.h"
 #include "config/cluster_members.h"
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
@@ -39,7 +40,8 @@ int cluster_record_init(struct cluster *c, const struct id128 *id, struct drive_
   if (err == 0) err = state_save(c->dir);
   if (err < 0)
     return error_words(e, err, "cannot record the first start in state directory %s: %s",
-                       c->config->server.state_dir, err_words(err));
+                       c->config->server.state_dir,
+                       next_file_error(err, c->config->server.state_dir).text);
   return 0;
 }
 
@@ -112,7 +114,8 @@ int cluster_format_own(struct cluster *c, struct drive_error *e) {
   err = state_save(c->dir);
   if (err < 0)
     return error_words(e, err, "cannot record the first start in state directory %s: %s",
-                       c->config->server.state_dir, err_words(err));
+                       c->config->server.state_dir,
+                       next_file_error(err, c->config->server.state_dir).text);
   char hex[ID128_HEX_LEN + 1];
   id128_hex(&id, hex);
   log_info("cluster", "cluster %s is initialised on this host, id %s", c->map->name, hex);
@@ -191,7 +194,8 @@ static int remember_drives(struct cluster *c, struct drive_error *e) {
   if (err == 0) err = state_save(c->dir);
   if (err < 0)
     return error_words(e, err, "cannot record the boot counters in state directory %s: %s",
-                       c->config->server.state_dir, err_words(err));
+                       c->config->server.state_dir,
+                       next_file_error(err, c->config->server.state_dir).text);
   return 0;
 }
 
@@ -206,7 +210,8 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
   int err = serials_open(&c->serials, c->config->server.state_dir, &c->id);
   if (err < 0)
     return error_words(e, err, "state directory %s: cannot open `serials`: %s",
-                       c->config->server.state_dir, err_words(err));
+                       c->config->server.state_dir,
+                       next_file_error(err, c->config->server.state_dir).text);
   for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
     if (o->trouble.text[0])
       keeper_postpone(o, c->config->repair.check_after_ms);

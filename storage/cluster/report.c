@@ -10,7 +10,7 @@
 void own_look_for_disk(struct own_drive *o) {
   struct drive_identity identity;
   struct drive_error why;
-  enum drive_state state;
+  enum drive_state state = DRIVE_FORMATTED;
   struct stat st;
   int err =
       stat(own_path(o), &st) == 0 ? drive_probe(own_path(o), &state, &identity, &why) : -errno;

@@ -17,6 +17,7 @@
 #include "config/base/err.h"
 #include "config/base/fd_limit.h"
 #include "config/base/log.h"
+#include "config/base/next_step.h"
 #include "storage/loop/cpu_lanes.h"
 
 #define STATE_FORMAT 1
@@ -49,10 +50,12 @@ int error_words(struct drive_error *e, int err, const char *fmt, ...) {
 
 static int fail(struct drive_error *e, int err, const struct state_dir *dir, const char *what) {
   if (err == -EACCES || err == -EPERM)
-    return error_words(e, err,
-                       "state directory %s: %s: permission denied for uid %u; run: chown -R %u %s",
-                       dir->path, what, (unsigned)geteuid(), (unsigned)geteuid(), dir->path);
-  return error_words(e, err, "state directory %s: %s: %s", dir->path, what, err_words(err));
+    return error_words(
+        e, err, "state directory %s: %s: permission denied for uid %u; run: chown -R %u %s%s",
+        dir->path, what, (unsigned)geteuid(), (unsigned)geteuid(), dir->path,
+        next_chown_in_container().text);
+  return error_words(e, err, "state directory %s: %s: %s", dir->path, what,
+                     next_file_error(err, dir->path).text);
 }
 
 static int damaged(struct drive_error *e, const struct state_dir *dir, const char *what) {
@@ -400,8 +403,8 @@ static int lock_dir(struct state_dir *dir, struct drive_error *e) {
     ssize_t n = pread(dir->lock_fd, pid, sizeof pid - 1, 0);
     pid[n > 0 ? n : 0] = 0;
     pid[strspn(pid, "0123456789")] = 0;
-    return error_words(e, ERR_BUSY, "another kofn uses state directory %s, pid %s", dir->path,
-                       pid[0] ? pid : "unknown");
+    return error_words(e, ERR_BUSY, "another kofn uses state directory %s, pid %s%s", dir->path,
+                       pid[0] ? pid : "unknown", next_step_words(NEXT_HOSTS_RUNNING, NULL).text);
   }
   int len = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
   if (ftruncate(dir->lock_fd, 0) < 0 || pwrite(dir->lock_fd, pid, (size_t)len, 0) != len)

@@ -25,6 +25,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/hex.h"
+#include "config/base/next_step.h"
 #include "storage/drive/internal.h"
 #include "storage/drive/store/store_files.h"
 
@@ -133,15 +134,29 @@ static int id_read(int dir_fd, struct drive_identity *ret_id) {
 
 /* ---- directories ---- */
 
+static bool ends_with(const char *text, const char *end) {
+  const size_t len = strlen(text), end_len = strlen(end);
+  return len >= end_len && strcmp(text + len - end_len, end) == 0;
+}
+
 static int dir_explain(const char *path, int err, struct drive_error *e) {
   if (err == -EACCES || err == -EPERM)
-    return say(e, ERR_CONFIG, "%s: permission denied for uid %u: run `chown -R %u:%u %s` as root",
-               path, (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), path);
+    return say(e, ERR_CONFIG, "%s: permission denied for uid %u: run `chown -R %u:%u %s` as root%s",
+               path, (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), path,
+               next_chown_in_container().text);
   if (err == -ENOENT)
-    return say(e, ERR_CONFIG, "%s: no such directory: create it, or mount its file system", path);
-  if (err == -ENOTDIR) return say(e, ERR_CONFIG, "%s: not a directory", path);
-  if (err == -EROFS) return say(e, ERR_CONFIG, "%s: the file system is read-only", path);
-  return say(e, err, "%s: %s", path, err_words(err));
+    return say(e, ERR_CONFIG, "%s: no such directory: create it, or mount its file system%s", path,
+               ends_with(path, "}") ? next_step_words(NEXT_BRACES, NULL).text
+                                    : next_step_words(NEXT_MAKE_DIRECTORY, path).text);
+  if (err == -ENOTDIR)
+    return say(e, ERR_CONFIG, "%s: not a directory%s", path,
+               ends_with(path, ".yaml") || ends_with(path, ".yml")
+                   ? next_step_words(NEXT_CONFIG_OPTION, NULL).text
+                   : next_step_words(NEXT_KIND_OF_FILE, path).text);
+  if (err == -EROFS)
+    return say(e, ERR_CONFIG, "%s: the file system is read-only%s", path,
+               next_step_words(NEXT_MOUNT, path).text);
+  return say(e, err, "%s: %s", path, next_file_error(err, path).text);
 }
 
 /* Opens a directory, which must be readable and writable, and returns its descriptor. */
@@ -237,8 +252,8 @@ static int lock_take(int dir_fd, const char *path, struct drive_error *e) {
     int digits = 0;
     while (digits < n && pid[digits] >= '0' && pid[digits] <= '9') digits++;
     pid[digits] = 0;
-    return say(e, ERR_BUSY, "%s: in use by another process%s%s: a drive belongs to one host", path,
-               digits ? ", pid " : "", pid);
+    return say(e, ERR_BUSY, "%s: in use by another process%s%s: a drive belongs to one host%s",
+               path, digits ? ", pid " : "", pid, next_step_words(NEXT_HOSTS_RUNNING, NULL).text);
   }
   int n = snprintf(pid, sizeof pid, "%ld\n", (long)getpid());
   /* The pid only serves the error message of a second process. The lock works without it. */
@@ -328,7 +343,8 @@ int drive_format(const char *path, const struct drive_identity *identity, const 
     err = say(ret_error, ERR_REFUSED, "%s: is a drive already", path);
   if (err == 0) {
     err = format_run(path, fd, identity, canonical, table, index_map_bytes);
-    if (err < 0) (void)say(ret_error, err, "%s: formatting: %s", path, err_words(err));
+    if (err < 0)
+      (void)say(ret_error, err, "%s: formatting: %s", path, next_file_error(err, path).text);
   }
   close(lock_fd);
   close(fd);

@@ -1,12 +1,14 @@
 /* problem.c: finds the most pressing problem of a cluster, and the one thing to do about it.
  *
- * What is down comes first, then lost objects, full drives and missing chunks. A command that gives
- * up data is named only for a drive that has been away for cluster.replace_after. */
-#include "config/base/shell.h"
+ * What is down comes first, then lost objects, full drives and missing chunks. The commands `drive
+ * destroyed` and `host replace` are named only after an absence of cluster.replace_after. */
+#include "config/base/next_step.h"
 #include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"
 #include "storage/protocol/slots.h"
 
+#define WAIT_WORDS "none is needed; to wait until the cluster is whole, run"
+#define LOST_WORDS "bring it back; if it is lost for good, run"
 #define NAMED_MAX 2 /* hosts and drives in one sentence */
 
 struct scene {
@@ -45,7 +47,8 @@ json_t *admin_drive_reason(const struct worker *w, const struct health *health, 
   if (admin_host_is_down(w, health, health->poll->map->drives[drive].host))
     return json_string("its host is down");
   if (r->cause.len) return admin_words("%.*s", (int)r->cause.len, (const char *)r->cause.data);
-  if (r->heard || admin_drive_suspect(w, drive)) return json_string("it does not answer");
+  if (admin_drive_suspect(w, drive)) return json_string("it does not answer");
+  if (r->heard) return json_string("it is coming back into service");
   return json_string("its host does not say why; `kofn status` on that host does");
 }
 
@@ -89,44 +92,71 @@ static json_t *about_drive(const char *verb, const struct map_drive *drive, cons
   return admin_words("kofn drive %s %s%s", verb, shell_word(drive->name).text, option);
 }
 
+/* For a drive that is there, but cannot be filled because too few others are. */
+static json_t *step_for_stranded(const struct scene *s, json_t *problem) {
+  const struct state_poll *c = s->health->poll;
+  bool asks = false;
+  for (unsigned d = 0; d < s->map->drive_count; d++) {
+    if (!s->moves->used[d] || state_poll_votes(c, d) || state_poll_written_off(c, d)) continue;
+    if (state_poll_restored(c, d))
+      return problem_of(problem, json_string("if no newer copies are left, run"),
+                        about_drive("check", &s->map->drives[d], " --trust"));
+    if (!state_of(c, d))
+      return plain_problem(problem, "to see what it waits for, run", "kofn cluster status");
+    asks = true;
+  }
+  if (!asks) return plain_problem(problem, WAIT_WORDS, "kofn heal watch");
+  return plain_problem(problem, "too few drives are left; to go on with what they have, run",
+                       "kofn lost accept");
+}
+
+static json_t *step_for_host(const char *host, bool overdue, json_t *problem) {
+  if (overdue)
+    return problem_of(problem, admin_words("bring %s back; if the machine is lost, run", host),
+                      admin_words("kofn host replace %s", host));
+  return problem_of(problem,
+                    admin_words("bring %s back; on that machine, see why it is away with", host),
+                    json_string("systemctl status kofn"));
+}
+
 static json_t *step_for_drive(const struct scene *s, unsigned d, json_t *problem) {
   const struct map_drive *drive = &s->map->drives[d];
   const char *host = s->map->hosts[drive->host].id;
   const enum need need = need_of(s, d);
   const bool overdue = s->moves->p->drives[d].status == PLACED_OUT;
-  /* A new disk cannot be filled then, and the old one may have the only copies. */
+  /* The old disk may then have the only copies. */
   const bool stranded = admin_stranded_count(s->health->poll) > 0;
   if (need <= NEED_LOOK && overdue && s->moves->drives[d].stuck && !s->moves->frozen)
-    return problem_of(problem, json_string("bring it back; only if it is lost for good, run"),
-                      about_drive("destroyed", drive, ""));
-  if (need == NEED_HOST && overdue && !stranded)
-    return problem_of(problem, admin_words("start %s; if the machine is lost, run", host),
-                      admin_words("kofn host replace %s", host));
-  if (need == NEED_HOST)
-    return problem_of(problem, admin_words("bring %s back; to see why it is away, run there", host),
-                      json_string("systemctl status kofn"));
-  if (need == NEED_DISK && !stranded)
-    return problem_of(problem, json_string("put its disk back, or mount a new one and run"),
-                      about_drive("replace", drive, ""));
-  if (need == NEED_DISK || need == NEED_CHECK)
-    return problem_of(
-        problem,
-        json_string(need == NEED_DISK ? "put its disk back, and run" : "mend that, and run"),
-        about_drive("check", drive, ""));
-  if (need == NEED_LOOK)
-    return problem_of(problem, admin_words("look for disk errors on %s with", host),
-                      json_string("dmesg"));
-  if (need == NEED_NEW_DISK)
-    return problem_of(problem, json_string("to see what its replacement waits for, run"),
-                      about_drive("replace", drive, " --wait"));
-  if (need == NEED_DIRECTORY)
-    return problem_of(problem, admin_words("give it an empty directory on %s, and run", host),
-                      json_string("kofn cluster status --wait"));
-  if (stranded)
-    return plain_problem(problem, "too few drives are left to fill it; to see your choices, run",
-                         "kofn cluster status");
-  return plain_problem(problem, "nothing; to wait until the cluster is whole, run",
-                       need == NEED_MOVES ? "kofn cluster status --wait" : "kofn heal watch");
+    return problem_of(problem, json_string(LOST_WORDS), about_drive("destroyed", drive, ""));
+  switch (need) {
+    case NEED_HOST:
+      return step_for_host(host, overdue, problem);
+    case NEED_DISK:
+      return problem_of(
+          problem, json_string(stranded ? LOST_WORDS : "put it back, or mount a new disk and run"),
+          about_drive("replace", drive, ""));
+    case NEED_CHECK:
+      return problem_of(problem, json_string("once the cause is mended, run"),
+                        about_drive("check", drive, ""));
+    case NEED_LOOK:
+      return problem_of(problem, admin_words("look for disk errors on %s with", host),
+                        json_string("dmesg"));
+    case NEED_NEW_DISK:
+      if (cluster_incarnation(s->worker->host->cluster, d).obstacle == OBSTACLE_NOT_MOUNTED)
+        return problem_of(problem, json_string("mount its new disk, or do without one with"),
+                          about_drive("replace", drive, " --force"));
+      return problem_of(problem, admin_words("give it an empty directory on %s, and run", host),
+                        json_string("kofn heal watch"));
+    case NEED_DIRECTORY:
+      return problem_of(problem, admin_words("give it an empty directory on %s, and run", host),
+                        json_string("kofn cluster status --wait"));
+    case NEED_MOVES:
+      return plain_problem(problem, "to follow its data to the other drives, run",
+                           "kofn cluster status --wait");
+    default:
+      return stranded ? step_for_stranded(s, problem)
+                      : plain_problem(problem, WAIT_WORDS, "kofn heal watch");
+  }
 }
 
 struct subject {
@@ -234,7 +264,7 @@ static json_t *find_lack(const struct scene *s) {
     return plain_problem(problem, "repairs are paused; to go on, run", "kofn heal bandwidth auto");
   if (s->health->aside)
     return plain_problem(problem, "some cannot be rebuilt now; to see why, run", "kofn heal list");
-  return plain_problem(problem, "nothing; to wait until it is rebuilt, run", "kofn heal watch");
+  return plain_problem(problem, WAIT_WORDS, "kofn heal watch");
 }
 
 static json_t *find_doubt(const struct scene *s) {
@@ -244,7 +274,7 @@ static json_t *find_doubt(const struct scene *s) {
       return plain_problem(
           admin_words("drive %s may lack data, and is being compared with the others",
                       s->map->drives[d].name),
-          "nothing; to wait until that is done, run", "kofn heal watch");
+          WAIT_WORDS, "kofn heal watch");
   }
   return NULL;
 }

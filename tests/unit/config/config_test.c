@@ -49,7 +49,9 @@ Test(config, files_that_cannot_be_read) {
   struct config_error e;
   struct config *s = NULL;
   cr_assert_eq(config_load("/nonexistent/kofn.yaml", &s, &e), ERR_CONFIG);
-  cr_assert_str_eq(e.text, "/nonexistent/kofn.yaml: No such file or directory");
+  cr_assert_str_eq(e.text,
+                   "/nonexistent/kofn.yaml: No such file or directory; `namei -l "
+                   "/nonexistent/kofn.yaml` shows which part is missing");
   cr_assert_eq(config_load(config_dir, &s, &e), ERR_CONFIG);
   const char *big = write_file("big", "");
   cr_assert_eq(truncate(big, CONFIG_FILE_BYTES_MAX + 1), 0);

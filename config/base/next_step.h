@@ -1,0 +1,58 @@
+/* next_step.h: what to type after a refusal, chosen where the refusal is made.
+ *
+ * A message ends with the step, on the same line, because the last line is what an operator gets to
+ * see. No step changes a drive. */
+#ifndef KOFN_CONFIG_BASE_NEXT_STEP_H
+#define KOFN_CONFIG_BASE_NEXT_STEP_H
+
+#include "config/base/base.h"
+
+/* Every step begins with this. */
+#define NEXT_STEP_MARK "; `"
+
+enum next_step {
+  NEXT_NONE,
+  /* These are about a path. */
+  NEXT_MISSING_PART,
+  NEXT_MAKE_DIRECTORY,
+  NEXT_PERMISSIONS,
+  NEXT_KIND_OF_FILE,
+  NEXT_CONTENTS,
+  NEXT_FREE_SPACE,
+  NEXT_MOUNT,
+  NEXT_MAKE_PRIVATE,
+  NEXT_SET_ASIDE,
+  /* These are not. */
+  NEXT_BRACES,
+  NEXT_CONFIG_OPTION,
+  NEXT_FILE_SYSTEMS,
+  NEXT_DISKS,
+  NEXT_HOSTS_RUNNING,
+  NEXT_OWN_STATE,
+  NEXT_BYTES_OF_FILE,
+  NEXT_PORT_OWNER,
+  NEXT_ADDRESSES,
+  NEXT_LISTEN_FIELDS,
+  NEXT_SERVICE,
+  NEXT_RESCUE,
+  NEXT_STEPS
+};
+
+struct next_text {
+  char text[1280];
+};
+
+/* Returns the step as the end of a message. `path` is NULL for a step that is about none. */
+struct next_text next_step_words(enum next_step step, const char *path);
+/* Returns the words of an error with a file, and the step that fits it, if one does. */
+struct next_text next_file_error(int err, const char *path);
+/* Does the same for a failure to listen. */
+struct next_text next_listen_error(int err);
+/* Returns the end of a message that has named a chown. It is empty outside a container. */
+struct next_text next_chown_in_container(void);
+
+/* Returns `word` so that a shell reads it as one word. It gets quotes only if it needs them, and is
+ * cut where it is too long. */
+struct next_text shell_word(const char *word);
+
+#endif
