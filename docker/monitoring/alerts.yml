@@ -13,7 +13,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Drive {{ $labels.drive }} does not answer. `kofn status` on its host says why."
+          summary: "Drive {{ $labels.drive }} does not answer. `kofn status` says why."
       - alert: KofnSpareChunksGone
         expr: min by (job, pool) (kofn_pool_reads_survive) < 1
         for: 2m

@@ -149,7 +149,7 @@ static json_t *order_aim(struct buckets_op *op, const char *name) {
         "no such pool `%.64s`; `kofn status` names them, and `kofn cluster apply` adds one", name);
   if (!placement_is_open(op->o->placement, (unsigned)pool))
     return admin_words(
-        "the pool is new, and opens when all its drives vote; `kofn cluster status` says what it "
+        "the pool is new, and opens when all its drives serve; `kofn cluster status` says what it "
         "waits for");
   op->order.pool = (unsigned)pool;
   return NULL;

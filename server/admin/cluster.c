@@ -4,6 +4,7 @@
 
 #include "server/admin/handlers.h"
 #include "server/admin/health/moves.h"
+#include "storage/object/quota/weight.h"
 
 /* ---- the topology that runs, as a file ---- */
 
@@ -89,6 +90,34 @@ static const char *drive_state_name(const struct moves *m, unsigned d) {
   return m->map->drives[d].removed ? "draining" : "in service";
 }
 
+/* Adds the bytes that each of `drives` holds now and at the target. */
+static void drives_weigh(const struct moves *m, const struct space *space, json_t *drives) {
+  double now[MAP_DRIVES_MAX] = {0}, then[MAP_DRIVES_MAX] = {0};
+  const double undone = admin_moves_undone(m, space);
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->p->pool_count; pool++) {
+    const uint16_t *slots = m->p->slots[pool], *target = m->p->target[pool];
+    if (pool_is_removed(m->map, pool)) continue;
+    const double bytes = weight_per_slot(m->c->o, pool, &space->pools[pool].used);
+    for (unsigned at = 0; at < partition_count * m->p->n[pool]; at++) {
+      now[slots[at]] += bytes;
+      then[target ? target[at] : slots[at]] += bytes;
+    }
+    for (unsigned part = 0; part < partition_count; part++) {
+      const struct slot_move *move = placement_move(m->p, pool, part);
+      if (!move) continue;
+      now[placement_slots(m->p, pool, part)[move->slot]] -= bytes * undone;
+      now[move->former] += bytes * undone;
+    }
+  }
+  for (unsigned d = 0; d < m->map->drive_count; d++) {
+    json_t *drive = json_array_get(drives, d);
+    json_object_set_new(drive, "bytes",
+                        count_or_null(space->all.counted, (uint64_t)MAX(now[d], 0)));
+    json_object_set_new(drive, "bytes_target",
+                        count_or_null(space->all.counted, (uint64_t)then[d]));
+  }
+}
+
 static void cluster_answer(struct worker *w, struct http_request *req,
                            const struct health *health) {
   struct moves m;
@@ -99,6 +128,12 @@ static void cluster_answer(struct worker *w, struct http_request *req,
         drives, json_pack("{s:o, s:s, s:i, s:i}", "name", admin_text(m.map->drives[d].name),
                           "state", drive_state_name(&m, d), "slots", (int)m.drives[d].slots,
                           "target", (int)m.drives[d].target));
+  if (health->use) {
+    struct space space;
+    space_count(health, &space);
+    admin_moves_estimate(&m, health, &space, doc);
+    drives_weigh(&m, &space, drives);
+  }
   json_object_set_new(doc, "drives", drives);
   json_object_set_new(doc, "topology", topology_json(w->host->config, &m));
   json_object_set_new(doc, "s3", s3_json(w->host->config));
@@ -106,5 +141,9 @@ static void cluster_answer(struct worker *w, struct http_request *req,
 }
 
 void admin_cluster(struct worker *w, struct http_request *req) {
-  admin_health_query(w, req, POLL_QUICK, cluster_answer);
+  char value[8];
+  size_t len;
+  const bool estimates = admin_param(req, "estimate", (uint8_t *)value, sizeof value, &len) == 0 &&
+                         strcmp(value, "true") == 0;
+  admin_health_query(w, req, estimates ? POLL_PATIENT : POLL_QUICK, cluster_answer);
 }

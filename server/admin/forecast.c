@@ -24,7 +24,7 @@ struct forecast {
 /* ---- bytes ---- */
 
 /* Where the buckets cannot be counted, the slots of a drive share all that its file system
- * holds. */
+ * holds. That is an upper bound and no estimate, since other files may be there too. */
 static void weigh_slots(struct forecast *f) {
   const struct placement *p = f->draft->next;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < f->now->pool_count; pool++)
@@ -72,10 +72,15 @@ static json_t *refusal_of(const struct forecast *f, unsigned drive) {
   if (s) {
     room = MIN(room, l->bytes_before + MAX((double)s->free_bytes - kept, 0));
     if (s->full || s->index_full)
-      return admin_words("the data would not fit: %s would get more slots, and %s is full",
+      return admin_words("the data would not fit: %s would get more data, and %s is full",
                          f->map->drives[drive].name, s->full ? "it" : "its index");
   }
   if (l->bytes_after <= MAX(room, l->bytes_before)) return NULL;
+  if (!f->draft->weight->known)
+    return admin_words(
+        "the data may not fit on %s: the buckets cannot be counted now, and all that the file "
+        "systems hold would be too much; bring drives back, or give --force",
+        f->map->drives[drive].name);
   return admin_words(
       "the data would not fit: %s would hold about %.1f MiB, and has room for %.1f MiB; add drives "
       "or delete objects first",
@@ -134,10 +139,11 @@ static json_t *warnings_json(const struct draft *d) {
            excess = outlook_excess(d->map, d->next, i);
     if (each * EVEN_PERCENT >= 100 || excess <= EVEN_PERCENT) continue;
     json_array_append_new(
-        list, admin_words("the fullest drive of pool %s ends %.1f %% above its share: a drive gets "
-                          "whole slots, and %u partitions give it only %.1f on average. "
-                          "cluster.partitions is fixed at the first start",
-                          mp->name, excess, partition_count, each));
+        list,
+        admin_words("the fullest drive of pool %s ends %.1f %% above its share: data moves in "
+                    "pieces, and %u partitions give a drive only %.1f of them on average. "
+                    "cluster.partitions is fixed at the first start",
+                    mp->name, excess, partition_count, each));
   }
   return list;
 }
@@ -200,10 +206,11 @@ json_t *draft_forecast(const struct draft *d) {
   }
   for (unsigned i = 0; i < f.map->pool_count; i++)
     if (!pool_is_removed(f.map, i)) json_array_append_new(pools, pool_json(&f, i));
-  return json_pack("{s:o, s:o, s:o, s:b, s:i, s:I, s:I, s:I, s:o, s:o*}", "changes",
-                   changes_json(f.now, f.map, d->next->copies), "pools", pools, "drives", drives,
-                   "has_zones", f.map->zone_count < f.map->host_count, "moves",
-                   (int)layout_slots_left(d->next), "bytes", (json_int_t)bytes, "bytes_per_second",
-                   (json_int_t)rate, "seconds", rate ? (json_int_t)(most / (double)rate) + 1 : 0,
-                   "warnings", warnings_json(d), "refusal", refusal);
+  return json_pack("{s:b, s:o, s:o, s:o, s:b, s:i, s:I, s:I, s:I, s:o, s:o*}", "counted",
+                   d->weight->known, "changes", changes_json(f.now, f.map, d->next->copies),
+                   "pools", pools, "drives", drives, "has_zones",
+                   f.map->zone_count < f.map->host_count, "moves", (int)layout_slots_left(d->next),
+                   "bytes", (json_int_t)bytes, "bytes_per_second", (json_int_t)rate, "seconds",
+                   rate ? (json_int_t)(most / (double)rate) + 1 : 0, "warnings", warnings_json(d),
+                   "refusal", refusal);
 }

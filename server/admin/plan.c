@@ -184,7 +184,7 @@ static int draft_members(struct plan *p) {
         object_layer_level(&p->worker->objects) < LEVEL_HOLDERS)
       return map_refuse(&p->attempt.error, p->wanted, 0,
                         "pools[%s]: %s once every host has been seen to run this release; "
-                        "`kofn status` shows the versions",
+                        "`kofn status --verbose` shows the versions",
                         p->attempt.merged->pools[i].name,
                         pool_is_removed(p->attempt.merged, i) ? "it can be removed"
                                                               : "its write_quorum can change");

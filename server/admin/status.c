@@ -213,9 +213,10 @@ static json_t *status_bucket_moves(const struct cluster_map *map, const struct u
     const struct catalogue_entry *e = &use->catalogue->entries[i];
     const unsigned target = e->move.phase <= MOVE_PAUSED ? e->move.pool : e->pool;
     if (e->move.phase != MOVE_NONE)
-      json_array_append_new(list,
-                            json_pack("{s:o, s:s, s:s}", "name", admin_text(e->name), "pool",
-                                      map->pools[e->pool].name, "target", map->pools[target].name));
+      json_array_append_new(
+          list, json_pack("{s:o, s:o, s:s, s:s}", "name", admin_text(e->name), "bytes",
+                          count_or_null(use->of[i].known, use->of[i].used.bytes), "pool",
+                          map->pools[e->pool].name, "target", map->pools[target].name));
   }
   return list;
 }

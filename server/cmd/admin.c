@@ -1,4 +1,4 @@
-/* admin.c: `kofn status`, `kofn ready`, `kofn where`: ask a host's admin port
+/* admin.c: `kofn ready`, `kofn where` and the details of `kofn status`: ask a host's admin port
  * and say the answer in words. */
 #include <ctype.h>
 #include <jansson.h>
@@ -94,7 +94,7 @@ static void status_bucket_moves(const json_t *moves) {
   if (count) printf("  `kofn bucket status` says how far each move is, and what it waits for\n");
 }
 
-static bool same_release(const json_t *a, const json_t *b) {
+bool same_release(const json_t *a, const json_t *b) {
   return strcmp(text_of(a, "version"), text_of(b, "version")) == 0 &&
          number_of(a, "level") == number_of(b, "level");
 }
@@ -115,7 +115,24 @@ static void status_print_releases(const json_t *hosts) {
   }
 }
 
-static void status_print(const json_t *doc) {
+/* Prints the tasks that run, or have run since the host's start. */
+static void status_tasks(const json_t *doc) {
+  size_t i;
+  json_t *t;
+  json_array_foreach(json_object_get(doc, "tasks"), i, t) {
+    if (!flag_of(t, "running") && !number_of(t, "runs")) continue;
+    printf("task %-9s of %s: %lld runs", text_of(t, "name"),
+           text_of(t, "drive")[0] ? text_of(t, "drive") : text_of(doc, "host"),
+           number_of(t, "runs"));
+    if (flag_of(t, "running")) printf(", running for %lld s", number_of(t, "running_seconds"));
+    if (number_of(t, "runs"))
+      printf("; the last changed %lld and failed %lld", number_of(t, "changed"),
+             number_of(t, "failed"));
+    printf("%s%s\n", text_of(t, "error")[0] ? ": " : "", text_of(t, "error"));
+  }
+}
+
+void print_status_detail(const json_t *doc) {
   size_t i, j;
   json_t *host, *drive, *pool;
   printf("cluster %s, asked of host %s (kofn %s, epoch %lld)\n", text_of(doc, "cluster"),
@@ -167,19 +184,9 @@ static void status_print(const json_t *doc) {
   print_undecided(json_object_get(doc, "undecided"));
   print_moves(json_object_get(doc, "moves"));
   status_bucket_moves(json_object_get(doc, "bucket_moves"));
+  status_tasks(doc);
   status_certificates(doc);
   status_clocks(doc);
-}
-
-int cmd_status(const struct cmd_args *a) {
-  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
-  if (!doc) return CMD_FAILED;
-  if (a->json)
-    print_json(doc);
-  else
-    status_print(doc);
-  json_decref(doc);
-  return CMD_OK;
 }
 
 int cmd_ready(const struct cmd_args *a) {

@@ -40,6 +40,13 @@ void print_shell_word(FILE *out, const char *text) {
   if (!plain) fputc('\'', out);
 }
 
+void add_time_left(struct sentence *s, long long seconds) {
+  if (seconds <= 0) return;
+  sentence_add(s, ", ");
+  sentence_add_estimate(s, seconds);
+  sentence_add(s, " left");
+}
+
 struct words bytes_words(long long bytes) {
   static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
   struct words w;

@@ -3,6 +3,7 @@
 #define KOFN_SERVER_CMD_ANSWER_H
 
 #include "server/cmd/cmd.h"
+#include "server/cmd/sentence.h"
 
 #define ADMIN_PATH_BYTES_MAX 8192
 #define ANSWER_POLL_US 200000
@@ -20,6 +21,17 @@ void print_json(json_t *doc);
 void print_shell_word(FILE *out, const char *text);
 /* Prints a user's text with its control characters escaped. */
 void print_text(const char *text);
+/* Appends ", about 3 min left", or nothing for 0. */
+void add_time_left(struct sentence *s, long long seconds);
+/* Returns the name of one of the status' drives that is not up, or NULL. */
+const char *drive_down(const json_t *status);
+/* These append how much is left to repair or to move, and for how long. */
+void add_heal(struct sentence *s, const json_t *status);
+void add_moves(struct sentence *s, const json_t *moves);
+/* Prints what `kofn status --verbose` adds to the verdict. */
+void print_status_detail(const json_t *status);
+/* Returns whether two of the status' hosts were last seen with the same release. */
+bool same_release(const json_t *a, const json_t *b);
 /* Prints the status' "heal" as one line without its end. */
 void print_heal(const json_t *status);
 /* Prints the status' "moves", or nothing if there is nothing to say. */

@@ -1,6 +1,7 @@
 /* bucket.c: `kofn bucket move` and `kofn bucket status`. */
 #include <stdio.h>
 #include <unistd.h>
+#include <uv.h>
 
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
@@ -31,12 +32,16 @@ static void print_use(const json_t *use) {
     printf("an unknown amount");
 }
 
-static void print_bucket(const json_t *b) {
+/* `seconds_left` is 0 if there is no estimate. */
+static void print_progress(const json_t *b, long long seconds_left) {
+  struct sentence left = {""};
+  add_time_left(&left, seconds_left);
   printf("%s: pool %s, ", text_of(b, "name"), text_of(b, "pool"));
   print_use(json_object_get(b, "holds"));
   if (has_phase(b, "copying")) {
     printf("; copying to %s, which has ", text_of(b, "target"));
     print_use(json_object_get(b, "copied"));
+    fputs(left.text, stdout);
   }
   if (has_phase(b, "switching")) printf("; switching to %s, and writes wait", text_of(b, "target"));
   if (has_phase(b, "clearing")) printf("; clearing its copy in the other pool");
@@ -44,6 +49,10 @@ static void print_bucket(const json_t *b) {
   print_text(text_of(b, "waits"));
   putchar('\n');
   fflush(stdout);
+}
+
+static void print_bucket(const json_t *b) {
+  print_progress(b, 0);
 }
 
 static bool path_add(char path[ADMIN_PATH_BYTES_MAX], const char *name, const char *value) {
@@ -101,12 +110,28 @@ static int bucket_ask(const struct order *o, const char *pool, unsigned tries, j
   return CMD_OK;
 }
 
+/* The first sight of a copy that has begun, from which its rate follows. */
+struct pace {
+  uint64_t since_ns;
+  long long copied;
+};
+
+static long long pace_seconds_left(struct pace *p, const json_t *b) {
+  const long long copied = number_of(json_object_get(b, "copied"), "bytes"),
+                  left = number_of(json_object_get(b, "holds"), "bytes") - copied;
+  if (!p->copied) *p = (struct pace){uv_hrtime(), copied};
+  if (copied <= p->copied || left <= 0 || text_of(b, "waits")[0]) return 0;
+  const double seconds = (double)(uv_hrtime() - p->since_ns) / 1e9;
+  return (long long)(seconds * (double)left / (double)(copied - p->copied)) + 1;
+}
+
 /* Replaces *doc until its move has ended. After a failure it is NULL. */
 static void bucket_wait(const struct order *o, json_t **doc) {
   json_t *shown = NULL;
+  struct pace pace = {0};
   for (unsigned polls = 0; *doc && !has_phase(first_of(*doc), "none"); polls++) {
     if (!o->json && polls % WAIT_LINE_POLLS == 0 && !json_equal(*doc, shown)) {
-      print_bucket(first_of(*doc));
+      print_progress(first_of(*doc), pace_seconds_left(&pace, first_of(*doc)));
       json_decref(shown);
       shown = json_incref(*doc);
     }

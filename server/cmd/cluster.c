@@ -8,6 +8,8 @@
 #include "server/cmd/answer.h"
 
 #define WAIT_LINE_POLLS 10 /* between two lines of progress */
+#define MOVES_PATH "/admin/v1/cluster"
+#define ESTIMATE_PATH MOVES_PATH "?estimate=true" /* This one has the buckets counted. */
 
 /* ---- a plan ---- */
 
@@ -27,21 +29,63 @@ static struct words losses_words(const json_t *l, bool has_zones) {
   return w;
 }
 
-static void print_each(const json_t *doc, const char *name, const char *before) {
+static void print_each(const json_t *doc, const char *name, const char *lead) {
   size_t i;
   json_t *line;
   json_array_foreach(json_object_get(doc, name), i, line) {
-    printf("%s%s\n", before, json_string_value(line));
+    struct sentence s = {""};
+    sentence_add(&s, "%s", json_is_string(line) ? json_string_value(line) : "");
+    sentence_print(lead, &s);
   }
 }
 
-static void print_plan_pool(const json_t *pool, bool has_zones) {
+/* The members of a plan's or a status' drives, now and afterwards. */
+struct share_names {
+  const char *slots[2], *bytes[2];
+};
+
+static void print_shares_head(const char *last, bool counted) {
+  printf("%-24s %18s", "drive", "share");
+  if (counted) printf(" %24s", "data (estimate)");
+  printf("  %s\n", last);
+}
+
+static long long sum_of(const json_t *drives, const char *name) {
+  long long sum = 0;
+  for (size_t i = 0; i < json_array_size(drives); i++)
+    sum += number_of(json_array_get(drives, i), name);
+  return sum;
+}
+
+/* Prints a drive's part of all data, without a line's end. Without data, the slots count. */
+static void print_share(const json_t *drives, const json_t *drive, const struct share_names *names,
+                        bool counted) {
+  const char *const *by = counted && sum_of(drives, names->bytes[0]) ? names->bytes : names->slots;
+  double percent[2];
+  for (size_t when = 0; when < ARRAY_LEN(percent); when++)
+    percent[when] =
+        100.0 * (double)number_of(drive, by[when]) / (double)MAX(sum_of(drives, by[when]), 1);
+  printf("%-24s %5.1f %% -> %5.1f %%", text_of(drive, "name"), percent[0], percent[1]);
+  if (counted)
+    printf(" %10s -> %10s", bytes_words(number_of(drive, names->bytes[0])).text,
+           bytes_words(number_of(drive, names->bytes[1])).text);
+}
+
+static void print_plan_pool(const json_t *pool, bool has_zones, bool counted) {
   static const char *const times[] = {"before", "during", "after"};
-  printf("\npool %s, %lld+%lld: %lld of %lld slots move, with %s\n", text_of(pool, "name"),
-         number_of(pool, "k"), number_of(pool, "m"), number_of(pool, "moves"),
-         number_of(pool, "slots"),
-         flag_of(pool, "system") ? "the records of buckets and users"
-                                 : bytes_words(number_of(pool, "bytes")).text);
+  const double percent =
+      100.0 * (double)number_of(pool, "moves") / (double)MAX(number_of(pool, "slots"), 1);
+  printf("\npool %s, %lld+%lld: ", text_of(pool, "name"), number_of(pool, "k"),
+         number_of(pool, "m"));
+  if (!number_of(pool, "moves"))
+    printf("its data stays where it is\n");
+  else if (flag_of(pool, "system"))
+    printf("%.1f %% of the records of buckets and users move\n", MIN(percent, 100));
+  else if (counted)
+    printf("%.1f %% of its data moves, about %s\n", percent,
+           bytes_words(number_of(pool, "bytes")).text);
+  else
+    printf("%.1f %% of its data moves\n", percent);
   printf("  %-8s%-30s%s\n", "", "reads survive", "writes survive");
   for (size_t i = 0; i < ARRAY_LEN(times); i++) {
     const json_t *then = json_object_get(pool, times[i]);
@@ -51,21 +95,45 @@ static void print_plan_pool(const json_t *pool, bool has_zones) {
   }
 }
 
+static void print_plan_total(const json_t *plan, bool counted) {
+  const long long rate = number_of(plan, "bytes_per_second");
+  struct sentence s = {""};
+  if (!number_of(plan, "moves")) {
+    printf("\nNothing moves.\n");
+    return;
+  }
+  printf("\n\"During\" is the worst moment: an object that is moving survives one loss less.\n");
+  if (counted)
+    sentence_add(&s, "Estimate: about %s to move", bytes_words(number_of(plan, "bytes")).text);
+  else
+    sentence_add(&s,
+                 "There is no estimate of the bytes, because the buckets cannot be counted now");
+  if (counted && rate) {
+    sentence_add(&s, ", in ");
+    sentence_add_estimate(&s, number_of(plan, "seconds"));
+    sentence_add(&s, " if each host receives %s/s. Small objects and busy clients make it slower",
+                 bytes_words(rate).text);
+  }
+  sentence_add(&s, rate ? "." : ". Moves are paused until `kofn heal bandwidth auto`.");
+  sentence_print("", &s);
+}
+
 static void print_plan(const json_t *plan) {
+  static const struct share_names names = {{"slots_before", "slots_after"},
+                                           {"bytes_before", "bytes_after"}};
+  const json_t *drives = json_object_get(plan, "drives");
+  const bool counted = !json_is_false(json_object_get(plan, "counted"));
   size_t i;
   json_t *item;
   bool guessed = false;
-  long long seconds = number_of(plan, "seconds"), rate = number_of(plan, "bytes_per_second");
   print_each(plan, "changes", "");
-  printf("%s%-24s %10s %14s %24s\n", json_array_size(json_object_get(plan, "changes")) ? "\n" : "",
-         "drive", "size", "slots", "data");
-  json_array_foreach(json_object_get(plan, "drives"), i, item) {
+  if (json_array_size(json_object_get(plan, "changes"))) putchar('\n');
+  print_shares_head("      size", counted);
+  json_array_foreach(drives, i, item) {
     long long size = number_of(item, "size");
     guessed = guessed || (!size && number_of(item, "slots_after"));
-    printf("%-24s %10s %5lld -> %5lld %10s -> %10s%s\n", text_of(item, "name"),
-           size ? bytes_words(size).text : "?", number_of(item, "slots_before"),
-           number_of(item, "slots_after"), bytes_words(number_of(item, "bytes_before")).text,
-           bytes_words(number_of(item, "bytes_after")).text,
+    print_share(drives, item, &names, counted);
+    printf("  %10s%s\n", size ? bytes_words(size).text : "?",
            flag_of(item, "destroyed") ? "  destroyed"
            : flag_of(item, "absent")  ? "  away"
                                       : "");
@@ -75,21 +143,11 @@ static void print_plan(const json_t *plan) {
            number_of(plan, "layout") ? "Apply the file again once it answers."
                                      : "Start its host, or give its size in the file.");
   json_array_foreach(json_object_get(plan, "pools"), i, item) {
-    print_plan_pool(item, flag_of(plan, "has_zones"));
+    print_plan_pool(item, flag_of(plan, "has_zones"), counted);
   }
-  print_each(plan, "warnings", "\nWARNING: ");
-  if (!number_of(plan, "moves")) {
-    printf("\nNothing moves.\n");
-    return;
-  }
-  printf(
-      "\n\"During\" is the worst moment: a moving slot has no vote while its rows are copied.\n");
-  printf("About %s move", bytes_words(number_of(plan, "bytes")).text);
-  if (rate)
-    printf(", in %lld:%02lld:%02lld at %s/s for each host. Busy clients make it slower.\n",
-           seconds / 3600, seconds / 60 % 60, seconds % 60, bytes_words(rate).text);
-  else
-    printf(", but not before `kofn heal bandwidth auto`.\n");
+  if (json_array_size(json_object_get(plan, "warnings"))) putchar('\n');
+  print_each(plan, "warnings", "WARNING: ");
+  print_plan_total(plan, counted);
 }
 
 /* Returns an exit status. With CMD_OK the caller owns *ret_plan. */
@@ -111,29 +169,38 @@ static int ask_plan(const char *address, const char *method, const char *path, c
 
 /* ---- progress ---- */
 
-void print_moves(const json_t *moves) {
-  if (number_of(moves, "slots_left")) {
-    printf("moves: %lld slots to go", number_of(moves, "slots_left"));
-    if (number_of(moves, "slots_without_vote"))
-      printf("; the rows of %lld are being copied", number_of(moves, "slots_without_vote"));
-    else if (number_of(moves, "slots_moving"))
-      printf("; %lld are on their way and lack %lld chunks", number_of(moves, "slots_moving"),
-             number_of(moves, "chunks_left"));
-    putchar('\n');
+void add_moves(struct sentence *s, const json_t *moves) {
+  const long long bytes = number_of(moves, "bytes_left");
+  if (!number_of(moves, "slots_left")) return;
+  sentence_add(s, "moving %s%s", bytes ? "about " : "", bytes ? bytes_words(bytes).text : "data");
+  if (number_of(moves, "drives_receiving")) {
+    sentence_add(s, " to ");
+    sentence_add_count(s, number_of(moves, "drives_receiving"), "drive");
   }
+  if (!json_array_size(json_object_get(moves, "waits")))
+    add_time_left(s, number_of(moves, "seconds_left"));
+}
+
+void print_moves(const json_t *moves) {
+  struct sentence s = {""}, stranded = {""};
+  add_moves(&s, moves);
+  if (s.text[0]) sentence_print("", &s);
   if (number_of(moves, "copies") != number_of(moves, "copies_target"))
     printf("  the copies of buckets and users go from %lld to %lld\n", number_of(moves, "copies"),
            number_of(moves, "copies_target"));
   print_each(moves, "waits", "  waiting: ");
   print_each(moves, "warnings", "WARNING: ");
-  if (text_of(moves, "stranded")[0]) printf("WARNING: %s\n", text_of(moves, "stranded"));
+  sentence_add(&stranded, "%s", text_of(moves, "stranded"));
+  if (stranded.text[0]) sentence_print("WARNING: ", &stranded);
 }
 
 static int wait_for_moves(const char *address, long long layout, bool quiet) {
   json_t *doc, *shown = NULL;
-  for (unsigned polls = 1; (doc = cmd_ask_ok(address, "GET", "/admin/v1/cluster")); polls++) {
+  for (unsigned polls = 1;; polls++) {
+    const bool shows = !quiet && polls % WAIT_LINE_POLLS == 0;
+    if (!(doc = cmd_ask_ok(address, "GET", shows ? ESTIMATE_PATH : MOVES_PATH))) break;
     if (!number_of(doc, "slots_left") && number_of(doc, "layout") >= layout) break;
-    if (!quiet && polls % WAIT_LINE_POLLS == 0 && !json_equal(doc, shown)) {
+    if (shows && !json_equal(doc, shown)) {
       print_moves(doc);
       json_decref(shown);
       shown = json_incref(doc);
@@ -152,20 +219,23 @@ static int wait_for_moves(const char *address, long long layout, bool quiet) {
 }
 
 static int cluster_status(const char *address, bool json) {
+  static const struct share_names names = {{"slots", "target"}, {"bytes", "bytes_target"}};
   size_t i;
-  json_t *doc = cmd_ask_ok(address, "GET", "/admin/v1/cluster"), *drive;
+  json_t *doc = cmd_ask_ok(address, "GET", ESTIMATE_PATH), *drive;
   if (!doc) return CMD_FAILED;
   if (json) {
     print_json(doc);
   } else {
-    printf("%-24s %6s %6s  %s\n", "drive", "slots", "target", "state");
-    json_array_foreach(json_object_get(doc, "drives"), i, drive) {
-      printf("%-24s %6lld %6lld  %s\n", text_of(drive, "name"), number_of(drive, "slots"),
-             number_of(drive, "target"), text_of(drive, "state"));
+    const json_t *drives = json_object_get(doc, "drives");
+    const bool counted = json_is_integer(json_object_get(doc, "bytes_left"));
+    print_shares_head("state", counted);
+    json_array_foreach(drives, i, drive) {
+      print_share(drives, drive, &names, counted);
+      printf("  %s\n", text_of(drive, "state"));
     }
     const long long copies = number_of(doc, "copies");
     if (copies) printf("Buckets and users have %lld cop%s.\n", copies, copies == 1 ? "y" : "ies");
-    if (!number_of(doc, "slots_left")) printf("No slot has to move.\n");
+    if (!number_of(doc, "slots_left")) printf("No data has to move.\n");
     print_moves(doc);
   }
   json_decref(doc);
@@ -193,8 +263,7 @@ int cmd_cluster_change(const struct cmd_args *a) {
   if (file && !cmd_path_append(path, sizeof path, file))
     return cmd_misused("cluster", "the file's name is too long");
   if (file && topology_load(file, &body, &error) < 0) {
-    fputs("kofn: ", stderr); /* The advice looks for a relative path at the start of its text. */
-    advice_print(ADVICE_FIELDS, "%s", error.text);
+    advice_print(ADVICE_FIELDS, "kofn: %s", error.text);
     return CMD_REFUSED;
   }
   int result = ask_plan(a->address, "POST", path, body, &plan);

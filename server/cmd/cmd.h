@@ -21,6 +21,7 @@ struct cmd_args {
   const char *all, *cancel, *force, *json, *leftovers, *own, *rebuild, *trust, *versions, *wait;
   const char *yes;
   const char *catalog_only, *prune, *secrets;
+  const char *check, *verbose;
   const char *access_format, *access_key, *bucket, *bytes, *cacert, *canonical_id, *config, *days;
   const char *dir, *display_name, *drive, *email, *format, *host, *key_file, *level, *objects;
   const char *output, *peer_address, *policy, *prefix, *secret_file, *timeout, *to, *user;

@@ -22,8 +22,9 @@ int cmd_drive_job(const struct cmd_args *a) {
     fprintf(stderr, "kofn drive: %s\n`kofn help drive` says what else can be done.\n",
             text_of(job, "failure"));
   else
-    printf("%s %s; `kofn heal watch` waits until it is whole\n", drive,
-           flag_of(job, "votes") ? "is in service" : "is copying its rows from its peers");
+    printf(
+        "%s %s; `kofn heal watch` waits until it is whole\n", drive,
+        flag_of(job, "votes") ? "is in service" : "is copying its metadata from the other drives");
   json_decref(job);
   return failed ? CMD_FAILED : CMD_OK;
 }

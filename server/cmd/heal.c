@@ -8,20 +8,28 @@
 #define BAR_WIDTH 20
 #define WATCH_LINE_MS 5000 /* between two lines where the output is no terminal */
 
+const char *drive_down(const json_t *status) {
+  size_t i, j;
+  json_t *host, *drive;
+  json_array_foreach(json_object_get(status, "hosts"), i, host) {
+    json_array_foreach(json_object_get(host, "drives"), j, drive) {
+      if (!flag_of(drive, "up")) return text_of(drive, "name");
+    }
+  }
+  return NULL;
+}
+
 /* Prints what keeps a cluster from being whole, apart from the queues. */
 static void print_obstacle(const json_t *status) {
-  size_t i, j;
-  json_t *host, *drive, *pool;
+  size_t i;
+  json_t *pool;
   if (text_of(json_object_get(status, "moves"), "stranded")[0]) {
     printf("; too few drives are left, see `kofn cluster status`");
     return;
   }
-  json_array_foreach(json_object_get(status, "hosts"), i, host) {
-    json_array_foreach(json_object_get(host, "drives"), j, drive) {
-      if (flag_of(drive, "up")) continue;
-      printf("; waiting for drive %s", text_of(drive, "name"));
-      return;
-    }
+  if (drive_down(status)) {
+    printf("; waiting for drive %s", drive_down(status));
+    return;
   }
   json_array_foreach(json_object_get(status, "pools"), i, pool) {
     if (!text_of(pool, "not_known")[0]) continue;
@@ -35,22 +43,35 @@ static void print_obstacle(const json_t *status) {
   }
 }
 
+void add_heal(struct sentence *s, const json_t *status) {
+  const json_t *heal = json_object_get(status, "heal");
+  const long long objects = number_of(heal, "objects"), bytes = number_of(heal, "bytes_left");
+  if (objects)
+    sentence_add_count(s, objects, "object");
+  else if (json_object_get(heal, "objects"))
+    sentence_add(s, number_of(heal, "queued") ? "some metadata" : "nothing known");
+  else /* A host of an earlier release counts only these. */
+    sentence_add_count(s, number_of(heal, "queued"), "chunk");
+  if (bytes) sentence_add(s, " (about %s)", bytes_words(bytes).text);
+  sentence_add(s, " to repair");
+  if (number_of(heal, "set_aside"))
+    sentence_add(s, ", %lld set aside", number_of(heal, "set_aside"));
+  if (json_is_integer(json_object_get(heal, "bandwidth")) && !number_of(heal, "bandwidth"))
+    sentence_add(s, "; paused until `kofn heal bandwidth auto`");
+  else if (!drive_down(status)) /* The rate says nothing about that drive's part. */
+    add_time_left(s, number_of(heal, "seconds_left"));
+}
+
 void print_heal(const json_t *status) {
   const json_t *heal = json_object_get(status, "heal");
-  long long left = number_of(heal, "seconds_left");
+  struct sentence s = {""};
   if (flag_of(heal, "whole")) {
     printf("every object has all its chunks");
     return;
   }
-  printf("%lld chunks to go", number_of(heal, "queued"));
-  if (number_of(heal, "set_aside")) printf(", %lld set aside", number_of(heal, "set_aside"));
-  if (json_is_integer(json_object_get(heal, "bandwidth")) && !number_of(heal, "bandwidth"))
-    printf("; paused until `kofn heal bandwidth auto`");
-  else if (left)
-    printf(", %.1f a second, %lld:%02lld:%02lld left",
-           json_number_value(json_object_get(heal, "per_second")), left / 3600, left / 60 % 60,
-           left % 60);
-  if (number_of(json_object_get(status, "moves"), "slots_left")) printf("; slots are moving");
+  add_heal(&s, status);
+  fputs(s.text, stdout);
+  if (number_of(json_object_get(status, "moves"), "slots_left")) printf("; data is moving");
   print_obstacle(status);
 }
 
@@ -95,10 +116,9 @@ static void list_print(const json_t *doc) {
     printf("%s/", text_of(entry, "bucket"));
     print_text(text_of(entry, "key"));
     json_array_foreach(json_object_get(entry, "slots"), j, slot) {
-      printf("%s slot %lld on %s", j ? "," : ":", number_of(slot, "slot"), text_of(slot, "drive"));
+      printf("%s %s", j ? "," : ": missing on", text_of(slot, "drive"));
     }
-    printf("  (%s, partition %lld of pool %s)", text_of(entry, "kind"),
-           number_of(entry, "partition"), text_of(entry, "pool"));
+    printf("  (%s of pool %s)", text_of(entry, "kind"), text_of(entry, "pool"));
     printf("%s%s\n", text_of(entry, "set_aside")[0] ? " set aside: " : "",
            text_of(entry, "set_aside"));
   }

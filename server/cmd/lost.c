@@ -200,7 +200,7 @@ int cmd_lost_forget(const struct cmd_args *a) {
   if (!lost_walk(a->address, "DELETE", false, &t)) return CMD_FAILED;
   if (t.lost)
     fprintf(stderr,
-            "kofn lost: a delete needs W drives; `kofn cluster status` says whether the slots of "
-            "the destroyed drives have moved\n");
+            "kofn lost: a delete needs W drives; `kofn cluster status` says whether the data of "
+            "the destroyed drives has moved\n");
   return t.lost ? CMD_FAILED : CMD_OK;
 }

@@ -57,16 +57,11 @@ static enum drive_fault fault_of(struct own_drive *o, struct drive_error *cause)
   return FAULT_SYNCING;
 }
 
-static bool is_open(const struct own_drive *o) {
-  struct drive_lanes *lanes = o->lanes;
-  return lanes && !drive_failed(lanes_drive(lanes));
-}
-
 static uint16_t sharers_of(const struct own_drive *o) {
   const struct cluster *c = o->cluster;
   uint16_t count = 1;
   for (const struct own_drive *other = c->own; other < c->own + c->own_count; other++)
-    count += other != o && is_open(other) && other->device == o->device;
+    count += other != o && !own_is_gone(other) && o->device && other->device == o->device;
   return count;
 }
 

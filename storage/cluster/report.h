@@ -23,7 +23,7 @@ struct drive_report {
   bool heard;
   bool slow;
   uint8_t fault;        /* enum drive_fault */
-  uint16_t sharers;     /* the drives in service on its file system, with itself */
+  uint16_t sharers;     /* the host's drives on its file system, with itself */
   uint64_t room_bytes;  /* what that file system has free beyond the reserve */
   struct slice cause;   /* a few words, or empty without a fault */
   struct slice trouble; /* the whole story, as cluster_drive_trouble tells it */

@@ -86,10 +86,10 @@ def follow(machines, *texts, typed=""):
 
 
 def one_machine(m):
-    assert "heal:" in m.sh(*take("start/install.md", "One machine"))
+    assert "state: healthy" in m.sh(*take("start/install.md", "One machine"))
     assert "<Key>first</Key>" in m.sh(*take("start/first-bucket.md", "With curl"))
     pull, put_back = take("start/first-bucket.md", "Pull a disk")
-    assert "DOWN" in m.sh(pull + "kofn status")
+    assert re.search(r"state: DEGRADED.*\n.*/d3 is down.*\n.*\s+`kofn drive replace", m.sh(pull + "kofn status"))
     m.sh(put_back)
     m.sh("".join(take("use/users.md") + take("use/buckets.md", "Quotas")))
 
@@ -174,13 +174,13 @@ def cluster(new_machine):
     follow(machines, replace)
     n1.wait("kofn status | grep 'kofn lost accept'")
     follow(machines, accept, typed="yes\n")
-    n1.wait("[ $(kofn status | grep -c 'drive .* up') = 3 ]")
+    n1.wait("[ $(kofn status | grep -c '/.* up ') = 3 ]")
     assert re.search(r"lost +photos/first", follow(machines, forget, typed="yes\n"))
     n1.sh(f"{OBJECTS} | grep -vz first; {PUT}")
 
     n1.new_disk("/srv/kofn2")
     follow(machines, *take("run/grow.md", "Add a host or a drive"))
-    machines["n4"].sh(f"{READ}; [ $(kofn status | grep -c 'drive .* up') = 5 ]")
+    machines["n4"].sh(f"{READ}; [ $(kofn status | grep -c '/.* up ') = 5 ]")
 
     assert "<Name>photos</Name>" in follow(machines, *take("deploy/tls.md", begins="# on"))
     for page in ("deploy/tls.md", "deploy/limits.md", "deploy/proxies.md", "run/logs.md"):

@@ -51,7 +51,7 @@ def main():
         reads(c, first)
 
         c.pools = pools(4)
-        assert "once every host runs this release" in kofn(first, "status")
+        assert "once every host runs this release" in kofn(first, "status", "--verbose")
         assert "once every host has been seen to run this release" in apply(c, status=2)
         c.pools = pools()
         apply(c, "--wait")

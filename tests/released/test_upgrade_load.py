@@ -14,7 +14,7 @@ from wire import running
 
 def says_what_runs(c, upgraded):
     version = kofn("version", ends=None).stdout.split()[1]
-    text = kofn("status", c.hosts[0].admin, ends=None).stdout
+    text = kofn("status", "--verbose", c.hosts[0].admin, ends=None).stdout
     said = {host: runs for runs, hosts in re.findall(r"(?m)^kofn (.*) runs on (.*)$", text) for host in hosts.split()}
     new, old = f"{version} (level {release.TODAY_LEVEL})", f"{release.VERSION} (level {release.LEVEL})"
     assert said == {h.id: new if h in upgraded else old for h in c.hosts}, text

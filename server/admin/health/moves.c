@@ -28,13 +28,13 @@ static void count_partition(struct moves *m, unsigned pool, unsigned part) {
     to->kept++;
     m->abandons = m->abandons || (from != to && m->p->drives[slots[s]].status == PLACED_OUT);
     to->will_get += from != to;
-    m->left[pool] += from != to;
+    m->waiting_in[pool] += from != to;
     from->stuck += !state_of(m->c, slots[s]) && votes < needed && votes + written_off < mp->n &&
                    (from != to || mp->drive_count > mp->n);
   }
   if (!move) return;
   m->running++;
-  m->left[pool]++;
+  m->running_in[pool]++;
   slots_foreach(s, placement_filling(m->p, pool, part)) {
     m->drives[slots[s]].gets += m->p->resize != RESIZE_DROP || m->p->drives[slots[s]].arriving;
   }
@@ -78,10 +78,10 @@ static const char *obstacle_of(const struct moves *m, unsigned d) {
     return "is full";
   if (!m->used[d]) return NULL;
   if (!s && md->gets)
-    return "does not answer, and a wave ends only when its new drives have everything; bring it "
-           "back, or see `kofn drive replace`";
+    return "does not answer, and has yet to get its data; bring it back, or see `kofn drive "
+           "replace`";
   if (!s && !md->slots && md->will_get) return "has not joined; start its host with the new file";
-  if (!s) return kept ? "does not answer, and a wave begins only when the other drives vote" : NULL;
+  if (!s) return kept ? "does not answer, and no more data moves without it" : NULL;
   if ((md->gets || md->will_get) && (s->full || s->index_full)) return "is full";
   return md->aside ? "cannot rebuild some chunks; `kofn heal list` says why" : NULL;
 }
@@ -93,7 +93,7 @@ static json_t *waits_json(const struct worker *w, const struct moves *m) {
     json_array_append_new(list, json_string("moves are paused until `kofn heal bandwidth auto`"));
   for (unsigned d = 0; d < m->map->drive_count; d++) {
     const char *words = obstacle_of(m, d), *name = m->map->drives[d].name;
-    if (!words && m->drives[d].stuck && !m->running) words = "has slots that cannot move";
+    if (!words && m->drives[d].stuck && !m->running) words = "has data that cannot move";
     if (words) json_array_append_new(list, admin_words("drive %s %s", name, words));
   }
   return list;
@@ -105,29 +105,35 @@ static json_t *warning_of(const struct moves *m, unsigned d) {
   const bool destroyed = m->p->drives[d].status == PLACED_DESTROYED;
   if (m->frozen && (md->stuck || (destroyed && m->used[d] && !state_of(m->c, d))))
     return admin_words(
-        "the slots of %s cannot move, because too few drives of the layout's own record answer; "
+        "the data of %s cannot move, because too few drives of the layout's own record answer; "
         "bring drives back, or see `kofn drive replace %s`",
         name, name);
   if (md->stuck && destroyed)
     return admin_words(
-        "%u slots of %s cannot move until the other drives of their partitions are back or "
-        "declared destroyed too",
-        md->stuck, name);
+        "some data of %s cannot move until the other drives that are away are back or declared "
+        "destroyed too",
+        name);
+  /* Most outages end by themselves, so the command that gives up data is not named at once. */
+  if (md->stuck && m->p->drives[d].status == PLACED_IN)
+    return admin_words(
+        "some data of %s could not be rebuilt on other drives while so many are away; "
+        "bring drives back",
+        name);
   if (md->stuck)
     return admin_words(
-        "%u slots of %s cannot move by themselves, because fewer than W other drives "
-        "answer; bring drives back, or see `kofn drive destroyed %s`",
-        md->stuck, name, name);
+        "some data of %s cannot move by itself, because too few other drives answer; bring drives "
+        "back, or see `kofn drive destroyed %s`",
+        name, name);
   if (m->p->copies) return NULL; /* The system pool gets its target when it has its N. */
   if (md->kept && m->map->drives[d].removed)
     return admin_words(
         "%s is removed, but no move is planned for it; run `kofn cluster apply` again", name);
   if (md->kept && m->p->drives[d].status != PLACED_IN)
     return admin_words(
-        "no other drive can take %u slots of %s; add one, or see `kofn drive replace %s`", md->kept,
+        "no other drive can take some of the data of %s; add one, or see `kofn drive replace %s`",
         name, name);
   if (!m->used[d] && !m->map->drives[d].removed && state_of(m->c, d))
-    return admin_words("%s has no slots; `kofn cluster apply` gives it its share", name);
+    return admin_words("%s holds no data; `kofn cluster apply` gives it its share", name);
   return NULL;
 }
 
@@ -156,25 +162,31 @@ json_t *admin_moves_json(const struct worker *w, const struct moves *m) {
                    warnings, "stranded", admin_stranded(m->c));
 }
 
+/* Returns how many chunks one slot of a pool has. */
+static double slot_chunks(const struct space *space, unsigned pool) {
+  const struct usage *used = &space->pools[pool].used;
+  return (double)MAX(used->objects, used->blobs) / partition_count;
+}
+
+double admin_moves_undone(const struct moves *m, const struct space *space) {
+  double chunks = 0;
+  for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++)
+    chunks += m->running_in[pool] * slot_chunks(space, pool);
+  /* The queues say what is left only once the batch has its rows. */
+  return m->arriving || chunks <= (double)m->chunks ? 1 : (double)m->chunks / chunks;
+}
+
 void admin_moves_estimate(const struct moves *m, const struct health *health,
                           const struct space *space, json_t *out) {
-  double bytes = 0, chunks = 0, running = 0;
+  const double undone = admin_moves_undone(m, space);
+  double bytes = 0, chunks = 0;
   for (unsigned pool = MAP_POOL_SYSTEM + 1; pool < m->map->pool_count; pool++) {
-    const struct usage *used = &space->pools[pool].used;
-    if (!m->left[pool]) continue;
-    const double share = (double)MAX(used->objects, used->blobs) / partition_count;
-    bytes += m->left[pool] * weight_per_slot(m->c->o, pool, used);
-    chunks += m->left[pool] * share;
-    for (unsigned part = 0; part < partition_count; part++)
-      running += placement_move(m->p, pool, part) ? share : 0;
+    const double slots = m->waiting_in[pool] + m->running_in[pool] * undone;
+    bytes += slots * weight_per_slot(m->c->o, pool, &space->pools[pool].used);
+    chunks += slots * slot_chunks(space, pool);
   }
-  /* Once the batch has its rows, the queues say how much of it is done. */
-  const double done = m->arriving ? 0 : MAX(running - (double)m->chunks, 0);
-  if (chunks > 0) bytes *= MAX(chunks - done, 0) / chunks;
-  chunks = MAX(chunks - done, 0);
   const bool timed = space->all.counted && health->healed_per_hour && chunks >= 1;
+  const uint64_t seconds = timed ? (uint64_t)(chunks * 3600) / health->healed_per_hour + 1 : 0;
   json_object_set_new(out, "bytes_left", count_or_null(space->all.counted, (uint64_t)bytes));
-  json_object_set_new(
-      out, "seconds_left",
-      count_or_null(timed, timed ? (uint64_t)(chunks * 3600) / health->healed_per_hour + 1 : 0));
+  json_object_set_new(out, "seconds_left", count_or_null(timed, seconds));
 }

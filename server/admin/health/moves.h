@@ -11,11 +11,11 @@ struct moves {
   const struct placement *p;
   bool used[MAP_DRIVES_MAX];
   unsigned running;
-  unsigned left[MAP_POOLS_MAX]; /* the slots that run or have yet to */
-  unsigned arriving;            /* the running slots that do not have their rows yet */
-  bool frozen;     /* too few drives of the layout's own record serve for it to change */
-  bool abandons;   /* a slot is to move without its drive, which may yet return */
-  uint64_t chunks; /* that the running batch has yet to bring */
+  unsigned running_in[MAP_POOLS_MAX], waiting_in[MAP_POOLS_MAX]; /* slots, by pool */
+  unsigned arriving; /* the running slots that do not have their rows yet */
+  bool frozen;       /* too few drives of the layout's own record serve for it to change */
+  bool abandons;     /* a slot is to move without its drive, which may yet return */
+  uint64_t chunks;   /* that the running batch has yet to bring */
   struct moving_drive {
     unsigned slots, target; /* outside the system pool */
     unsigned kept;          /* its slots in all targets */
@@ -28,6 +28,8 @@ struct moves {
 
 void admin_moves_count(struct moves *m, const struct state_poll *c);
 json_t *admin_moves_json(const struct worker *w, const struct moves *m);
+/* Returns the part of the running batch, from 0 to 1, that has yet to arrive. */
+double admin_moves_undone(const struct moves *m, const struct space *space);
 /* Adds the estimates bytes_left and seconds_left, which are null if they are not known. */
 void admin_moves_estimate(const struct moves *m, const struct health *health,
                           const struct space *space, json_t *out);

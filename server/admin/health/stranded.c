@@ -25,7 +25,7 @@ json_t *admin_stranded_obstacle(const struct state_poll *c) {
     const struct map_drive *drive = &c->map->drives[d];
     if (!is_in_doubt(c, d)) continue;
     if (state_poll_restored(c, d))
-      return admin_words("%s has older rows; `kofn drive check %s --trust` lets it vote with them",
+      return admin_words("%s has older data; `kofn drive check %s --trust` lets it serve that",
                          drive->name, drive->name);
     if (!state_of(c, d))
       return admin_words(
@@ -50,7 +50,7 @@ json_t *admin_stranded(const struct state_poll *c) {
   if (!count) return json_string("");
   json_t *obstacle = admin_stranded_obstacle(c);
   json_t *words = admin_words(
-      "%u partitions have too few drives to fill a new one: %s", count,
+      "some data has too few drives left to fill a new one: %s",
       obstacle ? json_string_value(obstacle) : "`kofn lost accept` goes on with what is left");
   json_decref(obstacle);
   return words;

@@ -116,8 +116,16 @@ const struct cmd cmd_table[] = {
             "Root checks as the user NAME, or else as the owner of server.state_dir."}, JSON)},
 
   {"status", "say how a cluster is",
-   FORMS({"", cmd_status, .options = {AT(json)}}), OPTIONS(JSON),
-   "Says which hosts and drives are in sight and how many more losses every pool survives.",
+   FORMS({"", cmd_status, .options = {AT(check), AT(verbose), AT(json)}}),
+   OPTIONS({AT(check), "--check", NULL,
+            "prints one line for a monitor. It exits 0 if the cluster is healthy, 1 if it is "
+            "degraded or has a warning, and 2 if reads or writes fail or the host is silent."},
+           {AT(verbose), "--verbose", NULL,
+            "has the details of every drive, pool, release, certificate and background task."},
+           JSON),
+   "Says whether the cluster is healthy, degraded, read-only or has data unavailable, what it can "
+   "still lose, and what to do next. It then shows the space, the work under way, and every host "
+   "and drive. Without --check it exits 0 whenever the host answers.",
    .admin = ANY_HOST},
 
   {"ready", "say whether a host can serve now",
@@ -167,19 +175,19 @@ const struct cmd cmd_table[] = {
           "serves until then, and never afterwards."},
          {"replace", cmd_replace, {{"DRIVE"}}, NEEDS(AT(cancel))},
          {"destroyed", cmd_drive_destroyed, {DRIVE}, {AT(wait), AT(yes)},
-          "declares that the drive will never answer again, so that its slots move to other drives "
+          "declares that the drive will never answer again, so that its data moves to other drives "
           "even where too few answer for that to be safe by itself. It names the risks and asks "
           "first, unless --yes is given."}),
    OPTIONS({AT(rebuild), "--rebuild", NULL,
             "also replaces an index that cannot be read for bad sectors, and makes the missing "
             "directories of chunks."},
            {AT(trust), "--trust", NULL,
-            "lets a drive that has lost writes vote with what it has. Use it only if too many "
+            "lets a drive that has lost writes serve what it has. Use it only if too many "
             "drives were restored from copies to copy from the rest: deleted objects can come "
             "back."},
            {AT(wait), "--wait", NULL,
             "returns when the drive is replaced and every drive has all its rows and chunks, or "
-            "when the slots of a destroyed drive have moved."},
+            "when the data of a destroyed drive has moved."},
            {AT(force), "--force", NULL,
             "takes the directory even if no disk is mounted where the old one was."},
            {AT(cancel), "--cancel", NULL, "takes the order back."}, {AT(yes), "--yes"}),
@@ -212,10 +220,10 @@ const struct cmd cmd_table[] = {
          {"show", cmd_cluster_show, .help =
           "prints the hosts and pools that run, as a FILE to change and apply."},
          {"status", cmd_cluster_status, .options = {AT(wait), AT(json)},
-          "says how far the slots are, and what they wait for."}),
+          "says how much has yet to move, and what it waits for."}),
    OPTIONS({AT(own), "--own", NULL,
             "takes the configuration that the asked host was started with."},
-           {AT(wait), "--wait", NULL, "returns when every slot has moved."},
+           {AT(wait), "--wait", NULL, "returns when everything has moved."},
            {AT(force), "--force", NULL,
             "applies the file although the data does not seem to fit, a new drive is missing, a "
             "host is away while a pool is removed, or too few drives are up for a higher "

@@ -22,20 +22,21 @@ function poolPlan(pool, zoned) {
       [name, say.losses(pool[time].reads, zoned), say.losses(pool[time].writes, zoned)])));
 }
 
-function driveRow(drive) {
+function driveRow(drive, counted) {
   return [[drive.name, h('br'), h('small', drive.size ? bytes(drive.size) : say.unknownSize)],
     `${number(drive.slots_before)} → ${number(drive.slots_after)}`,
-    `${bytes(drive.bytes_before)} → ${bytes(drive.bytes_after)}`];
+    counted ? `${bytes(drive.bytes_before)} → ${bytes(drive.bytes_after)}` : '?'];
 }
 
 function planView(plan) {
   const time = plan.seconds ? say.time(duration(plan.seconds), bytes(plan.bytes_per_second)) : words.cluster.paused;
-  const summary = plan.moves ? say.bytes(bytes(plan.bytes), time) : say.none;
+  const estimate = plan.counted ? say.bytes(bytes(plan.bytes), time) : say.uncounted;
+  const summary = plan.moves ? estimate : say.none;
   return [
     plan.refusal ? fault({ message: plan.refusal }) : h('p', summary),
     plan.warnings.map(text => h('p', text)),
     plan.changes.length > 0 && h('ul', plan.changes.map(text => h('li', text))),
-    table(say.columns.map(title => [title]), plan.drives.map(driveRow)),
+    table(say.columns.map(title => [title]), plan.drives.map(drive => driveRow(drive, plan.counted))),
     plan.pools.sort((a, b) => a.system - b.system).map(pool => poolPlan(pool, plan.has_zones)),
     h('small', say.during), !plan.refusal && h('p', say.apply),
   ];

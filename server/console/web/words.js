@@ -294,6 +294,7 @@ export const words = {
     file: 'Hosts and pools',
     hint: 'This is what runs now. Add or remove hosts and drives here; a plan changes nothing.',
     show: 'Show plan',
+    uncounted: 'There is no estimate of the bytes, because the buckets cannot be counted now.',
     none: 'Nothing would move.',
     bytes: (size, time) => `About ${size} would move. ${time}`,
     time: (time, rate) => `That takes ${time} at ${rate}/s for each host.`,

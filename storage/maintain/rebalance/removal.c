@@ -136,7 +136,7 @@ static enum removal_verdict removal_judge_waves(struct removal *r) {
   for (unsigned i = 0; i < c->map->pool_count; i++) {
     if (!removal_takes(r, i) || !c->placement->moves[i]) continue;
     snprintf(r->why, sizeof r->why,
-             "pool %s cannot be removed while its slots move; `kofn cluster status --wait` waits "
+             "pool %s cannot be removed while its data moves; `kofn cluster status --wait` waits "
              "for them",
              c->map->pools[i].name);
     return REMOVAL_REFUSED;

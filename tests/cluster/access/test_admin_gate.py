@@ -87,7 +87,7 @@ def test_signatures(c):
 def test_commands(c):
     port = c.hosts[0].admin_port
     at, trust = f"localhost:{port}", ("--cacert", c.ca_file)
-    says(kofn("status", "--host", at, *trust, ends=None), 0, "days left")
+    says(kofn("status", "--verbose", "--host", at, *trust, ends=None), 0, "days left")
     says(kofn("user", f"--host={at}", "list", env={"AWS_CA_BUNDLE": c.ca_file}, ends=None), 0, "ann")
     says(kofn("ready", "write", f"https://127.0.0.1:{port}/", *trust, ends=None), 0, "ready")
     says(kofn("status", "--host", at, ends=None), 1, "not trusted")

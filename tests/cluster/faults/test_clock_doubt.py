@@ -101,7 +101,8 @@ def behind(c, hosts):
     words = "the clock of host n1 is 400 days behind"
     for host in c.hosts[:2]:
         eventually("the log", lambda host=host: words in host.log_text() and "in doubt" in host.log_text())
-        status = subprocess.run([c.binary, "status", host.admin[7:]], capture_output=True, text=True).stdout
+        printed = subprocess.run([c.binary, "status", host.admin[7:]], capture_output=True, text=True).stdout
+        status = " ".join(printed.split())
         assert words in status and "clocks are in doubt" in status, status
         metrics = host.request_admin("GET", "/metrics")[1].decode()
         assert "kofn_clocks_in_doubt 1" in metrics, metrics

@@ -71,16 +71,17 @@ def test_queue():
             paths = store.fill("k", 1100, (2000,))
             assert "waiting for drive n3/d1" in kofn(c, "heal", "watch", "--timeout", "0s", ends=1)
             assert "not heard: n3/d1" in kofn(c, "heal", "list")
-        says(c, r"(?s)reads survive 0 more.* 1100 objects lack a chunk and have 0 to spare", "status")
+        says(c, r"(?s)reads survive 0 more.* 1100 objects lack a chunk and have 0 to spare", "status", "--verbose")
         eventually("the metric", lambda: metric(n3, "kofn_pool_objects_degraded", 'spare="0"') == 1100)
         assert metric(n2, "kofn_heal_whole") == metric(n2, "kofn_pool_reads_survive", "default") == 0
         listed = json.loads(kofn(c, "heal", "list", "--json"))["entries"]
         assert sorted(f"/{B}/{e['key']}" for e in listed if e["bucket"] == B) == sorted(paths)
-        assert re.search(r"\[\.{20}\] \d+ chunks to go; paused", on_terminal(c, "heal", "watch", "--timeout", "0s"))
+        assert re.search(r"\[\.{20}\] 1100 objects .*to repair; paused",
+                         on_terminal(c, "heal", "watch", "--timeout", "0s"))
 
         began = time.monotonic()
         kofn(c, "heal", "bandwidth", "100KiB/s", host=2)
-        says(c, r"chunks to go, [\d.]+ a second, \d+:\d\d:\d\d left", "heal", "list")
+        says(c, r"objects \(about [\d.]+ [KM]iB\) to repair, about \d+ \w+ left", "heal", "list")
         eventually("progress", lambda: metric(n3, "kofn_heal_entries_total") >= 200)
         healed = metric(n3, "kofn_heal_entries_total")
         # Up to 128 objects are under way before their bytes count.

@@ -83,7 +83,8 @@ def test_full_index():
             while any(each(put, [size] * 4)):
                 pass
         logs(host, "index is 90 % full")
-        says(c, "INDEX FULL", "status")
+        says(c, "(?s)is full\\n action: .*FULL .*its index is full", "status")
+        says(c, "INDEX FULL", "status", "--verbose")
         assert metric(host, "kofn_drive_full") >= 2 and not host.ready() and host.ready("read")
         kofn(c, "ready", "write", ends=1)
         each(store.delete, [f"/{B}/{i:0400}" for i in range(1500)])
@@ -115,7 +116,7 @@ def test_full_drives():
         set_reserve(c, n3, "1000TiB")
         paths = store.fill("k", 4, (FILE,))
         logs(n3, "n3/d1 is full.*drive.reserve_bytes keeps 1048576000 MiB")
-        says(c, "(?s)reads survive 0 more.*new objects have only 0 chunks to spare", "status")
+        says(c, "(?s)reads survive 0 more.*new objects have only 0 chunks to spare", "status", "--verbose")
         assert metric(n1, "kofn_pool_new_object_spare", "default") == 0 and n1.ready()
         says(c, "set aside: .*(full|room|space)", "heal", "list")
         set_reserve(c, n2, "1000TiB")

@@ -44,13 +44,13 @@ def test_more_than_m_drives_die():
             shutil.rmtree(c.dir / drive)
         c.hosts[0].start()
         eventually("the host starts", lambda: not subprocess.run(command(c, "status")).returncode)
-        says(c, "slots of n1/d3 cannot move by themselves, because fewer than W", "status")
+        says(c, "data of n1/d3 could not be rebuilt", "cluster", "status")
         assert metric(c.hosts[0], "kofn_move_warnings") == 3
         said = kofn(c, "drive", "destroyed", DEAD[0], text="no\n", ends=2)
         assert "lost for good" in said and "nothing was changed" in said, said
         for drive in DEAD[:2]:
             kofn(c, "drive", "destroyed", drive, text="yes\n")
-        says(c, "cannot move until the other drives", "status")
+        says(c, "cannot move until the other drives", "cluster", "status")
         assert in_parts in listed(c, "waiting") and not listed(c, "lost")
         assert "forgotten" not in kofn(c, "lost", "forget", "--yes")
         print("ok nothing is lost while a drive that is not declared destroyed may have it")

@@ -57,7 +57,8 @@ def test_half_gone():
         expect(store.ask("GET", f"/{B}/k40"), 200)
         said = kofn(c, "lost", "list", host=1)
         assert "0 lost, 41 waiting" in said and "kept/new  (an undecided write, version " in said, said
-        said = kofn(c, "status", host=1)
+        assert "warning: some keys answer 503" in kofn(c, "status", host=1)
+        said = kofn(c, "status", "--verbose", host=1)
         assert said.count("(an undecided write") == 10 and "`kofn lost list` names them all" in said, said
         assert "forgotten" not in kofn(c, "lost", "forget", "--yes", host=1)
         start(c, c.hosts[0])
@@ -95,7 +96,7 @@ def test_few_chunks():
         c.hosts[2].kill()
         abandon(c, [(B, "key")])
         start(c, c.hosts[2], env=NO_SWEEP)
-        says(c, f"answers 503 until .*\n  {B}/key  .an undecided write.\n", "status", host=1)
+        says(c, f"answers 503 until .*\n  {B}/key  .an undecided write.\n", "status", "--verbose", host=1)
         assert undecided(c) == [(B, "key")]
         expect(store.ask("GET", f"/{B}/key"), 503)
         c.hosts[2].kill()

@@ -60,7 +60,7 @@ def test_hosts():
         for host in c.hosts[1:]:
             host.kill()
         for host in c.hosts[1:]:
-            says(c, f"kofn host replace {host.id}", "status")
+            says(c, f"kofn host replace {host.id}", "cluster", "status")
             assert f"{host.id}/d1 is away" in kofn(c, "lost", "accept", "--yes", ends=1)
             shutil.rmtree(host.dir)
             host.drives[0].mkdir(parents=True)
@@ -103,9 +103,8 @@ def test_spares():
     with stored(drives_per_host=4, pool="4+2") as (c, store):
         upload, dead = fill(c, store), ("n1/d1", "n2/d2", "n3/d1")
         destroy(c, dead)
-        says(c, "partitions have too few drives", "status")
+        says(c, "some data has too few drives", "cluster", "status")
         for name in dead:
-            says(c, f"kofn drive destroyed {name}", "status")
             kofn(c, "drive", "destroyed", name, "--yes")
         kofn(c, "cluster", "status", "--wait")
         assert not any(slots(c)[name] for name in dead)

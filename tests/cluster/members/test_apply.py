@@ -32,7 +32,7 @@ def test_grown(c, store):
     half = plan(c, file_of(c))["drives"][0]["size"] // 2
     text = sized(sized(file_of(c), "n1/d1", half), "n2/d1", half)
     said = apply(c, text, "--wait")
-    assert "drive n4/d1 is added" in said and "?" not in said and "No slot has to move" in said, said
+    assert "drive n4/d1 is added" in said and "?" not in said and "No data has to move" in said, said
     assert slots(c) == {"n1/d1": 512, "n2/d1": 512, "n3/d1": 1024, "n4/d1": 1024}, slots(c)
     assert "Nothing moves" in kofn(c, "cluster", "plan", "-", text=moves(c)["topology"])
     c.wait_ready([new])

@@ -52,7 +52,7 @@ def grow(c):
     c.pools = [SAFE]
     assert "first is missing, but it is the default pool" in apply(c, status=2)
     c.pools = [FIRST, SAFE]
-    assert "pool first, 1+0: 0 of 1024 slots move" in apply(c, "--wait")
+    assert "pool first, 1+0: its data stays where it is" in apply(c, "--wait")
     all_see(c.hosts)
     reads(c, new[0])
     assert "The file differs" not in check(c, new[0].config)

@@ -19,13 +19,14 @@ def raise_without_a_host(c):
     expect(c.put("bucket", "still", b"x"), 200)
     apply(c)
     assert quorum(first) == 5
-    eventually("the status explains", lambda: "to spare, but a read needs 3 of their 5" in kofn(first, "status"))
+    eventually("the status explains",
+               lambda: "to spare, but a read needs 3 of their 5" in kofn(first, "status", "--verbose"))
 
 
 def test_a_new_pool():
     with running(drives_per_host=2, pools=pools()) as c:
         fill(c)
-        said = kofn(c.hosts[0], "status")
+        said = kofn(c.hosts[0], "status", "--verbose")
         assert "writes of any 1 host" in said and "write_quorum" not in said, said
         put_without_a_host(c, 200)
         assert expect(c.get("bucket", "alone", host=2), 200).body == b"x" * 300_000

@@ -51,7 +51,9 @@ def test_turns(c):
     begin_slowly(c, "wide")
     said = kofn(c, "bucket", "move", "next", "wide")
     assert said.count("WARNING") == 1 and "writes in pool wide survive the loss of 0 hosts" in said, said
-    says(c, f"bucket {B} moves from pool default to wide\nbucket next moves from pool default to wide", "status")
+    says(c, f"bucket {B} moves from pool default to wide\nbucket next moves from pool default to wide", "status",
+         "--verbose")
+    says(c, f"work: moving bucket {B} .* to pool wide\n +work: moving bucket next .*`kofn bucket status`", "status")
     eventually("only the second waits", lambda: not state(c)["waits"] and "its turn" in state(c, "next")["waits"])
     move(c, "default")
     kofn(c, "heal", "bandwidth", "auto")

@@ -114,7 +114,8 @@ def test_objects_travel_unreadably(c, relay):
         data = os.urandom(size)
         expect(c.put("bucket", "k", data), 200)
         assert expect(c.get("bucket", "k", host=1), 200).body == data
-    status = subprocess.run([c.binary, "status", f"127.0.0.1:{c.hosts[0].admin_port}"], capture_output=True, text=True)
+    status = subprocess.run([c.binary, "status", "--verbose", f"127.0.0.1:{c.hosts[0].admin_port}"],
+                            capture_output=True, text=True)
     assert re.search(r"host n2 +in sight, under TLS", status.stdout), status
 
 

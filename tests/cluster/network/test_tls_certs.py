@@ -71,14 +71,16 @@ def test_renewal(work):
         c.cert_file.write_bytes(short.cert.read_bytes())
         eventually("a refusal", lambda: "the old certificate stays" in host.log_text())
         assert served(port) == first and metric(host, "kofn_tls_certificate_refused") == 1
-        assert "expires soon" not in says(kofn("status", host.admin, ends=None), 0, "are refused", "is not the key")
+        assert "expires soon" not in says(kofn(host, "status", "--verbose"), 0, "are refused", "is not the key")
 
         c.key_file.write_bytes(short.key.read_bytes())
         eventually("a warning", lambda: "expires soon" in host.log_text())
         assert served(port) == served(host.admin_port) == short.der
         assert metric(host, "kofn_tls_certificate_refused") == 0
         assert metric(host, "kofn_tls_certificate_daysleft") == 9
-        says(kofn("status", host.admin, ends=None), 0, "9 days left", "expires soon")
+        says(kofn(host, "status", "--verbose"), 0, "9 days left", "expires soon")
+        says(kofn(host, "status", "--check", ends=None), 1, "WARNING: ")
+        assert "expires soon" in " ".join(kofn(host, "status").split())
 
         for path, target in ((c.cert_file, linked.cert), (c.key_file, linked.key)):
             path.unlink()

@@ -35,7 +35,7 @@ def test_counting(c, store):
     expect(store.ask("PUT", "/kept/a?tagging", TAGS), 200)
     store.delete("/kept/a")
     holds(host, 120, 2, "kept")
-    says(c, "2 objects are whole and have at least 1 to spare", "status")
+    says(c, "2 objects are whole and have at least 1 to spare", "status", "--verbose")
     done, dropped = store.begin("b", [3000], "kept"), store.begin("c", [40000, 500000], "kept")[0]
     holds(host, 543120, 4, "kept")
     store.complete(*done)

@@ -1,0 +1,399 @@
+/* status.c: `kofn status`: the cluster at one glance.
+ *
+ *   verdict -> problem -> action -> space -> work under way -> warnings -> hosts and drives
+ *
+ * The host judges (server/admin/health/summary.h); this file only lays out its answer. */
+#include <ctype.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "server/cmd/answer.h"
+
+#define LABEL_COLUMNS 9    /* "problem: " */
+#define FIGURES_COLUMNS 44 /* of the table, after the name */
+#define BUCKET_MOVES_MAX 3
+
+/* What monitoring plugins exit with. */
+enum check { CHECK_OK, CHECK_WARNING, CHECK_CRITICAL };
+
+#define foreach_drive(doc, host, drive)                                                   \
+  for (size_t h_ = 0; ((host) = json_array_get(json_object_get(doc, "hosts"), h_)); h_++) \
+    for (size_t d_ = 0; ((drive) = json_array_get(json_object_get(host, "drives"), d_)); d_++)
+
+static bool is(const json_t *o, const char *name, const char *value) {
+  return strcmp(text_of(o, name), value) == 0;
+}
+
+static bool has_number(const json_t *o, const char *name) {
+  return json_is_integer(json_object_get(o, name));
+}
+
+static void print_labelled(const char *label, const struct sentence *s) {
+  char lead[32];
+  snprintf(lead, sizeof lead, "%*s: ", LABEL_COLUMNS - 2, label);
+  if (s->text[0]) sentence_print(lead, s);
+}
+
+static void print_plain(const char *label, const char *text) {
+  struct sentence s = {""};
+  sentence_add(&s, "%s", text);
+  print_labelled(label, &s);
+}
+
+static bool has_drive_down(const json_t *doc) {
+  const json_t *host, *drive;
+  foreach_drive(doc, host, drive) if (is(drive, "state", "down")) return true;
+  return false;
+}
+
+/* ---- the first three lines ---- */
+
+static void add_losses(struct sentence *s, const json_t *doc, long long hosts, long long drives) {
+  if (hosts) sentence_add_count(s, hosts, "host");
+  if (hosts) sentence_add(s, " or ");
+  sentence_add_count(s, drives, "drive");
+  if (!hosts && json_array_size(json_object_get(doc, "hosts")) > 1) sentence_add(s, " but no host");
+}
+
+static void add_tolerance(struct sentence *s, const json_t *doc, const json_t *summary) {
+  const long long hosts = number_of(summary, "hosts_may_fail"),
+                  drives = number_of(summary, "drives_may_fail"),
+                  hosts_writes = number_of(summary, "hosts_may_fail_writes"),
+                  drives_writes = number_of(summary, "drives_may_fail_writes");
+  const bool read_only = is(summary, "verdict", "read-only");
+  if (is(summary, "verdict", "data unavailable")) {
+    sentence_add(s, "some objects cannot be read");
+    return;
+  }
+  if (read_only) sentence_add(s, "writes fail; ");
+  if (!drives && number_of(json_object_get(doc, "moves"), "slots_moving")) {
+    sentence_add(s, "cannot lose a drive while data moves");
+    return;
+  }
+  if (!drives) {
+    sentence_add(s, "cannot lose %s drive", is(summary, "verdict", "healthy") ? "a" : "another");
+    return;
+  }
+  sentence_add(s, "can lose ");
+  add_losses(s, doc, hosts, drives);
+  if (read_only || (hosts_writes >= hosts && drives_writes >= drives)) return;
+  sentence_add(s, drives_writes ? "; writes survive " : ", but writes would stop");
+  if (drives_writes) add_losses(s, doc, MIN(hosts, hosts_writes), MIN(drives, drives_writes));
+}
+
+static void add_action(struct sentence *s, const json_t *summary) {
+  sentence_add(s, "%s", text_of(summary, "action"));
+  if (text_of(summary, "next")[0]) sentence_add(s, " `%s`", text_of(summary, "next"));
+}
+
+static struct words in_capitals(const char *text) {
+  struct words w = {""};
+  for (size_t i = 0; text[i] && i + 1 < sizeof w.text; i++)
+    w.text[i] = (char)toupper((uint8_t)text[i]);
+  return w;
+}
+
+static void print_verdict(const json_t *doc, const json_t *summary) {
+  struct sentence state = {""}, problem = {""}, action = {""};
+  const char *verdict = text_of(summary, "verdict");
+  sentence_add(&state, "%s; ",
+               is(summary, "verdict", "healthy") ? verdict : in_capitals(verdict).text);
+  add_tolerance(&state, doc, summary);
+  print_labelled("state", &state);
+  sentence_add(&problem, "%s", text_of(summary, "problem"));
+  sentence_cut(&problem, COLUMNS_MAX - LABEL_COLUMNS); /* The table has the whole reason. */
+  print_labelled("problem", &problem);
+  add_action(&action, summary);
+  print_labelled("action", &action);
+}
+
+/* ---- what it holds ---- */
+
+static void add_space(struct sentence *s, const json_t *of) {
+  if (has_number(of, "used_bytes"))
+    sentence_add(s, "%s used, ", bytes_words(number_of(of, "used_bytes")).text);
+  sentence_add(s, "about %s free", bytes_words(number_of(of, "free_bytes")).text);
+}
+
+static void print_holdings(const json_t *doc, const json_t *summary) {
+  const json_t *pools = json_object_get(doc, "pools"), *pool;
+  struct sentence space = {""}, data = {""};
+  if (has_number(summary, "usable_bytes"))
+    sentence_add(&space, "%s usable: ", bytes_words(number_of(summary, "usable_bytes")).text);
+  add_space(&space, summary);
+  print_labelled("space", &space);
+  if (has_number(summary, "objects")) {
+    sentence_add_count(&data, number_of(summary, "objects"), "object");
+    sentence_add(&data, " in ");
+    sentence_add_count(&data, number_of(summary, "buckets"), "bucket");
+  } else {
+    sentence_add(&data, "the objects cannot be counted now");
+  }
+  print_labelled("data", &data);
+  for (size_t i = 0; (pool = json_array_get(pools, i)); i++) {
+    struct sentence s = {""};
+    if (flag_of(pool, "system")) continue;
+    sentence_add(&s, "%s, %lld+%lld", text_of(pool, "name"), number_of(pool, "k"),
+                 number_of(pool, "m"));
+    if (json_array_size(pools) > 2) { /* One is the pool system. */
+      sentence_add(&s, ": ");
+      add_space(&s, pool);
+    }
+    print_labelled("pool", &s);
+  }
+}
+
+/* ---- what is under way ---- */
+
+static void print_scrubs(const json_t *doc) {
+  const json_t *host, *drive;
+  const long long now_ms = (long long)time(NULL) * 1000;
+  double done = 0, all = 0, longest_s = 0;
+  long long count = 0;
+  foreach_drive(doc, host, drive) {
+    const json_t *scrub = json_object_get(drive, "scrub");
+    const double read = (double)number_of(scrub, "rows_read"),
+                 rows = (double)number_of(scrub, "rows"),
+                 ran_s = (double)(now_ms - number_of(scrub, "started_ms")) / 1000;
+    if (!flag_of(scrub, "runs")) continue;
+    count++;
+    done += read;
+    all += rows;
+    if (read > 0) longest_s = MAX(longest_s, ran_s * (rows - read) / read);
+  }
+  if (!count) return;
+  struct sentence s = {"scrubbing "};
+  sentence_add_count(&s, count, "drive");
+  sentence_add(&s, ", %.0f %% done", all > 0 ? 100 * done / all : 0);
+  add_time_left(&s, (long long)longest_s);
+  print_labelled("work", &s);
+}
+
+static void print_bucket_moves(const json_t *moves) {
+  const size_t count = json_array_size(moves);
+  for (size_t i = 0; i < MIN(count, BUCKET_MOVES_MAX); i++) {
+    const json_t *b = json_array_get(moves, i);
+    struct sentence s = {""};
+    if (is(b, "pool", text_of(b, "target"))) {
+      sentence_add(&s, "clearing the old copy of bucket %s", text_of(b, "name"));
+    } else {
+      sentence_add(&s, "moving bucket %s", text_of(b, "name"));
+      if (has_number(b, "bytes"))
+        sentence_add(&s, " (%s)", bytes_words(number_of(b, "bytes")).text);
+      sentence_add(&s, " to pool %s", text_of(b, "target"));
+    }
+    if (i + 1 == BUCKET_MOVES_MAX && count > i + 1)
+      sentence_add(&s, ", and %zu more", count - i - 1);
+    if (i + 1 == MIN(count, BUCKET_MOVES_MAX)) sentence_add(&s, "; see `kofn bucket status`");
+    print_labelled("work", &s);
+  }
+}
+
+static void print_list(const char *label, const json_t *texts) {
+  for (size_t i = 0; i < json_array_size(texts); i++)
+    if (json_is_string(json_array_get(texts, i)))
+      print_plain(label, json_string_value(json_array_get(texts, i)));
+}
+
+/* An error tells something only while work is left, and no absent drive explains it. */
+static void print_task_errors(const json_t *doc) {
+  const json_t *tasks = json_object_get(doc, "tasks"), *task;
+  if (has_drive_down(doc) || (flag_of(json_object_get(doc, "heal"), "whole") &&
+                              !json_array_size(json_object_get(doc, "bucket_moves"))))
+    return;
+  for (size_t i = 0; (task = json_array_get(tasks, i)); i++) {
+    struct sentence s = {""};
+    if (!text_of(task, "error")[0]) continue;
+    sentence_add(&s, "the last %s on %s ended with: %s", text_of(task, "name"),
+                 text_of(task, "drive")[0] ? text_of(task, "drive") : text_of(doc, "host"),
+                 text_of(task, "error"));
+    print_labelled("error", &s);
+  }
+}
+
+static void print_work(const json_t *doc, const json_t *summary) {
+  const json_t *moves = json_object_get(doc, "moves");
+  struct sentence heal = {""}, move = {""};
+  /* In a healthy cluster, the queues have only what a move is bringing. */
+  if (!is(summary, "verdict", "healthy") && number_of(json_object_get(doc, "heal"), "queued"))
+    add_heal(&heal, doc);
+  print_labelled("work", &heal);
+  add_moves(&move, moves);
+  print_labelled("work", &move);
+  print_list("waiting", json_object_get(moves, "waits"));
+  print_bucket_moves(json_object_get(doc, "bucket_moves"));
+  print_scrubs(doc);
+  print_task_errors(doc);
+}
+
+/* ---- warnings, which a check reports, and notes, which it does not ---- */
+
+static void warn(json_t *list, const char *before, const char *text) {
+  if (text[0]) json_array_append_new(list, json_sprintf("%s%s", before, text));
+}
+
+static json_t *warnings_of(const json_t *doc) {
+  json_t *list = json_array(), *item;
+  size_t i;
+  if (json_array_size(json_object_get(json_object_get(doc, "undecided"), "keys")))
+    warn(list, "", "some keys answer 503 until a drive is back; `kofn lost list` names them");
+  json_array_foreach(json_object_get(doc, "certificates"), i, item) {
+    struct sentence about = {""};
+    sentence_add(&about, "certificate %s: ", text_of(item, "file"));
+    warn(list, about.text, text_of(item, "warning"));
+    sentence_add(&about, "the new files are refused: ");
+    warn(list, about.text, text_of(item, "refusal"));
+  }
+  json_array_foreach(json_object_get(doc, "hosts"), i, item) {
+    warn(list, "", text_of(item, "clock_warning"));
+  }
+  warn(list, "", text_of(doc, "clock_doubt"));
+  /* While a drive is down, the action says what comes first. */
+  if (!has_drive_down(doc))
+    json_array_extend(list, json_object_get(json_object_get(doc, "moves"), "warnings"));
+  return list;
+}
+
+static void print_notes(const json_t *doc) {
+  const json_t *host, *drive, *pool, *first = NULL;
+  bool shares = false, mixed = false;
+  foreach_drive(doc, host, drive) {
+    shares = shares || flag_of(drive, "shares_file_system");
+    if (!first && number_of(host, "level")) first = host;
+    mixed = mixed || (number_of(host, "level") && !same_release(first, host));
+  }
+  if (flag_of(doc, "removed"))
+    print_plain("note", "this host has been removed and its data has moved: it may be stopped");
+  if (shares) print_plain("note", "some drives share a file system, and would be lost together");
+  if (mixed) print_plain("note", "the hosts run different releases; --verbose names them");
+  for (size_t i = 0; (pool = json_array_get(json_object_get(doc, "pools"), i)); i++)
+    print_plain("note", text_of(pool, "advice"));
+}
+
+/* ---- the table ---- */
+
+/* Prints the first two columns without a line's end. A name that is too long has its own line. */
+static void print_row(const char *indent, const char *name, const char *state, size_t width) {
+  struct sentence s = {""};
+  sentence_add(&s, "%s", name);
+  const size_t used = strlen(indent) + columns_of(s.text);
+  if (used > width)
+    sentence_print(indent, &s);
+  else
+    printf("%s%s", indent, s.text);
+  const bool good = strcmp(state, "up") == 0 || strcmp(state, "draining") == 0;
+  printf("%*s  %s", (int)(used > width ? width : width - used), "",
+         good ? state : in_capitals(state).text);
+}
+
+static void print_figures(const char *state, const char *size, const char *used, const char *room) {
+  printf("%*s %10s %10s %10s\n",
+         (int)(strlen("destroyed") - MIN(strlen(state), strlen("destroyed"))), "", size, used,
+         room);
+}
+
+static void print_remark(const char *indent, const char *before, const char *text) {
+  struct sentence s = {""};
+  sentence_add(&s, "%s%s", before, text);
+  if (text[0]) sentence_print(indent, &s);
+}
+
+static void print_drive(const json_t *drive, bool of_host_down, size_t width) {
+  const long long size = number_of(drive, "total_bytes"), room = number_of(drive, "free_bytes");
+  print_row("  ", text_of(drive, "name"), text_of(drive, "state"), width);
+  if (size && flag_of(drive, "up"))
+    print_figures(text_of(drive, "state"), bytes_words(size).text, bytes_words(size - room).text,
+                  bytes_words(room).text);
+  else
+    putchar('\n');
+  if (!of_host_down) print_remark("    ", "", text_of(drive, "reason"));
+  if (flag_of(drive, "index_full")) print_remark("    ", "", "its index is full");
+  print_remark("    ", "WARNING: this drive is on ", text_of(drive, "filesystem_warning"));
+}
+
+static void print_table(const json_t *doc) {
+  const json_t *host, *drive;
+  size_t width = strlen("NAME");
+  foreach_drive(doc, host, drive) width = MAX(width, 2 + columns_of(text_of(drive, "name")));
+  width = MIN(width, COLUMNS_MAX - FIGURES_COLUMNS);
+  putchar('\n');
+  print_row("", "NAME", "STATE", width);
+  print_figures("STATE", "SIZE", "USED", "FREE");
+  for (size_t h = 0; (host = json_array_get(json_object_get(doc, "hosts"), h)); h++) {
+    const bool down = is(host, "state", "down");
+    print_row("", text_of(host, "id"), text_of(host, "state"), width);
+    putchar('\n');
+    if (down)
+      print_remark("    ", "",
+                   text_of(host, "trouble")[0] ? text_of(host, "trouble") : "it does not answer");
+    for (size_t d = 0; (drive = json_array_get(json_object_get(host, "drives"), d)); d++)
+      print_drive(drive, down, width);
+  }
+}
+
+/* ---- the command ---- */
+
+static void print_glance(const json_t *doc, const json_t *summary, const json_t *warnings) {
+  print_verdict(doc, summary);
+  print_holdings(doc, summary);
+  print_work(doc, summary);
+  print_list("warning", warnings);
+  print_notes(doc);
+  print_table(doc);
+}
+
+/* A host of an earlier release gives no verdict, but the figures for one. */
+static const char *verdict_of(const json_t *doc) {
+  const json_t *summary = json_object_get(doc, "summary"), *heal = json_object_get(doc, "heal");
+  const json_t *pool, *host, *drive;
+  long long reads = 0, writes = 0;
+  bool whole = !heal || flag_of(heal, "whole");
+  if (summary) return text_of(summary, "verdict");
+  for (size_t i = 0; (pool = json_array_get(json_object_get(doc, "pools"), i)); i++) {
+    reads = MIN(reads, number_of(pool, "more_losses_reads"));
+    writes = MIN(writes, number_of(pool, "more_losses_writes"));
+  }
+  foreach_drive(doc, host, drive) whole = whole && flag_of(drive, "up");
+  return reads < 0 ? "data unavailable" : writes < 0 ? "read-only" : whole ? "healthy" : "degraded";
+}
+
+static enum check check_of(const char *verdict, const json_t *warnings) {
+  if (strcmp(verdict, "healthy") == 0) return json_array_size(warnings) ? CHECK_WARNING : CHECK_OK;
+  return strcmp(verdict, "degraded") == 0 ? CHECK_WARNING : CHECK_CRITICAL;
+}
+
+/* A monitor shows the first line alone, so this one is not wrapped. */
+static void print_check(const json_t *doc, const json_t *summary, const json_t *warnings) {
+  static const char *const names[] = {"OK", "WARNING", "CRITICAL"};
+  const char *verdict = verdict_of(doc), *warning = json_string_value(json_array_get(warnings, 0));
+  struct sentence s = {""};
+  sentence_add(&s, "%s: %s%s", names[check_of(verdict, warnings)], verdict,
+               summary || warning ? "; " : "");
+  if (text_of(summary, "problem")[0] || warning)
+    sentence_add(&s, "%s", text_of(summary, "problem")[0] ? text_of(summary, "problem") : warning);
+  else if (summary)
+    add_tolerance(&s, doc, summary);
+  puts(s.text);
+}
+
+int cmd_status(const struct cmd_args *a) {
+  json_t *doc = cmd_ask_ok(a->address, "GET", "/admin/v1/status");
+  if (!doc && a->check && !a->json) printf("CRITICAL: no status from %s\n", a->address);
+  if (!doc) return a->check ? CHECK_CRITICAL : CMD_FAILED;
+  const json_t *summary = json_object_get(doc, "summary");
+  json_t *warnings = warnings_of(doc);
+  if (a->json) {
+    print_json(doc);
+  } else if (a->check && !a->verbose) {
+    print_check(doc, summary, warnings);
+  } else if (summary && !a->verbose) {
+    print_glance(doc, summary, warnings);
+  } else {
+    if (summary) print_verdict(doc, summary);
+    print_status_detail(doc);
+  }
+  const int result = a->check ? (int)check_of(verdict_of(doc), warnings) : CMD_OK;
+  json_decref(warnings);
+  json_decref(doc);
+  return result;
+}

@@ -1,0 +1,93 @@
+"""test_status.py: `kofn status` says at one glance how a cluster is, and what to type next."""
+import json
+import re
+import shlex
+import signal
+
+import pytest
+
+from cluster import SOURCE
+from heal_bed import away, start, stored, whole
+from program import kofn
+from wire import eventually
+
+BYTES = 200 << 10
+
+
+@pytest.fixture(scope="module")
+def c():
+    with stored() as (c, store):
+        store.put("key", BYTES)
+        yield c
+
+
+def glance(c, wanted, host=0):
+    """Waits for a status that matches. Every one on the way must be narrow, and must give up no drive."""
+    def look():
+        text = kofn(c, "status", host=host)
+        assert max(map(len, text.splitlines())) <= 100 and "drive destroyed" not in text, text
+        return re.search(wanted, text, re.S) and text
+    return eventually(f"a status with {wanted}", look)
+
+
+def test_healthy(c):
+    text = glance(c, r"^  state: healthy; can lose 1 host or 1 drive\n  space: .* usable: 200.0 KiB used, about .* "
+                     r"free\n   data: 1 object in 1 bucket\n")
+    assert len(re.findall(r"(?m)^  n\d/d1 +up( +[\d.]+ \w+){3}$", text)) == 3, text
+    assert kofn(c, "status", "--check") == "OK: healthy; can lose 1 host or 1 drive\n"
+    doc = json.loads(kofn(c, "status", "--json"))
+    least = min(d["free_bytes"] for h in doc["hosts"] for d in h["drives"])
+    assert doc["summary"]["free_bytes"] == pytest.approx(2 * least, rel=0.2), "2+1 stores 2 of 3 drives' bytes"
+    assert {"heal", "scrub", "rebalance"} <= {t["name"] for t in doc["tasks"]}, doc["tasks"]
+
+
+def test_pulled_disk(c):
+    """Any host says why the drive is down, in the words of the README, and its advice mends the cluster."""
+    kofn(c, "heal", "bandwidth", "0")
+    disk = c.hosts[2].drives[0]
+    disk.rename(disk.with_name("shelf"))
+    shown = re.search(r"(?m)^  state: DEGRADED.*\n.*\n.*\n", (SOURCE / "README.md").read_text())[0]
+    for host in (2, 0):
+        text = glance(c, "^" + re.escape(re.sub(r"local/[\w/-]+", "n3/d1", shown)), host)
+        assert re.search(r"n3/d1 +DOWN\n +its directory is empty or gone", text), text
+    assert kofn(c, "status", "--check", ends=1).startswith("WARNING: degraded; drive n3/d1 is down")
+    assert "taken out of service" in kofn(c, "status", "--verbose")
+
+    disk.mkdir()
+    kofn(c, *shlex.split(re.search(r"`kofn (.*)`", text)[1]))
+    glance(c, r"DEGRADED.*`kofn heal bandwidth auto`.*work: 1 object \(about 200.0 KiB\) to repair; paused")
+    kofn(c, "heal", "bandwidth", "auto")
+    glance(c, "state: healthy")
+    assert re.search(r"task heal +of n3/d1: [1-9]", kofn(c, "status", "--verbose", host=2))
+
+
+def test_hosts_away(c):
+    with away(c, c.hosts[1]):
+        glance(c, r"DEGRADED; cannot lose another drive\nproblem: host n2 is down: .*`systemctl status kofn`")
+        with away(c, c.hosts[2]):
+            glance(c, r"DATA UNAVAILABLE.*\nproblem: host n2 and host n3 are down\n.*cannot be counted")
+            assert kofn(c, "status", "--check", ends=2).startswith("CRITICAL: data unavailable")
+            assert kofn(c, "status", "--check", host=2, ends=2).startswith("CRITICAL: no status")
+            kofn(c, "status", host=2, ends=1)
+            plan = kofn(c, "drive", "destroyed", "n2/d1", ends=2)
+            assert "->" in plan and "iB ->" not in plan and "slot" not in plan, "the file system's use is no estimate"
+    whole(c)
+
+
+def test_one_host():
+    """Drives on one file system share its space, writes can stop before reads, and a long absence is another case."""
+    with stored("1 host", drives_per_host=6, pools=[("default", "2+2", ", write_quorum: 4")]) as (c, _):
+        host = c.hosts[0]
+        glance(c, "state: healthy; can lose 2 drives, but writes would stop\n.*share a file system")
+        doc = json.loads(kofn(c, "status", "--json"))
+        assert doc["summary"]["free_bytes"] == pytest.approx(doc["hosts"][0]["drives"][0]["free_bytes"] / 2, rel=0.2)
+        host.kill(signal.SIGTERM)
+        for disk in host.drives[:2]:
+            disk.rename(disk.with_suffix(".shelf"))
+        start(c, host)
+        glance(c, "READ-ONLY; writes fail; .*\nproblem: drive n1/d1 and drive n1/d2 are down")
+        assert kofn(c, "status", "--check", ends=2).startswith("CRITICAL: read-only")
+        assert "drive destroyed" not in kofn(c, "status", "--verbose")
+        host.kill(signal.SIGTERM)
+        start(c, host, env={"KOFN_CLUSTER_REPLACE_AFTER": "1s"})
+        eventually("the last resort", lambda: "lost for good, run `kofn drive destroyed n1/d" in kofn(c, "status"))
