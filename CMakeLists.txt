@@ -27,6 +27,7 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl>=7.85)
 pkg_check_modules(CJOSE REQUIRED IMPORTED_TARGET cjose)
+pkg_check_modules(ARGON2 REQUIRED IMPORTED_TARGET libargon2)
 pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
 
 # llhttp: a library on Debian 13; on Debian 12 the C sources that node-llhttp installs.
@@ -81,7 +82,7 @@ endfunction()
 kofn_library(config PkgConfig::YAML)
 kofn_library(codec kofn_config PkgConfig::ISAL PkgConfig::CRYPTO PkgConfig::XXHASH)
 kofn_library(storage kofn_codec PkgConfig::LMDB PkgConfig::UV PkgConfig::JANSSON PkgConfig::SSL)
-kofn_library(server kofn_storage kofn_llhttp PkgConfig::EXPAT PkgConfig::CURL PkgConfig::CJOSE)
+kofn_library(server kofn_storage kofn_llhttp PkgConfig::EXPAT PkgConfig::CURL PkgConfig::CJOSE PkgConfig::ARGON2)
 include(server/console/embed.cmake)
 
 add_executable(kofn server/cmd/line/main.c)

@@ -1,6 +1,7 @@
 /* minio.c: see minio.h. */
 #include "server/minio/minio.h"
 
+#include "server/minio/admin/routes.h"
 #include "server/minio/health.h"
 #include "server/s3/request/virtual_host.h"
 
@@ -9,6 +10,7 @@ static const struct {
   bool (*takes)(struct worker *w, struct http_request *req);
 } parts[] = {
     {MINIO_HEALTH_PREFIX, minio_health_takes},
+    {MADMIN_PREFIX, madmin_takes},
 };
 
 /* Under BUCKET.domain the whole path is a key. */

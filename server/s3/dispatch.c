@@ -168,6 +168,23 @@ void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *k
   route_authenticated(op);
 }
 
+static void given_route_authenticated(struct s3_op *op) {
+  op->log.signed_in = true;
+  if (!s3_limits_admit_user(op)) return;
+  enum s3_error refused = s3_params_parse(op) < 0 ? S3E_INVALID_URI : s3_payload_begin(op);
+  if (refused)
+    s3_answer_refusal(op, refused);
+  else
+    op->route->run(op);
+}
+
+void s3_handle_route(struct s3 *s3, struct http_request *req, const struct s3_route *route) {
+  struct s3_op *op = s3_op_begin(s3, req);
+  if (!op) return;
+  op->route = route;
+  if (s3_limits_admit_address(op)) s3_authenticate(op, given_route_authenticated);
+}
+
 void s3_handle(void *arg, struct http_request *req) {
   struct s3 *s3 = arg;
   /* A page must be able to read errors too. A browser's cache needs the Vary on every answer. */

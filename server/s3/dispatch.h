@@ -8,6 +8,7 @@
 
 #include "server/identity/identity.h"
 #include "server/s3/request/front.h"
+#include "server/s3/request/route.h"
 
 /* Returns the handler for http_server_start. `s3` must outlive the server. */
 struct http_handler s3_handler(struct s3 *s3);
@@ -16,6 +17,9 @@ void s3_handle(void *arg, struct http_request *req);
 /* Serves a request in path style whose sender has proven `key` to the caller. Policies and logs
  * see it as HTTP Basic. */
 void s3_handle_as(struct s3 *s3, struct http_request *req, struct s3_identity *key);
+/* Serves a request whose path names no bucket and no key, by a route of the caller's that asks
+ * for rights itself. The limits, the authentication and the logs are those of S3. */
+void s3_handle_route(struct s3 *s3, struct http_request *req, const struct s3_route *route);
 /* Frees what `s3` has cached. */
 void s3_close(struct s3 *s3);
 

@@ -62,6 +62,8 @@ TARGETS = {
                      "config/base/hex.c": ["hex_encode", "hex_decode"],
                      "codec/sum/digest.c": ["base64_encode", "base64_value", "base64_decode"]}),
     "cookie": (500, {"server/console/sessions.c": ["sessions_cookie"]}),
+    "envelope": (40000, {"server/minio/admin/envelope.c": ["fragments_start", "fragments_begin", "fragments_next",
+                                                      "envelope_head", "envelope_open", "envelope_seal"]}),
     "origin": (5000, {"server/http/origin_headers.c": None, "server/http/origin_preface.c": None}),
     "s3_form": (40000, {"server/s3/format/form.c": None, "server/s3/format/form_policy.c": None}),
     "sigv4": (8192,

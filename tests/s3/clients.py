@@ -22,7 +22,7 @@ from authority import certify
 from kit import Kit, Skip
 from s3_cluster import USERS, S3Cluster, scratch
 
-NAMES = ("curl", "boto", "awscli", "s3cmd", "rclone", "restic", "s3fs", "node_sdk", "node_minio")
+NAMES = ("curl", "boto", "awscli", "s3cmd", "rclone", "restic", "s3fs", "node_sdk", "node_minio", "mc")
 HTTPS_NAMES = ("boto", "awscli", "rclone", "restic", "minio_go", "pgbackrest")
 MODES = ("healthy", "killed")
 SKIPPED = 77

@@ -1,0 +1,41 @@
+/* handlers.h: the functions that the rows of routes.c name, by their files. */
+#ifndef KOFN_SERVER_MINIO_ADMIN_HANDLERS_H
+#define KOFN_SERVER_MINIO_ADMIN_HANDLERS_H
+
+#include "server/minio/admin/ask.h"
+
+#define MADMIN_NEVER "1970-01-01T00:00:00Z" /* the expiration of a key without an end */
+#define MADMIN_NO_SUCH_KEY_WORDS "The specified service account is not found"
+
+/* info.c */
+madmin_step madmin_info;
+/* quota.c */
+madmin_step madmin_quota_get, madmin_quota_set;
+/* users.c */
+madmin_step madmin_user_add, madmin_user_list, madmin_user_info, madmin_user_status,
+    madmin_user_remove;
+/* groups.c */
+madmin_step madmin_group_members, madmin_group_list, madmin_group_info, madmin_group_status;
+/* policies.c */
+madmin_step madmin_policy_add, madmin_policy_list, madmin_policy_info, madmin_policy_remove;
+/* attach.c */
+madmin_step madmin_policy_attach, madmin_policy_detach, madmin_policy_set, madmin_policy_entities;
+/* keys.c */
+madmin_step madmin_key_add, madmin_key_update, madmin_key_remove;
+/* keys_list.c */
+madmin_step madmin_key_list, madmin_key_list_bulk, madmin_key_info;
+
+/* These stand in users.c. */
+
+/* Reads the parameter "status" as a body for the directory. Returns NULL after it has refused. */
+json_t *madmin_status_asked(struct madmin_call *call);
+const char *madmin_status_of(const json_t *entry);
+/* MinIO knows root by its access key, and takes the caller for "" and for the caller's key. These
+ * translate a user's name from MinIO's to ours, and back. */
+const char *madmin_user_named(const struct madmin_call *call, const char *name);
+const char *madmin_user_shown(const struct madmin_call *call, const char *name);
+/* Returns whether a key, which may be NULL, is what MinIO calls a service account: a stored one
+ * that is not named like its user. */
+bool madmin_is_service_account(const json_t *key);
+
+#endif

@@ -1,0 +1,191 @@
+/* routes.c: see routes.h. */
+#include "server/minio/admin/routes.h"
+
+#include <stdio.h>
+
+#include "server/identity/operator.h"
+#include "server/minio/admin/handlers.h"
+#include "server/s3/dispatch.h"
+
+#define VERSION_AT (sizeof MADMIN_PREFIX - 1)
+#define NAME_AT (VERSION_AT + 2)
+
+/* Who passes besides those whom a policy allows one of the route's actions. */
+enum reach {
+  BY_ACTION,
+  OR_READER, /* a readonly key of such a user */
+  OR_OWN,    /* every stored user, as `only_own` */
+};
+
+struct madmin_route {
+  struct s3_route s3; /* its method, and its name in logs and metrics */
+  const char *path;
+  madmin_step *run;
+  const char *actions[3];
+  enum reach reach;
+};
+
+static void route_run(struct s3_op *op);
+
+/* clang-format off */
+#define ROUTE(verb, operation) {HTTP_M_##verb, .name = "Admin" operation, .run = route_run}
+#define ATTACH {"admin:AttachUserOrGroupPolicy", "admin:UpdatePolicyAssociation"}
+static const struct madmin_route routes[] = {
+    {ROUTE(GET, "ServerInfo"), "info", madmin_info, {"admin:ServerInfo"}, OR_READER},
+    {ROUTE(GET, "GetBucketQuota"), "get-bucket-quota", madmin_quota_get,
+     {"admin:GetBucketQuota"}, OR_READER},
+    {ROUTE(PUT, "SetBucketQuota"), "set-bucket-quota", madmin_quota_set, {"admin:SetBucketQuota"}},
+
+    {ROUTE(PUT, "AddUser"), "add-user", madmin_user_add, {"admin:CreateUser"}, OR_OWN},
+    {ROUTE(GET, "ListUsers"), "list-users", madmin_user_list, {"admin:ListUsers"}},
+    {ROUTE(GET, "GetUser"), "user-info", madmin_user_info, {"admin:GetUser"}, OR_OWN},
+    {ROUTE(PUT, "SetUserStatus"), "set-user-status", madmin_user_status,
+     {"admin:EnableUser", "admin:DisableUser"}},
+    {ROUTE(DELETE, "RemoveUser"), "remove-user", madmin_user_remove, {"admin:DeleteUser"}},
+
+    {ROUTE(PUT, "UpdateGroupMembers"), "update-group-members", madmin_group_members,
+     {"admin:AddUserToGroup", "admin:RemoveUserFromGroup"}},
+    {ROUTE(GET, "ListGroups"), "groups", madmin_group_list, {"admin:ListGroups"}},
+    {ROUTE(GET, "GetGroup"), "group", madmin_group_info, {"admin:GetGroup"}},
+    {ROUTE(PUT, "SetGroupStatus"), "set-group-status", madmin_group_status,
+     {"admin:EnableGroup", "admin:DisableGroup"}},
+
+    {ROUTE(PUT, "AddPolicy"), "add-canned-policy", madmin_policy_add, {"admin:CreatePolicy"}},
+    {ROUTE(GET, "ListPolicies"), "list-canned-policies", madmin_policy_list,
+     {"admin:ListUserPolicies"}},
+    {ROUTE(GET, "GetPolicy"), "info-canned-policy", madmin_policy_info, {"admin:GetPolicy"}},
+    {ROUTE(DELETE, "RemovePolicy"), "remove-canned-policy", madmin_policy_remove,
+     {"admin:DeletePolicy"}},
+    {ROUTE(POST, "AttachPolicy"), "idp/builtin/policy/attach", madmin_policy_attach, ATTACH},
+    {ROUTE(POST, "DetachPolicy"), "idp/builtin/policy/detach", madmin_policy_detach, ATTACH},
+    {ROUTE(PUT, "SetPolicy"), "set-user-or-group-policy", madmin_policy_set, ATTACH},
+    {ROUTE(GET, "ListPolicyEntities"), "idp/builtin/policy-entities", madmin_policy_entities,
+     {"admin:ListUsers", "admin:ListGroups", "admin:ListUserPolicies"}},
+
+    {ROUTE(PUT, "AddServiceAccount"), "add-service-account", madmin_key_add,
+     {"admin:CreateServiceAccount"}, OR_OWN},
+    {ROUTE(POST, "UpdateServiceAccount"), "update-service-account", madmin_key_update,
+     {"admin:UpdateServiceAccount"}, OR_OWN},
+    {ROUTE(DELETE, "RemoveServiceAccount"), "delete-service-account", madmin_key_remove,
+     {"admin:RemoveServiceAccount"}, OR_OWN},
+    {ROUTE(GET, "ListServiceAccounts"), "list-service-accounts", madmin_key_list,
+     {"admin:ListServiceAccounts"}, OR_OWN},
+    {ROUTE(GET, "ListAccessKeys"), "list-access-keys-bulk", madmin_key_list_bulk,
+     {"admin:ListServiceAccounts"}, OR_OWN},
+    {ROUTE(GET, "GetServiceAccount"), "info-service-account", madmin_key_info,
+     {"admin:ListServiceAccounts"}, OR_OWN},
+    {ROUTE(GET, "GetAccessKey"), "info-access-key", madmin_key_info,
+     {"admin:ListServiceAccounts"}, OR_OWN},
+};
+static const struct madmin_route other = {ROUTE(OTHER, "Other")};
+/* clang-format on */
+
+static struct slice name_of(const struct http_request *req) {
+  return slice_of(req->path.data + NAME_AT, req->path.len - NAME_AT);
+}
+
+static const struct madmin_route *route_of(const struct s3_op *op) {
+  return container_of(op->route, const struct madmin_route, s3);
+}
+
+static void route_authorize(struct madmin_call *call) {
+  struct s3_op *op = call->op;
+  const struct madmin_route *route = route_of(op);
+  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
+  struct reason why, first = {REASON_NO_POLICY};
+  enum policy_verdict verdict = POLICY_NOTHING;
+  for (size_t i = 0; verdict != POLICY_ALLOW && i < ARRAY_LEN(route->actions); i++) {
+    if (!route->actions[i]) break;
+    verdict = operator_judge(&asks, route->actions[i], route->reach == OR_READER, &why);
+    if (i == 0) first = why;
+  }
+  call->only_own = verdict == POLICY_NOTHING && route->reach == OR_OWN &&
+                   directory_serves_own_keys(op->identity);
+  if (verdict != POLICY_ALLOW && !call->only_own) {
+    char words[REASON_BYTES];
+    reason_words(&first, route->actions[0], words);
+    madmin_deny(call, words);
+    return;
+  }
+  op->log.authorized = true;
+  snprintf(op->req->caller, sizeof op->req->caller, "key:%s", op->identity->access_key);
+  route->run(call);
+}
+
+static void route_has_body(struct s3_op *op, struct slice body) {
+  struct madmin_call *call = madmin_call_new(op);
+  if (call) route_authorize(call);
+}
+
+/* Version 2 does not sign the parameters, and a browser would lend any page its HTTP Basic. */
+static bool is_signed(const struct s3_op *op) {
+  return op->identity && op->auth.scheme == S3_SCHEME_V4 &&
+         http_header_find(op->req, "authorization").data;
+}
+
+static void route_run(struct s3_op *op) {
+  const struct slice name = name_of(op->req);
+  if (route_of(op) != &other && is_signed(op)) {
+    s3_body_read(op, MADMIN_BODY_BYTES_MAX, route_has_body);
+    return;
+  }
+  struct madmin_call *call = madmin_call_new(op);
+  if (!call) return;
+  if (op->req->path.data[VERSION_AT] != '3') /* Newer clients then ask again with version 3. */
+    madmin_refuse(call, MADMIN_VERSION_MISMATCH, "kofn has version 3 of MinIO's admin API");
+  else if (route_of(op) == &other)
+    madmin_refuse(call, MADMIN_NOT_IMPLEMENTED,
+                  "kofn does not offer %.*s (%.*s) of MinIO's admin API. It has `mc admin info`, "
+                  "`user`, `group`, `policy`, `accesskey` and `mc quota`; for the rest see `kofn "
+                  "help`",
+                  (int)MIN(name.len, (size_t)100), (const char *)name.data,
+                  (int)op->req->method_name.len, (const char *)op->req->method_name.data);
+  else
+    madmin_deny(call, op->s3->config->server.anonymous
+                          ? "under server.anonymous no key is checked, so use the kofn command"
+                          : "this needs a signature of version 4 in the Authorization header");
+}
+
+static void route_start(struct worker *w, struct http_request *req) {
+  const struct madmin_route *route = &other;
+  for (size_t i = 0; req->path.data[VERSION_AT] == '3' && i < ARRAY_LEN(routes); i++)
+    if (req->method == routes[i].s3.method && slice_eq(name_of(req), slice_str(routes[i].path)))
+      route = &routes[i];
+  s3_handle_route(&w->s3, req, &route->s3);
+}
+
+/* ---- whose request is it? ---- */
+
+static bool header_has(const struct http_request *req, const char *name, const char *text) {
+  const struct slice value = http_header_find(req, name);
+  return value.len && memmem(value.data, value.len, text, strlen(text));
+}
+
+/* MinIO's admin libraries sign for no region, and the one for Go names itself. */
+static bool is_from_admin_client(const struct http_request *req) {
+  return header_has(req, "user-agent", "madmin-go") ||
+         header_has(req, "authorization", "//s3/aws4_request");
+}
+
+static void takes_has_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct http_request *req = arg;
+  struct worker *w = TAKE(req->user);
+  if (err == ERR_NO_SUCH_BUCKET)
+    route_start(w, req);
+  else
+    s3_handle(&w->s3, req);
+}
+
+bool madmin_takes(struct worker *w, struct http_request *req) {
+  const uint8_t *path = req->path.data;
+  if (req->path.len < NAME_AT || path[VERSION_AT] < '0' || path[VERSION_AT] > '9' ||
+      path[VERSION_AT + 1] != '/')
+    return false;
+  if (is_from_admin_client(req)) {
+    route_start(w, req);
+    return true;
+  }
+  req->user = w;
+  bucket_lookup(&w->objects, SLICE_LIT("minio"), false, takes_has_bucket, req);
+  return true;
+}
