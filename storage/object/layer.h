@@ -78,8 +78,9 @@ struct object_layer {
   uint64_t purge_after_ms;
   struct list put_turns; /* conditional PUTs that queue by key; zero until used */
   struct object_layer_stats stats;
-  unsigned running;   /* operations not yet freed */
-  unsigned long_puts; /* those of them that are PUTs and have read two windows of a body */
+  unsigned running;       /* operations not yet freed */
+  unsigned long_puts;     /* those of them that are PUTs and have read two windows of a body */
+  size_t bytes_in_flight; /* of STAGE and FETCH (quorum/flow.h) */
   /* This ring has the versions that reads have lately reported for heal, so that not every GET
    * reports them again. */
   struct {

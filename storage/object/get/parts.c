@@ -106,6 +106,8 @@ struct parts_stream {
   void *arg;
   struct get_stream *stream; /* of part `at` */
   uint64_t taken;            /* what it was asked for */
+  struct get_stream *early;  /* of the next part, or NULL */
+  struct flow flow;
   bool sent_any, cancelled;
 };
 
@@ -113,6 +115,7 @@ static void parts_end(struct parts_stream *s, int err) {
   get_stream_cb cb = s->cb;
   void *arg = s->arg;
   bool sent_any = s->sent_any;
+  get_stream_free(s->early);
   explicit_bzero(&s->cipher_key, sizeof s->cipher_key);
   s->o->running--;
   free(s);
@@ -133,30 +136,47 @@ static void parts_heal(struct parts_stream *s, uint32_t missing) {
 
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad);
 
-/* Passes over parts without bytes. */
-static int parts_next(struct parts_stream *s) {
-  while (s->skip >= s->parts[s->at].size) {
-    s->skip -= s->parts[s->at++].size;
-    assert(s->at < s->count); /* the parts make the object */
-  }
-  const struct upload_part *part = &s->parts[s->at];
+/* Starts the stream of the bytes from `skip` on in part `at`. If it is early and its blob is
+ * recoded, nothing starts. */
+static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64_t left, bool early,
+                      struct get_stream **ret_stream) {
+  const struct upload_part *part = &s->parts[at];
   struct row row = {.kind = ROW_PUT,
                     .sealed = s->cipher_key.sealed,
                     .data_id = home_blob(&s->place.bucket, &part->data_id),
                     .profile = s->profile,
                     .size = part->size};
-  s->taken = MIN(part->size - s->skip, s->left);
   struct get_stream_args args = {.place = &s->place,
                                  .row = &row,
                                  .healthy = slots_all(s->place.n),
-                                 .offset = s->skip,
-                                 .len = s->taken,
+                                 .offset = skip,
+                                 .len = MIN(part->size - skip, left),
                                  .cipher_key = s->ciphered ? &s->cipher_key : NULL,
                                  .part = part->number,
+                                 .flow = &s->flow,
+                                 .early = early,
                                  .sink = s->sink,
                                  .cb = parts_streamed,
                                  .arg = s};
-  return get_stream_start(s->o, &args, &s->stream);
+  return early && row_is_recoded(&row) ? 0 : get_stream_start(s->o, &args, ret_stream);
+}
+
+/* Passes over parts without bytes. The part after this one begins early, so that the line does not
+ * stand still between the two. */
+static int parts_next(struct parts_stream *s) {
+  while (s->skip >= s->parts[s->at].size) {
+    s->skip -= s->parts[s->at++].size;
+    assert(s->at < s->count); /* the parts make the object */
+  }
+  s->taken = MIN(s->parts[s->at].size - s->skip, s->left);
+  int err = 0;
+  if ((s->stream = TAKE(s->early)))
+    get_stream_go(s->stream);
+  else
+    err = parts_open(s, s->at, s->skip, s->left, false, &s->stream);
+  if (err == 0 && s->left > s->taken && s->parts[s->at + 1].size > 0)
+    (void)parts_open(s, s->at + 1, 0, s->left - s->taken, true, &s->early);
+  return err;
 }
 
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad) {

@@ -20,6 +20,7 @@ struct get_stream {
   uint32_t tag_len;    /* at the end of each unit */
   uint64_t per_stripe; /* object bytes in a full stripe */
   struct stripe_reader *reader;
+  struct flow flow;
   struct sink *sink;
   get_stream_cb cb;
   void *arg;
@@ -45,17 +46,22 @@ static void stream_window_put(struct get_stream *s) {
   s->held--;
 }
 
-static void stream_end(struct get_stream *s) {
-  uint32_t bad = stripe_reader_bad(s->reader);
+void get_stream_free(struct get_stream *s) {
+  if (!s) return;
   stripe_reader_close(s->reader);
   while (s->held > 0) stream_window_put(s);
   env_timer_stop(s->o->env, &s->kick);
   cipher_end(&s->cipher);
+  free(s);
+}
+
+static void stream_end(struct get_stream *s) {
+  uint32_t bad = stripe_reader_bad(s->reader);
   get_stream_cb cb = s->cb;
   void *arg = s->arg;
   int err = s->err;
   bool sent_any = s->sent_any;
-  free(s);
+  get_stream_free(s);
   cb(arg, err, sent_any, bad);
 }
 
@@ -178,6 +184,10 @@ static void stream_kick(struct env_timer *t) {
   stream_advance(container_of(t, struct get_stream, kick));
 }
 
+void get_stream_go(struct get_stream *s) {
+  stream_read(s);
+}
+
 void get_stream_cancel(struct get_stream *s) {
   if (s->recoded) {
     recoded_cancel(s->recoded);
@@ -259,7 +269,11 @@ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
     return err;
   }
   stripe_reader_avoid(s->reader, args->avoid);
-  stream_read(s);
+  stripe_reader_flow(s->reader, args->flow ? args->flow : &s->flow);
+  if (args->early)
+    stripe_reader_expect(s->reader, s->next_stripe, s->stripes_end - s->next_stripe);
+  else
+    stream_read(s);
   *ret_stream = s;
   return 0;
 }

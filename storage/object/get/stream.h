@@ -5,7 +5,8 @@
  *
  * The reader itself opens sealed units, because it must replace those that fail. A blob that
  * was sealed in another shape takes the way of recoded.h.
- * A stream holds at most two windows, and never waits for a buffer while it holds one. */
+ * A stream holds at most two windows, and never waits for a buffer while it holds one. Its reader
+ * may fetch further ones (quorum/flow.h). */
 #ifndef KOFN_STORAGE_OBJECT_GET_STREAM_H
 #define KOFN_STORAGE_OBJECT_GET_STREAM_H
 
@@ -26,6 +27,8 @@ struct get_stream_args {
   const struct object_key *cipher_key; /* NULL: the bytes go out as they are */
   unsigned part;                       /* the number of the part that the blob is, or 0 */
   uint32_t avoid;                      /* slots that count as damaged from the start */
+  struct flow *flow; /* that of the blob before this one, which outlives the stream; or NULL */
+  bool early;        /* It only fetches ahead until get_stream_go. Not for a recoded blob. */
   struct sink *sink;
   get_stream_cb cb;
   void *arg;
@@ -35,6 +38,9 @@ struct get_stream_args {
  * of another profile or a key of another form, nothing has started. */
 _must_check_ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                   struct get_stream **ret_stream);
+void get_stream_go(struct get_stream *s);
+/* Frees an early stream that will not go, without its callback. NULL is allowed. */
+void get_stream_free(struct get_stream *s);
 /* cb runs with ERR_CANCELLED, once a write that goes on has ended. */
 void get_stream_cancel(struct get_stream *s);
 

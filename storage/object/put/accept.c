@@ -294,6 +294,5 @@ void put_accept_trail(struct object_put *put) {
   accept_commit(a, put_accept_missing(put));
   if (a->pending || put_trailing(put)) return;
   (void)put_stage_drop(put, ~a->acked); /* refused, or not asked any more */
-  for (unsigned i = 0; i < PUT_WINDOWS; i++)
-    if (!put->stage.pending) put_window_release(put, &put->windows[i]);
+  for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
 }

@@ -30,6 +30,7 @@
 void put_window_release(struct object_put *put, struct put_window *w) {
   /* A PUT that fails does not wait for its MD5. That window follows when the PUT is freed. */
   if (put->hash.working && w == put_window_of(put, put->hash.seq)) return;
+  put_stage_leave(w);
   if (w->buf.data) env_buf_put(put->env, &w->buf);
 }
 
@@ -247,14 +248,16 @@ static void put_body_stage(struct object_put *put) {
   if (put->shape.is_inline) return;
   if (w->state == WINDOW_CODED) {
     w->state = WINDOW_STAGING;
-    put_stage_start(put, w);
+    if (put_stage_start(put, w) < 0) {
+      put_fail(put, ERR_SLOW_DOWN);
+      return;
+    }
   }
-  if (w->state != WINDOW_STAGING || !put_stage_step(put)) return;
+  if (!put_stage_step(put) || w->state != WINDOW_STAGING) return;
   if (put->hash.seq <= put->stage.seq) return;
   w->state = WINDOW_FREE;
   put->stage.seq++;
-  put_stage_abandon(put, w);
-  if (put->stage.pending) return; /* a slot that trails still sends from it */
+  put_stage_leave(w);
   if (put->body.ended || put->body.reading) put_window_release(put, w);
 }
 
@@ -274,7 +277,7 @@ bool put_body_step(struct object_put *put) {
   } while (staged != put->stage.seq);
   if (!put->body.ended || put->code.working || put->code.seq < put->body.seq) return false;
   if (put->hash.seq < put->body.seq) return false;
-  return put->shape.is_inline || put->stage.seq == put->body.seq;
+  return put->shape.is_inline || (put->stage.seq == put->body.seq && put->stage.open == 0);
 }
 
 void put_body_stop(struct object_put *put) {

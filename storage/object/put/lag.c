@@ -44,7 +44,7 @@ void put_lag_update(struct object_put *put) {
   uint32_t lags = put_lags(put);
   uint32_t changed = lags ^ put->lag.slots;
   if (!put->lag.slots) {
-    put->lag.bytes = 0;
+    put->lag.bytes = put_stage_bytes(put);
     for (unsigned i = 0; i < PUT_WINDOWS; i++) put->lag.bytes += put->windows[i].buf.size;
   }
   slots_foreach(i, changed) {

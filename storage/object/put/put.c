@@ -21,7 +21,7 @@ static void put_free(struct object_put *put) {
   for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
   put_code_abort(put);
   accept_close(&put->accept.round);
-  for (unsigned i = 0; i < put->place.n; i++) peer_call_release(&put->slots[i].call);
+  put_stage_free(put);
   explicit_bzero(&put->code.key, sizeof put->code.key);
   if (put->body.seq >= PUT_WINDOWS) o->long_puts--;
   free((void *)(uintptr_t)put->args.key.data);
@@ -116,8 +116,7 @@ static bool put_fail_step(struct object_put *put) {
     (void)put_stage_drop(put, put->stage.held);
   }
   if (put->body.reading || put->code.working || put->body.buf_waiting) return false;
-  if (put->stage.pending == 0)
-    for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
+  for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
   if (!put->fail.waited && (put->stage.pending || put->stage.dropping)) return false;
   put_answer(put, put->fail.err);
   return true;
@@ -327,7 +326,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
                      void *arg, struct object_put **ret_put) {
   unsigned n = o->map->pools[args->bucket->pool].n;
   struct slice reg = args->upload ? args->upload->register_key : (struct slice){0};
-  struct object_put *put = calloc(1, sizeof *put + n * sizeof *put->slots + reg.len);
+  struct object_put *put = calloc(1, sizeof *put + reg.len);
   if (!put) return -ENOMEM;
   put->o = o;
   put->env = o->env;
@@ -341,7 +340,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   put->profile = o->map->pools[put->place.pool].profile;
   put->code.codec = o->codecs[put->place.pool];
   put->live = slots_all(n);
-  for (unsigned i = 0; i < n; i++) put->slots[i].put = put;
+  list_init(&put->stage.sends);
   env_random(o->env, put->op_id.bytes, sizeof put->op_id.bytes);
   put_name_blob(put);
   if (args->import) {
@@ -351,7 +350,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   }
   if (args->upload) {
     put->args.upload = *args->upload;
-    if (reg.len) put->args.upload.register_key.data = memcpy(put->slots + n, reg.data, reg.len);
+    if (reg.len) put->args.upload.register_key.data = memcpy(put->register_key, reg.data, reg.len);
     put_upload_begin(put);
   }
   put->timer.fire = put_timer;

@@ -15,8 +15,8 @@
  *     (conditional only)                                        FAIL from anywhere before DONE
  *
  * Callbacks record in struct object_put, and put_advance alone decides. A PUT holds at most two
- * windows, and reads one while it stages the other. `refs` counts the callbacks that are still to
- * come. The PUT is freed when it has answered and refs is 0. */
+ * windows, and reads one while it stages the other. Far drives get further ones before they have
+ * answered (quorum/flow.h). `refs` counts the callbacks that are still to come. The PUT is freed when it has answered and refs is 0. */
 #ifndef KOFN_STORAGE_OBJECT_PUT_PUT_H
 #define KOFN_STORAGE_OBJECT_PUT_PUT_H
 
@@ -24,6 +24,7 @@
 #include "codec/sum/cipher.h"
 #include "codec/sum/digest.h"
 #include "storage/object/quorum/accept.h"
+#include "storage/object/quorum/flow.h"
 #include "storage/object/quorum/gather.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/object/quorum/promise.h"
@@ -65,7 +66,8 @@ enum put_window_state {
 struct put_window {
   enum put_window_state state;
   struct env_buf buf;
-  size_t len; /* bytes of the body in it */
+  struct put_send *send; /* whose calls may refer to the buffer */
+  size_t len;            /* bytes of the body in it */
   uint64_t stripe_first;
   unsigned stripe_count;
   struct peer_unit units[MAP_SLOTS_MAX][PEER_UNITS_MAX]; /* by slot and stripe, once coded */
@@ -95,12 +97,6 @@ void object_put_named(struct object_put *put, int err);
 struct put_wait {
   uint64_t began_ms, w_ms; /* sent; W had acked */
   bool w_acked;
-};
-
-struct put_slot {
-  struct peer_call call; /* STAGE */
-  struct object_put *put;
-  struct env_buf buf; /* of a window that the PUT has left to its cancelled calls */
 };
 
 /* What the caller asked for; struct object_put_args explains the members. */
@@ -183,11 +179,14 @@ struct put_code {
 
 /* PUT_BODY, third step: sending a window to the drives. */
 struct put_stage {
-  uint64_t seq;            /* windows staged so far */
-  uint32_t held;           /* slots that may hold a stage of this PUT */
-  uint32_t pending, acked; /* slots, for the window that is being staged */
-  uint32_t abandoned;      /* slots whose cancelled STAGE of an earlier window has not ended */
-  unsigned dropping;       /* groups of DROPs that still await their replies */
+  uint64_t seq;      /* windows that have been left to their STAGEs, or are staged */
+  struct list sends; /* put_send, the oldest first */
+  unsigned open;     /* those of them that the PUT still waits for */
+  struct flow flow;
+  uint32_t held;      /* slots that may hold a stage of this PUT */
+  uint32_t pending;   /* slots with a STAGE under way, except for the following */
+  uint32_t abandoned; /* slots whose cancelled STAGE of an earlier window has not ended */
+  unsigned dropping;  /* groups of DROPs that still await their replies */
 };
 
 /* This PUT's share of the peers' lag_ops and lag_bytes. */
@@ -294,7 +293,7 @@ struct object_put {
   struct put_fail fail;
 
   struct object_put_result result;
-  struct put_slot slots[]; /* place.n */
+  uint8_t register_key[];
 };
 
 /* put.c */
@@ -355,12 +354,16 @@ static inline uint32_t put_unanswered(const struct object_put *put) {
 }
 
 /* stage.c */
-void put_stage_start(struct object_put *put, struct put_window *w);
-/* Leaves out drives that are too slow. Returns true when every live slot has the window. */
+_must_check_ int put_stage_start(struct object_put *put, struct put_window *w);
+/* Leaves out drives that are too slow, and closes the sends that every live slot has. Returns true
+ * if the PUT may send another window. */
 bool put_stage_step(struct object_put *put);
-/* Goes on without the cancelled calls of a staged window, and leaves its buffer to them. */
-void put_stage_abandon(struct object_put *put, struct put_window *w);
+/* Leaves the window's buffer to its STAGEs, if any are under way. */
+void put_stage_leave(struct put_window *w);
+/* Returns the size of the buffers that were left so. */
+size_t put_stage_bytes(const struct object_put *put);
 void put_stage_stop(struct object_put *put);
+void put_stage_free(struct object_put *put);
 /* Returns the error for a PUT with fewer than W live slots. */
 int put_stage_shortage(const struct object_put *put);
 /* Notes that a drive is full. */

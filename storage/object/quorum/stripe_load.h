@@ -11,14 +11,18 @@
 struct stripe_fetch {
   struct peer_call call; /* req.units of inline chunks are filled without a call */
   struct stripe_load *load;
+  struct peer *peer; /* A slot that moves has two. */
   uint64_t sent_ms;
+  size_t bytes;
 };
 
 struct stripe_load {
   struct stripe_reader *reader;
+  struct list link; /* in the reader's `ahead`, until it is the load that the caller waits for */
   struct stripe_geometry geometry;
   struct id128 data_id;
-  uint64_t started_ms;
+  uint64_t asked_ms;   /* of its first calls */
+  uint64_t started_ms; /* since when the caller waits for this window */
   struct codec *codec;
   struct seal *seal;    /* the reader's */
   uint64_t sealed_size; /* the blob's plain bytes; 0: the units are not opened */

@@ -6,7 +6,10 @@
  *
  * A drive answers at most once in a window, so every read ends. The buffer is decoded into only
  * when no call refers to it: a hedge's loser is cancelled and waited for; where it does not come
- * back (a stuck disk) the load is orphaned and the window is read again without that slot. */
+ * back (a stuck disk) the load is orphaned and the window is read again without that slot.
+ *
+ * A load that is *ahead* only asks once and collects. When the caller comes to its window, it asks
+ * again for what has failed, so all decisions are made for one window at a time. */
 #include "storage/object/quorum/stripe_reader.h"
 
 #include <assert.h>
@@ -65,7 +68,10 @@ struct stripe_reader {
   struct env_timer ending; /* delivers end_err from a clean stack */
   int end_err;
   struct stripe_load *load;
-  unsigned loads; /* this one and orphans */
+  struct flow *flow;
+  struct list ahead; /* stripe_load: consecutive windows */
+  unsigned ahead_count;
+  unsigned loads; /* all of these, and orphans */
   bool waiting, closed, started;
 };
 
@@ -98,11 +104,20 @@ static void load_cancel_calls(struct stripe_load *l) {
 
 static void load_orphan(struct stripe_load *l) {
   l->orphan = true;
-  l->reader->load = NULL;
   env_timer_stop(l->reader->o->env, &l->hedge);
   env_timer_stop(l->reader->o->env, &l->stuck);
   load_cancel_calls(l);
   load_drop(l);
+}
+
+static struct stripe_load *ahead_take(struct stripe_reader *r) {
+  if (r->ahead_count == 0) return NULL;
+  r->ahead_count--;
+  return container_of(list_pop_front(&r->ahead), struct stripe_load, link);
+}
+
+static void ahead_drop(struct stripe_reader *r) {
+  for (struct stripe_load *l; (l = ahead_take(r));) load_orphan(l);
 }
 
 static void reader_ending(struct env_timer *t) {
@@ -112,7 +127,8 @@ static void reader_ending(struct env_timer *t) {
 }
 
 static void reader_end(struct stripe_reader *r, int err) {
-  if (r->load) load_orphan(r->load);
+  if (r->load) load_orphan(TAKE(r->load));
+  ahead_drop(r);
   r->state = READER_ENDING;
   r->end_err = err;
   env_timer_start(r->o->env, &r->ending, 0);
@@ -126,6 +142,7 @@ static void reader_deliver(struct stripe_reader *r) {
   l->window.buf = (struct env_buf){0};
   r->state = READER_IDLE;
   r->started = true;
+  if (r->flow) flow_pass(r->flow, env_now_ms(r->o->env));
   if (++r->windows % SLOW_WINDOWS == 0) r->slow = 0;
   r->loads++; /* the callee may close the reader */
   load_drop(l);
@@ -254,13 +271,19 @@ static void fetch_done(struct peer_call *call) {
   unsigned slot = call->req.slot;
   int err = call->reply.err;
   peer_call_release(call);
+  struct stripe_reader *r = l->reader;
+  flow_call_end(r->o, f->bytes);
   l->pending &= ~(1u << slot);
   if (l->orphan) {
     load_drop(l);
     return;
   }
-  fetch_note(l, slot, err);
-  reader_advance(l->reader);
+  if (r->flow && err == 0 && !l->pending) flow_trip(r->flow, env_now_ms(r->o->env) - l->asked_ms);
+  if (err < 0 && (l != r->load || f->peer != r->place.peers[slot]))
+    l->asked &= ~(1u << slot);
+  else
+    fetch_note(l, slot, err);
+  if (l == r->load) reader_advance(r);
 }
 
 static void fetch_inline(struct stripe_load *l, unsigned slot) {
@@ -289,6 +312,7 @@ static void fetch_start(struct stripe_load *l, unsigned slot) {
   }
   struct peer_request *req = &f->call.req;
   f->load = l;
+  f->peer = r->place.peers[slot];
   f->call.done = fetch_done;
   struct slice reading = slice_of(r->place.reading.bytes, sizeof r->place.reading.bytes);
   if (id128_is_zero(&r->place.reading)) reading.len = 0;
@@ -303,6 +327,7 @@ static void fetch_start(struct stripe_load *l, unsigned slot) {
   }
   l->pending |= 1u << slot;
   f->sent_ms = env_now_ms(r->o->env);
+  f->bytes = flow_call_begin(r->o, req);
   peer_send(r->place.peers[slot], &f->call);
 }
 
@@ -387,7 +412,8 @@ static void stuck_fire(struct env_timer *t) {
   r->slow |= l->pending;
   r->lost |= l->pending;
   r->stuck |= l->pending;
-  load_orphan(l);
+  load_orphan(TAKE(r->load));
+  ahead_drop(r);
   buffer_start(r);
 }
 
@@ -427,18 +453,17 @@ static void reader_advance(struct stripe_reader *r) {
     hedge_arm(l);
 }
 
-/* Starts a load in a buffer that holds `stripes` stripes. */
-static void load_start(struct stripe_reader *r, struct env_buf *buf, unsigned stripes) {
+/* Takes the buffer, which holds `stripes` stripes. Returns NULL without memory. */
+static struct stripe_load *load_new(struct stripe_reader *r, struct env_buf *buf, uint64_t first,
+                                    unsigned stripes) {
   unsigned n = r->place.n;
   struct stripe_load *l = calloc(1, sizeof *l + n * sizeof l->fetch[0]);
   if (!l) {
     env_buf_put(r->o->env, buf);
-    reader_end(r, ERR_SLOW_DOWN);
-    return;
+    return NULL;
   }
   l->reader = r;
-  if (r->window_ms == WINDOW_NOT_BEGUN) r->window_ms = env_now_ms(r->o->env);
-  l->started_ms = r->window_ms;
+  l->asked_ms = env_now_ms(r->o->env);
   l->geometry = r->geometry;
   l->data_id = r->data_id;
   l->codec = r->codec;
@@ -446,16 +471,37 @@ static void load_start(struct stripe_reader *r, struct env_buf *buf, unsigned st
   l->sealed_size = r->sealed_size;
   l->want = r->want;
   l->window = (struct stripe_window){.buf = *buf,
-                                     .first = r->read_first,
+                                     .first = first,
                                      .count = stripes,
                                      .n = n,
-                                     .stride = stripe_unit_coded_len(&r->geometry, r->read_first)};
+                                     .stride = stripe_unit_coded_len(&r->geometry, first)};
   l->hedge.fire = hedge_fire;
   l->stuck.fire = stuck_fire;
-  r->load = l;
   r->loads++;
+  return l;
+}
+
+/* Makes this the load that the caller waits for. Calls that went out ahead have queued behind the
+ * earlier windows, so their time counts from now, unless their drive has lost a hedge since. */
+static void load_begin(struct stripe_reader *r, struct stripe_load *l) {
+  const uint64_t now = env_now_ms(r->o->env);
+  if (r->window_ms == WINDOW_NOT_BEGUN) r->window_ms = now;
+  l->started_ms = r->window_ms;
+  l->overdue = l->pending & r->slow;
+  slots_foreach(i, l->pending) l->fetch[i].sent_ms = now;
+  r->load = l;
   r->state = READER_LOAD;
   reader_advance(r);
+  if (r->load == l)
+    stripe_reader_expect(r, r->read_first + l->window.count, r->read_count - l->window.count);
+}
+
+static void load_start(struct stripe_reader *r, struct env_buf *buf, unsigned stripes) {
+  struct stripe_load *l = load_new(r, buf, r->read_first, stripes);
+  if (l)
+    load_begin(r, l);
+  else
+    reader_end(r, ERR_SLOW_DOWN);
 }
 
 static void buffer_ready(struct env_buf_wait *w, int err) {
@@ -526,6 +572,7 @@ int stripe_reader_open(struct object_layer *o, const struct key_place *place, co
   r->cb = cb;
   r->arg = arg;
   r->ending.fire = reader_ending;
+  list_init(&r->ahead);
   for (unsigned i = 0; chunks && i < place->n; i++) {
     if (!chunks->bytes[i].data || !chunks->crcs[i]) continue;
     if (chunks->bytes[i].len != stripe_chunk_len(&r->geometry, i)) continue; /* fetched instead */
@@ -549,6 +596,45 @@ void stripe_reader_avoid(struct stripe_reader *r, uint32_t slots) {
   r->gone |= slots;
 }
 
+void stripe_reader_flow(struct stripe_reader *r, struct flow *flow) {
+  r->flow = flow;
+}
+
+void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t count) {
+  if (r->ahead_count > 0) {
+    const struct stripe_window *last =
+        &container_of(r->ahead.prev, struct stripe_load, link)->window;
+    count -= MIN(last->first + last->count - first, count);
+    first = last->first + last->count;
+  }
+  while (count > 0 && r->flow) {
+    unsigned stripes = (unsigned)MIN(count, stripe_load_stripes_max(&r->geometry.profile));
+    size_t bytes = stripe_load_bytes(&r->geometry, first, stripes);
+    struct env_buf buf;
+    if (!flow_allows(r->flow, r->o, &r->place, r->ahead_count, bytes)) return;
+    struct stripe_load *l =
+        env_buf_try(r->o->env, bytes, &buf) ? load_new(r, &buf, first, stripes) : NULL;
+    if (!l) return;
+    list_push_back(&r->ahead, &l->link);
+    r->ahead_count++;
+    (void)ask_enough(r, l);
+    first += stripes;
+    count -= stripes;
+  }
+}
+
+/* Goes on with the first load that is ahead. Returns false if there is none for this window. */
+static bool read_adopt(struct stripe_reader *r) {
+  struct stripe_load *l = ahead_take(r);
+  if (l && l->window.first == r->read_first) {
+    load_begin(r, l);
+    return true;
+  }
+  if (l) load_orphan(l);
+  ahead_drop(r);
+  return false;
+}
+
 static void read_range(struct stripe_reader *r, uint64_t first, uint64_t count) {
   assert(r->state == READER_IDLE && !r->closed);
   assert(count > 0 && first + count <= r->geometry.stripe_count);
@@ -561,12 +647,12 @@ static void read_range(struct stripe_reader *r, uint64_t first, uint64_t count) 
 
 void stripe_reader_read(struct stripe_reader *r, uint64_t first, uint64_t count) {
   read_range(r, first, count);
-  buffer_start(r);
+  if (!read_adopt(r)) buffer_start(r);
 }
 
 bool stripe_reader_read_ahead(struct stripe_reader *r, uint64_t first, uint64_t count) {
   read_range(r, first, count);
-  return buffer_try(r);
+  return read_adopt(r) || buffer_try(r);
 }
 
 void stripe_reader_cancel(struct stripe_reader *r) {
@@ -590,7 +676,8 @@ void stripe_reader_close(struct stripe_reader *r) {
   if (r->waiting) env_buf_cancel(r->o->env, &r->wait);
   r->state = READER_IDLE;
   r->loads++;
-  if (r->load) load_orphan(r->load);
+  if (r->load) load_orphan(TAKE(r->load));
+  ahead_drop(r);
   r->loads--;
   reader_drop(r);
 }

@@ -3,11 +3,11 @@
  * Used by GET (wants the data chunks) and by rebuild (wants lost chunks). A chunk that is missing,
  * slow, or fails a CRC is replaced by another in mid-stream. One window (up to PEER_UNITS_MAX
  * consecutive stripes) is in a buffer at a time; the caller may hold one window while the next is
- * being read (two buffers, never more). */
+ * being read. A reader with a flow also fetches later windows, into buffers that are spare. */
 #ifndef KOFN_STORAGE_OBJECT_QUORUM_STRIPE_READER_H
 #define KOFN_STORAGE_OBJECT_QUORUM_STRIPE_READER_H
 
-#include "storage/object/layer.h"
+#include "storage/object/quorum/flow.h"
 
 /* Bytes of data that a window aims at; fewer where buffers are short. */
 #define STRIPE_WINDOW_DATA_BYTES (1u << 20)
@@ -51,6 +51,11 @@ _must_check_ int stripe_reader_unseal(struct stripe_reader *r, const uint8_t key
                                       unsigned part, uint64_t size);
 /* Makes the reader treat these slots as if they had no chunk. */
 void stripe_reader_avoid(struct stripe_reader *r, uint32_t slots);
+/* Lets the reader fetch windows beyond the one that is asked for. `flow` must live until the close,
+ * and may go on from the reader of one blob to that of the next. */
+void stripe_reader_flow(struct stripe_reader *r, struct flow *flow);
+/* Begins to fetch the first of these stripes before they are read, as far as the flow allows. */
+void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t count);
 /* Reads up to `count` stripes from `first` on; the window may hold fewer, at least one. One read at
  * a time. */
 void stripe_reader_read(struct stripe_reader *r, uint64_t first, uint64_t count);

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
+#include "storage/object/quorum/flow.h"
 #include "tests/unit/storage/object/get_bed.h"
 
 Test(get_stream, every_loss_that_leaves_enough_is_invisible_in_mid_stream) {
@@ -101,6 +102,51 @@ Test(get_stream, a_slow_client_holds_two_windows_and_no_more) {
   b.r.sink.delay_ms = 500;
   get_bed_ok(&b);
   cr_assert_eq(b.bed.buffer_count_peak, 2);
+  get_bed_close(&b);
+}
+
+static void open_far(struct get_bed *b) {
+  get_bed_open(b, 4, 2, "reed_sol_van", 30 * PEER_UNITS_MAX * STRIPE);
+  get_bed_store(b);
+  for (unsigned d = 0; d < b->c->drive_count; d++) b->c->drives[d].delay_ms = 40;
+}
+
+Test(get_stream, far_drives_are_asked_for_several_windows_in_a_round_trip) {
+  struct get_bed b;
+  open_far(&b);
+  const uint64_t since = b.bed.now_ms;
+  get_bed_start(&b, true);
+  while (!b.r.done_called) cr_assert(fake_step(&b.bed));
+  cr_assert_lt(b.bed.now_ms - since, 30 * 40 / 3);
+  cr_assert(b.r.sink.len == b.len && memcmp(b.r.sink.data, b.data, b.len) == 0);
+  cr_assert_leq(b.bed.buffer_count_peak, 2 + FLOW_AHEAD_MAX);
+  cr_assert_eq(b.c->objects.bytes_in_flight, 0);
+  fake_sink_close(&b.r.sink);
+  get_bed_close(&b);
+}
+
+Test(get_stream, a_slow_client_of_far_drives_comes_down_to_two_windows) {
+  struct get_bed b;
+  open_far(&b);
+  b.r.sink.delay_ms = 500;
+  get_bed_start(&b, true);
+  while (b.r.sink.len < b.len / 2) cr_assert(fake_step(&b.bed));
+  b.bed.buffer_count_peak = 0;
+  get_bed_finish(&b);
+  cr_assert_eq(b.bed.buffer_count_peak, 2);
+  fake_sink_close(&b.r.sink);
+  get_bed_close(&b);
+}
+
+Test(get_stream, losses_under_windows_that_are_ahead_are_invisible) {
+  struct get_bed b;
+  struct get_cut cut;
+  open_far(&b);
+  for (uint32_t lost = 1; lost <= b.all; lost++) {
+    if (!codec_decodable(b.c->objects.codecs[b.c->pool], b.all & ~lost)) continue;
+    get_bed_cut(&b, &cut, lost, 9);
+    get_bed_ok(&b);
+  }
   get_bed_close(&b);
 }
 

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <stdlib.h>
 
+#include "storage/object/quorum/flow.h"
 #include "tests/unit/storage/object/put_bed.h"
 
 #define MIB ((size_t)1 << 20)
@@ -66,10 +67,48 @@ Test(put_wide, a_slow_body_stays_narrow) {
   cr_assert_leq(finish(), 2 * NARROW);
 }
 
-Test(put_wide, slow_drives_keep_it_narrow) {
+static void move_drives_away(void) {
   for (unsigned slot = 0; slot < 6; slot++) bed_slot(cluster, KEY, slot)->delay_ms = 200;
+}
+
+Test(put_wide, far_drives_get_several_windows_in_a_round_trip) {
+  const uint64_t since = bed.now_ms;
+  move_drives_away();
+  put_run_start(&run);
+  cr_assert_eq(put_run_wait(&run), 0);
+  cr_assert_lt(bed.now_ms - since, 200 * (LEN / MIB) / 2);
+  cr_assert_leq(finish(), FLOW_LOOP_BYTES_MAX + 3 * WIDE);
+  cr_assert_eq(cluster->objects.bytes_in_flight, 0);
+}
+
+Test(put_wide, far_drives_and_few_buffers_keep_it_at_two_windows) {
+  move_drives_away();
+  bed.buffer_limit = 4 * NARROW;
   put_run_start(&run);
   cr_assert_leq(finish(), 2 * NARROW);
+}
+
+Test(put_wide, a_far_drive_that_hangs_under_several_windows_is_left_out) {
+  move_drives_away();
+  put_run_start(&run);
+  run_until_read(8 * MIB);
+  struct fake_peer *hung = bed_slot(cluster, KEY, 2);
+  cr_assert_gt(hung->in_flight, 1);
+  hung->silent = hung->hangs = true;
+  cr_assert_eq(put_run_wait(&run), 0);
+  cr_assert_eq(run.result.missing, 1u << 2);
+  fake_run(&bed);
+  cr_assert(bed_reads_as(cluster, KEY, data, LEN));
+}
+
+Test(put_wide, a_cancel_with_several_windows_under_way_leaves_nothing) {
+  move_drives_away();
+  put_run_start(&run);
+  run_until_read(10 * MIB);
+  object_put_cancel(run.put);
+  cr_assert_eq(put_run_wait(&run), ERR_CANCELLED);
+  fake_run(&bed);
+  cr_assert(bed_is_empty(cluster));
 }
 
 Test(put_wide, a_body_that_slows_down_gives_its_wide_buffers_back) {

@@ -1,0 +1,36 @@
+/* flow.h: says how many windows a long transfer should keep in flight.
+ *
+ * A transfer that waits for each window pays the way to the drives once for every MiB. It therefore
+ * works ahead by twice as many windows as pass during the quickest round trip that it has seen.
+ * That number doubles while the delay is the limit, and stays when the line or the client is. Many
+ * transfers fill a line by themselves, so a loop's windows in flight have a common limit. */
+#ifndef KOFN_STORAGE_OBJECT_QUORUM_FLOW_H
+#define KOFN_STORAGE_OBJECT_QUORUM_FLOW_H
+
+#include "storage/object/layer.h"
+
+#define FLOW_AHEAD_MAX 6
+#define FLOW_LOOP_BYTES_MAX (8u << 20)
+
+/* Zero it to begin. */
+struct flow {
+  uint64_t delay_ms;    /* the quickest round trip of a window */
+  uint64_t interval_ms; /* from one window to the next, smoothed */
+  uint64_t passed_ms;   /* when the last one passed */
+  unsigned trips, passes;
+};
+
+/* Notes how long the drives took for a window. */
+void flow_trip(struct flow *p, uint64_t took_ms);
+/* Notes that the transfer has gone on to its next window. */
+void flow_pass(struct flow *p, uint64_t now_ms);
+/* Returns whether a transfer that is `ahead` windows ahead may take a buffer for one more. Some
+ * buffers always stay for those that need theirs, so working ahead blocks nobody. */
+bool flow_allows(const struct flow *p, struct object_layer *o, const struct key_place *place,
+                 unsigned ahead, size_t buffer_bytes);
+
+/* Count the units of a FETCH or STAGE while it is under way. The first returns their bytes. */
+size_t flow_call_begin(struct object_layer *o, const struct peer_request *req);
+void flow_call_end(struct object_layer *o, size_t bytes);
+
+#endif
