@@ -272,7 +272,7 @@ const struct field schema_fields[] = {
     {SECTION_DRIVE, "trash_delay", FIELD_TIME, IN_CONFIG(drive.trash_delay_ms), false, 0, 30 * DAY,
      "60s", 0, "time for which replaced chunks are kept"},
     {SECTION_DRIVE, "reader_threads", FIELD_UINT, IN_CONFIG(drive.reader_threads), false, 1, 64,
-     "2", 0, "threads that read, for each drive"},
+     "2", 0, "threads that read, for each drive; up to 16 run if its disk seeks"},
     {SECTION_DRIVE, "allow_any_filesystem", FIELD_BOOL, IN_CONFIG(drive.allow_any_filesystem),
      false, 0, 1, "false", 0, "format new drives also on NFS, SMB, FUSE, tmpfs and ramfs"},
 

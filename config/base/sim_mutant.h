@@ -54,6 +54,7 @@ enum sim_mutant {
   MUTANT_FULL_SEGMENT_UNSYNCED,  /* a batch syncs only the last of its segments */
   MUTANT_GATHERED_AFTER_SYNC,    /* gathered entries are written after the sync */
   MUTANT_SEGMENT_GOES_EARLY,     /* a segment is unlinked with its hindmost entry */
+  MUTANT_SWEEP_TAKES_NEW,        /* the sweep frees what is being written */
   MUTANT_GAPS_STAY,              /* a start leaves the entries that no record names */
   MUTANT_DROP_ACCEPTED,          /* an accepted row, not chosen, drops the older ones */
   MUTANT_SUPERSEDED_BY_ACCEPTED, /* "superseded" by a row that is only accepted */

@@ -1,7 +1,6 @@
 /* attach.c: opens a drive on a formatted store, closes it, and reports its counters.
  *
- * Before the drive serves any request, it increments its boot counter durably and sweeps the chunks
- * that no record names (index/blobs.c). */
+ * Before the drive serves any request, it increments its boot counter durably. */
 #include <errno.h>
 #include <sched.h>
 #include <stdio.h>
@@ -38,7 +37,6 @@ static void attach_load(void *arg) {
   store_abort(txn);
 }
 
-/* Removes orphaned files and increments the boot counter in one durable transaction. */
 static void attach_run(void *arg) {
   struct attach_call *c = arg;
   struct drive *d = c->d;
@@ -48,7 +46,7 @@ static void attach_run(void *arg) {
   d->batch.txn = txn;
   d->batch.incarnation = d->incarnation;
   incarnation_note_loss(d);
-  c->err = blobs_sweep(d);
+  c->err = sweep_at_start(d);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_BOOT, d->identity.boot_counter);
   if (c->err == 0) c->err = aliases_boot(d, txn);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_CLEAN, 0);
@@ -69,6 +67,10 @@ static void attach_run(void *arg) {
   if (c->err < 0 && c->err != ERR_NO_SPACE && c->err != -ENOMEM)
     c->err = drive_fail(d, "committing to the index", c->err);
   if (c->err == 0) incarnation_publish(d);
+}
+
+void drive_sweep(struct drive *d, const atomic_bool *stop) {
+  sweep_beside(d, stop);
 }
 
 void drive_let_go(struct drive *d, const char *why) {

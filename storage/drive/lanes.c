@@ -25,6 +25,8 @@
 #include "storage/protocol/wire/wire.h"
 
 #define LANES_READERS_MAX (STALL_LANES_MAX - 1) /* The writer is the last lane. */
+#define LANES_READERS_COLD 16 /* A disk that seeks sorts so many reads into a shorter way. */
+#define LANES_SEEK_US 2000
 #define LANES_GC_ITEMS 256
 #define LANES_GC_BUSY_MS 1000 /* longest wait for an idle moment under load */
 /* Each run of drive_gc is a transaction with its own syncs. A pause between runs lets more work
@@ -69,7 +71,11 @@ struct drive_lanes {
   pthread_t writer;
   uint64_t gc_ms;      /* when garbage collection is due; writer only */
   uint64_t inspect_ms; /* the same, of the next look at the drive's files and space */
-  unsigned reader_count;
+  pthread_t sweeper;
+  bool sweeps;
+  atomic_bool sweep_stop;
+  unsigned reader_count; /* those that have a queue of their own */
+  unsigned reader_threads, reader_threads_max;
   struct lane_reader readers[];
 };
 
@@ -150,9 +156,28 @@ static struct list *reader_take(struct drive_lanes *l, struct lane_reader *r) {
   return item ? item : list_pop_front(r->turn ? &r->queue : &l->shared);
 }
 
+/* Returns whether this thread has read from a disk since the last call. */
+static bool reader_has_read(long *blocks_seen) {
+  struct rusage usage;
+  if (getrusage(RUSAGE_THREAD, &usage) != 0 || usage.ru_inblock == *blocks_seen) return false;
+  *blocks_seen = usage.ru_inblock;
+  return true;
+}
+
+static void *reader_main(void *arg);
+
+/* The caller holds the mutex. */
+static int reader_add(struct drive_lanes *l) {
+  struct lane_reader *r = &l->readers[l->reader_threads];
+  int rc = pthread_create(&r->thread, NULL, reader_main, r);
+  if (rc == 0) l->reader_threads++;
+  return -rc;
+}
+
 static void *reader_main(void *arg) {
   struct lane_reader *r = arg;
   struct drive_lanes *l = r->lanes;
+  long blocks_seen = 0;
   pthread_mutex_lock(&l->mutex);
   for (;;) {
     struct list *item = reader_take(l, r);
@@ -166,12 +191,20 @@ static void *reader_main(void *arg) {
     struct drive_job *job = job_of(item);
     const unsigned lane = (unsigned)(r - l->readers);
     const bool writes = job->req->verb == PEER_STAGE;
+    const bool looks_up = job->req->verb == PEER_READ;
     job->queued = false;
     pthread_mutex_unlock(&l->mutex);
-    stall_begin(&l->stall, lane, lanes_now_ms());
+    const uint64_t began_us = lanes_now_us();
+    stall_begin(&l->stall, lane, began_us / 1000);
     reader_run(l, job);
-    stall_end(&l->stall, lane, writes, lanes_now_ms());
+    const uint64_t now_us = lanes_now_us();
+    stall_end(&l->stall, lane, writes, now_us / 1000);
+    const bool sought = now_us - began_us >= LANES_SEEK_US && reader_has_read(&blocks_seen);
+    if (sought && looks_up) l->cold_until_ms = now_us / 1000 + LANES_COLD_MS;
     pthread_mutex_lock(&l->mutex);
+    if (sought && !list_empty(&l->shared) && !l->stopping &&
+        l->reader_threads < l->reader_threads_max)
+      (void)reader_add(l);
   }
   pthread_mutex_unlock(&l->mutex);
   return NULL;
@@ -287,7 +320,7 @@ static void *writer_main(void *arg) {
     }
     pthread_mutex_unlock(&l->mutex);
     const bool writes = !list_empty(&jobs);
-    stall_begin(&l->stall, l->reader_count, now);
+    stall_begin(&l->stall, l->reader_threads_max, now);
     if (writes) {
       writer_run(l, &jobs);
       /* The batch may have left rows to drop or trash to unlink, so run drive_gc soon. */
@@ -295,7 +328,7 @@ static void *writer_main(void *arg) {
     }
     if (collects) writer_gc(l);
     if (now >= l->inspect_ms) writer_inspect(l);
-    stall_end(&l->stall, l->reader_count, writes, lanes_now_ms());
+    stall_end(&l->stall, l->reader_threads_max, writes, lanes_now_ms());
     pthread_mutex_lock(&l->mutex);
     if (small > 1) writer_linger(l, small, began_us);
   }
@@ -321,7 +354,7 @@ static void reader_wake(struct lane_reader *reader) {
 
 static void submit_shared(struct drive_lanes *l, struct drive_job *job) {
   list_push_back(&l->shared, &job->link);
-  for (unsigned i = 0; i < l->reader_count; i++) {
+  for (unsigned i = 0; i < l->reader_threads; i++) {
     if (!l->readers[i].idle) continue;
     reader_wake(&l->readers[i]);
     return;
@@ -410,16 +443,31 @@ bool lanes_read_here(struct drive_lanes *l, struct peer_request *req, struct pee
 
 /* ---- starting and stopping ---- */
 
-static void lanes_join_readers(struct drive_lanes *l, unsigned count) {
+static void *sweeper_main(void *arg) {
+  struct drive_lanes *l = arg;
+  struct drive_stats stats;
+  drive_sweep(l->drive, &l->sweep_stop);
+  lanes_check_failed(l);
+  drive_stats_get(l->drive, &stats);
+  if (stats.orphans_swept > 0)
+    log_info("drive", "%s: removed %llu chunk files that no row names", l->stall.name,
+             (unsigned long long)stats.orphans_swept);
+  return NULL;
+}
+
+static void lanes_join_readers(struct drive_lanes *l) {
+  l->sweep_stop = true;
+  if (l->sweeps) pthread_join(l->sweeper, NULL);
   pthread_mutex_lock(&l->mutex);
   l->stopping = true;
+  const unsigned count = l->reader_threads;
   for (unsigned i = 0; i < count; i++) pthread_cond_signal(&l->readers[i].wake);
   pthread_mutex_unlock(&l->mutex);
   for (unsigned i = 0; i < count; i++) pthread_join(l->readers[i].thread, NULL);
 }
 
 static void lanes_free(struct drive_lanes *l) {
-  for (unsigned i = 0; i < l->reader_count; i++) pthread_cond_destroy(&l->readers[i].wake);
+  for (unsigned i = 0; i < l->reader_threads_max; i++) pthread_cond_destroy(&l->readers[i].wake);
   pthread_cond_destroy(&l->writer_wake);
   pthread_mutex_destroy(&l->mutex);
   free(l);
@@ -436,15 +484,15 @@ static void lanes_block_signals(sigset_t *ret_old) {
 }
 
 static int lanes_create_threads(struct drive_lanes *l) {
-  for (unsigned i = 0; i < l->reader_count; i++) {
-    int rc = pthread_create(&l->readers[i].thread, NULL, reader_main, &l->readers[i]);
-    if (rc == 0) continue;
-    lanes_join_readers(l, i);
-    return -rc;
-  }
-  int rc = pthread_create(&l->writer, NULL, writer_main, l);
-  if (rc != 0) lanes_join_readers(l, l->reader_count);
-  return -rc;
+  int err = 0;
+  pthread_mutex_lock(&l->mutex);
+  while (err == 0 && l->reader_threads < l->reader_count) err = reader_add(l);
+  pthread_mutex_unlock(&l->mutex);
+  if (err == 0) err = -pthread_create(&l->writer, NULL, writer_main, l);
+  if (err < 0) lanes_join_readers(l);
+  /* Without this thread, the next start sweeps. */
+  l->sweeps = err == 0 && pthread_create(&l->sweeper, NULL, sweeper_main, l) == 0;
+  return err;
 }
 
 static int lanes_start_threads(struct drive_lanes *l) {
@@ -458,7 +506,8 @@ static int lanes_start_threads(struct drive_lanes *l) {
 int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, struct drive *d),
                 void *arg, struct drive_lanes **ret_lanes) {
   readers = MAX(MIN(readers, LANES_READERS_MAX), 1u);
-  struct drive_lanes *l = calloc(1, sizeof *l + readers * sizeof l->readers[0]);
+  const unsigned most = MAX(readers, (unsigned)LANES_READERS_COLD);
+  struct drive_lanes *l = calloc(1, sizeof *l + most * sizeof l->readers[0]);
   if (!l) return -ENOMEM;
   pthread_condattr_t monotonic;
   pthread_condattr_init(&monotonic);
@@ -476,8 +525,9 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
   l->failed_arg = arg;
   l->reader_count = readers;
   l->stall.name = drive_identity_of(d)->drive_name;
-  l->stall.lane_count = readers + 1;
-  for (unsigned i = 0; i < readers; i++) {
+  l->reader_threads_max = most;
+  l->stall.lane_count = most + 1;
+  for (unsigned i = 0; i < most; i++) {
     l->readers[i].lanes = l;
     list_init(&l->readers[i].queue);
     pthread_cond_init(&l->readers[i].wake, NULL);
@@ -487,18 +537,13 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
     lanes_free(l);
     return err;
   }
-  struct drive_stats stats;
-  drive_stats_get(d, &stats);
-  if (stats.orphans_swept > 0)
-    log_info("drive", "%s: removed %llu chunk files that no row names",
-             drive_identity_of(d)->drive_name, (unsigned long long)stats.orphans_swept);
   *ret_lanes = l;
   return 0;
 }
 
 void lanes_retire(struct drive_lanes *l, const char *why) {
   if (l->readers_gone) return;
-  lanes_join_readers(l, l->reader_count);
+  lanes_join_readers(l);
   pthread_mutex_lock(&l->mutex);
   l->readers_gone = true;
   pthread_cond_signal(&l->writer_wake);

@@ -1,6 +1,9 @@
 /* lanes.h: the threads of one drive: one writer, which commits in groups, and several readers. Each
  * drive has its own lanes, so a stuck disk does not block the others.
  *
+ * More readers start, up to 16, when reads queue behind one that has waited for the disk. Cached
+ * reads then pass cold ones. One more thread runs drive_sweep, and ends.
+ *
  * A job's verb selects its lane. Reads and stages go to the readers, and the stages of one chunk
  * keep their order. A reader seals an ACCEPT's chunk, and the writer then commits it. PROMISE,
  * DISCARD and BUCKET go to the writer. COMMIT joins the writer's next batch, at most 100 ms later.

@@ -132,7 +132,7 @@ struct sim_drive {
   struct list stages, writes, lazy; /* sim_flight */
   uint64_t lazy_due_us;
   uint64_t stall_us; /* its lanes do nothing until then */
-  struct sim_event stage_event, write_event, gc_event;
+  struct sim_event stage_event, write_event, gc_event, sweep_event;
 };
 
 struct sim_host {

@@ -105,6 +105,7 @@ static const struct {
     M(GATHERED_AFTER_SYNC, "gathered_after_sync", "power",
       "gathered entries are written after the sync"),
     M(SEGMENT_GOES_EARLY, "segment_goes_early", "power", "a segment goes with its hindmost entry"),
+    M(SWEEP_TAKES_NEW, "sweep_takes_new", "power", "the sweep frees what is being written"),
     M(GAPS_STAY, "gaps_stay", "power", "a start leaves the entries that no record names"),
     M(DROP_ACCEPTED, "drop_accepted", "", "an accepted row drops the older ones"),
     M(SUPERSEDED_BY_ACCEPTED, "superseded_by_accepted", "race",

@@ -10,6 +10,7 @@
 #include "tests/sim/sim.h"
 
 #define LAZY_US (100 * SIM_MS)
+#define SWEEP_DELAY_US (2000 * SIM_MS)
 #define GC_DELAY_US (150 * SIM_MS)
 
 struct sim_host *sim_at;
@@ -142,6 +143,13 @@ static void gc_fire(struct sim_event *e) {
   sim_after(d->sim, e, d->host, MIN(delay + 1, 600000) * SIM_MS, gc_fire);
 }
 
+static void sweep_fire(struct sim_event *e) {
+  struct sim_drive *d = container_of(e, struct sim_drive, sweep_event);
+  sim_at = d->host;
+  drive_sweep(d->drive, &(atomic_bool){false});
+  (void)drive_ended(d);
+}
+
 static void gc_soon(struct sim_drive *d) {
   sim_stop(d->sim, &d->gc_event);
   sim_after(d->sim, &d->gc_event, d->host, sim_below(d->sim, GC_DELAY_US), gc_fire);
@@ -260,6 +268,7 @@ void drive_shut(struct sim_drive *d) {
   sim_stop(s, &d->stage_event);
   sim_stop(s, &d->write_event);
   sim_stop(s, &d->gc_event);
+  sim_stop(s, &d->sweep_event);
   d->lazy_due_us = UINT64_MAX;
   struct drive *drive = TAKE(d->drive);
   if (!drive) return;
@@ -349,6 +358,7 @@ void drive_start(struct sim_drive *d) {
   d->out = d->failed = false;
   SIM_TRACE(d->sim, "d%u is up%s", d->index, drive_votes(d->drive) ? "" : ", without its vote");
   gc_soon(d);
+  sim_after(d->sim, &d->sweep_event, d->host, sim_below(d->sim, SWEEP_DELAY_US), sweep_fire);
 }
 
 struct sim_gateway *gateway_new(struct sim_host *h) {

@@ -422,10 +422,10 @@ static int store_sim_dir_sync(struct store *s, unsigned dir) {
 }
 
 static int store_sim_file_list(struct store *s,
-                               void (*each)(void *arg, const struct chunk_name *name), void *arg) {
+                               bool (*each)(void *arg, const struct chunk_name *name), void *arg) {
   list_foreach_safe(it, &disk_of(s)->files) {
     struct disk_file *f = container_of(it, struct disk_file, link);
-    if (!f->unlinked) each(arg, &f->name);
+    if (!f->unlinked && !each(arg, &f->name)) break;
   }
   return 0;
 }

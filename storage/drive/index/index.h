@@ -160,8 +160,12 @@ _must_check_ int blob_drop(struct drive *d, const struct id128 *data_id, unsigne
 /* Returns true if an entry of a segment has lost its record by now. What was read of it may then
  * have been a hole. This begins a transaction of its own. */
 bool blob_has_left(struct drive *d, const struct chunk_name *name);
-/* Makes records and files agree, at the start. */
-_must_check_ int blobs_sweep(struct drive *d);
+/* These make records and files agree (sweep.c). The first runs in the transaction of the start, and
+ * leaves to the second what can wait. */
+_must_check_ int sweep_at_start(struct drive *d);
+void sweep_beside(struct drive *d, const atomic_bool *stop);
+/* Returns true for the segments that this boot has made, and for few others. */
+bool segment_is_new(const struct drive *d, uint64_t id);
 
 /* An inline chunk: borrowed views of its index value. */
 struct inline_chunk {

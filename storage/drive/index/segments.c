@@ -4,8 +4,8 @@
  *   trash     -> commit without record and extent -> hole, or unlink with the segment's last entry
  *
  * An entry never moves, and its range is never used again, so nothing is ever compacted. Each live
- * entry has an *extent* in the index. What lies between the extents is dead, and the sweep at the
- * next start makes the holes that a crash has prevented. Where the file system makes no holes, each
+ * entry has an *extent* in the index. What lies between the extents is dead, and the sweep after
+ * the next start makes the holes that a crash has prevented. Where the file system makes no holes, each
  * chunk gets a segment of its own.
  *
  * With direct writes, a batch gathers its small entries and writes them together. Where a
@@ -23,6 +23,8 @@
 #define EXTENT_VALUE_BYTES 8 /* span, CRC */
 #define ENTRY_BYTES_MAX (PEER_SEGMENT_BYTES_MAX + SEGMENT_BLOCK_BYTES)
 #define HOLES_OWED_MAX 4096
+#define ID_BOOT_BITS \
+  12 /* A segment's id begins with the end of the boot counter; the rest is random. */
 #define GATHER_FREE_BYTES_MIN (64u << 20)
 /* Write-back starts after this much, so that the disk works while the batch is being applied. */
 #define SEGMENT_FLUSH_BYTES (256u << 10)
@@ -177,9 +179,17 @@ void segment_sync(struct drive *d) {
   if (err < 0) (void)batch_break(d, drive_store_err(d, "syncing a segment", err));
 }
 
+static uint64_t segment_id(const struct drive *d, uint64_t random) {
+  return (uint64_t)d->identity.boot_counter << (64 - ID_BOOT_BITS) | random >> ID_BOOT_BITS;
+}
+
+bool segment_is_new(const struct drive *d, uint64_t id) {
+  return segment_id(d, id << ID_BOOT_BITS) == id;
+}
+
 static int segment_create(struct drive *d) {
   struct segment_writer *s = &d->segment;
-  struct chunk_name name = segment_name(d->store->ops->random(d->store));
+  struct chunk_name name = segment_name(MAX(segment_id(d, d->store->ops->random(d->store)), 1u));
   int err = d->store->ops->file_create(d->store, &name, &s->file);
   if (err < 0) return drive_store_err(d, "creating a segment", err);
   s->id = name.gen;

@@ -88,6 +88,7 @@ struct drive {
   struct presence *presence; /* format.c, or NULL */
   uint64_t reserve_bytes, trash_delay_ms;
   unsigned marks_max;
+  bool sweep_owed;
   bool direct_writes;
   uint64_t (*wall_ms)(void);
   uint64_t (*now_ms)(void);

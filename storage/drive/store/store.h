@@ -126,8 +126,8 @@ struct store_ops {
   void (*file_close)(struct store_file *f);
   int (*file_unlink)(struct store *s, const struct chunk_name *name);
   int (*dir_sync)(struct store *s, unsigned dir); /* names of chunk_name_dir() == dir are durable */
-  /* Calls `each` for every chunk file and segment, and skips files with other names. */
-  int (*file_list)(struct store *s, void (*each)(void *arg, const struct chunk_name *name),
+  /* Calls `each` for every chunk file and segment until it returns false. It skips other names. */
+  int (*file_list)(struct store *s, bool (*each)(void *arg, const struct chunk_name *name),
                    void *arg);
 
   int (*space)(struct store *s, struct store_space *ret_space); /* at most a second old */

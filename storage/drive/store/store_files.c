@@ -301,9 +301,10 @@ int store_files_dir_sync(struct store *s, unsigned dir) {
   return fsync(files_of(s)->dir_fds[dir]) == 0 ? 0 : -errno;
 }
 
-int store_files_list(struct store *s, void (*each)(void *arg, const struct chunk_name *name),
+int store_files_list(struct store *s, bool (*each)(void *arg, const struct chunk_name *name),
                      void *arg) {
-  for (unsigned i = 0; i < STORE_CHUNK_DIRS; i++) {
+  bool more = true;
+  for (unsigned i = 0; more && i < STORE_CHUNK_DIRS; i++) {
     char sub[8];
     dir_name(i, sub);
     int fd = openat(files_of(s)->data_fd, sub, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -315,8 +316,9 @@ int store_files_list(struct store *s, void (*each)(void *arg, const struct chunk
     }
     struct chunk_name name;
     struct dirent *entry;
-    for (errno = 0; (entry = readdir(dir)); errno = 0)
-      if (chunk_name_parse(entry->d_name, &name) && chunk_name_dir(&name) == i) each(arg, &name);
+    for (errno = 0; more && (entry = readdir(dir)); errno = 0)
+      if (chunk_name_parse(entry->d_name, &name) && chunk_name_dir(&name) == i)
+        more = each(arg, &name);
     int err = -errno;
     closedir(dir);
     if (err < 0) return err;

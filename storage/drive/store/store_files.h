@@ -49,7 +49,7 @@ int store_files_fd(struct store_file *f);
 void store_files_close_file(struct store_file *f);
 int store_files_unlink(struct store *s, const struct chunk_name *name);
 int store_files_dir_sync(struct store *s, unsigned dir);
-int store_files_list(struct store *s, void (*each)(void *arg, const struct chunk_name *name),
+int store_files_list(struct store *s, bool (*each)(void *arg, const struct chunk_name *name),
                      void *arg);
 /* Fills all but the figures of the index. Returns 1 for a new sample and 0 for a cached one. */
 int store_files_space(struct store_files *f, struct store_space *space);

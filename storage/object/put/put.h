@@ -16,7 +16,8 @@
  *
  * Callbacks record in struct object_put, and put_advance alone decides. A PUT holds at most two
  * windows, and reads one while it stages the other. Far drives get further ones before they have
- * answered (quorum/flow.h). `refs` counts the callbacks that are still to come. The PUT is freed when it has answered and refs is 0. */
+ * answered (quorum/flow.h). `refs` counts the callbacks that are still to come.
+ * The PUT is freed when it has answered and refs is 0. */
 #ifndef KOFN_STORAGE_OBJECT_PUT_PUT_H
 #define KOFN_STORAGE_OBJECT_PUT_PUT_H
 

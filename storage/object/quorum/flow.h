@@ -25,7 +25,7 @@ void flow_trip(struct flow *p, uint64_t took_ms);
 /* Notes that the transfer has gone on to its next window. */
 void flow_pass(struct flow *p, uint64_t now_ms);
 /* Returns whether a transfer that is `ahead` windows ahead may take a buffer for one more. Some
- * buffers always stay for those that need theirs, so working ahead blocks nobody. */
+ * buffers always stay for those that need theirs, so working ahead blocks no other. */
 bool flow_allows(const struct flow *p, struct object_layer *o, const struct key_place *place,
                  unsigned ahead, size_t buffer_bytes);
 

@@ -205,7 +205,7 @@ Test(chunk, a_last_unit_of_no_bytes_need_not_be_sent) {
   bed_object_free(&o);
 }
 
-Test(chunk, orphans_are_swept_by_the_next_open) {
+Test(chunk, orphans_are_swept_after_the_next_open) {
   struct bed_object other;
   bed_object(&other, "other", ROW_PUT, 10, BIG_BYTES, 2, 2);
   cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
@@ -222,10 +222,18 @@ Test(chunk, orphans_are_swept_by_the_next_open) {
   after.opt.path = after.path;
   struct drive_error error;
   cr_assert_eq(drive_open(&after.opt, &after.drive, &error), 0, "%s", error.text);
+  cr_assert_eq(bed_files(&after), 2, "the start does not wait for the sweep");
+  drive_sweep(after.drive, &(atomic_bool){true});
+  cr_assert_eq(bed_files(&after), 2);
+  struct bed_object staged;
+  bed_object(&staged, "staged", ROW_PUT, 11, BIG_BYTES, 2, 3);
+  cr_assert_eq(bed_stage(&after, &staged), 0);
+  drive_sweep(after.drive, &(atomic_bool){false});
   struct drive_stats stats;
   drive_stats_get(after.drive, &stats);
   cr_assert_eq(stats.orphans_swept, 1);
-  cr_assert_eq(bed_files(&after), 1);
+  cr_assert_eq(bed_files(&after), 2, "the one with a row, and the one that is being written");
+  bed_object_free(&staged);
   cr_assert_eq(bed_fetch(&after, &big), 0);
   bed_end(&after);
   bed_object_free(&other);

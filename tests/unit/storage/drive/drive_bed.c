@@ -99,6 +99,7 @@ static void bed_open_drive(struct bed *b) {
   int err = drive_open(&b->opt, &b->drive, &error);
   if (err < 0) fprintf(stderr, "%s\n", error.text);
   BED_CHECK(err == 0);
+  drive_sweep(b->drive, &(atomic_bool){false});
 }
 
 void bed_start(struct bed *b) {

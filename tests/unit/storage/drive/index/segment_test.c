@@ -177,7 +177,7 @@ static void story(void) {
   erase(0, 1);
 }
 
-static void count_data(void *arg, const struct chunk_name *name) {
+static bool count_data(void *arg, const struct chunk_name *name) {
   uint64_t size, *bytes = arg, before = *bytes;
   struct store_file *f;
   cr_assert_eq(real->file_open(bed.drive->store, name, &f, &size), 0);
@@ -185,6 +185,7 @@ static void count_data(void *arg, const struct chunk_name *name) {
     if (real->file_seek_data(f, at) == at) *bytes += SEGMENT_BLOCK_BYTES;
   store_file_close(f);
   cr_assert_gt(*bytes, before, "an empty segment after %s", disk.trace);
+  return true;
 }
 
 /* What was promised is there, every chunk is whole or absent, and nothing else takes space. */
