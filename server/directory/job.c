@@ -33,6 +33,7 @@ struct run {
   size_t asked;
   const char *prefix; /* that is wanted or being listed, or NULL */
   bool listing, truncated;
+  bool unsure; /* One of its writes may or may not have taken effect. */
   unsigned reading, tries;
   int err;
   directory_cb cb;
@@ -122,6 +123,7 @@ void job_write(struct job *j, const char *prefix, const char *name, const char *
 
 void job_audit(struct job *j, const char *operation, const char *subject, const char *of_user,
                const char *document) {
+  json_decref(j->audit);
   j->audit = json_pack("[s, s, s?, s?]", operation, subject, of_user, document);
   if (!j->audit) job_refuse(j, 503, "out of memory");
 }
@@ -130,7 +132,6 @@ void job_audit(struct job *j, const char *operation, const char *subject, const 
 
 static void conclusion_drop(struct job *j) {
   json_decref(TAKE(j->answer));
-  json_decref(TAKE(j->audit));
   if (j->text.data) explicit_bzero(j->text.data, j->text.len);
   byte_writer_free(&j->text);
   j->text = (struct byte_writer){.max = DOC_BYTES_MAX};
@@ -151,6 +152,7 @@ static void knowledge_drop(struct run *r) {
 }
 
 static void run_free(struct run *r) {
+  json_decref(r->job.audit);
   conclusion_drop(&r->job);
   knowledge_drop(r);
   json_decref(r->docs);
@@ -165,7 +167,12 @@ static void run_free(struct run *r) {
 
 /* `message` is for the audit line, or NULL if none is due. */
 static void run_end(struct run *r, const char *message) {
-  const struct job *j = &r->job;
+  struct job *j = &r->job;
+  if (r->unsure && j->status != 0) {
+    j->status = 0;
+    job_refuse(j, 503, "too few drives answered: it may or may not have been done");
+    message = "perhaps changed";
+  }
   struct directory_result result = {.status = j->status ? j->status : 200};
   if (j->status)
     result.words = j->words;
@@ -188,21 +195,22 @@ static void run_written(void *arg, int err) {
   struct run *r = arg;
   struct job *j = &r->job;
   const bool lost = err == ERR_PRECONDITION || err == ERR_CONFLICT || err == ERR_NO_SUCH_KEY;
-  if (lost && ++r->tries < RUN_TRIES_MAX) {
+  /* Writers that meet may not learn who has won. A change does no harm if it is made twice. */
+  const bool again = lost || (err == ERR_UNKNOWN_OUTCOME && j->r.verb == DIRECTORY_CHANGE);
+  r->unsure |= err == ERR_UNKNOWN_OUTCOME;
+  if (again && ++r->tries < RUN_TRIES_MAX) {
     knowledge_drop(r);
     env_timer_start(j->o->env, &r->begin, job_new_id(j) % (4u << r->tries));
     return;
   }
   if (lost)
     job_refuse(j, 409, "another request is changing it; try again");
-  else if (err == ERR_UNKNOWN_OUTCOME)
-    job_refuse(j, 503, "too few drives answered: it may or may not have been done");
   else if (err < 0)
     job_refuse(j, 503, "%s", err_words(err));
   else
     log_info("admin", "%.*s %s: %s", (int)strcspn(j->write_key, "/"), j->write_key,
              strchr(j->write_key, '/') + 1, j->done);
-  run_end(r, err == 0 ? "changed" : err == ERR_UNKNOWN_OUTCOME ? "perhaps changed" : NULL);
+  run_end(r, err == 0 ? "changed" : NULL);
 }
 
 static void run_conclude(struct run *r) {

@@ -37,6 +37,7 @@ import peer_tls
 import quota
 import repair
 import restart
+import rights
 import stores
 import subjects
 import writes
@@ -62,6 +63,7 @@ MODULES = {
     "quota": quota.measure,
     "sealed": options.sealed,
     "access-log": options.access_log,
+    "rights": rights.measure,
     "heal": repair.heal,
     "purge": repair.purge,
     "move": move.move,
@@ -87,13 +89,17 @@ class Load:
 
     def __init__(self, tool: pathlib.Path, subject: Subject | stores.Store, method: str, size: int, connections: int,
                  seconds: float, prefix: str, keys: int, rate: int | None = None, once: bool = False,
-                 urls: list[str] | None = None, reconnect: bool = False) -> None:
+                 urls: list[str] | None = None, reconnect: bool = False, sign: bool = False) -> None:
         self.command = [str(tool), "--method", method, "--size", str(size), "--connections", str(connections),
                         "--seconds", str(seconds), "--keys", str(keys), "--bytes", str(STEP_BYTES_MAX)]
         for url in urls or subject.urls():
             self.command += ["--url", url + prefix]
         if subject.user:
             self.command += ["--user", subject.user]
+        if sign:
+            self.command.append("--sign")
+        if isinstance(subject, subjects.Kofn) and subject.token:
+            self.command += ["--token", subject.token]
         if rate:
             self.command += ["--rate", str(rate)]
         if reconnect:

@@ -8,7 +8,8 @@
  * length than --size are errors: they are counted, and never part of a figure. With --rate each
  * connection moves at most so many bytes a second: a slow client. Several --url: hosts of a cluster
  * that take the connections in turn. With --reconnect each request has a new connection. With
- * --sign the --user signs each request instead of sending Basic. Keys count from --first.
+ * --sign the --user signs each request instead of sending Basic, and adds the --token of a
+ * temporary key. Keys count from --first.
  * --scatter N spreads them over all numbers below N; --folder-keys N gives every N a folder. */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -75,6 +76,7 @@ struct options {
   uint64_t size, bytes_max, keys, first_key, scatter, folder_keys, rate;
   double seconds;
   unsigned connections, threads;
+  const char *token;
   bool each_key_once, reconnect, sign;
   SSL_CTX *tls; /* NULL: plain HTTP */
 };
@@ -454,7 +456,7 @@ static void thread_start(struct load_thread *t, const struct options *opt, unsig
   t->pattern = pattern;
   t->epoll = epoll_create1(EPOLL_CLOEXEC);
   if (!t->conns || !t->buffer || t->epoll < 0) die("start", strerror(errno));
-  if (opt->sign && !load_sign_open(&t->signer, opt->user))
+  if (opt->sign && !load_sign_open(&t->signer, opt->user, opt->token))
     die("--sign", "needs --user ACCESS:SECRET");
   memset(t->buffer, 0, IO_BYTES);
   for (unsigned i = 0; i < conns; i++) {
@@ -524,23 +526,13 @@ static void parse_basic(struct options *opt, const char *pair) {
 }
 
 static void parse(struct options *opt, int argc, char **argv) {
-  static const struct option longs[] = {{"url", 1, NULL, 'u'},
-                                        {"method", 1, NULL, 'm'},
-                                        {"size", 1, NULL, 's'},
-                                        {"bytes", 1, NULL, 'b'},
-                                        {"connections", 1, NULL, 'c'},
-                                        {"threads", 1, NULL, 't'},
-                                        {"seconds", 1, NULL, 'S'},
-                                        {"keys", 1, NULL, 'k'},
-                                        {"user", 1, NULL, 'U'},
-                                        {"rate", 1, NULL, 'r'},
-                                        {"once", 0, NULL, 'o'},
-                                        {"reconnect", 0, NULL, 'R'},
-                                        {"sign", 0, NULL, 'g'},
-                                        {"first", 1, NULL, 'f'},
-                                        {"scatter", 1, NULL, 'x'},
-                                        {"folder-keys", 1, NULL, 'F'},
-                                        {NULL, 0, NULL, 0}};
+  static const struct option longs[] = {
+      {"url", 1, NULL, 'u'},     {"method", 1, NULL, 'm'},      {"size", 1, NULL, 's'},
+      {"bytes", 1, NULL, 'b'},   {"connections", 1, NULL, 'c'}, {"threads", 1, NULL, 't'},
+      {"seconds", 1, NULL, 'S'}, {"keys", 1, NULL, 'k'},        {"user", 1, NULL, 'U'},
+      {"rate", 1, NULL, 'r'},    {"once", 0, NULL, 'o'},        {"reconnect", 0, NULL, 'R'},
+      {"sign", 0, NULL, 'g'},    {"token", 1, NULL, 'T'},       {"first", 1, NULL, 'f'},
+      {"scatter", 1, NULL, 'x'}, {"folder-keys", 1, NULL, 'F'}, {NULL, 0, NULL, 0}};
   *opt = (struct options){.method = "GET",
                           .size = 4096,
                           .bytes_max = LOAD_BYTES_MAX,
@@ -565,6 +557,7 @@ static void parse(struct options *opt, int argc, char **argv) {
     if (o == 'x') opt->scatter = parse_number("scatter", optarg, 1, INT32_MAX);
     if (o == 'F') opt->folder_keys = parse_number("folder-keys", optarg, 1, UINT32_MAX);
     if (o == 'g') opt->sign = true;
+    if (o == 'T') opt->token = optarg;
     if (o == 'f') opt->first_key = parse_number("first", optarg, 0, UINT32_MAX);
     if (o == '?') exit(2);
   }

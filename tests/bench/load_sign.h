@@ -11,7 +11,8 @@
 #include <string.h>
 #include <time.h>
 
-#define LOAD_SIGN_TEXT_BYTES 1024 /* holds the longest path or key pair that the options allow */
+#define LOAD_SIGN_TEXT_BYTES 4096 /* holds the longest path or key pair, and a token */
+#define LOAD_SIGN_TOKEN_BYTES 2048
 #define LOAD_SIGN_SCOPE "us-east-1/s3/aws4_request"
 #define LOAD_SIGN_HEADERS "host;x-amz-content-sha256;x-amz-date"
 
@@ -20,6 +21,8 @@ struct load_signer {
   EVP_MD_CTX *hash;
   EVP_MAC_CTX *mac; /* keeps the signing key */
   const char *access_key;
+  char token_name[sizeof ";x-amz-security-token"]; /* These three are empty without a token. */
+  char token_signed[LOAD_SIGN_TOKEN_BYTES], token_sent[LOAD_SIGN_TOKEN_BYTES];
   int access_key_len;
   char time[sizeof "20060102T150405Z"];
   char lines[LOAD_SIGN_TEXT_BYTES];
@@ -40,11 +43,18 @@ static inline void load_sign_hex(const uint8_t *digest, char *ret_hex) {
   *ret_hex = '\0';
 }
 
-/* `pair` is ACCESS:SECRET and must outlive the signer, which lives until the program ends. */
-static inline bool load_sign_open(struct load_signer *s, const char *pair) {
+/* `pair` is ACCESS:SECRET and must outlive the signer, which lives until the program ends.
+ * `token` may be NULL. */
+static inline bool load_sign_open(struct load_signer *s, const char *pair, const char *token) {
   const char *colon = pair ? strchr(pair, ':') : NULL;
   EVP_MAC *hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
   if (!colon || !hmac) return false;
+  if (token && strlen(token) + 32 > LOAD_SIGN_TOKEN_BYTES) return false;
+  if (token) {
+    snprintf(s->token_name, sizeof s->token_name, ";x-amz-security-token");
+    snprintf(s->token_signed, sizeof s->token_signed, "x-amz-security-token:%s\n", token);
+    snprintf(s->token_sent, sizeof s->token_sent, "x-amz-security-token: %s\r\n", token);
+  }
   s->access_key = pair;
   s->access_key_len = (int)(colon - pair);
   s->hash = EVP_MD_CTX_new();
@@ -75,8 +85,8 @@ static inline const char *load_sign(struct load_signer *s, const char *method, c
   uint8_t digest[SHA256_DIGEST_LENGTH];
   snprintf(text, sizeof text,
            "%s\n%s\n\nhost:%s\nx-amz-content-sha256:UNSIGNED-PAYLOAD\n"
-           "x-amz-date:%s\n\n" LOAD_SIGN_HEADERS "\nUNSIGNED-PAYLOAD",
-           method, path, host, s->time);
+           "x-amz-date:%s\n%s\n" LOAD_SIGN_HEADERS "%s\nUNSIGNED-PAYLOAD",
+           method, path, host, s->time, s->token_signed, s->token_name);
   if (!EVP_DigestInit_ex2(s->hash, NULL, NULL) || !EVP_DigestUpdate(s->hash, text, strlen(text)) ||
       !EVP_DigestFinal_ex(s->hash, digest, NULL))
     return NULL;
@@ -86,10 +96,10 @@ static inline const char *load_sign(struct load_signer *s, const char *method, c
   if (!load_sign_mac(s, text, digest)) return NULL;
   load_sign_hex(digest, hex);
   snprintf(s->lines, sizeof s->lines,
-           "x-amz-content-sha256: UNSIGNED-PAYLOAD\r\nx-amz-date: %s\r\n"
+           "x-amz-content-sha256: UNSIGNED-PAYLOAD\r\nx-amz-date: %s\r\n%s"
            "Authorization: AWS4-HMAC-SHA256 Credential=%.*s/%.8s/" LOAD_SIGN_SCOPE
-           ", SignedHeaders=" LOAD_SIGN_HEADERS ", Signature=%s\r\n",
-           s->time, s->access_key_len, s->access_key, s->time, hex);
+           ", SignedHeaders=" LOAD_SIGN_HEADERS "%s, Signature=%s\r\n",
+           s->time, s->token_sent, s->access_key_len, s->access_key, s->time, s->token_name, hex);
   return s->lines;
 }
 

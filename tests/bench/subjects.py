@@ -163,6 +163,7 @@ class Kofn:
         self.cluster = clusters.Cluster(pathlib.Path(directory) / name, hosts, drives, pool, binary=binary, tls=tls,
                                         settings=f"trash_delay: 1s\n{settings}")
         self.user = f"{self.cluster.access_key}:{self.cluster.secret_key}"
+        self.token = ""  # of a temporary `user`
         self.lost: set[str] = set()
 
     def start(self) -> Self:

@@ -1,7 +1,9 @@
 /* fuzz_policy.c: access policies: whatever is taken can be asked anything and answers the same
- * twice; what was refused says why; a policy that is public admits all users or has a condition.
+ * by its index of actions; what was refused says why; a policy that is public admits all users or
+ * has a condition.
  */
 #include "config/base/err.h"
+#include "server/policy/policy_actions.h"
 #include "server/policy/policy_flaw.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -37,7 +39,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
       continue;
     }
     enum policy_verdict verdict = policy_eval(p, &r);
-    FUZZ_CHECK(verdict == policy_eval(p, &r));
+    struct policy_request indexed = r;
+    indexed.action_row = policy_action_row(r.action);
+    FUZZ_CHECK(verdict == policy_eval(p, &indexed));
     FUZZ_CHECK(identity ? !policy_is_public(p) : true);
     char flaw[POLICY_FLAW_BYTES] = "";
     const bool flawed = policy_flaw_find(p, flaw);

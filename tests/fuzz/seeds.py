@@ -13,6 +13,7 @@ import sys
 import seeds_repair
 import seeds_rescue
 import seeds_storage as storage
+from seeds_users import policy_seeds, users_seeds
 
 # ---- HTTP ----
 
@@ -454,34 +455,6 @@ def form_seeds():
     return out
 
 
-def policy_seeds():
-    """A policy, then an action, a resource and a value that are asked of it."""
-    def one(statement, ask=b"s3:GetObject\xffarn:aws:s3:::b/k\xff10.1.2.3"):
-        return b'{"Version":"2012-10-17","Statement":[' + statement + b"]}\xff" + ask
-    base = b'{"Sid":"s","Effect":"Allow","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::b/*"'
-    conditions = {"ip": b'{"IpAddress":{"aws:SourceIp":["10.0.0.0/8","::1/64"]}}',
-                  "like": b'{"StringLike":{"s3:prefix":"a*${aws:username}?"}}', "null": b'{"Null":{"s3:prefix":true}}',
-                  "number": b'{"NumericLessThan":{"s3:max-keys":10}}',
-                  "date": b'{"DateGreaterThan":{"aws:CurrentTime":"2025-11-30T00:00:00Z"}}',
-                  "bool": b'{"Bool":{"aws:SecureTransport":false}}',
-                  "all": b'{"ForAllValues:StringEqualsIgnoreCase":{"s3:RequestObjectTagKeys":["x"]}}',
-                  "any": b'{"ForAnyValue:StringNotEquals":{"s3:x-amz-acl":"x"}}',
-                  "exists": b'{"StringEqualsIfExists":{"s3:ExistingObjectTag/k":"v"}}',
-                  "not-ip": b'{"NotIpAddress":{"aws:SourceIp":"0.0.0.0/0"}}', "arn": b'{"ArnLike":{"aws:userid":"*"}}',
-                  "unknown": b'{"StringEquals":{"aws:Odd":"x"}}', "operator": b'{"Odd":{"s3:prefix":"x"}}',
-                  "bad-ip": b'{"IpAddress":{"aws:SourceIp":"1.2.3.4/33"}}'}
-    out = {"c-" + name: one(base + b',"Condition":' + text + b"}") for name, text in conditions.items()}
-    return out | {
-        "plain": one(base + b"}"),
-        "not": one(
-            b'{"Effect":"Deny","NotPrincipal":{"AWS":["arn:aws:iam::1:user/p/a","x"]},"NotAction":["s3:Put*"],"NotResource":"arn:aws:s3:::c"}'),
-        "identity": one(b'{"Effect":"Allow","Action":"*","Resource":"*"}'),
-        "kinds": one(base.replace(b'"*"', b'{"AWS":"*","CanonicalUser":"c","Service":"s","Federated":"f"}') + b"}"),
-        "root": one(base.replace(b'"*"', b'{"AWS":"arn:aws:iam::me:root"}') + b"}", b"\xff\xffme"),
-        "stars": one(base.replace(b"b/*", b"*a" * 200) + b"}", b"s3:X\xffarn:aws:s3:::" + b"a" * 400 + b"\xff"),
-        "empty": b"", "list": b"[]", "none": b'{"Statement":[]}', "deep": b"[" * 3000}
-
-
 SCOPE4 = "KEY/20130524/us-east-1/s3/aws4_request"
 AUTH4 = ("Authorization: Credential=%s, SignedHeaders=host;range;x-amz-content-sha256;x-amz-date, Signature=%s"
          % (SCOPE4, "f0" * 32))
@@ -546,6 +519,7 @@ def aws_chunked_seeds():
 SEEDS = {
     "s3_form": form_seeds,
     "policy": policy_seeds,
+    "users": users_seeds,
     "sigv4": sigv4_seeds,
     "aws_chunked": aws_chunked_seeds,
     "s3_xml": xml_seeds,

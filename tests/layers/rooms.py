@@ -92,10 +92,11 @@ USES = {
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/catalog"],
     "server/cmd": ["server/start", "server/rescue", "server/console", "server/minio", "server/bench"],
+    "server/cmd/access": ["server/cmd"],
     "server/cmd/bucket": ["server/cmd"],
     "server/cmd/setup": ["server/cmd"],
     "server/cmd/catalog": ["server/cmd"],
-    "server/cmd/line": ["server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],
+    "server/cmd/line": ["server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],
 }
 
 # The folders, with their subfolders, that may include a library's headers.

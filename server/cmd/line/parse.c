@@ -144,13 +144,19 @@ static int check_options(const struct cmd *c, const struct cmd_form *f, struct c
                      cmd_option_of(c, f->either[1])->name, count ? ", not both" : "");
 }
 
+static bool is_address(const char *word) {
+  return strchr(word, ':') && strncmp(word, "arn:", 4) != 0 && strncmp(word, "s3://", 5) != 0;
+}
+
 /* Takes ADMIN out of the words. */
 static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd_args *a) {
   unsigned taken = 0;
   for (const struct cmd_word *w = f->words; w->name; w++) {
     const char *word = a->words[taken];
-    if (word && !(w->traits & WORD_NO_COLON && strchr(word, ':')))
-      taken = w->traits & WORD_MANY ? a->word_count : taken + 1;
+    const bool admin_last =
+        c->admin && a->word_count > taken + 1 && is_address(a->words[a->word_count - 1]);
+    if (word && !(w->traits & WORD_NO_COLON && is_address(word)))
+      taken = w->traits & WORD_MANY ? a->word_count - admin_last : taken + 1;
     else if (!(w->traits & WORD_OPTIONAL))
       return refuse_form(c, f);
   }

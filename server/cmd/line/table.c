@@ -28,7 +28,8 @@ const struct cmd_option cmd_admin_options[] = {
     {0},
 };
 const char cmd_admin_note[] =
-    "Over TLS, a key of root comes from KOFN_ROOT_ACCESS_KEY and KOFN_ROOT_SECRET_KEY, or else "
+    "Over TLS, a key of root or of an operator comes from KOFN_ROOT_ACCESS_KEY and "
+    "KOFN_ROOT_SECRET_KEY, or else "
     "from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
 
 static const struct cmd_option account_options[] = {
@@ -40,6 +41,10 @@ static const struct cmd_option account_options[] = {
      "photos=readwrite,logs=readonly makes a key for these alone, of any owner. An IAM policy in "
      "JSON, as \"$(cat FILE)\", takes away whatever it does not allow.",
      true},
+    {AT(key_name), "--name", "TEXT", "says what the key is for"},
+    {AT(expires), "--expires", "WHEN",
+     "ends the key: after a span such as 30d, at a UTC date or time such as 2030-01-31T12:00:00Z, "
+     "or never"},
     {AT(access_key), "--access-key", "KEY", "with --secret-file, stores a key that you have", true},
     {AT(secret_file), "--secret-file", "FILE", .repeats = true},
     {AT(user), "--user", "USER", .repeats = true},
@@ -309,16 +314,61 @@ const struct cmd cmd_table[] = {
    account_options, "Users own buckets; `root` may do everything.",
    .admin = OWN_HOST, .any_values = true, .lenient = true},
 
-  {"key", "make, list, disable, enable and remove access keys",
+  {"key", "make, list, change and remove access keys",
    FORMS({"create", cmd_key_create, {{"USER"}},
-          {AT(policy), AT(access_key), AT(secret_file), AT(client), AT(endpoint), AT(json)},
+          {AT(key_name), AT(expires), AT(policy), AT(access_key), AT(secret_file),
+           AT(client), AT(endpoint), AT(json)},
           "prints the secret, this once."},
          {"list", cmd_key_list, .options = {AT(user), AT(json)}},
+         {"set", cmd_key_set, {{"ACCESS-KEY"}},
+          {AT(key_name), AT(expires), AT(policy), AT(secret_file), AT(json)}},
          {"disable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"enable", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}},
          {"rm", cmd_key_change, {{"ACCESS-KEY"}}, {AT(json)}}),
    account_options, "A key that is disabled or removed stops within about a second, at every host.",
    .admin = OWN_HOST, .any_values = true, .lenient = true},
+
+  {"group", "put users into groups, which share policies",
+   FORMS({"add", cmd_group_add, {{"GROUP"}, {"USER", WORD_OPTIONAL | WORD_MANY | WORD_NO_COLON}},
+          {AT(json)}, "makes the group if there is none, and puts the users into it."},
+         {"remove", cmd_group_leave, {{"GROUP"}, {"USER", WORD_MANY | WORD_NO_COLON}}, {AT(json)},
+          "takes the users out of the group."},
+         {"list", cmd_group_list, .options = {AT(json)}},
+         {"show", cmd_group_list, {{"GROUP"}}, {AT(json)}, "also lists the members."},
+         {"disable", cmd_group_change, {{"GROUP"}}, {AT(json)},
+          "keeps the members, but its policies neither allow nor deny."},
+         {"enable", cmd_group_change, {{"GROUP"}}, {AT(json)}},
+         {"rm", cmd_group_change, {{"GROUP"}}, {AT(json)},
+          "removes the group. A new one of that name has no members."}),
+   OPTIONS(JSON), "`kofn policy attach POLICY --group GROUP` gives a group its rights.",
+   .admin = OWN_HOST},
+
+  {"policy", "say who may do what, and explain why",
+   FORMS({"create", cmd_policy_create, {{"NAME"}, {"FILE", .help = "an IAM policy in JSON, or -"}},
+          {AT(json)}, "stores the policy, or replaces it for all who have it."},
+         {"list", cmd_policy_list, .options = {AT(json)}},
+         {"show", cmd_policy_show, {{"NAME"}}, {AT(json)}},
+         {"attach", cmd_policy_attach, {{"POLICY", WORD_MANY}}, {AT(json)},
+          NEEDS(AT(user), AT(group))},
+         {"detach", cmd_policy_attach, {{"POLICY", WORD_MANY}}, {AT(json)},
+          NEEDS(AT(user), AT(group))},
+         {"rm", cmd_policy_rm, {{"NAME"}}, {AT(json)},
+          "removes the policy from all who have it. A new one of that name is attached to none."},
+         {"explain", cmd_policy_explain,
+          {{"USER"}, {"ACTION"}, {"ARN", WORD_OPTIONAL | WORD_NO_COLON}},
+          {AT(access_key), AT(context), AT(json)},
+          "says allowed or denied, and by which statement."}),
+   OPTIONS({AT(user), "--user", "USER"}, {AT(group), "--group", "GROUP"},
+           {AT(access_key), "--access-key", "KEY", "adds the limit of this key of the user"},
+           {AT(context), "--context", "KEY=VALUE",
+            "gives a condition key a value, such as aws:SourceIp=192.0.2.7; may be repeated", true},
+           JSON),
+   "A Deny in any policy outweighs every Allow. readwrite, readonly, writeonly, diagnostics and "
+   "consoleAdmin are built in. A change takes effect within about a second, at every host.",
+   .example = "  kofn policy create photos photos.json\n"
+              "  kofn policy attach photos --user anna\n"
+              "  kofn policy explain anna s3:GetObject arn:aws:s3:::photos/a.jpg\n",
+   .admin = OWN_HOST},
 
   {"bucket", "list, make, remove, restore and move buckets",
    FORMS({"list", cmd_bucket_list, .options = {AT(json)}},

@@ -15,7 +15,7 @@
 #include "server/bench/bench.h"
 #include "server/cmd/cmd.h"
 
-#define CMD_FORM_WORDS_MAX 2
+#define CMD_FORM_WORDS_MAX 3
 #define CMD_FORM_OPTIONS_MAX 10
 #define CMD_NOTES_MAX 3
 
@@ -30,7 +30,7 @@ struct cmd_option {
 enum {
   WORD_OPTIONAL = 1,
   WORD_MANY = 2,
-  WORD_NO_COLON = 4, /* An argument with a colon is ADMIN instead. */
+  WORD_NO_COLON = 4, /* An argument with a colon, unless it is an ARN, is ADMIN instead. */
   WORD_DASHED = 8,   /* It may begin with a dash. */
   WORD_LITERAL = 16, /* It may even be --help or -h. */
 };

@@ -2,6 +2,7 @@
 #include "server/s3/meta/acl.h"
 
 #include "server/s3/meta/stored_headers.h"
+#include "server/s3/request/answer.h"
 #include "server/s3/request/op.h"
 #include "server/s3/request/owner.h"
 #include "server/xml/read.h"
@@ -205,6 +206,12 @@ static enum s3_error document_grants(struct s3_op *op, enum s3_acls acls,
   return S3E_NONE;
 }
 
+static enum s3_error acl_check(struct s3_op *op, struct slice acl) {
+  enum s3_error refused = s3_acl_allowed(op->settings, acl);
+  if (refused) s3_op_note_reason(op, "the ACL is public, and the bucket has BlockPublicAcls");
+  return refused;
+}
+
 enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice xml,
                               struct slice owner, struct slice *ret_acl) {
   _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
@@ -214,8 +221,10 @@ enum s3_error s3_acl_document(struct s3_op *op, enum s3_acls acls, struct slice 
   const struct xml_node *list = xml_child(doc.root, "AccessControlList");
   const struct xml_node *said = xml_child(doc.root, "Owner");
   if (!xml_is(doc.root, "AccessControlPolicy") || !list) return S3E_MALFORMED_ACL;
-  if (said && xml_child(said, "ID") && !slice_eq(xml_child_text(said, "ID"), owner))
-    return S3E_ACCESS_DENIED; /* it cannot be given away */
+  if (said && xml_child(said, "ID") && !slice_eq(xml_child_text(said, "ID"), owner)) {
+    s3_op_note_reason(op, "the ACL names another owner, and ownership cannot be given away");
+    return S3E_ACCESS_DENIED;
+  }
   struct byte_writer w = {.max = ACL_TEXT_BYTES_MAX};
   enum s3_error refused = document_grants(op, acls, list, owner, &w);
   if (!refused) return grants_keep(op, &w, ret_acl);
@@ -233,7 +242,7 @@ enum s3_error s3_acl_take(struct s3_op *op, struct slice body, const char *owner
                             : s3_acl_document(op, acls, body, slice_str(owner), ret_acl);
   else if (!refused && !ret_acl->data)
     refused = S3E_MISSING_SECURITY_HEADER;
-  return refused ? refused : s3_acl_allowed(op->settings, *ret_acl);
+  return refused ? refused : acl_check(op, *ret_acl);
 }
 
 enum s3_error s3_acl_allowed(const struct s3_settings *settings, struct slice acl) {
@@ -252,7 +261,7 @@ bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
 
 enum s3_error s3_acl_attach(struct s3_op *op, struct slice acl) {
   bool foreign = s3_acl_writer_owns(op, acl);
-  enum s3_error refused = s3_acl_allowed(op->settings, acl);
+  enum s3_error refused = acl_check(op, acl);
   if (!foreign && slice_starts_with(acl, SLICE_LIT("bucket-owner-"))) acl.len = 0;
   if (refused) return refused;
   if (op->write.attr_count + 2 > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;

@@ -165,7 +165,10 @@ static enum s3_error policy_body_parse(struct s3_op *op, struct slice body, stru
   if (others) op->refusal = "Allow with NotPrincipal is not supported";
   if (!within || others) return S3E_MALFORMED_POLICY;
   if (flawed) return s3_refuse(op, S3E_MALFORMED_POLICY, "%s", flaw);
-  if (public && op->settings->block_policy) return S3E_ACCESS_DENIED;
+  if (public && op->settings->block_policy) {
+    s3_op_note_reason(op, "the policy is public, and the bucket has BlockPublicPolicy");
+    return S3E_ACCESS_DENIED;
+  }
   put_bytes(w, body);
   return S3E_NONE;
 }

@@ -105,6 +105,8 @@ static void source_configured(void *arg, int err, struct s3_settings *settings) 
   }
   struct slice expected = http_header_find(op->req, "x-amz-source-expected-bucket-owner");
   if (expected.data && !slice_eq(expected, slice_str(info->owner))) {
+    s3_op_note_reason(op,
+                      "the source has another owner than x-amz-source-expected-bucket-owner names");
     s3_answer_error(op, S3E_ACCESS_DENIED);
     return;
   }

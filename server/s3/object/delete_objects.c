@@ -114,6 +114,7 @@ static void kill_announced(void *arg, const struct object_kill_result *r) {
   struct delete_slot *slot = arg;
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   struct delete_outcome *outcome = &slot->d->outcomes[slot->item];
+  if (r->err == ERR_REFUSED) s3_op_note_reason(slot->d->op, S3_LOCK_KEEPS);
   if (r->err == ERR_REFUSED)
     item->refused = S3E_ACCESS_DENIED;
   else if (r->err < 0 &&

@@ -116,7 +116,7 @@ static void entry_client(struct entry *e) {
   word(e, "acl_required", NULL);
 }
 
-struct slice s3_access_line(const struct s3_outcome *o, struct s3_log_line *line) {
+struct slice s3_access_line(const struct s3_outcome *o, bool reason, struct s3_log_line *line) {
   struct entry e = {.line = line,
                     .s3 = o->s3,
                     .req = o->req,
@@ -132,5 +132,10 @@ struct slice s3_access_line(const struct s3_outcome *o, struct s3_log_line *line
   entry_request(&e);
   entry_answer(&e);
   entry_client(&e);
+  if (reason && o->status == 403) {
+    const char *words = o->words ? o->words : o->error_code;
+    s3_log_text(line, "reason", S3_LOG_QUOTED,
+                slice_str(o->op->log.reason ? o->op->log.reason : words));
+  }
   return s3_log_end(line);
 }

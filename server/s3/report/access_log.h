@@ -8,7 +8,10 @@
 #include "server/s3/format/log_line.h"
 #include "server/s3/request/outcome.h"
 
-/* Fills an empty line and returns it; it is empty if memory ran out. The caller frees line->w. */
-struct slice s3_access_line(const struct s3_outcome *o, struct s3_log_line *line);
+/* With `reason`, a 403 gets that as a further field. It names users' policies and groups, so it is
+ * not for the owners of buckets.
+ *
+ * Fills an empty line and returns it; it is empty if memory ran out. The caller frees line->w. */
+struct slice s3_access_line(const struct s3_outcome *o, bool reason, struct s3_log_line *line);
 
 #endif

@@ -15,14 +15,14 @@ static bool client_left(const struct s3_outcome *o) {
 static void report_access(struct s3_report *r, const struct s3_outcome *o) {
   if (r->logs->access) {
     struct s3_log_line line = {.json = atomic_load(&r->logs->access_json)};
-    log_file_add(r->logs->access, s3_access_line(o, &line));
+    log_file_add(r->logs->access, s3_access_line(o, true, &line));
     byte_writer_free(&line.w);
   }
   const struct s3_settings *settings = o->subject ? o->subject->settings : o->op->settings;
   const struct bucket_info *bucket = o->subject ? o->subject->bucket : &o->op->bucket;
   if (settings && settings->logging) {
     struct s3_log_line line = {.json = false};
-    s3_bucket_logs_add(&r->bucket_logs, bucket, settings->logging, s3_access_line(o, &line));
+    s3_bucket_logs_add(&r->bucket_logs, bucket, settings->logging, s3_access_line(o, false, &line));
     byte_writer_free(&line.w);
   }
 }

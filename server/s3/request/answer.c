@@ -85,7 +85,7 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
     words = s3_error_message(e);
     s3_op_note_reason(op, "the object does not exist, and the caller may not do s3:ListBucket");
   }
-  if (e != S3E_ACCESS_DENIED) free(TAKE(op->log.reason));
+  if (e != S3E_ACCESS_DENIED && e != S3E_INVALID_ACCESS_KEY) free(TAKE(op->log.reason));
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   int status = s3_error_status(e);
   op->log.error_code = s3_error_code(e);

@@ -8,7 +8,7 @@
 void s3_answer(struct s3_op *op, int status, struct slice body);
 /* Answers with the XML in `w`, and frees that. */
 void s3_answer_xml(struct s3_op *op, struct byte_writer *w);
-void s3_op_note_reason(struct s3_op *op, const char *reason); /* of an AccessDenied, for the log */
+void s3_op_note_reason(struct s3_op *op, const char *reason); /* of the coming 403, for the log */
 void s3_answer_error(struct s3_op *op, enum s3_error e);
 void s3_answer_error_words(struct s3_op *op, enum s3_error e, const char *words);
 /* Answers with an error. The message is op->refusal, or else the error's standard one. */

@@ -403,6 +403,8 @@ void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s
 static void auth_unknown(struct s3_op *op) {
   struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
   xml_text(&more, "AWSAccessKeyId", op->auth.access_key);
+  s3_op_note_reason(op,
+                    "the access key is unknown, disabled or past its end, or its user is disabled");
   auth_answer(op, S3E_INVALID_ACCESS_KEY, NULL, slice_of(more.data, more.failed ? 0 : more.len));
   byte_writer_free(&more);
 }

@@ -18,6 +18,8 @@ def configure(c, server):
 def parse(line):
     """Either format as the text has it."""
     if line.startswith("{"):
-        assert list(json.loads(line)) == FIELDS, line
+        assert list(json.loads(line)) == FIELDS + ["reason"] * (json.loads(line)["http_status"] == 403), line
         return {name: "-" if value is None else str(value) for name, value in json.loads(line).items()}
-    return dict(zip(FIELDS, (w.strip('"') for w in re.findall(r'"[^"]*"|\[[^]]*]|\S+', line)), strict=True))
+    words = [w.strip('"') for w in re.findall(r'"[^"]*"|\[[^]]*]|\S+', line)]
+    has_reason = words[FIELDS.index("http_status")] == "403" and len(words) > len(FIELDS)
+    return dict(zip(FIELDS + ["reason"] * has_reason, words, strict=True))

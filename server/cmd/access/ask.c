@@ -1,0 +1,124 @@
+/* ask.c: see ask.h. */
+#include "server/cmd/access/ask.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/key_policy.h"
+#include "config/trim.h"
+#include "server/cmd/advice.h"
+
+#define BUCKET_ARN "arn:aws:s3:::"
+
+static const char *next_step(const struct cmd_args *a, int status, const char *words,
+                             const char *route) {
+  static const struct {
+    const char *kind, *route, *list, *help;
+  } rows[] = {
+      {"user", "users", "`kofn user list` shows the users", "see `kofn help user`"},
+      {"key", "keys", "`kofn key list` shows the keys", "see `kofn help key`"},
+      {"group", "groups", "`kofn group list` shows the groups", "see `kofn help group`"},
+      {"policy", "policies", "`kofn policy list` shows the policies", "see `kofn help policy`"},
+      {"bucket", "buckets", "`kofn bucket list` shows the buckets", NULL}};
+  const char *missing = strstr(words, "no such ");
+  if (status >= 500 || strstr(words, "every host")) return ADVICE_STATUS;
+  for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    const char *kind = rows[i].kind;
+    if (missing ? strncmp(missing + strlen("no such "), kind, strlen(kind)) == 0
+                : status == 409 && strncmp(route, rows[i].route, strlen(rows[i].route)) == 0)
+      return rows[i].list;
+  }
+  size_t own = 0;
+  while (rows[own + 1].help && strcmp(rows[own].kind, a->command) != 0) own++;
+  return rows[own].help;
+}
+
+json_t *access_ask(const struct cmd_args *a, const char *method, const char *route,
+                   const char *name, json_t *body) {
+  char path[ADMIN_PATH_BYTES_MAX], *sent = body ? json_dumps(body, JSON_COMPACT) : NULL;
+  json_t *doc = NULL;
+  json_decref(body);
+  int status = -1;
+  if (snprintf(path, sizeof path, "/admin/v1/%s", route) < (int)sizeof path &&
+      (!name || cmd_path_append(path, sizeof path, name)))
+    status = cmd_ask(a->address, method, path, sent, &doc);
+  else
+    cmd_misused(a->command, "the name is too long");
+  if (sent) explicit_bzero(sent, strlen(sent));
+  free(sent);
+  if (status < 0) return NULL;
+  if (doc && status == 200) return doc;
+  const char *words = json_string_value(json_object_get(doc, "error"));
+  if (!words) words = "the answer is not understood";
+  advice_print(next_step(a, status, words, route), "kofn: %s", words);
+  json_decref(doc);
+  return NULL;
+}
+
+int access_finish(const struct cmd_args *a, json_t *doc, const char *what, const char *name) {
+  if (!doc) return CMD_FAILED;
+  if (a->json)
+    print_json(doc);
+  else
+    printf("%s %s: %s\n", what, name, text_of(doc, "status"));
+  json_decref(doc);
+  return CMD_OK;
+}
+
+bool access_set_text(const struct cmd_args *a, json_t *body, const char *field, const char *text) {
+  if (!text || json_object_set_new(body, field, json_string(text)) == 0) return true;
+  cmd_misused(a->command, "the %s is not in UTF-8", field);
+  return false;
+}
+
+json_t *access_names(char *const *words, unsigned count) {
+  json_t *names = json_array();
+  for (unsigned i = 0; i < count; i++) {
+    for (const char *at = words[i]; *at; at += *at == ',') {
+      const size_t len = strcspn(at, ",");
+      const struct slice name = trim(slice_of(at, len));
+      json_t *text = name.len ? json_stringn((const char *)name.data, name.len) : NULL;
+      /* The host refuses a name that is not in UTF-8, as it does any other bad one. */
+      if (name.len) json_array_append_new(names, text ? text : json_string("?"));
+      at += len;
+    }
+  }
+  return names;
+}
+
+void print_names(const char *before, const json_t *names) {
+  for (size_t i = 0; i < json_array_size(names); i++)
+    printf("%s%s", i ? "," : before, json_string_value(json_array_get(names, i)));
+}
+
+/* `asked` holds the names that need no second look. */
+static void warn_if_missing(const char *address, struct slice bucket, json_t *asked) {
+  char name[KEY_POLICY_BUCKET_BYTES_MAX + 1],
+      path[ADMIN_PATH_BYTES_MAX] = "/admin/v1/buckets?bucket=";
+  json_t *doc = NULL;
+  snprintf(name, sizeof name, "%.*s", (int)bucket.len, (const char *)bucket.data);
+  if (!name[0] || strpbrk(name, "*?$") || json_object_get(asked, name)) return;
+  json_object_set_new(asked, name, json_true());
+  if (cmd_path_append(path, sizeof path, name) &&
+      cmd_ask(address, "GET", path, NULL, &doc) == 404 &&
+      strstr(text_of(doc, "error"), "no such bucket"))
+    fprintf(stderr,
+            "warning: the policy names the bucket `%s`, which does not exist; `kofn bucket status` "
+            "lists those that do\n",
+            name);
+  json_decref(doc);
+}
+
+/* A key may well come before its bucket, but more often the name is mistyped. */
+void warn_of_missing_buckets(const char *address, const char *text) {
+  struct key_policy policy;
+  if (key_policy_parse(text, &policy) < 0) return;
+  json_t *asked = json_object();
+  for (unsigned i = 0; i < policy.count; i++)
+    warn_if_missing(address, slice_str(policy.buckets[i].name), asked);
+  while ((text = strstr(text, BUCKET_ARN))) {
+    text += strlen(BUCKET_ARN);
+    warn_if_missing(address, slice_of(text, strcspn(text, "/\"\\")), asked);
+  }
+  json_decref(asked);
+}

@@ -1,0 +1,23 @@
+/* ask.h: what `kofn user`, `key`, `group` and `policy` share. */
+#ifndef KOFN_SERVER_CMD_ACCESS_ASK_H
+#define KOFN_SERVER_CMD_ACCESS_ASK_H
+
+#include "server/cmd/answer.h"
+
+/* Sends a request to /admin/v1/ROUTE, with `name` encoded behind it unless that is NULL, and frees
+ * `body`. Returns the answer's document, which the caller frees, or prints the error and returns
+ * NULL. */
+json_t *access_ask(const struct cmd_args *a, const char *method, const char *route,
+                   const char *name, json_t *body);
+/* Prints the document as JSON or its status in one line, frees it, and returns the exit status. */
+int access_finish(const struct cmd_args *a, json_t *doc, const char *what, const char *name);
+/* Sets a field to what was typed. Otherwise it prints a usage error, and returns false. */
+bool access_set_text(const struct cmd_args *a, json_t *body, const char *field, const char *text);
+/* Returns an array of the names in the words, which commas may also part. */
+json_t *access_names(char *const *words, unsigned count);
+/* Prints `before` and the names of an array with commas, or nothing if it is empty. */
+void print_names(const char *before, const json_t *names);
+/* Warns of each bucket that a key's or a named policy names, and that does not exist. */
+void warn_of_missing_buckets(const char *address, const char *policy);
+
+#endif

@@ -1,0 +1,128 @@
+/* policies.c: `kofn policy ...`: named policies, to whom they are attached, and what they allow. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/schema.h"
+#include "server/cmd/access/ask.h"
+
+#define POLICY_FILE_BYTES_MAX (1u << 20)
+
+/* Returns the document of a file, or NULL after a printed error. */
+static json_t *document_read(const char *path) {
+  char *text = NULL;
+  size_t len = 0;
+  json_error_t where;
+  int err = value_read_file(strcmp(path, "-") == 0 ? "/dev/stdin" : path, POLICY_FILE_BYTES_MAX,
+                            &text, &len);
+  if (err < 0) {
+    cmd_misused("policy", "cannot read %s: %s", path, err_words(err));
+    return NULL;
+  }
+  const size_t mark = len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+  json_t *doc = json_loadb(text + mark, len - mark, JSON_REJECT_DUPLICATES, &where);
+  if (!doc && memchr(text, 0, len))
+    cmd_misused("policy", "%s is not in UTF-8", path);
+  else if (!doc)
+    cmd_misused("policy", "%s, line %d, column %d: %s", path, where.line, where.column, where.text);
+  free(text);
+  return doc;
+}
+
+int cmd_policy_create(const struct cmd_args *a) {
+  json_t *document = document_read(a->words[1]);
+  if (!document) return CMD_REFUSED;
+  char *text = json_dumps(document, JSON_COMPACT);
+  json_t *doc = access_ask(a, "PUT", "policies?name=", a->words[0], document);
+  const int result = access_finish(a, doc, "policy", a->words[0]);
+  if (result == CMD_OK && text) warn_of_missing_buckets(a->address, text);
+  free(text);
+  return result;
+}
+
+int cmd_policy_list(const struct cmd_args *a) {
+  json_t *doc = access_ask(a, "GET", "policies", NULL, NULL);
+  const json_t *p;
+  size_t i;
+  if (!doc) return CMD_FAILED;
+  if (a->json) print_json(doc);
+  json_array_foreach(json_object_get(doc, "policies"), i, p) {
+    if (a->json) break;
+    printf("%s%s\n", text_of(p, "name"),
+           flag_of(p, "builtin")      ? " (built in)"
+           : flag_of(p, "unreadable") ? " (UNREADABLE: it denies everything)"
+                                      : "");
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+int cmd_policy_show(const struct cmd_args *a) {
+  json_t *doc = access_ask(a, "GET", "policies?name=", a->words[0], NULL);
+  json_t *entry = json_array_get(json_object_get(doc, "policies"), 0);
+  json_t *document = json_object_get(entry, "document");
+  const bool shown = doc && (a->json || json_is_object(document));
+  if (shown)
+    print_json(a->json ? doc : document);
+  else if (doc)
+    fprintf(stderr, "kofn: the policy cannot be read; remove it and make it anew\n");
+  json_decref(doc);
+  return shown ? CMD_OK : CMD_FAILED;
+}
+
+int cmd_policy_rm(const struct cmd_args *a) {
+  return access_finish(a, access_ask(a, "DELETE", "policies?name=", a->words[0], NULL), "policy",
+                       a->words[0]);
+}
+
+/* A mistyped policy must not look as if it had been detached. */
+static bool all_exist(const struct cmd_args *a, const json_t *names) {
+  for (size_t i = 0; i < json_array_size(names); i++) {
+    json_t *doc =
+        access_ask(a, "GET", "policies?name=", json_string_value(json_array_get(names, i)), NULL);
+    if (!doc) return false;
+    json_decref(doc);
+  }
+  return true;
+}
+
+int cmd_policy_attach(const struct cmd_args *a) {
+  const bool attaches = strcmp(a->verb, "attach") == 0;
+  json_t *names = access_names(a->words, a->word_count);
+  if (json_array_size(names) == 0 || (!attaches && !all_exist(a, names))) {
+    const bool none = json_array_size(names) == 0;
+    json_decref(names);
+    return none ? cmd_misused("policy", "POLICY is empty") : CMD_FAILED;
+  }
+  const char *name = a->user ? a->user : a->group;
+  json_t *body = json_pack("{s:o}", attaches ? "add_policies" : "remove_policies", names);
+  json_t *doc =
+      access_ask(a, "PUT", a->user ? "users?name=" : "groups?existing=true&name=", name, body);
+  return access_finish(a, doc, a->user ? "user" : "group", name);
+}
+
+static bool route_add(char *route, size_t cap, const char *param, const char *value) {
+  const size_t len = strlen(route);
+  return !value || (snprintf(route + len, cap - len, "&%s=", param) < (int)(cap - len) &&
+                    cmd_path_append(route, cap, value));
+}
+
+int cmd_policy_explain(const struct cmd_args *a) {
+  char route[ADMIN_PATH_BYTES_MAX - 16] = "explain?user=";
+  bool fits = cmd_path_append(route, sizeof route, a->words[0]) &&
+              route_add(route, sizeof route, "action", a->words[1]) &&
+              route_add(route, sizeof route, "resource", a->words[2]) &&
+              route_add(route, sizeof route, "key", a->access_key);
+  for (unsigned i = 0; i < a->given_count && fits; i++)
+    if (a->given[i].option == CMD_AT(context))
+      fits = route_add(route, sizeof route, "context", a->given[i].value);
+  if (!fits) return cmd_misused("policy", "the question is too long");
+  json_t *doc = access_ask(a, "GET", route, NULL, NULL);
+  if (!doc) return CMD_FAILED;
+  if (a->json)
+    print_json(doc);
+  else
+    printf("%s: %s\n", flag_of(doc, "allowed") ? "allowed" : "denied", text_of(doc, "reason"));
+  json_decref(doc);
+  return CMD_OK;
+}

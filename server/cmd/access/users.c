@@ -1,0 +1,211 @@
+/* users.c: `kofn user ...` and `kofn key ...`: users and access keys by way of a host's admin
+ * port. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "config/base/err.h"
+#include "config/config.h"
+#include "config/schema.h"
+#include "config/trim.h"
+#include "server/cmd/access/ask.h"
+#include "server/cmd/client_config.h"
+#include "server/xml/read.h"
+
+#define SECRET_FILE_BYTES_MAX 4096
+#define END_SPAN_MS_MAX (UINT64_C(100) * 366 * 86400000)
+
+static struct words time_words(uint64_t wall_ms, const char *format) {
+  const time_t seconds = (time_t)(wall_ms / 1000);
+  struct words w = {""};
+  struct tm tm;
+  if (gmtime_r(&seconds, &tm)) strftime(w.text, sizeof w.text, format, &tm);
+  return w;
+}
+
+/* PUT and DELETE, of a user or of a key. */
+static int change(const struct cmd_args *a, const char *route) {
+  bool remove = strcmp(a->verb, "rm") == 0;
+  json_t *body = remove ? NULL : json_pack("{s:b}", "enabled", strcmp(a->verb, "enable") == 0);
+  return access_finish(a, access_ask(a, remove ? "DELETE" : "PUT", route, a->words[0], body),
+                       a->command, a->words[0]);
+}
+
+/* Removes the keys of a removed user. */
+static int remove_keys(const struct cmd_args *a) {
+  const json_t *key;
+  size_t i;
+  int result = CMD_OK;
+  json_t *doc = access_ask(a, "GET", "keys?user=", a->words[0], NULL);
+  if (!doc) return CMD_FAILED;
+  json_array_foreach(json_object_get(doc, "keys"), i, key) {
+    json_t *gone = access_ask(a, "DELETE", "keys?access_key=", text_of(key, "access_key"), NULL);
+    if (!gone) result = CMD_FAILED;
+    json_decref(gone);
+  }
+  json_decref(doc);
+  return result;
+}
+
+int cmd_user_add(const struct cmd_args *a) {
+  const char *name = a->words[0];
+  json_t *body = json_pack("{s:s}", "name", name);
+  if (a->display_name) json_object_set_new(body, "display_name", json_string(a->display_name));
+  if (a->email) json_object_set_new(body, "email", json_string(a->email));
+  if (a->canonical_id) json_object_set_new(body, "canonical_id", json_string(a->canonical_id));
+  json_t *doc = access_ask(a, "POST", "users", NULL, body);
+  if (!doc) return CMD_FAILED;
+  if (a->json)
+    print_json(doc);
+  else
+    printf("user %s: canonical id %s\n`kofn key create %s` makes a key for it.\n", name,
+           text_of(doc, "canonical_id"), name);
+  json_decref(doc);
+  return CMD_OK;
+}
+
+int cmd_user_list(const struct cmd_args *a) {
+  size_t i;
+  const json_t *u;
+  json_t *doc = access_ask(a, "GET", "users", NULL, NULL);
+  if (!doc) return CMD_FAILED;
+  if (a->json) print_json(doc);
+  json_array_foreach(json_object_get(doc, "users"), i, u) {
+    if (a->json) break;
+    printf("%-20s %-8s %s  %s%s%s (%s)", text_of(u, "name"),
+           json_is_true(json_object_get(u, "enabled")) ? "enabled" : "DISABLED",
+           text_of(u, "canonical_id"), text_of(u, "display_name"),
+           text_of(u, "email")[0] ? " " : "", text_of(u, "email"), text_of(u, "source"));
+    print_names("  policies: ", json_object_get(u, "policies"));
+    print_names("  groups: ", json_object_get(u, "groups"));
+    putchar('\n');
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+/* Puts the first line of a file into `body` as its secret. On an error it prints the reason and
+ * returns false. */
+static bool secret_read(const char *path, json_t *body) {
+  char *text = NULL;
+  size_t len = 0;
+  int err = value_read_file(path, SECRET_FILE_BYTES_MAX, &text, &len);
+  if (err < 0) {
+    cmd_misused("key", "cannot read %s: %s", path, err_words(err));
+    return false;
+  }
+  const struct slice all = trim(slice_of(text, len));
+  const struct slice line =
+      trim(slice_of(all.data, MIN(all.len, strcspn((const char *)all.data, "\r\n"))));
+  json_t *secret =
+      line.len && !memchr(text, 0, len) ? json_stringn((const char *)line.data, line.len) : NULL;
+  if (secret && (text[0] == ' ' || line.data[line.len] == ' '))
+    fprintf(stderr, "warning: the blanks around the secret in %s are not part of it\n", path);
+  explicit_bzero(text, len);
+  free(text);
+  if (!secret) cmd_misused("key", "%s %s", path, all.len ? "is not in UTF-8" : "is empty");
+  return secret && json_object_set_new(body, "secret_key", secret) == 0;
+}
+
+/* Takes "never", a span from now such as 30d, or what the admin API takes. */
+static bool end_set(const struct cmd_args *a, json_t *body) {
+  const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
+  uint64_t ms = 0;
+  if (!a->expires) return true;
+  if (strcasecmp(a->expires, "never") == 0)
+    return json_object_set_new(body, "expires", json_null()) == 0;
+  if (xml_timestamp(slice_str(a->expires), &ms) < 0) {
+    if (config_parse_time(a->expires, &ms) < 0 || ms > END_SPAN_MS_MAX) {
+      cmd_misused("key",
+                  "--expires is a span such as 12h or 30d, a date or time such as 2030-01-31 "
+                  "or 2030-01-31T12:00:00Z, or never");
+      return false;
+    }
+    ms += now_ms;
+  }
+  if (ms > now_ms) return access_set_text(a, body, "expires", time_words(ms, "%FT%TZ").text);
+  cmd_misused("key", "--expires has passed; `kofn key disable` stops a key now");
+  return false;
+}
+
+/* Returns the fields that `create` and `set` share, or NULL after a printed error. */
+static json_t *key_fields(const struct cmd_args *a) {
+  json_t *body = json_object();
+  /* Without its policy the key would get all the rights of its user. */
+  bool good = !a->policy ||
+              (a->policy[0] && json_object_set_new(body, "policy", json_string(a->policy)) == 0);
+  if (!good) cmd_misused("key", "--policy is %s", a->policy[0] ? "not in UTF-8" : "empty");
+  good = good && access_set_text(a, body, "name", a->key_name) && end_set(a, body) &&
+         (!a->secret_file || secret_read(a->secret_file, body));
+  if (!good) json_decref(TAKE(body));
+  return body;
+}
+
+int cmd_key_set(const struct cmd_args *a) {
+  if (!a->policy && !a->key_name && !a->expires && !a->secret_file)
+    return cmd_misused("key", "wants --name, --expires, --policy or --secret-file");
+  json_t *body = key_fields(a);
+  if (!body) return CMD_REFUSED;
+  return access_finish(a, access_ask(a, "PUT", "keys?access_key=", a->words[0], body), "key",
+                       a->words[0]);
+}
+
+int cmd_key_create(const struct cmd_args *a) {
+  const char *user = a->words[0];
+  if (!a->access_key != !a->secret_file)
+    return cmd_misused("key", "--access-key and --secret-file go together");
+  if (client_config_check(a) != CMD_OK) return CMD_REFUSED;
+  json_t *body = key_fields(a);
+  if (!body || !access_set_text(a, body, "user", user) ||
+      !access_set_text(a, body, "access_key", a->access_key)) {
+    json_decref(body);
+    return CMD_REFUSED;
+  }
+  json_t *doc = access_ask(a, "POST", "keys", NULL, body);
+  if (!doc) return CMD_FAILED;
+  if (a->json)
+    print_json(doc);
+  else if (a->client)
+    client_config_print(a, text_of(doc, "access_key"), text_of(doc, "secret_key"));
+  else
+    printf("access key: %s\nsecret key: %s\n(of user %s, %s; the secret is shown this once)\n",
+           text_of(doc, "access_key"), text_of(doc, "secret_key"), user, text_of(doc, "policy"));
+  if (!a->json && text_of(doc, "expires")[0])
+    fprintf(stderr, "The key ends at %s.\n", text_of(doc, "expires"));
+  warn_of_missing_buckets(a->address, text_of(doc, "policy"));
+  json_decref(doc);
+  return CMD_OK;
+}
+
+int cmd_key_list(const struct cmd_args *a) {
+  size_t i;
+  const json_t *k;
+  json_t *doc = access_ask(a, "GET", a->user ? "keys?user=" : "keys", a->user, NULL);
+  if (!doc) return CMD_FAILED;
+  if (a->json) print_json(doc);
+  json_array_foreach(json_object_get(doc, "keys"), i, k) {
+    if (a->json) break;
+    printf("%-24s %-20s %-8s %s (%s)", text_of(k, "access_key"), text_of(k, "user"),
+           !flag_of(k, "enabled")  ? "DISABLED"
+           : flag_of(k, "expired") ? "EXPIRED"
+                                   : "enabled",
+           text_of(k, "policy"), text_of(k, "source"));
+    if (text_of(k, "name")[0]) printf("  \"%s\"", text_of(k, "name"));
+    if (number_of(k, "created"))
+      printf("  made %s", time_words((uint64_t)number_of(k, "created"), "%F").text);
+    if (text_of(k, "expires")[0]) printf("  ends %s", text_of(k, "expires"));
+    putchar('\n');
+  }
+  json_decref(doc);
+  return CMD_OK;
+}
+
+int cmd_user_change(const struct cmd_args *a) {
+  int result = change(a, "users?name=");
+  if (result != CMD_OK || strcmp(a->verb, "rm") != 0) return result;
+  return remove_keys(a);
+}
+
+int cmd_key_change(const struct cmd_args *a) {
+  return change(a, "keys?access_key=");
+}

@@ -1,0 +1,77 @@
+"""rights.py: what named policies and tokens cost: the CPU time of a GET of 4 KiB beside root's, in the same cluster.
+
+The user is in five groups with two policies each, and only the last policy allows the request. All requests are signed."""
+import concurrent.futures
+import copy
+import json
+import re
+from typing import TYPE_CHECKING, Any
+
+import subjects
+from page import Table
+from peer_tls import CONNECTIONS, cpu_us, row
+from sign import Signed
+
+if TYPE_CHECKING:
+    from bench import Bench
+
+SIZE = 4 << 10
+USERS, POLICIES, GROUPS_OF_USER, POLICIES_OF_GROUP = 10_000, 1_000, 5, 2
+
+
+def document(bucket: str) -> dict[str, Any]:
+    arn = f"arn:aws:s3:::{bucket}"
+    return {"Version": "2012-10-17", "Statement": [
+        {"Effect": "Allow", "Action": ["s3:ListBucket", "s3:GetBucketLocation"], "Resource": arn},
+        {"Effect": "Allow", "Action": ["s3:PutObject", "s3:DeleteObject"], "Resource": arn + "/${aws:username}/*"},
+        {"Effect": "Allow", "Action": "s3:GetObject", "Resource": f"{arn}/*"},
+        {"Effect": "Deny", "Action": "s3:*", "Resource": f"{arn}/private/*"}]}
+
+
+def populate(subject: subjects.Kofn, users: int, policies: int) -> dict[str, str]:
+    """Returns a key of the user who is measured."""
+    def ask(method: str, route: str, body: Any) -> Any:
+        status, text = subject.cluster.hosts[0].request_admin(method, f"/admin/v1/{route}", json.dumps(body))
+        assert status == 200, (route, text)
+        return json.loads(text)
+
+    groups, last = policies // POLICIES_OF_GROUP, GROUPS_OF_USER * POLICIES_OF_GROUP - 1
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        list(pool.map(lambda p: ask("PUT", f"policies?name=p{p}", document(subjects.BUCKET if p == last else f"team-{p}")),
+                      range(policies)))
+        list(pool.map(lambda g: ask("PUT", f"groups?name=g{g}", {"policies": [
+            f"p{g * POLICIES_OF_GROUP + n}" for n in range(POLICIES_OF_GROUP)]}), range(groups)))
+        list(pool.map(lambda u: ask("POST", "users", {"name": f"u{u}", "groups": [
+            f"g{(u + n) % groups}" for n in range(GROUPS_OF_USER)]}), range(users)))
+    return dict(ask("POST", "keys", {"user": "u0"}))
+
+
+def assume_role(subject: subjects.Kofn, key: dict[str, str]) -> tuple[str, str]:
+    """Returns ACCESS:SECRET and the token."""
+    request = Signed(subject.cluster, "POST", "/", headers={"content-type": "application/x-www-form-urlencoded"},
+                     body=b"Action=AssumeRole&Version=2011-06-15")
+    request.access, request.secret = key["access_key"], key["secret_key"]
+    answer = subject.cluster.request("POST", "/", request.body, request.sign().headers, auth=False)
+    said = dict(re.findall(r"<(\w+)>([^<]+)<", answer.body.decode()))
+    assert answer.status == 200, said
+    return f"{said['AccessKeyId']}:{said['SecretAccessKey']}", said["SessionToken"]
+
+
+def caller(root: subjects.Kofn, name: str, pair: str, token: str = "") -> subjects.Kofn:
+    other = copy.copy(root)
+    other.name, other.user, other.token = name, pair, token
+    return other
+
+
+def measure(bench: "Bench") -> Table:
+    root = bench.start(subjects.kofn(bench.dir, bench.binary, "one", "rights"))
+    shrink = 20 if bench.args.quick else 1
+    key = populate(root, USERS // shrink, POLICIES // shrink)
+    bench.fill(root, SIZE)
+    root.cluster.wait_whole()
+    others = [caller(root, "a user in five groups", f"{key['access_key']}:{key['secret_key']}"),
+              caller(root, "that user's token", *assume_role(root, key))]
+    base, *rounds = bench.rounds_of([root, *others], "GET", SIZE, CONNECTIONS, sign=True)
+    return (f"rights: CPU time of one host for a GET of 4 KiB, with {USERS // shrink:,} users and "
+            f"{POLICIES // shrink:,} policies", ["caller", "µs as root", "µs", "more"],
+            [row(s.name, cpu_us(base), cpu_us(got)) for s, got in zip(others, rounds, strict=True)])
