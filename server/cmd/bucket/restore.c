@@ -85,7 +85,7 @@ static int print_summary(const struct restore *r, int result) {
   if (changed && !a->dry_run) print_undo(r);
   fflush(stdout);
   if (result == CMD_FAILED || (result != CMD_OK && r->began_ms)) {
-    fprintf(stderr, "kofn: the restore has not come to its end; with --at %s it goes on\n",
+    fprintf(stderr, "kofn: the restore has not come to its end; run it again with --at %s\n",
             moment_utc(r->at_ms).text);
     return CMD_FAILED;
   }
