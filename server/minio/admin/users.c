@@ -54,7 +54,9 @@ const char *madmin_user_shown(const struct madmin_call *call, const char *name) 
 
 const char *madmin_user_named(const struct madmin_call *call, const char *name) {
   const struct s3_identity *caller = call->op->identity;
-  if (!name[0] || strcmp(name, caller->access_key) == 0) return caller->principal->name;
+  const bool is_own = !name[0] || strcmp(name, caller->access_key) == 0;
+  /* An identity provider may call its user like one of ours. */
+  if (is_own && !caller->principal->is_external) return caller->principal->name;
   return strcmp(name, madmin_user_shown(call, S3_ROOT_NAME)) == 0 ? S3_ROOT_NAME : name;
 }
 
@@ -254,5 +256,5 @@ void madmin_user_remove(struct madmin_call *call) {
   if (is_root(name) || is_caller(call, name))
     madmin_refuse(call, MADMIN_ACTION_NOT_ALLOWED, "neither root nor the caller can be removed");
   else
-    madmin_peek(call, DIRECTORY_USERS, name, remove_has_user);
+    madmin_peek(call, DIRECTORY_USERS, name_asked(call), remove_has_user);
 }

@@ -100,6 +100,7 @@ def test_an_operator_stays_below_root(c, root):
     for name in "root", c.access_key:
         assert add_user(olga, name) == "XMinioInvalidIAMCredentials"
         assert olga.ask("DELETE", "remove-user", accessKey=name) == "XMinioIAMActionNotAllowed"
+    assert olga.ask("DELETE", "remove-user", accessKey="") == "XMinioIAMActionNotAllowed"
     assert olga.ask("POST", "idp/builtin/policy/attach", sealed=attach) == "AccessDenied"
     key = Key(c, "root", "readonly")
     reader = Admin(c, key.key, key.secret)
