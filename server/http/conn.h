@@ -6,6 +6,7 @@
  *   msg.c     a request's head: finds its end, checks it, fills struct http_request
  *   body.c    a request's body: pulled by the handler, or skipped
  *   out.c     the answer: head, body, sink
+ *   inner.c   a request that a handler makes for its client, without a connection
  *
  *   socket -> http_conn_turn: deliver a callback | parse a head -> handler | finish an answer
  *
@@ -55,6 +56,7 @@ struct http_read {
 struct http_exchange {
   struct http_request req; /* first: what the handler holds */
   struct list spare_link;
+  struct http_inner *inner; /* takes the answer in place of the connection, or is NULL */
   /* The head as received, names lower-cased; the request's slices point into it. */
   uint8_t *head;
   size_t head_cap;

@@ -10,6 +10,7 @@
 
 #include "config/base/log.h"
 #include "server/http/conn.h"
+#include "server/http/inner.h"
 
 #define HTTP_CONTINUE "HTTP/1.1 100 Continue\r\n\r\n"
 
@@ -240,11 +241,24 @@ static void out_answered(struct http_exchange *ex) {
   http_conn_wake(ex->req.conn);
 }
 
+static void out_inner_ended(struct http_exchange *ex, int err) {
+  assert(!ex->answered);
+  ex->answered = true;
+  ex->req.gone = NULL;
+  ex->inner->ended(ex->inner, err);
+}
+
 void http_respond(struct http_request *req, int status, struct slice body) {
   struct http_exchange *ex = http_exchange_of(req);
   struct http_conn *conn = req->conn;
   assert(!ex->begun);
   ex->begun = true;
+  if (ex->inner) {
+    ex->inner->status = status;
+    put_bytes(&ex->inner->body, body);
+    out_inner_ended(ex, ex->inner->body.failed ? ERR_TOO_LARGE : 0);
+    return;
+  }
   if (conn->dead) {
     out_answered(ex);
     return;
@@ -270,6 +284,11 @@ void http_begin(struct http_request *req, int status, uint64_t length) {
   assert(!ex->begun && !ex->answered);
   ex->begun = true;
   ex->status = status;
+  if (ex->inner) {
+    ex->inner->status = status;
+    ex->inner->length = length;
+    return;
+  }
   req->sink.ops = &http_sink_ops;
   if (req->conn->dead) return;
   if (out_head(ex, status, length)) return;
@@ -291,6 +310,11 @@ void http_end(struct http_request *req) {
   struct http_exchange *ex = http_exchange_of(req);
   struct http_conn *conn = req->conn;
   assert(ex->begun && (conn->dead || !ex->sink_active));
+  if (ex->inner) {
+    const uint64_t length = ex->inner->length;
+    out_inner_ended(ex, length == BODY_LENGTH_UNKNOWN || length == ex->sent_out ? 0 : ERR_INVALID);
+    return;
+  }
   if (!conn->dead && !ex->no_body && ex->length_out != BODY_LENGTH_UNKNOWN &&
       ex->sent_out != ex->length_out) {
     /* The client counts on the length it was told: a reset is the only true answer left. */
@@ -310,6 +334,10 @@ void http_end(struct http_request *req) {
 
 void http_reset(struct http_request *req) {
   struct http_exchange *ex = http_exchange_of(req);
+  if (ex->inner) {
+    out_inner_ended(ex, ERR_CANCELLED);
+    return;
+  }
   if (!req->conn->dead) HTTP_COUNT(req->conn->server->stats.resets, 1);
   http_conn_kill(req->conn, ERR_CANCELLED, true);
   out_answered(ex);
