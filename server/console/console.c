@@ -7,29 +7,44 @@
 #include "server/admin/admin.h"
 #include "server/admin/handlers.h"
 #include "server/console/op.h"
+#include "server/identity/operator.h"
+#include "server/s3/meta/new_bucket.h"
 #include "server/s3/request/authenticate.h"
 
 #define NEIGHBOUR_PORTS 3 /* A host has three ports, and people number them in a row. */
 
 static void console_admin(struct console *c, struct http_request *req, struct s3_identity *key) {
+  const struct operator_asks asks = {key, req, env_wall_ms(c->worker->objects.env)};
   const bool judged = slice_starts_with(req->path, SLICE_LIT("/admin/")); /* by the gate */
-  if (key->access_key[0] && (key->principal->is_root || judged))
+  if (key->access_key[0] && (key->principal->is_root || judged ||
+                             operator_judge(&asks, "admin:Prometheus", true, NULL) == POLICY_ALLOW))
     admin_handle_as(c->worker, req, key);
   else
-    admin_answer_words(req, 403, "this needs a key of the user root");
+    admin_answer_words(req, 403, "this needs a key of the user root, or an operator's");
 }
 
 static void console_quota(struct console *c, struct http_request *req, struct s3_identity *key) {
   admin_quota_own(c->worker, req, key);
 }
 
+/* Any user may name a pool in CreateBucket, so any user may see the choice. */
+static void console_pools(struct console *c, struct http_request *req, struct s3_identity *key) {
+  const struct cluster_map *map = c->worker->objects.map;
+  json_t *list = json_array();
+  for (const struct map_pool *p = map->pools; p < map->pools + map->pool_count; p++)
+    if (s3_new_bucket_pool(map, slice_str(p->name)) >= 0)
+      json_array_append_new(list, json_pack("{s:s, s:i, s:i}", "name", p->name, "k", p->profile.k,
+                                            "m", p->profile.m));
+  admin_answer_json(
+      req, 200,
+      json_pack("{s:o, s:s}", "pools", list, "default", map->pools[map->pool_default].name));
+}
+
 static const struct {
   const char *prefix;
   console_route_fn run;
-} routes[] = {{"/s3", console_relay},
-              {"/host", console_admin},
-              {"/share", console_share},
-              {"/quota", console_quota}};
+} routes[] = {{"/s3", console_relay}, {"/host", console_admin},  {"/share", console_share},
+              {"/zip", console_zip},  {"/pools", console_pools}, {"/quota", console_quota}};
 
 static struct slice behind(struct slice s, size_t len) {
   return slice_of(s.data + len, s.len - len);
@@ -42,6 +57,7 @@ static void console_api(struct console *c, struct http_request *req, struct slic
     /* Logs quote path and target, and must not learn the pass. */
     req->path = behind(rest, prefix.len);
     req->target = behind(req->target, (size_t)(req->path.data - req->target.data));
+    req->user = (void *)(uintptr_t)path.data;
     console_admit(c, req, slice_of(path.data, SESSION_TOKEN_LEN), routes[i].run);
     return;
   }

@@ -3,9 +3,11 @@
  *   GET /, /NAME                   the files of web/, which are compiled in
  *   PUT, GET, DELETE /api/session  signs in, says who is signed in, signs out
  *   /api/PASS/s3/BUCKET/KEY!TYPE   any S3 request, as the session's key (relay.c)
- *   /api/PASS/host/PATH            any request of the admin port, for root
+ *   /api/PASS/host/PATH            any request of the admin port, for operators
  *   GET /api/PASS/quota            use and quotas of the session's user and its buckets
+ *   GET /api/PASS/pools            the pools that take buckets
  *   GET /api/PASS/share?...        signs a link (share.c)
+ *   POST /api/PASS/zip/BUCKET      streams folders and objects as one archive (zip.c)
  *
  * Browsers send a cookie to every port of a machine, so also from a stored HTML file that was
  * opened on the S3 port. A request therefore needs the session's PASS besides its cookie, and only

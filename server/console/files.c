@@ -4,7 +4,7 @@
 /* With trusted types and no policy for them, the browser refuses to make markup of any string. */
 #define PAGE_POLICY                                                                             \
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; " \
-  "frame-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "                 \
+  "frame-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; "                 \
   "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 static const struct {

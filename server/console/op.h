@@ -13,9 +13,11 @@ struct console {
   struct worker *worker;
   char cookie_name[32]; /* It differs by host and port, because browsers ignore a cookie's port. */
   struct sessions sessions;
+  size_t zip_bytes; /* what all running zips hold of ZIP_LIST_BYTES_MAX */
 };
 
-/* Answers a request of a signed-in caller. `key` is borrowed for the call. */
+/* Answers a request of a signed-in caller. `key` is borrowed for the call, and req->user points
+ * to the session's pass. */
 typedef void (*console_route_fn)(struct console *c, struct http_request *req,
                                  struct s3_identity *key);
 
@@ -29,5 +31,6 @@ void console_admit(struct console *c, struct http_request *req, struct slice pas
 void console_file(struct http_request *req);
 void console_relay(struct console *c, struct http_request *req, struct s3_identity *key);
 void console_share(struct console *c, struct http_request *req, struct s3_identity *key);
+void console_zip(struct console *c, struct http_request *req, struct s3_identity *key);
 
 #endif

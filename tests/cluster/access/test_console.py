@@ -1,12 +1,17 @@
-"""The console's server: its files, sessions, rights, harmless answers, share links and port.
+"""The console's server: its files, sessions, rights, harmless answers, share links, zips and port.
 
 tests/console drives its pages in a browser."""
 import contextlib
 import http.client
+import io
 import json
+import os
 import signal
 import socket
 import time
+import zipfile
+from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote, urlencode
 
 import pytest
 
@@ -165,6 +170,83 @@ def test_links(c, root):
         a = c.request("GET", "/box/page?" + query.replace("=host", "=cookie%3Bhost"), None, {"Cookie": cookie},
                       auth=False)
         assert a.code() == "SignatureDoesNotMatch" and (b"CanonicalRequest" in a.body) == quoted, a
+
+
+def zip_form(*pairs):
+    return urlencode([(name, quote(key)) for name, key in pairs])
+
+
+def unzipped(answer):
+    assert answer.status == 200, answer
+    with zipfile.ZipFile(io.BytesIO(answer.body)) as archive:
+        assert len(set(archive.namelist())) == len(archive.namelist())
+        return {name: archive.read(name) for name in archive.namelist()}
+
+
+def test_zip_names(c, root, tmp_path):
+    plain = {"a+b %41&.txt": b"1", "ü/山": b"2", "empty": b"", "hollow/": b"", "large": os.urandom(5 << 20)}
+    odd = [b"../x", b"../../x", b"/x", b"./x", b"a\\..\\x", b"C:/x", b"latin\xe9", b"latin\xe8", b"two\nlines",
+           "ü".encode() * 500, b"both", b"both/x", b"both.txt", b"full/"]
+    c.make_bucket("zipped")
+    for key, body in [("", b""), *plain.items(), *zip(odd, odd)]:
+        assert c.request("PUT", f"/zipped/top/{quote(key, safe='')}", body).status == 200
+    answer = root.send("POST", "zip/zipped?name=%22%C3%BC%0A", zip_form(("prefix", "top/"), ("folder", "")))
+    assert answer.headers["Content-Disposition"] == "attachment; filename*=UTF-8''%22%C3%BC%0A.zip"
+    files = unzipped(answer)
+    assert {name: files.pop(name) for name in plain} == plain and sorted(files.values()) == sorted(odd)
+    for name, body in files.items():  # A program that trusts the names unpacks every file, and none outside.
+        path = (tmp_path / name).resolve()
+        assert path.is_relative_to(tmp_path.resolve()) and "\\" not in name and name[1] != ":", name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(body)
+    assert abs(int(time.strftime("%Y")) - zipfile.ZipFile(io.BytesIO(answer.body)).getinfo("empty").date_time[0]) < 2
+    chosen = zip_form(("file", "top/empty"), ("folder", "top/ü/"), ("file", "top/ü/山"))
+    assert unzipped(root.send("POST", "zip/zipped", chosen)) == {"top/empty": b"", "top/ü/山": b"2"}
+
+
+@pytest.mark.after("test_zip_names")
+def test_zip_rights(c, root):
+    """A zip gives no more than GET does, and says what it lacks."""
+    anna = {"user": "anna", "access_key": "ZIPPER", "secret_key": "the-secret"}
+    for path, body in (("users", {"name": "anna"}), ("keys", anna)):
+        assert root.send("POST", f"host/admin/v1/{path}", json.dumps(body)).status == 200
+    v, form = Visitor(c, "ZIPPER", "the-secret"), zip_form(("prefix", "top/"), ("folder", "ü/"), ("file", "large"))
+    assert v.send("POST", "zip/zipped", form).status == 403
+    allow = {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam:::user/anna"},
+             "Action": ["s3:ListBucket", "s3:GetObject"], "Resource": ["arn:aws:s3:::zipped", "arn:aws:s3:::zipped/top/ü*"]}
+    assert c.request("PUT", "/zipped?policy", json.dumps({"Statement": [allow]})).status == 204
+    files = unzipped(v.send("POST", "zip/zipped", form))
+    assert files.pop("ü/山") == b"2" and [name[:9] for name in files] == ["LEFT-OUT-"]
+    assert files.popitem()[1].endswith(b"\nlarge: Forbidden\n")
+    for path, body, status in (("zipped", "folder=none", 404), ("missing", "folder=", 404), ("zipped", None, 400),
+                               ("zipped", "file=%25zz", 400), ("zipped", "file=", 400), ("zipped", "folder", 400),
+                               ("zipped", "file=" + "x" * 1025, 400), ("zipped/top", "folder=", 400), ("", "folder=", 400)):
+        assert root.send("POST", f"zip/{path}", body).status == status, (path, body)
+
+
+@pytest.mark.after("test_zip_names")
+def test_zip_ends_early(c, root):
+    """A zip that cannot be finished is never a whole answer, and a client that leaves frees what it held."""
+    for i in range(8):
+        c.put("zipped", f"long/{i}", b"", headers={"x-amz-copy-source": "zipped/top/large"})
+    for signs_out in (False, True):
+        v = Visitor(c, c.access_key, c.secret_key)
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", c.hosts[0].console_port)) as connection:
+            connection.request("POST", f"{v.api}zip/zipped", "folder=long/", {"Cookie": v.cookie})
+            with connection.getresponse() as answer:
+                assert answer.read(4) == b"PK\3\4"
+                if signs_out:
+                    v.send("DELETE", "/api/session")
+                    with pytest.raises((ConnectionError, http.client.IncompleteRead)):
+                        answer.read()
+
+
+def test_zip_of_several_pages(c, root):
+    names = [f"many/{i:04}" for i in range(1005)]
+    c.make_bucket("paged")
+    with ThreadPoolExecutor(16) as pool:
+        assert {a.status for a in pool.map(lambda name: c.put("paged", name, b""), names)} == {200}
+    assert list(unzipped(root.send("POST", "zip/paged", "folder="))) == names
 
 
 def test_ports(c):
