@@ -90,7 +90,7 @@ def main():
     parser = argparse.ArgumentParser(prog="./run console-test", description="Tests the console in Chromium.")
     parser.add_argument("--only", default="", metavar="REGEX", help="run the scenes whose names match")
     parser.add_argument("--keys", type=int, default=600, help="the length of the long list, at least 300")
-    parser.add_argument("--pictures", action="store_true", help="write the pictures of docs/start/first-bucket.md")
+    parser.add_argument("--pictures", action="store_true", help="write the pictures of the README and the manual")
     parser.add_argument("--inside", action="store_true", help=argparse.SUPPRESS)
     args = parser.parse_args()
     if not args.inside:

@@ -14,7 +14,7 @@ export async function firstDay(person, page) {
   await person.sees('No buckets yet');
   await person.press('New bucket');
   await person.field('Name').fill('photos');
-  await person.picture('bucket', 420);
+  await person.picture('bucket', 560);
   await person.confirm('Create');
   await person.sees('Drop files or whole folders');
   await person.drop(`${bed.dir}/files/Alps`);
@@ -24,9 +24,15 @@ export async function firstDay(person, page) {
   }
   await person.follow('Alps/');
   await person.sees('Grüner See.jpg');
+  await page.locator('.thumbnail canvas').nth(4).waitFor();
   await person.picture('folder', 600);
   await person.audit('folder');
   await person.press('Close');
+  await person.field('Tiles').check();
+  await person.tick('First light.jpg', 'The pass.jpg');
+  await person.picture('console', 440);
+  await person.audit('tiles');
+  await person.field('Tiles').uncheck();
 
   await person.follow('First light.jpg');
   await person.role('img', 'First light.jpg').evaluate(image => image.decode());
@@ -46,18 +52,22 @@ export async function firstDay(person, page) {
   await person.sees('Away', person.role('group', 'n3/d2'));
   await linkWorks();
   await person.follow('Buckets');
-  await person.follow(/^photos /);
+  await person.sees(/The cluster is degraded. Drive n3\/d2 is down/);
+  await person.follow('photos');
   await person.sees('Alps/');
+  await person.sees(/Drive n3\/d2 is down/);
+  await person.audit('warning');
   await person.drop(`${bed.dir}/files/Coast`);
   await person.sees('Uploaded 24 files');
   await person.press('Close');
   await person.follow('Cluster');
   await person.sees(/2\d chunks to rebuild/);
   await person.sees('survives the loss of 1 more drive.');
+  assert.doesNotMatch(await person.region('Pool default · 4+2').textContent(), /Degraded0/);
 
   const visitors = setInterval(() => linkWorks().catch(error => person.complaints.push(error.stack)), 300);
   try {
-    await person.picture('away', 615);
+    await person.picture('away', 650);
     await person.audit('cluster');
     await order('return the disk'); // Its host heals slowly, so that there is time to watch.
     await person.sees('kofn is mending');
@@ -65,11 +75,14 @@ export async function firstDay(person, page) {
     await person.sees(/About .* left/, person.region('Heal'));
     await person.sees(/^[1-9].* [KM]iB\/s$/, person.region('Throughput'));
     await person.sees(/^[\d.,]+ ms$/, person.region('Latency'));
-    await person.picture('mending', 900);
+    await person.picture('mending', 930);
   } finally {
     clearInterval(visitors);
     setBandwidth('auto');
   }
   await person.sees('Everything is protected');
   await person.sees('survives the loss of 2 more drives.');
+  await person.follow('Buckets');
+  await person.sees(/free of/, person.region('Capacity'));
+  assert.equal(await page.locator('.warn, .bad').count(), 0);
 }

@@ -5,7 +5,7 @@ import { mkdirSync } from 'node:fs';
 import { bed, host, s3, setBandwidth } from './person.mjs';
 
 export async function growing(person) {
-  const [editor, moves] = [person.field('Hosts and pools'), person.region('Moving slots')];
+  const [editor, moves] = [person.field('Hosts and pools'), person.region('Moving data')];
   const show = text => editor.fill(text).then(() => person.press('Show plan'));
   const disk = `${bed.dir}/n1/d3`;
   mkdirSync(disk);
@@ -20,7 +20,7 @@ export async function growing(person) {
   await show(input);
   await person.sees('drive n1/d3 is added');
   const plan = person.region('The plan for Pool default · 4+2');
-  await person.sees('682 of 6,144 slots move', plan);
+  await person.sees(/About 1\d % of its data moves/, plan);
   await plan.getByRole('row', { name: 'During 1 drive, 0 hosts 1 drive, 0 hosts', exact: true }).waitFor();
   await person.audit('plan');
   await person.confirm('Close');

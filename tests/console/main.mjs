@@ -4,10 +4,12 @@ import * as firstDay from './first_day.mjs';
 import * as growing from './growing.mjs';
 import * as managing from './managing.mjs';
 import * as objects from './objects.mjs';
+import * as organising from './organising.mjs';
 import { Person, bed, library } from './person.mjs';
 import * as quota from './quota.mjs';
+import * as rights from './rights.mjs';
 
-const scenes = [firstDay, objects, managing, quota, growing].flatMap(Object.entries)
+const scenes = [firstDay, objects, organising, managing, rights, quota, growing].flatMap(Object.entries)
   .filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);
 const browser = await library('playwright-core').chromium.launch({

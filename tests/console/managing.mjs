@@ -1,5 +1,6 @@
 // managing.mjs: the scenes about sessions, settings, users and the cluster.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { Person, bed, file, host, order, s3, setBandwidth } from './person.mjs';
 
@@ -55,6 +56,38 @@ export async function keyboard(person, page) {
   await use('button', 'Delete 1 selected');
   await use('button', 'Delete');
   await person.sees('Nothing here yet');
+}
+
+export async function bucketList(person, page) {
+  const make = async (name, choice) => {
+    await person.follow('Buckets');
+    await person.press('New bucket');
+    await person.field('Name').fill(name);
+    await choice();
+    await person.press('Create');
+  };
+  const { topology } = await (await fetch(`${host.admin}/admin/v1/cluster`)).json();
+  const input = topology.replace('hosts:\n', '  - {name: cold, k: 4, m: 2}\nhosts:\n');
+  execFileSync(process.env.KOFN_BIN, ['cluster', 'apply', '-', host.admin], { input });
+  await person.signIn();
+  await make('list-kept', () => person.field('Keep older versions').check());
+  await person.role('heading', 'list-kept').waitFor();
+  assert.match((await s3('GET', '/list-kept?versioning')).text, /Enabled/);
+  await make('list-safe', async () => {
+    await person.field('Allow object lock').check();
+    await person.field('Pool').selectOption('cold · 4+2');
+    await person.audit('new-bucket');
+  });
+  await person.role('heading', 'list-safe').waitFor();
+  assert.match((await s3('GET', '/list-safe?object-lock')).text, /Enabled/);
+  await make('list-kept', () => person.field('Allow object lock').check());
+  await person.sees('There is a bucket list-kept already.');
+  await person.confirm('Cancel');
+  await person.role('row', /^list-kept Versions root default 0 B/).waitFor();
+  await person.audit('bucket-list');
+  await page.getByRole('searchbox').fill(' COLD list');
+  await person.role('link', 'list-kept').waitFor({ state: 'detached' });
+  await person.role('row', /^list-safe Object lock root cold /).waitFor();
 }
 
 export async function settings(person, page) {
@@ -124,7 +157,7 @@ export async function users(person, page) {
   await anna.field('Name').fill('shared');
   await anna.confirm('Open');
   await anna.sees('readme');
-  assert.equal(await anna.role('link', /Cluster|Users/).count(), 0);
+  assert.equal(await anna.role('link', /Cluster|Users|Groups|Policies|My keys/).count(), 0);
   await anna.choose('Upload files', file('mine', randomBytes(3 << 20)));
   await anna.sees('AccessDenied');
   await person.press(`Disable ${key}`);
@@ -157,6 +190,9 @@ export async function upkeep(person) {
   await order('stop the host');
   await person.sees('Unreachable', person.region('n3'));
   await person.sees('0 more losses', person.region('Pool default · 4+2'));
+  await person.follow('Users');
+  await person.sees(/The cluster is degraded. Host n3 is down/);
+  await person.follow('Details');
   await order('start the host');
   await person.sees('Everything is protected');
 }

@@ -206,6 +206,7 @@ export async function versions(person, page) {
   await person.sees('second draft');
   await rows.last().getByRole('link').click();
   await person.sees('first draft');
+  assert.doesNotMatch(await person.region('Details').textContent(), /null/);
   assert.equal(await (await fetch(await person.share())).text(), 'first draft');
   await person.confirm('Close');
   await person.press('Restore');
@@ -232,7 +233,7 @@ export async function lockedVersion(person) {
   await s3('PUT', '/locked', '', { 'x-amz-bucket-object-lock-enabled': 'true' });
   await s3('PUT', '/locked/deed', '', { 'x-amz-object-lock-legal-hold': 'ON', 'x-amz-checksum-crc32': 'AAAAAA==' });
   await person.signIn();
-  await person.follow(/^locked /);
+  await person.follow('locked');
   await person.follow('deed');
   await person.press('Delete', person.region('Versions'));
   await person.press('Delete', person.dialog);

@@ -82,7 +82,7 @@ export class Person {
     await s3('PUT', `/${bucket}`);
     for (const [key, body] of Object.entries(objects)) await s3('PUT', `/${bucket}/${key}`, body);
     await this.signIn();
-    await this.follow(new RegExp(`^${bucket} `));
+    await this.follow(bucket);
     await this.role('heading', bucket).waitFor();
   }
 
@@ -101,6 +101,18 @@ export class Person {
   async download() {
     const [download] = await Promise.all([this.page.waitForEvent('download'), this.follow('Download')]);
     return { name: download.suggestedFilename(), bytes: readFileSync(await download.path()) };
+  }
+
+  // Returns the name of the zip, and its files as Python reads them.
+  async zip(label) {
+    const [download] = await Promise.all([this.page.waitForEvent('download'), this.press(label)]);
+    const read = 'import json, sys, zipfile; z = zipfile.ZipFile(sys.argv[1]); '
+      + 'print(json.dumps({name: z.read(name).decode() for name in z.namelist()}))';
+    return [download.suggestedFilename(), JSON.parse(execFileSync('python3', ['-c', read, await download.path()]))];
+  }
+
+  async tick(...names) {
+    for (const name of names) await this.field(`Select ${name}`).check();
   }
 
   async share(time = '1 hour') {

@@ -21,7 +21,8 @@ export async function quota(person, page) {
   await section.scrollIntoViewIfNeeded();
   await person.audit('quota');
   await person.follow('Buckets');
-  await person.follow(/^limited .*1 KiB of 1.5 KiB/);
+  await person.role('row', /^limited .*1 KiB of 1.5 KiB/).waitFor();
+  await person.follow('limited');
   await person.choose('Upload files', file('second', 'x'.repeat(1024)));
   await person.sees('would pass the quota of the bucket');
   await person.follow('Settings');
@@ -43,7 +44,7 @@ export async function quota(person, page) {
   const key = await person.field('Access key').inputValue();
   await page.keyboard.press('Escape');
   await person.follow('Buckets');
-  await person.sees('2 KiB');
+  await person.role('row', /^limited .*2 KiB/).waitFor();
   await person.audit('quota-in-list');
   await person.press('Sign out');
 

@@ -57,8 +57,21 @@ export const sessionRequest = (method, body) => json(method, 'api/session', body
 export const admin = (method, path, body) => json(method, `api/${session.pass}/host/admin/v1/${path}`, body);
 export const planOf = async body =>
   JSON.parse((await send('POST', `api/${session.pass}/host/admin/v1/cluster/plan`, { body })).responseText);
+export const putPolicy = (name, body) =>
+  send('PUT', `api/${session.pass}/host/admin/v1/policies?name=${name}`, { body });
 export const ownQuota = query => json('GET', `api/${session.pass}/quota${query}`);
+export const pools = () => json('GET', `api/${session.pass}/pools`);
+export const zipUrl = (bucket, name) => `api/${session.pass}/zip/${bucket}?name=${encodeURIComponent(name)}`;
 export const metrics = async () => (await send('GET', `api/${session.pass}/host/metrics`)).responseText;
+
+// The pages offer only what the session may do. The server judges each request all the same.
+export async function readRights() {
+  const me = await admin('GET', 'me').catch(() => ({ admin_actions: [] }));
+  session.rights = new Set(me.admin_actions.map(action => action.replace('admin:', '')));
+  if (me.own_keys || (session.root && may('CreateServiceAccount'))) session.rights.add('OwnKeys');
+}
+
+export const may = action => session.rights?.has(action) ?? false;
 
 // A browser would resolve "a/../b", so such a key travels with encoded slashes.
 export function pathOf({ bucket = '', key }) {
@@ -71,7 +84,7 @@ export const urlOf = (place, shownAs = '', query = {}) =>
   `api/${session.pass}/s3${pathOf(place)}!${shownAs}${queryOf({ versionId: place.version, ...query })}`;
 export const s3 = (method, place, query, options) =>
   send(method, urlOf(place, '', query), { type: 'text/xml', ...options });
-export const s3Xml = async (...request) => (await s3(...request)).responseXML;
+export const s3Xml = async (...request) => xmlOf(await s3(...request));
 
 // Returns the headers of an object under S3's names.
 export async function head(place) {
@@ -111,4 +124,14 @@ export async function list(bucket, { prefix, delimiter, versions, limit, from })
     ? { 'key-marker': text(xml, 'NextKeyMarker'), 'version-id-marker': text(xml, 'NextVersionIdMarker') || undefined }
     : { 'continuation-token': encode(text(xml, 'NextContinuationToken')) };
   return { entries: nodes.map(node => entryOf(node, bucket)), next: text(xml, 'IsTruncated') === 'true' && next };
+}
+
+// Yields the entries of each page of a whole list.
+export async function* pages(bucket, options) {
+  let from;
+  do {
+    const page = await list(bucket, { ...options, from });
+    yield page.entries;
+    from = page.next;
+  } while (from);
 }

@@ -1,12 +1,16 @@
 // app.js: signs in, draws the frame, and shows the page that the address names.
 //
 // A page is a function of the address's values and a signal, which fires when the person leaves the page.
-import { session, sessionRequest } from './api.js';
+import { may, readRights, session, sessionRequest } from './api.js';
 import { bucketsPage } from './buckets.js';
 import { clusterPage } from './cluster.js';
+import { groupsPage } from './groups.js';
+import { warning, watchHealth } from './health.js';
+import { keysPage } from './keys.js';
 import { objectPage } from './object.js';
 import { objectsPage } from './objects.js';
 import { here, linkTo } from './places.js';
+import { policiesPage } from './policies.js';
 import { settingsPage } from './settings.js';
 import { button, fault, field, fill, form, h, icon, input } from './ui.js';
 import { forgetUploads, uploadsPanel } from './uploads.js';
@@ -15,8 +19,11 @@ import { words } from './words.js';
 
 const PAGES = [
   { name: 'buckets', draw: bucketsPage, icon: 'bucket' },
-  { name: 'cluster', draw: clusterPage, icon: 'cluster', root: true },
-  { name: 'users', draw: usersPage, icon: 'users', root: true },
+  { name: 'cluster', draw: clusterPage, icon: 'cluster', right: 'ServerInfo' },
+  { name: 'users', draw: usersPage, icon: 'users', right: 'ListUsers' },
+  { name: 'groups', draw: groupsPage, icon: 'group', right: 'ListGroups' },
+  { name: 'policies', draw: policiesPage, icon: 'policy', right: 'ListUserPolicies' },
+  { name: 'keys', draw: keysPage, icon: 'key', right: 'OwnKeys' },
   { name: 'objects', draw: objectsPage, needs: ['bucket'] },
   { name: 'object', draw: objectPage, needs: ['bucket', 'key'] },
   { name: 'settings', draw: settingsPage, needs: ['bucket'] },
@@ -37,7 +44,7 @@ function show() {
   if (!session.pass) return;
   leave();
   const { page: wanted, values } = here();
-  const open = PAGES.filter(({ root }) => session.root || !root);
+  const open = PAGES.filter(({ right }) => !right || may(right));
   const page = open.find(({ name, needs = [] }) => name === wanted && needs.every(need => values[need])) ?? open[0];
   const section = page.icon ? page : open[0];
   fill(menu, open.filter(entry => entry.icon).map(entry =>
@@ -46,6 +53,7 @@ function show() {
   const title = fill(main, page.draw(values, visit.signal)).querySelector('h1');
   document.title = words.title(title.textContent);
   title.focus();
+  watchHealth(visit.signal);
 }
 
 async function signOut() {
@@ -54,12 +62,14 @@ async function signOut() {
   location.replace(location.pathname);
 }
 
-function enter(answer) {
+async function enter(answer) {
   if (answer.user !== session.user) forgetUploads();
   Object.assign(session, answer);
+  await readRights();
+  if (!session.pass) return;
   const who = h('div.who', h('span', h('strong', session.user), h('small', session.cluster)),
     button(words.signIn.out, signOut));
-  fill(app, h('div.frame', h('header', brand(), menu, who), h('div.sheet', main, uploadsPanel)));
+  fill(app, h('div.frame', h('header', brand(), menu, who), h('div.sheet', warning, main, uploadsPanel)));
   show();
 }
 

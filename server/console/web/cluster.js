@@ -1,6 +1,7 @@
 // cluster.js: how safe the data is, what is being mended, and the hosts and their drives.
-import { admin } from './api.js';
-import { bytes, date, duration, number } from './format.js';
+import { admin, may } from './api.js';
+import { bytes, date, duration, number, sentence } from './format.js';
+import { readStatus, toneOf } from './health.js';
 import { movesCard, planChange } from './moves.js';
 import { plotter } from './plots.js';
 import { badge, button, card, facts, fault, fill, h, heading, icon, notify, progress, sleep } from './ui.js';
@@ -12,25 +13,34 @@ const say = words.cluster;
 const drivesOf = status => status.hosts.flatMap(host => host.drives);
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 
-function verdictOf(status) {
+function titleOf(status) {
   const away = drivesOf(status).filter(drive => !drive.up).length;
   const least = name => Math.min(...status.pools.map(pool => pool[name]));
-  const spare = least('more_losses_reads');
-  if (spare < 0) return ['bad', say.unreadable, say.bringBack];
-  if (least('more_losses_writes') < 0) return ['bad', say.unwritable, say.bringBack];
-  if (away) return ['warn', say.away(away), say.survives(spare)];
-  if (status.moves.slots_left) return ['warn', words.moves.running, say.survives(spare)];
-  if (!status.heal.whole) return ['warn', status.heal.queued ? say.mending : say.checking, say.survives(spare)];
-  return spare ? ['good', say.whole, say.survives(spare)] : ['warn', say.bare, say.survives(spare)];
+  if (least('more_losses_reads') < 0) return say.unreadable;
+  if (least('more_losses_writes') < 0) return say.unwritable;
+  if (away) return say.away(away);
+  if (status.moves.slots_left) return words.moves.running;
+  if (!status.heal.whole) return status.heal.queued ? say.mending : say.checking;
+  if (status.summary.verdict !== 'healthy') return say.attention;
+  return least('more_losses_reads') ? say.whole : say.bare;
 }
 
+// The colour is that of the server's verdict, so work that was asked for is no trouble.
 function verdict(status) {
-  const [tone, title, text] = verdictOf(status);
+  const { problem, action, next } = status.summary;
+  const tone = toneOf(status.summary);
+  const spare = Math.min(...status.pools.map(pool => pool.more_losses_reads));
   return h(`div.verdict.${tone}`, icon(tone === 'good' ? 'good' : 'warn'),
-    h('div', h('h2', title), h('p', text, status.drives_share_disk && ` ${say.sharedDisk}`)));
+    h('div', h('h2', titleOf(status)), problem && h('p', sentence(problem)),
+      h('p', spare >= 0 && say.survives(spare), status.drives_share_disk && ` ${say.sharedDisk}`),
+      action && h('p', say.action(action), next && [' ', h('code', next)])));
 }
+
+// An operator who may not read the metrics sees the page without plots.
+const refused = error => error.status === 403 ? [] : Promise.reject(error);
 
 function poolCard(pool) {
+  const degraded = sum(pool.degraded_by_spare); // It is counted later than the queue of the heal.
   const have = pool.k + pool.more_losses_reads;
   const chunks = Array.from({ length: pool.k + pool.m },
     (_, i) => h(i >= have ? 'i.lost' : i < pool.k ? 'i' : 'i.spare'));
@@ -39,7 +49,7 @@ function poolCard(pool) {
     facts([
       [say.reads, say.losses(pool.more_losses_reads)],
       [say.writes, say.losses(pool.more_losses_writes)],
-      [say.degraded, number(sum(pool.degraded_by_spare))],
+      [say.degraded, degraded && number(degraded)],
       [say.lost, pool.unreadable && number(pool.unreadable)],
     ]),
     pool.not_known && h('small', pool.not_known),
@@ -111,7 +121,7 @@ export function clusterPage(_, signal) {
   let mostSlots = 0;
 
   async function look() {
-    const [status, plots] = await Promise.all([admin('GET', 'status'), drawPlots()]);
+    const [status, plots] = await Promise.all([readStatus(), drawPlots().catch(refused)]);
     const pools = status.pools.sort((a, b) => a.system - b.system);
     most = status.heal.queued && Math.max(most, status.heal.queued);
     mostSlots = status.moves.slots_left && Math.max(mostSlots, status.moves.slots_left);
@@ -120,7 +130,7 @@ export function clusterPage(_, signal) {
       ...movesCard(status.moves, mostSlots)]);
     update(hosts, status.hosts.map(hostCard));
     update(traffic, plots);
-    fill(trafficTitle, say.traffic(status.host));
+    fill(trafficTitle, say.traffic(status.host)).hidden = !plots.length;
     body.hidden = false;
   }
 
@@ -134,5 +144,6 @@ export function clusterPage(_, signal) {
   }
 
   watch();
-  return [heading(say.title, button(words.moves.plan, planChange), button(say.scrubNow, scrubNow)), summary, body];
+  const actions = [may('ConfigUpdate') && button(words.moves.plan, planChange), may('Heal') && button(say.scrubNow, scrubNow)];
+  return [heading(say.title, actions), summary, body];
 }

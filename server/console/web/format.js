@@ -5,11 +5,16 @@
 import { words } from './words.js';
 
 const dates = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium', timeStyle: 'short' });
+const days = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium' });
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 const hex = character => character.charCodeAt(0).toString(16).toUpperCase();
 
 export const date = when => dates.format(new Date(when));
+export const day = when => days.format(new Date(when));
 export const number = n => n.toLocaleString(words.locale, { maximumFractionDigits: n < 100 ? 1 : 0 });
+
+// The server words its findings for the middle of a line.
+export const sentence = text => text.replace(/^./, c => c.toUpperCase()).replace(/[^.]$/, '$&.');
 
 export function bytes(count) {
   const power = Math.min(Math.floor(Math.log2(Math.max(count, 1)) / 10), words.byteUnits.length - 1);
@@ -25,6 +30,9 @@ export function duration(seconds) {
 export const encode = text => encodeURIComponent(text).replace(/[!'()*]/g, c => `%${hex(c)}`).replaceAll('%2F', '/');
 export const decode = key => key.replace(/(%[0-9a-f]{2})+/gi,
   run => utf8.decode(Uint8Array.from(run.slice(1).split('%'), digits => parseInt(digits, 16))));
+
+// Returns one character for each byte, so that keys compare as they do in a list.
+export const rawOf = key => key.replace(/%([0-9a-f]{2})/gi, (_, digits) => String.fromCharCode(parseInt(digits, 16)));
 
 // Control characters and marks that reverse the text become visible, so that one name cannot pass for another.
 export const shown = key => decode(key)

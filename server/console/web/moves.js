@@ -7,24 +7,23 @@ import { words } from './words.js';
 const say = words.moves;
 
 // `most` is the most slots that this page has seen left since it last saw none.
-export function movesCard({ slots_left: left, chunks_left: chunks, waits, warnings }, most) {
+export function movesCard({ slots_left: left, bytes_left: size, seconds_left: seconds, waits, warnings }, most) {
   if (!left && !warnings.length) return [];
-  return [card(say.title, left > 0 && [h('p', say.left(left)), progress(say.title, most - left, most)],
-    chunks > 0 && h('small', say.chunks(chunks)),
+  return [card(say.title, left > 0 && [size > 0 && h('p', say.left(bytes(size))), progress(say.title, most - left, most)],
+    left > 0 && seconds > 0 && h('small', words.cluster.left(duration(seconds))),
     [...waits.map(say.waiting), ...warnings].map(text => h('small', text)))];
 }
 
 function poolPlan(pool, zoned) {
   const title = pool.system ? words.cluster.systemPool : words.cluster.pool(pool.name, pool.k, pool.m);
   return h('section', { 'aria-label': say.planFor(title) }, h('h3', title),
-    h('small', say.slots(pool.moves, pool.slots)),
+    h('small', say.share(number(Math.ceil(100 * pool.moves / pool.slots)))),
     table([[say.when], [words.cluster.reads], [words.cluster.writes]], Object.entries(say.times).map(([time, name]) =>
       [name, say.losses(pool[time].reads, zoned), say.losses(pool[time].writes, zoned)])));
 }
 
 function driveRow(drive, counted) {
   return [[drive.name, h('br'), h('small', drive.size ? bytes(drive.size) : say.unknownSize)],
-    `${number(drive.slots_before)} → ${number(drive.slots_after)}`,
     counted ? `${bytes(drive.bytes_before)} → ${bytes(drive.bytes_after)}` : '?'];
 }
 

@@ -1,9 +1,12 @@
 // object.js: one object or version, with its link, tags, metadata and history.
-import { all, head, leaf, list, queryOf, s3, s3Xml, session, shareLink, tag, text, urlOf } from './api.js';
+import { all, head, leaf, list, s3, s3Xml, session, shareLink, tag, text, urlOf } from './api.js';
+import { askTransfer, copyObject } from './copy.js';
 import { bytes, date, decode, folderOf, fromHeader, nameOf, shown, toHeader } from './format.js';
+import { neighbours } from './pictures.js';
 import { linkTo, pager, trail } from './places.js';
-import { preview } from './preview.js';
+import { isPicture, preview } from './preview.js';
 import { askRemove } from './remove.js';
+import { restoreVersion } from './restore.js';
 import {
   badge, button, card, copyField, dialog, facts, field, fill, form, h, heading, hidden, input, later, notify, refresh,
   select, table,
@@ -12,12 +15,7 @@ import { words } from './words.js';
 
 const PAGE_VERSIONS = 20;
 const META = 'x-amz-meta-';
-// A copy loses these headers unless it names them again; the second kind only if it replaces the metadata.
-const STORAGE_HEADERS = /^x-amz-(storage-class|server-side-encryption(-aws-kms-key-id)?)$/;
-const CONTENT_HEADERS = /^(cache-control|expires|content-(disposition|encoding|language))$/;
 const say = words.object;
-
-const pick = (headers, pattern) => Object.fromEntries(Object.entries(headers).filter(([name]) => pattern.test(name)));
 
 function s3Address() {
   const [, host, port] = session.s3_listen.match(/^(.*):(\d+)$/);
@@ -37,16 +35,6 @@ function share(place) {
     fill(result, copyField(words.share.link, link), h('small', words.share.ends(date(Date.now() + time.value * 1000))));
     result.querySelector('button').focus();
   }), result]).addEventListener('input', () => fill(result));
-}
-
-// Writes `source` again as the newest version of its key.
-async function rewrite(source, stored, changes) {
-  const { bucket, key, version } = source;
-  const from = {
-    'x-amz-copy-source': `/${bucket}/${key}${queryOf({ versionId: version })}`,
-    'x-amz-copy-source-if-match': stored.etag,
-  };
-  await s3('PUT', { bucket, key }, {}, { headers: { ...from, ...pick(stored, STORAGE_HEADERS), ...changes } });
 }
 
 function showNewest({ bucket, key }) {
@@ -90,13 +78,13 @@ function metadata(place, stored) {
   if (place.version) return facts([[say.type, stored['content-type']], ...known]);
   const type = input({ value: stored['content-type'], required: true, pattern: '[ -~]+' });
   return pairsForm(known, async pairs => {
-    const changes = { 'x-amz-metadata-directive': 'REPLACE', 'content-type': type.value };
+    const changes = { 'content-type': type.value };
     for (const [name, value] of pairs) {
       const header = META + name.toLowerCase();
       if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name) || header in changes) throw new Error(say.badName(name));
       changes[header] = fromHeader(stored[header] ?? '') === value ? stored[header] ?? '' : toHeader(value);
     }
-    await rewrite(place, stored, { ...pick(stored, CONTENT_HEADERS), ...changes });
+    await copyObject(place, stored, place, { metadata: changes });
     notify(words.saved);
     refresh();
   }, [h('small', say.metadataHint), field(say.type, type)]);
@@ -105,14 +93,14 @@ function metadata(place, stored) {
 function versionRow(entry) {
   const { bucket, key, version, deleted, latest } = entry;
   const restore = async () => {
-    await rewrite(entry, await head(entry));
+    await restoreVersion(entry);
     notify(words.versions.restored);
     showNewest(entry);
   };
   const href = linkTo('object', { bucket, key, version: latest ? undefined : version });
   return [
     deleted
-      ? [date(entry.changed), badge(words.versions.deleted, 'warn')]
+      ? [date(entry.changed), badge(words.versions.deleted)]
       : [h('a', { href }, date(entry.changed)), latest && badge(words.versions.current, 'good')],
     !deleted && bytes(entry.size),
     h('div.row', !deleted && !latest && button(words.versions.restore, restore),
@@ -142,24 +130,27 @@ async function details(place, actions) {
         [words.size, bytes(Number(stored['content-length']))],
         [words.changed, date(stored['last-modified'])],
         [say.etag, stored.etag.replaceAll('"', '')],
-        [say.version, stored['x-amz-version-id']],
+        [say.version, stored['x-amz-version-id'] !== 'null' && stored['x-amz-version-id']],
         [words.encryption.title, stored['x-amz-server-side-encryption']],
       ])),
       card(say.tags, later(() => tags(place))),
       card(say.metadata, metadata(place, stored))));
 }
 
-export function objectPage({ bucket, key, version }) {
+export function objectPage({ bucket, key, version }, signal) {
   const place = { bucket, key, version };
   const prefix = folderOf(key);
   const removed = whole => whole && location.replace(linkTo('objects', { bucket, prefix }));
+  const transfer = kind => button(words.transfer[kind], () => askTransfer(kind, [place], prefix,
+    arrived => arrived && kind !== 'copy' && location.replace(linkTo('object', arrived))));
   const actions = h('div.row', { hidden: true },
+    !version && [isPicture(key) && neighbours(place, signal), ['copy', 'move', 'rename'].map(transfer)],
     button(words.delete, () => askRemove([place], Boolean(version), removed)),
     h('a.button', { href: urlOf(place), download: decode(nameOf(key)) }, say.download),
     button(words.share.title, () => share(place), { class: 'primary' }));
   return [
     trail(bucket, prefix),
-    heading(shown(nameOf(key)), version && badge(words.versions.older, 'warn'), actions),
+    heading(shown(nameOf(key)), version && badge(words.versions.older), actions),
     later(() => details(place, actions)),
     card(words.versions.title, versions(place)),
   ];

@@ -1,9 +1,10 @@
 // objects.js: one folder of a bucket, which also takes the files to upload.
 import { list, s3 } from './api.js';
 import { bytes, date, encode, nameOf, shown } from './format.js';
+import { thumbnails } from './pictures.js';
 import { linkTo, pager, trail } from './places.js';
 import { isPicture } from './preview.js';
-import { askRemove } from './remove.js';
+import { selectionButtons } from './selection.js';
 import { ask, badge, button, dialog, empty, fault, field, fill, h, heading, icon, input, table } from './ui.js';
 import { upload } from './uploads.js';
 import { words } from './words.js';
@@ -11,6 +12,7 @@ import { words } from './words.js';
 const PAGE_KEYS = 100;
 const TYPING_MS = 200;
 const say = words.objects;
+let asTiles = false;
 
 async function* filesBelow(entry) {
   if (entry.isFile) {
@@ -58,24 +60,26 @@ function askFolder(bucket, prefix) {
   });
 }
 
-function rowOf(entry, name, versions) {
+function rowOf(entry, name, { versions, thumbnail }) {
   const { bucket, key, folder, deleted, latest } = entry;
   const version = latest || deleted ? undefined : entry.version;
   const href = folder
     ? linkTo('objects', { bucket, prefix: key, versions })
     : linkTo('object', { bucket, key, version });
   const kind = folder ? 'folder' : isPicture(key) ? 'picture' : 'file';
+  const frame = h('span.thumbnail', icon(kind));
+  thumbnail(frame, entry);
   return [
-    [h(`a.entry.${kind}`, { href }, icon(kind), h('bdi', name)),
-      deleted && badge(words.versions.deleted, 'warn'), version && badge(words.versions.older)],
+    [h(`a.entry.${kind}`, { href }, frame, h('bdi', name)),
+      deleted && badge(words.versions.deleted), version && badge(words.versions.older)],
     !folder && !deleted && bytes(entry.size),
     !folder && date(entry.changed),
   ];
 }
 
 // `onselect` gets the ticked entries after every change.
-function entryTable(entries, { prefix, versions }, onselect) {
-  const names = entries.map(({ key }) => shown(key.slice(prefix.length) || key));
+function entryTable(entries, view, onselect) {
+  const names = entries.map(({ key }) => shown(key.slice(view.prefix.length) || key));
   const boxes = names.map(name => h('input', { type: 'checkbox', 'aria-label': say.select(name), onchange }));
   const every = h('input', { type: 'checkbox', 'aria-label': say.selectAll, onchange });
 
@@ -88,16 +92,18 @@ function entryTable(entries, { prefix, versions }, onselect) {
   }
 
   return table([[every, 'tick'], [words.name], [words.size, 'figure'], [words.changed, 'figure wide']],
-    entries.map((entry, i) => [boxes[i], ...rowOf(entry, names[i], versions)]));
+    entries.map((entry, i) => [boxes[i], ...rowOf(entry, names[i], view)]));
 }
 
 export function objectsPage({ bucket, prefix = '', versions }, signal) {
   let selected = [];
   let typing;
   const take = (path, file) => upload({ bucket, key: prefix + encode(path) }, file);
-  const remove = button('', () => askRemove(selected, versions, pages.restart), { class: 'danger', hidden: true });
+  const thumbnail = thumbnails(signal);
+  const actions = h('div.row');
   const search = input({ type: 'search', 'aria-label': say.search, placeholder: say.search, oninput });
   const toggle = h('input', { type: 'checkbox', checked: Boolean(versions), onchange });
+  const tiles = h('input', { type: 'checkbox', checked: asTiles, onchange: arrange });
   const pages = pager(from =>
     list(bucket, { prefix: prefix + encode(search.value), delimiter: '/', versions, limit: PAGE_KEYS, from }), draw);
   const zone = h('div.zone', { 'data-hint': say.drop }, pages.element);
@@ -113,19 +119,25 @@ export function objectsPage({ bucket, prefix = '', versions }, signal) {
     pages.restart();
   }
 
+  function arrange() {
+    asTiles = zone.classList.toggle('gallery', tiles.checked);
+  }
+
   function onselect(entries) {
     selected = entries;
-    fill(remove, say.remove(entries.length)).hidden = !entries.length;
+    fill(actions, selectionButtons(entries, { bucket, prefix, versions }, pages.restart));
   }
 
   function draw(page) {
     // An empty object with the folder's own name only keeps the folder there.
     const entries = page.entries.filter(entry => entry.key !== prefix || entry.size);
     onselect([]);
-    if (entries.length) return entryTable(entries, { prefix, versions }, onselect);
+    actions.hidden = !entries.length;
+    if (entries.length) return entryTable(entries, { prefix, versions, thumbnail }, onselect);
     return search.value ? empty('file', say.noMatch, say.noMatchHint) : empty('upload', say.none, say.noneHint);
   }
 
+  arrange();
   takeDrops(zone, take, signal);
   addEventListener('uploaded', () => selected.length || pages.reload(), { signal });
   return [
@@ -135,7 +147,7 @@ export function objectsPage({ bucket, prefix = '', versions }, signal) {
       button(say.newFolder, () => askFolder(bucket, prefix)),
       button(say.uploadFolder, () => chooseFiles(true, take)),
       button([icon('upload'), say.uploadFiles], () => chooseFiles(false, take), { class: 'primary' })),
-    h('div.row.tools', search, h('label.row', toggle, say.versions), remove),
+    h('div.row.tools', search, h('label.row', toggle, say.versions), h('label.row', tiles, say.tiles), actions),
     zone,
   ];
 }

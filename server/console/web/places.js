@@ -1,8 +1,10 @@
 // places.js: the addresses of the console's pages, "#PAGE?NAME=VALUE", and the ways between them.
 import { queryOf } from './api.js';
 import { encode, shown } from './format.js';
-import { button, fault, fill, h } from './ui.js';
+import { button, empty, fault, fill, h, input } from './ui.js';
 import { words } from './words.js';
+
+const PAGE_ITEMS = 100;
 
 export const linkTo = (page, values) => `#${page}${queryOf(values)}`;
 
@@ -53,4 +55,18 @@ export function pager(load, draw) {
 
   show([]);
   return { element: h('div', content, controls), restart: () => show([]), reload: () => show(starts) };
+}
+
+// Shows a list that is in memory, under a field that filters it. Each typed word must be in one of `textsOf(item)`.
+export function filtered(items, label, textsOf, draw, frame = 'div.zone') {
+  const search = input({ type: 'search', 'aria-label': label, placeholder: label, oninput: () => view.restart() });
+  const count = h('span.muted', { role: 'status' });
+  const view = pager(async (from = 0) => {
+    const wanted = search.value.toLowerCase().split(/\s+/);
+    const found = items.filter(item => wanted.every(word => textsOf(item).join(' ').toLowerCase().includes(word)));
+    fill(count, found.length < items.length && words.some(found.length, items.length));
+    return { found: found.slice(from, from + PAGE_ITEMS), next: from + PAGE_ITEMS < found.length && from + PAGE_ITEMS };
+  }, ({ found }) => found.length ? draw(found) : empty('file', words.noMatch, words.noMatchHint));
+  const element = h('div.stack', h('div.row.tools', search, count), h(frame, view.element));
+  return { element, refilter: () => search.value && view.reload() };
 }

@@ -13,7 +13,7 @@ const PICTURES = ['png', 'jpeg', 'gif', 'webp', 'avif'];
 const VIDEOS = ['mp4', 'webm'];
 const say = words.preview;
 
-function endingOf(key) {
+export function endingOf(key) {
   const ending = key.match(/\.(\w+)$/)?.[1].toLowerCase();
   return ALIASES.get(ending) ?? ending;
 }

@@ -1,13 +1,13 @@
-// quota.js: what buckets and users hold, and their quotas. Root sets them, and other users see their own.
-import { admin, ownQuota, queryOf, session } from './api.js';
+// quota.js: what buckets and users hold, and their quotas. Operators set them, and other users see their own.
+import { admin, may, ownQuota, queryOf } from './api.js';
 import { bytes, encode, number } from './format.js';
 import { ask, badge, field, fill, form, h, input, progress, refresh } from './ui.js';
 import { words } from './words.js';
 
 const say = words.quota;
 
-// A user who is not root gets only the buckets that are their own.
-const read = query => session.root ? admin('GET', `quota${queryOf(query)}`) : ownQuota(queryOf(query));
+// A user who is no operator gets only the buckets that are their own.
+const read = query => may('GetBucketQuota') ? admin('GET', `quota${queryOf(query)}`) : ownQuota(queryOf(query));
 // Pages that only mention the use do without it where it cannot be had.
 export const allUse = () => read().catch(() => ({ buckets: [], users: [] }));
 
@@ -57,7 +57,7 @@ export async function quota(bucket) {
     fill(shown, buckets.map(use), users.map(user => h('div', h('p', say.allOf(user.name)), use(user))));
   if (!answer.buckets.length) return h('p.muted', say.foreign);
   show(answer);
-  if (!session.root) return [shown, h('p.muted', say.rootSets)];
+  if (!may('SetBucketQuota')) return [shown, h('p.muted', say.rootSets)];
   const { fields, save } = editor(answer.buckets[0], { bucket });
   return [shown, form(fields, words.save, () => save().then(show).then(() => words.saved))];
 }

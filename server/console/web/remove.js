@@ -1,16 +1,15 @@
 // remove.js: deletes objects, versions and whole folders, after asking.
-import { all, leaf, list, s3, s3Xml, tag, text } from './api.js';
+import { all, leaf, pages, s3, s3Xml, tag, text } from './api.js';
 import { decode, shown } from './format.js';
-import { ask, fill, h, notify } from './ui.js';
+import { ask, fill, h, nameList, notify } from './ui.js';
 import { words } from './words.js';
 
 const BATCH_KEYS = 250;
-const NAMES_SHOWN = 5;
 const say = words.remove;
 
 const fitsXml = ({ key }) => !/[\0-\x1f\ufffd-\uffff]/.test(decode(key));
 
-async function removeBatch(entries) {
+export async function removeBatch(entries) {
   for (const entry of entries.filter(entry => !fitsXml(entry))) await s3('DELETE', entry);
   const objects = entries.filter(fitsXml).map(({ key, version }) =>
     tag('Object', leaf('Key', decode(key)), version ? leaf('VersionId', decode(version)) : ''));
@@ -25,12 +24,7 @@ async function removeBatch(entries) {
 async function* batches(entries, versions) {
   yield entries.filter(entry => !entry.folder);
   for (const { bucket, key } of entries.filter(entry => entry.folder)) {
-    let from;
-    do {
-      const page = await list(bucket, { prefix: key, versions, limit: BATCH_KEYS, from });
-      yield page.entries;
-      from = page.next;
-    } while (from);
+    yield* pages(bucket, { prefix: key, versions, limit: BATCH_KEYS });
   }
 }
 
@@ -38,8 +32,7 @@ async function* batches(entries, versions) {
 export function askRemove(entries, versions, ended) {
   const status = h('p.muted', { role: 'status' });
   const content = [
-    h('ul.names', entries.slice(0, NAMES_SHOWN).map(({ key }) => h('li', shown(key))),
-      entries.length > NAMES_SHOWN && h('li', words.more(entries.length - NAMES_SHOWN))),
+    nameList(entries.map(({ key }) => shown(key))),
     h('p', entries.some(entry => entry.folder) && `${say.folders} `, versions ? say.versions : say.objects),
     status,
   ];

@@ -2,10 +2,14 @@
 import { words } from './words.js';
 
 const NOTICE_MS = 6000;
+const NAMES_SHOWN = 5;
 const ICONS = {
   bucket: 'M4 6c0-4 16-4 16 0s-16 4-16 0l2 13c1 3 11 3 12 0l2-13',
   cluster: 'M3 4h18v7H3zM3 14h18v7H3zM7 7.5h.01M7 17.5h.01',
   users: 'M8 7a4 4 0 1 0 8 0a4 4 0 1 0-8 0M4 21c0-8 16-8 16 0',
+  group: 'M6 8a3 3 0 1 0 6 0a3 3 0 1 0-6 0M2 20c0-7 14-7 14 0M15 5a3 3 0 0 1 0 6M18 14c2 1 4 3 4 6',
+  policy: 'M5 3h14v18H5zM9 8h6M9 12h6M9 16h3',
+  key: 'M3 16a4 4 0 1 0 8 0a4 4 0 1 0-8 0M10 13L20 3M16 7l3 3',
   folder: 'M3 5h6l2 3h10v11H3z',
   file: 'M6 3h8l5 5v13H6zM14 3v5h5',
   picture: 'M3 5h18v14H3zM3 16l5-5 6 6 3-3 4 4M16 9h.01',
@@ -67,6 +71,14 @@ export function field(label, control, hint) {
   return h('div.field', h('label', { for: control.id }, label), control,
     hint && h('small', { id: `${control.id}-hint` }, hint));
 }
+
+export function checkbox(label, control, hint) {
+  if (hint) control.setAttribute('aria-describedby', `hint-${++lastId}`);
+  return h('div.choice', h('label.row', control, label), hint && h('small', { id: `hint-${lastId}` }, hint));
+}
+
+export const nameList = names => h('ul.names', names.slice(0, NAMES_SHOWN).map(name => h('li', name)),
+  names.length > NAMES_SHOWN && h('li', words.more(names.length - NAMES_SHOWN)));
 
 // A column is [title, class].
 export function table(columns, rows) {

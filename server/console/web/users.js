@@ -1,78 +1,85 @@
-// users.js: users and their access keys.
-import { admin } from './api.js';
+// users.js: users, with their groups, policies, quotas and access keys.
+import { admin, may } from './api.js';
 import { encode } from './format.js';
+import { askKey, keyTable, stateOf, switches } from './keys.js';
+import { filtered } from './places.js';
+import { attached, mayAttach, picker } from './policies.js';
 import { allUse, askUserQuota, use, useOfUser } from './quota.js';
-import {
-  ask, badge, button, copyField, dialog, field, h, heading, hidden, input, later, refresh, select, table,
-} from './ui.js';
+import { ask, badge, button, checkbox, field, h, heading, input, later, refresh } from './ui.js';
 import { words } from './words.js';
 
 const say = words.users;
 
+const pathOf = user => `users?name=${encode(user.name)}`;
+
+// Returns the choice of groups and policies, and a function that reads what was changed.
+function rightsFields(user) {
+  const groups = may('AddUserToGroup') && picker('groups', user.groups);
+  const policies = mayAttach() && picker('policies', user.policies);
+  const makes = h('input', { type: 'checkbox', checked: user.create_buckets, onchange: () => { decided = true; } });
+  const links = () => ({ ...groups.changes?.(), ...policies.changes?.() });
+  // As on the command line, a user's first group or policy ends this right unless the operator says otherwise.
+  let decided = user.groups.length + user.policies.length > 0;
+  const onchange = () => { if (!decided) makes.checked = user.create_buckets && !Object.keys(links()).length; };
+  const asked = () => decided && (makes.checked !== user.create_buckets || Object.keys(links()).length > 0);
+  return [
+    [h('div.stack', { onchange }, groups.element, policies.element), policies && checkbox(say.makesBuckets, makes)],
+    () => ({ ...links(), ...policies && asked() && { create_buckets: makes.checked } }),
+  ];
+}
+
 function askUser() {
   const name = input({ required: true });
   const fullName = input();
-  ask(say.add, [field(words.name, name), field(say.fullName, fullName)], words.create, async () => {
-    await admin('POST', 'users', { name: name.value.trim(), display_name: fullName.value || undefined });
+  const [rights, readRights] = rightsFields({ groups: [], policies: [], create_buckets: true });
+  ask(say.add, [field(words.name, name), field(say.fullName, fullName), rights], words.create, async () => {
+    const names = { name: name.value.trim(), display_name: fullName.value || undefined };
+    await admin('POST', 'users', { ...names, ...readRights() });
     refresh();
   });
 }
 
-function askKey(user) {
-  const kind = select(say.policies);
-  const custom = h('textarea', { spellcheck: 'false', required: true });
-  const customField = field(say.custom, custom, say.customHint);
-  const showCustom = () => { customField.hidden = custom.disabled = kind.value !== 'custom'; };
-  kind.addEventListener('change', showCustom);
-  showCustom();
-  ask(say.addKey, [field(say.policy, kind), customField], words.create, async () => {
-    // The server takes a blank policy for readwrite.
-    const policy = custom.disabled ? kind.value : custom.value.trim();
-    if (!policy) throw new Error(say.customHint);
-    const key = await admin('POST', 'keys', { user, policy });
+function askRights(user) {
+  const [rights, readRights] = rightsFields(user);
+  ask(say.rightsOf(user.name), rights, words.save, async () => {
+    if (Object.keys(readRights()).length) await admin('PUT', pathOf(user), readRights());
     refresh();
-    dialog(say.keyOf(user),
-      [h('p', say.once), copyField(words.accessKey, key.access_key), copyField(words.secretKey, key.secret_key)]);
   });
 }
 
-function controls({ source, enabled }, name, path, warning) {
-  if (source === 'configuration') return badge(say.configured);
-  const change = (method, body) => admin(method, path, body).then(refresh);
-  const confirm = (title, label, ...request) =>
-    button(label, () => ask(title, h('p', warning), label, () => change(...request), { danger: true }),
-      { 'aria-label': title });
+function userControls(user) {
+  if (user.source === 'configuration') return badge(words.configured);
   return [
-    enabled
-      ? confirm(say.disableNamed(name), say.disable, 'PUT', { enabled: false })
-      : button(say.enable, () => change('PUT', { enabled: true }), { 'aria-label': say.enableNamed(name) }),
-    confirm(words.deleteNamed(name), words.delete, 'DELETE'),
+    switches(user, user.name, pathOf(user), say.warning,
+      { mayDisable: may(user.enabled ? 'DisableUser' : 'EnableUser'), mayDelete: may('DeleteUser') }),
+    (mayAttach() || may('AddUserToGroup'))
+      && button(say.rights, () => askRights(user), { 'aria-label': say.rightsOf(user.name) }),
   ];
 }
 
 function userCard(user, keys, held) {
-  const state = account => !account.enabled && badge(say.disabled, 'warn');
-  const rows = keys.map(key => [
-    [h('code', key.access_key), state(key), h('small', say.policies[key.policy] ?? key.policy)],
-    h('div.row', controls(key, key.access_key, `keys?access_key=${encode(key.access_key)}`, say.keyWarning)),
-  ]);
   return h('section.card', { 'aria-label': user.name },
     h('div.heading',
-      h('div', h('h2', user.name, state(user)), user.display_name !== user.name && h('small', user.display_name)),
-      h('div.row', controls(user, user.name, `users?name=${encode(user.name)}`, say.userWarning),
-        button(words.quota.title, () => askUserQuota(user.name), { 'aria-label': words.quota.ofUser(user.name) }),
-        button(say.addKey, () => askKey(user.name)))),
+      h('div', h('h2', user.name, stateOf(user)), user.display_name !== user.name && h('small', user.display_name)),
+      h('div.row', userControls(user),
+        may('SetBucketQuota')
+          && button(words.quota.title, () => askUserQuota(user.name), { 'aria-label': words.quota.ofUser(user.name) }),
+        may('CreateServiceAccount') && button(words.keys.add, () => askKey(user.name)))),
+    attached(words.groups.title, user.groups), attached(words.policies.title, user.policies),
     held && use(held),
-    rows.length ? table([[words.accessKey], [hidden(words.actions), 'actions']], rows) : h('p.muted', say.noKeys));
+    keys && keyTable(keys.filter(key => key.user === user.name)));
 }
 
 async function accounts() {
-  const answers = await Promise.all([admin('GET', 'users'), admin('GET', 'keys'), allUse()]);
+  const answers = await Promise.all([admin('GET', 'users'), may('ListServiceAccounts') ? admin('GET', 'keys') : {}, allUse()]);
   const [{ users }, { keys }, held] = answers;
+  const textsOf = user => [user.name, user.display_name, user.groups, user.policies];
+  const draw = found => h('div.stack', found.map(user => userCard(user, keys, useOfUser(held, user.canonical_id))));
   return [
-    users.map(user => userCard(user, keys.filter(key => key.user === user.name), useOfUser(held, user.canonical_id))),
-    answers.some(answer => answer.truncated) && h('p.muted', say.truncated),
+    filtered(users, say.filter, textsOf, draw, 'div').element,
+    answers.some(answer => answer.truncated) && h('p.muted', words.truncated),
   ];
 }
 
-export const usersPage = () => [heading(say.title, button(say.add, askUser, { class: 'primary' })), later(accounts)];
+export const usersPage = () =>
+  [heading(say.title, may('CreateUser') && button(say.add, askUser, { class: 'primary' })), later(accounts)];

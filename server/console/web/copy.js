@@ -1,0 +1,173 @@
+// copy.js: copies, moves and renames objects and folders. The server copies; no byte passes through the browser.
+//
+// No step can lose an object. A copy never replaces one. A move deletes its source only after the server has confirmed
+// the copy, and only if the source is still what was copied.
+import { all, head, leaf, pages, queryOf, s3, s3Xml, tag, text } from './api.js';
+import { bytes, decode, encode, rawOf, shown } from './format.js';
+import { ask, field, fill, h, input, nameList, notify } from './ui.js';
+import { words } from './words.js';
+
+const PART_BYTES = 1 << 30;
+const PARTS_MAX = 10000;
+const AT_ONCE = 4;
+const REASONS_SHOWN = 5;
+// A copy loses these headers unless it names them again; the second kind only if it replaces the metadata.
+const STORAGE_HEADERS = /^x-amz-(storage-class|server-side-encryption(-aws-kms-key-id)?)$/;
+const CONTENT_HEADERS = /^(cache-control|expires|content-(disposition|encoding|language))$/;
+const METADATA_HEADERS = /^(content-type$|x-amz-meta-)/;
+const say = words.transfer;
+
+const pick = (headers, pattern) => Object.fromEntries(Object.entries(headers).filter(([name]) => pattern.test(name)));
+const exists = place => head(place).then(() => true, () => false);
+
+// A slow answer begins with status 200, so only its ETag shows that the work is done.
+function confirmed(xml) {
+  const etag = xml && text(xml, 'ETag');
+  if (!etag) throw new Error(say.unconfirmed);
+  return etag;
+}
+
+async function tagsOf(source, stored) {
+  if (!stored['x-amz-tagging-count']) return {};
+  const tags = all(await s3Xml('GET', source, { tagging: '' }), 'Tag');
+  const pair = node => ['Key', 'Value'].map(name => encodeURIComponent(text(node, name))).join('=');
+  return { 'x-amz-tagging': tags.map(pair).join('&') };
+}
+
+async function copyInParts(target, size, { from, described, condition, signal, moved }) {
+  const partBytes = Math.max(PART_BYTES, Math.ceil(size / PARTS_MAX));
+  const uploadId = encode(text(await s3Xml('POST', target, { uploads: '' }, { headers: described }), 'UploadId'));
+  try {
+    const parts = [];
+    for (let start = 0; start < size; start += partBytes) {
+      moved?.(start, size);
+      const partNumber = parts.length + 1;
+      const headers = { ...from, 'x-amz-copy-source-range': `bytes=${start}-${Math.min(start + partBytes, size) - 1}` };
+      const etag = confirmed(await s3Xml('PUT', target, { uploadId, partNumber }, { headers, signal }));
+      parts.push(tag('Part', leaf('PartNumber', partNumber), leaf('ETag', etag)));
+    }
+    const body = tag('CompleteMultipartUpload', parts);
+    confirmed(await s3Xml('POST', target, { uploadId }, { body, headers: condition }));
+  } catch (error) {
+    await s3('DELETE', target, { uploadId }).catch(() => {});
+    throw error;
+  }
+}
+
+// Copies an object of any size, whose headers are `stored`. `metadata` replaces its type and its x-amz-meta-*.
+export async function copyObject(source, stored, target, { metadata, condition, signal, moved } = {}) {
+  const size = Number(stored['content-length']);
+  const from = {
+    'x-amz-copy-source': `/${source.bucket}/${source.key}${queryOf({ versionId: source.version })}`,
+    'x-amz-copy-source-if-match': stored.etag,
+  };
+  const storage = pick(stored, STORAGE_HEADERS);
+  const content = { ...pick(stored, CONTENT_HEADERS), ...metadata ?? pick(stored, METADATA_HEADERS) };
+  if (size > PART_BYTES) {
+    const described = { ...storage, ...content, ...await tagsOf(source, stored) };
+    await copyInParts(target, size, { from, described, condition, signal, moved });
+    return;
+  }
+  const changes = metadata && { 'x-amz-metadata-directive': 'REPLACE', ...content };
+  confirmed(await s3Xml('PUT', target, {}, { headers: { ...from, ...storage, ...changes, ...condition } }));
+}
+
+// Returns why the object was left as it is, or nothing. It throws what would stop the other objects too.
+async function carry(source, target, { move, signal, moved }) {
+  const stored = await head(source).catch(error => {
+    if (![400, 403, 404].includes(error.status)) throw error;
+  });
+  if (!stored) return say.unreadable;
+  if (stored['content-length'] > PART_BYTES && await exists(target)) return say.taken;
+  let copied = false;
+  try {
+    await copyObject(source, stored, target, { condition: { 'If-None-Match': '*' }, signal, moved });
+    copied = true;
+    const headers = { 'If-Match': stored.etag, 'x-amz-if-match-last-modified-time': stored['last-modified'] };
+    if (move) await s3('DELETE', source, {}, { headers });
+  } catch (error) {
+    if (copied && error.code === 'NoSuchKey') return undefined;
+    if (error.code !== 'PreconditionFailed') throw error;
+    return !copied && await exists(target) ? say.taken : say.changed;
+  }
+  return undefined;
+}
+
+async function* pairsOf(routes) {
+  for (const [{ bucket, key, folder }, target] of routes) {
+    for await (const entries of folder ? pages(bucket, { prefix: key }) : [[{ key }]]) {
+      for (const entry of entries) {
+        yield [{ bucket, key: entry.key }, { ...target, key: target.key + entry.key.slice(key.length) }];
+      }
+    }
+  }
+}
+
+// Whether a copy at `place` would land among the sources. The lists of their folders would then meet it again.
+function isAmong(routes, place) {
+  const raw = rawOf(place.key);
+  return routes.some(([{ bucket, key, folder }]) =>
+    bucket === place.bucket && (folder ? raw.startsWith(rawOf(key)) : raw === rawOf(key)));
+}
+
+// A route is [entry, its new place].
+async function carryAll(routes, move, signal, status) {
+  if (routes.some(([, target]) => isAmong(routes, target))) throw new Error(say.intoItself);
+  const pairs = pairsOf(routes);
+  const reasons = [];
+  let [done, left] = [0, 0];
+  const summary = () => (move ? say.moved : say.copied)(done);
+  // A worker that throws ends `pairs`, so the others stop after their objects.
+  const work = async () => {
+    for await (const [source, target] of pairs) {
+      signal.throwIfAborted();
+      const moved = (sent, size) => fill(status, summary(), say.part(shown(source.key), bytes(sent), bytes(size)));
+      const reason = isAmong(routes, target) ? say.among : await carry(source, target, { move, signal, moved });
+      if (!reason) done++;
+      else if (left++ < REASONS_SHOWN) reasons.push(`${shown(source.key)} ${reason}`);
+      fill(status, summary());
+    }
+  };
+  const failure = (await Promise.allSettled(Array.from({ length: AT_ONCE }, work))).find(({ reason }) => reason);
+  if (signal.aborted || !(failure || left)) notify(summary());
+  if (failure) throw failure.reason;
+  if (left) throw new Error([say.left(left), ...reasons].join('\n'));
+}
+
+// Returns a field and a function that reads its key. An untouched field keeps bytes that a person cannot type.
+function keyInput(key, attributes, tidy) {
+  const control = input({ value: decode(key), ...attributes });
+  const first = control.value;
+  return [control, () => control.value === first ? key : encode(tidy(control.value.replace(/^\/+|\/+$/g, '')))];
+}
+
+// `kind` is copy, move or rename. The entries lie in the folder `prefix`. `ended` gets the new place of the first
+// entry if all went well.
+export function askTransfer(kind, entries, prefix, ended) {
+  const nameIn = ({ key, folder }) => key.slice(prefix.length, folder ? -1 : undefined);
+  const single = entries.length === 1;
+  const bucket = input({ value: entries[0].bucket, required: true, pattern: ' *[a-z0-9][a-z0-9.\\-]* *' });
+  const [folder, readFolder] = keyInput(prefix, {}, typed => typed && `${typed}/`);
+  const [name, readName] = keyInput(nameIn(entries[0]), { required: true, pattern: '.*[^\\/].*' }, typed => typed);
+  const status = h('p.muted', { role: 'status' });
+  const content = [
+    nameList(entries.map(({ key }) => shown(key))),
+    kind !== 'rename' && [field(say.bucket, bucket), field(say.folder, folder, say.folderHint)],
+    single && field(kind === 'rename' ? say.newName : words.name, name),
+    h('small', say.hint, kind !== 'copy' && ` ${say.moveHint}`),
+    status,
+  ];
+  ask(say.titles[kind](entries.length), content, say.now[kind], async signal => {
+    const routes = entries.map(entry => [entry, {
+      bucket: bucket.value.trim(),
+      key: readFolder() + (single ? readName() : nameIn(entry)) + (entry.folder ? '/' : ''),
+    }]);
+    let arrived;
+    try {
+      await carryAll(routes, kind !== 'copy', signal, status);
+      arrived = routes[0][1];
+    } finally {
+      ended(arrived);
+    }
+  });
+}

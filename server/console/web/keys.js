@@ -1,0 +1,99 @@
+// keys.js: access keys. Operators manage everybody's on the page of the users, and each user their own here.
+import { admin, may, session } from './api.js';
+import { date, day, encode } from './format.js';
+import {
+  ask, badge, button, copyField, dialog, field, h, heading, hidden, input, later, refresh, select, table,
+} from './ui.js';
+import { words } from './words.js';
+
+const say = words.keys;
+
+const dayOf = when => new Date(when - new Date(when).getTimezoneOffset() * 60000).toISOString().slice(0, 10);
+
+// Returns the fields for a key's name and end, and a function that reads those that were changed.
+function labelFields({ name, expires }) {
+  const named = input({ value: name });
+  const lastDay = input({ type: 'date', max: '9998-12-31', value: expires && dayOf(Date.parse(expires)) });
+  const read = () => ({
+    name: named.value === named.defaultValue ? undefined : named.value.trim(),
+    expires: lastDay.value === lastDay.defaultValue ? undefined
+      : lastDay.value ? new Date(`${lastDay.value}T23:59:59`).toISOString().replace('.000', '') : null,
+  });
+  return [[field(say.name, named, say.nameHint), field(say.lastDay, lastDay, say.lastDayHint)], read];
+}
+
+export function askKey(user) {
+  const [labels, readLabels] = labelFields({});
+  const kind = select(say.policies);
+  const custom = h('textarea', { spellcheck: 'false', required: true });
+  const customField = field(say.custom, custom, say.customHint);
+  const showCustom = () => { customField.hidden = custom.disabled = kind.value !== 'custom'; };
+  kind.addEventListener('change', showCustom);
+  showCustom();
+  ask(say.add, [labels, field(say.policy, kind), customField], words.create, async () => {
+    // The server takes a blank policy for readwrite.
+    const policy = custom.disabled ? kind.value : custom.value.trim();
+    if (!policy) throw new Error(say.customHint);
+    const key = await admin('POST', 'keys', { user, policy, ...readLabels() });
+    refresh();
+    dialog(say.keyOf(user),
+      [h('p', say.once), copyField(words.accessKey, key.access_key), copyField(words.secretKey, key.secret_key)]);
+  });
+}
+
+export const stateOf = ({ enabled }) => !enabled && badge(words.disabled);
+
+// Returns the buttons that disable, enable and delete the key, user or group at `path`.
+export function switches({ enabled }, name, path, warning, { mayDisable = true, mayDelete = true } = {}) {
+  const change = (method, body) => admin(method, path, body).then(refresh);
+  const confirm = (title, label, ...request) =>
+    button(label, () => ask(title, h('p', warning), label, () => change(...request), { danger: true }),
+      { 'aria-label': title });
+  return [
+    mayDisable && (enabled
+      ? confirm(words.disableNamed(name), words.disable, 'PUT', { enabled: false })
+      : button(words.enable, () => change('PUT', { enabled: true }), { 'aria-label': words.enableNamed(name) })),
+    mayDelete && confirm(words.deleteNamed(name), words.delete, 'DELETE'),
+  ];
+}
+
+function keyControls(key) {
+  if (key.source === 'configuration') return badge(words.configured);
+  const own = key.user === session.user && may('OwnKeys');
+  const path = `keys?access_key=${encode(key.access_key)}`;
+  const title = words.editNamed(key.access_key);
+  const edit = () => {
+    const [labels, readLabels] = labelFields(key);
+    ask(title, labels, words.save, async () => {
+      if (Object.values(readLabels()).some(value => value !== undefined)) await admin('PUT', path, readLabels());
+      refresh();
+    });
+  };
+  const mayDisable = own || may('UpdateServiceAccount');
+  return [mayDisable && button(words.edit, edit, { 'aria-label': title }),
+    switches(key, key.access_key, path, say.warning, { mayDisable, mayDelete: own || may('RemoveServiceAccount') })];
+}
+
+export function keyTable(keys) {
+  if (!keys.length) return h('p.muted', say.none);
+  const columns = [[words.accessKey], [words.created, 'figure wide'], [say.ends, 'figure wide'],
+    [hidden(words.actions), 'actions']];
+  return h('div.keys', table(columns, keys.map(key => [
+    [key.name && [h('strong', h('bdi', key.name)), ' '], h('code', key.access_key), stateOf(key),
+      key.expired && badge(say.ended), h('small', say.policies[key.policy] ?? key.policy)],
+    key.created && day(key.created),
+    key.expires ? date(key.expires) : say.never,
+    h('div.row', keyControls(key)),
+  ])));
+}
+
+async function ownKeys() {
+  const { keys } = await admin('GET', `keys?user=${encode(session.user)}`);
+  return h('div.card', keyTable(keys));
+}
+
+export const keysPage = () => [
+  heading(say.title, button(say.add, () => askKey(session.user), { class: 'primary' })),
+  h('p.muted', say.hint),
+  later(ownKeys),
+];

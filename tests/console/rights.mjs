@@ -1,0 +1,108 @@
+// rights.mjs: the scene about policies, groups, operators who are not root, and a user's own keys.
+import assert from 'node:assert/strict';
+import { Person, host, s3 } from './person.mjs';
+
+async function newKey(person, within, fields = {}) {
+  await person.press('New key', within);
+  for (const [label, value] of Object.entries(fields)) await person.field(label).fill(value);
+  await person.press('Create');
+  const pair = [await person.field('Access key').inputValue(), await person.field('Secret key').inputValue()];
+  await person.confirm('Close');
+  return pair;
+}
+
+// A host remembers keys and rights for a second.
+async function becomes(pair, status) {
+  const headers = { Authorization: `Basic ${btoa(pair.join(':'))}` };
+  const read = async () => (await fetch(`${host.s3}/team/plan`, { headers })).status;
+  if (await read() !== status) await new Promise(resolve => setTimeout(resolve, 1500));
+  assert.equal(await read(), status);
+}
+
+export async function rights(person, page) {
+  await person.opens('team', { plan: 'secret' });
+  await person.follow('Policies');
+  await person.press('New policy');
+  await person.field('Name').fill('readonly');
+  await person.field('Policy (JSON)').fill('{"Statement": [');
+  await person.press('Create');
+  await person.sees('There is a policy readonly already.');
+  await person.field('Name').fill('team-readers');
+  await person.press('Create');
+  await person.dialog.getByRole('alert').filter({ hasNotText: 'already' }).waitFor();
+  await person.field('Policy (JSON)').clear();
+  await person.press('Add a bucket');
+  await person.field('Bucket').fill('team');
+  await person.press('Add');
+  await person.confirm('Create');
+  await person.role('button', 'Edit team-readers').waitFor();
+
+  await person.follow('Users');
+  await person.press('New user');
+  await person.field('Name').fill('olga@example.org');
+  await person.confirm('Create');
+  const pair = await newKey(person, person.region('olga@example.org'));
+  await becomes(pair, 403);
+  await person.follow('Groups');
+  await person.press('New group');
+  await person.field('Name').fill('staff');
+  for (const name of ['team-readers', 'olga@example.org']) await person.field(name).check();
+  await person.audit('group');
+  await person.confirm('Create');
+  await person.role('row', /^staff team-readers olga@example.org/).waitFor();
+  await person.audit('groups');
+  await becomes(pair, 200);
+
+  const olga = await Person.arrive(page.context().browser());
+  olga.complaints = person.complaints;
+  await olga.signIn(...pair);
+  await olga.role('link', 'team').waitFor();
+  assert.equal(await olga.role('link', /Cluster|Users|Groups|Policies/).count(), 0);
+  await olga.follow('My keys');
+  const own = await newKey(olga, undefined, { 'Name (optional)': '<b>backup', 'Last day (optional)': '2099-03-04' });
+  await olga.role('row', /^<b>backup .* 4 Mar 2099, 23:59/).waitFor();
+  assert.equal(await olga.page.locator('tbody tr').count(), 2);
+  await olga.audit('own-keys');
+  await becomes(own, 200);
+  await olga.press(`Edit ${own[0]}`);
+  await olga.field('Last day (optional)').clear();
+  await olga.confirm('Save');
+  await olga.role('row', /^<b>backup .* Never/).waitFor();
+  await olga.press(`Delete ${own[0]}`);
+  await olga.confirm('Delete');
+  await becomes(own, 403);
+
+  await person.follow('Users');
+  await person.press('Rights of olga@example.org');
+  await person.field('diagnostics').check();
+  await person.confirm('Save');
+  await person.sees('diagnostics', person.region('olga@example.org'));
+  await person.audit('rights');
+  await person.follow('Policies');
+  await person.role('row', /^team-readers group staff/).waitFor();
+  await person.audit('policies');
+  await person.press('Edit team-readers');
+  const editor = person.field('Policy (JSON)');
+  await editor.fill((await editor.inputValue()).replace('team/*', 'team/public/*'));
+  await person.confirm('Save');
+  await becomes(pair, 403);
+  await olga.page.reload();
+  await olga.follow('Cluster');
+  await olga.sees('Hosts and drives');
+  assert.equal(await olga.role('link', /Users|Groups|Policies/).or(olga.role('button', 'Scrub now')).count(), 0);
+  await olga.page.context().close();
+
+  await person.follow('Groups');
+  await person.press('Edit staff');
+  await person.field('olga@example.org').uncheck();
+  await person.confirm('Save');
+  await person.role('row', /^staff team-readers Edit/).waitFor();
+  for (const [list, name] of [['Groups', 'staff'], ['Policies', 'team-readers']]) {
+    await person.follow(list);
+    await person.press(`Delete ${name}`);
+    await person.confirm('Delete');
+    await person.settled();
+    assert.equal(await page.getByText(name).count(), 0);
+  }
+  assert.equal((await s3('GET', '/team/plan')).text, 'secret');
+}
