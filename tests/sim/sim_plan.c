@@ -17,7 +17,7 @@ static void plan_network(struct sim *s) {
   s->dup = sim_chance(s, 0.4) ? 0.1 : 0;
   s->slow = sim_chance(s, 0.5) ? 0.15 : 0;
   s->delay_us = delays[sim_below(s, ARRAY_LEN(delays))];
-  if (biased("contest")) s->delay_us = 6000;
+  if (biased("contest") || biased("windows")) s->delay_us = 6000;
   s->trash_delay_ms = trash_delays[sim_below(s, ARRAY_LEN(trash_delays))];
   s->inline_max = sim_chance(s, 0.5) ? 16384 : 1024;
   s->append_max = s->seed & 2 ? PEER_SEGMENT_BYTES_MAX : 0;
@@ -54,6 +54,7 @@ static void plan_repair(struct sim *s) {
 
 static uint64_t plan_size(struct sim *s) {
   uint64_t stripe = 4096ull * s->layout->k;
+  if (biased("windows") && sim_chance(s, 0.5)) return stripe * sim_between(s, 33, 120) - 1;
   switch (sim_below(s, 20)) {
     case 0:
       return 0;

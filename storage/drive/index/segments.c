@@ -5,8 +5,8 @@
  *
  * An entry never moves, and its range is never used again, so nothing is ever compacted. Each live
  * entry has an *extent* in the index. What lies between the extents is dead, and the sweep after
- * the next start makes the holes that a crash has prevented. Where the file system makes no holes, each
- * chunk gets a segment of its own.
+ * the next start makes the holes that a crash has prevented. Where the file system makes no
+ * holes, each chunk gets a segment of its own.
  *
  * With direct writes, a batch gathers its small entries and writes them together. Where a
  * hole frees only whole writes, as on btrfs, each entry goes to the disk as a write of its own.

@@ -116,7 +116,8 @@ static bool sweep_is_written(struct drive *d, const struct chunk_name *name) {
   if (MUTANT(SWEEP_TAKES_NEW)) return false;
   if (name->in_segment) return segment_is_new(d, name->gen);
   pthread_mutex_lock(&d->stages.mutex);
-  bool staged = stage_find(&d->stages, &name->data_id, name->index);
+  const struct stage *stage = stage_find(&d->stages, &name->data_id, name->index);
+  const bool staged = stage && stage->name.gen == name->gen;
   pthread_mutex_unlock(&d->stages.mutex);
   return staged;
 }
