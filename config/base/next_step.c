@@ -93,6 +93,27 @@ struct next_text next_file_error(int err, const char *path) {
   return with_words(err_words(err), NEXT_NONE, NULL);
 }
 
+static bool ends_with(const char *text, const char *end) {
+  const size_t len = strlen(text), end_len = strlen(end);
+  return len >= end_len && strcmp(text + len - end_len, end) == 0;
+}
+
+struct next_text next_directory_error(int err, const char *path) {
+  static const char missing[] = "no such directory: create it, or mount its file system";
+  struct next_text t = {""};
+  if (err == -ENOENT && ends_with(path, "}")) return with_words(missing, NEXT_BRACES, NULL);
+  if (err == -ENOENT) return with_words(missing, NEXT_MAKE_DIRECTORY, path);
+  if (err == -ENOTDIR && (ends_with(path, ".yaml") || ends_with(path, ".yml")))
+    return with_words("not a directory", NEXT_CONFIG_OPTION, NULL);
+  if (err == -ENOTDIR) return with_words("not a directory", NEXT_KIND_OF_FILE, path);
+  if (err == -EROFS) return with_words("the file system is read-only", NEXT_MOUNT, path);
+  if (err != -EACCES && err != -EPERM) return next_file_error(err, path);
+  append(&t, "permission denied for uid %u: run `chown -R %u:%u %s` as root%s", (unsigned)geteuid(),
+         (unsigned)geteuid(), (unsigned)getegid(), shell_word(path).text,
+         next_chown_in_container().text);
+  return t;
+}
+
 struct next_text next_listen_error(int err) {
   if (err == -EADDRINUSE)
     return with_words("the port is in use by another process", NEXT_PORT_OWNER, NULL);

@@ -46,6 +46,8 @@ struct next_text {
 struct next_text next_step_words(enum next_step step, const char *path);
 /* Returns the words of an error with a file, and the step that fits it, if one does. */
 struct next_text next_file_error(int err, const char *path);
+/* Does the same for a drive's directory, which an operator has named. */
+struct next_text next_directory_error(int err, const char *path);
 /* Does the same for a failure to listen. */
 struct next_text next_listen_error(int err);
 /* Returns the end of a message that has named a chown. It is empty outside a container. */

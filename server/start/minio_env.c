@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "config/trim.h"
 #include "server/s3/request/params.h"
 
@@ -65,7 +66,8 @@ static int variable_read(const char *name, struct variable *v, struct config_err
     return variable_keep(v, plain, e);
   }
   if (err < 0)
-    return start_refuse(e, "environment: %s: %s: %s", in_file.name, path, err_words(err));
+    return start_refuse(e, "environment: %s: %s: %s", in_file.name, path,
+                        next_file_error(err, path).text);
   memcpy(v->name, in_file.name, sizeof v->name);
   if (len == 0 || strlen(in_file.text) < len)
     err = start_refuse(e, "environment: %s: %s holds no text in UTF-8", v->name, path);

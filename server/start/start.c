@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "server/start/minio_env.h"
 #include "server/start/state_place.h"
 
@@ -66,7 +67,7 @@ static int put_certificate(struct raw *raw, const char *dir) {
   static const char *const files[][2] = {{"cert_file", "public.crt"}, {"key_file", "private.key"}};
   char path[PATH_MAX + 16], whole[PATH_MAX];
   if (!realpath(dir, whole))
-    return start_refuse(raw->error, "--certs-dir %s: %s", dir, err_words(-errno));
+    return start_refuse(raw->error, "--certs-dir %s: %s", dir, next_file_error(-errno, dir).text);
   struct raw_item *pair = NULL;
   for (size_t i = 0; i < ARRAY_LEN(files); i++) {
     snprintf(path, sizeof path, "%s/%s", whole, files[i][1]);

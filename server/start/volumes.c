@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 
 #define DIGITS "0123456789"
 #define RANGE_DIGITS_MAX 6
@@ -139,10 +140,7 @@ static int drive_dir_make(char *path) {
 }
 
 static int refuse_volume(struct config_error *e, const char *dir, int err) {
-  if (err == -ENOENT) return start_refuse(e, "%s: no such directory", dir);
-  if (err != -EACCES) return start_refuse(e, "%s: %s", dir, err_words(err));
-  return start_refuse(e, "%s: permission denied for uid %u: run `chown -R %u:%u %s` as root", dir,
-                      (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), dir);
+  return start_refuse(e, "%s: %s", dir, next_directory_error(err, dir).text);
 }
 
 int volumes_open(const struct dirs *volumes, struct dirs *ret_drives,

@@ -134,29 +134,11 @@ static int id_read(int dir_fd, struct drive_identity *ret_id) {
 
 /* ---- directories ---- */
 
-static bool ends_with(const char *text, const char *end) {
-  const size_t len = strlen(text), end_len = strlen(end);
-  return len >= end_len && strcmp(text + len - end_len, end) == 0;
-}
-
 static int dir_explain(const char *path, int err, struct drive_error *e) {
-  if (err == -EACCES || err == -EPERM)
-    return say(e, ERR_CONFIG, "%s: permission denied for uid %u: run `chown -R %u:%u %s` as root%s",
-               path, (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), path,
-               next_chown_in_container().text);
-  if (err == -ENOENT)
-    return say(e, ERR_CONFIG, "%s: no such directory: create it, or mount its file system%s", path,
-               ends_with(path, "}") ? next_step_words(NEXT_BRACES, NULL).text
-                                    : next_step_words(NEXT_MAKE_DIRECTORY, path).text);
-  if (err == -ENOTDIR)
-    return say(e, ERR_CONFIG, "%s: not a directory%s", path,
-               ends_with(path, ".yaml") || ends_with(path, ".yml")
-                   ? next_step_words(NEXT_CONFIG_OPTION, NULL).text
-                   : next_step_words(NEXT_KIND_OF_FILE, path).text);
-  if (err == -EROFS)
-    return say(e, ERR_CONFIG, "%s: the file system is read-only%s", path,
-               next_step_words(NEXT_MOUNT, path).text);
-  return say(e, err, "%s: %s", path, next_file_error(err, path).text);
+  const bool is_operators =
+      err == -EACCES || err == -EPERM || err == -ENOENT || err == -ENOTDIR || err == -EROFS;
+  return say(e, is_operators ? ERR_CONFIG : err, "%s: %s", path,
+             next_directory_error(err, path).text);
 }
 
 /* Opens a directory, which must be readable and writable, and returns its descriptor. */

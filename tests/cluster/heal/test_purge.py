@@ -83,7 +83,7 @@ def test_full_index():
             while any(each(put, [size] * 4)):
                 pass
         logs(host, "index is 90 % full")
-        says(c, "(?s)is full\\n action: .*FULL .*its index is full", "status")
+        says(c, "(?s)(is|are) full\\n action: .*FULL .*its index is full", "status")
         says(c, "INDEX FULL", "status", "--verbose")
         assert metric(host, "kofn_drive_full") >= 2 and not host.ready() and host.ready("read")
         kofn(c, "ready", "write", ends=1)
