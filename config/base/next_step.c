@@ -41,7 +41,7 @@ static const struct {
                     "shows its mount; the service needs ReadWritePaths (`systemctl edit kofn`)"},
     [NEXT_MAKE_PRIVATE] = {"chmod 600", "mends that"},
     [NEXT_SET_ASIDE] = {"mv -n", "does that"},
-    [NEXT_BRACES] = {"d{1...4}", "is the only form of braces that kofn expands"},
+    [NEXT_BRACES] = {"d{1...4}", "works, but kofn expands only ranges of numbers"},
     [NEXT_CONFIG_OPTION] = {"kofn server --config FILE", "reads a configuration"},
     [NEXT_FILE_SYSTEMS] = {"df -hT", "lists the file systems"},
     [NEXT_DISKS] = {"lsblk -f", "shows which disk is mounted where"},
