@@ -11,7 +11,6 @@
 #include "server/http/token.h"
 
 #define ALGORITHM "AWS4-HMAC-SHA256"
-#define SERVICE "s3"
 #define TERMINATOR "aws4_request"
 
 static enum sigv4_fault fault(struct sigv4 *a, enum sigv4_fault what, const char *words) {
@@ -95,7 +94,7 @@ enum sigv4_fault sigv4_time(struct sigv4 *a, uint64_t now) {
 /* ---- what is claimed ---- */
 
 /* "key/20130524/us-east-1/s3/aws4_request"; a key may hold slashes, so it is read from its end. */
-static bool parse_credential(struct sigv4 *a, struct slice text) {
+static bool parse_credential(struct sigv4 *a, struct slice text, bool for_sts) {
   struct slice parts[4];
   size_t end = text.len;
   for (int i = 3; i >= 0; i--) {
@@ -109,7 +108,7 @@ static bool parse_credential(struct sigv4 *a, struct slice text) {
   a->date = parts[0];
   a->region = parts[1];
   a->scope = slice_of(a->date.data, text.len - end - 1);
-  return end > 0 && slice_eq(parts[2], slice_str(SERVICE)) &&
+  return end > 0 && slice_eq(parts[2], slice_str(for_sts ? "sts" : "s3")) &&
          slice_eq(parts[3], slice_str(TERMINATOR));
 }
 
@@ -174,6 +173,10 @@ void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a
   }
 }
 
+static bool token_is_stray(const struct sigv4 *a, struct slice token) {
+  return token.len > 0 && !slice_starts_with(a->access_key, SLICE_LIT(SIGV4_TEMPORARY_PREFIX));
+}
+
 static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv4 *a) {
   static const struct slice hash = SLICE_LIT("x-amz-content-sha256");
   /* Some clients send an unsigned x-amz-content-sha256 with a presigned URL. The signature does
@@ -189,7 +192,7 @@ static enum sigv4_fault check_headers(const struct sigv4_request *r, struct sigv
   }
   (void)header_find(r, "x-amz-date", &count);
   if (count > 1) return fault(a, SIGV4_MALFORMED, "x-amz-date was sent more than once.");
-  if (header_find(r, "x-amz-security-token", &count).len > 0 || count > 1)
+  if (token_is_stray(a, header_find(r, "x-amz-security-token", &count)) || count > 1)
     return fault(a, SIGV4_TOKEN, "The provided token is malformed or otherwise invalid.");
   a->payload = header_find(r, "x-amz-content-sha256", &count);
   if (count > 1)
@@ -226,9 +229,11 @@ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r, struct slice 
   a->expires_s = 0;
   a->words = NULL;
   a->signed_headers = header_field(credentials, "SignedHeaders=");
-  if (!credential.data || !parse_credential(a, credential))
+  if (!credential.data || !parse_credential(a, credential, r->for_sts))
     return fault(a, SIGV4_MALFORMED,
-                 "The Credential must be of the form KEY/DATE/REGION/s3/aws4_request.");
+                 r->for_sts
+                     ? "The Credential must be of the form KEY/DATE/REGION/sts/aws4_request."
+                     : "The Credential must be of the form KEY/DATE/REGION/s3/aws4_request.");
   if (!a->signed_headers.data || hex_decode(signature, a->signature, SHA256_LEN) < 0)
     return fault(a, SIGV4_MALFORMED,
                  "The header must have Credential, SignedHeaders and Signature, once each.");
@@ -265,9 +270,11 @@ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *
   a->signed_headers = query_field(r, a, &used, "X-Amz-SignedHeaders");
   if (!slice_eq(algorithm, slice_str(ALGORITHM)))
     return fault(a, SIGV4_MALFORMED, "X-Amz-Algorithm must be \"AWS4-HMAC-SHA256\".");
-  if (!credential.data || !parse_credential(a, credential))
+  if (!credential.data || !parse_credential(a, credential, r->for_sts))
     return fault(a, SIGV4_MALFORMED,
-                 "X-Amz-Credential must be of the form KEY/DATE/REGION/s3/aws4_request.");
+                 r->for_sts
+                     ? "X-Amz-Credential must be of the form KEY/DATE/REGION/sts/aws4_request."
+                     : "X-Amz-Credential must be of the form KEY/DATE/REGION/s3/aws4_request.");
   if (!a->signed_headers.data || hex_decode(signature, a->signature, SHA256_LEN) < 0)
     return fault(a, SIGV4_MALFORMED,
                  "The query must have X-Amz-Date, X-Amz-Expires, X-Amz-SignedHeaders and "
@@ -279,7 +286,7 @@ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *
   enum sigv4_fault f = take_date(a, date, (struct slice){NULL, 0});
   if (f == SIGV4_OK) f = check_headers(r, a);
   struct slice token = http_query_find(r->query, "X-Amz-Security-Token", &tokens);
-  if (f == SIGV4_OK && (token.len > 0 || tokens > 1))
+  if (f == SIGV4_OK && (token_is_stray(a, token) || tokens > 1))
     return fault(a, SIGV4_TOKEN, "The provided token is malformed or otherwise invalid.");
   struct slice hash = query_field(r, a, &used, "X-Amz-Content-Sha256");
   (void)http_query_find(r->query, "X-Amz-Content-Sha256", &hashes);
@@ -292,8 +299,8 @@ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *
 
 /* ---- keys and signatures ---- */
 
-void sigv4_signing_key(struct slice secret, struct slice date, struct slice region,
-                       uint8_t ret_key[SHA256_LEN]) {
+static void signing_key(struct slice secret, struct slice date, struct slice region,
+                        struct slice service, uint8_t ret_key[SHA256_LEN]) {
   uint8_t first[4 + 1024], key[SHA256_LEN];
   size_t len = MIN(secret.len, sizeof first - 4);
   /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): this is one piece of a text. */
@@ -301,9 +308,19 @@ void sigv4_signing_key(struct slice secret, struct slice date, struct slice regi
   if (len) memcpy(first + 4, secret.data, len);
   hmac_sha256(slice_of(first, 4 + len), date, key);
   hmac_sha256(slice_of(key, sizeof key), region, key);
-  hmac_sha256(slice_of(key, sizeof key), slice_str(SERVICE), key);
+  hmac_sha256(slice_of(key, sizeof key), service, key);
   hmac_sha256(slice_of(key, sizeof key), slice_str(TERMINATOR), ret_key);
   explicit_bzero(first, sizeof first);
+}
+
+void sigv4_signing_key(struct slice secret, struct slice date, struct slice region,
+                       uint8_t ret_key[SHA256_LEN]) {
+  signing_key(secret, date, region, SLICE_LIT("s3"), ret_key);
+}
+
+void sigv4_signing_key_for_sts(struct slice secret, struct slice date, struct slice region,
+                               uint8_t ret_key[SHA256_LEN]) {
+  signing_key(secret, date, region, SLICE_LIT("sts"), ret_key);
 }
 
 void sigv4_keys_get(struct sigv4_keys *keys, struct slice secret, struct slice date,
@@ -369,7 +386,7 @@ enum sigv4_fault sigv4_policy_key(const struct sigv4_policy *p, struct slice *re
   }
   uint64_t wall_ms;
   if (!slice_eq(p->algorithm, slice_str(ALGORITHM)) || !p->signature.data) return SIGV4_MALFORMED;
-  if (!p->credential.data || !parse_credential(&a, p->credential)) return SIGV4_MALFORMED;
+  if (!p->credential.data || !parse_credential(&a, p->credential, false)) return SIGV4_MALFORMED;
   if (!p->date.data || sigv4_timestamp_parse(p->date, &wall_ms) < 0) return SIGV4_MALFORMED;
   if (!slice_eq(a.date, slice_of(p->date.data, 8))) return SIGV4_MALFORMED;
   *ret_access_key = a.access_key;
@@ -388,7 +405,7 @@ enum sigv4_fault sigv4_policy_check(const struct sigv4_policy *p, struct slice s
   }
   struct sigv4 a;
   uint8_t key[SHA256_LEN];
-  if (!parse_credential(&a, p->credential)) return SIGV4_MALFORMED;
+  if (!parse_credential(&a, p->credential, false)) return SIGV4_MALFORMED;
   if (hex_decode(p->signature, sent, SHA256_LEN) < 0) return SIGV4_MISMATCH;
   sigv4_signing_key(secret, a.date, a.region, key);
   hmac_sha256(slice_of(key, sizeof key), p->policy, made);

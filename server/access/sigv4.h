@@ -29,6 +29,9 @@
 #define SIGV4_EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 #define SIGV4_UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
 
+/* Only an access key that begins so may come with a session token. */
+#define SIGV4_TEMPORARY_PREFIX "KOFNSTS"
+
 /* Why a request is refused; `words` in struct sigv4 say it to a person. */
 enum sigv4_fault {
   SIGV4_OK = 0,
@@ -38,7 +41,7 @@ enum sigv4_fault {
   SIGV4_EXPIRED,         /* a presigned URL's time is over, or beyond what may be asked for */
   SIGV4_HEADER_UNSIGNED, /* an x-amz-* header (or host) is not signed */
   SIGV4_BAD_PAYLOAD_HASH,
-  SIGV4_TOKEN, /* a session token: there are no sessions here */
+  SIGV4_TOKEN, /* two session tokens, or one with a key that is not temporary */
   SIGV4_MISMATCH
 };
 
@@ -46,6 +49,7 @@ struct sigv4_request {
   struct slice method, path, query; /* raw */
   const struct http_header *headers;
   unsigned header_count;
+  bool for_sts; /* The scope must name the service sts in place of s3. */
 };
 
 struct sigv4_request sigv4_request_of(const struct http_request *req);
@@ -78,6 +82,8 @@ void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a
 
 void sigv4_signing_key(struct slice secret, struct slice date, struct slice region,
                        uint8_t ret_key[SHA256_LEN]);
+void sigv4_signing_key_for_sts(struct slice secret, struct slice date, struct slice region,
+                               uint8_t ret_key[SHA256_LEN]);
 /* Each loop caches its derived keys, because deriving one costs four HMACs, more than the rest of a
  * check. The hash that finds a key covers the secret, so a changed secret needs no invalidation.
  * The owner zeroes the cache first. */
@@ -108,6 +114,7 @@ struct sigv4_policy {
   struct slice policy;                                 /* base64, as sent */
   struct slice algorithm, credential, date, signature; /* version 4 */
   struct slice access_key_id, signature_v2;            /* version 2: AWSAccessKeyId, signature */
+  struct slice token;                                  /* x-amz-security-token */
 };
 /* Finds the access key of a form's signature. Returns SIGV4_MALFORMED if fields are missing or
  * contradict each other. */

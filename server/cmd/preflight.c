@@ -89,6 +89,16 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
                  "buckets: no bucket can be called \"%s\": a name has 3 to 63 of a-z 0-9 . - with "
                  "a letter or digit at each end, and is no IP address",
                  b->name);
+  for (unsigned i = 0; i < s->provider_count; i++) {
+    const struct config_provider *p = &s->providers[i];
+    const char *fault = fetch_check_ca(p->ca_file);
+    if (fault)
+      return say(ret_error, "provider %s: cannot read a certificate from its ca_file %s: %s",
+                 p->name, p->ca_file, fault);
+    if (p->token_file && access(p->token_file, R_OK) < 0)
+      return say(ret_error, "provider %s: cannot read its token_file %s: %s", p->name,
+                 p->token_file, err_words(-errno));
+  }
   return 0;
 }
 

@@ -128,5 +128,8 @@ int console_new(const struct config *config, const struct cluster_map *map,
 }
 
 void console_free(struct host_console *console) {
-  if (console) free(container_of(console, struct console, port));
+  if (!console) return;
+  struct console *c = container_of(console, struct console, port);
+  sessions_free(&c->sessions);
+  free(c);
 }

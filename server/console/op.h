@@ -27,6 +27,17 @@ void console_session(struct console *c, struct http_request *req);
 /* Calls `run`, now or later, if cookie and pass belong to a session whose key still works. */
 void console_admit(struct console *c, struct http_request *req, struct slice pass,
                    console_route_fn run);
+/* Answers a sign-in with a new session for `key`, which takes over the token of `claimed`. */
+void console_session_open(struct console *c, struct http_request *req,
+                          const struct session *claimed, const struct s3_identity *key);
+/* Returns the session token of an admitted request, or NULL if its key is not temporary. */
+const char *console_session_token(struct console *c, const struct http_request *req);
+
+/* ---- sign_in_openid.c ---- */
+/* Answers a PUT of /api/session that names a provider. It borrows `body` for the call. */
+void console_sign_in_openid(struct console *c, struct http_request *req, json_t *body);
+/* Returns the names of the providers that the sign-in page offers. */
+json_t *console_providers(const struct console *c);
 
 void console_file(struct http_request *req);
 void console_relay(struct console *c, struct http_request *req, struct s3_identity *key);

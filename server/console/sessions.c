@@ -1,6 +1,8 @@
 /* sessions.c: see sessions.h. */
 #include "server/console/sessions.h"
 
+#include <stdlib.h>
+
 #include "server/http/token.h"
 
 struct session *sessions_slot(struct sessions *all, const char *access_key) {
@@ -8,11 +10,16 @@ struct session *sessions_slot(struct sessions *all, const char *access_key) {
   unsigned own = 0;
   for (struct session *s = all->items; s < all->items + SESSIONS_MAX; s++) {
     if (s->ends_wall_ms < oldest->ends_wall_ms) oldest = s;
-    if (s->ends_wall_ms == 0 || strcmp(s->access_key, access_key) != 0) continue;
+    if (s->ends_wall_ms == 0 || strcmp(s->token ? s->holder : s->access_key, access_key) != 0)
+      continue;
     own++;
     if (!oldest_own || s->ends_wall_ms < oldest_own->ends_wall_ms) oldest_own = s;
   }
   return own >= SESSIONS_OF_KEY_MAX ? oldest_own : oldest;
+}
+
+void sessions_free(struct sessions *all) {
+  for (struct session *s = all->items; s < all->items + SESSIONS_MAX; s++) free(s->token);
 }
 
 struct session *sessions_find(struct sessions *all, struct slice cookie, uint64_t now_wall_ms) {

@@ -18,6 +18,8 @@ struct session {
   uint64_t ends_wall_ms;
   char cookie[SESSION_TOKEN_LEN + 1], pass[SESSION_TOKEN_LEN + 1];
   char access_key[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
+  char *token;                              /* of a temporary key, or NULL; owned */
+  char holder[CONFIG_CANONICAL_ID_LEN + 1]; /* of such a key, which differs with each sign-in */
   uint8_t secret_hash[SHA256_LEN]; /* A new secret under the same access key ends the session. */
   struct s3_key_life life; /* So does a break in the key's life, even one that no request saw. */
 };
@@ -26,8 +28,9 @@ struct sessions {
   struct session items[SESSIONS_MAX];
 };
 
-/* Returns the slot for a new session of this key. At a limit it is that of the oldest session. */
+/* Returns the slot for a new session of this key or holder. At a limit it is the oldest's. */
 struct session *sessions_slot(struct sessions *all, const char *access_key);
+void sessions_free(struct sessions *all);
 /* Returns the running session with this cookie, or NULL. */
 struct session *sessions_find(struct sessions *all, struct slice cookie, uint64_t now_wall_ms);
 /* Returns the value of a cookie in a Cookie header. It is empty unless the name is there exactly

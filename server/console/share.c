@@ -2,6 +2,7 @@
  *
  *   GET share/BUCKET/KEY?host=HOST&seconds=N[&version=ID] -> {"query": "X-Amz-Algorithm=..."} */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "config/url.h"
 #include "server/console/op.h"
@@ -26,7 +27,7 @@ static void share_pair(struct byte_writer *query, const char *lead, struct slice
 
 /* The query ends in a placeholder for the signature. */
 static void share_query(const struct console *c, const struct share *s, const char *access_key,
-                        struct byte_writer *query) {
+                        const char *token, struct byte_writer *query) {
   char now[SIGV4_TIMESTAMP_LEN + 1];
   sigv4_timestamp_format(env_wall_ms(c->worker->objects.env), now);
   share_pair(query, "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=", slice_str(access_key));
@@ -34,6 +35,7 @@ static void share_query(const struct console *c, const struct share *s, const ch
   share_pair(query, "%2F", slice_str(c->config->server.region));
   share_pair(query, "%2Fs3%2Faws4_request&X-Amz-Date=", slice_str(now));
   share_pair(query, "&X-Amz-Expires=", slice_of(s->seconds, s->seconds_len));
+  if (token) share_pair(query, "&X-Amz-Security-Token=", slice_str(token));
   if (s->version_len) share_pair(query, "&versionId=", slice_of(s->version, s->version_len));
   put_bytes(query, SLICE_LIT("&X-Amz-SignedHeaders=host&X-Amz-Signature=" SIGV4_EMPTY_SHA256));
 }
@@ -61,6 +63,21 @@ static bool share_sign(const struct share *s, struct slice path, const char *sec
   return whole;
 }
 
+/* Returns true after it has refused a link that would end earlier than its maker believes. */
+static bool share_outlives_key(const struct console *c, struct http_request *req,
+                               const struct share *s, const struct s3_identity *key) {
+  const uint64_t now_ms = env_wall_ms(c->worker->objects.env);
+  const unsigned long long left_s = (key->expires_ms - MIN(key->expires_ms, now_ms)) / 1000;
+  char words[160];
+  snprintf(words, sizeof words, "%.*s", (int)s->seconds_len, (const char *)s->seconds);
+  if (!key->expires_ms || strtoull(words, NULL, 10) <= left_s) return false;
+  snprintf(words, sizeof words,
+           "A link cannot last longer than the key of this sign-in, which ends in %llu minutes.",
+           left_s / 60);
+  admin_answer_words(req, 400, words);
+  return true;
+}
+
 void console_share(struct console *c, struct http_request *req, struct s3_identity *key) {
   struct share s = {0};
   struct byte_writer query = {.max = HTTP_TARGET_BYTES_MAX};
@@ -69,7 +86,8 @@ void console_share(struct console *c, struct http_request *req, struct s3_identi
     return;
   }
   const bool parsed = share_parse(req, &s);
-  if (parsed) share_query(c, &s, key->access_key, &query);
+  if (parsed && share_outlives_key(c, req, &s, key)) return;
+  if (parsed) share_query(c, &s, key->access_key, console_session_token(c, req), &query);
   if (parsed && share_sign(&s, req->path, key->secret_key, &query))
     admin_answer_json(req, 200, json_pack("{s:s%}", "query", query.data, query.len));
   else

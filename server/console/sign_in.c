@@ -8,8 +8,9 @@
 #include <stdlib.h>
 
 #include "server/console/op.h"
+#include "server/sts/tokens.h"
 
-#define SIGN_IN_BODY_BYTES_MAX 4096
+#define SIGN_IN_BODY_BYTES_MAX 8192 /* The code of a provider may be long. */
 #define WRONG_KEY "The access key or its secret is wrong."
 #define NO_SESSION "The session has ended. Sign in again."
 #define NO_KEYS "Stored keys cannot be read now. A key of the configuration still works."
@@ -67,8 +68,9 @@ static void set_cookie(const struct console *c, struct http_request *req, const 
 
 static void refuse_stranger(const struct console *c, struct http_request *req) {
   admin_answer_json(req, 401,
-                    json_pack("{s:s, s:b, s:b}", "error", NO_SESSION, "may_send_secret",
-                              may_send_secret(c, req), "anonymous", c->config->server.anonymous));
+                    json_pack("{s:s, s:o, s:b, s:b}", "error", NO_SESSION, "providers",
+                              console_providers(c), "may_send_secret", may_send_secret(c, req),
+                              "anonymous", c->config->server.anonymous));
 }
 
 static void answer_session(struct console *c, struct http_request *req, const struct session *s,
@@ -92,20 +94,22 @@ static void random_token(struct env *env, char out[SESSION_TOKEN_LEN + 1]) {
   hex_encode(bytes, sizeof bytes, out);
 }
 
-static void sign_in_accept(struct sign_in *op, const struct s3_identity *key) {
-  struct console *c = op->console;
-  struct session *s = sessions_slot(&c->sessions, key->access_key);
-  *s = op->claimed;
+void console_session_open(struct console *c, struct http_request *req,
+                          const struct session *claimed, const struct s3_identity *key) {
+  struct session *s =
+      sessions_slot(&c->sessions, claimed->token ? claimed->holder : key->access_key);
+  free(s->token);
+  *s = *claimed;
   s->life = key->life;
   s->ends_wall_ms = wall_ms(c) + c->config->server.console_session_ms;
   random_token(c->worker->objects.env, s->cookie);
   random_token(c->worker->objects.env, s->pass);
-  set_cookie(c, op->req, s->cookie, c->config->server.console_session_ms);
-  snprintf(op->req->caller, sizeof op->req->caller, "key:%s", key->access_key);
-  admin_audit(c->worker, op->req, "signed in",
+  set_cookie(c, req, s->cookie, c->config->server.console_session_ms);
+  snprintf(req->caller, sizeof req->caller, "key:%s", key->access_key);
+  admin_audit(c->worker, req, "signed in",
               &(struct admin_change){.operation = "ConsoleSignIn",
                                      .subject = slice_str(key->principal->name)});
-  answer_session(c, op->req, s, key);
+  answer_session(c, req, s, key);
 }
 
 static void sign_in_key_found(struct users_wait *wait, int err, struct s3_identity *key) {
@@ -119,7 +123,7 @@ static void sign_in_key_found(struct users_wait *wait, int err, struct s3_identi
   } else if (!throttle_allows(w->host->throttle, THROTTLE_SIGN_INS, client, now_ms)) {
     admin_answer_words(op->req, 503, throttle_message(THROTTLE_SIGN_INS));
   } else if (key && has_secret(&op->claimed, key)) {
-    sign_in_accept(op, key);
+    console_session_open(op->console, op->req, &op->claimed, key);
   } else {
     throttle_spend(w->host->throttle, THROTTLE_SIGN_INS, client, now_ms);
     s3_events_sign_in(&w->report.events, "console", op->req, slice_str(op->claimed.access_key),
@@ -133,9 +137,8 @@ static void sign_in_key_found(struct users_wait *wait, int err, struct s3_identi
   free(op);
 }
 
-static bool sign_in_parse(struct sign_in *op, size_t len) {
+static bool sign_in_parse(struct sign_in *op, json_t *in) {
   const char *access_key = NULL, *secret = NULL;
-  json_t *in = json_loadb((const char *)op->body, len, JSON_REJECT_DUPLICATES, NULL);
   const bool good =
       json_unpack(in, "{s:s, s:s}", "access_key", &access_key, "secret_key", &secret) == 0 &&
       strlen(access_key) < sizeof op->claimed.access_key;
@@ -143,20 +146,25 @@ static bool sign_in_parse(struct sign_in *op, size_t len) {
     memcpy(op->claimed.access_key, access_key, strlen(access_key) + 1);
     sha256(secret, strlen(secret), op->claimed.secret_hash);
   }
-  json_decref(in);
   return good;
 }
 
 static void sign_in_body_read(void *arg, int err, size_t len) {
   struct sign_in *op = arg;
-  const bool good = err == 0 && len <= SIGN_IN_BODY_BYTES_MAX && sign_in_parse(op, len);
+  json_t *in = err == 0 && len <= SIGN_IN_BODY_BYTES_MAX
+                   ? json_loadb((const char *)op->body, len, JSON_REJECT_DUPLICATES, NULL)
+                   : NULL;
   explicit_bzero(op->body, sizeof op->body);
-  if (good) {
+  if (json_object_get(in, "provider")) {
+    console_sign_in_openid(op->console, op->req, in);
+    free(op);
+  } else if (sign_in_parse(op, in)) {
     find_key(op->console, op->claimed.access_key, &op->wait);
-    return;
+  } else {
+    admin_answer_words(op->req, 400, "That is not an access key with its secret.");
+    free(op);
   }
-  admin_answer_words(op->req, 400, "That is not an access key with its secret.");
-  free(op);
+  json_decref(in);
 }
 
 static void sign_in(struct console *c, struct http_request *req) {
@@ -183,7 +191,7 @@ static void sign_in(struct console *c, struct http_request *req) {
 static void admission_key_found(struct users_wait *wait, int err, struct s3_identity *key) {
   struct admission *op = container_of(wait, struct admission, wait);
   struct session *s = session_of(op->console, op->req); /* It may have ended meanwhile. */
-  if (err < 0 && err != ERR_NOT_FOUND) {
+  if (err < 0 && err != ERR_NOT_FOUND && err != TOKENS_EXPIRED) {
     admin_answer_words(op->req, 503, NO_KEYS);
   } else if (!s || !key || !has_secret(s, key) ||
              memcmp(&s->life, &key->life, sizeof s->life) != 0) {
@@ -208,7 +216,15 @@ static void admission_start(struct console *c, struct http_request *req, const s
   }
   const bool reads = req->method == HTTP_M_GET || req->method == HTTP_M_HEAD;
   *op = (struct admission){c, req, {.found = admission_key_found, .stale_ok = reads}, run};
-  find_key(c, s->access_key, &op->wait);
+  if (s->token)
+    tokens_find(c->worker->s3.tokens, slice_str(s->access_key), slice_str(s->token), &op->wait);
+  else
+    find_key(c, s->access_key, &op->wait);
+}
+
+const char *console_session_token(struct console *c, const struct http_request *req) {
+  const struct session *s = session_of(c, req);
+  return s ? s->token : NULL;
 }
 
 void console_admit(struct console *c, struct http_request *req, struct slice pass,

@@ -21,7 +21,7 @@ struct fetch_request {
   bool last; /* The connection is not kept, so fetch_free will not wait for its end. */
 };
 
-/* It is valid until the callback returns. The callback may start another request, or free the fetch. */
+/* It is valid until the callback returns, which may start another request or free the fetch. */
 struct fetch_answer {
   int status;        /* 0: there is no answer */
   const char *words; /* what happened, for the log: "it answers 500" */

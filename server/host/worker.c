@@ -11,6 +11,7 @@
 #include "server/lifecycle/lifecycle.h"
 #include "server/notify/sender.h"
 #include "server/s3/dispatch.h"
+#include "server/sts/tokens.h"
 #include "storage/cluster/founding.h"
 #include "storage/object/bucket_cache.h"
 #include "storage/object/quota/quota.h"
@@ -114,7 +115,9 @@ static int worker_open_servers(struct worker *w) {
                       .throttle = w->host->throttle,
                       .buffer_bytes = w->host->loop_buffer_bytes};
   s3_report_start(&w->report, &w->s3, &w->host->logs);
-  int err = worker_open_s3(w, &limits);
+  int err = tokens_new(&w->objects, s, w->users, &w->s3.tokens);
+  if (err == 0) err = openid_new(w->env, s, &w->s3.openid);
+  if (err == 0) err = worker_open_s3(w, &limits);
   if (err < 0 || w->index != 0) return err;
   limits.throttle = NULL; /* Health checks must get through. */
   struct http_handler admin = w->host->fronts.admin(w);
@@ -263,7 +266,8 @@ static void worker_close_peers(struct worker_run *run) {
 static bool worker_phase_lasts(struct worker_run *run) {
   struct worker *w = run->worker;
   if (run->phase == PHASE_WAIT_OBJECTS)
-    return w->objects.running > 0 || w->s3.running > 0 || first_buckets_busy(w->first_buckets);
+    return w->objects.running > 0 || w->s3.running > 0 || first_buckets_busy(w->first_buckets) ||
+           openid_busy(w->s3.openid);
   if (run->phase != PHASE_HAND_OVER || !run->grace_ms) return false;
   worker_follow(w); /* No news is posted to a worker that stops. */
   return !__atomic_load_n(&w->host->handed_over, __ATOMIC_RELAXED);
@@ -290,6 +294,7 @@ static void worker_advance(struct worker_run *run) {
         users_root_stop(w->users_root);
         catalog_jobs_stop(&w->catalog_jobs);
         first_buckets_stop(w->first_buckets);
+        openid_stop(w->s3.openid);
         if (w->s3.report) {
           run->closing++;
           s3_bucket_logs_stop(&w->report.bucket_logs, worker_one_closed, run);
@@ -334,6 +339,8 @@ static void worker_free(struct worker *w) {
   w->s3_server = w->admin_server = NULL;
   users_root_free(TAKE(w->users_root));
   free(TAKE(w->first_buckets));
+  openid_free(TAKE(w->s3.openid));
+  tokens_free(TAKE(w->s3.tokens));
   users_free(TAKE(w->users));
   s3_close(&w->s3);
   quota_close(&w->objects);

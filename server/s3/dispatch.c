@@ -14,6 +14,7 @@
 #include "server/s3/request/outcome.h"
 #include "server/s3/request/virtual_host.h"
 #include "server/s3/routes.h"
+#include "server/s3/sts/sts.h"
 #include "storage/object/bucket/move.h"
 
 static enum s3_error route_key(struct s3_op *op, struct slice raw) {
@@ -197,6 +198,8 @@ void s3_handle(void *arg, struct http_request *req) {
   if (!s3_limits_admit_address(op)) return;
   if (req->method == HTTP_M_OPTIONS)
     route_preflight(op);
+  else if (s3_sts_is_meant(op))
+    s3_sts_handle(op);
   else
     s3_authenticate(op, route_authenticated);
 }

@@ -15,10 +15,12 @@ import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "cluster/bed"))
+from cluster import free_ports  # noqa: E402
 from wire import running  # noqa: E402
 
 WORK = HERE.parents[1] / "build/console-test"
-PACKAGES = {"playwright-core": "1.56.1", "axe-core": "4.14.1"}  # Both run on the Node.js 18 of Debian 12.
+# These run on the Node.js 18 of Debian 12.
+PACKAGES = {"playwright-core": "1.56.1", "axe-core": "4.14.1", "oidc-provider": "8.8.1"}
 SKIPPED = 77
 
 
@@ -71,8 +73,19 @@ def obey(c, order):
         c.wait_ready([host.start({"KOFN_REPAIR_BANDWIDTH": "128KiB"} if order == "return the disk" else {})])
 
 
+def with_provider(c):
+    """Returns the issuer of a provider that single_sign_on.mjs starts."""
+    issuer = f"http://127.0.0.1:{free_ports(1)[0]}"
+    fields = {"NAME": "sso", "ISSUER": issuer, "CLIENT_ID": "console", "CLIENT_SECRET": "the: secret",
+              "USER_CLAIM": "email", "POLICY_CLAIM": "policy"}
+    c.hosts[0].kill(signal.SIGTERM)
+    c.wait_ready([c.hosts[0].start({f"KOFN_OPENID_0_{name}": value for name, value in fields.items()})])
+    return issuer
+
+
 def scenes(args):
     with running(drives_per_host=2, pool="4+2", console=True, cipher_keys=["first"]) as c:
+        args.issuer = with_provider(c)
         c.wait_whole()
         bed = {**c.describe(), **vars(args), "dir": str(c.dir), "work": str(WORK), "chromium": shutil.which("chromium")}
         with subprocess.Popen(["node", HERE / "main.mjs"], env={**os.environ, "BED": json.dumps(bed)}, text=True,

@@ -8,8 +8,9 @@ import * as organising from './organising.mjs';
 import { Person, bed, library } from './person.mjs';
 import * as quota from './quota.mjs';
 import * as rights from './rights.mjs';
+import * as singleSignOn from './single_sign_on.mjs';
 
-const scenes = [firstDay, objects, organising, managing, rights, quota, growing].flatMap(Object.entries)
+const scenes = [firstDay, objects, organising, managing, rights, quota, singleSignOn, growing].flatMap(Object.entries)
   .filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);
 const browser = await library('playwright-core').chromium.launch({

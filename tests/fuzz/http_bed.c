@@ -14,6 +14,15 @@ uv_loop_t *env_uv_loop(struct env_uv *e) {
   return fake_uv_loop();
 }
 
+/* Only a request to an OpenID provider would post mail, and the bed has no provider. */
+struct mailbox *env_uv_mailbox(struct env_uv *e) {
+  abort();
+}
+
+void mailbox_post(struct mailbox *box, struct mail *m) {
+  abort();
+}
+
 int listener_start(struct listener *l, struct env_uv *env, const char *address) {
   return 0;
 }

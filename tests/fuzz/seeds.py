@@ -13,6 +13,7 @@ import sys
 import seeds_repair
 import seeds_rescue
 import seeds_storage as storage
+import seeds_sts
 from seeds_users import policy_seeds, users_seeds
 
 # ---- HTTP ----
@@ -520,6 +521,8 @@ SEEDS = {
     "s3_form": form_seeds,
     "policy": policy_seeds,
     "users": users_seeds,
+    "openid": seeds_sts.openid_seeds,
+    "sts": seeds_sts.sts_seeds,
     "sigv4": sigv4_seeds,
     "aws_chunked": aws_chunked_seeds,
     "s3_xml": xml_seeds,

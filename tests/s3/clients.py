@@ -23,7 +23,7 @@ from kit import Kit, Skip
 from s3_cluster import USERS, S3Cluster, scratch
 
 NAMES = ("curl", "boto", "awscli", "s3cmd", "rclone", "restic", "s3fs", "node_sdk", "node_minio", "mc")
-HTTPS_NAMES = ("boto", "awscli", "rclone", "restic", "minio_go", "pgbackrest")
+HTTPS_NAMES = ("boto", "awscli", "rclone", "restic", "minio_go", "pgbackrest", "temporary")
 MODES = ("healthy", "killed")
 SKIPPED = 77
 HERE = pathlib.Path(__file__).resolve().parent
@@ -123,7 +123,7 @@ def main():
             for name, kind in kinds.items():
                 kind.name = name
                 for mode in MODES if not args.mode else (args.mode,):
-                    if not lacking[name]:
+                    if not lacking[name] and mode in kind.modes:
                         run_client(kind, cluster, mode, directory, report, args.verbose)
             faults = cluster.faults()
     finally:

@@ -193,6 +193,7 @@ def presign(kit, method, key, seconds=300, region="us-east-1"):
 class Client:
     """One client program. Steps run in the order of `steps`; those named in `cannot` are skipped with the reason."""
     name, tool, steps, half, cannot = "", None, STEPS, "multipart", {}
+    modes = ("healthy", "killed")
 
     def __init__(self, kit):
         self.kit = kit

@@ -9,6 +9,7 @@ import { warning, watchHealth } from './health.js';
 import { keysPage } from './keys.js';
 import { objectPage } from './object.js';
 import { objectsPage } from './objects.js';
+import { returnFromProvider, visitProvider } from './openid.js';
 import { here, linkTo } from './places.js';
 import { policiesPage } from './policies.js';
 import { settingsPage } from './settings.js';
@@ -81,19 +82,24 @@ function signInForm({ anonymous }) {
     enter(await sessionRequest('PUT', { access_key: key.value.trim(), secret_key: secret.value })));
 }
 
-function showSignIn(error) {
+const providerForm = name => form([], words.signIn.through(name), () => visitProvider(name));
+
+// `refusal` is the error of a sign-in through a provider.
+function showSignIn(error, refusal) {
   const content = error.details.may_send_secret === false
     ? fault(new Error(words.signIn.plain))
-    : [(session.user || error.status !== 401) && fault(error), signInForm(error.details)];
+    : [refusal ? fault(refusal) : (session.user || error.status !== 401) && fault(error), signInForm(error.details),
+      error.details.providers?.map(providerForm)];
   document.title = words.title(words.signIn.title);
   fill(app, h('main.door', h('div.card', brand(), h('h1', words.signIn.title), content)));
   app.querySelector('input')?.focus();
 }
 
-function start() {
+async function start() {
   session.pass = undefined;
   leave();
-  sessionRequest('GET').then(enter, showSignIn);
+  const refusal = await returnFromProvider().catch(error => error);
+  sessionRequest('GET').then(enter, error => showSignIn(error, refusal));
 }
 
 addEventListener('hashchange', show);

@@ -57,6 +57,9 @@ export const words = {
   },
 
   signIn: {
+    through: name => `Sign in with ${name}`,
+    foreign: 'That sign-in did not begin in this tab. Try again.',
+    declined: (name, why) => `${name} did not sign you in: ${why}`,
     title: 'Sign in',
     out: 'Sign out',
     hint: 'kofn printed a key pair when it first started, unless its configuration names one.',

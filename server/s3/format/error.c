@@ -49,6 +49,7 @@ static const struct {
                               "Your proposed upload exceeds the maximum allowed size"},
     [S3E_ENTITY_TOO_SMALL] = {"EntityTooSmall", 400,
                               "Your proposed upload is smaller than the minimum allowed size"},
+    [S3E_EXPIRED_TOKEN] = {"ExpiredToken", 400, "The provided token has expired."},
     [S3E_ILLEGAL_LOCATION] = {"IllegalLocationConstraintException", 400,
                               "The location constraint is incompatible for the region specific "
                               "endpoint this request was sent to."},
@@ -177,6 +178,16 @@ static const struct {
                                 "you provided. Check your "
                                 "key and signing method."},
     [S3E_SLOW_DOWN] = {"SlowDown", 503, "Please reduce your request rate."},
+    [S3E_STS_EXPIRED_IDENTITY] = {"ExpiredTokenException", 400, "The token has expired."},
+    [S3E_STS_INVALID_ACTION] = {"InvalidAction", 400, "The action is not offered."},
+    [S3E_STS_INVALID_IDENTITY] = {"InvalidIdentityToken", 400, "The token is not valid."},
+    [S3E_STS_MALFORMED_POLICY] = {"MalformedPolicyDocument", 400, "The policy is not valid."},
+    [S3E_STS_POLICY_TOO_LARGE] = {"PackedPolicyTooLarge", 400, "The policy is too long."},
+    [S3E_STS_PROVIDER] = {"IDPCommunicationError", 400, "The provider cannot be reached."},
+    [S3E_STS_UNKNOWN_KEY] = {"InvalidClientTokenId", 403,
+                             "The access key or its token is not valid."},
+    [S3E_STS_UNSIGNED] = {"MissingAuthenticationToken", 403, "The request must be signed."},
+    [S3E_STS_VALIDATION] = {"ValidationError", 400, "A parameter is not valid."},
     [S3E_TIME_TOO_SKEWED] =
         {"RequestTimeTooSkewed", 403,
          "The difference between the request time and the current time is too large."},
@@ -272,4 +283,17 @@ void s3_error_body(struct byte_writer *w, const char *code, const char *message,
   xml_text(w, "HostId", slice_str(request_id));
   put_bytes(w, more);
   xml_close(w, "Error");
+}
+
+void s3_error_body_of_sts(struct byte_writer *w, enum s3_error e, const char *message,
+                          const char *request_id) {
+  xml_prolog(w);
+  xml_open(w, "ErrorResponse", S3_STS_NAMESPACE);
+  xml_open(w, "Error", NULL);
+  xml_text(w, "Type", slice_str(s3_error_status(e) >= 500 ? "Receiver" : "Sender"));
+  xml_text(w, "Code", slice_str(s3_error_code(e)));
+  xml_text(w, "Message", slice_str(message));
+  xml_close(w, "Error");
+  xml_text(w, "RequestId", slice_str(request_id));
+  xml_close(w, "ErrorResponse");
 }

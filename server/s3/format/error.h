@@ -5,6 +5,8 @@
 
 #include "config/base/bytes.h"
 
+#define S3_STS_NAMESPACE "https://sts.amazonaws.com/doc/2011-06-15/"
+
 enum s3_error {
   S3E_NONE, /* The request goes on. This value has no row in the table. */
   S3E_ACCESS_DENIED,
@@ -24,6 +26,7 @@ enum s3_error {
   S3E_ENCRYPTION_NOT_FOUND,
   S3E_ENTITY_TOO_LARGE,
   S3E_ENTITY_TOO_SMALL,
+  S3E_EXPIRED_TOKEN,
   S3E_ILLEGAL_LOCATION,
   S3E_ILLEGAL_VERSIONING,
   S3E_INCOMPLETE_BODY,
@@ -88,6 +91,15 @@ enum s3_error {
   S3E_REQUEST_TIMEOUT,
   S3E_SIGNATURE_MISMATCH,
   S3E_SLOW_DOWN,
+  S3E_STS_EXPIRED_IDENTITY,
+  S3E_STS_INVALID_ACTION,
+  S3E_STS_INVALID_IDENTITY,
+  S3E_STS_MALFORMED_POLICY,
+  S3E_STS_POLICY_TOO_LARGE,
+  S3E_STS_PROVIDER,
+  S3E_STS_UNKNOWN_KEY,
+  S3E_STS_UNSIGNED,
+  S3E_STS_VALIDATION,
   S3E_TIME_TOO_SKEWED,
   S3E_TOO_MANY_BUCKETS,
   S3E_UNAVAILABLE,
@@ -109,5 +121,8 @@ enum s3_error s3_error_of(int err, bool for_bucket);
 /* Appends the <Error> document. `resource` may be empty; `more` is XML. */
 void s3_error_body(struct byte_writer *w, const char *code, const char *message,
                    struct slice resource, const char *request_id, struct slice more);
+/* Appends the <ErrorResponse> document, which clients expect of STS. */
+void s3_error_body_of_sts(struct byte_writer *w, enum s3_error e, const char *message,
+                          const char *request_id);
 
 #endif

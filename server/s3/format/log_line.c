@@ -36,7 +36,8 @@ static const char *const shown_params[] = {"continuation-token",
                                            "X-Amz-Date",
                                            "X-Amz-Expires",
                                            "X-Amz-SignedHeaders"};
-static const char *const secret_names[] = {"signature", "security-token", "customer-key"};
+static const char *const secret_names[] = {"signature", "security-token", "customer-key",
+                                           "identitytoken"};
 
 static bool has_at(struct slice text, size_t at, const char *word) {
   size_t len = strlen(word);

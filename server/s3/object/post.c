@@ -418,7 +418,8 @@ static void post_fields_complete(struct post_op *p) {
                                        .date = form_field(f, "x-amz-date"),
                                        .signature = form_field(f, "x-amz-signature"),
                                        .access_key_id = form_field(f, "awsaccesskeyid"),
-                                       .signature_v2 = form_field(f, "signature")};
+                                       .signature_v2 = form_field(f, "signature"),
+                                       .token = form_field(f, "x-amz-security-token")};
   const struct sigv4_policy *s = &p->signature;
   bool claims = s->policy.data || s->algorithm.data || s->credential.data || s->signature.data ||
                 s->access_key_id.data || s->signature_v2.data;

@@ -145,9 +145,19 @@ static bool touches_rights(const struct s3_op *op) {
   return op->log.acl.len > 0 || http_header_find(op->req, "x-amz-bypass-governance-retention").data;
 }
 
+/* A catalog may ask for a key for each query, so only the audit file gets these too. */
+static void audit_issue(struct s3_logs *logs, const struct s3_outcome *o) {
+  struct request_line l;
+  line_begin(&l, LOG_AUDIT, "issued a temporary key", o);
+  line_add(&l, "issued_key", o->op->log.issued_key);
+  line_add(&l, "issued_to", o->op->log.issued_to);
+  s3_logs_audit(logs, &l.event);
+}
+
 void s3_events_audit(struct s3_logs *logs, const struct s3_outcome *o) {
   const struct s3_op *op = o->op;
   if (!op->route) return;
+  if (logs->audit && op->log.issued_key.data) audit_issue(logs, o);
   bool rules = changes_rules(op), done = o->status < 300 && !o->error_code;
   if (!rules && !(logs->audit && touches_rights(op))) return;
   /* A write that fails on the drives, or whose client has left, may still take effect. */

@@ -86,11 +86,16 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
     s3_op_note_reason(op, "the object does not exist, and the caller may not do s3:ListBucket");
   }
   if (e != S3E_ACCESS_DENIED && e != S3E_INVALID_ACCESS_KEY) free(TAKE(op->log.reason));
+  if (op->auth.for_sts && (e == S3E_INVALID_ACCESS_KEY || e == S3E_INVALID_TOKEN))
+    e = S3E_STS_UNKNOWN_KEY;
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   int status = s3_error_status(e);
   op->log.error_code = s3_error_code(e);
   if (more.len == 0) more = s3_details_finish(op, e);
-  s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, more);
+  if (op->auth.for_sts)
+    s3_error_body_of_sts(&w, e, words, op->req->id);
+  else
+    s3_error_body(&w, s3_error_code(e), words, op->req->path, op->req->id, more);
   if (status != 304) http_header_add(op->req, "Content-Type", "application/xml");
   if (status == 503) http_header_add(op->req, "Retry-After", "1");
   op_respond(op, status, w.failed ? (struct slice){NULL, 0} : slice_of(w.data, w.len), words);

@@ -15,6 +15,7 @@
 #include "server/s3/request/error_details.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
+#include "server/sts/tokens.h"
 
 static enum s3_error auth_refuse(struct s3_op *op, enum s3_error e, const char *words) {
   op->refusal = words;
@@ -84,6 +85,7 @@ static enum s3_error auth_v4_header(struct s3_op *op, struct slice credentials) 
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv4 *a = &op->auth.v4;
   op->auth.scheme = S3_SCHEME_V4;
+  r.for_sts = op->auth.for_sts;
   enum sigv4_fault f = sigv4_parse_header(&r, credentials, a);
   if (f == SIGV4_OK) f = sigv4_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
@@ -141,6 +143,7 @@ static enum s3_error auth_v4_query(struct s3_op *op) {
   struct sigv4_request r = sigv4_request_of(op->req);
   struct sigv4 *a = &op->auth.v4;
   op->auth.scheme = S3_SCHEME_V4;
+  r.for_sts = op->auth.for_sts;
   enum sigv4_fault f = sigv4_parse_query(&r, a);
   if (f == SIGV4_OK) f = sigv4_time(a, auth_now(op));
   op->auth.access_key = a->access_key;
@@ -364,6 +367,17 @@ static void auth_v2(struct s3_op *op, struct slice secret, void (*next)(struct s
     auth_mismatch(op, (struct slice){NULL, 0}, NULL);
 }
 
+/* STS has no unsigned bodies, whatever the request says. */
+static void auth_v4_sts(struct s3_op *op, struct slice secret, void (*next)(struct s3_op *op)) {
+  struct s3_auth *a = &op->auth;
+  struct sigv4_request r = sigv4_request_of(op->req);
+  sigv4_signing_key_for_sts(secret, a->v4.date, a->v4.region, a->signing_key);
+  if (sigv4_verify(&r, &a->v4, slice_str(a->sts_body_hash), a->signing_key))
+    next(op);
+  else
+    auth_answer(op, S3E_SIGNATURE_MISMATCH, NULL, (struct slice){NULL, 0});
+}
+
 static bool auth_verify_basic(const struct s3_op *op, struct slice secret) {
   uint8_t got[SHA256_LEN], want[SHA256_LEN];
   sha256(op->auth.basic.secret.data, op->auth.basic.secret.len, got);
@@ -382,9 +396,14 @@ void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s
       next(op);
       return;
     case S3_SCHEME_V2:
+      if (a->for_sts) break; /* It signs neither the action nor the body. */
       auth_v2(op, secret, next);
       return;
     case S3_SCHEME_V4:
+      if (a->for_sts) {
+        auth_v4_sts(op, secret, next);
+        return;
+      }
       sigv4_keys_get(&op->s3->keys, secret, a->v4.date, a->v4.region, a->signing_key);
       if (!a->v4.payload.data)
         auth_unnamed(op, next);
@@ -399,6 +418,33 @@ void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s
 }
 
 /* ---- who it is ---- */
+
+/* The alphabet of a token needs no escapes in a query. */
+static struct slice auth_token(const struct s3_op *op) {
+  unsigned count;
+  struct slice token = http_header_find(op->req, "x-amz-security-token");
+  if (!token.len) token = http_query_find(op->req->query, "X-Amz-Security-Token", &count);
+  if (!token.len) token = http_query_find(op->req->query, "x-amz-security-token", &count);
+  return token;
+}
+
+/* A form brings the token in a field. */
+static void auth_find(struct s3_op *op) {
+  struct s3_auth *a = &op->auth;
+  struct slice token = {NULL, 0};
+  if (op->s3->tokens && slice_starts_with(a->access_key, SLICE_LIT(SIGV4_TEMPORARY_PREFIX)))
+    token = a->policy ? a->policy->token : auth_token(op);
+  if (token.len > 0)
+    tokens_find(op->s3->tokens, a->access_key, token, &a->wait);
+  else
+    users_find(op->s3->users, a->access_key, &a->wait);
+}
+
+static enum s3_error token_error(int err) {
+  return err == TOKENS_EXPIRED ? S3E_EXPIRED_TOKEN
+         : err == ERR_INVALID  ? S3E_INVALID_TOKEN
+                               : S3E_NONE;
+}
 
 static void auth_unknown(struct s3_op *op) {
   struct byte_writer more = {.max = S3_ANSWER_BYTES_MAX};
@@ -418,6 +464,8 @@ static void auth_found(struct users_wait *w, int err, struct s3_identity *identi
     s3_answer_error(op, S3E_INTERNAL);
   else if (err == ERR_NOT_FOUND)
     auth_unknown(op);
+  else if (token_error(err))
+    auth_answer(op, token_error(err), NULL, (struct slice){NULL, 0});
   else if (err < 0)
     s3_answer_error(op, s3_op_error(op, err, false));
   else
@@ -446,7 +494,7 @@ void s3_authenticate(struct s3_op *op, void (*next)(struct s3_op *op)) {
   op->auth.next = next;
   op->auth.wait.found = auth_found;
   op->auth.wait.stale_ok = op->req->method == HTTP_M_GET || op->req->method == HTTP_M_HEAD;
-  users_find(op->s3->users, op->auth.access_key, &op->auth.wait);
+  auth_find(op);
 }
 
 /* The rest of the form is not read. */
@@ -464,6 +512,8 @@ static void policy_found(struct users_wait *w, int err, struct s3_identity *iden
     policy_answer(op, S3E_INTERNAL, NULL);
   else if (err == ERR_NOT_FOUND)
     policy_answer(op, S3E_INVALID_ACCESS_KEY, NULL);
+  else if (token_error(err))
+    policy_answer(op, token_error(err), NULL);
   else if (err < 0)
     policy_answer(op, s3_op_error(op, err, false), NULL);
   else if (sigv4_policy_check(op->auth.policy, slice_str(identity->secret_key)) != SIGV4_OK)
@@ -485,5 +535,5 @@ void s3_auth_policy(struct s3_op *op, const struct sigv4_policy *p,
   op->auth.next = next;
   op->auth.wait.found = policy_found;
   op->auth.wait.stale_ok = false;
-  users_find(op->s3->users, op->auth.access_key, &op->auth.wait);
+  auth_find(op);
 }

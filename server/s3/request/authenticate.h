@@ -30,7 +30,9 @@ enum s3_scheme { S3_SCHEME_NONE, S3_SCHEME_BASIC, S3_SCHEME_V4, S3_SCHEME_V2 };
 
 struct s3_auth {
   enum s3_scheme scheme;
-  struct slice access_key; /* data == NULL for an anonymous request */
+  struct slice access_key;   /* data == NULL for an anonymous request */
+  bool for_sts;              /* The request is meant for STS, whose signatures and errors differ. */
+  const char *sts_body_hash; /* in hex; its body is read before the signature is checked */
   union {
     struct sigv4 v4;
     struct sigv2 v2;

@@ -18,6 +18,8 @@ struct s3 {
   struct object_layer *objects;
   const struct config *config;
   struct users *users;       /* NULL: where server.anonymous is set, and then none are needed */
+  struct tokens *tokens;     /* NULL: there is no STS */
+  struct openid *openid;     /* NULL: there are no providers */
   struct throttle *throttle; /* the host's; NULL: no limits */
   bool founded_before_tls;   /* storage/cluster/founding.h */
   struct s3_stats stats;

@@ -22,8 +22,8 @@ def quote(text, safe=""):
     return urllib.parse.quote(text, safe="-._~" + safe)
 
 
-def signing_key(secret, date, region):
-    return hmac256(hmac256(hmac256(hmac256(b"AWS4" + secret.encode(), date), region), "s3"), "aws4_request")
+def signing_key(secret, date, region, service="s3"):
+    return hmac256(hmac256(hmac256(hmac256(b"AWS4" + secret.encode(), date), region), service), "aws4_request")
 
 
 class Signed:
@@ -35,7 +35,7 @@ class Signed:
         self.headers = {"host": f"{h.address}:{h.s3_port}", **(headers or {})}
         self.access, self.secret, self.region = cluster.access_key, cluster.secret_key, "us-east-1"
         self.now = datetime.datetime.now(datetime.timezone.utc)
-        self.port = h.s3_port
+        self.port, self.service = h.s3_port, "s3"
 
     @property
     def timestamp(self):
@@ -43,10 +43,10 @@ class Signed:
 
     @property
     def scope(self):
-        return f"{self.timestamp[:8]}/{self.region}/s3/aws4_request"
+        return f"{self.timestamp[:8]}/{self.region}/{self.service}/aws4_request"
 
     def key(self):
-        return signing_key(self.secret, self.timestamp[:8], self.region)
+        return signing_key(self.secret, self.timestamp[:8], self.region, self.service)
 
     def canonical_query(self, query):
         return "&".join(f"{n}={v}" for n, v in sorted((quote(n), quote(v or "")) for n, v in query))
@@ -59,10 +59,12 @@ class Signed:
                           hashlib.sha256(canonical.encode()).hexdigest()])
         return hmac.new(self.key(), text.encode(), hashlib.sha256).hexdigest()
 
-    def sign(self, payload=None):
+    def sign(self, payload=None, named=True):
         """In the header. `payload`: the value of x-amz-content-sha256; the body's own hash unless given."""
         self.payload = hashlib.sha256(self.body).hexdigest() if payload is None else payload
-        self.headers.update({"x-amz-date": self.timestamp, "x-amz-content-sha256": self.payload})
+        self.headers["x-amz-date"] = self.timestamp
+        if named:
+            self.headers["x-amz-content-sha256"] = self.payload
         names = sorted(self.headers)
         self.signature = self._signature(self.query, names, self.payload)
         self.headers["authorization"] = (f"AWS4-HMAC-SHA256 Credential={self.access}/{self.scope}, "

@@ -8,6 +8,17 @@ from kit import Client
 GOPATH = "/usr/share/gocode"
 
 
+def build(kit, source):
+    program = kit.dir / "steps"
+    if not program.exists():
+        env = {**os.environ, "GO111MODULE": "off", "GOPATH": GOPATH, "GOFLAGS": "", "CGO_ENABLED": "0",
+               "GOCACHE": str(kit.cluster.binary.with_name("go-cache"))}
+        # Optimising the libraries would take longer than all the steps.
+        kit.run("go", "build", "-gcflags=all=-N -l -dwarf=false", "-o", program,
+                pathlib.Path(__file__).with_name(source), env=env)
+    return program
+
+
 class MinioGo(Client):
     tool = "go"
     steps = ("bucket", "objects", "multipart", "wrong_keys", "copy", "compose", "remove")
@@ -18,14 +29,7 @@ class MinioGo(Client):
         return super().lacking() if there else "golang-github-minio-minio-go-v7-dev is not installed"
 
     def step(self, name):
-        kit, program = self.kit, self.kit.dir / "steps"
-        if not program.exists():
-            env = {**os.environ, "GO111MODULE": "off", "GOPATH": GOPATH, "GOFLAGS": "", "CGO_ENABLED": "0",
-                   "GOCACHE": str(kit.cluster.binary.with_name("go-cache"))}
-            # Optimising the libraries would take longer than all the steps.
-            kit.run(self.tool, "build", "-gcflags=all=-N -l -dwarf=false", "-o", program,
-                    pathlib.Path(__file__).with_name("minio_steps.go"), env=env)
-        kit.run(program, kit.address, kit.bucket, name)
+        self.kit.run(build(self.kit, "minio_steps.go"), self.kit.address, self.kit.bucket, name)
 
     def __getattr__(self, name):
         if name in self.steps:

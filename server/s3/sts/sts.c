@@ -1,0 +1,241 @@
+/* sts.c: see sts.h. */
+#include "server/s3/sts/sts.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/http/query.h"
+#include "server/identity/operator.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/limits.h"
+#include "server/s3/sts/params.h"
+#include "server/sts/tokens.h"
+
+#define STS_DURATION_S_USUAL 3600
+#define STS_TEXT_BYTES 320 /* of an ARN or an id */
+
+_Static_assert(STS_WORDS_BYTES <= S3_REFUSAL_BYTES, "the op keeps the words");
+
+struct sts_op {
+  struct sts_params params;
+  char body_hash[2 * SHA256_LEN + 1];
+  /* Of a provider's token. */
+  const struct config_provider *provider;
+  struct slice audience;
+  char subject[CLAIMS_NAME_BYTES_MAX + 1];
+};
+
+/* ---- answers ---- */
+
+static struct byte_writer answer_begin(const struct s3_op *op) {
+  struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
+  char name[64];
+  xml_prolog(&w);
+  snprintf(name, sizeof name, "%sResponse", op->route->name);
+  xml_open(&w, name, S3_STS_NAMESPACE);
+  snprintf(name, sizeof name, "%sResult", op->route->name);
+  xml_open(&w, name, NULL);
+  return w;
+}
+
+static void answer_end(struct s3_op *op, struct byte_writer *w) {
+  char name[64];
+  snprintf(name, sizeof name, "%sResult", op->route->name);
+  xml_close(w, name);
+  xml_open(w, "ResponseMetadata", NULL);
+  xml_text(w, "RequestId", slice_str(op->req->id));
+  xml_close(w, "ResponseMetadata");
+  snprintf(name, sizeof name, "%sResponse", op->route->name);
+  xml_close(w, name);
+  http_header_add(op->req, "Cache-Control", "no-store");
+  s3_answer_xml(op, w);
+}
+
+/* Every user is an account, which its canonical id names. Its one role has its name. */
+static void put_session(struct byte_writer *w, const char *id_element, const char *canonical_id,
+                        const char *name, const char *session) {
+  char text[STS_TEXT_BYTES];
+  if (!session[0]) session = "session";
+  snprintf(text, sizeof text, "arn:aws:sts::%s:assumed-role/%s/%s", canonical_id, name, session);
+  xml_text(w, "Arn", slice_str(text));
+  snprintf(text, sizeof text, "%s:%s", canonical_id, session);
+  xml_text(w, id_element, slice_str(text));
+}
+
+static void key_issued(void *arg, int err, const struct tokens_issued *issued) {
+  struct s3_op *op = arg;
+  const struct sts_op *s = op->state;
+  if (err == ERR_TOO_LARGE) {
+    s3_answer_error_words(op, S3E_STS_POLICY_TOO_LARGE,
+                          "The session policy and the token's claims together exceed the 7000 "
+                          "bytes of a session token.");
+    return;
+  }
+  if (err < 0) {
+    s3_answer_error(op, s3_op_error(op, err, false));
+    return;
+  }
+  struct byte_writer w = answer_begin(op);
+  xml_open(&w, "Credentials", NULL);
+  xml_text(&w, "AccessKeyId", slice_str(issued->pair.access_key));
+  xml_text(&w, "SecretAccessKey", slice_str(issued->pair.secret_key));
+  xml_text(&w, "SessionToken", slice_str(issued->text));
+  xml_time(&w, "Expiration", issued->expires_ms);
+  xml_close(&w, "Credentials");
+  xml_open(&w, "AssumedRoleUser", NULL);
+  put_session(&w, "AssumedRoleId", issued->canonical_id, issued->name, s->params.session_name);
+  xml_close(&w, "AssumedRoleUser");
+  if (s->provider) {
+    xml_text(&w, "SubjectFromWebIdentityToken", slice_str(s->subject));
+    xml_text(&w, "Provider", slice_str(s->provider->issuer));
+    xml_text(&w, "Audience", s->audience);
+  }
+  op->log.issued_key = slice_str(issued->pair.access_key);
+  op->log.issued_to = slice_str(issued->name);
+  answer_end(op, &w);
+}
+
+/* ---- the actions ---- */
+
+static void issue(struct s3_op *op, struct tokens_grant grant, uint64_t life_ms_max) {
+  const struct sts_params *p = &((const struct sts_op *)op->state)->params;
+  grant.session_name = p->session_name;
+  grant.policy = p->policy;
+  grant.life_ms = p->duration_s ? p->duration_s * 1000
+                                : MIN(STS_DURATION_S_USUAL * UINT64_C(1000), life_ms_max);
+  if (grant.life_ms > life_ms_max)
+    s3_answer_refusal(
+        op, s3_refuse(op, S3E_STS_VALIDATION,
+                      "DurationSeconds exceeds the provider's session_max of %" PRIu64 " seconds.",
+                      life_ms_max / 1000));
+  else
+    tokens_issue(op->s3->tokens, &grant, key_issued, op);
+}
+
+static void assume_role(struct s3_op *op) {
+  const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
+  if (op->identity->is_temporary)
+    s3_answer_error_words(op, S3E_ACCESS_DENIED, "A temporary key cannot get another.");
+  else if (operator_is_denied(&asks, op->route->action, NULL))
+    s3_answer_error_words(op, S3E_ACCESS_DENIED, "A policy denies sts:AssumeRole.");
+  else
+    issue(op, (struct tokens_grant){.parent = op->identity}, STS_DURATION_S_MAX * UINT64_C(1000));
+}
+
+static void caller_identity(struct s3_op *op) {
+  const struct principal *who = op->identity->principal;
+  struct byte_writer w = answer_begin(op);
+  char arn[STS_TEXT_BYTES];
+  if (op->identity->is_temporary) {
+    put_session(&w, "UserId", who->canonical_id, who->name,
+                tokens_session_name(op->s3->tokens, op->identity));
+  } else {
+    snprintf(arn, sizeof arn, "arn:aws:iam::%s:user/%s", who->canonical_id, who->name);
+    xml_text(&w, "Arn", slice_str(arn));
+    xml_text(&w, "UserId", slice_str(who->canonical_id));
+  }
+  xml_text(&w, "Account", slice_str(who->canonical_id));
+  answer_end(op, &w);
+}
+
+static void web_identity_verified(void *arg, const struct openid_result *r) {
+  static const enum s3_error errors[] = {[OPENID_INVALID] = S3E_STS_INVALID_IDENTITY,
+                                         [OPENID_EXPIRED] = S3E_STS_EXPIRED_IDENTITY,
+                                         [OPENID_NO_RIGHTS] = S3E_ACCESS_DENIED,
+                                         [OPENID_UNREACHABLE] = S3E_STS_PROVIDER};
+  struct s3_op *op = arg;
+  struct sts_op *s = op->state;
+  explicit_bzero(s->params.web_token, strlen(s->params.web_token));
+  if (r->verdict != OPENID_PROVEN) {
+    op->log.sign_in_failed = r->verdict != OPENID_UNREACHABLE;
+    s3_answer_error_words(op, errors[r->verdict], r->words);
+    return;
+  }
+  s->provider = r->provider;
+  s->audience = r->audience;
+  memcpy(s->subject, r->caller.subject, sizeof s->subject);
+  issue(op, (struct tokens_grant){.proven = r}, r->provider->session_max_ms);
+}
+
+/* SDKs demand some RoleArn. It counts only if it ends in the name of a provider. */
+static void web_identity(struct s3_op *op) {
+  const struct sts_params *p = &((const struct sts_op *)op->state)->params;
+  const char *slash = strrchr(p->role, '/');
+  const struct openid_query query = {
+      slice_str(p->web_token),
+      openid_provider(op->s3->openid, slice_str(slash ? slash + 1 : p->role))};
+  if (p->web_token[0])
+    openid_verify(op->s3->openid, &query, web_identity_verified, op);
+  else
+    s3_answer_error_words(op, S3E_STS_VALIDATION, "WebIdentityToken is missing.");
+}
+
+#define ACTION(NAME, RUN, ASKS_ITSELF)                                                 \
+  {                                                                                    \
+    HTTP_M_POST, S3_ON_SERVICE, "sts", NAME, "sts:" NAME, .run = (RUN),                \
+                                                          .asks_itself = (ASKS_ITSELF) \
+  }
+static const struct s3_route actions[] = {
+    ACTION("AssumeRole", assume_role, false),
+    ACTION("AssumeRoleWithWebIdentity", web_identity, true),
+    ACTION("GetCallerIdentity", caller_identity, false),
+};
+
+/* ---- the way to them ---- */
+
+static void sts_authenticated(struct s3_op *op) {
+  op->log.signed_in = true;
+  if (!op->identity)
+    s3_answer_error(op, S3E_STS_UNSIGNED);
+  else if (s3_limits_admit_user(op))
+    op->route->run(op);
+}
+
+static void sts_form_read(struct s3_op *op, struct slice form) {
+  struct sts_op *s = op->state = calloc(1, sizeof *s);
+  if (!s) {
+    s3_answer_error(op, S3E_SLOW_DOWN);
+    return;
+  }
+  const enum s3_error refused =
+      sts_params_parse(op->req->query, form, &s->params, op->refusal_text);
+  for (size_t i = 0; i < ARRAY_LEN(actions); i++)
+    if (strcmp(s->params.action, actions[i].name) == 0) op->route = &actions[i];
+  if (refused) {
+    s3_answer_error_words(op, refused, op->refusal_text);
+  } else if (!op->route) {
+    s3_answer_refusal(op, s3_refuse(op, S3E_STS_INVALID_ACTION,
+                                    "The action \"%s\" is not offered; AssumeRole, "
+                                    "AssumeRoleWithWebIdentity and GetCallerIdentity are.",
+                                    s->params.action));
+  } else if (op->route->asks_itself) {
+    op->route->run(op);
+  } else {
+    uint8_t hash[SHA256_LEN];
+    sha256(form.data, form.len, hash);
+    hex_encode(hash, sizeof hash, s->body_hash);
+    op->auth.sts_body_hash = s->body_hash;
+    s3_authenticate(op, sts_authenticated);
+  }
+}
+
+bool s3_sts_is_meant(const struct s3_op *op) {
+  const struct http_request *req = op->req;
+  if (req->path.len != 1 || op->host_bucket.data || !op->s3->tokens) return false;
+  if (req->method != HTTP_M_POST && req->method != HTTP_M_GET) return false;
+  unsigned count;
+  (void)http_query_find(req->query, "Action", &count);
+  const struct slice type = http_header_find(req, "content-type");
+  return count > 0 || (req->method == HTTP_M_POST &&
+                       slice_starts_with(type, SLICE_LIT("application/x-www-form-urlencoded")));
+}
+
+void s3_sts_handle(struct s3_op *op) {
+  op->auth.for_sts = true;
+  /* Strangers may send these forms, and must leave room for the bodies of S3. */
+  if (op->s3->body_bytes > S3_BODIES_BYTES_MAX / 2)
+    s3_answer_error(op, S3E_SLOW_DOWN);
+  else
+    s3_body_read(op, STS_BODY_BYTES_MAX, sts_form_read);
+}
