@@ -239,15 +239,14 @@ static const char *instant_parse(const char *text, int64_t now_ms, int64_t *ret_
 }
 
 const char *moment_parse(const char *text, int64_t now_ms, int64_t *ret_ms) {
-  char clean[128];
+  char clean[128] = "";
   int64_t ms;
   tzset();
   skip(&text, " \t");
   size_t len = strlen(text);
   while (len && isspace((unsigned char)text[len - 1])) len--;
   if (len >= sizeof clean) return UNREADABLE;
-  memcpy(clean, text, len);
-  clean[len] = 0;
+  snprintf(clean, sizeof clean, "%.*s", (int)len, text);
   const char *fault = instant_parse(clean, now_ms, &ms);
   if (!fault) *ret_ms = ms;
   return fault;
