@@ -225,8 +225,14 @@ bool job_take_links(struct job *j, const char *field, const char *prefix, struct
     if (!job_link_is_live(j, prefix, &links->items[i])) link_drop(links, (int)i);
   const struct users_links before = *links;
   if (all) links->count = 0;
-  for (size_t i = 0; i < json_array_size(less); i++)
-    link_drop(links, link_find(links, json_string_value(json_array_get(less, i))));
+  for (size_t i = 0; i < json_array_size(less); i++) {
+    const char *name = json_string_value(json_array_get(less, i));
+    uint64_t id;
+    /* A mistyped name must not look as if it had been taken away. */
+    if (!job_find_id(j, prefix, name, &id))
+      job_refuse(j, 404, "no such %.*s: %s", (int)strlen(prefix) - 1, prefix, name);
+    link_drop(links, link_find(links, name));
+  }
   links_add(j, field, prefix, all, &before, links);
   links_add(j, field, prefix, more, &before, links);
   for (unsigned i = 0; i < links->count; i++)

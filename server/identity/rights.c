@@ -46,7 +46,7 @@ struct want {
 struct load {
   struct rights *rights;
   struct principal *principal;
-  struct list asked, unasked;
+  struct list unasked, asked, applied;
   unsigned reading;
   int err;
   void (*cb)(void *arg, int err);
@@ -182,10 +182,13 @@ static struct want *want_first(struct list *queue) {
   return list_empty(queue) ? NULL : container_of(queue->next, struct want, link);
 }
 
-static void want_free(struct want *w) {
-  list_remove(&w->link);
-  known_unref(w->known);
-  free(w);
+static void wants_free(struct list *queue) {
+  for (struct list *at = queue->next, *next; at != queue; at = next) {
+    struct want *w = container_of(at, struct want, link);
+    next = at->next;
+    known_unref(w->known);
+    free(w);
+  }
 }
 
 static void load_advance(struct load *l) {
@@ -193,7 +196,8 @@ static void load_advance(struct load *l) {
     struct want *oldest = want_first(&l->asked), *next = want_first(&l->unasked);
     if (oldest && oldest->answered) {
       if (want_apply(oldest) < 0) l->err = ERR_SLOW_DOWN;
-      want_free(oldest);
+      list_remove(&oldest->link);
+      list_push_back(&l->applied, &oldest->link);
     } else if (next && l->reading < LOAD_READS_MAX) {
       list_remove(&next->link);
       list_push_back(&l->asked, &next->link);
@@ -203,8 +207,9 @@ static void load_advance(struct load *l) {
     }
   }
   if (l->reading > 0) return;
-  while (!list_empty(&l->asked)) want_free(want_first(&l->asked));
-  while (!list_empty(&l->unasked)) want_free(want_first(&l->unasked));
+  wants_free(&l->applied);
+  wants_free(&l->asked);
+  wants_free(&l->unasked);
   l->cb(l->arg, l->err);
   free(l);
 }
@@ -217,6 +222,7 @@ void rights_load(struct rights *r, struct principal *p, const struct users_links
     return;
   }
   *l = (struct load){.rights = r, .principal = p, .cb = cb, .arg = arg};
+  list_init(&l->applied);
   list_init(&l->asked);
   list_init(&l->unasked);
   load_want(l, policies, false, NULL);

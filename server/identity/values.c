@@ -43,7 +43,7 @@ void s3_values_append(struct s3_values *v, struct slice key, struct slice suffix
     return;
   }
   if (fits) v->text_len += len;
-  memcpy(text, key.data, key.len);
+  if (key.len) memcpy(text, key.data, key.len);
   if (suffix.len) memcpy(text + key.len, suffix.data, suffix.len);
   if (value.len) memcpy(text + key_len, value.data, value.len);
   v->items[v->count++] =

@@ -1,6 +1,6 @@
 """rights.py: what named policies and tokens cost: the CPU time of a GET of 4 KiB beside root's, in the same cluster.
 
-The user is in five groups with two policies each, and only the last policy allows the request. All requests are signed."""
+The user is in five groups with two policies each, and only the last policy allows the request. Requests are signed."""
 import concurrent.futures
 import copy
 import json
@@ -37,8 +37,8 @@ def populate(subject: subjects.Kofn, users: int, policies: int) -> dict[str, str
 
     groups, last = policies // POLICIES_OF_GROUP, GROUPS_OF_USER * POLICIES_OF_GROUP - 1
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
-        list(pool.map(lambda p: ask("PUT", f"policies?name=p{p}", document(subjects.BUCKET if p == last else f"team-{p}")),
-                      range(policies)))
+        list(pool.map(lambda p: ask("PUT", f"policies?name=p{p}", document(
+            subjects.BUCKET if p == last else f"team-{p}")), range(policies)))
         list(pool.map(lambda g: ask("PUT", f"groups?name=g{g}", {"policies": [
             f"p{g * POLICIES_OF_GROUP + n}" for n in range(POLICIES_OF_GROUP)]}), range(groups)))
         list(pool.map(lambda u: ask("POST", "users", {"name": f"u{u}", "groups": [

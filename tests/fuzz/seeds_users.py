@@ -26,7 +26,8 @@ def policy_seeds():
         "identity": one(b'{"Effect":"Allow","Action":"*","Resource":"*"}'),
         "admin": one(b'{"Effect":"Allow","Action":["admin:*","kms:*"]},{"Effect":"Deny","Action":"admin:Heel"}',
                      b"admin:Heal\xff\xff"),
-        "any-service": one(b'{"Effect":"Deny","NotAction":"sts:*","NotResource":"arn:minio:kms:::k"}', b"admin:Heal\xff"),
+        "any-service": one(b'{"Effect":"Deny","NotAction":"sts:*","NotResource":"arn:minio:kms:::k"}',
+                           b"admin:Heal\xff"),
         "claims": one(b'{"Effect":"Allow","Action":"s3:Get*","Resource":"arn:aws:s3:::b/${jwt:sub}*",'
                       b'"Condition":{"ForAnyValue:StringLike":{"aws:groups":"a*","jwt:aud":"b"}}}'),
         "kinds": one(base.replace(b'"*"', b'{"AWS":"*","CanonicalUser":"c","Service":"s","Federated":"f"}') + b"}"),

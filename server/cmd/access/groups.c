@@ -35,11 +35,8 @@ int cmd_group_add(const struct cmd_args *a) {
   return change_members(a, true);
 }
 
-/* A mistyped group must not look as if the users had left it. */
 int cmd_group_leave(const struct cmd_args *a) {
-  json_t *doc = access_ask(a, "GET", "groups?name=", a->words[0], NULL);
-  json_decref(doc);
-  return doc ? change_members(a, false) : CMD_FAILED;
+  return change_members(a, false);
 }
 
 int cmd_group_list(const struct cmd_args *a) {

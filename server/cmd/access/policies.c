@@ -75,24 +75,12 @@ int cmd_policy_rm(const struct cmd_args *a) {
                        a->words[0]);
 }
 
-/* A mistyped policy must not look as if it had been detached. */
-static bool all_exist(const struct cmd_args *a, const json_t *names) {
-  for (size_t i = 0; i < json_array_size(names); i++) {
-    json_t *doc =
-        access_ask(a, "GET", "policies?name=", json_string_value(json_array_get(names, i)), NULL);
-    if (!doc) return false;
-    json_decref(doc);
-  }
-  return true;
-}
-
 int cmd_policy_attach(const struct cmd_args *a) {
   const bool attaches = strcmp(a->verb, "attach") == 0;
   json_t *names = access_names(a->words, a->word_count);
-  if (json_array_size(names) == 0 || (!attaches && !all_exist(a, names))) {
-    const bool none = json_array_size(names) == 0;
+  if (json_array_size(names) == 0) {
     json_decref(names);
-    return none ? cmd_misused("policy", "POLICY is empty") : CMD_FAILED;
+    return cmd_misused("policy", "POLICY is empty");
   }
   const char *name = a->user ? a->user : a->group;
   json_t *body = json_pack("{s:o}", attaches ? "add_policies" : "remove_policies", names);

@@ -62,7 +62,8 @@ def test_kofn(work):
             pair = add_to_kofn(c, row)
             for action, resource, allowed, _ in row.asks():
                 path, _, prefix = resource.partition("?prefix=")
-                context = ["aws:SourceIp=127.0.0.1", "aws:SecureTransport=false"] + [f"s3:prefix={prefix}"] * bool(prefix)
+                context = ["aws:SourceIp=127.0.0.1", "aws:SecureTransport=false"]
+                context += [f"s3:prefix={prefix}"] * bool(prefix)
                 said = admin(c, "GET", "explain?" + urllib.parse.urlencode(
                     {"user": row.name, "key": pair[0], "action": action, "resource": f"arn:aws:s3:::{path}",
                      "context": context}, doseq=True))
@@ -78,7 +79,8 @@ def test_kofn(work):
     assert {line["request_id"]: line.get("reason") for line in lines if line["request_id"] in reasons} == reasons
     assert {"statement 2 of policy explicit-policies-0 denies s3:GetObject",
             "statement 1 of policy group-denies-groups-0, through group group-denies-0, denies s3:GetObject",
-            "statement 2 of the bucket's policy denies s3:GetObject", "statement 2 of the key's policy denies s3:GetObject",
+            "statement 2 of the bucket's policy denies s3:GetObject",
+            "statement 2 of the key's policy denies s3:GetObject",
             "the key's policy does not allow s3:PutObject", "no policy, ownership or ACL allows s3:ListBucket",
             "no policy allows s3:CreateBucket"} <= set(reasons.values())
 

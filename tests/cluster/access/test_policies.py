@@ -126,7 +126,8 @@ def test_owners(c):
     store(c, "keep", deny("s3:DeleteObject"))
     admin(c, "PUT", "users?name=owner", {"policies": ["keep"]})
     pair = new_key(c, "owner")
-    assert [ask(c, pair, *r) for r in (("GET", "/owned/a"), ("DELETE", "/owned/a"), ("PUT", "/more"))] == [200, 403, 403]
+    assert ask(c, pair, "GET", "/owned/a") == 200
+    assert ask(c, pair, "DELETE", "/owned/a") == ask(c, pair, "PUT", "/more") == 403
     admin(c, "PUT", "users?name=owner", {"create_buckets": True})
     assert ask(c, new_key(c, "owner"), "PUT", "/more") == 200
 

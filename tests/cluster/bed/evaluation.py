@@ -118,7 +118,7 @@ ROWS = [
         "+ GetObject docs/a.txt, + PutObject docs/new, + ListBucket docs, + CreateBucket new, + DeleteBucket new",
         ["readwrite"]),
     Row("readonly", "MinIO, Built-in policies",
-        "+ GetObject docs/a.txt, + GetBucketLocation docs, - ListBucket docs, - PutObject docs/new, - CreateBucket mine",
+        "+ GetObject docs/a.txt, + GetBucketLocation docs, - ListBucket docs, - PutObject docs/new, - CreateBucket own",
         ["readonly"]),
     Row("writeonly", "MinIO, Built-in policies",
         "+ PutObject docs/new, - GetObject docs/a.txt, - ListBucket docs, - DeleteObject docs/new", ["writeonly"]),
