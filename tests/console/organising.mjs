@@ -7,7 +7,8 @@ import { s3 } from './person.mjs';
 
 async function contents(bucket) {
   const keys = [...(await s3('GET', `/${bucket}?encoding-type=url`)).text.matchAll(/<Key>(.*?)</g)];
-  return Object.fromEntries(await Promise.all(keys.map(async ([, key]) => [key, (await s3('GET', `/${bucket}/${key}`)).text])));
+  const read = async ([, key]) => [key, (await s3('GET', `/${bucket}/${key}`)).text];
+  return Object.fromEntries(await Promise.all(keys.map(read)));
 }
 
 export async function restoring(person, page) {
@@ -71,7 +72,7 @@ export async function moving(person, page) {
   };
   await s3('PUT', '/there');
   await s3('PUT', '/there/in/a/taken', 'theirs');
-  await person.opens('here', { 'a/taken': 'ours', 'a/b%2B%E9': 'odd', 'a/..%2Fup': 'up', 'a/busy': 'old', 'file': 'f' });
+  await person.opens('here', { 'a/taken': 'ours', 'a/b%2B%E9': 'odd', 'a/..%2Fup': 'up', 'a/busy': 'old', file: 'f' });
   const before = await contents('here');
   await person.tick('a/');
   await send('Move', { 'Into the folder': 'a/inner' });

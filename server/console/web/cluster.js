@@ -144,6 +144,7 @@ export function clusterPage(_, signal) {
   }
 
   watch();
-  const actions = [may('ConfigUpdate') && button(words.moves.plan, planChange), may('Heal') && button(say.scrubNow, scrubNow)];
+  const actions = [may('ConfigUpdate') && button(words.moves.plan, planChange),
+    may('Heal') && button(say.scrubNow, scrubNow)];
   return [heading(say.title, actions), summary, body];
 }

@@ -57,5 +57,7 @@ async function groupList() {
     truncated && h('p.muted', words.truncated)];
 }
 
-export const groupsPage = () =>
-  [heading(say.title, may('AddUserToGroup') && button(say.add, () => askGroup(), { class: 'primary' })), later(groupList)];
+export const groupsPage = () => [
+  heading(say.title, may('AddUserToGroup') && button(say.add, () => askGroup(), { class: 'primary' })),
+  later(groupList),
+];

@@ -9,7 +9,8 @@ const say = words.moves;
 // `most` is the most slots that this page has seen left since it last saw none.
 export function movesCard({ slots_left: left, bytes_left: size, seconds_left: seconds, waits, warnings }, most) {
   if (!left && !warnings.length) return [];
-  return [card(say.title, left > 0 && [size > 0 && h('p', say.left(bytes(size))), progress(say.title, most - left, most)],
+  return [card(say.title,
+    left > 0 && [size > 0 && h('p', say.left(bytes(size))), progress(say.title, most - left, most)],
     left > 0 && seconds > 0 && h('small', words.cluster.left(duration(seconds))),
     [...waits.map(say.waiting), ...warnings].map(text => h('small', text)))];
 }

@@ -71,7 +71,8 @@ function userCard(user, keys, held) {
 }
 
 async function accounts() {
-  const answers = await Promise.all([admin('GET', 'users'), may('ListServiceAccounts') ? admin('GET', 'keys') : {}, allUse()]);
+  const answers = await Promise.all(
+    [admin('GET', 'users'), may('ListServiceAccounts') ? admin('GET', 'keys') : {}, allUse()]);
   const [{ users }, { keys }, held] = answers;
   const textsOf = user => [user.name, user.display_name, user.groups, user.policies];
   const draw = found => h('div.stack', found.map(user => userCard(user, keys, useOfUser(held, user.canonical_id))));

@@ -164,7 +164,7 @@ def test_zip_names(c, root, tmp_path):
     odd = [b"../x", b"../../x", b"/x", b"./x", b"a\\..\\x", b"C:/x", b"latin\xe9", b"latin\xe8", b"two\nlines",
            "ü".encode() * 500, b"both", b"both/x", b"both.txt", b"full/"]
     c.make_bucket("zipped")
-    for key, body in [("", b""), *plain.items(), *zip(odd, odd)]:
+    for key, body in [("", b""), *plain.items(), *((key, key) for key in odd)]:
         assert c.request("PUT", f"/zipped/top/{quote(key, safe='')}", body).status == 200
     answer = root.send("POST", "zip/zipped?name=%22%C3%BC%0A", zip_form(("prefix", "top/"), ("folder", "")))
     assert answer.headers["Content-Disposition"] == "attachment; filename*=UTF-8''%22%C3%BC%0A.zip"
@@ -189,14 +189,16 @@ def test_zip_rights(c, root):
     v, form = Visitor(c, "ZIPPER", "the-secret"), zip_form(("prefix", "top/"), ("folder", "ü/"), ("file", "large"))
     assert v.send("POST", "zip/zipped", form).status == 403
     allow = {"Effect": "Allow", "Principal": {"AWS": "arn:aws:iam:::user/anna"},
-             "Action": ["s3:ListBucket", "s3:GetObject"], "Resource": ["arn:aws:s3:::zipped", "arn:aws:s3:::zipped/top/ü*"]}
+             "Action": ["s3:ListBucket", "s3:GetObject"],
+             "Resource": ["arn:aws:s3:::zipped", "arn:aws:s3:::zipped/top/ü*"]}
     assert c.request("PUT", "/zipped?policy", json.dumps({"Statement": [allow]})).status == 204
     files = unzipped(v.send("POST", "zip/zipped", form))
     assert files.pop("ü/山") == b"2" and [name[:9] for name in files] == ["LEFT-OUT-"]
     assert files.popitem()[1].endswith(b"\nlarge: Forbidden\n")
     for path, body, status in (("zipped", "folder=none", 404), ("missing", "folder=", 404), ("zipped", None, 400),
                                ("zipped", "file=%25zz", 400), ("zipped", "file=", 400), ("zipped", "folder", 400),
-                               ("zipped", "file=" + "x" * 1025, 400), ("zipped/top", "folder=", 400), ("", "folder=", 400)):
+                               ("zipped", "file=" + "x" * 1025, 400), ("zipped/top", "folder=", 400),
+                               ("", "folder=", 400)):
         assert root.send("POST", f"zip/{path}", body).status == status, (path, body)
 
 
