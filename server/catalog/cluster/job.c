@@ -2,6 +2,7 @@
 #include "server/catalog/cluster/job.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -77,11 +78,13 @@ static void job_report(struct env_timer *t) {
   json_t *report = job->ended ? TAKE(job->report)
                               : json_pack("{s:s, s:s, s:I}", "state", "running", "job", job->id,
                                           "made", (json_int_t)json_array_size(job->made));
-  if (job->ended) job_free(job);
+  const bool ended = job->ended;
+  if (ended) job_free(job);
   if (cb)
     cb(arg, report);
   else
     json_decref(report);
+  if (ended) malloc_trim(0); /* A large catalog has been millions of small pieces. */
 }
 
 static void file_log(const struct catalog_job *job, const json_t *report) {
