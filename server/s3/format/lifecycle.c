@@ -16,6 +16,7 @@ struct s3_lifecycle {
   struct xml_doc doc;
   unsigned count;
   struct s3_lifecycle_rule *rules;
+  bool stored; /* Released hosts have stored a rule that does nothing without any action. */
 };
 
 /* The state of reading one rule. `why` stays NULL if the rule merely breaks the schema
@@ -196,7 +197,7 @@ static int read_rules(struct s3_lifecycle *l, const char **why) {
   l->rules = calloc(count, sizeof *l->rules);
   if (!l->rules) return -ENOMEM;
   for (const struct xml_node *n = xml_child(l->doc.root, NULL); n; n = xml_next(n, NULL)) {
-    struct rule_reader r = {.rule = &l->rules[l->count++]};
+    struct rule_reader r = {.rule = &l->rules[l->count++], .has_action = l->stored};
     if (xml_is(n, "Rule") && read_rule(&r, n)) continue;
     *why = r.why;
     return r.not_offered ? -ENOTSUP : ERR_INVALID;
@@ -206,11 +207,12 @@ static int read_rules(struct s3_lifecycle *l, const char **why) {
   return err;
 }
 
-int s3_lifecycle_parse(struct slice xml, struct s3_lifecycle **ret_lifecycle,
-                       const char **ret_why) {
+static int lifecycle_read(struct slice xml, bool stored, struct s3_lifecycle **ret_lifecycle,
+                          const char **ret_why) {
   struct s3_lifecycle *l = calloc(1, sizeof *l);
   *ret_why = NULL;
   if (!l) return -ENOMEM;
+  l->stored = stored;
   int err = xml_read(xml, S3_LIFECYCLE_ELEMENTS_MAX, &l->doc);
   if (err == 0) err = read_rules(l, ret_why);
   if (err < 0) {
@@ -219,6 +221,16 @@ int s3_lifecycle_parse(struct slice xml, struct s3_lifecycle **ret_lifecycle,
   }
   *ret_lifecycle = l;
   return 0;
+}
+
+int s3_lifecycle_parse(struct slice xml, struct s3_lifecycle **ret_lifecycle,
+                       const char **ret_why) {
+  return lifecycle_read(xml, false, ret_lifecycle, ret_why);
+}
+
+int s3_lifecycle_load(struct slice xml, struct s3_lifecycle **ret_lifecycle) {
+  const char *why;
+  return lifecycle_read(xml, true, ret_lifecycle, &why);
 }
 
 void s3_lifecycle_free(struct s3_lifecycle *l) {
@@ -264,10 +276,13 @@ static void write_filter(struct byte_writer *w, const struct s3_lifecycle_rule *
 
 static void write_actions(struct byte_writer *w, const struct s3_lifecycle_rule *rule) {
   if (rule->days) write_number(w, "Expiration", "Days", rule->days);
-  if (rule->date_ms || rule->delete_marker) {
+  /* A rule needs an action, even if that is to keep the delete markers. */
+  const bool idle = !rule->days && !rule->noncurrent_days && !rule->abort_days;
+  if (rule->date_ms || rule->delete_marker || idle) {
     xml_open(w, "Expiration", NULL);
     if (rule->date_ms) xml_time(w, "Date", rule->date_ms);
-    if (rule->delete_marker) xml_bool(w, "ExpiredObjectDeleteMarker", true);
+    if (rule->delete_marker || !rule->date_ms)
+      xml_bool(w, "ExpiredObjectDeleteMarker", rule->delete_marker);
     xml_close(w, "Expiration");
   }
   if (rule->noncurrent_days) {

@@ -42,6 +42,8 @@ struct s3_lifecycle; /* owns what the rules borrow */
  * message in *ret_why. */
 _must_check_ int s3_lifecycle_parse(struct slice xml, struct s3_lifecycle **ret_lifecycle,
                                     const char **ret_why);
+/* Parses rules that have been stored. */
+_must_check_ int s3_lifecycle_load(struct slice xml, struct s3_lifecycle **ret_lifecycle);
 void s3_lifecycle_free(struct s3_lifecycle *l); /* NULL is allowed */
 unsigned s3_lifecycle_count(const struct s3_lifecycle *l);
 const struct s3_lifecycle_rule *s3_lifecycle_rule(const struct s3_lifecycle *l, unsigned i);

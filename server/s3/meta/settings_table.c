@@ -81,8 +81,7 @@ static enum s3_error lifecycle_parse(struct s3_op *op, struct slice body, struct
 }
 
 static int lifecycle_load(struct s3_settings *settings, struct slice text) {
-  const char *why = NULL;
-  return s3_lifecycle_parse(text, &settings->lifecycle, &why);
+  return s3_lifecycle_load(text, &settings->lifecycle);
 }
 
 /* bucket/logging.c has checked the target. */

@@ -54,6 +54,24 @@ Test(s3_lifecycle, tags_that_are_not_known) {
   cr_assert_eq(s3_lifecycle_noncurrent_ms(rules, &o, 7000, 0, DAY), 9000);
 }
 
+Test(s3_lifecycle, a_rule_that_only_keeps_delete_markers_reads_back) {
+  const struct slice of_release =
+      SLICE_LIT("<LifecycleConfiguration>" RULE("", "") "</LifecycleConfiguration>");
+  _cleanup_(byte_writer_free) struct byte_writer w = {.max = 2000};
+  struct s3_lifecycle *read;
+  const char *why;
+  rules_are(RULE("",
+                 "<Expiration><ExpiredObjectDeleteMarker>false</ExpiredObjectDeleteMarker>"
+                 "</Expiration>"));
+  s3_lifecycle_write(rules, 1, &w);
+  cr_assert_eq(s3_lifecycle_parse(slice_of(w.data, w.len), &read, &why), 0);
+  cr_assert_eq(s3_lifecycle_is_about(read), 0);
+  s3_lifecycle_free(read);
+  cr_assert_eq(s3_lifecycle_parse(of_release, &read, &why), ERR_INVALID);
+  cr_assert_eq(s3_lifecycle_load(of_release, &read), 0);
+  s3_lifecycle_free(read);
+}
+
 Test(s3_lifecycle, delete_markers) {
   rules_are(RULE("",
                  "<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker>"
