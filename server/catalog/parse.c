@@ -252,10 +252,12 @@ static void refuse_unknown(struct reader *r, const struct catalog_shape *record,
     refuse(r, key, "unknown field (known: %s)", known);
 }
 
-/* An empty secret is what a template leaves of an unset variable, so it does not pass for none. */
+/* An empty value is what a template leaves of an unset variable. A key must not get a random secret
+ * or lose its limit by that. */
 static void read_member(struct reader *r, const struct catalog_shape *field,
                         const yaml_node_t *node, json_t *record) {
-  if (node_is_null(node) && !field->secret) return;
+  const bool is_limit = field->kind == CATALOG_DOCUMENT && field->valid;
+  if (node_is_null(node) && !field->secret && !is_limit) return;
   json_t *value = read_field(r, field, node);
   if (value && field->kind != CATALOG_DOCUMENT && catalog_value_is_usual(field, value))
     json_decref(TAKE(value));

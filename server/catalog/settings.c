@@ -149,6 +149,9 @@ static int lifecycle_rules_write(const json_t *rules, size_t first, size_t count
   for (size_t i = first; i < first + count; i++) {
     json_t *rule = json_copy(json_array_get(rules, i));
     if (json_array_append_new(named, rule) < 0) return -ENOMEM;
+    if (json_is_false(json_object_get(rule, "expire_delete_markers")) &&
+        (json_object_get(rule, "expire_days") || json_object_get(rule, "expire_date")))
+      json_object_del(rule, "expire_delete_markers");
     if (!catalog_text(rule, "id")[0] && set(rule, "id", json_sprintf("rule-%zu", i + 1)) < 0)
       return -ENOMEM;
   }

@@ -81,6 +81,7 @@ Test(catalog, a_fault_has_its_line_and_cause) {
       {"keys: {abc: {user: a, secret_key:hunter22}}", "a blank must follow the colon"},
       {"keys: {abc: {user: a, secret_key_file: /etc/passwd}}", "a host reads no file"},
       {"keys: {abc: {user: a, policy: writeonly}}", "`writeonly` is not readwrite, readonly"},
+      {"keys: {abc: {user: a, policy: }}", "`` is not readwrite, readonly"},
       {"keys: {abc: {user: a, expires: 01/02/2030}}", "is not a date such as"},
       {"policies:\n  readonly: " ALLOW, "f:2: policies.readonly: this policy is built in"},
       {"policies:\n  p: {Statement: 1}", "f:2: policies.p: "},
