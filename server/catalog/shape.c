@@ -281,7 +281,7 @@ const char *catalog_size_text(const json_t *bytes, char out[CATALOG_SIZE_BYTES])
   unsigned twos = 0, tens = 0;
   for (; binary && binary % 1024 == 0 && letters[twos]; twos++) binary /= 1024;
   for (; decimal && decimal % 1000 == 0 && letters[tens]; tens++) decimal /= 1000;
-  if (decimal < binary)
+  if (tens && decimal < binary)
     snprintf(out, CATALOG_SIZE_BYTES, "%" PRIu64 "%cB", decimal, letters[tens - 1]);
   else if (twos)
     snprintf(out, CATALOG_SIZE_BYTES, "%" PRIu64 "%ciB", binary, letters[twos - 1]);

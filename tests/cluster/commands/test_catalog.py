@@ -143,3 +143,14 @@ def test_the_example_of_the_manual(c, work):
     (work / "app").write_text("app-secret\n")
     text = text.replace("/run/secrets", str(work)).replace("photos", "pictures")
     assert "6 to create" in run(c, "plan", text)
+
+
+@pytest.mark.long
+def test_more_than_a_page_and_longer_than_an_answer(work):
+    names = [f"n{i:04}" for i in range(1100)]
+    text = json.dumps({"users": {name: {"quota": "1GiB"} for name in names},
+                       "keys": {name: {"user": name} for name in names},
+                       "buckets": {name: {"quota": {"objects": 5}, "tags": {"of": name}} for name in names}})
+    with Cluster(work, hosts=1, drives_per_host=1, pool="1+0") as c:
+        assert "3300 created" in run(c.start(), "apply", text)
+        assert run(c, "plan", text, "--prune") == "Nothing to change.\n"
