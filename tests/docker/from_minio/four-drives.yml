@@ -1,4 +1,4 @@
-# A file for real data: four drives, other ports, secrets from files, a domain, a region and encryption.
+# A file for real data: four drives, other ports, secrets from files, a domain, a region, encryption, a user.
 services:
   minio:
     image: kofn:minio
@@ -27,6 +27,11 @@ services:
         mc alias set --api s3v4 --path off hosted "$$@"
         mc cp /etc/passwd hosted/warehouse/
         mc stat store/warehouse/passwd | grep -i kms
+        mc admin user add store analyst analyst-secret
+        mc admin policy attach store readonly --user analyst
+        mc alias set analyst http://minio:9100 analyst analyst-secret
+        mc cat analyst/warehouse/passwd | cmp - /etc/passwd
+        if mc cp /etc/group analyst/warehouse/; then exit 1; fi
 secrets:
   root_user: {file: root_user}
   root_password: {file: root_password}
