@@ -377,17 +377,14 @@ static int root_add(struct config *s, struct start_notes *notes, struct config_e
 }
 
 /* The value is NAME:BASE64. */
-static int cipher_key_add(struct config *s, struct config_error *e) {
-  _cleanup_(variable_free) struct variable v = {""};
-  int err = variable_read("MINIO_KMS_SECRET_KEY", &v, e);
-  if (err < 0 || !v.text) return err;
+static int cipher_key_add(struct config *s, const struct variable *v, struct config_error *e) {
   struct config_cipher_key *keys = reallocarray(s->encryption.keys, 1, sizeof *keys);
   if (!keys) return start_refuse(e, "out of memory");
   assert(s->encryption.key_count == 0); /* Only a file could have others. */
   s->encryption.keys = keys;
   s->encryption.key_count = 1;
-  const char *colon = strchrnul(v.text, ':');
-  *keys = (struct config_cipher_key){.name = strndup(v.text, (size_t)(colon - v.text))};
+  const char *colon = strchrnul(v->text, ':');
+  *keys = (struct config_cipher_key){.name = strndup(v->text, (size_t)(colon - v->text))};
   if (!keys->name) return start_refuse(e, "out of memory");
   if (*colon && value_is_name(keys->name, CONFIG_NAME_BYTES_MAX) &&
       value_parse_cipher_key(slice_str(colon + 1), keys->key) == 0)
@@ -395,11 +392,15 @@ static int cipher_key_add(struct config *s, struct config_error *e) {
   return start_refuse(e,
                       "environment: %s: must be NAME:KEY, with a name of A-Z a-z 0-9 . _ - and a "
                       "key as `openssl rand -base64 32` makes it",
-                      v.name);
+                      v->name);
 }
 
 int minio_env_add_keys(struct config *s, struct start_notes *notes,
                        struct config_error *ret_error) {
+  struct variable key = {""};
   int err = root_add(s, notes, ret_error);
-  return err < 0 ? err : cipher_key_add(s, ret_error);
+  if (err == 0) err = variable_read("MINIO_KMS_SECRET_KEY", &key, ret_error);
+  if (err == 0 && key.text) err = cipher_key_add(s, &key, ret_error);
+  variable_free(&key);
+  return err;
 }

@@ -85,7 +85,7 @@ class Project:
 def check_web_app(project):
     project.compose("up", "-d", "--force-recreate", "minio")
     store = project.id("minio")
-    wait("a new container has the object", lambda: send(published(store, 9000), "GET", "/uploads/hello")[1] == b"hello\n")
+    wait("the object is there", lambda: send(published(store, 9000), "GET", "/uploads/hello")[1] == b"hello\n")
     asks = {"Origin": "http://localhost:3000", "Access-Control-Request-Method": "PUT"}
     assert send(published(store, 9000), "OPTIONS", "/uploads/new", None, asks)[0] == 200
     assert sign_in(published(store, 9001), "minio", "minio123") == 200

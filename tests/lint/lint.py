@@ -133,7 +133,8 @@ def main():
         "clang-format": lambda tool: passes(tool, "--dry-run", "--Werror", *files("*.[ch]")),
         "ruff": lambda tool: passes(tool, "check", *files("*.py")),
         "mypy": lambda tool: passes(tool, "--config-file", "tests/mypy.ini"),
-        "shellcheck": lambda tool: passes(tool, "run", ".ci/run", *files("*.sh")),
+        "shellcheck": lambda tool: passes(tool, "run", ".ci/run", "docker/minio/minio", "docker/minio/mc",
+                                          *files("*.sh")),
         "clang-tidy": lambda tool: clang_tidy(tool, args.all),
     }
     failed = []

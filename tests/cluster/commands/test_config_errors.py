@@ -29,7 +29,7 @@ def schema():
         code = header.read_text()
         numbers |= dict(re.findall(r"#define (\w+) \(?(\d+)\)?", code))
         numbers |= {name: 1 << int(n) for name, n in re.findall(r"#define (\w+) \(UINT64_C\(1\) << (\d+)\)", code)}
-    for alias, name in re.findall(r"#define (\w+_MAX_) (\w+)\n", text):
+    for alias, name in re.findall(r"#define (\w+_MAX_) ([A-Z]\w+)\n", text):
         numbers[alias] = numbers[name]
 
     def value(words):
@@ -116,6 +116,8 @@ def wrong_values(kind, low, high):
     if kind == "KEY_POLICY":
         return [(v, "readwrite, readonly, BUCKET=")
                 for v in plain + ['""', "all", "photos", "photos=write", "READONLY", '"a=readonly,"']]
+    if kind == "WORDS":
+        return [(v, "words") for v in ("{}", "{a: b}", '""', '"a\\tb"', "x" * (high + 1))]
     if kind == "DOMAINS":
         return [(v, "host names with commas")
                 for v in plain + ['""', "a_b.example", "a/b", "host:80", '"a\\tb"', "x" * (high + 1)]]
@@ -323,7 +325,7 @@ def test_every_field(cfg, text, table):
     at = lines.index("server:") + 1
     for section, field, form in (("SERVER", "s3_tls_listen", "s3_tls_listen: %s"), ("SERVER", "tls", "tls: %s"),
                                  *(("SERVER", f, f + ": %s") for f in ("access_log", "audit_log", "console_share_url")),
-                                 ("SERVER", "cors_origins", "cors_origins: %s"),
+                                 *(("SERVER", f, f + ": %s") for f in ("cors_origins", "catalog_file")),
                                  ("TLS", "cert_file", "tls: [{key_file: /k, cert_file: %s}]"),
                                  ("TLS", "key_file", "tls: [{cert_file: /c, key_file: %s}]")):
         for value, words in wrong_values(*[table[section, field][i] for i in (0, 2, 3)]):
@@ -355,6 +357,19 @@ def test_every_field(cfg, text, table):
             cfg.refused(len(lines) + 1, f"buckets[0].{field}: ", words)
             count += 1
         seen.add(("BUCKETS", field))
+    provider = {"name": "a", "issuer": '"https://127.0.0.1/"', "audiences": "kofn"}
+    claim_rule = {"claim": "sub", "value": "x", "policies": "readonly"}
+    for section, field in (key for key in table if key[0] in ("OPENID", "CLAIM_RULES")):
+        for value, words in wrong_values(*[table[section, field][i] for i in (0, 2, 3)]):
+            if (field, value) == ("rules", "[]"):
+                continue  # as good as none
+            wrong = {field: value}
+            if section == "CLAIM_RULES":
+                wrong = {"rules": "[{" + ", ".join(f"{f}: {v}" for f, v in (claim_rule | wrong).items()) + "}]"}
+            cfg.write("\n".join([*lines, "openid: [{" + ", ".join(f"{f}: {v}" for f, v in (provider | wrong).items())
+                                 + "}]"])).refused(len(lines) + 1, "openid[0].", field, words)
+            count += 1
+        seen.add((section, field))
     assert set(table) <= seen, f"not tried: {set(table) - seen}"
     ok(f"{count} wrong values over all {len(seen)} fields: file, line, field and range")
 

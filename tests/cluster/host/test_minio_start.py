@@ -128,7 +128,8 @@ def test_health_checks_beside_a_bucket_named_minio(host):
 def test_pages_need_no_cors_rule(host):
     for path in ("/index/key", "/missing/key", "/"):
         allowed = expect(host.bare("OPTIONS", path, ASKS), 200).headers
-        assert (allowed["Access-Control-Allow-Origin"], allowed["Access-Control-Allow-Headers"]) == ("*", "content-type")
+        assert allowed["Access-Control-Allow-Origin"] == "*"
+        assert allowed["Access-Control-Allow-Headers"] == "content-type"
         assert "Access-Control-Allow-Credentials" not in allowed
     for path, status in (("/all/page", 200), ("/index/page", 403), ("/missing/page", 404)):
         assert "ETag" in expect(host.bare("PUT", path, PAGE, b"x"), status).headers["Access-Control-Expose-Headers"]
@@ -141,7 +142,8 @@ def test_pages_need_no_cors_rule(host):
 
 def test_events_as_minio_sends_them(host, receiver):
     def set_rule(*events):
-        body = f"<NotificationConfiguration>{rule('arn:minio:sqs::PRIMARY:webhook', events)}</NotificationConfiguration>"
+        rules = rule("arn:minio:sqs::PRIMARY:webhook", events)
+        body = f"<NotificationConfiguration>{rules}</NotificationConfiguration>"
         return host.signed("PUT", "/seeded", body.encode(), [("notification", None)])
 
     expect(set_rule("ObjectAccessed:*"), 400, "InvalidArgument")
@@ -153,7 +155,8 @@ def test_events_as_minio_sends_them(host, receiver):
     begun = host.signed("POST", "/seeded/a%20b/c", query=[("uploads", None)], **meta).body.decode()
     upload = ("uploadId", re.findall("<UploadId>(.*)</UploadId>", begun)[0])
     etag = host.signed("PUT", "/seeded/a%20b/c", b"x", [("partNumber", "1"), upload]).headers["etag"]
-    parts = f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part></CompleteMultipartUpload>"
+    part = f"<Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+    parts = f"<CompleteMultipartUpload>{part}</CompleteMultipartUpload>"
     expect(host.signed("POST", "/seeded/a%20b/c", parts.encode(), [upload]), 200)
     expect(host.signed("DELETE", "/seeded/a%20b/c"), 204)
     put, completed, deleted = receiver.wait("seeded", 3)
@@ -174,7 +177,8 @@ def test_a_new_container_finds_its_keys_and_has_kofns_defaults(work):
         expect(first.signed("PUT", "/photos/key", b"bytes"), 200)
         expect(first.bare("OPTIONS", "/photos/key", ASKS), 403)
     assert sorted(os.listdir(work / "d1")) == ["kofn_drive", "kofn_state"]
-    with Container(work, BINARY, "server", work / "d3", work / "d{1..2}", key=first.key, container="").running() as second:
+    second = Container(work, BINARY, "server", work / "d3", work / "d{1..2}", key=first.key, container="")
+    with second.running():
         assert second.signed("GET", "/photos/key").body == b"bytes"
     shutil.rmtree(work / "d1")
     third = Container(work, BINARY, "server", work / "d{1...3}", **ROOT)
@@ -228,7 +232,7 @@ def test_minios_data_is_refused_untouched(work):
     (["http://minio{1...4}/data"], {}, "needs a file"),
     (["d{4...1}"], {}, "must go upwards"),
     (["d{1...40}/{1...40}"], {}, "out of range"),
-    (["d{1-4}"], {}, "only ranges of numbers"),
+    (["d{1-4}"], {}, "the only form of braces"),
     (["d", "--address", "9000"], {}, "--address: `9000` is not an address"),
     (["d"], {"MINIO_ROOT_PASSWORD": ""}, "MINIO_ROOT_USER: MINIO_ROOT_PASSWORD is missing"),
     (["d"], {"MINIO_ROOT_PASSWORD": "", "MINIO_ROOT_PASSWORD_FILE": "kofn-none"}, "/run/secrets/kofn-none: No such"),
