@@ -10,7 +10,7 @@
 #include "config/base/bytes.h"
 #include "config/base/err.h"
 #include "config/schema.h"
-#include "config/yaml_text.h"
+#include "config/yaml/text.h"
 
 #define YAML_ANCHORS_MAX 64
 

@@ -15,7 +15,7 @@
 #include "config/base/err.h"
 #include "config/key_policy.h"
 #include "config/trim.h"
-#include "config/yaml_text.h"
+#include "config/yaml/text.h"
 #include "server/catalog/entry.h"
 #include "server/catalog/shape.h"
 

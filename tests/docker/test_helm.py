@@ -37,7 +37,8 @@ MOST = {"image": {"repository": "example.com:5000/kofn", "tag": 20261225, "pullS
         "config": {"server": {"connections_max": 1000000}}, "nodeSelector": {"disks": "many"},
         "tolerations": [{"operator": "Exists"}], "priorityClassName": "high", "podAnnotations": {"number": 1},
         "catalog": {"secret": "app", "content": {
-            "keys": {"app-key": {"user": "root", "secret_key_file": "/run/kofn/secrets/key"}}, "buckets": {"photos": {}}}},
+            "keys": {"app-key": {"user": "root", "secret_key_file": "/run/kofn/secrets/key"}},
+            "buckets": {"photos": {}}}},
         "env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]}
 BARE = LEAST | {"hosts": 1, "pools": [{"name": "default", "k": 1, "m": 0}], "spreadBy": "", "resources": None,
                 "networkPolicy": {"enabled": False}, "disruptionBudget": {"enabled": False}}

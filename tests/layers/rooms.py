@@ -17,7 +17,8 @@ SMALL_CIRCLES = [
 
 USES = {
     "config/base": [],
-    "config": ["config/base"],
+    "config/yaml": ["config/base"],
+    "config": ["config/yaml"],
     "codec/sum": ["config/base"],
     "codec/xor": ["codec/sum", "config"],
     "codec/md5": ["codec/sum"],

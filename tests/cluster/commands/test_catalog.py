@@ -50,7 +50,8 @@ def test_a_fault_changes_nothing(c):
         assert re.search(rf":{line}: {where}: .*`{word}`", said), said
     assert "12 to create, 1 to change, 0 to delete" in run(c, "plan", EVERYTHING)
     assert export(c) == before
-    for path, body in (("apply", "keys: {abc: {user: root, secret_key_file: /etc/hostname}}"), ("apply?prnue=true", "{}")):
+    for path, body in (("apply", "keys: {abc: {user: root, secret_key_file: /etc/hostname}}"),
+                       ("apply?prnue=true", "{}")):
         assert c.hosts[0].request_admin("POST", f"/admin/v1/catalog/{path}", body)[0] == 400
 
 
@@ -121,18 +122,20 @@ def test_rescue_writes_it(c):
 
 @pytest.mark.after("test_apply_makes_it_so")
 def test_change_and_prune(c, work):
-    expect(c.request("PUT", "/logs?tagging", "<Tagging><TagSet><Tag><Key>by</Key><Value>s3</Value></Tag></TagSet></Tagging>"), 200)
+    expect(c.request("PUT", "/logs?tagging",
+                     "<Tagging><TagSet><Tag><Key>by</Key><Value>s3</Value></Tag></TagSet></Tagging>"), 200)
     kofn(c, "catalog", "export", "--output", work / "out")
     assert "      by: s3\n" in (work / "out").read_text() and (work / "out").stat().st_mode & 0o777 == 0o600
     kofn(c, "user", "rm", "no")
-    small = "users: {alice: , 'no': }\nkeys: {alice-key: {user: alice, secret_key: another-secret}, '0123': {user: 'no'}}\n"
-    small += "buckets: {logs: }\n"
+    small = ("users: {alice: , 'no': }\nbuckets: {logs: }\n"
+             "keys: {alice-key: {user: alice, secret_key: another-secret}, '0123': {user: 'no'}}\n")
     said = run(c, "apply", small)
     assert "    - acl: public-read\n" in said and "2 created, 3 changed, 0 deleted" in said, said
     expect(c.request("GET", "/logs", auth=False), 403)
     expect(c.request("GET", "/logs?tagging", None, basic("alice-key", "another-secret"), auth=False), 404)
     report = json.loads(run(c, "apply", small, "--prune", "--json").stdout)
-    assert {x["name"] for x in report["changes"]} == {"vault", "bob-key", "bob@example.com", "gone", "staff", "photos-rw"}
+    deleted = {x["name"] for x in report["changes"]}
+    assert deleted == {"vault", "bob-key", "bob@example.com", "gone", "staff", "photos-rw"}
     assert "the bucket photos stays: it holds objects" in report["notes"]
     expect(c.get("photos", "tmp"), 200)
     assert "staff" not in export(c) and run(c, "plan", small, "--prune").endswith("Nothing to change.\n")

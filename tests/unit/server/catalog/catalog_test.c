@@ -64,6 +64,7 @@ Test(catalog, one_meaning_has_one_form) {
 Test(catalog, a_fault_has_its_line_and_cause) {
   static const char *const cases[][2] = {
       {"# nothing\n", "f:1: the file is empty"},
+      {"```yaml\nusers: {}\n```", "(remove Markdown's ``` lines)"},
       {"users: {}\n---\nkeys: {}", "f:2: a second YAML document"},
       {"users:\n\ta: {}", "f:2: not YAML: found character that cannot start any token (indent"},
       {"users:\n  a:\n    email: m\xfcller", "f:3: not YAML: invalid leading UTF-8 octet (save"},

@@ -1,4 +1,4 @@
-/* yaml_text.h: what every reader of YAML needs: bounds for libyaml, and its errors in plain words.
+/* text.h: what every reader of YAML needs: bounds for libyaml, and its errors in plain words.
  *
  * The functions that return int give -ENOMEM, or ERR_INVALID with a fault. */
 #ifndef KOFN_CONFIG_YAML_TEXT_H

@@ -1,5 +1,5 @@
-/* yaml_text.c: see yaml_text.h. */
-#include "config/yaml_text.h"
+/* text.c: see text.h. */
+#include "config/yaml/text.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -19,6 +19,7 @@ static const char *line_hint(struct slice file, size_t number) {
   const uint8_t *at = file.data, *end = file.data + file.len;
   while (number > 0 && at < end) number -= *at++ == '\n';
   for (; at + 2 < end && *at != '\n'; at++) {
+    if (memcmp(at, "```", 3) == 0) return " (remove Markdown's ``` lines)";
     if (at[0] == '\t') return " (indent with blanks, not with tabs)";
     if (at[0] == ']' && at[1] == ':' && isdigit(at[2]))
       return " (an IPv6 address needs quotes, as in \"[fd00::1]:9001\")";
