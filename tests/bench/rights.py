@@ -5,6 +5,7 @@ import concurrent.futures
 import copy
 import json
 import re
+import urllib.parse
 from typing import TYPE_CHECKING, Any
 
 import subjects
@@ -46,11 +47,12 @@ def populate(subject: subjects.Kofn, users: int, policies: int) -> dict[str, str
     return dict(ask("POST", "keys", {"user": "u0"}))
 
 
-def assume_role(subject: subjects.Kofn, key: dict[str, str]) -> tuple[str, str]:
+def assume_role(subject: subjects.Kofn, key: dict[str, str], policy: Any = None) -> tuple[str, str]:
     """Returns ACCESS:SECRET and the token."""
+    form = {"Action": "AssumeRole", "Version": "2011-06-15"} | ({"Policy": json.dumps(policy)} if policy else {})
     request = Signed(subject.cluster, "POST", "/", headers={"content-type": "application/x-www-form-urlencoded"},
-                     body=b"Action=AssumeRole&Version=2011-06-15")
-    request.access, request.secret = key["access_key"], key["secret_key"]
+                     body=urllib.parse.urlencode(form).encode())
+    request.access, request.secret, request.service = key["access_key"], key["secret_key"], "sts"
     answer = subject.cluster.request("POST", "/", request.body, request.sign().headers, auth=False)
     said = dict(re.findall(r"<(\w+)>([^<]+)<", answer.body.decode()))
     assert answer.status == 200, said
@@ -70,7 +72,8 @@ def measure(bench: "Bench") -> Table:
     bench.fill(root, SIZE)
     root.cluster.wait_whole()
     others = [caller(root, "a user in five groups", f"{key['access_key']}:{key['secret_key']}"),
-              caller(root, "that user's token", *assume_role(root, key))]
+              caller(root, "that user's token", *assume_role(root, key)),
+              caller(root, "the same with a session policy", *assume_role(root, key, document(subjects.BUCKET)))]
     base, *rounds = bench.rounds_of([root, *others], "GET", SIZE, CONNECTIONS, sign=True)
     return (f"rights: CPU time of one host for a GET of 4 KiB, with {USERS // shrink:,} users and "
             f"{POLICIES // shrink:,} policies", ["caller", "µs as root", "µs", "more"],

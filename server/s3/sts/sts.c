@@ -115,12 +115,17 @@ static void issue(struct s3_op *op, struct tokens_grant grant, uint64_t life_ms_
 
 static void assume_role(struct s3_op *op) {
   const struct operator_asks asks = {op->identity, op->req, env_wall_ms(op->s3->objects->env)};
-  if (op->identity->is_temporary)
+  struct reason reason;
+  char words[REASON_BYTES];
+  if (op->identity->is_temporary) {
     s3_answer_error_words(op, S3E_ACCESS_DENIED, "A temporary key cannot get another.");
-  else if (operator_is_denied(&asks, op->route->action, NULL))
+  } else if (operator_is_denied(&asks, op->route->action, &reason)) {
+    reason_words(&reason, op->route->action, words);
+    s3_op_note_reason(op, words);
     s3_answer_error_words(op, S3E_ACCESS_DENIED, "A policy denies sts:AssumeRole.");
-  else
+  } else {
     issue(op, (struct tokens_grant){.parent = op->identity}, STS_DURATION_S_MAX * UINT64_C(1000));
+  }
 }
 
 static void caller_identity(struct s3_op *op) {
