@@ -40,7 +40,7 @@ def test_growth(c):
 
 
 def test_unchanged(c):
-    """a first start is even, so the same file moves nothing: from a path, from the host's own configuration or from its status"""
+    """a first start is even, so its file moves nothing: from a path, as the own configuration or from the status"""
     for said in (json.loads(kofn(c, "cluster", "plan", c.hosts[2].config, "--json")),
                  json.loads(kofn(c, "cluster", "plan", "--own", "--json")), plan(c, moves(c)["topology"])):
         assert not said["changes"] and {d["slots_after"] for d in said["drives"]} == {768}, said
