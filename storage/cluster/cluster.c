@@ -394,6 +394,11 @@ struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive) {
   return o ? o->lanes : NULL;
 }
 
+uint64_t cluster_drive_device(struct cluster *c, uint16_t drive) {
+  struct own_drive *o = own_find(c, drive);
+  return o ? o->device : 0;
+}
+
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive) {
   struct own_drive *o = own_find(c, drive);
   if (!o) return "";

@@ -54,6 +54,8 @@ const unsigned *cluster_level(const struct cluster *c);
 /* Returns a drive's newest lanes, or NULL if it belongs to another host or has not been open. A
  * drive that is opened again gets new ones. The old ones stay valid, as those of a failed drive. */
 struct drive_lanes *cluster_lanes(struct cluster *c, uint16_t drive);
+/* Returns the file system that a drive of this host was opened on, without asking the disk. */
+uint64_t cluster_drive_device(struct cluster *c, uint16_t drive);
 /* Returns why a drive of this host does not vote, or "". The text lasts until the thread's next
  * call. */
 const char *cluster_drive_trouble(struct cluster *c, uint16_t drive);

@@ -46,7 +46,7 @@ static void attach_run(void *arg) {
   d->batch.txn = txn;
   d->batch.incarnation = d->incarnation;
   incarnation_note_loss(d);
-  c->err = sweep_at_start(d);
+  c->err = sweep_at_start(d, c->checked);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_BOOT, d->identity.boot_counter);
   if (c->err == 0) c->err = aliases_boot(d, txn);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_CLEAN, 0);
@@ -69,8 +69,8 @@ static void attach_run(void *arg) {
   if (c->err == 0) incarnation_publish(d);
 }
 
-void drive_sweep(struct drive *d, const atomic_bool *stop) {
-  sweep_beside(d, stop);
+int drive_sweep(struct drive *d, const atomic_bool *stop) {
+  return sweep_beside(d, stop);
 }
 
 void drive_let_go(struct drive *d, const char *why) {

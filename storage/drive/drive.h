@@ -77,7 +77,7 @@ struct drive_options {
   void *check_arg;
 };
 
-/* Locks the directory, opens the store, calls opt->check, removes orphaned files and increments the
+/* Locks the directory, opens the store, calls opt->check and increments the
  * boot counter durably. Returns ERR_BUSY if another process holds the lock; the message names it if
  * known. ERR_DRIVE_FAILED means that a sync or the index map failed and that the drive must not be
  * trusted again. */
@@ -85,7 +85,7 @@ _must_check_ int drive_open(const struct drive_options *opt, struct drive **ret_
                             struct drive_error *ret_error);
 /* Frees the chunks that a crash has left without a record. It looks at every file, on any one
  * thread beside the others, and returns early once `stop` is set. */
-void drive_sweep(struct drive *d, const atomic_bool *stop);
+int drive_sweep(struct drive *d, const atomic_bool *stop);
 /* Makes the last write, which marks a clean shutdown. drive_close does this too; a caller that must
  * record a failure calls drive_finish itself and then checks drive_failed(). */
 void drive_finish(struct drive *d);

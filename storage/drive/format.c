@@ -501,7 +501,7 @@ static int open_locked(const struct drive_options *opt, const struct drive_ident
   checked.check_arg = &check;
   err = drive_attach(&checked, store, ret_drive, e);
   if (err < 0 || !store->denied) return err;
-  drive_detach(TAKE(*ret_drive)); /* The sweep has tried every segment. */
+  drive_detach(TAKE(*ret_drive)); /* After a check, the sweep has tried every segment. */
   (void)dir_explain(opt->path, -EACCES, e);
   return ERR_CONFIG;
 }

@@ -446,7 +446,10 @@ bool lanes_read_here(struct drive_lanes *l, struct peer_request *req, struct pee
 static void *sweeper_main(void *arg) {
   struct drive_lanes *l = arg;
   struct drive_stats stats;
-  drive_sweep(l->drive, &l->sweep_stop);
+  int err = drive_sweep(l->drive, &l->sweep_stop);
+  if (err < 0)
+    log_warn("drive", "%s: files that no row names may stay until the next start: %s",
+             l->stall.name, err_words(err));
   lanes_check_failed(l);
   drive_stats_get(l->drive, &stats);
   if (stats.orphans_swept > 0)

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -13,7 +12,7 @@
 #include "server/host/clock_watch.h"
 
 struct disk {
-  dev_t device;
+  uint64_t device;
   uint64_t total_bytes, free_bytes;
 };
 
@@ -72,13 +71,11 @@ static void machine_process(const struct host *h, struct byte_writer *out) {
 static struct disk disk_of(const struct host *h, unsigned drive) {
   struct drive_lanes *lanes = cluster_lanes(h->cluster, (uint16_t)drive);
   struct drive_stats s;
-  struct stat st;
-  if (!lanes || cluster_members(h->cluster)->drives[drive].gone ||
-      drive_failed(lanes_drive(lanes)) ||
-      stat(cluster_members(h->cluster)->drives[drive].path, &st) < 0)
+  if (!lanes || cluster_members(h->cluster)->drives[drive].gone || drive_failed(lanes_drive(lanes)))
     return (struct disk){0};
   drive_stats_get(lanes_drive(lanes), &s);
-  return (struct disk){st.st_dev, s.total_bytes, MIN(s.free_bytes, s.total_bytes)};
+  return (struct disk){cluster_drive_device(h->cluster, (uint16_t)drive), s.total_bytes,
+                       MIN(s.free_bytes, s.total_bytes)};
 }
 
 /* Sums the file systems of some drives. One that several of them share counts once. */

@@ -162,8 +162,8 @@ _must_check_ int blob_drop(struct drive *d, const struct id128 *data_id, unsigne
 bool blob_has_left(struct drive *d, const struct chunk_name *name);
 /* These make records and files agree (sweep.c). The first runs in the transaction of the start, and
  * leaves to the second what can wait. */
-_must_check_ int sweep_at_start(struct drive *d);
-void sweep_beside(struct drive *d, const atomic_bool *stop);
+_must_check_ int sweep_at_start(struct drive *d, bool checked);
+_must_check_ int sweep_beside(struct drive *d, const atomic_bool *stop);
 /* Returns true for the segments that this boot has made, and for few others. */
 bool segment_is_new(const struct drive *d, uint64_t id);
 

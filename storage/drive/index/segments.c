@@ -11,7 +11,7 @@
  * With direct writes, a batch gathers its small entries and writes them together. Where a
  * hole frees only whole writes, as on btrfs, each entry goes to the disk as a write of its own.
  *
- * Only the writer lane and the start call these functions. */
+ * Only the writer lane and the start call those of these functions that change anything. */
 #include <errno.h>
 #include <stdlib.h>
 

@@ -5,7 +5,8 @@
  * serves. It passes over what is being written: staged files, and the segments of this boot.
  *
  * A drive that has lost transactions or its index has chunks without a record that it still needs.
- * Its sweep makes records, in the transaction of its start. */
+ * Its sweep makes records, in the transaction of its start. A drive that returns from a failure
+ * sweeps then too, which tries every segment. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -98,9 +99,10 @@ static bool sweep_file(void *arg, const struct chunk_name *name) {
 }
 
 /* A lost drive frees nothing in a segment before it has read them all. */
-int sweep_at_start(struct drive *d) {
-  struct sweep s = {.d = d, .txn = d->batch.txn, .lost = !MUTANT(SWEEP_EMPTY_INDEX)};
-  d->sweep_owed = d->batch.incarnation.standing != STANDING_LOST;
+int sweep_at_start(struct drive *d, bool checked) {
+  const bool lost = d->batch.incarnation.standing == STANDING_LOST;
+  struct sweep s = {.d = d, .txn = d->batch.txn, .lost = lost && !MUTANT(SWEEP_EMPTY_INDEX)};
+  d->sweep_owed = !lost && !checked;
   if (d->sweep_owed) return 0;
   int err = d->store->ops->file_list(d->store, sweep_file, &s);
   if (err == 0 && s.err == 0 && s.lost && !s.unsure) {
@@ -144,9 +146,9 @@ static bool sweep_file_beside(void *arg, const struct chunk_name *name) {
   return s->err == 0 || s->err == ERR_CORRUPT; /* A damaged record keeps its chunk. */
 }
 
-void sweep_beside(struct drive *d, const atomic_bool *stop) {
+int sweep_beside(struct drive *d, const atomic_bool *stop) {
   struct sweep s = {.d = d, .stop = stop};
-  if (!d->sweep_owed) return;
+  if (!d->sweep_owed) return 0;
   int err = d->store->ops->file_list(d->store, sweep_file_beside, &s);
-  (void)drive_store_err(d, "sweeping the chunk files", err < 0 ? err : s.err);
+  return err < 0 ? err : s.err;
 }

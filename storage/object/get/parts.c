@@ -135,6 +135,7 @@ static void parts_heal(struct parts_stream *s, uint32_t missing) {
 }
 
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad);
+static void parts_near_end(void *arg);
 
 /* Starts the stream of the bytes from `skip` on in part `at`. If it is early and its blob is
  * recoded, nothing starts. */
@@ -155,28 +156,31 @@ static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64
                                  .part = part->number,
                                  .flow = &s->flow,
                                  .early = early,
+                                 .near_end = parts_near_end,
                                  .sink = s->sink,
                                  .cb = parts_streamed,
                                  .arg = s};
   return early && row_is_recoded(&row) ? 0 : get_stream_start(s->o, &args, ret_stream);
 }
 
-/* Passes over parts without bytes. The part after this one begins early, so that the line does not
- * stand still between the two. */
+/* The next part begins early, so that the line does not stand still between the two. */
+static void parts_near_end(void *arg) {
+  struct parts_stream *s = arg;
+  if (s->left > s->taken && s->parts[s->at + 1].size > 0)
+    (void)parts_open(s, s->at + 1, 0, s->left - s->taken, true, &s->early);
+}
+
+/* Passes over parts without bytes. */
 static int parts_next(struct parts_stream *s) {
   while (s->skip >= s->parts[s->at].size) {
     s->skip -= s->parts[s->at++].size;
     assert(s->at < s->count); /* the parts make the object */
   }
   s->taken = MIN(s->parts[s->at].size - s->skip, s->left);
-  int err = 0;
-  if ((s->stream = TAKE(s->early)))
-    get_stream_go(s->stream);
-  else
-    err = parts_open(s, s->at, s->skip, s->left, false, &s->stream);
-  if (err == 0 && s->left > s->taken && s->parts[s->at + 1].size > 0)
-    (void)parts_open(s, s->at + 1, 0, s->left - s->taken, true, &s->early);
-  return err;
+  if (!s->early) return parts_open(s, s->at, s->skip, s->left, false, &s->stream);
+  s->stream = TAKE(s->early);
+  get_stream_go(s->stream);
+  return 0;
 }
 
 static void parts_streamed(void *arg, int err, bool sent_any, uint32_t bad) {

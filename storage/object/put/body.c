@@ -97,6 +97,7 @@ static uint64_t put_wide_bytes(const struct object_put *put) {
   if (put->body.seq < PUT_WINDOWS || !put_length_known(put) || put->place.background) return 0;
   if (put->o->long_puts > WIDE_UPLOADS_MAX) return 0;
   uint64_t took_ms = MAX(env_now_ms(put->env) - put->body.read_ms, 1);
+  if (put->stage.open > 1) took_ms = MAX(took_ms, put->stage.flow.delay_ms);
   uint64_t bytes = MIN(put->body.read_len * WIDE_MS_MAX / took_ms, WIDE_DATA_BYTES_MAX);
   bytes = MIN(bytes, (uint64_t)put->profile.k * WIDE_CHUNK_BYTES_MAX);
   return MIN(bytes, (put->body.length - put->body.size) / 2);

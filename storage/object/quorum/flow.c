@@ -34,6 +34,8 @@ bool flow_allows(const struct flow *p, struct object_layer *o, const struct key_
   const uint64_t delay_ms = flow_delay_ms(p, o, place);
   const uint64_t interval_ms = p->passes ? p->interval_ms : FIRST_INTERVAL_MS;
   if (place->background || delay_ms < DELAY_MS_MIN) return false;
+  /* On a slow line the delay is the time to send a window, and the last must keep its deadline. */
+  if ((ahead + 2) * delay_ms > o->peer_timeout_ms / 2) return false;
   /* The number of windows is rounded to the nearest. */
   if (4 * delay_ms < (2 * ahead + 1) * interval_ms) return false;
   return env_buf_spare(o->env) >= SPARE_TIMES * buffer_bytes;

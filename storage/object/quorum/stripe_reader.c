@@ -623,6 +623,12 @@ void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t coun
   }
 }
 
+bool stripe_reader_has_asked_all(const struct stripe_reader *r) {
+  const struct stripe_load *l =
+      r->ahead_count ? container_of(r->ahead.prev, struct stripe_load, link) : r->load;
+  return l && l->window.first + l->window.count == r->read_first + r->read_count;
+}
+
 /* Goes on with the first load that is ahead. Returns false if there is none for this window. */
 static bool read_adopt(struct stripe_reader *r) {
   struct stripe_load *l = ahead_take(r);

@@ -56,6 +56,8 @@ void stripe_reader_avoid(struct stripe_reader *r, uint32_t slots);
 void stripe_reader_flow(struct stripe_reader *r, struct flow *flow);
 /* Begins to fetch the first of these stripes before they are read, as far as the flow allows. */
 void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t count);
+/* Returns whether the last stripes of the current read are under way or there. */
+bool stripe_reader_has_asked_all(const struct stripe_reader *r);
 /* Reads up to `count` stripes from `first` on; the window may hold fewer, at least one. One read at
  * a time. */
 void stripe_reader_read(struct stripe_reader *r, uint64_t first, uint64_t count);

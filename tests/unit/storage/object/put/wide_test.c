@@ -81,6 +81,13 @@ Test(put_wide, far_drives_get_several_windows_in_a_round_trip) {
   cr_assert_eq(cluster->objects.bytes_in_flight, 0);
 }
 
+Test(put_wide, a_line_that_takes_long_for_one_window_gets_no_queue) {
+  move_drives_away();
+  cluster->objects.peer_timeout_ms = 600;
+  put_run_start(&run);
+  cr_assert_leq(finish(), 2 * NARROW);
+}
+
 Test(put_wide, far_drives_and_few_buffers_keep_it_at_two_windows) {
   move_drives_away();
   bed.buffer_limit = 4 * NARROW;
