@@ -69,8 +69,9 @@ class Provider:
                 body = self.rfile.read(int(self.headers["Content-Length"] or 0))
                 self.form = dict(urllib.parse.parse_qsl(body.decode()))
                 provider.asked.append(self)
-                self.wfile.write(provider.fault(self) or b"HTTP/1.0 200 OK\r\n\r\n"
-                                 + json.dumps(provider.pages[self.path](self)).encode())
+                page = json.dumps(provider.pages[self.path](self)).encode()
+                self.wfile.write(provider.fault(self)
+                                 or b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(page), page))
 
             do_POST = do_GET
 
