@@ -3,8 +3,10 @@
 The user is in five groups with two policies each, and only the last policy allows the request. Requests are signed."""
 import concurrent.futures
 import copy
+import http.client
 import json
 import re
+import threading
 import urllib.parse
 from typing import TYPE_CHECKING, Any
 
@@ -31,9 +33,15 @@ def document(bucket: str) -> dict[str, Any]:
 
 def populate(subject: subjects.Kofn, users: int, policies: int) -> dict[str, str]:
     """Returns a key of the user who is measured."""
+    host, local = subject.cluster.hosts[0], threading.local()
+
     def ask(method: str, route: str, body: Any) -> Any:
-        status, text = subject.cluster.hosts[0].request_admin(method, f"/admin/v1/{route}", json.dumps(body))
-        assert status == 200, (route, text)
+        if not hasattr(local, "connection"):
+            local.connection = http.client.HTTPConnection(host.address, host.admin_port, timeout=60)
+        local.connection.request(method, f"/admin/v1/{route}", json.dumps(body).encode())
+        answer = local.connection.getresponse()
+        text = answer.read()
+        assert answer.status == 200, (route, text)
         return json.loads(text)
 
     groups, last = policies // POLICIES_OF_GROUP, GROUPS_OF_USER * POLICIES_OF_GROUP - 1
