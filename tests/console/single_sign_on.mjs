@@ -49,7 +49,7 @@ export async function singleSignOn(person, page) {
   await person.follow('ann');
   await person.sees('sso:ann@kofn.test');
   assert.equal(new URL(page.url()).search, '');
-  await person.follow(/^signed-on /);
+  await person.follow('signed-on');
   await person.follow('file');
   assert.equal(await (await fetch(await person.share())).text(), 'data');
   await s3('DELETE', '/signed-on/file');
