@@ -98,10 +98,14 @@ static void put_header(struct byte_writer *w, const struct sigv4_request *r, str
     if (!slice_eq(r->headers[i].name, name)) continue;
     if (!first) put_u8(w, ',');
     first = false;
-    struct slice value = r->headers[i].value;
-    for (size_t k = 0; k < value.len; k++)
-      if (value.data[k] != ' ' || value.data[k - 1] != ' ') /* trimmed: the first is no blank */
-        put_u8(w, value.data[k]);
+    /* Word by word, because a session token is one word of up to some kilobytes. */
+    for (struct slice left = r->headers[i].value; left.len > 0;) {
+      const uint8_t *blank = memchr(left.data, ' ', left.len);
+      size_t n = blank ? (size_t)(blank - left.data) + 1 : left.len;
+      put_bytes(w, slice_of(left.data, n));
+      while (n < left.len && left.data[n] == ' ') n++;
+      left = slice_of(left.data + n, left.len - n);
+    }
   }
   put_u8(w, '\n');
 }
