@@ -1,18 +1,16 @@
 """rights.py: what named policies and tokens cost: the CPU time of a GET of 4 KiB beside root's, in the same cluster.
 
 The user is in five groups with two policies each, and only the last policy allows the request. Requests are signed."""
-import concurrent.futures
 import copy
-import http.client
 import json
 import re
-import threading
 import urllib.parse
 from typing import TYPE_CHECKING, Any
 
 import subjects
 from page import Table
 from peer_tls import CONNECTIONS, cpu_us, row
+from program import kofn
 from sign import Signed
 
 if TYPE_CHECKING:
@@ -33,26 +31,15 @@ def document(bucket: str) -> dict[str, Any]:
 
 def populate(subject: subjects.Kofn, users: int, policies: int) -> dict[str, str]:
     """Returns a key of the user who is measured."""
-    host, local = subject.cluster.hosts[0], threading.local()
-
-    def ask(method: str, route: str, body: Any) -> Any:
-        if not hasattr(local, "connection"):
-            local.connection = http.client.HTTPConnection(host.address, host.admin_port, timeout=60)
-        local.connection.request(method, f"/admin/v1/{route}", json.dumps(body).encode())
-        answer = local.connection.getresponse()
-        text = answer.read()
-        assert answer.status == 200, (route, text)
-        return json.loads(text)
-
+    host, file = subject.cluster.hosts[0], subject.cluster.dir / "catalog.yaml"
     groups, last = policies // POLICIES_OF_GROUP, GROUPS_OF_USER * POLICIES_OF_GROUP - 1
-    with concurrent.futures.ThreadPoolExecutor(16) as pool:
-        list(pool.map(lambda p: ask("PUT", f"policies?name=p{p}", document(
-            subjects.BUCKET if p == last else f"team-{p}")), range(policies)))
-        list(pool.map(lambda g: ask("PUT", f"groups?name=g{g}", {"policies": [
-            f"p{g * POLICIES_OF_GROUP + n}" for n in range(POLICIES_OF_GROUP)]}), range(groups)))
-        list(pool.map(lambda u: ask("POST", "users", {"name": f"u{u}", "groups": [
-            f"g{(u + n) % groups}" for n in range(GROUPS_OF_USER)]}), range(users)))
-    return dict(ask("POST", "keys", {"user": "u0"}))
+    file.write_text(json.dumps({
+        "policies": {f"p{p}": document(subjects.BUCKET if p == last else f"team-{p}") for p in range(policies)},
+        "groups": {f"g{g}": {"policies": [f"p{g * POLICIES_OF_GROUP + n}" for n in range(POLICIES_OF_GROUP)]}
+                   for g in range(groups)},
+        "users": {f"u{u}": {"groups": [f"g{(u + n) % groups}" for n in range(GROUPS_OF_USER)]} for u in range(users)}}))
+    kofn(host, "catalog", "apply", file)
+    return dict(json.loads(kofn(host, "key", "create", "u0", "--json").stdout))
 
 
 def assume_role(subject: subjects.Kofn, key: dict[str, str], policy: Any = None) -> tuple[str, str]:
