@@ -385,6 +385,9 @@ def check_ports():
 def cleaned_up(tree, engine):
     """Both clusters are taken down, and the engine has the images it had."""
     before = {name: docker("image", "ls", "-q", "--no-trunc", name) for name in IMAGES}
+    kept = {image: f"kofn-test-kept:{image[-12:]}" for image in before.values() if image}
+    for image, name in kept.items():  # The manual's prune would take an image that has lost its name.
+        docker("tag", image, name)
     made = [False]
     try:
         yield made
@@ -405,6 +408,7 @@ def cleaned_up(tree, engine):
                     docker("rmi", name, check=False)
                 if image:
                     docker("tag", image, name)
+            docker("rmi", *kept.values(), check=False)
             if made[0]:
                 docker("rmi", BASE_IMAGE, check=False)
 

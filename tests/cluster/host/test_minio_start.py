@@ -232,7 +232,7 @@ def test_minios_data_is_refused_untouched(work):
     (["http://minio{1...4}/data"], {}, "needs a file"),
     (["d{4...1}"], {}, "must go upwards"),
     (["d{1...40}/{1...40}"], {}, "out of range"),
-    (["d{1-4}"], {}, "the only form of braces"),
+    (["d{1-4}"], {}, "`d{1...4}`"),
     (["d", "--address", "9000"], {}, "--address: `9000` is not an address"),
     (["d"], {"MINIO_ROOT_PASSWORD": ""}, "MINIO_ROOT_USER: MINIO_ROOT_PASSWORD is missing"),
     (["d"], {"MINIO_ROOT_PASSWORD": "", "MINIO_ROOT_PASSWORD_FILE": "kofn-none"}, "/run/secrets/kofn-none: No such"),
