@@ -70,6 +70,7 @@ def sandbox(unit, binary):
         calls = system_calls(names.split())
         allowed = allowed - calls if forbids else allowed | calls
     allowed |= {"setuid", "setgroups"}  # Only root's `config check` calls these, to act as the service's user.
+    allowed |= {"chown", "fchown"}  # Only root's `init` calls these, to give its files to the service's group.
     used = set(re.findall(r" U (\w+)", run("nm", "-D", binary))) & system_calls(["@known"])
     assert "fdatasync" in used and used <= allowed, used - allowed
 

@@ -154,7 +154,7 @@ def three_machines(*machines):
             said = m.sh(block)
             if "poweroff" in block:
                 m.wait_off()
-    assert re.search(r"n1 +NOT in sight", said), said
+    assert re.search(r"^n1 +DOWN$", said, re.M), said
     machines[0].boot()
     machines[0].sh("until kofn ready write; do sleep 0.5; done; " + READ)
 
