@@ -3,13 +3,19 @@
 
 #include <ifaddrs.h>
 #include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "config/base/ip.h"
+#include "config/schema.h"
 
-enum match { MATCH_NONE, MATCH_ID, MATCH_LABEL, MATCH_NAME, MATCH_IP };
+#define STATE_BYTES_MAX (4u << 20)
+#define STATE_HOST "\"host_id\":"
+
+enum match { MATCH_NONE, MATCH_ID, MATCH_LABEL, MATCH_STATE, MATCH_NAME, MATCH_IP };
 
 static bool has_ip(const struct ifaddrs *list, const struct ip *ip) {
   for (; list; list = list->ifa_next) {
@@ -39,7 +45,23 @@ static enum match match_of(const struct config_host *h, const char *own_name,
   return same_first_label(h->id, own_name) ? MATCH_ID : MATCH_NONE;
 }
 
-const struct config_host *config_host_of_machine(const struct config *s) {
+/* Returns the host that storage/cluster/state_dir.c has recorded at an earlier start, or NULL. */
+static const struct config_host *host_of_state(const struct config *s, const char *state_dir) {
+  char path[PATH_MAX], *text = NULL;
+  size_t len = 0;
+  snprintf(path, sizeof path, "%s/state.json", state_dir);
+  if (value_read_file(path, STATE_BYTES_MAX, &text, &len) < 0) return NULL;
+  const char *id = strstr(text, STATE_HOST);
+  if (id) id = strchr(id + strlen(STATE_HOST), '"');
+  const struct config_host *found = NULL;
+  for (const struct config_host *h = s->hosts; id && h < s->hosts + s->host_count; h++)
+    if (slice_eq(slice_of(id + 1, strcspn(id + 1, "\"")), slice_str(h->id))) found = h;
+  free(text);
+  return found;
+}
+
+const struct config_host *config_host_of_machine(const struct config *s, const char *state_dir) {
+  const struct config_host *former = state_dir ? host_of_state(s, state_dir) : NULL;
   char own_name[HOST_NAME_MAX + 1] = "";
   struct ifaddrs *own_ips = NULL;
   const struct config_host *found = NULL;
@@ -47,7 +69,8 @@ const struct config_host *config_host_of_machine(const struct config *s) {
   if (gethostname(own_name, sizeof own_name - 1) < 0) return NULL;
   if (getifaddrs(&own_ips) < 0) own_ips = NULL;
   for (const struct config_host *h = s->hosts; h < s->hosts + s->host_count; h++) {
-    const enum match match = match_of(h, own_name, own_ips);
+    enum match match = match_of(h, own_name, own_ips);
+    if (h == former && match < MATCH_STATE) match = MATCH_STATE;
     if (match >= best) found = match > best ? h : NULL;
     best = MAX(best, match);
   }

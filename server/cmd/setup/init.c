@@ -215,7 +215,7 @@ static void print_directories(const struct init *in, const struct config *c) {
 
 static void print_next(const struct init *in, const struct config *c) {
   const struct files *f = &in->files;
-  const struct config_host *own = c->host_count == 1 ? c->hosts : config_host_of_machine(c);
+  const struct config_host *own = c->host_count == 1 ? c->hosts : config_host_of_machine(c, NULL);
   const bool service = f->for_service && strcmp(f->dir, FILES_DIR) == 0;
   print_directories(in, c);
   if (c->host_count > 1) {

@@ -30,7 +30,7 @@ static bool disk_find(const char *path, dev_t *ret_device, uint64_t *ret_bytes) 
 static bool sizes_guess(const struct config *config, const struct cluster_map *map,
                         struct placement *p, struct offer *o) {
   const struct config_host *own =
-      config->host_count == 1 ? config->hosts : config_host_of_machine(config);
+      config->host_count == 1 ? config->hosts : config_host_of_machine(config, NULL);
   dev_t devices[MAP_DRIVES_MAX];
   uint64_t bytes[MAP_DRIVES_MAX], sum = 0;
   bool known = own != NULL;

@@ -2,12 +2,13 @@
 import os
 import pty
 import re
+import signal
 import socket
 import subprocess
 
 import pytest
 
-from cluster import BINARY
+from cluster import BINARY, Cluster
 from program import kofn
 
 THREE = ("n1", "n2", "n3")
@@ -81,3 +82,15 @@ def test_a_host_finds_itself(work):
     assert re.search(r'\n  host: "?n1', itself())
     subprocess.run(["ip", "address", "add", "10.9.8.7/32", "dev", "lo"], check=True)
     assert re.search(r'\n  host: "?n3', itself())
+
+
+def test_a_host_remembers_itself(work):
+    """A machine may boot before it has the address that would tell, and systemd does not repeat a refused start."""
+    with Cluster(work, hosts=2, pool="1+1") as c:
+        host = c.start().hosts[1]
+        host.kill(signal.SIGTERM)
+        text, count = re.subn(r"(?m)^  host: .*\n", "", host.config.read_text())
+        assert count == 1
+        host.config.write_text(text)
+        assert re.search(r'\n  host: "?n2', kofn("config", "print", host.config))
+        c.wait_ready([host.start()])
