@@ -70,6 +70,13 @@ static bool ports_clash(const struct port *a, const struct port *b) {
          (wide->hostname[0] != '0' || !strchr(exact->hostname, ':'));
 }
 
+static struct next_text ca_fault(const char *path, const char *fault) {
+  struct next_text t;
+  if (path && access(path, R_OK) < 0) return next_file_error(-errno, path);
+  snprintf(t.text, sizeof t.text, "%s", fault);
+  return t;
+}
+
 int preflight_config(const struct config *s, struct config_error *ret_error) {
   const struct listeners l = listeners_of(s);
   for (const struct port *a = l.ports; a < l.ports + l.count; a++)
@@ -81,7 +88,8 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
     const char *fault = fetch_check_ca(s->webhooks[i].ca_file);
     if (fault)
       return say(ret_error, "webhook %s: cannot read a certificate from its ca_file %s: %s",
-                 s->webhooks[i].name, s->webhooks[i].ca_file, fault);
+                 s->webhooks[i].name, s->webhooks[i].ca_file,
+                 ca_fault(s->webhooks[i].ca_file, fault).text);
   }
   for (const struct config_bucket *b = s->buckets; b < s->buckets + s->bucket_count; b++)
     if (!s3_bucket_name_valid(slice_str(b->name)))
@@ -94,10 +102,10 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
     const char *fault = fetch_check_ca(p->ca_file);
     if (fault)
       return say(ret_error, "provider %s: cannot read a certificate from its ca_file %s: %s",
-                 p->name, p->ca_file, fault);
+                 p->name, p->ca_file, ca_fault(p->ca_file, fault).text);
     if (p->token_file && access(p->token_file, R_OK) < 0)
       return say(ret_error, "provider %s: cannot read its token_file %s: %s", p->name,
-                 p->token_file, err_words(-errno));
+                 p->token_file, next_file_error(-errno, p->token_file).text);
   }
   return 0;
 }
@@ -174,7 +182,7 @@ static int check_writable(const char *field, const char *path, int mode, unsigne
 
 static int say_denied(struct config_error *e, const char *dir, const char *name) {
   return say(e, "%s/%s: permission denied for uid %u: run `chown -R %u:%u %s` as root%s", dir, name,
-             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), dir,
+             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), shell_word(dir).text,
              next_chown_in_container().text);
 }
 

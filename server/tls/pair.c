@@ -5,8 +5,10 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "config/base/err.h"
+#include "config/base/next_step.h"
 #include "server/http/pem.h"
 
 const char *tls_error_take(void) {
@@ -80,14 +82,19 @@ static const char *try_out(SSL_CTX *ctx, const struct tls_pair *pair) {
   return ok ? NULL : tls_error_take();
 }
 
+static void say_fault(const char *path, const char *fault, char why[TLS_WORDS_BYTES]) {
+  snprintf(why, TLS_WORDS_BYTES, "%s: %.500s", path,
+           access(path, R_OK) < 0 ? next_file_error(-errno, path).text : fault);
+}
+
 int tls_pair_load(SSL_CTX *ctx, const struct config_tls *files, char why[TLS_WORDS_BYTES],
                   struct tls_pair *ret_pair) {
   struct tls_pair pair = {0};
   const char *fault;
   if ((fault = read_file(files->cert_file, read_certs, &pair))) {
-    snprintf(why, TLS_WORDS_BYTES, "%s: %s", files->cert_file, fault);
+    say_fault(files->cert_file, fault, why);
   } else if ((fault = read_file(files->key_file, read_key, &pair))) {
-    snprintf(why, TLS_WORDS_BYTES, "%s: %s", files->key_file, fault);
+    say_fault(files->key_file, fault, why);
   } else if (X509_check_private_key(pair.cert, pair.key) != 1) {
     snprintf(why, TLS_WORDS_BYTES, "%s: is not the key of the first certificate in %s",
              files->key_file, files->cert_file);

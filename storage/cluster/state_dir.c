@@ -52,7 +52,7 @@ static int fail(struct drive_error *e, int err, const struct state_dir *dir, con
   if (err == -EACCES || err == -EPERM)
     return error_words(
         e, err, "state directory %s: %s: permission denied for uid %u; run: chown -R %u %s%s",
-        dir->path, what, (unsigned)geteuid(), (unsigned)geteuid(), dir->path,
+        dir->path, what, (unsigned)geteuid(), (unsigned)geteuid(), shell_word(dir->path).text,
         next_chown_in_container().text);
   return error_words(e, err, "state directory %s: %s: %s", dir->path, what,
                      next_file_error(err, dir->path).text);

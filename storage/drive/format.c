@@ -396,10 +396,11 @@ static bool id_file_holds(const struct drive *d) {
 }
 
 static int dismiss_denied(struct drive *d) {
-  char why[sizeof d->presence->path + DRIVE_FAILURE_BYTES_MAX];
+  char why[sizeof(struct next_text) + DRIVE_FAILURE_BYTES_MAX];
   snprintf(why, sizeof why,
            "permission denied for uid %u on its files: run `chown -R %u:%u %s` as root",
-           (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), d->presence->path);
+           (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(),
+           shell_word(d->presence->path).text);
   drive_dismiss(d, why);
   return ERR_DRIVE_FAILED;
 }

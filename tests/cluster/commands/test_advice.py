@@ -63,6 +63,17 @@ def test_configuration(work):
         file.unlink()
 
 
+def test_certificates(work):
+    c = Cluster(work / "cluster", hosts=1, drives_per_host=3)
+    host, gone = c.hosts[0], work / "it's gone"
+    c.write_config(host)
+    base = host.config.read_text()
+    leads_to(["namei", "-l", gone], "config", "check", host.config,
+             KOFN_SERVER_TLS_0_CERT_FILE=gone, KOFN_SERVER_TLS_0_KEY_FILE=gone)
+    host.config.write_text(base + f'webhooks: [{{name: w, url: "https://localhost", ca_file: "{gone}"}}]')
+    leads_to(["namei", "-l", gone], "config", "check", host.config)
+
+
 def test_named_commands():
     assert exists("key", "rm") and not any([exists("key", "frob"), exists("frob", ""), exists("help", "frob")])
     missing = []

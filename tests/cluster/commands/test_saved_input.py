@@ -183,7 +183,7 @@ def test_files_of_root(work):
     if os.geteuid():
         return
     work.chmod(0o755)
-    c = Cluster(work / "files", hosts=1, drives_per_host=1, pool="1+0")
+    c = Cluster(work / "my files", hosts=1, drives_per_host=1, pool="1+0")
     host, drive, state = c.hosts[0], c.hosts[0].drives[0], c.hosts[0].dir / "state"
     with c:
         for start in range(3):  # Each start begins a new segment.
@@ -197,7 +197,8 @@ def test_files_of_root(work):
         for path in (*segments, drive / "index/data.mdb", drive / "index/lock.mdb", drive / "lock", drive / "data/1f",
                      state / "state.json", state / "lock", state / "serials"):
             os.chown(path, 0, 0)
-            says(kofn("config", "check", host.config, ends=None), 2, f"{path}: permission denied", "chown -R")
+            says(kofn("config", "check", host.config, ends=None), 2, f"{path}: permission denied",
+                 f"chown -R {NOBODY}:{NOBODY} '{host.dir}/")
             done = subprocess.run([program, "server", "--config", host.config], user=NOBODY, group=NOBODY,
                                   capture_output=True, text=True, timeout=60)
             assert done.returncode > 0 and "ermission denied" in done.stderr, (path, done)
