@@ -199,8 +199,9 @@ def test_files_of_root(work):
             os.chown(path, 0, 0)
             says(kofn("config", "check", host.config, ends=None), 2, f"{path}: permission denied",
                  f"chown -R {NOBODY}:{NOBODY} '{host.dir}/")
-            done = subprocess.run([program, "server", "--config", host.config], user=NOBODY, group=NOBODY,
-                                  capture_output=True, text=True, timeout=60)
-            assert done.returncode > 0 and "ermission denied" in done.stderr, (path, done)
+            if path not in segments:  # A host looks at these while it serves; test_drive_files.py has that.
+                done = subprocess.run([program, "server", "--config", host.config], user=NOBODY, group=NOBODY,
+                                      capture_output=True, text=True, timeout=60)
+                assert done.returncode > 0 and "ermission denied" in done.stderr, (path, done)
             os.chown(path, NOBODY, NOBODY)
         says(kofn("config", "check", host.config, ends=None), 0)
