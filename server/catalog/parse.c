@@ -253,10 +253,12 @@ static void refuse_unknown(struct reader *r, const struct catalog_shape *record,
 }
 
 /* An empty value is what a template leaves of an unset variable. A key must not get a random secret
- * or lose its limit by that. */
+ * or lose its limit by that, and a lifecycle rule must not lose its filter. */
 static void read_member(struct reader *r, const struct catalog_shape *field,
                         const yaml_node_t *node, json_t *record) {
   const bool is_limit = field->kind == CATALOG_DOCUMENT && field->valid;
+  if (node_is_null(node) && field->spares)
+    refuse(r, node, "is empty, so the rule would delete more; give a value, or leave it out");
   if (node_is_null(node) && !field->secret && !is_limit) return;
   json_t *value = read_field(r, field, node);
   if (value && field->kind != CATALOG_DOCUMENT && catalog_value_is_usual(field, value))

@@ -64,7 +64,7 @@ static bool is_key_policy(const char *text) {
 #define POLICIES "policies", .list = true, .sorted = true, POLICY_NAME
 #define COUNT(name, path) name, CATALOG_NUMBER, .element = path, .least = 1, .most = INT32_MAX
 #define FLAG(name, path) name, CATALOG_BOOL, .element = path, .usual = "false"
-#define FILTER(name) .element = "Filter/" name "|Filter/And/" name
+#define FILTER(name) .spares = true, .element = "Filter/" name "|Filter/And/" name
 #define QUOTA                                               \
   "quota", .shorthand = true,                               \
            RECORD({"bytes", CATALOG_SIZE, .usual = "none"}, \
@@ -118,7 +118,8 @@ static const struct catalog_shape bucket_fields[] = {
           {"expire_delete_markers", CATALOG_BOOL,
            .element = "Expiration/ExpiredObjectDeleteMarker"},
           {COUNT("noncurrent_days", "NoncurrentVersionExpiration/NoncurrentDays")},
-          {COUNT("keep_noncurrent", "NoncurrentVersionExpiration/NewerNoncurrentVersions")},
+          {COUNT("keep_noncurrent", "NoncurrentVersionExpiration/NewerNoncurrentVersions"),
+           .spares = true},
           {COUNT("abort_upload_days", "AbortIncompleteMultipartUpload/DaysAfterInitiation")})},
   {"transition_minimum", .usual = "all_storage_classes_128K",
    .choices = "all_storage_classes_128K varies_by_storage_class "},

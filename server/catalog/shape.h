@@ -37,6 +37,7 @@ struct catalog_shape {
   bool required;        /* With `usual`, only the XML needs it. */
   bool keeps_empty;     /* An empty list or record means something else than none. */
   bool shorthand;       /* A single value stands for the record's first field. */
+  bool spares;          /* Without it more is deleted, so an empty value is refused. */
   bool secret;
 };
 
