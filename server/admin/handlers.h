@@ -24,6 +24,8 @@ admin_route_fn admin_quota;                                                    /
 /* These return NULL, or in words why the host must not stop now, or lacks a quorum. */
 json_t *admin_stop_obstacle(const struct worker *w);
 json_t *admin_quorum_obstacle(const struct worker *w, bool for_write);
+/* Returns true while the host is not ready because clients would miss what its start makes. */
+bool admin_is_starting(const struct worker *w);
 
 /* Answers like a GET of admin_quota, but only about the key's own user and buckets. */
 void admin_quota_own(struct worker *w, struct http_request *req, const struct s3_identity *key);

@@ -73,6 +73,10 @@ json_t *admin_quorum_obstacle(const struct worker *w, bool for_write) {
   return NULL;
 }
 
+bool admin_is_starting(const struct worker *w) {
+  return catalog_jobs_delay_ready(&w->host->workers[0].catalog_jobs, w->host->config);
+}
+
 void admin_ready(struct worker *w, struct http_request *req) {
   uint8_t what[16] = "read";
   size_t len = 4;
@@ -85,6 +89,8 @@ void admin_ready(struct worker *w, struct http_request *req) {
     return;
   }
   json_t *obstacle = for_stop ? admin_stop_obstacle(w) : admin_quorum_obstacle(w, for_write);
+  if (!obstacle && !for_stop && admin_is_starting(w))
+    obstacle = obstacle_of(admin_words("the host is applying server.catalog_file"));
   if (obstacle && !for_stop) http_header_add(req, "Retry-After", "1");
   if (obstacle)
     admin_answer_json(req, 503, json_pack("{s:o}", "error", obstacle));

@@ -38,6 +38,8 @@ bool minio_health_takes(struct worker *w, struct http_request *req) {
   if ((req->method != HTTP_M_GET && req->method != HTTP_M_HEAD) || has_credentials(req))
     return false;
   if (cluster && w->host->config->server.metrics_auth && !req->origin.local) return false;
-  http_respond(req, cluster ? cluster_status(w, req, writes) : 200, (struct slice){NULL, 0});
+  int status = cluster ? cluster_status(w, req, writes) : 200;
+  if (status == 200 && !slice_eq(check, SLICE_LIT("live")) && admin_is_starting(w)) status = 503;
+  http_respond(req, status, (struct slice){NULL, 0});
   return true;
 }

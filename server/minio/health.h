@@ -4,7 +4,8 @@
  *   cluster        200 if every pool has a write quorum, else 503
  *   cluster/read   200 if every pool can be read, else 503
  *
- * With ?maintenance=true the last two answer 412 if the host must not stop now. */
+ * With ?maintenance=true the last two answer 412 if the host must not stop now. All but `live`
+ * answer 503 while the host applies its catalog. */
 #ifndef KOFN_SERVER_MINIO_HEALTH_H
 #define KOFN_SERVER_MINIO_HEALTH_H
 

@@ -16,6 +16,8 @@
 #define PAUSE_MS 200
 #define PAUSE_MS_MAX 10000
 #define REPORT_KEPT_MS 60000
+/* Readiness waits no longer for a file. That may need the next host's upgrade, or a lost quorum. */
+#define FILE_AWAITED_MS 30000
 #define EXPORT_BYTES_MAX (48u << 20)
 
 struct catalog_job {
@@ -42,7 +44,7 @@ struct catalog_job {
   /* The report. */
   bool ended;
   json_t *report;
-  struct env_timer patience; /* of the caller, or else until the report is dropped */
+  struct env_timer patience; /* of the caller or of readiness, or until the report is dropped */
   catalog_report_cb cb;
   void *arg;
 };
@@ -79,6 +81,7 @@ static void job_report(struct env_timer *t) {
                               : json_pack("{s:s, s:s, s:I}", "state", "running", "job", job->id,
                                           "made", (json_int_t)json_array_size(job->made));
   const bool ended = job->ended;
+  if (job->order.file) __atomic_store_n(&job->jobs->file_awaited, true, __ATOMIC_SEQ_CST);
   if (ended) job_free(job);
   if (cb)
     cb(arg, report);
@@ -352,9 +355,17 @@ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *
   struct catalog_order order = {CATALOG_APPLY, .file = s3->config->server.catalog_file,
                                 .caller = "catalog_file"};
   struct catalog_job *job;
-  *jobs = (struct catalog_jobs){s3, logs};
+  jobs->s3 = s3;
+  jobs->logs = logs;
   list_init(&jobs->all);
-  return order.file ? catalog_job_start(jobs, &order, &job) : 0;
+  if (!order.file) return 0;
+  int err = catalog_job_start(jobs, &order, &job);
+  if (err == 0) catalog_job_wait(job, FILE_AWAITED_MS, NULL, NULL);
+  return err;
+}
+
+bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config) {
+  return config->server.catalog_file && !__atomic_load_n(&jobs->file_awaited, __ATOMIC_SEQ_CST);
 }
 
 void catalog_jobs_stop(struct catalog_jobs *jobs) {

@@ -24,6 +24,7 @@ struct catalog_jobs {
   struct list all;
   unsigned count;
   bool stop;
+  bool file_awaited; /* atomic: the job of server.catalog_file has ended, or lasts too long */
 };
 
 enum catalog_verb { CATALOG_EXPORT, CATALOG_PLAN, CATALOG_APPLY };
@@ -39,8 +40,10 @@ struct catalog_order {
   struct ip from;
 };
 
-/* Opens `jobs`, and applies server.catalog_file if the configuration has one. */
+/* Opens the zeroed `jobs`, and applies server.catalog_file if the configuration has one. */
 _must_check_ int catalog_jobs_open(struct catalog_jobs *jobs, struct s3 *s3, struct s3_logs *logs);
+/* Returns whether readiness still waits for that file. Any thread may ask, also before the open. */
+bool catalog_jobs_delay_ready(const struct catalog_jobs *jobs, const struct config *config);
 /* Makes all jobs end. They have when objects->running is 0. */
 void catalog_jobs_stop(struct catalog_jobs *jobs);
 

@@ -86,12 +86,12 @@ def test_hosts_apply_one_file_at_their_start(c, work):
     (work / "alice").write_bytes(b"\xef\xbb\xbfalice-secret\r\n")
     with with_webhook(Cluster(work / "other", server=f"catalog_file: {file}", **SHAPE)) as other:
         other.start()
+        expect(other.request("GET", "/photos", None, ALICE, auth=False), 200)  # Readiness waits for the file.
         for h in other.hosts:
             eventually(f"{h.id} has applied it", lambda h=h: f"applied {file}:" in h.log_text())
         assert re.sub(r"(?m)^  (u\d+|many-\d+):\n(    .*\n)+", "", export(other)) == export(c)
         assert run(other, "plan", file.read_text()
                    .replace("secret_key_file: alice", "secret_key: alice-secret"), "--prune") == "Nothing to change.\n"
-        expect(other.request("GET", "/photos", None, ALICE, auth=False), 200)
         other.stop()
 
         file.write_text("buckets:\n  late:\n")
@@ -100,6 +100,8 @@ def test_hosts_apply_one_file_at_their_start(c, work):
             first.log.unlink()
             first.start()
             eventually("it waits", lambda: f"{file} waits: " in first.log_text())
+            expect(other.request("GET", "/minio/health/ready", host=first, auth=False), 503)
+            expect(other.request("GET", "/minio/health/live", host=first, auth=False), 200)
             if stops:
                 assert first.kill(signal.SIGTERM) == 0 and "is not applied: the host is stopping" in first.log_text()
         file.write_text("buckets:\n  late: {versoning: on}\n")
