@@ -17,6 +17,7 @@ struct s3_identity *s3_identity_new(struct principal *principal) {
 struct s3_identity *s3_identity_derive(const struct s3_identity *parent) {
   struct s3_identity *i = s3_identity_new(parent->principal);
   if (!i) return NULL;
+  memcpy(i->parent_key, parent->access_key, sizeof i->parent_key);
   i->life = parent->life;
   i->expires_ms = parent->expires_ms;
   i->is_temporary = true;

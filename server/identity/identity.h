@@ -23,6 +23,7 @@ struct s3_identity {
   unsigned refs;
   struct principal *principal;
   char access_key[CONFIG_ACCESS_KEY_BYTES_MAX + 1];
+  char parent_key[CONFIG_ACCESS_KEY_BYTES_MAX + 1]; /* from which a token comes, or "" */
   char secret_key[CONFIG_SECRET_BYTES_MAX + 1];
   struct s3_key_life life; /* zero for what the configuration defines */
   uint64_t expires_ms;     /* by the wall clock; 0: never */

@@ -15,10 +15,12 @@ static bool asks_as_owner(const struct s3_may *m) {
 static struct policy_principal principal_of(const struct s3_identity *i) {
   if (!i) return (struct policy_principal){.anonymous = true};
   const struct principal *p = i->principal;
+  /* A token passes for its parent, or a key would escape a Deny that names it by AssumeRole. */
+  const char *access_key = i->parent_key[0] ? i->parent_key : i->access_key;
   /* A provider chooses the names of its people, who must not pass for the user of that name. */
   return (struct policy_principal){.name = slice_str(p->is_external ? NULL : p->name),
                                    .canonical_id = slice_str(p->canonical_id),
-                                   .access_key = slice_str(i->access_key)};
+                                   .access_key = slice_str(access_key)};
 }
 
 /* ---- ACLs ---- */
