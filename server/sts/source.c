@@ -9,6 +9,7 @@
 #include "server/openid/claims.h"
 
 #define NAME_HASH_BYTES 8
+#define UTF8_TAIL_BYTES_MAX 3
 
 void source_of_parent(const struct s3_identity *parent, uint8_t ret_hash[SHA256_LEN]) {
   const struct s3_key_life *life = &parent->life;
@@ -33,9 +34,13 @@ void source_names(const struct config_provider *provider, const struct token *to
   hex_encode(hash, sizeof hash, ret_canonical_id);
   snprintf(whole, sizeof whole, "%s:%s", provider->name, token->fields[TOKEN_USER]);
   size_t len = strlen(whole);
-  if (len > CONFIG_NAME_BYTES_MAX) {
+  const size_t kept = CONFIG_NAME_BYTES_MAX - 2 * NAME_HASH_BYTES - 1;
+  /* A name that looks like a cut one is cut too, or its bearer would pass for another person. */
+  const bool looks_cut = len + UTF8_TAIL_BYTES_MAX >= CONFIG_NAME_BYTES_MAX &&
+                         whole[len - 2 * (size_t)NAME_HASH_BYTES - 1] == '~';
+  if (len > CONFIG_NAME_BYTES_MAX || looks_cut) {
     sha256(whole, len, hash);
-    len = CONFIG_NAME_BYTES_MAX - 2 * NAME_HASH_BYTES - 1;
+    len = kept;
     while (len > 0 && ((uint8_t)whole[len] & 0xc0) == 0x80) len--; /* UTF-8 stays whole. */
     whole[len] = '~';
     hex_encode(hash, NAME_HASH_BYTES, whole + len + 1);

@@ -62,25 +62,35 @@ static enum s3_error fields_take(struct field *fields, size_t count, struct slic
   return e;
 }
 
+/* Returns the length of the JSON without its white space, and writes that to `out` if it is set. */
+static size_t json_squeeze(const char *json, char *out) {
+  size_t len = 0;
+  bool quoted = false, escaped = false;
+  for (const char *c = json; *c; c++) {
+    if (*c == '"' && !escaped) quoted = !quoted;
+    escaped = *c == '\\' && !escaped;
+    if (!quoted && strchr(" \t\r\n", *c)) continue;
+    if (out) out[len] = *c;
+    len++;
+  }
+  return len;
+}
+
+/* The size is judged first, because a stranger may send this and a large policy is slow to parse. */
 static enum s3_error policy_pack(char policy[POLICY_BYTES_MAX + 1], char *words) {
+  const size_t len = json_squeeze(policy, NULL);
+  if (len > STS_POLICY_BYTES_MAX)
+    return refuse(words, S3E_STS_POLICY_TOO_LARGE,
+                  "The session policy has %zu bytes without white space; the limit is %d.", len,
+                  STS_POLICY_BYTES_MAX);
   struct policy *parsed = NULL;
   const char *why = "";
   const int err = policy_parse_identity(slice_str(policy), &parsed, &why);
   policy_free(parsed);
   if (err < 0)
     return refuse(words, S3E_STS_MALFORMED_POLICY, "The session policy is not valid: %s", why);
-  size_t len = 0;
-  bool quoted = false, escaped = false;
-  for (const char *c = policy; *c; c++) {
-    if (*c == '"' && !escaped) quoted = !quoted;
-    escaped = *c == '\\' && !escaped;
-    if (quoted || !strchr(" \t\r\n", *c)) policy[len++] = *c;
-  }
-  policy[len] = 0;
-  if (len <= STS_POLICY_BYTES_MAX) return S3E_NONE;
-  return refuse(words, S3E_STS_POLICY_TOO_LARGE,
-                "The session policy has %zu bytes without white space; the limit is %d.", len,
-                STS_POLICY_BYTES_MAX);
+  policy[json_squeeze(policy, policy)] = 0;
+  return S3E_NONE;
 }
 
 enum s3_error sts_params_parse(struct slice query, struct slice form, struct sts_params *p,

@@ -83,6 +83,16 @@ def test_claims(c):
     assert token[:40] not in c.hosts[0].log_text()
 
 
+def test_cut_names(c):
+    """A person cannot take the name, and so the folder, of another whose long name kofn has cut"""
+    def name_of(sub):
+        return said(expect(exchange(c, c.sso.token(sub=sub, policy="readonly")), 200), "Arn").split("/")[1]
+    for sub in ("a" * 80, "a" * 41 + "\u00e4" * 20):
+        cut = name_of(sub)
+        assert len(cut.encode()) <= 63 and name_of(cut.removeprefix("sso:")) != cut
+    assert name_of("b" * 59) == "sso:" + "b" * 59
+
+
 def test_algorithms(c):
     claims = c.sso.claims(policy=["readonly"], aud=["x", "kofn"], nbf=time.time() + 30)
     for token in (*(c.rsa.sign(claims, alg=alg) for alg in ("RS256", "RS512", "PS256")), c.ec.sign(claims),

@@ -95,6 +95,20 @@ def test_session_policy(c):
     expect(follow(c, links(c, t, t.token)[0]), 200)
 
 
+def test_key_named_by_bucket(c):
+    """A statement of a bucket's policy that names an access key holds for that key's tokens"""
+    kofn(c, "user", "add", "guest")
+    barred, guest = Key(c, "root"), Key(c, "guest")
+    c.make_bucket("named")
+    expect(c.put("named", "k", b"data"), 200)
+    rules = [{"Effect": effect, "Principal": {"AWS": key.key}, "Action": "s3:GetObject",
+              "Resource": "arn:aws:s3:::named/*"} for effect, key in (("Deny", barred), ("Allow", guest))]
+    expect(c.request("PUT", "/named?policy", json.dumps({"Statement": rules}).encode()), 204)
+    for key, status in ((barred, 403), (guest, 200)):
+        expect(key.ask("GET", "/named/k"), status)
+        expect(assume(c, key).ask("GET", "/named/k"), status)
+
+
 def test_altered(c):
     t, other = assume(c, Policy=policy("s3:GetObject")), assume(c)
     expect(t.ask("GET", "/box/a/k"), 200)  # It is in the cache now.
@@ -122,6 +136,7 @@ def test_refusals(c):
             (c.root, {"Policy": "{"}, 400, "MalformedPolicyDocument"),
             (c.root, {"Policy": ""}, 400, "ValidationError"),
             (c.root, {"Policy": long}, 400, "PackedPolicyTooLarge"),
+            (None, {"Policy": long[:-1]}, 400, "PackedPolicyTooLarge"),  # It is not even parsed.
             (c.root, {"PolicyArns.member.1.arn": "arn:aws:iam::aws:policy/x"}, 400, "ValidationError"),
             (c.root, {"RoleSessionName": "a b"}, 400, "ValidationError"),
             *((c.root, {"DurationSeconds": n}, 400, "ValidationError") for n in (0, -5, "1h", 604801))):
