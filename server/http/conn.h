@@ -134,8 +134,10 @@ struct http_conn {
   int dead;                     /* 0, or why the connection is closed: every callback gets it */
   struct http_origin origin;    /* what is known before the transport and the headers speak */
   struct http_preface *preface; /* holds the socket until the transport is opened */
-  bool trusted;                 /* its headers may say who asks */
-  bool throttled;               /* its address opens connections too fast */
+  int peer_uid;                 /* see local_user.h; valid if has_peer_uid */
+  bool has_peer_uid;
+  bool trusted;   /* its headers may say who asks */
+  bool throttled; /* its address opens connections too fast */
   bool handle_closed, eof, reading, in_turn, overflow;
 };
 

@@ -57,12 +57,11 @@ static int table_uid(const char *path, const char *local, const char *remote) {
   return uid;
 }
 
-int http_peer_uid(const struct http_request *req) {
+static int conn_uid(const struct http_conn *conn) {
   struct sockaddr_storage peer = {0}, self = {0};
   int peer_len = sizeof peer, self_len = sizeof self;
   char local[40], remote[40];
-  if (!req->origin.local || req->origin.proxied) return ERR_REFUSED;
-  const uv_tcp_t *tcp = &req->conn->transport.tcp;
+  const uv_tcp_t *tcp = &conn->transport.tcp;
   if (uv_tcp_getpeername(tcp, (struct sockaddr *)&peer, &peer_len) < 0 ||
       uv_tcp_getsockname(tcp, (struct sockaddr *)&self, &self_len) < 0)
     return ERR_NOT_FOUND;
@@ -71,4 +70,12 @@ int http_peer_uid(const struct http_request *req) {
   if (end6_text(&peer, local) && end6_text(&self, remote))
     return table_uid("/proc/net/tcp6", local, remote);
   return ERR_NOT_FOUND;
+}
+
+int http_peer_uid(const struct http_request *req) {
+  struct http_conn *conn = req->conn;
+  if (!req->origin.local || req->origin.proxied) return ERR_REFUSED;
+  if (!conn->has_peer_uid) conn->peer_uid = conn_uid(conn);
+  conn->has_peer_uid = conn->peer_uid >= 0;
+  return conn->peer_uid;
 }

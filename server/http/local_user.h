@@ -6,7 +6,7 @@
 
 /* The user id that owns the other end of a connection over loopback, as the kernel lists it
  * (/proc/net/tcp, tcp6); negative where it comes from elsewhere or is not listed. Reads a file of
- * the kernel's: for rare requests. */
+ * the kernel's, once for each connection. */
 int http_peer_uid(const struct http_request *req);
 
 #endif
