@@ -14,6 +14,7 @@
 #define RUN_READS_MAX 16 /* at once */
 #define RUN_PAGE 500
 #define RUN_TRIES_MAX 8
+#define RUN_SCANS_MAX 16 /* of one user in the queue */
 
 static job_handler *const handlers[][4] = {
     [DIRECTORY_USERS] = {users_list, users_change, users_change, users_remove},
@@ -26,6 +27,8 @@ struct run {
   struct job job;
   char name[USERS_LINK_NAME_BYTES_MAX + 2], user[CONFIG_NAME_BYTES_MAX + 2];
   struct env_timer begin;
+  struct list scan_link; /* in users_scans, whose first runs */
+  bool queued;
   json_t *docs;   /* key -> [text, ETag], or null if it is absent or not read yet */
   json_t *ids;    /* key -> id, of groups and policies */
   json_t *names;  /* prefix -> the names under it */
@@ -151,7 +154,15 @@ static void knowledge_drop(struct run *r) {
   json_object_clear(r->names);
 }
 
+static void run_dequeue(struct run *r) {
+  struct list *scans = users_scans(r->job.users);
+  list_remove(&r->scan_link);
+  if (list_empty(scans)) return;
+  env_timer_start(r->job.o->env, &container_of(scans->next, struct run, scan_link)->begin, 0);
+}
+
 static void run_free(struct run *r) {
+  if (r->queued) run_dequeue(r);
   json_decref(r->job.audit);
   conclusion_drop(&r->job);
   knowledge_drop(r);
@@ -310,8 +321,29 @@ static void job_advance(struct run *r) {
   run_end(r, NULL);
 }
 
+/* Ordinary users' requests that read all keys take turns. Otherwise each would hold all keys in
+ * memory, and each would find room for one more key. Returns whether `r` may go on now. */
+static bool run_enqueue(struct run *r) {
+  struct list *scans = users_scans(r->job.users);
+  const char *user = r->job.r.caller->principal->name;
+  unsigned own = 0;
+  for (struct list *at = scans->next; at != scans; at = at->next)
+    own +=
+        strcmp(container_of(at, struct run, scan_link)->job.r.caller->principal->name, user) == 0;
+  if (own >= RUN_SCANS_MAX) {
+    job_refuse(&r->job, 503, "%d of your requests about keys are waiting; try again",
+               RUN_SCANS_MAX);
+    run_end(r, NULL);
+    return false;
+  }
+  r->queued = true;
+  list_push_back(scans, &r->scan_link);
+  return scans->next == &r->scan_link;
+}
+
 static void run_begin(struct env_timer *t) {
-  job_advance(container_of(t, struct run, begin));
+  struct run *r = container_of(t, struct run, begin);
+  if (r->queued || !keys_scans_for_own(&r->job) || run_enqueue(r)) job_advance(r);
 }
 
 /* A name that does not fit stays one byte too long, so that the handler refuses it. */

@@ -33,6 +33,9 @@ job_handler keys_list, keys_create, keys_change, keys_remove; /* keys.c */
 job_handler groups_list, groups_change, groups_remove;        /* groups.c */
 job_handler policies_list, policies_change, policies_remove;  /* policies.c */
 
+/* Returns whether an ordinary user's request makes the handler read the keys of all users. */
+bool keys_scans_for_own(struct job *j);
+
 /* ---- job.c ---- */
 
 /* Returns a document, whose data is NULL if there is none. */

@@ -52,6 +52,13 @@ static bool needs_no_limit(struct job *j) {
          job_refuse(j, 403, "a token, or a key with a limit or an end, cannot make or widen a key");
 }
 
+bool keys_scans_for_own(struct job *j) {
+  const bool lists = j->r.verb == DIRECTORY_LIST && !j->r.name;
+  if (j->r.kind != DIRECTORY_KEYS || (!lists && j->r.verb != DIRECTORY_CREATE)) return false;
+  const char *action = lists ? "admin:ListServiceAccounts" : "admin:CreateServiceAccount";
+  return job_judge(j, action) == POLICY_NOTHING && directory_serves_own_keys(j->r.caller);
+}
+
 /* ---- listing ---- */
 
 static json_t *time_of(uint64_t wall_ms) {

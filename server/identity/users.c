@@ -20,7 +20,7 @@ struct users {
   struct rights *rights;
   struct s3_identity **configured; /* one for each key of the configuration */
   unsigned configured_count;
-  struct list reads;
+  struct list reads, scans;
   unsigned reading;
 };
 
@@ -137,6 +137,7 @@ int users_new(struct object_layer *o, const struct config *s, struct users **ret
   u->o = o;
   u->config = s;
   list_init(&u->reads);
+  list_init(&u->scans);
   int err = users_cache_new(&u->cache);
   if (err == 0) err = rights_new(o, &u->rights);
   if (err == 0) err = configured_fill(u, s);
@@ -163,6 +164,10 @@ struct object_layer *users_layer(const struct users *u) {
 
 const struct config *users_config(const struct users *u) {
   return u->config;
+}
+
+struct list *users_scans(struct users *u) {
+  return &u->scans;
 }
 
 /* ---- principals ---- */

@@ -223,5 +223,7 @@ def test_own_keys(c):
     admin(c, "PUT", f"keys?access_key={made[0]}", {"enabled": False}, key=mine)
     admin(c, "DELETE", f"keys?access_key={made[0]}", key=mine)
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
-        list(pool.map(lambda _: new_key(c, "other"), range(99)))
+        list(pool.map(lambda _: new_key(c, "other"), range(98)))
+        tries = [pool.submit(admin, c, "POST", "keys", {}, key=other) for _ in range(8)]
+    assert [bool(one.exception()) for one in tries].count(False) == 1, "requests that meet share the last place"
     assert "100 keys already" in admin(c, "POST", "keys", {}, 409, key=other)["error"]
