@@ -36,7 +36,7 @@ void users_free(struct users *u);
 
 struct object_layer *users_layer(const struct users *u);
 const struct config *users_config(const struct users *u);
-/* Returns this loop's queue of requests that take turns to read all keys. The directory fills it. */
+/* Returns this loop's queue of the directory's requests that take turns to read all keys. */
 struct list *users_scans(struct users *u);
 
 void users_find(struct users *u, struct slice access_key, struct users_wait *w);

@@ -76,7 +76,7 @@ static size_t json_squeeze(const char *json, char *out) {
   return len;
 }
 
-/* The size is judged first, because a stranger may send this and a large policy is slow to parse. */
+/* The size comes first, because a stranger may send this and a large policy is slow to parse. */
 static enum s3_error policy_pack(char policy[POLICY_BYTES_MAX + 1], char *words) {
   const size_t len = json_squeeze(policy, NULL);
   if (len > STS_POLICY_BYTES_MAX)
