@@ -118,5 +118,5 @@ def test_metrics_auth():
 
 def test_without_tls():
     with running("1 host", server=PROXIES) as c:
-        assert admitted(c, tls=False) == READS | {("PUT", "/admin/v1/xor-kernel")}
+        assert admitted(c, tls=False) == READS - {("GET", "/admin/v1/me")} | {("PUT", "/admin/v1/xor-kernel")}
         says(kofn("status", "--host", f"127.0.0.1:{c.hosts[0].admin_port}", ends=None), 1, "server.tls")
