@@ -287,7 +287,8 @@ static int volume_add_buckets(struct translation *t, const char *volume) {
     if (err == 0 && len < (int)sizeof path && s3_bucket_name_valid(slice_str(name)) &&
         access(path, F_OK) == 0) {
       err = bucket_add(t, name, "none", NULL);
-      if (has_files(path))
+      /* The notes on root's key come later, and need room. */
+      if (t->notes->count < START_NOTES_MAX / 2 && has_files(path))
         start_note(t->notes, "the files in %s/%s are no objects; upload them to the bucket %s",
                    volume, name, name);
     }

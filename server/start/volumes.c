@@ -112,7 +112,7 @@ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_er
   struct stat st;
   for (unsigned i = 0; use != DIRS_DRIVES && i < dirs->count; i++) {
     const char *dir = dirs->paths[i];
-    if (holds(dir, MINIO_MARK, &st) && !holds(dir, VOLUME_DRIVE, &st))
+    if (holds(dir, MINIO_MARK, &st) && !holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st))
       return start_refuse(ret_error,
                           "%s holds MinIO's data (" MINIO_MARK
                           "), which kofn cannot read and has not touched. Give `kofn server` an "

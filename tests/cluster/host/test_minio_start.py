@@ -226,6 +226,16 @@ def test_minios_data_is_refused_untouched(work):
         said = kofn("server", work / "d{1...2}", env={"HOME": work, **env}, ends=2)
         assert "d2 holds MinIO's data" in said and "mc mirror" in said
     assert (tree(work), sorted(work.rglob("*"))) == before
+    (work / "d2/kofn_drive").mkdir()  # as a start that was refused before MinIO came leaves it
+    assert "holds MinIO's data" in kofn("server", work / "d2", "--address", "none", env=ROOT, ends=2)
+
+
+def test_many_directories_do_not_hide_the_default_password(work):
+    for i in range(20):
+        (work / f"d/bucket{i}/file").mkdir(parents=True)
+    said = kofn("server", work / "d", ends=2, env={
+        "MINIO_ROOT_USER": "minioadmin", "MINIO_ROOT_PASSWORD": "minioadmin", "MINIO_DEFAULT_BUCKETS": "No_Name"})
+    assert "are no objects" in said and "default password" in said
 
 
 @pytest.mark.parametrize(("words", "env", "said"), [
