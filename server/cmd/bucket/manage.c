@@ -148,7 +148,7 @@ static void print_info(const json_t *b) {
   if (strcmp(text_of(b, "phase"), "none") != 0)
     printf(" (a move is under way; `kofn bucket status %s` says how far)", text_of(b, "name"));
   printf("\nobjects:     %s%s\n", count_words(b, "objects").text,
-         versions ? ", with older versions" : "");
+         versions ? ", counting older versions" : "");
   printf("size:        %s\n", count_words(b, "bytes").text);
   printf("versioning:  %s\n", text_of(b, "versioning"));
   printf("object lock: %s\n", !json_is_boolean(lock) ? "?" : json_is_true(lock) ? "on" : "off");

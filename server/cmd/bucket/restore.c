@@ -118,6 +118,8 @@ int cmd_bucket_restore(const struct cmd_args *a) {
   if (time_is_split(a))
     return cmd_misused("bucket",
                        "too many words; a TIME with spaces needs quotes: --at \"2h ago\"");
+  if (strchr(a->words[0], '/'))
+    return cmd_misused("bucket", "wants only the bucket's name; a folder goes after --prefix");
   const char *fault = moment_parse(a->at, now_ms, &r.at_ms);
   if (fault) return cmd_misused("bucket", "--at `%s` %s", a->at, fault);
   if (a->prefix && strlen(a->prefix) > OBJECT_KEY_BYTES_MAX)
