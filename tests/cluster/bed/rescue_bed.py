@@ -46,7 +46,7 @@ class Rescue:
                 line["data"] = b"" if path.is_dir() else path.read_bytes()
                 assert path.is_dir() or "leftover" in line or path.stat().st_mtime_ns == line["modified_ms"] * 10**6
             files = [f"{d}/{name}" for d, _, names in os.walk(top) for name in names]
-            named = ["_report.jsonl", "_catalog.yaml"] + [line["path"] for line in kept if not line["path"].endswith("/")]
+            named = ["_report.jsonl", "_catalog.yaml"] + [x["path"] for x in kept if not x["path"].endswith("/")]
             assert sorted(files) == sorted(f"{to}/{name}" for name in named)
         self.current = {x["key"]: x["data"] for x in kept if "current" in x}
         self.older = [(x["key"], x["data"]) for x in kept if x["path"].startswith("_versions/")]
