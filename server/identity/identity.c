@@ -46,7 +46,9 @@ void s3_identity_unref(struct s3_identity *i) {
 
 int s3_key_policy_parse(const char *text, struct key_policy *ret_policy, struct policy **ret_json,
                         const char **ret_why) {
-  *ret_why = "it is readwrite, readonly, BUCKET=readwrite,BUCKET=readonly,... or a policy in JSON";
+  *ret_why =
+      "it is readwrite, readonly, BUCKET=readwrite,BUCKET=readonly,... or a policy in JSON, but "
+      "not the name of another policy or of a file";
   int err = key_policy_parse(text, ret_policy);
   if (err == 0 && ret_policy->kind == KEY_POLICY_JSON)
     err = policy_parse_identity(slice_str(text), ret_json, ret_why);

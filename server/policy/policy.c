@@ -72,7 +72,10 @@ static const char *action_check(const json_t *action, bool identity) {
   for (size_t i = 0; (one = one_or_many(action, i)); i++) {
     struct slice s = json_slice(one);
     bool known = is_of_service(s, "s3:") || slice_eq(s, SLICE_LIT("*"));
-    if (!known && !(identity && is_outside_s3(s))) return "Policy has invalid action";
+    if (!known && !(identity && is_outside_s3(s)))
+      return identity
+                 ? "Policy has invalid action: each is * or begins with s3:, admin:, sts: or kms:"
+                 : "Policy has invalid action";
   }
   return NULL;
 }
@@ -84,7 +87,8 @@ static const char *resource_check(const json_t *resource, bool identity) {
     struct slice s = json_slice(one);
     if (identity && slice_starts_with(s, SLICE_LIT(ARN_KMS))) continue;
     if (!slice_starts_with(s, SLICE_LIT(ARN_S3)) && !slice_eq(s, SLICE_LIT("*")))
-      return "Policy has invalid resource";
+      return identity ? "Policy has invalid resource: each is * or begins with " ARN_S3
+                      : "Policy has invalid resource";
   }
   return NULL;
 }
@@ -118,7 +122,8 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
   if (why) return why;
   const char *effect = json_string_value(json_object_get(json, "Effect"));
   s->allow = effect && strcmp(effect, "Allow") == 0;
-  if (!s->allow && (!effect || strcmp(effect, "Deny") != 0)) return "Invalid effect";
+  if (!s->allow && (!effect || strcmp(effect, "Deny") != 0))
+    return identity ? "Invalid effect: it is Allow or Deny, with a capital" : "Invalid effect";
   s->principal = either(json, "Principal", "NotPrincipal", &s->not_principal);
   s->action = either(json, "Action", "NotAction", &s->not_action);
   s->resource = either(json, "Resource", "NotResource", &s->not_resource);

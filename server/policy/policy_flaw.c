@@ -130,9 +130,9 @@ static struct flaw action_exists(const json_t *pattern) {
   return (struct flaw){json_slice(pattern), admin ? "is no admin action" : "is no action of S3"};
 }
 
-/* Checks that a Deny can hold for at least one of the actions that `patterns` select. If it holds
- * for none, the flaw is that of the action which came furthest. */
-static struct flaw action_can_be_denied(const struct statement *s, const json_t *patterns) {
+/* Checks that a statement can hold for at least one of the actions that `patterns` select. If it
+ * holds for none, the flaw is that of the action which came furthest. */
+static struct flaw action_can_hold(const struct statement *s, const json_t *patterns) {
   struct slice what = s->not_action ? SLICE_LIT("NotAction") : json_slice(patterns);
   struct flaw f = no_flaw;
   unsigned kinds = resource_kinds(s);
@@ -175,10 +175,10 @@ static struct flaw deny_check(const struct policy *p, const struct statement *s)
   if (!f.why) f = variables_check(p, s->resource);
   if (!f.why) f = values_check(p, s);
   if (!f.why) f = values_can_match(s);
-  if (!f.why && s->not_action) f = action_can_be_denied(s, s->action);
+  if (!f.why && s->not_action) f = action_can_hold(s, s->action);
   for (size_t i = 0; !f.why && !s->not_action && (one = one_or_many(s->action, i)); i++) {
     f = action_exists(one);
-    if (!f.why) f = action_can_be_denied(s, one);
+    if (!f.why) f = action_can_hold(s, one);
   }
   return f.why ? f : conditions_can_fail(s);
 }
@@ -214,6 +214,23 @@ bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
   for (unsigned i = 0; p && i < p->count; i++) {
     const struct statement *s = &p->statements[i];
     struct flaw f = s->allow ? allow_check(p, s) : deny_check(p, s);
+    if (!f.why) continue;
+    flaw_print(p, i, f, words);
+    return true;
+  }
+  return false;
+}
+
+bool policy_flaw_find_idle(const struct policy *p, char words[POLICY_FLAW_BYTES]) {
+  for (unsigned i = 0; p && i < p->count; i++) {
+    const struct statement *s = &p->statements[i];
+    const json_t *one;
+    if (!s->allow || s->not_action) continue;
+    struct flaw f = variables_check(p, s->resource);
+    for (size_t n = 0; !f.why && (one = one_or_many(s->action, n)); n++) {
+      f = action_exists(one);
+      if (!f.why) f = action_can_hold(s, one);
+    }
     if (!f.why) continue;
     flaw_print(p, i, f, words);
     return true;

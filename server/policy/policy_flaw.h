@@ -14,6 +14,10 @@
  * which are printable ASCII. `p` may be NULL. */
 bool policy_flaw_find(const struct policy *p, char words[POLICY_FLAW_BYTES]);
 
+/* Does the same for an Allow with an action or variable that no request can match. That is worth a
+ * warning, but no refusal. */
+bool policy_flaw_find_idle(const struct policy *p, char words[POLICY_FLAW_BYTES]);
+
 /* A user whom a Deny names by an ARN. The caller zeroes this before the first. */
 struct policy_denied {
   struct slice user;             /* a name or canonical id; it points into the policy */

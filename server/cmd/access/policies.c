@@ -5,6 +5,7 @@
 #include "config/base/err.h"
 #include "config/schema.h"
 #include "server/cmd/access/ask.h"
+#include "server/policy/policy_flaw.h"
 
 #define POLICY_FILE_BYTES_MAX (1u << 20)
 
@@ -29,12 +30,22 @@ static json_t *document_read(const char *path) {
   return doc;
 }
 
+static void warn_of_idle_allow(const char *text) {
+  char words[POLICY_FLAW_BYTES];
+  struct policy *policy = NULL;
+  const char *why = NULL;
+  if (policy_parse_identity(slice_str(text), &policy, &why) < 0) return;
+  if (policy_flaw_find_idle(policy, words)) fprintf(stderr, "warning: %s\n", words);
+  policy_free(policy);
+}
+
 int cmd_policy_create(const struct cmd_args *a) {
   json_t *document = document_read(a->words[1]);
   if (!document) return CMD_REFUSED;
   char *text = json_dumps(document, JSON_COMPACT);
   json_t *doc = access_ask(a, "PUT", "policies?name=", a->words[0], document);
   const int result = access_finish(a, doc, "policy", a->words[0]);
+  if (result == CMD_OK && text) warn_of_idle_allow(text);
   if (result == CMD_OK && text) warn_of_missing_buckets(a->address, text);
   free(text);
   return result;

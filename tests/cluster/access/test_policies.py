@@ -57,6 +57,14 @@ def test_commands(c, work):
     assert "line 2, column" in kofn(c, "policy", "create", "bad", "-", text='{\n"Statement": }', ends=2)
     assert "is built in" in kofn(c, "policy", "create", "readonly", file, ends=1)
     assert "is no admin action" in kofn(c, "policy", "create", "bad", "-", text=policy(deny("admin:Heel")), ends=1)
+    for action, resource, warning in (("s3:ListBucket", "box/*", "needs a Resource"), ("s3:GetObjet", "*", "no action"),
+                                      ("s3:GetObject", "box/${aws:user}", "no variable"), ("s3:*", "box/*", None)):
+        text = policy(allow(action, Resource=f"arn:aws:s3:::{resource}"), may("Heal"))
+        said = kofn(c, "policy", "create", "idle", "-", text=text).stderr
+        assert warning in said if warning else not said, (action, said)
+    kofn(c, "policy", "rm", "idle")
+    bare = policy(allow("s3:*", Resource="box/*"))
+    assert "begins with arn:aws:s3:::" in kofn(c, "policy", "create", "bad", "-", text=bare, ends=1)
     assert kofn(c, "policy", "list").splitlines()[-2:] == ["writeonly (built in)", "read"]
     kofn(c, "group", "add", "staff", anna, "ben")
     kofn(c, "policy", "attach", "read", "writeonly", "--group", "staff")
