@@ -116,8 +116,9 @@ static bool variables_take(const json_t *claims, char out[CLAIMS_LIST_BYTES_MAX 
 const char *claims_map(const struct config_provider *provider, const json_t *claims,
                        struct claims_caller *ret_caller) {
   struct claims_caller c = {.subject = ""};
-  if (!name_take(claims, "sub", c.subject) || !name_take(claims, provider->user_claim, c.user))
-    return "The token's sub and the provider's user_claim must be texts of 1 to 255 bytes.";
+  if (!name_take(claims, "sub", c.subject)) return "The token has no sub of 1 to 255 bytes.";
+  if (!name_take(claims, provider->user_claim, c.user))
+    return "The token lacks the claim that user_claim names, as a text of 1 to 255 bytes.";
   bool fits = list_add_claim(c.policies, claims, provider->policy_claim) &&
               list_add_claim(c.groups, claims, provider->groups_claim);
   for (unsigned i = 0; fits && i < provider->rule_count; i++) {

@@ -414,6 +414,7 @@ void s3_auth_verify(struct s3_op *op, struct slice secret, void (*next)(struct s
       return;
   }
   s3_limits_sign_in_failed(op);
+  if (a->scheme == S3_SCHEME_BASIC) s3_op_note_reason(op, "the secret key is wrong");
   auth_answer(op, S3E_ACCESS_DENIED, NULL, (struct slice){NULL, 0});
 }
 

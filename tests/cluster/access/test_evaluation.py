@@ -12,6 +12,7 @@ import access_logs
 from directory import admin, new_key
 from evaluation import BUCKETS, LISTED, ROWS, SHARED_POLICY, fill, send
 from policies import policy
+from user_keys import basic
 from wire import eventually, expect, running
 
 MINIO_PORT = 9000  # in a network namespace of its own
@@ -75,6 +76,8 @@ def test_kofn(work):
                 assert listed(port, pair) == LISTED[row.name], row.name
             if row.name == "variable":  # It may list a folder of the bucket.
                 assert listed(port, pair) == ["docs"]
+        answer = c.request("GET", "/docs", headers=basic(c.access_key, "mistyped"), auth=False)
+        reasons[answer.headers["x-amz-request-id"]] = "the secret key is wrong"
     lines = map(access_logs.parse, log.read_text().splitlines())
     assert {line["request_id"]: line.get("reason") for line in lines if line["request_id"] in reasons} == reasons
     assert {"statement 2 of policy explicit-policies-0 denies s3:GetObject",
