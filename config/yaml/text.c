@@ -55,6 +55,8 @@ int yaml_text_explain(const yaml_parser_t *parser, struct slice file,
   const char *hint = line_hint(file, failing);
   const char *problem = parser->problem ? parser->problem : "unreadable";
   if (strstr(problem, "UTF-8")) hint = " (save the file as UTF-8)";
+  if (parser->context && strstr(parser->context, "scanning an alias"))
+    hint = " (a value that begins with * needs quotes)";
   const int line = hint[0] ? 0 : line_without_blank(file, failing);
   ret_fault->line = line ? line : (int)failing + 1;
   snprintf(ret_fault->words, sizeof ret_fault->words, "not YAML: %s%s",

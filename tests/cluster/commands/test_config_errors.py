@@ -381,6 +381,7 @@ def test_shapes(cfg, text):
     for content, line, *words in [
         ("", 1, "empty"), ("\n\n# nothing\n", 1, "empty"), (text + "\n---\n" + text, end + 1, "second YAML document"),
         ("just words", 1), ("[1, 2]", 1), ("a: [", None, "not YAML"), ("a: b: c", 1, "not YAML"),
+        ("a: *\n", 1, "needs quotes"), ("a: [*.example.com]", 1, "needs quotes"),
         ("\ta: b", 1, "not YAML", "tabs"), ("a:\u00a0b\nc: d", 2, "no-break spaces"),
         ("server:\n  workers:1\n\n  # why\n  host: a", 2, "a blank must follow the colon"),
         ("server:\n  host: a\n  workers:1\n  region: b", 3, "a blank must follow the colon"),
