@@ -91,7 +91,7 @@ def one_machine(m):
     pull, put_back = take("start/first-bucket.md", "Pull a disk")
     assert re.search(r"state: DEGRADED.*\n.*/d3 is down.*\n.*\s+`kofn drive replace", m.sh(pull + "kofn status"))
     m.sh(put_back)
-    m.sh("".join(take("use/users.md") + take("use/buckets.md", "Quotas")))
+    users(m)
 
     variables, = take("start/clients.md", begins="export")
     missing = {title for title, probe in CLIENTS.items() if m.sh(probe, check=False) is None}
@@ -118,6 +118,15 @@ def one_machine(m):
     trial, = take("start/install.md", "Without a service")
     m.sh(f"""systemctl stop kofn; ({trial}) >printed 2>&1 &
              until kofn ready write; do sleep 0.2; done; grep -i secret printed; kofn status | grep 2+1""")
+
+
+def users(m):
+    policy, = take("use/users.md", begins="{")
+    *steps, explain = take("use/users.md", begins="kofn")
+    key = "$(kofn key list | grep backup | grep -oE '[A-Z0-9]{16,}')"
+    m.sh(f"cat >home.json <<'END'\n{policy}END\n" + "".join(steps).replace("ACCESS-KEY", key))
+    assert m.sh(explain.replace("\n", " || true\n")).startswith("denied: ")
+    m.sh(*take("use/buckets.md", "Quotas"))
 
 
 def full_drive(m):
