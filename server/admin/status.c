@@ -97,6 +97,8 @@ static void status_drive_report(const struct worker *w, const struct health *hea
   json_object_set_new(out, "state", json_string(status_drive_state(w, health, d)));
   json_object_set_new(out, "reason",
                       health->up[d] ? json_string("") : admin_drive_reason(w, health, d));
+  const struct incarnation t = cluster_incarnation(w->host->cluster, d);
+  json_object_set_new(out, "to_be_replaced", json_boolean(incarnation_is_ordered(&t)));
   if (!r->heard) return;
   json_object_set_new(out, "shares_file_system", json_boolean(r->sharers > 1 && health->up[d]));
   if (health->up[d] && !w->local[d]) return;

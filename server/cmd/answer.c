@@ -27,8 +27,8 @@ bool cmd_confirmed(const char *command) {
 }
 
 void print_text(const char *text) {
-  for (const uint8_t *c = (const uint8_t *)text; *c; c++)
-    printf(*c < ' ' || *c == 0x7f ? "\\x%02x" : "%c", *c);
+  for (size_t i = 0; text[i]; i++)
+    printf(is_control_byte(text, i) ? "\\x%02x" : "%c", (uint8_t)text[i]);
 }
 
 void print_shell_word(FILE *out, const char *text) {

@@ -7,6 +7,12 @@
 #define ESCAPE_BYTES 4
 #define DOTS "..."
 
+bool is_control_byte(const char *text, size_t at) {
+  const uint8_t *c = (const uint8_t *)text + at;
+  if (*c == 0xc2) return c[1] >= 0x80 && c[1] < 0xa0;
+  return *c < ' ' || *c == 0x7f || (at > 0 && c[-1] == 0xc2 && *c >= 0x80 && *c < 0xa0);
+}
+
 void sentence_add(struct sentence *s, const char *fmt, ...) {
   char piece[sizeof s->text];
   va_list ap;
@@ -14,9 +20,9 @@ void sentence_add(struct sentence *s, const char *fmt, ...) {
   vsnprintf(piece, sizeof piece, fmt, ap);
   va_end(ap);
   size_t len = strlen(s->text);
-  for (const uint8_t *c = (const uint8_t *)piece; *c && len + ESCAPE_BYTES < sizeof s->text; c++)
+  for (size_t i = 0; piece[i] && len + ESCAPE_BYTES < sizeof s->text; i++)
     len += (size_t)snprintf(s->text + len, ESCAPE_BYTES + 1,
-                            *c < ' ' || *c == 0x7f ? "\\x%02x" : "%c", *c);
+                            is_control_byte(piece, i) ? "\\x%02x" : "%c", (uint8_t)piece[i]);
 }
 
 void sentence_add_count(struct sentence *s, long long count, const char *noun) {

@@ -26,4 +26,7 @@ size_t columns_of(const char *text);
  * never inside `a command`, which thus stays fit to be copied even if it is longer than a line. */
 void sentence_print(const char *lead, const struct sentence *s);
 
+/* Returns true for a byte of a control character, of ASCII or from U+0080 to U+009F. */
+bool is_control_byte(const char *text, size_t at);
+
 #endif

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "config/base/next_step.h"
 #include "server/cmd/answer.h"
 
 #define LABEL_COLUMNS 9    /* "problem: " */
@@ -254,10 +255,22 @@ static json_t *warnings_of(const json_t *doc) {
   return list;
 }
 
+static void print_order(const char *drive) {
+  struct sentence s = {""};
+  sentence_add(
+      &s,
+      "an order to replace %s still waits, and would format an empty directory in its place; "
+      "to take it back, run `kofn drive replace %s --cancel`",
+      drive, shell_word(drive).text);
+  print_labelled("note", &s);
+}
+
 static void print_notes(const json_t *doc) {
   const json_t *host, *drive, *pool, *first = NULL;
   bool shares = false, mixed = false;
   foreach_drive(doc, host, drive) {
+    if (flag_of(drive, "to_be_replaced") && flag_of(drive, "up"))
+      print_order(text_of(drive, "name"));
     shares = shares || flag_of(drive, "shares_file_system");
     if (!first && number_of(host, "level")) first = host;
     mixed = mixed || (number_of(host, "level") && !same_release(first, host));

@@ -2,6 +2,7 @@
 #include "server/start/volumes.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -105,6 +106,23 @@ static const char *first_holding(const struct dirs *dirs, const char *name) {
   return NULL;
 }
 
+/* Finds MinIO's data in `dir`, which may be still to make, or in a directory above it. */
+static bool minio_find(const char *dir, char ret_dir[PATH_MAX]) {
+  char copy[PATH_MAX], *there = copy;
+  struct stat st;
+  snprintf(copy, sizeof copy, "%s", dir);
+  while (!realpath(there, ret_dir)) {
+    if (!there[strspn(there, "./")]) return false;
+    there = dirname(there);
+  }
+  while (!holds(ret_dir, MINIO_MARK, &st)) {
+    char *slash = strrchr(ret_dir, '/');
+    if (!slash) return false;
+    *slash = 0;
+  }
+  return true;
+}
+
 int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_error *ret_error) {
   const enum dirs_use use = first_holding(dirs, DRIVE_MARK)     ? DIRS_DRIVES
                             : first_holding(dirs, VOLUME_DRIVE) ? DIRS_VOLUMES
@@ -112,13 +130,15 @@ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_er
   struct stat st;
   for (unsigned i = 0; use != DIRS_DRIVES && i < dirs->count; i++) {
     const char *dir = dirs->paths[i];
-    if (holds(dir, MINIO_MARK, &st) && !holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st))
-      return start_refuse(ret_error,
-                          "%s holds MinIO's data (" MINIO_MARK
-                          "), which kofn cannot read and has not touched. Give `kofn server` an "
-                          "empty directory or a new volume, run MinIO beside it on the old one, "
-                          "and copy the objects with `mc mirror --preserve OLD NEW`",
-                          dir);
+    char minio[PATH_MAX];
+    if (!holds(dir, VOLUME_DRIVE "/" DRIVE_MARK, &st) && minio_find(dir, minio))
+      return start_refuse(
+          ret_error,
+          "%s holds MinIO's data (" MINIO_MARK
+          "), which kofn cannot read and has not touched. Give `kofn server` an "
+          "empty directory outside it or a new volume, run MinIO beside it on the old one, "
+          "and copy the objects with `mc mirror --preserve OLD NEW`",
+          minio[0] ? minio : "/");
   }
   *ret_use = use;
   return 0;

@@ -97,6 +97,7 @@ void own_record_failed(struct own_drive *o, const char *why) {
 static void own_went(void *arg, struct drive *d) {
   struct own_drive *o = arg;
   log_error("drive", "%s (%s) is out of service: %s", own_name(o), own_path(o), drive_failure(d));
+  o->disk_err = -EINPROGRESS; /* The record comes first, because a look at the disk may hang. */
   own_record_failed(o, drive_failure(d));
   own_look_for_disk(o);
 }

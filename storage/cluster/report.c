@@ -18,12 +18,19 @@ void own_look_for_disk(struct own_drive *o) {
   o->disk_err = err == -ENOENT || err == -EIO ? err : 0;
 }
 
+/* Until own_look_for_disk has ended, the host cannot tell whether a failed disk is gone. */
+static enum drive_fault fault_unknown(struct drive_error *cause) {
+  error_words(cause, 0, "it has failed, and its host is looking for its disk");
+  return FAULT_HANGS;
+}
+
 /* The caller holds the lock on `s`. */
 static enum drive_fault fault_of_trouble(const struct own_drive *o, struct state *s,
                                          struct drive_error *cause) {
   const struct state_drive *known = state_drive(s, own_first_name(o), false);
   const int disk_err = o->disk_err;
   const char *words = o->trouble.text;
+  if (disk_err == -EINPROGRESS) return fault_unknown(cause);
   if (known && known->failed[0]) words = known->failed;
   if (o->job.outcome.text[0]) words = o->job.outcome.text;
   if (disk_err == -ENOENT) words = "its directory is empty or gone";
@@ -44,8 +51,9 @@ static enum drive_fault fault_of(struct own_drive *o, struct drive_error *cause)
   const struct drive *d = lanes_drive(lanes);
   const struct stall stall = lanes_stall(lanes);
   if (drive_failed(d)) {
+    if (!has_job) return fault_unknown(cause);
     error_words(cause, 0, "%s", drive_failure(d));
-    return has_job ? FAULT_BUSY : FAULT_FAILED;
+    return FAULT_BUSY;
   }
   if (stall.hangs) {
     error_words(cause, 0, "it hangs: an operation has not ended in %u s",

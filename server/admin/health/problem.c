@@ -42,6 +42,11 @@ static const char *host_reason(const struct worker *w, unsigned host) {
   return trouble[0] ? trouble : "it does not answer";
 }
 
+/* Such a host runs, and needs no bringing back. The words are those of the handshake. */
+static bool has_other_secret(const struct worker *w, unsigned host) {
+  return host != w->objects.map->self && strstr(host_reason(w, host), "cluster secret differs");
+}
+
 json_t *admin_drive_reason(const struct worker *w, const struct health *health, unsigned drive) {
   const struct drive_report *r = &health->reports->drives[drive];
   if (admin_host_is_down(w, health, health->poll->map->drives[drive].host))
@@ -126,6 +131,9 @@ static json_t *step_for_drive(const struct scene *s, unsigned d, json_t *problem
   const bool overdue = s->moves->p->drives[d].status == PLACED_OUT;
   /* The old disk may then have the only copies. */
   const bool stranded = admin_stranded_count(s->health->poll) > 0;
+  if (need == NEED_HOST && has_other_secret(s->worker, drive->host))
+    return plain_problem(problem, "give every host the same secret, and where it changes run",
+                         "systemctl restart kofn");
   if (need <= NEED_LOOK && overdue && s->moves->drives[d].stuck && !s->moves->frozen)
     return problem_of(problem, json_string(LOST_WORDS), about_drive("destroyed", drive, ""));
   switch (need) {
@@ -184,10 +192,13 @@ static json_t *down_words(const struct scene *s, unsigned first) {
     named[of] = admin_host_is_down(s->worker, s->health, of);
     if (++count == NAMED_MAX) b = subject_of(s, d);
   }
+  const bool refused = named[host] && has_other_secret(s->worker, host);
+  const char *colon = refused ? ": " : "", *why = refused ? host_reason(s->worker, host) : "";
   if (count > NAMED_MAX)
-    return admin_words("%s %s, %s %s and %u more are down", a.kind, a.name, b.kind, b.name,
-                       count - NAMED_MAX);
-  if (count > 1) return admin_words("%s %s and %s %s are down", a.kind, a.name, b.kind, b.name);
+    return admin_words("%s %s, %s %s and %u more are down%s%s", a.kind, a.name, b.kind, b.name,
+                       count - NAMED_MAX, colon, why);
+  if (count > 1)
+    return admin_words("%s %s and %s %s are down%s%s", a.kind, a.name, b.kind, b.name, colon, why);
   if (named[host]) return admin_words("host %s is down: %s", a.name, host_reason(s->worker, host));
   json_t *reason = admin_drive_reason(s->worker, s->health, first);
   json_t *words =

@@ -130,8 +130,8 @@ static void problems_print(const json_t *problems, const char *file) {
   size_t i;
   json_array_foreach(problems, i, problem) {
     _cleanup_(catalog_unrefp) json_t *words = catalog_problem_words(problem, file);
-    for (const char *c = words ? json_string_value(words) : file; *c; c++)
-      fputc((uint8_t)*c < ' ' || *c == 0x7f ? '?' : *c, stderr);
+    const char *text = words ? json_string_value(words) : file;
+    for (size_t at = 0; text[at]; at++) fputc(is_control_byte(text, at) ? '?' : text[at], stderr);
     fputc('\n', stderr);
   }
 }

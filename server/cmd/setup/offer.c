@@ -8,12 +8,14 @@
 #include "config/base/err.h"
 #include "config/machine.h"
 #include "server/cmd/answer.h"
+#include "storage/drive/index/reserve.h"
 #include "storage/protocol/assign.h"
 
 /* ---- space ---- */
 
 /* A drive's directory may be still to make, but its disk is mounted at it or just above it. */
-static bool disk_find(const char *path, dev_t *ret_device, uint64_t *ret_bytes) {
+static bool disk_find(const char *path, dev_t *ret_device, uint64_t *ret_bytes,
+                      uint64_t *ret_room_bytes) {
   char copy[CONFIG_PATH_BYTES_MAX + 1];
   struct statvfs fs;
   struct stat st;
@@ -22,33 +24,42 @@ static bool disk_find(const char *path, dev_t *ret_device, uint64_t *ret_bytes) 
   if (stat(path, &st) < 0 || statvfs(path, &fs) != 0) return false;
   *ret_device = st.st_dev;
   *ret_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
+  const uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize,
+                 reserve_bytes = MAX(*ret_bytes / RESERVE_PART, RESERVE_BYTES_MIN);
+  *ret_room_bytes = free_bytes - MIN(free_bytes, reserve_bytes);
   return true;
 }
 
-/* Gives each drive the size that its path has on this machine, or else their mean. Returns false if
- * there is nothing to measure; the drives then have one size. */
+/* Gives each drive the size and the room that its path has on this machine, or else their mean.
+ * Returns false if there is nothing to measure; the drives then have one size. */
 static bool sizes_guess(const struct config *config, const struct cluster_map *map,
-                        struct placement *p, struct offer *o) {
+                        struct placement *p, struct offer *o, uint64_t *room_bytes) {
   const struct config_host *own =
       config->host_count == 1 ? config->hosts : config_host_of_machine(config, NULL);
   dev_t devices[MAP_DRIVES_MAX];
-  uint64_t bytes[MAP_DRIVES_MAX], sum = 0;
+  uint64_t bytes[MAP_DRIVES_MAX], rooms[MAP_DRIVES_MAX], sum = 0, room_sum = 0;
   bool known = own != NULL;
   for (unsigned i = 0; known && i < own->drive_count; i++)
-    known = disk_find(own->drives[i].path, &devices[i], &bytes[i]);
+    known = disk_find(own->drives[i].path, &devices[i], &bytes[i], &rooms[i]);
   for (unsigned i = 0; known && i < own->drive_count; i++) {
     unsigned sharing = 1;
     for (unsigned j = 0; j < own->drive_count; j++) sharing += j != i && devices[j] == devices[i];
     o->shares_disk = o->shares_disk || sharing > 1;
     const uint32_t mib = (uint32_t)MIN(MAX(bytes[i] / sharing >> 20, 1u), UINT32_MAX);
     sum += mib;
-    for (unsigned d = 0; d < map->drive_count; d++)
-      if (strcmp(map->drives[d].path, own->drives[i].path) == 0) p->drives[d].size_mib = mib;
+    room_sum += rooms[i] / sharing;
+    for (unsigned d = 0; d < map->drive_count; d++) {
+      if (strcmp(map->drives[d].path, own->drives[i].path) != 0) continue;
+      p->drives[d].size_mib = mib;
+      room_bytes[d] = rooms[i] / sharing;
+    }
   }
   known = known && sum > 0;
-  for (unsigned d = 0; d < map->drive_count; d++)
-    if (!p->drives[d].size_mib)
-      p->drives[d].size_mib = known ? (uint32_t)(sum / own->drive_count) : 1;
+  for (unsigned d = 0; d < map->drive_count; d++) {
+    if (p->drives[d].size_mib) continue;
+    p->drives[d].size_mib = known ? (uint32_t)(sum / own->drive_count) : 1;
+    room_bytes[d] = known ? room_sum / own->drive_count : 0;
+  }
   return known;
 }
 
@@ -57,21 +68,24 @@ static int offer_weigh(const struct config *config, const struct cluster_map *ma
                        struct offer *o) {
   const unsigned pool = map->pool_default;
   unsigned slots[MAP_DRIVES_MAX] = {0};
+  uint64_t room_bytes[MAP_DRIVES_MAX] = {0};
   struct placement *p = NULL;
   int err = placement_build(map, &p);
   if (err < 0) return err;
-  const bool measured = sizes_guess(config, map, p, o);
+  o->measured = sizes_guess(config, map, p, o, room_bytes);
   err = assign_all(map, p);
   const uint16_t *table = p->target[pool] ? p->target[pool] : p->slots[pool];
   for (size_t i = 0; err == 0 && i < (size_t)p->partitions * p->n[pool]; i++) slots[table[i]]++;
+  uint64_t slot_room_bytes = UINT64_MAX;
   double slot_mib = UINT32_MAX, all_mib = 0;
   for (unsigned d = 0; d < map->drive_count; d++) {
     all_mib += p->drives[d].size_mib;
     if (slots[d]) slot_mib = MIN(slot_mib, (double)p->drives[d].size_mib / slots[d]);
+    if (slots[d]) slot_room_bytes = MIN(slot_room_bytes, room_bytes[d] / slots[d]);
   }
   const double usable_mib = slot_mib * p->partitions * o->shape.k;
   o->usable_share = usable_mib / all_mib;
-  o->usable_bytes = measured && err == 0 ? (uint64_t)usable_mib << 20 : 0;
+  o->usable_bytes = slot_room_bytes * p->partitions * o->shape.k;
   placement_discard(p);
   return err;
 }
@@ -129,16 +143,15 @@ void offers_print(const struct offer *offers, unsigned count, const char *remark
   for (const struct offer *o = offers; o < offers + count; o++) {
     char pool[24], usable[100];
     snprintf(pool, sizeof pool, "%u+%u", o->shape.k, o->shape.m);
-    snprintf(usable, sizeof usable, "%.0f %%%s%s", 100 * o->usable_share,
-             o->usable_bytes ? ", " : "",
-             o->usable_bytes ? bytes_words((long long)o->usable_bytes).text : "");
+    snprintf(usable, sizeof usable, "%.0f %%%s%s", 100 * o->usable_share, o->measured ? ", " : "",
+             o->measured ? bytes_words((long long)o->usable_bytes).text : "");
     const char *note = o == offers ? remark : "";
     printf("  %-6s %-18s %-22s %-*s%s\n", pool, usable,
            losses_words(o->survives.hosts_read, o->survives.drives_read).text, note[0] ? 22 : 0,
            losses_words(o->survives.hosts_write, o->survives.drives_write).text, note);
   }
   putchar('\n');
-  if (!offers->usable_bytes)
+  if (!offers->measured)
     printf("The space is an estimate for drives of one size.\n");
   else if (offers->host_count > 1)
     printf("The space is an estimate, for hosts whose drives are like those of this machine.\n");

@@ -12,7 +12,8 @@ struct offer {
   unsigned host_count;
   struct survival survives;
   double usable_share;   /* of the space of all drives */
-  uint64_t usable_bytes; /* 0 unless this machine has drives to measure */
+  uint64_t usable_bytes; /* that fit into their free space */
+  bool measured;         /* This machine has drives to measure; usable_bytes needs that. */
   bool shares_disk;      /* Some of those are on one file system. */
 };
 

@@ -17,7 +17,7 @@ BYTES = 200 << 10
 @pytest.fixture(scope="module")
 def c():
     with stored() as (c, store):
-        store.put("key", BYTES)
+        store.put("key\x9b", BYTES)
         yield c
 
 
@@ -56,9 +56,38 @@ def test_pulled_disk(c):
     disk.mkdir()
     kofn(c, *shlex.split(re.search(r"`kofn (.*)`", text)[1]))
     glance(c, r"DEGRADED.*`kofn heal bandwidth auto`.*work: 1 object \(about 200.0 KiB\) to repair; paused")
+    assert r"key\xc2\x9b" in kofn(c, "heal", "list"), "a terminal would obey U+009B"
     kofn(c, "heal", "bandwidth", "auto")
     glance(c, "state: healthy")
     assert re.search(r"task heal +of n3/d1: [1-9]", kofn(c, "status", "--verbose", host=2))
+
+
+def test_an_order_that_still_waits(c):
+    """The old disk has come back, and the order would format the next empty directory in its place."""
+    disk = c.hosts[1].drives[0]
+    shelf = disk.rename(disk.with_name("shelf"))
+
+    def first_word():
+        drive = json.loads(kofn(c, "status", "--json", host=1))["hosts"][1]["drives"][0]
+        assert "data.mdb" not in drive["reason"], drive
+        return "empty or gone" in drive["reason"]
+    eventually("the reason", first_word)
+    kofn(c, "drive", "replace", "n2/d1", ends=None)
+    shelf.rename(disk)
+    kofn(c, "drive", "check", "n2/d1")
+    text = glance(c, r"state: healthy.*note: an order to replace n2/d1 still waits")
+    kofn(c, *shlex.split(re.search(r"`kofn ([^`]*--cancel)`", text)[1]))
+    assert "still waits" not in kofn(c, "status")
+
+
+def test_another_secret(c):
+    with away(c, c.hosts[2]):
+        c.hosts[2].start({"KOFN_CLUSTER_SECRET": "not the secret of this cluster"})
+        eventually("n3 answers", lambda: "state:" in kofn(c, "status", host=2, ends=None))
+        for host in (2, 0):
+            glance(c, r"problem: [^\n]*cluster secret differs\n action: give every host the same", host)
+        c.hosts[2].kill(signal.SIGTERM)
+    whole(c)
 
 
 def test_hosts_away(c):

@@ -221,10 +221,13 @@ def test_minios_data_is_refused_untouched(work):
     (work / "d2/.minio.sys").mkdir(parents=True)
     (work / "d2/.minio.sys/format.json").write_text("{}")
     (work / "d2/photos").mkdir()
+    (work / "link").symlink_to("d2/photos")
     before = tree(work), sorted(work.rglob("*"))
     for env in ({}, {"container": "oci"}, ROOT):
         said = kofn("server", work / "d{1...2}", env={"HOME": work, **env}, ends=2)
         assert "d2 holds MinIO's data" in said and "mc mirror" in said
+    for below, cwd in (("d2/photos", work), ("d2/new/d{1...2}", work), ("link", work), (".", work / "d2/photos")):
+        assert "d2 holds MinIO's data" in kofn("server", below, "--address", "none", env=ROOT, cwd=cwd, ends=2)
     assert (tree(work), sorted(work.rglob("*"))) == before
     (work / "d2/kofn_drive").mkdir()  # as a start that was refused before MinIO came leaves it
     assert "holds MinIO's data" in kofn("server", work / "d2", "--address", "none", env=ROOT, ends=2)
