@@ -230,6 +230,8 @@ bool s3_sts_is_meant(const struct s3_op *op) {
   if (req->path.len != 1 || op->host_bucket.data || !op->s3->tokens) return false;
   if (req->method != HTTP_M_POST && req->method != HTTP_M_GET) return false;
   unsigned count;
+  const struct slice version = http_query_find(req->query, "Version", &count);
+  if (count > 0 && !slice_eq(version, SLICE_LIT("2011-06-15"))) return false; /* IAM or SNS */
   (void)http_query_find(req->query, "Action", &count);
   const struct slice type = http_header_find(req, "content-type");
   return count > 0 || (req->method == HTTP_M_POST &&

@@ -90,4 +90,5 @@ def test_outgrown():
         text = text.replace("name: test", "name: test, allow_unsafe_layout: true")
         host = f'  - {{id: n2, address: "127.0.0.1:{free_ports(1)[0]}", drives: [{drives}]}}\n'
         said = kofn(c, "cluster", "plan", "-", text=text.replace("pools:", host + "pools:"))
-        assert "pool default ends 17.2 % above its share" in said and "1024 partitions give it only 5.1" in said, said
+        assert "pool default ends 17.2 % above its share" in said, said
+        assert "1024 partitions give a drive only 5.1" in said, said
