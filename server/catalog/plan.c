@@ -152,6 +152,17 @@ static const char *why_kept(const struct catalog_case *c, const json_t *is, bool
   return NULL;
 }
 
+/* Notes it if the prune deletes the owner of a bucket that stays. */
+static void owner_note(struct planner *p, const char *bucket, const json_t *is) {
+  const struct catalog_case *c = &p->c;
+  const char *owner = catalog_text(is, "owner");
+  if (catalog_entry(c->ground->stored->catalog, CATALOG_USERS, owner) &&
+      !catalog_entry(c->wanted, CATALOG_USERS, owner) && !catalog_user_stays(c->ground, owner))
+    put(p, c->plan->notes, NULL,
+        catalog_words("the bucket %s loses its owner, %s, whom the file does not name", bucket,
+                      owner));
+}
+
 static void section_prune(struct planner *p) {
   struct catalog_case *c = &p->c;
   const json_t *entries = catalog_entries(c->ground->stored->catalog, c->section);
@@ -159,14 +170,17 @@ static void section_prune(struct planner *p) {
   const bool root_keys_go = c->section == CATALOG_KEYS && has_root_key(c->wanted);
   if (!names) p->err = -ENOMEM;
   for (const char **name = names; name && *name; name++) {
-    if (catalog_entry(c->wanted, c->section, *name)) continue;
+    const json_t *is = json_object_get(entries, *name);
+    const bool named = catalog_entry(c->wanted, c->section, *name) != NULL;
     c->name = *name;
-    const char *why = why_kept(c, json_object_get(entries, *name), root_keys_go);
+    const char *why = named ? NULL : why_kept(c, is, root_keys_go);
     if (why)
       put(p, c->plan->notes, NULL,
           catalog_words("the %s %s stays: %s", catalog_entry_nouns[c->section], *name, why));
-    else
+    if (!named && !why)
       change_add(p, "delete", json_array());
+    else if (c->section == CATALOG_BUCKETS)
+      owner_note(p, *name, is);
   }
   free(names);
 }

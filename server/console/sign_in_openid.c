@@ -54,6 +54,12 @@ static void sign_in_key_found(struct users_wait *wait, int err, struct s3_identi
 static void sign_in_key_issued(void *arg, int err, const struct tokens_issued *issued) {
   struct openid_sign_in *op = arg;
   struct session *s = &op->claimed;
+  if (err == ERR_NOT_FOUND) {
+    s3_events_sign_in(&op->console->worker->report.events, "console", op->req,
+                      (struct slice){NULL, 0}, false, TOKENS_NO_RIGHTS);
+    sign_in_refuse(op, 403, TOKENS_NO_RIGHTS);
+    return;
+  }
   if (err < 0 || !(s->token = strdup(issued->text))) {
     sign_in_refuse(op, 503, "No temporary key can be issued now.");
     return;

@@ -42,6 +42,7 @@ struct directory_request {
   json_t *in;         /* of CREATE and CHANGE */
   const struct s3_identity *caller; /* NULL: the machine's operator, who may do what root may */
   const struct http_request *req;   /* for the conditions of the caller's policies; may be NULL */
+  bool only_unattached;             /* REMOVE refuses a policy that a user or group has */
 };
 
 /* All of it is valid until the callback returns; json_incref keeps `doc`. */

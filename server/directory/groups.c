@@ -81,7 +81,9 @@ void groups_change(struct job *j) {
                           : g.enabled              ? "EnableGroup"
                                                    : "DisableGroup";
   job_audit_fields(j, text.data ? operation : "CreateGroup", j->r.name);
-  job_write(j, GROUP_KEY_PREFIX, j->r.name, text.data ? "changed" : "created", NULL);
+  job_write(
+      j, GROUP_KEY_PREFIX, j->r.name, text.data ? "changed" : "created",
+      text.data && job_is_idle(j, policies) ? json_pack("{s:s}", "status", "unchanged") : NULL);
 }
 
 void groups_remove(struct job *j) {

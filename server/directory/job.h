@@ -88,6 +88,8 @@ struct links_change {
 /* Applies FIELD, add_FIELD and remove_FIELD, and drops the links whose target is gone. */
 bool job_take_links(struct job *j, const char *field, const char *prefix, struct users_links *links,
                     struct links_change *ret_change);
+/* Returns whether the request has no other field than these links, and they were so already. */
+bool job_is_idle(const struct job *j, struct links_change change);
 bool job_link_is_live(struct job *j, const char *prefix, const struct users_link *link);
 /* Returns an array of the names whose target exists, in order. */
 json_t *job_link_names(struct job *j, const char *prefix, const struct users_links *links);

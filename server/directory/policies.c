@@ -1,9 +1,12 @@
 /* policies.c: the directory's handlers for named policies. See job.h. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "server/directory/job.h"
 #include "server/identity/builtin.h"
+
+#define HOLDERS_NAMED_BYTES 160 /* Further holders are only counted. */
 
 static void list_one(struct job *j, const char *name, json_t *list) {
   const int builtin = builtin_policy_find(name);
@@ -79,9 +82,54 @@ void policies_change(struct job *j) {
   job_write(j, POLICY_KEY_PREFIX, j->r.name, text.data ? "changed" : "created", NULL);
 }
 
+struct holders {
+  char names[HOLDERS_NAMED_BYTES + USERS_KEY_BYTES_MAX + 2];
+  size_t unnamed;
+};
+
+static void holders_add(struct job *j, struct holders *h, const char *kind, const char *name,
+                        const struct users_links *policies) {
+  for (unsigned i = 0; i < policies->count; i++) {
+    const struct users_link *link = &policies->items[i];
+    if (strcmp(link->name, j->r.name) != 0 || !job_link_is_live(j, POLICY_KEY_PREFIX, link))
+      continue;
+    const size_t len = strlen(h->names);
+    if (len < HOLDERS_NAMED_BYTES)
+      snprintf(h->names + len, sizeof h->names - len, "%s%s %s", len ? ", " : "", kind, name);
+    else
+      h->unnamed++;
+  }
+}
+
+/* Removing a policy lifts its Deny statements, which must not happen unseen. */
+static void refuse_if_attached(struct job *j) {
+  const json_t *users = job_names(j, USER_KEY_PREFIX), *groups = job_names(j, GROUP_KEY_PREFIX);
+  struct holders h = {""};
+  struct user_record u;
+  struct group_record g;
+  char more[40] = "";
+  for (size_t i = 0; i < json_array_size(users); i++) {
+    const char *name = json_string_value(json_array_get(users, i));
+    const struct slice text = job_read(j, USER_KEY_PREFIX, name);
+    if (text.data && user_record_parse(text, &u) == 0)
+      holders_add(j, &h, "user", name, &u.policies);
+  }
+  for (size_t i = 0; i < json_array_size(groups); i++) {
+    const char *name = json_string_value(json_array_get(groups, i));
+    const struct slice text = job_read(j, GROUP_KEY_PREFIX, name);
+    if (text.data && group_record_parse(text, &g) == 0)
+      holders_add(j, &h, "group", name, &g.policies);
+  }
+  if (h.unnamed) snprintf(more, sizeof more, " and %zu more", h.unnamed);
+  if (h.names[0])
+    job_refuse(j, 409, "the policy is attached to %s%s; detach it first, or use --force", h.names,
+               more);
+}
+
 void policies_remove(struct job *j) {
   if (!job_needs(j, "admin:DeletePolicy") || !has_own_name(j)) return;
   if (!job_read(j, POLICY_KEY_PREFIX, j->r.name).data) job_refuse(j, 404, "no such policy");
+  if (j->status == 0 && j->r.only_unattached) refuse_if_attached(j);
   job_audit(j, "RemovePolicy", j->r.name, NULL, NULL);
   job_write(j, POLICY_KEY_PREFIX, j->r.name, "removed", NULL);
 }

@@ -151,6 +151,10 @@ void job_audit_fields(struct job *j, const char *operation, const char *subject)
 
 /* ---- links ---- */
 
+bool job_is_idle(const struct job *j, struct links_change change) {
+  return change.asked && !change.adds && !change.removes && json_object_size(j->r.in) == 1;
+}
+
 bool job_link_is_live(struct job *j, const char *prefix, const struct users_link *link) {
   uint64_t id;
   return job_find_id(j, prefix, link->name, &id) && (id == link->id || id == RIGHTS_ANY_ID);

@@ -140,7 +140,7 @@ static bool take_profile(struct job *j, struct user_record *u) {
 }
 
 /* Taking a user's last policy away must not give it more, so `needs_policy` stays set. */
-static bool take_rights(struct job *j, struct user_record *u, bool *ret_asked) {
+static bool take_rights(struct job *j, struct user_record *u, bool *ret_asked, bool *ret_idle) {
   struct links_change policies, groups;
   const bool had_none = u->policies.count + u->groups.count == 0, needed = u->needs_policy;
   if (!job_take_links(j, "policies", POLICY_KEY_PREFIX, &u->policies, &policies) ||
@@ -150,6 +150,7 @@ static bool take_rights(struct job *j, struct user_record *u, bool *ret_asked) {
   bool creates = !needed && !(had_none && gains);
   if (!job_take_flag(j, "create_buckets", &creates)) return false;
   u->needs_policy = !creates;
+  *ret_idle = job_is_idle(j, policies) || job_is_idle(j, groups);
   *ret_asked = policies.asked || groups.asked || job_has(j, "create_buckets");
   if ((gains || u->needs_policy) && is_root(u->name))
     return job_refuse(j, 409, "root may do everything, and takes no policies or groups");
@@ -164,9 +165,9 @@ static bool take_rights(struct job *j, struct user_record *u, bool *ret_asked) {
 void users_change(struct job *j) {
   struct user_record u = {.name = ""};
   const bool creates = j->r.verb == DIRECTORY_CREATE;
-  bool rights = false;
+  bool rights = false, idle = false;
   if (!(creates ? user_new(j, &u) : user_existing(j, &u))) return;
-  if (!take_profile(j, &u) || !take_rights(j, &u, &rights)) return;
+  if (!take_profile(j, &u) || !take_rights(j, &u, &rights, &idle)) return;
   user_record_write(&u, &j->text);
   if (creates) {
     job_audit_fields(j, "CreateUser", u.name);
@@ -183,7 +184,7 @@ void users_change(struct job *j) {
             more        ? "changed"
             : u.enabled ? "enabled"
                         : "disabled",
-            json_pack("{s:s}", "status", "changed"));
+            json_pack("{s:s}", "status", idle ? "unchanged" : "changed"));
 }
 
 void users_remove(struct job *j) {

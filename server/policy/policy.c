@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "config/base/err.h"
@@ -144,6 +145,19 @@ static const char *statement_read(const json_t *json, bool identity, struct stat
   return why;
 }
 
+/* The words last until this thread parses another policy. They go into XML, JSON and the log, so
+ * nothing but printable ASCII is quoted. */
+static const char *statement_blame(const json_t *json, unsigned number, const char *why) {
+  static _Thread_local char words[320];
+  const char *sid = json_string_value(json_object_get(json, "Sid"));
+  const bool named = sid && sid[0];
+  snprintf(words, sizeof words, "Statement %u%s%.64s%s: %s", number, named ? " (" : "",
+           named ? sid : "", named ? ")" : "", why);
+  for (char *c = words; *c; c++)
+    if ((uint8_t)*c < ' ' || (uint8_t)*c > '~') *c = '?';
+  return words;
+}
+
 /* Only this version of the policy language has variables. */
 #define VERSION_VARIABLES "2012-10-17"
 
@@ -206,8 +220,10 @@ static int policy_read(struct slice text, bool identity, struct policy **ret_pol
   if (!why && (count == 0 || count > POLICY_STATEMENTS_MAX))
     why = "Missing required field Statement";
   struct policy *p = why ? NULL : calloc(1, sizeof *p + count * sizeof p->statements[0]);
-  for (size_t i = 0; p && !why && (one = one_or_many(list, i)); i++)
+  for (size_t i = 0; p && !why && (one = one_or_many(list, i)); i++) {
     why = statement_read(one, identity, &p->statements[p->count++]);
+    if (why && identity) why = statement_blame(one, p->count, why);
+  }
   /* In this copy, no JSON escape hides the name of a key. */
   char *plain = p && !why ? json_dumps(json, JSON_COMPACT) : NULL;
   if (!plain || !policy_index(p)) {

@@ -256,6 +256,16 @@ static void issue_keyring_ready(struct keyring_wait *w, int err) {
   free(s);
 }
 
+static void issue_principal_made(void *arg, int err, struct principal *principal) {
+  struct issue *s = arg;
+  if (err == 0 && principal->grant_count + principal->group_count == 0) err = ERR_NOT_FOUND;
+  principal_unref(principal);
+  if (err < 0)
+    issue_keyring_ready(&s->keyring, err);
+  else
+    keyring_wait(&s->tokens->keyring, &s->keyring);
+}
+
 static void issue_from_parent(struct issue *s, const struct s3_identity *parent) {
   memcpy(s->parent, parent->access_key, sizeof s->parent);
   s->token.fields[TOKEN_PARENT] = s->parent;
@@ -296,10 +306,12 @@ void tokens_issue(struct tokens *t, const struct tokens_grant *grant, tokens_iss
   else
     issue_from_provider(s, grant->proven);
   s->issued.expires_ms = s->token.expires_ms;
-  if (s->session_name && s->policy)
+  if (!s->session_name || !s->policy)
+    issue_keyring_ready(&s->keyring, ERR_SLOW_DOWN);
+  else if (grant->parent)
     keyring_wait(&t->keyring, &s->keyring);
   else
-    issue_keyring_ready(&s->keyring, ERR_SLOW_DOWN);
+    source_principal(t->users, grant->proven->provider, &s->token, issue_principal_made, s);
 }
 
 int tokens_new(struct object_layer *o, const struct config *config, struct users *users,

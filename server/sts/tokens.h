@@ -16,6 +16,7 @@
 
 #define TOKENS_CACHE_SETS 512
 #define TOKENS_EXPIRED (-EKEYEXPIRED)
+#define TOKENS_NO_RIGHTS "The token names no policy and no enabled group that kofn has."
 
 struct tokens;
 
@@ -34,7 +35,8 @@ struct tokens_issued {
   char name[CONFIG_NAME_BYTES_MAX + 1], canonical_id[CONFIG_CANONICAL_ID_LEN + 1];
   char text[TOKEN_TEXT_BYTES_MAX + 1];
 };
-/* The errors are ERR_TOO_LARGE, ERR_UNAVAILABLE and ERR_SLOW_DOWN. */
+/* The errors are ERR_TOO_LARGE, ERR_UNAVAILABLE, ERR_SLOW_DOWN, and ERR_NOT_FOUND for a provider's
+ * token of which TOKENS_NO_RIGHTS is true. */
 typedef void (*tokens_issue_cb)(void *arg, int err, const struct tokens_issued *issued);
 
 _must_check_ int tokens_new(struct object_layer *o, const struct config *config,

@@ -96,7 +96,7 @@ USES = {
     "server/bench": ["server/host"],
     "server/rescue": ["storage/rescue", "server/catalog"],
     "server/cmd": ["server/start", "server/rescue", "server/console", "server/minio", "server/bench"],
-    "server/cmd/access": ["server/cmd"],
+    "server/cmd/access": ["server/cmd/bucket"],
     "server/cmd/bucket": ["server/cmd"],
     "server/cmd/setup": ["server/cmd"],
     "server/cmd/catalog": ["server/cmd"],

@@ -111,6 +111,7 @@ static void serve(struct worker *w, struct http_request *req, const struct s3_id
   if (verb == DIRECTORY_LIST) c->request.user = param(req, "user", c->user, sizeof c->user);
   c->request.secrets = verb == DIRECTORY_LIST && param_is_true(req, "secrets");
   c->request.only_existing = param_is_true(req, "existing");
+  c->request.only_unattached = !param_is_true(req, "force");
   if (verb == DIRECTORY_LIST || verb == DIRECTORY_REMOVE ||
       (kind == DIRECTORY_GROUPS && !req->has_body))
     call_start(c);

@@ -22,6 +22,7 @@ static const char *next_step(const struct cmd_args *a, int status, const char *w
       {"bucket", "buckets", "`kofn bucket list` shows the buckets", NULL}};
   const char *missing = strstr(words, "no such ");
   if (status >= 500 || strstr(words, "every host")) return ADVICE_STATUS;
+  if (strstr(words, "is attached to")) return "`kofn policy detach` takes it from a user or group";
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
     const char *kind = rows[i].kind;
     if (missing ? strncmp(missing + strlen("no such "), kind, strlen(kind)) == 0

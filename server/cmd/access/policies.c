@@ -82,8 +82,8 @@ int cmd_policy_show(const struct cmd_args *a) {
 }
 
 int cmd_policy_rm(const struct cmd_args *a) {
-  return access_finish(a, access_ask(a, "DELETE", "policies?name=", a->words[0], NULL), "policy",
-                       a->words[0]);
+  const char *route = a->force ? "policies?force=true&name=" : "policies?name=";
+  return access_finish(a, access_ask(a, "DELETE", route, a->words[0], NULL), "policy", a->words[0]);
 }
 
 int cmd_policy_attach(const struct cmd_args *a) {
@@ -97,7 +97,13 @@ int cmd_policy_attach(const struct cmd_args *a) {
   json_t *body = json_pack("{s:o}", attaches ? "add_policies" : "remove_policies", names);
   json_t *doc =
       access_ask(a, "PUT", a->user ? "users?name=" : "groups?existing=true&name=", name, body);
-  return access_finish(a, doc, a->user ? "user" : "group", name);
+  const char *kind = a->user ? "user" : "group";
+  if (a->json || strcmp(text_of(doc, "status"), "unchanged") != 0)
+    return access_finish(a, doc, kind, name);
+  printf("%s %s: unchanged; %s%s\n", kind, name,
+         attaches ? "attached already" : "not attached to this ", attaches ? "" : kind);
+  json_decref(doc);
+  return CMD_OK;
 }
 
 static bool route_add(char *route, size_t cap, const char *param, const char *value) {

@@ -9,11 +9,10 @@
 #include "config/schema.h"
 #include "config/trim.h"
 #include "server/cmd/access/ask.h"
+#include "server/cmd/bucket/moment.h"
 #include "server/cmd/client_config.h"
-#include "server/xml/read.h"
 
 #define SECRET_FILE_BYTES_MAX 4096
-#define END_SPAN_MS_MAX (UINT64_C(100) * 366 * 86400000)
 
 static struct words time_words(uint64_t wall_ms, const char *format) {
   const time_t seconds = (time_t)(wall_ms / 1000);
@@ -107,23 +106,20 @@ static bool secret_read(const char *path, json_t *body) {
   return secret && json_object_set_new(body, "secret_key", secret) == 0;
 }
 
-/* Takes "never", a span from now such as 30d, or what the admin API takes. */
+/* Takes "never", a span from now such as 30d, or a point in time. */
 static bool end_set(const struct cmd_args *a, json_t *body) {
-  const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
-  uint64_t ms = 0;
+  const int64_t now_ms = (int64_t)time(NULL) * 1000;
+  int64_t ms = 0;
   if (!a->expires) return true;
   if (strcasecmp(a->expires, "never") == 0)
     return json_object_set_new(body, "expires", json_null()) == 0;
-  if (xml_timestamp(slice_str(a->expires), &ms) < 0) {
-    if (config_parse_time(a->expires, &ms) < 0 || ms > END_SPAN_MS_MAX) {
-      cmd_misused("key",
-                  "--expires is a span such as 12h or 30d, a date or time such as 2030-01-31 "
-                  "or 2030-01-31T12:00:00Z, or never");
-      return false;
-    }
-    ms += now_ms;
+  if (!moment_parse_end(a->expires, now_ms, &ms)) {
+    cmd_misused("key",
+                "--expires is a span such as 12h, 30d, 2w or 1y, a date or time in UTC such as "
+                "2030-01-31 or \"2030-01-31 12:00\", or never");
+    return false;
   }
-  if (ms > now_ms) return access_set_text(a, body, "expires", time_words(ms, "%FT%TZ").text);
+  if (ms > now_ms) return access_set_text(a, body, "expires", moment_utc(ms).text);
   cmd_misused("key", "--expires has passed; `kofn key disable` stops a key now");
   return false;
 }

@@ -73,11 +73,9 @@ static bool span_parse(const char *at, int64_t *ret_ms) {
   static const struct {
     const char *words;
     int seconds;
-  } units[] = {{"s sec secs second seconds", 1},
-               {"m min mins minute minutes", 60},
-               {"h hr hrs hour hours", HOUR_S},
-               {"d day days", DAY_S},
-               {"w week weeks", 7 * DAY_S}};
+  } units[] = {{"s sec secs second seconds", 1}, {"m min mins minute minutes", 60},
+               {"h hr hrs hour hours", HOUR_S},  {"d day days", DAY_S},
+               {"w week weeks", 7 * DAY_S},      {"y yr yrs year years", 365 * DAY_S}};
   int64_t sum = 0;
   take_char(&at, "-");
   do {
@@ -99,6 +97,7 @@ static bool span_parse(const char *at, int64_t *ret_ms) {
 /* ---- a day, a time of day and a zone ---- */
 
 struct typed {
+  bool utc; /* unless a zone is named */
   struct tm tm;
   int64_t ms;
   bool has_offset;
@@ -172,7 +171,7 @@ static bool typed_parse(const char *text, time_t now_s, struct typed *t) {
     } else {
       const bool yesterday = take_word(&at, "yesterday");
       has_day = yesterday || take_word(&at, "today");
-      localtime_r(&now_s, &t->tm);
+      (t->utc ? gmtime_r : localtime_r)(&now_s, &t->tm);
       t->tm.tm_mday -= yesterday;
       t->tm.tm_hour = t->tm.tm_min = t->tm.tm_sec = 0;
       timegm(&t->tm); /* It carries a day 0 into the month before. */
@@ -214,14 +213,15 @@ static const char *local_instant(const struct typed *t, time_t as_utc, time_t *r
              : "was skipped when the clocks were changed; add its offset, such as +02:00";
 }
 
-static const char *instant_parse(const char *text, int64_t now_ms, int64_t *ret_ms) {
-  struct typed t = {0};
+static const char *instant_parse(const char *text, int64_t now_ms, bool is_end, int64_t *ret_ms) {
+  struct typed t = {.utc = is_end};
   const char *at = text;
   int64_t number;
   if (take_word(&at, "now") && !*at) {
     *ret_ms = now_ms;
   } else if (span_parse(text, &number)) {
-    *ret_ms = now_ms - number;
+    const bool ahead = is_end && text[0] != '-' && !strcasestr(text, "ago");
+    *ret_ms = ahead ? now_ms + number : now_ms - number;
   } else if (at = text, take_char(&at, "@") && take_digits(&at, 1, 11, &number)) {
     *ret_ms = number * 1000 + take_fraction(&at);
     if (*at) return UNREADABLE;
@@ -231,14 +231,15 @@ static const char *instant_parse(const char *text, int64_t now_ms, int64_t *ret_
     const time_t as_utc = timegm(&carried);
     time_t s = as_utc - t.offset_s;
     if (!same_reading(&carried, &t.tm)) return "is not in the calendar or on the clock";
-    const char *fault = t.has_offset ? NULL : local_instant(&t, as_utc, &s);
+    const char *fault =
+        t.has_offset || (t.utc && !t.zone.len) ? NULL : local_instant(&t, as_utc, &s);
     if (fault) return fault;
     *ret_ms = (int64_t)s * 1000 + t.ms;
   }
   return *ret_ms < 0 ? TOO_EARLY : NULL;
 }
 
-const char *moment_parse(const char *text, int64_t now_ms, int64_t *ret_ms) {
+static const char *trimmed_parse(const char *text, int64_t now_ms, bool is_end, int64_t *ret_ms) {
   char clean[128] = "";
   int64_t ms;
   tzset();
@@ -247,9 +248,17 @@ const char *moment_parse(const char *text, int64_t now_ms, int64_t *ret_ms) {
   while (len && isspace((unsigned char)text[len - 1])) len--;
   if (len >= sizeof clean) return UNREADABLE;
   snprintf(clean, sizeof clean, "%.*s", (int)len, text);
-  const char *fault = instant_parse(clean, now_ms, &ms);
+  const char *fault = instant_parse(clean, now_ms, is_end, &ms);
   if (!fault) *ret_ms = ms;
   return fault;
+}
+
+const char *moment_parse(const char *text, int64_t now_ms, int64_t *ret_ms) {
+  return trimmed_parse(text, now_ms, false, ret_ms);
+}
+
+bool moment_parse_end(const char *text, int64_t now_ms, int64_t *ret_ms) {
+  return trimmed_parse(text, now_ms, true, ret_ms) == NULL;
 }
 
 /* ---- writing ---- */

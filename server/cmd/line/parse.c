@@ -160,6 +160,9 @@ static int check_words(const struct cmd *c, const struct cmd_form *f, struct cmd
     else if (!(w->traits & WORD_OPTIONAL))
       return refuse_form(c, f);
   }
+  if (f->surplus && a->words[taken] && !is_address(a->words[taken]))
+    return cmd_misused(c->name, "`%s` is a word too many for `%s`; %s", a->words[taken], f->verb,
+                       f->surplus);
   if (a->word_count > taken + (c->admin != NULL)) {
     fprintf(stderr, "kofn %s: too many words for `%s ", c->name, c->name);
     cmd_form_print(stderr, c, f, true);

@@ -43,8 +43,8 @@ static const struct cmd_option account_options[] = {
      true},
     {AT(key_name), "--name", "TEXT", "says what the key is for"},
     {AT(expires), "--expires", "WHEN",
-     "ends the key: after a span such as 30d, at a UTC date or time such as 2030-01-31T12:00:00Z, "
-     "or never"},
+     "ends the key: after a span such as 30d, 2w or 1y, at a UTC date or time such as "
+     "\"2030-01-31 12:00\", or never"},
     {AT(access_key), "--access-key", "KEY", "with --secret-file, stores a key that you have", true},
     {AT(secret_file), "--secret-file", "FILE", .repeats = true},
     {AT(user), "--user", "USER", .repeats = true},
@@ -339,7 +339,8 @@ const struct cmd cmd_table[] = {
           "keeps the members, but its policies neither allow nor deny."},
          {"enable", cmd_group_change, {{"GROUP"}}, {AT(json)}},
          {"rm", cmd_group_change, {{"GROUP"}}, {AT(json)},
-          "removes the group. A new one of that name has no members."}),
+          "removes the group. A new one of that name has no members.",
+          .surplus = "`kofn group remove GROUP USER` takes a user out of a group"}),
    OPTIONS(JSON), "`kofn policy attach POLICY --group GROUP` gives a group its rights.",
    .admin = OWN_HOST},
 
@@ -352,8 +353,8 @@ const struct cmd cmd_table[] = {
           NEEDS(AT(user), AT(group))},
          {"detach", cmd_policy_attach, {{"POLICY", WORD_MANY}}, {AT(json)},
           NEEDS(AT(user), AT(group))},
-         {"rm", cmd_policy_rm, {{"NAME"}}, {AT(json)},
-          "removes the policy from all who have it. A new one of that name is attached to none."},
+         {"rm", cmd_policy_rm, {{"NAME"}}, {AT(force), AT(json)},
+          "removes a policy that no user or group has."},
          {"explain", cmd_policy_explain,
           {{"USER"}, {"ACTION"}, {"ARN", WORD_OPTIONAL | WORD_NO_COLON}},
           {AT(access_key), AT(context), AT(json)},
@@ -362,6 +363,8 @@ const struct cmd cmd_table[] = {
            {AT(access_key), "--access-key", "KEY", "adds the limit of this key of the user"},
            {AT(context), "--context", "KEY=VALUE",
             "gives a condition key a value, such as aws:SourceIp=192.0.2.7; may be repeated", true},
+           {AT(force), "--force", NULL,
+            "removes the policy from all who have it, and so lifts its Deny statements."},
            JSON),
    "A Deny in any policy outweighs every Allow. readwrite, readonly, writeonly, diagnostics and "
    "consoleAdmin are built in. A change takes effect within about a second, at every host.",
@@ -427,7 +430,8 @@ const struct cmd cmd_table[] = {
 
   {"catalog", "back up and declare users, keys, policies and buckets",
    FORMS({"export", cmd_catalog_export, .options = {AT(secrets), AT(output)},
-          "writes policies, groups, users, keys, and buckets with all their settings as YAML."},
+          "writes policies, groups, users, keys, and buckets with all their settings as YAML.",
+          .surplus = "--output FILE names the file to write"},
          {"plan", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(json)},
           "says what apply would do. It exits 2 if apply would refuse the file."},
          {"apply", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(json)},

@@ -52,6 +52,7 @@ struct cmd_form {
   size_t either[3];
   bool needed;
   const struct bench_option *bench; /* A benchmark reads its words as options of this table. */
+  const char *surplus;              /* is the advice for a word too many */
 };
 
 struct cmd {

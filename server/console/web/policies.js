@@ -83,7 +83,7 @@ function policyRow(policy, holders) {
       !builtin && may('CreatePolicy')
         ? button(words.edit, () => askPolicy(policy), { 'aria-label': words.editNamed(name) })
         : button(say.view, view, { 'aria-label': say.viewNamed(name) }),
-      switches(policy, name, `policies?name=${encode(name)}`, say.warning,
+      switches(policy, name, `policies?name=${encode(name)}&force=true`, say.warning,
         { mayDisable: false, mayDelete: !builtin && may('DeletePolicy') })),
   ];
 }

@@ -66,6 +66,11 @@ static void put_session(struct byte_writer *w, const char *id_element, const cha
 static void key_issued(void *arg, int err, const struct tokens_issued *issued) {
   struct s3_op *op = arg;
   const struct sts_op *s = op->state;
+  if (err == ERR_NOT_FOUND) {
+    op->log.sign_in_failed = true;
+    s3_answer_error_words(op, S3E_ACCESS_DENIED, TOKENS_NO_RIGHTS);
+    return;
+  }
   if (err == ERR_TOO_LARGE) {
     s3_answer_error_words(op, S3E_STS_POLICY_TOO_LARGE,
                           "The session policy and the token's claims together exceed the 7000 "

@@ -128,7 +128,8 @@ def test_refused(c):
     expect(exchange(c, good, RoleArn="arn:aws:iam:::role/k8s"), 400, "InvalidIdentityToken")
     assert "7200 seconds" in said(expect(exchange(c, good, DurationSeconds=7201), 400), "Message")
     assert "20000 bytes" in said(expect(exchange(c, c.sso.token(more="x" * 20000)), 400), "Message")
-    for words, names in (("no policy", []), ("more than 32", [f"p{i}" for i in range(33)])):
+    for words, names in (("no policy", []), ("that kofn has", ["raedonly"]),
+                         ("more than 32", [f"p{i}" for i in range(33)])):
         assert words in said(expect(exchange(c, c.sso.token(policy=names)), 403, "AccessDenied"), "Message")
 
 
@@ -168,7 +169,7 @@ def test_console(c):
     assert json.loads(v.send("GET", "/api/session").body)["providers"] == ["sso"]
     for claims, changed, status in ((reader, {"verifier": "another"}, 403), (reader | {"nonce": None}, {}, 403),
                                     (reader | {"azp": "other"}, {}, 403), ({}, {}, 403),
-                                    (reader, {"provider": "k8s"}, 400)):
+                                    ({"policy": "raedonly"}, {}, 403), (reader, {"provider": "k8s"}, 400)):
         assert "Set-Cookie" not in expect(sign_in(claims, **changed).answer, status).headers
     done = sign_in(reader)
     assert json.loads(expect(done.answer, 200).body)["user"] == "sso:1234"

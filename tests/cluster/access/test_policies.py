@@ -96,6 +96,43 @@ def test_commands(c, work):
     assert "CreatePolicy" in c.hosts[0].log_text()
 
 
+def test_an_attached_policy_stays(c):
+    user(c, "held", deny("s3:DeleteObject"))
+    admin(c, "PUT", "groups?name=holders", {"policies": ["held"]})
+    assert "attached to user held, group holders" in kofn(c, "policy", "rm", "held", ends=1)
+    kofn(c, "policy", "rm", "held", "--force")
+    store(c, "held", READ)  # The links to the old one do not hold the new one.
+    kofn(c, "policy", "rm", "held")
+
+
+def test_says_if_nothing_is_detached(c):
+    user(c, "bare")
+    kofn(c, "group", "add", "bare")
+    for whom in ("--user", "--group"):
+        said = [kofn(c, "policy", verb, "writeonly", whom, "bare") for verb in ("attach", "attach", "detach", "detach")]
+        assert [line.split(": ")[1] for line in said] == ["changed\n", "unchanged; attached already\n",
+                                                          "changed\n", f"unchanged; not attached to this {whom[2:]}\n"]
+
+
+def test_names_the_faulty_statement(c):
+    for fault, words in (({"Sid": "Kéep"}, "Statement 2 (K??ep): Invalid effect"), ({}, "Statement 2: Invalid effect")):
+        assert words in store(c, "bad", READ, {**deny("s3:*"), "Effect": "deny", **fault}, status=400)["error"]
+
+
+def test_ends_as_people_type_them(c, monkeypatch):
+    def end(when):
+        made = json.loads(kofn(c, "key", "create", "root", "--expires", when, "--json").stdout)
+        return datetime.datetime.fromisoformat(made["expires"])
+
+    monkeypatch.setenv("TZ", "EST5")
+    for when, days in (("1y", 365), ("2w", 14), ("1 week 2 days", 9)):
+        assert round((end(when) - datetime.datetime.now(datetime.UTC)) / datetime.timedelta(days=1)) == days
+    for when, hour in (("2130-01-31 12:00", 12), ("2130-01-31 12:00 +02:00", 10), ("2130-01-31", 0)):
+        assert end(when) == datetime.datetime(2130, 1, 31, hour, tzinfo=datetime.UTC)
+    for when in ("2w ago", "-2w"):
+        assert "has passed" in kofn(c, "key", "create", "root", "--expires", when, ends=2)
+
+
 def test_changes_reach_every_host(c):
     """A change takes effect within a second. What is made anew under an old name is not attached to anything."""
     for name in ("edited", "remade", "of-groups"):
@@ -110,7 +147,7 @@ def test_changes_reach_every_host(c):
     assert {name: everywhere(c, pair) for name, pair in keys.items()} == dict.fromkeys(keys, {200})
 
     store(c, "edited", READ, deny("s3:*"))
-    admin(c, "DELETE", "policies?name=remade")
+    admin(c, "DELETE", "policies?name=remade&force=true")
     store(c, "remade", READ)
     admin(c, "PUT", "groups?name=disabled", {"enabled": False})
     admin(c, "DELETE", "groups?name=regrouped")

@@ -135,6 +135,9 @@ def test_change_and_prune(c, work):
     assert "    - acl: public-read\n" in said and "2 created, 3 changed, 0 deleted" in said, said
     expect(c.request("GET", "/logs", auth=False), 403)
     expect(c.request("GET", "/logs?tagging", None, basic("alice-key", "another-secret"), auth=False), 404)
+    said = run(c, "plan", "buckets: {logs: }", "--prune")
+    assert re.findall(r"the bucket (\S+) loses its owner, alice", said) == ["logs", "photos"], said
+    assert "loses its owner" not in run(c, "plan", small, "--prune")
     report = json.loads(run(c, "apply", small, "--prune", "--json").stdout)
     deleted = {x["name"] for x in report["changes"]}
     assert deleted == {"vault", "bob-key", "bob@example.com", "gone", "staff", "photos-rw"}

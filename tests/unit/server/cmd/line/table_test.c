@@ -121,6 +121,9 @@ Test(cmd_table, refusals_say_what_is_wanted_and_name_the_help) {
       {"quota clear", "wants either --bucket or --user\n"},
       {"status a:1 --host b", "not both"},
       {"where b k nowhere", "`nowhere` is not an admin address"},
+      {"group rm staff ben", "`kofn group remove GROUP USER`"},
+      {"group rm staff ben eve", "`kofn group remove GROUP USER`"},
+      {"catalog export all.yaml", "--output FILE names the file"},
   };
   for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
     cr_assert(parse(rows[i][0]) == CMD_REFUSED && !ran[0], "%s", rows[i][0]);
