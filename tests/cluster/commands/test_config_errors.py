@@ -6,6 +6,7 @@ line of its own there, so that a test knows the line of whatever it broke.
 """
 import pathlib
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -131,9 +132,9 @@ def wrong_values(kind, low, high):
 class Config:
     """A file and what is known of it."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, name="kofn.yaml"):
         self.dir = pathlib.Path(directory)
-        self.path = self.dir / "kofn.yaml"
+        self.path = self.dir / name
 
     def write(self, text):
         self.path.write_text(text if text.endswith("\n") or not text else text + "\n")
@@ -233,13 +234,19 @@ def table():
 
 def test_every_field(cfg, text, table):
     """Each field: mistyped, below, above, out of its alphabet; each required one missing."""
-    seen, count, known = set(), 0, fields_of(text)
+    def spoil(entry):
+        number, section, field, path = entry
+        kind, _, low, high = table[section, field]
+        own = Config(cfg.dir, f"{number}.yaml")
+        return len([own.write(set_field(text, number, value)).refused(number, f"{path}: ", words)
+                    for value, words in wrong_values(kind, low, high)])
+
+    seen, known = set(), fields_of(text)
+    with ThreadPoolExecutor(4) as pool:
+        count = sum(pool.map(spoil, known))
     for number, section, field, path in known:
-        kind, required, low, high = table[section, field]
+        required = table[section, field][1]
         seen.add((section, field))
-        for value, words in wrong_values(kind, low, high):
-            cfg.write(set_field(text, number, value)).refused(number, f"{path}: ", words)
-            count += 1
         if required:
             lines = set_field(text, number, "x").splitlines()
             first = "- " in lines[number - 1][:6]
