@@ -244,8 +244,7 @@ void tokens_find(struct tokens *t, struct slice access_key, struct slice text,
 
 /* ---- issuing ---- */
 
-static void issue_keyring_ready(struct keyring_wait *w, int err) {
-  struct issue *s = container_of(w, struct issue, keyring);
+static void issue_end(struct issue *s, int err) {
   const uint8_t *key = s->tokens->keyring.keys[0];
   if (err == 0) token_pledge(key, s->source, s->token.pledge);
   if (err == 0 && !token_seal(key, &s->token, s->issued.text, &s->issued.pair)) err = ERR_TOO_LARGE;
@@ -256,12 +255,16 @@ static void issue_keyring_ready(struct keyring_wait *w, int err) {
   free(s);
 }
 
+static void issue_keyring_ready(struct keyring_wait *w, int err) {
+  issue_end(container_of(w, struct issue, keyring), err);
+}
+
 static void issue_principal_made(void *arg, int err, struct principal *principal) {
   struct issue *s = arg;
   if (err == 0 && principal->grant_count + principal->group_count == 0) err = ERR_NOT_FOUND;
   principal_unref(principal);
   if (err < 0)
-    issue_keyring_ready(&s->keyring, err);
+    issue_end(s, err);
   else
     keyring_wait(&s->tokens->keyring, &s->keyring);
 }
@@ -307,7 +310,7 @@ void tokens_issue(struct tokens *t, const struct tokens_grant *grant, tokens_iss
     issue_from_provider(s, grant->proven);
   s->issued.expires_ms = s->token.expires_ms;
   if (!s->session_name || !s->policy)
-    issue_keyring_ready(&s->keyring, ERR_SLOW_DOWN);
+    issue_end(s, ERR_SLOW_DOWN);
   else if (grant->parent)
     keyring_wait(&t->keyring, &s->keyring);
   else

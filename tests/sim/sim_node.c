@@ -146,7 +146,8 @@ static void gc_fire(struct sim_event *e) {
 static void sweep_fire(struct sim_event *e) {
   struct sim_drive *d = container_of(e, struct sim_drive, sweep_event);
   sim_at = d->host;
-  drive_sweep(d->drive, &(atomic_bool){false});
+  const atomic_bool go_on = false;
+  drive_sweep(d->drive, &go_on);
   (void)drive_ended(d);
 }
 

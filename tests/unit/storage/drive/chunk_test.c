@@ -223,12 +223,14 @@ Test(chunk, orphans_are_swept_after_the_next_open) {
   struct drive_error error;
   cr_assert_eq(drive_open(&after.opt, &after.drive, &error), 0, "%s", error.text);
   cr_assert_eq(bed_files(&after), 2, "the start does not wait for the sweep");
-  drive_sweep(after.drive, &(atomic_bool){true});
+  const atomic_bool stopped = true;
+  drive_sweep(after.drive, &stopped);
   cr_assert_eq(bed_files(&after), 2);
   struct bed_object staged;
   bed_object(&staged, "staged", ROW_PUT, 11, BIG_BYTES, 2, 3);
   cr_assert_eq(bed_stage(&after, &staged), 0);
-  drive_sweep(after.drive, &(atomic_bool){false});
+  const atomic_bool go_on = false;
+  drive_sweep(after.drive, &go_on);
   struct drive_stats stats;
   drive_stats_get(after.drive, &stats);
   cr_assert_eq(stats.orphans_swept, 1);

@@ -99,7 +99,8 @@ static void bed_open_drive(struct bed *b) {
   int err = drive_open(&b->opt, &b->drive, &error);
   if (err < 0) fprintf(stderr, "%s\n", error.text);
   BED_CHECK(err == 0);
-  drive_sweep(b->drive, &(atomic_bool){false});
+  const atomic_bool go_on = false;
+  drive_sweep(b->drive, &go_on);
 }
 
 void bed_start(struct bed *b) {

@@ -418,7 +418,8 @@ Test(fault, a_crash_between_steps_keeps_what_was_acked) {
     bed_copy(bed.path, after.path);
     after.opt.path = after.path;
     cr_assert_eq(drive_open(&after.opt, &after.drive, &error), 0, "%s", error.text);
-    drive_sweep(after.drive, &(atomic_bool){false});
+    const atomic_bool go_on = false;
+    drive_sweep(after.drive, &go_on);
     cr_assert_eq(bed_fetch(&after, &before), 0);
     cr_assert_eq(bed_fetch(&after, &o), at == 3 ? 0 : ERR_NO_CHUNK);
     cr_assert_eq(bed_files(&after), at == 3 ? 2 : 1);
