@@ -55,7 +55,7 @@ def test_sizes(c, store):
 
 
 def test_space(c, store):
-    """Deleted chunks give their blocks back, and a start makes the holes again that a copy has filled"""
+    """Deleted chunks give their blocks back, and the sweep after a start makes the holes that a copy has filled"""
     host, paths = c.hosts[1], store.fill("k", 40, (FILE,))
     whole(c)
     before = blocks(host)
@@ -65,7 +65,7 @@ def test_space(c, store):
         for path in files(host):
             path.write_bytes(path.read_bytes())
         assert blocks(host) > 0.9 * before
-    assert blocks(host) < 0.52 * before
+    eventually("the holes of the sweep", lambda: blocks(host) < 0.52 * before)
     store.check_without(c.hosts[2])
 
 
