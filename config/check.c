@@ -344,6 +344,29 @@ static int check_webhooks(struct raw *raw, const struct config *s) {
   return 0;
 }
 
+static int check_remotes(struct raw *raw, const struct config *s) {
+  for (unsigned i = 0; i < s->remote_count; i++) {
+    const struct config_remote *remote = &s->remotes[i];
+    for (unsigned j = 0; j < i; j++)
+      if (strcmp(remote->name, s->remotes[j].name) == 0)
+        return refuse_taken(raw, SECTION_REMOTES, i, j, "name", remote->name);
+    struct url url;
+    struct place p = item_place(raw, SECTION_REMOTES, i, "url");
+    const char *fault = url_parse(remote->url, &url);
+    if (strchr(remote->url, '@')) fault = "must not hold a key; use access_key and secret_key";
+    if (!fault && strcmp(url.target, "/") != 0) fault = "must have no path; rules name the bucket";
+    if (fault) return schema_refuse(raw, &p, "%s", fault);
+    p = item_place(raw, SECTION_REMOTES, i, "ca_file");
+    if (remote->ca_file && !url.https) return schema_refuse(raw, &p, "needs an https URL");
+    p = item_place(raw, SECTION_REMOTES, i, "catalog_bucket");
+    if (remote->catalog_bucket && !remote->catalog_key)
+      return schema_refuse(raw, &p, "needs catalog_key or catalog_key_file");
+    if (remote->catalog_key && !remote->catalog_bucket)
+      return schema_refuse(raw, &p, "is missing, though there is a catalog key");
+  }
+  return 0;
+}
+
 static int check_buckets(struct raw *raw, const struct config *s) {
   static const char *const grants[] = {"none", "download", "upload", "public"};
   for (unsigned i = 0; i < s->bucket_count; i++) {
@@ -440,6 +463,7 @@ int raw_check(struct raw *raw, struct config *s) {
   if (err == 0) err = check_tls_pairs(raw, s);
   if (err == 0) err = check_tls_listen(raw, s);
   if (err == 0) err = check_webhooks(raw, s);
+  if (err == 0) err = check_remotes(raw, s);
   if (err == 0) err = check_providers(raw, s);
   if (err == 0) err = check_buckets(raw, s);
   return err;

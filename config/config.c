@@ -250,6 +250,8 @@ void config_free(struct config *s) {
   free(s->server.tls);
   for (unsigned i = 0; i < s->webhook_count; i++) fields_free(SECTION_WEBHOOKS, &s->webhooks[i]);
   free(s->webhooks);
+  for (unsigned i = 0; i < s->remote_count; i++) fields_free(SECTION_REMOTES, &s->remotes[i]);
+  free(s->remotes);
   for (unsigned i = 0; i < s->provider_count; i++) provider_free(&s->providers[i]);
   free(s->providers);
   for (unsigned i = 0; i < s->bucket_count; i++) fields_free(SECTION_BUCKETS, &s->buckets[i]);

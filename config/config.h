@@ -36,6 +36,7 @@
 #define CONFIG_BUCKETS_MAX 256
 #define CONFIG_WEBHOOKS_MAX 32
 #define CONFIG_WEBHOOK_DELAY_MS_MAX 5000
+#define CONFIG_REMOTES_MAX 16
 #define CONFIG_PROVIDERS_MAX 16
 #define CONFIG_CLAIM_RULES_MAX 256 /* of one provider */
 
@@ -111,6 +112,19 @@ struct config_webhook {
   uint64_t timeout_ms, pause_max_ms, delay_ms;
 };
 
+/* Another S3 store, to which buckets may copy themselves. */
+struct config_remote {
+  char *name;
+  char *url; /* url.h accepts it; it has no path */
+  char *access_key, *secret_key, *region;
+  char *ca_file;            /* NULL: the system's certificates */
+  char *users;              /* words.h: who may use it besides administrators; or NULL */
+  uint64_t bandwidth_bytes; /* a second; 0: no limit */
+  unsigned connections;
+  char *catalog_bucket, *catalog_key; /* both, or neither */
+  uint64_t catalog_every_ms;
+};
+
 /* What a token gets if one of its claims has a value. The lists are read with words.h. */
 struct config_claim_rule {
   char *claim, *value;     /* The value may hold * and ?. */
@@ -162,6 +176,8 @@ struct config {
   unsigned user_count;
   struct config_webhook *webhooks;
   unsigned webhook_count;
+  struct config_remote *remotes;
+  unsigned remote_count;
   struct config_provider *providers;
   unsigned provider_count;
   struct config_bucket *buckets;

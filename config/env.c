@@ -148,6 +148,7 @@ static int env_apply(struct raw *raw, const char *variable, const char *name) {
                          section == SECTION_USERS      ? "USERS"
                          : section == SECTION_HOSTS    ? "HOSTS"
                          : section == SECTION_WEBHOOKS ? "WEBHOOKS"
+                         : section == SECTION_REMOTES  ? "REMOTES"
                          : section == SECTION_OPENID   ? "OPENID"
                          : section == SECTION_BUCKETS  ? "BUCKETS"
                                                        : "POOLS");
@@ -179,6 +180,7 @@ static int env_add_items(struct raw *raw, enum section section, char *const *env
 
 int raw_read_env(struct raw *raw, char *const *environment) {
   int err = env_add_items(raw, SECTION_USERS, environment);
+  if (err == 0) err = env_add_items(raw, SECTION_REMOTES, environment);
   if (err == 0) err = env_add_items(raw, SECTION_OPENID, environment);
   char name[ENV_NAME_BYTES_MAX];
   for (char *const *it = environment; err == 0 && *it; it++) {

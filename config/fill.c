@@ -474,6 +474,20 @@ static int fill_webhooks(struct fill *fl) {
   return err;
 }
 
+static int fill_remotes(struct fill *fl) {
+  const struct raw_list *list = &fl->raw->lists[SECTION_REMOTES];
+  struct config *s = fl->config;
+  s->remotes = calloc(list->count + 1, sizeof *s->remotes);
+  if (!s->remotes) return schema_no_memory(fl->raw);
+  s->remote_count = list->count;
+  int err = 0;
+  for (unsigned i = 0; err == 0 && i < list->count; i++) {
+    struct place p = {SECTION_REMOTES, (int)i, -1, NULL, list->items[i].line, NULL};
+    err = fill_item(fl, p, &list->items[i], &s->remotes[i]);
+  }
+  return err;
+}
+
 static int fill_provider(struct fill *fl, unsigned index, const struct raw_item *item) {
   struct config_provider *provider = &fl->config->providers[index];
   struct place p = {SECTION_OPENID, (int)index, -1, NULL, item->line, NULL};
@@ -542,6 +556,7 @@ static int fill_lists(struct fill *fl) {
   for (unsigned i = 0; err == 0 && i < users->count; i++) err = fill_user(fl, i, &users->items[i]);
   if (err == 0) err = fill_tls(fl);
   if (err == 0) err = fill_webhooks(fl);
+  if (err == 0) err = fill_remotes(fl);
   if (err == 0) err = fill_providers(fl);
   if (err == 0) err = fill_buckets(fl);
   return err < 0 ? err : fill_cipher_keys(fl);

@@ -183,6 +183,9 @@ void config_print(const struct config *s, void *stdio_file) {
   if (s->webhook_count > 0) fputs("webhooks:\n", f);
   for (unsigned i = 0; i < s->webhook_count; i++)
     print_fields(f, s, SECTION_WEBHOOKS, &s->webhooks[i], "  - ", "    ");
+  if (s->remote_count > 0) fputs("remotes:\n", f);
+  for (unsigned i = 0; i < s->remote_count; i++)
+    print_fields(f, s, SECTION_REMOTES, &s->remotes[i], "  - ", "    ");
   print_providers(f, s);
   if (s->bucket_count > 0) fputs("buckets:\n", f);
   for (unsigned i = 0; i < s->bucket_count; i++)

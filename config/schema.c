@@ -46,6 +46,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
     [SECTION_ENCRYPTION] = {"encryption", false, false, 0, SECTION_TOP, NULL},
     [SECTION_CIPHER_KEYS] = {"keys", true, false, CONFIG_CIPHER_KEYS_MAX, SECTION_ENCRYPTION, NULL},
     [SECTION_WEBHOOKS] = {"webhooks", true, false, CONFIG_WEBHOOKS_MAX, SECTION_TOP, NULL},
+    [SECTION_REMOTES] = {"remotes", true, false, CONFIG_REMOTES_MAX, SECTION_TOP, NULL},
     [SECTION_OPENID] = {"openid", true, false, CONFIG_PROVIDERS_MAX, SECTION_TOP, NULL},
     [SECTION_CLAIM_RULES] = {"rules", true, false, CONFIG_CLAIM_RULES_MAX, SECTION_OPENID, NULL},
     [SECTION_BUCKETS] = {"buckets", true, false, CONFIG_BUCKETS_MAX, SECTION_TOP, "name"},
@@ -60,6 +61,7 @@ const struct section_row schema_sections[SECTION_COUNT] = {
 #define IN_CIPHER_KEY(member) offsetof(struct config_cipher_key, member)
 #define IN_TLS(member) offsetof(struct config_tls, member)
 #define IN_WEBHOOK(member) offsetof(struct config_webhook, member)
+#define IN_REMOTE(member) offsetof(struct config_remote, member)
 #define IN_PROVIDER(member) offsetof(struct config_provider, member)
 #define IN_RULE(member) offsetof(struct config_claim_rule, member)
 #define TEXT_MAX_ 255
@@ -318,6 +320,35 @@ const struct field schema_fields[] = {
      "longest pause after a failed POST"},
     {SECTION_WEBHOOKS, "delay", FIELD_TIME, IN_WEBHOOK(delay_ms), false, 0,
      CONFIG_WEBHOOK_DELAY_MS_MAX, "1s", 0, "how long an event waits for those of racing writes"},
+
+    {SECTION_REMOTES, "name", FIELD_NAME, IN_REMOTE(name), true, 1, NAME_MAX_, NULL, 0,
+     "name by which a bucket's replication rules choose it"},
+    {SECTION_REMOTES, "url", FIELD_TEXT, IN_REMOTE(url), true, 1, URL_BYTES_MAX, NULL, 0,
+     "http or https URL of its S3 service, without a path"},
+    {SECTION_REMOTES, "access_key", FIELD_ACCESS_KEY, IN_REMOTE(access_key), true,
+     ACCESS_KEY_BYTES_MIN, ACCESS_KEY_BYTES_MAX, NULL, 0, "the key that writes there"},
+    {SECTION_REMOTES, "secret_key", FIELD_SECRET, IN_REMOTE(secret_key), true, SECRET_KEY_BYTES_MIN,
+     SECRET_MAX_, NULL, 0, "its secret"},
+    {SECTION_REMOTES, "secret_key_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, NULL, 0,
+     "file that holds the secret key"},
+    {SECTION_REMOTES, "region", FIELD_NAME, IN_REMOTE(region), false, 1, NAME_MAX_, "us-east-1", 0,
+     "its S3 region"},
+    {SECTION_REMOTES, "ca_file", FIELD_PATH, IN_REMOTE(ca_file), false, 1, PATH_MAX_, NULL, 0,
+     "certificates to trust in place of the system's"},
+    {SECTION_REMOTES, "users", FIELD_WORDS, IN_REMOTE(users), false, 1, WORDS_MAX_, NULL, 0,
+     "users who may write rules for it, besides administrators; *: all"},
+    {SECTION_REMOTES, "bandwidth", FIELD_SIZE, IN_REMOTE(bandwidth_bytes), false, 0,
+     CONFIG_BANDWIDTH_MAX, "0", 0, "bytes a second that are sent to it; 0: no limit"},
+    {SECTION_REMOTES, "connections", FIELD_UINT, IN_REMOTE(connections), false, 1, 256, "64", 0,
+     "most requests of one host at a time"},
+    {SECTION_REMOTES, "catalog_bucket", FIELD_NAME, IN_REMOTE(catalog_bucket), false, 1, NAME_MAX_,
+     NULL, 0, "its bucket that gets the catalog, encrypted"},
+    {SECTION_REMOTES, "catalog_key", FIELD_SECRET, IN_REMOTE(catalog_key), false, SECRET_BYTES_MIN,
+     SECRET_MAX_, NULL, 0, "secret that encrypts the catalog"},
+    {SECTION_REMOTES, "catalog_key_file", FIELD_SECRET_FILE, 0, false, 1, PATH_MAX_, NULL, 0,
+     "file that holds the catalog key"},
+    {SECTION_REMOTES, "catalog_every", FIELD_TIME, IN_REMOTE(catalog_every_ms), false, SECOND, DAY,
+     "1m", 0, "how often the catalog is checked for changes"},
 
     {SECTION_OPENID, "name", FIELD_NAME, IN_PROVIDER(name), true, 1, NAME_MAX_, NULL, 0,
      "name of the provider, in ARNs, logs and the console"},

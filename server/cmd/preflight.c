@@ -91,6 +91,15 @@ int preflight_config(const struct config *s, struct config_error *ret_error) {
                  s->webhooks[i].name, s->webhooks[i].ca_file,
                  ca_fault(s->webhooks[i].ca_file, fault).text);
   }
+  for (const struct config_remote *r = s->remotes; r < s->remotes + s->remote_count; r++) {
+    const char *fault = fetch_check_ca(r->ca_file);
+    if (fault)
+      return say(ret_error, "remote %s: cannot read a certificate from its ca_file %s: %s", r->name,
+                 r->ca_file, ca_fault(r->ca_file, fault).text);
+    if (r->catalog_bucket && !s3_bucket_name_valid(slice_str(r->catalog_bucket)))
+      return say(ret_error, "remote %s: catalog_bucket: no bucket can be called \"%s\"", r->name,
+                 r->catalog_bucket);
+  }
   for (const struct config_bucket *b = s->buckets; b < s->buckets + s->bucket_count; b++)
     if (!s3_bucket_name_valid(slice_str(b->name)))
       return say(ret_error,
@@ -158,6 +167,11 @@ int preflight_secrets(const struct config *s, bool strict, preflight_warn_fn war
     if (is_padded(slice_str(s->webhooks[i].secret), "the secret of webhook ", s->webhooks[i].name,
                   &e))
       warn(e.text);
+  for (const struct config_remote *r = s->remotes; r < s->remotes + s->remote_count; r++) {
+    if (is_padded(slice_str(r->secret_key), "the secret key of remote ", r->name, &e)) warn(e.text);
+    if (is_padded(slice_str(r->catalog_key), "the catalog key of remote ", r->name, &e))
+      warn(e.text);
+  }
   return 0;
 }
 

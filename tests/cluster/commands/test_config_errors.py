@@ -355,6 +355,16 @@ def test_every_field(cfg, text, table):
             cfg.refused(len(lines) + 1, f"webhooks[0].{field}: ", words)
             count += 1
         seen.add(("WEBHOOKS", field))
+    for field in (f for s, f in table if s == "REMOTES"):
+        kind, _, low, high = table["REMOTES", field]
+        for value, words in wrong_values(kind, low, high):
+            remote = {"name": "a", "url": '"http://127.0.0.1/"', "access_key": "abc", "secret_key": "12345678"}
+            remote.pop(field.removesuffix("_file"), None)
+            remote[field] = value
+            cfg.write("\n".join([*lines, f"remotes: [{{{', '.join(f'{f}: {v}' for f, v in remote.items())}}}]"]))
+            cfg.refused(len(lines) + 1, f"remotes[0].{field}: ", words)
+            count += 1
+        seen.add(("REMOTES", field))
     for field in (f for s, f in table if s == "BUCKETS"):
         kind, _, low, high = table["BUCKETS", field]
         unknown = [("other", '"other" is no')] if field in ("pool", "anonymous") else []

@@ -24,6 +24,8 @@ static const char *good_value(const struct field *f) {
     return f->type == FIELD_PATH ? write_key("key", KEY_HEX) : "k1";
   if (f->section == SECTION_TLS) return "/etc/kofn/pair.pem";
   if (f->section == SECTION_WEBHOOKS) return f->type == FIELD_NAME ? "hook" : "https://localhost/";
+  if (f->section == SECTION_REMOTES && (f->type == FIELD_NAME || f->type == FIELD_TEXT))
+    return f->type == FIELD_NAME ? "far" : "https://localhost/";
   if (f->section == SECTION_OPENID) return f->type == FIELD_NAME ? "sso" : "https://localhost/";
   if (f->section == SECTION_CLAIM_RULES) return "sub";
   if (f->section == SECTION_BUCKETS) return "photos";
@@ -138,6 +140,7 @@ static void build(struct document *d) {
       (is_broken_in(d, SECTION_SERVER) && d->broken->type == FIELD_LIST))
     add_list(d, SECTION_TLS, "  tls:", "    - ", "      ");
   if (is_broken_in(d, SECTION_WEBHOOKS)) add_list(d, SECTION_WEBHOOKS, "webhooks:", "  - ", "    ");
+  if (is_broken_in(d, SECTION_REMOTES)) add_list(d, SECTION_REMOTES, "remotes:", "  - ", "    ");
   if (is_broken_in(d, SECTION_OPENID) || is_broken_in(d, SECTION_CLAIM_RULES)) add_provider(d);
   if (is_broken_in(d, SECTION_BUCKETS)) add_list(d, SECTION_BUCKETS, "buckets:", "  - ", "    ");
   bool in_keys = is_broken_in(d, SECTION_CIPHER_KEYS);
@@ -267,6 +270,7 @@ Test(config_schema, every_number_takes_its_ends_and_its_default) {
       struct config *s = accept_settings(d.text);
       const void *base = f->section == SECTION_POOLS ? (void *)&s->pools[0] : (void *)s;
       if (f->section == SECTION_WEBHOOKS) base = &s->webhooks[0];
+      if (f->section == SECTION_REMOTES) base = &s->remotes[0];
       if (f->section == SECTION_OPENID) base = &s->providers[0];
       if (f->section == SECTION_HOST_DRIVES) base = &s->hosts[0].drives[0];
       const void *at = (const char *)base + f->offset;
