@@ -1,0 +1,115 @@
+/* copy.h: copies, compares and counts the versions of a bucket, from one S3 store to another.
+ *
+ *   copy_walk: both lists in step -> a job for each key -> its versions, oldest first
+ *   copy_key:                        one such job
+ *
+ * Nothing is remembered between runs: what is left to do follows from the two stores. A kofn gets
+ * an exact copy through its import path. Any other target gets the bytes, metadata, tags and locks,
+ * in order. Memory does not grow with the number of keys or versions. */
+#ifndef KOFN_SERVER_COPY_COPY_H
+#define KOFN_SERVER_COPY_COPY_H
+
+#include "server/remote/remote.h"
+
+#define COPY_KEYS_DEFAULT 64
+
+enum copy_mode {
+  COPY_COUNT,         /* reads only the source, and reports what has no counterpart */
+  COPY_WRITE,         /* brings the target up to date */
+  COPY_COMPARE,       /* ids, order, times, ETags, parts, checksums, headers, tags, ACLs, locks */
+  COPY_COMPARE_BYTES, /* and the bytes of both sides */
+};
+
+enum copy_finding_kind {
+  COPY_MISSING,     /* Compare: the target lacks the version. */
+  COPY_DIFFERS,     /* The version is on both sides, and is not the same. */
+  COPY_EXTRA,       /* An imported version is gone from the source, and was not deleted. */
+  COPY_CONFLICT,    /* A client has written or deleted the key at the target, and that stays. */
+  COPY_UNSUPPORTED, /* It cannot be copied, now or later: SSE-C, an archive, a kofn's limits. */
+  COPY_FAILED,      /* It was not copied or compared this time. */
+  COPY_NOTE,        /* Count: it will be copied, but something of it will not, such as its tier. */
+};
+
+/* It is valid during the callback. */
+struct copy_finding {
+  enum copy_finding_kind kind;
+  struct slice key;        /* empty: the bucket */
+  struct slice version_id; /* empty: the key as a whole */
+  const char *words;       /* why, for a person; it may quote a store */
+};
+
+/* A version of the source, for a filter. */
+struct copy_candidate {
+  struct slice key, version_id;
+  uint64_t time_ms;
+  bool marker;
+  struct slice tags; /* as in x-amz-tagging */
+};
+
+/* The counters only grow, and may be read at any time. Versions include delete markers. */
+struct copy_progress {
+  uint64_t keys, versions, markers, bytes; /* of the source, as far as it has been listed */
+  uint64_t encrypted;                      /* Count: versions with SSE-S3 or SSE-KMS */
+  uint64_t versions_done, bytes_done;      /* dealt with in any way, also in part: for a bar */
+  uint64_t versions_copied, bytes_copied;  /* now at the target */
+  uint64_t bytes_moved;                    /* read from the source, with repetitions: for a rate */
+  uint64_t amended, deleted;               /* versions of the target */
+  uint64_t findings;                       /* without notes */
+};
+
+/* What to do with one bucket. The caller embeds it, zeroes it and fills in the first three
+ * paragraphs. All that it points to must live until copy_close. */
+struct copy {
+  struct remote *source;
+  struct remote_writable *target; /* may be NULL for COPY_COUNT */
+  struct slice source_bucket, target_bucket;
+  struct slice prefix; /* of the keys that copy_walk visits */
+  enum copy_mode mode;
+  unsigned keys_max; /* that copy_walk works on at once; 0: the default */
+
+  /* Versions are marked REPLICA, the source's own replicas are skipped, ACLs are left out, no lock
+   * is shortened, and what only the target has is no finding. Without this the target must be a
+   * kofn. */
+  bool replica;
+  /* Imported versions that the source no longer has are deleted. With `replica` no version is ever
+   * deleted by its id: a key that is gone from a source without versioning gets a plain DELETE. */
+  bool deletes;
+  bool skip_markers;
+
+  /* May be NULL. A version for which it returns false is neither copied nor missed. */
+  bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);
+  /* May be NULL. It may call copy_cancel, and nothing else of this header. */
+  void (*found)(struct copy *copy, const struct copy_finding *finding);
+  /* May be NULL. Runs for each version that has been written, or that was found at the target. */
+  void (*arrived)(struct copy *copy, const struct copy_candidate *version);
+
+  struct copy_progress progress;
+  struct copy_state *state; /* belongs to this room */
+};
+
+/* `err` is 0 if the work has come to its end and has no finding of the kind COPY_FAILED.
+ * Otherwise it is ERR_CANCELLED, or ERR_UNAVAILABLE, which is worth another try. */
+typedef void (*copy_cb)(void *arg, int err);
+
+/* Sends nothing yet. The first job asks both stores what they are and whether the buckets have
+ * versions, and later jobs ask again after a minute or a failure. */
+_must_check_ int copy_open(struct copy *copy);
+/* If these return 0, cb runs exactly once, later. Any number may run at once, but the caller must
+ * not let two write the same key to a target that is no kofn. Between the jobs of one `struct
+ * copy`, this room sees to that.
+ *
+ * copy_key copies all versions that the target lacks. Of those that it has, it looks for changed
+ * tags and locks in the version `changed_id` ("null" is an id), or in all if that is empty. The
+ * slices are copied. */
+_must_check_ int copy_key(struct copy *copy, struct slice key, struct slice changed_id, copy_cb cb,
+                          void *arg);
+_must_check_ int copy_walk(struct copy *copy, copy_cb cb, void *arg);
+/* Ends all jobs soon, and all later ones at once. Their open uploads are aborted first. */
+void copy_cancel(struct copy *copy);
+/* No job may be running, but a job's callback may call it. It is safe on one that is not open. */
+void copy_close(struct copy *copy);
+
+/* Returns "missing", "differs", "extra", "conflict", "unsupported", "failed" or "note". */
+const char *copy_finding_name(enum copy_finding_kind kind);
+
+#endif
