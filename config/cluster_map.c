@@ -126,6 +126,39 @@ int cluster_map_finish(struct cluster_map *map) {
   return container_of(map, struct map_owned, map)->failed ? -ENOMEM : 0;
 }
 
+int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host) {
+  int found = host->formerly ? cluster_map_find_host(map, host->formerly) : ERR_NOT_FOUND;
+  return found >= 0 ? found : cluster_map_find_host(map, host->id);
+}
+
+int cluster_map_match_drive(const struct cluster_map *map, unsigned host, const char *name) {
+  for (unsigned d = 0; d < map->drive_count; d++)
+    if (map->drives[d].host == host &&
+        strcmp(strchr(map->drives[d].name, '/') + 1, name + (name[0] == '/')) == 0)
+      return (int)d;
+  return ERR_NOT_FOUND;
+}
+
+static bool share_index_path(const struct config_drive *a, const struct config_drive *b) {
+  return a->index_path && b->index_path && strcmp(a->index_path, b->index_path) == 0;
+}
+
+void cluster_map_note_index_disks(struct cluster_map *map, const struct config *s) {
+  unsigned before = 0;
+  for (const struct config_host *h = s->hosts; h < s->hosts + s->host_count; h++) {
+    const int host = cluster_map_match_host(map, h);
+    for (unsigned i = 0; host >= 0 && i < h->drive_count; i++) {
+      if (!h->drives[i].index_path) continue;
+      const int d = cluster_map_match_drive(map, (unsigned)host, h->drives[i].name);
+      if (d < 0) continue;
+      unsigned first = 0;
+      while (!share_index_path(&h->drives[first], &h->drives[i])) first++;
+      map->drives[d].index_disk = (uint16_t)(before + first + 1);
+    }
+    before += h->drive_count;
+  }
+}
+
 /* Appends the drives of one host, sorted by name. */
 static void add_drives(struct cluster_map *map, const struct config_host *h, uint16_t host) {
   const struct config_drive *sorted[MAP_DRIVES_MAX];
@@ -325,6 +358,7 @@ int cluster_map_build(const struct config *s, struct cluster_map **ret_map,
     cluster_map_free(map);
     return err;
   }
+  cluster_map_note_index_disks(map, s);
   *ret_map = map;
   return 0;
 }

@@ -67,6 +67,9 @@ struct map_drive {
   bool gone;              /* removed, and without slots; only a running host sets this */
   uint16_t admission;     /* how often it has been added since the first start */
   const char *first_name; /* if its host has been renamed, or NULL */
+  /* Drives that have the same number here, other than 0, keep their indexes on one disk. It comes
+   * from a configuration, and is not stored. */
+  uint16_t index_disk;
 };
 
 /* Drives, state directories and HELLO know a host by the name with which it has joined. */
@@ -125,6 +128,12 @@ void cluster_map_free(struct cluster_map *map);
 struct cluster_map *cluster_map_new(void);
 const char *cluster_map_text(struct cluster_map *map, const char *fmt, ...) _printf_(2, 3);
 _must_check_ int cluster_map_finish(struct cluster_map *map);
+/* Sets the `index_disk` of the drives that `s` names. */
+void cluster_map_note_index_disks(struct cluster_map *map, const struct config *s);
+/* Returns the number of a configured host in `map`, or ERR_NOT_FOUND. */
+int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host);
+/* Returns the number of a host's drive by its configured name, or ERR_NOT_FOUND. */
+int cluster_map_match_drive(const struct cluster_map *map, unsigned host, const char *name);
 /* Fills `e` with "FILE:LINE: words" and returns ERR_CONFIG. */
 int map_refuse(struct config_error *e, const struct config *s, int line, const char *fmt, ...)
     _printf_(4, 5);

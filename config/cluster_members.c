@@ -26,19 +26,6 @@ static const char *drive_suffix(const struct cluster_map *map, unsigned drive) {
   return strchr(map->drives[drive].name, '/');
 }
 
-int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host) {
-  int found = host->formerly ? cluster_map_find_host(map, host->formerly) : ERR_NOT_FOUND;
-  return found >= 0 ? found : cluster_map_find_host(map, host->id);
-}
-
-int cluster_map_match_drive(const struct cluster_map *map, unsigned host, const char *name) {
-  for (unsigned d = 0; d < map->drive_count; d++)
-    if (map->drives[d].host == host &&
-        strcmp(drive_suffix(map, d) + 1, name + (name[0] == '/')) == 0)
-      return (int)d;
-  return ERR_NOT_FOUND;
-}
-
 static int merge_drive(struct merge *m, unsigned host, unsigned in_file, int line) {
   struct cluster_map *map = m->map;
   int at = cluster_map_match_drive(m->current, host, drive_suffix(m->file, in_file));
@@ -190,6 +177,7 @@ int cluster_map_merge(const struct cluster_map *current, const struct config *wa
   if (err == 0) err = cluster_map_encode(m.map, &bytes, &len);
   if (err == 0) err = cluster_map_decode(slice_of(bytes, len), ret_map);
   if (err == 0) (*ret_map)->self = current->self;
+  if (err == 0) cluster_map_note_index_disks(*ret_map, wanted);
   if (err < 0 && err != ERR_CONFIG) map_refuse(ret_error, wanted, 0, "%s", err_words(err));
   free(bytes);
   cluster_map_free(m.map);

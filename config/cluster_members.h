@@ -23,10 +23,6 @@ _must_check_ int cluster_map_merge(const struct cluster_map *current, const stru
  * before LEVEL_HOLDERS gave to every pool. */
 struct cluster_map *cluster_map_as_founded(const struct cluster_map *file, const struct config *s,
                                            const struct cluster_map *first);
-/* Returns the number of a configured host in `map`, or ERR_NOT_FOUND. */
-int cluster_map_match_host(const struct cluster_map *map, const struct config_host *host);
-/* Returns the number of a host's drive by its configured name, or ERR_NOT_FOUND. */
-int cluster_map_match_drive(const struct cluster_map *map, unsigned host, const char *name);
 /* Returns true if every number of `earlier` means the same in `later`. */
 bool cluster_map_follows(const struct cluster_map *later, const struct cluster_map *earlier);
 

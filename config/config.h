@@ -43,6 +43,7 @@
 struct config_drive {
   char *name; /* unique within the host; the path unless given */
   char *path;
+  char *index_path;    /* or NULL: the index lies in `path` */
   uint64_t size_bytes; /* for a plan; UINT64_MAX: that of its file system */
 };
 

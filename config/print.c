@@ -102,17 +102,22 @@ static void print_fields(FILE *f, const struct config *s, enum section section, 
 
 static void print_drive(FILE *f, const struct config_drive *d) {
   const bool named = strcmp(d->name, d->path) != 0, sized = d->size_bytes != UINT64_MAX;
+  const bool braced = named || sized || d->index_path;
   if (named) {
     fputs("{name: ", f);
     print_quoted(f, d->name);
   }
-  fputs(named ? ", path: " : sized ? "{path: " : "", f);
+  fputs(named ? ", path: " : braced ? "{path: " : "", f);
   print_quoted(f, d->path);
+  if (d->index_path) {
+    fputs(", index_path: ", f);
+    print_quoted(f, d->index_path);
+  }
   if (sized) {
     fputs(", size: ", f);
     print_size(f, d->size_bytes);
   }
-  if (named || sized) fputc('}', f);
+  if (braced) fputc('}', f);
 }
 
 static void print_hosts(FILE *f, const struct config *s) {

@@ -107,12 +107,14 @@ const struct field schema_fields[] = {
     {SECTION_HOSTS, "zone", FIELD_NAME, IN_HOST(zone), false, 1, NAME_MAX_, NULL, 0,
      "rack or room that fails together; the id unless given"},
     {SECTION_HOSTS, "drives", FIELD_LIST, 0, true, 1, CONFIG_DRIVES_MAX, NULL, SECTION_HOST_DRIVES,
-     "paths, or {name, path, size}"},
+     "paths, or {name, path, index_path, size}"},
 
     {SECTION_HOST_DRIVES, "name", FIELD_NAME, IN_DRIVE(name), false, 1, NAME_MAX_, NULL, 0,
      "permanent name of the drive; the path unless given"},
     {SECTION_HOST_DRIVES, "path", FIELD_PATH, IN_DRIVE(path), true, 1, PATH_MAX_, NULL, 0,
      "its directory"},
+    {SECTION_HOST_DRIVES, "index_path", FIELD_PATH, IN_DRIVE(index_path), false, 1, PATH_MAX_, NULL,
+     0, "a directory on an SSD for its index; drives may share one"},
     {SECTION_HOST_DRIVES, "size", FIELD_SIZE_AUTO, IN_DRIVE(size_bytes), false, MIB, 1024 * TIB,
      "auto", 0, "what a plan takes its size to be; auto: that of its file system"},
 

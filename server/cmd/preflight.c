@@ -253,13 +253,32 @@ static void check_reserve(const struct config *s, const char *path, preflight_wa
   warn(e.text);
 }
 
+/* The counts of what survives know a disk only by its index_path. */
+static int check_index_path(const struct config_drive *first, const struct config_drive *d,
+                            preflight_warn_fn warn, struct config_error *e) {
+  struct stat own, other;
+  int err = check_writable("index_path", d->index_path, R_OK | W_OK | X_OK, 0, e);
+  if (err < 0 || !d->index_path || stat(d->index_path, &own) != 0) return err;
+  while (!first->index_path || stat(first->index_path, &other) != 0 || other.st_dev != own.st_dev)
+    if (first++ == d) return 0;
+  if (strcmp(first->index_path, d->index_path) == 0) return 0;
+  say(e,
+      "index_path: %s and %s are on one file system, but count as two disks; give their drives "
+      "the same index_path, in which each gets a folder",
+      first->index_path, d->index_path);
+  warn(e->text);
+  return 0;
+}
+
 static int check_drives(const struct config *s, bool started, preflight_warn_fn warn,
                         struct config_error *e) {
   const struct config_host *self = config_self(s);
   unsigned unusable = 0;
   for (unsigned i = 0; i < self->drive_count; i++) {
     bool foreign;
-    int err = check_drive(s, self->drives[i].path, &foreign, e);
+    int err = check_index_path(self->drives, &self->drives[i], warn, e);
+    if (err < 0) return err;
+    err = check_drive(s, self->drives[i].path, &foreign, e);
     if (err == 0) check_reserve(s, self->drives[i].path, warn);
     if (err == 0) continue;
     if (!started || foreign || ++unusable == self->drive_count) return err;

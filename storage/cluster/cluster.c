@@ -140,7 +140,9 @@ static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error 
     return err;
   }
   o->trouble = why;
-  if (err != ERR_DRIVE_FAILED && err != ERR_CORRUPT && err != -EUCLEAN && err != -ENOENT) return 0;
+  if (err != ERR_DRIVE_FAILED && err != ERR_CORRUPT && err != -EUCLEAN && err != -ENOENT &&
+      err != DRIVE_INDEX_AWAY)
+    return 0;
   size_t path_len = strlen(own_path(o)); /* the log line already names the path */
   bool prefixed = strncmp(why.text, own_path(o), path_len) == 0 && why.text[path_len] == ':';
   own_record_failed(o, prefixed ? why.text + path_len + 2 : why.text);

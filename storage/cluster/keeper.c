@@ -68,6 +68,7 @@ static int job_check(struct own_drive *o, struct drive_options opt, struct drive
   bool conflict = false;
   opt.checked = true;
   opt.trusted = o->job.action == DRIVE_TRUST;
+  opt.rebuilds = o->job.action == DRIVE_REBUILD;
   /* A drive that failed under an earlier release has no number to prove that it lost nothing. */
   opt.serial_known = MAX(opt.serial_known, 1u);
   int err = cluster_check_again(o, e);

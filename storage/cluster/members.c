@@ -42,6 +42,7 @@ static int map_keep(struct cluster *c, struct cluster_map *map, int self) {
     int d = cluster_map_match_drive(map, map->self, own->drives[i].name);
     if (d >= 0) map->drives[d].path = own->drives[i].path;
   }
+  cluster_map_note_index_disks(map, c->config);
   return 0;
 }
 

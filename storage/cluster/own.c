@@ -15,11 +15,29 @@
 #define INDEXES_BYTES_MAX (16ull << 40) /* of one host, unless the configuration has a limit */
 #define INDEX_BYTES_MIN (1ull << 30)
 
-static uint64_t index_limit_wanted(const struct own_drive *o) {
+static const char *own_index_path(const struct own_drive *o) {
+  const struct config_host *self = config_self(o->cluster->config);
+  for (const struct config_drive *d = self->drives; d < self->drives + self->drive_count; d++)
+    if (strcmp(d->path, own_path(o)) == 0) return d->index_path;
+  return NULL;
+}
+
+/* Indexes that share a disk get equal parts of it, and one part stays free for a compaction. */
+static uint64_t index_disk_share(const struct own_drive *o) {
+  const struct cluster_map *map = o->cluster->map;
+  const char *path = own_index_path(o);
   struct statvfs fs;
+  unsigned parts = 0;
+  if (statvfs(path ? path : own_path(o), &fs) != 0) return 0;
+  for (unsigned d = 0; path && d < map->drive_count; d++)
+    parts += map->drives[d].index_disk == map->drives[o->drive].index_disk;
+  return (uint64_t)fs.f_blocks * fs.f_frsize / (parts + 1);
+}
+
+static uint64_t index_limit_wanted(const struct own_drive *o) {
   uint64_t limit = o->cluster->config->drive.index_map_bytes;
   if (limit != UINT64_MAX) return limit;
-  limit = statvfs(own_path(o), &fs) == 0 ? (uint64_t)fs.f_blocks * fs.f_frsize : 0;
+  limit = index_disk_share(o);
   return MAX(MIN(limit, INDEXES_BYTES_MAX / o->cluster->own_count), INDEX_BYTES_MIN) >> 20 << 20;
 }
 
@@ -49,6 +67,7 @@ static void own_committed(void *arg, const struct drive *d) {
 struct drive_options own_options(struct own_drive *o) {
   const struct config *config = o->cluster->config;
   return (struct drive_options){.path = own_path(o),
+                                .index_path = own_index_path(o),
                                 .index_map_bytes = index_limit(o),
                                 .reserve_bytes = config->drive.reserve_bytes,
                                 .direct_writes = config->drive.direct_writes,

@@ -99,6 +99,7 @@ int stored_layout(const struct config *s, const struct cluster_map *file,
     cluster_map_free(map);
     return err;
   }
+  cluster_map_note_index_disks(map, s);
   *ret_map = map;
   *ret_layout = layout ? layout : first;
   return 0;

@@ -18,12 +18,14 @@
 #ifndef KOFN_STORAGE_DRIVE_DRIVE_H
 #define KOFN_STORAGE_DRIVE_DRIVE_H
 
+#include <errno.h>
 #include <stdatomic.h>
 
 #include "storage/drive/index/status.h"
 #include "storage/drive/store/span.h"
 
 #define DRIVE_BATCH_OPS_MAX 256
+#define DRIVE_INDEX_AWAY (-ENOMEDIUM) /* The disk of its index_path is not there. */
 
 enum drive_state {
   DRIVE_EMPTY,     /* an existing, empty directory */
@@ -51,6 +53,7 @@ _must_check_ int drive_format(const char *path, const struct drive_identity *ide
 
 struct drive_options {
   const char *path;
+  const char *index_path; /* or NULL; see index_place.h */
   uint64_t index_map_bytes, reserve_bytes, trash_delay_ms;
   unsigned marks_max;        /* A reply with more marks is thinned. Zero means PEER_KILLED_MAX. */
   bool direct_writes;        /* see file_allow_direct in store.h */
@@ -65,6 +68,8 @@ struct drive_options {
   uint64_t serial_known;
   /* A person has said that a drive which lost something shall vote with what it has. */
   bool trusted;
+  /* A person has given up an index that cannot be reached. */
+  bool rebuilds;
   /* The drive has been out of service, so it owes a scrub. */
   bool checked;
   /* Runs on the writing thread after each commit, before any reply. It may be NULL. */

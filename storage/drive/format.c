@@ -3,7 +3,7 @@
  *   drive.id       the identity: lines of text with a CRC; written last, by rename
  *   drive.id.new   marks an unfinished format
  *   lock           flock'ed by the process that has it open; holds its pid
- *   index/         LMDB
+ *   index/         LMDB; it may be a link (index_place.h)
  *   data/00..1f/   chunk files
  *
  * drive.id.new is created first. It distinguishes an interrupted format from a lost drive.id;
@@ -26,6 +26,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/hex.h"
 #include "config/base/next_step.h"
+#include "storage/drive/index_place.h"
 #include "storage/drive/internal.h"
 #include "storage/drive/store/store_files.h"
 
@@ -526,6 +527,7 @@ int drive_open(const struct drive_options *opt, struct drive **ret_drive,
   if (err == 0 && unlinkat(fd, ID_FILE_NEW, 0) == 0 && fsync(fd) != 0)
     err = say(ret_error, ERR_DRIVE_FAILED, "%s: syncing the directory: %s", opt->path,
               err_words(-errno));
+  if (err == 0) err = index_place_settle(fd, opt, &id.drive_id, ret_error);
   close(fd);
   if (err == 0) err = open_locked(opt, &id, ret_drive, ret_error);
   if (err < 0 && lock_fd >= 0) close(lock_fd);
@@ -552,10 +554,15 @@ static int index_work(const struct drive_options *opt, int (*work)(const char *,
                       const char *what, struct drive_error *e) {
   int fd = dir_open(opt->path, e);
   if (fd < 0) return fd;
-  int lock_fd = lock_take(fd, opt->path, e);
+  struct drive_identity id;
+  int lock_fd = lock_take(fd, opt->path, e), err = MIN(lock_fd, 0);
+  if (err == 0 && id_read(fd, &id) == 0) err = index_place_settle(fd, opt, &id.drive_id, e);
   close(fd);
-  if (lock_fd < 0) return lock_fd;
-  int err = work(opt->path, opt->index_map_bytes);
+  if (err < 0) {
+    if (lock_fd >= 0) close(lock_fd);
+    return err;
+  }
+  err = work(opt->path, opt->index_map_bytes);
   close(lock_fd);
   if (err == -EACCES) return dir_explain(opt->path, err, e);
   return err < 0 ? say(e, err, "%s: %s: %s", opt->path, what, err_words(err)) : 0;
@@ -587,8 +594,9 @@ int drive_dirs_renew(const struct drive_options *opt, struct drive_error *ret_er
 static int index_set_aside(int fd) {
   struct stat now, kept;
   if (fstatat(fd, "index/data.mdb", &now, 0) != 0) return errno == ENOENT ? 0 : -errno;
-  if (fstatat(fd, DAMAGED_FILE, &kept, 0) == 0 && kept.st_size > now.st_size) return 0;
-  return renameat(fd, "index/data.mdb", fd, DAMAGED_FILE) == 0 ? 0 : -errno;
+  const char *aside = index_is_linked(fd) ? "index/" DAMAGED_FILE : DAMAGED_FILE;
+  if (fstatat(fd, aside, &kept, 0) == 0 && kept.st_size > now.st_size) return 0;
+  return renameat(fd, "index/data.mdb", fd, aside) == 0 ? 0 : -errno;
 }
 
 int drive_index_renew(const struct drive_options *opt, const char *canonical, struct slice table,

@@ -23,11 +23,20 @@ static int groups_within(const uint16_t *group_of, unsigned count, int spare) {
   return groups;
 }
 
+/* Returns the first slot whose drive is lost together with that of `slot`. */
+static uint16_t disk_of(const struct cluster_map *map, const uint16_t *slots, unsigned slot) {
+  const uint16_t disk = map->drives[slots[slot]].index_disk;
+  unsigned first = disk ? 0 : slot;
+  while (map->drives[slots[first]].index_disk != disk) first++;
+  return (uint16_t)first;
+}
+
 static void survived_lower(struct survived *s, const struct cluster_map *map,
                            const struct map_pool *pool, const uint16_t *slots, uint32_t lost) {
-  uint16_t hosts[MAP_SLOTS_MAX], zones[MAP_SLOTS_MAX];
+  uint16_t disks[MAP_SLOTS_MAX], hosts[MAP_SLOTS_MAX], zones[MAP_SLOTS_MAX];
   unsigned count = 0;
   slots_foreach(i, slots_all(pool->n) & ~lost) {
+    disks[count] = disk_of(map, slots, i);
     hosts[count] = map->drives[slots[i]].host;
     zones[count] = map->hosts[hosts[count]].zone_index;
     count++;
@@ -35,10 +44,11 @@ static void survived_lower(struct survived *s, const struct cluster_map *map,
   struct losses *const losses[] = {&s->reads, &s->writes};
   const unsigned needed[] = {MAX(pool->d, pool->r), pool->w};
   for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
-    int spare = (int)count - (int)needed[i], of_hosts = groups_within(hosts, count, spare),
-        of_zones = groups_within(zones, count, spare);
-    *losses[i] = (struct losses){MIN(losses[i]->drives, spare), MIN(losses[i]->hosts, of_hosts),
-                                 MIN(losses[i]->zones, of_zones)};
+    const int spare = (int)count - (int)needed[i];
+    const struct losses here = {MIN(groups_within(disks, count, spare), spare),
+                                groups_within(hosts, count, spare),
+                                groups_within(zones, count, spare), spare};
+    *losses[i] = losses_least(*losses[i], here);
   }
 }
 
@@ -51,7 +61,8 @@ static uint32_t slots_absent(const uint16_t *slots, unsigned n, const bool *abse
 /* Plays the moves, but no change of N. */
 static struct outlook outlook_moves(const struct cluster_map *map, const struct map_pool *mp,
                                     const struct placement *p, unsigned pool, const bool *absent) {
-  const struct survived all = {{INT_MAX, INT_MAX, INT_MAX}, {INT_MAX, INT_MAX, INT_MAX}};
+  const struct losses any = {INT_MAX, INT_MAX, INT_MAX, INT_MAX};
+  const struct survived all = {any, any};
   const uint16_t *target = p->target[pool] ? p->target[pool] : p->slots[pool];
   struct outlook o = {.before = all, .during = all, .after = all};
   for (unsigned part = 0; part < p->partitions; part++, target += mp->n) {
@@ -68,11 +79,6 @@ static struct outlook outlook_moves(const struct cluster_map *map, const struct 
     survived_lower(&o.after, map, mp, slots, lost);
   }
   return o;
-}
-
-static void losses_lower(struct losses *l, struct losses other) {
-  *l = (struct losses){MIN(l->drives, other.drives), MIN(l->hosts, other.hosts),
-                       MIN(l->zones, other.zones)};
 }
 
 /* Lowers `s` to what the system pool survives in a wave that changes its N. */
@@ -107,8 +113,8 @@ struct outlook outlook_of(const struct cluster_map *map, const struct placement 
   pool_set_copies(&mp, then->n[pool]);
   const struct outlook rest = outlook_moves(map, &mp, then, pool, absent);
   o.moves += rest.moves - (p->resize ? p->partitions : 0);
-  losses_lower(&o.during.reads, rest.during.reads);
-  losses_lower(&o.during.writes, rest.during.writes);
+  o.during.reads = losses_least(o.during.reads, rest.during.reads);
+  o.during.writes = losses_least(o.during.writes, rest.during.writes);
   o.after = rest.after;
   placement_free(then);
   return o;

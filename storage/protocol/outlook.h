@@ -5,10 +5,15 @@
 #include "storage/protocol/layout.h"
 
 /* The worst partition survives the loss of any so many. A negative `drives` counts those it
- * lacks. */
+ * lacks. A disk that holds several indexes counts as one drive, and takes all their chunks. */
 struct losses {
-  int drives, hosts, zones;
+  int drives, hosts, zones, chunks;
 };
+
+static inline struct losses losses_least(struct losses a, struct losses b) {
+  return (struct losses){MIN(a.drives, b.drives), MIN(a.hosts, b.hosts), MIN(a.zones, b.zones),
+                         MIN(a.chunks, b.chunks)};
+}
 
 struct survived {
   struct losses reads, writes;

@@ -5,10 +5,6 @@
 
 #include "config/cluster_spread.h"
 
-static struct losses losses_least(struct losses a, struct losses b) {
-  return (struct losses){MIN(a.drives, b.drives), MIN(a.hosts, b.hosts), MIN(a.zones, b.zones)};
-}
-
 struct survived survival_with_system(struct survived own, struct survived system) {
   return (struct survived){losses_least(own.reads, system.reads),
                            losses_least(own.writes, system.reads)};
@@ -24,8 +20,15 @@ void survival_describe(const struct cluster_map *map, const struct placement *p,
                                    (unsigned)MAX(both.reads.drives, 0),
                                    (unsigned)MAX(both.writes.drives, 0)};
   survival_words(map, pool, figures, out, SURVIVAL_WORDS_BYTES_MAX);
-  if (both.reads.drives == own.reads.drives && both.reads.hosts == own.reads.hosts) return;
+  const bool system_is_weaker =
+      both.reads.drives != own.reads.drives || both.reads.hosts != own.reads.hosts;
   const size_t len = strlen(out);
-  snprintf(out + len, SURVIVAL_WORDS_BYTES_MAX - len,
-           "; its chunks would survive more, but its buckets and users in the pool system do not");
+  snprintf(
+      out + len, SURVIVAL_WORDS_BYTES_MAX - len, "%s%s",
+      both.reads.drives < both.reads.chunks
+          ? "; the disk of an index_path counts as one drive, and takes several with it"
+          : "",
+      system_is_weaker
+          ? "; its chunks would survive more, but its buckets and users in the pool system do not"
+          : "");
 }

@@ -22,17 +22,12 @@ static struct survived pool_survives(const struct worker *w, const struct health
   const int spare[] = {now.reads.drives, now.writes.drives};
   for (size_t i = 0; i < ARRAY_LEN(spare); i++) {
     struct losses *l = of_layout[i];
-    if (spare[i] >= l->drives) continue;
-    l->drives = spare[i];
+    if (spare[i] >= l->chunks) continue;
+    l->drives = MIN(MAX(l->drives - (l->chunks - spare[i]), 0), spare[i]);
     while (l->hosts > 0 && (int)spread_lost_max(c->map, mp, (unsigned)l->hosts) > spare[i])
       l->hosts--;
   }
   return s;
-}
-
-static void losses_lower(struct losses *l, struct losses other) {
-  l->drives = MIN(l->drives, other.drives);
-  l->hosts = MIN(l->hosts, other.hosts);
 }
 
 static struct survived cluster_survives(const struct worker *w, const struct health *health) {
@@ -40,8 +35,8 @@ static struct survived cluster_survives(const struct worker *w, const struct hea
   for (unsigned pool = 0; pool < health->poll->map->pool_count; pool++) {
     if (!placement_is_open(health->poll->placement, pool)) continue;
     const struct survived s = pool_survives(w, health, pool);
-    losses_lower(&all.reads, s.reads);
-    losses_lower(&all.writes, pool == MAP_POOL_SYSTEM ? s.reads : s.writes);
+    all.reads = losses_least(all.reads, s.reads);
+    all.writes = losses_least(all.writes, pool == MAP_POOL_SYSTEM ? s.reads : s.writes);
   }
   return all;
 }

@@ -90,6 +90,7 @@ class Host:
         self.dir = cluster.dir / self.id
         self.s3_port, self.peer_port, self.admin_port, self.console_port = free_ports(4)
         self.drives = [self.dir / f"d{i + 1}" for i in range(cluster.drives_per_host)]
+        self.index_path: pathlib.Path | None = None
         self.config = self.dir / "kofn.yaml"
         self.log = self.dir / "log"
         self.process: subprocess.Popen[bytes] | None = None
@@ -219,7 +220,8 @@ class Cluster:
     def write_config(self, host: Host) -> None:
         lines = [f"cluster: {{name: test, secret_file: {self.dir}/secret}}", "hosts:"]
         for i, h in enumerate(self.hosts):
-            drives = ", ".join(f"{{name: {d.name}, path: {d}}}" for d in h.drives)
+            index = f", index_path: {h.index_path}" if h.index_path else ""
+            drives = ", ".join(f"{{name: {d.name}, path: {d}{index}}}" for d in h.drives)
             zone = f", zone: {self.zones[i]}" if self.zones else ""
             lines.append(f'  - {{id: {h.id}, address: "{h.address}:{h.peer_port}"{zone}, drives: [{drives}]}}')
         lines.append("pools:")
