@@ -8,8 +8,9 @@
 #include "storage/drive/drive.h"
 
 /* Moves the index if it is in another place. The caller holds the lock of the drive's directory
- * `dir_fd`, and no store has the index open. An index that cannot be copied stays, and the log says why. Returns DRIVE_INDEX_AWAY if the link leads nowhere,
- * unless opt->rebuilds allows an empty directory there. */
+ * `dir_fd`, and no store has the index open. An index that cannot be copied stays, and the log says
+ * why. Returns DRIVE_INDEX_AWAY if the link leads nowhere, unless opt->rebuilds allows an empty
+ * directory there. */
 _must_check_ int index_place_settle(int dir_fd, const struct drive_options *opt,
                                     const struct id128 *drive_id, struct drive_error *ret_error);
 bool index_is_linked(int dir_fd);
