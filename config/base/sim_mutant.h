@@ -157,6 +157,16 @@ enum sim_mutant {
   MUTANT_NO_FREEZE,               /* a frozen home takes writes */
   MUTANT_OLD_HOME_ANSWERS,        /* the old home answers reads after the switch */
   MUTANT_PURGE_IN_MOVE,           /* tombstones are purged while a bucket moves */
+  MUTANT_FEED_SUPERSEDED_UNNOTED, /* a vote for a superseded row leaves no entry */
+  MUTANT_FEED_CONFIRM_UNNOTED,    /* an entry does not hear of its confirmation */
+  MUTANT_FEED_NOTE_LOST,          /* a row that is proposed again loses its note */
+  MUTANT_FEED_UNCOPIED,           /* a drive that syncs copies no entries */
+  MUTANT_FEED_UNCOUNTED,          /* a consumer gets every entry that it sees */
+  MUTANT_FEED_SILENCE_DISPROVES,  /* a silent drive counts as lacking an entry */
+  MUTANT_FEED_DROP_UNFENCED,      /* an entry goes while its row may gain votes */
+  MUTANT_FEED_ONE_SCAN,           /* a change is due when it is first seen */
+  MUTANT_FEED_KEY_UNORDERED,      /* a key's next change does not wait */
+  MUTANT_FEED_GAP_UNNOTED,        /* a drive drops entries without a gap */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

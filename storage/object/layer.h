@@ -73,6 +73,11 @@ struct object_layer {
   _Atomic uint64_t own_full_ms[MAP_DRIVES_MAX];
   struct allowances *allowances; /* NULL: no quota applies */
   const unsigned *level; /* shared by the loops of a host, or NULL; see object_layer_level */
+  /* Below LEVEL_HOLDERS no drive takes a note. A write that has one then waits for this, with its
+   * chosen row and the note in it. If it returns 0, cb runs exactly once, later. It may be NULL. */
+  int (*announce)(struct object_layer *o, struct slice key, const struct row *row,
+                  void (*cb)(void *arg, int err), void *arg);
+  const struct config *announce_config;
   /* Drives keep a tombstone for this long at least, so a round must not last longer. 0: for
    * ever. */
   uint64_t purge_after_ms;

@@ -133,6 +133,7 @@ struct object_put_args {
   /* If not NULL, the PUT imports this chosen row, with the body as its blob (docs/homes.md). The
    * row is borrowed until the callback. */
   const struct row *import;
+  struct slice note; /* for the feed (storage/protocol/feed/note.h), or empty; it is copied */
 };
 
 struct object_put_result {
@@ -236,6 +237,14 @@ typedef void (*object_kill_cb)(void *arg, const struct object_kill_result *resul
 _must_check_ int object_kill_start(struct object_layer *o, const struct bucket_info *bucket,
                                    struct slice key, const struct object_version *version,
                                    object_kill_cb cb, void *arg);
+struct object_kill_note {
+  struct slice note;  /* as in object_put_args */
+  bool absent_counts; /* The feed gets it even if the version is not there. */
+};
+_must_check_ int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bucket,
+                                         struct slice key, const struct object_version *version,
+                                         struct object_kill_note note, object_kill_cb cb,
+                                         void *arg);
 
 /* ---- AMEND: other attributes for a version that is there; its data is not written again ---- */
 struct object_amend_args {
@@ -244,6 +253,7 @@ struct object_amend_args {
   struct id128 op_id;       /* the version that is meant: what the key must hold */
   const struct attr *attrs; /* all of them, those that stay included */
   unsigned attr_count;
+  struct slice note; /* as in object_put_args */
 };
 /* ERR_PRECONDITION means that the key holds another version by now, or none. The other errors are
  * ERR_TOO_LARGE, ERR_CONFLICT, ERR_UNAVAILABLE and ERR_UNKNOWN_OUTCOME. */

@@ -41,6 +41,10 @@ enum peer_verb {
   PEER_INSTALL,  /* -> install; without `epoch` it opens a new one, else it retires all older */
   PEER_MAINTAIN, /* maintain -> maintain */
   PEER_WATCH,    /* watch -> watch; the body is as WORK's; ERR_TICKET says that the watch is over */
+  /* The rest needs LEVEL_HOLDERS. `key` is a consumer in the first two (feed/entry.h). */
+  PEER_FEED_LIST, /* keys; the body is a struct feed_page */
+  PEER_FEED_ACK,  /* feed_ack; drops entries */
+  PEER_FEED_ADD,  /* enters the note of `row`, which is a mark, without storing that */
   PEER_VERB_END
 };
 
@@ -157,6 +161,7 @@ struct keys_request {
 #define RECORD_MARK 2u
 #define RECORD_UPLOAD 4u /* not a row, but what is left of the upload whose register `key` names */
 #define RECORD_BUCKET 8u /* not a row, but the reminder that `bucket` was deleted */
+#define RECORD_FEED 16u  /* not a row, but a record of the feed, whose index key is `key` */
 
 /* What is meant at `key` and `ver`, where a row and its mark take turns. */
 struct row_target {
@@ -180,6 +185,7 @@ enum work_list {
   WORK_HOME,         /* the rows and reminders of the home `bucket` */
   WORK_STATES,       /* one page of bucket states */
   WORK_ENDS,         /* the ends and traces of uploads, each by the prefix of its parts */
+  WORK_FEED,         /* the entries and gaps of the feed */
   WORK_USAGE = 0x40, /* not a page, but the report of usage.h */
 };
 
@@ -218,6 +224,7 @@ enum repair_op {
   REPAIR_UPLOAD, /* copies the purge queue's reminder of an upload */
   REPAIR_BLANK,  /* stores a row that cannot be read */
   REPAIR_EVICT,  /* drops what the drive has of a key whose slot it has given away */
+  REPAIR_FEED,   /* copies a record of the feed to a drive that syncs */
 };
 
 struct repair_request {
@@ -277,6 +284,10 @@ struct maintain_request {
   } note;                    /* SCRUB_NOTE */
 };
 
+struct feed_ack_request {
+  struct slice acks; /* feed_ack_put writes each */
+};
+
 struct peer_request {
   uint8_t verb;
   uint8_t pool;
@@ -308,6 +319,7 @@ struct peer_request {
     struct survey_request survey;
     struct purge_request purge;
     struct maintain_request maintain;
+    struct feed_ack_request feed_ack;
   };
   unsigned unit_count;
   struct peer_unit units[PEER_UNITS_MAX];

@@ -64,6 +64,7 @@ struct row {
   struct id128 digests[MAP_SLOTS_MAX]; /* digest of each of the N chunks */
   unsigned attr_count;
   struct slice attrs_raw; /* encoded attributes; row_attr walks it */
+  struct slice note;      /* for the feed (feed/note.h), or empty; it needs LEVEL_HOLDERS */
 };
 
 /* Encodes `row` with `attrs` (attr_count of them; row->attr_count and attrs_raw are ignored) into a

@@ -36,6 +36,7 @@ enum store_table {
   STORE_USAGE_LOG, /* number -> changes that STORE_USAGE does not have yet */
   STORE_EXTENT,    /* segment, offset -> span of a live entry (segments.c) */
   STORE_ALIAS,     /* key, name, version -> nothing: finds rows in a long history (alias.c) */
+  STORE_FEED,      /* consumer, change -> an entry of the feed (feed.c) */
   STORE_TABLE_COUNT
 };
 

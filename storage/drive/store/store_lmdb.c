@@ -49,6 +49,7 @@ static const char *const table_names[STORE_TABLE_COUNT] = {
     [STORE_HEAL] = "heal",        [STORE_DROP] = "drop",     [STORE_TRASH] = "trash",
     [STORE_PURGE] = "purge",      [STORE_ASIDE] = "aside",   [STORE_USAGE] = "use",
     [STORE_USAGE_LOG] = "uselog", [STORE_EXTENT] = "extent", [STORE_ALIAS] = "alias",
+    [STORE_FEED] = "feed",
 };
 
 struct lmdb_txn {

@@ -29,6 +29,11 @@ _must_check_ int doc_write_start(struct object_layer *o, const struct id128 *set
                                  struct slice text, const char *if_match, doc_write_cb cb,
                                  void *arg);
 
+/* Does the same with a note for the feed, as in object_put_args. */
+_must_check_ int doc_write_noted_start(struct object_layer *o, const struct id128 *set,
+                                       struct slice key, struct slice text, const char *if_match,
+                                       struct slice note, doc_write_cb cb, void *arg);
+
 /* Lists a set as object_list_start lists a bucket. The caller may cancel `list`. */
 _must_check_ int doc_list_start(struct object_layer *o, const struct id128 *set,
                                 struct slice prefix, struct slice from, unsigned limit,

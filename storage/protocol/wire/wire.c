@@ -179,6 +179,10 @@ static const struct verb {
            {REPLY_BIT(watch.more, 0x04)},
            {REPLY_BIT(watch.undecided, 0x08)},
            {REPLY_BIT(watch.frozen, 0x10)})},
+  [PEER_FEED_LIST] = {"FEED_LIST", FENCED_READ | VERB_KEY, FIELDS(KEYS_FIELDS), FIELDS(STALE)},
+  [PEER_FEED_ACK] = {"FEED_ACK", FENCED_WRITE | VERB_KEY,
+    FIELDS({VALUE(feed_ack.acks, row)}), FIELDS(STALE)},
+  [PEER_FEED_ADD] = {"FEED_ADD", FENCED_WRITE | VERB_SERIAL | VERB_KEY | VERB_ROW, NULL, FIELDS(VOTE)},
 };
 /* clang-format on */
 

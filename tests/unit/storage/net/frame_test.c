@@ -33,6 +33,10 @@ static struct peer_request full_request(uint8_t verb) {
       .row = SLICE_LIT("row bytes \0 with a NUL"),
   };
   if (verb == PEER_BUCKET) req.set_bucket.state = BUCKET_DELETING;
+  if (verb == PEER_FEED_ACK) {
+    req.feed_ack.acks = req.row;
+    req.row = (struct slice){0};
+  }
   if (peer_verb_traits(verb) & VERB_CHUNK)
     req.chunk = (struct chunk_request){{{0xf0}}, {TECHNIQUE_CAUCHY, 4, 2, 65536}, 0x0102030405ull};
   if (verb == PEER_STAGE || verb == PEER_ACCEPT || verb == PEER_FETCH) {

@@ -21,6 +21,10 @@ static void test_every_verb(struct client *c) {
     req.ver = (struct version){11, 12};
     req.row = SLICE_LIT("row");
     if (verb == PEER_BUCKET) req.set_bucket.state = BUCKET_DELETING;
+    if (verb == PEER_FEED_ACK) {
+      req.feed_ack.acks = req.row;
+      req.row = (struct slice){0};
+    }
     req.partition = 77;
     req.epoch = 3;
     const uint32_t lens[] = {100, 0, 33};

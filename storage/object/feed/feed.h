@@ -1,0 +1,79 @@
+/* feed.h: the changes that wait for one consumer (docs/feed.md).
+ *
+ *   a write with a note -> an entry on each drive that votes -> feed_take -> feed_done
+ *
+ * A consumer gets every chosen change whose note names it, at least once. It gets a key's next
+ * change only when the one before is done, so it may work on all that it has taken side by side.
+ * server/s3/meta/changes.c says which consumers want a change.
+ *
+ * One loop of every host opens the feed, and one host at a time serves it. Around a change of that
+ * host, two may have the same change. All calls come from that loop. */
+#ifndef KOFN_STORAGE_OBJECT_FEED_FEED_H
+#define KOFN_STORAGE_OBJECT_FEED_FEED_H
+
+#include "storage/object/object.h"
+#include "storage/protocol/feed/note.h"
+
+/* The feed reads this far ahead. Other keys go on until so many changes are held up. */
+#define FEED_WINDOW 2000
+
+/* A FEED_GAP has only kind, bucket, bucket_name, time_ms and failures. It comes when the lost
+ * changes can be read, and comes again if more were lost before it was done. */
+struct feed_change {
+  enum feed_kind kind;
+  struct id128 bucket; /* bucket_identity; a bucket that was made again has another */
+  struct slice bucket_name, key;
+  struct object_version version;
+  struct id128 sequencer; /* It sorts like the changes of the key. */
+  uint64_t time_ms;
+  struct slice detail, memo; /* as in the note */
+  /* The version as it was written, with size, ETag and attributes. Of a killed version only the
+   * attributes are there. It is NULL for a change in the version's register. */
+  const struct row *row;
+  unsigned failures; /* how often this host has put it back */
+};
+
+struct feed_args {
+  const char *consumer; /* copied */
+  uint64_t delay_ms;    /* A change waits this long for those of racing writes. */
+  /* Says that feed_take may have something new. It never runs inside a call of this header. */
+  void (*ready)(void *arg);
+  void *arg;
+};
+
+struct feed;
+_must_check_ int feed_open(struct object_layer *o, const struct feed_args *args,
+                           struct feed **ret_feed);
+/* The consumer must have handed back all that it took. `ready` does not run any more. The feed
+ * stores what is done, and counts in o->running until it has freed itself. NULL is allowed. */
+void feed_close(struct feed *f);
+
+/* Returns the oldest of the changes that are due and have failed least, or NULL. It is valid until
+ * the consumer hands it back with one of the next two calls. */
+const struct feed_change *feed_take(struct feed *f);
+/* Acknowledges the change. The drives hear of that soon, together with others. */
+void feed_done(struct feed *f, const struct feed_change *change);
+/* Puts the change back. It is due again after the pause, and holds up only its own key. */
+void feed_retry(struct feed *f, const struct feed_change *change, uint64_t pause_ms);
+
+/* While this is set, the host neither asks to serve nor insists on it. A consumer sets it after
+ * failures that may be its own host's. */
+void feed_yield(struct feed *f, bool yields);
+
+struct feed_backlog {
+  uint64_t count;     /* of open changes; beyond FEED_WINDOW it is an estimate */
+  uint64_t oldest_ms; /* the time of the oldest, or 0 if there is none */
+  unsigned gaps;      /* buckets that are to be compared */
+};
+bool feed_serves(const struct feed *f);
+/* Returns what this host saw last. It is zero unless the host serves. */
+struct feed_backlog feed_backlog(const struct feed *f);
+
+/* Asks the drives, from any loop and without an open feed. Unless `bucket` is NULL, only that
+ * bucket counts, and `count` ends at FEED_WINDOW. The arguments are copied. The error is
+ * ERR_UNAVAILABLE. If this returns 0, cb runs exactly once, later. */
+typedef void (*feed_backlog_cb)(void *arg, int err, const struct feed_backlog *backlog);
+_must_check_ int feed_backlog_start(struct object_layer *o, const char *consumer,
+                                    const struct id128 *bucket, feed_backlog_cb cb, void *arg);
+
+#endif
