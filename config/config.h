@@ -234,6 +234,7 @@ struct config {
     uint64_t trash_delay_ms;
     unsigned reader_threads; /* per drive */
     bool direct_writes, allow_any_filesystem;
+    enum config_switch rotational;
   } drive;
   struct {
     uint64_t bandwidth_bytes; /* UINT64_MAX: what clients leave */

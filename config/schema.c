@@ -269,6 +269,8 @@ const struct field schema_fields[] = {
      "1MiB", 0, "largest chunk that is appended to a segment; a larger one is a file"},
     {SECTION_DRIVE, "direct_writes", FIELD_BOOL, IN_CONFIG(drive.direct_writes), false, 0, 1,
      "true", 0, "make large writes past the page cache, where the file system allows it"},
+    {SECTION_DRIVE, "rotational", FIELD_SWITCH, IN_CONFIG(drive.rotational), false, 0, 0, "auto", 0,
+     "treat the drives as hard disks; auto: as the kernel says, or as measured"},
     {SECTION_DRIVE, "reserve_bytes", FIELD_SIZE_AUTO, IN_CONFIG(drive.reserve_bytes), false, 0,
      1024 * TIB, "auto", 0, "free space below which new data is refused; auto: max(1 %, 1 GiB)"},
     {SECTION_DRIVE, "index_map_bytes", FIELD_SIZE_AUTO, IN_CONFIG(drive.index_map_bytes), false,

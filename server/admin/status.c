@@ -131,6 +131,7 @@ static json_t *status_drive(struct worker *w, const struct health *health, unsig
   json_object_set_new(out, "index_used_bytes", json_integer((json_int_t)s.index_used_bytes));
   json_object_set_new(out, "index_limit_bytes", json_integer((json_int_t)s.index_limit_bytes));
   json_object_set_new(out, "full", json_boolean(s.full));
+  json_object_set_new(out, "rotational", json_boolean(s.rotates));
   return out;
 }
 

@@ -153,6 +153,7 @@ void print_status_detail(const json_t *doc) {
         printf(json_is_true(json_object_get(drive, "suspect"))
                    ? " (it or its host does not answer)"
                    : " (`kofn status` on its host says why)");
+      if (flag_of(drive, "rotational")) printf(", hard disk");
       if (json_object_get(drive, "rows"))
         printf(", %lld rows, %lld to be healed, %lld undecided", number_of(drive, "rows"),
                number_of(drive, "heal_entries"), number_of(drive, "undecided"));

@@ -71,6 +71,7 @@ struct drive_options own_options(struct own_drive *o) {
                                 .index_map_bytes = index_limit(o),
                                 .reserve_bytes = config->drive.reserve_bytes,
                                 .direct_writes = config->drive.direct_writes,
+                                .rotational = config->drive.rotational,
                                 .trash_delay_ms = config->drive.trash_delay_ms,
                                 .purge_after_ms = config->repair.purge_after_ms,
                                 .round_ms = &o->cluster->round_ms,

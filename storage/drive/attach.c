@@ -230,6 +230,7 @@ void drive_stats_get(struct drive *d, struct drive_stats *ret) {
     ret->index_used_bytes = d->stats.index_used_bytes;
     ret->index_limit_bytes = d->stats.index_limit_bytes;
     ret->index_full = d->stats.index_full;
+    ret->rotates = d->store->rotates;
     ret->free_bytes = d->stats.free_bytes;
     ret->total_bytes = d->stats.total_bytes;
     ret->reserve_bytes = d->stats.reserve_bytes;

@@ -55,8 +55,10 @@ struct drive_options {
   const char *path;
   const char *index_path; /* or NULL; see index_place.h */
   uint64_t index_map_bytes, reserve_bytes, trash_delay_ms;
-  unsigned marks_max;        /* A reply with more marks is thinned. Zero means PEER_KILLED_MAX. */
-  bool direct_writes;        /* see file_allow_direct in store.h */
+  unsigned marks_max; /* A reply with more marks is thinned. Zero means PEER_KILLED_MAX. */
+  bool direct_writes; /* see file_allow_direct in store.h */
+  enum config_switch rotational;
+  uint64_t warm_bytes; /* so much of an index on a hard disk may be read ahead (index/warmer.h) */
   uint64_t (*wall_ms)(void); /* NULL: the system's clock */
   uint64_t (*now_ms)(void);  /* NULL: the system's monotonic clock */
   uint64_t purge_after_ms;
@@ -156,7 +158,7 @@ struct drive_stats {
   uint64_t healed, healed_bytes, purged, purge_entries;
   uint64_t free_bytes, total_bytes, index_used_bytes, index_limit_bytes;
   uint64_t reserve_bytes; /* It is full with fewer free bytes, or without inodes. */
-  bool full, index_full;
+  bool full, index_full, rotates;
 };
 /* Never waits for the disk. The figures of space are those of the last drive_stats_sample, which
  * the open and the writer lane call. */

@@ -28,6 +28,7 @@
 #include "config/base/next_step.h"
 #include "storage/drive/index_place.h"
 #include "storage/drive/internal.h"
+#include "storage/drive/store/rotation.h"
 #include "storage/drive/store/store_files.h"
 
 #define ID_FILE "drive.id"
@@ -497,6 +498,7 @@ static int open_locked(const struct drive_options *opt, const struct drive_ident
   int err = store_lmdb_open(opt->path, opt->index_map_bytes, false, &store);
   if (err == -EACCES) return dir_explain(opt->path, err, e);
   if (err < 0) return say(e, err, "%s: opening the index: %s", opt->path, err_words(err));
+  store->rotates = rotation_find(opt->path, opt->rotational);
   struct open_check check = {opt, id, e};
   struct drive_options checked = *opt;
   checked.check = open_check;

@@ -86,6 +86,7 @@ struct drive {
   size_t table_len;
   int lock_fd;               /* format.c; -1: none */
   struct presence *presence; /* format.c, or NULL */
+  struct warmer *warmer;     /* NULL unless the index lies on a hard disk */
   uint64_t reserve_bytes, trash_delay_ms;
   unsigned marks_max;
   bool sweep_owed;

@@ -115,6 +115,11 @@ struct store_ops {
   void (*file_allow_direct)(struct store_file *f);
   int (*file_read)(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
   void (*file_flush)(struct store_file *f, uint64_t offset, uint64_t len); /* a hint: write early */
+  /* These two are called only if the store `rotates`. The first starts to read bytes into the page
+   * cache, and ends the kernel's own guesses for this open file. The second waits until the disk
+   * has taken the bytes of a file_flush, which does not make them durable. */
+  void (*file_read_ahead)(struct store_file *f, uint64_t offset, uint64_t len);
+  int (*file_drain)(struct store_file *f, uint64_t offset, uint64_t len);
   /* Makes the next read of these bytes go to the disk. A length of 0 means all. */
   void (*file_evict)(struct store_file *f, uint64_t offset, uint64_t len);
   /* Makes a hole, which reads as zeros. The file keeps its length. */
@@ -142,6 +147,7 @@ struct store_ops {
 struct store {
   const struct store_ops *ops;
   bool frees_whole_writes; /* a hole frees nothing while a part of the same write is left */
+  bool rotates;            /* the chunks lie on a disk that seeks (rotation.h) */
   _Atomic bool denied;     /* the process has lacked the permission to open a chunk file */
 };
 

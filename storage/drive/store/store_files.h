@@ -41,6 +41,8 @@ int store_files_write(struct store_file *f, struct iovec *iov, unsigned count, u
 void store_files_allow_direct(struct store_file *f);
 int store_files_read(struct store_file *f, struct iovec *iov, unsigned count, uint64_t offset);
 void store_files_flush(struct store_file *f, uint64_t offset, uint64_t len);
+void store_files_read_ahead(struct store_file *f, uint64_t offset, uint64_t len);
+int store_files_drain(struct store_file *f, uint64_t offset, uint64_t len);
 void store_files_evict(struct store_file *f, uint64_t offset, uint64_t len);
 int store_files_punch(struct store_file *f, uint64_t offset, uint64_t len);
 uint64_t store_files_seek_data(struct store_file *f, uint64_t offset);

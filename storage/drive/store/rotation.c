@@ -1,0 +1,126 @@
+/* rotation.c: see rotation.h.
+ *
+ * A platter must turn once before the same block can be written again, which takes 4 ms at 15,000
+ * rpm. A busy machine can only make a write slower, so two quick writes in a row settle the matter. */
+#include "storage/drive/store/rotation.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/uio.h>
+#include <time.h>
+#include <unistd.h>
+
+#define DEVICES_MAX 64 /* that one file system may be stacked on */
+#define TURN_US_MIN 3900
+#define PROBE_WRITES 16
+#define PROBE_US_MAX 300000 /* A disk that is this slow is not tried to the end. */
+#define PROBE_BYTES 4096
+
+/* ---- what the kernel says ---- */
+
+/* Reads the start of a file of sysfs. Returns false if it is missing. */
+static bool attribute_read(int dir_fd, const char *name, char *out, size_t cap) {
+  int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
+  ssize_t len = fd < 0 ? -1 : read(fd, out, cap - 1);
+  if (fd >= 0) close(fd);
+  out[MAX(len, 0)] = 0;
+  return len > 0;
+}
+
+/* SCSI calls every SATA disk's vendor "ATA". Other vendors may be controllers or hypervisors. */
+static bool disk_is_physical(int dir_fd) {
+  static const char *const makers[] = {"ATA ", "SEAGATE", "WDC", "HGST", "TOSHIBA", "SAMSUNG"};
+  static const char *const emulated[] = {"QEMU",    "VBOX",   "VMware",
+                                         "Virtual", "Amazon", "nvme_card"};
+  char vendor[64], model[64];
+  if (!attribute_read(dir_fd, "device/model", model, sizeof model)) return false;
+  for (size_t i = 0; i < ARRAY_LEN(emulated); i++)
+    if (strcasestr(model, emulated[i])) return false;
+  if (!attribute_read(dir_fd, "device/vendor", vendor, sizeof vendor)) return true; /* NVMe */
+  for (size_t i = 0; i < ARRAY_LEN(makers); i++)
+    if (strncmp(vendor, makers[i], strlen(makers[i])) == 0) return true;
+  return false;
+}
+
+static enum rotation disk_rotation(int dir_fd) {
+  char flag[4];
+  if (!disk_is_physical(dir_fd) || !attribute_read(dir_fd, "queue/rotational", flag, sizeof flag))
+    return ROTATION_UNKNOWN;
+  return flag[0] == '1' ? ROTATION_YES : ROTATION_NO;
+}
+
+/* Opens a device's directory, or that of the whole disk if it is a partition. */
+static int device_open(int at_fd, const char *name) {
+  int fd = openat(at_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (fd < 0 || faccessat(fd, "partition", F_OK, 0) != 0) return fd;
+  int whole_fd = openat(fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  close(fd);
+  return whole_fd;
+}
+
+/* Appends the devices that a device is made of, as far as there is room. Returns the new count. */
+static unsigned device_add_members(int dir_fd, int fds[DEVICES_MAX], unsigned count) {
+  int fd = openat(dir_fd, "slaves", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  DIR *members = fd < 0 ? NULL : fdopendir(fd);
+  if (!members) {
+    if (fd >= 0) close(fd);
+    return count;
+  }
+  for (const struct dirent *entry; count < DEVICES_MAX && (entry = readdir(members));)
+    if (entry->d_name[0] != '.') fds[count++] = device_open(fd, entry->d_name);
+  closedir(members);
+  return count;
+}
+
+enum rotation rotation_of_device(const char *sys_dir) {
+  int fds[DEVICES_MAX] = {device_open(AT_FDCWD, sys_dir)};
+  enum rotation slowest = ROTATION_NO;
+  for (unsigned i = 0, count = 1; i < count; i++) {
+    const unsigned before = count;
+    count = device_add_members(fds[i], fds, count);
+    const enum rotation own = count == before ? disk_rotation(fds[i]) : ROTATION_NO;
+    slowest = MAX(slowest, own);
+    if (fds[i] >= 0) close(fds[i]);
+  }
+  return slowest;
+}
+
+/* ---- the measurement ---- */
+
+static uint64_t monotonic_us(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+static bool rewrites_take_a_turn(const char *dir) {
+  uint8_t block[PROBE_BYTES];
+  const struct iovec iov = {block, sizeof block};
+  int fd = open(dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+  if (fd < 0) return false;
+  bool slow = true;
+  uint64_t began_us[PROBE_WRITES], spent_us = 0;
+  for (unsigned i = 0; slow && i < PROBE_WRITES && spent_us < PROBE_US_MAX; i++) {
+    memset(block, (int)i + 1, sizeof block); /* ZFS skips a write that changes nothing. */
+    began_us[i] = monotonic_us();
+    slow = pwritev2(fd, &iov, 1, 0, RWF_DSYNC) == (ssize_t)sizeof block;
+    const uint64_t now_us = monotonic_us();
+    if (i > 0 && now_us - began_us[i - 1] < TURN_US_MIN) slow = false;
+    spent_us += MIN(now_us - began_us[i], (uint64_t)PROBE_US_MAX / 6); /* A stall proves little. */
+  }
+  close(fd);
+  return slow;
+}
+
+bool rotation_find(const char *dir, enum config_switch told) {
+  char sys_dir[64];
+  struct stat st;
+  if (told != CONFIG_AUTO) return told == CONFIG_ON;
+  if (stat(dir, &st) != 0) return false;
+  snprintf(sys_dir, sizeof sys_dir, "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
+  const enum rotation said = rotation_of_device(sys_dir);
+  return said == ROTATION_UNKNOWN ? rewrites_take_a_turn(dir) : said == ROTATION_YES;
+}
