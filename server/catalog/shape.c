@@ -30,6 +30,10 @@ static bool is_display(const char *text) {
   return !text[0] || display_text_valid(text, CONFIG_DISPLAY_BYTES_MAX);
 }
 
+static bool is_description(const char *text) {
+  return !text[0] || display_text_valid(text, USERS_DESCRIPTION_BYTES_MAX);
+}
+
 static bool is_email(const char *text) {
   return !text[0] || display_text_valid(text, CONFIG_EMAIL_BYTES_MAX);
 }
@@ -162,6 +166,8 @@ const struct catalog_shape catalog_shape = {NULL, RECORD(
    .wants = "an access key of 3 to 128 printable characters without blank : / , =",
    ENTRIES({"user", .required = true, USER_NAME},
            {"name", DISPLAY},
+           {"description", .usual = "", .valid = is_description,
+            .wants = "up to 256 bytes in one line"},
            {"secret_key", .secret = true, .valid = is_secret,
             .wants = "8 to 256 printable characters"},
            {"secret_key_file", .secret = true},

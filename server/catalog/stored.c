@@ -124,6 +124,7 @@ static int key_add(struct catalog_stored *s, const char *name, struct slice text
   else
     put_text(entry, "policy", r.policy, "readwrite", &err);
   put_text(entry, "name", r.name, "", &err);
+  put_text(entry, "description", r.description, "", &err);
   if (!r.enabled) put(entry, "enabled", json_false(), &err);
   if (r.expires_ms) put(entry, "expires", catalog_time_of(r.expires_ms), &err);
   explicit_bzero(r.secret_key, sizeof r.secret_key);

@@ -5,7 +5,7 @@
  * USERS     CREATE takes name and canonical_id. CREATE and CHANGE take display_name, email,
  *           enabled, create_buckets, policies and groups. An entry adds created and source.
  * KEYS      CREATE takes user and access_key. CREATE and CHANGE take secret_key, policy, name,
- *           expires and enabled. An entry adds created, source and expired.
+ *           description, expires and enabled. An entry adds created, source and expired.
  * GROUPS    CHANGE takes enabled and policies, and makes the group if there is none. An entry adds
  *           name, created and members.
  * POLICIES  CHANGE takes the document itself, and makes the policy if there is none. An entry has

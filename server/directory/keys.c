@@ -80,6 +80,7 @@ static void list_add(struct job *j, enum reach reach, const struct key_record *k
                             "user", k->user, "policy", k->policy, "enabled", (int)k->enabled,
                             "name", k->name, "expires", time_of(k->expires_ms), "expired",
                             (int)expired, "source", stored ? "stored" : "configuration");
+  if (k->description[0]) json_object_set_new(entry, "description", json_string(k->description));
   if (stored) json_object_set_new(entry, "created", json_integer((json_int_t)k->created_ms));
   if (j->r.secrets) json_object_set_new(entry, "secret_key", json_string(k->secret_key));
   job_append(j, list, entry);
@@ -201,6 +202,7 @@ static bool take_end(struct job *j, struct key_record *k) {
 static bool take_fields(struct job *j, struct key_record *k) {
   if (!take_policy(j, k) || !take_end(j, k) || !job_take_flag(j, "enabled", &k->enabled) ||
       !job_take_label(j, "name", k->name, sizeof k->name) ||
+      !job_take_label(j, "description", k->description, sizeof k->description) ||
       !job_take_text(j, "secret_key", k->secret_key, sizeof k->secret_key, PAIR_RULE))
     return false;
   const bool unchanged = !job_has(j, "secret_key") || (!k->secret_key[0] && !k->access_key[0]);
@@ -310,9 +312,11 @@ static bool may_widen(struct job *j, const struct key_record *k) {
 
 static void key_change(struct job *j, struct key_record *k) {
   const bool terms = job_has(j, "policy") || job_has(j, "expires") || job_has(j, "secret_key");
-  const bool more = terms || job_has(j, "name"), flag = job_has(j, "enabled");
+  const bool more = terms || job_has(j, "name") || job_has(j, "description"),
+             flag = job_has(j, "enabled");
   if (!more && !flag)
-    job_refuse(j, 400, "enabled: true or false; or name, expires, policy or secret_key");
+    job_refuse(j, 400,
+               "enabled: true or false; or name, description, expires, policy or secret_key");
   if ((terms || (flag && k->enabled)) && !may_widen(j, k)) return;
   k->times_disabled += flag && !k->enabled;
   key_record_write(k, &j->text);

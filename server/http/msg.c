@@ -82,15 +82,25 @@ int http_head_find(struct http_scan *scan, struct slice in, struct http_refusal 
 
 /* ---- our look at the header lines ---- */
 
+#define VALUE_BLOCK_BYTES 64
+
+/* A session token has some kilobytes, and the compiler checks a block of fixed length at once. */
+static bool value_is_text(const uint8_t *at, size_t len) {
+  uint8_t bad = 0;
+  for (; len >= VALUE_BLOCK_BYTES; at += VALUE_BLOCK_BYTES, len -= VALUE_BLOCK_BYTES)
+    for (size_t i = 0; i < VALUE_BLOCK_BYTES; i++) bad |= !http_is_value(at[i]);
+  for (size_t i = 0; i < len; i++) bad |= !http_is_value(at[i]);
+  return !bad;
+}
+
 /* One header line without its CRLF. */
 static int check_header_line(struct slice line, struct http_refusal *ret_why) {
   size_t i = 0;
   while (i < line.len && http_is_token(line.data[i])) i++;
   if (i == 0 || i == line.len || line.data[i] != ':')
     return refuse_bad(ret_why, "A header's name is malformed.");
-  for (i++; i < line.len; i++)
-    if (!http_is_value(line.data[i]))
-      return refuse_bad(ret_why, "A header's value holds a control character.");
+  if (!value_is_text(line.data + i + 1, line.len - i - 1))
+    return refuse_bad(ret_why, "A header's value holds a control character.");
   return 0;
 }
 

@@ -134,6 +134,8 @@ int key_record_parse(struct slice text, struct key_record *ret) {
   const json_t *expires = json_object_get(doc, "expires");
   if (ok && expires) ok = take_number(expires, &r.expires_ms) && r.expires_ms > 0;
   if (ok && json_object_get(doc, "name")) ok = take_text(doc, "name", r.name, sizeof r.name);
+  if (ok && json_object_get(doc, "description"))
+    ok = take_text(doc, "description", r.description, sizeof r.description);
   r.times_disabled = take_times_disabled(doc);
   json_decref(doc);
   ok = ok && access_key_valid(slice_str(r.access_key)) && user_name_valid(r.user) &&
@@ -210,6 +212,7 @@ void key_record_write(const struct key_record *r, struct byte_writer *w) {
                 r->secret_key, "user", r->user, "canonical_id", r->canonical_id, "policy",
                 r->policy, "enabled", (int)r->enabled, "created", (json_int_t)r->created_ms);
   if (r->name[0]) add(doc, "name", json_string(r->name), w);
+  if (r->description[0]) add(doc, "description", json_string(r->description), w);
   if (r->expires_ms) add(doc, "expires", json_integer((json_int_t)r->expires_ms), w);
   write_doc(doc, r->times_disabled, w);
 }

@@ -31,6 +31,7 @@
 #define USERS_LINKS_MAX 32 /* policies of one user or group, and groups of one user */
 #define USERS_LINK_NAME_BYTES_MAX 128
 #define USERS_KEY_NAME_BYTES_MAX 128
+#define USERS_DESCRIPTION_BYTES_MAX 256
 #define USERS_KEY_BYTES_MAX 160 /* the longest prefix and name, with a NUL */
 
 extern const struct id128 users_set; /* of documents (doc.h) */
@@ -66,7 +67,8 @@ struct key_record {
   uint64_t created_ms;
   uint32_t times_disabled;
   char name[USERS_KEY_NAME_BYTES_MAX + 1]; /* what people call it; may be empty */
-  uint64_t expires_ms;                     /* 0: never */
+  char description[USERS_DESCRIPTION_BYTES_MAX + 1];
+  uint64_t expires_ms; /* 0: never */
 };
 
 struct group_record {

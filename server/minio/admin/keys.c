@@ -9,7 +9,7 @@
 
 /* MinIO has one name for each field of a new key, and another for a change. */
 struct field_names {
-  const char *secret, *name, *policy, *expiration;
+  const char *secret, *name, *description, *policy, *expiration;
 };
 
 static bool take_text(json_t *in, const char *to, const json_t *body, const char *from) {
@@ -44,6 +44,7 @@ static json_t *fields_of(const json_t *body, const struct field_names *names) {
   json_t *in = json_object();
   if (!take_text(in, "secret_key", body, names->secret) ||
       !take_text(in, "name", body, names->name) ||
+      !take_text(in, "description", body, names->description) ||
       !take_policy(in, json_object_get(body, names->policy)) ||
       !take_end(in, json_object_get(body, names->expiration)))
     json_decref(TAKE(in));
@@ -70,7 +71,8 @@ static bool add_pair_is_made_up(const struct madmin_call *call) {
 }
 
 static void add_has_key(struct madmin_call *call, json_t *taken) {
-  static const struct field_names names = {"secretKey", "name", "policy", "expiration"};
+  static const struct field_names names = {"secretKey", "name", "description", "policy",
+                                           "expiration"};
   const char *user = madmin_user_named(call, madmin_text(call->body, "targetUser"));
   const char *access_key = madmin_text(call->body, "accessKey");
   if (strcmp(access_key, user) == 0) {
@@ -121,7 +123,8 @@ static void change_done(struct madmin_call *call, json_t *found) {
 }
 
 static void update_has_body(struct madmin_call *call) {
-  static const struct field_names names = {"newSecretKey", "newName", "newPolicy", "newExpiration"};
+  static const struct field_names names = {"newSecretKey", "newName", "newDescription", "newPolicy",
+                                           "newExpiration"};
   const char *status = madmin_text(call->body, "newStatus");
   const bool on = strcmp(status, "on") == 0 || strcmp(status, "enabled") == 0;
   if (status[0] && !on && strcmp(status, "off") != 0 && strcmp(status, "disabled") != 0) {

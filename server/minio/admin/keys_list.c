@@ -13,11 +13,12 @@ static bool has_no_limit(const json_t *key) {
 /* `never` is the expiration of a key without an end, or NULL to leave it out. */
 static json_t *key_json(const struct madmin_call *call, const json_t *key, const char *never) {
   const char *end = madmin_text(key, "expires");
-  return json_pack("{s:s, s:s, s:s, s:b, s:s, s:s*}", "accessKey", madmin_text(key, "access_key"),
-                   "parentUser", madmin_user_shown(call, madmin_text(key, "user")), "accountStatus",
+  return json_pack("{s:s, s:s, s:s, s:b, s:s, s:s, s:s*}", "accessKey",
+                   madmin_text(key, "access_key"), "parentUser",
+                   madmin_user_shown(call, madmin_text(key, "user")), "accountStatus",
                    json_is_true(json_object_get(key, "enabled")) ? "on" : "off", "impliedPolicy",
-                   has_no_limit(key), "name", madmin_text(key, "name"), "expiration",
-                   end[0] ? end : never);
+                   has_no_limit(key), "name", madmin_text(key, "name"), "description",
+                   madmin_text(key, "description"), "expiration", end[0] ? end : never);
 }
 
 /* ---- lists ---- */

@@ -134,11 +134,12 @@ def test_info_and_quota(c, root):
 
 
 def test_long_envelopes_and_many_at_once(c, root):
-    long = {"name": "long", "comment": "x" * 2 * madmin.FRAGMENT}
+    long = {"name": "long", "description": "Für Tests", "comment": "x" * 2 * madmin.FRAGMENT}
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         made = list(pool.map(lambda _: Admin(c).ask("PUT", "add-service-account", sealed=long), range(6)))
     assert len({key["credentials"]["accessKey"] for key in made}) == 6
-    assert [key["name"] for key in root.ask("GET", "list-service-accounts", user="")["accounts"]].count("long") == 6
+    listed = root.ask("GET", "list-service-accounts", user="")["accounts"]
+    assert [key["description"] for key in listed if key["name"] == "long"] == ["Für Tests"] * 6
 
 
 def test_bad_requests(c, root):

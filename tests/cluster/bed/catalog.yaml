@@ -51,6 +51,7 @@ keys:
   alice-key:
     user: alice
     name: laptop
+    description: for the nightly backup
     secret_key: alice-secret
   bob-key:
     user: bob@example.com

@@ -37,6 +37,9 @@ static const struct {
     {"GET /?\xff HTTP/1.1\r\nHost: h\r\n\r\n", 400},
     {"GET /a\tb HTTP/1.1\r\nHost: h\r\n\r\n", 400},
     {"GET /a\x7f HTTP/1.1\r\nHost: h\r\n\r\n", 400},
+    {"GET / HTTP/1.1\r\nHost: h\r\nA: a value that is longer than a block of the check, with \x7f "
+     "in its first block\r\n\r\n",
+     400},
     {"GET /a\x01 HTTP/1.1\r\nHost: h\r\n\r\n", 400},
     {"GET /a#b HTTP/1.1\r\nHost: h\r\n\r\n", 400},
     {"GET /a b HTTP/1.1\r\nHost: h\r\n\r\n", 400},
