@@ -200,7 +200,7 @@ static int upload_next(struct rewrite *r) {
   if (r->cancelled) return ERR_CANCELLED;
   if (r->upload.at == r->source->part_count) {
     const struct upload_complete_args args = {p->bucket, p->key, &r->upload.id, r->conditions,
-                                              upload_choose};
+                                              .choose = upload_choose};
     return upload_complete_start(p->s3->objects, &args, upload_completed, r);
   }
   const struct upload_part *part = &r->source->parts[r->upload.at];
