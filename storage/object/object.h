@@ -67,6 +67,10 @@ enum write_condition {
   CONDITION_SIZE,
   CONDITION_MTIME,
   CONDITION_NONE_MATCH,
+  /* These stop the write or the deletion of a foreign version. */
+  CONDITION_FOREIGN_THERE,   /* it has come before, or there is nothing to delete */
+  CONDITION_FOREIGN_KILLED,  /* it has come before, and a client has deleted it here */
+  CONDITION_FOREIGN_WRITTEN, /* it would hide, replace or delete what a client has written here */
 };
 
 /* Returns the first condition that is false for `row`, or CONDITION_NONE. A delete marker has no
@@ -134,6 +138,9 @@ struct object_put_args {
    * row is borrowed until the callback. */
   const struct row *import;
   struct slice note; /* for the feed (storage/protocol/feed/note.h), or empty; it is copied */
+  /* The PUT writes the foreign version that ATTR_FOREIGN among `attrs` describes. With
+   * CONDITION_FOREIGN_THERE the result names the version that is there. */
+  bool foreign;
 };
 
 struct object_put_result {
@@ -188,6 +195,10 @@ _must_check_ int object_get_start(struct object_layer *o, const struct bucket_in
 struct object_version {
   bool is_null; /* what was written while versioning was not enabled */
   struct id128 op_id;
+  bool by_name; /* `op_id` is the version_id_name of `id`, and the drives find the op_id */
+  /* For a kill: the source has deleted the version, so it goes only if it is foreign. */
+  bool withdrawn;
+  char id[VERSION_ID_BYTES_MAX + 1]; /* as clients know it; empty: "null", or the op_id in hex */
 };
 _must_check_ int object_get_version_start(struct object_layer *o, const struct bucket_info *bucket,
                                           struct slice key, const struct object_version *version,
@@ -229,7 +240,7 @@ void object_get_parts(struct object_get *get, object_parts_cb cb, void *arg);
 struct object_kill_result {
   int err;
   bool marker;                /* it was a delete marker */
-  enum write_condition unmet; /* set by callers that check conditions before the kill */
+  enum write_condition unmet; /* with ERR_PRECONDITION; also for callers that check conditions */
 };
 typedef void (*object_kill_cb)(void *arg, const struct object_kill_result *result);
 /* Deletes one version for good and copies the key. It cannot be cancelled. If a "null" version is
@@ -313,9 +324,11 @@ struct object_versions_args {
   struct slice key_marker; /* start strictly after this key, or ... */
   bool has_id_marker;      /* ... in it, behind this version ... */
   struct id128 id_marker;
-  bool null_marker;   /* ... or behind its "null" version */
-  unsigned limit;     /* versions + delete markers + common prefixes; 1..1000 */
-  const bool *frozen; /* as in object_list_args */
+  bool null_marker;     /* ... or behind its "null" version */
+  bool marker_by_name;  /* `id_marker` is a version_id_name, which may be of a killed version */
+  bool marker_is_place; /* if no version has that name, it is an op_id; else the key begins anew */
+  unsigned limit;       /* versions + delete markers + common prefixes; 1..1000 */
+  const bool *frozen;   /* as in object_list_args */
   /* If a version below the latest cannot be decided, the list shows it and goes on. It may have
    * been acknowledged, but it may also vanish. */
   bool shows_undecided;
@@ -325,6 +338,8 @@ struct object_version_item {
   bool is_prefix;
   bool keep; /* else it is the "null" version */
   bool marker, latest;
+  bool foreign, replica;
+  struct slice foreign_id; /* empty unless the version is known by it; see struct foreign */
   struct id128 op_id;
   uint64_t size, mtime_ms;
   struct slice etag, class;
@@ -333,6 +348,7 @@ struct object_version_item {
 struct object_versions_result {
   int err;
   struct slice undecided; /* as in object_list_result */
+  bool marker_unknown;    /* no version has the name of `id_marker` */
   bool truncated;
   unsigned count;
   const struct object_version_item *items; /* by key, then newest first; until the callback ends */

@@ -106,6 +106,7 @@ enum request_origin {
 struct read_request {
   bool wants_inline;  /* the reply adds the newest row's inline chunk */
   bool by_op;         /* the reply has only the rows of the version `op_id` */
+  bool by_name;       /* with by_op: `op_id` is a version_id_name, and may be a foreign version's */
   struct id128 op_id; /* zero: the "null" version */
 };
 

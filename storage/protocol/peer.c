@@ -20,6 +20,7 @@
 #define LIST_HEADER_BYTES 5
 #define KILLED_KEEP 1u
 #define KILLED_CHOSEN 2u
+#define KILLED_WITHDRAWN 4u
 #define LIST_RULE_SHIFT 2
 #define LIST_RULE_BITS 0x0c
 #define LIST_KEEP_BIT 0x80
@@ -75,14 +76,17 @@ static void rows_put_inline(struct byte_writer *w, const struct peer_rows *rows)
 struct peer_killed peer_killed_at(const struct peer_rows *rows, unsigned i) {
   assert(i < rows->killed_count);
   const uint8_t *at = rows->killed.data + (size_t)i * PEER_KILLED_BYTES;
-  struct peer_killed killed = {.keep = at[16] & KILLED_KEEP, .chosen = at[16] & KILLED_CHOSEN};
+  struct peer_killed killed = {.keep = at[16] & KILLED_KEEP,
+                               .chosen = at[16] & KILLED_CHOSEN,
+                               .withdrawn = at[16] & KILLED_WITHDRAWN};
   memcpy(killed.op_id.bytes, at, 16);
   return killed;
 }
 
 void peer_killed_put(uint8_t record[PEER_KILLED_BYTES], const struct peer_killed *killed) {
   memcpy(record, killed->op_id.bytes, 16);
-  record[16] = (uint8_t)((killed->keep ? KILLED_KEEP : 0) | (killed->chosen ? KILLED_CHOSEN : 0));
+  record[16] = (uint8_t)((killed->keep ? KILLED_KEEP : 0) | (killed->chosen ? KILLED_CHOSEN : 0) |
+                         (killed->withdrawn ? KILLED_WITHDRAWN : 0));
 }
 
 static int rows_get_killed(struct byte_reader *r, struct peer_rows *rows) {
@@ -94,7 +98,7 @@ static int rows_get_killed(struct byte_reader *r, struct peer_rows *rows) {
   r->at += len;
   for (unsigned i = 0; i < rows->killed_count; i++) {
     const uint8_t *at = rows->killed.data + (size_t)i * PEER_KILLED_BYTES;
-    if (at[16] & ~(KILLED_KEEP | KILLED_CHOSEN)) return ERR_PROTOCOL;
+    if (at[16] & ~(KILLED_KEEP | KILLED_CHOSEN | KILLED_WITHDRAWN)) return ERR_PROTOCOL;
     if (i > 0 && memcmp(at - PEER_KILLED_BYTES, at, 16) <= 0) return ERR_PROTOCOL;
   }
   return 0;
@@ -218,9 +222,10 @@ void peer_list_put_entry(struct byte_writer *w, const struct peer_list_entry *e)
     put_u64(w, row->size);
     put_u64(w, row->mtime_ms);
     put_str16(w, row->etag);
-    put_u16(w, (uint16_t)(row->attrs.len + row->sum.len));
+    put_u16(w, (uint16_t)(row->attrs.len + row->sum.len + row->foreign.len));
     put_bytes(w, row->attrs);
     put_bytes(w, row->sum);
+    put_bytes(w, row->foreign);
   }
 }
 
@@ -248,7 +253,7 @@ static bool list_get_row(struct byte_reader *r, struct peer_list_row *row) {
   row->mtime_ms = get_u64(r);
   row->etag = get_str16(r);
   row->attrs = get_str16(r);
-  row->sum = (struct slice){0};
+  row->sum = row->foreign = (struct slice){0};
   row->chosen = chosen == ROW_CHOSEN;
   row->doubted = chosen == ROW_DOUBTED;
   return !r->failed && chosen <= ROW_DOUBTED && row->etag.len <= ETAG_BYTES_MAX &&

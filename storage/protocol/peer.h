@@ -114,7 +114,8 @@ struct peer_rows {
 struct peer_killed {
   struct id128 op_id;
   bool keep;
-  bool chosen; /* Q drives have it */
+  bool chosen;    /* Q drives have it */
+  bool withdrawn; /* as in struct foreign; only a READ by name tells it */
 };
 struct peer_killed peer_killed_at(const struct peer_rows *rows, unsigned i);
 void peer_killed_put(uint8_t record[PEER_KILLED_BYTES], const struct peer_killed *killed);
@@ -137,8 +138,9 @@ struct peer_list_row {
   struct id128 op_id;
   uint64_t size, mtime_ms;
   struct slice etag;
-  struct slice attrs; /* row_listed_attrs */
-  struct slice sum;   /* row_listed_sum; the receiver finds it at the end of `attrs` */
+  struct slice attrs;   /* row_listed_attrs */
+  struct slice sum;     /* row_listed_sum; the receiver finds it at the end of `attrs` */
+  struct slice foreign; /* row_listed_foreign, likewise */
 };
 /* With `versions` a key with more rows than fit comes again, in the next entry. */
 struct peer_list_entry {

@@ -19,6 +19,7 @@
 
 #include "codec/sum/checksum.h"
 #include "codec/sum/crc32c.h"
+#include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "storage/protocol/slots.h"
 
@@ -32,6 +33,9 @@
 #define ROW_RULE_BITS 0x0c
 #define ROW_KIND_BITS 0x03
 #define ROW_PEEK_BYTES 34
+#define FOREIGN_REPLICA 1u
+#define FOREIGN_NULL 2u
+#define FOREIGN_WITHDRAWN 4u
 
 static uint32_t row_crc(const struct id128 *bucket, struct slice key, const uint8_t *bytes,
                         size_t len) {
@@ -262,13 +266,21 @@ struct slice row_attr_find(const struct row *row, const char *name) {
   return (struct slice){0};
 }
 
-struct slice row_listed_attrs(const struct row *row) {
+static struct slice row_attr_encoded(const struct row *row, struct slice name, size_t len_max) {
   struct attr attr;
   size_t at = 0;
   for (size_t before = 0; row_attr(row, &at, &attr); before = at)
-    if (slice_eq(attr.name, SLICE_LIT(ATTR_CLASS)) && attr.value.len <= ATTR_CLASS_BYTES_MAX)
+    if (slice_eq(attr.name, name) && attr.value.len <= len_max)
       return slice_of(row->attrs_raw.data + before, at - before);
   return (struct slice){0};
+}
+
+struct slice row_listed_attrs(const struct row *row) {
+  return row_attr_encoded(row, SLICE_LIT(ATTR_CLASS), ATTR_CLASS_BYTES_MAX);
+}
+
+struct slice row_listed_foreign(const struct row *row) {
+  return row_attr_encoded(row, SLICE_LIT(ATTR_FOREIGN), FOREIGN_BYTES_MAX);
 }
 
 /* The value of a composite checksum ends with "-N", and base64 has no hyphen. */
@@ -313,4 +325,81 @@ bool row_is_recoded(const struct row *row) {
   if (!row->sealed) return false;
   const struct profile shape = stripe_shape_of(&row->data_id);
   return shape.k != row->profile.k || shape.unit_bytes != row->profile.unit_bytes;
+}
+
+/* ---- version ids; ATTR_FOREIGN is: flags u8 | mtime u64 | name 16 | id ---- */
+
+static struct id128 name_hashed(struct slice text) {
+  uint8_t hash[SHA256_LEN];
+  struct id128 name;
+  sha256(text.data, text.len, hash);
+  memcpy(name.bytes, hash, sizeof name.bytes);
+  return name;
+}
+
+bool version_id_valid(struct slice id) {
+  for (size_t i = 0; i < id.len; i++)
+    if (id.data[i] <= ' ' || id.data[i] > '~') return false;
+  return id.len > 0 && id.len <= VERSION_ID_BYTES_MAX;
+}
+
+struct id128 version_id_name(struct slice id) {
+  struct id128 name;
+  bool hex = id.len == ID128_HEX_LEN && hex_decode(id, name.bytes, sizeof name.bytes) == 0;
+  return hex && !id128_is_zero(&name) ? name : name_hashed(id);
+}
+
+struct slice foreign_encode(const struct foreign *foreign, uint8_t out[FOREIGN_BYTES_MAX]) {
+  const struct slice id = foreign->id;
+  assert(id.len <= VERSION_ID_BYTES_MAX);
+  out[0] = (uint8_t)((foreign->replica ? FOREIGN_REPLICA : 0) | (foreign->null ? FOREIGN_NULL : 0) |
+                     (foreign->withdrawn ? FOREIGN_WITHDRAWN : 0));
+  store_be64(out + 1, foreign->mtime_ms);
+  /* A time begins with a zero byte, so its hash is not that of an id. */
+  const struct id128 name = id.len ? version_id_name(id) : name_hashed(slice_of(out + 1, 8));
+  memcpy(out + 9, name.bytes, sizeof name.bytes);
+  if (id.len) memcpy(out + 9 + sizeof name, id.data, id.len);
+  return slice_of(out, 9 + sizeof name + id.len);
+}
+
+bool foreign_decode(struct slice value, struct foreign *ret_foreign) {
+  if (value.len == 0 || value.len > FOREIGN_BYTES_MAX) return false;
+  struct byte_reader r = byte_reader_of(value);
+  const uint8_t flags = get_u8(&r);
+  struct foreign foreign = {.replica = flags & FOREIGN_REPLICA,
+                            .null = flags & FOREIGN_NULL,
+                            .withdrawn = flags & FOREIGN_WITHDRAWN,
+                            .mtime_ms = get_u64(&r)};
+  foreign.name = get_id(&r);
+  if (r.failed) return false;
+  foreign.id = slice_of(r.at, byte_reader_left(&r));
+  *ret_foreign = foreign;
+  return true;
+}
+
+bool row_foreign(const struct row *row, struct foreign *ret_foreign) {
+  return foreign_decode(row_attr_find(row, ATTR_FOREIGN), ret_foreign);
+}
+
+void row_set_foreign(struct row *row, const struct foreign *foreign,
+                     uint8_t room[ROW_LISTED_BYTES_MAX]) {
+  const struct slice name = SLICE_LIT(ATTR_FOREIGN);
+  const size_t head = 2 + name.len + 2, len = foreign_encode(foreign, room + head).len;
+  store_be16(room, (uint16_t)name.len);
+  memcpy(room + 2, name.data, name.len);
+  store_be16(room + 2 + name.len, (uint16_t)len);
+  row->attr_count = 1;
+  row->attrs_raw = slice_of(room, head + len);
+}
+
+void row_version_id(const struct row *row, char id[VERSION_ID_BYTES_MAX + 1]) {
+  struct foreign foreign;
+  if (!row->keep) {
+    memcpy(id, "null", sizeof "null");
+  } else if (row_foreign(row, &foreign) && foreign.id.len) {
+    memcpy(id, foreign.id.data, foreign.id.len);
+    id[foreign.id.len] = 0;
+  } else {
+    id128_hex(&row->op_id, id);
+  }
 }

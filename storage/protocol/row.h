@@ -18,8 +18,13 @@
 #define ATTR_COUNT_MAX 128
 #define ATTR_CLASS "x-amz-storage-class" /* Lists show this attribute, and the checksum. */
 #define ATTR_CLASS_BYTES_MAX 64
-#define ATTR_SUM_BYTES_MAX 128 /* of a checksum's name and value */
-#define ROW_LISTED_BYTES_MAX (8 + sizeof ATTR_CLASS + ATTR_CLASS_BYTES_MAX + ATTR_SUM_BYTES_MAX)
+#define ATTR_SUM_BYTES_MAX 128  /* of a checksum's name and value */
+#define ATTR_FOREIGN ":foreign" /* Lists carry this one too; see struct foreign. */
+#define VERSION_ID_BYTES_MAX 200
+#define FOREIGN_BYTES_MAX (1 + 8 + 16 + VERSION_ID_BYTES_MAX)
+#define ROW_LISTED_BYTES_MAX                                                                  \
+  (12 + sizeof ATTR_CLASS + ATTR_CLASS_BYTES_MAX + ATTR_SUM_BYTES_MAX + sizeof ATTR_FOREIGN + \
+   FOREIGN_BYTES_MAX)
 #define ETAG_BYTES_MAX 128
 #define OBJECT_BYTES_MAX (5ull << 30) /* one PUT, as S3 */
 #define MANIFEST_BYTES_MAX (1u << 20)
@@ -82,10 +87,37 @@ _must_check_ int row_decode(struct slice bytes, const struct id128 *bucket, stru
 bool row_attr(const struct row *row, size_t *at, struct attr *ret_attr);
 /* The named attribute's value, or an empty slice with data == NULL. */
 struct slice row_attr_find(const struct row *row, const char *name);
-/* These return the two attributes that a list carries, as they are encoded: ATTR_CLASS and the
- * checksum. Either may be empty. */
+/* These return the attributes that a list carries, as they are encoded: ATTR_CLASS, the checksum
+ * and ATTR_FOREIGN. Each may be empty. */
 struct slice row_listed_attrs(const struct row *row);
 struct slice row_listed_sum(const struct row *row);
+struct slice row_listed_foreign(const struct row *row);
+
+/* A *foreign* version was first written at another store, and has come by an import or by
+ * replication (docs/foreign.md). Its row has this as ATTR_FOREIGN, and so has its mark once it is
+ * killed. It needs LEVEL_HOLDERS. */
+struct foreign {
+  bool replica;
+  bool null;      /* It is the "null" version, whatever the bucket's versioning says. */
+  bool withdrawn; /* of a mark: the version was deleted at its source, not by a client here */
+  uint64_t mtime_ms;
+  struct slice id;   /* the version id at the source; empty if it had none, or "null" */
+  struct id128 name; /* version_id_name of the id, or a hash of the time; foreign_encode sets it */
+};
+struct slice foreign_encode(const struct foreign *foreign, uint8_t out[FOREIGN_BYTES_MAX]);
+/* These return false if there is no such value. The result borrows from the argument. */
+bool foreign_decode(struct slice value, struct foreign *ret_foreign);
+bool row_foreign(const struct row *row, struct foreign *ret_foreign);
+/* Makes this the only attribute of a mark or tombstone, which then borrows from `room`. */
+void row_set_foreign(struct row *row, const struct foreign *foreign,
+                     uint8_t room[ROW_LISTED_BYTES_MAX]);
+
+/* A version id has 1 to VERSION_ID_BYTES_MAX printable ASCII characters, and no space. */
+bool version_id_valid(struct slice id);
+/* Returns the 16 bytes by which drives find a version id: its 32 hex digits, or else its hash. */
+struct id128 version_id_name(struct slice id);
+/* Writes the version id that clients know: the foreign one, "null", or the op_id in hex. */
+void row_version_id(const struct row *row, char id[VERSION_ID_BYTES_MAX + 1]);
 
 /* What a list says of an object's checksum. */
 struct row_sum {

@@ -55,6 +55,9 @@ static const struct {
                               "endpoint this request was sent to."},
     [S3E_ILLEGAL_VERSIONING] = {"IllegalVersioningConfigurationException", 400,
                                 "The Versioning element must be specified"},
+    [S3E_IMPORT_CONFLICT] =
+        {"ImportConflict", 412,
+         "A client has written or deleted this here, so the import leaves it alone."},
     [S3E_INCOMPLETE_BODY] =
         {"IncompleteBody", 400,
          "You did not provide the number of bytes specified by the Content-Length HTTP header"},

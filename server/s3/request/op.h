@@ -44,6 +44,14 @@ struct s3_op_write {
   bool sse_least; /* use SSE-S3 by default, because the source of the copy is encrypted */
 };
 
+/* What the headers of the write path for foreign versions say (meta/import.h). */
+struct s3_op_import {
+  bool on;
+  struct foreign version;
+  struct slice etag; /* data == NULL: the bytes give it */
+  uint8_t attr[FOREIGN_BYTES_MAX];
+};
+
 /* What has to be cancelled if the client goes away. Each member may be NULL. */
 struct s3_op_running {
   struct object_put *put;
@@ -117,6 +125,7 @@ struct s3_op {
   struct byte_writer body; /* text that must live as long as the op, such as attribute values */
   struct s3_sse sse;       /* how the data that is written or read is encrypted */
   struct s3_op_write write;
+  struct s3_op_import import;
   struct s3_op_running running;
   struct s3_slow *slow; /* see slow_answer.h */
   struct s3_op_log log;

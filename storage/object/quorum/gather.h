@@ -26,7 +26,8 @@ struct gather_args {
   uint32_t spare;                /* asked by itself: one after each failure, all after hedge_ms */
   uint32_t hedge_ms;             /* 0: no hedge */
   uint32_t want_inline;          /* slots that are asked for their inline chunk */
-  bool by_op; /* READ: only of the version op_id; a zero one: the "null" version */
+  bool by_op;   /* READ: only of the version op_id; a zero one: the "null" version */
+  bool by_name; /* with by_op, as in struct read_request */
   struct id128 op_id;
   gather_step step;
   void *arg;
@@ -68,6 +69,9 @@ static inline bool gather_done(const struct gather *g) {
 static inline uint32_t gather_expects(const struct gather *g) {
   return (g->pending | g->spare) & key_place_awake(&g->place);
 }
+/* Returns whether a READ by name must be repeated by the op_id of the row that it has found. Any
+ * drive without that row may have its mark, and need not know the mark's name. */
+bool gather_needs_op_id(const struct gather *g, const struct classification *c);
 /* Stops asking and calling `step`. The replies stay until the close. */
 void gather_stop(struct gather *g);
 /* Frees the replies and cancels pending calls, though a PROMISE may still take effect. It may be
