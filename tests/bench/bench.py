@@ -26,6 +26,7 @@ from typing import Any, Self, TypeVar
 import compare
 import compare_page
 import counting
+import hardware
 import https
 import lists
 import many_keys
@@ -38,6 +39,7 @@ import quota
 import repair
 import restart
 import rights
+import slow_network
 import stores
 import subjects
 import writes
@@ -72,7 +74,7 @@ MODULES = {
     "slowed-puts": writes.slowed,
     "keys": many_keys.measure,
 }
-PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", *MODULES]
+PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", *hardware.PARTS, *MODULES]
 IDLE_SECONDS = 20
 SLOW_STREAMS = 64
 SLOW_RATE = 512 * KIB
@@ -323,13 +325,15 @@ class Bench:
         compile_tool(self.tool)
         if "stores" in self.args.parts:
             self.result["stores"] = compare.measure(self)
+        self.result["hardware"] = {name: hardware.measure(self, name) for name in hardware.PARTS
+                                   if name in self.args.parts}
         if "lists" in self.args.parts:
             self.lists()
         for name, measure in MODULES.items():
             if name in self.args.parts:
                 self.result["tables"][name] = measure(self)
                 self.stop_all()
-        if set(self.args.parts) <= {"lists", "stores", *MODULES}:
+        if set(self.args.parts) <= {"lists", "stores", *hardware.PARTS, *MODULES}:
             return self.result
         layouts = [name for name in subjects.LAYOUTS if not self.args.layouts or name in self.args.layouts]
         those: list[Subject] = [self.start(subjects.Nginx(self.dir))]
@@ -420,6 +424,15 @@ def seconds_of(text: str) -> float:
     raise argparse.ArgumentTypeError(f"`{text}` is not a number of seconds")
 
 
+def above_zero(text: str) -> float:
+    try:
+        if 0 < float(text) < float("inf"):
+            return float(text)
+    except ValueError:
+        pass
+    raise argparse.ArgumentTypeError(f"`{text}` is not a number above 0")
+
+
 def program(path: str) -> pathlib.Path:
     if not os.path.isfile(path) or not os.access(path, os.X_OK):
         raise argparse.ArgumentTypeError(f"{path} is not a program")
@@ -439,27 +452,37 @@ def saved(path: str) -> Figures:
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./run bench", description=__doc__.splitlines()[0])
     parser.add_argument("--quick", action="store_true", help="two rounds of few cells")
-    parser.add_argument("--rounds", type=int, help="5 unless given, with --quick 2; for the part `stores` 3 and 1")
+    parser.add_argument("--rounds", type=int, help="5 unless given, with --quick 2; for the part `stores` 3 and 1; on "
+                        "modelled hardware 1")
     parser.add_argument("--seconds", type=seconds_of,
                         help=f"of a step, at most {STEP_SECONDS_MAX}; 5 unless given, with --quick 2; half of it with "
-                        f"drives gone; for the part `stores` 2")
+                        f"drives gone; for the part `stores` 2; for `hard-disks` 8 and 2, and any number")
     parser.add_argument("--sizes", type=int, nargs="*", help="only these sizes, in bytes")
     parser.add_argument("--layouts", nargs="*", choices=list(subjects.LAYOUTS), help="only these layouts")
     parser.add_argument("--parts", "--only", nargs="*", default=PARTS, choices=PARTS, help="only these parts")
     parser.add_argument("--list-keys", type=int,
                         help="of the large bucket; 1,000,000 unless given, with --quick 100,000")
-    parser.add_argument("--objects", type=int, help="of the part `keys`; 5,000,000 unless given, with --quick 100,000")
+    parser.add_argument("--objects", type=int, help="of the part `keys`; 5,000,000 unless given, with --quick 100,000; "
+                        "of `hard-disks` 50,000 and 3,000")
+    parser.add_argument("--loads", nargs="+", default=hardware.LOADS, choices=hardware.LOADS,
+                        help="only these loads of the parts `hard-disks` and `network`")
+    parser.add_argument("--round-trips", nargs="+", type=above_zero, default=slow_network.ROUND_TRIPS_MS, metavar="MS",
+                        help="of the part `network`; 0.2 and 20 unless given")
+    parser.add_argument("--slower", type=above_zero, default=1, metavar="N",
+                        help="make the links of the part `network` N times slower and longer, for a busy machine")
     parser.add_argument("--dir", help="where the drives and nginx's files lie; a new directory below it is used")
     parser.add_argument("--kofn", default=os.environ.get("KOFN_BIN", "build/kofn"))
     parser.add_argument("--other", type=program, metavar="PROGRAM",
-                        help="another build of kofn, for the parts `write-counts` and `slowed-puts`")
+                        help="another build of kofn, for the parts `write-counts`, `slowed-puts`, `hard-disks` and "
+                        "`network`")
     parser.add_argument("--json", metavar="FILE")
     parser.add_argument("--html", metavar="FILE")
     parser.add_argument("--markdown", metavar="FILE")
     names = [title.lower() for title in stores.KINDS]
     parser.add_argument("--stores", nargs="*", type=str.lower, default=names, choices=names,
                         help="only these other stores")
-    parser.add_argument("--manual", action="store_true", help="write the part `stores` into the manual")
+    parser.add_argument("--manual", action="store_true",
+                        help="write the parts `stores`, `hard-disks` and `network` into the manual")
     parser.add_argument("--from", dest="saved", type=saved, metavar="FILE",
                         help="measure nothing, and take the figures from the JSON of an earlier run")
     return parser.parse_args()
@@ -481,7 +504,7 @@ def main() -> int:
     result = args.saved or measured(args)
     if args.json:
         pathlib.Path(args.json).write_text(json.dumps(result, indent=1) + "\n")
-    beside = compare_page.section(result)
+    beside = {"Beside other stores": compare_page.section(result)} | hardware.sections(result)
     if args.html:
         pathlib.Path(args.html).write_text(page.html(result, beside))
     text = page.markdown(result, beside)
@@ -489,10 +512,15 @@ def main() -> int:
         pathlib.Path(args.markdown).write_text(text)
     print(text)
     if args.manual:
-        if not beside[1]:
-            sys.exit("--manual: this run has no figures of the part `stores`")
-        page.write_manual(compare_page.manual_section(result))
-    troubled = any(p["product"].startswith("kofn") for p in result.get("stores", {}).get("problems", []))
+        sections = hardware.manual_sections(result)
+        if result.get("stores", {}).get("steps"):
+            sections["stores"] = compare_page.manual_section(result)
+        if not sections:
+            sys.exit("--manual: this run has no figures of the parts `stores`, `hard-disks` or `network`")
+        for block, section in sections.items():
+            page.write_manual(block, section)
+    troubled = any(p["product"].startswith("kofn") for run in (result.get("stores", {}),
+                   *result.get("hardware", {}).values()) for p in run.get("problems", []))
     failed = [c for c in result["cells"] if c["errors"]]
     for c in failed:
         print(f"errors: {page.line(c)}", file=sys.stderr)

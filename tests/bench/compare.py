@@ -2,8 +2,9 @@
 
   find or install the programs -> plan -> compare_run.py, in namespaces of its own -> figures -> compare_page.py
 
-The network namespace has loopback alone. The process namespace ends every store with the run. Plan and figures share
-one file below .cache/bench, which `./run bench --from` reads, also after a run that was broken off.
+The network namespace has loopback alone, and one congestion control for all. The process namespace ends every store
+with the run. Plan and figures share one file below .cache/bench, which `./run bench --from` reads, also after a run
+that was broken off.
 """
 import contextlib
 import json
@@ -15,6 +16,7 @@ import sys
 import tempfile
 from typing import TYPE_CHECKING
 
+import model_net
 import stores
 import subjects
 from page import Figures
@@ -32,8 +34,8 @@ def isolated(*command: str) -> list[str]:
     root = ["--map-root-user"] if os.geteuid() else []
     user = ["unshare", f"--map-user={os.geteuid()}", f"--map-group={os.getegid()}"] if root else []
     return ["unshare", *root, "--net", "--pid", "--kill-child", "--mount-proc", "sh", "-c",
-            f'ip link set lo up && ip address add {stores.SECOND_ADDRESS}/32 dev lo && exec "$@"', "sh", *user,
-            *command]
+            f"ip link set lo up && ip address add {stores.SECOND_ADDRESS}/32 dev lo && {model_net.SET_CONGESTION} && "
+            'exec "$@"', "sh", *user, *command]
 
 
 def why_not_isolated() -> str | None:

@@ -160,6 +160,8 @@ def notes(result: Figures) -> Iterator[str]:
     if run["steps"]:
         yield (f"The machine has {hardware_words(result)}. Each figure is the median of {len(run['limits'])} rounds, "
                f"of {run['seconds']:g} s for PUTs and half of that for the rest.")
+        if "congestion" in run:  # Older runs lack it.
+            yield f"All stores use the congestion control {run['congestion']}."
         yield "kofn answers a PUT or DELETE when five of six drives, or two of three, have synced it."
         yield "nginx keeps one copy in plain files, checks no signature and syncs nothing."
     for title, program in run["programs"].items():

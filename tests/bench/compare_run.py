@@ -18,6 +18,7 @@ import time
 
 import compare_page
 import limits
+import model_net
 import stores
 import subjects
 from bench import GIB, KIB, MIB, Load, finish
@@ -191,6 +192,7 @@ def main() -> None:
     file, directory, tool, kofn, *memory = map(pathlib.Path, sys.argv[1:])
     result = json.loads(file.read_text())
     run = result["stores"]
+    run["congestion"] = model_net.congestion()
     turns = [("nginx", "one")]
     turns += [(product, layout) for layout in dict.fromkeys(run["layouts"])
               for product in ("kofn", *compare_page.others(run, layout))]

@@ -10,7 +10,8 @@
  * that take the connections in turn. With --reconnect each request has a new connection. With
  * --sign the --user signs each request instead of sending Basic, and adds the --token of a
  * temporary key. Keys count from --first.
- * --scatter N spreads them over all numbers below N; --folder-keys N gives every N a folder. */
+ * --scatter N spreads them over all numbers below N; --folder-keys N gives every N a folder.
+ * --among N first shuffles the keys below N, to read them in another order than they were put. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>
@@ -73,7 +74,7 @@ struct options {
   char auth[512]; /* a whole header line, or empty */
   const char *method, *user;
   bool is_put;
-  uint64_t size, bytes_max, keys, first_key, scatter, folder_keys, rate;
+  uint64_t size, bytes_max, keys, first_key, among, scatter, folder_keys, rate;
   double seconds;
   unsigned connections, threads;
   const char *token;
@@ -211,6 +212,7 @@ static bool take_key(const struct options *opt, uint64_t *ret_key) {
   if (opt->each_key_once && n >= opt->keys) return false;
   bytes_taken += opt->size;
   *ret_key = opt->first_key + n % opt->keys;
+  if (opt->among) *ret_key = *ret_key % opt->among * SCATTER_PRIME % opt->among;
   if (opt->scatter) *ret_key = *ret_key % opt->scatter * SCATTER_PRIME % opt->scatter;
   return true;
 }
@@ -532,7 +534,8 @@ static void parse(struct options *opt, int argc, char **argv) {
       {"seconds", 1, NULL, 'S'}, {"keys", 1, NULL, 'k'},        {"user", 1, NULL, 'U'},
       {"rate", 1, NULL, 'r'},    {"once", 0, NULL, 'o'},        {"reconnect", 0, NULL, 'R'},
       {"sign", 0, NULL, 'g'},    {"token", 1, NULL, 'T'},       {"first", 1, NULL, 'f'},
-      {"scatter", 1, NULL, 'x'}, {"folder-keys", 1, NULL, 'F'}, {NULL, 0, NULL, 0}};
+      {"scatter", 1, NULL, 'x'}, {"folder-keys", 1, NULL, 'F'}, {"among", 1, NULL, 'a'},
+      {NULL, 0, NULL, 0}};
   *opt = (struct options){.method = "GET",
                           .size = 4096,
                           .bytes_max = LOAD_BYTES_MAX,
@@ -555,6 +558,7 @@ static void parse(struct options *opt, int argc, char **argv) {
     if (o == 'o') opt->each_key_once = true;
     if (o == 'R') opt->reconnect = true;
     if (o == 'x') opt->scatter = parse_number("scatter", optarg, 1, INT32_MAX);
+    if (o == 'a') opt->among = parse_number("among", optarg, 1, INT32_MAX);
     if (o == 'F') opt->folder_keys = parse_number("folder-keys", optarg, 1, UINT32_MAX);
     if (o == 'g') opt->sign = true;
     if (o == 'T') opt->token = optarg;

@@ -156,12 +156,12 @@ def section_markdown(section: Section) -> str:
                         *(f"**{title}**\n\n{table(heads, rows)}" for title, heads, rows in tables)])
 
 
-def write_manual(stores: Section) -> None:
-    blocks.write("reference/performance.md", "stores", section_markdown(stores))
+def write_manual(block: str, section: Section) -> None:
+    blocks.write("reference/performance.md", block, section_markdown(section))
 
 
-def markdown(result: Figures, stores: Section) -> str:
-    beside = ["", "## Beside other stores", "", section_markdown(stores)] if any(stores) else []
+def markdown(result: Figures, sections: dict[str, Section]) -> str:
+    beside = [part for title, s in sections.items() if any(s) for part in ("", f"## {title}", "", section_markdown(s))]
     if beside and not result["cells"] and not extra_tables(result):
         return "\n".join(beside[1:]) + "\n"
     parts = [f"Machine: {machine_words(result)}.", ""]
@@ -237,7 +237,7 @@ def html_table(heads: list[str], rows: list[list[str]]) -> str:
     return f"<table><tr>{cells}</tr>{body}</table>"
 
 
-def html(result: Figures, stores: Section) -> str:
+def html(result: Figures, sections: dict[str, Section]) -> str:
     parts = [f"<!doctype html><html lang=en><meta charset=utf-8><title>kofn bench</title><style>{STYLE}</style>",
              "<h1>kofn beside nginx</h1>", f"<p>{escape.escape(machine_words(result))}.</p><ul>"]
     for name, s in result["subjects"].items():
@@ -260,7 +260,8 @@ def html(result: Figures, stores: Section) -> str:
         parts.append(html_table(HEADS, [row(c) for c in cells]))
     for title, heads, rows in extra_tables(result):
         parts.append(f"<h2>{escape.escape(title)}</h2>" + html_table(heads, rows))
-    if any(stores):
-        parts += ["<h2>Beside other stores</h2>", *(f"<p>{escape.escape(note)}</p>" for note in stores[0])]
-        parts += [f"<h3>{escape.escape(title)}</h3>" + html_table(heads, rows) for title, heads, rows in stores[1]]
+    for name, (notes, tables) in sections.items():
+        if notes or tables:
+            parts += [f"<h2>{escape.escape(name)}</h2>", *(f"<p>{escape.escape(note)}</p>" for note in notes)]
+            parts += [f"<h3>{escape.escape(title)}</h3>" + html_table(heads, rows) for title, heads, rows in tables]
     return "\n".join(parts) + "</html>\n"

@@ -1,7 +1,7 @@
 """stores.py: the other S3 stores, started as their users start them, and what each of them syncs.
 
 Each keeps its defaults unless the set-up needs another value. These programs have addresses of their makers built in,
-so every call of one checks that the network has no device up but loopback.
+so every call of one checks that the network has no device up but loopback and the modelled link.
 """
 import contextlib
 import http.client
@@ -14,6 +14,7 @@ import types
 import urllib.parse
 from collections.abc import Callable, Sequence
 
+import model_net
 from subjects import BUCKET
 
 # isort: split
@@ -32,8 +33,9 @@ def request(user: str, method: str, url: str, body: bytes | None = None) -> byte
     access_key, secret_key = user.split(":")
     target = types.SimpleNamespace(hosts=[types.SimpleNamespace(address=to.hostname, s3_port=to.port)],
                                    access_key=access_key, secret_key=secret_key)
-    headers = sign.Signed(target, method, to.path, urllib.parse.parse_qsl(to.query)).sign(sign.UNSIGNED).headers
-    with contextlib.closing(http.client.HTTPConnection(to.netloc, timeout=20)) as connection:
+    query = urllib.parse.parse_qsl(to.query, keep_blank_values=True)
+    headers = sign.Signed(target, method, to.path, query).sign(sign.UNSIGNED).headers
+    with contextlib.closing(http.client.HTTPConnection(to.netloc, timeout=60)) as connection:
         try:
             connection.request(method, url.partition(to.netloc)[2], body, headers)
             answer = connection.getresponse()
@@ -63,18 +65,20 @@ class Store:
     def __init__(self, directory: pathlib.Path, program: str, layout: str) -> None:
         self.dir, self.program, self.layout = directory, program, layout
         self.ports = free_ports(1 if layout == "one" else 3)
+        self.addresses = [self.address] * len(self.ports)
+        self.prefixes: list[list[str]] = [[]] * len(self.ports)  # the commands that run each host
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def environment(self) -> dict[str, str]:
-        if devices_up() != ["lo"]:
-            raise RuntimeError(f"{self.title} runs only in a network with loopback alone")
+        if set(devices_up()) - {"lo", model_net.DEVICE}:
+            raise RuntimeError(f"{self.title} runs only in a network without a route out")
         return {"PATH": os.defpath, "HOME": str(self.dir), "TMPDIR": str(self.dir)}
 
-    def spawn(self, *args: str, **env: str) -> None:
+    def spawn(self, *args: str, prefix: Sequence[str] = (), **env: str) -> None:
         """Each process gets a session, as kofn's hosts do, because Linux may share the CPU out by sessions."""
         with open(self.dir / "log", "ab") as log:
-            self.processes.append(subprocess.Popen([self.program, *args], stdin=subprocess.DEVNULL, stdout=log,
-                                                   stderr=log, cwd=self.dir, env=self.environment() | env,
+            self.processes.append(subprocess.Popen([*prefix, self.program, *args], stdin=subprocess.DEVNULL,
+                                                   stdout=log, stderr=log, cwd=self.dir, env=self.environment() | env,
                                                    start_new_session=True))
 
     def call(self, *args: str) -> str:
@@ -106,7 +110,7 @@ class Store:
         """Makes the drives, and names them as MinIO and RustFS want it."""
         if self.layout == "one":
             return [str(d) for d in self.drives(6)]
-        return [f"http://{self.address}:{port}{d}" for port, d in zip(self.ports, self.drives(3), strict=True)]
+        return [f"http://{host}{d}" for host, d in zip(self.hosts(), self.drives(3), strict=True)]
 
     def launch(self) -> None:
         raise NotImplementedError
@@ -121,8 +125,11 @@ class Store:
     def pids(self) -> list[int]:
         return [p.pid for p in self.processes if p.poll() is None]
 
+    def hosts(self) -> list[str]:
+        return [f"{address}:{port}" for address, port in zip(self.addresses, self.ports, strict=False)]
+
     def urls(self) -> list[str]:
-        return [f"http://{self.address}:{port}/{BUCKET}/" for port in self.ports]
+        return [f"http://{host}/{BUCKET}/" for host in self.hosts()]
 
     def stop(self) -> None:
         for process in self.processes:
@@ -137,8 +144,9 @@ class Minio(Store):
 
     def launch(self) -> None:
         drives = self.drives_of_all()
-        for port in self.ports:  # MINIO_CI_CD allows drives on the system's disk.
-            self.spawn("server", "--address", f"{self.address}:{port}", *drives, MINIO_CI_CD="1", MINIO_UPDATE="off",
+        for host, prefix in zip(self.hosts(), self.prefixes, strict=True):
+            self.spawn("server", "--address", host, *drives, prefix=prefix, MINIO_UPDATE="off",
+                       MINIO_CI_CD="1",  # It allows drives on the system's disk.
                        MINIO_BROWSER="off", MINIO_ROOT_USER=ACCESS_KEY, MINIO_ROOT_PASSWORD=SECRET_KEY,
                        MINIO_STORAGE_CLASS_STANDARD=f"EC:{len(drives) // 3}")
 
@@ -153,7 +161,7 @@ class Rustfs(Store):
         off = ["CHECK_UPDATE", "CONSOLE_ENABLE",
                *(f"OBS_{kind}_EXPORT_ENABLED" for kind in ("TRACES", "METRICS", "LOGS", "PROFILING"))]
         for port in self.ports:
-            self.spawn("server", *drives, RUSTFS_ADDRESS=f"{self.address}:{port}", RUSTFS_REGION="us-east-1",
+            self.spawn("server", *drives, prefix=(), RUSTFS_ADDRESS=f"{self.address}:{port}", RUSTFS_REGION="us-east-1",
                        RUSTFS_ACCESS_KEY=ACCESS_KEY, RUSTFS_SECRET_KEY=SECRET_KEY,
                        RUSTFS_UNSAFE_BYPASS_DISK_CHECK="true",  # Its setting for tests whose drives share a disk.
                        RUSTFS_STORAGE_CLASS_STANDARD=f"EC:{len(drives) // 3}",

@@ -21,7 +21,7 @@ def bench(text, program=(BENCH,)):
         return subprocess.run([sys.executable, "-B", *program, "--from", file.name], capture_output=True, text=True)
 
 
-def page(found, troubled="Garage", program=(BENCH,)):
+def page(found, troubled="Garage", program=(BENCH,), hardware=None):
     run = {"seconds": 2, "layouts": ["one", "three", "six"], "steps": found, "skipped": {"RustFS": "not there"},
            "programs": {"MinIO": {"version": "1"}, "Garage": {"version": "2"}},
            "limits": [{"disk, 6 writers of 1 MiB with O_DIRECT, GB/s": 1}],
@@ -29,7 +29,7 @@ def page(found, troubled="Garage", program=(BENCH,)):
     done = bench(json.dumps({
         "machine": dict.fromkeys(("cores", "cpu", "memory_gib", "file_system", "debian", "kernel"), "x"),
         "begun": "2026-01-01", "cells": [], "idle": {}, "slow_clients": [], "slow_hosts": [], "lists": [],
-        "stores": run}), program)
+        "stores": run, "hardware": hardware or {}}), program)
     assert (done.returncode, done.stderr) == (int(troubled == "kofn"), ""), done
     return done.stdout
 
@@ -61,9 +61,13 @@ def test_the_manual_gets_figures_and_no_goals(work):
     in_work = (f"import sys; sys.path.insert(0, {str(BENCH.parent)!r}); import bench, blocks; "
                f"blocks.DOCS = blocks.DOCS / {str(work)!r}; sys.exit(bench.main())")
     load = "PUT 64 KiB x16"
+    network = {"programs": {"kofn": {}, "MinIO": {}}, "skipped": {}, "notes": [], "problems": [], "rounds": 3,
+               "steps": [{"product": product, "load": "GET", "value": value, "unit": "B/s", "limit": 1e8, "counts": {}}
+                         for product, value in (("kofn", 1e6), ("kofn", 96.9e6), ("kofn", 99e6), ("MinIO", 50e6))]}
     page(steps("kofn", load, [50, 100, 120]) + steps("MinIO", load, [70]) + steps("kofn", load, [9], "six"),
-         program=("-c", in_work, "--manual"))
+         program=("-c", in_work, "--manual"), hardware={"network": network})
     text = copy.read_text()
-    for words in (f"| {load} | 100/s | 70/s | - |", "| 9/s, - |", "| 0.50 to 1.20 |", "## Many keys"):
+    for words in (f"| {load} | 100/s | 70/s | - |", "| 9/s, - |", "| 0.50 to 1.20 |", "## Many keys",
+                  "| GET | 96.9 MB/s (96 %) | 50 MB/s (50 %) | 100 MB/s | 1.94 |"):
         assert words in text, (words, text)
     assert "goal" not in text.lower() and "MISSED" not in text, text
