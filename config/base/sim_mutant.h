@@ -167,6 +167,7 @@ enum sim_mutant {
   MUTANT_FEED_ONE_SCAN,           /* a change is due when it is first seen */
   MUTANT_FEED_KEY_UNORDERED,      /* a key's next change does not wait */
   MUTANT_FEED_GAP_UNNOTED,        /* a drive drops entries without a gap */
+  MUTANT_FOREIGN_UNLOOKED,        /* an import looks for its version only in what the key holds */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

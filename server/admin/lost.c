@@ -50,7 +50,6 @@ static void lost_add(struct lost_scan *scan, const struct loss *loss) {
                                       [LOSS_UPLOAD] = "upload",
                                       [LOSS_SETTINGS] = "settings",
                                       [LOSS_RECORD] = "record"};
-  char id[ID128_HEX_LEN + 1];
   json_t *entry;
   if (loss->kind == LOSS_SETTINGS || loss->kind == LOSS_RECORD) {
     entry = json_pack("{s:s, s:s, s:b, s:s}", "bucket", loss->bucket, "key", "", kinds[loss->kind],
@@ -59,10 +58,7 @@ static void lost_add(struct lost_scan *scan, const struct loss *loss) {
     entry = lost_entry(loss->bucket, loss->key, states[loss->state]);
     json_object_set_new(entry, "size", json_integer((json_int_t)loss->size));
   }
-  if (loss->id) {
-    id128_hex(loss->id, id);
-    json_object_set_new(entry, kinds[loss->kind], json_string(id));
-  }
+  if (loss->id[0]) json_object_set_new(entry, kinds[loss->kind], json_string(loss->id));
   if (loss->err < 0) json_object_set_new(entry, "error", json_string(err_words(loss->err)));
   json_array_append_new(container_of(scan, struct lost, scan)->entries, entry);
 }

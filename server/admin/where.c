@@ -36,6 +36,12 @@ static json_t *row_json(const struct peer_row *r, unsigned slot, int verify_err)
       r->row.kind <= ROW_TOMB ? kind_words[r->row.kind] : "", "chosen", (int)r->chosen, "chunk",
       damaged ? "damaged" : chunk_words[missing ? CHUNK_MISSING : r->chunk_state], "size",
       (json_int_t)r->row.size, "data_id", data_id, "chunk_bytes", chunk_bytes);
+  struct foreign foreign;
+  char id[VERSION_ID_BYTES_MAX + 1];
+  row_version_id(&r->row, id);
+  json_object_set_new(out, "version_id", admin_text(id));
+  if (row_foreign(&r->row, &foreign)) json_object_set_new(out, "imported", json_true());
+  json_object_set_new(out, "modified_ms", json_integer((json_int_t)r->row.mtime_ms));
   if (verify_err < 0 && !damaged && !missing) json_object_set_new(out, "unverified", json_true());
   return out;
 }

@@ -229,8 +229,9 @@ static void where_print(const json_t *doc) {
     else if (json_array_size(rows) == 0)
       printf(" no row");
     json_array_foreach(rows, j, row) printf(
-        "%s %s %s of %lld bytes%s, chunk %s%s (%lld bytes)", j ? ";" : "", text_of(row, "version"),
-        text_of(row, "kind"), number_of(row, "size"),
+        "%s %s %s of %lld bytes%s, chunk %s%s (%lld bytes)", j ? ";" : "",
+        text_of(row, flag_of(row, "imported") ? "version_id" : "version"), text_of(row, "kind"),
+        number_of(row, "size"),
         json_is_true(json_object_get(row, "chosen")) ? "" : ", not yet chosen",
         text_of(row, "chunk"), flag_of(row, "unverified") ? " by the index, NOT verified" : "",
         number_of(row, "chunk_bytes"));

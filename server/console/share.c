@@ -9,7 +9,7 @@
 #include "server/xml/write.h"
 
 struct share {
-  uint8_t host[URL_AUTHORITY_BYTES_MAX + 1], seconds[8], version[128];
+  uint8_t host[URL_AUTHORITY_BYTES_MAX + 1], seconds[8], version[VERSION_ID_BYTES_MAX + 1];
   size_t host_len, seconds_len, version_len;
 };
 

@@ -21,7 +21,8 @@ struct walk {
   struct bucket_names buckets;
 };
 
-static json_t *undecided_entry(const struct walk *w, const struct peer_key_entry *e) {
+static json_t *undecided_entry(const struct walk *w, const struct undecided_key *k) {
+  const struct peer_key_entry *e = &k->entry;
   struct slice key = e->key;
   struct id128 id = e->op_id;
   char hex[ID128_HEX_LEN + 1];
@@ -35,7 +36,7 @@ static json_t *undecided_entry(const struct walk *w, const struct peer_key_entry
   json_object_set_new(entry, "undecided", json_true());
   id128_hex(&id, hex);
   if (!id128_is_zero(&id))
-    json_object_set_new(entry, upload ? "upload" : "version", json_string(hex));
+    json_object_set_new(entry, upload ? "upload" : "version", json_string(upload ? hex : k->id));
   if (part) json_object_set_new(entry, "part", json_integer(part));
   return entry;
 }
@@ -64,7 +65,7 @@ static void walk_named(struct bucket_names *buckets, int err) {
   struct walk *w = container_of(buckets, struct walk, buckets);
   struct lost_search *s = w->search;
   for (const struct undecided_key *k = w->page.keys; k < w->page.keys + UNDECIDED_PAGE; k++)
-    if (k->found) json_array_append_new(s->entries, undecided_entry(w, &k->entry));
+    if (k->found) json_array_append_new(s->entries, undecided_entry(w, k));
   s->cursor_len = MIN(w->page.next.len, sizeof s->cursor);
   if (s->cursor_len) memcpy(s->cursor, w->page.next.data, s->cursor_len);
   s->drive += !s->cursor_len;

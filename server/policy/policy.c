@@ -73,10 +73,10 @@ static const char *action_check(const json_t *action, bool identity) {
   for (size_t i = 0; (one = one_or_many(action, i)); i++) {
     struct slice s = json_slice(one);
     bool known = is_of_service(s, "s3:") || slice_eq(s, SLICE_LIT("*"));
-    if (!known && !(identity && is_outside_s3(s)))
-      return identity
-                 ? "Policy has invalid action: each is * or begins with s3:, admin:, sts: or kms:"
-                 : "Policy has invalid action";
+    if (!known && !(identity && (is_outside_s3(s) || is_of_service(s, "kofn:"))))
+      return identity ? "Policy has invalid action: each is * or begins with s3:, admin:, sts:, "
+                        "kms: or kofn:"
+                      : "Policy has invalid action";
   }
   return NULL;
 }
@@ -335,6 +335,15 @@ static bool covers_outside_s3(const struct statement *s, const struct policy_req
   return resource_fits(s, SLICE_LIT(ANY_RESOURCE), NULL) != s->not_resource;
 }
 
+/* Policies with "*" or NotAction are older than kofn's own action, and must not gain it. */
+static bool names_own_action(const struct statement *s, struct slice action) {
+  const json_t *one;
+  for (size_t i = 0; !s->not_action && (one = one_or_many(s->action, i)); i++)
+    if (is_of_service(json_slice(one), "kofn:") && policy_fits(json_slice(one), action, NULL, true))
+      return true;
+  return false;
+}
+
 /* Variables stand in resources and conditions; in an action they are text in every version. */
 static bool statement_covers(const struct statement *s, const struct policy_request *r,
                              const struct policy_request *variables) {
@@ -342,6 +351,8 @@ static bool statement_covers(const struct statement *s, const struct policy_requ
     if (!(s->action_rows[r->action_row / 64] >> r->action_row % 64 & 1)) return false;
   } else if (is_outside_s3(r->action)) {
     return covers_outside_s3(s, r);
+  } else if (s->allow && is_of_service(r->action, "kofn:")) {
+    if (!names_own_action(s, r->action)) return false;
   } else if (some_fits(s->action, r->action) == s->not_action) {
     return false;
   }

@@ -287,6 +287,7 @@ static const char *const elsewhere[] = {
     "admin:TopLocksInfo",
     "admin:UpdatePolicyAssociation",
     "admin:UpdateServiceAccount",
+    POLICY_IMPORT_ACTION,
     "s3:ForceDeleteBucket",
     "s3:ListenBucketNotification",
     "s3:ListenNotification",

@@ -24,6 +24,9 @@ enum policy_trait {
   POLICY_ANY = POLICY_ON_SERVICE | POLICY_ON_BUCKET | POLICY_ON_OBJECT,
 };
 
+/* The one action of kofn's own. It has no row, because no pattern of S3 and no "*" allows it. */
+#define POLICY_IMPORT_ACTION "kofn:ImportObject"
+
 struct policy_action {
   const char *name;
   unsigned traits;
@@ -34,7 +37,7 @@ extern const struct policy_action policy_actions[];
 
 /* Returns whether the pattern matches an action of S3 for something that this server lacks. */
 bool policy_action_is_lacked(struct slice pattern);
-/* Returns whether it matches an action that MinIO adds to S3, or one of admin:, kms: or sts:. */
+/* Returns whether it matches an action that MinIO adds to S3, or one of another service. */
 bool policy_action_is_elsewhere(struct slice pattern);
 
 #endif

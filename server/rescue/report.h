@@ -11,7 +11,7 @@
 struct report_line {
   const char *bucket;
   const struct rescue_version *version;
-  char id[ID128_HEX_LEN + 1]; /* S3's VersionId, or the blob id of a leftover */
+  char id[VERSION_ID_BYTES_MAX + 1]; /* S3's VersionId, or the blob id of a leftover */
   bool current, leftover, padded, renamed;
   struct slice path;
   const char *why; /* it is lost; NULL if it is not */

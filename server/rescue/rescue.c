@@ -12,7 +12,8 @@
 #include "storage/rescue/buckets.h"
 #include "storage/rescue/object.h"
 
-#define WANTED_BYTES_MAX (KEY_BYTES_MAX + 128) /* with a folder, the bucket and an id */
+#define WANTED_BYTES_MAX \
+  (KEY_BYTES_MAX + VERSION_ID_BYTES_MAX + 96) /* with a folder and the bucket */
 #define BUCKETS_SHOWN 20
 
 struct rescue {
@@ -87,9 +88,8 @@ static int version_found(void *arg, const struct rescue_version *v) {
   struct rescue *r = arg;
   if (v->newest) r->key.has_current = r->key.has_decided = false;
   if (r->key.has_decided && !r->opt->versions) return 0;
-  struct report_line line = {
-      .bucket = r->bucket, .version = v, .id = "null", .current = !r->key.has_current};
-  if (v->row.keep) id128_hex(&v->row.op_id, line.id);
+  struct report_line line = {.bucket = r->bucket, .version = v, .current = !r->key.has_current};
+  row_version_id(&v->row, line.id);
   int err = v->row.kind == ROW_PUT ? file_write(r, &line) : 0;
   if (err < 0) return err;
   /* Older data must not pass for a lost object, unless that may never have been acknowledged. */

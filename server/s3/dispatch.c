@@ -8,6 +8,7 @@
 #include "server/s3/bucket/handlers.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/empty_headers.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/limits.h"
 #include "server/s3/request/op.h"
@@ -108,6 +109,7 @@ static void route_authenticated(struct s3_op *op) {
     return;
   }
   enum s3_error e = parsed ? s3_route_find(op) : S3E_INVALID_URI;
+  if (!e && op->route->run) e = s3_import_read(op);
   if (e)
     s3_answer_refusal(op, e);
   else if (!op->route->run)

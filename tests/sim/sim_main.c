@@ -287,6 +287,8 @@ static const struct {
     M(FEED_ONE_SCAN, "feed_one_scan", "feed contest", "a change is due when it is first seen"),
     M(FEED_KEY_UNORDERED, "feed_key_unordered", "feed", "a key's next change does not wait"),
     M(FEED_GAP_UNNOTED, "feed_gap_unnoted", "feed", "a drive drops entries without a gap"),
+    M(FOREIGN_UNLOOKED, "foreign_unlooked", "foreign",
+      "an import looks for its version only in what the key holds"),
     M(AMNESIA, "amnesia", "crash", "a drive that lost everything votes at once"),
     M(DISK_LIES, "disk_lies", "crash", "a crash takes acknowledged rows away"),
     M(OLD_SNAPSHOT, "old_snapshot", "snapshot", "a restored snapshot votes"),

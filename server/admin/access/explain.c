@@ -113,6 +113,11 @@ static json_t *take_action(struct explain *e) {
     e->traits = a->traits;
     return NULL;
   }
+  if (strcasecmp(typed, POLICY_IMPORT_ACTION) == 0) {
+    e->action = POLICY_IMPORT_ACTION;
+    e->traits = POLICY_ON_OBJECT;
+    return NULL;
+  }
   const bool outside = strncmp(typed, "admin:", 6) == 0 || strncmp(typed, "sts:", 4) == 0;
   e->action = typed;
   if (outside && !strpbrk(typed, "*?") && policy_action_is_elsewhere(slice_str(typed))) return NULL;

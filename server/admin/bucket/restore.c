@@ -159,7 +159,7 @@ static void key_note(struct page_key *k, enum restore_outcome outcome, const cha
   char id[S3_VERSION_ID_BYTES];
   k->op->unchanged += outcome == RESTORE_UNCHANGED;
   if (outcome == RESTORE_UNCHANGED) return;
-  s3_version_id(!then->name.is_null, &then->name.op_id, id);
+  s3_version_text(&then->name, id);
   json_array_append_new(
       k->op->changes, json_pack("{s:o, s:s, s:s*, s:I, s:s*}", "key", key_json(k->order.place.key),
                                 "outcome", names[outcome], "version", existed ? id : NULL, "bytes",
@@ -224,9 +224,7 @@ static void page_advance(struct restore_op *op) {
 
 static struct restore_version version_of_item(const struct object_version_item *item) {
   struct restore_version v = {item->marker ? VERSION_MARKER : VERSION_OBJECT,
-                              {!item->keep, item->op_id},
-                              item->size,
-                              item->mtime_ms};
+                              s3_version_of_item(item), item->size, item->mtime_ms};
   if (item->etag.len) memcpy(v.etag, item->etag.data, MIN(item->etag.len, sizeof v.etag - 1));
   return v;
 }
@@ -263,10 +261,26 @@ static void page_list(struct restore_op *op, const struct object_version_item *l
   if (err < 0) op_fail(op, err);
 }
 
+/* Imported versions are older than their bucket. The first page decides for the whole restore. */
+static bool op_is_too_early(const struct restore_op *op,
+                            const struct object_versions_result *page) {
+  if (op->at_ms >= op->bucket.created_ms || op->from.len || op->count) return false;
+  for (unsigned i = 0; i < page->count; i++)
+    if (page->items[i].foreign) return false;
+  return true;
+}
+
 static void page_listed(void *arg, const struct object_versions_result *page) {
   struct restore_op *op = arg;
   if (page->err < 0) {
     op_fail(op, page->err);
+    return;
+  }
+  if (op_is_too_early(op, page)) {
+    op_refuse(
+        op, 409,
+        admin_text(
+            "the bucket did not exist at that time; `kofn bucket list` says since when it does"));
     return;
   }
   for (unsigned i = 0; i < page->count; i++) page_take(op, &page->items[i]);
@@ -300,8 +314,6 @@ static const char *op_obstacle(const struct restore_op *op) {
   if (op->bucket.versioning == VERSIONING_SUSPENDED)
     return "the bucket's versioning is suspended, so a restore could not be undone; enable it "
            "first";
-  if (op->at_ms < op->bucket.created_ms)
-    return "the bucket did not exist at that time; `kofn bucket list` says since when it does";
   if (op->at_ms > op->began_ms + CLOCK_SLACK_MS) return "that time is still to come";
   return NULL;
 }

@@ -3,11 +3,13 @@
 
 #include <stdlib.h>
 
+#include "server/policy/policy_actions.h"
 #include "server/s3/authorize/actions.h"
 #include "server/s3/authorize/may.h"
 #include "server/s3/format/cors.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/versions.h"
@@ -236,6 +238,7 @@ bool s3_may_know_bucket(struct s3_op *op, const struct bucket_info *bucket) {
 /* s3:GetObject gives an object's attributes, as HEAD does, unless their own action is denied. */
 static enum s3_error authorize_further(struct s3_op *op) {
   const char *needed[S3_FURTHER_ACTIONS_MAX], *attributes = "s3:GetObjectAttributes";
+  if (op->import.on) return s3_import_check(op);
   if (!s3_operation_is(op, "GetObjectAttributes"))
     return authorize_more(op, needed, s3_actions_further(op, needed), NULL, no_tags);
   enum s3_error refused = authorize_more(op, NULL, 0, attributes, no_tags);
@@ -272,7 +275,8 @@ static bool is_expected_owner(const struct s3_op *op) {
 }
 
 static void authorize_in_bucket(struct s3_op *op) {
-  const char *action = s3_action_for_version(op, op->route->action);
+  const char *action =
+      op->import.on ? POLICY_IMPORT_ACTION : s3_action_for_version(op, op->route->action);
   struct object_version version;
   bool named = false;
   /* The handler refuses what is no version id. */

@@ -49,7 +49,8 @@ void s3_explain(struct s3 *s3, const struct s3_question *q,
                        .explained = &e->why,
                        .cb = explained,
                        .arg = e};
-  if (!(policy_actions[policy_action_row(slice_str(q->action)) - 1].traits & POLICY_KEY_ONLY)) {
+  const unsigned row = policy_action_row(slice_str(q->action));
+  if (!row || !(policy_actions[row - 1].traits & POLICY_KEY_ONLY)) {
     bucket_lookup(s3->objects, q->bucket, false, bucket_found, e);
     return;
   }

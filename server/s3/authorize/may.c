@@ -1,6 +1,7 @@
 /* may.c: see may.h. */
 #include "server/s3/authorize/may.h"
 
+#include "server/policy/policy_actions.h"
 #include "server/s3/format/tags.h"
 
 #define ARN_S3 "arn:aws:s3:::"
@@ -174,9 +175,22 @@ static enum policy_verdict bucket_verdict(struct s3_may *m, const struct policy_
   return verdict;
 }
 
+/* Only root and the caller's own policies give this right, so that no bucket's owner can. A key
+ * that is limited to some buckets allows everything there, and so does not count. */
+static bool may_import(struct s3_may *m, const struct policy_request *r) {
+  const struct s3_identity *i = m->op->identity;
+  if (caller_verdict(m, r) == POLICY_DENY || !i) return false;
+  if (i->policy.kind == KEY_POLICY_BUCKETS) return decided(m, REASON_KEY_POLICY, false);
+  const struct reason own = m->why;
+  if (bucket_verdict(m, r) == POLICY_DENY) return false;
+  m->why = own;
+  return own.allowed || (i->principal->is_root && decided(m, REASON_ROOT, true));
+}
+
 bool may_action(struct s3_may *m, const char *action, struct slice key) {
   uint8_t arn[MAY_ARN_BYTES_MAX];
   const struct policy_request r = may_request(m, action, key, arn);
+  if (!r.action_row && strcmp(action, POLICY_IMPORT_ACTION) == 0) return may_import(m, &r);
   const bool root = m->op->identity && m->op->identity->principal->is_root;
   const bool owner = m->foreign && may_is_of_object(action) ? m->mine || root : asks_as_owner(m);
   if (caller_verdict(m, &r) == POLICY_DENY) return false;

@@ -110,7 +110,7 @@ static void from_version(const struct lookup *l) {
   const struct object_version *version = l->subject->version;
   char id[S3_VERSION_ID_BYTES];
   if (version) {
-    s3_version_id(!version->is_null, &version->op_id, id);
+    s3_version_text(version, id);
     give_text(l, id);
   } else if (l->op->key.len > 0) {
     give(l, s3_param(l->op, "versionId"));

@@ -5,13 +5,15 @@
  * there even where that was deleted meanwhile. Source: S3 API reference, ListObjectVersions. */
 #include <stdlib.h>
 
+#include "server/http/token.h"
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/list.h"
 
 struct versions_query {
-  bool url;
+  bool url, imports;
   struct slice prefix, delimiter, key_marker, id_marker;
   uint8_t marker_bytes[OBJECT_KEY_BYTES_MAX];
   struct object_version after;
@@ -30,6 +32,7 @@ static enum s3_error versions_query_parse(struct s3_op *op, struct versions_quer
   q->prefix = s3_param(op, "prefix");
   q->delimiter = s3_param(op, "delimiter");
   q->id_marker = s3_param(op, "version-id-marker");
+  q->imports = http_slice_is(http_header_find(op->req, S3_IMPORT_LIST), "true");
   *words = "encoding-type is url, or absent.";
   if (s3_list_encoding(s3_param(op, "encoding-type"), &q->url) < 0) return S3E_INVALID_ARGUMENT;
   q->key_marker = s3_list_marker_read(q->url, s3_param(op, "key-marker"), q->marker_bytes);
@@ -50,7 +53,8 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
                           const struct object_version_item *item) {
   const char *element = item->marker ? "DeleteMarker" : "Version";
   char id[S3_VERSION_ID_BYTES];
-  s3_version_id(item->keep, &item->op_id, id);
+  const struct object_version version = s3_version_of_item(item);
+  s3_version_text(&version, id);
   xml_open(w, element, NULL);
   s3_list_text(w, a->q.url, "Key", item->key);
   xml_text(w, "VersionId", slice_str(id));
@@ -63,6 +67,8 @@ static void versions_item(struct byte_writer *w, const struct versions_answer *a
     s3_list_class(w, item->class);
   }
   s3_list_owner(w, a->op);
+  if (a->q.imports && item->foreign) xml_bool(w, "Imported", true);
+  if (a->q.imports && item->replica) xml_bool(w, "Replica", true);
   xml_close(w, element);
 }
 
@@ -83,7 +89,9 @@ static void versions_write(struct byte_writer *w, const struct versions_answer *
     const struct object_version_item *last = &r->items[r->count - 1];
     s3_list_marker_write(w, q->url, "NextKeyMarker", last->key);
     char id[S3_VERSION_ID_BYTES];
-    s3_version_id(true, &last->op_id, id);
+    struct object_version version = s3_version_of_item(last);
+    version.is_null = false;
+    s3_version_text(&version, id);
     if (!last->is_prefix) xml_text(w, "NextVersionIdMarker", slice_str(id));
   }
   for (unsigned i = 0; i < r->count; i++)
@@ -105,6 +113,11 @@ static void versions_done(void *arg, const struct object_versions_result *r) {
     s3_answer_unread(op, s3_op_error(op, r->err, true), r->undecided);
     return;
   }
+  if (r->marker_unknown && s3_version_is_odd(a->q.id_marker) && !a->q.imports) {
+    s3_answer_error_words(op, S3E_INVALID_ARGUMENT, "Invalid version id specified.");
+    return;
+  }
+  if (a->q.imports && s3_import_is_open(op)) http_header_add(op->req, S3_IMPORT_LIST, "true");
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   versions_write(&w, a, r);
   s3_answer_xml(op, &w);
@@ -134,15 +147,19 @@ void s3_bucket_versions(struct s3_op *op) {
   }
   struct slice marker = s3_list_marker(a->q.key_marker, a->q.prefix, a->q.delimiter);
   bool inside = a->q.id_marker.len > 0 && marker.len == a->q.key_marker.len;
-  struct object_versions_args args = {.bucket = &op->bucket,
-                                      .prefix = a->q.prefix,
-                                      .delimiter = a->q.delimiter,
-                                      .key_marker = marker,
-                                      .has_id_marker = inside && !a->q.after.is_null,
-                                      .id_marker = a->q.after.op_id,
-                                      .null_marker = inside && a->q.after.is_null,
-                                      .limit = a->q.max_keys,
-                                      .shows_undecided = true};
+  uint8_t place[sizeof(struct id128)];
+  struct object_versions_args args = {
+      .bucket = &op->bucket,
+      .prefix = a->q.prefix,
+      .delimiter = a->q.delimiter,
+      .key_marker = marker,
+      .has_id_marker = inside && !a->q.after.is_null,
+      .id_marker = a->q.after.op_id,
+      .null_marker = inside && a->q.after.is_null,
+      .marker_by_name = true,
+      .marker_is_place = hex_decode(a->q.id_marker, place, sizeof place) == 0,
+      .limit = a->q.max_keys,
+      .shows_undecided = true};
   if (object_versions_start(op->s3->objects, &args, versions_done, a, &a->list) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
   else

@@ -53,10 +53,11 @@ static json_t *event_key(struct slice key, bool keep_slashes) {
 }
 
 static json_t *event_object(const struct s3_event *e) {
-  char id[ID128_HEX_LEN + 1] = "null", sequencer[ID128_HEX_LEN + 1];
+  char own[ID128_HEX_LEN + 1] = "null", sequencer[ID128_HEX_LEN + 1];
   struct version order = version_of_id(&e->sequencer);
   snprintf(sequencer, sizeof sequencer, "%016" PRIX64 "%016" PRIX64, order.hlc, order.nonce);
-  if (!e->version.is_null) id128_hex(&e->version.op_id, id);
+  if (!e->version.is_null) id128_hex(&e->version.op_id, own);
+  const char *id = e->version.id[0] ? e->version.id : own;
   json_t *size = e->etag ? json_integer((json_int_t)e->size) : NULL;
   if (e->etag && !size) return NULL;
   return json_pack("{so so* ss* ss* ss}", "key", event_key(e->key, true), "size", size, "eTag",

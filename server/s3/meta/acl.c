@@ -255,7 +255,7 @@ bool s3_acl_writer_owns(const struct s3_op *op, struct slice acl) {
   struct slice ownership = op->settings->text[S3_SECTION_OWNERSHIP];
   bool given = slice_eq(ownership, SLICE_LIT(S3_OWNER_PREFERRED)) &&
                slice_eq(acl, SLICE_LIT("bucket-owner-full-control"));
-  return op->identity && s3_acls_of(op) == S3_ACLS_ALL &&
+  return op->identity && !op->import.on && s3_acls_of(op) == S3_ACLS_ALL &&
          !s3_identity_owns(op->identity, &op->bucket) && !given;
 }
 

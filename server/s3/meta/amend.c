@@ -6,6 +6,7 @@
 #include "server/s3/format/lock.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/events.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/meta/stored_headers.h"
@@ -29,7 +30,8 @@ static void amend_announced(void *arg, int err) {
     amend_fail(op, err);
     return;
   }
-  s3_version_header(op, a->keep, &a->op_id);
+  if (op->bucket.versioning != VERSIONING_OFF)
+    http_header_add(op->req, "x-amz-version-id", a->version.id);
   s3_answer(op, a->status, (struct slice){NULL, 0});
 }
 
@@ -38,8 +40,7 @@ static void amend_answer(struct s3_op *op) {
   enum s3_event_type type = S3_EVENT_ACL_PUT;
   if (strcmp(a->name, S3_TAGS_ATTR) == 0)
     type = op->req->method == HTTP_M_DELETE ? S3_EVENT_TAGS_DELETE : S3_EVENT_TAGS_PUT;
-  s3_announce_amend(s3_change_by(op, op->key, type), &(struct object_version){!a->keep, a->op_id},
-                    amend_announced, op);
+  s3_announce_amend(s3_change_by(op, op->key, type), &a->version, amend_announced, op);
 }
 
 /* ---- in the register ---- */
@@ -64,14 +65,15 @@ static void amend_read(void *arg, int err, const struct s3_register *r) {
   if (err == 0) err = s3_lock_decode(s3_register_get(r, S3_LOCK_ATTR), &lock);
   if (err == 0 && lock.deleted) err = ERR_NO_SUCH_VERSION; /* it is going */
   if (err == 0)
-    err = s3_register_change(op->s3->objects, &op->bucket, op->key, &a->op_id, r, a->name, a->value,
-                             amend_written, op);
+    err = s3_register_change(op->s3->objects, &op->bucket, op->key, &a->version.op_id, r, a->name,
+                             a->value, amend_written, op);
   if (err < 0) amend_fail(op, err);
 }
 
 static void amend_register(struct s3_op *op) {
   const struct s3_amend *a = op->state;
-  int err = s3_register_find(op->s3->objects, &op->bucket, op->key, &a->op_id, amend_read, op);
+  int err =
+      s3_register_find(op->s3->objects, &op->bucket, op->key, &a->version.op_id, amend_read, op);
   if (err < 0) amend_fail(op, err);
 }
 
@@ -133,7 +135,7 @@ static void amend_row(struct s3_op *op, const struct row *row) {
     op->write.attrs[op->write.attr_count++] = (struct attr){slice_str(a->name), a->value};
   struct object_amend_args args = {.bucket = &op->bucket,
                                    .key = op->key,
-                                   .op_id = a->op_id,
+                                   .op_id = a->version.op_id,
                                    .attrs = op->write.attrs,
                                    .attr_count = op->write.attr_count};
   int err = object_amend_start(op->s3->objects, &args, amend_done, op);
@@ -143,9 +145,11 @@ static void amend_row(struct s3_op *op, const struct row *row) {
 void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
   struct s3_amend *a = op->state;
   a->value = value;
-  a->op_id = row->op_id;
-  a->keep = row->keep;
-  if (slice_eq(op->settings->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)))
+  a->version = s3_version_of_row(row);
+  const enum s3_error refused = s3_import_may_change(op, row);
+  if (refused)
+    s3_answer_refusal(op, refused);
+  else if (slice_eq(op->settings->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)))
     amend_register(op);
   else if (a->older || op->settings->text[S3_SECTION_REGISTERS].data)
     bucket_settings_change(op->s3->objects, &op->bucket, mark_soon, marked_soon, op);

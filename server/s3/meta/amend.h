@@ -19,8 +19,8 @@ struct s3_amend {
   int status;                      /* of the answer */
   void (*again)(struct s3_op *op); /* the version has to be looked for anew */
   struct slice value;              /* none where it is empty */
-  struct id128 op_id;
-  bool keep, older;
+  struct object_version version;
+  bool older;
   unsigned rounds;
 };
 

@@ -143,9 +143,11 @@ void s3_announce_put(struct s3_change change, const struct object_put_result *re
     if (change.type == S3_EVENT_DELETE) change.type = S3_EVENT_MARKER;
     if (change.type == S3_EVENT_EXPIRED) change.type = S3_EVENT_EXPIRED_MARKER;
   }
+  struct object_version version = {!result->keep, result->op_id};
+  const struct slice foreign = change.op ? change.op->import.version.id : (struct slice){0};
+  if (foreign.len) memcpy(version.id, foreign.data, foreign.len);
   if (result->err == 0 && change_is_wanted(&change))
-    announce(&change, &(struct object_version){!result->keep, result->op_id},
-             &(struct outcome){.put_next = next, .put = *result, .arg = arg});
+    announce(&change, &version, &(struct outcome){.put_next = next, .put = *result, .arg = arg});
   else
     next(arg, result);
 }

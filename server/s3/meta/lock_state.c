@@ -141,6 +141,8 @@ static void kill_found(void *arg, struct object_get *get, int err, const struct 
   assert(err != 0 || row);
   bool marker = err < 0 && row;
   enum write_condition unmet = row ? write_conditions_unmet(&k->conditions, row) : CONDITION_NONE;
+  struct foreign foreign;
+  if (row && k->version.withdrawn && !row_foreign(row, &foreign)) unmet = CONDITION_FOREIGN_WRITTEN;
   if (unmet != CONDITION_NONE) {
     if (err == 0) object_get_close(get);
     kill_end(k, &(struct object_kill_result){.err = ERR_PRECONDITION, .unmet = unmet});
@@ -153,6 +155,7 @@ static void kill_found(void *arg, struct object_get *get, int err, const struct 
   }
   if (err == 0) {
     k->version.op_id = row->op_id; /* This spares a "null" version that is written meanwhile. */
+    k->version.by_name = false;
     err = s3_lock_find(k->s3->objects, &k->bucket, k->key, row, kill_judge, k);
     object_get_close(get);
   }

@@ -10,6 +10,7 @@
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/encryption.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
 #include "storage/loop/wall_clock.h"
 
@@ -146,7 +147,8 @@ static enum s3_error collect_meta(struct s3_op *op, const struct http_header *he
     const struct http_header *h = &headers[i];
     if (!slice_starts_with(h->name, SLICE_LIT("x-amz-meta-"))) continue;
     total += h->name.len - strlen("x-amz-meta-") + encoded_text_len(h->value);
-    if (total > S3_META_BYTES_MAX) return S3E_METADATA_TOO_LARGE;
+    if (total > (op->import.on ? S3_IMPORT_META_BYTES_MAX : S3_META_BYTES_MAX))
+      return S3E_METADATA_TOO_LARGE;
     struct attr *same = NULL;
     for (unsigned j = first; j < op->write.attr_count && !same; j++)
       if (slice_eq(op->write.attrs[j].name, h->name)) same = &op->write.attrs[j];
@@ -223,7 +225,7 @@ static enum s3_error read_lock(struct s3_op *op, const struct http_header *heade
     op->refusal = "Unknown wormMode directive.";
   else if (mode.data && s3_lock_date_parse(until, &lock->until_ms) < 0)
     op->refusal = "The retain until date must be provided in ISO 8601 format";
-  else if (mode.data && lock->until_ms <= env_wall_ms(op->s3->objects->env))
+  else if (mode.data && !op->import.on && lock->until_ms <= env_wall_ms(op->s3->objects->env))
     op->refusal = "The retain until date must be in the future!";
   else if (hold.data && s3_lock_hold_parse(hold, &lock->hold) < 0)
     op->refusal = "Legal Hold must be either of 'ON' or 'OFF'";
@@ -236,7 +238,7 @@ static enum s3_error collect_lock(struct s3_op *op, const struct http_header *he
   char text[S3_LOCK_TEXT_BYTES];
   enum s3_error refused = read_lock(op, headers, count, parts, &lock);
   if (refused) return refused;
-  if (parts & S3_ATTRS_RETAIN &&
+  if (parts & S3_ATTRS_RETAIN && !op->import.on &&
       s3_lock_default(&lock, &op->settings->lock, wall_clock_retain_ms()) < 0)
     return s3_op_error(op, ERR_CLOCK, false);
   if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return S3E_NONE;
@@ -283,7 +285,8 @@ enum s3_error s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned pa
   if (!kept.attrs_raw.data) return S3E_METADATA_TOO_LARGE;
   while (row_attr(&kept, &at, &attr)) {
     unsigned part = part_of(s3_long_name_unfold(attr).name);
-    bool of_data = part == S3_ATTRS_CLASS || slice_eq(attr.name, SLICE_LIT(S3_SSE_ATTR));
+    bool of_data = part == S3_ATTRS_CLASS || slice_eq(attr.name, SLICE_LIT(S3_SSE_ATTR)) ||
+                   slice_eq(attr.name, SLICE_LIT(ATTR_FOREIGN));
     if ((part && !(part & parts)) || (of_data && parts & S3_ATTRS_REWRITTEN)) continue;
     if (!attr_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE;
   }

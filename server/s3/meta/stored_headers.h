@@ -15,7 +15,7 @@ enum s3_attr_parts {
   S3_ATTRS_LOCK = 32,   /* x-amz-object-lock-* */
   S3_ATTRS_RETAIN = 64, /* the bucket's default retention; not for copies */
   /* Tells s3_attrs_copy that the bytes are written again, so that it leaves out how they were
-   * encrypted. Without this flag the data stays, and so does that attribute. */
+   * encrypted and where they came from. Without this flag the data stays, and so do those. */
   S3_ATTRS_REWRITTEN = 128,
 };
 

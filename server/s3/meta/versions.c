@@ -4,10 +4,10 @@
 int s3_version_parse(struct slice id, struct object_version *ret_version) {
   struct object_version version = {.is_null = slice_eq(id, SLICE_LIT("null"))};
   if (!version.is_null) {
-    if (id.len != 2 * sizeof version.op_id.bytes ||
-        hex_decode(id, version.op_id.bytes, sizeof version.op_id.bytes) < 0 ||
-        id128_is_zero(&version.op_id))
-      return ERR_INVALID;
+    if (!version_id_valid(id)) return ERR_INVALID;
+    version.op_id = version_id_name(id);
+    version.by_name = true;
+    memcpy(version.id, id.data, id.len);
   }
   *ret_version = version;
   return 0;
@@ -36,18 +36,41 @@ enum s3_error s3_version_look(struct s3_op *op, const struct object_get_ops *ops
   return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
 }
 
-void s3_version_id(bool keep, const struct id128 *op_id, char id[S3_VERSION_ID_BYTES]) {
-  if (keep)
-    id128_hex(op_id, id);
-  else
+struct object_version s3_version_of_row(const struct row *row) {
+  struct object_version version = {.is_null = !row->keep, .op_id = row->op_id};
+  row_version_id(row, version.id);
+  return version;
+}
+
+struct object_version s3_version_of_item(const struct object_version_item *item) {
+  struct object_version version = {.is_null = !item->keep, .op_id = item->op_id};
+  if (item->foreign_id.len) memcpy(version.id, item->foreign_id.data, item->foreign_id.len);
+  return version;
+}
+
+void s3_version_text(const struct object_version *version, char id[S3_VERSION_ID_BYTES]) {
+  if (version->id[0])
+    memcpy(id, version->id, sizeof version->id);
+  else if (version->is_null)
     memcpy(id, "null", sizeof "null");
+  else
+    id128_hex(&version->op_id, id);
+}
+
+void s3_version_show(struct s3_op *op, const struct row *row) {
+  char id[S3_VERSION_ID_BYTES];
+  if (op->bucket.versioning == VERSIONING_OFF) return;
+  row_version_id(row, id);
+  http_header_add(op->req, "x-amz-version-id", id);
 }
 
 void s3_version_header(struct s3_op *op, bool keep, const struct id128 *op_id) {
   char id[S3_VERSION_ID_BYTES];
   if (op->bucket.versioning == VERSIONING_OFF) return;
-  s3_version_id(keep, op_id, id);
-  http_header_add(op->req, "x-amz-version-id", id);
+  const struct slice foreign = op->import.version.id;
+  s3_version_text(&(struct object_version){!keep, *op_id}, id);
+  http_header_add_slice(op->req, SLICE_LIT("x-amz-version-id"),
+                        foreign.len ? foreign : slice_str(id));
 }
 
 void s3_version_written(struct s3_op *op, bool keep, const struct id128 *op_id) {
@@ -57,7 +80,7 @@ void s3_version_written(struct s3_op *op, bool keep, const struct id128 *op_id) 
 void s3_version_marker_headers(struct s3_op *op, int err, const struct row *marker) {
   char date[30];
   http_header_add(op->req, "x-amz-delete-marker", "true");
-  s3_version_header(op, marker->keep, &marker->op_id);
+  s3_version_show(op, marker);
   if (err != ERR_DELETE_MARKER) return;
   http_date_format(marker->mtime_ms, date);
   http_header_add(op->req, "Last-Modified", date);

@@ -21,7 +21,7 @@ static void acl_show(struct s3_op *op, const struct row *row) {
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   char owner[CONFIG_CANONICAL_ID_LEN + 1];
   s3_acl_write(&w, op, s3_acl_owner(op, row, owner), row_attr_find(row, S3_ACL_ATTR));
-  s3_version_header(op, row->keep, &row->op_id);
+  s3_version_show(op, row);
   s3_answer_xml(op, &w);
 }
 

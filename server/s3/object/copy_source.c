@@ -69,7 +69,9 @@ enum s3_error s3_copy_source_read(struct s3_op *op, struct s3_copy_source *sourc
     op->refusal = "x-amz-copy-source names a bucket and a key, URL-encoded: BUCKET/KEY.";
   if (refused || !source->version.data) return refused;
   source->named = true;
-  if (s3_version_parse(source->version, &source->asked) == 0) return S3E_NONE;
+  uint8_t id[VERSION_ID_BYTES_MAX]; /* Some clients encode a foreign id, and some leave its '+'. */
+  const int len = http_percent_decode(source->version, id, sizeof id);
+  if (len >= 0 && s3_version_parse(slice_of(id, (size_t)len), &source->asked) == 0) return S3E_NONE;
   op->refusal = "The source's versionId is no version id.";
   return S3E_INVALID_ARGUMENT;
 }
@@ -148,7 +150,7 @@ enum s3_error s3_copy_source_check(struct s3_op *op, const struct s3_copy_source
     return S3E_PRECONDITION;
   }
   if (source->info.versioning == VERSIONING_OFF) return S3E_NONE;
-  s3_version_id(row->keep, &row->op_id, id);
+  row_version_id(row, id);
   http_header_add(op->req, "x-amz-copy-source-version-id", id);
   return S3E_NONE;
 }

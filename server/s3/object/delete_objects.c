@@ -99,7 +99,7 @@ static void delete_announced(void *arg, const struct object_put_result *r) {
   if (r->err == 0 && d->op->bucket.versioning != VERSIONING_OFF) {
     struct delete_outcome *outcome = &d->outcomes[slot->item];
     outcome->marker = true;
-    s3_version_id(r->keep, &r->op_id, outcome->marker_id);
+    s3_version_text(&(struct object_version){!r->keep, r->op_id}, outcome->marker_id);
   }
   delete_over(slot);
 }
@@ -118,7 +118,8 @@ static void kill_announced(void *arg, const struct object_kill_result *r) {
   if (r->err == ERR_REFUSED)
     item->refused = S3E_ACCESS_DENIED;
   else if (r->err < 0 &&
-           (r->err != ERR_NO_SUCH_VERSION || write_conditions_need_object(&item->conditions)))
+           (r->err != ERR_NO_SUCH_VERSION || write_conditions_need_object(&item->conditions) ||
+            s3_version_is_odd(item->version)))
     item->refused = s3_op_error(slot->d->op, r->err, false);
   outcome->marker = r->err == 0 && r->marker;
   memcpy(outcome->marker_id, item->version.data,

@@ -68,6 +68,10 @@ static void get_overrides(struct s3_op *op) {
 static void get_attr_header(struct s3_op *op, const struct row *row, const struct attr *attr) {
   if (slice_eq(attr->name, SLICE_LIT(S3_TAGS_ATTR)) && s3_may_see(op, row, "s3:GetObjectTagging"))
     http_header_addf(op->req, "x-amz-tagging-count", "%u", s3_tags_stored_count(attr->value));
+  struct foreign foreign;
+  if (slice_eq(attr->name, SLICE_LIT(ATTR_FOREIGN)) && foreign_decode(attr->value, &foreign) &&
+      foreign.replica)
+    http_header_add(op->req, "x-amz-replication-status", "REPLICA");
   if (!s3_attr_is_header(attr->name)) return;
   /* S3 sends no header for STANDARD. */
   if (slice_eq(attr->name, SLICE_LIT("x-amz-storage-class")) &&
@@ -106,7 +110,7 @@ static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   s3_lock_headers(op, row);
   s3_op_note_size(op, row->size);
   s3_sse_answer(op);
-  s3_version_header(op, row->keep, &row->op_id);
+  s3_version_show(op, row);
 }
 
 static bool get_if_range_holds(const struct s3_op *op, const struct row *row) {

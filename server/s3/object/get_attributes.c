@@ -11,6 +11,7 @@
 #include "server/s3/request/list.h"
 #include "server/xml/read.h"
 #include "storage/object/upload/upload.h"
+#include "storage/protocol/upload_key.h"
 
 enum { ASK_ETAG = 1, ASK_CHECKSUM = 2, ASK_PARTS = 4, ASK_CLASS = 8, ASK_SIZE = 16 };
 
@@ -67,9 +68,17 @@ struct attributes_op {
   const struct row *row; /* until `get` is closed */
 };
 
+/* Parts count from 1, as for GetObject?partNumber, but a foreign version keeps its numbers. */
+static bool keeps_numbers(const struct attributes_op *a) {
+  return row_attr_find(a->row, ATTR_FOREIGN).data;
+}
+
 static void parts_xml(struct byte_writer *w, const struct attributes_op *a,
                       const struct upload_part *parts, unsigned count) {
-  unsigned from = MIN(a->after, count), shown = MIN(count - from, a->max_parts);
+  const bool kept = keeps_numbers(a);
+  unsigned from = 0;
+  while (from < count && (kept ? parts[from].number : from + 1) <= a->after) from++;
+  const unsigned shown = MIN(count - from, a->max_parts), end = from + shown;
   const char *element = NULL;
   for (unsigned kind = 0; kind < CHECKSUM_KINDS; kind++)
     if (row_attr_find(a->row, checksum_header((enum checksum_kind)kind)).data)
@@ -77,11 +86,11 @@ static void parts_xml(struct byte_writer *w, const struct attributes_op *a,
   xml_open(w, "ObjectParts", NULL);
   xml_bool(w, "IsTruncated", from + shown < count);
   xml_u64(w, "MaxParts", a->max_parts);
-  xml_u64(w, "NextPartNumberMarker", from + shown);
+  xml_u64(w, "NextPartNumberMarker", kept && end ? parts[end - 1].number : end);
   xml_u64(w, "PartNumberMarker", a->after);
   for (unsigned i = from; i < from + shown; i++) {
     xml_open(w, "Part", NULL);
-    xml_u64(w, "PartNumber", i + 1); /* as of GetObject?partNumber */
+    xml_u64(w, "PartNumber", kept ? parts[i].number : i + 1);
     xml_u64(w, "Size", parts[i].size);
     if (element && parts[i].note[0]) xml_text(w, element, slice_str(parts[i].note));
     xml_close(w, "Part");
@@ -116,7 +125,7 @@ static void attributes_answer(void *arg, int err, const struct upload_part *part
   char date[30];
   if (err == 0) {
     attributes_xml(&w, a, parts, count);
-    s3_version_header(op, a->row->keep, &a->row->op_id);
+    s3_version_show(op, a->row);
     http_date_format(a->row->mtime_ms, date);
     http_header_add(op->req, "Last-Modified", date);
   }
@@ -144,7 +153,8 @@ static void attributes_found(void *arg, struct object_get *get, int err, const s
   a->get = get;
   a->row = row;
   if (a->asked & ASK_PARTS && row->manifest_len)
-    s3_object_parts(op, get, row, a->after, a->max_parts, attributes_answer, op);
+    s3_object_parts(op, get, row, keeps_numbers(a) ? 0 : a->after,
+                    keeps_numbers(a) ? PART_NUMBER_MAX : a->max_parts, attributes_answer, op);
   else
     attributes_answer(op, 0, NULL, 0);
 }

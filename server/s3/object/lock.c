@@ -9,6 +9,7 @@
 
 #include "server/http/token.h"
 #include "server/s3/authorize/authorize.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/handlers.h"
@@ -122,11 +123,13 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
   enum s3_error refused = err < 0 ? s3_op_error(op, err, false) : S3E_SLOW_DOWN;
   op->running.get = NULL;
   if (err == 0) {
-    bool plain = !row->keep; /* a later write may replace it */
+    enum s3_error unfit = s3_import_may_change(op, row);
     l->op_id = row->op_id;
-    if (plain) refused = l->put ? S3E_NOT_IMPLEMENTED : S3E_NO_OBJECT_LOCK;
+    /* A later write may replace the "null" version. */
+    if (!unfit && !row->keep) unfit = l->put ? S3E_NOT_IMPLEMENTED : S3E_NO_OBJECT_LOCK;
+    if (unfit) refused = unfit;
     err =
-        plain ? ERR_INVALID : s3_lock_find(op->s3->objects, &op->bucket, op->key, row, lock_is, op);
+        unfit ? ERR_INVALID : s3_lock_find(op->s3->objects, &op->bucket, op->key, row, lock_is, op);
     object_get_close(get);
   }
   if (err == 0) return;
@@ -147,7 +150,7 @@ static void lock_begin(struct s3_op *op) {
 static void lock_may_bypass(void *arg, int err) {
   struct s3_op *op = arg;
   struct lock_op *l = op->state;
-  l->bypass = err == 0;
+  l->bypass = err == 0 || op->import.on;
   /* The answer only ends the op. */
   if (op->gone)
     s3_answer_error(op, S3E_INTERNAL);
@@ -159,7 +162,7 @@ static void lock_read(struct s3_op *op, struct slice body) {
   struct lock_op *l = op->state;
   struct object_version version;
   bool named;
-  uint64_t now_ms = env_wall_ms(op->s3->objects->env);
+  uint64_t now_ms = op->import.on ? 0 : env_wall_ms(op->s3->objects->env);
   enum s3_error refused = l->hold ? s3_lock_hold_read(body, &l->to)
                                   : s3_lock_retention_read(body, now_ms, &l->to, &op->refusal);
   if (!refused) refused = s3_version_asked(op, &version, &named);

@@ -4,6 +4,7 @@
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/events.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/stored_headers.h"
@@ -18,7 +19,7 @@ static enum s3_error put_collect(struct s3_op *op) {
   struct attr sum;
   enum s3_error refused = s3_attrs_collect(op, req->headers, req->header_count,
                                            S3_ATTRS_ALL | S3_ATTRS_LOCK | S3_ATTRS_RETAIN);
-  s3_payload_default_sum(op);
+  if (!op->import.on) s3_payload_default_sum(op);
   if (refused || !s3_payload_attr(op, &sum)) return refused;
   if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   op->write.attrs[op->write.attr_count++] = sum;
@@ -32,9 +33,13 @@ static void put_want_body(void *arg) {
 
 static void put_announced(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  if (r->err < 0) {
+  if (s3_import_result(op, r->err, r->unmet) < 0) {
+    const enum s3_error own = s3_import_error(op, r->err, r->unmet, S3E_NONE);
     s3_detail_put(op, r);
-    s3_payload_refuse(op, r->err);
+    if (own)
+      s3_answer_refusal(op, own);
+    else
+      s3_payload_refuse(op, r->err);
     return;
   }
   http_header_addf(op->req, "ETag", "\"%s\"", r->etag);
@@ -77,15 +82,22 @@ void s3_object_put(struct s3_op *op) {
                                  .want_body = put_want_body};
   s3_payload_put(op, &args);
   s3_sse_put(op, &args);
-  if (object_put_start(op->s3->objects, &args, put_done, op, &op->running.put) < 0)
+  refused = s3_import_put(op, &args);
+  if (refused)
+    s3_answer_refusal(op, refused);
+  else if (object_put_start(op->s3->objects, &args, put_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
 static void delete_announced(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
-  if (r->err < 0) {
+  if (s3_import_result(op, r->err, r->unmet) < 0) {
     s3_detail_put(op, r);
-    s3_answer_error(op, s3_op_error(op, r->err, false));
+    s3_answer_refusal(op, s3_import_error(op, r->err, r->unmet, s3_op_error(op, r->err, false)));
+    return;
+  }
+  if (r->err < 0 && !op->import.version.id.len) { /* There was nothing to delete. */
+    s3_answer(op, 204, (struct slice){NULL, 0});
     return;
   }
   s3_version_header(op, r->keep, &r->op_id);
@@ -113,10 +125,13 @@ static void kill_announced(void *arg, const struct object_kill_result *r) {
     s3_answer_error_words(op, S3E_ACCESS_DENIED, S3_LOCK_KEEPS);
     return;
   }
-  if (r->err < 0 &&
-      (r->err != ERR_NO_SUCH_VERSION || write_conditions_need_object(&d->conditions))) {
+  const bool gone = r->err == ERR_NO_SUCH_VERSION &&
+                    !write_conditions_need_object(&d->conditions) &&
+                    (op->import.on || !s3_version_is_odd(s3_param(op, "versionId")));
+  if (s3_import_result(op, gone ? ERR_PRECONDITION : r->err,
+                       gone ? CONDITION_FOREIGN_THERE : r->unmet) < 0) {
     s3_detail_condition(op, r->err, r->unmet);
-    s3_answer_error(op, s3_op_error(op, r->err, false));
+    s3_answer_refusal(op, s3_import_error(op, r->err, r->unmet, s3_op_error(op, r->err, false)));
     return;
   }
   http_header_add_slice(op->req, SLICE_LIT("x-amz-version-id"), s3_param(op, "versionId"));
@@ -157,12 +172,14 @@ void s3_object_delete(struct s3_op *op) {
       s3_answer_error(op, S3E_SLOW_DOWN);
       return;
     }
+    version.withdrawn = op->import.on;
     *d = (struct version_delete){version, conditions};
     s3_lock_may_bypass(op, op->key, &version, delete_version, op);
     return;
   }
   struct object_put_args args = {
       .bucket = &op->bucket, .key = op->key, .kind = ROW_TOMB, .conditions = conditions};
-  if (object_put_start(op->s3->objects, &args, delete_done, op, &op->running.put) < 0)
+  if (s3_import_put(op, &args) ||
+      object_put_start(op->s3->objects, &args, delete_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

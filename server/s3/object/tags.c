@@ -42,7 +42,7 @@ static void tags_known(void *arg, struct object_get *get, int err, const struct 
     s3_answer_error(op, s3_op_error(op, err, false));
     return;
   }
-  s3_version_header(op, row->keep, &row->op_id);
+  s3_version_show(op, row);
   tags_show(op, row);
   object_get_close(get);
 }

@@ -98,6 +98,7 @@ static void entry_client(struct entry *e) {
   const struct http_request *req = e->req;
   enum s3_scheme form = e->op->log.form_scheme, scheme = form ? form : e->op->auth.scheme;
   char tls[16] = "";
+  const struct slice version = s3_param(e->op, "versionId");
   const char *place = scheme ? "QueryString" : NULL;
   if (http_header_find(req, "authorization").data) place = "AuthHeader";
   if (form) place = "HtmlForm";
@@ -105,7 +106,9 @@ static void entry_client(struct entry *e) {
   s3_log_url(e->line, "referer", http_header_find(req, "referer"));
   s3_log_text(e->line, "user_agent", S3_LOG_QUOTED, http_header_find(req, "user-agent"));
   s3_log_text(e->line, "version_id", S3_LOG_WORD,
-              e->subject ? e->subject->version : s3_param(e->op, "versionId"));
+              e->subject     ? e->subject->version
+              : version.data ? version
+                             : e->op->import.version.id);
   word(e, "host_id", e->s3->objects->map->hosts[e->s3->objects->map->self].id);
   word(e, "signature_version", signatures[scheme]);
   word(e, "cipher_suite", req->origin.proxied ? NULL : e->facts.tls_cipher);

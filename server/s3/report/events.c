@@ -127,8 +127,9 @@ static bool changes_rules(const struct s3_op *op) {
 
 /* Writes the headers that grant a right, or set or bypass a lock. */
 static void audit_headers(const struct http_request *req, struct byte_writer *w) {
-  static const char *const starts[] = {"x-amz-acl", "x-amz-grant-", "x-amz-object-",
-                                       "x-amz-bucket-object-lock-", "x-amz-bypass-"};
+  static const char *const starts[] = {"x-amz-acl",     "x-amz-grant-",
+                                       "x-amz-object-", "x-amz-bucket-object-lock-",
+                                       "x-amz-bypass-", "x-kofn-import-"};
   for (unsigned h = 0; h < req->header_count; h++) {
     for (size_t i = 0; i < ARRAY_LEN(starts); i++) {
       if (!slice_starts_with(req->headers[h].name, slice_str(starts[i]))) continue;
@@ -142,6 +143,7 @@ static void audit_headers(const struct http_request *req, struct byte_writer *w)
 
 /* Such requests can be a bucket's whole traffic, so only the audit file gets them. */
 static bool touches_rights(const struct s3_op *op) {
+  if (op->import.on) return !op->log.authorized || strcmp(op->route->name, "UploadPart") != 0;
   return op->log.acl.len > 0 || http_header_find(op->req, "x-amz-bypass-governance-retention").data;
 }
 
@@ -169,7 +171,8 @@ void s3_events_audit(struct s3_logs *logs, const struct s3_outcome *o) {
   audit_headers(o->req, &headers);
   line_begin(&l, LOG_AUDIT, done ? "changed" : denied ? "denied" : "perhaps changed", o);
   line_add(&l, "key", op->key);
-  line_add(&l, "version", s3_param(op, "versionId"));
+  const struct slice version = s3_param(op, "versionId");
+  line_add(&l, "version", version.data ? version : op->import.version.id);
   line_add(&l, "acl", op->log.acl);
   line_add(&l, "headers", slice_of(headers.data, headers.len));
   line_add(&l, "document", op->whole_body.verified);

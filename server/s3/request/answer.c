@@ -85,6 +85,11 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
     words = s3_error_message(e);
     s3_op_note_reason(op, "the object does not exist, and the caller may not do s3:ListBucket");
   }
+  if (e == S3E_NO_SUCH_VERSION &&
+      (s3_version_is_odd(s3_param(op, "versionId")) || s3_version_is_odd(op->log.source.version))) {
+    e = S3E_INVALID_ARGUMENT;
+    words = "Invalid version id specified.";
+  }
   if (e != S3E_ACCESS_DENIED && e != S3E_INVALID_ACCESS_KEY) free(TAKE(op->log.reason));
   if (op->auth.for_sts && (e == S3E_INVALID_ACCESS_KEY || e == S3E_INVALID_TOKEN))
     e = S3E_STS_UNKNOWN_KEY;

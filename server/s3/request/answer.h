@@ -26,4 +26,10 @@ void s3_answer_error_more(struct s3_op *op, enum s3_error e, const char *words, 
 /* After http_begin: ends the answer, or resets the connection where err < 0. */
 void s3_answer_done(struct s3_op *op, int err);
 
+/* Returns whether a version id is too short for any store's. It is looked up like any other, but if
+ * no version has it, the answer calls it invalid, as S3 does. */
+static inline bool s3_version_is_odd(struct slice id) {
+  return id.len > 0 && id.len < 16 && !slice_eq(id, SLICE_LIT("null"));
+}
+
 #endif

@@ -28,7 +28,8 @@ void s3_detail_condition(struct s3_op *op, int err, enum write_condition unmet) 
                                         [CONDITION_SIZE] = "x-amz-if-match-size",
                                         [CONDITION_MTIME] = "x-amz-if-match-last-modified-time",
                                         [CONDITION_NONE_MATCH] = "If-None-Match"};
-  if (err == ERR_PRECONDITION) s3_detail(op, "Condition", slice_str(headers[unmet]));
+  if (err == ERR_PRECONDITION && unmet < ARRAY_LEN(headers))
+    s3_detail(op, "Condition", slice_str(headers[unmet]));
 }
 
 /* S3 writes the first digest in hex and the second in base64. */

@@ -9,6 +9,7 @@
 
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/events.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/request/answer.h"
@@ -113,7 +114,12 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   if (op->settings->notification) (void)!s3_attrs_copy(op, row, S3_ATTRS_META);
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
   int err = s3_sse_complete(op, row_attr_find(row, S3_SSE_ATTR), parts, choice);
-  return err < 0 ? err : complete_retain(op, row, choice);
+  if (err < 0 || !op->import.on) return err < 0 ? err : complete_retain(op, row, choice);
+  const struct slice etag = op->import.etag;
+  if (etag.data)
+    snprintf(choice->etag, sizeof choice->etag, "%.*s", (int)etag.len, (const char *)etag.data);
+  choice->attrs[choice->attr_count++] = s3_import_attr(op);
+  return 0;
 }
 
 /* ---- the choice gave no checksum; an earlier request may have stored one with the object ---- */
@@ -166,16 +172,35 @@ static void complete_announce(struct s3_op *op, const struct upload_complete_res
   s3_announce_put(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &put, complete_announced, op);
 }
 
+static void complete_fail(struct s3_op *op, const struct upload_complete_result *r) {
+  const enum s3_error usual = r->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(op, r->err);
+  const enum s3_error e = s3_import_error(op, r->err, r->unmet, usual);
+  complete_refuse(op, e, e == S3E_IMPORT_CONFLICT ? op->refusal : NULL);
+}
+
+static void complete_aborted(void *arg, int err) {
+  complete_answer(arg); /* The version is there, whatever has become of the upload. */
+}
+
+/* The upload's foreign version has come before, so its parts are of no use. */
+static void complete_needless(struct s3_op *op) {
+  const struct complete_op *c = op->state;
+  if (upload_abort_start(op->s3->objects, &op->bucket, op->key, &c->id, complete_aborted, op) < 0)
+    complete_answer(op);
+}
+
 static void complete_done(void *arg, const struct upload_complete_result *result) {
   struct s3_op *op = arg;
   struct complete_op *c = op->state;
   c->result = *result;
   s3_detail_condition(op, result->err, result->unmet);
+  const int err = s3_import_result(op, result->err, result->unmet);
   if (c->refused)
     complete_refuse(op, c->refused, c->words);
+  else if (err < 0)
+    complete_fail(op, result);
   else if (result->err < 0)
-    complete_refuse(op, result->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(op, result->err),
-                    NULL);
+    complete_needless(op);
   else
     complete_announce(op, result);
 }
@@ -209,6 +234,7 @@ static enum s3_error complete_claim(struct s3_op *op, struct s3_parts_claim *cla
     claim->value = value;
     claim->kind = (enum checksum_kind)kind;
   }
+  claim->small_parts = op->import.on;
   claim->type = http_header_find(op->req, S3_CHECKSUM_TYPE);
   claim->size = http_header_find(op->req, "x-amz-mp-object-size");
   return S3E_NONE;

@@ -129,6 +129,11 @@ static enum s3_error parts_pick(const struct s3_parts *list, const struct s3_upl
     if (refused) return refused;
     chosen[i] = at;
   }
+  return S3E_NONE;
+}
+
+static enum s3_error part_sizes_check(const struct s3_parts *list, const struct upload_part *parts,
+                                      const uint32_t *chosen, char *words) {
   for (unsigned i = 0; i + 1 < list->count; i++) {
     const struct upload_part *part = &parts[chosen[i]];
     if (part->size >= S3_PART_BYTES_MIN) continue;
@@ -279,6 +284,8 @@ enum s3_error s3_parts_choose(const struct s3_parts *list, const struct s3_parts
   choice->count = list->count;
   choice->attr_count = 0;
   refused = parts_pick(list, sum, parts, count, choice->chosen, words);
+  if (!refused && !claim->small_parts)
+    refused = part_sizes_check(list, parts, choice->chosen, words);
   if (!refused) refused = size_check(parts, choice, claim, words);
   if (!refused) refused = etag_compose(parts, choice);
   if (!refused) refused = sum_choose(list, parts, claim, sum, choice, words);

@@ -59,6 +59,7 @@ void s3_parts_free(struct s3_parts *parts);
 struct s3_parts_claim {
   enum checksum_kind kind; /* of `value` */
   struct slice value, type, size;
+  bool small_parts; /* Another store has made them, so they may have any size. */
 };
 
 /* Holds the list against the stored parts and fills `choice`, whose `chosen` the receiver frees. An

@@ -20,6 +20,7 @@
 /* Marks a COMPOSITE upload whose client must send the parts' checksums. A released host did not
  * demand them, and an upload that it began keeps the rules that it began under. */
 #define UPLOAD_DEMANDED "upload-checksum-demanded"
+#define UPLOAD_IMPORTED "upload-imported" /* Its object gets no default checksum. */
 
 int s3_upload_id_parse(struct slice text, struct id128 *ret_id) {
   if (text.len != UPLOAD_ID_TEXT_LEN) return ERR_INVALID;
@@ -38,6 +39,7 @@ void s3_upload_of_row(const struct row *row, struct s3_upload *ret) {
   (void)!s3_upload_sum_parse(row_attr_find(row, UPLOAD_ALGORITHM), row_attr_find(row, UPLOAD_TYPE),
                              &ret->sum, &words);
   ret->sum.by_default = !row_attr_find(row, UPLOAD_ALGORITHM).data &&
+                        !row_attr_find(row, UPLOAD_IMPORTED).data &&
                         s3_checksum_default_fits(row->attr_count, row_attr_find(row, S3_SSE_ATTR));
   ret->sum.demanded = ret->sum.on && row_attr_find(row, UPLOAD_DEMANDED).data;
   text_copy(ret->storage_class, sizeof ret->storage_class,
@@ -135,9 +137,9 @@ static enum s3_error create_note(struct s3_op *op, const struct s3_upload *u) {
   if (op->write.attr_count + ARRAY_LEN(notes) > ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
   for (size_t i = u->sum.on ? 0 : 2; i < ARRAY_LEN(notes); i++)
     op->write.attrs[op->write.attr_count++] = notes[i];
-  if (!u->sum.full && op->write.attr_count < ATTR_COUNT_MAX)
+  if ((op->import.on || !u->sum.full) && op->write.attr_count < ATTR_COUNT_MAX)
     op->write.attrs[op->write.attr_count++] =
-        (struct attr){SLICE_LIT(UPLOAD_DEMANDED), SLICE_LIT("1")};
+        (struct attr){slice_str(op->import.on ? UPLOAD_IMPORTED : UPLOAD_DEMANDED), SLICE_LIT("1")};
   return S3E_NONE;
 }
 

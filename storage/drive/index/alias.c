@@ -16,7 +16,7 @@
 #define ALIAS_UNKNOWN ((struct id128){{[15] = 2}}) /* rows that came unreadable */
 #define SYS_ALIASED "aliased"                      /* the last boot that kept the aliases */
 #define HISTORY_ROWS_MIN 6                         /* A key gets its aliases with so many rows. */
-#define ROW_NAMES_MAX 6
+#define ROW_NAMES_MAX 7
 #define ALIAS_NAMED_BYTES (2 * sizeof(struct id128))
 
 struct alias_wish {
@@ -174,6 +174,8 @@ static unsigned row_names(const struct row *row, const struct version *ver,
   if (!row->keep) names[count++] = ALIAS_NULL;
   if (row_has_data(row)) names[count++] = row->data_id;
   if (row->manifest_len) names[count++] = upload_of_data(&row->data_id);
+  struct foreign foreign;
+  if (row_foreign(row, &foreign)) names[count++] = foreign.name;
   return count;
 }
 

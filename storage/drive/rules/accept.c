@@ -1,5 +1,7 @@
 /* accept.c: applies ACCEPT and PROMISE (docs/protocol.md 4), and checks that a chunk matches the
  * row that names it. */
+#include <stdlib.h>
+
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
 #include "storage/drive/rules/rules.h"
@@ -329,14 +331,50 @@ static int kill_rows(struct drive *d, const struct key_ref *ref, const struct ro
   return 0;
 }
 
-static int mark_store(struct drive *d, const struct peer_request *req, const struct row *row,
-                      struct key_state *ks) {
+static int mark_replace_rows(struct drive *d, const struct peer_request *req, const struct row *row,
+                             struct key_state *ks) {
   struct key_ref ref = key_ref_of(req);
   int err = ks->known ? purge_exhume(d, &ks->prefix) : 0;
   if (err == 0 && ks->known && !MUTANT(KILL_LEAVES_ROWS))
     err = kill_rows(d, &ref, row, &ks->prefix);
   ks->stored = ks->doubted = false;
   return err < 0 ? err : accept_store(d, req, row, ks);
+}
+
+/* A gateway that passes a mark on knows only its op_id. This encodes the mark with ATTR_FOREIGN of
+ * the row that it kills, and leaves *ret_bytes alone if there is nothing to add. */
+static int mark_named(struct drive *d, const struct peer_request *req, const struct row *mark,
+                      const struct key_state *ks, uint8_t **ret_bytes, size_t *ret_len) {
+  struct named_rows it;
+  struct key_row at;
+  struct row row;
+  struct slice foreign = {0};
+  if (!ks->known || row_attr_find(mark, ATTR_FOREIGN).data) return 0;
+  int err = named_rows_open(d->batch.txn, &ks->prefix, mark->op_id, &it);
+  while (err == 0 && !foreign.data && named_rows_next(&it, &at) > 0 &&
+         version_cmp(&at.ver, &mark->ver) >= 0)
+    if (row_decode(at.value, &req->bucket, req->key, &row) == 0 &&
+        id128_eq(&row.op_id, &mark->op_id))
+      foreign = row_attr_find(&row, ATTR_FOREIGN);
+  const struct attr attr = {SLICE_LIT(ATTR_FOREIGN), foreign};
+  if (foreign.data) err = row_encode(mark, &attr, 1, &req->bucket, req->key, ret_bytes, ret_len);
+  named_rows_close(&it);
+  return err;
+}
+
+static int mark_store(struct drive *d, const struct peer_request *req, const struct row *row,
+                      struct key_state *ks) {
+  struct peer_request named = *req;
+  struct row mark = *row;
+  uint8_t *bytes = NULL;
+  int err = mark_named(d, req, row, ks, &bytes, &named.row.len);
+  if (bytes) {
+    named.row.data = bytes;
+    err = row_decode(named.row, &req->bucket, req->key, &mark);
+  }
+  if (err == 0) err = mark_replace_rows(d, &named, &mark, ks);
+  free(bytes);
+  return err;
 }
 
 /* Accepts a kill mark regardless of promises. A mark only removes data, and every gateway that sees

@@ -49,7 +49,8 @@ static void list_add_row(struct peer_list_entry *e, const struct id128 *bucket,
                                                    .mtime_ms = row.mtime_ms,
                                                    .etag = row.etag,
                                                    .attrs = row_listed_attrs(&row),
-                                                   .sum = row_listed_sum(&row)};
+                                                   .sum = row_listed_sum(&row),
+                                                   .foreign = row_listed_foreign(&row)};
 }
 
 /* The newest chosen row is the key's value and ends the entry, unless its version was killed or it

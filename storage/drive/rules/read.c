@@ -25,8 +25,21 @@ static bool rows_wanted(const struct peer_request *req, const struct row_peek *p
   return id128_eq(&peek->op_id, &req->read.op_id);
 }
 
-static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, bool chosen) {
-  struct peer_killed killed = {.op_id = peek->op_id, .keep = peek->keep, .chosen = chosen};
+/* Returns 1 if a READ by name wants the row. A foreign id hides the op_id. */
+static int rows_named(const struct peer_request *req, const struct key_row *at,
+                      bool *ret_withdrawn) {
+  struct row row;
+  struct foreign foreign = {0};
+  int err = row_decode(at->value, &req->bucket, req->key, &row);
+  if (err < 0) return err;
+  const bool named = row_foreign(&row, &foreign) && id128_eq(&foreign.name, &req->read.op_id);
+  *ret_withdrawn = foreign.withdrawn;
+  return named || (!foreign.id.len && id128_eq(&row.op_id, &req->read.op_id));
+}
+
+static void rows_add_killed(struct rows_run *run, const struct row_peek *peek, bool chosen,
+                            bool withdrawn) {
+  struct peer_killed killed = {peek->op_id, peek->keep, chosen, withdrawn};
   if (run->rows->thinned && ((chosen && peek->keep) || id128_eq(&peek->op_id, &run->first_killed)))
     return;
   if (run->rows->killed_count == 0) run->first_killed = peek->op_id;
@@ -50,9 +63,12 @@ static int rows_add(struct rows_run *run, const struct key_row *at) {
   if (err == 0 && (peek.kind == ROW_KILLED || !rows_wanted(run->req, &peek)))
     err = row_peek_sound(at->value, &run->req->bucket, run->req->key, &peek);
   if (err < 0) return MUTANT(CORRUPT_IS_ABSENT) ? 0 : err;
-  if (!rows_wanted(run->req, &peek)) return 0;
+  bool withdrawn = false;
+  const int wanted =
+      run->req->read.by_name ? rows_named(run->req, at, &withdrawn) : rows_wanted(run->req, &peek);
+  if (wanted <= 0) return wanted;
   if (peek.kind == ROW_KILLED) {
-    rows_add_killed(run, &peek, at->chosen);
+    rows_add_killed(run, &peek, at->chosen, withdrawn);
     run->null_killed = run->null_killed || !peek.keep;
     return 0;
   }
@@ -87,17 +103,19 @@ static int rows_mark(struct rows_run *run, const struct index_key *prefix) {
   bool there = err > 0 && version_cmp(&at.ver, &named) == 0;
   if (there) err = row_peek_sound(at.value, &run->req->bucket, run->req->key, &peek);
   there = there && err == 0 && peek.kind == ROW_KILLED && rows_wanted(run->req, &peek);
-  if (there) rows_add_killed(run, &peek, at.chosen);
+  if (there) rows_add_killed(run, &peek, at.chosen, false);
   key_rows_close(&it);
   return err < 0 ? err : there;
 }
 
-/* Collects every row of one version, or the "null" rows down to the one that counts. */
+/* Collects every row of one version, or the "null" rows down to the one that counts. A foreign
+ * name says nothing of where its rows stand. */
 static int rows_of_version(struct rows_run *run, const struct index_key *prefix) {
   const struct peer_request *req = run->req;
   const bool null = id128_is_zero(&req->read.op_id);
-  struct version named = version_of_id(&req->read.op_id);
-  int err = null ? 0 : rows_mark(run, prefix);
+  const struct version named =
+      req->read.by_name ? (struct version){0} : version_of_id(&req->read.op_id);
+  int err = null || req->read.by_name ? 0 : rows_mark(run, prefix);
   if (err != 0) return MIN(err, 0);
 
   struct named_rows it;

@@ -198,10 +198,17 @@ static struct loss loss_of(const struct scan_row *r) {
   const struct bucket_info *owner = settings_owner(r);
   if (owner) return (struct loss){LOSS_SETTINGS, r->state, owner->name, r->err};
   const bool upload = !id128_is_zero(&q->upload);
-  const struct id128 *version = q->row.keep ? &q->row.op_id : NULL;
-  return (struct loss){
-      upload ? LOSS_UPLOAD : LOSS_VERSION, r->state,   q->bucket->name, r->err, q->key,
-      upload ? &q->upload : version,       q->row.size};
+  struct loss loss = {upload ? LOSS_UPLOAD : LOSS_VERSION,
+                      r->state,
+                      q->bucket->name,
+                      r->err,
+                      q->key,
+                      .size = q->row.size};
+  if (upload)
+    id128_hex(&q->upload, loss.id);
+  else if (q->row.keep)
+    row_version_id(&q->row, loss.id);
+  return loss;
 }
 
 /* ---- a page of rows ---- */

@@ -31,7 +31,7 @@ struct loss {
   int err; /* why it could not be forgotten or repaired */
   /* The rest is of a version or an upload. */
   struct slice key;
-  const struct id128 *id; /* NULL for the null version */
+  char id[VERSION_ID_BYTES_MAX + 1]; /* as clients know it; empty for the null version */
   uint64_t size;
 };
 

@@ -15,11 +15,12 @@ static void page_step(struct undecided_page *p) {
 }
 
 /* A kept version has an entry of its own. The first drive with the row speaks for the others. */
-static bool key_is_stuck(const struct undecided_key *k, const struct gather *g) {
+static bool key_is_stuck(struct undecided_key *k, const struct gather *g) {
   struct classification c;
   classify(&g->place, g->replies, &c);
   if (c.verdict != VERDICT_UNDETERMINED || (c.row.keep && id128_is_zero(&k->entry.op_id)))
     return false;
+  row_version_id(&c.row, k->id);
   const uint32_t holders = c.acked | c.doubted;
   if (!holders || g->place.peers[slots_first(holders)]->drive != k->page->drive) return false;
   if (c.replies < object_layer_quorum(g->o, g->place.pool)) return true;

@@ -19,7 +19,8 @@ struct undecided_page {
   /* These hold until the next start or the close. Each key is found on one drive only. */
   struct undecided_key {
     bool found;
-    struct peer_key_entry entry; /* op_id is zero unless the row is a kept version */
+    struct peer_key_entry entry;       /* op_id is zero unless the row is a kept version */
+    char id[VERSION_ID_BYTES_MAX + 1]; /* of a kept version, as clients know it */
     struct undecided_page *page;
   } keys[UNDECIDED_PAGE];
   struct slice next; /* the cursor; empty after the last page */

@@ -41,6 +41,7 @@ enum get_state {
 struct get_search {
   bool by_op;         /* the caller wants one version */
   struct id128 op_id; /* that version; zero: the "null" version */
+  bool by_name;       /* op_id is still its name */
   struct id128 doubt; /* the version that could not be decided */
   bool spread;        /* some chunks may lie below where the replies ended, so READ asks by op_id */
   bool undecided;     /* The last verdict was UNDETERMINED. */
@@ -194,6 +195,7 @@ static int get_read(struct object_get *get, uint32_t ask) {
                              .hedge_ms = get_hedge_ms(get, ask),
                              .want_inline = get->want_data ? slots_all(get->place.n) : 0,
                              .by_op = get->search.by_op || get->search.spread,
+                             .by_name = get->search.by_name,
                              .op_id = get->search.op_id,
                              .step = get_step,
                              .arg = get};
@@ -388,6 +390,12 @@ static void get_decide(struct object_get *get) {
   struct gather *g = get->gather;
   struct classification c;
   classify(&get->place, g->replies, &c);
+  if (gather_needs_op_id(g, &c)) {
+    get->search.by_name = false;
+    get->search.op_id = c.row.op_id;
+    get_read_again(get);
+    return;
+  }
   if (c.verdict != VERDICT_TOO_FEW) get->search.undecided = c.verdict == VERDICT_UNDETERMINED;
   switch (c.verdict) {
     case VERDICT_ABSENT:
@@ -467,6 +475,7 @@ int object_get_version_start(struct object_layer *o, const struct bucket_info *b
   get->want_data = want_data;
   get->search.by_op = version != NULL;
   if (version && !version->is_null) get->search.op_id = version->op_id;
+  get->search.by_name = version && !version->is_null && version->by_name;
   get->ops = ops;
   get->arg = arg;
   get->holds = 1;

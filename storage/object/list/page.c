@@ -9,7 +9,8 @@
 #include "config/base/sim_mutant.h"
 #include "storage/protocol/slots.h"
 
-#define LIST_ITEM_BYTES_MAX (KEY_BYTES_MAX + ETAG_BYTES_MAX + ATTR_CLASS_BYTES_MAX)
+#define LIST_ITEM_BYTES_MAX \
+  (KEY_BYTES_MAX + ETAG_BYTES_MAX + ATTR_CLASS_BYTES_MAX + VERSION_ID_BYTES_MAX)
 
 /* ---- the items ---- */
 
@@ -69,6 +70,10 @@ struct object_version_item *list_page_add(struct list_page *page, struct slice k
   item->etag = page_keep(page, row->etag);
   struct slice class = row_attr_find(row, ATTR_CLASS);
   if (class.len <= ATTR_CLASS_BYTES_MAX) item->class = page_keep(page, class);
+  struct foreign foreign = {0};
+  item->foreign = row_foreign(row, &foreign);
+  item->replica = foreign.replica;
+  item->foreign_id = page_keep(page, foreign.id);
   return item;
 }
 
@@ -76,7 +81,8 @@ const struct object_version_item *list_page_last_of(const struct list_page *page
                                                     struct slice key) {
   if (page->count == 0 || page->text.failed) return NULL;
   const struct object_version_item *last = &page->items[page->count - 1];
-  size_t at = page->text.len - last->class.len - last->etag.len - last->key.len;
+  size_t at =
+      page->text.len - last->foreign_id.len - last->class.len - last->etag.len - last->key.len;
   return slice_eq(slice_of(page->text.data + at, last->key.len), key) ? last : NULL;
 }
 
@@ -87,7 +93,8 @@ static void page_point_at_text(struct list_page *page) {
     item->key.data = at;
     item->etag.data = item->key.data + item->key.len;
     item->class.data = item->etag.data + item->etag.len;
-    at = item->class.data + item->class.len;
+    item->foreign_id.data = item->class.data + item->class.len;
+    at = item->foreign_id.data + item->foreign_id.len;
   }
 }
 

@@ -33,7 +33,7 @@ struct list_page {
   unsigned limit, count;
   /* The text moves while it grows, so the items' slices have only lengths until the report. */
   struct object_version_item *items;
-  struct byte_writer text; /* key, ETag and class of each item in turn */
+  struct byte_writer text; /* key, ETag, class and foreign id of each item in turn */
   struct env_timer soon;
   bool truncated, finished, cancelled;
 };

@@ -28,6 +28,7 @@ struct versions_held {
 enum versions_wait {
   VERSIONS_NOTHING,
   VERSIONS_MARKER,
+  VERSIONS_NAME,
   VERSIONS_NEWEST,
   VERSIONS_NULL,
   VERSIONS_ONE
@@ -39,6 +40,8 @@ struct object_versions {
   void *arg;
   enum versions_wait wait; /* what page.read asks for */
   bool shows_undecided;
+  struct id128 marker_name; /* This and the next two are as in the arguments and the result. */
+  bool marker_is_place, marker_unknown;
   /* the key that is being listed */
   uint8_t key[KEY_BYTES_MAX];
   size_t key_len;
@@ -58,7 +61,9 @@ _Static_assert(offsetof(struct object_versions, page) == 0, "the page frees its 
 
 static void versions_report(struct list_page *page, const struct object_versions_result *result) {
   struct object_versions *l = container_of(page, struct object_versions, page);
-  l->cb(l->arg, result);
+  struct object_versions_result told = *result;
+  told.marker_unknown = l->marker_unknown;
+  l->cb(l->arg, &told);
 }
 
 /* ---- the place that is looked at ---- */
@@ -110,11 +115,14 @@ static void versions_emit(struct object_versions *l, struct slice key, const str
 static void versions_hold(struct object_versions *l, const struct row *row) {
   struct versions_held *h = &l->held[l->held_count++];
   h->row = *row;
-  struct slice class = row_listed_attrs(row), sum = row_listed_sum(row);
-  h->row.attrs_raw = slice_of(h->attrs, class.len + sum.len);
+  const struct slice listed[] = {row_listed_attrs(row), row_listed_sum(row),
+                                 row_listed_foreign(row)};
+  h->row.attrs_raw = slice_of(h->attrs, 0);
   if (row->etag.len) memcpy(h->etag, row->etag.data, row->etag.len);
-  if (class.len) memcpy(h->attrs, class.data, class.len);
-  if (sum.len) memcpy(h->attrs + class.len, sum.data, sum.len);
+  for (size_t i = 0; i < ARRAY_LEN(listed); i++) {
+    if (listed[i].len) memcpy(h->attrs + h->row.attrs_raw.len, listed[i].data, listed[i].len);
+    h->row.attrs_raw.len += listed[i].len;
+  }
 }
 
 static bool versions_holds(const struct object_versions *l, const struct id128 *op_id) {
@@ -236,6 +244,14 @@ static bool versions_pass_undecided(struct object_versions *l, enum versions_wai
   return true;
 }
 
+/* No drive knows the marker any more. If it looks like a place, it is one, unless the key has
+ * foreign ids: those of another kofn look the same. */
+static void versions_begin_unnamed(struct object_versions *l, const struct row *newest) {
+  struct foreign foreign;
+  if (!newest || !row_foreign(newest, &foreign) || !foreign.id.len)
+    versions_begin_below(l, slice_of(l->key, l->key_len), &l->marker_name);
+}
+
 static void versions_read_done(void *arg, int err, const struct row *row) {
   struct object_versions *l = arg;
   enum versions_wait wait = l->wait;
@@ -246,7 +262,13 @@ static void versions_read_done(void *arg, int err, const struct row *row) {
       list_page_read_failed(&l->page, slice_of(l->key, l->key_len));
       return;
     }
+  } else if (wait == VERSIONS_NAME) {
+    if (!none) versions_begin_below(l, slice_of(l->key, l->key_len), &row->op_id);
+    l->marker_unknown = none;
+    l->marker_is_place = l->marker_is_place && none;
   } else if (wait == VERSIONS_NEWEST) {
+    if (l->marker_is_place) versions_begin_unnamed(l, none ? NULL : row);
+    l->marker_is_place = false;
     l->has_newest = true;
     l->newest = none ? (struct id128){{0}} : row->op_id;
   } else if (wait == VERSIONS_MARKER) {
@@ -338,7 +360,7 @@ static int versions_look_above(struct object_versions *l) {
 
 static int versions_step(struct list_page *page) {
   struct object_versions *l = container_of(page, struct object_versions, page);
-  if (l->inside && !(l->has_newest && l->null_known)) {
+  if (l->marker_is_place || (l->inside && !(l->has_newest && l->null_known))) {
     int err = versions_look_above(l);
     return err < 0 ? err : LIST_STEP_WAIT;
   }
@@ -356,13 +378,19 @@ static int versions_step(struct list_page *page) {
 /* Finds where the list continues. */
 static int versions_begin(struct object_versions *l, const struct object_versions_args *args) {
   struct object_version null = {.is_null = true};
-  if (args->null_marker) {
-    memcpy(l->key, args->key_marker.data, args->key_marker.len);
-    l->key_len = args->key_marker.len;
-    return versions_read(l, VERSIONS_MARKER, args->key_marker, &null);
+  const struct list_merge *m = &l->page.merge;
+  if (!args->null_marker && !(args->has_id_marker && args->marker_by_name)) {
+    if (args->has_id_marker) versions_begin_below(l, args->key_marker, &args->id_marker);
+    return 0;
   }
-  if (args->has_id_marker) versions_begin_below(l, args->key_marker, &args->id_marker);
-  return 0;
+  memcpy(l->key, args->key_marker.data, args->key_marker.len);
+  l->key_len = args->key_marker.len;
+  if (args->null_marker) return versions_read(l, VERSIONS_MARKER, args->key_marker, &null);
+  l->wait = VERSIONS_NAME;
+  l->marker_name = args->id_marker;
+  l->marker_is_place = args->marker_is_place;
+  return key_read_place_start(l->page.o, m->pool, &m->query.bucket, args->key_marker,
+                              &args->id_marker, versions_read_done, l, &l->page.read);
 }
 
 static const struct list_page_ops versions_ops = {versions_step, versions_reply, versions_report};

@@ -41,7 +41,7 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
   struct row row = {
       .ver = *ver,
       .kind = put->args.kind,
-      .keep = put->args.bucket.versioning == VERSIONING_ENABLED,
+      .keep = put_keeps(put),
       .marker = put->args.kind == ROW_TOMB && put->args.bucket.versioning != VERSIONING_OFF,
       .sealed = put->code.key.sealed && put->code.digested,
       .op_id = put->op_id,
@@ -125,7 +125,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     put_accept_cannot(put, ERR_SLOW_DOWN);
     return;
   }
-  if (!put->accept.mtime_ms) put->accept.mtime_ms = env_date_ms(put->env);
+  if (!put->accept.mtime_ms && !put->foreign.on) put->accept.mtime_ms = env_date_ms(put->env);
   /* No drive has seen an earlier op_id. */
   if (!put->accept.maybe && !put->in_parts) put->op_id = version_as_id(ver);
   uint8_t *bytes = NULL;

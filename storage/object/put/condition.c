@@ -18,6 +18,7 @@ static int put_condition(struct object_put *put, const struct classification *c)
   const struct write_conditions *want = &put->args.conditions;
   bool exists = c->verdict != VERDICT_ABSENT && c->row.kind == ROW_PUT;
   int done = put->name.given ? put_upload_condition(put, c) : 0;
+  if (done == 0 && put->foreign.on) done = put_foreign_condition(put, c);
   if (done < 0) return done;
   if (want->has_if_newest &&
       (c->verdict == VERDICT_ABSENT || !id128_eq(&c->row.op_id, &want->if_newest)))
@@ -101,7 +102,7 @@ bool put_turn_step(struct object_put *put) {
   }
   if (!put->turn.given) return false;
   /* Most writers that waited have lost, and a READ is enough to tell them. */
-  if (put->turn.waited) {
+  if (put->turn.waited && !put->foreign.on) {
     put->state = PUT_RECHECK;
     put_query_start(put);
   } else {
@@ -182,6 +183,9 @@ static void put_settle_base(struct object_put *put) {
                        .op_id = version_as_id(&p->ver),
                        .profile = put->profile,
                        .mtime_ms = env_wall_ms(put->env)};
+  /* The next import must not take this tombstone for a client's DELETE. */
+  uint8_t room[ROW_LISTED_BYTES_MAX];
+  if (put->foreign.on) row_set_foreign(&marker, &(struct foreign){.null = true}, room);
   put_settle_begin(put, p->base.verdict == VERDICT_ABSENT ? &marker : &p->base.row);
 }
 
@@ -208,6 +212,7 @@ bool put_promise_step(struct object_put *put) {
     return true;
   }
   if (put->name.given && put_upload_look(put, base)) return true;
+  if (put->foreign.on && put_foreign_looks(put)) return put->state != PUT_PROMISE;
   int err = put_condition(put, base);
   if (err == 0) {
     put->result.over_marker = base->verdict != VERDICT_ABSENT && base->row.kind == ROW_TOMB;

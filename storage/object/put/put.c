@@ -14,6 +14,7 @@ static void put_free(struct object_put *put) {
   put_turn_leave(put);
   put_quota_end(put);
   key_read_close(put->name.look);
+  key_read_close(put->foreign.look);
   gather_close(put->query.gather);
   promise_close(&put->promise.round);
   env_timer_stop(put->env, &put->timer);
@@ -51,8 +52,8 @@ void put_answer(struct object_put *put, int err) {
   if (err != ERR_UNKNOWN_OUTCOME) put_quota_end(put); /* else an ACCEPT may be on its way */
   struct object_put_result *r = &put->result;
   r->err = err;
-  r->op_id = put->op_id;
-  r->keep = put->args.bucket.versioning == VERSIONING_ENABLED;
+  r->op_id = r->unmet == CONDITION_FOREIGN_THERE ? put->foreign.there : put->op_id;
+  r->keep = put_keeps(put);
   r->size = put->in_parts ? put->args.upload.size : put->body.size;
   r->mtime_ms = put->accept.mtime_ms;
   memcpy(r->etag, put->etag, sizeof r->etag);
@@ -101,6 +102,7 @@ void put_fail(struct object_put *put, int err) {
   put->fail.err = err;
   put_turn_leave(put);
   key_read_close(TAKE(put->name.look));
+  key_read_close(TAKE(put->foreign.look));
   gather_close(TAKE(put->query.gather));
   promise_close(&put->promise.round);
   put_body_stop(put);
@@ -158,7 +160,7 @@ static bool put_start_step(struct object_put *put) {
     put_fail(put, err);
     return true;
   }
-  put->query.done = put->args.import != NULL;
+  put->query.done = put->args.import || put->foreign.on;
   if (!put->query.done) put_query_start(put);
   if (put->conditional)
     put->state = PUT_CHECK;
@@ -304,7 +306,7 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
     put->args.has_etag = true;
   }
   put->body.length = args->body ? args->body->length : 0;
-  return 0;
+  return args->foreign ? put_foreign_begin(put) : 0;
 }
 
 /* Drives sort their small chunks by this id. If it begins with the time, the chunks of a batch
@@ -332,6 +334,7 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   put->env = o->env;
   int err = put_fill(put, args);
   if (err < 0) {
+    free((void *)(uintptr_t)put->args.key.data);
     free(put);
     return err;
   }

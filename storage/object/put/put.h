@@ -8,6 +8,7 @@
  *   lag.c        how long the drives beyond W are waited for, and which are not asked at all
  *   condition.c  READ, the queue of conditional writers, promise, settle, recovery
  *   upload.c     what is different for parts, and for objects that came in parts
+ *   foreign.c    what is different for a version of another store
  *   quota.c      whether the quotas have room: before the body, and again before the ACCEPT
  *   accept.c     the row, ACCEPT, COMMIT, the answer
  *
@@ -232,6 +233,19 @@ struct put_name {
   struct key_read *look;
 };
 
+/* PUT_PROMISE of a foreign version. The rounds are those of struct put_promise, or 0. */
+struct put_foreign {
+  bool on;
+  struct foreign version;
+  unsigned discarded_round, discarding;
+  unsigned looked_round;
+  struct key_read *look;
+  struct id128 base; /* what the key held at that look, below so many killed versions */
+  unsigned buried;
+  enum write_condition found;
+  struct id128 there; /* the op_id, with CONDITION_FOREIGN_THERE */
+};
+
 struct put_accept {
   struct accept round;
   unsigned rounds;
@@ -289,6 +303,7 @@ struct object_put {
   struct put_promise promise;
   struct put_settle settle;
   struct put_name name;
+  struct put_foreign foreign;
   struct put_accept accept;
   struct put_recover recover;
   struct put_fail fail;
@@ -395,6 +410,15 @@ void put_turn_leave(struct object_put *put);
 /* Returns 1 if the quotas have room for the PUT as far as it is known, 0 to wait, or an error. */
 _must_check_ int put_quota_ask(struct object_put *put);
 void put_quota_end(struct object_put *put);
+
+/* foreign.c */
+_must_check_ int put_foreign_begin(struct object_put *put);
+/* Returns whether the row gets KEEP. It is right for every PUT. */
+bool put_keeps(const struct object_put *put);
+/* Starts what must follow the promises, and returns true until that has ended. */
+bool put_foreign_looks(struct object_put *put);
+/* Returns 0 if the version may be proposed on this base, or the error to answer with. */
+_must_check_ int put_foreign_condition(struct object_put *put, const struct classification *base);
 
 /* upload.c */
 void put_upload_begin(struct object_put *put);

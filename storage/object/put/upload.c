@@ -117,8 +117,7 @@ static void put_looked(void *arg, int err, const struct row *row) {
 bool put_upload_look(struct object_put *put, const struct classification *base) {
   if (put->args.bucket.versioning == VERSIONING_OFF || !put_upload_above(put, base)) return false;
   if (id128_eq(&base->row.op_id, &put->op_id)) return false;
-  struct object_version version = {.is_null = put->args.bucket.versioning == VERSIONING_SUSPENDED,
-                                   .op_id = put->op_id};
+  struct object_version version = {.is_null = !put_keeps(put), .op_id = put->op_id};
   int err = key_read_version_start(put->o, put->place.pool, &put->place.bucket, put->args.key,
                                    &version, put_looked, put, &put->name.look);
   if (err < 0)

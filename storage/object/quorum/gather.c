@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/protocol/slots.h"
 
 struct gather_call {
   struct peer_call call;
@@ -97,6 +98,7 @@ static void gather_ask(struct gather *g, unsigned slot) {
   gc->call.req.read.wants_inline = g->args.want_inline >> slot & 1;
   if (g->args.by_op) {
     gc->call.req.read.by_op = true;
+    gc->call.req.read.by_name = g->args.by_name;
     gc->call.req.read.op_id = g->args.op_id;
   }
   g->pending |= 1u << slot;
@@ -150,6 +152,12 @@ int gather_start(struct object_layer *o, const struct gather_args *args,
   if (args->hedge_ms && g->spare) env_timer_start(o->env, &g->hedge, args->hedge_ms);
   *ret_gather = g;
   return 0;
+}
+
+bool gather_needs_op_id(const struct gather *g, const struct classification *c) {
+  if (c->verdict != VERDICT_CHOSEN && c->verdict != VERDICT_UNDETERMINED) return false;
+  return g->args.by_name && c->row.kind != ROW_KILLED && !id128_eq(&c->row.op_id, &g->args.op_id) &&
+         slots_count(c->acked) < g->place.r;
 }
 
 void gather_stop(struct gather *g) {

@@ -10,6 +10,7 @@
 #include "config/base/err.h"
 #include "storage/object/quorum/gather.h"
 #include "storage/object/quorum/settle.h"
+#include "storage/protocol/slots.h"
 
 struct key_read {
   struct object_layer *o;
@@ -26,6 +27,8 @@ struct key_read {
   bool undecided; /* A verdict was UNDETERMINED. */
   bool any_kind;
   bool by_op; /* one version; op_id zero: the "null" version */
+  bool by_name, place_only;
+  bool killed; /* by name: the newest mark is a client's */
   struct id128 op_id;
   struct id128 doubt; /* the version that could not be decided */
 };
@@ -64,6 +67,7 @@ static int key_read_round(struct key_read *read) {
       .spare = all,
       .hedge_ms = GATHER_HEDGE_MS,
       .by_op = read->by_op,
+      .by_name = read->by_name,
       .op_id = read->op_id,
       .step = key_read_step,
       .arg = read};
@@ -130,10 +134,55 @@ static bool key_read_confirm(struct key_read *read, const struct classification 
   return true;
 }
 
+/* Returns the highest op_id in the replies to a READ by name, or zero, and notes who killed it. A
+ * mark that has only been passed on does not say that it is withdrawn, so one that does counts. */
+static struct id128 key_read_highest(struct key_read *read) {
+  struct version highest = {0};
+  bool marked = false, withdrawn = false;
+  slots_foreach(s, read->gather->replied) {
+    const struct peer_rows *rows = &read->gather->replies->rows[s];
+    for (unsigned i = 0; i < rows->count; i++) {
+      const struct version named = version_of_id(&rows->rows[i].row.op_id);
+      version_raise(&highest, &named);
+    }
+  }
+  struct version newest_mark = {0};
+  slots_foreach(s, read->gather->replied) {
+    const struct peer_rows *rows = &read->gather->replies->rows[s];
+    if (rows->killed_count == 0) continue;
+    const struct peer_killed mark = peer_killed_at(rows, 0);
+    const struct version named = version_of_id(&mark.op_id);
+    const int c = version_cmp(&named, &newest_mark);
+    if (c >= 0) withdrawn = mark.withdrawn || (c == 0 && withdrawn);
+    version_raise(&newest_mark, &named);
+    marked = true;
+  }
+  read->killed = marked && !withdrawn;
+  version_raise(&highest, &newest_mark);
+  return version_as_id(&highest);
+}
+
+/* Returns true if a read by name has ended or has begun another round. */
+static bool key_read_named(struct key_read *read, const struct classification *c) {
+  const struct row place = {.op_id = key_read_highest(read)};
+  if (read->place_only && c->replies >= read->place.r) {
+    const bool none = id128_is_zero(&place.op_id);
+    key_read_finish(read, none ? ERR_NO_SUCH_VERSION : 0, none ? NULL : &place);
+    return true;
+  }
+  if (!gather_needs_op_id(read->gather, c)) return false;
+  read->by_name = false;
+  read->op_id = c->row.op_id;
+  read->rounds--;
+  key_read_again(read);
+  return true;
+}
+
 static void key_read_advance(struct key_read *read) {
   struct gather *g = read->gather;
   struct classification c;
   classify(&read->place, g->replies, &c);
+  if (read->by_name && key_read_named(read, &c)) return;
   bool shown = c.row.kind == ROW_PUT || read->any_kind || (read->by_op && c.row.marker);
   if (c.verdict == VERDICT_CHOSEN && shown) {
     key_read_finish(read, 0, &c.row);
@@ -187,6 +236,7 @@ int key_read_version_start(struct object_layer *o, unsigned pool, const struct i
   read->key_len = key.len;
   read->by_op = version != NULL;
   if (version && !version->is_null) read->op_id = version->op_id;
+  read->by_name = version && !version->is_null && version->by_name;
   read->cb = cb;
   read->arg = arg;
   read->wait.fire = key_read_waited;
@@ -205,6 +255,19 @@ int key_read_newest_start(struct object_layer *o, unsigned pool, const struct id
   int err = key_read_start(o, pool, bucket, key, cb, arg, ret_read);
   if (err == 0) (*ret_read)->any_kind = true;
   return err;
+}
+
+int key_read_place_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
+                         struct slice key, const struct id128 *name, key_read_cb cb, void *arg,
+                         struct key_read **ret_read) {
+  const struct object_version version = {.op_id = *name, .by_name = true};
+  int err = key_read_version_start(o, pool, bucket, key, &version, cb, arg, ret_read);
+  if (err == 0) (*ret_read)->place_only = true;
+  return err;
+}
+
+bool key_read_was_killed(const struct key_read *read) {
+  return read->killed;
 }
 
 bool key_read_is_undecided(const struct key_read *read) {

@@ -27,6 +27,14 @@ _must_check_ int key_read_version_start(struct object_layer *o, unsigned pool,
 _must_check_ int key_read_newest_start(struct object_layer *o, unsigned pool,
                                        const struct id128 *bucket, struct slice key, key_read_cb cb,
                                        void *arg, struct key_read **ret_read);
+/* Finds where the version with this version_id_name stands, or stood before it was killed. It
+ * decides nothing, and the callback's row has only an op_id. */
+_must_check_ int key_read_place_start(struct object_layer *o, unsigned pool,
+                                      const struct id128 *bucket, struct slice key,
+                                      const struct id128 *name, key_read_cb cb, void *arg,
+                                      struct key_read **ret_read);
+/* Tells the callback of a read by name whether a client has killed the version. */
+bool key_read_was_killed(const struct key_read *read);
 /* Tells a callback whether its ERR_UNAVAILABLE is due to a write that cannot be decided now. */
 bool key_read_is_undecided(const struct key_read *read);
 /* Ends the read without a callback. NULL is allowed. */

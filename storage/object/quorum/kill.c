@@ -93,8 +93,17 @@ static void kill_read(void *arg, int err, const struct row *row) {
   bool other = err == 0 && v->is_null && !id128_is_zero(&v->op_id) &&
                !id128_eq(&v->op_id, &row->op_id); /* written meanwhile */
   if (err == 0 && (row->keep == v->is_null || other)) err = ERR_NO_SUCH_VERSION;
+  struct foreign foreign;
+  const bool is_foreign = err == 0 && row_foreign(row, &foreign);
+  if (err == 0 && v->withdrawn && !is_foreign) {
+    k->result.unmet = CONDITION_FOREIGN_WRITTEN;
+    err = ERR_PRECONDITION;
+  }
   if (err == 0) {
+    uint8_t room[ROW_LISTED_BYTES_MAX];
     struct row mark = row_killed(&row->op_id, row->keep, env_wall_ms(k->o->env));
+    foreign.withdrawn = v->withdrawn;
+    if (is_foreign) row_set_foreign(&mark, &foreign, room);
     k->result.marker = row->kind == ROW_TOMB;
     err = settle_start_write(k->o, &k->place, kill_key(k), &mark, &mark.ver, 0, kill_marked, k);
     if (err == 0) return;

@@ -325,6 +325,8 @@ static void complete_propose(struct upload_complete *c) {
                                  .conditions = c->args.conditions,
                                  .etag = slice_str(c->choice.etag),
                                  .upload = &upload};
+  for (unsigned i = 0; i < args.attr_count; i++)
+    args.foreign = args.foreign || slice_eq(args.attrs[i].name, SLICE_LIT(ATTR_FOREIGN));
   int err = object_put_start(c->o, &args, complete_put, c, &c->object.put);
   if (err < 0) complete_answer(c, err);
 }
@@ -338,6 +340,7 @@ static int complete_open_attrs(struct upload_complete *c) {
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_SIZE));
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_ETAG));
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_IF));
+  attr_set_drop(&c->reg.open_attrs, SLICE_LIT(ATTR_FOREIGN));
   return err;
 }
 

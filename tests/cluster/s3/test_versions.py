@@ -175,9 +175,10 @@ def test_one_key(c):
     expect(kill(c, "one", "k", names[3]), 204)  # the newest: the one below it is the object now
     assert expect(c.get("one", "k"), 200).body == bodies[2]
     assert ids(versions(c, "one").entries) == [(names[2], "Version", True), (names[0], "Version", False)]
-    for bad in ("x", "", "0" * 31, "g" * 32, "0" * 32):
+    for bad in ("x", "", "0" * 201, "g" * 15):
         expect(get(c, "one", "k", bad), 400, "InvalidArgument")
-    expect(get(c, "one", "k", "f" * 32), 404, "NoSuchVersion")
+    for unknown in ("f" * 32, "0" * 32, "g" * 32):  # The last two may be another store's.
+        expect(get(c, "one", "k", unknown), 404, "NoSuchVersion")
     expect(get(c, "one", "k", "null"), 404, "NoSuchVersion")
     expect(kill(c, "one", "k", names[2]), 204)
     expect(kill(c, "one", "k", names[0]), 204)

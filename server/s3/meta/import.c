@@ -1,0 +1,147 @@
+/* import.c: see import.h. */
+#include "server/s3/meta/import.h"
+
+#include "server/http/token.h"
+#include "server/s3/request/answer.h"
+#include "server/s3/request/conditions.h"
+
+#define HEADER_PREFIX "x-kofn-import-"
+#define HEADER_TIME HEADER_PREFIX "time"
+#define HEADER_ID HEADER_PREFIX "version-id"
+#define HEADER_ETAG HEADER_PREFIX "etag"
+#define HEADER_REPLICA HEADER_PREFIX "replica"
+#define SHOWN(text) (int)MIN((text).len, (size_t)64), (const char *)(text).data
+
+static const char *const operations[] = {"PutObject",
+                                         "DeleteObject",
+                                         "CreateMultipartUpload",
+                                         "UploadPart",
+                                         "CompleteMultipartUpload",
+                                         "AbortMultipartUpload",
+                                         "PutObjectTagging",
+                                         "DeleteObjectTagging",
+                                         "PutObjectAcl",
+                                         "PutObjectRetention",
+                                         "PutObjectLegalHold"};
+
+/* ---- the request ---- */
+
+static bool is_offered(const struct s3_route *route) {
+  for (size_t i = 0; i < ARRAY_LEN(operations); i++)
+    if (strcmp(route->name, operations[i]) == 0) return true;
+  return false;
+}
+
+static bool etag_valid(struct slice etag) {
+  return version_id_valid(etag) && etag.len <= ETAG_BYTES_MAX && !memchr(etag.data, '"', etag.len);
+}
+
+/* An ignored header would make a version with another id, time or ETag than its sender means. */
+static enum s3_error header_read(struct s3_op *op, const struct http_header *h) {
+  struct s3_op_import *i = &op->import;
+  const char *wanted = NULL;
+  if (slice_eq(h->name, SLICE_LIT(HEADER_TIME))) {
+    i->on = true;
+    if (s3_lock_date_parse(h->value, &i->version.mtime_ms) < 0)
+      wanted = "a time from 1970 on, such as 2024-05-01T12:00:00.123Z";
+  } else if (slice_eq(h->name, SLICE_LIT(HEADER_ID))) {
+    i->version.null = slice_eq(h->value, SLICE_LIT("null"));
+    i->version.id = i->version.null ? (struct slice){0} : h->value;
+    if (!version_id_valid(h->value)) wanted = "1 to 200 printable ASCII characters without a space";
+  } else if (slice_eq(h->name, SLICE_LIT(HEADER_ETAG))) {
+    i->etag = s3_etag_bare(h->value);
+    if (!etag_valid(i->etag)) wanted = "1 to 128 printable ASCII characters without a space";
+  } else if (slice_eq(h->name, SLICE_LIT(HEADER_REPLICA))) {
+    i->version.replica = http_slice_is(h->value, "true");
+    if (!i->version.replica && !http_slice_is(h->value, "false")) wanted = "true or false";
+  } else {
+    return s3_refuse(op, S3E_NOT_IMPLEMENTED, "%.*s is not offered by this server.",
+                     SHOWN(h->name));
+  }
+  return wanted ? s3_refuse(op, S3E_INVALID_ARGUMENT, "%.*s must be %s.", SHOWN(h->name), wanted)
+                : S3E_NONE;
+}
+
+enum s3_error s3_import_read(struct s3_op *op) {
+  struct slice first = {0};
+  enum s3_error refused = S3E_NONE;
+  for (unsigned n = 0; n < op->req->header_count && !refused; n++) {
+    const struct http_header *h = &op->req->headers[n];
+    if (!slice_starts_with(h->name, SLICE_LIT(HEADER_PREFIX)) ||
+        slice_eq(h->name, SLICE_LIT(S3_IMPORT_LIST)))
+      continue;
+    if (!first.data) first = h->name;
+    refused = header_read(op, h);
+  }
+  if (refused || !first.data) return refused;
+  if (!is_offered(op->route))
+    return s3_refuse(op, S3E_INVALID_REQUEST, "%s does not take %.*s.", op->route->name,
+                     SHOWN(first));
+  if (!op->import.on)
+    return s3_refuse(op, S3E_INVALID_REQUEST, "%.*s needs " HEADER_TIME ".", SHOWN(first));
+  return S3E_NONE;
+}
+
+bool s3_import_is_open(const struct s3_op *op) {
+  return object_layer_level(op->s3->objects) >= LEVEL_HOLDERS;
+}
+
+enum s3_error s3_import_check(struct s3_op *op) {
+  const struct foreign *v = &op->import.version;
+  if (!op->import.on) return S3E_NONE;
+  if (!s3_import_is_open(op))
+    return s3_refuse(op, S3E_NOT_IMPLEMENTED,
+                     "Versions can be imported when all hosts run a release that can do it.");
+  if (v->id.len && op->bucket.versioning == VERSIONING_OFF)
+    return s3_refuse(op, S3E_INVALID_REQUEST,
+                     "Bucket %s keeps no versions, so it cannot take " HEADER_ID
+                     ". Enable its versioning first.",
+                     op->bucket_name);
+  if (v->null && (http_header_find(op->req, "x-amz-object-lock-mode").data ||
+                  http_header_find(op->req, "x-amz-object-lock-legal-hold").data))
+    return s3_refuse(op, S3E_NOT_IMPLEMENTED, "The null version cannot be locked here.");
+  return S3E_NONE;
+}
+
+/* ---- the write ---- */
+
+struct attr s3_import_attr(struct s3_op *op) {
+  return (struct attr){SLICE_LIT(ATTR_FOREIGN),
+                       foreign_encode(&op->import.version, op->import.attr)};
+}
+
+enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args) {
+  if (!op->import.on) return S3E_NONE;
+  if (op->write.attr_count == ATTR_COUNT_MAX) return S3E_METADATA_TOO_LARGE;
+  op->write.attrs[op->write.attr_count++] = s3_import_attr(op);
+  args->attrs = op->write.attrs;
+  args->attr_count = op->write.attr_count;
+  args->foreign = true;
+  if (op->import.etag.data && args->kind == ROW_PUT) args->etag = op->import.etag;
+  return S3E_NONE;
+}
+
+int s3_import_result(struct s3_op *op, int err, enum write_condition unmet) {
+  static const char *const results[] = {[CONDITION_FOREIGN_THERE] = "present",
+                                        [CONDITION_FOREIGN_KILLED] = "client-deleted",
+                                        [CONDITION_FOREIGN_WRITTEN] = "client-wrote"};
+  const char *result = err == 0 ? "written" : err == ERR_PRECONDITION ? results[unmet] : NULL;
+  if (op->import.on && result) http_header_add(op->req, HEADER_PREFIX "result", result);
+  return err == ERR_PRECONDITION && unmet == CONDITION_FOREIGN_THERE ? 0 : err;
+}
+
+enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition unmet,
+                              enum s3_error usual) {
+  /* The sender has set no condition that could have lost, and may simply try again. */
+  if (op->import.on && err == ERR_CONFLICT) return S3E_SLOW_DOWN;
+  if (err != ERR_PRECONDITION || unmet < CONDITION_FOREIGN_KILLED) return usual;
+  if (unmet == CONDITION_FOREIGN_KILLED) op->refusal = "A client has deleted this version here.";
+  return S3E_IMPORT_CONFLICT;
+}
+
+enum s3_error s3_import_may_change(struct s3_op *op, const struct row *row) {
+  struct foreign foreign;
+  if (!op->import.on || row_foreign(row, &foreign)) return S3E_NONE;
+  (void)s3_import_result(op, ERR_PRECONDITION, CONDITION_FOREIGN_WRITTEN);
+  return S3E_IMPORT_CONFLICT;
+}

@@ -1,0 +1,36 @@
+/* import.h: the headers by which an import or replication writes and changes foreign versions
+ * (docs/reference/import-api.md).
+ *
+ *   s3_import_read -> op->import -> authorize asks for POLICY_IMPORT_ACTION -> the usual handler
+ *
+ * The handlers call the rest, which does nothing for a request without these headers. */
+#ifndef KOFN_SERVER_S3_META_IMPORT_H
+#define KOFN_SERVER_S3_META_IMPORT_H
+
+#include "server/s3/request/op.h"
+
+#define S3_IMPORT_LIST "x-kofn-import-list"
+#define S3_IMPORT_META_BYTES_MAX (12u << 10) /* in place of S3_META_BYTES_MAX */
+
+/* Fills op->import once the route is known. An error has its message in op->refusal. */
+_must_check_ enum s3_error s3_import_read(struct s3_op *op);
+/* Returns whether the cluster's level allows foreign versions. */
+bool s3_import_is_open(const struct s3_op *op);
+/* Checks an authorized request against the level and the bucket, with errors as above. */
+_must_check_ enum s3_error s3_import_check(struct s3_op *op);
+
+/* Returns the attribute that makes a version foreign. It lives as long as the op. */
+struct attr s3_import_attr(struct s3_op *op);
+/* Makes the PUT, whose attributes are those of op->write, write the foreign version. */
+_must_check_ enum s3_error s3_import_put(struct s3_op *op, struct object_put_args *args);
+/* Adds x-kofn-import-result for the outcome of a write or deletion. Returns `err`, or 0 if the
+ * version was there already. */
+int s3_import_result(struct s3_op *op, int err, enum write_condition unmet);
+/* Returns the error for a failed write or deletion, which is `usual` unless the import has its own.
+ * It may set op->refusal. */
+enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition unmet,
+                              enum s3_error usual);
+/* Refuses an import's change of a version that a client has written. */
+_must_check_ enum s3_error s3_import_may_change(struct s3_op *op, const struct row *row);
+
+#endif

@@ -1,0 +1,141 @@
+/* foreign.c: what a PUT does differently for a foreign version (docs/foreign.md); see put.h.
+ *
+ *   promises -> DISCARD of dead rows -> READ by name, unless the base tells -> the condition
+ *
+ * Both steps run within PUT_PROMISE. The promises keep every other writer from getting between what
+ * they find and the ACCEPT. */
+#include "config/base/err.h"
+#include "config/base/sim_mutant.h"
+#include "storage/object/put/put.h"
+#include "storage/object/quorum/oneway.h"
+
+int put_foreign_begin(struct object_put *put) {
+  struct put_foreign *f = &put->foreign;
+  for (unsigned i = 0; i < put->args.attr_count && !f->on; i++)
+    f->on = slice_eq(put->args.attrs[i].name, SLICE_LIT(ATTR_FOREIGN)) &&
+            foreign_decode(put->args.attrs[i].value, &f->version);
+  if (!f->on || (f->version.id.len && put->args.bucket.versioning == VERSIONING_OFF))
+    return ERR_INVALID;
+  put->conditional = true;
+  put->accept.mtime_ms = f->version.mtime_ms;
+  return 0;
+}
+
+bool put_keeps(const struct object_put *put) {
+  const struct foreign *v = &put->foreign.version;
+  return v->id.len || (!v->null && put->args.bucket.versioning == VERSIONING_ENABLED);
+}
+
+/* Returns whether the PUT only deletes the key, and brings no marker that the source has. */
+static bool foreign_only_deletes(const struct object_put *put) {
+  const struct foreign *v = &put->foreign.version;
+  return put->args.kind == ROW_TOMB && !v->id.len &&
+         (!v->null || put->args.bucket.versioning == VERSIONING_OFF);
+}
+
+/* A version that has come back to the cluster which first wrote it has its id as its op_id. */
+static bool foreign_is(const struct object_put *put, const struct row *row) {
+  const struct foreign *v = &put->foreign.version;
+  struct foreign has;
+  const bool named = row_foreign(row, &has) && id128_eq(&has.name, &v->name);
+  if (v->id.len) return row->keep && (named || id128_eq(&row->op_id, &v->name));
+  return named && row->kind == put->args.kind && row->keep == put_keeps(put) &&
+         (row->kind == ROW_TOMB || slice_eq(row->etag, slice_str(put->etag)));
+}
+
+/* Where versions are kept, a client's DELETE writes a marker, and only kofn a plain tombstone. */
+static bool foreign_hides_client(const struct object_put *put, const struct classification *base) {
+  struct foreign has;
+  if (base->verdict == VERDICT_ABSENT || row_foreign(&base->row, &has)) return false;
+  return base->row.kind == ROW_PUT || base->row.marker ||
+         put->args.bucket.versioning == VERSIONING_OFF;
+}
+
+/* Returns whether the version or its mark may stand below the base. */
+static bool foreign_may_be_below(const struct object_put *put, const struct classification *base) {
+  if (put->args.bucket.versioning == VERSIONING_OFF || foreign_only_deletes(put)) return false;
+  if (MUTANT(FOREIGN_UNLOOKED)) return false;
+  return base->verdict == VERDICT_ABSENT ? base->buried > 0 : !foreign_is(put, &base->row);
+}
+
+static struct id128 base_op_id(const struct classification *base) {
+  return base->verdict == VERDICT_ABSENT ? (struct id128){{0}} : base->row.op_id;
+}
+
+/* ---- under the promises ---- */
+
+static void foreign_discarded(void *arg) {
+  struct object_put *put = arg;
+  put->foreign.discarding--;
+  put_unref_advance(put);
+}
+
+/* An earlier attempt that stayed below the new row could pass for a version once drives fail. */
+static void foreign_discard(struct object_put *put) {
+  const struct promise *p = &put->promise.round;
+  for (unsigned i = 0; i < p->base.dead_count && p->base.verdict != VERDICT_UNDETERMINED; i++) {
+    const struct peer_request discard = {
+        .verb = PEER_DISCARD, .ver = p->base.dead[i], .discard.promised = p->ver};
+    const uint32_t replied = p->gather->replied;
+    STAT_ADD(put->o->stats.discards, 1);
+    (void)oneway_send(put->o, &put->place, put->args.key, &discard,
+                      gather_all(&put->place) & ~replied, NULL, NULL);
+    if (!oneway_send(put->o, &put->place, put->args.key, &discard, replied, foreign_discarded, put))
+      continue;
+    put->foreign.discarding++;
+    put_ref(put);
+  }
+}
+
+static void foreign_looked(void *arg, int err, const struct row *row) {
+  struct object_put *put = arg;
+  struct put_foreign *f = &put->foreign;
+  const bool killed = key_read_was_killed(TAKE(f->look));
+  f->found = err == ERR_NO_SUCH_VERSION && killed ? CONDITION_FOREIGN_KILLED : CONDITION_NONE;
+  if (err == 0 && foreign_is(put, row)) {
+    f->found = CONDITION_FOREIGN_THERE;
+    f->there = row->op_id;
+  }
+  if (err < 0 && err != ERR_NO_SUCH_VERSION) put_fail(put, ERR_UNAVAILABLE);
+  put_advance(put);
+}
+
+bool put_foreign_looks(struct object_put *put) {
+  struct put_foreign *f = &put->foreign;
+  const struct classification *base = &put->promise.round.base;
+  if (f->discarded_round != put->promise.rounds) {
+    f->discarded_round = put->promise.rounds;
+    foreign_discard(put);
+  }
+  if (f->discarding || f->look) return true;
+  if (f->looked_round == put->promise.rounds || !foreign_may_be_below(put, base)) return false;
+  f->looked_round = put->promise.rounds;
+  f->base = base_op_id(base);
+  f->buried = base->buried;
+  const struct object_version version = {.op_id = f->version.name, .by_name = true};
+  if (key_read_version_start(put->o, put->place.pool, &put->place.bucket, put->args.key, &version,
+                             foreign_looked, put, &f->look) < 0)
+    put_fail(put, ERR_UNAVAILABLE);
+  return true;
+}
+
+int put_foreign_condition(struct object_put *put, const struct classification *base) {
+  struct put_foreign *f = &put->foreign;
+  const struct id128 holds = base_op_id(base);
+  const bool absent = base->verdict == VERDICT_ABSENT;
+  enum write_condition unmet = CONDITION_NONE;
+  if (foreign_only_deletes(put) ? absent || base->row.kind == ROW_TOMB
+                                : !absent && foreign_is(put, &base->row)) {
+    unmet = CONDITION_FOREIGN_THERE;
+    f->there = holds;
+  } else if (foreign_may_be_below(put, base)) {
+    /* A recovery does not look again, so it can go on only if the key is as it was. */
+    if (!f->looked_round || !id128_eq(&f->base, &holds) || f->buried != base->buried)
+      return ERR_CONFLICT;
+    unmet = f->found;
+  }
+  if (unmet == CONDITION_NONE && foreign_hides_client(put, base)) unmet = CONDITION_FOREIGN_WRITTEN;
+  if (f->version.replica && unmet != CONDITION_FOREIGN_THERE) unmet = CONDITION_NONE;
+  put->result.unmet = unmet;
+  return unmet == CONDITION_NONE ? 0 : ERR_PRECONDITION;
+}
