@@ -333,6 +333,12 @@ struct sim_op {
   struct id128 seen[SIM_OPS_MAX];
   unsigned seen_count, latest_count, pages;
   struct sim_event page_event;
+  /* foreign versions */
+  unsigned foreign; /* the number in the id that it writes, or that a page ended with; or 0 */
+  bool twinned;     /* Another operation sends the same version. */
+  struct attr foreign_attr;
+  uint8_t foreign_bytes[FOREIGN_BYTES_MAX];
+  bool foreign_seen[SIM_OPS_MAX + 1];
 };
 
 /* A version whose writer was answered. Stamps; 0: never. */
@@ -344,6 +350,8 @@ struct sim_version {
   uint64_t gone;     /* a client was told that it is gone */
   bool others;       /* more than one was to kill it */
   bool null;         /* written while versioning was suspended */
+  unsigned foreign;  /* This and the next are as in its operation. */
+  bool twinned;
 };
 
 struct sim_value {
@@ -652,6 +660,16 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
 struct sim_layout *sim_layout_at(unsigned i); /* NULL: no such */
 /* What seeds are to be full of, for a mutant that is too rare in all of them; "": nothing special.
  */
+/* sim_foreign.c */
+/* Makes some writes foreign. Returns a second write of the same version, to be started, or NULL. */
+struct sim_op *foreign_plan(struct sim_op *op);
+/* The value lives in the operation. */
+struct attr foreign_attr(struct sim_op *op, unsigned number);
+void foreign_write(struct sim_op *op, struct object_put_args *args);
+struct id128 foreign_name(unsigned number);
+/* Checks an item of a list, and returns the number in its foreign id, or 0. */
+unsigned foreign_listed(struct sim_op *op, const struct object_version_item *item);
+
 extern const char *sim_bias;
 
 #endif

@@ -50,12 +50,13 @@ static void amend_done(void *arg, int err) {
 void amend_start(struct sim_op *op, const struct sim_version *v) {
   char number[16];
   snprintf(number, sizeof number, "%u", op->id);
-  struct attr attr = {SLICE_LIT(AMEND_ATTR), slice_str(number)};
+  const struct attr attrs[] = {{SLICE_LIT(AMEND_ATTR), slice_str(number)},
+                               foreign_attr(op, v->foreign)};
   struct object_amend_args args = {.bucket = client_bucket(op->sim),
                                    .key = slice_str(op->sim->keys[op->key]),
                                    .op_id = v->id,
-                                   .attrs = &attr,
-                                   .attr_count = 1};
+                                   .attrs = attrs,
+                                   .attr_count = v->foreign ? 2 : 1};
   SIM_CHECK(object_amend_start(&op->gw->o, &args, amend_done, op) == 0);
 }
 

@@ -174,7 +174,9 @@ void client_written(struct sim_op *op, const struct object_put_result *r) {
   struct sim *s = op->sim;
   SIM_CHECK(!op->reading);
   if (!op->dead && op->hist) {
-    op->hist->out = outcome_of(r->err);
+    const bool there = r->err == ERR_PRECONDITION && r->unmet == CONDITION_FOREIGN_THERE;
+    if (there && !op->twinned) sim_fail(s, "op%u: a new foreign version is there already", op->id);
+    op->hist->out = there ? OUT_NOTHING : outcome_of(r->err);
     if (op->hist->out != OUT_MAYBE) op->hist->ret = ++s->stamp;
     if (r->err == 0) s->acked++;
     version_written(op, r);
@@ -182,7 +184,7 @@ void client_written(struct sim_op *op, const struct object_put_result *r) {
       sim_fail(s, "op%u: PUT acknowledged with size %llu", op->id, (unsigned long long)r->size);
     if (r->err == 0 && op->kind == OP_PUT && s->bucket_gone && op->inv > s->bucket_gone)
       sim_fail(s, "op%u: a PUT is acknowledged in a bucket that was deleted before", op->id);
-    if (r->err == ERR_PRECONDITION && op->hist->cond == COND_NONE)
+    if (r->err == ERR_PRECONDITION && op->hist->cond == COND_NONE && !there)
       sim_fail(s, "op%u: a PUT without conditions got 412", op->id);
   }
   sim_note(s, (uint64_t)(int64_t)r->err ^ (uint64_t)op->id << 40);
@@ -232,6 +234,7 @@ static void write_start(struct sim_op *op) {
     args.cipher_key = client_cipher_key(s);
     args.etag = slice_str(op->etag);
   }
+  if (op->foreign) foreign_write(op, &args);
   SIM_CHECK(object_put_start(&op->gw->o, &args, put_done, op, &op->put) == 0);
 }
 

@@ -124,6 +124,10 @@ static void plan_op(struct sim *s, uint64_t at_us) {
   op->range = sim_chance(s, 0.3);
   if ((kind == OP_LIST || kind == OP_LISTV) && sim_chance(s, 0.3)) op->list_limit = 1;
   sim_after(s, &op->start, NULL, at_us - s->now_us, op_fire);
+  struct sim_op *twin = s->versioned && biased("foreign") ? foreign_plan(op) : NULL;
+  if (!twin) return;
+  const uint64_t later_us = sim_below(s, (sim_chance(s, 0.5) ? 20 : 8000) * SIM_MS);
+  sim_after(s, &twin->start, NULL, at_us + later_us - s->now_us, op_fire);
 }
 
 static void bucket_made(void *arg, int err, const struct bucket_info *info) {
@@ -432,7 +436,7 @@ void plan_seed(struct sim *s) {
   if (s->seed % 5 == 0 || biased("pages")) s->page_entries = 1 + (unsigned)(s->seed / 5 % 3);
   const bool documents = s->bucket.pool == MAP_POOL_SYSTEM;
   if (s->resizes) copies_plan_seed(s);
-  if (!documents && (sim_chance(s, 0.25) || biased("version"))) {
+  if (!documents && (sim_chance(s, 0.25) || biased("version") || biased("foreign"))) {
     s->versioned = true;
     s->kills = sim_chance(s, 0.7) || biased("kill");
     s->suspends = sim_chance(s, 0.3) || biased("null");
@@ -453,7 +457,8 @@ void plan_seed(struct sim *s) {
     plan_pulls(s, bursts[burst_count - 1]);
     return;
   }
-  if (sim_chance(s, 0.15) || biased("level")) plan_level(s, bursts, burst_count);
+  if ((sim_chance(s, 0.15) && !biased("foreign")) || biased("level"))
+    plan_level(s, bursts, burst_count);
   if (sim_chance(s, 0.4) || biased("clock"))
     for (unsigned i = 0; i < s->host_count; i++) s->hosts[i].skew_ms = plan_skew(s);
   plan_faults(s, bursts, burst_count);

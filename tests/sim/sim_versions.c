@@ -31,7 +31,9 @@ void version_written(struct sim_op *op, const struct object_put_result *r) {
                             .id = r->op_id,
                             .inv = op->inv,
                             .ret = r->err == 0 ? op->hist->ret : 0,
-                            .null = !r->keep};
+                            .null = !r->keep,
+                            .foreign = op->foreign,
+                            .twinned = op->twinned};
 }
 
 /* Whether the operation writes or deletes the "null" version of the key; when it was over (0: it
@@ -114,6 +116,7 @@ static bool wrote(const struct sim *s, unsigned key, unsigned value, bool null) 
 static void versions_page(struct sim_op *op, const struct object_versions_result *r) {
   struct sim *s = op->sim;
   unsigned nulls = 0;
+  op->null_paged = op->null_paged || r->marker_unknown; /* The key may have begun again. */
   for (unsigned i = 0; i < r->count && !s->failed; i++) {
     const struct object_version_item *item = &r->items[i];
     unsigned value = item->marker ? 0 : client_value_of_etag(s, item->etag);
@@ -122,6 +125,7 @@ static void versions_page(struct sim_op *op, const struct object_versions_result
       sim_fail(s, "op%u LISTV: an item of another kind, or two \"null\" versions", op->id);
     else if (!wrote(s, op->key, value, !item->keep) || (!item->marker && !value))
       sim_fail(s, "op%u LISTV: v%u that no client wrote, or that was refused", op->id, value);
+    op->foreign = foreign_listed(op, item);
     op->latest_count += item->latest;
     /* A page behind the "null" version begins behind the one that is there by then. */
     for (unsigned j = 0; j < op->seen_count && !op->null_paged; j++)
@@ -181,13 +185,15 @@ static void versions_done(void *arg, const struct object_versions_result *r) {
 void versions_start(struct sim_event *e) {
   struct sim_op *op = container_of(e, struct sim_op, page_event);
   struct slice key = slice_str(op->sim->keys[op->key]);
-  struct object_versions_args args = {.bucket = client_bucket(op->sim),
-                                      .prefix = key,
-                                      .key_marker = op->pages ? key : (struct slice){0},
-                                      .has_id_marker = op->pages > 0 && !op->null,
-                                      .null_marker = op->pages > 0 && op->null,
-                                      .id_marker = op->marker,
-                                      .limit = op->list_limit};
+  struct object_versions_args args = {
+      .bucket = client_bucket(op->sim),
+      .prefix = key,
+      .key_marker = op->pages ? key : (struct slice){0},
+      .has_id_marker = op->pages > 0 && !op->null,
+      .null_marker = op->pages > 0 && op->null,
+      .id_marker = op->foreign ? foreign_name(op->foreign) : op->marker,
+      .marker_by_name = op->foreign != 0,
+      .limit = op->list_limit};
   SIM_CHECK(object_versions_start(&op->gw->o, &args, versions_done, op, &op->versions) == 0);
 }
 
@@ -280,7 +286,7 @@ void version_op_start(struct sim_op *op, const struct object_get_ops *get_ops) {
     return;
   }
   struct sim_version *v = op->final ? version_by_id(s, op->key, &op->marker) : version_pick(op);
-  if (!v) {
+  if (!v || (v->twinned && op->kind == OP_KILL)) {
     client_end(op, 0);
     return;
   }
@@ -295,6 +301,8 @@ void version_op_start(struct sim_op *op, const struct object_get_ops *get_ops) {
   op->null = v->null;
   struct object_version version = {.is_null = v->null}; /* whichever it is by now */
   if (!v->null) version.op_id = v->id;
+  version.by_name = !v->null && !v->twinned && (v->foreign || op->id % 2);
+  if (version.by_name && v->foreign) version.op_id = foreign_name(v->foreign);
   if (op->kind == OP_KILL && !op->null) {
     v->others = v->kill_inv != 0;
     if (!v->kill_inv) v->kill_inv = op->inv;
