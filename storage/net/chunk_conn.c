@@ -128,7 +128,7 @@ static void conn_gone(struct chunk_conn *c) {
 /* ---- stages ---- */
 
 static struct list *stage_bucket(struct chunk_conn *c, const struct id128 *data_id) {
-  return &c->stages[data_id->bytes[0] % CHUNK_CONN_STAGE_HASH];
+  return &c->stages[data_id->bytes[8] % CHUNK_CONN_STAGE_HASH];
 }
 
 static struct chunk_stage *stage_find(struct chunk_conn *c, uint16_t drive, uint8_t slot,

@@ -309,18 +309,22 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   return args->foreign ? put_foreign_begin(put) : 0;
 }
 
-/* Drives sort their small chunks by this id. If it begins with the time, the chunks of a batch
- * share their index pages, and 88 random bits still tell the blobs of a millisecond apart. Files
- * are spread over directories by the first byte, and a cipher's key needs all the random bits. */
+static bool put_is_small(const struct object_put *put) {
+  if (put->body.length == 0 || put->body.length > OBJECT_BYTES_MAX) return false;
+  struct stripe_geometry g = stripe_geometry_of(&put->profile, put->body.length);
+  return (g.stripe_count == 1 && object_is_appended(put->o, &g)) || object_is_inline(put->o, &g);
+}
+
+/* Drives sort their chunks by this id. If it begins with the time, the chunks of a batch share
+ * their index pages, and 88 random bits still tell the blobs of a millisecond apart. The first byte
+ * chooses a file's directory, so there it changes every 8 s: the parts of an upload lie together on
+ * the disk, and all directories fill. A cipher's key needs all the random bits. */
 static void put_name_blob(struct object_put *put) {
   env_random(put->env, put->data_id.bytes, sizeof put->data_id.bytes);
   if (put->code.key.sealed) stripe_shape_note(&put->data_id, &put->profile);
-  if (put->code.ciphered || put->body.length == 0 || put->body.length > OBJECT_BYTES_MAX) return;
-  struct stripe_geometry g = stripe_geometry_of(&put->profile, put->body.length);
-  bool appended = g.stripe_count == 1 && object_is_appended(put->o, &g);
-  if (!appended && !object_is_inline(put->o, &g)) return;
+  if (put->code.ciphered) return;
   uint64_t now_ms = env_wall_ms(put->env);
-  put->data_id.bytes[0] = (uint8_t)(now_ms >> 32);
+  put->data_id.bytes[0] = (uint8_t)(now_ms >> (put_is_small(put) ? 32 : 13));
   store_be32(put->data_id.bytes + 1, (uint32_t)now_ms);
 }
 
