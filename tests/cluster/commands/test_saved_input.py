@@ -8,9 +8,10 @@ import signal
 import subprocess
 
 from cluster import Cluster
+from heal_bed import command, drives
 from program import kofn
 from tls_bed import Pair, TlsWire, client, says
-from wire import expect, running
+from wire import eventually, expect, running
 
 BOM, NOBODY = "\ufeff", 65534
 
@@ -178,8 +179,15 @@ def test_service_user(work):
     says(kofn("config", "check", "--user", "no-such-user", host.config, ends=None), 2, "no user")
 
 
+def trouble(host):
+    try:
+        return drives(host)["n1/d1"].get("trouble", "")
+    except OSError:  # It does not listen yet.
+        return ""
+
+
 def test_files_of_root(work):
-    """One file that the service's user may not open fails the check as it fails the start"""
+    """One file that the service's user may not open fails the check, and the start or the drive"""
     if os.geteuid():
         return
     work.chmod(0o755)
@@ -199,7 +207,16 @@ def test_files_of_root(work):
             os.chown(path, 0, 0)
             says(kofn("config", "check", host.config, ends=None), 2, f"{path}: permission denied",
                  f"chown -R {NOBODY}:{NOBODY} '{host.dir}/")
-            if path not in segments:  # A host looks at these while it serves; test_drive_files.py has that.
+            if path in segments:  # The sweep looks at these while the host serves.
+                host.prefix = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
+                c.binary = program
+                host.start()
+                eventually("the drive is out", lambda: "chown -R" in trouble(host))
+                assert "ermission denied" in trouble(host) and not drives(host)["n1/d1"]["up"], trouble(host)
+                os.chown(path, NOBODY, NOBODY)
+                eventually("it returns", lambda: not subprocess.run(command(c, "drive", "check", "n1/d1")).returncode)
+                host.kill(signal.SIGTERM)
+            else:
                 done = subprocess.run([program, "server", "--config", host.config], user=NOBODY, group=NOBODY,
                                       capture_output=True, text=True, timeout=60)
                 assert done.returncode > 0 and "ermission denied" in done.stderr, (path, done)
