@@ -153,13 +153,13 @@ void print_status_detail(const json_t *doc) {
         printf(json_is_true(json_object_get(drive, "suspect"))
                    ? " (it or its host does not answer)"
                    : " (`kofn status` on its host says why)");
-      if (flag_of(drive, "rotational")) printf(", hard disk");
       if (json_object_get(drive, "rows"))
         printf(", %lld rows, %lld to be healed, %lld undecided", number_of(drive, "rows"),
                number_of(drive, "heal_entries"), number_of(drive, "undecided"));
       if (number_of(drive, "index_limit_bytes"))
         printf(", index %lld of %lld MiB", number_of(drive, "index_used_bytes") >> 20,
                number_of(drive, "index_limit_bytes") >> 20);
+      if (flag_of(drive, "rotational")) printf(", hard disk");
       printf("%s%s", flag_of(drive, "full") ? ", FULL (drive.reserve_bytes or inodes)" : "",
              flag_of(drive, "index_full") ? ", INDEX FULL" : "");
       putchar('\n');

@@ -14,6 +14,7 @@
 #include "storage/cluster/founding.h"
 #include "storage/cluster/impl.h"
 #include "storage/cluster/knock.h"
+#include "storage/drive/store/spin_up.h"
 #include "storage/loop/env_uv.h"
 
 /* ---- the first start of this host's own drives ---- */
@@ -125,7 +126,8 @@ int cluster_format_own(struct cluster *c, struct drive_error *e) {
 /* ---- into service ---- */
 
 /* Returns an error only for an operator's mistake. A drive that has failed waits for its check. */
-static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error *e) {
+static int open_drive(struct own_drive *o, enum config_switch rotational, unsigned *failed,
+                      struct drive_error *e) {
   struct cluster *c = o->cluster;
   struct drive_error why;
   bool conflict = false;
@@ -133,7 +135,9 @@ static int open_drive(struct own_drive *o, unsigned *failed, struct drive_error 
   if (known && known->failed[0]) own_say_failed(o, known);
   state_unlock(c->dir);
   *failed += o->trouble.text[0] != 0;
-  int err = o->trouble.text[0] ? 0 : own_open(o, own_options(o), &conflict, &why);
+  struct drive_options opt = own_options(o);
+  opt.rotational = rotational;
+  int err = o->trouble.text[0] ? 0 : own_open(o, opt, &conflict, &why);
   if (err == 0) return 0;
   if (conflict) {
     *e = why;
@@ -214,11 +218,16 @@ static int open_drives(struct cluster *c, struct drive_error *e) {
     return error_words(e, err, "state directory %s: cannot open `serials`: %s",
                        c->config->server.state_dir,
                        next_file_error(err, c->config->server.state_dir).text);
+  const char *paths[MAP_DRIVES_MAX];
+  enum config_switch rotational[MAP_DRIVES_MAX];
+  for (unsigned i = 0; i < c->own_count; i++)
+    paths[i] = c->own[i].trouble.text[0] ? NULL : own_path(&c->own[i]);
+  spin_up_drives(paths, c->own_count, c->config->drive.rotational, rotational);
   for (struct own_drive *o = c->own; o < c->own + c->own_count; o++) {
     if (o->trouble.text[0])
       keeper_postpone(o, c->config->repair.check_after_ms);
     else
-      err = open_drive(o, &failed, e);
+      err = open_drive(o, rotational[o - c->own], &failed, e);
     if (err < 0) return err;
     usable += o->open != NULL;
   }

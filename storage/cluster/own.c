@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <uv.h>
 
 #include "config/base/err.h"
 #include "config/base/log.h"
@@ -58,6 +59,12 @@ static uint64_t index_limit(struct own_drive *o) {
   return limit;
 }
 
+/* The indexes of a host share half of its memory. */
+static uint64_t warm_limit(const struct own_drive *o) {
+  const uint64_t machine = uv_get_total_memory(), cgroup = uv_get_constrained_memory();
+  return (cgroup ? MIN(cgroup, machine) : machine) / 2 / o->cluster->own_count;
+}
+
 static void own_committed(void *arg, const struct drive *d) {
   struct own_drive *o = arg;
   serials_heard(&o->cluster->serials, o->drive, drive_serial_of(d));
@@ -72,6 +79,7 @@ struct drive_options own_options(struct own_drive *o) {
                                 .reserve_bytes = config->drive.reserve_bytes,
                                 .direct_writes = config->drive.direct_writes,
                                 .rotational = config->drive.rotational,
+                                .warm_bytes = warm_limit(o),
                                 .trash_delay_ms = config->drive.trash_delay_ms,
                                 .purge_after_ms = config->repair.purge_after_ms,
                                 .round_ms = &o->cluster->round_ms,

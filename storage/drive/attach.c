@@ -7,7 +7,10 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "storage/drive/index/warmer.h"
 #include "storage/drive/internal.h"
+
+#define HEAL_ENTRIES_PER_PAGE 16
 
 static uint64_t wall_ms_system(void) {
   struct timespec now;
@@ -46,6 +49,7 @@ static void attach_run(void *arg) {
   d->batch.txn = txn;
   d->batch.incarnation = d->incarnation;
   incarnation_note_loss(d);
+  warmer_expect(d->warmer, store_count(txn, STORE_HEAL) / HEAL_ENTRIES_PER_PAGE);
   c->err = sweep_at_start(d, c->checked);
   if (c->err == 0) c->err = sys_put_u64(txn, SYS_BOOT, d->identity.boot_counter);
   if (c->err == 0) c->err = aliases_boot(d, txn);
@@ -81,6 +85,7 @@ void drive_let_go(struct drive *d, const char *why) {
   chunk_cache_close(&d->cache);
   heal_tallies_free(d);
   watch_end(d);
+  warmer_free(TAKE(d->warmer));
   d->store->ops->close(d->store);
   d->store = NULL;
 }

@@ -1,5 +1,8 @@
 /* fetch.c: serves FETCH, which returns units of a chunk with their stored CRCs. The drive reads
- * straight into the caller's buffers and leaves verification to the gateway. */
+ * straight into the caller's buffers and leaves verification to the gateway.
+ *
+ * A hard disk would seek for each window of each GET. It therefore reads as far ahead as the
+ * gateway announces, into the page cache, from which the next windows come without a thread. */
 #include <errno.h>
 
 #include "storage/drive/internal.h"
@@ -11,6 +14,22 @@ static int fetch_check(const struct peer_request *req, uint64_t unit_count) {
   if (req->chunk.unit_first >= unit_count || req->unit_count > unit_count - req->chunk.unit_first)
     return ERR_INVALID;
   return 0;
+}
+
+static void fetch_ahead(struct store_file *file, const struct chunk_name *name,
+                        const struct peer_request *req) {
+  chunk_read_ahead(file, name, req->chunk.profile.unit_bytes, req->chunk.unit_first,
+                   req->unit_count + req->chunk.units_after);
+}
+
+/* Asks for the units before the trailer is read, so that the disk takes both in one pass. */
+static void fetch_ahead_of_open(struct drive *d, const struct chunk_name *name,
+                                const struct peer_request *req) {
+  struct store_file *file = NULL;
+  uint64_t size;
+  if (!d->store->rotates || d->store->ops->file_open(d->store, name, &file, &size) < 0) return;
+  fetch_ahead(file, name, req);
+  store_file_close(file);
 }
 
 /* The units are contiguous in the file, so one read gets them all. */
@@ -26,6 +45,7 @@ static int fetch_file(struct drive *d, struct cached_chunk *chunk, struct peer_r
     iov[i] = (struct iovec){req->units[i].data, len};
     bytes += len;
   }
+  fetch_ahead(chunk->file, &chunk->name, req);
   err = d->store->ops->file_read(chunk->file, iov, req->unit_count,
                                  chunk_unit_at(info, req->chunk.unit_first));
   if (err < 0) return ERR_CORRUPT; /* a bad sector is a lost unit, not a lost drive */
@@ -93,6 +113,7 @@ static int fetch_chunk(struct drive *d, struct peer_request *req, struct chunk_n
       chunk_cache_get(&d->cache, &req->chunk.data_id, req->slot, d->wall_ms());
   if (!chunk) {
     int err = fetch_lookup(d, req, name);
+    if (err == 0) fetch_ahead_of_open(d, name, req);
     if (err == 0) err = fetch_open(d, name, &chunk);
     if (err != 0) return MIN(err, 0);
   }

@@ -26,6 +26,7 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/hex.h"
 #include "config/base/next_step.h"
+#include "storage/drive/index/warmer.h"
 #include "storage/drive/index_place.h"
 #include "storage/drive/internal.h"
 #include "storage/drive/store/rotation.h"
@@ -489,6 +490,8 @@ static int open_check(void *arg, struct drive *d) {
                c->opt->path);
   int err = presence_note(d, c->opt->path);
   if (err < 0) return dir_explain(c->opt->path, err, c->e);
+  if (rotation_find_index(c->opt->path, c->opt->rotational, d->store->rotates))
+    d->warmer = warmer_new(c->opt->path, c->opt->warm_bytes);
   return c->opt->check ? c->opt->check(c->opt->check_arg, d) : 0;
 }
 

@@ -1,4 +1,7 @@
-/* stage.c: serves STAGE and DROP, and seals staged chunk files (see chunk/stage_table.h). */
+/* stage.c: serves STAGE and DROP, and seals staged chunk files (see chunk/stage_table.h).
+ *
+ * A hard disk would seek between the windows of bodies that arrive side by side. There the page
+ * cache gathers each file's bytes, so that the file system places and writes them in long runs. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -9,6 +12,7 @@
 #define STAGE_CRCS_FIRST 64
 /* Write-back starts after this much, so that the sync at the end finds little left to do. */
 #define STAGE_FLUSH_BYTES (1u << 20)
+#define STAGE_RUN_BYTES (8u << 20) /* the same on a hard disk */
 
 /* ---- STAGE ---- */
 
@@ -42,7 +46,7 @@ static int stage_new(struct drive *d, const struct peer_request *req, struct sta
     stage_end(&d->stages, d->store, stage, false);
     return drive_store_err(d, "creating a chunk file", err);
   }
-  if (d->direct_writes) d->store->ops->file_allow_direct(stage->file);
+  if (d->direct_writes && !d->store->rotates) d->store->ops->file_allow_direct(stage->file);
   *ret_stage = stage;
   return 0;
 }
@@ -79,6 +83,22 @@ static int stage_check_units(const struct stage *stage, const struct peer_reques
   return 0;
 }
 
+/* On a hard disk a run waits for the one before it. A quick sender would otherwise fill the memory,
+ * and the seal would outlast its deadline. */
+static int stage_write_back(struct drive *d, struct stage *stage) {
+  const struct store_ops *ops = d->store->ops;
+  const bool rotates = d->store->rotates;
+  const uint64_t before = stage->flushed, written = CHUNK_HEADER_BYTES + stage->info.len;
+  if (written - before < (rotates ? STAGE_RUN_BYTES : STAGE_FLUSH_BYTES)) return 0;
+  ops->file_flush(stage->file, before, written - before);
+  stage->flushed = written;
+  if (!rotates || before == 0) return 0;
+  int err = ops->file_drain(stage->file, 0, before);
+  if (err < 0) return drive_store_err(d, "writing a chunk file", err);
+  if (d->direct_writes) ops->file_evict(stage->file, 0, before);
+  return 0;
+}
+
 static int stage_append(struct drive *d, struct stage *stage, const struct peer_request *req) {
   struct chunk_info *info = &stage->info;
   uint64_t len = 0;
@@ -102,13 +122,8 @@ static int stage_append(struct drive *d, struct stage *stage, const struct peer_
 
   for (unsigned i = 0; i < req->unit_count; i++) info->crcs[info->unit_count++] = req->units[i].crc;
   info->len += len;
-  uint64_t written = CHUNK_HEADER_BYTES + info->len;
-  if (written - stage->flushed >= STAGE_FLUSH_BYTES) {
-    d->store->ops->file_flush(stage->file, stage->flushed, written - stage->flushed);
-    stage->flushed = written;
-  }
   atomic_fetch_add_explicit(&d->stats.bytes_written, len, memory_order_relaxed);
-  return 0;
+  return stage_write_back(d, stage);
 }
 
 static bool stage_request_ok(const struct peer_request *req) {
@@ -201,6 +216,7 @@ static int stage_seal(struct drive *d, struct stage *stage, const struct peer_re
   byte_writer_free(&w);
   if (err == 0) err = d->store->ops->file_sync(stage->file);
   if (err < 0) return drive_store_err(d, "syncing a chunk file", err);
+  if (d->store->rotates && d->direct_writes) d->store->ops->file_evict(stage->file, 0, 0);
   stage->state = STAGE_SEALED;
   return 0;
 }

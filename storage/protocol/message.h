@@ -114,6 +114,7 @@ struct chunk_request {
   struct id128 data_id;
   struct profile profile;
   uint64_t unit_first;
+  uint64_t units_after; /* FETCH: a hint that so many of the following units will be asked for */
 };
 
 struct accept_request {

@@ -21,8 +21,6 @@ struct cached_chunk {
   struct chunk_info info;
   unsigned refs;
   uint64_t used_ms; /* wall clock of the last chunk_cache_get */
-  /* On a hard disk: where the last FETCH ended, and how far the file was read ahead (fetch.c). */
-  _Atomic uint64_t read_to, ahead_to;
 };
 
 struct chunk_cache {

@@ -18,6 +18,8 @@ static const uint8_t end_magic[8] = "kofnends";
 #define TRAILER_END_BYTES (4 + 4 + 8) /* length of the whole trailer, CRC, magic */
 /* One read of this much gets the whole trailer of all but large chunks. */
 #define TRAILER_GUESS_BYTES 4096
+/* A hard disk reads this much in about the time of three seeks. */
+#define AHEAD_STEP_BYTES (UINT64_C(4) << 20)
 
 uint32_t chunk_unit_len(const struct chunk_info *info, uint64_t unit) {
   assert(unit < info->unit_count);
@@ -174,4 +176,16 @@ int chunk_file_open(struct store *s, const struct chunk_name *name, struct store
   *ret_file = file;
   *ret_info = info;
   return 0;
+}
+
+/* A long range ends at a whole step. A reader that keeps asking therefore adds a step at a time,
+ * and not the little that it has used up. The kernel skips what it has. */
+void chunk_read_ahead(struct store_file *f, const struct chunk_name *name, uint32_t unit_bytes,
+                      uint64_t first, uint64_t count) {
+  if (!f->store->rotates || first > CHUNK_UNITS_MAX) return;
+  const uint64_t from = first * unit_bytes;
+  uint64_t to = chunk_unit_offset(first + MIN(count, CHUNK_UNITS_MAX), unit_bytes);
+  to = MIN(to + TRAILER_GUESS_BYTES, (from / AHEAD_STEP_BYTES + 2) * AHEAD_STEP_BYTES);
+  if (name->in_segment) to = MIN(to, (uint64_t)name->span);
+  if (from < to) f->store->ops->file_read_ahead(f, name->offset + from, to - from);
 }

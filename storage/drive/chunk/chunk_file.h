@@ -63,4 +63,9 @@ _must_check_ int chunk_trailer_decode(struct slice bytes, struct chunk_info *ret
 _must_check_ int chunk_file_open(struct store *s, const struct chunk_name *name,
                                  struct store_file **ret_file, struct chunk_info *ret_info);
 
+/* On a hard disk, starts to read `count` units from `first` on into the page cache, with the head
+ * or trailer next to them. Of a long range it takes 4 to 8 MiB. It needs no chunk_info. */
+void chunk_read_ahead(struct store_file *f, const struct chunk_name *name, uint32_t unit_bytes,
+                      uint64_t first, uint64_t count);
+
 #endif

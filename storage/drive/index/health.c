@@ -8,6 +8,7 @@
 
 #include "storage/drive/index/index.h"
 #include "storage/drive/index/reserve.h"
+#include "storage/drive/index/warmer.h"
 #include "storage/protocol/wire/wire.h"
 
 #define INDEX_RESERVE_PART 10 /* a tenth of the index is kept for deletes, flags and heal */
@@ -37,7 +38,9 @@ const char *drive_failure(const struct drive *d) {
 }
 
 int drive_guarded(struct drive *d, void (*fn)(void *arg), void *arg) {
+  const long faults = warmer_faults(d->warmer);
   int err = d->store->ops->guarded(d->store, fn, arg);
+  if (warmer_faults(d->warmer) != faults) warmer_step(d->warmer, d->now_ms());
   if (err == 0) return 0;
   atomic_store(&d->faulted, true);
   return drive_fail(d, "reading the index's map", err);

@@ -9,9 +9,16 @@
  * sweeps then too, which tries every segment. */
 #include <errno.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "config/base/sim_mutant.h"
 #include "storage/drive/index/index.h"
+#include "storage/drive/index/warmer.h"
+
+#define SWEEP_REST_TIMES 9
+#define SWEEP_REST_MS_MAX 200u /* A stop waits for the rest. */
+#define SWEEP_CLIENT_MS 1000   /* Clients count as present for so long after a request. */
+#define BLOBS_PER_PAGE 64
 
 struct sweep {
   struct drive *d;
@@ -21,6 +28,8 @@ struct sweep {
   bool lost;   /* it adopts what has no record */
   bool unsure; /* it could not read some segment */
   int err;
+  uint64_t client_ops, client_ms; /* the drive's count, and when it was last seen to change */
+  uint64_t worked_ms;             /* when the present turn of work began */
 };
 
 /* Gives a chunk the record, unless the copy that has it can be opened. Returns 1 if it did. */
@@ -104,6 +113,7 @@ int sweep_at_start(struct drive *d, bool checked) {
   struct sweep s = {.d = d, .txn = d->batch.txn, .lost = lost && !MUTANT(SWEEP_EMPTY_INDEX)};
   d->sweep_owed = !lost && !checked;
   if (d->sweep_owed) return 0;
+  warmer_expect(d->warmer, store_count(s.txn, STORE_BLOB) / BLOBS_PER_PAGE);
   int err = d->store->ops->file_list(d->store, sweep_file, &s);
   if (err == 0 && s.err == 0 && s.lost && !s.unsure) {
     s.lost = false;
@@ -132,11 +142,24 @@ static void sweep_snapshot_run(void *arg) {
   store_abort(s->txn);
 }
 
+/* While a hard disk has clients, the sweep takes about a tenth of its time. */
+static void sweep_give_way(struct sweep *s) {
+  struct drive *d = s->d;
+  const uint64_t now = d->now_ms(), ops = d->stats.client_ops;
+  if (ops != s->client_ops) s->client_ms = now;
+  s->client_ops = ops;
+  const uint64_t rest_ms = MIN((now - s->worked_ms) * SWEEP_REST_TIMES, SWEEP_REST_MS_MAX);
+  const bool rests = ops && now - s->client_ms < SWEEP_CLIENT_MS && rest_ms;
+  if (rests) (void)nanosleep(&(struct timespec){.tv_nsec = (long)rest_ms * 1000000}, NULL);
+  s->worked_ms = rests ? d->now_ms() : now;
+}
+
 /* A stage ends only after the commit of its record, or the failure of the drive. The order of
  * these looks therefore matters. */
 static bool sweep_file_beside(void *arg, const struct chunk_name *name) {
   struct sweep *s = arg;
   struct drive *d = s->d;
+  if (d->store->rotates) sweep_give_way(s);
   const bool written = sweep_is_written(d, name);
   if (*s->stop || drive_failed(d) || d->lost_serial || d->published.standing == STANDING_LOST)
     return false;
@@ -147,7 +170,7 @@ static bool sweep_file_beside(void *arg, const struct chunk_name *name) {
 }
 
 int sweep_beside(struct drive *d, const atomic_bool *stop) {
-  struct sweep s = {.d = d, .stop = stop};
+  struct sweep s = {.d = d, .stop = stop, .worked_ms = d->now_ms()};
   if (!d->sweep_owed) return 0;
   int err = d->store->ops->file_list(d->store, sweep_file_beside, &s);
   return err < 0 ? err : s.err;

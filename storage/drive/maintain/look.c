@@ -177,10 +177,9 @@ static int verify_file(struct drive *d, const struct chunk_name *name, const str
   struct chunk_info info;
   int err = chunk_file_open(d->store, name, &file, &info);
   if (err < 0) return err;
-  if (first == 0) {
-    d->store->ops->file_evict(file, name->offset, name->span);
-    err = verify_frame(file, *name, &info, row);
-  }
+  if (first == 0) d->store->ops->file_evict(file, name->offset, name->span);
+  chunk_read_ahead(file, name, info.profile.unit_bytes, first, info.unit_count);
+  if (first == 0) err = verify_frame(file, *name, &info, row);
   if (err == 0) err = verify_units(file, &info, first, reply);
   if (err == 0 && !reply->more) {
     d->store->ops->file_evict(file, name->offset, name->span);

@@ -1,7 +1,7 @@
 /* rotation.c: see rotation.h.
  *
  * A platter must turn once before the same block can be written again, which takes 4 ms at 15,000
- * rpm. A busy machine can only make a write slower, so two quick writes in a row settle the matter. */
+ * rpm. A busy machine can only make writes slower, so two quick ones in a row settle it. */
 #include "storage/drive/store/rotation.h"
 
 #include <dirent.h>
@@ -123,4 +123,13 @@ bool rotation_find(const char *dir, enum config_switch told) {
   snprintf(sys_dir, sizeof sys_dir, "/sys/dev/block/%u:%u", major(st.st_dev), minor(st.st_dev));
   const enum rotation said = rotation_of_device(sys_dir);
   return said == ROTATION_UNKNOWN ? rewrites_take_a_turn(dir) : said == ROTATION_YES;
+}
+
+bool rotation_find_index(const char *drive_dir, enum config_switch told, bool rotates) {
+  char index_dir[CONFIG_PATH_BYTES_MAX + 16];
+  struct stat drive, index;
+  snprintf(index_dir, sizeof index_dir, "%s/index", drive_dir);
+  if (stat(drive_dir, &drive) != 0 || stat(index_dir, &index) != 0) return false;
+  if (drive.st_dev == index.st_dev) return rotates;
+  return told != CONFIG_OFF && rotation_find(index_dir, CONFIG_AUTO);
 }

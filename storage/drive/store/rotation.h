@@ -15,5 +15,8 @@ enum rotation rotation_of_device(const char *sys_dir);
 /* Obeys `told` unless that is CONFIG_AUTO. A measurement takes about 150 ms on a hard disk, and
  * leaves no file. A disk that cannot be measured counts as one that does not rotate. */
 bool rotation_find(const char *dir, enum config_switch told);
+/* Does the same for the index of a drive, whose own answer is `rotates`. An index that lies on
+ * another device is never taken for a hard disk just because `told` says so. */
+bool rotation_find_index(const char *drive_dir, enum config_switch told, bool rotates);
 
 #endif

@@ -26,10 +26,10 @@
 #include "config/base/fd_limit.h"
 #include "config/base/hex.h"
 #include "config/config.h"
+#include "storage/drive/store/advice.h"
 #include "storage/drive/store/btrfs.h"
 
 #define FOLIO_BYTES_MAX (2u << 20)
-#define ADVICE_BYTES UINT64_C(131072)
 #define INODES_FREE_MIN 8
 #define CHECK_READ_BYTES (1u << 20)
 
@@ -256,12 +256,9 @@ void store_files_flush(struct store_file *f, uint64_t offset, uint64_t len) {
   (void)sync_file_range(fd_of(f), (off_t)offset, (off_t)len, SYNC_FILE_RANGE_WRITE);
 }
 
-/* The kernel cuts each piece of advice down to what it would read ahead by itself. */
 void store_files_read_ahead(struct store_file *f, uint64_t offset, uint64_t len) {
   (void)posix_fadvise(fd_of(f), 0, 0, POSIX_FADV_RANDOM);
-  for (uint64_t at = 0; at < len; at += ADVICE_BYTES)
-    (void)posix_fadvise(fd_of(f), (off_t)(offset + at), (off_t)MIN(len - at, ADVICE_BYTES),
-                        POSIX_FADV_WILLNEED);
+  advise_read(fd_of(f), offset, len);
 }
 
 /* An error that this call reports does not come out of fdatasync again. */

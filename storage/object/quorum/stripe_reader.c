@@ -25,6 +25,7 @@
 #define HEDGE_MS_MIN 50
 #define HEDGE_MS_MAX 1000
 #define HEDGE_LATENCY_TIMES 4
+#define HEDGE_AHEAD_LATENCY_TIMES 32
 #define CANCEL_WAIT_MS 50 /* for a cancelled call to come back */
 #define GIVE_UP_MS 1000   /* beyond the peers' own deadline, which a stuck lane does not keep */
 #define WINDOW_NOT_BEGUN UINT64_MAX
@@ -63,6 +64,7 @@ struct stripe_reader {
   void *arg;
   enum reader_state state;
   uint64_t read_first, read_count;
+  uint64_t read_end; /* behind the last stripe that was asked for or is expected */
   struct env_buf_wait wait;
   unsigned wait_stripes;
   struct env_timer ending; /* delivers end_err from a clean stack */
@@ -200,8 +202,12 @@ static uint32_t slots_next(const struct stripe_reader *r, const struct stripe_lo
   return 0;
 }
 
-static uint64_t hedge_after_ms(const struct peer *peer) {
-  uint64_t ms = (uint64_t)peer->latency_us * HEDGE_LATENCY_TIMES / 1000;
+/* A hard disk answers most windows of a long read from memory, and a few after it has read far
+ * ahead. Those take many times its average, and a hedge would only give it more to do. */
+static uint64_t hedge_after_ms(const struct stripe_load *l, unsigned slot) {
+  const bool goes_on = l->fetch[slot].call.req.chunk.units_after > 0;
+  const uint64_t times = goes_on ? HEDGE_AHEAD_LATENCY_TIMES : HEDGE_LATENCY_TIMES;
+  uint64_t ms = l->reader->place.peers[slot]->latency_us * times / 1000;
   return MIN(MAX(HEDGE_MS_MIN, ms), HEDGE_MS_MAX);
 }
 
@@ -217,8 +223,7 @@ static void hedge_arm(struct stripe_load *l) {
   uint64_t due = now < late ? late : give_up_ms(l);
   for (unsigned i = 0; i < l->window.n; i++) {
     if (!(l->pending & ~l->overdue & 1u << i)) continue;
-    const struct peer *peer = l->reader->place.peers[i];
-    due = MIN(due, l->fetch[i].sent_ms + hedge_after_ms(peer));
+    due = MIN(due, l->fetch[i].sent_ms + hedge_after_ms(l, i));
   }
   env_timer_start(env, &l->hedge, due > now ? due - now : 0);
 }
@@ -229,7 +234,7 @@ static void hedge_fire(struct env_timer *t) {
   uint64_t now = env_now_ms(r->o->env);
   for (unsigned i = 0; i < l->window.n; i++) {
     if (!(l->pending & ~l->overdue & 1u << i)) continue;
-    if (now < l->fetch[i].sent_ms + hedge_after_ms(r->place.peers[i])) continue;
+    if (now < l->fetch[i].sent_ms + hedge_after_ms(l, i)) continue;
     l->overdue |= 1u << i;
     r->slow |= 1u << i;
     STAT_ADD(r->o->stats.hedges, 1);
@@ -321,6 +326,8 @@ static void fetch_start(struct stripe_load *l, unsigned slot) {
   req->chunk.profile = l->geometry.profile;
   req->chunk.unit_first = l->window.first;
   req->unit_count = stripe_load_unit_count(l, slot);
+  const uint64_t after = l->window.first + l->window.count;
+  if (!l->overdue) req->chunk.units_after = MAX(r->read_end, after) - after;
   for (unsigned s = 0; s < req->unit_count; s++) {
     uint32_t len = stripe_unit_len(&l->geometry, l->window.first + s, slot);
     req->units[s] = (struct peer_unit){stripe_load_unit(l, s, slot), len, 0};
@@ -601,6 +608,7 @@ void stripe_reader_flow(struct stripe_reader *r, struct flow *flow) {
 }
 
 void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t count) {
+  r->read_end = first + count;
   if (r->ahead_count > 0) {
     const struct stripe_window *last =
         &container_of(r->ahead.prev, struct stripe_load, link)->window;
@@ -646,6 +654,7 @@ static void read_range(struct stripe_reader *r, uint64_t first, uint64_t count) 
   assert(count > 0 && first + count <= r->geometry.stripe_count);
   r->read_first = first;
   r->read_count = count;
+  r->read_end = first + count;
   r->stuck = 0;
   r->turned = 0;
   r->window_ms = WINDOW_NOT_BEGUN;

@@ -9,6 +9,7 @@ import tempfile
 import pytest
 
 from cluster import Cluster
+from heal_bed import drives
 
 MIB = 1 << 20
 # Two of the files end with a window that cannot be written directly. The segment has a small entry between large ones.
@@ -53,3 +54,17 @@ def test_large_chunks_spare_the_cache(work, sizes):
         pytest.skip(f"there is no fincore, or {work.parent} keeps direct writes in memory")
     assert any(max(shares(work, sizes, "")) < 0.1 for _ in range(TRIES)), sizes
     assert any(min(shares(work, sizes, "direct_writes: false")) > 0.5 for _ in range(TRIES)), sizes
+
+
+@pytest.mark.parametrize("told", ["on", "off"])
+def test_hard_disks(work, told):
+    """The status says what a drive is taken for, and a hard disk gives back a body of several runs"""
+    body = random.randbytes(17 * MIB + 1)
+    with Cluster(work / told, hosts=1, drives_per_host=1, pool="1+0", settings=f"rotational: '{told}'") as c:
+        host = c.start().hosts[0]
+        assert drives(host)["n1/d1"]["rotational"] == (told == "on")
+        c.make_bucket("direct")
+        assert c.put("direct", "k", body).status == 200
+        if has_direct_writes(work):
+            assert min(map(cached_share, host.drives[0].glob("data/*/*"))) < 0.1
+        assert c.get("direct", "k").body == body

@@ -195,7 +195,7 @@ void bed_units(struct peer_request *req, const struct bed_object *o, uint64_t fi
                unsigned count) {
   struct stripe_geometry g = row_geometry(&o->row);
   if (req->verb != PEER_ACCEPT)
-    req->chunk = (struct chunk_request){o->data_id, o->row.profile, first};
+    req->chunk = (struct chunk_request){o->data_id, o->row.profile, first, 0};
   req->unit_count = count;
   for (unsigned i = 0; i < count; i++)
     req->units[i] =

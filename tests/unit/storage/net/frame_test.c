@@ -38,7 +38,8 @@ static struct peer_request full_request(uint8_t verb) {
     req.row = (struct slice){0};
   }
   if (peer_verb_traits(verb) & VERB_CHUNK)
-    req.chunk = (struct chunk_request){{{0xf0}}, {TECHNIQUE_CAUCHY, 4, 2, 65536}, 0x0102030405ull};
+    req.chunk =
+        (struct chunk_request){{{0xf0}}, {TECHNIQUE_CAUCHY, 4, 2, 65536}, 0x0102030405ull, 0};
   if (verb == PEER_STAGE || verb == PEER_ACCEPT || verb == PEER_FETCH) {
     req.unit_count = 3;
     for (unsigned i = 0; i < 3; i++)

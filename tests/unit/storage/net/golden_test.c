@@ -88,9 +88,9 @@ Test(golden, requests_of_a_key) {
   REQUEST("read-arriving", PEER_READ, .key = KEY,
           .epoch = 5ull << EPOCH_WAVE_SHIFT | EPOCH_ARRIVING | 6);
   REQUEST("stage", PEER_STAGE, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 9});
-  REQUEST("stage-background", PEER_STAGE, AT_KEY, UNITS, .chunk = {ID, PROFILE, 0},
+  REQUEST("stage-background", PEER_STAGE, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 0},
           .origin = ORIGIN_BACKGROUND);
-  REQUEST("drop", PEER_DROP, AT_KEY, .chunk = {ID, PROFILE, 0});
+  REQUEST("drop", PEER_DROP, AT_KEY, .chunk = {ID, PROFILE, .unit_first = 0});
   REQUEST("accept", PEER_ACCEPT, AT_KEY, .ver = VER, .row = ROW, UNITS,
           .accept = {.data_id = ID, .profile = PROFILE});
   REQUEST("accept-segment", PEER_ACCEPT, AT_KEY, .row = ROW, UNITS, .to_segment = true);
@@ -107,7 +107,8 @@ Test(golden, requests_of_a_key) {
   REQUEST("discard", PEER_DISCARD, AT_KEY, .ver = VER, .discard.promised = OTHER);
   REQUEST("discard-upload", PEER_DISCARD, AT_KEY, .discard.ends_upload = true);
   REQUEST("fetch", PEER_FETCH, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 9});
-  REQUEST("fetch-background", PEER_FETCH, AT_KEY, UNITS, .chunk = {ID, PROFILE, 0},
+  REQUEST("fetch-ahead", PEER_FETCH, AT_KEY, UNITS, .chunk = {ID, PROFILE, 9, LARGE});
+  REQUEST("fetch-background", PEER_FETCH, AT_KEY, UNITS, .chunk = {ID, PROFILE, .unit_first = 0},
           .origin = ORIGIN_BACKGROUND);
   REQUEST(
       "list", PEER_LIST, AT_BUCKET,

@@ -300,3 +300,28 @@ Test(get_stream, random_troubles) {
   cr_assert_gt(refused, 0);
   get_bed_close(&b);
 }
+
+static uint64_t announced_end, fetches_seen;
+
+static void check_announcement(struct fake_cluster *c, struct fake_peer *p,
+                               const struct peer_request *req) {
+  if (req->verb != PEER_FETCH) return;
+  cr_assert_eq(req->chunk.unit_first + req->unit_count + req->chunk.units_after, announced_end);
+  fetches_seen++;
+}
+
+Test(get_stream, each_fetch_announces_the_rest_of_the_range) {
+  struct get_bed b;
+  get_bed_open(&b, 4, 2, "reed_sol_van", 100 * STRIPE);
+  get_bed_store(&b);
+  b.c->on_request = check_announcement;
+  b.r.offset = 10 * STRIPE;
+  b.r.len = 50 * STRIPE;
+  announced_end = 60;
+  get_bed_start(&b, true);
+  get_bed_finish(&b);
+  get_bed_check(&b, b.data);
+  cr_assert_gt(fetches_seen, 4);
+  fake_sink_close(&b.r.sink);
+  get_bed_close(&b);
+}

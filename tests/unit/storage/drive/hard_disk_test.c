@@ -1,0 +1,153 @@
+/* hard_disk_test.c: what a drive asks of a disk that rotates. */
+#include <criterion/criterion.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "storage/drive/index/warmer.h"
+#include "tests/unit/storage/drive/drive_bed.h"
+
+#define MIB (UINT64_C(1) << 20)
+#define CHUNK_BYTES (17 * MIB)
+#define UNITS_PER_MIB (MIB / BED_UNIT_BYTES)
+
+static struct bed bed;
+static struct bed_object big;
+static struct store_ops ops;
+static uint64_t ahead_from, ahead_to;
+static unsigned drains;
+static int drain_err;
+
+static void note_ahead(struct store_file *f, uint64_t offset, uint64_t len) {
+  ahead_from = offset;
+  ahead_to = offset + len;
+}
+
+static int note_drain(struct store_file *f, uint64_t offset, uint64_t len) {
+  drains++;
+  return drain_err;
+}
+
+static void start(enum config_switch rotational) {
+  atomic_store(&bed_now_ms, BED_NOW_MS);
+  bed_start(&bed);
+  bed.opt.rotational = rotational;
+  bed.opt.warm_bytes = UINT64_MAX;
+  bed_reopen(&bed);
+  ops = *bed.drive->store->ops;
+  ops.file_read_ahead = note_ahead;
+  ops.file_drain = note_drain;
+  bed.drive->store->ops = &ops;
+  bed_object(&big, "big", ROW_PUT, 10, 4 * CHUNK_BYTES, 1, 1);
+}
+
+static void teardown(void) {
+  bed_object_free(&big);
+  bed_end(&bed);
+}
+TestSuite(hard_disk, .fini = teardown);
+
+static void fetch(uint64_t first, uint64_t after) {
+  uint8_t room[BED_UNIT_BYTES];
+  struct peer_request req = bed_request(PEER_FETCH, "");
+  struct peer_reply reply;
+  req.chunk = (struct chunk_request){big.data_id, big.row.profile, first, after};
+  req.unit_count = 1;
+  req.units[0] = (struct peer_unit){.data = room, .len = sizeof room};
+  drive_read(bed.drive, &req, &reply);
+  cr_assert_eq(reply.err, 0);
+  cr_assert_arr_eq(room, big.chunk + first * BED_UNIT_BYTES, sizeof room);
+}
+
+Test(hard_disk, reads_ahead_what_is_announced_in_whole_steps) {
+  start(CONFIG_ON);
+  cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
+  cr_assert_eq(drains, 1, "the second run waits for the first");
+  fetch(UNITS_PER_MIB, 0);
+  cr_assert(ahead_from == MIB && ahead_to < MIB + 4 * BED_UNIT_BYTES, "a short range stays short");
+  fetch(0, UNITS_PER_MIB);
+  cr_assert(ahead_from == 0 && ahead_to > MIB && ahead_to < MIB + 4 * BED_UNIT_BYTES);
+  for (unsigned mib = 0; mib < 8; mib++) {
+    fetch(mib * UNITS_PER_MIB, (16 - mib) * UNITS_PER_MIB);
+    cr_assert_eq(ahead_to, mib < 4 ? 8 * MIB : 12 * MIB);
+  }
+  fetch(0, UINT64_MAX - 1);
+  cr_assert_eq(ahead_to, 8 * MIB);
+}
+
+Test(hard_disk, another_disk_is_asked_for_none_of_this) {
+  start(CONFIG_OFF);
+  cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
+  fetch(0, UNITS_PER_MIB);
+  cr_assert(!ahead_to && !drains && !bed.drive->warmer);
+}
+
+Test(hard_disk, a_run_that_the_disk_refuses_fails_the_drive) {
+  start(CONFIG_ON);
+  drain_err = -EIO;
+  cr_assert_eq(bed_stage(&bed, &big), ERR_DRIVE_FAILED);
+}
+
+/* ---- the warmer ---- */
+
+static bool is_cached(int fd, uint64_t offset) {
+  unsigned char resident = 0;
+  void *page = mmap(NULL, 1, PROT_NONE, MAP_SHARED, fd, (off_t)offset);
+  cr_assert(page != MAP_FAILED && mincore(page, 1, &resident) == 0);
+  munmap(page, 1);
+  return resident & 1;
+}
+
+static bool gets_cached(int fd, uint64_t offset) {
+  for (unsigned ms = 0; ms < 20000 && !is_cached(fd, offset); ms++) usleep(1000);
+  return is_cached(fd, offset);
+}
+
+/* Lengthens the index by three steps that nothing has read. */
+static int cold_index(void) {
+  char file[128];
+  struct stat st;
+  snprintf(file, sizeof file, "%s/index/data.mdb", bed.path);
+  int fd = open(file, O_RDWR);
+  cr_assert(fd >= 0 && fstat(fd, &st) == 0 && (uint64_t)st.st_size < MIB);
+  cr_assert_eq(ftruncate(fd, 3 * WARMER_STEP_BYTES), 0);
+  cr_assert_eq(posix_fadvise(fd, MIB, MIB, POSIX_FADV_WILLNEED), 0);
+  if (!is_cached(fd, MIB) && (usleep(200000) || !is_cached(fd, MIB)))
+    cr_skip_test("this file system takes no advice");
+  return fd;
+}
+
+Test(hard_disk, the_warmer_keeps_its_pace_and_its_limit) {
+  start(CONFIG_OFF);
+  const int fd = cold_index();
+  struct warmer *w = warmer_new(bed.path, 2 * WARMER_STEP_BYTES);
+  warmer_step(w, 1000);
+  warmer_step(w, 999 + WARMER_STEP_MS);
+  cr_assert(gets_cached(fd, 3 * MIB) && !is_cached(fd, WARMER_STEP_BYTES));
+  warmer_step(w, 1000 + WARMER_STEP_MS);
+  warmer_step(w, 2000);
+  warmer_expect(w, UINT64_MAX);
+  cr_assert(gets_cached(fd, 7 * MIB) && !is_cached(fd, 2 * WARMER_STEP_BYTES));
+  warmer_free(w);
+  close(fd);
+}
+
+static void touch(void *page) {
+  (void)*(volatile const uint8_t *)page;
+}
+
+Test(hard_disk, a_cold_page_starts_the_warmer) {
+  start(CONFIG_ON);
+  warmer_free(bed.drive->warmer); /* The start may have used up its pass. */
+  bed.drive->warmer = warmer_new(bed.path, UINT64_MAX);
+  const int fd = cold_index();
+  void *page = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 2 * WARMER_STEP_BYTES);
+  cr_assert(page != MAP_FAILED && madvise(page, 1, MADV_RANDOM) == 0);
+  cr_assert_not(is_cached(fd, 3 * MIB));
+  cr_assert_eq(drive_guarded(bed.drive, touch, page), 0);
+  cr_assert(gets_cached(fd, 3 * MIB));
+  munmap(page, 1);
+  close(fd);
+}
