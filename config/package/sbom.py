@@ -68,6 +68,7 @@ def document(version, program, shared, embedded):
 
 def main(folder, version, compiler, program, *sources):
     needed = re.findall(r"\(NEEDED\).*\[(.*)\]", output("readelf", "-d", program))
+    needed.append("libcurl.so.4")  # kofn loads it at its first use.
     # A cross compiler brings a C library of its own, but the program runs with the system's.
     system = pathlib.Path("/usr/lib", output(compiler, "-dumpmachine"))
     shared = [part(system / n if (system / n).exists() else output(compiler, f"-print-file-name={n}")) for n in needed]

@@ -4,10 +4,7 @@
  * and would return again and again to an address that takes connections and then hangs. */
 #include "server/fetch/transfer.h"
 
-#include <curl/curl.h>
 #include <errno.h>
-#include <openssl/x509.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,6 +12,7 @@
 #include "config/schema.h"
 #include "config/trim.h"
 #include "config/url.h"
+#include "server/fetch/libcurl.h"
 #include "server/http/client.h"
 #include "server/http/pem.h"
 
@@ -34,12 +32,6 @@ struct run {
   const char *fault; /* where we know more than libcurl */
   char error[CURL_ERROR_SIZE];
 };
-
-static CURLcode library_state;
-
-static void library_init(void) {
-  library_state = curl_global_init(CURL_GLOBAL_DEFAULT);
-}
 
 /* ---- what libcurl calls ---- */
 
@@ -68,7 +60,7 @@ static size_t on_head_line(char *line, size_t one, size_t len, void *arg) {
     r->fault = "the head of its answer is too long";
     return 0;
   }
-  curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &status);
+  libcurl.easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, &status);
   if (len > 0 && (line[0] == '\r' || line[0] == '\n') && status >= 200) r->status = status;
   return len;
 }
@@ -90,7 +82,7 @@ static size_t on_body(char *bytes, size_t one, size_t len, void *arg) {
 static bool run_header(struct run *r, const char *lead, struct slice value) {
   char *line = NULL;
   if (asprintf(&line, "%s%.*s", lead, (int)value.len, (const char *)value.data) < 0) return false;
-  struct curl_slist *longer = curl_slist_append(r->headers, line);
+  struct curl_slist *longer = libcurl.slist_append(r->headers, line);
   explicit_bzero(line, strlen(line));
   free(line);
   if (longer) r->headers = longer;
@@ -125,7 +117,7 @@ static bool run_headers(struct run *r) {
          (!q->token_file || run_token(r));
 }
 
-#define SET(option, value) (curl_easy_setopt(r->easy, CURLOPT_##option, value) == CURLE_OK)
+#define SET(option, value) (libcurl.easy_setopt(r->easy, CURLOPT_##option, value) == CURLE_OK)
 
 static bool run_trust(struct run *r) {
   if (!r->request->ca_file) { /* These are the variables that OpenSSL reads. */
@@ -149,8 +141,8 @@ static bool run_prepare(struct run *r) {
   const struct fetch_request *q = r->request;
   const char *body = q->body.len ? (const char *)q->body.data : "";
   /* A number spares libcurl a look-up. Nothing connects to it: see on_open_socket. */
-  r->connect_to = curl_slist_append(NULL, "::127.0.0.1:");
-  r->easy = curl_easy_init();
+  r->connect_to = libcurl.slist_append(NULL, "::127.0.0.1:");
+  r->easy = libcurl.easy_init();
   if (!r->easy || !r->connect_to || !run_headers(r) || !run_trust(r)) return false;
   if (q->content_type && !(SET(POSTFIELDSIZE, (long)q->body.len) && SET(POSTFIELDS, body)))
     return false;
@@ -167,52 +159,48 @@ static bool run_prepare(struct run *r) {
 static CURLcode run_perform(struct run *r) {
   CURLM *multi = r->transfer->curl;
   int running = 0, left = 0;
-  if (curl_multi_add_handle(multi, r->easy) != CURLM_OK) return CURLE_OUT_OF_MEMORY;
-  while (curl_multi_perform(multi, &running) == CURLM_OK && running &&
+  if (libcurl.multi_add_handle(multi, r->easy) != CURLM_OK) return CURLE_OUT_OF_MEMORY;
+  while (libcurl.multi_perform(multi, &running) == CURLM_OK && running &&
          !__atomic_load_n(&r->transfer->cancelled, __ATOMIC_RELAXED) &&
-         curl_multi_poll(multi, NULL, 0, TRANSFER_LOOK_MS, NULL) == CURLM_OK) {
+         libcurl.multi_poll(multi, NULL, 0, TRANSFER_LOOK_MS, NULL) == CURLM_OK) {
   }
-  const CURLMsg *done = curl_multi_info_read(multi, &left);
+  const CURLMsg *done = libcurl.multi_info_read(multi, &left);
   const CURLcode code = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
-  curl_multi_remove_handle(multi, r->easy);
+  libcurl.multi_remove_handle(multi, r->easy);
   return code;
 }
 
 /* None of these words quotes the URL's path, which may hold a token. */
 static const char *run_fault(const struct run *r, CURLcode code) {
-  long verdict = X509_V_OK;
   if (__atomic_load_n(&r->transfer->cancelled, __ATOMIC_RELAXED))
     return "it does not answer in time";
-  if (r->fault) return r->fault;
-  if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY || code == CURLE_OK)
-    return "its answer is not HTTP";
-  if (code == CURLE_PEER_FAILED_VERIFICATION)
-    curl_easy_getinfo(r->easy, CURLINFO_SSL_VERIFYRESULT, &verdict);
-  if (verdict > X509_V_ERR_UNSPECIFIED) return X509_verify_cert_error_string(verdict);
-  return r->error[0] ? r->error : curl_easy_strerror(code);
+  return r->fault ? r->fault : libcurl_words(r->easy, code, r->error);
 }
 
 void transfer_run(struct transfer *t, const struct fetch_request *request) {
-  static pthread_once_t once = PTHREAD_ONCE_INIT;
   struct run r = {.transfer = t, .request = request};
-  pthread_once(&once, library_init);
   t->body = (struct byte_writer){.max = request->answer_bytes_max};
-  if (!t->curl && library_state == CURLE_OK) t->curl = curl_multi_init();
+  if (!libcurl_load()) {
+    t->status = 0;
+    snprintf(t->words, sizeof t->words, LIBCURL_MISSING);
+    return;
+  }
+  if (!t->curl) t->curl = libcurl.multi_init();
   const CURLcode code = t->curl && run_prepare(&r) ? run_perform(&r) : CURLE_FAILED_INIT;
   t->status = code == CURLE_OK || request->answer_bytes_max == 0 ? (int)r.status : 0;
   if (t->status)
     snprintf(t->words, sizeof t->words, "it answers %d", t->status);
   else
     snprintf(t->words, sizeof t->words, "%s", run_fault(&r, code));
-  curl_easy_cleanup(r.easy);
+  libcurl.easy_cleanup(r.easy);
   for (struct curl_slist *h = r.headers; h; h = h->next) explicit_bzero(h->data, strlen(h->data));
-  curl_slist_free_all(r.headers);
-  curl_slist_free_all(r.connect_to);
+  libcurl.slist_free_all(r.headers);
+  libcurl.slist_free_all(r.connect_to);
   if (t->status > 0 && t->status < 500) return;
   t->failures++;
   transfer_close(t);
 }
 
 void transfer_close(struct transfer *t) {
-  if (t->curl) curl_multi_cleanup(TAKE(t->curl));
+  if (t->curl) libcurl.multi_cleanup(TAKE(t->curl));
 }
