@@ -23,7 +23,8 @@ struct remote {
   const struct remote_ops *ops;
   struct env_uv *env;
   uint64_t patience_ms;
-  char region[64]; /* to sign for; call.c changes it if the store names another */
+  uint64_t silent_since_ms; /* 0 while it answers */
+  char region[64];          /* to sign for; call.c changes it if the store names another */
 };
 
 struct remote_writable {
