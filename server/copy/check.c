@@ -1,0 +1,289 @@
+/* check.c: see check.h.
+ *
+ *   describe both -> amend tags, ACL and lock, one by one
+ *                 -> or compare the facts -> the parts -> a hash of each side's bytes */
+#include "server/copy/check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "server/copy/describe.h"
+#include "server/copy/layout.h"
+#include "server/copy/pump.h"
+#include "server/copy/send.h"
+#include "server/copy/write.h"
+#include "server/xml/read.h"
+#include "server/xml/write.h"
+
+#define AMENDABLE (FACTS_TAGS | FACTS_RETENTION | FACTS_HOLD | FACTS_ACL)
+#define DOCUMENT_BYTES_MAX (256u << 10)
+
+struct reading {
+  struct {
+    struct pump pump;
+    struct checksum sum;
+  } sides[2];
+  unsigned running;
+};
+
+/* ---- counting ---- */
+
+static void count_described(struct job *job) {
+  const struct slice class = job->version[SOURCE]->class;
+  job->copy->progress.encrypted += job_fact(job, SOURCE, FACT_SSE).data != NULL;
+  if ((slice_eq(class, SLICE_LIT("GLACIER")) || slice_eq(class, SLICE_LIT("DEEP_ARCHIVE"))) &&
+      !job_fact(job, SOURCE, "x-amz-restore").data)
+    job_report(job, COPY_UNSUPPORTED, "it lies in an archive, and must be restored first");
+  else if (!class_is_known(class))
+    job_report(job, COPY_NOTE, "it lies in the tier %.*s, and will lie in the bucket's pool",
+               (int)MIN(class.len, 64), class.data);
+  if (job_fact(job, SOURCE, FACT_REDIRECT).data)
+    job_report(job, COPY_NOTE, "its website redirect will be left out");
+  job_end_step(job, STEP_DONE);
+}
+
+void check_count(struct job *job) {
+  if (job->version[SOURCE]->marker)
+    job_end_step(job, STEP_DONE);
+  else
+    describe(job, SOURCE, 0, count_described);
+}
+
+/* ---- what is missing ---- */
+
+static void missing_described(struct job *job) {
+  if (!describe_is_unwanted(job))
+    job_report(job, COPY_MISSING, "%s",
+               job->copy->mode == COPY_WRITE
+                   ? "the target lacks it but has newer versions, beneath which none can be put"
+                   : "the target lacks it");
+  job_end_step(job, STEP_DONE);
+}
+
+void check_missing(struct job *job) {
+  if (job->copy->replica && job->copy->mode == COPY_WRITE)
+    job_end_step(job, STEP_DONE); /* The target may let its old versions expire. */
+  else if (job->version[SOURCE]->marker)
+    missing_described(job);
+  else
+    describe(job, SOURCE, job->copy->wanted ? DESCRIBE_TAGS : 0, missing_described);
+}
+
+static void pair_agrees(struct job *job) {
+  const struct copy_candidate version = job_candidate(job);
+  if (job->copy->arrived) job->copy->arrived(job->copy, &version);
+  job_end_step(job, STEP_DONE);
+}
+
+static void pair_differs(struct job *job, const char *in) {
+  job_report(job, COPY_DIFFERS, "the two differ in %s", in);
+  job_end_step(job, STEP_DONE);
+}
+
+/* A replica keeps a lock that is longer or stricter than the source's. */
+static unsigned pair_differences(const struct job *job, unsigned groups) {
+  const struct slice source = written(&job->facts[SOURCE]), target = written(&job->facts[TARGET]);
+  const bool stricter = slice_eq(job_fact(job, SOURCE, FACT_LOCK_MODE), SLICE_LIT("COMPLIANCE")) &&
+                        !slice_eq(job_fact(job, TARGET, FACT_LOCK_MODE), SLICE_LIT("COMPLIANCE"));
+  /* Some stores keep only whole seconds. */
+  const uint64_t unit = traits_of(job->copy, TARGET)->exact ? 1 : 1000;
+  if (job->copy->replica && !stricter &&
+      facts_retained_until_ms(source) / unit <= facts_retained_until_ms(target) / unit)
+    groups &= ~(unsigned)FACTS_RETENTION;
+  return facts_differ(source, target, groups);
+}
+
+/* ---- amending ---- */
+
+/* Prepares job->ask to amend one group of facts. */
+static void amend_prepare(struct job *job, unsigned group) {
+  struct remote_call *call = job_address(job, &job->ask, TARGET);
+  struct byte_writer *w = &job->bytes;
+  const struct slice facts = written(&job->facts[SOURCE]);
+  const struct slice mode = job_fact(job, SOURCE, FACT_LOCK_MODE);
+  const char *resource = "acl";
+  byte_writer_free(w);
+  *w = (struct byte_writer){.max = DOCUMENT_BYTES_MAX};
+  if (group == FACTS_TAGS) {
+    resource = "tagging";
+    facts_tags_xml(facts, w);
+  } else if (group == FACTS_RETENTION) {
+    resource = "retention";
+    xml_open(w, "Retention", XML_S3_NAMESPACE);
+    if (mode.len) xml_text(w, "Mode", mode);
+    if (mode.len) xml_text(w, "RetainUntilDate", job_fact(job, SOURCE, FACT_LOCK_UNTIL));
+    xml_close(w, "Retention");
+  } else if (group == FACTS_HOLD) {
+    resource = "legal-hold";
+    xml_open(w, "LegalHold", XML_S3_NAMESPACE);
+    xml_text(w, "Status",
+             slice_str(slice_eq(job_fact(job, SOURCE, FACT_HOLD), SLICE_LIT("ON")) ? "ON" : "OFF"));
+    xml_close(w, "LegalHold");
+  } else {
+    facts_put(facts, FACTS_ACL, &call->headers);
+    if (!call->headers.len) remote_call_header(call, "x-amz-acl", SLICE_LIT("private"));
+  }
+  remote_call_param(call, resource, SLICE_LIT(""));
+  call->body = written(w);
+  ask_sum_body(&job->ask);
+  job_mark_import(job, call);
+}
+
+/* job->wanted holds the groups that are left, and the lowest of them is being amended. */
+static void amend_answered(struct job *job) {
+  const struct remote_call *call = &job->ask.call;
+  if (!remote_call_ok(call) &&
+      (remote_call_may_pass(call) || call->err < 0 || call->status == 404)) {
+    job_fail_step(job);
+    return;
+  }
+  if (!remote_call_ok(call))
+    job_report(job, COPY_DIFFERS, "the two differ in %s, and the target refuses the change: %s",
+               facts_group_words(job->wanted), call->words);
+  job->wanted &= job->wanted - 1;
+  if (job->wanted) {
+    amend_prepare(job, job->wanted & -job->wanted);
+    job_send(job, REMOTE_PUT, amend_answered);
+    return;
+  }
+  job->copy->progress.amended += remote_call_ok(call);
+  pair_agrees(job);
+}
+
+static void pair_amend(struct job *job) {
+  /* Without ids and times, only the metadata shows that the same bytes were written again. */
+  if (!traits_of(job->copy, TARGET)->exact && newest_only(job->copy) &&
+      pair_differences(job, FACTS_HEADERS)) {
+    send_version(job);
+    return;
+  }
+  job->wanted = pair_differences(job, write_groups(job) & AMENDABLE);
+  if (!job->wanted) {
+    pair_agrees(job);
+    return;
+  }
+  amend_prepare(job, job->wanted & -job->wanted);
+  job_send(job, REMOTE_PUT, amend_answered);
+}
+
+/* ---- comparing ---- */
+
+static void bytes_read(struct pump *pump) {
+  struct job *job = pump->job;
+  struct reading *r = job->state;
+  uint8_t sums[2][CHECKSUM_LEN_MAX] = {{0}};
+  struct pump *failed = NULL;
+  if (--r->running > 0) return;
+  for (enum side side = SOURCE; side <= TARGET; side++) {
+    checksum_end(&r->sides[side].sum, sums[side]);
+    if (r->sides[side].pump.failed) failed = &r->sides[side].pump;
+  }
+  if (failed)
+    job_end_step(job, pump_judge(failed));
+  else if (memcmp(sums[SOURCE], sums[TARGET], CHECKSUM_LEN_MAX) != 0)
+    pair_differs(job, "their bytes");
+  else
+    pair_agrees(job);
+  pump_free(&r->sides[SOURCE].pump);
+  pump_free(&r->sides[TARGET].pump);
+  free(r);
+}
+
+static void bytes_compare(struct job *job) {
+  struct reading *r = job->state = calloc(1, sizeof *r);
+  if (!r || checksum_begin(&r->sides[SOURCE].sum, CHECKSUM_XXHASH128) < 0 ||
+      checksum_begin(&r->sides[TARGET].sum, CHECKSUM_XXHASH128) < 0) {
+    if (r) checksum_abort(&r->sides[SOURCE].sum);
+    free(r);
+    job_report(job, COPY_FAILED, "there is not enough memory");
+    job_end_step(job, STEP_STOP);
+    return;
+  }
+  r->running = 2;
+  for (enum side side = SOURCE; side <= TARGET; side++) {
+    r->sides[side].pump = (struct pump){.job = job,
+                                        .side = side,
+                                        .length = job->version[SOURCE]->size,
+                                        .sums = {&r->sides[side].sum},
+                                        .done = bytes_read};
+    pump_start(&r->sides[side].pump);
+  }
+}
+
+static void parts_compare(struct job *job) {
+  const struct layout *source = &job->layout[SOURCE], *target = &job->layout[TARGET];
+  bool same = source->count == target->count;
+  for (unsigned i = 0; same && i < source->count; i++)
+    same = source->parts[i].size == target->parts[i].size;
+  if (!same)
+    pair_differs(job, "their parts");
+  else if (job->copy->mode == COPY_COMPARE_BYTES)
+    bytes_compare(job);
+  else
+    pair_agrees(job);
+}
+
+static void parts_read(struct job *job) {
+  if (job->layout[SOURCE].count)
+    layout_read(job, TARGET, parts_compare);
+  else
+    parts_compare(job);
+}
+
+static void pair_compare(struct job *job) {
+  const bool exact = traits_of(job->copy, TARGET)->exact;
+  const unsigned groups = pair_differences(job, write_groups(job) | (exact ? FACTS_CHECKSUM : 0));
+  uint64_t size = 0;
+  if (xml_number(job_fact(job, TARGET, "content-length"), INT64_MAX, &size) == 0 &&
+      size != job->version[SOURCE]->size)
+    pair_differs(job, "their size");
+  else if (exact && !slice_eq(job_fact(job, SOURCE, "etag"), job_fact(job, TARGET, "etag")))
+    pair_differs(job, "their ETag");
+  else if (job_fact(job, SOURCE, FACT_SSE).data && !job_fact(job, TARGET, FACT_SSE).data)
+    pair_differs(job, "their encryption");
+  else if (groups)
+    pair_differs(job, facts_group_words(groups));
+  else if (exact)
+    layout_read(job, SOURCE, parts_read);
+  else
+    parts_compare(job);
+}
+
+static void target_described(struct job *job) {
+  if (job->facts[TARGET].len == 0)
+    check_missing(job);
+  else if (job->copy->mode == COPY_WRITE)
+    pair_amend(job);
+  else
+    pair_compare(job);
+}
+
+static void source_described(struct job *job) {
+  if (describe_is_unwanted(job))
+    job_end_step(job, STEP_DONE);
+  else
+    describe(job, TARGET, DESCRIBE_HEAD | DESCRIBE_TAGS | DESCRIBE_ABSENT, target_described);
+}
+
+static void marker_answered(struct job *job) {
+  if (job->ask.call.status == 405)
+    pair_agrees(job);
+  else if (job->ask.call.status == 404)
+    check_missing(job);
+  else if (remote_call_ok(&job->ask.call))
+    pair_differs(job, "their kind: the source's is a delete marker");
+  else
+    job_fail_step(job);
+}
+
+void check_pair(struct job *job) {
+  const bool lists_enough = job->copy->mode == COPY_WRITE && traits_of(job->copy, TARGET)->exact;
+  if (!job->version[SOURCE]->marker) {
+    describe(job, SOURCE, DESCRIBE_TAGS | (lists_enough ? 0 : DESCRIBE_HEAD), source_described);
+  } else if (job->version[TARGET]) {
+    pair_agrees(job);
+  } else {
+    job_address(job, &job->ask, TARGET);
+    job_send(job, REMOTE_HEAD, marker_answered);
+  }
+}

@@ -1,0 +1,74 @@
+/* align.c: see align.h. */
+#include "server/copy/format/align.h"
+
+#include "server/copy/format/facts.h"
+
+bool align_fits(const struct align_rules *rules, const struct version *original,
+                const struct version *copy) {
+  if (rules->by_id && !slice_eq(original->id, copy->id)) return false;
+  if (rules->by_id && !version_is_null(original)) return true;
+  if (original->marker != copy->marker || original->size != copy->size) return false;
+  const bool same_etag = slice_eq(original->etag, copy->etag);
+  if (rules->exact) return same_etag && original->time_ms == copy->time_ms;
+  if (copy->time_ms + rules->slack_ms < original->time_ms) return false;
+  /* The copy may have been cut into other parts. */
+  return same_etag || rules->any_etag ||
+         (etag_parts(copy->etag) && etag_parts(copy->etag) != etag_parts(original->etag));
+}
+
+void align_begin(struct align *a, const struct align_rules *rules, const struct list *newest,
+                 uint64_t target_count) {
+  *a = (struct align){.rules = *rules, .target_count = target_count};
+  list_foreach(it, newest) a->count += a->count < ALIGN_VERSIONS_MAX;
+  const struct list *it = newest->next;
+  for (unsigned j = a->count; j > 0; j--, it = it->next) a->target[j - 1] = version_of(it);
+}
+
+static void align_add_by_id(struct align *a, const struct version *original) {
+  for (unsigned j = 0; j < a->count; j++) {
+    if (!align_fits(&a->rules, original, a->target[j])) continue;
+    if (a->reached && j < a->last) a->out_of_order = true;
+    a->reached = a->seen;
+    a->last = j;
+  }
+}
+
+void align_add(struct align *a, const struct version *original) {
+  a->seen++;
+  if (a->rules.by_id) {
+    align_add_by_id(a, original);
+    return;
+  }
+  const unsigned longest = a->common[a->count];
+  unsigned before = 0, best = 0, best_at = 0;
+  for (unsigned j = 0; j < a->count; j++) {
+    const unsigned with = align_fits(&a->rules, original, a->target[j]) ? before + 1 : 0;
+    if (with > best || (with == best && j + 1 + a->target_count - a->count <= a->seen)) {
+      best = with;
+      best_at = j;
+    }
+    before = a->common[j + 1];
+    a->common[j + 1] = (uint16_t)MAX(MAX(before, a->common[j]), with);
+  }
+  /* Of a long history we know only the newest, so there the count must decide among equals. */
+  const bool counts = best > 0 && best == longest && a->target_count > a->count &&
+                      best_at + 1 == a->count && a->seen <= a->target_count;
+  if (best <= longest && !counts) return;
+  a->reached = a->seen;
+  a->last = best_at;
+}
+
+void align_pair(const struct align *a, struct list *newest) {
+  uint64_t place = a->seen;
+  unsigned below = a->last + 1;
+  list_foreach(it, newest) {
+    struct version *original = version_of(it);
+    original->peer = NULL;
+    if (place-- > a->reached) continue;
+    for (unsigned j = a->rules.by_id ? a->count : below; j > 0 && !original->peer; j--) {
+      if (!align_fits(&a->rules, original, a->target[j - 1])) continue;
+      original->peer = a->target[j - 1];
+      below = j - 1;
+    }
+  }
+}

@@ -1,0 +1,45 @@
+/* align.h: finds out how many of a key's versions a target has, from the two lists. It does no I/O.
+ *
+ * A kofn keeps the ids. At any other target a copy is known only by its size and ETag, and by not
+ * being older than its original. Either side may have lost versions since, and versions may be
+ * alike. So we look for the longest sequence that both sides have in common, and for the oldest
+ * version of the source that ends such a sequence. In doubt that copies twice, and misses nothing. */
+#ifndef KOFN_SERVER_COPY_ALIGN_H
+#define KOFN_SERVER_COPY_ALIGN_H
+
+#include "server/copy/format/page.h"
+
+#define ALIGN_VERSIONS_MAX 256
+
+struct align_rules {
+  bool exact;    /* The target keeps times and ETags. */
+  bool by_id;    /* and ids */
+  bool any_etag; /* ETags tell nothing, as with SSE-KMS. */
+  uint64_t slack_ms;
+};
+
+struct align {
+  struct align_rules rules;
+  const struct version *target[ALIGN_VERSIONS_MAX]; /* its newest, oldest first */
+  uint16_t
+      common[ALIGN_VERSIONS_MAX + 1]; /* [j]: the longest sequence within the first j of them */
+  unsigned count;
+  uint64_t target_count, seen;
+
+  uint64_t reached;  /* The result: so many of the source's oldest versions need not be copied. */
+  unsigned last;     /* the index in `target` of the last of them */
+  bool out_of_order; /* by id: two versions are the other way round at the target */
+};
+
+/* Returns true if `copy` is, or may be, a copy of `original`. */
+bool align_fits(const struct align_rules *rules, const struct version *original,
+                const struct version *copy);
+/* `newest` are the newest of the target's `target_count` versions, and must outlive `a`. */
+void align_begin(struct align *a, const struct align_rules *rules, const struct list *newest,
+                 uint64_t target_count);
+/* Takes the source's versions, oldest first. */
+void align_add(struct align *a, const struct version *original);
+/* Sets the `peer` of the source's newest versions, which are listed newest first. */
+void align_pair(const struct align *a, struct list *newest);
+
+#endif

@@ -1,0 +1,339 @@
+/* facts.c: see facts.h. */
+#include "server/copy/format/facts.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "server/http/query.h"
+#include "server/http/token.h"
+#include "server/xml/read.h"
+#include "server/xml/write.h"
+
+#define TAGS_MAX 64
+#define TAG_BYTES_MAX 2048
+#define LINE_BYTES_MAX (64u << 10)
+#define DOCUMENT_ELEMENTS_MAX 1024
+#define GROUP_URI "http://acs.amazonaws.com/groups/global/"
+
+/* A name that ends in a dash stands for all that begin with it. */
+static const struct {
+  const char *name;
+  enum facts_group group;
+} known[] = {
+    {"x-amz-meta-", FACTS_HEADERS},
+    {"content-type", FACTS_HEADERS},
+    {"content-encoding", FACTS_HEADERS},
+    {"content-disposition", FACTS_HEADERS},
+    {"content-language", FACTS_HEADERS},
+    {"cache-control", FACTS_HEADERS},
+    {"expires", FACTS_HEADERS},
+    {FACT_TAGS, FACTS_TAGS},
+    {FACT_LOCK_MODE, FACTS_RETENTION},
+    {FACT_LOCK_UNTIL, FACTS_RETENTION},
+    {FACT_HOLD, FACTS_HOLD},
+    {"x-amz-acl", FACTS_ACL},
+    {"x-amz-grant-", FACTS_ACL},
+    {"x-amz-checksum-type", FACTS_OTHER},
+    {CHECKSUM_PREFIX, FACTS_CHECKSUM},
+    {"x-amz-storage-class", FACTS_CLASS},
+    {FACT_SSE, FACTS_OTHER},
+    {FACT_KMS_KEY, FACTS_OTHER},
+    {FACT_SSE_C, FACTS_OTHER},
+    {FACT_REDIRECT, FACTS_OTHER},
+    {"x-amz-replication-status", FACTS_OTHER},
+    {"x-amz-restore", FACTS_OTHER},
+    {"etag", FACTS_OTHER},
+    {"content-length", FACTS_OTHER},
+};
+
+static unsigned group_of(struct slice name) {
+  for (size_t i = 0; i < ARRAY_LEN(known); i++) {
+    const size_t len = strlen(known[i].name);
+    const bool family = known[i].name[len - 1] == '-' && name.len > len;
+    if (http_slice_is(slice_of(name.data, family ? len : name.len), known[i].name))
+      return known[i].group;
+  }
+  return 0;
+}
+
+/* Leaves out aws-chunked, which some stores keep although it describes only the request. */
+static void encoding_add(struct byte_writer *facts, struct slice name, struct slice value) {
+  struct byte_writer kept = {.max = LINE_BYTES_MAX};
+  for (struct slice left = value; left.len > 0;) {
+    const uint8_t *comma = memchr(left.data, ',', left.len);
+    const size_t len = comma ? (size_t)(comma - left.data) : left.len;
+    const struct slice one = http_trim(slice_of(left.data, len));
+    left = slice_of(left.data + len + (comma != NULL), left.len - len - (comma != NULL));
+    if (!one.len || http_slice_is(one, "aws-chunked")) continue;
+    if (kept.len) put_u8(&kept, ',');
+    put_bytes(&kept, one);
+  }
+  if (kept.len) remote_headers_add(facts, name, slice_of(kept.data, kept.len));
+  if (kept.failed) facts->failed = true;
+  byte_writer_free(&kept);
+}
+
+void facts_add(struct byte_writer *facts, struct slice name, struct slice value) {
+  char text[TIME_TEXT_BYTES];
+  uint64_t ms = 0;
+  const unsigned group = group_of(name);
+  value = http_trim(value);
+  if (!group || (!value.len && group != FACTS_HEADERS)) return;
+  if (http_slice_is(name, "content-encoding") && memmem(value.data, value.len, "aws-chunked", 11)) {
+    encoding_add(facts, name, value);
+    return;
+  }
+  if (group == FACTS_CLASS && (!class_is_known(value) || http_slice_is(value, "standard"))) return;
+  if (group == FACTS_CLASS &&
+      (http_slice_is(value, "glacier") || http_slice_is(value, "deep_archive")))
+    value = SLICE_LIT("GLACIER_IR"); /* The copy can be read at once. */
+  if (http_slice_is(name, FACT_LOCK_UNTIL) && xml_timestamp(value, &ms) == 0)
+    value = time_text(ms, text);
+  if (http_slice_is(name, "etag")) value = etag_bare(value);
+  remote_headers_add(facts, name, value);
+}
+
+/* ---- tags ---- */
+
+struct tag {
+  struct slice name, value;
+};
+
+static int tag_cmp(const void *a, const void *b) {
+  return slice_cmp(((const struct tag *)a)->name, ((const struct tag *)b)->name);
+}
+
+static bool tags_add(struct byte_writer *facts, struct tag *tags, size_t count) {
+  struct byte_writer text = {.max = LINE_BYTES_MAX};
+  if (count == 0) return true;
+  qsort(tags, count, sizeof *tags, tag_cmp);
+  for (size_t i = 0; i < count; i++) {
+    if (i > 0) put_u8(&text, '&');
+    put_url(&text, tags[i].name, false);
+    put_u8(&text, '=');
+    put_url(&text, tags[i].value, false);
+  }
+  remote_headers_add(facts, SLICE_LIT(FACT_TAGS), slice_of(text.data, text.len));
+  byte_writer_free(&text);
+  return !text.failed;
+}
+
+bool facts_add_tags(struct byte_writer *facts, struct slice query) {
+  struct tag tags[TAGS_MAX];
+  size_t count = 0, used = 0;
+  if (query.len == 0) return true;
+  const size_t cap = query.len;
+  uint8_t *plain = malloc(cap);
+  bool good = plain != NULL;
+  for (struct slice name, value; good && http_query_next(&query, &name, &value);) {
+    const int name_len = http_query_decode(name, plain + used, cap - used);
+    const size_t at = used + (size_t)MAX(name_len, 0);
+    const int value_len = http_query_decode(value, plain + at, cap - at);
+    good = name_len >= 0 && value_len >= 0 && count < TAGS_MAX;
+    if (!good) break;
+    tags[count++] =
+        (struct tag){slice_of(plain + used, at - used), slice_of(plain + at, (size_t)value_len)};
+    used = at + (size_t)value_len;
+  }
+  good = good && tags_add(facts, tags, count);
+  free(plain);
+  return good;
+}
+
+bool facts_add_tags_xml(struct byte_writer *facts, struct slice xml) {
+  struct xml_doc doc = {NULL};
+  struct tag tags[TAGS_MAX];
+  size_t count = 0;
+  bool good = xml_read(xml, DOCUMENT_ELEMENTS_MAX, &doc) == 0 && xml_is(doc.root, "Tagging");
+  const struct xml_node *set = good ? xml_child(doc.root, "TagSet") : NULL;
+  for (const struct xml_node *n = set ? xml_child(set, "Tag") : NULL; good && n;
+       n = xml_next(n, "Tag")) {
+    const struct xml_node *name = xml_child(n, "Key"), *value = xml_child(n, "Value");
+    good = name && count < TAGS_MAX;
+    if (good) tags[count++] = (struct tag){name->text, value ? value->text : SLICE_LIT("")};
+  }
+  good = good && tags_add(facts, tags, count);
+  xml_doc_free(&doc);
+  return good;
+}
+
+static void put_decoded(struct byte_writer *w, const char *element, struct slice raw) {
+  uint8_t plain[TAG_BYTES_MAX];
+  const int len = http_query_decode(raw, plain, sizeof plain);
+  if (len < 0) w->failed = true;
+  xml_text(w, element, slice_of(plain, (size_t)MAX(len, 0)));
+}
+
+void facts_tags_xml(struct slice facts, struct byte_writer *w) {
+  struct slice query = remote_headers_find(facts, FACT_TAGS);
+  xml_open(w, "Tagging", XML_S3_NAMESPACE);
+  xml_open(w, "TagSet", NULL);
+  for (struct slice name, value; query.len && http_query_next(&query, &name, &value);) {
+    xml_open(w, "Tag", NULL);
+    put_decoded(w, "Key", name);
+    put_decoded(w, "Value", value);
+    xml_close(w, "Tag");
+  }
+  xml_close(w, "TagSet");
+  xml_close(w, "Tagging");
+}
+
+/* ---- ACLs ---- */
+
+static const struct {
+  const char *permission, *header;
+} permissions[] = {{"READ", "x-amz-grant-read"},
+                   {"WRITE", "x-amz-grant-write"},
+                   {"READ_ACP", "x-amz-grant-read-acp"},
+                   {"WRITE_ACP", "x-amz-grant-write-acp"},
+                   {"FULL_CONTROL", "x-amz-grant-full-control"}};
+
+/* The owner's grants are left out, since the copy has another owner. */
+static void grantees_put(struct byte_writer *w, const struct xml_node *list, struct slice owner,
+                         const char *permission) {
+  for (const struct xml_node *n = xml_child(list, "Grant"); n; n = xml_next(n, "Grant")) {
+    const struct xml_node *grantee = xml_child(n, "Grantee");
+    if (!grantee || !slice_eq(xml_child_text(n, "Permission"), slice_str(permission))) continue;
+    const struct slice uri = xml_child_text(grantee, "URI"), id = xml_child_text(grantee, "ID");
+    if (!uri.len && (!id.len || slice_eq(id, owner))) continue;
+    if (w->len) put_u8(w, ',');
+    put_bytes(w, slice_str(uri.len ? "uri=\"" : "id=\""));
+    put_bytes(w, uri.len ? uri : id);
+    put_u8(w, '"');
+  }
+}
+
+bool facts_add_acl_xml(struct byte_writer *facts, struct slice xml) {
+  static const struct {
+    const char *name, *grants;
+  } canned[] = {
+      {"public-read", "x-amz-grant-read:uri=\"" GROUP_URI "AllUsers\"\n"},
+      {"public-read-write", "x-amz-grant-read:uri=\"" GROUP_URI "AllUsers\"\n"
+                            "x-amz-grant-write:uri=\"" GROUP_URI "AllUsers\"\n"},
+      {"authenticated-read", "x-amz-grant-read:uri=\"" GROUP_URI "AuthenticatedUsers\"\n"}};
+  struct xml_doc doc = {NULL};
+  struct byte_writer grants = {NULL};
+  bool good = xml_read(xml, DOCUMENT_ELEMENTS_MAX, &doc) == 0;
+  const struct xml_node *list = good ? xml_child(doc.root, "AccessControlList") : NULL;
+  const struct xml_node *owner = good ? xml_child(doc.root, "Owner") : NULL;
+  for (size_t i = 0; list && i < ARRAY_LEN(permissions); i++) {
+    struct byte_writer w = {.max = LINE_BYTES_MAX};
+    grantees_put(&w, list, owner ? xml_child_text(owner, "ID") : SLICE_LIT(""),
+                 permissions[i].permission);
+    if (w.len)
+      remote_headers_add(&grants, slice_str(permissions[i].header), slice_of(w.data, w.len));
+    good = good && !w.failed;
+    byte_writer_free(&w);
+  }
+  struct slice lines = slice_of(grants.data, grants.len);
+  for (size_t i = 0; i < ARRAY_LEN(canned); i++) {
+    if (!slice_eq(lines, slice_str(canned[i].grants))) continue;
+    remote_headers_add(facts, SLICE_LIT("x-amz-acl"), slice_str(canned[i].name));
+    lines.len = 0;
+  }
+  facts_put(lines, FACTS_ACL, facts);
+  byte_writer_free(&grants);
+  xml_doc_free(&doc);
+  return good && list && !grants.failed;
+}
+
+/* ---- using them ---- */
+
+void facts_put(struct slice facts, unsigned groups, struct byte_writer *headers) {
+  for (struct slice name, value; remote_headers_next(&facts, &name, &value);)
+    if (group_of(name) & groups) remote_headers_add(headers, name, value);
+}
+
+static bool facts_have(struct slice facts, struct slice name, struct slice value) {
+  for (struct slice n, v; remote_headers_next(&facts, &n, &v);)
+    if (slice_eq(n, name) && slice_eq(v, value)) return true;
+  return false;
+}
+
+static unsigned facts_lack(struct slice facts, struct slice of, unsigned groups) {
+  unsigned lacking = 0;
+  for (struct slice name, value; remote_headers_next(&of, &name, &value);) {
+    const unsigned group = group_of(name) & groups;
+    if (group == FACTS_HOLD && http_slice_is(value, "off")) continue;
+    if (slice_eq(name, SLICE_LIT("content-type")) && http_slice_is(value, "binary/octet-stream"))
+      continue; /* It is what a store says of an object without a type. */
+    if (group && !facts_have(facts, name, value)) lacking |= group;
+  }
+  return lacking;
+}
+
+/* A store may add a checksum of its own, and may or may not show the count of parts. */
+static bool checksum_is_kept(struct slice a, struct slice b) {
+  const struct stated_checksum x = facts_checksum(a), y = facts_checksum(b);
+  return !x.value.data || (x.kind == y.kind && slice_eq(x.value, y.value));
+}
+
+unsigned facts_differ(struct slice a, struct slice b, unsigned groups) {
+  const unsigned plain = groups & ~(unsigned)FACTS_CHECKSUM;
+  return facts_lack(a, b, plain) | facts_lack(b, a, plain) |
+         (checksum_is_kept(a, b) ? 0 : groups & FACTS_CHECKSUM);
+}
+
+const char *facts_group_words(unsigned groups) {
+  static const char *const words[] = {"the metadata",     "the tags", "the retention",
+                                      "the legal hold",   "the ACL",  "the checksum",
+                                      "the storage class"};
+  assert(groups & (FACTS_OTHER - 1));
+  return words[__builtin_ctz(groups)];
+}
+
+uint64_t facts_retained_until_ms(struct slice facts) {
+  uint64_t ms = 0;
+  return xml_timestamp(remote_headers_find(facts, FACT_LOCK_UNTIL), &ms) == 0 ? ms : 0;
+}
+
+struct stated_checksum facts_checksum(struct slice facts) {
+  for (enum checksum_kind kind = 0; kind < CHECKSUM_KINDS; kind++) {
+    struct slice value = remote_headers_find(facts, checksum_header(kind));
+    if (value.len < checksum_text_len(kind)) continue;
+    const bool composite =
+        value.len > checksum_text_len(kind) ||
+        (slice_eq(remote_headers_find(facts, "x-amz-checksum-type"), SLICE_LIT("COMPOSITE")));
+    value.len = checksum_text_len(kind);
+    return (struct stated_checksum){kind, value, composite};
+  }
+  return (struct stated_checksum){.composite = false};
+}
+
+struct slice etag_bare(struct slice etag) {
+  const bool quoted = etag.len >= 2 && etag.data[0] == '"' && etag.data[etag.len - 1] == '"';
+  return quoted ? slice_of(etag.data + 1, etag.len - 2) : etag;
+}
+
+unsigned etag_parts(struct slice etag) {
+  const uint8_t *dash = etag.len ? memrchr(etag.data, '-', etag.len) : NULL;
+  uint64_t count = 0;
+  if (!dash) return 0;
+  const struct slice digits = slice_of(dash + 1, etag.len - (size_t)(dash + 1 - etag.data));
+  return xml_number(digits, 10000, &count) == 0 ? (unsigned)count : 0;
+}
+
+bool etag_digest(struct slice etag, uint8_t ret_md5[MD5_LEN]) {
+  const size_t digits = (size_t)2 * MD5_LEN;
+  if (etag.len > digits && etag.data[digits] == '-' && etag_parts(etag)) etag.len = digits;
+  return hex_decode(etag, ret_md5, MD5_LEN) == 0;
+}
+
+bool class_is_known(struct slice class) {
+  static const char *const classes[] = {"STANDARD",   "REDUCED_REDUNDANCY", "STANDARD_IA",
+                                        "ONEZONE_IA", "GLACIER_IR",         "INTELLIGENT_TIERING",
+                                        "GLACIER",    "DEEP_ARCHIVE"};
+  for (size_t i = 0; i < ARRAY_LEN(classes); i++)
+    if (slice_eq(class, slice_str(classes[i]))) return true;
+  return class.len == 0;
+}
+
+struct slice time_text(uint64_t wall_ms, char out[TIME_TEXT_BYTES]) {
+  const time_t seconds = (time_t)(wall_ms / 1000);
+  struct tm tm = {0};
+  gmtime_r(&seconds, &tm);
+  const size_t len = strftime(out, TIME_TEXT_BYTES - 8, "%Y-%m-%dT%H:%M:%S", &tm);
+  snprintf(out + len, 8, ".%03uZ", (unsigned)(wall_ms % 1000));
+  return slice_str(out);
+}

@@ -1,0 +1,54 @@
+/* page.h: a page of a store's list of versions or objects, and the versions in it. It does no I/O.
+ *
+ * Source: Amazon S3 API reference, ListObjectVersions and ListObjectsV2. */
+#ifndef KOFN_SERVER_COPY_PAGE_H
+#define KOFN_SERVER_COPY_PAGE_H
+
+#include "config/base/bytes.h"
+#include "config/base/list.h"
+
+#define PAGE_BYTES_MAX (32u << 20)
+#define PAGE_TEXT_BYTES_MAX 4096 /* of a key, a marker, an id or an ETag */
+
+/* It is one allocation, with its texts. */
+struct version {
+  struct list link;
+  struct slice key, id, etag; /* The ETag has no quotes. */
+  struct slice class;
+  struct slice facts; /* see facts.h; only MinIO lists them, and otherwise `data` is NULL */
+  uint64_t size, time_ms;
+  bool marker, latest, imported, replica;
+  const struct version *peer; /* its copy at the target, once that is known */
+};
+
+/* Where a list goes on. Both are NULL at its beginning. */
+struct place {
+  char *key, *id;
+};
+
+struct page {
+  struct list versions; /* by key, and each key's newest first */
+  bool truncated;
+  bool of_objects; /* The store knows no versions, and next.key is a continuation token. */
+  struct place next;
+};
+
+/* `ordered` says that the store is known to list markers in their place among the versions. Returns
+ * ERR_INVALID for anything but a whole list, or -ENOMEM. */
+_must_check_ int page_parse(struct slice xml, bool ordered, struct page *ret_page);
+void page_free(struct page *page);
+
+/* Frees the versions of a list. */
+void versions_free(struct list *versions);
+/* Frees what `to` holds first. Returns false without memory. */
+bool place_set(struct place *to, struct slice key, struct slice id);
+void place_free(struct place *place);
+
+static inline struct version *version_of(const struct list *link) {
+  return container_of(link, struct version, link);
+}
+static inline bool version_is_null(const struct version *v) {
+  return slice_eq(v->id, SLICE_LIT("null"));
+}
+
+#endif
