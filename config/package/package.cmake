@@ -45,8 +45,12 @@ set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "erasure-coded S3 object store")
 set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "kofn turns a few machines into one S3 endpoint. It cuts each object into k
 data and m parity chunks on different drives, and any k of them answer a read.")
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
-# dpkg-shlibdeps does not see libcurl, which kofn loads at its first use. Debian 13's libcurl4t64 provides this name.
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "ca-certificates, debconf | debconf-2.0, libcurl4 (>= 7.87), passwd")
+# dpkg-shlibdeps does not see libcurl, which kofn loads at its first use.
+set(libcurl libcurl4t64)
+if(release STREQUAL "12")
+  set(libcurl libcurl4)
+endif()
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "ca-certificates, debconf | debconf-2.0, ${libcurl} (>= 7.87), passwd")
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_COMPRESSION_TYPE xz)

@@ -146,7 +146,7 @@ static void etags_described(struct job *job) {
     job_end_step(job, STEP_DONE);
 }
 
-/* If the target's newest object would be a copy but for its ETag, asks whether ETags mean anything. */
+/* If the target's newest object would be a copy but for its ETag, asks whether ETags count. */
 static bool phase_etags(struct key *k) {
   const struct align_rules any = {.any_etag = true, .slack_ms = k->rules.slack_ms};
   const struct version *newest = NULL, *original = NULL;

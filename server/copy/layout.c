@@ -1,8 +1,8 @@
 /* layout.c: see layout.h.
  *
- * GetObjectAttributes names the parts with their numbers, but MinIO gives their stored sizes, Amazon
- * gives them only with checksums, and older stores send the object instead. Then a HEAD of each part
- * gives its size. MinIO takes that number for a place, and so is wrong if the numbers have gaps. */
+ * GetObjectAttributes names the parts with their numbers, but MinIO gives their stored sizes,
+ * Amazon gives them only with checksums, and older stores send the object instead. Then a HEAD of
+ * each part gives its size, except that MinIO is wrong there if the numbers have gaps. */
 #include "server/copy/layout.h"
 
 #include <stdio.h>

@@ -4,8 +4,8 @@
 
 #include "server/copy/job.h"
 
-/* Fills job->layout[side] and calls `then`, perhaps at once, or else ends the step. The side's facts
- * must be known. The layout stays empty for an object without parts, or if the store does not tell. */
+/* Fills job->layout[side] and calls `then`, perhaps at once, or else ends the step. The side's
+ * facts must be known. The layout stays empty if there are no parts, or the store hides them. */
 void layout_read(struct job *job, enum side side, void (*then)(struct job *job));
 
 /* Adds the parts of a page of GetObjectAttributes to those in `layout`, up to `count`. Returns how

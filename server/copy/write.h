@@ -15,7 +15,7 @@ unsigned write_groups(const struct job *job);
 
 /* For the request that begins an object: its metadata, tags, ACL, lock and encryption. */
 void write_describe(const struct job *job, struct remote_call *call);
-/* For the request that commits a version: its id and time, and the ETag unless the bytes give it. */
+/* For the request that commits a version: its id and time, and perhaps its ETag. */
 void write_identify(const struct job *job, struct remote_call *call, bool with_etag);
 /* Is job_judge for a request of write_describe. */
 enum outcome write_judge(struct job *job, const struct ask *ask);

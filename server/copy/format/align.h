@@ -3,7 +3,7 @@
  * A kofn keeps the ids. At any other target a copy is known only by its size and ETag, and by not
  * being older than its original. Either side may have lost versions since, and versions may be
  * alike. So we look for the longest sequence that both sides have in common, and for the oldest
- * version of the source that ends such a sequence. In doubt that copies twice, and misses nothing. */
+ * version of the source that ends one. In doubt that copies twice, and misses nothing. */
 #ifndef KOFN_SERVER_COPY_ALIGN_H
 #define KOFN_SERVER_COPY_ALIGN_H
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/meta/import.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/upload/handlers.h"
 #include "server/s3/upload/upload.h"
@@ -136,6 +137,8 @@ static void uploads_item(struct byte_writer *w, const struct uploads_op *l,
   xml_text(w, "StorageClass", slice_str(item->upload.storage_class));
   xml_time(w, "Initiated", item->begun_ms);
   s3_upload_sum_xml(w, &item->upload.sum);
+  if (item->upload.imported && http_header_find(l->op->req, S3_IMPORT_LIST).data)
+    xml_bool(w, "Imported", true);
   xml_close(w, "Upload");
 }
 

@@ -38,8 +38,8 @@ void s3_upload_of_row(const struct row *row, struct s3_upload *ret) {
   /* An algorithm of a later version counts as none, and the object gets no checksum. */
   (void)!s3_upload_sum_parse(row_attr_find(row, UPLOAD_ALGORITHM), row_attr_find(row, UPLOAD_TYPE),
                              &ret->sum, &words);
-  ret->sum.by_default = !row_attr_find(row, UPLOAD_ALGORITHM).data &&
-                        !row_attr_find(row, UPLOAD_IMPORTED).data &&
+  ret->imported = row_attr_find(row, UPLOAD_IMPORTED).data != NULL;
+  ret->sum.by_default = !row_attr_find(row, UPLOAD_ALGORITHM).data && !ret->imported &&
                         s3_checksum_default_fits(row->attr_count, row_attr_find(row, S3_SSE_ATTR));
   ret->sum.demanded = ret->sum.on && row_attr_find(row, UPLOAD_DEMANDED).data;
   text_copy(ret->storage_class, sizeof ret->storage_class,

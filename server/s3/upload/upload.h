@@ -18,6 +18,7 @@ struct s3_upload {
   char initiator[CONFIG_CANONICAL_ID_LEN + 1]; /* "" for an anonymous caller */
   char owner[CONFIG_CANONICAL_ID_LEN + 1];     /* of the object to be; "": the bucket's */
   char sse[S3_SSE_TEXT_BYTES];                 /* how its parts are encrypted */
+  bool imported;
 };
 
 /* An upload id as text, or ERR_INVALID. */
