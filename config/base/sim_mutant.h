@@ -168,6 +168,7 @@ enum sim_mutant {
   MUTANT_FEED_KEY_UNORDERED,      /* a key's next change does not wait */
   MUTANT_FEED_GAP_UNNOTED,        /* a drive drops entries without a gap */
   MUTANT_FOREIGN_UNLOOKED,        /* an import looks for its version only in what the key holds */
+  MUTANT_FOREIGN_TWIN_CONFIRMED,  /* a dead attempt at a foreign version rolls forward */
   /* These mutants break the simulated machines, not the code. */
   MUTANT_AMNESIA,      /* a drive that lost everything votes again at once */
   MUTANT_DISK_LIES,    /* a crash takes acknowledged rows away */

@@ -289,6 +289,8 @@ static const struct {
     M(FEED_GAP_UNNOTED, "feed_gap_unnoted", "feed", "a drive drops entries without a gap"),
     M(FOREIGN_UNLOOKED, "foreign_unlooked", "foreign",
       "an import looks for its version only in what the key holds"),
+    M(FOREIGN_TWIN_CONFIRMED, "foreign_twin_confirmed", "foreign",
+      "a dead attempt at a foreign version rolls forward"),
     M(AMNESIA, "amnesia", "crash", "a drive that lost everything votes at once"),
     M(DISK_LIES, "disk_lies", "crash", "a crash takes acknowledged rows away"),
     M(OLD_SNAPSHOT, "old_snapshot", "snapshot", "a restored snapshot votes"),

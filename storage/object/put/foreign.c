@@ -1,13 +1,12 @@
 /* foreign.c: what a PUT does differently for a foreign version (docs/foreign.md); see put.h.
  *
- *   promises -> DISCARD of dead rows -> READ by name, unless the base tells -> the condition
+ *   promises -> READ by name, unless the base tells -> the condition
  *
- * Both steps run within PUT_PROMISE. The promises keep every other writer from getting between what
- * they find and the ACCEPT. */
+ * The READ runs within PUT_PROMISE. The promises keep every other writer from getting between what
+ * it finds and the ACCEPT. */
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/put/put.h"
-#include "storage/object/quorum/oneway.h"
 
 int put_foreign_begin(struct object_put *put) {
   struct put_foreign *f = &put->foreign;
@@ -64,29 +63,6 @@ static struct id128 base_op_id(const struct classification *base) {
 
 /* ---- under the promises ---- */
 
-static void foreign_discarded(void *arg) {
-  struct object_put *put = arg;
-  put->foreign.discarding--;
-  put_unref_advance(put);
-}
-
-/* An earlier attempt that stayed below the new row could pass for a version once drives fail. */
-static void foreign_discard(struct object_put *put) {
-  const struct promise *p = &put->promise.round;
-  for (unsigned i = 0; i < p->base.dead_count && p->base.verdict != VERDICT_UNDETERMINED; i++) {
-    const struct peer_request discard = {
-        .verb = PEER_DISCARD, .ver = p->base.dead[i], .discard.promised = p->ver};
-    const uint32_t replied = p->gather->replied;
-    STAT_ADD(put->o->stats.discards, 1);
-    (void)oneway_send(put->o, &put->place, put->args.key, &discard,
-                      gather_all(&put->place) & ~replied, NULL, NULL);
-    if (!oneway_send(put->o, &put->place, put->args.key, &discard, replied, foreign_discarded, put))
-      continue;
-    put->foreign.discarding++;
-    put_ref(put);
-  }
-}
-
 static void foreign_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
   struct put_foreign *f = &put->foreign;
@@ -103,18 +79,13 @@ static void foreign_looked(void *arg, int err, const struct row *row) {
 bool put_foreign_looks(struct object_put *put) {
   struct put_foreign *f = &put->foreign;
   const struct classification *base = &put->promise.round.base;
-  if (f->discarded_round != put->promise.rounds) {
-    f->discarded_round = put->promise.rounds;
-    foreign_discard(put);
-  }
-  if (f->discarding || f->look) return true;
+  if (f->look) return true;
   if (f->looked_round == put->promise.rounds || !foreign_may_be_below(put, base)) return false;
   f->looked_round = put->promise.rounds;
   f->base = base_op_id(base);
   f->buried = base->buried;
-  const struct object_version version = {.op_id = f->version.name, .by_name = true};
-  if (key_read_version_start(put->o, put->place.pool, &put->place.bucket, put->args.key, &version,
-                             foreign_looked, put, &f->look) < 0)
+  if (key_read_promised_start(&put->promise.round, &f->version.name, foreign_looked, put,
+                              &f->look) < 0)
     put_fail(put, ERR_UNAVAILABLE);
   return true;
 }

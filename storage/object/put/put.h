@@ -233,12 +233,11 @@ struct put_name {
   struct key_read *look;
 };
 
-/* PUT_PROMISE of a foreign version. The rounds are those of struct put_promise, or 0. */
+/* PUT_PROMISE of a foreign version. */
 struct put_foreign {
   bool on;
   struct foreign version;
-  unsigned discarded_round, discarding;
-  unsigned looked_round;
+  unsigned looked_round; /* as in struct put_promise; 0: none */
   struct key_read *look;
   struct id128 base; /* what the key held at that look, below so many killed versions */
   unsigned buried;
@@ -415,7 +414,7 @@ void put_quota_end(struct object_put *put);
 _must_check_ int put_foreign_begin(struct object_put *put);
 /* Returns whether the row gets KEEP. It is right for every PUT. */
 bool put_keeps(const struct object_put *put);
-/* Starts what must follow the promises, and returns true until that has ended. */
+/* Starts the READ that may have to follow the promises, and returns true until it has ended. */
 bool put_foreign_looks(struct object_put *put);
 /* Returns 0 if the version may be proposed on this base, or the error to answer with. */
 _must_check_ int put_foreign_condition(struct object_put *put, const struct classification *base);

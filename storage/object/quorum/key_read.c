@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "storage/object/quorum/gather.h"
+#include "storage/object/quorum/promise.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/slots.h"
 
@@ -30,7 +31,9 @@ struct key_read {
   bool by_name, place_only;
   bool killed; /* by name: the newest mark is a client's */
   struct id128 op_id;
-  struct id128 doubt; /* the version that could not be decided */
+  struct version under; /* of a promise round, or zero */
+  uint32_t promised;    /* the slots that granted it, which the first round asks */
+  struct id128 doubt;   /* the version that could not be decided */
 };
 
 static struct slice key_read_key(const struct key_read *read) {
@@ -58,7 +61,7 @@ static void key_read_step(void *arg, struct gather *g) {
 }
 
 static int key_read_round(struct key_read *read) {
-  uint32_t all = gather_all(&read->place);
+  uint32_t all = read->promised && !read->rounds ? read->promised : gather_all(&read->place);
   struct gather_args args = {
       .place = &read->place,
       .key = key_read_key(read),
@@ -75,8 +78,10 @@ static int key_read_round(struct key_read *read) {
   read->waited = false;
   read->round_ms = env_now_ms(read->o->env);
   int err = gather_start(read->o, &args, &read->gather);
-  if (err == 0) env_timer_start(read->o->env, &read->wait, OBJECT_UNDETERMINED_MS);
-  return err;
+  if (err < 0) return err;
+  read->gather->replies->under = read->under;
+  env_timer_start(read->o->env, &read->wait, OBJECT_UNDETERMINED_MS);
+  return 0;
 }
 
 static void key_read_resolved(void *arg, int err) {
@@ -134,38 +139,26 @@ static bool key_read_confirm(struct key_read *read, const struct classification 
   return true;
 }
 
-/* Returns the highest op_id in the replies to a READ by name, or zero, and notes who killed it. A
+/* Returns the newest mark in the replies to a READ by name, with a zero op_id if there is none. A
  * mark that has only been passed on does not say that it is withdrawn, so one that does counts. */
-static struct id128 key_read_highest(struct key_read *read) {
-  struct version highest = {0};
-  bool marked = false, withdrawn = false;
-  slots_foreach(s, read->gather->replied) {
-    const struct peer_rows *rows = &read->gather->replies->rows[s];
-    for (unsigned i = 0; i < rows->count; i++) {
-      const struct version named = version_of_id(&rows->rows[i].row.op_id);
-      version_raise(&highest, &named);
-    }
-  }
-  struct version newest_mark = {0};
+static struct peer_killed key_read_mark(const struct key_read *read) {
+  struct peer_killed newest = {0};
   slots_foreach(s, read->gather->replied) {
     const struct peer_rows *rows = &read->gather->replies->rows[s];
     if (rows->killed_count == 0) continue;
     const struct peer_killed mark = peer_killed_at(rows, 0);
-    const struct version named = version_of_id(&mark.op_id);
-    const int c = version_cmp(&named, &newest_mark);
-    if (c >= 0) withdrawn = mark.withdrawn || (c == 0 && withdrawn);
-    version_raise(&newest_mark, &named);
-    marked = true;
+    const int c = memcmp(&mark.op_id, &newest.op_id, sizeof mark.op_id);
+    if (c > 0 || (c == 0 && mark.withdrawn)) newest = mark;
   }
-  read->killed = marked && !withdrawn;
-  version_raise(&highest, &newest_mark);
-  return version_as_id(&highest);
+  return newest;
 }
 
 /* Returns true if a read by name has ended or has begun another round. */
 static bool key_read_named(struct key_read *read, const struct classification *c) {
-  const struct row place = {.op_id = key_read_highest(read)};
-  if (read->place_only && c->replies >= read->place.r) {
+  const struct peer_killed mark = key_read_mark(read);
+  read->killed = !id128_is_zero(&mark.op_id) && !mark.withdrawn;
+  if (read->place_only && c->verdict != VERDICT_TOO_FEW) {
+    const struct row place = {.op_id = c->verdict == VERDICT_ABSENT ? mark.op_id : c->row.op_id};
     const bool none = id128_is_zero(&place.op_id);
     key_read_finish(read, none ? ERR_NO_SUCH_VERSION : 0, none ? NULL : &place);
     return true;
@@ -224,30 +217,50 @@ int key_read_start(struct object_layer *o, unsigned pool, const struct id128 *bu
   return key_read_version_start(o, pool, bucket, key, NULL, cb, arg, ret_read);
 }
 
-int key_read_version_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
-                           struct slice key, const struct object_version *version, key_read_cb cb,
-                           void *arg, struct key_read **ret_read) {
-  if (key.len == 0 || key.len > KEY_BYTES_MAX) return ERR_INVALID;
-  struct key_read *read = calloc(1, sizeof *read);
+static int key_read_open(const struct key_read *how, struct slice key, struct key_read **ret_read) {
+  struct key_read *read = malloc(sizeof *read);
   if (!read) return -ENOMEM;
-  read->o = o;
-  read->place = object_layer_place(o, pool, bucket, key);
+  *read = *how;
   memcpy(read->key, key.data, key.len);
   read->key_len = key.len;
-  read->by_op = version != NULL;
-  if (version && !version->is_null) read->op_id = version->op_id;
-  read->by_name = version && !version->is_null && version->by_name;
-  read->cb = cb;
-  read->arg = arg;
   read->wait.fire = key_read_waited;
   int err = key_read_round(read);
   if (err < 0) {
     free(read);
     return err;
   }
-  o->running++;
+  read->o->running++;
   *ret_read = read;
   return 0;
+}
+
+int key_read_version_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
+                           struct slice key, const struct object_version *version, key_read_cb cb,
+                           void *arg, struct key_read **ret_read) {
+  if (key.len == 0 || key.len > KEY_BYTES_MAX) return ERR_INVALID;
+  const bool named = version && !version->is_null;
+  const struct key_read how = {.o = o,
+                               .place = object_layer_place(o, pool, bucket, key),
+                               .cb = cb,
+                               .arg = arg,
+                               .by_op = version != NULL,
+                               .by_name = named && version->by_name,
+                               .op_id = named ? version->op_id : (struct id128){{0}}};
+  return key_read_open(&how, key, ret_read);
+}
+
+int key_read_promised_start(const struct promise *p, const struct id128 *name, key_read_cb cb,
+                            void *arg, struct key_read **ret_read) {
+  const struct key_read how = {.o = p->o,
+                               .place = *p->place,
+                               .cb = cb,
+                               .arg = arg,
+                               .by_op = true,
+                               .by_name = true,
+                               .op_id = *name,
+                               .under = p->ver,
+                               .promised = p->gather->replied};
+  return key_read_open(&how, p->key, ret_read);
 }
 
 int key_read_newest_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,

@@ -33,6 +33,11 @@ _must_check_ int key_read_place_start(struct object_layer *o, unsigned pool,
                                       const struct id128 *bucket, struct slice key,
                                       const struct id128 *name, key_read_cb cb, void *arg,
                                       struct key_read **ret_read);
+struct promise;
+/* Reads a version by name from the drives that have just promised, so that one which is not there
+ * cannot come below the promise any more. */
+_must_check_ int key_read_promised_start(const struct promise *p, const struct id128 *name,
+                                         key_read_cb cb, void *arg, struct key_read **ret_read);
 /* Tells the callback of a read by name whether a client has killed the version. */
 bool key_read_was_killed(const struct key_read *read);
 /* Tells a callback whether its ERR_UNAVAILABLE is due to a write that cannot be decided now. */

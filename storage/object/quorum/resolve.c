@@ -40,6 +40,11 @@ struct object_resolve {
   /* the version below */
   bool by_op;
   struct id128 op_id;
+  struct { /* of a foreign version that is undetermined; see twin_decide */
+    struct gather *look;
+    struct version ver;
+    bool none;
+  } twin;
   struct gather *look;
   struct env_timer patience;
   bool waited;
@@ -207,6 +212,7 @@ static void resolve_promised(struct promise *p, int err) {
 static void version_end(struct object_resolve *r, int err) {
   env_timer_stop(r->o->env, &r->patience);
   gather_close(TAKE(r->look));
+  gather_close(TAKE(r->twin.look));
   resolve_end(r, err);
 }
 
@@ -279,6 +285,74 @@ static int version_settle(struct object_resolve *r, const struct classification 
                             version_settled, r);
 }
 
+static void version_look(struct object_resolve *r);
+
+/* Returns whether a version of this name that was written above `ver` has been killed. */
+static bool twin_was_killed(const struct gather *g, const struct version *ver) {
+  slots_foreach(i, g->replied) {
+    if (g->replies->rows[i].killed_count == 0) continue;
+    const struct peer_killed mark = peer_killed_at(&g->replies->rows[i], 0);
+    const struct version named = version_of_id(&mark.op_id);
+    if (version_cmp(&named, ver) > 0) return true;
+  }
+  return false;
+}
+
+/* A *twin* is another write of the same foreign version. One that was chosen above this row proves
+ * that this row was not, which silent drives may hide now (docs/foreign.md). */
+static void twin_decide(struct object_resolve *r) {
+  struct gather *g = r->twin.look;
+  struct classification c;
+  classify(&r->place, g->replies, &c);
+  if (c.verdict == VERDICT_TOO_FEW && !gather_done(g) && !r->waited) return;
+  const bool found = c.verdict == VERDICT_CHOSEN || c.verdict == VERDICT_UNDETERMINED;
+  const bool above =
+      found && !id128_eq(&c.row.op_id, &r->op_id) && version_cmp(&c.row.ver, &r->twin.ver) > 0;
+  if (twin_was_killed(g, &r->twin.ver) || (above && c.verdict == VERDICT_CHOSEN)) {
+    version_discard(r, &(struct classification){.dead_count = 1, .dead = {r->twin.ver}});
+    version_end(r, 0);
+  } else if (c.verdict == VERDICT_TOO_FEW) {
+    version_end(r, ERR_UNAVAILABLE);
+  } else { /* An undetermined twin is decided first, and the caller then asks again. */
+    if (above) r->op_id = c.row.op_id;
+    r->twin.none = !above;
+    gather_close(TAKE(r->twin.look));
+    version_look(r);
+  }
+}
+
+static void twin_step(void *arg, struct gather *g) {
+  twin_decide(arg);
+}
+
+/* Returns true if the row has a foreign id, and its twins must be looked for first. */
+static bool twin_look(struct object_resolve *r, const struct row *row) {
+  struct foreign foreign;
+  if (r->twin.none || row->kind == ROW_KILLED || !row_foreign(row, &foreign) || !foreign.id.len ||
+      MUTANT(FOREIGN_TWIN_CONFIRMED))
+    return false;
+  const struct gather_args args = {.place = &r->place,
+                                   .key = resolve_key(r),
+                                   .verb = PEER_READ,
+                                   .ask = gather_all(&r->place),
+                                   .by_op = true,
+                                   .by_name = true,
+                                   .op_id = foreign.name,
+                                   .step = twin_step,
+                                   .arg = r};
+  r->twin.ver = row->ver;
+  gather_close(TAKE(r->look));
+  const int err = gather_start(r->o, &args, &r->twin.look);
+  if (err < 0) {
+    version_end(r, err);
+    return true;
+  }
+  r->twin.look->replies->under = r->promise.ver;
+  r->waited = false;
+  env_timer_start(r->o->env, &r->patience, OBJECT_SUSPECT_MS);
+  return true;
+}
+
 static void version_decide(struct object_resolve *r) {
   struct gather *g = r->look;
   struct classification c;
@@ -301,7 +375,7 @@ static void version_decide(struct object_resolve *r) {
     version_end(r, ERR_UNAVAILABLE);
   } else if (c.row.kind != ROW_KILLED && version_cmp(&r->chosen, &c.row.ver) <= 0) {
     version_end(r, ERR_UNAVAILABLE); /* by fewer replies than the promise round had */
-  } else {
+  } else if (!twin_look(r, &c.row)) {
     int err = version_settle(r, &c);
     gather_close(TAKE(r->look));
     env_timer_stop(r->o->env, &r->patience);
@@ -317,16 +391,13 @@ static void version_step(void *arg, struct gather *g) {
 static void version_impatient(struct env_timer *timer) {
   struct object_resolve *r = container_of(timer, struct object_resolve, patience);
   r->waited = true;
-  version_decide(r);
+  if (r->twin.look)
+    twin_decide(r);
+  else
+    version_decide(r);
 }
 
-/* Continues once the key is decided. */
-static void resolve_finish(struct object_resolve *r) {
-  promise_close(&r->promise);
-  if (!r->by_op) {
-    resolve_end(r, 0);
-    return;
-  }
+static void version_look(struct object_resolve *r) {
   struct gather_args args = {.place = &r->place,
                              .key = resolve_key(r),
                              .verb = PEER_READ,
@@ -337,12 +408,23 @@ static void resolve_finish(struct object_resolve *r) {
                              .arg = r};
   int err = gather_start(r->o, &args, &r->look);
   if (err < 0) {
-    resolve_end(r, err);
+    version_end(r, err);
     return;
   }
   r->look->replies->under = r->promise.ver;
+  r->waited = false;
   r->patience.fire = version_impatient;
   env_timer_start(r->o->env, &r->patience, OBJECT_SUSPECT_MS);
+}
+
+/* Continues once the key is decided. */
+static void resolve_finish(struct object_resolve *r) {
+  promise_close(&r->promise);
+  r->twin.none = false;
+  if (r->by_op)
+    version_look(r);
+  else
+    resolve_end(r, 0);
 }
 
 int object_resolve_start(struct object_layer *o, unsigned pool, const struct id128 *bucket,
