@@ -60,7 +60,7 @@ void align_add(struct align *a, const struct version *original) {
 
 void align_pair(const struct align *a, struct list *newest) {
   uint64_t place = a->seen;
-  unsigned below = a->last + 1;
+  unsigned below = a->reached ? a->last + 1 : 0;
   list_foreach(it, newest) {
     struct version *original = version_of(it);
     original->peer = NULL;
