@@ -68,7 +68,7 @@ static const char *never_words(const struct ask *ask) {
   return NULL;
 }
 
-enum outcome job_judge(struct job *job, const struct ask *ask) {
+enum outcome job_outcome(struct job *job, const struct ask *ask) {
   const struct remote_call *call = &ask->call;
   const bool whole = call->err == 0;
   ask_words(ask, job->words);
@@ -96,7 +96,7 @@ enum outcome job_judge(struct job *job, const struct ask *ask) {
 }
 
 void job_fail_step(struct job *job) {
-  job_end_step(job, job_judge(job, &job->ask));
+  job_end_step(job, job_outcome(job, &job->ask));
 }
 
 void job_show_bytes(struct job *job, uint64_t done) {

@@ -68,7 +68,7 @@ void job_report(struct job *job, enum copy_finding_kind kind, const char *format
 /* Hands control back to key.c, later. */
 void job_end_step(struct job *job, enum outcome outcome);
 /* Says what a request that has failed means for the version. It reports, or fills in job->words. */
-enum outcome job_judge(struct job *job, const struct ask *ask);
+enum outcome job_outcome(struct job *job, const struct ask *ask);
 /* Ends the step because job->ask has failed. */
 void job_fail_step(struct job *job);
 /* Counts bytes of the key as dealt with. What is done again is not counted again. */

@@ -98,7 +98,7 @@ static void upload_completed(struct job *job) {
   struct upload *u = job->state;
   const struct remote_call *call = &job->ask.call;
   if (!remote_call_ok(call)) {
-    u->outcome = job_judge(job, &job->ask);
+    u->outcome = job_outcome(job, &job->ask);
     upload_abort(u);
     return;
   }

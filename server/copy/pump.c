@@ -194,7 +194,7 @@ void pump_start(struct pump *p) {
 }
 
 enum outcome pump_judge(struct pump *p) {
-  if (!p->changed) return job_judge(p->job, p->failed);
+  if (!p->changed) return job_outcome(p->job, p->failed);
   snprintf(p->job->words, sizeof p->job->words, "it has changed while it was read");
   return STEP_AGAIN;
 }

@@ -36,7 +36,7 @@ struct pump {
 };
 
 void pump_start(struct pump *p);
-/* Is job_judge for one that has failed. */
+/* Is job_outcome for one that has failed. */
 enum outcome pump_judge(struct pump *p);
 /* Frees the answers of one that is not running. */
 void pump_free(struct pump *p);

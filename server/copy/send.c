@@ -113,7 +113,7 @@ static void trial_ended(struct job *job) {
 static void trial_sent(struct job *job) {
   job->outcome = STEP_STOP;
   if (!remote_call_ok(&job->ask.call))
-    job->outcome = job_judge(job, &job->ask);
+    job->outcome = job_outcome(job, &job->ask);
   else if (remote_call_answer(&job->ask.call, FACT_SSE).len)
     job->copy->state->encrypts = true;
   else
@@ -167,7 +167,7 @@ static void deletion_answered(struct job *job) {
     job_end_step(job, STEP_DONE);
     return;
   }
-  job_end_step(job, deleted ? STEP_DONE : job_judge(job, &job->ask));
+  job_end_step(job, deleted ? STEP_DONE : job_outcome(job, &job->ask));
 }
 
 /* A list may be old, or may hide a key, as MinIO's hides a/b behind a. */
@@ -178,7 +178,7 @@ static void deletion_confirmed(struct job *job) {
   const struct copy_candidate marker = {job->key, v->id, env_wall_ms(copy->state->env), true};
   if (call->status != 404) {
     const bool there = remote_call_ok(call) || call->status == 400 || call->status == 405;
-    job_end_step(job, there ? STEP_DONE : job_judge(job, &job->ask));
+    job_end_step(job, there ? STEP_DONE : job_outcome(job, &job->ask));
   } else if (copy->replica &&
              (copy->skip_markers || (copy->wanted && !copy->wanted(copy, &marker)))) {
     job_end_step(job, STEP_DONE);

@@ -66,7 +66,8 @@ void write_identify(const struct job *job, struct remote_call *call, bool with_e
 enum outcome write_judge(struct job *job, const struct ask *ask) {
   struct copy_state *s = job->copy->state;
   const struct slice key = key_name(job);
-  if (strcmp(ask->call.code, "KMS.NotFoundException") != 0 || !key.len) return job_judge(job, ask);
+  if (strcmp(ask->call.code, "KMS.NotFoundException") != 0 || !key.len)
+    return job_outcome(job, ask);
   snprintf(s->unknown_key, sizeof s->unknown_key, "%.*s", (int)key.len, key.data);
   ask_words(ask, job->words);
   return STEP_AGAIN;

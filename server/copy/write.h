@@ -17,7 +17,7 @@ unsigned write_groups(const struct job *job);
 void write_describe(const struct job *job, struct remote_call *call);
 /* For the request that commits a version: its id and time, and perhaps its ETag. */
 void write_identify(const struct job *job, struct remote_call *call, bool with_etag);
-/* Is job_judge for a request of write_describe. */
+/* Is job_outcome for a request of write_describe. */
 enum outcome write_judge(struct job *job, const struct ask *ask);
 /* Counts the version as arrived, by the answer that has committed it. */
 void write_committed(struct job *job, const struct remote_call *call);
