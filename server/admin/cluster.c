@@ -73,11 +73,17 @@ static json_t *s3_json(const struct config *s) {
   if (config_parse_address(listen, hostname, &number) < 0 || !hostname[0] ||
       strcmp(hostname, "0.0.0.0") == 0 || strcmp(hostname, "::") == 0)
     named = config_self(s)->address;
-  json_t *url = s->server.console_share_url
-                    ? admin_text(s->server.console_share_url)
-                    : admin_words("%s://%.*s%s", s->server.tls_count ? "https" : "http",
-                                  (int)(strrchr(named, ':') - named), named, port);
-  return json_pack("{s:o, s:o}", "url", url, "region", admin_text(s->server.region));
+  json_t *own = admin_words("%s://%.*s%s", s->server.tls_count ? "https" : "http",
+                            (int)(strrchr(named, ':') - named), named, port);
+  json_t *url =
+      s->server.console_share_url ? admin_text(s->server.console_share_url) : json_incref(own);
+  json_t *keys = json_array(), *webhooks = json_array();
+  for (unsigned i = 0; i < s->encryption.key_count; i++)
+    json_array_append_new(keys, admin_text(s->encryption.keys[i].name));
+  for (unsigned i = 0; i < s->webhook_count; i++)
+    json_array_append_new(webhooks, admin_text(s->webhooks[i].name));
+  return json_pack("{s:o, s:o, s:o, s:o, s:o}", "url", url, "own_url", own, "region",
+                   admin_text(s->server.region), "encryption_keys", keys, "webhooks", webhooks);
 }
 
 /* ---- the route ---- */

@@ -29,6 +29,8 @@ struct cmd_args {
   const char *at, *client, *cluster_name, *drives, *endpoint, *hosts, *owner, *pool;
   const char *certs_dir, *console_address, *quiet, *s3_address;
   const char *context, *expires, *group, *key_name;
+  const char *bandwidth, *from, *from_cacert, *profile;
+  const char *deletes, *plan, *verify, *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */
   struct cmd_given {

@@ -21,6 +21,7 @@ USES = {
     "config": ["config/yaml"],
     "codec/sum": ["config/base"],
     "codec/xor": ["codec/sum", "config"],
+    "codec/zip": ["codec/sum"],
     "codec/md5": ["codec/sum"],
     "codec": ["codec/xor", "codec/md5"],
     "storage/protocol": ["codec"],
@@ -83,6 +84,7 @@ USES = {
     "server/lifecycle": ["server/s3/meta"],
     "server/catalog": ["server/s3/meta", "storage/object/quota"],
     "server/catalog/cluster": ["server/catalog", "server/directory", "server/s3/report"],
+    "server/import": ["server/catalog", "codec/zip"],
     "server/host": ["storage/maintain", "server/catalog/cluster",
                     "server/tls", "server/s3", "server/lifecycle", "storage/cluster"],
     "server/lost": ["server/host", "storage/maintain/lost", "storage/maintain/operator"],
@@ -105,7 +107,9 @@ USES = {
     "server/cmd/bucket": ["server/cmd"],
     "server/cmd/setup": ["server/cmd"],
     "server/cmd/catalog": ["server/cmd"],
-    "server/cmd/line": ["server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],
+    "server/cmd/import": ["server/cmd/catalog", "server/import", "server/copy"],
+    "server/cmd/line": ["server/cmd/import",
+                        "server/cmd/access", "server/cmd/bucket", "server/cmd/catalog", "server/cmd/setup"],
 }
 
 # The folders, with their subfolders, that may include a library's headers.

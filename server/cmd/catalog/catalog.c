@@ -16,12 +16,12 @@
 #include "server/catalog/write.h"
 #include "server/cmd/advice.h"
 #include "server/cmd/answer.h"
+#include "server/cmd/catalog/job.h"
 
 #define ADVICE_CATALOG "`kofn help catalog` shows the form of the file"
 
-/* Asks, and waits for the job's end. Returns its report, or NULL after a printed error. */
-static json_t *job_run(const char *address, const char *method, const char *path,
-                       const char *body) {
+json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
+                        const char *body) {
   json_t *report = NULL;
   int status = cmd_ask(address, method, path, body, &report);
   while (status == 202) {
@@ -67,7 +67,7 @@ static int file_replace(const char *path, const char *text) {
 }
 
 int cmd_catalog_export(const struct cmd_args *a) {
-  _cleanup_(catalog_unrefp) json_t *report = job_run(
+  _cleanup_(catalog_unrefp) json_t *report = cmd_catalog_job(
       a->address, "GET", a->secrets ? "/admin/v1/catalog?secrets=true" : "/admin/v1/catalog", NULL);
   const bool to_file = a->output && strcmp(a->output, "-") != 0;
   if (!report) return CMD_FAILED;
@@ -154,7 +154,7 @@ static int catalog_send(const struct cmd_args *a, const struct catalog_parsed *p
                         const char *text) {
   char path[64];
   snprintf(path, sizeof path, "/admin/v1/catalog/%s%s", a->verb, a->prune ? "?prune=true" : "");
-  _cleanup_(catalog_unrefp) json_t *report = job_run(a->address, "POST", path, text);
+  _cleanup_(catalog_unrefp) json_t *report = cmd_catalog_job(a->address, "POST", path, text);
   json_t *problems = json_object_get(report, "problems");
   if (!report) return CMD_FAILED;
   if (!a->json) report_print(report, strcmp(a->verb, "apply") == 0);

@@ -4,6 +4,7 @@
 #include "server/bench/codec.h"
 #include "server/bench/system.h"
 #include "server/cmd/bucket/commands.h"
+#include "server/cmd/import/import.h"
 #include "server/cmd/setup/commands.h"
 
 #define AT CMD_AT
@@ -453,6 +454,43 @@ const struct cmd cmd_table[] = {
      "    app-key: {user: app, secret_key_file: app.secret}\n"
      "  buckets:\n"
      "    photos: {owner: app, versioning: enabled, lifecycle: [{noncurrent_days: 30}]}\n",
+   .admin = OWN_HOST},
+
+  {"import", "move in from MinIO or another S3 store",
+   FORMS({"", cmd_import, .options = {AT(bucket), AT(profile), AT(plan), AT(verify),
+          AT(verify_bytes), AT(deletes), AT(force), AT(bandwidth), AT(from_cacert), AT(endpoint),
+          AT(json)}, NEEDS(AT(from))}),
+   OPTIONS({AT(from), "--from", "URL", "the source, such as http://minio:9000, or an alias of mc"},
+           {AT(bucket), "--bucket", "NAME", "only this bucket; it may be given again", true},
+           {AT(profile), "--profile", "NAME",
+            "takes the source's key pair from this profile of the aws cli, or this alias of mc."},
+           {AT(plan), "--plan", NULL,
+            "copies nothing, and says how much there is, whether it fits, and what kofn cannot "
+            "take."},
+           {AT(verify), "--verify", NULL,
+            "copies nothing, and compares users, settings and every version on both sides."},
+           {AT(verify_bytes), "--verify=bytes", NULL, "also reads every version on both sides."},
+           {AT(deletes), "--delete", NULL,
+            "also deletes the imported versions, users, keys, groups and policies that the source "
+            "no longer has."},
+           {AT(force), "--force", NULL,
+            "gives users and settings the source's values, even if they were changed in kofn."},
+           {AT(bandwidth), "--bandwidth", "SIZE", "reads at most SIZE a second, such as 100MiB."},
+           {AT(from_cacert), "--from-cacert", "FILE",
+            "the source's certificates (AWS_CA_BUNDLE, or the system's, unless given)"},
+           {AT(endpoint), "--endpoint", "URL", "kofn's S3 address, if not that of the asked host"},
+           JSON),
+   "Copies buckets with their settings, and every version with its id, time, ETag, tags and locks. "
+   "From MinIO it also takes users, keys, groups and policies. It only reads at the source. "
+   "A further run copies what has changed, and keeps what was written to kofn.",
+   {"The source's key pair comes from KOFN_IMPORT_ACCESS_KEY and KOFN_IMPORT_SECRET_KEY, unless a "
+    "profile or alias is named.",
+    "Exit status: 0 nothing differs, 1 something differs or has failed, 2 refused before any "
+    "change."},
+   .example =
+     "  kofn import --from http://minio:9000 --plan\n"
+     "  kofn import --from http://minio:9000\n"
+     "  kofn import --from http://minio:9000 --verify\n",
    .admin = OWN_HOST},
 
   {"cert", "make a certificate for trying TLS out",

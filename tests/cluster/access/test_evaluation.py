@@ -1,22 +1,18 @@
 """test_evaluation.py: the table of evaluation.py, against kofn and against a real MinIO."""
+import functools
 import json
-import os
 import re
-import shutil
-import subprocess
 import urllib.parse
 
 import pytest
 
 import access_logs
+import real_minio
 from directory import admin, new_key
 from evaluation import BUCKETS, LISTED, ROWS, SHARED_POLICY, fill, send
 from policies import policy
 from user_keys import basic
-from wire import eventually, expect, running
-
-MINIO_PORT = 9000  # in a network namespace of its own
-MINIO_ROOT = "operator-root", "a secret for this test"
+from wire import expect, running
 
 
 def policy_names(row, kind, store):
@@ -111,49 +107,27 @@ def add_to_minio(mc, work, row):
     return made["accessKey"], made["secretKey"]
 
 
-def minio_is_up():
-    try:
-        return send(MINIO_PORT, MINIO_ROOT, "s3:ListAllMyBuckets")[0] == 200
-    except OSError:
-        return False
-
-
-@pytest.mark.skipif(not (shutil.which("minio") and shutil.which("mc")), reason="minio and mc are not in PATH")
+@real_minio.needed
 @pytest.mark.unshare("--net")
 def test_minio(work):
     """MinIO gives the same verdicts, and the other one exactly where the table says so"""
-    env = {"PATH": os.environ["PATH"], "HOME": str(work), "MINIO_CI_CD": "1", "MINIO_UPDATE": "off",
-           "MINIO_BROWSER": "off", "MINIO_ROOT_USER": MINIO_ROOT[0], "MINIO_ROOT_PASSWORD": MINIO_ROOT[1],
-           "MC_HOST_m": f"http://{':'.join(MINIO_ROOT)}@127.0.0.1:{MINIO_PORT}"}
-
-    def mc(*args):
-        done = subprocess.run(["mc", "admin", *args], env=env, capture_output=True, text=True, timeout=60)
-        assert done.returncode == 0, done
-        return done.stdout
-
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    server = subprocess.Popen(["minio", "server", "--quiet", "--address", f"127.0.0.1:{MINIO_PORT}", work / "data"],
-                              env=env)
-    try:
-        eventually("MinIO starts", minio_is_up)
-        fill(MINIO_PORT, MINIO_ROOT)
+    with real_minio.started(work) as minio:
+        mc = functools.partial(minio.mc, "admin")
+        fill(real_minio.PORT, real_minio.ROOT)
         wrong = []
         for row in (row for row in ROWS if row.in_minio):
             pair = add_to_minio(mc, work, row)
             for action, resource, allowed, differs in row.asks():
-                status = send(MINIO_PORT, pair, action, resource)[0]
+                status = send(real_minio.PORT, pair, action, resource)[0]
                 if status not in ((200, 204) if allowed != differs else (403,)):
                     wrong.append((row.name, action, resource, status))
-            if row.name in LISTED and listed(MINIO_PORT, pair) != LISTED[row.name]:
+            if row.name in LISTED and listed(real_minio.PORT, pair) != LISTED[row.name]:
                 wrong.append((row.name, "ListBuckets"))
         assert not wrong, wrong
         with running("1 host") as c:
             for ours in admin(c, "GET", "policies")["policies"]:
                 theirs = json.loads(mc("policy", "info", "m", ours["name"], "--json"))["policyInfo"]["Policy"]
                 assert meaning(theirs) == meaning(ours["document"]), ours["name"]
-    finally:
-        server.kill()
-        server.wait()
 
 
 def meaning(document):

@@ -1,0 +1,11 @@
+/* job.h: asks a host to export, plan or apply a catalog. */
+#ifndef KOFN_SERVER_CMD_CATALOG_JOB_H
+#define KOFN_SERVER_CMD_CATALOG_JOB_H
+
+#include "server/cmd/cmd.h"
+
+/* Asks, and waits for the job's end. Returns its report, or NULL after a printed error. */
+json_t *cmd_catalog_job(const char *address, const char *method, const char *path,
+                        const char *body);
+
+#endif

@@ -1,0 +1,227 @@
+/* import.c: puts the steps of `kofn import` in order.
+ *
+ *   read the source's users and settings -> plan them -+-> --plan:   count
+ *                                                      +-> --verify: compare
+ *                                                      +-> users, versioning, lock, encryption
+ *                                                          -> objects -> the other settings
+ *
+ * What is left to do follows from the two stores, so a run that is killed needs no care. */
+#include "server/cmd/import/import.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "server/catalog/plan.h"
+#include "server/cmd/import/run.h"
+
+#define BUFFER_BYTES (64u << 20)
+
+volatile sig_atomic_t import_stopped;
+
+static void say(const struct import_run *r, const struct sentence *s) {
+  if (!r->a->json) sentence_print("", s);
+}
+
+static bool lacks_keys(const struct import_run *r) {
+  return json_array_size(json_object_get(r->s3, "encryption_keys")) == 0;
+}
+
+static int keys_check(struct import_run *r, const struct copy_progress *whole) {
+  if (whole->encrypted == 0 || !lacks_keys(r)) return CMD_OK;
+  return import_report_error(r, CMD_REFUSED,
+                             "nothing is copied, because the source has %llu encrypted version%s, "
+                             "and kofn has no encryption.keys; see `kofn config fields encryption`",
+                             (unsigned long long)whole->encrypted,
+                             whole->encrypted == 1 ? "" : "s");
+}
+
+/* Ends the text with what differs, and returns the exit status. */
+static int verdict(struct import_run *r, struct sentence *s, const char *none, const char *some) {
+  import_report_found(r);
+  if (r->report.findings)
+    sentence_add(s, " %s: %llu; see above.", some, (unsigned long long)r->report.findings);
+  else
+    sentence_add(s, " %s.", none);
+  say(r, s);
+  return r->report.findings ? CMD_FAILED : CMD_OK;
+}
+
+static void sum_words(struct sentence *s, enum copy_mode mode, const struct copy_progress *sum,
+                      json_t *totals) {
+  sentence_add(s, "In all: ");
+  import_report_words(s, mode, sum);
+  sentence_add(s, ".");
+  json_object_set_new(totals, "total", import_report_counts(sum));
+}
+
+/* ---- --plan ---- */
+
+/* Returns what kofn holds already in the source's buckets. */
+static long long bytes_held(const struct import_run *r) {
+  _cleanup_(catalog_unrefp) json_t *use = cmd_ask_ok(r->a->address, "GET", "/admin/v1/quota");
+  const json_t *bucket;
+  long long bytes = 0;
+  size_t i;
+  json_array_foreach(json_object_get(use, "buckets"), i, bucket) {
+    if (catalog_entry(r->found.catalog, CATALOG_BUCKETS, text_of(bucket, "name")))
+      bytes += number_of(bucket, "bytes");
+  }
+  return bytes;
+}
+
+static int run_plan(struct import_run *r, const json_t *changes, json_t *totals) {
+  const json_t *summary = json_object_get(r->status, "summary"), *change;
+  struct copy_progress whole;
+  struct sentence s = {""};
+  size_t i;
+  json_array_foreach(changes, i, change) import_report_change(r, change, false);
+  if (import_walk(r, COPY_COUNT, false, NULL, &whole) != CMD_OK) return CMD_FAILED;
+  const long long held = bytes_held(r), room = number_of(summary, "free_bytes");
+  const long long needed = MAX((long long)whole.bytes - held, 0);
+  const bool known = json_is_integer(json_object_get(summary, "free_bytes"));
+  sum_words(&s, COPY_COUNT, &whole, totals);
+  if (known)
+    sentence_add(&s, " It %s: kofn needs about %s more, and has room for %s.",
+                 needed <= room ? "fits" : "does not fit", bytes_words(needed).text,
+                 bytes_words(room).text);
+  else
+    sentence_add(&s, " kofn cannot tell now how much room it has.");
+  json_object_set_new(totals, "fits", known ? json_boolean(needed <= room) : json_null());
+  json_object_set(totals, "free_bytes",
+                  known ? json_object_get(summary, "free_bytes") : json_null());
+  json_object_set_new(totals, "needed_bytes", json_integer(needed));
+  const int status = verdict(r, &s, "Everything has a counterpart", "Things that will stay behind");
+  if (keys_check(r, &whole) != CMD_OK) return CMD_REFUSED;
+  return known && needed <= room ? status : CMD_FAILED;
+}
+
+/* ---- --verify ---- */
+
+static void change_name(struct import_run *r, const json_t *change) {
+  const bool lacks = catalog_change_is(change, "create");
+  struct sentence s = {""};
+  const json_t *field;
+  size_t i;
+  sentence_add(&s, lacks ? "kofn lacks it" : "the source has changed");
+  json_array_foreach(lacks ? NULL : json_object_get(change, "fields"), i, field) {
+    sentence_add(&s, "%s %s", i ? "," : "", text_of(field, "field"));
+  }
+  import_report_finding(r, lacks ? "missing" : "differs",
+                        json_pack("{s:s, s:s, s:s}", "kind", text_of(change, "kind"), "name",
+                                  text_of(change, "name"), "why", s.text));
+}
+
+static int run_verify(struct import_run *r, const json_t *changes, json_t *totals) {
+  const enum copy_mode mode = r->a->verify_bytes ? COPY_COMPARE_BYTES : COPY_COMPARE;
+  const bool has_bar = isatty(STDERR_FILENO);
+  struct copy_progress whole, sum;
+  struct sentence s = {""};
+  const json_t *change;
+  size_t i;
+  json_array_foreach(changes, i, change) change_name(r, change);
+  int status = import_target_open(r);
+  if (status == CMD_OK && has_bar) status = import_walk(r, COPY_COUNT, true, NULL, &whole);
+  if (status == CMD_OK) status = import_walk(r, mode, false, has_bar ? &whole : NULL, &sum);
+  if (status != CMD_OK) return status;
+  sum_words(&s, mode, &sum, totals);
+  return verdict(r, &s, "Nothing differs", "Differences");
+}
+
+/* ---- the import ---- */
+
+static int run_import(struct import_run *r, json_t *totals) {
+  const bool counts = lacks_keys(r) || isatty(STDERR_FILENO);
+  struct copy_progress whole = {0}, sum;
+  struct sentence s = {""};
+  int status = counts ? import_walk(r, COPY_COUNT, true, NULL, &whole) : CMD_OK;
+  if (status == CMD_OK) status = keys_check(r, &whole);
+  if (status == CMD_OK && lacks_keys(r) && r->report.findings)
+    status = import_report_error(r, CMD_FAILED,
+                                 "nothing is copied, because what cannot be read may be encrypted");
+  if (status == CMD_OK) status = import_target_open(r);
+  if (status == CMD_OK) status = import_settings_apply(r, IMPORT_BEFORE_COPY);
+  if (status == CMD_OK) status = import_walk(r, COPY_WRITE, false, counts ? &whole : NULL, &sum);
+  if (status == CMD_OK) status = import_settings_apply(r, IMPORT_AFTER_COPY);
+  if (status != CMD_OK) return status;
+  sum_words(&s, COPY_WRITE, &sum, totals);
+  return verdict(r, &s, "Nothing is left behind", "Things left behind");
+}
+
+/* ---- the command ---- */
+
+static int options_check(struct import_run *r) {
+  const struct cmd_args *a = r->a;
+  const bool verifies = a->verify || a->verify_bytes;
+  char size[64];
+  if (verifies && (a->plan || a->deletes || a->force))
+    return cmd_misused("import", "--verify only compares, and does not go with %s",
+                       a->plan      ? a->plan
+                       : a->deletes ? a->deletes
+                                    : a->force);
+  if (!a->bandwidth) return CMD_OK;
+  snprintf(size, sizeof size, "%s", a->bandwidth);
+  if (strlen(size) > 2 && strcmp(size + strlen(size) - 2, "/s") == 0) size[strlen(size) - 2] = 0;
+  if (config_parse_size(size, &r->bytes_per_second) == 0 && r->bytes_per_second > 0) return CMD_OK;
+  return cmd_misused("import", "--bandwidth takes bytes a second such as 100MiB, and not `%s`",
+                     a->bandwidth);
+}
+
+static void on_signal(int number) {
+  import_stopped = 1;
+}
+
+static int run_steps(struct import_run *r) {
+  const struct sigaction stop = {.sa_handler = on_signal, .sa_flags = SA_RESTART | SA_RESETHAND};
+  _cleanup_(catalog_unrefp) json_t *changes = NULL;
+  json_t *totals = json_object();
+  signal(SIGPIPE, SIG_IGN);
+  int status = import_target_ask(r);
+  if (status == CMD_OK) status = import_settings_read(r);
+  if (status == CMD_OK) status = import_source_read(r);
+  if (status == CMD_OK) status = import_settings_plan(r, &changes);
+  /* From here on there are uploads to abort and a key to remove. A second signal ends it all. */
+  sigaction(SIGINT, &stop, NULL);
+  sigaction(SIGTERM, &stop, NULL);
+  if (status == CMD_OK)
+    status = r->a->plan                           ? run_plan(r, changes, totals)
+             : r->a->verify || r->a->verify_bytes ? run_verify(r, changes, totals)
+                                                  : run_import(r, totals);
+  import_target_close(r);
+  remote_close(TAKE(r->source));
+  return import_report_end(r, status, totals);
+}
+
+static int run_on_loop(struct import_run *r) {
+  struct cpu_lanes *lanes = NULL;
+  uv_loop_t loop;
+  int status = CMD_FAILED, err = uv_loop_init(&loop);
+  if (err < 0) return import_report_error(r, CMD_FAILED, "%s", err_words(err));
+  err = cpu_lanes_start(MIN(uv_available_parallelism(), 8), &lanes);
+  if (err == 0) err = env_uv_open(&loop, lanes, BUFFER_BYTES, &r->env);
+  if (err == 0) {
+    status = run_steps(r);
+    uv_run(&loop, UV_RUN_NOWAIT);
+    env_uv_close(r->env);
+    uv_run(&loop, UV_RUN_NOWAIT);
+  } else {
+    import_report_error(r, CMD_FAILED, "%s", err_words(err));
+  }
+  if (lanes) cpu_lanes_stop(lanes);
+  uv_loop_close(&loop);
+  return status;
+}
+
+int cmd_import(const struct cmd_args *a) {
+  struct import_run r = {.a = a, .ended = json_object(), .report = {json_object(), json_array()}};
+  int status = options_check(&r);
+  if (status == CMD_OK) status = import_profile_read(&r);
+  if (status == CMD_OK && import_found_open(&r.found) < 0)
+    status = import_report_error(&r, CMD_FAILED, "out of memory");
+  if (status == CMD_OK) status = run_on_loop(&r);
+  json_t *all[] = {r.profile,        r.status,        r.s3, r.cluster, r.base, r.ended,
+                   r.report.buckets, r.report.changes};
+  for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
+  import_found_close(&r.found);
+  return status;
+}

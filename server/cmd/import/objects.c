@@ -1,0 +1,187 @@
+/* objects.c: has server/copy walk one bucket after the other, and shows how far that is. */
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "config/base/err.h"
+#include "server/cmd/import/run.h"
+
+#define TICK_MS 250
+#define RATE_SPAN_MS 10000  /* The rates forget what is older. */
+#define LINE_EVERY_MS 60000 /* without a terminal */
+#define BAR_COLUMNS 20
+
+struct walk {
+  struct import_run *r;
+  struct copy copy;
+  const char *bucket;
+  bool quiet, over;
+  int err;
+  struct env_timer tick;
+  const struct copy_progress *whole; /* may be NULL */
+  struct copy_progress sum;          /* of the buckets before this one */
+
+  /* at the last tick */
+  struct copy_progress seen;
+  uint64_t began_ms, seen_ms, line_ms;
+  double moved_rate, bytes_rate, versions_rate;
+};
+
+static struct copy_progress progress_add(struct copy_progress a, const struct copy_progress *b) {
+  a.keys += b->keys;
+  a.versions += b->versions;
+  a.markers += b->markers;
+  a.bytes += b->bytes;
+  a.encrypted += b->encrypted;
+  a.versions_done += b->versions_done;
+  a.bytes_done += b->bytes_done;
+  a.versions_copied += b->versions_copied;
+  a.bytes_copied += b->bytes_copied;
+  a.bytes_moved += b->bytes_moved;
+  a.amended += b->amended;
+  a.deleted += b->deleted;
+  a.findings += b->findings;
+  return a;
+}
+
+/* ---- the bar ---- */
+
+static void rates_update(struct walk *w, uint64_t now_ms) {
+  const struct copy_progress p = progress_add(w->sum, &w->copy.progress);
+  const double span_ms = (double)MAX(now_ms - w->seen_ms, 1);
+  const double weight = MIN(1, span_ms / (double)MAX(MIN(now_ms - w->began_ms, RATE_SPAN_MS), 1));
+  const double per_second = 1000 / span_ms;
+  w->moved_rate +=
+      weight * ((double)(p.bytes_moved - w->seen.bytes_moved) * per_second - w->moved_rate);
+  w->bytes_rate +=
+      weight * ((double)(p.bytes_done - w->seen.bytes_done) * per_second - w->bytes_rate);
+  w->versions_rate +=
+      weight * ((double)(p.versions_done - w->seen.versions_done) * per_second - w->versions_rate);
+  w->seen = p;
+  w->seen_ms = now_ms;
+}
+
+/* A version costs about as much as so many bytes, so that both kinds of bucket move the bar. */
+static double work_of(double bytes, double versions) {
+  return bytes + versions * (64 << 10);
+}
+
+static void progress_words(const struct walk *w, struct sentence *s) {
+  const struct copy_progress *p = &w->seen;
+  if (w->copy.mode == COPY_COUNT) {
+    sentence_add(s, "counting: %llu versions, %s, in %s", (unsigned long long)p->versions,
+                 bytes_words((long long)p->bytes).text, w->bucket);
+    return;
+  }
+  const double done = work_of((double)p->bytes_done, (double)p->versions_done);
+  const double all = w->whole ? work_of((double)w->whole->bytes, (double)w->whole->versions) : 0;
+  const double rate = work_of(w->bytes_rate, w->versions_rate);
+  if (all > 0) {
+    const double share = MIN(done / all, 1);
+    const int filled = (int)(share * BAR_COLUMNS);
+    sentence_add(s, "[%.*s%*s] %d %%, ", filled, "####################", BAR_COLUMNS - filled, "",
+                 (int)(share * 100));
+  }
+  sentence_add(s, "%s/s", bytes_words((long long)w->moved_rate).text);
+  if (all > done && rate >= 1) add_time_left(s, (long long)((all - done) / rate) + 1);
+  sentence_add(s, ", %llu versions, in %s", (unsigned long long)p->versions_done, w->bucket);
+}
+
+static void progress_show(struct walk *w, uint64_t now_ms) {
+  struct sentence s = {""};
+  struct winsize size = {0};
+  progress_words(w, &s);
+  if (isatty(STDERR_FILENO)) {
+    ioctl(STDERR_FILENO, TIOCGWINSZ, &size);
+    sentence_cut(&s, size.ws_col > BAR_COLUMNS ? size.ws_col - 1u : 79);
+    fflush(stdout);
+    fprintf(stderr, "\r\033[K%s", s.text);
+    w->r->report.bar_is_shown = true;
+  } else if (now_ms - w->line_ms >= LINE_EVERY_MS) {
+    fprintf(stderr, "%s\n", s.text);
+    w->line_ms = now_ms;
+  }
+}
+
+static void walk_tick(struct env_timer *t) {
+  struct walk *w = container_of(t, struct walk, tick);
+  const uint64_t now_ms = uv_now(env_uv_loop(w->r->env));
+  if (import_stopped) copy_cancel(&w->copy);
+  rates_update(w, now_ms);
+  progress_show(w, now_ms);
+  env_timer_start(env_uv_env(w->r->env), t, TICK_MS - now_ms % TICK_MS);
+}
+
+/* ---- one bucket ---- */
+
+static json_t *words_of(struct slice text) {
+  return text.len ? catalog_words("%.*s", (int)text.len, (const char *)text.data) : NULL;
+}
+
+static void walk_found(struct copy *copy, const struct copy_finding *f) {
+  struct walk *w = container_of(copy, struct walk, copy);
+  if (w->quiet && f->kind != COPY_FAILED) return;
+  import_report_finding(
+      w->r, copy_finding_name(f->kind),
+      json_pack("{s:s, s:s, s:o*, s:o*, s:o}", "kind", f->key.len ? "object" : "bucket", "name",
+                w->bucket, "key", words_of(f->key), "version_id", words_of(f->version_id), "why",
+                catalog_words("%s", f->words)));
+}
+
+static void walk_ended(void *arg, int err) {
+  struct walk *w = arg;
+  w->err = err;
+  w->over = true;
+}
+
+static int bucket_walk(struct walk *w, enum copy_mode mode) {
+  struct import_run *r = w->r;
+  const uint64_t findings = r->report.findings;
+  w->copy = (struct copy){.source = r->source,
+                          .target = r->target,
+                          .source_bucket = slice_str(w->bucket),
+                          .target_bucket = slice_str(w->bucket),
+                          .mode = mode,
+                          .deletes = r->a->deletes,
+                          .found = walk_found};
+  w->over = false;
+  int err = copy_open(&w->copy);
+  if (err == 0) err = copy_walk(&w->copy, walk_ended, w);
+  if (err == 0) {
+    walk_tick(&w->tick);
+    while (!w->over) uv_run(env_uv_loop(r->env), UV_RUN_ONCE);
+    env_timer_stop(env_uv_env(r->env), &w->tick);
+    err = w->err;
+  }
+  copy_close(&w->copy);
+  import_bar_clear(r);
+  w->sum = progress_add(w->sum, &w->copy.progress);
+  if (import_stopped)
+    return import_report_error(r, CMD_FAILED, "interrupted; the same command goes on from here");
+  if (err < 0 && r->report.findings == findings)
+    return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
+  if (mode == COPY_WRITE && err == 0) json_object_set_new(r->ended, w->bucket, json_true());
+  if (mode == COPY_WRITE && err < 0)
+    import_note(&r->found, CATALOG_BUCKETS, w->bucket,
+                "its policy, lifecycle, quota and notifications wait for a run without failures");
+  if (!w->quiet) import_report_bucket(r, w->bucket, mode, &w->copy.progress);
+  return CMD_OK;
+}
+
+int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
+                const struct copy_progress *whole, struct copy_progress *ret_sum) {
+  struct walk w = {.r = r, .quiet = quiet, .whole = whole, .tick.fire = walk_tick};
+  const char **names = catalog_sorted_keys(catalog_entries(r->found.catalog, CATALOG_BUCKETS));
+  int status = names ? CMD_OK : import_report_error(r, CMD_FAILED, "out of memory");
+  uv_update_time(env_uv_loop(r->env));
+  w.began_ms = w.seen_ms = w.line_ms = uv_now(env_uv_loop(r->env));
+  for (const char **name = names; name && *name && status == CMD_OK; name++) {
+    w.bucket = *name;
+    /* A bucket that kofn lacks is named among the settings. */
+    if (mode >= COPY_COMPARE && !catalog_entry(r->cluster, CATALOG_BUCKETS, *name)) continue;
+    status = bucket_walk(&w, mode);
+  }
+  free(names);
+  *ret_sum = w.sum;
+  return status;
+}

@@ -1,0 +1,123 @@
+/* report.c: the report of an import, as text or JSON.
+ *
+ * A bucket may have millions of findings, so each is printed at once and none is kept. */
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "server/cmd/advice.h"
+#include "server/cmd/import/run.h"
+
+void import_bar_clear(struct import_run *r) {
+  if (r->report.bar_is_shown) fputs("\r\033[K", stderr);
+  r->report.bar_is_shown = false;
+}
+
+static void item_print(const char *finding, const json_t *item) {
+  printf("%s: %s ", finding, text_of(item, "kind"));
+  print_text(text_of(item, "name"));
+  if (json_object_get(item, "key")) putchar('/');
+  print_text(text_of(item, "key"));
+  if (json_object_get(item, "version_id")) printf(", version ");
+  print_text(text_of(item, "version_id"));
+  printf(": ");
+  print_text(text_of(item, "why"));
+  putchar('\n');
+}
+
+void import_report_finding(struct import_run *r, const char *finding, json_t *item) {
+  import_bar_clear(r);
+  r->report.findings += strcmp(finding, "note") != 0;
+  if (r->a->json) {
+    json_object_set_new(item, "finding", json_string(finding));
+    fputs(r->report.begun ? ",\n    " : "{\n  \"findings\": [\n    ", stdout);
+    if (json_dumpf(item, stdout, JSON_SORT_KEYS) < 0) fputs("null", stdout);
+    r->report.begun = true;
+  } else {
+    item_print(finding, item);
+  }
+  json_decref(item);
+}
+
+void import_report_found(struct import_run *r) {
+  const char *id;
+  json_t *item;
+  json_object_foreach(r->found.notes, id, item) import_report_finding(r, "note", json_incref(item));
+  json_object_foreach(r->found.left, id, item) import_report_finding(r, "left", json_incref(item));
+}
+
+void import_report_change(struct import_run *r, const json_t *change, bool made) {
+  const json_t *field;
+  size_t i;
+  json_array_append(r->report.changes, (json_t *)change);
+  if (r->a->json) return;
+  printf(made ? "%sd %s " : "%s %s ", text_of(change, "action"), text_of(change, "kind"));
+  print_text(text_of(change, "name"));
+  json_array_foreach(json_object_get(change, "fields"), i, field) {
+    if (strcmp(text_of(change, "action"), "change") == 0)
+      printf("%s%s", i ? ", " : ": ", text_of(field, "field"));
+  }
+  putchar('\n');
+}
+
+json_t *import_report_counts(const struct copy_progress *p) {
+  return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "keys", (json_int_t)p->keys,
+                   "versions", (json_int_t)p->versions, "delete_markers", (json_int_t)p->markers,
+                   "bytes", (json_int_t)p->bytes, "versions_copied", (json_int_t)p->versions_copied,
+                   "bytes_copied", (json_int_t)p->bytes_copied, "versions_amended",
+                   (json_int_t)p->amended, "versions_deleted", (json_int_t)p->deleted);
+}
+
+void import_report_words(struct sentence *s, enum copy_mode mode, const struct copy_progress *p) {
+  sentence_add_count(s, (long long)p->versions, "version");
+  sentence_add(s, " of ");
+  sentence_add_count(s, (long long)p->keys, "key");
+  sentence_add(s, ", %s", bytes_words((long long)p->bytes).text);
+  if (mode != COPY_WRITE) return;
+  sentence_add(s, "; copied %llu with %s", (unsigned long long)p->versions_copied,
+               bytes_words((long long)p->bytes_copied).text);
+  if (p->amended) sentence_add(s, ", amended %llu", (unsigned long long)p->amended);
+  if (p->deleted) sentence_add(s, ", deleted %llu", (unsigned long long)p->deleted);
+}
+
+void import_report_bucket(struct import_run *r, const char *name, enum copy_mode mode,
+                          const struct copy_progress *p) {
+  struct sentence s = {""};
+  json_object_set_new(r->report.buckets, name, import_report_counts(p));
+  import_report_words(&s, mode, p);
+  if (!r->a->json) printf("bucket %s: %s\n", name, s.text);
+  fflush(stdout);
+}
+
+int import_report_error(struct import_run *r, int status, const char *fmt, ...) {
+  struct sentence s = {""};
+  va_list args;
+  va_start(args, fmt);
+  vsnprintf(r->report.error, sizeof r->report.error, fmt, args);
+  va_end(args);
+  import_bar_clear(r);
+  fflush(stdout);
+  sentence_add(&s, "%s", r->report.error);
+  advice_print(ADVICE_IMPORT, "kofn import: %s", s.text);
+  return status;
+}
+
+int import_report_end(struct import_run *r, int status, json_t *totals) {
+  const char *name;
+  json_t *value;
+  json_object_set(totals, "buckets", r->report.buckets);
+  json_object_set(totals, "changes", r->report.changes);
+  json_object_set_new(totals, "differences", json_integer((json_int_t)r->report.findings));
+  json_object_set_new(totals, "error",
+                      r->report.error[0] ? catalog_words("%s", r->report.error) : json_null());
+  json_object_set_new(totals, "exit_status", json_integer(status));
+  if (r->a->json) {
+    fputs(r->report.begun ? "\n  ]" : "{\n  \"findings\": []", stdout);
+    json_object_foreach(totals, name, value) {
+      printf(",\n  \"%s\": ", name);
+      json_dumpf(value, stdout, JSON_ENCODE_ANY | JSON_SORT_KEYS);
+    }
+    fputs("\n}\n", stdout);
+  }
+  json_decref(totals);
+  return fflush(stdout) < 0 && status == CMD_OK ? CMD_FAILED : status;
+}

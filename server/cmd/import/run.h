@@ -1,0 +1,101 @@
+/* run.h: the state of one `kofn import`, and the steps that import.c puts in order.
+ *
+ * A step that returns an exit status has printed the reason unless that is CMD_OK. */
+#ifndef KOFN_SERVER_CMD_IMPORT_RUN_H
+#define KOFN_SERVER_CMD_IMPORT_RUN_H
+
+#include <signal.h>
+#include <stdlib.h>
+
+#include "server/cmd/answer.h"
+#include "server/copy/copy.h"
+#include "server/import/merge.h"
+
+#define ADVICE_IMPORT "`kofn help import` says how it is used"
+
+struct import_run {
+  const struct cmd_args *a;
+  struct env_uv *env;
+  uint64_t bytes_per_second;
+  json_t *profile; /* of the source; see import_profile_read */
+  struct remote *source;
+  struct remote_writable *target;
+
+  json_t *status, *s3; /* what kofn's admin port says of the cluster, and of its S3 service */
+  json_t *own_key;     /* the key that this run has made for itself, or NULL */
+  json_t *cluster;     /* kofn's catalog when it was last read */
+  json_t *base;        /* see import/merge.h */
+
+  struct import_found found;
+  bool of_minio, knows_users;
+  json_t *ended; /* the set of the buckets whose walk has reached its end */
+
+  struct {
+    json_t *buckets, *changes; /* for JSON, which has them behind the findings */
+    uint64_t findings;
+    bool begun;
+    bool bar_is_shown;
+    char error[2 * CATALOG_WORDS_BYTES];
+  } report;
+};
+
+/* Set by SIGINT and SIGTERM. */
+extern volatile sig_atomic_t import_stopped;
+
+/* profile.c: sets r->profile to {"url", "access_key", "secret_key", "token", "region", "ca_file"},
+ * of which the last three may be missing. */
+_must_check_ int import_profile_read(struct import_run *r);
+
+/* source.c: connects to the source, and fills r->found. */
+_must_check_ int import_source_read(struct import_run *r);
+
+/* target.c: asks kofn about itself. */
+_must_check_ int import_target_ask(struct import_run *r);
+/* Opens r->target with a key of root. */
+_must_check_ int import_target_open(struct import_run *r);
+void import_target_close(struct import_run *r);
+/* Returns whether kofn's S3 service accepts the source's key pair. */
+bool import_target_knows_pair(struct import_run *r);
+
+/* settings.c: reads r->cluster and r->base. */
+_must_check_ int import_settings_read(struct import_run *r);
+/* Changes nothing. It leaves out what kofn would refuse, and returns the changes that remain. The
+ * caller owns them. */
+_must_check_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
+_must_check_ int import_settings_apply(struct import_run *r, enum import_stage stage);
+
+/* objects.c: walks every bucket, and adds up what it has done. `whole` is the result of a count,
+ * for the bar, or NULL. A quiet walk reports only failures. */
+_must_check_ int import_walk(struct import_run *r, enum copy_mode mode, bool quiet,
+                             const struct copy_progress *whole, struct copy_progress *ret_sum);
+
+/* report.c: each of these prints at once, as text or as a piece of one JSON document. A finding
+ * makes the exit status 1. `item` has "kind", "name" and "why", and for an object "key" and perhaps
+ * "version_id". */
+void import_report_finding(struct import_run *r, const char *finding, json_t *item);
+/* `change` is one of a catalog's plan. */
+void import_report_change(struct import_run *r, const json_t *change, bool made);
+void import_report_bucket(struct import_run *r, const char *name, enum copy_mode mode,
+                          const struct copy_progress *p);
+/* These give what a walk has counted and done, for JSON and for the text. */
+json_t *import_report_counts(const struct copy_progress *p);
+void import_report_words(struct sentence *s, enum copy_mode mode, const struct copy_progress *p);
+/* Prints why the run ends, and returns `status`. */
+int import_report_error(struct import_run *r, int status, const char *fmt, ...) _printf_(3, 4);
+/* Names what r->found has left out and noted. */
+void import_report_found(struct import_run *r);
+/* Ends the report, and returns `status`. `totals`, which it takes, has further members for JSON. */
+int import_report_end(struct import_run *r, int status, json_t *totals);
+/* Takes the bar off the terminal, so that a line can be printed. */
+void import_bar_clear(struct import_run *r);
+
+static inline const char *import_env(const char *name) {
+  const char *text = getenv(name);
+  return text && text[0] ? text : NULL;
+}
+
+static inline const char *text_or_null(const json_t *o, const char *name) {
+  return text_of(o, name)[0] ? text_of(o, name) : NULL;
+}
+
+#endif

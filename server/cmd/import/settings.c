@@ -1,0 +1,243 @@
+/* settings.c: gives kofn the source's users and settings, as a catalog that the admin port applies.
+ *
+ *   export kofn's catalog -> merge (import/merge.h) -> plan or apply -> keep the new base
+ *
+ * The base is a file in the home of the user who runs the command, one for each pair of source and
+ * cluster. Without it, a run takes every value that kofn has for an operator's. */
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "codec/sum/digest.h"
+#include "config/base/err.h"
+#include "config/base/hex.h"
+#include "server/catalog/parse.h"
+#include "server/catalog/plan.h"
+#include "server/catalog/write.h"
+#include "server/cmd/catalog/job.h"
+#include "server/cmd/import/run.h"
+
+#define CACHE_US 1100000 /* For so long a host may serve by a bucket's earlier settings. */
+
+/* ---- the base ---- */
+
+static bool base_path(const struct import_run *r, char out[PATH_MAX]) {
+  const char *state = import_env("XDG_STATE_HOME"), *home = import_env("HOME");
+  const char *url = text_of(r->profile, "url");
+  uint8_t sum[SHA256_LEN];
+  char hex[2 * SHA256_LEN + 1];
+  const size_t len = strlen(url) - (url[0] && url[strlen(url) - 1] == '/');
+  hmac_sha256(slice_str(text_of(r->status, "cluster_id")), slice_of(url, len), sum);
+  hex_encode(sum, 8, hex);
+  return (state || home) &&
+         snprintf(out, PATH_MAX, "%s%s/kofn/import-%s.json", state ? state : home,
+                  state ? "" : "/.local/state", hex) < PATH_MAX - 8;
+}
+
+static json_t *base_load(const struct import_run *r) {
+  char path[PATH_MAX];
+  json_t *base = base_path(r, path) ? json_load_file(path, 0, NULL) : NULL;
+  for (unsigned s = 0; s < CATALOG_SECTIONS; s++)
+    if (!json_is_object(catalog_entries(base, (enum catalog_section)s))) json_decref(TAKE(base));
+  return base ? base : catalog_new();
+}
+
+static int base_write(const json_t *base, char *path) {
+  char scratch[PATH_MAX + 8];
+  for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
+    *slash = 0;
+    mkdir(path, 0700); /* mkstemp names the failure. */
+    *slash = '/';
+  }
+  snprintf(scratch, sizeof scratch, "%s.XXXXXX", path);
+  const int fd = mkstemp(scratch);
+  if (fd < 0) return -errno;
+  int err = json_dumpfd(base, fd, JSON_COMPACT) < 0 || fsync(fd) < 0 ? -errno : 0;
+  if (close(fd) < 0 && err == 0) err = -errno;
+  if (err == 0 && rename(scratch, path) < 0) err = -errno;
+  if (err < 0) unlink(scratch);
+  return err;
+}
+
+static void base_keep(struct import_run *r, json_t *next) {
+  char path[PATH_MAX];
+  if (json_equal(r->base, next)) return;
+  json_decref(r->base);
+  r->base = json_incref(next);
+  const bool has_path = base_path(r, path);
+  const int err = has_path ? base_write(next, path) : -ENOENT;
+  if (err < 0)
+    import_note(&r->found, CATALOG_BUCKETS, "*",
+                "a later run will not follow changed users and settings without --force, because "
+                "%s%s%s",
+                has_path ? path : "HOME is not set", has_path ? ": " : "",
+                has_path ? err_words(err) : "");
+}
+
+/* ---- the admin port ---- */
+
+static int cluster_read(struct import_run *r) {
+  _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
+  _cleanup_(catalog_unrefp) json_t *report =
+      cmd_catalog_job(r->a->address, "GET", "/admin/v1/catalog?secrets=true", NULL);
+  if (!report) return CMD_FAILED;
+  if (strcmp(text_of(report, "state"), "done") != 0)
+    return import_report_error(r, CMD_FAILED, "cannot read kofn's users and buckets: %s",
+                               text_of(report, "error"));
+  if (catalog_parse(slice_str(text_of(report, "catalog")), NULL, &parsed) < 0) {
+    const json_t *problem = json_array_get(parsed.problems, 0);
+    return import_report_error(r, CMD_FAILED, "cannot read kofn's catalog: %s: %s",
+                               text_of(problem, "where"), text_of(problem, "cause"));
+  }
+  json_decref(r->cluster);
+  r->cluster = TAKE(parsed.catalog);
+  return CMD_OK;
+}
+
+int import_settings_read(struct import_run *r) {
+  r->base = base_load(r);
+  return cluster_read(r);
+}
+
+static bool catalog_is_empty(const json_t *catalog) {
+  size_t count = 0;
+  for (unsigned s = 0; s < CATALOG_SECTIONS; s++)
+    count += json_object_size(catalog_entries(catalog, (enum catalog_section)s));
+  return count == 0;
+}
+
+/* Merges, and has the host plan or apply the result. Returns its report, or NULL after an error. */
+static json_t *merge_send(struct import_run *r, struct import_merge *m, const char *path) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
+  int err = import_merge(m, &r->found);
+  if (err == 0 && catalog_is_empty(m->wanted))
+    return json_pack("{s:s, s:[]}", "state", "done", "changes");
+  if (err == 0) err = catalog_write(m->wanted, true, &text);
+  put_u8(&text, 0);
+  if (err < 0 || text.failed) {
+    import_report_error(r, CMD_FAILED, "cannot write the catalog: %s",
+                        err_words(err < 0 ? err : ERR_TOO_LARGE));
+    return NULL;
+  }
+  json_t *report = cmd_catalog_job(r->a->address, "POST", path, (const char *)text.data);
+  explicit_bzero(text.data, text.len);
+  return report;
+}
+
+static struct import_merge merge_of(const struct import_run *r, enum import_stage stage) {
+  return (struct import_merge){.cluster = r->cluster,
+                               .base = r->base,
+                               .stage = stage,
+                               .ended = r->ended,
+                               .knows_users = r->knows_users,
+                               .knows_buckets = !r->a->bucket,
+                               .force = r->a->force,
+                               .deletes = r->a->deletes};
+}
+
+static int report_failed(struct import_run *r, const json_t *report) {
+  const json_t *problem = json_array_get(json_object_get(report, "problems"), 0);
+  if (!report) return CMD_FAILED;
+  return import_report_error(r, CMD_FAILED, "kofn does not take the users and settings: %s%s%s",
+                             text_of(problem, "where"), problem ? ": " : "",
+                             problem ? text_of(problem, "cause") : text_of(report, "error"));
+}
+
+/* Keys go before their users, and those before their groups and policies. */
+static json_t *deletions_of(const json_t *gone) {
+  json_t *changes = json_array(), *entry;
+  const char *name;
+  for (unsigned s = CATALOG_BUCKETS; s-- > 0;)
+    json_object_foreach(catalog_entries(gone, (enum catalog_section)s), name, entry) {
+      json_array_append_new(changes, json_pack("{s:s, s:s, s:s, s:[]}", "action", "delete", "kind",
+                                               catalog_entry_nouns[s], "name", name, "fields"));
+    }
+  return changes;
+}
+
+/* ---- the plan ---- */
+
+/* A host that has MinIO's variables has the key pair of MinIO's root in its configuration. */
+static bool pair_is_there(struct import_run *r, const char *where) {
+  const char *access_key = text_of(r->profile, "access_key");
+  return strncmp(where, "keys.", strlen("keys.")) == 0 &&
+         strcmp(where + strlen("keys."), access_key) == 0 && import_target_knows_pair(r) &&
+         json_object_del(catalog_entries(r->found.catalog, CATALOG_KEYS), access_key) == 0;
+}
+
+static int problems_drop(struct import_run *r, const json_t *problems) {
+  _cleanup_(catalog_unrefp) json_t *before = json_deep_copy(r->found.catalog);
+  const json_t *problem = NULL, *one;
+  size_t i;
+  json_array_foreach(problems, i, one) {
+    if (!pair_is_there(r, text_of(one, "where")) && !import_drop_problem(&r->found, one))
+      problem = one;
+  }
+  if (!problem && !json_equal(before, r->found.catalog)) return CMD_OK;
+  if (!problem) problem = json_array_get(problems, 0);
+  return import_report_error(r, CMD_REFUSED, "nothing is copied, because of %s: %s",
+                             text_of(problem, "where"), text_of(problem, "cause"));
+}
+
+/* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */
+int import_settings_plan(struct import_run *r, json_t **ret_changes) {
+  _cleanup_(import_merge_free) struct import_merge m = merge_of(r, IMPORT_WHOLE);
+  for (;;) {
+    _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/plan");
+    const json_t *problems = json_object_get(report, "problems");
+    if (strcmp(text_of(report, "state"), "done") == 0) {
+      *ret_changes = json_incref(json_object_get(report, "changes"));
+      _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
+      json_array_extend(*ret_changes, deletions);
+      return CMD_OK;
+    }
+    const int status = problems ? problems_drop(r, problems) : report_failed(r, report);
+    if (status != CMD_OK) return status;
+  }
+}
+
+/* ---- the change ---- */
+
+static int deletion_make(struct import_run *r, struct import_merge *m, const json_t *change) {
+  const enum catalog_section section = catalog_change_section(change);
+  const char *name = text_of(change, "name");
+  _cleanup_(catalog_unrefp) json_t *answer = NULL;
+  char path[ADMIN_PATH_BYTES_MAX];
+  snprintf(path, sizeof path, "/admin/v1/%s?%s=", catalog_section_names[section],
+           section == CATALOG_KEYS ? "access_key" : "name");
+  const int status = cmd_path_append(path, sizeof path, name)
+                         ? cmd_ask(r->a->address, "DELETE", path, NULL, &answer)
+                         : ERR_TOO_LARGE;
+  if (status < 0) return CMD_FAILED;
+  if (status / 100 == 2 || status == 404) {
+    import_report_change(r, change, true);
+    return CMD_OK;
+  }
+  import_leave(&r->found, section, name, "cannot delete it: %s", text_of(answer, "error"));
+  json_object_set(catalog_entries(m->next, section), name, catalog_entry(r->base, section, name));
+  return CMD_OK;
+}
+
+int import_settings_apply(struct import_run *r, enum import_stage stage) {
+  if (cluster_read(r) != CMD_OK) return CMD_FAILED;
+  _cleanup_(import_merge_free) struct import_merge m = merge_of(r, stage);
+  _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");
+  bool bucket_changed = false;
+  const json_t *change;
+  size_t i;
+  json_array_foreach(json_object_get(report, "changes"), i, change) {
+    import_report_change(r, change, true);
+    bucket_changed = bucket_changed || (catalog_change_section(change) == CATALOG_BUCKETS &&
+                                        catalog_change_is(change, "change"));
+  }
+  if (strcmp(text_of(report, "state"), "done") != 0) return report_failed(r, report);
+  _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
+  json_array_foreach(deletions, i, change) {
+    if (deletion_make(r, &m, change) != CMD_OK) return CMD_FAILED;
+  }
+  base_keep(r, m.next);
+  if (bucket_changed && stage == IMPORT_BEFORE_COPY) usleep(CACHE_US);
+  return CMD_OK;
+}

@@ -1,0 +1,246 @@
+/* source.c: reads the source's buckets, their settings and its users.
+ *
+ * MinIO gives all that in two exports, if the key may ask for them. Any other store is asked for
+ * each setting of each bucket, and has no users that S3 could show. */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "codec/zip/zip.h"
+#include "config/base/err.h"
+#include "server/cmd/import/run.h"
+#include "server/identity/principal.h"
+#include "server/import/bucket.h"
+#include "server/import/users.h"
+#include "server/s3/request/params.h"
+
+#define EXPORT_BYTES_MAX (64u << 20)
+#define LIST_ELEMENTS_MAX (1u << 20)
+#define LIST_PAGES_MAX 10000
+#define PATIENCE_FIRST_MS 3000 /* A mistyped address is to be named soon. */
+/* MinIO names this owner in every list, also through a proxy that hides its Server header. */
+#define MINIO_OWNER "02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4"
+
+#define CALL _cleanup_(remote_call_reset) struct remote_call
+
+static int source_open(struct import_run *r, uint64_t patience_ms) {
+  const struct remote_config config = {.url = text_of(r->profile, "url"),
+                                       .region = text_or_null(r->profile, "region"),
+                                       .access_key = text_of(r->profile, "access_key"),
+                                       .secret_key = text_of(r->profile, "secret_key"),
+                                       .session_token = text_or_null(r->profile, "token"),
+                                       .ca_file = text_or_null(r->profile, "ca_file"),
+                                       .bytes_per_second = r->bytes_per_second,
+                                       .patience_ms = patience_ms};
+  char words[REMOTE_WORDS_BYTES];
+  remote_close(TAKE(r->source));
+  if (remote_open(r->env, &config, words, &r->source) == 0) return CMD_OK;
+  return import_report_error(r, CMD_REFUSED, "--from %s: %s", config.url, words);
+}
+
+static int source_failed(struct import_run *r, const char *what, const struct remote_call *call) {
+  return import_report_error(r, CMD_FAILED, "cannot read %s at %s: %s%s", what,
+                             text_of(r->profile, "url"), call->words,
+                             call->err == ERR_REFUSED ? " (see --from-cacert)" : "");
+}
+
+static struct slice answer_of(const struct remote_call *call) {
+  return slice_of(call->answer.data, call->answer.len);
+}
+
+/* ---- which buckets ---- */
+
+/* Adds a page to the set `names`, and leaves the token of the next one in `token`. */
+static bool page_take(struct import_run *r, struct slice xml, json_t *names,
+                      struct byte_writer *token) {
+  _cleanup_(xml_doc_free) struct xml_doc doc = {NULL};
+  if (xml_read(xml, LIST_ELEMENTS_MAX, &doc) < 0 || !xml_is(doc.root, "ListAllMyBucketsResult"))
+    return false;
+  const struct xml_node *owner = xml_child(doc.root, "Owner");
+  const struct xml_node *buckets = xml_child(doc.root, "Buckets");
+  if (owner && slice_eq(xml_child_text(owner, "ID"), SLICE_LIT(MINIO_OWNER))) r->of_minio = true;
+  for (const struct xml_node *n = buckets ? buckets->child : NULL; n; n = n->next) {
+    const struct slice name = xml_child_text(n, "Name");
+    if (name.len && json_object_setn_new(names, (const char *)name.data, name.len, json_true()) < 0)
+      return false;
+  }
+  token->len = 0;
+  put_bytes(token, xml_child_text(doc.root, "ContinuationToken"));
+  return !token->failed;
+}
+
+static int buckets_list(struct import_run *r, json_t *names) {
+  _cleanup_(byte_writer_free) struct byte_writer token = {.max = 4096};
+  for (unsigned page = 0; page < LIST_PAGES_MAX; page++) {
+    CALL call = {.answer_bytes_max = EXPORT_BYTES_MAX};
+    if (token.len) remote_call_param(&call, "continuation-token", slice_of(token.data, token.len));
+    const bool ok = remote_read_now(r->source, &call);
+    if (slice_starts_with(remote_call_answer(&call, "server"), SLICE_LIT("MinIO")))
+      r->of_minio = true;
+    if (!ok && r->a->bucket && strcmp(call.code, "AccessDenied") == 0) return CMD_OK;
+    if (!ok) return source_failed(r, "the list of buckets", &call);
+    if (!page_take(r, answer_of(&call), names, &token)) break;
+    if (token.len == 0) return CMD_OK;
+  }
+  return import_report_error(r, CMD_FAILED,
+                             "%s answers with no list of buckets; is it the S3 port?",
+                             text_of(r->profile, "url"));
+}
+
+/* A key may be able to read a bucket that its list does not show. */
+static int buckets_choose(struct import_run *r, json_t *names) {
+  json_object_clear(names);
+  for (unsigned i = 0; i < r->a->given_count; i++) {
+    const char *name = r->a->given[i].value;
+    if (r->a->given[i].option != CMD_AT(bucket)) continue;
+    if (strncmp(name, "s3://", strlen("s3://")) == 0) name += strlen("s3://");
+    const size_t len = strlen(name) - (name[0] && name[strlen(name) - 1] == '/');
+    CALL call = {.bucket = slice_of(name, len), .head_only = true};
+    if (!s3_bucket_name_valid(call.bucket))
+      return import_report_error(r, CMD_REFUSED, "`%s` is no name that a bucket can have", name);
+    if (!remote_read_now(r->source, &call) && call.status == 404)
+      return import_report_error(r, CMD_REFUSED, "the source has no bucket `%s`", name);
+    if (json_object_setn_new(names, name, len, json_true()) < 0) return CMD_FAILED;
+  }
+  return CMD_OK;
+}
+
+/* ---- their settings ---- */
+
+static int document_take(struct import_run *r, struct import_bucket *b,
+                         const struct import_document *d, struct slice text) {
+  if (import_document_read(b, d, text)) return CMD_OK;
+  return import_report_error(r, CMD_FAILED, "the source's %s of the bucket %s is malformed",
+                             d->param ? d->param : d->file, b->name);
+}
+
+static int document_unzip(struct import_run *r, struct import_bucket *b,
+                          const struct import_document *d, const struct zip *export) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = EXPORT_BYTES_MAX};
+  char path[128];
+  snprintf(path, sizeof path, "%.63s/%s", b->name, d->file);
+  const int err = zip_read(export, slice_str(path), &text);
+  if (err == ERR_NOT_FOUND) return CMD_OK;
+  if (err == 0) return document_take(r, b, d, slice_of(text.data, text.len));
+  return import_report_error(r, CMD_FAILED, "cannot read %s in MinIO's export: %s", path,
+                             err_words(err));
+}
+
+static int document_ask(struct import_run *r, struct import_bucket *b,
+                        const struct import_document *d) {
+  CALL call = {.bucket = slice_str(b->name)};
+  char what[128];
+  remote_call_param(&call, d->param, SLICE_LIT(""));
+  if (remote_read_now(r->source, &call)) return document_take(r, b, d, answer_of(&call));
+  /* Stores differ in how they say that they lack a setting, or its whole kind. */
+  const bool lacks = call.status == 404 || call.status == 405 || call.status == 501 ||
+                     (call.status == 400 && !strstr(call.code, "Token"));
+  if (call.err == 0 && lacks && strcmp(call.code, "NoSuchBucket") != 0) return CMD_OK;
+  snprintf(what, sizeof what, "?%s of the bucket %.63s", d->param, b->name);
+  if (d->needed || call.err < 0 || call.status != 403) return source_failed(r, what, &call);
+  import_leave(&r->found, CATALOG_BUCKETS, b->name, "cannot read ?%s: %s", d->param, call.words);
+  return CMD_OK;
+}
+
+/* kofn's catalog names a user of a grant, where S3 has its id. */
+static json_t *names_by_id(const json_t *cluster) {
+  json_t *names = json_object(), *user;
+  const char *name;
+  json_object_foreach(catalog_entries(cluster, CATALOG_USERS), name, user) {
+    json_object_set_new(names, text_of(user, "canonical_id"), json_string(name));
+  }
+  return names;
+}
+
+/* `export` is NULL if there is none. */
+static int bucket_read(struct import_run *r, const char *name, const struct zip *export,
+                       const json_t *users) {
+  const json_t *there = catalog_entry(r->cluster, CATALOG_BUCKETS, name);
+  _cleanup_(catalog_unrefp) json_t *entry = json_object();
+  struct import_bucket b = {&r->found,
+                            name,
+                            r->of_minio,
+                            text_or_null(there, "owner") ? text_of(there, "owner") : S3_ROOT_NAME,
+                            json_object_get(r->s3, "encryption_keys"),
+                            json_object_get(r->s3, "webhooks"),
+                            entry,
+                            users};
+  int status = CMD_OK;
+  for (const struct import_document *d = import_documents; status == CMD_OK && d->field; d++) {
+    if (r->of_minio && !d->file) continue;
+    if (export)
+      status = document_unzip(r, &b, d, export);
+    else if (d->param)
+      status = document_ask(r, &b, d);
+  }
+  if (r->of_minio && !export)
+    import_leave(&r->found, CATALOG_BUCKETS, name,
+                 "its quota is unknown, because MinIO does not export its buckets to this key");
+  if (status == CMD_OK) import_add(&r->found, CATALOG_BUCKETS, name, TAKE(entry));
+  return status;
+}
+
+/* ---- MinIO's exports ---- */
+
+/* A refusal leaves the call's answer empty. A 500 counts as one, because it lasts: some releases
+ * cannot read their own policies back if one has NotAction. */
+static int export_ask(struct import_run *r, const char *key, struct remote_call *call) {
+  for (int tries = 0; tries < 2; tries++) {
+    remote_call_reset(call);
+    *call = (struct remote_call){SLICE_LIT("minio"), slice_str(key), .once = tries == 0,
+                                 .answer_bytes_max = EXPORT_BYTES_MAX};
+    if (remote_read_now(r->source, call)) return CMD_OK;
+    call->answer.len = 0;
+    if (call->err == 0 && (call->status == 500 || !remote_call_may_pass(call))) return CMD_OK;
+  }
+  return source_failed(r, key, call);
+}
+
+static int users_read(struct import_run *r) {
+  CALL call = {0};
+  if (export_ask(r, "admin/v3/export-iam", &call) != CMD_OK) return CMD_FAILED;
+  if (call.answer.len == 0) {
+    import_leave(&r->found, CATALOG_USERS, "*", "MinIO does not export its users: %s", call.words);
+    return CMD_OK;
+  }
+  const bool temporary = json_object_get(r->profile, "token");
+  const int err = import_users_read(&r->found, answer_of(&call),
+                                    temporary ? NULL : text_of(r->profile, "access_key"),
+                                    text_of(r->profile, "secret_key"));
+  r->knows_users = err == 0;
+  if (err == 0) return CMD_OK;
+  return import_report_error(r, CMD_FAILED, "cannot read MinIO's export of its users: %s",
+                             err == ERR_CORRUPT ? "it is cut short or malformed" : err_words(err));
+}
+
+static int buckets_read(struct import_run *r, const json_t *names) {
+  _cleanup_(catalog_unrefp) json_t *users = names_by_id(r->cluster);
+  CALL call = {0};
+  struct zip export;
+  int status = r->of_minio ? export_ask(r, "admin/v3/export-bucket-metadata", &call) : CMD_OK;
+  if (status == CMD_OK && call.answer.len && zip_open(answer_of(&call), &export) < 0)
+    return import_report_error(r, CMD_FAILED, "MinIO's export of its buckets is cut short");
+  const char **sorted = catalog_sorted_keys(names);
+  if (!sorted) r->found.err = -ENOMEM;
+  for (const char **name = sorted; name && *name && status == CMD_OK; name++)
+    status = bucket_read(r, *name, call.answer.len ? &export : NULL, users);
+  free(sorted);
+  return status;
+}
+
+int import_source_read(struct import_run *r) {
+  _cleanup_(catalog_unrefp) json_t *names = json_object();
+  int status = source_open(r, PATIENCE_FIRST_MS);
+  if (status == CMD_OK) {
+    CALL call = {.head_only = true};
+    if (!remote_read_now(r->source, &call) && call.err < 0)
+      return source_failed(r, "anything", &call);
+  }
+  if (status == CMD_OK) status = source_open(r, 0);
+  if (status == CMD_OK) status = buckets_list(r, names);
+  if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
+  if (status == CMD_OK && r->of_minio) status = users_read(r);
+  if (status == CMD_OK) status = buckets_read(r, names);
+  if (status == CMD_OK && r->found.err < 0)
+    return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
+  return status;
+}

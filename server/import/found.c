@@ -1,0 +1,178 @@
+/* found.c: see found.h. */
+#include "server/import/found.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "server/catalog/parse.h"
+#include "server/catalog/write.h"
+#include "server/identity/builtin.h"
+#include "server/identity/principal.h"
+
+int import_found_open(struct import_found *f) {
+  *f = (struct import_found){catalog_new(), catalog_new(), json_object(), json_object()};
+  return f->catalog && f->named && f->left && f->notes ? 0 : -ENOMEM;
+}
+
+void import_found_close(struct import_found *f) {
+  json_t *all[] = {f->catalog, f->named, f->left, f->notes};
+  for (size_t i = 0; i < ARRAY_LEN(all); i++) json_decref(all[i]);
+  *f = (struct import_found){0};
+}
+
+void import_put(struct import_found *f, json_t *into, const char *name, json_t *value) {
+  if (name ? json_object_set_new(into, name, value) : json_array_append_new(into, value))
+    f->err = -ENOMEM;
+}
+
+/* ---- remarks ---- */
+
+static _printf_(5, 0) void remark(struct import_found *f, json_t *into,
+                                  enum catalog_section section, const char *name, const char *fmt,
+                                  va_list args) {
+  char why[2 * CATALOG_WORDS_BYTES];
+  vsnprintf(why, sizeof why, fmt, args);
+  _cleanup_(catalog_unrefp) json_t *id = catalog_words("%d %s %s", (int)section, name, why);
+  if (!id)
+    f->err = -ENOMEM;
+  else
+    import_put(f, into, json_string_value(id),
+               json_pack("{s:s, s:o, s:o}", "kind", catalog_entry_nouns[section], "name",
+                         catalog_words("%s", name), "why", catalog_words("%s", why)));
+}
+
+void import_leave(struct import_found *f, enum catalog_section section, const char *name,
+                  const char *fmt, ...) {
+  va_list args;
+  va_start(args, fmt);
+  remark(f, f->left, section, name, fmt, args);
+  va_end(args);
+}
+
+void import_note(struct import_found *f, enum catalog_section section, const char *name,
+                 const char *fmt, ...) {
+  va_list args;
+  va_start(args, fmt);
+  remark(f, f->notes, section, name, fmt, args);
+  va_end(args);
+}
+
+/* ---- entries ---- */
+
+json_t *import_entry_settle(enum catalog_section section, const char *name, const json_t *entry,
+                            struct import_fault *ret_fault) {
+  _cleanup_(catalog_unrefp) json_t *alone = catalog_new();
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = CATALOG_BYTES_MAX};
+  _cleanup_(catalog_parsed_free) struct catalog_parsed parsed = {0};
+  *ret_fault = (struct import_fault){"", "out of memory"};
+  if (json_object_set(catalog_entries(alone, section), name, (json_t *)entry) < 0 ||
+      catalog_write(alone, true, &text) < 0)
+    return NULL;
+  if (catalog_parse(slice_of(text.data, text.len), NULL, &parsed) == 0)
+    return json_incref(catalog_entry(parsed.catalog, section, name));
+  const json_t *problem = json_array_get(parsed.problems, 0);
+  const char *where = catalog_text(problem, "where");
+  const size_t at = strlen(catalog_section_names[section]) + strlen(name) + 2;
+  if (strlen(where) > at)
+    snprintf(ret_fault->field, sizeof ret_fault->field, "%.*s", (int)strcspn(where + at, "."),
+             where + at);
+  if (problem)
+    snprintf(ret_fault->words, sizeof ret_fault->words, "%s", catalog_text(problem, "cause"));
+  return NULL;
+}
+
+/* Returns the name of an entry that this one refers to and that was left out, or NULL. */
+static const char *lacked_by(const struct import_found *f, const json_t *entry,
+                             enum catalog_section *ret_section) {
+  const char *user = catalog_text(entry, "user");
+  const json_t *link;
+  size_t i;
+  for (unsigned s = CATALOG_POLICIES; s <= CATALOG_GROUPS; s++) {
+    *ret_section = (enum catalog_section)s;
+    json_array_foreach(json_object_get(entry, catalog_section_names[s]), i, link) {
+      const char *name = json_string_value(link);
+      if (s == CATALOG_POLICIES && builtin_policy_find(name) >= 0) continue;
+      if (!catalog_entry(f->catalog, *ret_section, name)) return name;
+    }
+  }
+  *ret_section = CATALOG_USERS;
+  const bool there = !user[0] || strcmp(user, S3_ROOT_NAME) == 0;
+  return there || catalog_entry(f->catalog, CATALOG_USERS, user) ? NULL : user;
+}
+
+static bool leave_if_lacking(struct import_found *f, enum catalog_section section, const char *name,
+                             const json_t *entry) {
+  enum catalog_section of;
+  const char *lacked = section == CATALOG_POLICIES ? NULL : lacked_by(f, entry, &of);
+  if (lacked)
+    import_leave(f, section, name, "it needs the %s %s, which is left out", catalog_entry_nouns[of],
+                 lacked);
+  return lacked;
+}
+
+/* A bucket can do without any setting but those that decide how its objects are stored. */
+static bool may_lack(enum catalog_section section, const char *field) {
+  return section == CATALOG_BUCKETS && field[0] && strcmp(field, "versioning") != 0 &&
+         strcmp(field, "object_lock") != 0 && strcmp(field, "encryption") != 0;
+}
+
+void import_add(struct import_found *f, enum catalog_section section, const char *name,
+                json_t *entry) {
+  struct import_fault fault;
+  json_t *settled = NULL;
+  if (!entry) f->err = -ENOMEM;
+  import_put(f, catalog_entries(f->named, section), name, json_true());
+  while (entry && !(settled = import_entry_settle(section, name, entry, &fault))) {
+    import_leave(f, section, name, "%s%s%s", fault.field, fault.field[0] ? ": " : "", fault.words);
+    if (!may_lack(section, fault.field) || json_object_del(entry, fault.field) < 0) break;
+  }
+  json_decref(entry);
+  if (settled && !leave_if_lacking(f, section, name, settled))
+    import_put(f, catalog_entries(f->catalog, section), name, TAKE(settled));
+  json_decref(settled);
+}
+
+void import_drop(struct import_found *f, enum catalog_section section, const char *name,
+                 const json_t *spared, const char *why) {
+  const char *other;
+  json_t *entry;
+  void *next;
+  import_leave(f, section, name, "%s", why);
+  json_object_del(catalog_entries(f->catalog, section), name);
+  for (unsigned n = section + 1; n < CATALOG_BUCKETS; n++) {
+    const enum catalog_section s = (enum catalog_section)n;
+    json_object_foreach_safe(catalog_entries(f->catalog, s), next, other, entry) {
+      if (!catalog_entry(spared, s, other) && leave_if_lacking(f, s, other, entry))
+        json_object_del(catalog_entries(f->catalog, s), other);
+    }
+  }
+}
+
+/* A name may have dots too, so the path "buckets.a.b" is tried as a field first. */
+bool import_drop_problem(struct import_found *f, const json_t *problem) {
+  const char *where = catalog_text(problem, "where"), *cause = catalog_text(problem, "cause");
+  char name[CATALOG_WORDS_BYTES];
+  for (unsigned n = 0; n < CATALOG_SECTIONS; n++) {
+    const enum catalog_section s = (enum catalog_section)n;
+    const size_t len = strlen(catalog_section_names[s]);
+    if (strncmp(where, catalog_section_names[s], len) != 0 || where[len] != '.') continue;
+    snprintf(name, sizeof name, "%s", where + len + 1);
+    char *dot = strrchr(name, '.');
+    if (dot) *dot = 0;
+    json_t *entry = dot ? catalog_entry(f->catalog, s, name) : NULL;
+    if (dot && !json_object_get(entry, dot + 1) && catalog_entry(f->named, s, where + len + 1))
+      *TAKE(dot) = '.';
+    if (!catalog_entry(f->named, s, name)) return false;
+    if (dot && may_lack(s, dot + 1)) {
+      import_leave(f, s, name, "%s: %s", dot + 1, cause);
+      json_object_del(entry, dot + 1);
+    } else if (s == CATALOG_BUCKETS) {
+      return false;
+    } else if (catalog_entry(f->catalog, s, name)) {
+      import_drop(f, s, name, NULL, cause);
+    }
+    return true;
+  }
+  return false;
+}

@@ -1,0 +1,53 @@
+/* found.h: the users and bucket settings that an import has found at its source, as a catalog.
+ *
+ *   S3's documents ── bucket.h ──┐
+ *                                ├──> struct import_found ── merge.h ──> a catalog to apply
+ *   MinIO's export ── users.h ───┘
+ *
+ * What kofn cannot take is left out and named. That never gives a user more rights than it had, so
+ * an entry takes along all that depend on it. Nothing in this room does I/O. */
+#ifndef KOFN_SERVER_IMPORT_FOUND_H
+#define KOFN_SERVER_IMPORT_FOUND_H
+
+#include "server/catalog/model.h"
+
+struct import_found {
+  json_t *catalog;
+  /* The sections of this one hold every name that the source has, also those that are left out. */
+  json_t *named;
+  /* These hold {"kind", "name", "why"}, each once. A note says what kofn has in another form. */
+  json_t *left, *notes;
+  int err; /* the first -ENOMEM; the caller checks it at the end */
+};
+
+/* The caller closes `f` also after -ENOMEM. */
+_must_check_ int import_found_open(struct import_found *f);
+void import_found_close(struct import_found *f);
+
+void import_leave(struct import_found *f, enum catalog_section section, const char *name,
+                  const char *fmt, ...) _printf_(4, 5);
+void import_note(struct import_found *f, enum catalog_section section, const char *name,
+                 const char *fmt, ...) _printf_(4, 5);
+/* Takes `value`, and sets a member of `into`, or appends to it if `name` is NULL. */
+void import_put(struct import_found *f, json_t *into, const char *name, json_t *value);
+
+/* Returns the entry in the catalog's one form, or NULL with the fault of its field. `field` is ""
+ * if the fault is that of the whole entry. */
+struct import_fault {
+  char field[32], words[2 * CATALOG_WORDS_BYTES];
+};
+json_t *import_entry_settle(enum catalog_section section, const char *name, const json_t *entry,
+                            struct import_fault *ret_fault);
+
+/* Takes an entry, and adds it if kofn can hold it and all that it refers to. */
+void import_add(struct import_found *f, enum catalog_section section, const char *name,
+                json_t *entry);
+/* Leaves an entry out, and those that depend on it unless the catalog `spared` has them. `spared`
+ * may be NULL. */
+void import_drop(struct import_found *f, enum catalog_section section, const char *name,
+                 const json_t *spared, const char *why);
+/* Leaves out what a problem of a plan names. It returns false if the objects cannot be copied
+ * without that, or if the problem names no entry. */
+bool import_drop_problem(struct import_found *f, const json_t *problem);
+
+#endif

@@ -1,0 +1,210 @@
+/* users.c: see users.h. The sections are read in the catalog's order, so import_add can tell
+ * whether an entry's policies, groups and user have come through. */
+#include "server/import/users.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "codec/zip/zip.h"
+#include "config/base/err.h"
+#include "config/trim.h"
+#include "server/catalog/shape.h"
+#include "server/identity/builtin.h"
+#include "server/identity/principal.h"
+#include "server/import/policy.h"
+#include "server/xml/read.h"
+
+#define FILE_BYTES_MAX (64u << 20)
+#define OWN_SUFFIX "-minio"
+
+enum file { POLICIES, USERS, GROUPS, ACCOUNTS, OF_USERS, OF_GROUPS, OF_OUTSIDERS, FILES };
+static const char *const file_names[FILES] = {"policies",        "users",         "groups",
+                                              "svcaccts",        "user_mappings", "group_mappings",
+                                              "stsuser_mappings"};
+
+struct export {
+  struct import_found *f;
+  json_t *files[FILES];
+  json_t *own_names; /* of the built-in policies that mean something else in MinIO */
+  json_t *groups_of; /* a list for each user */
+  const char *root;  /* NULL: unknown */
+};
+
+/* Older releases leave out a file that would be empty. */
+static int file_load(const struct zip *zip, const char *name, json_t **ret_file) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = FILE_BYTES_MAX};
+  char path[64];
+  snprintf(path, sizeof path, "iam-assets/%s.json", name);
+  const int err = zip_read(zip, slice_str(path), &text);
+  if (err == ERR_NOT_FOUND) return 0;
+  if (err == 0) *ret_file = json_loadb((const char *)text.data, text.len, JSON_DECODE_ANY, NULL);
+  if (text.data) explicit_bzero(text.data, text.len);
+  return err == -ENOMEM ? err : *ret_file ? 0 : ERR_CORRUPT;
+}
+
+static bool is_enabled(const json_t *record) {
+  const char *status = catalog_text(record, "status");
+  return strcmp(status, "disabled") != 0 && strcmp(status, "off") != 0;
+}
+
+/* ---- policies and groups ---- */
+
+/* kofn's built-in policies cannot change, so MinIO's get another name where they differ. */
+static void policy_add(struct export *e, const char *name, json_t *policy) {
+  const int builtin = builtin_policy_find(name);
+  if (builtin < 0) {
+    import_add(e->f, CATALOG_POLICIES, name, policy);
+    return;
+  }
+  _cleanup_(catalog_unrefp) json_t *ours = json_loads(builtin_policies[builtin].document, 0, NULL);
+  _cleanup_(catalog_unrefp) json_t *sorted = import_policy_sorted(ours);
+  if (!json_equal(sorted, policy)) import_put(e->f, e->own_names, name, TAKE(policy));
+  json_decref(policy);
+}
+
+/* Returns the name in kofn of a policy that is attached. */
+static json_t *policy_link(struct export *e, const char *name) {
+  json_t *own = json_object_get(e->own_names, name);
+  char other[64];
+  if (!own) return json_string(name);
+  snprintf(other, sizeof other, "%s" OWN_SUFFIX, name);
+  while (json_object_get(e->files[POLICIES], other) && strlen(other) + 1 < sizeof other)
+    memcpy(other + strlen(other), "_", 2);
+  if (!catalog_entry(e->f->named, CATALOG_POLICIES, other)) {
+    import_add(e->f, CATALOG_POLICIES, other, json_incref(own));
+    import_note(e->f, CATALOG_POLICIES, name,
+                "it allows other things in MinIO than in kofn, so its users get %s", other);
+  }
+  return json_string(other);
+}
+
+/* Returns an entry with the policies of a mapping. MinIO passes over those that are gone. */
+static json_t *holder_of(struct export *e, const json_t *mapping, bool enabled) {
+  json_t *links = json_array();
+  for (const char *at = catalog_text(mapping, "policy"); *at; at += *at == ',') {
+    const size_t len = strcspn(at, ",");
+    const struct slice word = trim(slice_of(at, len));
+    _cleanup_(catalog_unrefp) json_t *name = json_stringn((const char *)word.data, word.len);
+    if (json_object_get(e->files[POLICIES], json_string_value(name)))
+      import_put(e->f, links, NULL, policy_link(e, json_string_value(name)));
+    at += len;
+  }
+  return json_pack("{s:b, s:o}", "enabled", enabled, "policies", links);
+}
+
+static void group_add(struct export *e, const char *name, const json_t *group) {
+  const json_t *member;
+  size_t i;
+  import_add(e->f, CATALOG_GROUPS, name,
+             holder_of(e, json_object_get(e->files[OF_GROUPS], name), is_enabled(group)));
+  json_array_foreach(json_object_get(group, "members"), i, member) {
+    const char *user = json_string_value(member);
+    if (!user) continue;
+    if (!json_object_get(e->groups_of, user)) import_put(e->f, e->groups_of, user, json_array());
+    import_put(e->f, json_object_get(e->groups_of, user), NULL, json_string(name));
+  }
+}
+
+/* ---- users and keys ---- */
+
+static void user_add(struct export *e, const char *name, const json_t *record) {
+  json_t *groups = json_object_get(e->groups_of, name), *group;
+  bool enabled = is_enabled(record);
+  size_t i;
+  if (strcmp(name, S3_ROOT_NAME) == 0) {
+    import_leave(e->f, CATALOG_USERS, name, "in kofn, the user of this name may do everything");
+    return;
+  }
+  json_array_foreach(groups, i, group) {
+    if (!enabled || is_enabled(json_object_get(e->files[GROUPS], json_string_value(group))))
+      continue;
+    import_note(e->f, CATALOG_USERS, name,
+                "it is disabled, because MinIO denies everything to a member of the disabled "
+                "group %s",
+                json_string_value(group));
+    enabled = false;
+  }
+  json_t *user = holder_of(e, json_object_get(e->files[OF_USERS], name), enabled);
+  if (groups) import_put(e->f, user, "groups", json_incref(groups));
+  if (!groups && json_array_size(json_object_get(user, "policies")) == 0)
+    import_put(e->f, user, "create_buckets", json_false());
+  import_add(e->f, CATALOG_USERS, name, user);
+  import_add(
+      e->f, CATALOG_KEYS, name,
+      json_pack("{s:s, s:s}", "user", name, "secret_key", catalog_text(record, "secretKey")));
+}
+
+/* A key is not left out for a remark that is too long, or has several lines. */
+static void text_put(struct export *e, json_t *key, const char *field, const char *text) {
+  char line[CATALOG_WORDS_BYTES], wants[CATALOG_WORDS_BYTES];
+  json_t *value = NULL;
+  snprintf(line, sizeof line, "%s", text);
+  for (char *c = line; *c; c++)
+    if ((uint8_t)*c < ' ' || *c == 0x7f) *c = ' ';
+  for (size_t len = strlen(line); !value && len > 0; line[--len] = 0)
+    value = catalog_value_of(catalog_field(catalog_entry_shape(CATALOG_KEYS), field), line, wants);
+  if (value) import_put(e->f, key, field, value);
+}
+
+static void account_add(struct export *e, const char *name, const json_t *record) {
+  const char *parent = catalog_text(record, "parent");
+  const json_t *limit = json_object_get(record, "sessionPolicy");
+  const bool of_root = e->root && strcmp(parent, e->root) == 0;
+  uint64_t expires_ms = 0;
+  if (!of_root && !catalog_entry(e->f->named, CATALOG_USERS, parent)) {
+    import_put(e->f, catalog_entries(e->f->named, CATALOG_KEYS), name, json_true());
+    import_leave(e->f, CATALOG_KEYS, name, "its user %s is none that can be imported%s", parent,
+                 e->root ? "" : "; if it is MinIO's root, import with root's key pair");
+    return;
+  }
+  json_t *key = json_pack("{s:s, s:s, s:b}", "user", of_root ? S3_ROOT_NAME : parent, "secret_key",
+                          catalog_text(record, "secretKey"), "enabled", is_enabled(record));
+  text_put(e, key, "name", catalog_text(record, "name"));
+  text_put(e, key, "description", catalog_text(record, "description"));
+  /* The year 1 and 1970 both mean never. */
+  if (xml_timestamp(slice_str(catalog_text(record, "expiration")), &expires_ms) == 0 && expires_ms)
+    import_put(e->f, key, "expires", catalog_time_of(expires_ms));
+  if (catalog_text(limit, "Version")[0] || json_is_array(json_object_get(limit, "Statement")))
+    import_put(e->f, key, "policy", import_policy_of_minio(e->f, CATALOG_KEYS, name, limit));
+  import_add(e->f, CATALOG_KEYS, name, key);
+}
+
+static void export_read(struct export *e, const char *secret_key) {
+  const char *name;
+  json_t *value;
+  json_object_foreach(e->files[POLICIES], name, value) {
+    policy_add(e, name, import_policy_of_minio(e->f, CATALOG_POLICIES, name, value));
+  }
+  json_object_foreach(e->files[GROUPS], name, value) group_add(e, name, value);
+  json_object_foreach(e->files[USERS], name, value) user_add(e, name, value);
+  json_object_foreach(e->files[ACCOUNTS], name, value) account_add(e, name, value);
+  if (e->root)
+    import_add(e->f, CATALOG_KEYS, e->root,
+               json_pack("{s:s, s:s, s:s}", "user", S3_ROOT_NAME, "name", "MinIO's root",
+                         "secret_key", secret_key));
+  json_object_foreach(e->files[OF_OUTSIDERS], name, value) {
+    import_leave(e->f, CATALOG_USERS, name, "it signs in through LDAP or OpenID");
+  }
+  json_object_foreach(e->files[OF_GROUPS], name, value) {
+    if (!json_object_get(e->files[GROUPS], name) && catalog_text(value, "policy")[0])
+      import_leave(e->f, CATALOG_GROUPS, name, "it is a group of LDAP");
+  }
+}
+
+int import_users_read(struct import_found *f, struct slice archive, const char *access_key,
+                      const char *secret_key) {
+  struct export e = {f, .own_names = json_object(), .groups_of = json_object()};
+  struct zip zip;
+  int err = e.own_names && e.groups_of ? zip_open(archive, &zip) : -ENOMEM;
+  for (unsigned i = 0; err == 0 && i < FILES; i++)
+    err = file_load(&zip, file_names[i], &e.files[i]);
+  if (err == 0 && !e.files[POLICIES]) err = ERR_CORRUPT;
+  if (access_key && !json_object_get(e.files[USERS], access_key) &&
+      !json_object_get(e.files[ACCOUNTS], access_key))
+    e.root = access_key;
+  if (err == 0) export_read(&e, secret_key);
+  for (unsigned i = 0; i < FILES; i++) json_decref(e.files[i]);
+  json_decref(e.own_names);
+  json_decref(e.groups_of);
+  return err < 0 ? err : f->err;
+}

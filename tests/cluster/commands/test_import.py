@@ -1,0 +1,133 @@
+"""test_import.py: `kofn import` from one kofn to another, and its command line. test_import_minio.py has the rest."""
+import json
+import os
+import pty
+import re
+import subprocess
+
+import pytest
+
+from cluster import BINARY
+from policies import allow, policy
+from program import kofn
+from scratch import scratch
+from wire import expect, running
+
+CATALOG = f"""
+buckets:
+  photos:
+    versioning: enabled
+    tags: {{team: a}}
+    acl: public-read
+    lifecycle: [{{id: old, noncurrent_days: 30}}]
+    cors: [{{origins: ["https://example.com"], methods: [GET]}}]
+    policy: {policy(allow("s3:GetObject", Resource="arn:aws:s3:::photos/*", Principal="*"))}
+  logs: {{public_access_block: {{block_public_acls: true}}, ownership: BucketOwnerEnforced}}
+  vault: {{object_lock: true, retention: {{mode: GOVERNANCE, days: 1}}}}
+"""
+
+
+@pytest.fixture(scope="module")
+def source():
+    with running("1 host") as source:
+        kofn(source, "catalog", "apply", "-", text=CATALOG)
+        for n in range(3):
+            expect(source.put("photos", "a b", b"%d" % n, headers={"x-amz-tagging": f"n={n}"}), 200)
+        expect(source.delete("photos", "a b"), 204)
+        expect(source.put("vault", "deed", b"deed"), 200)
+        expect(source.put("logs", "today", os.urandom(300_000)), 200)
+        yield source
+
+
+@pytest.fixture(scope="module")
+def c():
+    with running("1 host") as c:
+        yield c
+
+
+@pytest.fixture(scope="module")
+def env(source):
+    with scratch() as home:
+        yield {"KOFN_IMPORT_ACCESS_KEY": source.access_key, "KOFN_IMPORT_SECRET_KEY": source.secret_key, "HOME": home}
+
+
+@pytest.fixture(scope="module")
+def run(c, source, env):
+    return lambda *words, ends=0: kofn(c, "import", "--from", source.hosts[0].s3, *words, env=env, ends=ends)
+
+
+def versions(c, bucket):
+    return re.findall(rb"<(?:Key|VersionId|LastModified|ETag|IsLatest)>[^<]*", c.request("GET", f"/{bucket}?versions").body)
+
+
+def buckets(c):
+    return kofn(c, "catalog", "export").partition("buckets:")[2]
+
+
+def test_plan(c, run):
+    report = json.loads(run("--plan", "--json").stdout)
+    assert report["fits"] and report["total"]["versions"] == 6 and report["needed_bytes"] == 300_007, report
+    assert [change["name"] for change in report["changes"]] == ["logs", "photos", "vault"]
+    assert "missing: bucket photos" in run("--verify", ends=1)
+    assert b"<Bucket>" not in c.request("GET", "/").body
+
+
+def test_import(c, source, run):
+    assert "Nothing is left behind" in " ".join(run().split())
+    assert buckets(c) == buckets(source)
+    for bucket in ("photos", "logs", "vault"):
+        assert versions(c, bucket) == versions(source, bucket)
+    assert json.loads(run("--verify=bytes", "--json").stdout)["findings"] == []
+    assert "kofn import" not in kofn(c, "key", "list")
+
+
+@pytest.mark.after("test_import")
+def test_what_kofn_has_changed_stays(c, source, run):
+    def tag(store, bucket, value):
+        tagging = f"<Tagging><TagSet><Tag><Key>team</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
+        assert store.request("PUT", f"/{bucket}?tagging", tagging).status in (200, 204)
+
+    tag(source, "logs", "theirs")
+    tag(c, "photos", "ours")
+    expect(c.request("DELETE", "/photos?policy"), 204)
+    for store, body in ((source, b"theirs"), (c, b"ours")):
+        expect(store.put("logs", "today", body), 200)
+    said = run(ends=1)
+    for words in ("changed bucket logs: tags", "left: bucket photos: tags", "left: bucket photos: policy",
+                  "conflict: object logs/today"):
+        assert words in said
+    assert b"ours" in c.request("GET", "/photos?tagging").body
+    assert "changed bucket photos: tags, policy" in run("--force", ends=1)
+    assert buckets(c) == buckets(source) and c.get("logs", "today").body == b"ours"
+
+
+@pytest.mark.after("test_import")
+def test_profiles_and_the_bar(c, source, env):
+    home, url = env["HOME"], source.hosts[0].s3
+    for folder in (".aws", ".mc"):
+        (home / folder).mkdir()
+    (home / ".aws/config").write_text(f"[default]\naws_access_key_id=other\r\n[profile old] # ours\r\n"
+                                      f"aws_access_key_id = {source.access_key}\r\n"
+                                      f"AWS_SECRET_ACCESS_KEY={source.secret_key}\r\n")
+    (home / ".mc/config.json").write_text(json.dumps(
+        {"aliases": {"m": {"url": url, "accessKey": source.access_key, "secretKey": source.secret_key}}}))
+    kofn(c, "import", "--from", f"{url}/", "--profile", "old", "--bucket", "s3://vault/", "--plan", env={"HOME": home})
+    ours, theirs = pty.openpty()
+    subprocess.run([BINARY, "import", "--from", "m/", "--bucket", "vault", "--verify", c.hosts[0].admin],
+                   env={"HOME": home}, stderr=theirs, check=True)
+    assert re.search(rb"\[ *#*\] \d+ %, .*B/s", os.read(ours, 4096))
+    os.close(ours)
+    os.close(theirs)
+
+
+def test_refusals(c, source, env, run):
+    url = source.hosts[0].s3
+    for words, said in ((["--bandwidth", "fast"], "100MiB"), (["--verify", "--delete"], "only compares"),
+                        (["--bucket", "nope"], "no bucket `nope`"), (["--profile", "nope"], "~/.aws")):
+        assert said in run(*words, ends=2)
+    for source_words, said in ((f"{url}/photos", "--bucket"), ("minio:9000", "http://"),
+                               (url.replace("//", "//me:hunter2@"), "takes no key")):
+        output = kofn(c, "import", "--from", source_words, env=env, ends=2)
+        assert said in output and "hunter2" not in output
+    assert "KOFN_IMPORT_ACCESS_KEY" in kofn(c, "import", "--from", url, ends=2)
+    assert "SignatureDoesNotMatch" in kofn(c, "import", "--from", url, env=env | {"KOFN_IMPORT_SECRET_KEY": "x"}, ends=1)
