@@ -250,6 +250,16 @@ int xml_timestamp(struct slice s, uint64_t *ret_wall_ms) {
   return 0;
 }
 
+int xml_timestamp_exact(struct slice text, uint64_t *ret_wall_ms) {
+  int err = xml_timestamp(text, ret_wall_ms);
+  const uint8_t *point = err == 0 && text.len > 0 ? memchr(text.data, '.', text.len) : NULL;
+  if (!point) return err;
+  const uint8_t *digit = point + 1, *end = text.data + text.len;
+  for (uint64_t ms = 100; ms > 0 && digit < end && *digit >= '0' && *digit <= '9'; ms /= 10)
+    *ret_wall_ms += ms * (uint64_t)(*digit++ - '0');
+  return 0;
+}
+
 static void node_begin(struct byte_writer *w, const struct xml_node *node) {
   put_u8(w, '<');
   put_bytes(w, node->name);

@@ -47,6 +47,8 @@ _must_check_ int xml_boolean(struct slice text, bool *ret);
 /* 2026-11-30T17:53:49Z, with or without milliseconds, with "+08:00" in the place of Z, or a date
  * alone. ERR_INVALID. */
 _must_check_ int xml_timestamp(struct slice text, uint64_t *ret_wall_ms);
+/* Also keeps the milliseconds, which xml_timestamp drops. */
+_must_check_ int xml_timestamp_exact(struct slice text, uint64_t *ret_wall_ms);
 
 struct byte_writer;
 /* The tree as XML with S3's namespace and nothing but elements and text. */

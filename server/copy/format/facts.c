@@ -88,7 +88,7 @@ void facts_add(struct byte_writer *facts, struct slice name, struct slice value)
   if (group == FACTS_CLASS &&
       (http_slice_is(value, "glacier") || http_slice_is(value, "deep_archive")))
     value = SLICE_LIT("GLACIER_IR"); /* The copy can be read at once. */
-  if (http_slice_is(name, FACT_LOCK_UNTIL) && xml_timestamp(value, &ms) == 0)
+  if (http_slice_is(name, FACT_LOCK_UNTIL) && xml_timestamp_exact(value, &ms) == 0)
     value = time_text(ms, text);
   if (http_slice_is(name, "etag")) value = etag_bare(value);
   remote_headers_add(facts, name, value);
@@ -285,7 +285,7 @@ const char *facts_group_words(unsigned groups) {
 
 uint64_t facts_retained_until_ms(struct slice facts) {
   uint64_t ms = 0;
-  return xml_timestamp(remote_headers_find(facts, FACT_LOCK_UNTIL), &ms) == 0 ? ms : 0;
+  return xml_timestamp_exact(remote_headers_find(facts, FACT_LOCK_UNTIL), &ms) == 0 ? ms : 0;
 }
 
 struct stated_checksum facts_checksum(struct slice facts) {

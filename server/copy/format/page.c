@@ -92,7 +92,7 @@ static int version_add(const struct reader *r, const struct xml_node *node, stru
   if (v.marker) v.etag.len = 0;
   if (key_len <= 0 || memchr(key, 0, (size_t)key_len) || v.id.len > PAGE_TEXT_BYTES_MAX ||
       v.etag.len > PAGE_TEXT_BYTES_MAX ||
-      xml_timestamp(xml_child_text(node, "LastModified"), &v.time_ms) < 0 ||
+      xml_timestamp_exact(xml_child_text(node, "LastModified"), &v.time_ms) < 0 ||
       (!v.marker && xml_number(xml_child_text(node, "Size"), INT64_MAX, &v.size) < 0))
     return ERR_INVALID;
 

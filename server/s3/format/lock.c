@@ -51,13 +51,7 @@ void s3_lock_date(uint64_t wall_ms, char out[S3_LOCK_DATE_BYTES]) {
 }
 
 int s3_lock_date_parse(struct slice text, uint64_t *ret_ms) {
-  int err = xml_timestamp(text, ret_ms);
-  const uint8_t *point = err == 0 && text.len > 0 ? memchr(text.data, '.', text.len) : NULL;
-  if (!point) return err;
-  const uint8_t *digit = point + 1, *end = text.data + text.len;
-  for (uint64_t ms = 100; ms > 0 && digit < end && *digit >= '0' && *digit <= '9'; ms /= 10)
-    *ret_ms += ms * (uint64_t)(*digit++ - '0');
-  return 0;
+  return xml_timestamp_exact(text, ret_ms);
 }
 
 /* ---- as it is stored ---- */
