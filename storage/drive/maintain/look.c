@@ -170,14 +170,28 @@ static int verify_units(struct store_file *file, const struct chunk_info *info, 
   return err;
 }
 
+/* A hard disk drops its cached copy before the open, so that it reads the chunk in one pass. */
+static bool verify_ahead_of_open(struct drive *d, const struct chunk_name *name,
+                                 const struct row *row) {
+  struct store_file *file = NULL;
+  uint64_t size;
+  if (!d->store->rotates || d->store->ops->file_open(d->store, name, &file, &size) < 0)
+    return false;
+  d->store->ops->file_evict(file, name->offset, name->span);
+  chunk_read_ahead(file, name, row->profile.unit_bytes, 0, CHUNK_UNITS_MAX);
+  store_file_close(file);
+  return true;
+}
+
 /* Opens the file by its name and reads past the page cache, because either may hide a loss. */
 static int verify_file(struct drive *d, const struct chunk_name *name, const struct row *row,
                        uint64_t first, struct verify_reply *reply) {
   struct store_file *file;
   struct chunk_info info;
+  const bool fresh = first > 0 || verify_ahead_of_open(d, name, row);
   int err = chunk_file_open(d->store, name, &file, &info);
   if (err < 0) return err;
-  if (first == 0) d->store->ops->file_evict(file, name->offset, name->span);
+  if (!fresh) d->store->ops->file_evict(file, name->offset, name->span);
   chunk_read_ahead(file, name, info.profile.unit_bytes, first, info.unit_count);
   if (first == 0) err = verify_frame(file, *name, &info, row);
   if (err == 0) err = verify_units(file, &info, first, reply);

@@ -15,6 +15,7 @@
 #include "storage/object/quorum/rebuild.h"
 
 #define HEAL_ROW_COST_BYTES 512 /* what a look counts for in the budget */
+#define HEAL_SHORT_BYTES (128u << 10)
 #define HEAL_TRIES 3
 #define HEAL_TWIN_MS 200
 
@@ -94,7 +95,7 @@ static void heal_give_permit(struct row_heal *h) {
 
 static void heal_look(void *arg);
 static void heal_looked(void *arg);
-static void heal_verify_first(struct permit_wait *permit);
+static void heal_verify_start(struct row_heal *h);
 static void heal_verify(void *arg);
 static void heal_verified(void *arg);
 static void heal_checked(struct row_heal *h);
@@ -236,7 +237,7 @@ static void heal_looked(void *arg) {
   } else if (scrub && chosen && row_is_purged(&h->row)) {
     heal_end(h);
   } else if (h->has_row && h->here.has_chunk && row_has_data(&h->row) && reads) {
-    heal_with_permit(h, heal_verify_first);
+    heal_verify_start(h);
   } else {
     h->whole = h->has_row && h->here.has_chunk;
     heal_checked(h);
@@ -245,6 +246,14 @@ static void heal_looked(void *arg) {
 
 static void heal_verify_first(struct permit_wait *permit) {
   heal_verify(container_of(permit, struct row_heal, permit));
+}
+
+/* A short chunk costs a seek and no buffer. It needs no permit, so a disk gets many to sort. */
+static void heal_verify_start(struct row_heal *h) {
+  if (row_blob_len(&h->row) / h->row.profile.k <= HEAL_SHORT_BYTES)
+    heal_verify(h);
+  else
+    heal_with_permit(h, heal_verify_first);
 }
 
 static void heal_verify(void *arg) {
