@@ -286,7 +286,8 @@ class Rack:
     def run(self) -> None:
         wants, is_kofn = self.turn.wants, self.turn.product != MINIO
         if wants(*READS, *WRITES) or (is_kofn and wants("scrub")):
-            with self.serving("d") as server:
+            # The filling runs without the model, and must lay its files out as on a hard disk.
+            with self.serving("d", settings="rotational: 'on'") as server:
                 self.fill()
                 if wants(*READS):
                     self.reads()

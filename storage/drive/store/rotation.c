@@ -1,12 +1,14 @@
 /* rotation.c: see rotation.h.
  *
  * A platter must turn once before the same block can be written again, which takes 4 ms at 15,000
- * rpm. A busy machine can only make writes slower, so two quick ones in a row settle it. */
+ * rpm. On a busy machine a thread wakes late. That lengthens this write, and on a platter shortens
+ * the next one. The measurement therefore leaves out the wait for a CPU, and goes by a majority. */
 #include "storage/drive/store/rotation.h"
 
 #include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
@@ -15,13 +17,14 @@
 
 #define DEVICES_MAX 64 /* that one file system may be stacked on */
 #define TURN_US_MIN 3900
-#define PROBE_WRITES 16
-#define PROBE_US_MAX 300000 /* A disk that is this slow is not tried to the end. */
+#define SLOW_US_MIN 3000
+#define PROBE_SLOW_WRITES 14
+#define PROBE_QUICK_WRITES 7
 #define PROBE_BYTES 4096
 
 /* ---- what the kernel says ---- */
 
-/* Reads the start of a file of sysfs. Returns false if it is missing. */
+/* Reads the start of a file of the kernel. Returns false if it is missing. */
 static bool attribute_read(int dir_fd, const char *name, char *out, size_t cap) {
   int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
   ssize_t len = fd < 0 ? -1 : read(fd, out, cap - 1);
@@ -96,23 +99,34 @@ static uint64_t monotonic_us(void) {
   return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
+/* Returns how long this thread has waited for a CPU so far, or 0 if the kernel does not say. */
+static uint64_t runnable_us(void) {
+  char text[80];
+  (void)attribute_read(AT_FDCWD, "/proc/thread-self/schedstat", text, sizeof text);
+  const char *second = strchr(text, ' ');
+  return second ? strtoull(second, NULL, 10) / 1000 : 0;
+}
+
 static bool rewrites_take_a_turn(const char *dir) {
   uint8_t block[PROBE_BYTES];
   const struct iovec iov = {block, sizeof block};
   int fd = open(dir, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
   if (fd < 0) return false;
-  bool slow = true;
-  uint64_t began_us[PROBE_WRITES], spent_us = 0;
-  for (unsigned i = 0; slow && i < PROBE_WRITES && spent_us < PROBE_US_MAX; i++) {
-    memset(block, (int)i + 1, sizeof block); /* ZFS skips a write that changes nothing. */
-    began_us[i] = monotonic_us();
-    slow = pwritev2(fd, &iov, 1, 0, RWF_DSYNC) == (ssize_t)sizeof block;
+  unsigned slow = 0, quick = 0;
+  for (uint64_t before_us = 0; slow < PROBE_SLOW_WRITES && quick < PROBE_QUICK_WRITES;) {
+    memset(block, (int)(slow + quick), sizeof block); /* ZFS skips a write that changes nothing. */
+    const uint64_t waited_us = runnable_us(), began_us = monotonic_us();
+    if (pwritev2(fd, &iov, 1, 0, RWF_DSYNC) != (ssize_t)sizeof block) break;
     const uint64_t now_us = monotonic_us();
-    if (i > 0 && now_us - began_us[i - 1] < TURN_US_MIN) slow = false;
-    spent_us += MIN(now_us - began_us[i], (uint64_t)PROBE_US_MAX / 6); /* A stall proves little. */
+    if (now_us - before_us < TURN_US_MIN) break; /* two writes within one turn */
+    if (now_us - began_us >= SLOW_US_MIN + runnable_us() - waited_us)
+      slow++;
+    else
+      quick++;
+    before_us = began_us;
   }
   close(fd);
-  return slow;
+  return slow == PROBE_SLOW_WRITES;
 }
 
 bool rotation_find(const char *dir, enum config_switch told) {
