@@ -5,11 +5,14 @@
  *
  * An answer may end with `next`, which ?from= takes: the scan's position in hex. A search has a
  * number in the place of the pool. */
+#include <errno.h>
 #include <stdlib.h>
 
 #include "config/base/hex.h"
 #include "server/admin/handlers.h"
 #include "server/lost/search.h"
+#include "server/s3/meta/changes.h"
+#include "server/s3/meta/settings_document.h"
 #include "storage/maintain/lost/scan.h"
 
 #define LOST_ANSWER_MS 2000
@@ -63,6 +66,41 @@ static void lost_add(struct lost_scan *scan, const struct loss *loss) {
   json_array_append_new(container_of(scan, struct lost, scan)->entries, entry);
 }
 
+struct lost_note {
+  struct s3_change change;
+  void (*cb)(void *arg, int err, struct slice note);
+  void *arg;
+};
+
+/* The deletion is for good, so that no copy elsewhere follows it. Settings that cannot be read may
+ * be lost too, and must not keep the version from being given up. */
+static void lost_configured(void *arg, int err, struct s3_settings *settings) {
+  struct lost_note n = *(struct lost_note *)arg;
+  _cleanup_(s3_note_free) struct s3_note note = {0};
+  struct slice bytes = {0};
+  free(arg);
+  if (err < 0) {
+    n.cb(n.arg, 0, bytes);
+    return;
+  }
+  n.change.settings = settings;
+  err = s3_change_note(&n.change, FEED_KILLED, &note, &bytes);
+  s3_settings_unref(settings);
+  n.cb(n.arg, err, bytes);
+}
+
+static void lost_note(struct lost_scan *scan, const struct bucket_info *bucket, struct slice key,
+                      void (*cb)(void *arg, int err, struct slice note), void *arg) {
+  struct s3 *s3 = &container_of(scan, struct lost, scan)->worker->s3;
+  struct lost_note *n = malloc(sizeof *n);
+  if (!n) {
+    cb(arg, -ENOMEM, (struct slice){0});
+    return;
+  }
+  *n = (struct lost_note){{s3, NULL, bucket, NULL, key, S3_EVENT_DELETE, "kofn:lost"}, cb, arg};
+  s3_settings_get(s3, bucket, lost_configured, n);
+}
+
 void admin_lost(struct worker *w, struct http_request *req) {
   uint8_t from[LOST_NEXT_BYTES_MAX] = {MAP_POOL_SYSTEM}, hex[2 * sizeof from + 1];
   size_t len = 6;
@@ -85,6 +123,7 @@ void admin_lost(struct worker *w, struct http_request *req) {
                           : SCAN_LIST,
       .losses_max = LOST_ANSWER_ENTRIES,
       .found = lost_add,
+      .note = lost_note,
       .done = lost_scanned,
       .at = {from[0], repairs ? SCAN_BUCKETS : load_be16(from + 1), len / 2 - 3}};
   memcpy(l->scan.at.cursor, from + 3, l->scan.at.cursor_len);

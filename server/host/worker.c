@@ -9,6 +9,7 @@
 #include "server/identity/users.h"
 #include "server/identity/users_root.h"
 #include "server/lifecycle/lifecycle.h"
+#include "server/notify/message.h"
 #include "server/notify/sender.h"
 #include "server/s3/dispatch.h"
 #include "server/sts/tokens.h"
@@ -108,6 +109,8 @@ static int worker_open_servers(struct worker *w) {
   const struct config *s = w->host->config;
   struct http_limits limits = worker_limits(s, w->host->worker_count);
   limits.throttle = w->host->throttle;
+  w->objects.announce = notify_announce;
+  w->objects.announce_config = s;
   w->s3 = (struct s3){.objects = &w->objects,
                       .config = s,
                       .users = w->users,
@@ -153,7 +156,7 @@ static int worker_open_servers(struct worker *w) {
       .first_sizes = cluster_first_sizes(w->host->cluster)};
   if (err == 0) err = maintenance_start(&w->objects, &options, &w->maintenance);
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
-    err = sender_start(w->env, &w->objects, &s->webhooks[i], &w->senders[i]);
+    err = sender_start(w->env, &w->objects, s, &s->webhooks[i], &w->senders[i]);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
   return err < 0 ? err : lifecycle_start(&w->s3, &w->lifecycle);
 }

@@ -15,7 +15,7 @@
 #include "config/base/err.h"
 #include "server/lifecycle/walk.h"
 #include "server/s3/format/lifecycle.h"
-#include "server/s3/meta/events.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/loop/wall_clock.h"
@@ -198,26 +198,15 @@ static void objects_list(struct lifecycle *l) {
   if (!l->pending) lifecycle_soon(l, NEXT_BUCKET, 0);
 }
 
-static void object_announced(void *arg, const struct object_put_result *r) {
+static void object_deleted(void *arg, const struct object_put_result *r) {
   struct lifecycle *l = arg;
+  l->put = NULL;
   l->pending = false;
   if (r->err == 0) STAT_ADD(l->stats.expired, 1);
   /* A changed or vanished object was judged in vain. */
   if (r->err < 0 && r->err != ERR_PRECONDITION && r->err != ERR_NO_SUCH_KEY)
     STAT_ADD(l->stats.failed, 1);
   lifecycle_soon(l, NEXT_OBJECT, 0);
-}
-
-static void object_deleted(void *arg, const struct object_put_result *r) {
-  struct lifecycle *l = arg;
-  const struct judged *j = &l->page[l->judged_next - 1];
-  struct s3_change change = {.s3 = l->s3,
-                             .bucket = bucket_at(l),
-                             .rules = l->settings->notification,
-                             .key = slice_of(j->key, j->key_len),
-                             .type = S3_EVENT_EXPIRED};
-  l->put = NULL;
-  s3_announce_put(change, r, object_announced, l);
 }
 
 /* Deletes the object only if it still has the ETag, size and time that were judged. */
@@ -230,7 +219,9 @@ static void object_expire(struct lifecycle *l, const struct judged *j) {
                                                 .if_size = j->size,
                                                 .has_if_mtime = true,
                                                 .if_mtime_ms = j->mtime_ms}};
-  l->pending = object_put_start(l->o, &args, object_deleted, l, &l->put) == 0;
+  const struct s3_change change = {
+      l->s3, NULL, args.bucket, l->settings, args.key, S3_EVENT_EXPIRED, LIFECYCLE_ACTOR};
+  l->pending = s3_change_put(change, &args, object_deleted, l, &l->put) == 0;
   if (!l->pending) lifecycle_soon(l, NEXT_OBJECT, LIFECYCLE_PERIOD_MS_MIN);
 }
 
@@ -303,7 +294,7 @@ static void walk_begin(struct lifecycle *l) {
                                     .objects = l->o,
                                     .bucket = bucket_at(l),
                                     .rules = l->settings->lifecycle,
-                                    .notification = l->settings->notification,
+                                    .settings = l->settings,
                                     .day_ms = l->day_ms,
                                     .stopping = &l->stopping,
                                     .stats = &l->stats,

@@ -12,7 +12,7 @@
 #include "config/base/err.h"
 #include "server/lifecycle/walk.h"
 #include "server/s3/format/lifecycle.h"
-#include "server/s3/meta/events.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/lock_state.h"
 #include "storage/loop/wall_clock.h"
 
@@ -109,7 +109,7 @@ static void page_forget(struct versions_walk *v) {
   v->count = v->next = 0;
 }
 
-static void version_announced(void *arg, const struct object_kill_result *r) {
+static void version_killed(void *arg, const struct object_kill_result *r) {
   struct versions_walk *v = arg;
   if (r->err == 0) STAT_ADD(v->w->stats->expired, 1);
   bool locked = r->err == ERR_REFUSED; /* it stays until a later round */
@@ -117,23 +117,12 @@ static void version_announced(void *arg, const struct object_kill_result *r) {
   versions_advance(v);
 }
 
-static void version_killed(void *arg, const struct object_kill_result *r) {
-  struct versions_walk *v = arg;
-  const struct doomed *d = &v->page[v->next - 1];
-  struct object_version version = {.is_null = !d->keep, .op_id = d->op_id};
-  struct s3_change change = {.s3 = v->w->s3,
-                             .bucket = v->w->bucket,
-                             .rules = v->w->notification,
-                             .key = doomed_key(d),
-                             .type = S3_EVENT_EXPIRED};
-  s3_announce_kill(change, &version, false, r, version_announced, v);
-}
-
 static void version_kill(struct versions_walk *v, const struct doomed *d) {
   struct object_version version = {.is_null = !d->keep, .op_id = d->op_id};
-  if (s3_version_kill(v->w->s3, v->w->bucket, doomed_key(d), &version, NULL, false, version_killed,
-                      v) < 0)
-    versions_advance(v);
+  const struct s3_change change = {v->w->s3,       NULL,          v->w->bucket,
+                                   v->w->settings, doomed_key(d), S3_EVENT_EXPIRED,
+                                   LIFECYCLE_ACTOR};
+  if (s3_version_kill(change, &version, NULL, false, version_killed, v) < 0) versions_advance(v);
 }
 
 static void version_read(void *arg, int err, bool sent_any) {} /* it is closed, never read */

@@ -9,13 +9,15 @@
 
 struct s3_lifecycle;
 
+#define LIFECYCLE_ACTOR "kofn:lifecycle" /* the principal of its events */
+
 /* All of it lives until `done`. */
 struct lifecycle_walk {
   struct s3 *s3;
   struct object_layer *objects;
   const struct bucket_info *bucket;
   const struct s3_lifecycle *rules;
-  const struct s3_notification *notification;
+  const struct s3_settings *settings;
   uint64_t day_ms;
   const bool *stopping; /* set: `done` comes soon */
   struct lifecycle_stats *stats;

@@ -12,47 +12,14 @@
 
 #define PLACE_HEX_LEN (2 * sizeof(struct queue_place))
 #define ENTRY_NAME_BYTES (CONFIG_NAME_BYTES_MAX + 1 + PLACE_HEX_LEN + 1)
-#define CURSOR_BYTES_MAX 128
 #define ADD_TRIES 4
 
 static const struct bucket_info entries = {
     .uuid = {{'k', 'o', 'f', 'n', ' ', 'h', 'o', 'o', 'k', ' ', 'e', 'v', 'e', 'n', 't', 's'}},
     .pool = MAP_POOL_SYSTEM,
     .state = BUCKET_ACTIVE};
-static const struct id128 cursors = {
+const struct id128 queue_cursors = {
     {'k', 'o', 'f', 'n', ' ', 'h', 'o', 'o', 'k', ' ', 'c', 'u', 'r', 's', 'o', 'r'}};
-
-/* ---- the cursor ---- */
-
-int queue_cursor_read(const struct queue *q, doc_read_cb cb, void *arg) {
-  return doc_read_start(q->o, &cursors, slice_str(q->webhook), cb, arg);
-}
-
-int queue_cursor_parse(int err, struct slice text, struct queue_cursor *ret_cursor) {
-  struct queue_cursor cursor = {0};
-  if (err < 0 && err != ERR_NO_SUCH_KEY) return err;
-  if (err == 0) {
-    struct byte_reader r = byte_reader_of(text);
-    cursor.closed_ms = get_u64(&r);
-    cursor.done_ms = get_u64(&r);
-    struct slice sender = get_str16(&r);
-    if (r.failed || sender.len == 0 || sender.len >= sizeof cursor.sender) return ERR_CORRUPT;
-    memcpy(cursor.sender, sender.data, sender.len);
-  }
-  *ret_cursor = cursor;
-  return 0;
-}
-
-int queue_cursor_write(const struct queue *q, const struct queue_cursor *cursor, const char *etag,
-                       doc_write_cb cb, void *arg) {
-  _cleanup_(byte_writer_free) struct byte_writer w = {.max = CURSOR_BYTES_MAX};
-  put_u64(&w, cursor->closed_ms);
-  put_u64(&w, cursor->done_ms);
-  put_str16(&w, slice_str(cursor->sender));
-  if (w.failed) return -ENOMEM;
-  return doc_write_start(q->o, &cursors, slice_str(q->webhook), slice_of(w.data, w.len),
-                         etag[0] ? etag : NULL, cb, arg);
-}
 
 /* ---- entries ---- */
 
@@ -74,6 +41,12 @@ static int entry_write(const struct queue *q, const struct queue_place *place, s
                                  .kind = body ? ROW_PUT : ROW_TOMB,
                                  .body = body};
   return object_put_start(q->o, &args, cb, arg, &put);
+}
+
+void queue_place_key(struct queue_place *place, struct slice bucket, struct slice key) {
+  uint8_t hash[SHA256_LEN];
+  hmac_sha256(bucket, key, hash);
+  memcpy(place->key_hash, hash, sizeof place->key_hash);
 }
 
 int queue_place_parse(const struct queue *q, struct slice name, struct queue_place *ret_place) {
@@ -106,6 +79,7 @@ int queue_remove(const struct queue *q, const struct queue_place *place, object_
 
 struct queue_add {
   struct queue queue;
+  char webhook[CONFIG_NAME_BYTES_MAX + 1];
   struct queue_place place;
   bool sent;    /* An entry may stand at `place`. */
   bool written; /* It does. */
@@ -119,6 +93,10 @@ struct queue_add {
 
 static void add_cursor_read(void *arg, int err, struct slice text, const char *etag);
 
+static int add_read_cursor(struct queue_add *a) {
+  return doc_read_start(a->queue.o, &queue_cursors, slice_str(a->webhook), add_cursor_read, a);
+}
+
 static void add_end(struct queue_add *a, int err) {
   a->queue.o->running--;
   a->cb(a->arg, err);
@@ -127,7 +105,7 @@ static void add_end(struct queue_add *a, int err) {
 
 /* Reads the cursor, unless `err` was the last failure allowed. */
 static void add_look(struct queue_add *a, int err) {
-  if (err == 0 || ++a->tries < ADD_TRIES) err = queue_cursor_read(&a->queue, add_cursor_read, a);
+  if (err == 0 || ++a->tries < ADD_TRIES) err = add_read_cursor(a);
   if (err < 0) add_end(a, err);
 }
 
@@ -153,31 +131,31 @@ static int add_write(struct queue_add *a, uint64_t closed_ms) {
 
 static void add_cursor_read(void *arg, int err, struct slice text, const char *etag) {
   struct queue_add *a = arg;
-  struct queue_cursor cursor;
-  err = queue_cursor_parse(err, text, &cursor);
+  struct lease_text cursor;
+  err = lease_parse(err, text, &cursor);
   if (err < 0) {
     add_look(a, err);
     return;
   }
-  if (a->sent && load_be64(a->place.time_ms) < cursor.closed_ms) {
+  if (a->sent && load_be64(a->place.time_ms) < cursor.marks[QUEUE_CLOSED]) {
     a->sent = a->written = false;
     err = queue_remove(&a->queue, &a->place, add_withdrawn, a);
   } else if (!a->written) {
-    err = add_write(a, cursor.closed_ms);
+    err = add_write(a, cursor.marks[QUEUE_CLOSED]);
   }
   if (err < 0 || a->written) add_end(a, err);
 }
 
 int queue_add(const struct queue *q, const struct queue_event *event, doc_write_cb cb, void *arg) {
-  uint8_t hash[SHA256_LEN];
   struct queue_add *a = malloc(sizeof *a + event->body.len);
   if (!a) return -ENOMEM;
   *a = (struct queue_add){.queue = *q, .cb = cb, .arg = arg, .len = event->body.len};
   memcpy(a->bytes, event->body.data, a->len);
   a->place.sequencer = event->sequencer;
-  hmac_sha256(event->bucket, event->key, hash);
-  memcpy(a->place.key_hash, hash, sizeof a->place.key_hash);
-  int err = queue_cursor_read(q, add_cursor_read, a);
+  queue_place_key(&a->place, event->bucket, event->key);
+  snprintf(a->webhook, sizeof a->webhook, "%s", q->webhook);
+  a->queue.webhook = a->webhook;
+  int err = add_read_cursor(a);
   if (err < 0)
     free(a);
   else

@@ -1,5 +1,7 @@
 /* queue.h: the events that wait for one webhook, as objects of the system pool.
  *
+ * Hosts add to it only below LEVEL_HOLDERS, where there is no feed and older hosts may deliver.
+ *
  * An entry is named "webhook/TIME SEQUENCER KEY-HASH", and its bytes are the body of the POST. The
  * time is that of the sequencer, so the entries of one key sort like its writes.
  *
@@ -14,7 +16,7 @@
 #ifndef KOFN_SERVER_NOTIFY_QUEUE_H
 #define KOFN_SERVER_NOTIFY_QUEUE_H
 
-#include "storage/object/doc/doc.h"
+#include "storage/object/feed/lease.h"
 
 /* A new entry stands at least this far after `closed`, so that it is seldom overtaken. */
 #define QUEUE_MARGIN_MS 5000
@@ -45,10 +47,13 @@ static inline struct queue_place queue_place_at(uint64_t time_ms) {
   return place;
 }
 
-struct queue_cursor {
-  uint64_t closed_ms;                     /* Gateways add no entry before this time any more. */
-  uint64_t done_ms;                       /* All entries before this time are delivered. */
-  char sender[CONFIG_NAME_BYTES_MAX + 1]; /* the id of the host that delivers, or "" */
+void queue_place_key(struct queue_place *place, struct slice bucket, struct slice key);
+
+/* The cursor is the queue's lease in this set, with these marks. */
+extern const struct id128 queue_cursors;
+enum {
+  QUEUE_CLOSED, /* Gateways add no entry before this time any more. */
+  QUEUE_DONE,   /* All entries before this time are delivered. */
 };
 
 /* If one of the calls with a callback returns 0, that runs exactly once, later. */
@@ -58,7 +63,7 @@ struct queue_event {
   struct id128 sequencer;
   struct slice body;
 };
-/* Adds a copy of the event, and reports once it is durable. q->webhook must live until then. */
+/* Adds a copy of the event, and reports once it is durable. */
 _must_check_ int queue_add(const struct queue *q, const struct queue_event *event, doc_write_cb cb,
                            void *arg);
 /* Lists entries strictly after `from`. */
@@ -71,12 +76,5 @@ _must_check_ int queue_read(const struct queue *q, const struct queue_place *pla
                             void *arg);
 _must_check_ int queue_remove(const struct queue *q, const struct queue_place *place,
                               object_put_cb cb, void *arg);
-
-_must_check_ int queue_cursor_read(const struct queue *q, doc_read_cb cb, void *arg);
-/* Takes what that callback got. A cursor that was never written is all zero. */
-_must_check_ int queue_cursor_parse(int err, struct slice text, struct queue_cursor *ret_cursor);
-/* Replaces the cursor that has `etag`; "" stands for one that was never written. */
-_must_check_ int queue_cursor_write(const struct queue *q, const struct queue_cursor *cursor,
-                                    const char *etag, doc_write_cb cb, void *arg);
 
 #endif

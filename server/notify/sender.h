@@ -1,4 +1,4 @@
-/* sender.h: the background task that delivers the queue of one webhook.
+/* sender.h: the background task that delivers the events of one webhook.
  *
  * One loop of every host runs it, and the host that holds the lease sends. All calls come from that
  * loop. */
@@ -17,7 +17,8 @@ struct sender_stats {
 
 struct sender;
 _must_check_ int sender_start(struct env_uv *env, struct object_layer *o,
-                              const struct config_webhook *hook, struct sender **ret_sender);
+                              const struct config *config, const struct config_webhook *hook,
+                              struct sender **ret_sender);
 /* Stops the task. It counts in o->running until it has freed itself. NULL is allowed. */
 void sender_stop(struct sender *s);
 struct sender_stats sender_stats(const struct sender *s);

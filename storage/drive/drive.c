@@ -9,6 +9,7 @@
 
 #include "config/base/invariant.h"
 #include "storage/drive/internal.h"
+#include "storage/drive/rules/feed.h"
 #include "storage/protocol/wire/wire.h"
 
 #define BATCH_BUSY_OPS 4
@@ -58,6 +59,7 @@ static const struct {
     [PEER_HEALED] = {.write = drive_healed},      [PEER_SURVEY] = {.write = drive_survey},
     [PEER_PURGE] = {.write = drive_purge},        [PEER_INSTALL] = {.write = drive_install},
     [PEER_MAINTAIN] = {.write = drive_maintain},  [PEER_WATCH] = {.write = drive_watch},
+    [PEER_FEED_LIST] = {.read = drive_feed_list}, [PEER_FEED_ACK] = {.write = drive_feed_ack},
 };
 
 /* ---- reads ---- */

@@ -251,6 +251,7 @@ _must_check_ int object_kill_start(struct object_layer *o, const struct bucket_i
 struct object_kill_note {
   struct slice note;  /* as in object_put_args */
   bool absent_counts; /* The feed gets it even if the version is not there. */
+  bool known_absent;  /* The caller has found that, so nothing is read or deleted. */
 };
 _must_check_ int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bucket,
                                          struct slice key, const struct object_version *version,

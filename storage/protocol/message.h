@@ -41,10 +41,9 @@ enum peer_verb {
   PEER_INSTALL,  /* -> install; without `epoch` it opens a new one, else it retires all older */
   PEER_MAINTAIN, /* maintain -> maintain */
   PEER_WATCH,    /* watch -> watch; the body is as WORK's; ERR_TICKET says that the watch is over */
-  /* The rest needs LEVEL_HOLDERS. `key` is a consumer in the first two (feed/entry.h). */
+  /* The rest needs LEVEL_HOLDERS. `key` is a consumer (feed/entry.h). */
   PEER_FEED_LIST, /* keys; the body is a struct feed_page */
   PEER_FEED_ACK,  /* feed_ack; drops entries */
-  PEER_FEED_ADD,  /* enters the note of `row`, which is a mark, without storing that */
   PEER_VERB_END
 };
 
@@ -163,7 +162,7 @@ struct keys_request {
 #define RECORD_MARK 2u
 #define RECORD_UPLOAD 4u /* not a row, but what is left of the upload whose register `key` names */
 #define RECORD_BUCKET 8u /* not a row, but the reminder that `bucket` was deleted */
-#define RECORD_FEED 16u  /* not a row, but a record of the feed, whose index key is `key` */
+#define RECORD_FEED 16u  /* not a row, but an entry or a gap of the feed */
 
 /* What is meant at `key` and `ver`, where a row and its mark take turns. */
 struct row_target {

@@ -4,7 +4,8 @@
  *   size u64 | manifest length u32 (only with its bit) | holders u32 (only with their rule)
  *   mtime u64 | etag str16
  *   N digests of 16 (only of a row with data)
- *   attribute count u16 | attributes str16 (name str16, value str16 each) | crc32c u32
+ *   attribute count u16 | attributes str16 (name str16, value str16 each)
+ *   note str16 (only if it is not empty) | crc32c u32
  *
  * The kind's upper bits: 0x80 keep, 0x40 delete marker, 0x20 an object in parts, 0x10 sealed, and
  * the rule in 0x0c.
@@ -127,6 +128,8 @@ static void row_put_attrs(struct byte_writer *w, const struct row *row, const st
 static bool row_too_large(const struct row *row, const struct attr *attrs, unsigned attr_count) {
   size_t total = ROW_FIXED_BYTES + row->etag.len + (row->manifest_len ? 4 : 0);
   total += row->holders ? 4 : 0;
+  if (row->note.len > ROW_BYTES_MAX / 2) return true;
+  total += row->note.len ? 2 + row->note.len : 0;
   total += row_has_data(row) ? sizeof(struct id128) * profile_n(&row->profile) : 0;
   if (!attrs) return row->attrs_raw.len > ROW_BYTES_MAX - total;
   if (attr_count > ATTR_COUNT_MAX) return true;
@@ -147,6 +150,7 @@ int row_encode(const struct row *row, const struct attr *attrs, unsigned attr_co
   struct byte_writer w = {.max = ROW_BYTES_MAX};
   row_put_fields(&w, row);
   row_put_attrs(&w, row, attrs, attr_count);
+  if (row->note.len) put_str16(&w, row->note);
   if (!w.failed) put_u32(&w, row_crc(bucket, key, w.data, w.len));
   if (w.failed) {
     byte_writer_free(&w);
@@ -212,6 +216,7 @@ int row_decode(struct slice bytes, const struct id128 *bucket, struct slice key,
   if (digests.len) memcpy(row.digests, digests.data, digests.len);
   row.attr_count = get_u16(&r);
   row.attrs_raw = get_str16(&r);
+  if (byte_reader_left(&r) > 2) row.note = get_str16(&r);
   if (r.failed || byte_reader_left(&r) != 0) return ERR_CORRUPT;
   if (row.attr_count > ATTR_COUNT_MAX || !row_attrs_ok(&row)) return ERR_CORRUPT;
   *ret_row = row;

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "config/url.h"
-#include "server/notify/queue.h"
 #include "server/s3/format/notification.h"
+#include "storage/object/feed/lease.h"
 #include "tests/fuzz/fuzz.h"
 
 static void check_message(const struct s3_notification_rule *rule, struct slice key) {
@@ -45,11 +45,11 @@ static void check_rules(struct slice xml) {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
   struct url url;
-  struct queue_cursor cursor;
+  struct lease_text cursor;
   if (size == 0) return 0;
   check_rules(slice_of(data, size));
-  if (queue_cursor_parse(0, slice_of(data, size), &cursor) == 0)
-    FUZZ_CHECK(strlen(cursor.sender) <= CONFIG_NAME_BYTES_MAX);
+  if (lease_parse(0, slice_of(data, size), &cursor) == 0)
+    FUZZ_CHECK(strlen(cursor.holder) <= CONFIG_NAME_BYTES_MAX);
   char *text = strndup((const char *)data, size);
   if (text && !url_parse(text, &url))
     FUZZ_CHECK(url.target[0] == '/' && !strpbrk(url.target, " \r\n"));

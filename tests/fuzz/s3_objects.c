@@ -493,6 +493,12 @@ static void versions_turn(struct object_versions *l) {
   free(l);
 }
 
+int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bucket,
+                            struct slice key, const struct object_version *version,
+                            struct object_kill_note note, object_kill_cb cb, void *arg) {
+  return object_kill_start(o, bucket, key, version, cb, arg);
+}
+
 int object_kill_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
                       const struct object_version *version, object_kill_cb cb, void *arg) {
   FUZZ_CHECK(key.len > 0 && key.len <= KEY_BYTES_MAX);

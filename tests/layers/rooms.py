@@ -68,7 +68,7 @@ USES = {
     "server/copy/format": ["server/remote"],
     "server/copy": ["server/copy/format"],
     "server/directory": ["server/identity"],
-    "server/notify": ["server/fetch", "storage/object/doc"],
+    "server/notify": ["server/fetch", "server/s3/format", "storage/object/feed"],
     "server/openid": ["server/fetch", "server/identity"],
     "server/sts": ["server/openid", "server/access"],
     "server/s3/format": ["server/access", "server/identity"],

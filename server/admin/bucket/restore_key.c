@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "server/admin/bucket/rewrite.h"
-#include "server/s3/meta/events.h"
 
 struct restore_key {
   const struct restore_order *order;
@@ -41,21 +40,10 @@ static void key_end(struct restore_key *k, int err) {
     key_report(k, key_deletes(k) ? RESTORE_DELETED : RESTORE_RESTORED, NULL);
 }
 
-static void key_announced(void *arg, const struct object_put_result *result) {
-  key_end(arg, result->err);
-}
-
 static void key_written(void *arg, const struct object_put_result *result) {
   struct restore_key *k = arg;
-  const struct restore_place *p = &k->order->place;
-  const struct s3_change change = {.s3 = p->s3,
-                                   .bucket = p->bucket,
-                                   .rules = p->settings->notification,
-                                   .key = p->key,
-                                   .type = key_deletes(k) ? S3_EVENT_DELETE : S3_EVENT_COPY,
-                                   .actor = "kofn:restore"};
   k->rewrite = NULL;
-  s3_announce_put(change, result, key_announced, k);
+  key_end(k, result->err);
 }
 
 static int key_write_start(struct restore_key *k) {
@@ -67,7 +55,7 @@ static int key_write_start(struct restore_key *k) {
   struct object_put *put;
   const struct object_put_args marker = {
       .bucket = o->place.bucket, .key = o->place.key, .kind = ROW_TOMB, .conditions = unchanged};
-  return object_put_start(o->place.s3->objects, &marker, key_written, k, &put);
+  return s3_change_put(restore_change(&o->place, S3_EVENT_DELETE), &marker, key_written, k, &put);
 }
 
 static void key_write(struct restore_key *k) {

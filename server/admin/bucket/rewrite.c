@@ -129,6 +129,7 @@ static int copy_start(struct rewrite *r) {
                                     .source_key = r->place->key,
                                     .version = &r->source->version,
                                     .part = r->source->parts ? &r->upload.part : NULL,
+                                    .change = restore_change(r->place, S3_EVENT_COPY),
                                     .found = copy_found,
                                     .ended = copy_ended,
                                     .done = copy_done,
@@ -201,7 +202,7 @@ static int upload_next(struct rewrite *r) {
   if (r->upload.at == r->source->part_count) {
     const struct upload_complete_args args = {p->bucket, p->key, &r->upload.id, r->conditions,
                                               .choose = upload_choose};
-    return upload_complete_start(p->s3->objects, &args, upload_completed, r);
+    return s3_change_complete(restore_change(p, S3_EVENT_COPY), &args, upload_completed, r);
   }
   const struct upload_part *part = &r->source->parts[r->upload.at];
   const size_t note_len = r->upload.long_sum < CHECKSUM_KINDS

@@ -3,6 +3,7 @@
 #define KOFN_SERVER_ADMIN_BUCKET_SOURCE_H
 
 #include "codec/sum/digest.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/request/front.h"
 #include "storage/protocol/attr_set.h"
 
@@ -13,6 +14,11 @@ struct restore_place {
   const struct s3_settings *settings;
   struct slice key;
 };
+
+static inline struct s3_change restore_change(const struct restore_place *p,
+                                              enum s3_event_type type) {
+  return (struct s3_change){p->s3, NULL, p->bucket, p->settings, p->key, type, "kofn:restore"};
+}
 
 struct restore_source {
   /* The caller sets these, and zeroes the rest. */

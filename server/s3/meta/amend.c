@@ -5,7 +5,7 @@
 
 #include "server/s3/format/lock.h"
 #include "server/s3/format/tags.h"
-#include "server/s3/meta/events.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/register.h"
 #include "server/s3/meta/settings_document.h"
@@ -23,24 +23,21 @@ static void amend_fail(struct s3_op *op, int err) {
     s3_answer_error(op, s3_op_error(op, err == -ENOMEM ? ERR_SLOW_DOWN : err, false));
 }
 
-static void amend_announced(void *arg, int err) {
-  struct s3_op *op = arg;
-  const struct s3_amend *a = op->state;
-  if (err < 0) {
-    amend_fail(op, err);
-    return;
-  }
-  if (op->bucket.versioning != VERSIONING_OFF)
-    http_header_add(op->req, "x-amz-version-id", a->version.id);
-  s3_answer(op, a->status, (struct slice){NULL, 0});
+static enum feed_kind amend_kind(const struct s3_amend *a) {
+  return strcmp(a->name, S3_TAGS_ATTR) == 0 ? FEED_TAGS : FEED_ACL;
+}
+
+static struct s3_change amend_change(const struct s3_op *op) {
+  if (amend_kind(op->state) == FEED_ACL) return s3_change_by(op, op->key, S3_EVENT_ACL_PUT);
+  const bool deletes = op->req->method == HTTP_M_DELETE;
+  return s3_change_by(op, op->key, deletes ? S3_EVENT_TAGS_DELETE : S3_EVENT_TAGS_PUT);
 }
 
 static void amend_answer(struct s3_op *op) {
   const struct s3_amend *a = op->state;
-  enum s3_event_type type = S3_EVENT_ACL_PUT;
-  if (strcmp(a->name, S3_TAGS_ATTR) == 0)
-    type = op->req->method == HTTP_M_DELETE ? S3_EVENT_TAGS_DELETE : S3_EVENT_TAGS_PUT;
-  s3_announce_amend(s3_change_by(op, op->key, type), &a->version, amend_announced, op);
+  if (op->bucket.versioning != VERSIONING_OFF)
+    http_header_add(op->req, "x-amz-version-id", a->version.id);
+  s3_answer(op, a->status, (struct slice){NULL, 0});
 }
 
 /* ---- in the register ---- */
@@ -65,8 +62,8 @@ static void amend_read(void *arg, int err, const struct s3_register *r) {
   if (err == 0) err = s3_lock_decode(s3_register_get(r, S3_LOCK_ATTR), &lock);
   if (err == 0 && lock.deleted) err = ERR_NO_SUCH_VERSION; /* it is going */
   if (err == 0)
-    err = s3_register_change(op->s3->objects, &op->bucket, op->key, &a->version.op_id, r, a->name,
-                             a->value, amend_written, op);
+    err = s3_register_change(amend_change(op), amend_kind(a), &a->version, r, a->name, a->value,
+                             amend_written, op);
   if (err < 0) amend_fail(op, err);
 }
 
@@ -138,7 +135,10 @@ static void amend_row(struct s3_op *op, const struct row *row) {
                                    .op_id = a->version.op_id,
                                    .attrs = op->write.attrs,
                                    .attr_count = op->write.attr_count};
-  int err = object_amend_start(op->s3->objects, &args, amend_done, op);
+  _cleanup_(s3_note_free) struct s3_note note = {0};
+  const struct s3_change change = amend_change(op);
+  int err = s3_change_note(&change, amend_kind(a), &note, &args.note);
+  if (err == 0) err = object_amend_start(op->s3->objects, &args, amend_done, op);
   if (err < 0) amend_fail(op, err);
 }
 

@@ -49,18 +49,22 @@ int s3_lock_find(struct object_layer *o, const struct bucket_info *bucket, struc
   return err;
 }
 
-int s3_lock_change(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
-                   const struct id128 *op_id, const struct s3_lock_state *was,
-                   const struct s3_lock *to, void (*cb)(void *arg, int err), void *arg) {
+int s3_lock_change(struct s3_change change, const struct object_version *version,
+                   const struct s3_lock_state *was, const struct s3_lock *to,
+                   void (*cb)(void *arg, int err), void *arg) {
   char text[S3_LOCK_TEXT_BYTES];
-  return s3_register_change(o, bucket, key, op_id, was->in, S3_LOCK_ATTR, s3_lock_encode(to, text),
-                            cb, arg);
+  if (to->deleted) change.settings = &change.s3->settings_cache.none; /* The kill is the change. */
+  return s3_register_change(change, FEED_LOCK, version, was->in, S3_LOCK_ATTR,
+                            s3_lock_encode(to, text), cb, arg);
 }
 
 /* ---- deleting a version ---- */
 
 struct version_kill {
   struct s3 *s3;
+  struct s3_change change;
+  struct s3_note note;
+  struct slice note_bytes;
   struct bucket_info bucket;
   uint8_t key_bytes[OBJECT_KEY_BYTES_MAX];
   struct slice key;
@@ -79,6 +83,7 @@ struct version_kill {
 static void kill_end(struct version_kill *k, const struct object_kill_result *result) {
   k->s3->objects->running--;
   k->cb(k->arg, result);
+  s3_note_free(&k->note);
   free(k);
 }
 
@@ -98,7 +103,18 @@ static void kill_done(void *arg, const struct object_kill_result *result) {
 }
 
 static void kill_now(struct version_kill *k) {
-  int err = object_kill_start(k->s3->objects, &k->bucket, k->key, &k->version, kill_done, k);
+  const struct object_kill_note note = {
+      k->note_bytes, .absent_counts = k->conditional ? k->claimed : k->change.op != NULL};
+  int err =
+      object_kill_noted_start(k->s3->objects, &k->bucket, k->key, &k->version, note, kill_done, k);
+  if (err < 0) kill_fail(k, err);
+}
+
+/* Makes the change without a kill, which would pass by the lock of a version that has just come. */
+static void kill_absent(struct version_kill *k) {
+  const struct object_kill_note note = {k->note_bytes, .absent_counts = true, .known_absent = true};
+  int err =
+      object_kill_noted_start(k->s3->objects, &k->bucket, k->key, &k->version, note, kill_done, k);
   if (err < 0) kill_fail(k, err);
 }
 
@@ -131,7 +147,7 @@ static void kill_judge(void *arg, int err, const struct s3_lock_state *state) {
   if (err == 0) {
     struct s3_lock gone = state->lock;
     gone.deleted = true;
-    err = s3_lock_change(o, &k->bucket, k->key, &k->version.op_id, state, &gone, kill_announced, k);
+    err = s3_lock_change(k->change, &k->version, state, &gone, kill_announced, k);
   }
   if (err < 0) kill_fail(k, err);
 }
@@ -159,6 +175,10 @@ static void kill_found(void *arg, struct object_get *get, int err, const struct 
     err = s3_lock_find(k->s3->objects, &k->bucket, k->key, row, kill_judge, k);
     object_get_close(get);
   }
+  if (err == ERR_NO_SUCH_VERSION && !k->conditional && k->note_bytes.len && k->change.op) {
+    kill_absent(k);
+    return;
+  }
   if (err < 0) kill_fail(k, err);
 }
 
@@ -175,7 +195,12 @@ static void kill_look(struct version_kill *k) {
 static void kill_configured(void *arg, int err, struct s3_settings *settings) {
   struct version_kill *k = arg;
   bool locks = err == 0 && settings->lock.on;
-  if (err == 0) s3_settings_unref(settings);
+  if (err == 0) {
+    struct s3_change change = k->change;
+    change.settings = settings;
+    err = s3_change_note(&change, FEED_KILLED, &k->note, &k->note_bytes);
+    s3_settings_unref(settings);
+  }
   if (err < 0)
     kill_fail(k, err);
   else if (locks || k->conditional)
@@ -201,17 +226,23 @@ static void kill_begin(struct env_timer *timer) {
   bucket_lookup(k->s3->objects, slice_str(k->bucket.name), true, kill_bucket, k);
 }
 
-int s3_version_kill(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
-                    const struct object_version *version, const struct write_conditions *conditions,
-                    bool bypass, object_kill_cb cb, void *arg) {
+int s3_version_kill(struct s3_change change, const struct object_version *version,
+                    const struct write_conditions *conditions, bool bypass, object_kill_cb cb,
+                    void *arg) {
+  struct s3 *s3 = change.s3;
+  const struct slice key = change.key;
   if (key.len == 0 || key.len > OBJECT_KEY_BYTES_MAX) return ERR_INVALID;
   struct version_kill *k = calloc(1, sizeof *k);
   if (!k) return -ENOMEM;
   memcpy(k->key_bytes, key.data, key.len);
   k->key = slice_of(k->key_bytes, key.len);
   k->s3 = s3;
-  k->bucket = *bucket;
+  k->bucket = *change.bucket;
   k->version = *version;
+  k->change = change;
+  k->change.bucket = &k->bucket;
+  k->change.key = k->key;
+  k->change.version = &k->version;
   if (conditions) k->conditions = *conditions;
   k->conditional = write_conditions_need_object(&k->conditions);
   k->bypass = bypass;

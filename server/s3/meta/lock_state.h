@@ -10,6 +10,7 @@
 #define KOFN_SERVER_S3_META_LOCK_STATE_H
 
 #include "server/s3/format/lock.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/register.h"
 
 struct s3_lock_state {
@@ -26,8 +27,7 @@ _must_check_ int s3_lock_find(struct object_layer *o, const struct bucket_info *
 
 /* Replaces the lock, from within the callback of s3_lock_find. cb works as for
  * s3_register_change. */
-_must_check_ int s3_lock_change(struct object_layer *o, const struct bucket_info *bucket,
-                                struct slice key, const struct id128 *op_id,
+_must_check_ int s3_lock_change(struct s3_change change, const struct object_version *version,
                                 const struct s3_lock_state *was, const struct s3_lock *to,
                                 void (*cb)(void *arg, int err), void *arg);
 
@@ -38,9 +38,10 @@ _must_check_ int s3_lock_change(struct object_layer *o, const struct bucket_info
  *
  * `conditions` may be NULL; its slices must live until cb. If one is false for the version, the
  * result is ERR_PRECONDITION. Conditional deletes claim the version's register in every bucket, so
- * at most one of them succeeds and the others get ERR_NO_SUCH_VERSION. */
-_must_check_ int s3_version_kill(struct s3 *s3, const struct bucket_info *bucket, struct slice key,
-                                 const struct object_version *version,
+ * at most one of them succeeds and the others get ERR_NO_SUCH_VERSION.
+ *
+ * A client's unconditional delete has its change even if the version is not there. */
+_must_check_ int s3_version_kill(struct s3_change change, const struct object_version *version,
                                  const struct write_conditions *conditions, bool bypass,
                                  object_kill_cb cb, void *arg);
 

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
+#include "storage/object/quorum/stamp.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/upload_key.h"
 
@@ -99,18 +100,65 @@ int s3_register_find(struct object_layer *o, const struct bucket_info *bucket, s
   return err;
 }
 
-int s3_register_change(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
-                       const struct id128 *op_id, const struct s3_register *was, const char *name,
-                       struct slice value, void (*cb)(void *arg, int err), void *arg) {
+/* A change that a consumer wants first takes its place among the writes of the object's key. */
+struct register_write {
+  struct object_layer *o;
+  struct id128 set;
   uint8_t at[KEY_BYTES_MAX];
-  struct id128 set = version_registers_of(&bucket->uuid);
-  size_t len = upload_key(key, op_id, at);
-  struct byte_writer w = {.max = DOC_BYTES_MAX};
-  s3_register_set(was->attrs, slice_str(name), value, &w);
-  int err = w.failed ? -ENOMEM
-                     : doc_write_start(o, &set, slice_of(at, len), slice_of(w.data, w.len),
-                                       was->etag[0] ? was->etag : NULL, cb, arg);
-  byte_writer_free(&w);
+  size_t at_len;
+  char etag[ETAG_BYTES_MAX + 1];
+  struct byte_writer text;
+  struct s3_note note;
+  void (*cb)(void *arg, int err);
+  void *arg;
+};
+
+static void write_free(struct register_write *w) {
+  byte_writer_free(&w->text);
+  s3_note_free(&w->note);
+  free(w);
+}
+
+static int write_start(const struct register_write *w) {
+  return doc_write_noted_start(w->o, &w->set, slice_of(w->at, w->at_len),
+                               slice_of(w->text.data, w->text.len), w->etag[0] ? w->etag : NULL,
+                               slice_of(w->note.bytes.data, w->note.bytes.len), w->cb, w->arg);
+}
+
+static void write_stamped(void *arg, int err, const struct id128 *stamp) {
+  struct register_write *w = arg;
+  if (err == 0) {
+    feed_note_stamp(w->note.bytes.data, stamp);
+    err = write_start(w);
+  }
+  if (err < 0) w->cb(w->arg, err);
+  write_free(w);
+}
+
+int s3_register_change(struct s3_change change, enum feed_kind kind,
+                       const struct object_version *version, const struct s3_register *was,
+                       const char *name, struct slice value, void (*cb)(void *arg, int err),
+                       void *arg) {
+  struct slice note = {0};
+  struct register_write *w = malloc(sizeof *w);
+  if (!w) return -ENOMEM;
+  *w = (struct register_write){.o = change.s3->objects,
+                               .set = version_registers_of(&change.bucket->uuid),
+                               .text.max = DOC_BYTES_MAX,
+                               .cb = cb,
+                               .arg = arg};
+  w->at_len = upload_key(change.key, &version->op_id, w->at);
+  memcpy(w->etag, was->etag, sizeof w->etag);
+  s3_register_set(was->attrs, slice_str(name), value, &w->text);
+  change.version = version;
+  change.in_register = true;
+  int err = w->text.failed ? -ENOMEM : s3_change_note(&change, kind, &w->note, &note);
+  if (err == 0 && note.len > 0)
+    err =
+        object_stamp_start(w->o, change.bucket, slice_of(w->at, change.key.len), write_stamped, w);
+  else if (err == 0)
+    err = write_start(w);
+  if (err < 0 || note.len == 0) write_free(w);
   return err;
 }
 

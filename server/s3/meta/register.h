@@ -9,7 +9,7 @@
 #ifndef KOFN_SERVER_S3_META_REGISTER_H
 #define KOFN_SERVER_S3_META_REGISTER_H
 
-#include "server/s3/request/front.h"
+#include "server/s3/meta/changes.h"
 
 /* The text of the bucket's section S3_SECTION_REGISTERS. */
 #define S3_REGISTERS_SOON "soon" /* registers are read; tags and ACLs are not yet written there */
@@ -39,8 +39,8 @@ _must_check_ int s3_register_find(struct object_layer *o, const struct bucket_in
                                   void *arg);
 /* Replaces one attribute of a register that was found. cb works as for doc_write_start. If
  * s3_register_raced is true for its error, the caller reads and judges the register again. */
-_must_check_ int s3_register_change(struct object_layer *o, const struct bucket_info *bucket,
-                                    struct slice key, const struct id128 *op_id,
+_must_check_ int s3_register_change(struct s3_change change, enum feed_kind kind,
+                                    const struct object_version *version,
                                     const struct s3_register *was, const char *name,
                                     struct slice value, void (*cb)(void *arg, int err), void *arg);
 bool s3_register_raced(int err);

@@ -118,7 +118,7 @@ static int copy_put_start(struct s3_copy *c, struct object_put_args *put) {
   const struct s3_copy_part *part = c->args.part;
   put->body = c->len > 0 ? &c->pipe.body : NULL;
   put->body_ended = copy_ended;
-  if (!part) return object_put_start(c->s3->objects, put, copy_put_done, c, &c->put);
+  if (!part) return s3_change_put(c->args.change, put, copy_put_done, c, &c->put);
   struct upload_part_args args = {.bucket = put->bucket,
                                   .key = put->key,
                                   .upload = part->upload,

@@ -13,7 +13,7 @@
 #ifndef KOFN_SERVER_S3_OBJECT_COPY_H
 #define KOFN_SERVER_S3_OBJECT_COPY_H
 
-#include "server/s3/request/op.h"
+#include "server/s3/meta/changes.h"
 #include "storage/object/upload/upload.h"
 
 #define S3_COPY_WAITING_MAX 1000 /* of one loop; beyond: SlowDown */
@@ -31,6 +31,7 @@ struct s3_copy_args {
   struct slice source_key;
   const struct object_version *version; /* copied; NULL: the newest */
   const struct s3_copy_part *part;      /* NULL: the copy is an object */
+  struct s3_change change;              /* of an object; what it points to lives until `done` */
   /* Runs when the source was found. It fills `put` except for the body (for a part only bucket, key
    * and sums count), and may narrow the range, which is the whole source at first. After an error
    * nothing is written. `row` is valid until this returns, and `get` is only for

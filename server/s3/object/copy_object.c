@@ -7,8 +7,8 @@
 
 #include "server/s3/authorize/authorize.h"
 #include "server/s3/format/tags.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
-#include "server/s3/meta/events.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/copy.h"
@@ -151,8 +151,7 @@ static void copy_sum_xml(struct byte_writer *w, const struct attr *attr) {
   }
 }
 
-static void copy_announced(void *arg, const struct object_put_result *r) {
-  struct s3_op *op = arg;
+static void copy_answer(struct s3_op *op, const struct object_put_result *r) {
   if (r->err < 0) {
     s3_detail_put(op, r);
     s3_slow_error(op, s3_op_error(op, r->err, false), NULL);
@@ -177,12 +176,13 @@ static void copy_done(void *arg, enum s3_error refused, const struct object_put_
     s3_slow_error(op, refused, op->refusal);
     return;
   }
-  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_COPY), r, copy_announced, op);
+  copy_answer(op, r);
 }
 
 static void copy_begin(struct s3_op *op) {
   struct copy_op *c = op->state;
   struct s3_copy_args args = {.op = op,
+                              .change = s3_change_by(op, op->key, S3_EVENT_COPY),
                               .source = &c->source.info,
                               .source_key = c->source.key,
                               .version = c->source.named ? &c->source.asked : NULL,

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "server/s3/authorize/authorize.h"
-#include "server/s3/meta/events.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/delete_list.h"
@@ -91,7 +91,7 @@ static void delete_over(struct delete_slot *slot) {
   delete_advance(d);
 }
 
-static void delete_announced(void *arg, const struct object_put_result *r) {
+static void delete_done(void *arg, const struct object_put_result *r) {
   struct delete_slot *slot = arg;
   struct delete_op *d = slot->d;
   struct s3_delete_item *item = &d->list.items[slot->item];
@@ -104,13 +104,7 @@ static void delete_announced(void *arg, const struct object_put_result *r) {
   delete_over(slot);
 }
 
-static void delete_done(void *arg, const struct object_put_result *r) {
-  struct delete_slot *slot = arg;
-  const struct s3_delete_item *item = &slot->d->list.items[slot->item];
-  s3_announce_put(s3_change_by(slot->d->op, item->key, S3_EVENT_DELETE), r, delete_announced, slot);
-}
-
-static void kill_announced(void *arg, const struct object_kill_result *r) {
+static void delete_killed(void *arg, const struct object_kill_result *r) {
   struct delete_slot *slot = arg;
   struct s3_delete_item *item = &slot->d->list.items[slot->item];
   struct delete_outcome *outcome = &slot->d->outcomes[slot->item];
@@ -127,20 +121,13 @@ static void kill_announced(void *arg, const struct object_kill_result *r) {
   delete_over(slot);
 }
 
-static void delete_killed(void *arg, const struct object_kill_result *r) {
-  struct delete_slot *slot = arg;
-  const struct s3_delete_item *item = &slot->d->list.items[slot->item];
-  s3_announce_kill(s3_change_by(slot->d->op, item->key, S3_EVENT_DELETE), &slot->version,
-                   !write_conditions_need_object(&item->conditions), r, kill_announced, slot);
-}
-
 /* Deletes one version for good. */
 static enum s3_error delete_version(struct delete_op *d, struct delete_slot *slot) {
   struct s3_op *op = d->op;
   struct s3_delete_item *item = &d->list.items[slot->item];
   if (s3_version_parse(item->version, &slot->version) < 0) return S3E_NO_SUCH_VERSION;
-  int err = s3_version_kill(op->s3, &op->bucket, item->key, &slot->version, &item->conditions,
-                            slot->bypass, delete_killed, slot);
+  int err = s3_version_kill(s3_change_by(op, item->key, S3_EVENT_DELETE), &slot->version,
+                            &item->conditions, slot->bypass, delete_killed, slot);
   return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
 }
 
@@ -153,7 +140,8 @@ static enum s3_error delete_key(struct delete_slot *slot) {
   struct object_put_args args = {
       .bucket = &op->bucket, .key = item->key, .kind = ROW_TOMB, .conditions = item->conditions};
   struct object_put *put;
-  int err = object_put_start(op->s3->objects, &args, delete_done, slot, &put);
+  int err =
+      s3_change_put(s3_change_by(op, item->key, S3_EVENT_DELETE), &args, delete_done, slot, &put);
   return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;
 }
 

@@ -23,7 +23,7 @@ struct lock_op {
   bool hold, put; /* else: the retention, a GET */
   bool bypass;
   struct s3_lock to; /* what the body says of the one or the other */
-  struct id128 op_id;
+  struct object_version version;
   unsigned rounds;
   bool unsure; /* The change has an unknown outcome, which does not matter if a delete has won. */
 };
@@ -100,7 +100,8 @@ static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
     s3_answer_error_words(op, S3E_ACCESS_DENIED, S3_LOCK_KEEPS);
   else if (!l->hold && !s3_lock_may_become(&state->lock, &to, wall_clock_sure_ms(), l->bypass))
     s3_answer_error(op, s3_op_error(op, ERR_CLOCK, false));
-  else if (s3_lock_change(o, &op->bucket, op->key, &l->op_id, state, &to, lock_changed, op) < 0)
+  else if (s3_lock_change(s3_change_by(op, op->key, S3_EVENT_NONE), &l->version, state, &to,
+                          lock_changed, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
@@ -124,7 +125,8 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
   op->running.get = NULL;
   if (err == 0) {
     enum s3_error unfit = s3_import_may_change(op, row);
-    l->op_id = row->op_id;
+    l->version = (struct object_version){.is_null = !row->keep, .op_id = row->op_id};
+    row_version_id(row, l->version.id);
     /* A later write may replace the "null" version. */
     if (!unfit && !row->keep) unfit = l->put ? S3E_NOT_IMPLEMENTED : S3E_NO_OBJECT_LOCK;
     if (unfit) refused = unfit;

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "server/s3/format/lifecycle.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
-#include "server/s3/meta/events.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
@@ -31,8 +31,9 @@ static void put_want_body(void *arg) {
   http_continue(op->req);
 }
 
-static void put_announced(void *arg, const struct object_put_result *r) {
+static void put_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
+  op->running.put = NULL;
   if (s3_import_result(op, r->err, r->unmet) < 0) {
     const enum s3_error own = s3_import_error(op, r->err, r->unmet, S3E_NONE);
     s3_detail_put(op, r);
@@ -52,12 +53,6 @@ static void put_announced(void *arg, const struct object_put_result *r) {
   s3_lifecycle_header(op, r->size, r->mtime_ms, tags);
   s3_version_written(op, r->keep, &r->op_id);
   s3_answer(op, 200, (struct slice){NULL, 0});
-}
-
-static void put_done(void *arg, const struct object_put_result *r) {
-  struct s3_op *op = arg;
-  op->running.put = NULL;
-  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_PUT), r, put_announced, op);
 }
 
 void s3_object_put(struct s3_op *op) {
@@ -85,12 +80,14 @@ void s3_object_put(struct s3_op *op) {
   refused = s3_import_put(op, &args);
   if (refused)
     s3_answer_refusal(op, refused);
-  else if (object_put_start(op->s3->objects, &args, put_done, op, &op->running.put) < 0)
+  else if (s3_change_put(s3_change_by(op, op->key, S3_EVENT_PUT), &args, put_done, op,
+                         &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
-static void delete_announced(void *arg, const struct object_put_result *r) {
+static void delete_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
+  op->running.put = NULL;
   if (s3_import_result(op, r->err, r->unmet) < 0) {
     s3_detail_put(op, r);
     s3_answer_refusal(op, s3_import_error(op, r->err, r->unmet, s3_op_error(op, r->err, false)));
@@ -106,19 +103,13 @@ static void delete_announced(void *arg, const struct object_put_result *r) {
   s3_answer(op, 204, (struct slice){NULL, 0});
 }
 
-static void delete_done(void *arg, const struct object_put_result *r) {
-  struct s3_op *op = arg;
-  op->running.put = NULL;
-  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_DELETE), r, delete_announced, op);
-}
-
 /* The state of a DELETE with a version id. */
 struct version_delete {
   struct object_version version;
   struct write_conditions conditions;
 };
 
-static void kill_announced(void *arg, const struct object_kill_result *r) {
+static void delete_killed(void *arg, const struct object_kill_result *r) {
   struct s3_op *op = arg;
   const struct version_delete *d = op->state;
   if (r->err == ERR_REFUSED) {
@@ -139,18 +130,11 @@ static void kill_announced(void *arg, const struct object_kill_result *r) {
   s3_answer(op, 204, (struct slice){NULL, 0});
 }
 
-static void delete_killed(void *arg, const struct object_kill_result *r) {
-  struct s3_op *op = arg;
-  const struct version_delete *d = op->state;
-  s3_announce_kill(s3_change_by(op, op->key, S3_EVENT_DELETE), &d->version,
-                   !write_conditions_need_object(&d->conditions), r, kill_announced, op);
-}
-
 static void delete_version(void *arg, int err) {
   struct s3_op *op = arg;
   const struct version_delete *d = op->state;
-  if (op->gone || s3_version_kill(op->s3, &op->bucket, op->key, &d->version, &d->conditions,
-                                  err == 0, delete_killed, op) < 0)
+  if (op->gone || s3_version_kill(s3_change_by(op, op->key, S3_EVENT_DELETE), &d->version,
+                                  &d->conditions, err == 0, delete_killed, op) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
@@ -179,7 +163,7 @@ void s3_object_delete(struct s3_op *op) {
   }
   struct object_put_args args = {
       .bucket = &op->bucket, .key = op->key, .kind = ROW_TOMB, .conditions = conditions};
-  if (s3_import_put(op, &args) ||
-      object_put_start(op->s3->objects, &args, delete_done, op, &op->running.put) < 0)
+  if (s3_import_put(op, &args) || s3_change_put(s3_change_by(op, op->key, S3_EVENT_DELETE), &args,
+                                                delete_done, op, &op->running.put) < 0)
     s3_answer_error(op, S3E_SLOW_DOWN);
 }

@@ -18,8 +18,8 @@
 #include "server/s3/format/schema.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
-#include "server/s3/meta/events.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/handlers.h"
@@ -205,9 +205,11 @@ static void post_answer(struct post_op *p, const struct object_put_result *r) {
   byte_writer_free(&location);
 }
 
-static void post_announced(void *arg, const struct object_put_result *r) {
+static void post_done(void *arg, const struct object_put_result *r) {
   struct s3_op *op = arg;
   struct post_op *p = op->state;
+  op->running.put = NULL;
+  env_timer_stop(post_env(p), &p->kick);
   if (r->err == 0) {
     post_answer(p, r);
     return;
@@ -218,14 +220,6 @@ static void post_announced(void *arg, const struct object_put_result *r) {
   if (r->err == ERR_BODY_SHORT) e = S3E_MALFORMED_POST;
   if (p->bad_sum) e = S3E_CHECKSUM_MISMATCH;
   post_refuse(op, e, p->too_large ? "The file is larger than the policy allows." : NULL);
-}
-
-static void post_done(void *arg, const struct object_put_result *r) {
-  struct s3_op *op = arg;
-  struct post_op *p = op->state;
-  op->running.put = NULL;
-  env_timer_stop(post_env(p), &p->kick);
-  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_POST), r, post_announced, op);
 }
 
 static int post_ended(void *arg, const struct object_put_sums *sums) {
@@ -347,7 +341,8 @@ static void post_put(struct s3_op *op) {
                                  .sums = p->has_sum ? 1u << p->sum_kind : 0,
                                  .body_ended = post_ended};
   s3_sse_put(op, &args);
-  if (object_put_start(op->s3->objects, &args, post_done, op, &op->running.put) < 0)
+  if (s3_change_put(s3_change_by(op, op->key, S3_EVENT_POST), &args, post_done, op,
+                    &op->running.put) < 0)
     post_refuse(op, S3E_SLOW_DOWN, NULL);
 }
 

@@ -7,6 +7,7 @@
 #include "config/base/log_limit.h"
 #include "server/s3/format/log_line.h"
 #include "server/s3/format/logging.h"
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/protocol/home.h"
@@ -99,7 +100,8 @@ static void store_put(struct batch *b) {
                                  .attrs = op->write.attrs,
                                  .attr_count = op->write.attr_count};
   s3_sse_put(op, &args);
-  int err = object_put_start(op->s3->objects, &args, store_done, b, &op->running.put);
+  int err = s3_change_put(s3_change_by(op, op->key, S3_EVENT_NONE), &args, store_done, b,
+                          &op->running.put);
   if (err < 0) store_result(b, err);
 }
 

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "server/s3/meta/changes.h"
 #include "server/s3/meta/encryption.h"
-#include "server/s3/meta/events.h"
 #include "server/s3/meta/import.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
@@ -111,7 +111,6 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   c->sum_element = NULL;
   /* An event may tell the object's metadata, and is still right without it. */
   op->write.attr_count = 0;
-  if (op->settings->notification) (void)!s3_attrs_copy(op, row, S3_ATTRS_META);
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
   int err = s3_sse_complete(op, row_attr_find(row, S3_SSE_ATTR), parts, choice);
   if (err < 0 || !op->import.on) return err < 0 ? err : complete_retain(op, row, choice);
@@ -155,23 +154,6 @@ static void complete_recall(struct s3_op *op) {
 
 /* ---- the end ---- */
 
-static void complete_announced(void *arg, const struct object_put_result *r) {
-  struct s3_op *op = arg;
-  const struct complete_op *c = op->state;
-  if (r->err < 0)
-    complete_refuse(op, s3_upload_error(op, r->err), NULL);
-  else if (c->sum_element)
-    complete_answer(op);
-  else
-    complete_recall(op);
-}
-
-static void complete_announce(struct s3_op *op, const struct upload_complete_result *r) {
-  struct object_put_result put = {.op_id = r->op_id, .keep = r->keep, .size = r->size};
-  memcpy(put.etag, r->etag, sizeof put.etag);
-  s3_announce_put(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &put, complete_announced, op);
-}
-
 static void complete_fail(struct s3_op *op, const struct upload_complete_result *r) {
   const enum s3_error usual = r->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(op, r->err);
   const enum s3_error e = s3_import_error(op, r->err, r->unmet, usual);
@@ -201,8 +183,10 @@ static void complete_done(void *arg, const struct upload_complete_result *result
     complete_fail(op, result);
   else if (result->err < 0)
     complete_needless(op);
+  else if (c->sum_element)
+    complete_answer(op);
   else
-    complete_announce(op, result);
+    complete_recall(op);
 }
 
 static void complete_listed(struct s3_op *op, struct slice body) {
@@ -217,7 +201,8 @@ static void complete_listed(struct s3_op *op, struct slice body) {
                                       .upload = &c->id,
                                       .conditions = c->conditions,
                                       .choose = complete_choose};
-  if (!s3_slow_begin(op) || upload_complete_start(op->s3->objects, &args, complete_done, op) < 0)
+  if (!s3_slow_begin(op) || s3_change_complete(s3_change_by(op, op->key, S3_EVENT_COMPLETE), &args,
+                                               complete_done, op) < 0)
     complete_refuse(op, S3E_SLOW_DOWN, NULL);
 }
 

@@ -5,12 +5,13 @@
  * ticket (look.c): without one, a late REPAIR could store a row whose tombstone has been purged. */
 #include "config/base/sim_mutant.h"
 #include "storage/drive/maintain/maintain.h"
+#include "storage/drive/rules/feed.h"
 
 /* Returns true if the request copies a slot onto a drive that is rejoining or taking it over. */
 static bool heal_copies(const struct peer_request *req) {
   const enum repair_op op = req->repair.op;
   return op == REPAIR_COPY || op == REPAIR_DOUBT || op == REPAIR_VOTE || op == REPAIR_BUCKET ||
-         op == REPAIR_UPLOAD || op == REPAIR_BLANK;
+         op == REPAIR_UPLOAD || op == REPAIR_BLANK || op == REPAIR_FEED;
 }
 
 /* Removes an unreadable row. Its chunk stays, because the row's successor will name it. */
@@ -194,6 +195,7 @@ int drive_repair(struct drive *d, const struct peer_request *req, struct peer_re
   bool syncs =
       inc->standing == STANDING_SYNCING || (votes && inc->waves.arrived < epoch_wave(req->epoch));
   if (heal_copies(req) ? !syncs : !votes) return ERR_NO_VOTE;
+  if (req->repair.op == REPAIR_FEED) return feed_copy(d, req);
   if (req->repair.op == REPAIR_EVICT) return evict_key(d, req);
   if (req->repair.op == REPAIR_BLANK || req->repair.op == REPAIR_UPLOAD) return heal_record(d, req);
   if (req->repair.op == REPAIR_BUCKET) return heal_bucket(d, req);

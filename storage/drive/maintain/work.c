@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "storage/drive/maintain/maintain.h"
+#include "storage/drive/rules/feed.h"
 
 /* Gateways cache a bucket for a second, and drives refuse to be asked about a deleted one. */
 #define BUCKET_GONE_AFTER_MS 5000u
@@ -104,6 +105,13 @@ static void page_bucket(struct work_page *p, const struct index_key *k, struct s
   if (byte_reader_left(&r)) e.pool = get_u8(&r);
   memcpy(e.bucket.bytes, k->bytes, sizeof e.bucket.bytes);
   if (!r.failed) page_add(p, &e);
+}
+
+static void page_feed(struct work_page *p, const struct index_key *k, struct slice v) {
+  struct peer_work e;
+  if (!feed_describe(index_key_slice(k), v, &e)) return;
+  if (e.missing == FEED_COPY_OF_GAP || work_wants(p->work, placement_partition(&e.bucket, e.key)))
+    page_add(p, &e);
 }
 
 /* Adds the entries of a table from `from` on, and sets the cursor if the page fills up. */
@@ -225,6 +233,7 @@ int drive_work(struct drive *d, struct store_txn *txn, const struct peer_request
   p.cursor.max = WORK_CURSOR_BYTES_MAX;
   if (work->list == WORK_HEAL) err = page_table(&p, STORE_HEAL, from, page_heal);
   if (work->list == WORK_PURGE) err = page_table(&p, STORE_PURGE, from, page_purge);
+  if (work->list == WORK_FEED) err = page_table(&p, STORE_FEED, from, page_feed);
   if (work->list == WORK_ENDS) err = page_spaces(&p, from, page_bucket_ends);
   if (work->list == WORK_ALL)
     err = page_all(&p, work->cursor.len ? work->cursor.data[0] : STORE_BUCKET, from);

@@ -4,6 +4,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
+#include "storage/drive/rules/feed.h"
 #include "storage/drive/rules/rules.h"
 
 /* The state of a key that ACCEPT and PROMISE depend on. */
@@ -273,7 +274,8 @@ static int accept_again(struct drive *d, const struct peer_request *req, const s
   int err = accept_chunk(d, req, row);
   if (err < 0 || !confirms || MUTANT(CONFIRM_FORGOTTEN)) return err;
   keys_row(&ks->prefix, &row->ver, &row_key);
-  return accept_put_row(d, req, row, &row_key);
+  err = accept_put_row(d, req, row, &row_key);
+  return err < 0 ? err : feed_vote(d, req, row);
 }
 
 static int accept_store(struct drive *d, const struct peer_request *req, const struct row *row,
@@ -388,6 +390,33 @@ static int accept_mark(struct drive *d, const struct peer_request *req, const st
   return err < 0 ? err : mark_store(d, req, row, ks);
 }
 
+/* A mark is stored without its note, because gateways pass marks on by their names alone. */
+static int accept_noted_mark(struct drive *d, const struct peer_request *req, const struct row *row,
+                             struct key_state *ks, struct peer_reply *reply) {
+  struct peer_request bare = *req;
+  struct feed_note note;
+  struct row mark = *row;
+  uint8_t *bytes = NULL;
+  mark.note = (struct slice){0};
+  int err = feed_note_get(row->note, &note);
+  if (err < 0) return err;
+  reply->accept.superseded = note.of_nothing;
+  if (note.of_nothing) return feed_vote(d, req, row);
+  err = row_encode(&mark, NULL, 0, &req->bucket, req->key, &bytes, &bare.row.len);
+  bare.row.data = bytes;
+  if (err == 0) err = accept_mark(d, &bare, &mark, ks);
+  free(bytes);
+  return err < 0 ? err : feed_vote(d, req, row);
+}
+
+/* Acks a row without storing it. That is a vote all the same. */
+static int accept_superseded(struct drive *d, const struct peer_request *req, const struct row *row,
+                             const struct key_state *ks, struct peer_reply *reply) {
+  reply->accept.superseded = true;
+  int err = accept_needless(d, req, row, ks);
+  return err < 0 || MUTANT(FEED_SUPERSEDED_UNNOTED) ? err : feed_vote(d, req, row);
+}
+
 int accept_check_killed(struct drive *d, const struct peer_request *req, const struct row *row) {
   struct key_state ks;
   assert(row);
@@ -464,10 +493,11 @@ int drive_accept(struct drive *d, const struct peer_request *req, struct peer_re
   if (err == 0) err = key_state_get(d->batch.txn, req, &row.ver, &row, &ks);
   if (err != 0) return err;
   ks.deleting = deleting;
+  if (row.kind == ROW_KILLED && row.note.len) return accept_noted_mark(d, req, &row, &ks, reply);
   if (row.kind == ROW_KILLED) return accept_mark(d, req, &row, &ks);
   if (ks.killed && !MUTANT(KILLED_COMES_BACK)) {
-    reply->accept.superseded = reply->accept.killed = true;
-    return accept_needless(d, req, &row, &ks);
+    reply->accept.killed = true;
+    return accept_superseded(d, req, &row, &ks, reply);
   }
   if (req->accept.below) {
     if (ks.stored) err = accept_same(req, &row, &ks); /* the next put invalidates stored_bytes */
@@ -491,16 +521,14 @@ int drive_accept(struct drive *d, const struct peer_request *req, struct peer_re
   if (err == ERR_PROMISED || err == ERR_FLOOR || err == ERR_CLOCK)
     reply->highest = key_state_highest(&ks);
   if (err < 0) return err;
-  if (ks.superseded) {
-    reply->accept.superseded = true;
-    return accept_needless(d, req, &row, &ks);
-  }
+  if (ks.superseded) return accept_superseded(d, req, &row, &ks, reply);
   ks.doubted = false;
   err = parts_check_object(d->batch.txn, req, &row);
   if (err == 0 && accept_lacks_room(d, req, &row)) err = ERR_NO_SPACE;
   if (err < 0) return err;
   err = accept_chunk(d, req, &row);
-  return err < 0 ? err : accept_store(d, req, &row, &ks);
+  if (err == 0) err = accept_store(d, req, &row, &ks);
+  return err < 0 ? err : feed_vote(d, req, &row);
 }
 
 /* ---- PROMISE ---- */

@@ -20,6 +20,7 @@
 #include "config/base/sim_mutant.h"
 #include "storage/maintain/heal/heal.h"
 #include "storage/object/doc/layout.h"
+#include "storage/protocol/feed/entry.h"
 
 #define SYNC_RETRY_MS 1000
 #define SYNC_PAGE_RETRIES 10
@@ -349,7 +350,6 @@ static void sync_wiped(void *arg) {
 
 static void sync_copy(struct sync *s) {
   struct walk *w = &s->walk;
-  w->req.work.list = WORK_ALL;
   w->req.work.slots = slice_of(s->partitions, partition_count);
   w->width = SYNC_WIDTH;
   w->entry = sync_entry;
@@ -394,9 +394,13 @@ static void sync_copy_next(struct walk *w) {
       sync_unstored(s);
     return;
   }
+  if (w->err == ERR_INVALID && w->req.work.list == WORK_FEED) w->err = 0; /* an earlier release */
   if (w->err < 0 && !sync_page_failed(s)) return;
   s->page_retries = 0;
-  if (!w->cursor_len) {
+  if (!w->cursor_len && w->err == 0 && w->req.work.list == WORK_ALL && !MUTANT(FEED_UNCOPIED)) {
+    w->req.work.list = WORK_FEED;
+  } else if (!w->cursor_len) {
+    w->req.work.list = WORK_ALL;
     while (s->source < w->round.count && !sync_aim(s, s->source)) s->source++;
     if (s->source == w->round.count) {
       sync_copied(s);
@@ -416,8 +420,21 @@ static bool sync_awaits_former(const struct sync *s) {
   return s->former < 0 ? s->misses_one : s->placement->drives[s->former].status == PLACED_IN;
 }
 
+/* An entry names its pool, because its bucket may have moved or gone. A gap has no partition. */
+static bool sync_feed(struct sync *s, const struct peer_work *e) {
+  struct peer_request req = {.row = e->row, .repair = {.op = REPAIR_FEED, .missing = e->missing}};
+  if (e->missing != FEED_COPY_OF_GAP) {
+    req.partition = (uint16_t)placement_partition(&e->bucket, e->key);
+    if (!sync_wants(s, e->pool, req.partition) ||
+        !sync_gives(s, e->pool, req.partition, s->walk.source->drive))
+      return false;
+  }
+  return walk_repair(&s->walk, e, req);
+}
+
 static bool sync_entry(struct walk *w, struct peer_work *e) {
   struct sync *s = container_of(w, struct sync, walk);
+  if (e->type == RECORD_FEED) return sync_feed(s, e);
   struct peer_request req = {
       .row = e->row,
       .repair = {.op = REPAIR_BUCKET, .missing = e->missing, .bucket_state = e->bucket_state}};

@@ -63,7 +63,8 @@ static void page_read(struct scan *s);
 static void page_answered(struct peer_call *call);
 static bool row_check(struct scan *s, struct scan_row *r, const struct peer_work *e);
 static void row_checked(struct loss_check *q);
-static int row_forget(struct scan_row *r);
+static void row_noted(void *arg, int err, struct slice note);
+static int row_forget(struct scan_row *r, struct slice note);
 static void row_deleted(void *arg, const struct object_put_result *result);
 static void row_version_deleted(void *arg, const struct object_kill_result *result);
 static void row_forgotten(void *arg, int err);
@@ -271,8 +272,10 @@ static bool row_check(struct scan *s, struct scan_row *r, const struct peer_work
 static void row_checked(struct loss_check *q) {
   struct scan_row *r = container_of(q, struct scan_row, check);
   if (q->finding == FOUND_LOST && r->scan->caller->action == SCAN_FORGET) {
-    int err = row_forget(r);
-    if (err < 0) row_forgotten(r, err);
+    if (r->scan->caller->note)
+      r->scan->caller->note(r->scan->caller, q->bucket, q->key, row_noted, r);
+    else
+      row_noted(r, 0, (struct slice){0});
     return;
   }
   r->is_loss = q->finding != FOUND_READABLE;
@@ -280,16 +283,23 @@ static void row_checked(struct loss_check *q) {
   page_release(r->scan);
 }
 
+static void row_noted(void *arg, int err, struct slice note) {
+  if (err == 0) err = row_forget(arg, note);
+  if (err < 0) row_forgotten(arg, err);
+}
+
 /* Each way spares what a client has written since. */
-static int row_forget(struct scan_row *r) {
+static int row_forget(struct scan_row *r, struct slice note) {
   struct object_layer *o = r->scan->o;
   const struct loss_check *q = &r->check;
   const struct object_version version = {!q->row.keep, q->row.op_id};
   if (!id128_is_zero(&q->upload))
     return upload_abort_start(o, q->bucket, q->key, &q->upload, row_forgotten, r);
   if (q->row.keep || q->bucket->versioning != VERSIONING_OFF)
-    return object_kill_start(o, q->bucket, q->key, &version, row_version_deleted, r);
-  struct object_put_args args = {.bucket = q->bucket, .key = q->key, .kind = ROW_TOMB};
+    return object_kill_noted_start(o, q->bucket, q->key, &version, (struct object_kill_note){note},
+                                   row_version_deleted, r);
+  struct object_put_args args = {
+      .bucket = q->bucket, .key = q->key, .kind = ROW_TOMB, .note = note};
   struct object_put *put;
   args.conditions = (struct write_conditions){
       .if_match = q->row.etag, .has_if_mtime = true, .if_mtime_ms = q->row.mtime_ms};

@@ -47,6 +47,10 @@ struct lost_scan {
   uint64_t until_ms; /* The piece ends soon after this time, */
   size_t losses_max; /* or after so many losses. */
   void (*found)(struct lost_scan *s, const struct loss *loss);
+  /* Gets the feed's note for giving up a version of this key. It calls cb once, now or later, with
+   * bytes that may be empty and that live until cb returns. It may be NULL. */
+  void (*note)(struct lost_scan *s, const struct bucket_info *bucket, struct slice key,
+               void (*cb)(void *arg, int err, struct slice note), void *arg);
   /* The error is ERR_PEER_DOWN if a drive has stopped answering, or else ERR_PROTOCOL. */
   void (*done)(struct lost_scan *s, int err);
 

@@ -112,8 +112,9 @@ static void write_done(void *arg, const struct object_put_result *result) {
   write_free(w);
 }
 
-int doc_write_start(struct object_layer *o, const struct id128 *set, struct slice key,
-                    struct slice text, const char *if_match, doc_write_cb cb, void *arg) {
+int doc_write_noted_start(struct object_layer *o, const struct id128 *set, struct slice key,
+                          struct slice text, const char *if_match, struct slice note,
+                          doc_write_cb cb, void *arg) {
   struct bucket_info bucket = doc_set(set);
   struct object_put *put;
   struct id128 unique;
@@ -131,7 +132,7 @@ int doc_write_start(struct object_layer *o, const struct id128 *set, struct slic
   if (text.len) memcpy(w->text, text.data, text.len);
   memory_body_init(&w->body, o->env, slice_of(w->text, text.len));
   o->running++;
-  struct object_put_args args = {.bucket = &bucket, .key = slice_of(w->key, key.len)};
+  struct object_put_args args = {.bucket = &bucket, .key = slice_of(w->key, key.len), .note = note};
   if (text.data) {
     args.kind = ROW_PUT;
     args.body = &w->body.body;
@@ -148,6 +149,11 @@ int doc_write_start(struct object_layer *o, const struct id128 *set, struct slic
   int err = object_put_start(o, &args, write_done, w, &put);
   if (err < 0) write_free(w);
   return err;
+}
+
+int doc_write_start(struct object_layer *o, const struct id128 *set, struct slice key,
+                    struct slice text, const char *if_match, doc_write_cb cb, void *arg) {
+  return doc_write_noted_start(o, set, key, text, if_match, (struct slice){0}, cb, arg);
 }
 
 int doc_list_start(struct object_layer *o, const struct id128 *set, struct slice prefix,

@@ -12,6 +12,7 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/put/put.h"
+#include "storage/protocol/feed/note.h"
 
 static int put_import_encode(struct object_put *put, uint8_t **ret_bytes, size_t *ret_len) {
   struct row row = *put->args.import;
@@ -66,6 +67,7 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
   if (put->args.kind == ROW_TOMB) row.etag = (struct slice){0};
   if (put->code.digested) memcpy(row.digests, put->code.digests, sizeof row.digests);
   if (put->place.by_holders) put_name_holders(put, &row);
+  if (put->place.by_holders) row.note = slice_of(put->args.note, put->args.note_len);
   static const struct attr none;
   return row_encode(&row, put->args.attrs ? put->args.attrs : &none,
                     put->args.attrs ? put->args.attr_count : 0, &put->place.bucket, put->args.key,
@@ -126,6 +128,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     return;
   }
   if (!put->accept.mtime_ms && !put->foreign.on) put->accept.mtime_ms = env_date_ms(put->env);
+  if (put->args.note_len) feed_note_time(put->args.note, env_date_ms(put->env));
   /* No drive has seen an earlier op_id. */
   if (!put->accept.maybe && !put->in_parts) put->op_id = version_as_id(ver);
   uint8_t *bytes = NULL;

@@ -186,7 +186,8 @@ static void put_settle_base(struct object_put *put) {
   /* The next import must not take this tombstone for a client's DELETE. */
   uint8_t room[ROW_LISTED_BYTES_MAX];
   if (put->foreign.on) row_set_foreign(&marker, &(struct foreign){.null = true}, room);
-  put_settle_begin(put, p->base.verdict == VERDICT_ABSENT ? &marker : &p->base.row);
+  const struct row row = p->base.verdict == VERDICT_ABSENT ? marker : settle_base(&p->base);
+  put_settle_begin(put, &row);
 }
 
 /* A reader may have made this PUT's row chosen on Q drives, which is too few for an answer. */

@@ -8,6 +8,7 @@
 #include "config/base/err.h"
 #include "config/base/sim_mutant.h"
 #include "storage/object/quorum/rebuild.h"
+#include "storage/protocol/feed/note.h"
 
 static void put_free(struct object_put *put) {
   struct object_layer *o = put->o;
@@ -43,6 +44,34 @@ static void put_count(struct object_put *put, int err) {
   }
 }
 
+static void put_announced(void *arg, int err) {
+  struct object_put *put = arg;
+  if (err < 0) put->result.err = ERR_UNKNOWN_OUTCOME;
+  put->args.cb(put->args.arg, &put->result);
+  put_unref_advance(put);
+}
+
+/* Returns true if the answer has to wait, because no drive has taken the note. */
+static bool put_announce(struct object_put *put) {
+  struct object_put_result *r = &put->result;
+  if (!put->args.note_len || put->place.by_holders || !put->o->announce) return false;
+  if (r->err != 0 && r->err != ERR_DONE) return false;
+  struct row row = put->accept.round.row; /* A complete that was repeated has none. */
+  row.kind = put->args.kind;
+  row.keep = r->keep;
+  row.op_id = r->op_id;
+  row.size = r->size;
+  row.etag = slice_str(r->etag);
+  feed_note_time(put->args.note, env_date_ms(put->env));
+  row.note = slice_of(put->args.note, put->args.note_len);
+  bool waits = put->o->announce(put->o, put->args.key, &row, put_announced, put) == 0;
+  if (waits)
+    put_ref(put);
+  else
+    r->err = ERR_UNKNOWN_OUTCOME;
+  return waits;
+}
+
 void put_answer(struct object_put *put, int err) {
   if (MUTANT(UNKNOWN_IS_NOTHING) && err == ERR_UNKNOWN_OUTCOME) err = ERR_UNAVAILABLE;
   put->state = PUT_DONE;
@@ -62,7 +91,7 @@ void put_answer(struct object_put *put, int err) {
   if (!put->args.import) put_count(put, err);
   put->args.body = NULL; /* the caller's again, like the attributes */
   put->args.attrs = NULL;
-  put->args.cb(put->args.arg, r);
+  if (!put_announce(put)) put->args.cb(put->args.arg, r);
 }
 
 static void put_timer(struct env_timer *t) {
@@ -275,8 +304,11 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   if (args->key.len == 0 || args->key.len > KEY_BYTES_MAX) return ERR_INVALID;
   if (args->etag.len > ETAG_BYTES_MAX) return ERR_INVALID;
   if (args->kind != ROW_PUT && args->kind != ROW_TOMB) return ERR_INVALID;
-  uint8_t *key = malloc(args->key.len);
+  uint8_t *key = malloc(args->key.len + args->note.len);
   if (!key) return -ENOMEM;
+  put->args.note = key + args->key.len;
+  put->args.note_len = args->note.len;
+  if (args->note.len) memcpy(put->args.note, args->note.data, args->note.len);
   memcpy(key, args->key.data, args->key.len);
   put->args.key = slice_of(key, args->key.len);
   put->args.bucket = *args->bucket;

@@ -105,6 +105,8 @@ struct put_wait {
 struct put_args {
   struct bucket_info bucket;
   struct slice key; /* owned */
+  uint8_t *note;    /* It stands behind the key. */
+  size_t note_len;
   uint8_t kind;
   struct body *body;
   const struct attr *attrs;

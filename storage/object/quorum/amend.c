@@ -16,6 +16,7 @@
 #include "storage/object/quorum/promise.h"
 #include "storage/object/quorum/settle.h"
 #include "storage/protocol/attr_set.h"
+#include "storage/protocol/feed/note.h"
 
 struct object_amend {
   struct object_layer *o;
@@ -29,6 +30,9 @@ struct object_amend {
   bool maybe; /* a drive may have accepted */
   object_amend_cb cb;
   void *arg;
+  uint8_t *unheard; /* the proposed row, if no drive takes notes yet */
+  size_t unheard_len, note_len;
+  uint8_t note[];
 };
 
 static struct slice amend_key(const struct object_amend *a) {
@@ -43,14 +47,29 @@ static void amend_end(struct object_amend *a, int err) {
   promise_close(&a->promise);
   a->o->running--;
   attr_set_free(&a->attrs);
+  free(a->unheard);
   free(a);
   cb(arg, err);
+}
+
+static void amend_announced(void *arg, int err) {
+  amend_end(arg, err);
+}
+
+static void amend_announce(struct object_amend *a) {
+  struct row row;
+  int err = row_decode(slice_of(a->unheard, a->unheard_len), &a->place.bucket, amend_key(a), &row);
+  row.note = slice_of(a->note, a->note_len);
+  if (err == 0) err = a->o->announce(a->o, amend_key(a), &row, amend_announced, a);
+  if (err < 0) amend_end(a, err);
 }
 
 static void amend_settled(void *arg, int err) {
   struct object_amend *a = arg;
   if (err == ERR_PROMISED && a->rounds < OBJECT_RESOLVE_TRIES)
     promise_start(&a->promise, a->rounds++);
+  else if (err == 0 && a->unheard)
+    amend_announce(a);
   else
     amend_end(a, err == ERR_PROMISED ? ERR_CONFLICT : err);
 }
@@ -66,16 +85,26 @@ static void amend_killed(void *arg, int err) {
 static int amend_propose(struct object_amend *a) {
   const struct classification *base = &a->promise.base;
   struct id128 bucket = a->place.bucket;
-  struct row row;
+  struct row row = base->row;
   uint8_t *bytes;
   size_t len;
-  int err =
-      row_encode(&base->row, a->attrs.attrs, a->attrs.count, &bucket, amend_key(a), &bytes, &len);
+  if (a->note_len) {
+    const struct id128 stamp = version_as_id(&a->promise.ver);
+    feed_note_stamp(a->note, &stamp);
+    feed_note_time(a->note, env_date_ms(a->o->env));
+  }
+  row.note = slice_of(a->note, a->place.by_holders ? a->note_len : 0);
+  int err = row_encode(&row, a->attrs.attrs, a->attrs.count, &bucket, amend_key(a), &bytes, &len);
   if (err < 0) return err;
   err = row_decode(slice_of(bytes, len), &bucket, amend_key(a), &row);
   if (err == 0)
     err = settle_start_write(a->o, &a->place, amend_key(a), &row, &a->promise.ver, base->healthy,
                              amend_settled, a);
+  if (a->note_len && !a->place.by_holders && a->o->announce) {
+    free(a->unheard);
+    a->unheard = TAKE(bytes);
+    a->unheard_len = len;
+  }
   free(bytes);
   if (err == 0) a->maybe = true;
   return err;
@@ -114,7 +143,7 @@ static void amend_promised(struct promise *p, int err) {
 int object_amend_start(struct object_layer *o, const struct object_amend_args *args,
                        object_amend_cb cb, void *arg) {
   if (args->key.len == 0 || args->key.len > KEY_BYTES_MAX) return ERR_INVALID;
-  struct object_amend *a = calloc(1, sizeof *a);
+  struct object_amend *a = calloc(1, sizeof *a + args->note.len);
   if (!a) return -ENOMEM;
   int err = attr_set_copy(&a->attrs, args->attrs, args->attr_count);
   if (err < 0) {
@@ -123,6 +152,8 @@ int object_amend_start(struct object_layer *o, const struct object_amend_args *a
   }
   memcpy(a->key_bytes, args->key.data, args->key.len);
   a->key_len = args->key.len;
+  if (args->note.len) memcpy(a->note, args->note.data, args->note.len);
+  a->note_len = args->note.len;
   a->o = o;
   a->place = object_layer_place(o, args->bucket->pool, &args->bucket->uuid, amend_key(a));
   a->op_id = args->op_id;

@@ -4,7 +4,8 @@
  *                    -> is it on top of what the key holds? RESOLVE lifts that above it -> answer
  *
  * A mark only takes away, so it needs no promise, and two gateways that kill the same version write
- * the same mark. */
+ * the same mark. A kill with a note takes a stamp first, and the note travels with the mark. If the
+ * version is absent, it travels with a mark that no drive stores. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -13,6 +14,8 @@
 #include "storage/object/quorum/gather.h"
 #include "storage/object/quorum/key_read.h"
 #include "storage/object/quorum/settle.h"
+#include "storage/object/quorum/stamp.h"
+#include "storage/protocol/feed/note.h"
 #include "storage/protocol/upload_key.h"
 
 #define KILL_LIFT_MIN 6 /* killed versions above what the key holds: RESOLVE lifts that */
@@ -28,6 +31,12 @@ struct object_kill {
   struct object_kill_result result;
   object_kill_cb cb;
   void *arg;
+  struct bucket_info bucket;
+  struct row mark;
+  uint8_t mark_attrs[ROW_LISTED_BYTES_MAX];
+  bool absent, absent_counts;
+  size_t note_len;
+  uint8_t note[];
 };
 
 static struct slice kill_key(const struct object_kill *k) {
@@ -77,13 +86,54 @@ static void kill_look(struct object_kill *k) {
   if (gather_start(k->o, &args, &k->look) < 0) kill_end(k);
 }
 
-static void kill_marked(void *arg, int err) {
+static void kill_announced(void *arg, int err) {
   struct object_kill *k = arg;
-  k->result.err = err < 0 ? ERR_UNKNOWN_OUTCOME : 0;
-  if (err < 0)
+  k->result.err = err < 0 ? ERR_UNKNOWN_OUTCOME : k->absent ? ERR_NO_SUCH_VERSION : 0;
+  if (k->result.err < 0)
     kill_end(k);
   else
     kill_look(k);
+}
+
+static void kill_marked(void *arg, int err) {
+  struct object_kill *k = arg;
+  if (err == 0 && k->note_len && !k->place.by_holders && k->o->announce) {
+    k->mark.note = slice_of(k->note, k->note_len);
+    err = k->o->announce(k->o, kill_key(k), &k->mark, kill_announced, k);
+    if (err == 0) return;
+  }
+  kill_announced(k, err);
+}
+
+static void kill_mark(struct object_kill *k) {
+  if (k->absent && !k->place.by_holders) {
+    kill_marked(k, 0);
+    return;
+  }
+  k->mark.note = slice_of(k->note, k->place.by_holders ? k->note_len : 0);
+  if (settle_start_write(k->o, &k->place, kill_key(k), &k->mark, &k->mark.ver, 0, kill_marked, k) ==
+      0)
+    return;
+  k->result.err = ERR_UNAVAILABLE;
+  kill_end(k);
+}
+
+static void kill_stamped(void *arg, int err, const struct id128 *stamp) {
+  struct object_kill *k = arg;
+  if (err < 0) {
+    k->result.err = ERR_UNAVAILABLE;
+    kill_end(k);
+    return;
+  }
+  feed_note_stamp(k->note, stamp);
+  feed_note_time(k->note, env_date_ms(k->o->env));
+  if (k->absent) {
+    const struct object_version *v = &k->version;
+    feed_note_set_of_nothing(k->note);
+    k->mark = row_killed(id128_is_zero(&v->op_id) ? stamp : &v->op_id, !v->is_null,
+                         env_wall_ms(k->o->env));
+  }
+  kill_mark(k);
 }
 
 static void kill_read(void *arg, int err, const struct row *row) {
@@ -100,13 +150,18 @@ static void kill_read(void *arg, int err, const struct row *row) {
     err = ERR_PRECONDITION;
   }
   if (err == 0) {
-    uint8_t room[ROW_LISTED_BYTES_MAX];
-    struct row mark = row_killed(&row->op_id, row->keep, env_wall_ms(k->o->env));
+    k->mark = row_killed(&row->op_id, row->keep, env_wall_ms(k->o->env));
     foreign.withdrawn = v->withdrawn;
-    if (is_foreign) row_set_foreign(&mark, &foreign, room);
+    if (is_foreign) row_set_foreign(&k->mark, &foreign, k->mark_attrs);
     k->result.marker = row->kind == ROW_TOMB;
-    err = settle_start_write(k->o, &k->place, kill_key(k), &mark, &mark.ver, 0, kill_marked, k);
-    if (err == 0) return;
+  }
+  k->absent = err == ERR_NO_SUCH_VERSION && k->absent_counts && k->note_len;
+  if (err == 0 && !k->note_len) {
+    kill_mark(k);
+    return;
+  }
+  if (err == 0 || k->absent) {
+    if (object_stamp_start(k->o, &k->bucket, kill_key(k), kill_stamped, k) == 0) return;
     err = ERR_UNAVAILABLE;
   }
   k->result.err = err;
@@ -126,24 +181,38 @@ static void mutant_delete_register(struct object_kill *k) {
   if (settle_start(k->o, &place, key, &tomb, &tomb.ver, 0, 0, mutant_deleted, NULL) < 0) abort();
 }
 
-int object_kill_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
-                      const struct object_version *version, object_kill_cb cb, void *arg) {
-  struct object_kill *k = calloc(1, sizeof *k);
+int object_kill_noted_start(struct object_layer *o, const struct bucket_info *bucket,
+                            struct slice key, const struct object_version *version,
+                            struct object_kill_note note, object_kill_cb cb, void *arg) {
+  if (key.len == 0 || key.len > KEY_BYTES_MAX) return ERR_INVALID;
+  struct object_kill *k = calloc(1, sizeof *k + note.note.len);
   if (!k) return -ENOMEM;
   k->o = o;
+  k->bucket = *bucket;
   k->version = *version;
   k->cb = cb;
   k->arg = arg;
-  int err =
-      key_read_version_start(o, bucket->pool, &bucket->uuid, key, version, kill_read, k, &k->read);
+  memcpy(k->key, key.data, key.len);
+  k->key_len = key.len;
+  if (note.note.len) memcpy(k->note, note.note.data, note.note.len);
+  k->note_len = note.note.len;
+  k->absent_counts = note.absent_counts;
+  k->absent = note.known_absent;
+  assert(!k->absent || k->note_len);
+  int err = k->absent ? object_stamp_start(o, bucket, kill_key(k), kill_stamped, k)
+                      : key_read_version_start(o, bucket->pool, &bucket->uuid, key, version,
+                                               kill_read, k, &k->read);
   if (err < 0) {
     free(k);
     return err;
   }
-  memcpy(k->key, key.data, key.len);
-  k->key_len = key.len;
   k->place = object_layer_place(o, bucket->pool, &bucket->uuid, kill_key(k));
   if (MUTANT(REGISTER_FIRST)) mutant_delete_register(k);
   o->running++;
   return 0;
+}
+
+int object_kill_start(struct object_layer *o, const struct bucket_info *bucket, struct slice key,
+                      const struct object_version *version, object_kill_cb cb, void *arg) {
+  return object_kill_noted_start(o, bucket, key, version, (struct object_kill_note){0}, cb, arg);
 }

@@ -142,9 +142,10 @@ static int resolve_raise(struct object_resolve *r) {
                      .profile = r->o->map->pools[r->place.pool].profile,
                      .mtime_ms = env_wall_ms(r->o->env)};
   bool holds = c->verdict == VERDICT_CHOSEN;
+  const struct row row = holds ? settle_base(c) : gone;
   r->raising = true;
-  int err = settle_start(r->o, &r->place, resolve_key(r), holds ? &c->row : &gone, &ver, 0,
-                         holds ? c->healthy : 0, resolve_settled, r);
+  int err = settle_start(r->o, &r->place, resolve_key(r), &row, &ver, 0, holds ? c->healthy : 0,
+                         resolve_settled, r);
   if (err < 0) r->raising = false;
   return err;
 }
@@ -201,7 +202,8 @@ static void resolve_promised(struct promise *p, int err) {
   }
   r->pushing = c->row.kind == ROW_KILLED;
   if (r->pushing) r->chosen = (struct version){0};
-  err = settle_start(r->o, &r->place, resolve_key(r), &c->row, &p->ver, 0, c->healthy,
+  const struct row base = settle_base(c);
+  err = settle_start(r->o, &r->place, resolve_key(r), &base, &p->ver, 0, c->healthy,
                      resolve_settled, r);
   promise_close(p);
   if (err < 0) resolve_end(r, err);

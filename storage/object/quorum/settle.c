@@ -266,6 +266,12 @@ int settle_start_below(struct object_layer *o, const struct key_place *place, st
   return settle_begin(o, place, key, args, cb, arg);
 }
 
+struct row settle_base(const struct classification *c) {
+  struct row row = c->row;
+  if (c->verdict == VERDICT_CHOSEN || MUTANT(FEED_NOTE_LOST)) row.note = (struct slice){0};
+  return row;
+}
+
 uint64_t settle_patience_ms(const struct object_layer *o, const struct key_place *place,
                             const struct classification *c) {
   bool bare = c->row.rule == RULE_HOLDERS && !MUTANT(CONFIRM_HASTY) &&

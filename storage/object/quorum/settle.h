@@ -37,6 +37,10 @@ _must_check_ int settle_start_below(struct object_layer *o, const struct key_pla
                                     const struct version *promised, uint32_t healthy, settle_cb cb,
                                     void *arg);
 
+/* Returns the row that `c` has found, to be proposed again. If it is chosen, the feed has had its
+ * note, and must not get it once more. */
+struct row settle_base(const struct classification *c);
+
 /* Returns how long to wait for drives that are awake before an undetermined row is settled without
  * them. One of them may lack it, and a settled row without a spare chunk outlasts no loss. With
  * fewer than Q replies, a settle would have to wait for them too. */

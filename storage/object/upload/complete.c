@@ -68,6 +68,7 @@ struct upload_complete {
   struct complete_name name;
   struct attr marks[2]; /* of the register's tombstone */
   unsigned old_at;
+  struct byte_writer note;
 };
 
 static void complete_begin(struct upload_complete *c);
@@ -91,6 +92,7 @@ static void complete_forget(struct upload_complete *c) {
 
 static void complete_free(struct upload_complete *c) {
   complete_forget(c);
+  byte_writer_free(&c->note);
   c->o->running--;
   free(c);
 }
@@ -295,6 +297,8 @@ static void complete_name(void *arg, struct object_put *put, const struct versio
   if (err == 0) err = attr_set_add(&c->name.attrs, UPLOAD_ETAG, slice_str(c->choice.etag));
   if (err == 0 && complete_has_conditions(c))
     err = attr_set_add(&c->name.attrs, UPLOAD_IF, SLICE_LIT("1"));
+  if (err == 0 && c->note.len && object_layer_level(c->o) >= LEVEL_HOLDERS)
+    err = attr_set_add(&c->name.attrs, UPLOAD_NOTE, slice_of(c->note.data, c->note.len));
   struct object_put_args args = {.bucket = &c->uploads,
                                  .key = c->register_key,
                                  .kind = ROW_PUT,
@@ -324,6 +328,7 @@ static void complete_propose(struct upload_complete *c) {
                                  .attr_count = c->object.attrs.count,
                                  .conditions = c->args.conditions,
                                  .etag = slice_str(c->choice.etag),
+                                 .note = slice_of(c->note.data, c->note.len),
                                  .upload = &upload};
   for (unsigned i = 0; i < args.attr_count; i++)
     args.foreign = args.foreign || slice_eq(args.attrs[i].name, SLICE_LIT(ATTR_FOREIGN));
@@ -341,6 +346,7 @@ static int complete_open_attrs(struct upload_complete *c) {
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_ETAG));
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_IF));
   attr_set_drop(&c->reg.open_attrs, SLICE_LIT(ATTR_FOREIGN));
+  attr_set_drop(&c->reg.open_attrs, SLICE_LIT(UPLOAD_NOTE));
   return err;
 }
 
@@ -406,7 +412,8 @@ static int complete_recall(struct upload_complete *c) {
   memcpy(c->name.size_text, size.data, size.len);
   c->name.size_text[size.len] = 0;
   c->object.size = strtoull(c->name.size_text, NULL, 10);
-  int err = complete_open_attrs(c);
+  if (c->note.len == 0) put_bytes(&c->note, row_attr_find(c->reg.row, UPLOAD_NOTE));
+  int err = c->note.failed ? -ENOMEM : complete_open_attrs(c);
   return err < 0 ? err : attr_set_of_row(&c->object.attrs, c->reg.row, UPLOAD_ATTRS);
 }
 
@@ -512,8 +519,13 @@ int upload_complete_start(struct object_layer *o, const struct upload_complete_a
   c->register_key = slice_of(c->register_bytes, upload_key(c->key, &c->upload, c->register_bytes));
   c->cb = cb;
   c->arg = arg;
-  int err = object_get_start(o, &c->uploads, c->register_key, true, &complete_get_ops, c, &get);
+  c->note.max = ROW_BYTES_MAX;
+  put_bytes(&c->note, args->note);
+  int err = c->note.failed ? -ENOMEM
+                           : object_get_start(o, &c->uploads, c->register_key, true,
+                                              &complete_get_ops, c, &get);
   if (err < 0) {
+    byte_writer_free(&c->note);
     free(c);
     return err;
   }

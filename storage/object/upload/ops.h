@@ -16,7 +16,8 @@
 #define UPLOAD_FIRST UPLOAD_FIRST_ATTR
 #define UPLOAD_SIZE "upload-size" /* of the object, decimal */
 #define UPLOAD_ETAG "upload-etag"
-#define UPLOAD_IF "upload-if" /* it was to be written under conditions */
+#define UPLOAD_NOTE "upload-note" /* for the feed, in case an abort finishes the complete */
+#define UPLOAD_IF "upload-if"     /* it was to be written under conditions */
 
 /* Returns the space of a bucket's registers or parts in the form of a bucket. */
 struct bucket_info upload_space(const struct bucket_info *bucket, enum key_space space);

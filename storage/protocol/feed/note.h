@@ -28,30 +28,35 @@ enum feed_kind {
 /* A consumer that wants the change. */
 struct feed_want {
   struct slice consumer;
-  bool compares;     /* It takes FEED_GAP. Otherwise no entry of it is ever dropped. */
+  bool compares;  /* It takes FEED_GAP. Otherwise no entry of it is ever dropped. */
+  uint32_t limit; /* of its entries on one drive, if it compares; 0 stands for FEED_ENTRIES_MAX */
   struct slice memo; /* for this consumer alone, such as the rule that has matched */
 };
 
 /* The slices are borrowed. */
 struct feed_note {
   enum feed_kind kind;
-  /* A change of a version that exists has its place among the key's writes here, and its time. In
-   * the note of a PUT or DELETE both are zero, and the row's op_id and time count. */
+  /* A change of a version that exists has its place among the key's writes here, and for a PUT or
+   * DELETE it is zero. The object layer sets the time, and the stamp too unless `in_register`. */
   struct id128 stamp;
   uint64_t time_ms;
-  bool in_register;    /* The row is the register of the version that has changed. */
-  bool of_null;        /* That version is the "null" version. */
+  bool in_register; /* The row is the register of the version that has changed. */
+  bool of_null;     /* That version is the "null" version. */
+  bool of_nothing;  /* The row is the mark of a version that was not there. No drive stores it. */
   struct id128 bucket; /* bucket_identity */
   struct slice bucket_name;
-  struct slice detail; /* for all consumers, such as who has asked */
-  struct slice wants;  /* only in a decoded note; feed_note_next walks it */
+  struct slice version_id; /* as clients know it, where the row does not tell; or empty */
+  struct slice detail;     /* for all consumers, such as who has asked */
+  struct slice wants;      /* only in a decoded note; feed_note_next walks it */
 };
 
 /* A note is written by feed_note_put, and then by feed_note_put_want for each consumer. */
 void feed_note_put(struct byte_writer *w, const struct feed_note *note);
 void feed_note_put_want(struct byte_writer *w, const struct feed_want *want);
-/* Sets stamp and time in an encoded note. */
-void feed_note_stamp(uint8_t *note, const struct id128 *stamp, uint64_t time_ms);
+/* These change an encoded note. */
+void feed_note_stamp(uint8_t *note, const struct id128 *stamp);
+void feed_note_time(uint8_t *note, uint64_t time_ms);
+void feed_note_set_of_nothing(uint8_t *note);
 
 /* Returns ERR_CORRUPT for bytes that are no note. */
 _must_check_ int feed_note_get(struct slice bytes, struct feed_note *ret_note);

@@ -183,7 +183,6 @@ static const struct verb {
   [PEER_FEED_LIST] = {"FEED_LIST", FENCED_READ | VERB_KEY, FIELDS(KEYS_FIELDS), FIELDS(STALE)},
   [PEER_FEED_ACK] = {"FEED_ACK", FENCED_WRITE | VERB_KEY,
     FIELDS({VALUE(feed_ack.acks, row)}), FIELDS(STALE)},
-  [PEER_FEED_ADD] = {"FEED_ADD", FENCED_WRITE | VERB_SERIAL | VERB_KEY | VERB_ROW, NULL, FIELDS(VOTE)},
 };
 /* clang-format on */
 
