@@ -96,6 +96,7 @@ static void attempt_moved(struct attempt *a, size_t len) {
 /* libcurl repeats a request by itself if a connection that was kept turns out to be closed. */
 static int on_request(void *arg, char *peer, char *local, int peer_port, int local_port) {
   struct attempt *a = arg;
+  if (a->call->cancelled) return CURL_PREREQFUNC_ABORT;
   if (a->sent) {
     snprintf(a->error, sizeof a->error, "it closes the connection without an answer");
     return CURL_PREREQFUNC_ABORT;
