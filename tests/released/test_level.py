@@ -57,6 +57,8 @@ def waits_for_the_last(c, degraded):
         start(c, host)
         c.put_whole("deleted", "middle", b"m" * 200_000)
     assert not any(segment_file.of_drive(h.drives[0]) for h in c.hosts)
+    imported = c.put("deleted", "imported", b"", headers={"x-kofn-import-time": "2021-03-01T12:00:00.000Z"})
+    assert b"when all hosts run" in expect(imported, 501).body
     refuses_a_snapshot(c, n2)
     time.sleep(2 * PURGE_AFTER_S)
     assert heal_queue(n1) == set(degraded) and rows(c, "everywhere") == [1, 1, 1]

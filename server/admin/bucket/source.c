@@ -21,10 +21,9 @@ static void likeness_add(struct restore_source *s, struct slice name, struct sli
  * bucket would refuse today does not come back. */
 static int source_take_attrs(struct restore_source *s, const struct row *row) {
   struct slice sse = row_attr_find(row, S3_SSE_ATTR), acl = row_attr_find(row, S3_ACL_ATTR);
-  int err = attr_set_of_row(&s->attrs, row, "");
+  int err = attr_set_of_row(&s->attrs, row, ATTR_FOREIGN);
   attr_set_drop(&s->attrs, SLICE_LIT(S3_LOCK_ATTR));
   attr_set_drop(&s->attrs, SLICE_LIT(S3_SSE_ATTR));
-  attr_set_drop(&s->attrs, SLICE_LIT(ATTR_FOREIGN));
   if (acl.data && s3_acl_allowed(s->place->settings, acl) != S3E_NONE)
     attr_set_drop(&s->attrs, SLICE_LIT(S3_ACL_ATTR));
   for (unsigned i = 0; err == 0 && i < s->attrs.count; i++)

@@ -59,6 +59,16 @@ static void amend_read(void *arg, int err, const struct s3_register *r) {
   struct s3_op *op = arg;
   const struct s3_amend *a = op->state;
   struct s3_lock lock = {S3_LOCK_NONE};
+  struct s3_register claimed;
+  _cleanup_(byte_writer_free) struct byte_writer w = {0};
+  if (err == 0 && a->foreign) {
+    const enum s3_error refused = s3_import_register(op, r, a->name, &w, &claimed);
+    if (refused) {
+      s3_answer_error(op, refused);
+      return;
+    }
+    r = &claimed;
+  }
   if (err == 0) err = s3_lock_decode(s3_register_get(r, S3_LOCK_ATTR), &lock);
   if (err == 0 && lock.deleted) err = ERR_NO_SUCH_VERSION; /* it is going */
   if (err == 0)
@@ -124,10 +134,14 @@ static void amend_row(struct s3_op *op, const struct row *row) {
   const struct s3_amend *a = op->state;
   op->write.attr_count = 0; /* of an earlier round */
   enum s3_error refused = s3_attrs_copy(op, row, a->keeps);
-  if (refused || op->write.attr_count == ATTR_COUNT_MAX) {
+  const struct attr claim = s3_import_claim(a->name);
+  const bool claims =
+      a->foreign && !op->import.on && !row_attr_find(row, (const char *)claim.name.data).data;
+  if (refused || op->write.attr_count + claims >= ATTR_COUNT_MAX) {
     s3_answer_error(op, S3E_METADATA_TOO_LARGE);
     return;
   }
+  if (claims) op->write.attrs[op->write.attr_count++] = claim;
   if (a->value.len > 0)
     op->write.attrs[op->write.attr_count++] = (struct attr){slice_str(a->name), a->value};
   struct object_amend_args args = {.bucket = &op->bucket,
@@ -146,7 +160,9 @@ void s3_amend(struct s3_op *op, const struct row *row, struct slice value) {
   struct s3_amend *a = op->state;
   a->value = value;
   a->version = s3_version_of_row(row);
-  const enum s3_error refused = s3_import_may_change(op, row);
+  a->foreign = row_attr_find(row, ATTR_FOREIGN).data;
+  enum s3_error refused = s3_import_may_change(op, row);
+  if (!refused) refused = s3_import_may_set(op, row->attrs_raw, a->name);
   if (refused)
     s3_answer_refusal(op, refused);
   else if (slice_eq(op->settings->text[S3_SECTION_REGISTERS], SLICE_LIT(S3_REGISTERS_ON)))

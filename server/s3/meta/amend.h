@@ -20,7 +20,7 @@ struct s3_amend {
   void (*again)(struct s3_op *op); /* the version has to be looked for anew */
   struct slice value;              /* none where it is empty */
   struct object_version version;
-  bool older;
+  bool older, foreign;
   unsigned rounds;
 };
 

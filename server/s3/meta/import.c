@@ -2,8 +2,11 @@
 #include "server/s3/meta/import.h"
 
 #include "server/http/token.h"
+#include "server/s3/format/tags.h"
+#include "server/s3/meta/acl.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
+#include "storage/object/doc/doc.h"
 
 #define HEADER_PREFIX "x-kofn-import-"
 #define HEADER_TIME HEADER_PREFIX "time"
@@ -139,9 +142,40 @@ enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition un
   return S3E_IMPORT_CONFLICT;
 }
 
-enum s3_error s3_import_may_change(struct s3_op *op, const struct row *row) {
-  struct foreign foreign;
-  if (!op->import.on || row_foreign(row, &foreign)) return S3E_NONE;
+/* ---- tags, ACL and lock ---- */
+
+static enum s3_error refuse_change(struct s3_op *op) {
   (void)s3_import_result(op, ERR_PRECONDITION, CONDITION_FOREIGN_WRITTEN);
   return S3E_IMPORT_CONFLICT;
+}
+
+enum s3_error s3_import_may_change(struct s3_op *op, const struct row *row) {
+  struct foreign foreign;
+  return !op->import.on || row_foreign(row, &foreign) ? S3E_NONE : refuse_change(op);
+}
+
+static const char *claim_name(const char *name) {
+  if (strcmp(name, S3_TAGS_ATTR) == 0) return ATTR_FOREIGN S3_TAGS_ATTR;
+  return strcmp(name, S3_LOCK_ATTR) == 0 ? ATTR_FOREIGN S3_LOCK_ATTR : ATTR_FOREIGN S3_ACL_ATTR;
+}
+
+struct attr s3_import_claim(const char *name) {
+  return (struct attr){slice_str(claim_name(name)), SLICE_LIT("1")};
+}
+
+enum s3_error s3_import_may_set(struct s3_op *op, struct slice attrs, const char *name) {
+  const struct row has = {.attrs_raw = attrs};
+  const bool yields = op->import.on && !op->import.version.replica;
+  return yields && row_attr_find(&has, claim_name(name)).data ? refuse_change(op) : S3E_NONE;
+}
+
+enum s3_error s3_import_register(struct s3_op *op, const struct s3_register *r, const char *name,
+                                 struct byte_writer *w, struct s3_register *ret_register) {
+  const struct attr claim = s3_import_claim(name);
+  *ret_register = *r;
+  if (op->import.on) return s3_import_may_set(op, r->attrs, name);
+  w->max = DOC_BYTES_MAX;
+  s3_register_set(r->attrs, claim.name, claim.value, w);
+  ret_register->attrs = slice_of(w->data, w->len);
+  return w->failed ? S3E_SLOW_DOWN : S3E_NONE;
 }

@@ -7,6 +7,7 @@
 #ifndef KOFN_SERVER_S3_META_IMPORT_H
 #define KOFN_SERVER_S3_META_IMPORT_H
 
+#include "server/s3/meta/register.h"
 #include "server/s3/request/op.h"
 
 #define S3_IMPORT_LIST "x-kofn-import-list"
@@ -32,5 +33,17 @@ enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition un
                               enum s3_error usual);
 /* Refuses an import's change of a version that a client has written. */
 _must_check_ enum s3_error s3_import_may_change(struct s3_op *op, const struct row *row);
+
+/* If a client changes the tags, ACL or lock of a foreign version, a *claim* goes with that change,
+ * and no later import overwrites it. `name` is the attribute that changes. */
+struct attr s3_import_claim(const char *name);
+/* Refuses an import's change if the encoded attributes of the row or register have the claim. */
+_must_check_ enum s3_error s3_import_may_set(struct s3_op *op, struct slice attrs,
+                                             const char *name);
+/* Does both for a foreign version's register. The caller changes *ret_register in place of `r`. It
+ * may borrow from `w`, which the caller frees. */
+_must_check_ enum s3_error s3_import_register(struct s3_op *op, const struct s3_register *r,
+                                              const char *name, struct byte_writer *w,
+                                              struct s3_register *ret_register);
 
 #endif

@@ -286,7 +286,7 @@ enum s3_error s3_attrs_copy(struct s3_op *op, const struct row *row, unsigned pa
   while (row_attr(&kept, &at, &attr)) {
     unsigned part = part_of(s3_long_name_unfold(attr).name);
     bool of_data = part == S3_ATTRS_CLASS || slice_eq(attr.name, SLICE_LIT(S3_SSE_ATTR)) ||
-                   slice_eq(attr.name, SLICE_LIT(ATTR_FOREIGN));
+                   slice_starts_with(attr.name, SLICE_LIT(ATTR_FOREIGN));
     if ((part && !(part & parts)) || (of_data && parts & S3_ATTRS_REWRITTEN)) continue;
     if (!attr_add(op, attr.name, attr.value)) return S3E_METADATA_TOO_LARGE;
   }

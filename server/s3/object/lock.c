@@ -20,6 +20,7 @@
 #define LOCK_ROUNDS_MAX 6
 
 struct lock_op {
+  bool foreign;
   bool hold, put; /* else: the retention, a GET */
   bool bypass;
   struct s3_lock to; /* what the body says of the one or the other */
@@ -105,12 +106,24 @@ static void lock_judge(struct s3_op *op, const struct s3_lock_state *state) {
     s3_answer_error(op, S3E_SLOW_DOWN);
 }
 
+static void lock_judge_foreign(struct s3_op *op, const struct s3_lock_state *state) {
+  struct s3_register claimed;
+  _cleanup_(byte_writer_free) struct byte_writer w = {0};
+  const enum s3_error refused = s3_import_register(op, state->in, S3_LOCK_ATTR, &w, &claimed);
+  if (refused)
+    s3_answer_error(op, refused);
+  else
+    lock_judge(op, &(struct s3_lock_state){state->lock, &claimed});
+}
+
 static void lock_is(void *arg, int err, const struct s3_lock_state *state) {
   struct s3_op *op = arg;
   const struct lock_op *l = op->state;
   if (l->unsure && (err < 0 || !state->lock.deleted)) err = ERR_UNKNOWN_OUTCOME;
   if (err < 0 || op->gone)
     s3_answer_error(op, op->gone ? S3E_INTERNAL : s3_op_error(op, err, false));
+  else if (l->put && l->foreign)
+    lock_judge_foreign(op, state);
   else if (l->put)
     lock_judge(op, state);
   else
@@ -122,6 +135,7 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
   struct lock_op *l = op->state;
   if (l->unsure && err == ERR_UNAVAILABLE) err = ERR_UNKNOWN_OUTCOME;
   enum s3_error refused = err < 0 ? s3_op_error(op, err, false) : S3E_SLOW_DOWN;
+  l->foreign = err == 0 && row_attr_find(row, ATTR_FOREIGN).data;
   op->running.get = NULL;
   if (err == 0) {
     enum s3_error unfit = s3_import_may_change(op, row);

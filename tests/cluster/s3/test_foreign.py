@@ -185,6 +185,22 @@ def test_again(c):
     assert "x-amz-replication-status" not in ask(c, "HEAD", f"{path}?versionId=null").headers
 
 
+def test_clients_changes(c):
+    """An import changes tags, ACL and lock, but not those that a client has changed"""
+    hold = "<LegalHold><Status>OFF</Status></LegalHold>"
+    send(c, "/plain/tagged")
+    send(c, "/locked/tagged", IDS[0])
+    send(c, "/locked/tagged", IDS[1])
+    for path, body in (("/plain/tagged?tagging", TAGS), (f"/locked/tagged?tagging&{at(IDS[0])}", TAGS),
+                       ("/locked/tagged?legal-hold", hold)):
+        ask(c, "PUT", path, body, foreign())
+        ask(c, "PUT", path, body)
+        ask(c, "PUT", path, body, foreign(), 412, "ImportConflict")
+        ask(c, "PUT", path, body, foreign(more=REPLICA))
+    ask(c, "PUT", "/plain/tagged?acl", headers=foreign(more={"x-amz-acl": "private"}))
+    ask(c, "DELETE", "/plain/tagged", headers=foreign(), status=204)
+
+
 def test_without_versions(c):
     """An import replaces and deletes only its own objects"""
     path = "/plain/k"
@@ -261,7 +277,7 @@ def test_locks(c):
     ask(c, "PUT", f"/locked/k?legal-hold&{at(IDS[3])}", "<LegalHold><Status>OFF</Status></LegalHold>", foreign())
     for name in IDS[1:4]:
         send(c, f"/locked/k?{at(name)}", body=None)
-    assert names(c, "locked") == [IDS[0]]
+    assert names(c, "locked", "prefix=k") == [IDS[0]]
     ask(c, "PUT", "/locked/n", b"", foreign("null", more=lock("GOVERNANCE", 2999)), 501)
 
 

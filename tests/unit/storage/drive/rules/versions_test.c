@@ -485,6 +485,62 @@ Test(versions, the_work_on_a_version_does_not_grow_with_the_history) {
   cr_assert_leq(many, few + 20, "%u steps among 110 versions, %u among 10", many, few);
 }
 
+static void accept_foreign(unsigned kind, uint64_t op, bool withdrawn) {
+  struct bed_object o;
+  char id[16];
+  uint8_t room[ROW_LISTED_BYTES_MAX];
+  snprintf(id, sizeof id, "id-%d", (int)op);
+  object(&o, kind, KEEP, op, op);
+  row_set_foreign(&o.row, &(struct foreign){.id = slice_str(id), .withdrawn = withdrawn}, room);
+  free(o.bytes);
+  cr_assert_eq(row_encode(&o.row, NULL, 0, &o.bucket, SLICE_LIT("k"), &o.bytes, &o.len), 0);
+  struct peer_request req = bed_accept_request(&o);
+  if (kind == ROW_KILLED) req.unit_count = 0;
+  cr_assert_eq(bed_apply(&bed, &req).err, 0);
+  bed_object_free(&o);
+}
+
+/* Returns "row", "mark", "withdrawn" or "none", and leaves the work that it took in `steps`. */
+static const char *read_name(struct id128 name) {
+  struct peer_request req = bed_request(PEER_READ, "k");
+  struct peer_reply reply;
+  struct peer_rows rows;
+  req.read = (struct read_request){.by_op = true, .by_name = true, .op_id = name};
+  const struct store_ops *real = steps_begin();
+  drive_read(bed.drive, &req, &reply);
+  bed.drive->store->ops = real;
+  cr_assert_eq(reply.err, 0);
+  cr_assert_eq(peer_rows_decode(slice_of(reply.body, reply.body_len), &req.bucket, req.key, &rows),
+               0);
+  cr_assert_leq(rows.count + rows.killed_count, 1);
+  const char *found = rows.count ? "row" : "none";
+  if (rows.killed_count) found = peer_killed_at(&rows, 0).withdrawn ? "withdrawn" : "mark";
+  free(reply.body);
+  return found;
+}
+
+Test(versions, a_foreign_id_is_found_without_a_walk_and_outlives_its_row) {
+  const struct version second = bed_ver(2);
+  for (uint64_t v = 1; v <= 150; v++) {
+    accept_foreign(ROW_PUT, v, false);
+    bed_commit(&bed, "k", v, 0);
+  }
+  kill_version(3); /* This mark comes without the name. */
+  accept_foreign(ROW_KILLED, 4, true);
+  const struct {
+    struct id128 name;
+    const char *want;
+  } cases[] = {{version_id_name(SLICE_LIT("id-2")), "row"},
+               {version_id_name(SLICE_LIT("id-3")), "mark"},
+               {version_id_name(SLICE_LIT("id-4")), "withdrawn"},
+               {version_id_name(SLICE_LIT("id-0")), "none"},
+               {version_as_id(&second), "none"}};
+  for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    cr_assert_str_eq(read_name(cases[i].name), cases[i].want, "case %zu", i);
+    cr_assert_leq(steps, 20, "case %zu takes %u steps", i, steps);
+  }
+}
+
 Test(versions, null_and_moved_rows_are_found_in_a_long_history) {
   put(0, 1);
   for (uint64_t v = 2; v <= 8; v++) put(KEEP, v);
