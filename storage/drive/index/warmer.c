@@ -48,7 +48,8 @@ static uint64_t index_bytes(const struct warmer *w) {
 }
 
 void warmer_step(struct warmer *w, uint64_t now_ms) {
-  uint64_t due_ms = w ? w->due_ms : UINT64_MAX;
+  if (!w) return;
+  uint64_t due_ms = w->due_ms;
   if (now_ms < due_ms || !atomic_compare_exchange_strong(&w->due_ms, &due_ms, UINT64_MAX)) return;
   const uint64_t size = index_bytes(w), end = MIN(size, w->limit_bytes);
   if (w->at < end) advise_read(w->fd, w->at, MIN(end - w->at, WARMER_STEP_BYTES));
