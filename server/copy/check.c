@@ -137,7 +137,10 @@ static void amend_answered(struct job *job) {
     job_fail_step(job);
     return;
   }
-  if (!remote_call_ok(call))
+  if (strcmp(call->code, "ImportConflict") == 0)
+    job_report(job, COPY_CONFLICT, "a client has changed %s at the target",
+               facts_group_words(job->wanted));
+  else if (!remote_call_ok(call))
     job_report(job, COPY_DIFFERS, "the two differ in %s, and the target refuses the change: %s",
                facts_group_words(job->wanted), call->words);
   job->wanted &= job->wanted - 1;

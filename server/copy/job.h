@@ -44,7 +44,8 @@ struct job {
   bool fresh;          /* The job has listed the key itself. */
   bool failed, silent; /* It has reported COPY_FAILED, and a store has not answered. */
   bool has_finding;
-  bool wrote; /* since key.c has last cleared it */
+  bool was_present; /* The target has had the last version that was sent. */
+  bool wrote;       /* since key.c has last cleared it */
   uint64_t bytes_done, bytes_shown;
   char words[WORDS_BYTES];
   enum outcome outcome;

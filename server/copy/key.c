@@ -36,7 +36,7 @@ struct key {
   struct history sides[2];
   struct align_rules rules;
   struct align align;
-  bool in_step;
+  bool in_step, unasked;
   bool aligning, names_client;
   uint64_t place;        /* how many versions of the source have been looked at */
   uint64_t bytes_before; /* of those before the one at hand */
@@ -111,12 +111,31 @@ static void key_count(struct key *k) {
   progress->bytes += source->bytes;
 }
 
+/* The bucket may have got its versioning since the survey. */
+static void key_notice_versioning(struct key *k) {
+  list_foreach(it, &k->sides[SOURCE].newest) if (!version_is_null(version_of(it)))
+      k->job.copy->state->traits[SOURCE]
+          .versioned = true;
+}
+
+/* A kofn says if it has a version already. So a small object without older versions is sent without
+ * asking for the target's list, which saves one round trip of two. */
+static bool may_send_unasked(const struct key *k) {
+  const struct copy *copy = k->job.copy;
+  const struct history *source = &k->sides[SOURCE];
+  return copy->replica && copy->mode == COPY_WRITE && k->rules.exact && !k->job.was_present &&
+         (k->rules.by_id || !traits_of(copy, SOURCE)->versioned) && source->counted &&
+         source->count == 1 && source->bytes <= SMALL_BYTES_MAX;
+}
+
 static bool phase_list(struct key *k) {
   const struct copy *copy = k->job.copy;
   const bool counts = copy->mode == COPY_COUNT, exact = traits_of(copy, TARGET)->exact;
+  key_notice_versioning(k);
   k->rules =
       (struct align_rules){exact, exact && !newest_only(copy), false, copy->state->clock_slack_ms};
-  if (counts) history_cut(&k->sides[TARGET], 0);
+  k->unasked = !k->sides[TARGET].known && may_send_unasked(k);
+  if (counts || k->unasked) history_cut(&k->sides[TARGET], 0);
   for (enum side side = SOURCE; side <= TARGET; side++) {
     if (k->sides[side].known) continue;
     history_read(&k->sides[side], key_listed);
@@ -340,7 +359,7 @@ static bool phase_end(struct key *k) {
   int err = k->job.failed ? ERR_UNAVAILABLE : 0;
   if (k->job.silent && k->of_walk) err = ERR_PEER_DOWN;
   if (s->cancelled) err = ERR_CANCELLED;
-  if (k->job.failed && !k->of_walk) s->surveyed_ms = 0;
+  if (k->job.failed && !k->of_walk) s->survey_in_doubt = true;
   if (!s->cancelled) key_show(k, k->versions, k->bytes);
   list_remove(&k->link);
   key_wake_next(k);
@@ -358,6 +377,7 @@ static bool key_take_outcome(struct key *k) {
   struct job *job = &k->job;
   if (job->wrote) k->tries = k->suspicions = 0;
   job->wrote = false;
+  if (job->outcome == STEP_DONE && k->unasked && job->was_present) key_begin_again(k);
   if (job->outcome == STEP_STOP) k->phase = END;
   if (job->outcome == STEP_STOP || job->outcome == STEP_DONE) return true;
   const bool suspect = job->outcome == STEP_SUSPECT;

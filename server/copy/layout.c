@@ -10,8 +10,8 @@
 
 #include "server/xml/read.h"
 
-#define ATTRIBUTES_ELEMENTS_MAX 60000
-#define ATTRIBUTES_BYTES_MAX (4u << 20)
+#define ATTRIBUTES_ELEMENTS_MAX 6000
+#define ATTRIBUTES_BYTES_MAX (512u << 10)
 #define PART_BYTES_MAX ((uint64_t)1 << 44)
 #define SEALED_PACKET_BYTES 65568 /* of MinIO's encryption, of which 32 are not the object's */
 #define SEALED_OVERHEAD_BYTES 32
@@ -98,6 +98,7 @@ static void attributes_ask(struct job *job, void (*step)(struct job *job)) {
   call->answer_bytes_max = ATTRIBUTES_BYTES_MAX;
   remote_call_param(call, "attributes", SLICE_LIT(""));
   remote_call_header(call, "x-amz-object-attributes", SLICE_LIT("ObjectParts,Checksum"));
+  remote_call_header(call, "x-amz-max-parts", SLICE_LIT("1000"));
   if (job->wanted) remote_call_header(call, "x-amz-part-number-marker", slice_str(after));
   job_send(job, REMOTE_GET, step);
 }

@@ -104,7 +104,7 @@ static void upload_completed(struct job *job) {
   }
   write_committed(job, call);
   u->outcome = STEP_DONE;
-  if (slice_eq(remote_call_answer(call, "x-kofn-import-result"), SLICE_LIT("present")))
+  if (job->was_present)
     upload_abort(u);
   else
     upload_closed(job);

@@ -11,6 +11,7 @@
 #include "server/copy/layout.h"
 #include "server/copy/parts.h"
 #include "server/copy/pump.h"
+#include "server/copy/uploads.h"
 #include "server/copy/write.h"
 
 struct stream {
@@ -102,12 +103,18 @@ static void object_send(struct job *job) {
  * it gets a part of one byte, in an upload that is aborted, and must say that it has encrypted it.
  * job->state is that upload's id. */
 
-static void trial_ended(struct job *job) {
-  free(TAKE(job->state));
+static void trial_ended(void *arg) {
+  struct job *job = arg;
   if (job->copy->state->encrypts)
     object_send(job);
   else
     job_end_step(job, job->outcome);
+}
+
+/* The request that created the upload may have been repeated. */
+static void trial_aborted(struct job *job) {
+  free(TAKE(job->state));
+  uploads_abort(job->copy, job->key, false, trial_ended, job);
 }
 
 static void trial_sent(struct job *job) {
@@ -120,7 +127,7 @@ static void trial_sent(struct job *job) {
     job_report(job, COPY_FAILED, "it is encrypted, and the target would keep it in clear");
   parts_address(job, &job->ask, job->state, 0);
   job->ask.cleans_up = true;
-  job_send(job, REMOTE_DELETE, trial_ended);
+  job_send(job, REMOTE_DELETE, trial_aborted);
 }
 
 static void trial_created(struct job *job) {

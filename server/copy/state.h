@@ -31,6 +31,7 @@ struct copy_state {
   struct store_traits traits[2];
   uint64_t clock_slack_ms; /* by how much a copy's time may seem to be before its original's */
   uint64_t surveyed_ms;    /* 0: the traits are not known */
+  bool survey_in_doubt;    /* A job has failed since. */
   struct list survey_waiters;
   bool encrypts;         /* The target has shown that it does. */
   char unknown_key[256]; /* a key id of SSE-KMS that the target lacks */

@@ -9,6 +9,7 @@
 #include "server/xml/read.h"
 
 #define SURVEY_GOOD_MS 60000
+#define SURVEY_IN_DOUBT_MS 2000
 #define CLOCK_SLACK_MS 2000 /* Date and Last-Modified may have whole seconds. */
 #define SETTING_ELEMENTS_MAX 256
 
@@ -33,6 +34,7 @@ static void survey_end(struct survey *v, const char *fault) {
     copy_report(v->copy, COPY_FAILED, SLICE_LIT(""), SLICE_LIT(""), fault);
   } else {
     memcpy(s->traits, v->traits, sizeof s->traits);
+    s->survey_in_doubt = false;
     s->surveyed_ms = env_now_ms(s->env) + 1;
   }
   remote_call_reset(&v->ask.call);
@@ -151,7 +153,8 @@ static void survey_answered(struct ask *ask) {
 
 bool survey_known(struct copy *copy, struct waiter *w) {
   struct copy_state *s = copy->state;
-  if (s->surveyed_ms && env_now_ms(s->env) + 1 - s->surveyed_ms < SURVEY_GOOD_MS) return true;
+  const uint64_t good_ms = s->survey_in_doubt ? SURVEY_IN_DOUBT_MS : SURVEY_GOOD_MS;
+  if (s->surveyed_ms && env_now_ms(s->env) + 1 - s->surveyed_ms < good_ms) return true;
   const bool running = !list_empty(&s->survey_waiters);
   struct survey *v = running ? NULL : calloc(1, sizeof *v);
   if (!running && !v) {

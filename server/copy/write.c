@@ -77,7 +77,9 @@ void write_committed(struct job *job, const struct remote_call *call) {
   struct copy *copy = job->copy;
   const struct copy_candidate version = job_candidate(job);
   job->wrote = true;
-  if (!slice_eq(remote_call_answer(call, "x-kofn-import-result"), SLICE_LIT("present"))) {
+  job->was_present =
+      slice_eq(remote_call_answer(call, "x-kofn-import-result"), SLICE_LIT("present"));
+  if (!job->was_present) {
     copy->progress.versions_copied++;
     copy->progress.bytes_copied += job->version[SOURCE]->size;
   }
