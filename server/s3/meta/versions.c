@@ -18,7 +18,12 @@ enum s3_error s3_version_asked(struct s3_op *op, struct object_version *ret_vers
   struct slice id = s3_param(op, "versionId");
   *ret_named = false;
   if (!id.data) return S3E_NONE;
-  if (s3_version_parse(id, ret_version) < 0) {
+  /* A bucket without versions has no foreign ids. */
+  struct id128 own;
+  const bool possible = op->bucket.versioning != VERSIONING_OFF ||
+                        slice_eq(id, SLICE_LIT("null")) ||
+                        hex_decode(id, own.bytes, sizeof own.bytes) == 0;
+  if (!possible || s3_version_parse(id, ret_version) < 0) {
     op->refusal = id.len ? "Invalid version id specified." : "A version id cannot be empty.";
     return S3E_INVALID_ARGUMENT;
   }

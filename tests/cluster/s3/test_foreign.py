@@ -85,7 +85,8 @@ def hook():
 @pytest.fixture(scope="module")
 def c(hook):
     with configured("3 hosts", f'name: hook, url: "{hook.url}", delay: 0s', users=["ann"], cipher_keys=["one"],
-                    pools=[("default", "2+1", ""), ("other", "1+2", "")], server="acls: true") as c:
+                    pools=[("default", "2+1", ""), ("other", "1+2", "")],
+                    server="acls: true\nlifecycle_day: 1s") as c:
         for host in c.hosts:
             host.config.write_text(host.config.read_text().replace(
                 "server:\n", f"server:\n  audit_log: {host.dir}/audit\n"))
@@ -217,6 +218,7 @@ def test_without_versions(c):
     ask(c, "PUT", path, b"mine")
     send(c, path, body=None, result="client-wrote")
     assert ask(c, "GET", path).body == b"mine"
+    ask(c, "DELETE", f"{path}?{at(IDS[0])}", status=400)
     ask(c, "PUT", "/plain/epoch", b"", {"x-kofn-import-time": "1970-01-01T00:00:00Z", "x-amz-meta-a": "m" * 8000})
     assert "1970" in ask(c, "HEAD", "/plain/epoch").headers["Last-Modified"]
 
@@ -227,7 +229,7 @@ def test_importers_race(c):
 
     def run(host):
         for day, name in enumerate(ids, 1):
-            eventually("an answer", lambda: c.put(  # noqa: B023
+            eventually("an answer", lambda: c.put(
                 "again", "race", name, headers=foreign(name, day), host=host).status == 200)  # noqa: B023
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
         list(pool.map(run, range(3)))
@@ -265,7 +267,8 @@ def test_locks(c):
         ask(c, "PUT", f"/locked/k?retention&{at(name)}", body, foreign(), status)
     ask(c, "PUT", "/locked?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
         "<DefaultRetention><Mode>COMPLIANCE</Mode><Days>9</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
-    for name, more in zip(IDS, (lock("COMPLIANCE", 2999), lock("GOVERNANCE", 2999), lock("COMPLIANCE", 2001), {})):
+    locks = lock("COMPLIANCE", 2999), lock("GOVERNANCE", 2999), lock("COMPLIANCE", 2001), {}
+    for name, more in zip(IDS[:4], locks, strict=True):
         send(c, "/locked/k", name, more=more)
     assert b"2001-01-01" in ask(c, "GET", f"/locked/k?retention&{at(IDS[2])}").body
     ask(c, "PUT", f"/locked/k?legal-hold&{at(IDS[3])}", "<LegalHold><Status>ON</Status></LegalHold>", foreign())
@@ -305,7 +308,8 @@ def test_right(c):
     expect(mover("DELETE", f"/ids/right?{at(written)}", foreign()), 204)
 
     def audited(name, word):
-        return any(name in line and word in line for h in c.hosts for line in (h.dir / "audit").read_text().splitlines())
+        lines = "".join((h.dir / "audit").read_text() for h in c.hosts).splitlines()
+        return any(name in line and word in line for line in lines)
     eventually("the audit", lambda: audited(written, "changed") and all(audited(name, "denied") for name in denied))
 
 
@@ -332,9 +336,12 @@ def test_original_times(c):
     assert IDS[1] in done and ask(c, "GET", "/aged/k").body.decode() == IDS[1]
     restored = page(c, "aged")[1][0]
     assert restored.findtext("Imported") is None and restored.findtext("LastModified") > "2025"
+    send(c, "/aged/old", IDS[3])
     ask(c, "PUT", "/aged?lifecycle", "<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status><Expiration><Days>"
-        "9999</Days></Expiration></Rule></LifecycleConfiguration>")
-    assert " 2048 " in send(c, "/aged/other", IDS[0]).headers["x-amz-expiration"]
+        "9999</Days></Expiration><NoncurrentVersionExpiration><NoncurrentDays>9999</NoncurrentDays>"
+        "</NoncurrentVersionExpiration></Rule></LifecycleConfiguration>")
+    eventually("the older versions' end", lambda: names(c, "aged", "prefix=k")[1:] == [IDS[2]])
+    eventually("the object's end", lambda: c.head("aged", "old").status == 404)
 
 
 def test_events(c, hook):
