@@ -26,6 +26,8 @@
 
 #define LANES_READERS_MAX (STALL_LANES_MAX - 1) /* The writer is the last lane. */
 #define LANES_READERS_COLD 16 /* A disk that seeks sorts so many reads into a shorter way. */
+/* Chunks that are sealed side by side share the flushes of the file system's journal. */
+#define LANES_READERS_ROTATING 8u
 #define LANES_SEEK_US 2000
 #define LANES_GC_ITEMS 256
 #define LANES_GC_BUSY_MS 1000 /* longest wait for an idle moment under load */
@@ -508,7 +510,9 @@ static int lanes_start_threads(struct drive_lanes *l) {
 
 int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, struct drive *d),
                 void *arg, struct drive_lanes **ret_lanes) {
-  readers = MAX(MIN(readers, LANES_READERS_MAX), 1u);
+  struct drive_stats stats;
+  drive_stats_get(d, &stats);
+  readers = MAX(MIN(readers, LANES_READERS_MAX), stats.rotates ? LANES_READERS_ROTATING : 1u);
   const unsigned most = MAX(readers, (unsigned)LANES_READERS_COLD);
   struct drive_lanes *l = calloc(1, sizeof *l + most * sizeof l->readers[0]);
   if (!l) return -ENOMEM;
