@@ -3,7 +3,6 @@
 The drives lie in memory, so that only the network takes time. --slower N makes the links N times slower and longer,
 which keeps the bytes that are under way, and the shares of the line, and spares a busy machine.
 """
-import statistics
 import subprocess
 import time
 from collections.abc import Callable
@@ -28,32 +27,38 @@ def notes(bench: "Bench") -> list[str]:
     return [f"Three hosts, 2+1, have modelled links of {MBIT / bench.args.slower:,g} Mbit/s, which lose nothing, and "
             "drives in memory. The time in a load's name is the round trip between hosts. The client has such a link "
             "to the first host, without the delay.",
-            f"Large requests go one by one, each after a pause. An upload has parts of 8 MiB, {PARTS_AT_ONCE} at once."]
+            "Large requests follow each other on one connection. The rate leaves the slowest out, which is normally "
+            f"the first, with TCP's slow start. An upload has parts of 8 MiB, {PARTS_AT_ONCE} at once."]
 
 
 class Loads:
     def __init__(self, turn: Turn, network: model_net.Network, server: Server) -> None:
         self.turn, self.network, self.server = turn, network, server
-        self.size, self.repeats = (32 * MIB, 1) if turn.args.quick else (128 * MIB, 3)
+        self.size, self.repeats = (32 * MIB, 2) if turn.args.quick else (128 * MIB, 3)
         self.where = f"{network.round_trip_ms:g} ms"
 
-    def one_s(self, method: str, prefix: str, key: int) -> float:
-        return float(self.turn.send(self.server, method, self.size, 1, prefix, 1, first=key)["seconds"])
+    def in_a_row(self, method: str, prefix: str) -> tuple[float, float]:
+        got = self.turn.send(self.server, method, self.size, 1, prefix, self.repeats)
+        return got["seconds"], got["max_ms"] / 1000
 
-    def large(self, load: str, words: str, seconds_of: Callable[[int], float], needed: bool = False) -> None:
-        """`needed`: a later load reads these objects."""
+    def uploads(self) -> tuple[float, float]:
+        took = [upload_s(self.server, f"parts{key}", self.size) for key in range(self.repeats)]
+        return sum(took), max(took)
+
+    def large(self, load: str, words: str, action: Callable[[], tuple[float, float]], needed: bool = False) -> None:
+        """`action` returns the seconds of all requests and of the slowest. `needed`: a later load reads the objects."""
         if not needed and not self.turn.wants(load):
             return
-        before, took = self.network.bytes_between_hosts(), []
-        for key in range(self.repeats):
-            took.append(seconds_of(key))
-            time.sleep(PAUSE_S * self.turn.args.slower)
+        before = self.network.bytes_between_hosts()
+        all_s, slowest_s = action()
+        time.sleep(PAUSE_S * self.turn.args.slower)
         between = (self.network.bytes_between_hosts() - before) / self.repeats
         if self.turn.wants(load):
-            self.turn.record(f"{words.format(size_words(self.size))}, {self.where}",
-                             self.size / statistics.median(took), BYTES_S, model_net.line_bytes_s(self.network.mbit),
-                             {"least ms": 1000 * min(took), "most ms": 1000 * max(took),
-                              "between hosts, for a byte": between / self.size})
+            name = f"{words.format(size_words(self.size))}, {self.where}"
+            line = model_net.line_bytes_s(self.network.mbit)
+            self.turn.record(name, self.size * (self.repeats - 1) / (all_s - slowest_s), BYTES_S, line,
+                             {"the slowest, % of the line": 100 * self.size / slowest_s / line,
+                              "bytes between hosts for one": between / self.size})
 
     def small(self) -> None:
         for method in ("PUT", "GET"):
@@ -65,11 +70,10 @@ class Loads:
         wants = self.turn.wants
         if wants("put-small", "get-small"):
             self.small()
-        self.large("put-large", "PUT {}", lambda key: self.one_s("PUT", "whole", key), wants("get-large"))
-        self.large("get-large", "GET {}", lambda key: self.one_s("GET", "whole", key))
-        self.large("upload", "upload of {} in parts", lambda key: upload_s(self.server, f"parts{key}", self.size),
-                   wants("get-parts"))
-        self.large("get-parts", "GET {} that came in parts", lambda key: self.one_s("GET", "parts", key))
+        self.large("put-large", "PUT {}", lambda: self.in_a_row("PUT", "whole"), wants("get-large"))
+        self.large("get-large", "GET {}", lambda: self.in_a_row("GET", "whole"))
+        self.large("upload", "upload of {} in parts", self.uploads, wants("get-parts"))
+        self.large("get-parts", "GET {} that came in parts", lambda: self.in_a_row("GET", "parts"))
 
 
 def take(turn: Turn) -> None:
