@@ -160,6 +160,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.race cluster.rescue cluster.s3_auth cluster.stop_early cluster.syscall_order manual.follow
   cluster.import_minio cluster.first_start
   cluster.foreign
+  cluster.distance
   APPEND PROPERTY LABELS slow)
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start

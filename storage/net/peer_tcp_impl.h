@@ -3,6 +3,7 @@
 #ifndef KOFN_STORAGE_NET_PEER_TCP_IMPL_H
 #define KOFN_STORAGE_NET_PEER_TCP_IMPL_H
 
+#include "storage/loop/tcp_path.h"
 #include "storage/net/peer_tcp.h"
 #include "storage/net/resolver.h"
 #include "storage/net/stream.h"
@@ -95,6 +96,10 @@ struct peer_host {
   uint32_t backoff_ms;
   uv_timer_t retry; /* the next attempt, or the next poll of the resolver */
   struct resolver_question name, moved_name;
+
+  struct tcp_path path;     /* of the last connection */
+  uint64_t bulk_began_ns;   /* of `rx` */
+  uint64_t bulk_us_per_mib; /* smoothed */
 
   struct call_stats stats;
   struct list flights;

@@ -130,6 +130,7 @@ static void note_usable(struct peer_host *h, struct hello *from) {
     h->drives[i]->usable = d && d->usable && !hello_drive_is_replaced(h->policy, d);
     if (d) __atomic_store_n(&h->drives[i]->term, term_of(&d->drive_id), __ATOMIC_RELAXED);
     if (d) h->drives[i]->peer.epoch = d->epoch;
+    h->drives[i]->peer.round_trip_ms = h->path.round_trip_us / 1000;
   }
   host_update_up(h);
   h->layout_number = from->layout_number;
@@ -140,9 +141,13 @@ static void note_usable(struct peer_host *h, struct hello *from) {
   if (from->level >= LEVEL_REPAIR) free(TAKE(h->hello)); /* drives_differ was its last user. */
 }
 
+static void suspect_if_silent(struct drive_peer *d, uint64_t silent_ms) {
+  if (silent_ms >= PEER_SUSPECT_MS + peer_ramp_ms(&d->peer)) peer_set_suspect(&d->peer, true);
+}
+
 static void suspect_if_overdue(const struct flight *f, uint64_t now) {
   struct drive_peer *d = drive_peer_of(f->call->peer);
-  if (now - MAX(f->started_ms, d->answered_ms) >= PEER_SUSPECT_MS) peer_set_suspect(&d->peer, true);
+  suspect_if_silent(d, now - MAX(f->started_ms, d->answered_ms));
 }
 
 /* Callers cancel their calls to a suspect drive, so its answers alone might never clear it. */
@@ -186,6 +191,8 @@ void link_take_drives(struct peer_host *h, const struct hello *from) {
 
 static void link_ready(struct stream *s) {
   struct peer_host *h = s->owner;
+  uv_os_fd_t fd;
+  if (uv_fileno((uv_handle_t *)&s->tcp, &fd) == 0) h->path = tcp_path_of(fd);
   free(h->hello);
   free(h->hello_bytes);
   h->hello = TAKE(s->hs.remote);
@@ -348,8 +355,8 @@ static void tick_latency(const struct flight *f, uint64_t now) {
 /* If a host does not answer a PING, all its drives become suspect, so that no request has to
  * discover the silence by waiting. */
 static void tick_silence(struct peer_host *h, uint64_t now) {
-  if (!h->ping_out || now - MAX(h->active_ms, h->ping_ms) < PEER_SUSPECT_MS) return;
-  for (unsigned i = 0; i < h->drive_count; i++) peer_set_suspect(&h->drives[i]->peer, true);
+  for (unsigned i = 0; h->ping_out && i < h->drive_count; i++)
+    suspect_if_silent(h->drives[i], now - MAX(h->active_ms, h->ping_ms));
 }
 
 /* Ends late calls and marks silent drives. Returns true if the whole host has been silent for as

@@ -10,6 +10,9 @@
 #include "storage/loop/wall_clock.h"
 #include "storage/net/peer_tcp_impl.h"
 
+#define TIMED_BULK_BYTES_MIN (128u << 10)
+#define NARROW_US_PER_MIB 2000 /* about 4 Gbit/s */
+
 static struct peer_host *host_of(struct stream *s) {
   return s->owner;
 }
@@ -52,6 +55,17 @@ static void fetch_complete(struct peer_host *h, struct flight *f) {
   flight_end(f, 0);
 }
 
+/* From a reply's header to its last byte only the line takes time, and not the drive. Within one
+ * machine that would be the time of busy CPUs. */
+static void note_bulk(struct peer_host *h) {
+  const uint64_t bytes = frame_units_bytes(h->rx_units, h->rx_unit_count);
+  if (bytes < TIMED_BULK_BYTES_MIN || !h->path.leaves_machine) return;
+  const uint64_t us_per_mib = ((uv_hrtime() - h->bulk_began_ns) / 1000 << 20) / bytes;
+  h->bulk_us_per_mib = (3 * h->bulk_us_per_mib + us_per_mib) / 4;
+  for (unsigned i = 0; i < h->drive_count; i++)
+    h->drives[i]->peer.narrow = h->bulk_us_per_mib >= NARROW_US_PER_MIB;
+}
+
 static int take_fetch(struct stream *s, struct flight *f, const struct frame_reply *r) {
   struct peer_host *h = f->host;
   h->rx_unit_count = r->unit_count;
@@ -64,6 +78,7 @@ static int take_fetch(struct stream *s, struct flight *f, const struct frame_rep
     return 0;
   }
   h->rx = f;
+  h->bulk_began_ns = uv_hrtime();
   stream_bulk_into(s, h->rx_units, h->rx_unit_count);
   return 0;
 }
@@ -155,6 +170,7 @@ int peer_rx_bulk_done(struct stream *s) {
   if (!f) return 0; /* it was dropped */
   h->rx = NULL;
   note_answer(f);
+  note_bulk(h);
   fetch_complete(h, f);
   return 0;
 }

@@ -96,6 +96,19 @@ void object_layer_saw(struct object_layer *o, const struct version *seen) {
   if (!is_far_ahead(o, seen->hlc)) version_raise(&o->hlc_last, seen);
 }
 
+/* Returns the round trip that every read of the key has to make. */
+static uint64_t place_round_trip_us(const struct key_place *place) {
+  uint32_t least = UINT32_MAX;
+  for (unsigned i = 0; i < place->n; i++) {
+    const uint32_t ms = place->peers[i]->round_trip_ms;
+    if (ms >= least) continue;
+    unsigned within = 0;
+    for (unsigned j = 0; j < place->n; j++) within += place->peers[j]->round_trip_ms <= ms;
+    if (within >= place->d) least = ms;
+  }
+  return (uint64_t)least * 1000;
+}
+
 /* A stopped or ailing host must not cost every read a hedge. */
 static uint32_t place_slow(const struct key_place *place, uint64_t now_ms) {
   uint32_t us[MAP_SLOTS_MAX], fastest = UINT32_MAX, slow = 0;
@@ -103,7 +116,8 @@ static uint32_t place_slow(const struct key_place *place, uint64_t now_ms) {
     us[i] = place->peers[i]->up ? peer_latency_us(place->peers[i], now_ms) : 0;
     if (us[i]) fastest = MIN(fastest, us[i]);
   }
-  uint64_t limit = MAX((uint64_t)fastest * SLOW_LATENCY_TIMES, (uint64_t)SLOW_LATENCY_US_MIN);
+  const uint64_t usual = MAX((uint64_t)fastest, place_round_trip_us(place));
+  const uint64_t limit = MAX(usual * SLOW_LATENCY_TIMES, (uint64_t)SLOW_LATENCY_US_MIN);
   for (unsigned i = 0; i < place->n; i++)
     if (us[i] > limit) slow |= 1u << i;
   return slow;
@@ -166,6 +180,14 @@ uint32_t key_place_awake(const struct key_place *place) {
   for (unsigned i = 0; i < place->n; i++)
     awake |= (uint32_t)(place->peers[i]->up && !place->peers[i]->suspect) << i;
   return awake;
+}
+
+const struct peer *key_place_farthest(const struct key_place *place) {
+  const struct peer *far = place->peers[0];
+  for (unsigned i = 1; i < place->n; i++)
+    if (place->peers[i]->up && (!far->up || place->peers[i]->round_trip_ms > far->round_trip_ms))
+      far = place->peers[i];
+  return far;
 }
 
 bool object_layer_has_spare(const struct object_layer *o, const struct key_place *place,

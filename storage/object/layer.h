@@ -156,6 +156,8 @@ static inline bool key_place_confirms(const struct key_place *place, const struc
 }
 /* Returns the slots whose drives are up and not suspect. Only those are worth waiting for. */
 uint32_t key_place_awake(const struct key_place *place);
+/* Returns the drive with the longest round trip, among those that are up if there are any. */
+const struct peer *key_place_farthest(const struct key_place *place);
 /* Returns whether so many chunks outlast a further loss: that of any host where the pool survives
  * it, and that of a drive otherwise. */
 bool object_layer_has_spare(const struct object_layer *o, const struct key_place *place,

@@ -22,6 +22,8 @@
 #define PEER_ROUND_MS_MAX 600000u /* whatever repair.purge_after allows */
 #define PEER_LIST_ENTRIES_MAX 1000
 #define PEER_LATENCY_HALF_MS 2000
+#define PEER_RAMP_ROUND_TRIPS 8 /* TCP's slow start needs seven for a MiB, and the answer one. */
+#define PEER_RAMP_MS_MAX 3000
 
 struct peer;
 
@@ -50,8 +52,10 @@ struct peer {
   uint32_t epoch; /* the newest that the drive is known to have opened; 0: the first */
   bool up;        /* a hint: false where a send would fail at once (not connected, failed drive) */
   bool suspect;   /* silent for 1 s with a call outstanding; cleared by an answer or its host */
-  uint32_t latency_us; /* smoothed time of a READ or FETCH; 0 unknown; see peer_latency_us */
-  uint64_t latency_ms; /* env_now_ms of its last sample */
+  uint32_t latency_us;    /* smoothed time of a READ or FETCH; 0 unknown; see peer_latency_us */
+  uint64_t latency_ms;    /* env_now_ms of its last sample */
+  uint32_t round_trip_ms; /* of the network to its host, without queues */
+  bool narrow;            /* The line from its host is slower than decoding a parity. */
   /* These count the writes, and their buffers, that W other drives have acked while this one still
    * works on them. */
   unsigned lag_ops;
@@ -65,6 +69,11 @@ static inline void peer_set_up(struct peer *peer, bool up) {
 
 static inline void peer_set_suspect(struct peer *peer, bool suspect) {
   __atomic_store_n(&peer->suspect, suspect, __ATOMIC_RELAXED);
+}
+
+/* Returns how much longer a drive may be silent only because it is far away. */
+static inline uint64_t peer_ramp_ms(const struct peer *peer) {
+  return MIN((uint64_t)peer->round_trip_ms * PEER_RAMP_ROUND_TRIPS, (uint64_t)PEER_RAMP_MS_MAX);
 }
 
 /* Never fails synchronously: errors come through `done`. */

@@ -27,8 +27,8 @@ def notes(bench: "Bench") -> list[str]:
     return [f"Three hosts, 2+1, have modelled links of {MBIT / bench.args.slower:,g} Mbit/s, which lose nothing, and "
             "drives in memory. The time in a load's name is the round trip between hosts. The client has such a link "
             "to the first host, without the delay.",
-            "Large requests follow each other on one connection. The rate leaves the slowest out, which is normally "
-            f"the first, with TCP's slow start. An upload has parts of 8 MiB, {PARTS_AT_ONCE} at once."]
+            "Large requests for one key follow each other on one connection. The rate leaves the slowest out, which is "
+            f"normally the first, with TCP's slow start. An upload has parts of 8 MiB, {PARTS_AT_ONCE} at once."]
 
 
 class Loads:
@@ -38,11 +38,11 @@ class Loads:
         self.where = f"{network.round_trip_ms:g} ms"
 
     def in_a_row(self, method: str, prefix: str) -> tuple[float, float]:
-        got = self.turn.send(self.server, method, self.size, 1, prefix, self.repeats)
+        got = self.turn.send(self.server, method, self.size, 1, prefix, self.repeats, scatter=1)
         return got["seconds"], got["max_ms"] / 1000
 
     def uploads(self) -> tuple[float, float]:
-        took = [upload_s(self.server, f"parts{key}", self.size) for key in range(self.repeats)]
+        took = [upload_s(self.server, "parts0", self.size) for _ in range(self.repeats)]
         return sum(took), max(took)
 
     def large(self, load: str, words: str, action: Callable[[], tuple[float, float]], needed: bool = False) -> None:

@@ -460,6 +460,7 @@ struct sim {
 
   double loss, dup, slow;
   uint64_t delay_us;
+  bool narrow; /* Gateways take the other hosts for far ones, behind slow lines. */
   bool cut[SIM_HOSTS_MAX][SIM_HOSTS_MAX]; /* [from][to] */
   bool calm;                              /* no more faults */
 

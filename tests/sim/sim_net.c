@@ -501,6 +501,8 @@ void net_gateway_open(struct sim_gateway *gw) {
     struct sim_peer *p = &gw->peers[i];
     p->peer = (struct peer){
         .ops = &sim_peer_ops, .drive = (uint16_t)i, .local = s->drives[i].host == gw->host};
+    p->peer.narrow = s->narrow && !p->peer.local;
+    p->peer.round_trip_ms = p->peer.narrow ? (uint32_t)(s->delay_us / SIM_MS) : 0;
     p->gw = gw;
     p->drive = &s->drives[i];
     gw->o.peers[i] = &p->peer;

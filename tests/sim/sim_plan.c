@@ -18,6 +18,7 @@ static void plan_network(struct sim *s) {
   s->slow = sim_chance(s, 0.5) ? 0.15 : 0;
   s->delay_us = delays[sim_below(s, ARRAY_LEN(delays))];
   if (biased("contest") || biased("windows")) s->delay_us = 6000;
+  s->narrow = s->seed % (biased("windows") ? 2 : 8) == 0;
   s->trash_delay_ms = trash_delays[sim_below(s, ARRAY_LEN(trash_delays))];
   s->inline_max = sim_chance(s, 0.5) ? 16384 : 1024;
   s->append_max = s->seed & 2 ? PEER_SEGMENT_BYTES_MAX : 0;

@@ -166,7 +166,9 @@ static int parts_open(struct parts_stream *s, unsigned at, uint64_t skip, uint64
 /* The next part begins early, so that the line does not stand still between the two. */
 static void parts_near_end(void *arg) {
   struct parts_stream *s = arg;
-  if (s->left > s->taken && s->parts[s->at + 1].size > 0)
+  if (s->early)
+    get_stream_expect(s->early);
+  else if (s->left > s->taken && s->parts[s->at + 1].size > 0)
     (void)parts_open(s, s->at + 1, 0, s->left - s->taken, true, &s->early);
 }
 

@@ -179,11 +179,16 @@ static void stream_advance(struct get_stream *s) {
   }
   stream_write(s);
   stream_read(s);
-  if (s->near_end && stripe_reader_has_asked_all(s->reader)) TAKE(s->near_end)(s->arg);
+  if (s->near_end && (s->next_stripe == s->stripes_end || stripe_reader_has_asked_all(s->reader)))
+    s->near_end(s->arg);
 }
 
 static void stream_kick(struct env_timer *t) {
   stream_advance(container_of(t, struct get_stream, kick));
+}
+
+void get_stream_expect(struct get_stream *s) {
+  stripe_reader_expect(s->reader, s->next_stripe, s->stripes_end - s->next_stripe);
 }
 
 void get_stream_go(struct get_stream *s) {
@@ -275,7 +280,7 @@ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
   stripe_reader_avoid(s->reader, args->avoid);
   stripe_reader_flow(s->reader, args->flow ? args->flow : &s->flow);
   if (args->early)
-    stripe_reader_expect(s->reader, s->next_stripe, s->stripes_end - s->next_stripe);
+    get_stream_expect(s);
   else
     stream_read(s);
   *ret_stream = s;

@@ -29,7 +29,7 @@ struct get_stream_args {
   uint32_t avoid;                      /* slots that count as damaged from the start */
   struct flow *flow; /* that of the blob before this one, which outlives the stream; or NULL */
   bool early;        /* It only fetches ahead until get_stream_go. Not for a recoded blob. */
-  void (*near_end)(void *arg); /* may run once, later, when all has been asked for; or NULL */
+  void (*near_end)(void *arg); /* runs at each step after all has been asked for; or NULL */
   struct sink *sink;
   get_stream_cb cb;
   void *arg;
@@ -39,6 +39,8 @@ struct get_stream_args {
  * of another profile or a key of another form, nothing has started. */
 _must_check_ int get_stream_start(struct object_layer *o, const struct get_stream_args *args,
                                   struct get_stream **ret_stream);
+/* Lets an early stream fetch as far ahead as the flow allows now. */
+void get_stream_expect(struct get_stream *s);
 void get_stream_go(struct get_stream *s);
 /* Frees an early stream that will not go, without its callback. NULL is allowed. */
 void get_stream_free(struct get_stream *s);

@@ -23,6 +23,7 @@
 #define WIDE_DATA_BYTES_MAX (4u << 20)
 #define WIDE_CHUNK_BYTES_MAX (1u << 20)
 #define WIDE_MS_MAX 50 /* at the recent pace, so that no drive seems late */
+#define WIDE_ROUND_TRIP_MS_MAX 2
 /* More uploads share their thread switches anyway, and uneven windows would empty the MD5 lanes. */
 #define WIDE_UPLOADS_MAX 4
 #define WIDE_SPARE_TIMES 3 /* The loop must have spare buffers for so many of them. */
@@ -96,6 +97,8 @@ static size_t put_window_capacity(const struct object_put *put, const struct put
 static uint64_t put_wide_bytes(const struct object_put *put) {
   if (put->body.seq < PUT_WINDOWS || !put_length_known(put) || put->place.background) return 0;
   if (put->o->long_puts > WIDE_UPLOADS_MAX) return 0;
+  /* A window waits for its last byte, and a full line never makes up for that. */
+  if (key_place_farthest(&put->place)->round_trip_ms > WIDE_ROUND_TRIP_MS_MAX) return 0;
   uint64_t took_ms = MAX(env_now_ms(put->env) - put->body.read_ms, 1);
   if (put->stage.open > 1) took_ms = MAX(took_ms, put->stage.flow.delay_ms);
   uint64_t bytes = MIN(put->body.read_len * WIDE_MS_MAX / took_ms, WIDE_DATA_BYTES_MAX);

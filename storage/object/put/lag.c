@@ -70,8 +70,12 @@ void put_wait_w(struct object_put *put) {
   put->wait.w_ms = env_now_ms(put->env);
 }
 
+uint64_t put_wait_longest(const struct object_put *put) {
+  return OBJECT_SUSPECT_MS + peer_ramp_ms(key_place_farthest(&put->place));
+}
+
 uint64_t put_wait_patience(const struct object_put *put) {
-  if (!put_has_spare(put)) return OBJECT_SUSPECT_MS;
+  if (!put_has_spare(put)) return put_wait_longest(put);
   uint64_t took = put->wait.w_ms - put->wait.began_ms;
   return MIN(MAX(took, (uint64_t)OBJECT_PATIENCE_MS_MIN), (uint64_t)OBJECT_SUSPECT_MS);
 }

@@ -357,6 +357,8 @@ void put_wait_begin(struct object_put *put);
 void put_wait_w(struct object_put *put);
 /* Returns whether W acks leave a chunk to spare, or the write has no chunks. */
 bool put_has_spare(const struct object_put *put);
+/* Returns how long after put_wait_w a drive may stay silent before it is left out. */
+uint64_t put_wait_longest(const struct object_put *put);
 /* Returns how long after put_wait_w the PUT waits for drives that it does not need. */
 uint64_t put_wait_patience(const struct object_put *put);
 /* Returns true, and arms the timer, while less than `longest_ms` have passed since put_wait_w. */

@@ -1,7 +1,7 @@
 /* stage.c: sends a window's units to the drives, and leaves out slow ones; see put.h.
  *
  * A slot leaves the PUT when its STAGE fails, or when W others have acked the window and it is
- * suspect or silent for OBJECT_SUSPECT_MS. The PUT drops its chunk once the call has ended. It does
+ * suspect or silent for put_wait_longest. The PUT drops its chunk once the call has ended. It does
  * not wait for that, because a local disk that hangs gives no buffer back. With the last window, a
  * slot that is only late trails behind, and its ACCEPT follows its STAGE. */
 #include <errno.h>
@@ -196,7 +196,7 @@ static bool put_stage_without(struct object_put *put, struct put_send *send, uin
     if (put->place.peers[i]->suspect) put_stage_cut(put, 1u << i);
   }
   late &= put->live;
-  if (late && put_wait_goes_on(put, last ? put_wait_patience(put) : OBJECT_SUSPECT_MS))
+  if (late && put_wait_goes_on(put, last ? put_wait_patience(put) : put_wait_longest(put)))
     return false;
   if (!last) put_stage_cut(put, late);
   return true;

@@ -17,7 +17,7 @@ void flow_pass(struct flow *p, uint64_t now_ms) {
   p->passed_ms = now_ms;
 }
 
-/* Until a window has come back, the delay is that of the farthest drive's recent reads. */
+/* Until a window has come back, the delay is that of the farthest drive, or of its recent reads. */
 static uint64_t flow_delay_ms(const struct flow *p, struct object_layer *o,
                               const struct key_place *place) {
   if (p->trips) return p->delay_ms;
@@ -25,7 +25,7 @@ static uint64_t flow_delay_ms(const struct flow *p, struct object_layer *o,
   uint32_t us = 0;
   for (unsigned i = 0; i < place->n; i++)
     if (place->peers[i]->up) us = MAX(us, peer_latency_us(place->peers[i], now_ms));
-  return us / 1000;
+  return MAX(us / 1000, key_place_farthest(place)->round_trip_ms);
 }
 
 bool flow_allows(const struct flow *p, struct object_layer *o, const struct key_place *place,

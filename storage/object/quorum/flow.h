@@ -18,6 +18,7 @@ struct flow {
   uint64_t interval_ms; /* from one window to the next, smoothed */
   uint64_t passed_ms;   /* when the last one passed */
   unsigned trips, passes;
+  unsigned ahead; /* windows that the readers of a GET have ahead, together */
 };
 
 /* Notes how long the drives took for a window. */

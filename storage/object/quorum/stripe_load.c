@@ -60,6 +60,30 @@ uint32_t stripe_load_sources(const struct stripe_load *l, uint32_t got, uint32_t
   return err < 0 ? 0 : sources & ~got & ~empty;
 }
 
+uint32_t stripe_load_swap(const struct stripe_load *l, uint32_t dear, uint32_t cheap) {
+  uint32_t sources = l->want;
+  slots_foreach(in, cheap & ~l->want) {
+    slots_foreach(out, sources & dear) {
+      const uint32_t swapped = sources ^ (1u << in | 1u << out);
+      if (!(sources >> in & 1) && stripe_load_ready(l, swapped)) sources = swapped;
+    }
+  }
+  return sources == l->want ? 0 : sources;
+}
+
+void stripe_load_copy(struct stripe_load *l, unsigned slot, const uint8_t *chunk,
+                      const uint32_t *crcs) {
+  struct peer_unit *units = l->fetch[slot].call.req.units;
+  for (uint64_t s = 0; s < l->window.first; s++) chunk += stripe_unit_len(&l->geometry, s, slot);
+  for (unsigned s = 0; s < l->window.count; s++) {
+    const uint32_t len = unit_len(l, s, slot);
+    units[s] = (struct peer_unit){stripe_load_unit(l, s, slot), len, crcs[l->window.first + s]};
+    if (len) memcpy(units[s].data, chunk, len);
+    chunk += len;
+  }
+  l->got |= 1u << slot;
+}
+
 static bool unit_is_good(const struct stripe_load *l, unsigned s, unsigned slot) {
   const struct peer_unit *u = &l->fetch[slot].call.req.units[s];
   return u->len == unit_len(l, s, slot) &&

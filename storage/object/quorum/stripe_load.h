@@ -68,6 +68,14 @@ bool stripe_load_ready(const struct stripe_load *l, uint32_t have);
 uint32_t stripe_load_sources(const struct stripe_load *l, uint32_t got, uint32_t have,
                              const uint32_t cost[MAP_SLOTS_MAX]);
 
+/* Returns the wanted slots, with as many of `dear` as possible replaced by slots of `cheap`.
+ * Returns 0 if none is. */
+uint32_t stripe_load_swap(const struct stripe_load *l, uint32_t dear, uint32_t cheap);
+
+/* Takes a slot's units from its whole chunk, with a CRC for each stripe, in place of a FETCH. */
+void stripe_load_copy(struct stripe_load *l, unsigned slot, const uint8_t *chunk,
+                      const uint32_t *crcs);
+
 /* Notes which units of a wanted chunk are good, while the CPU's cache still holds them. It leaves
  * bad units for stripe_load_run to find. */
 void stripe_load_arrived(struct stripe_load *l, unsigned slot);

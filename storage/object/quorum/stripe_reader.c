@@ -115,6 +115,7 @@ static void load_orphan(struct stripe_load *l) {
 static struct stripe_load *ahead_take(struct stripe_reader *r) {
   if (r->ahead_count == 0) return NULL;
   r->ahead_count--;
+  r->flow->ahead--;
   return container_of(list_pop_front(&r->ahead), struct stripe_load, link);
 }
 
@@ -207,8 +208,9 @@ static uint32_t slots_next(const struct stripe_reader *r, const struct stripe_lo
 static uint64_t hedge_after_ms(const struct stripe_load *l, unsigned slot) {
   const bool goes_on = l->fetch[slot].call.req.chunk.units_after > 0;
   const uint64_t times = goes_on ? HEDGE_AHEAD_LATENCY_TIMES : HEDGE_LATENCY_TIMES;
-  uint64_t ms = l->reader->place.peers[slot]->latency_us * times / 1000;
-  return MIN(MAX(HEDGE_MS_MIN, ms), HEDGE_MS_MAX);
+  const struct peer *peer = l->reader->place.peers[slot];
+  uint64_t ms = peer->latency_us * times / 1000;
+  return MIN(MAX(HEDGE_MS_MIN, ms) + peer_ramp_ms(peer), HEDGE_MS_MAX);
 }
 
 /* Returns the time at which the window fails, whatever is still pending. */
@@ -291,28 +293,12 @@ static void fetch_done(struct peer_call *call) {
   if (l == r->load) reader_advance(r);
 }
 
-static void fetch_inline(struct stripe_load *l, unsigned slot) {
-  struct stripe_reader *r = l->reader;
-  struct peer_request *req = &l->fetch[slot].call.req;
-  const uint8_t *from = r->inline_bytes[slot];
-  size_t at = 0;
-  for (uint64_t s = 0; s < l->window.first; s++) at += stripe_unit_len(&l->geometry, s, slot);
-  for (unsigned s = 0; s < l->window.count; s++) {
-    uint32_t len = stripe_unit_len(&l->geometry, l->window.first + s, slot);
-    uint32_t crc = r->inline_crcs[slot][l->window.first + s];
-    req->units[s] = (struct peer_unit){stripe_load_unit(l, s, slot), len, crc};
-    if (len) memcpy(req->units[s].data, from + at, len);
-    at += len;
-  }
-  l->got |= 1u << slot;
-}
-
 static void fetch_start(struct stripe_load *l, unsigned slot) {
   struct stripe_reader *r = l->reader;
   struct stripe_fetch *f = &l->fetch[slot];
   l->asked |= 1u << slot;
   if (r->inline_bytes[slot]) {
-    fetch_inline(l, slot);
+    stripe_load_copy(l, slot, r->inline_bytes[slot], r->inline_crcs[slot]);
     return;
   }
   struct peer_request *req = &f->call.req;
@@ -355,8 +341,24 @@ static bool ask_wanted(struct stripe_load *l) {
   return true;
 }
 
+/* Where the network is the limit, a parity of this host takes the place of a data chunk that would
+ * have to cross it. A window that is in any trouble is left to the usual choice. */
+static void ask_local(struct stripe_reader *r, struct stripe_load *l) {
+  uint32_t narrow = 0, local = 0;
+  if (l->asked || l->want != slots_all(l->geometry.profile.k) || r->place.background) return;
+  for (unsigned i = 0; i < l->window.n; i++) {
+    const int rank = slot_rank(r, l, i);
+    const bool good = rank > 0 && rank <= SLOT_RANK_GOOD;
+    if (!good && l->want >> i & 1) return;
+    narrow |= (uint32_t)r->place.peers[i]->narrow << i;
+    local |= (uint32_t)(good && r->place.peers[i]->local) << i;
+  }
+  slots_foreach(i, stripe_load_swap(l, narrow, local)) fetch_start(l, i);
+}
+
 /* Starts as many sources as the window still needs. Returns false if there are not enough. */
 static bool ask_enough(struct stripe_reader *r, struct stripe_load *l) {
+  ask_local(r, l);
   while (!stripe_load_ready(l, l->got | (l->pending & ~l->overdue))) {
     if (ask_wanted(l)) {
       if (stripe_load_ready(l, l->got | (l->pending & ~l->overdue))) return true;
@@ -549,10 +551,6 @@ static void buffer_start(struct stripe_reader *r) {
   if (env_buf_get(r->o->env, &r->wait)) buffer_ready(&r->wait, 0);
 }
 
-static bool same_code(const struct profile *a, const struct profile *b) {
-  return a->technique == b->technique && a->k == b->k && a->m == b->m;
-}
-
 int stripe_reader_open(struct object_layer *o, const struct key_place *place, const struct row *row,
                        uint32_t healthy, uint32_t want, const struct stripe_reader_inline *chunks,
                        stripe_reader_cb cb, void *arg, struct stripe_reader **ret_reader) {
@@ -563,7 +561,8 @@ int stripe_reader_open(struct object_layer *o, const struct key_place *place, co
     geometry.profile.technique = codec_profile(codec)->technique;
     geometry.profile.m = codec_profile(codec)->m;
   }
-  if (!same_code(&geometry.profile, codec_profile(codec))) return ERR_INVALID;
+  const struct profile *a = &geometry.profile, *b = codec_profile(codec);
+  if (a->technique != b->technique || a->k != b->k || a->m != b->m) return ERR_INVALID;
   assert(want != 0 && cb);
   struct stripe_reader *r = calloc(1, sizeof *r);
   if (!r) return -ENOMEM;
@@ -619,12 +618,13 @@ void stripe_reader_expect(struct stripe_reader *r, uint64_t first, uint64_t coun
     unsigned stripes = (unsigned)MIN(count, stripe_load_stripes_max(&r->geometry.profile));
     size_t bytes = stripe_load_bytes(&r->geometry, first, stripes);
     struct env_buf buf;
-    if (!flow_allows(r->flow, r->o, &r->place, r->ahead_count, bytes)) return;
+    if (!flow_allows(r->flow, r->o, &r->place, r->flow->ahead, bytes)) return;
     struct stripe_load *l =
         env_buf_try(r->o->env, bytes, &buf) ? load_new(r, &buf, first, stripes) : NULL;
     if (!l) return;
     list_push_back(&r->ahead, &l->link);
     r->ahead_count++;
+    r->flow->ahead++;
     (void)ask_enough(r, l);
     first += stripes;
     count -= stripes;

@@ -223,7 +223,7 @@ static void fake_send(struct peer *peer, struct peer_call *call) {
   f->check = request_sum(&call->req);
   fake_event_start(p->bed, &f->arrive, half_delay(p), flight_arrive);
   fake_event_start(p->bed, &f->deadline, call->req.timeout_ms, flight_deadline);
-  fake_event_start(p->bed, &f->suspect, OBJECT_SUSPECT_MS, flight_suspect);
+  fake_event_start(p->bed, &f->suspect, OBJECT_SUSPECT_MS + peer_ramp_ms(&p->peer), flight_suspect);
 }
 
 /* A request that was sent may be executed although its caller gave up: half of them are. */

@@ -6,6 +6,7 @@
 
 #include "codec/sum/crc32c.h"
 #include "storage/object/get/manifest.h"
+#include "storage/object/quorum/flow.h"
 #include "storage/protocol/home.h"
 #include "storage/protocol/upload_key.h"
 #include "tests/unit/storage/object/get_bed.h"
@@ -47,17 +48,20 @@ static void manifest_store(struct get_bed *b) {
   }
 }
 
-/* Gives the data drives the one stripe of a part that starts at `offset` of the object. */
-static void stripe_store(struct get_bed *b, uint64_t offset) {
+/* Gives the data drives `count` stripes of one part, from `offset` of the object on. */
+static void stripes_store(struct get_bed *b, uint64_t offset, unsigned count) {
   const struct id128 id = home_blob(&b->c->bucket.uuid, &parts[offset / OBJECT_BYTES_MAX].data_id);
-  uint64_t stripe = offset % OBJECT_BYTES_MAX / STRIPE;
+  uint64_t first = offset % OBJECT_BYTES_MAX / STRIPE;
   for (unsigned slot = 0; slot < 4; slot++) {
     struct fake_blob *blob = malloc(sizeof *blob);
     struct fake_unit *units = calloc(PART_STRIPES, sizeof *units);
-    uint8_t *data = malloc(UNIT);
-    FAKE_CHECK(blob && units && data);
-    for (unsigned i = 0; i < UNIT; i++) data[i] = byte_at(offset++);
-    units[stripe] = (struct fake_unit){data, UNIT, unit_crc(&id, slot, stripe, data, UNIT)};
+    FAKE_CHECK(blob && units);
+    for (unsigned s = 0; s < count; s++) {
+      uint8_t *data = malloc(UNIT);
+      FAKE_CHECK(data);
+      for (unsigned i = 0; i < UNIT; i++) data[i] = byte_at(offset + s * STRIPE + slot * UNIT + i);
+      units[first + s] = (struct fake_unit){data, UNIT, unit_crc(&id, slot, first + s, data, UNIT)};
+    }
     *blob = (struct fake_blob){
         .data_id = id, .slot = slot, .units = units, .unit_count = PART_STRIPES, .whole = true};
     list_push_back(&get_bed_slot(b, slot)->drive.blobs, &blob->link);
@@ -80,10 +84,40 @@ Test(get_largest, across_two_late_parts_and_up_to_the_last_byte) {
   struct get_bed b;
   get_bed_open(&b, 4, 2, "reed_sol_van", 0);
   manifest_store(&b);
-  stripe_store(&b, border - STRIPE);
-  stripe_store(&b, border);
-  stripe_store(&b, LARGEST - STRIPE);
+  stripes_store(&b, border - STRIPE, 1);
+  stripes_store(&b, border, 1);
+  stripes_store(&b, LARGEST - STRIPE, 1);
   range_check(&b, border - 5000, 10000);
   range_check(&b, LARGEST - 5000, 5000);
+  get_bed_close(&b);
+}
+
+/* Returns the time until the last byte. */
+static uint64_t far_range_ms(struct get_bed *b, uint64_t offset, uint64_t len) {
+  const uint64_t since = b->bed.now_ms;
+  b->r.offset = offset;
+  b->r.len = len;
+  get_bed_start(b, true);
+  cr_assert(fake_run_while_not(&b->bed, &b->r.ended));
+  const uint64_t took_ms = b->bed.now_ms - since;
+  get_bed_finish(b);
+  cr_assert(b->r.done_err == 0 && b->r.sink.len == len);
+  fake_sink_close(&b->r.sink);
+  return took_ms;
+}
+
+Test(get_largest, the_border_of_two_parts_costs_far_drives_no_time_and_no_buffers) {
+  enum { STRIPES = 20 * PEER_UNITS_MAX, DELAY_MS = 40 };
+  const uint64_t border = OBJECT_BYTES_MAX, len = STRIPES * STRIPE;
+  struct get_bed b;
+  get_bed_open(&b, 4, 2, "reed_sol_van", 0);
+  manifest_store(&b);
+  stripes_store(&b, border - len, STRIPES);
+  stripes_store(&b, border, STRIPES);
+  for (unsigned slot = 0; slot < 6; slot++) get_bed_slot(&b, slot)->delay_ms = DELAY_MS;
+  b.r.sink.delay_ms = 8;
+  const uint64_t within_ms = far_range_ms(&b, border, len);
+  cr_assert_lt(far_range_ms(&b, border - len / 2, len), within_ms + DELAY_MS / 2);
+  cr_assert_leq(b.bed.buffer_count_peak, 2 + FLOW_AHEAD_MAX);
   get_bed_close(&b);
 }

@@ -150,6 +150,69 @@ Test(get_stream, losses_under_windows_that_are_ahead_are_invisible) {
   get_bed_close(&b);
 }
 
+/* The gateway's host has the slot `local`, and all others are behind a slow line. */
+static void make_narrow(struct get_bed *b, unsigned n, unsigned local) {
+  for (unsigned i = 0; i < n; i++) {
+    get_bed_slot(b, i)->peer.local = i == local;
+    get_bed_slot(b, i)->peer.narrow = i != local;
+  }
+}
+
+Test(get_stream, a_local_parity_spares_a_slow_line_one_chunk) {
+  struct get_bed b;
+  get_bed_open(&b, 4, 2, "reed_sol_van", 40 * STRIPE);
+  get_bed_store(&b);
+  struct fake_peer *local = get_bed_slot(&b, 5);
+  local->peer.local = true;
+  get_bed_ok(&b);
+  cr_assert_eq(local->units_fetched, 0, "on a fast line nothing is decoded");
+  make_narrow(&b, 6, 5);
+  b.r.len = 100;
+  get_bed_ok(&b);
+  cr_assert_eq(local->units_fetched, 0, "a range in one unit needs one chunk");
+  const unsigned before = fake_calls(b.c, PEER_FETCH);
+  b.r.len = 0;
+  get_bed_ok(&b);
+  cr_assert_eq(local->units_fetched, 40);
+  cr_assert_eq(fake_calls(b.c, PEER_FETCH) - before, 4 * local->calls_of[PEER_FETCH]);
+  get_bed_close(&b);
+}
+
+Test(get_stream, losses_beside_a_local_parity_are_invisible) {
+  for (size_t c = 0; c < ARRAY_LEN(get_bed_codes); c++) {
+    const unsigned n = get_bed_codes[c].k + get_bed_codes[c].m;
+    struct get_bed b;
+    struct get_cut cut;
+    get_bed_open(&b, get_bed_codes[c].k, get_bed_codes[c].m, get_bed_codes[c].technique,
+                 60 * STRIPE + 5);
+    get_bed_store(&b);
+    make_narrow(&b, n, n - 1);
+    for (uint32_t lost = 0; lost <= b.all; lost++) {
+      if (!codec_decodable(b.c->objects.codecs[b.c->pool], b.all & ~lost)) continue;
+      get_bed_cut(&b, &cut, lost, 2);
+      get_bed_ok(&b);
+    }
+    get_bed_close(&b);
+  }
+}
+
+Test(get_stream, a_drive_is_not_slow_for_a_distance_that_every_read_has_to_go) {
+  struct get_bed b;
+  get_bed_open(&b, 4, 2, "reed_sol_van", STRIPE);
+  get_bed_store(&b);
+  for (unsigned near = 1; near <= 4; near++) {
+    for (unsigned i = 0; i < 6; i++) {
+      struct peer *peer = &get_bed_slot(&b, i)->peer;
+      peer->round_trip_ms = i < near ? 0 : 20;
+      peer->latency_us = 100 + 1000 * peer->round_trip_ms;
+      peer->latency_ms = b.bed.now_ms;
+    }
+    struct key_place place = object_layer_place(&b.c->objects, b.c->pool, &b.c->bucket.uuid, KEY);
+    cr_assert_eq(place.slow, near < 4 ? 0 : 0x30);
+  }
+  get_bed_close(&b);
+}
+
 Test(get_stream, short_of_buffers_it_goes_on_with_one) {
   struct get_bed b;
   get_bed_open(&b, 4, 2, "reed_sol_van", 30 * STRIPE + 9);

@@ -108,6 +108,17 @@ Test(put_wide, a_far_drive_that_hangs_under_several_windows_is_left_out) {
   cr_assert(bed_reads_as(cluster, KEY, data, LEN));
 }
 
+Test(put_wide, a_drive_that_is_late_only_by_its_distance_keeps_its_chunk) {
+  struct fake_peer *far = bed_slot(cluster, KEY, 2);
+  far->peer.round_trip_ms = 200;
+  far->delay_ms = 7 * 200; /* TCP's slow start */
+  put_run_start(&run);
+  run_until_read(6 * MIB);
+  cr_assert_eq(run.body.want, MIB);
+  far->delay_ms = 1;
+  finish();
+}
+
 Test(put_wide, a_cancel_with_several_windows_under_way_leaves_nothing) {
   move_drives_away();
   put_run_start(&run);
