@@ -23,6 +23,8 @@ struct allowances {
              struct env_timer *wake, struct allowance **allowance);
   /* Frees the allowance, once the drives have whatever the write has added. */
   void (*end)(struct allowance *allowance);
+  /* Says that a write will probably ask soon, so that what it needs can be read meanwhile. */
+  void (*expect)(struct allowances *all, const struct bucket_info *bucket);
 };
 
 #endif

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "storage/object/allowance.h"
 #include "storage/object/bucket/delete.h"
 #include "storage/object/bucket/push.h"
 #include "storage/object/bucket_cache.h"
@@ -101,6 +102,14 @@ static void lookup_read(void *arg, int err, const struct row *row) {
   lookup_report(l, known ? 0 : err, known ? &l->info : NULL);
 }
 
+/* A write needs its owner's quotas next. An old entry names the owner, which saves a round trip. */
+static void lookup_expect_write(struct bucket_lookup *l, struct slice name) {
+  struct allowances *all = l->o->allowances;
+  struct bucket_info old;
+  if (all && bucket_cache_find(l->o->buckets, name, l->began_ms, BUCKET_CACHE_STALE_MS, &old))
+    all->expect(all, &old);
+}
+
 static void lookup_start(struct object_layer *o, struct slice name, bool for_write, bool anew,
                          bucket_cb cb, void *arg) {
   struct bucket_lookup *l = calloc(1, sizeof *l);
@@ -123,6 +132,7 @@ static void lookup_start(struct object_layer *o, struct slice name, bool for_wri
         !anew && bucket_cache_find(o->buckets, name, l->began_ms, BUCKET_CACHE_FRESH_MS, &l->info);
   }
   if (!now) {
+    if (for_write) lookup_expect_write(l, name);
     l->err =
         key_read_start(o, MAP_POOL_SYSTEM, &bucket_system_uuid, name, lookup_read, l, &l->read);
     now = l->err < 0;

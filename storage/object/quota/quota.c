@@ -208,10 +208,17 @@ static int allowance_ask(struct allowances *all, const struct bucket_info *bucke
   return allowed <= 0 ? allowed : hold_ask(&a->of_owner, amount);
 }
 
+static void allowance_expect(struct allowances *all, const struct bucket_info *bucket) {
+  struct quota *q = container_of(all, struct quota, allowances);
+  const uint64_t now = env_now_ms(q->o->env);
+  struct owner *w = q->stopping ? NULL : owner_of(q, bucket, now);
+  if (w && w->limits && now - w->read_ms >= REFRESH_MS) owner_refresh(w, false);
+}
+
 int quota_open(struct object_layer *o) {
   struct quota *q = malloc(sizeof *q);
   if (!q) return -ENOMEM;
-  *q = (struct quota){.allowances = {allowance_ask, allowance_end}, .o = o};
+  *q = (struct quota){.allowances = {allowance_ask, allowance_end, allowance_expect}, .o = o};
   for (unsigned i = 0; i < OWNER_CHAINS; i++) list_init(&q->chains[i]);
   o->allowances = &q->allowances;
   return 0;

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "storage/object/allowance.h"
 #include "storage/object/bucket/row.h"
 #include "storage/object/bucket_cache.h"
 #include "tests/unit/storage/object/bucket/bucket_bed.h"
@@ -66,6 +67,27 @@ Test(bucket, create_lookup_and_a_second_create, .init = setup, .fini = teardown)
   struct answer again = create(other, "photos");
   cr_assert_eq(again.err, ERR_BUCKET_EXISTS);
   cr_assert(id128_eq(&again.info.uuid, &made.info.uuid), "it says whose");
+}
+
+static unsigned writes_expected;
+static void write_expected(struct allowances *all, const struct bucket_info *bucket) {
+  cr_assert_str_eq(bucket->owner, "root");
+  writes_expected++;
+}
+
+Test(bucket, an_old_entry_lets_the_quotas_be_read_beside_it, .init = setup, .fini = teardown) {
+  struct object_layer *o = &cluster->objects;
+  struct allowances quotas = {.expect = write_expected};
+  cr_assert_eq(create(o, "photos").err, 0);
+  cr_assert_eq(lookup(o, "photos", true).err, 0);
+  o->allowances = &quotas;
+  for (unsigned for_write = 0; for_write < 2; for_write++) {
+    fake_run_for(&bed, 2 * BUCKET_CACHE_FRESH_MS);
+    cr_assert_eq(lookup(o, "photos", for_write).err, 0);
+    cr_assert_eq(lookup(o, "photos", true).err, 0);
+    cr_assert_eq(writes_expected, for_write);
+  }
+  o->allowances = NULL;
 }
 
 Test(bucket, every_bucket_begins_in_the_home_that_releases_know, .init = setup, .fini = teardown) {

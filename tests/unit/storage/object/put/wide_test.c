@@ -115,8 +115,10 @@ Test(put_wide, a_drive_that_is_late_only_by_its_distance_keeps_its_chunk) {
   put_run_start(&run);
   run_until_read(6 * MIB);
   cr_assert_eq(run.body.want, MIB);
-  far->delay_ms = 1;
-  finish();
+  cr_assert_eq(put_run_wait(&run), 0);
+  fake_run(&bed);
+  bed_slot(cluster, KEY, 0)->peer.up = bed_slot(cluster, KEY, 1)->peer.up = false;
+  cr_assert(bed_reads_as(cluster, KEY, data, LEN));
 }
 
 Test(put_wide, a_cancel_with_several_windows_under_way_leaves_nothing) {
