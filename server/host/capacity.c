@@ -10,6 +10,9 @@
 #define BUFFER_MEMORY_PART 4                /* a quarter of the memory at most, unless told */
 #define LOOP_BUFFER_BYTES_GOOD (4ull << 20) /* windows of several requests */
 
+#define LOOP_BUFFER_BYTES_FAR (24ull << 20) /* all windows of a transfer over a long line */
+#define RESERVE_PART 6
+
 /* Below this a loop cannot copy an object of some pool at all. */
 static uint64_t loop_least(const struct cluster_map *map) {
   return s3_copy_bytes(map);
@@ -24,6 +27,14 @@ static unsigned workers_for(const struct cluster_map *map, const struct machine 
   return (unsigned)MAX(MIN(count, machine->memory_bytes / 2 / taken), 1u);
 }
 
+/* Many loops have too little each to fill a line between hosts, so they keep some in common. */
+static uint64_t reserve_for(const struct cluster_map *map, uint64_t all, unsigned workers) {
+  if (map->host_count == 1 || workers <= BUFFER_BYTES_AUTO / LOOP_BUFFER_BYTES_FAR) return 0;
+  if (all / workers >= LOOP_BUFFER_BYTES_FAR) return 0;
+  const uint64_t each = MAX((all - all / RESERVE_PART) / workers, loop_least(map));
+  return all - MIN(all, each * workers);
+}
+
 void capacity_plan(const struct config *s, const struct cluster_map *map,
                    const struct machine *machine, struct capacity *ret) {
   uint64_t all = s->server.buffer_bytes;
@@ -34,7 +45,8 @@ void capacity_plan(const struct config *s, const struct cluster_map *map,
   ret->buffer_bytes = all;
   ret->workers = s->server.workers ? s->server.workers : workers_for(map, machine, all);
   ret->cpu_threads = s->server.cpu_threads ? s->server.cpu_threads : machine_cpus(machine);
-  ret->loop_buffer_bytes = MAX(all / ret->workers, loop_least(map));
+  ret->reserve_bytes = reserve_for(map, all, ret->workers);
+  ret->loop_buffer_bytes = MAX((all - ret->reserve_bytes) / ret->workers, loop_least(map));
 }
 
 static double mib(uint64_t bytes) {
@@ -44,10 +56,13 @@ static double mib(uint64_t bytes) {
 void capacity_words(const struct capacity *c, const struct machine *machine,
                     char out[CAPACITY_WORDS_BYTES_MAX]) {
   char found[MACHINE_WORDS_BYTES_MAX];
+  char common[sizeof ", and 17592186044416.0 MiB in common"] = "";
   machine_words(machine, found);
+  if (c->reserve_bytes)
+    snprintf(common, sizeof common, ", and %.1f MiB in common", mib(c->reserve_bytes));
   snprintf(out, CAPACITY_WORDS_BYTES_MAX,
-           "this process may use %s: %u worker%s with %.1f MiB of stripe buffers each", found,
-           c->workers, c->workers == 1 ? "" : "s", mib(c->loop_buffer_bytes));
+           "this process may use %s: %u worker%s with %.1f MiB of stripe buffers each%s", found,
+           c->workers, c->workers == 1 ? "" : "s", mib(c->loop_buffer_bytes), common);
 }
 
 bool capacity_warning(const struct capacity *c, const struct machine *machine,

@@ -16,6 +16,7 @@ struct capacity {
   unsigned workers, cpu_threads;
   uint64_t buffer_bytes;      /* of all loops: as configured, or by the machine's memory */
   uint64_t loop_buffer_bytes; /* of each */
+  uint64_t reserve_bytes;     /* what any of them may borrow */
 };
 
 void capacity_plan(const struct config *s, const struct cluster_map *map,

@@ -78,6 +78,8 @@ void host_stats_sum(struct host *h, struct object_layer_stats *objects, struct h
     env->works_lane += env_one.works_lane;
     env->works_loop += env_one.works_loop;
   }
+  env->buffer_bytes_max += h->buffer_reserve.bytes;
+  env->buffer_bytes_peak += __atomic_load_n(&h->buffer_reserve.lent_max, __ATOMIC_RELAXED);
   host_look_end(h);
 }
 
@@ -127,6 +129,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   host.tls = tls;
   host.worker_count = capacity->workers;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;
+  host.buffer_reserve.bytes = capacity->reserve_bytes;
   host.workers = calloc(host.worker_count, sizeof *host.workers);
   struct worker_run *runs = calloc(host.worker_count, sizeof *runs);
   struct timespec now;

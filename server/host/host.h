@@ -35,6 +35,7 @@ struct host {
   struct worker *workers;
   unsigned worker_count;
   uint64_t loop_buffer_bytes; /* stripe buffers of each worker */
+  struct buf_reserve buffer_reserve;
   uint64_t started_wall_ms;
   uint32_t bucket_changes;                  /* by any worker (bucket_cache.h) */
   _Atomic uint64_t full_ms[MAP_DRIVES_MAX]; /* see struct object_layer */

@@ -165,6 +165,7 @@ static int worker_open(struct worker *w) {
   const struct config *s = w->host->config;
   int err = env_uv_open(&w->loop, w->host->cpu, w->host->loop_buffer_bytes, &w->env);
   if (err < 0) return err;
+  env_uv_share_buffers(w->env, &w->host->buffer_reserve);
   struct object_layer *o = &w->objects;
   o->env = env_uv_env(w->env);
   o->bucket_changes = &w->host->bucket_changes;

@@ -49,7 +49,7 @@ static uint64_t charge_of(const struct buf_pool *p, size_t size, unsigned *ret_c
 static void held_add(struct buf_pool *p, int64_t by) {
   uint64_t held = p->held + (uint64_t)by;
   __atomic_store_n(&p->held, held, __ATOMIC_RELAXED);
-  if (held > p->held_max) __atomic_store_n(&p->held_max, held, __ATOMIC_RELAXED);
+  if (held > p->held_max) __atomic_store_n(&p->held_max, MIN(held, p->budget), __ATOMIC_RELAXED);
 }
 
 static void cached_unlink(struct cached *c) {
@@ -81,6 +81,43 @@ static void idle_fire(struct env_timer *t) {
   idle_arm(p);
 }
 
+/* Full windows and read-ahead leave a quarter of the budget free. Otherwise new requests would time
+ * out while slow clients hold all the buffers. */
+static uint64_t own_try_limit(const struct buf_pool *p) {
+  return p->budget - p->budget / 4;
+}
+
+static bool loan_take(struct buf_pool *p, uint64_t bytes) {
+  struct buf_reserve *r = p->reserve;
+  uint64_t lent = __atomic_load_n(&r->lent, __ATOMIC_RELAXED);
+  do {
+    if (bytes > r->bytes - lent) return false;
+  } while (!__atomic_compare_exchange_n(&r->lent, &lent, lent + bytes, true, __ATOMIC_RELAXED,
+                                        __ATOMIC_RELAXED));
+  uint64_t most = __atomic_load_n(&r->lent_max, __ATOMIC_RELAXED);
+  while (most < lent + bytes &&
+         !__atomic_compare_exchange_n(&r->lent_max, &most, lent + bytes, true, __ATOMIC_RELAXED,
+                                      __ATOMIC_RELAXED))
+    continue;
+  p->loan += bytes;
+  if (!p->loan_timer.armed) env_timer_start(p->env, &p->loan_timer, BUF_LOAN_MS);
+  return true;
+}
+
+static void loan_cut(struct buf_pool *p, uint64_t most) {
+  if (p->loan <= most) return;
+  while (p->held > p->budget + most) evict_oldest(p);
+  __atomic_fetch_sub(&p->reserve->lent, p->loan - most, __ATOMIC_RELAXED);
+  p->loan = most;
+}
+
+static void loan_fire(struct env_timer *t) {
+  struct buf_pool *p = container_of(t, struct buf_pool, loan_timer);
+  loan_cut(p, p->out_max - MIN(p->out_max, own_try_limit(p)));
+  p->out_max = p->out;
+  if (p->loan) env_timer_start(p->env, t, BUF_LOAN_MS);
+}
+
 void buf_pool_init(struct buf_pool *p, struct env *env, uint64_t budget,
                    void (*kick)(struct buf_pool *p)) {
   memset(p, 0, sizeof *p);
@@ -92,6 +129,7 @@ void buf_pool_init(struct buf_pool *p, struct env *env, uint64_t budget,
   list_init(&p->waiting);
   list_init(&p->ready);
   p->idle_timer.fire = idle_fire;
+  p->loan_timer.fire = loan_fire;
 }
 
 void buf_pool_clear(struct buf_pool *p) {
@@ -99,7 +137,9 @@ void buf_pool_clear(struct buf_pool *p) {
   assert(list_empty(&p->ready));
   assert(p->out == 0);
   while (!list_empty(&p->lru)) evict_oldest(p);
+  loan_cut(p, 0);
   env_timer_stop(p->env, &p->idle_timer);
+  env_timer_stop(p->env, &p->loan_timer);
 }
 
 static void cache_add(struct buf_pool *p, void *data, unsigned class) {
@@ -142,13 +182,14 @@ static int pool_take(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
     cached_unlink(c);
     data = c;
   } else {
-    if (p->out + charge > p->budget) return ERR_UNAVAILABLE;
-    while (p->held + charge > p->budget) evict_oldest(p);
+    if (p->out + charge > p->budget + p->loan) return ERR_UNAVAILABLE;
+    while (p->held + charge > p->budget + p->loan) evict_oldest(p);
     data = mmap(NULL, charge, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (data == MAP_FAILED) return p->out > 0 ? ERR_UNAVAILABLE : ERR_SLOW_DOWN;
     held_add(p, (int64_t)charge);
   }
   p->out += charge;
+  p->out_max = MAX(p->out_max, p->out);
   *ret_buf = (struct env_buf){.data = data, .size = size};
   return 0;
 }
@@ -201,15 +242,17 @@ bool buf_pool_get(struct buf_pool *p, struct env_buf_wait *w) {
   return false;
 }
 
-/* Full windows and read-ahead leave a quarter of the budget free. Otherwise new requests would time
- * out while slow clients hold all the buffers. */
 size_t buf_pool_spare(const struct buf_pool *p) {
-  uint64_t limit = p->budget - p->budget / 4;
+  uint64_t limit = own_try_limit(p) + p->loan;
+  if (p->reserve) limit += p->reserve->bytes - __atomic_load_n(&p->reserve->lent, __ATOMIC_RELAXED);
   return list_empty(&p->waiting) ? (size_t)(limit - MIN(p->out, limit)) : 0;
 }
 
 bool buf_pool_try(struct buf_pool *p, size_t size, struct env_buf *ret_buf) {
-  return size <= buf_pool_spare(p) && pool_take(p, size, ret_buf) == 0;
+  if (size > buf_pool_spare(p)) return false;
+  const uint64_t limit = own_try_limit(p) + p->loan;
+  if (p->out + size > limit && !loan_take(p, p->out + size - limit)) return false;
+  return pool_take(p, size, ret_buf) == 0;
 }
 
 void buf_pool_shrink(struct buf_pool *p, struct env_buf *buf, size_t size) {

@@ -5,13 +5,17 @@
  * kept warm in its class, and given back to the kernel after BUF_IDLE_MS, or earlier where another
  * class needs the room. Waiters are served strictly in order. All calls must run on the loop's
  * thread. A request that waits for a buffer does not read its socket, so TCP slows the client
- * down. */
+ * down.
+ *
+ * buf_pool_try may go beyond the budget with a *loan* from the host's reserve. What the pool has
+ * not needed for BUF_LOAN_MS goes back. */
 #ifndef KOFN_STORAGE_LOOP_BUF_POOL_H
 #define KOFN_STORAGE_LOOP_BUF_POOL_H
 
 #include "storage/loop/env_uv.h"
 
 #define BUF_IDLE_MS 10000
+#define BUF_LOAN_MS 100
 #define BUF_PAGE_BYTES 4096u
 #define BUF_CLASS_COUNT 64
 
@@ -26,6 +30,10 @@ struct buf_pool {
   struct list waiting;               /* env_buf_wait, in order */
   struct list ready;                 /* env_buf_wait with a result to deliver */
   struct env_timer idle_timer;
+  struct buf_reserve *reserve; /* or NULL */
+  uint64_t loan;
+  uint64_t out_max; /* since the loan timer started */
+  struct env_timer loan_timer;
 };
 
 void buf_pool_init(struct buf_pool *p, struct env *env, uint64_t budget,
@@ -33,7 +41,8 @@ void buf_pool_init(struct buf_pool *p, struct env *env, uint64_t budget,
 /* Frees the cache. No request may be waiting and no buffer may be in use. */
 void buf_pool_clear(struct buf_pool *p);
 bool buf_pool_get(struct buf_pool *p, struct env_buf_wait *w);
-/* Returns what is free of three quarters of the budget, or 0 while a request waits. */
+/* Returns what is free of three quarters of the budget, of the loan and of the reserve. While a
+ * request waits that is 0. */
 size_t buf_pool_spare(const struct buf_pool *p);
 /* Takes a buffer without waiting, if so much is spare. */
 bool buf_pool_try(struct buf_pool *p, size_t size, struct env_buf *ret_buf);

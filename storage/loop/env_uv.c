@@ -377,6 +377,10 @@ void env_uv_raise_buffers(struct env_uv *e, uint64_t buffer_bytes) {
   e->pool.budget = MAX(e->pool.budget, buffer_bytes);
 }
 
+void env_uv_share_buffers(struct env_uv *e, struct buf_reserve *reserve) {
+  e->pool.reserve = reserve;
+}
+
 void env_uv_stats_get(const struct env_uv *e, struct env_uv_stats *ret) {
   *ret = (struct env_uv_stats){
       .buffer_bytes = __atomic_load_n(&e->pool.held, __ATOMIC_RELAXED),

@@ -38,6 +38,13 @@ _must_check_ int env_uv_open(uv_loop_t *loop, struct cpu_lanes *lanes, uint64_t 
                              struct env_uv **ret_env);
 /* Raises that limit to at least `buffer_bytes`. No thread may be in env_uv_stats_get. */
 void env_uv_raise_buffers(struct env_uv *e, uint64_t buffer_bytes);
+/* Buffer memory that the loops of a host share. One loop may need more than its part, to keep a
+ * long line full. Any thread may read the figures with an atomic load. */
+struct buf_reserve {
+  uint64_t bytes, lent, lent_max;
+};
+/* Lets the loop borrow for buffers that it can do without. `reserve` must outlive it. */
+void env_uv_share_buffers(struct env_uv *e, struct buf_reserve *reserve);
 struct env *env_uv_env(struct env_uv *e);
 struct mailbox *env_uv_mailbox(struct env_uv *e);
 uv_loop_t *env_uv_loop(struct env_uv *e);
@@ -59,7 +66,7 @@ _must_check_ bool env_uv_may_wait(struct env_uv *e, void (*call)(void *arg), voi
 void env_uv_close(struct env_uv *e);
 
 /* Any thread may read these figures. buffer_bytes is the memory mapped now (in use or cached), _max
- * is its limit, and _peak is its highest value. */
+ * is its limit, and _peak is its highest value. The last two leave the reserve out. */
 struct env_uv_stats {
   uint64_t buffer_bytes, buffer_bytes_max, buffer_bytes_peak;
   uint64_t buffer_waits, buffer_timeouts, works_lane, works_loop;

@@ -184,7 +184,7 @@ static struct capacity plan(const struct map_pool *pool, unsigned hosts, unsigne
   map.pools[0] = *pool;
   capacity_plan(&s, &map, m, &c);
   cr_assert_eq(capacity_warning(&c, m, words), warns, "%s", words);
-  cr_assert(warns || c.workers * c.loop_buffer_bytes <= c.buffer_bytes);
+  cr_assert(warns || c.workers * c.loop_buffer_bytes + c.reserve_bytes <= c.buffer_bytes);
   return c;
 }
 
@@ -192,7 +192,9 @@ Test(capacity, buffers_limit_the_loops) {
   const struct machine m = {64, MACHINE_NO_LIMIT, 256 * GIB, false}, two = {2, 2000, 4 * GIB, true};
   struct capacity c = plan(&small, 6, 0, 96 * MIB, &m, false);
   cr_assert_eq(c.workers, 24);
-  cr_assert_eq(c.loop_buffer_bytes, 4 * MIB);
+  cr_assert_eq(c.loop_buffer_bytes, 80 * MIB / 24);
+  cr_assert_geq(c.reserve_bytes, 16 * MIB);
+  cr_assert_eq(plan(&small, 1, 0, 96 * MIB, &m, false).loop_buffer_bytes, 4 * MIB);
   cr_assert_eq(c.cpu_threads, 64);
   cr_assert_eq(plan(&small, 6, 0, GIB, &m, false).workers, 64);
   cr_assert_eq(plan(&small, 6, 0, UINT64_MAX, &m, false).workers, 24);
@@ -207,7 +209,7 @@ Test(capacity, explicit_workers_count) {
   const struct machine m = {4, MACHINE_NO_LIMIT, 8 * GIB, false};
   struct capacity c = plan(&small, 6, 64, 96 * MIB, &m, false);
   cr_assert_eq(c.workers, 64);
-  cr_assert_eq(c.loop_buffer_bytes, 96 * MIB / 64);
+  cr_assert_eq(c.loop_buffer_bytes, 96 * MIB / 64 * 5 / 6);
   c = plan(&large, 6, 64, 96 * MIB, &m, true);
   cr_assert_eq(c.workers, 64);
   cr_assert_eq(c.loop_buffer_bytes, 48 * MIB);

@@ -302,6 +302,32 @@ Test(env_buf, the_budget_is_never_exceeded_and_waiters_are_served_in_order) {
   bed_close(&b);
 }
 
+Test(env_buf, loops_borrow_from_one_reserve_and_give_back_what_they_do_not_need) {
+  struct buf_reserve reserve = {.bytes = 256 * KIB};
+  struct bed one, other;
+  struct env_buf bufs[7], none = {0};
+  bed_open(&one, 256 * KIB);
+  bed_open(&other, 256 * KIB);
+  env_uv_share_buffers(one.uv, &reserve);
+  env_uv_share_buffers(other.uv, &reserve);
+  for (unsigned i = 0; i < ARRAY_LEN(bufs); i++)
+    cr_assert(env_buf_try(one.env, 64 * KIB, &bufs[i]));
+  cr_assert(!env_buf_try(one.env, 64 * KIB, &none));
+  cr_assert_eq(env_buf_spare(other.env), 192 * KIB);
+  struct env_buf needed = take(&one, 64 * KIB); /* Its last quarter is still there. */
+  env_buf_put(one.env, &needed);
+  for (unsigned i = 4; i < ARRAY_LEN(bufs); i++) env_buf_put(one.env, &bufs[i]);
+  while (reserve.lent > 64 * KIB) uv_run(&one.loop, UV_RUN_ONCE);
+  struct env_uv_stats stats;
+  env_uv_stats_get(one.uv, &stats);
+  cr_assert_leq(stats.buffer_bytes, (256 + 64) * KIB);
+  cr_assert_eq(env_buf_spare(other.env), (192 + 192) * KIB);
+  for (unsigned i = 0; i < 4; i++) env_buf_put(one.env, &bufs[i]);
+  bed_close(&one);
+  bed_close(&other);
+  cr_assert(reserve.lent == 0 && reserve.lent_max == reserve.bytes);
+}
+
 static void shrunk_ready(struct env_buf_wait *w, int err) {
   cr_assert_eq(err, 0);
 }
