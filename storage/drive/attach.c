@@ -67,7 +67,7 @@ static void attach_run(void *arg) {
   }
   d->batch.counters = d->counters;
   batch_note_counts(d);
-  c->err = store_commit(TAKE(d->batch.txn));
+  c->err = sys_commit(TAKE(d->batch.txn));
   if (c->err < 0 && c->err != ERR_NO_SPACE && c->err != -ENOMEM)
     c->err = drive_fail(d, "committing to the index", c->err);
   if (c->err == 0) incarnation_publish(d);
@@ -165,11 +165,12 @@ int drive_attach(const struct drive_options *opt, struct store *store, struct dr
   return 0;
 }
 
+/* This commit also empties and ends the log. */
 static void clean_run(void *arg) {
   struct drive *d = arg;
-  struct store_txn *txn;
-  if (store_begin(d->store, true, &txn) < 0) return;
-  if (sys_put_u64(txn, SYS_CLEAN, 1) < 0) {
+  struct store_txn *txn = NULL;
+  if (drive_store_err(d, "beginning a transaction", store_begin(d->store, true, &txn)) < 0) return;
+  if (drive_store_err(d, "writing to the index", sys_put_u64(txn, SYS_CLEAN, 1)) < 0) {
     store_abort(txn); /* a missing mark only means an unclean shutdown */
     return;
   }

@@ -208,7 +208,7 @@ static void batch_commit_run(void *arg) {
     return;
   }
   batch_note_counts(d);
-  int err = store_commit(TAKE(b->txn));
+  int err = sys_commit(TAKE(b->txn));
   if (err == ERR_NO_SPACE || err == -ENOMEM)
     b->err = err;
   else if (err < 0)

@@ -3,7 +3,7 @@
  *   drive.id       the identity: lines of text with a CRC; written last, by rename
  *   drive.id.new   marks an unfinished format
  *   lock           flock'ed by the process that has it open; holds its pid
- *   index/         LMDB; it may be a link (index_place.h)
+ *   index/         LMDB and its log; it may be a link (index_place.h)
  *   data/00..1f/   chunk files
  *
  * drive.id.new is created first. It distinguishes an interrupted format from a lost drive.id;
@@ -341,9 +341,9 @@ int drive_format(const char *path, const struct drive_identity *identity, const 
 #define NAME_BYTES_MAX 16
 
 /* The directories of chunks follow these. */
-enum { FILE_INDEX, FILE_DATA, FILE_ID, FILE_LOCK, FILE_DIRS };
+enum { FILE_INDEX, FILE_LOG, FILE_DATA, FILE_ID, FILE_LOCK, FILE_DIRS };
 #define FILE_COUNT (FILE_DIRS + STORE_CHUNK_DIRS)
-#define FILES_OF_EVERY_BATCH (1u << FILE_INDEX | 1u << FILE_DATA | 1u << FILE_ID)
+#define FILES_OF_EVERY_BATCH (1u << FILE_INDEX | 1u << FILE_LOG | 1u << FILE_DATA | 1u << FILE_ID)
 
 struct file_id {
   uint64_t inode, device;
@@ -376,6 +376,7 @@ static int presence_note(struct drive *d, const char *path) {
   struct presence *p = d->presence = calloc(1, sizeof *p);
   if (!p) return -ENOMEM;
   *p = (struct presence){.names = {[FILE_INDEX] = "index/data.mdb",
+                                   [FILE_LOG] = "index/log",
                                    [FILE_DATA] = "data",
                                    [FILE_ID] = ID_FILE,
                                    [FILE_LOCK] = LOCK_FILE}};
@@ -383,8 +384,10 @@ static int presence_note(struct drive *d, const char *path) {
   for (unsigned dir = 0; dir < STORE_CHUNK_DIRS; dir++)
     snprintf(p->names[FILE_DIRS + dir], NAME_BYTES_MAX, "data/%02x", dir);
   int err = 0;
-  for (unsigned file = 0; file < FILE_COUNT && err == 0; file++)
+  for (unsigned file = 0; file < FILE_COUNT && err == 0; file++) {
     err = file_look(p, file, &p->ids[file]);
+    if (err == -ENOENT && file == FILE_LOG) err = 0; /* A full disk may have refused it. */
+  }
   return err;
 }
 
@@ -444,7 +447,8 @@ static int file_check(struct drive *d, unsigned file) {
 static int files_check(struct drive *d, uint64_t files) {
   int err = 0;
   for (unsigned file = 0; d->presence && file < FILE_COUNT && err == 0; file++)
-    if (files >> file & 1) err = file_check(d, file);
+    if (files >> file & 1 && (file != FILE_LOG || d->presence->ids[file].inode))
+      err = file_check(d, file);
   return err;
 }
 

@@ -24,6 +24,7 @@ static bool fixed_file_find(int dir_fd, char name[DENIED_NAME_BYTES_MAX]) {
                {"index", X_OK},
                {INDEX_NAME, R_OK | W_OK},
                {"index/lock.mdb", R_OK | W_OK},
+               {"index/" WAL_NAME, R_OK | W_OK},
                {"data", R_OK | X_OK}};
   for (size_t i = 0; i < ARRAY_LEN(files); i++) {
     snprintf(name, DENIED_NAME_BYTES_MAX, "%s", files[i].name);
@@ -63,7 +64,9 @@ bool denied_file_find(const char *path, char name[DENIED_NAME_BYTES_MAX]) {
   bool found = fixed_file_find(dir_fd, name);
   int fd = found ? -1 : openat(dir_fd, INDEX_NAME, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (fd >= 0) {
-    found = index_file_open(&index, fd) == 0 && segment_find(dir_fd, &index, name);
+    found = index_file_open(&index, fd) == 0 && index_file_add_log(&index, dir_fd) == 0 &&
+            segment_find(dir_fd, &index, name);
+    index_file_free(&index);
     close(fd);
   }
   close(dir_fd);

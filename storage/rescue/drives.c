@@ -54,9 +54,11 @@ static int open_one(struct rescue_drive *d, const char *path, struct drive_error
   d->cluster = cluster_of(d->dir_fd);
   int fd = openat(d->dir_fd, "index/data.mdb", READ_ONLY);
   d->index_err = fd < 0 ? -errno : index_file_open(&d->index, fd);
+  if (d->index_err == 0) d->index_err = index_file_add_log(&d->index, d->dir_fd);
   if (d->index_err == -EACCES)
     return refuse(e, path, "permission denied; run as the drive's owner or as root", "");
-  if (d->index_err == -EMFILE) return refuse(e, path, err_words(-EMFILE), "");
+  if (d->index_err == -EMFILE || d->index_err == -ENOMEM)
+    return refuse(e, path, err_words(d->index_err), "");
   if (fd < 0 && faccessat(d->dir_fd, "data", F_OK, 0) != 0)
     return refuse(e, path, "not a drive: it has neither index/data.mdb nor data/", "");
   return 0;
@@ -85,6 +87,7 @@ void rescue_drives_close(struct rescue_drives *drives) {
   for (unsigned i = 0; i < drives->count; i++) {
     struct rescue_drive *d = &drives->all[i];
     index_cursor_close(&d->inline_cursor);
+    index_file_free(&d->index);
     if (d->index.fd >= 0) close(d->index.fd);
     if (d->lock_fd >= 0) close(d->lock_fd);
     if (d->dir_fd >= 0) close(d->dir_fd);

@@ -8,6 +8,7 @@
  * names of the tables to their records. */
 #include "storage/rescue/index_file.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,10 +32,21 @@
 #define META_BYTES 152
 #define TABLE_ROOT_AT 40
 #define TABLE_BYTES 48
+#define ALL_RECORDS MEMTABLE_OPEN
 
 static const char *const table_names[INDEX_TABLE_COUNT] = {
     [INDEX_CTX] = "ctx",     [INDEX_ROWS] = "row",      [INDEX_INLINE] = "inline",
     [INDEX_PURGE] = "purge", [INDEX_UNDECIDED] = "und", [INDEX_EXTENTS] = "extent",
+    [INDEX_SYS] = "sys",
+};
+static const enum store_table log_tables[INDEX_TABLE_COUNT] = {
+    [INDEX_CTX] = STORE_CTX,
+    [INDEX_ROWS] = STORE_ROWS,
+    [INDEX_INLINE] = STORE_INLINE,
+    [INDEX_PURGE] = STORE_PURGE,
+    [INDEX_UNDECIDED] = STORE_UNDECIDED,
+    [INDEX_EXTENTS] = STORE_EXTENT,
+    [INDEX_SYS] = STORE_SYS,
 };
 
 struct meta {
@@ -120,10 +132,12 @@ static void cursor_seek(struct index_cursor *c, uint64_t page, struct slice key)
 void index_seek(struct index_cursor *c, struct index_file *f, enum index_table table,
                 struct slice key) {
   c->file = f;
+  c->holds = false;
+  c->node = f->logged ? memtable_seek(f->logged, log_tables[table], key, ALL_RECORDS) : NULL;
   cursor_seek(c, f->page_bytes ? f->roots[table] : PAGE_NONE, key);
 }
 
-bool index_next(struct index_cursor *c, struct index_entry *ret_entry) {
+static bool tree_next(struct index_cursor *c, struct index_entry *ret_entry) {
   while (c->depth > 0) {
     struct index_level *l = &c->levels[c->depth - 1];
     struct slice key;
@@ -146,6 +160,25 @@ bool index_next(struct index_cursor *c, struct index_entry *ret_entry) {
     return true;
   }
   return false;
+}
+
+bool index_next(struct index_cursor *c, struct index_entry *ret_entry) {
+  for (;;) {
+    if (!c->holds) c->holds = tree_next(c, &c->held);
+    const struct memtable_node *node = c->node;
+    if (!node && !c->holds) return false;
+    const int order = !node ? 1 : !c->holds ? -1 : slice_cmp(memtable_key(node), c->held.key);
+    if (order >= 0) c->holds = false;
+    if (order > 0) {
+      *ret_entry = c->held;
+      return true;
+    }
+    struct slice value;
+    c->node = memtable_next(node, ALL_RECORDS);
+    if (!memtable_value(node, ALL_RECORDS, &value)) continue;
+    *ret_entry = (struct index_entry){memtable_key(node), value, (uint32_t)value.len, false};
+    return true;
+  }
 }
 
 bool index_value(struct index_file *f, const struct index_entry *e, void *out, size_t cap) {
@@ -206,4 +239,60 @@ int index_file_open(struct index_file *f, int fd) {
   if (tables_find(f, &metas[1 - newer], size)) return 0;
   f->page_bytes = 0;
   return ERR_CORRUPT;
+}
+
+/* ---- the log ---- */
+
+static bool mark_find(struct index_file *f, struct wal_mark *ret_mark) {
+  _cleanup_(index_cursor_close) struct index_cursor c = {0};
+  uint8_t value[WAL_MARK_BYTES];
+  struct index_entry e;
+  index_seek(&c, f, INDEX_SYS, SLICE_LIT(WAL_MARK_KEY));
+  if (!index_next(&c, &e) || !slice_eq(e.key, SLICE_LIT(WAL_MARK_KEY))) return false;
+  if (index_value(f, &e, value, sizeof value) &&
+      wal_mark_decode(slice_of(value, e.value_len), ret_mark) == 0)
+    return true;
+  f->damaged = true;
+  return false;
+}
+
+/* A block that cannot be read stays zero. */
+static int log_load(struct index_file *f, int fd, struct slice *ret_log) {
+  struct stat st;
+  const size_t len = fstat(fd, &st) == 0 ? MIN((uint64_t)st.st_size, WAL_BYTES_MAX) : 0;
+  f->log = calloc(1, len + 1);
+  f->logged = calloc(1, sizeof *f->logged);
+  if (!f->log || !f->logged) return -ENOMEM;
+  for (size_t at = 0; at + WAL_BLOCK_BYTES <= len; at += WAL_BLOCK_BYTES)
+    if (!rescue_read_at(fd, f->log + at, WAL_BLOCK_BYTES, at)) f->damaged = true;
+  *ret_log = slice_of(f->log, len);
+  return 0;
+}
+
+int index_file_add_log(struct index_file *f, int dir_fd) {
+  uint64_t counts[STORE_TABLE_COUNT];
+  struct slice log = {0}, body;
+  struct wal_mark mark;
+  if (!mark_find(f, &mark)) return 0;
+  int fd = openat(dir_fd, "index/" WAL_NAME, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  if (fd < 0) {
+    if (errno == EACCES || errno == EMFILE) return -errno;
+    f->damaged = true;
+    return 0;
+  }
+  int err = log_load(f, fd, &log);
+  close(fd);
+  while (err != -ENOMEM) {
+    const bool sound = wal_read(log, &mark, &body);
+    if (!sound && !wal_skip(log, &mark)) return 0;
+    err = sound ? memtable_replay(f->logged, mark.number - 1, body, counts) : ERR_CORRUPT;
+    if (err < 0) f->damaged = true;
+  }
+  return err;
+}
+
+void index_file_free(struct index_file *f) {
+  if (f->logged) memtable_free(f->logged);
+  free(TAKE(f->logged));
+  free(TAKE(f->log));
 }

@@ -4,11 +4,13 @@
  * uses pread, checks every offset, and counts and skips what it cannot use. It knows LMDB's data
  * format 1 as 64-bit little-endian machines write it, and only tables without duplicate keys.
  *
+ * What the log has and the tree lacks lies on top of it, as in a running drive (logged.h).
+ *
  * Pages have no checksum, so the caller must verify the values that it gets. */
 #ifndef KOFN_STORAGE_RESCUE_INDEX_FILE_H
 #define KOFN_STORAGE_RESCUE_INDEX_FILE_H
 
-#include "config/base/base.h"
+#include "storage/drive/store/memtable.h"
 
 #define INDEX_DEPTH_MAX 32
 
@@ -19,6 +21,7 @@ enum index_table {
   INDEX_PURGE,
   INDEX_UNDECIDED,
   INDEX_EXTENTS,
+  INDEX_SYS,
   INDEX_TABLE_COUNT
 };
 
@@ -28,10 +31,15 @@ struct index_file {
   uint64_t page_count;
   uint64_t roots[INDEX_TABLE_COUNT];
   bool damaged; /* a reader has skipped something */
+  uint8_t *log;
+  struct memtable *logged; /* or NULL */
 };
 
 /* Finds the tables in `fd`, which stays the caller's. Returns ERR_CORRUPT if it cannot. */
 _must_check_ int index_file_open(struct index_file *f, int fd);
+/* Adds the sound records of the log of the drive `dir_fd`. It skips the others, as damage. */
+_must_check_ int index_file_add_log(struct index_file *f, int dir_fd);
+void index_file_free(struct index_file *f);
 
 struct index_level {
   uint8_t *page;
@@ -40,20 +48,23 @@ struct index_level {
   bool leaf;
 };
 
-/* The caller zeroes a cursor, may seek any number of times in one file, and closes it. */
-struct index_cursor {
-  struct index_file *file;
-  struct index_level levels[INDEX_DEPTH_MAX];
-  unsigned depth;
-  uint64_t visits; /* since the seek; more than the file has pages means a cycle */
-};
-
 /* The slices are valid until the cursor moves. */
 struct index_entry {
   struct slice key;
   struct slice rest; /* of the page, behind the key */
   uint32_t value_len;
   bool overflows; /* the value has pages of its own */
+};
+
+/* The caller zeroes a cursor, may seek any number of times in one file, and closes it. */
+struct index_cursor {
+  struct index_file *file;
+  struct index_level levels[INDEX_DEPTH_MAX];
+  unsigned depth;
+  uint64_t visits;                  /* since the seek; more than the file has pages means a cycle */
+  const struct memtable_node *node; /* the next key of the log */
+  struct index_entry held;          /* the next entry of the tree */
+  bool holds;
 };
 
 /* Puts the cursor in front of the first entry at or after `key`. */

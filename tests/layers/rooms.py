@@ -27,7 +27,7 @@ USES = {
     "storage/protocol": ["codec"],
     "storage/protocol/wire": ["storage/protocol"],
     "storage/protocol/feed": ["storage/protocol"],
-    "storage/drive/store": ["config"],
+    "storage/drive/store": ["config", "codec/sum"],
     "storage/drive/chunk": ["storage/drive/store", "storage/protocol"],
     "storage/drive/index": ["storage/protocol/wire", "storage/protocol/feed", "storage/drive/chunk"],
     "storage/drive/rules": ["storage/drive/index"],

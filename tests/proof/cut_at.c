@@ -56,6 +56,8 @@ enum cut_class {
   CUT_HOLE,         /* an entry becomes a hole */
   CUT_SEGMENT_NEW,  /* a segment gets its name */
   CUT_SEGMENT_GONE, /* it is unlinked */
+  CUT_LOG_WRITE,    /* a record is written to the index's log, or zeros ahead of it */
+  CUT_LOG_SYNC,     /* the log is synced */
   CUT_CLASSES,
 };
 #define CUT_FILE_SYSTEMS_MAX 8
@@ -84,11 +86,11 @@ _Static_assert(sizeof(struct cut_at) == 8 * (9 + 8 + CUT_CLASSES) + 8 * 256, "po
 static struct cut_at *control;
 static dev_t cut_device;
 static size_t root_len;
-static atomic_bool committed; /* a meta page was written, nothing was sent since */
+static atomic_bool committed; /* a commit has ended, nothing was sent since */
 static atomic_bool dead;      /* the cut has come: no thread gets any further */
 
 #define FDS_MAX 4096
-enum { FD_UNKNOWN, FD_CHUNK, FD_SEGMENT, FD_INDEX, FD_META, FD_OTHER };
+enum { FD_UNKNOWN, FD_CHUNK, FD_SEGMENT, FD_INDEX, FD_META, FD_LOG, FD_OTHER };
 static _Atomic uint8_t fd_kinds[FDS_MAX];
 
 static void __attribute__((constructor)) cut_at_start(void) {
@@ -162,6 +164,7 @@ static bool path_is_ours(int dir_fd, const char *path) {
 static uint8_t kind_of_path(const char *path, int flags) {
   const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
   if (strcmp(name, "data.mdb") == 0) return flags & O_DSYNC ? FD_META : FD_INDEX;
+  if (strcmp(name, "log") == 0) return FD_LOG;
   if (strncmp(name, "segment.", 8) == 0) return FD_SEGMENT;
   return strlen(name) > 32 && name[32] == '.' ? FD_CHUNK : FD_OTHER;
 }
@@ -190,6 +193,9 @@ static bool write_class(int fd, enum cut_class *ret_class) {
     case FD_META:
       *ret_class = CUT_META;
       return true;
+    case FD_LOG:
+      *ret_class = CUT_LOG_WRITE;
+      return true;
     case FD_OTHER:
       *ret_class = CUT_OTHER;
       return true;
@@ -214,6 +220,9 @@ static bool sync_class(int fd, enum cut_class *ret_class) {
     case FD_INDEX:
     case FD_META:
       *ret_class = CUT_INDEX_SYNC;
+      return true;
+    case FD_LOG:
+      *ret_class = CUT_LOG_SYNC;
       return true;
     default:
       if (!control || fstat(fd, &st) != 0 || st.st_dev != cut_device) return false;
@@ -328,6 +337,7 @@ ssize_t sendmsg(int fd, const struct msghdr *message, int flags) {
   enum cut_class what = CUT_OTHER;                             \
   bool cuts = sync_class(fd, &what) ? cut_comes(what) : false; \
   int rc = skipped(what) ? 0 : call;                           \
+  if (what == CUT_LOG_SYNC) atomic_store(&committed, true);    \
   AFTER(cuts, what);                                           \
   return rc
 

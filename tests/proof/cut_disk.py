@@ -178,7 +178,7 @@ def probe(kind, path, images):
 
 CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
            "meta page", "allocate", "unlink", "reply", "other", "append", "segment sync", "hole", "segment create",
-           "segment unlink")
+           "segment unlink", "log write", "log sync")
 MAGIC = 0x3130746174756321
 FILE_SYSTEMS_MAX, PATH_BYTES = 8, 256
 SEEN_AT = 8 * (9 + FILE_SYSTEMS_MAX)

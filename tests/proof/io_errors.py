@@ -48,6 +48,7 @@ SKIP = 77
 LEAVES_WITHIN_S = 1.0
 MARK_WITHIN_S = 10.0  # the state directory is on a disk that other tests use
 TRASH_MS = 100
+INDEX_FILES = ("index/data.mdb", "index/log")
 DRIVE, SISTER = "n1/d1", "n1/d2"
 BASE = {"base/0": 0, "base/small": 100, "base/inline": 40_000, "base/file": 300_000, "base/large": 5_000_000}
 SETTINGS = f"trash_delay: {TRASH_MS}ms\nrotational: 'off'"  # The measurement would add a varying number of calls.
@@ -384,7 +385,7 @@ class Suite:
             raise Violation(f"{where}: no fault, and the drive is out: {said}")
         self.check_others(where)
         self.check_objects(where)
-        index_write = "write" in call and path == "index/data.mdb"
+        index_write = "write" in call and path in INDEX_FILES
         # The start syncs `lock`, which holds no data, only to learn whether the disk answers.
         a_sync = "sync" in call and not call.startswith("sync_file_range") and path != "lock"
         if reached and (index_write or a_sync):
@@ -392,7 +393,7 @@ class Suite:
                 raise Violation(f"{where}: state.json has no FAILED mark; status says {said}")
             self.check_stays_out(where)
             self.gone += 1
-        elif reached and path == "index/data.mdb" and mark_of(self.n1):  # A short read looks like a damaged index.
+        elif reached and path in INDEX_FILES and mark_of(self.n1):  # A short read looks like a damaged index.
             self.check_stays_out(where)
             self.check_returns(where)
             self.gone += 1

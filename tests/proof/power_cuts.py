@@ -5,9 +5,9 @@ have a write, so nothing covers up for a drive that forgot one). Clients (cut_lo
 condition; then a cut: the file system is shut down without a flush of its log (EXT4_IOC_SHUTDOWN, XFS_IOC_GOINGDOWN:
 what was not synced is lost), the host is killed with it, the file system is mounted again, the host starts again.
 
-    at a call    the host's n-th call of one class (create, chunk write, write-back, chunk sync, directory sync, index
-                 write, index sync, meta page, unlink, the reply behind a commit; append, sync and hole in a segment),
-                 before or after it: libkofn_cut_at.so
+    at a call    the host's n-th call of one class (create, chunk write, write-back, chunk sync, directory sync; write
+                 and sync of the log; index write, index sync and meta page of a checkpoint; unlink, the reply behind a
+                 commit; append, sync and hole in a segment), before or after it: libkofn_cut_at.so
     in a segment each call of the batch that begins a segment, and the unlink that ends one. Both are too rare to be met
                  under load, so the host is restarted first: each start begins a new segment
     at random    some time under load, killed first and cut then or the other way round
@@ -27,8 +27,9 @@ six) are killed first. Unsynced bytes (a canary) are written before each cut: we
 it would be no cut.
 
 Not covered: what a disk's own volatile cache loses between flushes (a write that reached the loop file stays).
+For the index and its log, tests/unit/storage/drive/store/logged_main_test.c covers that.
 
---break CLASS lets kofn skip this step (fdatasync of chunks, of the index, or the sync of meta pages: the library
+--break CLASS lets kofn skip this step (fdatasync of chunks, log or index, or the sync of meta pages: the library
 reports success instead), and the suite must fail; the whole form proves that at its end. (A kofn that never syncs a
 directory is not caught: on ext4 and XFS the fdatasync of a new file brings its name along.)
 """
@@ -59,11 +60,12 @@ HOSTS = 6
 STATE_ELSEWHERE = (2, 3)  # one on ext4, one on XFS
 # The load then makes files and entries of segments, and some of each go past the page cache.
 SETTINGS = "trash_delay: 300ms\nappend_max: 192KiB"
-BREAKS = {"chunk sync": 60, "segment sync": 60, "index sync": 60, "meta page": 30}  # cuts within which it must show
+# The number of cuts within which each must show.
+BREAKS = {"chunk sync": 60, "segment sync": 60, "log sync": 30, "index sync": 60, "meta page": 60}
 LOAD_CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
-                "meta page", "unlink", "reply", "append", "segment sync", "hole")
-SEGMENT_STEPS = ("segment create", "hole", "append", "segment sync", "directory sync", "index write", "index sync",
-                 "meta page", "reply", "segment unlink")  # the first hole tests the file system
+                "meta page", "unlink", "reply", "append", "segment sync", "hole", "log write", "log sync")
+SEGMENT_STEPS = ("segment create", "hole", "append", "segment sync", "directory sync", "log write", "log sync",
+                 "reply", "segment unlink")  # the first hole tests the file system
 SEGMENT_STEPS_SHORT = (("segment create", False), ("directory sync", True), ("reply", False), ("segment unlink", True))
 SEGMENT_FIRES_S = 30  # These calls must come.
 FIRES_S = 2.5  # a call that has not come by then: cut anyway
@@ -421,7 +423,8 @@ def configure(cluster, host, state_elsewhere=False):
     text = host.config.read_text()
     if not state_elsewhere:
         text = text.replace(f"state_dir: {host.dir}/state", f"state_dir: {host.dir}/fs/state")
-    for name, value in (("reserve_bytes", "8MiB"), ("index_map_bytes", "64MiB")):
+    # A small index has a short log, and so its checkpoints come often.
+    for name, value in (("reserve_bytes", "8MiB"), ("index_map_bytes", "16MiB")):
         text = "".join(f"  {name}: {value}\n" if line.startswith(f"  {name}:") else line + "\n"
                        for line in text.splitlines())
     text = text.replace("cluster: {", "cluster: {allow_unsafe_layout: true, ")

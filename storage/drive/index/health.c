@@ -49,7 +49,7 @@ int drive_guarded(struct drive *d, void (*fn)(void *arg), void *arg) {
 int drive_store_err(struct drive *d, const char *what, int err) {
   switch (err) {
     case STORE_OVERWRITTEN:
-      drive_dismiss(d, "another program has overwritten `index/data.mdb`");
+      drive_dismiss(d, "another program has overwritten `index/data.mdb` or `index/log`");
       return ERR_DRIVE_FAILED;
     case ERR_NOT_FOUND:
     case ERR_NO_SPACE:

@@ -72,6 +72,8 @@ _must_check_ int drive_format_sys(struct store *store, const struct drive_identi
 /* Marks the index, in the open batch, as one that releases below this level must not open. Each
  * level has one drive format, of the same number. */
 _must_check_ int drive_format_raise(struct drive *d, enum cluster_level format);
+/* Works like store_commit, but through the log if the drive's format allows that. */
+_must_check_ int sys_commit(struct store_txn *txn);
 /* Reads identity, incarnation, membership and counters into the drive. */
 _must_check_ int sys_load(struct drive *d, struct store_txn *txn);
 _must_check_ int sys_put_u64(struct store_txn *txn, const char *name, uint64_t v);

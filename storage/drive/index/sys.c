@@ -48,11 +48,20 @@ static int identity_decode(struct slice value, struct drive_identity *id) {
   return 0;
 }
 
-int drive_format_raise(struct drive *d, enum cluster_level format) {
+static bool format_is_at_least(struct store_txn *txn, enum cluster_level format) {
   struct slice stored;
-  if (store_get(d->batch.txn, STORE_SYS, slice_str(SYS_IDENTITY), &stored) == 0 && stored.len &&
-      stored.data[0] >= format)
-    return 0;
+  return store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &stored) == 0 && stored.len &&
+         stored.data[0] >= format;
+}
+
+/* Older releases refuse this format, so none of them opens a tree that lacks logged writes. */
+int sys_commit(struct store_txn *txn) {
+  txn->may_log = format_is_at_least(txn, LEVEL_HOLDERS);
+  return store_commit(txn);
+}
+
+int drive_format_raise(struct drive *d, enum cluster_level format) {
+  if (format_is_at_least(d->batch.txn, format)) return 0;
   struct byte_writer w = {.max = 8192};
   struct slice id = identity_encode(&d->identity, &w);
   if (!w.failed) w.data[0] = (uint8_t)format;

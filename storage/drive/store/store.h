@@ -1,7 +1,7 @@
 /* store.h: the storage interface of a drive: a transactional index and chunk files.
  *
- * The rules of the drive use only this interface. store_lmdb.c is the real one (LMDB and
- * files); the simulator has another. All functions return 0 or an error. An error that is none of
+ * The rules of the drive use only this interface. store_lmdb.c is the real one (LMDB, a log
+ * and files); the simulator has another. All functions return 0 or an error. An error that is none of
  * ERR_NOT_FOUND, ERR_NO_SPACE, ERR_CORRUPT, -EEXIST, -ENOENT, -EMFILE, -ENFILE and -ENOMEM means
  * that the disk failed.
  *
@@ -153,6 +153,7 @@ struct store {
 
 struct store_txn {
   struct store *store;
+  bool may_log; /* The writer sets it if only releases that know the log open this index. */
 };
 struct store_cursor {
   struct store *store;

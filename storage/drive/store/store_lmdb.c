@@ -1,5 +1,8 @@
 /* store_lmdb.c: the real store, with LMDB for the index and files for the chunks.
  *
+ * The drive reaches LMDB, the *tree*, through the log in front of it (logged.h). The tree is a
+ * store of its own that has only an index.
+ *
  * LMDB runs with its durable defaults (no NOSYNC, NOMETASYNC, WRITEMAP or MAPASYNC), so a commit is
  * two syncs and needs nothing else. MDB_NOTLS lets read transactions move between threads. The
  * store keeps finished ones, and until the next commit their snapshots too, because a new snapshot
@@ -22,11 +25,13 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "config/base/list.h"
 #include "config/config.h"
 #include "storage/drive/store/btrfs.h"
+#include "storage/drive/store/logged.h"
 #include "storage/drive/store/maps.h"
 #include "storage/drive/store/sigbus.h"
 #include "storage/drive/store/store_files.h"
@@ -77,6 +82,8 @@ struct lmdb_cursor {
 
 struct store_lmdb {
   struct store_files files; /* first: holds the vtable */
+  struct logged *logged;
+  struct store tree;
   MDB_env *env;
   MDB_dbi tables[STORE_TABLE_COUNT];
   int sigbus_slot;
@@ -88,14 +95,18 @@ struct store_lmdb {
   struct lmdb_txn *kept;
   unsigned kept_count;
   _Atomic uint64_t era; /* rises before and after each commit, so it is odd during one */
-  uint64_t ahead_bytes, allocated_bytes; /* writer only */
+  uint64_t ahead_bytes, allocated_bytes; /* of the thread that commits */
   unsigned ahead_wait;                   /* commits until it is tried again */
-  _Atomic uint64_t index_free, index_total;
+  _Atomic uint64_t map_left, ahead_left; /* bytes behind the last page */
+  _Atomic uint64_t disk_free, index_free, index_total;
   _Atomic uint64_t index_written; /* since these were counted */
   struct store_lmdb *next_buried;
 };
 
-static struct store_lmdb *lmdb_of(struct store *s) {
+static struct store_lmdb *lmdb_of(struct store *tree) {
+  return container_of(tree, struct store_lmdb, tree);
+}
+static struct store_lmdb *front_of(struct store *s) {
   return container_of(s, struct store_lmdb, files.store);
 }
 static struct lmdb_txn *txn_of(struct store_txn *t) {
@@ -171,7 +182,7 @@ static struct lmdb_txn *kept_take(struct store_lmdb *s) {
 static struct lmdb_txn *txn_new(struct store_lmdb *s, bool write) {
   struct lmdb_txn *t = calloc(1, sizeof *t);
   if (!t) return NULL;
-  t->txn.store = &s->files.store;
+  t->txn.store = &s->tree;
   t->write = write;
   list_init(&t->cursors);
   pthread_mutex_lock(&s->txn_mutex);
@@ -263,6 +274,8 @@ static void lmdb_allocate_ahead(struct store_lmdb *s) {
   int fd;
   if (mdb_env_info(s->env, &info) != 0 || mdb_env_stat(s->env, &stat) != 0) return;
   uint64_t used = ((uint64_t)info.me_last_pgno + 1) * stat.ms_psize;
+  s->map_left = info.me_mapsize - MIN(used, (uint64_t)info.me_mapsize);
+  s->ahead_left = s->allocated_bytes - MIN(used, s->allocated_bytes);
   if (s->allocated_bytes >= used + s->ahead_bytes / 2) return;
   if (s->ahead_wait > 0 && s->ahead_wait-- > 1) return;
   if (mdb_env_get_fd(s->env, &fd) != 0) return;
@@ -272,6 +285,7 @@ static void lmdb_allocate_ahead(struct store_lmdb *s) {
     s->ahead_wait = INDEX_AHEAD_RETRY; /* half of them are left, and space may return */
   else
     s->allocated_bytes = want; /* even if the file system cannot preallocate */
+  s->ahead_left = s->allocated_bytes - MIN(used, s->allocated_bytes);
 }
 
 static int lmdb_commit(struct store_txn *txn) {
@@ -416,7 +430,7 @@ static void lmdb_index_space(void *arg) {
   struct store_lmdb *s = arg;
   struct store_txn *txn = NULL;
   uint64_t used = 0;
-  if (lmdb_begin(&s->files.store, false, &txn) != 0) return;
+  if (lmdb_begin(&s->tree, false, &txn) != 0) return;
   for (unsigned i = 0; i < STORE_TABLE_COUNT; i++) {
     MDB_stat stat;
     if (mdb_stat(txn_of(txn)->mdb, s->tables[i], &stat) != 0) continue;
@@ -434,13 +448,30 @@ static int lmdb_guarded(struct store *store, void (*fn)(void *arg), void *arg) {
   return err;
 }
 
-static int lmdb_space(struct store *store, struct store_space *ret_space) {
-  struct store_lmdb *s = lmdb_of(store);
+/* The index may lie on another file system than the chunks, but only `chunks` knows of a quota. */
+static void lmdb_disk_sample(struct store_lmdb *s, const struct store_space *chunks) {
+  struct statvfs fs;
+  int fd;
+  const bool known = mdb_env_get_fd(s->env, &fd) == 0 && fstatvfs(fd, &fs) == 0;
+  const uint64_t bytes = known ? (uint64_t)fs.f_bavail * fs.f_frsize : 0;
+  s->disk_free = chunks->has_quota ? MIN(bytes, chunks->free_bytes) : bytes;
+}
+
+/* Free pages do not count, because a long value may find no run of them. */
+static uint64_t lmdb_room(struct store *tree) {
+  struct store_lmdb *s = lmdb_of(tree);
+  return MIN(s->map_left, s->ahead_left + s->disk_free);
+}
+
+static int front_space(struct store *store, struct store_space *ret_space) {
+  struct store_lmdb *s = front_of(store);
   struct store_space space = {0};
   int err = store_files_space(&s->files, &space);
-  if (err > 0 && !atomic_load(&s->faulted)) err = lmdb_guarded(store, lmdb_index_space, s);
+  if (err > 0 && !atomic_load(&s->faulted)) lmdb_disk_sample(s, &space);
+  if (err > 0 && !atomic_load(&s->faulted)) err = lmdb_guarded(&s->tree, lmdb_index_space, s);
   if (err < 0) return err;
   uint64_t left = atomic_load(&s->index_free), written = atomic_load(&s->index_written);
+  written += logged_pending_bytes(s->logged);
   space.index_free_bytes = left - MIN(written, left);
   space.index_total_bytes = atomic_load(&s->index_total);
   *ret_space = space;
@@ -459,7 +490,8 @@ static void lmdb_env_close_run(void *env) {
 }
 
 static void lmdb_close(struct store *store) {
-  struct store_lmdb *s = lmdb_of(store);
+  struct store_lmdb *s = front_of(store);
+  logged_close(TAKE(s->logged));
   store_files_close(&s->files);
   sigbus_map_remove(s->sigbus_slot);
   if (atomic_load(&s->faulted)) { /* interrupted transactions cannot be ended */
@@ -482,7 +514,15 @@ static void lmdb_close(struct store *store) {
   free(s);
 }
 
-static const struct store_ops lmdb_ops = {
+static int front_begin(struct store *store, bool write, struct store_txn **ret_txn) {
+  return logged_begin(front_of(store)->logged, write, ret_txn);
+}
+
+static int front_guarded(struct store *store, void (*fn)(void *arg), void *arg) {
+  return lmdb_guarded(&front_of(store)->tree, fn, arg);
+}
+
+static const struct store_ops tree_ops = {
     .begin = lmdb_begin,
     .commit = lmdb_commit,
     .abort = lmdb_abort,
@@ -496,6 +536,24 @@ static const struct store_ops lmdb_ops = {
     .cursor_close = lmdb_cursor_close,
     .cursor_seek = lmdb_cursor_seek,
     .cursor_next = lmdb_cursor_next,
+    .random = store_files_random,
+    .guarded = lmdb_guarded,
+};
+
+static const struct store_ops front_ops = {
+    .begin = front_begin,
+    .commit = logged_commit,
+    .abort = logged_abort,
+    .get = logged_get,
+    .put = logged_put,
+    .reserve = logged_reserve,
+    .del = logged_del,
+    .clear = logged_clear,
+    .count = logged_count,
+    .cursor_open = logged_cursor_open,
+    .cursor_close = logged_cursor_close,
+    .cursor_seek = logged_cursor_seek,
+    .cursor_next = logged_cursor_next,
     .file_create = store_files_create,
     .file_open = store_files_open_file,
     .file_write = store_files_write,
@@ -514,9 +572,9 @@ static const struct store_ops lmdb_ops = {
     .file_unlink = store_files_unlink,
     .dir_sync = store_files_dir_sync,
     .file_list = store_files_list,
-    .space = lmdb_space,
+    .space = front_space,
     .random = store_files_random,
-    .guarded = lmdb_guarded,
+    .guarded = front_guarded,
     .close = lmdb_close,
 };
 
@@ -591,15 +649,21 @@ static void lmdb_map_run(void *arg) {
 /* Makes the first reads of the map, which may fault. */
 static void lmdb_open_run(void *arg) {
   struct open_call *c = arg;
-  c->err = lmdb_open_tables(c->s, c->create);
-  if (c->err == 0) lmdb_allocate_ahead(c->s);
+  struct store_lmdb *s = c->s;
+  const struct logged_options options = {&s->files.store, &s->tree, lmdb_room, s->limit_bytes};
+  char dir[PATH_MAX];
+  index_file_path(c->path, "", dir);
+  c->err = lmdb_open_tables(s, c->create);
+  if (c->err == 0) lmdb_allocate_ahead(s);
+  if (c->err == 0) c->err = logged_open(&options, dir, &s->logged);
 }
 
 int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
                     struct store **ret_store) {
   struct store_lmdb *s = calloc(1, sizeof *s);
   if (!s) return -ENOMEM;
-  s->files.store.ops = &lmdb_ops;
+  s->files.store.ops = &front_ops;
+  s->tree.ops = &tree_ops;
   s->sigbus_slot = -1;
   int err = store_files_open(&s->files, path);
   if (err < 0) {
@@ -612,8 +676,9 @@ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
   s->limit_bytes = index_map_bytes;
   struct open_call call = {s, path, create, 0};
   err = sigbus_guarded_anywhere(lmdb_map_run, &call) < 0 ? ERR_DRIVE_FAILED : call.err;
-  if (err == 0 && lmdb_guarded(&s->files.store, lmdb_open_run, &call) < 0) err = ERR_DRIVE_FAILED;
+  if (err == 0 && lmdb_guarded(&s->tree, lmdb_open_run, &call) < 0) err = ERR_DRIVE_FAILED;
   if (err == 0) err = call.err;
+  if (err == 0) (void)front_space(&s->files.store, &(struct store_space){0}); /* for lmdb_room */
   if (err < 0) {
     lmdb_close(&s->files.store);
     return err;
@@ -643,7 +708,7 @@ static int table_walk(struct store_txn *txn, enum store_table table) {
 static void lmdb_check_run(void *arg) {
   struct open_call *c = arg;
   struct store_txn *txn = NULL;
-  c->err = lmdb_begin(&c->s->files.store, false, &txn);
+  c->err = lmdb_begin(&c->s->tree, false, &txn);
   for (unsigned i = 0; i < STORE_TABLE_COUNT && c->err == 0; i++) c->err = table_walk(txn, i);
   store_abort(txn);
 }
@@ -657,8 +722,8 @@ int store_lmdb_check(const char *path, uint64_t index_map_bytes) {
   int err = store_files_read_whole(data);
   if (err == 0) err = store_lmdb_open(path, index_map_bytes, false, &store);
   if (err == 0) {
-    struct open_call call = {.s = lmdb_of(store)};
-    err = lmdb_guarded(store, lmdb_check_run, &call) < 0 ? ERR_DRIVE_FAILED : call.err;
+    struct open_call call = {.s = front_of(store)};
+    err = front_guarded(store, lmdb_check_run, &call) < 0 ? ERR_DRIVE_FAILED : call.err;
     lmdb_close(store);
   }
   /* A fault means damage only if the disk still reads. */
@@ -686,8 +751,8 @@ int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
   int fd = openat(dir_fd, "data.new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   int err = fd < 0 ? -errno : store_lmdb_open(path, index_map_bytes, false, &store);
   if (store) {
-    struct compact_call call = {lmdb_of(store)->env, fd, 0};
-    err = lmdb_guarded(store, lmdb_compact_run, &call) < 0 ? -EIO : call.err;
+    struct compact_call call = {front_of(store)->env, fd, 0};
+    err = front_guarded(store, lmdb_compact_run, &call) < 0 ? -EIO : call.err;
     lmdb_close(store);
   }
   if (err == 0 && fsync(fd) != 0) err = -errno;

@@ -1,14 +1,17 @@
-"""remains.py: what lies on a cluster's drives: chunk files, and every row of the index, read from the file itself.
+"""remains.py: what lies on a cluster's drives: chunk files, and every row of the index, read from the files themselves.
 
-The reader of LMDB's format knows only what is needed: it walks the trees from the newer of the two meta pages, and
-starts again when the writer moved on meanwhile. So a test sees what is durable, not what the program says about it.
+The reader of LMDB's format knows only what is needed: it walks the trees from the newer of the two meta pages, adds
+the records of the log, and starts again when the tree moved on meanwhile. So a test sees what is stored, not what the
+program says about it.
 Source: LMDB 0.9's mdb.c (MDB_meta, MDB_page, MDB_node), 64 bit, little-endian.
 """
 import contextlib
+import functools
 import os
 import struct
 import time
 
+import log_file
 import segment_file
 
 MAGIC = 0xBEEFC0DE
@@ -75,11 +78,23 @@ class Index:
                 value = self.page(first, pages)[PAGE_HEADER:PAGE_HEADER + size]
             yield key, value, node_flags
 
+    def replay(self, tables):
+        with open(self.path.with_name("log"), "rb") as log:
+            for _, body in log_file.records(functools.partial(os.pread, log.fileno()), tables["sys"][b"log"]):
+                for table, key, value in log_file.changes(body):
+                    if value is None:
+                        tables[table].pop(key, None)
+                    else:
+                        tables[table][key] = value
+        return {name: dict(sorted(entries.items())) for name, entries in tables.items()}
+
     def tables(self):
         out = {}
         for name, value, flags in self.walk(self.main):
             if flags & SUB_DATA:
                 out[name.decode()] = {k: v for k, v, _ in self.walk(struct.unpack_from("<Q", value, 40)[0])}
+        if b"log" in out.get("sys", ()):
+            out = self.replay(out)
         if max(self.meta(0), self.meta(1))[0] != self.txn:
             raise Moved("a commit came")
         return out

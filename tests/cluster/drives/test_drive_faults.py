@@ -27,7 +27,7 @@ def test_no_writable_map():
     with running("1 host") as c:
         maps = [line.split() for line in pathlib.Path(f"/proc/{c.hosts[0].pid}/maps").read_text().splitlines()]
         modes = [line[1] for line in maps if line[-1].startswith(f"{c.hosts[0].dir}/d")]
-        assert modes == ["r--s"] * 3, modes
+        assert modes == ["r--s"] * 6, modes  # the tree and the log of each
 
 
 def test_small_address_space():

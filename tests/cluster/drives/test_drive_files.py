@@ -43,6 +43,7 @@ def test_no_ack():
              (copy_over, 10, "path leads elsewhere"),
              (lambda d: copy_over(d / "index/data.mdb"), 10, "`index/data.mdb` was replaced"),
              (restore_in_place, 10, "has overwritten"),
+             (lambda d: (d / "index/log").unlink(), 10, "`index/log` has gone"),
              (lambda d: (d / "drive.id").unlink(), 10, "`drive.id` has gone"),
              (lambda d: (d / "drive.id").write_text("other"), 10, "`drive.id` was replaced"),
              (move_chunks, FILE, "`data/"),
@@ -52,6 +53,9 @@ def test_no_ack():
             host, drive = c.hosts[0], c.hosts[0].drives[0]
             c.make_bucket(B)
             shutil.copyfile(drive / "index/data.mdb", host.dir / "index")
+            if harm is restore_in_place:
+                host.kill(signal.SIGTERM)  # Its checkpoint outdates the copy.
+                c.wait_ready([host.start()])
             copy_over(drive / "drive.id")  # That does no harm.
             c.put_whole(B, "before", bytes(FILE))
             host.kill(signal.SIGSTOP)

@@ -1,9 +1,10 @@
 """The system calls of one PUT, recorded with strace, against docs/protocol.md 7.
 
-On every drive: the chunk file is written and synced, then its directory is synced, then the transaction that holds the
-row is committed (pages written, index synced, meta page written through the descriptor that syncs by itself). Only when
-that is done on W drives does the 200 leave for the client. The checker is then shown that it would notice: the
-recording with any one of these calls taken out, failed or moved to where it would be too late is refused.
+On every drive: the chunk file is written and synced, then its directory is synced, then the record that holds the row
+is written to the log and synced. Only when that is done on W drives does the 200 leave for the client. A checkpoint
+writes its pages, syncs them, and then writes the meta page through the descriptor that syncs by itself. The checker is
+then shown that it would notice: the recording with any one of the PUT's calls taken out, failed or moved to where it
+would be too late is refused.
 """
 import copy
 import hashlib
@@ -13,46 +14,28 @@ import pathlib
 import random
 import re
 import signal
-import struct
 import subprocess
 import time
 
 import pytest
 
+import log_file
+import remains
 import strace
 from cluster import BINARY, START_TIMEOUT_S, STOP_TIMEOUT_S, free_ports
 
-PAGE_HEADER_BYTES = 16
-PAGE_LEAF = 0x02
 LAYOUTS = {3: ("2+1", 2), 6: ("4+2", 5)}  # directories -> what `kofn server DIR...` makes of them, W
 CHUNK_NAME = re.compile(r"/data/([0-9a-f]{2})/([0-9a-f]{32}\.\d+|segment)\.[0-9a-f]{16}$")
 WRITES = {"write", "writev", "pwrite64", "pwritev", "pwritev2"}
 SYNCS = {"fsync", "fdatasync"}
-COMMIT_STEPS = ("row page", "index sync", "meta page")
+COMMIT_STEPS = ("record", "log sync")
 
 
-# ---- what a page of an LMDB index holds ----
-
-def leaf_nodes(page):
-    """The values of a leaf page's nodes. What lies between the nodes is old bytes that mean nothing."""
-    if len(page) < PAGE_HEADER_BYTES:
-        return
-    _, _, flags, lower, _ = struct.unpack_from("<QHHHH", page)
-    if not flags & PAGE_LEAF or lower > len(page):
-        return
-    for at in range(PAGE_HEADER_BYTES, lower, 2):
-        (node,) = struct.unpack_from("<H", page, at)
-        if node + 8 > len(page):
-            continue
-        low, high, _, key_len = struct.unpack_from("<HHHH", page, node)
-        start = node + 8 + key_len
-        yield page[start:start + (low | high << 16)]
-
-
-def holds(event, needle, page_bytes):
+def holds(event, needle):
+    """Whether a write is a record of the log that has a row with these bytes."""
     data = event.data()
-    pages = (data[i:i + page_bytes] for i in range(0, len(data), page_bytes))
-    return any(needle in value for page in pages for value in leaf_nodes(page))
+    record = log_file.record_at(lambda length, at: data[at:at + length], 0)
+    return record and any(table == "row" and needle in (value or b"") for table, _, value in log_file.changes(record[2]))
 
 
 # ---- the checker ----
@@ -73,9 +56,8 @@ def before(a, b):
 class Put:
     """The calls of one PUT in a recording, by drive."""
 
-    def __init__(self, events, drives, etag, peer, page_bytes):
+    def __init__(self, events, drives, etag, peer):
         self.events, self.drives, self.etag, self.peer = events, drives, etag.encode(), peer
-        self.page_bytes = page_bytes
         syncing = {}  # descriptor -> whether it was opened with O_DSYNC
         for e in events:
             if e.call == "openat" and e.ok():
@@ -132,16 +114,15 @@ class Put:
         return done
 
     def row_commit(self, drive, after=None):
-        """(the page with the row, the sync of the index, the meta page) of the transaction that brought the row: the
-        first one after `after`, or the first one that has it."""
-        for pages, sync, meta in self.transactions(drive):
-            row = next((p for p in pages if holds(p, self.etag, self.page_bytes)), None)
-            early = after and not before(after, pages[0])
-            want(not row or not early, f"{drive}: the row is written before the directory is synced")
-            if row:
-                return row, sync, meta
-            want(not after or early, f"{drive}: the first transaction after the directory's sync brings no row")
-        raise Broken(f"{drive}: no transaction brings the row")
+        """(the record that brought the row, its sync). No other record is written between the two."""
+        calls = sorted((e for e in self.events if e.call in WRITES | SYNCS and e.path() == f"{drive}/index/log"),
+                       key=lambda e: e.begin)
+        row = next((e for e in calls if e.call in WRITES and e.ok() and holds(e, self.etag)), None)
+        want(row, f"{drive}: no record brings the row")
+        want(not after or before(after, row), f"{drive}: the row is written before the directory is synced")
+        later = [e for e in calls if before(row, e) and (e.call in SYNCS or any(e.data()))]  # Zeros may follow.
+        want(later and later[0].call in SYNCS and later[0].ok(), f"{drive}: the log is not synced behind the row")
+        return row, later[0]
 
     def calls(self, drive, with_chunk=True):
         """The calls that make one drive's ack true, in order; raises Broken where the order is not kept."""
@@ -153,8 +134,8 @@ class Put:
 
     def check(self, w, with_chunk=True):
         reply = self.reply()
-        done = [self.calls(drive, with_chunk)["meta page"] for drive in self.drives]
-        in_time = sum(before(meta, reply) for meta in done)
+        done = [self.calls(drive, with_chunk)["log sync"] for drive in self.drives]
+        in_time = sum(before(sync, reply) for sync in done)
         want(in_time >= w, f"the 200 left when {in_time} of {len(done)} drives had committed; W is {w}")
         return in_time
 
@@ -198,8 +179,6 @@ def show_that_it_notices(put, w, with_chunk=True):
     for drive, calls in drives.items():
         steps = list(calls.items())
         for i, (name, event) in enumerate(steps):
-            if name == "row page" and not with_chunk:
-                continue  # the transaction that sets the C flag writes that page again: nothing tells them apart
             for words, change in (("taken out", None), ("failed", fail)):
                 refused(altered(put, event, change), w, f"{name} of {drive} {words}", with_chunk)
                 count += 1
@@ -208,10 +187,10 @@ def show_that_it_notices(put, w, with_chunk=True):
                 words = f"{name} of {drive} after its {next_name}"
                 refused(altered(put, event, move_to(late, late)), w, words, with_chunk)
                 count += 1
-    metas = sorted((calls["meta page"] for calls in drives.values()), key=lambda e: e.end)
-    early = metas[w - 1].end - 0.5
+    syncs = sorted((calls["log sync"] for calls in drives.values()), key=lambda e: e.end)
+    early = syncs[w - 1].end - 0.5
     words = refused(altered(put, reply, move_to(early, early)), w, "the answer before W drives", with_chunk)
-    assert f"{w - 1} of {len(metas)} drives" in words, words
+    assert f"{w - 1} of {len(syncs)} drives" in words, words
     return count + 2
 
 
@@ -279,6 +258,10 @@ def record(work, drives, key, data):
         wait_serving(admin, process, log)
         status, _, body = put_once(s3, "/bucket", b"")
         assert status == 200, (status, body)
+        for _ in range(100):  # A drive's log begins after its first row.
+            assert put_once(s3, "/bucket/first", b"")[0] == 200
+            if all(b"log" in remains.index_of(d)["sys"] for d in drives):
+                break
         status, ours, body = put_once(s3, f"/bucket/{key}", data)
         assert status == 200, (key, status, body)
     finally:
@@ -296,10 +279,11 @@ def one_put(base, count, size, large):
     events, ours = record(work, drives, f"{size}-bytes", data)
     # A PUT that has its quorum gives up on a slow drive, which then removes its chunk file and acknowledges nothing.
     drives = [d for d in drives if not any(e.call == "unlinkat" and e.path().startswith(f"{d}/data/") for e in events)]
-    put = Put(events, drives, hashlib.md5(data).hexdigest(), ours, os.sysconf("SC_PAGESIZE"))
+    put = Put(events, drives, hashlib.md5(data).hexdigest(), ours)
     in_time = put.check(w, large)
     what = "chunk sync, directory sync, row" if large else "row with its chunk"
-    print(f"{pool}, {size} bytes: {what} and index sync on {in_time} of {count} drives, then the 200")
+    print(f"{pool}, {size} bytes: {what} and log sync on {in_time} of {count} drives, then the 200")
+    assert all(put.transactions(drive) for drive in drives)
     wrong = show_that_it_notices(put, w, large)
     print(f"{pool}, {size} bytes: {wrong} recordings with one call taken out, failed or moved are refused")
     if not large:

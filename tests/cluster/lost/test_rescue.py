@@ -9,6 +9,7 @@ import shutil
 
 import pytest
 
+import log_file
 from cluster import BINARY, LONG, SWITCHES
 from program import kofn
 from rescue_bed import SAFE, SHAPE, UNSAFE, Rescue, Stored, any_k, data_of, versions, whole
@@ -25,6 +26,12 @@ def overwrite(path, at, data):
     with open(path, "r+b") as f:
         f.seek(at)
         f.write(data)
+
+
+def edit_index(drive, pattern, replacement):
+    tree = drive / "index/data.mdb"
+    tree.write_bytes(re.sub(pattern, replacement, tree.read_bytes()))
+    log_file.edit(drive / "index/log", lambda body: re.sub(pattern, replacement, body))
 
 
 @pytest.fixture(scope="module")
@@ -62,8 +69,8 @@ def test_undecided(s):
     """The new rows lose their C flags, as if the gateway had died before its COMMIT."""
     old = data_of("old", 200_000)
     with s.copies(4) as drives:
-        for index in (d / "index/data.mdb" for d in drives):
-            index.write_bytes(re.sub(rb"(?s)((replaced|marked)\0.{16})\xc1", b"\\1\xc2", index.read_bytes()))
+        for drive in drives:
+            edit_index(drive, rb"(?s)((replaced|marked)\0.{16})\xc1", b"\\1\xc2")
         r = Rescue(drives + s.stale[4:], "--bucket", "changes").has(s.want["changes"])
         assert r.older == [("replaced", old)] and "undecided writes: 1" in r.said
         assert Rescue(drives, "--prefix", "marked", status=1).has({}).older == [("marked", b"under a marker")]
@@ -163,9 +170,7 @@ def test_doubted():
             host.kill()
         assert not Rescue(host.drives).has({"doubted": b"new"}).older
         # A drive that returns writes 1 in the place of the time of the row's `undecided` entry.
-        index = host.drives[0] / "index/data.mdb"
-        index.write_bytes(re.sub(rb"(?s)(doubted\0.{16}).{8}(?=.{19}doubted)", lambda m: m[1] + (1).to_bytes(8),
-                                 index.read_bytes()))
+        edit_index(host.drives[0], rb"(?s)(doubted\0.{16}).{8}(?=.{19}doubted)", lambda m: m[1] + (1).to_bytes(8))
         r = Rescue(host.drives).has({"doubted": b"new"})
         assert r.older == [("doubted", b"old")] and "undecided writes: 1" in r.said, r.said
 
