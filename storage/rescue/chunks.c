@@ -49,6 +49,17 @@ static int inline_parse(struct rescue_chunk *c, size_t len) {
   return 0;
 }
 
+/* Appends the pieces of a value that was cut (blobs.c), and returns the new length. */
+static size_t pieces_add(struct index_file *f, struct slice key, uint8_t *value, size_t len) {
+  _cleanup_(index_cursor_close) struct index_cursor c = {0};
+  struct index_entry e;
+  index_seek(&c, f, INDEX_PIECES, key);
+  while (index_next(&c, &e) && slice_starts_with(e.key, key) &&
+         index_value(f, &e, value + len, INLINE_CUT_BYTES_MAX - len))
+    len += e.value_len;
+  return len;
+}
+
 static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d,
                       const struct id128 *data_id) {
   struct slice id = slice_of(data_id->bytes, sizeof data_id->bytes);
@@ -58,13 +69,17 @@ static int inline_add(struct rescue_chunks *chunks, struct rescue_drive *d,
   while (err == 0 && chunks->count < ARRAY_LEN(chunks->all) && index_next(&d->inline_cursor, &e) &&
          e.key.len == id.len + 1 && slice_starts_with(e.key, id)) {
     struct rescue_chunk *c = &chunks->all[chunks->count++];
-    size_t cap = MIN(e.value_len, INLINE_VALUE_BYTES_MAX);
+    const bool may_be_cut = e.value_len == STORE_PAGE_VALUE_BYTES;
+    size_t len = e.value_len,
+           cap = may_be_cut ? INLINE_CUT_BYTES_MAX : MIN(len, INLINE_VALUE_BYTES_MAX);
     *c = (struct rescue_chunk){.drive = d,
                                .info = {.data_id = *data_id, .index = e.key.data[id.len]},
                                .fd = -1,
                                .bytes = calloc(1, cap + 1)};
     if (!c->bytes) return -ENOMEM;
-    if (index_value(&d->index, &e, c->bytes, cap)) err = inline_parse(c, e.value_len);
+    if (!index_value(&d->index, &e, c->bytes, cap)) continue;
+    if (may_be_cut) len = pieces_add(&d->index, e.key, c->bytes, len);
+    err = inline_parse(c, len);
   }
   return err;
 }

@@ -37,7 +37,7 @@
 static const char *const table_names[INDEX_TABLE_COUNT] = {
     [INDEX_CTX] = "ctx",     [INDEX_ROWS] = "row",      [INDEX_INLINE] = "inline",
     [INDEX_PURGE] = "purge", [INDEX_UNDECIDED] = "und", [INDEX_EXTENTS] = "extent",
-    [INDEX_SYS] = "sys",
+    [INDEX_SYS] = "sys",     [INDEX_PIECES] = "piece",
 };
 static const enum store_table log_tables[INDEX_TABLE_COUNT] = {
     [INDEX_CTX] = STORE_CTX,
@@ -47,6 +47,7 @@ static const enum store_table log_tables[INDEX_TABLE_COUNT] = {
     [INDEX_UNDECIDED] = STORE_UNDECIDED,
     [INDEX_EXTENTS] = STORE_EXTENT,
     [INDEX_SYS] = STORE_SYS,
+    [INDEX_PIECES] = STORE_PIECE,
 };
 
 struct meta {

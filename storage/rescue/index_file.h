@@ -22,6 +22,7 @@ enum index_table {
   INDEX_UNDECIDED,
   INDEX_EXTENTS,
   INDEX_SYS,
+  INDEX_PIECES,
   INDEX_TABLE_COUNT
 };
 

@@ -82,6 +82,8 @@ def expected(call, path, error):
     full = error in (errno.ENOSPC, errno.EDQUOT)
     if path in ("lock", "index/lock.mdb") or call.startswith(("sync_file_range", "fallocate", "ftruncate")):
         return "stays"
+    if "write" in call and (path, error) == ("index/log", HALF):
+        return "stays"
     if "write" in call:
         return "stays" if chunk and (full or error == HALF) else "goes"
     if "sync" in call:
@@ -385,7 +387,7 @@ class Suite:
             raise Violation(f"{where}: no fault, and the drive is out: {said}")
         self.check_others(where)
         self.check_objects(where)
-        index_write = "write" in call and path in INDEX_FILES
+        index_write = "write" in call and path in INDEX_FILES and expected(call, path, error) == "goes"
         # The start syncs `lock`, which holds no data, only to learn whether the disk answers.
         a_sync = "sync" in call and not call.startswith("sync_file_range") and path != "lock"
         if reached and (index_write or a_sync):

@@ -64,6 +64,7 @@ SETTINGS = "trash_delay: 300ms\nappend_max: 192KiB"
 BREAKS = {"chunk sync": 60, "segment sync": 60, "log sync": 30, "index sync": 60, "meta page": 60}
 LOAD_CLASSES = ("create", "chunk write", "write-back", "chunk sync", "directory sync", "index write", "index sync",
                 "meta page", "unlink", "reply", "append", "segment sync", "hole", "log write", "log sync")
+CHECKPOINT_CLASSES = ("index write", "index sync", "meta page")
 SEGMENT_STEPS = ("segment create", "hole", "append", "segment sync", "directory sync", "log write", "log sync",
                  "reply", "segment unlink")  # the first hole tests the file system
 SEGMENT_STEPS_SHORT = (("segment create", False), ("directory sync", True), ("reply", False), ("segment unlink", True))
@@ -214,6 +215,13 @@ class PowerCuts:
         """Until the host has come to the call; where it does not, the cut comes anyway."""
         control = self.arm(cut, hosts)
         wait_end(hosts[0], FIRES_S)
+        if hosts[0].alive() and cut.how in CHECKPOINT_CLASSES:  # A stop makes a checkpoint.
+            control.disarm()
+            if not control.fired():
+                cut.countdown = 1
+                self.arm(cut, hosts)
+                os.kill(hosts[0].pid, signal.SIGTERM)
+            wait_end(hosts[0], EXIT_S)
         if hosts[0].alive():
             control.disarm()
             if not control.fired():

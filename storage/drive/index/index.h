@@ -72,6 +72,7 @@ _must_check_ int drive_format_sys(struct store *store, const struct drive_identi
 /* Marks the index, in the open batch, as one that releases below this level must not open. Each
  * level has one drive format, of the same number. */
 _must_check_ int drive_format_raise(struct drive *d, enum cluster_level format);
+bool format_is_at_least(struct store_txn *txn, enum cluster_level format);
 /* Works like store_commit, but through the log if the drive's format allows that. */
 _must_check_ int sys_commit(struct store_txn *txn);
 /* Reads identity, incarnation, membership and counters into the drive. */
@@ -169,11 +170,12 @@ _must_check_ int sweep_beside(struct drive *d, const atomic_bool *stop);
 /* Returns true for the segments that this boot has made, and for few others. */
 bool segment_is_new(const struct drive *d, uint64_t id);
 
-/* An inline chunk: borrowed views of its index value. */
+/* An inline chunk: borrowed views of its index value, or of `joined` if that value is cut. */
 struct inline_chunk {
   unsigned unit_count;
   const uint8_t *table; /* length and CRC of each unit, u32 each */
   struct slice bytes;
+  uint8_t joined[INLINE_CUT_BYTES_MAX];
 };
 static inline uint32_t inline_unit_len(const struct inline_chunk *c, unsigned i) {
   return load_be32(c->table + (size_t)i * 8);
@@ -183,6 +185,10 @@ static inline uint32_t inline_unit_crc(const struct inline_chunk *c, unsigned i)
 }
 _must_check_ int inline_get(struct store_txn *txn, const struct id128 *data_id, unsigned index,
                             struct inline_chunk *ret_chunk);
+/* Stores the units of a request. */
+_must_check_ int inline_put(struct drive *d, const struct id128 *data_id,
+                            const struct peer_request *req);
+_must_check_ int inline_drop(struct drive *d, struct slice blob_key);
 /* Returns ERR_NOT_FOUND if the chunk is neither a file nor inline. */
 _must_check_ int chunk_present(struct store_txn *txn, const struct id128 *data_id, unsigned index);
 _must_check_ int row_chunk_state(struct store_txn *txn, const struct row *row, unsigned slot,

@@ -48,7 +48,7 @@ static int identity_decode(struct slice value, struct drive_identity *id) {
   return 0;
 }
 
-static bool format_is_at_least(struct store_txn *txn, enum cluster_level format) {
+bool format_is_at_least(struct store_txn *txn, enum cluster_level format) {
   struct slice stored;
   return store_get(txn, STORE_SYS, slice_str(SYS_IDENTITY), &stored) == 0 && stored.len &&
          stored.data[0] >= format;

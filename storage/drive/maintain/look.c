@@ -87,8 +87,8 @@ int row_view(struct store_txn *txn, const struct peer_request *req, const struct
 /* ---- LOOK ---- */
 
 static int look_row(struct store_txn *txn, const struct peer_request *req,
-                    const struct row_view *view, struct peer_look *look) {
-  struct inline_chunk chunk;
+                    const struct row_view *view, struct inline_chunk *chunk,
+                    struct peer_look *look) {
   struct slice v;
   uint8_t state;
   int err = row_chunk_state(txn, &view->row, req->slot, &state);
@@ -97,11 +97,11 @@ static int look_row(struct store_txn *txn, const struct peer_request *req,
   look->has_chunk = state == CHUNK_WHOLE;
   look->unlisted = row_is_purged(&view->row) &&
                    store_get(txn, STORE_PURGE, index_key_slice(&view->row_key), &v) < 0;
-  if (!req->look.wants_inline || inline_get(txn, &view->row.data_id, req->slot, &chunk) < 0)
+  if (!req->look.wants_inline || inline_get(txn, &view->row.data_id, req->slot, chunk) < 0)
     return err;
-  look->inline_chunk = chunk.bytes;
-  look->inline_unit_count = chunk.unit_count;
-  for (unsigned i = 0; i < chunk.unit_count; i++) look->inline_crcs[i] = inline_unit_crc(&chunk, i);
+  look->inline_chunk = chunk->bytes;
+  look->inline_unit_count = chunk->unit_count;
+  for (unsigned i = 0; i < chunk->unit_count; i++) look->inline_crcs[i] = inline_unit_crc(chunk, i);
   return err;
 }
 
@@ -112,13 +112,14 @@ int drive_look(struct drive *d, struct store_txn *txn, const struct peer_request
                            .client_ops = atomic_load(&d->stats.client_ops)};
   struct row_peek want = row_wanted(&req->ver, &req->look.target);
   struct row_view view;
+  struct inline_chunk chunk;
   int err = row_view(txn, req, &want, &view);
   if (err != 0) return err;
   look.unreadable = view.unreadable;
   look.ended = view.ended;
   look.ending = view.ending;
   look.queued = view.known && heal_entry(txn, &view.row_key) >> req->slot & 1;
-  if (view.at.value.data && !view.unreadable) err = look_row(txn, req, &view, &look);
+  if (view.at.value.data && !view.unreadable) err = look_row(txn, req, &view, &chunk, &look);
   peer_look_put(&w, &look);
   return reply_take(reply, &w, err);
 }

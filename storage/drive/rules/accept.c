@@ -120,28 +120,6 @@ int inline_check(const struct peer_request *req, const struct row *row) {
   return row_takes_digest(row, slot, &got) ? 0 : ERR_CORRUPT;
 }
 
-/* Builds the value in place, so the units are copied only once, into the index page. */
-static int inline_store(struct drive *d, const struct peer_request *req, const struct row *row) {
-  struct blob_key k = blob_key_of(&row->data_id, req->slot);
-  size_t len = 1 + (size_t)req->unit_count * 8, data_len = 0;
-  for (unsigned i = 0; i < req->unit_count; i++) data_len += req->units[i].len;
-  uint8_t *at;
-  int err = store_reserve(d->batch.txn, STORE_INLINE, blob_key_slice(&k), len + data_len, &at);
-  if (err < 0) return batch_break(d, err);
-  d->batch.dirty = true;
-  *at++ = (uint8_t)req->unit_count;
-  for (unsigned i = 0; i < req->unit_count; i++, at += 8) {
-    store_be32(at, req->units[i].len);
-    store_be32(at + 4, req->units[i].crc);
-  }
-  for (unsigned i = 0; i < req->unit_count; i++) {
-    if (req->units[i].len) memcpy(at, req->units[i].data, req->units[i].len);
-    at += req->units[i].len;
-  }
-  atomic_fetch_add_explicit(&d->stats.bytes_written, data_len, memory_order_relaxed);
-  return 0;
-}
-
 /* Marks this chunk's stage as unneeded. Its file is unlinked after the commit. */
 static void stage_spend(struct drive *d, const struct id128 *data_id, unsigned slot) {
   struct stage *stage = stage_hold(&d->stages, data_id, slot);
@@ -184,7 +162,7 @@ static int chunk_take(struct drive *d, const struct peer_request *req, const str
   if (err == 0 && !replaces && drive_below_reserve(d)) err = ERR_NO_SPACE;
   if (err == 0 && req->to_segment) return segment_take(d, req, row, replaces);
   if (err == 0 && replaces) err = chunk_forget(d, &row->data_id, req->slot);
-  return err < 0 ? err : inline_store(d, req, row);
+  return err < 0 ? err : inline_put(d, &row->data_id, req);
 }
 
 int accept_fresh_chunk(struct drive *d, const struct peer_request *req, const struct row *row) {

@@ -173,20 +173,20 @@ static int rows_collect(struct rows_run *run) {
 }
 
 static int rows_inline(struct store_txn *txn, const struct peer_request *req,
-                       struct peer_rows *rows) {
+                       struct inline_chunk *chunk, struct peer_rows *rows) {
   if (rows->count == 0 || !row_has_data(&rows->rows[0].row)) return 0;
-  struct inline_chunk chunk;
-  int err = inline_get(txn, &rows->rows[0].row.data_id, req->slot, &chunk);
+  int err = inline_get(txn, &rows->rows[0].row.data_id, req->slot, chunk);
   if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
-  rows->inline_chunk = chunk.bytes;
-  rows->inline_unit_count = chunk.unit_count;
-  for (unsigned i = 0; i < chunk.unit_count; i++) rows->inline_crcs[i] = inline_unit_crc(&chunk, i);
+  rows->inline_chunk = chunk->bytes;
+  rows->inline_unit_count = chunk->unit_count;
+  for (unsigned i = 0; i < chunk->unit_count; i++) rows->inline_crcs[i] = inline_unit_crc(chunk, i);
   return 0;
 }
 
 int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request *req,
                struct peer_reply *reply) {
   struct peer_rows rows;
+  struct inline_chunk chunk;
   struct rows_run run = {.d = d, .txn = txn, .req = req, .rows = &rows};
   run.killed.max = (size_t)PEER_KILLED_MAX * PEER_KILLED_BYTES;
   rows.count = rows.inline_unit_count = rows.killed_count = 0;
@@ -196,7 +196,7 @@ int rows_reply(struct drive *d, struct store_txn *txn, const struct peer_request
   int err = rows_collect(&run);
   if (err == 0 && run.killed.failed) err = -ENOMEM;
   rows.killed = slice_of(run.killed.data, run.killed.len);
-  if (err == 0 && req->read.wants_inline) err = rows_inline(txn, req, &rows);
+  if (err == 0 && req->read.wants_inline) err = rows_inline(txn, req, &chunk, &rows);
   if (err == 0) err = peer_rows_encode(&rows, &reply->body, &reply->body_len);
   byte_writer_free(&run.killed);
   return err;

@@ -305,7 +305,7 @@ static int trash_entry(struct trash_run *t, struct slice k, const struct key_ref
   if (err < 0 || named) return err;
   if (!t->full && parts_are_read(d, ref))
     return trash_put(d, ref, blob_key, name.gen, TRASH_AGAIN_MS_MIN);
-  if (name.gen == 0) return batch_del(d, STORE_INLINE, blob_key);
+  if (name.gen == 0) return inline_drop(d, blob_key);
   struct chunk_name now = {0};
   err = blob_get(d->batch.txn, &name.data_id, name.index, &now);
   if (err == ERR_NOT_FOUND || (err == 0 && now.gen != name.gen)) return 0;

@@ -1,7 +1,7 @@
 /* store.h: the storage interface of a drive: a transactional index and chunk files.
  *
  * The rules of the drive use only this interface. store_lmdb.c is the real one (LMDB, a log
- * and files); the simulator has another. All functions return 0 or an error. An error that is none of
+ * and files); the simulator has another. All functions return 0 or an error. Any error but
  * ERR_NOT_FOUND, ERR_NO_SPACE, ERR_CORRUPT, -EEXIST, -ENOENT, -EMFILE, -ENFILE and -ENOMEM means
  * that the disk failed.
  *
@@ -37,11 +37,14 @@ enum store_table {
   STORE_EXTENT,    /* segment, offset -> span of a live entry (segments.c) */
   STORE_ALIAS,     /* key, name, version -> nothing: finds rows in a long history (alias.c) */
   STORE_FEED,      /* consumer, change -> an entry of the feed (feed.c) */
+  STORE_PIECE,     /* data_id, index, number -> the rest of a cut value of STORE_INLINE (blobs.c) */
   STORE_TABLE_COUNT
 };
 
 #define STORE_OVERWRITTEN (-ETXTBSY)
 #define STORE_KEY_BYTES_MAX 511
+#define STORE_PAGE_VALUE_BYTES 4080u /* A longer value needs consecutive pages. */
+#define INLINE_CUT_BYTES_MAX (5 * (size_t)STORE_PAGE_VALUE_BYTES) /* A longer value is never cut. */
 #define STORE_CHUNK_DIRS 32
 #define STORE_DIRECT_ALIGN 4096
 /* A direct write waits for the disk. Below this size the wait costs more than the page cache. */
@@ -69,6 +72,7 @@ struct store_space {
   uint64_t index_free_bytes, index_total_bytes;
   bool has_quota;    /* the first two figures are those of a btrfs quota */
   bool lacks_inodes; /* no file can be created, whatever is free */
+  bool index_loose;  /* it has so many free pages that a search for consecutive ones is slow */
 };
 
 struct store;

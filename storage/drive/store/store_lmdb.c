@@ -35,6 +35,7 @@
 #include "storage/drive/store/maps.h"
 #include "storage/drive/store/sigbus.h"
 #include "storage/drive/store/store_files.h"
+#include "storage/drive/store/store_offline.h"
 
 #define INDEX_READERS_MAX 512
 #define INDEX_READERS_KEPT 64
@@ -44,6 +45,8 @@
 #define INDEX_AHEAD_RETRY 64  /* commits before allocation is retried on a full disk */
 #define INDEX_PAGE_BYTES 4096 /* for estimating the growth since the last sample */
 #define INDEX_SCAN_STEPS 8    /* A cursor that has gone so far will read whole pages. */
+/* LMDB may go through all free pages for each long value, which takes some 25 us for this much. */
+#define INDEX_LOOSE_BYTES (64ull << 20)
 #define CACHE_LINE_BYTES 64
 #define INDEX_ENTRY_BYTES 16 /* estimated overhead of an entry */
 
@@ -54,7 +57,7 @@ static const char *const table_names[STORE_TABLE_COUNT] = {
     [STORE_HEAL] = "heal",        [STORE_DROP] = "drop",     [STORE_TRASH] = "trash",
     [STORE_PURGE] = "purge",      [STORE_ASIDE] = "aside",   [STORE_USAGE] = "use",
     [STORE_USAGE_LOG] = "uselog", [STORE_EXTENT] = "extent", [STORE_ALIAS] = "alias",
-    [STORE_FEED] = "feed",
+    [STORE_FEED] = "feed",        [STORE_PIECE] = "piece",
 };
 
 struct lmdb_txn {
@@ -97,8 +100,10 @@ struct store_lmdb {
   _Atomic uint64_t era; /* rises before and after each commit, so it is odd during one */
   uint64_t ahead_bytes, allocated_bytes; /* of the thread that commits */
   unsigned ahead_wait;                   /* commits until it is tried again */
+  _Atomic uint64_t file_bytes;           /* up to the last page */
   _Atomic uint64_t map_left, ahead_left; /* bytes behind the last page */
   _Atomic uint64_t disk_free, index_free, index_total;
+  atomic_bool index_loose;
   _Atomic uint64_t index_written; /* since these were counted */
   struct store_lmdb *next_buried;
 };
@@ -274,6 +279,7 @@ static void lmdb_allocate_ahead(struct store_lmdb *s) {
   int fd;
   if (mdb_env_info(s->env, &info) != 0 || mdb_env_stat(s->env, &stat) != 0) return;
   uint64_t used = ((uint64_t)info.me_last_pgno + 1) * stat.ms_psize;
+  s->file_bytes = used;
   s->map_left = info.me_mapsize - MIN(used, (uint64_t)info.me_mapsize);
   s->ahead_left = s->allocated_bytes - MIN(used, s->allocated_bytes);
   if (s->allocated_bytes >= used + s->ahead_bytes / 2) return;
@@ -437,6 +443,7 @@ static void lmdb_index_space(void *arg) {
     used += (stat.ms_branch_pages + stat.ms_leaf_pages + stat.ms_overflow_pages) * stat.ms_psize;
   }
   lmdb_abort(txn);
+  s->index_loose = s->file_bytes > used + MIN(INDEX_LOOSE_BYTES, s->limit_bytes / 4);
   atomic_store(&s->index_written, 0);
   atomic_store(&s->index_free, s->limit_bytes - MIN(used, s->limit_bytes));
   atomic_store(&s->index_total, s->limit_bytes);
@@ -474,6 +481,7 @@ static int front_space(struct store *store, struct store_space *ret_space) {
   written += logged_pending_bytes(s->logged);
   space.index_free_bytes = left - MIN(written, left);
   space.index_total_bytes = atomic_load(&s->index_total);
+  space.index_loose = s->index_loose;
   *ret_space = space;
   return 0;
 }
@@ -598,10 +606,6 @@ static void lmdb_asserted(MDB_env *env, const char *message) {
   sigbus_escape();
 }
 
-static void index_file_path(const char *path, const char *name, char out[PATH_MAX]) {
-  snprintf(out, PATH_MAX, "%s/index/%s", path, name);
-}
-
 struct open_call {
   struct store_lmdb *s;
   const char *path;
@@ -687,79 +691,6 @@ int store_lmdb_open(const char *path, uint64_t index_map_bytes, bool create,
   return 0;
 }
 
-/* ---- an index that is not in service ---- */
-
-/* Checks that a table has as many entries as it says, in order. */
-static int table_walk(struct store_txn *txn, enum store_table table) {
-  struct store_cursor *c = NULL;
-  struct slice k = {0}, v, last = {0};
-  uint64_t count = 0;
-  int err = lmdb_cursor_open(txn, table, &c);
-  if (!c) return err;
-  err = lmdb_cursor_seek(c, last, &k, &v);
-  for (; err == 0 && slice_cmp(last, k) < 0; count++) {
-    last = k;
-    err = lmdb_cursor_next(c, &k, &v);
-  }
-  lmdb_cursor_close(c);
-  return err == ERR_NOT_FOUND && count == lmdb_count(txn, table) ? 0 : ERR_CORRUPT;
-}
-
-static void lmdb_check_run(void *arg) {
-  struct open_call *c = arg;
-  struct store_txn *txn = NULL;
-  c->err = lmdb_begin(&c->s->tree, false, &txn);
-  for (unsigned i = 0; i < STORE_TABLE_COUNT && c->err == 0; i++) c->err = table_walk(txn, i);
-  store_abort(txn);
-}
-
-int store_lmdb_check(const char *path, uint64_t index_map_bytes) {
-  char locks[PATH_MAX], data[PATH_MAX];
-  struct store *store = NULL;
-  index_file_path(path, "data.mdb", data);
-  index_file_path(path, "lock.mdb", locks);
-  (void)unlink(locks); /* If another program has it open, LMDB would trust its old content. */
-  int err = store_files_read_whole(data);
-  if (err == 0) err = store_lmdb_open(path, index_map_bytes, false, &store);
-  if (err == 0) {
-    struct open_call call = {.s = front_of(store)};
-    err = front_guarded(store, lmdb_check_run, &call) < 0 ? ERR_DRIVE_FAILED : call.err;
-    lmdb_close(store);
-  }
-  /* A fault means damage only if the disk still reads. */
-  if (err == ERR_DRIVE_FAILED && store_files_read_whole(data) == 0) return ERR_CORRUPT;
-  return err == -EUCLEAN ? ERR_CORRUPT : err;
-}
-
-struct compact_call {
-  MDB_env *env;
-  int fd, err;
-};
-
-static void lmdb_compact_run(void *arg) {
-  struct compact_call *c = arg;
-  c->err = lmdb_err(mdb_env_copyfd2(c->env, c->fd, MDB_CP_COMPACT));
-}
-
-int store_lmdb_compact(const char *path, uint64_t index_map_bytes) {
-  char dir[PATH_MAX];
-  struct store *store = NULL;
-  index_file_path(path, "", dir);
-  int dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (dir_fd < 0) return -errno;
-  btrfs_write_in_place(dir);
-  int fd = openat(dir_fd, "data.new", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  int err = fd < 0 ? -errno : store_lmdb_open(path, index_map_bytes, false, &store);
-  if (store) {
-    struct compact_call call = {front_of(store)->env, fd, 0};
-    err = front_guarded(store, lmdb_compact_run, &call) < 0 ? -EIO : call.err;
-    lmdb_close(store);
-  }
-  if (err == 0 && fsync(fd) != 0) err = -errno;
-  if (err == 0 && renameat(dir_fd, "data.new", dir_fd, "data.mdb") != 0) err = -errno;
-  if (err == 0 && fsync(dir_fd) != 0) err = ERR_DRIVE_FAILED;
-  if (err < 0) (void)unlinkat(dir_fd, "data.new", 0);
-  if (fd >= 0) close(fd);
-  close(dir_fd);
-  return err;
+int store_lmdb_copy(struct store *store, int fd) {
+  return lmdb_err(mdb_env_copyfd2(front_of(store)->env, fd, MDB_CP_COMPACT));
 }

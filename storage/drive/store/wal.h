@@ -68,7 +68,7 @@ void wal_close(struct wal *wal);
  * as long as the file is. */
 _must_check_ int wal_allocate(struct wal *wal, uint32_t bytes);
 /* Writes and syncs the record that `at` names. `record` has room for the head in front of the body,
- * and for zeros up to the end of its last block. After an error the state of the disk is unknown. */
+ * and for zeros up to the end of its last block. An error leaves the disk in any state. */
 _must_check_ int wal_append(struct wal *wal, const struct wal_mark *at, uint8_t *record,
                             uint32_t body_bytes);
 

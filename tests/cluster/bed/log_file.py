@@ -7,7 +7,7 @@ BLOCK = 4096
 HEAD, ENTRY = struct.Struct(">QQIII"), struct.Struct(">BBHI")
 PUT, DEL = 1, 2
 TABLES = ("sys", "ctx", "row", "und", "prom", "part", "bkt", "blob", "inline", "heal", "drop", "trash", "purge",
-          "aside", "use", "uselog", "extent", "alias", "feed")  # enum store_table
+          "aside", "use", "uselog", "extent", "alias", "feed", "piece")  # enum store_table
 
 
 @functools.cache

@@ -1,8 +1,8 @@
 /* logged_main_test.c: the real index with its log, beside a model, on a disk that loses its power.
  *
  * Random transactions lead from one state of the model to the next, and each state stores its
- * number. Whoever reads the index, a thread or a start after a cut, must find exactly one state,
- * and none before the last that was acknowledged.
+ * number. A reading thread and a start after a cut must each find exactly one state, and none
+ * before the last that was acknowledged.
  *
  * This program stands in for the system's writes and syncs, also those of LMDB. It keeps what has
  * been synced of both files. A cut leaves that, and any of the sectors that were written since. */
