@@ -31,6 +31,7 @@
 #include "storage/drive/internal.h"
 #include "storage/drive/store/rotation.h"
 #include "storage/drive/store/store_files.h"
+#include "storage/drive/store/wal.h"
 
 #define ID_FILE "drive.id"
 #define ID_FILE_NEW "drive.id.new"
@@ -504,6 +505,7 @@ static int open_locked(const struct drive_options *opt, const struct drive_ident
   struct store *store;
   int err = store_lmdb_open(opt->path, opt->index_map_bytes, false, &store);
   if (err == -EACCES) return dir_explain(opt->path, err, e);
+  if (err == WAL_SYNC_FAILED) err = ERR_DRIVE_FAILED;
   if (err < 0) return say(e, err, "%s: opening the index: %s", opt->path, err_words(err));
   store->rotates = rotation_find(opt->path, opt->rotational);
   struct open_check check = {opt, id, e};

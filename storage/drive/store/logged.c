@@ -325,9 +325,10 @@ static int commit_direct(struct logged_txn *t) {
   if (l->on && !on) err = store_forget(t->direct, STORE_SYS, SLICE_LIT(WAL_MARK_KEY));
   if (!l->on && t->txn.may_log &&
       l->options.tree_room(tree) >= GROWTH_BASE_BYTES + (uint64_t)RINGS_FREE_MIN * ring_bytes) {
-    err = wal_allocate(&l->wal, ring_bytes);
+    wal_allocate(&l->wal, ring_bytes);
     on = l->wal.capacity >= ring_bytes;
     first.salt = tree->ops->random(tree);
+    if (on) err = wal_sync_name(&l->wal);
     if (err == 0 && on) err = mark_put(t->direct, &first);
   }
   if (err == 0) err = store_commit(TAKE(t->direct));
@@ -448,7 +449,8 @@ static int replay_record(struct logged *l, struct slice body) {
 static int replay(struct logged *l) {
   const struct slice log = wal_bytes(&l->wal);
   struct slice body;
-  int err = l->next.offset > log.len ? ERR_CORRUPT : wal_allocate(&l->wal, ring_bytes_wanted(l));
+  int err = l->next.offset > log.len ? ERR_CORRUPT : 0;
+  wal_allocate(&l->wal, ring_bytes_wanted(l));
   l->head = l->next.offset;
   while (err == 0 && wal_read(log, &l->next, &body)) err = replay_record(l, body);
   struct wal_mark later = l->next;

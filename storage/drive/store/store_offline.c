@@ -6,6 +6,7 @@
 
 #include "storage/drive/store/btrfs.h"
 #include "storage/drive/store/store_files.h"
+#include "storage/drive/store/wal.h"
 
 struct offline_call {
   struct store *store;
@@ -51,6 +52,7 @@ int store_lmdb_check(const char *path, uint64_t index_map_bytes) {
   }
   /* A fault means damage only if the disk still reads. */
   if (err == ERR_DRIVE_FAILED && store_files_read_whole(data) == 0) return ERR_CORRUPT;
+  if (err == WAL_SYNC_FAILED) return -EIO;
   return err == -EUCLEAN ? ERR_CORRUPT : err;
 }
 

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,7 +15,6 @@
 #include "codec/sum/crc32c.h"
 #include "config/base/bytes.h"
 #include "storage/drive/store/sigbus.h"
-#include "storage/drive/store/store_files.h"
 
 #define HEAD_NUMBER_AT 8
 #define HEAD_LENGTH_AT 16
@@ -110,17 +110,30 @@ bool wal_skip(struct slice log, struct wal_mark *mark) {
 
 /* ---- the file ---- */
 
+/* A killed process may have left a record that only the page cache has, and after a failed sync
+ * the disk will never get it. Long reads also make a replay faster than its page faults would. */
+static int wal_load(int fd) {
+  if (fdatasync(fd) != 0) return WAL_SYNC_FAILED;
+  (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+  uint8_t *bytes = malloc(GROWTH_BYTES);
+  int err = bytes ? 0 : -ENOMEM;
+  for (ssize_t n; err == 0 && (n = read(fd, bytes, GROWTH_BYTES)) != 0;)
+    if (n < 0 && errno != EINTR) err = -errno;
+  free(bytes);
+  return err;
+}
+
 static int wal_open_file(struct wal *wal, const char *dir, bool needed) {
   char path[PATH_MAX];
   struct stat st;
   snprintf(path, sizeof path, "%s/" WAL_NAME, dir);
-  /* A process that was killed may have left a record that only the page cache has. */
-  int err = needed ? store_files_read_whole(path) : 0;
-  if (err < 0) return err;
   wal->dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (wal->dir_fd < 0) return -errno;
   wal->fd = open(path, O_RDWR | O_CLOEXEC | (needed ? 0 : O_CREAT), 0600);
+  if (wal->fd < 0 && needed && errno == ENOENT) return ERR_CORRUPT;
   if (wal->fd < 0) return !needed && (errno == ENOSPC || errno == EDQUOT) ? 0 : -errno;
+  int err = needed ? wal_load(wal->fd) : 0;
+  if (err < 0) return err;
   if (fstat(wal->fd, &st) != 0) return -errno;
   wal->file_bytes =
       (uint32_t)MIN((uint64_t)st.st_size, WAL_BYTES_MAX) / WAL_BLOCK_BYTES * WAL_BLOCK_BYTES;
@@ -146,11 +159,14 @@ void wal_close(struct wal *wal) {
   *wal = (struct wal){.dir_fd = -1, .fd = -1, .sigbus_slot = -1};
 }
 
-int wal_allocate(struct wal *wal, uint32_t bytes) {
-  if (wal->fd < 0) return 0;
+void wal_allocate(struct wal *wal, uint32_t bytes) {
+  if (wal->fd < 0) return;
   const bool full = fallocate(wal->fd, FALLOC_FL_KEEP_SIZE, 0, bytes) != 0 &&
                     (errno == ENOSPC || errno == EDQUOT);
   wal->capacity = MAX(wal->file_bytes, full ? 0 : bytes);
+}
+
+int wal_sync_name(struct wal *wal) {
   return fsync(wal->dir_fd) == 0 ? 0 : -errno;
 }
 

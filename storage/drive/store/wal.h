@@ -15,6 +15,7 @@
 #include "storage/drive/store/store.h"
 
 #define WAL_NAME "log"
+#define WAL_SYNC_FAILED (-EREMOTEIO) /* at the open, whatever the disk has said */
 #define WAL_BLOCK_BYTES 4096u
 #define WAL_BYTES_MAX (16u << 20)
 #define WAL_HEAD_BYTES 28u
@@ -64,9 +65,9 @@ struct wal {
  * After an error nothing is left to close. */
 _must_check_ int wal_open(struct wal *wal, const char *dir, bool needed);
 void wal_close(struct wal *wal);
-/* Allocates a ring of `bytes`, and makes the file's name durable. On a full disk the ring is only
- * as long as the file is. */
-_must_check_ int wal_allocate(struct wal *wal, uint32_t bytes);
+/* Allocates a ring of `bytes`. On a full disk the ring is only as long as the file is. */
+void wal_allocate(struct wal *wal, uint32_t bytes);
+_must_check_ int wal_sync_name(struct wal *wal);
 /* Writes and syncs the record that `at` names. `record` has room for the head in front of the body,
  * and for zeros up to the end of its last block. An error leaves the disk in any state. */
 _must_check_ int wal_append(struct wal *wal, const struct wal_mark *at, uint8_t *record,
