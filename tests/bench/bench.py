@@ -28,6 +28,7 @@ import compare_page
 import counting
 import hardware
 import https
+import importing
 import lists
 import many_keys
 import move
@@ -72,6 +73,8 @@ MODULES = {
     "restart": restart.measure,
     "write-counts": writes.counts,
     "slowed-puts": writes.slowed,
+    "import": importing.beside_others,
+    "import-memory": importing.memory,
     "keys": many_keys.measure,
 }
 PARTS = ["idle", "healthy", "degraded", "streams", "slow", "lists", "stores", *hardware.PARTS, *MODULES]

@@ -19,8 +19,6 @@
 #include "server/cmd/catalog/job.h"
 #include "server/cmd/import/run.h"
 
-#define CACHE_US 1100000 /* For so long a host may serve by a bucket's earlier settings. */
-
 /* ---- the base ---- */
 
 static bool base_path(const struct import_run *r, char out[PATH_MAX]) {
@@ -224,13 +222,10 @@ int import_settings_apply(struct import_run *r, enum import_stage stage) {
   if (cluster_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, stage);
   _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");
-  bool bucket_changed = false;
   const json_t *change;
   size_t i;
   json_array_foreach(json_object_get(report, "changes"), i, change) {
     import_report_change(r, change, true);
-    bucket_changed = bucket_changed || (catalog_change_section(change) == CATALOG_BUCKETS &&
-                                        catalog_change_is(change, "change"));
   }
   if (strcmp(text_of(report, "state"), "done") != 0) return report_failed(r, report);
   _cleanup_(catalog_unrefp) json_t *deletions = deletions_of(m.gone);
@@ -238,6 +233,5 @@ int import_settings_apply(struct import_run *r, enum import_stage stage) {
     if (deletion_make(r, &m, change) != CMD_OK) return CMD_FAILED;
   }
   base_keep(r, m.next);
-  if (bucket_changed && stage == IMPORT_BEFORE_COPY) usleep(CACHE_US);
   return CMD_OK;
 }

@@ -95,6 +95,7 @@ def fill_objects(s3):
     s3.put_bucket_encryption(Bucket="sealed", ServerSideEncryptionConfiguration={
         "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]})
     s3.put_object(Bucket="sealed", Key="small", Body=b"by the bucket's rule")
+    s3.put_object(Bucket="sealed", Key="kms", Body=b"kofn has no key k", ServerSideEncryption="aws:kms", SSEKMSKeyId="k")
     upload(s3, "sealed", "parts", {1: 5 * MIB, 2: 1})
 
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
