@@ -115,7 +115,8 @@ def rows_of(plan: dict[str, str], minio: stores.Minio, bucket: str, size: int, c
     what = f"{count:,} of {size // MIB} MiB" if size >= MIB else f"{count:,} of {size // KIB} KiB"
     return [[what, tool, f"{took:.1f}", f"{size * count / MIB / took:.0f}", f"{count / took:.0f}",
              f"{took / seconds['kofn import']:.2f}",
-             f"{max(run[1] for run in runs[tool]) / 1e6:.0f}" if tool in runs else ""] for tool, took in seconds.items()]
+             f"{max(run[1] for run in runs[tool]) / 1e6:.0f}" if tool in runs else ""]
+            for tool, took in seconds.items()]
 
 
 def inside(plan: dict[str, str]) -> None:

@@ -59,7 +59,8 @@ class Connection(asyncio.Protocol):
         self.data = b""
         method, target, _ = head.decode().split(" ", 2)
         status, text = answer(method, target, self.versions)
-        self.transport.write(f"HTTP/1.1 {status} OK\r\n{self.headers}Content-Length: {len(text)}\r\n\r\n{text}".encode())
+        text = f"HTTP/1.1 {status} OK\r\n{self.headers}Content-Length: {len(text)}\r\n\r\n{text}"
+        self.transport.write(text.encode())
 
 
 async def serve(port: int, versions: int) -> None:

@@ -160,10 +160,12 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
     return import_report_error(r, CMD_FAILED, "interrupted; the same command goes on from here");
   if (err < 0 && r->report.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
-  if (mode == COPY_WRITE && err == 0) json_object_set_new(r->ended, w->bucket, json_true());
-  if (mode == COPY_WRITE && err < 0)
+  if (mode == COPY_WRITE && (err == 0 || r->a->force))
+    json_object_set_new(r->ended, w->bucket, json_true());
+  else if (mode == COPY_WRITE)
     import_note(&r->found, CATALOG_BUCKETS, w->bucket,
-                "its policy, lifecycle, quota and notifications wait for a run without failures");
+                "its policy, lifecycle and other settings wait for a run without failures, "
+                "or for --force");
   if (!w->quiet) import_report_bucket(r, w->bucket, mode, &w->copy.progress);
   return CMD_OK;
 }

@@ -57,7 +57,8 @@ def run(c, source, env):
 
 
 def versions(c, bucket):
-    return re.findall(rb"<(?:Key|VersionId|LastModified|ETag|IsLatest)>[^<]*", c.request("GET", f"/{bucket}?versions").body)
+    listed = c.request("GET", f"/{bucket}?versions").body
+    return re.findall(rb"<(?:Key|VersionId|LastModified|ETag|IsLatest)>[^<]*", listed)
 
 
 def buckets(c):
@@ -130,4 +131,5 @@ def test_refusals(c, source, env, run):
         output = kofn(c, "import", "--from", source_words, env=env, ends=2)
         assert said in output and "hunter2" not in output
     assert "KOFN_IMPORT_ACCESS_KEY" in kofn(c, "import", "--from", url, ends=2)
-    assert "SignatureDoesNotMatch" in kofn(c, "import", "--from", url, env=env | {"KOFN_IMPORT_SECRET_KEY": "x"}, ends=1)
+    mistyped = env | {"KOFN_IMPORT_SECRET_KEY": "x"}
+    assert "SignatureDoesNotMatch" in kofn(c, "import", "--from", url, env=mistyped, ends=1)

@@ -32,7 +32,8 @@ botocore = pytest.importorskip("botocore")
 PAGE = pathlib.Path(__file__).parents[3] / "docs/deploy/import.md"
 MIB = 1 << 20
 SECRET = "a secret for this test"
-ODD_KEYS = ["a b+c&d=e?f#g%41", "größe/日本語/🙂", "dir/", "x" * 200 + "/" + "y" * 200, "quote\"'<>", "line\nbreak", "~-_*"]
+ODD_KEYS = ["a b+c&d=e?f#g%41", "größe/日本語/🙂", "dir/", "x" * 200 + "/" + "y" * 200, "quote\"'<>",
+            "line\nbreak", "~-_*"]
 SOON = datetime.datetime.now(datetime.UTC).replace(microsecond=0) + datetime.timedelta(days=2)
 HEADERS = ("ETag", "LastModified", "ContentLength", "ContentType", "CacheControl", "ContentDisposition", "Metadata",
            "ContentEncoding", "ContentLanguage", "ServerSideEncryption", "ChecksumSHA256", "ChecksumCRC32",
@@ -95,7 +96,7 @@ def fill_objects(s3):
     s3.put_bucket_encryption(Bucket="sealed", ServerSideEncryptionConfiguration={
         "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]})
     s3.put_object(Bucket="sealed", Key="small", Body=b"by the bucket's rule")
-    s3.put_object(Bucket="sealed", Key="kms", Body=b"kofn has no key k", ServerSideEncryption="aws:kms", SSEKMSKeyId="k")
+    s3.put_object(Bucket="sealed", Key="kms", Body=b"no key k", ServerSideEncryption="aws:kms", SSEKMSKeyId="k")
     upload(s3, "sealed", "parts", {1: 5 * MIB, 2: 1})
 
     s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
