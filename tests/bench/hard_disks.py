@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING
 import model_disk
 import repair
 import subjects
+from cluster import knows_field
 from hardware_turn import BYTES_S, MINIO, PARTS_AT_ONCE, PER_S, Kofn, Minio, Server, Turn, checked, start_s, upload_s
 from page import MIB, Figures
 
@@ -78,6 +79,8 @@ class Rack:
     def serving(self, name: str, hosts: int = 1, settings: str = "") -> Iterator[Server]:
         for disk in self.disks:
             disk.mount(modelled=False)
+        if self.turn.product != MINIO and knows_field(self.turn.program, "rotational"):
+            settings += "\nrotational: 'on'"  # The filling has no model, and must lay its files out as on a hard disk.
         drives = [disk.path / f"{name}{i + 1}" for i, disk in enumerate(self.disks)]
         self.server = self.turn.server(name, [drives] if hosts == 1 else [[d] for d in drives[:hosts]], None, settings)
         try:
@@ -286,8 +289,7 @@ class Rack:
     def run(self) -> None:
         wants, is_kofn = self.turn.wants, self.turn.product != MINIO
         if wants(*READS, *WRITES) or (is_kofn and wants("scrub")):
-            # The filling runs without the model, and must lay its files out as on a hard disk.
-            with self.serving("d", settings="rotational: 'on'") as server:
+            with self.serving("d") as server:
                 self.fill()
                 if wants(*READS):
                     self.reads()

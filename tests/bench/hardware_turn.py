@@ -78,6 +78,7 @@ class Turn:
     def __init__(self, bench: "Bench", run: Figures, round_number: int, product: str) -> None:
         self.bench, self.args, self.run, self.product = bench, bench.args, run, product
         self.label = {"round": round_number, "product": product}
+        self.program: str = run["programs"][product]["program"]
         self.dir = bench.dir / "turn"
         self.dir.mkdir()
 
@@ -100,12 +101,12 @@ class Turn:
 
     def server(self, name: str, drives: Drives, network: Network | None = None, settings: str = "") -> Server:
         """The caller starts and stops it. `settings` are lines of kofn's section `drive`."""
-        home, program = self.dir / name, self.run["programs"][self.product]["program"]
+        home = self.dir / name
         for path in (home, *(path for of_host in drives for path in of_host)):
             path.mkdir(parents=True)
         if self.product == MINIO:
-            return Minio(home, program, drives, network)
-        return Kofn(home, program, drives, network, settings)
+            return Minio(home, self.program, drives, network)
+        return Kofn(home, self.program, drives, network, settings)
 
     def load(self, server: Server, method: str, size: int, connections: int, prefix: str, keys: int,
              seconds: float = LOAD_SECONDS_MAX, **options: int) -> "Load":
