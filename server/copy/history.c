@@ -24,7 +24,9 @@ static void history_note(struct history *h, const struct version *v) {
 /* Drops the other keys from what has been listed, and returns the count of the rest. */
 static unsigned history_sift(struct history *h) {
   struct lister *l = &h->lister;
+  struct list others;
   unsigned count = 0;
+  list_init(&others);
   list_foreach_safe(it, &l->versions) {
     if (slice_eq(version_of(it)->key, l->prefix)) {
       count++;
@@ -32,8 +34,9 @@ static unsigned history_sift(struct history *h) {
     }
     l->ended = true;
     list_remove(it);
-    free(version_of(it));
+    list_push_back(&others, it);
   }
+  versions_free(&others);
   return count;
 }
 
@@ -87,7 +90,7 @@ static bool window_is_whole(struct history *h) {
   const unsigned count = history_sift(h);
   list_foreach(it, versions) {
     if (!slice_eq(version_of(it)->id, slice_str(w->oldest_id))) continue;
-    while (h->older.prev != it) list_push_back(&h->older, list_pop_front(versions));
+    versions_move(versions, it, &h->older);
     return true;
   }
   if (!h->lister.ended && count < w->count) return false;

@@ -32,7 +32,7 @@ static void lister_drop_repeated(struct lister *l, struct list *versions) {
     if (!place_is(&l->last, version_of(it)->key, version_of(it)->id)) continue;
     struct list repeated;
     list_init(&repeated);
-    while (repeated.prev != it) list_push_back(&repeated, list_pop_front(versions));
+    versions_move(versions, it, &repeated);
     versions_free(&repeated);
     return;
   }

@@ -193,6 +193,11 @@ void versions_free(struct list *versions) {
   for (struct list *link; (link = list_pop_front(versions));) free(version_of(link));
 }
 
+void versions_move(struct list *from, const struct list *last, struct list *to) {
+  for (struct list *link; to->prev != last && (link = list_pop_front(from));)
+    list_push_back(to, link);
+}
+
 void page_free(struct page *page) {
   versions_free(&page->versions);
   place_free(&page->next);

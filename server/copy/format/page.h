@@ -40,6 +40,8 @@ void page_free(struct page *page);
 
 /* Frees the versions of a list. */
 void versions_free(struct list *versions);
+/* Moves the first versions of a list, up to and with `last`, to the end of another. */
+void versions_move(struct list *from, const struct list *last, struct list *to);
 /* Frees what `to` holds first. Returns false without memory. */
 bool place_set(struct place *to, struct slice key, struct slice id);
 void place_free(struct place *place);
