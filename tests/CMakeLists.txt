@@ -161,6 +161,7 @@ set_property(TEST cluster.bench_cmd cluster.bucket_move_kills cluster.config_err
   cluster.import_minio cluster.first_start
   cluster.foreign
   cluster.distance
+  cluster.odd_store
   APPEND PROPERTY LABELS slow)
 
 # Most tests wait more than they compute, so `./run test` gives CTest six slots for each core. The longest tests start

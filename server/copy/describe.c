@@ -57,7 +57,7 @@ static void tags_ask(struct job *job) {
   const struct slice count = remote_call_answer(&job->ask.call, "x-amz-tagging-count");
   const bool counts = !job->ask.call.head_only || traits->kofn || traits->minio;
   const bool none = count.data ? slice_eq(count, SLICE_LIT("0")) : counts;
-  if (v && v->facts.data && remote_headers_find(v->facts, FACT_TAGS).data && !none) {
+  if (v && v->facts.data && remote_headers_find(v->facts, FACT_TAGS).data) {
     facts_put(v->facts, FACTS_TAGS, &job->facts[job->side]);
   } else if (!none && job->wanted & DESCRIBE_TAGS) {
     remote_call_param(job_address(job, &job->ask, job->side), "tagging", SLICE_LIT(""));

@@ -44,10 +44,11 @@ static bool lister_take(struct lister *l) {
   if (page_parse(written(&l->ask.call.answer), traits->kofn || traits->minio, &page) < 0)
     return false;
   lister_drop_repeated(l, &page.versions);
-  const struct version *last = list_empty(&page.versions) ? NULL : version_of(page.versions.prev);
+  const struct list *last = page.versions.prev;
   const bool stuck =
       page.truncated && place_is(&l->place, slice_str(page.next.key), slice_str(page.next.id));
-  const bool good = !stuck && (!last || place_set(&l->last, last->key, last->id));
+  const bool good = !stuck && (last == &page.versions ||
+                               place_set(&l->last, version_of(last)->key, version_of(last)->id));
   if (good) {
     l->ended = !page.truncated;
     place_free(&l->place);

@@ -1,5 +1,5 @@
-/* align_test.c: how far a target without our ids has come. A letter is a version's bytes, and a dash
- * a delete marker. Histories are written oldest first. */
+/* align_test.c: how far a target without our ids has come. A letter is a version's bytes, and a
+ * dash a delete marker. Histories are written oldest first. */
 #include "server/copy/format/align.h"
 
 #include <criterion/criterion.h>

@@ -1,0 +1,101 @@
+"""test_odd_store.py: a store that throttles, cuts answers short and pages oddly."""
+import hashlib
+import json
+import os
+import urllib.parse
+import xml.etree.ElementTree as ET
+
+import pytest
+
+from cluster import Cluster
+from odd_store import SSE, Bucket, Version, odd_store
+from program import kofn
+from scratch import scratch
+from wire import expect
+
+KEYS = ["a", "a b+c%", "a/../b", "a/b/", "line\n\x01<&>", "ü"]
+IMPORT = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
+
+
+@pytest.fixture(scope="module")
+def odd():
+    with odd_store() as odd:
+        yield odd
+
+
+@pytest.fixture(scope="module")
+def c(odd):
+    with scratch() as directory:
+        c = Cluster(directory, hosts=1, drives_per_host=3, cipher_keys=["one"])
+        with c:
+            c.start()
+            yield c
+
+
+def run(c, odd, bucket, *words, ends=0):
+    """Returns the kinds and keys of the findings."""
+    env = {"KOFN_IMPORT_ACCESS_KEY": "odd", "KOFN_IMPORT_SECRET_KEY": "12345678"}
+    odd.requests.clear()
+    done = kofn(c, "import", "--from", odd.url, "--bucket", bucket, "--json", *words, env=env, ends=ends)
+    assert {method for method, _ in odd.requests} <= {"GET", "HEAD"}
+    return sorted((f["finding"], f["key"]) for f in json.loads(done.stdout)["findings"] if "key" in f)
+
+
+def listed(c, bucket):
+    page = ET.fromstring(c.request("GET", f"/{bucket}?versions&encoding-type=url").body)
+    return [(urllib.parse.unquote(e.findtext("{*}Key")), e.findtext("{*}VersionId"), e.findtext("{*}LastModified"),
+             e.findtext("{*}ETag", "").strip('"')) for e in page if e.tag.endswith(("}Version", "}DeleteMarker"))]
+
+
+def assert_imported(c, name, versions):
+    versions = sorted(reversed(versions), key=lambda v: v.key.encode())
+    assert listed(c, name) == [(v.key, v.id, v.date, v.etag) for v in versions]
+    for v in versions[:40]:
+        got = c.request("GET", f"{c.path(name, v.key)}?versionId={v.id}")
+        assert got.status == 405 if v.parts is None else got.body == v.body, (v.key, got)
+        assert v.headers.items() <= {k.lower(): text for k, text in got.headers.items()}.items()
+        assert int(got.headers.get("x-amz-tagging-count", 0)) == len(v.tags)
+
+
+@pytest.mark.parametrize(("name", "options"), [("plain-keys", {"encodes": False}), ("flat", {"versioned": False})])
+def test_import_loses_nothing(c, odd, name, options):
+    bucket, odd.moody = odd.buckets.setdefault(name, Bucket(**options)), True
+    for n, key in enumerate(KEYS):
+        bucket.add(Version(key, [b"old"], time=1e9 + n / 8))
+        bucket.add(Version(key, None, time=1e9 + 1))
+        bucket.add(Version(key, [os.urandom(n * 150_000)], {"x-amz-meta-n": str(n)}, {"n": "a b"}, time=1e9 + 2))
+    bucket.add(Version("parts", [os.urandom(size) for size in (1_500_000, 300_000, 1)], {SSE: "AES256"}))
+    assert run(c, odd, name) == []
+    odd.moody = False
+    assert_imported(c, name, bucket.versions)
+    assert run(c, odd, name, "--verify=bytes") == []
+
+
+def test_what_cannot_be_copied_is_named(c, odd):
+    """Wrong bytes are never committed. The uploads of a killed run go, and those of clients stay."""
+    bucket, wrong = odd.buckets.setdefault("bad", Bucket()), hashlib.md5(b"").hexdigest()
+    good = [bucket.add(Version("good", [b"good"]))]
+    assert run(c, odd, "bad") == []
+    for key, headers in (("killed", IMPORT), ("client", {})):
+        expect(c.request("POST", f"/bad/{key}?uploads", headers=headers), 200)
+    for key, parts in (("small", [b"x"]), ("large", [bytes(300_000)]), ("parts", [b"x", b"y"])):
+        bucket.add(Version(key, parts, etag=wrong + "-2" * (len(parts) - 1)))
+    bucket.add(Version("secret", [b"x"], {SSE: "customer"}))
+    good.append(bucket.add(Version("small", [b"newer"], time=2e9)))
+    assert run(c, odd, "bad", ends=1) == [
+        ("failed", "large"), ("failed", "parts"), ("failed", "small"), ("unsupported", "secret")]
+    assert_imported(c, "bad", good)
+    assert [e.text for e in ET.fromstring(c.request("GET", "/bad?uploads").body).findall(".//{*}Key")] == ["client"]
+
+
+def test_a_key_with_more_versions_than_a_window(c, odd):
+    bucket = odd.buckets.setdefault("long", Bucket())
+    for n in range(215):
+        bucket.add(Version("key", None if n % 9 else [b"same"], time=1e9 + n))
+    assert run(c, odd, "long") == []
+    assert_imported(c, "long", bucket.versions)
+    bucket.versions[0].tags = {"changed": "yes"}
+    del bucket.versions[1]
+    assert run(c, odd, "long", "--verify", ends=1) == [("differs", "key"), ("extra", "key")]
+    assert run(c, odd, "long", "--delete") == []
+    assert_imported(c, "long", bucket.versions)
