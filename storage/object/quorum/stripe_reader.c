@@ -79,14 +79,11 @@ struct stripe_reader {
 
 static void reader_advance(struct stripe_reader *r);
 
-static void reader_free(struct stripe_reader *r) {
+static void reader_drop(struct stripe_reader *r) {
+  if (!r->closed || r->loads > 0 || r->waiting) return;
   seal_end(&r->seal);
   r->o->running--;
   free(r);
-}
-
-static void reader_drop(struct stripe_reader *r) {
-  if (r->closed && r->loads == 0 && !r->waiting) reader_free(r);
 }
 
 /* An orphan ends when nothing refers to its buffer any more. */
@@ -342,18 +339,21 @@ static bool ask_wanted(struct stripe_load *l) {
 }
 
 /* Where the network is the limit, a parity of this host takes the place of a data chunk that would
- * have to cross it. A window that is in any trouble is left to the usual choice. */
+ * have to cross it. A full line makes its drives seem slow, which counts only if others would do.
+ * A window that is in any other trouble is left to the usual choice. */
 static void ask_local(struct stripe_reader *r, struct stripe_load *l) {
-  uint32_t narrow = 0, local = 0;
+  uint32_t narrow = 0, local = 0, good = 0;
   if (l->asked || l->want != slots_all(l->geometry.profile.k) || r->place.background) return;
   for (unsigned i = 0; i < l->window.n; i++) {
     const int rank = slot_rank(r, l, i);
-    const bool good = rank > 0 && rank <= SLOT_RANK_GOOD;
-    if (!good && l->want >> i & 1) return;
-    narrow |= (uint32_t)r->place.peers[i]->narrow << i;
-    local |= (uint32_t)(good && r->place.peers[i]->local) << i;
+    const struct peer *peer = r->place.peers[i];
+    if (l->want >> i & 1 && (rank <= 0 || rank > SLOT_RANK_SLOW || peer->suspect)) return;
+    good |= (uint32_t)(rank > 0 && rank <= SLOT_RANK_GOOD) << i;
+    narrow |= (uint32_t)peer->narrow << i;
+    local |= (uint32_t)peer->local << i;
   }
-  slots_foreach(i, stripe_load_swap(l, narrow, local)) fetch_start(l, i);
+  if (l->want & r->slow || (l->want & ~good && stripe_load_ready(l, good))) return;
+  slots_foreach(i, stripe_load_swap(l, narrow, local & good)) fetch_start(l, i);
 }
 
 /* Starts as many sources as the window still needs. Returns false if there are not enough. */

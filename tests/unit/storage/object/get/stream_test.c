@@ -175,6 +175,12 @@ Test(get_stream, a_local_parity_spares_a_slow_line_one_chunk) {
   get_bed_ok(&b);
   cr_assert_eq(local->units_fetched, 40);
   cr_assert_eq(fake_calls(b.c, PEER_FETCH) - before, 4 * local->calls_of[PEER_FETCH]);
+  for (unsigned i = 0; i < 6; i++) {
+    get_bed_slot(&b, i)->peer.latency_us = i == 5 ? 100 : 100000;
+    get_bed_slot(&b, i)->peer.latency_ms = b.bed.now_ms;
+  }
+  get_bed_ok(&b);
+  cr_assert_eq(local->units_fetched, 80, "also when the full line makes all others slow");
   get_bed_close(&b);
 }
 
