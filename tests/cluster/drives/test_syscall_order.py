@@ -35,7 +35,8 @@ def holds(event, needle):
     """Whether a write is a record of the log that has a row with these bytes."""
     data = event.data()
     record = log_file.record_at(lambda length, at: data[at:at + length], 0)
-    return record and any(table == "row" and needle in (value or b"") for table, _, value in log_file.changes(record[2]))
+    changes = log_file.changes(record[2]) if record else ()
+    return any(table == "row" and needle in (value or b"") for table, _, value in changes)
 
 
 # ---- the checker ----
