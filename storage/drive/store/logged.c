@@ -308,7 +308,7 @@ int logged_clear(struct store_txn *txn, enum store_table table) {
   while (err == 0 && !t->direct && (err = logged_cursor_next(c, &key, &value)) == 0)
     err = logged_del(txn, table, key);
   logged_cursor_close(c);
-  if (err < 0) return err == ERR_NOT_FOUND ? 0 : err;
+  if (err < 0 || !t->direct) return err == ERR_NOT_FOUND ? 0 : err;
   return t->direct->store->ops->clear(t->direct, table);
 }
 
