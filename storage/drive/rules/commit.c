@@ -1,7 +1,6 @@
 /* commit.c: applies COMMIT, DISCARD and BUCKET (docs/protocol.md 4 and 12). */
 #include "codec/sum/crc32c.h"
 #include "config/base/sim_mutant.h"
-#include "storage/drive/rules/feed.h"
 #include "storage/drive/rules/rules.h"
 
 /* ---- COMMIT ---- */
@@ -144,8 +143,7 @@ int drive_discard(struct drive *d, const struct peer_request *req, struct peer_r
   struct row_peek peek;
   if (row_peek(v, &peek) == 0 && peek.kind == ROW_KILLED) return 0;
   struct key_ref ref = key_ref_of(req);
-  err = feed_discard(d, &ref, v);
-  return err < 0 ? err : drive_drop_row(d, &prefix, &ref, &req->ver, DROP_DEAD);
+  return drive_drop_row(d, &prefix, &ref, &req->ver, DROP_DEAD);
 }
 
 /* ---- BUCKET ---- */

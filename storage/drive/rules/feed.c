@@ -6,7 +6,7 @@
  *
  * An entry shares the transaction of its vote, and does not depend on its row afterwards. It
  * outlasts an overwrite, the deletion or move of its bucket, and the drive's loss of the slot. Only
- * the consumer, or the DISCARD of its row, takes it away. */
+ * the consumer takes it away: even a row that is discarded may once have been chosen. */
 #include "storage/drive/rules/feed.h"
 
 #include "config/base/sim_mutant.h"
@@ -154,32 +154,6 @@ int feed_vote(struct drive *d, const struct peer_request *req, const struct row 
   int err = drive_format_raise(d, LEVEL_HOLDERS);
   while (err == 0 && feed_note_next(&note.wants, &want))
     err = entry_add(d, &want, &note, &id, entry_of(req, row));
-  return err;
-}
-
-int feed_discard(struct drive *d, const struct key_ref *ref, struct slice bytes) {
-  _cleanup_(byte_writer_free) struct byte_writer wants = {.max = ROW_BYTES_MAX};
-  struct feed_note note;
-  struct feed_want want;
-  struct row row;
-  if (row_decode(bytes, &ref->bucket, ref->key, &row) < 0 || row.note.len == 0 ||
-      feed_note_get(row.note, &note) < 0)
-    return 0;
-  const struct id128 id = feed_note_id(&note, &row);
-  put_bytes(&wants, note.wants); /* The first change ends the loan of `bytes`. */
-  struct slice rest = slice_of(wants.data, wants.len), v;
-  int err = 0;
-  while (err == 0 && feed_note_next(&rest, &want)) {
-    const struct index_key k = record_key(want.consumer, TYPE_ENTRY, &id);
-    struct feed_entry e;
-    if (store_get(d->batch.txn, STORE_FEED, index_key_slice(&k), &v) < 0) continue;
-    /* The change may have been chosen at another version. */
-    if (feed_entry_decode(v, &e) < 0 || e.again || e.copied || version_cmp(&e.ver, &row.ver) != 0)
-      continue;
-    err = batch_del(d, STORE_FEED, index_key_slice(&k));
-    if (err == 0)
-      err = count_put(d, want.consumer, MAX(count_get(d->batch.txn, want.consumer), 1u) - 1);
-  }
   return err;
 }
 

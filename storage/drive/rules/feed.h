@@ -12,8 +12,6 @@ drive_writer drive_feed_ack;
 
 /* Records the drive's vote for `row`, which req->row encodes, for each consumer in its note. */
 _must_check_ int feed_vote(struct drive *d, const struct peer_request *req, const struct row *row);
-/* Takes back the vote for the row in `bytes`, which was never chosen. */
-_must_check_ int feed_discard(struct drive *d, const struct key_ref *ref, struct slice bytes);
 
 /* Describes a record of STORE_FEED for WORK_FEED. Returns false if there is nothing to copy. */
 bool feed_describe(struct slice key, struct slice value, struct peer_work *ret_work);
