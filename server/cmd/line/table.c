@@ -232,8 +232,8 @@ const struct cmd cmd_table[] = {
            {AT(wait), "--wait", NULL, "returns when everything has moved."},
            {AT(force), "--force", NULL,
             "applies the file although the data does not seem to fit, a new drive is missing, a "
-            "host is away while a pool is removed, or too few drives are up for a higher "
-            "write_quorum."}, JSON),
+            "host is away or changes wait while a pool is removed, or too few drives are up for a "
+            "higher write_quorum."}, JSON),
    "Adds and removes hosts, drives and empty pools, and changes a pool's write_quorum, while "
    "clients work. Start new hosts with the new file first. Only its hosts and pools are read, with "
    "the overrides of the environment, and none of its secrets. FILE may be - for standard input.",

@@ -9,6 +9,7 @@
 #include "config/cluster_members.h"
 #include "storage/object/doc/layout.h"
 #include "storage/object/object.h"
+#include "storage/protocol/feed/entry.h"
 
 #define REMOVAL_PAGE 1000
 
@@ -62,6 +63,58 @@ static void removal_give_up(struct removal *r, enum removal_verdict verdict) {
     r->done(r, verdict);
 }
 
+/* ---- the feed: its entries outlast their buckets ---- */
+
+static void removal_conclude(struct removal *r) {
+  if (r->stores && removal_count(r, POOL_IN_USE))
+    removal_mark(r, POOL_CLOSED, REMOVAL_LATER);
+  else
+    r->done(r, REMOVAL_SAFE);
+}
+
+static void removal_ask_feed(struct removal *r);
+
+static void removal_feed_paged(struct peer_call *call) {
+  struct removal *r = container_of(call, struct removal, call);
+  struct byte_reader page = byte_reader_of(slice_of(call->reply.body, call->reply.body_len));
+  struct peer_work e;
+  int more = call->reply.err < 0 ? call->reply.err : 1;
+  while (more > 0 && (more = peer_work_next(&page, &e)) > 0)
+    if (e.missing != FEED_COPY_OF_GAP && removal_takes(r, e.pool)) break;
+  const struct slice cursor = more == 0 ? peer_keys_cursor(&page) : (struct slice){0};
+  r->cursor_len = cursor.len <= sizeof r->cursor ? cursor.len : 0;
+  if (r->cursor_len) memcpy(r->cursor, cursor.data, cursor.len);
+  peer_call_release(call);
+  if (more > 0) {
+    snprintf(r->why, sizeof r->why,
+             "pool %s cannot be removed, because changes of its former buckets still wait for a "
+             "webhook or a remote; let them arrive, or drop them with `kofn cluster apply --force`",
+             r->poll->map->pools[e.pool].name);
+    removal_give_up(r, REMOVAL_REFUSED);
+    return;
+  }
+  if (!r->cursor_len) r->drive++;
+  removal_ask_feed(r);
+}
+
+/* A drive that does not answer is passed over, since others have its entries too. */
+static void removal_ask_feed(struct removal *r) {
+  struct object_layer *o = r->poll->o;
+  const unsigned count = r->poll->map->drive_count;
+  while (r->drive < count && !state_poll_votes(r->poll, r->drive)) r->drive++;
+  if (r->drive == count || r->force || object_layer_level(o) < LEVEL_HOLDERS) {
+    removal_conclude(r);
+    return;
+  }
+  r->call = (struct peer_call){.done = removal_feed_paged};
+  r->call.req = (struct peer_request){
+      .verb = PEER_WORK,
+      .timeout_ms = o->peer_timeout_ms,
+      .work = {
+          .list = WORK_FEED, .limit = REMOVAL_PAGE, .cursor = slice_of(r->cursor, r->cursor_len)}};
+  peer_send(o->peers[r->drive], &r->call);
+}
+
 /* ---- the buckets ---- */
 
 static bool bucket_is_in_the_way(struct removal *r, const struct bucket_info *b) {
@@ -97,10 +150,10 @@ static void removal_listed(void *arg, int err, const struct bucket_info *buckets
   } else if (truncated && count > 0) {
     bucket_list_any(r->poll->o, slice_str(buckets[count - 1].name), REMOVAL_PAGE, removal_listed,
                     r);
-  } else if (r->stores && removal_count(r, POOL_IN_USE)) {
-    removal_mark(r, POOL_CLOSED, REMOVAL_LATER);
   } else {
-    r->done(r, REMOVAL_SAFE);
+    r->drive = 0;
+    r->cursor_len = 0;
+    removal_ask_feed(r);
   }
 }
 

@@ -23,14 +23,19 @@ struct removal {
   const struct state_poll *poll;
   const struct cluster_map *wanted;
   bool stores; /* If it is false, nothing is changed. */
-  bool force;  /* A person has said that silent hosts are stopped. */
+  bool force;  /* A person has said that silent hosts are stopped, and gives up open changes. */
   /* The layout that all loops of each host have adopted, or REMOVAL_SILENT. */
   int64_t layout_of[MAP_HOSTS_MAX];
   /* It runs once, and may do so inside removal_start. */
   void (*done)(struct removal *r, enum removal_verdict verdict);
   char why[512]; /* for any verdict but REMOVAL_SAFE */
 
-  enum removal_verdict verdict; /* private */
+  /* The rest is private. */
+  enum removal_verdict verdict;
+  struct peer_call call;
+  unsigned drive;
+  size_t cursor_len;
+  uint8_t cursor[WORK_CURSOR_BYTES_MAX];
 };
 
 /* Returns false if `layout_of` only has to say which hosts are silent. */

@@ -107,6 +107,19 @@ def test_every_change(c, r):
     assert events[2].record["userIdentity"] == {"principalId": "kofn:anonymous"}
 
 
+def test_locks(c, r):
+    """A lock makes no event, nor does a deletion that it refuses; that of a missing version does"""
+    expect(c.request("PUT", "/locks", headers={"x-amz-bucket-object-lock-enabled": "true"}), 200)
+    expect(set_rules(c, "locks", rule()), 200)
+    target = "/locks/k?versionId=" + expect(c.put("locks", "k", b"1"), 200).headers["x-amz-version-id"]
+    for hold, status in (("ON", 403), ("OFF", 204)):
+        expect(c.request("PUT", f"{target}&legal-hold", f"<LegalHold><Status>{hold}</Status></LegalHold>"), 200)
+        expect(c.request("DELETE", target), status)
+    expect(c.request("DELETE", target), 204)
+    expect(c.put("locks", "k", b"2"), 200)
+    assert [e.name.split(":")[1] for e in r.wait("locks", 4)] == ["Put", "Delete", "Delete", "Put"]
+
+
 @pytest.mark.after("test_every_change")
 def test_many_versions(c, r):
     """One request deletes many versions of one key, and each gets its event"""
