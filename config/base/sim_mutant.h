@@ -164,7 +164,6 @@ enum sim_mutant {
   MUTANT_FEED_UNCOUNTED,          /* a consumer gets every entry that it sees */
   MUTANT_FEED_SILENCE_DISPROVES,  /* a silent drive counts as lacking an entry */
   MUTANT_FEED_DROP_UNFENCED,      /* an entry goes while its row may gain votes */
-  MUTANT_FEED_ONE_SCAN,           /* a change is due when it is first seen */
   MUTANT_FEED_KEY_UNORDERED,      /* a key's next change does not wait */
   MUTANT_FEED_GAP_UNNOTED,        /* a drive drops entries without a gap */
   MUTANT_FOREIGN_UNLOOKED,        /* an import looks for its version only in what the key holds */

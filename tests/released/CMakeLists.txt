@@ -23,4 +23,4 @@ kofn_released_tests(f969d0a "" ${upgrades} checksums:test_mixed_checksums tls:te
   rescue:test_rescue_released move:test_move)
 kofn_released_tests(661c1bf _second load:test_upgrade_load)
 kofn_released_tests(879d91f _third ${upgrades} undecided:test_undecided cost:test_cost
-  quorum:test_quorum grown:test_grown policies:test_policies rights:test_rights)
+  quorum:test_quorum grown:test_grown policies:test_policies rights:test_rights events:test_events)

@@ -11,6 +11,7 @@
  *   sim_repair.c  drives that forget, and what must be whole and gone in the end
  *   sim_pull.c    hosts that go in the middle of writes, and stay away
  *   sim_copies.c  a system pool that gains and drops copies
+ *   sim_feed.h    consumers of the feed
  *   sim_play.h    single histories, step by step     sim_moves.c  plans and layouts
  *
  * Nothing here may depend on an address, on real time, or on whether a trace is written: a seed
@@ -207,6 +208,7 @@ struct sim_gateway {
   struct list flights;
   struct object_sweep *sweep;
   struct runner *maintenance;
+  struct sim_consumer *consumers;
   bool sweep_stopped;
 };
 

@@ -6,6 +6,7 @@
 #include <assert.h>
 
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_feed.h"
 
 #define AMEND_ATTR "x-amz-meta-amend"
 
@@ -43,6 +44,7 @@ static void amend_done(void *arg, int err) {
     if (err == ERR_PRECONDITION && v->ret && v->ret < op->inv && !written_since(s, v, op->inv))
       sim_fail(s, "op%u AMEND: v%u is not what the key holds", op->id, v->value);
     s->acked += err == 0;
+    if (err == 0) consumers_owe(op, true);
   }
   client_end(op, err);
 }
@@ -57,6 +59,7 @@ void amend_start(struct sim_op *op, const struct sim_version *v) {
                                    .op_id = v->id,
                                    .attrs = attrs,
                                    .attr_count = v->foreign ? 2 : 1};
+  args.note = consumers_note(op);
   SIM_CHECK(object_amend_start(&op->gw->o, &args, amend_done, op) == 0);
 }
 
@@ -74,6 +77,7 @@ void amend_seen(struct sim_op *op, const struct row *row) {
   struct sim *s = op->sim;
   const struct sim_op *shown = amend_of(op, row);
   if (!s->versioned || op->dead) return;
+  if (shown) consumers_owe(s->ops[shown->id], false);
   if (shown && shown->amend_ret && !shown->amended)
     sim_fail(s, "op%u %s: attributes that were refused", op->id, op_name(op->kind));
   for (unsigned i = 0; i < s->op_count; i++) {

@@ -1,6 +1,7 @@
 /* sim_client.c: client operations: bodies that come in pieces, late or not at all; answers that are
  * compared with what was written; and the entries they leave in the histories. See sim.h. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_feed.h"
 
 static const char *const names[] = {"PUT",      "DELETE", "GET",  "HEAD", "LIST",
                                     "RMBUCKET", "LISTV",  "GETV", "KILL", "AMEND",
@@ -179,6 +180,7 @@ void client_written(struct sim_op *op, const struct object_put_result *r) {
     op->hist->out = there ? OUT_NOTHING : outcome_of(r->err);
     if (op->hist->out != OUT_MAYBE) op->hist->ret = ++s->stamp;
     if (r->err == 0) s->acked++;
+    if (r->err == 0) consumers_owe(op, true);
     version_written(op, r);
     if (r->err == 0 && op->kind == OP_PUT && r->size != s->values[op->value].size)
       sim_fail(s, "op%u: PUT acknowledged with size %llu", op->id, (unsigned long long)r->size);
@@ -234,6 +236,7 @@ static void write_start(struct sim_op *op) {
     args.cipher_key = client_cipher_key(s);
     args.etag = slice_str(op->etag);
   }
+  args.note = consumers_note(op);
   if (op->foreign) foreign_write(op, &args);
   SIM_CHECK(object_put_start(&op->gw->o, &args, put_done, op, &op->put) == 0);
 }

@@ -284,7 +284,6 @@ static const struct {
       "a silent drive counts as lacking an entry"),
     M(FEED_DROP_UNFENCED, "feed_drop_unfenced", "feed stall",
       "an entry goes while its row may gain votes"),
-    M(FEED_ONE_SCAN, "feed_one_scan", "feed contest", "a change is due when it is first seen"),
     M(FEED_KEY_UNORDERED, "feed_key_unordered", "feed", "a key's next change does not wait"),
     M(FEED_GAP_UNNOTED, "feed_gap_unnoted", "feed", "a drive drops entries without a gap"),
     M(FOREIGN_UNLOOKED, "foreign_unlooked", "foreign",

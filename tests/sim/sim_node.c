@@ -8,6 +8,7 @@
 #include "storage/object/quota/quota.h"
 #include "storage/protocol/wire/wire.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_feed.h"
 
 #define LAZY_US (100 * SIM_MS)
 #define SWEEP_DELAY_US (2000 * SIM_MS)
@@ -82,6 +83,8 @@ static void read_fire(struct sim_event *e) {
   }
   sim_at = d->host;
   if (f->req.verb == PEER_WORK && d->sim->page_entries) f->req.work.limit = d->sim->page_entries;
+  if (f->req.verb == PEER_FEED_LIST && d->sim->page_entries)
+    f->req.keys.limit = d->sim->page_entries;
   drive_read(d->drive, &f->req, &f->reply);
   if (d->disk->dead) {
     free(TAKE(f->reply.body));
@@ -386,6 +389,7 @@ struct sim_gateway *gateway_new(struct sim_host *h) {
   net_gateway_open(gw);
   SIM_CHECK(object_sweep_start(&gw->o, &gw->sweep) == 0);
   SIM_CHECK(maintenance_start(&gw->o, &s->maintenance, &gw->maintenance) == 0);
+  consumers_open(gw);
   SIM_TRACE(s, "gw%u starts at n%u", gw->id, h->index);
   return gw;
 }
@@ -400,6 +404,7 @@ void gateway_die(struct sim_gateway *gw) {
   gw->dead = true;
   net_gateway_dies(gw);
   client_gateway_died(gw);
+  consumers_close(gw);
   object_sweep_stop(TAKE(gw->sweep), sweep_stopped, gw);
   runner_stop(TAKE(gw->maintenance), sweep_stopped, gw);
 }

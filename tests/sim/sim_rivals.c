@@ -5,6 +5,7 @@
  * them was told so. Where all were told that nothing came of it, no read may ever see the value;
  * nor once a client was told that it is aborted. From then on no part of it may be acknowledged. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_feed.h"
 
 #define RIVAL_POLL_US (5 * SIM_MS)
 #define RIVAL_POLLS_MAX 400
@@ -40,6 +41,7 @@ void rival_told(struct sim_op *op, int err, const struct upload_complete_result 
       sim_fail(s, "op%u: completed with size %llu", op->id, (unsigned long long)done->size);
     if (write->out == OUT_OK) return;
     struct object_put_result r = {.op_id = done->op_id, .keep = done->keep, .size = done->size};
+    consumers_owe(owner, true);
     write->out = OUT_OK;
     write->ret = ++s->stamp;
     s->acked++;

@@ -4,6 +4,7 @@
  *
  * A failed run is left where it stands: its memory is not given back. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_feed.h"
 #include "tests/sim/sim_quota.h"
 
 #define CALM_TICK_US (1000 * SIM_MS)
@@ -155,6 +156,7 @@ static void sim_open(struct sim *s) {
   }
   if (s->resizes && !s->script && sim_chance(s, 0.7)) copies_take_keys(s);
   if (!s->script) plan_seed(s);
+  consumers_plan(s);
   SIM_TRACE(s, "seed %llu: layout %s, loss %.3f, delay %llu us, keys %u, operations %u, faults %u",
             (unsigned long long)s->seed, s->layout->name, s->loss, (unsigned long long)s->delay_us,
             s->key_count, s->op_count, s->nemesis_count);
@@ -388,6 +390,7 @@ void sim_seed(uint64_t seed, const struct sim_options *opt, struct sim_result *r
   if (!s->failed) repair_check_purged(s);
   if (!s->failed) usage_check_sum(s);
   if (!s->failed) read_back(s);
+  if (!s->failed) consumers_settle(s);
   if (!s->failed) read_with_fewer(s);
   if (!s->failed) check_left(s);
   if (s->failed && opt->print_history)

@@ -2,6 +2,7 @@
  * that the history knows. Now and then a part comes twice, or complete is asked once more, by the
  * same gateway or another: it must not take effect again. See sim.h. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_feed.h"
 
 #define COMPLETES_MAX 3
 
@@ -89,6 +90,7 @@ int upload_complete_by(struct sim_op *op, struct sim_op *owner, upload_complete_
   else if (op->cond_etag[0])
     args.conditions.if_match = slice_str(op->cond_etag);
   if (owner->completes++ == 0) owner->hist->inv = ++s->stamp; /* nothing before can write the key */
+  args.note = consumers_note(owner);
   return upload_complete_start(&op->gw->o, &args, cb, op);
 }
 

@@ -10,6 +10,7 @@
  * What is written while versioning is suspended is the "null" version: there is one at most, and
  * whatever is done to it later takes it away. */
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_feed.h"
 
 #define VERSIONS_PAGES_MAX 400
 
@@ -259,6 +260,7 @@ static void null_killed(struct sim_op *op, int err) {
 static void version_killed(void *arg, const struct object_kill_result *r) {
   struct sim_op *op = arg;
   struct sim *s = op->sim;
+  if (!op->dead && (r->err == 0 || r->err == ERR_NO_SUCH_VERSION)) consumers_owe(op, true);
   if (op->null) {
     null_killed(op, r->err);
     client_end(op, r->err);
@@ -308,8 +310,9 @@ void version_op_start(struct sim_op *op, const struct object_get_ops *get_ops) {
     if (!v->kill_inv) v->kill_inv = op->inv;
   }
   if (op->kind == OP_KILL) {
-    SIM_CHECK(object_kill_start(&op->gw->o, client_bucket(s), key, &version, version_killed, op) ==
-              0);
+    const struct object_kill_note note = {consumers_note(op), .absent_counts = true};
+    SIM_CHECK(object_kill_noted_start(&op->gw->o, client_bucket(s), key, &version, note,
+                                      version_killed, op) == 0);
     return;
   }
   SIM_CHECK(object_get_version_start(&op->gw->o, client_bucket(s), key, &version, true, get_ops, op,

@@ -222,7 +222,7 @@ static struct item *look_seek(struct feed *f, const struct id128 *id) {
 static void look_ripen(struct feed *f, struct item *it, enum feed_verdict verdict) {
   const bool waited = it->seen_scan < f->look.number && it->ripe_ms <= f->look.begun_ms;
   if (it->state != ITEM_SEEN) return;
-  if (verdict == FEED_CHOSEN && (waited || MUTANT(FEED_ONE_SCAN))) {
+  if (verdict == FEED_CHOSEN && waited) {
     it->state = ITEM_RIPE;
     f->look.fresh++;
   } else if (!waited) {

@@ -175,6 +175,10 @@ Test(golden, requests_of_a_drive) {
                     .filled_home = ID,
                     .frozen = VER,
                     .undecided_ms = LARGE});
+  REQUEST("feed-list", PEER_FEED_LIST, .key = SLICE_LIT("hook"),
+          .keys = {.cursor = CURSOR, .limit = 77});
+  REQUEST("feed-ack", PEER_FEED_ACK, .key = SLICE_LIT("hook"), .ver = VER,
+          .feed_ack.acks = SLICE_LIT("acks"));
 }
 
 Test(golden, replies) {
