@@ -157,7 +157,8 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
   if (import_stopped)
-    return import_report_error(r, CMD_FAILED, "interrupted; the same command goes on from here");
+    return import_report_error(r, CMD_FAILED,
+                               "interrupted; the same `kofn import` goes on from here");
   if (err < 0 && r->report.findings == findings)
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
   if (mode == COPY_WRITE && (err == 0 || r->a->force))

@@ -37,9 +37,10 @@ static int source_open(struct import_run *r, uint64_t patience_ms) {
   return import_report_error(r, CMD_REFUSED, "--from %s: %s", config.url, words);
 }
 
+/* `what` is NULL if there has been no answer at all. */
 static int source_failed(struct import_run *r, const char *what, const struct remote_call *call) {
-  return import_report_error(r, CMD_FAILED, "cannot read %s at %s: %s%s", what,
-                             text_of(r->profile, "url"), call->words,
+  return import_report_error(r, CMD_FAILED, "cannot %s%s at %s: %s%s", what ? "read " : "reach",
+                             what ? what : " the source", text_of(r->profile, "url"), call->words,
                              call->err == ERR_REFUSED ? " (see --from-cacert)" : "");
 }
 
@@ -125,6 +126,12 @@ static int document_unzip(struct import_run *r, struct import_bucket *b,
                              err_words(err));
 }
 
+/* A setting that cannot be read may still be there, so kofn's stays as it is. */
+static void setting_spare(const struct import_run *r, struct import_bucket *b, const char *field) {
+  json_t *is = json_object_get(catalog_entry(r->cluster, CATALOG_BUCKETS, b->name), field);
+  if (is) import_put(b->found, b->entry, field, json_incref(is));
+}
+
 static int document_ask(struct import_run *r, struct import_bucket *b,
                         const struct import_document *d) {
   CALL call = {.bucket = slice_str(b->name)};
@@ -138,6 +145,8 @@ static int document_ask(struct import_run *r, struct import_bucket *b,
   snprintf(what, sizeof what, "?%s of the bucket %.63s", d->param, b->name);
   if (d->needed || call.err < 0 || call.status != 403) return source_failed(r, what, &call);
   import_leave(&r->found, CATALOG_BUCKETS, b->name, "cannot read ?%s: %s", d->param, call.words);
+  setting_spare(r, b, d->field);
+  if (strcmp(d->field, "acl") == 0) setting_spare(r, b, "grants");
   return CMD_OK;
 }
 
@@ -172,9 +181,11 @@ static int bucket_read(struct import_run *r, const char *name, const struct zip 
     else if (d->param)
       status = document_ask(r, &b, d);
   }
-  if (r->of_minio && !export)
+  if (r->of_minio && !export) {
+    setting_spare(r, &b, "quota");
     import_leave(&r->found, CATALOG_BUCKETS, name,
                  "its quota is unknown, because MinIO does not export its buckets to this key");
+  }
   if (status == CMD_OK) import_add(&r->found, CATALOG_BUCKETS, name, TAKE(entry));
   return status;
 }
@@ -195,6 +206,19 @@ static int export_ask(struct import_run *r, const char *key, struct remote_call 
   return source_failed(r, key, call);
 }
 
+/* Only root's own key pair shows that MinIO still has it. */
+static void root_keys_spare(struct import_run *r) {
+  const json_t *own =
+      catalog_entry(r->found.catalog, CATALOG_KEYS, text_of(r->profile, "access_key"));
+  const char *name;
+  json_t *key;
+  if (strcmp(text_of(own, "user"), S3_ROOT_NAME) == 0) return;
+  json_object_foreach(catalog_entries(r->cluster, CATALOG_KEYS), name, key) {
+    if (strcmp(text_of(key, "user"), S3_ROOT_NAME) == 0)
+      import_put(&r->found, catalog_entries(r->found.named, CATALOG_KEYS), name, json_true());
+  }
+}
+
 static int users_read(struct import_run *r) {
   CALL call = {0};
   if (export_ask(r, "admin/v3/export-iam", &call) != CMD_OK) return CMD_FAILED;
@@ -207,6 +231,7 @@ static int users_read(struct import_run *r) {
                                     temporary ? NULL : text_of(r->profile, "access_key"),
                                     text_of(r->profile, "secret_key"));
   r->knows_users = err == 0;
+  root_keys_spare(r);
   if (err == 0) return CMD_OK;
   return import_report_error(r, CMD_FAILED, "cannot read MinIO's export of its users: %s",
                              err == ERR_CORRUPT ? "it is cut short or malformed" : err_words(err));
@@ -232,8 +257,7 @@ int import_source_read(struct import_run *r) {
   int status = source_open(r, PATIENCE_FIRST_MS);
   if (status == CMD_OK) {
     CALL call = {.head_only = true};
-    if (!remote_read_now(r->source, &call) && call.err < 0)
-      return source_failed(r, "anything", &call);
+    if (!remote_read_now(r->source, &call) && call.err < 0) return source_failed(r, NULL, &call);
   }
   if (status == CMD_OK) status = source_open(r, 0);
   if (status == CMD_OK) status = buckets_list(r, names);

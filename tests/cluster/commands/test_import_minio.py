@@ -334,6 +334,11 @@ def test_from_minio(work):
         check_spoiling(c, importer, ours)
         check_users(port, pairs, version)
 
+        # What a lesser key cannot see is not taken for deleted.
+        for user in ("console", "readwrite"):
+            lesser = importer.env | {"KOFN_IMPORT_ACCESS_KEY": user, "KOFN_IMPORT_SECRET_KEY": SECRET}
+            said = kofn(c, *importer.last, "--bucket", "sealed", env=lesser, ends=1)
+            assert not re.search("^(changed|deleted) ", said, re.M), said
         minio.ask("PUT", "/minio/admin/v3/add-canned-policy?name=p", policy(*NOT_ACTION.policies[0]).encode())
         assert importer.findings([*importer.last, "--bucket", "empty"]) == [("left", "*", None)]
         assert "union" in kofn(c, "user", "list")
