@@ -67,7 +67,7 @@ static unsigned unknown_name(struct import_bucket *b, const struct catalog_shape
     if (shape_knows(shape, n->name)) {
       count += unknown_name(b, shape, what, n);
     } else if (!says_nothing(n) && !xml_is(n, "ObjectLockEnabled")) {
-      LEAVE(b, "%s: kofn has no %.*s", what, TEXT(n->name));
+      LEAVE(b, "%s has %.*s, which kofn lacks", what, TEXT(n->name));
       count++;
     }
   }
@@ -100,9 +100,10 @@ static void versioning_read(struct import_bucket *b, const char *field,
                             const struct xml_node *root) {
   if (child_is(root, "Status", "Enabled")) set(b, field, json_string("enabled"));
   if (child_is(root, "Status", "Suspended")) set(b, field, json_string("suspended"));
-  if (child_is(root, "MfaDelete", "Enabled")) LEAVE(b, "versioning: kofn has no MfaDelete");
+  if (child_is(root, "MfaDelete", "Enabled"))
+    LEAVE(b, "versioning has MfaDelete, which kofn lacks");
   if (xml_child(root, "ExcludedPrefixes") || child_is(root, "ExcludeFolders", "true"))
-    LEAVE(b, "versioning: kofn excludes no prefixes or folders from it");
+    LEAVE(b, "its versioning excludes prefixes or folders, and kofn excludes none");
 }
 
 static void lock_read(struct import_bucket *b, const char *field, const struct xml_node *root) {
@@ -118,7 +119,7 @@ static void encryption_read(struct import_bucket *b, const char *field,
   const char *key = catalog_text(rule, "key");
   if (err < 0) b->found->err = err;
   if (strcmp(catalog_text(rule, "blocked_types"), "SSE-C") == 0) {
-    LEAVE(b, "encryption: kofn cannot block SSE-C");
+    LEAVE(b, "its encryption blocks SSE-C, which kofn cannot do");
     json_object_del(rule, "blocked_types");
   }
   if (strncmp(key, KMS_ARN, strlen(KMS_ARN)) == 0) key += strlen(KMS_ARN);
@@ -160,7 +161,7 @@ static json_t *events_read(struct import_bucket *b, const struct xml_node *rule,
     if (s3_event_types(event))
       import_put(b->found, events, NULL, string_of(event));
     else
-      LEAVE(b, "%s: kofn sends no %.*s", what, TEXT(event));
+      LEAVE(b, "%s has %.*s, which kofn does not send", what, TEXT(event));
   }
   return events;
 }
@@ -183,7 +184,7 @@ static void notification_read(struct import_bucket *b, const struct xml_node *no
   }
   const struct slice webhook = catalog_rule_webhook(rule);
   if (!list_has(b->webhooks, webhook))
-    LEAVE(b, "%s is left out: kofn's configuration has no webhook `%.*s`", what, TEXT(webhook));
+    LEAVE(b, "%s is left out: the configuration has no webhook `%.*s`", what, TEXT(webhook));
   else if (json_array_size(json_object_get(rule, "events")))
     rule_add(b, "notifications", what, TAKE(rule));
 }
@@ -198,7 +199,7 @@ static void notifications_read(struct import_bucket *b, const char *field,
     if (i < ARRAY_LEN(kinds))
       notification_read(b, n, kinds[i][1], xml_child_text(n, kinds[i][0]));
     else
-      LEAVE(b, "%s: kofn has no %.*s", field, TEXT(n->name));
+      LEAVE(b, "%s has %.*s, which kofn lacks", field, TEXT(n->name));
   }
 }
 

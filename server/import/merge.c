@@ -84,7 +84,7 @@ static void entry_merge(const struct sides *s) {
     const bool equal = same(value, value_of(s->cluster, field));
     if (!equal && s->cluster && !s->m->force && !has_base(s, field)) {
       if (!same(value_of(s->source, field), value_of(s->cluster, field)))
-        import_leave(s->f, s->section, s->name, "%s: kofn has a value of its own; " FORCE, field);
+        import_leave(s->f, s->section, s->name, "%s has another value in kofn; " FORCE, field);
       continue;
     }
     changes = changes || !equal;

@@ -82,7 +82,7 @@ static int run_plan(struct import_run *r, const json_t *changes, json_t *totals)
   const bool known = json_is_integer(json_object_get(summary, "free_bytes"));
   sum_words(&s, COPY_COUNT, &whole, totals);
   if (known)
-    sentence_add(&s, " It %s: kofn needs about %s more, and has room for %s.",
+    sentence_add(&s, " It %s: about %s more are needed, and there is room for %s.",
                  needed <= room ? "fits" : "does not fit", bytes_words(needed).text,
                  bytes_words(room).text);
   else

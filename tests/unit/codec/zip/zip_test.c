@@ -31,7 +31,7 @@ static int read_file(size_t len, size_t flipped, const char *name, struct byte_w
 
 static bool is_deflated_file(const struct byte_writer *w) {
   for (size_t i = 0; i < w->len; i++)
-    if (w->data[i] != "ab"[i % 2]) return false;
+    if (w->data[i] != 'a' + i % 2) return false;
   return w->len == 200;
 }
 

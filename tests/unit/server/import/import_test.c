@@ -54,11 +54,11 @@ Test(import, settings_that_kofn_lacks_are_named) {
       {"lifecycle",
        RULE("<Expiration><Days>3</Days><ExpiredObjectAllVersions>true"
             "</ExpiredObjectAllVersions></Expiration>"),
-       "{'lifecycle': [{'id': 'r', 'expire_days': 3}]}", "no ExpiredObjectAllVersions"},
-      {"lifecycle", RULE("<Transition><Days>3</Days></Transition>"), "{}", "no Transition"},
+       "{'lifecycle': [{'id': 'r', 'expire_days': 3}]}", "has ExpiredObjectAllVersions"},
+      {"lifecycle", RULE("<Transition><Days>3</Days></Transition>"), "{}", "has Transition"},
       {"lifecycle",
        RULE("<Filter><Colour>red</Colour></Filter><Expiration><Days>3</Days></Expiration>"), "{}",
-       "no Colour"},
+       "has Colour"},
       {"lifecycle",
        RULE("<NoncurrentVersionExpiration><NewerNoncurrentVersions>3</NewerNoncurrentVersions>"
             "</NoncurrentVersionExpiration>"),
@@ -70,7 +70,7 @@ Test(import, settings_that_kofn_lacks_are_named) {
        QUEUE("hook:webhook", "<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectAccessed:*</Event>"),
        "{'notifications': [{'id': 'i', 'webhook': 'arn:minio:sqs::hook:webhook', "
        "'events': ['s3:ObjectCreated:*']}]}",
-       "sends no s3:ObjectAccessed:*"},
+       "has s3:ObjectAccessed:*"},
       {"encryption",
        "<S><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm>"
        "<KMSMasterKeyID>other</KMSMasterKeyID></ApplyServerSideEncryptionByDefault></Rule></S>",
@@ -161,7 +161,7 @@ Test(import, a_run_follows_the_source_and_spares_an_operator) {
     bool force;
   } rows[] = {
       {USER(""), USER("enabled: false"), USER("email: a"), USER("enabled: false, email: a"), ""},
-      {USER(""), USER(""), USER("enabled: false"), "{}", "enabled: kofn has a value"},
+      {USER(""), USER(""), USER("enabled: false"), "{}", "enabled has another value"},
       {USER(""), USER(""), USER("enabled: false"), USER(""), "", .force = true},
       {KEYED(""), KEYED(""), "{}", "{}", "removed from kofn"},
       {"{}", KEYED("policies: [readonly]"), USER(""), "{}", "another one of this name"},
