@@ -137,7 +137,7 @@ int dirs_probe(const struct dirs *dirs, enum dirs_use *ret_use, struct config_er
           "%s holds MinIO's data (" MINIO_MARK
           "), which kofn cannot read and has not touched. Give `kofn server` an "
           "empty directory outside it or a new volume, run MinIO beside it on the old one, "
-          "and copy the objects with `mc mirror --preserve OLD NEW`",
+          "and copy its objects and users with `kofn import`",
           minio[0] ? minio : "/");
   }
   *ret_use = use;

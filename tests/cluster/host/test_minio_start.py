@@ -225,7 +225,7 @@ def test_minios_data_is_refused_untouched(work):
     before = tree(work), sorted(work.rglob("*"))
     for env in ({}, {"container": "oci"}, ROOT):
         said = kofn("server", work / "d{1...2}", env={"HOME": work, **env}, ends=2)
-        assert "d2 holds MinIO's data" in said and "mc mirror" in said
+        assert "d2 holds MinIO's data" in said and "kofn import" in said
     for below, cwd in (("d2/photos", work), ("d2/new/d{1...2}", work), ("link", work), (".", work / "d2/photos")):
         assert "d2 holds MinIO's data" in kofn("server", below, "--address", "none", env=ROOT, cwd=cwd, ends=2)
     assert (tree(work), sorted(work.rglob("*"))) == before
