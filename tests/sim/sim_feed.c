@@ -77,7 +77,7 @@ struct slice consumers_note(struct sim_op *op) {
                                                .bucket = bucket_identity(&s->bucket.uuid),
                                                .bucket_name = slice_str(s->bucket.name),
                                                .detail = slice_of(&id, 1)});
-  for (unsigned i = 0; i < fed.count; i++)
+  for (unsigned i = 0; i < CONSUMERS && i < fed.count; i++)
     feed_note_put_want(&fed.note,
                        &(struct feed_want){slice_str(consumer_names[i]), i == COMPARES, fed.limit});
   SIM_CHECK(!fed.note.failed);
@@ -150,7 +150,7 @@ void consumers_open(struct sim_gateway *gw) {
   if (fed.count == 0 || fed.away || gw->dead || gw->consumers) return;
   gw->consumers = calloc(CONSUMERS, sizeof *gw->consumers);
   SIM_CHECK(gw->consumers);
-  for (unsigned i = 0; i < fed.count; i++) {
+  for (unsigned i = 0; i < CONSUMERS && i < fed.count; i++) {
     struct sim_consumer *c = &gw->consumers[i];
     const struct feed_args args = {consumer_names[i], 0, consumer_ready, c};
     *c = (struct sim_consumer){.gw = gw, .number = i};
@@ -172,11 +172,12 @@ void consumers_close(struct sim_gateway *gw) {
 
 /* ---- the end ---- */
 
+/* Twins write the same value, and a reader cannot tell which of them has. */
 static void owe_what_was_read(struct sim *s) {
   for (const struct history *h = s->hist; h < s->hist + s->key_count; h++)
     for (const struct hist_op *read = h->ops; read < h->ops + h->count; read++)
       for (unsigned i = 0; read->kind == OP_GET && read->value && i < s->op_count; i++)
-        if (s->ops[i]->kind == OP_PUT && s->ops[i]->value == read->value)
+        if (s->ops[i]->kind == OP_PUT && s->ops[i]->value == read->value && !s->ops[i]->twinned)
           consumers_owe(s->ops[i], false);
 }
 

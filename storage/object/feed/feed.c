@@ -299,6 +299,7 @@ static void look_gap(struct feed_scan *s, unsigned drive, const struct feed_gap 
 /* A comparison begins once the entries fit into the window, so that it need not be repeated. */
 static void gaps_ripen(struct feed *f) {
   list_foreach(link, &f->gaps) {
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): item_free has taken its item off the list. */
     struct item *it = item_at(link);
     if (it->state != ITEM_SEEN || it->seen_scan != f->look.number || !f->scan.ended) continue;
     it->state = ITEM_RIPE;

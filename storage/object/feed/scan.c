@@ -48,7 +48,7 @@ static void votes_add(struct votes *v, uint32_t bit, const struct feed_listed *l
   v->holders |= e.holders;
   v->flagged = v->flagged || listed->state == FEED_ROW_FLAGGED;
   v->undecided = v->undecided || listed->state == FEED_ROW_UNDECIDED;
-  v->mixed = v->mixed || e.again || version_cmp(&e.ver, highest) != 0;
+  v->mixed = v->mixed || e.again || e.copied || version_cmp(&e.ver, highest) != 0;
   if (e.copied) v->doubted |= bit;
   if (e.confirmed && !e.copied) v->confirmed |= bit;
 }
@@ -76,8 +76,10 @@ static struct votes votes_count(const struct feed_scan *s, const struct feed_fou
   return v;
 }
 
-/* Returns whether the change is chosen if the slots in `unknown` have voted and confirmed. */
+/* Returns whether the change is chosen if the slots in `unknown` have voted and confirmed. Each
+ * proposal has its own holders, so of several it can only say that one may be. */
 static bool votes_suffice(const struct votes *v, uint32_t unknown) {
+  if (v->mixed) return slots_count(v->have | unknown) >= v->q;
   if (slots_count(v->confirmed | unknown) >= v->q) return true;
   return v->holders && !(v->holders & ~((v->have & ~v->doubted) | unknown));
 }
