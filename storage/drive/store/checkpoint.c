@@ -7,6 +7,7 @@
  * transaction's pages in memory, and because the log's next sync waits for all of them. Only the
  * last step moves the mark. Until then the frozen memtable hides the half-done tree from readers,
  * and a replay does so after a crash. */
+#include <malloc.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -17,8 +18,8 @@
 
 #define IDLE_MS 1000
 #define RETRY_MS 1000
-#define STEP_ENTRIES_MAX 1024
-#define STEP_BYTES_MAX (2u << 20)
+#define STEP_ENTRIES_MAX 512
+#define STEP_BYTES_MAX (1u << 20)
 #define WHOLE 1000u
 
 static uint64_t now_ms(void) {
@@ -197,6 +198,9 @@ static void thread_idle(struct logged *l) {
     (void)madvise(l->record, RECORD_BYTES_MAX, MADV_DONTNEED);
     (void)madvise((void *)(uintptr_t)l->wal.map, WAL_BYTES_MAX, MADV_DONTNEED);
     l->wrote_ms = 0;
+    pthread_mutex_unlock(&l->mutex);
+    malloc_trim(0); /* the pages of long values, which LMDB has freed */
+    pthread_mutex_lock(&l->mutex);
   }
 }
 
