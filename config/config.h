@@ -121,7 +121,7 @@ struct config_remote {
   char *ca_file;            /* NULL: the system's certificates */
   char *users;              /* words.h: who may use it besides administrators; or NULL */
   uint64_t bandwidth_bytes; /* a second; 0: no limit */
-  unsigned connections;
+  unsigned connections, queue_max;
   char *catalog_bucket, *catalog_key; /* both, or neither */
   uint64_t catalog_every_ms;
 };

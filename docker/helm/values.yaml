@@ -44,6 +44,10 @@ catalog:
   content: {} # Such as {buckets: {photos: {}}}, or a whole file by --set-file. A change renews the pods.
   secret: "" # A Secret for secret_key_file. Its key NAME is the file /run/kofn/secrets/NAME.
 
+# Stores to which buckets may copy themselves; see docs/recover/site.md. Each has the fields of kofn's `remotes`, and in
+# place of its keys `secret`: a Secret with access-key, secret-key and, for catalog_bucket, catalog-key.
+remotes: [] # Such as [{name: backup, url: "https://s3.backup.example.org", secret: backup}].
+
 # More of kofn's configuration, such as {server: {log_format: json}}. It lies in a ConfigMap, so put secrets into `env`.
 config: {}
 env: []

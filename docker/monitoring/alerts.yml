@@ -74,6 +74,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Lifecycle rules and retentions wait for the clocks. `kofn status` says why."
+      - alert: KofnReplicationBehind
+        expr: max by (job, remote) (kofn_replication_lag_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copies at {{ $labels.remote }} are {{ $value | humanizeDuration }} behind."
+      - alert: KofnReplicationRefused
+        expr: max by (job, remote) (kofn_replication_refused_objects) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Objects are not copied to {{ $labels.remote }}. `kofn replicate status` names them."
       - alert: KofnLogLinesLost
         expr: >-
           rate(kofn_access_log_lost_total[10m]) + rate(kofn_audit_log_lost_total[10m])

@@ -6,6 +6,7 @@
 #include "server/admin/bucket/handlers.h"
 #include "server/admin/catalog/handlers.h"
 #include "server/admin/handlers.h"
+#include "server/admin/replicate/handlers.h"
 
 static admin_keyed_fn admin_me;
 
@@ -52,6 +53,16 @@ const struct admin_route admin_routes[] = {
     {HTTP_M_GET, "/admin/v1/quota", admin_quota, ADMIN_INSPECT, .action = "admin:GetBucketQuota"},
     {HTTP_M_PUT, "/admin/v1/quota", admin_quota, .action = "admin:SetBucketQuota"},
     {HTTP_M_DELETE, "/admin/v1/quota", admin_quota, .action = "admin:SetBucketQuota"},
+    {HTTP_M_GET, "/admin/v1/replication", admin_replication_status, ADMIN_INSPECT,
+     .action = "admin:GetBucketTarget"},
+    {HTTP_M_POST, "/admin/v1/replication", admin_replication_add,
+     .action = "admin:SetBucketTarget"},
+    {HTTP_M_DELETE, "/admin/v1/replication", admin_replication_remove,
+     .action = "admin:SetBucketTarget"},
+    {HTTP_M_POST, "/admin/v1/replication/verify", admin_replication_verify,
+     .action = "admin:ReplicationDiff"},
+    {HTTP_M_GET, "/admin/v1/replication/verify", admin_replication_job,
+     .action = "admin:ReplicationDiff"},
     {HTTP_M_GET, "/admin/v1/catalog", admin_catalog_export},
     {HTTP_M_POST, "/admin/v1/catalog/plan", admin_catalog_plan,
      .body_bytes_max = CATALOG_BYTES_MAX},

@@ -9,6 +9,7 @@
 #include "server/admin/health/reports.h"
 #include "server/admin/health/summary.h"
 #include "server/admin/health/usage.h"
+#include "server/admin/replicate/handlers.h"
 #include "server/host/clock_watch.h"
 #include "storage/protocol/survival.h"
 
@@ -258,6 +259,7 @@ static void status_work(struct worker *w, const struct health *health, const str
   json_object_set_new(doc, "heal", heal);
   json_object_set_new(doc, "moves", moves);
   json_object_set_new(doc, "bucket_moves", status_bucket_moves(m.map, health->use));
+  json_object_set_new(doc, "replication", admin_replication_summary(w));
   json_object_set_new(doc, "tasks", status_tasks(w->maintenance));
 }
 

@@ -10,6 +10,7 @@
 #include "server/identity/principal.h"
 #include "server/policy/policy_flaw.h"
 #include "server/s3/format/sse.h"
+#include "server/s3/replication/rules.h"
 
 static void problem(const struct catalog_case *c, const char *field, const char *cause) {
   char where[CATALOG_WORDS_BYTES];
@@ -236,6 +237,17 @@ static void notifications_check(const struct catalog_case *c) {
   }
 }
 
+static void replication_check(const struct catalog_case *c) {
+  const json_t *rule;
+  size_t i;
+  json_array_foreach(json_object_get(c->to, "replication"), i, rule) {
+    struct s3_replication_target to;
+    if (s3_replication_target_parse(slice_str(catalog_text(rule, "to")), &to) == 0 &&
+        !s3_remote_find(c->ground->config, to.remote))
+      refuse(c, "replication", "the configuration has no remote `%s`", to.remote);
+  }
+}
+
 static void logging_check(const struct catalog_case *c) {
   const char *name = catalog_text(json_object_get(c->to, "logging"), "bucket");
   const json_t *target = entry_after(c, CATALOG_BUCKETS, name);
@@ -267,11 +279,13 @@ static void bucket_check(const struct catalog_case *c) {
            key[0] ? " named " : "", key);
   if (is_set_anew(c, "policy")) policy_check(c, "policy", json_object_get(c->to, "policy"));
   if (is_set_anew(c, "notifications")) notifications_check(c);
+  if (is_set_anew(c, "replication")) replication_check(c);
   if (json_object_get(c->to, "logging") && (c->prune || catalog_case_changes(c, "logging")))
     logging_check(c);
   level_check(c, "quota", LEVEL_REPAIR);
   level_check(c, "notifications", LEVEL_REPAIR);
   level_check(c, "logging", LEVEL_REPAIR);
+  level_check(c, "replication", LEVEL_HOLDERS);
 }
 
 void catalog_case_check(const struct catalog_case *c) {

@@ -18,6 +18,7 @@
 #include "server/s3/format/notification.h"
 #include "server/s3/meta/acl.h"
 #include "server/s3/meta/settings_table.h"
+#include "server/s3/replication/rules.h"
 #include "storage/object/bucket/settings.h"
 
 #define WEBHOOK_ARN "arn:aws:sqs:::"
@@ -271,6 +272,72 @@ static int notification_read(json_t *bucket, struct slice text, const struct xml
   return set(bucket, "notifications", rules);
 }
 
+/* ---- replication ---- */
+
+static void replication_rule_write(struct byte_writer *w, const json_t *rule) {
+  static const struct catalog_shape tag = {"tags", CATALOG_TABLE, .element = "Tag"};
+  const json_t *tags = json_object_get(rule, "tags");
+  xml_open(w, "Rule", NULL);
+  catalog_xml_write_fields(w, bucket_field("replication"), rule);
+  put_bytes(w, slice_str(tags ? "<Filter><And>" : "<Filter>"));
+  xml_text(w, "Prefix", slice_str(catalog_text(rule, "prefix")));
+  catalog_xml_write(w, &tag, tags);
+  put_bytes(w, slice_str(tags ? "</And></Filter>" : "</Filter>"));
+  put_bytes(w, SLICE_LIT("<Destination><Bucket>" S3_REPLICATION_ARN));
+  xml_escaped(w, slice_str(catalog_text(rule, "to")));
+  put_bytes(w, SLICE_LIT("</Bucket></Destination></Rule>"));
+}
+
+static int replication_write(const json_t *bucket, struct byte_writer *w, char *why) {
+  const json_t *rule;
+  size_t i;
+  put_bytes(w, SLICE_LIT("<ReplicationConfiguration><Role></Role>"));
+  json_array_foreach(json_object_get(bucket, "replication"), i, rule) {
+    replication_rule_write(w, rule);
+  }
+  xml_close(w, "ReplicationConfiguration");
+  return 0;
+}
+
+static int replication_check(struct slice xml, struct byte_writer *w, char *why) {
+  struct s3_replication *rules;
+  int err = s3_replication_parse(xml, why, &rules);
+  if (err < 0) return err == -ENOMEM ? err : ERR_INVALID;
+  struct timespec now;
+  clock_gettime(CLOCK_REALTIME, &now);
+  s3_replication_write(rules, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000, w);
+  s3_replication_free(rules);
+  return 0;
+}
+
+static json_t *replication_rule_read(const struct s3_replication *all,
+                                     const struct s3_replication_rule *from) {
+  json_t *rule = catalog_xml_read_fields(bucket_field("replication"), from->node);
+  _cleanup_(catalog_unrefp) json_t *tags = json_object();
+  int err = set(rule, "to", json_string(all->targets[from->target].name));
+  if (err == 0 && from->prefix.len) err = set(rule, "prefix", string_of(from->prefix));
+  if (err == 0 && from->markers) err = set(rule, "delete_markers", json_true());
+  for (const struct s3_tag *t = from->tags; err == 0 && t < from->tags + from->tag_count; t++)
+    if (json_object_setn_new(tags, (const char *)t->key.data, t->key.len, string_of(t->value)) < 0)
+      err = -ENOMEM;
+  if (err == 0 && from->tag_count) err = set(rule, "tags", json_incref(tags));
+  if (err < 0) json_decref(TAKE(rule));
+  return rule;
+}
+
+static int replication_read(json_t *bucket, struct slice text, const struct xml_node *root) {
+  char words[S3_REPLICATION_WORDS_BYTES];
+  struct s3_replication *r;
+  int err = s3_replication_parse(text, words, &r);
+  if (err < 0) return err;
+  json_t *rules = json_array();
+  for (unsigned i = 0; i < r->rule_count; i++)
+    if (json_array_append_new(rules, replication_rule_read(r, &r->rules[i])) < 0)
+      json_decref(TAKE(rules));
+  s3_replication_free(r);
+  return set(bucket, "replication", rules);
+}
+
 /* ---- logging, object lock, ownership, policy, public access, tags ---- */
 
 static int logging_check(struct slice xml, struct byte_writer *w, char *why) {
@@ -361,6 +428,8 @@ static const struct setting settings[] = {
   {S3_SECTION_POLICY, {"policy"}, NULL, policy_write, NULL, policy_read},
   {S3_SECTION_PUBLIC_ACCESS, {"public_access_block"}, "PublicAccessBlockConfiguration", NULL,
    public_access_check},
+  {S3_SECTION_REPLICATION, {"replication"}, NULL, replication_write, replication_check,
+   replication_read},
   {S3_SECTION_TAGGING, {"tags"}, "Tagging", tags_write},
 };
 /* clang-format on */

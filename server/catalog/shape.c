@@ -8,6 +8,7 @@
 
 #include "config/schema.h"
 #include "server/identity/users_record.h"
+#include "server/s3/replication/rules.h"
 #include "server/s3/request/params.h"
 #include "server/xml/read.h"
 #include "storage/object/quota/limits.h"
@@ -16,6 +17,11 @@
 
 static bool is_bucket(const char *text) {
   return s3_bucket_name_valid(slice_str(text));
+}
+
+static bool is_target(const char *text) {
+  struct s3_replication_target target;
+  return s3_replication_target_parse(slice_str(text), &target) == 0 && is_bucket(target.bucket);
 }
 
 static bool is_access_key(const char *text) {
@@ -68,6 +74,7 @@ static bool is_key_policy(const char *text) {
 #define POLICIES "policies", .list = true, .sorted = true, POLICY_NAME
 #define COUNT(name, path) name, CATALOG_NUMBER, .element = path, .least = 1, .most = INT32_MAX
 #define FLAG(name, path) name, CATALOG_BOOL, .element = path, .usual = "false"
+#define SWITCH(name, path) FLAG(name, path "/Status"), .choices = "Disabled Enabled "
 #define FILTER(name) .spares = true, .element = "Filter/" name "|Filter/And/" name
 #define QUOTA                                               \
   "quota", .shorthand = true,                               \
@@ -142,6 +149,15 @@ static const struct catalog_shape bucket_fields[] = {
           {"events", .element = "Event", .list = true, .required = true},
           {"prefix"},
           {"suffix"})},
+  {"replication", .list = true,
+   RECORD({"id", .element = "ID", .usual = ""},
+          {"priority", CATALOG_NUMBER, .element = "Priority", .most = INT32_MAX},
+          {ENABLED, .element = "Status", .choices = "Disabled Enabled ", .required = true},
+          {"to", .required = true, .valid = is_target, .wants = "REMOTE/BUCKET"},
+          {"prefix", .usual = ""},
+          {"tags", TABLE(CATALOG_TEXT)},
+          {SWITCH("delete_markers", "DeleteMarkerReplication"), .required = true},
+          {SWITCH("existing_objects", "ExistingObjectReplication")})},
   {"logging", .element = "LoggingEnabled", .shorthand = true,
    RECORD({"bucket", .element = "TargetBucket", .required = true, BUCKET_NAME},
           {"prefix", .element = "TargetPrefix", .usual = ""},

@@ -249,6 +249,7 @@ static json_t *warnings_of(const json_t *doc) {
     warn(list, "", text_of(item, "clock_warning"));
   }
   warn(list, "", text_of(doc, "clock_doubt"));
+  json_array_extend(list, json_object_get(json_object_get(doc, "replication"), "warnings"));
   /* While a drive is down, the action says what comes first. */
   if (!has_drive_down(doc))
     json_array_extend(list, json_object_get(json_object_get(doc, "moves"), "warnings"));
@@ -346,10 +347,20 @@ static void print_table(const json_t *doc) {
 
 /* ---- the command ---- */
 
+static void print_copies(const json_t *replication) {
+  const long long lag = number_of(replication, "lag_seconds");
+  struct sentence s = {""};
+  if (!number_of(replication, "targets")) return;
+  sentence_add_count(&s, number_of(replication, "targets"), "target");
+  sentence_add(&s, lag ? ", at most %lld s behind" : ", up to date", lag);
+  print_labelled("copies", &s);
+}
+
 static void print_glance(const json_t *doc, const json_t *summary, const json_t *warnings) {
   print_verdict(doc, summary);
   print_holdings(doc, summary);
   print_work(doc, summary);
+  print_copies(json_object_get(doc, "replication"));
   print_list("warning", warnings);
   print_notes(doc);
   print_table(doc);

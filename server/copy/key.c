@@ -249,6 +249,7 @@ static bool version_is_there(struct key *k, const struct version *v) {
     return false;
   }
   if (!peer && unlisted && !k->rules.by_id) return false;
+  if (!peer && v->marker && !k->rules.exact) return false; /* MinIO drops one that hides nothing. */
   if (peer || target->count > k->align.count)
     check_pair(job);
   else
@@ -259,7 +260,9 @@ static bool version_is_there(struct key *k, const struct version *v) {
 static bool version_is_new(struct key *k, const struct version *v) {
   struct job *job = &k->job;
   const struct version *newest = history_newest(&k->sides[TARGET]);
-  if (newest_only(job->copy) && v->marker && (!newest || newest->marker)) return false;
+  const bool state_counts =
+      newest_only(job->copy) || (!k->rules.exact && job->copy->mode != COPY_WRITE);
+  if (state_counts && v->marker && (!newest || newest->marker)) return false;
   /* The source's newer version has been deleted for good, which a replica does not follow. */
   if (newest_only(job->copy) && job->copy->replica && traits_of(job->copy, SOURCE)->versioned &&
       newest && newest->imported && newest->time_ms > v->time_ms)

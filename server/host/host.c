@@ -126,6 +126,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
              const struct capacity *capacity, struct tls *tls, const struct host_fronts *fronts) {
   struct host host = {.config = s, .cluster = cluster, .cpu = cpu, .fronts = *fronts};
   pthread_mutex_init(&host.look, NULL);
+  pthread_mutex_init(&host.board.lock, NULL);
   host.tls = tls;
   host.worker_count = capacity->workers;
   host.loop_buffer_bytes = capacity->loop_buffer_bytes;
@@ -172,6 +173,7 @@ int host_run(const struct config *s, struct cluster *cluster, struct cpu_lanes *
   s3_logs_close(&host.logs);
   throttle_free(host.throttle);
   pthread_mutex_destroy(&host.look);
+  pthread_mutex_destroy(&host.board.lock);
   if (err == 0) log_info("server", "stopped");
   return err;
 }

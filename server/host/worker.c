@@ -11,6 +11,7 @@
 #include "server/lifecycle/lifecycle.h"
 #include "server/notify/message.h"
 #include "server/notify/sender.h"
+#include "server/replicate/replicate.h"
 #include "server/s3/dispatch.h"
 #include "server/sts/tokens.h"
 #include "storage/cluster/founding.h"
@@ -116,6 +117,7 @@ static int worker_open_servers(struct worker *w) {
                       .users = w->users,
                       .founded_before_tls = founded_before_tls(cluster_id(w->host->cluster)),
                       .throttle = w->host->throttle,
+                      .board = &w->host->board,
                       .buffer_bytes = w->host->loop_buffer_bytes};
   s3_report_start(&w->report, &w->s3, &w->host->logs);
   int err = tokens_new(&w->objects, s, w->users, &w->s3.tokens);
@@ -158,6 +160,8 @@ static int worker_open_servers(struct worker *w) {
   for (unsigned i = 0; err == 0 && i < s->webhook_count; i++)
     err = sender_start(w->env, &w->objects, s, &s->webhooks[i], &w->senders[i]);
   if (err == 0) err = catalog_jobs_open(&w->catalog_jobs, &w->s3, &w->host->logs);
+  if (err == 0 && s->remote_count > 0)
+    err = replicator_start(w->env, &w->s3, &w->catalog_jobs, &w->replicator);
   return err < 0 ? err : lifecycle_start(&w->s3, &w->lifecycle);
 }
 
@@ -296,6 +300,7 @@ static void worker_advance(struct worker_run *run) {
         env_timer_stop(w->objects.env, &run->grace);
         quota_stop(&w->objects);
         users_root_stop(w->users_root);
+        replicator_stop(TAKE(w->replicator));
         catalog_jobs_stop(&w->catalog_jobs);
         first_buckets_stop(w->first_buckets);
         openid_stop(w->s3.openid);

@@ -4,6 +4,7 @@
 #define KOFN_SERVER_HOST_WORKER_H
 
 #include "server/catalog/cluster/job.h"
+#include "server/s3/replication/board.h"
 #include "server/s3/report/report.h"
 #include "storage/cluster/cluster.h"
 #include "storage/maintain/maintain.h"
@@ -38,6 +39,7 @@ struct worker {
   bool news_posted;         /* atomic */
   uint32_t layout_number;   /* of `objects`, for other workers to read under the host's `look` */
   struct lifecycle *lifecycle;
+  struct replicator *replicator;               /* worker 0, if the configuration has remotes */
   struct catalog_jobs catalog_jobs;            /* worker 0 */
   struct first_buckets *first_buckets;         /* worker 0, if the configuration has buckets */
   struct sender *senders[CONFIG_WEBHOOKS_MAX]; /* worker 0, by webhook */

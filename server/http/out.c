@@ -113,7 +113,7 @@ static bool out_head(struct http_exchange *ex, int status, uint64_t length) {
 
 static uint64_t out_waited_ms(const struct http_exchange *ex) {
   const struct http_conn *conn = ex->req.conn;
-  return http_server_now(conn->server) - MAX(conn->moved_ms, ex->req.started_ms);
+  return conn ? http_server_now(conn->server) - MAX(conn->moved_ms, ex->req.started_ms) : 0;
 }
 
 void http_out_fail(struct http_exchange *ex, int err) {
@@ -255,6 +255,7 @@ void http_respond(struct http_request *req, int status, struct slice body) {
   ex->begun = true;
   if (ex->inner) {
     ex->inner->status = status;
+    ex->inner->length = body.len;
     put_bytes(&ex->inner->body, body);
     out_inner_ended(ex, ex->inner->body.failed ? ERR_TOO_LARGE : 0);
     return;
@@ -309,9 +310,9 @@ void http_begin_undo(struct http_request *req) {
 void http_end(struct http_request *req) {
   struct http_exchange *ex = http_exchange_of(req);
   struct http_conn *conn = req->conn;
-  assert(ex->begun && (conn->dead || !ex->sink_active));
+  assert(ex->begun && (!ex->sink_active || conn->dead));
   if (ex->inner) {
-    const uint64_t length = ex->inner->length;
+    const uint64_t length = ex->no_body ? 0 : ex->inner->length;
     out_inner_ended(ex, length == BODY_LENGTH_UNKNOWN || length == ex->sent_out ? 0 : ERR_INVALID);
     return;
   }

@@ -519,7 +519,8 @@ def main() -> int:
         if result.get("stores", {}).get("steps"):
             sections["stores"] = compare_page.manual_section(result)
         if not sections:
-            sys.exit("--manual: this run has no figures of the parts `stores`, `hard-disks` or `network`")
+            sys.exit("--manual: this run has no figures of the parts `stores`, `hard-disks`, `network` or "
+                     "`replicate`")
         for block, section in sections.items():
             page.write_manual(block, section)
     troubled = any(p["product"].startswith("kofn") for run in (result.get("stores", {}),

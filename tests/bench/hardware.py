@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING
 import compare
 import hard_disks
 import model_net
+import second_site
 import slow_network
 import stores
 from hardware_turn import KOFN, MINIO, OTHER, Turn, figure_words
@@ -29,7 +30,7 @@ from page import Figures, Section, Table, hardware_words, number
 if TYPE_CHECKING:
     from bench import Bench
 
-PARTS = {"hard-disks": hard_disks, "network": slow_network}
+PARTS = {"hard-disks": hard_disks, "network": slow_network, "replicate": second_site}
 LOADS = list(dict.fromkeys(load for part in PARTS.values() for load in part.LOADS))
 
 

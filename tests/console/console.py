@@ -15,6 +15,7 @@ import urllib.request
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "cluster/bed"))
+import sites  # noqa: E402
 from cluster import free_ports  # noqa: E402
 from wire import running  # noqa: E402
 
@@ -74,12 +75,13 @@ def obey(c, order):
 
 
 def with_provider(c):
-    """Returns the issuer of a provider that single_sign_on.mjs starts."""
+    """Returns the issuer of a provider that single_sign_on.mjs starts. The host also gets a remote."""
     issuer = f"http://127.0.0.1:{free_ports(1)[0]}"
     fields = {"NAME": "sso", "ISSUER": issuer, "CLIENT_ID": "console", "CLIENT_SECRET": "the: secret",
               "USER_CLAIM": "email", "POLICY_CLAIM": "policy"}
     c.hosts[0].kill(signal.SIGTERM)
-    c.wait_ready([c.hosts[0].start({f"KOFN_OPENID_0_{name}": value for name, value in fields.items()})])
+    remote = {f"KOFN_REMOTES_0_{name.upper()}": value for name, value in sites.remote("self", c).items()}
+    c.wait_ready([c.hosts[0].start(remote | {f"KOFN_OPENID_0_{name}": value for name, value in fields.items()})])
     return issuer
 
 

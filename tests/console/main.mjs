@@ -7,11 +7,12 @@ import * as objects from './objects.mjs';
 import * as organising from './organising.mjs';
 import { Person, bed, library } from './person.mjs';
 import * as quota from './quota.mjs';
+import * as replication from './replication.mjs';
 import * as rights from './rights.mjs';
 import * as singleSignOn from './single_sign_on.mjs';
 
-const scenes = [firstDay, objects, organising, managing, rights, quota, singleSignOn, growing].flatMap(Object.entries)
-  .filter(([name]) => name.match(bed.only));
+const scenes = [firstDay, objects, organising, managing, rights, quota, replication, singleSignOn, growing]
+  .flatMap(Object.entries).filter(([name]) => name.match(bed.only));
 assert(scenes.length, `no scene matches ${bed.only}`);
 const browser = await library('playwright-core').chromium.launch({
   executablePath: bed.chromium,

@@ -39,6 +39,7 @@ MOST = {"image": {"repository": "example.com:5000/kofn", "tag": 20261225, "pullS
         "catalog": {"secret": "app", "content": {
             "keys": {"app-key": {"user": "root", "secret_key_file": "/run/kofn/secrets/key"}},
             "buckets": {"photos": {}}}},
+        "remotes": [{"name": "far", "url": "https://localhost:1", "secret": "far", "catalog_bucket": "catalogs"}],
         "env": [{"name": "POD", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}]}
 BARE = LEAST | {"hosts": 1, "pools": [{"name": "default", "k": 1, "m": 0}], "spreadBy": "", "resources": None,
                 "networkPolicy": {"enabled": False}, "disruptionBudget": {"enabled": False}}
@@ -308,6 +309,7 @@ def all_options(work):
     secrets = {"tls": {"tls.crt": (work / "tls/cert.pem").read_text(), "tls.key": (work / "tls/key.pem").read_text()},
                "keys": {"2026": base64.b64encode(os.urandom(32)).decode()},
                "app": {"key": "app-secret"},
+               "far": {"access-key": KEY, "secret-key": SECRET, "catalog-key": "0123456789abcdef"},
                "mine": {"cluster-secret": "a" * 16, "second-secret": "b" * 16, "root-access-key": KEY,
                         "root-secret-key": SECRET}}
     with pods.StatefulSet(work / "most", KOFN, render(MOST), secrets) as cluster:

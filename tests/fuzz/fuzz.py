@@ -81,6 +81,7 @@ TARGETS = {
                   "server/s3/object/object.c": None, "server/s3/object/get.c": None, "server/xml/write.c": None}),
     "policy": (20000, {"server/policy/policy.c": None, "server/policy/policy_cond.c": None}),
     "users": (20000, {"server/identity/users_record.c": None}),
+    "replication": (8000, {"server/s3/replication/rules.c": None}),
     "notification": (8000, {"server/s3/format/notification.c": None, "config/url.c": None}),
     "catalog": (8000, {"server/catalog/parse.c": None, "server/catalog/shape.c": None}),
     "s3_xml": (20000, {"server/xml/read.c": None}),

@@ -40,8 +40,8 @@ done = set()  # the examples that were run, or named as skipped
 
 
 class Machine:
-    def __init__(self, work, net, index):
-        self.name = f"n{index + 1}"
+    def __init__(self, work, net, index, name=None):
+        self.name = name or f"n{index + 1}"
         self.dir = pathlib.Path(tempfile.mkdtemp(dir=work))
         self.dir.chmod(0o755)
         (self.dir / "root-disk").mkdir()
@@ -200,14 +200,46 @@ def cluster(new_machine):
     n1.sh(READ)
 
 
+def second_site(new_machine, backup, backup_address):
+    """A thief overwrites one object, deletes another for good and removes a user. Then the site burns."""
+    def new_main():
+        m = new_machine()
+        m.sh(f"echo {backup_address} backup >>/etc/hosts; apt install -y ./kofn.deb curl")
+        return m
+
+    main = new_main()
+    main.sh(f"""systemctl start kofn; kofn bucket create photos --versioning; kofn user add alice >/dev/null
+                {PUT}; {OBJECTS}/second -T /etc/hosts""")
+    backup.sh("apt install -y ./kofn.deb curl; sed -i s/127.0.0.1:9000/0.0.0.0:9000/ /etc/kofn/kofn.yaml\n"
+              "systemctl start kofn")
+    prepare, start, look, rebuild = take("recover/site.md")
+    backup.sh(prepare)
+    assert "2 versions" in main.sh(start)
+    main.wait("kofn replicate status | grep 'catalog: catalogs/'")
+    saved = main.sh("tar -cC /etc kofn | base64")
+    then = main.sh("date +%s.%N").strip()
+    main.sh(f"""{OBJECTS}/first -T /etc/passwd; kofn user rm alice
+                {OBJECTS}/second?versionId=$({OBJECTS}/second -I | sed -n 's/x-amz-version-id: \\(\\w*\\).*/\\1/p') -X DELETE
+                kofn replicate wait; systemctl poweroff""")
+
+    main = new_main()
+    main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
+    copy = main.sh(look).split()[0]
+    main.sh(look + rebuild.replace("COPY", copy).replace("2h ago", f"@{then}"))  # The bucket is not two hours old.
+    main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
+    backup.sh(READ)
+
+
 def play(work):
     if why := netns.enter():
         print(f"skipped: {why}")
         return 77
-    net = netns.Net(5)
+    net = netns.Net(7)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         scenes = [pool.submit(one_machine, Machine(work, net, 4)),
-                  pool.submit(cluster, lambda index: Machine(work, net, index))]
+                  pool.submit(cluster, lambda index: Machine(work, net, index)),
+                  pool.submit(second_site, lambda: Machine(work, net, 5, "main"), Machine(work, net, 6, "backup"),
+                              net.addresses[6])]
     for scene in scenes:
         scene.result()
     for page, test in ELSEWHERE.items():

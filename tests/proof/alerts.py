@@ -17,6 +17,7 @@ import time
 import urllib.parse
 
 import clock_fault
+import sites
 import suite
 from cluster import Cluster, free_ports
 from wire import eventually, expect
@@ -31,7 +32,8 @@ B = "watched"
 class Prometheus:
     def __init__(self, directory, hosts):
         self.port, self.fired = free_ports(1)[0], set()
-        (directory / "alerts.yml").write_text(re.sub(r"for: \d+m", "for: 1s", re.sub(r"\[\d+m]", "[15s]", RULES)))
+        rules = RULES.replace("lag_seconds) > 900", "lag_seconds) > 5")
+        (directory / "alerts.yml").write_text(re.sub(r"for: \d+m", "for: 1s", re.sub(r"\[\d+m]", "[15s]", rules)))
         config = (SHIPPED / "prometheus.yml").read_text().replace("15s", "1s")
         targets = json.dumps([f"{h.address}:{h.admin_port}" for h in hosts])
         (directory / "prometheus.yml").write_text(re.sub(r"targets: .*", f"targets: {targets}", config))
@@ -116,6 +118,13 @@ def faults(c, p):
                          "</TargetBucket></LoggingEnabled></BucketLoggingStatus>", host=0), 200)
         expect(c.request("DELETE", "/gone", host=0), 204)
         c.get(B, "k", host=0)
+    with p.raises("KofnReplicationRefused", "KofnReplicationBehind"):  # The copy has no room.
+        for bucket in ("copied", "copy"):
+            c.make_bucket(bucket, host=0)
+        assert c.hosts[0].request_admin("PUT", "/admin/v1/quota?bucket=copy&bytes=1")[0] == 200
+        expect(sites.set_rules(c, "copied", sites.rule("self/copy")), 200)
+        expect(c.put("copied", "k", "too large"), 200)
+    expect(c.request("DELETE", "/copied?replication"), 204)
     with p.raises("KofnDriveFilling"):
         for host in c.hosts:  # Another program fills the disk.
             pathlib.Path(f"/proc/{host.pid}/root{host.drives[0]}/other").write_bytes(bytes(78 << 20))
@@ -140,6 +149,7 @@ def run(_arguments, directory):
                 settings="reserve_bytes: 1MiB\nindex_map_bytes: 16MiB\ninline_max: 64KiB")
     for host in c.hosts:
         host.prefix = [*MOUNT, str(host.drives[0])]
+    sites.add_remotes(c, sites.remote("self", c, ca_file=c.ca_file))
     clock = clock_fault.ClockFault(directory / "clock")
     for host in c.hosts[1:]:
         host.prefix += ["env", *(f"{name}={value}" for name, value in clock.env.items())]

@@ -97,6 +97,11 @@ pools: {{ toJson $top.Values.pools }}
   {{- $keys = append $keys (dict "name" $key "file" (print "/run/kofn/keys/" $key)) }}
   {{- $_ := set $settings "encryption" (dict "keys" $keys) }}
 {{- end }}
+{{- $remotes := list }}
+{{- range .Values.remotes }}
+  {{- $remotes = append $remotes (omit . "secret") }}
+  {{- $_ := set $settings "remotes" $remotes }}
+{{- end }}
 {{- toYaml (mergeOverwrite $settings (deepCopy .Values.config)) }}
 {{- end }}
 

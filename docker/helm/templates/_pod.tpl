@@ -64,6 +64,12 @@ spec:
           valueFrom: {secretKeyRef: {name: {{ $secret }}, key: root-access-key}}
         - name: KOFN_ROOT_SECRET_KEY
           valueFrom: {secretKeyRef: {name: {{ $secret }}, key: root-secret-key}}
+        {{- range $i, $remote := $v.remotes }}
+        {{- range $key := compact (list "access-key" "secret-key" (ternary "" "catalog-key" (empty .catalog_bucket))) }}
+        - name: KOFN_REMOTES_{{ $i }}_{{ $key | upper | replace "-" "_" }}
+          valueFrom: {secretKeyRef: {name: {{ quote $remote.secret }}, key: {{ $key }}}}
+        {{- end }}
+        {{- end }}
         {{- with $v.env }}{{ toYaml . | nindent 8 }}{{ end }}
       ports:
         - {name: s3, containerPort: 9000}

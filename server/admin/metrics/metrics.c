@@ -183,6 +183,7 @@ void admin_metrics_write(struct worker *w, const struct health *health, struct b
   metrics_codec(out);
   admin_tls_metrics(w, out);
   admin_webhook_metrics(w, out);
+  admin_replication_metrics(w, out);
   admin_traffic_metrics(w, out);
   admin_machine_metrics(w, out);
 }

@@ -14,6 +14,7 @@ void admin_moves_metrics(const struct worker *w, const struct state_poll *c,
                          struct byte_writer *out);
 void admin_tls_metrics(struct worker *w, struct byte_writer *out);
 void admin_webhook_metrics(struct worker *w, struct byte_writer *out);
+void admin_replication_metrics(struct worker *w, struct byte_writer *out);
 void admin_traffic_metrics(struct worker *w, struct byte_writer *out);
 void admin_machine_metrics(struct worker *w, struct byte_writer *out);
 

@@ -9,6 +9,7 @@
 
 #include "config/base/err.h"
 #include "config/schema.h"
+#include "server/catalog/cluster/sealed.h"
 
 static int secret_read(const void *arg, const char *path,
                        uint8_t out[CONFIG_SECRET_BYTES_MAX + 1]) {
@@ -32,20 +33,45 @@ static int input_read(char **ret_text, size_t *ret_len) {
   return w.failed ? ERR_TOO_LARGE : got < 0 ? -errno : 0;
 }
 
-int catalog_file_read(const char *path, struct catalog_parsed *ret) {
-  char *text = NULL;
+/* Returns NULL, or why the file stays sealed. */
+static const char *file_unseal(char *file, const char *key_file, struct slice *text,
+                               char words[CATALOG_WORDS_BYTES]) {
+  uint8_t secret[CONFIG_SECRET_BYTES_MAX + 1];
+  if (!key_file) return "it is encrypted; --key-file names the file with its catalog_key";
+  const int len = value_read_secret(key_file, secret);
+  const int err =
+      len < 0 ? len
+              : catalog_unseal((uint8_t *)file, text->len, slice_of(secret, (size_t)len), text);
+  explicit_bzero(secret, sizeof secret);
+  if (err == ERR_CORRUPT) return "that is not its catalog_key, or the file is damaged";
+  if (err == 0) return NULL;
+  snprintf(words, CATALOG_WORDS_BYTES, "cannot read the key in %.400s: %s", key_file,
+           err_words(err));
+  return words;
+}
+
+int catalog_file_read_sealed(const char *path, const char *key_file, struct catalog_parsed *ret) {
+  char *file = NULL, words[CATALOG_WORDS_BYTES];
   size_t len = 0;
-  int err = strcmp(path, "-") == 0 ? input_read(&text, &len)
-                                   : value_read_file(path, CATALOG_BYTES_MAX, &text, &len);
-  if (err == 0) {
-    err = catalog_parse(slice_of(text, len), &(struct catalog_secrets){secret_read, path}, ret);
+  int err = strcmp(path, "-") == 0 ? input_read(&file, &len)
+                                   : value_read_file(path, CATALOG_BYTES_MAX, &file, &len);
+  struct slice text = slice_of(file, len);
+  const char *fault = err == ERR_TOO_LARGE      ? "it is larger than 32 MiB"
+                      : err < 0                 ? err_words(err)
+                      : catalog_is_sealed(text) ? file_unseal(file, key_file, &text, words)
+                                                : NULL;
+  if (!fault) {
+    err = catalog_parse(text, &(struct catalog_secrets){secret_read, path}, ret);
   } else {
     *ret = (struct catalog_parsed){.problems = json_array()};
-    catalog_problem_add(ret->problems, "", 0,
-                        err == ERR_TOO_LARGE ? "it is larger than 32 MiB" : err_words(err));
+    catalog_problem_add(ret->problems, "", 0, fault);
     err = ERR_INVALID;
   }
-  if (text) explicit_bzero(text, len);
-  free(text);
+  if (file) explicit_bzero(file, len);
+  free(file);
   return err;
+}
+
+int catalog_file_read(const char *path, struct catalog_parsed *ret) {
+  return catalog_file_read_sealed(path, NULL, ret);
 }

@@ -7,5 +7,8 @@
 /* Works like catalog_parse; a file that cannot be read is a problem too. "-" is standard input. The
  * relative path of a secret begins at the file's directory. */
 _must_check_ int catalog_file_read(const char *path, struct catalog_parsed *ret);
+/* Also takes an encrypted catalog (sealed.h), whose secret is in `key_file`. That may be NULL. */
+_must_check_ int catalog_file_read_sealed(const char *path, const char *key_file,
+                                          struct catalog_parsed *ret);
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/bench/system.h"
 #include "server/cmd/bucket/commands.h"
 #include "server/cmd/import/import.h"
+#include "server/cmd/replicate/commands.h"
 #include "server/cmd/setup/commands.h"
 
 #define AT CMD_AT
@@ -433,15 +434,17 @@ const struct cmd cmd_table[] = {
    FORMS({"export", cmd_catalog_export, .options = {AT(secrets), AT(output)},
           "writes policies, groups, users, keys, and buckets with all their settings as YAML.",
           .surplus = "--output FILE names the file to write"},
-         {"plan", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(json)},
+         {"plan", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(key_file), AT(json)},
           "says what apply would do. It exits 2 if apply would refuse the file."},
-         {"apply", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(json)},
+         {"apply", cmd_catalog_change, {{"FILE"}}, {AT(prune), AT(key_file), AT(json)},
           "checks the whole file, and then makes the cluster so. You can repeat it at any time."}),
    OPTIONS({AT(secrets), "--secrets", NULL, "writes the secret keys too."},
            {AT(output), "--output", "FILE",
             "in place of standard output, replaces FILE with one that only you may read."},
            {AT(prune), "--prune", NULL,
             "also deletes what FILE does not name, but never root or a bucket that holds objects."},
+           {AT(key_file), "--key-file", "FILE",
+            "holds the catalog_key that opens a catalog which replication has copied."},
            JSON),
    "An entry says all about its subject: a setting that it leaves out goes back to its default. "
    "Only what cannot go back stays, such as a secret, an owner, a pool, versioning and object "
@@ -492,6 +495,30 @@ const struct cmd cmd_table[] = {
      "  kofn import --from http://minio:9000\n"
      "  kofn import --from http://minio:9000 --verify\n",
    .admin = OWN_HOST},
+
+  {"replicate", "copy buckets to a second site",
+   FORMS({"add", cmd_replicate_add, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
+          {AT(prefix), AT(new_only), AT(no_deletes), AT(json)},
+          "makes the remote's bucket if it is missing, and copies all versions there from now on. "
+          "It replaces the rules that BUCKET has for this target, and compares the two again."},
+         {"status", cmd_replicate_status, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(json)},
+          "says how far behind each copy is, and names what cannot be copied."},
+         {"wait", cmd_replicate_wait, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}}, {AT(timeout)},
+          "returns when all that was written before it is copied. It exits 1 if something cannot "
+          "be."},
+         {"verify", cmd_replicate_verify, {{"BUCKET", WORD_OPTIONAL | WORD_NO_COLON}},
+          {AT(deep), AT(json)},
+          "compares every version with its copy, and changes nothing. It exits 1 if one differs."},
+         {"rm", cmd_replicate_remove, {{"BUCKET", WORD_NO_COLON}, {"REMOTE/BUCKET", WORD_NO_COLON}},
+          {AT(json)}, "stops copying to this target. What is there stays."}),
+   OPTIONS({AT(prefix), "--prefix", "TEXT", "only keys that begin with TEXT, such as reports/"},
+           {AT(new_only), "--new-only", NULL, "leaves out the objects that are there already."},
+           {AT(no_deletes), "--no-deletes", NULL, "copies no delete markers."},
+           {AT(timeout), "--timeout", "TIME", "gives up after so long, such as 90s, and exits 1."},
+           {AT(deep), "--deep", NULL, "reads the bytes of both sides too."}, JSON),
+   "REMOTE is a name from `remotes` in the configuration: another kofn, or any S3. Alone it stands "
+   "for its bucket of the same name. Deleting a version for good is never passed on.",
+   .admin = ANY_HOST},
 
   {"cert", "make a certificate for trying TLS out",
    FORMS({"self-signed", cmd_cert, {{"NAME", WORD_OPTIONAL | WORD_MANY,

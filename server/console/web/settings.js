@@ -1,10 +1,15 @@
 // settings.js: the settings of one bucket.
-import { leaf, s3, tag, text } from './api.js';
+import { admin, leaf, may, queryOf, s3, tag, text } from './api.js';
 import { documentEditor, readSetting, writeSetting } from './documents.js';
+import { duration, encode, sentence } from './format.js';
 import { linkTo, trail } from './places.js';
 import { quota } from './quota.js';
-import { ask, button, field, form, h, heading, input, later, notify, select } from './ui.js';
+import {
+  ask, badge, button, checkbox, field, fill, form, h, heading, input, later, nameList, notify, select,
+} from './ui.js';
 import { words } from './words.js';
+
+const REFRESH_MS = 2000;
 
 async function versioning(bucket) {
   let status = text((await readSetting(bucket, 'versioning')).responseXML, 'Status');
@@ -32,6 +37,55 @@ async function encryption(bucket) {
   });
 }
 
+function targetOf(target, remove) {
+  const say = words.replication;
+  const tone = target.state === 'failing' || target.refused ? 'warn' : target.state === 'current' ? 'good' : 'plain';
+  return h('div.stack', { role: 'group', 'aria-label': target.to },
+    h('div.row', h('strong', target.to), badge(say.states[target.state], tone),
+      target.prefix && h('small', say.only(target.prefix)),
+      target.lag_seconds > 0 && h('small', say.behind(duration(target.lag_seconds))),
+      may('SetBucketTarget') && button(say.stop, () => remove(target.to))),
+    target.error && h('p.fault', sentence(target.error)),
+    target.refused > 0 && [h('p', say.refused(target.refused)),
+      nameList(target.refused_keys.map(({ key, why }) => `${key}: ${why}`))]);
+}
+
+async function replication(bucket) {
+  const say = words.replication;
+  if (!may('GetBucketTarget')) return h('p.muted', say.foreign);
+  const shown = h('div.stack');
+  const request = (method, query) => admin(method, `replication${queryOf({ bucket, ...query })}`);
+  const remove = to => ask(say.stopNamed(to), h('p', say.stopHint), say.stop,
+    () => request('DELETE', { to: encode(to) }).then(show), { danger: true });
+  let timer;
+  async function show() {
+    const { remotes, targets } = await request('GET');
+    fill(shown, targets.map(target => targetOf(target, remove)));
+    clearTimeout(timer);
+    if (targets.some(target => !['current', 'disabled'].includes(target.state)))
+      timer = setTimeout(() => shown.isConnected && show().catch(() => {}), REFRESH_MS);
+    return remotes;
+  }
+  const remotes = await show();
+  if (!remotes.length) return h('p.muted', say.noRemotes);
+  if (!may('SetBucketTarget')) return [shown, h('p.muted', say.rootSets)];
+  const remote = select(Object.fromEntries(remotes.map(({ name, url }) => [name, `${name} (${url})`])));
+  const [name, prefix] = [input({ value: bucket, required: true }), input()];
+  const [existing, markers] = [0, 1].map(() => h('input', { type: 'checkbox', checked: true }));
+  const fields = [field(say.remote, remote), field(say.bucket, name, say.bucketHint), field(say.prefix, prefix),
+    checkbox(say.existing, existing), checkbox(say.markers, markers, say.markersHint)];
+  return [shown, form(fields, say.start, async () => {
+    const { versioned } = await request('POST', {
+      to: encode(`${remote.value}/${name.value.trim()}`),
+      prefix: encode(prefix.value),
+      existing_objects: existing.checked,
+      delete_markers: markers.checked,
+    });
+    await show();
+    return versioned ? words.saved : say.noVersions;
+  })];
+}
+
 async function deletion(bucket) {
   const say = words.deletion;
   const confirm = () => ask(words.deleteNamed(bucket), h('p', say.hint), words.delete, async () => {
@@ -46,6 +100,7 @@ const SECTIONS = {
   versioning,
   encryption,
   quota,
+  replication,
   lifecycle: documentEditor,
   policy: documentEditor,
   cors: documentEditor,

@@ -188,6 +188,7 @@ static bool may_import(struct s3_may *m, const struct policy_request *r) {
 }
 
 bool may_action(struct s3_may *m, const char *action, struct slice key) {
+  if (m->op->s3->is_internal) return true;
   uint8_t arn[MAY_ARN_BYTES_MAX];
   const struct policy_request r = may_request(m, action, key, arn);
   if (!r.action_row && strcmp(action, POLICY_IMPORT_ACTION) == 0) return may_import(m, &r);
@@ -211,6 +212,7 @@ bool may_without_bucket(struct s3_may *m, const char *action) {
 }
 
 bool may_denied(struct s3_may *m, const char *action) {
+  if (m->op->s3->is_internal) return false;
   uint8_t arn[MAY_ARN_BYTES_MAX];
   const struct s3_identity *i = m->op->identity;
   const struct policy_request r = may_request(m, action, m->key, arn);

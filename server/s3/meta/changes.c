@@ -6,6 +6,7 @@
 #include "config/base/log_limit.h"
 #include "server/notify/message.h"
 #include "server/s3/format/notification.h"
+#include "server/s3/meta/replication.h"
 #include "storage/object/upload/upload.h"
 
 /* Typed receivers take only an IP address, or the name that S3 gives for a change of its own. */
@@ -68,12 +69,37 @@ static void want_events(const struct s3_change *c, enum feed_kind kind, struct b
   if (any) detail_put(c, type, for_minio, detail);
 }
 
+/* Adds each remote that has a target for the change. A copy is never passed on. */
+static void want_copies(const struct s3_change *c, enum feed_kind kind, struct byte_writer *wants) {
+  const struct s3_replication *r = c->settings->replication;
+  const char *wanted[S3_REPLICATION_TARGETS_MAX];
+  unsigned count = 0;
+  if (!r || (c->op && c->op->import.version.replica)) return;
+  for (unsigned i = 0; i < r->target_count; i++) {
+    const char *remote = r->targets[i].remote;
+    bool is_new = s3_replication_follows(r, i, kind, c->key);
+    for (unsigned j = 0; j < count; j++) is_new = is_new && strcmp(wanted[j], remote) != 0;
+    if (!is_new) continue;
+    wanted[count++] = remote;
+    const struct config_remote *known = s3_remote_find(c->s3->config, remote);
+    if (!known)
+      log_limited(LOG_WARN, LOG_LIMIT_REFUSAL_MS, NULL, "replicate",
+                  "bucket %s queues changes for remote %s, which this host's configuration lacks",
+                  c->bucket->name, remote);
+    const struct s3_remote_consumer consumer = s3_remote_consumer(remote);
+    feed_note_put_want(
+        wants, &(struct feed_want){slice_str(consumer.text), true, known ? known->queue_max : 0,
+                                   slice_of(&c->settings->id, sizeof c->settings->id)});
+  }
+}
+
 int s3_change_note(const struct s3_change *c, enum feed_kind kind, struct s3_note *note,
                    struct slice *ret_bytes) {
   _cleanup_(byte_writer_free) struct byte_writer wants = {.max = NOTE_ROOM_BYTES};
   _cleanup_(byte_writer_free) struct byte_writer detail = {.max = NOTE_ROOM_BYTES};
   struct byte_writer *w = &note->bytes;
   want_events(c, kind, &wants, &detail);
+  want_copies(c, kind, &wants);
   if (wants.len > 0) {
     w->max = 2 * NOTE_ROOM_BYTES;
     feed_note_put(w, &(struct feed_note){.kind = kind,

@@ -46,4 +46,10 @@ _must_check_ enum s3_error s3_import_register(struct s3_op *op, const struct s3_
                                               const char *name, struct byte_writer *w,
                                               struct s3_register *ret_register);
 
+/* Returns whether a write without a retention gets the bucket's default. An import does not, to
+ * stay exact. A replica does, so that the key which has sent it cannot delete it. */
+static inline bool s3_import_retains(const struct s3_op *op) {
+  return !op->import.on || (op->import.version.replica && !op->import.version.null);
+}
+
 #endif

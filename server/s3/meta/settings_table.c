@@ -15,6 +15,7 @@
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/events.h"
 #include "server/s3/meta/lifecycle_header.h"
+#include "server/s3/meta/replication.h"
 #include "server/s3/request/answer.h"
 #include "server/xml/read.h"
 
@@ -378,6 +379,17 @@ const struct s3_setting s3_settings_table[] = {
                                   .load = public_access_load,
                                   .absent = S3E_PUBLIC_ACCESS_NOT_FOUND},
     [S3_SECTION_REGISTERS] = {.section = "versionRegisters"},
+    [S3_SECTION_REPLICATION] = {.sub_resource = "replication",
+                                .section = "replication",
+                                .get = {"GetBucketReplication", "s3:GetReplicationConfiguration"},
+                                .put = {"PutBucketReplication", "s3:PutReplicationConfiguration"},
+                                .remove = {"DeleteBucketReplication",
+                                           "s3:PutReplicationConfiguration"},
+                                .parse = s3_replication_take,
+                                .body_bytes_max = S3_REPLICATION_BYTES_MAX,
+                                .load = s3_replication_load,
+                                .write = s3_replication_show,
+                                .absent = S3E_REPLICATION_NOT_FOUND},
     [S3_SECTION_TAGGING] = {.sub_resource = "tagging",
                             .section = "tagging",
                             .get = {"GetBucketTagging", "s3:GetBucketTagging"},
@@ -403,11 +415,6 @@ const struct s3_setting s3_settings_table[] = {
      .parse = off_parse,
      .body_bytes_max = S3_XML_BODY_BYTES_MAX,
      .write = request_payment_write},
-    {.sub_resource = "replication",
-     .get = {"GetBucketReplication", "s3:GetReplicationConfiguration"},
-     .put = {"PutBucketReplication", "s3:PutReplicationConfiguration"},
-     .remove = {"DeleteBucketReplication", "s3:PutReplicationConfiguration"},
-     .absent = S3E_REPLICATION_NOT_FOUND},
     {.sub_resource = "website",
      .get = {"GetBucketWebsite", "s3:GetBucketWebsite"},
      .put = {"PutBucketWebsite", "s3:PutBucketWebsite"},

@@ -238,7 +238,7 @@ static enum s3_error collect_lock(struct s3_op *op, const struct http_header *he
   char text[S3_LOCK_TEXT_BYTES];
   enum s3_error refused = read_lock(op, headers, count, parts, &lock);
   if (refused) return refused;
-  if (parts & S3_ATTRS_RETAIN && !op->import.on &&
+  if (parts & S3_ATTRS_RETAIN && s3_import_retains(op) &&
       s3_lock_default(&lock, &op->settings->lock, wall_clock_retain_ms()) < 0)
     return s3_op_error(op, ERR_CLOCK, false);
   if (lock.mode == S3_LOCK_NONE && lock.hold == S3_HOLD_UNSET) return S3E_NONE;

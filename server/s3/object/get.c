@@ -11,6 +11,7 @@
 #include "server/s3/meta/encryption.h"
 #include "server/s3/meta/lifecycle_header.h"
 #include "server/s3/meta/lock_state.h"
+#include "server/s3/meta/replication.h"
 #include "server/s3/meta/stored_headers.h"
 #include "server/s3/meta/versions.h"
 #include "server/s3/object/handlers.h"
@@ -108,6 +109,7 @@ static void get_headers(struct s3_op *op, const struct row *row, bool whole) {
   http_header_add(op->req, "Accept-Ranges", "bytes");
   s3_lifecycle_header(op, row->size, row->mtime_ms, row_attr_find(row, S3_TAGS_ATTR));
   s3_lock_headers(op, row);
+  s3_replication_header(op, row);
   s3_op_note_size(op, row->size);
   s3_sse_answer(op);
   s3_version_show(op, row);

@@ -8,6 +8,7 @@
 #include "server/s3/request/settings.h"
 #include "storage/object/object.h"
 
+struct s3_board;
 struct s3_outcome;
 
 struct s3_stats {
@@ -21,6 +22,8 @@ struct s3 {
   struct tokens *tokens;     /* NULL: there is no STS */
   struct openid *openid;     /* NULL: there are no providers */
   struct throttle *throttle; /* the host's; NULL: no limits */
+  struct s3_board *board;    /* the host's; NULL: answers have no replication status */
+  bool is_internal;          /* It serves only the server itself, whom no policy stops. */
   bool founded_before_tls;   /* storage/cluster/founding.h */
   struct s3_stats stats;
   uint64_t buffer_bytes; /* stripe buffers of this loop */

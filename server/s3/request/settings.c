@@ -7,6 +7,7 @@
 #include "server/s3/format/cors.h"
 #include "server/s3/format/lifecycle.h"
 #include "server/s3/format/notification.h"
+#include "server/s3/replication/rules.h"
 
 static void settings_free(struct s3_settings *c) {
   for (unsigned i = 0; i < S3_SECTIONS_MAX; i++) free((void *)(uintptr_t)c->text[i].data);
@@ -14,6 +15,7 @@ static void settings_free(struct s3_settings *c) {
   s3_cors_free(c->cors);
   s3_lifecycle_free(c->lifecycle);
   s3_notification_free(c->notification);
+  s3_replication_free(c->replication);
   free(c->logging);
   free(c);
 }

@@ -27,6 +27,7 @@ enum s3_section {
   S3_SECTION_POLICY,
   S3_SECTION_PUBLIC_ACCESS,
   S3_SECTION_REGISTERS, /* no sub-resource: see meta/register.h */
+  S3_SECTION_REPLICATION,
   S3_SECTION_TAGGING,
 };
 
@@ -34,6 +35,7 @@ struct policy;
 struct s3_cors;
 struct s3_lifecycle;
 struct s3_notification;
+struct s3_replication;
 
 struct s3_settings {
   unsigned refs;
@@ -44,6 +46,7 @@ struct s3_settings {
   struct s3_lifecycle *lifecycle;
   struct s3_logging *logging;
   struct s3_notification *notification;
+  struct s3_replication *replication;
   struct s3_lock_rule lock;
   struct s3_sse_rule sse;
   bool block_acls, ignore_acls, block_policy, restrict_public;

@@ -113,7 +113,8 @@ static int complete_choose(void *arg, const struct row *row, const struct upload
   op->write.attr_count = 0;
   if (choice->attr_count > 0) complete_keep_sum(c, &upload.sum, choice->attrs[0].value);
   int err = s3_sse_complete(op, row_attr_find(row, S3_SSE_ATTR), parts, choice);
-  if (err < 0 || !op->import.on) return err < 0 ? err : complete_retain(op, row, choice);
+  if (err == 0 && s3_import_retains(op)) err = complete_retain(op, row, choice);
+  if (err < 0 || !op->import.on) return err;
   const struct slice etag = op->import.etag;
   if (etag.data)
     snprintf(choice->etag, sizeof choice->etag, "%.*s", (int)etag.len, (const char *)etag.data);

@@ -427,7 +427,8 @@ static void feed_tick(struct env_timer *t) {
   }
   uint64_t next_ms = MIN(now + FEED_IDLE_MS, pauses_check(f));
   if (object_layer_level(f->o) >= LEVEL_HOLDERS) {
-    lease_tick(&f->lease, !f->lease.text.holder[0] || (f->has_records && !f->yields));
+    lease_tick(&f->lease, !f->lease.text.holder[0] || (f->has_records && !f->yields) ||
+                              (f->args.always_served && lease_holder_is_down(&f->lease)));
     if (lease_held(&f->lease) && !f->look.serves) f->look.next_ms = now;
     if (!f->scan.running && now >= f->look.next_ms) look_begin(f);
     if (!f->scan.running) next_ms = MIN(next_ms, f->look.next_ms);

@@ -39,6 +39,8 @@ struct feed_args {
   /* Says that feed_take may have something new. It never runs inside a call of this header. */
   void (*ready)(void *arg);
   void *arg;
+  bool
+      always_served; /* The consumer has other work too, so a host takes over even an empty feed. */
 };
 
 struct feed;

@@ -41,6 +41,17 @@ bool lease_held(const struct lease *l) {
   return strcmp(l->text.holder, lease_self(l)) == 0 && lease_now(l) - l->read_ms < LEASE_MS;
 }
 
+bool lease_holder_is_down(const struct lease *l) {
+  const struct cluster_map *map = l->o->map;
+  for (unsigned d = 0; d < map->drive_count; d++) {
+    const struct peer *peer = l->o->peers[d];
+    if (strcmp(map->hosts[map->drives[d].host].id, l->text.holder) == 0 && !map->drives[d].gone &&
+        peer && peer->up && !peer->suspect)
+      return false;
+  }
+  return strcmp(l->text.holder, lease_self(l)) != 0;
+}
+
 static bool lease_is_free(const struct lease *l) {
   return !l->text.holder[0] || lease_now(l) - MAX(l->changed_ms, l->unwanted_ms) >= LEASE_MS;
 }

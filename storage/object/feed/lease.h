@@ -40,5 +40,7 @@ struct lease {
  * lease. */
 void lease_tick(struct lease *l, bool wanted);
 bool lease_held(const struct lease *l);
+/* Returns whether another host is named, of which no drive answers. */
+bool lease_holder_is_down(const struct lease *l);
 
 #endif

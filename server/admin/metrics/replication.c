@@ -1,0 +1,41 @@
+/* replication.c: the metrics of replication, by remote. Every host gives the same gauges. */
+#include "server/admin/metrics/metrics.h"
+#include "server/replicate/report.h"
+
+enum { LAG, WAITING, REFUSED, VERSIONS, BYTES, FAILURES, ROWS };
+
+static const char *const rows[ROWS][3] = {
+    {"kofn_replication_lag_seconds", "gauge", "Age of the oldest change that is not copied yet"},
+    {"kofn_replication_waiting_changes", "gauge", "Changes that wait for the remote"},
+    {"kofn_replication_refused_objects", "gauge", "Objects that could not be copied"},
+    {"kofn_replication_versions_total", "counter", "Versions that this host has copied"},
+    {"kofn_replication_bytes_total", "counter", "Bytes of those versions"},
+    {"kofn_replication_failures_total", "counter", "Attempts of this host that failed"},
+};
+
+void admin_replication_metrics(struct worker *w, struct byte_writer *out) {
+  const struct replicator *r = w->replicator;
+  const struct config *config = w->s3.config;
+  uint64_t values[CONFIG_REMOTES_MAX][ROWS] = {{0}};
+  struct report_cursor at = {0};
+  for (unsigned i = 0; r && i < r->remote_count; i++) {
+    const struct site *site = &r->remotes[i].shipper.site;
+    if (site->config->catalog_bucket) values[i][LAG] = report_age(r, report_catalog(r, i)->owed_ms);
+    values[i][WAITING] = r->watch.board->remotes[i].waiting;
+    values[i][VERSIONS] = site->stats.versions;
+    values[i][BYTES] = site->stats.bytes;
+    values[i][FAILURES] = site->stats.failures;
+  }
+  for (struct target_report t; r && report_next(r, &at, &t);) {
+    const struct config_remote *remote = s3_remote_find(config, t.to->remote);
+    if (!remote) continue;
+    uint64_t *of = values[remote - config->remotes];
+    of[LAG] = MAX(of[LAG], t.lag_seconds);
+    of[REFUSED] += t.refused;
+  }
+  for (size_t row = 0; row < ROWS; row++) {
+    metric_head(out, rows[row][0], rows[row][1], rows[row][2]);
+    for (unsigned i = 0; r && i < r->remote_count; i++)
+      metric_sample(out, rows[row][0], "remote", config->remotes[i].name, values[i][row]);
+  }
+}

@@ -1,0 +1,221 @@
+/* rules.c: POST and DELETE of /admin/v1/replication, which add and remove a bucket's target.
+ *
+ *   POST    the bucket -> ask the target's bucket -> (make it, with versions ->) store the rule
+ *   DELETE  the bucket -> store the other rules */
+#include <errno.h>
+#include <stdlib.h>
+
+#include "server/admin/replicate/handlers.h"
+#include "server/replicate/replicate.h"
+#include "server/s3/meta/replication.h"
+#include "server/s3/meta/settings_document.h"
+#include "storage/object/bucket/settings.h"
+
+#define ASK_MS 20000
+
+struct rule_op {
+  struct worker *worker;
+  struct http_request *req;
+  char name[CONFIG_NAME_BYTES_MAX + 1];
+  struct s3_replication_target to;
+  struct bucket_info bucket;
+  char words[S3_REPLICATION_WORDS_BYTES];
+
+  /* Only a POST has these. */
+  struct site *site;
+  struct s3_replication_plain rule;
+  uint8_t prefix[OBJECT_KEY_BYTES_MAX + 1];
+  bool lock, made, versioned;
+  struct replicator_guest guest;
+  struct env_timer patience;
+  struct remote_call call;
+  char body[SITE_BODY_BYTES];
+};
+
+static void op_free(struct rule_op *op) {
+  env_timer_stop(op->worker->objects.env, &op->patience);
+  list_remove(&op->guest.link);
+  remote_call_reset(&op->call);
+  free(op);
+}
+
+static void op_refuse(struct rule_op *op, int status, json_t *words) {
+  replication_refuse(op->req, status, words);
+  op_free(op);
+}
+
+/* ---- the rules ---- */
+
+static int rules_write(struct rule_op *op, const struct s3_replication *old,
+                       struct byte_writer *w) {
+  _cleanup_(byte_writer_free) struct byte_writer xml = {.max = S3_REPLICATION_BYTES_MAX};
+  struct s3_replication *rules;
+  if (!op->site && s3_replication_target_find(old, op->to.name) < 0) return ERR_NOT_FOUND;
+  s3_replication_edit(old, op->to.name, op->site ? &op->rule : NULL, &xml);
+  if (xml.failed) return ERR_TOO_LARGE;
+  if (xml.len == 0) return 0;
+  const int err = s3_replication_parse(slice_of(xml.data, xml.len), op->words, &rules);
+  if (err < 0) return err;
+  s3_replication_store(&op->worker->s3, rules, old, w);
+  s3_replication_free(rules);
+  return w->failed ? ERR_TOO_LARGE : 0;
+}
+
+static int rules_edit(void *arg, struct slice document, struct byte_writer *ret) {
+  _cleanup_(byte_writer_free) struct byte_writer text = {.max = BUCKET_SETTINGS_BYTES_MAX};
+  struct s3_settings *old = NULL;
+  int err = document.len ? s3_settings_parse(document, &old) : 0;
+  if (err == 0) err = rules_write(arg, old ? old->replication : NULL, &text);
+  s3_settings_unref(old);
+  return err < 0 ? err
+                 : s3_settings_edit(document, S3_SECTION_REPLICATION, slice_of(text.data, text.len),
+                                    ret);
+}
+
+static void rules_stored(void *arg, int err, const struct bucket_info *info) {
+  struct rule_op *op = arg;
+  if (err == ERR_NOT_FOUND) {
+    op_refuse(op, 404,
+              admin_words("bucket %s has no target %s; `kofn replicate status` lists them",
+                          op->name, op->to.name));
+  } else if (err < 0) {
+    op_refuse(op, op->words[0] ? 400 : 503, admin_text(op->words[0] ? op->words : err_words(err)));
+  } else {
+    json_t *doc = json_pack("{s:s, s:s}", "bucket", op->name, "to", op->to.name);
+    if (op->site) json_object_set_new(doc, "made", json_boolean(op->made));
+    if (op->site) json_object_set_new(doc, "versioned", json_boolean(op->versioned));
+    admin_answer_json(op->req, 200, doc);
+    op_free(op);
+  }
+}
+
+static void rules_store(struct rule_op *op) {
+  bucket_settings_change(&op->worker->objects, &op->bucket, rules_edit, rules_stored, op);
+}
+
+/* ---- the target's bucket ---- */
+
+static struct rule_op *op_of(struct remote_call *call) {
+  return container_of(call, struct rule_op, call);
+}
+
+static struct remote_call *call_anew(struct rule_op *op, void (*done)(struct remote_call *call)) {
+  remote_call_reset(&op->call);
+  op->call.done = done;
+  env_timer_start(op->worker->objects.env, &op->patience, ASK_MS);
+  return &op->call;
+}
+
+/* Answers the request if the call has failed. */
+static bool call_failed(struct rule_op *op, const char *doing) {
+  const struct remote_call *call = &op->call;
+  if (remote_call_ok(call)) return false;
+  op_refuse(
+      op, call->err < 0 || remote_call_may_pass(call) ? 502 : 409,
+      admin_words("cannot %s the bucket %s at %s: %s", doing, op->to.bucket, op->site->config->url,
+                  call->err == ERR_CANCELLED ? "it does not answer" : call->words));
+  return true;
+}
+
+static void target_versioned(struct remote_call *call) {
+  struct rule_op *op = op_of(call);
+  op->versioned = remote_call_ok(call);
+  if (call->status == 501 || !call_failed(op, "enable versioning in")) rules_store(op);
+}
+
+static void target_made(struct remote_call *call) {
+  struct rule_op *op = op_of(call);
+  if (call_failed(op, "make")) return;
+  op->made = true;
+  site_enable_versioning(op->site, call_anew(op, target_versioned), op->to.bucket);
+}
+
+static void target_asked(struct remote_call *call) {
+  struct rule_op *op = op_of(call);
+  if (strcmp(call->code, "NoSuchBucket") == 0) {
+    site_make_bucket(op->site, call_anew(op, target_made), op->to.bucket, op->lock, op->body);
+  } else if (!call_failed(op, "use")) {
+    op->versioned = site_answer_is_versioned(call);
+    rules_store(op);
+  }
+}
+
+static void op_configured(void *arg, int err, struct s3_settings *settings) {
+  struct rule_op *op = arg;
+  op->lock = err == 0 && settings->text[S3_SECTION_OBJECT_LOCK].len > 0;
+  s3_settings_unref(settings);
+  if (err < 0)
+    op_refuse(op, 503, admin_text(err_words(err)));
+  else
+    site_ask_versioning(op->site, call_anew(op, target_asked), op->to.bucket);
+}
+
+static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct rule_op *op = arg;
+  if (err == 0) op->bucket = *info;
+  if (err == ERR_NO_SUCH_BUCKET)
+    op_refuse(op, 404, admin_text("no such bucket; `kofn bucket list` names them"));
+  else if (err < 0)
+    op_refuse(op, 503, admin_text(err_words(err)));
+  else if (op->site)
+    s3_settings_get(&op->worker->s3, &op->bucket, op_configured, op);
+  else
+    rules_store(op);
+}
+
+static void op_out_of_patience(struct env_timer *t) {
+  remote_cancel(&container_of(t, struct rule_op, patience)->call);
+}
+
+static void op_cancel(struct replicator_guest *guest) {
+  remote_cancel(&container_of(guest, struct rule_op, guest)->call);
+}
+
+/* Returns NULL after it has answered. */
+static struct rule_op *op_new(struct worker *w, struct http_request *req) {
+  struct rule_op *op = calloc(1, sizeof *op);
+  if (!op) replication_refuse(req, 503, admin_text(err_words(-ENOMEM)));
+  if (!op || !replication_params(req, op->name, &op->to)) {
+    free(op);
+    return NULL;
+  }
+  op->worker = w;
+  op->req = req;
+  op->patience.fire = op_out_of_patience;
+  op->guest.cancel = op_cancel;
+  return op;
+}
+
+static bool rule_read(struct rule_op *op) {
+  size_t len = 0;
+  const int err = admin_param(op->req, "prefix", op->prefix, sizeof op->prefix, &len);
+  op->rule = (struct s3_replication_plain){slice_of(op->prefix, len), true, true};
+  for (size_t i = 0; i < len; i++)
+    if (op->prefix[i] < ' ') return false;
+  return (err == 0 || err == ERR_NOT_FOUND) && utf8_valid(op->rule.prefix) &&
+         replication_flag(op->req, "delete_markers", &op->rule.markers) == 0 &&
+         replication_flag(op->req, "existing_objects", &op->rule.existing) == 0;
+}
+
+void admin_replication_add(struct worker *w, struct http_request *req) {
+  struct rule_op *op = op_new(w, req);
+  if (!op) return;
+  if (s3_replication_refusal(&w->s3, &op->to, op->words)) {
+    op_refuse(op, 409, admin_text(op->words));
+  } else if (!rule_read(op)) {
+    op_refuse(op, 400,
+              admin_text("a prefix is up to 1024 bytes of UTF-8 without control characters, and "
+                         "delete_markers and existing_objects are true or false"));
+  } else if (!w->replicator) {
+    op_refuse(op, 503, admin_text(err_words(ERR_SHUTDOWN)));
+  } else {
+    op->site = replicator_site(w->replicator, op->to.remote);
+    list_push_back(&w->replicator->guests, &op->guest.link);
+    bucket_lookup(&w->objects, slice_str(op->name), true, op_has_bucket, op);
+  }
+}
+
+void admin_replication_remove(struct worker *w, struct http_request *req) {
+  struct rule_op *op = op_new(w, req);
+  if (op) bucket_lookup(&w->objects, slice_str(op->name), true, op_has_bucket, op);
+}

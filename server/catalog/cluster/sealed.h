@@ -1,0 +1,21 @@
+/* sealed.h: a catalog that only the holder of a secret can read or change.
+ *
+ *   a line that names the format | salt (16 bytes) | the text as one unit (codec/sum/seal.h)
+ *
+ * The key is PBKDF2-HMAC-SHA256 of the secret and the salt. That takes a tenth of a second on
+ * purpose, so no event loop may call these functions. */
+#ifndef KOFN_SERVER_CATALOG_CLUSTER_SEALED_H
+#define KOFN_SERVER_CATALOG_CLUSTER_SEALED_H
+
+#include "config/base/bytes.h"
+
+bool catalog_is_sealed(struct slice file);
+/* Appends the sealed text. `salt` is random. The errors are -ENOMEM and ERR_INVALID. */
+_must_check_ int catalog_seal(struct slice text, struct slice secret, const struct id128 *salt,
+                              struct byte_writer *w);
+/* Opens a sealed file in place, and points *ret_text into it. ERR_CORRUPT means that the secret is
+ * wrong or that the file is damaged. */
+_must_check_ int catalog_unseal(uint8_t *file, size_t len, struct slice secret,
+                                struct slice *ret_text);
+
+#endif

@@ -1,0 +1,268 @@
+/* replicate.c: `kofn replicate add`, `rm`, `status`, `wait` and `verify`. */
+#include <stdio.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "server/cmd/advice.h"
+#include "server/cmd/answer.h"
+#include "server/cmd/replicate/commands.h"
+
+#define ROUTE "/admin/v1/replication"
+#define LINE_EVERY_MS 10000
+
+struct path {
+  char text[ADMIN_PATH_BYTES_MAX];
+};
+
+static void json_freep(json_t **doc) {
+  json_decref(*doc);
+}
+
+/* A text that does not fit is cut, and the host then refuses it. */
+static void path_add(struct path *p, const char *name, const char *value) {
+  const size_t len = strlen(p->text);
+  if (!value) return;
+  snprintf(p->text + len, sizeof p->text - len, "%c%s=", strchr(p->text, '?') ? '&' : '?', name);
+  cmd_path_append(p->text, sizeof p->text, value);
+}
+
+/* Returns the exit status, and has printed the reason unless that is CMD_OK. */
+static int ask(const struct cmd_args *a, const char *method, const struct path *p,
+               json_t **ret_doc) {
+  json_decref(TAKE(*ret_doc));
+  const int status = cmd_ask(a->address, method, p->text, NULL, ret_doc);
+  const char *error = text_of(*ret_doc, "error");
+  const bool refused = status == 400 || status == 404 || status == 409;
+  if (status == 200 && *ret_doc) return CMD_OK;
+  if (strcmp(error, "no such page") == 0) error = "that host runs a release without replication";
+  fflush(stdout);
+  if (status >= 0)
+    advice_print(refused || status == 502         ? "see `kofn help replicate`"
+                 : status == 401 || status == 403 ? ADVICE_ADMIN
+                                                  : ADVICE_STATUS,
+                 "kofn: %s", error[0] ? error : "the answer is not understood");
+  return refused ? CMD_REFUSED : CMD_FAILED;
+}
+
+/* ---- add and rm ---- */
+
+/* A remote alone stands for its bucket of the same name. */
+static struct path target_path(const char *route, const char *bucket, const char *to) {
+  struct path p;
+  snprintf(p.text, sizeof p.text, ROUTE "%s", route);
+  path_add(&p, "bucket", bucket);
+  path_add(&p, "to", to);
+  const char *slash = strchr(to, '/');
+  if (!slash) cmd_path_append(p.text, sizeof p.text, "/");
+  if (!slash || !slash[1]) cmd_path_append(p.text, sizeof p.text, bucket);
+  return p;
+}
+
+int cmd_replicate_add(const struct cmd_args *a) {
+  _cleanup_(json_freep) json_t *doc = NULL;
+  struct path p = target_path("", a->words[0], a->words[1]);
+  path_add(&p, "delete_markers", a->no_deletes ? "false" : NULL);
+  path_add(&p, "existing_objects", a->new_only ? "false" : NULL);
+  path_add(&p, "prefix", a->prefix);
+  const int result = ask(a, "POST", &p, &doc);
+  if (result != CMD_OK || a->json) {
+    if (result == CMD_OK) print_json(doc);
+    return result;
+  }
+  const char *to = text_of(doc, "to");
+  if (flag_of(doc, "made")) printf("Made the bucket %s.\n", to);
+  printf("%s now copies itself to %s. `kofn replicate status` says how far it is.\n",
+         text_of(doc, "bucket"), to);
+  if (!flag_of(doc, "versioned"))
+    printf("note: %s keeps no versions, so what is overwritten here is lost there too.\n", to);
+  return CMD_OK;
+}
+
+int cmd_replicate_remove(const struct cmd_args *a) {
+  _cleanup_(json_freep) json_t *doc = NULL;
+  const struct path p = target_path("", a->words[0], a->words[1]);
+  const int result = ask(a, "DELETE", &p, &doc);
+  if (result == CMD_OK && a->json) print_json(doc);
+  if (result == CMD_OK && !a->json)
+    printf("%s no longer copies itself to %s. What is there stays.\n", text_of(doc, "bucket"),
+           text_of(doc, "to"));
+  return result;
+}
+
+/* ---- status and wait ---- */
+
+static int status_ask(const struct cmd_args *a, json_t **ret_doc) {
+  struct path p = {ROUTE};
+  path_add(&p, "bucket", a->word_count ? a->words[0] : NULL);
+  return ask(a, "GET", &p, ret_doc);
+}
+
+/* Like status_ask, but refuses if there is no target. */
+static int targets_ask(const struct cmd_args *a, json_t **ret_doc) {
+  const int result = status_ask(a, ret_doc);
+  const json_t *target;
+  size_t i;
+  json_array_foreach(json_object_get(*ret_doc, "targets"), i, target) {
+    if (strcmp(text_of(target, "state"), "disabled") != 0) return result;
+  }
+  if (result != CMD_OK) return result;
+  advice_print("`kofn replicate add` gives a bucket one", "kofn: %s%.70s has a target",
+               a->word_count ? "no bucket called " : "no bucket", a->word_count ? a->words[0] : "");
+  return CMD_REFUSED;
+}
+
+static void target_print(const json_t *t) {
+  const long long lag = number_of(t, "lag_seconds"), refused = number_of(t, "refused");
+  const json_t *keys = json_object_get(t, "refused_keys"), *key;
+  struct sentence s = {""};
+  size_t i;
+  sentence_add(&s, "%s -> %s: %s", text_of(t, "bucket"), text_of(t, "to"), text_of(t, "state"));
+  if (number_of(t, "compared"))
+    sentence_add(&s, " (%lld versions so far)", number_of(t, "compared"));
+  if (lag)
+    sentence_add(&s, lag < 120 ? ", %lld s behind" : ", %lld min behind",
+                 lag < 120 ? lag : lag / 60);
+  if (refused) sentence_add(&s, ", %lld not copied", refused);
+  if (text_of(t, "error")[0]) sentence_add(&s, ": %s", text_of(t, "error"));
+  puts(s.text);
+  json_array_foreach(keys, i, key) {
+    printf("  ");
+    print_text(text_of(key, "key"));
+    printf(": ");
+    print_text(text_of(key, "why"));
+    putchar('\n');
+  }
+  if (refused > (long long)json_array_size(keys))
+    printf("  and %lld more; `kofn replicate verify %s` names all\n",
+           refused - (long long)json_array_size(keys), text_of(t, "bucket"));
+}
+
+static void remote_print(const json_t *remote) {
+  const json_t *catalog = json_object_get(remote, "catalog");
+  struct sentence s = {""};
+  sentence_add(&s, "remote %s at %s: ", text_of(remote, "name"), text_of(remote, "url"));
+  sentence_add_count(&s, number_of(remote, "waiting"), "change");
+  printf("%s to copy\n", s.text);
+  s = (struct sentence){""};
+  if (!json_is_object(catalog))
+    sentence_add(&s, "not copied, because the remote has no catalog_bucket");
+  else if (text_of(catalog, "copy")[0])
+    sentence_add(&s, "%s/%s", text_of(catalog, "bucket"), text_of(catalog, "copy"));
+  else
+    sentence_add(&s, "no copy yet");
+  if (text_of(catalog, "error")[0]) sentence_add(&s, "; failing: %s", text_of(catalog, "error"));
+  printf("  catalog: %s\n", s.text);
+}
+
+int cmd_replicate_status(const struct cmd_args *a) {
+  _cleanup_(json_freep) json_t *doc = NULL;
+  const int result = a->word_count ? targets_ask(a, &doc) : status_ask(a, &doc);
+  const json_t *item;
+  size_t i;
+  if (result == CMD_OK && a->json) print_json(doc);
+  if (result != CMD_OK || a->json) return result;
+  json_array_foreach(json_object_get(doc, "targets"), i, item) target_print(item);
+  if (i == 0) printf("No bucket has a target. `kofn help replicate` shows how to give it one.\n");
+  json_array_foreach(json_object_get(doc, "remotes"), i, item) remote_print(item);
+  if (i == 0) printf("The configuration has no remotes.\n");
+  return CMD_OK;
+}
+
+static bool target_is_behind(const json_t *t, long long began_ms) {
+  return strcmp(text_of(t, "state"), "disabled") != 0 && number_of(t, "through_ms") < began_ms;
+}
+
+int cmd_replicate_wait(const struct cmd_args *a) {
+  _cleanup_(json_freep) json_t *doc = NULL;
+  const uint64_t began_ns = uv_hrtime();
+  uint64_t timeout_ms = UINT64_MAX, line_ms = LINE_EVERY_MS;
+  if (a->timeout && config_parse_time(a->timeout, &timeout_ms) < 0)
+    return cmd_misused("replicate", "--timeout wants a time such as 90s or 2h, not `%s`",
+                       a->timeout);
+  for (long long began_ms = 0;; usleep(ANSWER_POLL_US)) {
+    const int result = targets_ask(a, &doc);
+    if (result != CMD_OK) return result;
+    const uint64_t ms = (uv_hrtime() - began_ns) / 1000000;
+    const json_t *targets = json_object_get(doc, "targets"), *t;
+    bool behind = false, refused = false;
+    size_t i;
+    if (!began_ms) began_ms = number_of(doc, "asked_ms");
+    json_array_foreach(targets, i, t) {
+      behind |= target_is_behind(t, began_ms);
+      refused |= number_of(t, "refused") > 0;
+    }
+    const bool over = !behind || ms >= timeout_ms;
+    if (!over && ms < line_ms) continue;
+    json_array_foreach(targets, i, t) target_print(t);
+    fflush(stdout);
+    line_ms = ms + LINE_EVERY_MS;
+    if (!over) continue;
+    if (behind || refused)
+      advice_print("`kofn replicate status` says how it goes on", "kofn: %s",
+                   behind ? "not all is copied yet" : "some objects cannot be copied");
+    return behind || refused ? CMD_FAILED : CMD_OK;
+  }
+}
+
+/* ---- verify ---- */
+
+static void finding_print(const struct cmd_args *a, const json_t *f) {
+  if (a->json) {
+    json_dumpf(f, stdout, JSON_COMPACT | JSON_SORT_KEYS);
+  } else {
+    printf("%-8s ", text_of(f, "kind"));
+    print_text(text_of(f, "key")[0] ? text_of(f, "key") : "(the bucket)");
+    if (text_of(f, "version")[0]) printf(" (version ");
+    print_text(text_of(f, "version"));
+    printf(text_of(f, "version")[0] ? "): " : ": ");
+    print_text(text_of(f, "why"));
+  }
+  putchar('\n');
+}
+
+static int target_verify(const struct cmd_args *a, const char *bucket, const char *to) {
+  _cleanup_(json_freep) json_t *doc = NULL;
+  struct path p = target_path("/verify", bucket, to);
+  long long shown = 0;
+  path_add(&p, "bytes", a->deep ? "true" : NULL);
+  int result = ask(a, "POST", &p, &doc);
+  for (; result == CMD_OK; result = ask(a, "GET", &p, &doc)) {
+    const json_t *finding;
+    size_t i;
+    json_array_foreach(json_object_get(doc, "findings"), i, finding) finding_print(a, finding);
+    shown += (long long)i;
+    fflush(stdout);
+    if (strcmp(text_of(doc, "state"), "running") != 0) break;
+    p = (struct path){ROUTE "/verify"};
+    path_add(&p, "job", text_of(doc, "job"));
+    if (i == 0) usleep(ANSWER_POLL_US / 4);
+  }
+  if (result != CMD_OK) return result;
+  const long long found = number_of(doc, "found");
+  const bool whole = strcmp(text_of(doc, "state"), "done") == 0;
+  struct sentence s = {""};
+  sentence_add(&s, "%s -> %s: ", bucket, to);
+  sentence_add_count(&s, number_of(doc, "versions"), "version");
+  sentence_add(&s, " (%s), ", bytes_words(number_of(doc, "bytes")).text);
+  sentence_add_count(&s, found, "difference");
+  if (found > shown) sentence_add(&s, ", of which %lld are not shown", found - shown);
+  fprintf(a->json ? stderr : stdout, "%s%s\n", s.text, whole ? "" : "; not all could be compared");
+  return found || !whole ? CMD_FAILED : CMD_OK;
+}
+
+int cmd_replicate_verify(const struct cmd_args *a) {
+  _cleanup_(json_freep) json_t *doc = NULL;
+  const json_t *t;
+  size_t i;
+  int result = targets_ask(a, &doc);
+  if (result != CMD_OK) return result;
+  json_array_foreach(json_object_get(doc, "targets"), i, t) {
+    if (strcmp(text_of(t, "state"), "disabled") == 0) continue;
+    if (target_verify(a, text_of(t, "bucket"), text_of(t, "to")) != CMD_OK) result = CMD_FAILED;
+  }
+  fflush(stdout);
+  if (result != CMD_OK)
+    advice_print("`kofn replicate add` with the same target copies what is missing",
+                 "kofn: the copy is not known to be complete");
+  return result;
+}

@@ -1,0 +1,529 @@
+/* target.c: see target.h. Callbacks record, and target_advance decides. */
+#include "server/replicate/target.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "config/base/log_limit.h"
+#include "storage/object/doc/doc.h"
+
+#define TURN_MS 500
+#define TRIES_IN_FEED 2 /* before a key is named as refused */
+#define PAUSE_MS 1000
+#define PROBE_PAUSE_MS_MAX 10000
+#define RETRY_PAUSE_MS_MAX 600000
+#define WALK_PAUSE_MS_MAX 3600000
+#define RULES_SPREAD_MS 1500 /* until every gateway notes its writes for new rules */
+#define OWED_AHEAD_MS 60000  /* so that not every change widens the span, and needs a write */
+#define REPEAT_AFTER_MS 3600000
+#define PROGRESS_STORE_MS 5000
+
+static uint64_t now_of(const struct target *t) {
+  return env_now_ms(t->site->o->env);
+}
+
+static uint64_t wall_of(const struct target *t) {
+  return env_date_ms(t->site->o->env);
+}
+
+static void target_soon(struct target *t) {
+  env_timer_start(t->site->o->env, &t->turn, 0);
+}
+
+static uint64_t pause_double(uint64_t *pause_ms, uint64_t max_ms) {
+  return *pause_ms = MIN(MAX(2 * *pause_ms, PAUSE_MS), max_ms);
+}
+
+static struct target_task *task_pop(struct list *tasks) {
+  struct list *link = list_pop_front(tasks);
+  return link ? container_of(link, struct target_task, link) : NULL;
+}
+
+static void tasks_end(struct list *tasks, bool settled) {
+  struct list all;
+  list_init(&all);
+  list_splice_back(&all, tasks);
+  for (struct target_task *task; (task = task_pop(&all));) task->done(task, settled);
+}
+
+/* ---- the record ---- */
+
+static void record_owe(struct target *t, uint64_t due_ms, uint64_t from_ms) {
+  struct s3_progress *p = &t->record.is;
+  const uint64_t now_ms = wall_of(t);
+  const bool covered = p->owed_ms && p->owed_until_ms >= now_ms;
+  t->record.dirty |= s3_progress_owe(p, due_ms, from_ms, now_ms + (covered ? 0 : OWED_AHEAD_MS));
+  t->walk.again = true;
+}
+
+static void record_set_error(struct target *t, const char *words) {
+  char *error = t->record.is.error;
+  if (strncmp(error, words, S3_PROGRESS_WORDS_BYTES - 1) == 0) return;
+  if (words[0] && !error[0])
+    log_warn("replicate", "bucket %s: nothing arrives at %s: %s", t->bucket.name, t->to.name,
+             words);
+  if (!words[0]) log_info("replicate", "bucket %s: %s works again", t->bucket.name, t->to.name);
+  snprintf(error, S3_PROGRESS_WORDS_BYTES, "%.*s", S3_PROGRESS_WORDS_BYTES - 1, words);
+  t->record.dirty = true;
+}
+
+/* A key that may still pass takes the place of one that never will. */
+static void record_refuse(struct target *t, struct slice key, uint64_t time_ms, bool lasting,
+                          const char *why) {
+  struct s3_progress *p = &t->record.is;
+  const struct s3_refused_key *before = s3_progress_find(p, key);
+  if (before && before->lasting == lasting && before->time_ms <= time_ms) return;
+  if (!before)
+    log_warn("replicate", "bucket %s: %.*s is not copied to %s: %s", t->bucket.name, (int)key.len,
+             (const char *)key.data, t->to.name, why);
+  unsigned lost = 0;
+  for (unsigned i = 0;
+       !before && !lasting && p->named_count == S3_PROGRESS_NAMED_MAX && i < S3_PROGRESS_NAMED_MAX;
+       i++) {
+    lost += p->named[i].lasting;
+    if (p->named[i].lasting) s3_progress_forget(p, &p->named[i]);
+  }
+  struct s3_refused_key *named = s3_progress_name(p, key, time_ms);
+  if (named) {
+    named->lasting = lasting;
+    snprintf(named->why, sizeof named->why, "%.*s", (int)sizeof named->why - 1, why);
+  } else {
+    lost++;
+    if (!lasting) record_owe(t, time_ms, time_ms);
+  }
+  if (named && !before) {
+    t->retry.pause_ms = 0;
+    t->retry.due_ms = now_of(t) + PAUSE_MS;
+  }
+  t->walk.unnamed += lost;
+  p->unnamed = t->walk.busy ? MAX(p->unnamed, t->walk.unnamed) : p->unnamed + lost;
+  t->record.dirty = true;
+}
+
+/* What happened between two sets of rules is not known, so every change of them owes a look. A PUT
+ * that began before the change is in no feed, and may end after that look, so another follows. */
+static void record_follow_rules(struct target *t) {
+  const struct s3_replication *rules = t->settings->replication;
+  struct s3_progress *p = &t->record.is;
+  const bool existing = rules->targets[t->index].existing, first = p->rules_ms == 0;
+  if (p->repeat_ms && wall_of(t) >= p->repeat_ms) {
+    p->repeat_ms = 0;
+    t->record.dirty = true;
+    record_owe(t, wall_of(t), wall_of(t));
+  }
+  if (p->rules_ms == rules->written_ms && !first) return;
+  if (first) p->since_ms = rules->written_ms;
+  p->rules_ms = MAX(rules->written_ms, 1);
+  t->record.dirty = true;
+  if (first && !existing) return;
+  p->repeat_ms = wall_of(t) + REPEAT_AFTER_MS;
+  s3_progress_owe(p, rules->written_ms, existing ? 0 : p->since_ms, wall_of(t) + RULES_SPREAD_MS);
+  t->walk.again = true;
+  t->walk.pause_ms = 0;
+  t->walk.due_ms = 0;
+}
+
+/* After an error the record is read anew, and the changes that it had taken over come again. */
+static void record_fail(struct target *t, int err) {
+  log_limited(LOG_DEBUG, LOG_LIMIT_REFUSAL_MS, NULL, "replicate", "bucket %s: its record: %s",
+              t->bucket.name, err_words(err));
+  tasks_end(&t->storing, false);
+  target_stop(t);
+}
+
+static void record_was_read(void *arg, int err, struct slice text, const char *etag) {
+  struct target *t = arg;
+  const struct slice sent = slice_of(t->record.sent.data, t->record.sent.len);
+  t->record.busy = false;
+  target_soon(t);
+  if (t->record.known && (err < 0 || !slice_eq(text, sent))) {
+    record_fail(t, err < 0 ? err : ERR_CONFLICT);
+    return;
+  }
+  if (err < 0 && err != ERR_NO_SUCH_KEY) {
+    record_fail(t, err);
+    return;
+  }
+  snprintf(t->record.etag, sizeof t->record.etag, "%s", err == 0 ? etag : "");
+  byte_writer_free(&t->record.sent);
+  tasks_end(&t->storing, true);
+  if (!t->record.known && err == 0 && s3_progress_decode(text, &t->record.is) < 0)
+    t->record.is.rules_ms = 1; /* A damaged record stands for other rules, of unknown age. */
+  t->record.known = true;
+}
+
+static void record_read(struct target *t) {
+  const int err =
+      doc_read_start(t->site->o, &replicate_set, slice_str(t->key.text), record_was_read, t);
+  t->record.busy = err == 0;
+  if (err < 0) record_fail(t, err);
+}
+
+/* A write does not tell its ETag, and one with an unknown outcome may have worked. */
+static void record_written(void *arg, int err) {
+  record_read(arg);
+  target_soon(arg);
+}
+
+static void record_store(struct target *t) {
+  struct byte_writer *w = &t->record.sent;
+  *w = (struct byte_writer){.max = DOC_BYTES_MAX};
+  s3_progress_encode(&t->record.is, w);
+  list_splice_back(&t->storing, &t->unstored);
+  t->record.dirty = false;
+  t->record.stored_ms = now_of(t);
+  const int err =
+      w->failed ? -ENOMEM
+                : doc_write_start(t->site->o, &replicate_set, slice_str(t->key.text),
+                                  slice_of(w->data, w->len),
+                                  t->record.etag[0] ? t->record.etag : NULL, record_written, t);
+  t->record.busy = err == 0;
+  if (err < 0) record_fail(t, err);
+}
+
+/* ---- what the copier asks and tells ---- */
+
+static struct target_task *task_running(struct target *t, struct slice key) {
+  list_foreach(it, &t->running) {
+    struct target_task *task = container_of(it, struct target_task, link);
+    if (slice_eq(task->key, key)) return task;
+  }
+  return NULL;
+}
+
+/* Without versions, a key that only the target has may be one that a rebuilt cluster has not got
+ * back yet. It gets a marker only if a DELETE is known or may have been dropped. */
+static bool copy_wanted(struct copy *copy, const struct copy_candidate *version) {
+  struct target *t = container_of(copy, struct target, copy);
+  uint64_t since_ms = t->record.is.since_ms;
+  const bool gone = version->marker && t->bucket.versioning == VERSIONING_OFF;
+  const struct target_task *task =
+      gone || version->time_ms < since_ms ? task_running(t, version->key) : NULL;
+  if (gone && !task && !t->record.is.owes_deletes) return false;
+  /* An imported version may be of any age, and is new all the same. */
+  if (task && task->kind && task->kind <= FEED_MARKER &&
+      slice_eq(task->version_id, version->version_id))
+    since_ms = 0;
+  return site_wants(t->settings->replication, t->index, since_ms, version);
+}
+
+static void copy_found(struct copy *copy, const struct copy_finding *finding) {
+  struct target *t = container_of(copy, struct target, copy);
+  struct target_task *task = task_running(t, finding->key);
+  const bool may_pass = finding->kind == COPY_FAILED;
+  if (finding->kind == COPY_NOTE || t->closing) return;
+  t->site->stats.failures++;
+  if (finding->key.len == 0) {
+    t->walk.broke = true;
+    record_set_error(t, finding->words);
+  } else if (task) {
+    if (may_pass || !task->refused) snprintf(task->why, sizeof task->why, "%s", finding->words);
+    task->refused = true;
+    task->may_pass |= may_pass;
+  } else {
+    record_refuse(t, finding->key, t->record.is.owed_ms ? t->record.is.owed_ms : wall_of(t),
+                  !may_pass, finding->words);
+  }
+}
+
+/* ---- tasks ---- */
+
+static void task_copied(void *arg, int err) {
+  struct target_task *task = arg;
+  struct target *t = task->target;
+  struct s3_refused_key *named = task->whole ? s3_progress_find(&t->record.is, task->key) : NULL;
+  list_remove(&task->link);
+  target_soon(t);
+  task->may_pass |= err < 0;
+  if (task->may_pass || task->refused) {
+    list_push_back(&t->failed, &task->link);
+    return;
+  }
+  if (named) s3_progress_forget(&t->record.is, named);
+  t->record.dirty |= named != NULL;
+  if (t->probe.health == TARGET_GOOD) record_set_error(t, "");
+  task->done(task, true);
+}
+
+static void task_owe_delete(struct target *t, const struct target_task *task) {
+  if (t->record.is.owes_deletes || (task->kind != FEED_DELETED && task->kind != FEED_GAP)) return;
+  t->record.is.owes_deletes = t->record.dirty = true;
+}
+
+static void task_hand_over(struct target *t, struct target_task *task) {
+  task_owe_delete(t, task);
+  record_owe(t, task->time_ms, task->time_ms);
+  list_push_back(&t->unstored, &task->link);
+}
+
+static void task_start(struct target *t, struct target_task *task) {
+  task->whole = !task->kind || s3_progress_find(&t->record.is, task->key);
+  task->refused = task->may_pass = false;
+  task->why[0] = 0;
+  list_push_back(&t->running, &task->link);
+  const int err = copy_key(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
+                           task_copied, task);
+  if (err == 0) return;
+  list_remove(&task->link);
+  task->done(task, false);
+}
+
+static void tasks_start(struct target *t) {
+  struct list all;
+  list_init(&all);
+  list_splice_back(&all, &t->waiting);
+  for (struct target_task *task; (task = task_pop(&all));) {
+    if (task->kind == FEED_GAP || t->probe.health == TARGET_BROKEN)
+      task_hand_over(t, task);
+    else if (t->probe.health == TARGET_AWAY)
+      task->done(task, false);
+    else
+      task_start(t, task);
+  }
+}
+
+/* The probe has just said whether the fault is the key's. */
+static void tasks_judge(struct target *t) {
+  for (struct target_task *task; (task = task_pop(&t->failed));) {
+    if (t->probe.health == TARGET_BROKEN) {
+      task_hand_over(t, task);
+    } else if (task->may_pass &&
+               (t->probe.health == TARGET_AWAY || task->failures < TRIES_IN_FEED)) {
+      task->done(task, false);
+    } else {
+      record_refuse(t, task->key, task->time_ms, !task->may_pass,
+                    task->why[0] ? task->why : t->record.is.error);
+      if (t->record.is.owed_ms) task_owe_delete(t, task);
+      list_push_back(&t->unstored, &task->link);
+    }
+  }
+}
+
+/* ---- the probe ---- */
+
+static void probe_set_health(struct target *t, enum target_health health) {
+  const enum target_health was = t->probe.health;
+  t->site->away_count += (health == TARGET_AWAY) - (was == TARGET_AWAY);
+  t->probe.health = health;
+  if (health != TARGET_GOOD || was == TARGET_GOOD) return;
+  t->walk.due_ms = t->walk.pause_ms = t->retry.due_ms = t->retry.pause_ms = 0;
+  t->probe.pause_ms = t->probe.away_since_ms = 0;
+}
+
+/* While other buckets of the remote answer, a silent one must not fill the feed that they share. */
+static void probe_answered(struct remote_call *call) {
+  struct target *t = container_of(call, struct target, probe.call);
+  const bool ok = remote_call_ok(call), silent = call->err < 0 || remote_call_may_pass(call);
+  t->probe.busy = false;
+  t->probe.last_ms = now_of(t);
+  target_soon(t);
+  if (t->closing) return;
+  if (ok) t->site->answered_ms = now_of(t);
+  if (ok) t->probe.versioned = site_answer_is_versioned(call);
+  if (silent && !t->probe.away_since_ms) t->probe.away_since_ms = now_of(t);
+  const bool alone = t->site->answered_ms > t->probe.away_since_ms + 3 * PROBE_PAUSE_MS_MAX &&
+                     t->site->answered_ms + 2 * PROBE_PAUSE_MS_MAX > now_of(t);
+  const bool was_good = t->probe.health == TARGET_GOOD;
+  probe_set_health(t, ok ? TARGET_GOOD : silent && !alone ? TARGET_AWAY : TARGET_BROKEN);
+  if (!ok) t->probe.due_ms = now_of(t) + pause_double(&t->probe.pause_ms, PROBE_PAUSE_MS_MAX);
+  if (!ok || !was_good) record_set_error(t, ok ? "" : call->words);
+  tasks_judge(t);
+}
+
+static bool probe_is_due(const struct target *t) {
+  if (t->probe.health != TARGET_GOOD) return now_of(t) >= t->probe.due_ms;
+  return !list_empty(&t->failed) ||
+         (t->site->away_count > 0 && now_of(t) >= t->probe.last_ms + PROBE_PAUSE_MS_MAX);
+}
+
+static void probe_start(struct target *t) {
+  remote_call_reset(&t->probe.call);
+  t->probe.call.done = probe_answered;
+  t->probe.busy = true;
+  site_ask_versioning(t->site, &t->probe.call, t->to.bucket);
+}
+
+/* ---- the comparison, and the keys that were refused ---- */
+
+static void walk_ended(void *arg, int err) {
+  struct target *t = arg;
+  struct s3_progress *p = &t->record.is;
+  t->walk.busy = false;
+  target_soon(t);
+  if (t->closing) return;
+  t->record.dirty = true;
+  p->compared = 0;
+  t->retry.due_ms = 0;
+  if (!t->walk.broke) {
+    p->unnamed = t->walk.unnamed;
+    if (t->probe.health == TARGET_GOOD) record_set_error(t, "");
+  } else if (t->probe.health == TARGET_GOOD) {
+    t->probe.recheck = true;
+  }
+  if (t->walk.broke || t->walk.again) {
+    t->walk.due_ms = now_of(t) + pause_double(&t->walk.pause_ms, WALK_PAUSE_MS_MAX);
+    return;
+  }
+  log_info("replicate", "bucket %s: compared with %s", t->bucket.name, t->to.name);
+  p->owes_deletes = false;
+  p->owed_ms = p->owed_from_ms = p->owed_until_ms = t->walk.pause_ms = 0;
+}
+
+static void walk_start(struct target *t) {
+  const struct slice prefix = t->settings->replication->targets[t->index].prefix;
+  if (prefix.len) memcpy(t->walk.prefix, prefix.data, prefix.len);
+  t->copy.prefix = slice_of(t->walk.prefix, prefix.len);
+  t->walk.broke = t->walk.again = false;
+  t->walk.unnamed = 0;
+  t->walk.versions_before = t->copy.progress.versions_done;
+  t->walk.busy = copy_walk(&t->copy, walk_ended, t) == 0;
+}
+
+static void retry_done(struct target_task *task, bool settled) {
+  struct target *t = task->target;
+  t->retry.busy = false;
+  if (s3_progress_find(&t->record.is, task->key)) t->retry.next++;
+}
+
+static void retry_start(struct target *t) {
+  if (t->retry.next >= t->record.is.named_count) {
+    t->retry.next = 0;
+    t->retry.due_ms = now_of(t) + pause_double(&t->retry.pause_ms, RETRY_PAUSE_MS_MAX);
+    return;
+  }
+  const struct s3_refused_key *named = &t->record.is.named[t->retry.next];
+  const struct slice key =
+      slice_of(memcpy(t->retry.key, named->key, named->key_len), named->key_len);
+  if (task_running(t, key)) return;
+  t->retry.task = (struct target_task){
+      .key = key, .time_ms = named->time_ms, .failures = TRIES_IN_FEED, .done = retry_done};
+  t->retry.busy = true;
+  target_submit(t, &t->retry.task);
+}
+
+/* ---- the one place where things start ---- */
+
+static void target_count(struct target *t) {
+  const struct copy_progress *now = &t->copy.progress;
+  t->site->stats.versions += now->versions_copied - t->counted_versions;
+  t->site->stats.bytes += now->bytes_copied - t->counted_bytes;
+  t->counted_versions = now->versions_copied;
+  t->counted_bytes = now->bytes_copied;
+  if (!t->walk.busy || now_of(t) < t->record.stored_ms + PROGRESS_STORE_MS) return;
+  t->record.is.compared = now->versions_done - t->walk.versions_before;
+  t->record.dirty = true;
+}
+
+static void target_work(struct target *t) {
+  const uint64_t now_ms = now_of(t);
+  record_follow_rules(t);
+  if (!t->probe.busy && (probe_is_due(t) || t->probe.recheck)) {
+    t->probe.recheck = false;
+    probe_start(t);
+  }
+  if (t->probe.health == TARGET_AWAY) tasks_end(&t->failed, false);
+  /* A DELETE without versions is passed on only where it leaves the object below a marker. */
+  t->copy.deletes = t->probe.versioned;
+  if (t->probe.health != TARGET_UNKNOWN) tasks_start(t);
+  if (t->probe.health != TARGET_GOOD) return;
+  if (t->record.is.owed_ms && !t->walk.busy && now_ms >= t->walk.due_ms &&
+      now_ms >= t->adopted_ms + RULES_SPREAD_MS)
+    walk_start(t);
+  if (t->record.is.named_count && !t->retry.busy && now_ms >= t->retry.due_ms) retry_start(t);
+}
+
+static void target_advance(struct env_timer *turn) {
+  struct target *t = container_of(turn, struct target, turn);
+  env_timer_start(t->site->o->env, turn, TURN_MS);
+  target_count(t);
+  if (t->closing) {
+    tasks_end(&t->waiting, false);
+    tasks_end(&t->failed, false);
+    tasks_end(&t->unstored, false);
+    return;
+  }
+  if (t->record.known) target_work(t);
+  if (t->record.busy) return;
+  if (!t->record.known)
+    record_read(t);
+  else if (t->record.dirty)
+    record_store(t);
+  else
+    tasks_end(&t->unstored, true);
+}
+
+/* ---- for the owner ---- */
+
+void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_settings *settings,
+                  unsigned index) {
+  if (!t->settings || t->settings->replication->written_ms != settings->replication->written_ms)
+    t->adopted_ms = now_of(t);
+  settings->refs++;
+  s3_settings_unref(t->settings);
+  t->settings = settings;
+  t->index = index;
+  t->bucket = *bucket;
+  target_soon(t);
+}
+
+struct target *target_new(struct site *site, const struct bucket_info *bucket,
+                           struct s3_settings *settings, unsigned index) {
+  struct target *t = calloc(1, sizeof *t);
+  if (!t) return NULL;
+  t->site = site;
+  t->to = settings->replication->targets[index];
+  t->to.prefix = (struct slice){NULL, 0};
+  t->key = s3_target_key_of(bucket, t->to.name);
+  t->bucket = *bucket;
+  t->turn.fire = target_advance;
+  struct list *const lists[] = {&t->waiting, &t->running, &t->failed, &t->unstored, &t->storing};
+  for (size_t i = 0; i < ARRAY_LEN(lists); i++) list_init(lists[i]);
+  t->copy = (struct copy){.source = site->source,
+                          .target = site->remote,
+                          .source_bucket = slice_str(t->bucket.name),
+                          .target_bucket = slice_str(t->to.bucket),
+                          .mode = COPY_WRITE,
+                          .keys_max = DIV_UP(site->config->connections, 2),
+                          .replica = true,
+                          .wanted = copy_wanted,
+                          .found = copy_found};
+  if (copy_open(&t->copy) < 0) {
+    free(t);
+    return NULL;
+  }
+  target_adopt(t, bucket, settings, index);
+  return t;
+}
+
+void target_submit(struct target *t, struct target_task *task) {
+  task->target = t;
+  list_push_back(&t->waiting, &task->link);
+  target_soon(t);
+}
+
+void target_stop(struct target *t) {
+  if (t->closing) return;
+  t->closing = true;
+  probe_set_health(t, TARGET_UNKNOWN);
+  copy_cancel(&t->copy);
+  remote_cancel(&t->probe.call);
+  target_soon(t);
+}
+
+bool target_free(struct target *t) {
+  if (!t->closing || t->record.busy || t->probe.busy || t->walk.busy || !list_empty(&t->waiting) ||
+      !list_empty(&t->running) || !list_empty(&t->failed) || !list_empty(&t->unstored))
+    return false;
+  target_count(t);
+  list_remove(&t->link);
+  env_timer_stop(t->site->o->env, &t->turn);
+  copy_close(&t->copy);
+  remote_call_reset(&t->probe.call);
+  byte_writer_free(&t->record.sent);
+  s3_progress_free(&t->record.is);
+  s3_settings_unref(t->settings);
+  free(t);
+  return true;
+}

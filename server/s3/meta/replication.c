@@ -1,0 +1,123 @@
+/* replication.c: see replication.h. */
+#include "server/s3/meta/replication.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "config/words.h"
+#include "server/identity/operator.h"
+#include "server/s3/replication/board.h"
+#include "server/s3/request/answer.h"
+
+struct s3_remote_consumer s3_remote_consumer(const char *remote) {
+  struct s3_remote_consumer name;
+  snprintf(name.text, sizeof name.text, "remote/%s", remote);
+  return name;
+}
+
+bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
+                            enum feed_kind kind, struct slice key) {
+  const struct s3_replication_object object = {
+      key, .marker = kind == FEED_MARKER || kind == FEED_DELETED};
+  return kind != FEED_KILLED && kind != FEED_ACL && s3_replication_selects(rules, target, &object);
+}
+
+const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replication_target *target,
+                                   char words[S3_REPLICATION_WORDS_BYTES]) {
+  if (!s3_remote_find(s3->config, target->remote))
+    snprintf(words, S3_REPLICATION_WORDS_BYTES, "the server's configuration has no remote named %s",
+             target->remote);
+  else if (!s3_bucket_name_valid(slice_str(target->bucket)))
+    snprintf(words, S3_REPLICATION_WORDS_BYTES, "no bucket can be called %s", target->bucket);
+  else if (object_layer_level(s3->objects) < LEVEL_HOLDERS)
+    snprintf(words, S3_REPLICATION_WORDS_BYTES, "not every host runs a release that replicates");
+  else
+    return NULL;
+  return words;
+}
+
+void s3_replication_store(const struct s3 *s3, const struct s3_replication *rules,
+                          const struct s3_replication *old, struct byte_writer *w) {
+  const uint64_t now_ms = env_date_ms(s3->objects->env);
+  s3_replication_write(rules, old ? MAX(now_ms, old->written_ms + 1) : now_ms, w);
+}
+
+/* An identity provider may give its people any name, so the list means kofn's own users. */
+static bool remote_is_open_to(const struct s3_op *op, const struct config_remote *remote) {
+  const struct s3_identity *i = op->identity;
+  struct slice word;
+  if (!i) return false;
+  for (const char *users = remote->users; words_next(&users, &word);)
+    if (slice_eq(word, SLICE_LIT("*")) ||
+        (!i->principal->is_external && slice_eq(word, slice_str(i->principal->name))))
+      return true;
+  const struct operator_asks asks = {i, op->req, env_wall_ms(op->s3->objects->env)};
+  return op->s3->config->server.anonymous ||
+         operator_judge(&asks, S3_REPLICATION_ACTION, false, NULL) == POLICY_ALLOW;
+}
+
+static enum s3_error target_check(struct s3_op *op, const struct s3_replication_target *target) {
+  char words[S3_REPLICATION_WORDS_BYTES];
+  if (s3_replication_refusal(op->s3, target, words))
+    return s3_refuse(op, S3E_INVALID_REQUEST, "The rules cannot be served: %.200s.", words);
+  if (remote_is_open_to(op, s3_remote_find(op->s3->config, target->remote))) return S3E_NONE;
+  return s3_refuse(op, S3E_ACCESS_DENIED,
+                   "The caller is not among the users of the remote %s in the server's "
+                   "configuration.",
+                   target->remote);
+}
+
+enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct byte_writer *w) {
+  char words[S3_REPLICATION_WORDS_BYTES];
+  struct s3_replication *rules;
+  if (op->s3->config->remote_count == 0)
+    return s3_refuse(op, S3E_NOT_IMPLEMENTED,
+                     "The operation PutBucketReplication is not offered by this server, because "
+                     "its configuration has no remotes.");
+  const int err = s3_replication_parse(body, words, &rules);
+  if (err == -ENOMEM) return S3E_SLOW_DOWN;
+  if (err < 0)
+    return s3_refuse(op,
+                     err == ERR_CORRUPT ? S3E_MALFORMED_XML
+                     : err == -ENOTSUP  ? S3E_NOT_IMPLEMENTED
+                                        : S3E_INVALID_REQUEST,
+                     "%s", words);
+  enum s3_error refused = S3E_NONE;
+  for (unsigned i = 0; !refused && i < rules->target_count; i++)
+    refused = target_check(op, &rules->targets[i]);
+  if (!refused) s3_replication_store(op->s3, rules, op->settings->replication, w);
+  s3_replication_free(rules);
+  return refused;
+}
+
+int s3_replication_load(struct s3_settings *settings, struct slice text) {
+  char words[S3_REPLICATION_WORDS_BYTES];
+  return s3_replication_parse(text, words, &settings->replication);
+}
+
+void s3_replication_show(const struct s3_op *op, struct slice text, struct byte_writer *w) {
+  s3_replication_write(op->settings->replication, 0, w);
+}
+
+void s3_replication_header(struct s3_op *op, const struct row *row) {
+  static const char *const names[] = {[S3_COPY_COMPLETED] = "COMPLETED",
+                                      [S3_COPY_PENDING] = "PENDING",
+                                      [S3_COPY_FAILED] = "FAILED"};
+  struct foreign foreign;
+  if (!op->settings->replication || !op->s3->board) return;
+  if (row_foreign(row, &foreign) && foreign.replica) return;
+  const struct slice stored = row_attr_find(row, S3_TAGS_ATTR);
+  struct s3_tags tags;
+  s3_tags_init(&tags, S3_OBJECT_TAGS_MAX);
+  if (stored.len && s3_tags_decode(&tags, stored) < 0) return;
+  const struct s3_board_question q = {.config = op->s3->config,
+                                      .bucket = &op->bucket,
+                                      .rules = op->settings->replication,
+                                      .object = {op->key, &tags},
+                                      .written_ms = row->mtime_ms,
+                                      .changed_ms = MAX(row->mtime_ms, row->ver.hlc >> 16),
+                                      .uncopyable = op->sse.kind == S3_SSE_CLIENT};
+  const enum s3_copy_status status = s3_board_status(op->s3->board, &q);
+  if (status) http_header_add(op->req, "x-amz-replication-status", names[status]);
+}

@@ -1,0 +1,37 @@
+/* replication.h: replication as S3's clients see it: the bucket setting, and the status of a copy.
+ * server/replicate does the work. */
+#ifndef KOFN_SERVER_S3_META_REPLICATION_H
+#define KOFN_SERVER_S3_META_REPLICATION_H
+
+#include "server/s3/replication/rules.h"
+#include "server/s3/request/op.h"
+#include "storage/protocol/feed/note.h"
+
+/* A caller with this action may write rules for every remote. */
+#define S3_REPLICATION_ACTION "admin:SetBucketTarget"
+
+/* The feed has one consumer for each remote. Its memo is the id of the bucket's settings. */
+struct s3_remote_consumer {
+  char text[sizeof "remote/" + CONFIG_NAME_BYTES_MAX];
+};
+struct s3_remote_consumer s3_remote_consumer(const char *remote);
+/* Returns whether a target may want a change, whatever the version's tags are. */
+bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
+                            enum feed_kind kind, struct slice key);
+
+/* Returns NULL if this host can serve the target, and otherwise says in `words` why not. */
+const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replication_target *target,
+                                   char words[S3_REPLICATION_WORDS_BYTES]);
+/* Writes the text to store in place of `old`, which may be NULL. */
+void s3_replication_store(const struct s3 *s3, const struct s3_replication *rules,
+                          const struct s3_replication *old, struct byte_writer *w);
+
+/* These are the `parse`, `load` and `write` of the bucket setting (settings_table.h). */
+enum s3_error s3_replication_take(struct s3_op *op, struct slice body, struct byte_writer *w);
+int s3_replication_load(struct s3_settings *settings, struct slice text);
+void s3_replication_show(const struct s3_op *op, struct slice text, struct byte_writer *w);
+
+/* Adds x-amz-replication-status to the answer of a GET or HEAD, if a rule fits the version. */
+void s3_replication_header(struct s3_op *op, const struct row *row);
+
+#endif

@@ -1,0 +1,56 @@
+/* board.c: see board.h. */
+#include "server/s3/replication/board.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "storage/protocol/home.h"
+
+/* A version gets its time a moment before the drives enter it into the feed. */
+#define ACCEPT_MS 1000
+
+struct s3_target_key s3_target_key_of(const struct bucket_info *bucket, const char *target) {
+  const struct id128 identity = bucket_identity(&bucket->uuid);
+  struct s3_target_key key;
+  id128_hex(&identity, key.text);
+  snprintf(key.text + ID128_HEX_LEN, sizeof key.text - ID128_HEX_LEN, "/%s", target);
+  return key;
+}
+
+static int record_cmp(const void *key, const void *record) {
+  return strcmp(key, ((const struct s3_board_record *)record)->key.text);
+}
+
+struct s3_board_record *s3_board_find(const struct s3_board *b, const struct s3_target_key *key) {
+  if (b->record_count == 0) return NULL;
+  return bsearch(key->text, b->records, b->record_count, sizeof *b->records, record_cmp);
+}
+
+static enum s3_copy_status target_status(const struct s3_board *b,
+                                         const struct s3_board_question *q, unsigned index) {
+  const struct s3_replication_target *target = &q->rules->targets[index];
+  const struct s3_target_key key = s3_target_key_of(q->bucket, target->name);
+  const struct s3_board_record *record = s3_board_find(b, &key);
+  const struct s3_progress *p = record ? &record->progress : NULL;
+  const struct config_remote *remote = s3_remote_find(q->config, target->remote);
+  struct s3_replication_object object = q->object;
+  object.existing = q->written_ms < (p ? p->since_ms : q->rules->written_ms);
+  if (!s3_replication_selects(q->rules, index, &object)) return S3_COPY_NONE;
+  if (q->uncopyable || (p && s3_progress_find(p, object.key))) return S3_COPY_FAILED;
+  if (!remote || !p || p->rules_ms != q->rules->written_ms) return S3_COPY_PENDING;
+  if (p->owed_ms && q->changed_ms >= p->owed_from_ms && q->written_ms <= p->owed_until_ms)
+    return S3_COPY_PENDING;
+  const uint64_t through_ms = b->remotes[remote - q->config->remotes].through_ms;
+  return q->changed_ms + ACCEPT_MS < through_ms ? S3_COPY_COMPLETED : S3_COPY_PENDING;
+}
+
+enum s3_copy_status s3_board_status(struct s3_board *b, const struct s3_board_question *q) {
+  enum s3_copy_status all = S3_COPY_NONE;
+  pthread_mutex_lock(&b->lock);
+  for (unsigned i = 0; i < q->rules->target_count; i++) {
+    const enum s3_copy_status one = target_status(b, q, i);
+    all = MAX(all, one);
+  }
+  pthread_mutex_unlock(&b->lock);
+  return all;
+}

@@ -1,0 +1,116 @@
+/* progress.c: see progress.h. */
+#include "server/s3/replication/progress.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "config/base/err.h"
+#include "storage/object/doc/doc.h"
+
+#define FORMAT 1
+_Static_assert((S3_PROGRESS_NAMED_MAX + 1) * sizeof(struct s3_refused_key) < DOC_BYTES_MAX,
+               "a record is one document");
+
+static size_t text_get(struct byte_reader *r, void *out, size_t max) {
+  const struct slice text = get_str16(r);
+  r->failed |= text.len > max;
+  if (r->failed || text.len == 0) return 0;
+  memcpy(out, text.data, text.len);
+  return text.len;
+}
+
+int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress) {
+  if (bytes.len == 0) return ERR_CORRUPT;
+  struct byte_reader r = byte_reader_of(bytes);
+  struct s3_progress p = {0};
+  uint64_t *const numbers[] = {&p.rules_ms,      &p.since_ms, &p.owed_ms, &p.owed_from_ms,
+                               &p.owed_until_ms, &p.compared, &p.unnamed, &p.repeat_ms};
+  if (get_u8(&r) != FORMAT) return ERR_CORRUPT;
+  for (size_t i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = get_u64(&r);
+  p.owes_deletes = get_u8(&r);
+  text_get(&r, p.error, sizeof p.error - 1);
+  p.named_count = get_u8(&r);
+  if (p.named_count > S3_PROGRESS_NAMED_MAX) return ERR_CORRUPT;
+  if (p.named_count && !(p.named = calloc(p.named_count, sizeof *p.named))) return -ENOMEM;
+  for (unsigned i = 0; i < p.named_count; i++) {
+    struct s3_refused_key *k = &p.named[i];
+    k->key_len = text_get(&r, k->key, sizeof k->key);
+    k->time_ms = get_u64(&r);
+    k->lasting = get_u8(&r);
+    text_get(&r, k->why, sizeof k->why - 1);
+  }
+  if (r.failed) {
+    free(p.named);
+    return ERR_CORRUPT;
+  }
+  *ret_progress = p;
+  return 0;
+}
+
+void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w) {
+  const uint64_t numbers[] = {p->rules_ms,      p->since_ms, p->owed_ms, p->owed_from_ms,
+                              p->owed_until_ms, p->compared, p->unnamed, p->repeat_ms};
+  put_u8(w, FORMAT);
+  for (size_t i = 0; i < ARRAY_LEN(numbers); i++) put_u64(w, numbers[i]);
+  put_u8(w, p->owes_deletes);
+  put_str16(w, slice_str(p->error));
+  put_u8(w, (uint8_t)p->named_count);
+  for (unsigned i = 0; i < p->named_count; i++) {
+    const struct s3_refused_key *k = &p->named[i];
+    put_str16(w, slice_of(k->key, k->key_len));
+    put_u64(w, k->time_ms);
+    put_u8(w, k->lasting);
+    put_str16(w, slice_str(k->why));
+  }
+}
+
+void s3_progress_free(struct s3_progress *p) {
+  free(p->named);
+  *p = (struct s3_progress){0};
+}
+
+bool s3_progress_owe(struct s3_progress *p, uint64_t due_ms, uint64_t from_ms, uint64_t until_ms) {
+  const bool was = p->owed_ms != 0;
+  due_ms = MAX(due_ms, 1);
+  if (was && p->owed_ms <= due_ms && p->owed_from_ms <= from_ms && p->owed_until_ms >= until_ms)
+    return false;
+  p->owed_ms = was ? MIN(p->owed_ms, due_ms) : due_ms;
+  p->owed_from_ms = was ? MIN(p->owed_from_ms, from_ms) : from_ms;
+  p->owed_until_ms = was ? MAX(p->owed_until_ms, until_ms) : until_ms;
+  return true;
+}
+
+struct s3_refused_key *s3_progress_find(const struct s3_progress *p, struct slice key) {
+  for (unsigned i = 0; i < p->named_count; i++)
+    if (slice_eq(key, slice_of(p->named[i].key, p->named[i].key_len))) return &p->named[i];
+  return NULL;
+}
+
+struct s3_refused_key *s3_progress_name(struct s3_progress *p, struct slice key, uint64_t time_ms) {
+  struct s3_refused_key *k = s3_progress_find(p, key);
+  if (k) {
+    k->time_ms = MIN(k->time_ms, time_ms);
+    return k;
+  }
+  if (p->named_count == S3_PROGRESS_NAMED_MAX || !key.len || key.len > sizeof k->key) return NULL;
+  struct s3_refused_key *all = reallocarray(p->named, p->named_count + 1, sizeof *all);
+  if (!all) return NULL;
+  p->named = all;
+  k = &all[p->named_count++];
+  *k = (struct s3_refused_key){.key_len = key.len, .time_ms = time_ms};
+  memcpy(k->key, key.data, key.len);
+  return k;
+}
+
+void s3_progress_forget(struct s3_progress *p, struct s3_refused_key *named) {
+  p->named_count--;
+  memmove(named, named + 1, (size_t)(p->named + p->named_count - named) * sizeof *named);
+}
+
+uint64_t s3_progress_oldest_ms(const struct s3_progress *p) {
+  uint64_t oldest = p->owed_ms;
+  for (unsigned i = 0; i < p->named_count; i++)
+    if (!p->named[i].lasting && (!oldest || p->named[i].time_ms < oldest))
+      oldest = p->named[i].time_ms;
+  return oldest;
+}

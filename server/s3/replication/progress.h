@@ -1,0 +1,51 @@
+/* progress.h: what a target lacks apart from the changes that wait in the feed. Pure.
+ *
+ * A change leaves the feed when it is copied, or when this record has taken it over: by its key,
+ * which is then tried again, or as a span of time for which the bucket must be compared. */
+#ifndef KOFN_SERVER_S3_REPLICATION_PROGRESS_H
+#define KOFN_SERVER_S3_REPLICATION_PROGRESS_H
+
+#include "storage/object/object.h"
+
+#define S3_PROGRESS_NAMED_MAX 20 /* The longest keys must fit into one document. */
+#define S3_PROGRESS_WORDS_BYTES 400
+
+struct s3_refused_key {
+  uint8_t key[OBJECT_KEY_BYTES_MAX];
+  size_t key_len;
+  uint64_t time_ms; /* of its oldest change that is not copied */
+  bool lasting;     /* No further try will help, so it is no part of the lag. */
+  char why[S3_PROGRESS_WORDS_BYTES];
+};
+
+/* Times are those of the wall clock. The record begins zeroed. */
+struct s3_progress {
+  uint64_t rules_ms; /* which rules it is about; see s3_replication.written_ms */
+  uint64_t since_ms; /* Older versions are "existing objects". */
+  /* Versions of this span may be missing until the bucket is compared. `owed_ms` is when the first
+   * of them became due, and 0 if no comparison is owed. */
+  uint64_t owed_ms, owed_from_ms, owed_until_ms;
+  uint64_t repeat_ms; /* when the bucket is to be compared once more, or 0 */
+  bool owes_deletes;  /* Keys may have been deleted in that span, from a bucket without versions. */
+  uint64_t compared;  /* versions that the running comparison has dealt with */
+  uint64_t unnamed;   /* refusals that have found no room in `named` */
+  unsigned named_count;
+  struct s3_refused_key *named;
+  char error[S3_PROGRESS_WORDS_BYTES]; /* why nothing arrives, or "" */
+};
+
+/* The errors are -ENOMEM and ERR_CORRUPT. */
+_must_check_ int s3_progress_decode(struct slice bytes, struct s3_progress *ret_progress);
+void s3_progress_encode(const struct s3_progress *p, struct byte_writer *w);
+void s3_progress_free(struct s3_progress *p);
+
+/* Widens the span that is to be compared. Returns whether the record has changed. */
+bool s3_progress_owe(struct s3_progress *p, uint64_t due_ms, uint64_t from_ms, uint64_t until_ms);
+/* These return NULL if the key is not there, or if there is no room for it. */
+struct s3_refused_key *s3_progress_find(const struct s3_progress *p, struct slice key);
+struct s3_refused_key *s3_progress_name(struct s3_progress *p, struct slice key, uint64_t time_ms);
+void s3_progress_forget(struct s3_progress *p, struct s3_refused_key *named);
+/* Returns the time of the oldest change that the record holds, or 0. */
+uint64_t s3_progress_oldest_ms(const struct s3_progress *p);
+
+#endif

@@ -1,0 +1,142 @@
+"""second_site.py: the part `replicate`: one host copies to another over a modelled line of 100 Mbit/s and 50 ms.
+
+Each has three drives in memory. A backlog builds up while the target is stopped, so that no client competes with its
+copy. --slower N makes the line N times slower and longer. Only this build of kofn takes a turn.
+"""
+import json
+import os
+import signal
+import statistics
+import subprocess
+import time
+from typing import TYPE_CHECKING
+
+import model_net
+import stores
+import subjects
+from hardware_turn import BYTES_S, KOFN, PER_S, Kofn, Turn, checked
+from page import MIB
+
+if TYPE_CHECKING:
+    from bench import Bench
+
+TITLE = "Replication to a second site"
+LOADS = ["copy-idle", "copy-large", "copy-small", "copy-clients"]
+MBIT, ROUND_TRIP_MS = 100, 50
+SMALL, CLIENTS, CLIENT_BYTES_S = 4096, 8, 25 * 4096
+ARRIVAL_SECONDS_MAX = 300
+why_not = model_net.why_not
+
+
+def notes(bench: "Bench") -> list[str]:
+    return [f"Two hosts, each 2+1 in memory, share this machine and a modelled line of {MBIT / bench.args.slower:,g} "
+            f"Mbit/s with a round trip of {ROUND_TRIP_MS * bench.args.slower:g} ms. Rates count from the first tenth "
+            f"of a backlog to its end. The p99 is that of {CLIENTS} clients that PUT 4 KiB at a steady pace."]
+
+
+class Sites:
+    def __init__(self, turn: Turn, network: model_net.Network) -> None:
+        self.turn, self.network = turn, network
+        self.near, self.far = self.site("near", 0), self.site("far", 1)
+
+    def site(self, name: str, index: int) -> Kofn:
+        drives = [self.turn.dir / "memory" / f"{name}{n}" for n in range(3)]
+        for drive in drives:
+            drive.mkdir()
+        site = Kofn(self.turn.dir / name, self.turn.run["programs"][KOFN]["program"], [drives], None, "")
+        host = site.cluster.hosts[0]
+        host.address, host.prefix = self.network.addresses[index], self.network.prefixes[index]
+        site.cluster.server = "allow_plain_basic: true"
+        site.cluster.write_config(host)
+        return site
+
+    def command(self, *words: str) -> None:
+        host = self.near.cluster.hosts[0]
+        subprocess.run([*host.prefix, host.cluster.binary, *words, f"{host.address}:{host.admin_port}"], check=True,
+                       stdout=subprocess.DEVNULL)
+
+    def start(self) -> None:
+        far, config = self.far.cluster, self.near.cluster.hosts[0].config
+        remote = {"name": "far", "url": far.hosts[0].s3, "access_key": far.access_key, "secret_key": far.secret_key}
+        config.write_text(f"{config.read_text()}remotes: [{json.dumps(remote)}]\n")
+        self.far.start()
+        self.near.start().cluster.make_bucket("alone")
+        self.command("replicate", "add", subjects.BUCKET, "far")
+        self.command("replicate", "wait")
+
+    def copied(self) -> int:
+        page = self.near.cluster.hosts[0].request_admin("GET", "/metrics")[1]
+        return int(page.partition(b'\nkofn_replication_versions_total{remote="far"} ')[2].split()[0])
+
+    def idle(self) -> None:
+        took = []
+        for n in range(5):
+            time.sleep(1.3)
+            stores.request(self.near.user, "PUT", f"{self.near.urls()[0]}idle{n}", bytes(SMALL))
+            begin = time.monotonic()
+            while self.far.cluster.head(subjects.BUCKET, f"idle{n}").status != 200:
+                assert time.monotonic() < begin + ARRIVAL_SECONDS_MAX, "the change does not arrive"
+                time.sleep(0.01)
+            took.append(1000 * (time.monotonic() - begin))
+        self.turn.record("a change arrives on an idle line, at worst", max(took), "ms", self.network.round_trip_ms / 2)
+
+    def backlog(self, size: int, keys: int) -> tuple[float, float]:
+        """Returns objects a second, and the share of the line's bytes that are those of objects."""
+        before, received = self.copied(), self.network.traffic(2)[0]
+        os.kill(self.far.pids()[0], signal.SIGSTOP)
+        self.turn.send(self.near, "PUT", size, min(keys, 16), f"backlog{size}-", keys)
+        os.kill(self.far.pids()[0], signal.SIGCONT)
+        samples: list[tuple[float, int, int]] = []
+        while not samples or samples[-1][1] < keys:
+            samples.append((time.monotonic(), self.copied() - before, self.network.traffic(2)[0] - received))
+            assert samples[-1][0] < samples[0][0] + ARRIVAL_SECONDS_MAX, "the backlog does not arrive"
+            time.sleep(0.1)
+        last = samples[-1]
+        first = next(s for s in samples if s[2] >= last[2] / 10)
+        return keys * (1 - first[2] / last[2]) / (last[0] - first[0]), keys * size / last[2]
+
+    def clients(self) -> None:
+        p99: dict[str, list[float]] = {"alone": [], subjects.BUCKET: []}
+        for n in range(2 * self.turn.bench.rounds):
+            bucket = list(p99)[(n + n // 2) % 2]
+            load = self.turn.bench.load(self.near, "PUT", SMALL, CLIENTS, self.turn.bench.seconds, f"clients{n}-", 100_000,
+                                        rate=int(CLIENT_BYTES_S / self.turn.args.slower), sign=True,
+                                        urls=[f"{self.near.cluster.hosts[0].s3}/{bucket}/"])
+            p99[bucket].append(checked(load.run())["p99_ms"])
+            self.command("replicate", "wait")
+        alone, copying = map(statistics.median, p99.values())
+        self.turn.record("clients' p99, against a bucket without a target", copying / alone, "times",
+                         counts={"ms without": alone, "ms with": copying})
+
+    def run(self) -> None:
+        turn, line = self.turn, model_net.line_bytes_s(self.network.mbit)
+        scale = (1 if turn.args.quick else 3) / turn.args.slower
+        if turn.wants("copy-idle"):
+            self.idle()
+        if turn.wants("copy-large"):
+            rate, share = self.backlog(32 * MIB, max(1, round(3 * scale)))
+            turn.record("objects of 32 MiB", rate * 32 * MIB, BYTES_S, line, {"on the line, for a byte": 1 / share})
+        if turn.wants("copy-small"):
+            rate, share = self.backlog(SMALL, round(4000 * scale))
+            turn.record("objects of 4 KiB", rate, PER_S, line / SMALL, {"on the line, for a byte": 1 / share})
+        if turn.wants("copy-clients"):
+            self.clients()
+
+
+def take(turn: Turn) -> None:
+    if turn.product != KOFN:
+        return
+    slower, memory = turn.args.slower, turn.dir / "memory"
+    memory.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=200g", "tmpfs", memory], check=True)
+    try:
+        with model_net.Network(2, ROUND_TRIP_MS * slower, MBIT / slower) as network:
+            sites = Sites(turn, network)
+            try:
+                sites.start()
+                sites.run()
+            finally:
+                sites.near.kill()
+                sites.far.kill()
+    finally:
+        subprocess.run(["umount", "--lazy", memory])

@@ -1,0 +1,126 @@
+"""sites.py: remotes and rules of replication, a link that can be cut, and a walk that compares two stores."""
+import contextlib
+import hashlib
+import json
+import socket
+import threading
+import xml.sax.saxutils
+
+from cluster import free_ports
+
+
+def remote(name, c, **fields):
+    """The entry of `remotes` for the root of a cluster."""
+    return {"name": name, "url": c.hosts[0].s3, "access_key": c.access_key, "secret_key": c.secret_key} | fields
+
+
+def add_remotes(c, *remotes):
+    for host in c.hosts:
+        host.config.write_text(f"{host.config.read_text()}remotes: {json.dumps(remotes, default=str)}\n")
+
+
+def rule(to, prefix="", more=""):
+    return (f"<Rule><Status>Enabled</Status><Filter><Prefix>{xml.sax.saxutils.escape(prefix)}</Prefix></Filter>{more}"
+            f"<Destination><Bucket>arn:aws:s3:::{to}</Bucket></Destination></Rule>")
+
+
+def set_rules(c, bucket, *rules, **options):
+    return c.request("PUT", f"/{bucket}?replication",
+                     f"<ReplicationConfiguration>{''.join(rules)}</ReplicationConfiguration>", **options)
+
+
+def targets(host, bucket):
+    return host.admin_json(f"/admin/v1/replication?bucket={bucket}")["targets"]
+
+
+class Link:
+    """Carries TCP to the first of some ports on loopback that answers. While it is cut, it resets all connections."""
+
+    def __init__(self, ports):
+        self.ports, self.is_cut, self.open = ports, False, set()
+        self.listener = socket.create_server(("127.0.0.1", free_ports(1)[0]), backlog=512)
+        self.url = "http://{}:{}".format(*self.listener.getsockname())
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=self.connect, args=[self.listener.accept()[0]], daemon=True).start()
+
+    def connect(self, near):
+        with near:
+            for port in () if self.is_cut else self.ports:
+                with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as far:
+                    self.open.add(near)
+                    back = threading.Thread(target=self.carry, args=[far, near], daemon=True)
+                    back.start()
+                    self.carry(near, far)
+                    back.join()
+                    self.open.discard(near)
+                    return
+
+    def carry(self, source, sink):
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while (data := source.recv(1 << 18)) and not self.is_cut:
+                sink.sendall(data)
+        for end in (source, sink):
+            with contextlib.suppress(OSError):
+                end.shutdown(socket.SHUT_RDWR)
+
+    @contextlib.contextmanager
+    def cut(self):
+        self.is_cut = True
+        try:
+            yield
+        finally:
+            self.is_cut = False
+
+    def close(self):
+        self.is_cut = True
+        for end in (self.listener, *self.open):
+            with contextlib.suppress(OSError):
+                end.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+
+def client(url, access_key, secret_key, attempts=1):
+    import boto3  # Only some tests need it.
+    import botocore.config
+
+    config = botocore.config.Config(retries={"total_max_attempts": attempts}, proxies={})
+    return boto3.session.Session().client("s3", endpoint_url=url, aws_access_key_id=access_key, region_name="us-east-1",
+                                          aws_secret_access_key=secret_key, config=config)
+
+
+def client_of(c, host=0, attempts=5):
+    return client(c.hosts[host].s3, c.access_key, c.secret_key, attempts)
+
+
+def walk(s3, bucket, exact=True):
+    """Returns {key: [what each version is, newest first]}, by boto3 alone. `exact` adds what only a kofn keeps."""
+    found = {}
+    for page in s3.get_paginator("list_object_versions").paginate(Bucket=bucket):
+        for listed in page.get("DeleteMarkers", []):
+            found.setdefault(listed["Key"], []).append((listed, {"marker": True}))
+        for listed in page.get("Versions", []):
+            place = {"Bucket": bucket, "Key": listed["Key"], "VersionId": listed["VersionId"]}
+            got = s3.get_object(**place)
+            facts = {name: got.get(name) for name in (
+                "ContentType", "CacheControl", "ServerSideEncryption", "ObjectLockMode", "ObjectLockRetainUntilDate",
+                "ObjectLockLegalHoldStatus", *["ETag"] * exact)}
+            facts["metadata"] = {k.lower(): v for k, v in got["Metadata"].items() if exact or "kofn" not in k.lower()}
+            facts["bytes"] = hashlib.sha256(got["Body"].read()).hexdigest()
+            tags = s3.get_object_tagging(**place)["TagSet"] if got.get("TagCount") else []
+            facts["tags"] = {tag["Key"]: tag["Value"] for tag in tags}
+            found.setdefault(listed["Key"], []).append((listed, facts))
+    return {key: history for key, versions in found.items() if (history := ordered(versions, exact))}
+
+
+def ordered(versions, exact):
+    """boto3 lists markers apart from versions, so times give the order. MinIO drops a marker that hides nothing."""
+    history = []
+    for listed, facts in reversed(sorted(versions, key=lambda v: v[0]["LastModified"], reverse=True)):
+        if exact or "marker" not in facts or (history and "marker" not in history[0]):
+            history.insert(0, facts | {n: listed[n] for n in ["IsLatest", "VersionId", "LastModified"] * exact})
+    return history

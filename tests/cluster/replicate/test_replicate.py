@@ -1,0 +1,213 @@
+"""test_replicate.py: rules, statuses and commands of replication, between two clusters of one host.
+
+Each change of a bucket's settings takes a second, so one catalog makes the buckets of all tests."""
+import base64
+import datetime
+import hashlib
+import json
+import types
+
+import pytest
+
+import sites
+from cluster import Cluster
+from program import kofn
+from scratch import scratch
+from sites import rule, set_rules, targets, walk
+from wire import CLUSTERS, eventually, expect, running
+
+pytest.importorskip("boto3")
+
+CATALOG_KEY = "the key of the catalog"
+LATER = datetime.datetime.now(datetime.UTC).replace(microsecond=0) + datetime.timedelta(days=2)
+VERSIONED, LOCKED = {"versioning": "enabled"}, {"object_lock": True}
+CLIENT_KEY = {"x-amz-server-side-encryption-customer-" + name: value for name, value in (
+    ("algorithm", "AES256"), ("key", base64.b64encode(bytes(32)).decode()),
+    ("key-md5", base64.b64encode(hashlib.md5(bytes(32)).digest()).decode()))}
+NOBODY = {"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject*",
+                         "Resource": "arn:aws:s3:::guarded/*"}]}
+
+
+def to(*names, **fields):
+    return {"replication": [{"to": name, "delete_markers": True} | fields for name in names]}
+
+
+NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"), "small": to("far/small"),
+        "filtered": VERSIONED | {"replication": [
+            {"to": "far/filtered", "prefix": "in/", "delete_markers": True},
+            {"to": "far/filtered", "prefix": "in/kept/", "priority": 1},
+            {"to": "far/filtered", "tags": {"copy": "yes please"}, "priority": 2}]},
+        "both": VERSIONED | to("far/both"), "guarded": to("far/guarded") | {"policy": NOBODY},
+        "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED, "ruled": {"owner": "bob"}}
+FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED, "guarded": {},
+       "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
+
+
+@pytest.fixture(scope="module")
+def two():
+    """Only the near cluster has a key for encryption."""
+    with scratch() as d, Cluster(d / "near", **CLUSTERS["1 host"], users=["alice", "bob"], cipher_keys=["k"]) as near, \
+            Cluster(d / "far", **CLUSTERS["1 host"]) as far:
+        sites.add_remotes(near, sites.remote("far", far, users="alice", catalog_bucket="catalogs",
+                                             catalog_key=CATALOG_KEY, catalog_every="1s"),
+                          sites.remote("open", far, users="bob"), sites.remote("wrong", far, secret_key="not the key"))
+        sites.add_remotes(far, sites.remote("near", near))
+        for c, buckets in ((far, FAR), (near, NEAR)):
+            (c.dir / "catalog").write_text(json.dumps({"buckets": buckets}))
+            c.hosts[0].start({"KOFN_SERVER_CATALOG_FILE": str(c.dir / "catalog")})
+        for c in (far, near):
+            c.wait_ready()
+            assert "catalog applied" in c.hosts[0].log_text()
+        yield types.SimpleNamespace(near=near, far=far, ours=sites.client_of(near), theirs=sites.client_of(far))
+        assert near.stop() + far.stop() == [0, 0]
+
+
+@pytest.fixture(scope="module")
+def c(two):
+    return two.near
+
+
+def wait(c, bucket, ends=0):
+    return kofn(c, "replicate", "wait", bucket, "--timeout", "60s", ends=ends)
+
+
+def status(c, bucket, key, **options):
+    return expect(c.head(bucket, key, **options), 200).headers.get("x-amz-replication-status")
+
+
+def test_refusals(c):
+    """A rule that would not do what it says is refused, with the reason."""
+    for body, code, words in (
+            (rule("nowhere/b12"), "InvalidRequest", "no remote named nowhere"),
+            (rule("photos"), "InvalidRequest", "REMOTE/BUCKET"), (rule("far/B"), "InvalidRequest", "called B"),
+            (rule("far/b12", more="<DeleteReplication><Status>Enabled</Status></DeleteReplication>"), "NotImplemented",
+             "never passed on"), (rule("far/b12", more="<Colour/>"), "MalformedXML", "Colour"), ("", "MalformedXML", "")):
+        answer = set_rules(c, "ruled", body)
+        assert answer.code() == code and words in answer.body.decode(), answer
+    assert b"not among the users" in expect(set_rules(c, "ruled", rule("far/b12"), user="bob"), 403).body
+    expect(set_rules(c, "ruled", rule("far/b12"), user="alice"), 403)  # She may use the remote, but not the bucket.
+    expect(c.request("GET", "/ruled?replication"), 404, "ReplicationConfigurationNotFoundError")
+    for words, said in ((["ruled", "nowhere"], "no remote named nowhere"), (["absent", "far"], "no such bucket"),
+                        (["ruled", "wrong"], "SignatureDoesNotMatch"), (["ruled", "far/a/b"], "REMOTE/BUCKET")):
+        assert said in kofn(c, "replicate", "add", *words, ends=2)
+    assert "no bucket called ruled has a target" in wait(c, "ruled", ends=2)
+    assert "has no target far/ruled" in kofn(c, "replicate", "rm", "ruled", "far", ends=2)
+
+
+def test_rules_come_back_as_boto3_sent_them(c):
+    bob = sites.client(c.hosts[0].s3, *c.key_of("bob"))
+    tags = [{"Key": "a", "Value": " <1> "}, {"Key": "b", "Value": ""}]
+    sent = {"Role": "arn:aws:iam::1:role/any", "Rules": [
+        {"ID": "one", "Priority": 2, "Status": "Disabled", "Filter": {"And": {"Prefix": "ü &", "Tags": tags}},
+         "DeleteMarkerReplication": {"Status": "Disabled"}, "ExistingObjectReplication": {"Status": "Enabled"},
+         "Destination": {"Bucket": "arn:aws:s3:::open/first", "StorageClass": "STANDARD"}},
+        {"ID": "two", "Status": "Disabled", "Prefix": "old/", "Destination": {"Bucket": "arn:aws:s3:::open/second"}}]}
+    bob.put_bucket_replication(Bucket="ruled", ReplicationConfiguration=sent)
+    assert bob.get_bucket_replication(Bucket="ruled")["ReplicationConfiguration"] == sent
+    assert "Nothing to change" in kofn(c, "catalog", "plan", "-", text=kofn(c, "catalog", "export").stdout)
+
+
+def test_copy_is_exact(two, c):
+    s3, place = two.ours, {"Bucket": "exact", "Key": "a b/ü+&%"}
+    first = s3.put_object(**place, Body=b"one", Metadata={"a": "b"}, ContentType="text/x", Tagging="t=1")["VersionId"]
+    s3.delete_object(**place)
+    s3.put_object(**place, Body=b"", ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=LATER)
+    upload = {"Bucket": "exact", "Key": "parts"}
+    upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+    parts = [{"PartNumber": n, "ETag": s3.upload_part(**upload, PartNumber=n, Body=bytes([n]) * size)["ETag"]}
+             for n, size in ((1, 5 << 20), (2, 7))]
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
+    assert status(c, "exact", "parts") == "PENDING"
+    wait(c, "exact")
+    s3.put_object_tagging(**place, VersionId=first, Tagging={"TagSet": [{"Key": "t", "Value": "2"}]})
+    s3.put_object_legal_hold(Bucket="exact", Key="parts", LegalHold={"Status": "ON"})
+    wait(c, "exact")
+    assert walk(two.theirs, "exact") == walk(s3, "exact") and status(two.far, "exact", "parts") == "REPLICA"
+    assert "4 versions" in kofn(c, "replicate", "verify", "exact", "--deep")
+    two.theirs.delete_object(**place, VersionId=first)
+    assert first in kofn(c, "replicate", "verify", "exact", ends=1)
+
+
+def test_what_is_passed_on(two, c):
+    """Filters, buckets without versions, two targets, two directions, and a policy that denies all reads."""
+    for key, tags in (("in/a", ""), ("in/kept/b", ""), ("out", "copy=no"), ("tagged", "copy=yes%20please"), ("late", "")):
+        expect(c.put("filtered", key, key, headers={"x-amz-tagging": tags}), 200)
+    two.ours.put_object_tagging(Bucket="filtered", Key="late", Tagging={"TagSet": [{"Key": "copy", "Value": "yes please"}]})
+    for site, bucket, key in ((c, "plain", "gone"), (c, "plain", "stays"), (c, "guarded", "k"), (c, "both", "ours"),
+                              (two.far, "both", "theirs")):
+        expect(site.put(bucket, key, key), 200)
+    for bucket in ("filtered", "plain", "guarded"):
+        wait(c, bucket)
+    assert status(c, "filtered", "out") is None
+    for bucket, key in (("filtered", "in/a"), ("filtered", "in/kept/b"), ("filtered", "tagged"), ("plain", "gone")):
+        expect(c.delete(bucket, key), 204)
+    for site, bucket in ((c, "filtered"), (c, "plain"), (two.far, "both"), (c, "both")):
+        wait(site, bucket)
+    assert two.far.list_keys("filtered") == ["in/kept/b", "late", "tagged"] and two.far.list_keys("guarded") == ["k"]
+    assert two.far.list_keys("plain") == ["stays"] and len(walk(two.theirs, "plain")["gone"]) == 2
+    assert two.far.list_keys("mirror") == ["gone", "stays"], "without versions, a DELETE there would be for good"
+    both = walk(two.ours, "both")
+    assert both == walk(two.theirs, "both") and [len(versions) for versions in both.values()] == [1, 1]
+    assert status(c, "both", "theirs") == "REPLICA"
+
+
+def test_a_thief_deletes_nothing_there(two, c):
+    """The thief has root here, and so also the key of the remote."""
+    version = expect(c.put("kept", "k", "precious"), 200).headers["x-amz-version-id"]
+    wait(c, "kept")
+    expect(c.request("DELETE", f"/kept/k?versionId={version}"), 204)
+    wait(c, "kept")
+    for headers in ({}, {"x-kofn-import-time": "2026-01-01T00:00:00.000Z"}):
+        assert two.far.request("DELETE", f"/kept/k?versionId={version}", headers=headers).status >= 400
+    assert two.far.get("kept", "k").body == b"precious"
+
+
+def test_refused_objects_hold_up_no_other(two, c):
+    expect(c.put("small", "large", bytes(2000)), 200)
+    expect(c.put("small", "sealed", "secret", headers={"x-amz-server-side-encryption": "AES256"}), 200)
+    expect(c.put("small", "own key", "secret", headers=CLIENT_KEY), 200)
+    expect(c.put("small", "fine", "x"), 200)
+    expect(c.put("homeless", "k", "x"), 200)
+    eventually("three are named", lambda: targets(c.hosts[0], "small")[0]["refused"] == 3)
+    said = kofn(c, "replicate", "status")
+    assert all(words in said for words in ("  large: ", "  sealed: ", "  own key: ", "NoSuchBucket")), said
+    assert two.far.list_keys("small") == ["fine"]
+    assert status(c, "small", "large") == status(c, "small", "own key", headers=CLIENT_KEY) == "FAILED"
+    assert b'kofn_replication_refused_objects{remote="far"} 3' in c.hosts[0].request_admin("GET", "/metrics")[1]
+    assert "bucket homeless is not copied" in kofn(c, "status", "--check", ends=1)
+    kofn(two.far, "quota", "clear", "--bucket", "small")
+    two.far.make_bucket("homeless")
+
+
+def test_add_copies_what_exists(two, c):
+    for body in ("one", "two"):
+        expect(c.put("older", "old", body), 200)
+    assert "Made the bucket far/older" in kofn(c, "replicate", "add", "older", "far")
+    kofn(c, "replicate", "add", "older", "far/newer", "--new-only")
+    expect(c.put("older", "new", "x"), 200)
+    wait(c, "older")
+    assert walk(two.theirs, "older") == walk(two.ours, "older") and two.far.list_keys("newer") == ["new"]
+    eventually("COMPLETED", lambda: status(c, "older", "old") == "COMPLETED")
+    kofn(c, "replicate", "rm", "older", "far/newer")
+    assert [t["to"] for t in targets(c.hosts[0], "older")] == ["far/older"]
+
+
+@pytest.mark.after("test_refused_objects_hold_up_no_other")
+def test_what_was_refused_is_tried_again(two, c):
+    eventually("they arrive", lambda: "large" in two.far.list_keys("small") and two.far.list_keys("homeless"))
+    assert "sealed" not in two.far.list_keys("small")
+
+
+def test_catalog_is_copied_encrypted(two, c, work):
+    name = eventually("a copy", lambda: c.hosts[0].admin_json("/admin/v1/replication")["remotes"][0]["catalog"]["copy"])
+    (work / "copy").write_bytes(expect(two.far.get("catalogs", name), 200).body)
+    (work / "key").write_text(CATALOG_KEY + "\n")
+    (work / "other").write_text(CATALOG_KEY.upper())
+    assert b"guarded" not in (work / "copy").read_bytes()
+    assert "--key-file" in kofn(c, "catalog", "plan", work / "copy", ends=2)
+    assert "not its catalog_key" in kofn(c, "catalog", "plan", work / "copy", "--key-file", work / "other", ends=2)
+    with running("1 host") as empty:
+        assert "no remote `far`" in kofn(empty, "catalog", "plan", work / "copy", "--key-file", work / "key", ends=2)
+    kofn(c, "catalog", "plan", work / "copy", "--key-file", work / "key")
+    shown = kofn("config", "print", c.hosts[0].config) + kofn(c, "replicate", "status", "--json") + c.hosts[0].log_text()
+    assert CATALOG_KEY not in shown and two.far.secret_key not in shown

@@ -1,0 +1,147 @@
+"""test_replicate_faults.py: clients write while hosts die on both sides and the link breaks; the sites end equal."""
+import concurrent.futures
+import contextlib
+import itertools
+import random
+import threading
+import time
+
+import pytest
+
+import real_minio
+import sites
+from cluster import LONG, Cluster
+from program import kofn
+from scratch import scratch
+from wire import eventually, expect, running
+
+pytest.importorskip("boto3")
+errors = pytest.importorskip("botocore.exceptions")
+
+B = "photos"
+ROUNDS = 6 if LONG else 1
+
+
+def write(c, number, seed, stop):
+    """Each client has keys of its own. It does not repeat a request that fails, which may have worked or not."""
+    dice, clients = random.Random(seed + number), [sites.client_of(c, host, attempts=1) for host in range(len(c.hosts))]
+    for step in itertools.takewhile(lambda _: not stop.wait(0.04), itertools.count()):
+        s3, place = dice.choice(clients), {"Bucket": B, "Key": f"{number}/ü {dice.randrange(8 + step // 4)}"}
+        with contextlib.suppress(errors.BotoCoreError, errors.ClientError):
+            if (roll := dice.random()) < 0.15:
+                s3.delete_object(**place)
+            elif roll < 0.3:
+                s3.put_object_tagging(**place, Tagging={"TagSet": [{"Key": "step", "Value": str(step)}]})
+            else:
+                s3.put_object(**place, Body=dice.randbytes(dice.choice([0, 100, 5000, 5000, 300_000])),
+                              Metadata={"step": str(step)})
+
+
+@contextlib.contextmanager
+def load(c):
+    seed, stop = random.randrange(1 << 30), threading.Event()
+    print(f"seed {seed}")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writers = [pool.submit(write, c, number, seed, stop) for number in range(2)]
+        try:
+            yield
+        finally:
+            stop.set()
+    for writer in writers:
+        writer.result()
+
+
+def copied(host):
+    page = host.request_admin("GET", "/metrics")[1]
+    return int(page.partition(b'\nkofn_replication_versions_total{remote="far"} ')[2].split()[0])
+
+
+def copying_host(c):
+    before = {host: copied(host) for host in c.hosts if host.alive()}
+    return eventually("a host copies", lambda: next((h for h, count in before.items() if copied(h) > count), None))
+
+
+def suffer(c, link, kill_far):
+    """The bucket has objects before it gets its rule."""
+    kofn(c, "bucket", "create", B, "--versioning")
+    with load(c):
+        time.sleep(0.5)
+        kofn(c, "replicate", "add", B, "far")
+        for _ in range(ROUNDS):
+            copying_host(c)
+            kill_far()
+            with link.cut():
+                eventually("a lag", lambda: (t := sites.targets(c.hosts[0], B)[0])["error"] and t["lag_seconds"])
+            victim = copying_host(c)
+            victim.kill()
+            copying_host(c)
+            c.wait_ready([victim.start()])
+    for host in c.hosts:  # Writes whose fate the kill has left open are decided by now, or by this list.
+        sites.client_of(c, host.index).list_object_versions(Bucket=B)
+    kofn(c, "replicate", "wait", "--timeout", "200s")
+    assert " 0 differences" in kofn(c, "replicate", "verify", "--deep")
+
+
+@contextlib.contextmanager
+def near_site(remote, ports):
+    with scratch() as d, Cluster(d) as c, contextlib.closing(sites.Link(ports)) as link:
+        sites.add_remotes(c, remote | {"url": link.url})
+        yield c.start(), link
+        assert c.stop() == [0, 0, 0]
+
+
+def assert_equal(ours, theirs):
+    assert len(ours) > 10 and ours.keys() == theirs.keys()
+    for key, versions in ours.items():
+        assert versions == theirs[key], key
+
+
+def test_two_clusters():
+    with running() as far, near_site(sites.remote("far", far), [h.s3_port for h in far.hosts]) as (c, link):
+        def kill_far():
+            far.hosts[0].kill()
+            copying_host(c)
+            far.wait_ready([far.hosts[0].start()])
+        suffer(c, link, kill_far)
+        assert_equal(sites.walk(sites.client_of(c), B), sites.walk(sites.client_of(far), B))
+
+
+def test_long_outage():
+    """The feed gives way to a comparison, which also finds new tags and a DELETE. Its host dies before that."""
+    with running("1 host") as far, near_site(sites.remote("far", far, queue_max=5), [far.hosts[0].s3_port]) as (c, link):
+        c.make_bucket(B)
+        kofn(c, "replicate", "add", B, "far")
+        for key in ("tagged", "deleted"):
+            expect(c.put(B, key, key), 200)
+        kofn(c, "replicate", "wait")
+        victim = max(c.hosts, key=copied)
+        other = c.hosts[victim.index - 1]
+        with link.cut():
+            for n in range(40):
+                expect(c.put(B, f"new-{n}", str(n)), 200)
+            expect(c.delete(B, "deleted"), 204)
+            sites.client_of(c).put_object_tagging(Bucket=B, Key="tagged", Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+            assert other.admin_json("/admin/v1/replication")["remotes"][0]["waiting"] < 20
+            assert "not all is copied" in kofn(other, "replicate", "wait", "--timeout", "1s", ends=1)
+            victim.kill()
+        kofn(other, "replicate", "wait", "--timeout", "200s")
+        c.wait_ready([victim.start()])
+        theirs = sites.walk(sites.client_of(far), B, exact=False)
+        assert theirs.pop("deleted")[0]["marker"]
+        assert_equal(sites.walk(sites.client_of(c), B, exact=False), theirs)
+
+
+@real_minio.needed
+@pytest.mark.unshare("--net")
+def test_minio(work):
+    remote = {"name": "far", "access_key": real_minio.ROOT[0], "secret_key": real_minio.ROOT[1]}
+    with contextlib.ExitStack() as first, contextlib.ExitStack() as stack:
+        minio = first.enter_context(real_minio.started(work))
+        c, link = stack.enter_context(near_site(remote, [real_minio.PORT]))
+
+        def kill_far():
+            first.close()
+            first.enter_context(real_minio.started(work))
+        suffer(c, link, kill_far)
+        assert_equal(sites.walk(sites.client_of(c), B, exact=False),
+                     sites.walk(sites.client(minio.url, *real_minio.ROOT), B, exact=False))

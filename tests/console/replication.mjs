@@ -1,0 +1,21 @@
+// replication.mjs: the scene about copying a bucket. The first host has its own cluster as the remote `self`.
+import { s3 } from './person.mjs';
+
+export async function replication(person) {
+  const section = person.region('Replication');
+  await person.opens('original', { first: 'x' });
+  await person.follow('Settings');
+  await person.field('Bucket at the remote').fill('No Name');
+  await person.press('Start copying', section);
+  await person.sees('a target is REMOTE/BUCKET', section);
+  await person.field('Bucket at the remote').fill('its-copy');
+  await person.press('Start copying', section);
+  await person.sees('self/its-copy', section);
+  await person.sees('Up to date', section);
+  await s3('HEAD', '/its-copy/first');
+  await section.scrollIntoViewIfNeeded();
+  await person.audit('replication');
+  await person.press('Stop copying', section);
+  await person.confirm('Stop copying');
+  await person.role('group', 'self/its-copy').waitFor({ state: 'detached' });
+}
