@@ -109,8 +109,8 @@ class Bucket:
     def read_bucket(self, query: dict[str, str]) -> Reply:
         if ("versions" if self.versioned else "list-type") in query:
             return self.page(query)
-        if "versioning" in query and self.versioned:
-            return document("VersioningConfiguration", tag("Status", "Enabled"))
+        if "versioning" in query:
+            return document("VersioningConfiguration", tag("Status", "Enabled") * self.versioned)
         if "uploads" in query:
             return document("ListMultipartUploadsResult", *(
                 tag("Upload", tag("Key", escaped(v.key)), tag("UploadId", id)) for id, (v, _) in self.uploads.items()))

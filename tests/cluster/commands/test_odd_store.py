@@ -1,4 +1,4 @@
-"""test_odd_store.py: a store that throttles, cuts answers short and pages oddly."""
+"""test_odd_store.py: a store that throttles, cuts answers short and pages oddly, as a source and as a target."""
 import hashlib
 import json
 import os
@@ -7,11 +7,12 @@ import xml.etree.ElementTree as ET
 
 import pytest
 
+import sites
 from cluster import Cluster
 from odd_store import SSE, Bucket, Version, odd_store
 from program import kofn
 from scratch import scratch
-from wire import expect
+from wire import eventually, expect
 
 KEYS = ["a", "a b+c%", "a/../b", "a/b/", "line\n\x01<&>", "ü"]
 IMPORT = {"x-kofn-import-time": "2020-01-01T00:00:00.000Z"}
@@ -27,6 +28,7 @@ def odd():
 def c(odd):
     with scratch() as directory:
         c = Cluster(directory, hosts=1, drives_per_host=3, cipher_keys=["one"])
+        sites.add_remotes(c, {"name": "odd", "url": odd.url, "access_key": "odd", "secret_key": "12345678"})
         with c:
             c.start()
             yield c
@@ -99,3 +101,28 @@ def test_a_key_with_more_versions_than_a_window(c, odd):
     assert run(c, odd, "long", "--verify", ends=1) == [("differs", "key"), ("extra", "key")]
     assert run(c, odd, "long", "--delete") == []
     assert_imported(c, "long", bucket.versions)
+
+
+def test_replication_writes_each_version_once(c, odd):
+    """The target takes writes and then drops the connection. It keeps no ids, and the versions are alike."""
+    far, flat = (odd.buckets.setdefault(name, Bucket(**options))
+                 for name, options in (("far", {}), ("clear", {"versioned": False, "encrypts": False})))
+    odd.moody = True
+    kofn(c, "bucket", "create", "near", "--versioning")
+    markers = "<DeleteMarkerReplication><Status>Enabled</Status></DeleteMarkerReplication>"
+    expect(sites.set_rules(c, "near", *(sites.rule(f"odd/{name}", more=markers) for name in ("far", "clear"))), 200)
+    bodies = [b"same", b"same", None, None, os.urandom(300_000), b"same"]
+    for key in KEYS[:4]:
+        for n, body in enumerate(bodies):
+            expect(c.put("near", key, body, headers={"x-amz-meta-n": str(n), "x-amz-tagging": "a=b"}) if body else
+                   c.delete("near", key), 200 if body else 204)
+    expect(c.put("near", "secret", b"secret", headers={SSE: "AES256"}), 200)
+    eventually("the versions arrive", lambda: far.of("secret") and all(
+        [v.headers.get("x-amz-meta-n") for v in bucket.of(key)[-1:]] == ["5"]
+        for key in KEYS[:4] for bucket in (far, flat)))
+    for key in KEYS[:4]:
+        assert [v.body or None for v in far.of(key)] == bodies
+        assert all(v.tags == {"a": "b"} for v in far.of(key) if v.parts)
+    assert far.of("secret")[0].headers[SSE] == "AES256"
+    eventually("the refusal", lambda: "in clear" in json.dumps(sites.targets(c.hosts[0], "near")))
+    assert not flat.of("secret")
