@@ -58,6 +58,7 @@ POOLS = {"cuts42": ("default", "4+2", 5), "cuts60": ("plain", "6+0", 6)}
 KINDS = ("ext4", "xfs")
 HOSTS = 6
 STATE_ELSEWHERE = (2, 3)  # one on ext4, one on XFS
+HARD_DISKS = (0, 1, 3)  # These hosts write their chunk files through the page cache. Each file system has both kinds.
 # The load then makes files and entries of segments, and some of each go past the page cache.
 SETTINGS = "trash_delay: 300ms\nappend_max: 192KiB"
 # The number of cuts within which each must show.
@@ -183,7 +184,9 @@ class PowerCuts:
     # ---- the cut ----
     def victims(self, cut):
         """The host at whose call it happens, first."""
-        first = self.rng.choice([h for h in self.c.hosts if self.disks[h.id].kind == cut.kind])
+        spared = HARD_DISKS if cut.how == "write-back" else ()  # No chunk of the load is as long as their runs.
+        of_kind = [h for h in self.c.hosts if self.disks[h.id].kind == cut.kind]
+        first = self.rng.choice([h for h in of_kind if h.index not in spared])
         rest = [h for h in self.c.hosts if h is not first]
         return [first] + self.rng.sample(rest, cut.scope - 1)
 
@@ -435,6 +438,7 @@ def configure(cluster, host, state_elsewhere=False):
     for name, value in (("reserve_bytes", "8MiB"), ("index_map_bytes", "16MiB")):
         text = "".join(f"  {name}: {value}\n" if line.startswith(f"  {name}:") else line + "\n"
                        for line in text.splitlines())
+    text += f"  rotational: '{'on' if host.index in HARD_DISKS else 'off'}'\n"
     text = text.replace("cluster: {", "cluster: {allow_unsafe_layout: true, ")
     host.config.write_text(text)
 

@@ -36,7 +36,7 @@ def has_direct_writes(directory):
 def shares(directory, sizes, settings):
     """Returns for each drive the cached share of its least cached file."""
     bodies = {f"k{size}": random.randbytes(size) for size in sizes}
-    with Cluster(tempfile.mkdtemp(dir=directory), settings=settings) as c:
+    with Cluster(tempfile.mkdtemp(dir=directory), settings=f"rotational: 'off'\n{settings}") as c:
         c.start().make_bucket("direct")
         for key, body in bodies.items():
             assert c.put("direct", key, body, host=0).status == 200

@@ -82,6 +82,7 @@ void bed_dir(struct bed *b) {
   b->opt = (struct drive_options){.path = b->path,
                                   .index_map_bytes = BED_MAP_BYTES,
                                   .reserve_bytes = 1,
+                                  .rotational = CONFIG_OFF,
                                   .trash_delay_ms = BED_TRASH_MS,
                                   .wall_ms = bed_wall};
 }
