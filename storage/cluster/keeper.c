@@ -281,7 +281,7 @@ static void keeper_warn(struct own_drive *o) {
   if (step > o->said_index_percent)
     log_warn("drive",
              "%s: its index is %u %% full, and takes no new objects from 90 %% on: raise "
-             "drive.index_map_bytes or delete objects",
+             "drive.index_map_bytes, delete objects, or free space in its index_path",
              own_name(o), step);
   if (step > o->said_index_percent || percent + 5 < o->said_index_percent)
     o->said_index_percent = step;

@@ -389,6 +389,16 @@ int store_files_space(struct store_files *f, struct store_space *space) {
   return fresh;
 }
 
+uint64_t store_files_free_beside(const struct store_files *f, const struct store_space *chunks,
+                                 int fd, bool *ret_apart) {
+  struct stat file, data;
+  struct statvfs fs;
+  if (fstatvfs(fd, &fs) != 0) return 0;
+  const uint64_t bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
+  *ret_apart = fstat(fd, &file) == 0 && fstat(f->data_fd, &data) == 0 && file.st_dev != data.st_dev;
+  return chunks->has_quota && !*ret_apart ? MIN(bytes, chunks->free_bytes) : bytes;
+}
+
 uint64_t store_files_random(struct store *s) {
   uint64_t v = 0;
   while (v == 0)

@@ -25,7 +25,6 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "config/base/list.h"
@@ -103,7 +102,7 @@ struct store_lmdb {
   _Atomic uint64_t file_bytes;           /* up to the last page */
   _Atomic uint64_t map_left, ahead_left; /* bytes behind the last page */
   _Atomic uint64_t disk_free, index_free, index_total;
-  atomic_bool index_loose;
+  atomic_bool index_loose, disk_full;
   _Atomic uint64_t index_written; /* since these were counted */
   struct store_lmdb *next_buried;
 };
@@ -455,13 +454,14 @@ static int lmdb_guarded(struct store *store, void (*fn)(void *arg), void *arg) {
   return err;
 }
 
-/* The index may lie on another file system than the chunks, but only `chunks` knows of a quota. */
+/* The drive's reserve does not protect another file system. That one is full once the index could
+ * not allocate ahead twice, and what it has allocated then serves the deletes. */
 static void lmdb_disk_sample(struct store_lmdb *s, const struct store_space *chunks) {
-  struct statvfs fs;
   int fd;
-  const bool known = mdb_env_get_fd(s->env, &fd) == 0 && fstatvfs(fd, &fs) == 0;
-  const uint64_t bytes = known ? (uint64_t)fs.f_bavail * fs.f_frsize : 0;
-  s->disk_free = chunks->has_quota ? MIN(bytes, chunks->free_bytes) : bytes;
+  bool apart = false;
+  const bool known = mdb_env_get_fd(s->env, &fd) == 0;
+  s->disk_free = known ? store_files_free_beside(&s->files, chunks, fd, &apart) : 0;
+  s->disk_full = apart && s->disk_free < 2 * s->ahead_bytes;
 }
 
 /* Free pages do not count, because a long value may find no run of them. */
@@ -479,8 +479,9 @@ static int front_space(struct store *store, struct store_space *ret_space) {
   if (err < 0) return err;
   uint64_t left = atomic_load(&s->index_free), written = atomic_load(&s->index_written);
   written += logged_pending_bytes(s->logged);
-  space.index_free_bytes = left - MIN(written, left);
-  space.index_total_bytes = atomic_load(&s->index_total);
+  left -= MIN(written, left);
+  space.index_free_bytes = s->disk_full ? 0 : left;
+  space.index_total_bytes = atomic_load(&s->index_total) - (left - space.index_free_bytes);
   space.index_loose = s->index_loose;
   *ret_space = space;
   return 0;
