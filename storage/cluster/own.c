@@ -29,7 +29,8 @@ static uint64_t index_disk_share(const struct own_drive *o) {
   const char *path = own_index_path(o);
   struct statvfs fs;
   unsigned parts = 0;
-  if (statvfs(path ? path : own_path(o), &fs) != 0) return 0;
+  if (path && statvfs(path, &fs) != 0) path = NULL; /* The index then stays on its drive. */
+  if (!path && statvfs(own_path(o), &fs) != 0) return 0;
   for (unsigned d = 0; path && d < map->drive_count; d++)
     parts += map->drives[d].index_disk == map->drives[o->drive].index_disk;
   return (uint64_t)fs.f_blocks * fs.f_frsize / (parts + 1);
