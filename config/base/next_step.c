@@ -2,6 +2,7 @@
 #include "config/base/next_step.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -98,6 +99,15 @@ static bool ends_with(const char *text, const char *end) {
   return len >= end_len && strcmp(text + len - end_len, end) == 0;
 }
 
+struct next_text next_chown_paths(const char *dir) {
+  struct next_text t = shell_word(dir);
+  char link[PATH_MAX], target[PATH_MAX] = "";
+  snprintf(link, sizeof link, "%s/index", dir);
+  if (readlink(link, target, sizeof target - 1) > 0 && target[0] == '/')
+    append(&t, " %s", shell_word(target).text);
+  return t;
+}
+
 struct next_text next_directory_error(int err, const char *path) {
   static const char missing[] = "no such directory: create it, or mount its file system";
   struct next_text t = {""};
@@ -109,7 +119,7 @@ struct next_text next_directory_error(int err, const char *path) {
   if (err == -EROFS) return with_words("the file system is read-only", NEXT_MOUNT, path);
   if (err != -EACCES && err != -EPERM) return next_file_error(err, path);
   append(&t, "permission denied for uid %u: run `chown -R %u:%u %s` as root%s", (unsigned)geteuid(),
-         (unsigned)geteuid(), (unsigned)getegid(), shell_word(path).text,
+         (unsigned)geteuid(), (unsigned)getegid(), next_chown_paths(path).text,
          next_chown_in_container().text);
   return t;
 }

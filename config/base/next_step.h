@@ -50,6 +50,9 @@ struct next_text next_file_error(int err, const char *path);
 struct next_text next_directory_error(int err, const char *path);
 /* Does the same for a failure to listen. */
 struct next_text next_listen_error(int err);
+/* Returns the paths that `chown -R` needs for a directory. It follows no link, so these include
+ * where a drive's index lies. */
+struct next_text next_chown_paths(const char *dir);
 /* Returns the end of a message that has named a chown. It is empty outside a container. */
 struct next_text next_chown_in_container(void);
 

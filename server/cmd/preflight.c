@@ -19,6 +19,7 @@
 #include "storage/drive/index/reserve.h"
 #include "storage/loop/listen.h"
 #include "storage/rescue/denied.h"
+#include "storage/rescue/index_link.h"
 
 _printf_(2, 3) static int say(struct config_error *e, const char *fmt, ...) {
   va_list args;
@@ -196,8 +197,8 @@ static int check_writable(const char *field, const char *path, int mode, unsigne
 
 static int say_denied(struct config_error *e, const char *dir, const char *name) {
   return say(e, "%s/%s: permission denied for uid %u: run `chown -R %u:%u %s` as root%s", dir, name,
-             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(), shell_word(dir).text,
-             next_chown_in_container().text);
+             (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(),
+             next_chown_paths(dir).text, next_chown_in_container().text);
 }
 
 static int check_state_files(const char *dir, struct config_error *e) {
@@ -270,12 +271,25 @@ static int check_index_path(const struct config_drive *first, const struct confi
   return 0;
 }
 
+/* It is no error, because only a running host can rebuild the index. */
+static void check_index_link(const char *path, preflight_warn_fn warn) {
+  char target[PATH_MAX];
+  struct config_error e;
+  if (!index_link_is_broken(path, target)) return;
+  say(&e,
+      "%s: its index in %s is not there, so the drive stays out of service unless its index_path "
+      "has it: mount that disk, or check the drive with `--rebuild`",
+      path, target);
+  warn(e.text);
+}
+
 static int check_drives(const struct config *s, bool started, preflight_warn_fn warn,
                         struct config_error *e) {
   const struct config_host *self = config_self(s);
   unsigned unusable = 0;
   for (unsigned i = 0; i < self->drive_count; i++) {
     bool foreign;
+    check_index_link(self->drives[i].path, warn);
     int err = check_index_path(self->drives, &self->drives[i], warn, e);
     if (err < 0) return err;
     err = check_drive(s, self->drives[i].path, &foreign, e);

@@ -7,6 +7,7 @@
 #include "config/base/err.h"
 #include "server/s3/format/long_name.h"
 #include "server/xml/write.h"
+#include "storage/rescue/index_link.h"
 
 /* Prints a JSON string that is safe on a terminal. A byte that is not UTF-8 counts as Latin-1. */
 static void text_print(FILE *f, struct slice text) {
@@ -94,6 +95,10 @@ static void count_print(const char *what, uint64_t count) {
 
 void report_summary(const struct report *r, const struct rescue_drives *drives) {
   for (const struct rescue_drive *d = drives->all; d < drives->all + drives->count; d++) {
+    char target[PATH_MAX];
+    if (index_link_is_broken(d->path, target))
+      printf("%s: its index in %s is not there; mount that disk if it is not lost\n", d->path,
+             target);
     if (d->index_err < 0)
       printf("%s: no usable index (%s); --leftovers finds objects that no other index has\n",
              d->path, d->index_err == ERR_CORRUPT ? "damaged" : err_words(d->index_err));

@@ -407,7 +407,7 @@ static int dismiss_denied(struct drive *d) {
   snprintf(why, sizeof why,
            "permission denied for uid %u on its files: run `chown -R %u:%u %s` as root",
            (unsigned)geteuid(), (unsigned)geteuid(), (unsigned)getegid(),
-           shell_word(d->presence->path).text);
+           next_chown_paths(d->presence->path).text);
   drive_dismiss(d, why);
   return ERR_DRIVE_FAILED;
 }

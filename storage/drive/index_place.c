@@ -139,6 +139,13 @@ static int refuse_away(const struct move *m, int err, struct drive_error *e) {
   return DRIVE_INDEX_AWAY;
 }
 
+/* The index may be intact behind a closed directory, so this advises no rebuild. */
+static int refuse_closed(const struct move *m, struct drive_error *e) {
+  snprintf(e->text, sizeof e->text, "its index in %.400s cannot be reached: %.600s", m->link,
+           next_file_error(-EACCES, m->link).text);
+  return DRIVE_INDEX_AWAY;
+}
+
 static int refuse_move(const struct move *m, int err, struct drive_error *e) {
   const char *to = m->opt->index_path ? m->opt->index_path : m->opt->path;
   snprintf(e->text, sizeof e->text, "%.400s: moving the index to %.400s: %.600s", m->opt->path, to,
@@ -163,6 +170,7 @@ int index_place_settle(int dir_fd, const struct drive_options *opt, const struct
   if (away && !linked) return 0; /* The check makes a new index, which then moves. */
   const bool found = stat(m.wanted, &want) == 0;
   if (!away && found && have.st_dev == want.st_dev && have.st_ino == want.st_ino) return 0;
+  if (away == -EACCES && !found) return refuse_closed(&m, ret_error);
   if (away && !found && !opt->rebuilds) return refuse_away(&m, away, ret_error);
   /* An index that waits in the new place has come with its disk. */
   if (!away || !found) err = wanted_fill(&m, !away);

@@ -1,12 +1,18 @@
 """test_index_path.py: indexes move to an SSD and back, and the loss of that SSD is counted and healed."""
+import os
+import shlex
 import shutil
+import subprocess
 
 import pytest
 
-from heal_bed import FILE, away, drives, logs, start, status, stored, whole
+from cluster import Cluster
+from heal_bed import FILE, B, Store, away, drives, each, logs, start, status, stored, whole
 from plan_bed import file_of, plan
 from program import kofn
 from wire import eventually
+
+NOBODY = 65534
 
 
 @pytest.fixture(scope="module")
@@ -18,8 +24,8 @@ def store():
 
 def configure(c, host, index_path):
     host.index_path = index_path
-    for each in c.hosts:
-        c.write_config(each)
+    for other in c.hosts:
+        c.write_config(other)
 
 
 def move(c, host, index_path):
@@ -81,6 +87,8 @@ def test_loss(c, store):
     host.kill()
     disk.rename(host.dir / "elsewhere")
     disk.mkdir()
+    assert f"{host.drives[0]}: its index in {disk}/" in kofn("config", "check", host.config)
+    assert f"its index in {disk}/" in kofn("rescue", host.drives[0], "--to", host.dir / "saved", ends=None).stdout
     host.start()
     logs(host, "stays out of service: its index in .* cannot be reached")
     assert not any(disk.iterdir())
@@ -98,4 +106,45 @@ def test_loss(c, store):
     for name in names:
         kofn(host, "drive", "check", name, "--rebuild")
     assert places(host) == {host.index_path}
-    store.check_without(c.hosts[0])
+    store.check_without(c.hosts[0])  # A new index first waits 3.5 s for the gateways to learn of a new epoch.
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files away")
+def test_owner(work):
+    """The chown that the check advises is enough, although `chown -R` follows no link"""
+    work.chmod(0o755)
+    c = Cluster(work / "owner", hosts=1, drives_per_host=1, pool="1+0")
+    host = c.hosts[0]
+    configure(c, host, ssd(host, "my ssd"))
+    with c:
+        c.start()
+    subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", c.dir], check=True)
+    os.chown(host.drives[0] / "index/data.mdb", 0, 0)
+    advice = kofn("config", "check", host.config, ends=2).stderr.split("`")[1]
+    assert shlex.split(advice)[3:] == [str(host.drives[0]), str((host.drives[0] / "index").readlink())]
+
+
+@pytest.mark.unshare("--mount")
+def test_filled_by_another_program(work):
+    """A full SSD makes its drive full, and not failed"""
+    c = Cluster(work / "filled", hosts=1, drives_per_host=1, pool="1+0", settings="index_map_bytes: 32MiB")
+    host, store = c.hosts[0], Store(c)
+    disk = ssd(host, "ssd")
+    configure(c, host, disk)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "ssd", disk], check=True)
+    try:
+        with c:
+            c.start().make_bucket(B)
+            paths = store.fill("k", 20, (10_000, FILE))
+            with open(disk / "other", "wb") as other:
+                os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(disk).free)
+            eventually("the drive is full", lambda: drives(host)["n1/d1"]["index_full"])
+            logs(host, "free space in its index_path")
+            assert c.put(B, "more", b"x").status == 507
+            each(store.delete, paths[1:])
+            store.check()
+            (disk / "other").unlink()
+            eventually("it has room again", lambda: c.put(B, "more", b"x").status == 200)
+            assert "out of service" not in host.log_text()
+    finally:
+        subprocess.run(["umount", disk])
