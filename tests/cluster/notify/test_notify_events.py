@@ -9,6 +9,8 @@ import time
 
 import pytest
 
+from heal_bed import chunks_of
+from program import kofn
 from webhooks import Receiver, add_webhooks, configured, notifying, rule, set_rules
 from wire import eventually, expect
 
@@ -144,6 +146,22 @@ def test_lifecycle(c, r):
     for e in (marker, gone):
         assert e.record["requestParameters"] == {"sourceIPAddress": "s3.amazonaws.com"}
         assert re.fullmatch("[0-9A-F]{16}", e.record["responseElements"]["x-amz-request-id"])
+
+
+def test_lost(c, r):
+    """Giving up a lost object is a deletion, with and without versions"""
+    versions = {}
+    for bucket in ("lost-plain", "lost-kept"):
+        notifying(c, bucket, rule(events=["ObjectRemoved:*"]), versioned=bucket == "lost-kept")
+        versions[bucket] = expect(c.put(bucket, "k", bytes(3 << 20)), 200).headers.get("x-amz-version-id")
+        for _, chunk in chunks_of(c, "k", bucket):
+            chunk.unlink()
+    kofn(c, "scrub", "start", "--wait")
+    assert "2 forgotten" in kofn(c, "lost", "forget", "--yes")
+    for bucket, version in versions.items():
+        (e,) = r.wait(bucket, 1)
+        assert (e.name, e.key, e.object.get("versionId")) == ("ObjectRemoved:Delete", "k", version)
+        assert e.record["userIdentity"] == {"principalId": "kofn:lost"}
 
 
 def test_filters(c, r):
