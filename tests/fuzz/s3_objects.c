@@ -10,6 +10,7 @@
 #include "storage/object/bucket/delete.h"
 #include "storage/object/bucket/move.h"
 #include "storage/object/bucket/settings.h"
+#include "storage/object/put/note.h"
 
 #define TASKS_MAX 8
 #define READ_BYTES 3000
@@ -240,6 +241,12 @@ int object_put_start(struct object_layer *o, const struct object_put_args *args,
   *ret_put = p;
   return 0;
 }
+
+void object_put_set_renew(struct object_put *p, object_put_renew renew, void *arg) {
+  free(arg);
+}
+
+void object_put_noted(struct object_put *p, int err, struct slice note) {}
 
 void object_put_cancel(struct object_put *p) {
   FUZZ_CHECK(p == world.put);

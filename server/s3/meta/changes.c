@@ -2,11 +2,15 @@
 #include "server/s3/meta/changes.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "config/base/log_limit.h"
 #include "server/notify/message.h"
 #include "server/s3/format/notification.h"
 #include "server/s3/meta/replication.h"
+#include "server/s3/meta/settings_document.h"
+#include "storage/object/bucket_cache.h"
+#include "storage/object/put/note.h"
 #include "storage/object/upload/upload.h"
 
 /* Typed receivers take only an IP address, or the name that S3 gives for a change of its own. */
@@ -116,6 +120,45 @@ int s3_change_note(const struct s3_change *c, enum feed_kind kind, struct s3_not
   return 0;
 }
 
+/* A PUT may end long after its bucket has got a rule, and after the comparison that followed. */
+struct renewal {
+  struct s3_change change;
+  enum feed_kind kind;
+  struct object_put *put;
+};
+
+static void renewal_configured(void *arg, int err, struct s3_settings *settings) {
+  struct renewal *r = arg;
+  _cleanup_(s3_note_free) struct s3_note note = {0};
+  struct slice bytes = {0};
+  r->change.settings = settings;
+  if (err == 0) err = s3_change_note(&r->change, r->kind, &note, &bytes);
+  s3_settings_unref(settings);
+  object_put_noted(r->put, err, bytes);
+}
+
+static void renewal_has_bucket(void *arg, int err, const struct bucket_info *info) {
+  struct renewal *r = arg;
+  if (err == 0 && !bucket_is_same(&info->uuid, &r->change.bucket->uuid)) err = ERR_NO_SUCH_BUCKET;
+  if (err < 0)
+    renewal_configured(r, err, NULL);
+  else
+    s3_settings_get(r->change.s3, info, renewal_configured, r);
+}
+
+static bool renewal_begin(void *arg, struct object_put *put) {
+  struct renewal *r = arg;
+  struct object_layer *o = r->change.s3->objects;
+  const struct slice name = slice_str(r->change.bucket->name);
+  struct bucket_info now;
+  if (bucket_cache_find(o->buckets, name, env_now_ms(o->env), BUCKET_CACHE_FRESH_MS, &now) &&
+      id128_eq(&now.settings, &r->change.settings->id))
+    return false;
+  r->put = put;
+  bucket_lookup(o, name, false, renewal_has_bucket, r);
+  return true;
+}
+
 int s3_change_put(struct s3_change change, const struct object_put_args *args, object_put_cb cb,
                   void *arg, struct object_put **ret_put) {
   _cleanup_(s3_note_free) struct s3_note note = {0};
@@ -124,7 +167,18 @@ int s3_change_put(struct s3_change change, const struct object_put_args *args, o
   if (args->kind == ROW_TOMB)
     kind = change.bucket->versioning == VERSIONING_OFF ? FEED_DELETED : FEED_MARKER;
   int err = s3_change_note(&change, kind, &note, &noted.note);
-  return err < 0 ? err : object_put_start(change.s3->objects, &noted, cb, arg, ret_put);
+  if (err < 0) return err;
+  if (change.s3->config->remote_count == 0)
+    return object_put_start(change.s3->objects, &noted, cb, arg, ret_put);
+  struct renewal *r = malloc(sizeof *r);
+  if (!r) return -ENOMEM;
+  *r = (struct renewal){change, kind};
+  err = object_put_start(change.s3->objects, &noted, cb, arg, ret_put);
+  if (err < 0)
+    free(r);
+  else
+    object_put_set_renew(*ret_put, renewal_begin, r);
+  return err;
 }
 
 int s3_change_complete(struct s3_change change, const struct upload_complete_args *args,

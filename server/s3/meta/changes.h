@@ -40,7 +40,9 @@ static inline void s3_note_free(struct s3_note *note) {
 _must_check_ int s3_change_note(const struct s3_change *change, enum feed_kind kind,
                                 struct s3_note *note, struct slice *ret_bytes);
 
-/* These work like object_put_start and upload_complete_start, with the change's note. */
+/* These work like object_put_start and upload_complete_start, with the change's note. Where
+ * the configuration has remotes, a PUT looks at the settings again after its body, so what the
+ * change points to must live until cb. */
 _must_check_ int s3_change_put(struct s3_change change, const struct object_put_args *args,
                                object_put_cb cb, void *arg, struct object_put **ret_put);
 struct upload_complete_args;

@@ -67,7 +67,7 @@ int put_row_encode(struct object_put *put, const struct version *ver, uint8_t **
   if (put->args.kind == ROW_TOMB) row.etag = (struct slice){0};
   if (put->code.digested) memcpy(row.digests, put->code.digests, sizeof row.digests);
   if (put->place.by_holders) put_name_holders(put, &row);
-  if (put->place.by_holders) row.note = slice_of(put->args.note, put->args.note_len);
+  if (put->place.by_holders) row.note = slice_of(put->note.bytes, put->note.len);
   static const struct attr none;
   return row_encode(&row, put->args.attrs ? put->args.attrs : &none,
                     put->args.attrs ? put->args.attr_count : 0, &put->place.bucket, put->args.key,
@@ -128,7 +128,7 @@ void put_accept_start(struct object_put *put, const struct version *ver) {
     return;
   }
   if (!put->accept.mtime_ms && !put->foreign.on) put->accept.mtime_ms = env_date_ms(put->env);
-  if (put->args.note_len) feed_note_time(put->args.note, env_date_ms(put->env));
+  if (put->note.len) feed_note_time(put->note.bytes, env_date_ms(put->env));
   /* No drive has seen an earlier op_id. */
   if (!put->accept.maybe && !put->in_parts) put->op_id = version_as_id(ver);
   uint8_t *bytes = NULL;

@@ -24,6 +24,7 @@ static void put_free(struct object_put *put) {
   put_code_abort(put);
   accept_close(&put->accept.round);
   put_stage_free(put);
+  put_note_free(put);
   explicit_bzero(&put->code.key, sizeof put->code.key);
   if (put->body.seq >= PUT_WINDOWS) o->long_puts--;
   free((void *)(uintptr_t)put->args.key.data);
@@ -54,7 +55,7 @@ static void put_announced(void *arg, int err) {
 /* Returns true if the answer has to wait, because no drive has taken the note. */
 static bool put_announce(struct object_put *put) {
   struct object_put_result *r = &put->result;
-  if (!put->args.note_len || put->place.by_holders || !put->o->announce) return false;
+  if (!put->note.len || put->place.by_holders || !put->o->announce) return false;
   if (r->err != 0 && r->err != ERR_DONE) return false;
   struct row row = put->accept.round.row; /* A complete that was repeated has none. */
   row.kind = put->args.kind;
@@ -62,8 +63,8 @@ static bool put_announce(struct object_put *put) {
   row.op_id = r->op_id;
   row.size = r->size;
   row.etag = slice_str(r->etag);
-  feed_note_time(put->args.note, env_date_ms(put->env));
-  row.note = slice_of(put->args.note, put->args.note_len);
+  feed_note_time(put->note.bytes, env_date_ms(put->env));
+  row.note = slice_of(put->note.bytes, put->note.len);
   bool waits = put->o->announce(put->o, put->args.key, &row, put_announced, put) == 0;
   if (waits)
     put_ref(put);
@@ -146,7 +147,8 @@ static bool put_fail_step(struct object_put *put) {
     put->fail.drops_sent = true;
     (void)put_stage_drop(put, put->stage.held);
   }
-  if (put->body.reading || put->code.working || put->body.buf_waiting) return false;
+  if (put->body.reading || put->code.working || put->body.buf_waiting || put->note.renewing)
+    return false;
   for (unsigned i = 0; i < PUT_WINDOWS; i++) put_window_release(put, &put->windows[i]);
   if (!put->fail.waited && (put->stage.pending || put->stage.dropping)) return false;
   put_answer(put, put->fail.err);
@@ -226,8 +228,10 @@ static bool put_body_then(struct object_put *put) {
     return true;
   }
   if (!whole || !allowed || (!put->conditional && !put->query.done)) return false;
+  int err = put_note_ask(put);
+  if (err == 0) return false;
   env_timer_stop(put->env, &put->timer);
-  int err = put_code_end(put);
+  if (err > 0) err = put_code_end(put);
   if (err < 0) {
     put_fail(put, err);
   } else if (put->args.import) {
@@ -304,11 +308,8 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
   if (args->key.len == 0 || args->key.len > KEY_BYTES_MAX) return ERR_INVALID;
   if (args->etag.len > ETAG_BYTES_MAX) return ERR_INVALID;
   if (args->kind != ROW_PUT && args->kind != ROW_TOMB) return ERR_INVALID;
-  uint8_t *key = malloc(args->key.len + args->note.len);
+  uint8_t *key = malloc(args->key.len);
   if (!key) return -ENOMEM;
-  put->args.note = key + args->key.len;
-  put->args.note_len = args->note.len;
-  if (args->note.len) memcpy(put->args.note, args->note.data, args->note.len);
   memcpy(key, args->key.data, args->key.len);
   put->args.key = slice_of(key, args->key.len);
   put->args.bucket = *args->bucket;
@@ -338,7 +339,8 @@ static int put_fill(struct object_put *put, const struct object_put_args *args) 
     put->args.has_etag = true;
   }
   put->body.length = args->body ? args->body->length : 0;
-  return args->foreign ? put_foreign_begin(put) : 0;
+  int err = args->foreign ? put_foreign_begin(put) : 0;
+  return err < 0 ? err : put_note_set(put, args->note);
 }
 
 static bool put_is_small(const struct object_put *put) {

@@ -10,6 +10,7 @@
  *   upload.c     what is different for parts, and for objects that came in parts
  *   foreign.c    what is different for a version of another store
  *   quota.c      whether the quotas have room: before the body, and again before the ACCEPT
+ *   note.c       the note for the feed, which may be renewed after the body
  *   accept.c     the row, ACCEPT, COMMIT, the answer
  *
  *   CHECK -> BODY -> [TURN -> RECHECK -> PROMISE -> SETTLE] -> ACCEPT -> [RECOVER] -> DONE
@@ -25,6 +26,7 @@
 #include "codec/md5/md5.h"
 #include "codec/sum/cipher.h"
 #include "codec/sum/digest.h"
+#include "storage/object/put/note.h"
 #include "storage/object/quorum/accept.h"
 #include "storage/object/quorum/flow.h"
 #include "storage/object/quorum/gather.h"
@@ -105,8 +107,6 @@ struct put_wait {
 struct put_args {
   struct bucket_info bucket;
   struct slice key; /* owned */
-  uint8_t *note;    /* It stands behind the key. */
-  size_t note_len;
   uint8_t kind;
   struct body *body;
   const struct attr *attrs;
@@ -204,6 +204,15 @@ struct put_quota {
   bool unlimited;
 };
 
+struct put_note {
+  uint8_t *bytes; /* owned */
+  size_t len;
+  object_put_renew renew; /* NULL once it has run */
+  void *arg;              /* owned */
+  bool renewing;
+  int err;
+};
+
 struct put_turn {
   struct list link; /* in object_layer.put_turns */
   bool waited;      /* another writer of the key was ahead */
@@ -293,6 +302,7 @@ struct object_put {
   struct put_wait wait; /* for the drives beyond W: after each window, then after the ACCEPTs */
   struct put_lag lag;
   struct put_quota quota;
+  struct put_note note;
 
   /* The phases, in their order. */
   struct put_query query;
@@ -413,6 +423,12 @@ void put_turn_leave(struct object_put *put);
 /* Returns 1 if the quotas have room for the PUT as far as it is known, 0 to wait, or an error. */
 _must_check_ int put_quota_ask(struct object_put *put);
 void put_quota_end(struct object_put *put);
+
+/* note.c */
+_must_check_ int put_note_set(struct object_put *put, struct slice note);
+/* Returns 1 if the note is up to date, 0 to wait, or an error. */
+_must_check_ int put_note_ask(struct object_put *put);
+void put_note_free(struct object_put *put);
 
 /* foreign.c */
 _must_check_ int put_foreign_begin(struct object_put *put);

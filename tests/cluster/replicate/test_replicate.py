@@ -14,7 +14,7 @@ from cluster import Cluster
 from program import kofn
 from scratch import scratch
 from sites import rule, set_rules, targets, walk
-from wire import CLUSTERS, eventually, expect, running
+from wire import CLUSTERS, Wire, auth_line, eventually, expect, head, running
 
 pytest.importorskip("boto3")
 
@@ -182,11 +182,21 @@ def test_refused_objects_hold_up_no_other(two, c):
 def test_add_copies_what_exists(two, c):
     for body in ("one", "two"):
         expect(c.put("older", "old", body), 200)
-    assert "Made the bucket far/older" in kofn(c, "replicate", "add", "older", "far")
-    kofn(c, "replicate", "add", "older", "far/newer", "--new-only")
+    upload = {"Bucket": "older", "Key": "parts"}
+    upload["UploadId"] = two.ours.create_multipart_upload(**upload)["UploadId"]
+    parts = [{"PartNumber": 1, "ETag": two.ours.upload_part(**upload, PartNumber=1, Body=b"x")["ETag"]}]
+    with Wire(c.hosts[0].s3_port) as slow:  # It and the upload begin before the rules, and end after them.
+        slow.send(head("PUT", "/older/slow", auth_line(c), "Content-Length: 1", "Expect: 100-continue"))
+        assert slow.answer().status == 100
+        assert "Made the bucket far/older" in kofn(c, "replicate", "add", "older", "far")
+        kofn(c, "replicate", "add", "older", "far/newer", "--new-only")
+        slow.send(b"x")
+        expect(slow.answer(), 200)
+    two.ours.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
     expect(c.put("older", "new", "x"), 200)
     wait(c, "older")
-    assert walk(two.theirs, "older") == walk(two.ours, "older") and two.far.list_keys("newer") == ["new"]
+    assert walk(two.theirs, "older") == walk(two.ours, "older")
+    assert two.far.list_keys("newer") == ["new", "parts", "slow"]
     eventually("COMPLETED", lambda: status(c, "older", "old") == "COMPLETED")
     kofn(c, "replicate", "rm", "older", "far/newer")
     assert [t["to"] for t in targets(c.hosts[0], "older")] == ["far/older"]
