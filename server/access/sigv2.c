@@ -111,7 +111,7 @@ static int header_cmp(const void *a, const void *b) {
 /* CloudFront adds x-amz-cf-id on the way, so the maker of a URL cannot have signed it. */
 static bool is_signed(const struct sigv2 *a, struct slice name) {
   if (a->presigned && slice_eq(name, SLICE_LIT("x-amz-cf-id"))) return false;
-  return slice_starts_with(name, SLICE_LIT("x-amz-"));
+  return sigv4_must_sign(name);
 }
 
 static void put_amz_headers(struct byte_writer *w, const struct sigv4_request *r,

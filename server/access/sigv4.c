@@ -157,10 +157,16 @@ static enum sigv4_fault check_signed_headers(struct sigv4 *a) {
   return SIGV4_OK;
 }
 
+/* A client with a presigned URL of root could otherwise turn its request into an import. */
+bool sigv4_must_sign(struct slice name) {
+  return slice_starts_with(name, SLICE_LIT("x-amz-")) ||
+         slice_starts_with(name, SLICE_LIT("x-kofn-import-"));
+}
+
 static bool lacks_signature(const struct sigv4 *a, struct slice name) {
   if (a->presigned && slice_eq(name, SLICE_LIT("x-amz-content-sha256"))) return false;
   if (slice_eq(name, SLICE_LIT("x-amz-cf-id"))) return false; /* CloudFront adds it on the way. */
-  bool needs = slice_starts_with(name, SLICE_LIT("x-amz-")) || slice_eq(name, SLICE_LIT("host"));
+  bool needs = sigv4_must_sign(name) || slice_eq(name, SLICE_LIT("host"));
   return needs && !is_signed(a->signed_headers, name);
 }
 

@@ -76,6 +76,8 @@ _must_check_ enum sigv4_fault sigv4_parse_header(const struct sigv4_request *r,
 /* Parses a query that has X-Amz-Algorithm. */
 _must_check_ enum sigv4_fault sigv4_parse_query(const struct sigv4_request *r, struct sigv4 *ret);
 _must_check_ enum sigv4_fault sigv4_time(struct sigv4 *a, uint64_t now_wall_ms);
+/* Returns whether a signature of either version must cover a header with this name. */
+bool sigv4_must_sign(struct slice name);
 /* After SIGV4_HEADER_UNSIGNED, lists the headers that lack a signature in the empty writer `w`. */
 void sigv4_unsigned_headers(const struct sigv4_request *r, const struct sigv4 *a,
                             struct byte_writer *w);

@@ -12,6 +12,7 @@ import pytest
 from policies import allow, deny, key, policy, sender
 from program import kofn
 from rescue_bed import Rescue
+from sign import Signed
 from uploads import Upload
 from webhooks import Receiver, configured, notifying
 from wire import eventually, expect, xml_of
@@ -37,7 +38,8 @@ def at(name):
 
 
 def ask(c, method, path, body=None, headers=None, status=200, code=None, **kw):
-    return expect(c.request(method, path, body, headers, host=next(turn) % len(c.hosts), **kw), status, code)
+    kw.setdefault("host", next(turn) % len(c.hosts))
+    return expect(c.request(method, path, body, headers, **kw), status, code)
 
 
 def send(c, path, name=None, day=1, body=b"x", more=None, result="written"):
@@ -86,7 +88,7 @@ def hook():
 def c(hook):
     with configured("3 hosts", f'name: hook, url: "{hook.url}", delay: 0s', users=["ann"], cipher_keys=["one"],
                     pools=[("default", "2+1", ""), ("other", "1+2", "")],
-                    server="acls: true\nlifecycle_day: 1s") as c:
+                    server="acls: true\nlifecycle_day: 1s\nsigv2_header: true") as c:
         for host in c.hosts:
             host.config.write_text(host.config.read_text().replace(
                 "server:\n", f"server:\n  audit_log: {host.dir}/audit\n"))
@@ -311,6 +313,16 @@ def test_right(c):
         lines = "".join((h.dir / "audit").read_text() for h in c.hosts).splitlines()
         return any(name in line and word in line for line in lines)
     eventually("the audit", lambda: audited(written, "changed") and all(audited(name, "denied") for name in denied))
+
+
+def test_unsigned(c):
+    """A header that the signature does not cover turns no request of root into an import"""
+    for sign in (Signed.sign, Signed.presign, Signed.sign_v2, lambda request: request.sign_v2(600)):
+        request = sign(Signed(c, "PUT", "/ids/unsigned"))
+        ask(c, "PUT", request.target, b"", request.headers | foreign(IDS[0]), 403, auth=False, host=0)
+        ask(c, "PUT", request.target, b"", request.headers, auth=False, host=0)
+    request = Signed(c, "PUT", "/ids/signed", headers=foreign(IDS[0])).presign()
+    ask(c, "PUT", request.target, b"", request.headers, auth=False, host=0)
 
 
 @pytest.mark.parametrize(("path", "headers", "status", "words"), [
