@@ -13,17 +13,21 @@ int s3_version_parse(struct slice id, struct object_version *ret_version) {
   return 0;
 }
 
+/* A bucket without versions has no foreign ids. */
+int s3_version_parse_in(const struct bucket_info *bucket, struct slice id,
+                        struct object_version *ret_version) {
+  struct id128 own;
+  const bool possible = bucket->versioning != VERSIONING_OFF || slice_eq(id, SLICE_LIT("null")) ||
+                        hex_decode(id, own.bytes, sizeof own.bytes) == 0;
+  return possible ? s3_version_parse(id, ret_version) : ERR_INVALID;
+}
+
 enum s3_error s3_version_asked(struct s3_op *op, struct object_version *ret_version,
                                bool *ret_named) {
   struct slice id = s3_param(op, "versionId");
   *ret_named = false;
   if (!id.data) return S3E_NONE;
-  /* A bucket without versions has no foreign ids. */
-  struct id128 own;
-  const bool possible = op->bucket.versioning != VERSIONING_OFF ||
-                        slice_eq(id, SLICE_LIT("null")) ||
-                        hex_decode(id, own.bytes, sizeof own.bytes) == 0;
-  if (!possible || s3_version_parse(id, ret_version) < 0) {
+  if (s3_version_parse_in(&op->bucket, id, ret_version) < 0) {
     op->refusal = id.len ? "Invalid version id specified." : "A version id cannot be empty.";
     return S3E_INVALID_ARGUMENT;
   }

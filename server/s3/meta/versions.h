@@ -20,6 +20,9 @@ _must_check_ enum s3_error s3_version_asked(struct s3_op *op, struct object_vers
 _must_check_ enum s3_error s3_version_look(struct s3_op *op, const struct object_get_ops *ops);
 /* Parses a version id, or returns ERR_INVALID. */
 _must_check_ int s3_version_parse(struct slice id, struct object_version *ret_version);
+/* Also refuses an id that no version of this bucket can have. */
+_must_check_ int s3_version_parse_in(const struct bucket_info *bucket, struct slice id,
+                                     struct object_version *ret_version);
 /* Returns the version that a row or an item of a list is. */
 struct object_version s3_version_of_row(const struct row *row);
 struct object_version s3_version_of_item(const struct object_version_item *item);

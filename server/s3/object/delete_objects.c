@@ -125,7 +125,8 @@ static void delete_killed(void *arg, const struct object_kill_result *r) {
 static enum s3_error delete_version(struct delete_op *d, struct delete_slot *slot) {
   struct s3_op *op = d->op;
   struct s3_delete_item *item = &d->list.items[slot->item];
-  if (s3_version_parse(item->version, &slot->version) < 0) return S3E_NO_SUCH_VERSION;
+  if (s3_version_parse_in(&op->bucket, item->version, &slot->version) < 0)
+    return S3E_NO_SUCH_VERSION;
   int err = s3_version_kill(s3_change_by(op, item->key, S3_EVENT_DELETE), &slot->version,
                             &item->conditions, slot->bypass, delete_killed, slot);
   return err < 0 ? S3E_SLOW_DOWN : S3E_NONE;

@@ -66,6 +66,12 @@ def behind(name):
     return "key-marker=k&version-id-marker=" + urllib.parse.quote(name, safe="")
 
 
+def delete_in_batch(c, bucket, name, version):
+    batch = f"<Delete><Object><Key>{name}</Key><VersionId>{version}</VersionId></Object></Delete>".encode()
+    md5 = {"Content-MD5": base64.b64encode(hashlib.md5(batch).digest()).decode()}
+    return ask(c, "POST", f"/{bucket}?delete", batch, md5).body.decode()
+
+
 def fill(c, bucket, ids=IDS):
     for day, name in enumerate(ids, 1):
         assert send(c, f"/{bucket}/k", name, day, name.encode()).headers["x-amz-version-id"] == name
@@ -138,9 +144,7 @@ def test_ids(c):
     assert send(c, "/ids/one", marker, 2, None).headers["x-amz-version-id"] == marker
     assert ask(c, "GET", "/ids/one", status=404).headers["x-amz-version-id"] == marker
     assert "02 Mar 2021" in ask(c, "HEAD", f"/ids/one?{at(marker)}", status=405).headers["Last-Modified"]
-    batch = f"<Delete><Object><Key>one</Key><VersionId>{marker}</VersionId></Object></Delete>".encode()
-    md5 = {"Content-MD5": base64.b64encode(hashlib.md5(batch).digest()).decode()}
-    assert f"<DeleteMarkerVersionId>{marker}<" in ask(c, "POST", "/ids?delete", batch, md5).body.decode()
+    assert f"<DeleteMarkerVersionId>{marker}<" in delete_in_batch(c, "ids", "one", marker)
     for _ in range(2):
         ask(c, "DELETE", f"/ids/one?{at(IDS[0])}", status=204)
     ask(c, "GET", f"/ids/one?{at(IDS[0])}", status=404, code="NoSuchVersion")
@@ -221,6 +225,7 @@ def test_without_versions(c):
     send(c, path, body=None, result="client-wrote")
     assert ask(c, "GET", path).body == b"mine"
     ask(c, "DELETE", f"{path}?{at(IDS[0])}", status=400)
+    assert "<Code>NoSuchVersion<" in delete_in_batch(c, "plain", "k", IDS[0])
     ask(c, "PUT", "/plain/epoch", b"", {"x-kofn-import-time": "1970-01-01T00:00:00Z", "x-amz-meta-a": "m" * 8000})
     assert "1970" in ask(c, "HEAD", "/plain/epoch").headers["Last-Modified"]
 
