@@ -37,6 +37,7 @@
 #define FOREIGN_REPLICA 1u
 #define FOREIGN_NULL 2u
 #define FOREIGN_WITHDRAWN 4u
+#define FOREIGN_GUARDED 8u
 
 static uint32_t row_crc(const struct id128 *bucket, struct slice key, const uint8_t *bytes,
                         size_t len) {
@@ -358,7 +359,8 @@ struct slice foreign_encode(const struct foreign *foreign, uint8_t out[FOREIGN_B
   const struct slice id = foreign->id;
   assert(id.len <= VERSION_ID_BYTES_MAX);
   out[0] = (uint8_t)((foreign->replica ? FOREIGN_REPLICA : 0) | (foreign->null ? FOREIGN_NULL : 0) |
-                     (foreign->withdrawn ? FOREIGN_WITHDRAWN : 0));
+                     (foreign->withdrawn ? FOREIGN_WITHDRAWN : 0) |
+                     (foreign->guarded ? FOREIGN_GUARDED : 0));
   store_be64(out + 1, foreign->mtime_ms);
   /* A time begins with a zero byte, so its hash is not that of an id. */
   const struct id128 name = id.len ? version_id_name(id) : name_hashed(slice_of(out + 1, 8));
@@ -373,6 +375,7 @@ bool foreign_decode(struct slice value, struct foreign *ret_foreign) {
   const uint8_t flags = get_u8(&r);
   struct foreign foreign = {.replica = flags & FOREIGN_REPLICA,
                             .null = flags & FOREIGN_NULL,
+                            .guarded = flags & FOREIGN_GUARDED,
                             .withdrawn = flags & FOREIGN_WITHDRAWN,
                             .mtime_ms = get_u64(&r)};
   foreign.name = get_id(&r);

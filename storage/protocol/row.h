@@ -99,6 +99,7 @@ struct slice row_listed_foreign(const struct row *row);
 struct foreign {
   bool replica;
   bool null;      /* It is the "null" version, whatever the bucket's versioning says. */
+  bool guarded;   /* A "null" version of a bucket with object lock replaces no foreign one. */
   bool withdrawn; /* of a mark: the version was deleted at its source, not by a client here */
   uint64_t mtime_ms;
   struct slice id;   /* the version id at the source; empty if it had none, or "null" */

@@ -4,6 +4,7 @@
 #include "server/http/token.h"
 #include "server/s3/format/tags.h"
 #include "server/s3/meta/acl.h"
+#include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
 #include "server/s3/request/conditions.h"
 #include "storage/object/doc/doc.h"
@@ -90,7 +91,7 @@ bool s3_import_is_open(const struct s3_op *op) {
 }
 
 enum s3_error s3_import_check(struct s3_op *op) {
-  const struct foreign *v = &op->import.version;
+  struct foreign *v = &op->import.version;
   if (!op->import.on) return S3E_NONE;
   if (!s3_import_is_open(op))
     return s3_refuse(op, S3E_NOT_IMPLEMENTED,
@@ -100,9 +101,7 @@ enum s3_error s3_import_check(struct s3_op *op) {
                      "Bucket %s keeps no versions, so it cannot take " HEADER_ID
                      ". Enable its versioning first.",
                      op->bucket_name);
-  if (v->null && (http_header_find(op->req, "x-amz-object-lock-mode").data ||
-                  http_header_find(op->req, "x-amz-object-lock-legal-hold").data))
-    return s3_refuse(op, S3E_NOT_IMPLEMENTED, "The null version cannot be locked here.");
+  v->guarded = v->null && op->settings->lock.on;
   return S3E_NONE;
 }
 
@@ -137,6 +136,10 @@ enum s3_error s3_import_error(struct s3_op *op, int err, enum write_condition un
                               enum s3_error usual) {
   /* The sender has set no condition that could have lost, and may simply try again. */
   if (op->import.on && err == ERR_CONFLICT) return S3E_SLOW_DOWN;
+  if (op->import.version.guarded && err == ERR_REFUSED) {
+    op->refusal = "The key has another null version, and object lock forbids replacing it.";
+    return S3E_ACCESS_DENIED;
+  }
   if (err != ERR_PRECONDITION || unmet < CONDITION_FOREIGN_KILLED) return usual;
   if (unmet == CONDITION_FOREIGN_KILLED) op->refusal = "A client has deleted this version here.";
   return S3E_IMPORT_CONFLICT;

@@ -164,7 +164,8 @@ static void kill_found(void *arg, struct object_get *get, int err, const struct 
     kill_end(k, &(struct object_kill_result){.err = ERR_PRECONDITION, .unmet = unmet});
     return;
   }
-  if (!k->conditional && (marker || (err == 0 && !row->keep))) { /* neither can be locked */
+  if (!k->conditional &&
+      (marker || (err == 0 && !s3_lock_is_possible(row)))) { /* neither can be locked */
     if (err == 0) object_get_close(get);
     kill_now(k);
     return;

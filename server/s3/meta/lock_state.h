@@ -52,4 +52,10 @@ void s3_lock_may_bypass(struct s3_op *op, struct slice key, const struct object_
 /* Adds the x-amz-object-lock-* headers. `row` must come from s3_version_now. */
 void s3_lock_headers(struct s3_op *op, const struct row *row);
 
+/* A client's write that began without versioning may still replace a client's "null" version. Only
+ * an import could replace a foreign one, and it does not where there are locks. */
+static inline bool s3_lock_is_possible(const struct row *row) {
+  return row->keep || row_attr_find(row, ATTR_FOREIGN).data;
+}
+
 #endif

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "config/base/err.h"
+#include "server/s3/meta/lock_state.h"
 #include "server/s3/meta/settings_document.h"
 #include "storage/object/doc/doc.h"
 #include "storage/object/quorum/stamp.h"
@@ -199,7 +200,7 @@ static void now_read(void *arg, int err, const struct s3_register *r) {
 static void now_configured(void *arg, int err, struct s3_settings *settings) {
   struct version_now *n = arg;
   bool said = err == 0 && (settings->text[S3_SECTION_REGISTERS].data ||
-                           (settings->lock.on && n->row->keep)); /* others cannot be locked */
+                           (settings->lock.on && s3_lock_is_possible(n->row)));
   if (err == 0) s3_settings_unref(settings);
   if (said) err = s3_register_find(n->s3->objects, &n->bucket, n->key, &n->row->op_id, now_read, n);
   if (err < 0 || !said) now_end(n, err);

@@ -141,8 +141,8 @@ static void lock_found(void *arg, struct object_get *get, int err, const struct 
     enum s3_error unfit = s3_import_may_change(op, row);
     l->version = (struct object_version){.is_null = !row->keep, .op_id = row->op_id};
     row_version_id(row, l->version.id);
-    /* A later write may replace the "null" version. */
-    if (!unfit && !row->keep) unfit = l->put ? S3E_NOT_IMPLEMENTED : S3E_NO_OBJECT_LOCK;
+    if (!unfit && !s3_lock_is_possible(row))
+      unfit = l->put ? S3E_NOT_IMPLEMENTED : S3E_NO_OBJECT_LOCK;
     if (unfit) refused = unfit;
     err =
         unfit ? ERR_INVALID : s3_lock_find(op->s3->objects, &op->bucket, op->key, row, lock_is, op);

@@ -158,7 +158,7 @@ static void complete_recall(struct s3_op *op) {
 static void complete_fail(struct s3_op *op, const struct upload_complete_result *r) {
   const enum s3_error usual = r->no_object ? S3E_NO_SUCH_KEY : s3_upload_error(op, r->err);
   const enum s3_error e = s3_import_error(op, r->err, r->unmet, usual);
-  complete_refuse(op, e, e == S3E_IMPORT_CONFLICT ? op->refusal : NULL);
+  complete_refuse(op, e, op->import.on ? op->refusal : NULL);
 }
 
 static void complete_aborted(void *arg, int err) {

@@ -1,6 +1,6 @@
 /* foreign.c: what a PUT does differently for a foreign version (docs/foreign.md); see put.h.
  *
- *   promises -> READ by name, unless the base tells -> the condition
+ *   promises -> READ by name, unless the base tells -> (READ of "null" ->) the condition
  *
  * The READ runs within PUT_PROMISE. The promises keep every other writer from getting between what
  * it finds and the ACCEPT. */
@@ -63,6 +63,15 @@ static struct id128 base_op_id(const struct classification *base) {
 
 /* ---- under the promises ---- */
 
+static void foreign_null_looked(void *arg, int err, const struct row *row) {
+  struct object_put *put = arg;
+  struct foreign has;
+  put->foreign.look = NULL;
+  put->foreign.null_taken = err == 0 && row->kind == ROW_PUT && row_foreign(row, &has);
+  if (err < 0 && err != ERR_NO_SUCH_VERSION) put_fail(put, ERR_UNAVAILABLE);
+  put_advance(put);
+}
+
 static void foreign_looked(void *arg, int err, const struct row *row) {
   struct object_put *put = arg;
   struct put_foreign *f = &put->foreign;
@@ -71,6 +80,9 @@ static void foreign_looked(void *arg, int err, const struct row *row) {
   if (err == 0 && foreign_is(put, row)) {
     f->found = CONDITION_FOREIGN_THERE;
     f->there = row->op_id;
+  } else if (f->version.guarded && (err == 0 || err == ERR_NO_SUCH_VERSION)) {
+    err = key_read_promised_start(&put->promise.round, &(struct id128){{0}}, foreign_null_looked,
+                                  put, &f->look);
   }
   if (err < 0 && err != ERR_NO_SUCH_VERSION) put_fail(put, ERR_UNAVAILABLE);
   put_advance(put);
@@ -108,5 +120,7 @@ int put_foreign_condition(struct object_put *put, const struct classification *b
   if (unmet == CONDITION_NONE && foreign_hides_client(put, base)) unmet = CONDITION_FOREIGN_WRITTEN;
   if (f->version.replica && unmet != CONDITION_FOREIGN_THERE) unmet = CONDITION_NONE;
   put->result.unmet = unmet;
+  if (unmet == CONDITION_NONE && f->null_taken && foreign_may_be_below(put, base))
+    return ERR_REFUSED;
   return unmet == CONDITION_NONE ? 0 : ERR_PRECONDITION;
 }

@@ -253,6 +253,7 @@ struct put_foreign {
   struct id128 base; /* what the key held at that look, below so many killed versions */
   unsigned buried;
   enum write_condition found;
+  bool null_taken;    /* A guarded version would replace another foreign one. */
   struct id128 there; /* the op_id, with CONDITION_FOREIGN_THERE */
 };
 

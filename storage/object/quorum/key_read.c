@@ -256,7 +256,7 @@ int key_read_promised_start(const struct promise *p, const struct id128 *name, k
                                .cb = cb,
                                .arg = arg,
                                .by_op = true,
-                               .by_name = true,
+                               .by_name = !id128_is_zero(name),
                                .op_id = *name,
                                .under = p->ver,
                                .promised = p->gather->replied};

@@ -35,7 +35,7 @@ _must_check_ int key_read_place_start(struct object_layer *o, unsigned pool,
                                       struct key_read **ret_read);
 struct promise;
 /* Reads a version by name from the drives that have just promised, so that one which is not there
- * cannot come below the promise any more. */
+ * cannot come below the promise any more. A zero name means the "null" version. */
 _must_check_ int key_read_promised_start(const struct promise *p, const struct id128 *name,
                                          key_read_cb cb, void *arg, struct key_read **ret_read);
 /* Tells the callback of a read by name whether a client has killed the version. */

@@ -288,7 +288,19 @@ def test_locks(c):
     for name in IDS[1:4]:
         send(c, f"/locked/k?{at(name)}", body=None)
     assert names(c, "locked", "prefix=k") == [IDS[0]]
-    ask(c, "PUT", "/locked/n", b"", foreign("null", more=lock("GOVERNANCE", 2999)), 501)
+
+    send(c, "/locked/n", "null", more=lock("GOVERNANCE", 2999))
+    for name, day in (("null", 1), (IDS[0], 2)):  # It is the newest version, and then an older one.
+        send(c, "/locked/n", name, day, result="present" if day == 1 else "written")
+        for body, more in ((b"y", None), (b"y", REPLICA), (None, None)):
+            ask(c, "PUT" if body else "DELETE", "/locked/n", body, foreign("null", 3, more), 403)
+        ask(c, "DELETE", "/locked/n?versionId=null", status=403)
+    ask(c, "PUT", "/locked/n?legal-hold&versionId=null", "<LegalHold><Status>ON</Status></LegalHold>", foreign())
+    got = ask(c, "GET", "/locked/n?versionId=null")
+    assert (got.body, got.headers["x-amz-object-lock-legal-hold"]) == (b"x", "ON")
+    ask(c, "PUT", "/locked/n?legal-hold&versionId=null", "<LegalHold><Status>OFF</Status></LegalHold>")
+    ask(c, "DELETE", "/locked/n?versionId=null", headers={"x-amz-bypass-governance-retention": "true"}, status=204)
+    send(c, "/locked/n", "null", 3)
 
 
 def test_right(c):
