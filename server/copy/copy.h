@@ -44,6 +44,7 @@ struct copy_candidate {
   uint64_t time_ms;
   bool marker;
   struct slice tags; /* as in x-amz-tagging */
+  struct slice etag;
 };
 
 /* The counters only grow, and may be read at any time. Versions include delete markers. */
@@ -82,6 +83,9 @@ struct copy {
   void (*found)(struct copy *copy, const struct copy_finding *finding);
   /* May be NULL. Runs for each version that has been written, or that was found at the target. */
   void (*arrived)(struct copy *copy, const struct copy_candidate *version);
+  /* May be NULL. Returns whether a version that the target lacks has `arrived` in an earlier run.
+   * It is then a conflict, and is not copied again. */
+  bool (*had_arrived)(struct copy *copy, const struct copy_candidate *version);
 
   struct copy_progress progress;
   struct copy_state *state; /* belongs to this room */

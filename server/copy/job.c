@@ -111,8 +111,8 @@ struct slice job_fact(const struct job *job, enum side side, const char *name) {
 
 struct copy_candidate job_candidate(const struct job *job) {
   const struct version *v = job->version[SOURCE];
-  return (struct copy_candidate){job->key, v->id, v->time_ms, v->marker,
-                                 job_fact(job, SOURCE, FACT_TAGS)};
+  return (struct copy_candidate){
+      job->key, v->id, v->time_ms, v->marker, job_fact(job, SOURCE, FACT_TAGS), v->etag};
 }
 
 void layout_free(struct layout *layout) {

@@ -257,6 +257,14 @@ static bool version_is_there(struct key *k, const struct version *v) {
   return true;
 }
 
+/* If only the source has versions, an older one may rightly become the newest again. */
+static bool was_deleted_at_target(const struct key *k) {
+  struct copy *copy = k->job.copy;
+  const struct copy_candidate version = job_candidate(&k->job);
+  return copy->had_arrived && (k->rules.by_id || !traits_of(copy, SOURCE)->versioned) &&
+         copy->had_arrived(copy, &version);
+}
+
 static bool version_is_new(struct key *k, const struct version *v) {
   struct job *job = &k->job;
   const struct version *newest = history_newest(&k->sides[TARGET]);
@@ -274,6 +282,10 @@ static bool version_is_new(struct key *k, const struct version *v) {
   if (is_clients(k, newest)) {
     key_name_client(k);
     k->phase = EXTRAS;
+    return false;
+  }
+  if (was_deleted_at_target(k)) {
+    job_report(job, COPY_CONFLICT, "it was deleted at the target after an earlier run copied it");
     return false;
   }
   if (job->copy->mode == COPY_WRITE) {

@@ -15,6 +15,7 @@ struct walk {
   struct import_run *r;
   struct copy copy;
   const char *bucket;
+  struct ledger ledger;
   bool quiet, over;
   int err;
   struct env_timer tick;
@@ -128,6 +129,29 @@ static void walk_found(struct copy *copy, const struct copy_finding *f) {
                 catalog_words("%s", f->words)));
 }
 
+static void walk_arrived(struct copy *copy, const struct copy_candidate *version) {
+  ledger_add(&container_of(copy, struct walk, copy)->ledger, version);
+}
+
+static bool walk_had_arrived(struct copy *copy, const struct copy_candidate *version) {
+  return ledger_has(&container_of(copy, struct walk, copy)->ledger, version);
+}
+
+static void walk_ledger_open(struct walk *w) {
+  import_ledger_open(w->r, w->bucket, &w->ledger);
+  w->copy.arrived = walk_arrived;
+  w->copy.had_arrived = walk_had_arrived;
+}
+
+static void walk_ledger_close(struct walk *w) {
+  ledger_close(&w->ledger);
+  if (w->ledger.err < 0)
+    import_note(&w->r->found, CATALOG_BUCKETS, w->bucket,
+                "what clients delete in kofn may be copied again, because the file of the copied "
+                "versions cannot be kept: %s",
+                err_words(w->ledger.err));
+}
+
 static void walk_ended(void *arg, int err) {
   struct walk *w = arg;
   w->err = err;
@@ -145,6 +169,7 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
                           .deletes = r->a->deletes,
                           .found = walk_found};
   w->over = false;
+  if (mode == COPY_WRITE) walk_ledger_open(w);
   int err = copy_open(&w->copy);
   if (err == 0) err = copy_walk(&w->copy, walk_ended, w);
   if (err == 0) {
@@ -154,6 +179,7 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
     err = w->err;
   }
   copy_close(&w->copy);
+  if (mode == COPY_WRITE) walk_ledger_close(w);
   import_bar_clear(r);
   w->sum = progress_add(w->sum, &w->copy.progress);
   if (import_stopped)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "server/cmd/answer.h"
+#include "server/cmd/import/ledger.h"
 #include "server/copy/copy.h"
 #include "server/import/merge.h"
 
@@ -63,6 +64,8 @@ _must_check_ int import_settings_read(struct import_run *r);
  * caller owns them. */
 _must_check_ int import_settings_plan(struct import_run *r, json_t **ret_changes);
 _must_check_ int import_settings_apply(struct import_run *r, enum import_stage stage);
+/* Opens the ledger of a bucket, which lies beside the base. A failure stands in l->err. */
+void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l);
 
 /* objects.c: walks every bucket, and adds up what it has done. `whole` is the result of a count,
  * for the bar, or NULL. A quiet walk reports only failures. */

@@ -21,7 +21,7 @@
 
 /* ---- the base ---- */
 
-static bool base_path(const struct import_run *r, char out[PATH_MAX]) {
+static bool state_path(const struct import_run *r, const char *end, char out[PATH_MAX]) {
   const char *state = import_env("XDG_STATE_HOME"), *home = import_env("HOME");
   const char *url = text_of(r->profile, "url");
   uint8_t sum[SHA256_LEN];
@@ -29,26 +29,29 @@ static bool base_path(const struct import_run *r, char out[PATH_MAX]) {
   const size_t len = strlen(url) - (url[0] && url[strlen(url) - 1] == '/');
   hmac_sha256(slice_str(text_of(r->status, "cluster_id")), slice_of(url, len), sum);
   hex_encode(sum, 8, hex);
-  return (state || home) &&
-         snprintf(out, PATH_MAX, "%s%s/kofn/import-%s.json", state ? state : home,
-                  state ? "" : "/.local/state", hex) < PATH_MAX - 8;
+  return (state || home) && snprintf(out, PATH_MAX, "%s%s/kofn/import-%s%s", state ? state : home,
+                                     state ? "" : "/.local/state", hex, end) < PATH_MAX - 8;
 }
 
 static json_t *base_load(const struct import_run *r) {
   char path[PATH_MAX];
-  json_t *base = base_path(r, path) ? json_load_file(path, 0, NULL) : NULL;
+  json_t *base = state_path(r, ".json", path) ? json_load_file(path, 0, NULL) : NULL;
   for (unsigned s = 0; s < CATALOG_SECTIONS; s++)
     if (!json_is_object(catalog_entries(base, (enum catalog_section)s))) json_decref(TAKE(base));
   return base ? base : catalog_new();
 }
 
-static int base_write(const json_t *base, char *path) {
-  char scratch[PATH_MAX + 8];
+static void folders_make(char *path) {
   for (char *slash = path; (slash = strchr(slash + 1, '/'));) {
     *slash = 0;
-    mkdir(path, 0700); /* mkstemp names the failure. */
+    mkdir(path, 0700); /* Opening the file names the failure. */
     *slash = '/';
   }
+}
+
+static int base_write(const json_t *base, char *path) {
+  char scratch[PATH_MAX + 8];
+  folders_make(path);
   snprintf(scratch, sizeof scratch, "%s.XXXXXX", path);
   const int fd = mkstemp(scratch);
   if (fd < 0) return -errno;
@@ -64,7 +67,7 @@ static void base_keep(struct import_run *r, json_t *next) {
   if (json_equal(r->base, next)) return;
   json_decref(r->base);
   r->base = json_incref(next);
-  const bool has_path = base_path(r, path);
+  const bool has_path = state_path(r, ".json", path);
   const int err = has_path ? base_write(next, path) : -ENOENT;
   if (err < 0)
     import_note(&r->found, CATALOG_BUCKETS, "*",
@@ -72,6 +75,22 @@ static void base_keep(struct import_run *r, json_t *next) {
                 "%s%s%s",
                 has_path ? path : "HOME is not set", has_path ? ": " : "",
                 has_path ? err_words(err) : "");
+}
+
+/* A bucket that has been made anew gets a new ledger. */
+void import_ledger_open(const struct import_run *r, const char *bucket, struct ledger *l) {
+  char path[PATH_MAX] = "/admin/v1/buckets?bucket=", end[128];
+  _cleanup_(catalog_unrefp) json_t *report = NULL;
+  *l = (struct ledger){.fd = -1, .err = ERR_UNAVAILABLE};
+  if (!cmd_path_append(path, sizeof path, bucket) ||
+      cmd_ask(r->a->address, "GET", path, NULL, &report) != 200)
+    return;
+  const json_t *row = json_array_get(json_object_get(report, "buckets"), 0);
+  snprintf(end, sizeof end, "-%s-%lld.copied", text_of(row, "name"), number_of(row, "created"));
+  l->err = -ENOENT;
+  if (!state_path(r, end, path)) return;
+  folders_make(path);
+  ledger_open(l, path);
 }
 
 /* ---- the admin port ---- */

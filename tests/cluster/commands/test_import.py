@@ -133,3 +133,27 @@ def test_refusals(c, source, env, run):
     assert "KOFN_IMPORT_ACCESS_KEY" in kofn(c, "import", "--from", url, ends=2)
     mistyped = env | {"KOFN_IMPORT_SECRET_KEY": "x"}
     assert "SignatureDoesNotMatch" in kofn(c, "import", "--from", url, env=mistyped, ends=1)
+
+
+@pytest.mark.after("test_import")
+def test_what_clients_have_deleted_stays_so(c, source, run):
+    """No run brings it back, also when the cluster has forgotten the deletion. A bucket that is made anew is filled."""
+    def findings(ends):
+        report = json.loads(run("--bucket", "gone", "--bucket", "older", "--json", ends=ends).stdout)
+        return [(f["finding"], f["name"]) for f in report["findings"]]
+
+    kofn(source, "catalog", "apply", "-", text="buckets: {gone: {}, older: {versioning: enabled}}")
+    source.put_whole("gone", "k", b"1")
+    first = expect(source.put("older", "k", b"1"), 200).headers["x-amz-version-id"]
+    findings(0)
+    # The cluster takes such deletions for the source's own, so it objects no more than to purged ones.
+    for path in ("/gone/k", f"/older/k?versionId={first}"):
+        expect(c.request("DELETE", path, headers={"x-kofn-import-time": "2021-03-01T12:00:00Z"}), 204)
+    expect(source.put("older", "k", b"2"), 200)
+    assert findings(1) == [("conflict", "gone"), ("conflict", "older")]
+    expect(c.get("gone", "k"), 404)
+    expect(c.request("GET", f"/older/k?versionId={first}"), 404)
+    assert c.get("older", "k").body == b"2"
+    expect(c.request("DELETE", "/gone"), 204)
+    c.make_bucket("gone")
+    assert findings(1) == [("missing", "older")] and c.get("gone", "k").body == b"1"

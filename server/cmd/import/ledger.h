@@ -1,0 +1,21 @@
+/* ledger.h: remembers which versions of a bucket have reached kofn.
+ *
+ * The cluster forgets a deletion after repair.purge_after. From then on, only this file tells a
+ * version that a client has deleted from one that has never been copied. It is a set of hashes
+ * that takes no memory. Nothing is synced, because each run adds again what it finds in kofn. */
+#ifndef KOFN_SERVER_CMD_IMPORT_LEDGER_H
+#define KOFN_SERVER_CMD_IMPORT_LEDGER_H
+
+#include "server/copy/copy.h"
+
+struct ledger {
+  int fd;
+  int err; /* the first failure, after which the ledger has nothing and takes nothing */
+};
+
+void ledger_open(struct ledger *l, const char *path);
+void ledger_close(struct ledger *l);
+bool ledger_has(struct ledger *l, const struct copy_candidate *version);
+void ledger_add(struct ledger *l, const struct copy_candidate *version);
+
+#endif
