@@ -49,7 +49,7 @@ _must_check_ enum s3_error s3_import_register(struct s3_op *op, const struct s3_
 /* Returns whether a write without a retention gets the bucket's default. An import does not, to
  * stay exact. A replica does, so that the key which has sent it cannot delete it. */
 static inline bool s3_import_retains(const struct s3_op *op) {
-  return !op->import.on || (op->import.version.replica && !op->import.version.null);
+  return !op->import.on || op->import.version.replica;
 }
 
 #endif

@@ -301,6 +301,8 @@ def test_locks(c):
     ask(c, "PUT", "/locked/n?legal-hold&versionId=null", "<LegalHold><Status>OFF</Status></LegalHold>")
     ask(c, "DELETE", "/locked/n?versionId=null", headers={"x-amz-bypass-governance-retention": "true"}, status=204)
     send(c, "/locked/n", "null", 3)
+    send(c, "/locked/replica", "null", more=REPLICA)  # It gets the default retention.
+    ask(c, "DELETE", "/locked/replica?versionId=null", headers=foreign(more=REPLICA), status=403)
 
 
 def test_right(c):
