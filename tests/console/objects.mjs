@@ -229,6 +229,36 @@ export async function versions(person, page) {
   await s3('DELETE', '/history');
 }
 
+// Another store's ids may hold any character that has a meaning in a URL or in XML.
+export async function importedVersions(person) {
+  const id = n => `another-store/+&#%41<${n}`;
+  const rows = person.region('Versions').getByRole('row');
+  await s3('PUT', '/imported');
+  await s3('PUT', '/imported?versioning',
+    '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>');
+  for (let n = 0; n < 22; n++) {
+    await s3('PUT', '/imported/note.txt', `draft ${n}.`,
+      { 'x-kofn-import-time': '2021-03-01T12:00:00Z', 'x-kofn-import-version-id': id(n) });
+  }
+  await person.signIn();
+  await person.follow('imported');
+  await person.follow('note.txt');
+  await person.press('Next', person.region('Versions'));
+  await person.sees('Page 2');
+  assert.equal(await rows.count(), 3);
+  await rows.last().getByRole('link').click();
+  await person.sees('draft 0.');
+  await person.sees(id(0), person.region('Details'));
+  assert.equal(await (await fetch(await person.share())).text(), 'draft 0.');
+  await person.confirm('Close');
+  await person.press('Restore', rows.nth(2));
+  await person.sees('draft 20.');
+  assert.equal((await s3('GET', '/imported/note.txt')).text, 'draft 20.');
+  await person.press('Delete', rows.nth(2));
+  await person.confirm('Delete');
+  assert.equal((await s3('GET', `/imported/note.txt?versionId=${encodeURIComponent(id(21))}`)).status, 404);
+}
+
 export async function lockedVersion(person) {
   await s3('PUT', '/locked', '', { 'x-amz-bucket-object-lock-enabled': 'true' });
   await s3('PUT', '/locked/deed', '', { 'x-amz-object-lock-legal-hold': 'ON', 'x-amz-checksum-crc32': 'AAAAAA==' });

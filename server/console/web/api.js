@@ -120,8 +120,9 @@ export async function list(bucket, { prefix, delimiter, versions, limit, from })
   const query = { ...kind, 'encoding-type': 'url', prefix, delimiter, 'max-keys': limit, ...from };
   const xml = await s3Xml('GET', { bucket }, query);
   const nodes = [...all(xml, 'CommonPrefixes'), ...xml.querySelectorAll('Contents, Version, DeleteMarker')];
+  const version = encode(text(xml, 'NextVersionIdMarker')) || undefined;
   const next = versions
-    ? { 'key-marker': text(xml, 'NextKeyMarker'), 'version-id-marker': text(xml, 'NextVersionIdMarker') || undefined }
+    ? { 'key-marker': text(xml, 'NextKeyMarker'), 'version-id-marker': version }
     : { 'continuation-token': encode(text(xml, 'NextContinuationToken')) };
   return { entries: nodes.map(node => entryOf(node, bucket)), next: text(xml, 'IsTruncated') === 'true' && next };
 }
