@@ -13,12 +13,13 @@ from program import kofn
 from wire import eventually, expect
 
 DEAD = ("n1/d1", "n1/d2", "n1/d3")
+FOREIGN = {"x-kofn-import-time": "2021-03-01T12:00:00Z", "x-kofn-import-version-id": "theirs"}
 
 
-def doomed_key(c, prefix):
+def doomed_key(c, prefix, bucket=B):
     """Returns a key that loses its last three slots, so that a short manifest outlives its parts."""
     for i in range(9999):
-        where = c.hosts[0].admin_json(f"/admin/v1/where?bucket={B}&key={prefix}{i}")
+        where = c.hosts[0].admin_json(f"/admin/v1/where?bucket={bucket}&key={prefix}{i}")
         if {slot["drive"] for slot in where["slots"][3:]} == set(DEAD):
             return f"{prefix}{i}"
     raise AssertionError("no such key")
@@ -34,6 +35,7 @@ def test_more_than_m_drives_die():
         store.fill("a\n", 100, SIZES[:4])
         store.fill("k", 1500 if LONG else 100, (600,))
         store.fill("v", 60, (3000,), "kept")
+        imported = store.put(doomed_key(c, "imported", "kept"), 3000, "kept", FOREIGN)
         in_parts = store.complete(*store.begin(doomed_key(c, "parts"), [200_000]))
         upload, _ = store.begin(doomed_key(c, "open"), [200_000])
         whole(c)
@@ -59,7 +61,7 @@ def test_more_than_m_drives_die():
         paths = list(store.bodies)
         lost = [p for p, a in zip(paths, each(lambda p: store.ask("GET", p), paths), strict=True) if a.status != 200]
         found = listed(c, "lost")
-        assert in_parts in lost
+        assert in_parts in lost and imported in found and ", version theirs)" in kofn(c, "lost", "list")
         if not LONG:  # One byte, or a short manifest, needs just its first chunk, but cannot be read yet.
             lost = [p for p in lost if p in found or (p != in_parts and len(store.bodies[p]) > 1)]
         assert len(lost) > 5 and found == sorted([*lost, upload.id]), set(found) ^ set(lost)

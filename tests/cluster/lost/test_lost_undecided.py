@@ -10,6 +10,7 @@ from program import kofn
 from wire import eventually, expect
 
 NO_SWEEP = {"KOFN_TEST_NO_SWEEP": "1"}
+HEADERS = {"other": "x-kofn-import-time: 2021-03-01T12:00:00Z\r\nx-kofn-import-version-id: theirs\r\n"}  # by key
 
 
 def restart(c, host, **env):
@@ -30,7 +31,7 @@ def abandon(c, places):
     with contextlib.ExitStack() as sockets:
         for bucket, key in places:
             s = sockets.enter_context(socket.create_connection((gateway.address, gateway.s3_port)))
-            s.sendall(f"PUT /{bucket}/{key} HTTP/1.1\r\nHost: x\r\nContent-Length: 3000\r\n"
+            s.sendall(f"PUT /{bucket}/{key} HTTP/1.1\r\nHost: x\r\nContent-Length: 3000\r\n{HEADERS.get(key, '')}"
                       f"Authorization: {c.auth()['Authorization']}\r\n\r\n".encode() + bytes(3000))
             eventually(f"two drives have {key}", lambda b=bucket, k=key: accepted(b, k))
         gateway.kill()
@@ -47,7 +48,7 @@ def test_half_gone():
         expect(store.ask("PUT", "/kept?versioning", VERSIONING), 200)
         store.fill("k", 50)
         whole(c)
-        places = sorted([*((B, f"k{i}") for i in range(40)), ("kept", "new")])
+        places = sorted([*((B, f"k{i}") for i in range(40)), ("kept", "new"), ("kept", "other")])
         abandon(c, places)
         eventually("the list names them", lambda: undecided(c) == places)
         for path, key in ((f"/{B}/k0", "k0"), (f"/{B}?list-type=2&prefix=k1", "k1"), ("/kept?versions", "new")):
@@ -56,7 +57,8 @@ def test_half_gone():
             assert re.search(f"<Message>The key \\S+{key}\\S+ was being written".encode(), answer.body), answer
         expect(store.ask("GET", f"/{B}/k40"), 200)
         said = kofn(c, "lost", "list", host=1)
-        assert "0 lost, 41 waiting" in said and "kept/new  (an undecided write, version " in said, said
+        assert "0 lost, 42 waiting" in said and "kept/new  (an undecided write, version " in said, said
+        assert "kept/other  (an undecided write, version theirs)" in said, said
         assert "warning: some keys answer 503" in kofn(c, "status", host=1)
         said = kofn(c, "status", "--verbose", host=1)
         assert said.count("(an undecided write") == 10 and "`kofn lost list` names them all" in said, said
