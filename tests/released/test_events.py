@@ -1,4 +1,7 @@
-"""test_events.py: events keep their order through an upgrade, from the release's queue to the feed."""
+"""test_events.py: events keep their order through an upgrade, from the release's queue to the feed.
+
+Until the last host is upgraded nothing enters the feed, so a host can go back.
+"""
 import release
 from upgrading import install, level, start, wait_for_todays_level
 from webhooks import Receiver, add_webhooks, configured, notifying
@@ -24,9 +27,12 @@ def main():
         c.start()
         eventually("the release's level", lambda: all(level(h) == release.LEVEL for h in c.hosts))
         notifying(c, "events", versioned=True)
-        for host in c.hosts:
+        n1, n2, n3 = c.hosts
+        # The release would refuse a drive that has an entry of the feed.
+        for host, binary in ((n1, release.TODAY), (n2, release.TODAY), (n1, release.BINARY), (n1, release.TODAY),
+                             (n3, release.TODAY)):
             change(c, answers)
-            install(c, host, release.TODAY)
+            install(c, host, binary)
             add_webhooks(host, hook)
             start(c, host)
         wait_for_todays_level(c)

@@ -1,16 +1,20 @@
 """test_level.py: repair waits for the last released host, mends what the release left, and bars the way back."""
+import json
 import shutil
 import signal
 import time
 
 import release
 import segment_file
+import sites
 from cluster import tree
 from program import kofn
 from snapshots import BODY, back, start_from_snapshot, whole_again
 from stock import Probe
 from upgrading import PURGE_AFTER_S, heal_queue, install, level, start, stop, wait_for_todays_level, write_degraded
 from wire import eventually, expect, running
+
+VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
 def rows(c, key):
@@ -49,16 +53,41 @@ def refuses_a_snapshot(c, host):
     whole_again(c, host)
 
 
+def refuses_what_is_new(c, host):
+    """An upgraded host takes no foreign version and no rule of replication, and finds versions on released drives."""
+    install(c, host, release.TODAY)
+    host.config.write_text(f"{host.config.read_text()}remotes: {json.dumps([sites.remote('self', c)])}\n")
+    start(c, host)
+    c.make_bucket("kept")
+    expect(c.request("PUT", "/kept?versioning", VERSIONING), 200)
+    foreign = {"x-kofn-import-time": "2021-03-01T12:00:00.000Z", "x-kofn-import-version-id": "theirs"}
+    for method, query in (("PUT", ""), ("DELETE", ""), ("POST", "?uploads")):
+        assert b"when all hosts run" in expect(c.request(method, f"/kept/k{query}", b"", foreign, host=host), 501).body
+    assert b"not every host" in expect(sites.set_rules(c, "kept", sites.rule("self/copy"), host=host), 400).body
+    said = kofn(host, "catalog", "apply", "-", ends=2,
+                text="buckets: {kept: {versioning: enabled, replication: [{to: self/copy}]}}")
+    assert "when every host" in said, said
+    for other in c.hosts:
+        expect(c.request("GET", "/kept?replication", host=other), 404)
+
+    older, newer = (expect(c.put("kept", "k", body, host=host), 200).headers["x-amz-version-id"] for body in "12")
+    assert c.request("GET", f"/kept/k?versionId={older}", host=host).body == b"1"
+    expect(c.request("GET", "/kept/k?versionId=an-id-of-another-store", host=host), 404)
+    expect(c.request("DELETE", f"/kept/k?versionId={newer}", host=host), 204)
+    page = expect(c.request("GET", f"/kept?versions&key-marker=k&version-id-marker={newer}",
+                            headers={"x-kofn-import-list": "true"}, host=host), 200)
+    assert older.encode() in page.body and "x-kofn-import-list" not in page.headers
+
+
 def waits_for_the_last(c, degraded):
     """Until then a host can go back to the release. A released host that is away still counts."""
     n1, n2, n3 = c.hosts
-    for host, binary in ((n1, release.TODAY), (n2, release.TODAY), (n2, release.BINARY), (n2, release.TODAY)):
+    refuses_what_is_new(c, n2)
+    for host, binary in ((n1, release.TODAY), (n2, release.BINARY), (n2, release.TODAY)):
         install(c, host, binary)
         start(c, host)
         c.put_whole("deleted", "middle", b"m" * 200_000)
     assert not any(segment_file.of_drive(h.drives[0]) for h in c.hosts)
-    imported = c.put("deleted", "imported", b"", headers={"x-kofn-import-time": "2021-03-01T12:00:00.000Z"})
-    assert b"when all hosts run" in expect(imported, 501).body
     refuses_a_snapshot(c, n2)
     time.sleep(2 * PURGE_AFTER_S)
     assert heal_queue(n1) == set(degraded) and rows(c, "everywhere") == [1, 1, 1]
@@ -115,7 +144,8 @@ def from_level_2(c):
     """A host can go back until the last one is upgraded, and no longer."""
     n1, n2, n3 = c.hosts
     c.make_bucket("bucket")
-    for host, binary in ((n1, release.TODAY), (n2, release.TODAY), (n2, release.BINARY), (n2, release.TODAY)):
+    refuses_what_is_new(c, n2)
+    for host, binary in ((n1, release.TODAY), (n2, release.BINARY), (n2, release.TODAY)):
         install(c, host, binary)
         start(c, host)
         c.put_whole("bucket", "key", BODY, host=n1)
