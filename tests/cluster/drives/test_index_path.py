@@ -148,3 +148,19 @@ def test_filled_by_another_program(work):
             assert "out of service" not in host.log_text()
     finally:
         subprocess.run(["umount", disk])
+
+
+@pytest.mark.unshare("--mount")
+def test_ssd_holds_a_drive(work):
+    """Its loss takes both drives, which the counts know only if both name it"""
+    c = Cluster(work / "shared", hosts=1, drives_per_host=2, pool="1+1")
+    host, disk = c.hosts[0], c.hosts[0].drives[1]
+    disk.mkdir(parents=True, exist_ok=True)
+    configure(c, host, disk)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "ssd", disk], check=True)
+    try:
+        assert "count as two disks" not in kofn("config", "check", host.config, ends=None)
+        host.config.write_text("".join(host.config.read_text().rsplit(f", index_path: {disk}", 1)))
+        assert f"file system of the drive {disk}" in kofn("config", "check", host.config, ends=None)
+    finally:
+        subprocess.run(["umount", disk])
