@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "codec/sum/digest.h"
+#include "server/s3/meta/import.h"
 #include "server/xml/write.h"
+#include "storage/protocol/home.h"
 
 #define ANSWER_ELEMENTS_MAX 256
 
@@ -22,7 +24,12 @@ bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t si
   return s3_replication_selects(rules, target, &object);
 }
 
-void site_ask_versioning(struct site *site, struct remote_call *call, const char *bucket) {
+void site_ask_versioning(struct site *site, struct remote_call *call, const char *bucket,
+                         const struct bucket_info *source) {
+  char uuid[ID128_HEX_LEN + 1];
+  const struct id128 identity = bucket_identity(&source->uuid);
+  id128_hex(&identity, uuid);
+  remote_call_header(call, S3_SOURCE_BUCKET, slice_str(uuid));
   call->bucket = slice_str(bucket);
   remote_call_param(call, "versioning", SLICE_LIT(""));
   remote_read(remote_of(site->remote), call);

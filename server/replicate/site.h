@@ -26,8 +26,10 @@ struct site {
 bool site_wants(const struct s3_replication *rules, unsigned target, uint64_t since_ms,
                 const struct copy_candidate *version);
 
-/* Asks whether a bucket has versions. The call is zeroed except for `done`. */
-void site_ask_versioning(struct site *site, struct remote_call *call, const char *bucket);
+/* Asks whether a bucket has versions. The call is zeroed except for `done`. It fails if that bucket
+ * is `source` itself, which would pass every comparison. */
+void site_ask_versioning(struct site *site, struct remote_call *call, const char *bucket,
+                         const struct bucket_info *source);
 bool site_answer_is_versioned(const struct remote_call *call);
 /* These make a bucket and enable its versioning. `body` must live until the call is done. */
 #define SITE_BODY_BYTES 256

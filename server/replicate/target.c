@@ -342,7 +342,7 @@ static void probe_start(struct target *t) {
   remote_call_reset(&t->probe.call);
   t->probe.call.done = probe_answered;
   t->probe.busy = true;
-  site_ask_versioning(t->site, &t->probe.call, t->to.bucket);
+  site_ask_versioning(t->site, &t->probe.call, t->to.bucket, &t->bucket);
 }
 
 /* ---- the comparison, and the keys that were refused ---- */
@@ -469,7 +469,7 @@ void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_
 }
 
 struct target *target_new(struct site *site, const struct bucket_info *bucket,
-                           struct s3_settings *settings, unsigned index) {
+                          struct s3_settings *settings, unsigned index) {
   struct target *t = calloc(1, sizeof *t);
   if (!t) return NULL;
   t->site = site;

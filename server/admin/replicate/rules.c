@@ -110,10 +110,13 @@ static struct remote_call *call_anew(struct rule_op *op, void (*done)(struct rem
 static bool call_failed(struct rule_op *op, const char *doing) {
   const struct remote_call *call = &op->call;
   if (remote_call_ok(call)) return false;
-  op_refuse(
-      op, call->err < 0 || remote_call_may_pass(call) ? 502 : 409,
-      admin_words("cannot %s the bucket %s at %s: %s", doing, op->to.bucket, op->site->config->url,
-                  call->err == ERR_CANCELLED ? "it does not answer" : call->words));
+  const bool foreign = call->err == 0 && call->status < 500 && !call->code[0];
+  op_refuse(op, call->err < 0 || remote_call_may_pass(call) ? 502 : 409,
+            admin_words("cannot %s the bucket %s at %s: %s%s; `kofn config print` shows the url "
+                        "and key of the remote %s",
+                        doing, op->to.bucket, op->site->config->url,
+                        call->err == ERR_CANCELLED ? "it does not answer" : call->words,
+                        foreign ? ", so it may not be the S3 port" : "", op->to.remote));
   return true;
 }
 
@@ -147,14 +150,16 @@ static void op_configured(void *arg, int err, struct s3_settings *settings) {
   if (err < 0)
     op_refuse(op, 503, admin_text(err_words(err)));
   else
-    site_ask_versioning(op->site, call_anew(op, target_asked), op->to.bucket);
+    site_ask_versioning(op->site, call_anew(op, target_asked), op->to.bucket, &op->bucket);
 }
 
 static void op_has_bucket(void *arg, int err, const struct bucket_info *info) {
   struct rule_op *op = arg;
   if (err == 0) op->bucket = *info;
   if (err == ERR_NO_SUCH_BUCKET)
-    op_refuse(op, 404, admin_text("no such bucket; `kofn bucket list` names them"));
+    op_refuse(
+        op, 404,
+        admin_words("no such bucket in this cluster: %s; `kofn bucket list` names them", op->name));
   else if (err < 0)
     op_refuse(op, 503, admin_text(err_words(err)));
   else if (op->site)

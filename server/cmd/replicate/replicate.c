@@ -106,8 +106,8 @@ static int targets_ask(const struct cmd_args *a, json_t **ret_doc) {
     if (strcmp(text_of(target, "state"), "disabled") != 0) return result;
   }
   if (result != CMD_OK) return result;
-  advice_print("`kofn replicate add` gives a bucket one", "kofn: %s%.70s has a target",
-               a->word_count ? "no bucket called " : "no bucket", a->word_count ? a->words[0] : "");
+  advice_print("`kofn replicate add` gives a bucket one", "kofn: %.70s has %s target",
+               a->word_count ? a->words[0] : "no bucket", a->word_count ? "no" : "a");
   return CMD_REFUSED;
 }
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "server/s3/bucket/handlers.h"
+#include "server/s3/meta/import.h"
 #include "server/s3/meta/settings_document.h"
 #include "server/s3/request/answer.h"
 #include "server/xml/read.h"
@@ -14,6 +15,14 @@
 void s3_bucket_versioning_get(struct s3_op *op) {
   static const char *const names[] = {
       [VERSIONING_ENABLED] = "Enabled", [VERSIONING_SUSPENDED] = "Suspended"};
+  char uuid[ID128_HEX_LEN + 1];
+  const struct id128 identity = bucket_identity(&op->bucket.uuid);
+  id128_hex(&identity, uuid);
+  if (slice_eq(http_header_find(op->req, S3_SOURCE_BUCKET), slice_str(uuid))) {
+    s3_answer_error_words(op, S3E_INVALID_REQUEST,
+                          "The remote is this cluster, and a bucket cannot be its own copy");
+    return;
+  }
   struct byte_writer w = {.max = S3_ANSWER_BYTES_MAX};
   xml_prolog(&w);
   xml_open(&w, "VersioningConfiguration", XML_S3_NAMESPACE);

@@ -11,6 +11,8 @@
 #include "server/s3/request/op.h"
 
 #define S3_IMPORT_LIST "x-kofn-import-list"
+/* GetBucketVersioning is refused if this header has the bucket's own identity, in hex. */
+#define S3_SOURCE_BUCKET "x-kofn-source-bucket"
 #define S3_IMPORT_META_BYTES_MAX (12u << 10) /* in place of S3_META_BYTES_MAX */
 
 /* Fills op->import once the route is known. An error has its message in op->refusal. */

@@ -50,7 +50,8 @@ def two():
             Cluster(d / "far", **CLUSTERS["1 host"]) as far:
         sites.add_remotes(near, sites.remote("far", far, users="alice", catalog_bucket="catalogs",
                                              catalog_key=CATALOG_KEY, catalog_every="1s"),
-                          sites.remote("open", far, users="bob"), sites.remote("wrong", far, secret_key="not the key"))
+                          sites.remote("open", far, users="bob"), sites.remote("wrong", far, secret_key="not the key"),
+                          sites.remote("itself", near))
         sites.add_remotes(far, sites.remote("near", near))
         for c, buckets in ((far, FAR), (near, NEAR)):
             (c.dir / "catalog").write_text(json.dumps({"buckets": buckets}))
@@ -88,9 +89,10 @@ def test_refusals(c):
     expect(set_rules(c, "ruled", rule("far/b12"), user="alice"), 403)  # She may use the remote, but not the bucket.
     expect(c.request("GET", "/ruled?replication"), 404, "ReplicationConfigurationNotFoundError")
     for words, said in ((["ruled", "nowhere"], "no remote named nowhere"), (["absent", "far"], "no such bucket"),
-                        (["ruled", "wrong"], "SignatureDoesNotMatch"), (["ruled", "far/a/b"], "REMOTE/BUCKET")):
+                        (["ruled", "wrong"], "SignatureDoesNotMatch"), (["ruled", "far/a/b"], "REMOTE/BUCKET"),
+                        (["ruled", "itself"], "its own copy")):
         assert said in kofn(c, "replicate", "add", *words, ends=2)
-    assert "no bucket called ruled has a target" in wait(c, "ruled", ends=2)
+    assert "ruled has no target" in wait(c, "ruled", ends=2)
     assert "has no target far/ruled" in kofn(c, "replicate", "rm", "ruled", "far", ends=2)
 
 
