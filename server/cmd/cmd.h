@@ -31,7 +31,7 @@ struct cmd_args {
   const char *certs_dir, *console_address, *quiet, *s3_address;
   const char *context, *expires, *group, *key_name;
   const char *bandwidth, *from, *from_cacert, *profile;
-  const char *deletes, *plan, *verify, *verify_bytes; /* flags */
+  const char *deletes, *objects_only, *plan, *verify, *verify_bytes; /* flags */
 
   /* Every option as often as it is given, for those that may be repeated. */
   struct cmd_given {

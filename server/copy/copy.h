@@ -76,6 +76,9 @@ struct copy {
    * deleted by its id: a key that is gone from a source without versioning gets a plain DELETE. */
   bool deletes;
   bool skip_markers;
+  /* A target's bucket that lacks versioning or object lock gets what it can hold, as a replica
+   * does. Without this the copy fails there. */
+  bool fits_target;
 
   /* May be NULL. A version for which it returns false is neither copied nor missed. */
   bool (*wanted)(struct copy *copy, const struct copy_candidate *candidate);

@@ -53,7 +53,7 @@ static const char *survey_fault(const struct survey *v) {
   if (!v->traits[TARGET].exact)
     return "the target takes no imports: all its hosts must run a release that does, and the key "
            "needs kofn:ImportObject";
-  if (v->traits[SOURCE].versioned && !v->traits[TARGET].versioned)
+  if (v->traits[SOURCE].versioned && !v->traits[TARGET].versioned && !copy->fits_target)
     return "the bucket has versioning at the source, but not at the target";
   return NULL;
 }
@@ -112,7 +112,7 @@ static bool survey_needs(const struct survey *v) {
   const struct store_traits *traits = &v->traits[v->side];
   if (v->question == ASK_VERSIONING) return traits->form != LIST_OBJECTS;
   if (v->question == ASK_OWNERSHIP) return v->side == SOURCE && !v->copy->replica && !traits->minio;
-  return v->side == TARGET && v->copy->replica && traits->versioned;
+  return v->side == TARGET && (v->copy->replica || v->copy->fits_target) && traits->versioned;
 }
 
 static void survey_ask(struct survey *v, void (*next)(struct ask *ask)) {

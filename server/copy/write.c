@@ -22,7 +22,8 @@ unsigned write_groups(const struct job *job) {
   unsigned groups = FACTS_HEADERS | FACTS_TAGS;
   if (target->exact) groups |= FACTS_CLASS;
   if (traits_of(copy, SOURCE)->acls) groups |= FACTS_ACL;
-  if (!copy->replica || target->locks) groups |= FACTS_RETENTION | FACTS_HOLD;
+  if (!(copy->replica || copy->fits_target) || target->locks)
+    groups |= FACTS_RETENTION | FACTS_HOLD;
   /* Other stores refuse a date that has passed, or that passes on the way. */
   if (!target->exact && facts_retained_until_ms(written(&job->facts[SOURCE])) <=
                             env_wall_ms(copy->state->env) + copy->state->clock_slack_ms)

@@ -227,6 +227,7 @@ def second_site(new_machine, backup, backup_address):
     copy = main.sh(look).split()[0]
     main.sh(look + rebuild.replace("COPY", copy).replace("2h ago", f"@{then}"))  # The bucket is not two hours old.
     main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
+    main.sh("kofn bucket info photos | grep 'object lock: *off'")
     backup.sh(READ)
 
 

@@ -167,6 +167,7 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
                           .target_bucket = slice_str(w->bucket),
                           .mode = mode,
                           .deletes = r->a->deletes,
+                          .fits_target = r->a->objects_only,
                           .found = walk_found};
   w->over = false;
   if (mode == COPY_WRITE) walk_ledger_open(w);
@@ -189,7 +190,7 @@ static int bucket_walk(struct walk *w, enum copy_mode mode) {
     return import_report_error(r, CMD_FAILED, "the bucket %s: %s", w->bucket, err_words(err));
   if (mode == COPY_WRITE && (err == 0 || r->a->force))
     json_object_set_new(r->ended, w->bucket, json_true());
-  else if (mode == COPY_WRITE)
+  else if (mode == COPY_WRITE && !r->a->objects_only)
     import_note(&r->found, CATALOG_BUCKETS, w->bucket,
                 "its policy, lifecycle and other settings wait for a run without failures, "
                 "or for --force");

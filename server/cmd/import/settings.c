@@ -194,12 +194,14 @@ static int problems_drop(struct import_run *r, const json_t *problems) {
   }
   if (!problem && !json_equal(before, r->found.catalog)) return CMD_OK;
   if (!problem) problem = json_array_get(problems, 0);
-  return import_report_error(r, CMD_REFUSED, "nothing is copied, because of %s: %s",
+  return import_report_error(r, CMD_REFUSED, "%s, because of %s: %s",
+                             r->a->plan ? "an import would be refused" : "nothing is copied",
                              text_of(problem, "where"), text_of(problem, "cause"));
 }
 
 /* A plan names only some problems at a time. Each round leaves something out, so the loop ends. */
 int import_settings_plan(struct import_run *r, json_t **ret_changes) {
+  if (r->a->objects_only) return CMD_OK;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, IMPORT_WHOLE);
   for (;;) {
     _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/plan");
@@ -238,6 +240,7 @@ static int deletion_make(struct import_run *r, struct import_merge *m, const jso
 }
 
 int import_settings_apply(struct import_run *r, enum import_stage stage) {
+  if (r->a->objects_only) return CMD_OK;
   if (cluster_read(r) != CMD_OK) return CMD_FAILED;
   _cleanup_(import_merge_free) struct import_merge m = merge_of(r, stage);
   _cleanup_(catalog_unrefp) json_t *report = merge_send(r, &m, "/admin/v1/catalog/apply");

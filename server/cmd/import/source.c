@@ -83,7 +83,7 @@ static int buckets_list(struct import_run *r, json_t *names) {
     if (token.len == 0) return CMD_OK;
   }
   return import_report_error(r, CMD_FAILED,
-                             "%s answers with no list of buckets; is it the S3 port?",
+                             "%s answers with no list of buckets, so it may not be the S3 port",
                              text_of(r->profile, "url"));
 }
 
@@ -252,6 +252,21 @@ static int buckets_read(struct import_run *r, const json_t *names) {
   return status;
 }
 
+/* For --objects-only: the buckets are only named, and must be there. */
+static int buckets_name(struct import_run *r, json_t *names) {
+  const char *name;
+  json_t *unused;
+  json_object_foreach(names, name, unused) {
+    if (!catalog_entry(r->cluster, CATALOG_BUCKETS, name))
+      return import_report_error(r, CMD_REFUSED,
+                                 "kofn has no bucket `%s`, and --objects-only makes none; "
+                                 "`kofn bucket create` does, or --bucket chooses others",
+                                 name);
+    import_put(&r->found, catalog_entries(r->found.catalog, CATALOG_BUCKETS), name, json_object());
+  }
+  return CMD_OK;
+}
+
 int import_source_read(struct import_run *r) {
   _cleanup_(catalog_unrefp) json_t *names = json_object();
   int status = source_open(r, PATIENCE_FIRST_MS);
@@ -262,8 +277,9 @@ int import_source_read(struct import_run *r) {
   if (status == CMD_OK) status = source_open(r, 0);
   if (status == CMD_OK) status = buckets_list(r, names);
   if (status == CMD_OK && r->a->bucket) status = buckets_choose(r, names);
-  if (status == CMD_OK && r->of_minio) status = users_read(r);
-  if (status == CMD_OK) status = buckets_read(r, names);
+  if (status == CMD_OK && r->of_minio && !r->a->objects_only) status = users_read(r);
+  if (status == CMD_OK)
+    status = r->a->objects_only ? buckets_name(r, names) : buckets_read(r, names);
   if (status == CMD_OK && r->found.err < 0)
     return import_report_error(r, CMD_FAILED, "%s", err_words(r->found.err));
   return status;

@@ -461,8 +461,8 @@ const struct cmd cmd_table[] = {
 
   {"import", "move in from MinIO or another S3 store",
    FORMS({"", cmd_import, .options = {AT(bucket), AT(profile), AT(plan), AT(verify),
-          AT(verify_bytes), AT(deletes), AT(force), AT(bandwidth), AT(from_cacert), AT(endpoint),
-          AT(json)}, NEEDS(AT(from))}),
+          AT(verify_bytes), AT(deletes), AT(force), AT(objects_only), AT(bandwidth),
+          AT(from_cacert), AT(endpoint), AT(json)}, NEEDS(AT(from))}),
    OPTIONS({AT(from), "--from", "URL", "the source, such as http://minio:9000, or an alias of mc"},
            {AT(bucket), "--bucket", "NAME", "only this bucket; it may be given again", true},
            {AT(profile), "--profile", "NAME",
@@ -478,6 +478,9 @@ const struct cmd cmd_table[] = {
             "no longer has."},
            {AT(force), "--force", NULL,
             "gives users and settings the source's values, even if they were changed in kofn."},
+           {AT(objects_only), "--objects-only", NULL,
+            "takes no users and no settings, and fills buckets that kofn has already. One without "
+            "object lock gets no locks, and one without versioning only the newest versions."},
            {AT(bandwidth), "--bandwidth", "SIZE", "reads at most SIZE a second, such as 100MiB."},
            {AT(from_cacert), "--from-cacert", "FILE",
             "the source's certificates (AWS_CA_BUNDLE, or the system's, unless given)"},

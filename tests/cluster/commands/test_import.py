@@ -121,6 +121,29 @@ def test_profiles_and_the_bar(c, source, env):
     os.close(theirs)
 
 
+@pytest.mark.after("test_what_kofn_has_changed_stays")
+def test_objects_only(c, source, run):
+    """The way back from a second site must not bring that site's object lock, which cannot be taken off again."""
+    locked = {"object_lock": True, "retention": {"mode": "COMPLIANCE", "days": 1}}
+    kofn(source, "catalog", "apply", "-", text=json.dumps({"buckets": dict.fromkeys(("kept", "flat", "held"), locked)}))
+    options = ["--objects-only", "--bucket", "kept", "--bucket", "flat", "--bucket", "held"]
+    assert "kofn has no bucket `kept`" in run(*options, ends=2)
+    kofn(c, "catalog", "apply", "-", text=json.dumps({"buckets": {
+        "kept": {"versioning": "enabled", "tags": {"site": "main"}}, "flat": {}, "held": {"object_lock": True}}}))
+    for bucket in ("kept", "flat", "held"):
+        for key, body in (("a", b"old"), ("a", b"new"), ("gone", b"x")):
+            expect(source.put(bucket, key, body), 200)
+        expect(source.delete(bucket, "gone"), 204)
+    before = buckets(c)
+    run(*options)
+    assert json.loads(run(*options, "--json").stdout)["total"]["versions_copied"] == 0
+    run(*options, "--verify=bytes")
+    assert buckets(c) == before and versions(c, "kept") == versions(source, "kept")
+    assert c.list_keys("flat") == ["a"] and c.get("flat", "a").body == b"new"
+    modes = [c.head(bucket, "a").headers.get("x-amz-object-lock-mode") for bucket in ("kept", "flat", "held")]
+    assert modes == [None, None, "COMPLIANCE"]
+
+
 def test_refusals(c, source, env, run):
     url = source.hosts[0].s3
     for words, said in ((["--bandwidth", "fast"], "100MiB"), (["--verify", "--delete"], "only compares"),
