@@ -29,6 +29,7 @@
 /* Chunks that are sealed side by side share the flushes of the file system's journal. */
 #define LANES_READERS_ROTATING 8u
 #define LANES_SEEK_US 2000
+#define LANES_CROWD 32 /* So many reads ahead take a hard disk more than a second. */
 #define LANES_GC_ITEMS 256
 #define LANES_GC_BUSY_MS 1000 /* longest wait for an idle moment under load */
 /* Each run of drive_gc is a transaction with its own syncs. A pause between runs lets more work
@@ -56,6 +57,7 @@ struct drive_lanes {
   void (*failed)(void *arg, struct drive *d);
   void *failed_arg;
   atomic_bool failed_told;
+  bool rotates;
   struct stall_watch stall;
   atomic_uint_fast64_t cold_until_ms; /* no READ outside the lanes before this */
 
@@ -122,7 +124,24 @@ static void submit_write(struct drive_lanes *l, struct drive_job *job) {
 
 /* ---- readers ---- */
 
-static void reader_run(struct drive_lanes *l, struct drive_job *job) {
+/* The caller holds the mutex. */
+static bool reads_are_crowded(const struct drive_lanes *l) {
+  unsigned count = 0;
+  for (const struct list *it = l->shared.next; it != &l->shared; it = it->next)
+    if (++count == LANES_CROWD) return true;
+  return false;
+}
+
+/* Reading ahead for each of a crowd would make the last ones miss their deadline. The request is
+ * copied because its sender may look at it meanwhile. */
+static void reader_fetch_briefly(struct drive_lanes *l, struct drive_job *job) {
+  struct peer_request brief = *job->req;
+  brief.chunk.units_after = 0;
+  drive_read(l->drive, &brief, job->reply);
+  memcpy(job->req->units, brief.units, sizeof brief.units);
+}
+
+static void reader_run(struct drive_lanes *l, struct drive_job *job, bool briefly) {
   switch (job->req->verb) {
     case PEER_STAGE:
     case PEER_DROP:
@@ -143,7 +162,10 @@ static void reader_run(struct drive_lanes *l, struct drive_job *job) {
       return;
     }
     default:
-      drive_read(l->drive, job->req, job->reply);
+      if (briefly)
+        reader_fetch_briefly(l, job);
+      else
+        drive_read(l->drive, job->req, job->reply);
       if (job->reply->err < 0 && drive_check_access(l->drive) < 0)
         job->reply->err = ERR_DRIVE_FAILED;
   }
@@ -194,11 +216,12 @@ static void *reader_main(void *arg) {
     const unsigned lane = (unsigned)(r - l->readers);
     const bool writes = job->req->verb == PEER_STAGE;
     const bool looks_up = job->req->verb == PEER_READ;
+    const bool briefly = l->rotates && job->req->verb == PEER_FETCH && reads_are_crowded(l);
     job->queued = false;
     pthread_mutex_unlock(&l->mutex);
     const uint64_t began_us = lanes_now_us();
     stall_begin(&l->stall, lane, began_us / 1000);
-    reader_run(l, job);
+    reader_run(l, job, briefly);
     const uint64_t now_us = lanes_now_us();
     stall_end(&l->stall, lane, writes, now_us / 1000);
     const bool sought = now_us - began_us >= LANES_SEEK_US && reader_has_read(&blocks_seen);
@@ -528,6 +551,7 @@ int lanes_start(struct drive *d, unsigned readers, void (*failed)(void *arg, str
   l->lazy_due_ms = LANES_NEVER;
   l->inspect_ms = lanes_now_ms() + LANES_INSPECT_MS;
   l->drive = d;
+  l->rotates = stats.rotates;
   l->failed = failed;
   l->failed_arg = arg;
   l->reader_count = readers;

@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -17,7 +18,7 @@
 struct warmer {
   int fd;
   uint64_t limit_bytes;
-  uint64_t at;             /* It belongs to the thread that has set `due_ms` to UINT64_MAX. */
+  uint64_t at, asked_ms;   /* They belong to the thread that has set `due_ms` to UINT64_MAX. */
   _Atomic uint64_t due_ms; /* of the next step */
 };
 
@@ -47,10 +48,26 @@ static uint64_t index_bytes(const struct warmer *w) {
   return fstat(w->fd, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
+/* The kernel counts a page as resident only when its bytes have come. */
+static bool step_is_under_way(const struct warmer *w, uint64_t now_ms) {
+  if (w->at == 0 || now_ms - w->asked_ms >= WARMER_PATIENCE_MS) return false;
+  unsigned char resident = 1;
+  void *last = mmap(NULL, 1, PROT_NONE, MAP_SHARED, w->fd, (off_t)w->at - getpagesize());
+  if (last == MAP_FAILED) return false;
+  (void)mincore(last, 1, &resident);
+  munmap(last, 1);
+  return !(resident & 1);
+}
+
 void warmer_step(struct warmer *w, uint64_t now_ms) {
   if (!w) return;
   uint64_t due_ms = w->due_ms;
   if (now_ms < due_ms || !atomic_compare_exchange_strong(&w->due_ms, &due_ms, UINT64_MAX)) return;
+  if (step_is_under_way(w, now_ms)) {
+    w->due_ms = now_ms + WARMER_STEP_MS / 4;
+    return;
+  }
+  w->asked_ms = now_ms;
   const uint64_t size = index_bytes(w), end = MIN(size, w->limit_bytes);
   if (w->at < end) advise_read(w->fd, w->at, MIN(end - w->at, WARMER_STEP_BYTES));
   w->at += WARMER_STEP_BYTES;

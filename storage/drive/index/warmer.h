@@ -2,8 +2,9 @@
  *
  * A look-up in a cold index seeks once for each page, and a disk reads a MiB in the time of a seek.
  * Each look-up that has met a cold page therefore also asks for the next step of the file. The
- * steps take at most about half of the disk's time, and an idle drive reads nothing. After a whole
- * pass the warmer rests, so a host that is short of memory does not read in circles.
+ * steps take about half of a usual disk's time, and an idle drive reads nothing. A step waits for
+ * the one before it, so look-ups never queue behind many on a slow or busy disk. After a whole pass
+ * the warmer rests, so a host that is short of memory does not read in circles.
  *
  * Any thread may call these functions, and all take NULL for an index that needs no warmer. */
 #ifndef KOFN_STORAGE_DRIVE_INDEX_WARMER_H
@@ -13,6 +14,7 @@
 
 #define WARMER_STEP_BYTES (UINT64_C(4) << 20)
 #define WARMER_STEP_MS 40
+#define WARMER_PATIENCE_MS 5000 /* with a step that may have come and been evicted */
 #define WARMER_REST_MS 300000
 
 struct warmer;

@@ -16,13 +16,15 @@
 static struct bed bed;
 static struct bed_object big;
 static struct store_ops ops;
-static uint64_t ahead_from, ahead_to;
+static _Atomic uint64_t ahead_from, ahead_to;
+static atomic_uint long_aheads;
 static unsigned drains;
 static int drain_err;
 
 static void note_ahead(struct store_file *f, uint64_t offset, uint64_t len) {
   ahead_from = offset;
   ahead_to = offset + len;
+  if (len > MIB) long_aheads++;
 }
 
 static int note_drain(struct store_file *f, uint64_t offset, uint64_t len) {
@@ -77,6 +79,46 @@ Test(hard_disk, reads_ahead_what_is_announced_in_whole_steps) {
   cr_assert_eq(ahead_to, 8 * MIB);
 }
 
+#define CROWD 200
+
+static atomic_uint answered;
+
+static void note_answer(struct drive_job *job) {
+  answered++;
+}
+
+Test(hard_disk, a_crowd_is_served_without_reading_ahead) {
+  static struct {
+    struct drive_job job;
+    struct peer_request req;
+    struct peer_reply reply;
+    uint8_t room[BED_UNIT_BYTES];
+  } crowd[CROWD];
+  struct drive_lanes *lanes;
+  struct list jobs;
+  list_init(&jobs);
+  start(CONFIG_ON);
+  cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
+  for (unsigned i = 0; i < CROWD; i++) {
+    struct peer_request *req = &crowd[i].req;
+    *req = bed_request(PEER_FETCH, "");
+    req->chunk = (struct chunk_request){big.data_id, big.row.profile, i, 8 * UNITS_PER_MIB};
+    req->unit_count = 1;
+    req->units[0] = (struct peer_unit){.data = crowd[i].room, .len = BED_UNIT_BYTES};
+    crowd[i].job = (struct drive_job){.req = req, .reply = &crowd[i].reply, .done = note_answer};
+    list_push_back(&jobs, &crowd[i].job.link);
+  }
+  cr_assert_eq(lanes_start(TAKE(bed.drive), 2, NULL, NULL, &lanes), 0);
+  lanes_submit_all(lanes, &jobs);
+  lanes_stop(lanes);
+  cr_assert_eq(answered, CROWD);
+  cr_assert(long_aheads > 0 && long_aheads < CROWD / 2, "only the last ones read ahead");
+  for (size_t i = 0; i < CROWD; i++) {
+    cr_assert(crowd[i].reply.err == 0 && crowd[i].req.units[0].crc == big.crcs[i]);
+    cr_assert_arr_eq(crowd[i].room, big.chunk + i * BED_UNIT_BYTES, BED_UNIT_BYTES);
+  }
+}
+
 Test(hard_disk, another_disk_is_asked_for_none_of_this) {
   start(CONFIG_OFF);
   cr_assert_eq(bed_accept_staged(&bed, &big).err, 0);
@@ -94,6 +136,7 @@ Test(hard_disk, a_run_that_the_disk_refuses_fails_the_drive) {
 
 static bool is_cached(int fd, uint64_t offset) {
   unsigned char resident = 0;
+  offset -= offset % (uint64_t)getpagesize();
   void *page = mmap(NULL, 1, PROT_NONE, MAP_SHARED, fd, (off_t)offset);
   cr_assert(page != MAP_FAILED && mincore(page, 1, &resident) == 0);
   munmap(page, 1);
@@ -103,6 +146,11 @@ static bool is_cached(int fd, uint64_t offset) {
 static bool gets_cached(int fd, uint64_t offset) {
   for (unsigned ms = 0; ms < 20000 && !is_cached(fd, offset); ms++) usleep(1000);
   return is_cached(fd, offset);
+}
+
+static bool stays_cold(int fd, uint64_t offset) {
+  usleep(50000);
+  return !is_cached(fd, offset);
 }
 
 /* Lengthens the index by three steps that nothing has read. */
@@ -124,12 +172,34 @@ Test(hard_disk, the_warmer_keeps_its_pace_and_its_limit) {
   const int fd = cold_index();
   struct warmer *w = warmer_new(bed.path, 2 * WARMER_STEP_BYTES);
   warmer_step(w, 1000);
+  cr_assert(gets_cached(fd, WARMER_STEP_BYTES - 1));
   warmer_step(w, 999 + WARMER_STEP_MS);
-  cr_assert(gets_cached(fd, 3 * MIB) && !is_cached(fd, WARMER_STEP_BYTES));
+  cr_assert(stays_cold(fd, WARMER_STEP_BYTES));
   warmer_step(w, 1000 + WARMER_STEP_MS);
+  cr_assert(gets_cached(fd, 2 * WARMER_STEP_BYTES - 1));
   warmer_step(w, 2000);
   warmer_expect(w, UINT64_MAX);
-  cr_assert(gets_cached(fd, 7 * MIB) && !is_cached(fd, 2 * WARMER_STEP_BYTES));
+  cr_assert(stays_cold(fd, 2 * WARMER_STEP_BYTES));
+  warmer_free(w);
+  close(fd);
+}
+
+/* Pages that were evicted look like pages that a slow disk has not delivered yet. */
+Test(hard_disk, the_warmer_waits_for_a_slow_disk_but_not_for_ever) {
+  start(CONFIG_OFF);
+  const int fd = cold_index();
+  struct warmer *w = warmer_new(bed.path, UINT64_MAX);
+  warmer_step(w, 1000);
+  cr_assert(gets_cached(fd, WARMER_STEP_BYTES - 1));
+  for (unsigned i = 0; i < 100 && is_cached(fd, WARMER_STEP_BYTES - 1); i++) {
+    cr_assert_eq(posix_fadvise(fd, 2 * MIB, 2 * MIB, POSIX_FADV_DONTNEED), 0);
+    usleep(10000);
+  }
+  if (is_cached(fd, WARMER_STEP_BYTES - 1)) cr_skip_test("nothing is evicted here");
+  warmer_step(w, 1000 + WARMER_STEP_MS);
+  cr_assert(stays_cold(fd, WARMER_STEP_BYTES));
+  warmer_step(w, 1000 + WARMER_PATIENCE_MS);
+  cr_assert(gets_cached(fd, WARMER_STEP_BYTES));
   warmer_free(w);
   close(fd);
 }
