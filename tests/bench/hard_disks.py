@@ -56,7 +56,8 @@ def notes(bench: "Bench") -> list[str]:
             f"of 4 KiB. A load runs for up to {seconds_of(bench):g} s. Cold is after a remount and a restart.",
             "Writes find kofn's index in memory, and their rates count what the disks have to do afterwards. MinIO "
             f"does not sync a DELETE. An upload has parts of 8 MiB, {PARTS_AT_ONCE} at once.",
-            "The limit of cold reads is one short seek for each chunk, and that of small writes is one flush a turn.",
+            "The limit of cold reads is one short seek for each chunk, and that of small writes is one flush a turn. "
+            "kofn can pass the first, because it reads its index ahead and small chunks lie there.",
             "Heal has three hosts, 2+1. The aged drive is one of this machine, after 40 % of its objects were deleted."]
 
 
@@ -72,6 +73,7 @@ class Rack:
         self.turn, self.disks = turn, disks
         self.keys, self.seconds = keys_of(turn.bench), seconds_of(turn.bench)
         self.kept_keys = max(1, self.keys - min(1000, self.keys // 3))  # The others are there to be deleted.
+        self.cold_keys = max(1, self.kept_keys // 25)  # Few of them share a page.
         self.middle_keys, self.large = (40, LARGE // 4) if turn.args.quick else (200, LARGE)
         self.pinned: list[mmap.mmap] = []
 
@@ -144,6 +146,11 @@ class Rack:
             if all(counts["reads"] + counts["writes"] < 3 for counts in used):
                 return
 
+    def restart(self) -> None:
+        """Makes all cold again. One load of small reads leaves kofn's whole index in memory."""
+        self.remount()
+        self.start()
+
     @contextlib.contextmanager
     def counted(self) -> Iterator[list[model_disk.Counts]]:
         """After the block, the list has what each disk did."""
@@ -162,10 +169,10 @@ class Rack:
     # ---- reads ----
 
     def cached_beside_cold(self) -> None:
-        took = []
-        cold = self.turn.load(self.server, "GET", SMALL, 8, "", self.kept_keys // 2, min(self.seconds, 8),
-                              first=self.kept_keys // 2, among=self.kept_keys, scatter=SCATTER).start()
-        while cold.process.poll() is None:
+        took: list[float] = []
+        cold = self.turn.load(self.server, "GET", SMALL, 8, "", self.cold_keys, min(self.seconds, 8),
+                              among=self.kept_keys, scatter=SCATTER).start()
+        while not took or cold.process.poll() is None:
             time.sleep(CACHED_PAUSE_S)
             took.append(self.turn.send(self.server, "GET", CACHED_BYTES, 1, CACHED, 1)["max_ms"])
         checked(cold.result())
@@ -173,14 +180,16 @@ class Rack:
 
     def reads(self) -> None:
         wants, send = self.turn.wants, self.turn.send
-        self.remount()
-        self.start()
         if wants("get-small"):
+            self.restart()
             with self.counted() as used:
-                got = self.small("GET", 32, max(1, self.kept_keys // 25), self.seconds, among=self.kept_keys)
+                got = self.small("GET", 32, self.cold_keys, self.seconds, among=self.kept_keys)
             self.record("cold GET 4 KiB x32", got, used, cold_gets_s(SMALL, 32))
         if wants("get-cached"):
+            self.restart()
             self.cached_beside_cold()
+        if wants("get-middle", "get-large"):
+            self.restart()
         if wants("get-middle"):
             with self.counted() as used:
                 got = send(self.server, "GET", MIB, 8, "middle", self.middle_keys, self.seconds, among=self.middle_keys)
@@ -251,8 +260,7 @@ class Rack:
             subprocess.run([server.cluster.binary, "scrub", *words, server.cluster.hosts[0].admin[len("http://"):]],
                            check=True, capture_output=True)
 
-        self.remount()
-        self.start()
+        self.restart()
         self.progress("cold scrub of small objects", server, "kofn_scrub_rows", self.keys, lambda: command("start"))
         server.stop()  # The scrub goes on after a restart, and would spoil later loads.
         for disk in self.disks:

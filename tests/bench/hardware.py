@@ -78,6 +78,7 @@ def take_turns(bench: "Bench", name: str, run: Figures) -> None:
                 PARTS[name].take(turn)
             except Exception as e:  # Whatever one product does, the others are still measured.
                 turn.problem(str(e) or repr(e))
+                turn.explain()
             shutil.rmtree(turn.dir, ignore_errors=True)
 
 

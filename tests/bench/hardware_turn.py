@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import time
+import traceback
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
@@ -91,6 +92,12 @@ class Turn:
     def problem(self, text: str) -> None:
         self.run["problems"].append(self.label | {"text": text.replace(str(self.dir), ".")})
         self.say(f"PROBLEM: {text}")
+
+    def explain(self) -> None:
+        """Says where an exception came from and what kofn has logged last, because the directory is about to go."""
+        self.say(traceback.format_exc())
+        for log in sorted(self.dir.glob("*/n*/log")):
+            self.say("\n".join([str(log.relative_to(self.dir)), *log.read_text(errors="replace").splitlines()[-12:]]))
 
     def record(self, load: str, value: float, unit: str, limit: float | None = None,
                counts: dict[str, float] | None = None) -> None:
