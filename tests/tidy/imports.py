@@ -20,7 +20,7 @@ def nodes_of(path):
 @functools.cache
 def names_in(path):
     """Returns the names that a module defines or imports outside its functions and classes."""
-    names, left = set(), list(nodes_of(path)[0].body)
+    names, left = {"__file__"}, list(nodes_of(path)[0].body)
     for node in left:
         if isinstance(node, ast.FunctionDef | ast.ClassDef | ast.alias):
             names.add(getattr(node, "asname", None) or node.name)
