@@ -260,7 +260,8 @@ def test_every_field(cfg, text, table):
             count += 1
     # What `print` does not write: files of secrets, names and paths of drives, lists of drives.
     line = next(i for i, x in enumerate(text.splitlines(), 1) if 'name: "d1"' in x)
-    for good, field, before in (('"d1"', "name", ""), ('"/data/n1/d1"', "path", ""), ('"d1"', "size", "d1, size: ")):
+    for good, field, before in (('"d1"', "name", ""), ('"/data/n1/d1"', "path", ""), ('"d1"', "size", "d1, size: "),
+                                ('"d1"', "index_path", "d1, index_path: ")):
         kind, _, low, high = table["HOST_DRIVES", field]
         for value, words in wrong_values(kind, low, high):
             cfg.write(text.replace(good, before + value, 1)).refused(line, f"hosts[0].drives[0].{field}: ", words)
