@@ -10,7 +10,7 @@
 
 #include "config/base/base.h"
 
-#define SIGBUS_MAPS_MAX 512
+#define SIGBUS_MAPS_MAX 1024 /* A drive has two: its tree and its log. */
 
 /* Registers a map and returns its slot, or ERR_TOO_LARGE. The first call installs the handler. */
 _must_check_ int sigbus_map_add(const void *base, size_t len);
