@@ -159,6 +159,16 @@ static int tree_check(struct logged_txn *t) {
   return err;
 }
 
+/* Returns the lowest number that a transaction names. The caller holds the mutex. */
+static uint64_t number_oldest(struct logged *l) {
+  uint64_t number = MEMTABLE_OPEN;
+  list_foreach(it, &l->txns) {
+    const struct logged_txn *t = container_of(it, struct logged_txn, link);
+    if (t->layers[LAYER_ACTIVE] == l->active) number = MIN(number, t->number);
+  }
+  return number;
+}
+
 static int writer_begin_logged(struct logged_txn *t) {
   struct logged *l = t->logged;
   struct store *tree = l->options.tree;
@@ -166,7 +176,9 @@ static int writer_begin_logged(struct logged_txn *t) {
   pthread_mutex_lock(&l->mutex);
   int err = checkpoint_pace(l);
   const bool layered = layers_take(t);
+  const uint64_t oldest = number_oldest(l);
   pthread_mutex_unlock(&l->mutex);
+  if (t->layers[LAYER_ACTIVE]) memtable_prune(&t->layers[LAYER_ACTIVE]->memtable, oldest);
   if (err == 0) err = log_check(t);
   t->number = MEMTABLE_OPEN;
   if (err == 0) err = tree_check(t);
@@ -253,7 +265,7 @@ static int change_log(struct logged_txn *t, struct wal_entry e, uint8_t **ret_va
   if (!*g || !t->record) return -ENOMEM;
   uint8_t *value = wal_entry_put(body + t->body_bytes, &e);
   e.value.data = value;
-  err = memtable_add(&(*g)->memtable, t->record, &e);
+  err = memtable_add(&(*g)->memtable, t->record, &e, existed);
   if (err < 0) return err;
   t->body_bytes = (uint32_t)(value + e.value.len - body);
   t->growth_bytes += growth_of(&e);

@@ -18,9 +18,8 @@ int logged_get(struct store_txn *txn, enum store_table table, struct slice key,
   for (unsigned i = 0; i < LAYER_COUNT; i++) {
     if (!t->layers[i]) continue;
     const struct memtable_node *node =
-        memtable_seek(&t->layers[i]->memtable, table, key, t->number);
-    if (node && slice_eq(memtable_key(node), key))
-      return memtable_value(node, t->number, ret_value) ? 0 : ERR_NOT_FOUND;
+        memtable_find(&t->layers[i]->memtable, table, key, t->number);
+    if (node) return memtable_value(node, t->number, ret_value) ? 0 : ERR_NOT_FOUND;
   }
   return store_get(t->snapshot, table, key, ret_value);
 }

@@ -18,8 +18,8 @@
 #include <unistd.h>
 
 #include "config/base/bytes.h"
+#include "storage/drive/store/logged_state.h"
 #include "storage/drive/store/store_files.h"
-#include "storage/drive/store/wal.h"
 #include "tests/unit/storage/drive/drive_bed.h"
 
 #define CHECK BED_CHECK
@@ -563,6 +563,23 @@ static void an_idle_index_empties_its_log(void) {
   case_end();
 }
 
+/* Each overwrite of one object adds a row and deletes the last. */
+static void overwrites_leave_no_keys_to_step_over(void) {
+  struct store_txn *txn = NULL;
+  log_fill(1);
+  struct store *store = store_open(&bed, false);
+  for (uint32_t n = 1, last = 0; n <= 300; last = n++) {
+    CHECK(store_begin(store, true, &txn) == 0);
+    CHECK(store_put(txn, STORE_ROWS, slice_of(&n, 4), slice_of(noise, 100)) == 0);
+    CHECK(store_forget(txn, STORE_ROWS, slice_of(&last, 4)) == 0);
+    CHECK(logged_txn_of(txn)->layers[LAYER_ACTIVE]->memtable.node_count < 10);
+    txn->may_log = true;
+    CHECK(store_commit(txn) == 0);
+  }
+  store->ops->close(store);
+  case_end();
+}
+
 int main(int argc, char **argv) {
   if (argc > 1) seed = strtoull(argv[1], NULL, 10);
   for (size_t i = 0; i < sizeof noise; i++) noise[i] = (uint8_t)draw(256);
@@ -571,6 +588,7 @@ int main(int argc, char **argv) {
   only_an_ended_log_may_be_missing(true);
   a_full_tree_has_all_that_was_acknowledged();
   an_idle_index_empties_its_log();
+  overwrites_leave_no_keys_to_step_over();
   readers_see_whole_states(&narrow, 1000);
   readers_see_whole_states(&wide, 120);
   a_cut_at_every_step(&narrow, 200, 60);
