@@ -541,6 +541,7 @@ SEEDS = {
     "keys": storage.keys_seeds,
     "drive_files": storage.drive_seeds,
     "segment": storage.segment_seeds,
+    "wal": seeds_rescue.wal_seeds,
     "rescue_index": seeds_rescue.index_seeds,
     "state_json": storage.state_seeds,
     "config": config_seeds,

@@ -1,4 +1,4 @@
-"""seeds_rescue.py: small index files for fuzz_rescue_index.c, in the layout of storage/rescue/index_file.c."""
+"""seeds_rescue.py: small index files for fuzz_rescue_index.c, and their logs for fuzz_wal.c."""
 import struct
 
 from seeds_storage import row
@@ -45,3 +45,20 @@ def index(newer_root=2, second_child=6):
 
 def index_seeds():
     return {"sound": index(), "older": index(newer_root=7), "cycle": index(second_child=4), "cut": index()[:PIECE]}
+
+
+def wal(first, offset, *records):
+    """A mark, and a block for each (number, body), as in storage/drive/store/wal.h. The target adds the CRCs."""
+    blocks = (struct.pack(">QQI8x", 7, number, len(body)) + body for number, body in records)
+    return b"\1" + struct.pack(">QQI4x", 7, first, offset) + b"".join(b.ljust(256, b"\0") for b in blocks)
+
+
+def wal_seeds():
+    def entry(kind, key, value=b""):
+        return struct.pack(">BBHI", kind, 2, len(key), len(value)) + key + value
+
+    puts = entry(1, b"b", b"one") + entry(1, b"a") + entry(1, b"ab", b"two") + entry(3, b"", bytes(8))
+    drop = entry(2, b"a")
+    return {"sound": wal(1, 0, (1, puts), (2, drop)), "wraps": wal(5, 8192, (6, drop), (4, drop), (5, puts)),
+            "gap": wal(1, 0, (1, puts), (3, drop)), "entry": wal(1, 0, (1, puts[:-1]), (2, entry(1, b""))),
+            "zero": wal(0, 1 << 30, (1, puts)), "last": wal(2**64 - 1, 0, (2**64 - 1, puts))}

@@ -80,7 +80,7 @@ static uint64_t head_number(struct slice log, uint64_t salt, size_t offset) {
 
 static bool wal_read_at(struct slice log, uint32_t offset, struct wal_mark *mark,
                         struct slice *ret_body) {
-  if (head_number(log, mark->salt, offset) != mark->number) return false;
+  if (mark->number == 0 || head_number(log, mark->salt, offset) != mark->number) return false;
   const uint8_t *head = log.data + offset;
   const struct slice body = slice_of(head + WAL_HEAD_BYTES, load_be32(head + HEAD_LENGTH_AT));
   if (body.len > log.len - offset - WAL_HEAD_BYTES ||
