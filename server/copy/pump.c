@@ -23,8 +23,8 @@ static bool pump_head_is_good(const struct pump *p) {
   const struct remote_call *call = &p->get.call;
   const uint64_t from = p->offset + p->taken;
   char range[64];
-  snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/", from, p->offset + p->length - 1);
-  const bool all = from == 0 && p->length == p->job->version[SOURCE]->size;
+  snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/", from, p->offset + p->asked - 1);
+  const bool all = from == 0 && p->asked == p->job->version[SOURCE]->size;
   return (all || slice_starts_with(remote_call_answer(call, "content-range"), slice_str(range))) &&
          slice_eq(etag_bare(remote_call_answer(call, "etag")), job_fact(p->job, p->side, "etag"));
 }
@@ -33,7 +33,7 @@ static size_t pump_take(struct remote_call *call, const uint8_t *bytes, size_t l
   struct pump *p = container_of(call, struct pump, get.call);
   size_t done = 0;
   p->head_is_good = p->head_is_good || pump_head_is_good(p);
-  if (!p->head_is_good || len > p->length - p->taken) p->changed = true;
+  if (!p->head_is_good || len > p->asked - p->taken) p->changed = true;
   while (!p->changed && done < len && p->taken - p->given < p->ring_bytes) {
     const size_t at = p->taken % p->ring_bytes, room = p->ring_bytes - (p->taken - p->given);
     const size_t n = MIN(MIN(len - done, room), p->ring_bytes - at);
@@ -53,9 +53,18 @@ static size_t pump_ready(const struct pump *p) {
   return MIN(p->taken - p->given, p->ring_bytes - p->given % p->ring_bytes);
 }
 
+/* Returns how many bytes a new GET may ask for. A replica's source is the host itself, where a GET
+ * that waits for a slow line would keep stripe buffers from the clients. */
+static uint64_t pump_appetite(const struct pump *p) {
+  const uint64_t left = p->length - p->taken, room = p->ring_bytes - (p->taken - p->given);
+  if (left <= room || !p->job->copy->replica || p->side == TARGET) return left;
+  return room - room % (RING_BYTES / 2);
+}
+
 static void pump_gave(struct pump *p, size_t len) {
   struct job *job = p->job;
   p->given += len;
+  if (!p->get.call.running && pump_appetite(p)) pump_later(p);
   if (p->taken - p->given <= p->ring_bytes / 2) remote_resume(&p->get.call);
   if (p->side == TARGET || (p->sums[0] && job->copy->mode == COPY_WRITE)) return;
   job->bytes_done += len;
@@ -109,8 +118,9 @@ static void pump_put(struct ask *ask) {
 static void pump_get(struct pump *p) {
   struct remote_call *call = job_address(p->job, &p->get, p->side);
   char range[64];
+  p->asked = p->taken + pump_appetite(p);
   snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, p->offset + p->taken,
-           p->offset + p->length - 1);
+           p->offset + p->asked - 1);
   remote_call_header(call, "range", slice_str(range));
   call->take = pump_take;
   p->head_is_good = false;
@@ -159,7 +169,7 @@ static void pump_advance(struct env_timer *t) {
     pump_wind_up(p);
     return;
   }
-  if (!p->get.call.running && p->taken < p->length) pump_get(p);
+  if (!p->get.call.running && pump_appetite(p)) pump_get(p);
   if (p->sums[0] && !p->summing && pump_ready(p)) {
     p->summing = p->work.cost_bytes = pump_ready(p);
     env_work(env_of(p), &p->work);

@@ -30,7 +30,7 @@ struct pump {
   struct env_timer timer;
   uint8_t *ring;
   size_t ring_bytes;
-  uint64_t taken, given, taken_before, summing;
+  uint64_t asked, taken, given, taken_before, summing;
   unsigned tries, get_tries;
   bool head_is_good, put_started, over, again;
 };
