@@ -61,7 +61,7 @@ static void missing_described(struct job *job) {
 }
 
 void check_missing(struct job *job) {
-  if (job->copy->replica && job->copy->mode == COPY_WRITE)
+  if (job->copy->replica && job->copy->mode == COPY_WRITE && !job->of_change)
     job_end_step(job, STEP_DONE); /* The target may let its old versions expire. */
   else if (job->version[SOURCE]->marker)
     missing_described(job);

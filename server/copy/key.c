@@ -442,6 +442,7 @@ static struct key *key_new(struct copy *copy, struct slice key, struct slice cha
   if (changed_id.len)
     k->changed_id =
         slice_of(memcpy(texts + key.len, changed_id.data, changed_id.len), changed_id.len);
+  k->job.of_change = changed_id.len > 0;
   k->job.timer.fire = key_advance;
   k->waiter.go = key_surveyed;
   k->cb = cb;

@@ -142,8 +142,9 @@ static void record_was_read(void *arg, int err, struct slice text, const char *e
 
 void catalog_copy_turn(struct catalog_copy *c) {
   struct object_layer *o = c->site->o;
-  if (!c->site->config->catalog_bucket || c->busy || env_now_ms(o->env) < c->due_ms) return;
-  c->made_bucket = false;
+  if (!c->site->config->catalog_bucket || c->busy) return;
+  if (env_now_ms(o->env) < c->due_ms && !c->site->has_new_rules) return;
+  c->made_bucket = c->site->has_new_rules = false;
   c->began_wall_ms = env_date_ms(o->env);
   c->busy = doc_read_start(o, &replicate_set, slice_str(catalog_copy_key(c->site->config).text),
                            record_was_read, c) == 0;

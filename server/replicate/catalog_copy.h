@@ -37,7 +37,7 @@ struct catalog_copy {
   struct remote_call call;
 };
 
-/* Begins a round if one is due. */
+/* Begins a round if one is due, or if a bucket has got new rules. */
 void catalog_copy_turn(struct catalog_copy *c);
 /* Returns false while a round still runs. */
 bool catalog_copy_stop(struct catalog_copy *c);

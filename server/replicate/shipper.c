@@ -194,6 +194,14 @@ static void shipper_yield(struct shipper *s) {
   feed_yield(s->feed, s->away_since_ms && now_ms > s->away_since_ms + YIELD_AFTER_MS);
 }
 
+/* While no target answers, every change would only go round and round. */
+static bool shipper_rests(const struct shipper *s) {
+  list_foreach(it, &s->targets) {
+    if (container_of(it, struct target, link)->probe.health != TARGET_AWAY) return false;
+  }
+  return !list_empty(&s->targets);
+}
+
 static void shipper_advance(struct env_timer *turn) {
   struct shipper *s = container_of(turn, struct shipper, turn);
   const uint64_t now_ms = env_now_ms(env_of(s));
@@ -209,8 +217,9 @@ static void shipper_advance(struct env_timer *turn) {
     }
     shipper_yield(s);
   }
+  if (!s->serves || shipper_rests(s)) return;
   for (const struct feed_change *c;
-       s->serves && s->job_count < s->site.config->connections && (c = feed_take(s->feed));)
+       s->job_count < s->site.config->connections && (c = feed_take(s->feed));)
     job_start(s, c);
 }
 
@@ -224,8 +233,8 @@ int shipper_start(struct shipper *s, const struct watch *watch) {
   s->watch = watch;
   list_init(&s->targets);
   s->turn.fire = shipper_advance;
-  const int err =
-      feed_open(s->site.o, &(struct feed_args){name.text, 0, shipper_ready, s, true}, &s->feed);
+  const int err = feed_open(
+      s->site.o, &(struct feed_args){name.text, TARGET_RACE_MS, shipper_ready, s, true}, &s->feed);
   if (err == 0) shipper_ready(s);
   return err;
 }

@@ -17,6 +17,7 @@ struct site {
   struct remote_writable *remote;
   uint64_t answered_ms; /* when one of its buckets last answered a probe */
   unsigned away_count;  /* its buckets that do not */
+  bool has_new_rules;   /* The copy of the catalog may lack them. */
   struct {
     uint64_t versions, bytes, failures;
   } stats; /* of this host */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "codec/sum/digest.h"
 #include "config/base/err.h"
 #include "config/base/log_limit.h"
 #include "storage/object/doc/doc.h"
@@ -19,6 +20,7 @@
 #define OWED_AHEAD_MS 60000  /* so that not every change widens the span, and needs a write */
 #define REPEAT_AFTER_MS 3600000
 #define PROGRESS_STORE_MS 5000
+#define YOUNG_MS (TARGET_RACE_MS - 100)
 
 static uint64_t now_of(const struct target *t) {
   return env_now_ms(t->site->o->env);
@@ -116,7 +118,7 @@ static void record_follow_rules(struct target *t) {
   if (p->rules_ms == rules->written_ms && !first) return;
   if (first) p->since_ms = rules->written_ms;
   p->rules_ms = MAX(rules->written_ms, 1);
-  t->record.dirty = true;
+  t->record.dirty = t->site->has_new_rules = true;
   if (first && !existing) return;
   p->repeat_ms = wall_of(t) + REPEAT_AFTER_MS;
   s3_progress_owe(p, rules->written_ms, existing ? 0 : p->since_ms, wall_of(t) + RULES_SPREAD_MS);
@@ -193,20 +195,75 @@ static struct target_task *task_running(struct target *t, struct slice key) {
   return NULL;
 }
 
+static bool task_adds_version(const struct target_task *task) {
+  return task->kind == FEED_CREATED || task->kind == FEED_MARKER;
+}
+
+/* A job must not run ahead of the feed's rest either. The versions that it leaves have changes of
+ * their own, which a comparison cannot count on. */
+static bool task_holds(struct target *t, struct target_task *task,
+                       const struct copy_candidate *version) {
+  const uint64_t now_ms = wall_of(t);
+  const bool versioned = t->bucket.versioning == VERSIONING_ENABLED && t->probe.versioned;
+  task->held |= versioned && !t->record.is.owed_ms && version->time_ms + YOUNG_MS > now_ms &&
+                version->time_ms < now_ms + YOUNG_MS;
+  task->own_held |= task->held && slice_eq(task->version_id, version->version_id);
+  return task->held;
+}
+
 /* Without versions, a key that only the target has may be one that a rebuilt cluster has not got
  * back yet. It gets a marker only if a DELETE is known or may have been dropped. */
 static bool copy_wanted(struct copy *copy, const struct copy_candidate *version) {
   struct target *t = container_of(copy, struct target, copy);
   uint64_t since_ms = t->record.is.since_ms;
   const bool gone = version->marker && t->bucket.versioning == VERSIONING_OFF;
-  const struct target_task *task =
-      gone || version->time_ms < since_ms ? task_running(t, version->key) : NULL;
+  struct target_task *task = task_running(t, version->key);
+  if (task && task_holds(t, task, version)) return false;
   if (gone && !task && !t->record.is.owes_deletes) return false;
   /* An imported version may be of any age, and is new all the same. */
   if (task && task->kind && task->kind <= FEED_MARKER &&
       slice_eq(task->version_id, version->version_id))
     since_ms = 0;
   return site_wants(t->settings->replication, t->index, since_ms, version);
+}
+
+static uint64_t version_hash(struct slice key, struct slice version_id) {
+  uint8_t sum[SHA256_LEN];
+  hmac_sha256(key, version_id, sum);
+  return load_be64(sum) | UINT64_C(1) << 63;
+}
+
+/* A job takes later versions along. Their changes then need no round trip, so that a busy key does
+ * not fill the feed's window. */
+static void copy_arrived(struct copy *copy, const struct copy_candidate *version) {
+  struct target *t = container_of(copy, struct target, copy);
+  const struct target_task *task = task_running(t, version->key);
+  if (!task || slice_eq(task->version_id, version->version_id) ||
+      slice_eq(version->version_id, SLICE_LIT("null")))
+    return;
+  const uint64_t hash = version_hash(version->key, version->version_id);
+  t->ahead[hash % TARGET_AHEAD_SLOTS] = hash;
+}
+
+static bool task_is_needless(const struct target *t, const struct target_task *task) {
+  if (!task_adds_version(task)) return false;
+  const uint64_t hash = version_hash(task->key, task->version_id);
+  return t->ahead[hash % TARGET_AHEAD_SLOTS] == hash;
+}
+
+/* No try can bring a version beneath a newer one. Other changes may concern one that has expired at
+ * the target, unless new tags select it. */
+static void copy_missed(struct target *t, const struct target_task *task,
+                        const struct copy_finding *f) {
+  if (!task_adds_version(task) &&
+      !(task->kind == FEED_TAGS && t->settings->replication->targets[t->index].wants_tags))
+    return;
+  log_warn("replicate", "bucket %s: version %.*s of %.*s is not copied to %s: %s", t->bucket.name,
+           (int)f->version_id.len, (const char *)f->version_id.data, (int)f->key.len,
+           (const char *)f->key.data, t->to.name, f->words);
+  t->walk.unnamed++;
+  t->record.is.unnamed++;
+  t->record.dirty = true;
 }
 
 static void copy_found(struct copy *copy, const struct copy_finding *finding) {
@@ -218,6 +275,8 @@ static void copy_found(struct copy *copy, const struct copy_finding *finding) {
   if (finding->key.len == 0) {
     t->walk.broke = true;
     record_set_error(t, finding->words);
+  } else if (task && finding->kind == COPY_MISSING) {
+    copy_missed(t, task, finding);
   } else if (task) {
     if (may_pass || !task->refused) snprintf(task->why, sizeof task->why, "%s", finding->words);
     task->refused = true;
@@ -241,10 +300,17 @@ static void task_copied(void *arg, int err) {
     list_push_back(&t->failed, &task->link);
     return;
   }
+  if (task->own_held) {
+    task->done(task, false);
+    return;
+  }
   if (named) s3_progress_forget(&t->record.is, named);
   t->record.dirty |= named != NULL;
   if (t->probe.health == TARGET_GOOD) record_set_error(t, "");
-  task->done(task, true);
+  if (t->record.dirty || t->record.busy)
+    list_push_back(&t->unstored, &task->link);
+  else
+    task->done(task, true);
 }
 
 static void task_owe_delete(struct target *t, const struct target_task *task) {
@@ -260,7 +326,7 @@ static void task_hand_over(struct target *t, struct target_task *task) {
 
 static void task_start(struct target *t, struct target_task *task) {
   task->whole = !task->kind || s3_progress_find(&t->record.is, task->key);
-  task->refused = task->may_pass = false;
+  task->refused = task->may_pass = task->held = task->own_held = false;
   task->why[0] = 0;
   list_push_back(&t->running, &task->link);
   const int err = copy_key(&t->copy, task->key, task->whole ? SLICE_LIT("") : task->version_id,
@@ -279,6 +345,8 @@ static void tasks_start(struct target *t) {
       task_hand_over(t, task);
     else if (t->probe.health == TARGET_AWAY)
       task->done(task, false);
+    else if (task_is_needless(t, task))
+      task->done(task, true);
     else
       task_start(t, task);
   }
@@ -488,7 +556,8 @@ struct target *target_new(struct site *site, const struct bucket_info *bucket,
                           .keys_max = DIV_UP(site->config->connections, 2),
                           .replica = true,
                           .wanted = copy_wanted,
-                          .found = copy_found};
+                          .found = copy_found,
+                          .arrived = copy_arrived};
   if (copy_open(&t->copy) < 0) {
     free(t);
     return NULL;

@@ -15,6 +15,11 @@
 #include "server/replicate/site.h"
 #include "storage/object/feed/feed.h"
 
+/* Of racing writes, the older version may come to light last, and none can be put beneath a newer
+ * one. A change therefore rests this long in the feed. */
+#define TARGET_RACE_MS 500
+#define TARGET_AHEAD_SLOTS 1024
+
 /* One change for one target. The caller embeds it, and fills in the first paragraph. */
 struct target_task {
   enum feed_kind kind;
@@ -28,6 +33,7 @@ struct target_task {
   struct target *target;
   bool whole;             /* It looks at all versions of the key. */
   bool refused, may_pass; /* what the copier has found */
+  bool held, own_held;    /* Young versions were left for later, and its own is among them. */
   char why[S3_PROGRESS_WORDS_BYTES];
 };
 
@@ -47,6 +53,7 @@ struct target {
   struct list waiting, running, failed, unstored, storing; /* of tasks */
   struct copy copy;
   uint64_t counted_versions, counted_bytes;
+  uint64_t ahead[TARGET_AHEAD_SLOTS]; /* hashes of versions that have arrived before their turn */
 
   struct {
     struct s3_progress is;
@@ -77,7 +84,7 @@ struct target {
 
 /* Returns NULL without memory. It takes a reference to `settings`. */
 struct target *target_new(struct site *site, const struct bucket_info *bucket,
-                           struct s3_settings *settings, unsigned index);
+                          struct s3_settings *settings, unsigned index);
 /* Gives it the bucket's newer settings, in which it has this index. */
 void target_adopt(struct target *t, const struct bucket_info *bucket, struct s3_settings *settings,
                   unsigned index);

@@ -13,6 +13,7 @@
 #include "storage/object/feed/feed.h"
 
 #define ROUND_MS 2000
+#define CHANGE_REST_MS 3 /* for each change that a round has read, since every host reads them */
 #define SCAN_MS 4000
 #define SCAN_REST 20 /* times as long as the round took */
 #define PAGE 500
@@ -67,6 +68,9 @@ static void round_publish(struct watch *w) {
 }
 
 static void round_end(struct watch *w, int err) {
+  uint64_t rest_ms = ROUND_MS;
+  for (unsigned i = 0; i < w->round.remote; i++)
+    rest_ms = MAX(rest_ms, CHANGE_REST_MS * MIN(w->round.remotes[i].waiting, FEED_WINDOW));
   if (err == 0) round_publish(w);
   records_free(w->round.records, w->round.record_count);
   buckets_free(&w->round.buckets);
@@ -78,7 +82,7 @@ static void round_end(struct watch *w, int err) {
     struct watch_wait *wait = container_of(link, struct watch_wait, link);
     wait->cb(wait, err);
   }
-  env_timer_start(env_of(w), &w->turn, list_empty(&w->waiting) ? ROUND_MS : 0);
+  env_timer_start(env_of(w), &w->turn, list_empty(&w->waiting) ? rest_ms : 0);
 }
 
 /* ---- the buckets ---- */

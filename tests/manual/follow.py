@@ -215,7 +215,9 @@ def second_site(new_machine, backup, backup_address):
     prepare, start, look, rebuild = take("recover/site.md")
     backup.sh(prepare)
     assert "2 versions" in main.sh(start)
-    main.wait("kofn replicate status | grep 'catalog: catalogs/'")
+    main.wait(f"""({look} fetch $(kofn replicate status | grep -o 'catalogs/.*') >copy) &&
+                  kofn catalog plan copy --key-file /etc/kofn/catalog.key | grep 'Nothing to change'""")
+    copy = main.sh(look).split()[-1]
     saved = main.sh("tar -cC /etc kofn | base64")
     then = main.sh("date +%s.%N").strip()
     main.sh(f"""{OBJECTS}/first -T /etc/passwd; kofn user rm alice
@@ -224,7 +226,6 @@ def second_site(new_machine, backup, backup_address):
 
     main = new_main()
     main.sh("base64 -d | tar -xC /etc; systemctl start kofn", typed=saved)
-    copy = main.sh(look).split()[0]
     main.sh(look + rebuild.replace("COPY", copy).replace("2h ago", f"@{then}"))  # The bucket is not two hours old.
     main.sh(f"{READ}; {OBJECTS}/second | cmp - /etc/hosts; kofn user list | grep alice; kofn replicate verify --deep")
     main.sh("kofn bucket info photos | grep 'object lock: *off'")

@@ -25,11 +25,14 @@ bool s3_replication_follows(const struct s3_replication *rules, unsigned target,
 
 const char *s3_replication_refusal(const struct s3 *s3, const struct s3_replication_target *target,
                                    char words[S3_REPLICATION_WORDS_BYTES]) {
-  if (!s3_remote_find(s3->config, target->remote))
+  const struct config_remote *remote = s3_remote_find(s3->config, target->remote);
+  if (!remote)
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "the server's configuration has no remote named %s",
              target->remote);
   else if (!s3_bucket_name_valid(slice_str(target->bucket)))
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "no bucket can be called %s", target->bucket);
+  else if (remote->catalog_bucket && strcmp(remote->catalog_bucket, target->bucket) == 0)
+    snprintf(words, S3_REPLICATION_WORDS_BYTES, "%s holds the copies of the catalog", target->name);
   else if (object_layer_level(s3->objects) < LEVEL_HOLDERS)
     snprintf(words, S3_REPLICATION_WORDS_BYTES, "not every host runs a release that replicates");
   else

@@ -2,6 +2,7 @@
 
 Each change of a bucket's settings takes a second, so one catalog makes the buckets of all tests."""
 import base64
+import concurrent.futures
 import datetime
 import hashlib
 import json
@@ -38,20 +39,23 @@ NEAR = {"exact": LOCKED | to("far/exact"), "plain": to("far/plain", "far/mirror"
             {"to": "far/filtered", "prefix": "in/kept/", "priority": 1},
             {"to": "far/filtered", "tags": {"copy": "yes please"}, "priority": 2}]},
         "both": VERSIONED | to("far/both"), "guarded": to("far/guarded") | {"policy": NOBODY},
-        "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED, "ruled": {"owner": "bob"}}
+        "homeless": to("far/homeless"), "kept": VERSIONED | to("far/kept"), "older": VERSIONED, "ruled": {"owner": "bob"},
+        "slow": to("crawl/slow"), "busy": VERSIONED | to("far/busy"),
+        "tagged": VERSIONED | {"replication": [{"to": "open/tagged", "tags": {"copy": "yes"}}]}}
 FAR = {"exact": LOCKED, "plain": VERSIONED, "mirror": {}, "small": {"quota": 1000}, "filtered": VERSIONED, "guarded": {},
+       "slow": {}, "busy": VERSIONED, "tagged": VERSIONED,
        "both": VERSIONED | to("near/both"), "kept": LOCKED | {"retention": {"mode": "COMPLIANCE", "days": 1}}}
 
 
 @pytest.fixture(scope="module")
 def two():
-    """Only the near cluster has a key for encryption."""
+    """Only the near cluster has a key for encryption. A large object crawls all the time, and until the stop."""
     with scratch() as d, Cluster(d / "near", **CLUSTERS["1 host"], users=["alice", "bob"], cipher_keys=["k"]) as near, \
             Cluster(d / "far", **CLUSTERS["1 host"]) as far:
         sites.add_remotes(near, sites.remote("far", far, users="alice", catalog_bucket="catalogs",
                                              catalog_key=CATALOG_KEY, catalog_every="1s"),
                           sites.remote("open", far, users="bob"), sites.remote("wrong", far, secret_key="not the key"),
-                          sites.remote("itself", near))
+                          sites.remote("itself", near), sites.remote("crawl", far, bandwidth="8KiB"))
         sites.add_remotes(far, sites.remote("near", near))
         for c, buckets in ((far, FAR), (near, NEAR)):
             (c.dir / "catalog").write_text(json.dumps({"buckets": buckets}))
@@ -59,6 +63,7 @@ def two():
         for c in (far, near):
             c.wait_ready()
             assert "catalog applied" in c.hosts[0].log_text()
+        expect(near.put("slow", "large", bytes(8 << 20)), 200)
         yield types.SimpleNamespace(near=near, far=far, ours=sites.client_of(near), theirs=sites.client_of(far))
         assert near.stop() + far.stop() == [0, 0]
 
@@ -81,6 +86,7 @@ def test_refusals(c):
     for body, code, words in (
             (rule("nowhere/b12"), "InvalidRequest", "no remote named nowhere"),
             (rule("photos"), "InvalidRequest", "REMOTE/BUCKET"), (rule("far/B"), "InvalidRequest", "called B"),
+            (rule("far/catalogs"), "InvalidRequest", "copies of the catalog"),
             (rule("far/b12", more="<DeleteReplication><Status>Enabled</Status></DeleteReplication>"), "NotImplemented",
              "never passed on"), (rule("far/b12", more="<Colour/>"), "MalformedXML", "Colour"), ("", "MalformedXML", "")):
         answer = set_rules(c, "ruled", body)
@@ -151,6 +157,31 @@ def test_what_is_passed_on(two, c):
     both = walk(two.ours, "both")
     assert both == walk(two.theirs, "both") and [len(versions) for versions in both.values()] == [1, 1]
     assert status(c, "both", "theirs") == "REPLICA"
+
+
+def test_a_version_that_comes_too_late_is_counted(two, c):
+    old = expect(c.put("tagged", "k", "old"), 200).headers["x-amz-version-id"]
+    expect(c.put("tagged", "k", "new", headers={"x-amz-tagging": "copy=yes"}), 200)
+    wait(c, "tagged")
+    two.ours.put_object_tagging(Bucket="tagged", Key="k", VersionId=old, Tagging={"TagSet": [{"Key": "copy", "Value": "yes"}]})
+    assert "1 not copied" in wait(c, "tagged", ends=1)
+    assert old in c.hosts[0].log_text() and old in kofn(c, "replicate", "verify", "tagged", ends=1)
+
+
+def test_racing_writers(two, c):
+    """Only a write that stalls for long may come too late for its place, and that is counted."""
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        list(pool.map(lambda n: expect(c.put("busy", "k", bytes([n]) * (100_000 if n % 2 else 1)), 200), range(60)))
+    wait(c, "busy", ends=None)
+    theirs = walk(two.theirs, "busy")["k"]
+    assert len(theirs) + targets(c.hosts[0], "busy")[0]["refused"] == 60
+    assert two.far.get("busy", "k").body == c.get("busy", "k").body
+
+
+@pytest.mark.after("test_racing_writers")
+def test_bandwidth_is_limited(two, c):
+    target, = targets(c.hosts[0], "slow")
+    assert target["state"] in ("copying", "comparing") and not two.far.list_keys("slow")
 
 
 def test_a_thief_deletes_nothing_there(two, c):
