@@ -315,9 +315,10 @@ unsigned etag_parts(struct slice etag) {
 }
 
 bool etag_digest(struct slice etag, uint8_t ret_md5[MD5_LEN]) {
+  static const uint8_t none[MD5_LEN];
   const size_t digits = (size_t)2 * MD5_LEN;
   if (etag.len > digits && etag.data[digits] == '-' && etag_parts(etag)) etag.len = digits;
-  return hex_decode(etag, ret_md5, MD5_LEN) == 0;
+  return hex_decode(etag, ret_md5, MD5_LEN) == 0 && memcmp(ret_md5, none, MD5_LEN) != 0;
 }
 
 bool class_is_known(struct slice class) {

@@ -58,7 +58,8 @@ struct stated_checksum facts_checksum(struct slice facts);
 struct slice etag_bare(struct slice etag);
 /* Returns N of an ETag that ends in "-N", or 0. */
 unsigned etag_parts(struct slice etag);
-/* Returns false unless the ETag is 32 hex digits, with or without "-N". */
+/* Returns false unless the ETag is 32 hex digits, with or without "-N". Zeros are no digest: older
+ * releases of MinIO show them for a file that was put into their directory. */
 bool etag_digest(struct slice etag, uint8_t ret_md5[MD5_LEN]);
 /* Returns true for a storage class of S3, and false for the name of one of MinIO's tiers. */
 bool class_is_known(struct slice class);
