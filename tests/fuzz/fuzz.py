@@ -86,6 +86,8 @@ TARGETS = {
     "catalog": (8000, {"server/catalog/parse.c": None, "server/catalog/shape.c": None}),
     "s3_xml": (20000, {"server/xml/read.c": None}),
     "other_store": (20000, {"server/copy/format/page.c": None, "server/copy/format/facts.c": None}),
+    "minio_export": (8000, {"codec/zip/zip.c": None, "server/import/bucket.c": None, "server/import/policy.c": None,
+                            "server/import/users.c": None}),
     "frame": (40000, {"storage/net/frame.c": None, "storage/net/hello.c": None}),
     "stream": (4096, {"storage/net/stream_rx.c": None, "storage/net/handshake.c": None}),
     "rows": (20000, {"storage/protocol/row.c": None,

@@ -14,7 +14,7 @@ import seeds_repair
 import seeds_rescue
 import seeds_storage as storage
 import seeds_sts
-from seeds_users import policy_seeds, users_seeds
+from seeds_users import minio_export_seeds, policy_seeds, users_seeds
 
 # ---- HTTP ----
 
@@ -521,6 +521,7 @@ SEEDS = {
     "s3_form": form_seeds,
     "policy": policy_seeds,
     "users": users_seeds,
+    "minio_export": minio_export_seeds,
     "openid": seeds_sts.openid_seeds,
     "sts": seeds_sts.sts_seeds,
     "sigv4": sigv4_seeds,

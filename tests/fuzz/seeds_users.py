@@ -1,5 +1,7 @@
-"""seeds_users.py: the seeds of the targets `policy` and `users`."""
+"""seeds_users.py: the seeds of the targets `policy`, `users` and `minio_export`."""
+import io
 import json
+import zipfile
 
 
 def policy_seeds():
@@ -45,3 +47,40 @@ def users_seeds():
         "member": user | {"policies": {"readonly": 0, "p": 7}, "groups": {"a:b": 9}, "create_buckets": False},
         "too-many": user | {"groups": {f"g{n}": n for n in range(33)}}, "bad-links": user | {"policies": ["p"]},
         "group": common | {"id": 5, "policies": {"p": 7}}, "policy": {"id": 7, "created": 1, "document": "{}"}}.items()}
+
+
+def minio_export_seeds():
+    def policy(*statements):
+        return {"Version": "2012-10-17", "Statement": list(statements)}
+    allow = {"Effect": "Allow", "Action": ["s3:PutObject", "s3:List*"], "Resource": ["arn:aws:s3:::one/*"]}
+    deny = {"Effect": "Deny", "NotAction": "s3:GetObject", "Resource": "arn:aws:s3:::one/${aws:userid}/*",
+            "Condition": {"StringEquals": {"ldap:user": ["a"]}}}
+    secret = {"secretKey": "a secret", "status": "enabled"}
+    account = secret | {"parent": "anna", "sessionPolicy": policy(deny), "name": "n", "description": "a\nb",
+                        "expiration": "2030-01-01T00:00:00Z"}
+    files = [{"p": policy(allow, deny), "readonly": policy(allow)}, {"anna": secret, "bert": secret, "root": secret},
+             {"g": {"members": ["anna"], "status": "disabled"}},
+             {"key": account, "own": secret | {"parent": "admin"}, "other": secret | {"parent": "gone"}},
+             {"anna": {"policy": "p, readonly,gone"}}, {"g": {"policy": "p"}, "cn=x": {"policy": "p"}}, {"uid=y": {}}]
+    archive = io.BytesIO()
+    with zipfile.ZipFile(archive, "w") as z:
+        z.writestr(zipfile.ZipInfo("b"), "stored")
+        z.writestr(zipfile.ZipInfo("a"), "deflated " * 9, zipfile.ZIP_DEFLATED)
+    rules = {
+        "lifecycle": "<ID>r</ID><Status>Enabled</Status><Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter>"
+                     "<Expiration><Days>3</Days></Expiration><Transition><Days>1</Days></Transition>",
+        "encryption": "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm>"
+                      "<KMSMasterKeyID>arn:aws:kms:known</KMSMasterKeyID></ApplyServerSideEncryptionByDefault>",
+        "ownership": "<ObjectOwnership>ObjectWriter</ObjectOwnership>"}
+    documents = {name: f"<Rule>{rule}</Rule>" for name, rule in rules.items()} | {
+        "lock": "<Status>Enabled</Status><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
+                "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule>",
+        "events": "<Q><Queue>arn:minio:sqs::known:webhook</Queue><Event>s3:ObjectCreated:*</Event><Event>x</Event>"
+                  "<Filter><S3Key><R><Name>prefix</Name><Value>a</Value></R></S3Key></Filter></Q>",
+        "acl": "<Owner><ID>o</ID></Owner><AccessControlList><Grant><Grantee><ID>o</ID></Grantee>"
+               "<Permission>READ</Permission></Grant><Grant><Grantee><URI>a/AllUsers</URI></Grantee>"
+               "<Permission>READ</Permission></Grant></AccessControlList>"}
+    public = policy(allow | {"Principal": "*"}, deny | {"Principal": {"AWS": "*"}}, allow) | {"quota": 5}
+    return {name: f"<D>{inside}</D>".encode() for name, inside in documents.items()} | {
+        "users": b"\xff".join(json.dumps(file).encode() for file in files), "zip": archive.getvalue(),
+        "public": json.dumps(public).encode()}
